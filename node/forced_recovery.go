@@ -133,8 +133,8 @@ func checkRecoveryNeeded(nodes []adminapi.RecoveryNode, v election.View) error {
 		return fmt.Errorf("recovery is not needed: %s is the leader in epoch %d and no data is lost", l.Node, l.Epoch)
 	case outage.Forcible || !v.Exists:
 		return nil
-	case outage.Reason != "":
-		return errors.New(outage.Reason)
+	case outage.Cause != "":
+		return errors.New(outage.String())
 	}
 	return errors.New("recovery is not needed: the running nodes can elect a leader without losing data")
 }

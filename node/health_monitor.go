@@ -22,11 +22,17 @@ const transferTimeouts = 5
 type healthMonitor struct {
 	n *Node
 
-	reason        atomic.Pointer[string] // why this node should not lead; nil if it is healthy
-	zkConfirmedAt atomic.Int64           // start of the last successful ZooKeeper probe, in Unix nanoseconds
+	problem       atomic.Pointer[diskProblem] // nil until the first check
+	zkConfirmedAt atomic.Int64                // start of the last successful ZooKeeper probe, in Unix nanoseconds
 	probing       atomic.Bool
 	transferring  atomic.Bool
 	nextTransfer  time.Time // earliest time of the next transfer attempt; owned by run
+}
+
+// A diskProblem is a reason why this node should not lead. It is zero if the disk works.
+type diskProblem struct {
+	fault  adminapi.DiskFault
+	reason string
 }
 
 // run checks the node's health until ctx ends. It must never wait for the disk, for a lock that is
@@ -38,7 +44,7 @@ func (m *healthMonitor) run(ctx context.Context) {
 		l, _ := m.n.state.currentLeadership()
 		call := m.n.disk.Oldest()
 		v := rules.Evaluate(time.Now(), m.observeNode(l, call))
-		m.setUnhealthyReason(m.describeVerdict(v, call))
+		m.setDiskProblem(m.describeVerdict(v, call))
 		if l != nil && l.abortReason.Load() == nil {
 			m.enforceVerdict(ctx, l, v)
 		}
@@ -68,38 +74,36 @@ func (m *healthMonitor) observeNode(l *leadership, call vfs.Call) health.Observa
 	return s
 }
 
-// describeVerdict describes the disk problem in a verdict, or returns "" if there is none.
-func (m *healthMonitor) describeVerdict(v health.Verdict, call vfs.Call) string {
+// describeVerdict returns the disk problem in a verdict.
+func (m *healthMonitor) describeVerdict(v health.Verdict, call vfs.Call) diskProblem {
 	switch {
 	case v.Stalled >= m.n.cfg.ElectionTimeout:
-		return fmt.Sprintf("%s: a %s call on %s has not returned", adminapi.DiskStalledReason(m.n.cfg.ID), call.Kind, call.Name)
+		return diskProblem{adminapi.DiskUnresponsive, fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.n.cfg.ID, call.Kind, call.Name)}
 	case v.Full:
-		return adminapi.DiskFullReason(m.n.cfg.ID)
+		return diskProblem{adminapi.DiskFull, "the disk of " + m.n.cfg.ID + " is full"}
 	}
-	return ""
+	return diskProblem{}
 }
 
-// setUnhealthyReason records why this node should not lead. When the node's health changes, it
-// wakes the role loop to publish the change in ZooKeeper.
-func (m *healthMonitor) setUnhealthyReason(why string) {
-	was := m.unhealthyReason()
-	if why == "" {
-		m.reason.Store(nil)
-	} else {
-		m.reason.Store(&why)
-	}
-	if (was == "") != (why == "") {
+// setDiskProblem records the state of the disk. When the fault changes, it wakes the role loop to
+// publish the change in ZooKeeper.
+func (m *healthMonitor) setDiskProblem(p diskProblem) {
+	was := m.diskProblem()
+	m.problem.Store(&p)
+	if was.fault != p.fault {
 		m.n.mail.post(func(*role) {})
 	}
 }
 
-// unhealthyReason returns why this node should not lead, or "" if it is healthy.
-func (m *healthMonitor) unhealthyReason() string {
-	if why := m.reason.Load(); why != nil {
-		return *why
+func (m *healthMonitor) diskProblem() diskProblem {
+	if p := m.problem.Load(); p != nil {
+		return *p
 	}
-	return ""
+	return diskProblem{}
 }
+
+// unhealthyReason returns why this node should not lead, or "" if it is healthy.
+func (m *healthMonitor) unhealthyReason() string { return m.diskProblem().reason }
 
 // enforceVerdict makes the leader resign, transfer leadership or suspend service, as the verdict
 // requires.

@@ -52,6 +52,6 @@ func (m *readinessMonitor) addReadiness(s *adminapi.Status) {
 	m.takeSample()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.NotReadyReason = m.tracker.Check(s, m.n.health.unhealthyReason() != "")
+	s.NotReadyReason = m.tracker.Check(s, s.DiskFault != "")
 	s.Ready = s.NotReadyReason == ""
 }

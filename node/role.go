@@ -137,7 +137,7 @@ func (r *role) checkElectionQuorum() {
 		return
 	}
 	if o := election.Diagnose(r.View); o.TooFewNodes {
-		r.n.logQuorumLost(r.n.cfg.Logger.With("epoch", r.View.Cluster.Epoch, "reason", o.Reason))
+		r.n.logQuorumLost(r.n.cfg.Logger.With("epoch", r.View.Cluster.Epoch, "reason", o.String()))
 	}
 }
 

@@ -85,14 +85,14 @@ func ClusterData(c election.Cluster) group.ClusterData {
 // changed.
 func (r *role) Publish(decision election.Decision) {
 	r.reportDecision(decision)
-	cfg := r.n.cfg
+	cfg, disk := r.n.cfg, r.n.health.diskProblem()
 	d := group.MemberData{
 		ID: cfg.Group, Position: -1, Weight: cfg.Weight,
 		Node: cfg.ID, Incarnation: r.Self.Incarnation, Epoch: uint64(r.Self.LastEpoch),
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
 		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), OpenWire: cfg.ListenOpenwire,
 		Admin: r.n.adminAddress(), Repl: r.n.replAddress(), Elected: r.electedEid,
-		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(r.n.health.unhealthyReason(), r.n.revocations.ownProblem()), Replicas: cfg.Replicas,
+		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(disk.reason, r.n.revocations.ownProblem()), DiskFault: string(disk.fault), Replicas: cfg.Replicas,
 		Format: int(record.NewestType), Restored: r.restoredEnd(),
 	}
 	if r.n.halt.current.Load() != nil { // a node that cannot apply its log must lose every tied election

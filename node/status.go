@@ -94,14 +94,15 @@ func (n *Node) Status() adminapi.Status {
 // basicStatus returns the status without the history and the message totals.
 func (n *Node) basicStatus(v roleView) adminapi.Status {
 	rs, l, f := v.status, v.leadership, v.follower
-	if why := n.health.unhealthyReason(); why != "" && (l == nil || rs.reason == "") {
-		rs.reason = why // a disk problem takes precedence over other reasons
+	disk := n.health.diskProblem()
+	if disk.fault != "" && (l == nil || rs.reason == "") {
+		rs.reason = disk.reason // a disk problem takes precedence over other reasons
 	}
 	meta := n.store.Meta()
 	s := adminapi.Status{
 		Node: n.cfg.ID, ClusterID: meta.ClusterID, Incarnation: meta.Incarnation, Version: n.cfg.Version,
 		PID: os.Getpid(), StartedAt: n.started, Now: time.Now(),
-		Role: rs.role, State: rs.state, Reason: rs.reason, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
+		Role: rs.role, State: rs.state, Reason: rs.reason, DiskFault: disk.fault, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
 		Addresses: adminapi.Addresses{Stomp: n.stompAddress(), Repl: n.replAddress(), Admin: n.adminAddress()},
 		Sync:      n.policy.String(), Settings: n.settings + " users=" + n.users.digest(),
 		Quorum:    adminapi.Quorum{Replicas: n.clusterSize(), Size: quorum.Size(n.clusterSize())},

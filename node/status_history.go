@@ -25,8 +25,6 @@ const (
 	// minCachedQueues and maxQueueCacheAge limit the use of a queueCache.
 	minCachedQueues  = 500
 	maxQueueCacheAge = 2 * time.Minute
-	// maxAlarms is the maximum number of queues that Status.Alarms lists.
-	maxAlarms = 5
 )
 
 // historyRecorder samples the node for Status.History. Package problem holds the rules. The node
@@ -40,7 +38,6 @@ type historyRecorder struct {
 type workloadFindings struct {
 	problem.Findings
 	broker *broker.Broker // the findings are outdated when this broker has closed
-	alarms []string
 }
 
 // sampleNode tracks the symptoms of the node until ctx ends.
@@ -68,7 +65,7 @@ func (h *historyRecorder) sampleWorkload(ctx context.Context) {
 		}
 		w := b.Admin().Workload()
 		w.Queues = cache.readQueues(h.n, b)
-		found := &workloadFindings{tracker.Observe(time.Now(), w), b, describeAlarms(w.Queues)}
+		found := &workloadFindings{tracker.Observe(time.Now(), w), b}
 		if slices.ContainsFunc(found.Symptoms, func(x adminapi.Symptom) bool { return x.Remote != "" }) {
 			identifyClients(found.Symptoms, server.Connections(""))
 		}
@@ -116,24 +113,6 @@ func identifyClients(symptoms []adminapi.Symptom, conns []adminapi.Connection) {
 	}
 }
 
-// describeAlarms describes the queues that exceed an alarm threshold.
-func describeAlarms(queues []adminapi.Queue) (list []string) {
-	more := 0
-	for i := range queues {
-		switch q := &queues[i]; {
-		case len(q.Alarms) == 0:
-		case len(list) == maxAlarms:
-			more++
-		default:
-			list = append(list, "queue "+q.Label()+" "+q.AlarmText())
-		}
-	}
-	if more > 0 {
-		list = append(list, fmt.Sprintf("%d more queues have alarms; see baton queue list", more))
-	}
-	return list
-}
-
 // currentWorkload returns the last findings, or empty findings if the node does not serve clients.
 func (h *historyRecorder) currentWorkload() *workloadFindings {
 	_, b, _, _ := (operator{h.n}).requireLeader()
@@ -143,10 +122,10 @@ func (h *historyRecorder) currentWorkload() *workloadFindings {
 	return &workloadFindings{}
 }
 
-// addHistory sets Status.History and Status.Alarms.
+// addHistory sets Status.History.
 func (h *historyRecorder) addHistory(s *adminapi.Status, elections []adminapi.Election) {
 	w := h.currentWorkload()
-	s.History, s.Alarms = &adminapi.History{Symptoms: w.Symptoms, Omitted: w.Omitted, Elections: elections}, w.alarms
+	s.History = &adminapi.History{Symptoms: w.Symptoms, Omitted: w.Omitted, Elections: elections}
 	if own := h.node.Load(); own != nil {
 		s.History.Symptoms = slices.Concat(*own, w.Symptoms)
 	}

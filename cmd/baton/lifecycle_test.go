@@ -19,6 +19,7 @@ import (
 	"baton/cmd/longtest"
 	"baton/demo/load"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 )
 
 // TestClusterLifecycleUnderLoad upgrades, restarts and resizes a cluster at 2,000 messages per
@@ -167,7 +168,7 @@ func (l *lifecycle) stop(id string) {
 
 // leaderLast waits until the running nodes are healthy, and returns their IDs with the leader last.
 func (l *lifecycle) leaderLast() (ids []string) {
-	var h adminapi.Health
+	var h problem.Health
 	require.Eventually(l.t, func() bool {
 		var all []adminapi.NodeReport
 		for id := range l.nodes {
@@ -177,8 +178,8 @@ func (l *lifecycle) leaderLast() (ids []string) {
 			}
 			all = append(all, adminapi.NodeReport{Node: id, Status: &s})
 		}
-		h = adminapi.AssessHealth(nil, all)
-		return h.Condition == adminapi.Healthy && h.Leader.Quorum.Replicas == len(l.nodes)
+		h = problem.Find(problem.Cluster{Now: time.Now(), Nodes: all})
+		return h.Condition == problem.Healthy && h.Leader.Quorum.Replicas == len(l.nodes)
 	}, patience, 50*time.Millisecond, "%v", &h)
 	for id := range l.nodes {
 		if id != h.Leader.Node {

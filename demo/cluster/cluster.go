@@ -37,6 +37,7 @@ type member struct {
 	mu           sync.Mutex // mu guards the fields below
 	last         NodeStatus
 	diskFaults   diskfault.Faults   // current contents of the disk fault file
+	diskFreed    atomic.Bool        // a full-disk fault has been healed
 	stopWatching context.CancelFunc // ends runStatus and runEvents; nil until the node starts
 }
 

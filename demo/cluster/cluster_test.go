@@ -246,7 +246,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		p := process(c, "n1")
 		require.NoError(t, syscall.Kill(p.PID, syscall.SIGKILL)) // bypass the cluster, so that the exit is unexpected
 		require.Eventually(t, func() bool { return process(c, "n1").State == supervisor.StateExited }, waitTimeout, time.Millisecond)
-		require.Contains(t, c.Health(testContext(t)).Problem, "n1 exited unexpectedly: signal killed")
+		require.Contains(t, c.Health(testContext(t)).Problem, "n1 is down: it exited unexpectedly (signal killed)")
 	})
 }
 
@@ -362,9 +362,9 @@ func TestEvaluateHealth(t *testing.T) {
 		"follower killed by an injected fault":      {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Requested: true} }, "", []string{"n3"}},
 		"follower paused by an injected fault":      {func(n []pair) { n[1].p.State = "paused" }, "", []string{"n2"}},
 		"follower partitioned by an injected fault": {func(n []pair) { n[1].p.Partitioned, n[1].s.Status.State = true, "probing" }, "", []string{"n2"}},
-		"follower exited unexpectedly":              {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Code: 2} }, "n3 exited unexpectedly: exit 2", nil},
+		"follower exited unexpectedly":              {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Code: 2} }, "n3 is down: it exited unexpectedly (exit 2)", nil},
 		"follower is unreachable":                   {func(n []pair) { n[1].s.Err = os.ErrDeadlineExceeded }, "n2 is unreachable: i/o timeout", nil},
-		"status predates the node restart":          {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 has not responded since it started", nil},
+		"status predates the node restart":          {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 is starting", nil},
 		"leader is paused":                          {func(n []pair) { n[0].p.State = "paused" }, "no reachable node is the leader", []string{"n1"}},
 		"new leader is waiting for a quorum":        {func(n []pair) { n[0].s.Status.State = "promoting" }, "n1 was elected and is waiting for a quorum of followers", nil},
 		"leader has no quorum": {func(n []pair) { n[0].s.Status.Quorum = adminapi.Quorum{Missing: []string{"n2"}} },
@@ -377,6 +377,8 @@ func TestEvaluateHealth(t *testing.T) {
 		"stale leader is reported": {func(n []pair) {
 			n[1].s.Status.Role, n[1].s.Status.State, n[1].s.Status.Epoch = "leader", "serving", 4
 		}, "n1 is a stale leader of epoch 3; n3 follows n1 in epoch 3 instead of n2 in epoch 4", nil},
+		"follower has a full disk":           {func(n []pair) { n[1].s.Status.DiskFault = adminapi.DiskFull }, "the disk of n2 is full", nil},
+		"full disk has been healed":          {func(n []pair) { n[1].p.DiskFreed, n[1].s.Status.DiskFault = true, adminapi.DiskFull }, "", nil},
 		"ZooKeeper disconnection is ignored": {func(n []pair) { n[0].s.Status.ZooKeeper.Connected = false }, "", nil},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -48,6 +48,9 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(&m.diskFaults)
+	if m.diskFaults.Full {
+		m.diskFreed.Store(false)
+	}
 	m.diskFaults.Quiet = c.hidden.Load()
 	b, err := json.Marshal(m.diskFaults)
 	if err != nil {
@@ -60,6 +63,9 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 func (c *Cluster) clearDiskFaults(m *member) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.diskFaults.Full {
+		m.diskFreed.Store(true)
+	}
 	m.diskFaults = diskfault.Faults{}
 	if err := os.Remove(c.diskFaultFile(m.name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove the disk faults of %s: %w", m.name, err)

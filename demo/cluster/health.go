@@ -8,6 +8,7 @@ import (
 
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/node/sleep"
 )
 
@@ -20,8 +21,8 @@ type Health struct {
 	ExpectedDown []string // nodes that an injected fault made unavailable; the health check ignores them
 }
 
-// Health polls the nodes and checks the cluster. The cluster is healthy if the leader has a quorum
-// and all nodes are in sync, except those that a fault made unavailable.
+// Health polls the nodes and presents the result of [problem.Find]. It ignores the nodes that a
+// fault made unavailable.
 func (c *Cluster) Health(ctx context.Context) Health {
 	statuses := c.Poll(ctx)
 	return EvaluateHealth(c.Nodes(), statuses)
@@ -32,27 +33,31 @@ func (c *Cluster) Health(ctx context.Context) Health {
 // ZooKeeper.
 func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 	var h Health
-	var answers []adminapi.NodeReport
+	c := problem.Cluster{Now: time.Now(), ZooKeeperExpectedDown: true}
 	for i, p := range procs {
-		a := adminapi.NodeReport{Node: p.Name, Status: &statuses[i].Status, ExpectedDown: p.ExpectedDown()}
+		r := adminapi.NodeReport{Node: p.Name, ExpectedDown: p.ExpectedDown()}
 		switch {
-		case a.ExpectedDown:
+		case r.ExpectedDown:
 			h.ExpectedDown = append(h.ExpectedDown, p.Name)
 		case p.State == supervisor.StateExited:
-			a.Status, a.Unreachable = nil, fmt.Sprintf("exited unexpectedly: %v", p.Exit)
+			r.Unreachable, r.Error = "down", fmt.Sprintf("it exited unexpectedly (%v)", p.Exit)
 		case statuses[i].Err != nil:
-			a.Status, a.Unreachable = nil, fmt.Sprintf("is unreachable: %v", statuses[i].Err)
+			r.Unreachable, r.Error = "unreachable", statuses[i].Err.Error()
 		case p.PID != statuses[i].Status.PID:
-			a.Status, a.Unreachable = nil, "has not responded since it started"
+			r.Unreachable = "starting"
+		default:
+			s := statuses[i].Status
+			if p.DiskFreed && s.DiskFault == adminapi.DiskFull {
+				s.DiskFault = "" // a node reports a full disk for ten more election timeouts
+			}
+			r.Status = &s
 		}
-		answers = append(answers, a)
+		c.Nodes = append(c.Nodes, r)
 	}
-	v := adminapi.AssessHealth(nil, answers)
-	if h.OK = v.Condition == adminapi.Healthy || v.Condition == adminapi.NoSession; !h.OK {
-		h.Problem = v.Reason
-	}
-	if v.Condition.Serves() {
-		h.Leader, h.Epoch = v.Leader.Node, v.Leader.Epoch
+	found := problem.Find(c)
+	h.OK, h.Problem = found.Condition == problem.Healthy, found.Reason
+	if found.Condition.Serves() {
+		h.Leader, h.Epoch = found.Leader.Node, found.Leader.Epoch
 	}
 	return h
 }

@@ -23,6 +23,7 @@ type Process struct {
 	supervisor.Status
 	Kind        string
 	Partitioned bool   // the node is partitioned from its peers and from ZooKeeper
+	DiskFreed   bool   // a full-disk fault of the node has been healed
 	Mode        string // mode of a real ZooKeeper server, such as "leader"; otherwise empty
 }
 
@@ -48,7 +49,7 @@ func (c *Cluster) Nodes() []Process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.members() {
-		out = append(out, Process{Status: m.proc.Status(), Kind: KindOfNode, Partitioned: c.cut[m.name]})
+		out = append(out, Process{Status: m.proc.Status(), Kind: KindOfNode, Partitioned: c.cut[m.name], DiskFreed: m.diskFreed.Load()})
 	}
 	return out
 }

@@ -326,7 +326,7 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	need := quorum.Size(c.Replicas)
 	win, rule, ok := c.pickWinner(sealed)
 	if !ok && c.hasQuorum(sealed) && len(sealed) == len(voters) {
-		return waitForOperator("%s", Diagnose(v).Reason) // another election would not change the outcome
+		return waitForOperator("%s", Diagnose(v)) // another election would not change the outcome
 	}
 	if ok {
 		if awaitsTransferTarget(voters, sealed, c.Prefer) && !e.heldFor("prefer", timerKey(v), e.cfg.ElectionTimeout) {

@@ -25,11 +25,23 @@ type Forced struct {
 
 // Outage explains why a cluster cannot commit until an operator intervenes.
 type Outage struct {
-	Reason string // the cause and the remedy; "" if there is no such outage
+	Cause  string // "" if there is no such outage
+	Remedy string // what the operator must do, as a lowercase imperative clause
 	// Forcible is true if data was lost and enough nodes are running for a forced recovery.
 	Forcible bool
 	// TooFewNodes is true if fewer than a quorum of the members are running.
 	TooFewNodes bool
+}
+
+// String returns the cause and the remedy, or "" if there is no outage.
+func (o Outage) String() string {
+	switch {
+	case o.Cause == "":
+		return ""
+	case o.TooFewNodes:
+		return "no quorum: " + o.Cause + "; " + o.Remedy
+	}
+	return o.Cause + "; " + o.Remedy
 }
 
 // Diagnose reports whether the cluster needs an operator, and why. It detects only causes that are
@@ -43,7 +55,7 @@ func Diagnose(v View) Outage {
 	var cause string
 	switch sealed := sealedFor(voters, c); {
 	case !c.quorumOfIDs(v.nodes()):
-		return Outage{Reason: v.tooFewNodes(), TooFewNodes: true}
+		return v.tooFewNodes()
 	case !c.hasQuorum(voters):
 		cause = v.describeNewDisks()
 	case c.Phase == PhaseSealing && len(sealed) == len(voters):
@@ -58,7 +70,7 @@ func Diagnose(v View) Outage {
 	if len(absent) > 0 {
 		remedy = fmt.Sprintf("start %s, which may have the data, or %s", strings.Join(absent, " or "), remedy)
 	}
-	return Outage{Reason: cause + "; " + remedy + " (add --dry-run to see what would be lost)", Forcible: true}
+	return Outage{Cause: cause, Remedy: remedy + " (add --dry-run to see what would be lost)", Forcible: true}
 }
 
 // diagnoseWiped implements Diagnose when ZooKeeper has lost the cluster znode. A running leader can
@@ -73,14 +85,14 @@ func diagnoseWiped(v View) Outage {
 	if withData := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.LastEpoch == 0 }); len(withData) >= need || len(nodes) < need {
 		return Outage{}
 	}
-	return Outage{Forcible: true, Reason: fmt.Sprintf("ZooKeeper has lost the cluster's state, and too few nodes still have their data; "+
-		"recover from the log of %s with: %s", nodes[i].Node, forceCommand)}
+	return Outage{Forcible: true, Cause: "ZooKeeper has lost the cluster's state, and too few nodes still have their data",
+		Remedy: fmt.Sprintf("recover from the log of %s with: %s", nodes[i].Node, forceCommand)}
 }
 
 // recoveryAdvice returns recovery instructions to append to a Wait reason if data was lost.
 func recoveryAdvice(v View) string {
 	if o := Diagnose(v); o.Forcible {
-		return "; " + o.Reason
+		return "; " + o.String()
 	}
 	return ""
 }
@@ -100,14 +112,17 @@ func filterMembers(conf Configuration, nodes []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { _, is := conf.Members[m.Node]; return !is })
 }
 
-func (v View) tooFewNodes() string {
+func (v View) tooFewNodes() Outage {
 	conf := v.Cluster.configuration()
 	if len(filterMembers(conf, v.nodes())) >= quorum.Size(conf.Replicas) {
 		conf = v.Cluster.Outgoing
 	}
 	down := slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool { _, runs := v.findMember(id); return runs })
-	return fmt.Sprintf("no quorum: %d of %d members are running, %d required; start or reconnect %s, with an empty data directory if the disk is lost",
-		len(filterMembers(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas), cmp.Or(strings.Join(down, " or "), "the other nodes"))
+	return Outage{
+		Cause:       fmt.Sprintf("%d of %d members are running, %d required", len(filterMembers(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas)),
+		Remedy:      "start or reconnect " + cmp.Or(strings.Join(down, " or "), "the other nodes") + ", with an empty data directory if the disk is lost",
+		TooFewNodes: true,
+	}
 }
 
 // describeNewDisks names the running members whose disks do not vote, or returns "".

@@ -34,8 +34,8 @@ func TestDiagnose(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o := election.Diagnose(c.view)
-			require.Contains(t, o.Reason, c.says)
-			require.Equal(t, c.says == "", o.Reason == "", o.Reason)
+			require.Contains(t, o.String(), c.says)
+			require.Equal(t, c.says == "", o.String() == "", o.String())
 			require.Equal(t, c.forcible, o.Forcible)
 		})
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -35,8 +34,10 @@ func (s *Snapshot) Derive() {
 	s.deriveQuorum()
 	leader := s.LeaderNode()
 	s.QueuesStale = leader == nil || leader.Fresh != Fresh || s.QueuesFrom != s.Leader
-	s.Health = s.deriveHealth(leader)
-	s.Problems = s.findProblems()
+	h := problem.Find(s.healthInput())
+	s.Condition, s.DegradedReason = h.Condition, h.Reason
+	s.Health = s.labelHealth(h, leader)
+	s.Problems = s.visibleProblems(h.Problems)
 }
 
 func (s *Snapshot) linkNodeData() {
@@ -191,7 +192,9 @@ func (s *Snapshot) deriveQuorum() {
 	s.Quorum, s.QuorumKnown = q, false
 }
 
-func (s *Snapshot) deriveHealth(leader *Node) Health {
+// labelHealth selects the label for the condition of the cluster. It adds only what the console itself
+// knows: whether its data is current, and whether a failover is in progress.
+func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
 	answered, fresh, down := 0, 0, 0
 	for i := range s.Nodes {
 		if s.Nodes[i].State == StateDown {
@@ -204,54 +207,34 @@ func (s *Snapshot) deriveHealth(leader *Node) Health {
 			fresh++
 		}
 	}
+	outdated := fresh == 0 || leader != nil && leader.Fresh != Fresh
 	switch {
 	case answered == 0 && s.Launched:
 		return HealthStarting
 	case answered == 0 && (down == 0 || down < len(s.Nodes)):
 		return HealthUnknown
-	case down == len(s.Nodes): // every node is known to be down
+	case h.Condition == problem.Inquorate && (!outdated || down == len(s.Nodes)):
 		return HealthNoQuorum
-	case leader != nil && leader.Fresh == Fresh:
-		return s.healthWithLeader()
-	case s.ActiveFailover() != nil && s.Quorum.OK:
+	case h.Condition != problem.Inquorate && (outdated || h.Leader == nil) && s.ActiveFailover() != nil:
 		return HealthFailover
-	case fresh == 0, leader != nil: // the cluster may be running but unreachable
+	case outdated: // the cluster may be running but unreachable
 		return HealthUnreachable
-	case !s.Quorum.OK:
-		return HealthNoQuorum
+	case h.Condition == problem.Healthy:
+		return HealthHealthy
+	case h.Condition == problem.Degraded && slices.ContainsFunc(h.Problems, isZooKeeperOutage):
+		return HealthZKDown
+	case h.Condition == problem.Degraded:
+		return HealthDegraded
+	case h.Condition == problem.Promoting:
+		return HealthFailover
 	case s.Epoch == 0:
 		return HealthElecting
 	}
 	return HealthNoLeader
 }
 
-// healthWithLeader evaluates the cluster with the same rules as baton status, and sets
-// s.DegradedReason.
-func (s *Snapshot) healthWithLeader() Health {
-	var answers []adminapi.NodeReport
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		a := adminapi.NodeReport{Node: n.ID, Unreachable: s.downReason(n.ID)}
-		if n.Fresh == Fresh {
-			a.Status = &n.Status
-		}
-		answers = append(answers, a)
-	}
-	v := adminapi.AssessHealth(s.Tree.Registered, answers)
-	s.DegradedReason = strings.TrimPrefix(strings.Join(append([]string{v.Reason}, problem.DegradedReasons(problem.Find(problem.Cluster{Now: s.At, Members: s.Tree.Registered, Nodes: answers}))...), "; "), "; ")
-	switch {
-	case v.Condition == adminapi.NoQuorum:
-		return HealthNoQuorum
-	case v.Condition == adminapi.Promoting:
-		return HealthFailover
-	case v.Condition == adminapi.NoLeader:
-		return HealthNoLeader
-	case !s.ZooKeeperUp():
-		return HealthZKDown
-	case v.Condition == adminapi.Healthy && s.DegradedReason == "":
-		return HealthHealthy
-	}
-	return HealthDegraded
+func isZooKeeperOutage(p problem.Problem) bool {
+	return p.Kind == problem.ZooKeeperLost && p.Object == problem.OnZooKeeper
 }
 
 // isNonMember reports whether a node is neither a registered member nor in the process of joining.

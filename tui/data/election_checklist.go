@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/node/textfmt"
 	"baton/repl/election"
 )
@@ -37,10 +38,10 @@ func (s *Snapshot) Checklist() []Check {
 		return s.checklistActiveMQ()
 	}
 	l := s.LeaderNode()
-	if l != nil && l.Fresh == Fresh && l.State == StateLeader {
+	if l != nil && l.Fresh == Fresh && s.Condition.Serves() {
 		return s.checklistServing(l)
 	}
-	if l != nil && l.Fresh == Fresh && l.State == StateNoQuorum {
+	if l != nil && l.Fresh == Fresh && s.Condition == problem.Inquorate {
 		return s.checklistNoQuorum(l)
 	}
 	size := max(1, s.Quorum.Size)
@@ -105,7 +106,7 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 		{"promoted", CheckDone, l.ID + " committed its first record"},
 		{"quorum", CheckDone, fmt.Sprintf("%d of %d nodes in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))},
 	}
-	if s.Health == HealthDegraded && s.DegradedReason != "" {
+	if s.Health == HealthDegraded {
 		checks = append(checks, Check{"degraded", CheckUnknown, s.DegradedReason})
 	}
 	for i := range s.Nodes { // explain why each non-member was rejected

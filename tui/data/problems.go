@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"slices"
 
 	"baton/node/admin/adminapi"
@@ -9,35 +10,39 @@ import (
 	"baton/repl/election"
 )
 
-// findProblems returns the cluster's problems. It returns nil while a demo starts, and until the
-// first request to each node has finished.
-func (s *Snapshot) findProblems() []problem.Problem {
-	zooKeeperFailed := !s.Tree.Derived && s.Tree.Error != ""
-	if s.Launched && (s.Epoch == 0 || s.Health == HealthStarting) || len(s.Nodes) == 0 && !zooKeeperFailed {
+// healthInput returns the input of [problem.Find].
+func (s *Snapshot) healthInput() problem.Cluster {
+	c := problem.Cluster{Now: s.At, Members: s.Tree.Registered, Epoch: s.Epoch, ZooKeeperUnreachable: s.hasZooKeeperError()}
+	for i := range s.Nodes {
+		c.Nodes = append(c.Nodes, s.reportOf(&s.Nodes[i]))
+	}
+	if v := s.Tree.View; s.Tree.Up() {
+		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m election.Member) bool {
+			n := s.NodeByID(m.Node)
+			return n == nil || !n.isResponding()
+		})
+		c.Outage = election.Diagnose(v)
+	}
+	return c
+}
+
+// hasZooKeeperError reports whether the console has tried to reach ZooKeeper and failed.
+func (s *Snapshot) hasZooKeeperError() bool { return !s.Tree.Derived && s.Tree.Error != "" }
+
+// visibleProblems returns the problems to display. It returns nil while a demo starts, and until the
+// first request to each node has finished. If the console cannot query any node, it says so instead
+// of reporting an outage.
+func (s *Snapshot) visibleProblems(list []problem.Problem) []problem.Problem {
+	if s.Launched && (s.Epoch == 0 || s.Health == HealthStarting) || len(s.Nodes) == 0 && !s.hasZooKeeperError() {
 		return nil
 	}
 	if n := s.findDenyingNode(); n != nil {
 		return []problem.Problem{{Kind: problem.Configuration, Severity: problem.Critical, Object: problem.OnCluster, Label: "console", Count: 1, Cause: n.Error,
 			Action: "Restart the console with valid credentials. The cluster may still serve clients.", Command: "baton help security"}}
 	}
-	c := problem.Cluster{Now: s.At, Members: s.Tree.Registered, ZooKeeperUnreachable: zooKeeperFailed}
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		if !s.Launched && n.Fresh == Never && n.Admin != "" && n.Error == "" {
-			return nil
-		}
-		c.Nodes = append(c.Nodes, s.reportOf(n))
+	if !s.Launched && slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh == Never && n.Admin != "" && n.Error == "" }) {
+		return nil
 	}
-	if v := s.Tree.View; s.Tree.Up() && v.Exists && s.Health != HealthHealthy {
-		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m election.Member) bool {
-			n := s.NodeByID(m.Node)
-			return n == nil || !n.isResponding()
-		})
-		if outage := election.Diagnose(v); outage.Forcible {
-			c.Outage = outage.Reason
-		}
-	}
-	list := problem.Find(c)
 	if n := s.findUnreachableMember(); n != nil && len(list) > 0 && list[0].Kind == problem.QuorumLost {
 		list[0].Cause = "no node responds to this console, but " + n.ID + " is connected to ZooKeeper: " + CauseFirst(n.Error)
 		list[0].Action = "Check this host's access to the admin ports, and the console's TLS flags. The cluster may still serve clients."
@@ -74,13 +79,13 @@ func (n *Node) isResponding() bool {
 	return (n.Fresh == Fresh || n.Fresh == Stale && !n.Refused) && !n.Process.Stopped()
 }
 
+// unreachableStates holds the values of NodeReport.Unreachable other than "down".
+var unreachableStates = map[State]string{StatePaused: "paused", StateStarting: "starting", StateUnknown: "unreachable"}
+
 func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
-	r := adminapi.NodeReport{Node: n.ID, Unreachable: s.downReason(n.ID)}
-	if n.State == StateStarting {
-		r.Unreachable = "is starting"
-	}
+	r := adminapi.NodeReport{Node: n.ID, Unreachable: cmp.Or(unreachableStates[n.State], "down")}
 	if n.Member != nil {
-		r.Trouble = n.Member.Trouble
+		r.Trouble, r.DiskFault = n.Member.Trouble, n.Member.DiskFault
 	}
 	if n.isResponding() {
 		st := convertSymptomNames(n.Status, escape.ParseName)

@@ -124,18 +124,5 @@ func (d Cluster) withheldCredentialsError() error {
 	return errors.Join(errs...)
 }
 
-// DescribeZooKeeperOutage describes the effect of [Cluster.ZooKeeperErr].
-func (d Cluster) DescribeZooKeeperOutage() string {
-	if d.hasZooKeeperSession() {
-		return "ZooKeeper is unreachable from this host; failover is unavailable if the nodes lose it too"
-	}
-	return "ZooKeeper is unreachable; failover is unavailable"
-}
-
-// hasZooKeeperSession reports whether any responding node is connected to ZooKeeper.
-func (d Cluster) hasZooKeeperSession() bool {
-	return slices.ContainsFunc(d.Nodes, func(n Node) bool { return n.Err == nil && n.Status.ZooKeeper.Connected })
-}
-
 // MemberDown is the text that describes a member without a ZooKeeper session.
 const MemberDown = "is down or partitioned"

@@ -47,8 +47,7 @@ type nodeStatus struct {
 	Error  string           `json:"error,omitempty"`
 	Status *adminapi.Status `json:"status,omitempty"`
 
-	trouble     string // the problem that the node has published in ZooKeeper
-	clockOffset time.Duration
+	down bool // the member has no ZooKeeper session
 }
 
 // StatusCommand returns the command "status".
@@ -99,108 +98,72 @@ reports the cluster as degraded.`,
 	return c
 }
 
-// assessCluster computes the health of a cluster. The values "healthy", "degraded" and "no leader"
+// assessCluster presents the result of [problem.Find]. The values "healthy", "degraded" and "no leader"
 // correspond to the exit codes 0, 1 and 2.
 func assessCluster(d cli.Cluster) clusterStatus {
-	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster, Nodes: []nodeStatus{}}
+	c := problem.Cluster{Now: time.Now(), ZooKeeperUnreachable: d.ZooKeeperErr != nil}
+	if !d.WithoutZooKeeper {
+		c.Outage = election.Diagnose(d.RunningView())
+		if z := d.Snapshot.Cluster; z != nil {
+			c.Members, c.Epoch = slices.Sorted(maps.Keys(z.Members)), z.Epoch
+		}
+	}
+	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster}
+	s.Nodes, c.Nodes = listNodes(d, c.Members)
+	h := problem.Find(c)
+	if h.Condition.Serves() {
+		s.Health = string(h.Condition)
+	}
+	if h.Leader != nil {
+		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
+	}
+	s.Reason, s.Problems, s.Anonymous = h.Reason, append([]problem.Problem{}, h.Problems...), s.findAnonymousAccess()
+	return s
+}
+
+// listNodes returns a row and a report for each node and for each member that is down, sorted by ID.
+func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []adminapi.NodeReport) {
+	rows = []nodeStatus{}
 	for i, n := range d.Nodes {
-		if m := n.Member.Data; slices.ContainsFunc(d.Nodes[i+1:], func(later cli.Node) bool {
+		m := n.Member.Data
+		if slices.ContainsFunc(d.Nodes[i+1:], func(later cli.Node) bool {
 			return later.Member.Data.Node == m.Node && later.Member.Data.Admin == m.Admin
 		}) {
 			continue // a killed process's znode remains until its session expires
 		}
-		ns := nodeStatus{Node: n.Member.Data.Node, Eid: n.Member.Eid, trouble: n.Member.Data.Trouble, clockOffset: n.ClockOffset}
+		row := nodeStatus{Node: m.Node, Eid: n.Member.Eid}
+		r := adminapi.NodeReport{Node: m.Node, Trouble: m.Trouble, DiskFault: adminapi.DiskFault(m.DiskFault), ClockOffset: n.ClockOffset}
 		if n.Err != nil {
-			ns.Error = "is unreachable: " + data.CauseFirst(n.Err.Error())
+			r.Unreachable, r.Error = "unreachable", data.CauseFirst(n.Err.Error())
+			row.Error = "is unreachable: " + r.Error
 		} else {
-			ns.Status = &n.Status
+			row.Status, r.Status = &n.Status, &n.Status
 		}
-		s.Nodes = append(s.Nodes, ns)
+		rows, reports = append(rows, row), append(reports, r)
 	}
-	var members []string
-	if s.Cluster != nil && !d.WithoutZooKeeper {
-		members = slices.Sorted(maps.Keys(s.Cluster.Members))
-		for _, id := range members {
-			if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.Node == id }) {
-				s.Nodes = append(s.Nodes, nodeStatus{Node: id, Error: cli.MemberDown})
-			}
+	for _, id := range slices.Concat(members, disconnectedMembers(d)) {
+		if _, listed := d.Node(id); !listed {
+			rows = append(rows, nodeStatus{Node: id, Error: cli.MemberDown, down: true})
+			reports = append(reports, adminapi.NodeReport{Node: id, Unreachable: "down or partitioned"})
 		}
 	}
-	s.Nodes = append(s.Nodes, disconnectedMembers(d)...)
-	slices.SortStableFunc(s.Nodes, func(a, b nodeStatus) int { return strings.Compare(a.Node, b.Node) })
-	var answers []adminapi.NodeReport
-	for _, n := range s.Nodes {
-		answers = append(answers, adminapi.NodeReport{Node: n.Node, Status: n.Status, Unreachable: n.Error, Trouble: n.trouble, ClockOffset: n.clockOffset})
-	}
-	h := adminapi.AssessHealth(members, answers)
-	s.Reason = h.Reason
-	if h.Leader != nil {
-		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
-	}
-	s.Anonymous = s.findAnonymousAccess()
-	state := problem.Cluster{Now: time.Now(), Members: members, Nodes: answers, ZooKeeperUnreachable: d.ZooKeeperErr != nil}
-	if outage := election.Diagnose(d.RunningView()); !d.WithoutZooKeeper && (outage.Forcible || outage.Reason != "" && !h.Condition.Serves()) {
-		s.Reason, state.Outage = withOutage(h, answers, outage.Reason), outage.Reason
-	}
-	s.Problems = append([]problem.Problem{}, problem.Find(state)...)
-	if d.ZooKeeperErr != nil { // name the outage only once
-		s.Reason = strings.Replace(s.Reason, adminapi.NoSessionReason, d.DescribeZooKeeperOutage(), 1)
-	}
-	troubles := append(problem.DegradedReasons(s.Problems), discoveryProblems(d)...)
-	switch {
-	case h.Condition == adminapi.Healthy && len(troubles) == 0:
-		s.Health = "healthy"
-	case h.Condition.Serves():
-		s.Health = "degraded"
-	}
-	for _, trouble := range troubles {
-		if cause, _, _ := strings.Cut(trouble, "; "); !strings.Contains(s.Reason, cause) { // the nodes may word the effect differently
-			s.Reason = strings.TrimPrefix(s.Reason+"; "+trouble, "; ")
-		}
-	}
-	return s
+	slices.SortStableFunc(rows, func(a, b nodeStatus) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortStableFunc(reports, func(a, b adminapi.NodeReport) int { return strings.Compare(a.Node, b.Node) })
+	return rows, reports
 }
 
-// disconnectedMembers returns the members that the leader reports as down and that are missing from
-// d.Nodes. It returns nil if ZooKeeper was used, or if an unreachable endpoint could be one of them.
-func disconnectedMembers(d cli.Cluster) (list []nodeStatus) {
+// disconnectedMembers returns the IDs of the members that the leader reports as down. It returns nil
+// if ZooKeeper was used, or if an unreachable endpoint could be one of them.
+func disconnectedMembers(d cli.Cluster) (ids []string) {
 	if !d.WithoutZooKeeper || slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Member.Data.Node == n.Member.Data.Admin }) {
 		return nil
 	}
 	for id, why := range availabilityOf(d).Unavailable {
-		if _, listed := d.Node(id); !listed && why == adminapi.ReasonDown {
-			list = append(list, nodeStatus{Node: id, Error: cli.MemberDown})
+		if why == adminapi.ReasonDown {
+			ids = append(ids, id)
 		}
 	}
-	return list
-}
-
-// withOutage returns the reason for an unhealthy cluster, with an outage diagnosis appended. If
-// there is no leader, the list of unreachable nodes replaces the reason.
-func withOutage(h adminapi.Health, answers []adminapi.NodeReport, outage string) string {
-	if h.Leader != nil {
-		return strings.TrimPrefix(h.Reason+"; "+outage, "; ")
-	}
-	unreachable := ""
-	for _, a := range answers {
-		if a.Status == nil {
-			unreachable += a.Node + " " + a.Unreachable + "; "
-		}
-	}
-	return unreachable + outage
-}
-
-// discoveryProblems describes the errors in finding the nodes, such as a wrong published address.
-func discoveryProblems(d cli.Cluster) (list []string) {
-	if d.ZooKeeperErr != nil {
-		list = append(list, d.DescribeZooKeeperOutage())
-	}
-	for _, n := range d.Nodes {
-		if errors.Is(n.Err, cli.ErrWrongNode) {
-			list = append(list, n.Err.Error())
-		}
-	}
-	return list
+	return ids
 }
 
 func (s clusterStatus) print(w io.Writer) error {
@@ -219,7 +182,7 @@ func (s clusterStatus) print(w io.Writer) error {
 	for _, n := range s.Nodes {
 		if n.Status == nil {
 			state := "unreachable"
-			if n.Error == cli.MemberDown {
+			if n.down {
 				state = "down"
 			}
 			fmt.Fprintf(t, "%s\t?\t%s\n", n.Node, state)

@@ -66,11 +66,9 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Paused: p.State == supervisor.StatePaused, Partitioned: p.Partitioned, Status: s.Status}
 		n.Responding = n.Up && s.Err == nil && f.At.Sub(s.At) < freshFor
 		f.Nodes = append(f.Nodes, n)
-		if n.Responding && !n.Partitioned && s.Status.Role == adminapi.RoleLeader && s.Status.State == adminapi.StateServing && s.Status.Epoch >= f.Epoch {
-			f.Leader, f.Epoch = n.ID, s.Status.Epoch
-		}
 	}
 	h := cluster.EvaluateHealth(nodes, statuses)
+	f.Leader, f.Epoch = h.Leader, h.Epoch
 	f.Healthy, f.AllInSync = h.OK, h.OK && len(h.ExpectedDown) == 0
 	if l := w.cluster.Load(); l != nil {
 		f.Messages, f.Nacks, f.IdleClients = l.Summary(), l.Nacks(), l.IdleClients()
@@ -90,13 +88,13 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 func findProblems(now time.Time, nodes []lesson.Node, statuses []cluster.NodeStatus) []problem.Problem {
 	c := problem.Cluster{Now: now}
 	for i, n := range nodes {
-		report := adminapi.NodeReport{Node: n.ID, Unreachable: "is down"}
+		report := adminapi.NodeReport{Node: n.ID, Unreachable: "down"}
 		if n.Up && statuses[i].Err == nil {
 			report.Status = &statuses[i].Status
 		}
 		c.Nodes = append(c.Nodes, report)
 	}
-	return problem.Find(c)
+	return problem.Find(c).Problems
 }
 
 // queueStats returns the queue statistics of the leader, cached for freshFor/2. If the request

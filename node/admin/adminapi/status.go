@@ -50,6 +50,8 @@ type Status struct {
 	Leader string `json:"leader,omitempty"` // leader's node ID; empty if unknown
 	Epoch  uint64 `json:"epoch"`            // epoch that the node leads or follows
 	Sealed uint64 `json:"sealed"`           // highest epoch sealed on disk
+	// DiskFault is set while the node cannot store messages.
+	DiskFault DiskFault `json:"disk_fault,omitempty"`
 	// Stopping is true during a graceful shutdown.
 	Stopping bool `json:"stopping,omitempty"`
 	// Ready is the result of GET /readyz, and NotReadyReason explains a false value.
@@ -74,9 +76,6 @@ type Status struct {
 	Process   Process    `json:"process"`
 	Usage     Usage      `json:"usage"`
 	Security  Security   `json:"security"`
-	// Alarms describes the first few queues that exceed an alarm threshold. The last entry counts
-	// any remaining queues. Only the leader sets it.
-	Alarms []string `json:"alarms,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
 	// History holds the symptoms and elections that the node has observed over time.

@@ -41,12 +41,12 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 			p.Action, p.Command = "Upgrade "+s.Node+". Do not skip the batch, because it may hold confirmed messages.", ""
 			why = "a newer version wrote it"
 		}
-		if !f.health.Condition.Serves() {
-			p.Severity = Critical
+		if !f.serves() { // otherwise checkReplicas gives the reason
+			p.Severity, p.reason = Critical, s.Node+" "+h.String()
 		}
 		f.addNode(p, s.Node, "halted", fmt.Sprintf(": cannot apply the batch at position %d: %s", h.Position, why))
 	}
-	f.checkLogs(s)
+	f.checkCorruption(s)
 	f.checkCertificate(n)
 	f.checkZooKeeperPassword(s)
 	f.checkConfiguration(n)
@@ -54,22 +54,25 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 
 func (f *finder) checkDisk(n adminapi.NodeReport) {
 	// A node with a stalled disk may report through ZooKeeper only.
-	reason := n.Trouble
+	fault := n.DiskFault
 	if n.Status != nil {
-		reason += "\n" + n.Status.Reason
+		fault = cmp.Or(n.Status.DiskFault, fault)
 	}
 	space := Problem{Kind: DiskFilling, Command: command("queue list --sort bytes --top 10"), Action: "Enlarge the volume, or drain the largest queues."}
 	slow := Problem{Kind: DiskSlow, Command: command("trace"), Action: "Check the disk of " + n.Node + " and other processes that use it."}
 	switch {
-	case strings.Contains(reason, adminapi.DiskFullReason(n.Node)):
-		space.Kind, space.Severity, space.Degrades, space.reason = DiskFull, Critical, true, adminapi.DiskFullReason(n.Node)
+	case fault == adminapi.DiskFull:
+		space.Kind, space.Severity, space.Degrades, space.reason = DiskFull, Critical, true, "the disk of "+n.Node+" is full"
 		f.addNode(space, n.Node, "disk full", "; the node cannot store messages")
 		return
-	case strings.Contains(reason, adminapi.DiskStalledReason(n.Node)):
-		slow.Severity, slow.Degrades, slow.Command, slow.reason = Critical, true, "", cmp.Or(n.Trouble, adminapi.DiskStalledReason(n.Node))
+	case fault == adminapi.DiskUnresponsive:
+		slow.Severity, slow.Degrades, slow.Command, slow.reason = Critical, true, "", "the disk of "+n.Node+" is unresponsive"
+		if n.DiskFault == fault {
+			slow.reason = cmp.Or(n.Trouble, slow.reason) // names the blocked call
+		}
 		f.addNode(slow, n.Node, "disk unresponsive", "; the node cannot store messages")
 		return
-	case n.Trouble != "" && n.Status != nil && n.Status.Halt == nil && n.Trouble != n.Status.Security.Problem: // checkCertificate reports the latter
+	case n.Trouble != "" && n.Status != nil && n.Status.Halt == nil && n.Status.Security.Problem == "": // other rules report a halt and a certificate
 		f.addNode(Problem{Kind: Configuration, Degrades: true, Action: "Find the reason in the logs of " + n.Node + ".", reason: n.Node + ": " + n.Trouble}, n.Node, "unable to lead", ": "+n.Trouble)
 	}
 	s := n.Status
@@ -86,17 +89,18 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	switch hasLimit := limit.Limit != int64(p.StoreBytes+p.DiskFree); {
 	case disk.Percent() >= fillingPercent && p.DiskFree < max(ampleSpace, p.StoreBytes):
 		f.addNode(space, s.Node, "disk nearly full", fmt.Sprintf(": %d%% used, %s free", disk.Percent(), formatBytes(p.DiskFree)))
-	case hasLimit && limit.Percent() >= fillingPercent && s == f.health.Leader:
+	case hasLimit && limit.Percent() >= fillingPercent && s == f.leader:
 		space.Action = "Drain the largest queues, or raise --store-limit."
 		state, detail := "store nearly full", fmt.Sprintf(": %d%% of the %s limit used", limit.Percent(), formatBytes(uint64(limit.Limit)))
 		if limit.Used >= limit.Limit {
 			space.Severity, state, detail = Critical, "store full", detail+"; producers are blocked"
+			space.Degrades, space.reason = true, "the store has reached --store-limit; producers are blocked"
 		}
 		f.addNode(space, s.Node, state, detail)
 	}
 }
 
-func (f *finder) checkLogs(s *adminapi.Status) {
+func (f *finder) checkCorruption(s *adminapi.Status) {
 	if s.Storage == nil {
 		return
 	}
@@ -108,6 +112,12 @@ func (f *finder) checkLogs(s *adminapi.Status) {
 		}
 		f.addNode(p, s.Node, "corrupt log", ": "+why)
 	}
+}
+
+func (f *finder) checkQuarantine(s *adminapi.Status) {
+	if s.Storage == nil {
+		return
+	}
 	var names []string
 	for _, c := range s.Storage.Logs {
 		if c.Name != "log" {
@@ -118,7 +128,7 @@ func (f *finder) checkLogs(s *adminapi.Status) {
 		return
 	}
 	advice := "Keep the quarantined log until the cluster is healthy."
-	if f.health.Condition == adminapi.Healthy {
+	if f.condition() == Healthy {
 		advice = "Delete the quarantined log when you no longer need its messages."
 	}
 	f.addNode(Problem{Kind: QuarantinedLog, Action: advice + " Check the disk for errors."}, s.Node,
@@ -139,8 +149,8 @@ func (f *finder) checkCertificate(n adminapi.NodeReport) {
 	}
 	switch {
 	case sec.Problem != "":
-		if n.IsNonMember(f.Members) { // removing a member revokes its certificate
-			p.Severity, p.Degrades, p.Action = Warning, false, s.Node+" is not a member. Stop it, or install a valid certificate before you add it."
+		if f.isNonMember(n) { // removing a member revokes its certificate
+			p.Severity, p.Action = Warning, s.Node+" is not a member. Stop it, or install a valid certificate before you add it."
 		} else if left > 0 { // the reload failed
 			p.Action, p.Command = "Correct the file. The node uses its previous certificate, so do not restart it before then.", logsCommand(s.Node)
 		}
@@ -168,7 +178,7 @@ func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 }
 
 func (f *finder) checkConfiguration(n adminapi.NodeReport) {
-	s, l := n.Status, f.health.Leader
+	s, l := n.Status, f.leader
 	add := func(p Problem, text string) {
 		p.Kind, p.reason = cmp.Or(p.Kind, Configuration), text
 		f.addNode(p, s.Node, "", text)
@@ -180,7 +190,7 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 		add(Problem{Degrades: true, Action: "Correct the users file. Do not restart the node before then."},
 			s.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
 	}
-	if s.Role == adminapi.RoleRefused && (l == nil || n.IsNonMember(f.Members)) {
+	if s.Role == adminapi.RoleRefused && (l == nil || f.isNonMember(n)) {
 		add(Problem{Action: "Correct the node's configuration, or stop the node."}, s.Reason)
 	}
 	if l == nil {

@@ -16,15 +16,15 @@ const (
 	slowSyncSamples = 3
 )
 
-// FindLocal is [Find] for a node that knows only its own status. A follower reports only its own
-// problems while it is connected to a leader.
-func FindLocal(s *adminapi.Status) []Problem { return findLocal(s, lagGrace) }
+// FindLocal returns the problems that [Find] lists for a node that knows only its own status. A
+// follower reports only its own problems while it is connected to a leader.
+func FindLocal(s *adminapi.Status) []Problem { return checkLocal(s).result().Problems }
 
-func findLocal(s *adminapi.Status, grace time.Duration) []Problem {
+func checkLocal(s *adminapi.Status) *finder {
 	f := newFinder(Cluster{Now: s.Now, Nodes: []adminapi.NodeReport{{Node: s.Node, Status: s}}})
-	f.lagGrace, f.followsLeader = grace, s.Link != nil && s.Link.Connected
+	f.followsLeader = s.Link != nil && s.Link.Connected
 	f.checkCluster()
-	return f.sorted()
+	return f
 }
 
 // Syncs holds the total number and duration of a node's fsync calls.
@@ -51,7 +51,7 @@ type NodeTracker struct {
 func (t *NodeTracker) Observe(s adminapi.Status, syncs Syncs) []adminapi.Symptom {
 	s.History = &adminapi.History{}
 	var onsets []adminapi.Symptom
-	for _, p := range findLocal(&s, unknownAge) {
+	for _, p := range checkLocal(&s).sorted() {
 		x := adminapi.Symptom{Kind: string(p.Kind), Name: p.Name, Since: s.Now}
 		switch p.Kind { // one incident keeps its start time when its kind changes
 		case QuorumLost:

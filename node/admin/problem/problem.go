@@ -1,5 +1,6 @@
-// Package problem derives the list of a cluster's problems from the status of its nodes. The
-// console, baton status and the metrics all use [Find].
+// Package problem derives the health and the problems of a cluster from the status of its nodes.
+// [Find] is the only function that decides health. The console, the demo, baton status and the
+// metrics present its result.
 //
 // Some problems are visible only over time. Each node therefore passes periodic samples to a
 // tracker, and publishes the result as [adminapi.Status.History]. A caller needs only one status
@@ -17,6 +18,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
 	"baton/node/textfmt"
+	"baton/repl/election"
 )
 
 // Kind identifies the rule that found a problem. The values appear in JSON output and in metrics.
@@ -109,7 +111,8 @@ type Problem struct {
 	// Degrades is true if the cluster does not count as healthy while it has this problem.
 	Degrades bool `json:"degrades"`
 
-	reason string // sentence for DegradedReasons; empty if adminapi.Health.Reason covers the problem
+	reason string // clause for Health.Reason; empty if the rule calls explain itself
+	recent bool   // the problem counts for the condition, but is too recent to be listed
 }
 
 // Same reports whether two evaluations describe the same problem of the same object.
@@ -132,44 +135,116 @@ type Cluster struct {
 	// Nodes holds a report for each node that the caller tried to reach. Other members are judged
 	// by the leader's status.
 	Nodes []adminapi.NodeReport
-	// Outage is the reason from election.Diagnose. It explains a missing leader or quorum.
-	Outage string
+	// Epoch is the epoch in ZooKeeper; 0 if unknown. The leader of an older epoch is stale.
+	Epoch uint64
+	// Outage is the result of [election.Diagnose]. It explains a missing leader or quorum.
+	Outage election.Outage
 	// ZooKeeperUnreachable is true if the caller tried to reach ZooKeeper and failed.
 	ZooKeeperUnreachable bool
+	// ZooKeeperExpectedDown is true if ZooKeeper may be down on purpose, which is then no problem.
+	ZooKeeperExpectedDown bool
 }
 
-// Find returns the problems of a cluster, most important first. It returns nil for a healthy
-// cluster. Its cost and the length of its result do not depend on the number of queues.
-func Find(c Cluster) []Problem {
+// Condition is the overall state of a cluster.
+type Condition string
+
+// Cluster conditions. Clients are served only in Healthy and Degraded.
+const (
+	Healthy      Condition = "healthy"   // no problem degrades the cluster
+	Degraded     Condition = "degraded"  // a problem degrades the cluster
+	Promoting    Condition = "promoting" // a new leader is waiting for its quorum
+	Inquorate    Condition = "no quorum" // too few nodes are reachable, in sync or able to vote
+	Leaderless   Condition = "no leader" // no node leads, or the leader is halted
+	Undetermined Condition = "unknown"   // the addresses of the nodes are unknown
+)
+
+// Serves reports whether a leader serves clients.
+func (c Condition) Serves() bool { return c == Healthy || c == Degraded }
+
+// Health is the result of [Find].
+type Health struct {
+	Condition Condition
+	// Reason summarizes why the cluster is not healthy, on one line without control characters. It
+	// is empty if the cluster is healthy.
+	Reason string
+	Leader *adminapi.Status // leader of the newest epoch, even if it does not serve; nil if there is none
+	// Problems is sorted by importance. It omits a connected follower that has been out of sync for
+	// less than 5 s, although that follower degrades the cluster.
+	Problems []Problem
+}
+
+// Find returns the health of a cluster. Its cost and the size of its result do not depend on the
+// number of queues.
+func Find(c Cluster) Health {
 	f := newFinder(c)
 	f.checkCluster()
-	return f.sorted()
-}
-
-// DegradedReasons returns a short sentence for each problem that degrades the cluster and is not
-// part of [adminapi.Health.Reason].
-func DegradedReasons(list []Problem) (reasons []string) {
-	for _, p := range list {
-		if p.Degrades && p.reason != "" {
-			reasons = append(reasons, escape.Text(p.reason))
-		}
-	}
-	return reasons
+	return f.result()
 }
 
 // A finder holds the input and the result of one evaluation.
 type finder struct {
 	Cluster
-	health adminapi.Health
-	list   []Problem
+	leader        *adminapi.Status
+	followsLeader bool // a leader exists, although the input lacks its status
 
-	lagGrace      time.Duration // a follower that has lagged for a shorter time is not reported
-	followsLeader bool          // a leader exists, although the input lacks its status
+	unavailable Condition // why no client is served; empty if the leader serves
+	reasons     []string  // clauses of Health.Reason
+	list        []Problem
 }
 
 func newFinder(c Cluster) *finder {
-	c.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n adminapi.NodeReport) bool { return n.Status == nil && n.IsNonMember(c.Members) })
-	return &finder{Cluster: c, health: adminapi.AssessHealth(c.Members, c.Nodes), lagGrace: lagGrace}
+	f := &finder{Cluster: c}
+	f.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n adminapi.NodeReport) bool { return n.Status == nil && f.isNonMember(n) })
+	f.leader = f.findLeader()
+	return f
+}
+
+// findLeader returns the leader of the newest epoch that ZooKeeper or a member knows, or nil.
+func (f *finder) findLeader() *adminapi.Status {
+	epoch := f.Epoch
+	for s := range f.members {
+		epoch = max(epoch, s.Epoch)
+	}
+	for s := range f.members {
+		if s.Role == adminapi.RoleLeader && s.Epoch == epoch {
+			return s
+		}
+	}
+	return nil
+}
+
+// isNonMember reports whether a node is neither one of the members nor a leader, follower or
+// learner. It returns false if the members are unknown.
+func (f *finder) isNonMember(n adminapi.NodeReport) bool {
+	replicates := n.Status != nil && slices.Contains([]string{adminapi.RoleLeader, adminapi.RoleFollower, adminapi.RoleLearner}, n.Status.Role)
+	return len(f.Members) > 0 && !slices.Contains(f.Members, n.Node) && !replicates
+}
+
+// serves reports whether the leader serves clients. It is valid after checkAvailability.
+func (f *finder) serves() bool { return f.unavailable == "" }
+
+// condition returns the condition that results from the problems found so far.
+func (f *finder) condition() Condition {
+	switch {
+	case !f.serves():
+		return f.unavailable
+	case slices.ContainsFunc(f.list, func(p Problem) bool { return p.Degrades }):
+		return Degraded
+	}
+	return Healthy
+}
+
+func (f *finder) result() Health {
+	h := Health{Condition: f.condition(), Reason: escape.Text(strings.Join(f.reasons, "; ")), Leader: f.leader}
+	h.Problems = slices.DeleteFunc(f.sorted(), func(p Problem) bool { return p.recent })
+	return h
+}
+
+// explain adds a clause to Health.Reason, unless the clause is empty.
+func (f *finder) explain(reason string) {
+	if reason != "" {
+		f.reasons = append(f.reasons, reason)
+	}
 }
 
 func (f *finder) sorted() []Problem {
@@ -193,7 +268,9 @@ func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	p.Severity, p.Count = cmp.Or(p.Severity, Warning), max(p.Count, 1)
 	p.Label = cmp.Or(p.Label, escape.Name(p.Name), string(p.Object))
 	p.Cause, p.Action = escape.Text(state+detail), escape.Text(p.Action)
-	f.list = append(f.list, p)
+	if f.list = append(f.list, p); p.Degrades {
+		f.explain(p.reason)
+	}
 }
 
 const unknownAge time.Duration = -1
@@ -215,6 +292,15 @@ func (f *finder) age(kind Kind, name string) time.Duration {
 func (f *finder) statuses(yield func(*adminapi.Status) bool) {
 	for _, n := range f.Nodes {
 		if n.Status != nil && !n.ExpectedDown && !yield(n.Status) {
+			return
+		}
+	}
+}
+
+// members is like statuses, but omits non-members.
+func (f *finder) members(yield func(*adminapi.Status) bool) {
+	for _, n := range f.Nodes {
+		if n.Status != nil && !n.ExpectedDown && !f.isNonMember(n) && !yield(n.Status) {
 			return
 		}
 	}

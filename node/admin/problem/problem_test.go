@@ -11,6 +11,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/repl/election"
 )
 
 var start = time.Unix(1_800_000_000, 0)
@@ -60,7 +61,7 @@ func (c *cluster) run(seconds int, step func(second int)) []problem.Problem {
 		c.findings = c.workloadTracker.Observe(c.now, c.workload)
 		c.input.Now, c.input.Nodes = c.now, nil
 		for i, s := range []*adminapi.Status{c.n1, c.n2, c.n3} {
-			c.input.Nodes = append(c.input.Nodes, adminapi.NodeReport{Node: fmt.Sprint("n", i+1), Status: s, Unreachable: "is down"})
+			c.input.Nodes = append(c.input.Nodes, adminapi.NodeReport{Node: fmt.Sprint("n", i+1), Status: s, Unreachable: "down"})
 			if s == nil {
 				continue
 			}
@@ -77,7 +78,7 @@ func (c *cluster) run(seconds int, step func(second int)) []problem.Problem {
 			s.History = h
 		}
 	}
-	return problem.Find(c.input)
+	return problem.Find(c.input).Problems
 }
 
 func describe(list []problem.Problem) string {
@@ -141,7 +142,7 @@ func TestIncidents(t *testing.T) {
 			c.loseSync(0, adminapi.Follower{})
 		}), "WARN zookeeper-unreachable n2 | disconnected from ZooKeeper for 40s; it cannot vote | baton node logs --tail 50 n2\n" +
 			"WARN redundancy-lost n2 | disconnected from leader n1 for 40s; one more failure loses quorum | baton node logs --tail 50 n2"},
-		"full disk": {once(func(c *cluster) { c.n3.Reason = adminapi.DiskFullReason("n3") }),
+		"full disk": {once(func(c *cluster) { c.n3.DiskFault = adminapi.DiskFull }),
 			"CRIT disk-full n3 | disk full for 40s; the node cannot store messages | baton queue list --sort bytes --top 10"},
 		"filling disk": {once(func(c *cluster) { c.n3.Process = adminapi.Process{DiskTotal: 10 << 30, DiskFree: 1 << 30} }),
 			"WARN disk-filling n3 | disk nearly full for 40s: 90% used, 1.0 GiB free | baton queue list --sort bytes --top 10"},
@@ -269,13 +270,13 @@ func TestListIsBoundedAndSorted(t *testing.T) {
 	for i := range 5000 {
 		c.workload.Queues = append(c.workload.Queues, adminapi.Queue{Name: fmt.Sprintf("q%04d", i), Paused: true})
 	}
-	c.n3.Reason = adminapi.DiskFullReason("n3")
+	c.n3.DiskFault = adminapi.DiskFull
 	list := c.run(0, nil)
 	require.Len(t, list, 12)
 	require.Equal(t, problem.DiskFull, list[0].Kind)
 	require.Equal(t, "WARN queue-paused queues | 4990 more: paused | baton queue list", describe(list[11:]))
 	require.Equal(t, 4990, list[11].Count)
-	require.Equal(t, []string{"the disk of n3 is full"}, problem.DegradedReasons(list))
+	require.Equal(t, "the disk of n3 is full", problem.Find(c.input).Reason)
 }
 
 func TestOutageGivesRecoveryAdvice(t *testing.T) {
@@ -283,25 +284,15 @@ func TestOutageGivesRecoveryAdvice(t *testing.T) {
 	for _, s := range []*adminapi.Status{c.n1, c.n2, c.n3} {
 		s.Role, s.Link = adminapi.RoleElecting, nil
 	}
-	c.input.Outage = "n1 and n2 cannot vote; recover from the newest remaining log with: baton cluster recover --yes"
+	c.input.Outage = election.Outage{Cause: "n1 and n2 cannot vote", Remedy: "force a recovery; see the manual", Forcible: true}
 	list := c.run(5, nil)
 	require.Equal(t, "CRIT quorum-lost cluster | no quorum for 5s: n1 and n2 cannot vote | baton cluster recover --dry-run", describe(list))
-	require.Equal(t, "Recover from the newest remaining log with: baton cluster recover --yes.", list[0].Action)
-}
-
-func TestNodeWithoutHistory(t *testing.T) {
-	c := newCluster()
-	c.n2, c.n1.Alarms = nil, []string{"queue q has 2 messages"}
-	c.loseSync(0, adminapi.Follower{})
-	c.run(0, nil)
-	c.n1.History, c.n3.History = nil, nil
-	require.Equal(t, "WARN redundancy-lost n2 | down; one more failure loses quorum | baton member list\n"+
-		"WARN queue-alarm cluster | queue q has 2 messages | baton queue list", describe(problem.Find(c.input)))
+	require.Equal(t, "Force a recovery; see the manual.", list[0].Action)
 }
 
 func TestUnknownNodesAreNotReportedAsLostQuorum(t *testing.T) {
 	require.Equal(t, "CRIT zookeeper-unreachable zookeeper | unreachable; the node addresses are unknown, but the cluster may still serve clients | baton status",
-		describe(problem.Find(problem.Cluster{Now: start, ZooKeeperUnreachable: true})))
+		describe(problem.Find(problem.Cluster{Now: start, ZooKeeperUnreachable: true}).Problems))
 }
 
 func TestFindLocal(t *testing.T) {

@@ -60,20 +60,16 @@ var workloadKinds = map[Kind]struct {
 
 // checkWorkload reports the leader's symptoms of destinations and transactions.
 func (f *finder) checkWorkload(l *adminapi.Status) {
-	if l.History == nil { // the leader runs an older version
-		for _, text := range l.Alarms {
-			f.add(Problem{Kind: QueueAlarm, Object: OnCluster, Degrades: true, Action: "Check the queue's consumers.", Command: command("queue list")}, unknownAge, text, "")
-		}
-		return
-	}
-	for _, x := range l.History.Symptoms {
+	history := historyOf(l)
+	for _, x := range history.Symptoms {
 		if _, ok := workloadKinds[Kind(x.Kind)]; ok {
 			f.addSymptom(x, max(l.Now.Sub(x.Since), 0))
 		}
 	}
 	for _, kind := range Kinds {
-		if n, w := l.History.Omitted[string(kind)], workloadKinds[kind]; n > 0 && w.object != "" {
+		if n, w := history.Omitted[string(kind)], workloadKinds[kind]; n > 0 && w.object != "" {
 			f.add(Problem{Kind: kind, Object: w.object, Label: string(w.object) + "s", Count: n, Degrades: kind == QueueAlarm,
+				reason: fmt.Sprintf("%d more queues have alarms; see baton queue list", n),
 				Action: "List all of them.", Command: command(string(w.object) + " list")}, unknownAge, fmt.Sprintf("%d more: %s", n, w.state), "")
 		}
 	}
@@ -118,7 +114,7 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 			state, detail, p.Action = "not consumed", detail+"; "+x.Detail, "Check the consumers and their selectors."
 		}
 	case QueueAlarm:
-		p.Degrades, p.Action = true, "Check the queue's consumers."
+		p.Degrades, p.Action, p.reason = true, "Check the queue's consumers.", "queue "+p.Label+" "+x.Detail
 	case TopicBlocked:
 		detail = ": the backlog of subscriber " + x.Client + " is full"
 		p.Action, p.Command = "Speed up or disconnect the subscriber.", command("client disconnect", p.Client)

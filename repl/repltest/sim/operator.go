@@ -82,7 +82,7 @@ func (s *Sim) forceRecovery() {
 	plan := forcedRecovery{epoch: c.Epoch, log: logs[chosen], node: n, hits: n.storageFaults}
 	s.after(s.randomDelay(s.swarm.zkDelay), func() {
 		if life == s.zk.life && (v.Exists && s.zk.setCluster(c, v.Version) || !v.Exists && s.zk.createCluster(c)) {
-			s.tracef("OPERATOR forces epoch %d from %s, %+v, members %v: %s", c.Epoch, chosen, c.Forced, c.Members, election.Diagnose(v).Reason)
+			s.tracef("OPERATOR forces epoch %d from %s, %+v, members %v: %s", c.Epoch, chosen, c.Forced, c.Members, election.Diagnose(v))
 			s.check.forced, s.check.forcedEpochs = plan, append(s.check.forcedEpochs, c.Epoch)
 		}
 	})
