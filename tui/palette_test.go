@@ -62,7 +62,7 @@ func TestPaletteOpensObjects(t *testing.T) {
 		snap.Queues[i].Name = name
 	}
 	dlq := snap.Queues[0]
-	dlq.Name = "ActiveMQ.DLQ"
+	dlq.Name, dlq.DeadLetterQueue = "ActiveMQ.DLQ", true
 	snap.Queues = append(snap.Queues, dlq)
 	clip := &clipboard{}
 	m := startModel(Config{Queues: &pagetest.Queues{}, Theme: plain(), Clipboard: clip}, snap, 80, 24)

@@ -11,8 +11,7 @@ import (
 // second to keep its client history current.
 const clientsPerSecond = 1000
 
-// clientsRetry is the delay after a failed request. It is also the minimum polling interval for a
-// node that does not report changes.
+// clientsRetry is the delay after a failed request.
 const clientsRetry = time.Second
 
 // clientCursor is a poller's position in its node's client list.
@@ -26,16 +25,19 @@ type clientCursor struct {
 // refused.
 func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
 	s, cursor := p.source, &p.clients
+	if st.Clients.Revision == 0 { // the node does not serve clients
+		return
+	}
 	changes := adminapi.ConnectionChanges{Epoch: st.Epoch}
-	if st.Epoch != cursor.epoch || st.Clients.Revision == 0 || st.Clients.Revision > cursor.revision {
+	if st.Epoch != cursor.epoch || st.Clients.Revision > cursor.revision {
 		if st.State != adminapi.StateServing || st.Epoch == cursor.epoch && s.cfg.Now().Before(cursor.due) {
 			return
 		}
 		var err error
 		changes, err = p.fetchClients(ctx, st)
 		delay := time.Duration(len(changes.Connections)) * time.Second / clientsPerSecond
-		if st.Clients.Revision == 0 || err != nil {
-			delay = max(5*delay, clientsRetry)
+		if err != nil {
+			delay = clientsRetry
 		}
 		if cursor.due = s.cfg.Now().Add(delay); err != nil {
 			return
@@ -47,17 +49,12 @@ func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
 	s.mu.clients.Observe(st.Now, changes)
 }
 
-// fetchClients returns the changes since the last request, or the complete list from a node that
-// does not report changes.
+// fetchClients returns the changes since the last request.
 func (p *poller) fetchClients(ctx context.Context, st adminapi.Status) (adminapi.ConnectionChanges, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*p.source.cfg.Timeout) // the first list can be long
 	defer cancel()
 	if st.Epoch != p.clients.epoch {
 		p.clients = clientCursor{epoch: st.Epoch}
 	}
-	if st.Clients.Revision != 0 {
-		return p.client.ConnectionChanges(ctx, p.clients.revision)
-	}
-	list, err := p.client.Connections(ctx, "")
-	return adminapi.ConnectionChanges{Epoch: st.Epoch, Complete: true, Connections: list}, err
+	return p.client.ConnectionChanges(ctx, p.clients.revision)
 }

@@ -37,16 +37,10 @@ func TestClientsArePolledOnlyAfterChanges(t *testing.T) {
 		{"change", 5 * time.Second, 1, 11, 0, "/v1/clients/changes?after=10"},
 		{"no change", time.Hour, 1, 11, 0, ""},
 		{"new epoch", 0, 2, 11, 0, "/v1/clients/changes?after=0"},
-		{"older version", 0, 3, 0, 0, "/v1/clients"},
-		{"older version, too early", 0, 3, 0, 0, ""},
-		{"older version, next list", time.Second, 3, 0, 0, "/v1/clients"},
+		{"no client service", 0, 3, 0, 0, ""},
 	} {
 		now, status.Epoch, status.Clients.Revision = now.Add(step.after), step.epoch, step.revision
-		if list := make([]adminapi.Connection, step.clients); step.revision == 0 {
-			replies <- list
-		} else {
-			replies <- adminapi.ConnectionChanges{Epoch: step.epoch, Revision: step.revision, Connections: list}
-		}
+		replies <- adminapi.ConnectionChanges{Epoch: step.epoch, Revision: step.revision, Connections: make([]adminapi.Connection, step.clients)}
 		p.pollClients(t.Context(), status)
 		select {
 		case got := <-requests:

@@ -67,20 +67,11 @@ func FetchMessage(ctx context.Context, from deadletter.Browser, queue, ref strin
 	if err != nil || sequence == 0 {
 		return m, false, fmt.Errorf("invalid message reference %q", ref)
 	}
-	// Earlier releases reject BrowseWholeBody, so it is requested only if necessary.
-	for _, size := range []int{adminapi.BrowseBodyMax, adminapi.BrowseWholeBody} {
-		p, err := from.Browse(ctx, queue, adminapi.Browse{After: fmt.Sprintf("%s-%d", priority, sequence-1), Limit: 1, Body: size})
-		if err != nil && m.Truncated {
-			return m, false, fmt.Errorf("cannot read all %d bytes of message %s (older nodes return at most 64 KiB): %w", m.BodySize, ref, err)
-		}
-		if err != nil || len(p.Messages) == 0 || p.Messages[0].Ref != ref {
-			return m, false, err
-		}
-		if m = p.Messages[0]; !m.Truncated && !m.Opaque {
-			break
-		}
+	p, err := from.Browse(ctx, queue, adminapi.Browse{After: fmt.Sprintf("%s-%d", priority, sequence-1), Limit: 1, Body: adminapi.BrowseWholeBody})
+	if err != nil || len(p.Messages) == 0 || p.Messages[0].Ref != ref {
+		return m, false, err
 	}
-	return m, true, nil
+	return p.Messages[0], true, nil
 }
 
 // Pause pauses or resumes delivery from a queue.

@@ -26,6 +26,5 @@
 //
 // The stream consists of several gzip members, each of which starts with a key frame. When the file
 // approaches [Config.BytesMax], the writer deletes the oldest members. [Read] accepts a file of any
-// length, including the single-member files of older releases, and keeps the newest frames that fit
-// in 192 MiB of memory.
+// length, and keeps the newest frames that fit in 192 MiB of memory.
 package record

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLongRecordingKeepsNewestFrames reads a file in the single-member format of older releases.
 func TestLongRecordingKeepsNewestFrames(t *testing.T) {
 	const frames, memory = 6000, 2 << 20
 	var file bytes.Buffer

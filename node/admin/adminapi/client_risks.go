@@ -26,12 +26,10 @@ var riskRules = []struct {
 	{Risk{"auto-ack", "A consumer crash loses unprocessed messages.", "Use ack:client-individual, and ACK after processing."}, "",
 		func(_ Connection, a Activity) bool { return a.AutoAck }},
 	{Risk{"no-failover", "The client library will not reconnect.", "Use failover:(tcp://HOST1:PORT,...) with all nodes."}, "",
-		func(c Connection, a Activity) bool {
-			return c.Activity != nil && c.IsOpenWire() && !a.FailoverTransport
-		}},
+		func(c Connection, a Activity) bool { return c.IsOpenWire() && !a.FailoverTransport }},
 	{Risk{"no-heartbeats", "The client cannot detect a frozen leader.", "Set heart-beat:2000,2000 in CONNECT."},
 		"Set wireFormat.maxInactivityDuration=5000.",
-		func(c Connection, a Activity) bool { return c.Activity != nil && a.BrokerHeartbeatMS == 0 }},
+		func(_ Connection, a Activity) bool { return a.BrokerHeartbeatMS == 0 }},
 	{Risk{"one-way-heartbeats", "A frozen consumer keeps its messages.", "Set heart-beat:2000,2000 in CONNECT."}, "",
 		func(_ Connection, a Activity) bool {
 			return a.BrokerHeartbeatMS > 0 && !a.ClientHeartbeats && len(a.ReceivesFrom) > 0
@@ -44,12 +42,10 @@ var riskRules = []struct {
 		func(_ Connection, a Activity) bool { return a.OptimizedAck }},
 }
 
-// RiskCodes returns the codes of the client's risky settings, with the most serious first. A node
-// that does not report [Activity] reveals only the acknowledgement mode.
+// RiskCodes returns the codes of the client's risky settings, with the most serious first.
 func (c Connection) RiskCodes() (codes []string) {
-	a := c.ActivityOrEstimate()
 	for _, rule := range riskRules {
-		if rule.applies(c, a) {
+		if rule.applies(c, c.Activity) {
 			codes = append(codes, rule.Code)
 		}
 	}
@@ -79,18 +75,3 @@ func isQueue(destination string) bool { return strings.HasPrefix(destination, "/
 
 // IsOpenWire reports whether the client uses OpenWire instead of STOMP.
 func (c Connection) IsOpenWire() bool { return isOpenWire(c.Protocol) }
-
-// ActivityOrEstimate returns the connection's activity. If the node does not report it, only
-// ReceivesFrom and AutoAck are set, from the connection's consumers.
-func (c Connection) ActivityOrEstimate() (a Activity) {
-	if c.Activity != nil {
-		return *c.Activity
-	}
-	for _, x := range c.Consumers {
-		a.ReceivesFrom = append(a.ReceivesFrom, strings.Split(x.Destination, ",")...)
-		a.AutoAck = a.AutoAck || x.Ack == "auto" && !x.Browser && isQueue(x.Destination)
-	}
-	slices.Sort(a.ReceivesFrom)
-	a.ReceivesFrom = slices.Compact(a.ReceivesFrom)
-	return a
-}

@@ -34,7 +34,7 @@ type Connection struct {
 	Consumers     []Consumer `json:"consumers,omitempty"`
 	Subscriptions int        `json:"subscriptions"`
 
-	Activity *Activity `json:"activity,omitempty"` // nil if the node's version does not report it
+	Activity Activity `json:"activity"`
 }
 
 // Activity describes the settings of a client and how it has used its connection so far.

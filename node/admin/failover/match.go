@@ -18,10 +18,9 @@ const ReturnWindow = 10 * time.Minute
 // A client is one connection, or several successive connections of the same application.
 type client struct {
 	adminapi.Connection
-	activity adminapi.Activity
 	stableID string // identity that survives a reconnect; "" if the client has none
 	origin   string // protocol, login, name and host
-	settings string // heartbeat and transport settings; "" if the node does not report them
+	settings string // heartbeat and transport settings
 	identity string // equal for clients that cannot be told apart
 }
 
@@ -29,17 +28,15 @@ type client struct {
 const generatedPrefix = "ID:"
 
 func newClient(c adminapi.Connection) *client {
-	a := c.ActivityOrEstimate()
-	c.Consumers = slices.DeleteFunc(slices.Clone(c.Consumers), func(x adminapi.Consumer) bool { return x.Ack != "auto" }) // only these imply a risk
-	x := &client{Connection: c, activity: a}
+	a := c.Activity
+	c.Consumers = nil // not needed for matching
+	x := &client{Connection: c}
 	x.origin = fmt.Sprintf("%t%q%q%s", c.IsOpenWire(), c.Login, c.Name, hostOf(c.Address))
-	if c.Activity != nil {
-		x.settings = fmt.Sprint(c.Protocol, a.BrokerHeartbeatMS, a.ClientHeartbeats, a.FailoverTransport)
-	}
+	x.settings = fmt.Sprint(c.Protocol, a.BrokerHeartbeatMS, a.ClientHeartbeats, a.FailoverTransport)
 	// The failover transport keeps the generated client ID, which is as unique as the connection ID.
 	// Without that transport, the application gets new IDs when it connects again.
 	switch {
-	case c.ClientID != "" && (!x.hasGeneratedID() || a.FailoverTransport || c.Activity == nil):
+	case c.ClientID != "" && (!x.hasGeneratedID() || a.FailoverTransport):
 		x.stableID = fmt.Sprintf("client %q%q", c.Login, c.ClientID)
 	case a.FailoverTransport && a.ConnectionID != "":
 		x.stableID = "connection " + a.ConnectionID
@@ -87,9 +84,9 @@ func mergeReconnects(conns []*client) (merged []*client) {
 // continuedBy returns a client that combines c with its next connection.
 func (c client) continuedBy(next *client) *client {
 	c.Closed, c.Sent = next.Closed, c.Sent+next.Sent
-	c.activity.WithoutDedupID += next.activity.WithoutDedupID
-	c.activity.Deduplicated += next.activity.Deduplicated
-	c.activity.PossiblyRedelivered += next.activity.PossiblyRedelivered
+	c.Activity.WithoutDedupID += next.Activity.WithoutDedupID
+	c.Activity.Deduplicated += next.Activity.Deduplicated
+	c.Activity.PossiblyRedelivered += next.Activity.PossiblyRedelivered
 	return &c
 }
 
@@ -179,9 +176,9 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 // isSimilar reports whether two anonymous clients of the same origin can be the same application. A
 // consumer subscribes as soon as it connects, but a producer may be idle for any length of time.
 func isSimilar(before, after *client) bool {
-	a, b := before.activity, after.activity
+	a, b := before.Activity, after.Activity
 	switch {
-	case before.settings != "" && after.settings != "" && before.settings != after.settings:
+	case before.settings != after.settings:
 		return false
 	case len(a.ReceivesFrom)+len(b.ReceivesFrom) > 0:
 		return overlaps(a.ReceivesFrom, b.ReceivesFrom) && (len(a.SendsTo) == 0 || len(b.SendsTo) == 0 || overlaps(a.SendsTo, b.SendsTo))
@@ -192,7 +189,7 @@ func isSimilar(before, after *client) bool {
 }
 
 func sharesDestination(a, b *client) bool {
-	return overlaps(a.activity.SendsTo, b.activity.SendsTo) || overlaps(a.activity.ReceivesFrom, b.activity.ReceivesFrom)
+	return overlaps(a.Activity.SendsTo, b.Activity.SendsTo) || overlaps(a.Activity.ReceivesFrom, b.Activity.ReceivesFrom)
 }
 
 // overlaps reports whether two lists of destinations may have a common element. It returns true if
@@ -253,7 +250,7 @@ func compareBools(a, b bool) int {
 // describeClient returns the impact on a client that has not returned.
 func describeClient(c *client) ClientImpact {
 	protocol, _, _ := strings.Cut(c.Protocol, " ")
-	out := ClientImpact{Name: c.DisplayName(), Protocol: protocol, Address: c.Address, SendsTo: c.activity.SendsTo, ReceivesFrom: c.activity.ReceivesFrom,
+	out := ClientImpact{Name: c.DisplayName(), Protocol: protocol, Address: c.Address, SendsTo: c.Activity.SendsTo, ReceivesFrom: c.Activity.ReceivesFrom,
 		Risks: c.RiskCodes(), Uncertain: c.stableID == "", Resent: Count{Accuracy: NotApplicable}, Redelivered: Count{Accuracy: NotApplicable}}
 	if c.hasGeneratedID() {
 		out.Name = c.Login
@@ -262,22 +259,20 @@ func describeClient(c *client) ClientImpact {
 }
 
 func (m match) countResent() Count {
-	a, b := m.before.activity, m.after.activity
+	a, b := m.before.Activity, m.after.Activity
 	switch {
-	case m.before.Sent+m.after.Sent == 0 && m.after.Activity != nil:
+	case m.before.Sent+m.after.Sent == 0:
 		return Count{Accuracy: NotApplicable}
-	case b.Deduplicated == 0 && (m.after.Activity == nil || a.WithoutDedupID+b.WithoutDedupID > 0):
+	case b.Deduplicated == 0 && a.WithoutDedupID+b.WithoutDedupID > 0:
 		return Count{Accuracy: Unknown}
 	}
 	return Count{AtLeast, &b.Deduplicated}
 }
 
 func (m match) countRedelivered() Count {
-	switch n := m.after.activity.PossiblyRedelivered; {
-	case len(m.before.activity.ReceivesFrom)+len(m.after.activity.ReceivesFrom) == 0:
+	switch n := m.after.Activity.PossiblyRedelivered; {
+	case len(m.before.Activity.ReceivesFrom)+len(m.after.Activity.ReceivesFrom) == 0:
 		return Count{Accuracy: NotApplicable}
-	case m.after.Activity == nil:
-		return Count{Accuracy: Unknown}
 	case n == 0:
 		return Count{Exact, &n}
 	default:

@@ -23,8 +23,9 @@ var lastConnection uint64
 // connection builds a STOMP connection that opened at the given second. Each word sets a property.
 func connection(since float64, words string) adminapi.Connection {
 	lastConnection++
-	a := &adminapi.Activity{BrokerHeartbeatMS: 2000, ClientHeartbeats: true}
-	c := adminapi.Connection{ID: lastConnection, Address: fmt.Sprint("host:", lastConnection), Protocol: "STOMP 1.2", Since: second(since), Activity: a}
+	c := adminapi.Connection{ID: lastConnection, Address: fmt.Sprint("host:", lastConnection), Protocol: "STOMP 1.2", Since: second(since)}
+	a := &c.Activity
+	a.BrokerHeartbeatMS, a.ClientHeartbeats = 2000, true
 	for word := range strings.FieldsSeq(words) {
 		key, value, _ := strings.Cut(word, "=")
 		var number float64
@@ -43,7 +44,6 @@ func connection(since float64, words string) adminapi.Connection {
 			"nodedup":     func() { a.WithoutDedupID = 1 },
 			"duplicates":  func() { a.Deduplicated = uint64(number) },
 			"inherited":   func() { a.PossiblyRedelivered = uint64(number) },
-			"oldnode":     func() { c.Activity, c.Consumers = nil, []adminapi.Consumer{{Destination: "/queue/" + value}} },
 		}[key]()
 	}
 	return c
@@ -117,9 +117,6 @@ func TestMatchClients(t *testing.T) {
 		"a client that misses one leader returns to the next": {
 			[]list{{c(1, "id=slow")}, {c(150, "id=new")}, {c(201, "id=slow")}},
 			[][]string{{"slow|-|1m41|-|-"}, {"new|-|not returned|-|-"}}},
-		"counts from a node of an older version are unknown": {
-			[]list{{c(1, "from=q")}, {c(101, "oldnode=q")}, {c(201, "from=q")}},
-			[][]string{{"STOMP|from q|1.00 s ?|unknown|unknown"}, {"STOMP|from q|1.00 s ?|-|0"}}},
 		"load clients come last": {
 			[]list{{c(1, "name=load-1"), c(2, "id=app")}, {c(101, "id=app")}},
 			[][]string{{"app|-|1.00 s|-|-", "load-1|-|not returned ?|-|-"}}},

@@ -118,7 +118,7 @@ func (c *Conn) describeActivity(info *clientInfo) adminapi.Connection {
 	a := &c.activity
 	return adminapi.Connection{ID: c.number, Address: c.nc.RemoteAddr().String(), ClientID: info.clientID, Login: info.login, Name: info.name,
 		Protocol: c.describeProtocol(), Since: c.since, Sent: c.sent.Load(),
-		Activity: &adminapi.Activity{
+		Activity: adminapi.Activity{
 			ConnectionID: info.connectionID, FailoverTransport: info.failoverTransport,
 			BrokerHeartbeatMS: time.Duration(c.HeartbeatInterval.Load()).Milliseconds(), ClientHeartbeats: info.sendsHeartbeats,
 			SendsTo: a.sendsTo.sortedNames(), ReceivesFrom: a.receivesFrom.sortedNames(), AutoAck: a.autoAck.Load(), OptimizedAck: a.optimizedAck.Load(),

@@ -195,7 +195,7 @@ func (m *model) updateRows() {
 
 // searchFields returns the texts that the filter searches.
 func searchFields(c adminapi.Connection) []string {
-	fields := slices.Concat([]string{c.ClientID, c.Name, c.Login, c.Address, c.Protocol}, c.RiskCodes(), c.ActivityOrEstimate().SendsTo)
+	fields := slices.Concat([]string{c.ClientID, c.Name, c.Login, c.Address, c.Protocol}, c.RiskCodes(), c.Activity.SendsTo)
 	for _, x := range c.Consumers {
 		fields = append(fields, x.Destination)
 	}

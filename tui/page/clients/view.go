@@ -99,7 +99,7 @@ func (m *model) renderDetails(t style.Theme, w int) []string {
 	c := m.selectedClient()
 	facts := []string{"", fmt.Sprintf("  %s from %s since %s", c.Protocol, c.Address, c.Since.Format("15:04:05")),
 		fmt.Sprintf("  received %s   sent %s", component.Grouped(c.Delivered), component.Grouped(c.Sent))}
-	if a := c.Activity; a != nil && c.Sent > 0 {
+	if a := c.Activity; c.Sent > 0 {
 		if a.Unconfirmed > 0 {
 			facts[2] += " (" + component.Grouped(a.Unconfirmed) + " unconfirmed)"
 		}

@@ -112,12 +112,11 @@ func explainClient(c failover.ClientImpact, r failover.Run) (facts [][2]string) 
 	}
 	add("resent", map[failover.Accuracy]string{
 		failover.AtLeast: "The broker sees only the resends that it had already stored. It discards those copies.",
-		failover.Unknown: "The broker cannot count resends without a deduplication ID, or on a node of an older version.",
+		failover.Unknown: "The broker cannot count resends without a deduplication ID.",
 	}[c.Resent.Accuracy])
 	add("redelivered", map[failover.Accuracy]string{
-		failover.Exact:   "The client received no message from before the failover.",
-		failover.AtMost:  "The client received this many messages from before the failover. The old leader may have delivered them too.",
-		failover.Unknown: "The new leader runs an older version, which does not count redeliveries.",
+		failover.Exact:  "The client received no message from before the failover.",
+		failover.AtMost: "The client received this many messages from before the failover. The old leader may have delivered them too.",
 	}[c.Redelivered.Accuracy])
 	for _, risk := range adminapi.DescribeRisks(c.Protocol, c.Risks) {
 		add("risk", risk.Code+": "+risk.Remedy)

@@ -71,10 +71,13 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 	since := time.Date(2026, 5, 14, 9, 10, 11, 0, time.UTC)
 	return []adminapi.Connection{
 		{ID: 3, Address: "10.0.0.7:40100", Name: "shop", Protocol: "STOMP 1.2", Since: since, Sent: 91_003, InRate: 50,
-			Activity: &adminapi.Activity{SendsTo: []string{"/queue/orders"}, Unconfirmed: 91_003, WithoutDedupID: 91_003}},
+			Activity: adminapi.Activity{SendsTo: []string{"/queue/orders"}, Unconfirmed: 91_003, WithoutDedupID: 91_003}},
 		{ID: 7, Address: "10.0.0.9:51002", ClientID: "billing-2", Protocol: "STOMP 1.1", Since: since, Delivered: 4711, OutRate: 12.5, Unacked: 25, UnackedMS: 3_725_000, Unread: 70_000, Subscriptions: 7,
+			Activity:  adminapi.Activity{BrokerHeartbeatMS: 2000, ClientHeartbeats: true, ReceivesFrom: []string{"/queue/orders", "/topic/news"}},
 			Consumers: []adminapi.Consumer{{ID: "1", Destination: "/queue/orders", Ack: "individual", Prefetch: 25, Unacked: 25, Selector: "region = 'eu'"}, {Destination: "/topic/news", Ack: "auto", Prefetch: 32766}}},
-		{ID: 8, Address: "10.0.0.9:51004", Protocol: "STOMP 1.2", Since: since, Subscriptions: 1, Consumers: []adminapi.Consumer{{Destination: "/queue/orders", Ack: "auto", Prefetch: 1}}},
+		{ID: 8, Address: "10.0.0.9:51004", Protocol: "STOMP 1.2", Since: since, Subscriptions: 1,
+			Activity:  adminapi.Activity{BrokerHeartbeatMS: 2000, ClientHeartbeats: true, ReceivesFrom: []string{"/queue/orders"}, AutoAck: true},
+			Consumers: []adminapi.Consumer{{Destination: "/queue/orders", Ack: "auto", Prefetch: 1}}},
 	}, s.Err
 }
 

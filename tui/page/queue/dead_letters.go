@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -232,12 +231,8 @@ func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []st
 	return lines
 }
 
-// deadLetterName matches the conventional names of dead-letter queues, such as ActiveMQ.DLQ.
-var deadLetterName = regexp.MustCompile(`(?i)dlq|dead.?letter`)
-
 // findDeadLetterQueue returns a queue that is receiving dead letters, or else the deepest
-// dead-letter queue. It returns "" if there is neither. It also accepts conventional names, because
-// earlier versions do not mark dead-letter queues.
+// dead-letter queue. It returns "" if there is neither.
 func findDeadLetterQueue(s *data.Snapshot) (name string) {
 	if s == nil {
 		return ""
@@ -249,7 +244,7 @@ func findDeadLetterQueue(s *data.Snapshot) (name string) {
 	}
 	var depth uint64
 	for i := range s.Queues {
-		if q := &s.Queues[i]; (name == "" || q.Depth > depth) && (q.DeadLetterQueue || deadLetterName.MatchString(q.Name)) {
+		if q := &s.Queues[i]; (name == "" || q.Depth > depth) && q.DeadLetterQueue {
 			name, depth = q.Name, q.Depth
 		}
 	}

@@ -120,6 +120,7 @@ func TestFindDeadLetterQueue(t *testing.T) {
 	s := &data.Snapshot{Queues: make([]data.QueueRow, 3)}
 	require.Empty(t, findDeadLetterQueue(s))
 	s.Queues[0].Name, s.Queues[1].Name, s.Queues[2].Name = "DLQ", "ActiveMQ.DLQ", "orders"
+	s.Queues[0].DeadLetterQueue, s.Queues[1].DeadLetterQueue = true, true
 	s.Queues[1].Depth, s.Queues[2].Depth = 1, 9
 	require.Equal(t, "ActiveMQ.DLQ", findDeadLetterQueue(s))
 	s.Problems = []problem.Problem{{Kind: problem.DeadLettering, Name: "failed", Origin: "orders"}}

@@ -4,6 +4,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -271,8 +272,8 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	}
 	return p.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
 		result, err := deadletter.Browse(ctx, queues, name, request, filter)
-		schedules, _ := queues.Schedules(ctx, adminapi.ListSchedules{Queue: name}) // older leaders lack this endpoint
-		return browseMsg{name, group, result, schedules, err}
+		schedules, schedulesErr := queues.Schedules(ctx, adminapi.ListSchedules{Queue: name})
+		return browseMsg{name, group, result, schedules, cmp.Or(err, schedulesErr)}
 	})
 }
 
