@@ -63,7 +63,7 @@ func toAPIError(err error) error {
 		{errOlderMember, http.StatusConflict, "older_member"},
 		{connector.ErrNoClient, http.StatusNotFound, "no_client"},
 		{selector.ErrInvalid, http.StatusBadRequest, "bad_selector"},
-		{broker.ErrNoQueue, http.StatusNotFound, "no_queue"},
+		{broker.ErrNoQueue, http.StatusNotFound, adminapi.CodeNoQueue},
 		{broker.ErrNoSubscription, http.StatusNotFound, "no_subscription"},
 		{broker.ErrInUse, http.StatusConflict, "in_use"},
 		{broker.ErrTransaction, http.StatusConflict, "no_transaction"},

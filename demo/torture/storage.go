@@ -157,7 +157,7 @@ func (r *round) deleteQueue(ctx context.Context, name string) error {
 	for {
 		leader, err := r.c.Leader(ctx)
 		if err == nil {
-			err = deleteIfListed(ctx, &adminapi.Client{Address: r.c.AdminAddresses()[leader]}, name)
+			err = purgeAndDelete(ctx, &adminapi.Client{Address: r.c.AdminAddresses()[leader]}, name)
 		}
 		if err == nil {
 			return nil
@@ -168,13 +168,15 @@ func (r *round) deleteQueue(ctx context.Context, name string) error {
 	}
 }
 
-func deleteIfListed(ctx context.Context, leader *adminapi.Client, name string) error {
-	all, err := leader.Queues(ctx)
-	if err != nil || !slices.ContainsFunc(all, func(q adminapi.Queue) bool { return q.Name == name }) {
-		return err
+// purgeAndDelete deletes a queue, and ignores a missing one. It does not consult the queue list,
+// which can lack a queue whose first messages were just confirmed.
+func purgeAndDelete(ctx context.Context, leader *adminapi.Client, name string) error {
+	_, err := leader.Purge(ctx, name, func(adminapi.Progress) {})
+	if err == nil {
+		err = leader.DeleteQueue(ctx, name)
 	}
-	if _, err := leader.Purge(ctx, name, func(adminapi.Progress) {}); err != nil {
-		return err
+	if e, ok := errors.AsType[*adminapi.Error](err); ok && e.Code == adminapi.CodeNoQueue {
+		return nil
 	}
-	return leader.DeleteQueue(ctx, name)
+	return err
 }

@@ -261,7 +261,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || e.Code == CodeTLSRequired {
 		return nil, fmt.Errorf("%w by node at %s: %s", ErrDenied, c.Address, e.Message)
 	}
-	return nil, fmt.Errorf("node at %s: %s", c.Address, e.Message)
+	return nil, fmt.Errorf("node at %s: %w", c.Address, &e)
 }
 
 // Backup streams a backup file from the leader. The caller must close the reader, and should verify

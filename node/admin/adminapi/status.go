@@ -437,3 +437,8 @@ type Error struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
+
+func (e *Error) Error() string { return e.Message }
+
+// CodeNoQueue is the [Error] code for a queue that does not exist.
+const CodeNoQueue = "no_queue"
