@@ -163,3 +163,15 @@ func TestHeadlessConfigValidation(t *testing.T) {
 		})
 	}
 }
+
+// A restart that overtakes the kill finds no stopped node, and leaves the killed node down.
+func TestRepairWaitsForEarlierFaults(t *testing.T) {
+	longtest.Skip(t, "runs a load for seconds")
+	for _, plan := range []string{"kill-leader@100ms,restart@100ms", "stop:follower@100ms,restart@100ms"} {
+		r := runOnCluster(t, headlessConfig(t, 500*time.Millisecond, plan, ""))
+		require.NoError(t, r.Err(), plan)
+		for _, n := range r.Nodes {
+			require.False(t, n.ExpectedDown, "%s: %s is %s", plan, n.ID, n.State)
+		}
+	}
+}

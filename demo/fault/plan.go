@@ -78,6 +78,16 @@ func (f Fault) Expand() (verb, node string) {
 	return f.Name, f.Node
 }
 
+// Verb returns the description of the fault's action. It returns the zero Verb for an invalid fault.
+func (f Fault) Verb() Verb {
+	name, _ := f.Expand()
+	if slices.Contains(ZooKeeperFaultNames(), name) {
+		name = strings.TrimSuffix(name, "-zookeeper")
+	}
+	v, _ := FindVerb(name)
+	return v
+}
+
 // String returns the fault in the syntax of [ParsePlan].
 func (f Fault) String() string {
 	s := f.Name

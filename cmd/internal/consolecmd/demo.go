@@ -64,7 +64,8 @@ The STOMP ports also accept WebSocket connections from pages on localhost. Open
 http://127.0.0.1:61612/ (--base-port plus 2) for an example that runs in a browser.
 
 With --headless, the demo needs no terminal. It injects the faults in --fault and
-prints a report. The exit code is 0 only if no confirmed message was lost.
+prints a report. The exit code is 0 only if no confirmed message was lost. A repair,
+such as restart or heal, waits until the earlier faults have taken effect.
 
 A fault is written as NAME@TIME. The names are: ` + strings.Join(fault.FaultNames(), ", ") + `.
 
