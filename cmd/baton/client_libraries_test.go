@@ -117,6 +117,7 @@ func expected(nack string) []string {
 // client must find the new leader in its initial address list.
 func TestClientLibraryFeaturesSurviveFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader per client")
+	t.Parallel()
 	c := launch(t, nil)
 	for name, command := range tours {
 		t.Run(name, func(t *testing.T) {
@@ -144,6 +145,7 @@ func plain(r rune) rune {
 // except for the documented differences.
 func TestClientLibraryFeaturesOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
+	t.Parallel()
 	address, _ := activeMQ(t)
 	for name, command := range tours {
 		t.Run(name, func(t *testing.T) {

@@ -303,6 +303,7 @@ func (e example) consume(t *testing.T, c *cluster.Cluster, bodies []string, kill
 // TestClientExamples runs the producer and the consumer of each example through a leader kill.
 func TestClientExamples(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per example")
+	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T) example{
 		"Python from Debian": pythonExample,
 		"Python from PyPI":   pyPIExample,
@@ -332,6 +333,7 @@ func TestClientExamples(t *testing.T) {
 // modes that the example does not use.
 func TestSpringBoot(t *testing.T) {
 	longtest.Skip(t, "kills leaders of an application")
+	t.Parallel()
 	const kills = 3
 	e, c := springBootExample(t), launch(t, nil)
 	mode := func(transacted string) []string {

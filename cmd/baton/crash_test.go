@@ -207,6 +207,7 @@ func shortElectionTimeout(cfg *cluster.Config) { cfg.ElectionTimeout = 2 * time.
 // failover.
 func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 	longtest.Skip(t, "freezes a leader for seconds")
+	t.Parallel()
 	c := launch(t, shortElectionTimeout)
 	old := leaderOf(t, c)
 	stomp := map[string]string{}

@@ -75,6 +75,7 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 // TestJMSProgramsOnActiveMQ runs the JMS programs against ActiveMQ as the reference.
 func TestJMSProgramsOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
+	t.Parallel()
 	for _, client := range []string{"javax", "jakarta"} {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
@@ -93,6 +94,7 @@ func openWire(c *cluster.Cluster) string {
 // the leader is killed during each program.
 func TestJMSProgramsSurviveFailover(t *testing.T) {
 	longtest.Skip(t, "kills a leader per program")
+	t.Parallel()
 	for _, client := range []string{"javax", "jakarta"} {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()

@@ -101,12 +101,14 @@ func TestMigrate(t *testing.T) {
 
 func TestMigrateActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
+	t.Parallel()
 	_, there := activeMQ(t)
 	moveThereAndBack(t, there)
 }
 
 func TestMigrateActiveMQEdgeCases(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
+	t.Parallel()
 	stomp, there := activeMQ(t)
 	here := startBroker(t)
 	migrate := func(from, to string, queues ...string) outcome {

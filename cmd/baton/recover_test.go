@@ -166,6 +166,7 @@ func TestStoreRepairOfASingleNode(t *testing.T) {
 
 func TestClusterRecoversAutomaticallyFromPowerLoss(t *testing.T) {
 	longtest.Skip(t, "launches a cluster for each sync policy")
+	t.Parallel()
 	for _, policy := range []string{"local_mem", "local_disk", "remote_mem", "remote_disk", "quorum_mem", "quorum_disk"} {
 		t.Run(policy, func(t *testing.T) {
 			c := launch(t, func(cfg *cluster.Config) { cfg.Sync = policy })

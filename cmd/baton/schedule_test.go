@@ -16,6 +16,7 @@ import (
 // is dead-lettered once. A deleted schedule never fires.
 func TestSchedulesAndExpirySurviveFailovers(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
+	t.Parallel()
 	c := launch(t, nil)
 	const messages, every = 300, 20 * time.Millisecond
 	conn, err := stomptest.Dial(c.StompAddresses())

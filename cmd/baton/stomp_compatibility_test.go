@@ -15,6 +15,7 @@ import (
 // TestSTOMPCompatibilityOnBaton checks the STOMP behavior that ActiveMQ clients rely on.
 func TestSTOMPCompatibilityOnBaton(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
+	t.Parallel()
 	c := launch(t, nil)
 	address := stompOf(t, c, leaderOf(t, c))
 	for _, file := range []string{stomptest.Plain, stomptest.Consumers} {
@@ -25,6 +26,7 @@ func TestSTOMPCompatibilityOnBaton(t *testing.T) {
 // TestSTOMPCompatibilityOnActiveMQ runs the compatibility cases against ActiveMQ as the reference.
 func TestSTOMPCompatibilityOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
+	t.Parallel()
 	address, _ := activeMQ(t)
 	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Compatibility} {
 		stomptest.Run(t, stomptest.ActiveMQ, address, file)

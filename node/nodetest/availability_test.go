@@ -149,6 +149,7 @@ func TestSingleNodeCluster(t *testing.T) {
 // every later election.
 func TestUnreachableNodeIsNotReelected(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	nowhere := closedAddress(t)
 	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
 		if cfg.ID == "n3" {

@@ -54,6 +54,7 @@ func TestIndexIsDerivedFromTheLog(t *testing.T) {
 
 func TestThirdNodeJoinsLater(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	c := nodetest.New(t, nodetest.Config{})
 	c.StartNodes("n1", "n2")
 	leader := c.Healthy()
@@ -218,6 +219,7 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 
 func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	setup := func(t *testing.T, weight int) *nodetest.Cluster {
 		return nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
 			cfg.Token = "right"

@@ -32,6 +32,7 @@ func awaitNewLeader(c *nodetest.Cluster, old string) (leader string) {
 
 func TestLeaderPartitionedFromFollowers(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	for name, mode := range map[string]tcpproxy.PartitionMode{
 		"both directions are dropped":        tcpproxy.PartitionSilent,
 		"traffic to the leader is dropped":   tcpproxy.PartitionToTarget,
@@ -70,6 +71,7 @@ func TestLeaderPartitionedFromFollowers(t *testing.T) {
 // was elected, it serves again once the followers return, even without ZooKeeper.
 func TestLeaderPartitionedFromFollowersAndZooKeeper(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	c := startPartitionable(t)
 	leader := c.Healthy()
 	epoch := c.Status(leader).Epoch
@@ -106,6 +108,7 @@ func TestLeaderPartitionedFromFollowersAndZooKeeper(t *testing.T) {
 // A leader with a quorum keeps leading, even though the partitioned follower suspects it.
 func TestFollowerPartitionedFromLeader(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	for name, mode := range map[string]tcpproxy.PartitionMode{
 		"both directions are dropped":          tcpproxy.PartitionSilent,
 		"traffic from the follower is dropped": tcpproxy.PartitionToTarget,

@@ -21,6 +21,7 @@ import (
 
 func TestCertificateRevocation(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	a, dirs := issueNodeCertificates(t)
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.TLS = dirs[cfg.ID] }})
 	leader := c.Healthy()

@@ -145,6 +145,7 @@ func TestStalledLeaderDoesNotResignWithoutHealthyQuorum(t *testing.T) {
 // its store.
 func TestStopWithStalledDisk(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	var d stallableDisks
 	c := nodetest.Start(t, nodetest.Config{Edit: d.edit})
 	old := c.Healthy()

@@ -180,6 +180,7 @@ func TestSuspectTailsOnAllNodesRecoverAutomatically(t *testing.T) {
 
 func TestRestoredNodeMayStartLast(t *testing.T) {
 	skipUnlessLong(t)
+	t.Parallel()
 	source, err := store.Open(store.Config{Dir: t.TempDir()})
 	require.NoError(t, err)
 	defer source.Close()
