@@ -34,11 +34,10 @@ type Cluster struct {
 	// rollback, a retry could start or decide the epoch twice.
 	Ballot string
 
-	// These fields, together with Replicas and Members, form the [Membership]. The JSON keys are
-	// part of the format of console recordings.
-	Outgoing          Configuration `json:"Old"`
-	MembershipVersion uint64        `json:"Changed"`
-	Target            []string      `json:"Wanted"`
+	// These fields, together with Replicas and Members, form the [Membership].
+	Outgoing          Configuration
+	MembershipVersion uint64
+	Target            []string
 
 	// Restored is true if the cluster znode was recreated from a log after ZooKeeper lost it.
 	// Members may then lack earlier registrations.
