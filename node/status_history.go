@@ -125,7 +125,7 @@ func (h *historyRecorder) currentWorkload() *workloadFindings {
 // addHistory sets Status.History.
 func (h *historyRecorder) addHistory(s *adminapi.Status, elections []adminapi.Election) {
 	w := h.currentWorkload()
-	s.History = &adminapi.History{Symptoms: w.Symptoms, Omitted: w.Omitted, Elections: elections}
+	s.History = adminapi.History{Symptoms: w.Symptoms, Omitted: w.Omitted, Elections: elections}
 	if own := h.node.Load(); own != nil {
 		s.History.Symptoms = slices.Concat(*own, w.Symptoms)
 	}

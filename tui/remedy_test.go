@@ -18,7 +18,7 @@ import (
 func withSymptoms(symptoms ...adminapi.Symptom) *data.Snapshot {
 	s := tuitest.MustState("attached")
 	leader := &s.LeaderNode().Status
-	leader.History = &adminapi.History{}
+	leader.History = adminapi.History{}
 	for _, x := range symptoms {
 		x.Since = leader.Now.Add(-2 * time.Minute)
 		leader.History.Symptoms = append(leader.History.Symptoms, x)

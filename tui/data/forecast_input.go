@@ -78,7 +78,7 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 			f.Sequence, f.Weight, f.LastEpoch, f.Loss = m.Sequence+1, m.Weight, max(m.LastEpoch, 0), m.Loss
 		}
 	}
-	f.Damaged = st.Storage != nil && st.Storage.Corruption != "" && f.Replicas > 1
+	f.Damaged = st.Storage.Corruption != "" && f.Replicas > 1
 	if n.Member != nil {
 		f.UnhealthyReason = n.Member.Trouble
 	}

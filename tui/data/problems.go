@@ -100,13 +100,9 @@ func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
 // convertSymptomNames returns a copy of st with convert applied to the names in its symptoms.
 // Snapshots store these names in the reversible form of [escape.Name].
 func convertSymptomNames(st adminapi.Status, convert func(string) string) adminapi.Status {
-	if st.History == nil || len(st.History.Symptoms) == 0 {
-		return st
-	}
-	h := *st.History
-	h.Symptoms, st.History = slices.Clone(h.Symptoms), &h
-	for i := range h.Symptoms {
-		x := &h.Symptoms[i]
+	st.History.Symptoms = slices.Clone(st.History.Symptoms)
+	for i := range st.History.Symptoms {
+		x := &st.History.Symptoms[i]
 		for _, name := range []*string{&x.Name, &x.Origin, &x.Client, &x.ClientID, &x.Subscription} {
 			*name = convert(*name)
 		}

@@ -32,7 +32,7 @@ func CatchingUp() *data.Snapshot {
 	f.CatchUp = &adminapi.CatchUp{From: 0, To: position, Done: position - 146_233, Rate: 41 << 20, ETASecs: 3}
 	s.Nodes[0].Status.Quorum.Have = 2
 	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
-	s.Nodes[0].Status.History = &adminapi.History{Symptoms: []adminapi.Symptom{{Kind: string(problem.RedundancyLost), Name: "n3", Since: at.Add(-8 * time.Second)}}}
+	s.Nodes[0].Status.History = adminapi.History{Symptoms: []adminapi.Symptom{{Kind: string(problem.RedundancyLost), Name: "n3", Since: at.Add(-8 * time.Second)}}}
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
 	addEvents(s,
 		"-9s n3 console.action start n3",

@@ -125,7 +125,7 @@ func previewRecovery(ctx context.Context, at cli.Target) (p recoveryPreview, err
 	for _, n := range d.Nodes {
 		if s := n.Status; n.Err == nil {
 			p.nodes = append(p.nodes, adminapi.RecoveryNode{Node: s.Node, ClusterID: s.ClusterID, Incarnation: s.Incarnation,
-				Version: s.Version, Role: s.Role, Epoch: s.Epoch, Storage: s.Storage})
+				Version: s.Version, Role: s.Role, Epoch: s.Epoch, Storage: &s.Storage})
 		}
 	}
 	err = cli.Exit(cli.ExitUnreachable, errors.New("no node is running: start the nodes first"))
@@ -167,7 +167,7 @@ func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error)
 				if pending = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err); time.Since(began) > settleTimeout {
 					return d, pending
 				}
-			case n.Err == nil && n.Status.Storage != nil && !n.Status.Storage.Surveyed:
+			case n.Err == nil && !n.Status.Storage.Surveyed:
 				pending = fmt.Errorf("%s is still reading its logs: use a longer --timeout", id)
 			}
 		}

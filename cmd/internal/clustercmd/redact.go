@@ -52,11 +52,9 @@ func isSensitiveField(key, value string) bool {
 
 // redactStatus changes the status and the data that it points to.
 func redactStatus(s *adminapi.Status) {
-	if h := s.History; h != nil {
-		for i, x := range h.Symptoms {
-			if x.Detail != "" && slices.Contains([]problem.Kind{problem.DeadLettering, problem.TopicDropping}, problem.Kind(x.Kind)) {
-				h.Symptoms[i].Detail = redacted
-			}
+	for i, x := range s.History.Symptoms {
+		if x.Detail != "" && slices.Contains([]problem.Kind{problem.DeadLettering, problem.TopicDropping}, problem.Kind(x.Kind)) {
+			s.History.Symptoms[i].Detail = redacted
 		}
 	}
 	if h := s.Halt; h != nil {

@@ -39,7 +39,7 @@ func TestRedactLogLine(t *testing.T) {
 
 func TestRedactStatusAndEvents(t *testing.T) {
 	status := adminapi.Status{
-		History: &adminapi.History{Symptoms: []adminapi.Symptom{{Kind: string(problem.DeadLettering), Detail: "SECRET"}, {Kind: string(problem.DiskSlow), Detail: "KEPT"}}},
+		History: adminapi.History{Symptoms: []adminapi.Symptom{{Kind: string(problem.DeadLettering), Detail: "SECRET"}, {Kind: string(problem.DiskSlow), Detail: "KEPT"}}},
 		Halt:    &adminapi.Halt{Contents: []adminapi.HaltRecord{{Detail: "selector=SECRET"}}},
 		Users:   &adminapi.Users{Problem: "line 3: SECRET"},
 	}

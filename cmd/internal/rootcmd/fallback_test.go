@@ -37,7 +37,8 @@ func startFakeLeader(t *testing.T, clusterID string) *fakeLeader {
 			body = adminapi.ElectionState{Node: "n1", Cluster: &group.ClusterData{ClusterID: clusterID}}
 		case "/v1/status":
 			body = adminapi.Status{Node: "n1", ClusterID: clusterID, Role: adminapi.RoleLeader, State: adminapi.StateServing, Leader: "n1",
-				Quorum: adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true}, ZooKeeper: adminapi.ZooKeeper{Path: "/baton"}}
+				Quorum: adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true}, ZooKeeper: adminapi.ZooKeeper{Path: "/baton"},
+				Storage: adminapi.Storage{Surveyed: true}}
 		}
 		require.NoError(t, json.NewEncoder(w).Encode(body))
 	}))

@@ -68,7 +68,7 @@ type Status struct {
 	Link      *Link      `json:"link,omitempty"`      // replication link; nil unless the node is a follower
 	Peers     []Peer     `json:"peers,omitempty"`     // other nodes that this node last saw in ZooKeeper
 	Halt      *Halt      `json:"halt,omitempty"`      // nil unless the node cannot apply its log
-	Storage   *Storage   `json:"storage,omitempty"`   // the logs in the data directory
+	Storage   Storage    `json:"storage"`             // the logs in the data directory
 	Users     *Users     `json:"users,omitempty"`     // nil if authentication is disabled
 	ZooKeeper ZooKeeper  `json:"zookeeper"`
 	Clients   Clients    `json:"clients"`
@@ -79,7 +79,7 @@ type Status struct {
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
 	// History holds the symptoms and elections that the node has observed over time.
-	History *History `json:"history,omitempty"`
+	History History `json:"history"`
 }
 
 // SizeMismatch reports that a member was started with a higher --replicas than the cluster has.

@@ -217,7 +217,7 @@ func (f *finder) addNode(p Problem, node, state, detail string) {
 func (f *finder) checkElections() {
 	ages, node := map[uint64]time.Duration{}, ""
 	for s := range f.statuses {
-		for _, e := range historyOf(s).Elections {
+		for _, e := range s.History.Elections {
 			ages[e.Epoch], node = max(ages[e.Epoch], s.Now.Sub(e.At)), s.Node
 		}
 	}

@@ -79,7 +79,7 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	if s == nil {
 		return
 	}
-	for _, x := range historyOf(s).Symptoms {
+	for _, x := range s.History.Symptoms {
 		if Kind(x.Kind) == DiskSlow && x.Detail != "" {
 			f.addNode(slow, s.Node, "disk slow", ": "+x.Detail)
 		}
@@ -101,9 +101,6 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 }
 
 func (f *finder) checkCorruption(s *adminapi.Status) {
-	if s.Storage == nil {
-		return
-	}
 	if why := s.Storage.Corruption; why != "" {
 		p := Problem{Kind: CorruptLog, Degrades: s.Role == adminapi.RoleLeader, Action: "Check the disk. The node copies the log from a leader."}
 		if p.Degrades {
@@ -115,9 +112,6 @@ func (f *finder) checkCorruption(s *adminapi.Status) {
 }
 
 func (f *finder) checkQuarantine(s *adminapi.Status) {
-	if s.Storage == nil {
-		return
-	}
 	var names []string
 	for _, c := range s.Storage.Logs {
 		if c.Name != "log" {

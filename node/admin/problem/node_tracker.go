@@ -49,7 +49,7 @@ type NodeTracker struct {
 // Observe takes a periodic sample and returns the node's current symptoms. It ignores s.History.
 // The caller must not modify the result.
 func (t *NodeTracker) Observe(s adminapi.Status, syncs Syncs) []adminapi.Symptom {
-	s.History = &adminapi.History{}
+	s.History = adminapi.History{}
 	var onsets []adminapi.Symptom
 	for _, p := range checkLocal(&s).sorted() {
 		x := adminapi.Symptom{Kind: string(p.Kind), Name: p.Name, Since: s.Now}

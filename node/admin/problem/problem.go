@@ -279,7 +279,7 @@ const unknownAge time.Duration = -1
 func (f *finder) age(kind Kind, name string) time.Duration {
 	age := unknownAge
 	for s := range f.statuses {
-		for _, x := range historyOf(s).Symptoms {
+		for _, x := range s.History.Symptoms {
 			if Kind(x.Kind) == kind && x.Name == name {
 				age = max(age, s.Now.Sub(x.Since), 0)
 			}
@@ -304,11 +304,4 @@ func (f *finder) members(yield func(*adminapi.Status) bool) {
 			return
 		}
 	}
-}
-
-func historyOf(s *adminapi.Status) adminapi.History {
-	if s.History == nil {
-		return adminapi.History{}
-	}
-	return *s.History
 }

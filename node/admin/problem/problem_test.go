@@ -66,7 +66,7 @@ func (c *cluster) run(seconds int, step func(second int)) []problem.Problem {
 				continue
 			}
 			s.Now = c.now.Add(time.Hour) // durations must not depend on the caller's clock
-			h, syncs := &adminapi.History{Elections: c.elections[i].Recent}, problem.Syncs{}
+			h, syncs := adminapi.History{Elections: c.elections[i].Recent}, problem.Syncs{}
 			if s == c.n1 {
 				syncs, h.Omitted = c.syncs, c.findings.Omitted
 				for _, x := range c.findings.Symptoms {
@@ -154,7 +154,7 @@ func TestIncidents(t *testing.T) {
 			c.syncs.Count, c.syncs.Total = c.syncs.Count+4, c.syncs.Total+800*time.Millisecond
 		},
 			"WARN disk-slow n1 | disk slow for 40s: fsync takes 200 ms | baton trace"},
-		"quarantined log": {once(func(c *cluster) { c.n2.Storage = &adminapi.Storage{Logs: []adminapi.LogCopy{{Name: "damaged-1"}}} }),
+		"quarantined log": {once(func(c *cluster) { c.n2.Storage = adminapi.Storage{Logs: []adminapi.LogCopy{{Name: "damaged-1"}}} }),
 			"WARN quarantined-log n2 | quarantined log: damaged-1 in the data directory (reported for 40s) | baton node logs --tail 50 n2"},
 		"expiring certificate": {once(func(c *cluster) { c.n2.Security = adminapi.Security{TLS: true, Expires: start.Add(240 * time.Hour)} }),
 			"WARN certificate-expiry n2 | the certificate of n2 expires in 10 days (reported for 40s) | baton cert issue DIR n2"},

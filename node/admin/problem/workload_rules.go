@@ -60,7 +60,7 @@ var workloadKinds = map[Kind]struct {
 
 // checkWorkload reports the leader's symptoms of destinations and transactions.
 func (f *finder) checkWorkload(l *adminapi.Status) {
-	history := historyOf(l)
+	history := l.History
 	for _, x := range history.Symptoms {
 		if _, ok := workloadKinds[Kind(x.Kind)]; ok {
 			f.addSymptom(x, max(l.Now.Sub(x.Since), 0))

@@ -102,7 +102,7 @@ func (t *Tracker) Check(s *adminapi.Status, diskProblem bool) string {
 		return "the follower is connecting to the leader or receiving a snapshot"
 	case diskProblem:
 		return "the disk is full or unresponsive"
-	case s.Storage != nil && (s.Storage.Corruption != "" || s.Storage.LostEnd != adminapi.LogEnd{}):
+	case s.Storage.Corruption != "" || s.Storage.LostEnd != adminapi.LogEnd{}:
 		return "the log is being repaired"
 	case !t.caughtUp:
 		return "the follower is catching up with the leader"

@@ -15,7 +15,7 @@ var start = time.Unix(1e9, 0)
 const tick = 100 * time.Millisecond
 
 func followerStatus(now time.Time) *adminapi.Status {
-	return &adminapi.Status{Now: now, Role: adminapi.RoleFollower, Link: &adminapi.Link{Connected: true}, Storage: &adminapi.Storage{}}
+	return &adminapi.Status{Now: now, Role: adminapi.RoleFollower, Link: &adminapi.Link{Connected: true}}
 }
 
 // simulation feeds a Tracker with the samples of a leader that commits one byte per millisecond.
