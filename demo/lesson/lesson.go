@@ -66,12 +66,10 @@ type Check struct {
 
 // Node is the observed state of one node.
 type Node struct {
-	ID          string
-	Up          bool // the process is running and not paused
-	Paused      bool
-	Partitioned bool
-	Responding  bool
-	Status      adminapi.Status // latest status; may be stale unless Responding is true
+	ID         string
+	Up         bool // the process is running and not paused
+	Responding bool
+	Status     adminapi.Status // latest status; may be stale unless Responding is true
 }
 
 // State is a snapshot of the cluster and its load.

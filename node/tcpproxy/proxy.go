@@ -81,12 +81,12 @@ type Proxy struct {
 
 // State is a snapshot of the faults and counters of a proxy.
 type State struct {
-	Name, Addr, Target string
-	Partitioned        bool
-	Delay              time.Duration
-	Rate               float64
-	Connections        int
-	Bytes              uint64 // total bytes forwarded in both directions
+	Name        string
+	Partitioned bool
+	Delay       time.Duration
+	Rate        float64
+	Connections int
+	Bytes       uint64 // total bytes forwarded in both directions
 }
 
 // New starts a proxy. The caller must close it.
@@ -115,7 +115,7 @@ func (p *Proxy) State() State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return State{
-		Name: p.cfg.Name, Addr: p.Addr(), Target: p.cfg.Target, Partitioned: p.partitioned,
+		Name: p.cfg.Name, Partitioned: p.partitioned,
 		Delay: p.delay, Rate: p.rate, Connections: len(p.conns), Bytes: p.forwarded,
 	}
 }

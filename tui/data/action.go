@@ -40,7 +40,7 @@ func (s *Source) Do(ctx context.Context, action, node string) error {
 	}
 	if err != nil {
 		err = fmt.Errorf("%s %s: %w", action, node, err)
-		s.AddEvent(KindConsole, node, "failed: "+err.Error())
+		s.AddEvent(node, "failed: "+err.Error())
 	}
 	return err
 }

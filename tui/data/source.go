@@ -338,6 +338,6 @@ func (s *Source) hasConfiguredRoute(id string) bool {
 }
 
 // AddEvent adds an event that originates in the console to the event list.
-func (s *Source) AddEvent(kind, node, text string) {
-	s.appendEvent(adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: kind, Text: component.Clean(text)})
+func (s *Source) AddEvent(node, text string) {
+	s.appendEvent(adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: KindConsole, Text: component.Clean(text)})
 }

@@ -169,7 +169,7 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 					c.follower, c.started = fmt.Sprint("n", node), time.Now()
 					c.log = slices.Repeat([]string{fmt.Sprintf("%050d", node)}, 100)
 				})
-				src.AddEvent(data.KindConsole, "", fmt.Sprintf("%05000d", node))
+				src.AddEvent("", fmt.Sprintf("%05000d", node))
 				clocktest.Advance(20 * time.Second)
 			}
 			var stats runtime.MemStats

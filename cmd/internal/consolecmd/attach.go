@@ -63,7 +63,7 @@ func consoleError(err error) error {
 // consoleWarning returns a function that shows a warning in the console's footer and event list.
 func consoleWarning(src *data.Source, notices tui.Notices) func(error) {
 	return func(err error) {
-		src.AddEvent(data.KindConsole, "", "warning: "+err.Error())
+		src.AddEvent("", "warning: "+err.Error())
 		notices.Post(tui.Notice{Text: err.Error(), IsError: true})
 	}
 }

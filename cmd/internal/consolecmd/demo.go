@@ -337,7 +337,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		notices := tui.NewNotices()
 		warn := consoleWarning(src, notices)
 		if f.lesson == "" {
-			src.AddEvent(data.KindConsole, "", browserExampleHint(c))
+			src.AddEvent("", browserExampleHint(c))
 			notices.Post(tui.Notice{Text: browserExampleHint(c)})
 		}
 		if rec, err = f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, warn); err == nil {

@@ -63,7 +63,7 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 	nodes, statuses := w.cluster.Nodes(), w.cluster.Statuses()
 	for i, p := range nodes {
 		s := statuses[i]
-		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Paused: p.State == supervisor.StatePaused, Partitioned: p.Partitioned, Status: s.Status}
+		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Status: s.Status}
 		n.Responding = n.Up && s.Err == nil && f.At.Sub(s.At) < freshFor
 		f.Nodes = append(f.Nodes, n)
 	}
