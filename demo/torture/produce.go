@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -260,6 +261,9 @@ func (t *transaction) finish(commit bool) history.Outcome {
 	}
 	t.t.Began, t.t.Outcome = t.w.rec.now(), history.InDoubt
 	outcome, err := t.c.request(stomp.CmdCommit, nil, t.id)
+	if outcome == history.Refused { // count equal refusals of different transactions together
+		err = errors.New(strings.ReplaceAll(err.Error(), t.id.Value, "ID"))
+	}
 	t.w.endRequest(&t.t.Operation, outcome, err)
 	for _, m := range t.messages {
 		m.Sends[0].Ended, m.Sends[0].Outcome = t.t.Ended, outcome

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -70,9 +69,6 @@ type workers struct {
 	consumers   []*consumer
 }
 
-// transactionID matches the quoted ID of a transaction in an error text.
-var transactionID = regexp.MustCompile(`"t\d+"`)
-
 // endRequest records the outcome of a request. It also counts ERROR frames by message text, for up
 // to 100 distinct texts.
 func (w *workers) endRequest(op *history.Operation, outcome history.Outcome, err error) {
@@ -80,7 +76,7 @@ func (w *workers) endRequest(op *history.Operation, outcome history.Outcome, err
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if outcome == history.Refused && len(w.refusals) < 100 {
-		w.refusals[transactionID.ReplaceAllString(err.Error(), "the transaction")]++
+		w.refusals[err.Error()]++
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"baton/demo/control"
 	"baton/node/textfmt"
 	"baton/tui"
+	"baton/tui/data"
 	"baton/tui/local"
 	"baton/tui/page"
 )
@@ -54,32 +54,53 @@ func (r *Room) applyToAll(action string, notice tui.Notice, apply func(*Cluster)
 	return summary, nil
 }
 
-// clusterSpecific matches the node names and durations in which equivalent forecasts differ.
-var clusterSpecific = regexp.MustCompile(`\bn\d+\b|[\d.]+ ?(ms|s)\b`)
+// outcome holds the facts in which equivalent forecasts agree. It has no node names or durations.
+type outcome struct {
+	skipped     string // reason why the cluster refuses the fault
+	health      data.Health
+	onLeader    bool // the fault targets the leader
+	remaining   int  // number of voters after the fault
+	unavailable bool // the cluster needs an operator after the fault
+	warnings    int  // number of sentences in the forecast
+}
+
+// seatForecast is the predicted effect of a fault on one cluster.
+type seatForecast struct {
+	outcome outcome
+	text    string
+}
+
+func forecastSeat(ctx context.Context, c *Cluster, fault control.Request) seatForecast {
+	fault.DryRun = true
+	response, err := local.Controller{Source: c.Source}.Do(ctx, fault)
+	switch {
+	case err != nil:
+		return seatForecast{outcome{skipped: err.Error()}, "Skipped: " + err.Error()}
+	case len(response.Forecast) == 0:
+		return seatForecast{text: "No effect on availability is expected."}
+	}
+	s := c.Source.Snapshot()
+	o := outcome{health: s.Health, warnings: len(response.Forecast)}
+	if s.NodeByID(response.Target) != nil {
+		f := s.Forecast(response.Verb, response.Target)
+		o.onLeader, o.remaining, o.unavailable = response.Target == s.Leader, f.Remaining, f.Unavailable
+	}
+	return seatForecast{o, strings.Join(response.Forecast, " ")}
+}
 
 // Forecast predicts the effect of a fault on every cluster. It returns one paragraph per group of
 // seats with the same outcome, smallest group first. It changes nothing and performs no I/O.
 func (r *Room) Forecast(ctx context.Context, fault control.Request) []string {
 	type group struct {
-		key, text string
-		seats     []string
+		seatForecast
+		seats []string
 	}
-	fault.DryRun = true
 	all := r.occupants()
 	var groups []group
-	for i, text := range forEach(all, func(o *occupant) string {
-		switch response, err := (local.Controller{Source: o.cluster.Source}).Do(ctx, fault); {
-		case err != nil:
-			return "Skipped: " + err.Error()
-		case len(response.Forecast) > 0:
-			return strings.Join(response.Forecast, " ")
-		}
-		return "No effect on availability is expected."
-	}) {
-		key := clusterSpecific.ReplaceAllString(text, "")
-		at := slices.IndexFunc(groups, func(g group) bool { return g.key == key })
+	for i, f := range forEach(all, func(o *occupant) seatForecast { return forecastSeat(ctx, o.cluster, fault) }) {
+		at := slices.IndexFunc(groups, func(g group) bool { return g.outcome == f.outcome })
 		if at < 0 {
-			at, groups = len(groups), append(groups, group{key: key, text: text})
+			at, groups = len(groups), append(groups, group{seatForecast: f})
 		}
 		groups[at].seats = append(groups[at].seats, strconv.Itoa(all[i].seat.Number))
 	}
