@@ -15,6 +15,7 @@ import (
 	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/demo/runreport"
+	"baton/node/admin/problem"
 	"baton/node/sleep"
 )
 
@@ -208,7 +209,9 @@ func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *runrep
 	ctx, cancel := context.WithTimeout(ctx, cfg.HealthTimeout)
 	defer cancel()
 	err := c.WaitHealthy(ctx)
-	if r.Healthy = err == nil; !r.Healthy {
+	r.Healthy, r.Health = err == nil, string(problem.Healthy)
+	if !r.Healthy {
+		r.Health = string(c.Health(context.WithoutCancel(ctx)).Condition)
 		r.Problems = append(r.Problems, err.Error())
 		cancel()
 	}

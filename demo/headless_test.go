@@ -91,6 +91,7 @@ func TestHeadlessIgnoresKilledNode(t *testing.T) {
 	for _, n := range r.Nodes {
 		require.Equal(t, n.ID == "n3", n.ExpectedDown, n.ID)
 	}
+	require.Equal(t, "healthy", r.Health)
 	require.Equal(t, "exited, signal killed", r.Nodes[2].State)
 }
 

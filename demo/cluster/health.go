@@ -15,6 +15,7 @@ import (
 // Health is the result of a cluster health check.
 type Health struct {
 	OK           bool
+	Condition    problem.Condition
 	Problem      string // describes the problem if OK is false
 	Leader       string // serving leader; empty if there is none
 	Epoch        uint64
@@ -55,7 +56,7 @@ func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 		c.Nodes = append(c.Nodes, r)
 	}
 	found := problem.Find(c)
-	h.OK, h.Problem = found.Condition == problem.Healthy, found.Reason
+	h.OK, h.Condition, h.Problem = found.Condition == problem.Healthy, found.Condition, found.Reason
 	if found.Condition.Serves() {
 		h.Leader, h.Epoch = found.Leader.Node, found.Leader.Epoch
 	}

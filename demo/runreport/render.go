@@ -15,11 +15,8 @@ import (
 func (r Report) Text() string {
 	var b strings.Builder
 	b.WriteString(r.verdictText())
-	fmt.Fprintf(&b, "%s  %s to %s (%v)", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"), r.To.Sub(r.From).Round(time.Second))
-	if r.Verification == nil { // a verdict is more recent than the last poll
-		b.WriteString("  final state: " + r.Health)
-	}
-	b.WriteString("\n")
+	fmt.Fprintf(&b, "%s  %s to %s (%v)  final state: %s\n", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"),
+		r.To.Sub(r.From).Round(time.Second), r.Health)
 	for _, p := range r.Problems {
 		fmt.Fprintln(&b, "  ! "+p)
 	}

@@ -16,7 +16,9 @@ type Report struct {
 	Cluster string    `json:"cluster"`
 	From    time.Time `json:"from"`
 	To      time.Time `json:"to"`
-	Health  string    `json:"health"` // cluster health at the console's last poll
+	// Health is the final cluster health. Like [Verification.Healthy], a headless demo ignores the
+	// nodes that are expected to be down.
+	Health string `json:"health"`
 
 	*Messages     // nil if no load generator ran
 	*Verification // nil unless the run was a headless demo

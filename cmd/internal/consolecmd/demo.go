@@ -246,8 +246,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 		return cli.LaunchFailure(err)
 	}
 	// Only the console has the events, which explain the failovers and list the actions.
-	r.Cluster, r.Health = observed.Cluster, observed.Health
-	r.Failovers, r.Compared, r.Actions = observed.Failovers, observed.Compared, observed.Actions
+	r.Cluster, r.Failovers, r.Compared, r.Actions = observed.Cluster, observed.Failovers, observed.Compared, observed.Actions
 	if err := cli.Printf(cmd, r, "%s", r.Text()); err != nil && !errors.Is(err, syscall.EPIPE) {
 		return err
 	}
