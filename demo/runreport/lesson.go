@@ -3,8 +3,6 @@ package runreport
 import (
 	"fmt"
 	"strings"
-
-	"baton/node/textfmt"
 )
 
 // Lesson is the handout for a lesson: the questions, predictions, observed results and
@@ -64,17 +62,6 @@ func (s LessonStep) resultText() string {
 	return "Predicted: " + s.Guess + ". Result: " + s.Answer + "."
 }
 
-// handoutWidth is the line width of a text handout, in columns.
-const handoutWidth = 100
-
-// writeWrapped writes indented text, wrapped at handoutWidth.
-func writeWrapped(b *strings.Builder, indent, text string) {
-	for _, l := range textfmt.Wrap(text, handoutWidth-len(indent)) {
-		b.WriteString(indent + l + "\n")
-		indent = strings.Repeat(" ", len(indent))
-	}
-}
-
 // Text renders the handout as plain text.
 func (l Lesson) Text() string {
 	var b strings.Builder
@@ -83,7 +70,7 @@ func (l Lesson) Text() string {
 		fmt.Fprintf(&b, "\n  %d  %s\n", i+1, s.Title)
 		writeWrapped(&b, "     ", s.Story)
 		if s.Question != "" {
-			fmt.Fprintf(&b, "     ? %s\n", s.Question)
+			writeWrapped(&b, "     ? ", s.Question)
 		}
 		for _, c := range s.choiceLines() {
 			fmt.Fprintf(&b, "       %s\n", c)
@@ -92,7 +79,7 @@ func (l Lesson) Text() string {
 			fmt.Fprintf(&b, "     > %s\n", s.Did)
 		}
 		for _, c := range s.Showed {
-			fmt.Fprintf(&b, "     + %s\n", c)
+			writeWrapped(&b, "     + ", c)
 		}
 		for _, t := range []string{s.resultText(), s.Explanation} {
 			writeWrapped(&b, "     ", t)

@@ -11,14 +11,26 @@ import (
 	"baton/node/textfmt"
 )
 
-// Text renders the report as plain text, about 100 columns wide.
+// textWidth is the width at which a text report wraps its sentences, in columns.
+const textWidth = 80
+
+// writeWrapped writes text after a prefix, wrapped at textWidth. Further lines are indented by the
+// width of the prefix. It writes nothing if the text is empty.
+func writeWrapped(b *strings.Builder, prefix, text string) {
+	for _, l := range textfmt.Wrap(text, textWidth-len(prefix)) {
+		b.WriteString(prefix + l + "\n")
+		prefix = strings.Repeat(" ", len(prefix))
+	}
+}
+
+// Text renders the report as plain text. It does not wrap tables and commands.
 func (r Report) Text() string {
 	var b strings.Builder
 	b.WriteString(r.verdictText())
 	fmt.Fprintf(&b, "%s  %s to %s (%v)  final state: %s\n", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"),
 		r.To.Sub(r.From).Round(time.Second), r.Health)
 	for _, p := range r.Problems {
-		fmt.Fprintln(&b, "  ! "+p)
+		writeWrapped(&b, "  ! ", p)
 	}
 	if m := r.Messages; m != nil {
 		fmt.Fprintf(&b, "\nMessages\n  sent %d, confirmed %d, received %d\n  lost %d, duplicates %d, out of order %d, in doubt %d, resent %d\n",
@@ -43,11 +55,10 @@ func (r Report) Text() string {
 	if len(r.Actions) > 0 {
 		b.WriteString("\nActions\n")
 		for _, a := range r.Actions {
-			line := fmt.Sprintf("  %s  %s", a.At.Format("15:04:05.000"), a.Text)
-			if commands := strings.Join(a.repeatCommands(), "; "); commands != "" {
-				line += "   (" + commands + ")"
+			writeWrapped(&b, a.At.Format("  15:04:05.000  "), a.Text)
+			for _, command := range a.repeatCommands() {
+				fmt.Fprintf(&b, "%18s%s\n", "", command)
 			}
-			fmt.Fprintln(&b, line)
 		}
 	}
 	b.WriteString("\nFinal node states\n")
@@ -101,8 +112,11 @@ func (f Failover) Title() string {
 func (f Failover) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n  at %s\n", f.Title(), f.At.Format("15:04:05.000"))
+	const row = "  %-14s %12s %15s\n"
+	fmt.Fprintf(&b, row, "phase", "duration ms", "since fault ms")
 	for _, p := range f.Phases {
-		fmt.Fprintf(&b, "  %-14s %10s %10s   %s\n", p.Name, msText("%+.1f", p.TookMS), msText("%.1f", p.AtMS), p.Why)
+		fmt.Fprintf(&b, row, p.Name, msText("%+.1f", p.TookMS), msText("%.1f", p.AtMS))
+		writeWrapped(&b, "      ", p.Why)
 	}
 	if f.RedundantMS != nil {
 		fmt.Fprintf(&b, "  the first follower was in sync with the new leader after %.1f ms\n", *f.RedundantMS)

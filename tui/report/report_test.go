@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 
@@ -37,6 +38,9 @@ func TestReportDescribesFailover(t *testing.T) {
 	text, md := r.Text(), r.Markdown()
 	for _, want := range []string{"Failover 2: kill n1, n1 to n2, epoch 7 to 8, 93 ms", "confirmed 418203", "--fault kill:n1@14m0s"} {
 		require.Contains(t, text, want)
+	}
+	for line := range strings.Lines(text) {
+		require.LessOrEqual(t, utf8.RuneCountInString(strings.TrimSuffix(line, "\n")), 80, line)
 	}
 	require.Contains(t, md, "| suspected | +12.0 | 12.0 |")
 	b, err := json.Marshal(r)
