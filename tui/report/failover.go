@@ -10,7 +10,6 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/node/textfmt"
-	"baton/tui/component"
 	"baton/tui/data"
 )
 
@@ -71,7 +70,7 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runrep
 		}
 		var positions []string
 		for _, b := range f.Candidates {
-			positions = append(positions, b.Node+" at "+component.GroupedText(b.Position))
+			positions = append(positions, b.Node+" at "+b.Position)
 		}
 		return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.", run.Epoch, strings.Join(positions, ", "))
 	case 2:

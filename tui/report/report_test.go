@@ -30,7 +30,7 @@ func TestReportDescribesFailover(t *testing.T) {
 	require.InDelta(t, *f.TotalMS, sum, 0.5, "the phases are the whole")
 	require.Equal(t, []runreport.Ballot{{Node: "n2", Position: "1048210", LastEpoch: "7", Won: true}, {Node: "n3", Position: "1048208", LastEpoch: "7"}}, f.Candidates)
 	require.Contains(t, f.Phases[0].Why, "n2 detected the failure first")
-	require.Contains(t, f.Phases[1].Why, "n2 at 1 048 210")
+	require.Contains(t, f.Phases[1].Why, "n2 at 1048210")
 	require.Equal(t, []runreport.Action{{At: s.Events[1].At, Text: "kill n1", Command: "baton chaos kill n1", Plan: "--fault kill:n1@14m0s"}}, r.Actions)
 	require.Equal(t, runreport.ActionStats{Action: "kill", Runs: 2, BestMS: 93, MedianMS: 94.5, WorstMS: 96}, r.Compared[0])
 	require.Empty(t, r.Problems)
