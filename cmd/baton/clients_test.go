@@ -303,7 +303,6 @@ func (e example) consume(t *testing.T, c *cluster.Cluster, bodies []string, kill
 // TestClientExamples runs the producer and the consumer of each example through a leader kill.
 func TestClientExamples(t *testing.T) {
 	longtest.Skip(t, "launches a cluster per example")
-	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T) example{
 		"Python from Debian": pythonExample,
 		"Python from PyPI":   pyPIExample,
