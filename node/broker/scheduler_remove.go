@@ -34,8 +34,10 @@ type scheduleFilter struct {
 
 func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (removed int, err error) {
 	sc.b.cfg.CatchUp()
+	// The first search runs without the token, so that it does not delay deliveries. Its result is
+	// incomplete even if it is empty: a recurring message gets a new sequence number when it fires.
 	found, next, err := sc.findScheduled(pick, 0)
-	if err != nil || len(found) == 0 {
+	if err != nil {
 		return 0, err
 	}
 	select {
