@@ -226,8 +226,7 @@ func TestQueuesAreStaleAfterLeaderLoss(t *testing.T) {
 	}
 	_, wait := watch(t, cfg)
 	wait("fresh", allFresh)
-	ns[0].CloseClientConnections()
-	ns[0].Listener.Close()
+	require.NoError(t, ns[0].Config.Close()) // closes the listener first, so that no poll can reconnect
 	s := wait("down", func(s *data.Snapshot) bool { return s.NodeByID("n1").State == data.StateDown })
 	require.True(t, s.QueuesStale)
 	require.Equal(t, `evil\x1b[2J\u202e`, s.Queues[0].Name, "the last figures stay, marked")
