@@ -11,6 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/advisory"
+	"baton/node/internal/applier"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stompserver"
 	"baton/node/resolver"
@@ -32,6 +33,7 @@ type leadership struct {
 	n             *Node
 	epoch         record.Epoch
 	leader        *repl.Leader
+	admission     *applier.Admission
 	ctx           context.Context
 	cancel        context.CancelFunc
 	wg            sync.WaitGroup
@@ -74,7 +76,7 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 		cancel()
 		return err
 	}
-	l.leader = leader
+	l.leader, l.admission = leader, n.applier.NewAdmission(n.cfg.QuorumTimeout, l.isServing)
 	r.leadership = l
 	n.server.SetLeader(leader)
 	n.state.setLeadership(l)

@@ -7,6 +7,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
+	"baton/node/internal/applier"
 	"baton/repl"
 	"baton/store/record"
 )
@@ -17,15 +18,27 @@ func (l *leadership) Propose(b *record.Batch, done func(broker.Outcome)) {
 		done(broker.Outcome{End: broker.Refused, Why: err})
 		return
 	}
-	l.leader.Propose(b, func(err error) {
+	err := l.admitAndPropose(b, func(err error) {
 		if err == nil {
 			l.commits.Add(1)
 		}
 		done(outcomeOf(err))
 	})
+	if err != nil {
+		done(outcomeOf(err))
+	}
 }
 
-// outcomeOf converts an error from [repl.Leader.Propose] to the outcome that the broker expects.
+// admitAndPropose waits until the applier's backlog has room for a batch, and then proposes it. It calls
+// done only if it returns nil.
+func (l *leadership) admitAndPropose(b *record.Batch, done func(error)) error {
+	return l.admission.Admit(l.ctx, b.Work(), func() record.Position {
+		l.leader.Propose(b, done)
+		return l.n.store.Log().Positions().Append
+	})
+}
+
+// outcomeOf converts an error from admitAndPropose or its callback to the outcome that the broker expects.
 func outcomeOf(err error) broker.Outcome {
 	switch {
 	case err == nil:
@@ -34,7 +47,7 @@ func outcomeOf(err error) broker.Outcome {
 		return broker.Outcome{End: broker.InDoubt, Why: broker.ErrNoQuorum}
 	case errors.Is(err, repl.ErrFull):
 		return broker.Outcome{End: broker.Refused, Why: broker.ErrDiskFull}
-	case errors.Is(err, repl.ErrOverloaded), errors.Is(err, repl.ErrTransferring):
+	case errors.Is(err, repl.ErrOverloaded), errors.Is(err, repl.ErrTransferring), errors.Is(err, applier.ErrStalled):
 		return broker.Outcome{End: broker.Refused, Why: broker.ErrBusy}
 	case errors.Is(err, record.ErrRefused):
 		return broker.Outcome{End: broker.Refused, Why: err, Permanent: true}
@@ -49,7 +62,12 @@ func (l *leadership) proposeAndWait(b *record.Batch) error {
 		return err
 	}
 	done := make(chan error, 1)
-	l.leader.Propose(b, func(err error) { done <- err })
+	report := func(err error) { done <- err }
+	if b.Urgent() { // a skip record must pass a halted applier
+		l.leader.Propose(b, report)
+	} else if err := l.admitAndPropose(b, report); err != nil {
+		return err
+	}
 	select {
 	case err := <-done:
 		if errors.Is(err, repl.ErrStopped) {

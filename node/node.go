@@ -314,15 +314,23 @@ func (n *Node) knownCommit() record.Position {
 }
 
 // replLog wraps the log for replication. The wrapper truncates the log through the applier, so that
-// the index never refers to truncated records.
-func (n *Node) replLog() repl.Log { return truncatingLog{n.store.Log(), n.applier} }
+// the index never refers to truncated records. It also reports a follower's appends to the applier.
+func (n *Node) replLog() repl.Log { return appliedLog{n.store.Log(), n.applier} }
 
-type truncatingLog struct {
+type appliedLog struct {
 	*wal.Log
 	applier *applier.Applier
 }
 
-func (l truncatingLog) TruncateTo(to record.Position) error {
+func (l appliedLog) AppendRaw(batches []byte) (record.Position, error) {
+	end, err := l.Log.AppendRaw(batches)
+	if err == nil {
+		l.applier.Received(end, record.WorkOf(batches))
+	}
+	return end, err
+}
+
+func (l appliedLog) TruncateTo(to record.Position) error {
 	return l.applier.Truncate(to)
 }
 

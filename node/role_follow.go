@@ -26,8 +26,9 @@ func (r *role) Follow(s election.Step) bool {
 	f, err := repl.StartFollower(repl.FollowerConfig{
 		Identity: r.n.replIdentity(), Leader: s.Leader, Address: address, Epoch: s.Epoch,
 		Log: r.n.replLog(), Policy: r.n.policy, Commit: r.n.knownCommit(),
-		Applied:   func() record.Position { p, _ := r.n.store.Applied(); return p },
-		Snapshots: r.n.snapshots, ForceSnapshot: r.Self.Damaged != "",
+		Applied:    func() record.Position { p, _ := r.n.store.Applied(); return p },
+		Backlogged: r.n.applier.Backlogged,
+		Snapshots:  r.n.snapshots, ForceSnapshot: r.Self.Damaged != "",
 		Seal: r.n.store.Seal, Sealed: r.n.sealedEpoch,
 		DeadAfter: r.n.cfg.ElectionTimeout, HeartbeatInterval: r.n.cfg.ElectionTimeout / 10, AdaptiveTimeout: &r.leaderTimeout,
 		Dial:     r.n.certs.dialLeader(s.Leader, secure),

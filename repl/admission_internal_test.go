@@ -47,3 +47,16 @@ func TestAdmissionControlDoesNotDelayLargeAckBatch(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, time.Second, now.Sub(before))
 }
+
+func TestBackloggedFollowerCausesNoAdmissionControl(t *testing.T) {
+	var pe peer
+	now := time.Unix(100, 0)
+	for i := record.Position(0); !pe.trend.Throttle(); i++ { // the follower is slower than the producers
+		require.Less(t, i, record.Position(1000))
+		now = now.Add(100 * time.Millisecond)
+		pe.trend.Observe(i*(8<<20), (i+10)*(10<<20), 10<<20, now)
+	}
+	require.True(t, pe.isThrottling(now))
+	pe.backlogged = now
+	require.False(t, pe.isThrottling(now.Add(time.Second)))
+}

@@ -1,6 +1,7 @@
 package repl_test
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -53,4 +54,24 @@ func TestFollowerCatchesUpAfterFullDisk(t *testing.T) {
 		a.mustCommit("z")
 		b.follower.Stop()
 	})
+}
+
+// A follower that applies too slowly stops appending. It keeps its link and does not block commits.
+func TestBackloggedFollowerLimitsOnlyItself(t *testing.T) {
+	checkGoroutines(t)
+	a, b, c := startThreeNodes(t)
+	var backlogged atomic.Bool
+	b.follow(a, 1, func(cfg *repl.FollowerConfig) { cfg.Backlogged = backlogged.Load })
+	a.mustCommit("x")
+	eventually(t, func() bool { return b.log.Positions().Append == a.log.Positions().Append }, "it is in sync")
+	backlogged.Store(true)
+	end := b.log.Positions().Append
+	for range 10 {
+		a.mustCommit("y")
+	}
+	require.Equal(t, end, b.log.Positions().Append)
+	require.True(t, b.follower.Status().Connected)
+	backlogged.Store(false)
+	eventually(t, func() bool { return b.log.Positions().Append == a.log.Positions().Append }, "it catches up")
+	sameLogs(t, a, b, c)
 }

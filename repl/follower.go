@@ -68,6 +68,9 @@ type FollowerConfig struct {
 	ForceSnapshot bool
 	// Applied, if not nil, returns the applied position. Acks report it to the leader.
 	Applied func() record.Position
+	// Backlogged, if not nil, reports whether too many committed records are not applied yet. The
+	// follower appends nothing meanwhile, and the leader commits without it.
+	Backlogged func() bool
 	// Seal durably promises to reject all epochs below the given one. Sealed returns the highest
 	// sealed epoch without waiting for I/O.
 	Seal              func(record.Epoch) error
@@ -95,6 +98,9 @@ func (c FollowerConfig) withDefaults() FollowerConfig {
 	}
 	if c.Applied == nil {
 		c.Applied = func() record.Position { return 0 }
+	}
+	if c.Backlogged == nil {
+		c.Backlogged = func() bool { return false }
 	}
 	c.Logger = cmp.Or(c.Logger, discardLogger).With("leader", c.Leader, keyEpoch, c.Epoch)
 	return c

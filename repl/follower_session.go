@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"baton/repl/internal/accept"
@@ -30,6 +31,8 @@ type link struct {
 	conn *transport.Conn
 	stop chan struct{} // closed when the reader has stopped
 	wake chan struct{} // signals the writer that a frame is due
+
+	backlogged atomic.Bool // an append has waited for FollowerConfig.Backlogged since the last ack
 
 	// These fields are owned by the reading goroutine.
 	end          record.Position // end of the local log

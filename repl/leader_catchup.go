@@ -29,6 +29,15 @@ func (pe *peer) catchUpRange() (from, done record.Position, ok bool) {
 	return from, max(from, pe.prog.Received()), ok
 }
 
+// backlogMemory is how long a follower counts as limited by its index after it has reported a backlog.
+const backlogMemory = 10 * time.Second
+
+// isThrottling reports whether producers are delayed so that the follower can catch up. A follower that
+// applies records too slowly limits only its own intake. The caller must hold Leader.mu.
+func (pe *peer) isThrottling(now time.Time) bool {
+	return pe.trend.Throttle() && now.Sub(pe.backlogged) > backlogMemory
+}
+
 // observeCatchUps updates the trend of each follower that is behind, and turns admission control on
 // or off. The caller must hold mu.
 func (l *Leader) observeCatchUps(end record.Position, now time.Time) {
@@ -40,7 +49,7 @@ func (l *Leader) observeCatchUps(end record.Position, now time.Time) {
 		}
 		if ok {
 			pe.trend.Observe(done, end, l.mu.pacer.Floor(), now)
-			active, throttle = true, throttle || pe.trend.Throttle()
+			active, throttle = true, throttle || pe.isThrottling(now)
 		}
 	}
 	l.mu.throttling = throttle && l.mu.quorum.ok

@@ -20,8 +20,9 @@ type peer struct {
 	rtt      time.Duration  // latest round-trip time from an append to its ack
 	state    progress.State // state at the last call of updatePeer
 
-	trend     pace.Trend      // progress of the current catch-up
-	trendFrom record.Position // position at which that catch-up began
+	backlogged time.Time       // time of the last ack with wire.Ack.Backlogged
+	trend      pace.Trend      // progress of the current catch-up
+	trendFrom  record.Position // position at which that catch-up began
 }
 
 // addPeer returns the node's peer, creating it if necessary. The leader's own node is not added to

@@ -289,7 +289,9 @@ func (s *session) handleAck(a wire.Ack) error {
 		l.mu.Unlock()
 		return err
 	}
-	s.pe.applied = a.Applied
+	if s.pe.applied = a.Applied; a.Backlogged {
+		s.pe.backlogged = now
+	}
 	if s.rttEnd != 0 && s.pe.prog.Match() >= s.rttEnd {
 		s.pe.rtt, s.rttEnd = now.Sub(s.rttAt), 0
 	}

@@ -72,7 +72,7 @@ func (l *Leader) Status() LeaderStatus {
 		}
 		if from, done, ok := pe.catchUpRange(); ok {
 			f.CatchUp = &CatchUp{From: from, To: max(end, done), Done: done, Estimate: pe.trend.Estimate(),
-				Throttling: l.mu.throttling && pe.trend.Throttle()}
+				Throttling: l.mu.throttling && pe.isThrottling(now)}
 		}
 		if g := pe.outgoing; g != nil {
 			f.State, f.Connected, f.Remote = progress.CatchingUp, true, pe.remote

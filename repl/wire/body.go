@@ -93,7 +93,10 @@ type Append struct {
 }
 
 // Ack reports the follower's written, flushed and applied positions.
-type Ack struct{ Received, Flushed, Applied record.Position }
+type Ack struct {
+	Received, Flushed, Applied record.Position
+	Backlogged                 bool // since its last Ack, the follower has delayed an append to apply earlier records
+}
 
 // Heartbeat shows that the leader is alive, and carries its commit position and log end.
 type Heartbeat struct {
@@ -150,6 +153,7 @@ func (a Attach) appendTo(b []byte) []byte {
 const (
 	flagForceSnapshot = 1 // bit in the flags of an Attach
 	flagAckWrites     = 1 // bit in the flags of a Position
+	flagBacklogged    = 1 // bit in the flags of an Ack
 )
 
 func (p Position) appendTo(b []byte) []byte {
@@ -168,7 +172,11 @@ func (a Append) appendTo(b []byte) []byte {
 }
 
 func (a Ack) appendTo(b []byte) []byte {
-	return appendU64(b, uint64(a.Received), uint64(a.Flushed), uint64(a.Applied))
+	b = appendU64(b, uint64(a.Received), uint64(a.Flushed), uint64(a.Applied))
+	if a.Backlogged {
+		return append(b, flagBacklogged)
+	}
+	return append(b, 0)
 }
 
 func (h Heartbeat) appendTo(b []byte) []byte {
@@ -206,7 +214,7 @@ func (f Frame) Parse() (Body, error) {
 		a.Batches, d.b = d.b, nil
 		body = a
 	case TypeAck:
-		body = Ack{Received: d.readPosition(), Flushed: d.readPosition(), Applied: d.readPosition()}
+		body = d.readAck()
 	case TypeHeartbeat:
 		body = Heartbeat{Commit: d.readPosition(), LeaderEnd: d.readPosition(), Time: int64(d.readUint(8))}
 	case TypeHeartbeatAck:
@@ -328,6 +336,16 @@ func (d *decoder) readAttach() Attach {
 		d.err = fmt.Errorf("%w: unknown attach flags %#x", ErrBody, flags)
 	}
 	a.ForceSnapshot = flags&flagForceSnapshot != 0
+	return a
+}
+
+func (d *decoder) readAck() Ack {
+	a := Ack{Received: d.readPosition(), Flushed: d.readPosition(), Applied: d.readPosition()}
+	flags := d.readUint(1)
+	if flags&^flagBacklogged != 0 && d.err == nil {
+		d.err = fmt.Errorf("%w: unknown ack flags %#x", ErrBody, flags)
+	}
+	a.Backlogged = flags&flagBacklogged != 0
 	return a
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the protocol version that this package implements.
-const Version = 2
+const Version = 3
 
 // Size limits, in bytes unless noted.
 const (

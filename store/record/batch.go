@@ -49,6 +49,7 @@ func (r Record) Size() int { return RecordHeaderSize + len(r.Body) }
 type Batch struct {
 	buf          []byte
 	count        uint32
+	work         Work
 	hasNonUrgent bool  // the batch has a record that may not use the disk reserve
 	requiredType Type  // highest record type above BaselineType, or 0
 	err          error // validation error of the first invalid record
@@ -97,6 +98,7 @@ func (b *Batch) Add(t Type, encode func([]byte) []byte) {
 	}
 	binary.LittleEndian.PutUint32(rec[8:], recordCRC(rec))
 	b.count++
+	b.work += workOf(t, len(rec))
 	var err error
 	if t == TypeSharedBody || t.IsReference() {
 		err = b.checkShared(t, at, rec[RecordHeaderSize:])
@@ -126,6 +128,7 @@ func (b *Batch) Err() error {
 type Savepoint struct {
 	size         int
 	count        uint32
+	work         Work
 	hasNonUrgent bool
 	requiredType Type
 	err          error
@@ -134,14 +137,14 @@ type Savepoint struct {
 
 // Savepoint returns the current state of the batch.
 func (b *Batch) Savepoint() Savepoint {
-	return Savepoint{len(b.buf), b.count, b.hasNonUrgent, b.requiredType, b.err, b.shared}
+	return Savepoint{len(b.buf), b.count, b.work, b.hasNonUrgent, b.requiredType, b.err, b.shared}
 }
 
 // RollbackTo removes the records added since a savepoint of this batch. The zero Savepoint empties
 // the batch.
 func (b *Batch) RollbackTo(s Savepoint) {
 	b.buf, b.count, b.hasNonUrgent, b.requiredType, b.err = b.buf[:max(s.size, min(HeaderSize, len(b.buf)))], s.count, s.hasNonUrgent, s.requiredType, s.err
-	b.shared = s.shared
+	b.work, b.shared = s.work, s.shared
 }
 
 // Len returns the size of the batch in bytes, including its header.

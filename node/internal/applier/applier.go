@@ -2,6 +2,9 @@
 //
 // Leaders and followers use the same code, so a follower can be promoted without a replay. On a
 // leader the applier also passes each applied record to the broker.
+//
+// The package also bounds the work that awaits the applier: with [Admission] on a leader, and with
+// [Applier.Backlogged] on a follower.
 package applier
 
 import (
@@ -39,12 +42,14 @@ type Applier struct {
 
 	mu struct {
 		sync.Mutex
-		target  record.Position // commit position
-		sink    index.Sink
-		moved   chan struct{} // closed after the applier's next pass; nil if no call is waiting
-		waiting int           // number of running Wait calls
-		halt    *store.HaltError
-		err     error
+		target   record.Position // commit position
+		sink     index.Sink
+		moved    chan struct{} // closed after the applier's next pass; nil if no call is waiting
+		waiting  int           // number of running Wait calls
+		received backlog       // batches that this node has appended as a follower
+		started  time.Time     // start of the running pass; zero between passes
+		halt     *store.HaltError
+		err      error
 	}
 }
 
@@ -139,7 +144,9 @@ func (a *Applier) Wait(ctx context.Context, p record.Position) error {
 func (a *Applier) Truncate(to record.Position) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
-	a.LimitCommit(to)
+	a.mu.Lock()
+	a.mu.target, a.mu.received = min(a.mu.target, to), backlog{}
+	a.mu.Unlock()
 	return a.store.Truncate(to)
 }
 
@@ -157,7 +164,7 @@ func (a *Applier) ReplaceLog(end record.Position, f func() error) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
 	a.mu.Lock()
-	a.mu.target, a.mu.err = min(a.mu.target, end), nil
+	a.mu.target, a.mu.received, a.mu.err = min(a.mu.target, end), backlog{}, nil
 	a.mu.Unlock()
 	defer a.Wake()
 	return f()
@@ -220,6 +227,9 @@ func (a *Applier) batchDelay() time.Duration {
 
 // applyCommitted applies the available committed records, and reports whether any remain unapplied.
 func (a *Applier) applyCommitted() (behind bool, err error) {
+	a.mu.Lock()
+	a.mu.started = time.Now()
+	a.mu.Unlock()
 	a.applying.Lock()
 	a.mu.Lock()
 	target, sink := a.mu.target, a.mu.sink
@@ -235,7 +245,7 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 	}
 	a.mu.Lock()
 	was := a.mu.halt
-	a.mu.err, a.mu.halt = err, halt
+	a.mu.err, a.mu.halt, a.mu.started = err, halt, time.Time{}
 	if a.mu.moved != nil {
 		close(a.mu.moved)
 		a.mu.moved = nil
@@ -245,6 +255,17 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 		a.onHalt(halt)
 	}
 	return at < target, err
+}
+
+// Lag returns how long the applier has been working on the records that were committed when it last
+// started. It is 0 if the applier is idle.
+func (a *Applier) Lag() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.started.IsZero() {
+		return 0
+	}
+	return time.Since(a.mu.started)
 }
 
 // Times returns when this node learned of the commit of a log position, and when it applied that
