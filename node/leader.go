@@ -34,6 +34,7 @@ type leadership struct {
 	epoch         record.Epoch
 	leader        *repl.Leader
 	admission     *applier.Admission
+	earlyExpiry   atomic.Pointer[earlyExpiry] // nil if no deduplication ID has expired early
 	ctx           context.Context
 	cancel        context.CancelFunc
 	wg            sync.WaitGroup

@@ -109,7 +109,7 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.describe(),
 	}
 	s.Users, s.Storage, s.SizeMismatch = n.users.describe(), n.logs.describe(), rs.sizeMismatch
-	s.Process = n.sampler.latestSample()
+	s.Process, s.ApplyLagMS = n.sampler.latestSample(), n.applier.Lag().Milliseconds()
 	s.Peers, s.Stopping = peersOf(n.group.Snapshot(), n.cfg.ID), n.isStopping()
 	n.addPositions(&s)
 	switch {

@@ -13,6 +13,6 @@
 //	DIR/damaged-N/  quarantined log that was corrupt, rolled back or abandoned
 //	DIR/diverged/   copies of diverged batches and torn writes removed from the log
 //
-// META is a JSON object with the keys "version", "crc32c" and "meta". The version is 3. The checksum
+// META is a JSON object with the keys "version", "crc32c" and "meta". The version is 4. The checksum
 // covers the bytes of "meta". The file is replaced atomically.
 package store

@@ -17,7 +17,7 @@ import (
 
 const (
 	metaFile    = "META"
-	metaVersion = 3
+	metaVersion = 4
 	metaLimit   = 64 << 10
 )
 

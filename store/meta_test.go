@@ -24,9 +24,9 @@ func TestDecodeMeta(t *testing.T) {
 		want           error
 	}{
 		{"another sealed epoch", `"sealed":7`, `"sealed":8`, ErrMeta},
-		{"higher version", `"version":3`, `"version":4`, ErrVersion},
-		{"lower version", `"version":3`, `"version":2`, ErrVersion},
-		{"no version", `"version":3`, `"version":0`, ErrMeta},
+		{"higher version", `"version":4`, `"version":5`, ErrVersion},
+		{"lower version", `"version":4`, `"version":2`, ErrVersion},
+		{"no version", `"version":4`, `"version":0`, ErrMeta},
 		{"no meta", `"meta"`, `"mta"`, ErrMeta},
 	} {
 		_, err := ParseMeta([]byte(strings.Replace(text, c.from, c.to, 1)))

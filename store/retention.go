@@ -201,7 +201,7 @@ func (s *Store) OldestLiveSegment() (Segment, bool, error) {
 
 // ScanLive calls yield, in log order, for each applied record in [from, to) that holds a live
 // message. It stops at the first error from yield and returns it. The message shares memory with
-// the read buffer, and may be acknowledged concurrently.
+// the read buffer, and may be acknowledged concurrently. Its header list is valid only during the call.
 //
 // The scan starts at the nearest preceding base file. It returns [wal.ErrBelowStart] if the range
 // has been trimmed.

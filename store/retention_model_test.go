@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,8 +38,9 @@ type op struct {
 	queue   string
 	seq     record.Sequence // sequence of an enqueue, or 0 for other records
 	id      string
-	message string // message ID of an enqueue
-	shared  bool   // the enqueue is a reference; adjacent references share one body
+	message string          // message ID of an enqueue
+	shared  bool            // the enqueue is a reference; adjacent references share one body
+	body    record.Position // position of that body
 	acks    []record.Sequence
 	counts  []record.Redelivered
 	move    *record.Move
@@ -57,7 +59,7 @@ type queuedMessage struct {
 type queueContents struct {
 	live  map[string]map[record.Sequence]queuedMessage
 	next  map[string]record.Sequence
-	ids   map[string]record.Position // keyed by queue and deduplication ID
+	ids   map[string]record.Position
 	floor record.Sequence
 	saved int // number of duplicates dropped
 }
@@ -77,12 +79,12 @@ func (c *queueContents) apply(o op) {
 	q := c.live[o.queue]
 	switch {
 	case o.seq > 0:
-		if key := o.queue + " " + o.id; o.id != "" {
-			if c.ids[key] > 0 {
+		if send := cmp.Or(o.body, o.at); o.id != "" {
+			if first := c.ids[o.id]; first > 0 && first != send {
 				c.saved++
 				return
 			}
-			c.ids[key] = o.at
+			c.ids[o.id] = send
 		}
 		if q == nil {
 			q = map[record.Sequence]queuedMessage{}
@@ -159,9 +161,13 @@ func (k *retentionDriver) add(s *store.Store, ops []op, moves []record.Move) err
 	}
 	for i := range ops {
 		o := &ops[i]
-		if o.shared && (i == 0 || !ops[i-1].shared) {
+		if o.shared && (i == 0 || !ops[i-1].shared || ops[i-1].id != o.id) {
 			k.messages++
-			b.AddSharedBody(sharedMessage(fmt.Sprint("shared-", k.messages)))
+			m := sharedMessage(fmt.Sprint("shared-", k.messages))
+			m.DedupID, o.body = o.id, begin+record.Position(b.Len())
+			b.AddSharedBody(m)
+		} else if o.shared {
+			o.body = ops[i-1].body
 		}
 		o.at = begin + record.Position(b.Len())
 		k.encode(b, o)
@@ -244,7 +250,7 @@ func (k *retentionDriver) encode(b *record.Batch, o *op) {
 	switch {
 	case o.shared:
 		o.message = fmt.Sprint("shared-", k.messages)
-		b.AddReference(record.Reference{Queue: o.queue, DedupID: o.id, Deadline: k.rng.Int64N(3), Headers: []record.HeaderField{{Name: "to", Value: o.queue}}})
+		b.AddReference(record.Reference{Queue: o.queue, Deadline: k.rng.Int64N(3), Headers: []record.HeaderField{{Name: "to", Value: o.queue}}})
 	case o.seq > 0:
 		k.messages++
 		o.message = fmt.Sprintf("%s-%d", o.queue, k.messages)
@@ -325,6 +331,7 @@ func (k *retentionDriver) someMoves(s *store.Store) (moves []record.Move, err er
 	errEnough, n := errors.New("enough"), 0
 	err = s.ScanLive(0, noTrimLimit, func(l index.Live, e record.Enqueue) error {
 		if k.rng.IntN(4) > 0 {
+			e.Message.Headers = slices.Clone(e.Message.Headers)
 			moves = append(moves, record.Move{Sequence: l.Sequence, From: l.Position, Enqueue: e})
 		}
 		if n++; n == 12 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"syscall"
@@ -91,7 +92,7 @@ func TestRetentionCrashPoints(t *testing.T) {
 			2:  {{queue: "q2", seq: 1, id: "a"}, {queue: "q0", counts: []record.Redelivered{{Sequence: 1, Count: 3}}}},
 			4:  fanOut("", "q0", "q3", "q4", "q5"),
 			8:  fanOut("s", "q3", "q4"),
-			20: append(fanOut("s", "q4", "q5", "q6"), op{queue: "q3", acks: []record.Sequence{2}}), // a duplicate for q4
+			20: slices.Concat(fanOut("s", "q4", "q6"), fanOut("t", "q5", "q6"), []op{{queue: "q3", acks: []record.Sequence{2}}}), // "s" is a duplicate
 			24: {{queue: "q4", counts: []record.Redelivered{{Sequence: 1, Count: 2}}}, {queue: "q5", acks: []record.Sequence{1}}},
 			12: {{queue: "q2", seq: 1, id: "a"}, {queue: "q2", seq: 1, id: "b"}, {queue: "q0", deletes: true}},
 			38: {{queue: "q2", acks: []record.Sequence{1, 2}}, {queue: "q2", deletes: true}, {queue: "q2", seq: 1, id: "b"}},

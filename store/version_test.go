@@ -40,7 +40,7 @@ func TestDirectoryOfAnotherVersionIsRefusedUnchanged(t *testing.T) {
 			return os.WriteFile(filepath.Join(dir, name), change(b), 0o600)
 		}
 	}
-	otherMeta := edit("META", func(b []byte) []byte { return []byte(strings.Replace(string(b), `"version":3`, `"version":1`, 1)) })
+	otherMeta := edit("META", func(b []byte) []byte { return []byte(strings.Replace(string(b), `"version":4`, `"version":1`, 1)) })
 	corruptMeta := edit("META", func(b []byte) []byte { return b[:20] })
 	otherLog := edit(segment, func(b []byte) []byte {
 		binary.LittleEndian.PutUint32(b[8:], 1)

@@ -232,6 +232,6 @@ func TestPublishScopesDedupIDToUser(t *testing.T) {
 		c := adminapi.Client{Address: s.address, HTTP: newHTTPClient(t, adminapi.Credentials{Login: user, Password: s.passcode})}
 		_, err := c.Publish(t.Context(), "q", adminapi.Publish{Text: "x", DedupID: "1"})
 		require.NoError(t, err)
-		require.Equal(t, record.ScopeDedupID("1", user), s.operator.published.DedupID)
+		require.Equal(t, record.ScopeDedupID("1", user, "/queue/q"), s.operator.published.DedupID)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
 	"baton/store/record"
 )
 
@@ -151,8 +152,9 @@ func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
 	if u := callerOf(r).user; u != nil {
 		user = u.Name
 	}
-	m.DedupID = record.ScopeDedupID(m.DedupID, user)
-	id, err := s.cfg.Operator.Publish(r.Context(), pathName(r, "queue"), m)
+	queue := pathName(r, "queue")
+	m.DedupID = record.ScopeDedupID(m.DedupID, user, destination.Destination{Kind: destination.Queue, Name: queue}.String())
+	id, err := s.cfg.Operator.Publish(r.Context(), queue, m)
 	if err == nil {
 		auditCount(w, 1)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"baton/node/admin"
 	"baton/node/admin/adminapi"
+	"baton/store/record"
 )
 
 // fakeOperator records the arguments of its calls.
@@ -207,6 +208,7 @@ func TestMessages(t *testing.T) {
 	id, err := c.Publish(ctx, "q", want)
 	require.NoError(t, err)
 	require.Equal(t, "ID-1", id)
+	want.DedupID = record.ScopeDedupID("d", "", "/queue/q")
 	require.Equal(t, want, f.published)
 	_, err = c.Publish(ctx, "q", adminapi.Publish{Text: "a", Body: []byte("b")})
 	require.ErrorContains(t, err, "both")

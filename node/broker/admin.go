@@ -133,7 +133,8 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 }
 
 // Publish sends a message to a queue and returns its ID after the commit. Unlike [Session.Send], it
-// fails immediately if the queue or a target of its routes is full. Errors: ErrDestination,
+// fails immediately if the queue or a target of its routes is full. m.DedupID must be the result of
+// record.ScopeDedupID. Errors: ErrDestination,
 // ErrMessageSize, ErrFull, ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
 	if err := checkQueue(queue); err != nil {
@@ -313,6 +314,7 @@ func (a *Admin) DecidePrepared(ctx context.Context, id string, commit bool) erro
 	if err != nil {
 		return err
 	}
+	p.attachResource(resourceFunc(func(Outcome) { a.b.publishInMemory(p.published) }))
 	return a.b.proposeAndWait(ctx, p).Err()
 }
 

@@ -72,17 +72,11 @@ const movedSharedMax = 17 << 20
 func (w *bulkOperation) addEnqueue(to string, m record.Message) {
 	w.b.forceReserve(w.p, to, &m)
 	if !w.group.accepts(&m) {
-		w.flushGroup()
+		w.group.flush(w.p, 0)
 	}
-	w.group.add(record.Enqueue{Queue: w.b.levelFor(to, m.Priority), Message: m})
+	w.group.add(w.b.levelFor(to, m.Priority), &m)
 	if recordSize(&m) > movedSharedMax {
-		w.flushGroup()
-	}
-}
-
-func (w *bulkOperation) flushGroup() {
-	if copies := w.group.take(); len(copies) > 0 {
-		w.p.addCopies(copies, 0)
+		w.group.flush(w.p, 0)
 	}
 }
 
@@ -92,7 +86,7 @@ func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	if w.count == 0 {
 		return nil
 	}
-	w.flushGroup()
+	w.group.flush(w.p, 0)
 	for priority, seqs := range w.acks {
 		w.p.addRecord(record.TypeAck, record.Ack{Queue: w.levelName(priority), Sequences: seqs}.AppendTo, 64+6*w.count)
 	}

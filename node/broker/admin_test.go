@@ -210,8 +210,8 @@ func TestMove(t *testing.T) {
 	require.Equal(t, uint64(3), p.Done)
 	require.Equal(t, []string{"1", "3", "4", "5", "6"}, texts(browse(t, b, "a", 10)))
 
-	// Deduplication does not drop a moved message whose ID already exists in the target queue.
-	_, err = b.Admin().Publish(context.Background(), "b", dead("", "1"))
+	// Deduplication does not drop a moved message whose ID was also sent to the target queue.
+	_, err = b.Admin().Publish(context.Background(), "b", record.Message{Priority: 4, Body: []byte("1"), DedupID: record.ScopeDedupID("1", "", "/queue/b")})
 	require.NoError(t, err)
 	p, err = b.Admin().Move(context.Background(), "a", "b", []string{"4-1"}, nil)
 	require.NoError(t, err)

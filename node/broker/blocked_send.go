@@ -20,6 +20,7 @@ type blockedSends struct {
 
 	mu        sync.Mutex
 	items     []*blockedSend
+	places    map[string]int // number of items, by order key
 	bytes     int
 	fullSince time.Time // when the buffer became full; zero if it is not full
 	running   bool
@@ -37,7 +38,7 @@ type blockedSend struct {
 	until     time.Time // deadline for waiting on a full queue or store
 	since     time.Time // time at which the send was blocked
 	waiter    *waiter   // the send's entry in a slow subscriber's wait list
-	bytesHeld int       // buffered size in bytes
+	bytesHeld int       // buffered size in bytes, with CopyBytes for each further destination
 	// needsStore is true if a full queue or a full store can block the send.
 	needsStore bool
 }
@@ -56,9 +57,22 @@ func (p *blockedSends) hasItems() bool { return p.count.Load() > 0 }
 func (p *blockedSends) blocksAny(places []string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.items, func(x *blockedSend) bool {
-		return slices.ContainsFunc(places, func(place string) bool { return slices.Contains(x.orderKeys, place) })
-	})
+	return slices.ContainsFunc(places, func(place string) bool { return p.places[place] > 0 })
+}
+
+// countPlaces adds a send to p.places, or removes it if `by` is -1. The caller holds p.mu.
+func (p *blockedSends) countPlaces(x *blockedSend, by int) {
+	if p.places == nil {
+		p.places = map[string]int{}
+	}
+	for _, place := range x.orderKeys {
+		if p.places[place] += by; p.places[place] == 0 {
+			delete(p.places, place)
+		}
+	}
+	if len(p.places) == 0 {
+		p.places = nil // a map never shrinks
+	}
 }
 
 func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
@@ -69,7 +83,7 @@ func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
 // If the connection's own acks could unblock the send, the wait is limited to blockGrace. The send
 // is rejected if that wait times out or Config.WaitingBytes is exceeded. Error: ErrClosed.
 func (p *blockedSends) addSend(x *blockedSend) error {
-	x.bytesHeld, x.since, x.waiter = x.size(), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
+	x.bytesHeld, x.since, x.waiter = x.size()+CopyBytes*max(len(x.orderKeys)-1, 0), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
 	acks, acksTopic := p.s.hasAckingConsumers()
 	needsStore := func(x *blockedSend) bool { return x.needsStore }
 	x.needsStore = len(x.rooms) > 0 || x.batch != nil && p.s.b.cfg.StoreBytes > 0
@@ -94,6 +108,7 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 		return nil
 	}
 	p.items = append(p.items, x)
+	p.countPlaces(x, +1)
 	p.bytes += x.bytesHeld
 	p.count.Add(1)
 	sleep.Wake(p.wake) // runRetries must register the new send with its queues
@@ -153,6 +168,7 @@ func (p *blockedSends) removeSend(x *blockedSend) {
 	p.s.b.waiting.Add(int64(-x.bytesHeld))
 	i := slices.Index(p.items, x)
 	p.items = slices.Delete(slices.Clone(p.items), i, i+1) // runRetries is iterating over the old slice
+	p.countPlaces(x, -1)
 	p.bytes -= x.bytesHeld
 	p.fullSince = time.Time{}
 	p.count.Add(-1)

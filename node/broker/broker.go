@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"baton/node/broker/advisory"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
@@ -42,6 +44,7 @@ type Broker struct {
 	cancel context.CancelFunc
 
 	proposals proposalMemory
+	wideSends *semaphore.Weighted // see wideSendsMax
 	resends   resendTable
 	storage   storeUsage
 	cloner    bodyCloner
@@ -93,6 +96,7 @@ func New(cfg Config) (*Broker, error) {
 	b.claims, b.selectors = loadClaims(b), loadSelectors(b, subscriptions)
 	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b, subscriptions), newScheduler(b), newXATable(b), newMaintenance(b)
 	b.admin = &Admin{b: b, store: b.store, queues: b.queues}
+	b.wideSends = semaphore.NewWeighted(wideSendsMax)
 	b.proposals.init(b.cfg.ProposalBytes)
 	b.cached.Max, b.inMemory.Max, b.indexed.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes, b.cfg.SelectorBytes
 	if err := b.xa.recoverAll(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"baton/node/admin/deadletter"
 	"baton/node/broker/destination"
@@ -81,32 +82,34 @@ func (c *deadCounters) count(x *deadMessage) {
 // queues if the policy keeps them. Copies of one message share their body there. removeDead returns
 // false if the leadership has ended.
 func (mt *maintenance) removeDead(dead []deadMessage) bool {
-	p := &proposal{}
-	var group copyGroup // dead letters of one message that are not in p yet
+	p, now := &proposal{}, mt.b.cfg.Now() // with one time, the copies of a message get the same headers
+	var group copyGroup                   // dead letters of one message that are not in p yet
 	var sources []*deadMessage
+	names := 0 // size of the queue names that the group adds to the batch
 	for _, x := range sortByPosition(dead) {
-		letter, ok := mt.readDead(x)
+		letter, ok := mt.readDead(x, now)
 		if !ok {
 			continue
+		}
+		if !x.discarded && !group.accepts(&letter.Message) || names > groupHeadersMax {
+			mt.addDeadLetters(p, &group, sources)
+			sources, names = sources[:0], 0
+		}
+		if p.isFull(maintenanceBatchBytes) {
+			if mt.b.proposeMaintenance(p).End == Deposed {
+				return false
+			}
+			p = &proposal{}
 		}
 		if x.discarded {
 			x.addRemoval(p)
 			continue
 		}
-		if !group.accepts(&letter.Message) {
-			mt.addDeadLetters(p, group.take(), sources)
-			if sources = sources[:0]; p.size() >= maintenanceBatchBytes {
-				if mt.b.proposeMaintenance(p).End == Deposed {
-					return false
-				}
-				p = &proposal{}
-			}
-		}
-		group.add(letter)
-		sources = append(sources, x)
+		group.add(letter.Queue, &letter.Message)
+		sources, names = append(sources, x), names+len(x.d.name)+len(letter.Queue)
 	}
 	if len(sources) > 0 {
-		mt.addDeadLetters(p, group.take(), sources)
+		mt.addDeadLetters(p, &group, sources)
 	}
 	return len(p.resources) == 0 || mt.b.proposeMaintenance(p).End != Deposed
 }
@@ -137,7 +140,7 @@ func sortByPosition(dead []deadMessage) []*deadMessage {
 // readDead reads a dead message and sets x.discarded and x.target. It returns the dead letter, unless
 // the message is discarded. ok is false if a late ack has already removed the message. readDead
 // reports an unreadable message through Config.OnFailure.
-func (mt *maintenance) readDead(x *deadMessage) (letter record.Enqueue, ok bool) {
+func (mt *maintenance) readDead(x *deadMessage, now time.Time) (letter record.Enqueue, ok bool) {
 	d := x.d
 	d.mu.Lock()
 	r, there := d.queue.ReadDead(x.Dead)
@@ -159,7 +162,7 @@ func (mt *maintenance) readDead(x *deadMessage) (letter record.Enqueue, ok bool)
 		return letter, true
 	}
 	x.target = policy.Queue
-	return mt.b.deadLetter(&policy, from, &e.Message, r.Redeliveries, x.Cause), true
+	return mt.b.deadLetter(&policy, from, &e.Message, r.Redeliveries, x.Cause, now), true
 }
 
 // resolveDeadLetter returns the original destination and the dead-letter policy of a message in the
@@ -185,22 +188,17 @@ func isDeadLetter(m *record.Message) bool {
 }
 
 // addDeadLetters adds the dead letters of one message, and the removal of their sources.
-func (mt *maintenance) addDeadLetters(p *proposal, copies []record.Enqueue, sources []*deadMessage) {
-	for i := 0; i < len(copies) && len(copies) > 1; i++ { // only trailing headers can be shared
-		h := copies[i].Message.Headers
-		own := slices.IndexFunc(h, func(f record.HeaderField) bool { return slices.Contains(deadLetterHeaders, f.Name) })
-		copies[i].Message.Headers = slices.Concat(h[own:], h[:own])
-	}
-	before := p.savepoint()
-	p.addCopies(copies, 0)
+func (mt *maintenance) addDeadLetters(p *proposal, letters *copyGroup, sources []*deadMessage) {
+	before, m := p.savepoint(), letters.body
+	letters.flush(p, 0)
 	err := p.checkBatch(before)
-	for i, x := range sources {
+	for _, x := range sources {
 		if err != nil {
 			mt.b.cfg.Logger.Error("cannot dead-letter a message; it remains in its queue and is not delivered",
-				"queue", x.d.name, "message", copies[i].Message.ID, "cause", err)
+				"queue", x.d.name, "message", m.ID, "cause", err)
 			continue
 		}
-		mt.b.forceReserve(p, x.target, &copies[i].Message)
+		mt.b.forceReserve(p, x.target, &m)
 		x.addRemoval(p)
 	}
 }
@@ -216,15 +214,13 @@ func (x *deadMessage) addRemoval(p *proposal) {
 // deadLetter returns the record that stores a message in the dead-letter queue. The record keeps
 // the message ID, and notes the original destination, redelivery count and cause. The policy must be
 // resolved.
-func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause queue.Cause) record.Enqueue {
+func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause queue.Cause, now time.Time) record.Enqueue {
 	dead := *m
 	dead.Deadline, dead.Redeliveries, dead.DedupID = 0, 0, ""
 	if p.TTL > 0 {
-		dead.Deadline = b.cfg.Now().Add(p.TTL).UnixMilli()
+		dead.Deadline = now.Add(p.TTL).UnixMilli()
 	}
-	dead.Headers = slices.DeleteFunc(slices.Clone(m.Headers), func(h record.HeaderField) bool {
-		return h.Name == headerDestination || h.Name == jms.HeaderRedelivered || slices.Contains(deadLetterHeaders, h.Name)
-	})
+	dead.Headers = make([]record.HeaderField, 0, len(deadLetterHeaders)+len(m.Headers))
 	add := func(name, value string) {
 		dead.Headers = append(dead.Headers, record.HeaderField{Name: name, Value: value})
 	}
@@ -236,13 +232,18 @@ func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message
 	if cause.Summary != "" {
 		add(deadletter.HeaderReason, cause.Summary)
 	}
-	add(HeaderDeadLetterTime, strconv.FormatInt(b.cfg.Now().UnixMilli(), 10))
+	add(HeaderDeadLetterTime, strconv.FormatInt(now.UnixMilli(), 10))
 	add(HeaderDeadLetterCount, strconv.FormatUint(uint64(count), 10))
 	if m.Deadline != 0 {
 		add(HeaderOriginalExpiration, strconv.FormatInt(m.Deadline, 10))
 	}
 	if cause.Client != "" {
 		add(deadletter.HeaderClient, cause.Client)
+	}
+	for _, h := range m.Headers { // the producer's headers come last, because only trailing headers can be shared
+		if h.Name != headerDestination && h.Name != jms.HeaderRedelivered && !slices.Contains(deadLetterHeaders, h.Name) {
+			dead.Headers = append(dead.Headers, h)
+		}
 	}
 	return record.Enqueue{Queue: b.levelFor(p.Queue, m.Priority), Message: dead}
 }

@@ -12,9 +12,6 @@ import (
 
 const (
 	dueBatch = 256
-	// expiryBatch replaces dueBatch for messages that expire at the same time. The index lists them
-	// by queue, so only a long list has many references to each shared body.
-	expiryBatch = 1 << 14
 	// dueWaitMax limits the sleep of a deadlineScan, because the system clock may be changed.
 	dueWaitMax = time.Minute
 	// lookaheadMin is the smallest range of deadlines in which a deadlineScan searches for the next
@@ -135,9 +132,6 @@ func (s *deadlineScan) processAllDue(processNext func() (more, leading bool, err
 func (s *deadlineScan) processBatch(process func(list []index.Due, now time.Time) (stored, leading bool)) (more, leading bool, err error) {
 	now := s.b.cfg.Now()
 	list, err := s.b.cfg.Index().DueBefore(now.UnixMilli(), s.position, dueBatch, s.match)
-	if last := dueBatch - 1; len(list) == dueBatch && list[0].Deadline == list[last].Deadline && !isSchedule(list[last].Queue) {
-		list, err = s.b.cfg.Index().DueBefore(list[last].Deadline, s.position, expiryBatch, s.match)
-	}
 	if err != nil || len(list) == 0 {
 		return false, true, err
 	}

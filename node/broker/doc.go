@@ -48,8 +48,8 @@
 // # Destinations
 //
 // The router routes a message once, when it is sent. Each persistent queue gets its own copy, and
-// all copies are in one batch. The copies are references to one shared body, unless the message is
-// tiny (shared_body.go). In-memory queues get the message when that batch commits, in session
+// all copies are in one batch. The copies are references to one shared body (shared_body.go),
+// and are deduplicated together. In-memory queues get the message when that batch commits, in session
 // order.
 //
 //	/queue/a       the persistent queue a
@@ -97,6 +97,10 @@
 // are exact. A message counts from its reservation until the index includes it or its proposal
 // fails.
 //
+// A copy costs little in the log, but as much as a whole message in the index. Batches and transactions
+// are therefore limited by their number of copies too (batchWork, CopyBytes, CopiesMax). The Proposer
+// delays a batch while too many records await the applier.
+//
 // The acknowledgements that would free space may follow a blocked send on the same connection. The
 // session therefore buffers blocked sends and the connection keeps reading. A blocked send fails
 // after a timeout. Sends to other destinations overtake it, so a receipt does not confirm earlier
@@ -139,6 +143,7 @@
 //	dispatcher.runDispatch       one per queue that has messages to deliver
 //	browser.runBrowse            one per browser
 //	blockedSends.runRetries      one per session that has blocked sends
+//	Session.reportOutcomes         short-lived; publishes many in-memory copies
 //	composite.runWake            short-lived; resumes a composite subscription
 //
 // Only the connection's reader calls the methods of a [Session], except Abort, Consumers and

@@ -154,14 +154,16 @@ func (ds *durables) findByQueue(queue string) (d *durable, abandoned bool) {
 	return nil, true
 }
 
-// appendTargets appends the queue of each durable subscription that receives m from a topic.
-func (ds *durables) appendTargets(targets []target, from *Session, topic destination.Destination, m *record.Message, original string) []target {
+// appendTargets appends a copy of t for the queue of each durable subscription that receives m from a
+// topic.
+func (ds *durables) appendTargets(targets []target, from *Session, topic destination.Destination, m *record.Message, t target) []target {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
 	selected := &selection{b: ds.b, message: m}
 	for x := range ds.byTopic.candidates(topic.Name, selected) {
 		if x.acceptsMessage(from, selected) {
-			targets = append(targets, target{queue: x.queue, topic: topic.String(), original: original, deadline: ds.b.expiryFor(ds.b.policyFor(topic), m)})
+			t.queue = x.queue
+			targets = append(targets, t)
 		}
 	}
 	return targets

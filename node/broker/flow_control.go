@@ -2,7 +2,6 @@ package broker
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,19 +44,20 @@ type reservedMessage struct {
 	bytes int64
 }
 
-// mergeReservations merges the second list into the first, keeping one entry per queue.
-func mergeReservations(all, more []reservation) []reservation {
-	for _, d := range more {
-		i := slices.IndexFunc(all, func(x reservation) bool { return x.d.name == d.d.name })
-		if i < 0 {
-			all = append(all, d)
+// mergeReservations adds reservations to t.rooms, keeping one entry per queue.
+func (t *transaction) mergeReservations(more []reservation) {
+	for _, x := range more {
+		i, found := t.roomIndex[x.d.name]
+		if !found {
+			if t.roomIndex == nil {
+				t.roomIndex = map[string]int{}
+			}
+			t.roomIndex[x.d.name], t.rooms = len(t.rooms), append(t.rooms, x)
 			continue
 		}
-		all[i].messages += d.messages
-		all[i].bytes += d.bytes
-		all[i].each = append(all[i].each, d.each...)
+		all := &t.rooms[i]
+		all.messages, all.bytes, all.each = all.messages+x.messages, all.bytes+x.bytes, append(all.each, x.each...)
 	}
-	return all
 }
 
 // tryReserve reserves queue capacity and attaches the reservation to the proposal. It returns
@@ -196,14 +196,14 @@ func (b *Broker) forceReserve(p *proposal, name string, m *record.Message) {
 	}
 	d := b.queues.findOrAdd(name)
 	if d.policy.Limits.Bounded() {
-		x := reservationFor(d, m)
+		x := reservationFor(d, m.ID, recordSize(m))
 		x.reserveUnchecked(p)
 	}
 }
 
-func reservationFor(d *dispatcher, m *record.Message) reservation {
-	n := int64(recordSize(m))
-	return reservation{d: d, messages: 1, bytes: n, each: []reservedMessage{{m.ID, n}}}
+func reservationFor(d *dispatcher, id string, size int) reservation {
+	n := int64(size)
+	return reservation{d: d, messages: 1, bytes: n, each: []reservedMessage{{id, n}}}
 }
 
 // wakeProducers wakes the sessions that wait for space in the queue. The caller holds d.flow.

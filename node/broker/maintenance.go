@@ -30,7 +30,7 @@ func newMaintenance(b *Broker) *maintenance {
 // runQueueUpkeep proposes redelivery counts and dead letters, one batch at a time. It is separate
 // from runAutoAcks, because these records need disk space and must not delay acks.
 func (mt *maintenance) runQueueUpkeep() {
-	mt.upkeep.runWorker(mt.b, maintenanceBatchRecords, mt.proposeUpkeep)
+	mt.upkeep.runWorker(mt.b, CopiesMax, mt.proposeUpkeep)
 }
 
 // proposeUpkeep stores the redelivery counts of the queues and removes their dead letters. It
@@ -38,17 +38,17 @@ func (mt *maintenance) runQueueUpkeep() {
 func (mt *maintenance) proposeUpkeep(list []*dispatcher) bool {
 	var counts []redeliveryCounts
 	var dead []deadMessage
-	left := maintenanceBatchRecords // a queue with more work adds itself to the list again
+	// Every queue gets an equal share, so that the copies of one message are dead-lettered together. A
+	// queue with more work adds itself to the list again.
+	share := max(maintenanceBatchRecords/len(list), 1)
 	for _, d := range list {
 		d.updateQueue(func(q *queue.Queue) {
 			d.listed = false
-			if list := q.TakeCounts(left); len(list) > 0 {
+			if list := q.TakeCounts(share); len(list) > 0 {
 				counts = append(counts, redeliveryCounts{d, list})
-				left -= len(list)
 			}
-			for _, x := range q.TakeDead(left) {
+			for _, x := range q.TakeDead(share) {
 				dead = append(dead, deadMessage{d: d, Dead: x})
-				left--
 			}
 		})
 	}

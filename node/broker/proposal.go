@@ -124,6 +124,15 @@ func (p *proposal) size() int {
 	return p.bytes + p.batch.Len()
 }
 
+// batchWork is the work at which a batch takes no further messages. It limits the time for which one
+// batch of fan-out messages delays other clients.
+const batchWork = 2048
+
+// isFull reports whether the proposal has reached the given size in bytes, or batchWork.
+func (p *proposal) isFull(bytes int) bool {
+	return p.size() >= bytes || p.batch != nil && p.batch.Work() >= batchWork
+}
+
 // savepoint returns the current state of the batch, for checkBatch and rollBackTo.
 func (p *proposal) savepoint() record.Savepoint {
 	if p.batch == nil {

@@ -23,8 +23,7 @@ type target struct {
 	// topic. original is the source of the route that made the copy, or the composite destination
 	// that the producer sent to.
 	topic, original string
-	deadline        int64  // expiry of the copy in Unix milliseconds
-	dedupID         string // replaces the message's deduplication ID, unless it is ""
+	deadline        int64 // expiry of the copy in Unix milliseconds
 }
 
 // A publication is a message for in-memory queues. It is delivered when its proposal commits. A
@@ -54,13 +53,17 @@ type router struct {
 	env       routeEnvironment
 
 	// The following fields describe the message that is being routed.
-	targets []target
-	staged  proposal      // owns the publications and reservations until addTo or reset
-	rooms   []reservation // capacity needed in bounded queues
-	wait    time.Duration // how long flow control may block the send
-	fields  []record.HeaderField
-	message record.Enqueue
-	encode  func([]byte) []byte // encodes r.message; allocated once per router
+	targets   []target
+	copyBytes int           // approximate size of the targets' references, if they share no header
+	counted   int           // number of targets that copyBytes includes
+	now       time.Time     // time of the send; zero until an expiry policy needs it
+	orderKeys []string      // buffer of listOrderKeys
+	staged    proposal      // owns the publications and reservations until addTo or reset
+	rooms     []reservation // capacity needed in bounded queues
+	wait      time.Duration // how long flow control may block the send
+	fields    []record.HeaderField
+	message   record.Enqueue
+	encode    func([]byte) []byte // encodes r.message; allocated once per router
 }
 
 func newRouter(b *Broker, from *Session) *router {
@@ -75,7 +78,39 @@ func (r *router) reset() {
 	r.staged.end(canceled)
 	clear(r.staged.resources)
 	r.staged = proposal{resources: r.staged.resources[:0], published: r.staged.published}
-	r.targets, r.rooms, r.wait = r.targets[:0], r.rooms[:0], 0
+	r.targets, r.rooms, r.orderKeys = truncate(r.targets), truncate(r.rooms), truncate(r.orderKeys)
+	r.wait, r.copyBytes, r.counted, r.now = 0, 0, 0, time.Time{}
+}
+
+// truncate empties a slice for reuse. It frees a large slice, because every connection has a router.
+func truncate[T any](list []T) []T {
+	if cap(list) > 256 {
+		return nil
+	}
+	return list[:0]
+}
+
+// Limits for the copies of one message. They bound the memory and the time that a node needs to apply
+// one send.
+const (
+	CopiesMax    = 200_000
+	CopyBytesMax = 64 << 20 // total size of the queue names and origin headers of the copies
+)
+
+// checkCopies returns ErrMessageSize if the targets so far exceed CopiesMax or CopyBytesMax.
+func (r *router) checkCopies() error {
+	const referenceBytes = 32 // approximate size of the fixed part of a reference
+	for ; r.counted < len(r.targets); r.counted++ {
+		t := &r.targets[r.counted]
+		r.copyBytes += referenceBytes + len(t.queue) + len(t.topic) + len(t.original)
+	}
+	switch {
+	case len(r.targets) > CopiesMax:
+		return limit.Errorf(limit.Fixed, "%w (it would be stored as more than %d copies, which is the limit for one send; send it to fewer destinations)", ErrMessageSize, CopiesMax)
+	case r.copyBytes > CopyBytesMax:
+		return limit.Errorf(limit.Fixed, "%w (the destination names of its copies exceed %d bytes, which is the limit for one send; send it to fewer destinations)", ErrMessageSize, CopyBytesMax)
+	}
+	return nil
 }
 
 // resolveTargets finds the queues and subscribers for a message that already has its ID. The caller
@@ -120,24 +155,27 @@ func (r *router) addDestination(d destination.Destination, m *record.Message, or
 	default:
 		return r.routeToTemporary(d, m)
 	}
-	return nil
+	return r.checkCopies()
 }
 
 func (r *router) addQueue(name string, p *policy.Policy, m *record.Message, original string) {
 	t := target{queue: name, original: original, deadline: m.Deadline}
 	if !r.migrating {
-		t.deadline = r.b.expiryFor(p, m)
+		t.deadline = r.expiryFor(p, m)
 	}
 	r.targets = append(r.targets, t)
 }
 
 // applyQueuePolicies computes the capacity needed in bounded queues, and the flow control timeout.
 func (r *router) applyQueuePolicies(m *record.Message) {
-	wait := time.Duration(-1)
+	wait, size := time.Duration(-1), 0
 	for i := 0; i < len(r.targets) && r.b.cfg.Policies != nil; i++ {
 		q := r.b.queues.findOrPlaceholder(r.targets[i].queue)
 		if q.policy.Limits.Bounded() {
-			r.rooms = append(r.rooms, reservationFor(q, m))
+			if size == 0 {
+				size = recordSize(m)
+			}
+			r.rooms = append(r.rooms, reservationFor(q, m.ID, size))
 			wait = max(wait, q.policy.Limits.Wait)
 		}
 	}
@@ -151,6 +189,18 @@ func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Messa
 		return limit.Errorf("limits.message-size", "%w (the body has %d bytes; the limit for %s is %d)", ErrMessageSize, len(m.Body), d, most)
 	}
 	return nil
+}
+
+// expiryFor returns the deadline of a copy. All copies with the same policy get the same deadline, so
+// that they expire together and their dead letters share a body.
+func (r *router) expiryFor(p *policy.Policy, m *record.Message) int64 {
+	if p.Expiry == (policy.Expiry{}) {
+		return m.Deadline
+	}
+	if r.now.IsZero() {
+		r.now = r.b.cfg.Now()
+	}
+	return p.Expiry.Deadline(r.now.UnixMilli(), m.Deadline)
 }
 
 func (b *Broker) expiryFor(p *policy.Policy, m *record.Message) int64 {
@@ -185,6 +235,9 @@ func (b *Broker) Prefetch(from []destination.Destination) (stomp, jms int) {
 }
 
 func compositeText(to []destination.Destination) string {
+	if len(to) == 1 {
+		return to[0].String()
+	}
 	var b strings.Builder
 	for i, d := range to {
 		if i > 0 {
@@ -221,18 +274,16 @@ func (b *Broker) levelFor(name string, priority uint8) string {
 // returns ErrMessageSize.
 func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 	before := p.savepoint()
-	if len(r.targets) > 1 && sharesBody(&m) {
-		p.addCopies(r.makeCopies(&m), hint)
-	} else {
-		for i := range r.targets {
-			t, headers := &r.targets[i], m.Headers
-			if t.topic != "" || t.original != "" {
-				r.fields = appendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
-				headers = r.fields
-			}
-			r.fillCopy(&r.message, t, &m, headers)
-			p.ensureBatch(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
+	if len(r.targets) > 1 {
+		r.addCopies(p, &m, hint)
+	} else if len(r.targets) == 1 {
+		t, headers := &r.targets[0], m.Headers
+		if t.topic != "" || t.original != "" {
+			r.fields = appendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
+			headers = r.fields
 		}
+		r.fillCopy(t, &m, headers)
+		p.ensureBatch(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
 	}
 	if err := p.checkBatch(before); err != nil {
 		return err
@@ -242,26 +293,32 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 	return nil
 }
 
-// makeCopies returns the copy of m for each target. Targets with the same origin share their headers.
-func (r *router) makeCopies(m *record.Message) []record.Enqueue {
-	copies, byOrigin := make([]record.Enqueue, len(r.targets)), map[[2]string][]record.HeaderField{}
+// addCopies adds m as a shared body with one reference per target. The cost per target does not depend
+// on the number of the producer's headers.
+func (r *router) addCopies(p *proposal, m *record.Message, hint int) {
+	g := copyGroup{refs: make([]record.Reference, 0, len(r.targets))}
+	hasOriginal := headerIndex(m.Headers, HeaderOriginalDestination) >= 0
+	var origin []record.HeaderField
 	for i := range r.targets {
 		t := &r.targets[i]
-		origin := [2]string{t.topic, t.original}
-		headers, ok := byOrigin[origin]
-		if !ok {
-			headers = appendWithOrigin(nil, t.topic, t.original, m.Headers)
-			byOrigin[origin] = headers
+		if hasOriginal {
+			t.original = ""
 		}
-		r.fillCopy(&copies[i], t, m, headers)
+		if i == 0 || t.topic != r.targets[i-1].topic || t.original != r.targets[i-1].original {
+			origin = appendWithOrigin(nil, t.topic, t.original, nil)
+		}
+		r.fillCopy(t, m, origin)
+		g.add(r.message.Queue, &r.message.Message)
 	}
-	return copies
+	g.body.Headers = slices.Concat(g.body.Headers, m.Headers)
+	g.flush(p, hint)
 }
 
-// fillCopy sets e to a target's copy of m, with the given headers.
-func (r *router) fillCopy(e *record.Enqueue, t *target, m *record.Message, headers []record.HeaderField) {
+// fillCopy sets r.message to a target's copy of m, with the given headers.
+func (r *router) fillCopy(t *target, m *record.Message, headers []record.HeaderField) {
+	e := &r.message
 	e.Queue, e.Message = t.queue, *m
-	e.Message.Headers, e.Message.Deadline, e.Message.DedupID = headers, t.deadline, cmp.Or(t.dedupID, m.DedupID)
+	e.Message.Headers, e.Message.Deadline = headers, t.deadline
 	if t.queue != destination.Schedule {
 		e.Queue = r.b.levelFor(t.queue, m.Priority)
 	}
@@ -288,8 +345,8 @@ func appendWithOrigin(dst []record.HeaderField, topic, original string, headers 
 func (r *router) addPublication(p publication, m *record.Message, original string) {
 	p.from = r.from
 	c := r.b.copyMessage(m, p.to, original)
-	if i := slices.IndexFunc(r.staged.published, func(p publication) bool { return len(p.Content.Body) > 0 }); i >= 0 {
-		c.Body = r.staged.published[i].Content.Body // reuse the copy made for an earlier destination
+	if len(r.staged.published) > 0 {
+		c.Body = r.staged.published[0].Content.Body // reuse the copy made for an earlier destination
 	} else {
 		c.Body = bytes.Clone(m.Body)
 	}
@@ -347,10 +404,12 @@ func checkSize(m *record.Message) error {
 }
 
 // messageSize returns the number of bytes charged for a message in an in-memory queue.
-func messageSize(m *record.Message) int {
-	size := 256 + len(m.Body)
-	for i := range m.Headers {
-		size += len(m.Headers[i].Name) + len(m.Headers[i].Value) + 32
+func messageSize(m *record.Message) int { return 256 + len(m.Body) + headerBytes(m.Headers) }
+
+// headerBytes returns the memory that decoded headers take.
+func headerBytes(headers []record.HeaderField) (size int) {
+	for i := range headers {
+		size += len(headers[i].Name) + len(headers[i].Value) + queue.HeaderOverhead
 	}
 	return size
 }
@@ -364,9 +423,10 @@ func (b *Broker) policyOf(queue string) policy.Policy {
 	return b.cfg.Policies.Lookup(destination.Queue, queue)
 }
 
-// appendOrderKeys appends the destinations of the routed message. Blocked sends preserve their
-// order per destination.
-func (r *router) appendOrderKeys(list []string) []string {
+// listOrderKeys returns the destinations of the routed message. Blocked sends preserve their order per
+// destination. The result is valid until reset.
+func (r *router) listOrderKeys() []string {
+	list := r.orderKeys[:0]
 	add := func(place string) {
 		if n := len(list); n == 0 || list[n-1] != place {
 			list = append(list, place)
@@ -382,5 +442,6 @@ func (r *router) appendOrderKeys(list []string) []string {
 			add(p.to.String())
 		}
 	}
+	r.orderKeys = list
 	return list
 }

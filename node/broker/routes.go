@@ -21,7 +21,6 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 		return fmt.Errorf("%w: %w", ErrDestination, err)
 	}
 	var from destination.Destination
-	dedupID := "" // for the copies of configured routes
 	for _, h := range hops {
 		if h.From != from { // the hops without a source come first
 			from, original = h.From, h.From.String()
@@ -32,15 +31,8 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 				r.staged.attachResource(counters)
 			}
 		}
-		added := len(r.targets)
 		if err := r.addHop(h, m, original); err != nil {
 			return err
-		}
-		for i := added; i < len(r.targets) && h.Configured && m.DedupID != ""; i++ {
-			if dedupID == "" {
-				dedupID = record.RouteDedupID(m.DedupID, dedupScope(compositeText(to)))
-			}
-			r.targets[i].dedupID = dedupID
 		}
 	}
 	return nil
@@ -55,6 +47,7 @@ func (r *router) addHop(h route.Hop, m *record.Message, original string) error {
 	case h.From.Name != "" && !h.Configured:
 		// Existing configurations rely on the default route ignoring the queue's limits.message-size.
 		r.addQueue(h.To.Name, r.b.policyFor(h.To), m, original)
+		return r.checkCopies()
 	default:
 		return r.addDestination(h.To, m, original)
 	}

@@ -89,20 +89,39 @@ func (sc *scheduler) expireOverdue() (leading bool) {
 	keys := sc.overdue.list
 	sc.overdue.list = nil
 	sc.overdue.Unlock()
-	var list []index.Due
-	for _, key := range keys {
-		found, err := sc.b.cfg.Index().Scan(key.queue, key.seq, 1)
-		if err != nil {
-			sc.b.reportFailure(fmt.Errorf("cannot read the expired messages of queue %q: %w", key.queue, err))
-			sc.expiries.rewindTo(1) // the scan finds the remaining messages
-			break
-		}
-		if len(found) > 0 && found[0].Sequence == key.seq && found[0].Deadline != 0 {
-			list = append(list, index.Due{Queue: key.queue, Entry: found[0]})
-		}
+	list, err := sc.lookupOverdue(keys)
+	if err != nil {
+		sc.b.reportFailure(fmt.Errorf("cannot read the expired messages: %w", err))
+		sc.expiries.rewindTo(1) // the scan finds the remaining messages
 	}
 	_, leading = sc.expireMessages(list, sc.b.cfg.Now())
 	return leading
+}
+
+// lookupOverdue returns the messages that are still stored and have a deadline. For a reference, it
+// returns all copies that expire with it, so that their dead letters share a body.
+func (sc *scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err error) {
+	ix := sc.b.cfg.Index()
+	listed := map[index.Due]bool{}
+	for _, key := range keys {
+		found, err := ix.Scan(key.queue, key.seq, 1)
+		if err != nil {
+			return list, err
+		}
+		if len(found) == 0 || found[0].Sequence != key.seq || found[0].Deadline == 0 {
+			continue
+		}
+		e := found[0]
+		if before := (index.Due{Body: e.BodyPosition(), Entry: Entry{Deadline: e.Deadline}}); before.Body != 0 && !listed[before] {
+			listed[before] = true
+			copies, err := ix.DueBefore(e.Deadline, before, 1, sc.expiries.match)
+			if list = append(list, copies...); err != nil {
+				return list, err
+			}
+		}
+		list = append(list, index.Due{Queue: key.queue, Entry: e}) // expireMessages ignores a repetition
+	}
+	return list, nil
 }
 
 // expireMessages removes expired messages. It skips a message that is in use. Such a message

@@ -2,11 +2,9 @@ package broker
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"baton/node/admin/deadletter"
@@ -40,7 +38,7 @@ func (s *Session) Schedule(to []destination.Destination, m record.Message, p sch
 	if err := s.b.scheduler.prepareScheduled(to, &m, p); err != nil {
 		return s.FailTransaction(tx, err)
 	}
-	if err := s.validateAndAssignID(&m); err != nil {
+	if err := s.validateAndAssignID(to, &m); err != nil {
 		return s.FailTransaction(tx, err)
 	}
 	defer s.router.reset()
@@ -83,9 +81,6 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 	}
 	m.Headers = withPlan(p, m.Headers)
 	m.Deadline = due.UnixMilli()
-	if m.DedupID != "" {
-		m.DedupID = dedupScope(p.To) + m.DedupID
-	}
 	return nil
 }
 
@@ -106,19 +101,12 @@ func splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField
 	return p, headers, nil
 }
 
-// dedupScope returns a digest that keeps the deduplication IDs of different destinations apart in a
-// shared queue: the queue of all scheduled messages, or the target of a route.
-func dedupScope(to string) string {
-	sum := sha256.Sum256([]byte(to))
-	return fmt.Sprintf("%x:", sum[:16])
-}
-
 // deliverDue proposes one batch that sends due messages, removes them from the schedule, and stores
 // their next occurrences. It returns the number of entries processed, whether the batch was stored,
 // and whether this node is still the leader. The caller must retry a batch that was not stored.
 func (sc *scheduler) deliverDue(list []index.Due, now time.Time) (n int, stored, leading bool) {
 	p, last := &proposal{publishInDoubt: true}, record.Sequence(0) // sequence number of the last message that the batch removes
-	for ; n < len(list) && (p.batch == nil || p.batch.Len() < maintenanceBatchBytes); n++ {
+	for ; n < len(list) && !p.isFull(maintenanceBatchBytes); n++ {
 		e, gone, err := sc.b.store.readMessage(destination.Schedule, list[n].Sequence, list[n].Position)
 		if err != nil {
 			sc.b.reportFailure(fmt.Errorf("cannot send the scheduled messages: %w", err))
@@ -199,7 +187,7 @@ func (f *dueMessage) outgoingMessage(b *Broker) record.Message {
 	if m.Headers = []record.HeaderField{{Name: HeaderJob, Value: m.ID}}; f.err == nil {
 		m.Headers = append(m.Headers, f.headers...)
 	}
-	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, strings.TrimPrefix(m.DedupID, dedupScope(f.plan.To))
+	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, record.CheckedDedupID(m.DedupID)
 	if f.plan.TTL > 0 {
 		m.Deadline = m.Timestamp + min(f.plan.TTL, math.MaxInt64-m.Timestamp)
 	}
@@ -268,7 +256,7 @@ func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
 	}
 	dead.Deadline = 0
 	kept := policy.Accepts(false, !dead.Transient)
-	e := sc.b.deadLetter(&policy, f.plan.To, &dead, 0, queue.Cause{Kind: deadletter.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()})
+	e := sc.b.deadLetter(&policy, f.plan.To, &dead, 0, queue.Cause{Kind: deadletter.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}, f.now)
 	add := func(again []schedule.Occurrence) error {
 		before := p.savepoint()
 		if f.appendReschedule(p, again); kept {

@@ -10,7 +10,7 @@ import (
 
 // Send adds a message to the current batch or to the transaction tx. It atomically stores the
 // message for each queue and durable subscription. An empty m.ID is replaced by a generated ID. m.DedupID is
-// scoped to the session's user. Send does not retain m. Errors: ErrDestination, ErrMessageSize,
+// scoped to the session's user and to the destinations. Send does not retain m. Errors: ErrDestination, ErrMessageSize,
 // ErrTransaction, ErrClosed, and errors from [Permissions].
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
 	if err := s.MaySend(to); err != nil {
@@ -32,10 +32,11 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 	s.message = m // a session field avoids one allocation per frame
 	defer func() { s.message = record.Message{} }()
 	defer s.router.reset()
-	if err := s.validateAndAssignID(&s.message); err != nil {
+	if err := s.validateAndAssignID(to, &s.message); err != nil {
 		return s.FailTransaction(tx, err)
 	}
-	if err := s.router.resolveTargets(to, &s.message); err != nil {
+	defer s.endWideSend()
+	if err := s.resolveTargets(to, &s.message); err != nil {
 		return s.FailTransaction(tx, err)
 	}
 	if s.mandatory && !s.router.hasReceiver() {
@@ -44,15 +45,52 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 	return s.addRouted(s.message, tx, receipt)
 }
 
-func (s *Session) validateAndAssignID(m *record.Message) error {
+const (
+	// A send is wide if its references take at least wideSendBytes. At most wideSendsMax wide sends are
+	// encoded or wait for the log at the same time. Otherwise a small frame on each connection could
+	// take megabytes that no budget counts.
+	wideSendBytes = 128 << 10
+	wideSendsMax  = 4
+)
+
+// resolveTargets routes a message. A wide send waits until it may proceed, and holds no targets
+// meanwhile. The caller must call endWideSend. Errors: those of router.resolveTargets, and ErrClosed.
+func (s *Session) resolveTargets(to []destination.Destination, m *record.Message) error {
+	if err := s.router.resolveTargets(to, m); err != nil || s.router.copyBytes < wideSendBytes {
+		return err
+	}
+	if s.wide = s.b.wideSends.TryAcquire(1); s.wide {
+		return nil
+	}
+	s.router.reset()
+	if err := s.Flush(); err != nil {
+		return err
+	}
+	if s.wide = s.b.wideSends.Acquire(s.ctx, 1) == nil; !s.wide {
+		return ErrClosed
+	}
+	return s.router.resolveTargets(to, m)
+}
+
+// endWideSend lets the next wide send proceed. It is idempotent.
+func (s *Session) endWideSend() {
+	if s.wide {
+		s.wide = false
+		s.b.wideSends.Release(1)
+	}
+}
+
+func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Message) error {
 	if err := checkSize(m); err != nil {
 		return err
 	}
 	if m.ID == "" {
 		m.ID = s.b.nextID(s.scratch[:])
 	}
-	m.DedupID = record.ScopeDedupID(m.DedupID, s.login)
-	if m.DedupID != "" && s.tracked < trackedSends {
+	if m.DedupID == "" {
+		return nil
+	}
+	if m.DedupID = record.ScopeDedupID(m.DedupID, s.login, compositeText(to)); s.tracked < trackedSends {
 		s.tracked++
 		s.b.resends.trackMessage(m.ID, s.deduplicated)
 	}
@@ -67,12 +105,14 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 		if err := s.sendInTransaction(tx, m); err != nil {
 			return err
 		}
+		r.reset()
+		s.endWideSend()
 		return s.addOp(Op{OpSend, receipt, true})
 	}
 	op := Op{OpSend, receipt, len(r.targets) == 0}
 	if s.blocked.hasItems() || len(r.rooms) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.staged.published) {
-		if s.orderKeys = r.appendOrderKeys(s.orderKeys[:0]); s.reserveOrBlock(&r.staged, s.orderKeys, r.rooms, !op.Local) {
-			return s.blockRouted(m, op)
+		if keys := r.listOrderKeys(); s.reserveOrBlock(&r.staged, keys, r.rooms, !op.Local) {
+			return s.blockRouted(m, op, keys)
 		}
 	}
 	for i := range r.staged.published {
@@ -81,7 +121,11 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	if err := r.addTo(s.current, m, s.hint); err != nil {
 		return err
 	}
-	return s.addOp(op)
+	r.reset() // free the targets, because a flush can block
+	if err := s.addOp(op); err != nil || !s.wide {
+		return err
+	}
+	return s.Flush()
 }
 
 // reserveOrBlock reports whether a send must block, because a destination is full or has an earlier
@@ -91,7 +135,7 @@ func (s *Session) reserveOrBlock(p *proposal, places []string, rooms []reservati
 	return s.blocked.hasItems() && s.blocked.blocksAny(places) || s.b.reserveCapacity(p, rooms, stored, nil, nil) != nil
 }
 
-func (s *Session) blockRouted(m record.Message, op Op) error {
+func (s *Session) blockRouted(m record.Message, op Op, orderKeys []string) error {
 	r := s.router
 	if err := s.Flush(); err != nil { // earlier operations must be proposed first
 		return err
@@ -100,5 +144,8 @@ func (s *Session) blockRouted(m record.Message, op Op) error {
 	if err := r.addTo(t.proposal, m, 0); err != nil {
 		return err
 	}
-	return s.blocked.addSend(&blockedSend{transaction: t, op: op, orderKeys: slices.Clone(s.orderKeys), until: s.b.cfg.Now().Add(r.wait)})
+	x := &blockedSend{transaction: t, op: op, orderKeys: slices.Clone(orderKeys), until: s.b.cfg.Now().Add(r.wait)}
+	r.reset()
+	s.endWideSend() // a full queue must not delay the wide sends of other sessions
+	return s.blocked.addSend(x)
 }

@@ -49,11 +49,10 @@ type Session struct {
 	tracked int // number of sends that were added to Broker.resends
 	ops     []Op
 	router  *router
-	message record.Message // the message that Send is processing
-	scratch [64]byte       // buffer for formatting message IDs
-	// orderKeys is a reusable buffer for the current message's destination names.
-	orderKeys []string
-	aliases   map[destination.Destination]*temporary // temporary destinations that this session owns
+	message record.Message                         // the message that Send is processing
+	scratch [64]byte                               // buffer for formatting message IDs
+	wide    bool                                   // the current message counts in Broker.wideSends
+	aliases map[destination.Destination]*temporary // temporary destinations that this session owns
 	// clientID is empty if the client did not set one.
 	clientID    string
 	clientName  string      // optional label that the client chose
@@ -75,11 +74,12 @@ type Session struct {
 
 	mu struct {
 		sync.Mutex
-		changed *sync.Cond
-		reports []*pendingAnswer // proposals whose outcome is not yet reported to the client, oldest first
-		bytes   int
-		count   int
-		subs    []*Subscription // started subscriptions
+		changed   *sync.Cond
+		reports   []*pendingAnswer // proposals whose outcome is not yet reported to the client, oldest first
+		reporting bool             // a goroutine of the session is reporting outcomes
+		bytes     int
+		count     int
+		subs      []*Subscription // started subscriptions
 	}
 }
 
@@ -170,8 +170,7 @@ func (s *Session) Reject(sub *Subscription, ref Ref, cause, receipt string) erro
 
 func (s *Session) addOp(op Op) error {
 	s.ops = append(s.ops, op)
-	p := s.current
-	if len(s.ops) >= s.b.cfg.BatchRecords || p.bytes >= s.b.cfg.BatchBytes || p.batch != nil && p.batch.Len() >= s.b.cfg.BatchBytes {
+	if len(s.ops) >= s.b.cfg.BatchRecords || s.current.isFull(s.b.cfg.BatchBytes) {
 		return s.Flush()
 	}
 	return nil
@@ -241,22 +240,51 @@ func (r *pendingAnswer) end(o Outcome) {
 	s.b.proposals.releaseBytes(r.held)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.done, r.outcome = true, o
-	n := 0
-	for ; n < len(s.mu.reports) && s.mu.reports[n].done; n++ {
-		head := s.mu.reports[n]
-		s.mu.reports[n] = nil
+	if r.done, r.outcome = true, o; !s.mu.reporting {
+		s.reportOutcomes(false)
+	}
+}
+
+// inlineCopiesMax is the number of in-memory copies above which a proposal is published in a goroutine of
+// its own. The proposer's goroutine would delay the receipts of all clients.
+const inlineCopiesMax = 4096
+
+// reportOutcomes publishes and answers the completed proposals at the start of s.mu.reports. The caller
+// holds s.mu. ownGoroutine is true in the goroutine that s.mu.reporting stands for.
+func (s *Session) reportOutcomes(ownGoroutine bool) {
+	defer s.mu.changed.Broadcast()
+	for len(s.mu.reports) > 0 && s.mu.reports[0].done {
+		head := s.mu.reports[0]
+		switch published := head.proposal.published; {
+		case ownGoroutine:
+			s.mu.Unlock()
+			s.b.publishInMemory(published)
+			s.mu.Lock()
+		case int64(len(published))*s.b.subscriptions.Load() > inlineCopiesMax && s.startReporting():
+			return
+		default:
+			s.b.publishInMemory(published)
+		}
+		s.mu.reports[0], s.mu.reports = nil, s.mu.reports[1:]
 		s.mu.bytes -= head.bytes
 		s.mu.count -= len(head.ops)
-		s.b.publishInMemory(head.proposal.published)
 		s.client.Answer(head.ops, head.outcome)
 	}
-	if s.mu.reports = s.mu.reports[n:]; len(s.mu.reports) == 0 {
+	if len(s.mu.reports) == 0 {
 		s.mu.reports = nil
 	}
-	if n > 0 {
-		s.mu.changed.Broadcast()
-	}
+}
+
+// startReporting continues reportOutcomes in a new goroutine. It returns false if the broker is closed.
+// The caller holds s.mu.
+func (s *Session) startReporting() bool {
+	s.mu.reporting = s.b.startGoroutine(func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.reportOutcomes(true)
+		s.mu.reporting = false
+	})
+	return s.mu.reporting
 }
 
 // Drain flushes the session and waits for the outcome of all its proposals. It does not wait for

@@ -6,85 +6,76 @@ import (
 	"baton/store/record"
 )
 
-// sharedMin is the smallest recordSize of a message that is stored as a shared body. A reference to
-// a smaller message would save little space, and costs a second read.
-const sharedMin = 256
-
-// sharesBody reports whether copies of m are stored as one shared body with references.
-func sharesBody(m *record.Message) bool { return recordSize(m) >= sharedMin }
-
-// A copyGroup collects consecutive copies of one message that were read from the log, so that they
-// can share a body in their new queues. The zero value is empty.
+// A copyGroup collects copies of one message, and stores them as one shared body with one reference per
+// copy. The shared body holds the trailing headers that all copies have in common. The zero value is
+// empty.
 type copyGroup struct {
-	copies      []record.Enqueue
-	headerBytes int
+	body     record.Message
+	refs     []record.Reference
+	ownBytes int // total of headerBytes for the headers in refs
 }
 
-// groupHeadersMax bounds the total size of a copyGroup's headers. In the worst case they all
-// differ, and are stored in the references.
-const groupHeadersMax = 8 << 20
+// groupHeadersMax bounds the total size of the headers that the copies of a group do not share, unless
+// the copies belong to one send.
+const groupHeadersMax = 32 << 20
 
 // accepts reports whether m may join the group. The copies in a group may differ only in their queue,
 // deadline, redelivery count and headers.
 func (g *copyGroup) accepts(m *record.Message) bool {
-	if len(g.copies) == 0 {
+	x := &g.body
+	if len(g.refs) == 0 {
 		return true
 	}
-	x := &g.copies[0].Message
 	return x.ID == m.ID && x.Timestamp == m.Timestamp && x.Priority == m.Priority && x.Transient == m.Transient && x.DedupID == m.DedupID &&
-		g.headerBytes+recordSize(m)-len(m.Body) <= groupHeadersMax && sharesBody(m) && bytes.Equal(x.Body, m.Body)
+		bytes.Equal(x.Body, m.Body) && g.ownBytesWith(m.Headers) <= groupHeadersMax
 }
 
-// add adds a copy that the group accepts. The group keeps only one body in memory.
-func (g *copyGroup) add(e record.Enqueue) {
-	if len(g.copies) > 0 {
-		e.Message.Body = g.copies[0].Message.Body
+// ownBytesWith returns the value of g.ownBytes after a copy with the given headers is added.
+func (g *copyGroup) ownBytesWith(headers []record.HeaderField) int {
+	if len(g.refs) == 0 {
+		return 0
 	}
-	g.copies, g.headerBytes = append(g.copies, e), g.headerBytes+recordSize(&e.Message)-len(e.Message.Body)
+	own, unshared := splitShared(headers, g.body.Headers)
+	return g.ownBytes + headerBytes(own) + len(g.refs)*headerBytes(unshared)
 }
 
-// take empties the group and returns its copies.
-func (g *copyGroup) take() []record.Enqueue {
-	copies := g.copies
-	*g = copyGroup{}
-	return copies
+// add adds a copy that the group accepts. The group retains only the first copy's message.
+func (g *copyGroup) add(queue string, m *record.Message) {
+	if g.ownBytes = g.ownBytesWith(m.Headers); len(g.refs) == 0 {
+		g.body = *m
+	}
+	own, unshared := splitShared(m.Headers, g.body.Headers)
+	for i := 0; i < len(g.refs) && len(unshared) > 0; i++ {
+		g.refs[i].Headers = append(g.refs[i].Headers, unshared...)
+	}
+	g.body.Headers = g.body.Headers[len(unshared):]
+	g.refs = append(g.refs, record.Reference{Queue: queue, Deadline: m.Deadline, Redeliveries: m.Redeliveries, Headers: append([]record.HeaderField(nil), own...)})
 }
 
-// addCopies adds copies of one message. They may differ only in the fields of a [record.Reference].
-// Two or more copies become one shared body and one reference per copy. The shared body holds the
-// trailing headers that all copies have in common. The hint is the expected batch size in bytes.
-func (p *proposal) addCopies(copies []record.Enqueue, hint int) {
-	body := copies[0].Message
-	batch := p.ensureBatch(max(hint, len(body.Body)+1024+64*len(copies)))
-	if len(copies) == 1 {
-		batch.Add(record.TypeEnqueue, copies[0].AppendTo)
+// splitShared returns x and y without the trailing headers that they have in common.
+func splitShared(x, y []record.HeaderField) (_, _ []record.HeaderField) {
+	for len(x) > 0 && len(y) > 0 && x[len(x)-1] == y[len(y)-1] {
+		x, y = x[:len(x)-1], y[:len(y)-1]
+	}
+	return x, y
+}
+
+// flush adds the copies to a proposal and empties the group. A single copy becomes a plain enqueue
+// record. The hint is the expected batch size in bytes.
+func (g *copyGroup) flush(p *proposal, hint int) {
+	body, refs := g.body, g.refs
+	if *g = (copyGroup{}); len(refs) == 0 {
 		return
 	}
-	for i := range copies {
-		body.Headers = commonSuffix(body.Headers, copies[i].Message.Headers)
+	batch := p.ensureBatch(max(hint, len(body.Body)+1024+64*len(refs)))
+	if len(refs) == 1 {
+		batch.Add(record.TypeEnqueue, refs[0].Resolve(&body).AppendTo)
+		return
 	}
 	batch.AddSharedBody(body)
-	for i := range copies {
-		m := &copies[i].Message
-		r := record.Reference{Queue: copies[i].Queue, Deadline: m.Deadline, Redeliveries: m.Redeliveries, Headers: m.Headers[:len(m.Headers)-len(body.Headers)]}
-		if m.DedupID != body.DedupID {
-			r.DedupID = m.DedupID
-		}
-		batch.AddReference(r)
+	for i := range refs {
+		batch.AddReference(refs[i])
 	}
-}
-
-func commonSuffix(x, y []record.HeaderField) []record.HeaderField {
-	n := 0
-	for n < min(len(x), len(y)) && x[len(x)-1-n] == y[len(y)-1-n] {
-		n++
-	}
-	return x[len(x)-n:]
-}
-
-func resolveReference(body *record.SharedBody, r record.Record) (record.Enqueue, error) {
-	m, err := body.DecodeReference(r)
-	return m.Reference.Resolve(&body.Message), err
 }
 
 // copyRecord adds a record of another batch. References stay valid if all records are copied in

@@ -330,9 +330,10 @@ func TestTopicMemoryIsFreedOnce(t *testing.T) {
 	other := attach(t, b)
 	other.subscribeTo(t, "/topic/t", 1)
 	c.sendSized(t, "/topic/t", 100)
-	used := b.Stats().MemoryBytes
 	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 	c.sess.Unsubscribe(sub)
+	used := b.Stats().MemoryBytes
+	require.Greater(t, used, int64(100))
 	require.NoError(t, c.sess.Drain())
 	require.Equal(t, used, b.Stats().MemoryBytes, "the other subscriber still holds the message")
 }

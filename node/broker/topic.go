@@ -49,7 +49,7 @@ func (t *topicSubscriber) acceptsMessage(p *publication, m *selection) bool {
 
 func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) {
 	before := len(r.targets)
-	r.targets = r.b.durables.appendTargets(r.targets, r.from, d, m, original)
+	r.targets = r.b.durables.appendTargets(r.targets, r.from, d, m, target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)})
 	t := &r.b.topics
 	limit := trackedUnsubscribed
 	if len(r.targets) > before {

@@ -19,6 +19,11 @@ const settledBytes = 64
 // topic without subscribers holds nothing else.
 const resourceBytes = 16
 
+// CopyBytes is the least memory charged to a transaction for each copy of a message. It covers the
+// reservations for the copy, and the memory that a node needs to apply it. It also bounds the time to
+// apply a transaction, during which no queue gets new messages.
+const CopyBytes = 320
+
 // openTransactions holds the open transactions of one session by name. The session's reader,
 // sessions that joined an XA branch, and timeout timers all use it under its lock.
 type openTransactions struct {
@@ -37,8 +42,9 @@ type transaction struct {
 	branch    branch    // the owner's login and the transaction's name
 	heldAcks  []*ackSet // acknowledged messages; a commit moves them to proposal.acks
 	nacks     []*ackSet
-	rooms     []reservation // capacity that the commit must reserve in bounded queues
-	orderKeys []string      // destinations of the sends, used to keep blocked sends in order
+	rooms     []reservation  // capacity that the commit must reserve in bounded queues
+	roomIndex map[string]int // index in rooms, by queue name
+	orderKeys []string       // destinations of the sends, used to keep blocked sends in order
 	wait      time.Duration
 	memory    int // bytes charged to Broker.inTransaction
 	// refused is the error that rolled the transaction back. The empty transaction stays in its
@@ -218,11 +224,37 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 	if t.refused != nil {
 		return nil, fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused)
 	}
+	if err := t.checkSubscriberCopies(); err != nil {
+		t.end(canceled)
+		return nil, fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, err)
+	}
 	if err := o.s.Flush(); err != nil {
 		t.end(abandoned)
 		return nil, err
 	}
 	return t, nil
+}
+
+// checkSubscriberCopies returns an error if the copies for non-durable subscribers make the transaction
+// too large. They are counted at the commit, because subscribers may arrive until then. The size of a
+// message covers its first copy.
+func (t *transaction) checkSubscriberCopies() error {
+	size, most := int64(t.memory), t.b.cfg.TransactionBytes
+	if size+int64(len(t.published))*t.b.subscriptions.Load()*CopyBytes <= most {
+		return nil
+	}
+	for i := range t.published {
+		var copies int64
+		t.b.eachSubscriber(&t.published[i], func(*topicSubscriber) { copies++ })
+		if size += max(copies-1, 0) * CopyBytes; size > most {
+			return t.b.transactionTooLarge(size)
+		}
+	}
+	return nil
+}
+
+func (b *Broker) transactionTooLarge(size int64) error {
+	return limit.Errorf("--max-transaction-size", "the transaction is too large (%d bytes, limit %d; each copy of a message counts as at least %d bytes)", size, b.cfg.TransactionBytes, CopyBytes)
 }
 
 // withTransaction calls f for an open transaction, and rolls the transaction back if f fails.
@@ -267,16 +299,16 @@ func AlreadyReported(err error) bool {
 func (s *Session) sendInTransaction(name string, m record.Message) error {
 	return s.open.withTransaction(name, func(t *transaction) error {
 		before, resources := t.size(), len(s.router.staged.resources)
-		t.orderKeys = s.router.appendOrderKeys(t.orderKeys)
+		t.orderKeys = append(t.orderKeys, s.router.listOrderKeys()...)
 		if err := s.router.addTo(t.proposal, m, 0); before > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
 			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)", s.b.cfg.TransactionBytes)
 		} else if err != nil {
 			return err
 		}
-		if err := t.reserveMemory(t.size() - before + resources*resourceBytes); err != nil {
+		if err := t.reserveMemory(max(t.size()-before+resources*resourceBytes, len(s.router.targets)*CopyBytes)); err != nil {
 			return err
 		}
-		t.rooms = mergeReservations(t.rooms, s.router.rooms)
+		t.mergeReservations(s.router.rooms)
 		t.wait = max(t.wait, s.router.wait)
 		return nil
 	})
@@ -306,7 +338,7 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 func (t *transaction) reserveMemory(n int) error {
 	b := t.b
 	if int64(t.memory+n) > b.cfg.TransactionBytes {
-		return limit.Errorf("--max-transaction-size", "the transaction is too large (%d bytes, limit %d)", t.memory+n, b.cfg.TransactionBytes)
+		return b.transactionTooLarge(int64(t.memory + n))
 	}
 	if b.inTransaction.Add(int64(n)) > b.cfg.TransactionMemory {
 		b.inTransaction.Add(int64(-n))
@@ -322,7 +354,7 @@ func (t *transaction) markFailed(why error, o Outcome) {
 	if t.refused == nil {
 		t.end(o)
 		t.refused, t.proposal = why, &proposal{}
-		t.heldAcks, t.nacks, t.rooms, t.orderKeys = nil, nil, nil, nil
+		t.heldAcks, t.nacks, t.rooms, t.roomIndex, t.orderKeys = nil, nil, nil, nil, nil
 	}
 }
 

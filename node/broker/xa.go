@@ -211,7 +211,8 @@ func (x *preparedTx) countRecords(batch []byte) error {
 }
 
 // recordsOf iterates over the batch stored in a prepared transaction. It yields record.Enqueue and
-// record.Ack values. It yields a reference as the equivalent record.Enqueue.
+// record.Ack values. It yields a reference as the equivalent record.Enqueue, whose headers are valid
+// until the next record.
 func recordsOf(batch []byte) func(yield func(any, error) bool) {
 	return func(yield func(any, error) bool) {
 		if len(batch) == 0 { // the transaction affects only in-memory queues
@@ -233,7 +234,9 @@ func recordsOf(batch []byte) func(yield func(any, error) bool) {
 					continue
 				}
 			case record.TypeReference:
-				body, err = resolveReference(&shared, r)
+				var m record.MoveReference
+				m, err = shared.DecodeReference(r)
+				body = shared.View(&m.Reference)
 			case record.TypeAck:
 				body, err = record.ParseAck(r.Body)
 			default:
@@ -290,7 +293,7 @@ func (s *Session) Decide(id string, commit bool, receipt string) error {
 }
 
 // decisionProposal returns the proposal that commits or rolls back x. If the proposal is refused, x
-// stays prepared.
+// stays prepared. The caller must publish the proposal's in-memory messages after its outcome.
 func (xa *xaTable) decisionProposal(ctx context.Context, x *preparedTx, id string, commit bool) (*proposal, error) {
 	unknown := fmt.Errorf("%w: no prepared transaction has the ID %q", ErrTransaction, id)
 	if x == nil || !x.acquireToken(ctx) {
@@ -304,7 +307,7 @@ func (xa *xaTable) decisionProposal(ctx context.Context, x *preparedTx, id strin
 				o = canceled
 			}
 			x.end(o)
-			xa.b.publishInMemory(x.published)
+			p.published = x.published
 		}
 		x.token <- struct{}{}
 	}))

@@ -14,13 +14,13 @@ import (
 // are called from the goroutine that calls Apply.
 type Sink interface {
 	// Enqueued reports that a message was added to a queue. at and size are those of its
-	// [Entry]. e and its body are valid only during the call, and are read-only. A reference is
-	// reported as an ordinary message; all references to a shared body have the same body slice.
+	// [Entry]. e, its header list and its body are valid only during the call, and are read-only. A
+	// reference is reported as an ordinary message.
 	Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue)
 	// Acked reports that acknowledged messages were removed from a queue.
 	Acked(queue string, seqs []record.Sequence)
-	// Duplicate reports that a message was dropped because the queue had already seen its DedupID.
-	// e is valid only during the call.
+	// Duplicate reports that the copy of a message for one queue was dropped, because the index had
+	// already seen its DedupID. e is valid only during the call.
 	Duplicate(queue string, e *record.Enqueue)
 	// Moved reports that log compaction moved a message to a new record. The old record may be
 	// trimmed soon afterwards.
@@ -89,7 +89,7 @@ func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
 // changed maxEdited index blocks, and returns the remaining batches.
 func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) {
 	c := &changeSet{ix: ix, scratchLists: ix.lists, created: map[string]*queue{}, idPositions: map[string]record.Position{},
-		spans: map[int]*span{}, sink: sink}
+		kv: *newBatch(0), spans: map[int]*span{}, sink: sink}
 	ix.mu.RLock()
 	c.state, c.start, c.forgotten, c.skips, c.paused = ix.mu.state, ix.mu.start, ix.mu.forgotten, ix.mu.skips, ix.mu.paused
 	ix.mu.RUnlock()
@@ -132,17 +132,17 @@ type changeSet struct {
 	subs    map[subscriptionID]*Subscription // changed subscriptions; nil marks a deletion
 	time    int64                            // time of the current batch in Unix milliseconds
 	kv      leveldb.Batch                    // key-value writes; publish moves them to Index.mu.pending
-	key     [25]byte                         // reusable buffer for database keys
+	key     [deadlineKeySize]byte            // reusable buffer for database keys
 	spans   map[int]*span                    // modified copies of Index.mu.spans entries, by slice index
 	sink    Sink
 
-	body   record.SharedBody             // latest shared body of the current batch
+	body   sharedSend                    // latest shared body of the current batch
 	bodies map[record.Position]bodyUsage // changed reference counts, by position of the shared body
 
 	forgotten   record.Position            // deduplication IDs below this position have expired
 	newIDs      []dedupEntry               // new deduplication IDs in ascending position order
-	idPositions map[string]record.Position // positions of the new deduplication IDs, by key
-	expiredIDs  leveldb.Batch              // deletions of expired deduplication IDs from the database
+	idPositions map[string]record.Position // positions of the new deduplication IDs
+	expiredIDs  []dedupEntry               // expired deduplication IDs that are in the database
 
 	registrations map[string]*record.Record // changed registrations by database key; nil marks a release
 }
@@ -152,25 +152,50 @@ type scratchLists struct {
 	editedQueues []*queue
 	editedBlocks []*block
 	points       []Point
-	events       []func(Sink) // queued sink calls; a nil entry reports the next enqueued message
-	enqueued     []enqueued
+	events       []func(Sink) // queued sink calls; a nil entry stands for the next element of messages
+	messages     []messageEvent
 }
 
-type enqueued struct {
-	Entry
-	record.Enqueue
+// A messageEvent is an enqueue record, a shared body or a reference that the sink has yet to receive.
+// It holds the encoded record, because a decoded message can take ten times as much memory.
+type messageEvent struct {
+	record.Record
+	seq record.Sequence // 0 for a duplicate or a shared body
 }
 
+func (c *changeSet) addMessageEvent(r record.Record, seq record.Sequence) {
+	if c.sink != nil {
+		c.events, c.messages = append(c.events, nil), append(c.messages, messageEvent{r, seq})
+	}
+}
+
+// notifySink makes the queued sink calls. Decoding cannot fail, because each record was decoded when
+// it was applied.
 func (c *changeSet) notifySink() {
-	next := c.enqueued
+	var body record.SharedBody
+	var e record.Enqueue
+	next := c.messages
 	for _, event := range c.events {
 		if event != nil {
 			event(c.sink)
 			continue
 		}
-		e := &next[0]
-		next = next[1:]
-		c.sink.Enqueued(e.Queue, e.Sequence, e.Position, e.Size, &e.Enqueue)
+		m, size := next[0], next[0].Size()
+		switch next = next[1:]; m.Type {
+		case record.TypeSharedBody:
+			body, _ = record.DecodeSharedBody(m.Record)
+			continue
+		case record.TypeReference:
+			r, _ := record.ParseReference(m.Body)
+			e, size = body.View(&r), size+body.Size
+		default:
+			e, _ = record.ParseEnqueue(m.Body)
+		}
+		if m.seq == 0 {
+			c.sink.Duplicate(e.Queue, &e)
+		} else {
+			c.sink.Enqueued(e.Queue, m.seq, m.Position, size, &e)
+		}
 	}
 }
 
@@ -183,7 +208,7 @@ func (c *changeSet) releaseDrafts() {
 	for _, b := range c.editedBlocks {
 		b.edited, b.draft = false, slotSet{}
 	}
-	c.ix.lists = scratchLists{clearForReuse(c.editedQueues), clearForReuse(c.editedBlocks), clearForReuse(c.points), clearForReuse(c.events), clearForReuse(c.enqueued)}
+	c.ix.lists = scratchLists{clearForReuse(c.editedQueues), clearForReuse(c.editedBlocks), clearForReuse(c.points), clearForReuse(c.events), clearForReuse(c.messages)}
 }
 
 // clearForReuse empties a slice for reuse. It returns nil if the slice is too large to keep.
@@ -225,6 +250,8 @@ func (c *changeSet) applyRecord(h record.Header, r record.Record) error {
 		return c.applyUnsubscribe(r)
 	case record.TypeForget:
 		return c.applyForget(r)
+	case record.TypeMoveID:
+		return c.applyMoveID(r)
 	case record.TypeEpochStart:
 		return c.applyEpochStart(h.Epoch, r)
 	case record.TypeSkip:
@@ -242,28 +269,30 @@ func (c *changeSet) applyRecord(h record.Header, r record.Record) error {
 }
 
 func (c *changeSet) applyEnqueue(r record.Record) error {
-	parse := record.ParseEnqueue
-	if c.sink == nil {
-		parse = record.SkimEnqueue
-	}
-	e, err := parse(r.Body)
+	e, err := record.SkimEnqueue(r.Body)
 	if err != nil {
 		return err
 	}
-	return c.enqueueMessage(entryOf(r, &e.Message), &e)
+	duplicate, err := c.checkSend(r.Position, r.Size(), &e.Message)
+	if err != nil {
+		return err
+	}
+	return c.enqueueCopy(r, e.Queue, entryOf(r, &e.Message), duplicate)
 }
 
-// enqueueMessage assigns the next sequence number to an entry and adds it to e's queue, unless e is
-// a duplicate.
-func (c *changeSet) enqueueMessage(entry Entry, e *record.Enqueue) error {
-	if e.Message.DedupID != "" {
-		if known, err := c.checkDuplicate(entry.Position, *e); err != nil || known {
-			return err
+// enqueueCopy assigns the next sequence number to the entry of a record and adds it to a queue. It only
+// counts the copy if its send is a duplicate.
+func (c *changeSet) enqueueCopy(r record.Record, queue string, entry Entry, duplicate bool) error {
+	q := c.editQueue(queue)
+	if duplicate {
+		if q != nil {
+			q.Duplicates++
 		}
+		c.addMessageEvent(r, 0)
+		return nil
 	}
-	q := c.editQueue(e.Queue)
 	if q == nil {
-		q = c.newQueue(e.Queue)
+		q = c.newQueue(queue)
 	}
 	entry.Sequence = q.Next
 	b, err := c.tailBlock(q)
@@ -277,9 +306,7 @@ func (c *changeSet) enqueueMessage(entry Entry, e *record.Enqueue) error {
 	q.Depth++
 	q.Enqueued++
 	q.Bytes += uint64(entry.Size)
-	if c.sink != nil {
-		c.events, c.enqueued = append(c.events, nil), append(c.enqueued, enqueued{entry, *e})
-	}
+	c.addMessageEvent(r, entry.Sequence)
 	return nil
 }
 
@@ -303,7 +330,7 @@ func (c *changeSet) applyAck(r record.Record) error {
 			continue
 		}
 		c.editBlock(b).remove(messageID{q.ID, seq}.offset())
-		c.dropDeadline(q.ID, seq, was.deadline)
+		c.dropDeadline(q.ID, was.toEntry(seq))
 		if err := c.countLive(-1, was); err != nil {
 			return err
 		}

@@ -89,9 +89,9 @@ func BenchmarkIDs(b *testing.B) {
 				}
 				batch.Add(record.TypeAck, ack.AppendTo)
 				if n/size%40 == 39 {
-					below, err := ix.DedupCutoff(index.DedupWindow{Count: kept, Bytes: 1 << 60}, 4096)
+					step, err := ix.NextDedupStep(index.DedupWindow{Count: kept, Bytes: 1 << 60}, 4096)
 					require.NoError(b, err)
-					batch.Add(record.TypeForget, record.Forget{Below: below}.AppendTo)
+					batch.Add(record.TypeForget, record.Forget{Below: step.Below}.AppendTo)
 				}
 				apply(batch)
 			}

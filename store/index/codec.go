@@ -10,7 +10,7 @@ import (
 
 // stateFormat is the version of the index format. An index of any other version is rebuilt from the
 // log.
-const stateFormat = 7
+const stateFormat = 8
 
 var (
 	stateKey      = []byte("mstate")
@@ -42,7 +42,8 @@ func decodeQueue(name string, value []byte) (*QueueInfo, error) {
 
 func (s state) encode() []byte {
 	b := make([]byte, 0, 48)
-	return appendUvarints(b, stateFormat, uint64(s.applied), uint64(s.epoch), s.chain, s.queues, s.deleted, uint64(s.floor), s.ids, s.ignored)
+	return appendUvarints(b, stateFormat, uint64(s.applied), uint64(s.epoch), s.chain, s.queues, s.deleted, uint64(s.floor), s.ids, s.ignored,
+		s.sends.ids, s.sends.bytes)
 }
 
 // decodeState decodes the index state. It reports an unknown format as ErrCorrupt, so that the
@@ -54,7 +55,8 @@ func decodeState(value []byte) (state, error) {
 		return state{}, fmt.Errorf("%w: unsupported format %d (supported: %d)", ErrCorrupt, f, stateFormat)
 	}
 	s := state{applied: record.Position(d.nextUvarint()), epoch: record.Epoch(d.nextUvarint()), chain: d.nextUvarint(),
-		queues: d.nextUvarint(), deleted: d.nextUvarint(), floor: record.Sequence(d.nextUvarint()), ids: d.nextUvarint(), ignored: d.nextUvarint()}
+		queues: d.nextUvarint(), deleted: d.nextUvarint(), floor: record.Sequence(d.nextUvarint()), ids: d.nextUvarint(), ignored: d.nextUvarint(),
+		sends: sendCounters{d.nextUvarint(), d.nextUvarint()}}
 	return s, d.finishValue("state")
 }
 

@@ -11,40 +11,59 @@ import (
 type Due struct {
 	Queue   string
 	QueueID uint64
+	// Body is the position of the shared body by which the message is ordered, or 0 for a plain record.
+	Body record.Position
 	Entry
 }
 
-func appendDeadlineKey(b []byte, deadline int64, m messageID) []byte {
-	b = append(b, 'x')
-	b = binary.BigEndian.AppendUint64(b, uint64(deadline))
-	b = binary.BigEndian.AppendUint64(b, m.queue)
-	return binary.BigEndian.AppendUint64(b, uint64(m.seq))
+// deadlineKey is a decoded key of the deadline table.
+type deadlineKey struct {
+	deadline int64
+	body     record.Position // see Due.Body
+	messageID
 }
 
-func decodeDeadlineKey(key []byte) (deadline int64, m messageID, err error) {
-	if len(key) != 25 {
-		return 0, m, fmt.Errorf("%w: invalid deadline key of %d bytes", ErrCorrupt, len(key))
+const deadlineKeySize = 33
+
+func deadlineKeyOf(queue uint64, e Entry) deadlineKey {
+	return deadlineKey{e.Deadline, e.BodyPosition(), messageID{queue, e.Sequence}}
+}
+
+// appendTo appends the database key. It stores the body's position minus one, so that plain records come
+// last. Compaction then never moves a message to an earlier key.
+func (k deadlineKey) appendTo(b []byte) []byte {
+	b = append(b, 'x')
+	for _, n := range [...]uint64{uint64(k.deadline), uint64(k.body - 1), k.queue, uint64(k.seq)} {
+		b = binary.BigEndian.AppendUint64(b, n)
 	}
-	deadline = int64(binary.BigEndian.Uint64(key[1:]))
-	return deadline, messageID{binary.BigEndian.Uint64(key[9:]), record.Sequence(binary.BigEndian.Uint64(key[17:]))}, nil
+	return b
+}
+
+func decodeDeadlineKey(key []byte) (deadlineKey, error) {
+	if len(key) != deadlineKeySize {
+		return deadlineKey{}, fmt.Errorf("%w: invalid deadline key of %d bytes", ErrCorrupt, len(key))
+	}
+	field := func(i int) uint64 { return binary.BigEndian.Uint64(key[1+8*i:]) }
+	return deadlineKey{int64(field(0)), record.Position(field(1) + 1), messageID{field(2), record.Sequence(field(3))}}, nil
 }
 
 func (c *changeSet) putDeadline(queue uint64, e Entry) {
 	if e.Deadline != 0 {
-		c.kv.Put(appendDeadlineKey(c.key[:0], e.Deadline, messageID{queue, e.Sequence}), nil)
+		c.kv.Put(deadlineKeyOf(queue, e).appendTo(c.key[:0]), nil)
 	}
 }
 
-func (c *changeSet) dropDeadline(queue uint64, seq record.Sequence, deadline int64) {
-	if deadline != 0 {
-		c.kv.Delete(appendDeadlineKey(c.key[:0], deadline, messageID{queue, seq}))
+func (c *changeSet) dropDeadline(queue uint64, e Entry) {
+	if e.Deadline != 0 {
+		c.kv.Delete(deadlineKeyOf(queue, e).appendTo(c.key[:0]))
 	}
 }
 
-// DueBefore returns up to limit messages whose deadline is at or before t, in Unix milliseconds,
-// from the queues that match accepts. They are ordered by deadline, queue ID and sequence. For the
-// next page, pass the last result as `after`; pass the zero Due for the first page. The first
-// message of a new queue may be omitted until the Sink has been notified of it.
+// DueBefore returns the messages whose deadline is at or before t, in Unix milliseconds, from the
+// queues that match accepts. They are ordered by deadline, shared body, queue ID and sequence. The
+// result has at most limit messages, except that it never ends between two references with the same
+// deadline and shared body. For the next page, pass the last result as `after`; pass the zero Due for
+// the first page. The first message of a new queue may be omitted until the Sink has been notified of it.
 //
 // The cost includes one key per message of another queue in the range, and one per removed message
 // that LevelDB has not compacted yet. Keys after t are not read.
@@ -53,28 +72,32 @@ func (ix *Index) DueBefore(t int64, after Due, limit int, match func(queue strin
 		return nil, nil
 	}
 	end := binary.BigEndian.AppendUint64([]byte{'x'}, uint64(t)+1)
-	it := ix.newCursor(appendDeadlineKey(nil, after.Deadline, messageID{after.QueueID, after.Sequence + 1}), end)
+	last := deadlineKey{after.Deadline, after.Body, messageID{after.QueueID, after.Sequence}}
+	it := ix.newCursor(append(last.appendTo(nil), 0), end)
 	defer it.Release()
 	var out []Due
-	for len(out) < limit && it.Next() {
-		deadline, m, err := decodeDeadlineKey(it.Key())
+	for (len(out) < limit || last.body != 0) && it.Next() {
+		k, err := decodeDeadlineKey(it.Key())
 		if err != nil {
 			return out, err
 		}
+		if len(out) >= limit && (k.deadline != last.deadline || k.body != last.body) {
+			break
+		}
 		ix.mu.RLock()
-		name, known := ix.mu.names[m.queue]
+		name, known := ix.mu.names[k.queue]
 		ix.mu.RUnlock()
 		if !known || !match(name) { // an unknown queue is being created or was just deleted
 			continue
 		}
-		e, ok, err := ix.lookupEntry(m)
+		e, ok, err := ix.lookupEntry(k.messageID)
 		if err != nil {
 			return out, fmt.Errorf("read due message: %w", err)
 		}
-		if !ok || e.Deadline != deadline {
+		if !ok || e.Deadline != k.deadline {
 			continue // the message was acknowledged or moved after the cursor was created
 		}
-		out = append(out, Due{Queue: name, QueueID: m.queue, Entry: e})
+		out, last = append(out, Due{Queue: name, QueueID: k.queue, Body: k.body, Entry: e}), k
 	}
 	if err := it.Error(); err != nil {
 		return out, fmt.Errorf("scan deadlines: %w", err)
@@ -96,7 +119,7 @@ func (ix *Index) checkDeadline(queue uint64, e Entry) error {
 	if e.Deadline == 0 {
 		return nil
 	}
-	if _, ok, err := ix.getValue(appendDeadlineKey(nil, e.Deadline, messageID{queue, e.Sequence})); !ok {
+	if _, ok, err := ix.getValue(deadlineKeyOf(queue, e).appendTo(nil)); !ok {
 		return fmt.Errorf("%w: message %d of queue ID %d is not indexed by its deadline %d: %w", ErrCorrupt, e.Sequence, queue, e.Deadline, err)
 	}
 	return nil

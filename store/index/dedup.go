@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
-	"time"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/iterator"
@@ -17,19 +16,27 @@ import (
 
 // dedupEntry is a retained deduplication ID.
 type dedupEntry struct {
-	at        record.Position // position of the record that introduced the ID
-	time      int64           // time of that record's batch in Unix milliseconds
-	queue, id string
+	at   record.Position // position of the record that introduced or moved the ID
+	time int64           // time of the send's batch in Unix milliseconds
+	// sends is the value of state.sends after the send. Only its difference from the current value is
+	// the same on all nodes.
+	sends sendCounters
+	id    string
 }
 
-// key returns the database key for looking up the ID by queue and value.
-func (r dedupEntry) key() []byte { return idKey(r.queue, r.id) }
-
-func idKey(queue, id string) []byte {
-	b := make([]byte, 0, 4+len(queue)+len(id))
-	b = binary.AppendUvarint(append(b, 'u'), uint64(len(queue)))
-	return append(append(b, queue...), id...)
+// sendCounters counts the traffic that ages deduplication IDs. A send counts once, regardless of its
+// number of copies. The counters may wrap around.
+type sendCounters struct {
+	ids   uint64 // deduplication IDs
+	bytes uint64 // size of the enqueue records and shared bodies
 }
+
+func (c sendCounters) minus(d sendCounters) sendCounters {
+	return sendCounters{c.ids - d.ids, c.bytes - d.bytes}
+}
+
+// idKey returns the database key for looking up a deduplication ID by value.
+func idKey(id string) []byte { return append(append(make([]byte, 0, 1+len(id)), 'u'), id...) }
 
 // orderKey returns the database key that orders deduplication IDs by log position.
 func orderKey(at record.Position) []byte {
@@ -37,9 +44,8 @@ func orderKey(at record.Position) []byte {
 }
 
 func (r dedupEntry) encode() []byte {
-	b := binary.AppendVarint(make([]byte, 0, 16+len(r.queue)+len(r.id)), r.time)
-	b = binary.AppendUvarint(b, uint64(len(r.queue)))
-	return append(append(b, r.queue...), r.id...)
+	b := binary.AppendVarint(make([]byte, 0, 24+len(r.id)), r.time)
+	return append(appendUvarints(b, r.sends.ids, r.sends.bytes), r.id...)
 }
 
 func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
@@ -48,7 +54,7 @@ func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
 	}
 	d := fieldReader{b: value}
 	r := dedupEntry{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
-	r.queue = string(d.nextBytes(d.nextUvarint()))
+	r.sends = sendCounters{d.nextUvarint(), d.nextUvarint()}
 	r.id, d.b = string(d.b), nil
 	return r, d.finishValue("id")
 }
@@ -57,55 +63,60 @@ func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
 // Index.mu.forgotten have expired, even if they are still stored here or in the database.
 type unwrittenIDs struct {
 	list []dedupEntry               // ascending by position; readers keep subslices of it
-	at   map[string]record.Position // position of each ID, by database key
+	at   map[string]record.Position // position of each ID
 }
 
-// checkDuplicate reports whether the queue has already seen the message's deduplication ID. If not,
-// it records the ID. During a replay of a trimmed log, it also consults Trim.NoOps, because the
-// original message may have been trimmed.
-func (c *changeSet) checkDuplicate(at record.Position, e record.Enqueue) (bool, error) {
-	r := dedupEntry{at: at, time: c.time, queue: e.Queue, id: e.Message.DedupID}
-	key := r.key()
-	first, err := c.idPosition(key)
+// checkSend reports whether the send in the given enqueue record or shared body is a duplicate. If
+// not, it retains the deduplication ID of the send.
+func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (duplicate bool, err error) {
+	c.sends.bytes += uint64(size)
+	if !m.Deduplicates() {
+		return false, nil
+	}
+	c.sends.ids++
+	if duplicate, err = c.retainID(dedupEntry{at, c.time, c.sends, m.DedupID}); duplicate {
+		c.sends.ids--
+	}
+	return duplicate, err
+}
+
+// applyMoveID retains an ID at its new position and with its old age.
+func (c *changeSet) applyMoveID(r record.Record) error {
+	m, err := record.ParseMoveID(r.Body)
+	if err == nil {
+		_, err = c.retainID(dedupEntry{r.Position, m.Time, c.sends.minus(sendCounters{m.IDs, m.Bytes}), m.ID})
+	}
+	return err
+}
+
+// retainID adds an ID, or marks its record as a no-op if the ID is known. During a replay of a trimmed
+// log, it also consults Trim.NoOps, because the first record with the ID may have been trimmed.
+func (c *changeSet) retainID(r dedupEntry) (known bool, err error) {
+	first, err := c.idPosition(r.id)
 	if err != nil {
 		return false, err
 	}
-	if first == 0 && !c.ix.trim.isNoOp(at) {
-		c.idPositions[string(key)] = at
-		c.newIDs = append(c.newIDs, r)
-		c.state.ids++
-		return false, nil
+	if first != 0 || c.ix.trim.isNoOp(r.at) {
+		c.markNoOp(r.at, first)
+		return true, nil
 	}
-	c.markNoOp(at, first)
-	if q := c.editQueue(e.Queue); q != nil {
-		q.Duplicates++
-	}
-	if c.sink != nil {
-		e := e // copy, so that only this branch causes a heap allocation
-		c.events = append(c.events, func(s Sink) { s.Duplicate(e.Queue, &e) })
-	}
-	return true, nil
+	c.idPositions[r.id] = r.at
+	c.newIDs = append(c.newIDs, r)
+	c.state.ids++
+	return false, nil
 }
 
-// idPosition returns the position of the record that introduced a deduplication ID, or 0 if the ID
-// is not retained.
-func (c *changeSet) idPosition(key []byte) (record.Position, error) {
-	if at := c.idPositions[string(key)]; at > 0 && at >= c.forgotten {
+// idPosition returns the position of a deduplication ID, or 0 if the ID is not retained.
+func (c *changeSet) idPosition(id string) (record.Position, error) {
+	ix := c.ix
+	if at := max(c.idPositions[id], ix.mu.newIDs.at[id]); at > 0 && at >= c.forgotten {
 		return at, nil
 	}
-	return c.ix.publishedID(key, c.forgotten)
-}
-
-// publishedID is like changeSet.idPosition, but ignores the batch that is being applied.
-func (ix *Index) publishedID(key []byte, forgotten record.Position) (record.Position, error) {
-	if at := ix.mu.newIDs.at[string(key)]; at > 0 && at >= forgotten {
-		return at, nil
-	}
-	if !ix.filter.mayContain(key) {
+	if !ix.filter.mayContain(id) {
 		return 0, nil
 	}
-	at, err := writtenID(ix.mu.db, key)
-	if at < forgotten {
+	at, err := writtenID(ix.mu.db, idKey(id))
+	if at < c.forgotten {
 		return 0, err
 	}
 	return at, err
@@ -148,8 +159,7 @@ func (c *changeSet) applyForget(r record.Record) error {
 		if r.at >= below {
 			return false
 		}
-		c.expiredIDs.Delete(r.key())
-		c.expiredIDs.Delete(orderKey(r.at))
+		c.expiredIDs = append(c.expiredIDs, r)
 		c.state.ids--
 		return true
 	})
@@ -160,7 +170,7 @@ func (c *changeSet) applyForget(r record.Record) error {
 func (ix *Index) loadFilter() error {
 	ix.filter.seed = maphash.MakeSeed()
 	return ix.idsFrom(0, func(r dedupEntry) bool {
-		ix.filter.add(r.key(), r.at)
+		ix.filter.add(r.id, r.at)
 		return true
 	})
 }
@@ -176,27 +186,25 @@ func (c *changeSet) publishIDs() {
 			kept = kept[1:]
 		}
 		m.newIDs.list = kept
-		if err := c.expiredIDs.Replay(&c.ix.changed.ids); err != nil {
-			panic("index: cannot decode an in-memory batch: " + err.Error())
-		}
+		c.ix.changed.ids = append(c.ix.changed.ids, c.expiredIDs...)
 	}
 	for _, r := range c.newIDs {
 		if r.at >= c.forgotten {
-			key := r.key()
-			c.ix.filter.add(key, r.at)
+			c.ix.filter.add(r.id, r.at)
 			m.newIDs.list = append(m.newIDs.list, r)
-			m.newIDs.at[string(key)] = r.at
+			m.newIDs.at[r.id] = r.at
 		}
 	}
 }
 
 // putIDs adds the unwritten changes to deduplication IDs to a database batch.
 func (ix *Index) putIDs(kv *leveldb.Batch) {
-	if err := ix.changed.ids.Replay(kv); err != nil {
-		panic("index: cannot decode an in-memory batch: " + err.Error())
+	for _, r := range ix.changed.ids {
+		kv.Delete(idKey(r.id))
+		kv.Delete(orderKey(r.at))
 	}
 	for _, r := range ix.mu.newIDs.list {
-		kv.Put(r.key(), binary.AppendUvarint(nil, uint64(r.at)))
+		kv.Put(idKey(r.id), binary.AppendUvarint(nil, uint64(r.at)))
 		kv.Put(orderKey(r.at), r.encode())
 	}
 }
@@ -286,34 +294,4 @@ func (ix *Index) raiseOldestID(at record.Position) {
 			return
 		}
 	}
-}
-
-// DedupWindow limits the retained deduplication IDs. An ID expires when it exceeds any of the
-// limits.
-type DedupWindow struct {
-	Count uint64          // maximum number of IDs
-	Bytes record.Position // maximum distance from the oldest ID to the applied position, in bytes
-	Since time.Time       // IDs from batches before this time expire
-}
-
-// DedupCutoff returns the position below which deduplication IDs fall outside the window, or 0 if
-// all are inside it. It examines at most `limit` IDs, to keep the resulting [record.Forget] cheap.
-func (ix *Index) DedupCutoff(w DedupWindow, limit int) (below record.Position, err error) {
-	ix.mu.RLock()
-	applied, n := ix.mu.applied, ix.mu.ids
-	ix.mu.RUnlock()
-	if n == 0 {
-		return 0, nil
-	}
-	since := w.Since.UnixMilli()
-	err = ix.idsFrom(0, func(r dedupEntry) bool {
-		if n <= w.Count && applied-r.at <= w.Bytes && r.time >= since {
-			return false
-		}
-		below = r.at + 1
-		n--
-		limit--
-		return limit > 0
-	})
-	return below, err
 }

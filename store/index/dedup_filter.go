@@ -28,13 +28,13 @@ type generation struct {
 }
 
 // hashKey returns the first probe position and the step between probes.
-func (f *idFilter) hashKey(key []byte) (at, step uint64) {
-	h := maphash.Bytes(f.seed, key)
+func (f *idFilter) hashKey(key string) (at, step uint64) {
+	h := maphash.String(f.seed, key)
 	return h, h>>32 | 1
 }
 
 // add inserts a deduplication ID that was introduced at the given log position.
-func (f *idFilter) add(key []byte, at record.Position) {
+func (f *idFilter) add(key string, at record.Position) {
 	n := len(f.generations)
 	if n == 0 || f.generations[n-1].n == generationIDs {
 		f.generations = append(f.generations, &generation{})
@@ -52,7 +52,7 @@ func (f *idFilter) add(key []byte, at record.Position) {
 }
 
 // mayContain reports whether an ID may be in the filter. It has no false negatives.
-func (f *idFilter) mayContain(key []byte) bool {
+func (f *idFilter) mayContain(key string) bool {
 	h, step := f.hashKey(key)
 	return slices.ContainsFunc(f.generations, func(g *generation) bool { return g.has(h, step) })
 }

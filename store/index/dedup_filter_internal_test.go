@@ -13,7 +13,7 @@ import (
 // TestFilter checks that the Bloom filter has no false negatives and few false positives.
 func TestFilter(t *testing.T) {
 	f := idFilter{seed: maphash.MakeSeed()}
-	key := func(i int) []byte { return idKey("orders", fmt.Sprint("producer-1-", i)) }
+	key := func(i int) string { return fmt.Sprint("producer-1-", i) }
 	const n = 3*generationIDs + 100
 	for i := range n {
 		require.False(t, i == 0 && f.mayContain(key(i)), "an empty one has nothing")

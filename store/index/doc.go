@@ -15,12 +15,11 @@
 //	'e' queue ID (8) number (8)     block of messages with sequences from number*64
 //	's' position (8)                live records and bytes in the segment at position
 //	'b' position (8)                live references and size of the shared body at position
-//	'x' deadline (8) queue ID (8)   empty; orders messages by deadline
-//	    sequence (8)
-//	'u' queue name length,          position of the record that introduced the
-//	    queue name, ID              deduplication ID
-//	'o' position (8)                time (zigzag), queue name length, queue name, ID;
-//	                                orders deduplication IDs by age
+//	'x' deadline (8) body (8)       empty; orders messages by deadline. body is the position
+//	    queue ID (8) sequence (8)   of the shared body minus 1, or 2^64-1 for a plain record
+//	'u' deduplication ID            position of the record that introduced or moved the ID
+//	'o' position (8)                time (zigzag), the send counters at that time, then the
+//	                                ID; orders deduplication IDs by position
 //	'c' client ID length,           position and record body of a durable subscription
 //	    client ID, name
 //	'r' record type (1) ID          record type, position and record body of a claim or
@@ -33,7 +32,8 @@
 //	                                acked, duplicates
 //	'm' "state"                     format, applied position, epoch, running hash, queue
 //	                                IDs assigned, deleted queues, sequence floor,
-//	                                deduplication IDs, ignored acknowledgements
+//	                                deduplication IDs, ignored acknowledgements, and the
+//	                                send counters: IDs and bytes
 //	'm' "epoch"                     epoch and body of the last epoch-start record
 //	'm' "trim"                      the Trim that the index was initialized with
 //
@@ -50,7 +50,7 @@
 // The index can still be rebuilt from the remaining log and a [Base], which holds the queues,
 // durable subscriptions, claims and group selectors at the new start.
 //
-// A no-op record is one that had no effect. Moves, enqueues with a deduplication ID, and queue
+// A no-op record is one that had no effect. Moves, sends with a deduplication ID, and queue
 // deletions can be no-ops because of data that is later trimmed. The index lists such records under
 // the key prefix 'v'. A [Trim] lists those that a replay could not detect.
 //

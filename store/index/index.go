@@ -42,7 +42,8 @@ type QueueInfo struct {
 	Bytes    uint64 // total size of the queued messages; see Entry.Size
 	Enqueued uint64 // total number of messages enqueued
 	Acked    uint64 // total number of messages acknowledged
-	// Duplicates is the number of messages dropped because their DedupID had already been seen.
+	// Duplicates is the number of copies for this queue that were dropped because their send was a
+	// duplicate.
 	Duplicates uint64
 }
 
@@ -56,6 +57,14 @@ type Entry struct {
 	Redeliveries uint32
 	// BodyDistance is Position minus the position of the shared body, or 0 for a plain record.
 	BodyDistance uint32
+}
+
+// BodyPosition returns the position of the entry's shared body, or 0 for a plain record.
+func (e Entry) BodyPosition() record.Position {
+	if e.BodyDistance == 0 {
+		return 0
+	}
+	return e.Position - record.Position(e.BodyDistance)
 }
 
 // Point is the running hash of the log (record.Chain) at a position.
@@ -74,7 +83,7 @@ type state struct {
 	floor   record.Sequence // first sequence number of a new queue; above those of all deleted queues
 	ids     uint64          // number of retained deduplication IDs
 	ignored uint64          // number of acknowledgements for messages that did not exist
-
+	sends   sendCounters
 }
 
 type epochStart struct {
@@ -100,7 +109,7 @@ type Index struct {
 	changed   struct {        // there are unwritten changes outside blocks and mu.pending
 		queues map[string]*queue // changed queues by name; ID 0 marks a deletion
 		spans  map[record.Position]struct{}
-		ids    leveldb.Batch // deletions of expired deduplication IDs
+		ids    []dedupEntry // expired deduplication IDs that are still in the database
 	}
 	failed error // write error; the database is unusable until Reopen
 

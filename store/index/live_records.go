@@ -162,6 +162,8 @@ type LiveFinder struct {
 	next  map[string]record.Sequence
 	floor record.Sequence
 	body  *record.SharedBody // latest shared body
+	// duplicate is true if deduplication dropped the references to that body.
+	duplicate bool
 }
 
 // NewLiveFinder returns a LiveFinder for the log from b.Position onwards.
@@ -180,7 +182,8 @@ func (f *LiveFinder) Skip(r record.Record) error {
 }
 
 // Find reports whether a record holds a queued message, and returns that message with its current
-// redelivery count. The returned message shares memory with the record or its shared body.
+// redelivery count. The returned message shares memory with the record or its shared body. The
+// header list of a reference is valid only until the next call.
 func (f *LiveFinder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err error) {
 	l, e, holds, err := f.identifyMessage(r)
 	if err == nil && holds {
@@ -219,13 +222,14 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	case record.TypeReference, record.TypeMoveReference:
 		var m record.MoveReference
 		m, err = f.body.DecodeReference(r)
-		e, l.Sequence = m.Reference.Resolve(&f.body.Message), m.Sequence
+		e, l.Sequence = f.body.View(&m.Reference), m.Sequence
 		l.Body, l.Reference, l.Size = f.body, m.Reference, l.Size+f.body.Size
 	case record.TypeSharedBody:
 		var body record.SharedBody
 		if body, err = record.DecodeSharedBody(r); err == nil {
 			f.body = &body
-			return l, e, false, nil
+			f.duplicate, err = f.isDuplicate(r, &body.Message)
+			return l, e, false, err
 		}
 	case record.TypeDeleteQueue:
 		var d record.DeleteQueue
@@ -242,10 +246,12 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	if r.Type == record.TypeMove || r.Type == record.TypeMoveReference {
 		return l, e, true, nil
 	}
-	if e.Message.DedupID != "" {
-		if noOp, err := f.ix.isNoOp(r.Position); err != nil || noOp {
-			return l, e, false, err
-		}
+	duplicate := f.duplicate
+	if r.Type == record.TypeEnqueue {
+		duplicate, err = f.isDuplicate(r, &e.Message)
+	}
+	if err != nil || duplicate {
+		return l, e, false, err
 	}
 	l.Sequence = f.floor
 	if next, ok := f.next[e.Queue]; ok {
@@ -253,6 +259,14 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	}
 	f.next[e.Queue] = l.Sequence + 1
 	return l, e, true, nil
+}
+
+// isDuplicate reports whether deduplication dropped the send in an enqueue record or shared body.
+func (f *LiveFinder) isDuplicate(r record.Record, m *record.Message) (bool, error) {
+	if !m.Deduplicates() {
+		return false, nil
+	}
+	return f.ix.isNoOp(r.Position)
 }
 
 func (f *LiveFinder) trackDeletion(at record.Position, queue string) error {

@@ -21,7 +21,7 @@ import (
 // model is a simple reference implementation of the index.
 type model struct {
 	queues    map[string]*modelQueue
-	ids       map[[2]string]record.Position // keyed by queue and deduplication ID
+	ids       map[string]record.Position
 	subs      map[[2]string]index.Subscription
 	claims    []index.Claim          // in log order
 	selectors []record.GroupSelector // in log order
@@ -53,21 +53,26 @@ type modelBody struct {
 }
 
 func newModel() *model {
-	return &model{queues: map[string]*modelQueue{}, ids: map[[2]string]record.Position{}, subs: map[[2]string]index.Subscription{}, paused: map[string]bool{}, floor: 1}
+	return &model{queues: map[string]*modelQueue{}, ids: map[string]record.Position{}, subs: map[[2]string]index.Subscription{}, paused: map[string]bool{}, floor: 1}
 }
 
-func (m *model) enqueue(msg modelMessage) {
+// retainID reports whether an ID is known, and otherwise adds it.
+func (m *model) retainID(id string, at record.Position) (known bool) {
+	if known = m.ids[id] != 0; !known && id != "" {
+		m.ids[id] = at
+	}
+	return known
+}
+
+func (m *model) enqueue(msg modelMessage, duplicate bool) {
 	at, e := msg.at, msg.e
 	q := m.queues[e.Queue]
-	if id := [2]string{e.Queue, e.Message.DedupID}; id[1] != "" {
-		if m.ids[id] != 0 {
-			if q != nil {
-				q.doubles++
-			}
-			m.events.Duplicate(e.Queue, &e)
-			return
+	if duplicate {
+		if q != nil {
+			q.doubles++
 		}
-		m.ids[id] = at
+		m.events.Duplicate(e.Queue, &e)
+		return
 	}
 	if q == nil {
 		m.created++
@@ -162,7 +167,7 @@ func (m *model) pause(p record.Pause) {
 }
 
 func (m *model) forget(below record.Position) {
-	maps.DeleteFunc(m.ids, func(_ [2]string, at record.Position) bool { return at < below })
+	maps.DeleteFunc(m.ids, func(_ string, at record.Position) bool { return at < below })
 }
 
 // oldest returns the lowest position that must be retained.
@@ -205,7 +210,7 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 			want = append(want, e)
 			live = append(live, msg.at)
 			if e.Deadline != 0 {
-				due = append(due, index.Due{Queue: name, QueueID: q.id, Entry: e})
+				due = append(due, index.Due{Queue: name, QueueID: q.id, Body: msg.body.at, Entry: e})
 			}
 		}
 		info.Head = 0 // the head is only a hint
@@ -242,14 +247,19 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 func (m *model) compareDue(t *testing.T, ix *index.Index, due []index.Due, where string) {
 	t.Helper()
 	slices.SortFunc(due, func(a, b index.Due) int {
-		return cmp.Or(cmp.Compare(a.Deadline, b.Deadline), cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.Sequence, b.Sequence))
+		return cmp.Or(cmp.Compare(a.Deadline, b.Deadline), cmp.Compare(a.Body-1, b.Body-1), cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.Sequence, b.Sequence))
 	})
 	anyQueue := func(string) bool { return true }
 	var got []index.Due
 	for after := (index.Due{}); ; after = got[len(got)-1] {
 		page, err := ix.DueBefore(1<<62, after, 3, anyQueue)
 		require.NoError(t, err)
-		got = append(got, page...)
+		if got = append(got, page...); len(page) > 3 {
+			require.NotZero(t, page[2].Body, "only references extend a page")
+		}
+		if n := len(got); n > 0 && n < len(due) && due[n].Body != 0 && due[n].Deadline == due[n-1].Deadline {
+			require.NotEqual(t, due[n-1].Body, due[n].Body, "%s: a page ends between the copies of a message", where)
+		}
 		if len(page) < 3 {
 			break
 		}
@@ -346,7 +356,7 @@ func (w *logGenerator) record(b *record.Batch) {
 			e.Message.Redeliveries = w.rng.Uint32N(3)
 		}
 		if n < 35 {
-			w.enqueue(w.addMessage(b, e, modelBody{}, func() { b.Add(record.TypeEnqueue, e.AppendTo) }))
+			w.enqueue(w.addMessage(b, e, modelBody{}, func() { b.Add(record.TypeEnqueue, e.AppendTo) }), w.retainID(e.Message.DedupID, at))
 		} else {
 			w.fanOut(b, e.Message)
 		}
@@ -390,6 +400,11 @@ func (w *logGenerator) record(b *record.Batch) {
 		f := record.Forget{Below: at - min(at, record.Position(w.rng.IntN(4000)))}
 		b.Add(record.TypeForget, f.AppendTo)
 		w.forget(f.Below)
+		for range w.rng.IntN(3) {
+			m := record.MoveID{ID: fmt.Sprint("id", w.rng.IntN(12)), Time: int64(n), IDs: w.rng.Uint64N(1000), Bytes: w.rng.Uint64N(1 << 20)}
+			w.retainID(m.ID, w.end+record.Position(b.Len()))
+			b.Add(record.TypeMoveID, m.AppendTo)
+		}
 	}
 }
 
@@ -436,14 +451,15 @@ func (w *logGenerator) addBody(b *record.Batch, m record.Message) modelBody {
 // acknowledgements may come between them.
 func (w *logGenerator) fanOut(b *record.Batch, m record.Message) {
 	body := w.addBody(b, m)
-	for range w.rng.IntN(6) {
+	duplicate := false
+	for i := range w.rng.IntN(6) {
 		r := record.Reference{Queue: w.queueName(), Deadline: w.rng.Int64N(3), Redeliveries: w.rng.Uint32N(2)}
 		e := record.Enqueue{Queue: r.Queue, Message: m}
 		e.Message.Deadline, e.Message.Redeliveries = r.Deadline, r.Redeliveries
-		if w.rng.IntN(6) == 0 {
-			r.DedupID, e.Message.DedupID = "own", "own"
+		if i == 0 {
+			duplicate = w.retainID(m.DedupID, body.at)
 		}
-		w.enqueue(w.addMessage(b, e, body, func() { b.AddReference(r) }))
+		w.enqueue(w.addMessage(b, e, body, func() { b.AddReference(r) }), duplicate)
 		if w.rng.IntN(6) == 0 {
 			a := record.Ack{Queue: r.Queue, Sequences: w.sequences(r.Queue, 3)}
 			b.Add(record.TypeAck, a.AppendTo)
@@ -463,7 +479,7 @@ func (w *logGenerator) addMoves(b *record.Batch, moves ...record.Move) {
 	body := w.addBody(b, moves[0].Enqueue.Message)
 	for _, m := range moves {
 		own := m.Enqueue.Message
-		r := record.Reference{Queue: m.Enqueue.Queue, Deadline: own.Deadline, Redeliveries: own.Redeliveries, DedupID: own.DedupID}
+		r := record.Reference{Queue: m.Enqueue.Queue, Deadline: own.Deadline, Redeliveries: own.Redeliveries}
 		w.move(m, w.addMessage(b, m.Enqueue, body, func() {
 			b.AddMoveReference(record.MoveReference{Sequence: m.Sequence, From: m.From, Reference: r})
 		}))

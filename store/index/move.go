@@ -49,9 +49,7 @@ func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry)
 		c.markNoOp(entry.Position, from)
 		return nil
 	}
-	if was.deadline != entry.Deadline {
-		c.dropDeadline(q.ID, entry.Sequence, was.deadline)
-	}
+	c.dropDeadline(q.ID, was.toEntry(entry.Sequence))
 	if err := c.putEntry(b, entry); err != nil {
 		return err
 	}

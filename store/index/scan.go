@@ -138,7 +138,7 @@ func (ix *Index) Dump() (string, error) {
 	for _, r := range ix.listRegistrations() {
 		fmt.Fprintf(&b, "%s at %d %q\n", r.Type, r.Position, r.Body)
 	}
-	if err := ix.dumpIDs(&b, s.ids); err != nil {
+	if err := ix.dumpIDs(&b, s); err != nil {
 		return "", err
 	}
 	return b.String(), nil
@@ -146,19 +146,20 @@ func (ix *Index) Dump() (string, error) {
 
 // dumpIDs writes the deduplication IDs in position order, and verifies that each can also be looked
 // up by value.
-func (ix *Index) dumpIDs(b *strings.Builder, want uint64) error {
-	n, bad := uint64(0), error(nil)
+func (ix *Index) dumpIDs(b *strings.Builder, s state) error {
+	n, want, bad := uint64(0), s.ids, error(nil)
 	err := ix.idsFrom(0, func(r dedupEntry) bool {
-		fmt.Fprintf(b, "id %q of %q at %d time %d\n", r.id, r.queue, r.at, r.time)
+		newer := s.sends.minus(r.sends)
+		fmt.Fprintf(b, "id %q at %d time %d newer ids %d bytes %d\n", r.id, r.at, r.time, newer.ids, newer.bytes)
 		n++
 		ix.mu.RLock()
-		at, db, err := ix.mu.newIDs.at[string(r.key())], ix.mu.db, error(nil)
+		at, db, err := ix.mu.newIDs.at[r.id], ix.mu.db, error(nil)
 		ix.mu.RUnlock()
 		if at != r.at {
-			at, err = writtenID(db, r.key())
+			at, err = writtenID(db, idKey(r.id))
 		}
 		if err != nil || at != r.at {
-			bad = fmt.Errorf("%w: deduplication ID %q of queue %q has conflicting positions %d and %d: %w", ErrCorrupt, r.id, r.queue, r.at, at, err)
+			bad = fmt.Errorf("%w: deduplication ID %q has conflicting positions %d and %d: %w", ErrCorrupt, r.id, r.at, at, err)
 		}
 		return bad == nil
 	})
@@ -216,7 +217,7 @@ func (r spanTotals) add(e Entry) {
 		r.spans[i].bytes += uint64(e.Size)
 	}
 	if e.BodyDistance != 0 {
-		r.references[e.Position-record.Position(e.BodyDistance)]++
+		r.references[e.BodyPosition()]++
 	}
 }
 

@@ -35,11 +35,21 @@ func decodeBodyUsage(value []byte) (bodyUsage, error) {
 	return bodyUsage{uint32(references), uint32(size), true}, d.finishValue("shared body")
 }
 
+// A sharedSend is the shared body whose references are being applied. Its first TypeReference record
+// checks the deduplication ID for all of them. A body that compaction has copied has no such record.
+type sharedSend struct {
+	record.SharedBody
+	checked, duplicate bool
+}
+
 // applySharedBody decodes a shared body once for all references that follow it.
-func (c *changeSet) applySharedBody(r record.Record) (err error) {
-	if c.body, err = record.DecodeSharedBody(r); err != nil {
+func (c *changeSet) applySharedBody(r record.Record) error {
+	body, err := record.DecodeSharedBody(r)
+	if err != nil {
 		return err
 	}
+	c.body = sharedSend{SharedBody: body}
+	c.addMessageEvent(r, 0)
 	if c.bodies == nil {
 		c.bodies = map[record.Position]bodyUsage{}
 	}
@@ -53,17 +63,19 @@ func (c *changeSet) applyReference(r record.Record) error {
 	if err != nil {
 		return err
 	}
-	if c.sink == nil || r.Type == record.TypeMoveReference {
-		m.Reference.Headers = nil // the headers are unused, so avoid merging them
+	ref, body := &m.Reference, &c.body
+	entry := Entry{Sequence: m.Sequence, Position: r.Position, Size: r.Size() + body.Size, Timestamp: body.Message.Timestamp,
+		Deadline: ref.Deadline, Redeliveries: ref.Redeliveries, BodyDistance: ref.Distance}
+	if r.Type == record.TypeMoveReference {
+		return c.moveMessage(ref.Queue, m.From, entry)
 	}
-	e := m.Reference.Resolve(&c.body.Message)
-	entry := entryOf(r, &e.Message)
-	entry.Size, entry.BodyDistance = entry.Size+c.body.Size, m.Reference.Distance
-	if r.Type == record.TypeReference {
-		return c.enqueueMessage(entry, &e)
+	if !body.checked {
+		body.checked = true
+		if body.duplicate, err = c.checkSend(body.Position, body.Size, &body.Message); err != nil {
+			return err
+		}
 	}
-	entry.Sequence = m.Sequence
-	return c.moveMessage(e.Queue, m.From, entry)
+	return c.enqueueCopy(r, ref.Queue, entry, body.duplicate)
 }
 
 // countReference adds a live reference to its shared body, or removes it if `by` is -1. It returns

@@ -3,6 +3,7 @@ package index
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/syndtr/goleveldb/leveldb"
@@ -19,16 +20,22 @@ const (
 	writeQueues                   = 1 << 14  // number of changed queues
 	queueLogBytes                 = 8 << 10  // log bytes per changed queue; used if the total exceeds writeLogBytes
 	writePending                  = 1 << 20  // bytes of pending keys and values
-	writeIDs                      = 1 << 14  // number of new deduplication IDs
+	writeIDs                      = 1 << 14  // number of new deduplication IDs; twice as many may have expired
 	writeBodies                   = 1 << 14  // number of shared bodies with a changed reference count
 	syncLogBytes  record.Position = 64 << 20 // bytes of log between database syncs
 )
+
+// newBatch returns a database batch with an initial capacity in bytes. Its buffer doubles when it is
+// full. By default, goleveldb grows a large batch in constant steps, which takes quadratic time.
+func newBatch(capacity int) *leveldb.Batch {
+	return leveldb.MakeBatchWithConfig(&leveldb.BatchConfig{InitialCapacity: capacity, GrowLimit: math.MaxInt})
+}
 
 func (ix *Index) writeIfDue() error {
 	logBytes := min(max(writeLogBytes, record.Position(len(ix.changed.queues))*queueLogBytes), syncLogBytes)
 	if ix.mu.applied-ix.written < logBytes && ix.unwritten-len(ix.mu.unwritten) < writeBlocks &&
 		len(ix.changed.queues) < writeQueues && ix.mu.pending.Size() < writePending &&
-		len(ix.mu.newIDs.at) < writeIDs && len(ix.mu.bodies) < writeBodies {
+		len(ix.mu.newIDs.at) < writeIDs && len(ix.changed.ids) < 2*writeIDs && len(ix.mu.bodies) < writeBodies {
 		return nil
 	}
 	return ix.writeChanges()
@@ -44,7 +51,7 @@ func (ix *Index) writeChanges() error {
 	if ix.mu.applied == ix.written && ix.mu.pending.Len() == 0 && len(ix.changed.spans) == 0 {
 		return nil
 	}
-	kv := leveldb.MakeBatch(160*ix.unwritten + 64*len(ix.changed.queues)) // preallocate, because a leveldb.Batch grows in small steps
+	kv := newBatch(160*ix.unwritten + 64*len(ix.changed.queues) + ix.mu.pending.Size() + 128*len(ix.mu.newIDs.list))
 	ix.mu.pending.addTo(kv)
 	ix.putIDs(kv)
 	ix.putBodies(kv)
@@ -111,5 +118,5 @@ func (ix *Index) markWritten() {
 	ix.mu.bodies = map[record.Position]bodyUsage{}
 	ix.mu.newIDs = unwrittenIDs{at: map[string]record.Position{}}
 	ix.changed.queues, ix.changed.spans = make(map[string]*queue, ix.blocks.busy), map[record.Position]struct{}{}
-	ix.changed.ids.Reset()
+	ix.changed.ids = nil
 }

@@ -327,11 +327,11 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	}
 }
 
-func TestDumpSeparatesUserAndRouteOfDedupID(t *testing.T) {
+func TestDumpSeparatesUserAndDestinationOfDedupID(t *testing.T) {
 	dir, s := sampleDirectory(t)
 	b := record.NewBatch(300)
 	for _, user := range []string{"", "shop"} {
-		id := record.RouteDedupID(record.ScopeDedupID("k", user), "1f0c")
+		id := record.ScopeDedupID("k", user, "/queue/q")
 		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{ID: "m", DedupID: id}}.AppendTo)
 	}
 	end, err := s.Log().Append(9, 0, b)
@@ -339,8 +339,8 @@ func TestDumpSeparatesUserAndRouteOfDedupID(t *testing.T) {
 	require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
 	var out bytes.Buffer
 	require.NoError(t, inspect.Dump(dir, inspect.DumpOptions{}, &out, nil))
-	require.Contains(t, out.String(), `dedup-id="k" dedup-route="1f0c"`)
-	require.Contains(t, out.String(), `dedup-id="k" dedup-user="shop" dedup-route="1f0c"`)
+	require.Contains(t, out.String(), `dedup-id="k" dedup-destination="/queue/q"`)
+	require.Contains(t, out.String(), `dedup-id="k" dedup-user="shop" dedup-destination="/queue/q"`)
 }
 
 // TestRecycledSegmentIsNotReported checks that stale data in a recycled segment is reported neither

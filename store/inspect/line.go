@@ -143,6 +143,10 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 		var f record.Forget
 		f, err = record.ParseForget(r.Body)
 		l.Detail = fmt.Sprintf("below=%d", f.Below)
+	case record.TypeMoveID:
+		var m record.MoveID
+		m, err = record.ParseMoveID(r.Body)
+		l.describeEnqueue(record.Enqueue{Message: record.Message{DedupID: m.ID}}, fmt.Sprintf("time=%d", m.Time))
 	case record.TypeEpochStart:
 		var e record.EpochStart
 		e, err = record.ParseEpochStart(r.Body)
@@ -181,7 +185,7 @@ func (l *Line) describeReference(r record.Record, shared *record.SharedBody) err
 		l.Sequences = []record.Sequence{m.Sequence}
 		parts = append(parts, fmt.Sprintf("sequence=%d from=%d", m.Sequence, m.From))
 	}
-	l.describeEnqueue(m.Reference.Resolve(&shared.Message), parts...)
+	l.describeEnqueue(shared.View(&m.Reference), parts...)
 	return nil
 }
 
@@ -190,16 +194,15 @@ func (l *Line) describeEnqueue(e record.Enqueue, parts ...string) {
 	if d := e.Message.Deadline; d != 0 {
 		parts = append(parts, fmt.Sprintf("deadline=%d", d))
 	}
-	id, scope := record.SplitDedupID(e.Message.DedupID)
-	user, source := record.SplitDedupScope(scope)
+	id, user, to := record.SplitDedupID(e.Message.DedupID)
 	if id != "" {
 		parts = append(parts, fmt.Sprintf("dedup-id=%q", id))
 	}
 	if user != "" {
 		parts = append(parts, fmt.Sprintf("dedup-user=%q", user))
 	}
-	if source != "" {
-		parts = append(parts, fmt.Sprintf("dedup-route=%q", source))
+	if to != "" {
+		parts = append(parts, fmt.Sprintf("dedup-destination=%q", to))
 	}
 	if n := e.Message.Redeliveries; n != 0 {
 		parts = append(parts, fmt.Sprintf("redeliveries=%d", n))

@@ -147,6 +147,8 @@ func checkBody(t Type, b []byte) (err error) {
 		_, err = d.readClaim()
 	case TypeGroupSelector:
 		_, err = d.readGroupSelector()
+	case TypeMoveID:
+		_, err = d.readMoveID()
 	default:
 		err = fmt.Errorf("%w: record %s", ErrVersion, t)
 	}

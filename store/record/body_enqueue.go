@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Enqueue appends a message to a queue. It has no effect if the queue's deduplication window
-// already contains the message's DedupID.
+// Enqueue appends a message to a queue. It has no effect if the deduplication window already
+// contains the message's DedupID.
 type Enqueue struct {
 	Queue   string
 	Message Message
@@ -28,8 +28,8 @@ type Message struct {
 	// milliseconds and never negative. Zero means no deadline. The index only sorts by it; the
 	// broker decides what it means.
 	Deadline int64
-	// DedupID is the producer's deduplication ID, or "". A queue accepts only one message per ID.
-	// It includes the producer's user name; see [ScopeDedupID].
+	// DedupID identifies the send for deduplication, or is "". The index accepts only one send per
+	// value, across all queues. See [ScopeDedupID] and [CheckedDedupID].
 	DedupID string
 	// Redeliveries is the message's redelivery count when this record was written.
 	Redeliveries uint32

@@ -8,7 +8,8 @@ import (
 
 // Reference appends a message to a queue without repeating its content. The content is in the
 // nearest preceding TypeSharedBody record of the same batch. A reference has the effect of the
-// [Enqueue] that [Reference.Resolve] returns.
+// [Enqueue] that [Reference.Resolve] returns, except that the references to one body count as one
+// send for deduplication.
 type Reference struct {
 	// Distance is the position of this record minus the position of the shared body. It stays valid
 	// when a shared body and all of its references are copied to another batch in order.
@@ -17,7 +18,6 @@ type Reference struct {
 	Queue        string
 	Deadline     int64         // see Message.Deadline
 	Redeliveries uint32        // see Message.Redeliveries
-	DedupID      string        // replaces the shared body's DedupID, unless it is ""
 	Headers      []HeaderField // precede the shared body's headers; at most MaxHeaders together
 }
 
@@ -88,7 +88,7 @@ func checkReference(distance uint32, at, body Position, headers int) error {
 // reference lacks are zero.
 func (r Reference) AppendTo(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(r.Distance))
-	return Enqueue{r.Queue, Message{Deadline: r.Deadline, Redeliveries: r.Redeliveries, DedupID: r.DedupID, Headers: r.Headers}}.AppendTo(b)
+	return Enqueue{r.Queue, Message{Deadline: r.Deadline, Redeliveries: r.Redeliveries, Headers: r.Headers}}.AppendTo(b)
 }
 
 // AppendTo appends the encoded body: the sequence, the previous position, and a reference body.
@@ -128,10 +128,10 @@ func (d *decoder) readReference(t Type) (m MoveReference, err error) {
 	distance := uint32(d.readUvarint(MaxBatchSize))
 	e := d.readEnqueueFields()
 	own := &e.Message
-	if d.err == nil && (own.ID != "" || own.Timestamp != 0 || own.Priority != 0 || own.Transient || len(own.Body) > 0) {
+	if d.err == nil && (own.ID != "" || own.DedupID != "" || own.Timestamp != 0 || own.Priority != 0 || own.Transient || len(own.Body) > 0) {
 		d.fail(fmt.Errorf("%w: a reference has fields that belong to its shared body", ErrCorrupt))
 	}
-	m.Reference = Reference{distance, e.Queue, own.Deadline, own.Redeliveries, own.DedupID, own.Headers}
+	m.Reference = Reference{distance, e.Queue, own.Deadline, own.Redeliveries, own.Headers}
 	if d.err == nil && len(d.b) == 0 {
 		return m, nil
 	}
@@ -144,9 +144,6 @@ func (r *Reference) Resolve(body *Message) Enqueue {
 	e := Enqueue{r.Queue, *body}
 	m := &e.Message
 	m.Deadline, m.Redeliveries = r.Deadline, r.Redeliveries
-	if r.DedupID != "" {
-		m.DedupID = r.DedupID
-	}
 	if len(r.Headers) > 0 {
 		m.Headers = slices.Clip(slices.Concat(r.Headers, body.Headers))
 	}
@@ -158,6 +155,25 @@ type SharedBody struct {
 	Position Position
 	Size     int // size of the record in bytes
 	Message  Message
+
+	merged []HeaderField // buffer of View; ends with Message.Headers
+}
+
+// View is like [Reference.Resolve], but its cost does not depend on the number of shared headers.
+// The header list of the result is valid only until the next call.
+func (s *SharedBody) View(r *Reference) Enqueue {
+	e, shared := Enqueue{r.Queue, s.Message}, s.Message.Headers
+	e.Message.Deadline, e.Message.Redeliveries = r.Deadline, r.Redeliveries
+	if len(r.Headers) == 0 {
+		return e
+	}
+	n := len(r.Headers) + len(shared)
+	if len(s.merged) < n {
+		s.merged = append(make([]HeaderField, 2*len(r.Headers), n+len(r.Headers)), shared...)
+	}
+	e.Message.Headers = s.merged[len(s.merged)-n:]
+	copy(e.Message.Headers, r.Headers)
+	return e
 }
 
 // DecodeSharedBody decodes a record that must be of TypeSharedBody. The message body aliases r.
@@ -169,7 +185,7 @@ func DecodeSharedBody(r Record) (SharedBody, error) {
 	if err != nil {
 		return SharedBody{}, err
 	}
-	return SharedBody{r.Position, r.Size(), m}, nil
+	return SharedBody{Position: r.Position, Size: r.Size(), Message: m}, nil
 }
 
 // DecodeReference decodes a TypeReference or TypeMoveReference record, and returns ErrCorrupt unless

@@ -1,6 +1,8 @@
 package record_test
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,7 +11,7 @@ import (
 )
 
 func sampleReference() record.Reference {
-	return record.Reference{Distance: 40, Queue: "q", Deadline: 6, DedupID: "d", Redeliveries: 7, Headers: []record.HeaderField{{Name: "a", Value: "b"}}}
+	return record.Reference{Distance: 40, Queue: "q", Deadline: 6, Redeliveries: 7, Headers: []record.HeaderField{{Name: "a", Value: "b"}}}
 }
 
 func TestReferenceResolvesAfterCopy(t *testing.T) {
@@ -38,9 +40,33 @@ func TestReferenceResolvesAfterCopy(t *testing.T) {
 	}
 	plain, full := m, m
 	plain.Deadline = 0
-	full.Deadline, full.DedupID, full.Redeliveries = 6, "d", 7
+	full.Deadline, full.Redeliveries = 6, 7
 	full.Headers = []record.HeaderField{{Name: "a", Value: "b"}, {Name: "c", Value: "d"}}
 	require.Equal(t, []record.Enqueue{{Queue: "plain", Message: plain}, {Queue: "q", Message: full}}, got)
+}
+
+func TestViewEqualsResolve(t *testing.T) {
+	body := record.SharedBody{Message: record.Message{ID: "i", Headers: []record.HeaderField{{Name: "c", Value: "d"}}}}
+	for _, n := range []int{1, 0, 2, 5, 1} {
+		r := record.Reference{Queue: "q", Deadline: int64(n), Headers: slices.Repeat([]record.HeaderField{{Name: fmt.Sprint(n)}}, n)}
+		require.Equal(t, r.Resolve(&body.Message), body.View(&r))
+	}
+}
+
+func TestWorkCountsReferences(t *testing.T) {
+	var want record.Work
+	batch := sealed(func(b *record.Batch) {
+		b.AddSharedBody(record.Message{})
+		for range 1000 {
+			b.AddReference(record.Reference{Queue: "q"})
+		}
+		before := b.Savepoint()
+		b.Add(record.TypeAck, record.Ack{Queue: "q"}.AppendTo)
+		b.RollbackTo(before)
+		want = b.Work()
+	})
+	require.EqualValues(t, 1001, want)
+	require.Equal(t, want, record.WorkOf(batch))
 }
 
 func TestBatchRejectsInvalidReferences(t *testing.T) {

@@ -36,6 +36,8 @@ func parse(typ record.Type, b []byte) (v appender, again []byte, err error) {
 		v, err = record.ParseUnsubscribe(b)
 	case record.TypeForget:
 		v, err = record.ParseForget(b)
+	case record.TypeMoveID:
+		v, err = record.ParseMoveID(b)
 	case record.TypeSkip:
 		v, err = record.ParseSkip(b)
 	case record.TypePause:
@@ -74,6 +76,7 @@ func sampleBodies() map[record.Type]appender {
 		record.TypeClaim:       record.Claim{Connection: "c", Owner: "u"},
 
 		record.TypeGroupSelector: record.GroupSelector{ID: "i", Queue: "q", Selector: "s", Released: true},
+		record.TypeMoveID:        record.MoveID{ID: "d", Time: 5, IDs: 6, Bytes: 7},
 	}
 }
 
@@ -120,12 +123,13 @@ func TestEncodings(t *testing.T) {
 		"026331" + "06707269636573":  bodies[record.TypeUnsubscribe],
 		"808080808020":               bodies[record.TypeForget],
 		"ac02" + "07" + "ffffffff0f": bodies[record.TypeSkip],
-		"28" + "0171" + "00" + "0e" + "0000" + "06" + "0164" + "07" + "01" + "0161" + "0162": sampleReference(),
-		"09" + "ac02" + "28" + "0171" + "00" + "00" + "0000" + "00":                          record.MoveReference{Sequence: 9, From: 300, Reference: record.Reference{Distance: 40, Queue: "q"}},
-		"066f7264657273" + "01":              bodies[record.TypePause],
-		"0163" + "0175" + "00":               bodies[record.TypeClaim],
-		"0169" + "0171" + "0173" + "01":      bodies[record.TypeGroupSelector],
-		"00" + "0171" + "04" + "0174" + "00": record.Subscribe{Name: "q", Destination: "t", SelectorAware: true},
+		"28" + "0171" + "00" + "0a" + "0000" + "06" + "07" + "01" + "0161" + "0162": sampleReference(),
+		"09" + "ac02" + "28" + "0171" + "00" + "00" + "0000" + "00":                 record.MoveReference{Sequence: 9, From: 300, Reference: record.Reference{Distance: 40, Queue: "q"}},
+		"0164" + "05" + "06" + "07":                                                 bodies[record.TypeMoveID],
+		"066f7264657273" + "01":                                                     bodies[record.TypePause],
+		"0163" + "0175" + "00":                                                      bodies[record.TypeClaim],
+		"0169" + "0171" + "0173" + "01":                                             bodies[record.TypeGroupSelector],
+		"00" + "0171" + "04" + "0174" + "00":                                        record.Subscribe{Name: "q", Destination: "t", SelectorAware: true},
 	} {
 		require.Equal(t, want, hex.EncodeToString(v.AppendTo(nil)), "%#v", v)
 	}

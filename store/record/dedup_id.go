@@ -1,44 +1,80 @@
 package record
 
-import "strings"
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"strings"
+)
 
-// dedupSeparator separates a producer's deduplication ID from the user name in [Message.DedupID].
-// User names cannot contain it.
-const dedupSeparator = "\x1f"
+// Message.DedupID has the form ID, idSeparator, user name, userSeparator, destination. Only the
+// producer's ID can contain a separator.
+const (
+	idSeparator   = "\x1f"
+	userSeparator = "\x1e"
+)
 
-// ScopeDedupID returns the value of [Message.DedupID] for an ID that a user chose. Different users
-// never get the same value. user is "" if authentication is disabled. An empty ID stays empty.
-func ScopeDedupID(id, user string) string {
-	if id == "" || user == "" && !strings.Contains(id, dedupSeparator) {
-		return id
+// scopeDestinationMax is the length in bytes above which a destination is replaced by its digest.
+const scopeDestinationMax = 128
+
+// ScopeDedupID returns the value of [Message.DedupID] for a send. id is the producer's ID, user is ""
+// if authentication is disabled, and destination is the destination that the producer named. The
+// results for two sends are equal only if all three arguments are equal. An empty ID stays empty.
+func ScopeDedupID(id, user, destination string) string {
+	if id == "" {
+		return ""
 	}
-	return id + dedupSeparator + user
-}
-
-// routeSeparator separates the user name from the source in the ID of a routed copy. User names
-// cannot contain it.
-const routeSeparator = "\x1e"
-
-// RouteDedupID returns the value of [Message.DedupID] for a copy that a route has made. stored is the
-// result of [ScopeDedupID], and must not be empty. source identifies the destination that the producer
-// named, and must not contain control characters. Different sources never get the same value.
-func RouteDedupID(stored, source string) string {
-	id, user := SplitDedupID(stored)
-	return ScopeDedupID(id, user+routeSeparator+source)
-}
-
-// SplitDedupID reverses [ScopeDedupID]. For a routed copy, user also includes the source. user is
-// "" for an ID that was stored without authentication.
-func SplitDedupID(stored string) (id, user string) {
-	if i := strings.LastIndex(stored, dedupSeparator); i >= 0 {
-		return stored[:i], stored[i+1:]
+	if len(destination) > scopeDestinationMax || strings.ContainsAny(destination, idSeparator+userSeparator) {
+		sum := sha256.Sum256([]byte(destination))
+		destination = fmt.Sprintf("%x", sum[:16])
 	}
-	return stored, ""
+	return id + idSeparator + user + userSeparator + destination
 }
 
-// SplitDedupScope splits the second result of [SplitDedupID] into the user name and the source that
-// was passed to [RouteDedupID]. Either may be "".
-func SplitDedupScope(scope string) (user, source string) {
-	user, source, _ = strings.Cut(scope, routeSeparator)
-	return user, source
+// SplitDedupID reverses [ScopeDedupID]. A long destination is returned as its digest.
+func SplitDedupID(stored string) (id, user, destination string) {
+	i := strings.LastIndex(stored, idSeparator)
+	if i < 0 {
+		return stored, "", ""
+	}
+	user, destination, _ = strings.Cut(stored[i+1:], userSeparator)
+	return stored[:i], user, destination
+}
+
+// CheckedDedupID returns the value of [Message.DedupID] for a message whose send has already passed
+// deduplication. Consumers still receive the producer's ID, but the index ignores the result.
+func CheckedDedupID(stored string) string {
+	if id, _, _ := SplitDedupID(stored); id != "" {
+		return id + idSeparator
+	}
+	return ""
+}
+
+// Deduplicates reports whether the index checks and retains the message's DedupID.
+func (m *Message) Deduplicates() bool {
+	return m.DedupID != "" && !strings.HasSuffix(m.DedupID, idSeparator)
+}
+
+// MoveID rewrites a retained deduplication ID at the end of the log, so that its old segment can be
+// deleted. It follows the [Forget] of the ID in the same batch, and has no effect if the ID is
+// retained. The last three fields preserve the age of the ID.
+type MoveID struct {
+	ID    string // see Message.DedupID
+	Time  int64  // time of the send in Unix milliseconds; never negative
+	IDs   uint64 // number of newer IDs
+	Bytes uint64 // size of the newer messages, each counted once
+}
+
+// AppendTo appends the encoded body: the fields in order.
+func (m MoveID) AppendTo(b []byte) []byte {
+	b = binary.AppendUvarint(appendString(b, m.ID), uint64(m.Time))
+	return binary.AppendUvarint(binary.AppendUvarint(b, m.IDs), m.Bytes)
+}
+
+// ParseMoveID decodes a body of TypeMoveID.
+func ParseMoveID(b []byte) (MoveID, error) { return (&decoder{b: b}).readMoveID() }
+
+func (d *decoder) readMoveID() (MoveID, error) {
+	m := MoveID{d.readString(), int64(d.readUvarint(1<<63 - 1)), d.readUvarint(1 << 63), d.readUvarint(1 << 63)}
+	return m, d.finishRecord("move-id")
 }

@@ -58,14 +58,16 @@
 //	11 pause        queue, flags (1 byte; 1 = paused)
 //	12 shared-body  an enqueue body without queue, deadline and redeliveries
 //	13 reference    distance to the shared body, then an enqueue body with only the
-//	                queue, deadline, deduplication ID, redeliveries and headers
+//	                queue, deadline, redeliveries and headers
 //	14 move-reference  sequence, position of the old record, a reference body
 //	15 claim        connection ID, owner, flags (1 byte; 1 = released)
 //	16 group-selector  ID, queue, selector, flags (1 byte; 1 = released)
+//	17 move-id      deduplication ID, time, number of newer IDs, bytes of newer messages
 //
 // A message for several queues is stored as one shared body, followed by one [Reference] per queue.
 // A reference always refers to the nearest preceding shared body of its own batch. Its distance in
-// bytes lets a reader find that body without reading the batch.
+// bytes lets a reader find that body without reading the batch. The deduplication ID of a shared
+// body applies to all of its references together.
 //
 // # Validation and determinism
 //

@@ -41,6 +41,8 @@ const (
 
 	TypeClaim         Type = 15 // the record reserves or releases the names of a connection's temporary destinations
 	TypeGroupSelector Type = 16 // the record adds or removes the selector of one consumer of a consumer group
+
+	TypeMoveID Type = 17 // the record rewrites a deduplication ID, so that it retains no old segment
 )
 
 // IsReference reports whether records of this type refer to a shared body.
@@ -49,8 +51,8 @@ func (t Type) IsReference() bool { return t == TypeReference || t == TypeMoveRef
 // Each member advertises the newest record type that it supports, and the leader writes only types
 // that all members support. A released body format must never change; add a new type instead.
 const (
-	NewestType   = TypeGroupSelector // newest record type that this version supports
-	BaselineType = TypeGroupSelector // newest record type that every version supports; it never changes
+	NewestType   = TypeMoveID // newest record type that this version supports
+	BaselineType = TypeMoveID // newest record type that every version supports; it never changes
 )
 
 // Urgent reports whether records of this type must be accepted when the disk is full. Such records
@@ -64,7 +66,7 @@ var typeNames = map[Type]string{
 	TypeRedeliver: "redeliver", TypeDeleteQueue: "delete-queue", TypeSubscribe: "subscribe",
 	TypeUnsubscribe: "unsubscribe", TypeForget: "forget", TypeSkip: "skip", TypePause: "pause",
 	TypeSharedBody: "shared-body", TypeReference: "reference", TypeMoveReference: "move-reference",
-	TypeClaim: "claim", TypeGroupSelector: "group-selector",
+	TypeClaim: "claim", TypeGroupSelector: "group-selector", TypeMoveID: "move-id",
 }
 
 func (t Type) String() string {

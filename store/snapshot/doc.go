@@ -18,7 +18,7 @@
 //
 //	offset size field
 //	     0    8 magic "BTNSNAP\n"
-//	     8    4 version (2)
+//	     8    4 version (3)
 //	    12    4 length of the whole manifest
 //	    16    8 start position of the log
 //	    24    8 end position of the snapshot

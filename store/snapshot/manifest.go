@@ -20,7 +20,7 @@ const (
 
 const (
 	magic       = "BTNSNAP\n"
-	version     = 2
+	version     = 3
 	fixedSize   = 112
 	maxPosition = 1 << 62 // low enough that position arithmetic cannot overflow
 )

@@ -32,7 +32,7 @@ func TestManifest(t *testing.T) {
 		_, err := snapshot.Decode(b)
 		require.Error(t, err, "bit %d", bit)
 	}
-	for _, version := range []byte{1, 3} {
+	for _, version := range []byte{2, 4} {
 		other := append([]byte(nil), whole...)
 		other[8] = version
 		_, err = snapshot.Decode(other)

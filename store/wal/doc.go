@@ -22,7 +22,7 @@
 //
 //	offset size field
 //	     0    8 magic "BTNSEG1\n"
-//	     8    4 version (3)
+//	     8    4 version (4)
 //	    12    4 number of epoch boundaries (at most 180)
 //	    16    8 base position
 //	    24    8 commit position when the segment was created, at most the base

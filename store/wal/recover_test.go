@@ -152,7 +152,7 @@ func corruptions() []corruption {
 			require.NoError(t, fs.Rename(segmentName(bases[1]), segmentName(bases[2])))
 		}, nil},
 		{"newer segment version", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
-			setVersion(t, fs, segmentName(bases[1]), 4)
+			setVersion(t, fs, segmentName(bases[1]), 5)
 		}, wal.ErrVersion},
 		{"newer batch version in the tail", func(t *testing.T, fs *vfstest.Mem, bases, at []record.Position) {
 			newer := sealedBatch(1, at[len(at)-1], "newer", 10)

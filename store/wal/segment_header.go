@@ -10,7 +10,7 @@ import (
 
 const (
 	headerBlock    = 4096
-	segmentVersion = 3
+	segmentVersion = 4
 	segmentMagic   = "BTNSEG1\n"
 
 	headerFixed   = 32

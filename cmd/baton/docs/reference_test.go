@@ -49,6 +49,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		"Metrics": describeMetrics(t), "Routes": describeRoutes(t), "Import": describeImport(),
 		"Max": map[string]int64{
 			"Body": broker.BodyMax, "Headers": broker.HeadersMax, "Transaction": broker.TransactionMax,
+			"Copies": broker.CopiesMax, "CopyBytes": broker.CopyBytesMax, "CopyCharge": broker.CopyBytes,
 			"Name": destination.NameMax, "Parts": destination.PartsMax, "Identity": destination.IdentityMax,
 			"Selector": selector.TextMax, "SelectorDepth": selector.DepthMax, "Members": election.MaxReplicas,
 			"Series": metrics.QueuesMax, "Publish": adminapi.PublishMax, "Move": adminapi.MoveMax,

@@ -56,7 +56,7 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.StringVar(&cfg.BrokerName, "broker-name", node.DefaultBrokerName, "`name` of the broker in advisories and Jolokia, like ActiveMQ's brokerName")
 		f.StringVar(&cfg.CronTimeZone, "cron-time-zone", "", "time `zone` of new cron schedules, such as Europe/Berlin; must be the same on all nodes (default UTC)")
 		f.DurationVar(&cfg.DedupWindow, "dedup-window", node.DefaultDedupWindow, "how long message IDs are kept for deduplication")
-		f.Int64Var(&cfg.DedupCount, "dedup-count", node.DefaultDedupCount, "maximum number of message IDs kept for deduplication")
+		f.Int64Var(&cfg.DedupCount, "dedup-count", node.DefaultDedupCount, "number of newer message IDs after which an ID is no longer deduplicated")
 		f.Var(bytesize.Flag(&cfg.DedupBytes, 0), "dedup-bytes", "maximum log size retained for deduplication IDs; 0 means the value of --compact-bytes")
 	})
 	cli.FlagSection(c, "Storage flags", func() {

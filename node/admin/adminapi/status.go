@@ -23,7 +23,7 @@ const (
 // Values of Status.State and Follower.State.
 const (
 	StateServing    = "serving"     // the leader accepts clients
-	StatePromoting  = "promoting"   // the leader's first record is not committed yet
+	StatePromoting  = "promoting"   // the leader's first record is not committed and applied yet
 	StateHalted     = "halted"      // the leader cannot apply its log; see Status.Halt
 	StateNoQuorum   = "no quorum"   // the leader has too few followers
 	StateProbing    = "probing"     // the follower is finding the end of the common log prefix
@@ -78,6 +78,10 @@ type Status struct {
 	Security  Security   `json:"security"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
+	// ApplyLagMS is how long the node has been applying its current committed records; 0 if it is idle.
+	ApplyLagMS int64 `json:"apply_lag_ms"`
+	// ShortDedupWindow is nil unless the node leads and has expired deduplication IDs before their time.
+	ShortDedupWindow *ShortDedupWindow `json:"short_dedup_window,omitempty"`
 	// History holds the symptoms and elections that the node has observed over time.
 	History History `json:"history"`
 }
@@ -90,6 +94,13 @@ type SizeMismatch struct {
 	// Degraded is true if the mismatch degrades the cluster's health. It is false after a
 	// membership change, because --replicas may then be outdated.
 	Degraded bool `json:"degraded"`
+}
+
+// ShortDedupWindow reports that traffic has shortened the deduplication window.
+type ShortDedupWindow struct {
+	KeptMS       int64  `json:"kept_ms"`       // time for which the most recently expired ID was kept
+	ConfiguredMS int64  `json:"configured_ms"` // value of --dedup-window
+	Limit        string `json:"limit"`         // setting that expired the ID: dedup-count or dedup-bytes
 }
 
 // Security describes a node's TLS configuration.

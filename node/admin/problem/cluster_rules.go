@@ -123,6 +123,9 @@ func (f *finder) addNoLeader() {
 // the explanation, it returns only the list.
 func (f *finder) explainNoLeader() string {
 	if f.leader != nil {
+		if f.leader.Quorum.OK && f.leader.ApplyLagMS > 0 {
+			return f.leader.Node + " was elected and is applying the log"
+		}
 		return f.leader.Node + " was elected and is waiting for a quorum of followers"
 	}
 	why := "no reachable node is the leader"

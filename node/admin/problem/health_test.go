@@ -100,3 +100,17 @@ func TestShortLagDegradesWithoutBeingListed(t *testing.T) {
 	require.Equal(t, "2 of 3 replicas are in sync: n2 is lagging according to leader n1", h.Reason)
 	require.Len(t, c.run(0, nil), 1)
 }
+
+func TestLeaderWithStalledIndexIsNotHealthy(t *testing.T) {
+	c := newCluster()
+	find := func() problem.Health {
+		return problem.Find(problem.Cluster{Now: start, Nodes: []adminapi.NodeReport{{Node: "n1", Status: c.n1}, {Node: "n2", Status: c.n2}, {Node: "n3", Status: c.n3}}})
+	}
+	c.n1.ApplyLagMS, c.n2.ApplyLagMS = 1000, 60_000
+	require.Equal(t, problem.Healthy, find().Condition)
+	c.n1.ApplyLagMS = 6000
+	require.Equal(t, problem.Degraded, find().Condition)
+	require.Equal(t, problem.ApplyLagging, find().Problems[0].Kind)
+	c.n1.State = adminapi.StatePromoting
+	require.Contains(t, find().Reason, "applying the log")
+}

@@ -18,6 +18,9 @@ const (
 	// A disk that has more free bytes than ampleSpace, and more than the store uses, does not count
 	// as filling. Other data often occupies most of a large disk.
 	ampleSpace = 5 << 30
+	// maxApplyLag is the time after which an unapplied committed record degrades the cluster. It exceeds
+	// the time that the largest transaction needs.
+	maxApplyLag = 5 * time.Second
 	// certificateCritical is the remaining validity at which an expiring certificate is critical.
 	certificateCritical = 3 * 24 * time.Hour
 	// maxClockSkew is the tolerated clock difference between nodes. It exceeds the latency of a
@@ -46,6 +49,8 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 		}
 		f.addNode(p, s.Node, "halted", fmt.Sprintf(": cannot apply the batch at position %d: %s", h.Position, why))
 	}
+	f.checkApplyLag(s)
+	f.checkDedupWindow(s)
 	f.checkCorruption(s)
 	f.checkCertificate(n)
 	f.checkZooKeeperPassword(s)
@@ -97,6 +102,26 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 			space.Degrades, space.reason = true, "the store has reached --store-limit; producers are blocked"
 		}
 		f.addNode(space, s.Node, state, detail)
+	}
+}
+
+// checkApplyLag reports a leader whose committed messages do not reach the index, and therefore no consumer.
+func (f *finder) checkApplyLag(s *adminapi.Status) {
+	if lag := time.Duration(s.ApplyLagMS) * time.Millisecond; s == f.leader && s.Halt == nil && lag >= maxApplyLag {
+		p := Problem{Kind: ApplyLagging, Severity: Critical, Degrades: true, Command: logsCommand(s.Node),
+			Action: "Check the CPU and the disk of " + s.Node + ". Producers wait until the index has caught up.",
+			reason: "leader " + s.Node + " has not applied committed records for " + textfmt.CoarseDuration(lag) + "; delivery is delayed"}
+		p.Object, p.Name = OnNode, s.Node
+		f.add(p, lag, "index behind the log", "; confirmed messages are not delivered yet")
+	}
+}
+
+func (f *finder) checkDedupWindow(s *adminapi.Status) {
+	if w := s.ShortDedupWindow; w != nil {
+		kept, configured := time.Duration(w.KeptMS)*time.Millisecond, time.Duration(w.ConfiguredMS)*time.Millisecond
+		f.add(Problem{Kind: DedupWindowShort, Object: OnCluster, Action: "Raise --" + w.Limit + ", or lower --dedup-window if clients resend sooner."}, unknownAge,
+			"deduplication window shortened", fmt.Sprintf(" to %s of %s by --%s; a later resend is stored twice",
+				textfmt.CoarseDuration(kept), textfmt.CoarseDuration(configured), w.Limit))
 	}
 }
 

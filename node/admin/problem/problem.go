@@ -32,6 +32,7 @@ const (
 	ZooKeeperLost     Kind = "zookeeper-unreachable"
 	DiskFull          Kind = "disk-full"
 	DiskSlow          Kind = "disk-slow"
+	ApplyLagging      Kind = "apply-lagging"
 	CorruptLog        Kind = "corrupt-log"
 	RedundancyLost    Kind = "redundancy-lost"
 	FollowerLagging   Kind = "follower-lagging"
@@ -45,6 +46,7 @@ const (
 	TopicDropping     Kind = "topic-dropping"
 	OldTransaction    Kind = "old-transaction"
 	QueueAlarm        Kind = "queue-alarm"
+	DedupWindowShort  Kind = "dedup-window-short"
 	RepeatedElections Kind = "repeated-elections"
 	QuarantinedLog    Kind = "quarantined-log"
 	CertificateExpiry Kind = "certificate-expiry"
@@ -54,9 +56,9 @@ const (
 
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
-var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptLog, RedundancyLost, FollowerLagging,
+var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, ApplyLagging, CorruptLog, RedundancyLost, FollowerLagging,
 	DiskFilling, QueueFull, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, TopicBlocked, TopicDropping, OldTransaction,
-	QueueAlarm, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration}
+	QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration}
 
 // Severity is the urgency of a problem.
 type Severity string

@@ -64,6 +64,10 @@ type Demand struct {
 	Limit           int // backlog limit, as in Limit.Messages
 }
 
+// entryBytes is the memory that a queue needs to track one message. The Budget counts it for each reserved
+// message, and for each further queue that holds a Payload.
+const entryBytes = 208
+
 // A Payload is a message that several in-memory queues share. It is charged to the Budget once.
 type Payload struct {
 	Content *record.Message // the message; callers must not modify it
@@ -92,6 +96,7 @@ func (q *Queue) Reserve(d Demand) bool {
 	}
 	q.reserved.messages += d.Messages
 	q.reserved.bytes += d.Bytes
+	q.cfg.Memory.Budget.used.Add(int64(d.Messages * entryBytes))
 	return true
 }
 
@@ -99,6 +104,7 @@ func (q *Queue) Reserve(d Demand) bool {
 func (q *Queue) Unreserve(messages, bytes int) {
 	q.reserved.messages -= messages
 	q.reserved.bytes -= bytes
+	q.cfg.Memory.Budget.used.Add(int64(-messages * entryBytes))
 }
 
 func (q *Queue) countUndelivered() (n int) {
@@ -145,6 +151,8 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	q.used += p.Size
 	if p.users.Add(1) == 1 {
 		q.cfg.Memory.Budget.used.Add(int64(p.Size))
+	} else {
+		q.cfg.Memory.Budget.used.Add(entryBytes)
 	}
 	switch {
 	case limit.Action == policy.DropOldest:
@@ -220,6 +228,8 @@ func (q *Queue) freePayload(m *Message) {
 	q.used -= m.Size
 	if m.payload.users.Add(-1) == 0 {
 		q.cfg.Memory.Budget.used.Add(int64(-m.Size))
+	} else {
+		q.cfg.Memory.Budget.used.Add(-entryBytes)
 	}
 	m.payload, m.content = nil, nil
 }

@@ -125,7 +125,7 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 		return // a later scan reads the message from the index
 	}
 	// Queues without consumers may use only a quarter of the cache.
-	soon := q.cacheHasSpace(e.Size) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4)
+	soon := q.cacheHasSpace(cacheSize(e, content)) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4)
 	if !soon && len(l.waiting) > 0 {
 		return // an idle queue keeps only its oldest entry, for Summary
 	}
@@ -134,7 +134,7 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	l.waiting = append(l.waiting, m)
 	if soon {
 		own := *content
-		own.Body = q.cfg.CloneBody(own.Body)
+		own.Body, own.Headers = q.cfg.CloneBody(own.Body), slices.Clone(own.Headers)
 		q.cacheContent(m, &own)
 	}
 }
@@ -213,14 +213,23 @@ func (q *Queue) Empty() bool {
 	return !slices.ContainsFunc(q.levels, func(l *level) bool { return l.last > 0 })
 }
 
+// HeaderOverhead is the memory in bytes that a decoded header takes in addition to its name and value.
+const HeaderOverhead = 32
+
+// cacheSize returns the bytes charged for a cached message.
+func cacheSize(e Entry, content *record.Message) int {
+	return e.Size + HeaderOverhead*len(content.Headers)
+}
+
 func (q *Queue) cacheHasSpace(size int) bool {
 	return q.cached+int64(size) <= q.cfg.CacheMax && q.cfg.Cache.used.Load()+int64(size) <= q.cfg.Cache.Max
 }
 
 func (q *Queue) cacheContent(m *Message, content *record.Message) {
 	m.content = content
-	q.cached += int64(m.Size)
-	q.cfg.Cache.used.Add(int64(m.Size))
+	size := int64(cacheSize(m.Entry, content))
+	q.cached += size
+	q.cfg.Cache.used.Add(size)
 }
 
 // takeContent removes a message's content from the cache and returns it. It returns nil if the
@@ -231,7 +240,8 @@ func (q *Queue) takeContent(m *Message) *record.Message {
 		return content // an in-memory queue holds the only copy
 	}
 	m.content = nil
-	q.cached -= int64(m.Size)
-	q.cfg.Cache.used.Add(int64(-m.Size))
+	size := int64(cacheSize(m.Entry, content))
+	q.cached -= size
+	q.cfg.Cache.used.Add(-size)
 	return content
 }

@@ -90,7 +90,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		b = stomp.AppendNumber(b, deliveryCount, int64(d.Redeliveries)+1)
 	}
 	b = stomp.AppendNumber(b, "expires", m.Deadline)
-	if id, _ := record.SplitDedupID(m.DedupID); id != "" {
+	if id, _, _ := record.SplitDedupID(m.DedupID); id != "" {
 		b = stomp.AppendHeader(b, v, DedupHeader, id)
 	}
 	if d.First {

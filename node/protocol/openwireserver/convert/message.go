@@ -33,7 +33,7 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 		out.Properties = nil
 	}
 	// A shoveled STOMP message gets a unique producer ID, because its message ID may not be unique.
-	if key, _ := record.SplitDedupID(m.DedupID); b.Kind == 0 && strings.HasPrefix(key, openwire.ShovelKeyPrefix) {
+	if key, _, _ := record.SplitDedupID(m.DedupID); b.Kind == 0 && strings.HasPrefix(key, openwire.ShovelKeyPrefix) {
 		out.MessageID = openwire.ShovelMessageID(key, m.ID)
 	}
 	out.ProducerID = out.MessageID.ProducerID

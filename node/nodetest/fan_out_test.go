@@ -1,0 +1,119 @@
+package nodetest_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/node/nodetest"
+	"baton/store/vfs"
+)
+
+// addSubscriptions creates n offline durable subscriptions to /topic/t.
+func addSubscriptions(t *testing.T, c *nodetest.Cluster, n int) {
+	conn := dialAs(t, c, "app")
+	for i := range n {
+		require.NoError(t, conn.Request("SUBSCRIBE", "", "destination:/topic/t", fmt.Sprint("id:", i), fmt.Sprint("activemq.subscriptionName:", i)))
+	}
+	require.NoError(t, conn.Request("DISCONNECT", ""))
+}
+
+func indexWrites(op vfs.Op) bool {
+	return op.Mutates() && filepath.Base(filepath.Dir(op.Name)) == "index"
+}
+
+// Producers cannot run ahead of the leader's index. A follower with a slow index stops appending, and the
+// other nodes continue without it.
+func TestUnappliedWorkIsBounded(t *testing.T) {
+	skipUnlessLong(t)
+	const subscriptions, messages, referenceBytes = 500, 1200, 30
+	for role, mostCopies := range map[string]uint64{"leader": 100_000, "follower": 250_000} {
+		t.Run(role, func(t *testing.T) {
+			disks := &stallableDisks{}
+			c := nodetest.Start(t, nodetest.Config{Edit: disks.edit})
+			slow := c.Healthy()
+			if role == "follower" {
+				slow = c.Followers(slow)[0]
+			}
+			addSubscriptions(t, c, subscriptions)
+			release := disks.stall(slow, indexWrites)
+			defer release()
+			conn, sent := dialLeader(t, c), make(chan error, 1)
+			go func() {
+				var err error
+				for i := 0; i < messages && err == nil; i++ {
+					err = conn.Request("SEND", "x", "destination:/topic/t")
+				}
+				sent <- err
+			}()
+			c.Until("the producer is blocked or done", func() string {
+				if s := c.Status(slow); len(sent) == 0 && (role == "follower" || s.ApplyLagMS < 1500) {
+					return "it is still sending"
+				}
+				return ""
+			})
+			p := c.Status(slow).Positions
+			require.Less(t, p.Append-p.Applied, mostCopies*referenceBytes)
+			release()
+			require.NoError(t, <-sent)
+			c.Converged()
+		})
+	}
+}
+
+// References fill the log, but neither expire deduplication IDs nor make the IDs retain the log. Other
+// traffic shortens the window, and the status says so.
+func TestFanOutKeepsDeduplicationWindow(t *testing.T) {
+	skipUnlessLong(t)
+	t.Parallel()
+	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+		fastRetention(cfg)
+		cfg.DedupCount, cfg.DedupBytes = 200, 4*segment
+	}})
+	leader := c.Healthy()
+	addSubscriptions(t, c, 100)
+	conn := dialLeader(t, c)
+	pay := func() uint64 {
+		send(t, conn, "/queue/payments", "x", "baton-dedup-id:payment")
+		_, err := adminOf(c, leader).Browse(t.Context(), "payments", adminapi.Browse{}) // waits for the index
+		require.NoError(t, err)
+		return c.Queue(leader, "payments").Depth
+	}
+	pay()
+	first := c.Status(leader).Positions.Append
+	for i := range 100 {
+		send(t, conn, "/topic/t", "x", fmt.Sprint("baton-dedup-id:", i))
+	}
+	for i := range 100 {
+		require.NoError(t, adminOf(c, leader).Unsubscribe(t.Context(), "app", fmt.Sprint(i)))
+	}
+	c.Until("the first send is trimmed", func() string {
+		if start := c.Status(leader).Positions.Start; start < first {
+			return fmt.Sprint("the log starts at ", start)
+		}
+		return ""
+	})
+	require.EqualValues(t, 1, pay())
+	require.Nil(t, c.Status(leader).ShortDedupWindow)
+
+	for i := range 210 {
+		send(t, conn, "/queue/other", "x", fmt.Sprint("baton-dedup-id:", i))
+	}
+	c.Until("the status reports the short window", func() string {
+		s := c.Status(leader)
+		if slices.ContainsFunc(problem.FindLocal(&s), func(p problem.Problem) bool {
+			return p.Kind == problem.DedupWindowShort && strings.Contains(p.Action, "--dedup-count")
+		}) {
+			return ""
+		}
+		return "it does not"
+	})
+	c.Converged()
+}

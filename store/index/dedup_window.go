@@ -1,0 +1,74 @@
+package index
+
+import (
+	"time"
+
+	"baton/store/record"
+)
+
+// DedupWindow limits the retained deduplication IDs. An ID expires when it exceeds any of the
+// limits. The number of copies of a message affects none of them.
+type DedupWindow struct {
+	Since time.Time // IDs of sends before this time expire
+	Count uint64    // an ID expires when it has this many newer IDs
+	// Bytes is the maximum distance from the oldest ID to the applied position. An ID beyond it
+	// expires if the newer messages, each counted once, take at least half as many bytes. Otherwise
+	// references or acknowledgements have filled the log, and the ID is moved.
+	Bytes record.Position
+}
+
+// DedupLimit identifies a limit of a DedupWindow that expires IDs before their time.
+type DedupLimit uint8
+
+// Values of DedupLimit.
+const (
+	ByCount DedupLimit = iota + 1
+	ByBytes
+)
+
+// DedupStep is one step in enforcing a DedupWindow.
+type DedupStep struct {
+	Below record.Position // position for a [record.Forget]; 0 if all IDs are inside the window
+	Moves []record.MoveID // the IDs below that position that have not expired
+	// Early is the limit that expired an ID that is newer than DedupWindow.Since, or 0. Sent is the time
+	// of the newest such send.
+	Early DedupLimit
+	Sent  time.Time
+}
+
+// dedupStepBytes is the approximate maximum size of the IDs in one DedupStep.
+const dedupStepBytes = 1 << 20
+
+// NextDedupStep returns the next step that enforces a window. It examines at most `limit` IDs, to keep
+// the resulting batch cheap.
+//
+// IDs expire in log order. A moved ID follows some newer ones, so it can stay for up to twice the
+// window. No ID expires before it exceeds a limit.
+func (ix *Index) NextDedupStep(w DedupWindow, limit int) (step DedupStep, err error) {
+	ix.mu.RLock()
+	s := ix.mu.state
+	ix.mu.RUnlock()
+	if s.ids == 0 {
+		return step, nil
+	}
+	since, bytes := w.Since.UnixMilli(), 0
+	err = ix.idsFrom(0, func(r dedupEntry) bool {
+		newer, far := s.sends.minus(r.sends), s.applied-r.at > w.Bytes
+		switch {
+		case r.at >= s.applied: // the ID was applied after s was read
+			return false
+		case r.time < since:
+		case newer.ids >= w.Count:
+			step.Early, step.Sent = ByCount, time.UnixMilli(r.time)
+		case far && newer.bytes >= uint64(w.Bytes/2):
+			step.Early, step.Sent = ByBytes, time.UnixMilli(r.time)
+		case far:
+			step.Moves = append(step.Moves, record.MoveID{ID: r.id, Time: r.time, IDs: newer.ids, Bytes: newer.bytes})
+		default:
+			return false
+		}
+		step.Below, limit, bytes = r.at+1, limit-1, bytes+len(r.id)
+		return limit > 0 && bytes < dedupStepBytes
+	})
+	return step, err
+}
