@@ -98,7 +98,7 @@ func (o operator) Publish(ctx context.Context, queue string, p adminapi.Publish)
 		m.Body = []byte(p.Text)
 	}
 	for _, h := range p.Headers {
-		if h.Name != jms.Header {
+		if h.Name != jms.Header && h.Name != jms.HeaderDestination { // only the broker sets these headers
 			m.Headers = append(m.Headers, record.HeaderField{Name: h.Name, Value: h.Value})
 		}
 	}

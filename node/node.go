@@ -195,7 +195,7 @@ func (n *Node) openComponents() error {
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
 	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Settings: cfg.describe(), Events: n.events,
-		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, BrokerName: cfg.BrokerName, Users: n.users.auth, Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
+		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, BrokerName: cfg.BrokerName, Users: n.users.auth, Routes: cfg.routeTable(), Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
 	return nil
 }
 

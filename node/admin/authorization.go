@@ -14,6 +14,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/auth"
 	"baton/node/auth/certs"
+	"baton/node/broker/destination"
 )
 
 // caller is the authenticated sender of a request.
@@ -144,6 +145,20 @@ func (s *Server) checkRole(w http.ResponseWriter, r *http.Request, need auth.Rol
 		s.writeUnauthorized(w, "authentication required; pass --login and --passcode-file, or the admin token with --token-file")
 	}
 	return false
+}
+
+// checkBypass reports whether the caller may store messages in a queue without routing them. If not,
+// it writes the error response. Only the callers in the users file have permissions for destinations.
+func (s *Server) checkBypass(w http.ResponseWriter, r *http.Request, queue string) bool {
+	u, to := callerOf(r).user, destination.Destination{Kind: destination.Queue, Name: queue}
+	if u == nil || !s.cfg.Routes.Matches(to) {
+		return true
+	}
+	err := u.MayBypass(to)
+	if err != nil {
+		writeError(w, http.StatusForbidden, "permission", err.Error())
+	}
+	return err == nil
 }
 
 func (s *Server) writeUnauthorized(w http.ResponseWriter, why string) {

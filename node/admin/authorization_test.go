@@ -19,6 +19,7 @@ import (
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
 	"baton/node/auth"
+	"baton/node/broker/route"
 	"baton/store/record"
 )
 
@@ -102,9 +103,11 @@ type testServer struct {
 
 func startWithUsers(t *testing.T) testServer {
 	passcode, kept := auth.NewPasscode()
-	var text []byte
+	text, err := auth.Add(nil, auth.Entry{Name: "mover", Passcode: kept, Role: "operate", Bypass: []string{"/queue/routed"}})
+	require.NoError(t, err)
+	routes, err := route.Parse([]byte("routes: [{from: /queue/routed, to: [/queue/audit]}]"))
+	require.NoError(t, err)
 	for _, role := range []string{"none", "view", "operate", "admin"} {
-		var err error
 		text, err = auth.Add(text, auth.Entry{Name: role, Passcode: kept, Role: role})
 		require.NoError(t, err)
 	}
@@ -122,7 +125,7 @@ func startWithUsers(t *testing.T) testServer {
 	ring.Add("a", 1, "for who streams events")
 	operator := &fakeOperator{}
 	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Node: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Elections: fakeElections{}, Events: ring,
-		Users: users, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
+		Users: users, Routes: routes, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	t.Cleanup(tr.CloseIdleConnections)
 	return testServer{ln.Addr().String(), passcode, log, changes, &http.Client{Transport: tr}, operator}
@@ -233,5 +236,24 @@ func TestPublishScopesDedupIDToUser(t *testing.T) {
 		_, err := c.Publish(t.Context(), "q", adminapi.Publish{Text: "x", DedupID: "1"})
 		require.NoError(t, err)
 		require.Equal(t, record.ScopeDedupID("1", user, "/queue/q"), s.operator.published.DedupID)
+	}
+}
+
+func TestMoveToRoutedQueueNeedsBypassPermission(t *testing.T) {
+	s := startWithUsers(t)
+	for _, x := range []struct {
+		user, to string
+		want     int
+	}{
+		{"admin", "routed", http.StatusForbidden},
+		{"operate", "routed", http.StatusForbidden},
+		{"operate", "plain", http.StatusOK},
+		{"operate", "", http.StatusOK},
+		{"mover", "routed", http.StatusOK},
+	} {
+		response, err := s.http.Post("http://"+x.user+":"+s.passcode+"@"+s.address+"/v1/queues/q/move", "", strings.NewReader(`{"all": true, "to": "`+x.to+`"}`))
+		require.NoError(t, err)
+		response.Body.Close()
+		require.Equal(t, x.want, response.StatusCode, "%s to %q", x.user, x.to)
 	}
 }

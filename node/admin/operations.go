@@ -198,6 +198,9 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	auditDetail(w, " to "+cmp.Or(m.To, "their original queues"))
+	if m.To != "" && !s.checkBypass(w, r, m.To) {
+		return
+	}
 	s.streamProgress(w, func(report func(adminapi.Progress)) (adminapi.Progress, error) {
 		return s.cfg.Operator.Move(r.Context(), pathName(r, "queue"), m, report)
 	})

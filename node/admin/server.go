@@ -24,6 +24,7 @@ import (
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
 	"baton/node/auth"
+	brokerroute "baton/node/broker/route"
 	"baton/node/internal/panics"
 	"baton/repl/election"
 )
@@ -61,6 +62,8 @@ type Config struct {
 	Token     string              // bearer token that grants the admin role; empty disables it
 	Users     *auth.Authenticator // nil if there is no users file
 	Process   string              // random ID of this process
+	// Routes holds the routes that a move would bypass. It is required if Users is set.
+	Routes *brokerroute.Table
 	// BrokerName is the default brokerName in the names of MBeans.
 	BrokerName string
 	// Claimed, if not nil, is called with the admin address of a process that tries to join with

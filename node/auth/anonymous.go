@@ -115,6 +115,8 @@ func (u *User) checkAnonymous() error {
 		return fmt.Errorf("user %s is anonymous and cannot have a role; give the role to a user with a password or a certificate", u.Name)
 	case u.Anonymous && u.passcode != passcodeHash{}:
 		return fmt.Errorf("user %s is anonymous and cannot have a passcode; add another user for clients with a password", u.Name)
+	case u.Anonymous && len(u.Bypass) > 0:
+		return fmt.Errorf("user %s is anonymous and cannot have the permission bypass; give it to a user with a password or a certificate", u.Name)
 	case !u.Anonymous && (u.AcceptAnyLogin || u.Addresses != nil):
 		return fmt.Errorf("accept-any-login and addresses apply only to the anonymous user, but user %s does not have \"anonymous: true\"", u.Name)
 	case u.Addresses != nil && len(u.Addresses) == 0:

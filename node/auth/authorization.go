@@ -12,7 +12,7 @@ import (
 // to the client.
 type Denial struct {
 	User        string
-	Verb        string // denied operation: "send to" or "receive from"
+	Verb        string // denied operation, such as "send to" or "receive from"
 	Destination destination.Destination
 	// Closest describes the user's most similar rule, to help operators find mistakes. It is "" if
 	// no rule is similar.
@@ -20,12 +20,17 @@ type Denial struct {
 }
 
 func (d *Denial) Error() string {
-	return fmt.Sprintf("permission denied: user %s may not %s %s", d.User, d.Verb, d.Destination)
+	text := fmt.Sprintf("permission denied: user %s may not %s %s", d.User, d.Verb, d.Destination)
+	if d.Verb == verbBypass {
+		text += `; log in as a user that has the permission "bypass" for this destination in the users file, or use baton queue forward, which bypasses nothing`
+	}
+	return text
 }
 
 const (
 	verbSend    = "send to"
 	verbReceive = "receive from"
+	verbBypass  = "bypass the routes or the expiry policy of"
 )
 
 // MaySend returns a [*Denial] if the user may not send to a destination. Temporary destinations are
@@ -38,6 +43,10 @@ func (u *User) MaySend(to destination.Destination) error { return u.checkPermiss
 func (u *User) MayReceive(from destination.Destination) error {
 	return u.checkPermission(verbReceive, from)
 }
+
+// MayBypass returns a [*Denial] unless the user may store a message in a destination without
+// applying its routes and its expiry policy. No role and no other permission implies this one.
+func (u *User) MayBypass(to destination.Destination) error { return u.checkPermission(verbBypass, to) }
 
 // MayReply returns a [*Denial] unless the user may send to a temporary destination of another user.
 // Any receive permission is enough. A request can reach any destination, because services forward
@@ -57,8 +66,11 @@ func (u *User) checkPermission(verb string, d destination.Destination) error {
 }
 
 func (u *User) rulesFor(verb string) []destination.Destination {
-	if verb == verbSend {
+	switch verb {
+	case verbSend:
 		return u.Send
+	case verbBypass:
+		return u.Bypass
 	}
 	return u.Receive
 }
@@ -106,5 +118,6 @@ func (u *User) RetainsAccessOf(earlier *User) bool {
 	lost := func(now, before []destination.Destination) bool {
 		return slices.ContainsFunc(before, func(d destination.Destination) bool { return !isCovered(now, d) })
 	}
-	return u.passcode == earlier.passcode && u.Role >= earlier.Role && !lost(u.Send, earlier.Send) && !lost(u.Receive, earlier.Receive)
+	return u.passcode == earlier.passcode && u.Role >= earlier.Role &&
+		!lost(u.Send, earlier.Send) && !lost(u.Receive, earlier.Receive) && !lost(u.Bypass, earlier.Bypass)
 }

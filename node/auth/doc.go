@@ -1,5 +1,6 @@
-// Package auth implements authentication and authorization: users, passcodes, send and receive
-// permissions, and operator roles. It reads one users file, which must be the same on all nodes:
+// Package auth implements authentication and authorization: users, passcodes, send, receive and
+// bypass permissions, and operator roles. It reads one users file, which must be the same on all
+// nodes:
 //
 //	users:
 //	  - name: billing

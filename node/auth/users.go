@@ -45,9 +45,10 @@ type User struct {
 	Role    Role
 	Send    []destination.Destination // queues, topics and patterns that the user may send to
 	Receive []destination.Destination
+	Bypass  []destination.Destination // see [User.MayBypass]
 
-	// Anonymous marks the user of messaging clients that send no credentials. It has no role and no
-	// passcode. Only this user can have AcceptAnyLogin and Addresses.
+	// Anonymous marks the user of messaging clients that send no credentials. It has no role, no
+	// passcode and no Bypass. Only this user can have AcceptAnyLogin and Addresses.
 	Anonymous      bool
 	AcceptAnyLogin bool           // clients with an unknown name or a wrong passcode are anonymous too
 	Addresses      []netip.Prefix // addresses of anonymous clients; nil allows all
@@ -106,11 +107,11 @@ func fileDigest(text []byte) string {
 }
 
 type userYAML struct {
-	Name, Passcode, Role strictyaml.Scalar
-	Send, Receive        []strictyaml.Scalar
-	Anonymous            strictyaml.Scalar
-	AcceptAnyLogin       strictyaml.Scalar `yaml:"accept-any-login"`
-	Addresses            []strictyaml.Scalar
+	Name, Passcode, Role  strictyaml.Scalar
+	Send, Receive, Bypass []strictyaml.Scalar
+	Anonymous             strictyaml.Scalar
+	AcceptAnyLogin        strictyaml.Scalar `yaml:"accept-any-login"`
+	Addresses             []strictyaml.Scalar
 }
 
 // Parse parses the content of a users file. Errors start with the line number.
@@ -179,6 +180,7 @@ func parseUser(y userYAML) (*User, error) {
 		strictyaml.Set(&x.Role, y.Role, ParseRole),
 		parseList(&x.Send, y.Send, policy.ParseMatch),
 		parseList(&x.Receive, y.Receive, policy.ParseMatch),
+		parseList(&x.Bypass, y.Bypass, policy.ParseMatch),
 		strictyaml.Set(&x.Anonymous, y.Anonymous, strictyaml.ParseBool),
 		strictyaml.Set(&x.AcceptAnyLogin, y.AcceptAnyLogin, strictyaml.ParseBool),
 		parseList(&x.Addresses, y.Addresses, ParseAddressRange),

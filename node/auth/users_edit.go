@@ -23,6 +23,7 @@ type Entry struct {
 	Addresses      []string `yaml:"addresses,omitempty,flow"`
 	Send           []string `yaml:"send,omitempty,flow"`
 	Receive        []string `yaml:"receive,omitempty,flow"`
+	Bypass         []string `yaml:"bypass,omitempty,flow"`
 }
 
 // ErrNoUser is returned when the users file has no user with the given name.

@@ -140,3 +140,20 @@ func TestAddRemoveAndSetPasscode(t *testing.T) {
 	_, err = auth.Add(text, auth.Entry{Name: "c"})
 	require.NoError(t, err, "an empty list takes a user: %s", text)
 }
+
+func TestBypassPermission(t *testing.T) {
+	parse := func(fields string) *auth.User {
+		users, err := auth.Parse([]byte("users: [{name: u, " + fields + "}]"))
+		require.NoError(t, err)
+		return users.Find("u")
+	}
+	with, without := parse("bypass: [/queue/orders.>]"), parse("role: admin, send: [/queue/>], receive: [/queue/>]")
+	orders := destination.Destination{Kind: destination.Queue, Name: "orders.eu"}
+	require.NoError(t, with.MayBypass(orders))
+	require.Error(t, with.MaySend(orders))
+	require.Error(t, with.MayBypass(destination.Destination{Kind: destination.Queue, Name: "payments"}))
+	require.ErrorContains(t, without.MayBypass(orders), `the permission "bypass"`)
+	require.False(t, without.RetainsAccessOf(with))
+	_, err := auth.Parse([]byte("users: [{name: u, anonymous: true, bypass: [/queue/>]}]"))
+	require.ErrorContains(t, err, "cannot have the permission bypass")
+}

@@ -140,6 +140,9 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 	if err := checkQueue(queue); err != nil {
 		return "", err
 	}
+	if origin, routed := a.b.routedOrigin(&m); routed {
+		markUnrouted(&m, origin)
+	}
 	if err := checkSize(&m); err != nil {
 		return "", err
 	}
@@ -178,8 +181,8 @@ func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress
 // Move moves messages to a target queue. If the target is "", each dead letter returns to its
 // original queue. If refs is nil, it moves all messages present at the start of the call. Each
 // message moves atomically and ignores the target's limits. It keeps its ID, original destination,
-// failure cause and redelivered flag. It is not routed. Move returns the errors of Remove or
-// ErrDestination.
+// failure cause and redelivered flag. It is not routed, so the caller must authorize a target that
+// has a route. Move returns the errors of Remove or ErrDestination.
 func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {
 		if err := checkQueue(to); err != nil {
@@ -203,11 +206,16 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 			w.skipMessage("some messages have no original queue; specify a target queue")
 			return nil
 		}
+		if slices.Contains(m.Headers, unroutedHeader(queueOf(to))) {
+			w.skipMessage("some messages have not passed the routes of their original queue; use baton queue forward to route them, or specify that queue as the target")
+			return nil
+		}
 	}
 	removed, ok := w.removeMessage(r, e)
 	if !ok {
 		return nil
 	}
+	unmarkUnrouted(&m, queueOf(to))
 	if i := headerIndex(m.Headers, headerDestination); i >= 0 { // a message from a durable subscription becomes a queue message
 		topic := m.Headers[i].Value
 		if m.Headers = withoutHeader(m.Headers, headerDestination); headerIndex(m.Headers, HeaderOriginalDestination) < 0 {

@@ -147,7 +147,8 @@ func TestStalledAdvisorySubscriberIsDisconnected(t *testing.T) {
 	})
 }
 
-// prefixPermissions allows sending to and receiving from the names that start with a prefix.
+// prefixPermissions allows sending to and receiving from the names that start with a prefix. It
+// allows no bypass.
 type prefixPermissions struct{ send, receive string }
 
 func checkPrefix(d destination.Destination, prefix string) error {
@@ -159,6 +160,9 @@ func checkPrefix(d destination.Destination, prefix string) error {
 
 func (p prefixPermissions) MaySend(d destination.Destination) error { return checkPrefix(d, p.send) }
 func (p prefixPermissions) MayReply(destination.Destination) error  { return nil }
+func (p prefixPermissions) MayBypass(d destination.Destination) error {
+	return fmt.Errorf("no bypass of %s", d)
+}
 func (p prefixPermissions) MayReceive(d destination.Destination) error {
 	return checkPrefix(d, p.receive)
 }

@@ -20,6 +20,9 @@ type Permissions interface {
 	// destinations, whose ownership the broker checks.
 	MaySend(to destination.Destination) error
 	MayReceive(from destination.Destination) error
+	// MayBypass returns an error for the client unless its messages may skip the routes and the
+	// expiry policy of a destination.
+	MayBypass(to destination.Destination) error
 	// MayReply returns an error for the client unless it may send to a temporary destination of
 	// another user. It may be called from any goroutine.
 	MayReply(to destination.Destination) error
@@ -28,7 +31,7 @@ type Permissions interface {
 // Authorize sets the client's login, address and permissions. Call it before any other method. If
 // authentication is disabled, pass an empty login and nil permissions, which allow every operation.
 func (s *Session) Authorize(login, address string, r Permissions) {
-	s.login, s.address, s.permissions = login, address, r
+	s.login, s.address, s.permissions, s.bypassAudited = login, address, r, false
 	s.b.directory.mu.Lock()
 	defer s.b.directory.mu.Unlock()
 	s.viewer = viewer{login, r}
@@ -70,6 +73,22 @@ func (s *Session) mayReceive(from []destination.Destination) error {
 		if err := s.permissions.MayReceive(d); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// authorizeBypass returns an error unless the client may bypass the routes and the expiry policy of a
+// destination. With access control, it audits the first bypass after each login.
+func (s *Session) authorizeBypass(d destination.Destination) error {
+	if s.permissions == nil {
+		return nil
+	}
+	if err := s.permissions.MayBypass(d); err != nil {
+		return err
+	}
+	if !s.bypassAudited {
+		s.bypassAudited = true
+		s.auditChange("bypass", d.String(), nil)
 	}
 	return nil
 }

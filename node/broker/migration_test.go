@@ -8,8 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/broker/destination"
+	"baton/node/broker/schedule"
 	"baton/store/record"
 )
 
@@ -27,19 +30,110 @@ func TestMigrationKeepsExpiry(t *testing.T) {
 	})
 }
 
-// Any client can request the migration mode, but a mere producer must not escape routes and policies.
-func TestMigrationBypassNeedsReceivePermission(t *testing.T) {
-	b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/*.routed, to: [/queue/audit]"), withRules(t, `{match: /queue/*.expiring, expiry: {max: 1m}}`))
-	c := attach(t, b)
-	c.sess.Authorize("shop", "", prefixPermissions{receive: "own."})
+// mayBypassAll allows every operation.
+type mayBypassAll struct{ prefixPermissions }
+
+func (mayBypassAll) MayBypass(destination.Destination) error { return nil }
+
+// Any client can request the migration mode. Send and receive permissions must not be enough to
+// bypass routes and policies.
+func TestMigrationNeedsBypassPermission(t *testing.T) {
+	log := brokertest.NewLog()
+	c := attach(t, log.Broker(t, withRoutes(t, "from: /queue/routed, to: [/queue/audit]"), withRules(t, `{match: /queue/expiring, expiry: {max: 1m}}`)))
+	c.sess.Authorize("shop", "", prefixPermissions{})
 	c.sess.EnableMigration()
-	for queue, allowed := range map[string]bool{"own.routed": true, "own.expiring": true, "other.plain": true, "other.routed": false, "other.expiring": false} {
-		if err := c.sess.Send(queueNamed(queue), coloredMessage("red"), "", ""); allowed {
-			require.NoError(t, err, queue)
-		} else {
-			require.ErrorContains(t, err, "needs permission to receive", queue)
+	for _, to := range []string{"routed", "expiring", "plain,routed", "/topic/VirtualTopic.a"} {
+		require.ErrorContains(t, c.sess.Send(destinations(t, to), coloredMessage("red"), "", ""), "no bypass", to)
+	}
+	require.NoError(t, c.sess.Begin("tx", ""))
+	require.NoError(t, c.sess.Send(queueNamed("plain"), coloredMessage("red"), "tx", ""))
+	require.ErrorContains(t, c.sess.Send(queueNamed("routed"), coloredMessage("red"), "tx", ""), "no bypass")
+	require.ErrorContains(t, c.sess.Commit("tx", ""), "no bypass")
+	c.sendColors(t, "plain", "red")
+	require.Equal(t, []int{1, 0, 0}, []int{log.Depth("plain"), log.Depth("routed"), log.Depth("expiring")})
+}
+
+func TestBypassIsAuditedOncePerLogin(t *testing.T) {
+	var entries []string
+	b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/routed.*, to: [/queue/audit]"), func(c *broker.Config) {
+		c.OnChange = func(e adminapi.AuditEntry) { entries = append(entries, e.User+" "+e.Verb+" "+e.What) }
+	})
+	c := attach(t, b)
+	c.sess.EnableMigration()
+	c.sendColors(t, "routed.a", "red") // without access control
+	for _, user := range []string{"ann", "bob"} {
+		c.sess.Authorize(user, "", mayBypassAll{})
+		for _, to := range []string{"plain", "routed.a", "routed.b"} {
+			c.sendColors(t, to, "red", "red")
 		}
 	}
+	require.Equal(t, []string{"ann bypass /queue/routed.a", "bob bypass /queue/routed.a"}, entries)
+}
+
+// A retry is not routed, so it must not deliver a message that has never passed the routes.
+func TestRetryDoesNotBypassRoutes(t *testing.T) {
+	const dlq = "ActiveMQ.DLQ"
+	forwardAs := func(p broker.Permissions) func(*testing.T, *broker.Broker) {
+		return func(t *testing.T, b *broker.Broker) {
+			c, m := attach(t, b), coloredMessage("red")
+			c.sess.Authorize("shop", "", p)
+			require.NoError(t, c.sess.RestoreHistory(queueNamed(dlq), &m, broker.History{OriginalDestination: "/queue/in"}))
+			require.NoError(t, c.sess.Send(queueNamed(dlq), m, "", ""))
+			require.NoError(t, c.sess.Drain())
+		}
+	}
+	for name, x := range map[string]struct {
+		addDeadLetter func(*testing.T, *broker.Broker)
+		retried       bool
+	}{
+		"forwarded without access control": {forwardAs(nil), true},
+		"forwarded with the permission":    {forwardAs(mayBypassAll{}), true},
+		"forwarded without the permission": {forwardAs(prefixPermissions{}), false},
+		"published by an operator": {func(t *testing.T, b *broker.Broker) {
+			m := record.Message{Priority: 4, Headers: []record.HeaderField{{Name: broker.HeaderOriginalDestination, Value: "/queue/in"}}}
+			_, err := b.Admin().Publish(t.Context(), dlq, m)
+			require.NoError(t, err)
+		}, false},
+		"scheduled, and too large for the route's target": {func(t *testing.T, b *broker.Broker) {
+			c := attach(t, b)
+			require.NoError(t, c.sess.Schedule(queueNamed("in"), coloredMessage("red"), schedule.Plan{Delay: 1}, "", ""))
+			require.NoError(t, c.sess.Drain())
+			clocktest.Advance(time.Minute)
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]"), withRules(t, `{match: /queue/audit, limits: {message-size: 1}}`))
+				x.addDeadLetter(t, b)
+				p, err := b.Admin().Move(t.Context(), dlq, "", nil, nil)
+				require.NoError(t, err)
+				if !x.retried {
+					require.Contains(t, p.Why, "have not passed the routes")
+					require.Equal(t, map[string]uint64{dlq: 1}, depths(b))
+					_, err = b.Admin().Move(t.Context(), dlq, "in", nil, nil)
+					require.NoError(t, err)
+				}
+				require.Equal(t, map[string]uint64{"in": 1}, depths(b))
+			})
+		})
+	}
+}
+
+// A marked message that is forwarded to its original queue passes the routes, so a later retry is allowed.
+func TestForwardToOriginalQueueRemovesUnroutedMark(t *testing.T) {
+	c := attach(t, brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]")))
+	c.sess.Authorize("shop", "", prefixPermissions{})
+	m := record.Message{Headers: []record.HeaderField{{Name: "baton-unrouted", Value: "/queue/in"}}}
+	require.NoError(t, c.sess.RestoreHistory(queueNamed("in"), &m, broker.History{OriginalDestination: "/queue/in"}))
+	require.Equal(t, []record.HeaderField{{Name: broker.HeaderOriginalDestination, Value: "/queue/in"}}, m.Headers)
+}
+
+// A redelivery count above the limit of a route's target would dead-letter the copy undelivered.
+func TestRestoredRedeliveryCountRespectsRouteTargets(t *testing.T) {
+	b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]"), withRules(t, `{match: /queue/in, redelivery: {max: -1}}`, `{match: /queue/audit, redelivery: {max: 2}}`))
+	c, m := attach(t, b), coloredMessage("red")
+	require.NoError(t, c.sess.RestoreHistory(queueNamed("in"), &m, broker.History{Redeliveries: 1000}))
+	require.EqualValues(t, 2, m.Redeliveries)
 }
 
 // ActiveMQ records no failure cause for a message that a STOMP client has rejected.

@@ -257,6 +257,9 @@ func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
 	dead.Deadline = 0
 	kept := policy.Accepts(false, !dead.Transient)
 	e := sc.b.deadLetter(&policy, f.plan.To, &dead, 0, queue.Cause{Kind: deadletter.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}, f.now)
+	if origin, routed := sc.b.routedOrigin(&e.Message); routed {
+		markUnrouted(&e.Message, origin)
+	}
 	add := func(again []schedule.Occurrence) error {
 		before := p.savepoint()
 		if f.appendReschedule(p, again); kept {

@@ -63,6 +63,7 @@ type Session struct {
 
 	mandatory     bool // a send fails if the message has no receiver; see RequireReceiver
 	keepSelectors bool // see KeepSelectors
+	bypassAudited bool // see authorizeBypass
 
 	viewer viewer // guarded by directory.mu
 

@@ -34,16 +34,15 @@ func (s *Session) RequireReceiver() { s.mandatory = true }
 // the source broker of a migration has already applied them. See [Session.mayMigrate].
 func (s *Session) EnableMigration() { s.router.migrating = true }
 
-// mayMigrate returns an error if a send would bypass a route or an expiry policy of a destination
-// from which the client may not receive. Any client can request a migration, so send permission
-// alone must not be enough.
+// mayMigrate returns an error if a send would bypass a route or an expiry policy without permission.
+// Any client can request a migration, and a destination with neither needs no further permission.
 func (s *Session) mayMigrate(to []destination.Destination) error {
-	for i, d := range to {
+	for _, d := range to {
 		if !s.b.cfg.Routes.Matches(d) && s.b.policyFor(d).Expiry == (policy.Expiry{}) {
 			continue
 		}
-		if err := s.mayReceive(to[i : i+1]); err != nil {
-			return fmt.Errorf("a migration bypasses the routes and the expiry policy of %s, and therefore needs permission to receive from it: %w", d, err)
+		if err := s.authorizeBypass(d); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -69,10 +68,11 @@ type History struct {
 }
 
 // RestoreHistory applies a delivery history to a message that the caller is about to send. The
-// redelivery count is capped at the destination's redelivery limit, so the message is delivered at
-// least once. If [Admin.Move] could return the message to its original destination, the client
-// needs send permission for that destination. Error: ErrDestination, which wraps the error from
-// [Permissions].
+// redelivery count is capped at the redelivery limit of each destination that the message reaches, so
+// every copy is delivered at least once. If [Admin.Move] could return the message to its original
+// destination, the client needs send permission for that destination. If that destination has a route
+// that the client may not bypass, the message is marked as unrouted. Error: ErrDestination, which
+// wraps the error from [Permissions].
 func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message, h History) error {
 	if h.OriginalDestination != "" {
 		m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: h.OriginalDestination})
@@ -82,7 +82,14 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 			return fmt.Errorf("%w: cannot keep the original destination of the message: %w", ErrDestination, err)
 		}
 	}
-	m.Redeliveries = h.Redeliveries
+	if origin, routed := s.b.routedOrigin(m); slices.Contains(to, origin) {
+		unmarkUnrouted(m, origin) // this send applies the routes, or needs the permission
+	} else if routed && s.authorizeBypass(origin) != nil {
+		markUnrouted(m, origin)
+	}
+	if m.Redeliveries = h.Redeliveries; m.Redeliveries > 0 && !s.router.migrating {
+		to = s.router.withRouteTargets(to, m)
+	}
 	for _, d := range to {
 		if d.Kind != destination.Queue { // a topic's subscriptions may have different redelivery limits
 			m.Redeliveries = 0
@@ -94,6 +101,20 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 		addRedeliveryFlags(m, h.Redelivered || h.Redeliveries > 0, h.Inherited)
 	}
 	return nil
+}
+
+// withRouteTargets returns the destinations, followed by those that m reaches through routes.
+func (r *router) withRouteTargets(to []destination.Destination, m *record.Message) []destination.Destination {
+	r.env.selection = selection{b: r.b, message: m}
+	hops, _ := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env) // the send reports the error
+	r.env.selection = selection{}
+	all := slices.Clone(to)
+	for _, h := range hops {
+		if h.Deliver && h.From.Name != "" {
+			all = append(all, h.To)
+		}
+	}
+	return all
 }
 
 // deliverBacklog delivers the backlog counts as one JSON message. It reports whether the browser is

@@ -101,3 +101,18 @@ func TestDeduplicationIDsExpire(t *testing.T) {
 	require.EqualValues(t, 1, put("first"), "it is forgotten")
 	c.Converged()
 }
+
+// A stored destination header would become the original destination of a moved message. A retry
+// would then bypass the routes of that destination.
+func TestPublishDoesNotStoreDestinationHeader(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, nodetest.Config{Nodes: 1})
+	cl := adminOf(c, c.Healthy())
+	_, err := cl.Publish(t.Context(), "a", adminapi.Publish{Text: "x", Headers: []adminapi.Header{{Name: "destination", Value: "/queue/orders"}}})
+	require.NoError(t, err)
+	_, err = cl.MoveMessages(t.Context(), "a", adminapi.Move{To: "b", All: true}, nil)
+	require.NoError(t, err)
+	page, err := cl.Browse(t.Context(), "b", adminapi.Browse{})
+	require.NoError(t, err)
+	require.Empty(t, page.Messages[0].Header("original-destination"))
+}

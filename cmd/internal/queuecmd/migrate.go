@@ -28,6 +28,7 @@ const migrateHelp = `Move queued messages from one broker to another, keeping th
 count for each queue. QUEUE is a name or a pattern such as orders.>. Without QUEUE, all queues are moved.
 The command uses OpenWire, so a message keeps its ID, type, properties, original destination, failure cause
 and redelivered flag. A Baton target does not apply its routes and expiry policies to migrated messages.
+If a queue has either and the target has a users file, the user needs the permission bypass for that queue.
 
 A message is acknowledged at the source after the target has stored it. The command reconnects after a
 failure, and you can run it again after it was stopped or killed. Baton discards duplicate messages within

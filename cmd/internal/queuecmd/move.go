@@ -18,9 +18,10 @@ Its redelivery count is reset. If any message is left behind, the exit code is 1
 func moveCommand() *cobra.Command {
 	var m adminapi.Move
 	c := newMoveCommand(&m, &cobra.Command{
-		Use:     "move QUEUE",
-		Short:   "Move messages to another queue",
-		Long:    "Move all messages of a queue, or those named with --message, to another queue.\n\n" + moveHelp,
+		Use:   "move QUEUE",
+		Short: "Move messages to another queue",
+		Long: "Move all messages of a queue, or those named with --message, to another queue.\n" +
+			"The routes of the target do not apply. If it has any, a user needs the permission bypass for it.\n\n" + moveHelp,
 		Example: "  baton queue move orders --to orders.old\n  baton queue move orders --to orders.old --message 4-17,4-19",
 	})
 	c.Flags().StringVar(&m.To, "to", "", "target `queue` (required)")

@@ -284,7 +284,7 @@ func (p *clusterPlan) initialUsers() (text []byte, err error) {
 		p.notef("The imported user %s is unchanged. The operator's certificate belongs to the new user %s.", operatorName, p.operator)
 	}
 	all := []string{"/queue/>", "/topic/>"}
-	text, err = auth.Add(p.base.users, auth.Entry{Name: p.operator, Role: auth.Admin.String(), Send: all, Receive: all})
+	text, err = auth.Add(p.base.users, auth.Entry{Name: p.operator, Role: auth.Admin.String(), Send: all, Receive: all, Bypass: all})
 	if err != nil || imported.Find(firstUser) != nil {
 		return text, err
 	}

@@ -26,6 +26,10 @@ file does not grant is denied. A destination is a queue, a topic, or a pattern s
 /queue/orders.>. Permission to receive from /queue/Consumer.X.> covers every
 virtual topic.
 
+To migrate messages to a queue that has a route or an expiry policy, a user also
+needs --bypass for it. So does a move to a queue that has a route. No role
+includes that permission.
+
 Clients without a login are refused unless you add a user with --anonymous.
 
 Give all nodes the same file. They reload it within 10 seconds, or on SIGHUP, and
@@ -68,7 +72,7 @@ func userAddCommand(file *string) *cobra.Command {
 					return cli.UsageError("--role: %w", err)
 				}
 			}
-			for flag, list := range map[string][]string{"send": e.Send, "receive": e.Receive} {
+			for flag, list := range map[string][]string{"send": e.Send, "receive": e.Receive, "bypass": e.Bypass} {
 				for i, d := range list {
 					parsed, err := destination.Append(nil, d)
 					if err != nil {
@@ -88,6 +92,7 @@ func userAddCommand(file *string) *cobra.Command {
 	}
 	c.Flags().StringSliceVar(&e.Send, "send", nil, "`destinations` that the user may send to")
 	c.Flags().StringSliceVar(&e.Receive, "receive", nil, "`destinations` that the user may receive from")
+	c.Flags().StringSliceVar(&e.Bypass, "bypass", nil, "`destinations` whose routes and expiry policy the user may bypass, as baton queue migrate does")
 	c.Flags().StringVar(&e.Role, "role", "", "operator `role`: view (cannot read messages), operate or admin")
 	addAnonymousFlags(c, &e)
 	addOwnPasscodeFlag(c, &own)
@@ -178,9 +183,10 @@ func userListCommand(file *string) *cobra.Command {
 			}
 			var list []userInfo
 			for _, u := range users.List {
-				list = append(list, userInfo{u.Name, u.Role.String(), destinationNames(u.Send), destinationNames(u.Receive), u.Anonymous, u.AcceptAnyLogin, u.Addresses})
+				list = append(list, userInfo{u.Name, u.Role.String(), destinationNames(u.Send), destinationNames(u.Receive), destinationNames(u.Bypass),
+					u.Anonymous, u.AcceptAnyLogin, u.Addresses})
 			}
-			err = cli.PrintTable(cmd, list, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM", userRow)
+			err = cli.PrintTable(cmd, list, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM\tMAY BYPASS", userRow)
 			if a := users.AnonymousAccess(); a != nil && err == nil && !cli.WantsJSON(cmd) {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", a)
 			}
@@ -195,6 +201,7 @@ type userInfo struct {
 	Role    string   `json:"role"`
 	Send    []string `json:"send"`
 	Receive []string `json:"receive"`
+	Bypass  []string `json:"bypass"`
 
 	Anonymous      bool           `json:"anonymous,omitempty"`
 	AcceptAnyLogin bool           `json:"accept_any_login,omitempty"`
@@ -202,7 +209,8 @@ type userInfo struct {
 }
 
 func userRow(u userInfo) string {
-	return fmt.Sprintf("%s\t%s\t%s\t%s", u.Name, u.Role, cmp.Or(strings.Join(u.Send, " "), "-"), cmp.Or(strings.Join(u.Receive, " "), "-"))
+	column := func(names []string) string { return cmp.Or(strings.Join(names, " "), "-") }
+	return strings.Join([]string{u.Name, u.Role, column(u.Send), column(u.Receive), column(u.Bypass)}, "\t")
 }
 
 func destinationNames(list []destination.Destination) []string {

@@ -27,7 +27,7 @@
 //   - Each delivery has a copy ID, made of the cluster ID and the log position of the message.
 //   - A send keeps its message ID, original destination, redelivered flag and redelivery count.
 //   - Over OpenWire, a send bypasses routes and expiry policies. If the queue has either, the user
-//     needs permission to receive from it.
+//     needs the permission bypass for it, and the broker audits the connection's first such send.
 //   - A send is refused if no queue, durable subscription or connected subscriber would receive it.
 //   - Messages that a relay leaves unacknowledged are not marked as redelivered. A relay is any
 //     OpenWire consumer, or a STOMP subscription with [stomp.HeaderRelay].

@@ -115,6 +115,10 @@ func (r permissions) MayReceive(from destination.Destination) error {
 	return r.c.user.Load().MayReceive(from)
 }
 
+func (r permissions) MayBypass(to destination.Destination) error {
+	return r.c.user.Load().MayBypass(to)
+}
+
 func (r permissions) MayReply(to destination.Destination) error { return r.c.user.Load().MayReply(to) }
 
 // RefreshUsers applies a changed users file or revocation list to open connections. New permissions
