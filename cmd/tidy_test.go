@@ -127,7 +127,7 @@ var layers = []layer{
 	{dir: "node/admin/adminapi", may: []string{"repl/quorum", "node/auth/revocation", "zkclient/group", "node/escape", "node/internal/host", "node/resolver"}},
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/limit", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
 	{dir: "node/protocol/openwire", may: []string{"node/broker/jms/primitive", "node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
-	{dir: "node/admin/problem", may: []string{"repl/election", "repl/quorum", "node/textfmt", "node/admin/adminapi", "node/escape"}},
+	{dir: "node/admin/problem", may: []string{"node/broker/destination", "repl/election", "repl/quorum", "node/textfmt", "node/admin/adminapi", "node/escape"}},
 	{dir: "node/admin/deadletter", may: []string{"node/admin/adminapi"}},
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
 	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/broker/route", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},

@@ -8,6 +8,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/broker/destination"
 	"baton/store"
 	"baton/store/inspect"
 	"baton/store/record"
@@ -60,7 +61,7 @@ func (t *haltTracker) describeBatch(e *store.HaltError) *adminapi.Halt {
 		return h // the log was truncated or replaced; the applier reports the batch again if it remains
 	}
 	for _, l := range inspect.Lines(e.Header, raw, maxHaltRecords) {
-		h.Contents = append(h.Contents, adminapi.HaltRecord{Type: l.Type, Queue: l.Queue, ID: l.ID, Bytes: l.Size, Detail: l.Detail, Error: l.Error})
+		h.Contents = append(h.Contents, adminapi.HaltRecord{Type: l.Type, Queue: destination.Label(l.Queue), ID: l.ID, Bytes: l.Size, Detail: l.Detail, Error: l.Error})
 	}
 	return h
 }

@@ -145,7 +145,7 @@ func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(me
 	for _, l := range levels {
 		for e, err := range a.store.scanRange(l.Name, l.Head, l.Next, bulkRecords) {
 			if err != nil {
-				return fmt.Errorf("cannot read queue %q: %w", l.Name, err)
+				return fmt.Errorf("cannot read queue %q: %w", destination.Label(l.Name), err)
 			}
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -166,7 +166,7 @@ func (a *Admin) visitRefs(w *bulkOperation, refs []messageRef, visit func(messag
 	for _, r := range slices.Compact(refs) {
 		found, err := a.store.index().Scan(w.levelName(r.priority), r.seq, 1)
 		if err != nil {
-			return fmt.Errorf("cannot read queue %q: %w", w.name, err)
+			return fmt.Errorf("cannot read queue %q: %w", destination.Label(w.name), err)
 		}
 		if len(found) == 0 || found[0].Sequence != r.seq {
 			w.skipMessage("some messages are no longer in the queue")

@@ -186,7 +186,7 @@ func (w *browser) listCandidates(l indexLevel) iter.Seq2[Entry, error] {
 const endSize = 256
 
 func (b *Broker) browseFailed(queue string, err error) {
-	b.reportFailure(fmt.Errorf("cannot browse queue %q: %w", queue, err))
+	b.reportFailure(fmt.Errorf("cannot browse queue %q: %w", destination.Label(queue), err))
 }
 
 // deliverIfSelected delivers m if it matches the selector. It returns false if the browser has stopped.

@@ -195,7 +195,7 @@ func (mt *maintenance) addDeadLetters(p *proposal, letters *copyGroup, sources [
 	for _, x := range sources {
 		if err != nil {
 			mt.b.cfg.Logger.Error("cannot dead-letter a message; it remains in its queue and is not delivered",
-				"queue", x.d.name, "message", m.ID, "cause", err)
+				"queue", destination.Label(x.d.name), "message", m.ID, "cause", err)
 			continue
 		}
 		mt.b.forceReserve(p, x.target, &m)

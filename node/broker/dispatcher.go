@@ -57,8 +57,8 @@ func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory
 }
 
 func (d *dispatcher) logName() string {
-	if client, name, _, ok := destination.SplitDurable(d.name); ok {
-		return "durable:" + client + ":" + name
+	if destination.Internal(d.name) {
+		return destination.Label(d.name)
 	}
 	return destination.Destination{Kind: destination.Queue, Name: d.name}.String()
 }
@@ -203,7 +203,7 @@ func (d *dispatcher) stopWithError(err error) {
 	d.mu.Lock()
 	d.broken = true
 	d.mu.Unlock()
-	d.b.reportFailure(fmt.Errorf("cannot deliver from queue %q: %w", d.name, err))
+	d.b.reportFailure(fmt.Errorf("cannot deliver from queue %q: %w", destination.Label(d.name), err))
 }
 
 // withdrawMessage excludes a message from delivery by calling the callback under the queue's lock.

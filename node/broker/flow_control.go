@@ -73,9 +73,9 @@ func (x *reservation) tryReserve(p *proposal, s *Session) error {
 	switch {
 	case messages == 0: // an empty queue admits any size, or an oversized send could never succeed
 	case most.Messages > 0 && messages+x.messages > most.Messages:
-		why, setting = fmt.Sprintf("queue %q is full (%d messages, limit %d)", d.name, messages, most.Messages), "limits.messages"
+		why, setting = fmt.Sprintf("queue %q is full (%d messages, limit %d)", destination.Label(d.name), messages, most.Messages), "limits.messages"
 	case most.Bytes > 0 && bytes+x.bytes > most.Bytes:
-		why, setting = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", d.name, bytes, most.Bytes), "limits.bytes"
+		why, setting = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", destination.Label(d.name), bytes, most.Bytes), "limits.bytes"
 	}
 	if why != "" {
 		d.flow.pending.Add(-x.messages)

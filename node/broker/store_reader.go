@@ -68,7 +68,7 @@ func findLevels(lookup func(level string) (index.QueueInfo, bool), name string) 
 		}
 	}
 	if len(levels) == 0 {
-		return nil, fmt.Errorf("%w: %q", ErrNoQueue, name)
+		return nil, fmt.Errorf("%w: %q", ErrNoQueue, destination.Label(name))
 	}
 	return levels, nil
 }
@@ -108,7 +108,7 @@ func (st *storeReader) lookupEntries(name string, seqs []record.Sequence) (found
 		}
 		list, err := st.index().Scan(name, seqs[0], int(seqs[n-1]-seqs[0])+1)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the index of %q: %w", name, err)
+			return nil, fmt.Errorf("cannot read the index of %q: %w", destination.Label(name), err)
 		}
 		if len(list) == 0 {
 			break
@@ -135,7 +135,7 @@ func (st *storeReader) isPaused(name string) bool {
 func (st *storeReader) appendMatches(found []storedMessage, queue string, l indexLevel, match func(string, *record.Message) bool) ([]storedMessage, error) {
 	list, err := st.index().Scan(destination.Level(queue, l.priority), l.Head, lateMax)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read queue %q: %w", queue, err)
+		return nil, fmt.Errorf("cannot read queue %q: %w", destination.Label(queue), err)
 	}
 	for _, e := range list {
 		m, gone, err := st.readMessage(l.Name, e.Sequence, e.Position)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/textfmt"
 )
 
@@ -28,7 +29,7 @@ const (
 
 // Workload is a sample of the leader's destinations and transactions.
 type Workload struct {
-	Queues   []adminapi.Queue // sorted by name
+	Queues   []adminapi.Queue
 	Prepared []adminapi.Transaction
 	Losses   []Loss
 	// Stalled holds one symptom for each queue that has stalled consumers.
@@ -123,7 +124,7 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		}
 	}
 	out.Symptoms, out.Omitted = limitSymptoms(all)
-	labelSubscriptions(out.Symptoms, w.Queues)
+	labelSubscriptions(out.Symptoms)
 	return out
 }
 
@@ -198,20 +199,12 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 }
 
 // labelSubscriptions replaces the internal queue names of durable subscriptions with readable ones.
-func labelSubscriptions(symptoms []adminapi.Symptom, queues []adminapi.Queue) {
-	find := func(name string) adminapi.Queue {
-		if i, ok := slices.BinarySearchFunc(queues, name, func(q adminapi.Queue, name string) int { return cmp.Compare(q.Name, name) }); ok {
-			return queues[i]
-		}
-		return adminapi.Queue{}
-	}
+// It does not use the queue list, because a symptom can outlast its subscription.
+func labelSubscriptions(symptoms []adminapi.Symptom) {
 	for i := range symptoms {
 		x := &symptoms[i]
-		q := find(x.Name)
-		x.ClientID, x.Subscription = q.ClientID, q.Subscription
-		if q = find(x.Origin); q.Subscription != "" {
-			x.Origin = "durable:" + q.ClientID + ":" + q.Subscription
-		}
+		x.ClientID, x.Subscription, _, _ = destination.SplitDurable(x.Name)
+		x.Origin = destination.Label(x.Origin)
 	}
 }
 

@@ -183,3 +183,12 @@ func TestMatchesPatterns(t *testing.T) {
 		}
 	}
 }
+
+func TestLabel(t *testing.T) {
+	for name, want := range map[string]string{
+		"q": "q", destination.Level("q", 9): "q", destination.Schedule: "(schedule)",
+		destination.Level(destination.Durable("app", "s", 7), 9): "durable:app:s",
+	} {
+		require.Equal(t, want, destination.Label(name))
+	}
+}

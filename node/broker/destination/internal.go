@@ -67,6 +67,19 @@ func SplitDurable(queue string) (client, name string, number uint64, ok bool) {
 	return parts[0], parts[1], number, true
 }
 
+// Label returns the name of a stored queue for errors, logs and reports. It omits the priority level.
+// The label of a durable subscription's queue is "durable:CLIENT:NAME".
+func Label(queue string) string {
+	if client, name, _, ok := SplitDurable(queue); ok {
+		return "durable:" + client + ":" + name
+	}
+	queue, _ = SplitLevel(queue)
+	if name, ok := strings.CutPrefix(queue, markSystem); ok {
+		return "(" + name + ")"
+	}
+	return queue
+}
+
 // CheckIdentity validates a client ID or subscription name for use in a queue name. The first
 // argument names the value in the error text. Error: ErrInvalid.
 func CheckIdentity(what, value string) error {
