@@ -122,7 +122,7 @@ func (o outcome) refused(t *testing.T, code int, says ...string) {
 const silence = 5 * time.Second
 
 // launch starts a cluster of processes on unused ports.
-func launch(t *testing.T, edit func(*cluster.Config)) *cluster.Cluster {
+func launch(t testing.TB, edit func(*cluster.Config)) *cluster.Cluster {
 	t.Helper()
 	cfg := cluster.Config{Binary: os.Getenv(builtAs), BasePort: clustertest.FreeBase(t), DataDir: t.TempDir(),
 		ElectionTimeout: silence, StartTimeout: patience}
@@ -145,13 +145,13 @@ func launch(t *testing.T, edit func(*cluster.Config)) *cluster.Cluster {
 	return c
 }
 
-func within(t *testing.T) context.Context {
+func within(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-func leaderOf(t *testing.T, c *cluster.Cluster) string {
+func leaderOf(t testing.TB, c *cluster.Cluster) string {
 	t.Helper()
 	var leader string
 	require.Eventually(t, func() bool {

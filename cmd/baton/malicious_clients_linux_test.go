@@ -24,7 +24,7 @@ import (
 func residentKiB(t *testing.T, pid int) int { return memoryKiB(t, pid, "VmRSS") }
 
 // memoryKiB returns a field of /proc/PID/status.
-func memoryKiB(t *testing.T, pid int, field string) int {
+func memoryKiB(t testing.TB, pid int, field string) int {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func memoryKiB(t *testing.T, pid int, field string) int {
 	return 0
 }
 
-func pidOf(t *testing.T, c *cluster.Cluster, node string) int {
+func pidOf(t testing.TB, c *cluster.Cluster, node string) int {
 	t.Helper()
 	for _, p := range c.Processes() {
 		if p.Name == node {

@@ -55,7 +55,7 @@ func startBroker(t *testing.T, change ...func(*broker.Config)) *testBroker {
 	return b
 }
 
-func dialSTOMP(t *testing.T, cfg client.Config) *client.Client {
+func dialSTOMP(t testing.TB, cfg client.Config) *client.Client {
 	t.Helper()
 	c, err := client.Dial(within(t), cfg)
 	require.NoError(t, err)

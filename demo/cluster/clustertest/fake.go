@@ -388,7 +388,7 @@ func (n *node) streamEvents(ctx context.Context, w http.ResponseWriter, after ui
 
 // FreeBase reserves 60 consecutive ports for the test and returns the first. They suffice for six
 // nodes and six ZooKeeper servers.
-func FreeBase(t *testing.T) int {
+func FreeBase(t testing.TB) int {
 	t.Helper()
 	return porttest.Base(t, 60)
 }
