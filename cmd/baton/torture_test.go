@@ -16,9 +16,10 @@ import (
 func TestTorture(t *testing.T) {
 	baton(t, "", "dev", "torture", "--fault", "frighten@1s").refused(t, exitUsage, "frighten", "kill-leader")
 	baton(t, "", "dev", "torture", "--fault", "kill:n7@1s").refused(t, exitUsage, "n7", "n1 to n3")
+	baton(t, "", "dev", "torture", "--subscriptions", "-1").refused(t, exitUsage, "subscriptions", "0 to 4000")
 	longtest.Skip(t, "launches a cluster")
 	dir := t.TempDir()
-	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "6s", "--seed", "1", "-o", "json", "--data-dir", dir,
+	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "6s", "--seed", "1", "-o", "json", "--data-dir", dir, "--subscriptions", "20",
 		"--fault", "kill-leader@1500ms,restart@2500ms,hang-disk:leader@3s,heal@4500ms",
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, "%s\n%s", o.stderr, o.stdout)
@@ -26,7 +27,7 @@ func TestTorture(t *testing.T) {
 		Seed, Rounds int
 		Faults       map[string]int
 		Counts       struct{ Confirmed, Scheduled, Transactions int }
-		Shared       struct{ Written, Moved int } `json:"shared_bodies"`
+		Shared       struct{ Written, References, Moved int } `json:"shared_bodies"`
 	}
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
 	require.Equal(t, []int{1, 1}, []int{got.Seed, got.Rounds})
@@ -35,6 +36,7 @@ func TestTorture(t *testing.T) {
 	require.NotZero(t, got.Counts.Scheduled)
 	require.NotZero(t, got.Counts.Transactions)
 	require.NotZero(t, got.Shared.Written)
+	require.Greater(t, got.Shared.References, 5*got.Shared.Written, "some messages reach the further subscriptions")
 	require.NotZero(t, got.Shared.Moved)
 	kept, err := os.ReadDir(dir)
 	require.NoError(t, err)

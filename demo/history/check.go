@@ -87,11 +87,13 @@ type checker struct {
 	commits      map[*Transaction]*evidence // observed effects of each in-doubt commit
 	firstMessage map[*Transaction]*Message  // first message of each transaction, used in violation reports
 	transactions map[*Transaction]bool
+	stories      map[*Message]string // shared by a message's violations, of which each copy can have one
 }
 
 // Check returns the counts of the history and its violations, ordered by message number.
 func (h *History) Check() (Counts, []Violation) {
-	ch := &checker{h: h, doubts: map[*Message]*evidence{}, commits: map[*Transaction]*evidence{}, firstMessage: map[*Transaction]*Message{}, transactions: map[*Transaction]bool{}}
+	ch := &checker{h: h, doubts: map[*Message]*evidence{}, commits: map[*Transaction]*evidence{}, firstMessage: map[*Transaction]*Message{},
+		transactions: map[*Transaction]bool{}, stories: map[*Message]string{}}
 	for _, d := range h.Unknown {
 		ch.violations = append(ch.violations, Violation{Kind: Phantom, Text: "unknown message (never sent): " + d.describe() + " at " + formatTime(d.At)})
 	}
@@ -113,7 +115,10 @@ func (h *History) Check() (Counts, []Violation) {
 }
 
 func (ch *checker) addViolation(kind string, m *Message, format string, args ...any) {
-	ch.violations = append(ch.violations, Violation{Kind: kind, Message: m.Number, Text: fmt.Sprintf(format, args...), Story: m.Text()})
+	if ch.stories[m] == "" {
+		ch.stories[m] = m.Text()
+	}
+	ch.violations = append(ch.violations, Violation{Kind: kind, Message: m.Number, Text: fmt.Sprintf(format, args...), Story: ch.stories[m]})
 }
 
 // checkAtomicity reports a violation if an in-doubt operation took effect only in part.

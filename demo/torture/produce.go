@@ -112,7 +112,7 @@ func (p *producer) randomQueue() string { return queues[p.rng.IntN(len(queues))]
 // until the drain.
 func (p *producer) addFanOut(d *draft) {
 	d.m.To = [][]string{{fanOutTopic}, {virtualTopic}, {p.randomQueue(), backlogQueue}, {fanOutTopic, virtualTopic, p.randomQueue()}}[p.rng.IntN(4)]
-	if !slices.Contains(d.m.To, fanOutTopic) && p.rng.IntN(5) == 0 { // only queues dead-letter their expired messages
+	if p.rng.IntN(5) == 0 {
 		p.addExpiry(d)
 	}
 }

@@ -95,8 +95,10 @@ func (r *recorder) addSubscription(s *history.Subscription) {
 func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.Delivery {
 	d := &history.Delivery{At: r.now(), Place: place, ID: f.Get("message-id"), Connection: c.number, Redelivered: f.Get("redelivered") == "true", Left: c.disconnecting.Load()}
 	d.Corrupt = f.Get(sumHeader) != strconv.FormatUint(uint64(crc32.ChecksumIEEE(f.Body)), 16)
-	if place == deadLetters {
-		d.Place = f.Get("original-destination")
+	if subscription, expired := strings.CutPrefix(place, expiredPrefix); expired || place == deadLetters {
+		if d.Place = f.Get("original-destination"); expired {
+			d.Place, _, _ = strings.Cut(subscription, ":")
+		}
 		count, err := strconv.Atoi(f.Get("dead-letter-redeliveries"))
 		if err != nil {
 			count = -1

@@ -31,6 +31,7 @@ type Config struct {
 	Rate    float64        // messages per second; default 100
 	Faults  []fault.Fault  // fixed plan for every round; nil selects random plans
 
+	Subscriptions   int  // further durable subscriptions of the fan-out topic, 0 to 4,000
 	NoStorageFaults bool // omit storage faults from random plans
 
 	Progress func(string) // callback for progress lines; may be nil
@@ -55,8 +56,16 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate returns an error if the cluster configuration or a fault is invalid.
+// subscriptionsMax keeps a round within the nodes' default connection limit. The drain opens two
+// connections for each subscription.
+const subscriptionsMax = 4000
+
+// Validate returns an error if the cluster configuration, the number of subscriptions or a fault is
+// invalid.
 func (c Config) Validate() error {
+	if c.Subscriptions < 0 || c.Subscriptions > subscriptionsMax {
+		return fmt.Errorf("invalid number of subscriptions %d: use 0 to %d", c.Subscriptions, subscriptionsMax)
+	}
 	for _, f := range c.Faults {
 		if err := c.Cluster.CheckFault(f); err != nil {
 			return err
@@ -174,7 +183,7 @@ func (r *round) run(ctx context.Context) {
 	// A started round is always drained and checked, even if ctx is cancelled.
 	hard, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.Round+2*recoveryTimeout)
 	defer cancel()
-	r.w.start(load, hard, r.cfg.Rate)
+	r.w.start(load, hard, r.cfg.Rate, r.cfg.Subscriptions)
 	var scanning sync.WaitGroup
 	scanning.Go(func() { r.runScanner(load) })
 	r.injectPlan(load, plan)
@@ -233,9 +242,12 @@ func (r *round) drainQueues() {
 	began := time.Now()
 	for sleep.For(ctx, 100*time.Millisecond) {
 		quiet := min(r.w.rec.sinceLastDelivery(), time.Since(began))
+		if quiet <= quietTime {
+			continue // counting the missing copies would delay the consumers
+		}
 		missing, left := r.w.rec.missingCopies(), r.describeBacklog(ctx)
 		switch {
-		case quiet > quietTime && missing == 0 && left == "":
+		case missing == 0 && left == "":
 			return
 		case quiet > drainTimeout:
 			left = cmp.Or(left, "; the queues are empty")
@@ -297,5 +309,8 @@ func (r *round) finishReport(plan []fault.Fault) {
 			faults = fault.FormatPlan(plan)
 		}
 		r.report.Again = fmt.Sprintf("--seed %d --round %v --rate %v --fault %s", r.seed, r.cfg.Round, r.cfg.Rate, faults)
+		if r.cfg.Subscriptions > 0 {
+			r.report.Again += fmt.Sprintf(" --subscriptions %d", r.cfg.Subscriptions)
+		}
 	}
 }

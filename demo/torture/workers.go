@@ -23,7 +23,10 @@ const (
 	autoQueue    = "/queue/torture.auto"
 	backlogQueue = "/queue/torture.attic" // this queue has no consumer until the final drain
 	deadLetters  = "/queue/torture.dead"
-	fillerQueue  = "torture.filler" // see fillLog; the history omits these messages
+	// expiredPrefix starts the dead-letter queue of each subscription of fanOutTopic. A dead letter
+	// names only its topic, so a shared queue would not show which copy has expired.
+	expiredPrefix = "/queue/torture.expired."
+	fillerQueue   = "torture.filler" // see fillLog; the history omits these messages
 
 	redeliveriesMax = 3
 )
@@ -37,6 +40,10 @@ var fanOutSubscribers = map[string][]consumer{
 	virtualTopic: {{nackPercent: 50, forwardPercent: 5}, {delay: 200 * time.Millisecond}, {offline: true}},
 }
 
+// onlineEvery selects which of the further subscribers of fanOutTopic consume during the load. The
+// others are offline until the drain.
+const onlineEvery = 20
+
 // policies is the destination configuration of the nodes, in YAML.
 const policies = `destinations:
   - match: /queue/torture.dead
@@ -48,6 +55,11 @@ const policies = `destinations:
   - match: /queue/torture.attic
     redelivery: {max: -1}
     dead-letter: {queue: torture.dead}
+  - match: /queue/torture.expired.>
+    redelivery: {max: -1}
+  - match: /topic/torture.fan-out
+    redelivery: {max: -1}
+    dead-letter: {queue: "torture.expired.{subscription}"}
   - match: /queue/>
     redelivery: {max: 3, delay: 20ms, multiplier: 2}
     dead-letter: {queue: torture.dead}
@@ -83,9 +95,10 @@ func (w *workers) endRequest(op *history.Operation, outcome history.Outcome, err
 // newRand returns a random generator for use by one goroutine.
 func (w *workers) newRand() *rand.Rand { return rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())) }
 
-// start starts the producers and consumers, at the given rate in messages per second. The first
-// context stops new sends, and the second context aborts pending sends.
-func (w *workers) start(load, hard context.Context, rate float64) {
+// start starts the producers and consumers, at the given rate in messages per second. It adds the
+// given number of subscriptions to fanOutTopic. The first context stops new sends, and the second
+// context aborts pending sends.
+func (w *workers) start(load, hard context.Context, rate float64, subscriptions int) {
 	for _, q := range queues {
 		for range 1 + w.rng.IntN(2) {
 			w.startConsumer(load, &consumer{from: q, nackPercent: []int{0, 20, 70}[w.rng.IntN(3)], forwardPercent: w.rng.IntN(10)})
@@ -98,6 +111,9 @@ func (w *workers) start(load, hard context.Context, rate float64) {
 		for _, c := range fanOutSubscribers[to] {
 			w.addSubscriber(load, to, true, c)
 		}
+	}
+	for i := range subscriptions {
+		w.addSubscriber(load, fanOutTopic, true, consumer{offline: i%onlineEvery != 0})
 	}
 	w.addSubscriber(load, topic, false, consumer{})
 	for range 1 + w.rng.IntN(3) {
@@ -140,11 +156,11 @@ func (w *workers) startConsumer(load context.Context, c *consumer) {
 // virtual topic is a consumer queue.
 func (w *workers) addSubscriber(load context.Context, to string, durable bool, c consumer) {
 	w.mu.Lock()
-	name := fmt.Sprintf("round-%d-%d", w.rec.round, len(w.consumers))
+	name := fmt.Sprintf("subscriber-%d", len(w.consumers)) // later rounds reuse the name and its dead-letter queue
 	w.mu.Unlock()
 	c.from = to
 	if to == virtualTopic {
-		name = "/queue/Consumer." + name + "." + strings.TrimPrefix(to, "/topic/")
+		name = fmt.Sprintf("/queue/Consumer.round-%d-%s.%s", w.rec.round, name, strings.TrimPrefix(to, "/topic/"))
 		c.from = name
 	} else if durable {
 		c.clientID = name
@@ -159,9 +175,18 @@ func (w *workers) addSubscriber(load context.Context, to string, durable bool, c
 func (w *workers) startDrain(ctx context.Context) {
 	w.consumers = append(w.consumers, &consumer{w: w, rng: w.newRand(), from: backlogQueue})
 	for _, c := range w.consumers {
+		if c.from == fanOutTopic {
+			w.consumers = append(w.consumers, &consumer{w: w, rng: w.newRand(), from: expiredQueue(c.clientID)})
+		}
+	}
+	for _, c := range w.consumers {
 		w.drain.Go(func() { c.runDrain(ctx) })
 	}
 }
+
+// expiredQueue returns the dead-letter queue of a subscription of fanOutTopic. The client ID equals
+// the subscription's name.
+func expiredQueue(name string) string { return expiredPrefix + name + ":" + name }
 
 // deleteDurables deletes the durable subscriptions. Their consumers must have exited.
 func (w *workers) deleteDurables(ctx context.Context) error {

@@ -54,6 +54,7 @@ report shows how many shared bodies were written, and how many compaction moved.
 After a failure, the command prints the affected message's history, the flags that
 repeat the round, and the data directory.`,
 		Example: "  baton dev torture --for 10m\n" +
+			"  baton dev torture --for 20m --subscriptions 1000\n" +
 			"  baton dev torture --seed 17 --round 30s --for 1s",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			cli.IgnoreSIGPIPE()
@@ -74,6 +75,7 @@ repeat the round, and the data directory.`,
 	fl.DurationVar(&cfg.Round, "round", 30*time.Second, "how long the clients send in each round")
 	fl.Uint64Var(&cfg.Seed, "seed", 0, "seed of the first round, incremented for each round; 0 picks a random one")
 	fl.Float64Var(&cfg.Rate, "rate", 100, "approximate messages per second")
+	fl.IntVar(&cfg.Subscriptions, "subscriptions", 0, "add this many durable subscriptions to one topic, to test wide fan-out")
 	fl.StringVar(&faults, "fault", "", "`faults` for each round instead of random ones, as NAME@TIME,..., or none")
 	fl.BoolVar(&storageFaults, "storage-faults", true, "include bit flips, lost segments and rolled-back directories in random plans")
 	fl.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one, kept if the test fails)")
