@@ -29,22 +29,15 @@ func newDedupBudget(window int) *dedupBudget {
 // reserve reports whether a message may have a deduplication ID. The caller must call release after
 // the last attempt to send the message.
 func (b *dedupBudget) reserve(m *history.Message) bool {
-	ids := 0
-	for _, to := range m.To {
-		ids += max(1, len(fanOutSubscribers[to])) // each copy stores the ID
-	}
-	if m.Delay > 0 || m.Period > 0 {
-		ids++ // the schedule also stores the ID
-	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, before := range b.unresolved {
-		if b.issued+ids-before > b.window/2 {
+		if b.issued-before >= b.window/2 {
 			return false
 		}
 	}
 	b.unresolved[m] = b.issued
-	b.issued += ids
+	b.issued++
 	return true
 }
 
