@@ -113,7 +113,7 @@ func noMatchError(queue string) error {
 }
 
 // selectGroups returns the groups that a move selects with the filter. It fails if there are none,
-// or if a retry selects messages that have no original queue.
+// if a group ID is ambiguous, or if a retry selects messages that have no original queue.
 func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string, f deadletter.Filter) ([]*deadletter.Group, error) {
 	groups, err := deadletter.Summarize(ctx, admin, queue, f)
 	switch {
@@ -121,6 +121,8 @@ func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string,
 		return nil, err
 	case len(groups) == 0:
 		return nil, noMatchError(queue)
+	case f.Group != "" && len(groups) > 1:
+		return nil, fmt.Errorf("%d groups in %q have the ID %s; add --origin, or select the group in the console", len(groups), queue, f.Group)
 	case to == "" && !slices.ContainsFunc(groups, func(g *deadletter.Group) bool { return g.CanRetry(queue) }):
 		return nil, fmt.Errorf("cannot retry these messages, because they did not come from another queue; use baton queue move with --to")
 	}

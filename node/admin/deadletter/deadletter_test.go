@@ -86,6 +86,15 @@ func (q queue) Browse(_ context.Context, _ string, b adminapi.Browse) (p adminap
 	return p, nil
 }
 
+func TestGroupsWithTheSameIDStaySeparate(t *testing.T) {
+	q := queue{letter("/queue/q19675", deadletter.Expired, "expired", "", ""), letter("/queue/q53970", deadletter.Expired, "expired", "", "")}
+	id := deadletter.Describe(&q[0]).GroupID()
+	require.Equal(t, id, deadletter.Describe(&q[1]).GroupID())
+	groups, err := deadletter.Summarize(t.Context(), q, "DLQ", deadletter.Filter{Group: id})
+	require.NoError(t, err)
+	require.Len(t, groups, 2)
+}
+
 func TestSummarizeBrowseAndMoveOneGroup(t *testing.T) {
 	var q queue
 	for i := range 7000 {

@@ -54,7 +54,7 @@ const OtherGroup = "other"
 // Summarize reads the headers of all messages in a queue and returns the groups that match the
 // filter, largest first. It needs about ten bytes of memory per message.
 func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Group, error) {
-	byID := map[string]*Group{}
+	byKey := map[string]*Group{}
 	var groups []*Group
 	var last *Group // group of the previous message, which often has an identical reason
 	var lastLetter Letter
@@ -70,13 +70,14 @@ func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Gr
 					continue
 				}
 				parts := splitReason(l.Reason)
-				id := groupID(l.Origin, parts)
-				if byID[id] == nil && len(byID) >= GroupsMax {
-					id, l, parts = OtherGroup, Letter{Kind: Unknown}, []string{"other origins and reasons"}
+				key := groupKey(l.Origin, parts)
+				id := groupID(key)
+				if byKey[key] == nil && len(byKey) >= GroupsMax {
+					key, id, l, parts = OtherGroup, OtherGroup, Letter{Kind: Unknown}, []string{"other origins and reasons"}
 				}
-				if last = byID[id]; last == nil {
+				if last = byKey[key]; last == nil {
 					last = &Group{ID: id, Letter: l, Cause: m.Header(HeaderCause), parts: parts}
-					byID[id], groups = last, append(groups, last)
+					byKey[key], groups = last, append(groups, last)
 				}
 				last.maskDifferences(parts)
 			}

@@ -126,14 +126,20 @@ func splitReason(reason string) []string {
 }
 
 // GroupID returns the ID of the letter's group: eight hexadecimal digits. Letters have the same ID
-// if they have the same origin, and their reasons differ only in numbers or IDs.
-func (l Letter) GroupID() string { return groupID(l.Origin, splitReason(l.Reason)) }
+// if they have the same origin, and their reasons differ only in numbers or IDs. Different groups
+// can have the same ID by chance.
+func (l Letter) GroupID() string { return groupID(groupKey(l.Origin, splitReason(l.Reason))) }
 
-func groupID(origin string, parts []string) string {
+// groupKey returns the exact identity of a group.
+func groupKey(origin string, parts []string) string {
 	var pattern []byte
 	for i := 0; i < len(parts); i += 2 {
 		pattern = append(append(pattern, parts[i]...), 0)
 	}
-	sum := sha256.Sum256(append([]byte(origin+"\x00"), pattern[:min(len(pattern), patternMax)]...))
+	return origin + "\x00" + string(pattern[:min(len(pattern), patternMax)])
+}
+
+func groupID(key string) string {
+	sum := sha256.Sum256([]byte(key))
 	return fmt.Sprintf("%x", sum[:4])
 }
