@@ -55,6 +55,7 @@ type Broker struct {
 	cached           queue.Budget // cached bodies of undelivered messages
 	inMemory         queue.Budget // bytes held by in-memory queues
 	indexed          queue.Budget // bytes of selector indexes
+	groups           queue.GroupBudget
 
 	evaluations   atomic.Uint64 // selector evaluations
 	inTransaction atomic.Int64  // bytes held by open transactions
@@ -99,6 +100,7 @@ func New(cfg Config) (*Broker, error) {
 	b.wideSends = semaphore.NewWeighted(wideSendsMax)
 	b.proposals.init(b.cfg.ProposalBytes)
 	b.cached.Max, b.inMemory.Max, b.indexed.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes, b.cfg.SelectorBytes
+	b.groups.Max = b.cfg.IdleGroups
 	if err := b.xa.recoverAll(); err != nil {
 		b.Close()
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)

@@ -154,6 +154,7 @@ type Config struct {
 	Window        int   // index entries cached per queue; default 1024
 	CacheBytes    int64 // total size of cached message bodies; default 16 MiB
 	CacheQueue    int64 // bytes of cached bodies per queue; default 8 MiB
+	IdleGroups    int64 // message groups without unacknowledged messages whose owner is remembered; default IdleGroupsMax
 	AckWindow     int   // uncommitted acks per consumer; default 1024
 	BatchBytes    int   // batch size at which a session flushes; default 1 MiB
 	BatchRecords  int   // frame count at which a session flushes; default 256
@@ -180,13 +181,16 @@ type Config struct {
 	Logger                *slog.Logger     // nil discards all log output
 }
 
+// IdleGroupsMax is the default of Config.IdleGroups. It applies to all queues together.
+const IdleGroupsMax = 100_000
+
 // WithDefaults returns c with defaults in place of zero values.
 func (c Config) WithDefaults() Config {
 	c.Window, c.PrefetchMax, c.AckWindow = cmp.Or(c.Window, 1024), cmp.Or(c.PrefetchMax, 32768), cmp.Or(c.AckWindow, 1024)
 	c.CacheBytes, c.CacheQueue = cmp.Or(c.CacheBytes, 16<<20), cmp.Or(c.CacheQueue, 8<<20)
 	c.BatchBytes, c.BatchRecords = cmp.Or(c.BatchBytes, 1<<20), cmp.Or(c.BatchRecords, 256)
 	c.InFlightBytes, c.InFlight = cmp.Or(c.InFlightBytes, 8<<20), cmp.Or(c.InFlight, 2048)
-	c.Watchers = cmp.Or(c.Watchers, 16)
+	c.Watchers, c.IdleGroups = cmp.Or(c.Watchers, 16), cmp.Or(c.IdleGroups, IdleGroupsMax)
 	c.Temporaries, c.Prepared = cmp.Or(c.Temporaries, 1000), cmp.Or(c.Prepared, 1000)
 	c.Durables, c.Consumers = cmp.Or(c.Durables, 10000), cmp.Or(c.Consumers, 1_000_000)
 	c.Transactions, c.TransactionBytes = cmp.Or(c.Transactions, 1000), cmp.Or(c.TransactionBytes, 64<<20)

@@ -4,14 +4,10 @@ import (
 	"math"
 
 	"baton/node/broker/queue"
-	"baton/store/record"
 )
 
-// GroupBucket returns the hash bucket of a message group.
-func GroupBucket(id string) int32 {
-	bucket, _ := queue.Group(&record.Message{Headers: []record.HeaderField{{Name: "JMSXGroupID", Value: id}}})
-	return bucket
-}
+// IdleGroups returns the number of idle message groups in all queues.
+func IdleGroups(b *Broker) int64 { return b.groups.Used() }
 
 // LoadedQueues returns the number of persistent queues that have a dispatcher.
 func LoadedQueues(b *Broker) int { return len(b.queues.loadedQueues()) }

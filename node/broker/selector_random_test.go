@@ -49,20 +49,7 @@ type consumerRun struct {
 
 const kindsMessages = 1500
 
-// endingGroup shares its bucket with no other group of the test.
-var endingGroup = func() string {
-	used := map[int32]bool{}
-	for _, q := range kindsQueues {
-		for i := range 5 {
-			used[broker.GroupBucket(fmt.Sprint(q, " ", i))] = true
-		}
-	}
-	for i := 0; ; i++ {
-		if name := fmt.Sprint("ending ", i); !used[broker.GroupBucket(name)] {
-			return name
-		}
-	}
-}()
+const endingGroup = "ending"
 
 var kindsQueues = []string{"a.1", "a.2", "b"}
 

@@ -62,7 +62,8 @@ type stalledConsumer struct {
 }
 
 // runStallChecks finds stalled consumers of queues and durable subscriptions until the broker
-// closes. It sleeps while no message is unacknowledged.
+// closes. It also enforces the limit on idle message groups. It sleeps while no message is
+// unacknowledged.
 func (b *Broker) runStallChecks() {
 	for {
 		select {
@@ -70,7 +71,9 @@ func (b *Broker) runStallChecks() {
 		case <-b.ctx.Done():
 			return
 		}
-		for sleep.For(b.ctx, stallCheckInterval) && b.checkStalledConsumers() {
+		for unacked := true; unacked && sleep.For(b.ctx, stallCheckInterval); {
+			unacked = b.checkStalledConsumers()
+			b.trimGroups()
 		}
 	}
 }

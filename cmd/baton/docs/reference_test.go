@@ -53,7 +53,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 			"Name": destination.NameMax, "Parts": destination.PartsMax, "Identity": destination.IdentityMax,
 			"Selector": selector.TextMax, "SelectorDepth": selector.DepthMax, "Members": election.MaxReplicas,
 			"Series": metrics.QueuesMax, "Publish": adminapi.PublishMax, "Move": adminapi.MoveMax,
-			"Page": adminapi.BrowseLimitMax, "PageBody": adminapi.BrowseBodyMax,
+			"Page": adminapi.BrowseLimitMax, "PageBody": adminapi.BrowseBodyMax, "IdleGroups": broker.IdleGroupsMax,
 		},
 	}
 	pages, err := template.New("").Option("missingkey=error").Funcs(template.FuncMap{

@@ -2,52 +2,9 @@ package queue
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 )
-
-type assignResult uint8
-
-const (
-	assigned   assignResult = iota
-	busy                    // the group's consumer is busy; later messages may proceed
-	noConsumer              // no consumer can take any message
-)
-
-// consumerFor chooses a consumer for m and reserves its credit. It also reports whether the
-// message's group was newly assigned to that consumer. Consumers with selectors are not considered;
-// see SelectorScan.
-func (q *Queue) consumerFor(m *Message) (c *Consumer, first bool, how assignResult) {
-	if m.group == 0 {
-		if c = q.nextConsumer(m.Size); c == nil {
-			return nil, false, noConsumer
-		}
-		return c, false, assigned
-	}
-	if c = q.groups[m.group]; c == nil {
-		if c = q.nextConsumer(m.Size); c == nil {
-			return nil, false, noConsumer
-		}
-		first = true
-	} else if c.Selective || !c.hasCredit || !c.reserveCredit(m.Size) {
-		return nil, false, busy
-	}
-	q.assignGroup(m, c)
-	return c, first, assigned
-}
-
-// assignGroup assigns m's group to c, or ends the group if m is its last message.
-func (q *Queue) assignGroup(m *Message, c *Consumer) {
-	if q.groups == nil {
-		q.groups = map[int32]*Consumer{}
-	}
-	q.groups[m.group] = c
-	if m.last {
-		delete(q.groups, m.group)
-		q.rescanGroups()
-	}
-}
 
 // reserveCredit reserves size bytes from the consumer's Credit, and blocks the consumer if that
 // fails.
@@ -124,10 +81,9 @@ func (q *Queue) detachConsumer(c *Consumer, now time.Time) {
 	if c.SharedPrefetch {
 		q.sharing = slices.DeleteFunc(q.sharing, is)
 	}
-	maps.DeleteFunc(q.groups, func(_ int32, owner *Consumer) bool { return owner == c })
+	q.releaseGroupsOf(c)
 	c.attached = false
 	q.chooseExclusive()
-	q.rescanGroups()
 	c.updateCredit()
 }
 
@@ -150,11 +106,10 @@ func (q *Queue) chooseExclusive() {
 		return
 	}
 	q.exclusive = chosen
-	if chosen != nil {
-		clear(q.groups) // the exclusive consumer takes over all groups
-		q.rescanGroups()
-	}
 	for _, c := range q.consumers {
+		if chosen != nil {
+			q.releaseGroupsOf(c) // the exclusive consumer takes over all groups
+		}
 		c.updateCredit()
 	}
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"cmp"
+	"container/list"
 	"errors"
 	"slices"
 
@@ -35,6 +36,7 @@ type Options struct {
 	Filter     *selector.Filter // indexable part of that selector; may be nil
 
 	SharedPrefetch bool // Credit also enforces a prefetch that other queues share
+	IgnoreGroups   bool // the queue never has a second consumer, so it need not remember message groups
 }
 
 // A Consumer receives messages from one queue.
@@ -59,6 +61,7 @@ type Consumer struct {
 	hasCredit bool   // the consumer can take a message now
 	turn      int    // round-robin position; stored in the first consumer of each priority
 
+	groups list.List // message groups that the consumer owns
 	cursor selectorCursor
 }
 
@@ -250,7 +253,7 @@ func (c *Consumer) removeDelivery(m *Message) {
 func (c *Consumer) addDelivery(m *Message, now int64) {
 	c.pulling = c.pulling && c.inFlight < c.Prefetch
 	c.lastTag++
-	m.state, m.consumer, m.tag, m.since = inFlight, c, c.lastTag, now
+	m.state, m.consumer, m.tag, m.since, m.inBatch = inFlight, c, c.lastTag, now, false
 	m.level.addTracked(m)
 	c.unsettled = append(c.unsettled, slot{c.lastTag, m})
 	c.inFlight++

@@ -75,57 +75,79 @@ func (q *Queue) Next(now int64, w *Work) {
 	}
 }
 
-// assignMessages assigns messages from the head of the queue to consumers. It skips a message if
-// the consumer that owns its group is busy. It stops at a priority level that needs an index scan,
-// so that lower priorities are not delivered first.
+// assignMessages assigns messages to the consumers without selectors. It stops at a priority level
+// that needs an index scan or a read, so that lower priorities are not delivered first.
 func (q *Queue) assignMessages(now int64, w *Work) {
 	for _, l := range q.levels {
-		for passed := 0; l.hasWork(); {
-			if len(w.Deliveries) == stepMax || q.withCredit == 0 {
-				return
-			}
-			if passed == l.countDeliverable() {
-				if l.next > l.last || passed >= q.cfg.Window {
-					break // every cached message belongs to a group whose consumer is busy
-				}
-				if len(w.Deliveries) == 0 {
-					w.Scan = l.beginScan(l.next, min(max(q.recent.count(now), passed, scanMin), q.cfg.Window-passed))
-				}
-				return
-			}
-			m := l.waiting[passed]
-			if m.content == nil {
-				if len(w.Deliveries) == 0 {
-					w.Reads = q.pendingReads(l, passed)
-				}
-				return
-			}
-			m.readHeaders(m.content)
-			if cause, is := q.deadLetterCause(m, now, ""); is {
-				if q.deadLimitReached() {
-					return
-				}
-				l.removeWaiting(passed)
-				q.deadLetter(m, cause)
-				continue
-			}
-			c, first, how := q.consumerFor(m)
-			if how == noConsumer {
-				return
-			}
-			if how == busy {
-				passed++
-				continue
-			}
-			l.removeWaiting(passed)
-			w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, nil, first, now))
+		if !q.assignLevel(l, now, w) {
+			return
 		}
 	}
 }
 
+// assignLevel assigns the messages of one priority level in order, and skips those whose group is
+// blocked. It returns true if no consumer without a selector can take any remaining message.
+func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
+	for passed, end := 0, l.assignableEnd(); l.hasWork(); {
+		if len(w.Deliveries) == stepMax || q.withCredit == 0 {
+			return false
+		}
+		if passed == len(l.waiting) || l.waiting[passed].Sequence >= end {
+			if !q.needsScan(l) {
+				break
+			}
+			if len(w.Deliveries) > 0 {
+				return false
+			}
+			if w.Scan = q.nextScan(l, now); w.Scan.Limit > 0 {
+				return false
+			}
+			passed, end = 0, l.assignableEnd()
+			continue
+		}
+		m := l.waiting[passed]
+		if m.content != nil {
+			m.readHeaders(m.content)
+		} else if !q.isBlocked(m) {
+			if len(w.Deliveries) == 0 {
+				w.Reads = q.pendingReads(l, passed)
+			}
+			return false
+		}
+		if cause, is := q.deadLetterCause(m, now, ""); is {
+			if q.deadLimitReached() {
+				return false
+			}
+			l.removeWaiting(passed)
+			q.deadLetter(m, cause)
+			continue
+		}
+		c := q.ownerOf(m)
+		if c != nil && (q.isBlocked(m) || !c.reserveCredit(m.Size)) {
+			if !q.cacheHasSpace(0) {
+				q.takeContent(m) // Loaded has exceeded the cache limit
+			}
+			passed++
+			continue
+		}
+		if c == nil {
+			if c = q.nextConsumer(m.Size); c == nil {
+				return false
+			}
+		}
+		l.removeWaiting(passed)
+		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, nil, now))
+		if m.last { // the group's later messages may precede end
+			end = l.assignableEnd()
+		}
+	}
+	return true
+}
+
 // recordDelivery marks a message as delivered to a consumer. The message must not be in the waiting
 // list. The content argument is used only if the queue has no cached copy.
-func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message, first bool, now int64) Delivery {
+func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message, now int64) Delivery {
+	first := q.assignGroup(m, c)
 	if kept := q.takeContent(m); kept != nil {
 		content = kept
 	}
@@ -176,14 +198,14 @@ func (r *rateCounter) count(now int64) int {
 // pendingReads returns the reads for the uncached messages starting at index i. The cache size and
 // the consumers' free prefetch limit their number.
 func (q *Queue) pendingReads(l *level, i int) []Read {
-	room := 0
+	room := max(i-l.countDeliverable(), 0) // a lookahead reads more with each message that it skips
 	for _, c := range q.plain {
 		if c.hasCredit {
 			room += c.freePrefetch()
 		}
 	}
 	var list []Read
-	for size := 0; i < len(l.waiting) && l.waiting[i].content == nil && len(list) < max(min(room, stepMax), 1); i++ {
+	for size := 0; i < len(l.waiting) && l.waiting[i].content == nil && !q.isBlocked(l.waiting[i]) && len(list) < max(min(room, stepMax), 1); i++ {
 		if size += l.waiting[i].Size; len(list) > 0 && !q.cacheHasSpace(size) {
 			break
 		}

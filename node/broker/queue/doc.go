@@ -36,10 +36,20 @@
 // # Choice of consumer
 //
 // If there are exclusive consumers, only the first one receives messages. Otherwise the consumers
-// with the highest priority take turns. A message group stays with the consumer of its first
-// message until that consumer leaves or the group ends. Messages for a busy group are skipped,
-// within the window. A consumer with a selector scans the queue independently of the window and
-// examines each message once.
+// with the highest priority take turns. A consumer with a selector scans the queue independently of
+// the window and examines each message once.
+//
+// # Message groups
+//
+// A group belongs to the consumer of its first message. The queue releases the group when that
+// consumer leaves, when a message closes the group, or when an exclusive consumer takes over. It
+// also releases the least recently used groups without unacknowledged messages if
+// Config.GroupBudget is exceeded.
+//
+// A group is blocked while its owner cannot take its messages. Other consumers skip any number of
+// such messages. If they fill the window, a lookahead reads the rest of the priority level in
+// batches. Each group records the range of its skipped messages, and its release moves the cursors
+// back to the start of that range.
 //
 // # Selector indexes
 //

@@ -16,8 +16,8 @@ type level struct {
 	priority uint8
 
 	// waiting lists the ready messages by sequence number. It may contain requeued messages at or
-	// after l.next. Those are delivered only after all earlier messages have been read from the
-	// index.
+	// after l.next, and the batch of the lookahead. Those are delivered only after all earlier
+	// messages have been read from the index.
 	waiting    []*Message
 	notWaiting map[record.Sequence]*Message
 	next       record.Sequence // first sequence number not yet read from the index
@@ -25,6 +25,7 @@ type level struct {
 	// inherited is the highest sequence number that existed when the queue was loaded. An earlier
 	// leader may have delivered the messages up to this number, so they get the redelivered flag.
 	inherited record.Sequence
+	ahead     *lookahead // nil unless blocked message groups have filled the window
 
 	// removed collects the messages at or after l.next that are acknowledged during an index scan,
 	// because the scan may still return them. It is nil if no scan is running.
@@ -117,6 +118,7 @@ type Scan struct {
 
 	level *level
 	last  record.Sequence // highest sequence known when the scan started
+	ahead bool            // the scan reads a batch for the lookahead
 }
 
 func (l *level) beginScan(from record.Sequence, limit int) Scan {
@@ -129,18 +131,28 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 	l := s.level
 	removed := l.removed
 	l.removed = nil
+	if len(found) > 0 && found[0].Sequence < s.From {
+		panic(fmt.Sprintf("queue: an index scan starting at sequence number %d returned sequence number %d", s.From, found[0].Sequence))
+	}
+	if s.ahead {
+		found = l.ahead.beginBatch(s, found)
+	}
 	var list []*Message
 	for _, e := range found {
-		if e.Sequence < l.next {
-			panic(fmt.Sprintf("queue: an index scan starting at sequence number %d returned sequence number %d", l.next, e.Sequence))
-		}
-		l.next = e.Sequence + 1
 		if _, is := removed[e.Sequence]; !is && l.findMessage(e.Sequence) == nil {
-			list = append(list, newMessage(l, e))
+			m := newMessage(l, e)
+			m.inBatch = s.ahead
+			list = append(list, m)
 		}
 	}
 	if len(list) > 0 {
 		l.insertWaiting(list)
+	}
+	if s.ahead {
+		return
+	}
+	if len(found) > 0 {
+		l.next = found[len(found)-1].Sequence + 1
 	}
 	if len(found) < s.Limit {
 		l.next = max(l.next, s.last+1)

@@ -1,8 +1,6 @@
 package queue
 
 import (
-	"hash/maphash"
-	"strings"
 	"time"
 
 	"baton/store/index"
@@ -46,11 +44,14 @@ type Message struct {
 	tx         uint64          // number of the transaction that holds the message
 	payload    *Payload        // shared content of a message in an in-memory queue; nil once it is freed
 	droppable  bool            // the topic's policy is policy.DropOldest
+	inBatch    bool            // the message is in memory only because a lookahead has read it
 
 	// The message group fields are valid only after the headers have been read.
-	known bool
-	group int32 // group bucket, starting at 1; 0 means no group
-	last  bool  // the message closes its group
+	known   bool
+	last    bool // the message closes its group
+	counted bool // the message counts toward group.unacked
+	groupID groupID
+	group   *group // the group at the last call of ownerOf; it may have been released since
 }
 
 func newMessage(l *level, e Entry) *Message {
@@ -63,38 +64,9 @@ func (m *Message) Delivered() (again, inherited bool) {
 	return m.delivered, m.Sequence <= m.level.inherited
 }
 
-// JMS headers for message groups.
-const (
-	headerGroup         = "JMSXGroupID"
-	headerGroupSequence = "JMSXGroupSeq"
-)
-
-// groupBuckets limits the memory used for message groups. Groups that hash to the same bucket share
-// a consumer.
-const groupBuckets = 8192
-
-// groupSeed seeds the group hash. Buckets are not stored, so it may differ between processes.
-var groupSeed = maphash.MakeSeed()
-
-// Group returns the hash bucket of a message's group, starting at 1, or 0 if it has no group. last
-// is true if the message closes the group.
-func Group(m *record.Message) (bucket int32, last bool) {
-	for i := range m.Headers {
-		switch h := &m.Headers[i]; h.Name {
-		case headerGroup:
-			if h.Value != "" && bucket == 0 {
-				bucket = 1 + int32(maphash.String(groupSeed, h.Value)%groupBuckets)
-			}
-		case headerGroupSequence:
-			last = strings.HasPrefix(strings.TrimSpace(h.Value), "-")
-		}
-	}
-	return bucket, last
-}
-
 func (m *Message) readHeaders(content *record.Message) {
 	if !m.known {
 		m.known, m.ID = true, content.ID
-		m.group, m.last = Group(content)
+		m.groupID, m.last = groupOf(content)
 	}
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"baton/node/admin/adminapi"
@@ -22,6 +23,8 @@ type Config struct {
 	CacheMax    int64   // maximum bytes of cached contents in this queue
 	Memory      *Memory // settings of an in-memory queue; nil for a persistent queue
 	IndexBudget *Budget // budget for selector indexes, shared by all queues; nil disables them
+	// GroupBudget limits the idle message groups of all queues. The default is no limit.
+	GroupBudget *GroupBudget
 	// CloneBody returns a read-only copy of a body for the cache. The default is bytes.Clone.
 	CloneBody func([]byte) []byte
 }
@@ -35,7 +38,7 @@ type Queue struct {
 	plain      []*Consumer // consumers without a selector, in the same order
 	sharing    []*Consumer // consumers with Options.SharedPrefetch
 	exclusive  *Consumer   // the active exclusive consumer, or nil
-	groups     map[int32]*Consumer
+	groups     groupTable
 	withCredit int // number of consumers without selectors that can take a message
 	paused     bool
 
@@ -71,6 +74,9 @@ type Queue struct {
 func New(cfg Config) *Queue {
 	if cfg.CloneBody == nil {
 		cfg.CloneBody = bytes.Clone
+	}
+	if cfg.GroupBudget == nil {
+		cfg.GroupBudget = &GroupBudget{Max: math.MaxInt64}
 	}
 	return &Queue{cfg: cfg}
 }
@@ -184,6 +190,7 @@ func (q *Queue) removeTracked(m *Message) {
 		m.state = gone
 	}
 	m.level.removeTracked(m)
+	q.settleGroup(m)
 }
 
 // Moved updates the log position of a message after compaction.

@@ -168,7 +168,7 @@ func (q *Queue) addSelective(c *Consumer) {
 		}
 		x.byKey[k].list = append(x.byKey[k].list, c)
 	}
-	c.resetCursor()
+	c.cursor.levels = map[*level]*levelCursor{}
 }
 
 func (q *Queue) removeSelective(c *Consumer, now time.Time) {

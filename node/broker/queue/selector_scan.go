@@ -42,12 +42,6 @@ func (v *selectorCursor) at(l *level) *levelCursor {
 	return v.levels[l]
 }
 
-func (c *Consumer) resetCursor() {
-	c.cursor.levels, c.cursor.passed = map[*level]*levelCursor{}, false
-	c.cursor.resets++
-	c.wake()
-}
-
 // wake adds a selector consumer to Queue.cheap or Queue.costly. Next considers only the consumers
 // in these lists.
 func (c *Consumer) wake() {
@@ -61,15 +55,6 @@ func (c *Consumer) wake() {
 	*list, c.cursor.listed = append(*list, c), true
 }
 
-// rescanGroups resets the cursors that skipped a message because of its group.
-func (q *Queue) rescanGroups() {
-	for _, c := range q.selective {
-		if c.cursor.passed {
-			c.resetCursor()
-		}
-	}
-}
-
 // eachCandidate calls f for the selector consumers that may select a message.
 func (q *Queue) eachCandidate(m *Message, f func(*Consumer)) {
 	q.unindexed.each(f)
@@ -81,6 +66,9 @@ func (q *Queue) offerRequeued(m *Message) {
 	l := m.level
 	q.eachCandidate(m, func(c *Consumer) {
 		c.wake()
+		if c == q.examining && m.groupID != (groupID{}) && cmp.Or(q.ownerOf(m), c) == c {
+			c.cursor.resets++ // the running scan may deliver a later message of the group
+		}
 		v := c.cursor.at(l)
 		if m.Sequence >= v.next && c != q.examining { // a running scan may be about to pass the message
 			return
@@ -98,14 +86,12 @@ func (v *levelCursor) addRequeued(s record.Sequence) {
 	}
 }
 
-// rewindCursors moves the selector cursors back to a message that is outside the window.
-func (q *Queue) rewindCursors(m *Message) {
-	q.eachCandidate(m, func(c *Consumer) {
-		v := c.cursor.at(m.level)
-		v.next = min(v.next, m.Sequence)
-		c.cursor.resets++ // a running scan may have skipped the message
-		c.wake()
-	})
+// rewindCursor makes a consumer examine a level again, starting at s or earlier.
+func (c *Consumer) rewindCursor(l *level, s record.Sequence) {
+	v := c.cursor.at(l)
+	v.next = min(v.next, s)
+	c.cursor.resets++ // a running scan may have skipped the message
+	c.wake()
 }
 
 // hasRunnable removes consumers without work from the head of a list, and reports whether a
@@ -384,8 +370,9 @@ func (q *Queue) deliverCandidates(k *SelectorScan, now int64, w *Work) []Candida
 			continue
 		}
 		m.readHeaders(x.Content)
-		if owner := q.groups[m.group]; m.group != 0 && owner != nil && owner != c {
+		if owner := q.ownerOf(m); owner != nil && owner != c {
 			c.cursor.passed = true
+			m.group.skipped.add(spanOf(m))
 			continue
 		}
 		if cause, is := q.deadLetterCause(m, now, ""); is {
@@ -399,11 +386,7 @@ func (q *Queue) deliverCandidates(k *SelectorScan, now int64, w *Work) []Candida
 			return k.List[i:]
 		}
 		q.removeIfWaiting(m)
-		first := m.group != 0 && q.groups[m.group] == nil
-		if m.group != 0 {
-			q.assignGroup(m, c)
-		}
-		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, x.Content, first, now))
+		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, x.Content, now))
 	}
 	return nil
 }

@@ -222,6 +222,7 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 	var back []*Message
 	for i, m := range list {
 		m.level.removeTracked(m)
+		q.settleGroup(m)
 		from := m.consumer
 		m.state, m.consumer = waiting, nil
 		m.delivered = m.delivered || why != Undelivered
@@ -487,7 +488,8 @@ func (q *Queue) Return(m *Message) {
 		q.makeWaiting([]*Message{m})
 		return
 	}
-	q.rewindCursors(m)
+	m.level.ahead.rewind(m.Sequence)
+	q.eachCandidate(m, func(c *Consumer) { c.rewindCursor(m.level, m.Sequence) })
 }
 
 // Expire withdraws an expired message, which the caller then removes. It returns false if there is

@@ -64,8 +64,7 @@ func (q *Queue) blockedReason() string {
 		if len(l.waiting) == 0 {
 			continue
 		}
-		m := l.waiting[0]
-		if c := q.groups[m.group]; c != nil && (c.Selective || !c.hasCredit) {
+		if q.isBlocked(l.waiting[0]) {
 			return "the consumer that owns the message group is busy, or its selector does not match"
 		}
 		break

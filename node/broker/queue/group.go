@@ -1,0 +1,239 @@
+package queue
+
+import (
+	"container/list"
+	"crypto/sha256"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"baton/node/broker/jms"
+	"baton/store/record"
+)
+
+// A groupID is the first 128 bits of the SHA-256 digest of a group name. Its size does not depend on
+// the name. The zero value means that a message has no group.
+type groupID [16]byte
+
+// groupOf returns the group of a message. last is true if the message closes the group.
+func groupOf(m *record.Message) (id groupID, last bool) {
+	for i := range m.Headers {
+		switch h := &m.Headers[i]; h.Name {
+		case jms.HeaderGroup:
+			if h.Value != "" && id == (groupID{}) {
+				sum := sha256.Sum256([]byte(h.Value))
+				id = groupID(sum[:])
+			}
+		case jms.HeaderGroupSequence:
+			last = strings.HasPrefix(strings.TrimSpace(h.Value), "-")
+		}
+	}
+	return id, last
+}
+
+// A group is the assignment of a message group to a consumer. It is idle while none of its
+// delivered messages is unacknowledged.
+type group struct {
+	id      groupID
+	owner   *Consumer     // nil after the group is released
+	unacked int           // delivered messages that are neither removed nor requeued
+	owned   *list.Element // element of owner.groups
+	idle    *list.Element // element of groupTable.idle; nil unless the group is idle
+	skipped spans         // messages that a cursor has passed because the group has an owner
+}
+
+// A groupTable holds the groups of a queue that have an owner.
+type groupTable struct {
+	byID map[groupID]*group
+	peak int       // largest size of byID
+	idle list.List // idle groups, least recently used first
+}
+
+// A GroupBudget limits the idle message groups that several queues remember. An idle group has no
+// unacknowledged message, and needs about 250 bytes. See [Queue.TrimGroups].
+type GroupBudget struct {
+	Max    int64        // number of idle groups in all queues
+	used   atomic.Int64 // number of idle groups
+	queues atomic.Int64 // number of queues that have idle groups
+}
+
+// Used returns the number of idle groups in all queues.
+func (b *GroupBudget) Used() int64 { return b.used.Load() }
+
+// A span is a range of sequence numbers in one priority level, including both ends.
+type span struct {
+	priority    uint8
+	first, last record.Sequence
+}
+
+func spanOf(m *Message) span { return span{m.Priority, m.Sequence, m.Sequence} }
+
+// union returns the smallest span that includes two spans of one priority level.
+func (x span) union(y span) span { return span{x.priority, min(x.first, y.first), max(x.last, y.last)} }
+
+// spans holds at most one span per priority level.
+type spans []span
+
+// add extends the span of x's priority level so that it includes x.
+func (s *spans) add(x span) {
+	for i, y := range *s {
+		if y.priority == x.priority {
+			(*s)[i] = x.union(y)
+			return
+		}
+	}
+	*s = append(*s, x)
+}
+
+// advance removes the sequence numbers before next from the span of a priority level.
+func (s *spans) advance(priority uint8, next record.Sequence) {
+	for i := range *s {
+		if x := &(*s)[i]; x.priority == priority {
+			if x.first = max(x.first, next); x.first > x.last {
+				*s = slices.Delete(*s, i, i+1)
+			}
+			return
+		}
+	}
+}
+
+// ownerOf returns the consumer that owns m's group, and sets m.group. It returns nil if m has no
+// group, the group has no owner, or m's headers have not been read.
+func (q *Queue) ownerOf(m *Message) *Consumer {
+	if m.groupID == (groupID{}) {
+		return nil
+	}
+	if m.group == nil || m.group.owner == nil {
+		if m.group = q.groups.byID[m.groupID]; m.group == nil {
+			return nil
+		}
+	}
+	return m.group.owner
+}
+
+// isBlocked reports whether m's group belongs to a consumer that assignMessages cannot serve now.
+func (q *Queue) isBlocked(m *Message) bool {
+	c := q.ownerOf(m)
+	return c != nil && (c.Selective || !c.hasCredit)
+}
+
+// assignGroup records the delivery of m to c in m's group. It reports whether the group had no
+// owner. It releases the group if m closes it.
+func (q *Queue) assignGroup(m *Message, c *Consumer) (first bool) {
+	if m.groupID == (groupID{}) || c.IgnoreGroups {
+		return false
+	}
+	if first = q.ownerOf(m) == nil; first {
+		m.group = q.addGroup(m.groupID, c)
+	}
+	g := m.group
+	q.removeIdle(g)
+	g.unacked++
+	m.counted = true
+	if !c.Selective { // the owner has received all earlier messages of the group
+		g.skipped.advance(m.Priority, m.Sequence+1)
+	}
+	if m.last {
+		q.rewindTo(q.releaseGroup(g))
+	}
+	return first
+}
+
+func (q *Queue) addGroup(id groupID, owner *Consumer) *group {
+	t, g := &q.groups, &group{id: id, owner: owner}
+	if t.byID == nil {
+		t.byID = map[groupID]*group{}
+	}
+	t.byID[id], g.owned = g, owner.groups.PushBack(g)
+	t.peak = max(t.peak, len(t.byID))
+	return g
+}
+
+// settleGroup records that a message was removed or requeued. It does nothing unless the message
+// counts as unacknowledged in its group.
+func (q *Queue) settleGroup(m *Message) {
+	if !m.counted {
+		return
+	}
+	g := m.group
+	m.counted = false
+	if g.unacked--; g.unacked > 0 || g.owner == nil {
+		return
+	}
+	g.idle = q.groups.idle.PushBack(g)
+	q.cfg.GroupBudget.used.Add(1)
+	if q.groups.idle.Len() == 1 {
+		q.cfg.GroupBudget.queues.Add(1)
+	}
+	q.TrimGroups()
+}
+
+func (q *Queue) removeIdle(g *group) {
+	if g.idle == nil {
+		return
+	}
+	q.groups.idle.Remove(g.idle)
+	g.idle = nil
+	q.cfg.GroupBudget.used.Add(-1)
+	if q.groups.idle.Len() == 0 {
+		q.cfg.GroupBudget.queues.Add(-1)
+	}
+}
+
+// TrimGroups forgets the owners of the least recently used idle groups while Config.GroupBudget is
+// exceeded and the queue has more than an equal share of it. The queue does this itself whenever a
+// group becomes idle. The caller must also call it periodically while the budget is exceeded,
+// because the share of a queue without traffic shrinks when other queues add groups.
+func (q *Queue) TrimGroups() {
+	var skipped spans
+	b, idle := q.cfg.GroupBudget, &q.groups.idle
+	for b.Used() > b.Max && int64(idle.Len())*b.queues.Load() > b.Max {
+		for _, x := range q.releaseGroup(idle.Front().Value.(*group)) {
+			skipped.add(x)
+		}
+	}
+	q.rewindTo(skipped)
+}
+
+// releaseGroupsOf releases all groups of a consumer.
+func (q *Queue) releaseGroupsOf(c *Consumer) {
+	var skipped spans
+	for c.groups.Len() > 0 {
+		for _, x := range q.releaseGroup(c.groups.Front().Value.(*group)) {
+			skipped.add(x)
+		}
+	}
+	q.rewindTo(skipped)
+}
+
+// releaseGroup removes a group from its owner. The caller must pass the result to rewindTo.
+func (q *Queue) releaseGroup(g *group) (skipped spans) {
+	q.removeIdle(g)
+	g.owner.groups.Remove(g.owned)
+	g.owner, g.owned = nil, nil
+	t := &q.groups
+	if delete(t.byID, g.id); len(t.byID) < t.peak/4 { // copy the map, because maps never shrink
+		t.byID, t.peak = maps.Collect(maps.All(t.byID)), len(t.byID)
+	}
+	return g.skipped
+}
+
+// rewindTo moves the cursors back to messages that they skipped because of a group that is now
+// released.
+func (q *Queue) rewindTo(skipped spans) {
+	for _, x := range skipped {
+		l := q.findLevel(x.priority)
+		if l == nil {
+			continue
+		}
+		if l.ahead != nil && x.last >= l.next {
+			l.ahead.next = min(l.ahead.next, x.first)
+		}
+		for _, c := range q.selective {
+			if c.cursor.passed && c.cursor.at(l).next > x.first {
+				c.rewindCursor(l, x.first)
+			}
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package queue
+
+import (
+	"slices"
+
+	"baton/store/record"
+)
+
+// lookaheadBatch is the number of index entries that a lookahead holds in memory.
+const lookaheadBatch = 64
+
+// A lookahead serves the consumers without selectors while the window of a level is full of
+// messages whose groups are blocked. It reads the rest of the level in batches. It drops the blocked
+// messages of each batch from memory, and records where their owners must resume.
+//
+// Each ready message in [level.next, next) is either in level.waiting, or belongs to a group that
+// has an owner. In the second case it is in group.skipped, and also in skipped unless the owner has
+// a selector. No group therefore loses its order.
+type lookahead struct {
+	next    record.Sequence    // first unexamined sequence number
+	skipped map[*Consumer]span // dropped messages by the owner of their group
+	// The batch is the range [from, to). All its ready messages are in level.waiting.
+	from, to record.Sequence
+}
+
+// firstMissing returns the first sequence number at which the index may have a message that a
+// consumer without a selector can take now, and that was not read in an earlier batch.
+func (l *level) firstMissing() record.Sequence {
+	if l.ahead == nil {
+		return l.next
+	}
+	first := l.ahead.next
+	for c, x := range l.ahead.skipped {
+		if x.last < l.next || !c.attached {
+			delete(l.ahead.skipped, c)
+		} else if c.hasCredit {
+			first = min(first, x.first)
+		}
+	}
+	return max(first, l.next)
+}
+
+// assignableEnd returns a sequence number before which l.waiting has every message that a consumer
+// without a selector can take now.
+func (l *level) assignableEnd() record.Sequence {
+	if l.next > l.last {
+		l.ahead = nil
+	}
+	first := l.firstMissing()
+	if a := l.ahead; a != nil && a.from <= first && first < a.to {
+		return a.to
+	}
+	return first
+}
+
+// needsScan reports whether the index may have a message that a consumer without a selector can
+// take, given that all assignable messages are blocked.
+func (q *Queue) needsScan(l *level) bool {
+	return l.next <= l.last && (l.countDeliverable() < q.cfg.Window || l.firstMissing() <= l.last)
+}
+
+// nextScan returns the index scan that fills the window, or else the scan for the next batch of the
+// lookahead. If it must end a batch first, it returns no scan, and the caller examines the level
+// again.
+func (q *Queue) nextScan(l *level, now int64) Scan {
+	switch n := l.countDeliverable(); {
+	case n < q.cfg.Window:
+		return l.beginScan(l.next, min(max(q.recent.count(now), n, scanMin), q.cfg.Window-n))
+	case l.ahead == nil:
+		l.ahead = &lookahead{skipped: map[*Consumer]span{}}
+	case l.ahead.to != 0:
+		q.endBatch(l)
+		return Scan{}
+	}
+	s := l.beginScan(l.firstMissing(), lookaheadBatch)
+	s.ahead = true
+	return s
+}
+
+// beginBatch records the range of a lookahead scan. It returns the entries in that range, which
+// excludes the messages that Enqueued has not reported yet.
+func (a *lookahead) beginBatch(s Scan, found []Entry) []Entry {
+	if a.from, a.to = s.From, s.last+1; len(found) == s.Limit {
+		a.to = min(a.to, found[len(found)-1].Sequence+1)
+	}
+	return slices.DeleteFunc(found, func(e Entry) bool { return e.Sequence >= a.to })
+}
+
+// endBatch drops the batch from memory. It advances the lookahead past the messages at the start of
+// the batch whose groups have owners.
+func (q *Queue) endBatch(l *level) {
+	a, window := l.ahead, l.countDeliverable()
+	rest, end := l.waiting[window:], a.to
+	if i := slices.IndexFunc(rest, func(m *Message) bool { return m.inBatch && q.ownerOf(m) == nil }); i >= 0 {
+		end = min(end, rest[i].Sequence)
+	}
+	a.advance(l.next, end)
+	rest = slices.DeleteFunc(rest, func(m *Message) bool {
+		if !m.inBatch {
+			return false
+		}
+		if m.Sequence < end {
+			a.skip(m)
+		}
+		q.takeContent(m)
+		m.state = gone
+		return true
+	})
+	l.waiting, a.from, a.to = l.waiting[:window+len(rest)], 0, 0
+}
+
+// advance moves the positions that are in the batch to end. A position before windowEnd counts as
+// windowEnd, because the window holds all earlier messages.
+func (a *lookahead) advance(windowEnd, end record.Sequence) {
+	if a.from <= max(a.next, windowEnd) {
+		a.next = max(a.next, end)
+	}
+	for c, x := range a.skipped {
+		if a.from > max(x.first, windowEnd) {
+			continue
+		}
+		if x.first = max(x.first, end); x.first > x.last {
+			delete(a.skipped, c)
+		} else {
+			a.skipped[c] = x
+		}
+	}
+}
+
+// skip records a dropped message. m.group must have an owner.
+func (a *lookahead) skip(m *Message) {
+	m.group.skipped.add(spanOf(m))
+	if c := m.group.owner; !c.Selective {
+		x, ok := a.skipped[c]
+		if !ok {
+			x = spanOf(m)
+		}
+		a.skipped[c] = x.union(spanOf(m))
+	}
+}
+
+// rewind makes the lookahead read a message again that is ready but not in level.waiting. a may be
+// nil.
+func (a *lookahead) rewind(s record.Sequence) {
+	if a != nil {
+		a.next, a.to = min(a.next, s), min(a.to, s)
+	}
+}
