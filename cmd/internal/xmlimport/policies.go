@@ -23,6 +23,9 @@ var deadLetterProperties = []Entry{
 	notNeeded("enableAudit maxAuditDepth maxProducersToAudit", "Baton dead-letters each message once."),
 }
 
+const exactGroups = "Baton tracks each message group separately. Beyond 100,000 groups without unacknowledged messages in all queues, " +
+	"it forgets the consumers of the least recently used ones."
+
 var policyBeans = []Entry{
 	converted("policyMap", "Becomes the rules in destinations.").with(containers("policyEntries defaultEntry")),
 	converted("policyEntry", "A rule for each destination in its name. An entry for temporary destinations is unsupported if it needs a rule.").with(
@@ -42,8 +45,9 @@ var policyBeans = []Entry{
 		notNeeded("alwaysRetroactive", "Has no effect without a subscriptionRecoveryPolicy."),
 		notNeeded("includeBodyForAdvisory", "Has no effect without advisories for messages."),
 		notNeeded("persistJMSRedelivered", "Baton stores the redelivery count of a message."),
+		notNeeded("messageGroupMapFactoryType", exactGroups),
 		notNeeded("maxPageSize maxBrowsePageSize useCache lazyDispatch optimizedDispatch minimumMessageSize cursorMemoryHighWaterMark storeUsageHighWaterMark "+
-			"blockedProducerWarningInterval reduceMemoryFootprint doOptimzeMessageStorage optimizeMessageStoreInFlightLimit messageGroupMapFactoryType "+
+			"blockedProducerWarningInterval reduceMemoryFootprint doOptimzeMessageStorage optimizeMessageStoreInFlightLimit "+
 			"useTopicSubscriptionInflightStats advancedNetworkStatisticsEnabled advancedMessageStatisticsEnabled", tuningOnly),
 		unsupported("advisoryFor* advisoryWhenFull advisdoryForFastProducers sendAdvisoryIfNoConsumers", someAdvisory).unless("false"),
 		unsupported("allConsumersExclusiveByDefault", "Baton has no such default. Add ?consumer.exclusive=true to the queue name in JMS clients, or the header activemq.exclusive in STOMP clients.").unless("false"),
@@ -73,7 +77,7 @@ var policyBeans = []Entry{
 	unsupported("*SubscriptionRecoveryPolicy", "Baton keeps no messages for retroactive consumers. Use a durable subscription or a virtual topic."),
 	unsupported("*EvictionStrategy", "Baton drops the oldest messages of a slow subscriber. Use a durable subscription if no message may be dropped."),
 	notNeeded("*Cursor *StoragePolicy", queuesOnDisk),
-	notNeeded("*MessageGroupMapFactory messageGroupHashBucketFactory", tuningOnly),
+	notNeeded("*MessageGroupMapFactory messageGroupHashBucketFactory", exactGroups),
 }
 
 // convertPolicies converts everything that becomes a rule in "destinations". ActiveMQ looks up the
