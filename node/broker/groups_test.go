@@ -58,3 +58,19 @@ func TestQueuesShareTheLimitOnIdleGroups(t *testing.T) {
 		require.Zero(t, broker.IdleGroups(b))
 	})
 }
+
+func TestGroupKeepsItsOrderIfTheOwnerDisconnectsInATransaction(t *testing.T) {
+	b := brokertest.NewLog().Broker(t)
+	owner, next := attach(t, b), attach(t, b)
+	sub := owner.subscribe(t, "q", broker.Individual, 10)
+	for range 2000 { // the session needs some time to end these subscriptions
+		owner.subscribe(t, "other", broker.Individual, 1)
+	}
+	next.sendToGroup(t, queueNamed("q"), "g", "1")
+	next.sendToGroup(t, queueNamed("q"), "g", "2")
+	require.NoError(t, owner.sess.Begin("tx", ""))
+	require.NoError(t, owner.sess.Ack(sub, broker.Ref{Tag: owner.next(t, 2)[0].Tag}, "tx", ""))
+	next.subscribe(t, "q", broker.Individual, 10)
+	require.NoError(t, owner.sess.Close(true))
+	require.Equal(t, "1", string(next.next(t, 2)[0].Message.Body))
+}

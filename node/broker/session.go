@@ -356,11 +356,17 @@ func (s *Session) Leave(broken bool) error {
 	subs := s.mu.subs
 	s.mu.subs = nil
 	s.mu.Unlock()
+	// The consumers receive nothing more, but keep their message groups until the transactions have
+	// requeued their messages. Otherwise later messages of a group could overtake those.
+	for _, sub := range subs {
+		sub.SetPrefetch(0)
+		sub.from.cancelPull()
+	}
+	s.open.abandonAll()
 	for _, sub := range subs {
 		sub.from.detachQueues(why, queue.All)
 		s.b.durables.removeMember(sub)
 	}
-	s.open.abandonAll() // must follow the removal of the consumers, so that the messages are requeued
 	s.releaseSelectors(subs...)
 	return err
 }
