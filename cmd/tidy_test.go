@@ -138,7 +138,7 @@ var layers = []layer{
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
 	{dir: "node/broker/policy", may: []string{"node/broker/destination", "node/admin/adminapi", "store/bytesize", "store/strictyaml"}},
 	{dir: "node/broker/route", may: []string{"node/broker/route", "node/broker/destination", "node/broker/selector", "store/strictyaml"}},
-	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/admin/deadletter", "node/admin/problem", "node/sleep", "store/index", "store/record"}}, // no wire protocol
+	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/admin/deadletter", "node/admin/problem", "node/sleep", "store/index", "store/record"}, tests: []string{"store"}}, // no wire protocol
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},

@@ -164,4 +164,10 @@
 // No lock is taken under a worklist, xaTable.mu, claimTable.mu, deadlineScan.mu,
 // scheduler.overdue, idleTimer.mu or Broker.life.
 // scheduler.token and claimTable.writing are taken before all locks and are held during Propose.
+//
+// # Reference model
+//
+// TestRandomOperationsMatchModel compares the broker and a real store with the model in
+// model_test.go. It checks what is stored, the order of deliveries, and that an idle broker has
+// delivered everything that it can. Update the model when routing, deduplication or dispatch changes.
 package broker
