@@ -32,10 +32,6 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 		return rec, err
 	}
 	s.log = log
-	if err := s.log.TrimTo(s.start.Base); err != nil {
-		return rec, err
-	}
-	rec.Start = s.log.Positions().Start
 	return rec, s.removeBaseFiles(func(base record.Position) bool { return base < s.start.Base })
 }
 

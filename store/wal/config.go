@@ -106,8 +106,8 @@ type Config struct {
 	ReserveBytes int64
 	// StartHeld makes the log allocate no space until the caller calls [Log.HoldSpace] with false.
 	StartHeld bool
-	// Start is the expected start position of the log. If the oldest segment starts above it,
-	// segments have been lost.
+	// Start is the base position of the log's first segment. Open removes the segments below it. If
+	// no segment starts there, the log is corrupt.
 	Start record.Position
 	// Boundaries lists the epochs that began before Start. It is used only for the first segment
 	// header of a new log.

@@ -38,7 +38,8 @@ type recoveredLog struct {
 // recoverLog validates the segment files and prepares them for appends. It applies these rules in
 // order:
 //
-//  1. Remove *.tmp files. Ignore unknown files and directories.
+//  1. Remove *.tmp files and the obsolete segments below Config.Start, without
+//     reading them. Ignore unknown files and directories.
 //  2. Require a valid header of a known version in each segment, with a base that
 //     matches the file name. Headers are synced before a segment is renamed into
 //     place, so a crash cannot leave an invalid one.
@@ -58,7 +59,7 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	if err := vfs.MkdirAll(cfg.FS, dir); err != nil {
 		return recoveredLog{}, fmt.Errorf("create log directory: %w", err)
 	}
-	segments, sizes, temps, err := listSegments(cfg, dir)
+	segments, sizes, obsolete, err := listSegments(cfg, dir)
 	if err != nil {
 		return recoveredLog{}, err
 	}
@@ -68,9 +69,9 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 			return recoveredLog{}, err
 		}
 	}
-	for _, name := range temps {
+	for _, name := range obsolete {
 		if err := cfg.FS.Remove(name); err != nil {
-			return recoveredLog{}, fmt.Errorf("remove incomplete file: %w", err)
+			return recoveredLog{}, fmt.Errorf("remove obsolete file: %w", err)
 		}
 	}
 	if len(segments) == 0 {
@@ -115,7 +116,9 @@ func (r *recoveredLog) addBoundary(b record.EpochBoundary) {
 	}
 }
 
-func listSegments(cfg Config, dir string) (segments []*segment, sizes []int64, temps []string, err error) {
+// listSegments returns the segments of the log with their file sizes, and the paths of the obsolete
+// files. Segments below Config.Start are obsolete only if the segment at Config.Start exists.
+func listSegments(cfg Config, dir string) (segments []*segment, sizes []int64, obsolete []string, err error) {
 	infos, err := cfg.FS.List(dir)
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("list log directory: %w", err)
@@ -128,16 +131,20 @@ func listSegments(cfg Config, dir string) (segments []*segment, sizes []int64, t
 			segments = append(segments, &segment{base: base, path: path})
 			sizes = append(sizes, info.Size)
 		case vfs.IsTemp(info.Name) && !info.Dir:
-			temps = append(temps, path)
+			obsolete = append(obsolete, path)
 		}
 	}
-	return segments, sizes, temps, nil
+	first := max(0, slices.IndexFunc(segments, func(s *segment) bool { return s.base == cfg.Start }))
+	for _, s := range segments[:first] {
+		obsolete = append(obsolete, s.path)
+	}
+	return segments[first:], sizes[first:], obsolete, nil
 }
 
 // checkHeaders verifies that all segment headers are valid and that no segment is missing (rules 2
 // and 3 of recoverLog). It returns the flush mark of the last segment.
 func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, error) {
-	if first := segments[0]; first.base > cfg.Start {
+	if first := segments[0]; first.base != cfg.Start {
 		return flushMark{}, &CorruptionError{
 			File: segmentPath(cfg, cfg.Start), Position: cfg.Start, Expected: "a segment that contains this position",
 			Found: fmt.Sprintf("%s as the oldest segment", filepath.Base(first.path)), Hint: HintRepair,
