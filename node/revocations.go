@@ -19,6 +19,7 @@ import (
 	"baton/node/auth/certs"
 	"baton/node/auth/revocation"
 	"baton/node/sleep"
+	"baton/store/record"
 	"baton/store/vfs"
 	"baton/zkclient"
 	"baton/zkclient/group"
@@ -57,7 +58,8 @@ type revocations struct {
 	saving   sync.Mutex // serializes writes of the local file
 }
 
-// revocationsFile is the JSON content of the local copy.
+// revocationsFile is the content of the local copy: a JSON object followed by a checksum. See
+// [record.AppendChecksum].
 type revocationsFile struct {
 	revocation.List
 	Peers map[string]string `json:"peers,omitempty"` // see revocations.peers
@@ -86,8 +88,15 @@ func (v *revocations) load() {
 	}
 	var f revocationsFile
 	data, err := vfs.ReadFile(v.n.disk, v.filePath(), 4<<20)
-	if err == nil {
-		err = json.Unmarshal(data, &f)
+	corrected, intact := record.CorrectChecksummed(data)
+	if intact {
+		err = json.Unmarshal(data[:len(data)-record.ChecksumSize], &f)
+	} else if err == nil {
+		err = errors.New("invalid checksum")
+	}
+	if corrected >= 0 {
+		v.n.cfg.Logger.Warn("flipped bit corrected; check the disk", "file", v.filePath(), "offset", corrected)
+		sleep.Wake(v.unsaved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		v.n.cfg.Logger.Warn("cannot read the local revocation list; waiting for the list in ZooKeeper", "file", v.filePath(), "error", err)
@@ -104,7 +113,7 @@ func (v *revocations) save() error {
 	if err != nil {
 		return err
 	}
-	return vfs.WriteFile(v.n.disk, v.filePath(), data)
+	return vfs.WriteFile(v.n.disk, v.filePath(), record.AppendChecksum(data))
 }
 
 // runSave writes the local copy after each change, so that a stalled disk cannot delay runSync.

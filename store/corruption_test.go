@@ -290,7 +290,7 @@ func TestUnusableMetaIsRebuiltWithNewIncarnation(t *testing.T) {
 	for name, harm := range map[string]func(vfs.FS){
 		"missing META": func(d vfs.FS) { require.NoError(t, d.Remove("/data/META")) },
 		"empty META":   func(d vfs.FS) { editFile(t, d, "/data/META", func([]byte) []byte { return nil }) },
-		"corrupt META": func(d vfs.FS) { editFile(t, d, "/data/META", func(b []byte) []byte { b[70] ^= 1; return b }) },
+		"corrupt META": func(d vfs.FS) { editFile(t, d, "/data/META", func(b []byte) []byte { b[70] ^= 3; return b }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := intact.Clone()
@@ -312,7 +312,7 @@ func TestSalvageKeepsTheIntactPrefix(t *testing.T) {
 	for _, p := range []record.Position{at[20] + 9, at[90] + 500, at[150] + 100, at[150] + 200} { // only the last two share a batch
 		flipBit(t, disk, p)
 	}
-	editFile(t, disk, segmentPaths(t, disk, "/data/log")[0], func(b []byte) []byte { b[0] ^= 1; return b })
+	editFile(t, disk, segmentPaths(t, disk, "/data/log")[0], func(b []byte) []byte { b[0] ^= 3; return b })
 	s := openStore(t, memberConfig(disk))
 	c, err := s.Salvage(t.Context())
 	require.NoError(t, err)
@@ -382,18 +382,45 @@ func TestCrashDuringQuarantine(t *testing.T) {
 }
 
 func TestVerifyFilesOfAnOpenStore(t *testing.T) {
-	flipFirst := func(b []byte) []byte { b[0] ^= 1; return b }
-	for name, harm := range map[string]func(disk vfs.FS, start record.Position){
-		"corrupt header":    func(d vfs.FS, _ record.Position) { editFile(t, d, segmentPaths(t, d, "/trimmed/log")[0], flipFirst) },
-		"missing segment":   func(d vfs.FS, _ record.Position) { require.NoError(t, d.Remove(segmentPaths(t, d, "/trimmed/log")[0])) },
-		"corrupt START":     func(d vfs.FS, _ record.Position) { editFile(t, d, wal.StartPath("/trimmed"), flipFirst) },
-		"missing START":     func(d vfs.FS, _ record.Position) { require.NoError(t, d.Remove(wal.StartPath("/trimmed"))) },
-		"corrupt base file": func(d vfs.FS, start record.Position) { editFile(t, d, wal.BasePath("/trimmed", start), flipFirst) },
-	} {
-		disk := vfstest.NewMem()
-		s := trimmedStoreOn(t, disk)
-		require.NoError(t, s.VerifyFiles(), name)
-		harm(disk, s.Log().Positions().Start)
-		require.ErrorAs(t, s.VerifyFiles(), new(*wal.CorruptionError), name)
+	const dir, startCopy = "/trimmed", "/trimmed/log/" + wal.StartCopyFile
+	disk := vfstest.NewMem()
+	s := trimmedStoreOn(t, disk)
+	start, base, segment := wal.StartPath(dir), wal.BasePath(dir, s.Log().Positions().Start), segmentPaths(t, disk, dir+"/log")[0]
+	readFile := func(path string) []byte {
+		b, err := vfs.ReadFile(disk, path, 1<<20)
+		require.NoError(t, err)
+		return b
+	}
+	flipBits := func(path string, mask byte) {
+		f, err := disk.Open(path)
+		require.NoError(t, err)
+		_, err = f.WriteAt([]byte{readFile(path)[9] ^ mask}, 9)
+		require.NoError(t, errors.Join(err, f.Close()))
+	}
+	requireRepair := func(path string, harm func()) {
+		want := readFile(path)
+		harm()
+		require.NoError(t, s.VerifyFiles(), path)
+		require.Equal(t, want, readFile(path), path)
+	}
+	for _, path := range []string{dir + "/META", dir + "/" + store.MarkFile, start, startCopy, base, segment} {
+		requireRepair(path, func() {
+			flipBits(path, 1)
+			require.Equal(t, []store.FlippedBit{{File: path, Offset: 9}}, store.FindFlippedBits(disk, dir))
+		})
+	}
+	for _, path := range []string{start, startCopy, base} {
+		requireRepair(path, func() { flipBits(path, 3) })
+		requireRepair(path, func() { require.NoError(t, disk.Remove(path)) })
+	}
+
+	require.NoError(t, disk.Remove(startCopy))
+	for _, path := range []string{start, base, segment} {
+		flipBits(path, 3)
+		require.ErrorAs(t, s.VerifyFiles(), new(*wal.CorruptionError), "corrupt %s", path)
+		flipBits(path, 3)
+		require.NoError(t, disk.Rename(path, dir+"/moved"))
+		require.ErrorAs(t, s.VerifyFiles(), new(*wal.CorruptionError), "missing %s", path)
+		require.NoError(t, disk.Rename(dir+"/moved", path))
 	}
 }

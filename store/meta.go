@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"path/filepath"
 
@@ -43,37 +42,35 @@ func (m *Meta) resetIncarnation() { m.Incarnation, m.Loss = newIncarnation(), re
 
 type metaEnvelope struct {
 	Version int             `json:"version"`
-	CRC     uint32          `json:"crc32c"`
 	Meta    json.RawMessage `json:"meta"`
 }
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func encodeMeta(m Meta) ([]byte, error) {
 	body, err := json.Marshal(m)
 	if err != nil {
 		return nil, err
 	}
-	b, err := json.Marshal(metaEnvelope{metaVersion, crc32.Checksum(body, castagnoli), body})
-	return append(b, '\n'), err
+	b, err := json.Marshal(metaEnvelope{metaVersion, body})
+	return record.AppendChecksum(append(b, '\n')), err
 }
 
-// ParseMeta decodes a META file. It returns [ErrMeta] if the file is corrupt, and [ErrVersion] if
-// it has another format version.
+// ParseMeta decodes a META file. It corrects a single flipped bit in b. It returns [ErrMeta] if the
+// file is corrupt, and [ErrVersion] if it has another format version.
 func ParseMeta(b []byte) (Meta, error) {
 	if len(b) > metaLimit {
 		return Meta{}, fmt.Errorf("%w: size of %d bytes exceeds the limit of %d", ErrMeta, len(b), metaLimit)
 	}
 	var m Meta
 	var e metaEnvelope
-	if err := json.Unmarshal(b, &e); err != nil {
+	_, intact := record.CorrectChecksummed(b)
+	if err := json.NewDecoder(bytes.NewReader(b)).Decode(&e); err != nil {
 		return m, fmt.Errorf("%w: %w", ErrMeta, err)
 	}
 	if e.Version > 0 && e.Version != metaVersion {
 		return m, fmt.Errorf("%w: META has version %d, but this version of Baton reads only version %d", ErrVersion, e.Version, metaVersion)
 	}
-	if crc := crc32.Checksum(e.Meta, castagnoli); e.Version < 1 || crc != e.CRC {
-		return m, fmt.Errorf("%w: version %d, checksum is %#x, expected %#x", ErrMeta, e.Version, crc, e.CRC)
+	if e.Version < 1 || !intact {
+		return m, fmt.Errorf("%w: invalid version or checksum", ErrMeta)
 	}
 	d := json.NewDecoder(bytes.NewReader(e.Meta))
 	d.DisallowUnknownFields()

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -14,9 +15,16 @@ func TestDecodeMeta(t *testing.T) {
 	got, err := ParseMeta(b)
 	require.NoError(t, err)
 	require.Equal(t, m, got)
-	for n := range len(b) - 1 {
+	for n := range len(b) {
 		_, err := ParseMeta(b[:n])
 		require.ErrorIs(t, err, ErrMeta, "cut at %d", n)
+	}
+	for bit := range 8 * len(b) {
+		flipped := bytes.Clone(b)
+		flipped[bit/8] ^= 1 << (bit % 8)
+		got, err := ParseMeta(flipped)
+		require.NoError(t, err, "bit %d", bit)
+		require.Equal(t, m, got, "bit %d", bit)
 	}
 	text := string(b)
 	for _, c := range []struct {
@@ -24,9 +32,9 @@ func TestDecodeMeta(t *testing.T) {
 		want           error
 	}{
 		{"another sealed epoch", `"sealed":7`, `"sealed":8`, ErrMeta},
-		{"higher version", `"version":4`, `"version":5`, ErrVersion},
+		{"higher version", `"version":4`, `"version":7`, ErrVersion},
 		{"lower version", `"version":4`, `"version":2`, ErrVersion},
-		{"no version", `"version":4`, `"version":0`, ErrMeta},
+		{"no version", `"version":4`, `"vers":0`, ErrMeta},
 		{"no meta", `"meta"`, `"mta"`, ErrMeta},
 	} {
 		_, err := ParseMeta([]byte(strings.Replace(text, c.from, c.to, 1)))
@@ -38,7 +46,7 @@ func FuzzDecodeMeta(f *testing.F) {
 	b, err := encodeMeta(Meta{Incarnation: "abc", Sealed: 7})
 	require.NoError(f, err)
 	f.Add(b)
-	f.Add([]byte(`{"version":3,"crc32c":0,"meta":null}`))
+	f.Add([]byte(`{"version":4,"meta":null}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := ParseMeta(b)
 		if err != nil {

@@ -19,14 +19,16 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 	if err != nil {
 		return rec, err
 	}
+	var start LogStart
 	if !hasLog {
-		err = errors.Join(s.dropTrimFiles(), s.removeMarkFile())
+		err = errors.Join(s.dropFiles(wal.IsTrimFile), s.removeMarkFile())
 	} else {
-		s.start, err = s.readStart()
+		start, err = s.repairStart()
 	}
-	if err != nil {
+	if err != nil && start.Trim.Base == 0 { // only an index rebuild needs the base file
 		return rec, err
 	}
+	s.start = start.Trim
 	log, rec, err := wal.Open(s.mainLogConfig())
 	if err != nil {
 		return rec, err
@@ -87,6 +89,10 @@ func (s *Store) Trim(ctx context.Context, limit record.Position) (TrimResult, er
 	}
 	if t.From == t.To {
 		return t, nil
+	}
+	// Update START.copy while the log that its old content describes still exists.
+	if _, err := s.repairStart(); err != nil {
+		return TrimResult{From: t.From, To: t.From}, fmt.Errorf("trim log: %w", err)
 	}
 	if err := s.Log().TrimTo(t.To); err != nil {
 		return t, err

@@ -37,11 +37,23 @@ func (s *Store) writeBase(ix *index.Index, at record.Position) {
 	s.checkpoint.Store(max(s.checkpoint.Load(), uint64(at)))
 }
 
+// readBase reads the base file for a position. It uses START.copy if the first base file is damaged.
 func (s *Store) readBase(at record.Position) (index.Base, error) {
-	path := wal.BasePath(s.cfg.Dir, at)
-	data, err := vfs.ReadFile(s.cfg.FS, path, baseLimit)
+	b, _, err := readBaseFile(s.cfg.FS, s.logPath(), at)
+	if err != nil {
+		if start, ok := readStartCopy(s.cfg.FS, s.logPath()); ok && start.Trim.Base == at {
+			return start.Base, nil
+		}
+	}
+	return b, err
+}
+
+// readBaseFile reads a base file in a log directory. It returns the decoded and the encoded content.
+func readBaseFile(fsys vfs.FS, dir string, at record.Position) (index.Base, []byte, error) {
+	path := filepath.Join(dir, wal.BaseName(at))
+	data, err := vfs.ReadFile(fsys, path, baseLimit)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return index.Base{}, fmt.Errorf("read %s: %w", path, err)
+		return index.Base{}, nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	var b index.Base
 	if err == nil {
@@ -51,10 +63,10 @@ func (s *Store) readBase(at record.Position) (index.Base, error) {
 		err = fmt.Errorf("%w: it belongs to position %d", index.ErrBase, b.Position)
 	}
 	if err != nil {
-		return b, &wal.CorruptionError{File: path, Position: at, Expected: "a valid base file for the start of the log",
+		return b, nil, &wal.CorruptionError{File: path, Position: at, Expected: "a valid base file for the start of the log",
 			Found: err.Error(), Hint: wal.HintRepair, Err: err}
 	}
-	return b, nil
+	return b, data, nil
 }
 
 func (s *Store) hasBase(at record.Position) bool {
@@ -86,16 +98,8 @@ func (s *Store) removeBaseFiles(gone func(record.Position) bool) error {
 	})
 }
 
-// dropTrimFiles removes START and all base files after their log has been lost.
-func (s *Store) dropTrimFiles() error {
-	return s.dropFiles(func(name string) bool {
-		_, isBase := wal.ParseBaseName(name)
-		return isBase || name == filepath.Base(wal.StartPath(""))
-	})
-}
-
 func (s *Store) dropFiles(gone func(name string) bool) error {
-	dir := filepath.Join(s.cfg.Dir, logDir)
+	dir := s.logPath()
 	infos, err := s.cfg.FS.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -281,6 +281,9 @@ func TestTrimRetainsNeededSegments(t *testing.T) {
 			mem := mem.Kill()
 			require.NoError(t, index.Wipe(mem, "/node/data/index"))
 			require.NoError(t, harm(mem))
+			k.compare(openStore(t, crashConfig(mem.Clone())))
+
+			require.NoError(t, mem.Remove("/node/data/log/"+wal.StartCopyFile))
 			_, err := store.Open(crashConfig(mem))
 			var damage *wal.CorruptionError
 			require.ErrorAs(t, err, &damage)

@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 
-	"baton/store/index"
 	"baton/store/record"
 	"baton/store/snapshot"
-	"baton/store/vfs"
 	"baton/store/wal"
 )
 
@@ -52,7 +49,7 @@ func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 		return c, err
 	}
 	end, err := src.log.ReadIntact(func([]byte) error { return ctx.Err() })
-	if end.Epoch != 0 && end.Position >= src.start.Applied {
+	if end.Epoch != 0 && end.Position >= src.start.Trim.Applied {
 		c.Usable = end
 	}
 	return c, err
@@ -60,31 +57,19 @@ func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 
 // salvageSource is a log that may be corrupt, with its START and base files.
 type salvageSource struct {
-	log       *wal.Damaged
-	start     index.Trim
-	trimFiles snapshot.TrimFiles
-	hasStart  bool // START and the base file are intact
+	log      *wal.Damaged
+	start    LogStart
+	hasStart bool // START and the base file, or their copy, are intact
 }
 
 func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
-	dir := filepath.Join(cfg.Dir, name)
-	data, err := vfs.ReadFile(cfg.FS, filepath.Join(dir, filepath.Base(wal.StartPath(""))), startLimit)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		src.hasStart = true // the log was never trimmed
-	case err != nil:
+	src.start, err = ReadLogStart(cfg.FS, filepath.Join(cfg.Dir, name))
+	if _, corrupt := errors.AsType[*wal.CorruptionError](err); err != nil && !corrupt {
 		return src, err
-	default:
-		if src.start, err = index.DecodeTrim(data); err == nil {
-			src.trimFiles, err = snapshot.ReadTrimFiles(cfg.FS, dir, src.start.Base)
-		}
-		if err == nil {
-			_, err = index.DecodeBase(src.trimFiles.Base)
-		}
-		src.hasStart = err == nil
 	}
+	src.hasStart = err == nil
 	w := cfg.walConfig()
-	if w.Name, w.Start = name, src.start.Base; name == CurrentLog {
+	if w.Name, w.Start = name, src.start.Trim.Base; name == CurrentLog {
 		w.MarkFile = filepath.Join(cfg.Dir, MarkFile)
 	}
 	src.log, err = wal.OpenDamaged(w)
@@ -150,7 +135,7 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 		return err
 	}
 	w := s.cfg.walConfig()
-	w.Name, w.Start = snapshot.IncomingDir, src.start.Base
+	w.Name, w.Start = snapshot.IncomingDir, src.start.Trim.Base
 	if w.Boundaries, err = src.log.Boundaries(); err != nil {
 		return err
 	}
@@ -168,7 +153,7 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 	if err = errors.Join(err, out.Close()); err != nil || w.Start == 0 {
 		return err
 	}
-	return src.trimFiles.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, w.Name), w.Start)
+	return src.start.files.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, w.Name), w.Start)
 }
 
 // Repair quarantines the log in cfg.Dir and salvages its intact prefix, so that a node without

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 
 	"baton/store/index"
 	"baton/store/record"
@@ -19,21 +18,19 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	s.trimming.Lock() // a concurrent Trim either sees the pin or has already finished
 	log := s.Log()
 	pin := s.pinLog() // pin the whole log, because its start is not yet known
+	start, err := ReadLogStart(s.cfg.FS, s.logPath())
 	s.trimming.Unlock()
 	p := log.Positions()
+	if err == nil && start.Trim.Base != p.Start {
+		err = fmt.Errorf("START names position %d", start.Trim.Base)
+	}
 	m := snapshot.Manifest{ClusterID: s.Meta().ClusterID, Start: p.Start, End: p.Append, Epoch: p.Epoch, Check: check, Chain: chain}
 	for _, b := range log.EpochBoundaries() {
 		if b.Start < p.Append && b.Epoch <= p.Epoch {
 			m.Boundaries = append(m.Boundaries, b)
 		}
 	}
-	var trimFiles snapshot.TrimFiles
-	var err error
-	if p.Start > 0 {
-		if trimFiles, err = snapshot.ReadTrimFiles(s.cfg.FS, filepath.Join(s.cfg.Dir, logDir), p.Start); err == nil {
-			m.StartChain, err = baseChain(trimFiles.Base)
-		}
-	}
+	m.StartChain = start.Base.Chain
 	if err == nil {
 		err = log.WaitFlushed(ctx, p.Append)
 	}
@@ -42,7 +39,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	}
 	var snap *snapshot.Snapshot
 	if err == nil {
-		snap, err = snapshot.New(m, log, trimFiles, pin)
+		snap, err = snapshot.New(m, log, start.files, pin)
 	}
 	if err != nil {
 		pin.Release()
@@ -137,11 +134,6 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 	s.mu.Unlock()
 	s.startLogAllocation()
 	return nil
-}
-
-func baseChain(base []byte) (uint64, error) {
-	b, err := index.DecodeBase(base)
-	return b.Chain, err
 }
 
 // logPin implements [snapshot.Pin].

@@ -217,6 +217,7 @@ func (s *Store) openFiles() error {
 	if _, err := snapshot.Resume(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
+	s.repairFlippedBits()
 	if err := s.openMeta(); err != nil {
 		return err
 	}
@@ -273,9 +274,13 @@ func (s *Store) openMeta() error {
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }
 
-// rebuildMeta recreates a missing or corrupt META from the log. The node gets a new incarnation,
-// because its sealed epoch is lost.
+// rebuildMeta recreates a missing, corrupt or stale META from the log. The node gets a new
+// incarnation, because its sealed epoch is lost.
 func (s *Store) rebuildMeta() error {
+	// A member seals an epoch before it appends a batch of that epoch.
+	if m, epoch := s.Meta(), s.recovered.Log.Epoch; m.Node != "" && m.Sealed < epoch {
+		s.recovered.MetaLost = fmt.Sprintf("%s is stale: it has sealed epoch %d, but the log has reached epoch %d", filepath.Join(s.cfg.Dir, metaFile), m.Sealed, epoch)
+	}
 	if s.recovered.MetaLost == "" {
 		return nil
 	}
@@ -283,7 +288,7 @@ func (s *Store) rebuildMeta() error {
 	start, _, _ := s.LastEpochStart()
 	return s.updateMeta(func(m *Meta) {
 		m.resetIncarnation()
-		m.ClusterID, m.Sealed = start.ClusterID, s.recovered.Log.Epoch
+		m.ClusterID, m.Sealed = cmp.Or(m.ClusterID, start.ClusterID), s.recovered.Log.Epoch
 	})
 }
 

@@ -1,51 +1,84 @@
 package store
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
+	"io"
+	"path/filepath"
 
-	"baton/store/index"
+	"baton/store/record"
 	"baton/store/vfs"
 	"baton/store/wal"
 )
 
 // VerifyFiles checks the log's metadata: the existence and header of every segment, the START file
-// and its base file. It reads no batches. It reports corruption as a *wal.CorruptionError.
+// and its base file. It reads no batches. It repairs flipped bits in small files, and the files
+// that have a second copy. It reports other corruption as a *wal.CorruptionError.
 func (s *Store) VerifyFiles() error {
 	s.trimming.Lock() // excludes Trim and the replacement of the log
 	defer s.trimming.Unlock()
+	s.repairFlippedBits()
 	log := s.Log()
 	if err := log.VerifyHeaders(); err != nil {
 		return err
 	}
-	start := log.Positions().Start
-	if start == 0 {
-		return nil
-	}
-	t, err := s.readStart()
-	if err == nil && t.Base == 0 {
-		err = &wal.CorruptionError{File: wal.StartPath(s.cfg.Dir), Position: start, Expected: "a valid START file", Found: "no such file", Hint: wal.HintRepair}
-	}
-	if err == nil {
-		_, err = s.readBase(t.Base)
+	start, err := s.repairStart()
+	if at := log.Positions().Start; err == nil && start.Trim.Base < at {
+		return staleStartError(s.logPath(), at)
 	}
 	return err
 }
 
-// readStart reads START. It returns the zero Trim if the log was never trimmed.
-func (s *Store) readStart() (index.Trim, error) {
-	path := wal.StartPath(s.cfg.Dir)
-	data, err := vfs.ReadFile(s.cfg.FS, path, startLimit)
-	if errors.Is(err, fs.ErrNotExist) {
-		return index.Trim{}, nil
+// FlippedBit is a single-bit error in a small file. All readers of the file correct it in memory.
+type FlippedBit struct {
+	File   string // path of the file
+	Offset int64  // offset of the damaged byte
+}
+
+// FindFlippedBits checks the small files of a data directory: META, FLUSHED, START, its copy, the
+// base files and the segment headers. It takes no lock and changes nothing. It omits files that
+// are unreadable or have larger damage, because their readers report them.
+func FindFlippedBits(fsys vfs.FS, dir string) (found []FlippedBit) {
+	visitFlippedBits(fsys, dir, func(bit FlippedBit, _ vfs.File, _ []byte) { found = append(found, bit) })
+	return found
+}
+
+// repairFlippedBits writes the corrections to the files, so that a later flipped bit can be
+// corrected too. The files remain readable without the write, so it is not synced and its error is
+// only logged. A failed sync could also hide the loss of log data from the flusher. The caller
+// holds s.trimming or is opening the store.
+func (s *Store) repairFlippedBits() {
+	visitFlippedBits(s.cfg.FS, s.cfg.Dir, func(bit FlippedBit, f vfs.File, correct []byte) {
+		// Use the open file, because the path may already name a newer file.
+		_, err := f.WriteAt(correct, bit.Offset)
+		if err != nil {
+			s.cfg.Logger.Warn("cannot write the correction of a flipped bit", "file", bit.File, "offset", bit.Offset, "error", err)
+			return
+		}
+		s.cfg.Logger.Warn("flipped bit corrected; check the disk", "file", bit.File, "offset", bit.Offset)
+	})
+}
+
+// visitFlippedBits calls visit for each flipped bit in a small file, with the open file and the
+// correct value of the damaged byte.
+func visitFlippedBits(fsys vfs.FS, dir string, visit func(bit FlippedBit, f vfs.File, correct []byte)) {
+	check := func(path string, limit int64) {
+		f, err := fsys.Open(path)
+		if err != nil {
+			return
+		}
+		defer f.Close()
+		b, err := io.ReadAll(io.NewSectionReader(f, 0, limit))
+		if at, _ := record.CorrectChecksummed(b); err == nil && at >= 0 {
+			visit(FlippedBit{path, int64(at)}, f, b[at:at+1])
+		}
 	}
-	if err != nil {
-		return index.Trim{}, fmt.Errorf("read %s: %w", path, err)
+	check(filepath.Join(dir, metaFile), metaLimit)
+	check(filepath.Join(dir, MarkFile), metaLimit)
+	files, _ := fsys.List(filepath.Join(dir, logDir))
+	for _, f := range files {
+		if path := filepath.Join(dir, logDir, f.Name); wal.IsSegmentName(f.Name) {
+			check(path, wal.ChecksummedHeaderSize)
+		} else if wal.IsTrimFile(f.Name) {
+			check(path, baseLimit)
+		}
 	}
-	t, err := index.DecodeTrim(data)
-	if err != nil {
-		return index.Trim{}, &wal.CorruptionError{File: path, Expected: "a valid START file", Found: err.Error(), Hint: wal.HintRepair, Err: err}
-	}
-	return t, nil
 }

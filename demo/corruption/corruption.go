@@ -12,7 +12,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"unicode"
 
 	"baton/store"
 )
@@ -89,10 +88,8 @@ func readRange(path string, s byteRange) ([]byte, error) {
 	return b, nil
 }
 
-// FlipMeta flips one bit in the META file. It avoids flips that only change the case of a letter,
-// because the JSON decoder would ignore them.
+// FlipMeta flips one bit in the META file.
 func FlipMeta(dir string, rng *rand.Rand) (Damage, error) {
-	const caseBit = 5
 	path := filepath.Join(dir, metaFile)
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -102,11 +99,7 @@ func FlipMeta(dir string, rng *rand.Rand) (Damage, error) {
 		return Damage{}, fmt.Errorf("%w: %s is empty", ErrNoTarget, path)
 	}
 	whole := byteRange{0, int64(len(b))}
-	offset, bit := whole.randomOffset(rng), rng.IntN(8)
-	if bit == caseBit && unicode.IsLetter(rune(b[offset])) {
-		bit = 0
-	}
-	d, err := flipBit(path, whole, offset, bit)
+	d, err := flipBit(path, whole, whole.randomOffset(rng), rng.IntN(8))
 	d.StartupOnly = true
 	return d, err
 }

@@ -42,6 +42,7 @@ func walk(t *testing.T, dir string) (batches, findings int) {
 		Batch: func(record.Header, []byte) error { batches++; return nil },
 	}
 	require.NoError(t, w.Walk())
+	w.CheckRepairable()
 	return batches, findings
 }
 

@@ -13,13 +13,8 @@ import (
 	"baton/store/wal"
 )
 
-const (
-	// checksummedHeader is the length of the checksummed part of a segment header, in bytes. The
-	// rest of the header is redundant, so corrupting it has no effect.
-	checksummedHeader = 3072
-	// tailBatches is the number of batches that count as the tail of the log.
-	tailBatches = 32
-)
+// tailBatches is the number of batches that count as the tail of the log.
+const tailBatches = 32
 
 // segment is one segment file of the write-ahead log.
 type segment struct {
@@ -124,7 +119,7 @@ func FlipHeader(dir string, rng *rand.Rand) (Damage, error) {
 	if err != nil {
 		return Damage{}, err
 	}
-	header := byteRange{0, checksummedHeader}
+	header := byteRange{0, wal.ChecksummedHeaderSize}
 	target := header
 	if rng.IntN(2) == 0 {
 		target.to = fixedFields

@@ -99,6 +99,7 @@ func (r *round) verifyLogs() {
 		if err := w.Walk(); err != nil {
 			r.addProblem("cannot verify the log of %s: %v", node, err)
 		}
+		w.CheckRepairable()
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
 	"github.com/syndtr/goleveldb/leveldb"
@@ -72,10 +71,7 @@ const (
 // ErrBase means that an encoded Base or Trim is corrupt or has an unknown version.
 var ErrBase = errors.New("corrupt base or START file")
 
-var (
-	trimKey    = []byte("mtrim")
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-)
+var trimKey = []byte("mtrim")
 
 // Base returns the index state at the applied position.
 func (ix *Index) Base() Base {
@@ -143,7 +139,7 @@ func (b Base) Encode() []byte {
 		value := encodeRegistration(r)
 		out = append(binary.AppendUvarint(out, uint64(len(value))), value...)
 	}
-	return binary.LittleEndian.AppendUint32(out, crc32.Checksum(out, castagnoli))
+	return record.AppendChecksum(out)
 }
 
 // DecodeBase verifies and decodes a base file. Errors wrap [ErrBase].
@@ -234,7 +230,7 @@ func (t Trim) Encode() []byte {
 	for _, v := range append([]record.Position{t.Base, t.Applied, record.Position(len(t.NoOps))}, t.NoOps...) {
 		out = binary.AppendUvarint(out, uint64(v))
 	}
-	return binary.LittleEndian.AppendUint32(out, crc32.Checksum(out, castagnoli))
+	return record.AppendChecksum(out)
 }
 
 // DecodeTrim verifies and decodes a START file. Errors wrap [ErrBase].
@@ -262,15 +258,16 @@ func DecodeTrim(data []byte) (Trim, error) {
 }
 
 // parseFrame verifies the magic, checksum and version of an encoded Base or Trim, and returns its
-// body.
+// body. It corrects a single flipped bit in data.
 func parseFrame(data []byte, magic string, version uint32) (body []byte, err error) {
+	_, intact := record.CorrectChecksummed(data)
 	if len(data) < frameSize || string(data[:8]) != magic {
 		return nil, fmt.Errorf("%w: the file (%d bytes) does not start with %s", ErrBase, len(data), magic)
 	}
-	body = data[:len(data)-4]
-	if want, got := binary.LittleEndian.Uint32(data[len(body):]), crc32.Checksum(body, castagnoli); want != got {
-		return nil, fmt.Errorf("%w: checksum is %#x, expected %#x", ErrBase, got, want)
+	if !intact {
+		return nil, fmt.Errorf("%w: invalid checksum", ErrBase)
 	}
+	body = data[:len(data)-record.ChecksumSize]
 	if v := binary.LittleEndian.Uint32(body[8:]); v != version {
 		return nil, fmt.Errorf("%w: unsupported version %d (supported: %d)", ErrBase, v, version)
 	}

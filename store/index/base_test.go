@@ -50,13 +50,16 @@ func TestBaseEncoding(t *testing.T) {
 	}
 }
 
-// requireRejectsCorruption checks that decode rejects altered versions of b.
+// requireRejectsCorruption checks that decode corrects one flipped bit in b and rejects other damage.
 func requireRejectsCorruption(t *testing.T, b []byte, decode func([]byte) error) {
 	for n := range b {
 		require.ErrorIs(t, decode(b[:n]), index.ErrBase, "cut to %d bytes", n)
 		flipped := append([]byte{}, b...)
 		flipped[n] ^= 1
-		require.ErrorIs(t, decode(flipped), index.ErrBase, "byte %d flipped", n)
+		require.NoError(t, decode(flipped), "one bit of byte %d flipped", n)
+		require.Equal(t, b, flipped, "one bit of byte %d flipped", n)
+		flipped[n] ^= 3
+		require.ErrorIs(t, decode(flipped), index.ErrBase, "two bits of byte %d flipped", n)
 	}
 	require.ErrorIs(t, decode(append(append([]byte{}, b...), 0)), index.ErrBase)
 }

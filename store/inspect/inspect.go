@@ -160,7 +160,7 @@ func (w *Walker) checkMeta() {
 
 func (w *Walker) listSegments() (bases []record.Position, err error) {
 	dir := filepath.Join(w.Dir, "log")
-	start, _, _ := readStart(w.Dir) // checkStart reports an invalid START
+	start, _ := readStart(w.Dir) // checkStart reports an invalid START
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		w.reportFinding(Finding{dir, 0, "the log directory", "no such directory", hintRepair})
@@ -173,7 +173,7 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 	for _, e := range entries {
 		base, ok := wal.ParseSegmentName(e.Name())
 		switch {
-		case ok && !e.IsDir() && base >= start.Base:
+		case ok && !e.IsDir() && base >= start.Trim.Base:
 			bases = append(bases, base)
 			w.Segments++
 		case !vfs.IsTemp(e.Name()) && !wal.IsTrimFile(e.Name()):

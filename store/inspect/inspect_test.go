@@ -44,6 +44,7 @@ func verify(t *testing.T, dir string) (inspect.Walker, []string) {
 	var found []string
 	w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { found = append(found, f.String()) }}
 	require.NoError(t, w.Walk())
+	w.CheckRepairable()
 	return w, found
 }
 
@@ -107,7 +108,21 @@ func TestTrimmedDirectory(t *testing.T) {
 	for _, path := range []string{wal.BasePath(dir, did.To), wal.StartPath(dir)} {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
-		data[len(data)/2] ^= 1
+		for _, damaged := range [][]byte{append([]byte{data[0] ^ 1}, data[1:]...), data[:9]} {
+			require.NoError(t, os.WriteFile(path, damaged, 0o600))
+			_, found := verify(t, dir)
+			require.Len(t, found, 1, path)
+			require.Contains(t, found[0], path)
+			require.Contains(t, found[0], "no message is lost")
+		}
+		require.NoError(t, os.WriteFile(path, data, 0o600))
+	}
+
+	require.NoError(t, os.Remove(filepath.Join(dir, "log", wal.StartCopyFile)))
+	for _, path := range []string{wal.BasePath(dir, did.To), wal.StartPath(dir)} {
+		data, err := os.ReadFile(path)
+		require.NoError(t, err)
+		data[len(data)/2] ^= 3
 		require.NoError(t, os.WriteFile(path, data, 0o600))
 		_, found := verify(t, dir)
 		require.Len(t, found, 1, path)
@@ -115,7 +130,7 @@ func TestTrimmedDirectory(t *testing.T) {
 		st, err := inspect.Summarize(dir, nil)
 		require.NoError(t, err)
 		require.Contains(t, st.Uncounted, path)
-		data[len(data)/2] ^= 1
+		data[len(data)/2] ^= 3
 		require.NoError(t, os.WriteFile(path, data, 0o600))
 	}
 	require.NoError(t, os.Remove(wal.StartPath(dir)))

@@ -3,49 +3,38 @@ package inspect
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
+	"path/filepath"
 
+	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs"
 	"baton/store/wal"
 )
 
-// readStart reads START and the base file that it refers to. Both results are zero if the log was
-// never trimmed. A problem is returned as a finding.
-func readStart(dir string) (index.Trim, index.Base, *Finding) {
-	path := wal.StartPath(dir)
-	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return index.Trim{}, index.Base{}, nil
-	}
-	var t index.Trim
-	if err == nil {
-		t, err = index.DecodeTrim(data)
-	}
+// readStart reads START and the base file that it refers to. A problem is returned as a finding.
+func readStart(dir string) (store.LogStart, *Finding) {
+	start, err := store.ReadLogStart(vfs.ReadOnlyOS{}, filepath.Join(dir, store.CurrentLog))
 	if err != nil {
-		return t, index.Base{}, &Finding{path, 0, "a valid START file", err.Error(), hintRepair}
+		return start, startFinding(dir, err, hintRepair)
 	}
-	path = wal.BasePath(dir, t.Base)
-	var b index.Base
-	if data, err = os.ReadFile(path); err == nil {
-		b, err = index.DecodeBase(data)
+	return start, nil
+}
+
+// startFinding converts an error about START or its base file.
+func startFinding(dir string, err error, hint string) *Finding {
+	if c, ok := errors.AsType[*wal.CorruptionError](err); ok {
+		return &Finding{c.File, c.Position, c.Expected, c.Found, hint}
 	}
-	if err == nil && b.Position != t.Base {
-		err = fmt.Errorf("the base file for position %d", b.Position)
-	}
-	if err != nil {
-		return t, b, &Finding{path, t.Base, "a valid base file for the start of the log", err.Error(), hintRepair}
-	}
-	return t, b, nil
+	return &Finding{wal.StartPath(dir), 0, "a readable START file and base file", err.Error(), hint}
 }
 
 // checkStart compares the log with the START file. It must run after the walk, because a running
 // node may trim the log during the walk.
 func (w *Walker) checkStart() {
-	t, _, bad := readStart(w.Dir)
-	switch {
+	start, bad := readStart(w.Dir)
+	switch t := start.Trim; {
 	case bad != nil:
 		w.reportFinding(*bad)
 	case w.Segments > 0 && w.Start > t.Base:
@@ -75,11 +64,11 @@ func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, erro
 	if r.ix, err = index.Open(vfs.OS{}, r.dir); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(r.dir))
 	}
-	t, b, bad := readStart(dir)
+	start, bad := readStart(dir)
 	if bad != nil {
 		r.err = errors.New(bad.String())
-	} else if t.Base > 0 {
-		r.err = r.ix.InitFromBase(b, t)
+	} else if start.Trim.Base > 0 {
+		r.err = r.ix.InitFromBase(start.Base, start.Trim)
 	}
 	for s, decided := range skips {
 		r.ix.Skip(index.Skipped{Skip: s, Decided: decided})

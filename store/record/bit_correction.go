@@ -6,19 +6,43 @@ import (
 	"math/bits"
 )
 
+// ChecksumSize is the size in bytes of the checksum that [AppendChecksum] appends.
+const ChecksumSize = 4
+
+// AppendChecksum appends the CRC-32C of b to b, in little-endian order. Batch headers and the small
+// files of a data directory end with this checksum.
+func AppendChecksum(b []byte) []byte {
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// CorrectChecksummed verifies a result of [AppendChecksum], and reverts a single flipped bit in
+// place. It returns the offset of the corrected byte, or -1 if it changed nothing. ok reports
+// whether the checksum is valid afterwards.
+//
+// Two flipped bits are always detected. Larger damage to n bytes is mistaken for a single flipped
+// bit with a probability of about n/2^29.
+func CorrectChecksummed(b []byte) (corrected int, ok bool) {
+	n := len(b) - ChecksumSize
+	if n < 0 {
+		return -1, false
+	}
+	got := crc32.Checksum(b[:n], castagnoli)
+	syndrome := got ^ binary.LittleEndian.Uint32(b[n:])
+	if bits.OnesCount32(syndrome) == 1 {
+		binary.LittleEndian.PutUint32(b[n:], got)
+		return n + bits.TrailingZeros32(syndrome)/8, true
+	}
+	corrected = correctBit(b[:n], syndrome)
+	return corrected, syndrome == 0 || corrected >= 0
+}
+
 // CorrectHeader reverts a single flipped bit in the batch header at the start of
 // b, in place. It reports whether the header is valid afterwards.
 func CorrectHeader(b []byte) bool {
 	if len(b) < HeaderSize {
 		return false
 	}
-	const crcAt = HeaderSize - 4
-	want, got := binary.LittleEndian.Uint32(b[crcAt:]), crc32.Checksum(b[:crcAt], castagnoli)
-	if bits.OnesCount32(want^got) == 1 {
-		binary.LittleEndian.PutUint32(b[crcAt:], got)
-	} else {
-		correctBit(b[:crcAt], want^got)
-	}
+	CorrectChecksummed(b[:HeaderSize])
 	_, err := ParseHeader(b)
 	return err == nil
 }
@@ -38,17 +62,19 @@ func CorrectBody(b []byte) bool {
 }
 
 // correctBit repairs a single-bit error in data, if one matches the CRC-32C syndrome. The syndrome
-// is the XOR of the expected and the computed checksum.
+// is the XOR of the expected and the computed checksum. correctBit returns the offset of the
+// repaired byte, or -1.
 //
 // A CRC is linear. The syndrome of the last bit is the generator polynomial, and each step toward
 // the first bit multiplies it by x. The syndromes are distinct for data shorter than 256 MiB.
-func correctBit(data []byte, syndrome uint32) {
+func correctBit(data []byte, syndrome uint32) int {
 	s := uint32(crc32.Castagnoli)
 	for bit := 8*len(data) - 1; bit >= 0 && syndrome != 0; bit-- {
 		if s == syndrome {
 			data[bit/8] ^= 1 << (bit % 8)
-			return
+			return bit / 8
 		}
 		s = s>>1 ^ crc32.Castagnoli*(s&1)
 	}
+	return -1
 }

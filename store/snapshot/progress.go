@@ -66,7 +66,7 @@ func (p *progress) addTrimChunk(b []byte) (*TrimFiles, error) {
 	if sha256.Sum256(whole) != p.m.TrimSum {
 		return nil, fmt.Errorf("%w: checksum mismatch in the trim metadata", ErrDiffers)
 	}
-	trimData, err := decodeTrimFiles(whole)
+	trimData, err := DecodeTrimFiles(whole)
 	return &trimData, err
 }
 

@@ -102,7 +102,7 @@ func (r *Receiver) reuseTrimFiles() error {
 	if err != nil {
 		return err
 	}
-	if b := trimFiles.encode(); int64(len(b)) != r.m.TrimSize || sha256.Sum256(b) != r.m.TrimSum {
+	if b := trimFiles.Encode(); int64(len(b)) != r.m.TrimSize || sha256.Sum256(b) != r.m.TrimSum {
 		return nil // stale files are overwritten later
 	}
 	r.trimAt = r.m.TrimSize

@@ -48,7 +48,7 @@ type Pin interface {
 // New returns a snapshot of a log. It keeps the trim metadata in memory and adds its size and
 // checksum to the manifest. On success, the snapshot owns the pin.
 func New(m Manifest, log Log, trimData TrimFiles, pin Pin) (*Snapshot, error) {
-	blob := trimData.encode()
+	blob := trimData.Encode()
 	m.TrimSize = int64(len(blob))
 	if len(blob) > 0 {
 		m.TrimSum = sha256.Sum256(blob)

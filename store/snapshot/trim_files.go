@@ -37,8 +37,9 @@ func (s TrimFiles) Write(fsys vfs.FS, dir string, start record.Position) error {
 	return vfs.WriteFile(fsys, filepath.Join(dir, startFile), s.Start)
 }
 
-// encode concatenates both files, or returns nil if they are empty.
-func (s TrimFiles) encode() []byte {
+// Encode returns the length of START (8 bytes, little-endian) followed by both files. It returns
+// nil if they are empty.
+func (s TrimFiles) Encode() []byte {
 	if len(s.Start)+len(s.Base) == 0 {
 		return nil
 	}
@@ -46,7 +47,9 @@ func (s TrimFiles) encode() []byte {
 	return append(append(b, s.Start...), s.Base...)
 }
 
-func decodeTrimFiles(b []byte) (TrimFiles, error) {
+// DecodeTrimFiles is the inverse of [TrimFiles.Encode]. The result shares memory with b. Errors wrap
+// [ErrChunk].
+func DecodeTrimFiles(b []byte) (TrimFiles, error) {
 	if len(b) < 8 || binary.LittleEndian.Uint64(b) > uint64(len(b)-8) {
 		return TrimFiles{}, fmt.Errorf("%w: invalid trim metadata size of %d bytes", ErrChunk, len(b))
 	}

@@ -23,6 +23,11 @@ func (OS) Create(name string) (File, error) {
 
 func (OS) Open(name string) (File, error) { return osOpen(name, os.O_RDWR) }
 
+// ReadOnlyOS is like [OS], but Open needs no write permission, and writes to the opened file fail.
+type ReadOnlyOS struct{ OS }
+
+func (ReadOnlyOS) Open(name string) (File, error) { return osOpen(name, os.O_RDONLY) }
+
 func osOpen(name string, flag int) (File, error) {
 	f, err := os.OpenFile(name, flag, 0o640)
 	if err != nil {

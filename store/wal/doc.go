@@ -12,8 +12,8 @@
 // cleanly with zeros. In a recycled file it may instead end with stale batches, whose positions do
 // not match their offsets.
 //
-// Files named *.tmp are incomplete. START and %016x.base hold trim metadata and belong to package
-// store. Other files are ignored.
+// Files named *.tmp are incomplete. START, START.copy and %016x.base hold trim metadata and belong
+// to package store. Other files are ignored.
 //
 // # Header block
 //

@@ -11,6 +11,10 @@ import (
 // SegmentHeaderSize is the file offset of a segment's first batch.
 const SegmentHeaderSize = headerBlock
 
+// ChecksummedHeaderSize is the number of bytes at the start of a segment that never change. They
+// end with a checksum; see [record.AppendChecksum].
+const ChecksummedHeaderSize = headerCRC + record.ChecksumSize
+
 // SegmentInfo is the decoded header block of a segment.
 type SegmentInfo struct {
 	Base, Commit record.Position

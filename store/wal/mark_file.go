@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"sync/atomic"
 	"time"
@@ -27,10 +26,13 @@ type markFile struct {
 	dirty atomic.Bool // the file was written since its last sync
 }
 
-// ParseMarkFile decodes a mark file. It returns the zero LogEnd if the content
-// is invalid, which a power loss may cause.
+// ParseMarkFile decodes a mark file. It corrects a single flipped bit in b. It returns the zero
+// LogEnd if the content is invalid, which a power loss may cause.
 func ParseMarkFile(b []byte) record.LogEnd {
-	if len(b) < markFileSize || string(b[:8]) != markFileMagic || crc32.Checksum(b[:24], castagnoli) != binary.LittleEndian.Uint32(b[24:]) {
+	if len(b) < markFileSize {
+		return record.LogEnd{}
+	}
+	if _, ok := record.CorrectChecksummed(b[:markFileSize]); !ok || string(b[:8]) != markFileMagic {
 		return record.LogEnd{}
 	}
 	return record.LogEnd{Epoch: record.Epoch(binary.LittleEndian.Uint64(b[8:])), Position: record.Position(binary.LittleEndian.Uint64(b[16:]))}
@@ -78,7 +80,7 @@ func (m *markFile) write(end record.LogEnd) error {
 	b := append(make([]byte, 0, markFileSize), markFileMagic...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(end.Epoch))
 	b = binary.LittleEndian.AppendUint64(b, uint64(end.Position))
-	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = record.AppendChecksum(b)
 	if _, err := m.file.WriteAt(b, 0); err != nil {
 		return fmt.Errorf("write flush mark: %w", err)
 	}

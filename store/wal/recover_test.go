@@ -142,11 +142,13 @@ func corruptions() []corruption {
 				require.NoError(t, err)
 			})
 		}, nil},
-		{"bit flipped in an earlier header", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
+		{"two bits flipped in an earlier header", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
 			flip(t, fs, segmentName(0), 100)
+			flip(t, fs, segmentName(0), 101)
 		}, nil},
-		{"bit flipped in the last header", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
+		{"two bits flipped in the last header", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
 			flip(t, fs, segmentName(bases[2]), 9)
+			flip(t, fs, segmentName(bases[2]), 10)
 		}, nil},
 		{"header has the wrong base position", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
 			require.NoError(t, fs.Rename(segmentName(bases[1]), segmentName(bases[2])))

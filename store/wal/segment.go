@@ -17,7 +17,12 @@ const (
 	divergedDir = "diverged"
 	segmentExt  = ".log"
 	baseExt     = ".base"
-	startFile   = "START"
+)
+
+// Names of the files in the log directory in which package store records the last trim.
+const (
+	StartFile     = "START"
+	StartCopyFile = "START.copy"
 )
 
 // segment is one file of the log. It is immutable once it is in Log.mu.segments, unless it is the
@@ -63,10 +68,11 @@ func segmentPath(cfg Config, base record.Position) string {
 	return filepath.Join(cfg.Dir, cfg.Name, fmt.Sprintf("%016x%s", uint64(base), segmentExt))
 }
 
-// IsTrimFile reports whether name is START or a base file. Package store keeps these files in the
-// log directory.
+// IsTrimFile reports whether name is START, its copy or a base file. Package store keeps these files
+// in the log directory.
 func IsTrimFile(name string) bool {
-	return strings.HasSuffix(name, baseExt) || name == startFile
+	_, isBase := ParseBaseName(name)
+	return isBase || name == StartFile || name == StartCopyFile
 }
 
 // ParseSegmentName returns the base position in a segment's file name. The second result is false

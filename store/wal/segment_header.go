@@ -2,6 +2,7 @@ package wal
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 
@@ -60,18 +61,18 @@ func (h segmentHeader) encode() []byte {
 	return b
 }
 
-// decodeHeader verifies and decodes a header block. It returns ErrVersion for another format. Any
-// other error means corruption.
+// decodeHeader verifies and decodes a header block. It corrects a single flipped bit in b. It
+// returns ErrVersion for another format. Any other error means corruption.
 func decodeHeader(b []byte) (segmentHeader, error) {
 	if len(b) < headerBlock {
 		return segmentHeader{}, fmt.Errorf("a truncated header (%d of %d bytes)", len(b), headerBlock)
 	}
+	_, intact := record.CorrectChecksummed(b[:ChecksummedHeaderSize])
 	if string(b[:8]) != segmentMagic {
 		return segmentHeader{}, fmt.Errorf("invalid magic number %q", b[:8])
 	}
-	want := binary.LittleEndian.Uint32(b[headerCRC:])
-	if got := crc32.Checksum(b[:headerCRC], castagnoli); got != want {
-		return segmentHeader{}, fmt.Errorf("checksum %#x instead of %#x", got, want)
+	if !intact {
+		return segmentHeader{}, errors.New("an invalid checksum")
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != segmentVersion {
 		return segmentHeader{}, fmt.Errorf("%w %d (supported: %d)", ErrVersion, v, segmentVersion)

@@ -27,10 +27,14 @@ func TestHeader(t *testing.T) {
 	}
 	for i := range headerCRC + 4 {
 		b[i] ^= 4
-		_, err := decodeHeader(b)
+		corrected, err := decodeHeader(b)
+		require.NoError(t, err, "byte %d", i)
+		require.Equal(t, got, corrected, "byte %d", i)
+		b[i] ^= 6
+		_, err = decodeHeader(b)
 		require.Error(t, err, "byte %d", i)
-		require.NotErrorIs(t, err, ErrVersion, "a flipped bit is damage, not another version")
-		b[i] ^= 4
+		require.NotErrorIs(t, err, ErrVersion, "flipped bits are damage, not another version")
+		b[i] ^= 6
 	}
 	reserved := segmentHeader{Base: 5}.encode()
 	reserved[2000] = 1

@@ -13,13 +13,16 @@ import (
 )
 
 // StartPath returns the path of the START file, in which package store records the last trim.
-func StartPath(dir string) string { return filepath.Join(dir, logDir, startFile) }
+func StartPath(dir string) string { return filepath.Join(dir, logDir, StartFile) }
 
 // BasePath returns the path of a segment's base file, in which package store saves the index state
 // at the segment's start.
 func BasePath(dir string, base record.Position) string {
-	return filepath.Join(dir, logDir, fmt.Sprintf("%016x%s", uint64(base), baseExt))
+	return filepath.Join(dir, logDir, BaseName(base))
 }
+
+// BaseName returns the name of a segment's base file.
+func BaseName(base record.Position) string { return fmt.Sprintf("%016x%s", uint64(base), baseExt) }
 
 // ParseBaseName returns the position in a base file's name. The second result is false if name is
 // not a base file name.

@@ -66,6 +66,7 @@ func storeVerifyCommand() *cobra.Command {
 			if err := w.Walk(); err != nil {
 				return f.exitError(err)
 			}
+			w.CheckRepairable()
 			text, notes := "", verifyNotes(&w)
 			if f.n == 0 {
 				text = fmt.Sprintf("no corruption found: %d segments, positions %d to %d, %d epochs\n", w.Segments, w.Start, w.End, len(w.Boundaries))
@@ -187,7 +188,7 @@ In a cluster of several nodes, the leader repairs a corrupt follower automatical
 				return f.exitError(err)
 			}
 			if f.n == 0 {
-				return fmt.Errorf("the log in %s is not corrupt; nothing was changed", cfg.Dir)
+				return fmt.Errorf("the log in %s is not corrupt; nothing was changed; the node repairs its other files when it starts", cfg.Dir)
 			}
 			result := map[string]any{"intact_up_to": apiLogEnd(c.Usable), "had_reached": apiLogEnd(c.End)}
 			if !cli.WantsJSON(cmd) {

@@ -1,0 +1,104 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"baton/store/index"
+	"baton/store/record"
+	"baton/store/snapshot"
+	"baton/store/vfs"
+	"baton/store/wal"
+)
+
+// LogStart is the content of START and of the base file that START names. A trimmed log is unusable
+// without these two files, so START.copy holds a second copy of both. LogStart is zero if the log
+// was never trimmed.
+type LogStart struct {
+	Trim index.Trim
+	Base index.Base
+	// Damage is set if START or the base file is corrupt, missing or stale. The other fields then
+	// come from START.copy.
+	Damage error
+
+	files snapshot.TrimFiles
+}
+
+// ReadLogStart reads the start of the log in the directory dir, such as DIR/log. It takes no lock
+// and changes nothing. It returns a [*wal.CorruptionError] or an I/O error if START.copy cannot
+// replace a damaged file. The result's Trim is still valid if only the base file is damaged.
+func ReadLogStart(fsys vfs.FS, dir string) (LogStart, error) {
+	// Read the copy first. A concurrent trim writes it last, so it is never newer than an intact START.
+	second, ok := readStartCopy(fsys, dir)
+	first, err := readStartFiles(fsys, dir)
+	if !ok || first.Trim.Base > second.Trim.Base || first.Trim.Base == second.Trim.Base && err == nil {
+		return first, err
+	}
+	second.Damage = cmp.Or[error](err, staleStartError(dir, second.Trim.Base))
+	return second, nil
+}
+
+func staleStartError(dir string, start record.Position) error {
+	return &wal.CorruptionError{File: filepath.Join(dir, wal.StartFile), Position: start,
+		Expected: "a START file for this position", Found: "an older file or none", Hint: wal.HintRepair}
+}
+
+func readStartFiles(fsys vfs.FS, dir string) (start LogStart, err error) {
+	path := filepath.Join(dir, wal.StartFile)
+	start.files.Start, err = vfs.ReadFile(fsys, path, startLimit)
+	if errors.Is(err, fs.ErrNotExist) {
+		return LogStart{}, nil
+	}
+	if err != nil {
+		return LogStart{}, fmt.Errorf("read %s: %w", path, err)
+	}
+	if start.Trim, err = index.DecodeTrim(start.files.Start); err != nil {
+		return LogStart{}, &wal.CorruptionError{File: path, Expected: "a valid START file", Found: err.Error(), Hint: wal.HintRepair, Err: err}
+	}
+	start.Base, start.files.Base, err = readBaseFile(fsys, dir, start.Trim.Base)
+	return start, err
+}
+
+// readStartCopy reads START.copy. ok is false if the file is missing or invalid.
+func readStartCopy(fsys vfs.FS, dir string) (start LogStart, ok bool) {
+	data, err := vfs.ReadFile(fsys, filepath.Join(dir, wal.StartCopyFile), startLimit+baseLimit)
+	if _, intact := record.CorrectChecksummed(data); err != nil || !intact {
+		return LogStart{}, false
+	}
+	if start.files, err = snapshot.DecodeTrimFiles(data[:len(data)-record.ChecksumSize]); err == nil {
+		start.Trim, err = index.DecodeTrim(start.files.Start)
+	}
+	if err == nil {
+		start.Base, err = index.DecodeBase(start.files.Base)
+	}
+	return start, err == nil
+}
+
+// repairStart reads the start of the log like ReadLogStart. It restores a damaged START or base
+// file from START.copy, or else updates START.copy. It only logs a write error, because one valid
+// copy is enough and the disk may be full. The caller holds s.trimming or is opening the store.
+func (s *Store) repairStart() (LogStart, error) {
+	start, err := ReadLogStart(s.cfg.FS, s.logPath())
+	if err != nil || start.Trim.Base == 0 {
+		return start, err
+	}
+	if start.Damage != nil {
+		s.cfg.Logger.Warn("restoring START and its base file from their copy", "dir", s.logPath())
+		err = start.files.Write(s.cfg.FS, s.logPath(), start.Trim.Base)
+	} else {
+		path, want := filepath.Join(s.logPath(), wal.StartCopyFile), record.AppendChecksum(start.files.Encode())
+		if has, _ := vfs.ReadFile(s.cfg.FS, path, startLimit+baseLimit); !bytes.Equal(has, want) {
+			err = vfs.WriteFile(s.cfg.FS, path, want)
+		}
+	}
+	if err != nil {
+		s.cfg.Logger.Warn("cannot save a second copy of START and its base file", "dir", s.logPath(), "error", err)
+	}
+	return start, nil
+}
+
+func (s *Store) logPath() string { return filepath.Join(s.cfg.Dir, logDir) }
