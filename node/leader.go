@@ -125,7 +125,7 @@ func (l *leadership) stop() {
 }
 
 // runServe serves clients once the epoch's first record is committed and applied. It starts a new
-// broker after each suspension.
+// broker after each suspension and after each rebuild of the index.
 func (l *leadership) runServe() {
 	select {
 	case <-l.leader.Ready():
@@ -136,10 +136,17 @@ func (l *leadership) runServe() {
 	for upTo := l.leader.Commit(); ; upTo = l.n.store.Log().Positions().Append {
 		// Proposals from before a suspension may still commit. Wait until they are applied, so that
 		// the new broker does not redeliver acknowledged messages.
-		if l.waitUntilResumed() != nil || l.n.applier.Wait(l.ctx, upTo) != nil {
+		ix := l.awaitIntactIndex()
+		if ix == nil || l.waitUntilResumed() != nil || l.n.applier.Wait(l.ctx, upTo) != nil {
 			return // the leader is stepping down, or runApplier reports the error
 		}
 		s, err := l.openService()
+		if ix.Corruption() != nil { // handleIndexCorruption may have run before the server existed
+			if err != nil {
+				continue
+			}
+			l.closeConnections()
+		}
 		if err == nil {
 			err = s.Serve()
 		}
@@ -282,7 +289,7 @@ func (l *leadership) currentService() (*broker.Broker, *connector.Server) {
 func (l *leadership) isServing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.server != nil && l.suspendReason.Load() == nil && l.abortReason.Load() == nil
+	return l.mu.server != nil && l.suspendReason.Load() == nil && l.abortReason.Load() == nil && l.n.store.Index().Corruption() == nil
 }
 
 // postToLoop runs a function in the role loop, unless the leader has stepped down by then.

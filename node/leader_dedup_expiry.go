@@ -26,9 +26,12 @@ func (l *leadership) expireDedupIDs() error {
 		if err := l.awaitApplied(); err != nil {
 			return err
 		}
-		step, err := l.n.store.Index().NextDedupStep(index.DedupWindow{
-			Count: uint64(cfg.DedupCount), Bytes: record.Position(cfg.DedupBytes), Since: time.Now().Add(-cfg.DedupWindow),
-		}, dedupExpiryBatch)
+		window := index.DedupWindow{Count: uint64(cfg.DedupCount), Bytes: record.Position(cfg.DedupBytes), Since: time.Now().Add(-cfg.DedupWindow)}
+		ix, step := l.n.store.Index(), index.DedupStep{}
+		err := ix.Read(func() (err error) {
+			step, err = ix.NextDedupStep(window, dedupExpiryBatch)
+			return err
+		})
 		if err != nil || step.Below == 0 {
 			return err
 		}

@@ -89,10 +89,14 @@ func inspectLogs(ctx context.Context, cfg store.Config, names []string, known []
 // describe summarizes the current and quarantined logs for Status.Storage.
 func (s *logInspector) describe() adminapi.Storage {
 	p, loss := s.store.Log().Positions(), s.store.Meta().Loss
+	indexCorruption := ""
+	if err := s.store.Index().Corruption(); err != nil {
+		indexCorruption = err.Error()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return adminapi.Storage{End: apiLogEnd(record.LogEnd{Epoch: p.Epoch, Position: p.Append}), LostEnd: apiLogEnd(loss.Possible),
-		Corruption: s.damage, Surveyed: s.current, Logs: s.logs}
+		Corruption: s.damage, IndexCorruption: indexCorruption, Surveyed: s.current, Logs: s.logs}
 }
 
 func apiLogEnd(e record.LogEnd) adminapi.LogEnd {

@@ -10,6 +10,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
 	"baton/repl"
+	"baton/store/index"
 	"baton/store/record"
 	"baton/store/wal"
 )
@@ -169,6 +170,9 @@ func (n *Node) handleScrubError(log *wal.Log, err error) {
 // repaired from a peer. After other errors the leader resigns if a follower is in sync. Otherwise
 // it keeps serving the queues that it can read.
 func (l *leadership) handleReadError(err error) {
+	if errors.Is(err, index.ErrCorrupt) {
+		return // the store has called handleIndexCorruption
+	}
 	l.postToLoop(func(r *role) {
 		if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {
 			r.n.logs.setDamage(err.Error())

@@ -204,7 +204,7 @@ func (n *Node) openComponents() error {
 func (n *Node) openStore(hasPeers bool) (err error) {
 	cfg := &n.cfg
 	n.store, err = store.Open(store.Config{Dir: cfg.DataDir, FS: n.disk, SegmentSize: cfg.SegmentSize, FlushInterval: n.flushInterval(),
-		Quarantine: hasPeers, DurableCommits: n.durableCommits(hasPeers), Logger: cfg.Logger})
+		Quarantine: hasPeers, DurableCommits: n.durableCommits(hasPeers), OnIndexCorruption: n.handleIndexCorruption, Logger: cfg.Logger})
 	if err != nil {
 		return err
 	}

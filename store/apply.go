@@ -81,6 +81,9 @@ func (s *Store) openIndexFiles() (*index.Index, error) {
 	if vfs.IsFull(err) && s.useReserve(s.reserves.index, 0) {
 		ix, err = index.Open(s.cfg.FS, s.indexPath())
 	}
+	if err == nil {
+		ix.OnCorruption = s.cfg.OnIndexCorruption
+	}
 	return ix, err
 }
 
@@ -127,8 +130,9 @@ func (s *Store) rebuildIndex(upTo record.Position, skipped ...index.Skipped) err
 // Apply applies the log to the index up to position `to`, which must be committed. It skips batches
 // that are already applied, and leaves unwritten batches for the next call. sink may be nil.
 //
-// Apply rebuilds a corrupt index and waits while the disk is full. It returns a [*HaltError] for a
-// batch that cannot be applied. Any other error is fatal for the node.
+// Apply rebuilds an index that it or a reader has found to be corrupt, even if there is nothing to
+// apply. It waits while the disk is full. It returns a [*HaltError] for a batch that cannot be
+// applied. Any other error is fatal for the node.
 func (s *Store) Apply(to record.Position, sink index.Sink) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
@@ -137,22 +141,22 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 		return ErrClosed
 	}
 	before, _ := ix.Applied()
-	err := s.applyToIndex(ix, to, sink)
+	err := ix.Corruption()
+	if err == nil {
+		err = s.applyToIndex(ix, to, sink)
+	}
+	if errors.Is(err, index.ErrCorrupt) {
+		ix.MarkCorrupt(err)
+		before, _ = ix.Applied() // do not notify the sink again of batches that it has received
+		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", err, "position", before)
+		if err = s.rebuildIndex(before, ix.Skips()...); err == nil {
+			err = s.applyToIndex(s.Index(), to, sink)
+		}
+	}
 	if vfs.IsFull(err) {
 		return s.retryApplyWhenSpaceFrees(before, to, sink, err)
 	}
-	if !errors.Is(err, index.ErrCorrupt) {
-		return err
-	}
-	// Do not notify the sink again of batches that it has already received.
-	if at, _ := ix.Applied(); at > before {
-		before = at
-	}
-	s.cfg.Logger.Warn("rebuilding the index from the log", "reason", err, "position", before)
-	if err := s.rebuildIndex(before); err != nil {
-		return err
-	}
-	return s.applyToIndex(s.Index(), to, sink)
+	return err
 }
 
 func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sink) error {

@@ -45,6 +45,9 @@ func (s *Store) retryApplyWhenSpaceFrees(before, to record.Position, sink index.
 			before = at
 		}
 		if err = s.Index().Reopen(); errors.Is(err, index.ErrCorrupt) {
+			s.Index().MarkCorrupt(err)
+		}
+		if s.Index().Corruption() != nil {
 			err = s.rebuildIndex(before)
 		}
 		if err == nil {

@@ -61,11 +61,19 @@ func trimLimit(ix *index.Index) (record.Position, error) {
 	if oldest, live := ix.OldestLive(); live {
 		free = min(free, oldest)
 	}
-	id, remembered, err := ix.OldestDedupID()
+	id, remembered, err := oldestDedupID(ix)
 	if remembered {
 		free = min(free, id)
 	}
 	return free, err
+}
+
+func oldestDedupID(ix *index.Index) (at record.Position, remembered bool, err error) {
+	err = ix.Read(func() error {
+		at, remembered, err = ix.OldestDedupID()
+		return err
+	})
+	return at, remembered, err
 }
 
 // TrimResult describes the effect of [Store.Trim]. From equals To if nothing was removed.
@@ -104,7 +112,7 @@ func (s *Store) Trim(ctx context.Context, limit record.Position) (TrimResult, er
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	if ix := s.Index(); ix != nil {
-		return t, ix.ForgetBelow(t.To)
+		return t, ix.Read(func() error { return ix.ForgetBelow(t.To) })
 	}
 	return t, ErrClosed
 }
@@ -137,7 +145,12 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 	if err := s.log.WaitFlushed(ctx, applied); err != nil {
 		return t, err
 	}
-	start, known, err := ix.TrimAt(bases[n])
+	var start index.Trim
+	var known bool
+	err = ix.Read(func() error {
+		start, known, err = ix.TrimAt(bases[n])
+		return err
+	})
 	if err != nil || !known {
 		return t, err
 	}
@@ -188,7 +201,7 @@ func (s *Store) OldestLiveSegment() (Segment, bool, error) {
 	if !live {
 		return Segment{}, false, nil
 	}
-	id, remembered, err := ix.OldestDedupID()
+	id, remembered, err := oldestDedupID(ix)
 	if err != nil {
 		return Segment{}, false, err
 	}
@@ -232,7 +245,7 @@ func (s *Store) ScanLive(from, to record.Position, yield func(l index.Live, e re
 				if r.Position >= to {
 					return nil
 				}
-				if err := yieldIfLive(finder, r, from, yield); err != nil {
+				if err := yieldIfLive(ix, finder, r, from, yield); err != nil {
 					return err
 				}
 			}
@@ -242,11 +255,17 @@ func (s *Store) ScanLive(from, to record.Position, yield func(l index.Live, e re
 	return nil
 }
 
-func yieldIfLive(f *index.LiveFinder, r record.Record, from record.Position, yield func(index.Live, record.Enqueue) error) error {
-	if r.Position < from {
-		return f.Skip(r)
-	}
-	l, e, live, err := f.Find(r)
+func yieldIfLive(ix *index.Index, f *index.LiveFinder, r record.Record, from record.Position, yield func(index.Live, record.Enqueue) error) error {
+	var l index.Live
+	var e record.Enqueue
+	var live bool
+	err := ix.Read(func() (err error) {
+		if r.Position < from {
+			return f.Skip(r)
+		}
+		l, e, live, err = f.Find(r)
+		return err
+	})
 	if err != nil || !live {
 		return err
 	}

@@ -120,7 +120,7 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 		return err
 	}
 	log := s.log
-	ix, err := index.Open(s.cfg.FS, s.indexPath())
+	ix, err := s.openIndexFiles()
 	if err == nil {
 		err = s.seedIndex(ix)
 	}

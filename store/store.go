@@ -69,6 +69,9 @@ type Config struct {
 	DurableCommits bool
 	Logger         *slog.Logger // a nil Logger disables logging
 	Now            func() time.Time
+	// OnIndexCorruption, if not nil, is called when the open index turns out to be corrupt. The next
+	// [Store.Apply] rebuilds the index. The function may run in any goroutine and must not block.
+	OnIndexCorruption func(error)
 
 	repairing bool // makes Open quarantine a log with an invalid tail instead of truncating it
 }

@@ -313,11 +313,7 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 	}
 	kv.Put(trimKey, t.Encode())
 	kv.Put(stateKey, s.encode())
-	err := ix.mu.db.Write(&kv, nil)
-	if err == nil {
-		err = ix.storage.flushJournal()
-	}
-	if err != nil {
+	if err := ix.writeBatch(&kv, false); err != nil {
 		return fmt.Errorf("initialize index at position %d: %w", b.Position, classifyError(err))
 	}
 	ix.trim = &t

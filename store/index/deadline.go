@@ -67,7 +67,15 @@ func (c *changeSet) dropDeadline(queue uint64, e Entry) {
 //
 // The cost includes one key per message of another queue in the range, and one per removed message
 // that LevelDB has not compacted yet. Keys after t are not read.
-func (ix *Index) DueBefore(t int64, after Due, limit int, match func(queue string) bool) ([]Due, error) {
+func (ix *Index) DueBefore(t int64, after Due, limit int, match func(queue string) bool) (list []Due, err error) {
+	err = ix.Read(func() error {
+		list, err = ix.scanDeadlines(t, after, limit, match)
+		return err
+	})
+	return list, err
+}
+
+func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue string) bool) ([]Due, error) {
 	if t < after.Deadline {
 		return nil, nil
 	}

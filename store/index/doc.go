@@ -36,6 +36,8 @@
 //	                                send counters: IDs and bytes
 //	'm' "epoch"                     epoch and body of the last epoch-start record
 //	'm' "trim"                      the Trim that the index was initialized with
+//	'm' "write"                     empty; marks the first write
+//	'm' "write" random ID (8)       empty; marks the last write
 //
 // A block starts with two little-endian 64-bit bitmaps. Bit i of the first is set if sequence
 // number*64+i is in the queue. Bit i of the second is set if that message has a deadline,

@@ -94,6 +94,14 @@ type epochStart struct {
 // Index is an open index. Calls of Apply, InitFromBase, StartSegment, ForgetBelow and Close must be
 // serialized. All other methods are safe for concurrent use.
 type Index struct {
+	// OnCorruption, if not nil, is called once, by the goroutine that marks the index as corrupt. It
+	// must not block. Set it before the first use of the index.
+	OnCorruption func(error)
+
+	reading    sync.RWMutex          // held by Read, and exclusively to close the database; acquire before mu
+	corruption atomic.Pointer[error] // nil unless the index is marked as corrupt
+	lastWrite  []byte                // marker of the last database write; owned by Apply
+
 	storage  *fileStorage
 	blocks   *blockCache   // only Apply uses the block cache
 	lists    scratchLists  // slices that Apply reuses between change sets
@@ -145,7 +153,10 @@ func Open(fsys vfs.FS, dir string) (*Index, error) {
 	if err := vfs.MkdirAll(fsys, dir); err != nil {
 		return nil, fmt.Errorf("create index directory: %w", err)
 	}
-	storage := &fileStorage{fs: fsys, dir: dir}
+	return openStorage(&fileStorage{fs: fsys, dir: dir})
+}
+
+func openStorage(storage *fileStorage) (*Index, error) {
 	db, err := openDB(storage)
 	if err != nil {
 		return nil, fmt.Errorf("open index: %w", err)
@@ -153,7 +164,10 @@ func Open(fsys vfs.FS, dir string) (*Index, error) {
 	ix := &Index{storage: storage, blocks: newBlockCache()}
 	ix.mu.db = db
 	ix.markWritten()
-	err = ix.loadState()
+	err = ix.loadWriteMarkers()
+	if err == nil {
+		err = ix.loadState()
+	}
 	if err == nil {
 		err = ix.loadFilter()
 	}
@@ -166,7 +180,8 @@ func Open(fsys vfs.FS, dir string) (*Index, error) {
 
 func openDB(storage *fileStorage) (*leveldb.DB, error) {
 	db, err := leveldb.Open(storage, &opt.Options{
-		Strict:                 opt.StrictAll,
+		Strict:                 opt.StrictAll, // verifies every checksum, and skips no invalid data
+		ReadOnly:               storage.readOnly,
 		WriteBuffer:            8 << 20,
 		BlockCacheCapacity:     4 << 20, // small, because the page cache and blockCache also hold the data
 		OpenFilesCacheCapacity: 128,
@@ -184,6 +199,8 @@ func openDB(storage *fileStorage) (*leveldb.DB, error) {
 // Unwritten changes are still in memory, so the content of the index is unchanged. It returns
 // [ErrCorrupt] as Open does. After any error, reads fail until a later Reopen succeeds.
 func (ix *Index) Reopen() error {
+	ix.reading.Lock()
+	defer ix.reading.Unlock()
 	ix.mu.Lock() // block readers instead of letting them fail
 	defer ix.mu.Unlock()
 	ix.mu.db.Close() // ignore the error, because the database has already failed
@@ -192,7 +209,7 @@ func (ix *Index) Reopen() error {
 		return fmt.Errorf("reopen index: %w", err)
 	}
 	ix.mu.db = db
-	if err := ix.checkWritten(); err != nil {
+	if err := cmp.Or(ix.loadWriteMarkers(), ix.checkWritten()); err != nil {
 		return fmt.Errorf("reopen index: %w", err)
 	}
 	ix.failed = nil
@@ -328,7 +345,12 @@ func (ix *Index) loadQueues() error {
 }
 
 // Close writes the unwritten changes and closes the database. It does not sync.
-func (ix *Index) Close() error { return errors.Join(ix.writeChanges(), ix.mu.db.Close()) }
+func (ix *Index) Close() error {
+	err := ix.writeChanges()
+	ix.reading.Lock()
+	defer ix.reading.Unlock()
+	return errors.Join(err, ix.mu.db.Close())
+}
 
 // Applied returns the applied position and the running hash of the log at that position.
 func (ix *Index) Applied() (record.Position, uint64) {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/syndtr/goleveldb/leveldb/storage"
 
@@ -17,6 +18,7 @@ import (
 
 const (
 	currentFile = "CURRENT"
+	allFiles    = storage.TypeAll
 	// writeBuffer is the maximum number of bytes buffered while a table is written.
 	writeBuffer = 1 << 20
 )
@@ -26,6 +28,9 @@ const (
 type fileStorage struct {
 	fs  vfs.FS
 	dir string
+
+	readOnly       bool // goleveldb opens the database without writing
+	hiddenJournals int  // number of newest journals that List omits; see VerifyDir
 
 	mu      sync.Mutex
 	journal *fileWriter // current journal; synced when the next one is created
@@ -65,8 +70,11 @@ func (s *fileStorage) SetMeta(fd storage.FileDesc) error {
 
 func (s *fileStorage) GetMeta() (storage.FileDesc, error) {
 	b, err := vfs.ReadFile(s.fs, filepath.Join(s.dir, currentFile), 1<<10)
+	if errors.Is(err, fs.ErrNotExist) {
+		return storage.FileDesc{}, err // goleveldb creates a database, unless it finds other files
+	}
 	if err != nil {
-		return storage.FileDesc{}, err
+		return storage.FileDesc{}, readError(storage.FileDesc{}, err)
 	}
 	name, ok := strings.CutSuffix(string(b), "\n")
 	fd, known := parseFileName(name)
@@ -90,23 +98,32 @@ func (s *fileStorage) List(t storage.FileType) ([]storage.FileDesc, error) {
 			fds = append(fds, fd)
 		}
 	}
+	if t == storage.TypeJournal {
+		fds = fds[:max(0, len(fds)-s.hiddenJournals)]
+	}
 	return fds, nil
+}
+
+// readError reports a file that cannot be read as corrupt, so that a rebuild replaces it. A rebuild
+// does not help if the process lacks file descriptors.
+func readError(fd storage.FileDesc, err error) error {
+	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+		return err
+	}
+	return &storage.ErrCorrupted{Fd: fd, Err: err}
 }
 
 func (s *fileStorage) Open(fd storage.FileDesc) (storage.Reader, error) {
 	f, err := s.fs.Open(s.path(fd))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &storage.ErrCorrupted{Fd: fd, Err: err}
-	}
 	if err != nil {
-		return nil, err
+		return nil, readError(fd, err)
 	}
 	size, err := f.Size()
 	if err != nil {
 		f.Close()
-		return nil, err
+		return nil, readError(fd, err)
 	}
-	return &fileReader{SectionReader: io.NewSectionReader(f, 0, size), f: f}, nil
+	return &fileReader{SectionReader: io.NewSectionReader(f, 0, size), f: f, fd: fd}, nil
 }
 
 // Create creates a file. It syncs the previous journal before creating a new one, so that a power
@@ -156,7 +173,27 @@ func (s *fileStorage) Rename(from, to storage.FileDesc) error {
 
 type fileReader struct {
 	*io.SectionReader
-	f vfs.File
+	f  vfs.File
+	fd storage.FileDesc
+}
+
+// Read reads a journal or a manifest.
+func (r *fileReader) Read(p []byte) (int, error) {
+	n, err := r.SectionReader.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = readError(r.fd, err)
+	}
+	return n, err
+}
+
+// ReadAt reads a part of a table. A short read is an error, because goleveldb would ignore io.EOF
+// and use the earlier content of its buffer.
+func (r *fileReader) ReadAt(p []byte, off int64) (int, error) {
+	n, err := r.SectionReader.ReadAt(p, off)
+	if n < len(p) {
+		return n, readError(r.fd, err)
+	}
+	return n, nil
 }
 
 func (r *fileReader) Close() error { return r.f.Close() }

@@ -44,7 +44,15 @@ func (ix *Index) snapshotQueue(queue string, from record.Sequence, limit int) (Q
 
 // Scan returns up to limit messages of a queue in ascending order, starting at sequence number
 // `from`. It returns fewer only at the end of the queue. A queue that does not exist has no messages.
-func (ix *Index) Scan(queue string, from record.Sequence, limit int) ([]Entry, error) {
+func (ix *Index) Scan(queue string, from record.Sequence, limit int) (list []Entry, err error) {
+	err = ix.Read(func() error {
+		list, err = ix.scanQueue(queue, from, limit)
+		return err
+	})
+	return list, err
+}
+
+func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Entry, error) {
 	q, runs, snap, err := ix.snapshotQueue(queue, from, limit)
 	if snap == nil {
 		return nil, err

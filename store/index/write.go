@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/syndtr/goleveldb/leveldb"
-	"github.com/syndtr/goleveldb/leveldb/opt"
 
 	"baton/store/record"
 )
@@ -66,11 +65,7 @@ func (ix *Index) writeChanges() error {
 	ix.putSpans(kv)
 	kv.Put(stateKey, ix.mu.state.encode())
 	sync := ix.mu.applied-ix.synced >= syncLogBytes
-	err := ix.mu.db.Write(kv, &opt.WriteOptions{Sync: sync})
-	if err == nil {
-		err = ix.storage.flushJournal()
-	}
-	if err != nil {
+	if err := ix.writeBatch(kv, sync); err != nil {
 		ix.failed = fmt.Errorf("write index: %w", classifyError(err))
 		return ix.failed
 	}

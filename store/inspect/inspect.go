@@ -71,6 +71,9 @@ type Walker struct {
 	// SkippedBatches lists the undecodable batches that a later Skip record makes the cluster
 	// ignore. CheckBodies sets it.
 	SkippedBatches []record.Header
+	// IndexUnchecked means that a running node changed the index during every attempt to verify it.
+	// CheckRepairable sets it.
+	IndexUnchecked bool
 
 	meta   store.Meta                      // content of the META file
 	marked record.LogEnd                   // flush position from the mark file, read before the segments

@@ -2,15 +2,22 @@ package inspect
 
 import (
 	"fmt"
+	"path/filepath"
+	"slices"
 
 	"baton/store"
+	"baton/store/index"
 	"baton/store/vfs"
 )
 
-const hintAutomatic = "no message is lost; start or restart the node, which repairs the file, and check the disk"
+const (
+	hintAutomatic = "no message is lost; start or restart the node, which repairs the file, and check the disk"
+	hintIndex     = "no message is lost; start or restart the node, which rebuilds the index from the log, and check the disk"
+)
 
 // CheckRepairable reports the damage that a node repairs without help, and that Walk therefore
-// ignores: flipped bits in small files, and a damaged START or base file that has an intact copy.
+// ignores: flipped bits in small files, a damaged START or base file that has an intact copy, and a
+// corrupt index.
 func (w *Walker) CheckRepairable() {
 	for _, bit := range store.FindFlippedBits(vfs.ReadOnlyOS{}, w.Dir) {
 		w.reportFinding(Finding{bit.File, 0, "a valid checksum", fmt.Sprintf("a flipped bit in byte %d", bit.Offset), hintAutomatic})
@@ -21,4 +28,26 @@ func (w *Walker) CheckRepairable() {
 			w.reportFinding(*startFinding(w.Dir, start.Damage, hintAutomatic))
 		}
 	}
+	w.checkIndex()
+}
+
+// indexAttempts is how often checkIndex reads an index that a running node keeps changing.
+const indexAttempts = 3
+
+// checkIndex reports a corrupt index. An error counts only if the files of the index did not change
+// during the check.
+func (w *Walker) checkIndex() {
+	fsys, dir := vfs.ReadOnlyOS{}, filepath.Join(w.Dir, "index")
+	for range indexAttempts {
+		before, _ := fsys.List(dir)
+		err := index.VerifyDir(fsys, dir)
+		if err == nil {
+			return
+		}
+		if after, _ := fsys.List(dir); slices.Equal(before, after) {
+			w.reportFinding(Finding{dir, 0, "a valid index", err.Error(), hintIndex})
+			return
+		}
+	}
+	w.IndexUnchecked = true
 }

@@ -22,7 +22,7 @@ func StoreCommands() []*cobra.Command {
 }
 
 const inspectHelp = `The command is read-only and takes no lock, so the node can be running. The exit
-code is 1 if the log is corrupt, and 64 if the directory cannot be read.`
+code is 1 if it finds corruption, and 64 if the directory cannot be read.`
 
 // findings prints and counts the problems found in a data directory.
 type findings struct {
@@ -54,7 +54,7 @@ func storeVerifyCommand() *cobra.Command {
 	return cli.AddOutputFlag(&cobra.Command{
 		Use:     "verify DIR",
 		Short:   "Check a data directory for corruption",
-		Long:    "Check the metadata and every segment, batch and record of a data directory.\nEvery reference must have its shared message body.\n\n" + inspectHelp,
+		Long:    "Check the metadata, the index and every segment, batch and record of a data\ndirectory. Every reference must have its shared message body. Each finding says\nwhat to do.\n\n" + inspectHelp,
 		Example: "  baton store verify /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f, list := &findings{out: cmd.OutOrStdout()}, []inspect.Finding{}
@@ -92,6 +92,9 @@ func verifyNotes(w *inspect.Walker) []string {
 	quarantined, _ := store.QuarantinedLogs(store.Config{Dir: w.Dir}) // Walk reports an unreadable directory
 	for _, name := range quarantined {
 		notes = append(notes, filepath.Join(w.Dir, name)+" is a quarantined log")
+	}
+	if w.IndexUnchecked {
+		notes = append(notes, "the index was not checked, because the running node kept changing it; the node checks it in the background")
 	}
 	if w.TornBytes > 0 {
 		notes = append(notes, fmt.Sprintf("%d bytes of an incomplete write follow position %d; the node removes them when it starts", w.TornBytes, w.End))

@@ -16,6 +16,9 @@ type Storage struct {
 	LostEnd LogEnd `json:"lost_end,omitzero"`
 	// Corruption describes the corruption found in the current log, if any.
 	Corruption string `json:"corruption,omitempty"`
+	// IndexCorruption describes the corruption found in the index, until the node has rebuilt the
+	// index. A leader serves no clients during that time.
+	IndexCorruption string `json:"index_corruption,omitempty"`
 	// Logs are the quarantined logs, and the current log if it is corrupt.
 	Logs []LogCopy `json:"logs,omitempty"`
 	// Surveyed is true once the node has finished inspecting the entries of Logs.

@@ -54,7 +54,7 @@ func (f *finder) checkAvailability() {
 	switch l := f.leader; {
 	case l == nil && f.followsLeader:
 		f.unavailable = Undetermined
-	case l != nil && l.Halt != nil: // checkNode reports the halt
+	case l != nil && (l.Halt != nil || l.Storage.IndexCorruption != ""): // checkNode reports the cause
 		f.unavailable = Leaderless
 	case l == nil, l.State == adminapi.StatePromoting:
 		f.addNoLeader()

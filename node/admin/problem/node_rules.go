@@ -134,6 +134,14 @@ func (f *finder) checkCorruption(s *adminapi.Status) {
 		}
 		f.addNode(p, s.Node, "corrupt log", ": "+why)
 	}
+	if why := s.Storage.IndexCorruption; why != "" {
+		p := Problem{Kind: CorruptIndex, Degrades: true, Action: "Wait for the rebuild, which loses no message. Check the disk.",
+			reason: s.Node + " is rebuilding its corrupt index"}
+		if s == f.leader {
+			p.Severity, p.reason = Critical, "leader "+s.Node+" serves no clients while it rebuilds its corrupt index"
+		}
+		f.addNode(p, s.Node, "rebuilding the index", ": "+why)
+	}
 }
 
 func (f *finder) checkQuarantine(s *adminapi.Status) {

@@ -34,6 +34,7 @@ const (
 	DiskSlow          Kind = "disk-slow"
 	ApplyLagging      Kind = "apply-lagging"
 	CorruptLog        Kind = "corrupt-log"
+	CorruptIndex      Kind = "corrupt-index"
 	RedundancyLost    Kind = "redundancy-lost"
 	FollowerLagging   Kind = "follower-lagging"
 	DiskFilling       Kind = "disk-filling"
@@ -56,7 +57,7 @@ const (
 
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
-var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, ApplyLagging, CorruptLog, RedundancyLost, FollowerLagging,
+var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, CorruptLog, RedundancyLost, FollowerLagging,
 	DiskFilling, QueueFull, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, TopicBlocked, TopicDropping, OldTransaction,
 	QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration}
 
@@ -156,7 +157,7 @@ const (
 	Degraded     Condition = "degraded"  // a problem degrades the cluster
 	Promoting    Condition = "promoting" // a new leader is waiting for its quorum
 	Inquorate    Condition = "no quorum" // too few nodes are reachable, in sync or able to vote
-	Leaderless   Condition = "no leader" // no node leads, or the leader is halted
+	Leaderless   Condition = "no leader" // no node leads, or the leader is halted or rebuilds its index
 	Undetermined Condition = "unknown"   // the addresses of the nodes are unknown
 )
 

@@ -1,4 +1,4 @@
-// Package scrubber reads the log slowly in the background to detect corruption.
+// Package scrubber reads the log and the index slowly in the background to detect corruption.
 //
 // Corruption shows only when a record is read. Without a scrubber, a damaged old record could go
 // unnoticed until no intact replica is left.
@@ -12,13 +12,14 @@ import (
 
 	"baton/node/sleep"
 	"baton/store"
+	"baton/store/index"
 	"baton/store/record"
 	"baton/store/wal"
 )
 
 const scrubChunk = 256 << 10
 
-// Scrubber verifies the log of a store repeatedly. All fields are required.
+// Scrubber verifies the log and the index of a store repeatedly. All fields are required.
 type Scrubber struct {
 	Store    *store.Store
 	Rate     int64         // read rate in bytes per second
@@ -33,7 +34,7 @@ func (s Scrubber) Run(ctx context.Context) {
 	for {
 		began := time.Now()
 		log := s.Store.Log()
-		err := s.verifyLog(ctx, log)
+		err := s.verifyStore(ctx, log)
 		if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {
 			s.OnCorruption(log, err)
 		} else if err != nil && ctx.Err() == nil {
@@ -45,9 +46,14 @@ func (s Scrubber) Run(ctx context.Context) {
 	}
 }
 
-// verifyLog reads the flushed part of log once, at s.Rate. The log verifies checksums on each read.
-func (s Scrubber) verifyLog(ctx context.Context, log *wal.Log) error {
+// verifyStore reads the index and the flushed part of log once, at s.Rate. Both verify checksums on
+// each read.
+func (s Scrubber) verifyStore(ctx context.Context, log *wal.Log) error {
 	if err := s.Store.VerifyFiles(); err != nil {
+		return err
+	}
+	err := s.Store.Index().Verify(func(bytes int) bool { return sleep.For(ctx, s.readTime(bytes)) })
+	if err != nil && !errors.Is(err, index.ErrCorrupt) { // the store reports and rebuilds a corrupt index
 		return err
 	}
 	at, end := log.Positions().Start, log.Positions().Flush
@@ -66,9 +72,14 @@ func (s Scrubber) verifyLog(ctx context.Context, log *wal.Log) error {
 			return err
 		}
 		at += record.Position(len(b))
-		if !sleep.For(ctx, time.Duration(float64(len(b))/float64(s.Rate)*float64(time.Second))-time.Since(began)) {
+		if !sleep.For(ctx, s.readTime(len(b))-time.Since(began)) {
 			return ctx.Err()
 		}
 	}
 	return nil
+}
+
+// readTime returns the time that reading the given number of bytes takes at s.Rate.
+func (s Scrubber) readTime(bytes int) time.Duration {
+	return time.Duration(float64(bytes) / float64(s.Rate) * float64(time.Second))
 }
