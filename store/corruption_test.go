@@ -419,8 +419,8 @@ func TestVerifyFilesOfAnOpenStore(t *testing.T) {
 		flipBits(path, 3)
 		require.ErrorAs(t, s.VerifyFiles(), new(*wal.CorruptionError), "corrupt %s", path)
 		flipBits(path, 3)
-		require.NoError(t, disk.Rename(path, dir+"/moved"))
+		require.NoError(t, disk.Rename(path, path+".moved"))
 		require.ErrorAs(t, s.VerifyFiles(), new(*wal.CorruptionError), "missing %s", path)
-		require.NoError(t, disk.Rename(dir+"/moved", path))
+		require.NoError(t, disk.Rename(path+".moved", path))
 	}
 }

@@ -55,8 +55,7 @@ func TestIndexReadErrorStartsRebuild(t *testing.T) {
 			stop := orders.Produce(32)
 			orders.AwaitReceipts(4000) // enough for several blocks of a table
 			stop()
-			c.Converged()
-			c.StopAll()
+			stopConverged(c)
 			c.StartNodes(c.IDs()...) // turns the journal into a table
 			leader := c.Healthy()
 			epoch := c.Status(leader).Epoch
