@@ -64,7 +64,7 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.Var(bytesize.Flag(&cfg.SegmentSize, node.DefaultSegmentSize), "segment-size", "size of one write-ahead log segment")
 		f.Var(bytesize.Flag(&cfg.RetainBytes, node.DefaultRetainBytes), "retain-bytes", "maximum size of old log segments that the leader retains for lagging followers")
 		f.Var(bytesize.Flag(&cfg.CompactBytes, 0), "compact-bytes", "log size above which the log is compacted; 0 means 8 segments")
-		f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate", "bytes per second at which the log is scanned for corruption")
+		f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate", "bytes per second at which the store is scanned for corruption")
 		f.DurationVar(&cfg.ScrubInterval, "scrub-pause", time.Minute, "minimum time between the starts of two scans for corruption")
 	})
 	cli.FlagSection(c, "Resource limit flags", func() { s.limits = addLimitFlags(f, &cfg.Limits) })
