@@ -307,6 +307,24 @@ func TestUnusableMetaIsRebuiltWithNewIncarnation(t *testing.T) {
 	}
 }
 
+// A node with a stale META has lost its later seals, so it must not vote as the same incarnation.
+func TestMetaOlderThanTheLogCountsAsLost(t *testing.T) {
+	disk := vfstest.NewMem()
+	s := openStore(t, memberConfig(disk))
+	require.NoError(t, errors.Join(s.SetIdentity("c1", "n1"), s.Seal(1)))
+	stale, err := vfs.ReadFile(disk, "/data/META", 1000)
+	require.NoError(t, err)
+	require.NoError(t, s.Seal(3))
+	end, before := appendText(t, s, 30), s.Meta()
+	require.NoError(t, errors.Join(s.Close(), vfs.WriteFile(disk, "/data/META", stale)))
+
+	s = openStore(t, memberConfig(disk))
+	require.NotEqual(t, before.Incarnation, s.Meta().Incarnation)
+	require.Equal(t, before.Sealed, s.Meta().Sealed)
+	require.Equal(t, before.ClusterID, s.Meta().ClusterID)
+	require.Equal(t, end, s.Log().Positions().Append)
+}
+
 func TestSalvageKeepsTheIntactPrefix(t *testing.T) {
 	disk, at := killedStore(t, 200, 1000)
 	for _, p := range []record.Position{at[20] + 9, at[90] + 500, at[150] + 100, at[150] + 200} { // only the last two share a batch
