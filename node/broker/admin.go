@@ -87,9 +87,9 @@ func checkQueue(name string) error {
 	return nil
 }
 
-// DeleteQueue deletes an empty, unused, undeclared queue and waits for the commit. The queue
-// survives if a message arrives before the deletion is applied. Errors: ErrNoQueue, ErrInUse,
-// ErrClosed, and errors from the Proposer and ctx.
+// DeleteQueue deletes an empty, unused, undeclared queue and its consumer group, and waits for the
+// commit. The queue survives if a message arrives before the deletion is applied. Errors:
+// ErrNoQueue, ErrInUse, ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	if err := a.checkUndeclared(name); err != nil {
 		return err
@@ -114,7 +114,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 			return fmt.Errorf("%w: the queue has %d consumers", ErrInUse, consumers)
 		}
 		d.mu.Lock()
-		d.leavesGroup = true
+		d.deleting = true
 		d.mu.Unlock()
 	}
 	scheduled := "" // ID of a scheduled message that would recreate the queue
@@ -129,7 +129,27 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	if scheduled != "" {
 		return fmt.Errorf("%w: the queue has a scheduled message; remove it first with: baton schedule delete %s", ErrInUse, scheduled)
 	}
-	return a.b.proposeAndWait(ctx, p).Err()
+	if err := a.b.proposeAndWait(ctx, p).Err(); err != nil {
+		return err
+	}
+	return a.removeGroupOf(ctx, name)
+}
+
+// removeGroupOf ends the subscription of a deleted queue to a virtual topic. It does nothing if a message
+// or a consumer has arrived in the meantime.
+func (a *Admin) removeGroupOf(ctx context.Context, name string) error {
+	a.b.cfg.CatchUp()
+	if levels, _ := a.store.indexLevels(name); len(levels) > 0 {
+		return nil
+	}
+	p, err := a.b.durables.beginRemoval(durableID{name: name})
+	if err != nil {
+		return nil // the queue belongs to no group, or the group is in use
+	}
+	if err := a.b.proposeAndWait(ctx, p).Err(); err != nil {
+		return fmt.Errorf("the queue was deleted, but its consumer group may remain; remove it with \"baton subscription delete - %s\": %w", name, err)
+	}
+	return nil
 }
 
 // Publish sends a message to a queue and returns its ID after the commit. Unlike [Session.Send], it

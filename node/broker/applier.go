@@ -86,29 +86,14 @@ func (b *Broker) QueueDeleted(level string) {
 		d.idle = append(d.idle, func() {
 			if _, recreated := b.cfg.Index().Queue(level); !recreated {
 				d.queue.DropLevel(priority)
-				b.startGoroutine(func() { b.dropDeletedQueue(d) })
+				b.startGoroutine(func() { b.queues.dropIfUnused(d) })
 			}
 		})
 	} else {
 		d.queue.DropLevel(priority)
 	}
 	d.mu.Unlock()
-	b.dropDeletedQueue(d)
-}
-
-// dropDeletedQueue removes a deleted queue from the table if it is unused. After an operator's
-// deletion, it also ends the queue's subscription to a virtual topic.
-func (b *Broker) dropDeletedQueue(d *dispatcher) {
-	d.mu.Lock()
-	unused, leavesGroup := d.isUnused(), d.leavesGroup
-	d.mu.Unlock()
-	if !unused {
-		return
-	}
-	b.queues.dropQueue(d)
-	if leavesGroup && b.durables.findByID(durableID{name: d.name}) != nil {
-		b.durables.schedulePurge(d.name)
-	}
+	b.queues.dropIfUnused(d)
 }
 
 // Subscribed reports a committed durable subscription and the log position of its record. It

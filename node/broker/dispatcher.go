@@ -29,21 +29,21 @@ type dispatcher struct {
 	// advisories is nil unless the queue belongs to a subscription to advisory topics.
 	advisories *advisoryFeed
 
-	mu          sync.Mutex // guards the fields below
-	queue       *queue.Queue
-	dropped     bool // the queue was removed from the queue table or discarded
-	broken      bool // delivery stopped after a read error or a discard
-	abandoned   bool // the queue's durable subscription was removed
-	leavesGroup bool // an operator is deleting the queue, which also ends its virtual topic subscription
-	running     bool // runDispatch is running
-	listed      bool // the queue is in the maintenance worklist
-	producers   int  // open JMS producers
-	timer       *time.Timer
-	due         time.Time // time at which the timer fires
-	idle        []func()  // callbacks to run under mu when the queue becomes idle
-	counters    deadCounters
-	waiters     []queuedWaiter // senders blocked by this subscriber's full backlog, oldest first
-	warned      time.Time      // time of the last warning about blocked senders
+	mu        sync.Mutex // guards the fields below
+	queue     *queue.Queue
+	dropped   bool // the queue was removed from the queue table or discarded
+	broken    bool // delivery stopped after a read error or a discard
+	abandoned bool // the queue's durable subscription was removed
+	deleting  bool // an operator is deleting the queue
+	running   bool // runDispatch is running
+	listed    bool // the queue is in the maintenance worklist
+	producers int  // open JMS producers
+	timer     *time.Timer
+	due       time.Time // time at which the timer fires
+	idle      []func()  // callbacks to run under mu when the queue becomes idle
+	counters  deadCounters
+	waiters   []queuedWaiter // senders blocked by this subscriber's full backlog, oldest first
+	warned    time.Time      // time of the last warning about blocked senders
 }
 
 // newDispatcher returns a dispatcher without adding it to the queue table. memory is nil for a
@@ -384,7 +384,7 @@ func (d *dispatcher) onAcked(priority uint8, seqs []record.Sequence) {
 // producers, and no consumers other than wildcard consumers. A declared queue is never unused. The
 // caller holds d.mu.
 func (d *dispatcher) isUnused() bool {
-	if d.producers > 0 && !d.leavesGroup { // a producer does not prevent an operator's deletion
+	if d.producers > 0 && !d.deleting { // a producer does not prevent an operator's deletion
 		return false
 	}
 	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() || d.b.queues.declared[d.name] {

@@ -361,14 +361,9 @@ func (ds *durables) runPurges() {
 	})
 }
 
-// deleteQueue empties and deletes all priority levels of a removed subscription's queue. For a
-// deleted virtual topic queue, it removes the subscription instead, unless a consumer has joined.
-// It returns false if the leadership has ended.
+// deleteQueue empties and deletes all priority levels of a removed subscription's queue. It returns
+// false if the leadership has ended.
 func (ds *durables) deleteQueue(queue string) bool {
-	if !destination.Internal(queue) {
-		p, err := ds.beginRemoval(durableID{name: queue})
-		return err != nil || ds.b.proposeMaintenance(p).End != Deposed
-	}
 	if d := ds.b.queues.find(queue); d != nil { // a message that is still in flight must trigger another purge
 		d.mu.Lock()
 		d.abandoned = true

@@ -36,7 +36,7 @@ func (d *dispatcher) addRemovalIfIdle(p *proposal) {
 	}
 	idle := d.idleTimer.hasExpired() && !d.running && d.flow.pending.Load() == 0
 	if idle {
-		d.leavesGroup = false
+		d.deleting = false
 	}
 	if idle && len(levels) == 0 { // QueueDeleted keeps a level that is still in use
 		for _, l := range d.queue.Levels() {

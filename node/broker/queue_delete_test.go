@@ -91,3 +91,18 @@ func TestQueueRecreatedDuringDispatchIsKept(t *testing.T) {
 		require.Equal(t, []string{"new"}, c.drain(t))
 	})
 }
+
+// If the deletion reported success before the group is removed, a failover could keep the group, and the
+// next message would recreate its queue.
+func TestQueueDeletionWaitsForRemovalOfGroup(t *testing.T) {
+	runGroupTest(t, func(t *testing.T, log *brokertest.Log, b *broker.Broker) {
+		log.Hold()
+		result := make(chan error, 1)
+		go func() { result <- b.Admin().DeleteQueue(t.Context(), groupQueue) }()
+		synctest.Wait()
+		require.True(t, log.Commit(1))
+		synctest.Wait()
+		require.True(t, log.Fail(1, broker.ErrClosed))
+		require.ErrorIs(t, <-result, broker.ErrClosed)
+	})
+}
