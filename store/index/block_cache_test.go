@@ -127,3 +127,19 @@ func TestEnqueueAfterTailBlockEviction(t *testing.T) {
 	require.Len(t, positions(t, ix, "quiet"), 2)
 	require.Equal(t, first, positions(t, ix, "quiet")[1])
 }
+
+// Expiry looks up every copy of a message. A database iterator would cost more than the rest of its work.
+func TestScanOfUnwrittenBlockSkipsDatabase(t *testing.T) {
+	var l logBuilder
+	ix := open(t, vfstest.NewMem())
+	require.NoError(t, ix.Apply(l.add(1, func(b *record.Batch) { put(b, "q", make([]string, 200)...) }), nil))
+	require.NoError(t, ix.Write())
+	require.NoError(t, ix.Apply(l.add(1, func(b *record.Batch) { ack(b, "q", 1) }), nil))
+	allocations := testing.AllocsPerRun(10, func() {
+		found, err := ix.Scan("q", 2, 1)
+		if err != nil || len(found) != 1 || found[0].Sequence != 2 {
+			t.Fatal(found, err)
+		}
+	})
+	require.Less(t, allocations, 15.0)
+}

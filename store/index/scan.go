@@ -59,7 +59,11 @@ func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Ent
 	}
 	defer snap.Release()
 	from = max(from, q.Head)
-	keys := &util.Range{Start: blockKey(messageID{q.ID, from}.blockID()), Limit: blockKey(blockID{q.ID + 1, 0})}
+	first := messageID{q.ID, from}.blockID()
+	if len(runs) > 0 && runs[0].number == first.number && len(runs[0].entries) >= limit {
+		return runs[0].entries[:limit], nil // an iterator is expensive
+	}
+	keys := &util.Range{Start: blockKey(first), Limit: blockKey(blockID{q.ID + 1, 0})}
 	it := snap.NewIterator(keys, nil)
 	defer it.Release()
 	out := make([]Entry, 0, min(uint64(max(limit, 0)), q.Depth, 1000)+blockSize)
