@@ -45,6 +45,19 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 	}
 }
 
+// Applied starts the delivery of the messages that Enqueued has reported. Each consumer then gets its
+// messages in one write. An earlier start would let the consumers of a wide topic take the CPU from the
+// applier, which all queues depend on.
+func (b *Broker) Applied() {
+	for _, d := range b.awakened {
+		d.mu.Lock()
+		d.running = b.startGoroutine(d.runDispatch)
+		d.mu.Unlock()
+	}
+	clear(b.awakened)
+	b.awakened = b.awakened[:0]
+}
+
 // Acked reports that the removal of messages is committed and indexed. The applier calls it in log
 // order. Unknown sequences are ignored.
 func (b *Broker) Acked(name string, seqs []record.Sequence) {

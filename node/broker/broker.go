@@ -48,6 +48,7 @@ type Broker struct {
 	resends   resendTable
 	storage   storeUsage
 	cloner    bodyCloner
+	awakened  []*dispatcher // queues that start their dispatch in Applied; only the applier uses the list
 
 	lastID           atomic.Uint64
 	lastTransaction  atomic.Uint64

@@ -35,7 +35,7 @@ type dispatcher struct {
 	broken    bool // delivery stopped after a read error or a discard
 	abandoned bool // the queue's durable subscription was removed
 	deleting  bool // an operator is deleting the queue
-	running   bool // runDispatch is running
+	running   bool // runDispatch is running, or Broker.Applied will start it
 	listed    bool // the queue is in the maintenance worklist
 	producers int  // open JMS producers
 	timer     *time.Timer
@@ -347,6 +347,9 @@ func (d *dispatcher) onEnqueued(priority uint8, seq record.Sequence, at record.P
 	d.queue.Enqueued(priority, entry, m)
 	if d.abandoned {
 		d.b.durables.schedulePurge(d.name)
+	}
+	if !d.running && !d.broken && d.queue.Ready() {
+		d.running, d.b.awakened = true, append(d.b.awakened, d)
 	}
 	d.afterChange()
 	return true

@@ -267,3 +267,34 @@ func TestDeadLettersOfWideFanOutShareOneBody(t *testing.T) {
 		})
 	}
 }
+
+// pausingSink lets all other goroutines run after each enqueued message.
+type pausingSink struct {
+	*broker.Broker
+	afterPause func()
+}
+
+func (s pausingSink) Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
+	s.Broker.Enqueued(queue, seq, at, size, e)
+	synctest.Wait()
+	s.afterPause()
+}
+
+// If each copy woke its consumer, a thousand consumers would take the CPU from the applier, and messages
+// for other queues would wait until all copies were delivered.
+func TestDeliveryStartsAfterApply(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t)
+		c, batch := attach(t, b), record.NewBatch(0)
+		c.subscribe(t, "q", broker.Individual, 10)
+		synctest.Wait()
+		for range 3 {
+			batch.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{Priority: 4}}.AppendTo)
+		}
+		end, _ := log.Applied()
+		sink := pausingSink{b, func() { require.Zero(t, c.count()) }}
+		require.NoError(t, log.Apply(batch.Seal(1, end, end, time.Now(), batch.BodyChecksum()), sink))
+		c.next(t, 3)
+	})
+}

@@ -36,6 +36,8 @@ type Sink interface {
 	Subscribed(at record.Position, s *record.Subscribe)
 	// Unsubscribed reports that a durable subscription was deleted.
 	Unsubscribed(clientID, name string)
+	// Applied reports that a call of Apply is about to return, with or without an error.
+	Applied()
 }
 
 // headSlack is how many acknowledged messages a queue's head may lag before it is recomputed.
@@ -52,6 +54,9 @@ const maxEdited = 256
 func (ix *Index) Apply(raw []byte, sink Sink) error {
 	if len(ix.mu.spans) == 0 {
 		ix.StartSegment()
+	}
+	if sink != nil {
+		defer sink.Applied()
 	}
 	for len(raw) > 0 {
 		if err := ix.writeIfDue(); err != nil {

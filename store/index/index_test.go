@@ -82,6 +82,8 @@ func (s *recordingSink) Redelivered(queue string, messages []record.Redelivered)
 
 func (s *recordingSink) QueueDeleted(queue string) { s.lines = append(s.lines, "x"+queue) }
 
+func (s *recordingSink) Applied() {}
+
 func (s *recordingSink) Paused(queue string, paused bool) {
 	s.lines = append(s.lines, fmt.Sprintf("|%s %v", queue, paused))
 }
