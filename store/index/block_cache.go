@@ -31,6 +31,9 @@ type blockCache struct {
 	young, old map[blockID]*block
 	entered    int // blocks added to the current young generation
 	busy       int // number of queues changed between the last two database writes
+	// kept is the number of blocks that the last eviction had to keep, until the next database write. It
+	// delays the next eviction, so that visiting those blocks takes linear time in total.
+	kept int
 }
 
 func newBlockCache() *blockCache {
@@ -50,7 +53,7 @@ func (c *blockCache) get(id blockID) *block {
 }
 
 func (c *blockCache) put(b *block) {
-	if c.entered++; c.entered > cacheBlocks+c.busy {
+	if c.entered++; c.entered > cacheBlocks+max(c.busy, c.kept) {
 		for _, b := range c.young {
 			b.young = false
 		}
@@ -63,6 +66,7 @@ func (c *blockCache) put(b *block) {
 				b.list = nil // release the memory even if a queue still points to the block
 			}
 		}
+		c.kept = len(c.young)
 	}
 	c.young[b.blockID], b.young = b, true
 }

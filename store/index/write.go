@@ -106,7 +106,7 @@ func (ix *Index) markWritten() {
 	for _, q := range ix.changed.queues {
 		q.unwritten = false
 	}
-	ix.blocks.busy = len(ix.mu.unwritten)
+	ix.blocks.busy, ix.blocks.kept = len(ix.mu.unwritten), 0
 	ix.unwritten = 0
 	ix.mu.unwritten = make(map[uint64][]*block, ix.blocks.busy)
 	ix.mu.pending = newPendingWrites()
