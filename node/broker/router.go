@@ -99,7 +99,6 @@ const (
 
 // checkCopies returns ErrMessageSize if the targets so far exceed CopiesMax or CopyBytesMax.
 func (r *router) checkCopies() error {
-	const referenceBytes = 32 // approximate size of the fixed part of a reference
 	for ; r.counted < len(r.targets); r.counted++ {
 		t := &r.targets[r.counted]
 		r.copyBytes += referenceBytes + len(t.queue) + len(t.topic) + len(t.original)

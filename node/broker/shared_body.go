@@ -19,6 +19,9 @@ type copyGroup struct {
 // the copies belong to one send.
 const groupHeadersMax = 32 << 20
 
+// referenceBytes is the approximate size of the fixed part of a reference.
+const referenceBytes = 32
+
 // accepts reports whether m may join the group. The copies in a group may differ only in their queue,
 // deadline, redelivery count and headers.
 func (g *copyGroup) accepts(m *record.Message) bool {
@@ -63,11 +66,14 @@ func splitShared(x, y []record.HeaderField) (_, _ []record.HeaderField) {
 // flush adds the copies to a proposal and empties the group. A single copy becomes a plain enqueue
 // record. The hint is the expected batch size in bytes.
 func (g *copyGroup) flush(p *proposal, hint int) {
-	body, refs := g.body, g.refs
+	body, refs, size := g.body, g.refs, len(g.body.Body)+1024+g.ownBytes
 	if *g = (copyGroup{}); len(refs) == 0 {
 		return
 	}
-	batch := p.ensureBatch(max(hint, len(body.Body)+1024+64*len(refs)))
+	for i := range refs {
+		size += referenceBytes + len(refs[i].Queue)
+	}
+	batch := p.ensureBatch(max(hint, size))
 	if len(refs) == 1 {
 		batch.Add(record.TypeEnqueue, refs[0].Resolve(&body).AppendTo)
 		return
