@@ -119,7 +119,8 @@ func (f *finder) checkApplyLag(s *adminapi.Status) {
 func (f *finder) checkDedupWindow(s *adminapi.Status) {
 	if w := s.ShortDedupWindow; w != nil {
 		kept, configured := time.Duration(w.KeptMS)*time.Millisecond, time.Duration(w.ConfiguredMS)*time.Millisecond
-		f.add(Problem{Kind: DedupWindowShort, Object: OnCluster, Action: "Raise --" + w.Limit + ", or lower --dedup-window if clients resend sooner."}, unknownAge,
+		f.add(Problem{Kind: DedupWindowShort, Object: OnCluster, Command: command("help guarantees"),
+			Action: "Raise --" + w.Limit + ", or lower --dedup-window if clients resend sooner."}, unknownAge,
 			"deduplication window shortened", fmt.Sprintf(" to %s of %s by --%s; a later resend is stored twice",
 				textfmt.CoarseDuration(kept), textfmt.CoarseDuration(configured), w.Limit))
 	}

@@ -146,6 +146,9 @@ func TestIncidents(t *testing.T) {
 			"CRIT disk-full n3 | disk full for 40s; the node cannot store messages | baton queue list --sort bytes --top 10"},
 		"filling disk": {once(func(c *cluster) { c.n3.Process = adminapi.Process{DiskTotal: 10 << 30, DiskFree: 1 << 30} }),
 			"WARN disk-filling n3 | disk nearly full for 40s: 90% used, 1.0 GiB free | baton queue list --sort bytes --top 10"},
+		"short deduplication window": {once(func(c *cluster) {
+			c.n1.ShortDedupWindow = &adminapi.ShortDedupWindow{KeptMS: 40_000, ConfiguredMS: 600_000, Limit: "dedup-bytes"}
+		}), "WARN dedup-window-short cluster | deduplication window shortened to 40s of 10m00s by --dedup-bytes; a later resend is stored twice | baton help guarantees"},
 		"filling store": {once(func(c *cluster) { c.n1.Usage.Store = adminapi.Utilization{Used: 9 << 20, Limit: 10 << 20} }),
 			"WARN disk-filling n1 | store nearly full for 40s: 90% of the 10 MiB limit used | baton queue list --sort bytes --top 10"},
 		"full store": {once(func(c *cluster) { c.n1.Usage.Store = adminapi.Utilization{Used: 10 << 20, Limit: 10 << 20} }),
