@@ -56,6 +56,7 @@ type Broker struct {
 	cached           queue.Budget // cached bodies of undelivered messages
 	inMemory         queue.Budget // bytes held by in-memory queues
 	indexed          queue.Budget // bytes of selector indexes
+	skipped          queue.Budget // bytes that track expired messages for the expiry scan
 	groups           queue.GroupBudget
 
 	evaluations   atomic.Uint64 // selector evaluations
@@ -100,6 +101,7 @@ func New(cfg Config) (*Broker, error) {
 	b.admin = &Admin{b: b, store: b.store, queues: b.queues}
 	b.wideSends = semaphore.NewWeighted(wideSendsMax)
 	b.proposals.init(b.cfg.ProposalBytes)
+	b.skipped.Max = skippedBytes
 	b.cached.Max, b.inMemory.Max, b.indexed.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes, b.cfg.SelectorBytes
 	b.groups.Max = b.cfg.IdleGroups
 	if err := b.xa.recoverAll(); err != nil {

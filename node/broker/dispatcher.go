@@ -50,7 +50,7 @@ type dispatcher struct {
 // persistent queue.
 func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory) *dispatcher {
 	d := &dispatcher{b: b, name: name, policy: p, inMemory: memory != nil}
-	d.queue = queue.New(queue.Config{Name: name, IndexBudget: &b.indexed, Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
+	d.queue = queue.New(queue.Config{Name: name, IndexBudget: &b.indexed, SkipBudget: &b.skipped, Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
 		GroupBudget: &b.groups, Window: b.cfg.Window, CloneBody: b.cloner.cloneBody, Cache: &b.cached, CacheMax: b.cfg.CacheQueue, Memory: memory})
 	d.queue.Pause(memory == nil && b.store.isPaused(name))
 	return d

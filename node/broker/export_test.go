@@ -79,3 +79,6 @@ func StallDispatch(b *Broker, name string) (resume func()) {
 	d.running = true
 	return d.runDispatch
 }
+
+// SkippedBytes returns the memory of the expired messages that wait for the expiry scan.
+func SkippedBytes(b *Broker) int64 { return b.skipped.Used() }

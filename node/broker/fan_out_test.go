@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
 	"baton/node/broker/schedule"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -296,5 +298,47 @@ func TestDeliveryStartsAfterApply(t *testing.T) {
 		sink := pausingSink{b, func() { require.Zero(t, c.count()) }}
 		require.NoError(t, log.Apply(batch.Seal(1, end, end, time.Now(), batch.BodyChecksum()), sink))
 		c.next(t, 3)
+	})
+}
+
+// slowExpiryIndex delays the expiry scan until proceed is closed.
+type slowExpiryIndex struct {
+	*brokertest.Log
+	proceed chan struct{}
+}
+
+func (x slowExpiryIndex) DueBefore(t int64, after index.Due, limit int, match func(string) bool) ([]index.Due, error) {
+	<-x.proceed
+	return x.Log.DueBefore(t, after, limit, match)
+}
+
+// Consumers reach an expired message at different times, and can be ahead of the expiry scan.
+func TestCopiesThatConsumersSkipShareOneDeadLetterBody(t *testing.T) {
+	const groups, messages = 5, 3
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		slow := slowExpiryIndex{log, make(chan struct{})}
+		resume := sync.OnceFunc(func() { close(slow.proceed) })
+		defer resume()
+		b := log.Broker(t, with(func(p *policy.Policy) { p.DeadLetter.Expired = true }),
+			func(c *broker.Config) { c.Index = func() broker.Index { return slow } })
+		c, to := attach(t, b), destinations(t, "/queue/0,/queue/1,/queue/2,/queue/3,/queue/4")
+		m := record.Message{Priority: 4, Body: append(make([]byte, 2000), sharedBody...), Deadline: time.Now().Add(time.Second).UnixMilli()}
+		for range messages {
+			require.NoError(t, c.sess.Send(to, m, "", ""))
+		}
+		require.NoError(t, c.sess.Send(to, record.Message{Priority: 4}, "", ""))
+		require.NoError(t, c.sess.Drain())
+		clocktest.Advance(2 * time.Second)
+		for i := range groups {
+			c.subscribe(t, fmt.Sprint(i), broker.Individual, 1)
+			require.Empty(t, c.next(t, 1)[0].Message.Body, "delivery does not wait for the scan")
+			synctest.Wait()
+		}
+		resume()
+		synctest.Wait()
+		require.Equal(t, groups*messages, log.Depth("DLQ"))
+		require.Equal(t, 2*messages, storedBodies(log))
+		require.Zero(t, broker.SkippedBytes(b))
 	})
 }

@@ -60,6 +60,10 @@ func (sc *scheduler) runExpiries() {
 	})
 }
 
+// skippedBytes limits the memory for expired messages that consumers have passed before the expiry scan.
+// At the limit, each queue dead-letters its own copies, so that delivery never waits for the scan.
+const skippedBytes = 48 << 20
+
 // overdueMax limits the length of scheduler.overdue. Further messages rewind the scan.
 const overdueMax = 4096
 

@@ -115,11 +115,9 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			return false
 		}
 		if cause, is := q.deadLetterCause(m, now, ""); is {
-			if q.deadLimitReached() {
+			if !q.removeUndeliverable(m, cause) {
 				return false
 			}
-			l.removeWaiting(passed)
-			q.deadLetter(m, cause)
 			continue
 		}
 		c := q.ownerOf(m)

@@ -25,7 +25,8 @@
 //	acking    --Acked---------------> gone
 //
 // A message becomes dead if it expires, exceeds the redelivery limit or is rejected. It stays dead
-// until Acked removes it.
+// until Acked removes it. A large message that has expired at its turn for delivery is skipped instead,
+// and becomes dead when the caller calls Expire.
 //
 // # Order
 //

@@ -17,6 +17,7 @@ const (
 	prepared                    // acknowledged in a prepared XA transaction
 	acking                      // the ack is proposed but not yet applied
 	deferred                    // waiting for a delayed redelivery
+	skipped                     // expired; waiting for the caller's call of Expire
 	dead                        // expired, rejected or withdrawn; removal is pending
 	gone                        // removed from the queue
 	ackedElsewhere              // removed by another ack while a transaction held it

@@ -23,6 +23,8 @@ type Config struct {
 	CacheMax    int64   // maximum bytes of cached contents in this queue
 	Memory      *Memory // settings of an in-memory queue; nil for a persistent queue
 	IndexBudget *Budget // budget for selector indexes, shared by all queues; nil disables them
+	// SkipBudget is the budget for skipped messages, shared by all queues; nil disables skipping.
+	SkipBudget *Budget
 	// GroupBudget limits the idle message groups of all queues. The default is no limit.
 	GroupBudget *GroupBudget
 	// CloneBody returns a read-only copy of a body for the cache. The default is bytes.Clone.
@@ -178,6 +180,8 @@ func (q *Queue) removeTracked(m *Message) {
 		c.acking--
 	case deferred:
 		q.removeDeferred(m)
+	case skipped:
+		q.cfg.SkipBudget.used.Add(-entryBytes)
 	case dead:
 		q.deadCount--
 	}

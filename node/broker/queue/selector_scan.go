@@ -376,10 +376,7 @@ func (q *Queue) deliverCandidates(k *SelectorScan, now int64, w *Work) []Candida
 			continue
 		}
 		if cause, is := q.deadLetterCause(m, now, ""); is {
-			if !q.deadLimitReached() {
-				q.removeIfWaiting(m)
-				q.deadLetter(m, cause)
-			}
+			q.removeUndeliverable(m, cause)
 			continue
 		}
 		if !c.hasCredit || !c.reserveCredit(m.Size) {

@@ -336,8 +336,6 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 	return Cause{}, false
 }
 
-func (q *Queue) deadLimitReached() bool { return q.deadCount >= deadMax }
-
 // deadLetter marks m as dead, or drops it from an in-memory queue. m must not be in the waiting
 // list.
 func (q *Queue) deadLetter(m *Message, cause Cause) {
@@ -347,6 +345,32 @@ func (q *Queue) deadLetter(m *Message, cause Cause) {
 	}
 	q.markDead(m)
 	q.dead = append(q.dead, Dead{m, cause})
+}
+
+// skipMin is the size in bytes from which an expired message is skipped. A smaller message costs little
+// more than a reference to it.
+const skipMin = 1 << 10
+
+// removeUndeliverable removes a waiting message that must be dead-lettered. It returns false if too many
+// messages await their removal.
+//
+// A large expired message is only skipped. The caller expires all copies of a message together, so that
+// their dead letters share one body.
+func (q *Queue) removeUndeliverable(m *Message, cause Cause) bool {
+	budget := q.cfg.SkipBudget
+	switch {
+	case cause.Expired() && m.Size >= skipMin && q.cfg.Memory == nil && budget != nil && budget.reserve(entryBytes):
+		q.removeIfWaiting(m)
+		q.takeContent(m)
+		m.state = skipped
+		m.level.addTracked(m)
+	case q.deadCount >= deadMax:
+		return false
+	default:
+		q.removeIfWaiting(m)
+		q.deadLetter(m, cause)
+	}
+	return true
 }
 
 // markDead excludes an expired or rejected message from delivery until it is removed.
@@ -465,6 +489,9 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	case m.state == deferred:
 		q.removeDeferred(m)
 		l.removeTracked(m)
+	case m.state == skipped:
+		q.cfg.SkipBudget.used.Add(-entryBytes)
+		l.removeTracked(m)
 	default:
 		return nil, m.state == inFlight || m.state == held || m.state == heldNack || m.state == prepared
 	}
@@ -483,6 +510,7 @@ func (q *Queue) Return(m *Message) {
 	}
 	m.level.removeTracked(m)
 	q.deadCount--
+	q.noteDeadline(m)
 	m.state = waiting
 	if m.Sequence < m.level.next {
 		q.makeWaiting([]*Message{m})
@@ -502,7 +530,6 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 	cause, is := q.deadLetterCause(m, now, "")
 	if !is { // the system clock was set back
 		q.Return(m)
-		q.noteDeadline(m)
 	}
 	return Dead{m, cause}, is
 }
