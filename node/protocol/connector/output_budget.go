@@ -83,6 +83,10 @@ const OutputBodies = 2
 // budget.
 const unchargedOutput = 16 << 10
 
+// shortOutput is the reservation above which a client gets more only while at most an eighth of the budget
+// is in use. Buffers take up to twice their content, and a thousand subscribers gain nothing from long ones.
+const shortOutput = 16 << 10
+
 func chargedBytes(size int) int64 { return max(int64(size)-unchargedOutput, 0) }
 
 // tryReserve raises an outbox's reservation to the given size and reports whether the budget
@@ -95,8 +99,11 @@ func (b *outputBudget) tryReserve(o *outbox, from, to int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	most, idle := b.max/2, from == 0 && o.detachedBytes() == 0
-	if idle {
+	switch {
+	case idle:
 		most = max(b.max, to) // an unused budget admits a message of any size
+	case from >= shortOutput:
+		most = b.max / 8
 	}
 	if b.used.Load()-from+to <= most {
 		b.used.Add(to - from)
