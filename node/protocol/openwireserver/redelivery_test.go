@@ -140,7 +140,7 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 							if i < len(old) {
 								require.Equal(t, old[i].Message.MessageID.String(), got[0].Message.MessageID.String())
 							}
-							require.Equal(t, i < 3, got[0].Message.GroupFirstForConsumer)
+							require.Equal(t, i < 3 && from != "durable", got[0].Message.GroupFirstForConsumer, "only queues have groups")
 							if i < len(old) && rolledBack == 0 && !x.transacted {
 								require.EqualValues(t, 1, got[0].RedeliveryCounter, "it may be a duplicate")
 							}
