@@ -342,3 +342,27 @@ func TestCopiesThatConsumersSkipShareOneDeadLetterBody(t *testing.T) {
 		require.Zero(t, broker.SkippedBytes(b))
 	})
 }
+
+// Subscribers reject a message a few milliseconds apart. Its body must not be stored once for each of them.
+func TestCopiesRejectedInQuickSuccessionShareBodies(t *testing.T) {
+	const queues = 60
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t)
+		var to []string
+		for i := range queues {
+			to = append(to, fmt.Sprint("q", i))
+		}
+		c := attach(t, b)
+		require.NoError(t, c.sess.Send(destinations(t, strings.Join(to, ",")), sharedMessage(), "", ""))
+		require.NoError(t, c.sess.Drain())
+		for _, name := range to {
+			sub := c.subscribe(t, name, broker.Individual, 1)
+			require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
+			clocktest.Advance(5 * time.Millisecond)
+		}
+		clocktest.Advance(time.Second)
+		require.Equal(t, queues, log.Depth("DLQ"))
+		require.LessOrEqual(t, storedBodies(log), 4)
+	})
+}

@@ -1,8 +1,11 @@
 package broker
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
+	"time"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
@@ -13,6 +16,8 @@ import (
 const (
 	maintenanceBatchRecords = 256
 	maintenanceBatchBytes   = 1 << 20
+	// upkeepQueues is the number of queues whose dead letters are collected together.
+	upkeepQueues = 1 << 15
 )
 
 // maintenance writes background records to the log: automatic acknowledgements, redelivery counts
@@ -21,6 +26,8 @@ type maintenance struct {
 	b        *Broker
 	autoAcks worklist[*ackSet]     // automatic acknowledgements, bounded by Config.AckWindow per consumer
 	upkeep   worklist[*dispatcher] // queues with redelivery counts or dead letters to store
+
+	lastShared *dispatcher // see isSplittingCopies
 }
 
 func newMaintenance(b *Broker) *maintenance {
@@ -30,7 +37,7 @@ func newMaintenance(b *Broker) *maintenance {
 // runQueueUpkeep proposes redelivery counts and dead letters, one batch at a time. It is separate
 // from runAutoAcks, because these records need disk space and must not delay acks.
 func (mt *maintenance) runQueueUpkeep() {
-	mt.upkeep.runWorker(mt.b, CopiesMax, mt.proposeUpkeep)
+	mt.upkeep.runWorker(mt.b, upkeepQueues, mt.proposeUpkeep)
 }
 
 // proposeUpkeep stores the redelivery counts of the queues and removes their dead letters. It
@@ -38,13 +45,11 @@ func (mt *maintenance) runQueueUpkeep() {
 func (mt *maintenance) proposeUpkeep(list []*dispatcher) bool {
 	var counts []redeliveryCounts
 	var dead []deadMessage
-	// Every queue gets an equal share, so that the copies of one message are dead-lettered together. A
-	// queue with more work adds itself to the list again.
-	share := max(maintenanceBatchRecords/len(list), 1)
+	share := max(CopiesMax/len(list), 1) // a queue with more work adds itself to the list again
 	for _, d := range list {
 		d.updateQueue(func(q *queue.Queue) {
 			d.listed = false
-			if list := q.TakeCounts(share); len(list) > 0 {
+			if list := q.TakeCounts(min(share, maintenanceBatchRecords)); len(list) > 0 {
 				counts = append(counts, redeliveryCounts{d, list})
 			}
 			for _, x := range q.TakeDead(share) {
@@ -52,7 +57,31 @@ func (mt *maintenance) proposeUpkeep(list []*dispatcher) bool {
 			}
 		})
 	}
-	return mt.proposeCounts(counts) && mt.removeDead(dead)
+	gather := mt.isSplittingCopies(dead)
+	return mt.proposeCounts(counts) && mt.removeDead(dead) && (!gather || sleep.For(mt.b.ctx, gatherDelay))
+}
+
+// gatherDelay is how long dead letters are collected while several queues give up the copies of large
+// messages. Only the copies in one batch can share a body.
+const gatherDelay = 500 * time.Millisecond
+
+// isSplittingCopies reports whether the largest dead message has a shared body, and another queue has
+// such a message now or had one in the previous call. More of its copies are then likely to follow.
+func (mt *maintenance) isSplittingCopies(dead []deadMessage) bool {
+	if len(dead) == 0 {
+		return false
+	}
+	x := slices.MaxFunc(dead, func(x, y deadMessage) int { return cmp.Compare(x.Size, y.Size) })
+	previous := cmp.Or(mt.lastShared, x.d)
+	if mt.lastShared = nil; x.Size < queue.LargeMessage {
+		return false
+	}
+	found, _ := x.d.scanIndex(queue.Scan{Priority: x.Priority, From: x.Sequence, Limit: 1}) // an error only prevents the delay
+	if len(found) == 0 || found[0].BodyDistance == 0 {
+		return false
+	}
+	mt.lastShared = x.d
+	return previous != x.d || dead[0].d != dead[len(dead)-1].d
 }
 
 // redeliveryCounts lists the messages of a queue whose redelivery counts must be stored.

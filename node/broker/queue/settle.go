@@ -347,9 +347,9 @@ func (q *Queue) deadLetter(m *Message, cause Cause) {
 	q.dead = append(q.dead, Dead{m, cause})
 }
 
-// skipMin is the size in bytes from which an expired message is skipped. A smaller message costs little
-// more than a reference to it.
-const skipMin = 1 << 10
+// LargeMessage is the size in bytes from which the dead letters of a message should share its body. A
+// smaller message costs little more than a reference to it.
+const LargeMessage = 1 << 10
 
 // removeUndeliverable removes a waiting message that must be dead-lettered. It returns false if too many
 // messages await their removal.
@@ -359,7 +359,7 @@ const skipMin = 1 << 10
 func (q *Queue) removeUndeliverable(m *Message, cause Cause) bool {
 	budget := q.cfg.SkipBudget
 	switch {
-	case cause.Expired() && m.Size >= skipMin && q.cfg.Memory == nil && budget != nil && budget.reserve(entryBytes):
+	case cause.Expired() && m.Size >= LargeMessage && q.cfg.Memory == nil && budget != nil && budget.reserve(entryBytes):
 		q.removeIfWaiting(m)
 		q.takeContent(m)
 		m.state = skipped
