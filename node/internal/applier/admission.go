@@ -14,9 +14,9 @@ import (
 
 const (
 	// laneWork is the unapplied work in a lane at which its batches start to wait.
-	laneWork record.Work = 32 << 10
+	laneWork record.Work = 16 << 10
 	// largeWork is the work above which a batch uses the lane for large batches.
-	largeWork = laneWork / 8
+	largeWork = laneWork / 4
 	// appendPoll is how often a waiting batch checks whether the admitted batches are in the log.
 	appendPoll = time.Millisecond
 )

@@ -38,7 +38,7 @@ func (b *backlog) removeApplied(applied record.Position) {
 
 // followerWork is the committed work that a follower may have to apply after its current batch. It
 // exceeds the leader's limit, so a follower that is as fast as the leader never pauses.
-const followerWork = 4 * laneWork
+const followerWork = 8 * laneWork
 
 // Received records that a follower has appended batches with the given work, up to a position.
 func (a *Applier) Received(end record.Position, work record.Work) {
