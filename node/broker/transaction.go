@@ -254,7 +254,7 @@ func (t *transaction) checkSubscriberCopies() error {
 }
 
 func (b *Broker) transactionTooLarge(size int64) error {
-	return limit.Errorf("--max-transaction-size", "the transaction is too large (%d bytes, limit %d; each copy of a message counts as at least %d bytes)", size, b.cfg.TransactionBytes, CopyBytes)
+	return limit.Errorf("--max-transaction-size", "the transaction is too large (%d bytes, limit %d); each copy of a message counts as at least %d bytes", size, b.cfg.TransactionBytes, CopyBytes)
 }
 
 // withTransaction calls f for an open transaction, and rolls the transaction back if f fails.
