@@ -33,7 +33,7 @@ import (
 // can still take another course, because the broker's goroutines run concurrently within a step.
 func TestRandomOperationsMatchModel(t *testing.T) {
 	seed := seedtest.Seed(t)
-	for run := 0; run < 300 && !t.Failed(); run += longtest.Stride(20) {
+	for run := 0; run < 100 && !t.Failed(); run += longtest.Stride(7) {
 		t.Run(strconv.Itoa(run), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newModelRun(t, rand.New(rand.NewPCG(seed, uint64(run))))

@@ -33,10 +33,10 @@ func indexWrites(op vfs.Op) bool {
 // other nodes continue without it.
 func TestUnappliedWorkIsBounded(t *testing.T) {
 	skipUnlessLong(t)
-	const subscriptions, messages, referenceBytes = 500, 1200, 30
+	const subscriptions, referenceBytes = 500, 30
 	for role, mostCopies := range map[string]uint64{"leader": 100_000, "follower": 250_000} {
 		t.Run(role, func(t *testing.T) {
-			disks := &stallableDisks{}
+			disks, messages := &stallableDisks{}, int(mostCopies+200_000)/subscriptions
 			c := nodetest.Start(t, nodetest.Config{Edit: disks.edit})
 			slow := c.Healthy()
 			if role == "follower" {

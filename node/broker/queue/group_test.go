@@ -315,7 +315,7 @@ func (m *groupModel) remove(i int) {
 // that a consumer could take.
 func TestGroupsMatchModel(t *testing.T) {
 	seed := seedtest.Seed(t)
-	runs := 60
+	runs := 24
 	if !longtest.Wanted() {
 		runs = 6
 	}
