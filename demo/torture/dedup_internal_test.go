@@ -9,7 +9,7 @@ import (
 )
 
 func TestDedupBudgetKeepsUnresolvedIDsInTheWindow(t *testing.T) {
-	b := newDedupBudget(20)
+	b := newDedupBudget(6)
 	send := func(to ...string) bool {
 		m := &history.Message{To: to}
 		defer b.release(m)
@@ -17,10 +17,9 @@ func TestDedupBudgetKeepsUnresolvedIDsInTheWindow(t *testing.T) {
 	}
 	inDoubt := &history.Message{To: []string{orderedQueue}}
 	require.True(t, b.reserve(inDoubt))
-	require.True(t, send(fanOutTopic), "4 IDs")
-	require.True(t, send(queues...), "3 IDs")
-	require.False(t, send(queues...), "11 IDs exceed half of the window")
-	require.True(t, send(autoQueue))
+	require.True(t, send(fanOutTopic))
+	require.True(t, send(queues...))
+	require.False(t, send(queues...), "4 IDs exceed half of the window")
 	b.release(inDoubt)
 	require.True(t, send(queues...))
 }

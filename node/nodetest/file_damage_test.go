@@ -335,7 +335,7 @@ func awaitOrders(t *testing.T, c *nodetest.Cluster, n int, poll func()) {
 	defer cl.Close()
 	wg.Go(func() { // Subscribe blocks until a node serves clients
 		_, _ = cl.Subscribe(t.Context(), "/queue/orders", client.AckIndividual, 2*ordersPerRun, func(m *client.Message) {
-			seq, _ := strconv.Atoi(strings.Trim(string(m.Body), "orders-."))
+			seq, _ := strconv.Atoi(strings.TrimRight(strings.TrimPrefix(string(m.Body), "orders-"), "."))
 			received.Store(seq, true)
 		})
 	})
