@@ -58,6 +58,7 @@ func (l *slowLeader) apply(to record.Position) {
 	l.store.grow(to)
 	l.applier.Commit(to)
 	clocktest.Advance(2 * followerDelay)
+	synctest.Wait()
 }
 
 func TestAdmissionBoundsBacklog(t *testing.T) {
@@ -111,10 +112,12 @@ func TestAdmissionFailsOnlyIfBacklogCannotShrink(t *testing.T) {
 		l.propose(4, laneWork)
 		l.applier.Commit(1) // the store is slow
 		clocktest.Advance(3 * testTimeout)
+		synctest.Wait()
 		require.Empty(t, l.errs)
 
 		l.apply(1) // the second batch is never committed
 		clocktest.Advance(testTimeout)
+		synctest.Wait()
 		require.Len(t, l.admitted, 2)
 		require.Equal(t, []error{ErrStalled, ErrStalled}, l.errs)
 
