@@ -37,7 +37,7 @@ type composite struct {
 	// served lists the per-queue consumers that may have used up their pull request. All others
 	// still have theirs, so the next request does not have to visit idle queues.
 	served []*queueConsumer
-	waking bool                // runWake is running
+	waking chan struct{}       // closed when runWake returns; nil unless it is running
 	again  bool                // runWake must recompute the free prefetch
 	last   uint64              // most recently assigned delivery tag
 	order  []compositeDelivery // possibly unacknowledged deliveries, sorted by tag
@@ -233,10 +233,20 @@ func (n *composite) wakeParts() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
-	case n.waking:
+	case n.waking != nil:
 		n.again = true
-	case len(n.waiting) > 0:
-		n.waking = n.sub.b.startGoroutine(n.runWake)
+	case len(n.waiting) > 0 && n.sub.b.startGoroutine(n.runWake):
+		n.waking = make(chan struct{})
+	}
+}
+
+// awaitWake waits for a running call of runWake. Until it returns, a queue with messages can appear idle.
+func (n *composite) awaitWake() {
+	n.mu.Lock()
+	waking := n.waking
+	n.mu.Unlock()
+	if waking != nil {
+		<-waking
 	}
 }
 
@@ -253,7 +263,8 @@ func (n *composite) runWake() {
 			n.again, room = false, min(n.freePrefetch(), wakeMax)
 		}
 		if room <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // resumeDelivery wakes consumers that are blocked by the output buffer
-			n.waking = false
+			close(n.waking)
+			n.waking = nil
 			n.mu.Unlock()
 			return
 		}

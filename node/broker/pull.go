@@ -40,6 +40,9 @@ const idleWaitMax = time.Second
 func (c *Subscription) CancelPullIfEmpty(number uint64) {
 	c.b.startGoroutine(func() {
 		c.b.cfg.CatchUp()
+		if n, ok := c.from.(*composite); ok {
+			n.awaitWake()
+		}
 		c.awaitIdle()
 		c.CancelPull(number)
 	})
