@@ -27,7 +27,7 @@ type maintenance struct {
 	autoAcks worklist[*ackSet]     // automatic acknowledgements, bounded by Config.AckWindow per consumer
 	upkeep   worklist[*dispatcher] // queues with redelivery counts or dead letters to store
 
-	lastShared *dispatcher // see isSplittingCopies
+	lastShared *dispatcher // queue of the largest dead message of the previous round, if its body is shared
 }
 
 func newMaintenance(b *Broker) *maintenance {
@@ -61,7 +61,7 @@ func (mt *maintenance) proposeUpkeep(list []*dispatcher) bool {
 	return mt.proposeCounts(counts) && mt.removeDead(dead) && (!gather || sleep.For(mt.b.ctx, gatherDelay))
 }
 
-// gatherDelay is how long dead letters are collected while several queues give up the copies of large
+// gatherDelay is how long dead letters are collected while several queues dead-letter the copies of large
 // messages. Only the copies in one batch can share a body.
 const gatherDelay = 500 * time.Millisecond
 
