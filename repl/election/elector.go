@@ -196,14 +196,17 @@ func (e *Elector) stepLeader(v View, s Self) Step {
 }
 
 // recreateAsLeader recreates the cluster znode after ZooKeeper was wiped. The leader first waits
-// for a quorum of its voters, because any quorum would reveal a newer epoch.
+// for a quorum of the members, whose seals may reveal a newer epoch. It does not wait for their
+// registered disks, which may be lost. If the leader is stale, its write is equivalent to a
+// ZooKeeper rollback, because the write changes neither the epoch nor the voters.
 func recreateAsLeader(v View, s Self) Step {
 	if top := highestSealed(v, s); top > s.Leading {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
 	}
 	c := Cluster{ID: s.ClusterID, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Restored: true}.WithMembership(s.leaderMembership())
-	if v.Cluster = c; !c.hasQuorum(v.voters()) {
-		return wait("waiting to restore the cluster state in ZooKeeper: %d voters running, %d required", len(v.voters()), quorum.Size(max(c.Replicas, c.Outgoing.Replicas)))
+	if v.Cluster = c; !c.quorumOfIDs(v.nodes()) {
+		return wait("waiting to restore the cluster state in ZooKeeper: %s; start the other members, with empty data directories if their disks are lost",
+			v.tooFewNodes().Cause)
 	}
 	return Step{Kind: CreateCluster, Reason: "ZooKeeper lost its data; the leader restored the cluster state", Cluster: c}
 }

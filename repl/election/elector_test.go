@@ -159,8 +159,8 @@ func TestDecide(t *testing.T) {
 				require.Equal(t, "n1", d.Cluster.Leader)
 				require.Len(t, d.Cluster.Members, 2)
 			}},
-		{name: "after a ZooKeeper wipe a new disk does not count toward the leader's quorum", kind: election.Wait,
-			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Members = v.Members[:2]; v.Members[1].Incarnation = "new" }),
+		{name: "after a ZooKeeper wipe a non-member does not count toward the leader's quorum", kind: election.Wait,
+			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Members = v.Members[:2]; v.Members[1].Node = "n4" }),
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"} })},
 		{name: "after a ZooKeeper wipe a stale leader steps down", kind: election.StepDown,
 			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Members[2].Sealed = 6 }),

@@ -45,11 +45,12 @@ func (o Outage) String() string {
 }
 
 // Diagnose reports whether the cluster needs an operator, and why. It detects only causes that are
-// visible in ZooKeeper, so it misses a network partition between the nodes.
+// visible in ZooKeeper, so it misses a network partition between the nodes. It reports no outage
+// while the cluster znode is missing; see Step.Forcible.
 func Diagnose(v View) Outage {
 	c, voters := v.Cluster, v.voters()
 	if !v.Exists {
-		return diagnoseWiped(v)
+		return Outage{}
 	}
 	absent := c.absentVoters(v.nodes())
 	var cause string
@@ -73,22 +74,6 @@ func Diagnose(v View) Outage {
 	return Outage{Cause: cause, Remedy: remedy + " (add --dry-run to see what would be lost)", Forcible: true}
 }
 
-// diagnoseWiped implements Diagnose when ZooKeeper has lost the cluster znode. A running leader can
-// recreate the znode only with a quorum of its voters.
-func diagnoseWiped(v View) Outage {
-	nodes := v.nodes()
-	i := slices.IndexFunc(nodes, func(m Member) bool { return m.Address != "" })
-	if i < 0 {
-		return Outage{}
-	}
-	need := quorum.Size(nodes[i].Replicas)
-	if withData := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.LastEpoch == 0 }); len(withData) >= need || len(nodes) < need {
-		return Outage{}
-	}
-	return Outage{Forcible: true, Cause: "ZooKeeper has lost the cluster's state, and too few nodes still have their data",
-		Remedy: fmt.Sprintf("recover from the log of %s with: %s", nodes[i].Node, forceCommand)}
-}
-
 // recoveryAdvice returns recovery instructions to append to a Wait reason if data was lost.
 func recoveryAdvice(v View) string {
 	if o := Diagnose(v); o.Forcible {
@@ -106,6 +91,12 @@ func (c Cluster) quorumOfIDs(nodes []Member) bool {
 		}
 	}
 	return true
+}
+
+// allMembersIn reports whether the nodes include all members, regardless of whether their disks are
+// registered.
+func (c Cluster) allMembersIn(nodes []Member) bool {
+	return len(filterMembers(c.configuration(), nodes)) >= c.Replicas && len(filterMembers(c.Outgoing, nodes)) >= c.Outgoing.Replicas
 }
 
 func filterMembers(conf Configuration, nodes []Member) []Member {
@@ -186,9 +177,11 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 		for _, m := range nodes {
 			c.Members[m.Node], c.Replicas = "", max(c.Replicas, m.Replicas, len(nodes))
 		}
-		if top > 0 {
-			top += standaloneEpochGap // an absent member may have sealed a higher epoch
-		}
+	}
+	// After a ZooKeeper wipe, an absent member may have a higher epoch and a newer membership.
+	mayBeStale := top > 0 && (!v.Exists || c.Restored && !c.allMembersIn(nodes))
+	if mayBeStale {
+		top += standaloneEpochGap
 	}
 	if len(nodes) == 0 || !c.quorumOfIDs(nodes) {
 		return c, "", ErrTooFewNodes
@@ -203,7 +196,7 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
 		w.Members[m.Node] = m.Incarnation
 	}
-	if w.Restored = v.Exists || top > 0; w.MembershipVersion > 0 || wanted != nil || !v.Exists && top > 0 {
+	if w.Restored = v.Exists || top > 0; w.MembershipVersion > 0 || wanted != nil || mayBeStale {
 		w.MembershipVersion = w.nextMembershipVersion() // outrank all logged memberships
 	}
 	offer := offers[nodes[0].Node]

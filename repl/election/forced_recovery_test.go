@@ -27,9 +27,6 @@ func TestDiagnose(t *testing.T) {
 		{"one node down", threeMemberView(withoutFirst), "", false},
 		{"two nodes down", threeMemberView(withoutFirst, withoutFirst), "1 of 3 members are running, 2 required; start or reconnect n1 or n2", false},
 		{"both followers have new disks", threeMemberView(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
-		{"two new disks and no cluster znode", threeMemberView(newDisk(1), newDisk(2), func(v *election.View) {
-			v.Exists, v.Members[0].Replicas, v.Members[1].LastEpoch, v.Members[2].LastEpoch = false, 3, 0, 0
-		}), "recover from the log of n1", true},
 		{"one node down and one new disk", threeMemberView(newDisk(2), withoutFirst), "start n1, which may have the data, or", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

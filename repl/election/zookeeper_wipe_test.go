@@ -34,3 +34,56 @@ func TestLearnerWithHigherSealStartsElection(t *testing.T) {
 	require.Equal(t, election.StartElection, d.Kind)
 	require.EqualValues(t, 10, d.Cluster.Epoch)
 }
+
+// ZooKeeper was wiped, and the running disks of the leader n1 include no quorum of its voters. The
+// leader must recreate the cluster znode, so that the outage can be diagnosed. No node may elect a
+// leader. Found by seed 1067562213798908.
+func TestLeaderWithoutVotersOffersRecoveryAfterWipe(t *testing.T) {
+	all := map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}
+	for _, c := range []struct {
+		name      string
+		voters    map[string]string
+		running   int
+		lastEpoch record.Epoch // of the logs of n2 and n3
+	}{
+		{"the leader missed the registration of n3", map[string]string{"n1": "i1", "n2": "i2"}, 3, 0},
+		{"the new disks are empty", all, 3, 0},
+		{"the new disks have older logs", all, 3, 4},
+		{"the new disks have caught up", all, 3, 5},
+		{"one disk is new and one node is down", all, 2, 5},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			v := threeMemberView(newDisk(1), newDisk(2), func(v *election.View) {
+				v.Exists, v.Cluster = false, election.Cluster{}
+				v.Members[1].LastEpoch, v.Members[2].LastEpoch = c.lastEpoch, c.lastEpoch
+				v.Members = v.Members[:c.running]
+			})
+			d := election.New(election.Config{}).Decide(t0, v, self("n1", func(s *election.Self) { s.Voters = c.voters }))
+			require.Equal(t, election.CreateCluster, d.Kind, d.Reason)
+			require.Equal(t, c.voters, d.Cluster.Members, "a new disk must not become a voter")
+			require.True(t, d.Cluster.Restored, "a node that registers later must become a learner")
+
+			v.ApplyWrite(d.Step, v.Version, v.Reads)
+			require.True(t, election.Diagnose(v).Forcible)
+			d = election.New(election.Config{}).Decide(t0, v, self("n2", withDeadLink, func(s *election.Self) { s.Incarnation = "newn2" }))
+			require.Equal(t, election.Wait, d.Kind)
+			require.Contains(t, d.Reason, "baton cluster recover")
+		})
+	}
+}
+
+// The cluster znode was recreated from the log of n1. The stopped node n3 may have a later epoch
+// and a later membership, whose numbers a forced recovery must not use again.
+func TestForceAfterWipeSkipsEpochsOfStoppedMembers(t *testing.T) {
+	v := threeMemberView(newDisk(1), newDisk(2), func(v *election.View) { v.Cluster.Restored = true })
+	offers := map[string]election.Offer{"n1": {End: end5(90)}}
+	c, _, err := election.Force(v, offers, "", "b")
+	require.NoError(t, err)
+	require.EqualValues(t, 6, c.Epoch, "all members have published their seals")
+
+	v.Members = v.Members[:2]
+	c, _, err = election.Force(v, offers, "", "b")
+	require.NoError(t, err)
+	require.EqualValues(t, 1006, c.Epoch)
+	require.NotZero(t, c.MembershipVersion)
+}

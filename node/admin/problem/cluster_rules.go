@@ -60,7 +60,7 @@ func (f *finder) checkAvailability() {
 		f.addNoLeader()
 	case l.State != adminapi.StateServing || !l.Quorum.OK:
 		f.addNoQuorum(l)
-	case f.Outage.Forcible: // ZooKeeper has lost its state
+	case f.Outage.Forcible: // ZooKeeper lists too few voters for the next election
 		f.addOutage(Problem{Kind: QuorumLost}, unknownAge, "recovery required", f.Outage.Cause)
 	}
 }
