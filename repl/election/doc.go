@@ -45,9 +45,10 @@
 //   - A voter whose log is known to lack data is a witness. It cannot win.
 //   - A witness whose corrupt log is complete may lead briefly as a donor, without clients, so that
 //     an intact log can copy its tail and then be elected.
-//   - A torn write can look like corruption. If every registered voter has sealed, no further copy
-//     can appear, so the winner need only reach every voter's Loss.Known. A cluster thus recovers
-//     from a total power loss.
+//   - A torn write can look like corruption. If every voter and every learner has sealed, no
+//     further copy can appear, so the winner need only reach the log end and the Loss.Known of each
+//     of them. A cluster thus recovers from a total power loss. Learners are included because a
+//     ZooKeeper rollback can undo the promotion of a node whose acks have already counted.
 //   - A disk that was rolled back cannot bound its acknowledged position. When View.Progress or a
 //     member znode proves a rollback, the node quarantines its log and continues as a new disk.
 //

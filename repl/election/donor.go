@@ -32,7 +32,7 @@ func (l *Loop) tryBecomeDonor() bool {
 	}
 	voters := l.View.voters()
 	sealed := sealedFor(voters, c)
-	win, _, ok := c.pickWinner(sealed)
+	win, _, ok := l.View.pickWinner(sealed)
 	if ok || win.Node == "" || len(sealed) < len(voters) || win.logEnd().Position < s.DamagedAt || win.logEnd() == l.donation.tried {
 		return false
 	}

@@ -327,8 +327,9 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	}
 	sealed := sealedFor(voters, c)
 	need := quorum.Size(c.Replicas)
-	win, rule, ok := c.pickWinner(sealed)
-	if !ok && c.hasQuorum(sealed) && len(sealed) == len(voters) {
+	win, rule, ok := v.pickWinner(sealed)
+	running := slices.Concat(voters, v.learners())
+	if !ok && c.hasQuorum(sealed) && len(sealedFor(running, c)) == len(running) {
 		return waitForOperator("%s", Diagnose(v)) // another election would not change the outcome
 	}
 	if ok {
@@ -370,7 +371,7 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 		return e.startElection(v, s, voters, fmt.Sprintf("the election for epoch %d timed out without a quorum", c.Epoch))
 	}
 	if c.hasQuorum(sealed) {
-		return wait("waiting for more members to seal epoch %d: %s", c.Epoch, describeDataLoss(sealed))
+		return wait("waiting for more members to seal epoch %d: %s", c.Epoch, v.describeDataLoss(sealed))
 	}
 	return wait("waiting for a quorum to seal epoch %d (%d sealed, %d required)%s", c.Epoch, len(sealed), need, recoveryAdvice(v))
 }

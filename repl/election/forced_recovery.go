@@ -52,7 +52,7 @@ func Diagnose(v View) Outage {
 	if !v.Exists {
 		return Outage{}
 	}
-	absent := c.absentVoters(v.nodes())
+	absent := c.absentNodes(v.nodes())
 	var cause string
 	switch sealed := sealedFor(voters, c); {
 	case !c.quorumOfIDs(v.nodes()):
@@ -60,8 +60,8 @@ func Diagnose(v View) Outage {
 	case !c.hasQuorum(voters):
 		cause = v.describeNewDisks()
 	case c.Phase == PhaseSealing && len(sealed) == len(voters):
-		if _, _, ok := c.pickWinner(sealed); !ok {
-			cause = strings.TrimSuffix(describeDataLoss(sealed)+"; "+v.describeNewDisks(), "; ")
+		if _, _, ok := v.pickWinner(sealed); !ok {
+			cause = strings.TrimSuffix(v.describeDataLoss(sealed)+"; "+v.describeNewDisks(), "; ")
 		}
 	}
 	if cause == "" {
@@ -132,7 +132,7 @@ func (v View) describeNewDisks() string {
 }
 
 // describeDataLoss explains why the sealed voters cannot elect a leader.
-func describeDataLoss(sealed []Member) string {
+func (v View) describeDataLoss(sealed []Member) string {
 	var have record.LogEnd
 	text := "no running voter has an intact log"
 	if able := candidates(sealed); len(able) > 0 {
@@ -140,10 +140,12 @@ func describeDataLoss(sealed []Member) string {
 		have, text = win.logEnd(), fmt.Sprintf("the newest usable log (%s) ends at %v", win.Node, win.logEnd())
 	}
 	var lost []string
-	for _, m := range sealed {
+	for _, m := range slices.Concat(sealed, sealedFor(v.learners(), v.Cluster)) {
 		switch {
 		case have.Before(m.Loss.Known):
 			lost = append(lost, fmt.Sprintf("the log of %s is corrupt (it previously ended at %v)", m.Node, m.Loss.Known))
+		case have.Before(m.knownEnd()):
+			lost = append(lost, fmt.Sprintf("the log of learner %s ends at %v", m.Node, m.logEnd()))
 		case have.Before(m.Loss.Possible):
 			lost = append(lost, fmt.Sprintf("the log of %s is corrupt or incomplete (it may have reached %v)", m.Node, m.Loss.Possible))
 		}

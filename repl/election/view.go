@@ -132,6 +132,16 @@ func (v View) voters() []Member {
 	})
 }
 
+// learners returns the running nodes that the membership lists without an incarnation, in join
+// order.
+func (v View) learners() []Member {
+	all := v.Cluster.Membership().AllNodes()
+	return slices.DeleteFunc(v.nodes(), func(m Member) bool {
+		_, listed := all[m.Node]
+		return !listed || v.Cluster.votingIncarnation(m.Node) != ""
+	})
+}
+
 // CountVoters returns the number of running voters other than except.
 func (v View) CountVoters(except string) int {
 	return len(slices.DeleteFunc(v.voters(), func(m Member) bool { return m.Node == except }))

@@ -30,6 +30,14 @@ func (m Member) logEnd() record.LogEnd {
 
 func (m Member) isWitness() bool { return m.Position < 0 && m.Ballot != "" && m.Loss != record.Loss{} }
 
+// knownEnd returns the highest end that the log of a sealed node is known to have reached.
+func (m Member) knownEnd() record.LogEnd {
+	if m.isWitness() {
+		return m.Loss.Known
+	}
+	return m.logEnd().Max(m.Loss.Known)
+}
+
 // candidates returns the sealed voters that are not witnesses.
 func candidates(sealed []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool { return m.Position < 0 })
@@ -38,8 +46,8 @@ func candidates(sealed []Member) []Member {
 // pickWinner returns the best candidate among the sealed voters, and the deciding rule. ok is true
 // only if the candidate provably has every committed record. See "Storage faults" in the package
 // comment.
-func (c Cluster) pickWinner(sealed []Member) (win Member, rule Rule, ok bool) {
-	able := candidates(sealed)
+func (v View) pickWinner(sealed []Member) (win Member, rule Rule, ok bool) {
+	c, able := v.Cluster, candidates(sealed)
 	if len(able) == 0 || !c.hasQuorum(sealed) {
 		return win, "", false
 	}
@@ -48,14 +56,16 @@ func (c Cluster) pickWinner(sealed []Member) (win Member, rule Rule, ok bool) {
 	if c.hasQuorum(covered) {
 		return win, rule, true
 	}
-	knownLoss := slices.ContainsFunc(sealed, func(m Member) bool { return win.logEnd().Before(m.Loss.Known) })
-	return win, rule, !knownLoss && len(c.absentVoters(sealed)) == 0
+	// A learner may have been a voter before a ZooKeeper rollback, so its log also counts here.
+	all := slices.Concat(sealed, sealedFor(v.learners(), c))
+	knownLoss := slices.ContainsFunc(all, func(m Member) bool { return win.logEnd().Before(m.knownEnd()) })
+	return win, rule, !knownLoss && len(c.absentNodes(all)) == 0
 }
 
-// absentVoters returns the sorted IDs of the registered voters that are missing from the list.
-func (c Cluster) absentVoters(list []Member) (ids []string) {
-	for id, disk := range c.Membership().AllNodes() {
-		if disk != "" && !slices.ContainsFunc(list, func(m Member) bool { return m.Node == id }) {
+// absentNodes returns the sorted IDs of the voters and learners that are missing from the list.
+func (c Cluster) absentNodes(list []Member) (ids []string) {
+	for id := range c.Membership().AllNodes() {
+		if !slices.ContainsFunc(list, func(m Member) bool { return m.Node == id }) {
 			ids = append(ids, id)
 		}
 	}

@@ -91,3 +91,47 @@ func TestLossIsClearedOnlyAfterCatchingUp(t *testing.T) {
 	require.Equal(t, []string{"clear loss"}, p.drain())
 	require.Zero(t, p.loop.Self.PublishedLoss())
 }
+
+// ZooKeeper was rolled back to a copy in which n1 is a learner. Before the rollback, n1 may have
+// been promoted and may have committed up to position 200 together with n3. The log of n3 is
+// damaged, and the log of n2 ends at position 100.
+func TestElectionWithPossibleLossIncludesLearners(t *testing.T) {
+	const force = "baton cluster recover --yes"
+	intact, damaged := voter{position: 100}, voter{-1, 100, 200}
+	for _, c := range []struct {
+		name   string
+		voters [3]voter
+		says   string // part of the wait reason; "" if n2 must be elected
+	}{
+		{"the learner has lost newer records", [3]voter{{-1, 200, 200}, intact, damaged}, "the log of n1 is corrupt (it previously ended at position 200"},
+		{"the learner has newer records", [3]voter{{position: 200}, intact, damaged}, "the log of learner n1 ends at position 200"},
+		{"the learner is stopped", [3]voter{{}, intact, damaged}, "start n1, which may have the data"},
+		{"the learner has no newer records", [3]voter{intact, intact, damaged}, ""},
+		{"the learner may have a torn write", [3]voter{{100, 0, 200}, intact, damaged}, ""},
+		{"a quorum of intact voters ignores a stopped learner", [3]voter{{}, intact, intact}, ""},
+		{"a quorum of intact voters ignores the learner's loss", [3]voter{{-1, 200, 200}, intact, intact}, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			v := sealedBy(c.voters)
+			v.Cluster.Members["n1"] = ""
+			d := connectedElector().Decide(t0, v, self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }))
+			require.Equal(t, c.says != "", election.Diagnose(v).Forcible, d.Reason)
+			if c.says == "" {
+				require.Equal(t, "n2", d.Cluster.Leader, d.Reason)
+				return
+			}
+			require.True(t, d.NeedsOperator, d.Reason)
+			require.Contains(t, d.Reason, c.says)
+			require.Contains(t, d.Reason, force)
+		})
+	}
+}
+
+// A learner that restarts after sealing publishes its log end only in the next election.
+func TestElectionIsRepeatedForRestartedLearner(t *testing.T) {
+	v, e := sealedBy([3]voter{{position: -1}, {position: 100}, {-1, 100, 200}}), connectedElector()
+	v.Cluster.Members["n1"], v.Members[0].Ballot = "", ""
+	s := self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
+	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind)
+	require.Equal(t, election.StartElection, e.Decide(t0.Add(time.Hour), v, s).Kind)
+}
