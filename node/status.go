@@ -171,6 +171,10 @@ func (n *Node) addPositions(s *adminapi.Status) {
 	applied, chain := n.store.Applied()
 	s.Positions = adminapi.Positions{Start: uint64(p.Start), Checkpoint: min(uint64(n.store.Checkpoint()), uint64(applied)), Applied: uint64(applied), Commit: uint64(applied),
 		Flush: uint64(p.Flush), Append: uint64(p.Append)}
+	boundaries := n.store.Log().EpochBoundaries()
+	for _, b := range boundaries[max(0, len(boundaries)-adminapi.EpochsMax):] {
+		s.Epochs = append(s.Epochs, adminapi.EpochStart{Epoch: uint64(b.Epoch), Start: uint64(b.Start)})
+	}
 	s.Chain = adminapi.Chain{Position: uint64(applied), Hash: fmt.Sprintf("%016x", chain)}
 	for _, c := range n.store.Index().Points() {
 		s.Chain.Recent = append(s.Chain.Recent, adminapi.ChainPoint{Position: uint64(c.Position), Hash: fmt.Sprintf("%016x", c.Chain)})

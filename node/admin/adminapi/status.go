@@ -52,6 +52,8 @@ type Status struct {
 	Sealed uint64 `json:"sealed"`           // highest epoch sealed on disk
 	// DiskFault is set while the node cannot store messages.
 	DiskFault DiskFault `json:"disk_fault,omitempty"`
+	// Epochs lists the newest [EpochsMax] epochs of the node's log, oldest first.
+	Epochs []EpochStart `json:"epochs,omitempty"`
 	// Stopping is true during a graceful shutdown.
 	Stopping bool `json:"stopping,omitempty"`
 	// Ready is the result of GET /readyz, and NotReadyReason explains a false value.
@@ -177,6 +179,16 @@ type Positions struct {
 	Append       uint64 `json:"append"`
 	LeaderCommit uint64 `json:"leader_commit"` // the leader's commit position; may exceed Append on a follower
 }
+
+// EpochStart is the position of the first record of an epoch. The epoch ends where the next one
+// starts, or at the end of the log.
+type EpochStart struct {
+	Epoch uint64 `json:"epoch"`
+	Start uint64 `json:"start"`
+}
+
+// EpochsMax is the maximum length of Status.Epochs.
+const EpochsMax = 16
 
 // RecordTimes holds the times at which a node processed a record, by that node's clock. A time is zero
 // if the step has not happened yet. It is also zero for old records, because a node remembers only
