@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -91,4 +92,12 @@ func (s *Snapshot) MessagesBehind(bytes float64) float64 {
 		return -1
 	}
 	return bytes / (l.ByteRate / l.InRate)
+}
+
+// EventRange returns the log positions in an event's fields "from" and "to", in ascending order.
+// A missing position is 0.
+func EventRange(e *adminapi.Event) (low, high uint64) {
+	from, _ := strconv.ParseUint(e.Fields["from"], 10, 64)
+	to, _ := strconv.ParseUint(e.Fields["to"], 10, 64)
+	return min(from, to), max(from, to)
 }

@@ -33,6 +33,25 @@ func (s *series) list() []float64 {
 	return s.values[max(0, len(s.values)-s.maxLen()):len(s.values):len(s.values)]
 }
 
+// logSpan computes Snapshot.LogSpan from samples of the log's growth rate.
+type logSpan struct {
+	rate  float64 // moving average in bytes per second, over the samples in which the log grew
+	bytes float64
+}
+
+// observe adds a growth rate in bytes per second. The span changes only if it is wrong by more than
+// a factor of two.
+func (l *logSpan) observe(rate float64) {
+	const seconds, weight = 20, 0.1
+	if rate <= 0 {
+		return
+	}
+	l.rate = weight*rate + (1-weight)*cmp.Or(l.rate, rate)
+	if want := seconds * l.rate; want > 2*l.bytes || want < l.bytes/2 {
+		l.bytes = want
+	}
+}
+
 // eventLog keeps the newest events of all nodes, sorted by time.
 type eventLog struct {
 	limit  int

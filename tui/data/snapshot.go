@@ -44,6 +44,9 @@ type Snapshot struct {
 	Lesson    *Lesson         // lesson state; nil unless a lesson is running
 	SSH       *SSHInfo        // connection details; nil unless the console is shared over SSH
 	Chains    Chains
+	// LogSpan is about the number of bytes that the log grows in 20 seconds of traffic. It changes
+	// rarely, so that it can serve as the scale of a drawing. It is 0 until the log has grown.
+	LogSpan uint64
 
 	InRate  []float64 // enqueued messages per second, newest last; NaN if unknown
 	OutRate []float64
@@ -84,19 +87,21 @@ const (
 //
 // Recordings store the field names of Node and of the other parts of a snapshot as JSON keys.
 type Node struct {
-	ID       string
-	Admin    string
-	Fresh    Freshness
-	SeenAt   time.Time // time of the last response; zero if none
-	Error    string    // error of the last request; "" on success
-	Refused  bool      // the last request failed with "connection refused"
-	Denied   bool      // the node rejected the credentials in the last request
-	Status   adminapi.Status
-	CPU      float64 // CPU usage in percent of one core; -1 if unknown
-	InRate   float64 // enqueued messages per second; -1 if unknown
-	OutRate  float64
-	ByteRate float64   // log growth in bytes per second; -1 if unknown
-	Lag      []float64 // replication lag in bytes, newest last; NaN if unknown
+	ID      string
+	Admin   string
+	Fresh   Freshness
+	SeenAt  time.Time // time of the last response; zero if none
+	Error   string    // error of the last request; "" on success
+	Refused bool      // the last request failed with "connection refused"
+	Denied  bool      // the node rejected the credentials in the last request
+	Status  adminapi.Status
+	CPU     float64 // CPU usage in percent of one core; -1 if unknown
+	InRate  float64 // enqueued messages per second; -1 if unknown
+	OutRate float64
+	// Producers is the number of open connections that have sent a message. It is 0 unless the node leads.
+	Producers int
+	ByteRate  float64   // log growth in bytes per second; -1 if unknown
+	Lag       []float64 // replication lag in bytes, newest last; NaN if unknown
 
 	// The following fields are computed by [Snapshot.Derive].
 	State       State

@@ -138,6 +138,7 @@ type Source struct {
 		queues  queueLog
 		seq     uint64
 		rates   struct{ in, out series }
+		logSpan logSpan
 		sampled time.Time
 	}
 	running sync.WaitGroup

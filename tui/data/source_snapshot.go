@@ -53,7 +53,11 @@ func (s *Source) collectState(snap *Snapshot) {
 		}
 	}
 	for _, p := range newest {
-		snap.Nodes = append(snap.Nodes, p.nodeState(now))
+		n := p.nodeState(now)
+		if n.Status.Role == adminapi.RoleLeader {
+			n.Producers = s.mu.clients.Producers(n.Status.Epoch)
+		}
+		snap.Nodes = append(snap.Nodes, n)
 	}
 	slices.SortFunc(snap.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	snap.Tree = s.mu.tree
@@ -130,6 +134,7 @@ func (s *Source) sampleSeries(snap *Snapshot) {
 		in, out := math.NaN(), math.NaN()
 		if l := snap.LeaderNode(); l != nil && l.Fresh == Fresh && l.InRate >= 0 && l.OutRate >= 0 {
 			in, out = l.InRate, l.OutRate
+			s.mu.logSpan.observe(l.ByteRate)
 		} else if l == nil {
 			in, out = 0, 0 // without a leader the rates are zero, not unknown
 		}
@@ -142,6 +147,7 @@ func (s *Source) sampleSeries(snap *Snapshot) {
 		}
 	}
 	snap.InRate, snap.OutRate = s.mu.rates.in.list(), s.mu.rates.out.list()
+	snap.LogSpan = uint64(s.mu.logSpan.bytes)
 }
 
 // treeFromStatuses builds a Tree from the ZooKeeper session details that the nodes report. It is

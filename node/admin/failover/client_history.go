@@ -28,6 +28,7 @@ type term struct {
 	epoch        uint64
 	began, until time.Time // times of the first and the latest observation
 	conns        map[connKey]*client
+	producers    int // open connections that have sent a message
 }
 
 // connKey identifies a connection. The ID is not sufficient, because a leader numbers its
@@ -50,12 +51,15 @@ func (t *term) applyChanges(changes adminapi.ConnectionChanges) bool {
 		return false
 	}
 	var closed []connKey
+	t.producers = 0
 	for key, c := range t.conns {
 		if changes.Complete && c.isOpen() && !listed[key] {
 			c.Closed = t.until
 		}
 		if !c.isOpen() {
 			closed = append(closed, key)
+		} else if len(c.Activity.SendsTo) > 0 {
+			t.producers++
 		}
 	}
 	t.pruneClosed(closed)
@@ -104,6 +108,15 @@ func (h *ClientHistory) Observe(at time.Time, changes adminapi.ConnectionChanges
 	t.until = at
 	h.changed = t.applyChanges(changes) || h.changed
 	h.terms = slices.Delete(h.terms, 0, max(0, len(h.terms)-termsMax))
+}
+
+// Producers returns the number of open connections to the leader of an epoch that have sent a
+// message. It returns 0 for an epoch that was not observed.
+func (h *ClientHistory) Producers(epoch uint64) int {
+	if i, found := h.findTerm(epoch); found {
+		return h.terms[i].producers
+	}
+	return 0
 }
 
 func (h *ClientHistory) findTerm(epoch uint64) (int, bool) {
