@@ -28,10 +28,12 @@ const (
 type participant struct {
 	*data.Node
 	stage    stage
-	sealed   uint64    // highest epoch that the node has sealed
-	position uint64    // end of the node's log when it sealed; 0 if unknown
-	eventAt  time.Time // time of the node's last event
-	eventual stage     // stage that the node reaches in the later snapshot
+	sealed   uint64          // highest epoch that the node has sealed
+	position uint64          // end of the node's log when it sealed; 0 if unknown
+	eventAt  time.Time       // time of the node's last event
+	eventual stage           // stage that the node reaches in the later snapshot
+	polled   adminapi.Status // the status before the timeline changed it
+	final    uint64          // end of the node's log in the old epoch, according to the later snapshot; 0 if unknown
 }
 
 // timeline sets the nodes of a snapshot to the state that a failover had at the snapshot's time.
@@ -55,7 +57,8 @@ func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 		n := &s.Nodes[i]
 		if p := s.ProcessByName(n.ID); !p.Stopped() {
 			now := t.trackNode(n, s.Events)
-			now.eventual = t.trackNode(n, after.Events).stage
+			later := t.trackNode(n, after.Events)
+			now.eventual, now.final = later.stage, later.position
 			t.nodes = append(t.nodes, now)
 		}
 	}
@@ -74,7 +77,7 @@ func (t *timeline) applyFault() {
 
 // trackNode returns the progress of a node according to the events and to its polled status.
 func (t *timeline) trackNode(n *data.Node, events []adminapi.Event) *participant {
-	p := &participant{Node: n, sealed: t.run.EpochBefore}
+	p := &participant{Node: n, polled: n.Status, sealed: t.run.EpochBefore}
 	for i := range events {
 		if e := &events[i]; e.Node == n.ID && e.Kind != data.KindConsole {
 			p.applyEvent(e, &t.run)
@@ -125,9 +128,10 @@ func (t *timeline) apply() {
 		t.setReachability(p)
 		t.setStatus(p)
 	}
+	t.setLogs()
 	for _, p := range t.nodes {
 		if p.Status.Role == adminapi.RoleLeader {
-			t.setFollowers(p.Node)
+			t.setFollowers(p)
 		}
 	}
 	s := t.s
@@ -238,10 +242,9 @@ func (t *timeline) setStatus(p *participant) {
 	if p.stage == stageOldEpoch && slices.Contains(bystanderRoles, st.Role) {
 		return
 	}
-	polled := *st
+	polled := p.polled
 	st.Role, st.State, st.Reason, st.Followers = adminapi.RoleElecting, adminapi.StateWaiting, "", nil
 	st.Epoch, st.Leader, st.Sealed, st.Link = r.EpochBefore, "", p.sealed, &adminapi.Link{Leader: r.LeaderBefore}
-	st.Positions.Append, st.Positions.Flush = max(st.Positions.Append, p.position), max(st.Positions.Flush, p.position)
 	switch process := t.s.ProcessByName(p.ID); {
 	case p.ID == r.LeaderAfter && r.Served():
 		t.setLeader(p, p.sealed, r.Done())
@@ -260,6 +263,42 @@ func (t *timeline) setStatus(p *participant) {
 	case p.ID == r.LeaderBefore:
 		st.Link = nil
 	}
+}
+
+// setLogs makes the log positions agree with the stages of the nodes. The statuses were polled at
+// different times, so their positions cannot be compared with each other.
+func (t *timeline) setLogs() {
+	var leader *participant
+	for _, p := range t.nodes {
+		if p.ID == t.run.LeaderAfter {
+			leader = p
+		}
+		if st := &p.Status; t.begun && p.final > 0 && (p.stage <= stageSealed || !t.run.Served() || !hasEpochAfter(st, t.run.EpochBefore)) {
+			endLogAt(st, p.final, t.run.EpochBefore) // the log did not grow after the fault
+		} else if i := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > t.run.EpochBefore }); i >= 0 && !t.run.Served() {
+			endLogAt(st, cmp.Or(p.final, st.Epochs[i].Start), t.run.EpochBefore)
+		}
+	}
+	if leader == nil || !t.run.Served() {
+		return
+	}
+	st := &leader.Status
+	if !hasEpochAfter(st, t.run.EpochBefore) { // the leader has committed a first record of unknown size
+		st.Epochs = append(slices.Clip(st.Epochs), adminapi.EpochStart{Epoch: st.Epoch, Start: st.Positions.Append})
+		st.Positions.Append++
+		st.Positions.Flush, st.Positions.Commit = st.Positions.Append, st.Positions.Append
+	}
+}
+
+// hasEpochAfter reports whether the log of a node has records of an epoch later than the given one.
+func hasEpochAfter(st *adminapi.Status, epoch uint64) bool {
+	return len(st.Epochs) > 0 && st.Epochs[len(st.Epochs)-1].Epoch > epoch
+}
+
+// endLogAt makes the log of a node end at a position, without the epochs after the given one.
+func endLogAt(st *adminapi.Status, end, epoch uint64) {
+	st.Epochs = slices.DeleteFunc(slices.Clone(st.Epochs), func(e adminapi.EpochStart) bool { return e.Epoch > epoch })
+	st.Positions.Append, st.Positions.Flush, st.Positions.Commit = end, end, min(st.Positions.Commit, end)
 }
 
 // bystanderRoles are the roles of nodes that take no part in an election.
@@ -295,7 +334,7 @@ func isBehind(st *adminapi.Status, epoch uint64) bool {
 }
 
 // setFollowers sets the followers and the quorum of a leader from the states of the other nodes.
-func (t *timeline) setFollowers(leader *data.Node) {
+func (t *timeline) setFollowers(leader *participant) {
 	st, q := &leader.Status, t.quorum
 	q.Have = 1
 	for i := range t.s.Nodes {
@@ -303,14 +342,16 @@ func (t *timeline) setFollowers(leader *data.Node) {
 		running := n.Fresh == data.Fresh && slices.ContainsFunc(t.nodes, func(p *participant) bool { return p.Node == n })
 		f := &n.Status
 		follows := running && f.Role == adminapi.RoleFollower && f.Epoch == st.Epoch && f.Link.Connected
+		if follows && f.State == adminapi.StateInSync {
+			alignWithLeader(f, leader)
+		}
 		if follows {
 			st.Followers = append(st.Followers, adminapi.Follower{Node: n.ID, State: f.State, Voter: true, Connected: true, RTTMillis: t.roundTrip(leader.ID, n.ID),
 				Received: f.Positions.Append, Flushed: f.Positions.Flush, Next: f.Positions.Append, LagBytes: f.Link.LagBytes, LagSeconds: f.Link.LagSeconds})
-			st.Positions.Append = max(st.Positions.Append, f.Positions.Append)
 		}
 		if follows && f.State == adminapi.StateInSync {
 			q.Have++
-		} else if n != leader {
+		} else if n != leader.Node {
 			q.Missing = append(q.Missing, n.ID)
 		}
 	}
@@ -318,6 +359,19 @@ func (t *timeline) setFollowers(leader *data.Node) {
 		st.State = adminapi.StateNoQuorum
 	}
 	st.Quorum = q
+}
+
+// alignWithLeader gives an in-sync follower the log that the leader has recorded for it. If the
+// leader's status is older than the follower's connection, the follower gets the committed log.
+func alignWithLeader(f *adminapi.Status, leader *participant) {
+	st := &leader.Status
+	end := st.Positions.Commit
+	for _, r := range leader.polled.Followers {
+		if r.Node == f.Node && r.State == adminapi.StateInSync && leader.polled.Epoch == st.Epoch {
+			end, f.Link.LagBytes = min(r.Received, st.Positions.Append), r.LagBytes
+		}
+	}
+	f.Epochs, f.Positions.Append, f.Positions.Flush, f.Positions.Commit = st.Epochs, end, end, min(end, st.Positions.Commit)
 }
 
 // roundTrip returns the acknowledgement time in milliseconds that a leader reports for a follower
