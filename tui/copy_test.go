@@ -60,7 +60,7 @@ func TestCopySelectionToClipboard(t *testing.T) {
 
 	settle(t, m, "1", "x", "y")
 	require.Regexp(t, `^baton chaos kill n\d$`, clip.text(t))
-	settle(t, m, "esc", "1", "tab", "tab", "tab", "tab", "down", "enter")
+	settle(t, m, "esc", "1", "down", "down", "down", "down", "enter")
 	require.Equal(t, "queue", m.router.currentState().Title)
 	settle(t, m, "y")
 	require.Contains(t, clip.text(t), `"sku": "A-17"`)

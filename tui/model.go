@@ -116,6 +116,7 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	if m.filter != nil && m.filter.screen != m.ctx.Screen { // a click or a snapshot switched screens
 		m.filter = nil
 	}
+	m.ctx.Hints.Undo = m.menu.NextUndo()
 	m.ctx.H = bodyHeight(m.h) - len(m.router.renderRemedy(m.h))
 	if p, ok := m.cfg.Source.(presenter); ok {
 		p.presentReplay(m.playback.ReplayFrame())

@@ -43,7 +43,7 @@ func TestKeyBindings(t *testing.T) {
 		{name: "the palette opens a screen", state: "healthy", keys: []string{":", "r", "e", "p", "l", "enter"}, see: "log positions"},
 		{name: "the palette finds an action and its target", state: "healthy", keys: []string{":", "p", "a", "u", "s", "e", " ", "n", "3", "enter", "y"}, did: []string{"pause n3"}},
 		{name: "a number key switches screens", state: "healthy", keys: []string{"2"}, see: "why is n1 the leader?"},
-		{name: "esc goes back to the overview", state: "healthy", keys: []string{"3", "esc"}, see: "replication lag"},
+		{name: "esc goes back to the overview", state: "healthy", keys: []string{"3", "esc"}, see: "commit: stored on"},
 		{name: "heal needs no confirmation", state: "healthy", keys: []string{"x", "u"}, did: []string{"heal n1"}},
 		{name: "the focused node is the action target", state: "healthy", keys: []string{"right", "right", "x", "t", "y"}, did: []string{"stop n3"}},
 		{name: "killing the last follower needs confirmation", state: "paused", keys: []string{"right", "x", "k"}, see: "The quorum will be lost: 1 of 3 nodes remain"},
@@ -75,10 +75,12 @@ func TestKeyBindings(t *testing.T) {
 		{name: "sort by the next column", state: "healthy", keys: []string{"s"}, see: "sorted by in, highest first"},
 		{name: "reverse the sort order", state: "healthy", keys: []string{"S"}, see: "sorted by depth, lowest first"},
 		{name: "enter opens the node details", state: "healthy", keys: []string{"right", "enter"}, see: "sealed 7; leader n1"},
-		{name: "esc returns from the node details", state: "healthy", keys: []string{"right", "enter", "esc"}, see: "replication lag"},
+		{name: "esc returns from the node details", state: "healthy", keys: []string{"right", "enter", "esc"}, see: "commit: stored on"},
 		{name: "l opens the logs", state: "two-failovers", keys: []string{"l"}, see: "source n2", not: "sealed 8; leader"},
 		{name: "enter opens the election screen", state: "healthy", keys: []string{"tab", "tab", "tab", "enter"}, see: "why is n1 the leader?"},
-		{name: "enter opens the replication screen", state: "healthy", keys: []string{"tab", "tab", "tab", "tab", "enter"}, see: "log positions"},
+		{name: "down selects the next node", state: "healthy", keys: []string{"down"}, see: "▸○ n2"},
+		{name: "down continues in the queues", state: "healthy", keys: []string{"down", "down", "down"}, see: "▸ audit.events"},
+		{name: "up returns to the nodes", state: "healthy", keys: []string{"down", "down", "down", "up"}, see: "▸○ n3"},
 		{name: "key 6 opens the queue list", state: "healthy", keys: []string{"6"}, see: "UNACKED STATUS", not: "zookeeper"},
 		{name: "n goes to the next match", state: "healthy", keys: []string{"/", "m", "enter", "n"}, see: "▸ mail.out"},
 		{name: "n shows the newest log match in context", state: "two-failovers", keys: []string{"4", "/", "e", "l", "e", "c", "t", "e", "d", "enter", "n"}, see: "in sync with leader"},
@@ -133,6 +135,7 @@ func TestConfirmRechecksPreconditions(t *testing.T) {
 
 func TestFreezeKeepsDisplayedSnapshot(t *testing.T) {
 	m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24, " ")
+	m.Update(snapshotMsg{tuitest.MustState("healthy"), time.Time{}})
 	held := m.View()
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})
 	require.Contains(t, m.View(), "FROZEN +6")
@@ -150,12 +153,12 @@ func TestStopwatchTicksBetweenSnapshots(t *testing.T) {
 	received := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	_, cmd := m.Update(snapshotMsg{tuitest.MustState("failover"), received})
 	require.NotNil(t, cmd, "the tick is armed")
-	require.Contains(t, m.View(), "running 71 ms")
+	require.Contains(t, m.View(), "failover #2 71 ms")
 	_, again := m.Update(snapshotMsg{tuitest.MustState("failover"), received})
 	require.Nil(t, again, "only one tick at a time")
 	_, cmd = m.Update(playback.TickMsg{At: received.Add(300 * time.Millisecond)})
 	require.NotNil(t, cmd)
-	require.Contains(t, m.View(), "running 371 ms")
+	require.Contains(t, m.View(), "failover #2 371 ms")
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), received})
 	_, cmd = m.Update(playback.TickMsg{At: received.Add(time.Second)})
 	require.Nil(t, cmd, "no tick when nothing runs")
@@ -165,14 +168,13 @@ func TestFinishedFailoverLeavesOverview(t *testing.T) {
 	snap := tuitest.FailedOver()
 	snap.Derive()
 	m := startModel(Config{Launched: true, Theme: plain()}, snap, 80, 24)
-	require.Contains(t, m.View(), "done in 93 ms")
+	require.Contains(t, m.View(), "93 ms ✓ suspected")
 	later := tuitest.FailedOver()
 	later.At = later.At.Add(20 * time.Second)
 	later.Derive()
 	m.Update(snapshotMsg{later, time.Time{}})
-	require.NotContains(t, m.View(), "done in")
-	require.Contains(t, m.View(), "last failover #2 93 ms")
-	require.Contains(t, m.View(), "replication lag")
+	require.NotContains(t, m.View(), "✓ suspected")
+	require.Contains(t, m.View(), "n2 took over from n1 in 93 ms")
 }
 
 // Bubble Tea delivers keys that arrive in one read as one message.
@@ -198,17 +200,17 @@ func TestMouse(t *testing.T) {
 	click := func(x, y int) {
 		m.Update(tea.MouseMsg{X: x, Y: y, Button: tea.MouseButtonLeft, Action: tea.MouseActionPress})
 	}
-	click(60, 3)
-	require.Contains(t, m.View(), "═ n3 ▸")
-	click(20, 17)
+	click(30, 7)
+	require.Contains(t, m.View(), "▸○ n3")
+	click(20, 20)
 	require.Contains(t, m.View(), "▸ orders")
 	m.Update(tea.MouseMsg{Button: tea.MouseButtonWheelDown, Action: tea.MouseActionPress})
 	require.Contains(t, m.View(), "▸ payments")
-	click(30, 15)
+	click(27, 18)
 	require.Contains(t, m.View(), "DEPTH▲", "a click on a heading turns the order round")
-	click(60, 3)
+	click(30, 7)
 	require.NotContains(t, m.View(), "source n3")
-	click(60, 3)
+	click(30, 7)
 	require.Contains(t, m.View(), "source n3", "a second one opens")
 	last := strings.Split(m.View(), "\n")[22]
 	click(ansi.StringWidth(last[:strings.Index(last, " 3 ")+1]), 22)
@@ -221,7 +223,7 @@ func TestMouse(t *testing.T) {
 }
 
 func TestCursorStaysOnItsQueue(t *testing.T) {
-	m := startModel(Config{Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "down")
+	m := startModel(Config{Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "shift+tab", "down")
 	require.Contains(t, m.View(), "▸ orders")
 	moved := tuitest.Healthy()
 	moved.Queues[4].Depth = 5_000_000 // payments becomes the deepest queue

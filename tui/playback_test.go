@@ -50,18 +50,18 @@ func TestReplayDescribesEachFailoverPhase(t *testing.T) {
 	require.Equal(t, `
 n1 is the leader of epoch 7.
 kill n1. No follower has detected the fault yet.
-A follower suspects that n1 failed. A quorum must seal epoch 8.
-A quorum sealed epoch 8, so n1 can no longer commit in epoch 7.
-n2 is elected because no candidate has a newer log.
+A follower suspects that n1 failed, and reports it in ZooKeeper.
+A quorum voted by sealing epoch 8, so n1 can no longer commit.
+n2 is elected because it has the longest log.
 n2 committed a record and accepts clients. Producers reconnect.
 Sends are confirmed again. No confirmed message was lost.`, seen)
-	require.Contains(t, m.View(), "done in 93 ms")
+	require.Contains(t, m.View(), "first receipt")
 	for _, size := range [][2]int{{80, 24}, {140, 40}} {
 		m.Update(tea.WindowSizeMsg{Width: size[0], Height: size[1]})
 		for text := range strings.SplitSeq(seen, "\n") {
 			require.Contains(t, m.View(), text, "the explanations accumulate")
 		}
-		require.NotContains(t, m.View(), "DEPTH", "the explanations replace the queue list")
+		require.Contains(t, m.View(), "DEPTH", "the queues stay visible")
 	}
 	press(m, "esc")
 	require.Nil(t, m.ctx.Snap.Playback)

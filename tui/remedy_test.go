@@ -74,7 +74,7 @@ func TestProblemCommandSelectsTheDemo(t *testing.T) {
 func TestRemedyPaneFollowsTheProblem(t *testing.T) {
 	queues, clip := &pagetest.Queues{}, &clipboard{}
 	m := startModelWith(screens, Config{Theme: plain(), Queues: queues, Clipboard: clip}, withSymptoms(stalledConsumer, pausedQueue), 80, 24)
-	require.Regexp(t, `UNACKED.* STATUS[^$]*orders .* STALLED`, m.View())
+	require.Regexp(t, `DEPTH.* STATUS[^$]*orders .* STALLED`, m.View())
 	settle(t, m, "down")
 	m.Update(snapshotMsg{snap: withSymptoms(stalledConsumer, deadLetters, pausedQueue)})
 	settle(t, m, "enter")
@@ -107,14 +107,14 @@ func TestProblemCommandKeepsEscapedName(t *testing.T) {
 	require.Equal(t, "baton queue resume 'a\u200d\\u202eb'", snap.Problems[0].Command)
 }
 
-func TestStaleLeaderCardHasNoTrafficChart(t *testing.T) {
+func TestStaleLeaderIsNotDrawnAsTheLeader(t *testing.T) {
 	snap := tuitest.MustState("healthy")
 	old := &snap.NodeByID("n2").Status
 	old.Role, old.Epoch = adminapi.RoleLeader, old.Epoch-1
 	snap.Derive()
 	view := startModel(Config{Theme: plain()}, snap, 140, 40).View()
-	require.Equal(t, 1, strings.Count(view, " out ▆"))
-	require.Contains(t, view, "replaced in epoch 7")
+	require.Equal(t, 1, strings.Count(view, " msg/s"))
+	require.Contains(t, view, "replaced by a newer leader")
 }
 
 func TestFirstScreenWhenNoNodeResponds(t *testing.T) {

@@ -30,11 +30,10 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 	}
 
 	// The expected screen text after each key. A failover can be replayed only after it has finished.
-	brings := []string{`If n\d fails, the node with the longest log`, "replication lag", "expected result", `kill n\d\?`, "the new leader confirmed the first send",
-		"Sends are confirmed again", "replication lag", `won epoch 2 because`}
+	brings := []string{"expected result", `kill n\d\?`, "to replay the failover", "Sends are confirmed again", `to restart n\d`, `(?s)▏ +\d+%.*rejoined as a follower`}
 	require.Len(t, keys, len(brings))
 	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
-	c.until("first send confirmed")
+	c.until("to kill the leader")
 	for i, key := range keys {
 		from := len(c.text())
 		c.typed(strings.ReplaceAll(key, "esc", "\x1b"))

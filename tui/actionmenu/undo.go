@@ -2,6 +2,7 @@ package actionmenu
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
@@ -33,6 +34,16 @@ func (m *Menu) UndoBinding() keymap.Binding {
 			m.undo = m.undo[:n]
 			return m.startAction(r)
 		}}
+}
+
+// NextUndo describes the action that the undo key would run, such as "start n1". It returns "" if
+// there is none.
+func (m *Menu) NextUndo() string {
+	if len(m.undo) == 0 {
+		return ""
+	}
+	last := m.undo[len(m.undo)-1]
+	return strings.TrimSpace(last.action + " " + last.target)
 }
 
 // recordAction updates the undo history after an action. Recording an action twice is harmless.

@@ -94,12 +94,16 @@ func explainReplay(s *data.Snapshot) []page.ReplayStep {
 	case !r.Alarm && !r.Fault.Equal(r.Detected):
 		add(r.Fault, r.Cause+". No follower has detected the fault yet.")
 	}
-	add(r.Detected, fmt.Sprintf("A follower suspects that %s failed. A quorum must seal epoch %d.", old, epoch))
+	add(r.Detected, fmt.Sprintf("A follower suspects that %s failed, and reports it in ZooKeeper.", old))
 	if r.Repaired.After(r.Fault) && !r.Repaired.After(s.At) && (r.Sealed.IsZero() || r.Repaired.Before(r.Sealed)) {
 		add(r.Repaired, "An operator repairs a fault, so that a quorum can form.")
 	}
-	add(r.Sealed, fmt.Sprintf("A quorum sealed epoch %d, so %s can no longer commit in epoch %d.", epoch, old, r.EpochBefore))
-	add(r.Elected, next+" is elected because no candidate has a newer log.")
+	add(r.Sealed, fmt.Sprintf("A quorum voted by sealing epoch %d, so %s can no longer commit.", epoch, old))
+	why := "no candidate has a newer log"
+	if _, rule := data.Ballots(s.Events, epoch); rule != "" {
+		why = rule.Explain()
+	}
+	add(r.Elected, next+" is elected because "+why+".")
 	add(r.Promoted, next+" committed a record and accepts clients. Producers reconnect.")
 	confirmed := "Sends are confirmed again."
 	if s.Ledger.OK && s.Ledger.Lost == 0 {

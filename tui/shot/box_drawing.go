@@ -7,7 +7,7 @@ import "fmt"
 // and the prefix c means a rounded corner.
 func strokeCode(s string) string {
 	return map[string]string{
-		"─": "lr", "│": "ud", "╭": "crd", "╮": "cld", "╰": "cru", "╯": "clu", "├": "udr",
+		"─": "lr", "│": "ud", "╭": "crd", "╮": "cld", "╰": "cru", "╯": "clu", "├": "udr", "┤": "udl",
 		"═": "LR", "║": "UD", "╔": "RD", "╗": "LD", "╚": "RU", "╝": "LU",
 	}[s]
 }

@@ -4,7 +4,7 @@ package style
 type Glyphs struct {
 	Leader, Follower, CatchUp, Elected, Down, Paused, Unknown, Starting string
 	OK, Missing, Cursor, Pending, Up, DownArrow, Flat, Dot, Ellipsis    string
-	Arrow, Left, Right, Timer, Vote, Branch, Last                       string
+	Arrow, Left, Right, Timer, Vote                                     string
 	BarLeft, BarRight, Falling, Rising                                  string
 
 	Spark  []string // sparkline bars, from lowest to highest
@@ -20,7 +20,7 @@ func unicodeGlyphs() Glyphs {
 	return Glyphs{
 		Leader: "●", Follower: "○", CatchUp: "◐", Elected: "◆", Down: "✗", Paused: "‖", Unknown: "?", Starting: "◌",
 		OK: "✓", Missing: "–", Cursor: "▸", Pending: "·", Up: "↗", DownArrow: "↘", Flat: "→", Dot: "·", Ellipsis: "…",
-		Arrow: "→", Left: "←", Right: "→", Timer: "▸", Vote: "▲", Branch: "├", Last: "╰",
+		Arrow: "→", Left: "←", Right: "→", Timer: "▸", Vote: "▲",
 		BarLeft: "▕", BarRight: "▏", Falling: "▼", Rising: "▲",
 		Spark:  []string{"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"},
 		Fill:   []string{" ", "▏", "▎", "▍", "▌", "▋", "▊", "▉", "█"},
@@ -33,7 +33,7 @@ func asciiGlyphs() Glyphs {
 	return Glyphs{
 		Leader: "*", Follower: "o", CatchUp: "~", Elected: "^", Down: "x", Paused: "=", Unknown: "?", Starting: ".",
 		OK: "+", Missing: "-", Cursor: ">", Pending: ".", Up: "/", DownArrow: "\\", Flat: "-", Dot: "|", Ellipsis: "~",
-		Arrow: ">", Left: "<", Right: ">", Timer: ">", Vote: "^", Branch: "|", Last: "`",
+		Arrow: ">", Left: "<", Right: ">", Timer: ">", Vote: "^",
 		BarLeft: "[", BarRight: "]", Falling: "-", Rising: "+",
 		Spark:  []string{"_", ".", ":", "-", "=", "+", "*", "#"},
 		Fill:   []string{" ", " ", " ", ".", ".", ":", ":", "#", "#"},

@@ -22,11 +22,24 @@ const (
 	Focus              // the selection and the focused pane
 	Accent             // elected nodes, failover phases and links
 	Badge              // label in reverse video
+	GoodBadge
 	BadBadge
 	WarnBadge
-	Match // search match
-	numRoles
+	Match           // search match
+	firstEpoch      // see EpochRole
+	firstEpochBadge = firstEpoch + epochColours
+	numRoles        = firstEpochBadge + epochColours
 )
+
+// epochColours is the number of colours that epochs use in turn.
+const epochColours = 4
+
+// EpochRole returns the role of an epoch's records, and the same colour in reverse video.
+// Consecutive epochs have different colours.
+func EpochRole(epoch uint64) (fill, badge Role) {
+	i := Role(epoch % epochColours)
+	return firstEpoch + i, firstEpochBadge + i
+}
 
 // Level is the set of terminal attributes that a theme may use.
 type Level uint8
@@ -100,7 +113,8 @@ func (t Theme) sgrCode(r Role) string {
 
 var monoCodes = [numRoles]string{
 	Dim: "2", Strong: "1", Good: "1", Bad: "1", Focus: "1", Accent: "1",
-	Badge: "7", BadBadge: "1;7", WarnBadge: "7", Match: "4",
+	Badge: "7", GoodBadge: "1;7", BadBadge: "1;7", WarnBadge: "7", Match: "4",
+	firstEpochBadge: "7", "7", "7", "7",
 }
 
 type colour struct {
@@ -119,7 +133,11 @@ var colourCodes = [numRoles]colour{
 	Focus:     {hue: 5, bright: true},
 	Accent:    {hue: 6, bright: true},
 	Badge:     {attr: "7"},
+	GoodBadge: {attr: "1;7", hue: 2, bright: true},
 	BadBadge:  {attr: "1;7", hue: 1, bright: true},
 	WarnBadge: {attr: "7", hue: 3, bright: true},
 	Match:     {attr: "4", hue: 5, bright: true},
+
+	firstEpoch: {hue: 6, bright: true}, {hue: 4, bright: true}, {hue: 3, bright: true}, {hue: 5, bright: true},
+	firstEpochBadge: {"1;7", 6, true}, {"1;7", 4, true}, {"1;7", 3, true}, {"1;7", 5, true},
 }

@@ -87,6 +87,7 @@ func FailedOver() *data.Snapshot {
 	}
 	s.Nodes[2].Status.Link.Leader = "n2"
 	makeLeader(s, 1, 8)
+	startEpoch(s, 1, 8, 120_000)
 	s.Ledger.InDoubt = 3
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 2*time.Second, "kill", "n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms)}
 	addEvents(s,
@@ -96,6 +97,44 @@ func FailedOver() *data.Snapshot {
 		"-1.967s n2 election.elected n2 elected leader for epoch 8: it has the longest log",
 		"-1.934s n2 election.serving n2 is accepting connections on 127.0.0.1:61623 in epoch 8",
 		"-1.907s n2 election.first_receipt first send confirmed")
+	return s
+}
+
+// startEpoch appends size bytes of a new epoch to the logs of a leader and its followers.
+func startEpoch(s *data.Snapshot, leader int, epoch, size uint64) {
+	end := position + size
+	for i := range s.Nodes {
+		st, f := &s.Nodes[i].Status, followerStatus(s, leader, s.Nodes[i].ID)
+		if f != nil {
+			f.Received, f.Flushed, f.Next = end, end, end
+		}
+		if f != nil || i == leader {
+			st.Epochs = append(st.Epochs, adminapi.EpochStart{Epoch: epoch, Start: position})
+			st.Positions = adminapi.Positions{Applied: end, Commit: end, Flush: end, Append: end}
+		}
+	}
+}
+
+// Partitioned returns a cluster whose old leader n1 is isolated. Its log ends with records that the
+// new leader n2 has replaced.
+func Partitioned() *data.Snapshot {
+	s := FailedOver()
+	old := Healthy()
+	s.Nodes[0], s.Processes[0] = old.Nodes[0], old.Processes[0]
+	st := &s.Nodes[0].Status
+	st.State, st.Followers, st.ZooKeeper.Connected = adminapi.StateNoQuorum, nil, false
+	st.Positions.Append, st.Positions.Flush = position+900, position+900
+	s.Nodes[0].InRate, s.Nodes[0].OutRate = 0, 0
+	return s
+}
+
+// OneNode returns a cluster that has only a leader.
+func OneNode() *data.Snapshot {
+	s := Healthy()
+	s.Nodes, s.Processes, s.Links, s.Tree = s.Nodes[:1], []data.Process{s.Processes[0], s.Processes[3]}, nil, newTree(7, "elected", "n1", 1)
+	s.Nodes[0].Status.Quorum = adminapi.Quorum{Replicas: 1, Size: 1}
+	s.Events, s.EventsTotal, s.Chains.Replicas = s.Events[:4], 4, 1
+	makeLeader(s, 0, 7)
 	return s
 }
 
@@ -178,7 +217,7 @@ func Starting() *data.Snapshot {
 // Empty returns a snapshot without any nodes.
 func Empty() *data.Snapshot { return &data.Snapshot{At: at, Cluster: "demo"} }
 
-// FiveNodes returns a cluster of five nodes, whose cards do not fit into 80 columns.
+// FiveNodes returns a cluster of five nodes.
 func FiveNodes() *data.Snapshot {
 	s := Healthy()
 	s.Tree = newTree(7, "elected", "n1", 5)

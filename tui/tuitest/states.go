@@ -34,8 +34,8 @@ func States() []State {
 		make func() *data.Snapshot
 	}{
 		{"healthy", Healthy}, {"catching-up", CatchingUp}, {"failover", Failover}, {"failed-over", FailedOver},
-		{"no-quorum", NoQuorum}, {"zk-down", ZooKeeperDown}, {"paused", Paused}, {"stale", StaleLeader},
-		{"attached", Attached}, {"starting", Starting}, {"empty", Empty}, {"five-nodes", FiveNodes}, {"unsanitized", Unsanitized},
+		{"no-quorum", NoQuorum}, {"zk-down", ZooKeeperDown}, {"paused", Paused}, {"partitioned", Partitioned}, {"stale", StaleLeader},
+		{"attached", Attached}, {"starting", Starting}, {"empty", Empty}, {"one-node", OneNode}, {"five-nodes", FiveNodes}, {"unsanitized", Unsanitized},
 		{"two-failovers", TwoFailovers}, {"client-impact", ClientImpact}, {"lesson", Lesson}, {"lesson-step-passed", LessonStepPassed}, {"faulty-links", FaultyLinks}, {"replayed", Replayed}, {"activemq", ActiveMQ}, {"ensemble", Ensemble},
 	} {
 		snap := s.make()
@@ -50,7 +50,7 @@ const position = 1_048_210
 // Healthy returns three nodes that are in sync, with n1 as the leader.
 func Healthy() *data.Snapshot {
 	s := &data.Snapshot{
-		At: at, Seq: 1, Cluster: "demo", Launched: true,
+		At: at, Seq: 1, Cluster: "demo", Launched: true, LogSpan: 600_000,
 		QueuesFrom: "n1", QueuesAt: at.Add(-100 * time.Millisecond), Queues: sampleQueues(),
 		InRate: waveSeries(240, 1250, 90), OutRate: waveSeries(240, 1180, 60),
 		Ledger:  data.Ledger{OK: true, Sent: 418_204, Receipted: 418_203, Received: 417_990, Rate: 1250},
@@ -84,6 +84,7 @@ func newFollower(i, replicas int) data.Node {
 		Status: adminapi.Status{
 			Node: nodeID(i), ClusterID: "c0ffee", Version: "1.0.0", PID: 4710 + i, StartedAt: at.Add(-842 * time.Second), Now: at,
 			Role: adminapi.RoleFollower, State: adminapi.StateInSync, Leader: "n1", Epoch: 7, Sealed: 7,
+			Epochs:    []adminapi.EpochStart{{Epoch: 6, Start: 0}, {Epoch: 7, Start: 700_000}},
 			Addresses: adminapi.Addresses{Stomp: fmt.Sprintf("127.0.0.1:%d", base+3), Repl: fmt.Sprintf("127.0.0.1:%d", base+9), Admin: fmt.Sprintf("127.0.0.1:%d", base+1)},
 			Positions: adminapi.Positions{Applied: position, Commit: position, Flush: position, Append: position},
 			Sync:      "quorum_disk", Quorum: adminapi.Quorum{Replicas: replicas, Size: quorum.Size(replicas)},
@@ -98,7 +99,7 @@ func newFollower(i, replicas int) data.Node {
 func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 	l := &s.Nodes[which]
 	l.Status.Role, l.Status.State, l.Status.Leader, l.Status.Epoch, l.Status.Link = adminapi.RoleLeader, adminapi.StateServing, l.ID, epoch, nil
-	l.CPU, l.InRate, l.OutRate = 8, 1250, 1180
+	l.CPU, l.InRate, l.OutRate, l.Producers = 8, 1250, 1180, 5
 	l.Status.Clients = adminapi.Clients{Connections: 12, Subscriptions: 7}
 	l.Status.Counters = adminapi.Counters{Enqueued: 418_203, Acked: 417_990, CommitP50: 1.1, CommitP99: 4}
 	l.Status.Process.RSSBytes = 61 << 20

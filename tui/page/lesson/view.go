@@ -2,10 +2,12 @@ package lesson
 
 import (
 	"fmt"
+	"slices"
 
 	"baton/node/admin/failover"
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/diagram"
 	"baton/tui/page"
 	"baton/tui/page/failovers"
 	"baton/tui/style"
@@ -17,37 +19,47 @@ func (p *Page) render(f page.Frame) []string {
 		return p.renderContents(f, l)
 	}
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap, l: l}
-	run, failed := v.lessonFailover()
-	if f.W < 110 || f.H < 24 {
-		nodes, chart := 3, 0
-		text := v.stepLines(component.Box{Pad: true}.Inner(f.W), f.H)
-		if f.H < 14 || l.Step < len(l.Steps) && l.Steps[l.Step].Ready && len(text)+2 > f.H-nodes { // a long explanation needs the rows
-			nodes = 0
-		}
-		if failed && f.H-nodes-len(text)-2 >= chartRows {
-			chart = chartRows
-		}
-		out := append(v.renderNodes(f.W, nodes), v.renderStep(f.W, max(0, f.H-nodes-chart))...)
-		if chart > 0 {
-			out = append(out, failovers.Chart(f, run, f.W, chart)...)
-		}
-		return out
+	wide := f.W >= 110 && f.H >= 24
+	left := f.W
+	if wide {
+		left = max(50, f.W*55/100)
 	}
-	left := max(50, f.W*45/100)
-	right := f.W - left
-	side := v.renderNodes(right, 3)
-	side = append(side, v.renderMessageCounts(right, 5)...)
-	if failed {
-		side = append(side, failovers.Chart(f, run, right, chartRows)...)
+	top := v.renderDiagram(left)
+	h := f.H - len(top)
+	if !wide {
+		return append(top, v.renderStep(f.W, h)...)
 	}
-	if h := len(v.audienceLines(right - 4)); h > 0 {
-		side = append(side, v.renderAudience(right, min(h+2, f.H-len(side)))...)
+	return append(top, component.JoinHorizontal([]int{left, f.W - left}, v.renderStep(left, h), v.renderSide(f.W-left, h))...)
+}
+
+// renderDiagram draws the cluster in the rows that the step's text leaves free. The text is w cells
+// wide. The diagram takes at most half of the screen, and is omitted if not even its smallest form fits.
+func (v view) renderDiagram(w int) []string {
+	text := slices.DeleteFunc(v.stepLines(component.Box{Pad: true}.Inner(w), 0), func(line string) bool { return line == "" })
+	free := v.H - len(text) - 2
+	h := diagram.Height(len(v.s.Nodes), min(free, v.H/2))
+	if h > free {
+		return nil
 	}
-	side = append(side, v.renderStepList(right, min(f.H-len(side), len(l.Steps)+2))...)
-	if rest := f.H - len(side); rest > 2 {
-		side = append(side, v.renderEvents(right, rest)...)
+	return append(diagram.Render(v.Frame, h, diagram.Focus{}), diagram.CatchUpRows(v.Frame, min(2, free-h))...)
+}
+
+// renderSide draws the panes beside the step in h rows, as far as they fit.
+func (v view) renderSide(w, h int) []string {
+	side := v.renderMessageCounts(w, min(h, 4))
+	if rows := len(v.audienceLines(w - 4)); rows > 0 {
+		side = append(side, v.renderAudience(w, min(rows+2, h-len(side)))...)
 	}
-	return component.JoinHorizontal([]int{left, right}, v.renderStep(left, f.H), side)
+	if run, failed := v.lessonFailover(); failed && h-len(side) >= chartRows {
+		side = append(side, failovers.Chart(v.Frame, run, w, chartRows)...)
+	}
+	if rest := h - len(side); rest > 2 {
+		side = append(side, v.renderStepList(w, min(rest, len(v.l.Steps)+2))...)
+	}
+	if rest := h - len(side); rest > 2 {
+		side = append(side, v.renderEvents(w, rest)...)
+	}
+	return side
 }
 
 // chartRows is the height of the failover chart.
@@ -71,30 +83,6 @@ type view struct {
 	l *data.Lesson
 }
 
-// renderNodes draws the state of every node on one line.
-func (v view) renderNodes(w, h int) []string {
-	if h < 3 {
-		return nil
-	}
-	line := ""
-	for i := range v.s.Nodes {
-		n := &v.s.Nodes[i]
-		g, role := page.StateStyle(v.t, n.State)
-		text := n.State.Label()
-		if n.State.Follows() {
-			text = n.Detail()
-			if n.LagBytes > 0 && n.State != data.StateInSync {
-				text += " -" + component.BytesShort(n.LagBytes)
-			}
-		}
-		if n.State == data.StateStaleLeader { // distinguish a stale leader even without color
-			text += " " + n.Detail()
-		}
-		line += "  " + v.t.Paint(role, g) + " " + n.ID + " " + v.t.Paint(role, text)
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "nodes")}.Render(v.t, []string{line}, w, h)
-}
-
 func (v view) renderMessageCounts(w, h int) []string {
 	l := v.s.Ledger
 	lost := v.t.Paint(style.Good, "0")
@@ -104,7 +92,6 @@ func (v view) renderMessageCounts(w, h int) []string {
 	lines := []string{
 		fmt.Sprintf(" sent %s   confirmed %s   received %s", component.Grouped(l.Sent), component.Grouped(l.Receipted), component.Grouped(l.Received)),
 		" lost " + lost + fmt.Sprintf("   duplicates %d   in doubt %d", l.Duplicates, l.InDoubt),
-		" in " + component.Spark(v.t, v.s.InRate, max(0, w-16)) + " " + component.Short(l.Rate) + "/s",
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "message counts")}.Render(v.t, lines, w, h)
 }

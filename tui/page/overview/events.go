@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/textfmt"
@@ -19,7 +20,7 @@ func (v view) eventsPane(w, h int) []string {
 	if back > 0 {
 		title += v.t.Paint(style.Warn, "  "+strconv.Itoa(back)+" newer events")
 	}
-	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText(), Pad: v.tall}
+	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText()}
 	if text := v.securityWarnings(); text != "" {
 		box.Right = v.t.Paint(style.Warn, component.Cut(text, max(0, w-component.Width(title)-12), v.t.Glyphs.Ellipsis))
 	}
@@ -74,13 +75,32 @@ func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
 	if e.Kind == data.KindConsole {
 		group = "you"
 	}
-	text := data.CauseFirst(data.ShortText(e))
-	head := v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, names) + " " + v.t.Paint(role, component.Pad(group, 8)) + " "
+	text := briefText(e)
+	head := v.t.Paint(style.Dim, e.At.Format(time.TimeOnly)) + " " + component.Pad(e.Node, names) + " " + v.t.Paint(role, component.Pad(group, 8)) + " "
 	lines := component.WrapHanging(head, text, w)
 	if len(lines) > h {
 		lines = append(lines[:h-1], component.Cut(lines[h-1]+" "+strings.TrimSpace(lines[h]), w, v.t.Glyphs.Ellipsis))
 	}
 	return lines
+}
+
+// briefText returns the text of an event without log positions and znode numbers. The logs screen has
+// the full text.
+func briefText(e adminapi.Event) string {
+	from, to := data.EventRange(&e)
+	switch {
+	case e.Kind == adminapi.KindRecovered:
+		return "opened its log"
+	case e.Kind == adminapi.KindJoined:
+		return "joined the election group"
+	case e.Kind == adminapi.KindSealed:
+		return "voted by sealing epoch " + strconv.FormatUint(e.Epoch, 10)
+	case e.Kind == adminapi.KindCatchUp && to > from:
+		return "follower " + e.Fields["follower"] + " is catching up: " + component.Bytes(float64(to-from)) + " behind"
+	case e.Kind == adminapi.KindTruncated && to > from:
+		return "cut off a divergent tail of " + component.Bytes(float64(to-from))
+	}
+	return data.CauseFirst(data.ShortText(e))
 }
 
 func eventRole(kind string) style.Role {

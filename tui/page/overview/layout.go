@@ -1,158 +1,97 @@
 package overview
 
 import (
-	"baton/node/admin/problem"
-	"baton/tui/component"
-	"baton/tui/data"
+	"baton/tui/diagram"
 	"baton/tui/page"
 )
 
-// Widths at which the layout changes, in terminal cells.
+// Sizes at which the layout changes, in terminal cells.
 const (
-	fullWidth  = 132 // minimum width for showing the failover and queue panes side by side
-	fullHeight = 34
-	minWidth   = 80
-	minHeight  = 21
-	cardWidth  = 24 // minimum width of a node card; a table is used if the cards do not fit
+	wideWidth  = 132 // minimum width for the phase chart beside the explanations of a replay
+	fullHeight = 18  // minimum height for showing the queues together with another pane
 )
 
-// layout holds the sizes of the panes, in cells.
-type layout struct {
-	w, h       int
-	wide       bool // show the failover pane beside the queues
-	tall       bool // use the taller form of the cards and the middle row
-	singlePane bool // show one pane at a time because the terminal is small
+// Heights of the parts, in rows. The heights of panes include their borders.
+const (
+	captionRows     = 3
+	minPaneHeight   = 3
+	minQueuesHeight = 5
+	// minMiddleHeight is the room between the diagram and the queues in a terminal of 24 rows. It holds
+	// all explanations of a replay.
+	minMiddleHeight = 8
+)
 
-	cards, middle, ledger, queues, events int // pane heights, including borders
-	problems                              int // height of the problem pane
-	problemRows                           []problemRow
-	cardCols                              []int
-	treeWidth, queueWidth                 int
-	queueRows, eventRows                  int // visible rows in the queue and event panes
+// area is a range of rows. A part with no rows is hidden.
+type area struct{ y, h int }
+
+func (a area) contains(y int) bool { return a.y <= y && y < a.y+a.h }
+
+// layout holds the rows of each part, from top to bottom. The diagram and the queues depend only on
+// the size of the terminal and on the numbers of nodes and queues, so they keep their places during a
+// failover. The other parts share the rows between them.
+type layout struct {
+	diagram, caption, hint, problems, events, queues area
+
+	captionLines []string
+	hintLine     string
+	problemRows  []problemRow
 }
 
 func (p *Page) layoutOf(f page.Frame) layout {
-	l := layout{w: f.W, h: f.H}
-	l.singlePane = f.W < minWidth || f.H < minHeight
-	l.wide = f.W >= fullWidth
-	l.tall = f.H >= fullHeight
-	nodes := max(1, len(f.Snap.Nodes))
-	l.cardCols = component.Split(f.W, nodes)
-	if f.W/nodes < cardWidth {
-		l.cardCols = nil // show the nodes as a table
+	var l layout
+	spare := f.H - minMiddleHeight - minQueuesHeight
+	const compactDiagram = 8 // a quarter of the rows beyond this height goes to the panes
+	l.diagram.h = min(f.H, diagram.Height(len(f.Snap.Nodes), min(spare, compactDiagram+(spare-compactDiagram)*3/4)))
+	rest := f.H - l.diagram.h
+	pane := p.currentPane(f)
+	switch {
+	case f.H >= fullHeight:
+		l.queues.h = min(rest, max(minQueuesHeight, min(len(f.Snap.Queues)+3, (rest-minMiddleHeight)*2/3)))
+	case len(f.Replay) == 0 && rest > minPaneHeight && pane != paneProblems && pane != paneEvents:
+		l.queues.h = max(minPaneHeight+1, rest-2)
 	}
-	if l.singlePane {
-		l.queueRows, l.eventRows = max(0, f.H-4), max(0, f.H-3)
-		return l
+	p.layoutMiddle(&l, f, rest-l.queues.h)
+	y := 0
+	for _, a := range []*area{&l.diagram, &l.caption, &l.hint, &l.problems, &l.events, &l.queues} {
+		a.y, y = y, y+a.h
 	}
-	rows := shortProblemRows
-	if l.tall {
-		rows = tallProblemRows
-	}
-	if l.problemRows = p.problems.layoutRows(f, f.W-2, rows, p.focusedPane == paneProblems); len(l.problemRows) > 0 {
-		l.problems = len(l.problemRows) + 2
-	}
-	l.computeHeights(f.Snap, nodes)
-	if l.queues < minQueuesHeight {
-		p.hidePanes(&l, f)
-	}
-	l.treeWidth, l.queueWidth = max(38, f.W*46/100), f.W
-	if l.wide {
-		l.treeWidth, l.queueWidth = f.W/3, f.W-46
-	}
-	l.queueRows, l.eventRows = max(0, l.queues-3), max(0, l.events-2)
 	return l
 }
 
-func (l *layout) computeHeights(s *data.Snapshot, nodes int) {
-	l.cards, l.middle = 6, 6
-	if l.tall {
-		l.cards, l.middle = 9, 11
+// layoutMiddle divides the h rows between the diagram and the queues. A replay takes all of them for
+// its explanations. Otherwise the problems take precedence over the events, and a focused pane takes
+// rows from the caption.
+func (p *Page) layoutMiddle(l *layout, f page.Frame, h int) {
+	if l.hintLine = p.hint(f); l.hintLine != "" && h > 1 {
+		l.hint.h = 1
 	}
-	if l.cardCols == nil {
-		l.cards = min(nodes+3, l.h*2/5)
+	if len(f.Replay) > 0 {
+		l.caption.h = h - l.hint.h
+		return
 	}
-	if s.Ledger.OK {
-		l.ledger = 1
+	pane := p.currentPane(f)
+	rows := h - l.hint.h
+	switch pane {
+	case paneProblems:
+		rows -= len(p.problems.layoutRows(f, f.W-2, min(rows-2, maxProblemRows), true)) + 2
+	case paneEvents:
+		rows -= 2 * minPaneHeight
 	}
-	rest := l.h - l.problems - l.cards - l.middle - l.ledger
-	if !l.tall && rest > 13 { // use spare rows to list every ZooKeeper member
-		grow := min(rest-13, max(0, nodes+3-l.middle), 4)
-		l.middle, rest = l.middle+grow, rest-grow
+	rows = max(0, min(rows, captionRows))
+	l.captionLines = caption(f, rows)
+	l.caption.h = rows // blank rows keep the hint in its place, unless the problems need them
+	if problems := p.problems.layoutRows(f, f.W-2, maxProblemRows, false); len(problems) > 0 {
+		l.caption.h = max(len(l.captionLines), min(rows, h-l.hint.h-len(problems)-2))
 	}
-	// The events pane gets the rows that the queues do not need. Both panes have a minimum height.
-	want := len(s.Queues) + 3
-	l.queues = max(minQueuesHeight, min(want, (rest*6+2)/10))
-	if l.wide && l.tall {
-		l.queues = max(l.queues, 9)
+	rest := h - l.hint.h - l.caption.h
+	if pane != paneEvents || rest >= 3*minPaneHeight {
+		l.problemRows = p.problems.layoutRows(f, f.W-2, min(rest-2, maxProblemRows), pane == paneProblems)
 	}
-	l.queues = min(l.queues, rest-3)
-	l.events = rest - l.queues
-}
-
-// Minimum heights of panes, including borders.
-const (
-	minQueuesHeight = 4
-	minEventsHeight = 3
-)
-
-// hidePanes hides the panes that matter least if the problem list leaves too few rows for all of
-// them. The queues take precedence if the first problem concerns messages. The stopwatch is always
-// shown.
-func (p *Page) hidePanes(l *layout, f page.Frame) {
-	rest := l.queues + l.events
-	wantQueues := p.focusedPane == paneQueues || p.queues.Filter() != ""
-	if list := visibleProblems(f); len(list) > 0 && p.focusedPane != paneEvents {
-		wantQueues = wantQueues || list[0].Object == problem.OnQueue || list[0].Object == problem.OnTopic
+	if len(l.problemRows) > 0 {
+		l.problems.h = len(l.problemRows) + 2
 	}
-	needsMiddle := displayedFailover(f) != nil || p.focusedPane == paneTree || p.focusedPane == paneLag
-	if !needsMiddle && (wantQueues || rest < minEventsHeight) || rest < 0 {
-		rest, l.middle = rest+l.middle, 0
+	l.events.h = rest - l.problems.h
+	if l.events.h < minPaneHeight && l.problems.h > 0 {
+		l.problems.h, l.events.h = rest, 0
 	}
-	switch {
-	case wantQueues && rest >= minQueuesHeight && rest < 2*minQueuesHeight+minEventsHeight:
-		l.queues = rest
-	case rest >= minQueuesHeight+minEventsHeight:
-		l.queues = max(minQueuesHeight, min(len(f.Snap.Queues)+3, rest-minEventsHeight))
-	default:
-		l.queues = 0
-	}
-	l.events = rest - l.queues
-}
-
-// rect is the position and size of a pane.
-type rect struct{ kind, node, x, y, w, h int }
-
-// paneRects returns the visible panes in tab order. During a failover, the stopwatch replaces the
-// ZooKeeper and lag panes.
-func (l layout) paneRects(f page.Frame) []rect {
-	var out []rect
-	if l.problems > 0 {
-		out = append(out, rect{kind: paneProblems, w: l.w, h: l.problems})
-	}
-	x := 0
-	for i, w := range l.cardCols {
-		if i < len(f.Snap.Nodes) {
-			out = append(out, rect{kind: paneNode, node: i, x: x, y: l.problems, w: w, h: l.cards})
-		}
-		x += w
-	}
-	for i := range f.Snap.Nodes {
-		if l.cardCols == nil {
-			out = append(out, rect{kind: paneNode, node: i, y: l.problems + i + 2, w: l.w, h: 1})
-		}
-	}
-	y := l.problems + l.cards
-	if displayedFailover(f) != nil {
-		out = append(out, rect{kind: paneFailovers, y: y, w: l.w, h: l.middle})
-	} else {
-		out = append(out, rect{kind: paneTree, y: y, w: l.treeWidth, h: l.middle},
-			rect{kind: paneLag, x: l.treeWidth, y: y, w: l.w - l.treeWidth, h: l.middle})
-	}
-	y += l.middle + l.ledger
-	out = append(out, rect{kind: paneQueues, y: y, w: l.queueWidth, h: l.queues})
-	if l.wide {
-		out = append(out, rect{kind: paneFailovers, x: l.queueWidth, y: y, w: l.w - l.queueWidth, h: l.queues})
-	}
-	return append(out, rect{kind: paneEvents, y: y + l.queues, w: l.w, h: l.events})
 }

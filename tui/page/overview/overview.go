@@ -1,5 +1,5 @@
-// Package overview implements the home screen. It shows node cards, the election state in ZooKeeper,
-// replication lag, queues, events, and a stopwatch during a failover.
+// Package overview implements the home screen. It shows the cluster diagram with its caption, the
+// problems or the events, and the queues.
 package overview
 
 import (
@@ -9,10 +9,10 @@ import (
 
 	"baton/node/admin/problem"
 	"baton/tui/data"
+	"baton/tui/diagram"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
-	"baton/tui/page/failovers"
 	"baton/tui/page/queuelist"
 )
 
@@ -20,11 +20,9 @@ import (
 const (
 	paneNode = iota
 	paneTree
-	paneLag
-	paneQueues
-	paneFailovers
-	paneEvents
 	paneProblems
+	paneEvents
+	paneQueues
 )
 
 // problemsView is the noun that focuses the problem list.
@@ -33,24 +31,22 @@ const problemsView = "problem"
 // Screen is the registry entry of this screen.
 var Screen = page.Screen{Name: "overview", Help: "problems, nodes, lag, queues and events",
 	Nouns: []string{problemsView, "alert", "alarm", "warning", "health", "status", "node", "broker", "member", "follower", "process", "disk", "load", "cluster", "home"},
-	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx, queues: queuelist.New()} },
+	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx, queues: queuelist.NewBrief()} },
 }
 
 var explanations = []dialog.Explanation{
-	paneNode: {Title: "node",
-		Text:  "Each card shows a node's role, log position and resource usage. The leader serves all clients. Followers replicate its log and refuse client connections.",
-		Terms: []string{"leader", "follower", "in sync", "position", "lag", "epoch"}},
+	paneNode: {Title: "diagram",
+		Text: "The clients use the leader, which replicates its log to the followers. Each bar shows the recent log of one node, and the number on it is the epoch. " +
+			"A check mark means that the node has stored everything up to the commit position. Shaded records are not committed yet, dots are missing records, " +
+			"and x marks divergent records. A difference between two logs takes at least one cell, however small it is.",
+		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"}},
 	paneTree: {Title: "zookeeper",
-		Text:  "This pane shows the election state that the nodes store in ZooKeeper. Messages do not pass through ZooKeeper, so the leader keeps serving if ZooKeeper is down.",
+		Text:  "This pane shows the election state that the nodes store in ZooKeeper. A node votes by sealing the new epoch and publishing the end of its log. Messages do not pass through ZooKeeper, so the leader keeps serving if ZooKeeper is down.",
 		Terms: []string{"epoch", "sealed", "elected", "suspected", "quorum", "session"}},
-	paneLag: {Title: "lag",
-		Text:  "This pane shows each follower's replication lag over the last minute, in bytes and seconds. A lagging follower can become leader only if no other candidate has a newer log.",
-		Terms: []string{"lag", "in sync", "catching up", "commit"}},
 	paneProblems: {Title: "problems",
 		Text:  "This pane lists the conditions that need attention, most important first. It needs no configuration, and baton status shows the same list. Press enter to open the cause of a problem and to see the next action. Press y to copy the command for that action.",
 		Terms: []string{"quorum", "in sync", "unacked", "dead letter"}},
-	paneQueues:    queuelist.Explanation,
-	paneFailovers: failovers.Explanation,
+	paneQueues: queuelist.Explanation,
 	paneEvents: {Title: "events",
 		Text:  "This pane lists the state changes of the nodes and your own actions, oldest first.",
 		Terms: []string{"suspected", "sealed", "elected", "promoted"}},
@@ -61,14 +57,14 @@ type Page struct {
 	ctx         *page.Context
 	queues      queuelist.List
 	focusedPane int // kind of the focused pane
-	node        int // index of the focused node card
+	node        int // index of the selected node
 	eventScroll int // number of events scrolled back from the newest
-	// focusSet is true after the user has selected a card or the first leader has been focused.
+	// focusSet is true after the user has selected a node or the first leader has been focused.
 	focusSet bool
 	// userFocused is true after the user has moved the focus.
 	userFocused bool
 	problems    problemList
-	forecastCache
+	replayed    bool // the user has watched a replay
 }
 
 // Init implements [tea.Model].
@@ -79,6 +75,7 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 
 // Update implements [tea.Model].
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	p.replayed = p.replayed || len(p.ctx.Replay) > 0
 	switch msg := msg.(type) {
 	case page.SnapshotMsg:
 		// Focus the first leader, because it is the usual target of actions.
@@ -129,7 +126,7 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 	return nil
 }
 
-// currentPane returns the focused pane. The node cards have the focus while the problem pane is hidden.
+// currentPane returns the focused pane. The nodes have the focus while the problem pane is hidden.
 func (p *Page) currentPane(f page.Frame) int {
 	if p.focusedPane == paneProblems && len(visibleProblems(f)) == 0 {
 		return paneNode
@@ -161,26 +158,36 @@ func (p *Page) State() page.State {
 		s.Selection = func() (string, string) { return "the node ID", s.Node }
 	case paneQueues:
 		s.Link, s.Selection = p.queues.Link(p.ctx), p.queues.Selection(p.ctx.Snap)
-	default:
-		screen := [...]string{paneTree: "election", paneLag: "replication", paneFailovers: "failovers", paneEvents: page.LogsScreen}[p.focusedPane]
-		s.Link = page.Link{Screen: screen, Label: screen}
+	case paneTree:
+		s.Link = page.Link{Screen: "election", Label: "election"}
+	case paneEvents:
+		s.Link = page.Link{Screen: page.LogsScreen, Label: page.LogsScreen}
 	}
 	return s
 }
 
-// listPanes returns the panes in tab order, starting with one card per node.
-func (p *Page) listPanes(f page.Frame) []rect {
-	if l := p.layoutOf(f); !l.singlePane {
-		return l.paneRects(f)
+// diagramFocus returns the part of the diagram that has the focus.
+func (p *Page) diagramFocus(f page.Frame) diagram.Focus {
+	pane := p.currentPane(f)
+	if pane == paneNode && p.node < len(f.Snap.Nodes) {
+		return diagram.Focus{Node: f.Snap.Nodes[p.node].ID}
 	}
-	var out []rect
-	if len(visibleProblems(f)) > 0 {
-		out = append(out, rect{kind: paneProblems})
-	}
+	return diagram.Focus{ZooKeeper: pane == paneTree}
+}
+
+// tabStop is a pane, or one node of the diagram.
+type tabStop struct{ kind, node int }
+
+// tabStops returns the places that can have the focus, from top to bottom.
+func tabStops(f page.Frame) (out []tabStop) {
 	for i := range f.Snap.Nodes {
-		out = append(out, rect{kind: paneNode, node: i})
+		out = append(out, tabStop{paneNode, i})
 	}
-	return append(out, rect{kind: paneTree}, rect{kind: paneLag}, rect{kind: paneQueues}, rect{kind: paneEvents})
+	out = append(out, tabStop{kind: paneTree})
+	if len(visibleProblems(f)) > 0 {
+		out = append(out, tabStop{kind: paneProblems})
+	}
+	return append(out, tabStop{kind: paneEvents}, tabStop{kind: paneQueues})
 }
 
 func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
@@ -202,18 +209,43 @@ func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 		if p.focusedPane == paneProblems && (p.problems.moveCursor(move, f.Snap.Problems) || move != page.Down) {
 			return
 		}
-		p.focusedPane = paneQueues // up and down scroll the queue list if the focused pane has no rows
-		p.queues.Move(move, f.Snap, max(1, p.layoutOf(f).queueRows))
+		if p.focusedPane == paneNode && (move == page.Up || move == page.Down) {
+			p.moveNode(move, f.Snap)
+			return
+		}
+		p.moveInQueues(move, f)
 	}
 }
 
 func (p *Page) nextPane(f page.Frame, step int) {
-	all := p.listPanes(f)
-	at := slices.IndexFunc(all, func(r rect) bool { return r.kind == p.focusedPane && (r.kind != paneNode || r.node == p.node) })
+	all := tabStops(f)
+	at := slices.IndexFunc(all, func(r tabStop) bool { return r.kind == p.focusedPane && (r.kind != paneNode || r.node == p.node) })
 	to := all[page.Cycle(max(0, at), step, len(all))]
 	p.focusedPane = to.kind
 	if to.kind == paneNode {
 		p.node = to.node
+	}
+}
+
+// moveInQueues moves the cursor in the queue list. From the first queue, up returns to the nodes.
+func (p *Page) moveInQueues(move page.MoveMsg, f page.Frame) {
+	before := p.queues.Selected(f.Snap)
+	p.focusedPane = paneQueues
+	p.queues.Move(move, f.Snap, max(1, p.layoutOf(f).queues.h-3))
+	if move == page.Up && p.queues.Selected(f.Snap) == before {
+		p.focusedPane = paneNode
+	}
+}
+
+// moveNode selects the node above or below. From the last node, down continues in the queue list.
+func (p *Page) moveNode(move page.MoveMsg, s *data.Snapshot) {
+	switch {
+	case move == page.Up:
+		p.node = max(0, p.node-1)
+	case p.node+1 < len(s.Nodes):
+		p.node++
+	default:
+		p.focusedPane = paneQueues
 	}
 }
 
@@ -229,34 +261,36 @@ func (p *Page) cycleNode(s *data.Snapshot, step int) {
 func (p *Page) moveEvents(move page.MoveMsg, f page.Frame) {
 	newest := max(0, len(f.Snap.Events)-1)
 	cursor := page.Cursor{At: newest - p.eventScroll}
-	cursor.Move(move, len(f.Snap.Events), p.layoutOf(f).eventRows)
+	cursor.Move(move, len(f.Snap.Events), max(1, p.layoutOf(f).events.h-2))
 	p.eventScroll = newest - cursor.At
 }
 
 // focusAt focuses the pane at (x, y). It reports whether the click hit an item that can be opened.
 func (p *Page) focusAt(x, y int, f page.Frame) bool {
 	l := p.layoutOf(f)
-	if l.singlePane {
+	switch {
+	case l.diagram.contains(y):
+		hit := diagram.FocusAt(f, l.diagram.h, x, y)
+		if i := slices.IndexFunc(f.Snap.Nodes, func(n data.Node) bool { return n.ID == hit.Node }); i >= 0 {
+			p.focusedPane, p.node = paneNode, i
+		} else if hit.ZooKeeper {
+			p.focusedPane = paneTree
+		}
+		return hit != diagram.Focus{}
+	case l.problems.contains(y):
+		p.focusedPane = paneProblems
+		row := y - l.problems.y - 1
+		if row < 0 || row >= len(l.problemRows) {
+			return false
+		}
+		p.problems.selected = f.Snap.Problems[l.problemRows[row].index]
+	case l.events.contains(y):
+		p.focusedPane = paneEvents
+	case l.queues.contains(y):
+		p.focusedPane = paneQueues
+		return p.queues.Click(x, y-l.queues.y, f, f.W, l.queues.h)
+	default:
 		return false
 	}
-	for _, r := range l.paneRects(f) {
-		if x < r.x || x >= r.x+r.w || y < r.y || y >= r.y+r.h {
-			continue
-		}
-		p.focusedPane = r.kind
-		switch r.kind {
-		case paneNode:
-			p.node = r.node
-		case paneProblems:
-			row := y - r.y - 1
-			if row < 0 || row >= len(l.problemRows) {
-				return false
-			}
-			p.problems.selected = f.Snap.Problems[l.problemRows[row].index]
-		case paneQueues:
-			return p.queues.Click(x-r.x, y-r.y, f, r.w, r.h, queuelist.Options{Pad: l.tall})
-		}
-		return true
-	}
-	return false
+	return true
 }

@@ -1,30 +1,34 @@
 package overview
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"baton/node/admin/adminapi"
+	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 	"baton/tui/style"
+	"baton/tui/tuitest"
 
 	"github.com/stretchr/testify/require"
 )
 
 func TestGolden(t *testing.T) {
-	for _, state := range []string{"healthy", "catching-up", "failover", "failed-over", "no-quorum", "zk-down", "paused", "stale", "attached", "starting", "empty", "five-nodes"} {
+	for _, state := range []string{"healthy", "catching-up", "failover", "failed-over", "no-quorum", "zk-down", "paused", "stale", "attached", "starting", "empty", "partitioned", "one-node", "five-nodes"} {
 		pagetest.GoldenSizes(t, Screen, state, state)
 	}
 	pagetest.GoldenSizes(t, Screen, "activemq", "activemq")
 	pagetest.New(t, Screen, "healthy", 80, 24).Send(page.FilterMsg("or")).Golden("filter")
-	pagetest.New(t, Screen, "healthy", 80, 24).Send(page.Down, page.Down, page.SortMsg{}).Golden("queues")
+	pagetest.New(t, Screen, "healthy", 80, 24).Send(page.PrevPane, page.Down, page.SortMsg{}).Golden("queues")
 }
 
 func TestGoldenSizes(t *testing.T) {
 	pagetest.New(t, Screen, "catching-up", 46, 12).Golden("small")
 	pagetest.New(t, Screen, "failover", 46, 12).Golden("small-failover")
-	pagetest.New(t, Screen, "healthy", 60, 16).Send(page.PrevPane, page.PrevPane).Golden("small-queues")
+	pagetest.New(t, Screen, "healthy", 60, 16).Send(page.PrevPane).Golden("small-queues")
 	pagetest.New(t, Screen, "catching-up", 100, 30).Golden("middle")
 	pagetest.New(t, Screen, "catching-up", 200, 60).Golden("wide")
 }
@@ -69,4 +73,56 @@ func TestAnonymousAccessIsShown(t *testing.T) {
 	d.Context.Snap.Nodes[0].Status.Security.Plain = []string{"openwire", "stomp"}
 	d.Context.Snap.Nodes[2].Status.Users = &adminapi.Users{Anonymous: &adminapi.AnonymousAccess{User: "guest"}}
 	require.Contains(t, d.View(), "anonymous access is on; n1 accepts connections without TLS")
+}
+
+// rowOf returns the index of the first row that matches a pattern, or -1.
+func rowOf(view, pattern string) int {
+	return slices.IndexFunc(strings.Split(view, "\n"), regexp.MustCompile(pattern).MatchString)
+}
+
+func TestPartsKeepTheirPlacesDuringFailover(t *testing.T) {
+	for _, size := range [][2]int{{80, 24}, {100, 30}, {140, 40}} {
+		places := func(state string, replay []page.ReplayStep) (rows []int) {
+			d := pagetest.New(t, Screen, state, size[0], size[1])
+			d.Context.Replay = replay
+			for _, part := range []string{"─ zookeeper", `\S n1 .*(LEADER|DOWN)`, `\S n3 .*lag \S+`, "─ queues", "audit.events +90 211"} {
+				rows = append(rows, rowOf(d.View(), part))
+			}
+			return rows
+		}
+		want := places("healthy", nil)
+		require.NotContains(t, want, -1)
+		for _, state := range []string{"failover", "failed-over", "no-quorum", "catching-up", "zk-down"} {
+			require.Equal(t, want, places(state, nil), "%s at %v", state, size)
+			require.Equal(t, want, places(state, slices.Repeat([]page.ReplayStep{{Text: "step"}}, 7)), "replay of %s at %v", state, size)
+		}
+	}
+}
+
+func TestHintLeadsThroughTheTour(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	show := func(s *data.Snapshot, undo string) string {
+		s.Failovers = s.Failovers[max(0, len(s.Failovers)-1):]
+		s.Derive()
+		d.Context.Snap, d.Context.Live, d.Context.Hints.Undo = s, s, undo
+		return d.Send(page.SnapshotMsg{}).View()
+	}
+	require.Contains(t, d.View(), "x   k   y  to kill the leader")
+	require.Contains(t, d.Send(page.Right).View(), "select the leader n1")
+	require.Contains(t, show(tuitest.FailedOver(), "start n1"), "A  to replay")
+	d.Context.Replay = []page.ReplayStep{{Text: "step"}}
+	require.Contains(t, d.Send(page.SnapshotMsg{}).View(), "esc  to return")
+	d.Context.Replay = nil
+	require.Contains(t, d.View(), "U  to restart n1")
+	require.Contains(t, show(tuitest.CatchingUp(), ""), "watch the log of n3")
+	recovered := tuitest.Healthy()
+	recovered.Failovers = tuitest.CatchingUp().Failovers
+	require.Contains(t, show(recovered, ""), "7  to start the first lesson")
+	require.NotContains(t, pagetest.New(t, Screen, "attached", 80, 24).View(), "Next:")
+}
+
+func TestOverviewHasNoPositionsOrZnodeNumbers(t *testing.T) {
+	d := pagetest.New(t, Screen, "catching-up", 200, 60)
+	require.Contains(t, d.View(), "joined the election group")
+	require.NotRegexp(t, `\d{10}|1 048 210|pid|rss|cpu`, d.View())
 }

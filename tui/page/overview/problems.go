@@ -31,16 +31,15 @@ func (l *problemList) cursorIn(list []problem.Problem) int {
 func (l *problemList) moveCursor(move page.MoveMsg, list []problem.Problem) bool {
 	from := l.cursorIn(list)
 	cursor := page.Cursor{At: from}
-	cursor.Move(move, len(list), shortProblemRows)
+	cursor.Move(move, len(list), maxProblemRows)
 	l.selected = list[cursor.At]
 	return cursor.At != from
 }
 
 // Maximum heights of the problem pane's content, and of one problem, in rows.
 const (
-	shortProblemRows = 6
-	tallProblemRows  = 8
-	maxCauseRows     = 3
+	maxProblemRows = 8
+	maxCauseRows   = 3
 )
 
 // problemRow is one row of the problem pane, and the index of its problem.
@@ -53,7 +52,7 @@ type problemRow struct {
 // so a problem can take several rows.
 func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []problemRow) {
 	t, list := f.Theme, visibleProblems(f)
-	if len(list) == 0 {
+	if len(list) == 0 || h < 1 {
 		return nil
 	}
 	cursor, labelWidth := l.cursorIn(list), 0
@@ -91,7 +90,7 @@ func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []pro
 }
 
 // problemsPane draws the given rows of the problem list.
-func (v view) problemsPane(rows []problemRow, w int) []string {
+func (v view) problemsPane(rows []problemRow, w, h int) []string {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -108,5 +107,5 @@ func (v view) problemsPane(rows []problemRow, w int) []string {
 	for i, r := range rows {
 		lines[i] = r.text
 	}
-	return box.Render(v.t, lines, w, len(lines)+2)
+	return box.Render(v.t, lines, w, h)
 }

@@ -1,126 +1,146 @@
 package overview
 
 import (
-	"strconv"
+	"fmt"
+	"strings"
+	"time"
 
+	"baton/node/admin/failover"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/diagram"
 	"baton/tui/page"
+	"baton/tui/page/failovers"
 	"baton/tui/page/queuelist"
 	"baton/tui/style"
 )
-
-func (p *Page) render(f page.Frame) []string {
-	l := p.layoutOf(f)
-	if l.singlePane {
-		return p.renderSmall(f, l)
-	}
-	v := view{Page: p, Frame: f, layout: l, t: f.Theme, s: f.Snap}
-	out := append(v.problemsPane(l.problemRows, l.w), v.cardsRow()...)
-	if l.middle > 0 {
-		out = append(out, v.middleRow()...)
-	}
-	if l.ledger > 0 && (len(f.Replay) == 0 || f.H > minHeight) { // a replay needs the row for its explanations
-		out = append(out, v.messageCountsLine(l.w))
-	}
-	if len(f.Replay) > 0 {
-		return append(out, v.replayPanes(f.H-len(out))...)
-	}
-	queues := p.queues.Render(f, l.queueWidth, l.queues, queuelist.Options{Title: "queues", Focus: v.hasFocus(paneQueues), Pad: v.tall})
-	if l.wide {
-		side := l.w - l.queueWidth
-		queues = component.JoinHorizontal([]int{l.queueWidth, side}, queues, v.failoverPane(side, l.queues))
-	}
-	out = append(out, queues...)
-	if l.events < minEventsHeight {
-		return out
-	}
-	return append(out, v.eventsPane(l.w, l.events)...)
-}
 
 // view holds the input for drawing one frame.
 type view struct {
 	*Page
 	page.Frame
-	layout
 	t style.Theme
 	s *data.Snapshot
 }
 
-func (v view) cardsRow() []string {
-	if v.cardCols == nil {
-		return v.nodesTable(v.w, v.cards)
+func (p *Page) render(f page.Frame) (out []string) {
+	l := p.layoutOf(f)
+	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
+	place := func(a area, lines []string) {
+		out = append(out, append(lines, make([]string, a.h)...)[:a.h]...)
 	}
-	if len(v.s.Nodes) == 0 {
-		text := "no node has responded yet"
-		if v.s.Tree.Foreign {
-			text = "ActiveMQ cluster: only the election state is available; press 2"
-		}
-		return component.Box{Title: v.t.Paint(style.Strong, "nodes")}.Render(v.t,
-			[]string{"", component.Center(v.t.Paint(style.Dim, text), v.w-2)}, v.w, v.cards)
+	place(l.diagram, diagram.Render(f, l.diagram.h, p.diagramFocus(f)))
+	if len(f.Replay) > 0 {
+		l.captionLines = v.replayRows(l.caption.h)
 	}
-	blocks := make([][]string, len(v.s.Nodes))
-	for i := range v.s.Nodes {
-		blocks[i] = v.renderCard(i, v.cardCols[i], v.cards)
+	place(l.caption, l.captionLines)
+	place(l.hint, []string{l.hintLine})
+	place(l.problems, v.problemsPane(l.problemRows, f.W, l.problems.h))
+	if l.events.h >= minPaneHeight {
+		place(l.events, v.eventsPane(f.W, l.events.h))
+	} else {
+		place(l.events, nil)
 	}
-	return component.JoinHorizontal(v.cardCols, blocks...)
-}
-
-// middleRow draws the ZooKeeper and lag panes, or the stopwatch during a failover.
-func (v view) middleRow() []string {
-	if r := displayedFailover(v.Frame); r != nil {
-		return v.renderStopwatch(r, v.w, v.middle)
-	}
-	lag := v.w - v.treeWidth
-	return component.JoinHorizontal([]int{v.treeWidth, lag}, v.treePane(v.treeWidth, v.middle), v.lagPane(lag, v.middle))
+	place(l.queues, p.queues.Render(f, f.W, l.queues.h, queuelist.Options{Title: "queues", Right: v.messageCounts(), Focus: v.hasFocus(paneQueues)}))
+	return out
 }
 
 func (v view) paintTitle(name string) string { return v.t.Paint(style.Strong, name) }
 
 func (v view) hasFocus(kind int) bool { return v.currentPane(v.Frame) == kind }
 
-// nodesTable draws the nodes as table rows, for clusters that have too many nodes for cards.
-func (v view) nodesTable(w, h int) []string {
-	tb := component.Table{
-		Columns: []component.Column{{Title: "NODE", Width: 10}, {Title: "STATE"}, {Title: "POSITION", Width: 15, Right: true},
-			{Title: "LAG", Width: 8, Right: true}, {Title: "CPU", Width: 5, Right: true}, {Title: "RSS", Width: 6, Right: true}, {Title: "PID", Width: 8, Right: true}},
-		Cursor: -1, Focus: v.hasFocus(paneNode),
+// resultDuration is how long the overview shows the phases of a completed failover.
+const resultDuration = 8 * time.Second
+
+// displayedFailover returns the failover that is in progress or has just ended, or nil.
+func displayedFailover(s *data.Snapshot) *failover.Run {
+	if r := s.ActiveFailover(); r != nil {
+		return r
 	}
-	if v.hasFocus(paneNode) {
-		tb.Cursor = min(v.node, len(v.s.Nodes)-1)
+	if r := s.LastFailover(); r != nil && r.Served() && s.At.Sub(r.Fault.Add(r.Outage())) < resultDuration {
+		return r
 	}
-	for i := range v.s.Nodes {
-		n := &v.s.Nodes[i]
-		g, role := page.StateStyle(v.t, n.State)
-		tb.Rows = append(tb.Rows, []string{n.ID, v.t.Paint(role, g+" "+n.StateText()) + v.staleMark(n), v.formatPosition(n), lagText(n),
-			formatPercent(n.CPU), component.BytesShort(float64(n.Status.Process.RSSBytes)), strconv.Itoa(pidOf(n))})
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "nodes"), Focus: v.hasFocus(paneNode)}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	return nil
 }
 
-// messageCountsLine returns the load generator's message counts on one line.
-func (v view) messageCountsLine(w int) string {
-	l := v.s.Ledger
-	t := v.t
+// caption returns at most h rows that explain the diagram. During a failover, a spare row lists its phases.
+func caption(f page.Frame, h int) []string {
+	lines := diagram.Caption(f, h)
+	if r := displayedFailover(f.Snap); r != nil && len(lines) < h {
+		lines = append(lines, phaseRow(f, r))
+	}
+	return lines
+}
+
+// phaseRow shows the duration of a failover, and marks the phases that have ended.
+func phaseRow(f page.Frame, r *failover.Run) string {
+	t := f.Theme
+	var timed, plain []string
+	for i, p := range r.Phases() {
+		mark, role, at := t.Glyphs.Pending, style.Dim, ""
+		if p.At >= 0 {
+			mark, role, at = t.Glyphs.OK, failovers.PhaseRoles[i], " +"+textfmt.Duration(p.At)
+		} else if i == r.Running() {
+			mark, role = t.Glyphs.Timer, style.Warn
+		}
+		plain = append(plain, t.Paint(role, mark+" "+p.Name))
+		timed = append(timed, plain[i]+t.Paint(style.Dim, at))
+	}
+	elapsed := r.Outage()
+	if f.Snap.ActiveFailover() != nil {
+		elapsed = max(0, f.Now.Sub(r.Fault))
+	}
+	title := " " + t.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID)) + " " + textfmt.Duration(elapsed) + " "
+	return component.Fit(f.W, title+" "+strings.Join(timed, "  "), title+strings.Join(plain, " "), title)
+}
+
+// chartHeight is the height of the phase chart of a failover.
+const chartHeight = 9
+
+// replayRows draws the explanations of the phases so far in h rows, with the current phase last. A
+// large terminal also shows the phase chart.
+func (v view) replayRows(h int) []string {
+	r := v.s.LastFailover()
+	w := v.W
+	if w >= wideWidth && h >= chartHeight {
+		w = max(80, v.W/2)
+	}
+	var lines []string
+	for i, s := range v.Replay {
+		role := style.Text
+		if i == len(v.Replay)-1 {
+			role = style.Strong
+		}
+		since := v.t.Paint(style.Accent, component.PadLeft(s.Since, 9)) + "  "
+		lines = append(lines, component.WrapHangingStyled(v.t, role, since, s.Text, w-1)...)
+	}
+	lines = lines[max(0, len(lines)-h):]
+	if w == v.W || r == nil || len(v.Replay) < 2 {
+		return lines
+	}
+	return component.JoinHorizontal([]int{w, v.W - w}, lines, failovers.Chart(v.Frame, *r, v.W-w, chartHeight))
+}
+
+// messageCounts returns the load generator's message counts for the border of the queue pane, least
+// important first.
+func (v view) messageCounts() []string {
+	l, t := v.s.Ledger, v.t
+	if !l.OK {
+		return nil
+	}
 	lost := t.Paint(style.Good, t.Glyphs.OK+" LOST 0")
 	if l.Lost > 0 {
 		lost = t.Paint(style.Bad, t.Glyphs.Down+" LOST "+component.Grouped(l.Lost))
 	}
-	count := func(name string, n uint64, bad style.Role) string {
-		s := name + " " + component.Grouped(n)
-		if n > 0 && bad != style.Text {
-			return t.Paint(bad, s)
+	parts := []string{"confirmed " + component.Grouped(l.Receipted), "received " + component.Grouped(l.Received)}
+	for _, c := range []struct {
+		name string
+		n    uint64
+	}{{"in doubt", l.InDoubt}, {"out of order", l.OutOfOrder}, {"duplicates", l.Duplicates}} {
+		if c.n > 0 {
+			parts = append(parts, t.Paint(style.Warn, c.name+" "+component.Grouped(c.n)))
 		}
-		return s
 	}
-	head := t.Paint(style.Accent, " load") + " " + formatRate(l.Rate)
-	sent, got, recv := count("sent", l.Sent, style.Text), count("confirmed", l.Receipted, style.Text), count("received", l.Received, style.Text)
-	dup, doubt := count("dup", l.Duplicates, style.Warn), count("in doubt", l.InDoubt, style.Warn)
-	order := count("out of order", l.OutOfOrder, style.Warn)
-	const gap = "   "
-	return component.Fit(w,
-		head+gap+sent+gap+got+gap+recv+gap+lost+gap+count("duplicates", l.Duplicates, style.Warn)+gap+order+gap+doubt,
-		head+"  "+sent+"  "+got+"  "+recv+"  "+lost+"  "+dup+"  "+doubt,
-		head+"  "+sent+"  "+got+"  "+recv+"  "+lost+"  "+dup,
-		head+" "+sent+" "+lost+" "+dup, lost)
+	return append(parts, lost)
 }

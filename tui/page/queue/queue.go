@@ -108,7 +108,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		p.moveCursor(msg)
 	case page.ClickMsg:
 		before := p.list.Link(p.ctx)
-		if p.name == "" && p.list.Click(msg.X, msg.Y, p.ctx.Frame, p.ctx.W, p.ctx.H, listOptions) && msg.Repeat && before == p.list.Link(p.ctx) {
+		if p.name == "" && p.list.Click(msg.X, msg.Y, p.ctx.Frame, p.ctx.W, p.ctx.H) && msg.Repeat && before == p.list.Link(p.ctx) {
 			return p, p.ctx.Open(before)
 		}
 	case page.SnapshotMsg:

@@ -26,6 +26,7 @@ var Explanation = dialog.Explanation{Title: "queues",
 type List struct {
 	order    int  // index of the sort column
 	reversed bool // sort opposite to the column's default direction
+	brief    bool
 	filter   component.Pattern
 	cursor   page.Cursor
 	queue    string // name of the selected queue
@@ -50,6 +51,9 @@ type row struct {
 
 // New returns a list sorted by depth, deepest queue first.
 func New() List { return List{order: byDepth} }
+
+// NewBrief is like [New], but the list prefers the depth trend to the details of the consumers.
+func NewBrief() List { return List{order: byDepth, brief: true} }
 
 // Filter returns the pattern that queue names must match.
 func (l *List) Filter() string { return l.filter.String() }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"baton/node/admin/problem"
@@ -73,6 +74,9 @@ func paintStatus(t style.Theme, q *data.QueueRow) string {
 func (l *List) columnWidth(c int) int {
 	switch c {
 	case trend:
+		if l.brief {
+			return briefTrendWidth
+		}
 		return trendWidth
 	case statusColumn:
 		return max(l.rows.longestStatus, len("STATUS")+1) // the sort marker takes one cell
@@ -83,10 +87,16 @@ func (l *List) columnWidth(c int) int {
 // columnPriority lists the columns by importance. Narrow terminals omit the last ones.
 var columnPriority = []int{byDepth, statusColumn, 5, 4, 2, 3, 6, trend, 7}
 
+// briefPriority replaces columnPriority in a brief list. Such a list has the last four columns only
+// if it is wider than briefWidth.
+var briefPriority = []int{byDepth, statusColumn, trend, 2, 3, 4, 5, 6, 7}
+
 const (
-	trend        = -1
-	trendWidth   = 12
-	minNameWidth = 12
+	trend           = -1
+	trendWidth      = 12
+	briefTrendWidth = 20
+	briefWidth      = 100
+	minNameWidth    = 12
 )
 
 func formatDepth(n uint64) string {
@@ -108,7 +118,13 @@ func formatOldest(q *data.QueueRow) string {
 func (l *List) visibleColumns(w int) []int {
 	room := w - 2 - max(minNameWidth, min(l.rows.longest, w*2/5))
 	var out []int
-	for _, c := range append([]int{l.order}, columnPriority...) {
+	priority := columnPriority
+	if l.brief && w > briefWidth {
+		priority = briefPriority
+	} else if l.brief {
+		priority = briefPriority[:5]
+	}
+	for _, c := range append([]int{l.order}, priority...) {
 		need := l.columnWidth(c) + 1
 		if c == byName || slices.Contains(out, c) || need > room {
 			continue
@@ -139,7 +155,7 @@ func (l *List) newTable(t style.Theme, w int) (component.Table, []int) {
 	tb := component.Table{Columns: []component.Column{{Title: head(byName)}}}
 	for _, c := range shown {
 		if c == trend {
-			tb.Columns = append(tb.Columns, component.Column{Title: "TREND", Width: trendWidth})
+			tb.Columns = append(tb.Columns, component.Column{Title: "TREND", Width: l.columnWidth(trend)})
 			continue
 		}
 		tb.Columns = append(tb.Columns, component.Column{Title: head(c), Width: l.columnWidth(c), Right: c != statusColumn})
@@ -150,8 +166,8 @@ func (l *List) newTable(t style.Theme, w int) (component.Table, []int) {
 // Options controls how a list is drawn.
 type Options struct {
 	Title string
+	Right []string // texts at the right end of the top border; the first ones are omitted if they do not fit
 	Focus bool
-	Pad   bool // leave one blank column inside each side of the border
 }
 
 // Render draws the list in a box of w by h cells.
@@ -159,7 +175,11 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	t, s := f.Theme, f.Snap
 	l.refreshRows(s)
 	at, n := l.cursorRow(s), len(l.rows.shown)
-	box := component.Box{Title: l.titleText(f, opts.Title, n), Focus: opts.Focus, Pad: opts.Pad}
+	box := component.Box{Title: l.titleText(f, opts.Title, n), Focus: opts.Focus}
+	const borders = 11 // cells of the top border around the title and the texts, including the focus marker
+	for i := len(opts.Right) - 1; i >= 0 && component.Width(box.Title+strings.Join(opts.Right[i:], "  "))+borders <= w; i-- {
+		box.Right = strings.Join(opts.Right[i:], "  ")
+	}
 	tb, shown := l.newTable(t, box.Inner(w))
 	seen := max(0, h-3)
 	from := component.Scroll(at, seen, n)
@@ -182,7 +202,7 @@ func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown
 	for _, c := range shown {
 		switch {
 		case c == trend:
-			out = append(out, component.DepthSpark(t, q.Trend, trendWidth))
+			out = append(out, component.DepthSpark(t, q.Trend, l.columnWidth(trend)))
 		case !s.QueuesStale && c == statusColumn:
 			out = append(out, paintStatus(t, q))
 		case !s.QueuesStale:
@@ -202,7 +222,9 @@ func (l *List) titleText(f page.Frame, title string, shown int) string {
 	if l.Filter() != "" {
 		out = t.Paint(style.Strong, title) + fmt.Sprintf(" %d/%d  filter \"%s\"", shown, len(s.Queues), l.filter)
 	}
-	out += t.Paint(style.Dim, "  sort "+columns[l.order].word)
+	if !l.brief {
+		out += t.Paint(style.Dim, "  sort "+columns[l.order].word)
+	}
 	if s.QueuesStale && !s.QueuesAt.IsZero() {
 		out += t.Paint(style.Warn, "  stale "+textfmt.Seconds(f.Now.Sub(s.QueuesAt).Seconds())+": no leader")
 	}
@@ -238,9 +260,9 @@ func (l *List) emptyText(s *data.Snapshot) string {
 // Click handles a mouse click at (x, y) and reports whether it hit a row. Clicking a row selects
 // the queue, and clicking a header sorts by that column. The layout arguments must match those
 // passed to [List.Render].
-func (l *List) Click(x, y int, f page.Frame, w, h int, opts Options) bool {
+func (l *List) Click(x, y int, f page.Frame, w, h int) bool {
 	l.refreshRows(f.Snap)
-	box := component.Box{Pad: opts.Pad}
+	var box component.Box
 	if y == 1 {
 		tb, shown := l.newTable(f.Theme, box.Inner(w))
 		at := tb.ColumnAt(box.Inner(w), x-(w-box.Inner(w))/2)

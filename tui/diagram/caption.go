@@ -1,0 +1,199 @@
+package diagram
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
+	"baton/node/textfmt"
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// Caption explains the current picture in at most h rows of f.W cells. The most important statements
+// come first, and statements that do not fit are omitted.
+func Caption(f page.Frame, h int) []string {
+	c := &caption{Frame: f, t: f.Theme, s: f.Snap, h: h}
+	switch s := f.Snap; {
+	case s.Tree.Foreign:
+		c.add(style.Dim, "ActiveMQ cluster: only the election state is available; press 2.")
+	case !slices.ContainsFunc(s.Nodes, func(n data.Node) bool { return !n.SeenAt.IsZero() }):
+		c.add(style.Dim, "No node has responded yet.")
+	default:
+		c.addObstacle()
+		for i := range s.Nodes {
+			c.addCatchUp(&s.Nodes[i])
+		}
+		c.addTakeover()
+		c.addDivergence()
+		c.addNormalOperation()
+	}
+	return c.lines
+}
+
+// CatchUpRows returns only the rows of the [Caption] that describe nodes which rejoin the cluster.
+func CatchUpRows(f page.Frame, h int) []string {
+	c := &caption{Frame: f, t: f.Theme, s: f.Snap, h: h}
+	for i := range f.Snap.Nodes {
+		c.addCatchUp(&f.Snap.Nodes[i])
+	}
+	return c.lines
+}
+
+// captionDuration is how long the caption describes an event that has ended.
+const captionDuration = 15 * time.Second
+
+// caption collects up to h rows.
+type caption struct {
+	page.Frame
+	t     style.Theme
+	s     *data.Snapshot
+	h     int
+	lines []string
+}
+
+// add appends a wrapped text if it fits. The first text is truncated instead.
+func (c *caption) add(role style.Role, text string) {
+	lines := component.Paragraph(c.t, role, " ", text, c.W-2)
+	if len(c.lines) == 0 && len(lines) > c.h && c.h > 0 {
+		lines = lines[:c.h]
+		lines[c.h-1] = component.Cut(lines[c.h-1], c.W-2, "") + c.t.Glyphs.Ellipsis
+	}
+	if text != "" && len(c.lines)+len(lines) <= c.h {
+		c.lines = append(c.lines, lines...)
+	}
+}
+
+// addObstacle explains why sends are not confirmed.
+func (c *caption) addObstacle() {
+	s := c.s
+	switch l, r := s.LeaderNode(), s.ActiveFailover(); {
+	case r != nil && !r.Served():
+		if forecast := s.CurrentForecast(); forecast.Recovery != "" {
+			c.add(style.Bad, "No leader can be elected. To recover, "+forecast.Recovery+".")
+			return
+		}
+		c.add(style.Warn, describePhase(r))
+	case l == nil:
+		c.add(style.Warn, cmp.Or(s.BlockingCondition(), "No leader serves clients."))
+	case l.Fresh != data.Fresh:
+		c.add(style.Warn, "The leader "+l.ID+" does not respond to this console.")
+	case l.State == data.StateNoQuorum:
+		c.add(style.Bad, fmt.Sprintf("%s cannot confirm sends: %d of %d nodes are in sync, and a quorum is %d.", l.ID, s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size))
+	case l.State == data.StateHalted:
+		c.add(style.Bad, l.ID+": "+l.Status.Reason)
+	case !s.ZooKeeperUp():
+		c.add(style.Warn, "ZooKeeper is down. "+l.ID+" keeps serving, but no other node can take over.")
+	}
+}
+
+// describePhase returns what a failover is waiting for. The new leader must not serve yet.
+func describePhase(r *failover.Run) string {
+	old := cmp.Or(r.LeaderBefore, "the leader")
+	return []string{
+		"No follower has detected the failure of " + old + " yet.",
+		fmt.Sprintf("The nodes elect a successor to %s. Each one votes with the length of its log.", old),
+		"A quorum has voted. The node with the newest log wins.",
+		r.LeaderAfter + " has won. It commits a record before it accepts clients.",
+	}[min(3, r.Running())]
+}
+
+// addCatchUp describes a node that copies missed records, or that has recently done so.
+func (c *caption) addCatchUp(n *data.Node) {
+	if !n.State.Follows() {
+		return
+	}
+	done := func(kind string) *adminapi.Event {
+		return newestEvent(c.s, captionDuration, func(e *adminapi.Event) bool {
+			return e.Kind == kind && cmp.Or(e.Fields["follower"], e.Node) == n.ID && !e.At.Before(n.Status.StartedAt)
+		})
+	}
+	f := n.Follower
+	copying := f != nil && f.CatchUp != nil && f.CatchUp.To > f.CatchUp.From
+	if copying {
+		c.addProgress(n, f.CatchUp)
+		c.addLimit(n)
+	}
+	if e := done(adminapi.KindTruncated); e != nil {
+		if from, to := data.EventRange(e); to > from {
+			c.add(style.Warn, fmt.Sprintf("%s cut off a divergent tail of %s that was never committed.", n.ID, component.Bytes(float64(to-from))))
+		}
+	}
+	if e := done(adminapi.KindCatchUp); e != nil && n.State == data.StateInSync && c.s.Leader != "" && e.Epoch == c.s.Epoch {
+		if from, to := data.EventRange(e); to-from > page.LagFloor {
+			c.add(style.Good, fmt.Sprintf("%s rejoined as a follower, copied the %s that it missed, and is in sync.", n.ID, component.Bytes(float64(to-from))))
+		}
+	}
+}
+
+// addProgress appends the progress bar of a catch-up.
+func (c *caption) addProgress(n *data.Node, p *adminapi.CatchUp) {
+	share := min(1, float64(p.Done-min(p.Done, p.From))/float64(p.To-p.From))
+	figures := component.Fill(fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n)), 13)
+	text := " " + component.Fit(c.W-25, n.ID+" copies the records that it missed from "+c.s.Leader, n.ID+" catches up") + " "
+	if len(c.lines) < c.h {
+		bar := component.Bar(c.t, style.Warn, share, max(0, min(60, c.W-component.Width(text+figures))))
+		c.lines = append(c.lines, c.t.Paint(style.Warn, text)+bar+strings.TrimRight(figures, " "))
+	}
+}
+
+// addLimit states the limit that the demo has put on the link of a node.
+func (c *caption) addLimit(n *data.Node) {
+	for _, l := range c.s.Links {
+		if l.Kind == data.LinkReplication && l.From == n.ID && l.To == c.s.Leader && l.Rate > 0 {
+			c.add(style.Dim, "The demo limits its link to "+component.Bytes(l.Rate)+"/s, so that you can watch.")
+		}
+	}
+}
+
+// addTakeover explains the result of the last failover while it is recent, or its old leader is missing.
+func (c *caption) addTakeover() {
+	r := c.s.LastFailover()
+	if r == nil || !r.Served() || r.LeaderAfter != c.s.Leader || r.Epoch != c.s.Epoch {
+		return
+	}
+	if old := c.s.NodeByID(r.LeaderBefore); c.s.At.Sub(r.Fault.Add(r.Outage())) > captionDuration && (old == nil || old.State == data.StateInSync || old.ID == r.LeaderAfter) {
+		return
+	}
+	text := fmt.Sprintf("%s took over from %s in %s.", r.LeaderAfter, cmp.Or(r.LeaderBefore, "the old leader"), textfmt.Duration(r.Outage()))
+	if r.LeaderAfter == r.LeaderBefore {
+		text = fmt.Sprintf("%s leads again after %s.", r.LeaderAfter, textfmt.Duration(r.Outage()))
+	}
+	if _, rule := data.Ballots(c.s.Events, r.Epoch); rule != "" {
+		text += " It won because " + rule.Explain() + "."
+	}
+	c.add(style.Text, text)
+}
+
+// addDivergence explains each divergent tail that a node has not cut off yet.
+func (c *caption) addDivergence() {
+	all := logsOf(c.s)
+	for i := range c.s.Nodes {
+		if all.diverges(i) {
+			c.add(style.Warn, "The records x of "+c.s.Nodes[i].ID+" were never committed. It cuts them off when it rejoins.")
+		}
+	}
+}
+
+// addNormalOperation states when the leader confirms a send, unless there is another statement.
+func (c *caption) addNormalOperation() {
+	l, q := c.s.LeaderNode(), c.s.Quorum
+	if len(c.lines) > 0 || l == nil {
+		return
+	}
+	switch {
+	case q.Replicas == 1:
+		c.add(style.Text, l.ID+" is the only node. It confirms a send when it has stored the message.")
+	case l.Status.Sync == "quorum_disk":
+		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send when %d of the %d nodes have stored the message.", l.ID, q.Size, q.Replicas))
+	default:
+		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send according to the sync mode %s.", l.ID, l.Status.Sync))
+	}
+}

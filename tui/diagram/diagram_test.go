@@ -1,0 +1,189 @@
+package diagram
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"baton/cmd/seedtest"
+	"baton/node/admin/adminapi"
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/page"
+	"baton/tui/style"
+	"baton/tui/tuitest"
+
+	"github.com/stretchr/testify/require"
+)
+
+func frameOf(s *data.Snapshot, w int) page.Frame {
+	s.Derive()
+	return page.Frame{Snap: s, Now: s.At, Theme: style.New(style.Plain, false, false), W: w}
+}
+
+// picture returns the compact diagram: the legend, two rows per node, and the commit position.
+func picture(s *data.Snapshot) []string { return Render(frameOf(s, 80), 8, Focus{}) }
+
+// barOf returns the cells of the log bar of node i in a picture.
+func barOf(rows []string, i int) string {
+	_, bar, _ := strings.Cut(rows[2+2*i], "▕")
+	bar, _, _ = strings.Cut(bar, "▏")
+	return bar
+}
+
+// filled returns the number of cells in a bar that show records.
+func filled(bar string) (n int) {
+	for _, r := range bar {
+		if !strings.ContainsRune(" ·│✓", r) {
+			n++
+		}
+	}
+	return n
+}
+
+func captionOf(s *data.Snapshot) string { return strings.Join(Caption(frameOf(s, 140), 3), "\n") }
+
+func TestQuorumConfirmsWrite(t *testing.T) {
+	s := tuitest.Healthy()
+	leader := &s.Nodes[0].Status
+	leader.Positions.Append += 100
+	rows := picture(s)
+	require.Contains(t, barOf(rows, 0), "✓▒", "only the leader has the record")
+	require.NotContains(t, barOf(rows, 1), "▒")
+
+	leader.Followers[0].Received += 100
+	leader.Positions.Commit += 100
+	rows = picture(s)
+	require.NotContains(t, barOf(rows, 0), "▒")
+	require.Contains(t, barOf(rows, 1), "✓")
+	require.Contains(t, barOf(rows, 2), "·│", "n3 lacks the committed record")
+	require.Contains(t, rows[7], "stored on 2 of 3 nodes")
+}
+
+func TestBrokenLinkIsDrawnBroken(t *testing.T) {
+	s := tuitest.Attached()
+	require.NotContains(t, strings.Join(picture(s), "\n"), "✗")
+	s.Nodes[0].Status.Followers[1].Connected = false
+	rows := picture(s)
+	require.Contains(t, rows[4], "◀──")
+	require.Contains(t, rows[6], "╌✗╌")
+}
+
+func TestLongestLogWinsByOneByte(t *testing.T) {
+	s := tuitest.Failover()
+	s.Tree.Members[0].Position++
+	for i, m := range s.Tree.Members {
+		s.Events = append(s.Events, adminapi.Event{At: s.At, Node: m.Node, Kind: adminapi.KindSealed, Epoch: 8,
+			Fields: map[string]string{"position": fmt.Sprint(m.Position), "last_epoch": "7"}})
+		require.Equal(t, s.Nodes[i+1].ID, m.Node)
+	}
+	rows := picture(s)
+	require.Greater(t, filled(barOf(rows, 1)), filled(barOf(rows, 2)))
+	require.Equal(t, filled(barOf(rows, 1)), filled(barOf(rows, 0)), "the old leader wrote every record, although its last status is older")
+	require.Contains(t, rows[4], "had longest log")
+	require.Contains(t, rows[6], "had 1 B less")
+}
+
+func TestDivergentTailIsMarkedAndCutOff(t *testing.T) {
+	s := tuitest.Partitioned()
+	rows := picture(s)
+	require.Regexp(t, "[█7]xxx·+│", barOf(rows, 0))
+	require.NotContains(t, barOf(rows, 1)+barOf(rows, 2), "x")
+
+	st := &s.Nodes[0].Status
+	end := st.Positions.Append
+	st.Role, st.State, st.Epoch, st.Positions.Append = adminapi.RoleFollower, adminapi.StateCatchingUp, 8, end-900
+	s.Events = append(s.Events, adminapi.Event{At: s.At, Node: "n1", Kind: adminapi.KindTruncated,
+		Fields: map[string]string{"from": fmt.Sprint(end - 900), "to": fmt.Sprint(end)}})
+	require.Contains(t, barOf(picture(s), 0), "x", "the tail stays visible for a moment")
+	s.At = s.At.Add(cutDuration + time.Second)
+	require.NotContains(t, barOf(picture(s), 0), "x")
+	require.Contains(t, captionOf(s), "n1 cut off a divergent tail of 900 B")
+}
+
+func TestBarGrowsBackDuringCatchUp(t *testing.T) {
+	var lengths []int
+	for percent := uint64(0); percent <= 100; percent += 20 {
+		s := tuitest.CatchingUp()
+		f := &s.Nodes[0].Status.Followers[1]
+		f.CatchUp.From = f.CatchUp.To / 2
+		f.Received = f.CatchUp.From + (f.CatchUp.To-f.CatchUp.From)*percent/100
+		f.CatchUp.Done = f.Received
+		lengths = append(lengths, filled(barOf(picture(s), 2)))
+		require.Regexp(t, fmt.Sprintf(`▏ +%d%%`, percent), captionOf(s))
+	}
+	require.IsIncreasing(t, lengths)
+}
+
+func TestUnknownPositionIsNotAnEmptyLog(t *testing.T) {
+	s := tuitest.FailedOver()
+	s.Nodes[0] = data.Node{ID: "n1"}
+	require.Contains(t, barOf(picture(s), 0), "position unknown")
+}
+
+func TestClientsAreAtTheLeader(t *testing.T) {
+	require.Regexp(t, "5 producers ══▶ ● n1", picture(tuitest.Healthy())[1])
+	require.Regexp(t, "producers ╌✗╌", strings.Join(picture(tuitest.Failover()), "\n"))
+	require.Regexp(t, "5 producers ══▶ ● n2", picture(tuitest.FailedOver())[3])
+}
+
+func TestEveryStateFitsAtEverySize(t *testing.T) {
+	rng := rand.New(rand.NewPCG(seedtest.Seed(t), 0))
+	for _, state := range tuitest.States() {
+		if state.Name == "unsanitized" {
+			continue
+		}
+		for range 40 {
+			f, h := frameOf(state.Snap, 40+rng.IntN(200)), rng.IntN(45)
+			f.Theme = style.New(style.Level(rng.IntN(3)), false, rng.IntN(2) == 0)
+			rows := Render(f, h, Focus{})
+			require.Len(t, rows, h)
+			for _, row := range append(rows, Caption(f, 3)...) {
+				require.LessOrEqual(t, component.Width(row), f.W, "%s at %dx%d: %s", state.Name, f.W, h, row)
+			}
+			if text := component.Finalize(f.Theme, rows, f.W, h); f.Theme.ASCII {
+				require.False(t, strings.ContainsFunc(text, func(r rune) bool { return r > 127 }), text)
+			}
+		}
+	}
+}
+
+func TestLongerLogHasLongerBar(t *testing.T) {
+	rng := rand.New(rand.NewPCG(seedtest.Seed(t), 0))
+	for range 5000 {
+		size := func() uint64 { return rng.Uint64N(1 << rng.IntN(50)) }
+		all := logs{commit: size(), span: size()}
+		all.oldest = all.commit
+		for range 1 + rng.IntN(5) {
+			end := all.commit + size()
+			if rng.IntN(2) == 0 {
+				end = all.commit - min(all.commit, size())
+			}
+			all.nodes, all.oldest = append(all.nodes, nodeLog{known: true, end: end}), min(all.oldest, end)
+		}
+		cells := 14 + rng.IntN(150)
+		s := newScale(all, cells)
+		require.Len(t, s.starts, cells)
+		require.True(t, slices.IsSorted(s.starts))
+		length := func(end uint64) int { n, _ := slices.BinarySearch(s.starts, end); return n }
+		require.Equal(t, s.commit, length(all.commit), "%+v", all)
+		for _, a := range all.nodes {
+			for _, b := range all.nodes {
+				if a.end > b.end {
+					require.Greater(t, length(a.end), length(b.end), "%+v", all)
+				}
+			}
+		}
+	}
+}
+
+func TestFocusAt(t *testing.T) {
+	f := frameOf(tuitest.Healthy(), 80)
+	require.Equal(t, Focus{}, FocusAt(f, 8, 20, 0))
+	require.Equal(t, Focus{Node: "n2"}, FocusAt(f, 8, 20, 4))
+	require.Equal(t, Focus{ZooKeeper: true}, FocusAt(f, 8, 70, 4))
+	require.Equal(t, Focus{}, FocusAt(f, 8, 20, 7))
+}
