@@ -1,4 +1,4 @@
-// Frames converts the terminal captures of tui/pictures/record-failover to SVG. Each argument names
+// Frames converts the terminal captures of tui/pictures/record to SVG. Each argument names
 // a file that holds a title on its first line, followed by the screen with its ANSI colours. The
 // picture is written to the same name with ".svg" appended.
 package main
