@@ -36,8 +36,8 @@ func headingAnchors(page string) (anchors []string) {
 	return anchors
 }
 
-func TestMarkdownLinksResolve(t *testing.T) {
-	checked := 0
+func TestMarkdownLinksResolveAndUseEveryPicture(t *testing.T) {
+	linked := map[string]bool{}
 	cache := map[string][]string{}
 	anchorsOf := func(file string) []string {
 		if cache[file] == nil {
@@ -56,12 +56,12 @@ func TestMarkdownLinksResolve(t *testing.T) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}
-			checked++
 			path, anchor, _ := strings.Cut(m[1], "#")
 			target := file
 			if path != "" {
 				target = filepath.Join(filepath.Dir(file), path)
 			}
+			linked[target] = true
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: link %s: the file does not exist", file, m[1])
 			} else if anchor != "" && !slices.Contains(anchorsOf(target), anchor) {
@@ -71,5 +71,11 @@ func TestMarkdownLinksResolve(t *testing.T) {
 		return nil
 	})
 	require.NoError(t, err)
-	assert.Positive(t, checked)
+
+	pictures, err := filepath.Glob("../tui/pictures/*.*")
+	require.NoError(t, err)
+	require.NotEmpty(t, pictures)
+	for _, picture := range pictures {
+		assert.True(t, linked[picture], "no page shows %s", picture)
+	}
 }

@@ -3,7 +3,6 @@ package tui
 import (
 	"context"
 	"io"
-	"slices"
 	"testing"
 	"time"
 
@@ -17,16 +16,6 @@ import (
 
 // waitLimit limits every wait, and is long because the machine may be busy.
 const waitLimit = time.Minute
-
-// pinnedScreens returns the screens that the README describes. Most tests use this list instead
-// of the registry, so that a new screen changes neither their key presses nor the pictures.
-func pinnedScreens() []page.Screen {
-	var out []page.Screen
-	for _, name := range []string{"overview", "election", "replication", "logs", "failovers", "queue", "lesson", "clients"} {
-		out = append(out, screens[slices.IndexFunc(screens, func(s page.Screen) bool { return s.Name == name })])
-	}
-	return out
-}
 
 // fakeSource never publishes a snapshot. It records the actions that it is asked to perform.
 type fakeSource struct {
@@ -49,9 +38,9 @@ func (s *fakeSource) Can(action string) (bool, string) {
 	return action != s.unsupported, "not supported here"
 }
 
-// startModel returns a model with the pinned screens that has received snap and the keys.
+// startModel returns a model with all screens that has received snap and the keys.
 func startModel(cfg Config, snap *data.Snapshot, w, h int, keys ...string) *Model {
-	return startModelWith(pinnedScreens(), cfg, snap, w, h, keys...)
+	return startModelWith(screens, cfg, snap, w, h, keys...)
 }
 
 func startModelWith(screens []page.Screen, cfg Config, snap *data.Snapshot, w, h int, keys ...string) *Model {

@@ -46,7 +46,7 @@ func (p *counterPage) KeyMap() keymap.Map {
 }
 
 func TestAddedScreenGetsKeysCommandsAndHelp(t *testing.T) {
-	all := append(pinnedScreens()[:7], counterScreen)
+	all := append(screens[:7:7], counterScreen)
 	m := startModelWith(all, Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 160, 50)
 	require.Contains(t, m.View(), "8 counter")
 	deliver(t, m, m.Init()())
