@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/charmbracelet/bubbles/progress"
+
 	"baton/tui/style"
 )
 
@@ -135,16 +137,9 @@ func Bar(t style.Theme, role style.Role, share float64, w int) string {
 	if math.IsNaN(share) {
 		share = 0
 	}
-	share = min(1, max(0, share))
-	fill := t.Glyphs.Fill
-	units := int(math.Round(share * float64(inner*(len(fill)-1))))
-	full, part := units/(len(fill)-1), units%(len(fill)-1)
-	body := repeat(fill[len(fill)-1], full)
-	if part > 0 {
-		body += fill[part]
-	}
-	return t.Paint(style.Dim, t.Glyphs.BarLeft) + t.Paint(role, body) +
-		spaces(inner-Width(body)) + t.Paint(style.Dim, t.Glyphs.BarRight)
+	// The theme sets the color, because progress would choose it for the process's own terminal.
+	bar := progress.Model{Width: inner, Full: []rune(t.Glyphs.Block)[0], Empty: ' '}
+	return t.Paint(style.Dim, t.Glyphs.BarLeft) + t.Paint(role, bar.ViewAs(min(1, max(0, share)))) + t.Paint(style.Dim, t.Glyphs.BarRight)
 }
 
 // Trend reports whether the last 24 values are rising (1) or falling (-1), by comparing the means

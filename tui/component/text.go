@@ -1,6 +1,6 @@
 // Package component provides the drawing primitives of the console: boxes, tables, bars,
-// sparklines, overlays and text layout. All are pure functions from data to lines, and all widths
-// are in terminal cells.
+// sparklines, overlays and text layout. All are functions from data to lines and keep no state. All
+// widths are in terminal cells.
 package component
 
 import (

@@ -1,6 +1,7 @@
 package dialog
 
 import (
+	"github.com/charmbracelet/bubbles/viewport"
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/tui/component"
@@ -12,27 +13,27 @@ import (
 type Help struct {
 	Topics  []keymap.Topic
 	Forward func(tea.KeyMsg) tea.Cmd // receives unhandled keys after the dialog has closed
-	offset  int
+	scroll  viewport.Model
 }
 
 // HandleKey implements [Dialog].
 func (h *Help) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
+	h.View(s.Area) // a key can arrive before the first frame
 	switch key.String() {
 	case "down", "j":
-		h.offset++
+		h.scroll.ScrollDown(1)
 	case "up", "k":
-		h.offset--
+		h.scroll.ScrollUp(1)
 	case "pgdown", "ctrl+d", " ":
-		h.offset += max(1, s.H-4)
+		h.scroll.PageDown()
 	case "pgup", "ctrl+u":
-		h.offset -= max(1, s.H-4)
+		h.scroll.PageUp()
 	case "?", "q", "esc", "enter":
 		s.Pop()
 	default:
 		s.Pop()
 		return h.Forward(key)
 	}
-	h.offset = max(0, min(h.offset, len(h.renderColumns(s.Area))-(s.H-2)))
 	return nil
 }
 
@@ -103,10 +104,9 @@ func legendLines(t style.Theme) []string {
 func (h *Help) View(a Area) []string {
 	t, lines := a.Theme, h.renderColumns(a)
 	height := min(len(lines)+2, a.H)
-	offset := max(0, min(h.offset, len(lines)-(height-2))) // the terminal may have grown since the last key
 	box := component.Box{Title: t.Paint(style.Strong, "help"), Footer: t.Paint(style.Dim, "esc close"), Focus: true}
 	if len(lines) > height-2 {
 		box.Footer = t.Paint(style.Dim, "space scroll  esc close")
 	}
-	return box.Render(t, lines[min(offset, len(lines)):], a.W, height)
+	return box.Render(t, component.Scrolled(&h.scroll, lines, height-2), a.W, height)
 }

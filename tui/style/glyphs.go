@@ -5,10 +5,9 @@ type Glyphs struct {
 	Leader, Follower, CatchUp, Elected, Down, Paused, Unknown, Starting string
 	OK, Missing, Cursor, Pending, Up, DownArrow, Flat, Dot, Ellipsis    string
 	Arrow, Left, Right, Timer, Vote                                     string
-	BarLeft, BarRight, Falling, Rising                                  string
+	BarLeft, BarRight, Block, Falling, Rising                           string
 
 	Spark  []string // sparkline bars, from lowest to highest
-	Fill   []string // progress bar cells, from empty to full in eighths
 	Border Border   // border of an unfocused pane
 	Heavy  Border   // border of the focused pane
 }
@@ -21,9 +20,8 @@ func unicodeGlyphs() Glyphs {
 		Leader: "●", Follower: "○", CatchUp: "◐", Elected: "◆", Down: "✗", Paused: "‖", Unknown: "?", Starting: "◌",
 		OK: "✓", Missing: "–", Cursor: "▸", Pending: "·", Up: "↗", DownArrow: "↘", Flat: "→", Dot: "·", Ellipsis: "…",
 		Arrow: "→", Left: "←", Right: "→", Timer: "▸", Vote: "▲",
-		BarLeft: "▕", BarRight: "▏", Falling: "▼", Rising: "▲",
+		BarLeft: "▕", BarRight: "▏", Block: "█", Falling: "▼", Rising: "▲",
 		Spark:  []string{"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"},
-		Fill:   []string{" ", "▏", "▎", "▍", "▌", "▋", "▊", "▉", "█"},
 		Border: Border{"╭", "╮", "╰", "╯", "─", "│"},
 		Heavy:  Border{"╔", "╗", "╚", "╝", "═", "║"},
 	}
@@ -34,9 +32,8 @@ func asciiGlyphs() Glyphs {
 		Leader: "*", Follower: "o", CatchUp: "~", Elected: "^", Down: "x", Paused: "=", Unknown: "?", Starting: ".",
 		OK: "+", Missing: "-", Cursor: ">", Pending: ".", Up: "/", DownArrow: "\\", Flat: "-", Dot: "|", Ellipsis: "~",
 		Arrow: ">", Left: "<", Right: ">", Timer: ">", Vote: "^",
-		BarLeft: "[", BarRight: "]", Falling: "-", Rising: "+",
+		BarLeft: "[", BarRight: "]", Block: "#", Falling: "-", Rising: "+",
 		Spark:  []string{"_", ".", ":", "-", "=", "+", "*", "#"},
-		Fill:   []string{" ", " ", " ", ".", ".", ":", ":", "#", "#"},
 		Border: Border{"+", "+", "+", "+", "-", "|"},
 		Heavy:  Border{"#", "#", "#", "#", "=", "#"},
 	}

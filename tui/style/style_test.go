@@ -57,7 +57,7 @@ func TestGlyphsAreOneCell(t *testing.T) {
 		g := style.New(style.Plain, false, ascii).Glyphs
 		all := append([]string{g.Leader, g.Follower, g.CatchUp, g.Elected, g.Down, g.Paused, g.Unknown, g.Starting, g.OK, g.Missing,
 			g.Cursor, g.Pending, g.Up, g.DownArrow, g.Flat, g.Dot, g.Ellipsis, g.Arrow, g.Left, g.Right, g.Timer, g.Vote,
-			g.BarLeft, g.BarRight, g.Falling, g.Rising}, append(g.Spark, g.Fill...)...)
+			g.BarLeft, g.BarRight, g.Block, g.Falling, g.Rising}, g.Spark...)
 		for _, s := range all {
 			require.Equal(t, 1, ansi.StringWidth(s), "%q", s)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/charmbracelet/bubbles/viewport"
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/admin/failover"
@@ -39,8 +40,8 @@ var impactExplanation = dialog.Explanation{Title: "client impact",
 // Page is the model of the failover report screen.
 type Page struct {
 	ctx        *page.Context
-	fromNewest int // position of the displayed failover, counted from the newest
-	scroll     int // first visible line of the phase explanations
+	fromNewest int            // position of the displayed failover, counted from the newest
+	scroll     viewport.Model // position in the phase explanations
 
 	showClients bool // the list of clients replaces the report
 	client      page.Cursor
@@ -87,24 +88,20 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	}
 	switch move {
 	case page.Left, page.PrevPane:
-		p.fromNewest, p.scroll = p.fromNewest+1, 0
+		p.fromNewest, p.scroll.YOffset = p.fromNewest+1, 0
 	case page.Right, page.NextPane:
-		p.fromNewest, p.scroll = p.fromNewest-1, 0
+		p.fromNewest, p.scroll.YOffset = p.fromNewest-1, 0
 	case page.Up:
-		p.scroll--
+		p.scroll.ScrollUp(1)
 	case page.Down:
-		p.scroll++
+		p.scroll.ScrollDown(1)
 	case page.PageUp, page.Top:
-		p.scroll = 0
+		p.scroll.GotoTop()
 	case page.PageDown, page.Bottom:
-		p.scroll += 5
+		p.scroll.PageDown()
 	}
-	p.scroll = max(0, min(p.scroll, maxScroll))
 	p.fromNewest = max(0, min(p.fromNewest, n-1))
 }
-
-// maxScroll limits scrolling in the pane of phase explanations, in lines.
-const maxScroll = 40
 
 // actualFailovers returns the failovers without false alarms, oldest first.
 func actualFailovers(s *data.Snapshot) []failover.Run {

@@ -20,3 +20,7 @@ func TestClientImpactGolden(t *testing.T) {
 	attached.Context.Snap.Ledger.OK = false
 	attached.Golden("clients-attached")
 }
+
+func TestExplanationScrolls(t *testing.T) {
+	pagetest.New(t, Screen, "two-failovers", 80, 24).RequireScrolls(page.Down, page.Up)
+}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/charmbracelet/bubbles/viewport"
+
 	"baton/demo/runreport"
 	"baton/node/admin/failover"
 	"baton/node/textfmt"
@@ -28,7 +30,7 @@ func (p *Page) render(f page.Frame) []string {
 		}
 		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
-	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(actualFailovers(f.Snap))}
+	v := view{Frame: f, t: t, s: f.Snap, scroll: &p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(actualFailovers(f.Snap))}
 	if p.showClients {
 		return v.renderClientDetails(p.client.At)
 	}
@@ -112,8 +114,7 @@ type view struct {
 	r        failover.Run
 	rep      runreport.Failover
 	n        int
-
-	scroll int
+	scroll   *viewport.Model // nil in an embedded chart
 }
 
 // PhaseRoles are the colors of the failover phases, in order.
@@ -156,7 +157,7 @@ func (v view) waterfallRows(w int) []string {
 	var lines []string
 	before := 0.0
 	for i, p := range v.rep.Phases {
-		at, length, mark, fill := before, "", v.t.Glyphs.OK, v.t.Glyphs.Fill[len(v.t.Glyphs.Fill)-1]
+		at, length, mark, fill := before, "", v.t.Glyphs.OK, v.t.Glyphs.Block
 		stamp := ""
 		switch {
 		case p.AtMS != nil:
@@ -288,11 +289,10 @@ func (v view) reasonLines(w int) []string {
 
 func (v view) renderReasons(lines []string, w, h int) []string {
 	foot := "E export  ←→ other failovers"
-	if over := len(lines) - (h - 2); over > 0 {
+	if len(lines) > h-2 {
 		foot = "↑↓ scroll  " + foot
-		lines = lines[min(v.scroll, over, len(lines)):]
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "explanation"), Footer: v.t.Paint(style.Dim, foot)}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.t.Paint(style.Strong, "explanation"), Footer: v.t.Paint(style.Dim, foot)}.Render(v.t, component.Scrolled(v.scroll, lines, h-2), w, h)
 }
 
 func (v view) renderTimeline(w, h int) []string {

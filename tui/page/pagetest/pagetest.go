@@ -158,3 +158,16 @@ func GoldenSizes(t *testing.T, screen page.Screen, name, state string, msgs ...t
 		New(t, screen, state, 140, 40).Send(msgs...).Golden(name)
 	})
 }
+
+// RequireScrolls checks that forward scrolls a pane to its end, and that back then has an immediate
+// effect, however often forward was sent.
+func (d *Driver) RequireScrolls(forward, back tea.Msg) {
+	d.t.Helper()
+	top := d.View()
+	for range 100 {
+		d.Send(forward)
+	}
+	end := d.View()
+	require.NotEqual(d.t, top, end, "the pane does not scroll")
+	require.NotEqual(d.t, end, d.Send(back).View(), "the pane scrolled past its end")
+}

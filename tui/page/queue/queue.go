@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/charmbracelet/bubbles/viewport"
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/admin/adminapi"
@@ -69,7 +70,7 @@ type browser struct {
 
 	cursor page.Cursor
 	marked map[string]bool // set of marked messages, keyed by message reference
-	scroll int             // first visible line of the selected message
+	scroll viewport.Model  // position in the selected message
 
 	triage
 }
@@ -242,12 +243,12 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 		p.groupCursor.Move(move, len(p.groups), p.ctx.H/2)
 		p.wanted = deadletter.Filter{}
 	case move == page.Left || move == page.PrevPane:
-		p.scroll = max(0, p.scroll-1)
+		p.scroll.ScrollUp(1)
 	case move == page.Right || move == page.NextPane:
-		p.scroll = min(p.scroll+1, 1000)
+		p.scroll.ScrollDown(1)
 	default:
 		p.cursor.Move(move, len(p.result.Messages), p.ctx.H/2)
-		p.scroll = 0
+		p.scroll.GotoTop()
 	}
 }
 

@@ -31,6 +31,12 @@ func TestGolden(t *testing.T) {
 	start(80, 24).Send("T").Golden("schedules")
 }
 
+func TestMessageScrolls(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	d.Context.Queues = &pagetest.Queues{}
+	d.Send(page.OpenMsg{Item: "orders"}).RequireScrolls(page.Right, page.Left)
+}
+
 // viewRole denies requests for message bodies, as a node does for the view role.
 type viewRole struct{ *pagetest.Queues }
 

@@ -218,8 +218,7 @@ func (v view) renderMessage(w, h int) []string {
 	if m.Truncated {
 		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s truncated; full size %d bytes", v.t.Glyphs.Ellipsis, m.BodySize)))
 	}
-	over := max(0, len(lines)-(h-2))
-	return box.Render(v.t, lines[min(v.scroll, over):], w, h)
+	return box.Render(v.t, component.Scrolled(&v.scroll, lines, h-2), w, h)
 }
 
 // replicationLines shows a message's log position, its commit state and the nodes that store it.
