@@ -58,6 +58,12 @@ func (s *Snapshot) Checklist() []Check {
 	return checks
 }
 
+// WhyLeader explains in one sentence why the leader l won its election.
+func (s *Snapshot) WhyLeader(l *Node) string {
+	rule := cmp.Or(s.electionRule(l.Status.Epoch), "no other candidate had a newer log")
+	return fmt.Sprintf("%s won epoch %d because %s.", l.ID, l.Status.Epoch, rule)
+}
+
 // NextLeader describes which node will lead if the current leader fails. If no leader is serving,
 // it describes the result of the pending election. If no leader can be elected, the text includes
 // the recovery steps and the boolean result is true.
@@ -98,11 +104,10 @@ func (s *Snapshot) BlockingCondition() string {
 
 func (s *Snapshot) checklistServing(l *Node) []Check {
 	q := s.Quorum
-	rule := cmp.Or(s.electionRule(l.Status.Epoch), "it had the longest log in the quorum")
 	checks := []Check{
 		s.checkZooKeeper(),
 		{"members", CheckDone, fmt.Sprintf("%d replicas, quorum size %d", q.Replicas, q.Size)},
-		{"elected", CheckDone, fmt.Sprintf("%s won epoch %d because %s", l.ID, l.Status.Epoch, rule)},
+		{"elected", CheckDone, fmt.Sprintf("%s leads epoch %d", l.ID, l.Status.Epoch)},
 		{"promoted", CheckDone, l.ID + " committed its first record"},
 		{"quorum", CheckDone, fmt.Sprintf("%d of %d nodes in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))},
 	}

@@ -7,6 +7,7 @@ import (
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -31,5 +32,17 @@ func TestChecklistAndServerAddressAreNotTruncated(t *testing.T) {
 			}
 			require.Regexp(t, `127.0.0.1:61610 +● standalone`, screen, "%s at %v", state, size)
 		}
+	}
+}
+
+func TestPaneAnswersItsTitleFirst(t *testing.T) {
+	for state, want := range map[string]string{
+		"healthy":       `why is n1 the leader\?.*\n│n1 won epoch 7 because`,
+		"two-failovers": `why is n2 the leader\?.*\n│n2 won epoch 8 because it has the longest log`,
+		"zk-down":       `why is n1 the leader\?.*\n│n1 won epoch 7 because`,
+		"failover":      `why is there no leader\?.*\n│A quorum must store the first record`,
+		"no-quorum":     `why is n1 not serving\?.*\n│n1 remains leader but cannot commit`,
+	} {
+		assert.Regexp(t, want, pagetest.New(t, Screen, state, 140, 40).View())
 	}
 }

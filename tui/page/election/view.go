@@ -203,7 +203,7 @@ func (v view) renderChecklist(lines []string, w, h int) []string {
 	title, role := "why is there no leader?", style.Bad
 	if v.s.Tree.Foreign {
 		title, role = "is there a master?", style.Text
-	} else if l := v.s.LeaderNode(); l != nil && l.State == data.StateLeader && l.Fresh == data.Fresh {
+	} else if l := v.s.LeaderNode(); isServing(l) {
 		title, role = "why is "+l.ID+" the leader?", style.Text
 	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateHalted) {
 		title = "why is " + l.ID + " not serving?"
@@ -211,9 +211,20 @@ func (v view) renderChecklist(lines []string, w, h int) []string {
 	return component.Box{Title: v.paintTitle(title), Alarm: role}.Render(v.t, lines, w, h)
 }
 
-// checklistLines returns the predicted next leader and the election checklist, wrapped to w cells.
+func isServing(leader *data.Node) bool {
+	return leader != nil && leader.State == data.StateLeader && leader.Fresh == data.Fresh
+}
+
+// checklistLines returns the answer to the pane's title, the predicted next leader and the election
+// checklist, wrapped to w cells.
 func (v view) checklistLines(w int) (out []string) {
 	text, bad := v.s.NextLeader()
+	switch l := v.s.LeaderNode(); {
+	case isServing(l):
+		out = component.Paragraph(v.t, style.Strong, "", v.s.WhyLeader(l), w-2)
+	case text != "" && !bad: // otherwise, the prediction is the answer
+		out = component.Paragraph(v.t, style.Strong, "", v.s.BlockingCondition(), w-2)
+	}
 	role := style.Accent
 	if bad {
 		role = style.Warn
