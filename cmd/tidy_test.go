@@ -124,7 +124,7 @@ var layers = []layer{
 	{dir: "node/textfmt", may: []string{"node/escape"}},
 	{dir: "node/escape", may: []string{}},
 	{dir: "node/auth/revocation", may: []string{}},
-	{dir: "node/admin/adminapi", may: []string{"repl/quorum", "node/auth/revocation", "zkclient/group", "node/escape", "node/internal/host", "node/resolver"}},
+	{dir: "node/admin/adminapi", may: []string{"repl/quorum", "node/auth/revocation", "zkclient/group", "node/escape", "node/textfmt", "node/internal/host", "node/resolver"}},
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/limit", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
 	{dir: "node/protocol/openwire", may: []string{"node/broker/jms/primitive", "node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
 	{dir: "node/admin/problem", may: []string{"node/broker/destination", "repl/election", "repl/quorum", "node/textfmt", "node/admin/adminapi", "node/escape"}},
@@ -145,8 +145,8 @@ var layers = []layer{
 	{dir: "demo/corruption", may: []string{"demo/corruption", "store"}},                                                                                                                              // needs the file formats
 	{dir: "demo/torture", may: []string{"demo", "repl/quorum", "node/admin/adminapi", "node/admin/deadletter", "node/client", "node/protocol/stomp", "node/sleep", "store/inspect", "store/record"}}, // verifies the logs
 	{dir: "demo/fault", may: []string{"node/admin/adminapi"}},
-	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep"}},
-	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep"}}, // no process launcher
+	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep", "node/textfmt"}},
+	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep", "node/textfmt"}}, // no process launcher
 	{dir: "demo", may: []string{"demo", "repl/election", "repl/quorum", "node/admin/problem", "node/textfmt", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
 	{dir: "tui", may: []string{"tui", "node/textfmt", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/deadletter", "node/broker/destination", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},

@@ -16,6 +16,7 @@ import (
 	"baton/node/protocol/stompserver"
 	"baton/node/resolver"
 	"baton/node/sleep"
+	"baton/node/textfmt"
 	"baton/repl"
 	"baton/repl/election"
 	"baton/repl/progress"
@@ -340,7 +341,7 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 		SnapshotFinished: func(e repl.SnapshotEvent, err error) {
 			fields := []string{"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)}
 			if err != nil {
-				n.events.Add(adminapi.KindSnapshotFinished, epoch, fmt.Sprintf("snapshot transfer to %s failed and will be retried: %v", e.Node, err), fields...).
+				n.events.Add(adminapi.KindSnapshotFinished, epoch, fmt.Sprintf("snapshot transfer to %s failed and will be retried: %v", e.Node, textfmt.PlainError(err)), fields...).
 					Warn("snapshot transfer failed", "error", err)
 				return
 			}
@@ -356,7 +357,7 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 // reportFollowerLost emits the event for a closed follower connection. It logs a warning, unless
 // the connection closed because the leadership is ending.
 func (l *leadership) reportFollowerLost(node string, err error) {
-	log := l.n.events.Add(adminapi.KindDetached, uint64(l.epoch), fmt.Sprintf("follower %s disconnected: %v", node, err), "follower", node)
+	log := l.n.events.Add(adminapi.KindDetached, uint64(l.epoch), fmt.Sprintf("follower %s disconnected: %v", node, textfmt.PlainError(err)), "follower", node)
 	st := l.leader.Status()
 	if st.Transferring || l.leader.Err() != nil {
 		return

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 	"baton/repl"
 	"baton/repl/election"
 	"baton/repl/wire"
@@ -86,7 +87,7 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 			post(func(r *role) { r.LinkIsUp() })
 		},
 		LinkLost: func(err error) {
-			n.events.Add(adminapi.KindLinkLost, epoch, fmt.Sprintf("lost the connection to leader %s: %v", s.Leader, err), "leader", s.Leader).
+			n.events.Add(adminapi.KindLinkLost, epoch, fmt.Sprintf("lost the connection to leader %s: %v", s.Leader, textfmt.PlainError(err)), "leader", s.Leader).
 				Warn("disconnected from leader", "error", err)
 			post(func(r *role) { r.LinkIsLost() })
 		},

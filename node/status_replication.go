@@ -56,7 +56,7 @@ func describeLink(s *adminapi.Status, f *repl.Follower) {
 	s.Link = &adminapi.Link{Leader: st.Leader, Address: st.Address, Connected: st.Connected, Since: st.Since,
 		LastHeardMS: st.LastHeard.Milliseconds(), LagBytes: st.LagBytes, LagSeconds: st.Lag.Seconds()}
 	if st.Err != nil {
-		s.Link.Error = st.Err.Error()
+		s.Link.Error = textfmt.PlainError(st.Err).Error()
 	}
 	s.Positions.LeaderCommit = uint64(st.LeaderCommit)
 	s.Positions.Commit = min(max(s.Positions.Commit, s.Positions.LeaderCommit), s.Positions.Append)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"baton/node/sleep"
+	"baton/node/textfmt"
 )
 
 // Session tracks the progress of one run of a lesson. It is safe for concurrent use.
@@ -243,7 +244,7 @@ func (s *Session) Act(ctx context.Context) error {
 	v := &m.view.Steps[m.view.Step]
 	v.Acted, v.Did = true, cmp.Or(step.Label, strings.TrimSpace(describeVerb(step.Verb)+" "+target))
 	s.mu.Unlock()
-	err := s.env.Do(ctx, step.Verb, target)
+	err := textfmt.PlainError(s.env.Do(ctx, step.Verb, target))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m.acting = false

@@ -26,6 +26,7 @@ import (
 	"baton/node/auth"
 	brokerroute "baton/node/broker/route"
 	"baton/node/internal/panics"
+	"baton/node/textfmt"
 	"baton/repl/election"
 )
 
@@ -273,7 +274,7 @@ func (s *Server) handleTransfer(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := s.cfg.Node.Transfer(r.Context(), r.URL.Query().Get("to")); err != nil {
-		writeError(w, http.StatusConflict, "transfer_failed", err.Error())
+		writeError(w, http.StatusConflict, "transfer_failed", textfmt.PlainError(err).Error())
 		return
 	}
 	writeJSON(w, struct{}{})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"baton/node/sleep"
+	"baton/node/textfmt"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (s *Source) Do(ctx context.Context, action, node string) error {
 		err = s.doRemote(ctx, action, node)
 	}
 	if err != nil {
-		err = fmt.Errorf("%s %s: %w", action, node, err)
+		err = fmt.Errorf("%s %s: %w", action, node, textfmt.PlainError(err))
 		s.AddEvent(node, "failed: "+err.Error())
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
 	"baton/node/sleep"
+	"baton/node/textfmt"
 	"baton/tui/component"
 )
 
@@ -107,7 +108,7 @@ func (p *poller) recordError(err error) {
 	if e, ok := errors.AsType[*adminapi.UnreachableError](err); ok {
 		err = e.Err // the node's card shows the address
 	}
-	p.err = component.Clean(err.Error())
+	p.err = component.Clean(textfmt.PlainError(err).Error())
 	p.refused, p.denied = errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, adminapi.ErrDenied)
 }
 

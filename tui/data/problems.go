@@ -44,7 +44,7 @@ func (s *Snapshot) visibleProblems(list []problem.Problem) []problem.Problem {
 		return nil
 	}
 	if n := s.findUnreachableMember(); n != nil && len(list) > 0 && list[0].Kind == problem.QuorumLost {
-		list[0].Cause = "no node responds to this console, but " + n.ID + " is connected to ZooKeeper: " + CauseFirst(n.Error)
+		list[0].Cause = "no node responds to this console, but " + n.ID + " is connected to ZooKeeper: " + n.Error
 		list[0].Action = "Check this host's access to the admin ports, and the console's TLS flags. The cluster may still serve clients."
 	}
 	return list

@@ -13,6 +13,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/deadletter"
 	"baton/node/escape"
+	"baton/node/textfmt"
 	"baton/tui/component"
 )
 
@@ -192,5 +193,5 @@ func (s *Source) Trace(ctx context.Context) (trace.Trace, error) {
 	s.logQueueAction(nil, "trace a message")
 	t, err := trace.Run(ctx, cfg)
 	t.ID = component.Clean(t.ID)
-	return t, err
+	return t, textfmt.PlainError(err)
 }

@@ -15,6 +15,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/node/sleep"
+	"baton/node/textfmt"
 	"baton/tui/component"
 )
 
@@ -309,7 +310,7 @@ func (s *Source) readTree(ctx context.Context) {
 	}
 	if err != nil {
 		s.mu.Lock()
-		s.mu.tree.Error = CauseFirst(component.Clean(err.Error()))
+		s.mu.tree.Error = component.Clean(textfmt.PlainError(err).Error())
 		s.mu.Unlock()
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/zkclient/fourletter"
 )
@@ -31,7 +32,7 @@ func (s *Source) runZKServer(ctx context.Context, address string) {
 				continue
 			}
 			if err != nil {
-				servers[i].Error = component.Clean(err.Error())
+				servers[i].Error = component.Clean(textfmt.PlainError(err).Error())
 			} else {
 				got.At = s.cfg.Now()
 				servers[i] = got

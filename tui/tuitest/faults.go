@@ -162,7 +162,7 @@ func NoQuorum() *data.Snapshot {
 // ZooKeeperDown returns a cluster that serves clients while ZooKeeper is down.
 func ZooKeeperDown() *data.Snapshot {
 	s := Healthy()
-	s.Tree.At, s.Tree.Error = at.Add(-6500*ms), "dial tcp 127.0.0.1:61610: connect: connection refused"
+	s.Tree.At, s.Tree.Error = at.Add(-6500*ms), "ZooKeeper at 127.0.0.1:61610 is unreachable"
 	for i := range s.Nodes {
 		s.Nodes[i].Status.ZooKeeper.Connected = false
 	}
@@ -175,7 +175,7 @@ func ZooKeeperDown() *data.Snapshot {
 func Paused() *data.Snapshot {
 	s := Healthy()
 	n := &s.Nodes[2]
-	n.Fresh, n.SeenAt, n.CPU, n.Error = data.Unknown, at.Add(-3600*ms), -1, "context deadline exceeded"
+	n.Fresh, n.SeenAt, n.CPU, n.Error = data.Unknown, at.Add(-3600*ms), -1, "timed out"
 	s.Processes[2].State, s.Processes[2].Since = data.ProcessPaused, at.Add(-3600*ms)
 	f := followerStatus(s, 0, "n3")
 	f.State, f.LagBytes, f.LagSeconds = adminapi.StateLagging, 1_120_000, 3.6
@@ -189,9 +189,9 @@ func Paused() *data.Snapshot {
 func StaleLeader() *data.Snapshot {
 	s := Attached()
 	n := &s.Nodes[0]
-	n.Fresh, n.SeenAt, n.CPU, n.InRate, n.OutRate, n.Error = data.Stale, at.Add(-1700*ms), -1, -1, -1, "context deadline exceeded"
+	n.Fresh, n.SeenAt, n.CPU, n.InRate, n.OutRate, n.Error = data.Stale, at.Add(-1700*ms), -1, -1, -1, "timed out"
 	s.QueuesAt = at.Add(-1700 * ms)
-	s.Nodes[2].Fresh, s.Nodes[2].SeenAt, s.Nodes[2].Error = data.Unknown, at.Add(-5200*ms), "i/o timeout"
+	s.Nodes[2].Fresh, s.Nodes[2].SeenAt, s.Nodes[2].Error = data.Unknown, at.Add(-5200*ms), "timed out"
 	s.Nodes[2].CPU = -1
 	return s
 }

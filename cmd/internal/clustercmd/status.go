@@ -16,7 +16,6 @@ import (
 	"baton/node/admin/problem"
 	"baton/node/textfmt"
 	"baton/repl/election"
-	"baton/tui/data"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
 )
@@ -134,7 +133,7 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 		row := nodeStatus{Node: m.Node, Eid: n.Member.Eid}
 		r := adminapi.NodeReport{Node: m.Node, Trouble: m.Trouble, DiskFault: adminapi.DiskFault(m.DiskFault), ClockOffset: n.ClockOffset}
 		if n.Err != nil {
-			r.Unreachable, r.Error = "unreachable", data.CauseFirst(n.Err.Error())
+			r.Unreachable, r.Error = "unreachable", n.Err.Error()
 			row.Error = "is unreachable: " + r.Error
 		} else {
 			row.Status, r.Status = &n.Status, &n.Status

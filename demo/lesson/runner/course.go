@@ -11,6 +11,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/load"
+	"baton/node/textfmt"
 )
 
 // CourseConfig configures a [Course]. The Running field is the cluster, and the Cluster field must
@@ -145,7 +146,7 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	of, ld := c.cfg.Cluster, c.cfg.Load
 	Prepare(l, &of, &ld)
 	if err := (&liveCluster{cluster: c.cfg.Running}).resetCluster(ctx, ld); err != nil {
-		return fmt.Errorf("reset the cluster for the lesson: %w", err)
+		return fmt.Errorf("reset the cluster for the lesson: %w", textfmt.PlainError(err))
 	}
 	c.Begin(l)
 	return nil

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"baton/node/resolver"
+	"baton/node/textfmt"
 )
 
 // Client calls the admin API of one node. It does not need to be closed.
@@ -79,7 +80,7 @@ type UnreachableError struct {
 }
 
 func (e *UnreachableError) Error() string {
-	return fmt.Sprintf("cannot reach node at %s: %v", e.Address, e.Err)
+	return fmt.Sprintf("cannot reach node at %s: %v", e.Address, textfmt.PlainError(e.Err))
 }
 
 // Unwrap returns the network error.
@@ -196,7 +197,7 @@ func (c *Client) callJSON(ctx context.Context, method, path string, q url.Values
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
 	if err != nil {
-		return fmt.Errorf("cannot read the response from node at %s: %w", c.Address, err)
+		return fmt.Errorf("cannot read the response from node at %s: %w", c.Address, textfmt.PlainError(err))
 	}
 	if out == nil {
 		return nil

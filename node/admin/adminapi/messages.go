@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"baton/node/textfmt"
 )
 
 // Limits and defaults of message operations.
@@ -185,7 +187,7 @@ func (c *Client) Browse(ctx context.Context, queue string, b Browse) (Page, erro
 		}
 		defer resp.Body.Close()
 		err = json.NewDecoder(io.LimitReader(resp.Body, BrowseWholeBody)).Decode(&p)
-		return p, err
+		return p, textfmt.PlainError(err)
 	}
 	return p, c.callJSON(ctx, http.MethodGet, queuePath(queue, "/messages"), q, &p)
 }
@@ -201,7 +203,7 @@ func (c *Client) Publish(ctx context.Context, queue string, m Publish) (id strin
 	}
 	defer resp.Body.Close()
 	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&out)
-	return out.ID, err
+	return out.ID, textfmt.PlainError(err)
 }
 
 // Purge deletes all messages of a queue, except delivered ones that await acknowledgement. It
@@ -270,7 +272,7 @@ func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn
 		}
 	}
 	err = cmp.Or(sc.Err(), io.ErrUnexpectedEOF)
-	return p, fmt.Errorf("node at %s did not finish the operation (%d messages processed): %w", c.Address, p.Done, err)
+	return p, fmt.Errorf("node at %s did not finish the operation (%d messages processed): %w", c.Address, p.Done, textfmt.PlainError(err))
 }
 
 // sendJSON is like doRequest, but encodes body as JSON. The body may be nil.

@@ -344,7 +344,7 @@ func (v view) renderEvents(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events {
 		if strings.HasPrefix(e.Kind, "zk.") || strings.HasPrefix(e.Kind, "election.") || e.Kind == data.KindConsole {
-			lines = append(lines, component.WrapHanging(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", data.CauseFirst(e.Text), w-2)...)
+			lines = append(lines, component.WrapHanging(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", e.Text, w-2)...)
 		}
 	}
 	return component.Box{Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  ZooKeeper, elections and your actions")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)

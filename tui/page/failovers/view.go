@@ -310,7 +310,7 @@ func (v view) renderTimeline(w, h int) []string {
 			sign, d = "-", -d
 		}
 		head := v.t.Paint(style.Dim, component.PadLeft(fmt.Sprintf("%s%.1f ms", sign, textfmt.Millis(d)), 12)) + "  " + component.Pad(e.Node, 9) + " "
-		lines = append(lines, component.WrapHanging(head, data.CauseFirst(e.Text), w-2)...)
+		lines = append(lines, component.WrapHanging(head, e.Text, w-2)...)
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}.Render(v.t, lines, w, h)
 }

@@ -200,7 +200,7 @@ func (v view) linkText(n *data.Node) string {
 		return fmt.Sprintf("in sync with %s; acknowledges a write in %.1f ms", v.s.Leader, f.RTTMillis)
 	}
 	if l := n.Status.Link; l != nil && l.Error != "" && n.Fresh == data.Fresh {
-		return "link to " + l.Leader + ": " + data.CauseFirst(l.Error)
+		return "link to " + l.Leader + ": " + l.Error
 	}
 	switch n.State {
 	case data.StateDown, data.StatePaused:
