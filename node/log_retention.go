@@ -2,12 +2,9 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/events"
 	"baton/node/internal/snapshots"
 	"baton/node/sleep"
 	"baton/store"
@@ -21,8 +18,8 @@ const (
 	// trimStep is the approximate maximum number of bytes deleted at a time. Deletion is slow, and
 	// it blocks snapshots and shutdown.
 	trimStep = 256 << 20
-	// trimEventInterval is the minimum time between two events about deleted segments.
-	trimEventInterval = 5 * time.Second
+	// trimReportInterval is the minimum time between two log lines about deleted segments.
+	trimReportInterval = 5 * time.Second
 	// trimTimeout is the time limit for one deletion of segments.
 	trimTimeout = 10 * time.Second
 )
@@ -33,7 +30,6 @@ type trimmer struct {
 	cfg       *Config
 	store     *store.Store
 	snapshots *snapshots.Service
-	events    *events.Ring
 	// minFollowerPosition returns the lowest position that a follower still needs, and reports whether
 	// this node is the leader.
 	minFollowerPosition func() (need record.Position, leading bool)
@@ -106,7 +102,7 @@ func subtractClamped(p record.Position, bytes int64) record.Position {
 // requestTrim starts the next round of retention early.
 func (t *trimmer) requestTrim() { sleep.Wake(t.wake) }
 
-// trimReport sums the deleted segments for the next event. It also holds the last error, to avoid
+// trimReport sums the deleted segments for the next log line. It also holds the last error, to avoid
 // logging it twice.
 type trimReport struct {
 	from, to record.Position
@@ -130,12 +126,10 @@ func (t *trimmer) reportTrim(did store.TrimResult, err error) {
 		}
 		r.to, r.segments = did.To, r.segments+did.Segments
 	}
-	if r.segments == 0 || time.Since(r.at) < trimEventInterval {
+	if r.segments == 0 || time.Since(r.at) < trimReportInterval {
 		return
 	}
-	t.events.Add(adminapi.KindTrimmed, 0,
-		fmt.Sprintf("deleted %d log segments (%d bytes); the log now starts at position %d", r.segments, r.to-r.from, r.to),
-		"from", fmt.Sprint(r.from), "to", fmt.Sprint(r.to)).Info("log segments deleted", "segments", r.segments, "bytes", r.to-r.from)
+	t.cfg.Logger.Info("log segments deleted", "segments", r.segments, "bytes", r.to-r.from, "from", r.from, "to", r.to)
 	r.segments, r.at = 0, time.Now()
 }
 

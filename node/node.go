@@ -216,7 +216,7 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 	n.halt = &haltTracker{cfg: cfg, store: n.store, events: n.events, mail: n.mail}
 	n.applier = applier.New(n.store, n.halt.update)
 	n.applier.Commit(n.store.Recovered().Log.Commit) // the log may hold committed batches that recovery could not apply
-	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, events: n.events, minFollowerPosition: n.minFollowerPosition, wake: make(chan struct{}, 1)}
+	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, minFollowerPosition: n.minFollowerPosition, wake: make(chan struct{}, 1)}
 	n.logs = &logInspector{store: n.store, dir: store.Config{Dir: cfg.DataDir, FS: cfg.FS}, wake: make(chan struct{}, 1)}
 	n.sampler = &sampler{cfg: cfg, store: n.store}
 	n.state.setInitialEpoch(uint64(n.sealedEpoch()))

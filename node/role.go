@@ -84,7 +84,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 		}
 	}
 	if s.Self != "" && s.Self != r.snap.Self {
-		r.n.events.Add(adminapi.KindJoined, uint64(r.Self.Sealed), "joined the election group as znode "+s.Self, "eid", s.Self).Info("joined election group")
+		r.n.events.Add(adminapi.KindJoined, uint64(r.Self.Sealed), "joined the election group", "eid", s.Self).Info("joined election group")
 		sleep.Wake(r.n.zkAuth.wake) // publishes the admin address
 	}
 	if s.Cluster != nil && s.Cluster.Prefer == r.n.cfg.ID {

@@ -106,7 +106,9 @@ func TestRetentionTrimsLog(t *testing.T) {
 		p := c.Status(id).Positions
 		require.LessOrEqual(t, p.Start, p.Checkpoint, id)
 		require.LessOrEqual(t, p.Checkpoint, p.Applied, id)
-		c.AwaitEvent(id, adminapi.KindTrimmed, nil)
+		for _, e := range c.Events(id) {
+			require.NotContains(t, e.Text, "segment", "routine retention is logged, but is not an event")
+		}
 	}
 	c.Converged()
 }

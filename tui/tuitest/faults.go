@@ -36,7 +36,7 @@ func CatchingUp() *data.Snapshot {
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
 	addEvents(s,
 		"-9s n3 console.action start n3",
-		"-8.4s n3 zk.joined joined the election group as znode 0000000024",
+		"-8.4s n3 zk.joined joined the election group",
 		"-8.1s n1 repl.follower_attached follower n3 connected",
 		"-8.0s n1 repl.catch_up follower n3 is catching up: 1048210 bytes behind")
 	return s

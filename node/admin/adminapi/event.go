@@ -18,7 +18,6 @@ type Event struct {
 const (
 	KindStarted      = "node.started"
 	KindRecovered    = "store.recovered" // the store was opened; field: append
-	KindTrimmed      = "store.trimmed"   // retention deleted segments; fields: from, to
 	KindStopping     = "node.stopping"
 	KindFailed       = "node.failed"       // a fatal error stops the node
 	KindRefused      = "node.refused"      // the node may not join the cluster
