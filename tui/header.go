@@ -68,7 +68,7 @@ func describeHealth(t style.Theme, s *data.Snapshot) (glyph, label string, role 
 func formatQuorum(s *data.Snapshot) string {
 	q, state := s.Quorum, "in sync"
 	if q.Replicas == 0 {
-		return fmt.Sprintf("%d members", q.Have)
+		return textfmt.Count(q.Have, "member")
 	}
 	if !s.QuorumKnown {
 		state = "available"

@@ -2,11 +2,13 @@ package tui
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"unicode"
 
 	tea "github.com/charmbracelet/bubbletea"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/tui/data"
@@ -185,3 +187,20 @@ func TestASCIIThemeDrawsOnlyASCII(t *testing.T) {
 		}
 	}
 }
+
+func TestCountsOfOneAreSingular(t *testing.T) {
+	snap := tuitest.MustState("healthy")
+	snap.Logs, snap.Events, snap.Failovers = nil, snap.Events[:1], nil
+	snap.Quorum.Replicas = 1
+	snap.Nodes[0].Status.Clients.Connections, snap.Nodes[0].Status.Clients.Subscriptions = 1, 1
+	snap.QueueByName("orders").Depth, snap.QueueByName("orders").Pending = 1, 1
+	for _, keys := range [][]string{{"2"}, {"4"}, {"enter"}, {"x", "k"}, {":", "orders", "enter", "P"}} {
+		cfg := configFor(plain(), snap)
+		cfg.Queues = &pagetest.Queues{}
+		m := startModel(cfg, snap, 140, 40)
+		settle(t, m, keys...)
+		assert.Empty(t, wrongPlural.FindAllString(m.View(), -1), "after the keys %v", keys)
+	}
+}
+
+var wrongPlural = regexp.MustCompile(`\b1 (\w+ )?(replica|line|connection|subscription|message)s\b`)

@@ -106,7 +106,7 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 	q := s.Quorum
 	checks := []Check{
 		s.checkZooKeeper(),
-		{"members", CheckDone, fmt.Sprintf("%d replicas, quorum size %d", q.Replicas, q.Size)},
+		{"members", CheckDone, fmt.Sprintf("%s, quorum size %d", textfmt.Count(q.Replicas, "replica"), q.Size)},
 		{"elected", CheckDone, fmt.Sprintf("%s leads epoch %d", l.ID, l.Status.Epoch)},
 		{"promoted", CheckDone, l.ID + " committed its first record"},
 		{"quorum", CheckDone, fmt.Sprintf("%d of %d nodes in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))},

@@ -56,7 +56,7 @@ func (s *Source) Publish(ctx context.Context, queue, text string) (string, error
 		return "", err
 	}
 	id, err := c.Publish(ctx, escape.ParseName(queue), adminapi.Publish{Text: text})
-	s.logQueueAction(err, fmt.Sprintf("publish %d bytes to %s", len(text), queue))
+	s.logQueueAction(err, fmt.Sprintf("publish %s to %s", textfmt.Count(len(text), "byte"), queue))
 	return component.Clean(id), err
 }
 
@@ -124,7 +124,7 @@ func (s *Source) Purge(ctx context.Context, queue string, refs []string) (admina
 	} else {
 		p, err = c.Remove(ctx, escape.ParseName(queue), refs, nil)
 	}
-	s.logQueueAction(err, fmt.Sprintf("purge %s: %d messages", queue, p.Done))
+	s.logQueueAction(err, fmt.Sprintf("purge %s: %s", queue, textfmt.Count(p.Done, "message")))
 	return p, err
 }
 
@@ -137,7 +137,7 @@ func (s *Source) MoveMessages(ctx context.Context, queue string, m adminapi.Move
 	to := cmp.Or(m.To, "their original queues")
 	m.To = escape.ParseName(m.To)
 	p, err := c.MoveMessages(ctx, escape.ParseName(queue), m, nil)
-	s.logQueueAction(err, fmt.Sprintf("move %d messages from %s to %s", p.Done, queue, to))
+	s.logQueueAction(err, fmt.Sprintf("move %s from %s to %s", textfmt.Count(p.Done, "message"), queue, to))
 	return p, err
 }
 
@@ -164,7 +164,7 @@ func (s *Source) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter)
 	}
 	p.Queue = escape.ParseName(p.Queue)
 	n, err := c.RemoveSchedules(ctx, p)
-	s.logQueueAction(err, fmt.Sprintf("remove %d scheduled messages", n))
+	s.logQueueAction(err, "remove "+textfmt.Count(n, "scheduled message"))
 	return n, err
 }
 

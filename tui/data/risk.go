@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"baton/demo/fault"
+	"baton/node/textfmt"
 	"baton/repl/quorum"
 )
 
@@ -67,7 +68,7 @@ func (s *Snapshot) Risk(action, target string) []string {
 	}
 	var out []string
 	if n.State.Leads() {
-		out = append(out, fmt.Sprintf("%s is the LEADER and has %d client connections.", n.ID, n.Status.Clients.Connections))
+		out = append(out, fmt.Sprintf("%s is the LEADER and has %s.", n.ID, textfmt.Count(n.Status.Clients.Connections, "client connection")))
 	}
 	left, size := s.VotersAfter(action, target), s.Quorum.Size
 	switch {
@@ -113,7 +114,7 @@ func (s *Snapshot) blackoutRisk() []string {
 		clients = l.Status.Clients.Connections
 	}
 	return []string{
-		fmt.Sprintf("All %d nodes lose power at the same time. %d clients are connected.", len(s.Nodes), clients),
+		fmt.Sprintf("All nodes lose power at the same time. The leader has %s.", textfmt.Count(clients, "client connection")),
 		"Producers block until a quorum of nodes restarts and elects a leader.",
 		s.powerLossRisk(len(s.Nodes)),
 	}

@@ -15,6 +15,7 @@ import (
 
 	"baton/demo/load"
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
@@ -214,7 +215,7 @@ func (m *model) selectedClient() (c adminapi.Connection) {
 func (m *model) promptDisconnect() tea.Cmd {
 	c, ctx, queues := m.selectedClient(), m.ctx, m.ctx.Queues
 	return ctx.OpenDialog(&dialog.Prompt{Title: "disconnect " + clientName(c), Input: dialog.NewInput("", 16),
-		Text: fmt.Sprintf("The client's %d unacknowledged messages will be redelivered. Most clients reconnect immediately. To block reconnects, enter a duration such as 30s. Leave empty to allow them.", c.Unacked),
+		Text: fmt.Sprintf("The client's %s will be redelivered. Most clients reconnect immediately. To block reconnects, enter a duration such as 30s. Leave empty to allow them.", textfmt.Count(c.Unacked, "unacknowledged message")),
 		OnSubmit: func(text string) tea.Cmd {
 			blockFor, err := time.ParseDuration(cmp.Or(text, "0"))
 			if err != nil || blockFor < 0 || blockFor > adminapi.MaxBlockDuration {

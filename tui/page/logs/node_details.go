@@ -56,7 +56,7 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 		out = append(out, [2]string{"link", link})
 	}
 	if n.State.Leads() {
-		out = append(out, [2]string{"clients", fmt.Sprintf("%d connections, %d subscriptions", st.Clients.Connections, st.Clients.Subscriptions)})
+		out = append(out, [2]string{"clients", textfmt.Count(st.Clients.Connections, "connection") + ", " + textfmt.Count(st.Clients.Subscriptions, "subscription")})
 	}
 	return out
 }

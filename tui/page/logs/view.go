@@ -33,7 +33,7 @@ func (p *Page) render(f page.Frame) []string {
 	if p.paused {
 		right = t.Paint(style.WarnBadge, fmt.Sprintf(" PAUSED +%d new ", f.Snap.LogsTotal+f.Snap.EventsTotal-min(p.totalAtPause, f.Snap.LogsTotal+f.Snap.EventsTotal)))
 	}
-	foot := fmt.Sprintf("%d lines, %d hidden", len(lines), hidden)
+	foot := fmt.Sprintf("%s, %d hidden", textfmt.Count(len(lines), "line"), hidden)
 	if gone := f.Snap.LogsTotal - min(f.Snap.LogsTotal, uint64(len(f.Snap.Logs))); gone > 0 {
 		foot += fmt.Sprintf(", %d older or dropped", gone)
 	}

@@ -117,7 +117,7 @@ func (p *Page) confirmDelete() tea.Cmd {
 func (p *Page) confirmPurge() tea.Cmd {
 	var text []string
 	if q := p.ctx.Live.QueueByName(p.name); q != nil {
-		text = []string{fmt.Sprintf("%s messages are in %s. The %d unacknowledged messages are kept.", component.Grouped(q.Depth), q.Name, q.Pending)}
+		text = []string{fmt.Sprintf("%s holds %s. The purge keeps %s.", q.Name, textfmt.Count(q.Depth, "message"), textfmt.Count(q.Pending, "unacknowledged message"))}
 	}
 	if p.showGroups || p.group != nil || p.search != "" {
 		text = append(text, "The purge is not limited to the selected group or the search results.")
@@ -197,7 +197,7 @@ func (p *Page) saveMessages() tea.Cmd {
 }
 
 func formatProgress(verb string, p adminapi.Progress) string {
-	text := fmt.Sprintf("%s %d of %d messages", verb, p.Done, p.Total)
+	text := fmt.Sprintf("%s %d of %s", verb, p.Done, textfmt.Count(p.Total, "message"))
 	if p.Kept > 0 {
 		text += fmt.Sprintf(", %d kept", p.Kept)
 		if p.Why != "" {

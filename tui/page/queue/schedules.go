@@ -109,7 +109,7 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 		if d.bodiesDenied {
 			body = "<needs operate role>"
 		} else if x.Body != nil {
-			body = fmt.Sprintf("<binary, %d bytes>", x.BodySize)
+			body = "<binary, " + textfmt.Count(x.BodySize, "byte") + ">"
 		}
 		tb.Rows = append(tb.Rows, []string{component.FormatTime(now, x.Next.Time().In(now.Location())), x.Recurrence(), x.Destination, body})
 	}

@@ -172,7 +172,7 @@ const previewBytes = 1024
 // previewBody returns the message body on one line, or a placeholder for a binary body.
 func previewBody(m *adminapi.Message) string {
 	if m.Text == "" && len(m.Body) > 0 {
-		return fmt.Sprintf("<binary, %d bytes>", m.BodySize)
+		return "<binary, " + textfmt.Count(m.BodySize, "byte") + ">"
 	}
 	return component.Clean(component.Prefix(m.Text, previewBytes))
 }
