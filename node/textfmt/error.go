@@ -31,10 +31,12 @@ type plainError struct {
 func (e *plainError) Error() string { return e.message }
 func (e *plainError) Unwrap() error { return e.err }
 
+const timedOut = "timed out"
+
 func plainMessage(err error) string {
 	switch err {
 	case context.DeadlineExceeded, os.ErrDeadlineExceeded:
-		return "timed out"
+		return timedOut
 	case context.Canceled:
 		return "canceled"
 	case io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.EPIPE:
@@ -52,7 +54,7 @@ func plainMessage(err error) string {
 			return "cannot listen on " + e.Addr.String() + ": " + plainMessage(e.Err)
 		}
 		if _, lookup := e.Err.(*net.DNSError); e.Timeout() && !lookup {
-			return "timed out"
+			return timedOut
 		}
 		return plainMessage(e.Err)
 	case *net.DNSError:
@@ -75,9 +77,15 @@ func replaceCauses(message string, causes ...error) string {
 		if cause == nil {
 			continue
 		}
-		if i := strings.LastIndex(message, cause.Error()); i >= 0 {
-			message = message[:i] + plainMessage(cause) + message[i+len(cause.Error()):]
+		i := strings.LastIndex(message, cause.Error())
+		if i < 0 {
+			continue
 		}
+		before, plain, after := message[:i], plainMessage(cause), message[i+len(cause.Error()):]
+		if plain == timedOut && strings.Contains(before, timedOut) && strings.HasSuffix(before, ": ") {
+			before, plain = strings.TrimSuffix(before, ": "), "" // the wrapping error already names the cause
+		}
+		message = before + plain + after
 	}
 	return message
 }

@@ -35,6 +35,7 @@ func TestPlainError(t *testing.T) {
 		{&url.Error{Op: "Get", URL: "http://n2/", Err: refused}, "connection refused"},
 		{fmt.Errorf("stop n2: %w", context.DeadlineExceeded), "stop n2: timed out"},
 		{failed("read", os.ErrDeadlineExceeded), "timed out"},
+		{fmt.Errorf("timed out waiting for n2: %w", failed("read", os.ErrDeadlineExceeded)), "timed out waiting for n2"},
 		{failed("write", os.NewSyscallError("write", syscall.EPIPE)), "connection closed"},
 		{failed("dial", &net.DNSError{Name: "mq2", Err: "no such host", Server: "10.0.0.1:53", IsNotFound: true}), "DNS lookup of mq2: no such host"},
 		{failed("dial", &net.DNSError{Name: "mq2", Err: "read udp: i/o timeout", IsTimeout: true}), "DNS lookup of mq2: no answer from a name server"},
