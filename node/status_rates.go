@@ -32,7 +32,7 @@ func (n *Node) sampleRates(ctx context.Context) {
 func sumLevels(levels []index.QueueChange) map[string]rates.Counts {
 	counts := make(map[string]rates.Counts, len(levels))
 	for _, level := range levels {
-		name, _ := destination.SplitLevel(level.Name)
+		name := destination.Label(level.Name)
 		c := counts[name]
 		counts[name] = rates.Counts{In: c.In + level.Enqueued, Out: c.Out + level.Acked}
 	}

@@ -202,7 +202,7 @@ func auditSubject(r *http.Request) string {
 	var parts []string
 	for _, segment := range []string{"queue", "client", "name", "id"} {
 		if r.PathValue(segment) != "" {
-			parts = append(parts, destination.Label(pathName(r, segment)))
+			parts = append(parts, pathName(r, segment))
 		}
 	}
 	if q, err := url.QueryUnescape(r.URL.RawQuery); err == nil && q != "" {

@@ -33,8 +33,8 @@ const (
 )
 
 // Admin carries out operator requests on a broker: listing, browsing, purging, moving, pausing and
-// deleting. It does no authorization. It is safe for concurrent use, and bulk requests do not block
-// each other.
+// deleting. It does no authorization. It names queues as [destination.Label] does. It is safe for
+// concurrent use, and bulk requests do not block each other.
 type Admin struct {
 	b      *Broker
 	store  *storeReader
@@ -87,12 +87,26 @@ func checkQueue(name string) error {
 	return nil
 }
 
+// storedName returns the name under which the log stores a queue. It differs from the given name
+// only for an existing durable subscription.
+func (a *Admin) storedName(name string) string {
+	if client, subscription, ok := destination.ParseLabel(name); ok {
+		if d := a.b.durables.findByID(durableID{client, subscription}); d != nil {
+			return d.queue
+		}
+	}
+	return name
+}
+
 // DeleteQueue deletes an empty, unused, undeclared queue and its consumer group, and waits for the
 // commit. The queue survives if a message arrives before the deletion is applied. Errors:
 // ErrNoQueue, ErrInUse, ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	if err := a.checkUndeclared(name); err != nil {
 		return err
+	}
+	if a.storedName(name) != name {
+		return fmt.Errorf("%w: %q is a durable subscription; remove it with \"baton subscription delete\"", ErrInUse, name)
 	}
 	a.b.cfg.CatchUp()
 	levels, err := a.store.indexLevels(name)
@@ -273,7 +287,7 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 	out := make([]adminapi.Subscription, len(list))
 	for i, d := range list {
 		queue := a.b.durables.newDurable(d).queue
-		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: d.Selector, NoLocal: d.NoLocal, Queue: queue,
+		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: d.Selector, NoLocal: d.NoLocal, Queue: destination.Label(queue),
 			Destination: destination.Destination{Kind: destination.Topic, Name: d.Destination}.String()}
 		if d := a.queues.find(queue); d != nil {
 			out[i].Consumers = d.countConsumers()
@@ -312,18 +326,21 @@ func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 // failover. Producers and messages already delivered are not affected. Errors: ErrDestination,
 // ErrNoQueue, ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error {
-	if err := checkQueue(name); err != nil {
-		return err
+	if _, _, durable := destination.ParseLabel(name); !durable {
+		if err := checkQueue(name); err != nil {
+			return err
+		}
 	}
 	a.b.cfg.CatchUp()
-	if a.store.isPaused(name) == paused {
+	stored := a.storedName(name)
+	if a.store.isPaused(stored) == paused {
 		return nil
 	}
-	if _, err := a.store.indexLevels(name); err != nil && paused && a.queues.find(name) == nil {
+	if _, err := a.indexLevels(stored); err != nil && paused && a.queues.find(stored) == nil {
 		return err
 	}
 	p := &proposal{}
-	p.addRecord(record.TypePause, record.Pause{Queue: name, Paused: paused}.AppendTo, 64+len(name))
+	p.addRecord(record.TypePause, record.Pause{Queue: stored, Paused: paused}.AppendTo, 64+len(stored))
 	if err := a.b.proposeAndWait(ctx, p).Err(); err != nil {
 		return fmt.Errorf("queue %q: %w", name, err)
 	}

@@ -108,6 +108,7 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 		return adminapi.Progress{}, err
 	}
 	a.b.cfg.CatchUp()
+	name = a.storedName(name)
 	levels, err := a.indexLevels(name)
 	if err != nil {
 		return adminapi.Progress{}, err

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/selector"
 	"baton/node/internal/panics"
@@ -26,6 +27,7 @@ const (
 func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	page := adminapi.Page{Messages: []adminapi.Message{}}
 	a.b.cfg.CatchUp()
+	name = a.storedName(name)
 	levels, err := a.indexLevels(name)
 	if err != nil {
 		return page, err
@@ -52,7 +54,7 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 		for {
 			list, err := a.store.index().Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
 			if err != nil {
-				return page, fmt.Errorf("cannot read queue %q: %w", name, err)
+				return page, fmt.Errorf("cannot read queue %q: %w", destination.Label(name), err)
 			}
 			if len(list) == 0 {
 				break

@@ -11,8 +11,9 @@ import (
 	"baton/store/index"
 )
 
-// QueueRows returns the index's counters for each queue, sorted by name. The priority levels of a
-// queue are summed. Internal queues are omitted, except those of durable subscriptions.
+// QueueRows returns the index's counters for each queue, sorted by name. The name is the result of
+// [destination.Label], and the priority levels of a queue are summed. Internal queues are omitted,
+// except those of durable subscriptions.
 func QueueRows(ix Index) []adminapi.Queue { return buildQueueRows(ix, nil, nil) }
 
 // buildQueueRows returns the rows of [QueueRows] and one for each dispatcher. It calls fill for each
@@ -28,21 +29,23 @@ func buildQueueRows(ix Index, dispatchers []*dispatcher, fill func(*dispatcher, 
 	sources := make([]source, 0, len(levels)+len(paused)+len(dispatchers))
 	for i := range levels {
 		if name, _ := destination.SplitLevel(levels[i].Name); destination.Consumable(name) {
-			sources = append(sources, source{name: name, level: &levels[i]})
+			sources = append(sources, source{name: destination.Label(name), level: &levels[i]})
 		}
 	}
 	for _, name := range paused {
-		sources = append(sources, source{name: name, paused: true})
+		sources = append(sources, source{name: destination.Label(name), paused: true})
 	}
 	rows := make([]adminapi.Queue, 0, max(len(sources), len(dispatchers)))
 	for _, d := range dispatchers {
-		sources = append(sources, source{name: d.name, d: d})
+		if _, abandoned := d.b.durables.findByQueue(d.name); !abandoned { // its successor has the same label
+			sources = append(sources, source{name: destination.Label(d.name), d: d})
+		}
 	}
 	slices.SortFunc(sources, func(x, y source) int { return strings.Compare(x.name, y.name) })
 	for len(sources) > 0 {
 		rows = append(rows, adminapi.Queue{Name: sources[0].name})
 		row := &rows[len(rows)-1]
-		row.ClientID, row.Subscription, _, _ = destination.SplitDurable(row.Name)
+		row.ClientID, row.Subscription, _ = destination.ParseLabel(row.Name)
 		var d *dispatcher
 		for ; len(sources) > 0 && sources[0].name == row.Name; sources = sources[1:] {
 			row.Paused, d = row.Paused || sources[0].paused, cmp.Or(d, sources[0].d)

@@ -448,3 +448,37 @@ func TestSnapshotNamesDurableSubscriptionWithoutMessages(t *testing.T) {
 	require.Len(t, rows, 1)
 	require.Equal(t, "durable:app:s", rows[0].Label())
 }
+
+func TestDurableSubscriptionHasOneName(t *testing.T) {
+	b := brokertest.NewLog().Broker(t)
+	a := b.Admin()
+	for _, id := range [][2]string{{"a", "b:c"}, {"a:b", "c"}} {
+		c := attach(t, b)
+		c.sess.SetClientID(id[0])
+		c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t"), Durable: id[1]})
+		name := a.DurableSubscriptions()[len(a.Snapshot())-1].Queue
+		consumers, _ := c.sess.Consumers(name)
+		require.Len(t, consumers, 1)
+		require.NoError(t, c.sess.Close(false))
+	}
+	const first, second = "durable:a:b%3Ac", "durable:a:b:c"
+	listed := func() (rows []string) {
+		for _, q := range a.Snapshot() {
+			rows = append(rows, fmt.Sprint(q.Name, " ", q.Paused))
+		}
+		return rows
+	}
+	require.NoError(t, a.PauseQueue(t.Context(), first, true))
+	require.Equal(t, []string{first + " true", second + " false"}, listed())
+	_, err := a.Browse(first, adminapi.Browse{Limit: 1})
+	require.NoError(t, err)
+	_, err = a.Remove(t.Context(), first, nil, nil)
+	require.NoError(t, err)
+	require.ErrorContains(t, a.DeleteQueue(t.Context(), first), "baton subscription delete")
+	_, err = a.Publish(t.Context(), first, record.Message{})
+	require.ErrorContains(t, err, "reserved for a durable subscription")
+
+	require.NoError(t, a.RemoveDurable(t.Context(), "a", "b:c"))
+	eventually(t, "the pause ends with the subscription", func() bool { return len(listed()) == 1 })
+	require.ErrorIs(t, a.PauseQueue(t.Context(), first, true), broker.ErrNoQueue)
+}

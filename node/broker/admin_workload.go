@@ -7,6 +7,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/node/broker/destination"
 )
 
 // workloadRecord holds the inputs of the problem list that are not part of the queue statistics.
@@ -52,7 +53,7 @@ func (r *workloadRecord) addLoss(now time.Time, x problem.Loss) {
 
 // recordLoss records a message that was dead-lettered, or rejected and discarded.
 func (x *deadMessage) recordLoss() {
-	loss := problem.Loss{Kind: problem.DeadLettering, Name: x.d.name, Reason: x.Brief}
+	loss := problem.Loss{Kind: problem.DeadLettering, Name: destination.Label(x.d.name), Reason: x.Brief}
 	if !x.discarded {
 		loss.Target = x.target
 	} else if x.Expired() {

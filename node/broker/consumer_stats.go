@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
 )
 
 func (m Mode) String() string { return [...]string{"auto", "cumulative", "individual"}[m] }
@@ -47,7 +48,7 @@ func (h *consumerStats) add(x consumerStats) {
 }
 
 func (p *queueConsumer) deliveryStats(queue string) (h consumerStats, is bool) {
-	if queue != "" && p.d.name != queue {
+	if queue != "" && destination.Label(p.d.name) != queue {
 		return h, false
 	}
 	p.d.mu.Lock()

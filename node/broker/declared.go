@@ -73,11 +73,11 @@ func (a *Admin) checkUndeclared(name string) error {
 	return nil
 }
 
-// indexLevels is like storeReader.indexLevels, but also accepts a declared queue that has never had
-// a message.
+// indexLevels is like storeReader.indexLevels, but also accepts a declared queue or a durable
+// subscription that has never had a message.
 func (a *Admin) indexLevels(name string) ([]indexLevel, error) {
 	levels, err := a.store.indexLevels(name)
-	if a.queues.declared[name] {
+	if d, _ := a.b.durables.findByQueue(name); d != nil || a.queues.declared[name] {
 		return levels, nil // the only error is ErrNoQueue
 	}
 	return levels, err

@@ -346,7 +346,7 @@ func (ds *durables) schedulePurge(queue string) { ds.purges.add(queue) }
 
 // purgeAbandoned schedules the purges that earlier leaders did not finish.
 func (ds *durables) purgeAbandoned() {
-	for _, name := range ds.b.queues.findStored(destination.Internal) {
+	for _, name := range slices.Concat(ds.b.queues.findStored(destination.Internal), ds.b.cfg.Index().Paused()) {
 		if _, abandoned := ds.findByQueue(name); abandoned {
 			ds.schedulePurge(name)
 		}
@@ -369,6 +369,13 @@ func (ds *durables) deleteQueue(queue string) bool {
 		d.abandoned = true
 		d.mu.Unlock()
 	}
+	if ds.b.store.isPaused(queue) {
+		p := &proposal{}
+		p.addRecord(record.TypePause, record.Pause{Queue: queue}.AppendTo, 64+len(queue))
+		if ds.b.proposeMaintenance(p).End == Deposed {
+			return false
+		}
+	}
 	for priority := range uint8(10) {
 		name := destination.Level(queue, priority)
 		if _, ok := ds.b.cfg.Index().Queue(name); !ok {
@@ -377,7 +384,7 @@ func (ds *durables) deleteQueue(queue string) bool {
 		for {
 			found, err := ds.b.cfg.Index().Scan(name, 1, purgeStep)
 			if err != nil {
-				ds.b.reportFailure(fmt.Errorf("cannot purge queue %q: %w", name, err))
+				ds.b.reportFailure(fmt.Errorf("cannot purge queue %q: %w", destination.Label(name), err))
 				return true // the next leader retries the purge
 			}
 			p, size := &proposal{}, 64+len(name)+6*len(found)

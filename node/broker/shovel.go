@@ -143,7 +143,7 @@ func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlo
 	s.b.cfg.CatchUp()
 	var backlog []adminapi.Backlog
 	for _, q := range QueueRows(s.b.cfg.Index()) {
-		if q.Depth > 0 && !destination.Internal(q.Name) && selected(queueOf(q.Name)) {
+		if q.Depth > 0 && q.Subscription == "" && selected(queueOf(q.Name)) {
 			backlog = append(backlog, adminapi.Backlog{Place: "queue " + q.Name, Messages: q.Depth, Reason: a.backlogReason(q)})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/node/broker/destination"
 	"baton/node/sleep"
 )
 
@@ -98,7 +99,7 @@ func (b *Broker) checkStalledConsumers() (anyUnacked bool) {
 			}
 		}
 		c := slices.MaxFunc(list, func(x, y stalledConsumer) int { return cmp.Compare(x.stalled, y.stalled) })
-		symptoms = append(symptoms, adminapi.Symptom{Kind: string(problem.ConsumerStalled), Name: d.name, Since: now.Add(-c.stalled),
+		symptoms = append(symptoms, adminapi.Symptom{Kind: string(problem.ConsumerStalled), Name: destination.Label(d.name), Since: now.Add(-c.stalled),
 			Client: c.sub.clientName, Remote: c.sub.clientAddress, Messages: uint64(c.unacked), Prefetch: int(c.sub.prefetch.Load()), Others: len(list) - 1})
 	}
 	b.workload.stalled.Store(&symptoms)

@@ -28,7 +28,7 @@ func (st *storeReader) readMessage(name string, seq record.Sequence, at record.P
 	for {
 		e, err = st.messages.Enqueued(at)
 		if err == nil && e.Queue != name {
-			err = fmt.Errorf("the message belongs to queue %q, not %q", e.Queue, name)
+			err = fmt.Errorf("the message belongs to queue %q, not %q", destination.Label(e.Queue), destination.Label(name))
 		}
 		if err == nil {
 			return e, false, nil

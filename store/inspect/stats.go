@@ -107,6 +107,8 @@ type DumpOptions struct {
 	Range Range
 	Queue string // dump only this queue's records; "" dumps all
 	JSON  bool
+	// QueueName, if not nil, converts a stored queue name for the output and for Queue.
+	QueueName func(stored string) string
 }
 
 // Line describes one record in the output of [Dump].
@@ -166,6 +168,9 @@ func Dump(dir string, o DumpOptions, out io.Writer, finding func(Finding)) error
 				if passed {
 					l.Error = "skipped: " + l.Error
 				}
+			}
+			if o.QueueName != nil {
+				l.Queue = o.QueueName(l.Queue)
 			}
 			if o.Queue != "" && l.Queue != o.Queue || l.Position < o.Range.From || o.Range.To != 0 && l.Position >= o.Range.To {
 				continue

@@ -103,7 +103,7 @@ func convertSymptomNames(st adminapi.Status, convert func(string) string) admina
 	st.History.Symptoms = slices.Clone(st.History.Symptoms)
 	for i := range st.History.Symptoms {
 		x := &st.History.Symptoms[i]
-		for _, name := range []*string{&x.Name, &x.Origin, &x.Client, &x.ClientID, &x.Subscription} {
+		for _, name := range []*string{&x.Name, &x.Origin, &x.Client} {
 			*name = convert(*name)
 		}
 	}

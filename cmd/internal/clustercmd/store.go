@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/broker/destination"
 	"baton/node/escape"
 	"baton/store"
 	"baton/store/inspect"
@@ -114,6 +115,9 @@ func storeStatsCommand() *cobra.Command {
 			if err != nil {
 				return f.exitError(err)
 			}
+			for i := range s.Queues {
+				s.Queues[i].Name = describeStoredQueue(s.Queues[i].Name)
+			}
 			return f.exitError(cli.Print(cmd, s, func(w io.Writer) error {
 				printStats(w, s)
 				return nil
@@ -121,6 +125,15 @@ func storeStatsCommand() *cobra.Command {
 		},
 	}
 	return cli.AddOutputFlag(c)
+}
+
+// describeStoredQueue returns the name of a stored queue as in baton queue list. The log stores each
+// priority separately, so the name includes a priority other than the default.
+func describeStoredQueue(stored string) string {
+	if _, priority := destination.SplitLevel(stored); priority != destination.PriorityNormal {
+		return fmt.Sprintf("%s (priority %d)", destination.Label(stored), priority)
+	}
+	return destination.Label(stored)
 }
 
 func printStats(w io.Writer, s inspect.Stats) {
@@ -147,7 +160,7 @@ func printStats(w io.Writer, s inspect.Stats) {
 }
 
 func storeDumpCommand() *cobra.Command {
-	var o inspect.DumpOptions
+	o := inspect.DumpOptions{QueueName: describeStoredQueue}
 	var from, to uint64
 	c := &cobra.Command{
 		Use:     "dump DIR",

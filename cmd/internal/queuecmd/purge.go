@@ -65,6 +65,8 @@ declares cannot be deleted.`,
 			r := bulkResult{Queue: queueName(args[0])}
 			if q, err := findQueue(cmd.Context(), admin, r.Queue); err == nil && q.Declared { // fail before the purge
 				return fmt.Errorf("cannot delete queue %q, because the configuration declares it: remove it from \"declare\" on all nodes first, or empty it with baton queue purge", r.Queue)
+			} else if q.Subscription != "" {
+				return fmt.Errorf("cannot delete queue %q, because it belongs to a durable subscription: use baton subscription delete, or empty it with baton queue purge", r.Queue)
 			}
 			filter := adminapi.ScheduleFilter{Queue: r.Queue}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {

@@ -30,9 +30,6 @@ func findQueue(ctx context.Context, admin *adminapi.Client, name string) (admina
 	}
 	i := slices.IndexFunc(queues, func(q adminapi.Queue) bool { return q.Name == name })
 	if i < 0 {
-		i = slices.IndexFunc(queues, func(q adminapi.Queue) bool { return q.Label() == escape.Name(name) })
-	}
-	if i < 0 {
 		return adminapi.Queue{}, fmt.Errorf("queue %q does not exist (see: baton queue list)", name)
 	}
 	return queues[i], nil

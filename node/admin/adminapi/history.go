@@ -20,9 +20,6 @@ type Symptom struct {
 	Name  string    `json:"name,omitempty"` // node ID, queue name, topic name or transaction ID
 	Since time.Time `json:"since"`
 
-	ClientID     string `json:"client_id,omitempty"` // set for the queue of a durable subscription
-	Subscription string `json:"subscription,omitempty"`
-
 	Client string `json:"client,omitempty"` // name or address of the responsible client
 	Remote string `json:"remote,omitempty"` // the client's address
 	// Connection is the ID of the client's connection. It is set only if Client does not identify

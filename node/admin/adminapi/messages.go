@@ -147,7 +147,7 @@ type Subscription struct {
 	Destination string `json:"destination"`
 	Selector    string `json:"selector,omitempty"`
 	NoLocal     bool   `json:"no_local,omitempty"`
-	Queue       string `json:"queue"` // internal queue that stores the subscription's messages
+	Queue       string `json:"queue"` // name of the queue that stores the subscription's messages
 	Depth       uint64 `json:"depth"`
 	Consumers   int    `json:"consumers"`
 }

@@ -377,7 +377,7 @@ type Process struct {
 // Queue holds the statistics of one queue. Only the leader reports Consumers, Pending and the
 // delivery statistics.
 type Queue struct {
-	Name      string `json:"name"`
+	Name      string `json:"name"`  // "durable:CLIENT:NAME" for the queue of a durable subscription
 	Depth     uint64 `json:"depth"` // stored messages, including unacknowledged deliveries
 	Bytes     uint64 `json:"bytes"`
 	Pending   int    `json:"unacknowledged"` // delivered but unacknowledged messages
@@ -447,13 +447,7 @@ func (q Queue) AlarmText() string {
 }
 
 // Label returns the queue's name for display and for metrics. It is escaped with [escape.Name].
-func (q Queue) Label() string {
-	name := q.Name
-	if q.Subscription != "" {
-		name = "durable:" + q.ClientID + ":" + q.Subscription
-	}
-	return escape.Name(name)
-}
+func (q Queue) Label() string { return escape.Name(q.Name) }
 
 // Error is the response body of a failed request.
 type Error struct {

@@ -78,15 +78,9 @@ func splitSeries[T any](l *seriesSet, all []T, limit int, describe func(T) (name
 func (c collector) collectQueues(gauge func(*description, float64, ...string), count func(*description, uint64, ...string)) {
 	all := c.src.Queues()
 	own, others := splitSeries(c.queueSeries, all, QueuesMax, func(q adminapi.Queue) (string, uint64) { return q.Name, q.Depth })
-	used := make(map[string]bool, len(own))
 	for i := range own {
 		q := &own[i]
 		label := q.Label()
-		if used[label] {
-			others = append(others, *q) // names that differ only in unprintable characters share a label
-			continue
-		}
-		used[label] = true
 		gauge(depth, float64(q.Depth), label)
 		gauge(queueBytes, float64(q.Bytes), label)
 		gauge(pending, float64(q.Pending), label)

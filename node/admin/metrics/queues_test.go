@@ -32,7 +32,7 @@ func TestQueueMetrics(t *testing.T) {
 	src := &queues{list: []adminapi.Queue{
 		{Name: "q", Depth: 1, Bytes: 2, Pending: 3, Consumers: 4, Enqueued: 5, Acked: 6, OldestMS: 7000, Duplicates: 8, Redelivered: 9,
 			Expired: 10, DeadLettered: 11, Discarded: 12, Delayed: 13, Waiting: "why"},
-		{Name: "\x02c\x00n\x007", ClientID: "c", Subscription: "n", Depth: 20, Blocked: "why"},
+		{Name: "durable:c:n", ClientID: "c", Subscription: "n", Depth: 20, Blocked: "why"},
 	}}
 	text := scrape(t, metrics.Handler(src))
 	for _, line := range []string{
@@ -80,7 +80,4 @@ func TestSeriesAreBounded(t *testing.T) {
 	after := own()
 	require.Len(t, after, metrics.QueuesMax)
 	require.True(t, after["q00000"], "a place that is free is given away")
-	src.list = []adminapi.Queue{{Name: "durable:a:b:c"}, {Name: "s1", ClientID: "a", Subscription: "b:c"}, {Name: "s2", ClientID: "a:b", Subscription: "c"}}
-	require.Len(t, own(), 1, "names that look alike are one")
-	require.Contains(t, scrape(t, h), "baton_queues_unlisted 2\n")
 }

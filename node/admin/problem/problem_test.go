@@ -206,10 +206,10 @@ func TestIncidents(t *testing.T) {
 			c.losses.Add(c.now, problem.Loss{Kind: problem.DeadLettering, Name: "payments", Target: "DLQ", Reason: "NACK from pay-1"})
 		}, "WARN dead-lettering DLQ | dead letters from payments (NACK from pay-1) for 40s: 41 messages, 1.0/s | baton queue dead-letters DLQ"},
 		"dead letters of a removed subscription": {func(c *cluster, _ int) {
-			c.losses.Add(c.now, problem.Loss{Kind: problem.DeadLettering, Name: "\x02app\x00s\x007", Target: "DLQ", Reason: "expired"})
+			c.losses.Add(c.now, problem.Loss{Kind: problem.DeadLettering, Name: "durable:app:s", Target: "DLQ", Reason: "expired"})
 		}, "WARN dead-lettering DLQ | dead letters from durable:app:s (expired) for 40s: 41 messages, 1.0/s | baton queue dead-letters DLQ"},
 		"discarded messages of a removed subscription": {func(c *cluster, _ int) {
-			c.losses.Add(c.now, problem.Loss{Kind: problem.DeadLettering, Name: "\x02app\x00s\x007", Reason: "rejected"})
+			c.losses.Add(c.now, problem.Loss{Kind: problem.DeadLettering, Name: "durable:app:s", Reason: "rejected"})
 		}, "WARN dead-lettering durable:app:s | discarding messages (rejected) for 40s: 41 messages, 1.0/s | baton client list"},
 		"dropped topic messages": {func(c *cluster, _ int) {
 			c.losses.Add(c.now, problem.Loss{Kind: problem.TopicDropping, Name: "prices", Reason: "ui is too slow"})

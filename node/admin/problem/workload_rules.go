@@ -3,9 +3,12 @@ package problem
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/escape"
 	"baton/node/textfmt"
 )
 
@@ -77,13 +80,9 @@ func (f *finder) checkWorkload(l *adminapi.Status) {
 
 func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 	w := workloadKinds[Kind(x.Kind)]
-	p := Problem{Kind: Kind(x.Kind), Object: w.object, Name: x.Name, Client: x.Client, Origin: x.Origin, Command: command("queue info", x.Name),
-		Label: adminapi.Queue{Name: x.Name, ClientID: x.ClientID, Subscription: x.Subscription}.Label()}
+	p := Problem{Kind: Kind(x.Kind), Object: w.object, Name: x.Name, Client: x.Client, Origin: x.Origin, Command: command("queue info", x.Name)}
 	if x.Connection != 0 {
 		p.Client = fmt.Sprint(x.Connection)
-	}
-	if x.Subscription != "" {
-		p.Command = command("subscription list")
 	}
 	state, detail := w.state, ": "+x.Detail
 	switch p.Kind {
@@ -96,7 +95,7 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		}
 		p.Action, p.Command = "Restart or disconnect the client. Its messages are then redelivered.", command("client disconnect", p.Client)
 	case DeadLettering:
-		from := "from " + adminapi.Queue{Name: x.Origin}.Label()
+		from := "from " + escape.Name(x.Origin)
 		if x.Others > 0 {
 			from += " and " + textfmt.Count(x.Others, "other queue")
 		}
@@ -114,7 +113,7 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 			state, detail, p.Action = "not consumed", detail+"; "+x.Detail, "Check the consumers and their selectors."
 		}
 	case QueueAlarm:
-		p.Degrades, p.Action, p.reason = true, "Check the queue's consumers.", "queue "+p.Label+" "+x.Detail
+		p.Degrades, p.Action, p.reason = true, "Check the queue's consumers.", "queue "+escape.Name(x.Name)+" "+x.Detail
 	case TopicBlocked:
 		detail = ": the backlog of subscriber " + x.Client + " is full"
 		p.Action, p.Command = "Speed up or disconnect the subscriber.", command("client disconnect", p.Client)
@@ -127,6 +126,9 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		}
 		state, detail = "transaction prepared", ": "+textfmt.Count(x.Messages, "message")+" waiting for commit or rollback"
 		p.Action, p.Command = "Restart the transaction manager. If its log is lost, commit or roll back the transaction manually.", command("transaction list")
+	}
+	if client, name, ok := destination.ParseLabel(x.Name); ok && slices.Contains([]Kind{NoConsumers, QueueFull, QueueAlarm}, p.Kind) {
+		p.Action += " If the subscription is abandoned, delete it: " + command("subscription delete", client, name)
 	}
 	f.add(p, age, state, detail)
 }

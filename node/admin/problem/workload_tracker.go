@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
-	"baton/node/broker/destination"
 	"baton/node/textfmt"
 )
 
@@ -124,7 +123,6 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		}
 	}
 	out.Symptoms, out.Omitted = limitSymptoms(all)
-	labelSubscriptions(out.Symptoms)
 	return out
 }
 
@@ -196,16 +194,6 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 		list = append(list, x)
 	}
 	return list
-}
-
-// labelSubscriptions replaces the internal queue names of durable subscriptions with readable ones.
-// It does not use the queue list, because a symptom can outlast its subscription.
-func labelSubscriptions(symptoms []adminapi.Symptom) {
-	for i := range symptoms {
-		x := &symptoms[i]
-		x.ClientID, x.Subscription, _, _ = destination.SplitDurable(x.Name)
-		x.Origin = destination.Label(x.Origin)
-	}
 }
 
 // limitSymptoms keeps the oldest symptoms of each kind, and counts the others.

@@ -130,6 +130,9 @@ func CheckName(name string) (pattern bool, err error) {
 	if len(name) > NameMax {
 		return false, tooLargef("the name is too long (%d bytes, limit %d)", len(name), NameMax)
 	}
+	if _, _, reserved := ParseLabel(name); reserved {
+		return false, invalidf("a name of the form durable:CLIENT:NAME is reserved for a durable subscription")
+	}
 	ascii, start := true, 0
 	for i := range len(name) {
 		switch c := name[i]; {

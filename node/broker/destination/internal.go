@@ -67,11 +67,32 @@ func SplitDurable(queue string) (client, name string, number uint64, ok bool) {
 	return parts[0], parts[1], number, true
 }
 
-// Label returns the name of a stored queue for errors, logs and reports. It omits the priority level.
-// The label of a durable subscription's queue is "durable:CLIENT:NAME".
+// labelPrefix starts the label of a durable subscription's queue.
+const labelPrefix = "durable:"
+
+// A label percent-encodes the colons of the subscription name, so that the last colon ends the
+// client ID.
+var (
+	labelEncoder = strings.NewReplacer("%", "%25", ":", "%3A")
+	labelDecoder = strings.NewReplacer("%25", "%", "%3A", ":")
+)
+
+// ParseLabel returns the durable subscription that a result of [Label] names. ok is false for any
+// other name. [CheckName] rejects the names for which ok is true.
+func ParseLabel(label string) (client, name string, ok bool) {
+	if rest, ok := strings.CutPrefix(label, labelPrefix); ok {
+		if i := strings.LastIndexByte(rest, ':'); i > 0 && i < len(rest)-1 {
+			return rest[:i], labelDecoder.Replace(rest[i+1:]), true
+		}
+	}
+	return "", "", false
+}
+
+// Label returns the name of a stored queue for the admin API, errors and logs. It omits the priority
+// level. The label of a durable subscription's queue is "durable:CLIENT:NAME".
 func Label(queue string) string {
 	if client, name, _, ok := SplitDurable(queue); ok {
-		return "durable:" + client + ":" + name
+		return labelPrefix + client + ":" + labelEncoder.Replace(name)
 	}
 	queue, _ = SplitLevel(queue)
 	if name, ok := strings.CutPrefix(queue, markSystem); ok {

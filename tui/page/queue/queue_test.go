@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin/adminapi"
-	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 )
@@ -73,13 +72,4 @@ func TestVisibleQueueReloadsWhenStale(t *testing.T) {
 	require.Empty(t, advance(time.Minute, 0), "the queue is unchanged")
 	ctx.Screen = "overview"
 	require.Empty(t, advance(time.Minute, 1), "a hidden queue is not reloaded")
-}
-
-func TestDurableSubscriptionIsShownByLabel(t *testing.T) {
-	d := pagetest.New(t, Screen, "healthy", 80, 24)
-	d.Context.Queues = &pagetest.Queues{}
-	const internal = "\x02app\x00prices\x00628"
-	d.Context.Snap.Queues = []data.QueueRow{{Queue: adminapi.Queue{Name: internal, ClientID: "app", Subscription: "prices"}}}
-	require.Contains(t, d.Send(page.FilterMsg("durable:app")).View(), "durable:app:prices")
-	require.Contains(t, d.Send(page.OpenMsg{Item: internal}).View(), "durable:app:prices")
 }

@@ -63,11 +63,8 @@ type view struct {
 
 // renderStats draws the statistics of the open queue.
 func (v view) renderStats(w, h int) []string {
-	q, title := v.s.QueueByName(v.name), v.name
-	if q != nil {
-		title = q.Label()
-	}
-	box := component.Box{Title: v.t.Paint(style.Strong, component.CutMiddle(title, max(8, w-8), v.t.Glyphs.Ellipsis)), Pad: true}
+	q := v.s.QueueByName(v.name)
+	box := component.Box{Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, max(8, w-8), v.t.Glyphs.Ellipsis)), Pad: true}
 	if v.s.QueuesStale {
 		box.Right = v.t.Paint(style.Warn, "stale: no leader")
 	}
