@@ -10,6 +10,7 @@ import (
 
 	"baton/node/admin"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
@@ -151,6 +152,10 @@ func (o operator) Connections(queue string) ([]adminapi.Connection, error) {
 	}
 	list := s.Connections(queue)
 	o.n.rates.FillConnections(list, time.Now())
+	found := o.n.history.currentWorkload()
+	for i, c := range list {
+		list[i].Symptom = found.SymptomOf(problem.OnClient, c.Address, c.DisplayName())
+	}
 	return list, nil
 }
 

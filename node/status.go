@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/node/broker"
 	"baton/repl/election"
 	"baton/repl/quorum"
@@ -231,9 +232,9 @@ func (n *Node) Queues() []adminapi.Queue {
 	var list []adminapi.Queue
 	if _, b, _, err := (operator{n}).requireLeader(); err == nil {
 		list = b.Admin().Snapshot()
-		symptoms := n.history.currentWorkload().ByQueue
+		found := n.history.currentWorkload()
 		for i := range list {
-			list[i].Symptom = string(symptoms[list[i].Name])
+			list[i].Symptom = found.SymptomOf(problem.OnQueue, list[i].Name)
 		}
 	} else {
 		list = broker.QueueRows(n.store.Index())
@@ -257,6 +258,10 @@ func (n *Node) Details() adminapi.Details {
 func (n *Node) Topics() ([]adminapi.Topic, error) {
 	list, err := callBroker(operator{n}, false, func(a *broker.Admin) ([]adminapi.Topic, error) { return a.Topics(), nil })
 	n.rates.FillTopics(list, time.Now())
+	found := n.history.currentWorkload()
+	for i := range list {
+		list[i].Symptom = found.SymptomOf(problem.OnTopic, list[i].Name)
+	}
 	return list, err
 }
 

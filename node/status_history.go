@@ -50,7 +50,7 @@ func (h *historyRecorder) sampleNode(ctx context.Context) {
 	}
 }
 
-// sampleWorkload tracks the symptoms of destinations and transactions until ctx ends.
+// sampleWorkload tracks the symptoms of destinations, transactions and clients until ctx ends.
 func (h *historyRecorder) sampleWorkload(ctx context.Context) {
 	var tracker problem.WorkloadTracker
 	var cache queueCache
@@ -64,7 +64,7 @@ func (h *historyRecorder) sampleWorkload(ctx context.Context) {
 			continue
 		}
 		w := b.Admin().Workload()
-		w.Queues = cache.readQueues(h.n, b)
+		w.Queues, w.Clients = cache.readQueues(h.n, b), server.Symptoms()
 		found := &workloadFindings{tracker.Observe(time.Now(), w), b}
 		if slices.ContainsFunc(found.Symptoms, func(x adminapi.Symptom) bool { return x.Remote != "" }) {
 			identifyClients(found.Symptoms, server.Connections(""))
@@ -99,7 +99,7 @@ func identifyClients(symptoms []adminapi.Symptom, conns []adminapi.Connection) {
 	for i := range symptoms {
 		x := &symptoms[i]
 		at := slices.IndexFunc(conns, func(c adminapi.Connection) bool { return c.Address == x.Remote })
-		if at < 0 {
+		if at < 0 { // the client has left, or the symptom concerns no single connection
 			x.Client = cmp.Or(x.Client, x.Remote)
 			continue
 		}

@@ -309,8 +309,9 @@ func TestRemoveDurable(t *testing.T) {
 	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
 	list := b.Admin().DurableSubscriptions()
 	require.Len(t, list, 2)
-	queue := list[0].Queue
-	require.Equal(t, adminapi.Subscription{ClientID: "c", Name: "s", Destination: "/topic/t.>", Selector: "a = 1", NoLocal: true, Queue: queue}, list[0])
+	const name = "durable:c:s"
+	queue := b.Admin().StoredName(name)
+	require.Equal(t, adminapi.Subscription{ClientID: "c", Name: "s", Destination: "/topic/t.>", Selector: "a = 1", NoLocal: true, Queue: name}, list[0])
 	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "x"), broker.ErrNoSubscription)
 
 	batch = record.NewBatch(100)
@@ -319,7 +320,7 @@ func TestRemoveDurable(t *testing.T) {
 	}
 	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
 	require.EqualValues(t, 3, b.Admin().DurableSubscriptions()[0].Depth)
-	require.Len(t, browse(t, b, queue, 10), 3, "it can be browsed")
+	require.Len(t, browse(t, b, name, 10), 3, "it can be browsed")
 	require.NoError(t, b.Admin().RemoveDurable(context.Background(), "c", "s"))
 	require.Len(t, b.Admin().DurableSubscriptions(), 1)
 	eventually(t, "its queue goes", func() bool { _, ok := log.Queue(queue); return !ok })
@@ -452,16 +453,17 @@ func TestSnapshotNamesDurableSubscriptionWithoutMessages(t *testing.T) {
 func TestDurableSubscriptionHasOneName(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	a := b.Admin()
-	for _, id := range [][2]string{{"a", "b:c"}, {"a:b", "c"}} {
+	const first, second = "durable:a:b%3Ac", "durable:a:b:c"
+	for _, id := range [][3]string{{"a", "b:c", first}, {"a:b", "c", second}} {
 		c := attach(t, b)
 		c.sess.SetClientID(id[0])
 		c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t"), Durable: id[1]})
-		name := a.DurableSubscriptions()[len(a.Snapshot())-1].Queue
-		consumers, _ := c.sess.Consumers(name)
-		require.Len(t, consumers, 1)
+		eventually(t, "the consumer is listed under the name", func() bool {
+			consumers, _ := c.sess.Consumers(id[2])
+			return len(consumers) == 1
+		})
 		require.NoError(t, c.sess.Close(false))
 	}
-	const first, second = "durable:a:b%3Ac", "durable:a:b:c"
 	listed := func() (rows []string) {
 		for _, q := range a.Snapshot() {
 			rows = append(rows, fmt.Sprint(q.Name, " ", q.Paused))

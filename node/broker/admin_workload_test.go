@@ -32,7 +32,7 @@ func TestWorkloadReportsStalledConsumer(t *testing.T) {
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 			require.NoError(t, c.sess.Flush())
 		}
-		require.False(t, stalledAfter(26*time.Second))
+		require.False(t, stalledAfter(56*time.Second), "the first message may take longer")
 		require.True(t, stalledAfter(15*time.Second))
 		x := b.Admin().Workload().Stalled[0]
 		require.Equal(t, []any{"q", "billing-7", uint64(1), 1}, []any{x.Name, x.Client, x.Messages, x.Prefetch})
@@ -40,7 +40,7 @@ func TestWorkloadReportsStalledConsumer(t *testing.T) {
 			ack()
 			require.False(t, stalledAfter(45*time.Second), "the consumer is known to be slow")
 		}
-		require.True(t, stalledAfter(time.Minute))
+		require.True(t, stalledAfter(90*time.Second))
 	})
 }
 

@@ -82,3 +82,6 @@ func StallDispatch(b *Broker, name string) (resume func()) {
 
 // SkippedBytes returns the memory of the expired messages that wait for the expiry scan.
 func SkippedBytes(b *Broker) int64 { return b.skipped.Used() }
+
+// StoredName returns the name under which the log stores a listed queue.
+func (a *Admin) StoredName(name string) string { return a.storedName(name) }

@@ -114,7 +114,7 @@ func TestStalledConsumerWarningsAreRateLimited(t *testing.T) {
 			c.subscribe(t, queue, broker.Individual, 1)
 			c.publish(t, queue, 1, 1)
 		}
-		require.Len(t, log.after(31*time.Second), 5)
+		require.Len(t, log.after(61*time.Second), 5)
 		require.Len(t, log.after(time.Minute), 7)
 	})
 }

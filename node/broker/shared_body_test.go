@@ -94,7 +94,7 @@ func TestFanOutStoresOneBody(t *testing.T) {
 				b = log.Broker(t)
 				origins := map[string]int{}
 				for _, q := range b.Admin().Snapshot() {
-					found, err := log.Scan(q.Name, 1, 2)
+					found, err := log.Scan(b.Admin().StoredName(q.Name), 1, 2)
 					require.NoError(t, err)
 					require.Len(t, found, 1)
 					e, err := log.Enqueued(found[0].Position)

@@ -128,7 +128,7 @@ func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 		for _, granted := range list[:i] {
 			granted.sub.d.updateQueue(func(q *queue.Queue) { q.Unreserve(granted.Messages, granted.Bytes) })
 		}
-		return &backlogFullError{subscription: c.sub.d.name, timeout: c.timeout}
+		return &backlogFullError{subscription: topicPrefix + c.sub.listedName(), timeout: c.timeout}
 	}
 	w.stopWaiting()
 	for _, c := range list {

@@ -15,6 +15,9 @@ const (
 	// stallTimeout is how long a consumer may hold messages without an ack or nack before it counts
 	// as stalled. It equals the default of ActiveMQ's abortSlowAckConsumerStrategy.
 	stallTimeout = 30 * time.Second
+	// firstStallTimeout applies until a consumer's first ack or nack. Its speed is still unknown, and a
+	// worker may have to initialize itself.
+	firstStallTimeout = time.Minute
 	// maxStallTimeout limits the longer timeout of a consumer that has recovered from a stall. Such
 	// a consumer may need more than stallTimeout for every message.
 	maxStallTimeout = 2 * time.Minute
@@ -48,7 +51,7 @@ func (s *stallDetector) observe(now time.Time, settled uint64, unacked int, olde
 	if s.stalled = min(now.Sub(s.progress), now.Sub(oldest)); unacked == 0 {
 		s.stalled = 0
 	}
-	if s.stalled < max(stallTimeout, s.timeout) {
+	if s.stalled < max(stallTimeout, s.timeout) || settled == 0 && s.stalled < firstStallTimeout {
 		return 0
 	}
 	return s.stalled

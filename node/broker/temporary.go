@@ -99,7 +99,7 @@ func (b *Broker) findTemporary(from *Session, d destination.Destination) (*tempo
 	}
 	t := b.topics.findTemporary(d)
 	if t == nil {
-		return nil, fmt.Errorf("%w: the temporary destination does not exist; the connection that created it may have closed", ErrDestination)
+		return nil, ErrNoTemporary
 	}
 	return t, nil
 }
@@ -271,3 +271,6 @@ func (s *Session) AwaitTemporaries(to []destination.Destination) {
 		}
 	}
 }
+
+// ErrNoTemporary is the [ErrDestination] for a temporary destination that does not exist.
+var ErrNoTemporary = fmt.Errorf("%w: the temporary destination does not exist; the connection that created it may have closed", ErrDestination)

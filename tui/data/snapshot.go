@@ -14,6 +14,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/node/admin/problem"
+	"baton/node/escape"
 	"baton/repl/election"
 )
 
@@ -122,6 +123,9 @@ type QueueRow struct {
 	OutRate float64
 	Trend   []float64 // queue depth, one value per second, newest last
 }
+
+// Label returns the queue's name for display. The name in a snapshot is already escaped.
+func (q *QueueRow) Label() string { return escape.Text(q.Name) }
 
 // Ledger counts the messages of the load generator by outcome.
 type Ledger struct {

@@ -30,6 +30,8 @@ func (c *Context) ProblemLink(p *problem.Problem) Link {
 		l.Screen = "failovers"
 	case p.Object == problem.OnQueue, p.Kind == problem.QueueAlarm:
 		l.Screen = QueueScreen
+	case p.Object == problem.OnClient:
+		l.Screen, l.Item = ClientsScreen, "" // the client is usually not connected
 	case p.Object == problem.OnTopic:
 		l.Screen = TopicsScreen
 	case p.Object == problem.OnTransaction:

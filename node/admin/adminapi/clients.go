@@ -35,6 +35,8 @@ type Connection struct {
 	Subscriptions int        `json:"subscriptions"`
 
 	Activity Activity `json:"activity"`
+	// Symptom is the kind of the most important problem that names the client, if there is one.
+	Symptom string `json:"symptom,omitempty"`
 }
 
 // Activity describes the settings of a client and how it has used its connection so far.

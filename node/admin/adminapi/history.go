@@ -13,11 +13,11 @@ type History struct {
 	Elections []Election `json:"elections,omitempty"`
 }
 
-// Symptom is a lasting condition of a node, destination or transaction. The kind determines which
-// of the optional fields are set. A symptom contains no message content.
+// Symptom is a lasting condition of a node, destination, transaction or client. The kind determines
+// which of the optional fields are set. A symptom contains no message content.
 type Symptom struct {
 	Kind  string    `json:"kind"`           // a problem.Kind
-	Name  string    `json:"name,omitempty"` // node ID, queue name, topic name or transaction ID
+	Name  string    `json:"name,omitempty"` // node ID, queue name, topic name, transaction ID or client name
 	Since time.Time `json:"since"`
 
 	Client string `json:"client,omitempty"` // name or address of the responsible client
@@ -26,11 +26,15 @@ type Symptom struct {
 	// the connection.
 	Connection uint64 `json:"connection,omitempty"`
 
+	Host      string `json:"host,omitempty"`      // host that has connection churn
+	Operation string `json:"operation,omitempty"` // what was refused; a problem.Operation
+	Setting   string `json:"setting,omitempty"`   // setting that caused the refusals
+
 	Prefetch int     `json:"prefetch,omitempty"`
-	Messages uint64  `json:"messages,omitempty"` // number of affected messages
-	Rate     float64 `json:"rate,omitempty"`     // messages per second
+	Messages uint64  `json:"messages,omitempty"` // number of affected messages, operations or connections
+	Rate     float64 `json:"rate,omitempty"`     // recent increase of Messages per second
 	Origin   string  `json:"origin,omitempty"`   // queue from which most dead letters come
-	Others   int     `json:"others,omitempty"`   // number of further origins or stalled consumers
+	Others   int     `json:"others,omitempty"`   // number of further origins or stalled consumers, or of a backlog's consumers
 	Detail   string  `json:"detail,omitempty"`   // reason, as a phrase
 }
 

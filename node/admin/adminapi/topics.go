@@ -37,6 +37,9 @@ type Topic struct {
 	Dropped  uint64     `json:"dropped"`             // messages dropped, counted once per subscriber
 	LastDrop *TopicDrop `json:"last_drop,omitempty"` // nil if Dropped is 0
 
+	// Symptom is the kind of the topic's most important problem, if it has one.
+	Symptom string `json:"symptom,omitempty"`
+
 	// Subscriptions lists the subscriptions to exactly this name or pattern.
 	Subscriptions []TopicSubscription `json:"subscriptions,omitempty"`
 }

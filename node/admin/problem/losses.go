@@ -5,14 +5,8 @@ import (
 	"time"
 )
 
-const (
-	// quietPeriod is the time without events after which a symptom ends.
-	quietPeriod = time.Minute
-	// rateWindow is the minimum period over which a loss rate is averaged.
-	rateWindow = 10 * time.Second
-	// maxLosses bounds the destinations in a LossLog. Further destinations are ignored.
-	maxLosses = 10_000
-)
+// maxLosses bounds the destinations in a LossLog. Further destinations are ignored.
+const maxLosses = 10_000
 
 // Loss describes the messages that one destination has recently dead-lettered or dropped.
 type Loss struct {
@@ -33,13 +27,7 @@ type LossLog struct{ entries map[conditionKey]*lossEntry }
 
 type lossEntry struct {
 	Loss
-	last         time.Time
-	older, newer lossMark // the rate is measured from older
-}
-
-type lossMark struct {
-	at       time.Time
-	messages uint64
+	episode
 }
 
 // Add counts one lost message.
@@ -53,11 +41,11 @@ func (l *LossLog) Add(now time.Time, x Loss) {
 		if l.entries == nil {
 			l.entries = map[conditionKey]*lossEntry{}
 		}
-		e = &lossEntry{Loss: x, older: lossMark{at: now}, newer: lossMark{at: now}}
-		e.Since, l.entries[key] = now, e
+		e = &lossEntry{Loss: x}
+		l.entries[key] = e
 	}
-	e.Target, e.Reason, e.last = x.Target, x.Reason, now
-	e.Messages++
+	e.Target, e.Reason = x.Target, x.Reason
+	e.add(now)
 }
 
 // Recent returns the destinations that lost a message within the last minute, in no particular
@@ -65,10 +53,7 @@ func (l *LossLog) Add(now time.Time, x Loss) {
 func (l *LossLog) Recent(now time.Time) (list []Loss) {
 	maps.DeleteFunc(l.entries, func(_ conditionKey, e *lossEntry) bool { return now.Sub(e.last) > quietPeriod })
 	for _, e := range l.entries {
-		if now.Sub(e.newer.at) >= rateWindow {
-			e.older, e.newer = e.newer, lossMark{now, e.Messages}
-		}
-		e.Rate = float64(e.Messages-e.older.messages) / max(now.Sub(e.older.at), time.Second).Seconds()
+		e.Since, e.Messages, e.Rate = e.first, e.count, e.sampleRate(now)
 		list = append(list, e.Loss)
 	}
 	return list

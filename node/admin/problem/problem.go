@@ -38,6 +38,9 @@ const (
 	RedundancyLost    Kind = "redundancy-lost"
 	FollowerLagging   Kind = "follower-lagging"
 	DiskFilling       Kind = "disk-filling"
+	ClientsRefused    Kind = "clients-refused"
+	ConnectionChurn   Kind = "connection-churn"
+	BacklogGrowing    Kind = "backlog-growing"
 	QueueFull         Kind = "queue-full"
 	ConsumerStalled   Kind = "consumer-stalled"
 	DeadLettering     Kind = "dead-lettering"
@@ -58,8 +61,8 @@ const (
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
 var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, CorruptLog, RedundancyLost, FollowerLagging,
-	DiskFilling, QueueFull, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, TopicBlocked, TopicDropping, OldTransaction,
-	QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration}
+	DiskFilling, QueueFull, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
+	ClientsRefused, ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration}
 
 // Severity is the urgency of a problem.
 type Severity string
@@ -84,6 +87,7 @@ const (
 	OnQueue       Object = "queue" // includes the queues of durable subscriptions
 	OnTopic       Object = "topic"
 	OnTransaction Object = "transaction"
+	OnClient      Object = "client"
 )
 
 // Problem is a condition that needs an operator's attention. Label, Cause, Action and Command
@@ -92,8 +96,8 @@ type Problem struct {
 	Kind     Kind     `json:"kind"`
 	Severity Severity `json:"severity"`
 	Object   Object   `json:"object"`
-	// Name is the node ID, queue name, topic name or transaction ID. It is empty for the cluster,
-	// for ZooKeeper, and for a summary entry.
+	// Name is the node ID, queue name, topic name or transaction ID. For a client, it is the client
+	// ID, user or host. It is empty for the cluster, for ZooKeeper, and for a summary entry.
 	Name  string `json:"name,omitempty"`
 	Label string `json:"label"` // the object's name for display; never empty
 	// Count is 1, except in a summary entry, which counts the problems that a node has omitted.
@@ -108,19 +112,21 @@ type Problem struct {
 	Action  string `json:"action"`  // the next step, as a sentence
 	Command string `json:"command"` // shell command for that step, without connection flags
 
-	Client string `json:"client,omitempty"` // responsible client, as accepted by baton client disconnect
-	Origin string `json:"origin,omitempty"` // queue from which most dead letters come
+	Client  string `json:"client,omitempty"`  // responsible client, as accepted by baton client disconnect
+	Origin  string `json:"origin,omitempty"`  // queue from which most dead letters come
+	Setting string `json:"setting,omitempty"` // setting that causes refusals
 
 	// Degrades is true if the cluster does not count as healthy while it has this problem.
 	Degrades bool `json:"degrades"`
 
+	id     string // identifies the problem if Name can change, because several clients share it
 	reason string // clause for Health.Reason; empty if the rule calls explain itself
 	recent bool   // the problem counts for the condition, but is too recent to be listed
 }
 
 // Same reports whether two evaluations describe the same problem of the same object.
 func (p Problem) Same(other Problem) bool {
-	return p.Kind == other.Kind && p.Object == other.Object && p.Name == other.Name
+	return p.Kind == other.Kind && p.Object == other.Object && cmp.Or(p.id, p.Name) == cmp.Or(other.id, other.Name)
 }
 
 // Total returns the sum of the Count fields.

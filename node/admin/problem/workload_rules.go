@@ -20,12 +20,14 @@ const (
 	StatusPaused        = "PAUSED"
 	StatusFull          = "FULL"
 	StatusDeadLettering = "DEAD-LETTERING"
+	StatusNotConsumed   = "NOT CONSUMED" // the queue has consumers, but they receive nothing
+	StatusGrowing       = "GROWING"
 	StatusAlarm         = "ALARM" // the queue exceeds an alarm threshold and has no other status
 )
 
 // QueueStatus returns the value of the STATUS column for a queue that the leader has reported.
 // It describes the present state, so PAUSED, FULL and NO CONSUMERS can appear before [Find]
-// reports a problem.
+// reports a problem. The result is not OK while the queue is the object of a problem.
 func QueueStatus(q adminapi.Queue) string {
 	switch kind := Kind(q.Symptom); {
 	case q.Paused:
@@ -34,39 +36,47 @@ func QueueStatus(q adminapi.Queue) string {
 		return StatusFull
 	case kind == ConsumerStalled && q.Consumers > 0:
 		return StatusStalled
-	case kind == DeadLettering:
-		return StatusDeadLettering
+	case kind == DeadLettering && !q.DeadLetterQueue, kind == BacklogGrowing:
+		return workloadKinds[kind].status
 	case q.Consumers == 0 && q.Depth > 0:
 		return StatusNoConsumers
 	case len(q.Alarms) > 0:
 		return StatusAlarm
 	}
-	return StatusOK
+	return cmp.Or(workloadKinds[Kind(q.Symptom)].status, StatusOK)
 }
 
-// workloadKinds maps the kinds that concern destinations and transactions to their object type,
-// and to the phrase that names their state.
+// workloadKinds describes the kinds that concern destinations, transactions and clients.
 var workloadKinds = map[Kind]struct {
 	object Object
-	state  string
+	state  string // phrase that names the state
+	status string // result of QueueStatus; empty if the queue's statistics show the present state
 }{
-	QueueFull:       {OnQueue, "full"},
-	ConsumerStalled: {OnQueue, "stalled"},
-	DeadLettering:   {OnQueue, "receiving dead letters"},
-	QueuePaused:     {OnQueue, "paused"},
-	NoConsumers:     {OnQueue, "no consumers"},
-	QueueAlarm:      {OnQueue, "alarm"},
-	TopicBlocked:    {OnTopic, "producers blocked"},
-	TopicDropping:   {OnTopic, "dropping messages"},
-	OldTransaction:  {OnTransaction, "prepared"},
+	QueueFull:       {OnQueue, "full", ""},
+	ConsumerStalled: {OnQueue, "stalled", StatusStalled},
+	DeadLettering:   {OnQueue, "receiving dead letters", StatusDeadLettering},
+	QueuePaused:     {OnQueue, "paused", ""},
+	NoConsumers:     {OnQueue, "no consumers", StatusNotConsumed},
+	BacklogGrowing:  {OnQueue, "backlog growing", StatusGrowing},
+	QueueAlarm:      {OnQueue, "alarm", ""},
+	TopicBlocked:    {OnTopic, "producers blocked", ""},
+	TopicDropping:   {OnTopic, "dropping messages", ""},
+	OldTransaction:  {OnTransaction, "prepared", ""},
+	ClientsRefused:  {OnClient, "refused", ""},
+	ConnectionChurn: {OnClient, "connection churn", ""},
 }
 
-// checkWorkload reports the leader's symptoms of destinations and transactions.
+// checkWorkload reports the leader's symptoms of destinations, transactions and clients.
 func (f *finder) checkWorkload(l *adminapi.Status) {
 	history := l.History
 	for _, x := range history.Symptoms {
-		if _, ok := workloadKinds[Kind(x.Kind)]; ok {
-			f.addSymptom(x, max(l.Now.Sub(x.Since), 0))
+		switch kind, age := Kind(x.Kind), max(l.Now.Sub(x.Since), 0); {
+		case kind == ClientsRefused:
+			f.addRefusals(x, age)
+		case kind == ConnectionChurn:
+			f.addChurn(x, age)
+		case workloadKinds[kind].object != "":
+			f.addSymptom(x, age)
 		}
 	}
 	for _, kind := range Kinds {
@@ -93,7 +103,7 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		if x.Others > 0 {
 			detail += "; " + textfmt.Count(x.Others, "more stalled consumer")
 		}
-		p.Action, p.Command = "Restart or disconnect the client. Its messages are then redelivered.", command("client disconnect", p.Client)
+		p.Action, p.Command = "Check whether the client is still working. If it hangs, restart or disconnect it; its messages are then redelivered.", command("client disconnect", p.Client)
 	case DeadLettering:
 		from := "from " + escape.Name(x.Origin)
 		if x.Others > 0 {
@@ -112,6 +122,9 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		if x.Detail != "" {
 			state, detail, p.Action = "not consumed", detail+"; "+x.Detail, "Check the consumers and their selectors."
 		}
+	case BacklogGrowing:
+		detail = fmt.Sprintf(": %s, growing by %s (%s, %s)", textfmt.Count(x.Messages, "message"), formatRate(x.Rate), x.Detail, textfmt.Count(x.Others, "consumer"))
+		p.Action = "Add consumers, speed them up, or slow down the producers. The policy limits.messages bounds the backlog."
 	case QueueAlarm:
 		p.Degrades, p.Action, p.reason = true, "Check the queue's consumers.", "queue "+escape.Name(x.Name)+" "+x.Detail
 	case TopicBlocked:
@@ -144,6 +157,8 @@ func describeFlow(x adminapi.Symptom) string {
 
 func formatRate(perSecond float64) string {
 	switch {
+	case perSecond <= 0:
+		return "0/s"
 	case perSecond >= 10:
 		return fmt.Sprintf("%.0f/s", perSecond)
 	case perSecond >= 0.1:

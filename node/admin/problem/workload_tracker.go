@@ -26,7 +26,7 @@ const (
 	maxPerKind = 10
 )
 
-// Workload is a sample of the leader's destinations and transactions.
+// Workload is a sample of the leader's destinations, transactions and clients.
 type Workload struct {
 	Queues   []adminapi.Queue
 	Prepared []adminapi.Transaction
@@ -35,18 +35,46 @@ type Workload struct {
 	Stalled []adminapi.Symptom
 	// Blocking holds one symptom for each topic subscriber that blocks producers. Since is unset.
 	Blocking []adminapi.Symptom
+	// Clients is the result of [ClientLog.Symptoms].
+	Clients []adminapi.Symptom
 }
 
 // Findings is the result of [WorkloadTracker.Observe].
 type Findings struct {
 	Symptoms []adminapi.Symptom // at most 10 per kind, oldest first
 	Omitted  map[string]int     // number of further symptoms by kind
-	ByQueue  map[string]Kind    // value for adminapi.Queue.Symptom by queue name
+
+	affected map[objectKey]Kind // includes the objects of omitted symptoms
+}
+
+type objectKey struct {
+	object Object
+	name   string
+}
+
+// SymptomOf returns the kind of an object's most important symptom, or "" if it has none. It is the
+// value of the field Symptom in the lists of queues, topics and clients. A client has several names,
+// such as its client ID and its address.
+func (f *Findings) SymptomOf(object Object, names ...string) string {
+	for _, name := range names {
+		if kind := f.affected[objectKey{object, name}]; kind != "" {
+			return string(kind)
+		}
+	}
+	return ""
+}
+
+// mark records that an object has a symptom.
+func (f *Findings) mark(object Object, name string, kind Kind) {
+	key := objectKey{object, name}
+	if old := f.affected[key]; name != "" && (old == "" || slices.Index(Kinds, kind) < slices.Index(Kinds, old)) {
+		f.affected[key] = kind
+	}
 }
 
 // WorkloadTracker finds the symptoms of destinations and transactions during one leadership. It
-// keeps state only for queues that are paused, full, above an alarm threshold, or non-empty without
-// consumers. The zero value is ready to use. It is not safe for concurrent use.
+// keeps state only for queues that are paused, full, above an alarm threshold, or not
+// empty. The zero value is ready to use. It is not safe for concurrent use.
 type WorkloadTracker struct {
 	conditions map[conditionKey]*condition
 	round      uint64 // number of samples
@@ -70,6 +98,8 @@ type condition struct {
 
 	acked       uint64 // the queue's acknowledgements in the last sample
 	deadLetters bool   // the queue has received dead letters
+
+	backlog *backlog // set only for BacklogGrowing
 }
 
 // hold records that a condition holds in this sample. A new condition starts with the given value.
@@ -94,15 +124,11 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 	if t.now, t.round = now, t.round+1; t.conditions == nil {
 		t.conditions = map[conditionKey]*condition{}
 	}
-	out := Findings{ByQueue: map[string]Kind{}}
-	all, targets := summarizeLosses(w.Losses), map[string]bool{}
+	out := Findings{affected: map[objectKey]Kind{}}
+	all, targets := slices.Concat(summarizeLosses(w.Losses), w.Stalled, w.Clients), map[string]bool{}
 	for _, l := range w.Losses {
-		if l.Kind == DeadLettering {
-			out.ByQueue[l.Name], targets[l.Target] = DeadLettering, true
-		}
-	}
-	for _, x := range w.Stalled {
-		all, out.ByQueue[x.Name] = append(all, x), ConsumerStalled
+		out.mark(workloadKinds[l.Kind].object, l.Name, l.Kind)
+		targets[l.Target] = true
 	}
 	for i := range w.Queues {
 		all = t.appendQueueSymptoms(all, &w.Queues[i], targets[w.Queues[i].Name])
@@ -115,6 +141,17 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 	for _, tx := range w.Prepared {
 		if since := tx.Prepared.Time(); now.Sub(since) >= gracePeriod {
 			all = append(all, adminapi.Symptom{Kind: string(OldTransaction), Name: tx.ID, Since: since, Messages: uint64(tx.Sends + tx.Acks)})
+		}
+	}
+	for _, x := range all {
+		out.mark(workloadKinds[Kind(x.Kind)].object, x.Name, Kind(x.Kind))
+		out.mark(OnClient, x.Remote, Kind(x.Kind))
+	}
+	for i := range w.Queues {
+		q := &w.Queues[i]
+		if x, growing := t.observeBacklog(q); growing && out.SymptomOf(OnQueue, q.Name) == "" { // another symptom explains the growth better
+			all = append(all, x)
+			out.mark(OnQueue, q.Name, BacklogGrowing)
 		}
 	}
 	for key, c := range t.conditions {
@@ -169,6 +206,18 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 		}
 	}
 	return list
+}
+
+// observeBacklog returns the symptom of a queue whose backlog grows steadily.
+func (t *WorkloadTracker) observeBacklog(q *adminapi.Queue) (x adminapi.Symptom, growing bool) {
+	if q.Depth == 0 || q.Paused || q.Consumers == 0 && q.Acked == 0 {
+		return x, false
+	}
+	c := t.hold(BacklogGrowing, q.Name, 0)
+	if c.backlog == nil {
+		c.backlog = &backlog{}
+	}
+	return c.backlog.observe(t.now, q)
 }
 
 // summarizeLosses returns one symptom per dead-letter queue, and one for each destination that

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -171,6 +173,22 @@ func (c *Conn) Peer() (Name, bool) {
 	return name, ok && name.Cluster == c.port.Cluster && name.Kind != Server
 }
 
+// HandshakeError means that one side has rejected the TLS handshake, or that the client did not use
+// TLS. A client that only connects and disconnects causes a different error.
+type HandshakeError struct {
+	Err       error
+	Plaintext []byte // first bytes of a client that did not use TLS; otherwise nil
+}
+
+func (e *HandshakeError) Error() string { return e.Err.Error() }
+func (e *HandshakeError) Unwrap() error { return e.Err }
+
+// isDisconnect reports whether a connection has closed, failed or timed out.
+func isDisconnect(err error) bool {
+	return errors.As(err, new(*os.SyscallError)) || slices.ContainsFunc([]error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded},
+		func(end error) bool { return errors.Is(err, end) })
+}
+
 // handshake reads the first byte of a connection, and performs the TLS handshake if the client uses
 // TLS.
 func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
@@ -192,10 +210,13 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 		t := tls.Server(begun, cfg)
 		err := t.Handshake()
 		begun.slot = nil
-		if err != nil {
-			return nil, fmt.Errorf("TLS: %w", err)
+		if err == nil {
+			return t, nil
 		}
-		return t, nil
+		if err = fmt.Errorf("TLS: %w", err); isDisconnect(err) {
+			return nil, err
+		}
+		return nil, &HandshakeError{Err: err}
 	case p.Plain:
 		return begun, nil
 	}
@@ -207,9 +228,10 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 		hint = p.HTTPHint
 	}
 	if _, err := nc.Write(hint); err == nil && closeWrite(nc) == nil {
-		io.CopyN(io.Discard, nc, 64<<10)
+		first, _ = io.ReadAll(io.LimitReader(begun, 4<<10))
+		io.CopyN(io.Discard, nc, 60<<10)
 	}
-	return nil, errors.New("the client did not use TLS, which this port requires")
+	return nil, &HandshakeError{errors.New("the client did not use TLS, which this port requires"), first}
 }
 
 // peekedConn is a connection that replays the byte that was read for protocol detection.

@@ -105,6 +105,9 @@ func (c *Conn) recordClose() {
 	if !c.s.isClosed() {
 		c.activity.closedAt.Store(new(time.Now()))
 		c.activity.changes.Add(1)
+		if info := c.info.Load(); info != nil {
+			c.s.clientLog.addClose(info.identity(), c.since)
+		}
 	}
 }
 

@@ -27,7 +27,8 @@ type LoginRequest struct {
 // Login authenticates a client and acquires its client ID. It may be called again after
 // [Conn.Logout], with a different identity. It returns an authentication error of package auth, a
 // [*ClientIDInUseError], a [*RefusedError] or [ErrDisconnected].
-func (c *Conn) Login(req LoginRequest) error {
+func (c *Conn) Login(req LoginRequest) (err error) {
+	defer func() { c.recordFailedLogin(req, err) }()
 	if c.leaving.Swap(false) {
 		c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	}

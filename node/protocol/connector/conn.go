@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/admin/problem"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/broker"
@@ -158,6 +159,7 @@ func (c *Conn) runHandler() (graceful bool) {
 		c.s.panics.Add(1)
 		c.s.cfg.Logger.Error("client connection closed after a parser panic", "remote", c.Host, "panic", p.Value, "stack", p.Stack)
 	}
+	c.recordFailedTLS(err)
 	if errors.Is(err, os.ErrDeadlineExceeded) && c.receivedData && c.info.Load() == nil {
 		c.logLimit(limit.Errorf("--connect-timeout", "the client did not log in within %s", c.s.cfg.ConnectTimeout))
 	}
@@ -172,10 +174,14 @@ func (c *Conn) exitOnPanic() {
 	}
 }
 
-// RecordError counts an error response. It also logs err if that is an authorization failure or an
-// exceeded limit. It is safe for concurrent use.
-func (c *Conn) RecordError(err error) {
+// RecordError counts an error response to an operation, and records it for the problem list. It
+// also logs err if that is an authorization failure or an exceeded limit. err may be nil for an
+// invalid request. It is safe for concurrent use.
+func (c *Conn) RecordError(op problem.Operation, err error) {
 	c.s.errorsSent.Add(1)
+	if info := c.info.Load(); info != nil {
+		c.recordRefusal(op, info.identity(), err)
+	}
 	if denial, ok := errors.AsType[*auth.Denial](err); ok {
 		c.s.cfg.Users.LogDenial(denial, c.Host)
 	}
@@ -251,6 +257,7 @@ func (c *Conn) detectTransport(p []byte) (int, error) {
 	switch {
 	case n > 0 && c.listener.Port == nil && p[0] == certs.FirstByte:
 		c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", "remote", c.Host, "hint", "start the node with --tls")
+		c.RecordFailedHandshake(problem.SettingTLS, "the client uses TLS, but the node does not")
 		return 0, ErrDisconnected
 	case !isHTTP(p[:n]):
 		return n, err

@@ -13,8 +13,10 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
+	"baton/node/admin/problem"
 	"baton/node/auth"
 	"baton/node/broker/limit"
 	"baton/node/protocol/stompws"
@@ -31,6 +33,7 @@ type Server struct {
 	clientIDs clientIDTable
 	bans      banList
 	changes   changeLog
+	clientLog clientLog
 
 	httpRejectionLog auth.LogLimiter
 
@@ -125,6 +128,9 @@ func (s *Server) runAccept(l *Listener) error {
 		// The error is temporary, such as a lack of file descriptors or an aborted connection.
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 		s.cfg.Logger.Warn("cannot accept client connection", "error", err, "retry_in", pause)
+		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+			s.clientLog.addRefusal(problem.Refusal{Operation: problem.Connections, Setting: "ulimit -n", Reason: "the node is out of file descriptors"})
+		}
 		if !sleep.For(s.ctx, pause) {
 			return ErrClosed
 		}
@@ -165,6 +171,7 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	case refusal != nil:
 		s.refused.Add(1)
 		c.logLimit(refusal)
+		c.recordRefusal(problem.Connections, problem.Client{Host: host}, refusal)
 		s.rejectConn(l, nc, refusal.Error())
 	default:
 		go c.runConn()

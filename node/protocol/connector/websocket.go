@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"baton/node/admin/problem"
 	"baton/node/protocol/stompws"
 )
 
@@ -52,6 +53,9 @@ func (c *Conn) upgradeToWebSocket(first []byte) error {
 	if no, ok := errors.AsType[*stompws.Refusal](err); ok {
 		if more, ok := c.s.httpRejectionLog.Allow(time.Now()); ok {
 			c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", append(more, "remote", c.Host, "reason", no.Reason)...)
+		}
+		if clientGreeting.Match(first) {
+			c.RecordFailedHandshake(problem.SettingOrigins, no.Reason)
 		}
 		c.writeRaw(no.Response())
 		return ErrDisconnected

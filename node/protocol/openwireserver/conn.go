@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/admin/problem"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/internal/boundedset"
@@ -78,7 +79,7 @@ func (c *conn) ServeClient() error {
 			c.refuseOversized(large)
 			continue
 		case errors.As(err, new(*limit.Error)): // the rest of the frame cannot be skipped
-			c.sendError(&openwire.BaseCommand{}, err)
+			c.sendError(problem.Sends, &openwire.BaseCommand{}, err)
 			return nil
 		case err != nil && c.loggedOut && !panics.InParser(err):
 			return nil
@@ -99,7 +100,7 @@ func (c *conn) ServeClient() error {
 			c.Config().Logger.Debug("client disconnected after an error", "remote", c.Host, "command", int(cmd.Type()), "cause", err)
 			return err
 		default:
-			c.sendError(cmd.Base(), err)
+			c.sendError(operationOf(cmd), cmd.Base(), err)
 			if c.client == nil { // the login was refused
 				return nil
 			}

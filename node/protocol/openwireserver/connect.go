@@ -48,6 +48,7 @@ func (c *conn) handleWireFormat(x *openwire.WireFormatInfo) error {
 	}
 	if err != nil {
 		c.Config().Logger.Warn("client rejected", "remote", c.Host, "cause", err)
+		c.RecordFailedHandshake("", "unsupported OpenWire version or options")
 		return errUnexpected
 	}
 	c.format = agreed

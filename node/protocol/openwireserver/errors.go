@@ -3,6 +3,7 @@ package openwireserver
 import (
 	"errors"
 
+	"baton/node/admin/problem"
 	"baton/node/auth"
 	"baton/node/broker"
 	"baton/node/broker/destination"
@@ -64,10 +65,21 @@ func (c *conn) toException(err error) openwire.Throwable {
 	return openwire.Throwable{Class: "javax.jms." + class, Message: err.Error()}
 }
 
+// operationOf classifies a command for the problem list.
+func operationOf(cmd openwire.Command) problem.Operation {
+	switch cmd.(type) {
+	case *openwire.Message, *openwire.ProducerInfo:
+		return problem.Sends
+	case *openwire.ConsumerInfo:
+		return problem.Subscriptions
+	}
+	return problem.Requests
+}
+
 // sendError reports a failed command. It sends an ExceptionResponse if the command requires a
 // response, and a ConnectionError otherwise.
-func (c *conn) sendError(cmd *openwire.BaseCommand, err error) {
-	c.RecordError(err)
+func (c *conn) sendError(op problem.Operation, cmd *openwire.BaseCommand, err error) {
+	c.RecordError(op, err)
 	if cmd.ResponseRequired {
 		c.writeCommand(&openwire.ExceptionResponse{CorrelationID: cmd.CommandID, Exception: c.toException(err)})
 		return

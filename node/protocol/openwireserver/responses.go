@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"baton/node/broker"
+	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
 
@@ -69,7 +70,7 @@ func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	case o.End == broker.Refused && !closesConnection(o.Why):
 		for _, op := range ops {
 			if !op.Local {
-				c.sendError(commandOf(op.Receipt), operationError(&op, o.Why))
+				c.sendError(connector.OperationOf(op.Kind), commandOf(op.Receipt), operationError(&op, o.Why))
 			}
 			if op.Local || receiptType(op.Receipt) == (&openwire.ProducerAck{}).Type() {
 				c.writeReceipt(op.Receipt)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"baton/node/admin/problem"
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
@@ -105,7 +106,7 @@ func (c *conn) refuseOversized(x *openwire.TooLargeError) {
 		err = &limit.Error{Setting: "--max-body", Err: x}
 	}
 	_ = c.Session.FailTransaction(transactionName(x.Transaction), err) // mark the transaction as failed, so that a later commit rolls back
-	c.sendError(&openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, err)
+	c.sendError(problem.Sends, &openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, err)
 }
 
 func (c *conn) submitMessage(x *openwire.Message) error {

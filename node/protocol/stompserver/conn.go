@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"baton/node/admin/problem"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/schedule"
@@ -91,7 +92,7 @@ func (c *conn) ServeClient() error {
 		} else if errors.Is(no.cause, stomp.ErrTooLarge) { // without the receipt ID, the client would resend the frame
 			receipt = c.dec.RejectedHeader("receipt")
 		}
-		c.sendRefusal(no, receipt)
+		c.sendRefusal(operationOf(f), no, receipt)
 		if no.fatal {
 			c.Config().Logger.Debug("client rejected", "remote", c.Host, "cause", no.text)
 			return nil
@@ -99,8 +100,20 @@ func (c *conn) ServeClient() error {
 	}
 }
 
-func (c *conn) sendRefusal(no *refusal, receipt string) {
-	c.RecordError(no.cause)
+// operationOf classifies a frame for the problem list. A nil frame is one that the decoder has
+// rejected, which is usually a large SEND.
+func operationOf(f *stomp.Frame) problem.Operation {
+	switch {
+	case f == nil || f.Command == stomp.CmdSend:
+		return problem.Sends
+	case f.Command == stomp.CmdSubscribe:
+		return problem.Subscriptions
+	}
+	return problem.Requests
+}
+
+func (c *conn) sendRefusal(op problem.Operation, no *refusal, receipt string) {
+	c.RecordError(op, no.cause)
 	version := c.stompVersion()
 	if !c.connected {
 		version = stomp.V10 // the client cannot unescape headers before CONNECTED tells it the version

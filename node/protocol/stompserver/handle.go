@@ -105,6 +105,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		return err
 	}
 	if err != nil {
+		c.RecordFailedHandshake("", "unsupported STOMP version")
 		return &refusal{text: err.Error(), fatal: true, versions: stomp.Versions}
 	}
 	c.version.Store(uint32(version))
@@ -113,6 +114,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		return err
 	}
 	if err != nil {
+		c.RecordFailedHandshake("", "invalid heart-beat header")
 		return newFatalRefusal("%s", err)
 	}
 	answer := stomp.NegotiateHeartBeat(requested, heartbeatFloor)

@@ -1,6 +1,10 @@
 package stompserver
 
-import "baton/node/broker"
+import (
+	"baton/node/admin/problem"
+	"baton/node/broker"
+	"baton/node/protocol/connector"
+)
 
 // Answer implements [connector.Handler]. It sends receipts for committed operations, and ERROR
 // frames for operations that were refused or are in doubt. If the leadership has ended, it closes
@@ -35,18 +39,19 @@ func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 // refuseOps sends an ERROR for each operation that requested a receipt, and a single ERROR for all
 // others. Operations that need no replication still get their receipts.
 func (c *conn) refuseOps(ops []broker.Op, o broker.Outcome) {
-	no, silent := &refusal{text: o.Why.Error(), cause: o.Why, inDoubt: o.End == broker.InDoubt}, false
+	no := &refusal{text: o.Why.Error(), cause: o.Why, inDoubt: o.End == broker.InDoubt}
+	var silent problem.Operation
 	for _, op := range ops {
 		switch {
 		case op.Local:
 			c.sendReceipt(op.Receipt)
 		case op.Receipt != "":
-			c.sendRefusal(no, op.Receipt)
+			c.sendRefusal(connector.OperationOf(op.Kind), no, op.Receipt)
 		default:
-			silent = true
+			silent = connector.OperationOf(op.Kind)
 		}
 	}
-	if silent {
-		c.sendRefusal(no, "")
+	if silent != "" {
+		c.sendRefusal(silent, no, "")
 	}
 }

@@ -50,7 +50,8 @@ var columns = []column{
 const statusColumn = 8
 
 // statusOrder lists the values of the STATUS column, least urgent first.
-var statusOrder = []string{problem.StatusOK, problem.StatusNoConsumers, problem.StatusPaused, problem.StatusDeadLettering, problem.StatusStalled, problem.StatusFull}
+var statusOrder = []string{problem.StatusOK, problem.StatusNoConsumers, problem.StatusAlarm, problem.StatusGrowing, problem.StatusNotConsumed,
+	problem.StatusPaused, problem.StatusDeadLettering, problem.StatusStalled, problem.StatusFull}
 
 func statusRank(q *data.QueueRow) float64 {
 	return float64(slices.Index(statusOrder, problem.QueueStatus(q.Queue)))

@@ -1,0 +1,124 @@
+package connector
+
+import (
+	"cmp"
+	"errors"
+	"regexp"
+	"sync"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/node/auth"
+	"baton/node/auth/certs"
+	"baton/node/broker"
+	"baton/node/broker/destination"
+	"baton/node/broker/limit"
+	"baton/node/broker/schedule"
+	"baton/node/broker/selector"
+)
+
+// clientLog records refusals and short connections for the problem list. Successful operations do
+// not use it.
+type clientLog struct {
+	mu  sync.Mutex
+	log problem.ClientLog
+}
+
+func (l *clientLog) addRefusal(r problem.Refusal) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.log.AddRefusal(time.Now(), r)
+}
+
+func (l *clientLog) addClose(c problem.Client, opened time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.log.AddClose(time.Now(), c, time.Since(opened))
+}
+
+// Symptoms returns the symptoms of refused clients and of connection churn. Call it periodically,
+// because it also removes outdated records.
+func (s *Server) Symptoms() []adminapi.Symptom {
+	s.clientLog.mu.Lock()
+	defer s.clientLog.mu.Unlock()
+	return s.clientLog.log.Symptoms(time.Now())
+}
+
+func (p *clientInfo) identity() problem.Client {
+	return problem.Client{Name: cmp.Or(p.clientID, p.name), User: p.login, Host: p.host}
+}
+
+// invalidRequests lists the errors whose text becomes the reason of a refusal. The text of an error
+// that wraps them can quote a message, which the view role must not see.
+var invalidRequests = []error{destination.ErrInvalid, selector.ErrInvalid, schedule.ErrPlan, broker.ErrMessageSize, broker.ErrDestination, broker.ErrTransaction}
+
+// recordRefusal records an error response for the problem list. It ignores errors that a failover
+// or the state of the cluster can cause, and late replies to a client that has left.
+func (c *Conn) recordRefusal(op problem.Operation, client problem.Client, err error) {
+	r := problem.Refusal{Operation: op, Client: client, Reason: "invalid request"}
+	if exceeded, ok := errors.AsType[*limit.Error](err); ok {
+		if r.Setting, r.Reason = exceeded.Setting, exceeded.Err.Error(); r.Setting == limit.Fixed {
+			r.Setting, r.Reason = "", exceeded.Error()
+		}
+	} else if denial, ok := errors.AsType[*auth.Denial](err); ok {
+		shown := *denial
+		if shown.Destination.Temporary() { // the name would let the reader send to the destination
+			shown.Destination.Name = "*"
+		}
+		r.Setting, r.Reason = problem.SettingUsers, shown.Error()
+	} else if op == problem.Requests || broker.Retryable(err) || errors.Is(err, broker.ErrNoTemporary) {
+		return
+	} else {
+		for _, known := range invalidRequests {
+			if errors.Is(err, known) {
+				r.Reason = known.Error()
+				break
+			}
+		}
+	}
+	c.s.clientLog.addRefusal(r)
+}
+
+// recordFailedLogin records the result of [Conn.Login], unless it succeeded, the client has left, or
+// an operator has blocked the client.
+func (c *Conn) recordFailedLogin(req LoginRequest, err error) {
+	var setting string
+	switch {
+	case errors.As(err, new(auth.CertificateError)):
+		setting = problem.SettingTLS
+	case errors.Is(err, auth.ErrRefused), errors.Is(err, auth.ErrBusy):
+		setting = problem.SettingUsers
+	case errors.As(err, new(*ClientIDInUseError)):
+		setting = problem.SettingClientID
+	default:
+		return
+	}
+	client := problem.Client{Name: cmp.Or(req.ID, req.Name), User: cmp.Or(req.Login, c.certificateUser()), Host: c.Host}
+	c.s.clientLog.addRefusal(problem.Refusal{Operation: problem.Logins, Setting: setting, Reason: err.Error(), Client: client})
+}
+
+// RecordFailedHandshake records that the server and a client cannot agree on how to communicate. The
+// setting is a constant of package problem, or empty.
+func (c *Conn) RecordFailedHandshake(setting, reason string) {
+	c.s.clientLog.addRefusal(problem.Refusal{Operation: problem.Handshakes, Setting: setting, Reason: reason, Client: problem.Client{Host: c.Host}})
+}
+
+// clientGreeting matches the first bytes of a STOMP, OpenWire or WebSocket client. It does not match
+// the probe of a load balancer.
+var clientGreeting = regexp.MustCompile(`(?i)^\s*(CONNECT|STOMP)\r?\n|^(?s:.{5})ActiveMQ|\nupgrade:\s*websocket`)
+
+// recordFailedTLS records the error that ended a connection, if it is a refused TLS handshake.
+func (c *Conn) recordFailedTLS(err error) {
+	if no, ok := errors.AsType[*certs.HandshakeError](err); ok && (no.Plaintext == nil || clientGreeting.Match(no.Plaintext)) {
+		c.RecordFailedHandshake(problem.SettingTLS, no.Error())
+	}
+}
+
+// OperationOf classifies a broker operation for [Conn.RecordError].
+func OperationOf(kind broker.Kind) problem.Operation {
+	if kind == broker.OpSend {
+		return problem.Sends
+	}
+	return problem.Requests
+}
