@@ -3,51 +3,84 @@ package node
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"fmt"
+	"net/url"
+	"reflect"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker"
+	"baton/node/broker/policy"
+	"baton/store/bytesize"
 )
 
-// settingsDigest summarizes the settings that should be equal on all nodes, in the format of
-// [adminapi.DiffSettings]. The configuration must be valid and have its defaults applied.
-func (c Config) settingsDigest() string {
-	type object = map[string]any
-	var rules []object
+// sharedSettings lists the settings that should be equal on all nodes, in the format of
+// Status.Settings. The configuration must be valid and have its defaults applied.
+func (c Config) sharedSettings() string {
+	var rules []string
 	for _, r := range c.destinationPolicies() {
-		rules = append(rules, object{"match": r.Match.String(), "policy": r.Policy})
+		fields := describeChangedFields("", reflect.ValueOf(r.Policy), reflect.ValueOf(policy.Default()))
+		rules = append(rules, strings.Join(append([]string{r.Match.String()}, fields...), " "))
 	}
-	l := c.Limits
-	limits := object{
-		"body": l.Body, "header-line": l.HeaderLine, "headers": l.Headers, "header-size": l.HeaderSize,
-		"properties": l.Server.MaxProperties, "properties-size": l.Server.MaxPropertiesSize, "subscriptions": l.Server.MaxSubscriptions,
-		"transactions": l.Broker.Transactions, "transaction-size": l.Broker.TransactionBytes, "transaction-timeout": l.Broker.TransactionTimeout,
-		"prepared": l.Broker.Prepared, "temporaries": l.Broker.Temporaries, "durables": l.Broker.Durables,
-		"consumers": l.Broker.Consumers, "prefetch": l.Broker.PrefetchMax, "watchers": l.Broker.Watchers,
-		"store": c.StoreLimit, "dedup-window": c.DedupWindow, "dedup-count": c.DedupCount,
+	l, size := c.Limits, bytesize.Format
+	values := url.Values{
+		"declare":           boundList(slices.Sorted(slices.Values(c.declaredNames()))),
+		"destinations":      boundList(rules),
+		"routes":            boundList(c.routeTable().Describe()),
+		"websocket-origins": boundList(slices.Sorted(slices.Values(c.WebSocketOrigins))),
 	}
-	return strings.Join([]string{
-		"declared-destinations=" + digestOf(slices.Sorted(slices.Values(c.declaredNames()))),
-		"sync-settings=" + c.Sync,
-		"destinations=" + digestOf(object{"rules": rules, "routes": c.routeTable().Describe()}),
-		"resource-limits=" + digestOf(limits),
-		"cron-time-zones=" + cmp.Or(c.CronTimeZone, "UTC"),
-		"WebSocket-settings=" + digestOf(object{"enabled": c.WebSocket, "origins": slices.Sorted(slices.Values(c.WebSocketOrigins))}),
-	}, " ")
+	var timeout time.Duration // the flag uses 0 for no limit
+	if l.Broker.TransactionTimeout != broker.NoTimeout {
+		timeout = l.Broker.TransactionTimeout
+	}
+	for name, value := range map[string]any{
+		"sync": c.Sync, "cron-time-zone": cmp.Or(c.CronTimeZone, "UTC"), "websocket": c.WebSocket,
+		"max-body": size(l.Body), "max-header-line": size(l.HeaderLine), "max-headers": l.Headers, "max-header-size": size(l.HeaderSize),
+		"max-properties": l.Server.MaxProperties, "max-properties-size": size(l.Server.MaxPropertiesSize), "max-subscriptions": l.Server.MaxSubscriptions,
+		"max-transactions": l.Broker.Transactions, "max-transaction-size": size(l.Broker.TransactionBytes), "transaction-timeout": timeout,
+		"max-prepared-transactions": l.Broker.Prepared, "max-temporary-destinations": l.Broker.Temporaries, "max-durable-subscriptions": l.Broker.Durables,
+		"max-consumers": l.Broker.Consumers, "max-prefetch": l.Broker.PrefetchMax, "max-advisory-consumers": l.Broker.Watchers,
+		"store-limit": size(c.StoreLimit), "dedup-window": c.DedupWindow, "dedup-count": c.DedupCount,
+	} {
+		values.Set(name, fmt.Sprint(value))
+	}
+	return values.Encode()
 }
 
-// digestOf returns the first 8 hexadecimal digits of the SHA-256 hash of v's JSON encoding. The
-// encoding is canonical, because package json sorts map keys and writes no whitespace.
-func digestOf(v any) string {
-	text, err := json.Marshal(v)
-	if err != nil {
-		panic(err) // unreachable: valid settings hold only strings, booleans and finite numbers
+// wordBoundary matches the place between two words of a Go name.
+var wordBoundary = regexp.MustCompile(`([a-z]|JMS)([A-Z])`)
+
+// describeChangedFields returns a pair such as "limits.message-size=100" for each field of a struct
+// that differs from its default.
+func describeChangedFields(prefix string, v, defaults reflect.Value) (pairs []string) {
+	for field, value := range v.Fields() {
+		name, usual := prefix+strings.ToLower(wordBoundary.ReplaceAllString(field.Name, "$1-$2")), defaults.FieldByIndex(field.Index)
+		if value.Kind() == reflect.Struct {
+			pairs = append(pairs, describeChangedFields(name+".", value, usual)...)
+		} else if !value.Equal(usual) {
+			pairs = append(pairs, fmt.Sprintf("%s=%v", name, value))
+		}
 	}
-	sum := sha256.Sum256(text)
-	return hex.EncodeToString(sum[:4])
+	return pairs
+}
+
+// maxListBytes limits the size of one list in a status.
+const maxListBytes = 4 << 10
+
+// boundList returns the values for a setting that is a list. It replaces a long list with its length
+// and digest. The result is never empty.
+func boundList(items []string) []string {
+	switch text := strings.Join(items, "\n"); {
+	case len(items) == 0:
+		return []string{""}
+	case len(text) > maxListBytes:
+		sum := sha256.Sum256([]byte(text))
+		return []string{fmt.Sprintf("%d entries with digest %x", len(items), sum[:4])}
+	}
+	return items
 }
 
 func (c Config) declaredNames() (names []string) {

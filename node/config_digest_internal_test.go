@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,52 +12,78 @@ import (
 	"baton/node/broker/route"
 )
 
-func TestDigestDoesNotDependOnKeyOrder(t *testing.T) {
-	require.Equal(t, "43258cff", digestOf(map[string]int{"b": 2, "a": 1}), `the hash of {"a":1,"b":2}`)
+// differentSettings returns the names of the settings that differ.
+func differentSettings(a, b string) (names []string) {
+	for _, d := range adminapi.DiffSettings(a, b) {
+		names = append(names, d.Name)
+	}
+	return names
 }
 
-func TestDigestSeparatesValues(t *testing.T) {
-	settings := func(origins ...string) string { return Config{WebSocketOrigins: origins}.settingsDigest() }
+func TestDifferentSettingsHaveBothValues(t *testing.T) {
+	settings := func(sync, text string, body int64) string {
+		rules, err := policy.Parse([]byte(text), policy.Default())
+		require.NoError(t, err)
+		return Config{Sync: sync, Policies: rules, Limits: Limits{Body: body}}.sharedSettings()
+	}
+	require.Equal(t, []adminapi.SettingDiff{
+		{Name: "destinations", A: "/queue/b limits.message-size=100", B: "/queue/b jms-prefetch=5"},
+		{Name: "max-body", A: "1MiB", B: "2MiB"},
+		{Name: "sync", A: "local_mem", B: "quorum_disk"},
+	}, adminapi.DiffSettings(
+		settings("local_mem", "destinations: [{match: /queue/a}, {match: /queue/b, limits: {message-size: 100}}]", 1<<20),
+		settings("quorum_disk", "destinations: [{match: /queue/a}, {match: /queue/b, jms-prefetch: 5}]", 2<<20)))
+}
+
+func TestLongListsAreComparedByDigest(t *testing.T) {
+	origins := slices.Repeat([]string{"https://a.test"}, 10_000)
+	a, b := Config{WebSocketOrigins: origins}.sharedSettings(), Config{WebSocketOrigins: append(origins[1:], "b")}.sharedSettings()
+	require.Less(t, len(a), maxListBytes)
+	require.Equal(t, []string{"websocket-origins"}, differentSettings(a, b))
+}
+
+func TestSettingsSeparateValues(t *testing.T) {
+	settings := func(origins ...string) string { return Config{WebSocketOrigins: origins}.sharedSettings() }
 	require.Equal(t, settings("a", "b"), settings("b", "a"))
-	require.Equal(t, []string{"WebSocket settings"}, adminapi.DiffSettings(settings("a", "b"), settings("a b")))
+	require.Equal(t, []string{"websocket-origins"}, differentSettings(settings("a", "b"), settings("a b")))
 }
 
 func TestDifferentSlowSubscriberPoliciesAreReported(t *testing.T) {
 	settings := func(action policy.Action) string {
 		p := policy.Default()
 		p.SlowSubscriber.Action = action
-		return Config{Policies: policy.Table{{Match: destination.Destination{Kind: destination.Topic, Name: "t"}, Policy: p}}}.settingsDigest()
+		return Config{Policies: policy.Table{{Match: destination.Destination{Kind: destination.Topic, Name: "t"}, Policy: p}}}.sharedSettings()
 	}
-	require.Equal(t, []string{"destinations"}, adminapi.DiffSettings(settings(policy.Block), settings(policy.Disconnect)))
+	require.Equal(t, []string{"destinations"}, differentSettings(settings(policy.Block), settings(policy.Disconnect)))
 }
 
-func TestDigestCoversPoliciesButNotLineNumbers(t *testing.T) {
+func TestSettingsCoverPoliciesButNotLineNumbers(t *testing.T) {
 	settings := func(text string) string {
 		rules, err := policy.Parse([]byte(text), policy.Default())
 		require.NoError(t, err)
 		declared, err := policy.ParseDeclared([]byte(text))
 		require.NoError(t, err)
-		return Config{Policies: rules, Declared: declared}.settingsDigest()
+		return Config{Policies: rules, Declared: declared}.sharedSettings()
 	}
 	plain := settings("declare: [/queue/a, /topic/b]\ndestinations: [{match: /queue/a}]")
 	require.Equal(t, plain, settings("\n\ndestinations: [{match: /queue/a}]\ndeclare: [/topic/b, /queue/a]"))
-	require.Equal(t, []string{"declared destinations"}, adminapi.DiffSettings(plain, settings("destinations: [{match: /queue/a}]")))
+	require.Equal(t, []string{"declare"}, differentSettings(plain, settings("destinations: [{match: /queue/a}]")))
 	for _, setting := range []string{"inactive-timeout: 1m", "dead-letter: {expiry: 1m}", "jms-prefetch: 1", "redelivery: {poison-ack: redeliver}"} {
-		require.Contains(t, adminapi.DiffSettings(plain, settings("destinations: [{match: /queue/a, "+setting+"}]")), "destinations")
+		require.Contains(t, differentSettings(plain, settings("destinations: [{match: /queue/a, "+setting+"}]")), "destinations")
 	}
 }
 
-func TestDigestCoversRoutes(t *testing.T) {
+func TestSettingsCoverRoutes(t *testing.T) {
 	settings := func(text string) string {
 		routes, err := route.Parse([]byte(text))
 		require.NoError(t, err)
-		return Config{Routes: routes}.settingsDigest()
+		return Config{Routes: routes}.sharedSettings()
 	}
-	require.Equal(t, Config{}.settingsDigest(), settings("default-virtual-topics: true"))
+	require.Equal(t, Config{}.sharedSettings(), settings("default-virtual-topics: true"))
 	const one = "routes: [{from: /queue/a, to: [/queue/b]}]"
 	require.Equal(t, settings(one), settings("\n\n"+one))
 	for _, other := range []string{"", one + "\ndefault-virtual-topics: false", "routes: [{from: /queue/a, to: [/queue/b], forward-only: true}]",
 		"routes: [{from: /queue/a, to: [{destination: /queue/b, selector: x = 1}]}]"} {
-		require.Equal(t, []string{"destinations"}, adminapi.DiffSettings(settings(one), settings(other)), other)
+		require.Equal(t, []string{"routes"}, differentSettings(settings(one), settings(other)), other)
 	}
 }

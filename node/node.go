@@ -42,7 +42,7 @@ type Node struct {
 	policy   quorum.Policy
 	process  string // random ID of this process, published in its member znode
 	host     host.Identity
-	settings string // cached result of Config.settingsDigest
+	settings string // cached result of Config.sharedSettings
 	started  time.Time
 	fdLimit  fdlimit.Limit
 	events   *events.Ring
@@ -109,7 +109,7 @@ func Start(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), settings: cfg.settingsDigest(), fdLimit: fdlimit.Current(),
+	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), settings: cfg.sharedSettings(), fdLimit: fdlimit.Current(),
 		events: events.New(cfg.ID, maxEvents, cfg.Logger), failed: make(chan error, 1), stop: make(chan struct{}),
 		replaced: make(chan struct{}, 1), reload: make(chan struct{}, 1)}
 	for _, warning := range cfg.Warnings() {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"slices"
 	"time"
@@ -105,7 +106,7 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 		PID: os.Getpid(), StartedAt: n.started, Now: time.Now(),
 		Role: rs.role, State: rs.state, Reason: rs.reason, DiskFault: disk.fault, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
 		Addresses: adminapi.Addresses{Stomp: n.stompAddress(), Repl: n.replAddress(), Admin: n.adminAddress()},
-		Sync:      n.policy.String(), Settings: n.settings + " users=" + n.users.digest(),
+		Sync:      n.policy.String(), Settings: n.settings + "&users=" + url.QueryEscape(n.users.summary()),
 		Quorum:    adminapi.Quorum{Replicas: n.clusterSize(), Size: quorum.Size(n.clusterSize())},
 		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.describe(),
 	}

@@ -6,6 +6,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth"
+	"baton/node/textfmt"
 )
 
 // userFile holds the users and permissions that were loaded from Config.Users.
@@ -45,12 +46,13 @@ func (f *userFile) reload() bool {
 	return changed
 }
 
-// digest identifies the loaded users, so that nodes can be compared.
-func (f *userFile) digest() string {
+// summary describes the users for Status.Settings. It is empty if authentication is disabled.
+func (f *userFile) summary() string {
 	if f.auth == nil {
-		return "none"
+		return ""
 	}
-	return f.auth.Users().Digest
+	u := f.describe()
+	return textfmt.Count(u.Count, "user") + " with digest " + u.Digest
 }
 
 // describe returns the value of Status.Users, which is nil if authentication is disabled.

@@ -27,10 +27,10 @@ func TestOnlyBrowsersGetNoCertificateRequest(t *testing.T) {
 
 func TestDifferentWebSocketSettingsAreReported(t *testing.T) {
 	settings := func(enabled bool, origins ...string) string {
-		return Config{WebSocket: enabled, WebSocketOrigins: origins}.settingsDigest()
+		return Config{WebSocket: enabled, WebSocketOrigins: origins}.sharedSettings()
 	}
 	const a, b = "https://a.test", "https://b.test"
-	require.Equal(t, []string{"WebSocket settings"}, adminapi.DiffSettings(settings(true), settings(false)))
-	require.Equal(t, []string{"WebSocket settings"}, adminapi.DiffSettings(settings(true, a), settings(true, b)))
+	require.Equal(t, []string{"websocket"}, differentSettings(settings(true), settings(false)))
+	require.Equal(t, []string{"websocket-origins"}, differentSettings(settings(true, a), settings(true, b)))
 	require.Empty(t, adminapi.DiffSettings(settings(true, a, b), settings(true, b, a)))
 }

@@ -262,7 +262,7 @@ func TestOverviewShowsStatusWarnings(t *testing.T) {
 		require.Contains(t, shown(), "the certificate of n2 expires in 2 days")
 		require.Contains(t, shown(), "! 1 PROBLEM")
 		n2.Settings = "users=2"
-		require.Contains(t, shown(), "n2 and n1 have different users")
+		require.Contains(t, shown(), "n2 and n1 have different settings")
 		require.Contains(t, shown(), "DEGRADED")
 	}
 }

@@ -54,7 +54,7 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 	require.NoError(t, nodes[other].cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, nodes[other].cmd.Wait())
 	h.node(other, "--like", "activemq")
-	h.awaitStatus(fmt.Sprintf("degraded: n%d and n%d have different destinations and resource limits", other, leader))
+	h.awaitStatus(fmt.Sprintf("degraded: n%d and n%d have different settings: destinations is", other, leader))
 }
 
 // awaitSeparateLeaders waits until the Baton leader has moved off the host of the ZooKeeper leader, and returns

@@ -2,6 +2,9 @@ package adminapi
 
 import (
 	"fmt"
+	"maps"
+	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -39,21 +42,40 @@ func (s *Status) PlaintextWarning() string {
 	return fmt.Sprintf("%s accepts connections without TLS (--plain %s)", s.Node, strings.Join(s.Security.Plain, ","))
 }
 
-// DiffSettings compares two values of Status.Settings and returns the names of the settings that
-// differ. Each value is a list of pairs such as "destinations=1f0c77ab". A setting that only one
-// value contains is ignored.
-func DiffSettings(a, b string) []string {
-	of := map[string]string{}
-	for _, word := range strings.Fields(a) {
-		name, value, _ := strings.Cut(word, "=")
-		of[name] = value
+// SettingDiff is a setting that has different values on two nodes.
+type SettingDiff struct {
+	Name string
+	// A and B are the two values; empty if the setting is unset. For a list, they are the first
+	// entries that differ.
+	A, B string
+}
+
+// DiffSettings compares two values of Status.Settings, and returns the differences sorted by name.
+// Each value has the format of a URL query, in which a list repeats its name. A setting that only
+// one value contains is ignored.
+func DiffSettings(a, b string) (list []SettingDiff) {
+	if a == b {
+		return nil
 	}
-	var out []string
-	for _, word := range strings.Fields(b) {
-		name, value, _ := strings.Cut(word, "=")
-		if other, ok := of[name]; ok && other != value {
-			out = append(out, strings.ReplaceAll(name, "-", " "))
+	x, _ := url.ParseQuery(a) // the result holds all valid pairs
+	y, _ := url.ParseQuery(b)
+	for _, name := range slices.Sorted(maps.Keys(x)) {
+		if !y.Has(name) || slices.Equal(x[name], y[name]) {
+			continue
 		}
+		d := SettingDiff{name, firstMissing(x[name], y[name]), firstMissing(y[name], x[name])}
+		if d.A == d.B { // the lists have the same entries in a different order
+			d.A, d.B = strings.Join(x[name], ", "), strings.Join(y[name], ", ")
+		}
+		list = append(list, d)
 	}
-	return out
+	return list
+}
+
+// firstMissing returns the first entry of a list that the other list lacks, or "".
+func firstMissing(list, other []string) string {
+	if i := slices.IndexFunc(list, func(entry string) bool { return !slices.Contains(other, entry) }); i >= 0 {
+		return list[i]
+	}
+	return ""
 }

@@ -64,7 +64,7 @@ type Status struct {
 	Positions Positions  `json:"positions"`
 	Chain     Chain      `json:"chain"`
 	Sync      string     `json:"sync"`
-	Settings  string     `json:"settings"` // digests of settings that should match on all nodes
+	Settings  string     `json:"settings"` // settings that should match on all nodes; see DiffSettings
 	Quorum    Quorum     `json:"quorum"`
 	Followers []Follower `json:"followers,omitempty"` // only the leader reports followers
 	Link      *Link      `json:"link,omitempty"`      // replication link; nil unless the node is a follower

@@ -224,9 +224,8 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	if l == nil {
 		return
 	}
-	if other := adminapi.DiffSettings(l.Settings, s.Settings); len(other) > 0 {
-		add(Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."},
-			fmt.Sprintf("%s and %s have different %s", s.Node, l.Node, joinList(other)))
+	if diffs := adminapi.DiffSettings(s.Settings, l.Settings); len(diffs) > 0 {
+		add(Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."}, describeDiffs(s.Node, l.Node, diffs))
 	}
 	for _, leader := range f.Nodes {
 		if off := (n.ClockOffset - leader.ClockOffset).Abs(); leader.Status == l && off > maxClockSkew {
@@ -234,6 +233,21 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 				fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, off.Round(time.Second)))
 		}
 	}
+}
+
+// describeDiffs returns a sentence with the different settings of the nodes a and b.
+func describeDiffs(a, b string, diffs []adminapi.SettingDiff) string {
+	show := func(value string) string {
+		if strings.Contains(value, " ") {
+			return `"` + shorten(value, maxReasonLength) + `"`
+		}
+		return cmp.Or(value, "unset")
+	}
+	var clauses []string
+	for _, d := range diffs {
+		clauses = append(clauses, fmt.Sprintf("%s is %s on %s and %s on %s", d.Name, show(d.A), a, show(d.B), b))
+	}
+	return fmt.Sprintf("%s and %s have different settings: %s", a, b, strings.Join(clauses, "; "))
 }
 
 // joinList joins one or more items as in "a, b and c".

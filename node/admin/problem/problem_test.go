@@ -166,11 +166,12 @@ func TestIncidents(t *testing.T) {
 		}),
 			`WARN certificate-expiry n2 | the intermediate CA certificate "CN=Issuing" of n2 expires in 10 days: tls.crt (reported for 40s) | baton help security`},
 		"different settings": {once(func(c *cluster) { c.n1.Settings, c.n3.Settings = "users=1", "users=2" }),
-			"WARN configuration n3 | n3 and n1 have different users | baton node logs --tail 50 n3"},
+			"WARN configuration n3 | n3 and n1 have different settings: users is 2 on n3 and 1 on n1 | baton node logs --tail 50 n3"},
 		"three different settings": {once(func(c *cluster) {
-			c.n1.Settings, c.n3.Settings = "limits=1 routes=1 users=1", "limits=2 routes=2 users=2"
+			c.n1.Settings, c.n3.Settings = "routes=a+b&routes=c&sync=quorum_disk&users=x", "routes=c&routes=d+e&sync=local_mem&users="
 		}),
-			"WARN configuration n3 | n3 and n1 have different limits, routes and users | baton node logs --tail 50 n3"},
+			`WARN configuration n3 | n3 and n1 have different settings: routes is "d e" on n3 and "a b" on n1; sync is local_mem on n3 and quorum_disk on n1; ` +
+				"users is unset on n3 and x on n1 | baton node logs --tail 50 n3"},
 		"elections that no single node has seen": {func(c *cluster, second int) {
 			for i := range c.elections {
 				if epoch := second / 10; epoch == 0 || epoch <= 3 && epoch != i+1 && second%10 == 0 {

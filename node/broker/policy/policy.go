@@ -18,7 +18,7 @@ const (
 
 // Policy holds the settings of one destination. Use [Table.Lookup] to get one.
 //
-// Nodes compare a digest of their policies that includes the field names. Renaming a field would
+// Nodes compare a description of their policies that includes the field names. Renaming a field would
 // report a configuration mismatch during a rolling upgrade.
 type Policy struct {
 	Redelivery Redelivery
