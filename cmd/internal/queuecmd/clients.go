@@ -90,6 +90,11 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	for _, c := range list {
+		if c.Symptom != "" {
+			fmt.Fprintln(out, describeSymptom(fmt.Sprint("client ", c.ID), c.Symptom))
+		}
+	}
 	return printRisks(out, list)
 }
 

@@ -41,6 +41,8 @@ func queueName(arg string) string { return escape.ParseName(strings.TrimPrefix(a
 type queueInfo struct {
 	scheduledQueue
 	Clients []adminapi.Connection `json:"clients"` // the connections that consume from the queue
+	// First is the first message, if selectors may prevent its delivery and the caller may browse.
+	First *adminapi.Message `json:"first_message,omitempty"`
 }
 
 func queueInfoCommand() *cobra.Command {
@@ -49,7 +51,8 @@ func queueInfoCommand() *cobra.Command {
 		Use:   "info QUEUE",
 		Short: "Show the statistics and consumers of a queue",
 		Long: `Show the depth, rates, counters and consumers of one queue. If messages are not
-being delivered or producers are blocked, the output gives the reason.`,
+being delivered or producers are blocked, the output gives the reason. If
+consumers have selectors, it also shows the headers of the first waiting message.`,
 		Example: "  baton queue info orders\n  baton queue info orders --watch",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			ctx := cmd.Context()
@@ -66,7 +69,14 @@ being delivered or producers are blocked, the output gives the reason.`,
 				return err
 			}
 			annotated, _ := withSchedules([]adminapi.Queue{q}, scheduled)
-			info := queueInfo{annotated[0], append([]adminapi.Connection{}, clients...)}
+			info := queueInfo{scheduledQueue: annotated[0], Clients: append([]adminapi.Connection{}, clients...)}
+			if q.WaitsForSelector() {
+				if page, err := admin.Browse(ctx, q.Name, adminapi.Browse{Limit: 1, Body: 1}); err != nil {
+					fmt.Fprintf(cmd.ErrOrStderr(), "cannot show the first message: %v\n", err)
+				} else if len(page.Messages) > 0 {
+					info.First = &page.Messages[0]
+				}
+			}
 			return cli.Print(cmd, info, info.print)
 		}),
 	}
@@ -81,6 +91,10 @@ func (q queueInfo) print(w io.Writer) error {
 		state = "paused"
 	}
 	selectors, indexes := describeSelectors(q.Selectors)
+	texts, headers := adminapi.ConsumerSelectors(q.Clients), ""
+	if q.First != nil {
+		headers = q.First.DescribeHeaders(texts)
+	}
 	t := textfmt.NewTable(w)
 	for _, row := range [][2]any{
 		{"Queue", q.Label()},
@@ -101,6 +115,8 @@ func (q queueInfo) print(w io.Writer) error {
 		{"Selectors", selectors},
 		{"Selector indexes", indexes},
 		{"Not delivering", q.Waiting},
+		{"Consumer selectors", strings.Join(texts, "; ")},
+		{"First message", headers},
 		{"Producers blocked", q.Blocked},
 		{"Alarms", q.AlarmText()},
 	} {

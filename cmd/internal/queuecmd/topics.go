@@ -45,9 +45,12 @@ func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
 	width, _ := cli.TerminalSize(w)
 	t := cli.NewFittedTable(w, width)
 	fmt.Fprintln(t, "TOPIC\tSUBS\tDURABLE\tPUBLISHED\tDELIVERED\tIN/S\tOUT/S\tDROPPED")
-	var drops []string
+	var notes []string
 	for _, x := range list {
 		name := escape.Name(x.Name)
+		if x.Symptom != "" {
+			notes = append(notes, describeSymptom(name, x.Symptom))
+		}
 		if x.Wildcard { // messages are counted under their own topics
 			fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t-\t-\t-\t-\t-", name, x.Subscribers, x.Durable))
 			continue
@@ -55,15 +58,20 @@ func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
 		fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t%d\t%d\t%.0f\t%.0f\t%d", name, x.Subscribers, x.Durable, x.Published, x.Delivered, x.InRate, x.OutRate, x.Dropped))
 		if d := x.LastDrop; d != nil {
 			text := fmt.Sprintf("%s: last drop %s ago, for %s: %s", name, textfmt.Age(now, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)
-			drops = append(drops, textfmt.Wrap(escape.Text(text), outputWidth(w))...)
+			notes = append(notes, textfmt.Wrap(escape.Text(text), outputWidth(w))...)
 		}
 	}
-	if err := t.Flush(); err != nil || len(drops) == 0 {
+	if err := t.Flush(); err != nil || len(notes) == 0 {
 		return err
 	}
 	fmt.Fprintln(w)
-	for _, line := range drops {
+	for _, line := range notes {
 		fmt.Fprintln(w, line)
 	}
 	return nil
+}
+
+// describeSymptom returns the note below a table for an object that is in the problem list.
+func describeSymptom(name, symptom string) string {
+	return escape.Text(fmt.Sprintf("%s has the problem %s (see: baton status)", name, symptom))
 }

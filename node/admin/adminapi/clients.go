@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -127,3 +128,16 @@ func (c *Client) Disconnect(ctx context.Context, id uint64, keepOut time.Duratio
 
 // MaxBlockDuration is the longest time for which a disconnected client can be blocked.
 const MaxBlockDuration = 24 * time.Hour
+
+// ConsumerSelectors returns the distinct selectors of the connections' consumers, sorted.
+func ConsumerSelectors(list []Connection) (selectors []string) {
+	for _, c := range list {
+		for _, x := range c.Consumers {
+			if x.Selector != "" && !x.Browser {
+				selectors = append(selectors, x.Selector)
+			}
+		}
+	}
+	slices.Sort(selectors)
+	return slices.Compact(selectors)
+}

@@ -286,3 +286,18 @@ func (c *Client) sendJSON(ctx context.Context, method, path string, q url.Values
 	}
 	return c.doRequest(ctx, method, path, q, bytes.NewReader(b))
 }
+
+// DescribeHeaders returns the headers on one line, for a comparison with selectors. The headers
+// whose names occur in a selector come first. The result is not escaped.
+func (m *Message) DescribeHeaders(selectors []string) string {
+	var named, others []string
+	text := strings.ToLower(strings.Join(selectors, " "))
+	for _, h := range m.Headers {
+		if pair := h.Name + ": " + h.Value; strings.Contains(text, strings.ToLower(h.Name)) {
+			named = append(named, pair)
+		} else {
+			others = append(others, pair)
+		}
+	}
+	return cmp.Or(strings.Join(append(named, others...), ", "), "no headers")
+}

@@ -446,6 +446,9 @@ func (q Queue) AlarmText() string {
 	return strings.Join(texts, ", ")
 }
 
+// WaitsForSelector reports whether a selector may be the reason why messages are not delivered.
+func (q Queue) WaitsForSelector() bool { return q.Waiting != "" && q.Selectors != nil }
+
 // Label returns the queue's name for display and for metrics. It is escaped with [escape.Name].
 func (q Queue) Label() string { return escape.Name(q.Name) }
 

@@ -91,7 +91,11 @@ func tableRow(t style.Theme, c adminapi.Connection) []string {
 	if c.Subscriptions > 1 {
 		subscriptions = fmt.Sprintf("%d: %s", c.Subscriptions, subscriptions)
 	}
-	return []string{clientName(c), component.Grouped(uint64(c.Unacked)), oldest, component.Short(c.OutRate), component.Short(c.InRate), risks, subscriptions, c.Address}
+	name := clientName(c)
+	if c.Symptom != "" {
+		name = t.Paint(style.Warn, "! "+name)
+	}
+	return []string{name, component.Grouped(uint64(c.Unacked)), oldest, component.Short(c.OutRate), component.Short(c.InRate), risks, subscriptions, c.Address}
 }
 
 // renderDetails describes the selected client, its destinations and its risks.
@@ -107,6 +111,9 @@ func (m *model) renderDetails(t style.Theme, w int) []string {
 	}
 	if c.Unread > 0 {
 		facts[1] += t.Paint(style.Warn, "   unread "+component.Bytes(float64(c.Unread)))
+	}
+	if c.Symptom != "" {
+		facts = append(facts, t.Paint(style.Warn, "  ! problem: "+c.Symptom))
 	}
 	var risks []string
 	for _, r := range c.Risks() {
@@ -127,10 +134,10 @@ func consumerLines(t style.Theme, c adminapi.Connection, w, limit int) (lines []
 			return append(lines, t.Paint(style.Dim, fmt.Sprintf("  %s and %d more", t.Glyphs.Ellipsis, c.Subscriptions-i)))
 		}
 		text := fmt.Sprintf("  %s %s   %d unacknowledged, prefetch %d, ack mode %s", t.Glyphs.Dot, component.Clean(x.Destination), x.Unacked, x.Prefetch, x.Ack)
-		if x.Selector != "" {
-			text += "   selector " + component.Clean(x.Selector)
-		}
 		lines = append(lines, component.Cut(text, w, t.Glyphs.Ellipsis))
+		if x.Selector != "" {
+			lines = append(lines, component.WrapHanging("    selector ", component.Clean(x.Selector), w)...)
+		}
 	}
 	return lines
 }

@@ -65,6 +65,7 @@ type browser struct {
 	result    adminapi.Page         // the IDs and headers are escaped
 	letters   []deadletter.Letter   // origin and reason of each message in result
 	schedules adminapi.SchedulePage // scheduled messages for this queue
+	selectors []string              // selectors of the consumers, if they may prevent delivery
 	err       string
 	loadedAt  time.Time // snapshot time at which the last result arrived
 
@@ -79,9 +80,12 @@ type browser struct {
 type counters struct {
 	enqueued, acked, depth uint64
 	pending                int
+	waitsForSelector       bool
 }
 
-func countersOf(q *data.QueueRow) counters { return counters{q.Enqueued, q.Acked, q.Depth, q.Pending} }
+func countersOf(q *data.QueueRow) counters {
+	return counters{q.Enqueued, q.Acked, q.Depth, q.Pending, q.WaitsForSelector()}
+}
 
 // browseMsg is the result of a browse request.
 type browseMsg struct {
@@ -89,6 +93,7 @@ type browseMsg struct {
 	group     *deadletter.Group
 	result    adminapi.Page
 	schedules adminapi.SchedulePage
+	selectors []string
 	err       error
 }
 
@@ -259,6 +264,7 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	if q := p.ctx.Live.QueueByName(p.name); q != nil {
 		p.counters = countersOf(q)
 	}
+	wantSelectors := p.counters.waitsForSelector
 	request := adminapi.Browse{Limit: adminapi.BrowseLimit, Body: 8 << 10, After: p.pageStarts[len(p.pageStarts)-1]}
 	if selector, ok := strings.CutPrefix(p.search, "="); ok {
 		request.Selector = selector
@@ -274,7 +280,11 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	return p.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
 		result, err := deadletter.Browse(ctx, queues, name, request, filter)
 		schedules, schedulesErr := queues.Schedules(ctx, adminapi.ListSchedules{Queue: name})
-		return browseMsg{name, group, result, schedules, cmp.Or(err, schedulesErr)}
+		var consumers []adminapi.Connection
+		if wantSelectors && err == nil {
+			consumers, err = queues.Connections(ctx, name)
+		}
+		return browseMsg{name, group, result, schedules, adminapi.ConsumerSelectors(consumers), cmp.Or(err, schedulesErr)}
 	})
 }
 
@@ -303,7 +313,7 @@ func (p *Page) applyResult(msg browseMsg) {
 		return // the user has opened another queue or group
 	}
 	p.loading, p.waiting, p.loadedAt, p.err, p.schedules = false, false, p.ctx.Live.At, "", msg.schedules
-	if msg.err != nil {
+	if p.selectors = msg.selectors; msg.err != nil {
 		p.err = component.Clean(msg.err.Error())
 		return
 	}

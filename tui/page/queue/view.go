@@ -38,7 +38,7 @@ func (p *Page) render(f page.Frame) []string {
 		return p.list.Render(f, f.W, f.H, listOptions)
 	}
 	v := view{Page: p, Frame: f, t: t, s: f.Snap}
-	head := v.renderStats(f.W, min(5, f.H))
+	head := v.renderStats(f.W, f.H)
 	rest := f.H - len(head)
 	if rest < 4 {
 		return head
@@ -61,7 +61,7 @@ type view struct {
 	s *data.Snapshot
 }
 
-// renderStats draws the statistics of the open queue.
+// renderStats draws the statistics of the open queue in at most h rows.
 func (v view) renderStats(w, h int) []string {
 	q := v.s.QueueByName(v.name)
 	box := component.Box{Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, max(8, w-8), v.t.Glyphs.Ellipsis)), Pad: true}
@@ -73,14 +73,34 @@ func (v view) renderStats(w, h int) []string {
 		if q.OldestMS > 0 {
 			oldest = textfmt.Duration(time.Duration(q.OldestMS) * time.Millisecond)
 		}
-		return box.Render(v.t, []string{
+		lines := []string{
 			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.DepthSpark(v.t, q.Trend, min(30, max(0, w-70))),
 				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
 			fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Pending) + v.pausedText(q) + v.scheduledText(),
 			fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
-		}, w, h)
+		}
+		if comparison := v.selectorLines(w - 4); comparison != nil {
+			lines = append(lines[:2], comparison...)
+		}
+		return box.Render(v.t, lines, w, min(len(lines)+2, h))
 	}
-	return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, h)
+	return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, min(5, h))
+}
+
+// maxSelectorRows limits the rows for the selectors, and the rows for the headers below them.
+const maxSelectorRows = 3
+
+// selectorLines shows the consumers' selectors above the headers of the first listed message. It
+// returns nil unless the selectors may prevent delivery.
+func (v view) selectorLines(w int) (lines []string) {
+	if len(v.selectors) == 0 || len(v.result.Messages) == 0 {
+		return nil
+	}
+	for _, row := range [][2]string{{"selector      ", strings.Join(v.selectors, "; ")}, {"first message ", v.result.Messages[0].DescribeHeaders(v.selectors)}} {
+		wrapped := component.WrapHanging(v.t.Paint(style.Warn, row[0]), component.Clean(component.Prefix(row[1], previewBytes)), w)
+		lines = append(lines, wrapped[:min(len(wrapped), maxSelectorRows)]...)
+	}
+	return lines
 }
 
 // pausedText returns a notice if deliveries from the queue are paused.

@@ -67,6 +67,9 @@ func (m *model) renderTable(w, h int) []string {
 				row[3+i] = component.Short(n)
 			}
 		}
+		if x.Symptom != "" {
+			row[0] = t.Paint(style.Warn, component.CutMiddle("! "+escape.Name(x.Name), nameWidth, t.Glyphs.Ellipsis))
+		}
 		if m.isDropping(x) {
 			row[0], row[5] = t.Paint(style.Warn, row[0]), t.Paint(style.Warn, row[5])
 		}
