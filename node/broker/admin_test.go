@@ -471,7 +471,7 @@ func TestDurableSubscriptionHasOneName(t *testing.T) {
 		return rows
 	}
 	require.NoError(t, a.PauseQueue(t.Context(), first, true))
-	require.Equal(t, []string{first + " true", second + " false"}, listed())
+	require.Equal(t, []string{first + " true"}, listed())
 	_, err := a.Browse(first, adminapi.Browse{Limit: 1})
 	require.NoError(t, err)
 	_, err = a.Remove(t.Context(), first, nil, nil)
@@ -481,6 +481,6 @@ func TestDurableSubscriptionHasOneName(t *testing.T) {
 	require.ErrorContains(t, err, "reserved for a durable subscription")
 
 	require.NoError(t, a.RemoveDurable(t.Context(), "a", "b:c"))
-	eventually(t, "the pause ends with the subscription", func() bool { return len(listed()) == 1 })
+	eventually(t, "the pause ends with the subscription", func() bool { return len(listed()) == 0 })
 	require.ErrorIs(t, a.PauseQueue(t.Context(), first, true), broker.ErrNoQueue)
 }

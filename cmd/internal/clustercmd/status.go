@@ -59,9 +59,9 @@ func StatusCommand() *cobra.Command {
 problem list. Each problem has a severity, a cause, a duration and a next step.
 
 The exit code is 0 if the cluster is healthy, 1 if it is degraded, 2 if it has no
-leader or no quorum, and 3 if it cannot be reached. Most problems of queues and
-topics do not change the exit code. If the status cannot be read, the JSON output
-has the health "unknown" and an error.
+leader or no quorum, and 3 if it cannot be reached. Refused clients degrade the
+cluster, but most problems of queues and topics do not. If the status cannot be
+read, the JSON output has the health "unknown" and an error.
 
 If ZooKeeper is unreachable, the command uses the last known node addresses, and
 reports the cluster as degraded.`,

@@ -52,9 +52,9 @@ func queueListCommand() *cobra.Command {
 		Short: "List queues with their depth, rates and consumers",
 		Long: `List the queues with their depth, rates, consumers and status, and the reason if
 messages are not being delivered. The status is OK, STALLED, NO CONSUMERS,
-PAUSED, FULL, DEAD-LETTERING or ALARM. On a narrow terminal, long names are
-shortened and less important columns are omitted; baton queue info shows all
-values of one queue.`,
+NOT CONSUMED, GROWING, PAUSED, FULL, DEAD-LETTERING or ALARM. On a narrow
+terminal, long names are shortened and less important columns are omitted; baton
+queue info shows all values of one queue.`,
 		Example: "  baton queue list\n" +
 			"  baton queue list --sort oldest --top 10\n" +
 			"  baton queue list --match billing --watch",

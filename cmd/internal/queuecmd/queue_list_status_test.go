@@ -20,3 +20,12 @@ func TestQueueListWithStatusFits80Columns(t *testing.T) {
 		require.LessOrEqual(t, component.Width(line), 80, line)
 	}
 }
+
+func TestQueueInfoShowsSelectorAboveHeaders(t *testing.T) {
+	list, _ := withSchedules([]adminapi.Queue{{Name: "q", Depth: 1, Consumers: 1, Symptom: "no-consumers"}}, nil)
+	info := queueInfo{list[0], []adminapi.Connection{{Consumers: []adminapi.Consumer{{Selector: "region = 'eu'"}}}},
+		&adminapi.Message{Headers: []adminapi.Header{{Name: "a", Value: "\x1b"}, {Name: "region", Value: "EU"}}}}
+	var out strings.Builder
+	require.NoError(t, info.print(&out))
+	require.Regexp(t, `(?s)Status: +NOT CONSUMED.*Consumer selectors: +region = 'eu'\nFirst message: +region: EU, a: \\x1b\n`, out.String())
+}

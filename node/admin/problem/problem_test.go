@@ -23,6 +23,7 @@ type cluster struct {
 	input      problem.Cluster
 	workload   problem.Workload
 	losses     problem.LossLog
+	clients    problem.ClientLog
 	syncs      problem.Syncs // totals of n1
 
 	nodeTrackers    [3]problem.NodeTracker
@@ -57,7 +58,7 @@ func (c *cluster) run(seconds int, step func(second int)) []problem.Problem {
 		if c.now = c.now.Add(time.Second); step != nil {
 			step(second)
 		}
-		c.workload.Losses = c.losses.Recent(c.now)
+		c.workload.Losses, c.workload.Clients = c.losses.Recent(c.now), c.clients.Symptoms(c.now)
 		c.findings = c.workloadTracker.Observe(c.now, c.workload)
 		c.input.Now, c.input.Nodes = c.now, nil
 		for i, s := range []*adminapi.Status{c.n1, c.n2, c.n3} {
@@ -218,6 +219,21 @@ func TestIncidents(t *testing.T) {
 		"blocking subscriber without a unique name": {once(func(c *cluster) {
 			c.workload.Blocking = []adminapi.Symptom{{Kind: "topic-blocked", Name: "prices", Client: "ui", Connection: 17}}
 		}), "WARN topic-blocked prices | producers blocked for 40s: the backlog of subscriber ui is full | baton client disconnect 17"},
+		"abandoned durable subscription": {once(func(c *cluster) {
+			c.setQueue(adminapi.Queue{Name: "durable:app:s", Depth: 2, Full: "2 messages (limit 2)"})
+		}),
+			"WARN queue-full durable:app:s | full for 40s: 2 messages (limit 2); no consumers | baton queue info durable:app:s"},
+		"connection limit": {func(c *cluster, _ int) {
+			c.clients.AddRefusal(c.now, problem.Refusal{Operation: problem.Connections, Setting: "--max-connections", Reason: "too many connections", Client: problem.Client{Host: "10.0.0.7"}})
+		}, "CRIT clients-refused 10.0.0.7 | connections refused for 40s: 1.0/s from 10.0.0.7; too many connections; see --max-connections | baton client list"},
+		"failed logins with a hostile name": {func(c *cluster, _ int) {
+			c.clients.AddRefusal(c.now, wrongPassword(problem.Client{User: "a\x1b[2J", Host: "10.0.0.7"}))
+		}, `WARN clients-refused a\x1b[2J | logins refused for 40s: 1.0/s from user a\x1b[2J at 10.0.0.7; wrong password; see --users | baton node logs --tail 50 n1`},
+		"connection churn": {func(c *cluster, _ int) {
+			for range 13 {
+				c.clients.AddClose(c.now, billing, time.Millisecond)
+			}
+		}, "WARN connection-churn billing-7 | connection churn for 40s: reconnects at 13/s from billing-7 (user app) at 10.0.0.7; 533 connections lasted less than 10s | baton client list --watch"},
 		"old transaction": {once(func(c *cluster) {
 			c.workload.Prepared = []adminapi.Transaction{{ID: "1:2:3", Prepared: adminapi.UnixMilli(c.now.UnixMilli()), Sends: 2}}
 		}),
@@ -228,6 +244,15 @@ func TestIncidents(t *testing.T) {
 			list := c.run(40, func(second int) { test.step(c, second) })
 			require.Equal(t, test.want, describe(list))
 			require.NotEmpty(t, list[0].Action)
+			require.Equal(t, strings.HasPrefix(name, "abandoned"), strings.Contains(list[0].Action, "baton subscription delete app s"))
+			if p := list[0]; p.Object == problem.OnQueue {
+				q := adminapi.Queue{Name: p.Name, Consumers: 1}
+				if len(c.workload.Queues) > 0 {
+					q = c.workload.Queues[0]
+				}
+				q.Symptom = c.findings.SymptomOf(problem.OnQueue, q.Name)
+				require.NotEqual(t, problem.StatusOK, problem.QueueStatus(q))
+			}
 
 			fresh, wait := newCluster(), 61
 			if list[0].Kind == problem.RepeatedElections {
@@ -241,11 +266,23 @@ func TestIncidents(t *testing.T) {
 
 func TestHealthyLoadRaisesNoProblem(t *testing.T) {
 	for name, step := range map[string]func(c *cluster, second uint64){
-		"slow consumer": func(c *cluster, s uint64) {
-			c.setQueue(adminapi.Queue{Name: "q", Consumers: 1, Depth: 9 * s, Acked: s})
+		"mistyped passwords": func(c *cluster, s uint64) {
+			if s%100 < 20 && s%5 == 0 {
+				c.clients.AddRefusal(c.now, wrongPassword(billing))
+			}
+		},
+		"bursts of short connections next to a health check": func(c *cluster, s uint64) {
+			for range 1 + bursts(500, 5, 60)(int(s)) {
+				c.clients.AddClose(c.now, billing, time.Millisecond)
+			}
+		},
+		"many clients that stay connected": func(c *cluster, _ uint64) {
+			for range 20 {
+				c.clients.AddClose(c.now, billing, time.Minute)
+			}
 		},
 		"one burst":       func(c *cluster, s uint64) { c.setQueue(adminapi.Queue{Name: "q", Depth: 100 * min(s, 5)}) },
-		"polling client":  func(c *cluster, s uint64) { c.setQueue(adminapi.Queue{Name: "q", Depth: 1 + s, Acked: s / 20}) },
+		"polling client":  func(c *cluster, s uint64) { c.setQueue(adminapi.Queue{Name: "q", Depth: 1 + s%20, Acked: s / 20 * 20}) },
 		"large busy disk": func(c *cluster, _ uint64) { c.n1.Process = adminapi.Process{DiskTotal: 500 << 30, DiskFree: 20 << 30} },
 		"briefly offline subscriber": func(c *cluster, s uint64) {
 			c.setQueue(adminapi.Queue{Name: "d", Subscription: "s", Depth: s % 200})
@@ -322,6 +359,8 @@ func TestQueueStatus(t *testing.T) {
 		"STALLED":        {Symptom: "consumer-stalled", Consumers: 1},
 		"DEAD-LETTERING": {Symptom: "dead-lettering", Depth: 1},
 		"NO CONSUMERS":   {Symptom: "consumer-stalled", Depth: 1},
+		"NOT CONSUMED":   {Symptom: "no-consumers", Consumers: 1, Depth: 1},
+		"GROWING":        {Symptom: "backlog-growing", Consumers: 1, Depth: 1},
 		"ALARM":          {Alarms: []adminapi.Alarm{{}}},
 	} {
 		require.Equal(t, want, problem.QueueStatus(q))

@@ -227,7 +227,8 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 	if first[0] == 'G' && p.HTTPHint != nil {
 		hint = p.HTTPHint
 	}
-	if _, err := nc.Write(hint); err == nil && closeWrite(nc) == nil {
+	if _, err := nc.Write(hint); err == nil {
+		closeWrite(nc) // after an error, the deadline ends the reads
 		first, _ = io.ReadAll(io.LimitReader(begun, 4<<10))
 		io.CopyN(io.Discard, nc, 60<<10)
 	}

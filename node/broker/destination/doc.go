@@ -23,4 +23,6 @@
 //	0x01 digit NAME               one priority level of the queue NAME
 //	0x02 CLIENT 0x00 NAME 0x00 N  generation N of a durable subscription
 //	0x03 NAME                     a system queue, such as the schedule
+//
+// Operators see and use the result of [Label] instead.
 package destination

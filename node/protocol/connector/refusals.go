@@ -3,6 +3,7 @@ package connector
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"regexp"
 	"sync"
 	"time"
@@ -41,8 +42,36 @@ func (l *clientLog) addClose(c problem.Client, opened time.Time) {
 // because it also removes outdated records.
 func (s *Server) Symptoms() []adminapi.Symptom {
 	s.clientLog.mu.Lock()
-	defer s.clientLog.mu.Unlock()
-	return s.clientLog.log.Symptoms(time.Now())
+	list := s.clientLog.log.Symptoms(time.Now())
+	s.clientLog.mu.Unlock()
+	for i, x := range list {
+		if problem.Operation(x.Operation) == problem.Connections { // the refused client is rarely the cause
+			list[i].Detail += s.describeLargestClient()
+		}
+	}
+	return list
+}
+
+// describeLargestClient returns a clause that names the client with the most connections. It returns
+// "" if no client has several.
+func (s *Server) describeLargestClient() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var largest problem.Client
+	counts := map[problem.Client]int{}
+	for c := range s.mu.conns {
+		client := problem.Client{Host: c.Host}
+		if info := c.info.Load(); info != nil { // each connection has its own client ID
+			client.Name, client.User = info.name, info.login
+		}
+		if counts[client]++; counts[client] > counts[largest] {
+			largest = client
+		}
+	}
+	if counts[largest] < 2 {
+		return ""
+	}
+	return fmt.Sprintf("; %.200s holds %d connections", largest, counts[largest])
 }
 
 func (p *clientInfo) identity() problem.Client {

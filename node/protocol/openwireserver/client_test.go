@@ -86,14 +86,21 @@ func dial(t testing.TB, address string, change func(*openwire.ConnectionInfo)) *
 // dialInBubble starts a server in the current synctest bubble and connects to it.
 func dialInBubble(t testing.TB) *client {
 	t.Helper()
+	_, c := serveInBubble(t)
+	return c
+}
+
+// serveInBubble is like dialInBubble, but also returns the server.
+func serveInBubble(t testing.TB) (*connector.Server, *client) {
+	t.Helper()
 	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
-	serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
+	s, _ := serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
 	own, other := net.Pipe()
 	l.conns <- other
 	c := newClient(t, own)
 	c.negotiateWireFormat("5.17.2")
 	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
-	return c
+	return s, c
 }
 
 // wantNoFrames verifies that the idle server has sent nothing. It needs a synctest bubble.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"
@@ -75,6 +76,18 @@ func TestOversizedMessageIsRefused(t *testing.T) {
 	c.write(m)
 	require.GreaterOrEqual(t, int(c.next().(*openwire.ProducerAck).Size), 1024+len(m.Content))
 	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
+}
+
+func TestRefusedSendsAreRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, c := serveInBubble(t)
+		for range 6 {
+			c.wantException("InvalidDestinationException", c.message(queue("a.*"), "x"))
+			clocktest.Advance(2 * time.Second)
+		}
+		x := s.Symptoms()[0]
+		require.Equal(t, []string{"sends", "cannot use the destination"}, []string{x.Operation, x.Detail})
+	})
 }
 
 func TestPoisonAckDeadLetters(t *testing.T) {

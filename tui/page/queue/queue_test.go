@@ -73,3 +73,11 @@ func TestVisibleQueueReloadsWhenStale(t *testing.T) {
 	ctx.Screen = "overview"
 	require.Empty(t, advance(time.Minute, 1), "a hidden queue is not reloaded")
 }
+
+func TestSelectorIsShownAboveFirstMessage(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	d.Context.Queues = &pagetest.Queues{}
+	q := d.Context.Live.QueueByName("orders")
+	q.Waiting, q.Selectors = "no match", &adminapi.QueueSelectors{}
+	require.Regexp(t, `selector +region = 'eu' .*\n.*first message content-type: application/json`, d.Send(page.OpenMsg{Item: "orders"}).View())
+}

@@ -1,0 +1,104 @@
+package stompserver_test
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/clocktest"
+	"baton/node/auth"
+	"baton/node/protocol/stompws"
+)
+
+// Each client repeats its attempt six times. The problem list must name lasting refusals, and
+// must ignore the probes of a load balancer.
+func TestRefusalsAreRecorded(t *testing.T) {
+	u := newUsers(t, auth.Entry{Name: "app", Send: []string{"/queue/q"}})
+	secure, _ := enableTLS(t, false)
+	websocket := func(c *config) { c.WebSocket = &stompws.Origins{} }
+	unchanged := func(*config) {}
+	raw := func(text string) func(*client) {
+		return func(c *client) {
+			go c.Socket.Write([]byte(text))
+			io.Copy(io.Discard, c.Socket)
+		}
+	}
+	request := func(command string, headers ...string) func(*client) {
+		return func(c *client) {
+			c.connect("1.2", u.login("app", "client-id:shop")...)
+			go c.Write(command, strings.Repeat("x", 200), append(headers, "receipt:r")...)
+			c.want("ERROR")
+		}
+	}
+	const upgrade = "GET / HTTP/1.1\r\nHost: a.test\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nOrigin: https://b.test\r\n" +
+		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+	for name, test := range map[string]struct {
+		change  func(*config)
+		attempt func(*client)
+		want    string
+	}{
+		"wrong password":      {u.serve, raw("CONNECT\nlogin:app\npasscode:old\n\n\x00"), "logins app --users"},
+		"large body":          {func(c *config) { c.Limits.Body = 100 }, request("SEND", "destination:/queue/q"), "sends shop --max-body"},
+		"send denied":         {u.serve, request("SEND", "destination:/queue/other"), "sends shop --users"},
+		"invalid destination": {unchanged, request("SEND", "destination:/queue/a.*"), "sends shop "},
+		"subscription denied": {u.serve, request("SUBSCRIBE", "destination:/queue/q", "id:1"), "subscriptions shop --users"},
+		"unknown version":     {unchanged, raw("CONNECT\naccept-version:9.9\n\n\x00"), "connection handshakes pipe "},
+		"no TLS":              {secure, raw("CONNECT\n\n\x00"), "connection handshakes pipe --tls"},
+		"old TLS version": {secure, func(c *client) {
+			tls.Client(c.Socket, &tls.Config{ServerName: "n1", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS10}).Handshake()
+		}, "connection handshakes pipe --tls"},
+		"foreign origin":    {websocket, raw(upgrade), "connection handshakes pipe --websocket and --websocket-origins"},
+		"late ACK":          {unchanged, request("ACK", "id:7"), ""},
+		"TCP probe":         {secure, func(*client) {}, ""},
+		"HTTP probe":        {websocket, raw("GET / HTTP/1.1\r\nHost: a.test\r\n\r\n"), ""},
+		"HTTP probe of TLS": {secure, raw("GET / HTTP/1.1\r\nHost: a.test\r\n\r\n"), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, l := serveOnPipes(t, test.change)
+				for range 6 {
+					c := l.dial(t)
+					test.attempt(c)
+					c.Close()
+					clocktest.Advance(3 * time.Second)
+				}
+				got := ""
+				for _, x := range s.Symptoms() {
+					got += fmt.Sprint(x.Operation, " ", x.Name, " ", x.Setting)
+				}
+				require.Equal(t, test.want, got)
+			})
+		})
+	}
+}
+
+func TestConnectionLimitIsRecordedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveOnPipes(t, func(c *config) { c.MaxConnections = 2 })
+		l.dial(t).connect("1.2", "client-name:leaker")
+		l.dial(t).connect("1.2", "client-name:leaker")
+		l.dial(t).wantError("too many connections")
+		require.Equal(t, "--max-connections", s.Symptoms()[0].Setting)
+		require.Equal(t, "too many connections (limit 2); leaker at pipe holds 2 connections", s.Symptoms()[0].Detail)
+	})
+}
+
+func TestChurnIsRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveOnPipes(t)
+		for len(s.Symptoms()) == 0 {
+			c := l.dial(t)
+			c.connect("1.2", "client-id:shop")
+			c.Close()
+			clocktest.Advance(250 * time.Millisecond)
+			require.Less(t, s.Accepted(), uint64(140))
+		}
+		require.Equal(t, "shop at pipe", s.Symptoms()[0].Client)
+	})
+}
