@@ -27,6 +27,9 @@ type healthMonitor struct {
 	probing       atomic.Bool
 	transferring  atomic.Bool
 	nextTransfer  time.Time // earliest time of the next transfer attempt; owned by run
+
+	outOfFiles    atomic.Bool // the node has no file descriptors for admin connections
+	nextFileCheck time.Time   // owned by run
 }
 
 // A diskProblem is a reason why this node should not lead. It is zero if the disk works.
@@ -45,6 +48,7 @@ func (m *healthMonitor) run(ctx context.Context) {
 		call := m.n.disk.Oldest()
 		v := rules.Evaluate(time.Now(), m.observeNode(l, call))
 		m.setDiskProblem(m.describeVerdict(v, call))
+		m.checkFiles()
 		if l != nil && l.abortReason.Load() == nil {
 			m.enforceVerdict(ctx, l, v)
 		}
@@ -100,6 +104,25 @@ func (m *healthMonitor) diskProblem() diskProblem {
 		return *p
 	}
 	return diskProblem{}
+}
+
+// checkFiles checks the file descriptors once a second. Without descriptors, the node cannot serve
+// its status, so the role loop publishes the problem in ZooKeeper.
+func (m *healthMonitor) checkFiles() {
+	if now := time.Now(); now.After(m.nextFileCheck) {
+		m.nextFileCheck = now.Add(time.Second)
+		if exhausted := m.n.fdLimit.Exhausted(); m.outOfFiles.Swap(exhausted) != exhausted {
+			m.n.mail.post(func(*role) {})
+		}
+	}
+}
+
+// filesProblem describes a lack of file descriptors, or returns "".
+func (m *healthMonitor) filesProblem() string {
+	if !m.outOfFiles.Load() {
+		return ""
+	}
+	return m.n.cfg.ID + " is out of file descriptors and refuses connections; close connections to it, or raise ulimit -n"
 }
 
 // unhealthyReason returns why this node should not lead, or "" if it is healthy.

@@ -92,8 +92,8 @@ func (r *role) Publish(decision election.Decision) {
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
 		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), OpenWire: cfg.ListenOpenwire,
 		Admin: r.n.adminAddress(), Repl: r.n.replAddress(), Elected: r.electedEid,
-		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(disk.reason, r.n.revocations.ownProblem()), DiskFault: string(disk.fault), Replicas: cfg.Replicas,
-		Format: int(record.NewestType), Restored: r.restoredEnd(),
+		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(disk.reason, r.n.revocations.ownProblem(), r.n.health.filesProblem()),
+		DiskFault: string(disk.fault), Replicas: cfg.Replicas, Format: int(record.NewestType), Restored: r.restoredEnd(),
 	}
 	if r.n.halt.current.Load() != nil { // a node that cannot apply its log must lose every tied election
 		d.Weight = math.MinInt32

@@ -48,6 +48,9 @@ func TestClusterHealthAssessment(t *testing.T) {
 			"n2 " + (&adminapi.Halt{Position: 7, Epoch: 2, Error: "type-99"}).String()},
 		"leader is down": {func(n []adminapi.NodeReport) { n[0].Status, n[0].Unreachable = nil, "down" }, problem.Leaderless,
 			"no reachable node is the leader; n1 is down"},
+		"leader is out of file descriptors": {func(n []adminapi.NodeReport) {
+			n[0].Status, n[0].Error, n[0].Trouble = nil, "EOF", "n1 is out of file descriptors"
+		}, problem.Leaderless, "no reachable node is the leader; n1 is unreachable: n1 is out of file descriptors"},
 		"leader has suspended its service": {func(n []adminapi.NodeReport) {
 			n[0].Status.State, n[0].Status.Reason = adminapi.StateNoQuorum, "isolated"
 		},

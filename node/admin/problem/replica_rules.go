@@ -71,6 +71,9 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 	p := Problem{Kind: RedundancyLost, Object: OnNode, Name: id, Degrades: true, Command: logsCommand(id)}
 	age := f.age(RedundancyLost, id)
 	switch {
+	case publishedTrouble(n) != "":
+		p.Action, p.Command = "Correct the problem on the host of "+id+", and check that the node is running.", command("member list")
+		f.add(p, unknownAge, "not responding", "; its last report in ZooKeeper: "+n.Trouble)
 	case n != nil && n.Status == nil && link.Connected && link.State == adminapi.StateInSync:
 		p.Action, p.Command = "Check that "+id+" is running, and that this host can reach its admin port.", command("member list")
 		f.add(p, unknownAge, "not responding", ", but the leader still reports it in sync")
@@ -133,7 +136,16 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 
 // describeUnreachable describes a node without a status, as a phrase such as "is down".
 func describeUnreachable(n adminapi.NodeReport) string {
-	return "is " + cmp.Or(n.Unreachable, "unreachable") + prefixed(": ", n.Error)
+	return "is " + cmp.Or(n.Unreachable, "unreachable") + prefixed(": ", cmp.Or(publishedTrouble(&n), n.Error))
+}
+
+// publishedTrouble returns the problem that a node without a status has published in ZooKeeper. It
+// omits a disk fault, which checkDisk reports.
+func publishedTrouble(n *adminapi.NodeReport) string {
+	if n == nil || n.Status != nil || n.DiskFault != "" {
+		return ""
+	}
+	return n.Trouble
 }
 
 func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {

@@ -6,9 +6,12 @@
 package fdlimit
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"os"
 	"syscall"
 
 	"baton/node/broker/limit"
@@ -49,7 +52,7 @@ func (l Limit) AdmitClient(nc net.Conn) error {
 // keepsReserve reports whether the reserved number of descriptors is still free after a new
 // connection. The kernel assigns the lowest free descriptor, so the connection's descriptor shows
 // how many are in use.
-func (l Limit) keepsReserve(nc net.Conn, reserve int) bool {
+func (l Limit) keepsReserve(nc io.Closer, reserve int) bool {
 	sc, ok := nc.(syscall.Conn)
 	if l == 0 || !ok {
 		return true
@@ -63,6 +66,16 @@ func (l Limit) keepsReserve(nc net.Conn, reserve int) bool {
 		return true
 	}
 	return newest < int(l)-reserve
+}
+
+// Exhausted reports whether the process has too few descriptors to accept an admin connection.
+func (l Limit) Exhausted() bool {
+	f, err := os.Open(os.DevNull)
+	if err != nil {
+		return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+	}
+	defer f.Close()
+	return !l.keepsReserve(f, adminReserve)
 }
 
 // AdminListener wraps ln so that it closes new connections that use a reserved descriptor.
