@@ -42,13 +42,15 @@ type role struct {
 	tail           unappliedTail
 	progress       progressCheck
 	joined         bool
+	listed         bool      // ZooKeeper has listed a member znode of this process
+	began          time.Time // start of the role loop
 
 	sizeMismatch *adminapi.SizeMismatch
 }
 
 // runRole runs the role loop. When ctx ends, it gives up the current role and returns.
 func (n *Node) runRole(ctx context.Context) {
-	r := &role{n: n, ctx: ctx}
+	r := &role{n: n, ctx: ctx, began: time.Now()}
 	meta := n.store.Meta()
 	r.leaderTimeout = suspicion.AdaptiveTimeout{Min: n.cfg.minElectionTimeout, Max: n.cfg.ElectionTimeout, Heartbeat: n.cfg.ElectionTimeout / 10}
 	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, NewID: rand.Text}, r,
@@ -95,7 +97,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 			prefetchMember(m.Data)
 		}
 	}
-	r.snap = s
+	r.snap, r.listed = s, r.listed || s.Self != ""
 	sleep.Wake(r.n.revocations.wake)
 	r.n.ready.isMember.Store(s.Self != "")
 	r.failIfSuperseded()

@@ -50,6 +50,9 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 			s.state = adminapi.StateSealed
 		}
 	}
+	if r.isStarting(s) {
+		return startingStatus(s, "joining the election group")
+	}
 	if !r.View.Connected && !(r.snap.Connected && r.progress.reading) {
 		s.reason = "ZooKeeper is unreachable; failover is not possible until it returns"
 		if errors.Is(r.snap.Err, zkclient.ErrAuth) {
@@ -66,6 +69,26 @@ func (r *role) waitingStatus(why string) roleStatus {
 	if r.claim.reason != "" || r.addressProblem.reported != "" {
 		s.role = adminapi.RoleRefused
 	}
+	if r.isStarting(s) {
+		if !r.snap.Connected {
+			why = "connecting to ZooKeeper"
+		}
+		return startingStatus(s, why)
+	}
+	return s
+}
+
+// connectGrace is how long a node tries its first connection before it reports that ZooKeeper is
+// unreachable.
+const connectGrace = 2 * time.Second
+
+// isStarting reports whether a node without a role is on its way to its first member znode.
+func (r *role) isStarting(s roleStatus) bool {
+	return s.role == adminapi.RoleElecting && !r.listed && (r.snap.Connected || !r.joined && time.Since(r.began) < connectGrace)
+}
+
+func startingStatus(s roleStatus, why string) roleStatus {
+	s.role, s.state, s.reason = adminapi.RoleStarting, adminapi.StateWaiting, why
 	return s
 }
 

@@ -218,3 +218,21 @@ func closedAddress(t *testing.T) string {
 	defer ln.Close()
 	return ln.Addr().String()
 }
+
+func TestNodeIsStartingUntilItHasJoined(t *testing.T) {
+	skipUnlessLong(t)
+	c := nodetest.New(t, nodetest.Config{})
+	c.StopZooKeeper()
+	c.StartNodes("n1")
+	var reasons []string
+	c.Until("the node reports the outage", func() string {
+		s := c.Status("n1")
+		if s.Role == adminapi.RoleStarting {
+			reasons = append(reasons, s.Reason)
+			return "it is starting"
+		}
+		require.Contains(t, s.Reason, "ZooKeeper is unreachable")
+		return ""
+	})
+	require.Contains(t, reasons, "connecting to ZooKeeper")
+}

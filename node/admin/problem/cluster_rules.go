@@ -88,7 +88,7 @@ func (f *finder) addNoLeader() {
 			down = append(down, n.Node)
 		} else if !f.isNonMember(n) {
 			reachable, replicas, p.Command = reachable+1, max(replicas, s.Quorum.Replicas), logsCommand(n.Node)
-			if !s.ZooKeeper.Connected {
+			if !s.ZooKeeper.Connected && s.Role != adminapi.RoleStarting {
 				disconnected = append(disconnected, n.Node)
 			}
 		}
