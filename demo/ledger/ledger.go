@@ -347,22 +347,29 @@ const overdueAfter = 2000
 const overdueMax = 1000
 
 // Overdue estimates the number of lost messages while the load is running. A confirmed message
-// counts as lost once 2000 later messages have overtaken it. An outage therefore does not increase
-// the count. The set of outstanding messages is refreshed at most once per second.
+// counts as lost once 2000 later messages have overtaken it, including one from the same producer.
+// An outage or a paused consumer therefore does not increase the count.
+// The set of outstanding messages is refreshed at most once per second.
 func (l *Ledger) Overdue(now time.Time) (lost uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now.Sub(l.dueUpdated) >= time.Second {
 		due := map[Key]uint64{}
 		for _, k := range l.missingLocked(overdueMax) {
-			due[k] = cmp.Or(l.due[k], l.sum.Received+l.sum.Outstanding+overdueAfter)
+			due[k] = l.sum.Received + l.sum.Outstanding + overdueAfter
+			if l.isOvertaken(k) {
+				due[k] = cmp.Or(l.due[k], due[k])
+			}
 		}
 		l.due, l.dueUpdated = due, now
 	}
-	for _, limit := range l.due {
-		if l.sum.Received > limit {
+	for k, limit := range l.due {
+		if _, e, _ := l.findEntry(k); l.sum.Received > limit && l.isOvertaken(k) && e != nil && e.bits&received == 0 {
 			lost++
 		}
 	}
 	return lost
 }
+
+// isOvertaken reports whether a later message from the same producer has been received.
+func (l *Ledger) isOvertaken(k Key) bool { return l.producers[k.Producer].highest > k.Seq }

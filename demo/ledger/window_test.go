@@ -92,3 +92,12 @@ func TestOverdueCountsOnlyOvertakenMessages(t *testing.T) {
 	l.Received(missing, ledger.Delivery{})
 	require.Zero(t, l.Overdue(now.Add(4*time.Hour)))
 }
+
+func TestOverdueIgnoresAPausedQueue(t *testing.T) {
+	l, now := &ledger.Ledger{}, time.Unix(1700000000, 0)
+	paused, other := l.AddProducer(true), l.AddProducer(true)
+	l.Receipted(l.Sent(paused))
+	require.Zero(t, l.Overdue(now))
+	completeMessages(l, other, 5000)
+	require.Zero(t, l.Overdue(now.Add(time.Second)))
+}
