@@ -41,8 +41,10 @@ func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
 
 func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 	out := adminapi.Follower{Node: f.Node, State: f.State.String(), Voter: f.Voter, Connected: f.Connected, Remote: f.Remote,
-		Received: uint64(f.Received), Flushed: uint64(f.Flushed), Next: uint64(f.Next),
-		LagBytes: f.LagBytes, LagSeconds: f.Lag.Seconds(), RTTMillis: textfmt.Millis(f.RTT)}
+		Received: uint64(f.Received), Flushed: uint64(f.Flushed), Next: uint64(f.Next), RTTMillis: textfmt.Millis(f.RTT)}
+	if f.LagKnown {
+		out.LagBytes, out.LagSeconds = new(f.LagBytes), new(f.Lag.Seconds())
+	}
 	if c := f.CatchUp; c != nil {
 		out.CatchUp = &adminapi.CatchUp{From: uint64(c.From), To: uint64(c.To), Done: uint64(c.Done), Rate: c.Rate, ETASecs: c.ETA.Seconds(),
 			Growth: c.Growth, Stalled: c.Stalled, Throttling: c.Throttling}
@@ -54,7 +56,7 @@ func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 func describeLink(s *adminapi.Status, f *repl.Follower) {
 	st := f.Status()
 	s.Link = &adminapi.Link{Leader: st.Leader, Address: st.Address, Connected: st.Connected, Since: st.Since,
-		LastHeardMS: st.LastHeard.Milliseconds(), LagBytes: st.LagBytes, LagSeconds: st.Lag.Seconds()}
+		LastHeardMS: st.LastHeard.Milliseconds()}
 	if st.Err != nil {
 		s.Link.Error = textfmt.PlainError(st.Err).Error()
 	}

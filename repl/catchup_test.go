@@ -43,3 +43,24 @@ func TestStalledCatchUpIsReportedAndResumes(t *testing.T) {
 	require.Nil(t, a.leader.Status().Followers[1].CatchUp)
 	sameLogs(t, a, b, c)
 }
+
+func TestLagIsMeasuredFromTheLastKnownPosition(t *testing.T) {
+	checkGoroutines(t)
+	a, b, c := startThreeNodes(t)
+	a.mustCommit(strings.Repeat("x", 1<<20))
+	sameLogs(t, a, b, c)
+	had := c.log.Positions().Append
+	b.follower.Stop()
+	c.follower.Stop()
+	b.lead(2, []*node{a, c})
+	require.False(t, b.leader.Status().Followers[1].LagKnown, "n3 has not connected to this leader")
+
+	c.log.HoldWrites(true)
+	defer c.log.HoldWrites(false)
+	c.follow(b, 2)
+	eventually(t, func() bool {
+		f := b.leader.Status().Followers[1]
+		require.LessOrEqual(t, f.LagBytes, uint64(b.log.Positions().Append-had))
+		return f.LagKnown && f.LagBytes > 0
+	}, "the leader reports the lag of n3")
+}

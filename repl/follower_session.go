@@ -20,6 +20,9 @@ const (
 	// delayed for up to ackDelay or ackBytes.
 	ackDelay = 5 * time.Millisecond
 	ackBytes = 256 << 10
+	// maxQueueDelay is the longest queueing delay at which a follower becomes in sync. It equals the
+	// default of progress.Config.LagTime.
+	maxQueueDelay = 2 * time.Second
 	// closeTimeout limits the time for sending the final frames of a link.
 	closeTimeout = 100 * time.Millisecond
 )
@@ -35,13 +38,14 @@ type link struct {
 	backlogged atomic.Bool // an append has waited for FollowerConfig.Backlogged since the last ack
 
 	// These fields are owned by the reading goroutine.
-	end          record.Position // end of the local log
-	epoch        record.Epoch    // epoch of the last batch in the local log
-	target       record.Position // the leader's log end at connection time
-	ackWrites    bool
-	synced       bool
-	delay        progress.QueueDelay
-	unackedBytes int // bytes appended since runAck was last signalled
+	end           record.Position // end of the local log
+	epoch         record.Epoch    // epoch of the last batch in the local log
+	target        record.Position // the leader's log end at connection time
+	ackWrites     bool
+	synced        bool
+	delay         progress.QueueDelay
+	heartbeatSent time.Time // when the leader sent the last heartbeat that arrived; zero before the first
+	unackedBytes  int       // bytes appended since runAck was last signalled
 
 	mu struct {
 		sync.Mutex
@@ -227,7 +231,8 @@ func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 		f.setCommit(b.Commit)
 	case wire.Heartbeat:
 		now := time.Now()
-		f.setHeartbeatSent(now.Add(-l.delay.Observe(time.Duration(b.Time), now)))
+		l.heartbeatSent = now.Add(-l.delay.Observe(time.Duration(b.Time), now))
+		f.setHeartbeatSent(l.heartbeatSent)
 		f.recordContact(b.LeaderEnd, l.end)
 		f.setCommit(b.Commit)
 		l.mu.Lock()
@@ -280,8 +285,13 @@ func (l *link) invalidBatch(at record.Position, err error) error {
 	return newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "invalid batch at position %d: %v", at, err)
 }
 
+// checkSync reports the follower as in sync once it has the records that it missed, and the newer
+// records are not queued on a slow link.
 func (l *link) checkSync() {
 	if l.synced || l.end < l.target {
+		return
+	}
+	if !l.heartbeatSent.IsZero() && time.Since(l.heartbeatSent) > maxQueueDelay+l.f.cfg.HeartbeatInterval {
 		return
 	}
 	l.synced = true

@@ -26,7 +26,11 @@ func (pe *peer) catchUpRange() (from, done record.Position, ok bool) {
 		return g.from, max(g.from, g.at), true
 	}
 	from, ok = pe.prog.Behind()
-	return from, max(from, pe.prog.Received()), ok
+	done = max(from, pe.prog.Received())
+	if pe.snapshotFrom != nil { // the session continues the catch-up that the snapshot began
+		from = min(from, *pe.snapshotFrom)
+	}
+	return from, done, ok
 }
 
 // backlogMemory is how long a follower counts as limited by its index after it has reported a backlog.

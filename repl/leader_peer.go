@@ -20,9 +20,29 @@ type peer struct {
 	rtt      time.Duration  // latest round-trip time from an append to its ack
 	state    progress.State // state at the last call of updatePeer
 
+	// base is the position from which the newest session replicates, or that its snapshot has reached.
+	// It is nil while the follower's position is unknown.
+	base *record.Position
+	// snapshotFrom is the position at which the current catch-up began with a snapshot, or nil.
+	snapshotFrom *record.Position
+
 	backlogged time.Time       // time of the last ack with wire.Ack.Backlogged
 	trend      pace.Trend      // progress of the current catch-up
 	trendFrom  record.Position // position at which that catch-up began
+}
+
+// lag returns the distance in bytes from the follower's last known position to the given end of the
+// log. The result known is false until the follower has connected to this leader. The caller must hold
+// Leader.mu.
+func (pe *peer) lag(end record.Position) (bytes uint64, known bool) {
+	at := pe.base
+	if g := pe.outgoing; g != nil {
+		at = &g.at
+	}
+	if at == nil {
+		return 0, false
+	}
+	return uint64(end - min(end, max(*at, pe.prog.Match()))), true
 }
 
 // addPeer returns the node's peer, creating it if necessary. The leader's own node is not added to
@@ -51,6 +71,7 @@ func (l *Leader) updatePeer(node string, pe *peer, end record.Position, now time
 	if s := pe.prog.State(); s != pe.state {
 		pe.state = s
 		if s == progress.InSync {
+			pe.snapshotFrom = nil
 			if f := l.cfg.Listener.FollowerInSync; f != nil {
 				events = append(events, func() { f(node) })
 			}

@@ -111,6 +111,13 @@ func (s *session) sendHeartbeat() error {
 	return nil
 }
 
+// chunkLimit returns the maximum payload of the next frame in bytes. A follower stores and acknowledges
+// only whole frames. The limit therefore grows with the data sent, so that a catch-up over a slow link
+// advances in small steps.
+func (s *session) chunkLimit() int {
+	return min(max(s.sentBytes/chunkDivisor, firstChunkSize), chunkSize)
+}
+
 // sendAppend sends the next batches. It returns false if there is nothing to send or the flow
 // control window is full.
 func (s *session) sendAppend() (more bool, err error) {
@@ -134,7 +141,7 @@ func (s *session) sendAppend() (more bool, err error) {
 		read = s.readWithHeartbeats
 	}
 	defer s.buf.Reset()
-	b, err := read(&s.buf, next, min(room, chunkSize))
+	b, err := read(&s.buf, next, min(room, s.chunkLimit()))
 	if err != nil {
 		if next < l.cfg.Log.Positions().Start {
 			return false, fmt.Errorf("log position %d is no longer retained: %w", next, err)
@@ -233,6 +240,7 @@ func (s *session) markSent(to record.Position) bool {
 	if s.pe.session != s {
 		return false
 	}
+	s.sentBytes += int(to - s.pe.prog.Next())
 	s.stream.Sent(int(to - s.pe.prog.Next()))
 	s.pe.prog.Sent(to)
 	if s.rttEnd == 0 {

@@ -21,6 +21,10 @@ import (
 const (
 	// chunkSize is the maximum payload of an Append in bytes, unless a single batch is larger.
 	chunkSize = 512 << 10
+	// The payload limit of a session starts at firstChunkSize, and grows to the bytes sent so far
+	// divided by chunkDivisor.
+	firstChunkSize = 1 << 10
+	chunkDivisor   = 16
 	// commitDelay is how long the leader waits to piggyback a new commit position on an Append
 	// before it sends a heartbeat instead. The delay is safe, because a new leader commits the same
 	// records again.
@@ -63,6 +67,7 @@ type session struct {
 	stalledAt    record.Position // follower's position at the last heartbeat; owned by runSend
 	stalledBeats int             // heartbeats for which the follower has not advanced; owned by runSend
 	buf          reuse.Buffer    // log read buffer; owned by runSend
+	sentBytes    int             // payload sent in this session; owned by the sending goroutine
 	stream       pace.Stream     // bytes sent in the pacer's current round; owned by the sending goroutine
 
 	outgoing *snapshotSender // set before runSendSnapshot starts; nil if the session sends no snapshot
@@ -203,7 +208,7 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 		return err
 	}
 	pe := s.pe
-	pe.remote, pe.applied = s.conn.Remote(), 0
+	pe.remote, pe.applied, pe.base = s.conn.Remote(), 0, &answer.At
 	pe.Attached(p.Incarnation, answer.At, answer.LeaderEnd, l.cfg.Now())
 	pe.state = progress.Probing
 	voter := pe.IsVoter()

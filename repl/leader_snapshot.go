@@ -82,7 +82,7 @@ func (l *Leader) discardAcks(s *session, p transport.Peer) error {
 		return errReplaced
 	}
 	pe := s.pe
-	pe.remote, pe.applied = s.conn.Remote(), 0
+	pe.remote, pe.applied, pe.base = s.conn.Remote(), 0, nil
 	pe.ResetForSnapshot(p.Incarnation, l.cfg.Now())
 	pe.state = progress.Probing
 	return nil
@@ -91,8 +91,8 @@ func (l *Leader) discardAcks(s *session, p transport.Peer) error {
 func (l *Leader) endSnapshot(s *session) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s.pe.outgoing == s.outgoing {
-		s.pe.outgoing = nil
+	if g := s.outgoing; s.pe.outgoing == g {
+		s.pe.outgoing, s.pe.base, s.pe.snapshotFrom = nil, new(g.at), new(g.from)
 	}
 }
 
@@ -174,7 +174,7 @@ func (s *session) sendChunk() (more bool, err error) {
 	if idle {
 		return false, nil
 	}
-	chunk, after, err := g.snapshot.Next(next, min(room, chunkSize))
+	chunk, after, err := g.snapshot.Next(next, min(room, s.chunkLimit()))
 	if err != nil {
 		return false, fmt.Errorf("read snapshot at %d: %w", next.At, err)
 	}
@@ -183,6 +183,7 @@ func (s *session) sendChunk() (more bool, err error) {
 	}
 	l.mu.Lock()
 	g.next = after
+	s.sentBytes += len(chunk.Data)
 	s.stream.Sent(len(chunk.Data))
 	g.flight.addChunk(after, len(chunk.Data))
 	l.mu.Unlock()

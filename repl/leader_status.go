@@ -40,8 +40,9 @@ type FollowerStatus struct {
 	Voter, Connected          bool
 	Received, Flushed         record.Position
 	Applied, Next             record.Position
+	LagKnown                  bool // false until the follower has connected to this leader; LagBytes and Lag are then 0
 	LagBytes                  uint64
-	Lag                       time.Duration // time since the follower last had the leader's whole log
+	Lag                       time.Duration // time since the follower last had the leader's whole log, at most the age of the leadership
 	RTT                       time.Duration // latest round-trip time from an append to its ack
 	CatchUp                   *CatchUp      // nil unless the follower is connected and behind
 	Snapshot                  bool          // the catch-up is a snapshot transfer
@@ -65,8 +66,10 @@ func (l *Leader) Status() LeaderStatus {
 	for node, pe := range l.mu.peers {
 		f := FollowerStatus{Node: node, Incarnation: pe.Incarnation, State: pe.prog.State(),
 			Voter: pe.IsVoter(), Connected: pe.session != nil && pe.prog.IsAttached(),
-			Received: pe.prog.Received(), Flushed: pe.prog.Flushed(), Applied: pe.applied, Next: pe.prog.Next(),
-			LagBytes: pe.prog.LagBytes(end), Lag: pe.prog.LagTime(end, now), RTT: pe.rtt}
+			Received: pe.prog.Received(), Flushed: pe.prog.Flushed(), Applied: pe.applied, Next: pe.prog.Next(), RTT: pe.rtt}
+		if f.LagBytes, f.LagKnown = pe.lag(end); f.LagBytes > 0 {
+			f.Lag = pe.prog.LagTime(end, now)
+		}
 		if f.Connected {
 			f.Remote = pe.remote
 		}
@@ -76,7 +79,7 @@ func (l *Leader) Status() LeaderStatus {
 		}
 		if g := pe.outgoing; g != nil {
 			f.State, f.Connected, f.Remote = progress.CatchingUp, true, pe.remote
-			f.Received, f.Snapshot, f.LagBytes = g.at, true, uint64(f.CatchUp.To-f.CatchUp.Done)
+			f.Received, f.Snapshot = g.at, true
 		}
 		s.Followers = append(s.Followers, f)
 	}

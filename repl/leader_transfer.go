@@ -89,7 +89,10 @@ func (l *Leader) describeTargetLag(node string) (lack string, err error) {
 		case pe.InSync():
 			return "", nil
 		case n == node:
-			lack = fmt.Sprintf("%s is %s, %d bytes behind", n, pe.prog.State(), pe.prog.LagBytes(end))
+			lack = fmt.Sprintf("%s is %s", n, pe.prog.State())
+			if lag, known := pe.lag(end); known {
+				lack += fmt.Sprintf(", %d bytes behind", lag)
+			}
 		}
 	}
 	return lack, nil

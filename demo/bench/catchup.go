@@ -287,11 +287,11 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 			b.r.Samples++
 			if b.r.Samples%20 == 0 {
 				b.cfg.Progress(fmt.Sprintf("%.0f MB behind; copying %.0f MB/s while the log grows by %.0f MB/s",
-					toMB(float64(f.LagBytes)), toMB(f.CatchUp.Rate), toMB(f.CatchUp.Growth)))
+					toMB(float64(f.CatchUp.To-f.CatchUp.Done)), toMB(f.CatchUp.Rate), toMB(f.CatchUp.Growth)))
 			}
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
-			return fmt.Errorf("%s did not catch up in time (state: %s, lag: %d bytes)", b.r.Follower, f.State, f.LagBytes)
+			return fmt.Errorf("%s did not catch up in time (state: %s)", b.r.Follower, f.State)
 		}
 	}
 }

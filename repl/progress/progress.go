@@ -3,7 +3,7 @@
 // I/O.
 //
 //	Probing    -> CatchingUp   on the first ack of a session
-//	CatchingUp -> InSync       when the follower is close to the leader's end
+//	CatchingUp -> InSync       when the follower has what it missed and is close to the leader's end
 //	InSync     -> Lagging      when it falls too far behind
 //	Lagging    -> InSync       when it is close to the leader's end again
 //	any state  -> Probing      on Attached or Lost
@@ -69,7 +69,8 @@ type Follower struct {
 	received record.Position
 	flushed  record.Position
 
-	from record.Position // position at which the session started or the follower last fell behind
+	from   record.Position // position at which the session started or the follower last fell behind
+	target record.Position // end of the leader's log when the session started
 
 	// caughtUp is the time of the newest leader state that the follower has reached. To measure it,
 	// the leader's log end is sampled in `mark`, with the time in markAt.
@@ -97,7 +98,7 @@ func New(cfg Config, now time.Time) Follower {
 func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
 	f.attached, f.state = true, Probing
 	f.next, f.received, f.flushed = next, 0, 0
-	f.from = next
+	f.from, f.target = next, leaderEnd
 	f.mark, f.markAt = leaderEnd, now
 	f.leaderEnd, f.graceUntil = leaderEnd, time.Time{}
 }
@@ -140,7 +141,7 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	f.observeWrite(leaderEnd, now)
 	if f.Match() >= leaderEnd {
 		f.caughtUp = now
-	} else if f.Match() >= f.mark && f.markAt.After(f.caughtUp) {
+	} else if f.attached && f.Match() >= f.mark && f.markAt.After(f.caughtUp) {
 		f.caughtUp = f.markAt
 	}
 	if f.Match() >= f.mark {
@@ -151,8 +152,9 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	switch f.state {
 	case CatchingUp, Lagging:
 		// Check the lag time too, or a follower that has just reconnected would be marked as
-		// lagging at the next tick.
-		if near && age <= f.cfg.LagTime {
+		// lagging at the next tick. The lag time alone is too low if the leader is new or the
+		// follower has lost its log.
+		if near && age <= f.cfg.LagTime && f.Match() >= f.target {
 			f.state = InSync
 		}
 	case InSync:

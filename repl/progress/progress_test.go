@@ -104,6 +104,20 @@ func TestStates(t *testing.T) {
 		f.Tick(7, at(1_000_000))
 		require.Equal(t, progress.InSync, f.State())
 	})
+	t.Run("a follower that has lost its log is not in sync", func(t *testing.T) {
+		f := follower(150, 150)
+		ack(t, &f, 150, 150, 150, 1)
+		f.Attached(0, 150, at(2))
+		ack(t, &f, 0, 0, 150, 3)
+		require.Equal(t, progress.CatchingUp, f.State())
+	})
+	t.Run("a snapshot does not reset the lag time", func(t *testing.T) {
+		f := progress.New(small, t0)
+		f.Attached(0, 0, at(5000))
+		f.Lost()
+		f.Tick(150, at(6000))
+		require.Equal(t, 6*time.Second, f.LagTime(150, at(6000)))
+	})
 	t.Run("the follower is not in sync immediately after a long outage", func(t *testing.T) {
 		f := progress.New(small, t0)
 		f.Attached(100, 105, at(5000))

@@ -79,20 +79,33 @@ func (p *Process) Stopped() bool {
 
 func (s *Snapshot) deriveNode(n *Node) {
 	n.LagBytes, n.LagSeconds = math.NaN(), math.NaN()
-	if l := s.LeaderNode(); l != nil && l.Fresh == Fresh {
-		for i := range l.Status.Followers {
-			if f := &l.Status.Followers[i]; f.Node == n.ID {
-				n.Follower = f
-				n.LagBytes, n.LagSeconds = float64(f.LagBytes), f.LagSeconds
-			}
-		}
-	}
-	if n.Follower == nil && n.Fresh == Fresh && n.Status.Link != nil && n.Status.Link.Connected {
-		n.LagBytes, n.LagSeconds = float64(n.Status.Link.LagBytes), n.Status.Link.LagSeconds
+	if l := s.LeaderNode(); l != nil && l != n && l.Fresh == Fresh {
+		n.Follower = l.Status.FollowerByID(n.ID)
+		s.deriveLag(n, l.Status.Positions.Append)
 	}
 	n.StaleLeader = n.Fresh == Fresh && n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader
 	n.State = s.stateOf(n)
-	n.NoSession = n.Fresh == Fresh && n.Status.ZooKeeper.Path != "" && !n.Status.ZooKeeper.Connected && s.ZooKeeperUp()
+	n.NoSession = n.Fresh == Fresh && n.hasLostZooKeeper() && s.ZooKeeperUp()
+}
+
+// hasLostZooKeeper reports whether the node's last status lacks a ZooKeeper connection that it should have.
+func (n *Node) hasLostZooKeeper() bool {
+	return n.Status.ZooKeeper.Path != "" && !n.Status.ZooKeeper.Connected && n.Status.Role != adminapi.RoleStarting
+}
+
+// deriveLag sets the lag that the leader reports. A leader knows nothing about a node that has not
+// connected to it, such as its failed predecessor. The lag is then measured from the node's last known
+// commit position, because its later records may be a divergent tail.
+func (s *Snapshot) deriveLag(n *Node, leaderEnd uint64) {
+	switch f, c := n.Follower, n.LastCommit; {
+	case f != nil && f.LagBytes != nil && f.LagSeconds != nil:
+		n.LagBytes, n.LagSeconds = float64(*f.LagBytes), *f.LagSeconds
+	case c.At.IsZero():
+	case c.Position < leaderEnd:
+		n.LagBytes, n.LagSeconds = float64(leaderEnd-c.Position), max(0, s.At.Sub(c.At).Seconds())
+	default:
+		n.LagBytes, n.LagSeconds = 0, 0
+	}
 }
 
 func (s *Snapshot) stateOf(n *Node) State {
@@ -102,6 +115,9 @@ func (s *Snapshot) stateOf(n *Node) State {
 			return StateDown
 		case ProcessPaused:
 			return StatePaused
+		}
+		if n.Fresh != Fresh && n.Status.PID != 0 && n.Status.PID != p.PID && s.At.Sub(p.Since) < time.Second {
+			return StateStarting // the status is that of the previous process
 		}
 	}
 	if n.Fresh == Never || n.Fresh == Unknown {

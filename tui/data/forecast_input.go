@@ -137,7 +137,7 @@ func (s *Snapshot) isDisconnectedFromZooKeeper(n *Node) bool {
 			}
 		}
 	}
-	return links > 0 && cut == links || n.Fresh == Fresh && n.Status.ZooKeeper.Path != "" && !n.Status.ZooKeeper.Connected
+	return links > 0 && cut == links || n.Fresh == Fresh && n.hasLostZooKeeper()
 }
 
 // situationAfter returns the simulator input for the state after an action on the given target.

@@ -108,6 +108,7 @@ func (l *failoverLog) list() []failover.Run {
 type queueLog struct {
 	rows    []QueueRow
 	source  string
+	epoch   uint64 // epoch in which the source served clients; 0 if it was still being promoted
 	at      time.Time
 	history map[string]*queueHistory
 	trendAt time.Time // time of the last trend value
@@ -142,14 +143,18 @@ func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue) {
 			return
 		}
 	}
-	s.mu.queues.observe(st.Node, st.Now, now, queues)
+	s.mu.queues.observe(&st, now, queues)
 }
 
-func (l *queueLog) observe(node string, nodeNow, now time.Time, queues []adminapi.Queue) {
+func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi.Queue) {
 	if l.history == nil {
 		l.history = map[string]*queueHistory{}
 	}
-	if l.source != node { // counters of different nodes are not comparable
+	epoch := st.Epoch
+	if st.State == adminapi.StatePromoting { // the counters advance while the leader applies old records
+		epoch = 0
+	}
+	if l.source != st.Node || l.epoch != epoch || epoch == 0 { // counters of different leaderships are not comparable
 		for _, past := range l.history {
 			past.samples = nil
 		}
@@ -165,7 +170,7 @@ func (l *queueLog) observe(node string, nodeNow, now time.Time, queues []adminap
 			past = &queueHistory{trend: series{limit: trendMax}}
 			l.history[q.Name] = past
 		}
-		rows[i] = past.addSample(q, nodeNow, trendDue)
+		rows[i] = past.addSample(q, now, trendDue)
 		past.seen = now
 	}
 	for name, past := range l.history {
@@ -173,7 +178,7 @@ func (l *queueLog) observe(node string, nodeNow, now time.Time, queues []adminap
 			delete(l.history, name)
 		}
 	}
-	l.rows, l.source, l.at = rows, node, now
+	l.rows, l.source, l.epoch, l.at = rows, st.Node, epoch, now
 }
 
 func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) QueueRow {

@@ -33,6 +33,7 @@ type poller struct {
 	denied  bool     // the node rejected the credentials in the last request
 	samples []sample // recent samples for computing rates
 	lag     series
+	commit  Commit
 }
 
 // sample holds the counters of one status response.
@@ -125,9 +126,10 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	restarted := !p.seenAt.IsZero() && (p.status.PID != st.PID || !p.status.StartedAt.Equal(st.StartedAt))
 	returned := !p.seenAt.IsZero() && now.Sub(p.seenAt) > s.cfg.UnknownAfter
 	stateChanged := p.status.Role != st.Role || p.status.State != st.State
-	if restarted {
-		p.samples = nil
+	if restarted || p.status.Role != st.Role || p.status.State == adminapi.StatePromoting {
+		p.samples = nil // the counters also count the old records that a follower or a new leader applies
 	}
+	p.recordCommit(&st, now)
 	p.samples = append(p.samples, sample{
 		at: st.Now, cpu: st.Process.CPUSeconds, enqueued: st.Counters.Enqueued,
 		acked: st.Counters.Acked, appended: st.Positions.Append,
@@ -145,6 +147,18 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	}
 	if stateChanged {
 		sleep.Wake(s.wake)
+	}
+}
+
+// recordCommit updates p.commit from a status that is about to replace p.status. A node that has just
+// started reports only its checkpoint, so only a serving leader and a connected follower count. The
+// caller must hold Source.mu.
+func (p *poller) recordCommit(st *adminapi.Status, now time.Time) {
+	if st.Incarnation != p.status.Incarnation { // the data directory is new
+		p.commit = Commit{}
+	}
+	if st.State == adminapi.StateServing || st.Link != nil && st.Link.Connected {
+		p.commit = Commit{Position: max(p.commit.Position, st.Positions.Commit), At: now}
 	}
 }
 

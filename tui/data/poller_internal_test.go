@@ -3,6 +3,7 @@ package data
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -77,5 +78,67 @@ func TestSourceReconstructsEarlierFailovers(t *testing.T) {
 		}
 		require.Equal(t, []string{"transfer to n1: n3 to n1 in 30ms", "suspected: n1 to n2 in 10ms"}, got)
 		require.Len(t, s.Epochs(), 3)
+	}
+}
+
+// recordAt passes a status to a poller as if the node had returned it at the given time.
+func recordAt(p *poller, now time.Time, st adminapi.Status) {
+	st.Now, p.source.cfg.Now = now, func() time.Time { return now }
+	p.recordStatus(st)
+}
+
+func TestLagOfAFailedLeaderGrowsFromItsCommitPosition(t *testing.T) {
+	src, err := New(Config{Nodes: []Endpoint{{Admin: "a"}}})
+	require.NoError(t, err)
+	old, next, now := newPoller(src, Endpoint{ID: "n1"}), newPoller(src, Endpoint{ID: "n2"}), time.Unix(1700000000, 0)
+	src.mu.pollers["a"], src.mu.pollers["b"] = old, next
+	leader := adminapi.Status{Role: adminapi.RoleLeader, State: adminapi.StateServing, Epoch: 2,
+		Positions: adminapi.Positions{Append: 9500}, Followers: []adminapi.Follower{{Node: "n1"}}}
+	lag := func() (bytes, seconds float64) {
+		recordAt(next, now, leader)
+		n := src.Snapshot().NodeByID("n1")
+		return n.LagBytes, n.LagSeconds
+	}
+	bytes, seconds := lag()
+	require.True(t, math.IsNaN(bytes) && math.IsNaN(seconds), "the console has never seen n1")
+
+	recordAt(old, now, adminapi.Status{Role: adminapi.RoleLeader, State: adminapi.StateServing, Epoch: 1,
+		Positions: adminapi.Positions{Commit: 9000, Append: 9900}})
+	now = now.Add(10 * time.Second)
+	bytes, seconds = lag()
+	require.Equal(t, []float64{500, 10}, []float64{bytes, seconds}, "the divergent tail does not count")
+
+	recordAt(old, now, adminapi.Status{Role: adminapi.RoleStarting, Positions: adminapi.Positions{Commit: 100}})
+	bytes, _ = lag()
+	require.Equal(t, 500.0, bytes, "a starting node reports only its checkpoint")
+
+	recordAt(old, now, adminapi.Status{Role: adminapi.RoleStarting, Incarnation: "wiped"})
+	bytes, _ = lag()
+	require.True(t, math.IsNaN(bytes))
+}
+
+func TestRatesIgnoreTheRecordsThatANewLeaderApplies(t *testing.T) {
+	src, err := New(Config{Nodes: []Endpoint{{Admin: "a"}}})
+	require.NoError(t, err)
+	p, now := newPoller(src, Endpoint{ID: "n1"}), time.Unix(1700000000, 0)
+	for _, step := range []struct {
+		role, state string
+		enqueued    uint64
+		rate        float64
+	}{
+		{adminapi.RoleFollower, adminapi.StateCatchingUp, 0, -1},
+		{adminapi.RoleLeader, adminapi.StatePromoting, 50_000, -1},
+		{adminapi.RoleLeader, adminapi.StatePromoting, 70_000, -1},
+		{adminapi.RoleLeader, adminapi.StateServing, 90_000, -1},
+		{adminapi.RoleLeader, adminapi.StateServing, 90_075, 300},
+	} {
+		now = now.Add(250 * time.Millisecond)
+		st := adminapi.Status{Node: "n1", Role: step.role, State: step.state, Epoch: 1, Counters: adminapi.Counters{Enqueued: step.enqueued}}
+		recordAt(p, now, st)
+		require.Equal(t, step.rate, p.nodeState(now).InRate, "%+v", step)
+		if step.role == adminapi.RoleLeader {
+			src.recordQueues(p.status, []adminapi.Queue{{Name: "q", Enqueued: step.enqueued}})
+			require.Equal(t, step.rate, src.mu.queues.rows[0].InRate, "%+v", step)
+		}
 	}
 }

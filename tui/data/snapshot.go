@@ -88,21 +88,23 @@ const (
 //
 // Recordings store the field names of Node and of the other parts of a snapshot as JSON keys.
 type Node struct {
-	ID      string
-	Admin   string
-	Fresh   Freshness
-	SeenAt  time.Time // time of the last response; zero if none
-	Error   string    // error of the last request; "" on success
-	Refused bool      // the last request failed with "connection refused"
-	Denied  bool      // the node rejected the credentials in the last request
-	Status  adminapi.Status
-	CPU     float64 // CPU usage in percent of one core; -1 if unknown
-	InRate  float64 // enqueued messages per second; -1 if unknown
-	OutRate float64
+	ID       string
+	Admin    string
+	Fresh    Freshness
+	SeenAt   time.Time // time of the last response; zero if none
+	Error    string    // error of the last request; "" on success
+	Refused  bool      // the last request failed with "connection refused"
+	Denied   bool      // the node rejected the credentials in the last request
+	Status   adminapi.Status
+	CPU      float64 // CPU usage in percent of one core; -1 if unknown
+	InRate   float64 // enqueued messages per second; -1 if unknown
+	OutRate  float64
+	ByteRate float64   // log growth in bytes per second; -1 if unknown
+	Lag      []float64 // replication lag in bytes, newest last; NaN if unknown
+	// LastCommit is the highest commit position that the console has seen in the node's data directory.
+	LastCommit Commit `json:",omitzero"`
 	// Producers is the number of open connections that have sent a message. It is 0 unless the node leads.
 	Producers int
-	ByteRate  float64   // log growth in bytes per second; -1 if unknown
-	Lag       []float64 // replication lag in bytes, newest last; NaN if unknown
 
 	// The following fields are computed by [Snapshot.Derive].
 	State       State
@@ -113,6 +115,12 @@ type Node struct {
 	NoSession   bool // ZooKeeper is up, but this node is disconnected from it
 	LagBytes    float64
 	LagSeconds  float64 // replication lag; this field and LagBytes are NaN if unknown
+}
+
+// Commit is a node's commit position at a time on the console's clock. The zero value means unknown.
+type Commit struct {
+	Position uint64
+	At       time.Time
 }
 
 // QueueRow is a queue with its message rates and depth trend. Rates are in messages per second, or

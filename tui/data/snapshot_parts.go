@@ -37,10 +37,14 @@ type Link struct {
 	Rate        float64 // limit in bytes per second; 0 means unlimited
 	Connections int
 	Bytes       uint64 // total bytes forwarded in both directions
+	// CatchUp means that Rate is not a fault, but the limit under which the node From catches up with
+	// the leader To. CatchUpEnd is the planned end of that limit, or zero until the catch-up begins.
+	CatchUp    bool      `json:",omitempty"`
+	CatchUpEnd time.Time `json:",omitzero"`
 }
 
 // Faulty reports whether the link is blocked, delayed or throttled.
-func (l Link) Faulty() bool { return l.Cut || l.Delay > 0 || l.Rate > 0 }
+func (l Link) Faulty() bool { return l.Cut || l.Delay > 0 || l.Rate > 0 && !l.CatchUp }
 
 // ZKServer is the status that a ZooKeeper server reports for the srvr command.
 type ZKServer struct {
@@ -86,7 +90,7 @@ func (l Link) FaultText() string {
 		return fmt.Sprintf("%v delay, %.0f KiB/s", l.Delay, l.Rate/1024)
 	case l.Delay > 0:
 		return fmt.Sprintf("%v delay", l.Delay)
-	case l.Rate > 0:
+	case l.Rate > 0 && !l.CatchUp:
 		return fmt.Sprintf("%.0f KiB/s", l.Rate/1024)
 	}
 	return ""

@@ -26,6 +26,7 @@ func (s *Source) Snapshot() *Snapshot {
 	snap.CompareChains()
 	snap.addUnseenNodes()
 	snap.alignLeaderPositions()
+	snap.applyCatchUpLimits()
 	snap.forecasts = &s.forecasts
 	snap.Derive()
 	s.sampleSeries(snap)
@@ -71,7 +72,7 @@ func (p *poller) nodeState(now time.Time) Node {
 	cfg := p.source.cfg
 	n := Node{
 		ID: p.id, Admin: p.client.Address, SeenAt: p.seenAt, Error: p.err, Refused: p.refused, Denied: p.denied,
-		Status: p.status, CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1, Lag: p.lag.list(),
+		Status: p.status, CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1, Lag: p.lag.list(), LastCommit: p.commit,
 	}
 	switch age := now.Sub(p.seenAt); {
 	case p.seenAt.IsZero():
@@ -101,6 +102,23 @@ func (s *Snapshot) alignLeaderPositions() {
 		f := &s.Nodes[i].Status
 		if l := s.NodeByID(f.Leader); l != nil && l.Status.Epoch == f.Epoch && f.State == adminapi.StateInSync {
 			l.Status.Positions.Append = max(l.Status.Positions.Append, f.Positions.Append)
+		}
+	}
+}
+
+// applyCatchUpLimits sets the time left of each limited catch-up. The leader's estimate assumes that
+// the limit stays, but the catch-up completes when the limit ends.
+func (s *Snapshot) applyCatchUpLimits() {
+	for _, l := range s.Links {
+		leader := s.NodeByID(l.To)
+		if !l.CatchUp || l.CatchUpEnd.IsZero() || leader == nil {
+			continue
+		}
+		leader.Status.Followers = slices.Clone(leader.Status.Followers) // earlier snapshots share the slice
+		if f := leader.Status.FollowerByID(l.From); f != nil && f.CatchUp != nil {
+			c := *f.CatchUp
+			c.ETASecs, c.Stalled = max(0, l.CatchUpEnd.Sub(s.At).Seconds()), false
+			f.CatchUp = &c
 		}
 	}
 }

@@ -166,7 +166,7 @@ func threeNodes(t *testing.T) (ns [3]*fakeNode, cfg data.Config) {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{Admin: ns[i].address()})
 	}
 	ns[0].set(func(n *fakeNode) {
-		n.status.Followers = []adminapi.Follower{{Node: "n2", State: "in sync", Voter: true}, {Node: "n3", State: "in sync", Voter: true, LagBytes: 9}}
+		n.status.Followers = []adminapi.Follower{{Node: "n2", State: "in sync", Voter: true}, {Node: "n3", State: "in sync", Voter: true, LagBytes: new(uint64(9)), LagSeconds: new(0.1)}}
 		n.queues = []adminapi.Queue{{Name: "evil\x1b[2J\u202e", Depth: 4}}
 	})
 	return ns, cfg

@@ -316,15 +316,15 @@ func (t *timeline) setLeader(p *participant, epoch uint64, confirms bool) {
 	}
 }
 
-// setFollower makes a node a connected follower. If the node is not in sync, it keeps the state and
-// the lag that were polled in the same epoch.
+// setFollower makes a node a connected follower. If the node is not in sync, it keeps the state
+// that was polled in the same epoch.
 func setFollower(st, polled *adminapi.Status, leader string, epoch uint64, inSync bool) {
 	st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleFollower, adminapi.StateProbing, epoch, leader
 	st.Link = &adminapi.Link{Leader: leader, Connected: true}
 	if inSync {
 		st.State = adminapi.StateInSync
 	} else if isBehind(polled, epoch) {
-		st.State, st.Link.LagBytes, st.Link.LagSeconds = polled.State, polled.Link.LagBytes, polled.Link.LagSeconds
+		st.State = polled.State
 	}
 }
 
@@ -346,8 +346,12 @@ func (t *timeline) setFollowers(leader *participant) {
 			alignWithLeader(f, leader)
 		}
 		if follows {
-			st.Followers = append(st.Followers, adminapi.Follower{Node: n.ID, State: f.State, Voter: true, Connected: true, RTTMillis: t.roundTrip(leader.ID, n.ID),
-				Received: f.Positions.Append, Flushed: f.Positions.Flush, Next: f.Positions.Append, LagBytes: f.Link.LagBytes, LagSeconds: f.Link.LagSeconds})
+			link := adminapi.Follower{Node: n.ID, State: f.State, Voter: true, Connected: true, RTTMillis: t.roundTrip(leader.ID, n.ID),
+				Received: f.Positions.Append, Flushed: f.Positions.Flush, Next: f.Positions.Append}
+			if f.State == adminapi.StateInSync { // otherwise Derive measures the lag from the commit position
+				link.LagBytes, link.LagSeconds = new(st.Positions.Append-f.Positions.Append), new(float64)
+			}
+			st.Followers = append(st.Followers, link)
 		}
 		if follows && f.State == adminapi.StateInSync {
 			q.Have++
@@ -365,10 +369,10 @@ func (t *timeline) setFollowers(leader *participant) {
 // leader's status is older than the follower's connection, the follower gets the committed log.
 func alignWithLeader(f *adminapi.Status, leader *participant) {
 	st := &leader.Status
-	end := st.Positions.Commit
+	end := min(st.Positions.Commit, st.Positions.Append)
 	for _, r := range leader.polled.Followers {
 		if r.Node == f.Node && r.State == adminapi.StateInSync && leader.polled.Epoch == st.Epoch {
-			end, f.Link.LagBytes = min(r.Received, st.Positions.Append), r.LagBytes
+			end = min(r.Received, st.Positions.Append)
 		}
 	}
 	f.Epochs, f.Positions.Append, f.Positions.Flush, f.Positions.Commit = st.Epochs, end, end, min(end, st.Positions.Commit)

@@ -27,7 +27,7 @@ func CatchingUp() *data.Snapshot {
 		n.Lag = append(n.Lag, 1_048_210*math.Exp(-float64(i)/45))
 	}
 	f := followerStatus(s, 0, "n3")
-	f.State, f.LagBytes, f.LagSeconds = adminapi.StateCatchingUp, 146_233, 6.2
+	f.State, f.LagBytes, f.LagSeconds = adminapi.StateCatchingUp, new(uint64(146_233)), new(6.2)
 	f.Flushed, f.Received, f.Next = position-146_233, position-140_000, position-120_000
 	f.CatchUp = &adminapi.CatchUp{From: 0, To: position, Done: position - 146_233, Rate: 41 << 20, ETASecs: 3}
 	s.Nodes[0].Status.Quorum.Have = 2
@@ -178,7 +178,7 @@ func Paused() *data.Snapshot {
 	n.Fresh, n.SeenAt, n.CPU, n.Error = data.Unknown, at.Add(-3600*ms), -1, "timed out"
 	s.Processes[2].State, s.Processes[2].Since = data.ProcessPaused, at.Add(-3600*ms)
 	f := followerStatus(s, 0, "n3")
-	f.State, f.LagBytes, f.LagSeconds = adminapi.StateLagging, 1_120_000, 3.6
+	f.State, f.LagBytes, f.LagSeconds = adminapi.StateLagging, new(uint64(1_120_000)), new(3.6)
 	n.Lag = append(constantSeries(226, 0), 50e3, 130e3, 210e3, 290e3, 370e3, 450e3, 530e3, 610e3, 690e3, 770e3, 850e3, 930e3, 1010e3, 1120e3)
 	s.Nodes[0].Status.Quorum.Have, s.Nodes[0].Status.Quorum.Missing = 2, []string{"n3"}
 	addEvents(s, "-3.6s n3 console.action pause n3", "-2.6s n1 repl.follower_lost follower n3 disconnected")

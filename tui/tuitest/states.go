@@ -109,6 +109,7 @@ func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; i != which && n.Fresh == data.Fresh && n.Status.Role == adminapi.RoleFollower {
 			l.Status.Followers = append(l.Status.Followers, adminapi.Follower{
+				LagBytes: new(uint64), LagSeconds: new(float64),
 				Node: n.ID, State: adminapi.StateInSync, Voter: true, Connected: true, Received: position, Flushed: position, Next: position, RTTMillis: 0.4,
 			})
 			q.Have++

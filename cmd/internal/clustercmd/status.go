@@ -188,12 +188,8 @@ func (s clusterStatus) print(w io.Writer) error {
 			continue
 		}
 		st := n.Status
-		lag := "-"
-		if st.Link != nil {
-			lag = fmt.Sprintf("%d B", st.Link.LagBytes)
-		}
-		lag += s.catchUpEstimate(st.Node)
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", st.Node, st.Role, st.State, st.Epoch,
+		state, lag := s.describeReplication(st)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", st.Node, st.Role, state, st.Epoch,
 			st.Positions.Append, st.Positions.Commit, lag, st.Addresses.Stomp, st.Addresses.Admin)
 	}
 	err := errors.Join(t.Flush(), printProblems(w, s.Problems))
@@ -205,20 +201,27 @@ func (s clusterStatus) print(w io.Writer) error {
 	return err
 }
 
-// catchUpEstimate returns the leader's estimate of the time until a node is in sync, as a suffix for
-// the node's lag. It returns "" if there is no estimate.
-func (s clusterStatus) catchUpEstimate(node string) string {
+// describeReplication returns the state and the lag of a node, with the estimated time until it is in
+// sync. Only the leader measures the lag, so the lag is "-" without the leader's status.
+func (s clusterStatus) describeReplication(st *adminapi.Status) (state, lag string) {
+	state, lag = st.State, "-"
 	for _, n := range s.Nodes {
 		if n.Node != s.Leader || n.Status == nil {
 			continue
 		}
-		for _, f := range n.Status.Followers {
-			if f.Node == node && f.CatchUp != nil && f.CatchUp.ETASecs > 0 {
-				return fmt.Sprintf(" (~%s left)", time.Duration(f.CatchUp.ETASecs+1)*time.Second)
+		f := n.Status.FollowerByID(st.Node)
+		if f == nil || f.LagBytes == nil {
+			continue
+		}
+		lag = fmt.Sprintf("%d B", *f.LagBytes)
+		if c := f.CatchUp; c != nil {
+			state = f.State
+			if c.ETASecs > 0 {
+				lag += fmt.Sprintf(" (~%s left)", time.Duration(c.ETASecs+1)*time.Second)
 			}
 		}
 	}
-	return ""
+	return state, lag
 }
 
 // membershipNote describes a pending membership change. It returns "" if there is none.

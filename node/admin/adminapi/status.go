@@ -10,7 +10,7 @@ import (
 
 // Values of Status.Role.
 const (
-	RoleStarting = "starting" // the node is recovering its store and has not joined ZooKeeper
+	RoleStarting = "starting" // the node is recovering its store or joining the election group
 	RoleElecting = "electing" // the node has no leader to follow
 	RoleFollower = "follower"
 	RoleLearner  = "learner" // the node replicates, but does not count toward a quorum
@@ -225,20 +225,33 @@ type Quorum struct {
 	Missing  []string `json:"missing,omitempty"` // members that are not in sync
 }
 
-// Follower is the leader's view of one follower.
+// Follower is the leader's view of one follower. A position is omitted until the follower has reported it.
 type Follower struct {
-	Node       string   `json:"node"`
-	State      string   `json:"state"`
-	Voter      bool     `json:"voter"` // false for a learner
-	Connected  bool     `json:"connected"`
-	Remote     string   `json:"remote,omitempty"`
-	Received   uint64   `json:"received"` // position acknowledged as written
-	Flushed    uint64   `json:"flushed"`  // position acknowledged as synced to disk
-	Next       uint64   `json:"next"`     // next position to send
-	LagBytes   uint64   `json:"lag_bytes"`
-	LagSeconds float64  `json:"lag_seconds"`        // time since the follower last had the leader's whole log
+	Node      string `json:"node"`
+	State     string `json:"state"`
+	Voter     bool   `json:"voter"` // false for a learner
+	Connected bool   `json:"connected"`
+	Remote    string `json:"remote,omitempty"`
+	Received  uint64 `json:"received,omitzero"` // position acknowledged as written
+	Flushed   uint64 `json:"flushed,omitzero"`  // position acknowledged as synced to disk
+	Next      uint64 `json:"next,omitzero"`     // next position to send
+	// LagBytes is the distance from the follower's last known position to the end of the leader's log.
+	// LagSeconds is the time since the follower last had the whole log, at most the age of the leadership.
+	// Both are nil until the follower has connected to this leader.
+	LagBytes   *uint64  `json:"lag_bytes,omitempty"`
+	LagSeconds *float64 `json:"lag_seconds,omitempty"`
 	RTTMillis  float64  `json:"rtt_ms"`             // time from the last append to its flush acknowledgement
 	CatchUp    *CatchUp `json:"catch_up,omitempty"` // nil unless the follower is catching up or lagging
+}
+
+// FollowerByID returns the leader's view of a follower, or nil if the status does not list it.
+func (s *Status) FollowerByID(id string) *Follower {
+	for i := range s.Followers {
+		if s.Followers[i].Node == id {
+			return &s.Followers[i]
+		}
+	}
+	return nil
 }
 
 // CatchUp is the progress of a follower that is catching up.
@@ -253,7 +266,8 @@ type CatchUp struct {
 	Throttling bool    `json:"throttling"`      // the leader limits producers that would outrun this follower
 }
 
-// Link describes a follower's replication link.
+// Link describes a follower's replication link. It has no lag, because the follower does not know how
+// much data is still on its way; see [Follower].
 type Link struct {
 	Leader      string    `json:"leader"`
 	Address     string    `json:"address"`
@@ -261,9 +275,7 @@ type Link struct {
 	Admin       string    `json:"admin,omitempty"` // leader's published admin address; kept after its ZooKeeper session expires
 	Connected   bool      `json:"connected"`
 	Since       time.Time `json:"since"`
-	LastHeardMS int64     `json:"last_heard_ms"` // milliseconds since the last message from the leader
-	LagBytes    uint64    `json:"lag_bytes"`
-	LagSeconds  float64   `json:"lag_seconds"`
+	LastHeardMS int64     `json:"last_heard_ms"`   // milliseconds since the last message from the leader
 	Error       string    `json:"error,omitempty"` // why the last connection attempt failed
 }
 

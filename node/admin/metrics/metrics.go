@@ -49,8 +49,8 @@ var (
 	epoch               = newDesc("epoch", "Epoch that this node leads or follows.")
 	sealed              = newDesc("sealed_epoch", "Highest epoch that this node has sealed. The node rejects leaders of older epochs.")
 	position            = newDesc("position_bytes", "Positions in the write-ahead log, by kind: start, checkpoint, applied, commit, flush or append.", "kind")
-	lagBytes            = newDesc("follower_lag_bytes", "Replication lag of the follower in bytes. Reported by the leader only.", "follower")
-	lagSeconds          = newDesc("follower_lag_seconds", "Seconds since the follower last had the leader's entire log. Reported by the leader only.", "follower")
+	lagBytes            = newDesc("follower_lag_bytes", "Replication lag of the follower in bytes. Reported by the leader only, after the follower has connected to it.", "follower")
+	lagSeconds          = newDesc("follower_lag_seconds", "Seconds since the follower last had the leader's entire log, at most the age of the leadership. Reported together with baton_follower_lag_bytes.", "follower")
 	inSync              = newDesc("follower_in_sync", "Whether the follower is in sync (1) or not (0). Reported by the leader only.", "follower")
 	zkConnected         = newDesc("zookeeper_connected", "Whether this node is connected to ZooKeeper (1) or not (0).")
 	zkExpiries          = newDesc("zookeeper_session_expiries_total", "Total number of expired ZooKeeper sessions.")
@@ -63,7 +63,7 @@ var (
 	evaluations         = newDesc("selector_evaluations_total", "Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
 	counter             = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, acked, receipts, dropped, or unrouted (dropped by a forward-only route).", "event")
 	commits             = newDesc("store_events_total", "Total number of write-ahead log operations, by event: batch, flush or commit.", "event")
-	commitTime          = newDesc("commit_seconds", "Recent commit latency in seconds, from proposal to commit, by quantile.", "quantile")
+	commitTime          = newDesc("commit_seconds", "Recent commit latency in seconds, from proposal to commit, by quantile. Reported by the leader only, after its first commit.", "quantile")
 	storeBytes          = newDesc("store_bytes", "Size of the data directory in bytes.")
 	logDropped          = newDesc("log_lines_dropped_total", "Total number of log lines dropped because the log output was too slow.")
 	certificate         = newDesc("certificate_expiry_seconds", "Expiry time of the certificate that expires first in this node's chain, in Unix seconds. The position is leaf, intermediate or root.", "file", "position", "subject")
@@ -104,8 +104,10 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		gauge(position, float64(p), kind)
 	}
 	for _, f := range s.Followers {
-		gauge(lagBytes, float64(f.LagBytes), f.Node)
-		gauge(lagSeconds, f.LagSeconds, f.Node)
+		if f.LagBytes != nil && f.LagSeconds != nil {
+			gauge(lagBytes, float64(*f.LagBytes), f.Node)
+			gauge(lagSeconds, *f.LagSeconds, f.Node)
+		}
 		gauge(inSync, boolToFloat(f.State == adminapi.StateInSync), f.Node)
 	}
 	gauge(zkConnected, boolToFloat(s.ZooKeeper.Connected))
@@ -127,8 +129,10 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	for event, v := range map[string]uint64{"batch": s.Counters.Batches, "flush": s.Counters.Flushes, "commit": s.Counters.Commits} {
 		count(commits, v, event)
 	}
-	gauge(commitTime, s.Counters.CommitP50/1000, "0.5")
-	gauge(commitTime, s.Counters.CommitP99/1000, "0.99")
+	if s.Counters.CommitP99 > 0 {
+		gauge(commitTime, s.Counters.CommitP50/1000, "0.5")
+		gauge(commitTime, s.Counters.CommitP99/1000, "0.99")
+	}
 	gauge(storeBytes, float64(s.Process.StoreBytes))
 	if s.Security.TLS {
 		gauge(certificate, float64(s.Security.Expires.Unix()), s.Security.File, s.Security.Position, s.Security.Subject)

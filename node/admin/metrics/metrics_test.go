@@ -18,7 +18,7 @@ func (source) Status() adminapi.Status {
 		Quorum:    adminapi.Quorum{OK: true},
 		Users:     &adminapi.Users{Refused: 9, Problem: "line 1"},
 		Clients:   adminapi.Clients{Refused: 5, Dropped: 8, Memory: adminapi.ClientMemory{Bodies: 1, Transactions: 2, Outputs: 7, Topics: 3, Proposals: 4, Waiting: 6}},
-		Followers: []adminapi.Follower{{Node: "n2", State: adminapi.StateInSync, LagBytes: 12}}}
+		Followers: []adminapi.Follower{{Node: "n2", State: adminapi.StateInSync, LagBytes: new(uint64(12)), LagSeconds: new(0.5)}, {Node: "n3"}}}
 }
 
 func (source) Topics() ([]adminapi.Topic, error) { return nil, nil }
@@ -43,5 +43,8 @@ func TestScrape(t *testing.T) {
 		"go_goroutines",
 	} {
 		require.Contains(t, rec.Body.String(), line)
+	}
+	for _, unknown := range []string{`baton_follower_lag_bytes{follower="n3"}`, `baton_follower_lag_seconds{follower="n3"}`, "baton_commit_seconds"} {
+		require.NotContains(t, rec.Body.String(), unknown)
 	}
 }

@@ -108,21 +108,21 @@ func TestIncidents(t *testing.T) {
 		"follower down": {once(func(c *cluster) { c.n2 = nil; c.loseSync(0, adminapi.Follower{}) }),
 			"WARN redundancy-lost n2 | down for 40s; one more failure loses quorum | baton member list"},
 		"follower lagging": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateLagging, LagBytes: 3 << 20})
+			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateLagging, LagBytes: new(uint64(3 << 20))})
 		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind; one more failure loses quorum | baton node logs --tail 50 n2"},
 		"follower catching up": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: 3 << 20, CatchUp: &adminapi.CatchUp{ETASecs: 11.5}})
+			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: new(uint64(3 << 20)), CatchUp: &adminapi.CatchUp{ETASecs: 11.5}})
 		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind, catching up, about 12s left; one more failure loses quorum | baton status --watch"},
 		"follower on a slow link": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: 3 << 20, Flushed: 9, Received: 10, Next: 90,
+			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: new(uint64(3 << 20)), Flushed: 9, Received: 10, Next: 90,
 				CatchUp: &adminapi.CatchUp{Stalled: true, Rate: 1 << 20, Growth: 2 << 20}})
 		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind and cannot catch up: it copies 1.0 MiB/s while the log grows by 2.0 MiB/s (slow link or disk); one more failure loses quorum | baton node logs --tail 50 n2"},
 		"follower with a slow disk": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: 3 << 20, Flushed: 9, Received: 80, Next: 90,
+			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: new(uint64(3 << 20)), Flushed: 9, Received: 80, Next: 90,
 				CatchUp: &adminapi.CatchUp{Stalled: true, Rate: 1 << 20, Growth: 2 << 20}})
 		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind and cannot catch up: it copies 1.0 MiB/s while the log grows by 2.0 MiB/s (slow disk); one more failure loses quorum | baton node logs --tail 50 n2"},
 		"follower that accepts no data": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: 3 << 20, CatchUp: &adminapi.CatchUp{Stalled: true}})
+			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: new(uint64(3 << 20)), CatchUp: &adminapi.CatchUp{Stalled: true}})
 		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind and cannot catch up: it accepts no data; one more failure loses quorum | baton node logs --tail 50 n2"},
 		"leader without quorum": {once(func(c *cluster) {
 			c.n2, c.n3 = nil, nil

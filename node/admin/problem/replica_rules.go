@@ -90,6 +90,9 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 	case n != nil && n.Status.Halt != nil: // checkNode reports the halt
 	case link.Connected:
 		f.addLag(p, age, link)
+	case n.Status.Role == adminapi.RoleStarting:
+		p.Action = "Wait until " + id + " is in sync. If it does not join, find the reason in its logs."
+		f.add(p, age, "starting", f.describeMargin())
 	case n.Status.Link != nil && !n.Status.Link.Connected || n.Status.Role == adminapi.RoleElecting && n.Status.ZooKeeper.Connected:
 		p.Action = "Check that " + id + " can reach the leader at " + l.Addresses.Repl + "."
 		detail := f.describeMargin()
@@ -151,7 +154,10 @@ func publishedTrouble(n *adminapi.NodeReport) string {
 func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	p.recent = age < lagGrace
 	p.Kind, p.Action = FollowerLagging, "Check the disk of "+p.Name+" and its network link to the leader."
-	state, detail := "lagging", ": "+formatBytes(link.LagBytes)+" behind"
+	state, detail := "lagging", ": its position is unknown"
+	if link.LagBytes != nil {
+		detail = ": " + formatBytes(*link.LagBytes) + " behind"
+	}
 	switch c := link.CatchUp; {
 	case c == nil:
 	case c.Stalled:

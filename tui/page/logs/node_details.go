@@ -49,7 +49,7 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 		{"zookeeper", session},
 	}
 	if l := st.Link; l != nil && !n.State.Leads() {
-		link := fmt.Sprintf("to %s at %s, %s behind", l.Leader, l.Address, component.Bytes(float64(l.LagBytes)))
+		link := fmt.Sprintf("to %s at %s, lag %s", l.Leader, l.Address, component.Bytes(n.LagBytes))
 		if !l.Connected {
 			link = "to " + l.Leader + " is down: " + l.Error
 		}
