@@ -33,6 +33,7 @@ type Load struct {
 	wake      chan struct{} // wakes a paused producer after SetRate
 	clientsMu sync.Mutex    // clientsMu serializes Drain and the addition of clients
 	name      string        // random ID of this load generator, sent with every message
+	pauser    *pauser       // nil unless Config.PauseLastQueue is set
 
 	consumerDelay atomic.Int64  // processing time per message in nanoseconds
 	nacks         atomic.Uint64 // number of NACKs sent for poison messages
@@ -65,6 +66,9 @@ func Start(cfg Config) (*Load, error) {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.sendCtx, l.stopSending = context.WithCancel(l.ctx)
 	l.rate.Store(math.Float64bits(cfg.Rate))
+	if queues := len(l.cfg.Queues); cfg.PauseLastQueue {
+		l.pauser = &pauser{began: time.Now(), share: float64(l.cfg.Producers/queues) / float64(l.cfg.Producers), bodySize: l.cfg.BodySize}
+	}
 	perQueue := make([]int, len(l.cfg.Queues))
 	for i := range l.cfg.Consumers {
 		q := i % len(l.cfg.Queues)
@@ -135,7 +139,10 @@ func (l *Load) startConsumer(number int, queue string) error {
 // the subscription on each reconnect.
 func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 	for l.ctx.Err() == nil {
-		_, err := c.Subscribe(l.ctx, dest, client.AckIndividual, l.cfg.Prefetch, func(m *client.Message) { l.handleMessage(number, m) })
+		_, err := c.Subscribe(l.ctx, dest, client.AckIndividual, l.cfg.Prefetch, func(m *client.Message) {
+			l.waitForPause(l.sendCtx, dest)
+			l.handleMessage(number, m)
+		})
 		if err == nil || l.ctx.Err() != nil {
 			return
 		}

@@ -320,7 +320,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	adapter := local.NewCluster(c, demoCLISettings(c))
 	launched := make(chan error, 1)
 	go func() {
-		err := startCluster(ctx, c, f.load)
+		err := startCluster(ctx, c, f.consoleLoad())
 		if ctx.Err() != nil { // the console ended first
 			err = nil
 		}
@@ -335,6 +335,9 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	if err == nil {
 		notices := tui.NewNotices()
 		warn := consoleWarning(src, notices)
+		if w := f.consoleLoad(); w.PauseLastQueue && w.Rate > 0 && len(w.Queues) > 0 {
+			src.AddEvent("", "the demo pauses the consumers of "+w.Queues[len(w.Queues)-1]+" for up to 8 s in every 30 s")
+		}
 		if f.lesson == "" {
 			src.AddEvent("", browserExampleHint(c))
 			notices.Post(tui.Notice{Text: browserExampleHint(c)})
@@ -356,6 +359,14 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	f.shutDown(cmd.ErrOrStderr(), c)
 	finishRecording(rec, true, cmd.ErrOrStderr())
 	return err
+}
+
+// consoleLoad returns the workload with which the console starts. Its consumers pause periodically,
+// unless a lesson depends on the workload or the backlog could fill a small store.
+func (f *demoFlags) consoleLoad() load.Config {
+	workload := f.load
+	workload.PauseLastQueue = f.lesson == "" && (f.storeLimit == 0 || f.storeLimit >= defaultStoreLimit)
+	return workload
 }
 
 // startCluster starts the processes and the workload of an opened cluster, and waits until the start

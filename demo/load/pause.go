@@ -1,0 +1,54 @@
+package load
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"baton/node/sleep"
+)
+
+// Schedule of the periodic pause; see Config.PauseLastQueue.
+const (
+	firstPause = 10 * time.Second // time from the start of the load to the first pause
+	pauseEvery = 30 * time.Second
+	pauseTime  = 8 * time.Second
+	// maxPauseBytes shortens the pause under a heavy load. It is the limit of the bodies that accumulate.
+	maxPauseBytes = 1 << 20
+	// drainFactor is the rate of the consumers after a pause, as a multiple of the send rate.
+	drainFactor = 3
+)
+
+// pauser pauses the consumers of one queue periodically, and paces them while they drain the backlog.
+type pauser struct {
+	began    time.Time
+	share    float64 // the queue's fraction of the total send rate
+	bodySize int
+	handled  atomic.Int64 // messages that have waited since the current pause began
+}
+
+// delay returns how long a consumer must hold a message that arrives at the given time. The rate is
+// the total number of messages sent per second.
+func (p *pauser) delay(now time.Time, rate float64) time.Duration {
+	since := now.Sub(p.began) - firstPause
+	if rate *= p.share; since < 0 || rate <= 0 {
+		return 0
+	}
+	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+	pause := seconds(min(pauseTime.Seconds(), maxPauseBytes/(rate*float64(p.bodySize))))
+	drained := pause + pause/(drainFactor-1)
+	if since %= pauseEvery; since >= drained {
+		p.handled.Store(0)
+		return 0
+	}
+	due := pause + seconds(float64(p.handled.Add(1)-1)/(drainFactor*rate))
+	return max(0, min(due, drained)-since)
+}
+
+// waitForPause blocks a consumer of the given queue during the periodic pause. Drain and Close end the
+// wait.
+func (l *Load) waitForPause(ctx context.Context, dest string) {
+	if l.pauser != nil && dest == "/queue/"+l.cfg.Queues[len(l.cfg.Queues)-1] {
+		sleep.For(ctx, l.pauser.delay(time.Now(), l.Rate()))
+	}
+}
