@@ -23,7 +23,7 @@ func actions() map[string]action {
 		"kill":             onProcess((*supervisor.Process).Kill),
 		"stop":             onProcess((*supervisor.Process).Stop),
 		"start":            startProcess,
-		"restart":          onProcess((*supervisor.Process).Restart),
+		"restart":          restartProcess,
 		"pause":            onProcess((*supervisor.Process).Pause),
 		"resume":           resumeProcess,
 		"transfer":         transferLeadership,
@@ -34,6 +34,7 @@ func actions() map[string]action {
 		"cut-clients":      onLinks(clientProxies, silent),
 		"delay":            onLinks(peerProxies, slow),
 		"throttle":         onLinks(peerProxies, narrow),
+		fault.CatchUpLimit: toggleCatchUpLimit,
 		"delay-zookeeper":  onLinks(zooKeeperProxies, slow),
 		"delay-clients":    onLinks(clientProxies, slow),
 		"throttle-clients": onLinks(clientProxies, narrow),
@@ -81,6 +82,10 @@ type action func(ctx context.Context, c *Cluster, v fault.Verb, target string) e
 // Do applies the named action to a node or ZooKeeper server. Cluster-wide actions ignore the
 // target.
 func (c *Cluster) Do(ctx context.Context, verb, target string) error {
+	return c.do(ctx, verb, target, false)
+}
+
+func (c *Cluster) do(ctx context.Context, verb, target string, watched bool) error {
 	v, ok := fault.FindVerb(verb)
 	if !ok {
 		return fmt.Errorf("%w: unknown action %q", fault.ErrInvalid, verb)
@@ -88,6 +93,7 @@ func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	if v.Scope == fault.ScopeCluster {
 		target = ""
 	}
+	v.Watched = watched
 	return actions()[v.Name](ctx, c, v, target)
 }
 

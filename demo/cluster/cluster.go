@@ -33,8 +33,11 @@ type member struct {
 	zk                           []*tcpproxy.Proxy // one proxy per ZooKeeper server
 	clients                      *tcpproxy.Proxy   // proxy for STOMP clients; nil unless Config.ClientProxies is set
 	changed                      chan struct{}     // signals a restart or state change of the process
+	limitMu                      sync.Mutex        // held while the node's catch-up is limited
 
 	mu           sync.Mutex // mu guards the fields below
+	limited      bool       // the node's catch-up is limited
+	limitEnd     time.Time  // planned end of the limit; zero until the catch-up begins
 	last         NodeStatus
 	diskFaults   diskfault.Faults   // current contents of the disk fault file
 	diskFreed    atomic.Bool        // a full-disk fault has been healed
@@ -79,10 +82,11 @@ type Cluster struct {
 		damage     []corruption.Damage // injected storage faults that TakeDamage has not returned yet
 	}
 
-	mu       sync.Mutex // mu guards the fields below
-	cut      map[string]bool
-	exits    []string // unexpected process exits that TakeUnexpectedExits has not returned yet
-	replaced string   // lost node that is still a member; see ProvisionReplacement
+	mu        sync.Mutex // mu guards the fields below
+	cut       map[string]bool
+	unlimited bool     // the catch-up limit is turned off
+	exits     []string // unexpected process exits that TakeUnexpectedExits has not returned yet
+	replaced  string   // lost node that is still a member; see ProvisionReplacement
 }
 
 // Launch starts a cluster and waits until it has a leader and all followers are in sync. After an

@@ -158,5 +158,5 @@ func wipeDisk(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 	if err := os.RemoveAll(c.NodeDir(m.name)); err != nil {
 		return err
 	}
-	return m.proc.Start()
+	return c.startLimited(v, m)
 }

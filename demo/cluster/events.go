@@ -12,6 +12,7 @@ import (
 const (
 	KindProcess = "demo.process" // a child process changed state
 	KindFault   = "demo.fault"   // a fault was injected or undone
+	KindLimit   = "demo.limit"   // the catch-up limit of a node began, or ended early
 )
 
 // FieldVerb is the field of a KindFault event that holds the name of the action, such as kill.
@@ -32,7 +33,7 @@ func (l *eventLog) add(e adminapi.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seq++
-	if e.Kind == KindFault || e.Kind == KindProcess {
+	if e.Kind == KindFault || e.Kind == KindProcess || e.Kind == KindLimit {
 		e.Seq = l.seq
 	}
 	if len(l.entries) >= 2*entriesMax { // trim in large batches, because trimming copies the slice

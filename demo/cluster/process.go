@@ -106,7 +106,7 @@ func (c *Cluster) Start(name string) error { return c.Do(c.ctx, "start", name) }
 func (c *Cluster) StartAll() error { return c.Do(c.ctx, "start-all", "") }
 
 func startProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
-	err := onProcess((*supervisor.Process).Start)(ctx, c, v, name)
+	err := onProcess(func(*supervisor.Process) error { return c.startNamed(ctx, v, name) })(ctx, c, v, name)
 	if err == nil && strings.HasPrefix(name, ZooKeeperName) {
 		ctx, cancel := context.WithTimeout(c.ctx, c.cfg.StartTimeout)
 		defer cancel()
@@ -132,7 +132,7 @@ func startAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 		if m.proc.Status().State.Alive() {
 			return nil
 		}
-		return m.proc.Start()
+		return c.startLimited(v, m)
 	})
 }
 

@@ -31,6 +31,7 @@ type Verb struct {
 	LosesUnsynced  bool // the target loses its unsynced writes
 	LosesSynced    bool // the target may lose synced data
 	Hidden         bool // the action is not recorded, so that a learner can diagnose it
+	Watched        bool // a person watches the action, so a node that it starts catches up slowly
 
 	Remote Remote // admin API implementation, for clusters that the demo did not start
 }
@@ -122,6 +123,9 @@ const (
 	ConsumerDelay  = 50 * time.Millisecond
 )
 
+// CatchUpLimit is the name of the action that turns the catch-up limit off or on.
+const CatchUpLimit = "catch-up-limit"
+
 // Verbs returns all actions.
 func Verbs() []Verb {
 	return append([]Verb{
@@ -154,6 +158,7 @@ func Verbs() []Verb {
 			Note: "A send waits only for the fastest quorum. One slow follower has no effect, but a slow leader delays every send."},
 		{Name: "throttle", Key: "b", Group: GroupNetwork, Help: "limit replication traffic to 64 KiB/s", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "A throttled follower falls out of sync. A throttled leader slows down every producer."},
+		{Name: CatchUpLimit, Key: "C", Group: GroupNetwork, Help: "turn the slow catch-up of nodes off or on", Scope: ScopeCluster, Needs: NeedsNothing},
 		{Name: "delay-zookeeper", Key: "Z", Group: GroupNetwork, Help: "delay ZooKeeper traffic by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Note: "Messages do not pass through ZooKeeper, so producers are not affected. Elections that involve this node take longer."},
 		{Name: "delay-clients", Key: "O", Group: GroupNetwork, Help: "delay client traffic by 200 ms", Scope: ScopeNode, Confirm: true, Undo: "heal",

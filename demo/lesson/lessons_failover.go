@@ -105,7 +105,7 @@ func catchUpLesson() Lesson {
 				},
 				{
 					Title: "Restart the follower",
-					Story: "The follower restarts and reports where its log ends. The leader sends it the missing records while producers keep sending.",
+					Story: "The follower restarts and reports where its log ends. The leader sends it the missing records while producers keep sending. The console's demo limits that link for about 6 s, so that you can watch.",
 					Verb:  "start", Target: chosenFollower,
 					Checks: []Check{
 						isFollower("the node is a follower again", "follower"),

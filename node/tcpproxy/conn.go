@@ -102,18 +102,18 @@ func resetConn(c net.Conn) {
 func (pc *proxyConn) forward(from, to net.Conn, way direction) {
 	ch := make(chan chunk, chunksMax)
 	var reader sync.WaitGroup
-	reader.Go(func() { pc.runRead(from, ch) })
+	reader.Go(func() { pc.runRead(from, ch, way) })
 	if err := pc.runWrite(to, ch, way); err != nil {
 		pc.reset() // resetting the connection also unblocks the reader goroutine
 	}
 	reader.Wait()
 }
 
-func (pc *proxyConn) runRead(from net.Conn, ch chan<- chunk) {
+func (pc *proxyConn) runRead(from net.Conn, ch chan<- chunk, way direction) {
 	for {
 		buf := make([]byte, chunkMax)
 		n, err := from.Read(buf)
-		delay, _ := pc.p.delayAndRate()
+		delay, _ := pc.p.delayAndRate(way)
 		due := time.Now().Add(delay)
 		if n > 0 && !sendChunk(pc.ctx, ch, chunk{data: buf[:n], due: due}) {
 			return
@@ -156,7 +156,7 @@ func (pc *proxyConn) runWrite(to net.Conn, ch <-chan chunk, way direction) error
 			}
 			return c.err
 		}
-		if err := pc.writeChunk(to, c.data); err != nil {
+		if err := pc.writeChunk(to, c.data, way); err != nil {
 			return err
 		}
 	}
@@ -164,10 +164,10 @@ func (pc *proxyConn) runWrite(to net.Conn, ch <-chan chunk, way direction) error
 
 // writeChunk writes data to the connection. If the link is throttled, it splits the data into
 // pieces that each take 50 ms at the bandwidth limit.
-func (pc *proxyConn) writeChunk(to net.Conn, data []byte) error {
+func (pc *proxyConn) writeChunk(to net.Conn, data []byte, way direction) error {
 	for len(data) > 0 {
 		n := len(data)
-		if _, rate := pc.p.delayAndRate(); rate > 0 {
+		if _, rate := pc.p.delayAndRate(way); rate > 0 {
 			n = min(n, max(1, int(rate/20)))
 			if !sleep.For(pc.ctx, time.Duration(float64(n)/rate*float64(time.Second))) {
 				return pc.ctx.Err()

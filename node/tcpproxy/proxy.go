@@ -76,6 +76,7 @@ type Proxy struct {
 	partitionChanged chan struct{} // closed and replaced whenever the partition state changes
 	delay            time.Duration
 	rate             float64 // bandwidth limit per connection and direction, in bytes per second; 0 means none
+	replyRate        float64 // limit for the data from the target, which applies while rate is 0
 	forwarded        uint64
 }
 
@@ -85,6 +86,7 @@ type State struct {
 	Partitioned bool
 	Delay       time.Duration
 	Rate        float64
+	ReplyRate   float64 // limit set by LimitReplies
 	Connections int
 	Bytes       uint64 // total bytes forwarded in both directions
 }
@@ -116,7 +118,7 @@ func (p *Proxy) State() State {
 	defer p.mu.Unlock()
 	return State{
 		Name: p.cfg.Name, Partitioned: p.partitioned,
-		Delay: p.delay, Rate: p.rate, Connections: len(p.conns), Bytes: p.forwarded,
+		Delay: p.delay, Rate: p.rate, ReplyRate: p.replyRate, Connections: len(p.conns), Bytes: p.forwarded,
 	}
 }
 
@@ -169,6 +171,14 @@ func (p *Proxy) Throttle(bytesPerSecond float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rate = max(0, bytesPerSecond)
+}
+
+// LimitReplies limits the bandwidth from the target on each connection; 0 removes the limit. It is
+// independent of [Proxy.Throttle], which takes precedence.
+func (p *Proxy) LimitReplies(bytesPerSecond float64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.replyRate = max(0, bytesPerSecond)
 }
 
 // Close resets all connections and waits for their goroutines to exit.
@@ -235,8 +245,11 @@ func (p *Proxy) waitUnblocked(ctx context.Context, ways ...direction) bool {
 	}
 }
 
-func (p *Proxy) delayAndRate() (time.Duration, float64) {
+func (p *Proxy) delayAndRate(way direction) (time.Duration, float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if way == toDialler {
+		return p.delay, cmp.Or(p.rate, p.replyRate)
+	}
 	return p.delay, p.rate
 }

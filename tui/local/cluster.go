@@ -53,9 +53,13 @@ func (l *Cluster) Supports(action string) (bool, string) {
 	return true, ""
 }
 
-// Do implements data.Local.
+// Do implements data.Local. It limits the catch-up of a restarted node, unless a [Controller] has
+// received the action from a script.
 func (l *Cluster) Do(ctx context.Context, action, node string) error {
-	return l.c.Do(ctx, action, node)
+	if ctx.Value(scriptedKey{}) != nil {
+		return l.c.Do(ctx, action, node)
+	}
+	return l.c.DoWatched(ctx, action, node)
 }
 
 // Ledger implements data.Local.
@@ -119,7 +123,11 @@ func (l *Cluster) Links() []data.Link {
 		case strings.HasPrefix(to, cluster.ZooKeeperName):
 			kind = data.LinkZooKeeper
 		}
-		out = append(out, data.Link{Kind: kind, From: from, To: to, Cut: p.Partitioned, Delay: p.Delay, Rate: p.Rate, Connections: p.Connections, Bytes: p.Bytes})
+		link := data.Link{Kind: kind, From: from, To: to, Cut: p.Partitioned, Delay: p.Delay, Rate: p.Rate, Connections: p.Connections, Bytes: p.Bytes}
+		if p.ReplyRate > 0 && p.Connections > 0 && !link.Faulty() {
+			link.Rate, link.CatchUp, link.CatchUpEnd = p.ReplyRate, true, l.c.CatchUpEnd(from)
+		}
+		out = append(out, link)
 	}
 	return out
 }

@@ -14,6 +14,9 @@ import (
 // doTimeout is the timeout for one action.
 const doTimeout = 20 * time.Second
 
+// scriptedKey is the context key that marks an action from the control socket.
+type scriptedKey struct{}
+
 // Source is the subset of [data.Source] that a [Controller] uses.
 type Source interface {
 	Snapshot() *data.Snapshot
@@ -42,7 +45,7 @@ func (c Controller) Do(ctx context.Context, req control.Request) (control.Respon
 	if req.DryRun {
 		return a, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, doTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, scriptedKey{}, true), doTimeout)
 	defer cancel()
 	begun := time.Now()
 	if err := c.Source.Do(ctx, v.Name, target); err != nil {

@@ -86,7 +86,7 @@ func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 // cluster.
 func (c *Course) Begin(l lesson.Lesson) {
 	ctx, cancel := context.WithCancel(c.ctx)
-	n := &lessonRun{Session: lesson.NewSession(l, &liveCluster{cluster: c.cfg.Running}, false), stop: cancel}
+	n := &lessonRun{Session: lesson.NewSession(l, &liveCluster{cluster: c.cfg.Running, watched: true}, false), stop: cancel}
 	n.polls = make([]poll, len(n.View().Steps))
 	c.mu.Lock()
 	if c.mu.now != nil {

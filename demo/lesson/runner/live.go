@@ -22,6 +22,7 @@ import (
 // liveCluster implements [lesson.Environment] for a launched cluster and its load.
 type liveCluster struct {
 	cluster *cluster.Cluster
+	watched bool // a person watches the lesson in the console
 
 	mu       sync.Mutex // mu guards the fields below
 	events   []adminapi.Event
@@ -178,6 +179,13 @@ func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
 			return cluster.ErrNoLoad
 		}
 		return l.SendAfter(ctx, func() error { return w.cluster.Do(ctx, "cut", target) })
+	}
+	if w.watched && (verb == "start" || verb == "wipe") {
+		target, err := w.cluster.ResolveNode(ctx, target)
+		if err != nil {
+			return err
+		}
+		return w.cluster.DoWatched(ctx, verb, target)
 	}
 	_, err := w.cluster.Inject(ctx, fault.Fault{Name: verb, Node: target})
 	return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"baton/demo/fault"
 	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -74,7 +75,7 @@ func (v view) nodeRow(n *data.Node) []string {
 	}
 	pos := n.Status.Positions
 	received, flushed := pos.Append, pos.Flush
-	if n.Follower != nil && n.Follower.Connected { // prefer the position that the leader reports, because commits depend on it
+	if n.Follower != nil && n.Follower.Connected && n.Follower.Flushed > 0 { // prefer the position that the leader reports, because commits depend on it
 		received, flushed = n.Follower.Received, n.Follower.Flushed
 	}
 	mark := ""
@@ -129,6 +130,10 @@ func (v view) renderLagCharts(w, h int) []string {
 		return component.Box{Title: title}.Render(v.t, []string{v.t.Paint(style.Dim, "no followers")}, w, h)
 	}
 	foot := v.t.Paint(style.Dim, "v scale")
+	if i := slices.IndexFunc(v.s.Links, func(l data.Link) bool { return l.CatchUp }); i >= 0 {
+		l := v.s.Links[i]
+		foot = v.t.Paint(style.Warn, fmt.Sprintf("the demo limits %s to %s/s; :%s turns this off", l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
+	}
 	var lines []string
 	for i, rows := range component.Split(h-2, len(followers)) {
 		lines = append(lines, v.renderLagChart(followers[i], w-2, rows, shared)...)
@@ -196,13 +201,15 @@ func (v view) catchUpLine(n *data.Node, w int) string {
 }
 
 func (v view) linkText(n *data.Node) string {
-	if f := n.Follower; f != nil && f.Connected {
+	if f := n.Follower; f != nil && n.State == data.StateInSync {
 		return fmt.Sprintf("in sync with %s; acknowledges a write in %.1f ms", v.s.Leader, f.RTTMillis)
 	}
 	if l := n.Status.Link; l != nil && l.Error != "" && n.Fresh == data.Fresh {
 		return "link to " + l.Leader + ": " + l.Error
 	}
 	switch n.State {
+	case data.StateProbing, data.StateLearner:
+		return "joining " + cmp.Or(v.s.Leader, "the leader")
 	case data.StateDown, data.StatePaused:
 		return "unavailable; it will catch up when it returns"
 	}
@@ -215,7 +222,9 @@ func (v view) renderQuorum(w, h int) []string {
 	if l := v.s.LeaderNode(); l != nil {
 		lines = append(lines, fmt.Sprintf("%s: %d of %d nodes required", l.Status.Sync, q.Size, q.Replicas))
 		c := l.Status.Counters
-		lines = append(lines, fmt.Sprintf("commit p50 %.1f ms  p99 %.1f ms", c.CommitP50, c.CommitP99))
+		if c.CommitP99 > 0 {
+			lines = append(lines, fmt.Sprintf("commit p50 %.1f ms  p99 %.1f ms", c.CommitP50, c.CommitP99))
+		}
 		if c.NoQuorumMS > 0 {
 			lines = append(lines, v.t.Paint(style.Bad, "no quorum for "+textfmt.Seconds(float64(c.NoQuorumMS)/1000)))
 		}
@@ -227,6 +236,8 @@ func (v view) renderQuorum(w, h int) []string {
 				mark, role, note = v.t.Glyphs.Down, style.Bad, "not connected"
 			case !f.Voter:
 				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "catching up, no vote yet"
+			case f.Flushed == 0:
+				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "no acknowledgement yet"
 			case f.Flushed < l.Status.Positions.Commit:
 				mark, role = v.t.Glyphs.CatchUp, style.Warn
 			}

@@ -1,0 +1,253 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"baton/demo/diskfault"
+	"baton/demo/fault"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
+	"baton/node/sleep"
+	"baton/node/tcpproxy"
+	"baton/repl/quorum"
+)
+
+// A catch-up over loopback takes milliseconds. The catch-up limit reduces the bandwidth from the
+// leader to a restarted node, so that a person can watch it.
+const (
+	// catchUpTime is the planned duration of a limited catch-up.
+	catchUpTime = 6500 * time.Millisecond
+	// finalLag is the planned lag at the end of the limit, as a duration of log growth. A follower
+	// with less than 2 s of lag is in sync, which would end the catch-up early.
+	finalLag = 2500 * time.Millisecond
+	// minDowntime is how long a node stays down, so that it misses more than finalLag.
+	minDowntime = 3500 * time.Millisecond
+	// handshakeRate is the limit until the leader reports the node's lag, and minRate is the lowest
+	// limit after that. Both are in bytes per second.
+	handshakeRate = 8 << 10
+	minRate       = 1 << 10
+	// connectTimeout ends the limit of a node that does not begin to catch up.
+	connectTimeout = 15 * time.Second
+	// maxAckDelay is the lag, in seconds, above which a follower is too slow to replace the limited node.
+	maxAckDelay = 0.5
+	limitEvery  = 50 * time.Millisecond
+)
+
+// DoWatched is like [Cluster.Do], for an action that a person watches. A node that the action starts
+// stays down for at least 3.5 s, and then catches up over about 6.5 s. Neither delay applies while
+// the quorum needs the node, or after the action catch-up-limit has turned the limit off.
+func (c *Cluster) DoWatched(ctx context.Context, verb, target string) error {
+	return c.do(ctx, verb, target, true)
+}
+
+func toggleCatchUpLimit(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
+	c.mu.Lock()
+	c.unlimited = !c.unlimited
+	text := "turn the catch-up limit on"
+	if c.unlimited {
+		text = "turn the catch-up limit off"
+	}
+	c.mu.Unlock()
+	c.recordFault(v, "", text, "")
+	return nil
+}
+
+// startNamed starts the named process, which must be down. If the action is watched, it limits the
+// catch-up of a node.
+func (c *Cluster) startNamed(ctx context.Context, v fault.Verb, name string) error {
+	p, err := c.findProcess(name)
+	if err != nil {
+		return err
+	}
+	m, err := c.findMember(name)
+	if err != nil || !v.Watched || p.Status().State.Alive() {
+		return p.Start()
+	}
+	for time.Since(p.Status().Since) < minDowntime && c.reasonAgainstLimit(m) == "" && !p.Status().State.Alive() {
+		if !sleep.For(ctx, limitEvery) {
+			break
+		}
+	}
+	return c.startLimited(v, m)
+}
+
+// startLimited starts a node. If the action is watched and the quorum does not need the node, it
+// limits the node's replication links until the node has caught up.
+func (c *Cluster) startLimited(v fault.Verb, m *member) error {
+	if !v.Watched || c.reasonAgainstLimit(m) != "" {
+		return m.proc.Start()
+	}
+	m.limitMu.Lock() // waits until the limit of the previous process has ended
+	c.setLimit(m, handshakeRate, time.Time{})
+	release := func() {
+		c.setLimit(m, 0, time.Time{})
+		m.limitMu.Unlock()
+	}
+	if err := m.proc.Start(); err != nil {
+		release()
+		return err
+	}
+	pid := m.proc.Status().PID
+	go func() {
+		defer release()
+		if why := c.runLimit(m, pid); why != "" {
+			c.addLimitEvent(m, "lifted the catch-up limit of "+m.name+": "+why)
+		}
+	}()
+	return nil
+}
+
+// runLimit adjusts the limit of a node until it ends. It returns the reason if the limit ends early.
+func (c *Cluster) runLimit(m *member, pid int) (why string) {
+	end, begun := time.Now().Add(connectTimeout), false
+	for sleep.For(c.ctx, limitEvery) && time.Now().Before(end) {
+		if p := m.proc.Status(); p.PID != pid || !p.State.Alive() {
+			return ""
+		}
+		if why := c.reasonAgainstLimit(m); why != "" {
+			return why
+		}
+		leader := c.reportingLeader()
+		if leader == nil {
+			continue
+		}
+		// The leader's status may still describe the previous process, so the node must be in sync too.
+		switch f, own := leader.FollowerByID(m.name), m.currentStatus(); {
+		case f == nil, f.State == adminapi.StateInSync && (begun || own != nil && own.State == adminapi.StateInSync):
+			return ""
+		case f.CatchUp != nil:
+			if !begun {
+				end, begun = time.Now().Add(catchUpTime), true
+				c.addLimitEvent(m, fmt.Sprintf("the demo limits the link of %s for about 6 s to show its catch-up (turn off: :%s)", m.name, fault.CatchUpLimit))
+			}
+			c.setLimit(m, catchUpRate(float64(f.CatchUp.To-f.CatchUp.Done), f.CatchUp.Growth, time.Until(end)), end)
+		}
+	}
+	return ""
+}
+
+// catchUpRate returns the bandwidth that reduces a lag to finalLag in the time left. The lag is in
+// bytes. The growth of the log and the result are in bytes per second.
+func catchUpRate(lag, growth float64, left time.Duration) float64 {
+	excess := lag - growth*finalLag.Seconds()
+	return max(growth+excess/max(left, time.Second/2).Seconds(), 1.05*growth, minRate)
+}
+
+func (c *Cluster) addLimitEvent(m *member, text string) {
+	c.log.add(adminapi.Event{At: time.Now(), Node: m.name, Kind: KindLimit, Text: text})
+}
+
+// setLimit sets the bandwidth from every possible leader to a node, and the planned end of the limit.
+// A rate of 0 removes the limit.
+func (c *Cluster) setLimit(m *member, rate float64, end time.Time) {
+	m.mu.Lock()
+	m.limited, m.limitEnd = rate > 0, end
+	m.mu.Unlock()
+	for l, p := range c.links() {
+		if l.from == m.name {
+			p.LimitReplies(rate)
+		}
+	}
+}
+
+// CatchUpEnd returns the planned end of the named node's catch-up limit. It returns the zero time
+// unless the node is catching up under the limit.
+func (c *Cluster) CatchUpEnd(name string) time.Time {
+	m, err := c.findMember(name)
+	if err != nil {
+		return time.Time{}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.limitEnd
+}
+
+// reasonAgainstLimit returns why the links of a node must not be limited now, or "".
+func (c *Cluster) reasonAgainstLimit(m *member) string {
+	c.mu.Lock()
+	off := c.unlimited || c.cfg.Direct
+	c.mu.Unlock()
+	leader, others := c.reportingLeader(), 0
+	for _, other := range c.members() {
+		if other != m && c.supportsQuorum(other, leader) {
+			others++
+		}
+	}
+	switch {
+	case off:
+		return "the limit was turned off"
+	case others < quorum.Size(len(c.members())):
+		return "the quorum needs this node"
+	case c.hasLinkFault(m):
+		return "its link has an injected fault"
+	}
+	return ""
+}
+
+// supportsQuorum reports whether a node acknowledges writes without delay. The leader's status is nil
+// during an election.
+func (c *Cluster) supportsQuorum(m *member, leader *adminapi.Status) bool {
+	m.mu.Lock()
+	disk, limited := m.diskFaults, m.limited
+	m.mu.Unlock()
+	disk.PowerLoss, disk.Quiet = "", false // these fields remain set after a restart
+	if m.currentStatus() == nil || limited || disk != (diskfault.Faults{}) || c.hasLinkFault(m) {
+		return false
+	}
+	if leader == nil || leader.Node == m.name {
+		return true
+	}
+	f := leader.FollowerByID(m.name)
+	return f != nil && f.Voter && f.State == adminapi.StateInSync && (f.LagSeconds == nil || *f.LagSeconds <= maxAckDelay)
+}
+
+// hasLinkFault reports whether an injected fault affects all replication links of a node. A fault of
+// another node affects only the links to that node.
+func (c *Cluster) hasLinkFault(m *member) bool {
+	links, _ := peerProxies(c, m)
+	return !slices.ContainsFunc(links, func(p *tcpproxy.Proxy) bool {
+		s := p.State()
+		return !s.Partitioned && s.Delay == 0 && s.Rate == 0
+	})
+}
+
+// reportingLeader returns the current status of the promoted leader of the highest epoch, or nil.
+func (c *Cluster) reportingLeader() (leader *adminapi.Status) {
+	for _, m := range c.members() {
+		s := m.currentStatus()
+		if s != nil && s.Role == adminapi.RoleLeader && s.State != adminapi.StatePromoting && (leader == nil || s.Epoch > leader.Epoch) {
+			leader = s
+		}
+	}
+	return leader
+}
+
+// currentStatus returns the cached status of a node, or nil unless the node runs and responds.
+func (m *member) currentStatus() *adminapi.Status {
+	p := m.proc.Status()
+	m.mu.Lock()
+	last := m.last
+	m.mu.Unlock()
+	if p.State != supervisor.StateRunning || last.Err != nil || last.Status.PID != p.PID {
+		return nil
+	}
+	return &last.Status
+}
+
+// restartProcess stops a process cleanly and starts it again.
+func restartProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
+	if !v.Watched {
+		return onProcess((*supervisor.Process).Restart)(ctx, c, v, name)
+	}
+	if err := onProcess((*supervisor.Process).Stop)(ctx, c, v, name); err != nil {
+		return err
+	}
+	if err := c.startNamed(ctx, v, name); !errors.Is(err, supervisor.ErrRunning) { // another action may have started it
+		return err
+	}
+	return nil
+}
