@@ -155,7 +155,7 @@ func (m *healthMonitor) transferTo(ctx context.Context, to string) {
 	defer m.transferring.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, transferTimeouts*m.n.cfg.ElectionTimeout)
 	defer cancel()
-	if err := m.n.Transfer(ctx, to); err != nil {
+	if err := m.n.transfer(ctx, to, false); err != nil {
 		m.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "disk full", "error", err)
 	}
 }

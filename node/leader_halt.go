@@ -24,7 +24,7 @@ func (l *leadership) transferIfHalted() {
 			continue
 		}
 		if to, ok := l.findFollowerPastHaltedBatch(h); ok {
-			if err := l.n.Transfer(l.ctx, to); err != nil && l.ctx.Err() == nil {
+			if err := l.n.transfer(l.ctx, to, false); err != nil && l.ctx.Err() == nil {
 				l.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "leader halted", "error", err)
 			}
 		}

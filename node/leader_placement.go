@@ -61,7 +61,7 @@ func (l *leadership) transferAway(node string) bool {
 	log.Info("moving leadership away from the host of the ZooKeeper leader")
 	ctx, cancel := context.WithTimeout(l.ctx, placementTimeout)
 	defer cancel()
-	err := l.n.Transfer(ctx, node)
+	err := l.n.transfer(ctx, node, false)
 	if err != nil && l.ctx.Err() == nil {
 		log.Warn("leadership transfer failed", "reason", "leader placement", "error", err)
 	}

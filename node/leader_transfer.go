@@ -23,8 +23,12 @@ const stopTransferTimeout = 2 * time.Second
 
 // Transfer transfers leadership to the named follower, or to the best follower if the name is
 // empty. It waits for the follower to catch up, and returns when the new leader has published its
-// address. If the follower does not catch up before ctx ends, this node remains the leader.
-func (n *Node) Transfer(ctx context.Context, to string) error {
+// address. If the follower does not catch up before ctx ends, this node remains the leader. The
+// election counts as requested by an operator.
+func (n *Node) Transfer(ctx context.Context, to string) error { return n.transfer(ctx, to, true) }
+
+// transfer implements [Node.Transfer]. The last argument is false if the node itself decided to transfer.
+func (n *Node) transfer(ctx context.Context, to string, requested bool) error {
 	l, leader := n.state.currentLeadership()
 	if l == nil || !l.isServing() && n.halt.current.Load() == nil {
 		return n.notLeaderError(leader)
@@ -41,7 +45,11 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 		l.leader.Resume()
 		return fmt.Errorf("cannot transfer leadership to %s: %w", chosen, err)
 	}
-	return l.awaitSuccessor(ctx)
+	err = l.awaitSuccessor(ctx)
+	if requested { // mark it last, so that the ZooKeeper writes do not delay the election
+		n.markRequested(uint64(l.epoch))
+	}
+	return err
 }
 
 // writeTransfer starts a new election in ZooKeeper, in which the chosen follower wins a tie. It

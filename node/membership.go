@@ -46,6 +46,9 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	})
 	select {
 	case err := <-done:
+		if err == nil && slices.Contains(leave, n.cfg.ID) {
+			n.markRequested(uint64(l.epoch))
+		}
 		return wanted, err
 	case <-ctx.Done():
 		return nil, ctx.Err()

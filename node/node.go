@@ -261,6 +261,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	if err == nil {
 		n.events.Add(adminapi.KindStopping, 0, "node stopping").Info("node stopping")
+		n.announceExit()
 		n.transferBeforeStop()
 	}
 	cancel()

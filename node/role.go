@@ -96,6 +96,9 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 		if r.newestZnodeOf(m.Data.Node).Sequence < m.Sequence {
 			prefetchMember(m.Data)
 		}
+		if s.Cluster != nil && m.Data.Requested <= s.Cluster.Epoch { // a higher epoch belongs to another cluster
+			r.n.state.markRequested(m.Data.Requested)
+		}
 	}
 	r.snap, r.listed = s, r.listed || s.Self != ""
 	sleep.Wake(r.n.revocations.wake)

@@ -94,6 +94,7 @@ func (r *role) Publish(decision election.Decision) {
 		Admin: r.n.adminAddress(), Repl: r.n.replAddress(), Elected: r.electedEid,
 		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(disk.reason, r.n.revocations.ownProblem(), r.n.health.filesProblem()),
 		DiskFault: string(disk.fault), Replicas: cfg.Replicas, Format: int(record.NewestType), Restored: r.restoredEnd(),
+		Requested: r.n.state.currentView().elections.Requested,
 	}
 	if r.n.halt.current.Load() != nil { // a node that cannot apply its log must lose every tied election
 		d.Weight = math.MinInt32

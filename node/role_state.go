@@ -41,6 +41,13 @@ func (s *roleState) setInitialEpoch(epoch uint64) {
 	s.view.elections.Epoch = epoch
 }
 
+// markRequested records that an operator ends the leadership of an epoch.
+func (s *roleState) markRequested(epoch uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.view.elections.MarkRequested(epoch)
+}
+
 // setLeadership records the start of a leadership, or its end if l is nil.
 func (s *roleState) setLeadership(l *leadership) {
 	s.mu.Lock()

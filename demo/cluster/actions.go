@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"baton/demo/corruption"
@@ -119,12 +120,27 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	text = cmp.Or(text, v.Name+" "+target)
 	now := time.Now()
 	c.faultInjected.Store(true)
+	if leader, epoch := c.tracker.Leader(); c.mayCauseElection(v, cmp.Or(node, target), leader) {
+		c.faultedEpoch.Store(epoch)
+	}
 	if v.Effect != fault.EffectNone {
 		c.tracker.Fault(now, v.Name, text, node)
 	} else if v.Repairs() {
 		c.tracker.Repair(now)
 	}
 	c.log.add(adminapi.Event{At: now, Node: target, Kind: KindFault, Text: text, Fields: map[string]string{FieldVerb: v.Name}})
+}
+
+// mayCauseElection reports whether a fault affects the leader, the disks of all nodes, or a second
+// node of the quorum.
+func (c *Cluster) mayCauseElection(v fault.Verb, node, leader string) bool {
+	switch {
+	case v.Repairs():
+		return false
+	case node == "":
+		return v.Group == fault.GroupDisk
+	}
+	return node == leader || slices.ContainsFunc(c.Nodes(), func(p Process) bool { return p.Name != node && p.ExpectedDown() })
 }
 
 // onMember adapts a function that operates on one node to the action type.

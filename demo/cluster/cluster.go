@@ -69,6 +69,8 @@ type Cluster struct {
 	load        atomic.Pointer[load.Load]
 
 	faultInjected atomic.Bool // at least one fault has been injected
+	// faultedEpoch is the epoch that an injected fault may end, until reportInjectedElection has reported it.
+	faultedEpoch atomic.Uint64
 
 	hidden atomic.Bool // a hidden fault is active; see InjectHidden
 

@@ -38,7 +38,9 @@ func (c *Cluster) runStatus(ctx context.Context, m *member) {
 			every = startEvery
 			c.pollStatus(ctx, m)
 		case supervisor.StateRunning:
-			c.addMissingMembers(m, c.pollStatus(ctx, m).Status)
+			s := c.pollStatus(ctx, m).Status
+			c.addMissingMembers(m, s)
+			c.reportInjectedElection(m, s)
 		}
 		sleep.For(ctx, every)
 	}
@@ -56,6 +58,20 @@ func (c *Cluster) addMissingMembers(leader *member, s adminapi.Status) {
 	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
 	defer cancel()
 	_, _ = leader.api.ChangeMembers(ctx, missing, nil) // after an error, the next status poll tries again
+}
+
+// reportInjectedElection tells a new leader that an injected fault caused its election. The nodes
+// would otherwise count the election towards the problem repeated-elections.
+func (c *Cluster) reportInjectedElection(leader *member, s adminapi.Status) {
+	epoch := c.faultedEpoch.Load()
+	if epoch == 0 || s.Role != adminapi.RoleLeader || s.Epoch <= epoch {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
+	defer cancel()
+	if leader.api.MarkRequested(ctx, epoch) == nil { // after an error, the next status poll tries again
+		c.faultedEpoch.CompareAndSwap(epoch, 0)
+	}
 }
 
 // pollStatus requests the status of a node and caches the result.

@@ -62,6 +62,7 @@ var needs = map[string]auth.Role{
 	"DELETE /v1/clients/{id}":                  auth.Operate,
 	"DELETE /v1/schedules":                     auth.Operate,
 	"POST /v1/transfer":                        auth.Operate,
+	"POST /v1/election/requested":              auth.Admin,
 	"GET /v1/backup":                           auth.Admin,
 	"DELETE /v1/queues/{queue}":                auth.Admin,
 	"DELETE /v1/subscriptions/{client}/{name}": auth.Admin,

@@ -40,6 +40,7 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"Disconnect":      func() error { return c.Disconnect(ctx, 1, 0) },
 		"Identity":        func() error { return errorOf(c.Identity(ctx)) },
 		"Log":             func() error { return errorOf(c.Log(ctx, 0)) },
+		"MarkRequested":   func() error { return c.MarkRequested(ctx, 1) },
 		"MoveMessages":    func() error { return errorOf(c.MoveMessages(ctx, q, adminapi.Move{All: true}, nil)) },
 		"RecordTimes":     func() error { return errorOf(c.RecordTimes(ctx, 7)) },
 		"PauseQueue":      func() error { return errors.Join(c.PauseQueue(ctx, q, true), c.PauseQueue(ctx, q, false)) },
@@ -73,6 +74,8 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 type fakeElections struct{}
 
 func (fakeElections) State() adminapi.ElectionState { return adminapi.ElectionState{} }
+
+func (fakeElections) MarkRequested(uint64) error { return nil }
 
 func (fakeElections) Recover(context.Context, adminapi.RecoveryRequest, bool) (adminapi.Recovery, error) {
 	return adminapi.Recovery{}, nil

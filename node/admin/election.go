@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 
 	"baton/node/admin/adminapi"
 )
@@ -16,10 +17,23 @@ type Elections interface {
 	State() adminapi.ElectionState
 	// Recover plans a forced recovery. It starts the recovery if `apply` is true.
 	Recover(ctx context.Context, r adminapi.RecoveryRequest, apply bool) (adminapi.Recovery, error)
+	// MarkRequested records that an operator ended the leadership of an epoch. It fails for a future epoch.
+	MarkRequested(epoch uint64) error
 }
 
 func (s *Server) handleElection(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, s.cfg.Elections.State())
+}
+
+func (s *Server) handleMarkRequested(w http.ResponseWriter, r *http.Request) {
+	epoch, err := strconv.ParseUint(r.URL.Query().Get("epoch"), 10, 64)
+	if err != nil {
+		badRequest(w, "the parameter epoch must be the number of the epoch that has ended")
+	} else if err := s.cfg.Elections.MarkRequested(epoch); err != nil {
+		badRequest(w, "%v", err)
+	} else {
+		writeJSON(w, struct{}{})
+	}
 }
 
 // maxRecoveryBytes is the maximum size of a recovery request.

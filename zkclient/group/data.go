@@ -55,6 +55,7 @@ type MemberData struct {
 	Loss        Loss   `json:"loss,omitzero"`         // set while the node's log may lack data that the node acknowledged
 	Restored    LogEnd `json:"restored,omitzero"`     // log end of a restored backup; set while the node waits to join
 	Revocations string `json:"revocations,omitempty"` // digest of the revocation list that the node enforces
+	Requested   uint64 `json:"requested,omitempty"`   // newest epoch that an operator has ended or is ending; 0 if none is known
 	Serial      string `json:"serial,omitempty"`      // serial number of the node's certificate
 }
 

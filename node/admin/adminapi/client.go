@@ -73,6 +73,12 @@ func (c *Client) Transfer(ctx context.Context, to string) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/transfer", c.withForce(url.Values{"to": {to}}), nil)
 }
 
+// MarkRequested tells the cluster that an operator ended the leadership of an epoch by means that the
+// nodes cannot see, such as a signal. The resulting election then does not count as a problem.
+func (c *Client) MarkRequested(ctx context.Context, epoch uint64) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/election/requested", url.Values{"epoch": {strconv.FormatUint(epoch, 10)}}, nil)
+}
+
 // UnreachableError means that a request got no response.
 type UnreachableError struct {
 	Address string // admin address of the node

@@ -10,6 +10,7 @@ type History struct {
 	// Omitted counts, by kind, the symptoms that exceed that limit.
 	Omitted map[string]int `json:"omitted,omitempty"`
 	// Elections lists the most recent leader changes that the node has observed, oldest first.
+	// It omits those that an operator requested.
 	Elections []Election `json:"elections,omitempty"`
 }
 

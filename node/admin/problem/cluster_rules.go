@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// The leader changes too often if it changes electionsMin times within electionWindow.
+	// The leader changes too often if it changes electionsMin times within electionWindow. Changes
+	// that an operator requested do not count; see [ElectionLog].
 	electionsMin   = 3
 	electionWindow = 5 * time.Minute
 )

@@ -96,20 +96,44 @@ func (t *NodeTracker) observeSyncs(now time.Time, syncs Syncs) bool {
 // maxElections is the maximum length of History.Elections.
 const maxElections = 16
 
-// ElectionLog records the leader changes that a node observes.
+// ElectionLog records the leader changes that a node observes, except those that an operator
+// requested.
 type ElectionLog struct {
 	// Epoch is the highest known epoch. Set it to the sealed epoch at startup. The first epoch of a
 	// new node is not a leader change.
 	Epoch uint64
-	// Recent holds the last leader changes. Observe never modifies a slice that it has stored here.
+	// Requested is the highest epoch that was passed to MarkRequested.
+	Requested uint64
+	// Recent holds the last leader changes. The methods never modify a slice that they have stored here.
 	Recent []adminapi.Election
+
+	previous uint64 // value of Epoch before the last leader change
 }
 
 // Observe records that the node leads or follows an epoch.
 func (l *ElectionLog) Observe(now time.Time, epoch uint64) {
-	if epoch > l.Epoch && l.Epoch > 0 {
+	if epoch <= l.Epoch {
+		return
+	}
+	if l.Epoch > 0 {
 		kept := l.Recent[max(len(l.Recent)+1-maxElections, 0):]
 		l.Recent = append(slices.Clip(kept), adminapi.Election{Epoch: epoch, At: now})
 	}
-	l.Epoch = max(l.Epoch, epoch)
+	l.previous, l.Epoch = l.Epoch, epoch
+	l.dropRequested()
+}
+
+// MarkRequested records that an operator ends, or has ended, the leadership of an epoch. The log omits
+// the next leader change after that epoch. The call may precede or follow that change.
+func (l *ElectionLog) MarkRequested(epoch uint64) {
+	l.Requested = max(l.Requested, epoch)
+	l.dropRequested()
+}
+
+// dropRequested removes the last leader change if it ended the epoch l.Requested.
+func (l *ElectionLog) dropRequested() {
+	last := len(l.Recent) - 1
+	if last >= 0 && l.Recent[last].Epoch == l.Epoch && l.previous <= l.Requested && l.Requested < l.Epoch {
+		l.Recent = l.Recent[:last]
+	}
 }

@@ -385,3 +385,19 @@ func BenchmarkWorkloadTracker(b *testing.B) {
 		tracker.Observe(start, w)
 	}
 }
+
+func TestElectionLogOmitsRequestedElections(t *testing.T) {
+	var l problem.ElectionLog
+	l.Observe(start, 1)
+	l.MarkRequested(1) // before the election
+	l.Observe(start, 2)
+	l.Observe(start, 3)
+	l.MarkRequested(1)  // other nodes repeat an old mark
+	l.Observe(start, 5) // epoch 4 had no leader
+	published := l.Recent
+	l.MarkRequested(3) // after the election
+	l.MarkRequested(3)
+	l.Observe(start, 6)
+	require.Equal(t, []adminapi.Election{{Epoch: 3, At: start}, {Epoch: 6, At: start}}, l.Recent)
+	require.Equal(t, []adminapi.Election{{Epoch: 3, At: start}, {Epoch: 5, At: start}}, published)
+}

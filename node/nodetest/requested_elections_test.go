@@ -1,0 +1,43 @@
+package nodetest_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/nodetest"
+	"baton/node/tcpproxy"
+)
+
+// The election history feeds the problem repeated-elections. It must omit the elections that an
+// operator requested, also on a node that has restarted since.
+func TestRequestedElectionsAreNotRecorded(t *testing.T) {
+	c := nodetest.Start(t, nodetest.Config{Links: true})
+	awaitRecorded := func(ids []string, want int) {
+		t.Helper()
+		c.Until(fmt.Sprint(want, " recorded elections"), func() string {
+			for _, id := range ids {
+				if got := c.Status(id).History.Elections; len(got) != want {
+					return fmt.Sprint(id, " has recorded ", got)
+				}
+			}
+			return ""
+		})
+	}
+	require.NoError(t, c.Transfer(c.Healthy(), ""))
+	leader := c.Healthy()
+	awaitRecorded(c.IDs(), 0)
+
+	c.Stop(leader)
+	c.StartNodes(leader)
+	leader = c.Healthy()
+	awaitRecorded(c.IDs(), 0)
+
+	require.Error(t, c.Transfer(leader, "n9"), "a failed transfer does not cover the next election")
+	survivors := c.Followers(leader)
+	for _, id := range survivors {
+		c.Link(id, leader).Partition(tcpproxy.PartitionSilent)
+	}
+	awaitRecorded(survivors, 1)
+}

@@ -1,0 +1,51 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"baton/node/sleep"
+	"baton/zkclient/group"
+)
+
+// An election that an operator requested does not count towards the problem repeated-elections. The
+// node that knows of the request publishes the ending epoch in its member znode. Every other node
+// copies the highest published epoch to its own znode, so a restarted node learns it too.
+
+// markRequested tells all nodes that an operator ends the leadership of an epoch. It does not wait.
+func (n *Node) markRequested(epoch uint64) {
+	n.state.markRequested(epoch)
+	n.mail.post(func(*role) {}) // the next iteration of the role loop publishes the epoch
+}
+
+// MarkRequested implements [admin.Elections].
+func (e elections) MarkRequested(epoch uint64) error {
+	if sealed := uint64(e.n.sealedEpoch()); epoch > sealed {
+		return fmt.Errorf("epoch %d has not begun; the newest epoch of this node is %d", epoch, sealed)
+	}
+	e.n.markRequested(epoch)
+	return nil
+}
+
+// announceTimeout limits the wait in announceExit.
+const announceTimeout = 250 * time.Millisecond
+
+// announceExit tells all nodes that this leader is about to exit on request. It waits until ZooKeeper
+// has stored the announcement. It has no effect on a node that does not lead.
+func (n *Node) announceExit() {
+	l, _ := n.state.currentLeadership()
+	if l == nil {
+		return
+	}
+	n.markRequested(uint64(l.epoch))
+	ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
+	defer cancel()
+	for sleep.For(ctx, time.Millisecond) {
+		s := n.group.Snapshot()
+		if !s.Connected || slices.ContainsFunc(s.Members, func(m group.Member) bool { return m.Data.Requested >= uint64(l.epoch) }) {
+			return
+		}
+	}
+}
