@@ -10,6 +10,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 	"github.com/stretchr/testify/require"
 
+	"baton/tui/data"
 	"baton/tui/page/pagetest"
 	"baton/tui/playback"
 	"baton/tui/tuitest"
@@ -265,4 +266,16 @@ func TestOverviewShowsStatusWarnings(t *testing.T) {
 		require.Contains(t, shown(), "n2 and n1 have different settings")
 		require.Contains(t, shown(), "DEGRADED")
 	}
+}
+
+// An undo step from before a lesson could repair the lesson's hidden fault.
+func TestLessonClearsUndoHistory(t *testing.T) {
+	src, s := &fakeSource{}, tuitest.Healthy()
+	m := startModel(Config{Source: src, Theme: plain(), Launched: true}, s, 80, 24)
+	settle(t, m, ":", "hold-consumers", "enter")
+	next := *s
+	next.Lesson = &data.Lesson{Begun: s.At.Add(time.Second)}
+	deliver(t, m, snapshotMsg{snap: &next})
+	settle(t, m, "U")
+	require.Equal(t, []string{"hold-consumers all"}, src.did)
 }

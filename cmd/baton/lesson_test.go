@@ -133,11 +133,18 @@ func TestLessonsInConsole(t *testing.T) {
 			t.Parallel()
 			args := []string{name}
 			if name == "on-call" {
-				args = append(args, "--seed", "1")
+				args = append(args, "--seed", "14") // the consumers stall
 			}
 			c := openConsole(t, append([]string{"lesson", "start", "--base-port", strconv.Itoa(clustertest.FreeBase(t))}, args...)...)
+			if name == "on-call" {
+				c.until("Every wrong action", "\r", "")
+				c.typed(":heal n1\r")
+				c.until("heal n1 did not repair the fault")
+				c.typed(":normal-load\r")
+			}
 			c.until("Lesson complete", "b", "\r", "")
 			require.NotContains(t, c.text(), "The lesson failed")
+			require.Equal(t, name != "on-call", strings.Contains(c.text(), "All checks passed"))
 			c.typed("qy")
 			require.Zero(t, c.waitExit(), tail(c.text()))
 		})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"baton/demo/corruption"
@@ -81,7 +80,7 @@ func actions() map[string]action {
 type action func(ctx context.Context, c *Cluster, v fault.Verb, target string) error
 
 // Do applies the named action to a node or ZooKeeper server. Cluster-wide actions ignore the
-// target.
+// target. During an exercise, Do grades the action and may refuse it; see [Cluster.InjectHidden].
 func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	return c.do(ctx, verb, target, false)
 }
@@ -95,19 +94,11 @@ func (c *Cluster) do(ctx context.Context, verb, target string, watched bool) err
 		target = ""
 	}
 	v.Watched = watched
-	return actions()[v.Name](ctx, c, v, target)
-}
-
-// InjectHidden is like [Cluster.Do], but leaves only the symptoms of the fault visible. The fault
-// appears in no event, failover cause or node log. [Cluster.Links] omits partitions until all nodes
-// are healed.
-func (c *Cluster) InjectHidden(ctx context.Context, verb, target string) error {
-	v, ok := fault.FindVerb(verb)
-	if !ok {
-		return fmt.Errorf("%w: unknown action %q", fault.ErrInvalid, verb)
+	var err error
+	if c.updateExercise(func(e *fault.Exercise) { err = e.Admit(v, target) }); err != nil {
+		return err
 	}
-	v.Hidden = true
-	c.hidden.Store(true)
+	defer c.updateExercise(func(e *fault.Exercise) { e.Record(v, target) })
 	return actions()[v.Name](ctx, c, v, target)
 }
 
@@ -120,7 +111,7 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	text = cmp.Or(text, v.Name+" "+target)
 	now := time.Now()
 	c.faultInjected.Store(true)
-	if leader, epoch := c.tracker.Leader(); c.mayCauseElection(v, cmp.Or(node, target), leader) {
+	if leader, epoch := c.tracker.Leader(); affectsLeader(v, cmp.Or(node, target), leader) {
 		c.faultedEpoch.Store(epoch)
 	}
 	if v.Effect != fault.EffectNone {
@@ -131,16 +122,9 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	c.log.add(adminapi.Event{At: now, Node: target, Kind: KindFault, Text: text, Fields: map[string]string{FieldVerb: v.Name}})
 }
 
-// mayCauseElection reports whether a fault affects the leader, the disks of all nodes, or a second
-// node of the quorum.
-func (c *Cluster) mayCauseElection(v fault.Verb, node, leader string) bool {
-	switch {
-	case v.Repairs():
-		return false
-	case node == "":
-		return v.Group == fault.GroupDisk
-	}
-	return node == leader || slices.ContainsFunc(c.Nodes(), func(p Process) bool { return p.Name != node && p.ExpectedDown() })
+// affectsLeader reports whether a fault targets the leader, or the disks of all nodes.
+func affectsLeader(v fault.Verb, node, leader string) bool {
+	return !v.Repairs() && (node == leader || node == "" && v.Group == fault.GroupDisk)
 }
 
 // onMember adapts a function that operates on one node to the action type.

@@ -16,6 +16,7 @@ import (
 
 	"baton/demo/corruption"
 	"baton/demo/diskfault"
+	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
@@ -72,7 +73,10 @@ type Cluster struct {
 	// faultedEpoch is the epoch that an injected fault may end, until reportInjectedElection has reported it.
 	faultedEpoch atomic.Uint64
 
-	hidden atomic.Bool // a hidden fault is active; see InjectHidden
+	exercise struct {
+		sync.Mutex
+		state fault.Exercise // see InjectHidden
+	}
 
 	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc

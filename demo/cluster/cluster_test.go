@@ -444,7 +444,8 @@ func TestHiddenFaultLeavesNoRecord(t *testing.T) {
 	partitioned := func() bool {
 		return slices.ContainsFunc(c.Links(), func(l tcpproxy.State) bool { return l.Partitioned })
 	}
-	require.NoError(t, c.InjectHidden(testContext(t), "cut", leader(t, c)))
+	target := leader(t, c)
+	require.NoError(t, c.InjectHidden(testContext(t), "cut", target))
 	events, _ := c.Events(0)
 	for _, e := range events {
 		require.NotEqual(t, cluster.KindFault, e.Kind, e.Text)
@@ -454,7 +455,9 @@ func TestHiddenFaultLeavesNoRecord(t *testing.T) {
 	}
 	require.False(t, partitioned())
 
-	require.NoError(t, c.Heal(""))
+	require.ErrorIs(t, c.Heal(""), fault.ErrNotInExercise)
+	require.NoError(t, c.Heal(target))
+	require.Equal(t, []string{"heal"}, c.Exercise().Wrong)
 	require.NoError(t, c.Do(testContext(t), "cut", "n1"))
 	require.True(t, partitioned(), "later faults are visible again")
 }

@@ -51,7 +51,7 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	if m.diskFaults.Full {
 		m.diskFreed.Store(false)
 	}
-	m.diskFaults.Quiet = c.hidden.Load()
+	m.diskFaults.Quiet = c.Exercise().Active()
 	b, err := json.Marshal(m.diskFaults)
 	if err != nil {
 		return err

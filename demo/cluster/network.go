@@ -101,7 +101,6 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	text := ""
 	if name == "" {
 		text = "heal everything"
-		c.hidden.Store(false)
 	} else if _, err := c.findMember(name); err != nil {
 		return err
 	}
@@ -155,10 +154,11 @@ func (m *member) healLinks() {
 // is active, no link appears partitioned.
 func (c *Cluster) Links() []tcpproxy.State {
 	var out []tcpproxy.State
+	hidden := c.Exercise().Active()
 	add := func(p *tcpproxy.Proxy, from, to string) {
 		if p != nil {
 			s := p.State()
-			s.Name, s.Partitioned = from+"->"+to, s.Partitioned && !c.hidden.Load() // a replacement node inherits its proxies
+			s.Name, s.Partitioned = from+"->"+to, s.Partitioned && !hidden // a replacement node inherits its proxies
 			out = append(out, s)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"baton/demo/fault"
 	"baton/demo/ledger"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
@@ -32,7 +33,8 @@ type Lesson struct {
 	OwnZooKeeper bool // the lesson stops ZooKeeper, so it cannot use an external ensemble
 	Steps        func() []Step
 	// RandomSteps replaces Steps in a lesson that makes random choices. Equal seeds give equal steps.
-	RandomSteps func(seed uint64) []Step
+	// The second argument is true if the lesson runs without a learner.
+	RandomSteps func(seed uint64, auto bool) []Step
 	Seed        uint64 // seed for RandomSteps; 0 selects a random seed
 }
 
@@ -46,6 +48,8 @@ type Step struct {
 	Choices  []string
 	// CorrectChoice returns the index of the choice that matches the observed behaviour.
 	CorrectChoice func(*Observation) int
+
+	Repair bool // the learner must repair the fault that an earlier step has hidden
 
 	Verb   string                    // action passed to Environment.Do; may be empty
 	Target func(*Observation) string // returns the node that the action targets; nil for cluster-wide actions
@@ -88,7 +92,8 @@ type State struct {
 	Nacks     uint64           // number of NACKs sent for poison messages
 	CLIFlags  string           // flags that select this cluster in a suggested baton command
 
-	Problems    []problem.Problem // problem list, as in the overview and in baton status
+	Problems    []problem.Problem // problem list, as in baton status
+	Exercise    fault.Exercise    // the learner's actions since a hidden fault was injected
 	IdleClients map[string]string // node to which each idle client is connected, by client name
 	// Replaceable is the node that [VerbProvision] replaces with the node Replacement.
 	Replaceable, Replacement string

@@ -2,6 +2,7 @@ package lesson_test
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -9,68 +10,108 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/fault"
 	"baton/demo/ledger"
 	"baton/demo/lesson"
 	"baton/node/admin/problem"
 )
 
-// diagnose plays the on-call exercise up to the diagnosis. It returns the injected fault, the view
-// before the answer, and the graded step.
-func diagnose(t *testing.T, seed uint64) (fault string, before *lesson.View, graded lesson.StepView) {
+// onCall is an on-call exercise that has reached the step in which the learner repairs the fault.
+type onCall struct {
+	*lesson.Session
+	t      *testing.T
+	env    *fakeEnvironment
+	hidden fault.Verb
+	target string
+}
+
+func startOnCall(t *testing.T, seed uint64) *onCall {
 	l, err := lesson.Find("on-call")
 	require.NoError(t, err)
 	l.Seed = seed
-	w := &fakeEnvironment{facts: lesson.State{At: time.Now().Add(time.Minute), Leader: "n1", AllInSync: true, Messages: ledger.Summary{Receipted: 100},
+	w := &fakeEnvironment{facts: lesson.State{At: time.Now().Add(time.Minute), Leader: "n1", Healthy: true, AllInSync: true, Messages: ledger.Summary{Receipted: 100},
 		Nodes: []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}, {ID: "n3", Up: true}}}}
-	s := lesson.NewSession(l, w, false)
-	s.Poll(t.Context())
-	s.Next()
-	s.Poll(t.Context())
-	require.NoError(t, s.Act(t.Context()))
-	s.Poll(t.Context())
-	require.False(t, s.View().Steps[1].Ready, "the step waits for a symptom")
+	c := &onCall{Session: lesson.NewSession(l, w, false), t: t, env: w}
+	c.next()
+	require.NoError(t, c.Act(t.Context()))
+	require.True(t, c.View().Incident, "the console hides the cause from the first moment")
+	verb, target, _ := strings.Cut(strings.TrimPrefix(w.did[0], lesson.HiddenPrefix), " ")
+	c.hidden, _ = fault.FindVerb(verb)
+	c.target, w.facts.Exercise = target, fault.NewExercise(c.hidden, target)
+	require.Equal(t, 1, c.next(), "the step waits for a symptom")
 	for _, kind := range problem.Kinds {
 		w.facts.Problems = append(w.facts.Problems, problem.Problem{Kind: kind, Name: "n2"}, problem.Problem{Kind: kind, Name: "n3"})
 	}
-	s.Poll(t.Context())
-	s.Next()
-	s.Poll(t.Context())
-	before = s.View()
-	for i := range w.facts.Problems {
-		w.facts.Problems[i].Cause = "cause at the diagnosis"
-	}
-	s.Poll(t.Context())
-	s.Guess(0)
-	require.NoError(t, s.Act(t.Context()))
-	s.Poll(t.Context())
-	return strings.TrimSpace(strings.TrimPrefix(w.did[0], lesson.HiddenPrefix)), before, s.View().Steps[2]
+	require.Equal(t, 2, c.next())
+	return c
 }
 
-func TestOnCallRevealsFaultOnlyAfterDiagnosis(t *testing.T) {
+// next tries to continue, and returns the index of the current step.
+func (c *onCall) next() int {
+	c.Poll(c.t.Context())
+	c.Next()
+	c.Poll(c.t.Context())
+	return c.View().Step
+}
+
+// do records an action of the learner.
+func (c *onCall) do(verb, target string) {
+	v, _ := fault.FindVerb(verb)
+	if c.env.facts.Exercise.Record(v, target); c.env.facts.Exercise.Repaired {
+		c.env.facts.Problems = nil
+	}
+}
+
+// finish repairs the fault, gives an answer, and returns the view of the finished lesson.
+func (c *onCall) finish(answer int) *lesson.View {
+	c.do(c.hidden.Undo, c.target)
+	require.Equal(c.t, 3, c.next())
+	require.False(c.t, c.View().Incident)
+	c.Guess(answer)
+	for range 2 {
+		require.NoError(c.t, c.Act(c.t.Context()))
+		c.next()
+	}
+	require.True(c.t, c.Finished())
+	return c.View()
+}
+
+func TestOnCallRevealsFaultOnlyAfterRepair(t *testing.T) {
 	answers, texts, positions := map[string]string{}, map[string]bool{}, map[int]bool{}
 	for seed := uint64(1); seed <= 60; seed++ {
-		fault, before, graded := diagnose(t, seed)
-		again, _, _ := diagnose(t, seed)
-		require.Equal(t, fault, again, "a seed repeats its fault")
-		require.Contains(t, graded.Explain, strconv.Quote(fault))
-		require.Contains(t, graded.Explain, "cause at the diagnosis")
-		require.Contains(t, graded.Explain, "--seed "+strconv.FormatUint(seed, 10))
-
-		verb, _, _ := strings.Cut(fault, " ")
-		if known, ok := answers[verb]; ok {
-			require.Equal(t, known, graded.Choices[graded.Right], "the correct answer follows the fault")
-		}
-		answers[verb], positions[graded.Right] = graded.Choices[graded.Right], true
-
-		before.Begun = time.Time{}
-		for i := range before.Steps {
-			before.Steps[i].Choices = nil
-		}
+		c := startOnCall(t, seed)
+		require.Equal(t, c.env.did, startOnCall(t, seed).env.did, "a seed repeats its fault")
+		before := c.View()
+		before.Begun, before.Steps = time.Time{}, before.Steps[:before.Step+1]
 		text, err := json.Marshal(before)
 		require.NoError(t, err)
 		texts[string(text)] = true
+
+		graded := c.finish(0).Steps[3]
+		require.Contains(t, graded.Explain, strconv.Quote(strings.TrimSpace(c.hidden.Name+" "+c.target)))
+		require.Contains(t, graded.Explain, "--seed "+strconv.FormatUint(seed, 10))
+		if known, ok := answers[c.hidden.Name]; ok {
+			require.Equal(t, known, graded.Choices[graded.Right], "the correct answer follows the fault")
+		}
+		answers[c.hidden.Name], positions[graded.Right] = graded.Choices[graded.Right], true
 	}
-	require.Len(t, texts, 1, "apart from the choices, the view is the same for every fault")
+	require.Len(t, texts, 1, "until the repair, the view is the same for every fault")
 	require.Len(t, answers, 6)
 	require.Len(t, positions, 4)
+}
+
+func TestOnCallPassesOnlyWithoutMistakes(t *testing.T) {
+	right := startOnCall(t, 1).finish(0).Steps[3].Right
+	require.True(t, startOnCall(t, 1).finish(right).Passed())
+	require.False(t, startOnCall(t, 1).finish((right+1)%4).Passed())
+
+	c := startOnCall(t, 1)
+	c.do("restart", "n1")
+	require.Equal(t, 2, c.next(), "a wrong action does not complete the step")
+	require.ErrorIs(t, c.Act(t.Context()), lesson.ErrNoAction, "the lesson does not repair the fault")
+	v := c.finish(right)
+	require.False(t, v.Passed())
+	require.Equal(t, []string{"restart n1"}, v.WrongActions)
+	require.Equal(t, lesson.Score{Right: 1, Asked: 2}, v.Score())
+	require.False(t, slices.ContainsFunc(c.env.did, func(action string) bool { return strings.HasPrefix(action, c.hidden.Undo) }))
 }

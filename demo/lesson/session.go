@@ -38,14 +38,14 @@ func NewSession(l Lesson, w Environment, auto bool) *Session {
 	s := &Session{lesson: l, env: w, auto: auto}
 	if l.RandomSteps != nil {
 		s.lesson.Seed = cmp.Or(l.Seed, 1+rand.Uint64N(randomSeedMax))
-		s.mu.steps = l.RandomSteps(s.lesson.Seed)
+		s.mu.steps = l.RandomSteps(s.lesson.Seed, auto)
 	} else {
 		s.mu.steps = l.Steps()
 	}
 	s.mu.view = View{Name: l.Name, Title: l.Title, Begun: time.Now()}
 	s.mu.seen.Notes = map[string]string{}
 	for _, st := range s.mu.steps {
-		v := StepView{Title: st.Title, Story: st.Story, Ask: st.Question, Choices: st.Choices, Right: -1, Guess: -1, Hint: st.Hint}
+		v := StepView{Title: st.Title, Story: st.Story, Ask: st.Question, Choices: st.Choices, Right: -1, Guess: -1, Hint: st.Hint, Repair: st.Repair}
 		for _, c := range st.Checks {
 			v.Checks = append(v.Checks, CheckView{Text: c.Text})
 		}
@@ -92,6 +92,9 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 	i := m.view.Step
 	step, v := &m.steps[i], &m.view.Steps[i]
 	m.seen.Now = facts
+	if m.view.Incident {
+		m.view.WrongActions = facts.Exercise.Wrong
+	}
 	if !m.opened {
 		m.opened = true
 		m.seen.AtStart, m.seen.AtAction, m.seen.Acted = facts, facts, false
@@ -154,6 +157,9 @@ func firstFailedCheck(v StepView) string {
 // Both describe the result of the action, so they do not change while the learner reads them.
 func (s *Session) completeStep(step *Step, v *StepView) {
 	v.Ready, v.Do = true, ""
+	if step.Repair {
+		s.mu.view.Incident = false
+	}
 	if s.mu.final {
 		return
 	}
@@ -180,7 +186,7 @@ func (s *Session) failLesson(why string) {
 	if s.lesson.RandomSteps != nil {
 		why += fmt.Sprintf(" (seed %d)", s.lesson.Seed)
 	}
-	s.mu.view.Failed = why
+	s.mu.view.Failed, s.mu.view.Incident = why, false
 	s.mu.over = true
 }
 
@@ -213,14 +219,15 @@ func (s *Session) View() *View {
 	return &v
 }
 
-// Guess records a prediction for the current step. Only the first valid prediction counts.
+// Guess records a prediction for the current step. Only the first valid prediction counts, and only
+// before the result is known.
 func (s *Session) Guess(choice int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.over {
 		return
 	}
-	if v := &s.mu.view.Steps[s.mu.view.Step]; v.Guess < 0 && choice >= 0 && choice < len(v.Choices) {
+	if v := &s.mu.view.Steps[s.mu.view.Step]; v.Guess < 0 && v.Right < 0 && choice >= 0 && choice < len(v.Choices) {
 		v.Guess = choice
 	}
 }
@@ -239,6 +246,9 @@ func (s *Session) Act(ctx context.Context) error {
 		target = step.Target(&m.seen)
 	}
 	m.acting = true
+	if strings.HasPrefix(step.Verb, HiddenPrefix) {
+		m.view.Incident = true
+	}
 	m.seen.AtAction, m.seen.Acted = m.seen.Now, true
 	m.seen.AtAction.At = time.Now()
 	v := &m.view.Steps[m.view.Step]

@@ -121,7 +121,7 @@ func TestCatalogLessonsAreComplete(t *testing.T) {
 		seen[l.Name] = true
 		require.NotEmpty(t, l.About)
 		if l.RandomSteps != nil {
-			l.Steps = func() []lesson.Step { return l.RandomSteps(1) }
+			l.Steps = func() []lesson.Step { return l.RandomSteps(1, false) }
 		}
 		for _, s := range l.Steps() {
 			require.NotEmpty(t, s.Title)

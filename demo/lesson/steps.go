@@ -57,9 +57,10 @@ const (
 	VerbDeleteQuarantine = "delete-quarantine" // delete the quarantined logs of the target
 	VerbProvision        = "provision"         // start State.Replacement with an empty data directory
 	VerbReplaceMember    = "replace-member"    // make the provisioned node a member in place of the lost node
-	VerbRepair           = "repair"            // undo all faults of the nodes and of the load
 	// HiddenPrefix precedes the name of a fault that must leave no trace other than its symptoms.
 	HiddenPrefix = "hidden:"
+	// AttemptPrefix precedes the name of an action that may fail or be refused.
+	AttemptPrefix = "try "
 )
 
 // Names of the clients that [VerbConnectIdle] connects.

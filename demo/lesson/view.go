@@ -1,6 +1,9 @@
 package lesson
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // View is a snapshot of a running lesson for display. Recordings store it as JSON, so its field
 // names must not change.
@@ -10,6 +13,11 @@ type View struct {
 	Step        int // index of the current step; len(Steps) when the lesson is complete
 	Failed      string
 
+	// Incident is true from the injection of a hidden fault until the cluster has recovered. The console
+	// must not name the cause or suggest a remedy during that time.
+	Incident     bool
+	WrongActions []string // the learner's actions that did not repair the hidden fault, oldest first
+
 	Begun   time.Time
 	Watched bool // the user is an audience member, who can vote but cannot inject faults
 
@@ -17,6 +25,39 @@ type View struct {
 	Book    []CatalogEntry // list of all lessons
 	Earlier []View         // final state of the previously run lessons
 	Scores  []Score        // scores of the audience, best first
+}
+
+// Grade returns whether step i has been graded, and whether the learner was right. A prediction is
+// graded when its step has passed. A repair is right if no wrong action preceded it.
+func (v *View) Grade(i int) (graded, right bool) {
+	s := &v.Steps[i]
+	if s.Repair {
+		return s.Ready, s.Ready && len(v.WrongActions) == 0
+	}
+	graded = s.Ask != "" && s.Guess >= 0 && s.Right >= 0
+	return graded, graded && s.Guess == s.Right
+}
+
+// Score returns the learner's score in this lesson. Its Name is empty.
+func (v *View) Score() (score Score) {
+	for i := range v.Steps {
+		graded, right := v.Grade(i)
+		if graded {
+			score.Asked++
+		}
+		if right {
+			score.Right++
+		}
+	}
+	return score
+}
+
+// Passed reports whether the lesson is complete. An exercise in which the learner repairs a fault also
+// requires a full score. A wrong prediction does not fail any other lesson.
+func (v *View) Passed() bool {
+	isExercise := slices.ContainsFunc(v.Steps, func(s StepView) bool { return s.Repair })
+	score := v.Score()
+	return v.Failed == "" && v.Step == len(v.Steps) && (!isExercise || score.Right == score.Asked)
 }
 
 // StepView is the display state of one step.
@@ -30,6 +71,7 @@ type StepView struct {
 	Do      string // description of the pending action; empty if there is none
 	Did     string // description of the performed action
 	Acted   bool
+	Repair  bool // the learner must repair a hidden fault
 	Hint    string
 	Checks  []CheckView
 	Explain string // explanation; set after all checks have passed
@@ -54,7 +96,7 @@ type CatalogEntry struct {
 	Why                string // reason why the lesson cannot run on this cluster; empty if it can
 }
 
-// Score is the prediction score of one viewer.
+// Score is the score of a learner or a viewer.
 type Score struct {
 	Name         string
 	Right, Asked int // number of correct answers, and number of answers that were graded

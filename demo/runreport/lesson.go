@@ -25,6 +25,7 @@ type LessonStep struct {
 	Answer      string   `json:"answer,omitempty"`   // text of the correct choice
 	Audience    []int    `json:"audience,omitempty"` // number of audience votes for each choice
 	Did         string   `json:"did,omitempty"`
+	Wrong       []string `json:"wrong_actions,omitempty"` // actions that did not repair the hidden fault
 	Showed      []string `json:"showed"`
 	Explanation string   `json:"explanation,omitempty"`
 }
@@ -52,6 +53,8 @@ func (s LessonStep) choiceLines() []string {
 // resultText returns a sentence that compares the prediction with the correct answer.
 func (s LessonStep) resultText() string {
 	switch {
+	case len(s.Wrong) > 0:
+		return "Actions that did not repair the fault: " + strings.Join(s.Wrong, ", ") + "."
 	case s.Answer == "":
 		return ""
 	case s.Guess == "":

@@ -72,6 +72,9 @@ func (m *Menu) trackActions(live *data.Snapshot) {
 		}
 	}
 	m.undo = slices.DeleteFunc(m.undo, func(s undoStep) bool {
+		if live.Lesson != nil && s.at.Before(live.Lesson.Begun) { // a lesson begins with a repaired cluster
+			return true
+		}
 		if live.At.Sub(s.at) < effectDelay {
 			return false
 		}

@@ -37,7 +37,9 @@ func (s *Snapshot) Derive() {
 	h := problem.Find(s.healthInput())
 	s.Condition, s.DegradedReason = h.Condition, h.Reason
 	s.Health = s.labelHealth(h, leader)
-	s.Problems = s.visibleProblems(h.Problems)
+	if s.Problems = s.visibleProblems(h.Problems); s.InIncident() {
+		s.Problems, s.DegradedReason = symptomOf(h), "the exercise hides the reason"
+	}
 }
 
 func (s *Snapshot) linkNodeData() {

@@ -78,6 +78,10 @@ func (s *Snapshot) CurrentForecast() (f Forecast) {
 func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, target string) {
 	r := s.forecasts.simulate(sit)
 	out := r.outcomes
+	if out[0].Leader == "" && s.InIncident() { // the reason and the recovery steps would solve the exercise
+		f.Outcome = "no node can serve clients (the exercise hides the reason)"
+		return
+	}
 	if out[0].Leader == "" {
 		f.Recovery = s.describeRecovery(r.recoveries, action, target)
 		f.Outcome = "no leader can be elected: "

@@ -50,6 +50,28 @@ func (s *Snapshot) visibleProblems(list []problem.Problem) []problem.Problem {
 	return list
 }
 
+// InIncident reports whether a learner is looking for a hidden fault. Screens then show what the nodes
+// report, but must not suggest a remedy.
+func (s *Snapshot) InIncident() bool { return s.Lesson != nil && s.Lesson.Incident }
+
+// symptomOf returns the problem list for a learner who must find the cause. It has at most one entry,
+// which names neither the cause nor the affected node.
+func symptomOf(h problem.Health) []problem.Problem {
+	p := problem.Problem{Severity: problem.Warning, Object: problem.OnCluster, Label: "cluster", Count: 1,
+		Action: "The exercise hides the cause. Find it on the other screens, and repair it with one action."}
+	switch {
+	case !h.Condition.Serves():
+		p.Severity, p.Cause = problem.Critical, "sends are not confirmed"
+	case h.Condition == problem.Degraded:
+		p.Cause = "degraded; another failure may cause an outage"
+	case slices.ContainsFunc(h.Problems, func(x problem.Problem) bool { return x.Object == problem.OnQueue }):
+		p.Cause = "messages are processed late"
+	default:
+		return nil
+	}
+	return []problem.Problem{p}
+}
+
 // findDenyingNode returns a node that rejects the console's credentials, if no node returns its status.
 // The state of the cluster is then unknown.
 func (s *Snapshot) findDenyingNode() *Node {

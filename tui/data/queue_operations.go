@@ -56,7 +56,7 @@ func (s *Source) Publish(ctx context.Context, queue, text string) (string, error
 		return "", err
 	}
 	id, err := c.Publish(ctx, escape.ParseName(queue), adminapi.Publish{Text: text})
-	s.logQueueAction(err, fmt.Sprintf("publish %s to %s", textfmt.Count(len(text), "byte"), queue))
+	s.logResult(err, fmt.Sprintf("publish %s to %s", textfmt.Count(len(text), "byte"), queue))
 	return component.Clean(id), err
 }
 
@@ -168,8 +168,16 @@ func (s *Source) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter)
 	return n, err
 }
 
-// logQueueAction adds a queue operation and its error, if any, to the event list.
+// logQueueAction is like logResult, for an operation that changes a queue or a client.
 func (s *Source) logQueueAction(err error, text string) {
+	if err == nil && s.cfg.OnQueueAction != nil {
+		s.cfg.OnQueueAction(component.Clean(text))
+	}
+	s.logResult(err, text)
+}
+
+// logResult adds an operation and its error, if any, to the event list.
+func (s *Source) logResult(err error, text string) {
 	if err != nil {
 		text = "failed: " + text + ": " + err.Error()
 	}
@@ -190,7 +198,7 @@ func (s *Source) Trace(ctx context.Context) (trace.Trace, error) {
 	if snap.Leader == "" || len(cfg.Stomp) == 0 {
 		return trace.Trace{}, errNoLeader
 	}
-	s.logQueueAction(nil, "trace a message")
+	s.logResult(nil, "trace a message")
 	t, err := trace.Run(ctx, cfg)
 	t.ID = component.Clean(t.ID)
 	return t, textfmt.PlainError(err)

@@ -79,6 +79,9 @@ type Config struct {
 	Local       Local           // cluster that this program launched; nil for an attached cluster
 	// Lesson, if not nil, returns the running lesson. It must not block.
 	Lesson func() *Lesson
+	// OnQueueAction, if not nil, receives the description of each change to a queue or a client. It must
+	// not block.
+	OnQueueAction func(description string)
 
 	Refresh      time.Duration // polling interval; default 250 ms
 	Timeout      time.Duration // timeout per request; default 1 s

@@ -17,7 +17,11 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 		}
 		h := runreport.Lesson{Name: e.Name, Title: e.Title, Failed: e.Failed, Steps: []runreport.LessonStep{}}
 		for _, s := range e.Steps[:min(e.Step+1, len(e.Steps))] {
-			h.Steps = append(h.Steps, stepOf(s))
+			step := stepOf(s)
+			if s.Repair {
+				step.Wrong = e.WrongActions
+			}
+			h.Steps = append(h.Steps, step)
 		}
 		out = append(out, h)
 	}

@@ -431,7 +431,7 @@ func localSource(ctx context.Context, name string, c *cluster.Cluster, local dat
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg := data.Config{Cluster: name, Local: local, Tree: tree.readTree, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view}
+	cfg := data.Config{Cluster: name, Local: local, Tree: tree.readTree, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view, OnQueueAction: c.RecordQueueAction}
 	for _, name := range c.NodeNames() {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: name, Admin: c.AdminAddresses()[name]})
 	}

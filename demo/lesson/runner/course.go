@@ -98,10 +98,11 @@ func (c *Course) Begin(l lesson.Lesson) {
 	go func() { // this goroutine exits when the lesson finishes or ctx is cancelled
 		defer cancel()
 		n.Run(ctx)
-		if v := n.View(); n.Err() == nil && v.Step == len(v.Steps) {
+		if n.View().Passed() {
 			c.markPassed(l.Name)
 		}
 		if ld := c.cfg.Running.Load(); ld != nil && ctx.Err() == nil {
+			c.cfg.Running.EndExercise()
 			ld.Reset() // restart the producers, which the last lesson step stopped
 		}
 	}()

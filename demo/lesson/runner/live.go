@@ -56,7 +56,7 @@ const freshFor = 400 * time.Millisecond
 
 // State implements [lesson.Environment]. It uses the cached node statuses.
 func (w *liveCluster) State(ctx context.Context) lesson.State {
-	f := lesson.State{At: time.Now(), Runs: w.cluster.Tracker().Runs(), CLIFlags: w.cluster.CLIFlags()}
+	f := lesson.State{At: time.Now(), Runs: w.cluster.Tracker().Runs(), CLIFlags: w.cluster.CLIFlags(), Exercise: *w.cluster.Exercise()}
 	f.Events = w.recentEvents()
 	for _, p := range w.cluster.Processes() {
 		f.ZKDown = f.ZKDown || p.Kind == cluster.KindOfZooKeeper && p.State != supervisor.StateRunning
@@ -117,6 +117,7 @@ func (w *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
 
 // resetCluster undoes all faults and restarts the load generator with its counters at zero.
 func (w *liveCluster) resetCluster(ctx context.Context, ld load.Config) error {
+	w.cluster.EndExercise()
 	errs := []error{w.cluster.Heal(""), w.cluster.Resume("")}
 	for _, p := range w.cluster.Processes() {
 		if p.Kind == cluster.KindOfZooKeeper && p.State == supervisor.StateExited {
@@ -149,6 +150,10 @@ func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
 	if name, hidden := strings.CutPrefix(verb, lesson.HiddenPrefix); hidden {
 		return w.cluster.InjectHidden(ctx, name, target)
 	}
+	if name, attempt := strings.CutPrefix(verb, lesson.AttemptPrefix); attempt {
+		_ = w.cluster.Do(ctx, name, target) // the checks of the step decide whether the result is correct
+		return nil
+	}
 	switch verb {
 	case lesson.VerbObserve:
 		return nil
@@ -164,8 +169,6 @@ func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
 		return w.cluster.ProvisionReplacement()
 	case lesson.VerbReplaceMember:
 		return w.cluster.CompleteReplacement(ctx)
-	case lesson.VerbRepair:
-		return errors.Join(w.cluster.Heal(""), w.cluster.StartAll(), w.cluster.Do(ctx, "normal-load", ""))
 	case lesson.VerbPowerOn:
 		return errors.Join(w.cluster.Heal(""), w.cluster.StartAll())
 	case lesson.VerbPoisonAndKill:

@@ -40,6 +40,8 @@ type Page struct {
 	contentsOpen bool // show the table of contents even during a lesson
 	cursor       page.Cursor
 	cursorMoved  bool // the user has moved the cursor in the table of contents
+	incident     bool // the previous snapshot showed a hidden fault
+	wrongActions int  // number of wrong actions in the previous snapshot
 }
 
 // doneMsg is the result of a step's action or of starting a lesson.
@@ -71,6 +73,8 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 				p.cursor.At, p.cursorMoved = i, true
 			}
 		}
+	case page.SnapshotMsg:
+		return p, p.reportExercise()
 	case page.OpenMsg:
 		p.contentsOpen = p.contentsOpen && msg.Item == "" // a link to a lesson shows that lesson
 	case doneMsg:
@@ -83,6 +87,23 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		}
 	}
 	return p, nil
+}
+
+// reportExercise shows the result of the learner's action in the status line, on any screen.
+func (p *Page) reportExercise() tea.Cmd {
+	l := p.ctx.Live.Lesson
+	if l == nil {
+		return nil
+	}
+	incident, wrong := p.incident, p.wrongActions
+	p.incident, p.wrongActions = l.Incident, len(l.WrongActions)
+	switch {
+	case incident && len(l.WrongActions) > wrong:
+		return p.ctx.Status.Error(describeWrongActions(l))
+	case incident && !l.Incident && l.Step < len(l.Steps) && l.Steps[l.Step].Repair && l.Failed == "":
+		return p.ctx.Status.Info("the cluster has recovered; continue on the lesson screen")
+	}
+	return nil
 }
 
 // KeyMap implements [page.Page].

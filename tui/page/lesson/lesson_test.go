@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/lesson"
+	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 )
@@ -53,4 +57,45 @@ func TestKeysControlLesson(t *testing.T) {
 	d.Send("t", "enter")
 	require.True(t, d.Context.Status.IsError)
 	require.Equal(t, "the cluster is down", d.Context.Status.Text)
+}
+
+func TestWrongActionIsReportedAndFailsTheExercise(t *testing.T) {
+	d := pagetest.New(t, Screen, "lesson", 80, 24)
+	l := d.Context.Live.Lesson
+	l.Incident, l.Steps[l.Step] = true, data.LessonStep{Repair: true}
+	d.Send(page.SnapshotMsg{})
+	l.WrongActions = []string{"heal n3", "restart n2"}
+	d.Send(page.SnapshotMsg{})
+	const verdict = "restart n2 did not repair the fault (2 wrong actions)"
+	require.Equal(t, verdict, d.Context.Status.Text)
+	require.Contains(t, d.View(), verdict)
+
+	l.Steps[l.Step].Ready, l.Step = true, len(l.Steps)
+	require.Contains(t, d.View(), "not passed")
+	require.NotContains(t, d.View(), "All checks passed")
+}
+
+// At 80x24, the diagram leaves ten rows for the text of a step.
+func TestEveryStepFitsBelowTheDiagram(t *testing.T) {
+	const rows, width = 10, 76
+	frame := pagetest.New(t, Screen, "lesson", 80, 24).Context.Frame
+	for _, book := range lesson.Catalog() {
+		l := lesson.NewSession(book, nil, false).View()
+		l.WrongActions = []string{"restart n2"}
+		for l.Step = range l.Steps {
+			s := &l.Steps[l.Step]
+			for stage, advance := range []func(){
+				func() { s.Do = "kill n1" },
+				func() { s.Guess = 0 },
+				func() { s.Do, s.Acted = "", true },
+				func() { s.Ready, s.Right, s.Explain = true, len(s.Choices)-1, strings.Repeat("four rows ", 30) },
+			} {
+				advance()
+				for _, hint := range []bool{false, true} {
+					lines := view{Page: &Page{showHint: hint}, Frame: frame, t: frame.Theme, l: l}.stepLines(width, rows+2)
+					assert.LessOrEqual(t, len(lines), rows, "%s, stage %d:\n%s", book.Name, stage, strings.Join(lines, "\n"))
+				}
+			}
+		}
+	}
 }
