@@ -6,6 +6,7 @@ import (
 
 	"baton/node/textfmt"
 	"baton/tui/component"
+	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/style"
 )
@@ -27,16 +28,14 @@ func (m *Model) View() string {
 	}
 	table := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: m.dialogs.Top() == nil}
 	height := m.h - len(lines) - 1
-	rows := m.seatRows(seats)
-	var problem []string
-	if s := seats[m.cursor.At]; s.Problem != "" {
-		problem = component.Paragraph(t, style.Bad, "  ", fmt.Sprintf("seat %d: %s", s.Number, component.Clean(strings.Join(strings.Fields(s.Problem), " "))), m.w-4)
-		problem = append([]string{""}, problem[:min(len(problem), max(1, height/2))]...)
+	details := m.detailLines(seats[m.cursor.At])
+	details = details[:min(len(details), max(2, height/2))]
+	rows := component.Table{Columns: columns, Cursor: m.cursor.At, Focus: true}
+	for _, s := range seats {
+		rows.Rows = append(rows.Rows, m.seatCells(s))
 	}
-	show := max(1, height-3-len(problem))
-	from := component.Scroll(m.cursor.At, show, len(rows)-1)
-	shown := append([]string{rows[0]}, rows[1+from:min(len(rows), 1+from+show)]...)
-	lines = append(lines, table.Render(t, append(shown, problem...), m.w, height)...)
+	shown := rows.Render(t, min(m.w-2, maxTableWidth), max(2, height-2-len(details)))
+	lines = append(lines, table.Render(t, append(shown, details...), m.w, height)...)
 	lines = append(lines, m.footerLine())
 	return component.Finalize(t, m.dialogs.Overlay(lines, m.w, m.h), m.w, m.h)
 }
@@ -57,52 +56,31 @@ func (m *Model) footerLine() (line string) {
 	return line
 }
 
-// seatRows returns the table header and one line per seat.
-func (m *Model) seatRows(seats []Seat) []string {
-	t := m.cfg.Theme
-	cells := func(lead string, c ...string) string {
-		widths := []int{3, 13, 10, 7, 6, 10, 8, 5, 20}
-		line := lead
-		if m.w < 90 { // omit the PORTS column on narrow terminals
-			c = c[:min(len(c), len(widths))]
-		}
-		for i, s := range c {
-			if i < len(widths) {
-				s = component.Cut(s, widths[i]-1, t.Glyphs.Ellipsis)
-			}
-			if i < len(c)-1 {
-				s = component.Pad(s, widths[i])
-			}
-			line += s
-		}
-		return line
-	}
-	out := []string{t.Paint(style.Dim, cells("  ", "#", "LOGIN", "HEALTH", "LEADER", "EPOCH", "FAILOVERS", "LAST", "LOST", "LESSON", "PORTS"))}
-	for i, s := range seats {
-		lead := component.CursorMark(t, i == m.cursor.At)
-		login := s.Login
-		switch {
-		case login == "":
-			out = append(out, cells(lead, fmt.Sprint(s.Number), t.Paint(style.Dim, "free")))
-			continue
-		case !s.Connected:
-			login += " (left)"
-		}
-		if s.Problem != "" {
-			login = t.Paint(style.Bad, "! "+login)
-		}
-		if s.Snapshot == nil {
-			out = append(out, cells(lead, fmt.Sprint(s.Number), login, t.Paint(style.Warn, "starting")))
-			continue
-		}
-		out = append(out, cells(lead, append([]string{fmt.Sprint(s.Number), login}, m.clusterCells(s)...)...))
-	}
-	return out
-}
+// columns are the columns of the seat table. A narrow terminal omits the last ones. At 80 cells, the
+// table ends with FAILOVERS.
+var columns = []component.Column{{Title: "#", Width: 2}, {Title: "LOGIN"}, {Title: "HEALTH", Width: 9}, {Title: "LESSON", Width: 17},
+	{Title: "ANSWERS", Width: 11}, {Title: "SCORE", Width: 5}, {Title: "LOST", Width: 4}, {Title: "FAILOVERS", Width: 9},
+	{Title: "LAST", Width: 8}, {Title: "LEADER", Width: 6}, {Title: "EPOCH", Width: 5}, {Title: "PORTS", Width: 5}}
 
-// clusterCells returns the table cells that describe the cluster of a seat.
-func (m *Model) clusterCells(s Seat) []string {
-	t, snap := m.cfg.Theme, s.Snapshot
+// maxTableWidth limits the width of the flexible column LOGIN.
+const maxTableWidth = 116
+
+// seatCells returns the table row of a seat.
+func (m *Model) seatCells(s Seat) []string {
+	t, number, login := m.cfg.Theme, fmt.Sprint(s.Number), s.Login
+	switch {
+	case login == "":
+		return []string{number, t.Paint(style.Dim, "free")}
+	case !s.Connected:
+		login += " (left)"
+	}
+	if s.Problem != "" {
+		login = t.Paint(style.Bad, "! "+login)
+	}
+	snap := s.Snapshot
+	if snap == nil {
+		return []string{number, login, t.Paint(style.Warn, "starting")}
+	}
 	_, role := page.HealthStyle(t, snap.Health)
 	count, last := 0, ""
 	for _, r := range snap.Failovers {
@@ -119,12 +97,83 @@ func (m *Model) clusterCells(s Seat) []string {
 	if snap.Ledger.Lost > 0 {
 		lost = t.Paint(style.Bad, fmt.Sprint(snap.Ledger.Lost))
 	}
-	taken := ""
-	if l := snap.Lesson; l != nil && l.Name != "" {
-		taken = fmt.Sprintf("%s %d/%d", l.Name, min(l.Step+1, len(l.Steps)), len(l.Steps))
-		if l.Step >= len(l.Steps) {
-			taken = l.Name + " " + t.Glyphs.OK
+	progress, answers, score := lessonCells(t, snap.Lesson)
+	return []string{number, login, t.Paint(role, strings.ToLower(snap.Health.Label())), progress, answers, score, lost, fmt.Sprint(count),
+		last, snap.Leader, fmt.Sprint(snap.Epoch), fmt.Sprint(s.BasePort)}
+}
+
+// lessonCells returns the progress and the answers in the current lesson, and the score over all lessons.
+func lessonCells(t style.Theme, l *data.Lesson) (progress, answers, score string) {
+	if l == nil || l.Name == "" {
+		return "", "", ""
+	}
+	switch {
+	case l.Passed():
+		progress = l.Name + " " + t.Glyphs.OK
+	case l.Failed != "" || l.Step >= len(l.Steps):
+		progress = l.Name + " " + t.Glyphs.Down
+	default:
+		progress = fmt.Sprintf("%s %d/%d", l.Name, l.Step+1, len(l.Steps))
+	}
+	var marks []string
+	for _, a := range answersOf(t, l) {
+		marks = append(marks, a.mark)
+	}
+	total := l.Score()
+	for _, earlier := range l.Earlier {
+		s := earlier.Score()
+		total.Right, total.Asked = total.Right+s.Right, total.Asked+s.Asked
+	}
+	return progress, strings.Join(marks, " "), fmt.Sprintf("%d/%d", total.Right, total.Asked)
+}
+
+// answer is a participant's answer to one question, or the participant's repair of a hidden fault.
+type answer struct {
+	mark string // short form for the table, such as "b✓"; "?" if there is no answer yet
+	text string // the question and the answer
+}
+
+// answersOf returns the answers up to the current step of a lesson.
+func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
+	for i, s := range l.Steps[:min(l.Step+1, len(l.Steps))] {
+		a := answer{"?", s.Ask}
+		switch n := len(l.WrongActions); {
+		case s.Repair && n > 0:
+			a = answer{fmt.Sprintf("fix+%d", n), textfmt.Count(n, "wrong action") + ": " + component.Clean(strings.Join(l.WrongActions, ", "))}
+		case s.Repair:
+			a = answer{"fix", "no wrong action"}
+		case s.Ask == "":
+			continue
+		case s.Guess >= 0:
+			a = answer{string(rune('a' + s.Guess)), s.Ask + " " + s.Choices[s.Guess]}
+		}
+		switch graded, right := l.Grade(i); {
+		case right:
+			a.mark = t.Paint(style.Good, a.mark+t.Glyphs.OK)
+		case graded:
+			a.mark = t.Paint(style.Bad, a.mark+t.Glyphs.Down)
+		}
+		out = append(out, a)
+	}
+	return out
+}
+
+// detailLines returns the failure and the answers of the selected seat, after a blank line.
+func (m *Model) detailLines(s Seat) (lines []string) {
+	t := m.cfg.Theme
+	if s.Problem != "" {
+		lines = component.Paragraph(t, style.Bad, "  ", fmt.Sprintf("seat %d: %s", s.Number, component.Clean(strings.Join(strings.Fields(s.Problem), " "))), m.w-4)
+	}
+	if s.Snapshot != nil && s.Snapshot.Lesson != nil {
+		for i, a := range answersOf(t, s.Snapshot.Lesson) {
+			if i == 0 {
+				lines = append(lines, "  "+t.Paint(style.Strong, "answers of "+s.Title()))
+			}
+			lines = append(lines, component.WrapHanging("  "+a.mark+" ", a.text, m.w-4)...)
 		}
 	}
-	return []string{t.Paint(role, strings.ToLower(snap.Health.Label())), snap.Leader, fmt.Sprint(snap.Epoch), fmt.Sprint(count), last, lost, taken, fmt.Sprint(s.BasePort)}
+	if len(lines) == 0 {
+		return nil
+	}
+	return append([]string{""}, lines...)
 }

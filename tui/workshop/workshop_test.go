@@ -200,3 +200,22 @@ func TestTrainerScreenHasHelpAndFitsSmallTerminals(t *testing.T) {
 	_, cmd := f.screen.Update(pagetest.Key("y"))
 	require.IsType(t, tea.QuitMsg{}, cmd())
 }
+
+func TestTableShowsAnswersAndScores(t *testing.T) {
+	f := newFixture(t)
+	f.screen.Update(tea.WindowSizeMsg{Width: 80, Height: 24})
+	f.join("ann")
+	f.join("bob")
+	question := func(guess, right int) lesson.StepView {
+		return lesson.StepView{Ask: "What happens?", Choices: []string{"nothing", "a failover"}, Guess: guess, Right: right}
+	}
+	seats := f.room.Seats()
+	*seats[0].Snapshot.Lesson = lesson.View{Name: "fencing", Step: 3, Steps: []lesson.StepView{question(1, 1), question(0, 1), question(0, -1), question(-1, -1), question(-1, -1)},
+		Earlier: []lesson.View{{Steps: []lesson.StepView{question(0, 0)}}}}
+	*seats[1].Snapshot.Lesson = lesson.View{Name: "on-call", Step: 2, Steps: []lesson.StepView{{Repair: true, Ready: true}, question(1, 1)}, WrongActions: []string{"restart n2", "heal n3"}}
+	frame := f.press()
+	require.Regexp(t, `ann +degraded +fencing 4/5 +b✓ a✗ a \? +2/3 +0 +2 `, frame)
+	require.Regexp(t, `bob +degraded +on-call ✗ +fix\+2✗ b✓ +1/2 `, frame)
+	require.Contains(t, frame, "a✗ What happens? nothing")
+	require.Contains(t, f.press("down"), "2 wrong actions: restart n2, heal n3")
+}
