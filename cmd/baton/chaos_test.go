@@ -6,8 +6,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,6 +17,8 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster/clustertest"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
 	"baton/tui/data"
 )
 
@@ -155,4 +159,48 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 			chaos("start-all") // the recovery step may already have started the only stopped node
 		})
 	}
+}
+
+// The nodes cannot distinguish an injected kill from a crash, so the demo must tell them.
+func TestOnlyUnrequestedElectionsAreAProblem(t *testing.T) {
+	longtest.Skip(t, "launches a cluster")
+	port := strconv.Itoa(clustertest.FreeBase(t))
+	start(t, "demo", "--headless", "--for", "1h", "--base-port", port)
+	type status struct {
+		Health, Leader string
+		Epoch          uint64
+		Nodes          []struct{ Status adminapi.Status }
+		Problems       []problem.Problem
+	}
+	await := func(what string, fits func(status) bool) (s status) {
+		t.Helper()
+		require.Eventually(t, func() bool {
+			s = status{}
+			o := baton(t, "", "status", "-o", "json", "--zk", "127.0.0.1:"+port, "--zk-path", "/baton/demo")
+			return json.Unmarshal([]byte(o.stdout), &s) == nil && fits(s)
+		}, 2*patience, 50*time.Millisecond, what)
+		return s
+	}
+	chaos := func(verb, node string) {
+		require.Eventually(t, func() bool { return baton(t, "", "chaos", "--base-port", port, verb, node).code == 0 }, patience, 50*time.Millisecond, verb)
+	}
+	failOverThreeTimes := func(kill func(leader adminapi.Status)) {
+		for range 3 {
+			before := await("a healthy cluster", func(s status) bool { return s.Health == "healthy" })
+			for _, n := range before.Nodes {
+				if n.Status.Node == before.Leader {
+					kill(n.Status)
+				}
+			}
+			await("a new leader", func(s status) bool { return s.Epoch > before.Epoch })
+			chaos("start", before.Leader)
+		}
+	}
+	isReported := func(s status) bool {
+		return slices.ContainsFunc(s.Problems, func(p problem.Problem) bool { return p.Kind == problem.RepeatedElections })
+	}
+	failOverThreeTimes(func(l adminapi.Status) { chaos("kill", l.Node) })
+	await("injected kills are no problem", func(s status) bool { return s.Health == "healthy" && !isReported(s) })
+	failOverThreeTimes(func(l adminapi.Status) { require.NoError(t, syscall.Kill(l.PID, syscall.SIGKILL)) })
+	await("crashes are a problem", isReported)
 }
