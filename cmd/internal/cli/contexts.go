@@ -116,7 +116,6 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 	if _, err := os.Stat(path); err != nil || name != filepath.Base(name) {
 		return UsageError("context %q does not exist: there is no %s (see: baton context list)", name, path)
 	}
-	_ = fs.Lookup(ClusterFlag).Value.Set(name) // a string flag accepts any value
 	if fs.Changed("uri") && !OnCommandLine(fs, "uri") {
 		_ = fs.Set("uri", "")
 	}

@@ -27,6 +27,9 @@ func BindSettings(c *cobra.Command) {
 		if err != nil {
 			return Exit(ExitUsage, err)
 		}
+		if f := cmd.Flags().Lookup(ClusterFlag); f != nil {
+			_ = f.Value.Set(context) // other flags can override BATON_CLUSTER; a string flag accepts any value
+		}
 		err = run(cmd, args)
 		if err != nil && context != "" && usesEndpoints(cmd.Flags()) && !isFromContext(cmd.Flags(), "endpoints") && !OnCommandLine(cmd.Flags(), ClusterFlag) {
 			if e, ok := errors.AsType[ExitError](err); ok && e.Code == ExitUnreachable || errors.Is(err, adminapi.ErrDenied) {

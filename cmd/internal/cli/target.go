@@ -59,10 +59,47 @@ func (p *Target) PlaintextServers() []string {
 	return p.Servers
 }
 
-// Args returns the command-line flags that select the same cluster in another command.
+// ContextName returns the name of the context that selects the cluster, or "" if none does.
+func (p *Target) ContextName() string {
+	if p.command == nil {
+		return ""
+	}
+	return p.command.Flag(ClusterFlag).Value.String()
+}
+
+// Args returns the command-line flags that select the same cluster and the same credentials in another
+// command. It omits the values that a context or --config supplies.
 func (p *Target) Args() string {
+	fs := p.command.Flags()
+	var args []string
+	add := func(name string) {
+		if f := fs.Lookup(name); f != nil && f.Value.String() != "" {
+			args = append(args, "--"+name, escape.ShellQuote(f.Value.String()))
+		}
+	}
+	add(ClusterFlag)
+	add("config")
+	hasSettings := len(args) > 0
+	if !hasSettings {
+		args = append(args, p.addressArgs())
+	}
+	for _, name := range []string{"endpoints", "zk", "zk-path", "zk-password-file", "zk-tls"} {
+		if hasSettings && OnCommandLine(fs, name) {
+			add(name)
+		}
+	}
+	for _, name := range credentialFlags {
+		if !hasSettings || OnCommandLine(fs, name) {
+			add(name)
+		}
+	}
+	return strings.Join(args, " ")
+}
+
+// addressArgs returns the command-line flags for the address of the cluster.
+func (p *Target) addressArgs() string {
 	if len(p.Endpoints) > 0 {
-		return "--endpoints " + strings.Join(p.Endpoints, ",") + p.TLSFlags.formatArgs()
+		return "--endpoints " + strings.Join(p.Endpoints, ",")
 	}
 	s := "--zk " + strings.Join(p.Servers, ",") + " --zk-path " + escape.ShellQuote(p.Path)
 	if p.ZKPasswordFile != "" {
@@ -71,7 +108,7 @@ func (p *Target) Args() string {
 	if p.ZKTLSDir != "" {
 		s += " --zk-tls " + escape.ShellQuote(p.ZKTLSDir)
 	}
-	return s + p.TLSFlags.formatArgs()
+	return s
 }
 
 // AddDiscoveryFlags adds the flags that select a running cluster. The default is the local demo. It

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/node/auth/certs"
-	"baton/node/escape"
 )
 
 // TLSFlags holds the paths of the trusted CA certificate and of the client certificate.
@@ -69,15 +68,4 @@ func OmitUnacceptedCert(c *tls.Config) *tls.Config {
 		return cert, err
 	}
 	return c
-}
-
-// formatArgs returns --ca and --cert as command-line text, each with a leading space.
-func (t *TLSFlags) formatArgs() (s string) {
-	if t.CA != "" {
-		s += " --ca " + escape.ShellQuote(t.CA)
-	}
-	if t.Cert != "" {
-		s += " --cert " + escape.ShellQuote(t.Cert)
-	}
-	return s
 }

@@ -13,7 +13,6 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
-	"baton/node/escape"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/record"
@@ -94,7 +93,8 @@ func AttachCommand() *cobra.Command {
 		Short: "Open the console on a running cluster",
 		Long: `Open the console on a running cluster. The console is read-only unless you give
 --allow-actions with credentials. Before an action takes a node out of service,
-you must type the node's name.
+you must type the node's name. The console offers only the actions that your role
+allows.
 
 With a context or --endpoints, the nodes serve the election state, so the console
 needs no ZooKeeper credential. With --zk, the nodes are discovered in ZooKeeper.
@@ -210,18 +210,12 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
-	command := data.CLI{Flags: f.Args()}
-	if f.tokenFile != "" {
-		command.Flags += " --token-file " + escape.ShellQuote(f.tokenFile)
-	}
-	if f.Login != "" {
-		command.Flags += " --login " + escape.ShellQuote(f.Login) + " --passcode-file " + escape.ShellQuote(f.PasscodeFile)
-	}
+	command, name := data.CLI{Flags: f.Args()}, cmp.Or(f.ContextName(), f.Path)
 	clients, err := f.NodeTLS()
 	if err != nil {
 		return err
 	}
-	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, CLI: command,
+	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: name, CLI: command,
 		ZKServers: f.PlaintextServers(), Nodes: nodes}
 	if source.Tree = f.served; f.watchesZooKeeper {
 		tree, err := watchTree(f.Target, logger)
@@ -237,11 +231,11 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 		return err
 	}
 	notices := tui.NewNotices()
-	rec, err := f.record.openRecording(record.Header{Cluster: f.Path}, consoleWarning(src, notices))
+	rec, err := f.record.openRecording(record.Header{Cluster: name}, consoleWarning(src, notices))
 	if err != nil {
 		return err
 	}
 	defer finishRecording(rec, true, cmd.ErrOrStderr())
-	cfg := tui.Config{Source: withRecording(src, rec), Cluster: f.Path, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, Queues: src, Notices: notices, Logger: logger}
+	cfg := tui.Config{Source: withRecording(src, rec), Cluster: name, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, Queues: src, Notices: notices, Logger: logger}
 	return f.serve.runConsole(ctx, cmd, cfg, nil)
 }
