@@ -146,6 +146,8 @@ type Config struct {
 	Log *events.Lines
 	// OnEvent, if not nil, receives every event of the node. It must not block.
 	OnEvent func(adminapi.Event)
+	// Process, if not nil, allows operators to restart and kill the node; see [ErrRestart].
+	Process Process
 }
 
 // idPattern restricts node IDs to characters that are safe in znodes, file names, flags and

@@ -86,7 +86,8 @@ type Node struct {
 
 	wg          sync.WaitGroup // background calls started by the role loop
 	failed      chan error     // capacity 1; holds the first fatal error
-	stop        chan struct{}  // closed by Shutdown
+	stop        chan struct{}  // closed by Shutdown, or for a restart
+	exiting     atomic.Bool    // set by Shutdown
 	reload      chan struct{}  // capacity 1; wakes runReload
 	replaced    chan struct{}  // capacity 1; wakes runApplier after the log was replaced
 	stopOnce    sync.Once      // closes the stop channel
@@ -194,7 +195,7 @@ func (n *Node) openComponents() error {
 	n.progress.load()
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
-	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Settings: cfg.describe(), Events: n.events,
+	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Restarter: restarter{n}, Settings: cfg.describe(), Events: n.events,
 		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, BrokerName: cfg.BrokerName, Users: n.users.auth, Routes: cfg.routeTable(), Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
 	return nil
 }
@@ -224,7 +225,8 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 }
 
 // Run takes part in the cluster until ctx ends, [Node.Shutdown] is called or a fatal error occurs.
-// It then stops all components. It returns nil after a requested, clean stop.
+// It then stops all components. It returns nil after a requested, clean stop, and [ErrRestart] if
+// the request was a restart.
 func (n *Node) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, n.Shutdown)()
 	// The background loops must outlive the caller's context, because they carry out the leadership
@@ -260,12 +262,12 @@ func (n *Node) Run(ctx context.Context) error {
 		n.events.Add(adminapi.KindFailed, 0, err.Error()).Error("node failed", "error", err)
 	}
 	if err == nil {
-		n.events.Add(adminapi.KindStopping, 0, "node stopping").Info("node stopping")
+		n.events.Add(adminapi.KindStopping, 0, "node stopping", "reason", n.stopCause()).Info("node stopping")
 		n.announceExit()
 		n.transferBeforeStop()
 	}
 	cancel()
-	return errors.Join(err, n.closeWithDiskTimeout(func() {
+	err = errors.Join(err, n.closeWithDiskTimeout(func() {
 		loops.Wait()
 		n.wg.Wait()
 		last, cancel := context.WithTimeout(context.Background(), progressInterval)
@@ -273,10 +275,19 @@ func (n *Node) Run(ctx context.Context) error {
 		n.progress.save(last)
 		n.close()
 	}))
+	if err == nil && n.stopCause() == adminapi.CauseRestart {
+		return ErrRestart
+	}
+	return err
 }
 
 // Shutdown asks the node to stop. It does not wait.
-func (n *Node) Shutdown() { n.stopOnce.Do(func() { close(n.stop) }) }
+func (n *Node) Shutdown() {
+	n.exiting.Store(true)
+	n.beginStop()
+}
+
+func (n *Node) beginStop() { n.stopOnce.Do(func() { close(n.stop) }) }
 
 // fail stops the node with an error. [Node.Run] returns the first such error.
 func (n *Node) fail(err error) {

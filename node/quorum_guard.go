@@ -112,7 +112,7 @@ func (g *quorumGuard) availability(status adminapi.Status) (adminapi.Availabilit
 	return a, a.Leader != ""
 }
 
-// isStopping reports whether [Node.Shutdown] has been called.
+// isStopping reports whether a graceful stop or restart has been requested.
 func (n *Node) isStopping() bool {
 	select {
 	case <-n.stop:

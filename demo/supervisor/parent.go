@@ -13,14 +13,13 @@ const ParentFD = 3
 
 // WatchParent returns a channel that is closed when the parent process exits. The watch cannot be
 // cancelled. The argument is the descriptor of the pipe inherited from the parent; 0 means
-// [ParentFD].
+// [ParentFD]. The descriptor stays open in an exec, so a node that restarts itself can watch it again.
 func WatchParent(fd int) (<-chan struct{}, error) {
 	fd = cmp.Or(fd, ParentFD)
 	var st syscall.Stat_t
 	if err := syscall.Fstat(fd, &st); err != nil {
 		return nil, fmt.Errorf("monitor the parent process on descriptor %d: %w", fd, err)
 	}
-	syscall.CloseOnExec(fd)
 	f := os.NewFile(uintptr(fd), "parent")
 	gone := make(chan struct{})
 	go func() {

@@ -99,6 +99,10 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 			if rt.changesState() && !out.dryRun {
 				s.auditRequest(rt, r, out)
 			}
+			if out.then != nil {
+				_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
+				out.then()
+			}
 			return
 		}
 		// Do not audit denials on routes that a console polls. A wrong token on the log route is
@@ -218,6 +222,7 @@ type auditWriter struct {
 	messages *uint64 // number of affected messages; nil if not applicable
 	detail   string  // text that is appended to the target in the audit entry
 	dryRun   bool    // the request changed nothing, and needs no audit entry
+	then     func()  // runs after the audit entry and the response; may be nil
 }
 
 // Unwrap supports [http.ResponseController].

@@ -31,6 +31,11 @@ func (s *Server) refusedByGuard(w http.ResponseWriter, check func(QuorumGuard) e
 	return err != nil
 }
 
+// refusedStop is like refusedByGuard for a request that takes this node out of service.
+func (s *Server) refusedStop(w http.ResponseWriter, r *http.Request) bool {
+	return s.refusedByGuard(w, func(g QuorumGuard) error { return g.ReserveStop("", isForced(r)) })
+}
+
 func (s *Server) handleReserveStop(w http.ResponseWriter, r *http.Request) {
 	node := r.URL.Query().Get("node")
 	if node == "" {

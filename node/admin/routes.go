@@ -90,5 +90,7 @@ func (s *Server) routes() []route {
 		{"claim node ID", "POST /v1/identity/claims", auth.Admin, s.handleClaim},
 		{"reserve stop", "POST /v1/stop-reservations", auth.Admin, s.handleReserveStop},
 		{"shutdown", "POST /v1/shutdown", auth.Admin, s.handleShutdown},
+		{"restart", "POST /v1/restart", auth.Admin, s.handleRestart},
+		{"kill", "POST /v1/kill", auth.Admin, s.handleKill},
 	}
 }

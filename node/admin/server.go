@@ -18,6 +18,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -55,6 +56,7 @@ type Config struct {
 	Elections Elections
 	Guard     QuorumGuard // nil disables the protection of the quorum
 	Revoker   Revoker
+	Restarter Restarter
 	Events    *events.Ring
 	Log       *events.Lines       // source of GET /v1/log
 	Settings  adminapi.Config     // response of GET /v1/config
@@ -80,6 +82,7 @@ type Server struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 	running sync.Map // set of the *certs.Conn that have a running request
+	streams sync.Map // set of *atomic.Uint64, each with the last sequence number that an event stream has sent
 
 	// Denied requests are logged under two separate rate limits, so that anonymous requests cannot
 	// crowd out those of known users.
@@ -148,8 +151,10 @@ func (s *Server) Close() error {
 	return err
 }
 
-func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, s.cfg.Node.Status())
+func (s *Server) handleStatus(w http.ResponseWriter, r *http.Request) {
+	st := s.cfg.Node.Status()
+	st.CallerRole = callerOf(r).role.String()
+	writeJSON(w, st)
 }
 
 func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
@@ -231,7 +236,11 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 	rc := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
+	sent := new(atomic.Uint64)
+	s.streams.Store(sent, nil)
+	defer s.streams.Delete(sent)
 	for {
+		sent.Store(after)
 		ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second)
 		list, err := s.cfg.Events.After(ctx, after)
 		cancel()
@@ -296,7 +305,7 @@ func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) handleShutdown(w http.ResponseWriter, r *http.Request) {
-	if s.refusedByGuard(w, func(g QuorumGuard) error { return g.ReserveStop("", isForced(r)) }) {
+	if s.refusedStop(w, r) {
 		return
 	}
 	writeJSON(w, struct{}{})

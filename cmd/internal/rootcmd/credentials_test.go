@@ -50,6 +50,7 @@ var adminCommands = map[string]struct {
 	"queue delete": {"q", auth.Admin}, "subscription delete": {"c s", auth.Admin}, "backup create": {"out", auth.Admin},
 	"member add": {"n1", auth.Admin}, "member remove": {"n1 --force", auth.Admin}, "member replace": {"n1 --with n1 --force", auth.Admin},
 	"cert revoke": {"--serial 1", auth.Admin}, "node stop": {"n1 --force", auth.Admin}, "trace": {"", auth.Admin},
+	"node restart": {"n1", auth.Admin}, "node kill": {"n1", auth.Admin}, "cluster restart": {"", auth.Admin}, // a node inside a test refuses these
 
 	// On an idle, healthy cluster, these commands stop after they have read the status. The route table
 	// covers their other requests.

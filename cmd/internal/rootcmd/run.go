@@ -14,16 +14,20 @@ import (
 // Run executes the command-line arguments, excluding the program name, and returns the exit code.
 // It must be called on the main goroutine; see [servercmd.RelaxTimers].
 func Run(args []string) int {
-	runtime.LockOSThread() // RelaxTimers needs the main thread
+	runtime.LockOSThread() // a node executes itself from the main thread
 	root := NewTree()
 	target, args := resolve(root, args)
 	isNode := target.CommandPath() == "baton node run"
 	if isNode {
 		servercmd.RelaxTimers()
+	} else {
+		runtime.UnlockOSThread()
 	}
-	runtime.UnlockOSThread()
 	ctx, stop := cli.SignalContext(!isNode) // a node reloads its files on SIGHUP
 	defer stop()
+	if isNode {
+		ctx = servercmd.WithNodeFlags(ctx, args[2:])
+	}
 	return execute(ctx, root, args)
 }
 

@@ -13,6 +13,18 @@ import (
 	"baton/node/auth"
 )
 
+// checkResult is the JSON output of "config check". A node reads it before a restart, possibly from a
+// later version.
+type checkResult struct {
+	Valid     bool                      `json:"valid"`
+	Node      string                    `json:"node"`
+	DataDir   string                    `json:"data_dir"`
+	Listen    []string                  `json:"listen"`
+	Warnings  []string                  `json:"warnings"`
+	Limits    map[string]string         `json:"limits"`
+	Anonymous *adminapi.AnonymousAccess `json:"anonymous,omitempty"`
+}
+
 // ConfigCheckCommand returns the command "config check".
 func ConfigCheckCommand() *cobra.Command {
 	var s nodeSettings
@@ -55,10 +67,11 @@ defaults because of a setting, --like or little memory. The JSON output lists al
 			for _, w := range warnings {
 				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, w)
 			}
-			result := map[string]any{"valid": true, "node": cfg.ID, "warnings": warnings, "limits": flagValues(s.limits.FlagSet)}
+			result := checkResult{Valid: true, Node: cfg.ID, DataDir: cfg.DataDir, Listen: listenAddresses(cfg), Warnings: warnings,
+				Limits: flagValues(s.limits.FlagSet), Anonymous: findAnonymousAccess(cfg.Users)}
 			notice := ""
-			if a := findAnonymousAccess(cfg.Users); a != nil {
-				result["anonymous"], notice = a, a.String()+"\n"
+			if result.Anonymous != nil {
+				notice = result.Anonymous.String() + "\n"
 			}
 			return cli.Printf(cmd, result, "the configuration of node %q is valid\n%s%s", cfg.ID, notice, s.limits.describeChanges())
 		},

@@ -13,6 +13,7 @@ import (
 	"baton/demo/diskfault"
 	"baton/node"
 	"baton/node/admin/events"
+	"baton/node/sleep"
 )
 
 const nodeLong = `Run one node of a cluster. The node registers in ZooKeeper and becomes the leader
@@ -113,7 +114,7 @@ func RunCommand() *cobra.Command {
 			if s.drillFile != "" {
 				cfg.FS = diskfault.Start(ctx, s.drillFile, cfg.Logger)
 			}
-			return runNode(ctx, cfg)
+			return runProcess(ctx, cfg, lines)
 		},
 	}
 	s.addFlags(c)
@@ -148,6 +149,27 @@ func flagValues(fs *pflag.FlagSet) map[string]string {
 	return values
 }
 
+// runProcess runs a node, and replaces this process if an operator restarts or kills the node.
+func runProcess(ctx context.Context, cfg node.Config, log *logWriter) error {
+	flags, ok := ctx.Value(nodeFlagsKey{}).([]string)
+	p := newProcess(cfg, flags)
+	if ok {
+		cfg.Process = p
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- runNode(ctx, cfg) }()
+	var delay time.Duration
+	select {
+	case delay = <-p.killed:
+	case err := <-ended:
+		if !errors.Is(err, node.ErrRestart) {
+			return err
+		}
+	}
+	log.Close()
+	return p.replace(ctx, delay)
+}
+
 // runNode runs a node until ctx ends or it fails.
 func runNode(ctx context.Context, cfg node.Config) error {
 	var running atomic.Pointer[node.Node]
@@ -157,8 +179,16 @@ func runNode(ctx context.Context, cfg node.Config) error {
 			n.Reload()
 		}
 	})
+	delay, err := takeStartDelay()
+	if err != nil {
+		return cli.Exit(cli.ExitUsage, err)
+	}
+	if delay > 0 {
+		cfg.Logger.Info("waiting before the start because the node was killed for a drill", "delay", delay)
+		sleep.For(ctx, delay)
+	}
 	var n *node.Node
-	err := node.WaitForNames(ctx, cfg)
+	err = node.WaitForNames(ctx, cfg)
 	if ctx.Err() != nil {
 		cfg.Logger.Info("node stopped during startup")
 		return nil

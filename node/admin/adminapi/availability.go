@@ -114,7 +114,8 @@ func (a Availability) lacksQuorum(m Membership, except string, electing bool) (c
 }
 
 // CheckStop returns a [QuorumRiskError] if the cluster cannot serve clients without the node.
-// Non-members and the node of a single-node cluster may always stop.
+// Non-members and the node of a single-node cluster may always stop. Other nodes need a leader,
+// because only the leader can order concurrent requests.
 func (a Availability) CheckStop(id string) error {
 	for _, m := range a.Memberships {
 		if m.Size <= 1 || !slices.Contains(m.Nodes, id) {
@@ -125,6 +126,27 @@ func (a Availability) CheckStop(id string) error {
 		}
 		if causes, lacks := a.lacksQuorum(m, id, true); lacks && id == a.Leader {
 			return QuorumRiskError(fmt.Sprintf("refusing to stop the leader %s: no quorum could elect a new leader (%s)", id, causes))
+		}
+		if a.Leader == "" {
+			return QuorumRiskError("refusing to stop " + id + ": the cluster has no leader, so the quorum cannot be checked")
+		}
+	}
+	return nil
+}
+
+// CheckRollingRestart returns an error unless all members are available, and each of them may stop.
+func (a Availability) CheckRollingRestart() error {
+	if a.Leader == "" {
+		return errors.New("a rolling restart needs a leader, and the cluster has none")
+	}
+	for _, id := range a.Memberships[0].Nodes {
+		if why := a.Unavailable[id]; why != "" {
+			return fmt.Errorf("a rolling restart needs all members in sync, but %s %s", id, why)
+		}
+	}
+	for _, id := range a.Memberships[0].Nodes {
+		if err := a.CheckStop(id); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -50,8 +50,14 @@ func TestQuorumRules(t *testing.T) {
 		{"Lzf", "stop n1", "no quorum could elect a new leader (n2 cannot reach ZooKeeper)"},
 		{"Lfffd", "stop n2", ""},
 		{"Lffdd", "stop n2", "n4 is down, n5 is down"},
-		{"eee", "stop n1", ""},
+		{"eee", "stop n1", "the cluster has no leader"},
 		{"eed", "stop n1", "n3 is down"},
+		{"Lff", "roll", ""},
+		{"L", "roll", ""},
+		{"Lf", "roll", "would lose quorum"},
+		{"Lfffc", "roll", "n5 is not in sync"},
+		{"Lzf", "roll", "n2 cannot reach ZooKeeper"},
+		{"eee", "roll", "needs a leader"},
 		{"Lfd", "transfer", ""},
 		{"Lzd", "transfer", "n2 cannot reach ZooKeeper, n3 is down"},
 		{"Lfd", "remove n3", ""},
@@ -65,6 +71,7 @@ func TestQuorumRules(t *testing.T) {
 		a, words := availability(x.nodes), strings.Fields(x.command)
 		err := map[string]func() error{
 			"stop":     func() error { return a.CheckStop(words[1]) },
+			"roll":     a.CheckRollingRestart,
 			"transfer": a.CheckTransfer,
 			"remove":   func() error { return a.CheckChange(nil, words[1:]) },
 			"replace":  func() error { return a.CheckChange([]string{"n9"}, words[1:]) },

@@ -16,6 +16,8 @@
 //	POST   /v1/transfer?to=NODE  transfer leadership to a caught-up follower
 //	POST   /v1/stop-reservations ask the leader whether a node may stop
 //	POST   /v1/shutdown          stop the node gracefully
+//	POST   /v1/restart           stop the node gracefully and start it again
+//	POST   /v1/kill?delay=10s    end the node as in a crash, and start it again after the delay
 //	GET    /metrics              Prometheus text format
 //	GET    /healthz              200 while the process runs
 //	GET    /readyz               200 while the node serves clients or has caught up with the leader

@@ -17,8 +17,8 @@ type Event struct {
 // KindServing and KindFirstReceipt.
 const (
 	KindStarted      = "node.started"
-	KindRecovered    = "store.recovered" // the store was opened; field: append
-	KindStopping     = "node.stopping"
+	KindRecovered    = "store.recovered"   // the store was opened; field: append
+	KindStopping     = "node.stopping"     // the node ends on request; field: reason, which is CauseStop, CauseRestart or CauseKill
 	KindFailed       = "node.failed"       // a fatal error stops the node
 	KindRefused      = "node.refused"      // the node may not join the cluster
 	KindPeerRefused  = "repl.refused"      // an authenticated peer was rejected; fields: peer, code

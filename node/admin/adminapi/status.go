@@ -43,6 +43,8 @@ type Status struct {
 	PID         int       `json:"pid"`
 	StartedAt   time.Time `json:"started_at"`
 	Now         time.Time `json:"now"` // the node's clock at the time of the response
+	// CallerRole is the role of the client that has requested this status: view, operate or admin.
+	CallerRole string `json:"caller_role,omitempty"`
 
 	Role   string `json:"role"`
 	State  string `json:"state"`

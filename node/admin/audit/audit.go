@@ -33,6 +33,7 @@ type Log struct {
 	log        *slog.Logger
 	lines      chan []byte // encoded entries that runWrite has not written yet
 	end, done  chan struct{}
+	endOnce    sync.Once
 
 	mu   sync.Mutex
 	list []adminapi.AuditEntry // most recent entries, oldest first
@@ -115,12 +116,12 @@ func (l *Log) List() []adminapi.AuditEntry {
 	return append([]adminapi.AuditEntry{}, l.list...)
 }
 
-// Close writes the queued entries. It waits at most one second.
+// Close writes the queued entries. It waits at most one second, and may be called repeatedly.
 func (l *Log) Close() {
 	if l == nil {
 		return
 	}
-	close(l.end)
+	l.endOnce.Do(func() { close(l.end) })
 	select {
 	case <-l.done:
 	case <-time.After(closeTimeout):

@@ -73,6 +73,13 @@ func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) *sl
 	return r.log.With(args...)
 }
 
+// Last returns the sequence number of the newest event, or 0 if there is none.
+func (r *Ring) Last() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.mu.next - 1
+}
+
 // After returns the retained events with a sequence number greater than seq, oldest first. It waits
 // for at least one event, or returns the error of ctx. If some of the requested events were
 // overwritten, it returns the rest together with [ErrMissed].

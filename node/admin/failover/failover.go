@@ -4,6 +4,7 @@
 package failover
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -89,7 +90,8 @@ func Median[T ~int64 | ~float64](sorted []T) T {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-// Values of Run.Action for a failover whose fault was not passed to [Tracker.Fault].
+// Values of Run.Action for a failover whose fault was not passed to [Tracker.Fault]. A leader that
+// announces a restart or a kill gives [adminapi.CauseRestart] or [adminapi.CauseKill].
 const (
 	ActionStop      = "stop"      // the leader announced its shutdown
 	ActionTransfer  = "transfer"  // the leader announced a leadership transfer
@@ -214,7 +216,8 @@ func (t *Tracker) Observe(e adminapi.Event) {
 	case adminapi.KindStopping:
 		if t.epoch != 0 && e.Node == t.leader {
 			t.cachedRuns = nil
-			t.observeIntent(e, t.epoch, ActionStop, "stop "+e.Node)
+			action := cmp.Or(e.Fields["reason"], ActionStop)
+			t.observeIntent(e, t.epoch, action, action+" "+e.Node)
 		}
 	case adminapi.KindTransfer:
 		t.cachedRuns = nil

@@ -343,3 +343,16 @@ func TestMedian(t *testing.T) {
 	require.Equal(t, 5.5, failover.Median([]float64{2, 9}))
 	require.Equal(t, time.Second, failover.Median([]time.Duration{time.Second}))
 }
+
+func TestAnnouncedKillIsTheCause(t *testing.T) {
+	at := time.Unix(100, 0)
+	runs := failover.FromEvents([]adminapi.Event{
+		{At: at, Node: "n1", Kind: adminapi.KindServing, Epoch: 1},
+		{At: at.Add(time.Second), Node: "n1", Kind: adminapi.KindStopping, Fields: map[string]string{"reason": adminapi.CauseKill}},
+		{At: at.Add(2 * time.Second), Node: "n2", Kind: adminapi.KindSuspected, Epoch: 1},
+		{At: at.Add(3 * time.Second), Node: "n2", Kind: adminapi.KindServing, Epoch: 2},
+	})
+	require.Len(t, runs, 1)
+	require.Equal(t, []string{"kill", "kill n1"}, []string{runs[0].Action, runs[0].Cause})
+	require.Equal(t, 2*time.Second, runs[0].Outage())
+}

@@ -1,0 +1,248 @@
+package clustercmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/node/escape"
+)
+
+const quorumHelp = `Without --force, the command fails if the cluster would lose quorum or could not
+elect a new leader. This does not apply to a single-node cluster.`
+
+const restartHelp = `The node executes its own command line again and keeps its process ID, so it needs
+no supervisor. The new process uses the program and the configuration that are
+on disk. The node checks both first, and keeps running if it would not start.`
+
+// stopFlags holds the flags of a command that takes one node out of service.
+type stopFlags struct {
+	cli.OperatorFlags
+	force forceFlag
+}
+
+// addFlags adds the flags. Call it after c.RunE is set.
+func (f *stopFlags) addFlags(c *cobra.Command) *cobra.Command {
+	f.FindPeers = true
+	cli.AddConfirmFlags(c)
+	f.force.addFlag(c)
+	f.AddFlags(c)
+	return c
+}
+
+// confirm finds the cluster, checks the quorum and asks for confirmation. `cause` is one of the Cause
+// constants of package adminapi, and `outcome` states what happens after the node has ended.
+func (f *stopFlags) confirm(cmd *cobra.Command, id, cause, outcome string) (c adminapi.Cluster, ok bool, err error) {
+	d, err := f.Discover(cmd.Context())
+	if err != nil {
+		return c, false, err
+	}
+	target, err := f.NodeOf(d, id)
+	if err != nil {
+		return c, false, err
+	}
+	ok, err = f.force.confirm(cmd, availabilityOf(d).CheckStop(id), func() (cli.Effect, error) {
+		if cause != adminapi.CauseStop {
+			if err := target.CheckRestart(cmd.Context()); err != nil {
+				return cli.Effect{}, err
+			}
+		}
+		n, _ := d.Node(id)
+		return cli.Effectf("This %ss %s (%s).%s %s%s", cause, id, n.Status.Role, describeQuorumWithout(d, id), outcome, describeCluster(&f.Target, d)), nil
+	})
+	c = clusterOf(cmd, &f.OperatorFlags, d)
+	c.Force = f.force.set
+	return c, ok, err
+}
+
+// clusterOf returns the discovered nodes. Progress messages go to standard error.
+func clusterOf(cmd *cobra.Command, o *cli.OperatorFlags, d cli.Cluster) adminapi.Cluster {
+	c := adminapi.Cluster{Nodes: map[string]string{}, HTTP: o.Nodes,
+		Progress: func(_, text string) { fmt.Fprintln(cmd.ErrOrStderr(), escape.Lines(text)) }}
+	for _, id := range d.NodeIDs() {
+		if n, listed := d.Node(id); listed {
+			c.Nodes[id] = n.Member.Data.Admin
+		}
+	}
+	return c
+}
+
+// describeQuorumWithout states how the absence of a node affects the quorum. The text is empty or
+// starts with a space.
+func describeQuorumWithout(d cli.Cluster, id string) string {
+	l, ok := d.Leader()
+	if !ok || d.Snapshot.Cluster == nil {
+		return ""
+	}
+	q := l.Status.Quorum
+	if _, member := d.Snapshot.Cluster.Members[id]; member && !slices.Contains(q.Missing, id) {
+		q.Have--
+	}
+	text := fmt.Sprintf(" %d of %d members remain in sync, and a quorum needs %d.", q.Have, q.Replicas, q.Size)
+	if q.Have < q.Size {
+		text += " The cluster will not accept messages."
+	}
+	return text
+}
+
+// describeCluster names a cluster by its place in ZooKeeper, in a sentence that starts with a space.
+// It returns "" for a context, whose name [cli.Confirm] adds.
+func describeCluster(at *cli.Target, d cli.Cluster) string {
+	i := slices.IndexFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil })
+	if at.ContextName() != "" || i < 0 {
+		return ""
+	}
+	zk := d.Nodes[i].Status.ZooKeeper
+	return fmt.Sprintf(" The cluster is %s in ZooKeeper at %s.", zk.Path, strings.Join(zk.Servers, ","))
+}
+
+// StopCommand returns the command "node stop".
+func StopCommand() *cobra.Command {
+	var f stopFlags
+	return f.addFlags(&cobra.Command{
+		Use:   "stop NODE",
+		Short: "Stop a node gracefully",
+		Long: `Ask a node to stop gracefully. A leader transfers leadership first. The node
+remains a member of the cluster, and stays down until you start it on its host.
+The command returns when the node has accepted the request.
+
+` + quorumHelp,
+		Example: "  baton node stop n2\n  baton node stop n2 --dry-run",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id := args[0]
+			c, ok, err := f.confirm(cmd, id, adminapi.CauseStop, adminapi.StopNotice)
+			if !ok {
+				return err
+			}
+			if err := c.Stop(cmd.Context(), id); err != nil {
+				return err
+			}
+			return cli.Printf(cmd, map[string]any{"node": id, "stopping": true}, "node %q is stopping\n", id)
+		},
+	})
+}
+
+// KillCommand returns the command "node kill".
+func KillCommand() *cobra.Command {
+	var f stopFlags
+	var delay time.Duration
+	c := &cobra.Command{
+		Use:   "kill NODE",
+		Short: "Crash a node for a failover drill; it returns after a delay",
+		Long: `End a node without any clean-up, as in a crash. The node does not transfer
+leadership, sync its files or close its ZooKeeper session. It starts again after
+--delay. The command returns when the node has accepted the request.
+
+` + restartHelp + "\n\n" + quorumHelp,
+		Example: "  baton node kill n1\n  baton node kill n1 --delay 30s",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if delay < 0 || delay > adminapi.MaxKillDelay {
+				return cli.UsageError("--delay is %v: use a duration from 0s to %v", delay, adminapi.MaxKillDelay)
+			}
+			id := args[0]
+			c, ok, err := f.confirm(cmd, id, adminapi.CauseKill, fmt.Sprintf("The node ends as in a crash, and starts again after %v.", delay))
+			if !ok {
+				return err
+			}
+			if err := c.Kill(cmd.Context(), id, delay); err != nil {
+				return err
+			}
+			return cli.Printf(cmd, map[string]any{"node": id, "killed": true, "delay_ms": delay.Milliseconds()}, "node %q was killed and starts again in %v\n", id, delay)
+		},
+	}
+	c.Flags().DurationVar(&delay, "delay", adminapi.DefaultKillDelay, fmt.Sprintf("time for which the node stays down; at most %v", adminapi.MaxKillDelay))
+	return f.addFlags(c)
+}
+
+// returnTimeoutFlag is the value of --node-timeout.
+type returnTimeoutFlag struct{ limit time.Duration }
+
+// addFlag adds --node-timeout. Call it after c.RunE is set.
+func (f *returnTimeoutFlag) addFlag(c *cobra.Command) {
+	c.Flags().DurationVar(&f.limit, "node-timeout", adminapi.DefaultReturnTimeout, "time in which a restarted node must start and catch up")
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if f.limit <= 0 {
+			return cli.UsageError("--node-timeout must be positive")
+		}
+		return run(cmd, args)
+	}
+}
+
+// RestartCommand returns the command "node restart".
+func RestartCommand() *cobra.Command {
+	f := stopFlags{OperatorFlags: cli.OperatorFlags{Timeout: cli.NoTimeout}}
+	var wait returnTimeoutFlag
+	c := &cobra.Command{
+		Use:   "restart NODE",
+		Short: "Stop a node gracefully and start it again",
+		Long: `Stop a node gracefully and start it again. A leader transfers leadership first.
+The command returns when the new process is in sync. To restart all nodes, use
+baton cluster restart.
+
+` + restartHelp + "\n\n" + quorumHelp,
+		Example: "  baton node restart n2\n  baton node restart n2 --dry-run",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id := args[0]
+			c, ok, err := f.confirm(cmd, id, adminapi.CauseRestart, "The node starts again at once.")
+			if !ok {
+				return err
+			}
+			c.ReturnTimeout = wait.limit
+			if err := c.Restart(cmd.Context(), id); err != nil {
+				return err
+			}
+			return cli.Printf(cmd, map[string]any{"node": id, "restarted": true}, "node %q was restarted\n", id)
+		},
+	}
+	wait.addFlag(c)
+	return f.addFlags(c)
+}
+
+// RollingRestartCommand returns the command "cluster restart".
+func RollingRestartCommand() *cobra.Command {
+	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}, Timeout: cli.NoTimeout}
+	var wait returnTimeoutFlag
+	c := &cobra.Command{
+		Use:   "restart",
+		Short: "Restart all nodes, one at a time",
+		Long: `Do a rolling restart, to apply a new configuration or a new version. The command
+restarts the followers first and the leader last. It waits until each node is in
+sync again, and stops with an error if a node does not return or catch up. It
+changes nothing unless all members are in sync and would start again.
+
+` + restartHelp,
+		Example: "  baton cluster restart\n  baton cluster restart --dry-run",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			d, err := o.Discover(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if _, err := o.LeaderOf(d); err != nil {
+				return err
+			}
+			c := clusterOf(cmd, &o, d)
+			c.ReturnTimeout = wait.limit
+			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+				members, err := c.CheckRestartAll(cmd.Context())
+				return cli.Effectf("This restarts %s. %s%s", strings.Join(members, ", "), adminapi.RollingRestartNotice(len(members)), describeCluster(&o.Target, d)), err
+			}); !ok {
+				return err
+			}
+			restarted, err := c.RestartAll(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return cli.Printf(cmd, map[string]any{"restarted": restarted}, "restarted %s\n", strings.Join(restarted, ", "))
+		},
+	}
+	wait.addFlag(c)
+	cli.AddConfirmFlags(c)
+	o.AddFlags(c)
+	return c
+}

@@ -1,0 +1,256 @@
+package adminapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+)
+
+// The ways in which a node ends on request. They are the values of the field "reason" of a
+// [KindStopping] event.
+const (
+	CauseStop    = "stop"    // the node shuts down cleanly and exits
+	CauseRestart = "restart" // the node shuts down cleanly and starts again
+	CauseKill    = "kill"    // the node ends without clean-up and starts again after a delay
+)
+
+const (
+	// DefaultKillDelay and MaxKillDelay are the default and the limit of the time for which a killed
+	// node stays down. The limit is shorter than the liveness probe of the Kubernetes manifests allows.
+	DefaultKillDelay = 10 * time.Second
+	MaxKillDelay     = 30 * time.Second
+	// DefaultReturnTimeout is the default time in which a restarted node must start and catch up.
+	DefaultReturnTimeout = time.Minute
+
+	returnPollInterval = 100 * time.Millisecond
+)
+
+// StopNotice tells an operator how a stopped node returns.
+const StopNotice = "The node stays down until you start it on its host, for example with systemctl start baton."
+
+// RollingRestartNotice tells an operator how a rolling restart of a cluster with the given number of
+// members affects clients.
+func RollingRestartNotice(members int) string {
+	if members == 1 {
+		return "The cluster accepts no messages while its only node restarts."
+	}
+	return "The nodes restart one at a time, and the leader is last. Clients reconnect when it transfers leadership."
+}
+
+// Restart asks the node to stop gracefully and to start again. It returns before the node has
+// stopped. The node refuses if it would not start.
+func (c *Client) Restart(ctx context.Context) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/restart", c.withForce(url.Values{}), nil)
+}
+
+// CheckRestart returns an error if the node would not start with its current files. It changes nothing.
+func (c *Client) CheckRestart(ctx context.Context) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/restart", url.Values{"dry_run": {"true"}}, nil)
+}
+
+// Kill asks the node to end without any clean-up, and to start again after a delay of at most
+// [MaxKillDelay]. The node refuses if it would not start.
+func (c *Client) Kill(ctx context.Context, delay time.Duration) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/kill", c.withForce(url.Values{"delay": {delay.String()}}), nil)
+}
+
+// Cluster stops and restarts nodes for the commands and the console. Each operation reads the
+// current statuses, checks the quorum, and gets the leader's agreement. A refusal is a
+// [QuorumRiskError].
+type Cluster struct {
+	Nodes map[string]string // admin addresses by node ID
+	HTTP  *http.Client
+	Force bool // skip the quorum check
+	// ReturnTimeout is the time in which a restarted node must start and catch up. It must be positive.
+	ReturnTimeout time.Duration
+	// Progress, if not nil, receives a sentence for each step of a restart.
+	Progress func(node, text string)
+}
+
+// Stop stops a node gracefully. It returns before the node has stopped.
+func (c Cluster) Stop(ctx context.Context, id string) error {
+	if err := c.reserveStop(ctx, id); err != nil {
+		return err
+	}
+	return c.client(id).Shutdown(ctx)
+}
+
+// Kill ends a node as in a crash; see [Client.Kill]. It does not wait for the node to return.
+func (c Cluster) Kill(ctx context.Context, id string, delay time.Duration) error {
+	if err := c.client(id).CheckRestart(ctx); err != nil { // a refusal must not leave a reservation
+		return err
+	}
+	if err := c.reserveStop(ctx, id); err != nil {
+		return err
+	}
+	return c.client(id).Kill(ctx, delay)
+}
+
+// Restart restarts a node, and waits until the new process is ready.
+func (c Cluster) Restart(ctx context.Context, id string) error {
+	if err := c.client(id).CheckRestart(ctx); err != nil {
+		return err
+	}
+	return c.restartChecked(ctx, id, "")
+}
+
+// CheckRestartAll returns the members, or an error unless all of them are in sync and would start
+// again.
+func (c Cluster) CheckRestartAll(ctx context.Context) (members []string, err error) {
+	a := AvailabilityOf(c.reports(ctx))
+	if err := a.CheckRollingRestart(); err != nil {
+		return nil, err
+	}
+	for _, id := range a.Memberships[0].Nodes {
+		if c.Nodes[id] == "" {
+			return nil, fmt.Errorf("cannot restart %s, because its admin address is unknown: see baton status", id)
+		}
+		if err := c.client(id).CheckRestart(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return a.Memberships[0].Nodes, nil
+}
+
+// RestartAll restarts all members, one at a time and the leader last. It changes nothing unless
+// [Cluster.CheckRestartAll] succeeds. It stops at the first error, and returns the nodes that it has
+// restarted.
+func (c Cluster) RestartAll(ctx context.Context) (restarted []string, err error) {
+	remaining, err := c.CheckRestartAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for total := len(remaining); len(remaining) > 0; {
+		leader := AvailabilityOf(c.reports(ctx)).Leader // the leader can change between the steps
+		next := max(0, slices.IndexFunc(remaining, func(id string) bool { return id != leader }))
+		id := remaining[next]
+		if err := c.restartChecked(ctx, id, fmt.Sprintf(" (%d of %d)", len(restarted)+1, total)); err != nil {
+			return restarted, fmt.Errorf("%w; the rolling restart stopped after %d of %d nodes", err, len(restarted), total)
+		}
+		restarted, remaining = append(restarted, id), slices.Delete(remaining, next, next+1)
+	}
+	return restarted, nil
+}
+
+// restartChecked restarts a node that has passed [Client.CheckRestart], and waits for it. `step` is
+// appended to the progress messages.
+func (c Cluster) restartChecked(ctx context.Context, id, step string) error {
+	old, err := c.status(ctx, id)
+	if err != nil {
+		return err
+	}
+	if err := c.reserveStop(ctx, id); err != nil {
+		return err
+	}
+	if err := c.client(id).Restart(ctx); err != nil {
+		return err
+	}
+	c.report(id, "restarting "+id+step)
+	deadline, returned := time.Now().Add(c.ReturnTimeout), false
+	for {
+		started, pending := checkReturn(c.reports(ctx), id, old.StartedAt)
+		switch {
+		case ctx.Err() != nil:
+			return fmt.Errorf("stopped waiting for %s: %w", id, ctx.Err())
+		case pending == "":
+			c.report(id, id+" is in sync"+step)
+			return nil
+		case time.Now().After(deadline) && !started:
+			return fmt.Errorf("%s did not return within %v (%s): see its log on its host", id, c.ReturnTimeout, pending)
+		case time.Now().After(deadline):
+			return fmt.Errorf("%s did not catch up within %v (%s): see baton node logs %[1]s", id, c.ReturnTimeout, pending)
+		case started && !returned:
+			returned = true
+			c.report(id, id+" has started and is catching up"+step)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(returnPollInterval):
+		}
+	}
+}
+
+// checkReturn reports whether a new process of the node responds. `pending` is the reason why the
+// quorum cannot rely on that process yet, or "". The process ID does not change in a restart, so the
+// start time identifies the old process.
+func checkReturn(reports []NodeReport, id string, oldStart time.Time) (started bool, pending string) {
+	i := slices.IndexFunc(reports, func(r NodeReport) bool { return r.Node == id })
+	if i < 0 {
+		return false, "it denies access"
+	}
+	switch s, a := reports[i].Status, AvailabilityOf(reports); {
+	case s == nil:
+		return false, reports[i].Error
+	case s.StartedAt.Equal(oldStart):
+		return false, "the old process is still stopping"
+	case !s.Ready:
+		return true, s.NotReadyReason
+	case a.Leader == "" || a.Unavailable[id] != "":
+		return true, "no leader reports it as in sync"
+	}
+	return true, ""
+}
+
+// reserveStop checks the quorum and asks the leader whether a node may stop. The leader decides one
+// request at a time, so a check that has become outdated cannot cost the quorum.
+func (c Cluster) reserveStop(ctx context.Context, id string) error {
+	a := AvailabilityOf(c.reports(ctx))
+	if err := a.CheckStop(id); err != nil && !c.Force {
+		return err
+	}
+	if a.Leader == "" || a.Leader == id { // a leader checks the request itself
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
+	defer cancel()
+	err := c.client(a.Leader).ReserveStop(ctx, id)
+	if c.Force {
+		return nil
+	}
+	if _, lost := errors.AsType[*UnreachableError](err); lost {
+		return QuorumRiskError(fmt.Sprintf("refusing to stop %s: the leader %s does not respond, so the quorum cannot be checked", id, a.Leader))
+	}
+	return err
+}
+
+// reports requests the status of all nodes. It omits a node that denies access, because that node is
+// running and the leader's view of it applies.
+func (c Cluster) reports(ctx context.Context) []NodeReport {
+	ids := slices.Sorted(maps.Keys(c.Nodes))
+	list := make([]NodeReport, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		wg.Go(func() {
+			switch s, err := c.status(ctx, id); {
+			case err == nil:
+				list[i] = NodeReport{Node: id, Status: &s}
+			case !errors.Is(err, ErrDenied):
+				list[i] = NodeReport{Node: id, Error: err.Error()}
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(list, func(r NodeReport) bool { return r.Node == "" })
+}
+
+func (c Cluster) status(ctx context.Context, id string) (Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
+	defer cancel()
+	return c.client(id).Status(ctx)
+}
+
+func (c Cluster) client(id string) *Client {
+	return &Client{Address: c.Nodes[id], HTTP: c.HTTP, Force: c.Force}
+}
+
+func (c Cluster) report(id, text string) {
+	if c.Progress != nil {
+		c.Progress(id, text)
+	}
+}

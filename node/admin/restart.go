@@ -1,0 +1,75 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"baton/node/admin/adminapi"
+)
+
+// Restarter replaces the node's process with a new one.
+type Restarter interface {
+	// Check returns an error if a new process would not start.
+	Check(ctx context.Context) error
+	// Restart stops the node gracefully and starts it again. It does not wait.
+	Restart()
+	// Kill ends the node without any clean-up, and starts it again after the delay. It calls announce
+	// just before the process ends.
+	Kill(delay time.Duration, announce func())
+}
+
+func (s *Server) handleRestart(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case s.refusedRestart(w, r):
+	case r.URL.Query().Get("dry_run") == "true":
+		w.(*auditWriter).dryRun = true
+		writeJSON(w, struct{}{})
+	case !s.refusedStop(w, r):
+		respondThen(w, s.cfg.Restarter.Restart)
+	}
+}
+
+func (s *Server) handleKill(w http.ResponseWriter, r *http.Request) {
+	delay, err := time.ParseDuration(r.URL.Query().Get("delay"))
+	if err != nil || delay < 0 || delay > adminapi.MaxKillDelay {
+		badRequest(w, "the parameter delay must be a duration from 0s to %v", adminapi.MaxKillDelay)
+		return
+	}
+	if !s.refusedRestart(w, r) && !s.refusedStop(w, r) {
+		respondThen(w, func() { s.cfg.Restarter.Kill(delay, s.flushEvents) })
+	}
+}
+
+// refusedRestart checks that the node would start again. If not, it writes the error response and
+// returns true. The parameter force does not skip this check.
+func (s *Server) refusedRestart(w http.ResponseWriter, r *http.Request) bool {
+	err := s.cfg.Restarter.Check(r.Context())
+	if err != nil {
+		writeError(w, http.StatusConflict, "restart_refused", err.Error())
+	}
+	return err != nil
+}
+
+// respondThen writes an empty response. The function runs after the response was sent and the
+// request was audited, so it may end the process.
+func respondThen(w http.ResponseWriter, f func()) {
+	w.Header().Set("Content-Length", "3") // a chunked response would end only when the handler returns
+	writeJSON(w, struct{}{})
+	w.(*auditWriter).then = f
+}
+
+// eventFlushTimeout limits the time for which a slow console can delay a kill.
+const eventFlushTimeout = 100 * time.Millisecond
+
+// flushEvents waits until every event stream has sent the events that exist now.
+func (s *Server) flushEvents() {
+	last, deadline := s.cfg.Events.Last(), time.Now().Add(eventFlushTimeout)
+	s.streams.Range(func(sent, _ any) bool {
+		for sent.(*atomic.Uint64).Load() < last && time.Now().Before(deadline) {
+			time.Sleep(100 * time.Microsecond)
+		}
+		return true
+	})
+}
