@@ -64,10 +64,11 @@ func TestGoldenHeaderFooterAndDialogs(t *testing.T) {
 	}{
 		{"actions", "healthy", 80, 24, []string{"x"}},
 		{"actions", "failed-over", 140, 40, []string{"x", "right"}},
+		{"actions-more", "healthy", 80, 24, []string{"x", "."}},
 		{"actions-down", "failed-over", 80, 24, []string{"x"}},
 		{"actions-ensemble", "ensemble", 80, 24, []string{"x", "left", "k"}},
 		{"actions-ensemble", "ensemble", 140, 40, []string{"x", "left", "k"}},
-		{"actions-forecast", "two-failovers", 80, 24, []string{"x", "left", "left", "down", "down", "down", "down"}},
+		{"actions-forecast", "two-failovers", 80, 24, []string{"x", "left", "left", "down", "down", "down"}},
 		{"confirm", "healthy", 80, 24, []string{"x", "k"}},
 		{"quit", "healthy", 80, 24, []string{"q"}},
 		{"explain", "healthy", 80, 24, []string{"i"}},

@@ -99,7 +99,7 @@ func (m *Model) modeBadge() string {
 		return t.Paint(style.WarnBadge, "[recording]")
 	case m.cfg.ReadOnly && m.cfg.Launched:
 		return t.Paint(style.WarnBadge, "[READ ONLY]")
-	case m.cfg.ReadOnly:
+	case m.ctx.ReadOnly != "":
 		return t.Paint(style.WarnBadge, "[attached READ ONLY]")
 	case m.cfg.Launched:
 		return t.Paint(style.Dim, "[launched]")

@@ -148,10 +148,13 @@ func (m *Model) toggleMouse() tea.Cmd {
 	return tea.Batch(tea.DisableMouse, m.ctx.Status.Info("mouse off; drag to select text"))
 }
 
-// actionKeyHints is like alternativeKeyHints, for actions that a read-only console does not have.
-var actionKeyHints = map[string]string{
-	"ctrl+k": "press x, then k to kill the selected node", "K": "press x, then k to kill the selected node", "R": "press x, then R to restart the selected node",
-	"p": "press x, then p to pause the selected node", "z": "press U to undo the last action",
+// actionKeyHints is like alternativeKeyHints, for actions that the menu does not always offer.
+var actionKeyHints = map[string]struct{ action, hint string }{
+	"ctrl+k": {"kill", "press x, then k to kill the selected node"},
+	"K":      {"kill", "press x, then k to kill the selected node"},
+	"R":      {"restart", "press x, then R to restart the selected node"},
+	"p":      {"pause", "press x, then p to pause the selected node"},
+	"z":      {"heal", "press U to undo the last action"}, // only a demo has heal and undo
 }
 
 // alternativeKeyHints maps keys that are common in other programs to the equivalent in this console.
@@ -163,13 +166,13 @@ var alternativeKeyHints = map[string]string{
 }
 
 // unboundKeyHint returns the status message for a key that has no binding.
-func unboundKeyHint(key string, screens int, readOnly bool) string {
+func unboundKeyHint(key string, screens int, offers func(action string) bool) string {
 	if key == "0" {
 		return fmt.Sprintf("press 1 to %d to switch screens", min(screens, 9))
 	}
 	hint := alternativeKeyHints[key]
-	if hint == "" && !readOnly {
-		hint = actionKeyHints[key]
+	if h, ok := actionKeyHints[key]; ok && offers(h.action) {
+		hint = h.hint
 	}
 	return cmp.Or(hint, keymap.KeyName(key)+" has no function here; press ? for help or : to search for an action")
 }

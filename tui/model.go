@@ -66,16 +66,23 @@ func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 		Base:  base, Queues: cfg.Queues, Lessons: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
 		CommandFlags: cmp.Or(cfg.CLI.DemoFlags, cfg.CLI.Flags),
 	}
-	if cfg.ReadOnly {
-		ctx.ReadOnly = cmp.Or(cfg.ReadOnlyReason, defaultReadOnlyReason)
-	} else {
-		ctx.Hints.ActionMenu = actionmenu.OpenKey
-	}
 	r := newRouter(ctx, screens)
-	return &Model{
+	m := &Model{
 		cfg: cfg, ctx: ctx, router: r, playback: playback.New(ctx, r, cfg.Player), suspension: &suspension{}, mouse: !cfg.NoMouse,
 		menu: actionmenu.New(ctx, cfg.Source, cfg.CLI, func() keymap.Map { return r.collectKeys(keymap.Menu) }),
 	}
+	ctx.OffersAction = m.menu.Offers
+	m.updateAccess(&data.Snapshot{})
+	return m
+}
+
+// updateAccess makes the console read-only if its configuration says so, or if the nodes report that
+// its role allows no change.
+func (m *Model) updateAccess(live *data.Snapshot) {
+	if m.ctx.ReadOnly = live.MissingRole("operate"); m.cfg.ReadOnly {
+		m.ctx.ReadOnly = cmp.Or(m.cfg.ReadOnlyReason, defaultReadOnlyReason)
+	}
+	m.ctx.Hints.ActionMenu = m.ctx.IfWritable(actionmenu.OpenKey)
 }
 
 // Init implements [tea.Model]. It starts the initial commands of all screens.
@@ -98,6 +105,7 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case tea.MouseMsg:
 		cmd = m.handleMouse(msg)
 	case snapshotMsg:
+		m.updateAccess(msg.snap)
 		cmd = tea.Batch(m.playback.Receive(msg.snap, msg.at), m.broadcast(page.SnapshotMsg{}))
 		m.router.showFirstScreen(msg.snap)
 	case playback.FollowMsg:
@@ -188,7 +196,7 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 	if b, ok := slices.Concat(m.router.localKeys(), m.activeKeys(nil)).Find(key); ok {
 		return m.ctx.Run(b)
 	}
-	return m.ctx.Status.Info(unboundKeyHint(key, len(m.router.screens), m.ctx.ReadOnly != ""))
+	return m.ctx.Status.Info(unboundKeyHint(key, len(m.router.screens), m.menu.Offers))
 }
 
 func (m *Model) handleMouse(msg tea.MouseMsg) tea.Cmd {
@@ -213,8 +221,12 @@ func (m *Model) handleMouse(msg tea.MouseMsg) tea.Cmd {
 	return nil
 }
 
-// requestQuit quits the console. It asks for confirmation if quitting would stop a demo cluster.
+// requestQuit quits the console. It asks for confirmation if quitting would stop a demo cluster or
+// interrupt a restart.
 func (m *Model) requestQuit() tea.Cmd {
+	if m.menu.Restarting() {
+		return m.confirmQuit("quit during a restart", "The current node still restarts. A rolling restart does not continue with the other nodes.")
+	}
 	running := 0
 	if live := m.ctx.Live; live != nil {
 		for _, p := range live.Processes {
@@ -230,7 +242,11 @@ func (m *Model) requestQuit() tea.Cmd {
 	if running == 1 {
 		text = "Quitting stops the process that this console started."
 	}
-	m.quitDialog = &dialog.Confirm{Title: "stop the cluster and quit", Text: []string{text}, OnAccept: func() tea.Cmd { return tea.Quit }}
+	return m.confirmQuit("stop the cluster and quit", text)
+}
+
+func (m *Model) confirmQuit(title, text string) tea.Cmd {
+	m.quitDialog = &dialog.Confirm{Title: title, Text: []string{text}, OnAccept: func() tea.Cmd { return tea.Quit }}
 	return m.ctx.OpenDialog(m.quitDialog)
 }
 

@@ -38,7 +38,7 @@ func TestKeyBindings(t *testing.T) {
 			did: []string{"cut n1", "kill n2", "hold-consumers all", "normal-load all", "start n2", "heal n1"}, see: "nothing to undo"},
 		{name: "undo skips an action that was reversed by hand", state: "healthy", keys: []string{"x", "h", "x", "n", "y", "x", "u", "U"},
 			did: []string{"hold-consumers all", "cut n1", "heal n1", "normal-load all"}},
-		{name: "page down selects the next group of actions", state: "healthy", keys: []string{"x", "pgdown", "pgdown"}, see: "fill-disk n1: expected result"},
+		{name: "page down selects the next group of actions", state: "healthy", keys: []string{"x", ".", "pgdown", "pgdown"}, see: "fill-disk n1: expected result"},
 		{name: "the leader is the default target", state: "failed-over", keys: []string{"x"}, see: "kill n2: expected result"},
 		{name: "enter runs the selected action", state: "healthy", keys: []string{"x", "right", "down", "enter", "y"}, did: []string{"stop n2"}},
 		{name: "the palette opens a screen", state: "healthy", keys: []string{":", "r", "e", "p", "l", "enter"}, see: "log positions"},

@@ -41,7 +41,7 @@ func TestEveryNounOpensItsScreen(t *testing.T) {
 // Most words in the descriptions of actions are nouns that no screen declares.
 func TestPaletteRunsOnlyNamedActions(t *testing.T) {
 	src := &fakeSource{}
-	m := startModel(Config{Source: src, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)
+	m := startModel(Config{Source: src, Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)
 	for _, query := range []string{"consumers", "producers", "traffic", "speed", "demo", "confirmation", "faults", "column"} {
 		m.ctx.Dialogs.Clear()
 		require.False(t, enterCommand(t, m, query), query)
@@ -52,7 +52,8 @@ func TestPaletteRunsOnlyNamedActions(t *testing.T) {
 	enterCommand(t, m, "speed")
 	settle(t, m, "down", "enter")
 	require.Equal(t, []string{"normal-load all"}, src.did, "the user selected the action")
-	require.True(t, enterCommand(t, m, "q"))
+	enterCommand(t, m, "q")
+	require.True(t, deliver(t, m, pagetest.Key("y")))
 }
 
 func TestPaletteOpensObjects(t *testing.T) {

@@ -99,9 +99,9 @@ func TestRegisteredBindingsAreCompleteAndUnique(t *testing.T) {
 		faults, attached, global := keymap.Map{}, m.router.collectKeys(keymap.Menu), m.activeKeys(nil)
 		for _, v := range data.Verbs() {
 			faults = append(faults, keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Help: v.Help, Run: m.Init})
-			if v.Remote.Do != nil {
-				attached = append(attached, faults[len(faults)-1])
-			}
+		}
+		for _, v := range data.AttachedVerbs(0) {
+			attached = append(attached, keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Help: v.Help, Run: m.Init})
 		}
 		for _, keys := range []keymap.Map{global, m.router.localKeys(), faults, attached} {
 			taken := map[string]bool{"ctrl+i": true, "ctrl+m": true, "ctrl+[": true, "ctrl+c": true}

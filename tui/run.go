@@ -104,7 +104,6 @@ func (c Config) withDefaults() Config {
 		c.Theme = style.New(c.Theme.Level, c.Theme.Light, c.Theme.ASCII)
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	c.CLI.Launched = c.Launched
 	return c
 }
 

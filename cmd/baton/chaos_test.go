@@ -61,11 +61,11 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 			continue // these verbs undo other faults
 		}
 		healthy()
-		command := strings.TrimPrefix(v.Command(data.CLI{Launched: true}, "n2", ""), "baton chaos ")
+		command := strings.TrimPrefix(v.Command(data.CLI{}, "n2", ""), "baton chaos ")
 		do("--dry-run "+command, "not executed")
 		do(command, "done in")
 		if undo, ok := data.VerbByName(v.Undo); ok {
-			do(strings.TrimPrefix(undo.Command(data.CLI{Launched: true}, "n2", ""), "baton chaos "), "done in")
+			do(strings.TrimPrefix(undo.Command(data.CLI{}, "n2", ""), "baton chaos "), "done in")
 		}
 	}
 	healthy()

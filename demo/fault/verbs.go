@@ -1,13 +1,10 @@
 package fault
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
-
-	"baton/node/admin/adminapi"
 )
 
 // ErrNoLeader is returned by operations that need a leader while the cluster has none.
@@ -32,8 +29,6 @@ type Verb struct {
 	LosesSynced    bool // the target may lose synced data
 	Hidden         bool // the action is not recorded, so that a learner can diagnose it
 	Watched        bool // a person watches the action, so a node that it starts catches up slowly
-
-	Remote Remote // admin API implementation, for clusters that the demo did not start
 }
 
 // Repairs reports whether the action undoes another action.
@@ -90,14 +85,6 @@ const (
 // TakesDown reports whether the effect makes the target process unavailable.
 func (e Effect) TakesDown() bool { return e != EffectNone && e != EffectTransfer }
 
-// Remote implements a [Verb] through the admin API. Actions that need direct control of the
-// process, such as kill, have a zero Remote.
-type Remote struct {
-	Command []string // equivalent command line, with TARGET as a placeholder
-	// Do sends the admin API request. Its function argument returns the client for a node ID.
-	Do func(ctx context.Context, at func(node string) *adminapi.Client, leader, target string) error
-}
-
 // SmallQueue is the bounded queue that demonstrates backpressure. [DemoPolicies] limits it to
 // SmallQueueMax messages.
 const (
@@ -132,8 +119,8 @@ func Verbs() []Verb {
 		{Name: "kill", Key: "k", Group: GroupProcess, Help: "SIGKILL: crash; connections close at once", Confirm: true, Undo: "start",
 			Effect: EffectCrash},
 		{Name: "stop", Key: "t", Group: GroupProcess, Help: "SIGTERM: transfer leadership and shut down", Confirm: true, Undo: "start",
-			Needs: NeedsRunning, Effect: EffectShutdown,
-			Remote: Remote{[]string{"baton", "node", "stop", "TARGET"}, remoteStop}},
+			Note:  "The node stays down until you run the action start.",
+			Needs: NeedsRunning, Effect: EffectShutdown},
 		{Name: "start", Key: "s", Group: GroupProcess, Help: "start a stopped process", Needs: NeedsDown},
 		{Name: "restart", Key: "R", Group: GroupProcess, Help: "shut down cleanly, then start again", Confirm: true,
 			Needs: NeedsRunning, Effect: EffectShutdown},
@@ -142,8 +129,7 @@ func Verbs() []Verb {
 			Needs: NeedsRunning, Effect: EffectUnresponsive},
 		{Name: "resume", Key: "c", Group: GroupProcess, Help: "SIGCONT: resume a paused process", Needs: NeedsPaused, TargetOptional: true},
 		{Name: "transfer", Key: "T", Group: GroupProcess, Help: "transfer leadership without losing messages", Scope: ScopeNode, Confirm: true,
-			Needs: NeedsInSync, Effect: EffectTransfer, TargetOptional: true,
-			Remote: Remote{[]string{"baton", "cluster", "transfer-leader", "--to", "TARGET"}, remoteTransfer}},
+			Needs: NeedsInSync, Effect: EffectTransfer, TargetOptional: true},
 		{Name: "cut", Key: "n", Group: GroupNetwork, Help: "partition from the other nodes and ZooKeeper", Scope: ScopeNode, Confirm: true, Undo: "heal",
 			Effect: EffectUnresponsive},
 		{Name: "cut-in", Key: "I", Group: GroupNetwork, Help: "one-way partition: drop incoming traffic", Scope: ScopeNode, Confirm: true, Undo: "heal",
@@ -224,22 +210,4 @@ func FindVerb(name string) (Verb, bool) {
 		return all[i], true
 	}
 	return Verb{}, false
-}
-
-func remoteStop(ctx context.Context, at func(string) *adminapi.Client, leader, target string) error {
-	var leaderClient *adminapi.Client
-	if leader != "" {
-		leaderClient = at(leader)
-	}
-	return adminapi.StopNode(ctx, leaderClient, at(target), target)
-}
-
-func remoteTransfer(ctx context.Context, at func(string) *adminapi.Client, leader, target string) error {
-	switch leader {
-	case "":
-		return ErrNoLeader
-	case target:
-		target = "" // let the leader choose its successor
-	}
-	return at(leader).Transfer(ctx, target)
 }

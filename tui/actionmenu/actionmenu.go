@@ -10,6 +10,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/node/admin/adminapi"
 	"baton/node/textfmt"
 	"baton/tui/data"
 	"baton/tui/dialog"
@@ -34,6 +35,9 @@ const (
 // actionTimeout is the timeout for one action. A failing node may never respond.
 const actionTimeout = 20 * time.Second
 
+// restartTimeout is the timeout per node for a restart on an attached cluster, which waits for the node.
+const restartTimeout = actionTimeout + adminapi.DefaultReturnTimeout
+
 // Menu is the action menu, a [dialog.Dialog]. It remembers the selected target between uses. It
 // always uses the live snapshot, even during playback.
 type Menu struct {
@@ -42,8 +46,13 @@ type Menu struct {
 	cli        data.CLI
 	screenRows func() keymap.Map
 
-	target   string // selected node or process
-	cursor   int
+	target     string        // selected node or process
+	second     bool          // the menu shows its second level
+	selected   string        // key of the selected row; an index would move when rows appear or disappear
+	killDelay  time.Duration // time for which a killed node of an attached cluster stays down
+	restarting request       // restart that is waiting for an attached cluster; zero if there is none
+	progressAt time.Time     // time of the last progress event that the status line has shown
+
 	undo     []undoStep // requests that reverse earlier actions, oldest first
 	lastSeen time.Time  // time of the newest action event in a snapshot
 }
@@ -52,12 +61,7 @@ type Menu struct {
 type request struct{ action, target string }
 
 // String returns the request as shown in the status line, such as "kill n1".
-func (r request) String() string {
-	if r.target == data.TargetAll {
-		return r.action
-	}
-	return r.action + " " + r.target
-}
+func (r request) String() string { return data.DescribeAction(r.action, r.target) }
 
 type doneMsg struct {
 	request
@@ -67,7 +71,7 @@ type doneMsg struct {
 
 // New returns a closed menu. On an attached cluster, screenRows supplies additional menu rows.
 func New(ctx *page.Context, cluster Cluster, cli data.CLI, screenRows func() keymap.Map) *Menu {
-	return &Menu{ctx: ctx, cluster: cluster, cli: cli, screenRows: screenRows}
+	return &Menu{ctx: ctx, cluster: cluster, cli: cli, screenRows: screenRows, killDelay: adminapi.DefaultKillDelay}
 }
 
 // OpenBinding returns the binding that opens the menu. If a node ID is given, it becomes the
@@ -77,7 +81,7 @@ func (m *Menu) OpenBinding(node string) keymap.Binding {
 	return keymap.Binding{Keys: []string{OpenKey}, Label: "actions", Help: "open the menu of faults and other actions", InFooter: true,
 		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(live != nil && len(live.Targets()) > 0, "no nodes discovered yet")),
 		Run: func() tea.Cmd {
-			m.target, m.cursor = cmp.Or(node, m.target), 0
+			m.target, m.second, m.selected = cmp.Or(node, m.target), false, ""
 			if targets := live.Targets(); !slices.Contains(targets, m.target) {
 				m.target = targets[0]
 			}
@@ -85,14 +89,14 @@ func (m *Menu) OpenBinding(node string) keymap.Binding {
 		}}
 }
 
-// PaletteEntries returns a command palette entry for every fault and target.
+// PaletteEntries returns a command palette entry for every action and target.
 func (m *Menu) PaletteEntries() []dialog.Entry {
 	live := m.ctx.Live
 	if live == nil || m.ctx.ReadOnly != "" {
 		return nil
 	}
 	var out []dialog.Entry
-	for _, v := range data.Verbs() {
+	for _, v := range m.verbs() {
 		if v.Scope == data.ScopeCluster {
 			out = append(out, dialog.Entry{Binding: m.faultBinding(v, m.target), Name: v.Name})
 			continue
@@ -117,34 +121,70 @@ func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
 			m.target = target
 			warning := v.Warning(m.ctx.Live, target)
 			if len(warning) == 0 {
-				return m.startAction(r)
+				return m.startAction(v, r.target)
 			}
-			return m.ctx.Confirm(v.Name+" "+r.target, warning, r.target, func() tea.Cmd {
+			title, subject := v.Name+" "+r.target, r.target
+			if v.Name == data.ActionRollingRestart {
+				title, subject = "restart all nodes", m.ctx.Live.Cluster
+			}
+			return m.ctx.Confirm(title, warning, subject, func() tea.Cmd {
 				// The cluster may have changed while the dialog was open.
 				if reason := m.disabledReason(v, target); reason != "" {
 					return m.ctx.Status.Error("action unavailable: " + reason)
 				}
-				return m.startAction(r)
+				return m.startAction(v, r.target)
 			})
 		}}
 }
 
 // disabledReason returns the reason why an action cannot run on the target now, or "" if it can.
 func (m *Menu) disabledReason(v data.Verb, target string) string {
-	if target == "" && v.Scope != data.ScopeCluster {
+	switch {
+	case target == "" && v.Scope != data.ScopeCluster:
 		return "no target"
+	case m.Restarting():
+		return m.restarting.String() + " is in progress"
 	}
 	return cmp.Or(keymap.Unless(m.cluster.Can(v.Name)), keymap.Unless(v.Applicable(m.ctx.Live, target)))
 }
 
-func (m *Menu) startAction(r request) tea.Cmd {
-	cluster := m.cluster
+// Offers reports whether the menu can run the named action on at least one node now.
+func (m *Menu) Offers(action string) bool {
+	live := m.ctx.Live
+	return live != nil && m.ctx.ReadOnly == "" && slices.ContainsFunc(m.verbs(), func(v data.Verb) bool {
+		return v.Name == action && slices.ContainsFunc(live.Nodes, func(n data.Node) bool { return m.disabledReason(v, n.ID) == "" })
+	})
+}
+
+// Restarting reports whether a restart or a rolling restart is waiting for an attached cluster.
+func (m *Menu) Restarting() bool { return m.restarting != request{} }
+
+func (m *Menu) startAction(v data.Verb, target string) tea.Cmd {
+	r, cluster, action, timeout := request{v.Name, target}, m.cluster, v.Request(m.killDelay), actionTimeout
+	if !m.ctx.Launched && (v.Name == "restart" || v.Name == data.ActionRollingRestart) {
+		m.restarting, m.progressAt, timeout = r, m.ctx.Live.At, restartTimeout*time.Duration(len(m.ctx.Live.Nodes))
+	}
 	m.ctx.Dialogs.Clear()
-	return tea.Batch(m.ctx.Status.Info(r.String()+m.ctx.Theme.Glyphs.Ellipsis), m.ctx.Async(actionTimeout, func(ctx context.Context) tea.Msg {
+	return tea.Batch(m.ctx.Status.Info(r.String()+m.ctx.Theme.Glyphs.Ellipsis), m.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
 		start := time.Now()
-		err := cluster.Do(ctx, r.action, r.target)
+		err := cluster.Do(ctx, action, target)
 		return doneMsg{r, time.Since(start), err}
 	}))
+}
+
+// showProgress shows the newest step of a restart in the status line. It repeats the step whenever the
+// line is empty.
+func (m *Menu) showProgress() tea.Cmd {
+	if !m.Restarting() {
+		return nil
+	}
+	for _, e := range slices.Backward(m.ctx.Live.Events) {
+		if e.Kind == data.KindProgress && (e.At.After(m.progressAt) || e.At.Equal(m.progressAt) && m.ctx.Status.Text == "") {
+			m.progressAt = e.At
+			return m.ctx.Status.Info(e.Text + m.ctx.Theme.Glyphs.Ellipsis)
+		}
+	}
+	return nil
 }
 
 // Update handles the result of an action and [page.SnapshotMsg].
@@ -152,12 +192,16 @@ func (m *Menu) Update(msg tea.Msg) tea.Cmd {
 	switch msg := msg.(type) {
 	case page.SnapshotMsg:
 		m.trackActions(m.ctx.Live)
+		return m.showProgress()
 	case doneMsg:
+		if msg.request == m.restarting {
+			m.restarting = request{}
+		}
 		if msg.err != nil {
 			return m.ctx.Status.Error(msg.err.Error())
 		}
 		text := msg.String() + ": done in " + textfmt.Duration(msg.took)
-		if v, ok := data.VerbByName(msg.action); ok {
+		if v, ok := data.VerbByName(msg.action); ok && m.ctx.Launched {
 			m.recordAction(v, msg.target)
 		}
 		if n := len(m.undo); n > 0 {
@@ -170,82 +214,4 @@ func (m *Menu) Update(msg tea.Msg) tea.Cmd {
 		return m.ctx.Status.Info(text)
 	}
 	return nil
-}
-
-// listRows returns the menu rows, starting with one row per returned fault. On an attached cluster,
-// it omits unsupported faults and appends the actions that the screens provide.
-func (m *Menu) listRows() (rows keymap.Map, verbs []data.Verb) {
-	for _, v := range data.Verbs() {
-		if ok, _ := m.cluster.Can(v.Name); ok || m.ctx.Launched {
-			rows, verbs = append(rows, m.faultBinding(v, m.target)), append(verbs, v)
-		}
-	}
-	if !m.ctx.Launched {
-		rows = append(rows, m.screenRows()...)
-	}
-	return rows, verbs
-}
-
-// HandleKey implements [dialog.Dialog].
-func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
-	rows, verbs := m.listRows()
-	m.cursor = min(m.cursor, len(rows)-1)
-	run := func(b keymap.Binding) tea.Cmd {
-		if b.Scope == keymap.Menu {
-			s.Pop()
-		}
-		return m.ctx.Run(b)
-	}
-	switch k := key.String(); k {
-	case "esc", OpenKey, "q":
-		s.Pop()
-	case "left", "shift+tab":
-		m.cycleTarget(-1)
-	case "right", "tab":
-		m.cycleTarget(1)
-	case "up":
-		m.cursor = max(0, m.cursor-1)
-	case "down":
-		m.cursor = min(m.cursor+1, len(rows)-1)
-	case "pgdown":
-		m.cursor = startOfGroup(rows, m.cursor, 1)
-	case "pgup":
-		m.cursor = startOfGroup(rows, m.cursor, -1)
-	case "enter":
-		return run(rows[m.cursor])
-	case "y":
-		if m.cursor >= len(verbs) {
-			break
-		}
-		if command := verbs[m.cursor].Command(m.cli, m.target, m.ctx.Live.Leader); command != "" {
-			return m.ctx.Copy("the command", command)
-		}
-	default:
-		for _, v := range data.Verbs() { // include hidden faults, so that their keys show why they are unsupported
-			rows = append(rows, m.faultBinding(v, m.target))
-		}
-		if b, ok := rows.Find(k); ok {
-			return run(b)
-		}
-	}
-	return nil
-}
-
-// startOfGroup returns the first row of the next (step 1) or previous (step -1) group, wrapping around
-// at the ends.
-func startOfGroup(rows keymap.Map, cursor, step int) int {
-	for range rows {
-		if cursor = page.Cycle(cursor, step, len(rows)); startsGroup(rows, cursor) {
-			break
-		}
-	}
-	return cursor
-}
-
-func startsGroup(rows keymap.Map, i int) bool { return i == 0 || rows[i].Topic != rows[i-1].Topic }
-
-func (m *Menu) cycleTarget(step int) {
-	if targets := m.ctx.Live.Targets(); len(targets) > 0 {
-		m.target = targets[page.Cycle(slices.Index(targets, m.target), step, len(targets))]
-	}
 }

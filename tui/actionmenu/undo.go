@@ -32,7 +32,8 @@ func (m *Menu) UndoBinding() keymap.Binding {
 			}
 			r := m.undo[n].request
 			m.undo = m.undo[:n]
-			return m.startAction(r)
+			v, _ := data.VerbByName(r.action)
+			return m.startAction(v, r.target)
 		}}
 }
 

@@ -8,7 +8,6 @@ import (
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
-	"baton/tui/keymap"
 	"baton/tui/page"
 	"baton/tui/style"
 )
@@ -17,15 +16,13 @@ import (
 func (m *Menu) View(a dialog.Area) []string {
 	t, w, live := a.Theme, min(76, a.W), m.ctx.Live
 	inner := w - 2
-	rows, verbs := m.listRows()
-	cursor := min(m.cursor, len(rows)-1)
-	title, forecast, command := rows[cursor].Label, []string{rows[cursor].Detail}, ""
-	if cursor < len(verbs) {
-		v := verbs[cursor]
-		title, forecast, command = title+" "+v.EffectiveTarget(m.target), v.Warning(live, m.target), v.Command(m.cli, m.target, live.Leader)
+	rows := m.listRows()
+	cursor := m.cursorIn(rows)
+	lines := append([]string{targetsLine(t, live, m.target, inner), ""}, m.unavailableLines(t, rows, inner)...)
+	var extra []string
+	if len(rows) > 0 {
+		extra = m.describeRow(t, rows[cursor], inner)
 	}
-	lines := []string{targetsLine(t, live, m.target, inner), ""}
-	extra := forecastLines(t, title, forecast, command, inner)
 	height := a.H - 2 - len(lines)
 	if height-len(extra)-1 < min(6, len(rows)) {
 		extra = extra[:max(0, min(len(extra), height-7))]
@@ -33,33 +30,60 @@ func (m *Menu) View(a dialog.Area) []string {
 	var list []string
 	selected := 0
 	for i, r := range rows {
-		if startsGroup(rows, i) {
+		if m.second && startsGroup(rows, i) {
 			list = append(list, " "+t.Paint(style.Accent, r.Topic))
 		}
 		if i == cursor {
 			selected = len(list)
 		}
-		list = append(list, rowLine(t, r, i < len(verbs) && verbs[i].Confirm, i == cursor, inner))
+		list = append(list, rowLine(t, r, i == cursor, inner))
 	}
-	visible := max(1, min(len(list), height-len(extra)))
+	visible := min(len(list), max(1, height-len(extra)))
 	from := component.Scroll(selected, visible, len(list))
-	if visible < len(list) { // start at the heading of the selected group if the selected row stays visible
-		lines[1] = groupsLine(t, rows, cursor)
-		heading := selected - 1 - (cursor - slices.IndexFunc(rows, func(r keymap.Binding) bool { return r.Topic == rows[cursor].Topic }))
-		from = min(max(from, heading), selected, len(list)-visible)
-	}
-	lines = append(lines, list[from:from+visible]...)
-	lines = append(lines, extra...)
-	box := component.Box{Title: t.Paint(style.Strong, "actions") + t.Paint(style.Dim, "  press a key to run an action"),
-		Footer: t.Paint(style.Dim, "↑↓ select  pgdn next group  ←→ target  esc close"), Focus: true}
+	box := component.Box{Title: t.Paint(style.Strong, "actions") + t.Paint(style.Dim, "  press a key to run an action"), Footer: t.Paint(style.Dim, m.footer(rows)), Focus: true}
 	if visible < len(list) {
 		box.Right = t.Paint(style.Dim, fmt.Sprintf("%d of %d", cursor+1, len(rows)))
 	}
+	if m.second && visible < len(list) { // start at the heading of the selected group if the selected row stays visible
+		lines[1] = groupsLine(t, rows, cursor)
+		heading := selected - 1 - (cursor - slices.IndexFunc(rows, func(r row) bool { return r.Topic == rows[cursor].Topic }))
+		from = min(max(from, heading), selected, len(list)-visible)
+	}
+	lines = slices.Concat(lines, list[from:from+visible], extra)
 	return box.Render(t, lines, w, min(len(lines)+2, a.H))
 }
 
+// footer lists the keys of the current level.
+func (m *Menu) footer(rows []row) string {
+	switch {
+	case m.second:
+		return "↑↓ select  pgdn next group  ←→ target  esc back"
+	case !m.ctx.Launched && len(rows) > 0 && rows[0].Label == data.ActionKill:
+		return "↑↓ select  ←→ target  +/- kill delay  esc close"
+	}
+	return "↑↓ select  ←→ target  esc close"
+}
+
+// unavailableLines says why the first level of an attached cluster lacks the actions that take the
+// target out of service. It returns nil if they are listed.
+func (m *Menu) unavailableLines(t style.Theme, rows []row, w int) []string {
+	if m.second || m.ctx.Launched || len(rows) > 0 && rows[0].Label == data.ActionKill {
+		return nil
+	}
+	return append(component.Paragraph(t, style.Warn, " ", "Some actions are unavailable: "+m.allRows()[0].Disabled+".", w-2), "")
+}
+
+// describeRow draws the forecast of an action, or the description of another row.
+func (m *Menu) describeRow(t style.Theme, r row, w int) []string {
+	if r.verb == nil {
+		return forecastLines(t, r.Label, []string{r.Detail}, "", w)
+	}
+	live := m.ctx.Live
+	return forecastLines(t, r.Label+" "+r.verb.EffectiveTarget(m.target), r.verb.Warning(live, m.target), r.verb.Command(m.cli, m.target, live.Leader), w)
+}
+
 // groupsLine lists the groups and marks the group of the selected row.
-func groupsLine(t style.Theme, rows keymap.Map, cursor int) string {
+func groupsLine(t style.Theme, rows []row, cursor int) string {
 	line := t.Paint(style.Dim, " groups:")
 	for i, r := range rows {
 		switch {
@@ -126,14 +150,11 @@ func joinTargets(t style.Theme, s *data.Snapshot, target, gap string) string {
 	return line + t.Paint(style.Focus, t.Glyphs.Right)
 }
 
-func rowLine(t style.Theme, r keymap.Binding, confirms, cursor bool, w int) string {
+func rowLine(t style.Theme, r row, cursor bool, w int) string {
 	label := component.Pad(r.Label, 17)
 	lead := component.CursorMark(t, cursor)
-	if r.Disabled != "" {
-		return lead + t.Paint(style.Dim, component.Pad(r.Key()+"  "+label+"("+r.Disabled+")", w-2))
-	}
 	asks := ""
-	if confirms {
+	if r.verb != nil && r.verb.Confirm {
 		asks = t.Paint(style.Warn, "confirm ")
 	}
 	text := lead + t.Paint(style.Focus, r.Key()) + "  " + t.Paint(style.Strong, label) + r.Help

@@ -2,32 +2,34 @@ package data
 
 import (
 	"cmp"
-	"time"
-
-	"baton/node/sleep"
-	"baton/node/textfmt"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
-	"baton/demo/fault"
 	"baton/node/admin/adminapi"
+	"baton/node/sleep"
+	"baton/node/textfmt"
 	"baton/tui/component"
 )
 
+// DemoOnly is the reason why an attached cluster does not support an action.
+const DemoOnly = "available only in a demo cluster"
+
 // Can reports whether the cluster supports an action. If not, it also returns the reason.
 func (s *Source) Can(action string) (ok bool, why string) {
-	if s.cfg.Local == nil {
-		if v, known := VerbByName(action); known && v.Remote.Do != nil {
-			return true, ""
-		}
-		return false, "available only in a demo cluster"
+	if s.cfg.Local != nil {
+		return s.cfg.Local.Supports(action)
 	}
-	return s.cfg.Local.Supports(action)
+	if _, ok := findAttachedVerb(action); !ok {
+		return false, DemoOnly
+	}
+	return true, ""
 }
 
-// Do performs an action on a node and adds it to the event list. It may block until ctx is done. It
-// returns [ErrUnsupported] if the cluster does not support the action.
+// Do performs an action on a node and adds it to the event list. The action is the result of
+// [Verb.Request]. Do may block until ctx is done. It returns [ErrUnsupported] if the cluster does not
+// support the action.
 func (s *Source) Do(ctx context.Context, action, node string) error {
 	if ok, why := s.Can(action); !ok {
 		return fmt.Errorf("%w: %s %s: %s", ErrUnsupported, action, node, why)
@@ -36,25 +38,22 @@ func (s *Source) Do(ctx context.Context, action, node string) error {
 	if s.cfg.Local != nil {
 		err = s.cfg.Local.Do(ctx, action, node)
 	} else {
-		s.logAction(action, node)
-		err = s.doRemote(ctx, action, node)
+		v, _ := findAttachedVerb(action)
+		action, err = v.Name, s.doRemote(ctx, v, node)
 	}
 	if err != nil {
-		err = fmt.Errorf("%s %s: %w", action, node, textfmt.PlainError(err))
+		err = fmt.Errorf("%s: %w", DescribeAction(action, node), textfmt.PlainError(err))
 		s.AddEvent(node, "failed: "+err.Error())
 	}
 	return err
 }
 
-func (s *Source) logAction(action, node string) {
-	leader := s.Snapshot().Leader
-	e := NewActionEvent(s.cfg.Now(), node, action+" "+node)
-	if v, ok := VerbByName(action); ok {
-		if command := v.Command(s.cfg.CLI, node, leader); command != "" {
-			e.Fields[FieldCommand] = command
-		}
+// DescribeAction returns an action and its target as text, such as "kill n1" or "blackout".
+func DescribeAction(action, target string) string {
+	if target == TargetAll {
+		return action
 	}
-	s.appendEvent(e)
+	return action + " " + target
 }
 
 // NewActionEvent returns the event for an action of the user, such as "kill n1". The node is empty if
@@ -86,34 +85,27 @@ const (
 	FieldPlan    = "fault"  // --fault flag that repeats the action in a headless demo
 )
 
+// KindProgress is the kind of the events that report the steps of a restart on an attached cluster.
+const KindProgress = "console.progress"
+
 // doRemote performs an action through the admin API of an attached cluster.
-func (s *Source) doRemote(ctx context.Context, action, node string) error {
-	v, _ := VerbByName(action) // Source.Can has validated the action
+func (s *Source) doRemote(ctx context.Context, v Verb, node string) error {
 	snap := s.Snapshot()
-	err := v.checkQuorum(snap, node)
-	if err == nil {
-		err = v.Remote.Do(ctx, s.clientOf, snap.Leader, node)
+	command := v.Command(s.cfg.CLI, node, snap.Leader)
+	e := NewActionEvent(s.cfg.Now(), node, DescribeAction(v.Name, node))
+	e.Fields[FieldCommand] = command
+	s.appendEvent(e)
+	c := adminapi.Cluster{Nodes: map[string]string{}, HTTP: s.cfg.HTTP, ReturnTimeout: adminapi.DefaultReturnTimeout, Progress: func(node, text string) {
+		s.appendEvent(Sanitized(adminapi.Event{At: s.cfg.Now(), Node: node, Kind: KindProgress, Text: text}))
+	}}
+	for i := range snap.Nodes {
+		c.Nodes[snap.Nodes[i].ID] = snap.Nodes[i].Admin
 	}
-	if _, refused := errors.AsType[adminapi.QuorumRiskError](err); refused {
-		return fmt.Errorf("%w; to proceed anyway, run: %s --force", err, v.Command(s.cfg.CLI, node, snap.Leader))
+	err := v.remote.do(ctx, c, snap.Leader, node)
+	if _, refused := errors.AsType[adminapi.QuorumRiskError](err); refused && v.Scope != ScopeCluster {
+		return fmt.Errorf("%w; to proceed anyway, run: %s --force", err, command)
 	}
 	return err
-}
-
-// checkQuorum returns an error if an attached cluster would lose quorum through the action.
-func (v Verb) checkQuorum(s *Snapshot, target string) error {
-	var reports []adminapi.NodeReport
-	for i := range s.Nodes {
-		r := adminapi.NodeReport{Node: s.Nodes[i].ID}
-		if s.Nodes[i].Fresh == Fresh {
-			r.Status = &s.Nodes[i].Status
-		}
-		reports = append(reports, r)
-	}
-	if v.Effect == fault.EffectTransfer {
-		return adminapi.AvailabilityOf(reports).CheckTransfer()
-	}
-	return adminapi.AvailabilityOf(reports).CheckStop(target)
 }
 
 func (s *Source) clientOf(node string) *adminapi.Client {

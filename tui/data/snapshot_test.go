@@ -132,7 +132,7 @@ func TestForecastReportsIneligibleNode(t *testing.T) {
 // Every menu verb has a command line and can be used in a fault plan.
 func TestVerbsHaveCommandsAndFaultPlans(t *testing.T) {
 	seen := map[string]bool{}
-	demo, attached := data.CLI{Launched: true, Flags: "--base-port 7000"}, data.CLI{Flags: "--zk h:1"}
+	demo, attached := data.CLI{Flags: "--base-port 7000"}, data.CLI{Flags: "--zk h:1"}
 	for _, v := range data.Verbs() {
 		require.False(t, seen[v.Key], "key %s is taken", v.Key)
 		seen[v.Key] = true
@@ -147,7 +147,6 @@ func TestVerbsHaveCommandsAndFaultPlans(t *testing.T) {
 			want = "baton chaos " + v.Name + " --base-port 7000"
 		}
 		require.Equal(t, want, v.Command(demo, "n2", "n1"))
-		require.Equal(t, v.Remote.Do == nil, v.Command(attached, "n2", "n1") == "")
 		f := fault.Fault{Name: v.Name, Node: "n2", At: 12500 * time.Millisecond}
 		if v.Scope == data.ScopeCluster {
 			f.Node = ""
@@ -159,7 +158,9 @@ func TestVerbsHaveCommandsAndFaultPlans(t *testing.T) {
 			require.NotEmpty(t, v.Warning(derived(tuitest.Healthy()), v.EffectiveTarget("n1")), "%s says nothing before it asks", v.Name)
 		}
 	}
-	v, _ := data.VerbByName("transfer")
+	verbs := data.AttachedVerbs(5 * time.Second)
+	require.Equal(t, "baton node kill n2 --delay 5s --zk h:1", verbs[0].Command(attached, "n2", "n1"))
+	v := verbs[len(verbs)-1]
 	require.Equal(t, "baton cluster transfer-leader --to n2 --zk h:1", v.Command(attached, "n2", "n1"))
 	require.Equal(t, "baton cluster transfer-leader --zk h:1", v.Command(attached, "n1", "n1"), "away from the leader")
 }

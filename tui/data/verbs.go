@@ -16,14 +16,17 @@ const TargetAll = "all"
 const ScopeCluster = fault.ScopeCluster
 
 // Verb is an action, such as kill or pause. It adds preconditions and warnings to [fault.Verb].
-type Verb struct{ fault.Verb }
+type Verb struct {
+	fault.Verb
+	remote *remote // nil for an action on a demo
+}
 
-// Verbs returns the actions of the action menu, in menu order.
+// Verbs returns the actions on a demo, in menu order.
 func Verbs() []Verb {
 	var out []Verb
 	for _, v := range fault.Verbs() {
 		if v.Key != "" {
-			out = append(out, Verb{v})
+			out = append(out, Verb{Verb: v})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b Verb) int { return cmp.Compare(a.Group, b.Group) })
@@ -33,7 +36,7 @@ func Verbs() []Verb {
 // VerbByName returns the action with the given name, and reports whether it exists.
 func VerbByName(name string) (Verb, bool) {
 	v, ok := fault.FindVerb(name)
-	return Verb{v}, ok && v.Key != ""
+	return Verb{Verb: v}, ok && v.Key != ""
 }
 
 // EffectiveTarget returns [TargetAll] for a cluster-wide action, and the given target otherwise.
@@ -46,27 +49,21 @@ func (v Verb) EffectiveTarget(target string) string {
 
 // CLI holds the settings for building baton command lines that address this cluster.
 type CLI struct {
-	Launched bool   // the cluster is a demo and accepts baton chaos
-	Flags    string // flags that locate the cluster; "" if the defaults suffice
+	Flags string // flags that locate the cluster; "" if the defaults suffice
 	// DemoFlags select a demo in all commands except baton chaos, which takes Flags.
 	DemoFlags string
 }
 
-// Command returns the command line that runs the action on a target, or "" if there is none. The
-// leader argument is the ID of the current leader, or "".
+// Command returns the command line that runs the action on a target. The leader argument is the ID
+// of the current leader, or "".
 func (v Verb) Command(c CLI, target, leader string) string {
-	words := v.Remote.Command
-	switch {
-	case c.Launched && v.Scope == ScopeCluster:
-		words = []string{"baton", "chaos", v.Name}
-	case c.Launched:
-		words = []string{"baton", "chaos", v.Name, target}
-	case words == nil:
-		return ""
-	case v.Effect == fault.EffectTransfer && target == leader:
-		words = words[:len(words)-2] // omit --to, so that the leader picks its successor
+	command := "baton chaos " + DescribeAction(v.Name, v.EffectiveTarget(target))
+	if v.remote != nil {
+		if command = v.remote.command; v.Effect == fault.EffectTransfer && target == leader {
+			command = strings.TrimSuffix(command, " --to TARGET") // the leader picks its successor
+		}
+		command = strings.ReplaceAll(command, "TARGET", target)
 	}
-	command := strings.ReplaceAll(strings.Join(words, " "), "TARGET", target)
 	return strings.TrimSpace(command + " " + c.Flags)
 }
 
@@ -83,6 +80,17 @@ func ParseActionEvent(e adminapi.Event) (v Verb, target string, ok bool) {
 
 // Applicable reports whether the action can run on the target now. If not, it returns the reason.
 func (v Verb) Applicable(s *Snapshot, target string) (bool, string) {
+	ok, why := v.applicableToState(s, target)
+	if ok && v.remote != nil {
+		if err := v.checkAttached(s, target); err != nil {
+			return false, err.Error()
+		}
+	}
+	return ok, why
+}
+
+// applicableToState checks the state of the target against [fault.Verb.Needs].
+func (v Verb) applicableToState(s *Snapshot, target string) (bool, string) {
 	if v.Scope == ScopeCluster {
 		return v.applicableToCluster(s)
 	}
@@ -154,6 +162,8 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 		return nil
 	}
 	switch {
+	case v.Name == ActionRollingRestart:
+		return []string{adminapi.RollingRestartNotice(s.Quorum.Replicas), v.Note}
 	case v.Scope == ScopeCluster && v.Effect.TakesDown():
 		return s.blackoutRisk()
 	case v.Scope == ScopeCluster:
@@ -170,7 +180,7 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	if f.Outcome != "" {
 		out = append(out, "Forecast: "+f.Outcome+".")
 	}
-	if f.Recovery != "" {
+	if f.Recovery != "" && v.remote == nil { // the note says how the node of an attached cluster returns
 		out = append(out, "To recover, "+f.Recovery+".")
 	}
 	if f.StallText != "" {

@@ -93,21 +93,24 @@ type Palette struct {
 	run     func(keymap.Binding) tea.Cmd
 	input   *Input
 	matches []Entry
-	cursor  int // -1 if no entry is selected
+	cursor  int    // -1 if no entry is selected
+	refused *Entry // disabled entry that the query names; nil if there is none, or if an entry is selected
 }
 
 // maxQueryLength limits the palette's search text, in characters.
 const maxQueryLength = 1000
 
 // NewPalette returns a command palette. The palette calls entries whenever the query changes, and
-// calls run with the selected binding, even if that binding is disabled.
+// calls run with the selected binding. It lists no disabled entry, but passes one to run if the query
+// names it.
 func NewPalette(entries func(query string) []Entry, run func(keymap.Binding) tea.Cmd) *Palette {
 	p := &Palette{entries: entries, run: run, input: NewInput("", maxQueryLength)}
 	p.updateMatches()
 	return p
 }
 
-// updateMatches lists the entries that match the query, by rank. Enabled entries come first in a rank.
+// updateMatches lists the enabled entries that match the query, by rank. If the query names only a
+// disabled entry, nothing is selected, so that enter cannot run another action instead.
 func (p *Palette) updateMatches() {
 	query := strings.TrimSpace(p.input.Text())
 	words := strings.Fields(strings.ToLower(query))
@@ -121,10 +124,14 @@ func (p *Palette) updateMatches() {
 			disabled[rank] = append(disabled[rank], e)
 		}
 	}
-	p.matches, p.cursor = nil, -1
+	p.matches, p.cursor, p.refused = nil, -1, nil
 	for rank := range noMatch {
-		if p.matches = append(append(p.matches, enabled[rank]...), disabled[rank]...); rank < describedAction && len(p.matches) > 0 {
+		switch p.matches = append(p.matches, enabled[rank]...); {
+		case rank >= describedAction || p.cursor >= 0 || p.refused != nil:
+		case len(p.matches) > 0:
 			p.cursor = 0
+		case len(disabled[rank]) > 0:
+			p.refused = &disabled[rank][0]
 		}
 	}
 }
@@ -142,6 +149,10 @@ func (p *Palette) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 		if p.cursor >= 0 {
 			s.Pop()
 			return p.run(p.matches[p.cursor].Binding)
+		}
+		if p.refused != nil {
+			s.Pop()
+			return p.run(p.refused.Binding)
 		}
 		if len(p.matches) == 0 {
 			s.Pop()
@@ -168,15 +179,12 @@ func (p *Palette) View(a Area) []string {
 			name = component.Fill(component.CutMiddle(e.Name, w-9-len(e.Help), t.Glyphs.Ellipsis), 26)
 		}
 		mark, text := "  ", component.Pad(name+"  "+e.Help, w-5)
-		switch {
-		case i == p.cursor:
+		if i == p.cursor {
 			mark, text = t.Paint(style.Focus, t.Glyphs.Cursor+" "), t.Paint(style.Strong, text)
-		case e.Disabled != "":
-			text = t.Paint(style.Dim, text)
 		}
 		lines = append(lines, mark+text)
 	}
-	if len(all) == 0 {
+	if len(all) == 0 && p.refused == nil {
 		lines = append(lines, t.Paint(style.Dim, "  no matches"))
 	}
 	keys := "↑↓ select  esc close"
@@ -185,6 +193,8 @@ func (p *Palette) View(a Area) []string {
 		keys = "enter run  " + keys
 	case p.cursor >= 0:
 		keys = "enter open  " + keys
+	case p.refused != nil:
+		lines[1] = t.Paint(style.Warn, component.Cut("  "+p.refused.Name+" is unavailable: "+p.refused.Disabled, w-2, t.Glyphs.Ellipsis))
 	case len(all) > 0:
 		lines[1] = t.Paint(style.Warn, "  no view has this name; press ↓ to select a related action")
 	}

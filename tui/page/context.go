@@ -69,6 +69,8 @@ type Context struct {
 	Open func(Link) tea.Cmd
 	// Show switches to the named screen and clears the navigation history.
 	Show func(screen string)
+	// OffersAction reports whether the action menu can run an action, such as kill, on some node now.
+	OffersAction func(name string) bool
 }
 
 // DisabledReason returns the reason why the binding cannot run now, or "" if it can run.
@@ -79,10 +81,13 @@ func (c *Context) DisabledReason(b keymap.Binding) string {
 	return b.Disabled
 }
 
-// Offered removes the bindings that a read-only console refuses, so that they are not advertised. It
-// modifies keys.
+// Offered removes the bindings that would change the cluster but are refused now, so that they are not
+// advertised. It modifies keys.
 func (c *Context) Offered(keys keymap.Map) keymap.Map {
-	return slices.DeleteFunc(keys, func(b keymap.Binding) bool { return c.ReadOnly != "" && c.DisabledReason(b) == c.ReadOnly })
+	return slices.DeleteFunc(keys, func(b keymap.Binding) bool {
+		why := c.DisabledReason(b)
+		return why != "" && (b.Mutates || why == c.ReadOnly)
+	})
 }
 
 // IfWritable returns a hint for keys that change the cluster, or "" on a read-only console.
@@ -113,11 +118,12 @@ func (c *Context) Async(timeout time.Duration, f func(context.Context) tea.Msg) 
 }
 
 // Confirm opens a confirmation dialog and calls accept if the user agrees. On an attached cluster,
-// the user must type the name given in subject (or its last 16 characters). On a demo cluster,
-// or if subject is empty, the user presses y.
+// the dialog names the cluster, and the user must type the name given in subject (or its last 16
+// characters). On a demo cluster, or if subject is empty, the user presses y.
 func (c *Context) Confirm(title string, text []string, subject string, accept func() tea.Cmd) tea.Cmd {
 	d := &dialog.Confirm{Title: title, Text: text, OnAccept: accept}
 	if name := []rune(subject); !c.Launched {
+		d.Text = append(slices.Clip(text), "The cluster is "+c.Live.Cluster+".")
 		d.Word, d.FullName = string(name[max(0, len(name)-16):]), subject
 		d.OnMismatch = func() tea.Cmd { return c.Status.Info("canceled: the name did not match") }
 	}

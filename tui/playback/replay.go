@@ -8,6 +8,7 @@ import (
 
 	"baton/node/admin/failover"
 	"baton/tui/data"
+	"baton/tui/keymap"
 	"baton/tui/record"
 )
 
@@ -50,7 +51,7 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 		c.replayWantedUntil = live.At.Add(maxReplayWait)
 		return status.Info("the failover is still in progress")
 	case r == nil:
-		return status.Info("no failover to replay" + c.ctx.IfWritable("; select the leader and press x, then k to kill it"))
+		return status.Info("no failover to replay" + keymap.Unless(!c.ctx.OffersAction(data.ActionKill), "; select the leader and press x, then k to kill it"))
 	case c.player != nil:
 		c.nav.BeginReplay(false)
 	case live.Playback != nil:

@@ -121,7 +121,7 @@ func printChaosResponse(w io.Writer, a control.Response, flags string) {
 	}
 	fmt.Fprintf(w, "%s: done in %d ms", what, a.TookMS)
 	if v, ok := data.VerbByName(a.Undo); ok {
-		fmt.Fprintf(w, "; undo it with %s", v.Command(data.CLI{Launched: true, Flags: flags}, a.Target, ""))
+		fmt.Fprintf(w, "; undo it with %s", v.Command(data.CLI{Flags: flags}, a.Target, ""))
 	}
 	fmt.Fprintln(w)
 }

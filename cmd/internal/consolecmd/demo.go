@@ -261,7 +261,7 @@ func timedProgress(cmd *cobra.Command) func(string) {
 
 // demoCLISettings returns the flags that suggested commands need to reach a demo cluster.
 func demoCLISettings(c *cluster.Cluster) data.CLI {
-	return data.CLI{Launched: true, Flags: chaosFlags(c.BasePort()), DemoFlags: c.CLIFlags()}
+	return data.CLI{Flags: chaosFlags(c.BasePort()), DemoFlags: c.CLIFlags()}
 }
 
 // watchHeadless records a headless run and serves its control socket. A nil writer disables

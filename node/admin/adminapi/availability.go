@@ -192,20 +192,6 @@ func (c *Client) ReserveStop(ctx context.Context, node string) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/stop-reservations", c.withForce(url.Values{"node": {node}}), nil)
 }
 
-// StopNode stops a node gracefully, if the leader agrees. `leader` is nil if there is no leader. An
-// unreachable leader does not prevent the stop, so the caller must apply
-// [Availability.CheckStop] first.
-func StopNode(ctx context.Context, leader, target *Client, id string) error {
-	if leader != nil && leader.Address != target.Address { // a leader checks its own shutdown request
-		asking, cancel := context.WithTimeout(ctx, 2*statusTimeout)
-		defer cancel()
-		if risk, refused := errors.AsType[QuorumRiskError](leader.ReserveStop(asking, id)); refused {
-			return risk
-		}
-	}
-	return target.Shutdown(ctx)
-}
-
 func (c *Client) withForce(q url.Values) url.Values {
 	if c.Force {
 		q.Set("force", "true")

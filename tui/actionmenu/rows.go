@@ -1,0 +1,174 @@
+package actionmenu
+
+import (
+	"slices"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/node/admin/adminapi"
+	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
+	"baton/tui/page"
+)
+
+// firstLevel lists the actions that the menu shows when it opens. The others are on the second level.
+// At most eight of them apply to a target at the same time.
+var firstLevel = []string{"kill", "stop", "start", "restart", data.ActionRollingRestart, "pause", "resume", "transfer", "cut", "heal"}
+
+// moreKey switches between the two levels.
+const moreKey = "."
+
+// killDelayStep is the amount by which a key changes the delay of a kill on an attached cluster.
+const killDelayStep = 5 * time.Second
+
+// row is a line of the menu.
+type row struct {
+	keymap.Binding
+	verb *data.Verb // nil for the row that opens the second level, and for the rows of screens
+}
+
+// verbs returns all actions for this kind of cluster.
+func (m *Menu) verbs() []data.Verb {
+	if m.ctx.Launched {
+		return data.Verbs()
+	}
+	return data.AttachedVerbs(m.killDelay)
+}
+
+// allRows returns the rows of both levels, including those that cannot run now. On an attached
+// cluster, the screens provide the second level.
+func (m *Menu) allRows() (rows []row) {
+	for _, v := range m.verbs() {
+		rows = append(rows, row{m.faultBinding(v, m.target), &v})
+	}
+	if !m.ctx.Launched {
+		for _, b := range m.screenRows() {
+			rows = append(rows, row{Binding: b})
+		}
+	}
+	return rows
+}
+
+// listRows returns the rows of the current level that can run now.
+func (m *Menu) listRows() []row {
+	var first, second []row
+	for _, r := range m.allRows() {
+		switch {
+		case m.ctx.DisabledReason(r.Binding) != "":
+		case r.verb != nil && slices.Contains(firstLevel, r.verb.Name):
+			r.Topic = ""
+			first = append(first, r)
+		default:
+			second = append(second, r)
+		}
+	}
+	if m.second {
+		return second
+	}
+	if len(second) > 0 {
+		first = append(first, m.moreRow())
+	}
+	return first
+}
+
+func (m *Menu) moreRow() row {
+	help := "network, disk and load faults"
+	if !m.ctx.Launched {
+		help = "actions on queues and clients"
+	}
+	return row{Binding: keymap.Binding{Keys: []string{moreKey}, Label: "more actions", Help: help, Detail: "This lists the other actions. Their keys also work on this level.",
+		Run: func() tea.Cmd {
+			m.second, m.selected = !m.second, ""
+			return nil
+		}}}
+}
+
+// cursorIn returns the index of the selected row, or 0 if that row is not listed.
+func (m *Menu) cursorIn(rows []row) int {
+	return max(0, slices.IndexFunc(rows, func(r row) bool { return r.Key() == m.selected }))
+}
+
+// HandleKey implements [dialog.Dialog].
+func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
+	switch k := key.String(); {
+	case k == "esc" && m.second, k == moreKey:
+		return m.moreRow().Run()
+	case k == "esc", k == OpenKey, k == "q":
+		s.Pop()
+	case k == "left", k == "shift+tab":
+		m.cycleTarget(-1)
+	case k == "right", k == "tab":
+		m.cycleTarget(1)
+	case k == "+", k == "=":
+		m.killDelay = min(m.killDelay+killDelayStep, adminapi.MaxKillDelay)
+	case k == "-":
+		m.killDelay = max(m.killDelay-killDelayStep, 0)
+	case slices.Contains([]string{"up", "down", "pgup", "pgdown", "enter", "y"}, k):
+		return m.handleCursorKey(s, k)
+	default:
+		// The key of an action works on both levels. The key of an unavailable action shows the reason.
+		rows := m.allRows()
+		for _, v := range data.Verbs() {
+			rows = append(rows, row{Binding: keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Disabled: data.DemoOnly}})
+		}
+		if i := slices.IndexFunc(rows, func(r row) bool { return r.Key() == k }); i >= 0 {
+			return m.runRow(s, rows[i])
+		}
+	}
+	return nil
+}
+
+// handleCursorKey handles a key that moves the cursor or applies to the selected row.
+func (m *Menu) handleCursorKey(s *dialog.Stack, key string) tea.Cmd {
+	rows := m.listRows()
+	if len(rows) == 0 {
+		return nil
+	}
+	at := m.cursorIn(rows)
+	switch key {
+	case "up":
+		at = max(0, at-1)
+	case "down":
+		at = min(at+1, len(rows)-1)
+	case "pgdown":
+		at = startOfGroup(rows, at, 1)
+	case "pgup":
+		at = startOfGroup(rows, at, -1)
+	case "enter":
+		return m.runRow(s, rows[at])
+	case "y":
+		if v := rows[at].verb; v != nil {
+			return m.ctx.Copy("the command", v.Command(m.cli, m.target, m.ctx.Live.Leader))
+		}
+	}
+	m.selected = rows[at].Key()
+	return nil
+}
+
+func (m *Menu) runRow(s *dialog.Stack, r row) tea.Cmd {
+	if r.Scope == keymap.Menu {
+		s.Pop()
+	}
+	return m.ctx.Run(r.Binding)
+}
+
+// startOfGroup returns the first row of the next (step 1) or previous (step -1) group, wrapping around
+// at the ends.
+func startOfGroup(rows []row, cursor, step int) int {
+	for range rows {
+		if cursor = page.Cycle(cursor, step, len(rows)); startsGroup(rows, cursor) {
+			break
+		}
+	}
+	return cursor
+}
+
+func startsGroup(rows []row, i int) bool { return i == 0 || rows[i].Topic != rows[i-1].Topic }
+
+func (m *Menu) cycleTarget(step int) {
+	if targets := m.ctx.Live.Targets(); len(targets) > 0 {
+		m.target = targets[page.Cycle(slices.Index(targets, m.target), step, len(targets))]
+	}
+}

@@ -1,0 +1,131 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/demo/fault"
+	"baton/node/admin/adminapi"
+)
+
+// ActionRollingRestart is the action that restarts all nodes of an attached cluster.
+const ActionRollingRestart = "rolling-restart"
+
+// roles lists the roles of the admin API that can read a status, least privileged first.
+var roles = []string{"view", "operate", "admin"}
+
+// remote implements an action through the admin API.
+type remote struct {
+	role    string // least privileged role that may run the action
+	command string // equivalent command line, with TARGET as a placeholder
+	do      func(ctx context.Context, c adminapi.Cluster, leader, target string) error
+}
+
+// AttachedVerbs returns the actions on an attached cluster, in menu order. A killed node stays down
+// for the given delay.
+func AttachedVerbs(killDelay time.Duration) []Verb {
+	like := func(name, help, note string, r remote) Verb {
+		v, _ := fault.FindVerb(name)
+		v.Help, v.Note, v.Undo = help, note, ""
+		return Verb{Verb: v, remote: &r}
+	}
+	const checked = "The node checks its configuration first, and keeps running if it would not start."
+	return []Verb{
+		like(ActionKill, fmt.Sprintf("drill: crash, then start again after %v", killDelay),
+			fmt.Sprintf("The node ends without any clean-up, and starts again after %v.", killDelay),
+			remote{"admin", fmt.Sprintf("baton node kill TARGET --delay %v", killDelay),
+				func(ctx context.Context, c adminapi.Cluster, _, target string) error {
+					return c.Kill(ctx, target, killDelay)
+				}}),
+		like("stop", "shut down cleanly; the node stays down", adminapi.StopNotice,
+			remote{"admin", "baton node stop TARGET",
+				func(ctx context.Context, c adminapi.Cluster, _, target string) error { return c.Stop(ctx, target) }}),
+		like("restart", "shut down cleanly, then start again", checked,
+			remote{"admin", "baton node restart TARGET",
+				func(ctx context.Context, c adminapi.Cluster, _, target string) error { return c.Restart(ctx, target) }}),
+		{Verb: fault.Verb{Name: ActionRollingRestart, Key: "A", Help: "restart all nodes, one at a time", Scope: ScopeCluster, Confirm: true,
+			Note: "The rolling restart waits for each node, and stops if a node does not return or catch up."},
+			remote: &remote{"admin", "baton cluster restart",
+				func(ctx context.Context, c adminapi.Cluster, _, _ string) error {
+					_, err := c.RestartAll(ctx)
+					return err
+				}}},
+		like("transfer", "transfer leadership without losing messages", "", remote{"operate", "baton cluster transfer-leader --to TARGET", transfer}),
+	}
+}
+
+func transfer(ctx context.Context, c adminapi.Cluster, leader, target string) error {
+	switch leader {
+	case "":
+		return fault.ErrNoLeader
+	case target:
+		target = "" // let the leader choose its successor
+	}
+	return (&adminapi.Client{Address: c.Nodes[leader], HTTP: c.HTTP}).Transfer(ctx, target)
+}
+
+// Request returns the action argument of [Source.Do]. For a kill on an attached cluster, it includes
+// the delay, as in "kill 10s".
+func (v Verb) Request(killDelay time.Duration) string {
+	if v.remote != nil && v.Name == ActionKill {
+		return v.Name + " " + killDelay.String()
+	}
+	return v.Name
+}
+
+// findAttachedVerb is the inverse of [Verb.Request]. A kill without a delay has the default delay.
+func findAttachedVerb(action string) (Verb, bool) {
+	name, text, _ := strings.Cut(action, " ")
+	delay, err := time.ParseDuration(text)
+	if err != nil {
+		delay = adminapi.DefaultKillDelay
+	}
+	all := AttachedVerbs(delay)
+	if i := slices.IndexFunc(all, func(v Verb) bool { return v.Name == name }); i >= 0 {
+		return all[i], true
+	}
+	return Verb{}, false
+}
+
+// MissingRole returns why the console's credentials do not allow an action that needs a role, or ""
+// if they do. It also returns "" until a node has reported the role of the console.
+func (s *Snapshot) MissingRole(need string) string {
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		if has := slices.Index(roles, n.Status.CallerRole); !s.Launched && n.Fresh == Fresh && has >= 0 && has < slices.Index(roles, need) {
+			return fmt.Sprintf("your role is %s, and this needs the role %s", roles[has], need)
+		}
+	}
+	return ""
+}
+
+// checkAttached returns the error with which an attached cluster would refuse the action, or nil.
+func (v Verb) checkAttached(s *Snapshot, target string) error {
+	if why := s.MissingRole(v.remote.role); why != "" {
+		return errors.New(why)
+	}
+	var reports []adminapi.NodeReport
+	for i := range s.Nodes {
+		r := adminapi.NodeReport{Node: s.Nodes[i].ID}
+		if s.Nodes[i].Fresh == Fresh {
+			r.Status = &s.Nodes[i].Status
+		}
+		reports = append(reports, r)
+	}
+	switch a, n := adminapi.AvailabilityOf(reports), s.NodeByID(target); {
+	case v.Scope == ScopeCluster:
+		return a.CheckRollingRestart()
+	case n == nil || n.Fresh != Fresh:
+		return errors.New(target + " does not respond")
+	case n.Status.Stopping:
+		return errors.New(target + " " + adminapi.ReasonStopping)
+	case v.Effect == fault.EffectTransfer:
+		return a.CheckTransfer()
+	default:
+		return a.CheckStop(target)
+	}
+}
