@@ -101,6 +101,9 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		{"member replace", "n1 --with n1 --yes", 1, "cannot replace itself"},
 		{"node logs", "n1", 0, "started"},
 		{"node ready", "n1", 0, "n1 is ready"},
+		{"node restart", "n1 --yes", 0, "was restarted"},
+		{"cluster restart", "--yes", 0, "restarted n1"},
+		{"node kill", "n1 --dry-run", 0, "This kills n1"},
 		{"node stop", "n1 --yes", 0, "stopping"},
 	} {
 		tested[x.command] = true
