@@ -47,6 +47,7 @@ func (r restarter) Kill(delay time.Duration, announce func()) {
 	}
 	n.events.Add(adminapi.KindStopping, 0, fmt.Sprintf("node killed for a drill; it starts again in %v", delay), "reason", adminapi.CauseKill, "delay", delay.String()).
 		Warn("node killed for a drill")
+	n.announceExit()
 	n.audit.Close()
 	announce()
 	n.cfg.Process.Kill(delay)

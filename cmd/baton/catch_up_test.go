@@ -30,7 +30,7 @@ func launchWatchedDemo(t *testing.T) watchedDemo {
 	c := launch(t, nil)
 	l, err := c.StartLoad(load.Config{Rate: 200, Producers: 2, Queues: []string{"orders"}})
 	require.NoError(t, err)
-	cfg := data.Config{Local: local.NewCluster(c, data.CLI{Launched: true})}
+	cfg := data.Config{Local: local.NewCluster(c, data.CLI{})}
 	for id, admin := range c.AdminAddresses() {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: id, Admin: admin})
 	}

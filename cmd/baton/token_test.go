@@ -50,7 +50,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 	dir := t.TempDir()
 	token := filepath.Join(dir, "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret-s3cret-s3cret\n"), 0o600))
-	at := startSingleNode(t, "--admin-token-file", token)
+	at := startSingleNode(t, "--listen-admin", "127.0.0.1:"+strconv.Itoa(clustertest.FreeBase(t)), "--admin-token-file", token)
 	sent := baton(t, "", append([]string{"send", "a/b%", "--body", "x", "--count", "5"}, at...)...)
 	require.Zero(t, sent.code, sent.stderr)
 

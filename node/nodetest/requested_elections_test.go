@@ -13,6 +13,8 @@ import (
 // The election history feeds the problem repeated-elections. It must omit the elections that an
 // operator requested, also on a node that has restarted since.
 func TestRequestedElectionsAreNotRecorded(t *testing.T) {
+	skipUnlessLong(t)
+	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Links: true})
 	awaitRecorded := func(ids []string, want int) {
 		t.Helper()

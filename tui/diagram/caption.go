@@ -26,6 +26,7 @@ func Caption(f page.Frame, h int) []string {
 		c.add(style.Dim, "ActiveMQ cluster: only the election state is available; press 2.")
 	case !slices.ContainsFunc(s.Nodes, func(n data.Node) bool { return !n.SeenAt.IsZero() }):
 		c.add(style.Dim, "No node has responded yet.")
+	case s.InIncident(): // an explanation would solve the exercise
 	default:
 		c.addObstacle()
 		for i := range s.Nodes {
@@ -115,12 +116,10 @@ func (c *caption) addCatchUp(n *data.Node) {
 			return e.Kind == kind && cmp.Or(e.Fields["follower"], e.Node) == n.ID && !e.At.Before(n.Status.StartedAt)
 		})
 	}
-	f := n.Follower
-	copying := f != nil && f.CatchUp != nil && f.CatchUp.To > f.CatchUp.From
-	if copying {
+	if f := n.Follower; f != nil && f.CatchUp != nil && f.CatchUp.To > f.CatchUp.From {
 		c.addProgress(n, f.CatchUp)
-		c.addLimit(n)
 	}
+	c.addLimit(n)
 	if e := done(adminapi.KindTruncated); e != nil {
 		if from, to := data.EventRange(e); to > from {
 			c.add(style.Warn, fmt.Sprintf("%s cut off a divergent tail of %s that was never committed.", n.ID, component.Bytes(float64(to-from))))
@@ -147,8 +146,12 @@ func (c *caption) addProgress(n *data.Node, p *adminapi.CatchUp) {
 // addLimit states the limit that the demo has put on the link of a node.
 func (c *caption) addLimit(n *data.Node) {
 	for _, l := range c.s.Links {
-		if l.Kind == data.LinkReplication && l.From == n.ID && l.To == c.s.Leader && l.Rate > 0 {
-			c.add(style.Dim, "The demo limits its link to "+component.Bytes(l.Rate)+"/s, so that you can watch.")
+		if l.CatchUp && l.From == n.ID {
+			text := "The demo limits " + n.ID + " to " + component.Bytes(l.Rate) + "/s so that you can watch."
+			if k := c.Hints.ActionMenu; k != "" {
+				text = component.Fit(c.W-2, text+" Press "+k+" C to turn the limit off.", text+" "+k+" C: no limit.", text)
+			}
+			c.add(style.Text, text)
 		}
 	}
 }

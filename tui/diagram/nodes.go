@@ -122,7 +122,7 @@ func (d *drawing) note(i int) string {
 	case n.State == data.StateDown && p != nil:
 		return warn("the process ended " + d.ago(p) + " ago: " + p.Exit)
 	case n.Fresh != data.Fresh && n.Error != "":
-		return warn(data.CauseFirst(n.Error))
+		return warn(n.Error)
 	case n.State == data.StateStaleLeader:
 		return warn("replaced by a newer leader; cannot confirm sends")
 	case n.Status.Reason != "":

@@ -84,15 +84,13 @@ func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
 	return lines
 }
 
-// briefText returns the text of an event without log positions and znode numbers. The logs screen has
+// briefText returns the text of an event without log positions. The logs screen has
 // the full text.
 func briefText(e adminapi.Event) string {
 	from, to := data.EventRange(&e)
 	switch {
 	case e.Kind == adminapi.KindRecovered:
 		return "opened its log"
-	case e.Kind == adminapi.KindJoined:
-		return "joined the election group"
 	case e.Kind == adminapi.KindSealed:
 		return "voted by sealing epoch " + strconv.FormatUint(e.Epoch, 10)
 	case e.Kind == adminapi.KindCatchUp && to > from:

@@ -38,6 +38,8 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 	switch {
 	case s != p.ctx.Live:
 		return "press " + key("L") + " to return to the live view"
+	case s.InIncident():
+		return "find the cause, repair it with " + key(f.Hints.ActionMenu) + ", and press " + key("7") + " to return to the lesson"
 	case s.Lesson != nil && s.Lesson.Name != "":
 		return "press " + key("7") + " to continue the lesson"
 	case s.ActiveFailover() != nil && s.Quorum.OK && s.ZooKeeperUp():
