@@ -40,7 +40,7 @@ func (e *Exercise) Active() bool { return e.remedy != "" && !e.Repaired }
 func (e *Exercise) Admit(v Verb, target string) error {
 	why := ""
 	switch {
-	case !e.Active(), v.Group == GroupLoad && v.Repairs():
+	case !e.Active(), v.Name == CatchUpLimit, v.Group == GroupLoad && v.Repairs():
 		return nil
 	case v.LosesSynced:
 		why = "it destroys data"
@@ -59,7 +59,7 @@ func (e *Exercise) Admit(v Verb, target string) error {
 func (e *Exercise) Record(v Verb, target string) {
 	action := describeAction(v.Name, target)
 	switch i := slices.Index(e.cleanups, action); {
-	case !e.Active():
+	case !e.Active(), v.Name == CatchUpLimit:
 	case action == e.remedy:
 		e.Repaired = true
 	case i >= 0:
