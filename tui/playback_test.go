@@ -51,7 +51,7 @@ func TestReplayDescribesEachFailoverPhase(t *testing.T) {
 n1 is the leader of epoch 7.
 kill n1. No follower has detected the fault yet.
 A follower suspects that n1 failed, and reports it in ZooKeeper.
-A quorum voted by sealing epoch 8, so n1 can no longer commit.
+A quorum voted for epoch 8 (sealed it), so n1 can no longer commit.
 n2 is elected because it has the longest log.
 n2 committed a record and accepts clients. Producers reconnect.
 Sends are confirmed again. No confirmed message was lost.`, seen)

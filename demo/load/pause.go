@@ -45,6 +45,15 @@ func (p *pauser) delay(now time.Time, rate float64) time.Duration {
 	return max(0, min(due, drained)-since)
 }
 
+// PausedQueue returns the name of the queue whose consumers are pausing or draining the backlog of a
+// pause, or "". See Config.PauseLastQueue.
+func (l *Load) PausedQueue() string {
+	if l.pauser == nil || l.pauser.handled.Load() == 0 || l.Rate() <= 0 {
+		return ""
+	}
+	return l.cfg.Queues[len(l.cfg.Queues)-1]
+}
+
 // waitForPause blocks a consumer of the given queue during the periodic pause. Drain and Close end the
 // wait.
 func (l *Load) waitForPause(ctx context.Context, dest string) {

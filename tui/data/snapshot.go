@@ -147,6 +147,8 @@ type Ledger struct {
 	InDoubt    uint64 // outcome unknown: the connection failed before the receipt
 	Resent     uint64 // in-doubt messages that the producer sent again
 	Rate       float64
+	// PausedQueue names the queue whose backlog results from a planned pause of its consumers, or is empty.
+	PausedQueue string `json:",omitempty"`
 }
 
 // Process states.

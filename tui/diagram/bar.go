@@ -64,6 +64,8 @@ func (d *drawing) run(kind cellKind, epoch uint64, n int) string {
 	switch kind {
 	case cellAbsent:
 		glyph = d.g.absent
+	case cellInTransit:
+		glyph, role = d.g.inTransit, style.Good
 	case cellDivergent:
 		glyph, role = "x", style.BadBadge
 	case cellUncommitted:
@@ -129,11 +131,12 @@ func (d *drawing) legend(w int) string {
 	if kinds[cellDivergent] {
 		explain(cellDivergent, "divergent")
 	}
-	if len(epochs) > 0 {
-		explain(cellUncommitted, "not yet committed")
-	}
 	if kinds[cellAbsent] {
 		explain(cellAbsent, "missing")
+	}
+	if len(epochs) > 0 { // these kinds come and go too fast to be explained only while they are visible
+		explain(cellUncommitted, "not yet committed")
+		explain(cellInTransit, "in transit")
 	}
 	return component.Cut(line, w, "")
 }

@@ -11,6 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/node/textfmt"
+	rules "baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -35,6 +36,9 @@ func Caption(f page.Frame, h int) []string {
 		c.addTakeover()
 		c.addDivergence()
 		c.addNormalOperation()
+		if q := s.Ledger.PausedQueue; q != "" && s.Leader != "" {
+			c.add(style.Dim, "The demo pauses the consumer of "+component.Clean(q)+" at times, to show queue depth.")
+		}
 	}
 	return c.lines
 }
@@ -138,7 +142,7 @@ func (c *caption) addProgress(n *data.Node, p *adminapi.CatchUp) {
 	figures := component.Fill(fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n)), 13)
 	text := " " + component.Fit(c.W-25, n.ID+" copies the records that it missed from "+c.s.Leader, n.ID+" catches up") + " "
 	if len(c.lines) < c.h {
-		bar := component.Bar(c.t, style.Warn, share, max(0, min(60, c.W-component.Width(text+figures))))
+		bar := component.Bar(c.t, style.Good, share, max(0, min(60, c.W-component.Width(text+figures))))
 		c.lines = append(c.lines, c.t.Paint(style.Warn, text)+bar+strings.TrimRight(figures, " "))
 	}
 }
@@ -147,9 +151,9 @@ func (c *caption) addProgress(n *data.Node, p *adminapi.CatchUp) {
 func (c *caption) addLimit(n *data.Node) {
 	for _, l := range c.s.Links {
 		if l.CatchUp && l.From == n.ID {
-			text := "The demo limits " + n.ID + " to " + component.Bytes(l.Rate) + "/s so that you can watch."
+			text := "The demo limits the link of " + n.ID + " to " + component.Bytes(l.Rate) + "/s."
 			if k := c.Hints.ActionMenu; k != "" {
-				text = component.Fit(c.W-2, text+" Press "+k+" C to turn the limit off.", text+" "+k+" C: no limit.", text)
+				text += " Press " + k + ", then C, for full speed."
 			}
 			c.add(style.Text, text)
 		}
@@ -169,7 +173,9 @@ func (c *caption) addTakeover() {
 	if r.LeaderAfter == r.LeaderBefore {
 		text = fmt.Sprintf("%s leads again after %s.", r.LeaderAfter, textfmt.Duration(r.Outage()))
 	}
-	if _, rule := data.Ballots(c.s.Events, r.Epoch); rule != "" {
+	if _, rule := data.Ballots(c.s.Events, r.Epoch); rule == rules.RuleJoinOrder {
+		text += " The longest log wins. The logs were equal, and " + r.LeaderAfter + " had joined ZooKeeper first."
+	} else if rule != "" {
 		text += " It won because " + rule.Explain() + "."
 	}
 	c.add(style.Text, text)

@@ -162,15 +162,15 @@ func (d *drawing) topRow() string {
 
 // glyphs holds the symbols that only the diagram uses. Each one is one cell wide.
 type glyphs struct {
-	record, otherRecord, uncommitted, absent       string // cells of a log bar
-	line, brokenLine, slowLine, clientLine, moving string // horizontal lines
-	upright, brokenUpright, top, tee, bottom       string // the vertical line of the replication links
-	left, right                                    string // arrowheads
+	record, otherRecord, uncommitted, absent, inTransit string // cells of a log bar
+	line, brokenLine, slowLine, clientLine, moving      string // horizontal lines
+	upright, brokenUpright, top, tee, bottom            string // the vertical line of the replication links
+	left, right                                         string // arrowheads
 }
 
 func glyphsOf(t style.Theme) glyphs {
 	if t.ASCII {
-		return glyphs{"#", "=", "?", ".", "-", ".", "~", "=", "o", "|", ":", "+", "+", "+", "<", ">"}
+		return glyphs{"#", "=", "?", ".", "<", "-", ".", "~", "=", "o", "|", ":", "+", "+", "+", "<", ">"}
 	}
-	return glyphs{"█", "▓", "▒", "·", "─", "╌", "~", "═", "●", "│", "╎", "╮", "┤", "╯", "◀", "▶"}
+	return glyphs{"█", "▓", "▒", "·", "«", "─", "╌", "~", "═", "●", "│", "╎", "╮", "┤", "╯", "◀", "▶"}
 }

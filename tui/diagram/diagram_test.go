@@ -37,7 +37,7 @@ func barOf(rows []string, i int) string {
 // filled returns the number of cells in a bar that show records.
 func filled(bar string) (n int) {
 	for _, r := range bar {
-		if !strings.ContainsRune(" ·│✓", r) {
+		if !strings.ContainsRune(" ·«│✓", r) {
 			n++
 		}
 	}
@@ -59,7 +59,7 @@ func TestQuorumConfirmsWrite(t *testing.T) {
 	rows = picture(s)
 	require.NotContains(t, barOf(rows, 0), "▒")
 	require.Contains(t, barOf(rows, 1), "✓")
-	require.Contains(t, barOf(rows, 2), "·│", "n3 lacks the committed record")
+	require.Contains(t, barOf(rows, 2), "«│", "the committed record is on its way to n3")
 	require.Contains(t, rows[7], "stored on 2 of 3 nodes")
 }
 

@@ -11,6 +11,7 @@ import (
 // nodeLog is what the console knows about the log of one node. Positions are byte offsets.
 type nodeLog struct {
 	known  bool
+	inSync bool // the records that the node lacks are on their way
 	end    uint64
 	epochs []adminapi.EpochStart
 	// cutFrom and cutTo are the positions of a divergent tail that the node has just truncated. They
@@ -79,7 +80,7 @@ func logsOf(s *data.Snapshot) logs {
 // logOf returns the log of a node from the most recent source: the leader's record of a connected
 // follower, the node's vote in a running election, or the node's own status.
 func logOf(s *data.Snapshot, n *data.Node) nodeLog {
-	l := nodeLog{end: n.Status.Positions.Append, epochs: n.Status.Epochs}
+	l := nodeLog{inSync: n.State == data.StateInSync && s.Leader != "", end: n.Status.Positions.Append, epochs: n.Status.Epochs}
 	l.known = !n.SeenAt.IsZero() && (l.end > 0 || n.Status.Role != adminapi.RoleStarting)
 	if f, m := n.Follower, n.Member; f != nil && f.Connected && f.State != adminapi.StateProbing {
 		l.known, l.end, l.epochs = true, f.Received, s.LeaderNode().Status.Epochs
@@ -118,6 +119,7 @@ type cellKind uint8
 const (
 	cellEmpty       cellKind = iota // no node has committed records here, and this node has none
 	cellAbsent                      // the node lacks committed records
+	cellInTransit                   // the node is in sync, and has not received the newest committed records yet
 	cellCommitted                   // the node has committed records
 	cellUncommitted                 // the node has records beyond the commit position
 	cellDivergent                   // the node has records that a newer epoch has replaced
@@ -130,6 +132,8 @@ func (all *logs) cellAt(i int, position uint64) (cellKind, uint64) {
 	switch {
 	case l.cutFrom <= position && position < l.cutTo:
 		return cellDivergent, 0
+	case position >= l.end && position < all.commit && l.inSync:
+		return cellInTransit, 0
 	case position >= l.end && position < all.commit:
 		return cellAbsent, 0
 	case position >= l.end:

@@ -70,7 +70,7 @@ func (l *Cluster) Ledger() data.Ledger {
 	}
 	s, r := ld.Summary(), ld.Rates()
 	return data.Ledger{OK: true, Sent: s.Sent, Receipted: s.Receipted, Received: s.Received, Lost: ld.Overdue(),
-		Duplicates: s.Duplicates, OutOfOrder: s.OutOfOrder, InDoubt: s.InDoubt, Resent: s.Resent, Rate: r.Sent}
+		Duplicates: s.Duplicates, OutOfOrder: s.OutOfOrder, InDoubt: s.InDoubt, Resent: s.Resent, Rate: r.Sent, PausedQueue: ld.PausedQueue()}
 }
 
 // Failovers implements data.Local.

@@ -98,7 +98,7 @@ func explainReplay(s *data.Snapshot) []page.ReplayStep {
 	if r.Repaired.After(r.Fault) && !r.Repaired.After(s.At) && (r.Sealed.IsZero() || r.Repaired.Before(r.Sealed)) {
 		add(r.Repaired, "An operator repairs a fault, so that a quorum can form.")
 	}
-	add(r.Sealed, fmt.Sprintf("A quorum voted by sealing epoch %d, so %s can no longer commit.", epoch, old))
+	add(r.Sealed, fmt.Sprintf("A quorum voted for epoch %d (sealed it), so %s can no longer commit.", epoch, old))
 	why := "no candidate has a newer log"
 	if _, rule := data.Ballots(s.Events, epoch); rule != "" {
 		why = rule.Explain()

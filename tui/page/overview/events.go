@@ -92,7 +92,7 @@ func briefText(e adminapi.Event) string {
 	case e.Kind == adminapi.KindRecovered:
 		return "opened its log"
 	case e.Kind == adminapi.KindSealed:
-		return "voted by sealing epoch " + strconv.FormatUint(e.Epoch, 10)
+		return "voted for epoch " + strconv.FormatUint(e.Epoch, 10) + " (sealed it)"
 	case e.Kind == adminapi.KindCatchUp && to > from:
 		return "follower " + e.Fields["follower"] + " is catching up: " + component.Bytes(float64(to-from)) + " behind"
 	case e.Kind == adminapi.KindTruncated && to > from:

@@ -61,5 +61,5 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 	case cmp.Or(p.State().Node, s.Leader) != s.Leader:
 		return "select the leader " + s.Leader + " with " + key("up") + " or " + key("down") + " to kill it"
 	}
-	return "press " + key(f.Hints.ActionMenu) + " " + key("k") + " " + key("y") + " to kill the leader"
+	return "press " + key(f.Hints.ActionMenu) + " then " + key("k") + " then " + key("y") + " to kill the leader"
 }

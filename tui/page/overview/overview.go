@@ -37,7 +37,7 @@ var Screen = page.Screen{Name: "overview", Help: "problems, nodes, lag, queues a
 var explanations = []dialog.Explanation{
 	paneNode: {Title: "diagram",
 		Text: "The clients use the leader, which replicates its log to the followers. Each bar shows the recent log of one node, and the number on it is the epoch. " +
-			"A check mark means that the node has stored everything up to the commit position. Shaded records are not committed yet, dots are missing records, " +
+			"A check mark means that the node has stored everything up to the commit position. Shaded records are not committed yet, dots are missing records, small arrows are records in transit, " +
 			"and x marks divergent records. A difference between two logs takes at least one cell, however small it is.",
 		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"}},
 	paneTree: {Title: "zookeeper",
