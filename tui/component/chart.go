@@ -16,14 +16,8 @@ func Spark(t style.Theme, values []float64, w int) string {
 	return renderSpark(t, values, w, 1, 0)
 }
 
-// SparkLow is like [Spark] with 50% headroom, so that a nearly constant series does not fill the
-// row.
-func SparkLow(t style.Theme, values []float64, w int) string {
-	return renderSpark(t, values, w, 1.5, 0)
-}
-
-// DepthSpark is like [SparkLow] for queue depths. The y-axis extends to at least 20, so that a single
-// message does not look like a spike.
+// DepthSpark is like [Spark] for queue depths, with 50% headroom. The y-axis extends to at least 20, so
+// that a single message does not look like a spike.
 func DepthSpark(t style.Theme, values []float64, w int) string {
 	return renderSpark(t, values, w, 1.5, 20)
 }

@@ -51,25 +51,20 @@ func Short(v float64) string {
 }
 
 // Bytes formats a byte count in at most eight cells, such as "0 B" or "6.2 KiB".
-func Bytes(v float64) string { return bytesIn(v, " ", "iB") }
-
-// BytesShort formats a byte count in at most five cells, such as "61M".
-func BytesShort(v float64) string { return bytesIn(v, "", "") }
-
-func bytesIn(v float64, gap, suffix string) string {
+func Bytes(v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) || v < 0 {
 		return "–"
 	}
 	if v < 1024 {
-		return fmt.Sprintf("%.0f%sB", v, gap)
+		return fmt.Sprintf("%.0f B", v)
 	}
 	for _, unit := range []string{"K", "M", "G", "T", "P", "E"} {
 		v /= 1024
 		switch {
 		case v < 9.95:
-			return fmt.Sprintf("%.1f%s%s%s", v, gap, unit, suffix)
+			return fmt.Sprintf("%.1f %siB", v, unit)
 		case v < 1023.5:
-			return fmt.Sprintf("%.0f%s%s%s", v, gap, unit, suffix)
+			return fmt.Sprintf("%.0f %siB", v, unit)
 		}
 	}
 	return "huge"

@@ -107,7 +107,7 @@ func (p *poller) recordError(err error) {
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
 	if e, ok := errors.AsType[*adminapi.UnreachableError](err); ok {
-		err = e.Err // the node's card shows the address
+		err = e.Err // the node's details show the address
 	}
 	p.err = component.Clean(textfmt.PlainError(err).Error())
 	p.refused, p.denied = errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, adminapi.ErrDenied)

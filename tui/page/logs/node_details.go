@@ -40,8 +40,12 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 	if !z.Connected {
 		session = "not connected"
 	}
+	cpu := ""
+	if n.CPU >= 0 {
+		cpu = fmt.Sprintf(", %.0f%% CPU", n.CPU)
+	}
 	out := [][2]string{
-		{"process", fmt.Sprintf("pid %d since %s, %s of memory, %d goroutines", st.PID, st.StartedAt.In(f.Snap.At.Location()).Format("Jan 02 15:04:05"), component.Bytes(float64(pr.RSSBytes)), pr.Goroutines)},
+		{"process", fmt.Sprintf("pid %d since %s, %s of memory%s, %d goroutines", st.PID, st.StartedAt.In(f.Snap.At.Location()).Format("Jan 02 15:04:05"), component.Bytes(float64(pr.RSSBytes)), cpu, pr.Goroutines)},
 		{"addresses", fmt.Sprintf("stomp %s, replication %s, admin %s", st.Addresses.Stomp, st.Addresses.Repl, n.Admin)},
 		{"epoch", fmt.Sprintf("%d, sealed %d; leader %s, sync %s", st.Epoch, st.Sealed, st.Leader, st.Sync)},
 		{"log", fmt.Sprintf("from %s to %s; on disk to %s, committed to %s, applied to %s", component.Grouped(p.Start), component.Grouped(p.Append), component.Grouped(p.Flush), component.Grouped(p.Commit), component.Grouped(p.Applied))},
