@@ -1,10 +1,7 @@
 package data
 
 import (
-	"context"
 	"reflect"
-	"regexp"
-	"strings"
 
 	"baton/node/escape"
 	"baton/tui/component"
@@ -73,24 +70,4 @@ func sanitizeValue(v reflect.Value) {
 		}
 		v.Set(own)
 	}
-}
-
-// netErrorPrefix matches the operation prefix of a Go network error, such as
-// "dial tcp 127.0.0.1:1: ".
-var netErrorPrefix = regexp.MustCompile(`(?:(?:Get|Post|Put|Delete) "[^"]*": |(?:dial|read|write|accept) (?:tcp|unix) ?[^ ]*(?:->[^ ]+)?: |(?:connect|read|write): )+`)
-
-// CauseFirst rewrites a network error message so that the cause precedes the operation: "connection
-// refused (dial tcp 127.0.0.1:1)". It also rewords Go's text for a timeout. Other messages are
-// returned unchanged.
-func CauseFirst(text string) string {
-	text = strings.ReplaceAll(text, context.DeadlineExceeded.Error(), "timed out")
-	at := netErrorPrefix.FindStringIndex(text)
-	if at == nil || at[1] == len(text) {
-		return text
-	}
-	operation := text[at[0] : at[1]-2]
-	if at[0] > 0 { // the message already has context, so omit the operation
-		return text[:at[0]] + text[at[1]:]
-	}
-	return text[at[1]:] + " (" + operation + ")"
 }

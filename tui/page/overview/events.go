@@ -98,7 +98,7 @@ func briefText(e adminapi.Event) string {
 	case e.Kind == adminapi.KindTruncated && to > from:
 		return "cut off a divergent tail of " + component.Bytes(float64(to-from))
 	}
-	return data.CauseFirst(data.ShortText(e))
+	return data.ShortText(e)
 }
 
 func eventRole(kind string) style.Role {
