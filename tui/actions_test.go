@@ -87,6 +87,13 @@ func TestAttachedConfirmations(t *testing.T) {
 	require.Equal(t, []string{"kill 25s n1", "rolling-restart all"}, src.did)
 }
 
+func TestActionKeySelectsItsRow(t *testing.T) {
+	m := startModel(Config{Theme: plain()}, attachedAs("admin"), 80, 24, "x", "A")
+	require.NotContains(t, m.View(), "baton node kill", "the menu behind the dialog describes the same action")
+	press(m, "esc")
+	require.Contains(t, m.View(), "▸ A  rolling-restart")
+}
+
 func TestRollingRestartShowsProgress(t *testing.T) {
 	m := startModel(Config{Theme: plain()}, attachedAs("admin"), 80, 24, "x", "A", "prod-eu", "enter") // the action never ends
 	s := attachedAs("admin")

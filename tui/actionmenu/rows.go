@@ -114,6 +114,7 @@ func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 			rows = append(rows, row{Binding: keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Disabled: data.DemoOnly}})
 		}
 		if i := slices.IndexFunc(rows, func(r row) bool { return r.Key() == k }); i >= 0 {
+			m.selected = k // the menu stays visible behind a confirmation
 			return m.runRow(s, rows[i])
 		}
 	}
