@@ -139,6 +139,9 @@ func (s *Snapshot) stateOf(n *Node) State {
 	if n.StaleLeader {
 		return StateStaleLeader
 	}
+	if n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader {
+		return StateUnknown // the node has not responded since a newer epoch began
+	}
 	return roleState(n)
 }
 

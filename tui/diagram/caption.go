@@ -197,6 +197,9 @@ func (c *caption) addNormalOperation() {
 	if len(c.lines) > 0 || l == nil {
 		return
 	}
+	if r := c.s.LastFailover(); r != nil && r.Served() && r.Epoch > c.s.Epoch {
+		return // the statuses are older than the failover, and l no longer leads
+	}
 	switch {
 	case q.Replicas == 1:
 		c.add(style.Text, l.ID+" is the only node. It confirms a send when it has stored the message.")

@@ -130,6 +130,20 @@ func TestClientsAreAtTheLeader(t *testing.T) {
 	require.Regexp(t, "5 producers ══▶ ● n2", picture(tuitest.FailedOver())[3])
 }
 
+func TestSilentPredecessorIsNotDrawnAsLeader(t *testing.T) {
+	s := tuitest.FailedOver()
+	s.Processes, s.Nodes[0].Fresh, s.Nodes[0].Refused = nil, data.Stale, true // attached: no exit status is known
+	rows := strings.Join(picture(s), "\n")
+	require.Equal(t, 1, strings.Count(rows, "LEADER"), rows)
+	require.Equal(t, 1, strings.Count(rows, "producer"), rows)
+}
+
+func TestReplacedLeaderIsNotDescribedAsLeading(t *testing.T) {
+	s := tuitest.Attached() // the statuses are older than the events of the failover
+	s.Failovers = tuitest.FailedOver().Failovers
+	require.NotContains(t, captionOf(s), "n1 leads")
+}
+
 func TestEveryStateFitsAtEverySize(t *testing.T) {
 	rng := rand.New(rand.NewPCG(seedtest.Seed(t), 0))
 	for _, state := range tuitest.States() {
