@@ -110,7 +110,7 @@ func catchUpLesson() Lesson {
 					Checks: []Check{
 						isFollower("the node is a follower again", "follower"),
 						allInSync(),
-						{"the follower has every record that it missed", func(s *Observation) bool {
+						{"the follower has the records written while it was down", func(s *Observation) bool {
 							return s.Acted && s.Now.Node(s.Notes["follower"]).Status.Positions.Append >= s.AtAction.Node(s.AtAction.Leader).Status.Positions.Commit
 						}},
 					},
