@@ -75,6 +75,14 @@ func TestWrongActionIsReportedAndFailsTheExercise(t *testing.T) {
 	require.NotContains(t, d.View(), "All checks passed")
 }
 
+func TestSummaryOmitsTheInitialLeader(t *testing.T) {
+	d := pagetest.New(t, Screen, "lesson", 80, 24)
+	l := d.Context.Live.Lesson
+	l.Steps[1].Explain, l.Step = "n2 became the leader.", len(l.Steps)
+	require.Contains(t, d.View(), "n2 became the leader.")
+	require.NotContains(t, d.View(), "n1 is the leader")
+}
+
 // At 80x24, the diagram leaves ten rows for the text of a step.
 func TestEveryStepFitsBelowTheDiagram(t *testing.T) {
 	const rows, width = 10, 76

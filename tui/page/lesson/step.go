@@ -168,7 +168,7 @@ func (p *textBuilder) addSummary(rows int) {
 		p.addEnterHint("start the next lesson")
 		p.addBlankLine()
 	}
-	for _, s := range p.l.Steps {
+	for _, s := range p.l.Steps[min(1, len(p.l.Steps)):] { // the first step names the leader before the lesson
 		if text := component.Paragraph(p.t, style.Text, "", s.Explain, p.w); s.Explain != "" && len(p.lines)+len(text) <= rows {
 			p.addLines(rankRequired, text...)
 			p.addBlankLine()
