@@ -33,7 +33,7 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 	s, r := f.Snap, f.Snap.LastFailover()
 	down := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.State == data.StateDown })
 	returning := slices.IndexFunc(s.Nodes, func(n data.Node) bool {
-		return n.State == data.StateStarting || n.State == data.StateProbing || n.State == data.StateCatchingUp
+		return n.State == data.StateStarting || n.State == data.StateProbing || n.State == data.StateCatchingUp || n.State == data.StateLearner
 	})
 	switch {
 	case s != p.ctx.Live:
@@ -46,7 +46,7 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 		return "watch the election"
 	case f.Hints.Undo != "" && r != nil && r.Served() && !p.replayed && len(s.Failovers) == 1 && s.Leader != "":
 		return "press " + key(f.Hints.Replay) + " to replay the failover in slow motion"
-	case down >= 0 && f.Hints.Undo == "start "+s.Nodes[down].ID:
+	case down >= 0 && len(s.Nodes) > 1 && f.Hints.Undo == "start "+s.Nodes[down].ID:
 		return "press " + key("U") + " to restart " + s.Nodes[down].ID + " and watch it catch up"
 	case f.Hints.Undo != "" && s.Health != data.HealthHealthy:
 		return "press " + key("U") + " to " + f.Hints.Undo
@@ -56,6 +56,8 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 		return "watch the log of " + s.Nodes[returning].ID + " grow until the node is in sync"
 	case s.Health != data.HealthHealthy:
 		return "press " + key(f.Hints.ActionMenu) + " for the actions that repair the cluster"
+	case r != nil && s.Lesson != nil && len(s.Lesson.Book) > 0 && s.Lesson.Book[0].Why != "": // the lesson cannot run on this cluster
+		return "press " + key(f.Hints.ActionMenu) + " to try another fault"
 	case r != nil:
 		return "press " + key("7") + " to start the first lesson"
 	case cmp.Or(p.State().Node, s.Leader) != s.Leader:

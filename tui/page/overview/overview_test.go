@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"baton/demo/lesson"
 	"baton/node/admin/adminapi"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -115,9 +116,14 @@ func TestHintLeadsThroughTheTour(t *testing.T) {
 	d.Context.Replay = nil
 	require.Contains(t, d.View(), "U  to restart n1")
 	require.Contains(t, show(tuitest.CatchingUp(), ""), "watch the log of n3")
+	wiped := tuitest.CatchingUp()
+	wiped.Nodes[2].Status.Role = adminapi.RoleLearner
+	require.Contains(t, show(wiped, ""), "watch the log of n3")
 	recovered := tuitest.Healthy()
 	recovered.Failovers = tuitest.CatchingUp().Failovers
 	require.Contains(t, show(recovered, ""), "7  to start the first lesson")
+	recovered.Lesson = &data.Lesson{Book: []lesson.CatalogEntry{{Why: "this lesson requires three nodes"}}}
+	require.Contains(t, show(recovered, ""), "x  to try another fault")
 	require.NotContains(t, pagetest.New(t, Screen, "attached", 80, 24).View(), "Next:")
 }
 
