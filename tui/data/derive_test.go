@@ -3,6 +3,7 @@ package data_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -22,6 +23,13 @@ func TestHealth(t *testing.T) {
 			require.Equal(t, h.Label(), st.Snap.Health.Label(), st.Name)
 		}
 	}
+}
+
+func TestDowntimeSurvivesLeaderChange(t *testing.T) {
+	s := tuitest.FailedOver() // the leader has served for two seconds
+	s.Nodes[0].SeenAt = s.At.Add(-40 * time.Second)
+	s.Derive()
+	require.Contains(t, s.Problems[0].Cause, "down for 40s")
 }
 
 func TestRisk(t *testing.T) {

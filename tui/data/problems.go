@@ -3,6 +3,7 @@ package data
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
@@ -12,8 +13,10 @@ import (
 
 // healthInput returns the input of [problem.Find].
 func (s *Snapshot) healthInput() problem.Cluster {
-	c := problem.Cluster{Now: s.At, Members: s.Tree.Registered, Epoch: s.Epoch, ZooKeeperUnreachable: s.hasZooKeeperError()}
+	c := problem.Cluster{Now: s.At, Members: s.Tree.Registered, Epoch: s.Epoch, ZooKeeperUnreachable: s.hasZooKeeperError(),
+		LastSeen: map[string]time.Time{}}
 	for i := range s.Nodes {
+		c.LastSeen[s.Nodes[i].ID] = s.Nodes[i].SeenAt
 		c.Nodes = append(c.Nodes, s.reportOf(&s.Nodes[i]))
 	}
 	if v := s.Tree.View; s.Tree.Up() {

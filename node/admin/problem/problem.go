@@ -144,6 +144,9 @@ type Cluster struct {
 	// Nodes holds a report for each node that the caller tried to reach. Other members are judged
 	// by the leader's status.
 	Nodes []adminapi.NodeReport
+	// LastSeen holds the time of each node's last response, if the caller polls the nodes. A new leader
+	// does not know how long a node was down before the election.
+	LastSeen map[string]time.Time
 	// Epoch is the epoch in ZooKeeper; 0 if unknown. The leader of an older epoch is stale.
 	Epoch uint64
 	// Outage is the result of [election.Diagnose]. It explains a missing leader or quorum.

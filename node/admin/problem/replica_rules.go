@@ -85,6 +85,9 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 		if l == nil {
 			age = max(age, f.age(NoLeader, ""))
 		}
+		if seen := f.LastSeen[id]; !seen.IsZero() && f.Now.Sub(seen) >= time.Second {
+			age = max(age, f.Now.Sub(seen))
+		}
 		p.Action, p.Command = "Start or reconnect "+id+". If its host is lost, replace the member.", command("member list")
 		f.add(p, age, state, f.describeMargin())
 	case n != nil && n.Status.Halt != nil: // checkNode reports the halt
