@@ -3,7 +3,9 @@ package overview
 import (
 	"cmp"
 	"slices"
+	"time"
 
+	"baton/node/admin/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -54,6 +56,8 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 		return "wait for the first election"
 	case returning >= 0:
 		return "watch the log of " + s.Nodes[returning].ID + " grow until the node is in sync"
+	case s.Health != data.HealthHealthy && hasRecentAction(s):
+		return "wait for the action to take effect"
 	case s.Health != data.HealthHealthy:
 		return "press " + key(f.Hints.ActionMenu) + " for the actions that repair the cluster"
 	case r != nil && s.Lesson != nil && len(s.Lesson.Book) > 0 && s.Lesson.Book[0].Why != "": // the lesson cannot run on this cluster
@@ -64,4 +68,11 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 		return "select the leader " + s.Leader + " with " + key("up") + " or " + key("down") + " to kill it"
 	}
 	return "press " + key(f.Hints.ActionMenu) + " then " + key("k") + " then " + key("y") + " to kill the leader"
+}
+
+// actionDelay is the time within which an action, such as the start of a node, shows its effect.
+const actionDelay = 4 * time.Second
+
+func hasRecentAction(s *data.Snapshot) bool {
+	return slices.ContainsFunc(s.Events, func(e adminapi.Event) bool { return e.Kind == data.KindConsole && s.At.Sub(e.At) < actionDelay })
 }
