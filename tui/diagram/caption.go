@@ -36,7 +36,7 @@ func Caption(f page.Frame, h int) []string {
 		c.addTakeover()
 		c.addDivergence()
 		c.addNormalOperation()
-		if q := s.Ledger.PausedQueue; q != "" && s.Leader != "" {
+		if q := s.Ledger.PausedQueue; q != "" && s.Leader != "" && len(c.lines) < 2 {
 			c.add(style.Dim, "The demo pauses the consumer of "+component.Clean(q)+" at times, to show queue depth.")
 		}
 	}
