@@ -41,7 +41,9 @@ func checkLogContract(t *testing.T, open func(t *testing.T) repl.Log) {
 		require.NoError(t, err)
 		require.Zero(t, first.Position)
 		require.Len(t, mustRead(t, l, 0, 1), int(first.Length), "at least one batch, however small the limit")
-		require.Len(t, mustRead(t, l, 0, int(first.Length)*2+1), int(first.Length)*2, "never part of a batch")
+		// A read may return fewer batches than fit, for example the rest of one cached write.
+		size := int(first.Length)
+		require.Contains(t, []int{size, 2 * size}, len(mustRead(t, l, 0, 2*size+1)), "never part of a batch")
 		require.Empty(t, mustRead(t, l, end, 1<<20), "nothing at the end")
 	})
 	t.Run("a replica stores the same bytes", func(t *testing.T) {
