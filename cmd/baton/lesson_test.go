@@ -143,7 +143,9 @@ func TestLessonsInConsole(t *testing.T) {
 				c.typed(":normal-load\r")
 			}
 			c.until("Lesson complete", "b", "\r", "")
-			require.NotContains(t, c.text(), "The lesson failed")
+			if _, reason, failed := strings.Cut(c.text(), "The lesson failed"); failed {
+				t.Fatalf("the lesson failed%.1000s", reason)
+			}
 			require.Equal(t, name != "on-call", strings.Contains(c.text(), "All checks passed"))
 			c.typed("qy")
 			require.Zero(t, c.waitExit(), tail(c.text()))
