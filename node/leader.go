@@ -197,7 +197,7 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 // openService creates a broker, opens the client ports and returns the client server.
 func (l *leadership) openService() (*connector.Server, error) {
 	n, name := l.n, l.brokerName()
-	stomp, err := n.stompListener(l.ctx)
+	stomp, err := n.stompListener(l.ctx, l.epoch)
 	if err != nil {
 		return nil, err
 	}
@@ -415,7 +415,7 @@ func (l *leadership) runPeriodically(task string, round func() error) {
 }
 
 // stompListener opens the STOMP port.
-func (n *Node) stompListener(ctx context.Context) (*connector.Listener, error) {
+func (n *Node) stompListener(ctx context.Context, epoch record.Epoch) (*connector.Listener, error) {
 	origins, err := n.cfg.webSocketOrigins()
 	if err != nil {
 		return nil, err
@@ -424,6 +424,6 @@ func (n *Node) stompListener(ctx context.Context) (*connector.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), BrokerID: n.brokerID()})
+	p := stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), BrokerID: n.brokerID(), Epoch: uint64(epoch)})
 	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.portConfig(portStomp), WebSocket: origins}, nil
 }

@@ -244,6 +244,15 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		b := serve(t, second, nil) // a still sends heartbeats, like a partitioned leader
 		require.Eventually(t, func() bool { return b.Stats().Connects > 0 && c.Server() == b.Addr() || c.Connections() > 1 }, patience, time.Millisecond)
 	})
+	t.Run("idle client does not return to a stale leader", func(t *testing.T) {
+		a := serve(t, "127.0.0.1:0", func(c *clienttest.Config) { c.Epoch = 2 })
+		second := freeAddr(t)
+		c := connect(t, client.Config{Addresses: []string{a.Addr(), second}, IdleProbe: 50 * time.Millisecond, ProbeAfter: 20 * time.Millisecond})
+		require.NoError(t, c.Wait(within(t)))
+		stale := serve(t, second, func(c *clienttest.Config) { c.Epoch = 1 }) // a paused leader has resumed
+		require.Eventually(t, func() bool { return stale.Stats().Connects >= 3 }, patience, time.Millisecond)
+		require.Equal(t, 1, c.Connections())
+	})
 }
 
 func TestBrokerRejections(t *testing.T) {

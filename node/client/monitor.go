@@ -52,8 +52,8 @@ func (s *session) isOverdue(now time.Time) bool {
 	return false
 }
 
-// probeOtherNodes dials all other addresses for up to ProbeAfter. A node that accepts is the new
-// leader. In that case, the current session ends and the client switches to the new connection.
+// probeOtherNodes dials all other addresses for up to ProbeAfter. If a node accepts and its epoch is
+// not older, the current session ends and the client switches to the new connection.
 func (s *session) probeOtherNodes() {
 	others := slices.DeleteFunc(s.c.knownAddresses(), func(a string) bool { return a == s.address })
 	if len(others) == 0 {
@@ -66,13 +66,15 @@ func (s *session) probeOtherNodes() {
 		return
 	}
 	s.mu.Lock()
-	dead := s.err != nil
-	if !dead {
+	// After an error, runSessions is already reconnecting. A node in an older epoch is a stale leader,
+	// which would deliver messages that were acknowledged since.
+	useless := s.err != nil || next.epoch < s.epoch
+	if !useless {
 		s.successor = next
 	}
 	s.mu.Unlock()
-	if dead {
-		next.discardUnstarted() // runSessions is already reconnecting
+	if useless {
+		next.discardUnstarted()
 		return
 	}
 	s.closeWithError(fmt.Errorf("connection to %s closed: %w", s.address, errMoved))

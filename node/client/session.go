@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,6 +42,7 @@ type session struct {
 	software string
 	shovel   bool   // the server has enabled the shovel extension
 	brokerID string // ID of the server's cluster; see Peer.BrokerID
+	epoch    uint64 // epoch of the leader; 0 if the server reports none
 	remote   string // resolved server address; see Peer.Remote
 	version  stomp.Version
 	beatOut  time.Duration // interval of the client's heartbeats; 0 disables them
@@ -66,6 +68,7 @@ func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address st
 	}
 	s.shovel = connected.Get(stomp.HeaderShovel) == "true"
 	s.brokerID = connected.Get(stomp.HeaderBrokerID)
+	s.epoch, _ = strconv.ParseUint(connected.Get(stomp.HeaderEpoch), 10, 64) // other brokers send no epoch
 	if !c.cfg.Secure {
 		s.remote = conn.RemoteAddr().String()
 	}

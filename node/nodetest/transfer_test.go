@@ -1,6 +1,8 @@
 package nodetest_test
 
 import (
+	"fmt"
+	"net"
 	"testing"
 	"time"
 
@@ -8,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/nodetest"
+	"baton/node/protocol/stomp"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // The leader's view of the cluster znode lags behind recent writes, such as a membership change.
@@ -39,4 +43,20 @@ func TestTransferRetriesAfterVersionConflict(t *testing.T) {
 		require.NoError(t, err)
 		leader = c.Healthy()
 	}
+}
+
+// A client distinguishes a stale leader from a new one by the epoch in CONNECTED.
+func TestConnectedReportsEpoch(t *testing.T) {
+	c := nodetest.Start(t, nodetest.Config{})
+	leader := c.Healthy()
+	require.NoError(t, c.Transfer(leader, c.Followers(leader)[0]))
+	leader = c.Healthy()
+	socket, err := net.Dial("tcp", c.Stomp(leader))
+	require.NoError(t, err)
+	conn := stomptest.NewConn(socket)
+	defer conn.Close()
+	require.NoError(t, conn.Write(stomp.CmdConnect, ""))
+	connected, err := conn.Await(stomp.CmdConnected)
+	require.NoError(t, err)
+	require.Equal(t, fmt.Sprint(c.Status(leader).Epoch), connected.Get(stomp.HeaderEpoch))
 }

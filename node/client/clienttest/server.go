@@ -25,6 +25,7 @@ type Config struct {
 	Passcode string       // required password; "" accepts any
 	Journal  io.Writer    // receives one JSON line per change, before the receipt; may be nil
 	Plain    bool         // behave like a broker without the shovel extension
+	Epoch    int          // the value of [stomp.HeaderEpoch]
 }
 
 // entry is a stored message, or an acknowledgement in the journal.
@@ -294,7 +295,8 @@ func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 			return
 		}
 		s.stats.Connects++
-		c.sendFrame(newFrame(stomp.CmdConnected, "version", "1.2", "heart-beat", "50,0", stomp.HeaderShovel, strconv.FormatBool(!s.cfg.Plain)))
+		c.sendFrame(newFrame(stomp.CmdConnected, "version", "1.2", "heart-beat", "50,0",
+			stomp.HeaderEpoch, strconv.Itoa(s.cfg.Epoch), stomp.HeaderShovel, strconv.FormatBool(!s.cfg.Plain)))
 	case stomp.CmdSend:
 		if s.doubt {
 			s.storeMessage(f)

@@ -27,6 +27,10 @@ const (
 // Header is an unescaped frame header.
 type Header struct{ Name, Value string }
 
+// HeaderEpoch in CONNECTED is the epoch of the leader, in decimal. It is an extension of Baton. Of two
+// nodes that accept connections, the one with the lower epoch is a stale leader.
+const HeaderEpoch = "baton-epoch"
+
 // Frame is a STOMP frame. Headers keeps the wire order and includes repeated headers.
 type Frame struct {
 	Command string

@@ -135,6 +135,7 @@ type Config struct {
 	HeartBeatGrace float64      // read timeout as a multiple of the heartbeat interval; at least 1, default 2
 	Prefetch       int          // prefetch of a SUBSCRIBE that specifies none; default 1000
 	BrokerID       string       // the value of [stomp.HeaderBrokerID]; "" means unknown
+	Epoch          uint64       // the value of [stomp.HeaderEpoch]
 }
 
 // Protocol implements [connector.Protocol] for STOMP.

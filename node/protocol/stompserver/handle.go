@@ -3,6 +3,7 @@ package stompserver
 import (
 	"errors"
 	"slices"
+	"strconv"
 	"time"
 
 	"baton/node/auth"
@@ -139,6 +140,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		{Name: "session", Value: client},
 		{Name: "server", Value: c.Config().ServerName},
 		{Name: "heart-beat", Value: answer.String()},
+		{Name: stomp.HeaderEpoch, Value: strconv.FormatUint(c.cfg.Epoch, 10)},
 	}}
 	if c.shovel = f.Get(stomp.HeaderShovel) == "true"; c.shovel {
 		c.Session.RequireReceiver()
