@@ -7,6 +7,7 @@ import (
 	"baton/node/broker"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stomp"
+	"baton/node/protocol/stompserver"
 	"baton/store/record"
 )
 
@@ -17,6 +18,8 @@ type Limits struct {
 	HeaderLine int64
 	HeaderSize int64 // maximum total size of the headers in a STOMP frame
 	Headers    int   // maximum number of headers in a frame
+	// HeartBeatGrace is the number of heartbeat intervals for which a STOMP client may be silent.
+	HeartBeatGrace int
 
 	Server connector.Limits
 	Broker broker.Limits
@@ -72,12 +75,13 @@ func (l Limits) withDefaults() Limits {
 	s := connector.Config{Limits: l.Server, BodyMax: l.Body}.WithDefaults()
 	frames := l.frameLimits().WithDefaults()
 	return Limits{
-		Body:       s.BodyMax,
-		HeaderLine: cmp.Or(l.HeaderLine, int64(frames.HeaderLine)),
-		HeaderSize: cmp.Or(l.HeaderSize, int64(frames.HeaderBytes)),
-		Headers:    cmp.Or(l.Headers, frames.Headers),
-		Server:     s.Limits,
-		Broker:     broker.Config{Limits: l.Broker}.WithDefaults().Limits,
+		Body:           s.BodyMax,
+		HeaderLine:     cmp.Or(l.HeaderLine, int64(frames.HeaderLine)),
+		HeaderSize:     cmp.Or(l.HeaderSize, int64(frames.HeaderBytes)),
+		Headers:        cmp.Or(l.Headers, frames.Headers),
+		HeartBeatGrace: cmp.Or(l.HeartBeatGrace, stompserver.HeartBeatGraceMin),
+		Server:         s.Limits,
+		Broker:         broker.Config{Limits: l.Broker}.WithDefaults().Limits,
 	}
 }
 
@@ -133,6 +137,9 @@ func (l Limits) validate() (errs []error) {
 		bad("--transaction-timeout must not be negative: specify a duration, or 0 for no limit")
 	}
 	l = l.withDefaults()
+	if n := l.HeartBeatGrace; n < stompserver.HeartBeatGraceMin || n > stompserver.HeartBeatGraceMax {
+		bad("--heartbeat-grace is %d, but must be from %d to %d", n, stompserver.HeartBeatGraceMin, stompserver.HeartBeatGraceMax)
+	}
 	if least := connector.BodyCopies * l.Body; s.BodyMemory < least {
 		bad("--body-memory is %d, but must be at least %d: receiving a message needs twice --max-body", s.BodyMemory, least)
 	}

@@ -20,6 +20,7 @@ func TestLimitsAreChecked(t *testing.T) {
 		"--body-memory is 1048576, but must be at least":                       {Server: server{BodyMemory: 1 << 20}},
 		"--output-memory is 1048576, but must be at least":                     {Server: server{OutputMemory: 1 << 20}},
 		"--max-headers is 1001, but the log format allows at most 1000":        {Headers: 1001},
+		"--heartbeat-grace is 1, but must be from 2 to 1000":                   {HeartBeatGrace: 1},
 		"--max-connections must not be negative":                               {Server: server{MaxConnections: -1}},
 		"--connect-timeout must not be negative: specify a duration":           {Server: server{ConnectTimeout: -1}},
 		"--transaction-memory is 1024, but must be at least":                   {Broker: broker.Limits{TransactionMemory: 1024}},

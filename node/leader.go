@@ -424,6 +424,7 @@ func (n *Node) stompListener(ctx context.Context, epoch record.Epoch) (*connecto
 	if err != nil {
 		return nil, err
 	}
-	p := stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), BrokerID: n.brokerID(), Epoch: uint64(epoch)})
+	p := stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), HeartBeatGrace: n.cfg.Limits.HeartBeatGrace,
+		BrokerID: n.brokerID(), Epoch: uint64(epoch)})
 	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.portConfig(portStomp), WebSocket: origins}, nil
 }

@@ -1,7 +1,9 @@
 package connector
 
 import (
+	"cmp"
 	"errors"
+	"math"
 	"os"
 	"slices"
 	"sync"
@@ -131,15 +133,16 @@ func (in *bodyReader) Release(int) {
 }
 
 // readPart reads part of a large body. It fails if the client sends too slowly while other
-// connections wait for body memory.
-func (in *bodyReader) readPart(p []byte) (int, error) {
+// connections wait for body memory, or if nothing arrives within a timeout other than 0.
+func (in *bodyReader) readPart(p []byte, timeout time.Duration) (int, error) {
+	timeout = cmp.Or(timeout, math.MaxInt64)
 	for began := time.Now(); ; {
-		in.nc.SetReadDeadline(time.Now().Add(slowInterval))
+		in.nc.SetReadDeadline(time.Now().Add(min(slowInterval, timeout-time.Since(began))))
 		n, err := in.nc.Read(p)
 		if in.isTooSlow(n) {
 			return 0, limit.Errorf("--body-memory", "message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; send it again later", slowRate)
 		}
-		late := errors.Is(err, os.ErrDeadlineExceeded) && (in.ReadTimeout == 0 || time.Since(began) < in.ReadTimeout)
+		late := errors.Is(err, os.ErrDeadlineExceeded) && time.Since(began) < timeout
 		if n > 0 || !late {
 			return n, err
 		}

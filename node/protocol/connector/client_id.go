@@ -34,12 +34,6 @@ func (i *clientIDTable) tryAcquire(id string, c *clientIDLease) (holder *clientI
 	return nil
 }
 
-// TCPState is the operating system's view of the remote end of a TCP connection.
-type TCPState struct {
-	Idle   time.Duration // time since the last data or TCP acknowledgement arrived
-	Closed bool          // the remote end has closed its side
-}
-
 // clockSlack is the measurement error allowed for TCPState.Idle.
 const clockSlack = 10 * time.Millisecond
 
@@ -120,6 +114,8 @@ func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 			return holderAlive
 		case elapsed < c.s.cfg.HolderTimeout:
 		case closing: // the old connection is still storing its client's last messages
+			return holderAlive
+		case peer.Pending && peer.Unanswered == 0: // TCP sends no keep-alive probes to a busy client with a full receive window
 			return holderAlive
 		default:
 			return holderUnreachable

@@ -23,7 +23,7 @@ type Limits struct {
 	MaxProperties            int           // properties of a JMS message, up to PropertiesMax; default 1000
 	MaxPropertiesSize        int64         // encoded size of a JMS message's properties, up to PropertiesSizeMax; default 1 MiB
 	ConnectTimeout           time.Duration // time allowed from accept to login; default 30 s
-	WriteTimeout             time.Duration // time after which a client that does not read is disconnected; default 30 s
+	WriteTimeout             time.Duration // time after which a client that does not read is disconnected; 0 means no limit
 	BodyMemory               int64         // memory for receiving bodies above 64 KiB, which count at twice their size; default 256 MiB
 	OutputMemory             int64         // total output buffer size, excluding the first 16 KiB of each connection; default 256 MiB
 }
@@ -79,7 +79,7 @@ type Config struct {
 
 // WithDefaults returns a copy of c in which unset fields have their defaults.
 func (c Config) WithDefaults() Config {
-	c.ConnectTimeout, c.WriteTimeout = cmp.Or(c.ConnectTimeout, 30*time.Second), cmp.Or(c.WriteTimeout, 30*time.Second)
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, 30*time.Second)
 	c.HolderTimeout = cmp.Or(c.HolderTimeout, 2*time.Second)
 	c.MaxConnections, c.MaxSubscriptions = cmp.Or(c.MaxConnections, 10000), cmp.Or(c.MaxSubscriptions, 1000)
 	c.MaxProperties, c.MaxPropertiesSize = cmp.Or(c.MaxProperties, 1000), cmp.Or(c.MaxPropertiesSize, 1<<20)

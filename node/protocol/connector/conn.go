@@ -44,6 +44,9 @@ type Conn struct {
 	Session *broker.Session // the broker session; only Session.Abort is safe outside the reader goroutine
 	// ReadTimeout is how long the client may send nothing. Zero means no limit.
 	ReadTimeout time.Duration
+	// HeartbeatsStart is when the client starts to send heartbeats. Earlier silence does not count
+	// towards ReadTimeout.
+	HeartbeatsStart time.Time
 	// HeartbeatInterval is the maximum time between two writes to the client, in nanoseconds. Zero
 	// disables heartbeats. Any goroutine may change it.
 	HeartbeatInterval atomic.Int64
@@ -87,6 +90,7 @@ func newConn(s *Server, from *Listener, nc net.Conn, host string) *Conn {
 	}
 	c.body.Conn = c
 	limitUnsent(nc)
+	limitProbeInterval(nc)
 	if from.Port != nil {
 		c.nc = from.Port.Conn(fullWriter{nc, c})
 	}
@@ -117,8 +121,8 @@ func (c *Conn) runConn() {
 	defer c.s.wg.Done()
 	defer c.s.removeConn(c)
 	defer c.s.changes.retainClosed(c)
-	c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
-	c.nc.SetReadDeadline(c.deadline)
+	defer c.watchHost().Stop()
+	c.RestartConnectTimeout()
 	go c.runWriter()
 	graceful := c.runHandler()
 	if c.webSocket != nil {
@@ -139,7 +143,7 @@ func (c *Conn) runConn() {
 	err := c.Session.Leave(!graceful && !c.s.isClosed() && !c.evicted.Load())
 	c.releaseID()
 	if graceful {
-		<-c.writerDone
+		c.awaitFlush()
 		c.lingerClose()
 	}
 	c.CloseSocket()
@@ -201,18 +205,34 @@ func (c *Conn) RecordReceipts(n int, stored bool) {
 	}
 }
 
-// lingerClose waits one second for the client to close its side. Closing a socket with unread input
-// resets the connection, and the client could miss the last frame. A client that has logged in may
-// still be writing an oversized frame, so the wait continues for up to WriteTimeout while its input
-// arrives at slowRate.
+// awaitFlush waits until the writer has written the remaining output. It discards input meanwhile,
+// because a client may finish a write before it reads again.
+func (c *Conn) awaitFlush() {
+	c.nc.SetReadDeadline(time.Time{})
+	var discarding sync.WaitGroup
+	discarding.Go(func() { io.Copy(io.Discard, c.nc) })
+	<-c.writerDone
+	c.nc.SetReadDeadline(time.Now())
+	discarding.Wait()
+}
+
+// lingerMax is how long lingerClose discards the rest of an oversized frame.
+const lingerMax = 30 * time.Second
+
+// lingerClose waits one second for the client to close its side. Input for a closed socket resets the
+// connection, and the client could miss the last frames. For a client that has logged in, the wait
+// continues while the kernel holds output for it, or while its input arrives at slowRate.
 func (c *Conn) lingerClose() {
 	if closeWrite(c.nc) != nil {
 		return
 	}
 	for began := time.Now(); ; {
 		c.nc.SetReadDeadline(time.Now().Add(time.Second))
-		n, _ := io.CopyN(io.Discard, c.nc, 4<<20) // the count shows whether the client is still writing
-		if n < slowRate || c.info.Load() == nil || time.Since(began) > c.s.cfg.WriteTimeout {
+		n, err := io.CopyN(io.Discard, c.nc, 4<<20)
+		peer, _ := c.s.cfg.TCPState(c.socket)
+		writing := n >= slowRate && time.Since(began) <= lingerMax
+		reading := peer.Pending && errors.Is(err, os.ErrDeadlineExceeded) && !c.exceedsWriteTimeout(time.Since(began))
+		if c.info.Load() == nil || !writing && !reading {
 			return
 		}
 	}
@@ -273,23 +293,32 @@ func (c *Conn) readSocket(p []byte) (int, error) {
 	if err := c.prepareRead(); err != nil {
 		return 0, err
 	}
-	if c.body.reservedBytes > 0 {
-		return c.body.readPart(p)
-	}
 	if c.ReadTimeout > 0 {
-		c.nc.SetReadDeadline(time.Now().Add(c.ReadTimeout))
+		return c.readWithHeartbeats(p)
+	}
+	return c.readWithin(p, 0)
+}
+
+// readWithin reads from the stream, and fails if nothing arrives within the timeout. Zero means no
+// limit other than the deadline for the login.
+func (c *Conn) readWithin(p []byte, timeout time.Duration) (int, error) {
+	if c.body.reservedBytes > 0 {
+		return c.body.readPart(p, timeout)
+	}
+	if timeout > 0 {
+		c.nc.SetReadDeadline(time.Now().Add(timeout))
 	}
 	return c.nc.Read(p)
 }
 
-// prepareRead proposes the buffered operations, and blocks while the client has too much unread
-// output.
+// prepareRead proposes the buffered operations, and blocks while the client has too many unread
+// responses. The wait ends if it delays a large body whose memory other clients need.
 func (c *Conn) prepareRead() error {
 	defer c.exitOnPanic()
 	if err := c.Session.Flush(); err != nil {
 		return err
 	}
-	c.waitForDrain()
+	c.waitForDrain(func() bool { return c.body.reservedBytes > 0 && c.body.isTooSlow(0) })
 	return nil
 }
 

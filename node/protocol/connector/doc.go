@@ -27,9 +27,17 @@
 //
 // # Backpressure
 //
-// The server stops reading from a client that sends too fast. A client that reads too slowly first
-// receives no more messages, and then its frames are no longer read. It is disconnected when writes
-// make no progress for [Limits.WriteTimeout].
+// The server stops reading from a client that sends too fast, or that does not read the responses
+// to its requests. A client that reads too slowly receives no more messages.
+//
+// # Liveness
+//
+// A client that does not read may be busy with a message, so it stays connected. The server closes
+// the connection of a client that has logged in if
+//   - the client misses its heartbeats; see [Conn.ReadTimeout]
+//   - its host does not answer TCP packets for a minute
+//   - it does not read, and other clients wait for the memory that it holds
+//   - it does not read for [Limits.WriteTimeout], if that is set
 //
 // When the leadership ends, all sockets are closed without an error frame. Unconfirmed sends are
 // then in doubt, and the client resolves them with the next leader.

@@ -22,7 +22,7 @@ type outbox struct {
 	webSocket *stompws.Conn
 
 	mu              sync.Mutex
-	drained         *sync.Cond  // signalled when output was written or the outbox was closed
+	drained         *sync.Cond  // signalled after each attempt to write, and when the outbox is closed
 	queued          frameBuffer // output appended since the last swapBuffers
 	writing         frameBuffer
 	writeOffset     int   // number of bytes already written from the current write buffer
@@ -64,6 +64,8 @@ type frameBuffer struct {
 	bytes    []byte
 	messages []messageSpan
 	detached int // unwritten bytes of the messages' detached bodies
+	// responses is the number of appended bytes that are not deliveries, such as receipts and errors.
+	responses int
 }
 
 // messageSpan locates a message frame at the offsets [from, to) of a frameBuffer.
@@ -122,6 +124,7 @@ func (o *outbox) appendOutput(encode func([]byte) []byte, isFrames bool) {
 		if o.webSocket != nil && isFrames {
 			o.queued.bytes = stompws.WrapFrames(o.queued.bytes, from)
 		}
+		o.queued.responses += len(o.queued.bytes) - from
 		o.updateBudget()
 	}
 	o.mu.Unlock()
@@ -254,8 +257,8 @@ func notifyWritten(list []messageSpan) {
 // count as delivered, so in auto mode they are lost if the client fails.
 const unsentMax = 64 << 10
 
-// partMax is the maximum size of one write, in bytes. A client must read this much within
-// Limits.WriteTimeout.
+// partMax is the maximum size of one write, in bytes. A client that has read this much has made
+// progress; see Conn.writeSome.
 const partMax = 256 << 10
 
 // nextPart returns the next bytes to write, which may be empty. `begins` is true if all earlier
@@ -356,13 +359,21 @@ func (o *outbox) usesBudget() bool {
 	return o.charged > 0 || o.detachedBytes() > 0
 }
 
-// waitForDrain blocks while the unwritten output is at least twice the high-water mark.
-func (o *outbox) waitForDrain() {
+// waitForDrain blocks while the client has too many unread responses, unless giveUp returns true.
+// Unread messages do not count, so the acknowledgements and heartbeats of a busy consumer are read.
+func (o *outbox) waitForDrain(giveUp func() bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.unwrittenBytes() >= 2*o.highWater && !o.closed {
+	for o.exceedsResponseLimit() && !o.closed && !giveUp() {
 		o.drained.Wait()
 	}
+}
+
+// exceedsResponseLimit reports whether the unwritten responses reach twice the high-water mark, or
+// unchargedOutput while the shared budget is exhausted. The caller holds o.mu.
+func (o *outbox) exceedsResponseLimit() bool {
+	n := o.queued.responses + min(o.writing.responses, len(o.writing.bytes)-o.writeOffset) // an upper bound
+	return n >= 2*o.highWater || n >= unchargedOutput && o.budget.used.Load() >= o.budget.max
 }
 
 // closeAfterFlush makes the writer exit after it has written the buffered output. For a WebSocket

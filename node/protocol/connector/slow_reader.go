@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"os"
@@ -33,15 +34,22 @@ func (c *Conn) writePart(part []byte) (n int, ok bool) {
 // errSlow ends the connection of a client that does not read.
 var errSlow = errors.New("the client is not reading from its connection")
 
+// exceedsWriteTimeout reports whether a client has not read for too long.
+func (c *Conn) exceedsWriteTimeout(held time.Duration) bool {
+	return c.s.cfg.WriteTimeout > 0 && held >= c.s.cfg.WriteTimeout
+}
+
 // writeSome writes to the socket for at most slowInterval. It returns errSlow if the client has not
-// read partMax bytes within WriteTimeout. The timeout is slowGrace instead if the client holds
-// output memory that other clients are waiting for.
+// read partMax bytes within one of these limits:
+//   - WriteTimeout, if it is set
+//   - ConnectTimeout, before the login
+//   - slowGrace, if the client holds output memory that other clients are waiting for
 func (c *Conn) writeSome(b []byte) (n int, err error) {
 	p := &c.progress
 	if c.caughtUp.Swap(false) {
 		*p = writeProgress{since: time.Now()}
 	}
-	c.socket.SetWriteDeadline(time.Now().Add(min(slowInterval, c.s.cfg.WriteTimeout)))
+	c.socket.SetWriteDeadline(time.Now().Add(min(slowInterval, cmp.Or(c.s.cfg.WriteTimeout, slowInterval))))
 	n, err = c.socket.Write(b)
 	if p.bytes += n; p.bytes >= partMax {
 		*p = writeProgress{since: time.Now()}
@@ -53,13 +61,16 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 	switch {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		return n, err
-	case held >= c.s.cfg.WriteTimeout:
+	case c.exceedsWriteTimeout(held):
 		c.logLimit(&limit.Error{Setting: "--write-timeout", Err: errSlow})
+		return n, errSlow
+	case held >= c.s.cfg.ConnectTimeout && c.info.Load() == nil:
 		return n, errSlow
 	case held >= slowGrace && c.usesBudget() && c.s.outputs.waiterCount() > 0:
 		c.s.cfg.Logger.Warn("slow client disconnected to free output memory", "remote", c.Host, "setting", "--output-memory")
 		return n, errSlow
 	}
+	c.drained.Broadcast() // waitForDrain also depends on the memory use of other clients
 	return n, nil
 }
 

@@ -25,7 +25,19 @@ func readTCPState(nc net.Conn) (p TCPState, known bool) {
 		if known = err == nil; known {
 			p.Idle = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
 			p.Closed = info.State == tcpCloseWait
+			p.Pending = info.Unacked > 0 || info.Notsent_bytes > 0
+			p.Unanswered = int(info.Probes)
+			// Retransmits also counts the segments that a host has answered but had no memory for.
+			if info.Last_data_sent < info.Last_ack_recv {
+				p.Unanswered = max(p.Unanswered, int(info.Retransmits))
+			}
 		}
 	})
 	return p, known && err == nil
+}
+
+// limitProbeInterval makes the kernel retransmit, and probe a full receive window, at least once per
+// probeInterval. Linux before 6.15 lacks the option, and lets the interval grow to two minutes.
+func limitProbeInterval(nc net.Conn) {
+	setTCPOption(nc, unix.TCP_RTO_MAX_MS, int(probeInterval.Milliseconds()))
 }

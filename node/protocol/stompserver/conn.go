@@ -132,11 +132,17 @@ func (c *conn) sendReceipt(id string) {
 // Config configures the STOMP protocol. The zero value of a field selects its default.
 type Config struct {
 	Limits         stomp.Limits // limits for frames after CONNECT
-	HeartBeatGrace float64      // read timeout as a multiple of the heartbeat interval; at least 1, default 2
+	HeartBeatGrace int          // read timeout in heartbeat intervals, from HeartBeatGraceMin (the default) to HeartBeatGraceMax
 	Prefetch       int          // prefetch of a SUBSCRIBE that specifies none; default 1000
 	BrokerID       string       // the value of [stomp.HeaderBrokerID]; "" means unknown
 	Epoch          uint64       // the value of [stomp.HeaderEpoch]
 }
+
+// Bounds of [Config.HeartBeatGrace]. A grace of one interval would disconnect punctual clients.
+const (
+	HeartBeatGraceMin = 2
+	HeartBeatGraceMax = 1000
+)
 
 // Protocol implements [connector.Protocol] for STOMP.
 type Protocol struct{ cfg Config }
@@ -144,7 +150,7 @@ type Protocol struct{ cfg Config }
 // New returns the protocol for a [connector.Listener].
 func New(c Config) *Protocol {
 	c.Limits = c.Limits.WithDefaults()
-	c.HeartBeatGrace = max(cmp.Or(c.HeartBeatGrace, 2), 1)
+	c.HeartBeatGrace = cmp.Or(c.HeartBeatGrace, HeartBeatGraceMin)
 	c.Prefetch = cmp.Or(c.Prefetch, 1000)
 	return &Protocol{c}
 }

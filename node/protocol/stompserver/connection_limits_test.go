@@ -103,6 +103,15 @@ func TestHeartBeats(t *testing.T) {
 			require.Equal(t, 2*time.Second, time.Since(begin))
 		})
 	})
+	t.Run("the grace period is configurable", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c := servePipes(t, func(c *config) { c.HeartBeatGrace = 16 }).dial(t)
+			c.connect("1.2", "heart-beat:1000,0")
+			begin := time.Now()
+			c.wantClosed()
+			require.Equal(t, 16*time.Second, time.Since(begin))
+		})
+	})
 	t.Run("no heartbeats were negotiated", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := servePipes(t).dial(t)
@@ -141,9 +150,9 @@ func TestConnectTimeout(t *testing.T) {
 	}
 }
 
-func TestSlowReaderIsDisconnected(t *testing.T) {
+func TestWriteTimeoutDisconnectsSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := servePipes(t)
+		l := servePipes(t, func(c *config) { c.WriteTimeout = 30 * time.Second })
 		slow, other, p := l.dial(t), l.dial(t), l.dial(t)
 		slow.connect("1.2")
 		other.connect("1.2")

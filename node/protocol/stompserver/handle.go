@@ -120,7 +120,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	}
 	answer := stomp.NegotiateHeartBeat(requested, heartbeatFloor)
 	c.HeartbeatInterval.Store(int64(answer.Offer))
-	c.ReadTimeout = time.Duration(float64(answer.Want) * c.cfg.HeartBeatGrace)
+	c.ReadTimeout = answer.Want * time.Duration(c.cfg.HeartBeatGrace)
 	client := f.Get("client-id")
 	passcode := f.Get("passcode") // some clients escape it, although the specification does not
 	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"),

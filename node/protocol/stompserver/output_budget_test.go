@@ -21,7 +21,7 @@ const (
 // serveBudget runs a server with a small output budget.
 func serveBudget(t *testing.T) (*connector.Server, *pipeListener) {
 	return serveOnPipes(t, func(cfg *config) {
-		cfg.OutputMemory, cfg.WriteTimeout, cfg.Limits.Body = budgetMemory, time.Hour, budgetMessage
+		cfg.OutputMemory, cfg.Limits.Body = budgetMemory, budgetMessage
 	})
 }
 

@@ -18,7 +18,7 @@ type config struct {
 	Limits    stomp.Limits
 	WebSocket *stompws.Origins
 
-	HeartBeatGrace float64
+	HeartBeatGrace int
 }
 
 func newServer(c config) (*connector.Server, error) {
