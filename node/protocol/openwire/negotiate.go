@@ -49,6 +49,8 @@ type WireFormat struct {
 	// Inactivity is the time without input after which a peer closes the connection. Each side
 	// sends a keep-alive after a third of it. Zero disables the timeout.
 	Inactivity time.Duration
+	// InitialDelay is the time after the negotiation during which the peer sends no keep-alives.
+	InitialDelay time.Duration
 	// Jakarta is true if the client expects exceptions of package jakarta.jms instead of javax.jms.
 	Jakarta bool
 	// Baton is true if the peer is a Baton node.
@@ -70,6 +72,11 @@ func Negotiate(client *WireFormatInfo) (WireFormat, error) {
 	}
 	if ms, _ := m.Get("MaxInactivityDuration").(int64); ms > 0 {
 		a.Inactivity = time.Duration(min(ms, inactivity.Milliseconds())) * time.Millisecond
+	}
+	for _, name := range []string{"MaxInactivityDurationInitalDelay", "MaxInactivityDurationInitialDelay"} {
+		if ms, _ := m.Get(name).(int64); ms > 0 {
+			a.InitialDelay = time.Duration(min(ms, inactivityDelay.Milliseconds())) * time.Millisecond
+		}
 	}
 	major, _, _ := strings.Cut(fmt.Sprint(m.Get("ProviderVersion")), ".")
 	name, _ := m.Get("ProviderName").(string)

@@ -23,7 +23,10 @@ func (c *conn) handleBeforeLogin(cmd openwire.Command) error {
 	switch x := cmd.(type) {
 	case *openwire.ConnectionInfo:
 		return c.handleConnectionInfo(x)
-	case *openwire.KeepAliveInfo, *openwire.ShutdownInfo:
+	case *openwire.KeepAliveInfo: // the Java client logs in only when the application first uses the connection
+		c.RestartConnectTimeout()
+		return c.handleCommand(cmd)
+	case *openwire.ShutdownInfo:
 		return c.handleCommand(cmd)
 	case *openwire.ConnectionControl: // a failover client sends this first after a reconnect
 		return nil
@@ -53,6 +56,7 @@ func (c *conn) handleWireFormat(x *openwire.WireFormatInfo) error {
 	}
 	c.format = agreed
 	c.HeartbeatInterval.Store(int64(agreed.Inactivity / keepAlives))
+	c.HeartbeatsStart = time.Now().Add(agreed.InitialDelay)
 	c.dec.Limit(openwire.LoginMax)
 	var extensions []primitive.Entry
 	if agreed.Shovel {

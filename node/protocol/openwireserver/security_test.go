@@ -361,6 +361,50 @@ func TestInactivityTimeout(t *testing.T) {
 	}
 }
 
+// dialPipe starts a server in the synctest bubble of t, and sends a WireFormatInfo to it.
+func dialPipe(t *testing.T, format *openwire.WireFormatInfo) *client {
+	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
+	serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
+	own, other := net.Pipe()
+	l.conns <- other
+	c := newClient(t, own)
+	c.write(format)
+	require.IsType(t, &openwire.WireFormatInfo{}, c.next())
+	require.IsType(t, &openwire.BrokerInfo{}, c.next())
+	return c
+}
+
+// A client sends its first keep-alive only after the initial delay, even if the timeout is shorter.
+func TestInactivityTimeoutStartsAfterInitialDelay(t *testing.T) {
+	for _, name := range []string{"MaxInactivityDurationInitalDelay", "MaxInactivityDurationInitialDelay"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := dialPipe(t, &openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil,
+				primitive.Map{{Name: "MaxInactivityDuration", Value: int64(1000)}, {Name: name, Value: int64(10_000)}}, false)})
+			c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
+			advanceClock(11 * time.Second)
+			c.mustRequest(&openwire.SessionInfo{})
+			began := time.Now()
+			c.wantClosed()
+			require.Equal(t, 2*time.Second, time.Since(began))
+		})
+	}
+}
+
+// The Java client sends its ConnectionInfo only when the application first uses the connection.
+func TestKeepAlivesExtendConnectTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := dialPipe(t, wireFormatInfo(0))
+		for range 10 {
+			advanceClock(20 * time.Second)
+			c.write(&openwire.KeepAliveInfo{})
+		}
+		c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
+		c.write(&openwire.KeepAliveInfo{})
+		advanceClock(time.Hour)
+		c.mustRequest(&openwire.SessionInfo{})
+	})
+}
+
 // wireFormatInfo returns a WireFormatInfo with the given inactivity timeout in milliseconds.
 func wireFormatInfo(silence int64) *openwire.WireFormatInfo {
 	return &openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{{Name: "MaxInactivityDuration", Value: silence}}, false)}
