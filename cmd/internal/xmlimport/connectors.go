@@ -50,9 +50,15 @@ var connectorSchemes = []Entry{
 var connectorOptions = []Entry{
 	converted("maximumConnections", "max-connections is the sum for all connectors."),
 	converted("maxFrameSize maxDataLength", "max-body is the largest value of all connectors. More than 100 MiB is unsupported."),
-	notNeeded("maxInactivityDuration maxInactivityDurationInit*Delay keepAliveResponseRequired readCheckTime writeCheckTime useInactivityMonitor useKeepAlive keepAlive defaultHeartBeat hbGracePeriodMultiplier websocket.maxIdleTime",
-		"Baton negotiates heartbeats with each client."),
-	notNeeded("connectionTimeout connectAttemptTimeout connectionAttemptTimeout soTimeout soWriteTimeout", "Baton has connect-timeout and write-timeout, which default to 30 seconds."),
+	converted("hbGracePeriodMultiplier", "heartbeat-grace is twice the largest value of all connectors, because ActiveMQ disconnects a client after up to two grace periods."),
+	converted("soWriteTimeout", "write-timeout is the largest value of all connectors. If a connector has no limit, the import warns instead."),
+	notNeeded("maxInactivityDuration useInactivityMonitor keepAliveResponseRequired defaultHeartBeat", "Baton uses the heartbeat settings of each client. The import warns if a value changes when clients are disconnected."),
+	notNeeded("connectAttemptTimeout connectionAttemptTimeout", "Baton has connect-timeout. The import warns if the value is not 30 seconds."),
+	notNeeded("websocket.maxIdleTime", "Baton keeps idle WebSocket connections open. The import warns if the value is a limit."),
+	notNeeded("maxInactivityDurationInit*Delay", "Clients use Baton's initial delay of 10 seconds, or their own if it is shorter."),
+	notNeeded("readCheckTime writeCheckTime", "ActiveMQ replaces this value with the one that it negotiates with the client."),
+	notNeeded("useKeepAlive keepAlive", "Baton always uses TCP keep-alive, and sends the heartbeats that a client requests."),
+	notNeeded("soTimeout connectionTimeout", "ActiveMQ does not disconnect a client when this time expires."),
 	notNeeded("enabledProtocols enabledCipherSuites namedGroups verifyHostName", "Baton accepts TLS 1.2 and 1.3 with secure cipher suites."),
 	notNeeded("wantClientAuth", "Baton accepts either a client certificate or a login."),
 	notNeeded("trace logWriterName startLogging dynamicManagement jmxPort", "Use log-level: debug and baton trace."),
@@ -161,6 +167,7 @@ func (c *converter) convertConnectors() {
 	c.convertConnectionLimit(list)
 	c.convertFrameLimit(list)
 	c.convertConsumerLimit(list)
+	c.convertTimeouts(list)
 }
 
 // parseConnectors returns the supported connectors, and reports the others.

@@ -68,7 +68,7 @@ var policyBeans = []Entry{
 	converted("constantPendingMessageLimitStrategy prefetchRatePendingMessageLimitStrategy", "slow-subscriber with the action drop-oldest.").with(
 		converted("limit multiplier", "slow-subscriber.messages"),
 	),
-	unsupported("abortSlowConsumerStrategy abortSlowAckConsumerStrategy", "Baton does not disconnect a consumer for being slow for some time. For a topic, set slow-subscriber with "+
+	unsupported("abortSlowConsumerStrategy abortSlowAckConsumerStrategy", "Baton does not disconnect a consumer for being slow for some time, so a stalled consumer keeps its prefetched messages. For a topic, set slow-subscriber with "+
 		"the action disconnect and a number of messages. For a queue, set an alarm, and use baton client disconnect."),
 	notNeeded("roundRobinDispatchPolicy simpleDispatchPolicy strictOrderDispatchPolicy", fairDispatch),
 	notNeeded("priorityNetworkDispatchPolicy", networksOnly),
