@@ -141,7 +141,7 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 	require.Equal(t, 1, o.code)
 	require.Contains(t, o.stderr, "wildcard consumers of VirtualTopic.orders.new")
 	require.Zero(t, migrate(there, here.openwire, wildcard).code)
-	require.Equal(t, 1, here.log.Depth("Consumer.A.VirtualTopic.orders.new"))
+	require.Equal(t, 1, here.log.Depth(wildcard))
 
 	_, err = c.Send(within(t), "/topic/VirtualTopic.orders.new", "", []byte("x"), nil)
 	require.NoError(t, err)
@@ -150,7 +150,7 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 	for _, want := range []string{"1 in queue held", "1 in the schedule for queue://later", "durable subscriptions to news (", "for the topics news, plain."} {
 		require.Contains(t, o.stderr, want)
 	}
-	require.Equal(t, 2, here.log.Depth("Consumer.A.VirtualTopic.orders.new"), "a migration of all queues finds the wildcard queue")
+	require.Equal(t, 2, here.log.Depth(wildcard), "a migration of all queues finds the wildcard queue")
 }
 
 func TestMigrateReportsErrors(t *testing.T) {

@@ -157,16 +157,16 @@ func TestMigrationGuide(t *testing.T) {
 		return err == nil
 	})
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "activemq.password"), []byte("admin\n"), 0o644))
-	require.Equal(t, "DLQ.orders  3\nP.g.vt.a    10\nP.w.vt.a    10\naudit       10\norders      7\nmoved       40\n", s.mustRun("chmod 600 "))
-	requireDepths(t, map[string]uint64{"DLQ.orders": 3, "P.g.vt.a": 10, "P.w.vt.a": 10, "audit": 10, "orders": 7})
+	require.Equal(t, "DLQ.orders  3\nP.g.vt.a    10\nP.w.vt.>    10\naudit       10\norders      7\nmoved       40\n", s.mustRun("chmod 600 "))
+	requireDepths(t, map[string]uint64{"DLQ.orders": 3, "P.g.vt.a": 10, "P.w.vt.>": 10, "audit": 10, "orders": 7})
 	require.Equal(t, "moved  0\n", s.mustRun(`baton queue migrate --from "$OLD"`))
 	s.mustRun("baton queue dead-letters ")
-	requireDepths(t, map[string]uint64{"P.g.vt.a": 10, "P.w.vt.a": 10, "audit": 10, "orders": 10})
+	requireDepths(t, map[string]uint64{"P.g.vt.a": 10, "P.w.vt.>": 10, "audit": 10, "orders": 10})
 
 	nodes := []string{s.network + "1:62613", s.network + "2:62613", s.network + "3:62613"}
 	sendOrdersAndEvents(t, dialSTOMP(t, client.Config{Addresses: nodes, Login: "admin", Passcode: "admin"}))
 	sendOrdersAndEvents(t, dialSTOMP(t, client.Config{Addresses: nodes}))
-	requireDepths(t, map[string]uint64{"P.g.vt.a": 30, "P.w.vt.a": 30, "audit": 30, "orders": 30})
+	requireDepths(t, map[string]uint64{"P.g.vt.a": 30, "P.w.vt.>": 30, "audit": 30, "orders": 30})
 
 	require.Contains(t, s.mustRun(`baton queue migrate --from "$NEW"`), "moved     120\n")
 	requireDepths(t, map[string]uint64{})

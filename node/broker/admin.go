@@ -73,15 +73,15 @@ func parseRefs(texts []string) (refs []messageRef, err error) {
 }
 
 func queueOf(name string) destination.Destination {
-	return destination.Destination{Kind: destination.Queue, Name: name}
+	return destination.Destination{Kind: destination.Queue, Pattern: destination.IsPattern(name), Name: name}
 }
 
-func checkQueue(name string) error {
-	pattern, err := destination.CheckName(name)
-	if err != nil {
+// checkQueue returns ErrDestination unless name is the valid name of a single queue.
+func (b *Broker) checkQueue(name string) error {
+	if _, err := destination.CheckName(name); err != nil {
 		return fmt.Errorf("%w: %w", ErrDestination, err)
 	}
-	if pattern {
+	if !b.isQueueName(name) {
 		return fmt.Errorf("%w: %q is a wildcard; specify a single queue", ErrDestination, name)
 	}
 	return nil
@@ -171,7 +171,7 @@ func (a *Admin) removeGroupOf(ctx context.Context, name string) error {
 // record.ScopeDedupID. Errors: ErrDestination,
 // ErrMessageSize, ErrFull, ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
-	if err := checkQueue(queue); err != nil {
+	if err := a.b.checkQueue(queue); err != nil {
 		return "", err
 	}
 	if origin, routed := a.b.routedOrigin(&m); routed {
@@ -219,7 +219,7 @@ func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress
 // has a route. Move returns the errors of Remove or ErrDestination.
 func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {
-		if err := checkQueue(to); err != nil {
+		if err := a.b.checkQueue(to); err != nil {
 			return adminapi.Progress{}, err
 		}
 		if to == name {
@@ -236,7 +236,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 	}
 	m := old.Message
 	if to == "" {
-		if to = originalQueue(&m); to == "" || to == w.name {
+		if to = a.b.originalQueue(&m); to == "" || to == w.name {
 			w.skipMessage("some messages have no original queue; specify a target queue")
 			return nil
 		}
@@ -268,9 +268,9 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 }
 
 // originalQueue returns the queue that a dead letter came from, or "" if it is unknown.
-func originalQueue(m *record.Message) string {
+func (b *Broker) originalQueue(m *record.Message) string {
 	for _, h := range m.Headers {
-		if name, ok := strings.CutPrefix(h.Value, "/queue/"); ok && h.Name == HeaderOriginalDestination && checkQueue(name) == nil {
+		if name, ok := strings.CutPrefix(h.Value, "/queue/"); ok && h.Name == HeaderOriginalDestination && b.checkQueue(name) == nil {
 			return name
 		}
 	}
@@ -327,7 +327,7 @@ func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 // ErrNoQueue, ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error {
 	if _, _, durable := destination.ParseLabel(name); !durable {
-		if err := checkQueue(name); err != nil {
+		if err := a.b.checkQueue(name); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -14,12 +15,12 @@ import (
 	"baton/store/record"
 )
 
-// A browser delivers the messages that were in a queue when it started, without consuming them. It
-// reads the index in pages, so memory use does not depend on queue depth. It may or may not see
-// messages that are consumed meanwhile.
+// A browser delivers the messages that were in a queue when it started, without consuming them. For a
+// pattern, it browses the selected queues one after another. It reads the index in pages, so memory
+// use does not depend on queue depth. It may or may not see messages that are consumed meanwhile.
 type browser struct {
 	sub    *Subscription
-	queue  string        // name of the persistent queue; empty for an in-memory queue
+	queues []string      // sorted names of the persistent queues
 	memory *dispatcher   // the in-memory queue being browsed; nil for a persistent queue
 	room   chan struct{} // signals that the client can receive more messages; capacity 1
 	shown  uint64        // tag of the last delivery; used only by runBrowse
@@ -36,22 +37,26 @@ type browser struct {
 // browsePage is the number of index entries that a browser reads at once.
 const browsePage = 100
 
-// newBrowser returns a browser for the single queue in o.From. Error: ErrDestination.
+// newBrowser returns a browser for the single queue or pattern in o.From. Error: ErrDestination.
 func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
 	w := &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}
 	if o.Backlog {
 		return w, nil
 	}
-	if len(o.From) != 1 || o.From[0].IsTopic() || o.From[0].Pattern || o.Durable != "" {
-		return nil, fmt.Errorf("%w: a browser requires a single queue name without wildcards", ErrDestination)
+	if len(o.From) != 1 || o.From[0].IsTopic() || o.Durable != "" {
+		return nil, fmt.Errorf("%w: a browser requires a single queue name or pattern", ErrDestination)
 	}
-	w.queue = o.From[0].Name
-	if o.From[0].Kind != destination.Queue {
-		p, err := s.subscribeTemporary(o.From[0], o)
+	switch from := o.From[0]; {
+	case from.Pattern:
+		w.queues = s.b.queues.listSelected(s.newQueuePattern(from))
+	case from.Kind == destination.Queue:
+		w.queues = []string{from.Name}
+	default:
+		p, err := s.subscribeTemporary(from, o)
 		if err != nil {
 			return nil, err
 		}
-		w.queue, w.memory = "", p.open()
+		w.memory = p.open()
 	}
 	return w, nil
 }
@@ -100,7 +105,7 @@ func (w *browser) currentQueues() []*dispatcher { return nil }
 
 // runBrowse delivers all messages, followed by an end marker.
 func (w *browser) runBrowse() {
-	show := w.browsePersistentQueue
+	show := w.browsePersistentQueues
 	switch {
 	case w.sub.options.Backlog:
 		show = w.deliverBacklog
@@ -119,34 +124,38 @@ func (w *browser) browseMemoryQueue() bool {
 	all := w.memory.queue.InMemory()
 	w.memory.mu.Unlock()
 	for _, m := range all {
-		if ok := w.deliverIfSelected(m.Content, m.Entry); !ok {
+		if ok := w.deliverIfSelected("", m.Content, m.Entry); !ok {
 			return false
 		}
 	}
 	return true
 }
 
-// browsePersistentQueue delivers the messages of a persistent queue. It returns false if the browser has stopped.
-func (w *browser) browsePersistentQueue() bool {
+// browsePersistentQueues delivers the messages of w.queues. It returns false if the browser has stopped.
+func (w *browser) browsePersistentQueues() bool {
+	w.sub.b.cfg.CatchUp()
+	return !slices.ContainsFunc(w.queues, func(name string) bool { return !w.browsePersistentQueue(name) })
+}
+
+func (w *browser) browsePersistentQueue(name string) bool {
 	b := w.sub.b
-	b.cfg.CatchUp()
-	levels, err := b.store.indexLevels(w.queue)
+	levels, err := b.store.indexLevels(name)
 	if err != nil && !errors.Is(err, ErrNoQueue) {
-		b.browseFailed(w.queue, err)
+		b.browseFailed(name, err)
 		return false
 	}
 	for _, l := range levels {
-		for e, err := range w.listCandidates(l) {
+		for e, err := range w.listCandidates(name, l) {
 			if err != nil {
-				b.browseFailed(w.queue, err)
+				b.browseFailed(name, err)
 				return false
 			}
 			got, gone, err := b.store.readMessage(l.Name, e.Sequence, e.Position)
 			if err != nil {
-				b.browseFailed(w.queue, err)
+				b.browseFailed(name, err)
 				return false
 			}
-			if !gone && !w.deliverIfSelected(&got.Message, e) {
+			if !gone && !w.deliverIfSelected(name, &got.Message, e) {
 				return false
 			}
 		}
@@ -156,10 +165,10 @@ func (w *browser) browsePersistentQueue() bool {
 
 // listCandidates returns the entries of a priority level that the selector may match. It uses the
 // queue's selector index as far as one exists, and then scans.
-func (w *browser) listCandidates(l indexLevel) iter.Seq2[Entry, error] {
+func (w *browser) listCandidates(name string, l indexLevel) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		b, from := w.sub.b, l.Head
-		for d, f := b.queues.find(w.queue), w.sub.options.Selector.Filter(); d != nil && f != nil && from < l.Next; {
+		for d, f := b.queues.find(name), w.sub.options.Selector.Filter(); d != nil && f != nil && from < l.Next; {
 			d.mu.Lock()
 			seqs, next := d.queue.FindIndexed(f, l.priority, from, browsePage)
 			d.mu.Unlock()
@@ -189,9 +198,10 @@ func (b *Broker) browseFailed(queue string, err error) {
 	b.reportFailure(fmt.Errorf("cannot browse queue %q: %w", destination.Label(queue), err))
 }
 
-// deliverIfSelected delivers m if it matches the selector. It returns false if the browser has stopped.
-func (w *browser) deliverIfSelected(m *record.Message, e Entry) bool {
-	if s := w.sub.options.Selector; s != nil && !s.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: w.queue}) {
+// deliverIfSelected delivers m if it matches the selector. The name is that of its persistent queue, or
+// "". It returns false if the browser has stopped.
+func (w *browser) deliverIfSelected(name string, m *record.Message, e Entry) bool {
+	if s := w.sub.options.Selector; s != nil && !s.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: name}) {
 		return true
 	}
 	if !w.waitForClient(e.Size, uint64(w.sub.options.BrowseAhead)) {
@@ -199,9 +209,11 @@ func (w *browser) deliverIfSelected(m *record.Message, e Entry) bool {
 	}
 	w.shown++
 	redelivered, _ := redeliveryFlags(m)
-	w.sub.client.Deliver(Delivery{
-		Subscription: w.sub, Message: m, Tag: w.shown, Redelivered: e.Redeliveries > 0 || redelivered, Redeliveries: int(e.Redeliveries), Reserved: e.Size,
-	})
+	d := Delivery{Subscription: w.sub, Message: m, Tag: w.shown, Redelivered: e.Redeliveries > 0 || redelivered, Redeliveries: int(e.Redeliveries), Reserved: e.Size}
+	if name != "" && w.sub.options.From[0].Pattern {
+		d.Destination = queueOf(name).String()
+	}
+	w.sub.client.Deliver(d)
 	return true
 }
 

@@ -17,8 +17,9 @@ import (
 // part. The parts share one prefetch limit. The composite assigns its own delivery tags in the
 // order in which messages are sent to the client. Cumulative acks follow that order.
 type composite struct {
-	sub  *Subscription
-	from []compositeSource
+	sub      *Subscription
+	from     []compositeSource
+	patterns []queuePattern // the queue patterns in from
 
 	inFlight atomic.Int64 // unacknowledged messages of all parts
 	pulling  atomic.Bool  // a pull request allows one message beyond the prefetch
@@ -61,7 +62,13 @@ type compositeDelivery struct {
 }
 
 func newComposite(sub *Subscription, from []compositeSource) *composite {
-	return &composite{sub: sub, from: from, parts: map[*dispatcher]*queueConsumer{}}
+	n := &composite{sub: sub, from: from, parts: map[*dispatcher]*queueConsumer{}}
+	for _, x := range from {
+		if x.Kind == destination.Queue && x.Pattern {
+			n.patterns = append(n.patterns, sub.session.newQueuePattern(x.Destination))
+		}
+	}
+	return n
 }
 
 // attachQueues adds a consumer to each queue. Delivery starts when resumeDelivery is called.
@@ -71,16 +78,25 @@ func (n *composite) attachQueues() {
 	defer b.queues.Unlock()
 	for _, x := range n.from {
 		switch {
-		case x.Kind == destination.Queue && x.Pattern:
-			b.queues.patterns.Add(x.Name, n)
-			for d := range b.queues.names.Matching(x.Name) {
-				n.addPart(d, compositeSource{x.Destination, queueBinding{filters: true}})
-			}
-		case x.Kind == destination.Queue:
-			n.addPart(b.queues.addLocked(x.Name), compositeSource{x.Destination, queueBinding{filters: true}})
-		default:
+		case x.Kind != destination.Queue:
 			n.addPart(x.open(), x)
+		case !x.Pattern || slices.Contains(n.patterns, queuePattern{name: x.Name, isGroup: true}):
+			n.addPart(b.queues.addLocked(x.Name), compositeSource{destination.Destination{Kind: destination.Queue}, queueBinding{filters: true}})
 		}
+	}
+	for _, p := range n.patterns {
+		b.queues.patterns.Add(p.name, n)
+		for d := range b.queues.names.Matching(p.name) {
+			n.addPartIfSelected(d)
+		}
+	}
+}
+
+// addPartIfSelected adds a wildcard consumer for a queue that one of the patterns selects. The caller
+// holds the queueTable lock.
+func (n *composite) addPartIfSelected(d *dispatcher) {
+	if slices.ContainsFunc(n.patterns, func(p queuePattern) bool { return p.selects(d.name) }) {
+		n.addPart(d, compositeSource{destination.Destination{Kind: destination.Queue, Pattern: true}, queueBinding{filters: true}})
 	}
 }
 
@@ -127,10 +143,8 @@ func (n *composite) detachQueues(why queue.Reason, upTo uint64) {
 	seen, _ := n.searchTag(min(upTo, math.MaxUint64-1) + 1)
 	last := lastTags(n.order[:seen])
 	n.parts, n.waiting, n.stalled, n.served, n.order = nil, nil, nil, nil, nil
-	for _, x := range n.from {
-		if x.Kind == destination.Queue && x.Pattern {
-			b.queues.patterns.Remove(x.Name, n)
-		}
+	for _, p := range n.patterns {
+		b.queues.patterns.Remove(p.name, n)
 	}
 	n.mu.Unlock()
 	b.queues.Unlock()

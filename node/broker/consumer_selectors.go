@@ -77,12 +77,17 @@ func loadSelectors(b *Broker, stored []index.Subscription) *selectorTable {
 	return t
 }
 
-// selects reports whether a consumer of the queue selects the message.
+// selects reports whether a consumer of the queue selects the message. As in ActiveMQ, only the
+// consumers that name a wildcard queue count for it.
 func (t *selectorTable) selects(queue string, m *selection) bool {
 	m.setDestination(queueOf(queue))
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	for x := range t.byQueue.candidates(queue, m) {
+	candidates := t.byQueue.candidates
+	if destination.IsPattern(queue) {
+		candidates = t.byQueue.exactCandidates
+	}
+	for x := range candidates(queue, m) {
 		if m.matches(x.selector) {
 			return true
 		}

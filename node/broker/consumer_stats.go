@@ -69,5 +69,5 @@ func (n *composite) deliveryStats(queue string) (all consumerStats, is bool) {
 }
 
 func (w *browser) deliveryStats(queue string) (consumerStats, bool) {
-	return consumerStats{}, queue == "" || queue == w.queue
+	return consumerStats{}, queue == "" || slices.Contains(w.queues, queue)
 }

@@ -70,7 +70,8 @@
 //
 // A subscription has one queueConsumer per queue. A composite combines several of them under one
 // prefetch limit and one delivery order. A wildcard subscription adds consumers as queues are
-// created.
+// created. The wildcard consumer of a virtual topic also has one queue for all of its topics
+// (wildcard_queue.go).
 //
 // # Advisories
 //

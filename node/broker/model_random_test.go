@@ -50,12 +50,13 @@ func TestRandomOperationsMatchModel(t *testing.T) {
 var (
 	modelDestinations = []string{
 		"/queue/q.a", "/queue/q.b", "/queue/copy", "/queue/sort", "/queue/Consumer.A.VirtualTopic.v",
-		"/topic/t.1", "/topic/t.2", "/topic/both", "/topic/nested", modelVirtualTopic,
+		"/topic/t.1", "/topic/t.2", "/topic/both", "/topic/nested", modelVirtualTopic, "/topic/VirtualTopic.w",
+		modelVirtualTopic + ",/topic/VirtualTopic.w", "/queue/Consumer.C.VirtualTopic.*",
 		"/queue/q.a,/queue/q.b", "/queue/q.a,/queue/copy", "/topic/t.1,/topic/t.2,/queue/q.b",
 	}
 	modelSources = []string{
 		"/queue/q.a", "/queue/q.a", "/queue/q.b", "/queue/q.*", "/queue/copy,/queue/q.a", "/queue/DLQ",
-		"/queue/Consumer.A.VirtualTopic.v", "/queue/Consumer.B.VirtualTopic.v",
+		"/queue/Consumer.A.VirtualTopic.v", "/queue/Consumer.B.VirtualTopic.v", "/queue/Consumer.C.VirtualTopic.*", "/queue/Consumer.C.VirtualTopic.>",
 	}
 	modelTopics = []string{"/topic/t.1", "/topic/t.2", "/topic/t.*", "/topic/t.*", "/topic/both", modelVirtualTopic}
 )

@@ -195,8 +195,9 @@ func (m *model) route(s *modelSend) {
 				reach(target.destination)
 			}
 		}
-		if d == modelVirtualTopic {
-			for _, queue := range m.joined {
+		for _, queue := range m.joined {
+			topics := "/topic/" + strings.SplitN(queue, ".", 3)[2]
+			if ok, _ := path.Match(strings.Replace(topics, ">", "*", 1), d); ok {
 				reach(queue)
 			}
 		}

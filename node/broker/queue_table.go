@@ -127,6 +127,19 @@ func (t *queueTable) loadMatching(from []destination.Destination) {
 	}
 }
 
+// listSelected returns the sorted names of the loaded queues that a pattern selects.
+func (t *queueTable) listSelected(p queuePattern) (names []string) {
+	t.RLock()
+	defer t.RUnlock()
+	for d := range t.names.Matching(p.name) {
+		if p.selects(d.name) {
+			names = append(names, d.name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 func (t *queueTable) findOrAdd(name string) *dispatcher {
 	if d := t.find(name); d != nil {
 		return d
@@ -194,7 +207,7 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 		t.names.Add(name, d)
 		t.b.directory.addReference(queueOf(name), nil)
 		for n := range t.patterns.PatternsMatching(name) {
-			n.addPart(d, compositeSource{destination.Destination{Kind: destination.Queue, Pattern: true}, queueBinding{filters: true}})
+			n.addPartIfSelected(d)
 		}
 	}
 	return d
@@ -249,6 +262,9 @@ func (t *queueTable) checkConsumerLimit(from []destination.Destination) error {
 		if d.Kind != destination.Queue || !d.Pattern {
 			n++
 			continue
+		}
+		if t.byName[d.Name] == nil && len(t.b.cfg.Routes.Groups(d.Name)) > 0 {
+			n++ // the subscription creates a wildcard queue
 		}
 		for range t.names.Matching(d.Name) {
 			if n++; n > most {

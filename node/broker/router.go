@@ -3,7 +3,6 @@ package broker
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -121,8 +120,8 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 	}
 	routed := false
 	for _, d := range to {
-		if d.Pattern {
-			return fmt.Errorf("%w: wildcards are not allowed when sending", ErrDestination)
+		if err := r.b.checkWildcardSend(d, r.migrating); err != nil {
+			return err
 		}
 		routed = routed || r.b.cfg.Routes.Matches(d)
 	}

@@ -88,8 +88,8 @@ func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
 	defer ds.mu.RUnlock()
 	e.queues = e.queues[:0]
 	for g := range ds.groups[t].PatternsMatching(topic) {
-		if queue := g.Queue(topic); !g.SelectorAware() || e.b.selectors.selects(queue, &e.selection) {
-			e.queues = append(e.queues, queue)
+		if !g.SelectorAware() || e.b.selectors.selects(g.Queue, &e.selection) {
+			e.queues = append(e.queues, g.Queue)
 		}
 	}
 	return e.queues
@@ -127,11 +127,17 @@ func (ds *durables) joinGroup(s *Session, d destination.Destination) (err error)
 	return err
 }
 
+// joinsGroup reports whether a consumer of d belongs to the consumer group of that name. For a
+// migration, a pattern only selects the existing queues.
+func (s *Session) joinsGroup(d destination.Destination) bool {
+	return d.Kind == destination.Queue && !(d.Pattern && s.router.migrating) && len(s.b.cfg.Routes.Groups(d.Name)) > 0
+}
+
 // addMember prevents the removal of the consumer groups that a new consumer names, until
 // removeMember is called. It must precede joinGroup.
 func (ds *durables) addMember(sub *Subscription) {
 	for _, d := range sub.options.From {
-		if d.Kind == destination.Queue && len(ds.b.cfg.Routes.Groups(d.Name)) > 0 {
+		if sub.session.joinsGroup(d) {
 			sub.groups = append(sub.groups, d.Name)
 			ds.mu.Lock()
 			ds.members[d.Name]++

@@ -54,10 +54,10 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 		if err := checkBodyLimit(d, sc.b.policyFor(d), m); err != nil {
 			return err
 		}
-		switch {
-		case d.Pattern:
-			return fmt.Errorf("%w: wildcards are not allowed when sending", ErrDestination)
-		case d.Temporary():
+		if err := sc.b.checkWildcardSend(d, false); err != nil {
+			return err
+		}
+		if d.Temporary() {
 			return fmt.Errorf("%w: messages to a temporary destination cannot be scheduled", ErrDestination)
 		}
 	}

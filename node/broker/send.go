@@ -22,9 +22,6 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 		}
 	}
 	for _, d := range to {
-		if d.Pattern {
-			continue // the router rejects wildcards
-		}
 		if err := s.b.durables.joinGroup(s, d); err != nil {
 			return s.FailTransaction(tx, err)
 		}

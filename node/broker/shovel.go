@@ -31,7 +31,8 @@ func (d *Delivery) CopyID() string {
 func (s *Session) RequireReceiver() { s.mandatory = true }
 
 // EnableMigration makes the session's sends bypass routes and the expiry policies of queues, because
-// the source broker of a migration has already applied them. See [Session.mayMigrate].
+// the source broker of a migration has already applied them. See [Session.mayMigrate]. The session may
+// send to any wildcard queue, and its wildcard consumers create no consumer groups.
 func (s *Session) EnableMigration() { s.router.migrating = true }
 
 // mayMigrate returns an error if a send would bypass a route or an expiry policy without permission.
@@ -77,7 +78,7 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 	if h.OriginalDestination != "" {
 		m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: h.OriginalDestination})
 	}
-	if queue := originalQueue(m); queue != "" {
+	if queue := s.b.originalQueue(m); queue != "" {
 		if err := s.MaySend([]destination.Destination{queueOf(queue)}); err != nil {
 			return fmt.Errorf("%w: cannot keep the original destination of the message: %w", ErrDestination, err)
 		}
@@ -127,7 +128,7 @@ func (w *browser) deliverBacklog() bool {
 	}
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
 	m := &record.Message{ID: w.sub.b.nextID(nil), Body: body, Headers: []record.HeaderField{{Name: jms.HeaderLength}}}
-	return w.deliverIfSelected(m, Entry{Size: messageSize(m)})
+	return w.deliverIfSelected("", m, Entry{Size: messageSize(m)})
 }
 
 // countBacklog counts the messages in the queues that o.From names. With o.Relay it includes the
@@ -135,10 +136,14 @@ func (w *browser) deliverBacklog() bool {
 // durable subscriptions, messages scheduled for topics, and prepared transactions. Messages that
 // the client has no permission to receive are omitted.
 func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlog, error) {
+	var patterns []queuePattern
+	for _, d := range o.From {
+		if d.Kind == destination.Queue {
+			patterns = append(patterns, s.newQueuePattern(d))
+		}
+	}
 	selected := func(d destination.Destination) bool {
-		return d.Kind == destination.Queue && slices.ContainsFunc(o.From, func(from destination.Destination) bool {
-			return from.Kind == destination.Queue && destination.Matches(from.Name, d.Name)
-		})
+		return d.Kind == destination.Queue && slices.ContainsFunc(patterns, func(p queuePattern) bool { return p.selects(d.Name) })
 	}
 	s.b.cfg.CatchUp()
 	var backlog []adminapi.Backlog

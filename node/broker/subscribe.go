@@ -20,8 +20,8 @@ type SubscribeOptions struct {
 	// Durable is the name of a durable subscription of the session's client ID, or empty.
 	Durable  string
 	Selector *selector.Selector // message filter; nil selects all messages
-	// Browse delivers the messages of a single queue without consuming them. The last delivery has
-	// End set.
+	// Browse delivers the messages of one queue or queue pattern without consuming them. The last
+	// delivery has End set.
 	Browse bool
 	// BrowseAhead limits the number of unacknowledged deliveries to a browser. 0 means no limit.
 	BrowseAhead int
@@ -125,7 +125,11 @@ func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err
 func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:
-		return queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name) }, filters: true}, s.b.durables.joinGroup(s, d)
+		binding := queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name) }, filters: true}
+		if !s.joinsGroup(d) {
+			return binding, nil
+		}
+		return binding, s.b.durables.joinGroup(s, d)
 	case destination.Topic:
 		if advisory.IsTopic(d) {
 			return s.subscribeAdvisories(o)

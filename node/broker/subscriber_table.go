@@ -51,6 +51,15 @@ func (t *subscriberTable[V]) candidates(topic string, m *selection) iter.Seq[V] 
 	}
 }
 
+// exactCandidates is like candidates, but returns only the subscriptions with exactly this pattern.
+func (t *subscriberTable[V]) exactCandidates(pattern string, m *selection) iter.Seq[V] {
+	return func(yield func(V) bool) {
+		if set := t.byPattern[pattern]; set != nil {
+			set.Candidates(m.properties)(yield)
+		}
+	}
+}
+
 // A selection evaluates selectors on one published message. It decodes the properties at most once.
 type selection struct {
 	b       *Broker

@@ -143,7 +143,7 @@ type queueConsumer struct {
 	sub      *Subscription
 	of       *composite // the enclosing composite; nil if the subscription has a single queue
 	binding  queueBinding
-	wildcard bool   // the consumer belongs to a wildcard subscription
+	wildcard bool   // a pattern has matched the queue, and the subscription does not name it
 	origin   string // value for Delivery.Destination
 	d        *dispatcher
 	c        queue.Consumer

@@ -20,7 +20,7 @@ func unroutedHeader(origin destination.Destination) record.HeaderField {
 
 // routedOrigin returns the queue to which a retry would move m, and whether that queue has a route.
 func (b *Broker) routedOrigin(m *record.Message) (origin destination.Destination, routed bool) {
-	origin = queueOf(originalQueue(m))
+	origin = queueOf(b.originalQueue(m))
 	return origin, origin.Name != "" && b.cfg.Routes.Matches(origin)
 }
 

@@ -163,6 +163,27 @@ func isPrintable(name string) bool {
 	return utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 }
 
+// IsPattern reports whether a name contains a wildcard. It does not validate the name.
+func IsPattern(name string) bool {
+	return strings.ContainsAny(name, "*>") && slices.ContainsFunc(strings.Split(name, "."), isWildcard)
+}
+
+func isWildcard(segment string) bool { return segment == "*" || segment == ">" }
+
+// ReplaceWildcards returns a name in which "_" replaces each wildcard.
+func ReplaceWildcards(name string) string {
+	if !IsPattern(name) {
+		return name
+	}
+	segments := strings.Split(name, ".")
+	for i := range segments {
+		if isWildcard(segments[i]) {
+			segments[i] = "_"
+		}
+	}
+	return strings.Join(segments, ".")
+}
+
 // Matches reports whether a pattern matches a name. If the name contains wildcards, the pattern
 // must match all of its possible expansions.
 func Matches(pattern, name string) bool {

@@ -39,14 +39,15 @@ func (d DeadLetter) Accepts(expired, persistent bool) bool {
 
 // Resolve returns d with Queue set to the dead-letter queue of one source. The source is the name of
 // a queue or topic, and subscription is "" or a durable subscription as CLIENT-ID:NAME. If the
-// template yields no valid queue name, Resolve selects the shared queue.
+// template yields no valid queue name, Resolve selects the shared queue. The result has wildcards only
+// if the source is a queue with wildcards in its name.
 func (d DeadLetter) Resolve(source, subscription string) DeadLetter {
 	if d.Shared == "" {
 		return d
 	}
 	name := strings.NewReplacer(placeholderName, source, placeholderSubscription, subscription).Replace(d.Queue)
 	pattern, err := destination.CheckName(name)
-	if err != nil || pattern || strings.HasSuffix(name, " ") || subscription == "" && strings.Contains(d.Queue, placeholderSubscription) {
+	if err != nil || pattern && subscription != "" || strings.HasSuffix(name, " ") || subscription == "" && strings.Contains(d.Queue, placeholderSubscription) {
 		return d.useShared()
 	}
 	d.Queue, d.Shared = name, ""

@@ -11,23 +11,12 @@ import (
 // A Group is the subscription of a consumer group's queue to the source of one group target.
 type Group struct {
 	Target *Target
+	Queue  string // the name of the group's queue; may contain wildcards
 	Topic  string // the topic that the group receives; may be a pattern
-
-	name          string // the queue name or pattern that the group has subscribed with
-	before, after string // the parts of that name around the topic
 }
 
 // SelectorAware reports whether the group gets only the messages that its consumers select.
 func (g Group) SelectorAware() bool { return g.Target.rule.selectorAware }
-
-// Queue returns the name of the group's queue for the messages of a topic that matches g.Topic. A
-// group that has subscribed to a pattern has one queue per topic.
-func (g Group) Queue(topic string) string {
-	if topic == g.Topic || !strings.Contains(g.Target.template.Name, placeholder) {
-		return g.name
-	}
-	return g.before + topic + g.after
-}
 
 // compileGroup makes t a group target.
 func (t *Target) compileGroup() {
@@ -47,40 +36,45 @@ func (t *Target) compileGroup() {
 // GroupTargets returns all group targets. The caller must not modify the slice.
 func (t *Table) GroupTargets() []*Target { return t.groups }
 
-// Groups returns the group subscriptions that a queue name denotes, or nil for an ordinary queue. The
-// name may have wildcards in the topic, but not in the name of the group.
+// Groups returns the group subscriptions that a queue name denotes, or nil for an ordinary queue. As
+// in ActiveMQ, the name may have wildcards after the literal start of a target. It then names one
+// queue for all matching topics, called a wildcard queue.
 func (t *Table) Groups(queue string) (groups []Group) {
 	for _, target := range t.groups {
 		if !strings.HasPrefix(queue, target.prefix) {
 			continue
 		}
-		if g, ok := target.parseGroup(queue); ok {
-			groups = append(groups, g)
+		if topic, ok := target.parseTopic(queue); ok {
+			if topic, ok = commonPattern(target.rule.from.Name, topic); ok {
+				groups = append(groups, Group{Target: target, Queue: queue, Topic: topic})
+			}
 		}
 	}
 	return groups
 }
 
-func (t *Target) parseGroup(queue string) (g Group, ok bool) {
-	at, from := t.group.FindStringSubmatchIndex(queue), t.rule.from.Name
-	if at == nil {
-		return g, false
+// parseTopic returns the topic name or pattern that replaces the placeholder in a queue name. ok is
+// false if the name does not have the form of the target.
+func (t *Target) parseTopic(queue string) (topic string, ok bool) {
+	before, after, hasPlaceholder := strings.Cut(t.template.Name, placeholder)
+	segments := strings.Split(queue, ".")
+	if !hasPlaceholder {
+		return ">", t.group.MatchString(queue) && countWildcards(segments) == 0
 	}
-	g, topicWildcards := Group{Target: t, Topic: from, name: queue}, 0
-	if len(at) > 2 {
-		g.before, g.Topic, g.after = queue[:at[2]], queue[at[2]:at[3]], queue[at[3]:]
-		topicWildcards = countWildcards(g.Topic)
+	first, end := strings.Count(before, "."), len(segments)-strings.Count(after, ".") // the segments of the topic
+	if strings.HasSuffix(queue, ".>") {
+		if len(segments)-1 <= first { // the ">" includes the whole topic
+			return ">", overlaps(t.queuePattern(), queue)
+		}
+		queue, end = queue+after, len(segments) // the ">" includes the end of the target
 	}
-	switch {
-	case countWildcards(g.before+"topic"+g.after) > 0 || countWildcards(queue) != topicWildcards:
-		return g, false // the wildcards of the name and of the topic must be the same
-	case t.rule.isDefault():
-		// A consumer of Consumer.A.> is a plain wildcard consumer. A configuration without routes must
-		// not subscribe it to every virtual topic.
-		rest, ok := strings.CutPrefix(g.Topic, strings.TrimSuffix(from, ">"))
-		return g, ok && rest != ""
+	match := t.group.FindStringSubmatch(queue)
+	if match == nil {
+		return "", false
 	}
-	return g, overlaps(from, g.Topic)
+	// With the target S_{name}, the * in S_* is not a wildcard of the queue name. It must not become one
+	// of the topic, because the permissions apply to the queue name.
+	return match[1], countWildcards(strings.Split(match[1], ".")) == countWildcards(segments[first:end])
 }
 
 // UsesSelectorOf reports whether a consumer of a queue name or pattern can receive from the queue
@@ -106,8 +100,8 @@ func (t *Target) queuePattern() string {
 	return strings.Join(segments, ".")
 }
 
-func countWildcards(name string) (n int) {
-	for segment := range strings.SplitSeq(name, ".") {
+func countWildcards(segments []string) (n int) {
+	for _, segment := range segments {
 		if segment == "*" || segment == ">" {
 			n++
 		}
@@ -117,15 +111,28 @@ func countWildcards(name string) (n int) {
 
 // overlaps reports whether some name matches both patterns.
 func overlaps(a, b string) bool {
+	_, ok := commonPattern(a, b)
+	return ok
+}
+
+// commonPattern returns the pattern for the names that match both a and b. ok is false if there are
+// no such names.
+func commonPattern(a, b string) (pattern string, ok bool) {
 	x, y := strings.Split(a, "."), strings.Split(b, ".")
-	for ; len(x) > 0 && len(y) > 0; x, y = x[1:], y[1:] {
-		if x[0] == ">" || y[0] == ">" {
-			return true
-		}
-		if x[0] != y[0] && x[0] != "*" && y[0] != "*" {
-			return false
+	for i := 0; ; i++ {
+		switch {
+		case i < len(x) && x[i] == ">":
+			return strings.Join(y, "."), true
+		case i < len(y) && y[i] == ">":
+			return strings.Join(x, "."), true
+		case i == len(x) || i == len(y):
+			return strings.Join(x, "."), len(x) == len(y)
+		case x[i] == "*":
+			x[i] = y[i]
+		case y[i] == "*":
+			y[i] = x[i]
+		case x[i] != y[i]:
+			return "", false
 		}
 	}
-	rest := append(x, y...)
-	return len(rest) == 0 || rest[0] == ">"
 }

@@ -52,6 +52,7 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 	clear(r.reached)
 	r.hops = r.hops[:0]
 	for _, d := range to {
+		d.Pattern = false // a hop is a single destination, even if it is a wildcard queue
 		r.addHop(Hop{To: d})
 	}
 	for i := 0; i < len(r.hops); i++ {
@@ -91,7 +92,7 @@ func (r *Resolver) applyRules(t *Table, source Hop, env Environment) (deliver, f
 			switch {
 			case target.selector != nil && !env.Selects(target.selector, from):
 			case target.group == nil:
-				forward(target, target.expandName(from.Name))
+				forward(target, target.expandName(destination.ReplaceWildcards(from.Name)))
 			default:
 				for _, queue := range env.GroupQueues(target, from.Name) {
 					forward(target, queue)

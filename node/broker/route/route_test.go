@@ -150,20 +150,26 @@ func TestRouteFromDeadLetterQueueIsReported(t *testing.T) {
 func TestGroups(t *testing.T) {
 	table := parse(t, "from: /topic/vt.*, to: ['/queue/P.*.*.{name}.end', '/queue/Q.*.{name}', /queue/R.*]",
 		"from: /topic/sa.>, to: ['/queue/S_{name}'], selector-aware: true")
-	for queue, want := range map[string]string{ // the topic, and the queue for the topic T
-		"Consumer.A.VirtualTopic.Orders.EU": "VirtualTopic.Orders.EU Consumer.A.T",
-		"Consumer.A.VirtualTopic.*.EU":      "VirtualTopic.*.EU Consumer.A.T",
-		"P.a.b.vt.x.end":                    "vt.x P.a.b.T.end",
-		"Q.a.>":                             "> Q.a.T",
-		"R.a":                               "vt.* R.a",
-		"S_sa.x":                            "sa.x S_T",
+	for queue, topic := range map[string]string{
+		"Consumer.A.VirtualTopic.Orders.EU": "VirtualTopic.Orders.EU",
+		"Consumer.A.VirtualTopic.*.EU":      "VirtualTopic.*.EU",
+		"Consumer.*.VirtualTopic.X":         "VirtualTopic.X",
+		"Consumer.A.*.X":                    "VirtualTopic.X",
+		"Consumer.A.>":                      "VirtualTopic.>",
+		"Consumer.>":                        "VirtualTopic.>",
+		"P.a.b.vt.x.end":                    "vt.x",
+		"P.a.b.vt.>":                        "vt.*",
+		"Q.a.>":                             "vt.*",
+		"R.a":                               "vt.*",
+		"S_sa.x":                            "sa.x",
+		"S_sa.>":                            "sa.>",
 	} {
 		groups := table.Groups(queue)
 		require.Len(t, groups, 1, queue)
-		require.Equal(t, want, groups[0].Topic+" "+groups[0].Queue("T"))
+		require.Equal(t, []string{queue, topic}, []string{groups[0].Queue, groups[0].Topic})
 	}
-	for _, queue := range []string{"Consumer.A", "Consumer.A.Orders", "Consumer.A.B.VirtualTopic.X", "X.Consumer.A.VirtualTopic.X", "Consumer.A.>", "Consumer.A.VirtualTopic.",
-		"Consumer.*.VirtualTopic.X", "P.a.vt.x.end", "P.a.b.vt.x", "Q.a.vt.x.y", "Q.a.other.>", "S_*", "S_>", "R.*", "R.>", "R.a.b"} {
+	for _, queue := range []string{"Consumer.A", "Consumer.A.Orders", "Consumer.A.B.VirtualTopic.X", "X.Consumer.A.VirtualTopic.X", ">", "*.A.VirtualTopic.X",
+		"P.a.vt.x.end", "P.a.b.vt.x", "Q.a.vt.x.y", "Q.a.other.>", "S_*", "S_>", "S_*.>", "R.*", "R.>", "R.a.b"} {
 		require.Empty(t, table.Groups(queue), queue)
 	}
 }
@@ -192,7 +198,7 @@ func (e environment) GroupQueues(t *route.Target, topic string) (queues []string
 	for _, queue := range e.queues {
 		for _, g := range e.table.Groups(queue) {
 			if g.Target == t && destination.Matches(g.Topic, topic) {
-				queues = append(queues, g.Queue(topic))
+				queues = append(queues, g.Queue)
 			}
 		}
 	}
@@ -209,7 +215,8 @@ func TestResolve(t *testing.T) {
 		"from: /queue/two.>, forward-only: true, to: [/queue/t1, /queue/t3]",
 		"from: /queue/two.x, to: [/queue/t2, /queue/t3]",
 		"from: /topic/vt.>, to: ['/queue/P.*.{name}']",
-		"from: /queue/P.fw.vt.a, forward-only: true, to: [/queue/f]")
+		"from: /queue/P.fw.vt.a, forward-only: true, to: [/queue/f]",
+		"from: /topic/long.>, to: ['/queue/copy.{name}']")
 	var r route.Resolver
 	env := environment{table, []string{"P.g.vt.>", "P.fw.vt.a"}}
 	for to, want := range map[string]string{ // destination<source, without the prefix /queue/
@@ -217,9 +224,9 @@ func TestResolve(t *testing.T) {
 		"in":          "/topic/b<in a<in",
 		"in,x":        "/topic/b<in a<in x<",
 		"none":        "none dropped",
-		"chain":       "/topic/vt.c<chain P.g.vt.c</topic/vt.c k<keep keep<chain",
+		"chain":       "/topic/vt.c<chain P.g.vt.></topic/vt.c k<keep keep<chain",
 		"two.x":       "t1<two.x t2<two.x t3<two.x two.x<",
-		"/topic/vt.a": "/topic/vt.a< P.g.vt.a</topic/vt.a f<P.fw.vt.a",
+		"/topic/vt.a": "/topic/vt.a< P.g.vt.></topic/vt.a f<P.fw.vt.a",
 	} {
 		list, err := destination.Parse(to)
 		require.NoError(t, err)
@@ -236,7 +243,7 @@ func TestResolve(t *testing.T) {
 		require.ElementsMatch(t, strings.Fields(want), strings.Fields(strings.ReplaceAll(strings.Join(got, " "), "/queue/", "")), to)
 	}
 
-	long := destination.Destination{Kind: destination.Topic, Name: "vt." + strings.Repeat("x", destination.NameMax-3)}
+	long := destination.Destination{Kind: destination.Topic, Name: "long." + strings.Repeat("x", destination.NameMax-5)}
 	_, err := r.Resolve(table, []destination.Destination{long}, env)
 	require.ErrorIs(t, err, destination.ErrInvalid)
 }

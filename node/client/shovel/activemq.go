@@ -53,7 +53,7 @@ type catalog struct {
 // broker cannot list its queues.
 func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error) {
 	selected := in.source.Queues
-	if slices.ContainsFunc(selected, isPattern) {
+	if slices.ContainsFunc(selected, destination.IsPattern) {
 		if c, err = in.listByStatistics(ctx); !c.complete && (err == nil || errors.Is(err, openwireclient.ErrRefused)) {
 			c, err = in.listByAdvisories(ctx)
 		}
@@ -64,7 +64,7 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 		err = in.probeTopics(ctx, &c)
 	}
 	for _, name := range selected {
-		if first, _, _ := strings.Cut(name, "."); !isPattern(first) { // such a pattern can be the name of a wildcard queue
+		if first, _, _ := strings.Cut(name, "."); !destination.IsPattern(first) { // such a pattern can be the name of a wildcard queue
 			c.queues = append(c.queues, name)
 		}
 	}
@@ -83,10 +83,6 @@ func (c catalog) topicsWithoutQueues() []string {
 		return !sent || probe.refused || len(probe.queues) > 0
 	})
 }
-
-// isWildcardQueue reports whether name is a pattern for the default virtual topics of one consumer
-// group.
-func isWildcardQueue(name string) bool { return isPattern(defaultGroupTopic(name)) }
 
 // listByStatistics queries ActiveMQ's statistics plugin. Without the plugin, the catalog is empty.
 func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error) {
@@ -143,7 +139,7 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 // findWildcardQueues lists the source's wildcard queues that match Queues. It ignores errors,
 // because the backlog check reports them.
 func (s *OpenWireSource) findWildcardQueues(ctx context.Context) []string {
-	if !slices.ContainsFunc(s.Queues, isPattern) {
+	if !slices.ContainsFunc(s.Queues, destination.IsPattern) {
 		return nil
 	}
 	in, err := s.newInspector(ctx)
@@ -152,7 +148,7 @@ func (s *OpenWireSource) findWildcardQueues(ctx context.Context) []string {
 	}
 	defer in.client.Close()
 	c, _ := in.listDestinations(ctx)
-	return slices.DeleteFunc(c.queues, func(name string) bool { return !isPattern(name) })
+	return slices.DeleteFunc(c.queues, func(name string) bool { return !destination.IsPattern(name) })
 }
 
 // activeMQBacklog counts the remaining messages by browsing each queue. If no pattern is selected,
@@ -222,10 +218,11 @@ func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog)
 }
 
 // coversConsumerGroups reports whether a broad pattern, such as Consumer.>, may match wildcard
-// queues.
+// queues. A pattern for the default virtual topics of one consumer group is not broad.
 func coversConsumerGroups(pattern string) bool {
-	first, _, _ := strings.Cut(pattern, ".")
-	return isPattern(pattern) && !isWildcardQueue(pattern) && (first == "Consumer" || isPattern(first))
+	levels := strings.Split(pattern, ".")
+	oneGroup := len(levels) > 3 && levels[0] == "Consumer" && !destination.IsPattern(levels[1]) && levels[2] == "VirtualTopic"
+	return destination.IsPattern(pattern) && !oneGroup && (levels[0] == "Consumer" || destination.IsPattern(levels[0]))
 }
 
 // summarizeNames joins the first five names and counts the rest.

@@ -6,34 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/client/openwireclient"
-	"baton/node/protocol/openwire"
 )
 
 func TestTargetQueue(t *testing.T) {
-	for _, x := range []struct{ queue, topic, want string }{
-		{"orders", "", "orders"},
-		{"Consumer.A.VirtualTopic.orders", "VirtualTopic.orders", "Consumer.A.VirtualTopic.orders"},
-		{"Consumer.A.VirtualTopic.orders.>", "VirtualTopic.orders.new", "Consumer.A.VirtualTopic.orders.new"},
-		{"Consumer.A.VirtualTopic.*.new", "VirtualTopic.orders.new", "Consumer.A.VirtualTopic.orders.new"},
-		{"Consumer.A.VirtualTopic.orders.>", "VirtualTopic.other", ""},
-		{"Consumer.A.VirtualTopic.orders.>", "", ""},
-		{"Consumer.*.VirtualTopic.>", "VirtualTopic.orders", ""},
-		{"P.g.vt.>", "vt.a.b", "P.g.vt.a.b"},
-		{"P.vt.vt.*", "vt.a", "P.vt.vt.a"},
-		{"P.g.>", "vt.a", "P.g.vt.a"},
-	} {
-		queue, ok := targetQueue(&openwire.MessageDispatch{Destination: queueNamed(x.queue), Message: &openwire.Message{OriginalDestination: topicNamed(x.topic)}})
-		if require.Equal(t, x.want != "", ok, x); ok {
-			require.Equal(t, x.want, queue)
-		}
-	}
-}
-
-func TestTargetQueueForDeadLettersOfAWildcardQueue(t *testing.T) {
-	for from, want := range map[string]string{"DLQ.P.g.vt.>": "DLQ.P.g.vt._", "P.g.vt.*.a.DLQ": "P.g.vt._.a.DLQ", "ActiveMQ.DLQ": "ActiveMQ.DLQ"} {
-		queue, ok := targetQueue(&openwire.MessageDispatch{Destination: queueNamed(from), Message: &openwire.Message{OriginalDestination: queueNamed("P.g.vt.>")}})
-		require.True(t, ok, from)
-		require.Equal(t, want, queue)
+	for from, want := range map[string]string{"orders": "orders", "P.g.vt.>": "P.g.vt.>", "DLQ.P.g.vt.>": "DLQ.P.g.vt.>",
+		"P.g.vt.*.DLQ": "P.g.vt.*.DLQ", "P.g.vt.*.>.DLQ": "P.g.vt._._.DLQ"} {
+		require.Equal(t, want, targetQueue(from))
 	}
 }
 

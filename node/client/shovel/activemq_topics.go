@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"baton/node/broker/destination"
 	"baton/node/broker/jms/primitive"
 	"baton/node/client/openwireclient"
 	"baton/node/protocol/openwire"
@@ -43,7 +44,7 @@ func (in *inspector) probeTopics(ctx context.Context, c *catalog) error {
 	}
 	c.probes = in.source.probes
 	for _, topic := range c.topics {
-		if _, done := c.probes[topic]; !done && !isPattern(topic) {
+		if _, done := c.probes[topic]; !done && !destination.IsPattern(topic) {
 			queues, err := in.sendProbe(ctx, topic)
 			if err != nil && !errors.Is(err, openwireclient.ErrRefused) {
 				return err
@@ -76,7 +77,7 @@ func (in *inspector) sendProbe(ctx context.Context, topic string) (queues []stri
 
 // findUnsubscribedTopics returns the topics that are known to have no subscriber.
 func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string) (unsubscribed []string, err error) {
-	for _, topic := range slices.DeleteFunc(slices.Clone(topics), isPattern) {
+	for _, topic := range slices.DeleteFunc(slices.Clone(topics), destination.IsPattern) {
 		// Subscribe briefly. The advisory for this consumer counts all subscribers of the topic,
 		// including offline durable subscribers.
 		id, count := in.client.ConsumerID(in.nextID()), int32(0)

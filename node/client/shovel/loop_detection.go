@@ -29,22 +29,13 @@ func canReach(target, source destination.Destination) bool {
 	name := target.Name
 	if target.Kind == destination.Topic && source.Kind == destination.Queue {
 		group := "any"
-		if levels := strings.Split(source.Name, "."); len(levels) > 1 && !isPattern(levels[1]) {
+		if levels := strings.Split(source.Name, "."); len(levels) > 1 && !destination.IsPattern(levels[1]) {
 			group = levels[1]
 		}
 		name = "Consumer." + group + "." + name
-		return defaultGroupTopic(name) != "" && destination.Matches(source.Name, name)
+		return route.Default().Matches(target) && destination.Matches(source.Name, name)
 	}
 	return target.Kind == source.Kind && destination.Matches(source.Name, name)
-}
-
-// defaultGroupTopic returns the topic or pattern that a queue subscribes to under ActiveMQ's default
-// virtual topic, or "".
-func defaultGroupTopic(queue string) string {
-	if groups := route.Default().Groups(queue); len(groups) > 0 {
-		return groups[0].Topic
-	}
-	return ""
 }
 
 // SameSTOMPBroker reports whether two peers have the same broker ID or, without IDs, the same

@@ -119,8 +119,8 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 			for _, d := range collectBatch(d, c.deliveries, openwireBatch, size) {
 				if isProbe(d.Message) {
 					_ = c.SendAsync(openwireclient.AckOf(d), nil) // after a failure, the probe is redelivered
-				} else if queue, ok := targetQueue(d); ok { // messages that are skipped here stay at the source and are reported as backlog
-					batch = append(batch, c.newCopy(d, queue))
+				} else {
+					batch = append(batch, c.newCopy(d, targetQueue(d.Destination.PhysicalName)))
 				}
 			}
 		case <-idle:
@@ -143,40 +143,12 @@ func (s *OpenWireSource) selectsQueue(name string) bool {
 	return slices.ContainsFunc(s.Queues, func(pattern string) bool { return destination.Matches(pattern, name) })
 }
 
-func isPattern(name string) bool {
-	return slices.ContainsFunc(strings.Split(name, "."), func(level string) bool { return level == "*" || level == ">" })
-}
-
-// targetQueue returns the queue in which the target stores a delivery. No broker accepts a send
-// to a pattern. A message from the wildcard queue Consumer.A.VirtualTopic.orders.> therefore goes
-// to the queue for its topic, such as Consumer.A.VirtualTopic.orders.new, where the same consumer
-// receives it. The individual dead-letter queue of a wildcard queue also has wildcards in its name,
-// and each becomes "_". The result is false if there is no target queue.
-func targetQueue(d *openwire.MessageDispatch) (string, bool) {
-	queue, origin := d.Destination.PhysicalName, d.Message.OriginalDestination
-	switch {
-	case !isPattern(queue):
-	case origin.Kind == openwire.ActiveMQTopic && origin.PhysicalName != "":
-		queue = substituteTopic(queue, origin.PhysicalName)
-	case origin.Kind == openwire.ActiveMQQueue && isPattern(origin.PhysicalName):
-		queue = strings.NewReplacer("*", "_", ">", "_").Replace(queue)
-	}
-	return queue, !isPattern(queue)
-}
-
-// substituteTopic replaces the topic pattern at the end of a wildcard queue's name with the topic.
-// The consumer prefix is configurable and unknown, so the topic pattern is the longest suffix that
-// matches the topic. The name is returned unchanged if there is no such suffix.
-func substituteTopic(queue, topic string) string {
-	levels := strings.Split(queue, ".")
-	root, _, _ := strings.Cut(topic, ".")
-	for i := 1; i < len(levels); i++ {
-		if isPattern(levels[i]) && slices.Contains(levels[:i], root) { // the name selects other topics below root
-			break
-		}
-		if destination.Matches(strings.Join(levels[i:], "."), topic) {
-			return strings.Join(levels[:i], ".") + "." + topic
-		}
+// targetQueue returns the name under which the target stores the messages of a queue. ActiveMQ can
+// give the dead letters of a wildcard queue a name such as Consumer.A.VirtualTopic.>.DLQ, which is
+// invalid in Baton. Each wildcard of such a name becomes "_".
+func targetQueue(queue string) string {
+	if strings.Contains(queue, ".>.") {
+		return destination.ReplaceWildcards(queue)
 	}
 	return queue
 }

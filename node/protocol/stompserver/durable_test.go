@@ -276,7 +276,9 @@ func TestVirtualTopicWildcards(t *testing.T) {
 	c, p := dial(t, address, "1.2"), dial(t, address, "1.2")
 	c.listen("1", "/queue/Consumer.A.VirtualTopic.x.>")
 	p.post("/topic/VirtualTopic.x.first", "0")
-	c.wantBodies("0")
+	f := c.wantBodies("0")[0]
+	require.Equal(t, "/queue/Consumer.A.VirtualTopic.x.>", f.Get("destination"))
+	require.Equal(t, "/topic/VirtualTopic.x.first", f.Get("original-destination"))
 	c.leave()
 	c = dial(t, address, "1.2")
 	c.listen("1", "/queue/Consumer.A.VirtualTopic.x.*,/queue/Consumer.A.VirtualTopic.x.y,/queue/Consumer.*.VirtualTopic.x.y")
@@ -288,7 +290,7 @@ func TestVirtualTopicWildcards(t *testing.T) {
 	for _, topic := range []string{"x.y", "x.z", "other"} {
 		p.post("/topic/VirtualTopic."+topic, "1")
 	}
-	for queue, n := range map[string]int{"A.VirtualTopic.x.y": 1, "A.VirtualTopic.x.z": 1, "A.VirtualTopic.other": 0, "B.VirtualTopic.x.y": 2, "*.VirtualTopic.x.y": 0} {
+	for queue, n := range map[string]int{"A.VirtualTopic.x.y": 1, "A.VirtualTopic.x.*": 2, "A.VirtualTopic.x.z": 0, "A.VirtualTopic.other": 0, "B.VirtualTopic.x.y": 2, "*.VirtualTopic.x.y": 1} {
 		require.Equal(t, n, log.Depth("Consumer."+queue), queue)
 	}
 }

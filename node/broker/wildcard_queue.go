@@ -1,0 +1,43 @@
+package broker
+
+import (
+	"fmt"
+
+	"baton/node/broker/destination"
+)
+
+// A wildcard queue is a queue whose name is a pattern. As in ActiveMQ, the consumer group
+// Consumer.A.VirtualTopic.> has one such queue for all of its topics, which preserves their order and
+// their message groups. The individual dead-letter queue of a wildcard queue is also a wildcard queue.
+
+// A queuePattern selects the queues of a consumer or a browser.
+type queuePattern struct {
+	name    string
+	isGroup bool // the pattern is the name of a consumer group's queue
+}
+
+func (s *Session) newQueuePattern(d destination.Destination) queuePattern {
+	return queuePattern{d.Name, s.joinsGroup(d)}
+}
+
+// selects reports whether the pattern selects a queue. It must match all names that the name of a
+// wildcard queue matches, because the client's permission covers only the pattern. A consumer group
+// does not receive from the wildcard queues of other groups, which hold copies of the same messages.
+func (p queuePattern) selects(queue string) bool {
+	return queue == p.name || destination.Matches(p.name, queue) && !(p.isGroup && destination.IsPattern(queue))
+}
+
+// isQueueName reports whether a valid name denotes a single queue. A pattern does so if it names a
+// consumer group or an existing wildcard queue.
+func (b *Broker) isQueueName(name string) bool {
+	return !destination.IsPattern(name) || len(b.cfg.Routes.Groups(name)) > 0 || b.queues.find(name) != nil
+}
+
+// checkWildcardSend returns ErrDestination if d is a pattern other than the name of a wildcard queue.
+// A migration keeps the queue names of its source, so it can create any wildcard queue.
+func (b *Broker) checkWildcardSend(d destination.Destination, migrating bool) error {
+	if d.Pattern && (d.Kind != destination.Queue || !migrating && !b.isQueueName(d.Name)) {
+		return fmt.Errorf("%w: wildcards are not allowed when sending, except in the consumer queue of a virtual topic", ErrDestination)
+	}
+	return nil
+}
