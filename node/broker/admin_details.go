@@ -81,7 +81,9 @@ func (a *Admin) Details() adminapi.Details {
 		if sub.topic.Temporary() {
 			continue
 		}
-		consumers.addQueue(sub.d)
+		if sub == sub.d.subscriber { // the topics of one subscription share the queue
+			consumers.addQueue(sub.d)
+		}
 		if topic, exists := out.Topics[sub.topic.Name]; exists { // a wildcard is not a topic
 			used := sub.d.measureMemory()
 			topic.Memory = adminapi.Utilization{Used: topic.Memory.Used + used.Used, Limit: used.Limit}

@@ -70,7 +70,8 @@
 //
 // A subscription has one queueConsumer per queue. A composite combines several of them under one
 // prefetch limit and one delivery order. A wildcard subscription adds consumers as queues are
-// created. The wildcard consumer of a virtual topic also has one queue for all of its topics
+// created. Only a queue preserves the order of publication. All regular topics of a subscription
+// therefore share one queue, and so do the topics of a virtual topic's wildcard consumer
 // (wildcard_queue.go).
 //
 // # Advisories

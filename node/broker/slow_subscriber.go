@@ -90,7 +90,7 @@ type backlogClaim struct {
 
 // backlogClaims returns one claim for each subscriber that could block the topic messages.
 func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
-	index := map[*topicSubscriber]int{}
+	index := map[*dispatcher]int{}
 	for i := range published {
 		p := &published[i]
 		if p.slow.Action != policy.Block {
@@ -101,9 +101,9 @@ func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
 			if limit.Action != policy.Block {
 				return
 			}
-			at, known := index[sub]
+			at, known := index[sub.d]
 			if !known {
-				at, index[sub] = len(list), len(list)
+				at, index[sub.d] = len(list), len(list)
 				list = append(list, backlogClaim{Demand: queue.Demand{Limit: limit.Messages}, sub: sub, timeout: p.slow.Timeout})
 			}
 			c := &list[at]

@@ -105,12 +105,12 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	return sub, nil
 }
 
-// bindSources returns one source for each destination of a subscription. All advisory topics share
-// one source.
+// bindSources returns one source for each destination of a subscription. All regular topics share
+// one source, and so do all advisory topics.
 func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err error) {
-	firstAdvisory := slices.IndexFunc(o.From, advisory.IsTopic)
+	firstTopic, firstAdvisory := slices.IndexFunc(o.From, isRegularTopic), slices.IndexFunc(o.From, advisory.IsTopic)
 	for i, d := range o.From {
-		if advisory.IsTopic(d) && i != firstAdvisory {
+		if isRegularTopic(d) && i != firstTopic || advisory.IsTopic(d) && i != firstAdvisory {
 			continue
 		}
 		p, err := s.bindingFor(d, o)
@@ -134,7 +134,7 @@ func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (qu
 		if advisory.IsTopic(d) {
 			return s.subscribeAdvisories(o)
 		}
-		return s.subscribeTopic(d, o), nil
+		return s.subscribeTopics(o), nil
 	}
 	return s.subscribeTemporary(d, o)
 }

@@ -3,10 +3,12 @@ package broker
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
 	"baton/store/record"
@@ -30,7 +32,8 @@ func (t *topics) init(now func() time.Time, dir *directory) {
 }
 
 // A topicSubscriber is a non-durable subscriber. It receives messages only while connected, through
-// its own in-memory queue.
+// its own in-memory queue. A subscription to several topics has one topicSubscriber for each. They
+// share the queue, which preserves the order of publication.
 type topicSubscriber struct {
 	d       *dispatcher
 	session *Session
@@ -38,11 +41,16 @@ type topicSubscriber struct {
 	topic   destination.Destination // subscribed topic or wildcard
 	client  string                  // client ID, name or address
 	dropped atomic.Uint64
+
+	earlier []destination.Destination // the preceding topics of the subscription
 }
 
 func (t *topicSubscriber) acceptsMessage(p *publication, m *selection) bool {
 	if t.options.NoLocal && t.session == p.from {
 		return false
+	}
+	if slices.ContainsFunc(t.earlier, func(d destination.Destination) bool { return destination.Matches(d.Name, p.to.Name) }) {
+		return false // overlapping patterns must not cause duplicates
 	}
 	return m.matches(t.options.Selector)
 }
@@ -88,17 +96,34 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 	}
 }
 
-func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions) queueBinding {
+// isRegularTopic reports whether d is a topic other than a temporary topic or an advisory topic.
+func isRegularTopic(d destination.Destination) bool {
+	return d.Kind == destination.Topic && !advisory.IsTopic(d)
+}
+
+// subscribeTopics returns one binding for all regular topics of a subscription. Its queue has the
+// policy of the first topic.
+func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
 	t := &s.b.topics
-	join := func(x *topicSubscriber) {
-		t.subscribers.add(d.Name, x, o.Selector)
-		t.directory.addReference(d, nil)
+	from := slices.DeleteFunc(slices.Clone(o.From), func(d destination.Destination) bool { return !isRegularTopic(d) })
+	var subscribers []*topicSubscriber
+	join := func(first *topicSubscriber) {
+		subscribers = []*topicSubscriber{first}
+		for i := 1; i < len(from); i++ {
+			subscribers = append(subscribers, &topicSubscriber{d: first.d, session: s, options: o, topic: from[i], client: first.client, earlier: from[:i]})
+		}
+		for _, x := range subscribers {
+			t.subscribers.add(x.topic.Name, x, o.Selector)
+			t.directory.addReference(x.topic, nil)
+		}
 	}
-	leave := func(x *topicSubscriber) {
-		t.subscribers.remove(d.Name, x, o.Selector)
-		t.directory.removeReference(d)
+	leave := func(*topicSubscriber) {
+		for _, x := range subscribers {
+			t.subscribers.remove(x.topic.Name, x, o.Selector)
+			t.directory.removeReference(x.topic)
+		}
 	}
-	return s.newTopicBinding(d.String(), d, o, t, join, leave)
+	return s.newTopicBinding(compositeText(from), from[0], o, t, join, leave)
 }
 
 // newTopicBinding creates a subscriber's in-memory queue. The join and leave callbacks run when the

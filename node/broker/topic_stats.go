@@ -273,7 +273,7 @@ func (t *topicSubscriber) listedName() string {
 }
 
 func (t *topicSubscriber) describe() adminapi.TopicSubscription {
-	s := adminapi.TopicSubscription{Client: t.client, Connected: true, Dropped: t.dropped.Load()}
+	s := adminapi.TopicSubscription{Client: t.client, Connected: true, Dropped: t.d.subscriber.dropped.Load()}
 	if t.options.Selector != nil {
 		s.Selector = t.options.Selector.String()
 	}
