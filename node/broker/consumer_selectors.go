@@ -80,7 +80,6 @@ func loadSelectors(b *Broker, stored []index.Subscription) *selectorTable {
 // selects reports whether a consumer of the queue selects the message. As in ActiveMQ, only the
 // consumers that name a wildcard queue count for it.
 func (t *selectorTable) selects(queue string, m *selection) bool {
-	m.setDestination(queueOf(queue))
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	candidates := t.byQueue.candidates

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -159,7 +160,7 @@ func (ds *durables) findByQueue(queue string) (d *durable, abandoned bool) {
 func (ds *durables) appendTargets(targets []target, from *Session, topic destination.Destination, m *record.Message, t target) []target {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
-	selected := &selection{b: ds.b, message: m}
+	selected := &selection{b: ds.b, message: m, source: cmp.Or(t.original, t.topic)}
 	for x := range ds.byTopic.candidates(topic.Name, selected) {
 		if x.acceptsMessage(from, selected) {
 			t.queue = x.queue

@@ -70,16 +70,14 @@ type routeEnvironment struct {
 }
 
 func (e *routeEnvironment) Selects(s *selector.Selector, source destination.Destination) bool {
-	e.setDestination(source)
+	e.setSource(source)
 	return e.matches(s)
 }
 
-// setDestination sets the value of JMSDestination for a message that is not stored yet.
-func (m *selection) setDestination(d destination.Destination) {
-	m.properties()
-	if m.decoded.Queue, m.decoded.Topic = d.Name, ""; d.Kind == destination.Topic {
-		m.decoded.Queue, m.decoded.Topic = "", d.Name
-	}
+// setSource sets the value of JMSDestination to the source of a route.
+func (e *routeEnvironment) setSource(d destination.Destination) {
+	e.properties()
+	e.decoded.Source = d.String()
 }
 
 func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
@@ -87,8 +85,11 @@ func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
 	e.queues = e.queues[:0]
+	if t.SelectorAware() {
+		e.setSource(topicNamed(topic))
+	}
 	for g := range ds.groups[t].PatternsMatching(topic) {
-		if !g.SelectorAware() || e.b.selectors.selects(g.Queue, &e.selection) {
+		if !t.SelectorAware() || e.b.selectors.selects(g.Queue, &e.selection) {
 			e.queues = append(e.queues, g.Queue)
 		}
 	}

@@ -231,7 +231,7 @@ func TestSelectorAwareGroupFollowsItsConsumers(t *testing.T) {
 	c := attach(t, b)
 	red := c.consumeWhere(t, awareQueue, "color = 'red'")
 	require.Equal(t, []string{"red"}, storedColors(t, log, b))
-	c.consumeWhere(t, "*.*.vt.>", "color = 'blue' AND JMSDestination = 'queue://P.g.vt.a'")
+	c.consumeWhere(t, "*.*.vt.>", "color = 'blue' AND JMSDestination = 'topic://vt.a'")
 	require.Equal(t, []string{"red", "blue"}, storedColors(t, log, b))
 	c.sess.Unsubscribe(red)
 	require.Equal(t, []string{"blue"}, storedColors(t, log, b))

@@ -64,12 +64,13 @@ func (t *subscriberTable[V]) exactCandidates(pattern string, m *selection) iter.
 type selection struct {
 	b       *Broker
 	message *record.Message
+	source  string // see jms.Properties.Source
 	decoded *jms.Properties
 }
 
 func (m *selection) properties() selector.Properties {
 	if m.decoded == nil {
-		m.decoded = &jms.Properties{Message: m.message}
+		m.decoded = &jms.Properties{Message: m.message, Source: m.source}
 	}
 	return m.decoded
 }

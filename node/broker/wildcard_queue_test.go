@@ -7,12 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/schedule"
+	"baton/node/broker/selector"
 	"baton/store/record"
 )
 
@@ -192,4 +194,29 @@ func TestRouteFromWildcardQueueLeadsToANameWithoutWildcards(t *testing.T) {
 	c.consumeWhere(t, "P.g.vt.*.>", "")
 	c.sendBody(t, "/topic/vt.a", "1")
 	require.Equal(t, 1, log.Depth("audit.P.g.vt._._"))
+}
+
+func TestSelectorSeesTheOriginalDestination(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const topicB = "JMSDestination LIKE 'topic://%.b'"
+		b := brokertest.NewLog().Broker(t, withRoutes(t, selectorAwareRoute))
+		wanted, err := selector.Parse(topicB)
+		require.NoError(t, err)
+		p, plain, aware, durable := attach(t, b), attach(t, b), attach(t, b), attach(t, b)
+		plain.consumeWhere(t, "Consumer.A.VirtualTopic.>", topicB)
+		aware.consumeWhere(t, "P.g.vt.>", topicB)
+		durable.sess.SetClientID("c")
+		durable.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t.>"), Durable: "d", Selector: wanted, Mode: broker.Individual, Prefetch: 10})
+		for prefix, c := range map[string]*consumer{"/topic/VirtualTopic.": plain, "/topic/vt.": aware, "/topic/t.": durable} {
+			p.sendBody(t, prefix+"a", "a")
+			p.sendBody(t, prefix+"b", "b")
+			assert.Equal(t, []string{"b"}, c.drain(t), prefix)
+		}
+
+		sub := p.consumeWhere(t, "orders", "")
+		p.sendBody(t, "orders", "dead")
+		require.NoError(t, p.sess.Reject(sub, broker.Ref{Tag: p.next(t, 1)[0].Tag}, "test", ""))
+		p.consumeWhere(t, "DLQ", "JMSDestination = 'queue://orders'")
+		require.Equal(t, []string{"dead"}, p.drain(t))
+	})
 }

@@ -14,7 +14,7 @@ type Properties struct {
 	Message      *record.Message
 	Redeliveries uint32
 	Queue        string // queue that holds the message, or ""
-	Topic        string // topic from which the message is being routed, or ""
+	Source       string // destination from which the message is being routed, in STOMP notation, or ""
 
 	read     bool
 	envelope Envelope
@@ -44,7 +44,7 @@ func (p *Properties) Property(name string) selector.Value {
 		}
 		return selector.String("PERSISTENT")
 	case "JMSDestination":
-		header = HeaderDestination
+		return p.originalDestination()
 	case "JMSCorrelationID":
 		header = HeaderCorrelation
 	case "JMSType":
@@ -61,20 +61,38 @@ func (p *Properties) Property(name string) selector.Value {
 			return p.headerValue(name, h.Value)
 		}
 	}
-	if name == "JMSDestination" && p.Queue != "" {
-		return selector.String("queue://" + p.Queue)
-	}
-	if name == "JMSDestination" && p.Topic != "" {
-		return selector.String("topic://" + p.Topic)
-	}
 	return selectorValue(p.typedProperties().Get(name))
+}
+
+// originalDestination returns the value of JMSDestination. As in ActiveMQ, the original destination of
+// a routed copy or a dead letter takes precedence over its current destination.
+func (p *Properties) originalDestination() selector.Value {
+	for _, text := range []string{p.findHeader(HeaderOriginal), p.Source, p.findHeader(HeaderDestination)} {
+		if d := ParseDestination(text); d.Kind != 0 {
+			return selector.String(d.String())
+		}
+	}
+	if p.Queue == "" {
+		return selector.Null
+	}
+	return selector.String(Destination{Queue, p.Queue}.String())
+}
+
+// findHeader returns the value of the first header with a name, or "".
+func (p *Properties) findHeader(name string) string {
+	for i := range p.Message.Headers {
+		if h := &p.Message.Headers[i]; h.Name == name {
+			return h.Value
+		}
+	}
+	return ""
 }
 
 func (p *Properties) headerValue(name, text string) selector.Value {
 	p.typedProperties()
 	switch name {
-	case "JMSDestination", "JMSReplyTo":
-		if d := ParseDestination(text); d.Kind != 0 && (p.envelope.Kind != 0 || name == "JMSDestination") {
+	case "JMSReplyTo":
+		if d := ParseDestination(text); d.Kind != 0 && p.envelope.Kind != 0 {
 			return selector.String(d.String())
 		}
 	case HeaderGroupSequence:

@@ -15,8 +15,11 @@ type Group struct {
 	Topic  string // the topic that the group receives; may be a pattern
 }
 
+// SelectorAware reports whether the target's groups get only the messages that their consumers select.
+func (t *Target) SelectorAware() bool { return t.rule.selectorAware }
+
 // SelectorAware reports whether the group gets only the messages that its consumers select.
-func (g Group) SelectorAware() bool { return g.Target.rule.selectorAware }
+func (g Group) SelectorAware() bool { return g.Target.SelectorAware() }
 
 // compileGroup makes t a group target.
 func (t *Target) compileGroup() {
