@@ -21,7 +21,8 @@ const (
 	HeaderDeadLetterCause     = deadletter.HeaderCause // header name used by ActiveMQ
 	HeaderDeadLetterTime      = deadletter.HeaderTime  // time of dead-lettering in Unix milliseconds
 	HeaderDeadLetterCount     = "dead-letter-redeliveries"
-	HeaderOriginalExpiration  = "originalExpiration" // header name used by ActiveMQ
+	HeaderOriginalExpiration  = "originalExpiration"   // header name used by ActiveMQ
+	headerOriginalMode        = "originalDeliveryMode" // header name used by ActiveMQ
 )
 
 var deadLetterHeaders = []string{
@@ -212,11 +213,11 @@ func (x *deadMessage) addRemoval(p *proposal) {
 }
 
 // deadLetter returns the record that stores a message in the dead-letter queue. The record keeps
-// the message ID, and notes the original destination, redelivery count and cause. The policy must be
-// resolved.
+// the message ID, and notes the original destination, redelivery count and cause. As in ActiveMQ, a
+// dead letter is always persistent. The policy must be resolved.
 func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause queue.Cause, now time.Time) record.Enqueue {
 	dead := *m
-	dead.Deadline, dead.Redeliveries, dead.DedupID = 0, 0, ""
+	dead.Deadline, dead.Redeliveries, dead.DedupID, dead.Transient = 0, 0, "", false
 	if p.TTL > 0 {
 		dead.Deadline = now.Add(p.TTL).UnixMilli()
 	}
@@ -239,6 +240,12 @@ func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message
 	}
 	if cause.Client != "" {
 		add(deadletter.HeaderClient, cause.Client)
+	}
+	if m.Transient && headerIndex(m.Headers, headerOriginalMode) < 0 {
+		add(headerOriginalMode, "NON_PERSISTENT")
+	}
+	if m.Transient && headerIndex(m.Headers, jms.Header) < 0 { // jms.Plain adds this header to a JMS message
+		add(jms.HeaderPersistent, "true")
 	}
 	for _, h := range m.Headers { // the producer's headers come last, because only trailing headers can be shared
 		if h.Name != headerDestination && h.Name != jms.HeaderRedelivered && !slices.Contains(deadLetterHeaders, h.Name) {

@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
+	"baton/store/record"
 )
 
 // withRules configures the destination rules, given as YAML, with ActiveMQ's defaults.
@@ -145,4 +146,20 @@ func TestDeadLetterQueueOfDurableSubscription(t *testing.T) {
 			require.Equal(t, map[string]uint64{want: 1}, depths(b))
 		})
 	}
+}
+
+func TestDeadLettersArePersistent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/q, dead-letter: {non-persistent: true}}`))
+		c := attach(t, b)
+		require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4, Transient: true}, "", ""))
+		require.NoError(t, c.sess.Drain())
+		c.subscribe(t, "q", broker.Individual, 1)
+		c.rejectNext(t)
+		c.subscribe(t, "ActiveMQ.DLQ", broker.Individual, 1)
+		m := c.next(t, 1)[0].Message
+		require.False(t, m.Transient)
+		require.Equal(t, "true", header(m, "persistent"))
+		require.Equal(t, "NON_PERSISTENT", header(m, "originalDeliveryMode"))
+	})
 }

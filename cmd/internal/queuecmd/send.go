@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -222,11 +223,11 @@ func SendCommand() *cobra.Command {
 			if cli.OnCommandLine(cmd.Flags(), "count") && !cmd.Flags().Changed("body") {
 				newWarningPrinter(cmd)("--count has no effect without --body")
 			}
-			if transient {
-				if headers == nil {
-					headers = map[string]string{}
-				}
-				headers["persistent"] = "false"
+			if headers == nil {
+				headers = map[string]string{}
+			}
+			if transient || headers["persistent"] == "" { // the default depends on the broker
+				headers["persistent"] = strconv.FormatBool(!transient)
 			}
 			f.onRetry = newRetryReporter(cmd.ErrOrStderr())
 			c, err := f.dial(cmd)

@@ -61,7 +61,8 @@ For applications that were written for ActiveMQ, set:
 
 This changes the default policies. Dead letters go to ActiveMQ.DLQ. A NACK
 dead-letters a message at once, but a consumer disconnection never does. Queues ignore
-priorities, and a slow topic subscriber blocks producers. It also raises
+priorities, and a slow topic subscriber blocks producers. A STOMP message is
+dead-lettered only if it has persistent:true. The setting also raises
 several limits, and transactions have no timeout. A limit that you set keeps its
 value. baton config check shows the effective limits.
 

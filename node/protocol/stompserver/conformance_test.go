@@ -27,6 +27,7 @@ func TestActiveMQCompatibilityMode(t *testing.T) {
 	t.Parallel()
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {
+		c.DefaultTransient = true
 		c.Broker.Close()
 		c.Broker = log.Broker(t, func(b *broker.Config) {
 			like, err := policy.Like("activemq")

@@ -136,6 +136,9 @@ type Config struct {
 	Prefetch       int          // prefetch of a SUBSCRIBE that specifies none; default 1000
 	BrokerID       string       // the value of [stomp.HeaderBrokerID]; "" means unknown
 	Epoch          uint64       // the value of [stomp.HeaderEpoch]
+	// DefaultTransient makes a message non-persistent unless it has persistent:true, as in ActiveMQ.
+	// The broker stores and replicates it like any other message.
+	DefaultTransient bool
 }
 
 // Bounds of [Config.HeartBeatGrace]. A grace of one interval would disconnect punctual clients.

@@ -26,6 +26,7 @@ type consumer struct {
 	destinationHeader  []byte // encoded destination header for deliveries that have no destination of their own
 	aliases            *tempAliases
 	shovel             bool // the connection uses the shovel extension
+	markTransient      bool // non-persistent messages get the header persistent:false
 	sub                *broker.Subscription
 	deliveries         *deliveryTable // nil unless the client acknowledges messages by ID
 	browser            bool
@@ -45,6 +46,7 @@ func (c *conn) newConsumer(id string, destinations []destination.Destination) *c
 	co := &consumer{
 		number: c.lastSub, destinations: destinations, version: c.stompVersion(), prefix: prefix, aliases: &c.aliases, shovel: c.shovel,
 		destinationHeader: stomp.AppendHeader(nil, c.stompVersion(), "destination", destinations[0].String()),
+		markTransient:     c.shovel || !c.cfg.DefaultTransient,
 	}
 	co.Consumer = connector.Consumer{ID: id, Append: co.appendMessage}
 	return co
@@ -98,7 +100,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	}
 	b = stomp.AppendNumber(b, "priority", int64(m.Priority))
 	b = stomp.AppendNumber(b, "timestamp", m.Timestamp)
-	if m.Transient {
+	if m.Transient && c.markTransient {
 		b = append(b, "persistent:false\n"...)
 	}
 	sized := false

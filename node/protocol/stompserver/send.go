@@ -132,7 +132,7 @@ func transactionOf(f *stomp.Frame) (string, error) {
 // parseMessage converts a SEND frame to a message and stores its schedule in c.plan. The message's
 // headers are valid until the next call.
 func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
-	m := record.Message{Priority: priorityDefault, Body: f.Body}
+	m := record.Message{Priority: priorityDefault, Transient: c.cfg.DefaultTransient, Body: f.Body}
 	c.headers, c.plan = c.headers[:0], schedule.Plan{}
 	sized, timed := false, false
 	first := firstOccurrences(f.Headers)
@@ -151,8 +151,9 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 			// Like ActiveMQ, deliver persistent:true only if the producer sent it.
 			if value := strings.TrimSpace(h.Value); strings.EqualFold(value, "true") {
 				c.headers = append(c.headers, headerField{Name: h.Name, Value: "true"})
-			} else {
-				m.Transient = strings.EqualFold(value, "false")
+				m.Transient = false
+			} else if strings.EqualFold(value, "false") {
+				m.Transient = true
 			}
 		case "timestamp":
 			timed = true

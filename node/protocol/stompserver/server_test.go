@@ -18,11 +18,12 @@ type config struct {
 	Limits    stomp.Limits
 	WebSocket *stompws.Origins
 
-	HeartBeatGrace int
+	HeartBeatGrace   int
+	DefaultTransient bool
 }
 
 func newServer(c config) (*connector.Server, error) {
-	p := stompserver.New(stompserver.Config{Limits: c.Limits, HeartBeatGrace: c.HeartBeatGrace})
+	p := stompserver.New(stompserver.Config{Limits: c.Limits, HeartBeatGrace: c.HeartBeatGrace, DefaultTransient: c.DefaultTransient})
 	c.BodyMax = int64(c.Limits.Body)
 	return connector.New(c.Config, &connector.Listener{Listener: c.Listener, Protocol: p, Port: c.Port, WebSocket: c.WebSocket})
 }
