@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"time"
@@ -115,13 +114,7 @@ func (o operator) Move(ctx context.Context, queue string, m adminapi.Move, repor
 }
 
 func (o operator) DeleteQueue(ctx context.Context, queue string) error {
-	if err := o.changeBroker(func(a *broker.Admin) error { return a.DeleteQueue(ctx, queue) }); err != nil {
-		return err
-	}
-	if q, ok := o.n.store.Index().Queue(queue); ok && q.Depth > 0 {
-		return toAPIError(fmt.Errorf("%w: a message arrived during the deletion", broker.ErrInUse))
-	}
-	return nil
+	return o.changeBroker(func(a *broker.Admin) error { return a.DeleteQueue(ctx, queue) })
 }
 
 func (o operator) PauseQueue(ctx context.Context, queue string, paused bool) error {

@@ -30,6 +30,7 @@ func (d *Denial) Error() string {
 const (
 	verbSend    = "send to"
 	verbReceive = "receive from"
+	verbDelete  = "delete"
 	verbBypass  = "bypass the routes or the expiry policy of"
 )
 
@@ -43,6 +44,10 @@ func (u *User) MaySend(to destination.Destination) error { return u.checkPermiss
 func (u *User) MayReceive(from destination.Destination) error {
 	return u.checkPermission(verbReceive, from)
 }
+
+// MayDelete returns a [*Denial] unless the user may delete a destination over a messaging connection.
+// No role and no other permission implies this one.
+func (u *User) MayDelete(d destination.Destination) error { return u.checkPermission(verbDelete, d) }
 
 // MayBypass returns a [*Denial] unless the user may store a message in a destination without
 // applying its routes and its expiry policy. No role and no other permission implies this one.
@@ -69,6 +74,8 @@ func (u *User) rulesFor(verb string) []destination.Destination {
 	switch verb {
 	case verbSend:
 		return u.Send
+	case verbDelete:
+		return u.Delete
 	case verbBypass:
 		return u.Bypass
 	}
@@ -119,5 +126,5 @@ func (u *User) RetainsAccessOf(earlier *User) bool {
 		return slices.ContainsFunc(before, func(d destination.Destination) bool { return !isCovered(now, d) })
 	}
 	return u.passcode == earlier.passcode && u.Role >= earlier.Role &&
-		!lost(u.Send, earlier.Send) && !lost(u.Receive, earlier.Receive) && !lost(u.Bypass, earlier.Bypass)
+		!lost(u.Send, earlier.Send) && !lost(u.Receive, earlier.Receive) && !lost(u.Delete, earlier.Delete) && !lost(u.Bypass, earlier.Bypass)
 }

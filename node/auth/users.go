@@ -45,6 +45,7 @@ type User struct {
 	Role    Role
 	Send    []destination.Destination // queues, topics and patterns that the user may send to
 	Receive []destination.Destination
+	Delete  []destination.Destination // see [User.MayDelete]
 	Bypass  []destination.Destination // see [User.MayBypass]
 
 	// Anonymous marks the user of messaging clients that send no credentials. It has no role, no
@@ -107,11 +108,11 @@ func fileDigest(text []byte) string {
 }
 
 type userYAML struct {
-	Name, Passcode, Role  strictyaml.Scalar
-	Send, Receive, Bypass []strictyaml.Scalar
-	Anonymous             strictyaml.Scalar
-	AcceptAnyLogin        strictyaml.Scalar `yaml:"accept-any-login"`
-	Addresses             []strictyaml.Scalar
+	Name, Passcode, Role          strictyaml.Scalar
+	Send, Receive, Delete, Bypass []strictyaml.Scalar
+	Anonymous                     strictyaml.Scalar
+	AcceptAnyLogin                strictyaml.Scalar `yaml:"accept-any-login"`
+	Addresses                     []strictyaml.Scalar
 }
 
 // Parse parses the content of a users file. Errors start with the line number.
@@ -180,6 +181,7 @@ func parseUser(y userYAML) (*User, error) {
 		strictyaml.Set(&x.Role, y.Role, ParseRole),
 		parseList(&x.Send, y.Send, policy.ParseMatch),
 		parseList(&x.Receive, y.Receive, policy.ParseMatch),
+		parseList(&x.Delete, y.Delete, policy.ParseMatch),
 		parseList(&x.Bypass, y.Bypass, policy.ParseMatch),
 		strictyaml.Set(&x.Anonymous, y.Anonymous, strictyaml.ParseBool),
 		strictyaml.Set(&x.AcceptAnyLogin, y.AcceptAnyLogin, strictyaml.ParseBool),

@@ -23,6 +23,7 @@ type Entry struct {
 	Addresses      []string `yaml:"addresses,omitempty,flow"`
 	Send           []string `yaml:"send,omitempty,flow"`
 	Receive        []string `yaml:"receive,omitempty,flow"`
+	Delete         []string `yaml:"delete,omitempty,flow"`
 	Bypass         []string `yaml:"bypass,omitempty,flow"`
 }
 

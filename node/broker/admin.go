@@ -98,74 +98,6 @@ func (a *Admin) storedName(name string) string {
 	return name
 }
 
-// DeleteQueue deletes an empty, unused, undeclared queue and its consumer group, and waits for the
-// commit. The queue survives if a message arrives before the deletion is applied. Errors:
-// ErrNoQueue, ErrInUse, ErrClosed, and errors from the Proposer and ctx.
-func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
-	if err := a.checkUndeclared(name); err != nil {
-		return err
-	}
-	if a.storedName(name) != name {
-		return fmt.Errorf("%w: %q is a durable subscription; remove it with \"baton subscription delete\"", ErrInUse, name)
-	}
-	a.b.cfg.CatchUp()
-	levels, err := a.store.indexLevels(name)
-	if err != nil {
-		return err
-	}
-	p := &proposal{}
-	for _, l := range levels {
-		if l.Depth > 0 {
-			return fmt.Errorf("%w: the queue is not empty; purge it first", ErrInUse)
-		}
-		p.addRecord(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
-	}
-	if a.store.isPaused(name) { // a later queue with this name must not start paused
-		p.addRecord(record.TypePause, record.Pause{Queue: name}.AppendTo, 256)
-	}
-	if d := a.queues.find(name); d != nil {
-		if consumers := d.countConsumers(); consumers > 0 {
-			return fmt.Errorf("%w: the queue has %d consumers", ErrInUse, consumers)
-		}
-		d.mu.Lock()
-		d.deleting = true
-		d.mu.Unlock()
-	}
-	scheduled := "" // ID of a scheduled message that would recreate the queue
-	if err := a.b.scheduler.forEach(index.Due{}, func(_ index.Due, s Scheduled) bool {
-		if is, _ := s.sendsTo(name); is {
-			scheduled = s.Message.ID
-		}
-		return scheduled == ""
-	}); err != nil {
-		return err
-	}
-	if scheduled != "" {
-		return fmt.Errorf("%w: the queue has a scheduled message; remove it first with: baton schedule delete %s", ErrInUse, scheduled)
-	}
-	if err := a.b.proposeAndWait(ctx, p).Err(); err != nil {
-		return err
-	}
-	return a.removeGroupOf(ctx, name)
-}
-
-// removeGroupOf ends the subscription of a deleted queue to a virtual topic. It does nothing if a message
-// or a consumer has arrived in the meantime.
-func (a *Admin) removeGroupOf(ctx context.Context, name string) error {
-	a.b.cfg.CatchUp()
-	if levels, _ := a.store.indexLevels(name); len(levels) > 0 {
-		return nil
-	}
-	p, err := a.b.durables.beginRemoval(durableID{name: name})
-	if err != nil {
-		return nil // the queue belongs to no group, or the group is in use
-	}
-	if err := a.b.proposeAndWait(ctx, p).Err(); err != nil {
-		return fmt.Errorf("the queue was deleted, but its consumer group may remain; remove it with \"baton subscription delete - %s\": %w", name, err)
-	}
-	return nil
-}
-
 // Publish sends a message to a queue and returns its ID after the commit. Unlike [Session.Send], it
 // fails immediately if the queue or a target of its routes is full. m.DedupID must be the result of
 // record.ScopeDedupID. Errors: ErrDestination,
@@ -293,9 +225,7 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 			out[i].Consumers = d.countConsumers()
 		}
 		levels, _ := a.store.indexLevels(queue) // the queue does not exist before its first message
-		for _, l := range levels {
-			out[i].Depth += l.Depth
-		}
+		out[i].Depth = countMessages(levels)
 	}
 	return out
 }

@@ -124,9 +124,7 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 		}
 		return err
 	}
-	for _, l := range levels {
-		w.Total += l.Depth
-	}
+	w.Total = countMessages(levels)
 	if refs != nil {
 		w.Total = uint64(len(refs))
 		err = a.visitRefs(w, refs, visit)

@@ -160,6 +160,9 @@ func checkPrefix(d destination.Destination, prefix string) error {
 
 func (p prefixPermissions) MaySend(d destination.Destination) error { return checkPrefix(d, p.send) }
 func (p prefixPermissions) MayReply(destination.Destination) error  { return nil }
+func (p prefixPermissions) MayDelete(d destination.Destination) error {
+	return checkPrefix(d, p.receive)
+}
 func (p prefixPermissions) MayBypass(d destination.Destination) error {
 	return fmt.Errorf("no bypass of %s", d)
 }

@@ -23,6 +23,8 @@ type Permissions interface {
 	// MayBypass returns an error for the client unless its messages may skip the routes and the
 	// expiry policy of a destination.
 	MayBypass(to destination.Destination) error
+	// MayDelete returns an error for the client unless it may delete a queue or a topic.
+	MayDelete(d destination.Destination) error
 	// MayReply returns an error for the client unless it may send to a temporary destination of
 	// another user. It may be called from any goroutine.
 	MayReply(to destination.Destination) error
@@ -45,7 +47,16 @@ func (s *Session) SetAnonymous(anonymous bool) { s.anonymous = anonymous }
 func (s *Session) User() string { return s.login }
 
 func (s *Session) auditChange(verb, what string, messages *uint64) {
-	s.b.cfg.OnChange(adminapi.AuditEntry{User: cmp.Or(s.login, adminapi.AnonymousUser), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: adminapi.OutcomeDone})
+	s.auditOutcome(verb, what, messages, nil)
+}
+
+// auditOutcome is like auditChange for a change that may have failed part way.
+func (s *Session) auditOutcome(verb, what string, messages *uint64, err error) {
+	outcome := adminapi.OutcomeDone
+	if err != nil {
+		outcome = err.Error()
+	}
+	s.b.cfg.OnChange(adminapi.AuditEntry{User: cmp.Or(s.login, adminapi.AnonymousUser), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: outcome})
 }
 
 // MaySend returns an error unless the client may send to all of the destinations. No client
@@ -71,6 +82,18 @@ func (s *Session) mayReceive(from []destination.Destination) error {
 			continue // the directory checks the permissions for each advisory
 		}
 		if err := s.permissions.MayReceive(d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Session) mayDelete(list []destination.Destination) error {
+	if s.permissions == nil {
+		return nil
+	}
+	for _, d := range list {
+		if err := s.permissions.MayDelete(d); err != nil {
 			return err
 		}
 	}

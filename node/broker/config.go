@@ -171,8 +171,8 @@ type Config struct {
 	// queue stops, because messages are never skipped. Other queues continue. OnFailure may be nil
 	// and must not block.
 	OnFailure func(error)
-	// OnChange is called when a client changes a durable subscription or removes scheduled
-	// messages. It may be nil and must not block.
+	// OnChange is called when a client changes a durable subscription, deletes a queue or removes
+	// scheduled messages. It may be nil and must not block.
 	OnChange func(adminapi.AuditEntry)
 	// OnSubscriptionExpired is called when the removal of an offline durable subscription is applied.
 	// It may be nil and must not block.

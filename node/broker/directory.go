@@ -113,6 +113,12 @@ func (dir *directory) replay(w *watcher, wanted func(destination.Destination, di
 	}
 }
 
+func (dir *directory) contains(d destination.Destination) bool {
+	dir.mu.Lock()
+	defer dir.mu.Unlock()
+	return dir.entries[d.Kind][d.Name].references > 0
+}
+
 // countEntries returns the number of destinations. The caller holds dir.mu.
 func (dir *directory) countEntries() (n int) {
 	for _, entries := range dir.entries {

@@ -34,7 +34,7 @@ type dispatcher struct {
 	dropped   bool // the queue was removed from the queue table or discarded
 	broken    bool // delivery stopped after a read error or a discard
 	abandoned bool // the queue's durable subscription was removed
-	deleting  bool // an operator is deleting the queue
+	deleting  bool // an operator or a client is deleting the queue
 	running   bool // runDispatch is running, or Broker.Applied will start it
 	listed    bool // the queue is in the maintenance worklist
 	producers int  // open JMS producers
@@ -387,7 +387,7 @@ func (d *dispatcher) onAcked(priority uint8, seqs []record.Sequence) {
 // producers, and no consumers other than wildcard consumers. A declared queue is never unused. The
 // caller holds d.mu.
 func (d *dispatcher) isUnused() bool {
-	if d.producers > 0 && !d.deleting { // a producer does not prevent an operator's deletion
+	if d.producers > 0 && !d.deleting { // a producer does not prevent a requested deletion
 		return false
 	}
 	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() || d.b.queues.declared[d.name] {

@@ -35,7 +35,7 @@ func (ds *durables) beginChange(p *proposal, id durableID) <-chan struct{} {
 	return ds.changes[id].done
 }
 
-// beginRemoval returns the proposal that deletes a subscription on an operator's request. The caller
+// beginRemoval returns the proposal that deletes a subscription on request. The caller
 // must propose it. Errors: ErrNoSubscription and ErrInUse.
 func (ds *durables) beginRemoval(id durableID) (*proposal, error) {
 	ds.mu.Lock()

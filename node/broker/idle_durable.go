@@ -54,8 +54,6 @@ func (r durableRemover) addRemovalIfIdle(p *proposal) {
 func (ds *durables) reportExpiry(d *durable) {
 	x := ExpiredSubscription{ClientID: d.ClientID, Name: d.Name, Topic: topicPrefix + d.Destination, Timeout: d.idleTimer.timeout}
 	levels, _ := ds.b.store.indexLevels(d.queue) // the queue does not exist before its first message
-	for _, l := range levels {
-		x.Messages += l.Depth
-	}
+	x.Messages = countMessages(levels)
 	ds.b.cfg.OnSubscriptionExpired(x)
 }

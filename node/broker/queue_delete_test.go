@@ -6,8 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/broker/destination"
+	"baton/store/record"
 )
 
 // runGroupTest runs a test on a broker whose consumer group has an empty queue and no consumer.
@@ -104,5 +107,107 @@ func TestQueueDeletionWaitsForRemovalOfGroup(t *testing.T) {
 		synctest.Wait()
 		require.True(t, log.Fail(1, broker.ErrClosed))
 		require.ErrorIs(t, <-result, broker.ErrClosed)
+	})
+}
+
+func TestQueueDeletionFailsIfMessageArrivesFirst(t *testing.T) {
+	for _, priority := range []uint8{4, 9} {
+		synctest.Test(t, func(t *testing.T) {
+			log := brokertest.NewLog()
+			b := log.Broker(t)
+			c := attach(t, b)
+			c.useQueue(t, "q")
+			log.Hold()
+			require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: priority}, "", ""))
+			require.NoError(t, c.sess.Flush())
+			result := make(chan error, 1)
+			go func() { result <- b.Admin().DeleteQueue(t.Context(), "q") }()
+			synctest.Wait()
+			log.Release()
+			require.ErrorIs(t, <-result, broker.ErrInUse)
+			require.Equal(t, map[string]uint64{"q": 1}, depths(b))
+		})
+	}
+}
+
+func TestDeletedGroupCollectsNothing(t *testing.T) {
+	for _, backlog := range []uint64{0, 300} {
+		synctest.Test(t, func(t *testing.T) {
+			log := brokertest.NewLog()
+			var audit []adminapi.AuditEntry
+			b := log.Broker(t, func(c *broker.Config) { c.OnChange = func(e adminapi.AuditEntry) { audit = append(audit, e) } })
+			c := attach(t, b)
+			sub := c.subscribe(t, groupQueue, broker.Individual, 0)
+			for range backlog {
+				c.post(t, "/topic/VirtualTopic.x", "old", "")
+			}
+			require.ErrorIs(t, c.sess.DeleteDestination(queueNamed(groupQueue)), broker.ErrInUse)
+			c.sess.Unsubscribe(sub)
+			for range 2 {
+				require.NoError(t, c.sess.DeleteDestination(queueNamed(groupQueue)))
+			}
+			require.Equal(t, []adminapi.AuditEntry{{User: adminapi.AnonymousUser, Verb: "delete queue", What: groupQueue, Messages: &backlog, Outcome: adminapi.OutcomeDone}}, audit)
+
+			c.post(t, "/topic/VirtualTopic.x", "before the failover", "")
+			b.Close()
+			b = log.Broker(t)
+			attach(t, b).post(t, "/topic/VirtualTopic.x", "after the failover", "")
+			require.Empty(t, queueNames(b))
+			require.Empty(t, b.Admin().DurableSubscriptions())
+		})
+	}
+}
+
+// A message that was routed before the removal of the group must not leave a queue behind.
+func TestClientDeletionRemovesLateCopies(t *testing.T) {
+	runGroupTest(t, func(t *testing.T, log *brokertest.Log, b *broker.Broker) {
+		producer := attach(t, b)
+		require.NoError(t, producer.sess.Begin("tx", ""))
+		producer.post(t, "/topic/VirtualTopic.x", "late", "tx")
+		producer.post(t, "/topic/VirtualTopic.x", "early", "")
+		log.Hold()
+		result := make(chan error, 1)
+		go func() { result <- attach(t, b).sess.DeleteDestination(queueNamed(groupQueue)) }()
+		synctest.Wait()
+		require.True(t, log.Commit(1), "the removal of the group")
+		synctest.Wait()
+		require.NoError(t, producer.sess.Commit("tx", ""))
+		require.NoError(t, producer.sess.Flush())
+		log.Release()
+		require.NoError(t, <-result)
+		require.Empty(t, log.Queues())
+	})
+}
+
+func TestClientDeletionKeepsDeclaredAndPreparedState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, withDeclared(t, "/queue/"+groupQueue))
+		b.SubscribeDeclared(t.Context())
+		c := attach(t, b)
+		c.post(t, "/topic/VirtualTopic.x", "purged", "")
+		require.NoError(t, c.sess.DeleteDestination(queueNamed(groupQueue)))
+		c.post(t, "/topic/VirtualTopic.x", "collected", "")
+
+		xa := attach(t, b)
+		xa.send(t, "prepared", "x")
+		xa.prepare(t, "tx", "prepared")
+		require.NoError(t, xa.sess.Close(false))
+		require.ErrorIs(t, c.sess.DeleteDestination(queueNamed("prepared")), broker.ErrInUse)
+		require.Equal(t, map[string]uint64{groupQueue: 1, "prepared": 1}, depths(b))
+	})
+}
+
+func TestTopicWithDurableSubscriptionCannotBeDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t)
+		c, topic := attach(t, b), []destination.Destination{{Kind: destination.Topic, Name: "t"}}
+		c.sess.SetClientID("c")
+		c.sess.Unsubscribe(c.listen(t, broker.SubscribeOptions{From: topic, Durable: "d"}))
+		c.post(t, "/topic/t", "x", "")
+		require.ErrorIs(t, c.sess.DeleteDestination(topic), broker.ErrInUse)
+		require.NoError(t, c.sess.DeleteDurable("d"))
+		require.NoError(t, c.sess.DeleteDestination(topic))
+		require.Empty(t, b.Admin().Topics())
 	})
 }

@@ -150,7 +150,7 @@ func (t *queueTable) findOrAdd(name string) *dispatcher {
 }
 
 // attachProducer returns the named queue, which stays in the table until detachProducer is called or
-// an operator deletes the queue.
+// an operator or a client deletes the queue.
 func (t *queueTable) attachProducer(name string) *dispatcher {
 	for {
 		d := t.findOrAdd(name)

@@ -73,6 +73,14 @@ func findLevels(lookup func(level string) (index.QueueInfo, bool), name string) 
 	return levels, nil
 }
 
+// countMessages returns the number of messages in the priority levels of a queue.
+func countMessages(levels []indexLevel) (n uint64) {
+	for _, l := range levels {
+		n += l.Depth
+	}
+	return n
+}
+
 // scanRange iterates over the live index entries of a stored queue with sequence numbers in [from,
 // to). It reads the index in pages of the given size, and stops after the first error.
 func (st *storeReader) scanRange(name string, from, to record.Sequence, page int) iter.Seq2[Entry, error] {

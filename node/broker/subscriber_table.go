@@ -38,6 +38,14 @@ func (t *subscriberTable[V]) remove(pattern string, v V, s *selector.Selector) {
 	}
 }
 
+// hasSubscription reports whether the name or pattern of any subscription matches a topic.
+func (t *subscriberTable[V]) hasSubscription(topic string) bool {
+	for range t.tree.PatternsMatching(topic) {
+		return true
+	}
+	return false
+}
+
 // candidates returns the subscriptions of a topic whose selectors may match a message.
 func (t *subscriberTable[V]) candidates(topic string, m *selection) iter.Seq[V] {
 	return func(yield func(V) bool) {

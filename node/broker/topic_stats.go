@@ -118,6 +118,16 @@ func (s *topicStats) countersFor(topic string, limit int) *topicCounters {
 	return c
 }
 
+// removeTopic removes the counters of a topic, if it has any.
+func (s *topicStats) removeTopic(topic string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byName[topic] != nil {
+		delete(s.byName, topic)
+		s.directory.removeReference(topicNamed(topic))
+	}
+}
+
 // topicOf returns the topic that a stored or in-memory copy was published to. m may be nil.
 func topicOf(m *record.Message) (topic string, ok bool) {
 	if m == nil || len(m.Headers) == 0 || m.Headers[0].Name != headerDestination {

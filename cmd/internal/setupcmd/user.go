@@ -72,7 +72,7 @@ func userAddCommand(file *string) *cobra.Command {
 					return cli.UsageError("--role: %w", err)
 				}
 			}
-			for flag, list := range map[string][]string{"send": e.Send, "receive": e.Receive, "bypass": e.Bypass} {
+			for flag, list := range map[string][]string{"send": e.Send, "receive": e.Receive, "delete": e.Delete, "bypass": e.Bypass} {
 				for i, d := range list {
 					parsed, err := destination.Append(nil, d)
 					if err != nil {
@@ -92,6 +92,7 @@ func userAddCommand(file *string) *cobra.Command {
 	}
 	c.Flags().StringSliceVar(&e.Send, "send", nil, "`destinations` that the user may send to")
 	c.Flags().StringSliceVar(&e.Receive, "receive", nil, "`destinations` that the user may receive from")
+	c.Flags().StringSliceVar(&e.Delete, "delete", nil, "`destinations` that the user may delete with a JMS, NMS or CMS client")
 	c.Flags().StringSliceVar(&e.Bypass, "bypass", nil, "`destinations` whose routes and expiry policy the user may bypass, as baton queue migrate does")
 	c.Flags().StringVar(&e.Role, "role", "", "operator `role`: view (cannot read messages), operate or admin")
 	addAnonymousFlags(c, &e)
@@ -183,10 +184,10 @@ func userListCommand(file *string) *cobra.Command {
 			}
 			var list []userInfo
 			for _, u := range users.List {
-				list = append(list, userInfo{u.Name, u.Role.String(), destinationNames(u.Send), destinationNames(u.Receive), destinationNames(u.Bypass),
-					u.Anonymous, u.AcceptAnyLogin, u.Addresses})
+				list = append(list, userInfo{u.Name, u.Role.String(), destinationNames(u.Send), destinationNames(u.Receive),
+					destinationNames(u.Delete), destinationNames(u.Bypass), u.Anonymous, u.AcceptAnyLogin, u.Addresses})
 			}
-			err = cli.PrintTable(cmd, list, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM\tMAY BYPASS", userRow)
+			err = cli.PrintTable(cmd, list, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM\tMAY DELETE\tMAY BYPASS", userRow)
 			if a := users.AnonymousAccess(); a != nil && err == nil && !cli.WantsJSON(cmd) {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", a)
 			}
@@ -201,6 +202,7 @@ type userInfo struct {
 	Role    string   `json:"role"`
 	Send    []string `json:"send"`
 	Receive []string `json:"receive"`
+	Delete  []string `json:"delete"`
 	Bypass  []string `json:"bypass"`
 
 	Anonymous      bool           `json:"anonymous,omitempty"`
@@ -210,7 +212,7 @@ type userInfo struct {
 
 func userRow(u userInfo) string {
 	column := func(names []string) string { return cmp.Or(strings.Join(names, " "), "-") }
-	return strings.Join([]string{u.Name, u.Role, column(u.Send), column(u.Receive), column(u.Bypass)}, "\t")
+	return strings.Join([]string{u.Name, u.Role, column(u.Send), column(u.Receive), column(u.Delete), column(u.Bypass)}, "\t")
 }
 
 func destinationNames(list []destination.Destination) []string {

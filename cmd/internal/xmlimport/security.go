@@ -179,7 +179,7 @@ func checkPassword(source *node, password string) string {
 // newUser returns the entry of the users file for an account, and warns about weak authentication.
 func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 	e := auth.Entry{Name: a.name, Anonymous: a.anonymous, AcceptAnyLogin: a.acceptAnyLogin, Addresses: a.addresses}
-	e.Send, e.Receive = grantedPatterns(a, rules)
+	e.Send, e.Receive, e.Delete = grantedPatterns(a, rules)
 	if a.password != "" {
 		e.Passcode = hashPassword(a.password)
 		if a.source.kind == Property && strings.Contains(a.password, "${") {
@@ -190,7 +190,7 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 		}
 	}
 	switch {
-	case len(e.Send)+len(e.Receive) == 0:
+	case len(e.Send)+len(e.Receive)+len(e.Delete) == 0:
 		c.warn(a.source, "User %s has no permissions. Grant them in %s if the user needs any.", a.name, UsersName)
 	case a.addresses != nil:
 		c.warn(a.source, "ANONYMOUS ACCESS IS ON, but only for loopback addresses, because ActiveMQ admits only local clients without credentials. Add the addresses of the clients to the user %s in %s.", a.name, UsersName)

@@ -88,7 +88,7 @@ func convertAccessRule(entry *node, patterns []destination.Destination) accessRu
 	entry.convert("Becomes permissions of the users in the listed groups.")
 	entry.property("read").convert("Becomes receive permissions.")
 	entry.property("write").convert("Becomes send permissions.")
-	entry.property("admin").notNeeded("Baton creates a destination on first use, and only operators can delete one.")
+	entry.property("admin").convert("Becomes delete permissions. Baton creates a destination on first use.")
 	return rule
 }
 
@@ -154,15 +154,16 @@ func (c *converter) warnAboutCreation(rules []accessRule, accounts []*account) {
 	}
 }
 
-// grantedPatterns returns the send and receive permissions of an account.
-func grantedPatterns(a *account, rules []accessRule) (send, receive []string) {
-	for _, d := range collectPatterns(a, rules, func(r accessRule) []string { return r.write }) {
-		send = append(send, d.String())
+// grantedPatterns returns the send, receive and delete permissions of an account.
+func grantedPatterns(a *account, rules []accessRule) (send, receive, remove []string) {
+	collect := func(groups func(accessRule) []string) (names []string) {
+		for _, d := range collectPatterns(a, rules, groups) {
+			names = append(names, d.String())
+		}
+		return names
 	}
-	for _, d := range collectPatterns(a, rules, func(r accessRule) []string { return r.read }) {
-		receive = append(receive, d.String())
-	}
-	return send, receive
+	return collect(func(r accessRule) []string { return r.write }), collect(func(r accessRule) []string { return r.read }),
+		collect(func(r accessRule) []string { return r.admin })
 }
 
 // collectPatterns returns the patterns of all rules whose selected groups include the account. It

@@ -14,7 +14,7 @@ var securitySection = Section{"Security", []Entry{
 	converted("jaasDualAuthenticationPlugin", "Like `jaasAuthenticationPlugin` for the users of connections without TLS. Certificate users are unsupported."),
 	unsupported("jaasCertificateAuthenticationPlugin", "No user is imported. "+certificateAdvice),
 	converted("authorizationPlugin authorizationMap", "Become the permissions in `users.yaml`."),
-	converted("authorizationEntry", "`read` becomes `receive`, and `write` becomes `send`. `admin` and entries for advisory topics are not needed."),
+	converted("authorizationEntry", "`read` becomes `receive`, `write` becomes `send`, and `admin` becomes `delete`. Entries for advisory topics are not needed."),
 	unsupported("tempDestinationAuthorizationEntry", "Every Baton user may create temporary destinations. The entry is not needed if it restricts no user."),
 	unsupported("lDAPAuthorizationMap cachedLDAPAuthorizationMap simpleCachedLDAPAuthorizationMap", "Baton cannot read permissions from LDAP. Grant them in users.yaml."),
 	unsupported("simpleAuthorizationMap", "Write the permissions as an <authorizationMap>, or grant them in users.yaml."),

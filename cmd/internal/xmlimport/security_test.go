@@ -32,6 +32,17 @@ var testPasswords = []string{"pw-1", "pw-2", " pw-3 ", "pw-long-enough", "pw-é:
 // importSecurity imports a broker with the given content. beans are further top-level beans.
 func importSecurity(t *testing.T, content, beans string, files map[string]string) (users []string, report string) {
 	t.Helper()
+	entries, report := importUsers(t, content, beans, files)
+	for _, e := range entries {
+		require.Empty(t, e.Role)
+		users = append(users, describeUser(e))
+	}
+	return users, report
+}
+
+// importUsers is like importSecurity, but returns the entries of the users file.
+func importUsers(t *testing.T, content, beans string, files map[string]string) (users []auth.Entry, report string) {
+	t.Helper()
 	if !strings.Contains(content, "<transportConnector") { // avoid the warning about missing connectors
 		content += transportConnectors("tcp://0.0.0.0:61616")
 	}
@@ -50,11 +61,7 @@ func importSecurity(t *testing.T, content, beans string, files map[string]string
 			require.NoError(t, yaml.Unmarshal(f.Content, &file))
 		}
 	}
-	for _, e := range file.Users {
-		require.Empty(t, e.Role)
-		users = append(users, describeUser(e))
-	}
-	return users, result.Report.String()
+	return file.Users, result.Report.String()
 }
 
 // describeUser formats a user as NAME(LOGIN) SEND RECEIVE.
@@ -162,6 +169,16 @@ func TestAuthorizationMap(t *testing.T) {
 	} {
 		securityCase{name: c.name, plugins: users + authorizationPlugin(c.entries, c.rest), report: c.report, unsupported: c.unsupported,
 			users: []string{"ann(pw-1) " + c.ann, "ben(pw-long-enough) [] []", "anonymous(no login) " + c.anonymous}}.run(t, nil)
+	}
+}
+
+func TestAdminEntriesBecomeDeletePermissions(t *testing.T) {
+	for authorization, want := range map[string][]string{
+		"": {"/queue/>", "/topic/>"},
+		authorizationPlugin(`<authorizationEntry queue=">" read="a" write="a" admin="other"/><authorizationEntry queue="own.>" admin="a"/>`, ""): {"/queue/own.>"},
+	} {
+		users, _ := importUsers(t, "<plugins>"+simplePlugin("", userAnn)+authorization+"</plugins>", "", nil)
+		require.Equal(t, want, users[0].Delete)
 	}
 }
 

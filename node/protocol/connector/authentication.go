@@ -120,6 +120,8 @@ func (r permissions) MayBypass(to destination.Destination) error {
 	return r.c.user.Load().MayBypass(to)
 }
 
+func (r permissions) MayDelete(d destination.Destination) error { return r.c.user.Load().MayDelete(d) }
+
 func (r permissions) MayReply(to destination.Destination) error { return r.c.user.Load().MayReply(to) }
 
 // RefreshUsers applies a changed users file or revocation list to open connections. New permissions

@@ -21,7 +21,8 @@ func TestAuthorization(t *testing.T) {
 	everything := []string{"/queue/>", "/topic/>"}
 	text, err := auth.Add(nil, auth.Entry{Name: "root", Passcode: kept, Send: everything, Receive: everything})
 	require.NoError(t, err)
-	text, err = auth.Add(text, auth.Entry{Name: "u", Passcode: kept, Send: []string{"/queue/out.>", "/topic/VirtualTopic.ok"}, Receive: []string{"/queue/in.*", "/topic/t.>"}})
+	text, err = auth.Add(text, auth.Entry{Name: "u", Passcode: kept, Send: []string{"/queue/out.>", "/topic/VirtualTopic.ok"}, Receive: []string{"/queue/in.*", "/topic/t.>"},
+		Delete: []string{"/queue/own.*"}})
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "users.yaml")
 	require.NoError(t, os.WriteFile(path, text, 0o600))
@@ -72,6 +73,11 @@ func TestAuthorization(t *testing.T) {
 		cmd  openwire.Command
 		want string // part of the exception, "" for none
 	}{
+		{announce(queue("own.a"), 1), ""},
+		{announce(queue("in.a"), 1), "u may not delete /queue/in.a"},
+		{announce(queue("own.a,out.a"), 1), "u may not delete /queue/out.a"},
+		{announce(queue("own.>"), 1), "u may not delete /queue/own.>"},
+		{announce(topic("own.a"), 1), "u may not delete /topic/own.a"},
 		{produce(queue("out")), ""},
 		{produce(openwire.Destination{}), ""}, // an anonymous producer names the destination in each message
 		{produce(queue("secret")), noSend + "/queue/secret"},
@@ -127,7 +133,7 @@ func TestAuthorization(t *testing.T) {
 		{announce(temporary, 1), ""}, // removing an unknown temporary destination has no effect
 		{receive(temporary, nil), "only the connection that created"},
 		{announce(queue("secret"), 0), ""}, // announcing a queue has no effect
-		{announce(queue("secret"), 1), "only temporary destinations"},
+		{announce(queue("secret"), 1), "u may not delete /queue/secret"},
 		{&openwire.RemoveSubscriptionInfo{ConnectionID: root.id, ClientID: "shared", SubscriptionName: "d"}, "belongs to another user"},
 		{receive(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }), "belongs to another user"},
 	} {

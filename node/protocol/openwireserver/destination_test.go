@@ -161,3 +161,32 @@ func TestProducersAreCounted(t *testing.T) {
 	c.nc.Close()
 	require.Eventually(t, func() bool { return len(b.Admin().Details().Topics) == 0 }, time.Minute, time.Millisecond)
 }
+
+// The expected results were observed on ActiveMQ 5.17.
+func TestDestroyDestination(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := serve(t, log)
+	c := dial(t, address, nil)
+	destroy := func(d openwire.Destination) openwire.Command {
+		return &openwire.DestinationInfo{Destination: d, OperationType: 1}
+	}
+	c.send(queue("a.b"), "1", "2")
+	for _, d := range []openwire.Destination{queue("missing"), topic("missing"), queue("a.>"), queue("a.b,c"), topic("a.b")} {
+		c.mustRequest(destroy(d))
+	}
+	for _, name := range []string{"a.b", "a.*"} {
+		co := c.consume(queue(name), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
+		c.wantException("JMSException", destroy(queue("a.b")))
+		co.closeConsumer(0)
+	}
+	require.Equal(t, 2, log.Depth("a.b"))
+	c.mustRequest(destroy(queue("a.b")))
+	require.Empty(t, log.Queues())
+
+	c.send(topic("t.a"), "creates the topic")
+	co := c.consume(topic("t.*"), nil)
+	c.wantException("JMSException", destroy(topic("t.a")))
+	c.mustRequest(destroy(topic("t.missing")))
+	co.closeConsumer(0)
+	c.mustRequest(destroy(topic("t.a")))
+}

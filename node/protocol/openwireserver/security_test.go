@@ -102,7 +102,7 @@ func TestRefusals(t *testing.T) {
 			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1")}},
 		"composite temporary destination": {"InvalidDestinationException", &openwire.DestinationInfo{
 			Destination: temp(openwire.ActiveMQTempQueue, c.id.Value+":1,queue://secret")}},
-		"delete a permanent queue": {"InvalidDestinationException", &openwire.DestinationInfo{Destination: queue("q"), OperationType: 1}},
+		"delete an invalid queue": {"InvalidDestinationException", &openwire.DestinationInfo{Destination: queue("\x02q"), OperationType: 1}},
 		"delete a temporary queue of another connection": {"InvalidDestinationException", &openwire.DestinationInfo{
 			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1"), OperationType: 1}},
 		"too many properties": {"JMSException", message(func(m *openwire.Message) {

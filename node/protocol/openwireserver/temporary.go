@@ -2,6 +2,7 @@ package openwireserver
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -14,12 +15,12 @@ import (
 )
 
 // handleDestinationInfo creates or deletes a temporary destination, whose name must be the client's
-// connection ID, a colon and a number. Other destinations are created on first use, and clients
-// cannot delete them.
+// connection ID, a colon and a number. It also deletes other destinations, which are created on
+// first use.
 func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 	if x.Destination.Kind != openwire.ActiveMQTempQueue && x.Destination.Kind != openwire.ActiveMQTempTopic {
 		if x.OperationType == convert.DestinationRemove {
-			return fmt.Errorf("%w: clients can delete only temporary destinations; use \"baton queue delete\" to delete a queue", broker.ErrDestination)
+			return c.deleteDestination(x)
 		}
 		return c.sendResponse(&x.BaseCommand)
 	}
@@ -34,6 +35,20 @@ func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 	if x.OperationType == convert.DestinationRemove {
 		c.Session.DeleteTemporary(to[0])
 	} else if err := c.Session.CreateTemporary(to[0]); err != nil {
+		return err
+	}
+	return c.sendResponse(&x.BaseCommand)
+}
+
+func (c *conn) deleteDestination(x *openwire.DestinationInfo) error {
+	to, err := c.parseDestinations(x.Destination)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(to, destination.Destination.Temporary) { // a name can have its own prefix
+		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, x.Destination)
+	}
+	if err := c.Session.DeleteDestination(to); err != nil {
 		return err
 	}
 	return c.sendResponse(&x.BaseCommand)
