@@ -26,7 +26,7 @@ type durable struct {
 	queue     string
 	selector  *selector.Selector
 	groups    []route.Group // the topics and route targets of a consumer group
-	idleTimer *idleTimer    // nil unless the subscription has an offline timeout; set under durables.mu
+	idleTimer *idleTimer    // nil unless an offline or inactive timeout applies; set under durables.mu
 }
 
 func (ds *durables) newDurable(d index.Subscription) *durable {

@@ -20,7 +20,7 @@ type changeCause uint8
 
 const (
 	onRequest changeCause = iota // a client or an operator requested the change
-	byTimeout                    // the offline timeout has expired
+	byTimeout                    // the offline or inactive timeout has expired
 )
 
 // beginChange records that p is a change that a client or an operator has requested. It returns a

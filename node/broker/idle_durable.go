@@ -23,10 +23,10 @@ type durableRemover struct {
 }
 
 // newOfflineTimer returns the timer of a durable subscription, or nil if it has no offline timeout.
-// The consumer groups of virtual topics have none.
+// For the consumer group of a virtual topic, the policy of its queue applies instead.
 func (ds *durables) newOfflineTimer(d *durable) *idleTimer {
 	if d.ClientID == "" {
-		return nil
+		return ds.newGroupTimer(d)
 	}
 	return ds.b.newIdleTimer(durableRemover{ds, d}, ds.b.cfg.Policies.Lookup(destination.Topic, d.Destination).IdleTimeout)
 }
@@ -52,6 +52,10 @@ func (r durableRemover) addRemovalIfIdle(p *proposal) {
 
 // reportExpiry reports a removed subscription with its backlog. It must run before the purge.
 func (ds *durables) reportExpiry(d *durable) {
+	if d.ClientID == "" { // a consumer group has no backlog when it is removed
+		ds.b.removalLog.addEvent(queueOf(d.Name).String(), "the consumer group had no messages and no consumers for "+d.idleTimer.timeout.String())
+		return
+	}
 	x := ExpiredSubscription{ClientID: d.ClientID, Name: d.Name, Topic: topicPrefix + d.Destination, Timeout: d.idleTimer.timeout}
 	levels, _ := ds.b.store.indexLevels(d.queue) // the queue does not exist before its first message
 	x.Messages = countMessages(levels)

@@ -25,13 +25,14 @@ func (b *Broker) loadQueuesWithTimeout() {
 // of a queue that has a message, and recreates a queue for a later message. A send, transaction,
 // scheduled message or dead letter that is in progress therefore needs no check.
 //
-// The queue of a virtual topic's consumer group is kept, because the group still collects messages.
+// The queue of a virtual topic's consumer group is kept, because the group still collects messages,
+// unless the policy removes idle groups.
 func (d *dispatcher) addRemovalIfIdle(p *proposal) {
 	b := d.b
-	exempt := b.store.isPaused(d.name) || b.durables.findByID(durableID{name: d.name}) != nil
+	exempt := !d.policy.RemoveIdleGroups && b.durables.findByID(durableID{name: d.name}) != nil
 	d.mu.Lock()
 	levels, _ := b.store.indexLevels(d.name) // the only error is ErrNoQueue
-	if exempt || d.producers > 0 || len(d.queue.Consumers()) > 0 || slices.ContainsFunc(levels, func(l indexLevel) bool { return l.Depth > 0 }) {
+	if exempt || d.isActive(levels) {
 		d.idleTimer.restart()
 	}
 	idle := d.idleTimer.hasExpired() && !d.running && d.flow.pending.Load() == 0
@@ -58,4 +59,50 @@ func (d *dispatcher) addRemovalIfIdle(p *proposal) {
 			}
 		}))
 	}
+}
+
+// isActive reports whether the queue is paused or declared, or has messages, consumers or producers.
+// The caller holds d.mu.
+func (d *dispatcher) isActive(levels []indexLevel) bool {
+	return d.b.store.isPaused(d.name) || d.b.queues.declared[d.name] || d.producers > 0 || len(d.queue.Consumers()) > 0 || countMessages(levels) > 0
+}
+
+// A groupRemover removes an inactive consumer group. The group needs its own timer, because its queue
+// does not exist before the first message.
+type groupRemover struct {
+	ds *durables
+	d  *durable
+}
+
+// newGroupTimer returns the timer of a consumer group, or nil if the policy keeps the group.
+func (ds *durables) newGroupTimer(d *durable) *idleTimer {
+	p := ds.b.cfg.Policies.Lookup(destination.Queue, d.Name)
+	if !p.RemoveIdleGroups {
+		return nil
+	}
+	return ds.b.newIdleTimer(groupRemover{ds, d}, p.IdleTimeout)
+}
+
+// addRemovalIfIdle implements removable. It waits until the group's queue has been removed. A message
+// that arrives during the removal of the group stays in the queue.
+func (r groupRemover) addRemovalIfIdle(p *proposal) {
+	ds, id := r.ds, durableID{name: r.d.Name}
+	d := ds.b.queues.find(id.name)
+	active := ds.b.queues.hasWildcardConsumer(id.name)
+	if d != nil {
+		levels, _ := ds.b.store.indexLevels(id.name) // the only error is ErrNoQueue
+		d.mu.Lock()
+		active = active || d.isActive(levels)
+		d.mu.Unlock()
+	}
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if active || ds.members[id.name] > 0 {
+		r.d.idleTimer.restart()
+	}
+	if d != nil || ds.byID[id] != r.d || ds.changes[id] != nil || !r.d.idleTimer.hasExpired() {
+		return
+	}
+	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{Name: id.name}.AppendTo, 1024)
+	ds.beginChangeLocked(p, id, byTimeout)
 }

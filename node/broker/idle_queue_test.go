@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -31,10 +32,55 @@ func (c *consumer) useQueue(t *testing.T, name string) {
 	c.sess.Unsubscribe(sub)
 }
 
+// keepIdleGroups restores Baton's default after withRules.
+func keepIdleGroups(c *broker.Config) {
+	for i := range c.Policies {
+		c.Policies[i].Policy.RemoveIdleGroups = false
+	}
+}
+
+func TestInactiveGroupsAreRemovedInActiveMQMode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		group := func(name string) string { return "Consumer." + name + ".VirtualTopic." + name }
+		log, rules, declared := brokertest.NewLog(), withRules(t, inactiveRule), withDeclared(t, "/queue/"+group("declared"))
+		b := log.Broker(t, rules, declared)
+		groups := func() (names []string) {
+			for _, s := range b.Admin().DurableSubscriptions() {
+				names = append(names, strings.Split(s.Name, ".")[1])
+			}
+			return names
+		}
+		c := attach(t, b)
+		for _, name := range []string{"backlog", "declared", "unused", "wildcard"} {
+			c.sess.Unsubscribe(c.subscribe(t, group(name), broker.Individual, 1))
+		}
+		c.useQueue(t, group("used"))
+		c.post(t, "/topic/VirtualTopic.backlog", "x", "")
+		c.listen(t, broker.SubscribeOptions{From: pattern("*.wildcard.>"), Prefetch: 1})
+		sub := c.subscribe(t, group("connected"), broker.Individual, 1)
+		clocktest.Advance(59 * time.Second)
+		require.Len(t, groups(), 6)
+		clocktest.Advance(3 * time.Second)
+		require.Equal(t, []string{"backlog", "connected", "declared", "wildcard"}, groups())
+
+		clocktest.Advance(50 * time.Second)
+		c.sess.Unsubscribe(sub)
+		clocktest.Advance(59 * time.Second)
+		require.Contains(t, groups(), "connected", "the timeout starts when the last consumer leaves")
+
+		b.Close()
+		b = log.Broker(t, rules, declared)
+		clocktest.Advance(62 * time.Second)
+		require.Equal(t, []string{"backlog", "declared"}, groups())
+		attach(t, b).post(t, "/topic/VirtualTopic.used", "x", "")
+		require.Equal(t, map[string]uint64{group("backlog"): 1}, depths(b))
+	})
+}
+
 func TestOnlyInactiveQueuesAreRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		b := log.Broker(t, withRules(t, `{match: /queue/no-rule}`, inactiveRule), withDeclared(t, "/queue/declared"))
+		b := log.Broker(t, withRules(t, `{match: /queue/no-rule}`, inactiveRule), keepIdleGroups, withDeclared(t, "/queue/declared"))
 		c := attach(t, b)
 		kept := []string{groupQueue, "consumer", "declared", "message", "no-rule", "paused", "prepared", "wild.card"}
 		for _, name := range append(kept, "idle") {

@@ -152,11 +152,14 @@ func (s *Session) DeleteDestination(to []destination.Destination) error {
 // disconnects, because NMS clients do not wait for the result.
 func (s *Session) deleteQueue(name string) error {
 	a := s.b.admin
-	if levels, _ := a.store.indexLevels(name); len(levels) == 0 && s.b.durables.findByID(durableID{name: name}) == nil {
-		return a.checkNoConsumers(name)
-	}
 	if err := a.checkNoConsumers(name); err != nil {
 		return err
+	}
+	if levels, _ := a.store.indexLevels(name); len(levels) == 0 && s.b.durables.findByID(durableID{name: name}) == nil {
+		return nil
+	}
+	if a.queues.hasWildcardConsumer(name) { // the queue of a group may not exist yet
+		return fmt.Errorf("%w: the queue has a wildcard consumer", ErrInUse)
 	}
 	purged, err := a.purgeAndDelete(s.b.ctx, name)
 	s.auditOutcome("delete queue", name, &purged, err)

@@ -245,6 +245,16 @@ func (t *queueTable) dropQueue(d *dispatcher) {
 	t.b.directory.removeReference(queueOf(d.name))
 }
 
+// hasWildcardConsumer reports whether the pattern of a consumer matches a queue, which need not exist.
+func (t *queueTable) hasWildcardConsumer(name string) bool {
+	t.RLock()
+	defer t.RUnlock()
+	for range t.patterns.PatternsMatching(name) {
+		return true
+	}
+	return false
+}
+
 // loadedQueues returns the queues that have a dispatcher, in any order.
 func (t *queueTable) loadedQueues() []*dispatcher {
 	t.RLock()

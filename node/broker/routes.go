@@ -154,6 +154,9 @@ func (ds *durables) removeMember(sub *Subscription) {
 		if ds.members[name]--; ds.members[name] == 0 {
 			delete(ds.members, name)
 		}
+		if d := ds.byID[durableID{name: name}]; d != nil {
+			d.idleTimer.restart()
+		}
 		ds.mu.Unlock()
 	}
 	sub.groups = nil

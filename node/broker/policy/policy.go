@@ -35,6 +35,8 @@ type Policy struct {
 	// IdleTimeout is the time after which the broker removes an inactive queue, or an offline
 	// durable subscription of a topic. 0 is no limit.
 	IdleTimeout time.Duration
+	// RemoveIdleGroups applies IdleTimeout to the consumer groups of virtual topics too.
+	RemoveIdleGroups bool
 }
 
 // Action is the broker's response to a topic subscriber whose backlog is full.
@@ -122,6 +124,7 @@ func Default() Policy {
 //   - A NACK dead-letters a message at once, but a lost consumer never does.
 //   - Queues ignore priorities.
 //   - Slow topic subscribers block producers.
+//   - The removal of an inactive queue also removes its consumer group.
 func Like(broker string) (Policy, error) {
 	p := Default()
 	switch broker {
@@ -129,7 +132,7 @@ func Like(broker string) (Policy, error) {
 	case "activemq":
 		p.DeadLetter.Queue = "ActiveMQ.DLQ"
 		p.Redelivery.Nack, p.Redelivery.Max = NackDeadLetter, -1
-		p.IgnorePriority = true
+		p.IgnorePriority, p.RemoveIdleGroups = true, true
 		p.SlowSubscriber = SlowSubscriber{Action: Block}
 	default:
 		return p, fmt.Errorf("unknown compatibility mode %q: the only supported value is activemq", broker)
