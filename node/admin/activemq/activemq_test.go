@@ -115,6 +115,21 @@ func TestWriteRequestsAreRejected(t *testing.T) {
 	}
 }
 
+func TestRequestForms(t *testing.T) {
+	const orders = `"mbean":"org.apache.activemq:type=Broker,brokerName=localhost,destinationType=Queue,destinationName=orders"`
+	for _, c := range []struct{ query, body, want string }{
+		{"", `{"type":"read",` + orders + `,"attribute":"QueueSize,ConsumerCount"}`, `"value":{"ConsumerCount":1,"QueueSize":3}`},
+		{"", `{"type":"list","config":{"maxDepth":"1"}}`, `"value":{"java.lang":"1","org.apache.activemq":"1"}`},
+		{"", `{"type":"list","config":{"maxDepth":"deep"}}`, `"status":400`},
+		{"?ignoreErrors=true", `{"type":"read",` + orders + `,"attribute":["Nope"]}`, `"status":200`},
+		{"?ignoreErrors=true", `{"type":"read",` + orders + `,"attribute":["Nope"],"config":{"ignoreErrors":false}}`, `"status":404`},
+		{"", `{"type":"read","mbean":"java.lang:*","attribute":"HeapMemoryUsage","path":"*/*/max"}`, `"value":{"java.lang:type=Memory":{"HeapMemoryUsage":-1}}`},
+		{"", `{"type":"list","path":"org.apache.activemq/type=Broker,brokerName=localhost,destinationType=Queue,destinationName=a<b&_c_ d!/e/attr/QueueSize"}`, `"type":"long"`},
+	} {
+		require.Contains(t, sendRequest(t, source(), "POST", "/"+c.query, c.body), c.want, c.body)
+	}
+}
+
 func TestListAndVersion(t *testing.T) {
 	require.Contains(t, sendRequest(t, source(), "GET", "", ""), `"protocol":"7.2"`)
 	require.JSONEq(t, `{"request":{"type":"list"},"value":{"java.lang":"1","org.apache.activemq":"1"},"status":200}`, sendRequest(t, source(), "GET", "/list?maxDepth=1", ""))

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -36,16 +38,35 @@ type Source struct {
 
 // request is a Jolokia request. The response echoes it.
 type request struct {
-	Path      string `json:"path,omitempty"`
+	Path      string `json:"path,omitempty"` // inner path, with Jolokia's escapes
 	MBean     string `json:"mbean,omitempty"`
 	Attribute any    `json:"attribute,omitempty"` // a string, a []string, or nil for all attributes
 	Type      string `json:"type"`
-	Config    config `json:"-"`
+	options   options
 }
 
-type config struct {
-	MaxDepth     int  `json:"maxDepth"` // 0 means unlimited
-	IgnoreErrors bool `json:"ignoreErrors"`
+// options holds the processing parameters of a request. Other parameters are ignored.
+type options struct {
+	maxDepth     int // 0 means unlimited; applies only to list
+	ignoreErrors bool
+	canonical    bool // the keys of MBean names are sorted
+}
+
+// parseOptions parses the processing parameters. The config field of a POST request overrides the
+// query. As in Jolokia, its values may be strings, numbers or booleans.
+func parseOptions(query url.Values, config map[string]json.RawMessage) (o options, err error) {
+	get := func(name, otherwise string) string {
+		if value := strings.Trim(string(config[name]), `"`); value != "" && value != "null" {
+			return value
+		}
+		return cmp.Or(query.Get(name), otherwise)
+	}
+	o.ignoreErrors = slices.Contains([]string{"true", "yes", "on", "1"}, get("ignoreErrors", "false"))
+	o.canonical = strings.EqualFold(get("canonicalNaming", "true"), "true")
+	if o.maxDepth, err = strconv.Atoi(get("maxDepth", "0")); err != nil {
+		return o, jolokiaError(http.StatusBadRequest, "java.lang.NumberFormatException", "For input string: %q", get("maxDepth", ""))
+	}
+	return o, nil
 }
 
 // response is the result of a successful Jolokia request.
@@ -81,13 +102,13 @@ const (
 // Jolokia serves the Jolokia protocol. The route pattern must end in the wildcard {path...}, unless
 // it has no subpath.
 func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
-	v := view{source: s, left: workBudget}
+	v := view{source: s, query: r.URL.Query(), left: workBudget}
 	var out any
 	if r.Method == http.MethodPost {
 		out = v.handlePost(r)
 	} else {
-		q, err := panics.Parse(parsePath, cmp.Or(r.PathValue("path"), r.URL.Query().Get("p")))
-		out = v.respondTo(q, err, r)
+		q, err := panics.Parse(parsePath, cmp.Or(r.PathValue("path"), v.query.Get("p")))
+		out = v.respondTo(q, err, nil)
 	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -97,7 +118,7 @@ func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	kind := "text/plain"
-	if r.URL.Query().Get("mimeType") == "application/json" {
+	if v.query.Get("mimeType") == "application/json" {
 		kind = "application/json"
 	}
 	w.Header().Set("Content-Type", kind+";charset=utf-8")
@@ -106,51 +127,80 @@ func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(bytes.ReplaceAll(bytes.TrimSpace(b.Bytes()), []byte("/"), []byte(`\/`)))
 }
 
-// parsePath parses the path of a GET request. An exclamation mark escapes the next character.
-func parsePath(path string) (request, error) {
-	var parts []string
-	part, escaped := "", false
-	for _, c := range strings.Trim(path, "/") {
+// splitPath splits a path at slashes. An exclamation mark escapes the next character.
+func splitPath(path string) (parts []string) {
+	var part strings.Builder
+	escaped := false
+	for _, c := range strings.TrimLeft(path, "/") {
 		switch {
 		case !escaped && c == '!':
 			escaped = true
 			continue
 		case !escaped && c == '/':
-			parts, part = append(parts, part), ""
-			continue
+			parts = append(parts, part.String())
+			part.Reset()
+		default:
+			part.WriteRune(c)
 		}
-		part, escaped = part+string(c), false
+		escaped = false
 	}
-	parts = append(parts, part)
+	parts = append(parts, part.String())
+	for len(parts) > 0 && parts[len(parts)-1] == "" {
+		parts = parts[:len(parts)-1]
+	}
+	return parts
+}
+
+// joinPath reverses splitPath.
+func joinPath(parts []string) string {
+	escaped := make([]string, len(parts))
+	for i, part := range parts {
+		escaped[i] = escapePathPart(part)
+	}
+	return strings.Join(escaped, "/")
+}
+
+var escapePathPart = strings.NewReplacer("!", "!!", "/", "!/").Replace
+
+// parsePath parses the path of a GET request.
+func parsePath(path string) (request, error) {
+	parts := splitPath(path)
+	if len(parts) == 0 {
+		return request{Type: "version"}, nil
+	}
 	q := request{Type: strings.ToLower(parts[0])}
 	parts = parts[1:]
 	switch q.Type {
-	case "":
-		q.Type = "version"
 	case "list":
-		q.Path = strings.Join(parts, "/")
+		q.Path = joinPath(parts)
 	case "read", "search":
 		if len(parts) == 0 {
 			return q, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid arguments in pathinfo /%s: the MBean name is missing", q.Type)
 		}
 		if q.MBean = parts[0]; len(parts) > 1 && q.Type == "read" {
-			if names := strings.Split(parts[1], ","); len(names) > 1 {
-				q.Attribute = names
-			} else if parts[1] != "" {
-				q.Attribute = parts[1]
-			}
-			q.Path = strings.Join(parts[2:], "/")
+			q.Attribute, q.Path = splitAttributes(parts[1]), joinPath(parts[2:])
 		}
 	}
 	return q, nil
+}
+
+// splitAttributes parses a comma-separated list of attributes. It returns a string, a []string or nil.
+func splitAttributes(text string) any {
+	if names := strings.Split(text, ","); len(names) > 1 {
+		return names
+	}
+	if text == "" || text == "*" {
+		return nil
+	}
+	return text
 }
 
 // handlePost returns the response to a POST body, which holds one request or a list of requests.
 func (v *view) handlePost(r *http.Request) any {
 	type form struct {
 		request
-		Attribute json.RawMessage `json:"attribute"`
-		Config    config          `json:"config"`
+		Attribute json.RawMessage            `json:"attribute"`
+		Config    map[string]json.RawMessage `json:"config"`
 	}
 	b, err := io.ReadAll(io.LimitReader(r.Body, bodyMax+1))
 	if err == nil && len(b) > bodyMax {
@@ -165,14 +215,14 @@ func (v *view) handlePost(r *http.Request) any {
 		err = json.Unmarshal(b, &forms)
 	}
 	if err != nil || !list && len(forms) != 1 {
-		return v.respondTo(request{}, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid JSON request (%v)", err), r)
+		return v.respondTo(request{}, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid JSON request (%v)", err), nil)
 	}
 	out := make([]any, 0, len(forms))
 	for _, f := range forms {
 		q := f.request
-		q.Type, q.Config = strings.ToLower(q.Type), f.Config
+		q.Type, q.Path = strings.ToLower(q.Type), joinPath(splitPath(q.Path))
 		q.Attribute, err = attributeOf(f.Attribute)
-		out = append(out, v.respondTo(q, err, r))
+		out = append(out, v.respondTo(q, err, f.Config))
 	}
 	if !list {
 		return out[0]
@@ -182,18 +232,15 @@ func (v *view) handlePost(r *http.Request) any {
 
 // attributeOf parses the attribute field of a request. It returns a string, a []string or nil.
 func attributeOf(b json.RawMessage) (any, error) {
-	var one *string
-	if len(b) == 0 || json.Unmarshal(b, &one) == nil {
-		if one == nil || *one == "" {
-			return nil, nil
-		}
-		return *one, nil
+	var text string
+	if len(b) == 0 || json.Unmarshal(b, &text) == nil {
+		return splitAttributes(text), nil
 	}
 	var all []string
 	if err := json.Unmarshal(b, &all); err != nil {
 		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "attribute must be a name or a list of names")
 	}
-	if len(all) == 0 {
+	if len(all) == 0 || len(all) == 1 && all[0] == "" {
 		return nil, nil
 	}
 	return all, nil
@@ -201,15 +248,17 @@ func attributeOf(b json.RawMessage) (any, error) {
 
 // respondTo executes a request and returns its response. If parsing the request failed, it returns
 // that error as the response.
-func (v *view) respondTo(q request, err error, r *http.Request) any {
-	if depth, e := strconv.Atoi(r.URL.Query().Get("maxDepth")); e == nil {
-		q.Config.MaxDepth = depth
+func (v *view) respondTo(q request, err error, config map[string]json.RawMessage) any {
+	if err == nil {
+		q.options, err = parseOptions(v.query, config)
 	}
-	q.Config.IgnoreErrors = q.Config.IgnoreErrors || r.URL.Query().Get("ignoreErrors") == "true"
 	var value any
 	known := err == nil
 	if known {
 		value, err = panics.Parse(v.executeRequest, &q) // recovery from a panic is safe, because the request changes no shared state
+	}
+	if names, ok := q.Attribute.([]string); ok && len(names) == 1 { // Jolokia echoes a single name without the list
+		q.Attribute = names[0]
 	}
 	if err == nil {
 		return response{Request: &q, Value: value, Timestamp: time.Now().Unix(), Status: http.StatusOK}

@@ -88,9 +88,9 @@ func memoryUsage(bytes uint64) map[string]any {
 
 // addMBean adds an MBean of the broker. The keys are pairs of a name and an unescaped value.
 func (b *mbeanBuilder) addMBean(class string, attributes func() map[string]any, keys ...string) *mbean {
-	o := &mbean{objectName{domain: domain, keys: map[string]string{"type": "Broker", brokerKey: encodeNamePart(b.broker)}}, domain + ".broker.jmx." + class, attributes}
-	for pair := range slices.Chunk(keys, 2) {
-		o.name.keys[pair[0]] = encodeNamePart(pair[1])
+	o := &mbean{objectName{domain: domain, keys: map[string]string{}}, domain + ".broker.jmx." + class, attributes}
+	for pair := range slices.Chunk(append([]string{"type", "Broker", brokerKey, b.broker}, keys...), 2) {
+		o.name.keys[pair[0]], o.name.order = encodeNamePart(pair[1]), append(o.name.order, pair[0])
 	}
 	b.all = append(b.all, o)
 	return o

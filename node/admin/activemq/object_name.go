@@ -11,7 +11,8 @@ import (
 type objectName struct {
 	domain string
 	keys   map[string]string
-	more   bool // the pattern allows additional keys
+	order  []string // the keys as they were written; nil if their order is sorted
+	more   bool     // the pattern allows additional keys
 }
 
 func parseName(text string) (objectName, error) {
@@ -31,15 +32,17 @@ func parseName(text string) (objectName, error) {
 			//lint:ignore ST1005 The text matches Jolokia.
 			return n, fmt.Errorf("Invalid object name. Invalid key property %q", part)
 		}
-		n.keys[key] = value
+		n.keys[key], n.order = value, append(n.order, key)
 	}
 	return n, nil
 }
 
 // keyProperties formats the keys in sorted order, as Jolokia does.
-func (n objectName) keyProperties() string {
+func (n objectName) keyProperties() string { return n.formatKeys(slices.Sorted(maps.Keys(n.keys))) }
+
+func (n objectName) formatKeys(keys []string) string {
 	var parts []string
-	for _, key := range slices.Sorted(maps.Keys(n.keys)) {
+	for _, key := range keys {
 		parts = append(parts, key+"="+n.keys[key])
 	}
 	if n.more {
@@ -49,6 +52,14 @@ func (n objectName) keyProperties() string {
 }
 
 func (n objectName) String() string { return n.domain + ":" + n.keyProperties() }
+
+// format returns the name as Jolokia's option canonicalNaming selects. A pattern is always sorted.
+func (n objectName) format(canonical bool) string {
+	if canonical || n.order == nil || n.isPattern() {
+		return n.String()
+	}
+	return n.domain + ":" + n.formatKeys(n.order)
+}
 
 func (n objectName) isPattern() bool { return n.more || strings.ContainsAny(n.String(), "*?") }
 

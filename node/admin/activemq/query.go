@@ -3,6 +3,7 @@ package activemq
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 )
@@ -10,6 +11,7 @@ import (
 // view is the snapshot of MBeans that all Jolokia requests of one HTTP request share.
 type view struct {
 	source Source
+	query  url.Values
 	broker string // brokerName in the loaded MBeans
 	all    []*mbean
 	byName map[string]*mbean
@@ -57,8 +59,8 @@ func (v *view) findMBeans(n objectName) ([]*mbean, error) {
 	return found, nil
 }
 
-// executeRequest returns the result of a Jolokia request. It also sorts the keys of the request's
-// MBean name.
+// executeRequest returns the result of a Jolokia request. It also normalizes the request's MBean
+// name.
 func (v *view) executeRequest(q *request) (any, error) {
 	switch q.Type {
 	case "version":
@@ -79,7 +81,7 @@ func (v *view) executeRequest(q *request) (any, error) {
 		return nil, err
 	}
 	asked := q.MBean
-	q.MBean = name.String()
+	q.MBean = name.format(q.options.canonical)
 	found, err := v.findMBeans(name)
 	if err != nil {
 		return nil, err
@@ -87,7 +89,7 @@ func (v *view) executeRequest(q *request) (any, error) {
 	if q.Type == "search" {
 		names := []string{}
 		for _, o := range found {
-			names = append(names, o.name.String())
+			names = append(names, o.name.format(q.options.canonical))
 		}
 		return names, nil
 	}
@@ -115,7 +117,7 @@ func readAttributes(o *mbean, q *request) (any, error) {
 		for _, name := range want {
 			value, ok := all[name]
 			switch {
-			case !ok && !q.Config.IgnoreErrors:
+			case !ok && !q.options.ignoreErrors:
 				return nil, jolokiaError(http.StatusNotFound, noAttribute, "No such attribute: %s", name)
 			case !ok:
 				value = fmt.Sprintf("ERROR: No such attribute: %s (class %s)", name, noAttribute)
@@ -148,7 +150,7 @@ func readAll(found []*mbean, asked string, q *request) (any, error) {
 				continue
 			}
 		}
-		out[o.name.String()] = all
+		out[o.name.format(q.options.canonical)] = all
 	}
 	if len(out) == 0 {
 		return nil, jolokiaError(http.StatusNotFound, noInstance, "No MBean with pattern %s found for reading attributes", asked)
@@ -158,25 +160,49 @@ func readAll(found []*mbean, asked string, q *request) (any, error) {
 
 // selectPath returns the element of value at a Jolokia inner path.
 func selectPath(value any, path string) (any, error) {
-	if path == "" {
-		return value, nil
+	selected, ok := selectSteps(value, splitPath(path))
+	if !ok {
+		return nil, jolokiaError(http.StatusNotFound, illegalArgument, "There is no value at the path %s", path)
 	}
-	for step := range strings.SplitSeq(path, "/") {
-		switch in := value.(type) {
-		case map[string]any:
-			if next, ok := in[step]; ok {
-				value = next
-				continue
-			}
-		case []any:
-			if i, err := strconv.Atoi(step); err == nil && i >= 0 && i < len(in) {
-				value = in[i]
-				continue
-			}
+	return selected, nil
+}
+
+// selectSteps implements selectPath. The step "*" keeps a level, and applies the remaining steps to
+// each of its elements. It omits the elements that lack them.
+func selectSteps(value any, steps []string) (selected any, ok bool) {
+	if len(steps) == 0 {
+		return value, true
+	}
+	step, rest := steps[0], steps[1:]
+	switch in := value.(type) {
+	case map[string]any:
+		if next, ok := in[step]; ok {
+			return selectSteps(next, rest)
 		}
-		return nil, jolokiaError(http.StatusNotFound, illegalArgument, "There is no '%s' in the path %s", step, path)
+		if step == "*" {
+			out := map[string]any{}
+			for key, next := range in {
+				if x, ok := selectSteps(next, rest); ok {
+					out[key] = x
+				}
+			}
+			return out, len(out) > 0 || len(in) == 0
+		}
+	case []any:
+		if i, err := strconv.Atoi(step); err == nil && i >= 0 && i < len(in) {
+			return selectSteps(in[i], rest)
+		}
+		if step == "*" {
+			out := []any{}
+			for _, next := range in {
+				if x, ok := selectSteps(next, rest); ok {
+					out = append(out, x)
+				}
+			}
+			return out, len(out) > 0 || len(in) == 0
+		}
 	}
-	return value, nil
+	return nil, false
 }
 
 // listMBeans returns the metadata of all MBeans, keyed by domain and then by key properties.
@@ -198,11 +224,17 @@ func (v *view) listMBeans(q *request) (any, error) {
 		}
 		of[o.name.keyProperties()] = map[string]any{"attr": attributes, "op": map[string]any{}, "class": o.class, "desc": ""}
 	}
-	value, err := selectPath(all, q.Path)
-	if err != nil || q.Config.MaxDepth <= 0 {
+	steps := splitPath(q.Path)
+	if len(steps) > 1 { // the key properties may have any order
+		if name, err := parseName(steps[0] + ":" + steps[1]); err == nil && !name.isPattern() {
+			steps[1] = name.keyProperties()
+		}
+	}
+	value, err := selectPath(all, joinPath(steps))
+	if err != nil || q.options.maxDepth <= 0 {
 		return value, err
 	}
-	return limitDepth(value, q.Config.MaxDepth), nil
+	return limitDepth(value, q.options.maxDepth), nil
 }
 
 // limitDepth replaces maps that are nested deeper than depth with "1", as Jolokia does.
