@@ -3,6 +3,7 @@ package jms
 import (
 	"bytes"
 	"compress/zlib"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -107,17 +108,22 @@ func decompressBody(body []byte, b Envelope) (plain []byte, ok bool) {
 	if !b.Compressed || len(body) == 0 {
 		return body, true
 	}
-	packed := body
-	if b.Kind == BytesMessage { // skip the untrusted length prefix
-		packed = packed[min(4, len(packed)):]
+	packed, size := body, -1
+	if b.Kind == BytesMessage && len(body) >= 4 {
+		// The length of the body precedes the data. The Java client compresses its whole buffer,
+		// which is usually longer than the body.
+		packed, size = body[4:], int(binary.BigEndian.Uint32(body))
 	}
 	r, err := zlib.NewReader(bytes.NewReader(packed))
 	if err != nil {
 		return body, false
 	}
 	plain, err = io.ReadAll(io.LimitReader(r, inflatedMax+1))
-	if err != nil || len(plain) > inflatedMax {
+	if err != nil || len(plain) > inflatedMax || len(plain) < size {
 		return body, false
+	}
+	if size >= 0 {
+		plain = plain[:size]
 	}
 	return plain, true
 }

@@ -143,6 +143,8 @@ func TestPlainForm(t *testing.T) {
 		"bytes":           {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: []byte("ab")}, "ab", map[string]string{"content-length": ""}},
 		"compressed bytes": {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: append([]byte{0, 0, 0, 2}, compress(t, []byte("ab"))...), Compressed: true},
 			"ab", map[string]string{"content-length": ""}},
+		"compressed bytes with the rest of the client's buffer": {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: append([]byte{0, 0, 0, 2}, compress(t, []byte("ab\x00\x00"))...), Compressed: true},
+			"ab", map[string]string{"content-length": ""}},
 		"compressed flag on uncompressed data": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: []byte("ab"), Compressed: true}, "ab", map[string]string{"content-length": ""}},
 		"decompression bomb":                   {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: compress(t, make([]byte, 17<<20)), Compressed: true}, string(compress(t, make([]byte, 17<<20))), map[string]string{"content-length": ""}},
 		"object":                               {openwire.Message{Kind: openwire.ActiveMQObjectMessage, Content: []byte("\xac\xed\x00\x05")}, "", map[string]string{}},
