@@ -289,6 +289,27 @@ func TestSTOMPCommandsDoNotConsumeObjectMessages(t *testing.T) {
 	require.NotContains(t, succeeds(t, "receive", "q", "--uri", to.stomp, "--count", "1", "-o", "json").stdout, "content-length", "text stays text")
 }
 
+func TestSTOMPCommandsDoNotConsumeMapMessagesOfActiveMQ(t *testing.T) {
+	longtest.Skip(t, "starts ActiveMQ")
+	t.Parallel()
+	from, address := activeMQ(t)
+	to := startBroker(t)
+	_, err := dialSTOMP(t, client.Config{Addresses: []string{from}}).Send(within(t), "/queue/q", "", nil, map[string]string{"amq-msg-type": "text"})
+	require.NoError(t, err)
+	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: address})
+	require.NoError(t, err)
+	defer c.Close()
+	require.NoError(t, c.Request(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(1)}))
+	require.NoError(t, c.Request(within(t), &openwire.Message{Kind: openwire.ActiveMQMapMessage, Priority: 4, Content: []byte{0, 0, 0, 1, 0, 1, 'k', 0}, ProducerID: c.ProducerID(1),
+		MessageID: openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: 1}, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"}}))
+	for _, args := range [][]string{{"queue", "forward", "q", "--uri", from, "--to", to.stomp, "--count", "2"}, {"receive", "q", "--uri", from, "--count", "1"}} {
+		o := baton(t, "", args...)
+		require.Equal(t, 1, o.code)
+		require.Contains(t, o.stderr, `use "baton queue migrate"`)
+		require.Equal(t, 1, to.log.Depth("q"), "the empty message of the STOMP producer")
+	}
+}
+
 func TestForwardWithoutShovelExtension(t *testing.T) {
 	longtest.Skip(t, "starts servers")
 	t.Parallel()

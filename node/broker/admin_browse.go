@@ -18,7 +18,7 @@ import (
 
 const (
 	browseBytes = 4 << 20  // maximum size of the bodies and headers in one page
-	searchBytes = 64 << 20 // maximum bytes read from the log for one page
+	searchBytes = 64 << 20 // maximum bytes read from the log or decompressed for one page
 )
 
 // Browse returns one page of a queue in delivery order, including unacknowledged messages. It does
@@ -65,11 +65,11 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 					return page, nil
 				}
 				from, after = e.Sequence+1, messageRef{l.priority, e.Sequence}
-				looked, read = looked+1, read+e.Size
 				m, ok, err := a.browseOne(name, l, e, o.Body, want)
 				if err != nil {
 					return page, err
 				}
+				looked, read = looked+1, read+max(e.Size, m.BodySize)
 				if ok {
 					page.Messages = append(page.Messages, m)
 					shown += m.Size - m.BodySize + len(m.Text) + len(m.Body)
@@ -113,31 +113,32 @@ func (s browseFilter) matchesMessage(p *jms.Properties, m *record.Message) bool 
 }
 
 // decodeForBrowse calls [jms.Plain] and recovers from panics, because the message body is untrusted
-// input.
-func decodeForBrowse(stored *record.Message) (_ *record.Message, err error) {
+// input. opaque is true if the body is in its OpenWire encoding.
+func decodeForBrowse(stored *record.Message) (m *record.Message, opaque bool, err error) {
 	defer panics.Recover(&err)
-	return jms.Plain(stored), nil
+	m, form := jms.Plain(stored, jms.PlainOptions{BodyMax: BodyMax})
+	return m, form == jms.Opaque || form == jms.Unreadable, nil
 }
 
 // browseOne reads one message for Browse. ok is false if the message was removed or does not match
-// the filter.
+// the filter. In the second case, only out.BodySize is set.
 func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want browseFilter) (out adminapi.Message, ok bool, err error) {
 	got, gone, err := a.store.readMessage(l.Name, e.Sequence, e.Position)
 	if err != nil || gone {
 		return out, false, err
 	}
-	m, err := decodeForBrowse(&got.Message)
+	m, opaque, err := decodeForBrowse(&got.Message)
 	if err != nil {
 		return out, false, err
 	}
 	if !want.matchesMessage(&jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}, m) {
-		return out, false, nil
+		return adminapi.Message{BodySize: len(m.Body)}, false, nil
 	}
 	out = adminapi.Message{
 		Ref: messageRef{l.priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
 		Size: e.Size, Timestamp: adminapi.UnixMilli(m.Timestamp), Expires: adminapi.UnixMilli(m.Deadline),
 		Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: len(m.Body),
-		Pending: a.isPending(name, l.priority, e.Sequence),
+		Pending: a.isPending(name, l.priority, e.Sequence), Opaque: opaque,
 	}
 	for _, h := range m.Headers {
 		if h.Name == jms.HeaderLength {
@@ -146,9 +147,6 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want bro
 		out.Headers = append(out.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
 	}
 	setBodyPreview(&out, m.Body, body)
-	if out.Opaque = len(m.Body) == 0 && jms.Opaque(&got.Message); out.Opaque && body == adminapi.BrowseWholeBody {
-		out.Body, out.BodySize = bytes.Clone(got.Message.Body), len(got.Message.Body)
-	}
 	return out, true, nil
 }
 

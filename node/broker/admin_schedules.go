@@ -23,26 +23,32 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		return page, err
 	}
 	page.Schedules = []adminapi.Schedule{} // an empty page is [] in JSON
-	last, bytes := after, 0
+	last, bytes, decoded := after, 0, 0
+	var decodeErr error
 	err = a.b.scheduler.forEach(after, func(d index.Due, s Scheduled) bool {
 		if is, _ := s.sendsTo(o.Queue); o.Queue != "" && !is {
 			return true
 		}
-		if len(page.Schedules) == o.Limit || bytes > browseBytes {
+		if len(page.Schedules) == o.Limit || bytes > browseBytes || decoded > searchBytes {
 			page.Next = fmt.Sprintf("%d-%d-%d", last.Deadline, last.QueueID, last.Sequence)
 			return false
 		}
+		m, _, err := decodeForBrowse(s.Message)
+		if err != nil {
+			decodeErr = err
+			return false
+		}
 		var body adminapi.Message
-		setBodyPreview(&body, s.Message.Body, o.Body)
+		setBodyPreview(&body, m.Body, o.Body)
 		page.Schedules = append(page.Schedules, adminapi.Schedule{
 			ID: s.Message.ID, Destination: s.Plan.To, Next: adminapi.UnixMilli(s.Next), Timestamp: adminapi.UnixMilli(s.Message.Timestamp),
 			Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron, Zone: s.Plan.Zone,
-			BodySize: len(s.Message.Body), Text: body.Text, Body: body.Body, Truncated: body.Truncated,
+			BodySize: len(m.Body), Text: body.Text, Body: body.Body, Truncated: body.Truncated,
 		})
-		last, bytes = d, bytes+len(body.Text)+len(body.Body)
+		last, bytes, decoded = d, bytes+len(body.Text)+len(body.Body), decoded+len(m.Body)
 		return true
 	})
-	return page, err
+	return page, errors.Join(err, decodeErr)
 }
 
 func parsePageToken(text string) (d index.Due, err error) {

@@ -91,6 +91,9 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi
 // printMessage prints a message with its headers and body. It escapes terminal control characters.
 func printMessage(out io.Writer, m adminapi.Message) error {
 	notes := []string{fmt.Sprintf("%d bytes", m.BodySize)}
+	if m.Opaque {
+		notes = append(notes, "encoded JMS body")
+	}
 	if m.Pending {
 		notes = append(notes, "unacknowledged")
 	}

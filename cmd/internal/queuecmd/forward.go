@@ -22,7 +22,8 @@ of the command also causes no duplicates, within the target's --dedup-window.
 Other failures can produce duplicates.
 
 A Baton target keeps the message ID, headers, original destination and redelivered flag. JMS properties become
-strings, and map and stream messages become JSON. To keep JMS types, use baton queue migrate.
+strings. The command fails at a JMS map, stream, object or blob message, and at an empty JMS message from
+ActiveMQ, which could be one of these. To move such messages, use baton queue migrate.
 
 ` + topicSourceHelp + `
 

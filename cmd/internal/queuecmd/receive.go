@@ -39,7 +39,9 @@ func ReceiveCommand() *cobra.Command {
 -o json. A message is acknowledged after it is written. If the output fails, the
 remaining messages stay in the queue. A message that Baton redelivers after a
 failover is not printed again. On a terminal, control characters in a body are
-escaped. A pipe or a file receives the body unchanged.
+escaped. A pipe or a file receives the body unchanged. A JMS map or stream message
+is printed as JSON. The command fails at a message whose body it cannot receive,
+such as a JMS object message, and leaves that message in the queue.
 
 ` + topicSourceHelp + `
 

@@ -68,8 +68,8 @@ type Message struct {
 	Body []byte `json:"body,omitempty"` // binary body; base64 in JSON
 	// Truncated is set if Text or Body holds only part of the body.
 	Truncated bool `json:"cut,omitempty"`
-	// Opaque is set for a JMS body that has no plain form, such as that of an ObjectMessage. Only a
-	// request for [BrowseWholeBody] returns such a body, in its OpenWire encoding.
+	// Opaque is set for a JMS body that has no plain form, such as that of an ObjectMessage. Text or
+	// Body then holds the body in its OpenWire encoding.
 	Opaque bool `json:"opaque,omitempty"`
 }
 

@@ -1,12 +1,8 @@
 package jms
 
 import (
-	"bytes"
-	"compress/zlib"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 	"strconv"
@@ -16,116 +12,105 @@ import (
 	"baton/store/record"
 )
 
-// inflatedMax limits the decompressed size of a body in bytes, to guard against compression bombs.
-const inflatedMax = 16 << 20
-
 // reservedHeaders lists the headers that the broker sets. Plain omits properties with these names,
 // so that producers cannot forge them.
 var reservedHeaders = []string{"destination", "message-id", "subscription", "ack", "redelivered", "receipt", "transaction", "expires", "timestamp", "priority",
 	PropertyUser, "JMSXDeliveryCount", HeaderLength, HeaderPersistent, HeaderReplyTo, HeaderOriginal, Header}
 
+// A Form states how the body of a result of [Plain] relates to the producer's body.
+type Form uint8
+
+const (
+	// Exact is the producer's bytes, or its text in UTF-8. See [primitive.DecodeText].
+	Exact Form = iota
+	// Converted is a MapMessage or StreamMessage as text. The text is not a JMS body of that kind.
+	Converted
+	// Opaque is the serialized object of an ObjectMessage, or the empty body of a BlobMessage.
+	Opaque
+	// Unreadable is the stored body, which is malformed or too large to decode. The header
+	// [HeaderTransformationError] gives the reason.
+	Unreadable
+)
+
+// PlainOptions configures [Plain].
+type PlainOptions struct {
+	BodyMax int // maximum size of a decompressed body in bytes
+}
+
 // Plain converts a stored message to plain headers and a body, for STOMP clients and operators. It
-// returns m itself if m has no envelope.
+// returns m itself if m has no envelope. The result may share its body with m.
 //
-// Properties become headers. A TextMessage becomes UTF-8 text, a MapMessage a JSON object, and a
-// StreamMessage a JSON array. The body of an ObjectMessage or BlobMessage is omitted. A compressed
-// body is decompressed unless it would exceed 16 MiB.
-func Plain(m *record.Message) *record.Message {
-	if !slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return h.Name == Header }) {
-		return m
+// Properties become headers, and the body is decompressed. A TextMessage becomes UTF-8 text, a
+// MapMessage a JSON object, and a StreamMessage a JSON array.
+func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
+	if !hasHeader(m.Headers, Header) {
+		return m, Exact
 	}
-	b := EnvelopeOf(m.Headers)
-	out := *m
-	out.Headers = make([]record.HeaderField, 0, len(m.Headers)+4)
-	add := func(name, value string) {
-		out.Headers = append(out.Headers, record.HeaderField{Name: name, Value: value})
+	e, out := EnvelopeOf(m.Headers), *m
+	out.Headers = PlainHeaders(m)
+	body, err := decodeBody(m.Body, e, o.BodyMax)
+	var form Form
+	if err == nil {
+		out.Body, form, err = plainBody(e.Kind, body)
 	}
+	if err != nil {
+		out.Body, form = m.Body, Unreadable
+		out.Headers = setHeader(out.Headers, HeaderTransformationError, err.Error())
+	}
+	if e.Kind == BytesMessage || form == Opaque || form == Unreadable {
+		out.Headers = setHeader(out.Headers, HeaderLength, "")
+	}
+	return &out, form
+}
+
+// PlainHeaders returns a copy of the headers of m in which the properties replace the envelope.
+func PlainHeaders(m *record.Message) []record.HeaderField {
+	headers := make([]record.HeaderField, 0, len(m.Headers)+4)
 	for _, h := range m.Headers {
 		if h.Name != Header {
-			out.Headers = append(out.Headers, h)
+			headers = append(headers, h)
 		}
 	}
-	fields := len(out.Headers)
-	if !m.Transient {
-		add(HeaderPersistent, "true") // ActiveMQ also adds the persistent header
+	fields := len(headers)
+	if !m.Transient { // ActiveMQ also adds the persistent header
+		headers = setHeader(headers, HeaderPersistent, "true")
 	}
-	properties, _ := primitive.ParseMap(b.Properties)
+	properties, _ := primitive.ParseMap(EnvelopeOf(m.Headers).Properties)
 	for _, e := range properties {
-		if !slices.Contains(reservedHeaders, e.Name) && !slices.ContainsFunc(out.Headers[:fields], func(h record.HeaderField) bool { return h.Name == e.Name }) {
-			add(e.Name, FormatValue(e.Value))
+		if !slices.Contains(reservedHeaders, e.Name) && !hasHeader(headers[:fields], e.Name) {
+			headers = append(headers, record.HeaderField{Name: validText(e.Name), Value: validText(FormatValue(e.Value))})
 		}
 	}
-	body, is := decompressBody(m.Body, b)
-	if is {
-		is, body = plainBody(b.Kind, body)
-	}
-	if out.Body = body; !is {
-		add(HeaderLength, "")
-	}
-	return &out
+	return headers
 }
 
-// Opaque reports whether [Plain] omits the content of m. That is so for an ObjectMessage, a
-// BlobMessage, and a MapMessage or StreamMessage that cannot be parsed.
-func Opaque(m *record.Message) bool {
-	switch EnvelopeOf(m.Headers).Kind {
-	case 0, TextMessage, BytesMessage:
-		return false
-	case BlobMessage:
-		return true
-	}
-	return len(m.Body) > 0 && len(Plain(m).Body) == 0
+func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+
+func hasHeader(headers []record.HeaderField, name string) bool {
+	return slices.ContainsFunc(headers, func(h record.HeaderField) bool { return h.Name == name })
 }
 
-// plainBody converts a JMS body for Plain and reports whether the result is text.
-func plainBody(kind Kind, body []byte) (text bool, shown []byte) {
+// setHeader replaces or appends a header. It modifies the slice.
+func setHeader(headers []record.HeaderField, name, value string) []record.HeaderField {
+	headers = slices.DeleteFunc(headers, func(h record.HeaderField) bool { return h.Name == name })
+	return append(headers, record.HeaderField{Name: name, Value: value})
+}
+
+// plainBody converts a result of decodeBody for Plain.
+func plainBody(kind Kind, body []byte) ([]byte, Form, error) {
 	switch kind {
 	case TextMessage:
-		if len(body) < 4 {
-			return true, nil
-		}
-		if body = body[4:]; primitive.IsPlain(body) {
-			return true, body
-		}
-		return true, []byte(primitive.ParseText(body))
-	case BytesMessage:
-		return false, body
+		return primitive.DecodeText(body), Exact, nil
 	case MapMessage:
-		if m, err := primitive.ParseMap(body); err == nil {
-			return true, appendJSON(nil, m)
-		}
+		m, err := primitive.ParseMap(body)
+		return appendJSON(nil, m), Converted, err
 	case StreamMessage:
-		if all, err := primitive.ParseStream(body); err == nil {
-			return true, appendJSON(nil, all)
-		}
+		all, err := primitive.ParseStream(body)
+		return appendJSON(nil, all), Converted, err
+	case ObjectMessage, BlobMessage:
+		return body, Opaque, nil
 	}
-	return true, nil
-}
-
-// decompressBody returns the uncompressed body. If the data is invalid or exceeds inflatedMax, it
-// returns body unchanged and false.
-func decompressBody(body []byte, b Envelope) (plain []byte, ok bool) {
-	if !b.Compressed || len(body) == 0 {
-		return body, true
-	}
-	packed, size := body, -1
-	if b.Kind == BytesMessage && len(body) >= 4 {
-		// The length of the body precedes the data. The Java client compresses its whole buffer,
-		// which is usually longer than the body.
-		packed, size = body[4:], int(binary.BigEndian.Uint32(body))
-	}
-	r, err := zlib.NewReader(bytes.NewReader(packed))
-	if err != nil {
-		return body, false
-	}
-	plain, err = io.ReadAll(io.LimitReader(r, inflatedMax+1))
-	if err != nil || len(plain) > inflatedMax || len(plain) < size {
-		return body, false
-	}
-	if size >= 0 {
-		plain = plain[:size]
-	}
-	return plain, true
+	return body, Exact, nil
 }
 
 // FormatValue formats a property value as Java's toString does. Maps, lists and byte slices become
@@ -137,7 +122,7 @@ func FormatValue(v any) string {
 	case string:
 		return v
 	case primitive.Char:
-		return string(rune(v))
+		return v.String()
 	case bool, int8, int16, int32, int64:
 		return fmt.Sprint(v)
 	case float32:
@@ -195,7 +180,9 @@ func appendJSON(b []byte, v any) []byte {
 		}
 		return append(b, ']')
 	case primitive.Char:
-		return appendJSON(b, string(rune(v)))
+		return primitive.AppendJSONString(b, v.String())
+	case string:
+		return primitive.AppendJSONString(b, v)
 	}
 	out, err := json.Marshal(v)
 	if err != nil {

@@ -122,7 +122,7 @@ func selectorValue(v any) selector.Value {
 	case string:
 		return selector.Typed(selector.String(v))
 	case primitive.Char:
-		return selector.Typed(selector.String(string(rune(v))))
+		return selector.Typed(selector.String(v.String()))
 	case bool:
 		return selector.Typed(selector.Bool(v))
 	case int8:

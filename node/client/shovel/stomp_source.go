@@ -173,13 +173,34 @@ func stompCopy(m *client.Message) STOMPCopy {
 	c, copyID := STOMPCopy{Queue: m.Destination, Message: m}, ""
 	if m.Peer().Shovel { // without the shovel extension, a producer could have forged these headers
 		copyID, c.SentWith = m.Get(stomp.HeaderCopyID), m.Get(client.DedupHeader)
-		if m.Get(stomp.HeaderOpaque) == "true" {
-			c.Err = fmt.Errorf("message %s of %s %s: STOMP cannot carry the body of a JMS object or blob message; use \"baton queue migrate\" or \"baton queue move\"",
-				m.ID, m.Destination, c.describeFate())
-		}
+	}
+	if reason := missingBody(m); reason != "" {
+		c.Err = fmt.Errorf("message %s of %s %s: %s; use \"baton queue migrate\" or \"baton queue move\"", m.ID, m.Destination, c.describeFate(), reason)
 	}
 	c.Key = batonKey(copyID, m.ID)
 	return c
+}
+
+// missingBody returns the reason why a frame may lack the message's body, or "" if it has the body.
+func missingBody(m *client.Message) string {
+	if m.Peer().Shovel {
+		if m.Get(stomp.HeaderOpaque) == "true" {
+			return cmp.Or(m.Get("transformation-error"), "STOMP cannot carry the body of a JMS map, stream, object or blob message")
+		}
+		return ""
+	}
+	// ActiveMQ delivers these messages like an empty text. Its STOMP producers, whose message IDs
+	// have the session number -1, can send them only with a transformation.
+	_, sized := m.Lookup("content-length")
+	textOnly := strings.Contains(m.ID, ":-1:") && m.Get("transformation") == ""
+	if len(m.Body) == 0 && !sized && !textOnly && isActiveMQ(m.Peer()) {
+		return "its body is empty, and ActiveMQ omits the body of a JMS map, stream, object or blob message over STOMP"
+	}
+	return ""
+}
+
+func isActiveMQ(p client.Peer) bool {
+	return strings.HasPrefix(strings.ToLower(p.Software), "activemq/")
 }
 
 // Ack implements [Source]. It waits for the receipts. It fails if the source has confirmed no
@@ -247,9 +268,9 @@ func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
 		if err != nil {
 			return backlog, err
 		}
-		switch software := strings.ToLower(peer.Software); {
+		switch {
 		case peer.Shovel:
-		case strings.HasPrefix(software, "activemq/") || strings.HasPrefix(software, "baton") && !q.Pattern:
+		case isActiveMQ(peer) || strings.HasPrefix(strings.ToLower(peer.Software), "baton") && !q.Pattern:
 			backlog.Unchecked = []string{"The source does not report scheduled messages over STOMP."}
 		default:
 			return Backlog{Unchecked: []string{"The source does not report whether messages are left."}}, nil

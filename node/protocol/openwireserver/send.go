@@ -186,7 +186,7 @@ func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedul
 }
 
 func (c *conn) manageSchedule(x *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
-	headers := jms.Plain(&record.Message{Headers: stored}).Headers
+	headers := jms.PlainHeaders(&record.Message{Headers: stored})
 	err := c.Session.ManageSchedule(topic, func(name string) (string, bool) {
 		if i := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == name }); i >= 0 {
 			return headers[i].Value, true

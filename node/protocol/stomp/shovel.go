@@ -14,6 +14,7 @@ const (
 	// HeaderInherited in MESSAGE and SEND is "true" if the message is marked as redelivered only
 	// because an earlier leader may have delivered it.
 	HeaderInherited = "baton-inherited"
-	// HeaderOpaque in MESSAGE is "true" if the frame omits a body that STOMP cannot represent.
+	// HeaderOpaque in MESSAGE is "true" if STOMP cannot represent the body. For a relay, that
+	// includes a JMS map or stream message, which the target would store as text.
 	HeaderOpaque = "baton-opaque"
 )

@@ -2,6 +2,7 @@ package stompserver
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 
 	"baton/node/broker"
@@ -27,6 +28,8 @@ type consumer struct {
 	aliases            *tempAliases
 	shovel             bool // the connection uses the shovel extension
 	markTransient      bool // non-persistent messages get the header persistent:false
+	relay              bool // the shovel passes the messages to another broker
+	plain              jms.PlainOptions
 	sub                *broker.Subscription
 	deliveries         *deliveryTable // nil unless the client acknowledges messages by ID
 	browser            bool
@@ -47,6 +50,7 @@ func (c *conn) newConsumer(id string, destinations []destination.Destination) *c
 		number: c.lastSub, destinations: destinations, version: c.stompVersion(), prefix: prefix, aliases: &c.aliases, shovel: c.shovel,
 		destinationHeader: stomp.AppendHeader(nil, c.stompVersion(), "destination", destinations[0].String()),
 		markTransient:     c.shovel || !c.cfg.DefaultTransient,
+		plain:             jms.PlainOptions{BodyMax: int(c.Config().BodyMax)},
 	}
 	co.Consumer = connector.Consumer{ID: id, Append: co.appendMessage}
 	return co
@@ -62,7 +66,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		b = append(b, c.destinationHeader...)
 		return stomp.AppendBody(append(b, "message-id:0\nbrowser:end\n"...), nil), connector.DetachedBody{}
 	}
-	m := jms.Plain(d.Message)
+	m, form := c.plainMessage(d)
 	switch {
 	case len(m.Headers) > 0 && m.Headers[0].Name == "destination":
 	case d.Destination != "":
@@ -83,7 +87,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		b = append(b, '\n')
 	}
 	if c.shovel {
-		b = appendShovelHeaders(b, v, d)
+		b = c.appendShovelHeaders(b, d, m, form)
 	}
 	if d.Redelivered || d.Inherited {
 		b = append(b, "redelivered:true\n"...)
@@ -124,6 +128,18 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	}
 	return stomp.AppendBody(b, m.Body), connector.DetachedBody{}
 }
+
+// plainMessage converts a delivered message for STOMP. As in ActiveMQ, the body of an ObjectMessage
+// is omitted.
+func (c *consumer) plainMessage(d *broker.Delivery) (*record.Message, jms.Form) {
+	m, form := jms.Plain(d.Message, c.plain)
+	if form == jms.Opaque {
+		m.Body, m.Headers = nil, slices.DeleteFunc(m.Headers, isContentLength)
+	}
+	return m, form
+}
+
+func isContentLength(h headerField) bool { return h.Name == contentLength }
 
 func appendReceipt(b []byte, v stomp.Version, id string) []byte {
 	b = stomp.AppendCommand(b, stomp.CmdReceipt)

@@ -1,7 +1,9 @@
 package stompserver
 
 import (
+	"bytes"
 	"math"
+	"slices"
 	"strconv"
 
 	"baton/node/broker"
@@ -11,12 +13,18 @@ import (
 	"baton/store/record"
 )
 
-// appendShovelHeaders appends the headers of the shovel extension to a MESSAGE frame. They are
-// always present and precede the producer's headers, so a producer cannot forge them.
-func appendShovelHeaders(b []byte, v stomp.Version, d *broker.Delivery) []byte {
+// appendShovelHeaders appends the headers of the shovel extension to a MESSAGE frame. Its own
+// headers are always present and precede the producer's, so a producer cannot forge them. m and
+// form are the result of plainMessage.
+func (c *consumer) appendShovelHeaders(b []byte, d *broker.Delivery, m *record.Message, form jms.Form) []byte {
+	v := c.version
 	b = stomp.AppendHeader(b, v, stomp.HeaderCopyID, d.CopyID())
 	b = stomp.AppendHeader(b, v, stomp.HeaderInherited, strconv.FormatBool(d.Inherited && !d.Redelivered))
-	return stomp.AppendHeader(b, v, stomp.HeaderOpaque, strconv.FormatBool(jms.Opaque(d.Message)))
+	if bytes.IndexByte(m.Body, 0) >= 0 && !slices.ContainsFunc(m.Headers, isContentLength) {
+		b = stomp.AppendHeader(b, v, jms.HeaderKind, "text") // the frame needs a content-length, which implies a BytesMessage
+	}
+	usable := form == jms.Exact || form == jms.Converted && !c.relay
+	return stomp.AppendHeader(b, v, stomp.HeaderOpaque, strconv.FormatBool(!usable))
 }
 
 // restoreHistory keeps the delivery history of a shoveled message, such as its redelivered flag.

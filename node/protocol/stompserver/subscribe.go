@@ -33,6 +33,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)
 	o.Data, co.durable, co.browser = &co.Consumer, o.Durable, o.Browse
+	co.relay = o.Relay
 	if co.version != stomp.V12 && o.Mode != broker.Auto && !o.Browse {
 		co.deliveries = &c.deliveries
 	}

@@ -9,7 +9,7 @@ import (
 
 // A Map holds message properties or the body of a MapMessage, in encoded order. Each value is nil
 // or has the type bool, int8, Char, int16, int32, int64, float64, float32, string, []byte, Map or
-// []any.
+// []any. Strings are results of [DecodeText].
 type Map []Entry
 
 // Entry is one name and value in a Map.
@@ -20,6 +20,9 @@ type Entry struct {
 
 // Char is Java's char: a UTF-16 code unit.
 type Char uint16
+
+// String returns c in the encoding of [DecodeText].
+func (c Char) String() string { return string(DecodeText(appendModified(nil, rune(c)))) }
 
 // Type codes of encoded values.
 const (
@@ -150,7 +153,7 @@ func (c *decoder) decodeText(text []byte) string {
 	if c.checking {
 		return ""
 	}
-	return ParseText(text)
+	return string(DecodeText(text))
 }
 
 func (c *decoder) readBlock() []byte {

@@ -2,6 +2,8 @@ package primitive
 
 import (
 	"encoding/binary"
+	"fmt"
+	"iter"
 	"math"
 	"strings"
 	"unicode/utf16"
@@ -11,27 +13,53 @@ import (
 // Java's modified UTF-8 encodes U+0000 as C0 80, and a character above U+FFFF as two three-byte
 // surrogates.
 
-// AppendText appends s in modified UTF-8. Invalid bytes become U+FFFD.
+// AppendText appends s in modified UTF-8. Sequences that are already in modified UTF-8, such as
+// unpaired surrogates, are kept. Other invalid bytes become U+FFFD.
 func AppendText(dst []byte, s string) []byte {
 	if isASCII(s) {
 		return append(dst, s...)
 	}
-	for i, r := range s {
-		switch {
-		case r > 0xffff:
-			high, low := utf16.EncodeRune(r)
-			dst = appendSurrogate(appendSurrogate(dst, high), low)
-		case r == 0:
-			dst = append(dst, 0xc0, 0x80)
-		case r == utf8.RuneError:
-			dst = append(dst, "\uFFFD"...)
-		case r < utf8.RuneSelf:
-			dst = append(dst, byte(r))
-		default:
-			dst = append(dst, s[i:i+utf8.RuneLen(r)]...)
-		}
+	for r := range Runes(s) {
+		dst = appendModified(dst, r)
 	}
 	return dst
+}
+
+func appendModified(dst []byte, r rune) []byte {
+	switch {
+	case r > 0xffff:
+		high, low := utf16.EncodeRune(r)
+		return appendSurrogate(appendSurrogate(dst, high), low)
+	case r == 0:
+		return append(dst, 0xc0, 0x80)
+	case utf16.IsSurrogate(r):
+		return appendSurrogate(dst, r)
+	}
+	return utf8.AppendRune(dst, r)
+}
+
+// decodeUnit is like [utf8.DecodeRune], but also accepts a surrogate and the two-byte form of U+0000.
+func decodeUnit(b []byte) (r rune, size int) {
+	if len(b) > 1 && b[0] == 0xc0 && b[1] == 0x80 {
+		return 0, 2
+	}
+	if r = decodeSurrogate(b); r != 0 {
+		return r, 3
+	}
+	return utf8.DecodeRune(b)
+}
+
+// Runes returns the characters and surrogates of a text in standard or modified UTF-8. Invalid
+// bytes become U+FFFD.
+func Runes(s string) iter.Seq[rune] {
+	return func(yield func(rune) bool) {
+		for b := []byte(s); len(b) > 0; {
+			r, n := decodeUnit(b)
+			if b = b[n:]; !yield(r) {
+				return
+			}
+		}
+	}
 }
 
 func appendSurrogate(dst []byte, r rune) []byte {
@@ -58,28 +86,46 @@ func IsPlain(b []byte) bool {
 	return utf8.Valid(b)
 }
 
-// ParseText decodes modified or standard UTF-8. Invalid bytes and unpaired surrogates become
-// U+FFFD.
+// IsText reports whether b consists of sequences of standard or modified UTF-8.
+func IsText(b []byte) bool {
+	for len(b) > 0 {
+		r, n := decodeUnit(b)
+		if r == utf8.RuneError && n == 1 {
+			return false
+		}
+		b = b[n:]
+	}
+	return true
+}
+
+// DecodeText converts modified or standard UTF-8 to standard UTF-8. It keeps invalid bytes and
+// unpaired surrogates, so the result may be invalid. The result may alias b.
+func DecodeText(b []byte) []byte {
+	if utf8.Valid(b) {
+		return b
+	}
+	out := make([]byte, 0, len(b))
+	for len(b) > 0 {
+		r, n := decodeUnit(b)
+		switch pair := utf16.DecodeRune(r, decodeSurrogate(b[n:])); {
+		case r == 0:
+			out = append(out, 0)
+		case pair != utf8.RuneError:
+			out, n = utf8.AppendRune(out, pair), 2*n
+		default:
+			out = append(out, b[:n]...)
+		}
+		b = b[n:]
+	}
+	return out
+}
+
+// ParseText is like [DecodeText], but invalid bytes and unpaired surrogates become U+FFFD.
 func ParseText(b []byte) string {
 	if utf8.Valid(b) {
 		return string(b)
 	}
-	var s strings.Builder
-	s.Grow(len(b))
-	for len(b) > 0 {
-		r, n := utf8.DecodeRune(b)
-		switch high, low := decodeSurrogate(b), decodeSurrogate(b[min(3, len(b)):]); {
-		case b[0] == 0xc0 && len(b) > 1 && b[1] == 0x80:
-			r, n = 0, 2
-		case high != 0:
-			if r, n = utf16.DecodeRune(high, low), 6; r == utf8.RuneError {
-				n = 3
-			}
-		}
-		s.WriteRune(r)
-		b = b[n:]
-	}
-	return s.String()
+	return strings.ToValidUTF8(string(DecodeText(b)), "\uFFFD")
 }
 
 // AppendString appends a two-byte length and s in modified UTF-8. It truncates s at a character
@@ -107,4 +153,21 @@ func decodeSurrogate(b []byte) rune {
 		return 0
 	}
 	return 0xd000 | rune(b[1]&0x3f)<<6 | rune(b[2]&0x3f)
+}
+
+// AppendJSONString appends a result of [DecodeText] as a JSON string. Unlike package json, it keeps
+// unpaired surrogates, as escape sequences.
+func AppendJSONString(dst []byte, s string) []byte {
+	const special, escaped = "\"\\\b\f\n\r\t", `"\bfnrt`
+	dst = append(dst, '"')
+	for r := range Runes(s) {
+		if i := strings.IndexRune(special, r); i >= 0 {
+			dst = append(dst, '\\', escaped[i])
+		} else if r < ' ' || r == '\u2028' || r == '\u2029' || utf16.IsSurrogate(r) {
+			dst = fmt.Appendf(dst, `\u%04x`, r)
+		} else {
+			dst = utf8.AppendRune(dst, r)
+		}
+	}
+	return append(dst, '"')
 }

@@ -24,7 +24,7 @@ func FuzzStored(f *testing.F) {
 		if err != nil {
 			return
 		}
-		jms.Plain(&m)
+		jms.Plain(&m, plainOptions)
 		(&jms.Properties{Message: &m}).Property("n")
 		back, err := openwire.Decode(openwire.Append(nil, convert.OpenWire(&m, false))[4:])
 		require.NoError(t, err)

@@ -16,7 +16,8 @@ import (
 
 // OpenWire converts a stored message for an OpenWire consumer. A message that arrived over OpenWire
 // is restored unchanged. A STOMP message becomes a TextMessage, or a BytesMessage if it had a
-// content-length or is not valid UTF-8. Its other headers become string properties.
+// content-length or is neither standard nor modified UTF-8. Its other headers become string
+// properties.
 //
 // The `modified` flag selects modified UTF-8 in maps; see [primitive.AppendMap]. The result may
 // share its body with m. The caller sets the counters, and sets Destination if it is zero.
@@ -97,7 +98,7 @@ func mergeProperties(properties []byte, more primitive.Map, modified bool) []byt
 
 // stompContent returns the OpenWire message type and content for the body of a STOMP message.
 func stompContent(body []byte, sized bool) (openwire.Type, []byte) {
-	if sized || !utf8.Valid(body) {
+	if sized || !utf8.Valid(body) && !primitive.IsText(body) {
 		return openwire.ActiveMQBytesMessage, body
 	}
 	if !primitive.IsPlain(body) {
