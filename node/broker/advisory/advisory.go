@@ -87,7 +87,7 @@ func (e Event) Message(id string, from Origin) *record.Message {
 	text, _ := json.Marshal(b) // strings and numbers always marshal
 	return &record.Message{ID: id, Transient: true, Body: text, Headers: append([]record.HeaderField{
 		{Name: jms.HeaderDestination, Value: destination.Destination{Kind: destination.Topic, Name: e.Topic()}.String()},
-		{Name: jms.HeaderType, Value: Type}, {Name: "transformation", Value: "jms-advisory-json"},
+		{Name: jms.HeaderType, Value: Type}, {Name: jms.HeaderTransformation, Value: "jms-advisory-json"},
 	}, from.Headers()...)}
 }
 

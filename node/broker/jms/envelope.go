@@ -29,9 +29,6 @@ const (
 	HeaderKind          = "amq-msg-type"
 )
 
-// HeaderTransformationError states why a body was not converted. The name is ActiveMQ's.
-const HeaderTransformationError = "transformation-error"
-
 const (
 	flagCompressed = 1
 	flagExtra      = 2

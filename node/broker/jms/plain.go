@@ -1,11 +1,10 @@
 package jms
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"baton/node/broker/jms/primitive"
@@ -35,23 +34,37 @@ const (
 // PlainOptions configures [Plain].
 type PlainOptions struct {
 	BodyMax int // maximum size of a decompressed body in bytes
+	// Transformation is the transformation that a STOMP consumer requested, or "". It replaces the
+	// message's own, except for a BytesMessage.
+	Transformation string
 }
 
 // Plain converts a stored message to plain headers and a body, for STOMP clients and operators. It
-// returns m itself if m has no envelope. The result may share its body with m.
+// returns m itself if there is nothing to convert. The result may share its body with m.
 //
 // Properties become headers, and the body is decompressed. A TextMessage becomes UTF-8 text, a
-// MapMessage a JSON object, and a StreamMessage a JSON array.
+// MapMessage a JSON object or the text of its transformation, and a StreamMessage a JSON array.
 func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 	if !hasHeader(m.Headers, Header) {
-		return m, Exact
+		if o.Transformation == "" || hasHeader(m.Headers, HeaderLength) {
+			return m, Exact
+		}
+		out := *m
+		out.Headers = setHeader(slices.Clone(m.Headers), HeaderTransformation, o.Transformation)
+		return &out, Exact
 	}
 	e, out := EnvelopeOf(m.Headers), *m
 	out.Headers = PlainHeaders(m)
+	if e.Kind == MapMessage {
+		o.Transformation = mapTransformation(cmp.Or(o.Transformation, headerValue(out.Headers, HeaderTransformation)))
+	}
+	if o.Transformation != "" && e.Kind != BytesMessage {
+		out.Headers = setHeader(out.Headers, HeaderTransformation, o.Transformation)
+	}
 	body, err := decodeBody(m.Body, e, o.BodyMax)
 	var form Form
 	if err == nil {
-		out.Body, form, err = plainBody(e.Kind, body)
+		out.Body, form, err = plainBody(e.Kind, body, o.Transformation)
 	}
 	if err != nil {
 		out.Body, form = m.Body, Unreadable
@@ -90,6 +103,16 @@ func hasHeader(headers []record.HeaderField, name string) bool {
 	return slices.ContainsFunc(headers, func(h record.HeaderField) bool { return h.Name == name })
 }
 
+// headerValue returns the value of a header, or "".
+func headerValue(headers []record.HeaderField, name string) string {
+	for _, h := range headers {
+		if h.Name == name {
+			return h.Value
+		}
+	}
+	return ""
+}
+
 // setHeader replaces or appends a header. It modifies the slice.
 func setHeader(headers []record.HeaderField, name, value string) []record.HeaderField {
 	headers = slices.DeleteFunc(headers, func(h record.HeaderField) bool { return h.Name == name })
@@ -97,13 +120,13 @@ func setHeader(headers []record.HeaderField, name, value string) []record.Header
 }
 
 // plainBody converts a result of decodeBody for Plain.
-func plainBody(kind Kind, body []byte) ([]byte, Form, error) {
+func plainBody(kind Kind, body []byte, transformation string) ([]byte, Form, error) {
 	switch kind {
 	case TextMessage:
 		return primitive.DecodeText(body), Exact, nil
 	case MapMessage:
 		m, err := primitive.ParseMap(body)
-		return appendJSON(nil, m), Converted, err
+		return formatMap(m, transformation), Converted, err
 	case StreamMessage:
 		all, err := primitive.ParseStream(body)
 		return appendJSON(nil, all), Converted, err
@@ -126,35 +149,11 @@ func FormatValue(v any) string {
 	case bool, int8, int16, int32, int64:
 		return fmt.Sprint(v)
 	case float32:
-		return formatFloat(float64(v), 32)
+		return primitive.FormatFloat(float64(v), 32)
 	case float64:
-		return formatFloat(v, 64)
+		return primitive.FormatFloat(v, 64)
 	}
 	return string(appendJSON(nil, v))
-}
-
-// formatFloat formats f as Java does, for example 1.0, 0.001 and 1.0E10.
-func formatFloat(f float64, bits int) string {
-	switch size := math.Abs(f); {
-	case math.IsInf(f, 1):
-		return "Infinity"
-	case math.IsInf(f, -1):
-		return "-Infinity"
-	case math.IsNaN(f):
-		return "NaN"
-	case f != 0 && (size < 1e-3 || size >= 1e7):
-		mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, bits), "e")
-		if !strings.Contains(mantissa, ".") {
-			mantissa += ".0"
-		}
-		n, _ := strconv.Atoi(exponent)
-		return mantissa + "E" + strconv.Itoa(n)
-	}
-	s := strconv.FormatFloat(f, 'f', -1, bits)
-	if !strings.Contains(s, ".") {
-		s += ".0"
-	}
-	return s
 }
 
 // appendJSON appends v as JSON, preserving the order of map entries. NaN and infinities become

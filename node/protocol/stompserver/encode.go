@@ -2,7 +2,6 @@ package stompserver
 
 import (
 	"bytes"
-	"slices"
 	"strconv"
 
 	"baton/node/broker"
@@ -128,18 +127,6 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	}
 	return stomp.AppendBody(b, m.Body), connector.DetachedBody{}
 }
-
-// plainMessage converts a delivered message for STOMP. As in ActiveMQ, the body of an ObjectMessage
-// is omitted.
-func (c *consumer) plainMessage(d *broker.Delivery) (*record.Message, jms.Form) {
-	m, form := jms.Plain(d.Message, c.plain)
-	if form == jms.Opaque {
-		m.Body, m.Headers = nil, slices.DeleteFunc(m.Headers, isContentLength)
-	}
-	return m, form
-}
-
-func isContentLength(h headerField) bool { return h.Name == contentLength }
 
 func appendReceipt(b []byte, v stomp.Version, id string) []byte {
 	b = stomp.AppendCommand(b, stomp.CmdReceipt)

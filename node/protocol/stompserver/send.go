@@ -38,6 +38,9 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 	}
 	c.Session.AwaitTemporaries(to)
 	m, err := c.parseMessage(f)
+	if err == nil {
+		err = transformSent(f, &m)
+	}
 	if err == nil && c.shovel {
 		err = c.restoreHistory(f, to, &m)
 	}

@@ -34,6 +34,9 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	co := c.newConsumer(id, o.From)
 	o.Data, co.durable, co.browser = &co.Consumer, o.Durable, o.Browse
 	co.relay = o.Relay
+	if co.plain.Transformation, err = requestedTransformation(f, o.From); err != nil {
+		return err
+	}
 	if co.version != stomp.V12 && o.Mode != broker.Auto && !o.Browse {
 		co.deliveries = &c.deliveries
 	}

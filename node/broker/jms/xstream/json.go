@@ -1,0 +1,123 @@
+package xstream
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"baton/node/broker/jms/primitive"
+)
+
+// FormatJSON returns m as JSON. As in Jettison, the values of a list are grouped by type, and a
+// string that looks like a number or a boolean has no quotes.
+func FormatJSON(m primitive.Map) []byte {
+	return element{children: []element{elementOf(m)}}.appendJSON(nil)
+}
+
+func (e element) appendJSON(b []byte) []byte {
+	if len(e.children) == 0 {
+		return e.appendJSONText(b)
+	}
+	var names []string
+	groups := map[string][]element{}
+	for _, child := range e.children {
+		if groups[child.name] == nil {
+			names = append(names, child.name)
+		}
+		groups[child.name] = append(groups[child.name], child)
+	}
+	separator := byte('{')
+	for _, name := range names {
+		b = append(primitive.AppendJSONString(append(b, separator), name), ':')
+		b, separator = appendGroup(b, groups[name]), ','
+	}
+	return append(b, '}')
+}
+
+// appendGroup appends the siblings that have one name.
+func appendGroup(b []byte, group []element) []byte {
+	if len(group) == 1 {
+		return group[0].appendJSON(b)
+	}
+	separator := byte('[')
+	for _, e := range group {
+		b, separator = e.appendJSON(append(b, separator)), ','
+	}
+	return append(b, ']')
+}
+
+func (e element) appendJSONText(b []byte) []byte {
+	switch {
+	case !isLiteral(e.text):
+		return append(b, bytes.ReplaceAll(primitive.AppendJSONString(nil, e.text), []byte("/"), []byte(`\/`))...)
+	case e.name == "float" || e.name == "double":
+		return append(b, strings.TrimSuffix(e.text, ".0")...)
+	}
+	return append(b, e.text...)
+}
+
+// isLiteral reports whether s is a boolean or a finite number as Java formats it.
+func isLiteral(s string) bool {
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
+		return s == strconv.FormatInt(n, 10)
+	}
+	if f, err := strconv.ParseFloat(s, 64); err == nil {
+		return s == primitive.FormatFloat(f, 64) && !math.IsInf(f, 0) && !math.IsNaN(f)
+	}
+	return s == "true" || s == "false"
+}
+
+// ParseJSON decodes a map. It fails if the text is malformed, or has a type that a MapMessage
+// cannot hold.
+func ParseJSON(text []byte) (primitive.Map, error) {
+	if !json.Valid(text) {
+		return nil, errors.New("the text is not valid JSON")
+	}
+	p := jsonParser{Decoder: json.NewDecoder(bytes.NewReader(text))}
+	p.UseNumber()
+	document, err := p.appendElements(nil, "", 0, false)
+	if err != nil {
+		return nil, err
+	}
+	if len(document) != 1 || len(document[0].children) != 1 {
+		return nil, errors.New(`expected a JSON object whose only member is "map"`)
+	}
+	return document[0].children[0].toMap()
+}
+
+// A jsonParser reads valid JSON, so its decoder returns no errors.
+type jsonParser struct {
+	*json.Decoder
+	budget
+}
+
+// appendElements reads one value, and appends it as an element with the given name. An array gives
+// one element for each of its values.
+func (p *jsonParser) appendElements(list []element, name string, depth int, inArray bool) (_ []element, err error) {
+	token, _ := p.Token()
+	if token == json.Delim('[') {
+		if inArray {
+			return nil, errors.New("an array must not contain an array")
+		}
+		for err == nil && p.More() {
+			list, err = p.appendElements(list, name, depth, true)
+		}
+		_, _ = p.Token()
+		return list, err
+	}
+	e, err := element{name: name}, p.add(depth)
+	if token == json.Delim('{') {
+		for err == nil && p.More() {
+			member, _ := p.Token()
+			e.children, err = p.appendElements(e.children, fmt.Sprint(member), depth+1, false)
+		}
+		_, _ = p.Token()
+	} else if token != nil {
+		e.text = fmt.Sprint(token)
+	}
+	return append(list, e), err
+}

@@ -1,0 +1,94 @@
+package xstream
+
+import (
+	"bytes"
+	"encoding/xml"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"baton/node/broker/jms/primitive"
+)
+
+// FormatXML returns m as indented XML.
+func FormatXML(m primitive.Map) []byte { return elementOf(m).appendXML(nil, "\n") }
+
+// appendXML appends e. newline is a line break followed by the indentation of e.
+func (e element) appendXML(b []byte, newline string) []byte {
+	if len(e.children) == 0 && (e.name == "map" || e.name == "list" || e.name == "null") {
+		return append(b, "<"+e.name+"/>"...)
+	}
+	b = appendEscaped(append(b, "<"+e.name+">"...), e.text)
+	for _, child := range e.children {
+		b = child.appendXML(append(b, newline+"  "...), newline+"  ")
+	}
+	if len(e.children) > 0 {
+		b = append(b, newline...)
+	}
+	return append(b, "</"+e.name+">"...)
+}
+
+var entities = map[rune]string{'&': "&amp;", '<': "&lt;", '>': "&gt;", '"': "&quot;", '\'': "&apos;"}
+
+func appendEscaped(b []byte, text string) []byte {
+	for r := range primitive.Runes(text) {
+		if entity := entities[r]; entity != "" {
+			b = append(b, entity...)
+		} else if r != '\t' && r != '\n' && unicode.In(r, unicode.Cc, unicode.Cs) {
+			b = fmt.Appendf(b, "&#x%x;", r)
+		} else {
+			b = append(b, string(r)...)
+		}
+	}
+	return b
+}
+
+// ParseXML decodes a map. It fails if the text is malformed, or has a type that a MapMessage cannot
+// hold.
+func ParseXML(text []byte) (primitive.Map, error) {
+	p := xmlParser{Decoder: xml.NewDecoder(bytes.NewReader(text))}
+	for {
+		token, err := p.Token()
+		if err != nil {
+			return nil, fmt.Errorf("no XML element found: %w", err)
+		}
+		if start, ok := token.(xml.StartElement); ok {
+			root, err := p.readElement(start, 1)
+			if err != nil {
+				return nil, err
+			}
+			return root.toMap()
+		}
+	}
+}
+
+type xmlParser struct {
+	*xml.Decoder
+	budget
+}
+
+// readElement reads the rest of an element.
+func (p *xmlParser) readElement(start xml.StartElement, depth int) (element, error) {
+	e := element{name: start.Name.Local}
+	var text strings.Builder
+	for err := p.add(depth); ; {
+		var token xml.Token
+		if err == nil {
+			token, err = p.Token()
+		}
+		if err != nil {
+			return e, err
+		}
+		switch t := token.(type) {
+		case xml.CharData:
+			text.Write(t)
+		case xml.StartElement:
+			var child element
+			child, err = p.readElement(t, depth+1)
+			e.children = append(e.children, child)
+		case xml.EndElement:
+			e.text = text.String()
+			return e, nil
+		}
+	}
+}
