@@ -207,19 +207,20 @@ func (c *decoder) readValue() any {
 	}
 }
 
-// AppendMap appends the encoding of m. If modified is true, names and strings use modified UTF-8,
-// which non-Java clients expect. The Java client writes modified UTF-8 but reads standard UTF-8.
+// AppendMap appends the encoding of m. If modified is true, all strings use modified UTF-8, which
+// non-Java clients expect. Otherwise the string values of m itself use standard UTF-8. The Java
+// client reads them in that encoding, but reads names and nested values as modified UTF-8.
 func AppendMap(dst []byte, m Map, modified bool) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(m)))
 	for _, e := range m {
-		dst = appendName(dst, e.Name, modified)
+		dst = AppendString(dst, e.Name)
 		dst = appendValue(dst, e.Value, modified)
 	}
 	return dst
 }
 
-func appendName(dst []byte, s string, modified bool) []byte {
-	if modified || len(s) > math.MaxUint16 {
+func appendShortString(dst []byte, s string, modified bool) []byte {
+	if modified {
 		return AppendString(dst, s)
 	}
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(s)))
@@ -252,7 +253,7 @@ func appendValue(dst []byte, v any, modified bool) []byte {
 		return binary.BigEndian.AppendUint32(append(dst, codeFloat), math.Float32bits(v))
 	case string:
 		if len(v) < bigStringMin {
-			return appendName(append(dst, codeString), v, modified)
+			return appendShortString(append(dst, codeString), v, modified)
 		}
 		if modified {
 			v = string(AppendText(nil, v))
@@ -261,11 +262,11 @@ func appendValue(dst []byte, v any, modified bool) []byte {
 	case []byte:
 		return append(binary.BigEndian.AppendUint32(append(dst, codeBytes), uint32(len(v))), v...)
 	case Map:
-		return AppendMap(append(dst, codeMap), v, modified)
+		return AppendMap(append(dst, codeMap), v, true)
 	case []any:
 		dst = binary.BigEndian.AppendUint32(append(dst, codeList), uint32(len(v)))
 		for _, x := range v {
-			dst = appendValue(dst, x, modified)
+			dst = appendValue(dst, x, true)
 		}
 		return dst
 	default:

@@ -1,0 +1,20 @@
+package openwireserver_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker/jms/primitive"
+	"baton/node/protocol/openwire"
+)
+
+// The Java client fails to read all properties if a name or a nested string is not in modified UTF-8.
+func TestAddedPropertiesKeepTheEncodingOfOthers(t *testing.T) {
+	c := dial(t, serveBoth(t, 0).openwire, nil)
+	co := c.consume(queue("q,DLQ"), nil)
+	properties := primitive.Map{{Name: "🚀", Value: []any{"🚀", primitive.Map{{Name: "k", Value: "🚀"}}}}}
+	body{kind: openwire.ActiveMQTextMessage, content: content("1")}.sendTo(c, "q", properties...)
+	co.ack(poison, nil, co.want("1")[0], nil)
+	require.Contains(t, string(co.want("1")[0].Message.Properties), string(primitive.AppendMap(nil, properties, true)[4:]))
+}
