@@ -28,7 +28,7 @@ func (p *Properties) Property(name string) selector.Value {
 	switch name {
 	case "JMSPriority":
 		return selector.Int(int64(m.Priority))
-	case "JMSTimestamp":
+	case "JMSTimestamp", "JMSActiveMQBrokerInTime":
 		return selector.Int(m.Timestamp)
 	case "JMSExpiration":
 		return selector.Int(m.Deadline)
