@@ -21,8 +21,8 @@ const (
 	HeaderDeadLetterCause     = deadletter.HeaderCause // header name used by ActiveMQ
 	HeaderDeadLetterTime      = deadletter.HeaderTime  // time of dead-lettering in Unix milliseconds
 	HeaderDeadLetterCount     = "dead-letter-redeliveries"
-	HeaderOriginalExpiration  = "originalExpiration"   // header name used by ActiveMQ
 	headerOriginalMode        = "originalDeliveryMode" // header name used by ActiveMQ
+	HeaderOriginalExpiration  = jms.HeaderOriginalExpiration
 )
 
 var deadLetterHeaders = []string{
@@ -235,9 +235,7 @@ func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message
 	}
 	add(HeaderDeadLetterTime, strconv.FormatInt(now.UnixMilli(), 10))
 	add(HeaderDeadLetterCount, strconv.FormatUint(uint64(count), 10))
-	if m.Deadline != 0 {
-		add(HeaderOriginalExpiration, strconv.FormatInt(m.Deadline, 10))
-	}
+	add(HeaderOriginalExpiration, strconv.FormatInt(m.Deadline, 10))
 	if cause.Client != "" {
 		add(deadletter.HeaderClient, cause.Client)
 	}

@@ -29,6 +29,10 @@ const (
 	HeaderKind          = "amq-msg-type"
 )
 
+// HeaderOriginalExpiration holds the expiration time that a dead letter had in its original
+// destination, or 0. The name is ActiveMQ's. For JMS clients, the property has the type long.
+const HeaderOriginalExpiration = "originalExpiration"
+
 const (
 	flagCompressed = 1
 	flagExtra      = 2

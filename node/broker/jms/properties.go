@@ -95,9 +95,9 @@ func (p *Properties) headerValue(name, text string) selector.Value {
 		if d := ParseDestination(text); d.Kind != 0 && p.envelope.Kind != 0 {
 			return selector.String(d.String())
 		}
-	case HeaderGroupSequence:
-		if n, err := strconv.Atoi(text); err == nil {
-			return selector.Int(int64(n))
+	case HeaderGroupSequence, HeaderOriginalExpiration:
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+			return selector.Int(n)
 		}
 	}
 	if p.envelope.Kind != 0 {

@@ -1,6 +1,7 @@
 package openwireserver_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -8,6 +9,20 @@ import (
 	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
 )
+
+func TestDeadLetterProperties(t *testing.T) {
+	s := serveBoth(t, 0)
+	c := dial(t, s.openwire, nil)
+	co := c.consume(queue("q"), nil)
+	for _, expiration := range []int64{0, 1 << 60} {
+		m := c.message(queue("q"), "1")
+		m.Expiration = expiration
+		c.mustRequest(m)
+		co.ack(poison, nil, co.want("1")[0], nil)
+		dead := c.consume(queue("DLQ"), func(x *openwire.ConsumerInfo) { x.Selector = fmt.Sprint("originalExpiration = ", expiration) })
+		require.Equal(t, expiration, propertyOf(dead.want("1")[0].Message, "originalExpiration"))
+	}
+}
 
 // The Java client fails to read all properties if a name or a nested string is not in modified UTF-8.
 func TestAddedPropertiesKeepTheEncodingOfOthers(t *testing.T) {

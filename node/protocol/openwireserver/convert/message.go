@@ -67,7 +67,7 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 				more = append(more, primitive.Entry{Name: h.Name, Value: h.Value})
 			}
 		default:
-			more = append(more, primitive.Entry{Name: h.Name, Value: h.Value})
+			more = append(more, propertyOf(h))
 		}
 	}
 	if len(more) > 0 {
@@ -77,6 +77,16 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 		out.Kind, out.Content = stompContent(m.Body, sized)
 	}
 	return out
+}
+
+// propertyOf converts a header that has no field in an OpenWire message.
+func propertyOf(h *record.HeaderField) primitive.Entry {
+	if h.Name == jms.HeaderOriginalExpiration {
+		if n, err := strconv.ParseInt(h.Value, 10, 64); err == nil {
+			return primitive.Entry{Name: h.Name, Value: n}
+		}
+	}
+	return primitive.Entry{Name: h.Name, Value: h.Value}
 }
 
 // SetRedeliveryDelay sets the property redeliveryDelay in milliseconds, as ActiveMQ's
