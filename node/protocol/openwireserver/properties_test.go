@@ -33,3 +33,13 @@ func TestAddedPropertiesKeepTheEncodingOfOthers(t *testing.T) {
 	co.ack(poison, nil, co.want("1")[0], nil)
 	require.Contains(t, string(co.want("1")[0].Message.Properties), string(primitive.AppendMap(nil, properties, true)[4:]))
 }
+
+func TestPropertiesReplaceNumericSTOMPHeaders(t *testing.T) {
+	s := serveBoth(t, 0)
+	properties := primitive.Map{{Name: "timestamp", Value: "today"}, {Name: "priority", Value: "high"}, {Name: "expires", Value: int32(1)}}
+	body{kind: openwire.ActiveMQMessage}.sendTo(dial(t, s.openwire, nil), "a,b", properties...)
+	f := receiveSTOMP(t, s.dialSTOMP(), "a")
+	require.Equal(t, []string{"today", "high", "1"}, []string{f.Get("timestamp"), f.Get("priority"), f.Get("expires")})
+	f = receiveSTOMP(t, s.dialSTOMP("baton-shovel:true"), "b")
+	require.Equal(t, []string{"1", "4", "0"}, []string{f.Get("timestamp"), f.Get("priority"), f.Get("expires")}, "a forwarded copy keeps its fields")
+}

@@ -2,6 +2,7 @@ package stompserver
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 
 	"baton/node/broker"
@@ -94,15 +95,15 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	if d.Redeliveries > 0 {
 		b = stomp.AppendNumber(b, deliveryCount, int64(d.Redeliveries)+1)
 	}
-	b = stomp.AppendNumber(b, "expires", m.Deadline)
+	b = c.appendField(b, m.Headers, "expires", m.Deadline)
 	if id, _, _ := record.SplitDedupID(m.DedupID); id != "" {
 		b = stomp.AppendHeader(b, v, DedupHeader, id)
 	}
 	if d.First {
 		b = append(b, "JMSXGroupFirstForConsumer:true\n"...)
 	}
-	b = stomp.AppendNumber(b, "priority", int64(m.Priority))
-	b = stomp.AppendNumber(b, "timestamp", m.Timestamp)
+	b = c.appendField(b, m.Headers, "priority", int64(m.Priority))
+	b = c.appendField(b, m.Headers, "timestamp", m.Timestamp)
 	if m.Transient && c.markTransient {
 		b = append(b, "persistent:false\n"...)
 	}
@@ -126,6 +127,15 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		return stomp.AppendBody(b, nil), connector.DetachedBody{At: len(b) + 1, Bytes: m.Body}
 	}
 	return stomp.AppendBody(b, m.Body), connector.DetachedBody{}
+}
+
+// appendField appends a numeric field of a message. As in ActiveMQ, a JMS property with the same
+// name replaces the field. A shovel always gets the field.
+func (c *consumer) appendField(b []byte, headers []headerField, name string, value int64) []byte {
+	if !c.shovel && slices.ContainsFunc(headers, func(h headerField) bool { return h.Name == name }) {
+		return b
+	}
+	return stomp.AppendNumber(b, name, value)
 }
 
 func appendReceipt(b []byte, v stomp.Version, id string) []byte {
