@@ -66,6 +66,17 @@ func (s *Selector) String() string { return s.text }
 // Matches reports whether the selector evaluates to true for a message.
 func (s *Selector) Matches(p Properties) bool { return s.root(p).isTrue() }
 
+// Excluding returns a copy of s that also rejects a message if the named property is a string with
+// the given prefix. The copy has the text of s. A nil s selects all other messages.
+func (s *Selector) Excluding(name, prefix string) *Selector {
+	out := Selector{text: "TRUE", root: constantExpr(Bool(true))}
+	if s != nil {
+		out = *s
+	}
+	out.root = joinConditions(false, out.root, func(m Properties) Value { return Bool(!strings.HasPrefix(m.Property(name).s, prefix)) })
+	return &out
+}
+
 // parser is a recursive-descent parser with one token of lookahead. Like go/parser, it records
 // errors instead of returning them. Expressions built after an error must not be evaluated.
 type parser struct {

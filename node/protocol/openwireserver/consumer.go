@@ -78,13 +78,14 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	if x.MaximumPendingMessageLimit > 0 {
 		o.Pending = int(x.MaximumPendingMessageLimit)
 	}
-	if o.NoLocal && slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() }) {
-		o.NoLocal = false
-	}
 	if x.Selector != "" {
 		if o.Selector, err = panics.Parse(selector.Parse, x.Selector); err != nil {
 			return err
 		}
+	}
+	if o.NoLocal && slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() }) {
+		// ActiveMQ also applies noLocal to queues. A message ID starts with the producer's connection ID.
+		o.NoLocal, o.Selector = false, o.Selector.Excluding("JMSMessageID", x.ConsumerID.ConnectionID+":")
 	}
 	if co.sub, err = c.Session.Subscribe(o); err != nil {
 		return err
