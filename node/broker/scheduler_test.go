@@ -65,7 +65,7 @@ func TestExpiry(t *testing.T) {
 		for _, x := range d.next(t, log.Depth("DLQ")) {
 			seen[string(x.Message.Body)] = true
 			require.Equal(t, "the message expired", header(x.Message, broker.HeaderDeadLetterCause))
-			require.NotEmpty(t, header(x.Message, broker.HeaderOriginalExpiration))
+			require.NotContains(t, []string{"", "0"}, header(x.Message, broker.HeaderOriginalExpiration))
 			require.Zero(t, x.Message.Deadline)
 		}
 		require.Len(t, seen, 98)

@@ -120,18 +120,20 @@ func (p *parser) parseIn(left typedExpr) (expression, []term) {
 	for s := range set {
 		keys = append(keys, hashKey(s))
 	}
-	return stringCondition(left.expression, func(s string) bool { return set[s] }), newTerms(left.name, true, keys...)
+	return stringCondition(left.expression, Null, func(s string) bool { return set[s] }), newTerms(left.name, true, keys...)
 }
 
 // stringCondition applies test to a string operand. The result is Null for a null operand, and
-// false for an operand of any other type.
-func stringCondition(operand expression, test func(string) bool) expression {
+// mismatch for an operand of any other type.
+func stringCondition(operand expression, mismatch Value, test func(string) bool) expression {
 	return func(m Properties) Value {
-		v := operand(m)
-		if v.kind == null {
+		switch v := operand(m); v.kind {
+		case null:
 			return Null
+		case text:
+			return Bool(test(v.s))
 		}
-		return Bool(v.kind == text && test(v.s))
+		return mismatch
 	}
 }
 
@@ -147,7 +149,6 @@ func (p *parser) parseString() string {
 func (p *parser) parseLikeTest(left typedExpr) expression {
 	p.requireIdentifier(left, "LIKE")
 	p.nextToken()
-	at := p.next.at
 	s := p.parseString()
 	escape := rune(-1)
 	if p.acceptKeyword("ESCAPE") {
@@ -158,9 +159,5 @@ func (p *parser) parseLikeTest(left typedExpr) expression {
 			p.failAt(at, "expected one character after ESCAPE")
 		}
 	}
-	pattern, ok := parseLike(s, escape)
-	if !ok {
-		p.failAt(at, "the pattern ends with an incomplete escape sequence")
-	}
-	return stringCondition(left.expression, pattern.matchString)
+	return stringCondition(left.expression, Bool(false), parseLike(s, escape).matchString)
 }

@@ -13,11 +13,13 @@
 //	product = sign { ( * | / | % ) sign }
 //	sign    = ( + | - ) sign | primary
 //	primary = identifier | string | number | TRUE | FALSE | ( or )
+//	          | REGEX ( string , sum )
 //
 // Keywords are case-insensitive. Identifiers are case-sensitive, and may contain any character if
 // they are in double quotes. Strings use single quotes, and a quote inside a string is doubled.
 // Integers are decimal, hexadecimal (0x) or octal (leading 0). A number with a decimal point or an
-// exponent is floating-point.
+// exponent is floating-point. Comments have the SQL forms -- and /* */. As in ActiveMQ, the operator
+// / always gives a floating-point number. REGEX takes a pattern of package regexp.
 //
 // # Values
 //
@@ -37,5 +39,5 @@
 // # Differences from ActiveMQ
 //
 // The + operator never concatenates strings. A string converts to either an integer or a
-// floating-point number. XPATH and XQUERY are not supported.
+// floating-point number. XPATH, XQUERY and functions other than REGEX are not supported.
 package selector

@@ -55,9 +55,24 @@ func (p *parser) failLimit(at int, format string, args ...any) {
 	}
 }
 
+// ignoredPrefix returns the length of the whitespace character or comment at the start of s, or 0.
+func ignoredPrefix(s string) int {
+	switch {
+	case strings.HasPrefix(s, "--"):
+		return strings.IndexAny(s, "\r\n") + 1 // without a line break, these are two signs
+	case strings.HasPrefix(s, "/*"):
+		if end := strings.Index(s[2:], "*/"); end >= 0 {
+			return end + len("/**/")
+		}
+	case s != "" && strings.IndexByte(" \t\r\n\f", s[0]) >= 0:
+		return 1
+	}
+	return 0
+}
+
 func (p *parser) nextToken() {
-	for p.at < len(p.text) && strings.IndexByte(" \t\r\n\f", p.text[p.at]) >= 0 {
-		p.at++
+	for n := 1; n > 0; p.at += n {
+		n = ignoredPrefix(p.text[p.at:])
 	}
 	p.next = token{at: p.at}
 	if p.at == len(p.text) {

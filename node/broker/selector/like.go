@@ -10,16 +10,17 @@ const (
 	anyMany rune = -2
 )
 
-// parseLike compiles a LIKE pattern. It returns false if the pattern ends with the escape
-// character.
-func parseLike(s string, escape rune) (likePattern, bool) {
+// parseLike compiles a LIKE pattern. As in ActiveMQ, the escape character is a literal unless _, %
+// or another escape character follows.
+func parseLike(s string, escape rune) likePattern {
 	var l likePattern
 	literal := false
-	for _, r := range s {
+	for i, r := range s {
+		next, size := utf8.DecodeRuneInString(s[i+utf8.RuneLen(r):])
 		switch {
 		case literal:
 			l, literal = append(l, r), false
-		case r == escape:
+		case r == escape && size > 0 && (next == '_' || next == '%' || next == escape):
 			literal = true
 		case r == '_':
 			l = append(l, anyOne)
@@ -31,7 +32,7 @@ func parseLike(s string, escape rune) (likePattern, bool) {
 			l = append(l, r)
 		}
 	}
-	return l, !literal
+	return l
 }
 
 // matchString reports whether s matches the pattern. It backtracks only to the last anyMany, so it

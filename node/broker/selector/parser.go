@@ -80,6 +80,8 @@ func (s *Selector) Excluding(name, prefix string) *Selector {
 // parser is a recursive-descent parser with one token of lookahead. Like go/parser, it records
 // errors instead of returning them. Expressions built after an error must not be evaluated.
 type parser struct {
+	regexSize int // total regexSize of the regular expressions so far
+
 	text  string
 	at    int   // byte offset after the lookahead token
 	next  token // lookahead token
@@ -224,6 +226,11 @@ func constantExpr(v Value) expression { return func(Properties) Value { return v
 func (p *parser) parsePrimary() typedExpr {
 	t := p.next
 	p.nextToken()
+	if t.class == classIdentifier {
+		if e, ok := p.parseExtension(t); ok {
+			return e
+		}
+	}
 	switch {
 	case t.class == classIdentifier:
 		name := t.word

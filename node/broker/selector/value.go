@@ -141,7 +141,7 @@ func evalArithmetic(op byte, a, b Value) Value {
 	switch {
 	case a.kind == null || b.kind == null:
 		return Null
-	case a.kind == whole && b.kind == whole:
+	case a.kind == whole && b.kind == whole && op != '/': // ActiveMQ never truncates a quotient
 		return evalInteger(op, a.n, b.n)
 	}
 	x, y := a.toFloat(), b.toFloat()
@@ -158,8 +158,8 @@ func evalArithmetic(op byte, a, b Value) Value {
 	return Float(math.Mod(x, y))
 }
 
-// evalInteger applies an arithmetic operator to two integers. Overflow wraps as in Java, and
-// division by zero yields Null.
+// evalInteger applies +, -, * or % to two integers. Overflow wraps as in Java, and the remainder
+// of a division by zero is Null.
 func evalInteger(op byte, x, y int64) Value {
 	switch op {
 	case '+':
@@ -169,11 +169,8 @@ func evalInteger(op byte, x, y int64) Value {
 	case '*':
 		return Int(x * y)
 	}
-	switch {
-	case y == 0:
+	if y == 0 {
 		return Null
-	case op == '/':
-		return Int(x / y)
 	}
 	return Int(x % y)
 }
