@@ -425,6 +425,6 @@ func (n *Node) stompListener(ctx context.Context, epoch record.Epoch) (*connecto
 		return nil, err
 	}
 	p := stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), HeartBeatGrace: n.cfg.Limits.HeartBeatGrace,
-		BrokerID: n.brokerID(), Epoch: uint64(epoch), DefaultTransient: n.cfg.Like == "activemq"})
+		BrokerID: n.brokerID(), Epoch: uint64(epoch), LikeActiveMQ: n.cfg.Like == "activemq"})
 	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.portConfig(portStomp), WebSocket: origins}, nil
 }

@@ -40,7 +40,7 @@ func TestActiveMQCompatibilitySetting(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("destinations:\n  - match: /queue/like.>\n    prefetch: 7\nlike: activemq\n"), 0o600))
 	c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--config", file} })
-	stomptest.Run(t, stomptest.Baton, stompOf(t, c, leaderOf(t, c)), stomptest.Compatibility)
+	stomptest.Run(t, stomptest.BatonLikeActiveMQ, stompOf(t, c, leaderOf(t, c)), stomptest.Compatibility)
 
 	node := []string{"node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1"}
 	baton(t, "", append(node, "--like", "rabbitmq")...).refused(t, exitUsage, `--like: unknown compatibility mode "rabbitmq": the only supported value is activemq`)

@@ -27,7 +27,7 @@ func TestActiveMQCompatibilityMode(t *testing.T) {
 	t.Parallel()
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {
-		c.DefaultTransient = true
+		c.LikeActiveMQ = true
 		c.Broker.Close()
 		c.Broker = log.Broker(t, func(b *broker.Config) {
 			like, err := policy.Like("activemq")
@@ -36,6 +36,6 @@ func TestActiveMQCompatibilityMode(t *testing.T) {
 		})
 	})
 	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Compatibility} {
-		stomptest.Run(t, stomptest.Baton, address, file)
+		stomptest.Run(t, stomptest.BatonLikeActiveMQ, address, file)
 	}
 }

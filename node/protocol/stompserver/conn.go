@@ -24,6 +24,8 @@ type conn struct {
 	version   atomic.Uint32 // negotiated stomp.Version, set by CONNECT
 	connected bool
 	shovel    bool // the client uses the shovel extension
+	// likeActiveMQ is [Config.LikeActiveMQ], unless the client uses the shovel extension.
+	likeActiveMQ bool
 
 	consumers  []*consumer          // open consumers, sorted by consumer.number
 	byID       map[string]*consumer // consumers that have a subscription ID
@@ -136,9 +138,10 @@ type Config struct {
 	Prefetch       int          // prefetch of a SUBSCRIBE that specifies none; default 1000
 	BrokerID       string       // the value of [stomp.HeaderBrokerID]; "" means unknown
 	Epoch          uint64       // the value of [stomp.HeaderEpoch]
-	// DefaultTransient makes a message non-persistent unless it has persistent:true, as in ActiveMQ.
-	// The broker stores and replicates it like any other message.
-	DefaultTransient bool
+	// LikeActiveMQ makes the server interpret frames as ActiveMQ Classic does, even where that
+	// violates the specification or hides a mistake of the client. A message is then non-persistent
+	// unless it has persistent:true, but the broker stores and replicates it like any other message.
+	LikeActiveMQ bool
 }
 
 // Bounds of [Config.HeartBeatGrace]. A grace of one interval would disconnect punctual clients.

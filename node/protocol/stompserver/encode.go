@@ -49,7 +49,7 @@ func (c *conn) newConsumer(id string, destinations []destination.Destination) *c
 	co := &consumer{
 		number: c.lastSub, destinations: destinations, version: c.stompVersion(), prefix: prefix, aliases: &c.aliases, shovel: c.shovel,
 		destinationHeader: stomp.AppendHeader(nil, c.stompVersion(), "destination", destinations[0].String()),
-		markTransient:     c.shovel || !c.cfg.DefaultTransient,
+		markTransient:     c.shovel || !c.cfg.LikeActiveMQ,
 		plain:             jms.PlainOptions{BodyMax: int(c.Config().BodyMax)},
 	}
 	co.Consumer = connector.Consumer{ID: id, Append: co.appendMessage}

@@ -121,6 +121,8 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	answer := stomp.NegotiateHeartBeat(requested, heartbeatFloor)
 	c.HeartbeatInterval.Store(int64(answer.Offer))
 	c.ReadTimeout = answer.Want * time.Duration(c.cfg.HeartBeatGrace)
+	c.shovel = f.Get(stomp.HeaderShovel) == "true"
+	c.likeActiveMQ = c.cfg.LikeActiveMQ && !c.shovel
 	client := f.Get("client-id")
 	passcode := f.Get("passcode") // some clients escape it, although the specification does not
 	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"),
@@ -142,7 +144,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		{Name: "heart-beat", Value: answer.String()},
 		{Name: stomp.HeaderEpoch, Value: strconv.FormatUint(c.cfg.Epoch, 10)},
 	}}
-	if c.shovel = f.Get(stomp.HeaderShovel) == "true"; c.shovel {
+	if c.shovel {
 		c.Session.RequireReceiver()
 		reply.Set(stomp.HeaderShovel, "true")
 		reply.Set(stomp.HeaderBrokerID, c.cfg.BrokerID)

@@ -135,7 +135,7 @@ func transactionOf(f *stomp.Frame) (string, error) {
 // parseMessage converts a SEND frame to a message and stores its schedule in c.plan. The message's
 // headers are valid until the next call.
 func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
-	m := record.Message{Priority: priorityDefault, Transient: c.cfg.DefaultTransient, Body: f.Body}
+	m := record.Message{Priority: priorityDefault, Transient: c.cfg.LikeActiveMQ, Body: f.Body}
 	c.headers, c.plan = c.headers[:0], schedule.Plan{}
 	sized, timed := false, false
 	first := firstOccurrences(f.Headers)

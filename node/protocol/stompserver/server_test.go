@@ -18,12 +18,12 @@ type config struct {
 	Limits    stomp.Limits
 	WebSocket *stompws.Origins
 
-	HeartBeatGrace   int
-	DefaultTransient bool
+	HeartBeatGrace int
+	LikeActiveMQ   bool
 }
 
 func newServer(c config) (*connector.Server, error) {
-	p := stompserver.New(stompserver.Config{Limits: c.Limits, HeartBeatGrace: c.HeartBeatGrace, DefaultTransient: c.DefaultTransient})
+	p := stompserver.New(stompserver.Config{Limits: c.Limits, HeartBeatGrace: c.HeartBeatGrace, LikeActiveMQ: c.LikeActiveMQ})
 	c.BodyMax = int64(c.Limits.Body)
 	return connector.New(c.Config, &connector.Listener{Listener: c.Listener, Protocol: p, Port: c.Port, WebSocket: c.WebSocket})
 }

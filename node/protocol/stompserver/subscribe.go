@@ -96,7 +96,9 @@ func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 	if err != nil && durable == "" {
 		return err
 	}
-	if co != nil && (durable == "" || co.durable == durable) {
+	// ActiveMQ refuses to delete a subscription that has a consumer. Clients that repeat the headers
+	// of SUBSCRIBE in UNSUBSCRIBE therefore keep their subscription.
+	if co != nil && (durable == "" || co.durable == durable && !c.likeActiveMQ) {
 		c.removeConsumer(co)
 	}
 	if durable != "" {

@@ -22,4 +22,6 @@
 //     the test case.
 //   - ␀, ␊ and ␍ stand for NUL, LF and CR.
 //   - A line that starts with "activemq:" or "baton:" applies only to that broker.
+//   - A line that starts with "default:" applies only to Baton without "like: activemq". A line that
+//     starts with "like:" applies to Baton with that setting, and to ActiveMQ.
 package stomptest

@@ -30,9 +30,18 @@ type Broker string
 
 // Brokers for which the scripts have specific expectations.
 const (
-	Baton    Broker = "baton"
-	ActiveMQ Broker = "activemq"
+	Baton             Broker = "baton"
+	BatonLikeActiveMQ Broker = "baton like activemq"
+	ActiveMQ          Broker = "activemq"
 )
+
+// linePrefixes lists the brokers to which a line with each prefix applies.
+var linePrefixes = map[string][]Broker{
+	"activemq": {ActiveMQ},
+	"baton":    {Baton, BatonLikeActiveMQ},
+	"default":  {Baton},
+	"like":     {ActiveMQ, BatonLikeActiveMQ},
+}
 
 // Run executes each test case of a script file as a subtest against the broker at address.
 func Run(t *testing.T, b Broker, address, file string) {
@@ -68,13 +77,11 @@ var controlChars = strings.NewReplacer("␀", "\x00", "␊", "\n", "␍", "\r")
 func (s *script) runLines(lines []string) {
 	for i := 0; i < len(lines); i++ {
 		line := lines[i]
-		for _, b := range []Broker{Baton, ActiveMQ} {
-			if own, ok := strings.CutPrefix(line, string(b)+":"); ok {
-				line = strings.TrimSpace(own)
-				if b != s.broker {
-					line = ""
-				}
+		if prefix, step, _ := strings.Cut(line, ": "); linePrefixes[prefix] != nil {
+			if !slices.Contains(linePrefixes[prefix], s.broker) {
+				continue
 			}
+			line = step
 		}
 		if line == "" || line[0] == '#' {
 			continue
