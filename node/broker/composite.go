@@ -462,5 +462,7 @@ func (n *composite) pruneDeliveries(named compositeDelivery, how queue.Settlemen
 	if n.order = n.order[from:]; to > 0 {
 		n.tidyAt = 2*len(n.order) + 64
 	}
-	n.settledBelow = max(n.settledBelow, named.number+1)
+	if !how.Requeue { // a nack of a range leaves earlier deliveries unacknowledged
+		n.settledBelow = max(n.settledBelow, named.number+1)
+	}
 }

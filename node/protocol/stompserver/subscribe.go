@@ -153,7 +153,7 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 		if c.stompVersion() == stomp.V10 {
 			return newRefusal("NACK requires STOMP 1.1 or later")
 		}
-		do = c.Session.Nack
+		do = c.nack
 	}
 	receipt := f.Get("receipt")
 	if c.stompVersion() == stomp.V12 {
@@ -189,6 +189,16 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 		}
 	}
 	return newRefusal("%s", broker.ErrUnknownMessage)
+}
+
+// nack is like [broker.Session.Nack]. In ActiveMQ, a NACK is not cumulative in any ack mode.
+func (c *conn) nack(sub *broker.Subscription, ref broker.Ref, tx, receipt string) error {
+	if c.likeActiveMQ && sub.Mode() == broker.Cumulative {
+		if unsettled, _ := sub.DeliveryState(ref.Tag); unsettled { // a range cannot report an unknown message
+			ref.UpTo, ref.From = true, ref.Tag
+		}
+	}
+	return c.Session.Nack(sub, ref, tx, receipt)
 }
 
 // parseAckID returns the consumer and the delivery tag encoded in the id header of a STOMP 1.2 ACK
