@@ -272,7 +272,9 @@ func (c *conn) parseSubscribeOption(o *broker.SubscribeOptions, name, value stri
 	case "activemq.prefetchSize":
 		o.Prefetch, err = parseIntHeader(name, value, 1, math.MaxInt32)
 	case "activemq.maximumPendingMessageLimit":
-		o.Pending, err = parseIntHeader(name, value, -1, math.MaxInt32)
+		if o.Pending, err = parseIntHeader(name, value, -1, math.MaxInt32); o.Pending == 0 {
+			o.Pending = -1 // 0 is ActiveMQ's default, and sets no limit
+		}
 	case "activemq.noLocal", "no-local":
 		o.NoLocal, err = parseBoolHeader(name, value)
 	case "activemq.dispatchAsync":
