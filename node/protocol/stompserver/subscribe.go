@@ -265,8 +265,8 @@ func (c *conn) parseSubscribeOption(o *broker.SubscribeOptions, name, value stri
 	switch name {
 	case "ack":
 		o.Mode, err = parseAckMode(value)
-	case "selector":
-		if value != "" {
+	case "selector", "activemq.selector":
+		if value != "" && (o.Selector == nil || name != "selector") { // activemq.selector takes precedence
 			o.Selector, err = panics.Parse(selector.Parse, value)
 		}
 	case "activemq.prefetchSize":
@@ -283,7 +283,7 @@ func (c *conn) parseSubscribeOption(o *broker.SubscribeOptions, name, value stri
 		o.Exclusive, err = parseBoolHeader(name, value)
 	case "activemq.priority":
 		o.Priority, err = parseIntHeader(name, value, math.MinInt8, math.MaxInt8)
-	case "browser":
+	case "browser", "activemq.browser":
 		if o.Browse, err = parseBoolHeader(name, value); o.Browse && c.stompVersion() == stomp.V10 {
 			err = newRefusal("queue browsing requires STOMP 1.1 or later")
 		}
