@@ -213,3 +213,39 @@ func Matches(pattern, name string) bool {
 func (d Destination) IsTopic() bool {
 	return d.Kind == Topic || d.Kind == TempTopic || d.Kind == RemoteTempTopic
 }
+
+// HasPrefix reports whether text starts with the prefix of a [Kind], such as "/queue/".
+func HasPrefix(text string) bool {
+	return slices.ContainsFunc(prefixes[:], func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+}
+
+// Normalize rewrites a STOMP destination header so that [Append] reads it as ActiveMQ does. It
+// removes the options after a question mark, trailing commas, and white space around names. A part
+// with an unknown prefix becomes a queue name.
+func Normalize(text string) string {
+	text, _, _ = strings.Cut(text, "?")
+	text = strings.TrimRight(strings.TrimSpace(text), ",")
+	if !strings.Contains(text, ",") {
+		return normalizeOne(text)
+	}
+	parts := strings.Split(text, ",")
+	for i, part := range parts {
+		parts[i] = normalizeOne(strings.TrimSpace(part))
+	}
+	return strings.Join(parts, ",")
+}
+
+func normalizeOne(text string) string {
+	for _, prefix := range prefixes {
+		if name, ok := strings.CutPrefix(text, prefix); ok {
+			if trimmed := strings.TrimSpace(name); trimmed != name {
+				return prefix + trimmed
+			}
+			return text
+		}
+	}
+	if strings.HasPrefix(text, "/") {
+		return prefixes[Queue] + text
+	}
+	return text
+}

@@ -26,6 +26,9 @@ func (c *conn) handleFrame(f *stomp.Frame) error {
 		}
 		return newFatalRefusal("the first frame must be CONNECT")
 	}
+	if c.likeActiveMQ {
+		c.adaptFrame(f)
+	}
 	switch f.Command {
 	case stomp.CmdSend:
 		return c.failTransaction(f, c.handleSend(f))
