@@ -25,7 +25,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	switch {
 	case id == "" && c.stompVersion() != stomp.V10:
 		return newRefusal("SUBSCRIBE requires an id header")
-	case c.byID[id] != nil:
+	case c.byID[id] != nil && !c.likeActiveMQ: // in ActiveMQ, the ID then names the newest subscription
 		return newRefusal("a subscription with this ID already exists")
 	case len(c.consumers) >= c.Config().MaxSubscriptions:
 		return refusalFor(limit.Errorf("--max-subscriptions", "too many subscriptions on this connection (limit %d)", c.Config().MaxSubscriptions))
@@ -129,7 +129,9 @@ func durableName(f *stomp.Frame) (string, error) {
 
 func (c *conn) removeConsumer(co *consumer) {
 	c.consumers = slices.DeleteFunc(c.consumers, func(x *consumer) bool { return x == co })
-	delete(c.byID, co.ID)
+	if c.byID[co.ID] == co {
+		delete(c.byID, co.ID)
+	}
 	c.StopDelivery(&co.Consumer)
 	c.Session.Unsubscribe(co.sub)
 	co.removed = true
