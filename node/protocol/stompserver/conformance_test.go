@@ -39,3 +39,10 @@ func TestActiveMQCompatibilityMode(t *testing.T) {
 		stomptest.Run(t, stomptest.BatonLikeActiveMQ, address, file)
 	}
 }
+
+// Client libraries select their ActiveMQ features by the server header.
+func TestServerHeaderInActiveMQMode(t *testing.T) {
+	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.LikeActiveMQ = true })
+	f := dialRaw(t, address).connect("1.2")
+	require.Equal(t, "ActiveMQ-compatible baton", f.Get("server"))
+}

@@ -140,10 +140,14 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	if client == "" {
 		client = c.NextSessionID()
 	}
+	server := c.Config().ServerName
+	if c.likeActiveMQ { // stomp-php sends the activemq.* headers only if this header contains "ActiveMQ"
+		server = "ActiveMQ-compatible " + server
+	}
 	reply := stomp.Frame{Command: stomp.CmdConnected, Headers: []stomp.Header{
 		{Name: "version", Value: version.String()},
 		{Name: "session", Value: client},
-		{Name: "server", Value: c.Config().ServerName},
+		{Name: "server", Value: server},
 		{Name: "heart-beat", Value: answer.String()},
 		{Name: stomp.HeaderEpoch, Value: strconv.FormatUint(c.cfg.Epoch, 10)},
 	}}
