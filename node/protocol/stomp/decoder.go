@@ -39,6 +39,7 @@ type Decoder struct {
 	r       io.Reader
 	version Version
 	limits  Limits
+	lenient bool
 
 	buf        []byte // unread bytes are buf[begin:end]
 	begin, end int
@@ -68,6 +69,11 @@ func NewDecoder(r io.Reader, l Limits) *Decoder {
 func (d *Decoder) Configure(v Version, l Limits) {
 	d.version, d.limits = v, l.WithDefaults()
 }
+
+// SetLenient controls whether the decoder accepts the malformed frames that ActiveMQ accepts. A
+// lenient decoder keeps undefined escape sequences, skips spaces and tabs between frames, and ends
+// the headers at a line that consists of one white space character.
+func (d *Decoder) SetLenient(lenient bool) { d.lenient = lenient }
 
 // SetLimiter makes the decoder reserve memory from r before it reads a large body. The caller must
 // call [Decoder.Release] when it has finished decoding.
@@ -131,7 +137,7 @@ func (d *Decoder) RejectedHeader(name string) string { return d.frame.Get(name) 
 func (d *Decoder) skipHeartbeats() error {
 	for {
 		for d.begin < d.end {
-			if c := d.buf[d.begin]; c != '\n' && c != '\r' && c != 0 {
+			if c := d.buf[d.begin]; c != '\n' && c != '\r' && c != 0 && !(d.lenient && (c == ' ' || c == '\t')) {
 				return nil
 			}
 			d.begin++
@@ -170,7 +176,7 @@ func (d *Decoder) readHeaders() error {
 		if err != nil {
 			return err
 		}
-		if len(line) == 0 {
+		if len(line) == 0 || d.lenient && len(line) == 1 && line[0] <= ' ' {
 			break
 		}
 		if total += len(line) + 1; total > d.limits.HeaderBytes {
@@ -200,11 +206,11 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 	}
 	s := headerSpan{name: len(d.head)}
 	var err error
-	if d.head, err = appendUnescaped(d.head, v, name); err != nil {
+	if d.head, err = appendUnescaped(d.head, v, name, d.lenient); err != nil {
 		return err
 	}
 	s.value = len(d.head)
-	if d.head, err = appendUnescaped(d.head, v, value); err != nil {
+	if d.head, err = appendUnescaped(d.head, v, value, d.lenient); err != nil {
 		return err
 	}
 	s.end = len(d.head)

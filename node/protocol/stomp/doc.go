@@ -13,7 +13,8 @@
 // These rules apply to all versions:
 //
 //   - CONNECT and CONNECTED frames are never escaped.
-//   - An undefined escape makes the frame malformed, as the specification requires.
+//   - An undefined escape makes the frame malformed, as the specification requires. See
+//     [Decoder.SetLenient] for the exception.
 //   - If a header is repeated, the first value is used. A line without a colon is a header with an
 //     empty value.
 //   - The content-length header determines the body length of SEND, MESSAGE and ERROR. Any other

@@ -50,19 +50,16 @@ func appendEscaped(dst []byte, v Version, s string) []byte {
 	return dst
 }
 
-// Unescape decodes the escape sequences of STOMP 1.2 in a header value. It returns "" if the value
-// has an undefined escape sequence.
+// Unescape decodes the escape sequences of STOMP 1.2 in a header value. It keeps undefined escape
+// sequences.
 func Unescape(value string) string {
-	b, err := appendUnescaped(nil, V12, []byte(value))
-	if err != nil {
-		return ""
-	}
+	b, _ := appendUnescaped(nil, V12, []byte(value), true)
 	return string(b)
 }
 
 // appendUnescaped appends a header name or value with its escapes decoded. It fails on an escape
-// that version v does not define.
-func appendUnescaped(dst []byte, v Version, s []byte) ([]byte, error) {
+// that version v does not define, unless keepUndefined is set.
+func appendUnescaped(dst []byte, v Version, s []byte, keepUndefined bool) ([]byte, error) {
 	if v == V10 {
 		return append(dst, s...), nil
 	}
@@ -71,11 +68,12 @@ func appendUnescaped(dst []byte, v Version, s []byte) ([]byte, error) {
 		if i < 0 {
 			return append(dst, s...), nil
 		}
-		dst = append(dst, s[:i]...)
-		if i+1 == len(s) {
-			return dst, malformedError("a header ends with an incomplete escape sequence")
+		dst, s = append(dst, s[:i]...), s[i+1:]
+		var c byte
+		if len(s) > 0 {
+			c = s[0]
 		}
-		switch c := s[i+1]; {
+		switch {
 		case c == '\\':
 			dst = append(dst, '\\')
 		case c == 'n':
@@ -84,9 +82,14 @@ func appendUnescaped(dst []byte, v Version, s []byte) ([]byte, error) {
 			dst = append(dst, ':')
 		case c == 'r' && v == V12:
 			dst = append(dst, '\r')
+		case keepUndefined:
+			dst = append(dst, '\\')
+			continue
+		case len(s) == 0:
+			return dst, malformedError("a header ends with an incomplete escape sequence")
 		default:
 			return dst, malformedError("a header contains an escape sequence that STOMP %s does not define", v)
 		}
-		s = s[i+2:]
+		s = s[1:]
 	}
 }

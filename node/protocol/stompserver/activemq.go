@@ -8,6 +8,12 @@ import (
 // adaptFrame rewrites a frame that was written for ActiveMQ, so that the handlers give it the meaning
 // that it has in ActiveMQ Classic 5.17. See [Config.LikeActiveMQ].
 func (c *conn) adaptFrame(f *stomp.Frame) {
+	switch f.Command {
+	case "SUB":
+		f.Command = stomp.CmdSubscribe
+	case "UNSUB":
+		f.Command = stomp.CmdUnsubscribe
+	}
 	for i := range f.Headers {
 		switch h := &f.Headers[i]; h.Name {
 		case "destination":

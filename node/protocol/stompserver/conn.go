@@ -43,6 +43,7 @@ type conn struct {
 func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
 	c := &conn{Conn: shared, cfg: &p.cfg, byID: map[string]*consumer{}}
 	c.dec = stomp.NewDecoder(c, stomp.ConnectLimits())
+	c.dec.SetLenient(p.cfg.LikeActiveMQ)
 	c.dec.SetLimiter(c.BodyMemory())
 	return c
 }

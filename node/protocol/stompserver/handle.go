@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"baton/node/auth"
@@ -127,6 +128,9 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	c.shovel = f.Get(stomp.HeaderShovel) == "true"
 	c.likeActiveMQ = c.cfg.LikeActiveMQ && !c.shovel
 	client := f.Get("client-id")
+	if id := stomp.Unescape(client); c.likeActiveMQ && !strings.ContainsAny(id, "\r\n") {
+		client = id // ActiveMQ stores durable subscriptions under the unescaped ID
+	}
 	passcode := f.Get("passcode") // some clients escape it, although the specification does not
 	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"),
 		Passcode: passcode, UnescapedPasscode: stomp.Unescape(passcode), SendsHeartbeats: answer.Want > 0}); {
