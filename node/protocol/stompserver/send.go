@@ -174,7 +174,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 			}
 			c.headers = append(c.headers, headerField{Name: h.Name, Value: to})
 		default:
-			if strings.HasPrefix(h.Name, "AMQ_SCHEDULE") { // ignoring the header would deliver the message early
+			if strings.HasPrefix(h.Name, "AMQ_SCHEDULE") && !c.likeActiveMQ { // ignoring the header would deliver the message early
 				return m, newRefusal("the %s header is not supported", h.Name)
 			}
 			c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
