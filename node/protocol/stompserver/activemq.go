@@ -12,12 +12,14 @@ import (
 
 // adaptFrame rewrites a frame that was written for ActiveMQ, so that the handlers give it the meaning
 // that it has in ActiveMQ Classic 5.17. See [Config.LikeActiveMQ].
-func (c *conn) adaptFrame(f *stomp.Frame) {
+func adaptFrame(f *stomp.Frame) {
 	switch f.Command {
-	case "SUB":
+	case stomp.CmdSubscribe, "SUB":
 		f.Command = stomp.CmdSubscribe
-	case "UNSUB":
+		adaptSubscribe(f)
+	case stomp.CmdUnsubscribe, "UNSUB":
 		f.Command = stomp.CmdUnsubscribe
+		f.Headers = slices.DeleteFunc(f.Headers, hasNoEffect)
 	case stomp.CmdSend:
 		adaptSend(f)
 	}
@@ -65,4 +67,36 @@ func stompValue(header, value string) string {
 		return jms.Destination{Kind: jms.Queue, Name: value}.Text()
 	}
 	return value
+}
+
+// adaptSubscribe normalizes the names of the activemq.* headers, whose first letter may be upper
+// case. It removes the headers that have no effect.
+func adaptSubscribe(f *stomp.Frame) {
+	for i, h := range f.Headers {
+		if option, ok := strings.CutPrefix(h.Name, "activemq."); ok && option != "" {
+			f.Headers[i].Name = "activemq." + strings.ToLower(option[:1]) + option[1:]
+		}
+	}
+	f.Headers = slices.DeleteFunc(f.Headers, hasNoEffect)
+}
+
+// hasNoEffect reports whether a subscription header leaves ActiveMQ's default unchanged, although
+// Baton would apply or reject it.
+func hasNoEffect(h stomp.Header) bool {
+	var err error
+	switch value := strings.TrimSpace(h.Value); h.Name {
+	case "no-local", "durable-subscription-name": // headers of other brokers
+		return true
+	case "activemq.noLocal", "activemq.dispatchAsync", "activemq.exclusive", "activemq.browser", "browser":
+		return !strings.EqualFold(value, "true")
+	case "ack":
+		_, err = parseAckMode(value)
+	case "activemq.maximumPendingMessageLimit":
+		_, err = strconv.ParseUint(value, 10, 31)
+	case "activemq.prefetchSize":
+		_, err = strconv.ParseInt(value, 10, 32)
+	case "activemq.priority":
+		_, err = strconv.ParseInt(value, 10, 8)
+	}
+	return err != nil
 }

@@ -28,7 +28,7 @@ func (c *conn) handleFrame(f *stomp.Frame) error {
 		return newFatalRefusal("the first frame must be CONNECT")
 	}
 	if c.likeActiveMQ {
-		c.adaptFrame(f)
+		adaptFrame(f)
 	}
 	switch f.Command {
 	case stomp.CmdSend:
