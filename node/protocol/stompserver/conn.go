@@ -26,6 +26,7 @@ type conn struct {
 	shovel    bool // the client uses the shovel extension
 	// likeActiveMQ is [Config.LikeActiveMQ], unless the client uses the shovel extension.
 	likeActiveMQ bool
+	hasClientID  bool // CONNECT had a client-id header
 
 	consumers  []*consumer          // open consumers, sorted by consumer.number
 	byID       map[string]*consumer // consumers that have a subscription ID

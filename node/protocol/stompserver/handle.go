@@ -139,7 +139,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	case err != nil:
 		return newFatalRefusal("%s", err)
 	}
-	c.connected = true
+	c.connected, c.hasClientID = true, client != ""
 	c.dec.Configure(version, c.cfg.Limits)
 	if client == "" {
 		client = c.NextSessionID()
