@@ -28,10 +28,11 @@ type conn struct {
 	likeActiveMQ bool
 	hasClientID  bool // CONNECT had a client-id header
 
-	consumers  []*consumer          // open consumers, sorted by consumer.number
-	byID       map[string]*consumer // consumers that have a subscription ID
-	lastSub    uint64
-	deliveries deliveryTable // empty in STOMP 1.2
+	consumers    []*consumer          // open consumers, sorted by consumer.number
+	byID         map[string]*consumer // consumers that have a subscription ID
+	lastSub      uint64
+	unsubscribed bool          // the client has closed a consumer
+	deliveries   deliveryTable // empty in STOMP 1.2
 	// transactedSends is the number of transactional sends since the last COMMIT or ABORT.
 	transactedSends uint64
 	aliases         tempAliases               // the client's names for its temporary destinations

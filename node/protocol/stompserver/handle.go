@@ -57,6 +57,9 @@ func (c *conn) failTransaction(f *stomp.Frame, err error) error {
 		return nil
 	}
 	err = clientError(err)
+	if c.likeActiveMQ && f.Command != stomp.CmdSend {
+		return err // in ActiveMQ, the transaction survives a rejected acknowledgement
+	}
 	if no := (*refusal)(nil); errors.As(err, &no) {
 		return c.Session.FailTransaction(f.Get("transaction"), no)
 	}

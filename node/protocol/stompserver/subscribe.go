@@ -109,6 +109,11 @@ func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 			return err
 		}
 	}
+	return c.confirmFrame(f)
+}
+
+// confirmFrame sends the receipt that a frame requests, after all earlier operations are complete.
+func (c *conn) confirmFrame(f *stomp.Frame) error {
 	if receipt := f.Get("receipt"); receipt != "" {
 		if err := c.Session.Drain(); err != nil {
 			return err
@@ -142,7 +147,7 @@ func (c *conn) removeConsumer(co *consumer) {
 	}
 	c.StopDelivery(&co.Consumer)
 	c.Session.Unsubscribe(co.sub)
-	co.removed = true
+	co.removed, c.unsubscribed = true, true
 	c.deliveries.sweep()
 }
 
@@ -171,6 +176,9 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 		if err != nil {
 			return err
 		}
+		if co == nil {
+			return c.handleOrphanedAck(f)
+		}
 		return do(co.sub, broker.Ref{Tag: tag}, tx, receipt)
 	}
 	key := deliveryKey{messageID: f.Get("message-id")}
@@ -198,6 +206,18 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 			return do(browser.sub, broker.Ref{}, tx, receipt)
 		}
 	}
+	if co == nil {
+		return c.handleOrphanedAck(f)
+	}
+	return newRefusal("%s", broker.ErrUnknownMessage)
+}
+
+// handleOrphanedAck handles an ACK or NACK that belongs to no open consumer. ActiveMQ confirms and
+// ignores a frame that follows UNSUBSCRIBE. The message was already requeued.
+func (c *conn) handleOrphanedAck(f *stomp.Frame) error {
+	if c.likeActiveMQ && c.unsubscribed {
+		return c.confirmFrame(f)
+	}
 	return newRefusal("%s", broker.ErrUnknownMessage)
 }
 
@@ -212,7 +232,7 @@ func (c *conn) nack(sub *broker.Subscription, ref broker.Ref, tx, receipt string
 }
 
 // parseAckID returns the consumer and the delivery tag encoded in the id header of a STOMP 1.2 ACK
-// or NACK.
+// or NACK. The consumer is nil if it is not open.
 func (c *conn) parseAckID(f *stomp.Frame) (*consumer, uint64, error) {
 	id, ok := f.Lookup("id")
 	if !ok {
@@ -222,8 +242,11 @@ func (c *conn) parseAckID(f *stomp.Frame) (*consumer, uint64, error) {
 	number, errA := strconv.ParseUint(a, 10, 64)
 	tag, errB := strconv.ParseUint(b, 10, 64)
 	i, found := slices.BinarySearchFunc(c.consumers, number, func(co *consumer, n uint64) int { return cmp.Compare(co.number, n) })
-	if errA != nil || errB != nil || tag == 0 || !found {
+	if errA != nil || errB != nil || tag == 0 {
 		return nil, 0, newRefusal("%s", broker.ErrUnknownMessage)
+	}
+	if !found {
+		return nil, 0, nil
 	}
 	return c.consumers[i], tag, nil
 }
