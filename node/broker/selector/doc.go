@@ -28,7 +28,8 @@
 //
 // STOMP headers are strings, so they are converted when a number or a boolean is needed. If the
 // conversion fails, the values are unequal. OpenWire properties have types and are never converted.
-// As in JMS, a typed string never equals a number.
+// As in JMS, a typed string never equals a number. A selector that starts with [ConvertPrefix]
+// converts OpenWire properties too.
 //
 // # Indexing
 //

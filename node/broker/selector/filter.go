@@ -18,8 +18,9 @@ func hashKey[T comparable](v T) Key { return Key(maphash.Comparable(keySeed, v))
 // A field is a property that a selector compares with constants. A comparison with a string and a
 // comparison with a number need different keys: the header "1.0" equals 1, but not '1'.
 type field struct {
-	name   string
-	asText bool // the constants are strings
+	name    string
+	asText  bool // the constants are strings
+	convert bool // the selector has ConvertPrefix
 }
 
 // Keys of the values that need no hash. A collision with a hash only adds a candidate.
@@ -66,7 +67,7 @@ func newTerms(name string, asText bool, keys ...Key) []term {
 	if name == "" || name == "JMSRedelivered" || name == "JMSXDeliveryCount" {
 		return nil
 	}
-	return []term{{field{name, asText}, keys}}
+	return []term{{field{name: name, asText: asText}, keys}}
 }
 
 // equalityTerms returns the terms of the condition a = b.
@@ -78,7 +79,7 @@ func equalityTerms(a, b typedExpr) []term {
 		return nil
 	}
 	v := b.expression(nil)
-	f := field{a.name, v.kind == text}
+	f := field{name: a.name, asText: v.kind == text}
 	key, ok := f.keyOf(v)
 	switch {
 	case !ok, v.kind == floating && math.Abs(v.f) >= exactFloatMax:
@@ -134,7 +135,7 @@ func (s *Shape) Properties() (names []string) {
 // message, for example because a property is missing.
 func (s *Shape) KeyOf(p Properties) (key Key, ok bool) {
 	for _, f := range s.fields {
-		k, ok := f.keyOf(p.Property(f.name))
+		k, ok := f.keyOf(readProperty(p, f.name, f.convert))
 		if !ok {
 			return 0, false
 		}
@@ -195,7 +196,7 @@ func newFilter(terms []term) *Filter {
 	f := &Filter{Shape: &Shape{}, Keys: []Key{0}, terms: kept}
 	for _, t := range kept {
 		f.Shape.fields = append(f.Shape.fields, t.field)
-		f.Shape.id += strconv.Quote(t.name) + strconv.FormatBool(t.asText)
+		f.Shape.id += strconv.Quote(t.name) + strconv.FormatBool(t.asText) + strconv.FormatBool(t.convert)
 		keys := make([]Key, 0, len(f.Keys)*len(t.keys))
 		for _, prefix := range f.Keys {
 			for _, k := range t.keys {

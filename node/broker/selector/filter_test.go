@@ -33,6 +33,9 @@ func TestFilterIncludesEveryMatch(t *testing.T) {
 		texts = append(texts, "a = "+c, c+" = a", "b > 0 AND (a = "+c+" AND b = 1)")
 	}
 	for _, text := range texts {
+		texts = append(texts, ConvertPrefix+text)
+	}
+	for _, text := range texts {
 		s, err := Parse(text)
 		require.NoError(t, err)
 		require.NotNil(t, s.Filter(), text)

@@ -39,9 +39,15 @@ type Selector struct {
 	filter *Filter
 }
 
+// ConvertPrefix is ActiveMQ's prefix for a selector that converts typed properties in the same way as
+// STOMP headers.
+const ConvertPrefix = "convert_string_expressions:"
+
 // Parse compiles a selector. Errors wrap ErrInvalid and give the position.
 func Parse(text string) (*Selector, error) {
-	p := &parser{text: text}
+	source := text
+	text, convert := strings.CutPrefix(source, ConvertPrefix)
+	p := &parser{text: text, convert: convert}
 	if len(text) > TextMax {
 		p.failLimit(0, "the selector is too long: %d bytes, limit %d", len(text), TextMax)
 	}
@@ -57,7 +63,11 @@ func Parse(text string) (*Selector, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	return &Selector{text, root, newFilter(conditionTerms(e))}, nil
+	terms := conditionTerms(e)
+	for i := range terms {
+		terms[i].convert = convert
+	}
+	return &Selector{source, root, newFilter(terms)}, nil
 }
 
 // String returns the source text of the selector.
@@ -82,11 +92,12 @@ func (s *Selector) Excluding(name, prefix string) *Selector {
 type parser struct {
 	regexSize int // total regexSize of the regular expressions so far
 
-	text  string
-	at    int   // byte offset after the lookahead token
-	next  token // lookahead token
-	depth int
-	err   error // first syntax error
+	text    string
+	at      int   // byte offset after the lookahead token
+	next    token // lookahead token
+	depth   int
+	err     error // first syntax error
+	convert bool  // the selector had ConvertPrefix
 }
 
 func (p *parser) acceptToken(c class, word string) bool {
@@ -221,6 +232,13 @@ func (p *parser) parseUnary() typedExpr {
 	}}
 }
 
+// readProperty returns a property of a message. If convert is set, the result has no declared type.
+func readProperty(m Properties, name string, convert bool) Value {
+	v := m.Property(name)
+	v.typed = v.typed && !convert
+	return v
+}
+
 func constantExpr(v Value) expression { return func(Properties) Value { return v } }
 
 func (p *parser) parsePrimary() typedExpr {
@@ -233,8 +251,8 @@ func (p *parser) parsePrimary() typedExpr {
 	}
 	switch {
 	case t.class == classIdentifier:
-		name := t.word
-		return typedExpr{expression: func(m Properties) Value { return m.Property(name) }, name: name, at: t.at}
+		name, convert := t.word, p.convert
+		return typedExpr{expression: func(m Properties) Value { return readProperty(m, name, convert) }, name: name, at: t.at}
 	case t.class == classString:
 		return typedExpr{expression: constantExpr(String(t.word)), kind: text, at: t.at, constant: true}
 	case t.class == classNumber:

@@ -7,6 +7,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
+	"baton/node/broker/selector"
 	"baton/node/protocol/stomp"
 )
 
@@ -70,7 +71,7 @@ func stompValue(header, value string) string {
 }
 
 // adaptSubscribe normalizes the names of the activemq.* headers, whose first letter may be upper
-// case. It removes the headers that have no effect.
+// case. It removes the headers that have no effect, and makes the selector convert JMS properties.
 func adaptSubscribe(f *stomp.Frame) {
 	for i, h := range f.Headers {
 		if option, ok := strings.CutPrefix(h.Name, "activemq."); ok && option != "" {
@@ -78,6 +79,10 @@ func adaptSubscribe(f *stomp.Frame) {
 		}
 	}
 	f.Headers = slices.DeleteFunc(f.Headers, hasNoEffect)
+	// A durable subscription keeps its selector text, because another text would delete its messages.
+	if text := strings.TrimSpace(f.Get("selector")); text != "" && f.Get("activemq.subscriptionName") == "" {
+		f.Set("selector", selector.ConvertPrefix+text)
+	}
 }
 
 // hasNoEffect reports whether a subscription header leaves ActiveMQ's default unchanged, although
