@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -33,7 +34,9 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 		return s.FailTransaction(tx, err)
 	}
 	defer s.endWideSend()
-	if err := s.resolveTargets(to, &s.message); err != nil {
+	if err := s.resolveTargets(to, &s.message); errors.Is(err, ErrNoTemporary) {
+		return err // the protocol decides whether the transaction fails
+	} else if err != nil {
 		return s.FailTransaction(tx, err)
 	}
 	if s.mandatory && !s.router.hasReceiver() {

@@ -56,10 +56,12 @@ func (c *conn) failTransaction(f *stomp.Frame, err error) error {
 	if err == nil || broker.AlreadyReported(err) && f.Get("receipt") == "" {
 		return nil
 	}
-	err = clientError(err)
-	if c.likeActiveMQ && f.Command != stomp.CmdSend {
-		return err // in ActiveMQ, the transaction survives a rejected acknowledgement
+	// In ActiveMQ, a transaction survives a rejected acknowledgement, and a reply to a requester that
+	// has disconnected.
+	if c.likeActiveMQ && (f.Command != stomp.CmdSend || errors.Is(err, broker.ErrNoTemporary)) {
+		return clientError(err)
 	}
+	err = clientError(err)
 	if no := (*refusal)(nil); errors.As(err, &no) {
 		return c.Session.FailTransaction(f.Get("transaction"), no)
 	}
