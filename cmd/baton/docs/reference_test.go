@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -283,7 +284,7 @@ func describeImport() (list []importSection) {
 		if len(e.Harmless) > 0 {
 			status += " unless `" + strings.Join(e.Harmless, "` or `") + "`"
 		}
-		parts := strings.Split(e.Explanation, "`")
+		parts := strings.Split(cmp.Or(e.Explanation, "See the element."), "`")
 		for i := 0; i < len(parts); i += 2 { // the other parts are code
 			parts[i] = text.Replace(parts[i])
 		}

@@ -28,6 +28,17 @@ type configImport struct {
 	allowUnsupported bool
 }
 
+// importResult is the JSON output of baton config import. The numbers count the items of each status.
+type importResult struct {
+	Unsupported int                 `json:"unsupported"`
+	Warnings    []xmlimport.Warning `json:"warnings"`
+	Items       []xmlimport.Item    `json:"items"`
+	Converted   int                 `json:"converted"`
+	NotNeeded   int                 `json:"not_needed"`
+	Directory   string              `json:"directory"`
+	Files       []string            `json:"files"`
+}
+
 // ConfigImportCommand returns the command "config import".
 func ConfigImportCommand() *cobra.Command {
 	var p configImport
@@ -38,9 +49,10 @@ func ConfigImportCommand() *cobra.Command {
 users.yaml and report.txt to the --out directory. baton cluster init --from
 creates a cluster from that directory.
 
-The report lists every element and attribute with its line number, as converted,
-not needed or unsupported. If anything is unsupported, the command writes the
-files and exits with code 1, unless --allow-unsupported is set.
+The report lists the unsupported settings and the warnings, and then the
+settings that were converted or are not needed. If a setting is unsupported, the
+command writes the files and exits with code 1, unless --allow-unsupported is
+set. A warning does not change the exit code.
 
 Placeholders such as ${name} are resolved from --set, --properties, the
 properties files that FILE names, and the environment. If FILE is malformed or a
@@ -90,9 +102,9 @@ func (p *configImport) run(cmd *cobra.Command) error {
 	}
 	r := result.Report
 	unsupported := r.Count(xmlimport.Unsupported)
-	err = cli.Print(cmd, map[string]any{
-		"directory": p.out, "files": paths, "items": r.Items, "warnings": r.Warnings,
-		"converted": r.Count(xmlimport.Converted), "not_needed": r.Count(xmlimport.NotNeeded), "unsupported": unsupported,
+	err = cli.Print(cmd, importResult{
+		Unsupported: unsupported, Warnings: r.Warnings, Items: r.Items,
+		Converted: r.Count(xmlimport.Converted), NotNeeded: r.Count(xmlimport.NotNeeded), Directory: p.out, Files: paths,
 	}, func(w io.Writer) error { return p.printSummary(w, result, paths) })
 	if err == nil && unsupported > 0 && !p.allowUnsupported {
 		return errors.New("some settings are unsupported, and the written configuration omits them; --allow-unsupported accepts this")
@@ -157,17 +169,17 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 // printSummary prints the unsupported items, the warnings and the next step.
 func (p *configImport) printSummary(w io.Writer, result *xmlimport.Result, paths []string) error {
 	r := result.Report
-	fmt.Fprintf(w, "Imported %s: %s.\n", p.options.Path, r.Summary())
-	heading := "\nUnsupported items, including their content:\n"
+	fmt.Fprintf(w, "Imported %s with %s.\n", p.options.Path, r.Summary())
+	heading := "\nUnsupported:\n"
 	for _, item := range r.Items {
-		if item.Status == xmlimport.Unsupported && !item.Derived {
+		if item.Status == xmlimport.Unsupported {
 			fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(item.File, item.Line), item.Label(), indentParagraph(item.Explanation))
 			heading = ""
 		}
 	}
 	heading = "\nWarnings:\n"
 	for _, warning := range r.Warnings {
-		fmt.Fprintf(w, "%s  %s:\n%s\n", heading, p.position(warning.File, warning.Line), indentParagraph(warning.Text))
+		fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(warning.File, warning.Line), warning.Setting, indentParagraph(warning.Text))
 		heading = ""
 	}
 	_, err := fmt.Fprintf(w, "\nWrote:\n  %s\n\nRead the report, and then create the cluster:\n  %s\n", strings.Join(paths, "\n  "), p.nextCommand(result))

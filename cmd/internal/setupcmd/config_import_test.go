@@ -64,7 +64,7 @@ func TestImportReplacesFilesOnlyWithForce(t *testing.T) {
 
 	var result struct{ Unsupported int }
 	require.NoError(t, json.Unmarshal([]byte(mustRun(t, ConfigImportCommand(), line+"second --force -o json")), &result))
-	require.Equal(t, 2, result.Unsupported)
+	require.Equal(t, 1, result.Unsupported)
 	requireServer("second")
 }
 

@@ -133,8 +133,10 @@ func (n *node) property(names ...string) *node {
 	return nil
 }
 
-// beans returns the beans that a property contains or refers to. Unless the caller sets the status
-// of the property, it follows from the status of these beans.
+const noSuchBean = "The value does not name a bean of the imported files. Define the bean inside this element."
+
+// beans returns the beans that a property contains or refers to. The property then needs no
+// status of its own.
 func (n *node) beans() (list []*node) {
 	if n == nil {
 		return nil
@@ -142,7 +144,7 @@ func (n *node) beans() (list []*node) {
 	list = n.appendBeans(nil, map[*node]bool{})
 	if n.role == roleProperty {
 		if n.container = true; len(list) == 0 && (n.valueNode() != nil || n.attribute("ref") != nil || n.child(Element, "ref") != nil) {
-			n.unsupported("The value does not name a bean of the imported files. Define the bean inside this element.")
+			n.unsupported(noSuchBean)
 		}
 	}
 	return list

@@ -96,12 +96,12 @@ var brokerBeans = []Entry{
 		unsupported("percentLimit total", "Baton's limit is a size. Set store-limit.").unless("0"),
 		notNeeded("name store percentUsageMinDelta pollingTime", tuningOnly),
 	),
-	notNeeded("memoryUsage tempUsage jobSchedulerUsage", "Baton keeps queues and schedules on disk, and sizes its memory limits for the machine.").with(
-		notNeeded("limit percentOfJvmHeap percentLimit total name store percentUsageMinDelta pollingTime usagePortion", "Baton has separate limits, such as topic-memory."),
+	notNeeded("memoryUsage tempUsage jobSchedulerUsage", "Baton keeps queues and schedules on disk, and sizes its own memory limits, such as topic-memory, for the machine.").with(
+		notNeeded("limit percentOfJvmHeap percentLimit total name store percentUsageMinDelta pollingTime usagePortion", ""),
 	),
 	notNeeded("managementContext", noJMX).with(
 		notNeeded("createConnector createMBeanServer useMBeanServer findTigerMbeanServer connectorHost connectorPort connectorPath rmiServerPort jmxDomainName "+
-			"environment allowRemoteAddressInMBeanNames suppressMBean brokerName MBeanServer", "Configures JMX."),
+			"environment allowRemoteAddressInMBeanNames suppressMBean brokerName MBeanServer", ""),
 	),
 	notNeeded("*IOExceptionHandler", "A Baton leader with a failed disk steps down, and another node takes over."),
 	notNeeded("taskRunnerFactory pListStoreImpl", tuningOnly),

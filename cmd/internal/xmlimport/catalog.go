@@ -13,8 +13,8 @@ import (
 // unsupported.
 type Entry struct {
 	Names       []string // patterns in the syntax of [path.Match]
-	Status      Status   // empty for a property whose status follows from the beans in it
-	Explanation string
+	Status      Status   // empty for a property that only holds beans
+	Explanation string   // empty for a property that the explanation of its bean covers
 	// Harmless lists values that make an unsupported property not needed, such as "false".
 	Harmless []string
 	// Properties describes the properties of a bean. If it is empty, the status of the bean applies
@@ -46,7 +46,7 @@ func unsupported(names, explanation string) Entry {
 	return Entry{Names: strings.Fields(names), Status: Unsupported, Explanation: explanation}
 }
 
-// containers describes properties whose status follows from the beans in them.
+// containers describes properties that only hold beans.
 func containers(names string) Entry { return Entry{Names: strings.Fields(names)} }
 
 func (e Entry) unless(values ...string) Entry {
@@ -91,9 +91,8 @@ func (n *node) catalogEntry() *Entry {
 	return nil
 }
 
-// applyCatalog sets the status of a node that no converter has handled. It reports whether the
-// status is derived from nested beans.
-func (n *node) applyCatalog() (derived bool) {
+// applyCatalog sets the status of a node that no converter has handled.
+func (n *node) applyCatalog() {
 	switch e := n.catalogEntry(); {
 	case e == nil && n.kind == Text:
 		n.unsupported("Text is not expected here. Remove it, or make it a comment.")
@@ -106,14 +105,10 @@ func (n *node) applyCatalog() (derived bool) {
 	case e.Status == Converted:
 		n.unsupported("This %s has no effect in this position, or a later one replaces it. Move or remove it.", n.kind)
 	case e.Status == "":
-		if n.beans(); n.status == "" {
-			n.summarizeBeans()
-			return true
-		}
+		n.beans() // reports a value that is not a bean
 	case n.valueNode() != nil && slices.Contains(e.Harmless, strings.ToLower(strings.TrimSpace(n.valueNode().value))):
 		n.notNeeded("With this value, ActiveMQ behaves like Baton.")
 	default:
 		n.setStatus(e.Status, e.Status == Unsupported || len(e.Properties) == 0, "%s", e.Explanation)
 	}
-	return false
 }

@@ -95,7 +95,7 @@ var connectorBeans = []Entry{
 	notNeeded("sslContext", "Baton uses PEM files instead of Java key stores, and baton cluster init issues them. To keep the present CA, export it with "+
 		`"keytool -importkeystore -srckeystore STORE -destkeystore ca.p12 -deststoretype PKCS12" and "openssl pkcs12 -in ca.p12 -nodes -out ca.pem". `+
 		"Then pass its certificate and key to baton cluster init with --ca-cert and --ca-key.").with(
-		notNeeded("keyStore keyStore[APKT]* trustStore trustStore[APT]* secureRandomAlgorithm protocol provider", "Describes a Java key store."),
+		notNeeded("keyStore keyStore[APKT]* trustStore trustStore[APT]* secureRandomAlgorithm protocol provider", ""),
 		unsupported("crlPath", "Baton does not read revocation lists. Revoke certificates with baton cert revoke."),
 	),
 	unsupported("networkConnector multicastNetworkConnector ldapNetworkConnector", noNetworks),
@@ -184,14 +184,14 @@ func (c *converter) parseConnectors() (list []connector) {
 		case isAmazonMQ:
 			b.setStatus(NotNeeded, false, "Sets options of a connector that Amazon MQ provides. Baton uses its default ports.")
 		default:
-			b.convert("See its URI.")
+			b.accept()
 			add(b, b.property("uri"))
 		}
 	}
 	uris := c.broker.property("transportConnectorURIs")
 	for _, value := range uris.values() {
 		add(value, value)
-		uris.convert("See its URIs.")
+		uris.accept()
 	}
 	return list
 }

@@ -64,7 +64,7 @@ func parseIndividualQueue(b *node, kind destination.Kind) string {
 		useQueue.unsupported("Baton never sends dead letters to a topic. They go to the queue %s, so consume them from there.", template)
 	}
 	for _, p := range own {
-		p.convert("dead-letter.queue: %s", template)
+		p.accept()
 	}
 	ignore("Applies to the other kind of destination.", other...)
 	return template

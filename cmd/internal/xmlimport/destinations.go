@@ -59,7 +59,7 @@ func (n *node) destinations(kind destination.Kind) []destination.Destination {
 	if err != nil {
 		n.unsupported("Baton cannot use this name: %v. Correct it.", err)
 	}
-	n.convert("%s", formatDestinations(list))
+	n.accept()
 	return list
 }
 
@@ -82,7 +82,7 @@ func (n *node) destinationsOfBean() []destination.Destination {
 	if list == nil {
 		n.unsupported("The destination has no usable physicalName, so it was omitted.")
 	}
-	n.convert("%s", formatDestinations(list))
+	n.accept()
 	return list
 }
 

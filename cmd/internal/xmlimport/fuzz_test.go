@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// FuzzImport checks that an import either fails, or reports every element and attribute and writes
+// FuzzImport checks that an import either fails, or parses every element and attribute and writes
 // files that a node accepts.
 func FuzzImport(f *testing.F) {
 	complete, err := os.ReadFile("testdata/complete.xml")
@@ -29,17 +29,21 @@ func FuzzImport(f *testing.F) {
 		loadOutput(t, result)
 		decoded, err := decodeText([]byte(text))
 		require.NoError(t, err)
-		lines, reported := strings.Split(decoded, "\n"), map[Kind]int{}
+		lines, parsed := strings.Split(decoded, "\n"), map[Kind]int{}
 		for _, item := range result.Report.Items {
 			require.Contains(t, []Status{Converted, NotNeeded, Unsupported}, item.Status, "%+v", item)
 			require.NotEmpty(t, item.Explanation, "%+v", item)
-			if reported[item.Kind]++; item.Kind == Attribute {
-				require.Contains(t, lines[item.Line-1], item.Name)
+		}
+		document, err := parseXML(testPath, []byte(text))
+		require.NoError(t, err)
+		for n := range document.all() {
+			if parsed[n.kind]++; n.kind == Attribute {
+				require.Contains(t, lines[n.line-1], n.qualifiedName())
 			}
 		}
 		elements, attributes := countNodes(t, decoded)
-		require.Equal(t, elements, reported[Element])
-		require.Equal(t, attributes, reported[Attribute])
+		require.Equal(t, elements, parsed[Element])
+		require.Equal(t, attributes, parsed[Attribute])
 	})
 }
 

@@ -8,7 +8,7 @@
 //  2. It resolves the property placeholders (placeholders.go).
 //  3. Converters read the beans, add to the output (output.go), and give each node that they have
 //     handled a status.
-//  4. It reports every node (report.go). A node that no converter has handled takes its status from
+//  4. It reports the nodes (report.go). A node that no converter has handled takes its status from
 //     the catalog (catalog.go). A node that the catalog does not list is unsupported.
 //
 // Reports and errors never quote a value from the input unless a converter knows that the value is
@@ -59,13 +59,13 @@ type converter struct {
 	connectors   []connector // the broker's connectors that have a supported URI
 	placeholders placeholders
 	output       output
-	warnings     []Warning
+	warnings     map[*node][]string
 }
 
 // Import converts the file at o.Path. Unsupported settings are not errors; see [Report]. Import
 // fails if the file is unreadable or malformed, has an unresolved placeholder, or defines no broker.
 func Import(o Options) (*Result, error) {
-	c := &converter{Options: o}
+	c := &converter{Options: o, warnings: map[*node][]string{}}
 	if err := c.load(); err != nil {
 		return nil, err
 	}
@@ -116,10 +116,10 @@ func (c *converter) selectBroker() error {
 	return nil
 }
 
-// warn adds a warning about a node to the report. A warning does not affect the exit code.
+// warn adds a warning about a node to the report, in addition to its status. It does nothing for a
+// nil node. A warning does not affect the exit code.
 func (c *converter) warn(n *node, format string, args ...any) {
-	w := Warning{File: n.file, Line: n.line, Text: fmt.Sprintf(format, args...)}
-	if !slices.Contains(c.warnings, w) {
-		c.warnings = append(c.warnings, w)
+	if text := fmt.Sprintf(format, args...); n != nil && !slices.Contains(c.warnings[n], text) {
+		c.warnings[n] = append(c.warnings[n], text)
 	}
 }

@@ -69,11 +69,12 @@ func flowConfig(t *testing.T, result *Result) string {
 	return strings.NewReplacer("'", "", `"`, "").Replace(string(text[1 : len(text)-2]))
 }
 
-// listUnsupported returns the labels of the unsupported items that have their own explanation.
+// listUnsupported returns the labels of the unsupported items, without their subjects.
 func listUnsupported(r Report) string {
 	var labels []string
 	for _, item := range r.Items {
-		if item.Status == Unsupported && !item.Derived {
+		if item.Status == Unsupported {
+			item.Subject = ""
 			labels = append(labels, item.Label())
 		}
 	}
@@ -119,7 +120,7 @@ func TestImportedFiles(t *testing.T) {
 		"conf/more.xml", "<beans>\n<import resource='activemq.xml'/><queue id='q' physicalName='a'/><camelContext xmlns='http://activemq.apache.org/camel/schema/spring' a='${body}'/></beans>"))
 	require.Equal(t, "declare: [/queue/a]", flowConfig(t, result))
 	require.Equal(t, "<import>, <import>, <camelContext>", listUnsupported(result.Report))
-	last := result.Report.Items[len(result.Report.Items)-1]
+	last := result.Report.Items[2]
 	require.Equal(t, "conf/more.xml:2", fmt.Sprintf("%s:%d", last.File, last.Line))
 }
 

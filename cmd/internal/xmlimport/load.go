@@ -57,7 +57,7 @@ func (c *converter) addBeans(parent *node) (err error) {
 		case b.attribute("profile") != nil:
 			b.unsupported("Spring profiles are not evaluated. Remove the profile attribute if the profile is active.")
 		case b.isBeanList():
-			b.convert("Contains the configuration.")
+			b.accept()
 			err = c.addBeans(b)
 		case b.name == "import":
 			err = c.loadImport(b)
@@ -97,8 +97,8 @@ func (c *converter) loadImport(b *node) error {
 	case len(c.documents) == documentsMax:
 		b.unsupported("At most %d files are imported. Merge some of them.", documentsMax)
 	default:
-		b.convert("The report lists the content of %s separately.", path)
-		resource.convert("Names the imported file.")
+		b.convert("The settings of %s were imported too.", path)
+		resource.accept()
 		return c.addDocument(path, data)
 	}
 	return nil

@@ -38,9 +38,9 @@ type node struct {
 	target *node // the bean to which an attribute refers
 
 	status      Status // empty until a converter or the report sets it
-	explanation string
-	coversAll   bool // descendants without a status inherit this one
-	container   bool // the status follows from the beans in this property
+	explanation string // empty if the report omits the node
+	coversAll   bool   // the status also applies to the descendants without one
+	container   bool   // the node only holds beans, which have their own status
 }
 
 // add appends a child, and returns it.
@@ -109,11 +109,15 @@ func (n *node) errorf(format string, args ...any) error {
 // convert reports the node as converted. Its properties and nested beans need their own status.
 func (n *node) convert(format string, args ...any) { n.setStatus(Converted, false, format, args...) }
 
+// accept is like convert for a node that the report omits, because its parent or its content
+// describes the result.
+func (n *node) accept() { n.convert("") }
+
 // notNeeded reports the node, and all descendants without a status, as not needed.
 func (n *node) notNeeded(format string, args ...any) { n.setStatus(NotNeeded, true, format, args...) }
 
-// unsupported reports the node, and all descendants without a status, as unsupported. The
-// explanation must say what to do instead.
+// unsupported reports the node and all its descendants as one unsupported setting. The explanation
+// must say what to do instead.
 func (n *node) unsupported(format string, args ...any) {
 	n.setStatus(Unsupported, true, format, args...)
 }

@@ -3,61 +3,68 @@ package xmlimport
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"baton/node/escape"
 )
 
-// Status is the outcome of importing one item.
+// Status is the outcome of importing one setting.
 type Status string
 
-// Values of Item.Status.
+// Statuses of a setting.
 const (
 	Converted   Status = "converted"   // Baton's configuration has an equivalent
-	NotNeeded   Status = "not needed"  // clients work without an equivalent
-	Unsupported Status = "unsupported" // Baton behaves differently, or the item is unknown
+	NotNeeded   Status = "not needed"  // Baton behaves like ActiveMQ without an equivalent
+	Warned      Status = "warning"     // Baton has no equivalent, but most clients work without one
+	Unsupported Status = "unsupported" // clients that use the setting fail, or the setting is unknown
 )
 
-// Report lists every element, attribute, text and URI option of the input, in source order.
+// Report describes the outcome of an import. It omits the parts of the input that only group or name
+// other settings, and the content of an element whose own explanation covers that content.
 type Report struct {
-	Items    []Item    `json:"items"`
-	Warnings []Warning `json:"warnings"`
+	// Items holds the unsupported settings, then the converted ones, and then those that are not
+	// needed. Each group is in source order.
+	Items []Item
+	// Warnings holds the other differences from ActiveMQ. A converted setting can have warnings too.
+	Warnings []Warning
 }
 
-// Item is the outcome for one part of the input.
+// Item is the outcome for one setting.
 type Item struct {
 	File        string `json:"file"`
 	Line        int    `json:"line"`
 	Kind        Kind   `json:"kind"`
-	Element     string `json:"element"`        // the element itself, or the one that contains the item
-	Name        string `json:"name,omitempty"` // name of an attribute or option
-	Status      Status `json:"status"`
+	Element     string `json:"element"`           // the element itself, or the one that contains the setting
+	Subject     string `json:"subject,omitempty"` // identifies the element, such as queue="orders"
+	Name        string `json:"name,omitempty"`    // name of an attribute or option
+	Status      Status `json:"status"`            // never Warned
 	Explanation string `json:"explanation"`
-	// Derived is true if the status follows from an enclosing or nested item, which has the reason.
-	Derived bool `json:"derived"`
 }
 
 // Warning describes a difference from ActiveMQ that the operator should review.
 type Warning struct {
-	File string `json:"file"`
-	Line int    `json:"line"`
-	Text string `json:"text"`
+	File    string `json:"file"`
+	Line    int    `json:"line"`
+	Setting string `json:"setting"` // in the format of [Item.Label]
+	Text    string `json:"text"`
 }
 
-// Label returns a short description of the item, such as "<broker> useJmx".
+// Label returns the name of the setting, such as `<policyEntry queue="orders"> memoryLimit`.
 func (i Item) Label() string {
+	element := "<" + strings.TrimSpace(i.Element+" "+i.Subject) + ">"
 	switch i.Kind {
 	case Attribute:
-		return "<" + i.Element + "> " + i.Name
+		return element + " " + i.Name
 	case Option:
-		return "<" + i.Element + "> URI option " + i.Name
+		return element + " URI option " + i.Name
 	case Text:
-		return "<" + i.Element + "> text"
+		return element + " text"
 	case Setting, Property:
 		return i.Element
 	}
-	return "<" + i.Element + ">"
+	return element
 }
 
 // Count returns the number of items that have a status.
@@ -70,95 +77,151 @@ func (r Report) Count(status Status) (n int) {
 	return n
 }
 
-// Summary returns the number of items of each status as text.
+// Summary returns the number of problems as text, such as "1 unsupported setting and 2 warnings".
 func (r Report) Summary() string {
-	return fmt.Sprintf("%d converted, %d not needed, %d unsupported", r.Count(Converted), r.Count(NotNeeded), r.Count(Unsupported))
+	count := func(n int, noun string) string {
+		switch n {
+		case 0:
+			return "no " + noun + "s"
+		case 1:
+			return "1 " + noun
+		}
+		return fmt.Sprintf("%d %ss", n, noun)
+	}
+	return count(r.Count(Unsupported), "unsupported setting") + " and " + count(len(r.Warnings), "warning")
 }
 
-// String returns the report as text, with one line for each warning and item.
+// String returns the report as text, with the problems first and one line for each setting.
 func (r Report) String() string {
-	var out strings.Builder
-	fmt.Fprintf(&out, "Elements and attributes: %s\n", r.Summary())
-	if len(r.Warnings) > 0 {
-		out.WriteString("\nWarnings\n")
+	sections := map[Status][]string{}
+	add := func(status Status, file string, line int, setting, text string) {
+		sections[status] = append(sections[status], escape.Text(fmt.Sprintf("%s:%d: %s: %s", filepath.Base(file), line, setting, text)))
+	}
+	for _, item := range r.Items {
+		add(item.Status, item.File, item.Line, item.Label(), item.Explanation)
 	}
 	for _, w := range r.Warnings {
-		fmt.Fprintln(&out, escape.Text(fmt.Sprintf("  %s:%d: %s", w.File, w.Line, w.Text)))
+		add(Warned, w.File, w.Line, w.Setting, w.Text)
 	}
-	file := ""
-	for _, item := range r.Items {
-		if item.File != file {
-			file = item.File
-			fmt.Fprintf(&out, "\n%s\n", escape.Text(file))
+	text := capitalize(r.Summary()) + "\n"
+	for _, status := range statusOrder {
+		if lines := sections[status]; lines != nil {
+			text += fmt.Sprintf("\n%s (%d)\n  %s\n", headings[status], len(lines), strings.Join(lines, "\n  "))
 		}
-		fmt.Fprintln(&out, escape.Text(fmt.Sprintf("  line %-4d %-11s  %s: %s", item.Line, item.Status, item.Label(), item.Explanation)))
 	}
-	return out.String()
+	return text
 }
 
-// report gives each remaining node a status, and lists all nodes.
+func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
+
+var (
+	statusOrder = []Status{Unsupported, Warned, Converted, NotNeeded}
+	headings    = map[Status]string{Unsupported: "Unsupported", Warned: "Warnings", Converted: "Converted", NotNeeded: "Not needed"}
+)
+
+// report gives each remaining node a status, and lists the nodes that have an explanation.
 func (c *converter) report() Report {
-	r := Report{Warnings: append([]Warning{}, c.warnings...)}
-	slices.SortStableFunc(r.Warnings, func(a, b Warning) int { return cmp.Or(cmp.Compare(a.File, b.File), a.Line-b.Line) })
+	r := Report{Items: []Item{}}
 	for _, document := range c.documents {
 		for _, n := range document.children {
-			r.Items = appendItems(r.Items, n, nil)
+			c.addToReport(&r, n, false, "")
 		}
 	}
+	slices.SortStableFunc(r.Items, func(a, b Item) int {
+		return slices.Index(statusOrder, a.Status) - slices.Index(statusOrder, b.Status)
+	})
+	r.Warnings = mergeWarnings(r.Warnings)
 	return r
 }
 
-// appendItems appends the items of n and its descendants. cover is the nearest ancestor whose
-// status applies to all its descendants, or nil.
-func appendItems(items []Item, n, cover *node) []Item {
-	item := Item{File: n.file, Line: n.line, Kind: n.kind, Element: n.elementLabel()}
+// addToReport adds n and its descendants. isCovered is true if the status of an ancestor applies to
+// all its descendants. inherited is the explanation of the nearest ancestor that has one.
+func (c *converter) addToReport(r *Report, n *node, isCovered bool, inherited string) {
+	if n.status == "" && !isCovered && n.role != roleNamespace && n.role != roleSyntax && !n.container {
+		n.applyCatalog()
+	}
+	item, warnings := n.item(), c.warnings[n]
+	switch {
+	case n.status == Unsupported:
+		item.Explanation = c.explainUnsupported(n)
+		r.Items = append(r.Items, item)
+		return
+	case n.status == Warned:
+		warnings = append([]string{n.explanation}, warnings...)
+	case n.status == NotNeeded && warnings != nil:
+	case n.explanation != "" && n.explanation != inherited && n != n.parent.subject():
+		r.Items = append(r.Items, item)
+	}
+	for _, text := range warnings {
+		r.Warnings = append(r.Warnings, Warning{File: n.file, Line: n.line, Setting: item.Label(), Text: text})
+	}
+	for _, child := range n.children {
+		c.addToReport(r, child, isCovered || n.coversAll, cmp.Or(n.explanation, inherited))
+	}
+}
+
+// explainUnsupported returns the explanation of an unsupported node. It includes the problems of the
+// descendants, which are its causes, and all their warnings, which are its consequences.
+func (c *converter) explainUnsupported(n *node) string {
+	causes, consequences := []string{n.explanation}, []string{}
+	for d := range n.all() {
+		if d.status == Unsupported && d.explanation != n.explanation {
+			causes = append(causes, cmp.Or(d.item().Name, d.item().Label())+": "+d.explanation)
+		}
+		consequences = append(consequences, c.warnings[d]...)
+	}
+	return strings.Join(append(causes, slices.Compact(consequences)...), " ")
+}
+
+// mergeWarnings replaces the warnings of a file that have the same text with one that names all their
+// settings. The result is never nil.
+func mergeWarnings(list []Warning) []Warning {
+	type key struct{ file, text string }
+	merged, others := []Warning{}, map[key][]string{}
+	for _, w := range list {
+		k := key{w.File, w.Text}
+		if _, seen := others[k]; seen {
+			others[k] = append(others[k], fmt.Sprintf("%s on line %d", w.Setting, w.Line))
+		} else {
+			merged, others[k] = append(merged, w), nil
+		}
+	}
+	for i, w := range merged {
+		if settings := others[key{w.File, w.Text}]; settings != nil {
+			merged[i].Text += " The same applies to " + strings.Join(settings, ", ") + "."
+		}
+	}
+	return merged
+}
+
+// item returns the position, name and status of a node.
+func (n *node) item() Item {
+	item := Item{File: n.file, Line: n.line, Kind: n.kind, Element: n.elementLabel(), Status: n.status, Explanation: n.explanation}
 	if n.kind == Attribute || n.kind == Option {
 		item.Name = n.qualifiedName()
 	}
-	switch {
-	case n.status != "":
-	case cover != nil:
-		item.Derived = true
-		n.setStatus(cover.status, false, "Part of <%s> on line %d.", cover.elementLabel(), cover.line)
-	case n.role == roleNamespace:
-		n.notNeeded("XML namespace or schema declaration.")
-	case n.role == roleSyntax:
-		item.Derived = true
-		n.setStatus(n.parent.status, false, "Part of <%s> on line %d.", n.parent.elementLabel(), n.parent.line)
-	case n.container:
-		item.Derived = true
-		n.summarizeBeans()
-	default:
-		item.Derived = n.applyCatalog()
+	element := n
+	for element.kind == Attribute || element.kind == Option || element.kind == Text && element.parent.kind != "" {
+		element = element.parent
 	}
-	item.Status, item.Explanation = n.status, n.explanation
-	items = append(items, item)
-	if n.coversAll {
-		cover = n
+	if s := element.subject(); s != nil && s != n {
+		item.Subject = fmt.Sprintf(`%s="%.60s"`, s.name, s.value)
 	}
-	for _, child := range n.children {
-		items = appendItems(items, child, cover)
-	}
-	return items
+	return item
 }
 
-// summarizeBeans derives the status of a property from the beans in it.
-func (n *node) summarizeBeans() {
-	found := map[Status]bool{}
-	for _, b := range n.beans() {
-		if b.status == "" {
-			b.applyCatalog()
+// subject returns the attribute that distinguishes an element from others of its type, or nil. None
+// of these attributes holds a secret, unless it is a URL.
+func (n *node) subject() *node {
+	if n.role != roleBean || n.isBroker() {
+		return nil
+	}
+	for _, name := range []string{"topic", "queue", "physicalName", "name", "username", "resource", "id"} {
+		if a := n.attribute(name); a != nil && !strings.Contains(a.value, "://") {
+			return a
 		}
-		found[b.status] = true
 	}
-	switch {
-	case found[Converted]:
-		n.setStatus(Converted, false, "See its content.")
-	case found[Unsupported]:
-		n.setStatus(Unsupported, false, "See its content.")
-	default:
-		n.setStatus(NotNeeded, false, "Baton needs none of its content.")
-	}
+	return nil
 }
 
 // elementLabel returns the name of the element that n is or belongs to. It adds the class or

@@ -1,6 +1,7 @@
 package xmlimport
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -67,7 +68,7 @@ func (c *converter) convertRoutes() []importedRoute {
 		if interceptor.beanType() != "virtualDestinationInterceptor" {
 			continue
 		}
-		interceptor.convert("See its content.")
+		interceptor.accept()
 		for _, b := range interceptor.property("virtualDestinations").beans() {
 			routes = append(routes, c.parseRoutes(b)...)
 		}
@@ -154,7 +155,7 @@ func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
 		b.unsupported("The route was omitted, because it has no usable name or target. Messages stay in the source destination.")
 		return nil
 	}
-	b.convert("routes: from %s", formatDestinations(sources))
+	b.convert("routes: from %s to %s", formatDestinations(sources), formatTargets(r.To))
 	for _, source := range sources {
 		r.From, r.bean = source.String(), b
 		if routes = append(routes, r); r.isDefault() {
@@ -164,12 +165,24 @@ func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
 	return routes
 }
 
+// formatTargets returns the items of "to" as text.
+func formatTargets(targets []any) string {
+	var names []string
+	for _, target := range targets {
+		if m, ok := target.(mapping); ok {
+			target = fmt.Sprint(m.get("destination"), " (with a selector)")
+		}
+		names = append(names, fmt.Sprint(target))
+	}
+	return strings.Join(names, ", ")
+}
+
 func parseVirtualTopic(b *node) importedRoute {
 	prefix, postfix, aware := b.property("prefix"), b.property("postfix"), b.property("selectorAware")
 	target := "/queue/" + prefix.textOr("Consumer.*.") + "{name}" + postfix.textOr("")
 	r := importedRoute{To: []any{target}, SelectorAware: aware.boolOr(false)}
-	prefix.convert("to: %s", target)
-	postfix.convert("to: %s", target)
+	prefix.accept()
+	postfix.accept()
 	aware.convert("selector-aware: %t", r.SelectorAware)
 	return r
 }
@@ -205,8 +218,8 @@ func (c *converter) parseTarget(b *node) (targets []any) {
 			b.unsupported("The target was omitted, because it has no usable selector or destination.")
 			return nil
 		}
-		p.convert("selector")
-		b.convert("to: %s, with a selector", formatDestinations(list))
+		p.accept()
+		b.accept()
 	}
 	for _, d := range list {
 		switch {

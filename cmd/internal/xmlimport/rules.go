@@ -29,7 +29,7 @@ func matchAll(kind destination.Kind) destination.Destination {
 // which ActiveMQ prefers them. entries is the property with the list of entries. settings converts
 // an entry for one kind of destination.
 func (c *converter) parseDestinationMap(b *node, entries, entryType string, settings func(*node, destination.Kind) mapping) (rules []rule) {
-	b.convert("Becomes rules in destinations. The most specific rule comes first.")
+	b.accept()
 	for _, entry := range b.property(entries).beans() {
 		if entry.beanType() != entryType {
 			continue
@@ -42,7 +42,7 @@ func (c *converter) parseDestinationMap(b *node, entries, entryType string, sett
 		if list == nil {
 			entry.unsupported("The entry was omitted, because it has no usable queue or topic.")
 		}
-		entry.convert("Applies to %s.", formatDestinations(list))
+		entry.accept()
 		for _, d := range list {
 			r := rule{match: d, entry: entry, name: d.Name}
 			if name := p.valueNode().rawText(); strings.Contains(name, ",") {

@@ -32,7 +32,10 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 	}
 	authorizationMap := plugin.argument("map", 0).bean("authorizationMap")
 	if authorizationMap == nil {
-		plugin.setStatus(Unsupported, false, "Only an <authorizationMap> can be converted, so no user has any permission. Grant permissions in %s.", UsersName)
+		for _, b := range plugin.argument("map", 0).beans() {
+			b.applyCatalog()
+		}
+		plugin.unsupported("Only an <authorizationMap> can be converted, so no user has any permission. Grant permissions in %s.", UsersName)
 		return nil
 	}
 	if plugin.status == Unsupported {
@@ -85,10 +88,10 @@ func convertAccessRule(entry *node, patterns []destination.Destination) accessRu
 	}
 	rule := readAccessRule(entry)
 	rule.patterns = patterns
-	entry.convert("Becomes permissions of the users in the listed groups.")
-	entry.property("read").convert("Becomes receive permissions.")
-	entry.property("write").convert("Becomes send permissions.")
-	entry.property("admin").convert("Becomes delete permissions. Baton creates a destination on first use.")
+	entry.convert("The groups in read get the permission receive, those in write get send, and those in admin get delete.")
+	entry.property("read").accept()
+	entry.property("write").accept()
+	entry.property("admin").accept()
 	return rule
 }
 
@@ -113,7 +116,7 @@ func (c *converter) entryPatterns(entry *node) []destination.Destination {
 		return nil
 	}
 	if list = slices.DeleteFunc(list, advisory.IsTopic); len(list) == 0 {
-		p.notNeeded("Advisory topics need no permission.")
+		p.accept()
 		entry.notNeeded("Advisory topics need no permission. Each user gets the advisories of the destinations that it may use.")
 	}
 	return list

@@ -47,8 +47,8 @@ func (c *converter) convertJAAS(plugin *node) []*account {
 	} else if guest != nil {
 		guest.source.unsupported("Another login module was not converted, so anonymous access is off. Resolve that module and import again.")
 	}
-	plugin.convert("Becomes the users in %s. The report lists %s separately.", UsersName, domain.file)
-	plugin.property("configuration").convert("Selects the login modules.")
+	plugin.convert("The login modules in %s become the users in %s.", domain.file, UsersName)
+	plugin.property("configuration").accept()
 	plugin.property("discoverLoginConfig").notNeeded("Baton does not use JAAS.")
 	if plugin.beanType() == "jaasDualAuthenticationPlugin" {
 		cmp.Or(plugin.property("sslConfiguration"), plugin).unsupported("Only the users of connections without TLS were imported. %s", certificateAdvice)
@@ -108,7 +108,7 @@ func (c *converter) loadLoginDomain(plugin *node) *node {
 	for _, other := range document.children {
 		other.notNeeded("The broker does not use this entry for password logins.")
 	}
-	domain.convert("Authenticates the clients of the broker.")
+	domain.accept()
 	c.documents = append(c.documents, document)
 	return domain
 }
@@ -120,7 +120,7 @@ func (c *converter) convertLoginModule(n *node) loginModule {
 		if o == nil {
 			return otherwise
 		}
-		o.convert("Configures the login module.")
+		o.accept()
 		value, err := c.placeholders.expand(strings.ReplaceAll(o.value, "${/}", "/"))
 		if err != nil {
 			n.unsupported("Cannot expand the option %s: %v. Define the placeholder with --set.", name, err)

@@ -88,7 +88,7 @@ func (s *restrictionSearch) visit(n *node, isListed bool) {
 	isListed = n == s.pluginList || isListed && (n.role != roleBean || n.isCollection())
 	switch kind := n.beanType(); {
 	case isListed && n.target == nil && (n.reference() != "" || n.kind == Text || n == s.pluginList.valueNode()):
-		n.unsupported("The value does not name a bean of the imported files. Define the plugin inside <plugins>.")
+		n.unsupported(noSuchBean)
 		s.found = append(s.found, n)
 	case n.role == roleProperty && n.propertyName() == "messageAuthorizationPolicy", kind == "authorizationMap",
 		n.kind == Element && strings.HasSuffix(kind, "Plugin") && restrictingType.MatchString(kind):

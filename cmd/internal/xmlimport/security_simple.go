@@ -51,10 +51,10 @@ func convertAuthenticationUser(user *node) *account {
 	name, password, groups := user.argument("username", 0), user.argument("password", 1), user.argument("groups", 2)
 	a := &account{source: user, name: name.textOr(""), groups: splitGroups(groups.textOr(""))}
 	a.password = readPassword(cmp.Or(password, user), password.valueNode())
-	user.convert("Becomes a user without an operator role.")
-	name.convert("Becomes the name of the user.")
-	password.convert("Stored as a hash.")
-	groups.convert("Selects the permissions of the user.")
+	user.convert("Becomes a user without an operator role. The password is stored as a hash.")
+	name.accept()
+	password.accept()
+	groups.accept()
 	return a
 }
 

@@ -107,7 +107,7 @@ func (c securityCase) run(t *testing.T, files map[string]string) {
 		require.Equal(t, c.users, users, report)
 		require.Regexp(t, c.report, report)
 		require.NotContains(t, report, "pw-")
-		require.Equal(t, c.unsupported, !strings.Contains(report, ", 0 unsupported"), report)
+		require.Equal(t, c.unsupported, !strings.Contains(report, "No unsupported"), report)
 	})
 }
 
@@ -116,12 +116,12 @@ func TestSimpleAuthentication(t *testing.T) {
 	for _, c := range []securityCase{
 		{name: "no plugin", users: []string{"anonymous(any login) all all"}, report: "ANONYMOUS ACCESS IS ON"},
 		{name: "users", plugins: simplePlugin("", userAnn+userBen), users: []string{"ann(pw-1) all all", "ben(pw-long-enough) all all"},
-			report: "Warnings\n.*:2: The password of user ann is shorter than 12 characters.*\n\n"},
+			report: `:2: <authenticationUser username="ann">: The password of user ann is shorter than 12 characters`},
 		{name: "later user wins, and spaces count", plugins: simplePlugin("", userAnn+`<authenticationUser username="ann" password=" pw-3 "/>`), users: []string{"ann( pw-3 ) all all"}},
 		{name: "anonymous name in use", plugins: simplePlugin(`anonymousAccessAllowed="true" anonymousUser="ann"`, userAnn),
 			users: []string{"ann(pw-1) all all", "anonymous(no login) all all"}, report: "ANONYMOUS ACCESS IS ON"},
 		{name: "anonymous off", plugins: simplePlugin(`anonymousAccessAllowed="false" anonymousGroup="a"`, ""), report: "refuses all clients"},
-		{name: "invalid name", plugins: simplePlugin("", `<authenticationUser username="a b" password="pw-1"/>`), report: "unsupported .*1 to 63 letters", unsupported: true},
+		{name: "invalid name", plugins: simplePlugin("", `<authenticationUser username="a b" password="pw-1"/>`), report: "1 to 63 letters", unsupported: true},
 		{name: "empty password", plugins: simplePlugin("", `<authenticationUser username="a" password=""/>`), users: []string{"a() all all"}, report: "password is empty", unsupported: true},
 		{name: "encrypted password", plugins: simplePlugin("", `<authenticationUser username="a" password="ENC(pw-1)"/>`), users: []string{"a() all all"}, report: "Jasypt", unsupported: true},
 		{name: "expression", plugins: simplePlugin("", `<authenticationUser username="a" password="#{pw-1}"/>`), users: []string{"a() all all"}, report: "Spring expression", unsupported: true},
@@ -161,7 +161,7 @@ func TestAuthorizationMap(t *testing.T) {
 		{name: "queue and topic", entries: `<authorizationEntry topic="t" queue="q" read="a"/>`, ann: "[] [/topic/t]", anonymous: "[] []", report: "ActiveMQ ignores queue"},
 		{name: "default entry", entries: `<authorizationEntry queue="q" read="guests"/>`, rest: `<defaultEntry><authorizationEntry queue="z" read="b"/></defaultEntry>`,
 			ann: "[] all", anonymous: "[] [/queue/q]"},
-		{name: "advisories", entries: `<authorizationEntry topic="ActiveMQ.Advisory.>" read="*" write="*" admin="*"/>`, ann: "[] []", anonymous: "[] []", report: "not needed .*Advisory topics"},
+		{name: "advisories", entries: `<authorizationEntry topic="ActiveMQ.Advisory.>" read="*" write="*" admin="*"/>`, ann: "[] []", anonymous: "[] []", report: "(?s)Not needed.*Advisory topics"},
 		{name: "temporary destinations", rest: `<tempDestinationAuthorizationEntry><tempDestinationAuthorizationEntry read="a" write="*" admin="a"/></tempDestinationAuthorizationEntry>`,
 			ann: "[] []", anonymous: "[] []", report: "gain that access: ben, anonymous", unsupported: true},
 		{name: "other principal class", entries: `<authorizationEntry queue=">" read="a" groupClass="com.example.Role"/>`, ann: "[] []", anonymous: "[] []", unsupported: true},
@@ -236,7 +236,7 @@ func TestAmazonMQHasNoAnonymousUser(t *testing.T) {
 		users, report := importSecurity(t, "", "", map[string]string{"conf/activemq.xml": text})
 		require.Equal(t, want, users, text)
 		require.Equal(t, want == nil, strings.Contains(report, "aws mq list-users"), report)
-		require.Contains(t, report, ", 0 unsupported")
+		require.Contains(t, report, "No unsupported")
 	}
 }
 
@@ -294,12 +294,12 @@ func TestJAAS(t *testing.T) {
 		report        string
 		unsupported   bool
 	}{
-		{"properties", required, []string{ann, ben}, "users.properties:6: The password of user ben is shorter", false},
+		{"properties", required, []string{ann, ben}, "users.properties:6: entry: The password of user ben is shorter", false},
 		{"guest after properties", sufficient + guestModule + "sufficient;", []string{ann, ben, "guest(any login) [/queue/g] [/queue/a]"}, "ANONYMOUS", false},
 		{"guest without credentials", guestModule + "sufficient credentialsInvalidate=true org.apache.activemq.jaas.guest.group=a;" + required,
 			[]string{ann, ben, "guest(no login) [/queue/a] [/queue/a]"}, "", false},
 		{"unreachable guest", required + guestModule + "sufficient;", []string{"ann(pw-1) [/queue/a /queue/g] [/queue/a]", "ben(pw-é:\\) [/queue/g] [/queue/a]"}, "", false},
-		{"sufficient LDAP", fmt.Sprintf(ldap, "sufficient") + sufficient + guestModule + "sufficient;", []string{ann, ben}, "line 4 +unsupported +LDAPLoginModule: .*LDAP", true},
+		{"sufficient LDAP", fmt.Sprintf(ldap, "sufficient") + sufficient + guestModule + "sufficient;", []string{ann, ben}, ":4: LDAPLoginModule: .*LDAP", true},
 		{"required LDAP", fmt.Sprintf(ldap, "required") + sufficient, nil, "another required login module", true},
 		{"missing file", strings.Replace(sufficient, "users.", "none.", 1) + guestModule + "sufficient;", nil, "cannot read conf/none.properties", true},
 		{"syntax error", guestModule + "sufficient pw-1;", nil, `login.config, line 4: expected "="`, true},
@@ -308,7 +308,7 @@ func TestJAAS(t *testing.T) {
 			authorizationPlugin(`<authorizationEntry queue="a" read="*" write="a"/><authorizationEntry queue="g" write="guests"/>`, "")}.run(t, jaasFiles(c.modules))
 	}
 	for _, c := range []securityCase{
-		{name: "dual", plugins: `<jaasDualAuthenticationPlugin sslConfiguration="unused"/>`, users: []string{"ann(pw-1) all all", "ben(pw-é:\\) all all"}, report: "unsupported .*sslConfiguration"},
+		{name: "dual", plugins: `<jaasDualAuthenticationPlugin sslConfiguration="unused"/>`, users: []string{"ann(pw-1) all all", "ben(pw-é:\\) all all"}, report: "Unsupported.*\n.*sslConfiguration"},
 		{name: "unknown domain", plugins: `<jaasAuthenticationPlugin configuration="x"/>`, report: `has no entry "x"`},
 	} {
 		c.unsupported = true

@@ -61,7 +61,7 @@ var storeBeans = []Entry{
 	),
 	notNeeded("jdbcPersistenceAdapter", replacedStore).with(
 		notNeeded("dataSource dataDirectory dataDirectoryFile directory adapter statements createTablesOnStartup cleanupPeriod transactionIsolation maxRows networkTimeout queryTimeout "+
-			"useExternalMessageReferences changeAutoCommitAllowed enableAudit maxAuditDepth maxProducersToAudit auditRecoveryDepth brokerName brokerService", "Baton needs no database."),
+			"useExternalMessageReferences changeAutoCommitAllowed enableAudit maxAuditDepth maxProducersToAudit auditRecoveryDepth brokerName brokerService", ""),
 		lockProperties,
 	),
 	notNeeded("memoryPersistenceAdapter amqPersistenceAdapter amqPersistenceAdapterFactory kahaPersistenceAdapter journaledJDBC journalPersistenceAdapter* *JobSchedulerStore* jobSchedulerStore*", replacedStore),
@@ -187,9 +187,9 @@ func (c *converter) convertSync(b *node) {
 // convertUsage converts the limit of the message store.
 func (c *converter) convertUsage() {
 	usage := c.systemUsage()
-	usage.convert("See its content.")
+	usage.accept()
 	store := usage.property("storeUsage").bean("storeUsage")
-	store.convert("Limits the total size of all queues.")
+	store.accept()
 	limit := store.property("limit")
 	size, ok := parseSize(limit.textOr("0"))
 	switch {
