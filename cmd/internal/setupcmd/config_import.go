@@ -55,8 +55,9 @@ command writes the files and exits with code 1, unless --allow-unsupported is
 set. A warning does not change the exit code.
 
 Placeholders such as ${name} are resolved from --set, --properties, the
-properties files that FILE names, and the environment. If FILE is malformed or a
-placeholder has no value, the command writes nothing and exits with code 64.
+properties files that FILE names, and the environment. If FILE is malformed, or a
+setting that Baton needs has a placeholder without a value, the command writes
+nothing and exits with code 64.
 
 baton help activemq-import describes how each setting is converted.`,
 		Example: "  baton config import /opt/activemq/conf/activemq.xml\n" +

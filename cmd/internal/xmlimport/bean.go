@@ -98,7 +98,7 @@ func (n *node) beanType() string {
 	if n == nil {
 		return ""
 	}
-	class := strings.TrimSpace(n.attribute("class").rawText())
+	class := strings.TrimSpace(n.attribute("class").peekText())
 	if class == "" {
 		return n.name
 	}
@@ -113,7 +113,7 @@ func (n *node) beanType() string {
 func (n *node) propertyName() string {
 	switch {
 	case n.kind == Element && n.name == "property":
-		return n.attribute("name").rawText()
+		return n.attribute("name").peekText()
 	case n.space == propertySpace:
 		return strings.TrimSuffix(n.name, "-ref")
 	}
@@ -142,6 +142,9 @@ func (n *node) beans() (list []*node) {
 		return nil
 	}
 	list = n.appendBeans(nil, map[*node]bool{})
+	for _, b := range list {
+		b.attribute("class").markUsed()
+	}
 	if n.role == roleProperty {
 		if n.container = true; len(list) == 0 && (n.valueNode() != nil || n.attribute("ref") != nil || n.child(Element, "ref") != nil) {
 			n.unsupported(noSuchBean)
@@ -153,6 +156,7 @@ func (n *node) beans() (list []*node) {
 // appendBeans appends the beans that n contains or refers to. It replaces a reference to a
 // collection with the collection's beans. expanded holds the collections that were already replaced.
 func (n *node) appendBeans(list []*node, expanded map[*node]bool) []*node {
+	n.markUsed() // the value may be a reference
 	switch t := n.target; {
 	case t == nil || expanded[t]:
 	case t.isCollection():
@@ -227,7 +231,7 @@ func (n *node) text() (value string, ok bool) {
 	switch v := n.valueNode(); {
 	case v == nil:
 		n.unsupported("This property needs a literal value. Write it as an attribute.")
-	case encryptedValue.MatchString(v.value):
+	case encryptedValue.MatchString(v.rawText()):
 		n.unsupported("The value is encrypted with Jasypt, ENC(...). Decrypt it with \"activemq decrypt\", and put the result in the file or in a file for --properties.")
 	case strings.Contains(v.value, "#{"):
 		n.unsupported("The value is a Spring expression, #{...}. Replace it with its result or with a ${...} placeholder.")

@@ -91,6 +91,25 @@ func (n *node) catalogEntry() *Entry {
 	return nil
 }
 
+// applyCatalog sets the status of the nodes that no converter has handled, and that the status of no
+// ancestor covers.
+func (c *converter) applyCatalog() {
+	var visit func(parent *node)
+	visit = func(parent *node) {
+		for _, n := range parent.children {
+			if n.status == "" && n.role != roleNamespace && n.role != roleSyntax && !n.container {
+				n.applyCatalog()
+			}
+			if !n.coversAll {
+				visit(n)
+			}
+		}
+	}
+	for _, document := range c.documents {
+		visit(document)
+	}
+}
+
 // applyCatalog sets the status of a node that no converter has handled.
 func (n *node) applyCatalog() {
 	switch e := n.catalogEntry(); {
@@ -106,7 +125,7 @@ func (n *node) applyCatalog() {
 		n.unsupported("This %s has no effect in this position, or a later one replaces it. Move or remove it.", n.kind)
 	case e.Status == "":
 		n.beans() // reports a value that is not a bean
-	case n.valueNode() != nil && slices.Contains(e.Harmless, strings.ToLower(strings.TrimSpace(n.valueNode().value))):
+	case e.Harmless != nil && slices.Contains(e.Harmless, strings.ToLower(strings.TrimSpace(n.valueNode().rawText()))):
 		n.notNeeded("With this value, ActiveMQ behaves like Baton.")
 	default:
 		n.setStatus(e.Status, e.Status == Unsupported || len(e.Properties) == 0, "%s", e.Explanation)

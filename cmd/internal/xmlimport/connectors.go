@@ -173,7 +173,7 @@ func (c *converter) convertConnectors() {
 // parseConnectors returns the supported connectors, and reports the others.
 func (c *converter) parseConnectors() (list []connector) {
 	add := func(bean, uri *node) {
-		if t, ok := parseConnector(bean, uri); ok {
+		if t, ok := c.parseConnector(bean, uri); ok {
 			list = append(list, t)
 		}
 	}
@@ -196,17 +196,41 @@ func (c *converter) parseConnectors() (list []connector) {
 	return list
 }
 
-// parseConnector parses the URI of a connector, and adds a node for each of its options.
-func parseConnector(bean, uri *node) (t connector, ok bool) {
+// splitURI returns the address in the URI of a connector, and adds a node for each of its options.
+// Unresolved placeholders become errors of the parts that contain them.
+func (c *converter) splitURI(uri *node) (address string, ok bool) {
 	text, ok := uri.text()
+	if !ok {
+		return "", false
+	}
 	address, query, _ := strings.Cut(text, "?")
-	scheme, _, _ := strings.Cut(address, ":")
-	t = connector{bean: bean, uri: uri, scheme: strings.ToLower(scheme)}
 	for option := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' }) {
 		name, value, _ := strings.Cut(option, "=")
-		uri.add(&node{kind: Option, name: strings.TrimSpace(name), value: value, line: uri.line})
+		n := uri.add(&node{kind: Option, name: strings.TrimSpace(name), value: value, line: uri.line})
+		if strings.Contains(name, "${") { // the placeholder may contain any option
+			n.value, n.isUsed = option, true
+		}
+		c.placeholders.expandNode(n)
 	}
-	entry := findEntry(connectorSchemes, url.PathEscape(t.scheme))
+	if e := uri.valueNode().expansion; e != nil {
+		scheme, _, _ := strings.Cut(address, ":")
+		if _, e.err = c.placeholders.expand(scheme); e.err == nil && findScheme(scheme).Status == Converted {
+			_, e.err = c.placeholders.expand(address)
+		}
+	}
+	return address, true
+}
+
+func findScheme(scheme string) *Entry {
+	return findEntry(connectorSchemes, url.PathEscape(strings.ToLower(scheme)))
+}
+
+// parseConnector parses the URI of a connector.
+func (c *converter) parseConnector(bean, uri *node) (t connector, ok bool) {
+	address, ok := c.splitURI(uri)
+	scheme, _, _ := strings.Cut(address, ":")
+	t = connector{bean: bean, uri: uri, scheme: strings.ToLower(scheme)}
+	entry := findScheme(scheme)
 	u, err := url.Parse(address)
 	if err == nil {
 		t.host = cmp.Or(u.Hostname(), "0.0.0.0")

@@ -5,7 +5,8 @@
 //
 //  1. It parses the XML into nodes with line numbers (xml.go), and interprets them as Spring beans
 //     and properties (bean.go). Converters therefore handle XBean and plain Spring syntax alike.
-//  2. It resolves the property placeholders (placeholders.go).
+//  2. It resolves the property placeholders (placeholders.go). An unresolved placeholder becomes an
+//     error only if a later step reads the value.
 //  3. Converters read the beans, add to the output (output.go), and give each node that they have
 //     handled a status.
 //  4. It reports the nodes (report.go). A node that no converter has handled takes its status from
@@ -63,7 +64,8 @@ type converter struct {
 }
 
 // Import converts the file at o.Path. Unsupported settings are not errors; see [Report]. Import
-// fails if the file is unreadable or malformed, has an unresolved placeholder, or defines no broker.
+// fails if the file is unreadable or malformed, defines no broker, or has an unresolved placeholder in
+// a value that the result depends on.
 func Import(o Options) (*Result, error) {
 	c := &converter{Options: o, warnings: map[*node][]string{}}
 	if err := c.load(); err != nil {
@@ -74,6 +76,10 @@ func Import(o Options) (*Result, error) {
 	}
 	c.convertBroker()
 	if err := c.convertSecurity(); err != nil {
+		return nil, err
+	}
+	c.applyCatalog()
+	if err := c.checkPlaceholders(); err != nil {
 		return nil, err
 	}
 	report := c.report()
@@ -95,9 +101,9 @@ func (c *converter) selectBroker() error {
 	}
 	var names []string
 	for _, b := range brokers {
-		name := cmp.Or(b.property("brokerName").valueNode().rawText(), "localhost")
+		name := cmp.Or(b.property("brokerName").valueNode().peekText(), "localhost")
 		names = append(names, name)
-		if c.broker == nil && (c.Broker == "" || c.Broker == name || c.Broker == b.attribute("id").rawText()) {
+		if c.broker == nil && (c.Broker == "" || c.Broker == name || c.Broker == b.attribute("id").peekText()) {
 			c.broker = b
 		}
 	}

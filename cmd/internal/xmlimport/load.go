@@ -25,9 +25,7 @@ func (c *converter) load() error {
 	if err := c.addDocument(c.Path, data); err != nil {
 		return err
 	}
-	if err := c.resolvePlaceholders(); err != nil {
-		return err
-	}
+	c.resolvePlaceholders()
 	c.resolveReferences()
 	return nil
 }
@@ -79,10 +77,7 @@ const noRESTAPI = "Jetty serves ActiveMQ's web console and REST API. Baton does 
 // loadImport handles an <import> element.
 func (c *converter) loadImport(b *node) error {
 	resource := b.property("resource")
-	location, err := c.placeholders.expand(resource.textOr(""))
-	if err != nil {
-		return nil // resolvePlaceholders reports the error
-	}
+	location, _ := c.placeholders.expand(resource.textOr("")) // checkPlaceholders reports an error
 	path, data, err := c.readResource(location, b.file)
 	isConsole := strings.HasPrefix(filepath.Base(strings.TrimPrefix(location, "classpath:")), "jetty")
 	switch {
@@ -135,7 +130,7 @@ func (c *converter) readResource(location, from string) (path string, data []byt
 func (c *converter) resolveReferences() {
 	byID := map[string]*node{}
 	for _, b := range c.beans {
-		byID[b.attribute("name").rawText()], byID[b.attribute("id").rawText()] = b, b
+		byID[b.attribute("name").peekText()], byID[b.attribute("id").peekText()] = b, b
 	}
 	delete(byID, "")
 	for _, document := range c.documents {

@@ -34,6 +34,9 @@ type node struct {
 	parent   *node
 	children []*node // attributes, text and elements, in source order
 
+	expansion *expansion // nil unless the value had a placeholder
+	isUsed    bool       // the output or a status depends on the value
+
 	role   role
 	target *node // the bean to which an attribute refers
 
@@ -85,8 +88,22 @@ func (n *node) child(kind Kind, name string) *node {
 // attribute returns the XML attribute with the given name, or nil. Converters use [node.property].
 func (n *node) attribute(name string) *node { return n.child(Attribute, name) }
 
-// rawText returns the value of an attribute or text node, or "" for nil.
+// markUsed records that the result depends on the value of the node. The import then fails if the value
+// has an unresolved placeholder.
+func (n *node) markUsed() {
+	if n != nil {
+		n.isUsed = true
+	}
+}
+
+// rawText returns the value of an attribute or text node, or "" for nil. It marks the value as used.
 func (n *node) rawText() string {
+	n.markUsed()
+	return n.peekText()
+}
+
+// peekText is like rawText, but does not mark the value. The result may contain placeholders.
+func (n *node) peekText() string {
 	if n == nil {
 		return ""
 	}

@@ -28,12 +28,24 @@ type placeholders struct {
 	sources     []propertySource // the first source that defines a name wins
 	environment propertySource
 	builtIn     map[string]string // system properties that ActiveMQ's start script sets
-	unreadable  []error           // properties files that could not be read
+	skipped     []skippedFile
 
 	fromEnvironment []string // names that were resolved by the environment
 	unresolved      []string // placeholders without a value in the text that is being expanded
 	embedded        bool     // one of the unresolved placeholders is part of a longer text
 	count, size     int
+}
+
+// A skippedFile is a properties file that could not be read.
+type skippedFile struct {
+	property *node // names the file
+	err      error
+}
+
+// An expansion is the outcome of replacing the placeholders in one value.
+type expansion struct {
+	err             error    // nil if all placeholders were resolved
+	fromEnvironment []string // names that were resolved by the environment
 }
 
 type propertySource func(name string) (value string, ok bool)
@@ -111,7 +123,7 @@ func isPlaceholderConfigurer(b *node) bool { return configurerType.MatchString(b
 // context:property-placeholder. As in Spring, files override inline properties, a later file
 // overrides an earlier one, and an earlier configurer overrides a later one.
 func (c *converter) loadConfigurer(b *node) error {
-	b.convert("The placeholders were replaced with their values.")
+	b.accept()
 	inline, files := map[string]string{}, map[string]string{}
 	encoding, declared := properties.ISO_8859_1, b.property("fileEncoding", "file-encoding")
 	if strings.EqualFold(declared.textOr(""), "UTF-8") {
@@ -146,7 +158,7 @@ func (c *converter) loadConfigurer(b *node) error {
 	c.placeholders.sources = append(c.placeholders.sources, sources...)
 	for _, p := range b.children {
 		if p.role == roleProperty && configurerOptions.MatchString(p.propertyName()) {
-			p.notNeeded("Every placeholder must have a value, and ENC(...) values are never decrypted.")
+			p.notNeeded("Each placeholder that Baton needs must have a value, and ENC(...) values are never decrypted.")
 		}
 	}
 	return nil
@@ -155,19 +167,15 @@ func (c *converter) loadConfigurer(b *node) error {
 var configurerOptions = regexp.MustCompile(`^(ignore.*|order|searchSystemEnvironment|constructor-arg|update-strategy)$`)
 
 // loadLocations adds the content of the files that a property names to values. A missing file is
-// only an error if a placeholder remains unresolved.
+// only an error if a needed placeholder remains unresolved.
 func (c *converter) loadLocations(p *node, encoding properties.Encoding, values map[string]string) error {
 	var read []string
 	for _, n := range p.values() {
-		locations, err := c.placeholders.expand(n.value)
-		if err != nil {
-			continue // resolvePlaceholders reports the error
-		}
+		locations, _ := c.placeholders.expand(n.value) // the error below quotes an unresolved placeholder
 		for location := range strings.SplitSeq(locations, ",") {
 			path, data, err := c.readResource(location, p.file)
 			if err != nil {
-				c.placeholders.unreadable = append(c.placeholders.unreadable, n.errorf("%v", err))
-				c.warn(n, "A properties file was skipped: %v. All placeholders have a value or a default without it.", err)
+				c.placeholders.skipped = append(c.placeholders.skipped, skippedFile{p, err})
 				continue
 			}
 			file, err := parseProperties(path, data, encoding)
@@ -178,7 +186,7 @@ func (c *converter) loadLocations(p *node, encoding properties.Encoding, values 
 			read = append(read, path)
 		}
 	}
-	if p.notNeeded("No file could be read, and no placeholder needs one."); len(read) > 0 {
+	if p.notNeeded("No file could be read, and no imported value has a placeholder."); len(read) > 0 {
 		p.convert("Placeholders were read from %s.", strings.Join(read, ", "))
 	}
 	return nil
@@ -203,33 +211,64 @@ func loadInlineProperties(p *node, values map[string]string) {
 	p.convert("Defines placeholders.")
 }
 
-// resolvePlaceholders replaces the placeholders in all values. The error lists every failure.
-func (c *converter) resolvePlaceholders() error {
+// resolvePlaceholders replaces the placeholders in all values, except in their own definitions.
+func (c *converter) resolvePlaceholders() {
+	var visit func(n *node)
+	visit = func(n *node) {
+		if n.role == roleBean && isPlaceholderConfigurer(n) {
+			return
+		}
+		c.placeholders.expandNode(n)
+		for _, child := range n.children {
+			visit(child)
+		}
+	}
+	for _, document := range c.documents {
+		visit(document)
+	}
+}
+
+// expandNode replaces the placeholders in the value of a node, and records the outcome in the node.
+func (p *placeholders) expandNode(n *node) {
+	p.fromEnvironment = nil
+	value, err := p.expand(n.value)
+	if err != nil && p.embedded && n.isSecret() {
+		err = errPlaceholderInSecret
+	}
+	if value != n.value || err != nil {
+		n.value, n.expansion = value, &expansion{err, p.fromEnvironment}
+	}
+}
+
+// checkPlaceholders examines the placeholders in the values that the result depends on. The error
+// lists every failure.
+func (c *converter) checkPlaceholders() error {
 	var errs []error
-	p := &c.placeholders
+	found := false
 	for _, document := range c.documents {
 		for n := range document.all() {
-			if n.role == roleNamespace || n.kind == Text && n.parent.name == "description" || n.isInCamelContext() {
+			if !n.isUsed || n.expansion == nil {
 				continue
 			}
-			p.fromEnvironment = nil
-			value, err := p.expand(n.value)
-			if err != nil && p.embedded && n.isSecret() {
-				err = errPlaceholderInSecret
+			if found = true; n.expansion.err != nil {
+				errs = append(errs, n.errorf("%v", n.expansion.err))
 			}
-			if n.value = value; err != nil {
-				errs = append(errs, n.errorf("%v", err))
-			}
-			for _, name := range p.fromEnvironment {
+			for _, name := range n.expansion.fromEnvironment {
 				c.warn(n, "${%s} was taken from the environment of this command. Check that ActiveMQ runs with the same value.", name)
 			}
+		}
+	}
+	for _, f := range c.placeholders.skipped {
+		if errs != nil {
+			errs = append(errs, f.property.errorf("%v", f.err))
+		} else if found {
+			c.warn(f.property, "A properties file was skipped: %v. If it defines a placeholder of an imported setting, copy it next to activemq.xml and import again.", f.err)
 		}
 	}
 	if errs == nil {
 		return nil
 	}
-	advice := errors.New("define placeholders with --set NAME=VALUE, --properties FILE or environment variables")
-	return errors.Join(slices.Concat(errs, p.unreadable, []error{advice})...)
+	return errors.Join(append(errs, errors.New("define placeholders with --set NAME=VALUE, --properties FILE or environment variables"))...)
 }
 
 var errPlaceholderInSecret = errors.New("unresolved placeholder inside a password: its name is not shown, because it may be part of the password")
@@ -238,26 +277,25 @@ var secretName = regexp.MustCompile(`(?i)password|secret|token`)
 
 // isSecret reports whether a node is part of a property that holds a password or a token.
 func (n *node) isSecret() bool {
-	return n != nil && (secretName.MatchString(n.propertyName()+" "+n.attribute("key").rawText()) || n.parent.isSecret())
-}
-
-// isInCamelContext reports whether a node is part of a Camel route, where ${...} is an expression.
-func (n *node) isInCamelContext() bool {
-	return n != nil && (n.kind == Element && strings.Contains(n.space, "camel") || n.parent.isInCamelContext())
+	return n != nil && (secretName.MatchString(n.propertyName()+" "+n.attribute("key").peekText()) || n.parent.isSecret())
 }
 
 // systemLookup matches the Spring expressions that only read a system property or an environment
 // variable, with an optional default.
 var systemLookup = regexp.MustCompile(`#\{\s*(?:systemProperties|systemEnvironment|environment)\['([^':{}]+)'\]\s*(?:\?(:)\s*'?([^'{}]*?)'?\s*)?\}`)
 
-// expand replaces the placeholders in text. Errors name the placeholder, but never a value.
+// expand replaces the placeholders in text. After an error, the result still contains the placeholders
+// that could not be replaced. Errors name the placeholder, but never a value.
 func (p *placeholders) expand(text string) (string, error) {
 	p.unresolved, p.embedded = nil, false
-	text, err := p.expandNested(systemLookup.ReplaceAllString(text, "$${$1$2$3}"), nil)
-	if err == nil && p.unresolved != nil {
-		return "", fmt.Errorf("unresolved placeholder %s", strings.Join(p.unresolved, ", "))
+	expanded, err := p.expandNested(systemLookup.ReplaceAllString(text, "$${$1$2$3}"), nil)
+	switch {
+	case err != nil:
+		return text, err
+	case p.unresolved != nil:
+		return expanded, fmt.Errorf("unresolved placeholder %s", strings.Join(p.unresolved, ", "))
 	}
-	return text, err
+	return expanded, nil
 }
 
 // expandNested is like expand. active lists the placeholders that are being expanded.
@@ -306,11 +344,15 @@ func (p *placeholders) resolve(content string, active []string) (string, error) 
 			return p.expandNested(value, append(active, name))
 		}
 	}
+	if hasDefault && len(p.unresolved) == before {
+		return p.expandNested(otherwise, append(active, ""))
+	}
 	// A name that contains an unresolved placeholder is incomplete, so it is not listed.
-	if text := "${" + name + "}"; !hasDefault && len(p.unresolved) == before && !slices.Contains(p.unresolved, text) {
+	text := "${" + name + "}"
+	if !strings.Contains(name, "${") && !slices.Contains(p.unresolved, text) {
 		p.unresolved = append(p.unresolved, text)
 	}
-	return p.expandNested(otherwise, append(active, ""))
+	return text, nil
 }
 
 // cutDefault splits name:default at the first colon that is not part of a nested placeholder.

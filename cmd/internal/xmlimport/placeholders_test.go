@@ -66,19 +66,72 @@ func TestPlaceholderErrors(t *testing.T) {
 
 func TestPlaceholderErrorsDoNotQuotePasswords(t *testing.T) {
 	const hidden = "activemq.xml:1: unresolved placeholder inside a password"
+	user := func(attributes string) string {
+		return "<plugins>" + simplePlugin("", "<authenticationUser "+attributes+"/>") + "</plugins>"
+	}
+	store := `<persistenceAdapter><replicatedLevelDB><property name="zkPassword"><value>${secret}b</value></property></replicatedLevelDB></persistenceAdapter>`
 	for element, want := range map[string]string{
-		`<authenticationUser password="a${secret}b"/>`:                                hidden,
-		`<authenticationUser password="${defined}"/>`:                                 hidden,
-		`<bean><property name="password"><value>${secret}b</value></property></bean>`: hidden,
-		`<replicatedLevelDB securityToken="a${secret}"/>`:                             hidden,
-		`<authenticationUser password="${name}"/>`:                                    "unresolved placeholder ${name}",
-		`<authenticationUser password="${indirect}"/>`:                                "unresolved placeholder ${name}",
-		`<authenticationUser username="a${name}"/>`:                                   "unresolved placeholder ${name}",
+		user(`password="a${secret}b"`): hidden,
+		user(`password="${defined}"`):  hidden,
+		store:                          hidden,
+		replicatedStore(`securityToken="a${secret}"`): hidden,
+		user(`password="${name}"`):                    "unresolved placeholder ${name}",
+		user(`password="${indirect}"`):                "unresolved placeholder ${name}",
+		user(`username="a${name}"`):                   "unresolved placeholder ${name}",
 	} {
-		o := testOptions("<beans><broker/>" + element + "</beans>")
+		o := testOptions("<broker>" + element + "</broker>")
 		o.Properties = map[string]string{"defined": "a${secret}b", "indirect": "${name}"}
 		_, err := Import(o)
 		require.ErrorContains(t, err, want, element)
 		require.NotContains(t, err.Error(), "secret")
+	}
+}
+
+func TestUnusedPlaceholdersNeedNoValue(t *testing.T) {
+	for _, c := range []struct{ beans, attributes, content, unsupported string }{
+		{beans: `<bean id="db" class="org.apache.commons.dbcp2.BasicDataSource"><property name="password" value="a${x}"/></bean>`,
+			attributes: `dataDirectory="${x}" useJmx="${x}"`, content: `<persistenceAdapter><jdbcPersistenceAdapter dataSource="#db"/></persistenceAdapter>`},
+		{beans: `<property-placeholder location="${x}/db.properties"><properties><props><prop key="a">${x}</prop></props></properties></property-placeholder>`},
+		{content: replicatedStore(`hostname="${x}" bind="tcp://${x}:0"`) + `<sslContext><sslContext keyStorePassword="${x}"/></sslContext>`},
+		{content: transportConnectors("tcp://h:1?backlog=${x}&amp;maximumConnections=1")},
+		{content: transportConnectors("amqp://h:${x}?maximumConnections=${x}"), unsupported: "<transportConnector>"},
+		{content: `<networkConnectors><networkConnector uri="static:(${x})"/></networkConnectors>`, unsupported: "<networkConnector>"},
+		{beans: `<broker brokerName="${x}"/>`, unsupported: "<broker>"},
+	} {
+		result, _ := mustImport(t, testOptions("<beans><broker "+c.attributes+">"+c.content+"</broker>"+c.beans+"</beans>"))
+		require.Equal(t, c.unsupported, listUnsupported(result.Report))
+		require.NotContains(t, result.Report.String(), "properties file")
+	}
+}
+
+func TestUsedPlaceholdersNeedAValue(t *testing.T) {
+	for _, text := range []string{
+		`<broker brokerName="${x}"/>`,
+		`<broker populateJMSXUserID="${x}"/>`,
+		`<broker plugins="#${x}"/>`,
+		`<broker><plugins><ref bean="${x}"/></plugins></broker>`,
+		`<broker><plugins><bean class="${x}"/></plugins></broker>`,
+		`<broker/><import resource="${x}"/>`,
+		"<broker>" + transportConnectors("${x}") + "</broker>",
+		"<broker>" + transportConnectors("tcp://h:${x}") + "</broker>",
+		"<broker>" + transportConnectors("tcp://h:1?${x}") + "</broker>",
+		"<broker>" + transportConnectors("tcp://h:1?backlog=${y}&amp;maximumConnections=${x}") + "</broker>",
+		"<broker>" + transportConnectors("ssl://h:1?needClientAuth=${x}") + "</broker>",
+		"<broker>" + policyEntries(`<policyEntry queue="${x}" queuePrefetch="1"/>`) + "</broker>",
+		`<broker><plugins><simpleAuthenticationPlugin><userPasswords><map><entry key="${x}" value="a"/></map></userPasswords></simpleAuthenticationPlugin></plugins></broker>`,
+	} {
+		_, err := Import(testOptions("<beans>" + text + "</beans>"))
+		require.ErrorContains(t, err, "unresolved placeholder ${x}\n", text)
+		require.NotContains(t, err.Error(), "${y}")
+	}
+}
+
+func TestPlaceholderWarningsConcernUsedValues(t *testing.T) {
+	for attribute, isUsed := range map[string]bool{"brokerName": true, "dataDirectory": false} {
+		o := testOptions(`<beans><property-placeholder location="missing.properties"/><broker ` + attribute + `="${HOST}"/></beans>`)
+		o.LookupEnv = mapSource(map[string]string{"HOST": "a"})
+		result, _ := mustImport(t, o)
+		require.Equal(t, isUsed, strings.Contains(result.Report.String(), "${HOST} was taken from the environment"))
+		require.Equal(t, isUsed, strings.Contains(result.Report.String(), "A properties file was skipped"))
 	}
 }

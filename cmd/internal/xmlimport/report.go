@@ -119,12 +119,12 @@ var (
 	headings    = map[Status]string{Unsupported: "Unsupported", Warned: "Warnings", Converted: "Converted", NotNeeded: "Not needed"}
 )
 
-// report gives each remaining node a status, and lists the nodes that have an explanation.
+// report lists the nodes that have an explanation.
 func (c *converter) report() Report {
 	r := Report{Items: []Item{}}
 	for _, document := range c.documents {
 		for _, n := range document.children {
-			c.addToReport(&r, n, false, "")
+			c.addToReport(&r, n, "")
 		}
 	}
 	slices.SortStableFunc(r.Items, func(a, b Item) int {
@@ -134,12 +134,9 @@ func (c *converter) report() Report {
 	return r
 }
 
-// addToReport adds n and its descendants. isCovered is true if the status of an ancestor applies to
-// all its descendants. inherited is the explanation of the nearest ancestor that has one.
-func (c *converter) addToReport(r *Report, n *node, isCovered bool, inherited string) {
-	if n.status == "" && !isCovered && n.role != roleNamespace && n.role != roleSyntax && !n.container {
-		n.applyCatalog()
-	}
+// addToReport adds n and its descendants. inherited is the explanation of the nearest ancestor that
+// has one.
+func (c *converter) addToReport(r *Report, n *node, inherited string) {
 	item, warnings := n.item(), c.warnings[n]
 	switch {
 	case n.status == Unsupported:
@@ -156,7 +153,7 @@ func (c *converter) addToReport(r *Report, n *node, isCovered bool, inherited st
 		r.Warnings = append(r.Warnings, Warning{File: n.file, Line: n.line, Setting: item.Label(), Text: text})
 	}
 	for _, child := range n.children {
-		c.addToReport(r, child, isCovered || n.coversAll, cmp.Or(n.explanation, inherited))
+		c.addToReport(r, child, cmp.Or(n.explanation, inherited))
 	}
 }
 
@@ -237,7 +234,7 @@ func (n *node) elementLabel() string {
 	case n.kind != Element:
 		return n.parent.elementLabel()
 	case n.name == "bean":
-		class := n.attribute("class").rawText()
+		class := n.attribute("class").peekText()
 		return strings.TrimSpace(n.qualifiedName() + " " + class[strings.LastIndex(class, ".")+1:])
 	case n.name == "property":
 		return strings.TrimSpace(n.qualifiedName() + " " + n.propertyName())

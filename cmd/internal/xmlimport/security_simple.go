@@ -76,10 +76,10 @@ func readPassword(owner, value *node) string {
 func convertUserMaps(passwords, groups *node) (accounts []*account) {
 	groupsOf := map[string][]string{}
 	for _, entry := range mapEntries(groups, "Selects the permissions of the users.") {
-		groupsOf[entry.attribute("key").value] = groupPrincipals(entry)
+		groupsOf[entry.attribute("key").rawText()] = groupPrincipals(entry)
 	}
 	for _, entry := range mapEntries(passwords, "Becomes users without an operator role. The passwords are stored as hashes.") {
-		name := entry.attribute("key").value
+		name := entry.attribute("key").rawText()
 		value := cmp.Or(entry.attribute("value"), entry.child(Element, "value").child(Text, ""), entry.child(Text, ""))
 		accounts = append(accounts, &account{source: entry, name: name, password: readPassword(entry, value), groups: groupsOf[name]})
 	}
