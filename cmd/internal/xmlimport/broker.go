@@ -117,7 +117,7 @@ const (
 
 var springBeans = []Entry{
 	converted("beans", "Contains the configuration. A Spring profile is unsupported.").with(notNeeded("default-*", "Controls how Spring creates beans.")),
-	converted("import", "The file is imported too. jetty.xml is unsupported, unless it can be read and does not enable the REST API."),
+	converted("import", "The file is imported too. A missing file is unsupported, except for jetty.xml, jetty-spring.xml and jetty-demo.xml, which cause the warning for Jetty."),
 	converted("*PlaceholderConfigurer property-placeholder", "Defines placeholders."),
 	notNeeded("annotation-config", "Controls how Spring creates beans."),
 	notNeeded("description", "Documentation."),
@@ -127,6 +127,6 @@ var springBeans = []Entry{
 	notNeeded("org.jasypt.*", "Decrypts ENC(...) values. The report lists each encrypted value that Baton needs."),
 	notNeeded("*ConnectionFactory connectionFactory", "Configures a JMS client inside ActiveMQ's process."),
 	notNeeded("*.ConfigurationProperties", "Reads placeholders from an OSGi container. Define them with --set or --properties."),
-	unsupported("jetty org.eclipse.jetty.*", noRESTAPI),
+	webServerEntry,
 	unsupported("camelContext routeContext *.ActiveMQComponent activeMQComponent *.JmsComponent", "Baton does not embed Camel. Run the routes in a separate process, and connect it to Baton over OpenWire."),
 }

@@ -42,6 +42,10 @@ func notNeeded(names, explanation string) Entry {
 	return Entry{Names: strings.Fields(names), Status: NotNeeded, Explanation: explanation}
 }
 
+func warning(names, explanation string) Entry {
+	return Entry{Names: strings.Fields(names), Status: Warned, Explanation: explanation}
+}
+
 func unsupported(names, explanation string) Entry {
 	return Entry{Names: strings.Fields(names), Status: Unsupported, Explanation: explanation}
 }

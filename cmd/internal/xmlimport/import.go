@@ -54,8 +54,9 @@ type Result struct {
 // converter holds the state of one import.
 type converter struct {
 	Options
-	documents    []*node // activemq.xml, followed by the files that it imports
-	beans        []*node // top-level beans of all documents
+	documents    []*node          // activemq.xml, followed by the files that it imports
+	beans        []*node          // top-level beans of all documents
+	imports      map[string]*node // <import> elements by the path of their document
 	broker       *node
 	connectors   []connector // the broker's connectors that have a supported URI
 	placeholders placeholders
@@ -67,7 +68,7 @@ type converter struct {
 // fails if the file is unreadable or malformed, defines no broker, or has an unresolved placeholder in
 // a value that the result depends on.
 func Import(o Options) (*Result, error) {
-	c := &converter{Options: o, warnings: map[*node][]string{}}
+	c := &converter{Options: o, imports: map[string]*node{}, warnings: map[*node][]string{}}
 	if err := c.load(); err != nil {
 		return nil, err
 	}
@@ -78,6 +79,7 @@ func Import(o Options) (*Result, error) {
 	if err := c.convertSecurity(); err != nil {
 		return nil, err
 	}
+	c.reportWebServer()
 	c.applyCatalog()
 	if err := c.checkPlaceholders(); err != nil {
 		return nil, err

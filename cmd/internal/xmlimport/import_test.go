@@ -124,17 +124,35 @@ func TestImportedFiles(t *testing.T) {
 	require.Equal(t, "conf/more.xml:2", fmt.Sprintf("%s:%d", last.File, last.Line))
 }
 
-func TestRESTAPIIsUnsupported(t *testing.T) {
-	const text = `<beans><broker/><import resource="jetty.xml"/></beans>`
-	for want, files := range map[string][][]string{
-		"<import>": {nil, {"conf/jetty.xml", `<c path="/admin"/><c path="/api"/>`}},
-		"":         {{"conf/jetty.xml", `<c path="/admin"/>`}},
+// webServerBeans has the structure of the jetty.xml in ActiveMQ 5.17 and 6.1.
+const webServerBeans = `<bean id="port" class="org.apache.activemq.web.WebConsolePort"><property name="host" value="${jetty.host}"/></bean>
+	<bean id="login" class="com.example.LoginService"/>
+	<bean id="server" class="org.eclipse.jetty.server.Server"><property name="login" ref="login"/><property name="handlers"><list>
+	  <bean class="org.eclipse.jetty.webapp.WebAppContext"><property name="contextPath" value="/api"/></bean>
+	  <bean class="org.eclipse.jetty.webapp.WebAppContext"><property name="contextPath" value="/fileserver"/></bean>
+	</list></property></bean>
+	<bean class="org.springframework.beans.factory.config.MethodInvokingFactoryBean"><property name="targetObject" ref="server"/></bean>`
+
+func TestWebServerIsOneWarning(t *testing.T) {
+	for _, c := range []struct{ resource, file, content, mentions, unsupported string }{
+		{resource: "jetty.xml", mentions: "The file was not read"},
+		{resource: "${elsewhere}/jetty.xml", mentions: "The file was not read"},
+		{resource: "jetty.xml", file: "jetty.xml", content: webServerBeans, mentions: "does not serve /fileserver either"},
+		{resource: "console.xml", file: "console.xml", content: webServerBeans},
+		{resource: "jetty-spring.xml", file: "jetty-spring.xml", content: `<bean class="org.apache.activemq.spring.jetty.JettyServerBean"/>`},
+		{resource: "jetty.xml", file: "jetty.xml", content: webServerBeans + `<camelContext/><bean class="com.example.Job"/>`, unsupported: "<camelContext>, <bean Job>"},
 	} {
-		for _, file := range files {
-			result, _ := mustImport(t, testOptions(text, file...))
-			require.Equal(t, want, listUnsupported(result.Report))
-		}
+		result, _ := mustImport(t, testOptions(`<beans><broker/><import resource="`+c.resource+`"/></beans>`, "conf/"+c.file, "<beans>"+c.content+"</beans>"))
+		require.Equal(t, c.unsupported, listUnsupported(result.Report))
+		found := slices.DeleteFunc(result.Report.Warnings, func(w Warning) bool { return !strings.Contains(w.Text, "REST API") })
+		require.Len(t, found, 1)
+		require.Equal(t, `<import resource="`+c.resource+`">`, found[0].Setting)
+		require.Contains(t, found[0].Text, c.mentions)
 	}
+
+	result, _ := mustImport(t, testOptions(`<beans><broker/>`+webServerBeans+`<import resource="jetty-routes.xml"/></beans>`))
+	require.Equal(t, "<import>", listUnsupported(result.Report))
+	require.Equal(t, 1, strings.Count(result.Report.String(), "REST API"))
 }
 
 func TestSpringSyntax(t *testing.T) {

@@ -1,7 +1,6 @@
 package xmlimport
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -71,20 +70,17 @@ func (c *converter) addBeans(parent *node) (err error) {
 	return nil
 }
 
-const noRESTAPI = "Jetty serves ActiveMQ's web console and REST API. Baton does not support the REST API (/api/message), so move its clients to STOMP. " +
-	"If it has no clients, nothing is missing: baton attach replaces the console, and the admin port serves Jolokia and the XML pages."
-
 // loadImport handles an <import> element.
 func (c *converter) loadImport(b *node) error {
-	resource := b.property("resource")
-	location, _ := c.placeholders.expand(resource.textOr("")) // checkPlaceholders reports an error
-	path, data, err := c.readResource(location, b.file)
-	isConsole := strings.HasPrefix(filepath.Base(strings.TrimPrefix(location, "classpath:")), "jetty")
-	switch {
-	case isConsole && bytes.Contains(data, []byte("/admin")) && !bytes.Contains(data, []byte("/api")):
-		b.notNeeded("The file configures only the web console. Use baton attach.")
-	case isConsole:
-		b.unsupported("%s", noRESTAPI)
+	resource := b.property("resource").valueNode()
+	location, _ := c.placeholders.expand(strings.TrimSpace(resource.peekText())) // checkPlaceholders reports an error
+	isWebServer := webServerFile.MatchString(location)
+	if !isWebServer {
+		resource.markUsed()
+	}
+	switch path, data, err := c.readResource(location, b.file); {
+	case err != nil && isWebServer:
+		b.differs("%s The file was not read. If it configures more than the web server, copy it next to activemq.xml and import again.", noWebServer)
 	case err != nil:
 		b.unsupported("The file was not imported: %v. Copy it next to activemq.xml, or remove this element if the file does not configure the broker.", err)
 	case slices.ContainsFunc(c.documents, func(d *node) bool { return filepath.Clean(d.file) == path }):
@@ -92,8 +88,11 @@ func (c *converter) loadImport(b *node) error {
 	case len(c.documents) == documentsMax:
 		b.unsupported("At most %d files are imported. Merge some of them.", documentsMax)
 	default:
-		b.convert("The settings of %s were imported too.", path)
-		resource.accept()
+		b.property("resource").accept()
+		if b.convert("The settings of %s were imported too.", path); isWebServer {
+			b.differs(noWebServer)
+		}
+		c.imports[path] = b
 		return c.addDocument(path, data)
 	}
 	return nil

@@ -133,6 +133,10 @@ func (n *node) accept() { n.convert("") }
 // notNeeded reports the node, and all descendants without a status, as not needed.
 func (n *node) notNeeded(format string, args ...any) { n.setStatus(NotNeeded, true, format, args...) }
 
+// differs reports the node, and all descendants without a status, as one warning. The explanation must
+// state the consequence for clients or operators.
+func (n *node) differs(format string, args ...any) { n.setStatus(Warned, true, format, args...) }
+
 // unsupported reports the node and all its descendants as one unsupported setting. The explanation
 // must say what to do instead.
 func (n *node) unsupported(format string, args ...any) {

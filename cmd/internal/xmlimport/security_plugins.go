@@ -23,7 +23,7 @@ func (c *converter) findSecurityPlugins() (found securityPlugins) {
 	search := restrictionSearch{pluginList: list, visited: map[*node]bool{}}
 	for _, p := range list.beans() {
 		entry := p.catalogEntry()
-		if entry != nil && entry.Status == NotNeeded && findEntry(pluginBeans, p.beanType()) == nil {
+		if entry != nil && (entry.Status == NotNeeded || entry.Status == Warned) && findEntry(pluginBeans, p.beanType()) == nil {
 			entry = nil // the name only resembles that of a harmless bean
 			p.unsupported(noJavaClasses)
 		}
