@@ -89,7 +89,10 @@ var classTypes = map[string]string{
 	"KahaDBPersistenceAdapter": "kahaDB", "MultiKahaDBPersistenceAdapter": "mKahaDB", "FilteredKahaDBPersistenceAdapter": "filteredKahaDB",
 	"JDBCPersistenceAdapter": "jdbcPersistenceAdapter", "ElectingLevelDBStore": "replicatedLevelDB", "LevelDBPersistenceAdapter": "levelDB",
 	"DiscardingDeadLetterStrategy": "discarding", "SpringSslContext": "sslContext", "DefaultAuthorizationMap": "authorizationMap",
-	"DiscoveryNetworkConnector": "networkConnector",
+	"DiscoveryNetworkConnector":          "networkConnector",
+	"VMPendingQueueMessageStoragePolicy": "vmQueueCursor", "VMPendingSubscriberMessageStoragePolicy": "vmCursor", "VMPendingDurableSubscriberMessageStoragePolicy": "vmDurableCursor",
+	"FilePendingQueueMessageStoragePolicy": "fileQueueCursor", "FilePendingSubscriberMessageStoragePolicy": "fileCursor", "FilePendingDurableSubscriberMessageStoragePolicy": "fileDurableSubscriberCursor",
+	"StorePendingQueueMessageStoragePolicy": "storeCursor", "StorePendingDurableSubscriberMessageStoragePolicy": "storeDurableSubscriberCursor",
 }
 
 // beanType returns the XBean element name of a bean, such as "policyEntry". For a class that is not
@@ -247,6 +250,12 @@ func (n *node) textOr(otherwise string) string {
 		return value
 	}
 	return otherwise
+}
+
+// hasValue reports whether a property has one of some lower-case values. It returns false for a missing
+// property. It does not mark the value as used, so call it only to choose between a warning and no warning.
+func (n *node) hasValue(values ...string) bool {
+	return slices.Contains(values, strings.ToLower(strings.TrimSpace(n.valueNode().peekText())))
 }
 
 // boolOr returns the value of a boolean property, in any of Spring's spellings. It returns the

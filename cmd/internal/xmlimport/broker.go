@@ -1,6 +1,9 @@
 package xmlimport
 
-import "slices"
+import (
+	"regexp"
+	"slices"
+)
 
 var catalog = []Section{
 	{"Broker", brokerBeans},
@@ -18,6 +21,7 @@ func (c *converter) convertBroker() {
 	c.broker.convert("like: activemq")
 	c.output.config.set("like", "activemq")
 	c.convertName()
+	c.warnAboutDefaults()
 	c.convertStore()
 	c.convertConnectors()
 	c.convertUsage()
@@ -26,12 +30,24 @@ func (c *converter) convertBroker() {
 	c.reportIneffectiveRoutes(routes, c.convertPolicies())
 }
 
+// invalidInName matches the characters that ActiveMQ replaces in a broker's name.
+var invalidInName = regexp.MustCompile(`[^\w.:-]`)
+
 // convertName keeps the broker's name, by which monitoring tools label their measurements.
 func (c *converter) convertName() {
 	p := c.broker.property("brokerName")
 	if name, ok := p.text(); ok {
-		p.convert("broker-name: %s", name)
-		c.output.config.set("broker-name", name)
+		c.setKey(p, "broker-name", invalidInName.ReplaceAllString(name, "_"))
+	}
+}
+
+// warnAboutDefaults reports the missing attributes whose default changes what clients receive.
+func (c *converter) warnAboutDefaults() {
+	if c.broker.property("schedulerSupport") == nil {
+		c.warn(c.broker, schedulerIsOn)
+	}
+	if c.broker.property("advisorySupport") == nil {
+		c.warn(c.broker, fewAdvisories)
 	}
 }
 
@@ -46,10 +62,15 @@ func (c *converter) isAmazonMQ() bool {
 
 // Explanations that several entries share.
 const (
-	tuningOnly   = "Tunes ActiveMQ's implementation. Clients do not depend on it."
-	noNetworks   = "Baton has no networks of brokers. Connect all clients to one cluster, or move the messages of a queue with baton queue forward."
-	networksOnly = "Applies only to networks of brokers."
+	tuningOnly    = "Tunes ActiveMQ's implementation. Clients do not depend on it."
+	noNetworks    = "Baton has no networks of brokers. Connect all clients to one cluster, or move the messages of a queue with baton queue forward."
+	networksOnly  = "Applies only to networks of brokers."
+	alwaysStores  = "Baton always writes persistent messages to disk. Their sends take longer than on a broker without a store, and a restart does not empty the queues."
+	schedulerIsOn = "Baton's scheduler is always on, so it delays or repeats a message with AMQ_SCHEDULED_* properties. ActiveMQ delivers such a message at once, unless schedulerSupport is true."
+	fewAdvisories = "Baton sends advisories only for the creation and removal of destinations. A subscriber of other advisories, such as ActiveMQ.Advisory.Connection or ActiveMQ.Advisory.Consumer.>, receives nothing."
 )
+
+var usageProperties = notNeeded("limit percentOfJvmHeap percentLimit total name store percentUsageMinDelta pollingTime usagePortion", "")
 
 var brokerBeans = []Entry{
 	converted("broker brokerService", "Becomes the configuration of a cluster, with like: activemq.").with(
@@ -61,46 +82,53 @@ var brokerBeans = []Entry{
 		converted("offlineDurableSubscriberTimeout", "offline-timeout of all topics."),
 		converted("transportConnectorURIs", "Treated like transportConnector elements."),
 		converted("brokerName", "broker-name, which appears in advisories and Jolokia."),
-		notNeeded("brokerId useLocalHostBrokerName brokerObjectName", "Baton identifies a cluster by its ZooKeeper path, and a node by its ID."),
+		warning("useLocalHostBrokerName", "Baton does not derive the broker's name from a host name, so advisories and Jolokia show another name. Set broker-name.").unless("false"),
+		notNeeded("brokerId brokerObjectName", "Baton identifies a cluster by its ZooKeeper path, and a node by its ID."),
 		notNeeded("dataDirectory dataDirectoryFile tmpDataDirectory schedulerDirectory schedulerDirectoryFile", ownDirectory),
-		notNeeded("persistent", "Baton always stores and replicates persistent messages."),
-		notNeeded("schedulerSupport", "Baton's scheduler is always enabled."),
-		notNeeded("advisorySupport anonymousProducerAdvisorySupport", "Baton always offers advisories for destinations. See the JMS reference for the list."),
-		notNeeded("useJmx enableStatistics populateUserNameInMBeans mbeanInvocationTimeout", noJMX),
-		notNeeded("start startAsync useShutdownHook useLoggingForShutdownErrors systemExitOnShutdown systemExitOnShutdownExitCode restartAllowed destroyApplicationContextOn*",
+		warning("persistent", alwaysStores).unless("true"),
+		warning("schedulerSupport", schedulerIsOn).unless("true"),
+		warning("maxSchedulerRepeatAllowed", "Baton accepts any value of AMQ_SCHEDULED_REPEAT. Remove unwanted schedules with baton schedule delete."),
+		warning("advisorySupport anonymousProducerAdvisorySupport", fewAdvisories).unless("false"),
+		warning("rollbackOnlyOnAsyncException", "Baton always rolls back a transaction in which a send has failed. With false, ActiveMQ commits the other messages.").unless("true"),
+		warning("producerSystemUsage consumerSystemUsage", "Baton has no separate limits for producers and consumers, so these limits do not apply. Move them to systemUsage."),
+		warning("useJmx", noJMX).unless("false"),
+		notNeeded("enableStatistics populateUserNameInMBeans mbeanInvocationTimeout", "Baton always collects statistics. Its admin port serves them."),
+		notNeeded("start startAsync useShutdownHook useLoggingForShutdownErrors systemExitOnShutdown systemExitOnShutdownExitCode restartAllowed "+
+			"destroyApplicationContextOnStop destroyApplicationContextOnShutdown",
 			"A service manager starts and restarts a Baton node. baton deploy writes the files for it."),
 		notNeeded("waitForSlave waitForSlaveTimeout passiveSlave shutdownOnMasterFailure shutdownOnSlaveFailure masterConnectorURI", "Baton's nodes replicate the messages and elect a leader."),
 		notNeeded("offlineDurableSubscriberTaskSchedule maxPurgedDestinationsPerSweep", "Baton checks the timeouts of destinations and subscriptions continuously."),
 		notNeeded("networkConnectorStartAsync monitorConnectionSplits useVirtualDestSubs useVirtualDestSubsOnCreation", networksOnly),
-		notNeeded("useAuthenticatedPrincipalForJMSXUserID", "Has no effect without populateJMSXUserID."),
-		notNeeded("dedicatedTaskRunner taskRunnerPriority persistenceThreadPriority cacheTempDestinations timeBeforePurgeTempDestinations keepDurableSubsActive "+
+		notNeeded("useAuthenticatedPrincipalForJMSXUserID", "Applies only together with populateJMSXUserID."),
+		notNeeded("dedicatedTaskRunner virtualThreadTaskRunner taskRunnerPriority persistenceThreadPriority cacheTempDestinations timeBeforePurgeTempDestinations keepDurableSubsActive "+
 			"enableMessageExpirationOnActiveDurableSubs splitSystemUsageForProducersConsumers producerSystemUsagePortion consumerSystemUsagePortion "+
-			"producerSystemUsage consumerSystemUsage adjustUsageLimits schedulePeriodForDiskUsageCheck diskUsageCheckRegrowThreshold storeOpenWireVersion "+
-			"rollbackOnlyOnAsyncException maxSchedulerRepeatAllowed supportFailOver vmConnectorURI", tuningOnly),
+			"adjustUsageLimits schedulePeriodForDiskUsageCheck diskUsageCheckRegrowThreshold storeOpenWireVersion "+
+			"supportFailOver vmConnectorURI", tuningOnly),
 		unsupported("populateJMSXUserID", "Baton does not set JMSXUserID. If consumers need the sender, give each sender its own destination and restrict it with permissions.").unless("false"),
 		unsupported("deleteAllMessagesOnStartup", "Baton never deletes messages at startup. Use baton queue purge.").unless("false"),
 		unsupported("useMirroredQueues useTempMirroredQueues", noMirrors).unless("false"),
 		unsupported("rejectDurableConsumers", "Baton always accepts durable subscriptions. Remove unused ones with offline-timeout.").unless("false"),
 		unsupported("allowTempAutoCreationOnSend", "Baton never creates a temporary destination for a send. Use a regular queue for replies that must outlive a connection.").unless("false"),
-		unsupported("maxUncommittedCount", "Baton limits a transaction by size. Set max-transaction-size.").unless("0"),
+		unsupported("maxUncommittedCount", "Baton limits a transaction by size. Set max-transaction-size.").unless("0", "-1"),
 		unsupported("messageAuthorizationPolicy", noMessagePolicy),
 		unsupported("networkConnectorURIs", noNetworks),
 	),
 	converted("systemUsage", "See its properties.").with(
 		containers("memoryUsage storeUsage tempUsage jobSchedulerUsage"),
-		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout", "slow-subscriber.timeout of all topics."),
+		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout", "slow-subscriber.timeout of all topics. A warning states that queues have a fixed timeout."),
 		notNeeded("name checkLimitsLogLevel", tuningOnly),
 	),
 	converted("storeUsage", "See its properties.").with(
-		converted("limit", "store-limit"),
+		converted("limit", "store-limit. A warning states that a blocked send fails after 30 seconds."),
 		unsupported("percentLimit total", "Baton's limit is a size. Set store-limit.").unless("0"),
 		notNeeded("name store percentUsageMinDelta pollingTime", tuningOnly),
 	),
-	notNeeded("memoryUsage tempUsage jobSchedulerUsage", "Baton keeps queues and schedules on disk, and sizes its own memory limits, such as topic-memory, for the machine.").with(
-		notNeeded("limit percentOfJvmHeap percentLimit total name store percentUsageMinDelta pollingTime usagePortion", ""),
-	),
-	notNeeded("managementContext", noJMX).with(
-		notNeeded("createConnector createMBeanServer useMBeanServer findTigerMbeanServer connectorHost connectorPort connectorPath rmiServerPort jmxDomainName "+
+	notNeeded("memoryUsage", "Baton keeps queues on disk, and sizes its own memory limits, such as topic-memory, for the machine.").with(usageProperties),
+	notNeeded("tempUsage", "Baton has no temporary store. The import warns unless all topics have a pending message limit.").with(usageProperties),
+	warning("jobSchedulerUsage", "Baton has no separate limit for scheduled messages, so they can fill the store.").with(usageProperties),
+	notNeeded("managementContext", "Configures ActiveMQ's MBeans. Baton's admin port serves Jolokia.").with(
+		warning("createConnector", noJMX).unless("false"),
+		notNeeded("createMBeanServer useMBeanServer findTigerMbeanServer connectorHost connectorPort connectorPath rmiServerPort jmxDomainName "+
 			"environment allowRemoteAddressInMBeanNames suppressMBean brokerName MBeanServer", ""),
 	),
 	notNeeded("*IOExceptionHandler", "A Baton leader with a failed disk steps down, and another node takes over."),
@@ -110,7 +138,7 @@ var brokerBeans = []Entry{
 
 const (
 	ownDirectory    = "Baton needs its own data directory, which baton cluster init sets with --data-dir. Move the stored messages with baton queue migrate."
-	noJMX           = "Baton has no JMX connector. Its admin port serves Jolokia, the XML pages and Prometheus metrics."
+	noJMX           = "Baton has no JMX connector, so tools such as JConsole cannot connect. Its admin port serves Jolokia, the XML pages and Prometheus metrics."
 	noJavaClasses   = "Baton cannot run Java classes. If clients depend on this bean, move its function into an application."
 	noMessagePolicy = "Baton cannot run Java classes, and grants permissions per destination. Send restricted messages to separate destinations."
 )
@@ -125,7 +153,7 @@ var springBeans = []Entry{
 	notNeeded("*LogQuery", "Shows ActiveMQ's log in the hawtio console. Use baton node logs."),
 	notNeeded("*DataSource *DataSource[FI]* *.HikariConfig", noDatabase),
 	notNeeded("org.jasypt.*", "Decrypts ENC(...) values. The report lists each encrypted value that Baton needs."),
-	notNeeded("*ConnectionFactory connectionFactory", "Configures a JMS client inside ActiveMQ's process."),
+	warning("*ConnectionFactory connectionFactory", "Configures a JMS client inside ActiveMQ's process, which Baton does not run. Run that client separately, with the failover URI of the cluster instead of vm://."),
 	notNeeded("*.ConfigurationProperties", "Reads placeholders from an OSGi container. Define them with --set or --properties."),
 	webServerEntry,
 	unsupported("camelContext routeContext *.ActiveMQComponent activeMQComponent *.JmsComponent", "Baton does not embed Camel. Run the routes in a separate process, and connect it to Baton over OpenWire."),

@@ -15,7 +15,8 @@ type Entry struct {
 	Names       []string // patterns in the syntax of [path.Match]
 	Status      Status   // empty for a property that only holds beans
 	Explanation string   // empty for a property that the explanation of its bean covers
-	// Harmless lists values that make an unsupported property not needed, such as "false".
+	// Harmless lists the values, in lower case, with which ActiveMQ behaves like Baton. The property
+	// is then not needed.
 	Harmless []string
 	// Properties describes the properties of a bean. If it is empty, the status of the bean applies
 	// to all its content.
@@ -129,9 +130,13 @@ func (n *node) applyCatalog() {
 		n.unsupported("This %s has no effect in this position, or a later one replaces it. Move or remove it.", n.kind)
 	case e.Status == "":
 		n.beans() // reports a value that is not a bean
-	case e.Harmless != nil && slices.Contains(e.Harmless, strings.ToLower(strings.TrimSpace(n.valueNode().rawText()))):
+	case n.hasValue(e.Harmless...):
+		n.valueNode().markUsed()
 		n.notNeeded("With this value, ActiveMQ behaves like Baton.")
 	default:
+		if e.Status == Unsupported && e.Harmless != nil {
+			n.valueNode().markUsed() // the exit code depends on the value
+		}
 		n.setStatus(e.Status, e.Status == Unsupported || len(e.Properties) == 0, "%s", e.Explanation)
 	}
 }

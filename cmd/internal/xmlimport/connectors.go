@@ -10,9 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"baton/node/broker"
 	"baton/node/resolver"
-	"baton/store/bytesize"
 )
 
 // Baton's client ports, as named in the key "plain".
@@ -24,15 +22,14 @@ const (
 // defaultPorts holds the default numbers of Baton's ports.
 var defaultPorts = map[string]int{portOpenwire: 61616, portStomp: 61613, "replication": 61619, "admin": 61611}
 
-// unlimitedConnections is the share of max-connections for a connector that has no limit. It is
-// Baton's default for that key.
-const unlimitedConnections = 10_000
-
 // transports maps the supported URI schemes, without "+nio" and "+ssl", to Baton's ports.
 var transports = map[string]string{
 	"tcp": portOpenwire, "nio": portOpenwire, "ssl": portOpenwire, "auto": portOpenwire,
 	"stomp": portStomp, "ws": portStomp, "wss": portStomp,
 }
+
+// wireFormats holds the names by which the options of an auto connector select a protocol.
+var wireFormats = map[string]string{portOpenwire: "default", portStomp: "stomp"}
 
 var connectorSchemes = []Entry{
 	converted("tcp nio ssl nio+ssl", "listen-openwire. A connector without TLS adds openwire to plain."),
@@ -48,8 +45,10 @@ var connectorSchemes = []Entry{
 
 // connectorOptions describes the options of a connector URI, without the prefixes in optionPrefix.
 var connectorOptions = []Entry{
-	converted("maximumConnections", "max-connections is the sum for all connectors."),
-	converted("maxFrameSize maxDataLength", "max-body is the largest value of all connectors. More than 100 MiB is unsupported."),
+	converted("maximumConnections", "max-connections is the sum for all connectors. ActiveMQ ignores the option if it has a prefix, and for WebSocket."),
+	converted("maxFrameSize maxDataLength", "max-body is the largest limit of all connectors. More than 100 MiB is unsupported. ActiveMQ needs the prefix wireFormat, or transport for STOMP."),
+	notNeeded("maxFrameSizeEnabled", "With false, maxFrameSize does not limit OpenWire messages."),
+	converted("protocols", "Selects the ports of an auto connector. AMQP and MQTT are unsupported."),
 	converted("hbGracePeriodMultiplier", "heartbeat-grace is twice the largest value of all connectors, because ActiveMQ disconnects a client after up to two grace periods."),
 	converted("soWriteTimeout", "write-timeout is the largest value of all connectors. If a connector has no limit, the import warns instead."),
 	notNeeded("maxInactivityDuration useInactivityMonitor keepAliveResponseRequired defaultHeartBeat", "Baton uses the heartbeat settings of each client. The import warns if a value changes when clients are disconnected."),
@@ -59,17 +58,22 @@ var connectorOptions = []Entry{
 	notNeeded("readCheckTime writeCheckTime", "ActiveMQ replaces this value with the one that it negotiates with the client."),
 	notNeeded("useKeepAlive keepAlive", "Baton always uses TCP keep-alive, and sends the heartbeats that a client requests."),
 	notNeeded("soTimeout connectionTimeout", "ActiveMQ does not disconnect a client when this time expires."),
-	notNeeded("enabledProtocols enabledCipherSuites namedGroups verifyHostName", "Baton accepts TLS 1.2 and 1.3 with secure cipher suites."),
-	notNeeded("wantClientAuth", "Baton accepts either a client certificate or a login."),
-	notNeeded("trace logWriterName startLogging dynamicManagement jmxPort", "Use log-level: debug and baton trace."),
+	warning("enabledProtocols", "Baton always accepts TLS 1.2 and 1.3. Clients that need an older version cannot connect, and TLS 1.2 cannot be disabled.").
+		unless("tlsv1.2", "tlsv1.2,tlsv1.3", "tlsv1.3,tlsv1.2"),
+	warning("enabledCipherSuites namedGroups", "Baton uses a fixed list of cipher suites and key exchange groups. It accepts clients that this list excludes, and refuses clients that offer only weak algorithms."),
+	warning("verifyHostName", "Baton does not compare a client's certificate with its host name. Restrict the user with addresses in users.yaml.").unless("false"),
+	warning("wantClientAuth", "Baton refuses a client that presents a certificate from another CA. Issue certificates with baton cert issue, or let these clients log in without one.").unless("false"),
+	warning("trace", "Baton does not log the commands of a connection. Use baton trace.").unless("false"),
+	notNeeded("logWriterName startLogging dynamicManagement jmxPort", "Applies only together with trace."),
+	warning("trafficClass diffServ typeOfService", "Baton does not mark its IP packets, so the network does not prioritize them. Mark them in the firewall."),
+	warning("websocket.maxTextMessageSize websocket.maxBinaryMessageSize", "Baton has no separate size limit for WebSocket, so it accepts messages up to max-body."),
 	notNeeded("wireformat.*", "ActiveMQ ignores this misspelling of wireFormat."),
 	notNeeded("jms.*", "ActiveMQ ignores client options in the URI of a connector."),
 	notNeeded("org.apache.activemq.*", "ActiveMQ ignores Java system properties in the URI of a connector."),
 	notNeeded("amqp.* mqtt.*", "Applies only to AMQP or MQTT clients, which Baton does not support."),
-	notNeeded("protocols", "Baton has one port for OpenWire and one for STOMP."),
 	notNeeded("backlog socketBufferSize ioBufferSize tcpNoDelay tcpNoDelayEnabled soLinger closeAsync daemon threadName stackSize useQueueForAccept reuseAddress useLocalHost ignoreRemoteWireFormat "+
-		"cacheEnabled cacheSize tightEncodingEnabled sizePrefixDisabled stackTraceEnabled maxFrameSizeEnabled minmumWireFormatVersion version includePlatformDetails "+
-		"maxConnectionThreadPoolSize protocolDetectionTimeOut trafficClass diffServ typeOfService websocket.max*Size websocket.bufferSize", tuningOnly),
+		"cacheEnabled cacheSize tightEncodingEnabled sizePrefixDisabled stackTraceEnabled minmumWireFormatVersion version includePlatformDetails "+
+		"maxConnectionThreadPoolSize protocolDetectionTimeOut websocket.maxTextMessageBufferSize websocket.maxBinaryMessageBufferSize websocket.bufferSize", tuningOnly),
 	unsupported("needClientAuth", "Baton cannot require a certificate on one connector: it also accepts the logins in users.yaml. Remove any anonymous user from that file, "+
 		"and issue a certificate for each client with baton cert issue.").unless("false"),
 	unsupported("allowLinkStealing", noLinkStealing).unless("false"),
@@ -85,10 +89,13 @@ var connectorBeans = []Entry{
 		converted("uri", "See the tables of URI schemes and options."),
 		converted("maximumConsumersAllowedPerConnection", "max-subscriptions is the largest value of all connectors."),
 		notNeeded("name", "Baton names its ports by protocol."),
-		notNeeded("updateClusterClients updateClusterClientsOnRemove rebalanceClusterClients updateClusterFilter publishedAddressPolicy", "Only the leader accepts clients. List all nodes in each client's failover URI."),
-		notNeeded("enableStatusMonitor disableAsyncDispatch auditNetworkProducers warnOnRemoteClose displayStackTrace taskRunnerFactory autoStart", tuningOnly),
+		warning("updateClusterClients updateClusterClientsOnRemove rebalanceClusterClients", "Baton does not send the addresses of its nodes to clients. "+
+			"A client that knows only one address cannot follow a failover. List all nodes in each client's failover URI.").unless("false"),
+		notNeeded("updateClusterFilter publishedAddressPolicy", "Applies only to the addresses that ActiveMQ sends to clients and other brokers."),
+		notNeeded("autoStart", "A connector with false is not imported."),
+		notNeeded("enableStatusMonitor disableAsyncDispatch auditNetworkProducers warnOnRemoteClose displayStackTrace taskRunnerFactory", tuningOnly),
 		unsupported("discoveryUri discoveryAgent", "Baton does not announce itself by multicast. List all nodes in each client's failover URI."),
-		unsupported("maximumProducersAllowedPerConnection", "Baton does not limit the producers of a connection. Remove the attribute."),
+		unsupported("maximumProducersAllowedPerConnection", "Baton does not limit the producers of a connection. Remove the attribute.").unless("2147483647"),
 		unsupported("allowLinkStealing", noLinkStealing).unless("false"),
 		unsupported("messageAuthorizationPolicy", noMessagePolicy),
 	),
@@ -108,7 +115,8 @@ type connector struct {
 	bean, uri *node
 	scheme    string
 	host      string
-	number    int // port number; 0 lets the operating system choose
+	number    int      // port number; 0 lets the operating system choose
+	ports     []string // Baton's ports for the protocols of the connector; the first one keeps the number
 }
 
 func (t connector) transport() string {
@@ -119,13 +127,11 @@ func (t connector) isSecure() bool    { return strings.HasSuffix(t.scheme, "ssl"
 func (t connector) isLocal() bool     { return t.host == "localhost" || net.ParseIP(t.host).IsLoopback() }
 
 func (t connector) requiresCertificate() bool {
-	return strings.EqualFold(t.option("needClientAuth").rawText(), "true")
+	return t.isSecure() && strings.EqualFold(t.option("needClientAuth").rawText(), "true")
 }
 
 // serves reports whether the connector accepts the protocol of one of Baton's ports.
-func (t connector) serves(port string) bool {
-	return transports[t.transport()] == port || t.transport() == "auto"
-}
+func (t connector) serves(port string) bool { return slices.Contains(t.ports, port) }
 
 // option returns the last URI option that has one of the given names, or nil.
 func (t connector) option(names ...string) *node {
@@ -135,6 +141,26 @@ func (t connector) option(names ...string) *node {
 		}
 	}
 	return nil
+}
+
+// exactOption is like option for one name that includes its prefix.
+func (t connector) exactOption(name string) *node {
+	for _, n := range slices.Backward(t.uri.children) {
+		if n.kind == Option && n.name == name {
+			return n
+		}
+	}
+	return nil
+}
+
+// ignoreOptions reports the options that have one of the given names and no status. ActiveMQ has not
+// applied them, because of their prefix or the type of the connector.
+func (t connector) ignoreOptions(names ...string) {
+	for _, n := range t.uri.children {
+		if n.kind == Option && slices.Contains(names, optionPrefix.ReplaceAllString(n.name, "")) {
+			ignore("ActiveMQ ignores this option with this prefix or on this connector.", n)
+		}
+	}
 }
 
 // convertConnectors maps the transport connectors to Baton's two client ports.
@@ -181,6 +207,8 @@ func (c *converter) parseConnectors() (list []connector) {
 	for _, b := range c.broker.property("transportConnectors").beans() {
 		switch {
 		case b.beanType() != "transportConnector" || b.status != "":
+		case !b.property("autoStart").boolOr(true):
+			b.notNeeded("ActiveMQ does not start this connector, because autoStart is false.")
 		case isAmazonMQ:
 			b.setStatus(NotNeeded, false, "Sets options of a connector that Amazon MQ provides. Baton uses its default ports.")
 		default:
@@ -244,9 +272,33 @@ func (c *converter) parseConnector(bean, uri *node) (t connector, ok bool) {
 	case err != nil || t.number > math.MaxUint16 || net.ParseIP(t.host) == nil && resolver.CheckHost(t.host) != nil:
 		bean.unsupported("The uri has no valid host and port. Use a value such as tcp://0.0.0.0:61616.")
 	default:
-		return t, true
+		if !t.isSecure() {
+			t.ignoreOptions("needClientAuth", "wantClientAuth", "enabledProtocols", "enabledCipherSuites", "namedGroups", "verifyHostName")
+		}
+		if t.ports = t.listPorts(); t.ports != nil {
+			return t, true
+		}
+		bean.unsupported("The connector accepts neither OpenWire nor STOMP.")
 	}
 	return t, false
+}
+
+// listPorts returns Baton's ports for the protocols that a connector accepts.
+func (t connector) listPorts() (ports []string) {
+	if t.transport() != "auto" {
+		return []string{transports[t.transport()]}
+	}
+	p := t.exactOption("auto.protocols")
+	protocols := strings.Split(cmp.Or(p.textOr(""), "default,stomp"), ",")
+	for _, port := range []string{portOpenwire, portStomp} {
+		if slices.Contains(protocols, wireFormats[port]) {
+			ports = append(ports, port)
+		}
+	}
+	if p.accept(); len(ports) < len(protocols) {
+		p.unsupported("Baton supports only OpenWire and STOMP. Move the other clients to one of these protocols.")
+	}
+	return ports
 }
 
 // convertPort sets the address of one of Baton's ports, and reports whether it must accept
@@ -258,7 +310,7 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 	}
 	// Keep the port of the connector that is likely to have the most clients.
 	rank := func(t connector) (n int) {
-		for _, worse := range []bool{t.isLocal(), transports[t.transport()] != port, t.isWebSocket(), t.isSecure()} {
+		for _, worse := range []bool{t.isLocal(), t.ports[0] != port, t.isWebSocket(), t.isSecure()} {
 			if n *= 2; worse {
 				n++
 			}
@@ -292,7 +344,7 @@ func (c *converter) reportConnector(t connector, port, address string, number in
 	case !t.isSecure() && !plain:
 		t.bean.unsupported("Baton has one %s port, so it cannot accept plaintext from local clients only. Connect these clients to port %d with TLS.", protocol, number)
 		return
-	case transports[t.transport()] != port:
+	case t.ports[0] != port:
 		c.warn(t.bean, "Baton does not detect the protocol. STOMP clients of this connector must use port %d. AMQP and MQTT are not supported.", number)
 		return
 	case t.number == 0:
@@ -311,72 +363,4 @@ func (c *converter) reportConnector(t connector, port, address string, number in
 	}
 	t.bean.convert("%s", settings)
 	t.uri.convert("%s", settings)
-}
-
-// convertConnectionLimit sets max-connections, which applies to all ports together.
-func (c *converter) convertConnectionLimit(list []connector) {
-	var sum int64
-	for _, t := range list {
-		n := t.option("maximumConnections").intOr(0)
-		if n <= 0 || n >= math.MaxInt32 {
-			n = unlimitedConnections
-		}
-		sum = min(sum+n, math.MaxInt32)
-	}
-	for _, t := range list {
-		if p := t.option("maximumConnections"); p != nil && p.status != Unsupported {
-			c.output.config.set("max-connections", sum)
-			p.convert("max-connections: %d, the sum for all connectors. A connector without a limit counts as %d.", sum, unlimitedConnections)
-		}
-	}
-}
-
-// convertFrameLimit sets max-body, which applies to all ports.
-func (c *converter) convertFrameLimit(list []connector) {
-	var largest int64
-	var options []*node
-	for _, t := range list {
-		size := int64(broker.BodyMax)
-		for _, p := range []*node{t.option("maxFrameSize"), t.option("maxDataLength")} {
-			n, ok := parseSize(p.textOr("0"))
-			switch {
-			case !ok:
-				p.unsupported("The value is not a number of bytes. Correct it.")
-			case n > broker.BodyMax:
-				p.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.", bytesize.Format(broker.BodyMax))
-			case n > 0:
-				size = min(size, n)
-			}
-			options = append(options, p)
-		}
-		largest = max(largest, size)
-	}
-	for _, p := range options {
-		switch size, _ := parseSize(p.rawText()); {
-		case p == nil:
-		case largest < broker.BodyMax:
-			c.setKey(p, "max-body", bytesize.Format(largest))
-		case size < broker.BodyMax:
-			p.notNeeded("max-body applies to all ports, and another connector accepts larger messages.")
-			c.warn(p, "Baton has one size limit for all ports, so it accepts larger messages than this connector. Set max-body to lower the limit.")
-		default: // an explicit max-body of this size would prevent the start of a node with little memory
-			p.convert("With like: activemq, max-body defaults to %s, or less on a node with little memory.", bytesize.Format(broker.BodyMax))
-		}
-	}
-}
-
-// convertConsumerLimit sets max-subscriptions, which applies to all ports.
-func (c *converter) convertConsumerLimit(list []connector) {
-	const name = "maximumConsumersAllowedPerConnection"
-	var largest int64
-	for _, t := range list {
-		largest = max(largest, t.bean.property(name).intOr(math.MaxInt32))
-	}
-	for _, t := range list {
-		if p := t.bean.property(name); largest > 0 && largest < math.MaxInt32 {
-			c.setKey(p, "max-subscriptions", largest)
-		} else {
-			p.unsupported("max-subscriptions applies to all ports, and another connector has no limit. Set it in %s if all clients can observe it.", ConfigName)
-		}
-	}
 }

@@ -66,7 +66,7 @@ func parseIndividualQueue(b *node, kind destination.Kind) string {
 	for _, p := range own {
 		p.accept()
 	}
-	ignore("Applies to the other kind of destination.", other...)
+	ignore(otherKind, other...)
 	return template
 }
 

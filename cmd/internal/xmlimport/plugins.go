@@ -3,6 +3,7 @@ package xmlimport
 import (
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,24 +22,26 @@ var pluginBeans = []Entry{
 		converted("maximumRedeliveries", "redelivery.max"),
 		converted("initialRedeliveryDelay", "redelivery.delay"),
 		converted("redeliveryDelay useExponentialBackOff backOffMultiplier maximumRedeliveryDelay", "redelivery.multiplier and redelivery.max-delay"),
-		notNeeded("useCollisionAvoidance collisionAvoidancePercent preDispatchCheck", "Baton uses the exact delays."),
+		warning("useCollisionAvoidance", "Baton does not randomize the delays, so messages that fail together are redelivered together.").unless("false"),
+		notNeeded("collisionAvoidancePercent", "Applies only together with useCollisionAvoidance."),
+		notNeeded("preDispatchCheck", "Applies only to the redelivery policy of a client."),
 	),
 	converted("timeStampingBrokerPlugin", "expiry of all destinations except dead-letter queues. Baton does not change timestamps.").with(
 		converted("zeroExpirationOverride", "expiry.default"),
 		converted("ttlCeiling", "expiry.max. It is unsupported without zeroExpirationOverride."),
-		notNeeded("futureOnly", "Baton does not change timestamps."),
+		converted("futureOnly", "With true, ttlCeiling limits only expiry.default, because ActiveMQ then never shortens an expiry."),
 		notNeeded("processNetworkMessages", networksOnly),
 	),
 	converted("discardingDLQBrokerPlugin", "dead-letter.discard").with(
 		converted("dropAll dropOnly", "The destinations that discard dead letters. In dropOnly, only names and the suffix \\..* are supported."),
-		notNeeded("dropTemporaryQueues dropTemporaryTopics", "Baton never dead-letters the messages of a temporary destination."),
-		notNeeded("reportInterval", "Baton logs discarded messages itself."),
+		warning("dropTemporaryQueues dropTemporaryTopics", "Baton never dead-letters the messages of a temporary destination. Use a regular queue to keep them.").unless("true"),
+		notNeeded("reportInterval", "Baton counts discarded messages in its metrics."),
 	),
-	notNeeded("loggingBrokerPlugin", "Only writes to ActiveMQ's log. Use baton trace, baton client list and the audit log."),
-	notNeeded("connectionDotFilePlugin destinationDotFilePlugin", "Only draws a diagram. Use baton attach."),
-	notNeeded("runtimeConfigurationPlugin", "Baton reloads users and certificates on SIGHUP. Other changes need a rolling restart."),
+	warning("loggingBrokerPlugin", "Baton does not log each operation of a client. Use baton trace, baton client list and the audit log."),
+	warning("connectionDotFilePlugin destinationDotFilePlugin", "Baton writes no DOT file. Use baton attach."),
+	warning("runtimeConfigurationPlugin", "Baton reloads only users and certificates while it runs. Other changes need baton cluster restart."),
 	notNeeded("destinationsPlugin", "Baton's store keeps the queues. List other destinations in declare."),
-	notNeeded("traceBrokerPathPlugin", networksOnly),
+	warning("traceBrokerPathPlugin", "Baton does not add the property with the broker's name, BrokerPath by default, to messages. Check that consumers do not read it."),
 	unsupported("statisticsBrokerPlugin", "Baton does not answer requests to ActiveMQ.Statistics.*. Read the statistics from Jolokia, the metrics or baton queue list."),
 	unsupported("forcePersistencyModeBrokerPlugin forcePersistencyModeBroker", "Baton keeps the delivery mode that the producer chose. Set it in each producer."),
 	unsupported("virtualSelectorCacheBrokerPlugin", "Baton does not remember the selectors of disconnected consumers, so a selector-aware group misses messages while it has no consumer. "+
@@ -120,23 +123,33 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 		return nil
 	}
 	c.warn(b, "Baton does not replace the timestamp of a message, and computes no new expiry from it. Synchronize the clocks of the producers and the nodes.")
-	override, ceiling := b.property("zeroExpirationOverride"), b.property("ttlCeiling")
+	override, ceiling, futureOnly := b.property("zeroExpirationOverride"), b.property("ttlCeiling"), b.property("futureOnly")
 	var expiry mapping
 	if d := override.millisOr(0); d > 0 {
 		setRuleKey(override, &expiry, "expiry.", "default", formatDuration(d))
 	}
-	if d := ceiling.millisOr(0); d > 0 {
+	switch d := ceiling.millisOr(0); {
+	case d == 0:
+	case futureOnly.boolOr(false):
+		if override.millisOr(0) > d {
+			override.accept()
+			setRuleKey(ceiling, &expiry, "expiry.", "default", formatDuration(d))
+		}
+		ignore("With futureOnly, ActiveMQ does not shorten the expiry of a message.", ceiling)
+	default:
 		if expiry == nil {
 			ceiling.unsupported("ActiveMQ applies the ceiling only to messages that have an expiry. Baton's expiry.max also expires all other messages, so set it only if that is acceptable.")
 		}
 		setRuleKey(ceiling, &expiry, "expiry.", "max", formatDuration(d))
 	}
 	ignore("0 disables this setting.", override, ceiling)
+	futureOnly.accept()
 	if expiry == nil {
 		b.setStatus(NotNeeded, false, "Baton keeps the timestamp that the producer set.")
 		return nil
 	}
 	b.convert("expiry of all destinations except dead-letter queues")
+	c.warn(override, "Baton also expires messages without a timestamp, which ActiveMQ keeps. Check that no producer calls setDisableMessageTimestamp.")
 	for _, queue := range listDeadLetterQueues(policies) {
 		rules = append(rules, rule{match: queue})
 	}
@@ -183,12 +196,16 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 		return nil
 	}
 	b.convert("dead-letter.discard: true")
+	plugins := c.broker.property("plugins").beans()
+	if i := slices.Index(plugins, c.lastPlugin("redeliveryPlugin")); i >= 0 && i < slices.Index(plugins, b) {
+		c.warn(b, "This plugin follows redeliveryPlugin, so ActiveMQ discards a message without redelivering it. Baton redelivers it first. Remove the redelivery settings if that is unwanted.")
+	}
 	all, only := b.property("dropAll"), b.property("dropOnly")
 	var names []string
 	if all.boolOr(true) && all.isUsable() {
 		names = []string{">"}
 		all.convert("All destinations discard dead letters.")
-		only.notNeeded("Has no effect unless dropAll is false.")
+		ignore("Has no effect unless dropAll is false.", only, b.property("dropTemporaryQueues"), b.property("dropTemporaryTopics"))
 	} else {
 		all.convert("Only the destinations in dropOnly discard dead letters.")
 		for _, expression := range strings.Fields(only.textOr("")) {

@@ -1,26 +1,33 @@
 package xmlimport
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/policy"
 )
 
 const (
 	queuesOnDisk   = "Baton keeps queues on disk, and limits the memory of all topics with topic-memory."
 	someAdvisory   = "Baton does not send this advisory. Use an alarm in the destination's rule, or the metrics."
-	fairDispatch   = "Baton delivers a queue's messages in turn to the consumers that have space, and a topic's messages in one order."
 	storeLimitWait = "At store-limit, a persistent send waits for 30 seconds and then fails."
-	auditingLimit  = "Baton deduplicates messages for all destinations; see dedup-window."
+	otherKind      = "ActiveMQ applies this setting only to the other kind of destination."
+	noRetroactive  = "Baton keeps no messages for retroactive consumers, so a new subscriber receives only later messages. Use a durable subscription or a virtual topic."
+	noSpooling     = "Baton keeps the backlog of a non-durable topic subscriber in memory, whereas ActiveMQ can write it to disk. Producers wait when one backlog reaches a quarter of topic-memory. " +
+		"To drop messages instead, set slow-subscriber.action to drop-oldest."
 )
 
 var deadLetterProperties = []Entry{
 	converted("processExpired", "dead-letter.expired"),
 	converted("processNonPersistent", "dead-letter.non-persistent"),
 	converted("expiration", "dead-letter.expiry"),
-	notNeeded("enableAudit maxAuditDepth maxProducersToAudit", "Baton dead-letters each message once."),
+	warning("enableAudit", "Baton dead-letters each copy of a message, such as one for each durable subscription. ActiveMQ drops a dead letter whose message ID it has seen before.").unless("false"),
+	notNeeded("maxAuditDepth maxProducersToAudit", tuningOnly),
 }
 
 const exactGroups = "Baton tracks each message group separately. Beyond 100,000 groups without unacknowledged messages in all queues, " +
@@ -33,23 +40,31 @@ var policyBeans = []Entry{
 		containers("deadLetterStrategy pendingMessageLimitStrategy slowConsumerStrategy dispatchPolicy subscriptionRecoveryPolicy messageEvictionStrategy "+
 			"pendingQueuePolicy pendingSubscriberPolicy pendingDurableSubscriberPolicy messageGroupMapFactory"),
 		converted("prioritizedMessages", "ignore-priority"),
-		converted("queuePrefetch topicPrefetch", "prefetch and jms-prefetch. 0 is unsupported."),
+		converted("queuePrefetch topicPrefetch", "prefetch and jms-prefetch, up to max-prefetch. 0 is unsupported."),
 		converted("gcInactiveDestinations inactiveTimeoutBeforeGC inactiveTimoutBeforeGC", "inactive-timeout, if the broker sets schedulePeriodForDestinationPurge."),
-		converted("producerFlowControl", "A slow topic subscriber blocks producers, unless the entry has a pending message limit. Queues need no flow control."),
-		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout", "slow-subscriber.timeout of a topic."),
-		notNeeded("memoryLimit", "Limits ActiveMQ's cache, not the size of a persistent queue. "+queuesOnDisk+" To bound a queue, set limits.bytes."),
-		notNeeded("durableTopicPrefetch queueBrowserPrefetch usePrefetchExtension", "Set the prefetch in the client, for example with jms.prefetchPolicy.all in its URI."),
-		notNeeded("expireMessagesPeriod maxExpirePageSize", "Baton removes messages when they expire."),
-		notNeeded("enableAudit maxAuditDepth maxQueueAuditDepth maxProducersToAudit sendDuplicateFromStoreToDLQ", auditingLimit),
+		converted("producerFlowControl", "A slow topic subscriber blocks producers, unless the entry has a pending message limit. false then causes a warning. Queues need no flow control."),
+		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout", "slow-subscriber.timeout of a topic. For a queue, a timeout other than 30 seconds causes a warning."),
+		warning("memoryLimit", "Baton has no memory limit for one destination, so it does not block producers at this limit. "+queuesOnDisk+
+			" To bound a queue, set limits.bytes. The limit is not needed if producerFlowControl is false.").unless("0"),
+		warning("storeUsageHighWaterMark", "Baton blocks the producers of all destinations at store-limit, and none before. To stop the producers of a queue earlier, set limits.bytes.").unless("100"),
+		warning("durableTopicPrefetch", "Durable subscribers keep their default prefetch. Set it in the clients, with jms.prefetchPolicy.durableTopicPrefetch or activemq.prefetchSize.").unless("100"),
+		warning("usePrefetchExtension", "Baton always extends the prefetch of a JMS consumer by the messages that it has received but not acknowledged. "+
+			"A consumer can therefore hold more messages than its prefetch. To prevent that, use a prefetch of 0 in the client.").unless("true"),
+		warning("maxBrowsePageSize", "A queue browser receives all messages of the queue, not only this number. Let the client stop early."),
+		notNeeded("expireMessagesPeriod", "Baton removes messages when they expire. 0 causes a warning."),
+		warning("enableAudit", "Baton always discards a JMS message whose ID it has stored within dedup-window. Give each message its own ID.").unless("true"),
+		notNeeded("maxAuditDepth maxQueueAuditDepth maxProducersToAudit", "Baton deduplicates messages for all destinations; see dedup-window."),
+		warning("sendDuplicateFromStoreToDLQ", "Baton discards a duplicate send instead of dead-lettering it.").unless("false"),
 		notNeeded("gcWithNetworkConsumers networkBridgeFilterFactory", networksOnly),
-		notNeeded("alwaysRetroactive", "Has no effect without a subscriptionRecoveryPolicy."),
-		notNeeded("includeBodyForAdvisory", "Has no effect without advisories for messages."),
-		notNeeded("persistJMSRedelivered", "Baton stores the redelivery count of a message."),
-		notNeeded("messageGroupMapFactoryType", exactGroups),
-		notNeeded("maxPageSize maxBrowsePageSize useCache lazyDispatch optimizedDispatch minimumMessageSize cursorMemoryHighWaterMark storeUsageHighWaterMark "+
+		warning("alwaysRetroactive", noRetroactive).unless("false"),
+		notNeeded("includeBodyForAdvisory", "Applies only together with the advisories for messages."),
+		warning("persistJMSRedelivered", "After a failover, JMSRedelivered can be false for a message that was delivered before. Detect duplicates by JMSMessageID.").unless("false"),
+		warning("messageGroupMapFactoryType", exactGroups).unless("cached", "bucket"),
+		notNeeded("maxPageSize queueBrowserPrefetch maxExpirePageSize useCache lazyDispatch optimizedDispatch minimumMessageSize cursorMemoryHighWaterMark "+
 			"blockedProducerWarningInterval reduceMemoryFootprint doOptimzeMessageStorage optimizeMessageStoreInFlightLimit "+
 			"useTopicSubscriptionInflightStats advancedNetworkStatisticsEnabled advancedMessageStatisticsEnabled", tuningOnly),
-		unsupported("advisoryFor* advisoryWhenFull advisdoryForFastProducers sendAdvisoryIfNoConsumers", someAdvisory).unless("false"),
+		unsupported("advisoryForConsumed advisoryForDelivery advisoryForDispatched advisoryForDiscardingMessages advisoryForFastProducers advisoryForSlowConsumers "+
+			"advisoryWhenFull advisdoryForFastProducers sendAdvisoryIfNoConsumers", someAdvisory).unless("false"),
 		unsupported("allConsumersExclusiveByDefault", "Baton has no such default. Add ?consumer.exclusive=true to the queue name in JMS clients, or the header activemq.exclusive in STOMP clients.").unless("false"),
 		unsupported("strictOrderDispatch", "Baton delivers to the consumers of a queue in turn. To keep the order, use an exclusive consumer or message groups.").unless("false"),
 		unsupported("useConsumerPriority", "Baton always prefers the consumers with the highest priority. Remove consumer.priority and activemq.priority from the clients.").unless("true"),
@@ -65,19 +80,23 @@ var policyBeans = []Entry{
 	converted("discarding", "dead-letter.discard").with(
 		notNeeded("processExpired processNonPersistent expiration deadLetterQueue enableAudit maxAuditDepth maxProducersToAudit", "All dead letters are discarded."),
 	),
-	converted("constantPendingMessageLimitStrategy prefetchRatePendingMessageLimitStrategy", "slow-subscriber with the action drop-oldest.").with(
+	converted("constantPendingMessageLimitStrategy prefetchRatePendingMessageLimitStrategy", "slow-subscriber with the action drop-oldest. A warning states that topic-memory limits the backlog too.").with(
 		converted("limit multiplier", "slow-subscriber.messages"),
 	),
 	unsupported("abortSlowConsumerStrategy abortSlowAckConsumerStrategy", "Baton does not disconnect a consumer for being slow for some time, so a stalled consumer keeps its prefetched messages. For a topic, set slow-subscriber with "+
 		"the action disconnect and a number of messages. For a queue, set an alarm, and use baton client disconnect."),
-	notNeeded("roundRobinDispatchPolicy simpleDispatchPolicy strictOrderDispatchPolicy", fairDispatch),
+	notNeeded("roundRobinDispatchPolicy simpleDispatchPolicy", "Baton delivers a topic message to every matching subscriber, as these policies do."),
+	warning("strictOrderDispatchPolicy", "Baton keeps the order of each producer, but two subscribers can receive the messages of different producers in different orders. If they need one order, publish through one connection."),
 	notNeeded("priorityNetworkDispatchPolicy", networksOnly),
 	unsupported("priorityDispatchPolicy clientIdFilterDispatchPolicy", "Baton delivers a topic message to every matching subscriber. Use a queue or a selector instead."),
 	notNeeded("noSubscriptionRecoveryPolicy oldestMessageEvictionStrategy", "This is Baton's behavior."),
-	unsupported("*SubscriptionRecoveryPolicy", "Baton keeps no messages for retroactive consumers. Use a durable subscription or a virtual topic."),
+	unsupported("*SubscriptionRecoveryPolicy", noRetroactive),
 	unsupported("*EvictionStrategy", "Baton drops the oldest messages of a slow subscriber. Use a durable subscription if no message may be dropped."),
-	notNeeded("*Cursor *StoragePolicy", queuesOnDisk),
-	notNeeded("*MessageGroupMapFactory messageGroupHashBucketFactory", exactGroups),
+	warning("vmQueueCursor vmDurableCursor", "ActiveMQ keeps the whole backlog in memory, so flow control blocks producers at its memory limit. "+
+		"Baton keeps the backlog on disk, and lets it grow until store-limit. To bound a queue, set limits.bytes."),
+	notNeeded("storeCursor storeDurableSubscriberCursor fileQueueCursor fileDurableSubscriberCursor vmCursor fileCursor", queuesOnDisk),
+	notNeeded("cachedMessageGroupMapFactory messageGroupHashBucketFactory", exactGroups),
+	warning("simpleMessageGroupMapFactory", exactGroups),
 }
 
 // convertPolicies converts everything that becomes a rule in "destinations". ActiveMQ looks up the
@@ -94,6 +113,10 @@ func (c *converter) convertPolicies() []rule {
 	c.broker.property("schedulePeriodForDestinationPurge").notNeeded("No queue has an inactive-timeout.")
 	policies := c.parseDestinationMap(c.broker.property("destinationPolicy").bean("policyMap"), "policyEntries", "policyEntry", c.parsePolicyEntry)
 	rules := overlay([]rule{{match: matchAll(destination.Queue)}, topics}, policies)
+	ignoreOtherKind(policies)
+	if slices.ContainsFunc(rules, blocksProducers) {
+		c.warn(cmp.Or(c.systemUsage().property("tempUsage").bean("tempUsage"), c.broker), noSpooling)
+	}
 	rules = overlay(rules, c.parseRedeliveryPlugin())
 	rules = overlay(rules, c.parseTimeStampingPlugin(rules))
 	rules = overlay(rules, c.parseDiscardingPlugin())
@@ -101,6 +124,38 @@ func (c *converter) convertPolicies() []rule {
 		c.output.config.set("destinations", rules)
 	}
 	return rules
+}
+
+// blocksProducers reports whether a slow subscriber of a rule's topics blocks their producers.
+func blocksProducers(r rule) bool {
+	section, _ := r.settings.get("slow-subscriber").(mapping)
+	return r.match.Kind == destination.Topic && section.get("action") != "drop-oldest"
+}
+
+// propertiesOfKind lists the properties of a policyEntry that ActiveMQ applies to only one kind of
+// destination, and that no converter reads.
+var propertiesOfKind = map[destination.Kind]string{
+	destination.Queue: "maxBrowsePageSize pendingQueuePolicy strictOrderDispatch useConsumerPriority allConsumersExclusiveByDefault timeBeforeDispatchStarts " +
+		"consumersBeforeDispatchStarts persistJMSRedelivered messageGroupMapFactory messageGroupMapFactoryType",
+	destination.Topic: "durableTopicPrefetch dispatchPolicy subscriptionRecoveryPolicy alwaysRetroactive messageEvictionStrategy pendingSubscriberPolicy pendingDurableSubscriberPolicy",
+}
+
+// ignoreOtherKind reports the properties that apply to none of the destinations of their entry.
+func ignoreOtherKind(policies []rule) {
+	kinds := map[*node][]destination.Kind{}
+	for _, r := range policies {
+		kinds[r.entry] = append(kinds[r.entry], r.match.Kind)
+	}
+	for entry, present := range kinds {
+		for kind, names := range propertiesOfKind {
+			if slices.Contains(present, kind) {
+				continue
+			}
+			for name := range strings.FieldsSeq(names) {
+				ignore(otherKind, entry.property(name))
+			}
+		}
+	}
 }
 
 // setRuleKey sets a key in one section of a rule, and reports the property as converted. It does
@@ -131,24 +186,33 @@ func (c *converter) parsePolicyEntry(b *node, kind destination.Kind) (settings m
 	} else {
 		ignore("With like: activemq, Baton ignores priorities by default.", p)
 	}
-	convertPrefetch(b, kind, &settings)
+	if p := b.property("expireMessagesPeriod"); p.hasValue("0") {
+		p.differs("Baton removes or dead-letters a message when it expires. With 0, ActiveMQ keeps it until it is due for delivery.")
+	}
+	if b.property("producerFlowControl").hasValue("false") {
+		ignore("Without flow control, this limit only sizes ActiveMQ's cache.", b.property("memoryLimit"))
+	}
+	c.convertPrefetch(b, kind, &settings)
 	c.convertInactivity(b, kind, &settings)
 	if kind == destination.Topic {
 		c.convertSlowSubscriber(b, &settings)
 		return settings
 	}
-	ignore("Baton keeps queues on disk. "+storeLimitWait, b.property("producerFlowControl"), b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout"))
-	c.parseSendTimeout(b)
-	ignore("Applies only to topics.", b.property("pendingMessageLimitStrategy").beans()...)
+	if p, timeout := c.findSendTimeout(b); timeout > 0 && p.parent == b {
+		c.warnAboutQueueTimeout(p, timeout)
+	}
+	ignore("Baton keeps queues on disk, and blocks their producers only at store-limit.", b.property("producerFlowControl"))
+	ignore(storeLimitWait, b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout"))
+	ignore(otherKind, b.property("pendingMessageLimitStrategy").beans()...)
 	return settings
 }
 
-func convertPrefetch(b *node, kind destination.Kind, settings *mapping) {
+func (c *converter) convertPrefetch(b *node, kind destination.Kind, settings *mapping) {
 	name, other := "queuePrefetch", "topicPrefetch"
 	if kind == destination.Topic {
 		name, other = other, name
 	}
-	ignore("Applies to the other kind of destination.", b.property(other))
+	ignore(otherKind, b.property(other))
 	p := b.property(name)
 	n := min(p.intOr(0), math.MaxInt32)
 	if n < 1 {
@@ -157,6 +221,11 @@ func convertPrefetch(b *node, kind destination.Kind, settings *mapping) {
 	setRuleKey(p, settings, "", "prefetch", n)
 	setRuleKey(p, settings, "", "jms-prefetch", n)
 	p.convert("prefetch: %d, jms-prefetch: %[1]d", n)
+	const durablePrefetch = 100
+	hasStomp := slices.ContainsFunc(c.connectors, func(t connector) bool { return t.serves(portStomp) })
+	if kind == destination.Topic && n > 0 && n < durablePrefetch && hasStomp {
+		c.warn(p, "Baton also applies this prefetch to durable STOMP subscribers, which get %d messages in ActiveMQ. Set activemq.prefetchSize in those that acknowledge in batches.", durablePrefetch)
+	}
 }
 
 func (c *converter) convertInactivity(b *node, kind destination.Kind, settings *mapping) {
@@ -184,22 +253,22 @@ func (c *converter) convertInactivity(b *node, kind destination.Kind, settings *
 // convertSlowSubscriber converts the pending message limit and the flow control of a topic.
 func (c *converter) convertSlowSubscriber(b *node, settings *mapping) {
 	flowControl := b.property("producerFlowControl")
-	if limit := parsePendingLimit(b); limit > 0 {
+	if limit := c.parsePendingLimit(b); limit > 0 {
 		settings.set("slow-subscriber", mapping{{"action", "drop-oldest"}, {"messages", limit}})
 		ignore("The pending message limit drops messages instead of blocking producers.", flowControl, b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout"))
 		return
 	}
 	c.convertSendTimeout(b, settings)
-	if flowControl.boolOr(true) {
+	if flowControl.hasValue("true") {
 		flowControl.convert("With like: activemq, a slow subscriber blocks producers.")
 	} else {
-		flowControl.convert("Producers are not blocked until the backlogs of slow subscribers reach topic-memory.")
-		c.warn(flowControl, "Baton never spools the backlog of a non-durable subscriber to disk. At topic-memory, producers wait. To drop messages instead, set slow-subscriber to drop-oldest.")
+		flowControl.differs(noSpooling)
 	}
+	b.property("pendingSubscriberPolicy").bean("fileCursor").differs(noSpooling)
 }
 
 // parsePendingLimit returns the backlog above which a topic drops messages, or 0 for no limit.
-func parsePendingLimit(entry *node) int64 {
+func (c *converter) parsePendingLimit(entry *node) int64 {
 	const defaultPrefetch, defaultMultiplier = math.MaxInt16, "0.5"
 	strategies := entry.property("pendingMessageLimitStrategy")
 	var limit int64
@@ -214,6 +283,7 @@ func parsePendingLimit(entry *node) int64 {
 		if err != nil || math.IsNaN(factor) {
 			p.unsupported("The value is not a number. Correct it.")
 		}
+		c.warn(b, "ActiveMQ computes the limit from the prefetch of each consumer. Baton has one limit for all subscribers, which is based on the default prefetch of the topic.")
 		limit = int64(min(max(factor*float64(entry.property("topicPrefetch").intOr(defaultPrefetch)), -1), math.MaxInt32))
 	}
 	if b == nil || limit < 0 || !p.isUsable() {
@@ -222,30 +292,45 @@ func parsePendingLimit(entry *node) int64 {
 		return 0
 	}
 	limit = max(limit, 1) // Baton's 0 means no limit
-	b.convert("slow-subscriber.action: drop-oldest")
-	p.convert("slow-subscriber.messages: %d", limit)
+	b.convert("slow-subscriber.action: drop-oldest, slow-subscriber.messages: %d", limit)
+	p.accept()
+	if limit > 1 {
+		c.warn(b, "Baton also drops a slow subscriber's oldest messages when its backlog reaches a quarter of topic-memory. ActiveMQ keeps such a backlog on disk until it reaches this limit. "+
+			"Raise topic-memory if the messages are large.")
+	}
 	return limit
 }
 
-// convertSendTimeout converts sendFailIfNoSpace and sendFailIfNoSpaceAfterTimeout for topics.
+// convertSendTimeout converts sendFailIfNoSpace and sendFailIfNoSpaceAfterTimeout for topics. b is a
+// policyEntry or the systemUsage.
 func (c *converter) convertSendTimeout(b *node, settings *mapping) {
-	if p, timeout := c.parseSendTimeout(b); timeout > 0 {
+	immediate, delayed := b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout")
+	_, inherited := c.findSendTimeout(c.systemUsage())
+	switch p, timeout := c.findSendTimeout(b); {
+	case timeout > 0 && (p.parent == b || timeout != inherited):
 		settings.set("slow-subscriber", mapping{{"action", "block"}, {"timeout", formatDuration(timeout)}})
-		p.convert("slow-subscriber.timeout: %s for topics. %s", formatDuration(timeout), storeLimitWait)
+		p.convert("slow-subscriber.timeout: %s", formatDuration(timeout))
+		c.warnAboutQueueTimeout(p, timeout)
+	case timeout != inherited:
+		settings.set("slow-subscriber", mapping{{"action", "block"}})
+		cmp.Or(immediate, delayed).convert("slow-subscriber.action: block, without a timeout")
 	}
+	ignore("This value does not change how long a send waits.", immediate, delayed)
 }
 
-// parseSendTimeout returns the time after which a blocked send fails, or 0, and the property that
-// sets it. It warns that Baton does not apply this time to queues.
-func (c *converter) parseSendTimeout(b *node) (p *node, timeout time.Duration) {
-	immediate, delayed := b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout")
-	p, timeout = delayed, delayed.millisOr(0)
-	if immediate.boolOr(false) {
-		p, timeout = immediate, time.Millisecond // Baton's 0 means no limit
+// findSendTimeout returns the time after which a blocked send fails, or 0, and the property that sets
+// it. A policyEntry inherits each of the two properties from the systemUsage.
+func (c *converter) findSendTimeout(b *node) (p *node, timeout time.Duration) {
+	find := func(name string) *node { return cmp.Or(b.property(name), c.systemUsage().property(name)) }
+	if p = find("sendFailIfNoSpace"); p.boolOr(false) {
+		return p, time.Millisecond // Baton's 0 means no limit
 	}
-	if timeout > 0 {
+	p = find("sendFailIfNoSpaceAfterTimeout")
+	return p, p.millisOr(0)
+}
+
+func (c *converter) warnAboutQueueTimeout(p *node, timeout time.Duration) {
+	if timeout != policy.Default().Limits.Wait {
 		c.warn(p, "Baton applies this timeout only to topics with a slow subscriber. %s", storeLimitWait)
 	}
-	ignore("This value has no effect.", immediate, delayed)
-	return p, timeout
 }

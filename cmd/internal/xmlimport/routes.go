@@ -141,7 +141,7 @@ func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
 	name := b.property("name")
 	switch b.beanType() {
 	case "virtualTopic":
-		if r, sources = parseVirtualTopic(b), name.destinations(destination.Topic); name == nil {
+		if r, sources = c.parseVirtualTopic(b), name.destinations(destination.Topic); name == nil {
 			sources = []destination.Destination{{Kind: destination.Topic, Pattern: true, Name: ">"}}
 		}
 	case "compositeQueue":
@@ -177,10 +177,13 @@ func formatTargets(targets []any) string {
 	return strings.Join(names, ", ")
 }
 
-func parseVirtualTopic(b *node) importedRoute {
+func (c *converter) parseVirtualTopic(b *node) importedRoute {
 	prefix, postfix, aware := b.property("prefix"), b.property("postfix"), b.property("selectorAware")
 	target := "/queue/" + prefix.textOr("Consumer.*.") + "{name}" + postfix.textOr("")
 	r := importedRoute{To: []any{target}, SelectorAware: aware.boolOr(false)}
+	if !strings.Contains(target, "*") {
+		c.warn(prefix, "The prefix has no wildcard, so Baton copies the messages of every matching topic to a queue. ActiveMQ copies them only if that queue exists.")
+	}
 	prefix.accept()
 	postfix.accept()
 	aware.convert("selector-aware: %t", r.SelectorAware)

@@ -42,7 +42,9 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 		return nil
 	}
 	plugin.convert("Becomes the permissions in %s.", UsersName)
-	authorizationMap.convert("Each user gets the permissions of all entries that list one of its groups. Unlike ActiveMQ, Baton requires a permission for the reply address of a message, and for the whole pattern of a wildcard subscription.")
+	authorizationMap.convert("Each user gets the permissions of all entries that list one of its groups.")
+	c.warn(authorizationMap, "Baton refuses three operations that ActiveMQ can allow: a send whose reply address the user may not use, a wildcard subscription that no single permission covers, "+
+		"and a reply to a temporary destination by a user without any receive permission. Grant these permissions in %s if clients need them.", UsersName)
 	mapHasGroups := checkGroupClass(authorizationMap)
 	for _, entry := range authorizationMap.argument("authorizationEntries", 0).beans() {
 		if entry.beanType() == "authorizationEntry" {

@@ -148,7 +148,7 @@ func (c *converter) convertLoginModule(n *node) loginModule {
 		return m
 	}
 	for _, o := range n.children {
-		if o.status == "" {
+		if slices.Contains([]string{"debug", "reload", "decrypt", "algorithm"}, o.name) {
 			o.notNeeded("The option does not affect the imported users.")
 		}
 	}

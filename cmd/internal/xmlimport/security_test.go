@@ -300,6 +300,7 @@ func TestJAAS(t *testing.T) {
 			[]string{ann, ben, "guest(no login) [/queue/a] [/queue/a]"}, "", false},
 		{"unreachable guest", required + guestModule + "sufficient;", []string{"ann(pw-1) [/queue/a /queue/g] [/queue/a]", "ben(pw-é:\\) [/queue/g] [/queue/a]"}, "", false},
 		{"sufficient LDAP", fmt.Sprintf(ldap, "sufficient") + sufficient + guestModule + "sufficient;", []string{ann, ben}, ":4: LDAPLoginModule: .*LDAP", true},
+		{"unknown option", strings.Replace(required, "reload", "typo", 1), []string{ann, ben}, "typo: The importer does not know", true},
 		{"required LDAP", fmt.Sprintf(ldap, "required") + sufficient, nil, "another required login module", true},
 		{"missing file", strings.Replace(sufficient, "users.", "none.", 1) + guestModule + "sufficient;", nil, "cannot read conf/none.properties", true},
 		{"syntax error", guestModule + "sufficient pw-1;", nil, `login.config, line 4: expected "="`, true},

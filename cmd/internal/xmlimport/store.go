@@ -25,7 +25,8 @@ const (
 
 var (
 	lockProperties    = notNeeded("locker useLock useDatabaseLock lockKeepAlivePeriod lockAcquireSleepInterval lockDataSource databaseLocker databaseLockedWaitDelay stopOnError", noLocks)
-	levelDBProperties = notNeeded("logSize logWriteBufferSize logCompression verifyChecksums paranoidChecks index* asyncBufferSize autoCompactionRatio flushDelay monitorStats failIfLocked", tuningOnly)
+	levelDBProperties = notNeeded("logSize logWriteBufferSize logCompression verifyChecksums paranoidChecks indexFactory indexMaxOpenFiles indexBlockRestartInterval indexBlockSize indexCacheSize "+
+		"indexCompression indexWriteBufferSize asyncBufferSize autoCompactionRatio flushDelay monitorStats failIfLocked", tuningOnly)
 )
 
 var storeBeans = []Entry{
@@ -47,13 +48,15 @@ var storeBeans = []Entry{
 		containers("filteredPersistenceAdapters persistenceAdapter"),
 		notNeeded("directory directoryArchive indexDirectory", ownDirectory),
 		notNeeded("enableJournalDiskSyncs journalDiskSyncStrategy journalDiskSyncInterval", alwaysSyncs),
-		notNeeded("queue topic destination perDestination", "Baton stores all destinations in one log."),
+		notNeeded("queue topic tempQueue tempTopic destination perDestination", "Baton stores all destinations in one log."),
 		unsupported("archiveDataLogs", "Baton does not archive its log. Use baton backup create.").unless("false"),
 		unsupported("usage", "Baton has no limit for a group of queues. Set limits.bytes for each queue, or store-limit."),
 		unsupported("purgeRecoveredXATransactionStrategy", "Baton keeps prepared transactions. Resolve them with baton transaction commit or rollback.").unless("never"),
-		notNeeded("journalMaxFileLength journalMaxWriteBatchSize journalWriteBatchSize indexCacheSize indexWriteBatchSize indexLFUEvictionFactor useIndexLFRUEviction enableIndex* "+
+		notNeeded("journalMaxFileLength journalMaxWriteBatchSize journalWriteBatchSize indexCacheSize indexWriteBatchSize indexLFUEvictionFactor useIndexLFRUEviction "+
+			"enableIndexWriteAsync enableIndexDiskSyncs enableIndexPageCaching enableIndexRecoveryFile "+
 			"checkpointInterval cleanupInterval journalCleanupInterval checkForCorruption cleanupOnStop ignoreMissingJournalfiles checksumJournalFiles checkForCorruptJournalFiles archiveCorruptedIndex forceRecoverIndex "+
-			"concurrentStoreAndDispatch* maxAsyncJobs preallocation* compactAcks* enableAckCompaction enableSubscriptionStatistics maxFailoverProducersToTrack failoverProducersAuditDepth brokerName", tuningOnly),
+			"concurrentStoreAndDispatchQueues concurrentStoreAndDispatchTopics maxAsyncJobs preallocationScope preallocationStrategy "+
+			"compactAcksAfterNoGC compactAcksIgnoresStoreGrowth enableAckCompaction enableSubscriptionStatistics maxFailoverProducersToTrack failoverProducersAuditDepth brokerName", tuningOnly),
 		lockProperties,
 	),
 	notNeeded("levelDB", replacedStore).with(
@@ -64,8 +67,9 @@ var storeBeans = []Entry{
 			"useExternalMessageReferences changeAutoCommitAllowed enableAudit maxAuditDepth maxProducersToAudit auditRecoveryDepth brokerName brokerService", ""),
 		lockProperties,
 	),
-	notNeeded("memoryPersistenceAdapter amqPersistenceAdapter amqPersistenceAdapterFactory kahaPersistenceAdapter journaledJDBC journalPersistenceAdapter* *JobSchedulerStore* jobSchedulerStore*", replacedStore),
-	notNeeded("*-locker *Locker *JDBCAdapter *-jdbc-adapter", "Belongs to ActiveMQ's store, which Baton replaces."),
+	warning("memoryPersistenceAdapter", alwaysStores),
+	notNeeded("amqPersistenceAdapter amqPersistenceAdapterFactory kahaPersistenceAdapter journaledJDBC journalPersistenceAdapter* *JobSchedulerStore* jobSchedulerStore*", replacedStore),
+	notNeeded("*-locker *Locker *JDBCAdapter *JDBCAdaptor *-jdbc-adapter", "Belongs to ActiveMQ's store, which Baton replaces."),
 }
 
 // convertStore converts replicatedLevelDB. Baton needs no setting of any other store.
@@ -198,8 +202,10 @@ func (c *converter) convertUsage() {
 	case size == 0:
 		limit.notNeeded("0 means no limit, which is Baton's default.")
 	default:
-		c.output.config.set("store-limit", bytesize.Format(size))
-		limit.convert("store-limit: %s. %s", bytesize.Format(size), storeLimitWait)
+		c.setKey(limit, "store-limit", bytesize.Format(size))
+		if _, timeout := c.findSendTimeout(usage); timeout == 0 {
+			c.warn(limit, "%s ActiveMQ blocks the producer until the store has space.", storeLimitWait)
+		}
 	}
 }
 

@@ -1,0 +1,125 @@
+package xmlimport
+
+import (
+	"cmp"
+	"math"
+
+	"baton/node/broker"
+	"baton/store/bytesize"
+)
+
+// unlimitedConnections is the share of max-connections for a connector that has no limit. It is
+// Baton's default for that key.
+const unlimitedConnections = 10_000
+
+// convertConnectionLimit sets max-connections, which applies to all ports together.
+func (c *converter) convertConnectionLimit(list []connector) {
+	var sum int64
+	var options []*node
+	for _, t := range list {
+		var p *node
+		if !t.isWebSocket() {
+			p = t.exactOption("maximumConnections")
+		}
+		n := p.intOr(0)
+		if n <= 0 || n >= math.MaxInt32 {
+			n = unlimitedConnections
+		}
+		sum, options = min(sum+n, math.MaxInt32), append(options, p)
+	}
+	for i, p := range options {
+		if p != nil && p.isUsable() {
+			if c.setKey(p, "max-connections", sum); len(list) > 1 {
+				p.convert("max-connections: %d, which all ports share. It is the sum for all connectors, in which one without a limit counts as %d.", sum, unlimitedConnections)
+			}
+		}
+		list[i].ignoreOptions("maximumConnections")
+	}
+}
+
+// sizeOptions returns the options with which ActiveMQ limits the frames and the bodies of the protocol
+// of one port. Each may be nil.
+func (t connector) sizeOptions(port string) (frame, body *node) {
+	find := func(name string) *node {
+		p := t.exactOption("wireFormat." + name)
+		if t.transport() == "auto" {
+			p = cmp.Or(t.exactOption("wireFormat."+wireFormats[port]+"."+name), p)
+		}
+		if port == portStomp {
+			p = cmp.Or(t.exactOption("transport."+name), p)
+		}
+		return p
+	}
+	switch {
+	case t.isWebSocket() && t.option("websocket.maxTextMessageSize", "websocket.maxBinaryMessageSize") != nil:
+		return nil, nil
+	case port == portStomp:
+		return find("maxFrameSize"), find("maxDataLength")
+	case find("maxFrameSizeEnabled").boolOr(true):
+		return find("maxFrameSize"), nil
+	}
+	return nil, nil
+}
+
+// convertFrameLimit sets max-body, which applies to all ports.
+func (c *converter) convertFrameLimit(list []connector) {
+	var largest int64
+	sizes := map[*node]int64{} // limit of the protocol to which each option applies
+	for _, t := range list {
+		for _, port := range t.ports {
+			frame, body := t.sizeOptions(port)
+			size := positiveOr(frame, math.MaxInt64)
+			if port == portStomp {
+				size = min(size, positiveOr(body, broker.BodyMax)) // ActiveMQ's default is also 100 MiB
+			}
+			if p := cmp.Or(body, frame); size > broker.BodyMax {
+				p.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.", bytesize.Format(broker.BodyMax))
+			}
+			size = min(size, broker.BodyMax)
+			largest, sizes[frame], sizes[body] = max(largest, size), size, size
+		}
+	}
+	for p, size := range sizes {
+		switch {
+		case p == nil || !p.isUsable():
+		case size < largest:
+			p.differs("Baton has one size limit for all ports, so it accepts larger messages than this connector. Set max-body to lower the limit.")
+		case largest < broker.BodyMax:
+			c.setKey(p, "max-body", bytesize.Format(largest))
+		default: // an explicit max-body of this size would prevent the start of a node with little memory
+			p.convert("With like: activemq, max-body defaults to %s, or less on a node with little memory.", bytesize.Format(broker.BodyMax))
+		}
+	}
+	for _, t := range list {
+		t.ignoreOptions("maxFrameSize", "maxDataLength")
+	}
+}
+
+// positiveOr is like [node.intOr], but also returns the default for a value below 1.
+func positiveOr(p *node, otherwise int64) int64 {
+	if n := p.intOr(0); n > 0 {
+		return n
+	}
+	return otherwise
+}
+
+// convertConsumerLimit sets max-subscriptions, which applies to all ports.
+func (c *converter) convertConsumerLimit(list []connector) {
+	const name = "maximumConsumersAllowedPerConnection"
+	var largest int64
+	for _, t := range list {
+		largest = max(largest, t.bean.property(name).intOr(math.MaxInt32))
+	}
+	for _, t := range list {
+		switch p := t.bean.property(name); {
+		case p.intOr(math.MaxInt32) >= math.MaxInt32:
+			p.notNeeded("This value means no limit.")
+		case largest < 1 || largest >= math.MaxInt32:
+			p.unsupported("max-subscriptions applies to all ports, and another connector has no limit. Set it in %s if all clients can observe it.", ConfigName)
+		case p.intOr(0) < largest:
+			p.differs("max-subscriptions applies to all ports, so the clients of this connector may have %d consumers.", largest)
+		default:
+			c.setKey(p, "max-subscriptions", largest)
+		}
+	}
+}
