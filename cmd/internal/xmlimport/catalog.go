@@ -97,21 +97,55 @@ func (n *node) catalogEntry() *Entry {
 }
 
 // applyCatalog sets the status of the nodes that no converter has handled, and that the status of no
-// ancestor covers.
+// ancestor covers. A top-level bean without a verdict of its own is also covered if only covered nodes
+// refer to it, such as the connection pool of a JDBC store.
 func (c *converter) applyCatalog() {
-	var visit func(parent *node)
-	visit = func(parent *node) {
-		for _, n := range parent.children {
-			if n.status == "" && n.role != roleNamespace && n.role != roleSyntax && !n.container {
-				n.applyCatalog()
-			}
-			if !n.coversAll {
-				visit(n)
+	w := catalogWalk{pending: map[*node]bool{}}
+	for _, document := range c.documents {
+		for n := range document.all() {
+			if t := n.target; t != nil && t.status == "" && (t.catalogEntry() == nil || t.catalogEntry().Status == Converted) {
+				w.pending[t] = true
 			}
 		}
 	}
 	for _, document := range c.documents {
-		visit(document)
+		w.visit(document, false)
+	}
+	for i := 0; i < len(w.covered); i++ { // the visits append to the list
+		w.visitPending(w.covered[i], true)
+	}
+	for _, b := range c.beans { // beans that only refer to each other
+		w.visitPending(b, false)
+	}
+}
+
+// A catalogWalk holds the state of [converter.applyCatalog].
+type catalogWalk struct {
+	pending map[*node]bool // beans whose status depends on the nodes that refer to them
+	covered []*node        // targets of the references in covered nodes
+}
+
+func (w *catalogWalk) visit(n *node, isCovered bool) {
+	if w.pending[n] {
+		return
+	}
+	if !isCovered && n.status == "" && n.kind != "" && n.role != roleNamespace && n.role != roleSyntax && !n.container {
+		n.applyCatalog()
+	}
+	if isCovered = isCovered || n.coversAll; isCovered && n.target != nil {
+		w.covered = append(w.covered, n.target)
+	} else {
+		w.visitPending(n.target, false)
+	}
+	for _, child := range n.children {
+		w.visit(child, isCovered)
+	}
+}
+
+func (w *catalogWalk) visitPending(b *node, isCovered bool) {
+	if w.pending[b] {
+		delete(w.pending, b)
+		w.visit(b, isCovered)
 	}
 }
 

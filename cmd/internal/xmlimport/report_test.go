@@ -50,3 +50,13 @@ func TestContentOfOmittedElementIsNotConverted(t *testing.T) {
 	result, _ := mustImport(t, testOptions("<broker>"+virtualDestinations(`<compositeQueue name="a" forwardOnly="false"/>`)+"</broker>"))
 	require.NotContains(t, result.Report.String(), "forward-only")
 }
+
+func TestReferencedBeansShareTheStatusOfTheirOnlyUser(t *testing.T) {
+	bean := func(id, ref string) string {
+		return `<bean id="` + id + `" class="com.example.` + id + `"><property name="next" ref="` + ref + `"/></bean>`
+	}
+	result, _ := mustImport(t, testOptions(`<beans>`+bean("Journal", "Pool")+bean("Pool", "")+bean("Filter", "")+bean("Hook", "")+bean("Cycle", "Cycle")+`
+		<broker><persistenceAdapter><journalPersistenceAdapter journal="#Journal" hook="#Hook"/></persistenceAdapter>
+		<networkConnectors><networkConnector filter="#Filter"/></networkConnectors><shutdownHooks><ref bean="Hook"/></shutdownHooks></broker></beans>`))
+	require.Equal(t, "<bean Hook>, <bean Cycle>, <networkConnector>", listUnsupported(result.Report))
+}

@@ -74,9 +74,7 @@ var storeBeans = []Entry{
 
 // convertStore converts replicatedLevelDB. Baton needs no setting of any other store.
 func (c *converter) convertStore() {
-	adapter := c.broker.property("persistenceAdapter")
-	reportDatabaseBeans(adapter.bean("jdbcPersistenceAdapter"))
-	b := adapter.bean("replicatedLevelDB")
+	b := c.broker.property("persistenceAdapter").bean("replicatedLevelDB")
 	if b == nil {
 		return
 	}
@@ -92,18 +90,6 @@ func (c *converter) convertStore() {
 		c.warn(p, "Every node gets the same weight. To prefer one node as the leader, raise weight in its baton.yaml.")
 	}
 	c.convertSecret(b.property("securityToken"), "repl-token-file", "repl.secret", "")
-}
-
-// reportDatabaseBeans reports the top-level beans that a JDBC store refers to as not needed,
-// whatever their class. The store may be nil.
-func reportDatabaseBeans(store *node) {
-	for _, name := range []string{"dataSource", "lockDataSource", "adapter", "statements"} {
-		if p := store.property(name); p != nil {
-			for n := range p.all() {
-				ignore(noDatabase, n.target)
-			}
-		}
-	}
 }
 
 // setKey sets a top-level key of the configuration, and reports the property as converted.

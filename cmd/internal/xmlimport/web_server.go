@@ -43,9 +43,6 @@ func (c *converter) reportWebServer() {
 		b.notNeeded("")
 		owners[b.file] = cmp.Or(owners[b.file], c.imports[b.file], b)
 		for n := range b.all() {
-			if t := n.target; t != nil && t.catalogEntry() == nil {
-				ignore("", t) // such as a custom login service
-			}
 			if path := n.property("contextPath").valueNode().peekText(); !slices.Contains([]string{"", "/", "/admin", "/api"}, path) {
 				paths[b.file] = append(paths[b.file], path)
 			}
