@@ -83,13 +83,15 @@ var brokerBeans = []Entry{
 		converted("transportConnectorURIs", "Treated like transportConnector elements."),
 		converted("brokerName", "broker-name, which appears in advisories and Jolokia."),
 		warning("useLocalHostBrokerName", "Baton does not derive the broker's name from a host name, so advisories and Jolokia show another name. Set broker-name.").unless("false"),
-		notNeeded("brokerId brokerObjectName", "Baton identifies a cluster by its ZooKeeper path, and a node by its ID."),
+		notNeeded("brokerId", "Baton identifies a cluster by its ZooKeeper path, and a node by its ID."),
+		warning("brokerObjectName", fixedMBeanNames),
 		notNeeded("dataDirectory dataDirectoryFile tmpDataDirectory schedulerDirectory schedulerDirectoryFile", ownDirectory),
 		warning("persistent", alwaysStores).unless("true"),
 		warning("schedulerSupport", schedulerIsOn).unless("true"),
 		warning("maxSchedulerRepeatAllowed", "Baton accepts any value of AMQ_SCHEDULED_REPEAT. Remove unwanted schedules with baton schedule delete."),
 		warning("advisorySupport anonymousProducerAdvisorySupport", fewAdvisories).unless("false"),
 		warning("rollbackOnlyOnAsyncException", "Baton always rolls back a transaction in which a send has failed. With false, ActiveMQ commits the other messages.").unless("true"),
+		warning("keepDurableSubsActive", "Baton also keeps non-persistent messages for an offline durable subscriber, so its backlog is larger. Give these messages an expiry.").unless("true"),
 		warning("producerSystemUsage consumerSystemUsage", "Baton has no separate limits for producers and consumers, so these limits do not apply. Move them to systemUsage."),
 		warning("useJmx", noJMX).unless("false"),
 		notNeeded("enableStatistics populateUserNameInMBeans mbeanInvocationTimeout", "Baton always collects statistics. Its admin port serves them."),
@@ -100,7 +102,7 @@ var brokerBeans = []Entry{
 		notNeeded("offlineDurableSubscriberTaskSchedule maxPurgedDestinationsPerSweep", "Baton checks the timeouts of destinations and subscriptions continuously."),
 		notNeeded("networkConnectorStartAsync monitorConnectionSplits useVirtualDestSubs useVirtualDestSubsOnCreation", networksOnly),
 		notNeeded("useAuthenticatedPrincipalForJMSXUserID", "Applies only together with populateJMSXUserID."),
-		notNeeded("dedicatedTaskRunner virtualThreadTaskRunner taskRunnerPriority persistenceThreadPriority cacheTempDestinations timeBeforePurgeTempDestinations keepDurableSubsActive "+
+		notNeeded("dedicatedTaskRunner virtualThreadTaskRunner taskRunnerPriority persistenceThreadPriority cacheTempDestinations timeBeforePurgeTempDestinations "+
 			"enableMessageExpirationOnActiveDurableSubs splitSystemUsageForProducersConsumers producerSystemUsagePortion consumerSystemUsagePortion "+
 			"adjustUsageLimits schedulePeriodForDiskUsageCheck diskUsageCheckRegrowThreshold storeOpenWireVersion "+
 			"supportFailOver vmConnectorURI", tuningOnly),
@@ -124,11 +126,12 @@ var brokerBeans = []Entry{
 		notNeeded("name store percentUsageMinDelta pollingTime", tuningOnly),
 	),
 	notNeeded("memoryUsage", "Baton keeps queues on disk, and sizes its own memory limits, such as topic-memory, for the machine.").with(usageProperties),
-	notNeeded("tempUsage", "Baton has no temporary store. The import warns unless all topics have a pending message limit.").with(usageProperties),
+	notNeeded("tempUsage", "Baton has no temporary store. Non-persistent messages in queues count towards store-limit, and topic-memory limits the backlog of topics.").with(usageProperties),
 	warning("jobSchedulerUsage", "Baton has no separate limit for scheduled messages, so they can fill the store.").with(usageProperties),
 	notNeeded("managementContext", "Configures ActiveMQ's MBeans. Baton's admin port serves Jolokia.").with(
 		warning("createConnector", noJMX).unless("false"),
-		notNeeded("createMBeanServer useMBeanServer findTigerMbeanServer connectorHost connectorPort connectorPath rmiServerPort jmxDomainName "+
+		warning("jmxDomainName", fixedMBeanNames).unless("org.apache.activemq"),
+		notNeeded("createMBeanServer useMBeanServer findTigerMbeanServer connectorHost connectorPort connectorPath rmiServerPort "+
 			"environment allowRemoteAddressInMBeanNames suppressMBean brokerName MBeanServer", ""),
 	),
 	notNeeded("*IOExceptionHandler", "A Baton leader with a failed disk steps down, and another node takes over."),
@@ -139,6 +142,7 @@ var brokerBeans = []Entry{
 const (
 	ownDirectory    = "Baton needs its own data directory, which baton cluster init sets with --data-dir. Move the stored messages with baton queue migrate."
 	noJMX           = "Baton has no JMX connector, so tools such as JConsole cannot connect. Its admin port serves Jolokia, the XML pages and Prometheus metrics."
+	fixedMBeanNames = "Baton's MBeans have ActiveMQ's default names in the domain org.apache.activemq, so a Jolokia request for another name fails. Change the names in the monitoring tools."
 	noJavaClasses   = "Baton cannot run Java classes. If clients depend on this bean, move its function into an application."
 	noMessagePolicy = "Baton cannot run Java classes, and grants permissions per destination. Send restricted messages to separate destinations."
 )

@@ -58,6 +58,7 @@ var connectorOptions = []Entry{
 	notNeeded("readCheckTime writeCheckTime", "ActiveMQ replaces this value with the one that it negotiates with the client."),
 	notNeeded("useKeepAlive keepAlive", "Baton always uses TCP keep-alive, and sends the heartbeats that a client requests."),
 	notNeeded("soTimeout connectionTimeout", "ActiveMQ does not disconnect a client when this time expires."),
+	warning("ignoreRemoteWireFormat", "Baton uses each client's maxInactivityDuration, so a client that disables the check keeps its messages while it is frozen. Remove that option from the URI of clients.").unless("false"),
 	warning("enabledProtocols", "Baton always accepts TLS 1.2 and 1.3. Clients that need an older version cannot connect, and TLS 1.2 cannot be disabled.").
 		unless("tlsv1.2", "tlsv1.2,tlsv1.3", "tlsv1.3,tlsv1.2"),
 	warning("enabledCipherSuites namedGroups", "Baton uses a fixed list of cipher suites and key exchange groups. It accepts clients that this list excludes, and refuses clients that offer only weak algorithms."),
@@ -71,7 +72,7 @@ var connectorOptions = []Entry{
 	notNeeded("jms.*", "ActiveMQ ignores client options in the URI of a connector."),
 	notNeeded("org.apache.activemq.*", "ActiveMQ ignores Java system properties in the URI of a connector."),
 	notNeeded("amqp.* mqtt.*", "Applies only to AMQP or MQTT clients, which Baton does not support."),
-	notNeeded("backlog socketBufferSize ioBufferSize tcpNoDelay tcpNoDelayEnabled soLinger closeAsync daemon threadName stackSize useQueueForAccept reuseAddress useLocalHost ignoreRemoteWireFormat "+
+	notNeeded("backlog socketBufferSize ioBufferSize tcpNoDelay tcpNoDelayEnabled soLinger closeAsync daemon threadName stackSize useQueueForAccept reuseAddress useLocalHost "+
 		"cacheEnabled cacheSize tightEncodingEnabled sizePrefixDisabled stackTraceEnabled minmumWireFormatVersion version includePlatformDetails "+
 		"maxConnectionThreadPoolSize protocolDetectionTimeOut websocket.maxTextMessageBufferSize websocket.maxBinaryMessageBufferSize websocket.bufferSize", tuningOnly),
 	unsupported("needClientAuth", "Baton cannot require a certificate on one connector: it also accepts the logins in users.yaml. Remove any anonymous user from that file, "+
@@ -82,7 +83,10 @@ var connectorOptions = []Entry{
 // optionPrefix matches the prefixes that select the Java object which receives an option.
 var optionPrefix = regexp.MustCompile(`^(transport|socket|auto|wireFormat(\.(default|stomp))?)\.`)
 
-const noLinkStealing = "Baton rejects a client ID that is in use. Give each client its own ID."
+const (
+	ignoredOption  = "ActiveMQ ignores this option with this prefix or on this connector."
+	noLinkStealing = "Baton rejects a client ID that is in use. Give each client its own ID."
+)
 
 var connectorBeans = []Entry{
 	converted("transportConnector", "Depends on the URI scheme.").with(
@@ -93,7 +97,8 @@ var connectorBeans = []Entry{
 			"A client that knows only one address cannot follow a failover. List all nodes in each client's failover URI.").unless("false"),
 		notNeeded("updateClusterFilter publishedAddressPolicy", "Applies only to the addresses that ActiveMQ sends to clients and other brokers."),
 		notNeeded("autoStart", "A connector with false is not imported."),
-		notNeeded("enableStatusMonitor disableAsyncDispatch auditNetworkProducers warnOnRemoteClose displayStackTrace taskRunnerFactory", tuningOnly),
+		warning("enableStatusMonitor", "By default, Baton does not disconnect a client that stops reading, so that client keeps its messages. Set write-timeout to disconnect it.").unless("false"),
+		notNeeded("disableAsyncDispatch auditNetworkProducers warnOnRemoteClose displayStackTrace taskRunnerFactory", tuningOnly),
 		unsupported("discoveryUri discoveryAgent", "Baton does not announce itself by multicast. List all nodes in each client's failover URI."),
 		unsupported("maximumProducersAllowedPerConnection", "Baton does not limit the producers of a connection. Remove the attribute.").unless("2147483647"),
 		unsupported("allowLinkStealing", noLinkStealing).unless("false"),
@@ -158,7 +163,7 @@ func (t connector) exactOption(name string) *node {
 func (t connector) ignoreOptions(names ...string) {
 	for _, n := range t.uri.children {
 		if n.kind == Option && slices.Contains(names, optionPrefix.ReplaceAllString(n.name, "")) {
-			ignore("ActiveMQ ignores this option with this prefix or on this connector.", n)
+			ignore(ignoredOption, n)
 		}
 	}
 }

@@ -147,6 +147,8 @@ var conversions = []conversion{
 		redeliveryPlugin("", `<redeliveryPolicy queue="*.b" maximumRedeliveries="2" useExponentialBackOff="true" maximumRedeliveryDelay="60000"/>`),
 		config: "destinations: [{match: /queue/a.b, ignore-priority: false, redelivery: {nack: redeliver, poison-ack: redeliver, max: 2, delay: 1s, multiplier: 5, max-delay: 1m}}, " +
 			"{match: /queue/a.*, ignore-priority: false}, {match: /queue/*.b, redelivery: {nack: redeliver, poison-ack: redeliver, max: 2, delay: 1s, multiplier: 5, max-delay: 1m}}]"},
+	{name: "immediate first redelivery", content: redeliveryPlugin("", `<redeliveryPolicy queue="a" initialRedeliveryDelay="0" redeliveryDelay="5000"/>`),
+		config: "destinations: [{match: /queue/a, redelivery: {nack: redeliver, poison-ack: redeliver, max: 6, delay: 5s, multiplier: 1, max-delay: 5s}}]"},
 	{name: "two redelivery delays", content: redeliveryPlugin(`sendToDlqIfMaxRetriesExceeded="false"`, `<redeliveryPolicy queue="a" initialRedeliveryDelay="2000" redeliveryDelay="5000"/>`),
 		config:      "destinations: [{match: /queue/a, redelivery: {nack: redeliver, poison-ack: redeliver, max: 6, delay: 2s, multiplier: 3, max-delay: 5s}}]",
 		unsupported: "<redeliveryPlugin> sendToDlqIfMaxRetriesExceeded"},

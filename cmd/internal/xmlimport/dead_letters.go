@@ -8,7 +8,7 @@ import (
 const sharedDeadLetterQueue = "ActiveMQ.DLQ"
 
 // parseDeadLetterStrategy returns the dead-letter section of a rule for one kind of destination.
-func parseDeadLetterStrategy(strategies *node, kind destination.Kind) (section mapping) {
+func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.Kind) (section mapping) {
 	list := strategies.beans()
 	if len(list) == 0 {
 		return nil
@@ -19,7 +19,7 @@ func parseDeadLetterStrategy(strategies *node, kind destination.Kind) (section m
 		b.convert("dead-letter.discard: true")
 		return mapping{{"discard", true}}
 	case "individualDeadLetterStrategy":
-		queue = parseIndividualQueue(b, kind)
+		queue = c.parseIndividualQueue(b, kind)
 	case "sharedDeadLetterStrategy":
 		queue = parseSharedQueue(b.property("deadLetterQueue"))
 	default:
@@ -48,7 +48,7 @@ func parseDeadLetterStrategy(strategies *node, kind destination.Kind) (section m
 }
 
 // parseIndividualQueue returns the template for the names of individual dead-letter queues.
-func parseIndividualQueue(b *node, kind destination.Kind) string {
+func (c *converter) parseIndividualQueue(b *node, kind destination.Kind) string {
 	queue := []*node{b.property("queuePrefix"), b.property("queueSuffix"), b.property("useQueueForQueueMessages")}
 	topic := []*node{b.property("topicPrefix"), b.property("topicSuffix"), b.property("useQueueForTopicMessages"), b.property("destinationPerDurableSubscriber")}
 	own, other, defaultPrefix, source := queue, topic, "ActiveMQ.DLQ.Queue.", "{name}"
@@ -62,6 +62,9 @@ func parseIndividualQueue(b *node, kind destination.Kind) string {
 	template := prefix.textOr(defaultPrefix) + source + suffix.textOr("")
 	if !useQueue.boolOr(true) {
 		useQueue.unsupported("Baton never sends dead letters to a topic. They go to the queue %s, so consume them from there.", template)
+	}
+	if kind == destination.Queue && suffix.textOr("") != "" {
+		c.warn(suffix, "If a consumer of a virtual topic uses a pattern that ends with >, its dead letters go to %s, because nothing may follow > in a name. Use queuePrefix for such consumers.", sharedDeadLetterQueue)
 	}
 	for _, p := range own {
 		p.accept()

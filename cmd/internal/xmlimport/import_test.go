@@ -155,6 +155,28 @@ func TestWebServerIsOneWarning(t *testing.T) {
 	require.Equal(t, 1, strings.Count(result.Report.String(), "REST API"))
 }
 
+// The document has the elements and attributes of the stock file of ActiveMQ 6.2.
+func TestStockFileHasNoUnsupportedSetting(t *testing.T) {
+	result, _ := mustImport(t, testOptions(`<beans>
+		<bean class="org.springframework.context.support.PropertySourcesPlaceholderConfigurer">
+		  <property name="localOverride" value="true"/>
+		  <property name="locations"><value>file:${activemq.conf}/credentials.properties</value></property>
+		</bean>
+		<broker brokerName="localhost" dataDirectory="${activemq.data}" id="broker">`+
+		policyEntries(pendingLimitEntry(`topic=">"`, `<constantPendingMessageLimitStrategy limit="1000"/>`))+
+		transportConnectors("tcp://0.0.0.0:61616?maximumConnections=1000&amp;wireFormat.maxFrameSize=10485760")+`
+		  <managementContext><managementContext createConnector="false"/></managementContext>
+		  <persistenceAdapter><kahaDB directory="${activemq.data}/kahadb"/></persistenceAdapter>
+		  <systemUsage><systemUsage>
+		    <memoryUsage><memoryUsage percentOfJvmHeap="70"/></memoryUsage>
+		    <storeUsage><storeUsage limit="100 gb"/></storeUsage>
+		    <tempUsage><tempUsage limit="50 gb"/></tempUsage>
+		  </systemUsage></systemUsage>
+		  <shutdownHooks><bean class="org.apache.activemq.hooks.SpringContextHook"/></shutdownHooks>
+		</broker><import resource="jetty.xml"/></beans>`, "conf/jetty.xml", "<beans>"+webServerBeans+"</beans>"))
+	require.Empty(t, listUnsupported(result.Report))
+}
+
 func TestSpringSyntax(t *testing.T) {
 	result, _ := mustImport(t, testOptions(`<beans xmlns:p="http://www.springframework.org/schema/p" xmlns:amq="urn:amq">
 		<bean id="dlq" class="org.apache.activemq.command.ActiveMQQueue"><constructor-arg value="dead"/></bean>

@@ -153,8 +153,8 @@ func (c *converter) loadConfigurer(b *node) error {
 	if name := mode.textOr(""); strings.HasSuffix(name, "OVERRIDE") || name == overrideMode || usesEnvironment && !override.boolOr(false) && (name == "" || name == "ENVIRONMENT") {
 		sources = slices.Insert(sources, 0, c.placeholders.environment)
 	}
-	override.convert("Sets the precedence of the inline properties.")
-	mode.convert("Sets the precedence of the environment variables.")
+	override.accept()
+	mode.accept()
 	c.placeholders.sources = append(c.placeholders.sources, sources...)
 	for _, p := range b.children {
 		if p.role == roleProperty && configurerOptions.MatchString(p.propertyName()) {

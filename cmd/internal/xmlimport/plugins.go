@@ -20,7 +20,7 @@ var pluginBeans = []Entry{
 	converted("redeliveryPolicy", "The redelivery section of a rule.").with(
 		converted("queue topic destination", "match"),
 		converted("maximumRedeliveries", "redelivery.max"),
-		converted("initialRedeliveryDelay", "redelivery.delay"),
+		converted("initialRedeliveryDelay", "redelivery.delay. With 0, redeliveryDelay replaces it, and the import warns."),
 		converted("redeliveryDelay useExponentialBackOff backOffMultiplier maximumRedeliveryDelay", "redelivery.multiplier and redelivery.max-delay"),
 		warning("useCollisionAvoidance", "Baton does not randomize the delays, so messages that fail together are redelivered together.").unless("false"),
 		notNeeded("collisionAvoidancePercent", "Applies only together with useCollisionAvoidance."),
@@ -88,6 +88,10 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 	if err != nil || math.IsNaN(multiplier) || multiplier > multiplierMax {
 		factor.unsupported("Baton needs a number of at most %d. Correct it.", multiplierMax)
 		multiplier = 1
+	}
+	if delay == 0 && longest > 0 { // Baton's 0 disables all delays
+		delay = longest
+		c.warn(initial, "ActiveMQ redelivers a message at once the first time. Baton starts with the second delay, %s, so each redelivery is later.", formatDuration(delay))
 	}
 	if backoff.boolOr(false) && multiplier > 1 {
 		if longest = max(longest, ceiling.millisOr(0)); ceiling.millisOr(0) == 0 {

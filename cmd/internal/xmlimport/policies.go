@@ -178,7 +178,7 @@ func ignore(explanation string, properties ...*node) {
 
 // parsePolicyEntry returns the settings of a policyEntry for one kind of destination.
 func (c *converter) parsePolicyEntry(b *node, kind destination.Kind) (settings mapping) {
-	if deadLetter := parseDeadLetterStrategy(b.property("deadLetterStrategy"), kind); len(deadLetter) > 0 {
+	if deadLetter := c.parseDeadLetterStrategy(b.property("deadLetterStrategy"), kind); len(deadLetter) > 0 {
 		settings.set("dead-letter", deadLetter)
 	}
 	if p := b.property("prioritizedMessages"); p.boolOr(false) {

@@ -14,8 +14,6 @@ import (
 // same value.
 const defaultTimeout = 30 * time.Second
 
-const ignoredTimeout = "ActiveMQ ignores this option with this prefix or on this connector."
-
 // convertTimeouts converts the URI options that decide when a client is disconnected. It warns about
 // those for which Baton has no setting.
 func (c *converter) convertTimeouts(list []connector) {
@@ -27,8 +25,7 @@ func (c *converter) convertTimeouts(list []connector) {
 				continue
 			}
 			if difference := t.describeTimeoutDifference(p); difference != "" {
-				p.notNeeded("Baton does not apply this option. See the warning.")
-				c.warn(p, "Baton does not apply %s. %s", p.name, difference)
+				p.differs("Baton does not apply %s. %s", p.name, difference)
 			}
 		}
 	}
@@ -42,7 +39,7 @@ func (t connector) transportOption(name string, applies bool) (found *node) {
 			if applies && p.name == "transport."+name {
 				found = p
 			} else {
-				p.notNeeded(ignoredTimeout)
+				p.notNeeded(ignoredOption)
 			}
 		}
 	}
@@ -80,8 +77,7 @@ func (c *converter) convertWriteTimeout(list []connector) {
 		case timeouts[i] == 0:
 			p.notNeeded("By default, Baton has no write timeout either.")
 		case slices.Contains(timeouts, 0):
-			p.notNeeded("write-timeout applies to all ports, and another connector has no limit.")
-			c.warn(p, "Baton has one write timeout for all ports, so it does not apply %s. A client that stops reading stays connected and keeps its messages. Set write-timeout to disconnect it.", p.name)
+			p.differs("Baton has one write timeout for all ports, so it does not apply %s. A client that stops reading stays connected and keeps its messages. Set write-timeout to disconnect it.", p.name)
 		default:
 			c.setKey(p, "write-timeout", formatDuration(slices.Max(timeouts)))
 		}
@@ -116,7 +112,7 @@ func (t connector) describeTimeoutDifference(p *node) string {
 	case "transport.connectAttemptTimeout", "wireFormat.connectionAttemptTimeout", "wireFormat.stomp.connectionAttemptTimeout":
 		add(!isDefault, "It disconnects a client that has not logged in after 30 seconds. Set connect-timeout to change that time for all ports.")
 	case "websocket.maxIdleTime":
-		add(t.isWebSocket() && p.millisOr(0) > 0, "It keeps idle WebSocket connections open. Enable heartbeats in clients that must be disconnected when they freeze.")
+		add(t.isWebSocket() && !p.hasValue("0", "-1"), "It keeps idle WebSocket connections open. Enable heartbeats in clients that must be disconnected when they freeze.")
 	}
 	return strings.Join(consequences, " ")
 }

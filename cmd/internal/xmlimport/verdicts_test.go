@@ -45,9 +45,14 @@ var attributeVerdicts = map[string]string{
 		useLocalHostBrokerName=true warning
 		rollbackOnlyOnAsyncException=false warning
 		maxSchedulerRepeatAllowed=10 warning
+		keepDurableSubsActive=false warning
+		keepDurableSubsActive=true not needed
+		brokerObjectName=a:b=c warning
 		destroyApplicationContextOnTypo=true unsupported`,
 	`<broker><managementContext><managementContext %s/></managementContext></broker>`: `
-		createConnector=true warning`,
+		createConnector=true warning
+		jmxDomainName=shop warning
+		jmxDomainName=org.apache.activemq not needed`,
 	`<broker><persistenceAdapter><kahaDB %s/></persistenceAdapter></broker>`: `
 		enableIndexWriteAsync=true not needed
 		enableIndexTypo=true unsupported`,
@@ -79,7 +84,10 @@ var attributeVerdicts = map[string]string{
 		topicPrefetch=1 warning
 		topicPrefetch=100 converted`,
 	"<broker>" + redeliveryPlugin("", `<redeliveryPolicy queue="a" %s/>`) + "</broker>": `
+		initialRedeliveryDelay=0 warning
 		useCollisionAvoidance=true warning`,
+	"<broker>" + policyEntries(deadLetterEntry(`queue=">"`, `<individualDeadLetterStrategy %s/>`)) + "</broker>": `
+		queueSuffix=.DLQ warning`,
 	`<broker><plugins><discardingDLQBrokerPlugin dropAll="false" %s/></plugins></broker>`: `
 		dropTemporaryQueues=false warning`,
 	"<broker>" + virtualDestinations(`<virtualTopic name="t.>" %s/>`) + "</broker>": `
@@ -87,6 +95,7 @@ var attributeVerdicts = map[string]string{
 	`<broker><transportConnectors><transportConnector uri="tcp://h:1" %s/></transportConnectors></broker>`: `
 		updateClusterClients=true warning
 		updateClusterClients=false not needed
+		enableStatusMonitor=true warning
 		maximumProducersAllowedPerConnection=2147483647 not needed
 		maximumConsumersAllowedPerConnection=2147483647 not needed`,
 }
@@ -104,6 +113,7 @@ var optionVerdicts = map[string]string{
 		transport.typo=1 unsupported`,
 	"tcp://h:1?%s": `
 		needClientAuth=true not needed
+		transport.ignoreRemoteWireFormat=true warning
 		transport.maximumConnections=1 not needed
 		maxFrameSize=1000 not needed
 		wireFormat.maxDataLength=1000 not needed`,
@@ -114,6 +124,7 @@ var optionVerdicts = map[string]string{
 		wireFormat.maxFrameSize=1073741824 converted`,
 	"ws://h:1?%s": `
 		maximumConnections=1 not needed
+		websocket.maxIdleTime=${unset} warning
 		websocket.maxTextMessageSize=1000 warning`,
 	"auto://h:1?%s": `
 		wireFormat.stomp.maxFrameSize=1000 warning
