@@ -40,6 +40,16 @@ func isConsumedAck(x *openwire.MessageAck) bool {
 	return x.AckType == ackStandard || x.AckType == ackIndividual
 }
 
+// usedExtension returns the number by which an acknowledgement shrinks the prefetch extension. As in
+// ActiveMQ, a rejection counts once. After the Java client has rejected n messages, it reports no
+// deliveries until it has received n more, so a consumer that collects a batch would wait for ever.
+func usedExtension(x *openwire.MessageAck) int {
+	if x.AckType == ackPoison {
+		return 1
+	}
+	return int(max(x.MessageCount, 1))
+}
+
 // handleAck handles MessageAck. An unknown consumer or message is not an error, because such
 // acknowledgements are normal after a failover.
 func (c *conn) handleAck(x *openwire.MessageAck) error {
@@ -67,7 +77,7 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	case ackRedelivered:
 		err = c.sendResponse(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		co.extendPrefetch(-int(max(x.MessageCount, 1))) // shrink the prefetch before applying the acknowledgement, or credit would be freed twice
+		co.extendPrefetch(-usedExtension(x)) // shrink the prefetch before applying the acknowledgement, or credit would be freed twice
 		if err = c.settleAckRange(co, x); errors.Is(err, broker.ErrUnknownMessage) {
 			err = c.settleUnmatched(co, x)
 		}

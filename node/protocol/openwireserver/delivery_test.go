@@ -145,6 +145,24 @@ func TestDeliveredAckExtendsPrefetch(t *testing.T) {
 	require.Empty(t, c.early)
 }
 
+// After the Java client has rejected several messages, it reports no deliveries until it has received as
+// many new ones.
+func TestRejectedBatchKeepsPrefetchExtension(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := dialInBubble(t)
+		c.send(queue("q"), "1", "2", "3", "4", "5", "6", "7")
+		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 1 })
+		var batch []*openwire.MessageDispatch
+		for i, text := range []string{"1", "2", "3"} {
+			batch = append(batch, co.want(text)...)
+			co.ack(delivered, nil, batch[i], nil)
+		}
+		co.ack(poison, batch[0], batch[2], func(a *openwire.MessageAck) { a.MessageCount = 3 })
+		co.want("4", "5", "6")
+		c.wantNoFrames()
+	})
+}
+
 func TestPull(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
