@@ -92,9 +92,10 @@ func (p *Properties) headerValue(name, text string) selector.Value {
 	p.typedProperties()
 	switch name {
 	case "JMSReplyTo":
-		if d := ParseDestination(text); d.Kind != 0 && p.envelope.Kind != 0 {
+		if d := ParseDestination(text); d.Kind != 0 {
 			return selector.String(d.String())
 		}
+		return selector.Null // a JMS consumer receives such a header as a property
 	case HeaderGroupSequence, HeaderOriginalExpiration:
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 			return selector.Int(n)

@@ -180,6 +180,14 @@ func TestSelectorsUsePropertyTypes(t *testing.T) {
 	}
 }
 
+func TestSelectorReadsReplyToAsJMSConsumersDo(t *testing.T) {
+	for replyTo, text := range map[string]string{"/queue/a": "JMSReplyTo = 'queue://a'", "no prefix": "JMSReplyTo IS NULL"} {
+		s, err := selector.Parse(text)
+		require.NoError(t, err)
+		require.True(t, s.Matches(&jms.Properties{Message: stomp("", "reply-to", replyTo)}), text)
+	}
+}
+
 func TestMalformedPropertiesAreRefused(t *testing.T) {
 	_, err := convert.Store(&openwire.Message{Kind: openwire.ActiveMQTextMessage, Properties: []byte{0, 0, 0, 9}}, nil)
 	require.ErrorIs(t, err, openwire.ErrMalformed)
