@@ -134,6 +134,8 @@ func TestWildcardQueueIsAnOrdinaryQueue(t *testing.T) {
 		require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
 		c.sess.Unsubscribe(sub)
 		clocktest.Advance(time.Minute)
+		require.Empty(t, admin.DurableSubscriptions(), "the inactive group is removed")
+		c.sess.Unsubscribe(c.consumeWhere(t, queue, ""))
 		require.Equal(t, []string{"1@" + dlq}, peek(t, b, "DLQ.>"))
 		require.NoError(t, admin.PauseQueue(ctx, dlq, true))
 		_, err := admin.Move(ctx, dlq, "", nil, nil)
