@@ -28,7 +28,8 @@ func testsIn(t *testing.T, pkg string) map[string]bool {
 	return names
 }
 
-// Every row of both protocol references names at least one test, and all named tests exist.
+// Every row of the feature tables in both protocol references names at least one test, and all named
+// tests exist. A feature table has the last column "Tests".
 func TestFeaturesAreTested(t *testing.T) {
 	named := regexp.MustCompile("`(?:([a-z/]+) )?(Test\\w+)`")
 	known := map[string]map[string]bool{}
@@ -36,11 +37,12 @@ func TestFeaturesAreTested(t *testing.T) {
 		page, err := os.ReadFile(filepath.Join("..", "..", "..", "cmd", "baton", "docs", "reference", protocol+".md"))
 		require.NoError(t, err)
 		own, _, _ := strings.Cut(string(page), "## ActiveMQ's own tests")
-		rows := 0
+		rows, inFeatures := 0, false
 		for line := range strings.Lines(own) {
 			cells := strings.Split(strings.Trim(line, "| \n"), " | ")
 			last := cells[len(cells)-1]
-			if !strings.HasPrefix(line, "| ") || last == "Tests" || last == "---" {
+			inFeatures = strings.HasPrefix(line, "| ") && (inFeatures || last == "Tests")
+			if !inFeatures || last == "Tests" || last == "---" {
 				continue
 			}
 			rows++
