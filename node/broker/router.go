@@ -147,21 +147,17 @@ func (r *router) addDestination(d destination.Destination, m *record.Message, or
 	}
 	switch d.Kind {
 	case destination.Queue:
-		r.addQueue(d.Name, p, m, original)
+		t := target{queue: d.Name, original: original, deadline: m.Deadline}
+		if !r.migrating {
+			t.deadline = r.expiryFor(p, m)
+		}
+		r.targets = append(r.targets, t)
 	case destination.Topic:
 		r.routeToTopic(d, m, original)
 	default:
 		return r.routeToTemporary(d, m)
 	}
 	return r.checkCopies()
-}
-
-func (r *router) addQueue(name string, p *policy.Policy, m *record.Message, original string) {
-	t := target{queue: name, original: original, deadline: m.Deadline}
-	if !r.migrating {
-		t.deadline = r.expiryFor(p, m)
-	}
-	r.targets = append(r.targets, t)
 }
 
 // applyQueuePolicies computes the capacity needed in bounded queues, and the flow control timeout.

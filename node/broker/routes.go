@@ -43,12 +43,7 @@ func (r *router) addHop(h route.Hop, m *record.Message, original string) error {
 	switch {
 	case h.Dropped():
 		r.staged.attachResource(resourceFunc(func(o Outcome) { r.b.countUnrouted(h.To, o) }))
-	case !h.Deliver:
-	case h.From.Name != "" && !h.Configured:
-		// Existing configurations rely on the default route ignoring the queue's limits.message-size.
-		r.addQueue(h.To.Name, r.b.policyFor(h.To), m, original)
-		return r.checkCopies()
-	default:
+	case h.Deliver:
 		return r.addDestination(h.To, m, original)
 	}
 	return nil

@@ -336,14 +336,12 @@ func TestCopiesFromDifferentSourcesAreNotDuplicates(t *testing.T) {
 	}
 }
 
-func TestDefaultVirtualTopicKeepsTopicLimit(t *testing.T) {
+func TestDefaultVirtualTopicAppliesQueueSizeLimit(t *testing.T) {
 	const group = "Consumer.g.VirtualTopic.a"
 	c, m := attach(t, brokertest.NewLog().Broker(t, withRules(t, "{match: /queue/>, limits: {message-size: 10}}"))), coloredMessage("red")
 	c.consumeWhere(t, group, "")
 	require.ErrorIs(t, c.sess.Send(queueNamed(group), m, "", ""), broker.ErrMessageSize)
-	require.NoError(t, c.sess.Send(destinations(t, "/topic/VirtualTopic.a"), m, "", ""), "only the topic's size limit applies")
-	require.NoError(t, c.sess.Drain())
-	c.next(t, 1)
+	require.ErrorIs(t, c.sess.Send(destinations(t, "/topic/VirtualTopic.a"), m, "", ""), broker.ErrMessageSize)
 }
 
 func TestRouteSelectorSeesSourceAsJMSDestination(t *testing.T) {

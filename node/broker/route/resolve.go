@@ -27,8 +27,6 @@ type Hop struct {
 	From      destination.Destination
 	Deliver   bool // the destination itself gets the message
 	Forwarded bool // a route has copied the message from here to another destination
-	// Configured is true if the path to this destination includes a route other than the default one.
-	Configured bool
 }
 
 // Dropped reports whether a forward-only route has found no target for the message.
@@ -62,7 +60,7 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 		}
 		deliver, forwarded := true, false
 		if t.Matches(d) {
-			deliver, forwarded = r.applyRules(t, r.hops[i], env)
+			deliver, forwarded = r.applyRules(t, d, env)
 		}
 		if len(r.hops) > hopsMax {
 			return nil, fmt.Errorf("%w: the routes would copy the message from %s to more than %d destinations; remove chained routes", destination.ErrInvalid, to[0], hopsMax)
@@ -79,11 +77,10 @@ func (r *Resolver) addHop(h Hop) {
 }
 
 // applyRules adds the targets of all routes that match a source.
-func (r *Resolver) applyRules(t *Table, source Hop, env Environment) (deliver, forwarded bool) {
-	from := source.To
+func (r *Resolver) applyRules(t *Table, from destination.Destination, env Environment) (deliver, forwarded bool) {
 	forward := func(target *Target, name string) {
 		to := destination.Destination{Kind: target.template.Kind, Name: name}
-		r.addHop(Hop{To: to, From: from, Configured: source.Configured || !target.rule.isDefault()})
+		r.addHop(Hop{To: to, From: from})
 		forwarded = true
 	}
 	for rule := range t.bySource[from.Kind].PatternsMatching(from.Name) {
