@@ -28,14 +28,14 @@ type slowSubscribers struct {
 	evicted atomic.Uint64 // subscribers that were disconnected
 }
 
-// backlogLimit returns the subscriber's backlog limit for one topic message. If the subscriber set
-// its own limit, the action is always to drop the oldest messages.
+// backlogLimit returns the subscriber's backlog limit for one topic message. As in ActiveMQ, the
+// subscriber's own limit applies only if the topic's policy drops messages.
 func (t *topicSubscriber) backlogLimit(p *publication) queue.Limit {
 	l := queue.Limit{Action: p.slow.Action, Messages: queue.Unlimited}
 	if n := p.slow.Messages; n > 0 {
 		l.Messages = int(min(n, queue.Unlimited))
 	}
-	if own := t.options.Pending; own >= 0 {
+	if own := t.options.Pending; own >= 0 && l.Action == policy.DropOldest {
 		return queue.Limit{Action: policy.DropOldest, Messages: min(own, l.Messages)}
 	}
 	if t.options.NoSilentDrops && l.Action == policy.DropOldest {

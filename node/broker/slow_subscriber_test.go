@@ -272,17 +272,19 @@ func TestWildcardSubscriberFollowsEachTopicsPolicy(t *testing.T) {
 	})
 }
 
-func TestSubscriberLimitOverridesBlock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 5))
-		p, c := attach(t, b), attach(t, b)
-		c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t"), Mode: broker.Individual, Prefetch: 1, Pending: 2})
-		for _, body := range sequence(10) {
-			p.post(t, "/topic/t", body, "")
-			synctest.Wait()
-		}
-		require.Equal(t, []string{"0", "8", "9"}, c.drain(t))
-	})
+func TestSubscriberLimitAppliesOnlyToDropOldest(t *testing.T) {
+	for action, want := range map[policy.Action][]string{policy.DropOldest: {"0", "8", "9"}, policy.Block: sequence(10), policy.Disconnect: sequence(10)} {
+		synctest.Test(t, func(t *testing.T) {
+			b := brokertest.NewLog().Broker(t, slowPolicy(action, 20))
+			p, c := attach(t, b), attach(t, b)
+			c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t"), Mode: broker.Individual, Prefetch: 1, Pending: 2})
+			for _, body := range sequence(10) {
+				p.post(t, "/topic/t", body, "")
+				synctest.Wait()
+			}
+			require.Equal(t, want, c.drain(t), action)
+		})
+	}
 }
 
 func TestDisconnectPolicyLeavesNoGap(t *testing.T) {

@@ -38,8 +38,8 @@ type SubscribeOptions struct {
 	Exclusive bool
 	// Priority orders the consumers of a queue. Higher values are served first.
 	Priority int
-	// Pending limits the backlog of a topic subscriber. Above the limit, the oldest messages are
-	// dropped. A negative value selects the topic's policy.
+	// Pending lowers the backlog limit of a topic subscriber if the topic's policy drops the oldest
+	// messages. A negative value keeps the limit of the policy.
 	Pending int
 	// NoSilentDrops disables the drop-oldest action for a topic subscriber. Instead, the subscriber
 	// is disconnected when its backlog exceeds its share of the topic memory.
