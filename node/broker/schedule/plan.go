@@ -37,6 +37,8 @@ type Plan struct {
 	TTL int64 `json:"life,omitempty"`
 	// Sent is true if the plan has fired before.
 	Sent bool `json:"sent,omitempty"`
+	// Timed is true if the producer set a delay or a period, which may be 0. It is not stored.
+	Timed bool `json:"-"`
 }
 
 // Check validates the plan. Error: ErrPlan.
@@ -48,8 +50,6 @@ func (p *Plan) Check() error {
 		return fmt.Errorf("%w: %s is %d, but must be a number of milliseconds from 0 to %d", ErrPlan, HeaderPeriod, p.Period, int64(timeMax))
 	case p.Repeat < Forever || p.Repeat > 1<<31-1:
 		return fmt.Errorf("%w: %s is %d, but must be -1 (repeat forever) or a number from 0 to %d", ErrPlan, HeaderRepeat, p.Repeat, 1<<31-1)
-	case p.Repeat != 0 && p.Period == 0:
-		return fmt.Errorf("%w: %s requires %s", ErrPlan, HeaderRepeat, HeaderPeriod)
 	case p.Cron != "":
 		_, err := ParseCron(p.Cron)
 		return err
@@ -57,8 +57,11 @@ func (p *Plan) Check() error {
 	return nil
 }
 
-// IsScheduled reports whether the plan has a delay, a period or a cron expression.
-func (p *Plan) IsScheduled() bool { return p.Delay > 0 || p.Period > 0 || p.Cron != "" }
+// IsScheduled reports whether the plan has a delay, a period, a cron expression or repetitions. As
+// in ActiveMQ, a repeat count alone does not schedule a message.
+func (p *Plan) IsScheduled() bool {
+	return p.Delay > 0 || p.Period > 0 || p.Cron != "" || p.Timed && p.Repeat != 0
+}
 
 // Repeats reports whether the message is sent more than once.
 func (p *Plan) Repeats() bool { return p.Repeat != 0 || p.Cron != "" }
@@ -67,6 +70,14 @@ func (p *Plan) Repeats() bool { return p.Repeat != 0 || p.Cron != "" }
 func (p *Plan) initialDelay() int64 {
 	if p.Delay > 0 {
 		return p.Delay
+	}
+	return p.interval()
+}
+
+// interval returns the period in milliseconds. Repetitions are at least 1 ms apart.
+func (p *Plan) interval() int64 {
+	if p.Repeat != 0 {
+		return max(p.Period, 1)
 	}
 	return p.Period
 }
@@ -123,9 +134,9 @@ func (p *Plan) Fire(due, now time.Time) Next {
 		if p.Repeat != Forever {
 			again.Repeat--
 		}
-		at := due.Add(ms(p.Period))
+		at := due.Add(ms(p.interval()))
 		if !at.After(now) {
-			at = now.Add(ms(p.Period))
+			at = now.Add(ms(p.interval()))
 		}
 		add(again, at)
 	}
