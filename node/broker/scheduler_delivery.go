@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"baton/node/admin/deadletter"
@@ -35,6 +36,10 @@ func (s *Session) Schedule(to []destination.Destination, m record.Message, p sch
 	if err := s.MaySend(to); err != nil {
 		return s.FailTransaction(tx, err)
 	}
+	to, err := s.resolveScheduled(to)
+	if err != nil {
+		return s.FailTransaction(tx, err)
+	}
 	if err := s.b.scheduler.prepareScheduled(to, &m, p); err != nil {
 		return s.FailTransaction(tx, err)
 	}
@@ -47,6 +52,26 @@ func (s *Session) Schedule(to []destination.Destination, m record.Message, p sch
 	return s.addRouted(m, tx, receipt)
 }
 
+// resolveScheduled replaces the alias of a temporary destination with its broker-wide name. No
+// permission limits the use of temporary destinations. With access control they are therefore
+// rejected, because every user could fill the store or read the scheduled replies of others. Error:
+// ErrDestination.
+func (s *Session) resolveScheduled(to []destination.Destination) ([]destination.Destination, error) {
+	switch {
+	case !slices.ContainsFunc(to, destination.Destination.Temporary):
+		return to, nil
+	case s.permissions != nil:
+		return nil, fmt.Errorf("%w: with authentication, messages to a temporary destination cannot be scheduled; use a queue", ErrDestination)
+	case len(to) > 1:
+		return nil, fmt.Errorf("%w: the composite destination of a scheduled message cannot have a temporary part; send a separate message", ErrDestination)
+	}
+	t, err := s.b.findTemporary(s, to[0])
+	if err != nil {
+		return nil, err
+	}
+	return []destination.Destination{t.destination()}, nil
+}
+
 // prepareScheduled adds the plan and the first due time to the message. It rejects a message that
 // is already known to be undeliverable. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
 func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Message, p schedule.Plan) error {
@@ -56,9 +81,6 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 		}
 		if err := sc.b.checkWildcardSend(d, false); err != nil {
 			return err
-		}
-		if d.Temporary() {
-			return fmt.Errorf("%w: messages to a temporary destination cannot be scheduled", ErrDestination)
 		}
 	}
 	// The next occurrence is stored in the same batch. It has another ID, so it cannot share the body.
@@ -246,8 +268,8 @@ func (sc *scheduler) appendDelivery(p *proposal, f *dueMessage) error {
 }
 
 // appendDeadLetter moves an undeliverable scheduled message to the dead-letter queue of its first
-// destination. Its next occurrences are kept if they fit into the same batch. If nothing can be
-// stored, the message stays in the schedule.
+// destination. Its next occurrences are kept if they fit into the same batch, unless their temporary
+// destination is deleted. If nothing can be stored, the message stays in the schedule.
 func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
 	dead, policy := f.outgoingMessage(sc.b), sc.b.defaultPolicy.DeadLetter
 	to, _ := destination.Append(nil, f.plan.To)
@@ -266,6 +288,9 @@ func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
 			p.addRecord(record.TypeEnqueue, e.AppendTo, 0)
 		}
 		return p.checkBatch(before)
+	}
+	if errors.Is(cause, ErrNoTemporary) && f.now.Sub(sc.b.began) > announceGrace {
+		f.next.Plans = nil
 	}
 	err := add(f.next.Plans)
 	if err != nil && len(f.next.Plans) > 0 {

@@ -264,7 +264,32 @@ func TestScheduleInATransaction(t *testing.T) {
 	})
 }
 
-// Messages can be scheduled for any non-temporary destination.
+func TestScheduleToTemporaryDestination(t *testing.T) {
+	for _, alias := range []string{"/temp-queue/t", "/temp-topic/t"} {
+		synctest.Test(t, func(t *testing.T) {
+			log := brokertest.NewLog()
+			b := log.Broker(t)
+			c, to := attach(t, b), destinations(t, alias)
+			m, plan := record.Message{Priority: 4, Body: []byte("x")}, schedule.Plan{Period: time.Minute.Milliseconds(), Repeat: schedule.Forever}
+			c.subscribeTo(t, alias, 10)
+			require.NoError(t, c.sess.Schedule(to, m, plan, "", ""))
+			require.NoError(t, c.sess.Drain())
+			clocktest.Advance(2*time.Minute + time.Second)
+			require.Equal(t, []string{"x", "x"}, c.drain(t))
+
+			c.sess.CloseTemporaries()
+			clocktest.Advance(time.Hour)
+			require.Equal(t, 1, log.Depth("DLQ"))
+			require.Zero(t, log.Depth(destination.Schedule), "the series ends with its destination")
+			require.ErrorIs(t, c.sess.Schedule(destinations(t, "/remote-temp-queue/gone"), m, plan, "", ""), broker.ErrNoTemporary)
+
+			user := attach(t, b)
+			user.sess.Authorize("shop", "", prefixPermissions{})
+			require.ErrorIs(t, user.sess.Schedule(to, m, plan, "", ""), broker.ErrDestination)
+		})
+	}
+}
+
 func TestScheduleToTopicsAndComposites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -286,7 +311,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		}
 		require.Equal(t, 2, log.Depth("\x016a"))
 		require.Equal(t, 2, log.Depth("\x016b"))
-		for _, bad := range []string{"/temp-queue/x", "/queue/a.*", "/queue/a,/topic/>"} {
+		for _, bad := range []string{"/queue/a,/temp-queue/x", "/queue/a.*", "/queue/a,/topic/>"} {
 			to, err := destination.Append(nil, bad)
 			require.NoError(t, err)
 			require.ErrorIs(t, c.sess.Schedule(to, record.Message{}, schedule.Plan{Delay: 1}, "", ""), broker.ErrDestination, bad)
