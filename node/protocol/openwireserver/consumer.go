@@ -72,6 +72,9 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 		Browse: x.Browser, BrowseAhead: co.prefetch, NoLocal: x.NoLocal, Exclusive: x.Exclusive, Priority: int(x.Priority), Pending: -1,
 	}
 	o.ClientRedelivers = true
+	if !slices.ContainsFunc(from, destination.Destination.IsTopic) {
+		o.Durable = "" // ActiveMQ ignores the subscription name of a queue consumer
+	}
 	if c.format.Shovel {
 		o.Backlog, o.Relay = x.Browser, true
 	}

@@ -74,6 +74,13 @@ func TestDurableSubscriptions(t *testing.T) {
 	c.wantException("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
 }
 
+func TestQueueConsumerIgnoresSubscriptionName(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	c.send(queue("q"), "x")
+	c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).want("x")
+}
+
 func TestCompositesAndPatterns(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
