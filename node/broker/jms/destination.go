@@ -1,6 +1,9 @@
 package jms
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // DestinationKind distinguishes queues, topics and their temporary variants.
 type DestinationKind uint8
@@ -32,10 +35,15 @@ var notations = [...]struct{ prefix, scheme string }{
 // String returns d in JMS notation, as in "queue://a".
 func (d Destination) String() string { return notations[d.Kind].scheme + d.Name }
 
-// Text returns d in STOMP notation, as in "/queue/a,/topic/b". It does not validate names.
+// Text returns d in STOMP notation, as in "/queue/a,/topic/b". Like ActiveMQ, it omits the empty
+// parts of a composite destination. It does not validate names.
 func (d Destination) Text() string {
 	var b strings.Builder
-	for i, part := range strings.Split(d.Name, ",") {
+	parts := strings.Split(d.Name, ",")
+	if strings.Trim(d.Name, ", ") != "" {
+		parts = slices.DeleteFunc(parts, func(part string) bool { return strings.Trim(part, " ") == "" })
+	}
+	for i, part := range parts {
 		if i > 0 {
 			b.WriteByte(',')
 		}

@@ -81,6 +81,13 @@ func TestQueueConsumerIgnoresSubscriptionName(t *testing.T) {
 	c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).want("x")
 }
 
+func TestEmptyPartsOfCompositeAreIgnored(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	c.send(queue(",a, ,b,"), "x")
+	c.consume(queue("b,"), nil).want("x")
+}
+
 func TestCompositesAndPatterns(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
