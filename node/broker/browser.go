@@ -16,8 +16,9 @@ import (
 )
 
 // A browser delivers the messages that were in a queue when it started, without consuming them. For a
-// pattern, it browses the selected queues one after another. It reads the index in pages, so memory
-// use does not depend on queue depth. It may or may not see messages that are consumed meanwhile.
+// pattern or a composite destination, it browses the queues one after another. It reads the index in
+// pages, so memory use does not depend on queue depth. It may or may not see messages that are consumed
+// meanwhile.
 type browser struct {
 	sub    *Subscription
 	queues []string      // sorted names of the persistent queues
@@ -37,26 +38,29 @@ type browser struct {
 // browsePage is the number of index entries that a browser reads at once.
 const browsePage = 100
 
-// newBrowser returns a browser for the single queue or pattern in o.From. Error: ErrDestination.
+// newBrowser returns a browser for the queues and patterns in o.From. Error: ErrDestination.
 func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
 	w := &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}
 	if o.Backlog {
 		return w, nil
 	}
-	if len(o.From) != 1 || o.From[0].IsTopic() || o.Durable != "" {
-		return nil, fmt.Errorf("%w: a browser requires a single queue name or pattern", ErrDestination)
-	}
-	switch from := o.From[0]; {
-	case from.Pattern:
-		w.queues = s.b.queues.listSelected(s.newQueuePattern(from))
-	case from.Kind == destination.Queue:
-		w.queues = []string{from.Name}
-	default:
-		p, err := s.subscribeTemporary(from, o)
-		if err != nil {
-			return nil, err
+	for _, from := range o.From {
+		switch {
+		case from.IsTopic() || o.Durable != "" || from.Temporary() && len(o.From) > 1:
+			return nil, fmt.Errorf("%w: a browser requires queue names or patterns, or a single temporary queue", ErrDestination)
+		case from.Pattern:
+			w.queues = append(w.queues, s.b.queues.listSelected(s.newQueuePattern(from))...)
+		case from.Kind == destination.Queue:
+			w.queues = append(w.queues, from.Name)
+		default:
+			p, err := s.subscribeTemporary(from, o)
+			if err != nil {
+				return nil, err
+			}
+			w.memory = p.open()
 		}
-		w.memory = p.open()
+		slices.Sort(w.queues)
+		w.queues = slices.Compact(w.queues) // overlapping patterns must not cause duplicates
 	}
 	return w, nil
 }
@@ -210,7 +214,7 @@ func (w *browser) deliverIfSelected(name string, m *record.Message, e Entry) boo
 	w.shown++
 	redelivered, _ := redeliveryFlags(m)
 	d := Delivery{Subscription: w.sub, Message: m, Tag: w.shown, Redelivered: e.Redeliveries > 0 || redelivered, Redeliveries: int(e.Redeliveries), Reserved: e.Size}
-	if name != "" && w.sub.options.From[0].Pattern {
+	if from := w.sub.options.From; name != "" && (len(from) > 1 || from[0].Pattern) {
 		d.Destination = queueOf(name).String()
 	}
 	w.sub.client.Deliver(d)

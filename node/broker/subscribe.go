@@ -20,14 +20,13 @@ type SubscribeOptions struct {
 	// Durable is the name of a durable subscription of the session's client ID, or empty.
 	Durable  string
 	Selector *selector.Selector // message filter; nil selects all messages
-	// Browse delivers the messages of one queue or queue pattern without consuming them. The last
+	// Browse delivers the messages of queues and queue patterns without consuming them. The last
 	// delivery has End set.
 	Browse bool
 	// BrowseAhead limits the number of unacknowledged deliveries to a browser. 0 means no limit.
 	BrowseAhead int
 	// Backlog, together with Browse, requests message counts instead of messages. The subscription
-	// delivers one message, a JSON array of adminapi.Backlog. From may then list several queues or
-	// patterns.
+	// delivers one message, a JSON array of adminapi.Backlog.
 	Backlog bool
 	// Relay declares that the consumer passes messages to another broker. Messages that it
 	// leaves unacknowledged are not marked as redelivered.

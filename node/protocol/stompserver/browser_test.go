@@ -100,3 +100,13 @@ func TestBrowseLongQueue(t *testing.T) {
 	eventually(t, "both are gone", func() bool { return b.Stats().Subscriptions == 0 })
 	require.Equal(t, depth, log.Depth("q"))
 }
+
+func TestBrowseCompositeDestination(t *testing.T) {
+	_, address := startServer(t, brokertest.NewLog())
+	c := dial(t, address, "1.2")
+	c.publish("q", "1")
+	c.publish("r.a", "2")
+	c.listen("b", "/queue/q,/queue/r.*,/queue/r.a", "browser:true")
+	require.Equal(t, "/queue/r.a", c.wantBodies("1", "2")[1].Get("destination"))
+	c.wantEnd()
+}

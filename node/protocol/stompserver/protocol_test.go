@@ -108,7 +108,7 @@ func TestRefusals(t *testing.T) {
 		{"SUBSCRIBE", "id:1|destination:/queue/a.>.b", "must be the last"},
 		{"SUBSCRIBE", "id:1|destination:/remote-temp-topic/x", "temporary destination does not exist"},
 		{"SUBSCRIBE", "id:1|destination:/queue/q|ack:maybe", "ack must be"},
-		{"SUBSCRIBE", "id:1|destination:/queue/q.a,/queue/q.b|browser:true", "requires a single queue name"},
+		{"SUBSCRIBE", "id:1|destination:/queue/q.a,/topic/q.b|browser:true", "requires queue names"},
 		{"SUBSCRIBE", "id:1|destination:/queue/q|activemq.priority:128", "from -128 to 127"},
 		{"SUBSCRIBE", "id:1|destination:/queue/q|activemq.noLocal:true", "noLocal"},
 		{"SUBSCRIBE", "id:1|destination:/queue/q|activemq.subscriptionName:x", "durable"},
