@@ -61,7 +61,11 @@ func (p *Properties) Property(name string) selector.Value {
 			return p.headerValue(name, h.Value)
 		}
 	}
-	return selectorValue(p.typedProperties().Get(name))
+	v := p.typedProperties().Get(name)
+	if v == nil && name == HeaderGroupSequence { // in JMS it is a field, whose default is 0
+		return selector.Int(0)
+	}
+	return selectorValue(v)
 }
 
 // originalDestination returns the value of JMSDestination. As in ActiveMQ, the original destination of

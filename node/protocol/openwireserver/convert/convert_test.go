@@ -188,6 +188,13 @@ func TestSelectorReadsReplyToAsJMSConsumersDo(t *testing.T) {
 	}
 }
 
+func TestUnsetGroupSequenceIsZero(t *testing.T) {
+	s, err := selector.Parse("JMSXGroupSeq <> -1 AND JMSXGroupSeq = 0")
+	require.NoError(t, err)
+	require.True(t, s.Matches(&jms.Properties{Message: stored(t, openwire.Message{Kind: openwire.ActiveMQTextMessage})}))
+	require.True(t, s.Matches(&jms.Properties{Message: stomp("")}))
+}
+
 func TestMalformedPropertiesAreRefused(t *testing.T) {
 	_, err := convert.Store(&openwire.Message{Kind: openwire.ActiveMQTextMessage, Properties: []byte{0, 0, 0, 9}}, nil)
 	require.ErrorIs(t, err, openwire.ErrMalformed)
