@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 
 	"baton/node/broker/advisory"
@@ -242,6 +243,10 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 		want.Owner = was.Owner
 	} else if !s.anonymous {
 		want.Owner = s.login
+	}
+	// The prefix depends on the protocol and the configuration. Its change must not delete messages.
+	if was != nil && strings.TrimPrefix(was.Selector, selector.ConvertPrefix) == strings.TrimPrefix(want.Selector, selector.ConvertPrefix) {
+		want.Selector = was.Selector
 	}
 	name, err := ds.ensureSubscription(s, want)
 	if err == nil && (was == nil || was.Subscribe != want) {

@@ -79,8 +79,7 @@ func adaptSubscribe(f *stomp.Frame) {
 		}
 	}
 	f.Headers = slices.DeleteFunc(f.Headers, hasNoEffect)
-	// A durable subscription keeps its selector text, because another text would delete its messages.
-	if text := strings.TrimSpace(f.Get("selector")); text != "" && f.Get("activemq.subscriptionName") == "" {
+	if text := strings.TrimSpace(f.Get("selector")); text != "" {
 		f.Set("selector", selector.ConvertPrefix+text)
 	}
 }

@@ -18,6 +18,7 @@ func TestSelectorConvertsPropertiesInActiveMQMode(t *testing.T) {
 	m := &record.Message{Headers: jms.Envelope{Kind: jms.Message, Properties: properties}.AppendHeaders(nil)}
 	f := &stomp.Frame{Command: stomp.CmdSubscribe}
 	f.Set("selector", "text > 3 AND number = '7'")
+	f.Set("activemq.subscriptionName", "durable")
 	adaptFrame(f)
 	s, err := selector.Parse(f.Get("selector"))
 	require.NoError(t, err)

@@ -124,6 +124,17 @@ func TestDurableSubscriptionChanges(t *testing.T) {
 	c.wantBodies("left3")
 }
 
+func TestDurableSubscriptionSurvivesChangeOfSelectorPrefix(t *testing.T) {
+	_, address := startServer(t, brokertest.NewLog())
+	c := dial(t, address, "1.2", "client-id:me")
+	c.subscribeDurable("/topic/t", "selector:n > 1")
+	c.leave()
+	dial(t, address, "1.2").post("/topic/t", "kept", "n:2")
+	c = dial(t, address, "1.2", "client-id:me")
+	c.subscribeDurable("/topic/t", `selector:convert_string_expressions\cn > 1`)
+	c.wantBodies("kept")
+}
+
 func TestDurableRefusals(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
