@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"baton/node/broker/destination"
 	"baton/store/record"
@@ -85,7 +86,7 @@ func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Me
 		return err
 	}
 	if m.ID == "" {
-		m.ID = s.b.nextID(s.scratch[:])
+		m.ID = s.nextID()
 	}
 	if m.DedupID == "" {
 		return nil
@@ -95,6 +96,21 @@ func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Me
 		s.b.resends.trackMessage(m.ID, s.deduplicated)
 	}
 	return nil
+}
+
+// UseOwnIDPrefix makes the message IDs that the session generates start with a prefix that no other
+// message ID has. It returns the prefix.
+func (s *Session) UseOwnIDPrefix() string {
+	s.idPrefix = s.b.nextID(nil) + "-"
+	return s.idPrefix
+}
+
+func (s *Session) nextID() string {
+	if s.idPrefix == "" {
+		return s.b.nextID(s.scratch[:])
+	}
+	s.lastID++
+	return string(strconv.AppendUint(append(s.scratch[:0], s.idPrefix...), s.lastID, 10))
 }
 
 // addRouted adds the routed message to the current batch or to a transaction. If a destination is

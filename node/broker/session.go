@@ -53,6 +53,9 @@ type Session struct {
 	scratch [64]byte                               // buffer for formatting message IDs
 	wide    bool                                   // the current message counts in Broker.wideSends
 	aliases map[destination.Destination]*temporary // temporary destinations that this session owns
+	// idPrefix starts the message IDs that the session generates. If it is empty, the broker generates them.
+	idPrefix string
+	lastID   uint64
 	// clientID is empty if the client did not set one.
 	clientID    string
 	clientName  string      // optional label that the client chose

@@ -146,6 +146,9 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	}
 	c.connected, c.hasClientID = true, client != ""
 	c.dec.Configure(version, c.cfg.Limits)
+	if c.likeActiveMQ {
+		c.idPrefix = c.Session.UseOwnIDPrefix()
+	}
 	if client == "" {
 		client = c.NextSessionID()
 	}

@@ -289,7 +289,10 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		o.NoSilentDrops = true
 	}
 	if o.NoLocal && !onTopics {
-		return o, newRefusal("activemq.noLocal applies only to topics")
+		if !c.likeActiveMQ {
+			return o, newRefusal("activemq.noLocal applies only to topics")
+		}
+		o.NoLocal, o.Selector = false, o.Selector.Excluding("JMSMessageID", c.idPrefix)
 	}
 	return o, nil
 }
