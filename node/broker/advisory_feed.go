@@ -2,8 +2,6 @@ package broker
 
 import (
 	"fmt"
-	"strings"
-	"sync"
 
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
@@ -31,15 +29,16 @@ type advisoryFeed struct {
 }
 
 // subscribeAdvisories returns one binding for all advisory topics of a subscription, so that
-// overlapping patterns cause no duplicates. Error: ErrFull.
+// overlapping patterns cause no duplicates. It rejects a topic that would never get a message. Errors:
+// ErrDestination, ErrFull.
 func (s *Session) subscribeAdvisories(o *SubscribeOptions) (queueBinding, error) {
 	b, kinds := s.b, advisory.Kinds(o.From...)
-	if err := b.directory.checkWatcherLimit(s, kinds); err != nil {
+	if err := b.directory.checkWatcherLimit(s); err != nil {
 		return queueBinding{}, err
 	}
 	for _, d := range o.From {
-		if advisory.IsTopic(d) && len(advisory.Kinds(d)) == 0 && b.unsupportedAdvisories.addTopic(d.Name) {
-			b.cfg.Logger.Warn("subscription to an unsupported advisory topic receives no messages", "topic", d.Name, "user", s.login, "remote", s.address)
+		if advisory.IsTopic(d) && len(advisory.Kinds(d)) == 0 {
+			return queueBinding{}, fmt.Errorf("%w: Baton publishes no advisories to %s; only the advisory topics Queue, Topic, TempQueue and TempTopic are supported; use the metrics or the admin API instead", ErrDestination, d.Name)
 		}
 	}
 	b.loadDirectory(kinds) // must precede open, which may run under the lock of the queue table
@@ -93,31 +92,6 @@ func (f *advisoryFeed) refillQueue() {
 			q.Put(&queue.Payload{Content: m, Size: messageSize(m)}, queue.Limit{Action: policy.Block})
 		}
 	}
-}
-
-// advisoryFamilies is a bounded set of families of advisory topics. A family is the first segment
-// after advisory.Prefix, such as Consumer.
-type advisoryFamilies struct {
-	mu   sync.Mutex
-	seen map[string]bool
-}
-
-// advisoryFamiliesMax exceeds the number of families that ActiveMQ has.
-const advisoryFamiliesMax = 64
-
-// addTopic adds the family of a topic and reports whether it is new.
-func (s *advisoryFamilies) addTopic(name string) bool {
-	family, _, _ := strings.Cut(strings.TrimPrefix(name, advisory.Prefix), ".")
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.seen[family] || len(s.seen) == advisoryFamiliesMax {
-		return false
-	}
-	if s.seen == nil {
-		s.seen = map[string]bool{}
-	}
-	s.seen[strings.Clone(family)] = true
-	return true
 }
 
 // checkNotAdvisory returns ErrDestination if a client tries to send to an advisory topic.

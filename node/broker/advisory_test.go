@@ -217,18 +217,12 @@ func TestAdvisoriesCannotBeForgedOrStored(t *testing.T) {
 	require.ErrorIs(t, err, broker.ErrDestination)
 }
 
-func TestUnsupportedAdvisoryTopicIsLoggedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var warnings warningLog
-		b := brokertest.NewLog().Broker(t, warnings.configure)
-		for _, name := range []string{"Queue", ">", "Connection", "Consumer.Queue.a", "Consumer.Queue.b", "Connection"} {
-			attach(t, b).subscribeTo(t, "/topic/"+advisory.Prefix+name, 1)
-		}
-		lines := warnings.after(time.Second)
-		require.Len(t, lines, 2)
-		require.Contains(t, lines[0], "topic=ActiveMQ.Advisory.Connection")
-		require.Contains(t, lines[1], "topic=ActiveMQ.Advisory.Consumer.Queue.a")
-	})
+func TestUnsupportedAdvisoryTopicIsRejected(t *testing.T) {
+	c := attach(t, brokertest.NewLog().Broker(t))
+	for _, name := range []string{"Connection", "Consumer.Queue.a", "Expired.>", "Queue,/topic/ActiveMQ.Advisory.Connection"} {
+		_, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(t, "/topic/"+advisory.Prefix+name)})
+		require.ErrorIs(t, err, broker.ErrDestination, name)
+	}
 }
 
 func TestRemovalOfInactiveQueueIsAnnounced(t *testing.T) {
@@ -275,11 +269,9 @@ func TestProducerKeepsQueueInExistence(t *testing.T) {
 	})
 }
 
-func TestAdvisoryLimitIgnoresUnsupportedTopics(t *testing.T) {
+func TestAdvisoryConsumersAreLimited(t *testing.T) {
 	c := attach(t, brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Watchers = 1 }))
-	c.subscribeTo(t, "/topic/ActiveMQ.Advisory.Consumer.Queue.a", 1)
 	c.subscribeTo(t, allAdvisories, 1)
-	c.subscribeTo(t, "/topic/ActiveMQ.Advisory.Consumer.Queue.b", 1)
 	_, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(t, allAdvisories)})
 	require.ErrorIs(t, err, broker.ErrFull)
 }

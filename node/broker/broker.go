@@ -68,8 +68,6 @@ type Broker struct {
 	delivered     atomic.Uint64
 	subscriptions atomic.Int64
 
-	unsupportedAdvisories advisoryFamilies // the families that were logged
-
 	dropLog, deadLetterLog logSummary
 	removalLog             logSummary
 	limitLog               logSummary

@@ -154,9 +154,6 @@ func (dir *directory) inviteUser(t *temporary, user string) {
 
 // addWatcher reports all visible destinations to w, and then each change until stop is called.
 func (dir *directory) addWatcher(w *watcher) (stop func()) {
-	if len(w.kinds) == 0 {
-		return func() {}
-	}
 	s := w.session
 	dir.mu.Lock()
 	defer dir.mu.Unlock()
@@ -186,11 +183,11 @@ func (dir *directory) removeWatchers(s *Session, match func(*watcher) bool) {
 
 // checkWatcherLimit returns ErrFull if the session cannot have another watcher. Each watcher
 // holds a list of all destinations until the client has read it. A Java client needs one, and a
-// DestinationSource four more. A watcher without kinds holds no list and is exempt.
-func (dir *directory) checkWatcherLimit(s *Session, kinds []destination.Kind) error {
+// DestinationSource four more.
+func (dir *directory) checkWatcherLimit(s *Session) error {
 	dir.mu.Lock()
 	defer dir.mu.Unlock()
-	if len(kinds) > 0 && len(dir.bySession[s]) >= s.b.cfg.Watchers {
+	if len(dir.bySession[s]) >= s.b.cfg.Watchers {
 		return limit.Errorf("--max-advisory-consumers", "%w: this connection already has the maximum of %d advisory consumers", ErrFull, s.b.cfg.Watchers)
 	}
 	return nil
@@ -218,7 +215,7 @@ func (s *Session) RefreshWatchers(p Permissions) {
 // before any message can refer to the destination. f must not block or call the broker. Error:
 // ErrFull.
 func (s *Session) WatchDestinations(kinds []destination.Kind, f func(advisory.Event)) (stop func(), err error) {
-	if err := s.b.directory.checkWatcherLimit(s, kinds); err != nil {
+	if err := s.b.directory.checkWatcherLimit(s); err != nil {
 		return nil, err
 	}
 	s.b.loadDirectory(kinds)

@@ -114,6 +114,9 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error) {
 	enabled := false // an advisory for this connection shows that advisories are enabled
 	for topic, names := range map[string]*[]string{connectionAdvisories: nil, queueAdvisories: &c.queues, topicAdvisories: &c.topics} {
+		if topic == connectionAdvisories && in.client.Baton() { // Baton rejects the subscription
+			continue
+		}
 		err := in.runQuery(ctx, query{from: topicNamed(topic), synchronous: true, visit: func(d *openwire.MessageDispatch) bool {
 			const added = 0
 			if enabled = true; d.Message != nil && names != nil {
