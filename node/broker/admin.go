@@ -218,9 +218,10 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 	})
 	out := make([]adminapi.Subscription, len(list))
 	for i, d := range list {
-		queue := a.b.durables.newDurable(d).queue
+		x := a.b.durables.newDurable(d)
+		queue := x.queue
 		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: d.Selector, NoLocal: d.NoLocal, Queue: destination.Label(queue),
-			Destination: destination.Destination{Kind: destination.Topic, Name: d.Destination}.String()}
+			Destination: compositeText(x.topics)}
 		if d := a.queues.find(queue); d != nil {
 			out[i].Consumers = d.countConsumers()
 		}

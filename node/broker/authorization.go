@@ -176,13 +176,13 @@ func (s *Session) mayUnschedule(x *Scheduled) bool {
 
 // mayUseDurable returns an error unless the client may resume, replace or delete a durable
 // subscription, which may be nil. A subscription that was created anonymously or without
-// authentication has no owner. It requires permission to receive from its topic.
+// authentication has no owner. It requires permission to receive from its topics.
 func (s *Session) mayUseDurable(d *durable) error {
 	switch {
 	case d == nil || s.permissions == nil || d.Owner == s.login:
 		return nil
 	case d.Owner == "":
-		return s.permissions.MayReceive(destination.Destination{Kind: destination.Topic, Name: d.Destination})
+		return s.mayReceive(d.topics)
 	}
 	return fmt.Errorf("%w: the durable subscription %q of client %q belongs to another user", ErrDestination, d.Name, d.ClientID)
 }

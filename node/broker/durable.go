@@ -25,6 +25,7 @@ type durableID struct{ client, name string }
 type durable struct {
 	record.Subscribe
 	queue     string
+	topics    []destination.Destination // the parts of Destination
 	selector  *selector.Selector
 	groups    []route.Group // the topics and route targets of a consumer group
 	idleTimer *idleTimer    // nil unless an offline or inactive timeout applies; set under durables.mu
@@ -32,6 +33,9 @@ type durable struct {
 
 func (ds *durables) newDurable(d index.Subscription) *durable {
 	x := &durable{Subscribe: d.Subscribe, queue: d.Name}
+	for name := range strings.SplitSeq(d.Destination, ",") {
+		x.topics = append(x.topics, topicNamed(name))
+	}
 	if d.ClientID != "" {
 		x.queue = destination.Durable(d.ClientID, d.Name, uint64(d.Position))
 	} else {
@@ -121,10 +125,14 @@ func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable, ca
 	if d != nil {
 		ds.byID[id], d.idleTimer = d, ds.newOfflineTimer(d)
 		ds.indexSubscription(d)
-		ds.b.directory.addReference(topicNamed(d.Destination), nil)
+		for _, topic := range d.topics {
+			ds.b.directory.addReference(topic, nil)
+		}
 	}
 	if old != nil { // must follow addReference, so that a replacement does not remove the topic
-		ds.b.directory.removeReference(topicNamed(old.Destination))
+		for _, topic := range old.topics {
+			ds.b.directory.removeReference(topic)
+		}
 	}
 	return old, ds.endChangeLocked(id)
 }
@@ -162,7 +170,14 @@ func (ds *durables) appendTargets(targets []target, from *Session, topic destina
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
 	selected := &selection{b: ds.b, message: m, source: cmp.Or(t.original, t.topic)}
+	seen := map[*durable]bool{} // overlapping patterns of one subscription must not cause duplicates
 	for x := range ds.byTopic.candidates(topic.Name, selected) {
+		if len(x.topics) > 1 {
+			if seen[x] {
+				continue
+			}
+			seen[x] = true
+		}
 		if x.acceptsMessage(from, selected) {
 			t.queue = x.queue
 			targets = append(targets, t)
@@ -224,13 +239,11 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 	if err := s.checkDurable(o.Durable); err != nil {
 		return queueBinding{}, err
 	}
-	if len(o.From) != 1 || o.From[0].Kind != destination.Topic {
-		return queueBinding{}, fmt.Errorf("%w: a durable subscription requires a single topic", ErrDestination)
+	topics, err := joinTopics(o.From)
+	if err != nil {
+		return queueBinding{}, err
 	}
-	if advisory.IsTopic(o.From[0]) {
-		return queueBinding{}, fmt.Errorf("%w: a subscription to an advisory topic cannot be durable", ErrDestination)
-	}
-	want := record.Subscribe{ClientID: s.clientID, Name: o.Durable, Destination: o.From[0].Name, NoLocal: o.NoLocal}
+	want := record.Subscribe{ClientID: s.clientID, Name: o.Durable, Destination: topics, NoLocal: o.NoLocal}
 	if o.Selector != nil {
 		want.Selector = o.Selector.String()
 	}
@@ -250,7 +263,7 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 	}
 	name, err := ds.ensureSubscription(s, want)
 	if err == nil && (was == nil || was.Subscribe != want) {
-		s.auditChange("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, o.From[0]), nil)
+		s.auditChange("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, compositeText(o.From)), nil)
 	}
 	if err != nil {
 		ds.release(id)
@@ -260,6 +273,27 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 		open:  func() *dispatcher { return s.b.queues.findOrAdd(name) },
 		close: func() { ds.release(id) },
 	}, nil
+}
+
+// joinTopics returns the stored form of a durable subscription's topics, a comma-separated list of
+// names. The list has the length limit of one name, which bounds the memory of a subscription. Error:
+// ErrDestination.
+func joinTopics(from []destination.Destination) (string, error) {
+	var names []string
+	for _, d := range from {
+		switch {
+		case d.Kind != destination.Topic:
+			return "", fmt.Errorf("%w: a durable subscription requires topics that are not temporary", ErrDestination)
+		case advisory.IsTopic(d):
+			return "", fmt.Errorf("%w: a subscription to an advisory topic cannot be durable", ErrDestination)
+		}
+		names = append(names, d.Name)
+	}
+	list := strings.Join(names, ",")
+	if len(list) > destination.NameMax {
+		return "", limit.Errorf(limit.Fixed, "%w: the topic names of a durable subscription total %d bytes, limit %d; use a wildcard or several subscriptions", ErrDestination, len(list), destination.NameMax)
+	}
+	return list, nil
 }
 
 func (s *Session) checkDurable(name string) error {

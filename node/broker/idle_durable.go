@@ -28,7 +28,7 @@ func (ds *durables) newOfflineTimer(d *durable) *idleTimer {
 	if d.ClientID == "" {
 		return ds.newGroupTimer(d)
 	}
-	return ds.b.newIdleTimer(durableRemover{ds, d}, ds.b.cfg.Policies.Lookup(destination.Topic, d.Destination).IdleTimeout)
+	return ds.b.newIdleTimer(durableRemover{ds, d}, ds.b.cfg.Policies.Lookup(destination.Topic, d.topics[0].Name).IdleTimeout)
 }
 
 // addRemovalIfIdle implements removable.
@@ -56,7 +56,7 @@ func (ds *durables) reportExpiry(d *durable) {
 		ds.b.removalLog.addEvent(queueOf(d.Name).String(), "the consumer group had no messages and no consumers for "+d.idleTimer.timeout.String())
 		return
 	}
-	x := ExpiredSubscription{ClientID: d.ClientID, Name: d.Name, Topic: topicPrefix + d.Destination, Timeout: d.idleTimer.timeout}
+	x := ExpiredSubscription{ClientID: d.ClientID, Name: d.Name, Topic: compositeText(d.topics), Timeout: d.idleTimer.timeout}
 	levels, _ := ds.b.store.indexLevels(d.queue) // the queue does not exist before its first message
 	x.Messages = countMessages(levels)
 	ds.b.cfg.OnSubscriptionExpired(x)

@@ -408,11 +408,11 @@ func headerBytes(headers []record.HeaderField) (size int) {
 	return size
 }
 
-// policyOf returns the policy of a persistent queue. The queue of a durable subscription uses its
-// topic's policy.
+// policyOf returns the policy of a persistent queue. The queue of a durable subscription uses the
+// policy of its first topic.
 func (b *Broker) policyOf(queue string) policy.Policy {
 	if d, _ := b.durables.findByQueue(queue); d != nil {
-		return b.cfg.Policies.Lookup(destination.Topic, d.Destination)
+		return b.cfg.Policies.Lookup(destination.Topic, d.topics[0].Name)
 	}
 	return b.cfg.Policies.Lookup(destination.Queue, queue)
 }

@@ -160,7 +160,9 @@ func (ds *durables) removeMember(sub *Subscription) {
 // indexSubscription makes a subscription receive messages. The caller holds ds.mu.
 func (ds *durables) indexSubscription(d *durable) {
 	if d.ClientID != "" {
-		ds.byTopic.add(d.Destination, d, d.selector)
+		for _, topic := range d.topics {
+			ds.byTopic.add(topic.Name, d, d.selector)
+		}
 	}
 	for _, g := range d.groups {
 		ds.groups[g.Target].Add(g.Topic, g)
@@ -170,7 +172,9 @@ func (ds *durables) indexSubscription(d *durable) {
 // unindexSubscription reverses indexSubscription.
 func (ds *durables) unindexSubscription(d *durable) {
 	if d.ClientID != "" {
-		ds.byTopic.remove(d.Destination, d, d.selector)
+		for _, topic := range d.topics {
+			ds.byTopic.remove(topic.Name, d, d.selector)
+		}
 	}
 	for _, g := range d.groups {
 		ds.groups[g.Target].Remove(g.Topic, g)

@@ -231,8 +231,10 @@ func (a *Admin) Topics() []adminapi.Topic {
 		rows.addSubscription(sub.listedName(), sub.describe())
 	}
 	for _, d := range a.DurableSubscriptions() {
-		rows.addSubscription(strings.TrimPrefix(d.Destination, topicPrefix),
-			adminapi.TopicSubscription{Client: d.ClientID, Durable: d.Name, Selector: d.Selector, Connected: d.Consumers > 0, Backlog: d.Depth})
+		for topic := range strings.SplitSeq(d.Destination, ",") {
+			rows.addSubscription(strings.TrimPrefix(topic, topicPrefix),
+				adminapi.TopicSubscription{Client: d.ClientID, Durable: d.Name, Selector: d.Selector, Connected: d.Consumers > 0, Backlog: d.Depth})
+		}
 	}
 	var wildcards destination.Tree[*adminapi.Topic]
 	for name, row := range rows {

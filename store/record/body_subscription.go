@@ -7,7 +7,7 @@ import "fmt"
 type Subscribe struct {
 	ClientID    string
 	Name        string
-	Destination string // topic name or wildcard pattern
+	Destination string // comma-separated topic names or wildcard patterns
 	Selector    string // message selector; "" matches all messages
 	NoLocal     bool   // exclude messages published by the subscriber's own connection
 	Owner       string // user that created the subscription; "" without authentication

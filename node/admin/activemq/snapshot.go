@@ -43,8 +43,11 @@ func (s Source) takeSnapshot() *snapshot {
 	}
 	list, _ := s.Subscriptions() // Subscriptions fails only if this node is not the leader
 	for _, d := range list {
-		if d.ClientID != "" { // ActiveMQ lists the queue of a virtual topic only as a queue
-			d.Destination = strings.TrimPrefix(d.Destination, "/topic/")
+		if d.ClientID == "" { // ActiveMQ lists the queue of a virtual topic only as a queue
+			continue
+		}
+		for topic := range strings.SplitSeq(d.Destination, ",") {
+			d.Destination = strings.TrimPrefix(topic, "/topic/")
 			x.durables = append(x.durables, durableRow{d, counters[[2]string{d.ClientID, d.Name}]})
 		}
 	}

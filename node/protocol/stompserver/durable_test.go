@@ -2,6 +2,7 @@ package stompserver_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -135,6 +136,28 @@ func TestDurableSubscriptionSurvivesChangeOfSelectorPrefix(t *testing.T) {
 	c.wantBodies("kept")
 }
 
+func TestCompositeDurableSubscription(t *testing.T) {
+	const topics = "/topic/a,/topic/b.*,/topic/*.c"
+	log := brokertest.NewLog()
+	_, address := startServer(t, log)
+	c := dial(t, address, "1.2", "client-id:me")
+	c.subscribeDurable(topics)
+	c.leave()
+
+	var b *broker.Broker
+	_, address = startServer(t, log, func(c *config) { b = c.Broker }) // a new leader loads the subscription
+	c = dial(t, address, "1.2", "client-id:me")
+	for _, name := range []string{"b.c", "other", "a", "b.x"} {
+		c.post("/topic/"+name, name)
+	}
+	c.subscribeDurable(topics)
+	require.Equal(t, "/topic/a", c.wantBodies("b.c", "a", "b.x")[1].Get("destination"))
+	require.Equal(t, topics, b.Admin().DurableSubscriptions()[0].Destination)
+	for _, topic := range b.Admin().Topics() {
+		require.NotContains(t, topic.Name, ",")
+	}
+}
+
 func TestDurableRefusals(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -144,9 +167,10 @@ func TestDurableRefusals(t *testing.T) {
 		headers, why string
 	}{
 		{nobody, "/topic/t", "requires a client ID"},
-		{c, "/queue/q", "requires a single topic"},
-		{c, "/topic/t,/topic/u", "requires a single topic"},
-		{c, "/temp-topic/t", "requires a single topic"},
+		{c, "/queue/q", "requires topics"},
+		{c, "/topic/t,/queue/u", "requires topics"},
+		{c, "/temp-topic/t", "requires topics"},
+		{c, "/topic/t,/topic/" + strings.Repeat("x", destination.NameMax), "limit 1024"},
 	} {
 		x.c.frame("SUBSCRIBE", "id:1", "destination:"+x.headers, "activemq.subscriptionName:s", "receipt:r")
 		require.Equal(t, "r", x.c.wantError(x.why).Get("receipt-id"))
