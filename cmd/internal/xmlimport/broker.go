@@ -67,7 +67,7 @@ const (
 	networksOnly  = "Applies only to networks of brokers."
 	alwaysStores  = "Baton always writes persistent messages to disk. Their sends take longer than on a broker without a store, and a restart does not empty the queues."
 	schedulerIsOn = "Baton's scheduler is always on, so it delays or repeats a message with AMQ_SCHEDULED_* properties. ActiveMQ delivers such a message at once, unless schedulerSupport is true."
-	fewAdvisories = "Baton sends advisories only for the creation and removal of destinations. A subscriber of other advisories, such as ActiveMQ.Advisory.Connection or ActiveMQ.Advisory.Consumer.>, receives nothing."
+	fewAdvisories = "Baton sends advisories only for the creation and removal of destinations. It rejects a subscription to other advisories, such as ActiveMQ.Advisory.Connection or ActiveMQ.Advisory.Consumer.>."
 )
 
 var usageProperties = notNeeded("limit percentOfJvmHeap percentLimit total name store percentUsageMinDelta pollingTime usagePortion", "")
