@@ -49,8 +49,10 @@ var intended = map[string]func(d difference) bool{
 			prefixes.ReplaceAllString(d.activeMQ, "") == prefixes.ReplaceAllString(d.baton, "")
 	},
 	"missing-redelivered-flag": func(d difference) bool {
-		severalSources := d.hasStep(func(s step) bool { return s.op == "subscribe" && (s.durable() || s.anyOrder) })
-		return d.is("redelivered", "property JMSXDeliveryCount") && severalSources && d.wasReceived(labelOf(d.message)) &&
+		unreliable := d.hasStep(func(s step) bool {
+			return s.op == "subscribe" && (s.durable() || s.anyOrder) || s.op == "ack" && s.protocol == overJMS && s.args["index"] != ""
+		})
+		return d.is("redelivered", "property JMSXDeliveryCount") && unreliable && d.wasReceived(labelOf(d.message)) &&
 			d.baton != absent && (d.baton == "true" || d.baton != "false" && d.baton > d.activeMQ)
 	},
 	"stomp-delivery-count": func(d difference) bool {
@@ -68,10 +70,20 @@ var intended = map[string]func(d difference) bool{
 		return d.is("body", "content-length", "transformation", "transformation-error") && d.send().args["kind"] == "object" &&
 			d.subscription().args["transformation"] != ""
 	},
-	"stomp-durable-selector": func(d difference) bool {
-		s := d.subscription()
-		return s.protocol == overSTOMP && s.durable() && comparesNumberOrBoolean.MatchString(s.selector()) &&
-			d.differsOnlyIn(func(send step) bool { return send.args["String n"] != "" || send.args["String flag"] != "" })
+	"stomp-abort-prefetch": func(d difference) bool {
+		client := d.steps[d.step].client
+		return d.is("messages") && d.subscription().args["activemq.prefetchSize"] != "" && strings.HasPrefix(d.activeMQ, d.baton) &&
+			d.hasStep(func(s step) bool { return s.client == client && s.op == "rollback" })
+	},
+	"virtual-topic-browser": func(d difference) bool {
+		browsed := d.hasStep(func(s step) bool { return s.client == "browser" && strings.Contains(s.args["destination"], "VirtualTopic") })
+		return browsed && d.differsOnlyIn(func(send step) bool {
+			label := labelOf(send.args)
+			return strings.Contains(d.activeMQ, label) && strings.Contains(send.args["destination"], "topic") && !d.followsSubscription(label)
+		})
+	},
+	"selector-java-types": func(d difference) bool {
+		return d.subscription().selector() == "NOT flag" && d.differsOnlyIn(func(send step) bool { return send.args["String flag"] != "" })
 	},
 	"browser-redelivery": func(d difference) bool {
 		return d.steps[d.step].client == "browser" && d.is("redelivered", "property JMSXDeliveryCount", "property JMSXGroupFirstForConsumer")
@@ -157,9 +169,16 @@ func (d difference) wasReceived(label string) bool {
 	})
 }
 
+// followsSubscription reports whether a message was sent after a consumer had subscribed to groupA.
+func (d difference) followsSubscription(label string) bool {
+	return slices.ContainsFunc(d.steps[:d.indexOf(label)], func(s step) bool {
+		return s.op == "subscribe" && s.client != "browser" && strings.Contains(s.args["destination"], "Consumer.A.")
+	})
+}
+
 // wasRolledBack reports whether a send belongs to a transaction that was rolled back.
 func (d difference) wasRolledBack(send step) bool {
-	later := d.steps[slices.IndexFunc(d.steps, func(s step) bool { return labelOf(s.args) == labelOf(send.args) }):]
+	later := d.steps[d.indexOf(labelOf(send.args)):]
 	return later[slices.IndexFunc(later, func(s step) bool { return s.op != "send" })].op == "rollback"
 }
 

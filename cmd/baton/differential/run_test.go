@@ -139,12 +139,15 @@ func (d difference) String() string {
 	return text
 }
 
-// sendOf returns the step that sent the message with a label.
+// indexOf returns the index of the step that sent the message with a label, or -1.
+func (d difference) indexOf(label string) int {
+	return slices.IndexFunc(d.steps, func(s step) bool { return s.op == "send" && label != "" && labelOf(s.args) == label })
+}
+
+// sendOf returns the step that sent the message with a label, or the zero step.
 func (d difference) sendOf(label string) step {
-	for _, s := range d.steps {
-		if s.op == "send" && labelOf(s.args) == label {
-			return s
-		}
+	if i := d.indexOf(label); i >= 0 {
+		return d.steps[i]
 	}
 	return step{}
 }
