@@ -97,7 +97,8 @@ func TestFireReturnsOnlyFutureTimes(t *testing.T) {
 	due := time.Date(2026, 11, 1, 6, 10, 0, 0, time.UTC).In(zone(t, "America/New_York")) // in the repeated hour
 	for _, p := range []schedule.Plan{
 		{Cron: "* * * * *"}, {Cron: "* * * * *", Period: 1, Repeat: 1}, {Period: 1000, Repeat: schedule.Forever},
-		{Repeat: schedule.Forever}, {Period: -5, Repeat: 2}, // invalid, but a log could hold them
+		{Repeat: schedule.Forever},
+		{Period: -5, Repeat: 2}, // invalid, but a log could hold it
 	} {
 		for _, late := range []time.Duration{-time.Hour, 0, time.Second, time.Hour} {
 			now := due.Add(late)

@@ -74,10 +74,10 @@ func (p *Plan) initialDelay() int64 {
 	return p.interval()
 }
 
-// interval returns the period in milliseconds. Repetitions are at least 1 ms apart.
+// interval returns the period in milliseconds. Repetitions without a period are 1 ms apart.
 func (p *Plan) interval() int64 {
-	if p.Repeat != 0 {
-		return max(p.Period, 1)
+	if p.Repeat != 0 && p.Period == 0 {
+		return 1
 	}
 	return p.Period
 }
