@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"baton/node/internal/host"
-	"baton/node/resolver"
 	"baton/node/sleep"
 	"baton/zkclient/group"
+	"baton/zkclient/resolver"
 )
 
 const (

@@ -14,7 +14,6 @@ import (
 	"baton/node/internal/applier"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stompserver"
-	"baton/node/resolver"
 	"baton/node/sleep"
 	"baton/node/textfmt"
 	"baton/repl"
@@ -22,6 +21,7 @@ import (
 	"baton/repl/progress"
 	"baton/store/index"
 	"baton/store/record"
+	"baton/zkclient/resolver"
 )
 
 // errSteppedDown is returned for proposals that are pending when the leader steps down. The next

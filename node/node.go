@@ -25,7 +25,6 @@ import (
 	"baton/node/internal/rates"
 	"baton/node/internal/scrubber"
 	"baton/node/internal/snapshots"
-	"baton/node/resolver"
 	"baton/repl"
 	"baton/repl/quorum"
 	"baton/store"
@@ -34,6 +33,7 @@ import (
 	"baton/store/wal"
 	"baton/zkclient"
 	"baton/zkclient/group"
+	"baton/zkclient/resolver"
 )
 
 // Node is one broker node. Create it with [Start], then call [Node.Run].

@@ -8,7 +8,7 @@ import (
 
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwireserver"
-	"baton/node/resolver"
+	"baton/zkclient/resolver"
 )
 
 // NoOpenwire is the value of Config.ListenOpenwire that disables OpenWire.

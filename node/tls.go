@@ -14,8 +14,8 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth/certs"
-	"baton/node/resolver"
 	"baton/repl/wire"
+	"baton/zkclient/resolver"
 )
 
 // Port names for --plain.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"baton/node/resolver"
+	"baton/zkclient/resolver"
 )
 
 // ParseServers parses a ZooKeeper connection string of the form "host:port,host:port/path". The

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/resolver"
+	"baton/zkclient/resolver"
 )
 
 const (

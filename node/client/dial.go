@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"baton/node/protocol/stomp"
-	"baton/node/resolver"
 	"baton/node/sleep"
+	"baton/zkclient/resolver"
 )
 
 // frameLimits are large enough for any message that a broker may deliver. The decoder allocates

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/resolver"
+	"baton/zkclient/resolver"
 )
 
 // Mode is a server's role, as reported by the "srvr" command.

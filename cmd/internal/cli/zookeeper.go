@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"baton/node/resolver"
 	"baton/zkclient"
 	"baton/zkclient/group"
+	"baton/zkclient/resolver"
 )
 
 // ErrZooKeeperUnreachable means that no ZooKeeper server responded in time.

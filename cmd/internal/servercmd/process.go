@@ -18,7 +18,7 @@ import (
 
 	"baton/node"
 	"baton/node/admin/adminapi"
-	"baton/node/resolver"
+	"baton/zkclient/resolver"
 )
 
 // A node restarts by executing its own command line. The process ID, the working directory, the

@@ -19,11 +19,11 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node"
 	"baton/node/admin/adminapi"
-	"baton/node/resolver"
 	"baton/store/strictyaml"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
+	"baton/zkclient/resolver"
 )
 
 //go:embed deploy/*.tmpl

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"baton/node/resolver"
+	"baton/zkclient/resolver"
 )
 
 // Baton's client ports, as named in the key "plain".

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/resolver"
 	"baton/node/textfmt"
+	"baton/zkclient/resolver"
 )
 
 // Client calls the admin API of one node. It does not need to be closed.

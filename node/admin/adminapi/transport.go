@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"baton/node/internal/host"
-	"baton/node/resolver"
+	"baton/zkclient/resolver"
 )
 
 // ErrDenied means that authentication failed, or that the caller lacks the required role.

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/auth/certs"
-	"baton/node/resolver"
+	"baton/zkclient/resolver"
 )
 
 const day = 24 * time.Hour

@@ -16,8 +16,8 @@ import (
 
 	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
-	"baton/node/resolver"
 	"baton/node/sleep"
+	"baton/zkclient/resolver"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"baton/node/resolver"
+	"baton/zkclient/resolver"
 )
 
 // Identity describes the local machine or container.
