@@ -1,45 +1,116 @@
 package election
 
-import "baton/repl/quorum"
+import (
+	"fmt"
+	"slices"
+
+	"baton/repl/quorum"
+)
+
+// admission is a node's relation to an existing cluster znode. Exactly one admission applies to
+// each node; [Self.admissionConditions] defines them.
+//
+//	Admission           The node                                      Step
+//	admitted            is a member, joins or leaves in a membership  takes part in elections
+//	                    change, or leads after a membership change
+//	mayRegister         finds a free slot, or replaces its disk       registers, and is then admitted
+//	                    before the first epoch
+//	hasNewerMembership  has logged a change that ZooKeeper has lost   writes the change back
+//	refusedCluster      has the data directory of another cluster     stays out
+//	refusedFlagTooLow   has a --replicas below the initial size       stays out
+//	refusedFlagTooHigh  is new, and has a --replicas above the size   stays out
+//	refusedNoSlot       is new, and all members have registered       stays out
+//	refusedDuplicateID  has the ID of another running process         stays out
+type admission int
+
+const (
+	admitted admission = iota
+	mayRegister
+	hasNewerMembership
+	refusedCluster
+	refusedFlagTooLow
+	refusedFlagTooHigh
+	refusedNoSlot
+	refusedDuplicateID
+	admissionCount
+)
+
+// admissionConditions evaluates the complete condition of each admission. The conditions are
+// mutually exclusive, so their order has no effect.
+func (s Self) admissionConditions(v View) [admissionCount]bool {
+	c := v.Cluster
+	registeredDisk, listed := c.Members[s.Node]
+	_, outgoing := c.Outgoing.Members[s.Node]
+
+	sameCluster := s.ClusterID == "" || s.ClusterID == c.ID
+	// After a membership change, a leader uses its own copy of the membership; see stepLeader.
+	leadsAfterChange := s.Leading != 0 && max(s.MembershipVersion, c.MembershipVersion) > 0
+	// A node must not vote or register under a membership that its log has superseded.
+	znodeOutdated := s.HasNewerMembership(c)
+	znodeApplies := sameCluster && !leadsAfterChange && !znodeOutdated
+
+	// A membership change names the nodes that join or leave, so their --replicas is irrelevant.
+	joinsOrLeaves := !listed && (c.isTarget(s.Node) || outgoing)
+	// After a ZooKeeper wipe, a node with too low a --replicas would form a separate cluster.
+	flagTooLow := c.MembershipVersion == 0 && s.Replicas < c.Replicas
+	eligible := znodeApplies && !joinsOrLeaves && !flagTooLow
+
+	// Before the first epoch, a new disk can safely replace the registered disk. Later, the new
+	// disk is admitted as a learner.
+	replacesDisk := listed && registeredDisk != s.Incarnation && c.Epoch == 0
+	diskInUse := slices.ContainsFunc(v.Members, func(m Member) bool { return m.Node == s.Node && m.Incarnation == registeredDisk })
+	freeSlot := len(c.Members) < c.Replicas
+	flagTooHigh := s.Replicas > c.Replicas
+
+	return [admissionCount]bool{
+		admitted:           sameCluster && leadsAfterChange || znodeApplies && joinsOrLeaves || eligible && listed && !replacesDisk,
+		mayRegister:        eligible && (replacesDisk && !diskInUse || !listed && freeSlot && !flagTooHigh),
+		hasNewerMembership: sameCluster && !leadsAfterChange && znodeOutdated,
+		refusedCluster:     !sameCluster,
+		refusedFlagTooLow:  znodeApplies && !joinsOrLeaves && flagTooLow,
+		refusedFlagTooHigh: eligible && !listed && freeSlot && flagTooHigh,
+		refusedNoSlot:      eligible && !listed && !freeSlot,
+		refusedDuplicateID: eligible && replacesDisk && diskInUse,
+	}
+}
+
+func (s Self) admission(v View) admission {
+	conditions := s.admissionConditions(v)
+	return admission(slices.Index(conditions[:], true))
+}
 
 // checkMembership reports whether this node may take part in the cluster. If not, the returned step
 // rejects the node, registers it, or restores a membership that ZooKeeper has lost.
 func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 	c := v.Cluster
-	if s.ClusterID != "" && s.ClusterID != c.ID {
+	switch a := s.admission(v); a {
+	case admitted:
+		return Step{}, true
+	case mayRegister:
+		return register(c, s), false
+	case hasNewerMembership:
+		return e.restoreMembership(v, s), false
+	case refusedCluster:
 		return refuse("the data directory of %s belongs to cluster %s, but ZooKeeper has cluster %s; check --zk-path and --data-dir",
 			s.Node, s.ClusterID, c.ID), false
-	}
-	inc, known := c.Members[s.Node]
-	_, leaves := c.Outgoing.Members[s.Node]
-	switch {
-	case s.Leading != 0 && max(s.MembershipVersion, c.MembershipVersion) > 0:
-		return Step{}, true
-	case s.HasNewerMembership(c):
-		return e.restoreMembership(v, s), false
-	case !known && (c.isTarget(s.Node) || leaves):
-		return Step{}, true
-	case c.MembershipVersion == 0 && s.Replicas < c.Replicas:
-		// After a ZooKeeper wipe, a node with too low a --replicas would form a separate cluster.
+	case refusedFlagTooLow:
 		return refuse("%s is configured for %d replicas, but the cluster has %d; restart it with --replicas %d",
 			s.Node, s.Replicas, c.Replicas, c.Replicas), false
-	}
-	if known && (inc == s.Incarnation || c.Epoch != 0) {
-		return Step{}, true
-	}
-	if known { // before the first epoch, a new disk can safely replace the registered disk
-		for _, m := range v.Members {
-			if m.Node == s.Node && m.Incarnation == inc {
-				return refuse("node ID %s is in use by another process; give each node a unique --id", s.Node), false
-			}
-		}
-	} else if len(c.Members) >= c.Replicas {
-		return refuse("%s is not a cluster member (members: %s); add it with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
-			s.Node, joinIDs(c.Members)), false
-	} else if s.Replicas > c.Replicas {
+	case refusedFlagTooHigh:
 		return refuse("%s was started with --replicas %d, but the cluster size is %d; restart it with --replicas %[3]d, "+
 			"or start the missing members and run: baton member add %[1]s", s.Node, s.Replicas, c.Replicas), false
+	case refusedNoSlot:
+		return refuse("%s is not a cluster member (members: %s); add it with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
+			s.Node, joinIDs(c.Members)), false
+	case refusedDuplicateID:
+		return refuse("node ID %s is in use by another process; give each node a unique --id", s.Node), false
+	default:
+		panic(fmt.Sprintf("unknown admission %d", a))
 	}
+}
+
+// register returns the step that adds this node's disk to the members.
+func register(c Cluster, s Self) Step {
 	w := c.clone()
 	w.Members[s.Node] = s.Incarnation
 	if c.Restored && countDisks(c.Members) >= quorum.Size(c.Replicas) {
@@ -47,5 +118,5 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 		// the node as a learner, which the leader promotes after it catches up.
 		w.Members[s.Node] = ""
 	}
-	return Step{Kind: Register, Cluster: w, Reason: s.Node + " registered as a member"}, false
+	return Step{Kind: Register, Cluster: w, Reason: s.Node + " registered as a member"}
 }

@@ -26,15 +26,9 @@ func recreateAsLeader(v View, s Self) Step {
 	return Step{Kind: CreateCluster, Reason: "ZooKeeper lost its data; the leader restored the cluster state", Cluster: c}
 }
 
-// sizeComesFromLog reports whether a recreated cluster znode takes its size from the log instead of
-// --replicas. That applies after a membership change, and to a joining learner.
-func (s Self) sizeComesFromLog() bool {
-	h := s.LoggedMembership
-	return h.Version > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
-}
-
 // stepBootstrap returns the next step when the cluster znode does not exist, because the cluster is
-// new or ZooKeeper was wiped.
+// new or ZooKeeper was wiped. A node that does not lead creates the znode only if every check
+// passes. The order of the checks determines only the reported reason and when the timers start.
 func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if s.Leading != 0 {
 		return recreateAsLeader(v, s)
@@ -42,18 +36,18 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if s.LinkUp {
 		return wait("waiting for the leader to restore the cluster state in ZooKeeper")
 	}
-	nodes := v.nodes()
-	alike := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != s.Replicas })
-	size := s.Replicas
-	if s.sizeComesFromLog() {
-		alike, size = nodes, s.LoggedMembership.Replicas
+	size, nodes := s.clusterSize(Cluster{}), v.nodes()
+	var top record.Epoch
+	for _, m := range nodes {
+		top = max(top, m.LastEpoch)
 	}
-	if len(alike) < s.Replicas && !slices.ContainsFunc(nodes, func(m Member) bool { return m.LastEpoch > 0 }) && s.LastEpoch == 0 {
-		if st, ok := e.awaitBootstrap(len(alike), s.Replicas, highestSealed(v, s) > 0); !ok {
+	counted, awaited := s.bootstrapMembers(size, nodes)
+	if len(counted) < s.Replicas && top == 0 && s.LastEpoch == 0 {
+		if st, ok := e.awaitBootstrap(len(counted), s.Replicas, highestSealed(v, s) > 0); !ok {
 			return st
 		}
 	}
-	if st, ok := e.awaitMembers("form", alike, size); !ok {
+	if st, ok := e.awaitMembers("form", counted, awaited); !ok {
 		return st
 	}
 	for _, m := range nodes {
@@ -61,37 +55,53 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 			return wait("waiting for leader %s to restore the cluster state in ZooKeeper", m.Node)
 		}
 	}
+	if st, ok := e.checkBootstrapLog(v, s, top); !ok {
+		return st
+	}
 	// Only a node with the newest log knows the current voters.
-	order := make([]Member, 0, len(nodes))
-	var top record.Epoch
-	for _, m := range nodes {
-		top = max(top, m.LastEpoch)
+	newest := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.LastEpoch != top })
+	if !e.isMyTurn("form", fmt.Sprint(top), newest, s) {
+		return wait("waiting for %s to bootstrap the cluster", newest[0].Node)
 	}
-	for _, m := range nodes {
-		if m.LastEpoch == top {
-			order = append(order, m)
-		}
+	return Step{Kind: CreateCluster, Cluster: s.bootstrapCluster(size, highestSealed(v, s), top), Reason: s.Node + " bootstrapped the cluster"}
+}
+
+// bootstrapMembers returns the running nodes that count towards the quorum for a bootstrap, and the
+// size to which that quorum refers. If the size comes from the flag, only nodes with the same flag
+// count.
+func (s Self) bootstrapMembers(size clusterSize, nodes []Member) (counted []Member, awaited int) {
+	if size.awaited == fromLog {
+		return nodes, s.LoggedMembership.Replicas
 	}
-	sealed := highestSealed(v, s)
+	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != s.Replicas }), s.Replicas
+}
+
+// checkBootstrapLog reports whether this node's log suffices to create the cluster znode. `top` is
+// the newest log epoch of the running nodes. The cases are mutually exclusive.
+func (e *Elector) checkBootstrapLog(v View, s Self, top record.Epoch) (Step, bool) {
+	hadData := len(v.Progress) > 0 || slices.ContainsFunc(v.nodes(), func(m Member) bool { return m.Loss != record.Loss{} })
+	allLogsLost := top == 0 && hadData
+	lacksMembers := len(s.LoggedMembership.Members) == 0 && (top > 0 || e.sawMembershipChange)
 	switch {
-	case top == 0 && (len(v.Progress) > 0 || slices.ContainsFunc(nodes, func(m Member) bool { return m.Loss != record.Loss{} })):
-		// The cluster had data. Bootstrapping it again would silently empty all queues.
-		return offerRecovery(waitForOperator("the cluster had data, but no running node has an intact log; to recover, run"))
-	case top > 0 && len(s.LoggedMembership.Members) == 0 && s.LastEpoch < top:
-		return wait("waiting for a member whose log has the member list of epoch %d", top)
-	case (top > 0 || e.sawMembershipChange) && len(s.LoggedMembership.Members) == 0:
-		return offerRecovery(wait("no running node has the member list; start a node that has data, or recover without it by running"))
+	case allLogsLost: // bootstrapping the cluster again would silently empty all queues
+		return offerRecovery(waitForOperator("the cluster had data, but no running node has an intact log; to recover, run")), false
+	case !allLogsLost && lacksMembers && s.LastEpoch < top:
+		return wait("waiting for a member whose log has the member list of epoch %d", top), false
+	case !allLogsLost && lacksMembers && s.LastEpoch >= top:
+		return offerRecovery(wait("no running node has the member list; start a node that has data, or recover without it by running")), false
 	}
-	if !e.isMyTurn("form", fmt.Sprint(top), order, s) {
-		return wait("waiting for %s to bootstrap the cluster", order[0].Node)
+	return Step{}, true
+}
+
+// bootstrapCluster returns the content of a new cluster znode. `sealed` and `top` are the highest
+// sealed epoch and the newest log epoch of the running nodes.
+func (s Self) bootstrapCluster(size clusterSize, sealed, top record.Epoch) Cluster {
+	c := Cluster{ID: s.ClusterID, Epoch: sealed, Phase: PhaseElected, Restored: sealed > 0 || top > 0}
+	if size.created == fromLog {
+		return c.WithMembership(s.LoggedMembership)
 	}
-	c := Cluster{ID: s.ClusterID, Replicas: s.Replicas, Members: maps.Clone(s.LoggedMembership.Members), Epoch: sealed, Phase: PhaseElected,
-		Restored: sealed > 0 || top > 0}
-	oversized := 0 < s.LoggedMembership.Replicas && s.LoggedMembership.Replicas < s.Replicas
-	if s.sizeComesFromLog() || oversized {
-		return Step{Kind: CreateCluster, Cluster: c.WithMembership(s.LoggedMembership), Reason: s.Node + " bootstrapped the cluster"}
-	}
-	if s.Replicas < s.LoggedMembership.Replicas {
+	c.Replicas, c.Members = s.Replicas, maps.Clone(s.LoggedMembership.Members)
+	if size.state == sizeFlagTooLow {
 		c.Epoch += standaloneEpochGap
 	}
 	// If the logged membership is missing or exceeds the cluster size, the first nodes to register
@@ -99,7 +109,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if len(c.Members) == 0 || countDisks(c.Members) > c.Replicas || c.Replicas == 1 {
 		c.Members = map[string]string{s.Node: s.Incarnation}
 	}
-	return Step{Kind: CreateCluster, Cluster: c, Reason: s.Node + " bootstrapped the cluster"}
+	return c
 }
 
 // bootstrapGrace is how long a quorum of empty nodes waits for the other nodes,

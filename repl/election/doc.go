@@ -72,6 +72,8 @@
 // it. That node does not stand for election. It writes the newer membership back.
 //
 // The --replicas flag sets the size of a new cluster. A higher value never adds members.
+// cluster_size.go derives the size from the flag, the log and the cluster znode. admission.go
+// decides whether a node may take part in an existing cluster.
 //
 // # ZooKeeper rollback
 //

@@ -130,14 +130,15 @@ func (e *Elector) observeBallot(v View) {
 func (e *Elector) stepLeader(v View, s Self) Step {
 	c := v.Cluster
 	mine := s.isLeaderOf(c) && c.Replicas == s.leaderMembership().Replicas && c.MembershipVersion == s.MembershipVersion
+	changeReady := len(c.Target) > 0 && s.Ready
 	switch {
 	case mine && c.isJoint():
 		return e.leaveJoint(c, s)
-	case mine && len(c.Target) > 0 && s.Ready:
+	case mine && !c.isJoint() && changeReady:
 		return enterJoint(c, s)
-	case mine:
+	case mine && !c.isJoint() && !changeReady:
 		return wait("leading")
-	case c.Epoch > s.Leading:
+	case !mine && c.Epoch > s.Leading:
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper has the newer epoch %d", c.Epoch)}
 	}
 	w := c.WithMembership(s.leaderMembership())

@@ -1,7 +1,6 @@
 package election
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -141,13 +140,7 @@ func (l *Loop) SetView(v View) {
 
 // Replicas returns the cluster size as known to this node.
 func (l *Loop) Replicas() int {
-	size := l.Self.Replicas
-	if c := l.View.Cluster; l.Self.HasNewerMembership(c) {
-		size = l.Self.LoggedMembership.Replicas
-	} else if c.MembershipVersion > 0 || c.isTarget(l.Self.Node) || l.Self.isVoter(c) {
-		size = c.Replicas
-	}
-	return cmp.Or(l.Self.Size, size)
+	return l.Self.clusterSize(l.View.Cluster).current
 }
 
 // WaitingForDisk reports whether a Disk callback is pending. The owner must not report events to
