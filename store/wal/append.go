@@ -5,6 +5,7 @@ import (
 
 	"baton/store/record"
 	"baton/store/record/reuse"
+	"baton/store/wal/internal/logstate"
 )
 
 // Append adds a new batch to the leader's log. It writes the epoch and the commit position into the
@@ -112,10 +113,10 @@ func (l *Log) waitForQueue(size int64) error {
 		if err := l.checkUsable(); err != nil {
 			return err
 		}
-		if !l.mu.truncating && (l.mu.queueBytes == 0 || l.mu.queueBytes+size <= l.cfg.QueueBytes) {
+		if !l.mu.state.Truncating() && (l.mu.queueBytes == 0 || l.mu.queueBytes+size <= l.cfg.QueueBytes) {
 			return nil
 		}
-		l.room.Wait()
+		l.changed.Wait()
 	}
 }
 
@@ -134,7 +135,7 @@ func (l *Log) advanceAppend(epoch record.Epoch, at, commit record.Position, size
 func (l *Log) enqueueWrite(q []byte) {
 	l.mu.queue = append(l.mu.queue, q)
 	l.mu.queueBytes += int64(len(q))
-	l.wakeWriter()
+	l.wakeWriters()
 }
 
 // Cork(true) delays the writing of new appends until Cork(false), so that they share one write and
@@ -143,19 +144,15 @@ func (l *Log) enqueueWrite(q []byte) {
 func (l *Log) Cork(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.corked = on && !l.mu.closed
-	l.wakeWriter()
-}
-
-// wakeWriter wakes a goroutine to write the queued batches: the flusher if it is idle, and the
-// writer otherwise. The caller holds l.mu.
-func (l *Log) wakeWriter() {
-	l.mu.due = l.mu.due || len(l.mu.queue) > 0 && !l.mu.corked
 	switch {
-	case !l.mu.due:
-	case l.mu.busyFlush || l.mu.resting:
-		l.work.Signal()
+	case !on:
+		l.transition(logstate.Uncork)
+	case len(l.mu.queue) > 0:
+		l.transition(logstate.CorkAfterWrite)
 	default:
-		l.flush.Signal()
+		l.transition(logstate.Cork)
 	}
 }
+
+// writeDue reports whether batches are queued and not held back by Cork. The caller holds l.mu.
+func (l *Log) writeDue() bool { return len(l.mu.queue) > 0 && !l.mu.state.Corked() }

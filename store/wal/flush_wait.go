@@ -50,7 +50,7 @@ func (l *Log) completeWaiters(cut record.Position) {
 			w.done <- l.mu.err
 		case w.pos > cut:
 			w.done <- fmt.Errorf("%w to position %d before position %d was flushed", ErrTruncated, cut, w.pos)
-		case l.mu.closed && w.pos > l.mu.pos.Append: // Close still flushes all appended batches
+		case l.mu.state.Closed() && w.pos > l.mu.pos.Append: // Close still flushes all appended batches
 			w.done <- ErrClosed
 		default:
 			return false

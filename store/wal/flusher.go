@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"baton/store/record"
+	"baton/store/wal/internal/logstate"
 )
 
 // runFlusher implements group commit. It writes all queued batches and syncs them in the same
@@ -40,52 +41,48 @@ func (l *Log) runFlusher() {
 func (l *Log) awaitWork() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for {
-		nothing := l.mu.pos.Written == l.mu.pos.Flush && !l.mu.due
-		switch {
-		case l.mu.err != nil, nothing && l.mu.closed && !l.mu.busyWrite:
-			l.wakeAll()
-			return false
-		case nothing, l.mu.exclusive, l.mu.busyWrite:
-			l.flush.Wait()
-		default:
-			return true
-		}
+	for l.mu.err == nil && !l.flusherMayRun() {
+		l.flusherWake.Wait()
 	}
+	return l.mu.err == nil && l.flushDue()
 }
+
+// flusherMayRun reports whether the flusher can start to write or sync, or can exit because the log
+// is closed. The caller holds l.mu.
+func (l *Log) flusherMayRun() bool {
+	s := l.mu.state
+	return !s.FlusherBusy() && !s.Writing() && !s.Exclusive() && (l.flushDue() || s.Closed())
+}
+
+// flushDue reports whether there are batches to write or sync. The caller holds l.mu.
+func (l *Log) flushDue() bool { return l.writeDue() || l.mu.pos.Flush != l.mu.pos.Written }
 
 // waitFlushInterval sleeps for Config.FlushInterval, or until the log is closed.
 func (l *Log) waitFlushInterval() {
-	l.setFlusherSleeping(true)
+	l.lockAndTransition(logstate.BeginPause)
 	pause := time.NewTimer(l.cfg.FlushInterval)
 	select {
 	case <-pause.C:
 	case <-l.closing:
 	}
 	pause.Stop()
-	l.setFlusherSleeping(false)
+	l.lockAndTransition(logstate.EndPause)
 }
 
-func (l *Log) setFlusherSleeping(on bool) {
+func (l *Log) lockAndTransition(e logstate.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.resting = on
-	if on && l.mu.due {
-		l.work.Signal()
-	}
+	l.transition(e)
 }
 
 // beginFlush returns the segment and range to sync. The segment is nil if there is nothing to sync.
 func (l *Log) beginFlush() (s *segment, from, to record.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.err != nil || l.mu.exclusive || l.mu.pos.Written == l.mu.pos.Flush {
+	if l.mu.err != nil || l.mu.state.Exclusive() || l.mu.pos.Written == l.mu.pos.Flush {
 		return nil, 0, 0
 	}
-	l.mu.busyFlush = true
-	if l.mu.due {
-		l.work.Signal()
-	}
+	l.transition(logstate.BeginSync)
 	return l.mu.segments[len(l.mu.segments)-1], l.mu.pos.Flush, l.mu.pos.Written
 }
 
@@ -107,15 +104,14 @@ func (l *Log) syncSegment(s *segment, flushed record.Position) error {
 func (l *Log) endFlush(to record.Position, took time.Duration, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.busyFlush = false
-	l.idle.Broadcast()
 	if err != nil {
 		l.fail(err)
-		return
+	} else {
+		l.mu.metrics.recordFlush(took)
+		l.mu.perSync += (int64(to-l.mu.pos.Flush) - l.mu.perSync) / 8
+		l.advanceFlush(to)
 	}
-	l.mu.metrics.recordFlush(took)
-	l.mu.perSync += (int64(to-l.mu.pos.Flush) - l.mu.perSync) / 8
-	l.advanceFlush(to)
+	l.transition(logstate.EndSync)
 }
 
 // advanceFlush advances the flush position and notifies waiters. The caller holds l.mu.

@@ -11,6 +11,7 @@ import (
 
 	"baton/store/record"
 	"baton/store/timeline"
+	"baton/store/wal/internal/logstate"
 )
 
 // Log is an open write-ahead log. It is safe for concurrent use, but a read that races with
@@ -34,6 +35,9 @@ type Log struct {
 	mu struct {
 		sync.Mutex
 
+		state logstate.State // changed only by transition
+		err   error          // fatal error; wraps ErrFailed
+
 		segments   []*segment // ascending by base; the last is the active segment
 		pos        record.Positions
 		boundaries []record.EpochBoundary
@@ -41,32 +45,24 @@ type Log struct {
 
 		queue      [][]byte // appended buffers of whole batches, waiting to be written
 		queueBytes int64    // size of the queued buffers and of those being written
-		due        bool     // the queue should be written now
-		corked     bool     // new appends do not trigger a write; see Cork
 		waiters    []*flushWaiter
 		cache      writeCache
 
-		// These flags coordinate access to the active segment. The exclusive flag blocks the
-		// flusher and the preallocator during a segment roll or a truncation.
-		busyWrite, busyFlush bool
-		resting              bool // the flusher is waiting for FlushInterval
-		exclusive            bool
-		truncating           bool // a truncation is in progress and blocks appends
-		generation           uint64
+		generation uint64 // incremented by each trim and truncation, so that reads can detect them
+		perSync    int64  // moving average of the bytes per sync
 
-		perSync int64 // moving average of the bytes per sync
-
-		space  spaceState
-		closed bool
-		err    error // fatal error; wraps ErrFailed
+		space spaceState
 
 		subs    map[chan struct{}]record.PositionMask
 		told    record.Positions // positions at the last subscriber notification
 		metrics Metrics
 	}
-	// Condition variables on mu. `work` wakes the writer, `flush` the flusher and `fill` the
-	// preallocator. `room` wakes blocked appends, and `idle` wakes callers that wait for I/O.
-	work, flush, fill, room, idle *sync.Cond
+	// Condition variables on mu. Each background goroutine has its own, because waking a goroutine
+	// that has no work would delay every commit.
+	flusherWake      *sync.Cond // see flusherMayRun
+	writerWake       *sync.Cond // see writerMayRun
+	preallocatorWake *sync.Cond // see waitForAllocJob
+	changed          *sync.Cond // operations wait for a transition, for room in the queue or for disk space
 }
 
 // Open recovers the log in cfg.Dir and starts its goroutines. The caller must hold the directory
@@ -80,8 +76,8 @@ func Open(cfg Config) (*Log, Recovery, error) {
 		cfg: cfg, files: newFileCache(cfg.FS), closing: make(chan struct{}),
 		reserve: min(cfg.ReserveBytes, cfg.SegmentSize/4),
 	}
-	l.work, l.flush = sync.NewCond(&l.mu), sync.NewCond(&l.mu)
-	l.fill, l.room, l.idle = sync.NewCond(&l.mu), sync.NewCond(&l.mu), sync.NewCond(&l.mu)
+	l.flusherWake, l.writerWake = sync.NewCond(&l.mu), sync.NewCond(&l.mu)
+	l.preallocatorWake, l.changed = sync.NewCond(&l.mu), sync.NewCond(&l.mu)
 	l.mu.subs = map[chan struct{}]record.PositionMask{}
 	found, err := recoverLog(cfg, l.files)
 	if err == nil {
@@ -152,7 +148,7 @@ func (l *Log) checkUsable() error {
 	if l.mu.err != nil {
 		return l.mu.err
 	}
-	if l.mu.closed {
+	if l.mu.state.Closed() {
 		return ErrClosed
 	}
 	return nil
@@ -201,30 +197,59 @@ func (l *Log) fail(err error) {
 	l.notifySubscribers()
 }
 
+// transition applies an event to the log's state, and wakes the goroutines that may now proceed. It
+// panics if the event is not allowed. The caller holds l.mu.
+func (l *Log) transition(e logstate.Event) {
+	next, allowed := l.mu.state.Next(e)
+	if !allowed {
+		panic(fmt.Sprintf("event %d is not allowed in log state %+v", e, l.mu.state))
+	}
+	l.mu.state = next
+	switch e {
+	case logstate.EndRoll, logstate.EndTruncate, logstate.Close:
+		l.wakeAll()
+	case logstate.EndWrite, logstate.EndSync:
+		l.changed.Broadcast()
+	}
+	l.wakeWriters()
+}
+
+// wakeWriters wakes the flusher or the writer if it can proceed. The caller holds l.mu.
+func (l *Log) wakeWriters() {
+	switch {
+	case l.flusherMayRun():
+		l.flusherWake.Signal()
+	case l.writerMayRun():
+		l.writerWake.Signal()
+	}
+}
+
 func (l *Log) wakeAll() {
-	l.work.Broadcast()
-	l.flush.Broadcast()
-	l.fill.Broadcast()
-	l.room.Broadcast()
-	l.idle.Broadcast()
+	l.flusherWake.Signal()
+	l.writerWake.Signal()
+	l.preallocatorWake.Signal()
+	l.changed.Broadcast()
+}
+
+// awaitTruncation waits until no truncation is in progress. The caller holds l.mu.
+func (l *Log) awaitTruncation() {
+	for l.mu.state.Truncating() {
+		l.changed.Wait()
+	}
 }
 
 // Close writes and syncs all appended batches, stops the goroutines and closes the files. It
 // returns the log's fatal error, if any.
 func (l *Log) Close() error {
 	l.mu.Lock()
-	if l.mu.closed {
+	l.awaitTruncation()
+	if l.mu.state.Closed() {
 		l.mu.Unlock()
 		return ErrClosed
 	}
-	for l.mu.truncating {
-		l.idle.Wait()
-	}
-	l.mu.closed, l.mu.corked = true, false
-	l.wakeWriter()
+	l.transition(logstate.Close)
 	l.completeWaiters(notTruncated)
 	close(l.closing)
-	l.wakeAll()
 	l.mu.Unlock()
 	l.wg.Wait()
 

@@ -44,7 +44,7 @@ func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		if l.mu.closed || l.mu.err != nil {
+		if l.checkUsable() != nil {
 			return allocJob{}, false
 		}
 		if !l.mu.space.blocked && !l.mu.space.held {
@@ -53,7 +53,7 @@ func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 				return job, true
 			}
 		}
-		l.fill.Wait()
+		l.preallocatorWake.Wait()
 	}
 }
 
@@ -97,8 +97,8 @@ func (l *Log) allocJobFor(i int, chunk, to int64) (allocJob, bool) {
 	if i > len(l.mu.space.spares) {
 		return allocJob{create: l.newSparePath(), n: chunk}, true
 	}
-	if i == 0 && l.mu.exclusive {
-		return allocJob{}, false // endExclusive wakes the preallocator
+	if i == 0 && l.mu.state.Exclusive() {
+		return allocJob{}, false // the end of the roll or truncation wakes the preallocator
 	}
 	s := l.preparedFile(i)
 	return allocJob{s: s, f: s.file.File, off: s.allocated, n: min(chunk, to-s.allocated)}, true
@@ -140,8 +140,7 @@ func (l *Log) finishAllocJob(job allocJob, err error) {
 	if err != nil {
 		l.fail(err)
 	}
-	l.room.Broadcast()
-	l.idle.Broadcast()
+	l.changed.Broadcast()
 }
 
 // backOffAllocation marks the disk as full and schedules the next allocation attempt.
@@ -158,7 +157,7 @@ func (l *Log) retryAllocation() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.space.blocked = false
-	l.fill.Signal()
+	l.preallocatorWake.Signal()
 }
 
 func (l *Log) discardSpare(s *segment) error {

@@ -6,24 +6,17 @@ import (
 
 	"baton/store/record"
 	"baton/store/vfs"
+	"baton/store/wal/internal/logstate"
 )
 
-// beginExclusive waits until the flusher and the preallocator are not using the active segment, and
-// blocks them until endExclusive. The caller holds l.mu.
-func (l *Log) beginExclusive() {
-	l.mu.exclusive = true
+// beginExclusive claims the active segment with the event BeginRoll or BeginRemove. It waits until
+// the flusher and the preallocator no longer use that segment. The caller holds l.mu.
+func (l *Log) beginExclusive(e logstate.Event) {
+	l.transition(e)
 	active := l.mu.segments[len(l.mu.segments)-1]
-	for l.mu.busyFlush || l.mu.space.allocating == active {
-		l.idle.Wait()
+	for l.mu.state.Syncing() || l.mu.space.allocating == active {
+		l.changed.Wait()
 	}
-}
-
-// endExclusive ends exclusive access to the active segment and wakes all waiters. The caller holds
-// l.mu.
-func (l *Log) endExclusive() {
-	l.mu.exclusive = false
-	l.resetDemand()
-	l.wakeAll()
 }
 
 // rollSegment seals the active segment and makes the first spare segment active, starting at
@@ -33,7 +26,7 @@ func (l *Log) endExclusive() {
 // the new segment appears, and then the old segment is marked as sealed.
 func (l *Log) rollSegment(old *segment, base record.Position) error {
 	l.mu.Lock()
-	l.beginExclusive()
+	l.beginExclusive(logstate.BeginRoll)
 	h := segmentHeader{Base: base, Commit: min(l.mu.commit, base)}
 	for _, b := range l.mu.boundaries {
 		if b.Start < base {
@@ -65,7 +58,8 @@ func (l *Log) rollSegment(old *segment, base record.Position) error {
 		l.advanceFlush(base)
 		l.mu.metrics.Flushes++
 	}
-	l.endExclusive()
+	l.resetDemand()
+	l.transition(logstate.EndRoll)
 	if err != nil {
 		return fmt.Errorf("start a new segment at position %d: %w", base, err)
 	}

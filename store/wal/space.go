@@ -110,7 +110,7 @@ func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (fileOffset, 
 			return fileOffset{}, fmt.Errorf("%w: cannot append %d bytes at log position %d", ErrFull, total, l.mu.pos.Append)
 		}
 		l.requestSpace(end, sizes)
-		l.room.Wait()
+		l.changed.Wait()
 	}
 }
 
@@ -128,14 +128,14 @@ func (l *Log) requestSpace(end fileOffset, sizes []int64) {
 		}
 		sp.needs[at.file] = max(sp.needs[at.file], at.off)
 	}
-	l.fill.Signal()
+	l.preallocatorWake.Signal()
 }
 
 // resetDemand makes blocked appends repeat their space requests after the set of files has changed.
 // The caller holds l.mu.
 func (l *Log) resetDemand() {
 	l.mu.space.demand, l.mu.space.needs = fileOffset{}, nil
-	l.room.Broadcast()
+	l.changed.Broadcast()
 }
 
 // Full reports whether the disk is full, so that ordinary appends may fail with [ErrFull]. The
@@ -157,10 +157,10 @@ func (l *Log) HoldSpace(held bool) {
 		l.setFull(true)
 		l.resetDemand()
 		for l.mu.space.busy {
-			l.idle.Wait()
+			l.changed.Wait()
 		}
 	} else {
-		l.fill.Signal()
+		l.preallocatorWake.Signal()
 	}
 }
 
@@ -177,7 +177,7 @@ func (l *Log) setFull(full bool) {
 		l.cfg.Logger.Info("disk space available again", "dir", l.cfg.Dir)
 	}
 	l.notifySubscribers()
-	l.room.Broadcast()
+	l.changed.Broadcast()
 }
 
 // retryWhileFull repeats a write while the disk is full. A short write is harmless, because the
@@ -191,7 +191,7 @@ func (l *Log) retryWhileFull(write func() error) error {
 		if l.mu.space.writeBlocked != full {
 			l.mu.space.writeBlocked = full
 			l.notifySubscribers()
-			l.room.Broadcast()
+			l.changed.Broadcast()
 		}
 		l.mu.Unlock()
 		if !full {

@@ -124,7 +124,7 @@ func (l *Log) spareForRecycling() (string, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	sp := &l.mu.space
-	unwanted := l.mu.closed || l.mu.err != nil || sp.full || sp.writeBlocked || sp.held || sp.blocked || len(sp.spares) >= recycledMax
+	unwanted := l.checkUsable() != nil || sp.full || sp.writeBlocked || sp.held || sp.blocked || len(sp.spares) >= recycledMax
 	return l.newSparePath(), !unwanted
 }
 
@@ -148,11 +148,11 @@ func (l *Log) recycleSegment(name string) error {
 	}
 	s := &segment{path: name, file: &fileHandle{File: f, path: name}, allocated: size, padded: size, recycled: true}
 	l.mu.Lock()
-	gone := err != nil || l.mu.closed || l.mu.err != nil || size < headerBlock
+	gone := err != nil || l.checkUsable() != nil || size < headerBlock
 	if !gone {
 		l.mu.space.spares = append(l.mu.space.spares, s)
 		l.resetDemand()
-		l.fill.Signal()
+		l.preallocatorWake.Signal()
 	}
 	l.mu.Unlock()
 	if gone {
@@ -165,9 +165,7 @@ func (l *Log) recycleSegment(name string) error {
 func (l *Log) detachSegmentsBelow(base record.Position) ([]*segment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.mu.truncating {
-		l.idle.Wait()
-	}
+	l.awaitTruncation()
 	if err := l.checkUsable(); err != nil {
 		return nil, err
 	}

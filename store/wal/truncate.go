@@ -7,6 +7,7 @@ import (
 
 	"baton/store/record"
 	"baton/store/vfs"
+	"baton/store/wal/internal/logstate"
 )
 
 // TruncateTo durably shortens the log to the given position, which must be a batch boundary or the
@@ -22,11 +23,10 @@ func (l *Log) TruncateTo(to record.Position) error {
 	from, err := l.truncateLog(to)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.truncating = false
-	if l.mu.exclusive {
-		l.endExclusive()
+	if l.mu.state.Exclusive() { // the set of files has changed
+		l.resetDemand()
 	}
-	l.wakeAll()
+	l.transition(logstate.EndTruncate)
 	if err != nil {
 		return fmt.Errorf("truncate log to position %d: %w", to, err)
 	}
@@ -40,19 +40,16 @@ func (l *Log) TruncateTo(to record.Position) error {
 func (l *Log) beginTruncate() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.mu.truncating {
-		l.idle.Wait()
-	}
+	l.awaitTruncation()
 	if err := l.checkUsable(); err != nil {
 		return err
 	}
-	l.mu.truncating = true
-	for l.mu.err == nil && (len(l.mu.queue) > 0 || l.mu.busyWrite) {
-		l.idle.Wait()
+	l.transition(logstate.BeginTruncate)
+	for l.mu.err == nil && (len(l.mu.queue) > 0 || l.mu.state.Writing()) {
+		l.changed.Wait()
 	}
 	if l.mu.err != nil {
-		l.mu.truncating = false
-		l.wakeAll()
+		l.transition(logstate.EndTruncate)
 		return l.mu.err
 	}
 	return nil
@@ -84,7 +81,7 @@ func (l *Log) truncateLog(to record.Position) (record.Position, error) {
 	}
 
 	l.mu.Lock()
-	l.beginExclusive()
+	l.beginExclusive(logstate.BeginRemove)
 	if l.mu.err != nil {
 		defer l.mu.Unlock()
 		return 0, l.mu.err

@@ -8,6 +8,7 @@ import (
 
 	"baton/store/record"
 	"baton/store/record/reuse"
+	"baton/store/wal/internal/logstate"
 )
 
 // runWriter writes queued batches while the flusher is syncing, so that replication can send them
@@ -24,25 +25,32 @@ func (l *Log) runWriter() {
 func (l *Log) awaitWriterWork() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for !l.mu.closed && l.mu.err == nil {
-		if l.mu.due && !l.mu.busyWrite && (l.mu.busyFlush || l.mu.resting) {
+	for l.checkUsable() == nil {
+		if l.writerMayRun() {
 			return true
 		}
-		l.work.Wait()
+		l.writerWake.Wait()
 	}
 	return false
+}
+
+// writerMayRun reports whether a write can start that the flusher is too busy to perform. The
+// caller holds l.mu.
+func (l *Log) writerMayRun() bool {
+	return l.mu.state.FlusherBusy() && !l.mu.state.Writing() && l.writeDue()
 }
 
 // writeQueued writes all queued batches and returns their size in bytes. It returns 0 if no write
 // is due or another write is in progress.
 func (l *Log) writeQueued() int64 {
 	l.mu.Lock()
-	if !l.mu.due || l.mu.err != nil || l.mu.busyWrite {
+	if !l.writeDue() || l.mu.err != nil || l.mu.state.Writing() {
 		l.mu.Unlock()
 		return 0
 	}
 	group, size := l.mu.queue, l.mu.queueBytes
-	l.mu.queue, l.mu.due, l.mu.busyWrite = nil, false, true
+	l.mu.queue = nil
+	l.transition(logstate.BeginWrite)
 	at := l.mu.pos.Written
 	l.mu.Unlock()
 
@@ -50,13 +58,10 @@ func (l *Log) writeQueued() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.queueBytes -= size
-	l.mu.busyWrite = false
 	if err != nil {
 		l.fail(err)
 	}
-	l.room.Broadcast()
-	l.idle.Broadcast()
-	l.flush.Signal()
+	l.transition(logstate.EndWrite)
 	return size
 }
 
@@ -175,6 +180,6 @@ func (l *Log) advanceWritten(b []byte) {
 	// The preallocator works ahead, so it need not be woken for every write.
 	if l.mu.space.used += n; l.mu.space.used >= min(allocChunk, l.cfg.SegmentSize)/allocFraction {
 		l.mu.space.used = 0
-		l.fill.Signal()
+		l.preallocatorWake.Signal()
 	}
 }

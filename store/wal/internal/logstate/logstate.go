@@ -1,0 +1,168 @@
+// Package logstate is the state machine that coordinates the goroutines of a write-ahead log. It
+// says which operations are in progress, and which may start. It performs no I/O and has no lock;
+// the log calls it with its own mutex held.
+//
+// A [State] has four parts, because a write, a sync and a truncation can overlap. [State.Next]
+// performs all transitions:
+//
+//	Part       Event           From                To          Also requires
+//	lifecycle  BeginTruncate   open                truncating
+//	           BeginRemove     truncating          removing    no write
+//	           EndTruncate     truncating          open
+//	                           removing            open
+//	           Close           open                closed      (also uncorks)
+//	write      BeginWrite      none                writing     not removing, not corked
+//	           BeginRoll       writing             rolling
+//	           EndRoll         rolling             writing
+//	           EndWrite        writing             none
+//	flusher    BeginSync       idle                syncing     not rolling, not removing
+//	           EndSync         syncing             idle
+//	           BeginPause      idle                paused
+//	           EndPause        paused              idle
+//	cork       Cork            uncorked            corked      (ignored if closed)
+//	           CorkAfterWrite  uncorked            corking     (ignored if closed)
+//	           BeginWrite      corking             corked
+//	           Uncork          any                 uncorked
+//
+// A fatal error is not a state. It can occur in every state, and the operations in progress must
+// still end before the log can close its files.
+package logstate
+
+// State is the state of a log. The zero State is an open log with no operation in progress.
+type State struct {
+	lifecycle lifecycle
+	write     write
+	flusher   flusher
+	cork      cork
+}
+
+type lifecycle uint8
+
+const (
+	open       lifecycle = iota
+	truncating           // appends are blocked; the queue is written and the tail is copied
+	removing             // the truncation removes the tail from the segments
+	closed               // appends are rejected; the flusher writes and syncs the remaining batches
+)
+
+type write uint8
+
+const (
+	noWrite write = iota
+	writing       // one goroutine writes a group of batches
+	rolling       // that goroutine replaces the active segment
+)
+
+type flusher uint8
+
+const (
+	idle    flusher = iota // the flusher waits for work, or writes
+	syncing                // the flusher syncs the active segment
+	paused                 // the flusher waits for the flush interval
+)
+
+type cork uint8
+
+const (
+	uncorked cork = iota
+	corking       // batches from before the cork are queued, so one more write may start
+	corked        // no write may start
+)
+
+// Event is an input of the state machine. The package comment lists its transitions.
+type Event uint8
+
+// The events.
+const (
+	BeginTruncate Event = iota
+	BeginRemove
+	EndTruncate
+	Close
+	BeginWrite
+	BeginRoll
+	EndRoll
+	EndWrite
+	BeginSync
+	EndSync
+	BeginPause
+	EndPause
+	Cork           // the log is corked while its queue is empty
+	CorkAfterWrite // the log is corked while batches are queued
+	Uncork
+)
+
+// Next returns the state after an event, and reports whether the event is allowed. If it is not,
+// Next returns s.
+func (s State) Next(e Event) (next State, allowed bool) {
+	next = s
+	switch e {
+	case BeginTruncate:
+		next.lifecycle, allowed = truncating, s.lifecycle == open
+	case BeginRemove:
+		next.lifecycle, allowed = removing, s.lifecycle == truncating && s.write == noWrite
+	case EndTruncate:
+		next.lifecycle, allowed = open, s.Truncating()
+	case Close:
+		next.lifecycle, next.cork, allowed = closed, uncorked, s.lifecycle == open
+	case BeginWrite:
+		next.write, allowed = writing, s.write == noWrite && s.lifecycle != removing && s.cork != corked
+		if s.cork == corking {
+			next.cork = corked
+		}
+	case BeginRoll:
+		next.write, allowed = rolling, s.write == writing
+	case EndRoll:
+		next.write, allowed = writing, s.write == rolling
+	case EndWrite:
+		next.write, allowed = noWrite, s.write == writing
+	case BeginSync:
+		next.flusher, allowed = syncing, s.flusher == idle && !s.Exclusive()
+	case EndSync:
+		next.flusher, allowed = idle, s.flusher == syncing
+	case BeginPause:
+		next.flusher, allowed = paused, s.flusher == idle
+	case EndPause:
+		next.flusher, allowed = idle, s.flusher == paused
+	case Cork:
+		next.cork, allowed = s.corkAs(corked), true
+	case CorkAfterWrite:
+		next.cork, allowed = s.corkAs(corking), true
+	case Uncork:
+		next.cork, allowed = uncorked, true
+	}
+	if !allowed {
+		return s, false
+	}
+	return next, true
+}
+
+// corkAs returns c, or the current value if the log is closed or already has a cork.
+func (s State) corkAs(c cork) cork {
+	if s.lifecycle == closed || s.cork != uncorked {
+		return s.cork
+	}
+	return c
+}
+
+// Closed reports whether the log is closing or closed.
+func (s State) Closed() bool { return s.lifecycle == closed }
+
+// Truncating reports whether a truncation is in progress. Appends, trims, other truncations and
+// Close wait for its end.
+func (s State) Truncating() bool { return s.lifecycle == truncating || s.lifecycle == removing }
+
+// Exclusive reports whether a segment roll or a truncation has claimed the active segment. No sync
+// or preallocation of that segment may start, but one that started earlier may still be running.
+func (s State) Exclusive() bool { return s.write == rolling || s.lifecycle == removing }
+
+// Writing reports whether a write is in progress, including its segment rolls.
+func (s State) Writing() bool { return s.write != noWrite }
+
+// Syncing reports whether the flusher is syncing the active segment.
+func (s State) Syncing() bool { return s.flusher == syncing }
+
+// FlusherBusy reports whether the flusher is syncing or paused, and therefore cannot write.
+func (s State) FlusherBusy() bool { return s.flusher != idle }
+
+// Corked reports whether the queued batches must not be written yet.
+func (s State) Corked() bool { return s.cork == corked }
