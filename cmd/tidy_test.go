@@ -205,7 +205,7 @@ func TestImportLayers(t *testing.T) {
 func below(dir, top string) bool { return dir == top || strings.HasPrefix(dir, top+"/") }
 
 // pure lists the packages that hold safety rules. They use no clock, goroutine, file or socket.
-var pure = []string{"store/record", "repl/quorum", "repl/progress", "repl/election", "repl/election/forecast", "node/protocol/stomp", "node/protocol/openwire", "node/broker/destination", "node/broker/jms", "node/broker/jms/primitive", "node/broker/jms/xstream", "node/protocol/openwireserver/convert", "node/broker/selector", "demo/history"}
+var pure = []string{"store/record", "store/wal/internal/logstate", "repl/quorum", "repl/progress", "repl/election", "repl/election/forecast", "node/protocol/stomp", "node/protocol/openwire", "node/broker/destination", "node/broker/jms", "node/broker/jms/primitive", "node/broker/jms/xstream", "node/protocol/openwireserver/convert", "node/protocol/openwireserver/deliverymode", "node/broker/selector", "demo/history"}
 
 func TestDeterministicPackagesDoNoIO(t *testing.T) {
 	_, files := load(t)

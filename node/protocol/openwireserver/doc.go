@@ -14,6 +14,7 @@
 // tag, which later identifies the message in an acknowledgement.
 //
 // Three files handle reconnected clients. stale.go decides which deliveries an acknowledgement of
-// older copies covers. redelivery.go redelivers messages that the client suppresses as duplicates.
-// replay.go rolls back replayed transactions that may have lost an acknowledgement.
+// older copies covers. redelivery.go redelivers messages that the client suppresses as duplicates,
+// in the modes of package deliverymode. replay.go rolls back replayed transactions that may have
+// lost an acknowledgement.
 package openwireserver

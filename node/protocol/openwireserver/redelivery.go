@@ -14,6 +14,7 @@ import (
 
 	"baton/node/broker"
 	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver/deliverymode"
 )
 
 // A failover client remembers the producer ID and sequence number of each delivery, and suppresses
@@ -25,51 +26,52 @@ import (
 //
 // Later messages must not overtake a suppressed message. Only inherited messages, which an earlier
 // leader may have delivered, can be suppressed unexpectedly. The consumers of a reconnected client
-// therefore start in probing mode, in which they receive one message at a time.
+// therefore start in probing mode, in which they receive one message at a time. Package
+// deliverymode defines the modes and their transitions.
 
-// deliveryMode selects how a consumer receives messages that an earlier leader may have delivered.
-type deliveryMode uint8
-
-const (
-	// The default mode uses original message IDs and the full prefetch.
-	_ deliveryMode = iota
-	// Probing mode uses original message IDs and a prefetch of one. The client acknowledges each
-	// message, or suppresses it as a duplicate, before the next one is sent.
-	probing
-	// Aliasing mode uses substitute message IDs and the full prefetch, so the client suppresses
-	// nothing. It follows probing mode, which avoids setting JMSRedelivered unnecessarily.
-	aliasing
-)
-
-const (
-	// probeTimeout is how long a consumer in probing mode may take to acknowledge a message before
-	// it switches to aliasing mode.
-	probeTimeout = 500 * time.Millisecond
-	// probePeriod is how long probing mode lasts after a reconnect or a suppressed duplicate.
-	probePeriod = 10 * time.Second
-	// aliasDepth is the number of deliveries after which aliasing mode ends. It is twice the
-	// largest prefetch, because the client may suppress any message that it had prefetched.
-	aliasDepth = 1 << 16
-)
+// aliasDepth is the number of deliveries after which inherited messages need no alias. It is twice
+// the largest prefetch, because the client may suppress any message that it had prefetched.
+const aliasDepth = 1 << 16
 
 // redelivery holds a consumer's state for redelivering messages that the client suppressed as
-// duplicates. The connection's reader, the dispatchers and a timer share it. No other lock is taken
-// while mu is held.
+// duplicates. Three goroutines share it, and each reports its events through handle:
+//
+//	Goroutine            Function             Events
+//	connection's reader  startProbing         Reconnected, ReconnectedTransacted
+//	                     deliveryLimit        CreditGranted
+//	                     updateMode           Suppressed, Acknowledged, Retained
+//	dispatcher           setRedeliveryFields  SentInherited, SentNew
+//	timer                expireProbe          TimerFired
+//
+// A dispatcher's events never change the mode, so a dispatcher never has to update the prefetch. No
+// other lock is taken while mu is held.
 type redelivery struct {
-	mu          sync.Mutex
-	mode        deliveryMode
+	mu    sync.Mutex
+	state deliverymode.State
+	timer *time.Timer // calls expireProbe; nil if the consumer never probed
+
+	// Facts about the client. Each changes only from false to true.
 	reconnected bool
-	suppressed  bool        // the client has suppressed a delivery as a duplicate
-	transacted  bool        // the consumer works in transactions
-	noRetries   bool        // the client rejects every message that has JMSRedelivered set
-	padded      tagSet      // deliveries whose counter was raised from 0 to 1 to set JMSRedelivered
-	nonce       uint32      // random part of alias IDs, so that a new alias differs from earlier ones
-	probe       uint64      // tag of the latest delivery that was sent with its original ID in probing mode
-	groupStart  string      // ID of the latest message that started a message group in probing mode
-	periodEnd   time.Time   // end of probePeriod
-	timeoutAt   time.Time   // expiry time of the timer that ends probing mode
-	timer       *time.Timer // ends probing; nil if the consumer never probed
+	suppressed  bool // the client has suppressed a delivery as a duplicate
+	transacted  bool // the consumer works in transactions
+	noRetries   bool // the client rejects every message that has JMSRedelivered set
+
+	padded     tagSet // deliveries whose counter was raised from 0 to 1 to set JMSRedelivered
+	nonce      uint32 // random part of alias IDs, so that a new alias differs from earlier ones
+	probe      uint64 // tag of the latest delivery that was sent with its original ID in probing mode
+	groupStart string // ID of the latest message that started a message group in probing mode
 }
+
+// handle passes an event to the state machine, and sets the timer if the transition requires it.
+// The caller holds mu.
+func (r *redelivery) handle(e deliverymode.Event) {
+	if delay, setTimer := r.state.Handle(e, time.Now()); setTimer {
+		r.timer.Reset(delay)
+	}
+}
+
+// probing reports whether the consumer is in probing mode. The caller holds mu.
+func (r *redelivery) probing() bool { return r.state.Mode() == deliverymode.Probing }
 
 // tagSet holds delivery tags as ranges. It drops the oldest range when it is full.
 type tagSet []tagRange
@@ -100,17 +102,20 @@ func (c *conn) hashID() uint64 {
 	return maphash.Comparable(c.p.seed, [2]string{c.Session.User(), c.client.ConnectionID.Value})
 }
 
-// startProbing selects the first delivery mode for a consumer of a reconnected client.
+// startProbing selects the first delivery mode for a consumer of a reconnected client. It runs
+// before other goroutines can use the consumer.
 func (co *consumer) startProbing() {
 	c, r := co.conn, &co.redelivery
-	r.reconnected, r.nonce, r.periodEnd = true, rand.Uint32(), c.connected.Add(probePeriod)
-	switch {
-	case time.Now().After(r.periodEnd):
-	case c.p.transacted.Contains(c.hashID()):
-		r.mode = aliasing
+	r.reconnected, r.nonce, r.state = true, rand.Uint32(), deliverymode.New(c.connected)
+	if c.p.transacted.Contains(c.hashID()) {
+		r.handle(deliverymode.ReconnectedTransacted)
+	} else {
+		r.handle(deliverymode.Reconnected)
+	}
+	switch r.state.Mode() {
+	case deliverymode.Aliasing:
 		c.transactional.Store(true)
-	default:
-		r.mode = probing
+	case deliverymode.Probing:
 		r.timer = time.AfterFunc(time.Hour, co.expireProbe)
 		r.timer.Stop()
 	}
@@ -135,19 +140,13 @@ func (co *consumer) mayHaveWithheld(x *openwire.MessageAck) bool {
 func (r *redelivery) deliveryLimit(prefetch, extended int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case r.mode != probing:
+	if !r.probing() {
 		return prefetch + extended
-	case prefetch > 0 && r.timeoutAt.IsZero(): // start the timer, so that an idle consumer also leaves probing mode
-		r.setTimer(probePeriod)
+	}
+	if prefetch > 0 {
+		r.handle(deliverymode.CreditGranted)
 	}
 	return min(prefetch, 1)
-}
-
-// setTimer schedules the end of probing. The caller holds mu.
-func (r *redelivery) setTimer(after time.Duration) {
-	r.timeoutAt = time.Now().Add(after)
-	r.timer.Reset(after)
 }
 
 // expireProbe is the timer callback that ends probing mode and restores the full prefetch. A pull
@@ -160,8 +159,8 @@ func (co *consumer) expireProbe() {
 	}
 	r := &co.redelivery
 	r.mu.Lock()
-	if r.mode == probing && co.prefetch > 0 && !time.Now().Before(r.timeoutAt) {
-		r.mode = aliasing
+	if co.prefetch > 0 {
+		r.handle(deliverymode.TimerFired)
 	}
 	r.mu.Unlock()
 	co.updateCredit()
@@ -176,19 +175,22 @@ func (co *consumer) updateMode(x *openwire.MessageAck) {
 	newest := co.conn.deliveryTag(x.LastMessageID.BrokerSequenceID) == co.lastTag.Load()
 	r := &co.redelivery
 	r.mu.Lock()
-	before := r.mode
+	before := r.state.Mode()
 	r.transacted = r.transacted || x.TransactionID.Kind != 0
 	switch {
 	case isSuppressed(x):
 		if !r.suppressed || isAlias(x.LastMessageID) {
 			r.nonce = rand.Uint32()
 		}
-		r.suppressed, r.periodEnd = true, time.Now().Add(probePeriod)
-	case r.mode != probing || !newest:
-	case r.transacted, x.AckType == ackDelivered, time.Now().After(r.periodEnd):
-		r.mode = aliasing
+		r.suppressed = true
+		r.handle(deliverymode.Suppressed)
+	case !r.probing() || !newest:
+	case r.transacted || x.AckType == ackDelivered:
+		r.handle(deliverymode.Retained)
+	default:
+		r.handle(deliverymode.Acknowledged)
 	}
-	changed := r.mode != before
+	changed := r.state.Mode() != before
 	r.mu.Unlock()
 	if changed {
 		co.setPrefetch(co.prefetch)
@@ -200,7 +202,7 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 	r := &co.redelivery
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	alias := d.Redelivered && (r.reconnected || r.suppressed) || d.Inherited && r.mode == aliasing && d.Tag <= aliasDepth
+	alias := d.Redelivered && (r.reconnected || r.suppressed) || d.Inherited && r.state.Mode() == deliverymode.Aliasing && d.Tag <= aliasDepth
 	// An alias bypasses the client's duplicate check, so it needs the redelivered flag unless the
 	// consumer is transacted. Until its first commit, a consumer counts as transacted if its
 	// connection has used a transaction.
@@ -221,11 +223,11 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 		m.ProducerID = m.MessageID.ProducerID
 	}
 	switch {
-	case r.mode != probing:
-	case !d.Inherited: // all messages that an earlier leader may have delivered are sent, so end probing mode
-		r.setTimer(0)
+	case !r.probing():
+	case !d.Inherited:
+		r.handle(deliverymode.SentNew)
 	default:
-		r.setTimer(probeTimeout)
+		r.handle(deliverymode.SentInherited)
 		if !alias {
 			r.probe = d.Tag
 		}
