@@ -52,8 +52,12 @@ type Step struct {
 	Repair bool // the learner must repair the fault that an earlier step has hidden
 
 	Verb   string                    // action passed to Environment.Do; may be empty
-	Target func(*Observation) string // returns the node that the action targets; nil for cluster-wide actions
+	Target func(*Observation) string // returns the node that the pending action targets; nil for cluster-wide actions
 	Label  string                    // description of the action; replaces the verb and the target on screen
+	// Leaderless is true if the action repairs a cluster that has no serving leader. Every other action
+	// waits for a leader, because its target and its checks depend on the leader and the epoch.
+	Leaderless bool
+
 	Checks []Check
 	// Forbidden lists conditions that fail the lesson if they become true after the action.
 	Forbidden []Check
@@ -187,11 +191,11 @@ func (s *Observation) HasEvent(kind, node string) bool {
 	return slices.ContainsFunc(s.NewEvents(), func(e adminapi.Event) bool { return e.Kind == kind && (node == "" || e.Node == node) })
 }
 
-// LastFailover returns the latest failover that started after the step began, and reports whether
+// LastFailover returns the latest failover that started after the action, and reports whether
 // there is one.
 func (s *Observation) LastFailover() (failover.Run, bool) {
 	for i := len(s.Now.Runs) - 1; i >= 0; i-- {
-		if r := s.Now.Runs[i]; !r.FalseAlarm() && r.Fault.After(s.AtStart.At) {
+		if r := s.Now.Runs[i]; !r.FalseAlarm() && r.Fault.After(s.AtAction.At) {
 			return r, true
 		}
 	}

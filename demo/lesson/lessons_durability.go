@@ -67,10 +67,8 @@ func wipedDiskLesson() Lesson {
 					CorrectChoice: func(*Observation) int { return 1 },
 					Hint:          "Could an empty node help to elect a leader with an incomplete log?",
 					Verb:          "wipe", Target: func(s *Observation) string {
-						id := chosenFollower(s)
-						if s.Notes["incarnation"] == "" {
-							s.Notes["incarnation"] = s.Now.Node(id).Status.Incarnation
-						}
+						id := rememberFollower(s)
+						s.Notes["incarnation"] = s.Now.Node(id).Status.Incarnation
 						return id
 					},
 					Checks: []Check{
@@ -84,7 +82,7 @@ func wipedDiskLesson() Lesson {
 						{"the node copied the log and became a voter", func(s *Observation) bool { return s.Acted && s.Now.AllInSync && incarnationRegistered(s) }},
 						sendsConfirmed("sends are still confirmed"),
 					},
-					Forbidden: []Check{duplicateSeen(), {"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtStart.Epoch }}},
+					Forbidden: []Check{duplicateSeen(), {"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtAction.Epoch }}},
 					Explain: func(s *Observation) string {
 						return fmt.Sprintf("%s copied the whole log in %.1f s. The node did not count toward the quorum until the leader had registered the new disk.", s.Notes["follower"], s.Elapsed().Seconds())
 					},

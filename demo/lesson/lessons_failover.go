@@ -58,7 +58,7 @@ func transferLesson() Lesson {
 					Story:    "Leadership moves to a follower that is in sync. Unlike a crash, a transfer needs no failure detection.",
 					Question: "What will producers notice?", Choices: []string{"nothing; their connections stay open", "a short pause and a reconnect", "some messages are lost"},
 					CorrectChoice: func(*Observation) int { return 1 },
-					Verb:          "transfer", Target: func(s *Observation) string { rememberLeader(s); return chosenFollower(s) },
+					Verb:          "transfer", Target: func(s *Observation) string { rememberLeader(s); return rememberFollower(s) },
 					Checks: []Check{
 						{"the chosen follower is the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.Notes["follower"] }},
 						failoverComplete(),
@@ -89,7 +89,7 @@ func catchUpLesson() Lesson {
 						}
 						return 0
 					},
-					Verb: "stop", Target: chosenFollower,
+					Verb: "stop", Target: rememberFollower,
 					Checks: []Check{
 						{"the follower is down", func(s *Observation) bool { return s.Acted && !s.Now.Node(s.Notes["follower"]).Up }},
 						sendsConfirmed("sends are still confirmed"),
@@ -97,7 +97,7 @@ func catchUpLesson() Lesson {
 							return s.Acted && s.Now.Node(s.Now.Leader).Status.Positions.Commit > s.AtAction.Node(s.AtAction.Leader).Status.Positions.Commit+256<<10
 						}},
 					},
-					Forbidden: []Check{{"the leader changed", func(s *Observation) bool { return s.Now.Leader != "" && s.Now.Leader != s.AtStart.Leader }}},
+					Forbidden: []Check{{"the leader changed", func(s *Observation) bool { return s.Now.Leader != "" && s.Now.Leader != s.AtAction.Leader }}},
 					Explain: func(s *Observation) string {
 						return "Two nodes still form a quorum, so every confirmed message is on two disks. If another node fails now, the cluster stops confirming sends."
 					},
@@ -106,7 +106,7 @@ func catchUpLesson() Lesson {
 				{
 					Title: "Restart the follower",
 					Story: "The follower restarts and reports where its log ends. The leader sends it the missing records while producers keep sending. The console's demo limits that link for about 6 s, so that you can watch.",
-					Verb:  "start", Target: chosenFollower,
+					Verb:  "start", Target: rememberedFollower,
 					Checks: []Check{
 						isFollower("the node is a follower again", "follower"),
 						allInSync(),

@@ -78,7 +78,7 @@ func (in incident) injectStep(follower int) Step {
 		Story: "The lesson injects one random fault and does not tell you which. The problem list shows only the symptom. Some symptoms take a minute to appear.",
 		Verb:  HiddenPrefix + in.verb, Label: "inject a hidden fault",
 		Target: func(s *Observation) string {
-			if f := s.Now.Followers(); in.onNode && len(f) > 0 && !s.Acted {
+			if f := s.Now.Followers(); in.onNode && len(f) > 0 {
 				s.Notes["target"], s.Notes["other"] = f[follower%len(f)], f[(follower+1)%len(f)]
 			}
 			return incidentTarget(s)
@@ -125,7 +125,7 @@ func (in incident) wrongRemedySteps() (steps []Step) {
 			Verb: AttemptPrefix + verb,
 			Target: func(s *Observation) string {
 				if node != "" && !in.onNode {
-					return chosenFollower(s)
+					return rememberFollower(s)
 				}
 				return s.Notes[node]
 			},

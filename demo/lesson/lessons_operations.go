@@ -19,7 +19,7 @@ func corruptionLesson() Lesson {
 					Question: "What will clients notice?", Choices: []string{"nothing", "a consumer receives a corrupt message", "sends block until the log is repaired"},
 					CorrectChoice: func(*Observation) int { return 0 },
 					Hint:          "Which node delivers messages to consumers? How many intact copies remain?",
-					Verb:          "flip-log", Target: chosenFollower,
+					Verb:          "flip-log", Target: rememberFollower,
 					Checks:    []Check{sendsConfirmed("sends are still confirmed")},
 					Forbidden: []Check{corruptMessageSeen()},
 					Explain: func(*Observation) string {
@@ -30,7 +30,7 @@ func corruptionLesson() Lesson {
 				{
 					Title: "Delete the quarantined log",
 					Story: "Baton never deletes a quarantined log, because it could hold the only copy of a message. The cluster is in sync again, so this log is no longer needed. In production, also check the disk for hardware errors.",
-					Verb:  VerbDeleteQuarantine, Target: chosenFollower,
+					Verb:  VerbDeleteQuarantine, Target: rememberedFollower,
 					Checks: []Check{{"the problem list no longer reports a quarantined log", func(s *Observation) bool {
 						return s.Now.Node(s.Notes["follower"]).Responding && s.Now.Problem(problem.QuarantinedLog, s.Notes["follower"]) == nil
 					}}},
@@ -59,7 +59,7 @@ func repairLogStep() Step {
 		Story:    "A node scans its log when it starts, and then at most once a minute. The follower restarts, so that you do not have to wait for the next scan.",
 		Question: "What does the node do when a checksum is wrong?", Choices: []string{"it skips the corrupt batch", "it stops until an operator restores a backup", "it quarantines its log and copies the leader's log"},
 		CorrectChoice: func(*Observation) int { return 2 },
-		Verb:          "restart", Target: chosenFollower,
+		Verb:          "restart", Target: rememberedFollower,
 		Checks: []Check{
 			{"the problem list reports the corruption", func(s *Observation) bool { return s.Acted && quarantined(s) != nil }},
 			{"all three nodes are in sync, and their log hashes are equal", func(s *Observation) bool {

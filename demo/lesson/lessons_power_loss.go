@@ -71,9 +71,9 @@ func powerOnStep(loses bool) Step {
 		}}
 	}
 	return Step{
-		Title:     "Restore the power",
-		Story:     "The nodes restart, and their disks run at normal speed again. Each node recovers its log. The candidate with the longest log becomes the leader.",
-		Verb:      VerbPowerOn,
+		Title: "Restore the power",
+		Story: "The nodes restart, and their disks run at normal speed again. Each node recovers its log. The candidate with the longest log becomes the leader.",
+		Verb:  VerbPowerOn, Leaderless: true,
 		Checks:    []Check{back, sendsConfirmed("sends are confirmed again")},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {

@@ -40,7 +40,7 @@ func fencingLesson() Lesson {
 							return s.Acted && n.Responding && n.Status.Role == adminapi.RoleFollower && n.Status.Epoch >= s.Now.Epoch
 						}},
 						allInSync(),
-						{"the new leader is still the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.AtStart.Leader }},
+						{"the new leader is still the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.AtAction.Leader }},
 						{"the client without heartbeats has finally reconnected", func(s *Observation) bool { return s.Acted && isOnLeader(s, ClientWithoutHeartbeats) }},
 					},
 					Forbidden: []Check{duplicateSeen()},
@@ -102,20 +102,11 @@ func compareIdleClientsStep() Step {
 func noQuorumLesson() Lesson {
 	return Lesson{Name: "no-quorum", Title: "Quorum loss", About: "Kill both followers and see why the leader stops confirming sends",
 		Steps: func() []Step {
-			other := func(s *Observation) string {
-				first := chosenFollower(s)
-				for _, id := range s.Now.Followers() {
-					if id != first {
-						s.Notes["second"] = id
-					}
-				}
-				return s.Notes["second"]
-			}
 			return []Step{
 				introStep("A cluster of three nodes tolerates the failure of one node. This lesson shows what the leader does when both followers fail."),
 				{
 					Title: "Kill the first follower", Story: "One follower is killed. The remaining two nodes still form a quorum.",
-					Verb: "kill", Target: chosenFollower,
+					Verb: "kill", Target: rememberFollower,
 					Checks: []Check{{"the follower is down", func(s *Observation) bool { return s.Acted && !s.Now.Node(s.Notes["follower"]).Up }}, sendsConfirmed("sends are still confirmed")},
 				},
 				{
@@ -123,7 +114,7 @@ func noQuorumLesson() Lesson {
 					Story:    "The second follower is killed too. The leader is still running, and its clients are still connected.",
 					Question: "What will producers notice?", Choices: []string{"nothing; the leader continues alone", "their sends block and eventually fail", "they are redirected to another node"},
 					CorrectChoice: func(*Observation) int { return 1 },
-					Verb:          "kill", Target: other,
+					Verb:          "kill", Target: rememberFollower,
 					Checks: []Check{
 						{"the leader reports that it has no quorum", func(s *Observation) bool {
 							return s.Acted && slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
@@ -140,7 +131,7 @@ func noQuorumLesson() Lesson {
 				},
 				{
 					Title: "Restart the followers", Story: "Both followers restart. The quorum is restored as soon as one of them has caught up.",
-					Verb:      "start-all",
+					Verb: "start-all", Leaderless: true,
 					Checks:    []Check{sendsConfirmed("sends are confirmed again"), allInSync()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
@@ -172,10 +163,10 @@ func zooKeeperOutageLesson() Lesson {
 							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || n.Status.ZooKeeper.Connected })
 						}},
 						{"sends are still confirmed after 5 s (longer than the session timeout)", func(s *Observation) bool {
-							return s.Elapsed() > 5*time.Second && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20 && s.Now.Leader == s.AtStart.Leader
+							return s.Elapsed() > 5*time.Second && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20 && s.Now.Leader == s.AtAction.Leader
 						}},
 					},
-					Forbidden: []Check{{"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtStart.Epoch }}},
+					Forbidden: []Check{{"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtAction.Epoch }}},
 					Explain: func(s *Observation) string {
 						return s.Now.Leader + " still has a quorum, so it can safely confirm sends. However, if the leader fails now, the cluster cannot elect a new leader until ZooKeeper is available again."
 					},
@@ -183,14 +174,14 @@ func zooKeeperOutageLesson() Lesson {
 				{
 					Title: "Restart ZooKeeper", Story: "ZooKeeper restarts, and the nodes reconnect to it.",
 					Question: "Which node will be the leader?", Choices: []string{"the first node to reconnect", "the same node, in the same epoch", "the node with the longest log"},
-					CorrectChoice: func(s *Observation) int { return choiceIndex(s.Now.Epoch == s.AtStart.Epoch) },
+					CorrectChoice: func(s *Observation) int { return choiceIndex(s.Now.Epoch == s.AtAction.Epoch) },
 					Verb:          "start-zookeeper",
 					Checks: []Check{
 						{"every node is connected to ZooKeeper again", func(s *Observation) bool {
 							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || !n.Status.ZooKeeper.Connected })
 						}},
 						{"the leader and the epoch are unchanged", func(s *Observation) bool {
-							return s.Elapsed() > 2*time.Second && s.Now.Leader == s.AtStart.Leader && s.Now.Epoch == s.AtStart.Epoch && s.Now.AllInSync
+							return s.Elapsed() > 2*time.Second && s.Now.Leader == s.AtAction.Leader && s.Now.Epoch == s.AtAction.Epoch && s.Now.AllInSync
 						}},
 					},
 					Explain: func(*Observation) string {

@@ -99,15 +99,13 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 		m.opened = true
 		m.seen.AtStart, m.seen.AtAction, m.seen.Acted = facts, facts, false
 	}
-	if step.Verb != "" {
-		v.Do = ""
-		if !m.seen.Acted {
-			v.Do = describeVerb(step.Verb)
-			if step.Target != nil {
-				v.Do += " " + step.Target(&m.seen)
-			}
-			v.Do = cmp.Or(step.Label, v.Do)
+	v.Do = ""
+	if s.canAct(step) {
+		v.Do = describeVerb(step.Verb)
+		if step.Target != nil {
+			v.Do += " " + step.Target(&m.seen)
 		}
+		v.Do = cmp.Or(step.Label, v.Do)
 	}
 	for _, c := range step.Forbidden {
 		if m.seen.Acted && c.Holds(&m.seen) {
@@ -125,19 +123,27 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 	switch {
 	case all:
 		s.completeStep(step, v)
-	case s.auto && step.Verb != "" && !m.seen.Acted && !m.acting:
+	case s.auto && s.canAct(step) && !m.acting:
 		return true
+	case s.timedOut(step) && step.Verb != "" && !m.seen.Acted:
+		s.failLesson(fmt.Sprintf("step %d: timed out waiting for a leader", i+1))
 	case s.timedOut(step):
 		s.failLesson(fmt.Sprintf("step %d: timed out waiting for this check: %s", i+1, firstFailedCheck(*v)))
 	}
 	return false
 }
 
-// timedOut reports whether the checks of a step have exceeded their timeout. The timeout does not
-// run while the session waits for the learner.
+// canAct reports whether the current step has a pending action, and the cluster is ready for it.
+func (s *Session) canAct(step *Step) bool {
+	seen := &s.mu.seen
+	return step.Verb != "" && !seen.Acted && (seen.Now.Leader != "" || step.Leaderless)
+}
+
+// timedOut reports whether a step has exceeded its timeout. The timeout does not run while the
+// session waits for the learner.
 func (s *Session) timedOut(step *Step) bool {
 	m := &s.mu
-	if !s.auto && step.Verb == "" || step.Verb != "" && !m.seen.Acted {
+	if !s.auto && !m.seen.Acted {
 		return false
 	}
 	limit := cmp.Or(step.Timeout, 45*time.Second)
@@ -232,12 +238,12 @@ func (s *Session) Guess(choice int) {
 	}
 }
 
-// Act performs the action of the current step. It returns [ErrNoAction] if no action is pending. It
-// may block until ctx is cancelled.
+// Act performs the action of the current step. It returns [ErrNoAction] if no action is pending,
+// or if the action still waits for a leader. It may block until ctx is cancelled.
 func (s *Session) Act(ctx context.Context) error {
 	s.mu.Lock()
 	m := &s.mu
-	if m.over || !m.opened || m.acting || m.seen.Acted || m.steps[m.view.Step].Verb == "" {
+	if m.over || !m.opened || m.acting || !s.canAct(&m.steps[m.view.Step]) {
 		s.mu.Unlock()
 		return ErrNoAction
 	}

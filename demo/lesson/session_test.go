@@ -137,7 +137,7 @@ func TestCatalogLessonsAreComplete(t *testing.T) {
 }
 
 func TestMeasuredTimeExcludesReadingTime(t *testing.T) {
-	w := &fakeEnvironment{facts: lesson.State{At: time.Now()}}
+	w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1"}}
 	step := lesson.Step{Verb: "start", Checks: []lesson.Check{{Holds: func(s *lesson.Observation) bool { return s.Acted }}},
 		Explain: func(s *lesson.Observation) string { return s.Elapsed().Round(time.Hour).String() }}
 	s := lesson.NewSession(lesson.Lesson{Steps: func() []lesson.Step { return []lesson.Step{step, step} }}, w, false)
@@ -150,5 +150,62 @@ func TestMeasuredTimeExcludesReadingTime(t *testing.T) {
 			require.Equal(t, "1h0m0s", s.View().Steps[i].Explain)
 		}
 		s.Next()
+	}
+}
+
+// reachAction returns a session of the named lesson at its first action. The leader is n1.
+func reachAction(t *testing.T, name string, auto bool) (*lesson.Session, *fakeEnvironment) {
+	l, err := lesson.Find(name)
+	require.NoError(t, err)
+	w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1", Epoch: 1, AllInSync: true, Messages: ledger.Summary{Receipted: 100},
+		Nodes: []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}, {ID: "n3", Up: true}}}}
+	s := lesson.NewSession(l, w, auto)
+	s.Poll(t.Context())
+	s.Next()
+	require.Equal(t, 1, s.View().Step)
+	return s, w
+}
+
+// One late status report or an election makes the leader unknown for a moment.
+func TestActionWaitsForLeader(t *testing.T) {
+	for name, action := range map[string]string{"failover": "kill n1", "catch-up": "stop n2", "wiped-disk": "wipe n2", "zookeeper": "stop-zookeeper "} {
+		for _, auto := range []bool{false, true} {
+			s, w := reachAction(t, name, auto)
+			w.facts.Leader, w.facts.Epoch = "", 0
+			s.Poll(t.Context())
+			require.Empty(t, s.View().Steps[1].Do, name)
+			require.ErrorIs(t, s.Act(t.Context()), lesson.ErrNoAction, name)
+
+			w.facts.Leader, w.facts.Epoch = "n1", 1
+			s.Poll(t.Context())
+			if !auto {
+				require.NoError(t, s.Act(t.Context()))
+			}
+			s.Poll(t.Context())
+			require.Equal(t, []string{action}, w.did)
+			require.NoError(t, s.Err())
+		}
+	}
+}
+
+func TestAutomaticSessionFailsWithoutLeader(t *testing.T) {
+	s, w := reachAction(t, "failover", true)
+	w.facts.Leader = ""
+	s.Poll(t.Context())
+	w.facts.At = w.facts.At.Add(time.Minute)
+	s.Poll(t.Context())
+	require.ErrorContains(t, s.Err(), "step 2: timed out waiting for a leader")
+}
+
+func TestElectionBeforeActionDoesNotFailStep(t *testing.T) {
+	for name, action := range map[string]string{"catch-up": "stop n1", "wiped-disk": "wipe n1", "transfer": "transfer n1", "no-quorum": "kill n1", "zookeeper": "stop-zookeeper "} {
+		s, w := reachAction(t, name, false)
+		s.Poll(t.Context())
+		w.facts.Leader, w.facts.Epoch = "n2", 2 // the learner is still reading
+		s.Poll(t.Context())
+		require.NoError(t, s.Act(t.Context()))
+		s.Poll(t.Context())
+		require.Equal(t, []string{action}, w.did)
+		require.NoError(t, s.Err())
 	}
 }

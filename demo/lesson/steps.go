@@ -121,30 +121,27 @@ func describeResends(m ledger.Summary) string {
 	return fmt.Sprintf("Messages resent because their connection closed before the confirmation: %d. Sends still in doubt: %d.", m.Resent, m.InDoubt)
 }
 
-// rememberLeader returns the node that was the leader before the action, and saves its ID for later
-// steps.
+// rememberLeader returns the current leader, and saves its ID for the checks and for later steps.
 func rememberLeader(s *Observation) string {
-	if s.Notes["leader"] == "" || !s.Acted {
-		s.Notes["leader"] = s.Now.Leader
-	}
+	s.Notes["leader"] = s.Now.Leader
 	return s.Notes["leader"]
 }
 
-// chosenFollower picks a follower on the first call, and returns the same node for the rest of the
-// lesson.
-func chosenFollower(s *Observation) string {
-	if s.Notes["follower"] == "" {
-		if f := s.Now.Followers(); len(f) > 0 {
-			s.Notes["follower"] = f[0]
-		}
+// rememberFollower returns a current follower, and saves its ID for the checks and for later steps.
+func rememberFollower(s *Observation) string {
+	if f := s.Now.Followers(); len(f) > 0 {
+		s.Notes["follower"] = f[0]
 	}
 	return s.Notes["follower"]
 }
 
+// rememberedFollower returns the node that rememberFollower stored in an earlier step.
+func rememberedFollower(s *Observation) string { return s.Notes["follower"] }
+
 // leaderChanged checks that a different node is the leader, in a higher epoch.
 func leaderChanged() Check {
 	return Check{"another node is the leader, in a newer epoch", func(s *Observation) bool {
-		return s.Acted && s.Now.Leader != "" && s.Now.Leader != s.Notes["leader"] && s.Now.Epoch > s.AtStart.Epoch
+		return s.Acted && s.Now.Leader != "" && s.Now.Leader != s.Notes["leader"] && s.Now.Epoch > s.AtAction.Epoch
 	}}
 }
 
