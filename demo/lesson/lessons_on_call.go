@@ -58,7 +58,8 @@ func onCallSteps(seed uint64, auto bool) []Step {
 	repair := in.repairStep()
 	if auto {
 		steps = append(steps, in.wrongRemedySteps()...)
-		repair.Verb, repair.Target, repair.Label = in.remedy, incidentTarget, "apply the remedy "+in.remedy
+		steps = append(steps, in.remedyStep())
+		repair.Verb = "start-all" // a node with a full disk exits if it restarts or votes
 	}
 	return append(steps, repair, in.diagnosisStep(rng, seed), verifyStep())
 }
@@ -108,6 +109,15 @@ func (in incident) repairStep() Step {
 		},
 		Timeout: 90 * time.Second,
 		Explain: func(*Observation) string { return "The cluster has recovered." },
+	}
+}
+
+// remedyStep applies the correct remedy in place of the learner.
+func (in incident) remedyStep() Step {
+	return Step{
+		Title: "Apply the remedy", Story: "This action removes the cause.",
+		Verb: in.remedy, Target: incidentTarget, Label: "apply the remedy " + in.remedy,
+		Checks: []Check{{"the action counts as the repair", func(s *Observation) bool { return s.Now.Exercise.Repaired }}},
 	}
 }
 

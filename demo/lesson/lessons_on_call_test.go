@@ -6,10 +6,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/clocktest"
 	"baton/demo/fault"
 	"baton/demo/ledger"
 	"baton/demo/lesson"
@@ -114,4 +116,31 @@ func TestOnCallPassesOnlyWithoutMistakes(t *testing.T) {
 	require.Equal(t, []string{"restart n1"}, v.WrongActions)
 	require.Equal(t, lesson.Score{Right: 1, Asked: 2}, v.Score())
 	require.False(t, slices.ContainsFunc(c.env.did, func(action string) bool { return strings.HasPrefix(action, c.hidden.Undo) }))
+}
+
+// A node with a full disk exits if it restarts or votes. It stays down after the disk is repaired.
+func TestAutomaticOnCallStartsExitedNode(t *testing.T) { synctest.Test(t, playOnCallWithExitedNode) }
+
+func playOnCallWithExitedNode(t *testing.T) {
+	l, err := lesson.Find("on-call")
+	require.NoError(t, err)
+	l.Seed = 1
+	w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1", Healthy: true, AllInSync: true, Messages: ledger.Summary{Receipted: 100},
+		Nodes: []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}}}}
+	s := lesson.NewSession(l, w, true)
+	for ; !s.Finished(); clocktest.Advance(time.Second) {
+		w.did, w.facts.At = nil, time.Now()
+		s.Poll(t.Context())
+		switch action := strings.Join(w.did, ""); {
+		case action == lesson.HiddenPrefix+"fill-disk n2":
+			w.facts.AllInSync, w.facts.Problems = false, []problem.Problem{{Kind: problem.DiskFull, Name: "n2"}}
+		case strings.HasPrefix(action, lesson.AttemptPrefix):
+			w.facts.Exercise.Wrong = append(w.facts.Exercise.Wrong, action)
+		case action == "heal n2":
+			w.facts.Exercise.Repaired, w.facts.Problems = true, nil
+		case action == "start-all ":
+			w.facts.AllInSync = w.facts.Exercise.Repaired
+		}
+	}
+	require.NoError(t, s.Err())
 }
