@@ -31,7 +31,9 @@ type Lesson struct {
 	Sync         string
 	Policies     string
 	OwnZooKeeper bool // the lesson stops ZooKeeper, so it cannot use an external ensemble
-	Steps        func() []Step
+	// SendWindow is the number of unconfirmed sends per producer; 0 keeps the window of the workload.
+	SendWindow int
+	Steps      func() []Step
 	// RandomSteps replaces Steps in a lesson that makes random choices. Equal seeds give equal steps.
 	// The second argument is true if the lesson runs without a learner.
 	RandomSteps func(seed uint64, auto bool) []Step

@@ -92,6 +92,9 @@ func oldestMessageAge(f *State) time.Duration {
 
 func slowConsumerLesson() Lesson {
 	return Lesson{Name: "slow-consumer", Title: "Slow consumers", About: "Slow down the consumers and watch the queues absorb the backlog",
+		// A backlog needs producers that are faster than the slow consumers. With one unconfirmed
+		// send each, they are not faster if a disk sync takes 100 ms.
+		SendWindow: 8,
 		Steps: func() []Step {
 			return []Step{
 				introStep("A queue decouples producers from consumers. A send is confirmed when a quorum has stored the message, even if no consumer has received it yet."),

@@ -98,6 +98,7 @@ func Prepare(l lesson.Lesson, c *cluster.Config, ld *load.Config) {
 	if l.Sync != "" { // keep messages in the queues, because prefetched messages cannot be lost
 		c.Sync, ld.Prefetch = l.Sync, 1
 	}
+	ld.Window = max(ld.Window, l.SendWindow)
 	if l.Policies != "" {
 		c.Policies = l.Policies
 	}
