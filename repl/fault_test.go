@@ -53,6 +53,17 @@ func TestFollowerCatchesUpAfterReconnect(t *testing.T) {
 	require.Empty(t, c.log.Truncations())
 }
 
+func TestShortCatchUpIsReported(t *testing.T) {
+	a, b, c := startThreeNodes(t)
+	<-a.leader.Ready()
+	c.follower.Stop()
+	require.Zero(t, a.journal.count("catch up"), "the epoch-start record alone is no catch-up")
+	a.mustCommit("missed")
+	c.follow(a, 1)
+	sameLogs(t, a, b, c)
+	require.NotZero(t, a.journal.count("catch up n3"))
+}
+
 func TestFollowerTruncatesDivergentTail(t *testing.T) {
 	checkGoroutines(t)
 	a, b, c := startThreeNodes(t)

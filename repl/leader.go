@@ -27,7 +27,7 @@ type LeaderListener struct {
 	FollowerAttached func(FollowerAttached)
 	FollowerLost     func(node string, err error)
 	FollowerInSync   func(node string)
-	// CatchUp is called when a follower connects with more than Progress.InSyncBytes of lag.
+	// CatchUp is called when a follower connects and lacks records after the epoch-start record.
 	CatchUp func(node string, from, to record.Position)
 	// SnapshotStarted and SnapshotFinished are called at the start and the end of a snapshot
 	// transfer. The error is nil if the follower received the whole snapshot.

@@ -217,7 +217,7 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 		f(FollowerAttached{Node: p.Node, Incarnation: p.Incarnation, Remote: s.conn.Remote(),
 			Voter: voter, From: answer.At, Truncated: answer.Truncate})
 	}
-	if f := l.cfg.Listener.CatchUp; f != nil && uint64(answer.LeaderEnd-answer.At) > l.cfg.Progress.InSyncBytes {
+	if f := l.cfg.Listener.CatchUp; f != nil && answer.LeaderEnd > max(answer.At, l.epochEnd) {
 		f(p.Node, answer.At, answer.LeaderEnd)
 	}
 	return nil

@@ -130,7 +130,10 @@ func (c *caption) addCatchUp(n *data.Node) {
 		}
 	}
 	if e := done(adminapi.KindCatchUp); e != nil && n.State == data.StateInSync && c.s.Leader != "" && e.Epoch == c.s.Epoch {
-		if from, to := data.EventRange(e); to-from > page.LagFloor {
+		// A few missed records are worth a statement only after a restart. The size of a snapshot is unknown.
+		r := c.s.LastFailover()
+		restarted := r != nil && n.Status.StartedAt.After(r.Fault)
+		if from, to := data.EventRange(e); (restarted || to-from > page.LagFloor) && done(adminapi.KindSnapshotFinished) == nil {
 			c.add(style.Good, fmt.Sprintf("%s rejoined as a follower, copied the %s that it missed, and is in sync.", n.ID, component.Bytes(float64(to-from))))
 		}
 	}

@@ -118,6 +118,17 @@ func TestBarGrowsBackDuringCatchUp(t *testing.T) {
 	require.IsIncreasing(t, lengths)
 }
 
+func TestShortCatchUpIsExplainedOnlyAfterRestart(t *testing.T) {
+	s := tuitest.FailedOver()
+	s.Events = append(s.Events, adminapi.Event{At: s.At, Node: "n2", Epoch: 8, Kind: adminapi.KindCatchUp,
+		Fields: map[string]string{"follower": "n3", "from": "100", "to": "1000"}})
+	require.NotContains(t, captionOf(s), "rejoined", "n3 only connected to the new leader")
+	s.Nodes[2].Status.StartedAt = s.At
+	require.Contains(t, captionOf(s), "n3 rejoined as a follower, copied the 900 B")
+	s.Events = append(s.Events, adminapi.Event{At: s.At, Node: "n3", Kind: adminapi.KindSnapshotFinished})
+	require.NotContains(t, captionOf(s), "900 B", "n3 has also copied a snapshot")
+}
+
 func TestUnknownPositionIsNotAnEmptyLog(t *testing.T) {
 	s := tuitest.FailedOver()
 	s.Nodes[0] = data.Node{ID: "n1"}
