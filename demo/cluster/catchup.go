@@ -78,7 +78,11 @@ func (c *Cluster) startNamed(ctx context.Context, v fault.Verb, name string) err
 // startLimited starts a node. If the action is watched and the quorum does not need the node, it
 // limits the node's replication links until the node has caught up.
 func (c *Cluster) startLimited(v fault.Verb, m *member) error {
-	if !v.Watched || c.reasonAgainstLimit(m) != "" {
+	if !v.Watched {
+		return m.proc.Start()
+	}
+	if why := c.reasonAgainstLimit(m); why != "" {
+		c.reportFullSpeed(m, why)
 		return m.proc.Start()
 	}
 	m.limitMu.Lock() // waits until the limit of the previous process has ended
@@ -95,7 +99,7 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 	go func() {
 		defer release()
 		if why := c.runLimit(m, pid); why != "" {
-			c.addLimitEvent(m, "lifted the catch-up limit of "+m.name+": "+why)
+			c.reportFullSpeed(m, why)
 		}
 	}()
 	return nil
@@ -122,7 +126,8 @@ func (c *Cluster) runLimit(m *member, pid int) (why string) {
 		case f.CatchUp != nil:
 			if !begun {
 				end, begun = time.Now().Add(catchUpTime), true
-				c.addLimitEvent(m, fmt.Sprintf("the demo limits the link of %s for about 6 s to show its catch-up (turn off: :%s)", m.name, fault.CatchUpLimit))
+				c.log.add(adminapi.Event{At: time.Now(), Node: m.name, Kind: KindLimit,
+					Text: fmt.Sprintf("the demo limits the link of %s for about 6 s to show its catch-up (turn off: :%s)", m.name, fault.CatchUpLimit)})
 			}
 			c.setLimit(m, catchUpRate(float64(f.CatchUp.To-f.CatchUp.Done), f.CatchUp.Growth, time.Until(end)), end)
 		}
@@ -137,8 +142,9 @@ func catchUpRate(lag, growth float64, left time.Duration) float64 {
 	return max(growth+excess/max(left, time.Second/2).Seconds(), 1.05*growth, minRate)
 }
 
-func (c *Cluster) addLimitEvent(m *member, text string) {
-	c.log.add(adminapi.Event{At: time.Now(), Node: m.name, Kind: KindLimit, Text: text})
+// reportFullSpeed records why the limit of a node does not apply, or has ended early.
+func (c *Cluster) reportFullSpeed(m *member, why string) {
+	c.log.add(adminapi.Event{At: time.Now(), Node: m.name, Kind: KindNoLimit, Text: m.name + " catches up at full speed: " + why})
 }
 
 // setLimit sets the bandwidth from every possible leader to a node, and the planned end of the limit.

@@ -10,9 +10,10 @@ import (
 // Event kinds for process changes and injected faults. Event.Node names the affected process, and
 // is empty if a fault has no single target.
 const (
-	KindProcess = "demo.process" // a child process changed state
-	KindFault   = "demo.fault"   // a fault was injected or undone
-	KindLimit   = "demo.limit"   // the catch-up limit of a node began, or ended early
+	KindProcess = "demo.process"  // a child process changed state
+	KindFault   = "demo.fault"    // a fault was injected or undone
+	KindLimit   = "demo.limit"    // the catch-up limit of a node began
+	KindNoLimit = "demo.no_limit" // the catch-up limit of a node does not apply, or ended early
 )
 
 // FieldVerb is the field of a KindFault event that holds the name of the action, such as kill.
@@ -33,7 +34,7 @@ func (l *eventLog) add(e adminapi.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seq++
-	if e.Kind == KindFault || e.Kind == KindProcess || e.Kind == KindLimit {
+	if e.Kind == KindFault || e.Kind == KindProcess || e.Kind == KindLimit || e.Kind == KindNoLimit {
 		e.Seq = l.seq
 	}
 	if len(l.entries) >= 2*entriesMax { // trim in large batches, because trimming copies the slice

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -53,7 +54,7 @@ func mergeLines(s *data.Snapshot) []line {
 		out = append(out, line{at: l.At, seq: l.Seq, source: l.Source, level: l.Level, text: l.Text})
 	}
 	for i, e := range s.Events {
-		if len(s.Logs) > 0 && e.Kind != data.KindConsole {
+		if len(s.Logs) > 0 && e.Kind != data.KindConsole && !strings.HasPrefix(e.Kind, "demo.") {
 			continue // the nodes' logs already contain their events
 		}
 		text := e.Text
