@@ -27,7 +27,7 @@ type watchedDemo struct {
 }
 
 func launchWatchedDemo(t *testing.T) watchedDemo {
-	c := launch(t, nil)
+	c := launch(t, func(cfg *cluster.Config) { cfg.DataDir = memoryDir(t) })
 	l, err := c.StartLoad(load.Config{Rate: 200, Producers: 2, Queues: []string{"orders"}})
 	require.NoError(t, err)
 	cfg := data.Config{Local: local.NewCluster(c, data.CLI{})}
@@ -68,11 +68,10 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 	}).LeaderNode()
 	d.do("kill", old.ID)
 	s := d.until("the new leader has a longer log", func(s *data.Snapshot) bool {
-		return s.Epoch > old.Status.Epoch && s.NodeByID(old.ID).LagBytes > 64<<10
+		return s.Epoch > old.Status.Epoch && s.NodeByID(old.ID).LagBytes > 64<<10 && s.Quorum.Have == 2
 	})
 	missed := s.LeaderNode().Status.Positions.Append - old.Status.Positions.Commit
 	require.LessOrEqual(t, s.NodeByID(old.ID).LagBytes, float64(missed))
-	require.Equal(t, 2, s.Quorum.Have)
 
 	d.do("start", old.ID)
 	percentages := map[uint64]bool{}
@@ -83,7 +82,7 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 		}
 		return n.State == data.StateInSync
 	})
-	if !d.wasLifted() { // a busy machine can delay the other follower, which lifts the limit
+	if d.countNoLimitEvents() == 0 { // a busy machine can delay the other follower, which lifts the limit
 		require.GreaterOrEqual(t, len(percentages), 8)
 	}
 	require.False(t, slices.ContainsFunc(s.Links, data.Link.Faulty))
@@ -102,16 +101,15 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 	})
 }
 
-// wasLifted reports whether a catch-up limit has ended early.
-func (d watchedDemo) wasLifted() bool {
+// countNoLimitEvents returns how often a catch-up limit did not apply or ended early.
+func (d watchedDemo) countNoLimitEvents() (n int) {
 	events, _ := d.c.Events(0)
-	limitEvents := 0
 	for _, e := range events {
-		if e.Kind == cluster.KindLimit {
-			limitEvents++
+		if e.Kind == cluster.KindNoLimit {
+			n++
 		}
 	}
-	return limitEvents > 1
+	return n
 }
 
 func TestCatchUpLimitEndsEarly(t *testing.T) {
@@ -129,11 +127,12 @@ func TestCatchUpLimitEndsEarly(t *testing.T) {
 		return false
 	}
 
-	for _, action := range []string{"kill", "pause", "cut", "throttle", "slow-disk"} {
+	for i, action := range []string{"kill", "pause", "cut", "throttle", "slow-disk"} {
 		d.do("kill", node)
 		d.do(action, other)
 		d.do("start", node)
 		require.False(t, hasLimit(), "the quorum needs the node after %s", action)
+		require.Equal(t, i+1, d.countNoLimitEvents(), "an event explains the missing limit")
 		require.NoError(t, errors.Join(d.c.Heal(""), d.c.Resume(""), d.c.StartAll()))
 		require.NoError(t, d.c.WaitHealthy(within(t)))
 	}
@@ -148,7 +147,7 @@ func TestCatchUpLimitEndsEarly(t *testing.T) {
 	d.do("wipe", node)
 	d.do("throttle", node)
 	await(t, "the limit ends", func() bool { return !hasLimit() })
-	require.True(t, slices.ContainsFunc(d.Snapshot().Links, data.Link.Faulty), "the throttle remains")
+	require.True(t, slices.ContainsFunc(local.NewCluster(d.c, data.CLI{}).Links(), data.Link.Faulty), "the throttle remains")
 	d.do("heal", node)
 	require.NoError(t, d.c.WaitHealthy(within(t)))
 

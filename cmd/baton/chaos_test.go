@@ -28,7 +28,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	base, dir := strconv.Itoa(clustertest.FreeBase(t)), t.TempDir()
 	file := filepath.Join(dir, "run.recording")
-	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "-o", "json", "--for", "10m", "--base-port", base, "--record", file,
+	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "-o", "json", "--for", "10m", "--base-port", base, "--record", file, "--data-dir", memoryDir(t),
 		"--fault", "cut-clients:n1@9m") // this fault makes the demo start the client proxies
 	demo.Env = append(cleanEnv(), "XDG_STATE_HOME="+dir)
 	var out strings.Builder
@@ -106,7 +106,7 @@ func TestChaosListsItsVerbs(t *testing.T) {
 func TestChaosForecastsMatchOutcomes(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	base := strconv.Itoa(clustertest.FreeBase(t))
-	start(t, "demo", "--headless", "--for", "1h", "--base-port", base)
+	start(t, "demo", "--headless", "--for", "1h", "--base-port", base, "--data-dir", memoryDir(t))
 	chaos := func(words string) outcome {
 		return baton(t, "", append([]string{"chaos", "--base-port", base}, strings.Fields(words)...)...)
 	}
@@ -165,7 +165,7 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 func TestOnlyUnrequestedElectionsAreAProblem(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	port := strconv.Itoa(clustertest.FreeBase(t))
-	start(t, "demo", "--headless", "--for", "1h", "--base-port", port)
+	start(t, "demo", "--headless", "--for", "1h", "--base-port", port, "--data-dir", memoryDir(t), "--election-timeout", silence.String())
 	type status struct {
 		Health, Leader string
 		Epoch          uint64

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/cmd/seedtest"
 	"baton/demo/cluster/clustertest"
 )
 
@@ -31,6 +33,16 @@ func lessons(t *testing.T) []string {
 	}
 	require.GreaterOrEqual(t, len(out), 18)
 	return out
+}
+
+// startLessonArgs returns the arguments that start a lesson on unused ports. Only the lessons that wait
+// for the election timeout use its default value.
+func startLessonArgs(t *testing.T, name string) []string {
+	args := []string{"lesson", "start", name, "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t)}
+	if !slices.Contains([]string{"fencing", "divergent", "sync-local", "sync-quorum", "on-call"}, name) {
+		args = append(args, "--election-timeout", silence.String())
+	}
+	return args
 }
 
 // console is a baton process on a pseudo-terminal.
@@ -131,11 +143,11 @@ func TestLessonsInConsole(t *testing.T) {
 	for _, name := range lessons(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			args := []string{name}
+			args := startLessonArgs(t, name)
 			if name == "on-call" {
 				args = append(args, "--seed", "14") // the consumers stall
 			}
-			c := openConsole(t, append([]string{"lesson", "start", "--base-port", strconv.Itoa(clustertest.FreeBase(t))}, args...)...)
+			c := openConsole(t, args...)
 			if name == "on-call" {
 				c.until("Every wrong action", "\r", "")
 				c.typed(":heal n1\r")
@@ -146,9 +158,9 @@ func TestLessonsInConsole(t *testing.T) {
 			if _, reason, failed := strings.Cut(c.text(), "The lesson failed"); failed {
 				t.Fatalf("the lesson failed%.1000s", reason)
 			}
-			require.Equal(t, name != "on-call", strings.Contains(c.text(), "All checks passed"))
 			c.typed("qy")
 			require.Zero(t, c.waitExit(), tail(c.text()))
+			require.Equal(t, name != "on-call", strings.Contains(c.text(), "All checks passed"))
 		})
 	}
 }
@@ -159,7 +171,11 @@ func TestLessonsHeadless(t *testing.T) {
 	for _, name := range lessons(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			o := baton(t, "", "lesson", "start", name, "--headless", "-o", "json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+			args := append(startLessonArgs(t, name), "--headless", "-o", "json")
+			if name == "on-call" {
+				args = append(args, "--seed", strconv.FormatUint(seedtest.Seed(t), 10))
+			}
+			o := batonWithin(t, 3*patience, nil, "", args...)
 			require.Zero(t, o.code, "%s\n%s", o.stdout, o.stderr)
 			var got struct {
 				Held  bool

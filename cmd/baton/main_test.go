@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
@@ -120,6 +121,24 @@ func (o outcome) refused(t *testing.T, code int, says ...string) {
 // silence is the election timeout for tests that do not test failure detection. It exceeds the
 // stalls of a busy machine.
 const silence = 5 * time.Second
+
+// memoryDir is like t.TempDir, but uses a file system in memory if one has 2 GiB of free space. It is
+// for tests that depend on the message rate or on the absence of elections. While other tests write
+// to the disk, a sync can take longer than the default election timeout.
+func memoryDir(t testing.TB) string {
+	t.Helper()
+	const shm = "/dev/shm"
+	var fs unix.Statfs_t
+	if unix.Statfs(shm, &fs) != nil || uint64(fs.Bavail)*uint64(fs.Bsize) < 2<<30 {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp(shm, "baton-test-")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // the nodes of a killed demo may still be writing
+	return dir
+}
 
 // launch starts a cluster of processes on unused ports.
 func launch(t testing.TB, edit func(*cluster.Config)) *cluster.Cluster {

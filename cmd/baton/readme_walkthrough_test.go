@@ -30,9 +30,9 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 	}
 
 	// The expected screen text after each key. A failover can be replayed only after it has finished.
-	brings := []string{"expected result", `kill n\d\?`, "to replay the failover", "Sends are confirmed again", `to restart n\d`, `(?s)▏ +\d+%.*rejoined as a follower`}
+	brings := []string{"expected result", `kill n\d\?`, "to replay the failover", "Sends are confirmed again", `to restart n\d`, "rejoined as a follower"}
 	require.Len(t, keys, len(brings))
-	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t), "--election-timeout", silence.String())
 	c.until("to kill the leader")
 	for i, key := range keys {
 		from := len(c.text())
@@ -40,5 +40,10 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 		if !assert.Eventually(t, func() bool { return regexp.MustCompile(brings[i]).MatchString(c.text()[from:]) }, patience, 100*time.Millisecond) {
 			t.Fatalf("%s does not bring %s; last:\n%s", key, brings[i], tail(c.text()))
 		}
+	}
+	// The demo does not slow the catch-up while the other follower is late, as it can be on a busy machine.
+	if !regexp.MustCompile(`(?s)▏ +\d+%.*rejoined as a follower`).MatchString(c.text()) {
+		c.typed("4") // the logs screen
+		c.until("catches up at full speed: the quorum needs this node")
 	}
 }

@@ -18,7 +18,6 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 
 	"baton/cmd/longtest"
-	"baton/demo/cluster/clustertest"
 )
 
 // participant is a console session over SSH.
@@ -175,7 +174,7 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 // the answer, which determines the score.
 func TestViewersVoteOverSSH(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
-	c := openConsole(t, "lesson", "start", "failover", "--serve", "127.0.0.1:0", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	c := openConsole(t, append(startLessonArgs(t, "failover"), "--serve", "127.0.0.1:0")...)
 	c.until("ssh -p ")
 	c.until("step 2 of 4", "\r", "", "") // this step asks a question
 	var port string
