@@ -144,7 +144,7 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 				Story:    "A network partition separates the leader from the followers and from ZooKeeper. The leader's clients stay connected for a while. The followers elect a new leader, which lacks the old leader's latest messages.",
 				Question: "Will confirmed messages be lost?", Choices: []string{"no", "yes, the messages that only the isolated leader has"},
 				CorrectChoice: func(*Observation) int { return choiceIndex(loses) },
-				Verb:          "cut", Target: rememberLeader,
+				Verb:          VerbIsolateAndSend, Target: rememberLeader,
 				Checks: []Check{leaderChanged(), {"the old leader kept appending to its log", func(s *Observation) bool {
 					n := s.Now.Node(s.Notes["leader"])
 					return s.Acted && n.Status.Positions.Append > s.AtAction.Node(n.ID).Status.Positions.Append
