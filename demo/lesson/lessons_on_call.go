@@ -87,7 +87,8 @@ func (in incident) injectStep(follower int) Step {
 		Checks: []Check{{"the cluster reports a problem", func(s *Observation) bool {
 			// The learner may act at once, which can repair the fault or change its symptom.
 			learnerActed := s.Now.Exercise.Repaired || len(s.Now.Exercise.Wrong) > 0
-			return s.Elapsed() > symptomTime && (in.isReported(s) || learnerActed)
+			exited := in.onNode && !s.Now.Node(incidentTarget(s)).Up // a node with a full disk exits if it votes
+			return s.Elapsed() > symptomTime && (in.isReported(s) || learnerActed || exited)
 		}}},
 		Timeout: 2 * time.Minute,
 		Explain: func(*Observation) string { return "You have been paged. The cluster needs your attention." },

@@ -133,7 +133,8 @@ func playOnCallWithExitedNode(t *testing.T) {
 		s.Poll(t.Context())
 		switch action := strings.Join(w.did, ""); {
 		case action == lesson.HiddenPrefix+"fill-disk n2":
-			w.facts.AllInSync, w.facts.Problems = false, []problem.Problem{{Kind: problem.DiskFull, Name: "n2"}}
+			w.facts.AllInSync, w.facts.Problems = false, []problem.Problem{{Kind: problem.RedundancyLost, Name: "n2"}}
+			w.facts.Nodes[1].Up = false
 		case strings.HasPrefix(action, lesson.AttemptPrefix):
 			w.facts.Exercise.Wrong = append(w.facts.Exercise.Wrong, action)
 		case action == "heal n2":
