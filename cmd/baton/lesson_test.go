@@ -39,7 +39,7 @@ func lessons(t *testing.T) []string {
 // for the election timeout use its default value.
 func startLessonArgs(t *testing.T, name string) []string {
 	args := []string{"lesson", "start", name, "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t)}
-	if !slices.Contains([]string{"fencing", "divergent", "sync-local", "sync-quorum", "on-call"}, name) {
+	if !slices.Contains([]string{"fencing", "divergent", "sync-local", "sync-quorum"}, name) {
 		args = append(args, "--election-timeout", silence.String())
 	}
 	return args

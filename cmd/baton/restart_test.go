@@ -38,7 +38,7 @@ func TestAttachedKillAndRollingRestart(t *testing.T) {
 	require.NoError(t, err)
 	cfg, admins := load.Config{Rate: 500, TLS: clientKeys.NodeClientConfig("")}, map[string]*adminapi.Client{}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		start(t, "node", "run", "--config", filepath.Join("prod", id, "baton.yaml"), "--data-dir", "data-"+id, "--election-timeout", silence.String())
+		start(t, "node", "run", "--config", filepath.Join("prod", id, "baton.yaml"), "--data-dir", filepath.Join(memoryDir(t), id), "--election-timeout", silence.String())
 		cfg.Addresses = append(cfg.Addresses, net+id[1:]+":61613")
 		admins[id] = &adminapi.Client{Address: net + id[1:] + ":61611", HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nodeKeys.NodeClientConfig("")})}
 	}
