@@ -145,14 +145,14 @@ func TestLessonsInConsole(t *testing.T) {
 			t.Parallel()
 			args := startLessonArgs(t, name)
 			if name == "on-call" {
-				args = append(args, "--seed", "14") // the consumers stall
+				args = append(args, "--seed", "5") // one follower loses ZooKeeper
 			}
 			c := openConsole(t, args...)
 			if name == "on-call" {
 				c.until("Every wrong action", "\r", "")
-				c.typed(":heal n1\r")
-				c.until("heal n1 did not repair the fault")
 				c.typed(":normal-load\r")
+				c.until("normal-load did not repair the fault")
+				c.until("The cluster has recovered", ":heal n1\r", ":heal n2\r", ":heal n3\r")
 			}
 			c.until("Lesson complete", "b", "\r", "")
 			if _, reason, failed := strings.Cut(c.text(), "The lesson failed"); failed {
