@@ -122,12 +122,13 @@ var layers = []layer{
 	{dir: "zkclient", may: []string{"zkclient"}, tests: []string{"node/tcpproxy"}},
 	{dir: "node/tcpproxy", may: []string{"node/sleep"}},
 	{dir: "node/textfmt", may: []string{"node/escape"}},
+	{dir: "node/listener", may: []string{}},
 	{dir: "node/escape", may: []string{}},
 	{dir: "node/auth/revocation", may: []string{}},
-	{dir: "node/admin/adminapi", may: []string{"repl/quorum", "node/auth/revocation", "zkclient/group", "node/escape", "node/textfmt", "node/internal/host", "zkclient/resolver"}},
+	{dir: "node/admin/adminapi", may: []string{"node/listener", "repl/quorum", "node/auth/revocation", "zkclient/group", "node/escape", "node/textfmt", "node/internal/host", "zkclient/resolver"}},
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/limit", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
 	{dir: "node/protocol/openwire", may: []string{"node/broker/jms/primitive", "node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
-	{dir: "node/admin/problem", may: []string{"node/broker/destination", "repl/election", "repl/quorum", "node/textfmt", "node/admin/adminapi", "node/escape"}},
+	{dir: "node/admin/problem", may: []string{"node/listener", "node/broker/destination", "repl/election", "repl/quorum", "node/textfmt", "node/admin/adminapi", "node/escape"}},
 	{dir: "node/admin/deadletter", may: []string{"node/admin/adminapi"}},
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
 	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/broker/route", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
@@ -147,9 +148,9 @@ var layers = []layer{
 	{dir: "demo/fault", may: []string{}},
 	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep", "node/textfmt"}},
 	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep", "node/textfmt"}}, // no process launcher
-	{dir: "demo", may: []string{"demo", "repl/election", "repl/quorum", "node/admin/problem", "node/textfmt", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
+	{dir: "demo", may: []string{"node/listener", "demo", "repl/election", "repl/quorum", "node/admin/problem", "node/textfmt", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
-	{dir: "tui", may: []string{"tui", "node/textfmt", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/deadletter", "node/broker/destination", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
+	{dir: "tui", may: []string{"node/listener", "tui", "node/textfmt", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/deadletter", "node/broker/destination", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
 	{dir: "cmd", may: []string{""}},
 }
 

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +16,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/broker/route"
 	"baton/node/broker/schedule"
+	"baton/node/listener"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/vfs"
@@ -60,17 +59,9 @@ type Config struct {
 	// The result must not be empty.
 	ReadZKPassword func() (string, error)
 
-	ListenStomp string // STOMP address; open only while this node leads
-	// ListenOpenwire is the OpenWire address, which is open only while this node leads. If it is
-	// empty, the node uses the STOMP port plus 3, provided that port is free. [NoOpenwire] disables
-	// OpenWire.
-	ListenOpenwire string
-	ListenRepl     string
-	ListenAdmin    string
-	// The Advertise fields, if set, are published instead of the listen addresses.
-	AdvertiseStomp string
-	AdvertiseRepl  string
-	AdvertiseAdmin string
+	// Listen holds the listen addresses; package listener describes their defaults. Advertise holds
+	// the addresses that are published instead, if they are set.
+	Listen, Advertise listener.Addresses
 	// ReplVia overrides the published replication addresses of other nodes, by node ID. It is used
 	// for address translation and in tests.
 	ReplVia map[string]string
@@ -79,8 +70,8 @@ type Config struct {
 	WebSocket        bool
 	WebSocketOrigins []string
 
-	// TLS is the directory with the node's certificates; empty disables TLS. Plain lists the
-	// [Ports] that accept plaintext connections.
+	// TLS is the directory with the node's certificates; empty disables TLS. Plain names the
+	// listeners that accept plaintext connections.
 	TLS   string
 	Plain []string
 
@@ -157,9 +148,9 @@ var idPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 func (c Config) withDefaults() Config {
 	c.Group, c.Sync, c.ZKPath = cmp.Or(c.Group, "baton"), cmp.Or(c.Sync, "quorum_disk"), cmp.Or(c.ZKPath, DefaultZKPath)
 	c.BrokerName = cmp.Or(c.BrokerName, DefaultBrokerName)
-	c.ListenStomp = cmp.Or(c.ListenStomp, "127.0.0.1:61613")
-	c.ListenRepl = cmp.Or(c.ListenRepl, "127.0.0.1:61619")
-	c.ListenAdmin = cmp.Or(c.ListenAdmin, "127.0.0.1:61611")
+	for _, id := range listener.All() {
+		c.Listen[id] = cmp.Or(c.Listen[id], id.Default())
+	}
 	c.Replicas, c.Weight = cmp.Or(c.Replicas, 3), cmp.Or(c.Weight, 1)
 	c.SessionTimeout = cmp.Or(max(c.SessionTimeout, 0), DefaultSessionTimeout)
 	c.minElectionTimeout = cmp.Or(max(c.ElectionTimeout, 0), defaultMinElectionTimeout)
@@ -250,21 +241,7 @@ func (c Config) Validate() error {
 	if _, err := quorum.Parse(c.Sync); err != nil {
 		bad("--sync: %w", err)
 	}
-	for _, p := range c.Plain {
-		if !slices.Contains(Ports, p) {
-			bad("--plain: unknown port %q (valid ports: %s)", p, strings.Join(Ports, ", "))
-		}
-	}
-	listen := map[string]string{"--listen-stomp": c.ListenStomp, "--listen-repl": c.ListenRepl, "--listen-admin": c.ListenAdmin}
-	if a, asked := c.openwireAddress(); asked || a != "" && c.allowsPlaintext(portOpenwire) {
-		listen["--listen-openwire"] = a
-	}
-	errs = append(errs, c.checkHosts()...)
-	for name, a := range listen {
-		if err := c.checkListen(name, a); err != nil {
-			errs = append(errs, err)
-		}
-	}
+	errs = append(errs, c.validateListeners()...)
 	if len(errs) > 0 {
 		return configError{errors.Join(errs...)}
 	}
@@ -293,30 +270,3 @@ type configError struct{ error }
 
 func (configError) Is(target error) bool { return target == ErrConfig }
 func (e configError) Unwrap() error      { return e.error }
-
-// checkListen rejects a listen address that would expose an unprotected port to the network.
-func (c Config) checkListen(name, addr string) error {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return fmt.Errorf("invalid %s %q: expected host:port", name, addr)
-	}
-	ip := net.ParseIP(host)
-	loopback := host == "localhost" || ip != nil && ip.IsLoopback()
-	port := strings.TrimPrefix(name, "--listen-")
-	switch {
-	case loopback, c.TLS != "" && !c.allowsPlaintext(port): // TLS clients need a certificate or a login
-		return nil
-	case !c.allowsPlaintext(port):
-		return fmt.Errorf("%s %s is reachable from the network but is not encrypted; create certificates with baton cluster init and pass their directory with --tls, "+
-			"or pass --plain %s if another layer encrypts the traffic", name, addr, port)
-	case c.Users != "" && port != portRepl: // another layer encrypts the traffic, and clients must log in
-		return nil
-	case port == portRepl && c.Token == "":
-		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication; set a shared secret with --repl-token-file, or remove --plain repl", name, addr)
-	case port == portAdmin && c.AdminToken == "":
-		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication; set a token with --admin-token-file, or remove --plain admin", name, addr)
-	case port == portStomp, port == portOpenwire:
-		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication, so any client could read every queue; set --users, or remove --plain %s to require client certificates", name, addr, port)
-	}
-	return nil
-}

@@ -6,12 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
+	"baton/node/listener"
 )
 
 func TestConfigValidation(t *testing.T) {
 	good := func() node.Config {
 		return node.Config{ID: "n1", DataDir: "data", ZK: []string{"127.0.0.1:2181"}, ZKPath: "/baton", Replicas: 3, Sync: "quorum_disk",
-			ListenStomp: "127.0.0.1:1", ListenRepl: "localhost:2", ListenAdmin: "[::1]:3"}
+			Listen: listener.Addresses{listener.STOMP: "127.0.0.1:1", listener.Repl: "localhost:2", listener.Admin: "[::1]:3"}}
 	}
 	require.NoError(t, good().Validate())
 	for name, c := range map[string]struct {
@@ -33,17 +34,21 @@ func TestConfigValidation(t *testing.T) {
 		"WebSocket origins without WebSocket": {func(c *node.Config) { c.WebSocketOrigins = []string{"*"} }, "set --websocket, or remove the origins"},
 		"malformed WebSocket origin":          {func(c *node.Config) { c.WebSocket, c.WebSocketOrigins = true, []string{"a.test"} }, `--websocket-origins: invalid origin "a.test"`},
 		"unknown sync policy":                 {func(c *node.Config) { c.Sync = "quorum_tape" }, "quorum_tape"},
-		"listen address without port":         {func(c *node.Config) { c.ListenRepl = "127.0.0.1" }, `invalid --listen-repl "127.0.0.1": expected host:port`},
-		"public STOMP port without TLS":       {func(c *node.Config) { c.ListenStomp = "0.0.0.0:1" }, "--listen-stomp 0.0.0.0:1 is reachable from the network"},
-		"public replication port without TLS": {func(c *node.Config) { c.ListenRepl, c.Token = ":2", "s" }, "create certificates with baton cluster init and pass their directory with --tls, or pass --plain repl"},
-		"plaintext replication without token": {func(c *node.Config) { c.ListenRepl, c.Plain = ":2", node.Ports }, "set a shared secret with --repl-token-file"},
-		"plaintext replication with token":    {func(c *node.Config) { c.ListenRepl, c.Token, c.Plain = ":2", "s", node.Ports }, ""},
-		"plaintext admin port without token":  {func(c *node.Config) { c.ListenAdmin, c.Plain = "10.0.0.1:3", node.Ports }, "set a token with --admin-token-file"},
-		"plaintext admin port with token":     {func(c *node.Config) { c.ListenAdmin, c.AdminToken, c.Plain = "10.0.0.1:3", "t", node.Ports }, ""},
-		"plaintext STOMP without users file":  {func(c *node.Config) { c.ListenStomp, c.Plain = ":1", node.Ports }, "any client could read every queue"},
-		"public ports with TLS":               {func(c *node.Config) { c.ListenStomp, c.ListenRepl, c.ListenAdmin, c.TLS = ":1", ":2", ":3", "tls" }, ""},
-		"unknown port name in --plain":        {func(c *node.Config) { c.Plain = []string{"http"} }, `unknown port "http" (valid ports: stomp, openwire, repl, admin)`},
-		"public host name without TLS":        {func(c *node.Config) { c.ListenStomp = "example.org:1" }, "--listen-stomp example.org:1 is reachable from the network"},
+		"listen address without port":         {func(c *node.Config) { c.Listen[listener.Repl] = "127.0.0.1" }, `invalid --listen-repl "127.0.0.1": expected host:port`},
+		"public STOMP port without TLS":       {func(c *node.Config) { c.Listen[listener.STOMP] = "0.0.0.0:1" }, "--listen-stomp 0.0.0.0:1 is reachable from the network"},
+		"public replication port without TLS": {func(c *node.Config) { c.Listen[listener.Repl], c.Token = ":2", "s" }, "create certificates with baton cluster init and pass their directory with --tls, or pass --plain repl"},
+		"plaintext replication without token": {func(c *node.Config) { c.Listen[listener.Repl], c.Plain = ":2", listener.Names() }, "set a shared secret with --repl-token-file"},
+		"plaintext replication with token":    {func(c *node.Config) { c.Listen[listener.Repl], c.Token, c.Plain = ":2", "s", listener.Names() }, ""},
+		"plaintext admin port without token":  {func(c *node.Config) { c.Listen[listener.Admin], c.Plain = "10.0.0.1:3", listener.Names() }, "set a token with --admin-token-file"},
+		"plaintext admin port with token": {func(c *node.Config) {
+			c.Listen[listener.Admin], c.AdminToken, c.Plain = "10.0.0.1:3", "t", listener.Names()
+		}, ""},
+		"plaintext STOMP without users file": {func(c *node.Config) { c.Listen[listener.STOMP], c.Plain = ":1", listener.Names() }, "any client could read every queue"},
+		"public ports with TLS": {func(c *node.Config) {
+			c.Listen[listener.STOMP], c.Listen[listener.Repl], c.Listen[listener.Admin], c.TLS = ":1", ":2", ":3", "tls"
+		}, ""},
+		"unknown port name in --plain": {func(c *node.Config) { c.Plain = []string{"http"} }, `unknown port "http" (valid ports: stomp, openwire, repl, admin)`},
+		"public host name without TLS": {func(c *node.Config) { c.Listen[listener.STOMP] = "example.org:1" }, "--listen-stomp example.org:1 is reachable from the network"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := good()

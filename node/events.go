@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/repl"
 )
 
@@ -109,5 +111,27 @@ func (n *Node) reportIDClaim(by string) {
 		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()),
 			fmt.Sprintf("rejected another process (admin address %s) that tried to join as %s; give it a unique --id and --data-dir", by, n.cfg.ID), "peer", n.cfg.ID).
 			Warn("another process tried to join with this node's ID; give it a unique --id and --data-dir", "remote", by)
+	}
+}
+
+// reportStart emits the event for the node's start, and one for each protocol that stays disabled
+// for lack of encryption.
+func (n *Node) reportStart() {
+	cfg := &n.cfg
+	log := n.events.Add(adminapi.KindStarted, 0, "node started", "version", cfg.Version).With("data_dir", cfg.DataDir)
+	for _, id := range listener.All() {
+		address := n.bound[id]
+		if id.Spec().Client {
+			address, _ = cfg.listenAddress(id)
+		}
+		log = log.With("listen_"+id.String(), cmp.Or(address, listener.None))
+	}
+	log.Info("node started", "zk", strings.Join(cfg.ZK, ","), "zk_path", cfg.ZKPath)
+	for _, id := range listener.All() {
+		if cfg.withholds(id) {
+			advice := fmt.Sprintf("use --tls, add %s to --plain, or set --%s none", id, id.ListenKey())
+			n.events.Add(adminapi.KindCertificates, 0, id.Spec().Title+" is disabled because it would be unencrypted; "+advice).
+				Warn("protocol disabled because it would be unencrypted", "protocol", id.Spec().Title, "advice", advice)
+		}
 	}
 }

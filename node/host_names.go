@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"baton/node/internal/host"
+	"baton/node/listener"
 	"baton/node/sleep"
 	"baton/zkclient/group"
 	"baton/zkclient/resolver"
@@ -35,7 +36,8 @@ func WaitForNames(ctx context.Context, cfg Config) error {
 	cfg = cfg.withDefaults()
 	names := nameMonitor{log: cfg.Logger}
 	for {
-		listen := cfg.listenAddresses()
+		addresses := cfg.listenAddresses()
+		listen := addresses[:]
 		all := slices.Concat(listen, cfg.ZK)
 		names.check(all) // starts all lookups concurrently
 		ready := countResolved(listen) == len(listen) && (!cfg.advertisesOutboundIP() || countResolved(cfg.ZK) > 0)
@@ -58,36 +60,11 @@ func countResolved(addresses []string) (n int) {
 	return n
 }
 
-func (c Config) listenAddresses() []string {
-	openwire, _ := c.openwireAddress()
-	return []string{c.ListenStomp, c.ListenRepl, c.ListenAdmin, openwire}
-}
-
-// advertisesOutboundIP reports whether a published address depends on the route to ZooKeeper.
-func (c Config) advertisesOutboundIP() bool {
-	return c.AdvertiseStomp == "" && host.IsWildcard(c.ListenStomp) || c.AdvertiseRepl == "" && host.IsWildcard(c.ListenRepl) ||
-		c.AdvertiseAdmin == "" && host.IsWildcard(c.ListenAdmin)
-}
-
-// checkHosts returns an error for each listen or advertised address whose host can never resolve.
-func (c Config) checkHosts() (errs []error) {
-	for _, o := range []struct{ flag, address string }{
-		{"listen-stomp", c.ListenStomp}, {"listen-openwire", c.ListenOpenwire}, {"listen-repl", c.ListenRepl}, {"listen-admin", c.ListenAdmin},
-		{"advertise-stomp", c.AdvertiseStomp}, {"advertise-repl", c.AdvertiseRepl}, {"advertise-admin", c.AdvertiseAdmin},
-	} {
-		if name := resolver.HostName(o.address); name != "" {
-			if err := resolver.CheckHost(name); err != nil {
-				errs = append(errs, fmt.Errorf("invalid --%s: %w", o.flag, err))
-			}
-		}
-	}
-	return errs
-}
-
 // runNameMonitor keeps every name that a failover may need in the resolver's cache, until ctx ends.
 // It calls fail if a listener has become unreachable because its name has a new address.
-func runNameMonitor(ctx context.Context, cfg *Config, g *group.Group, bound map[string]string, fail func(error)) {
-	own := slices.Concat(cfg.ZK, cfg.listenAddresses(), []string{cfg.AdvertiseRepl, cfg.AdvertiseAdmin}, slices.Collect(maps.Values(cfg.ReplVia)))
+func runNameMonitor(ctx context.Context, cfg *Config, g *group.Group, bound listener.Addresses, fail func(error)) {
+	listen := cfg.listenAddresses()
+	own := slices.Concat(cfg.ZK, listen[:], []string{cfg.Advertise[listener.Repl], cfg.Advertise[listener.Admin]}, slices.Collect(maps.Values(cfg.ReplVia)))
 	names := nameMonitor{log: cfg.Logger}
 	for {
 		addresses := slices.Clone(own)
@@ -95,9 +72,9 @@ func runNameMonitor(ctx context.Context, cfg *Config, g *group.Group, bound map[
 			addresses = append(addresses, m.Data.Repl, m.Data.Admin)
 		}
 		names.check(addresses)
-		for listen, local := range bound {
-			if name := resolver.HostName(listen); name != "" {
-				if err := checkListenAddress(name, local, resolver.Cached(name).Addrs); err != nil {
+		for _, id := range []listener.ID{listener.Repl, listener.Admin} {
+			if name := resolver.HostName(listen[id]); name != "" {
+				if err := checkListenAddress(name, bound[id], resolver.Cached(name).Addrs); err != nil {
 					fail(err)
 				}
 			}

@@ -12,8 +12,8 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/advisory"
 	"baton/node/internal/applier"
+	"baton/node/listener"
 	"baton/node/protocol/connector"
-	"baton/node/protocol/stompserver"
 	"baton/node/sleep"
 	"baton/node/textfmt"
 	"baton/repl"
@@ -21,7 +21,6 @@ import (
 	"baton/repl/progress"
 	"baton/store/index"
 	"baton/store/record"
-	"baton/zkclient/resolver"
 )
 
 // errSteppedDown is returned for proposals that are pending when the leader steps down. The next
@@ -189,7 +188,7 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 		ClusterID:             n.store.Meta().ClusterID,
 		CatchUp:               func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
 		OnFailure:             l.handleReadError,
-		Origin:                advisory.Origin{Name: n.cfg.BrokerName, ID: n.brokerID(), URL: "stomp://" + n.stompAddress()},
+		Origin:                advisory.Origin{Name: n.cfg.BrokerName, ID: n.brokerID(), URL: "stomp://" + n.published[listener.STOMP]},
 		OnChange:              func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}
 }
@@ -197,22 +196,9 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 // openService creates a broker, opens the client ports and returns the client server.
 func (l *leadership) openService() (*connector.Server, error) {
 	n, name := l.n, l.brokerName()
-	stomp, err := n.stompListener(l.ctx, l.epoch)
+	listeners, err := l.openClientPorts()
 	if err != nil {
 		return nil, err
-	}
-	listeners := []*connector.Listener{stomp}
-	switch openwire, err := n.openwireListener(); {
-	case err != nil:
-		stomp.Close()
-		return nil, err
-	case openwire != nil:
-		listeners = append(listeners, openwire)
-	}
-	closeListeners := func() {
-		for _, d := range listeners {
-			d.Close()
-		}
 	}
 	var b *broker.Broker
 	bc := l.brokerConfig(name)
@@ -221,7 +207,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		b, err = broker.New(bc)
 		return b, err
 	}); err != nil {
-		closeListeners()
+		closeClientPorts(listeners)
 		return nil, err
 	}
 	b.SubscribeDeclared(l.ctx)
@@ -237,7 +223,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 	if err != nil {
 		n.applier.SetSink(nil)
 		b.Close()
-		closeListeners()
+		closeClientPorts(listeners)
 		return nil, err
 	}
 	l.mu.Lock()
@@ -249,8 +235,8 @@ func (l *leadership) openService() (*connector.Server, error) {
 		return s, nil
 	}
 	n.logQuorumRestored(epoch)
-	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s is accepting connections on %s in epoch %d", n.cfg.ID, n.cfg.ListenStomp, l.epoch), "leader", n.cfg.ID).
-		Info("accepting client connections", "listen_stomp", n.cfg.ListenStomp)
+	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s is accepting connections on %s in epoch %d", n.cfg.ID, n.cfg.Listen[listener.STOMP], l.epoch), "leader", n.cfg.ID).
+		Info("accepting client connections", "listen_stomp", n.cfg.Listen[listener.STOMP])
 	l.postToLoop(func(r *role) {}) // wakes the role loop to update the status
 	return s, nil
 }
@@ -412,19 +398,4 @@ func (l *leadership) runPeriodically(task string, round func() error) {
 			l.n.cfg.Logger.Warn("background task failed; retrying", "task", task, "error", err)
 		}
 	}
-}
-
-// stompListener opens the STOMP port.
-func (n *Node) stompListener(ctx context.Context, epoch record.Epoch) (*connector.Listener, error) {
-	origins, err := n.cfg.webSocketOrigins()
-	if err != nil {
-		return nil, err
-	}
-	ln, err := resolver.Listen(ctx, n.cfg.ListenStomp)
-	if err != nil {
-		return nil, err
-	}
-	p := stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), HeartBeatGrace: n.cfg.Limits.HeartBeatGrace,
-		BrokerID: n.brokerID(), Epoch: uint64(epoch), LikeActiveMQ: n.cfg.Like == "activemq"})
-	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.portConfig(portStomp), WebSocket: origins}, nil
 }

@@ -1,14 +1,12 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +23,7 @@ import (
 	"baton/node/internal/rates"
 	"baton/node/internal/scrubber"
 	"baton/node/internal/snapshots"
+	"baton/node/listener"
 	"baton/repl"
 	"baton/repl/quorum"
 	"baton/store"
@@ -33,7 +32,6 @@ import (
 	"baton/store/wal"
 	"baton/zkclient"
 	"baton/zkclient/group"
-	"baton/zkclient/resolver"
 )
 
 // Node is one broker node. Create it with [Start], then call [Node.Run].
@@ -80,9 +78,11 @@ type Node struct {
 	history historyRecorder
 	rates   rates.Tracker
 
-	adminAddr, replAddr string       // local addresses of the listeners
-	size                atomic.Int32 // cluster size as last seen by the role loop
-	quorumLost          atomic.Bool  // true from a logged quorum loss until the quorum is restored
+	bound     listener.Addresses // listen addresses, with the actual replication and admin ports
+	published listener.Addresses // addresses at which others reach this node
+
+	size       atomic.Int32 // cluster size as last seen by the role loop
+	quorumLost atomic.Bool  // true from a logged quorum loss until the quorum is restored
 
 	wg          sync.WaitGroup // background calls started by the role loop
 	failed      chan error     // capacity 1; holds the first fatal error
@@ -145,28 +145,11 @@ func (n *Node) openComponents() error {
 		return err
 	}
 	n.host = host.Detect(cfg.ZK)
-	if err := cfg.checkClientPorts(); err != nil {
-		return err
-	}
-	replLn, err := listenOn("--listen-repl", cfg.ListenRepl)
+	replLn, adminLn, err := n.openPorts()
 	if err != nil {
 		return err
 	}
-	n.replAddr = replLn.Addr().String()
-	adminLn, err := listenOn("--listen-admin", cfg.ListenAdmin)
-	if err != nil {
-		replLn.Close()
-		return err
-	}
-	n.adminAddr = adminLn.Addr().String()
-	openwire, _ := cfg.openwireAddress()
-	n.events.Add(adminapi.KindStarted, 0, "node started", "version", cfg.Version).Info("node started", "data_dir", cfg.DataDir,
-		"listen_stomp", cfg.ListenStomp, "listen_openwire", cmp.Or(openwire, NoOpenwire), "listen_admin", n.adminAddr, "listen_repl", n.replAddr,
-		"zk", strings.Join(cfg.ZK, ","), "zk_path", cfg.ZKPath)
-	if cfg.withholdsOpenwire() {
-		n.events.Add(adminapi.KindCertificates, 0, "OpenWire is disabled because it would be unencrypted; use --tls, add openwire to --plain, or set --listen-openwire none").
-			Warn("OpenWire disabled because it would be unencrypted; use --tls, add openwire to --plain, or set --listen-openwire none")
-	}
+	n.reportStart()
 
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS{}
@@ -181,7 +164,7 @@ func (n *Node) openComponents() error {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
 	n.revocations.load()
-	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.wrapListener(portRepl, replLn), VerifyPeer: n.certs.verifyPeer, Identity: n.replIdentity,
+	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.wrapListener(listener.Repl, replLn), VerifyPeer: n.certs.verifyPeer, Identity: n.replIdentity,
 		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
@@ -195,9 +178,32 @@ func (n *Node) openComponents() error {
 	n.progress.load()
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
-	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Restarter: restarter{n}, Settings: cfg.describe(), Events: n.events,
+	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(listener.Admin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Restarter: restarter{n}, Settings: cfg.describe(), Events: n.events,
 		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, BrokerName: cfg.BrokerName, Users: n.users.auth, Routes: cfg.routeTable(), Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
 	return nil
+}
+
+// openPorts checks the client ports, binds the replication and admin ports, and determines the
+// published addresses.
+func (n *Node) openPorts() (replLn, adminLn net.Listener, err error) {
+	if err = n.cfg.checkClientPorts(); err != nil {
+		return nil, nil, err
+	}
+	if replLn, err = n.cfg.listenOn(listener.Repl); err != nil {
+		return nil, nil, err
+	}
+	if adminLn, err = n.cfg.listenOn(listener.Admin); err != nil {
+		replLn.Close()
+		return nil, nil, err
+	}
+	n.bound = n.cfg.Listen
+	n.bound[listener.Repl], n.bound[listener.Admin] = replLn.Addr().String(), adminLn.Addr().String()
+	var reachable listener.Addresses
+	for id, address := range n.bound {
+		reachable[id] = n.host.Advertise(address)
+	}
+	n.published = listener.Publish(reachable, n.cfg.Advertise)
+	return replLn, adminLn, nil
 }
 
 // openStore recovers the store and creates the components that work on it. If the node has peers,
@@ -252,7 +258,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.revocations.pollPeers(ctx) })
 	loops.Go(func() { n.revocations.runSave(ctx) })
 	loops.Go(func() {
-		runNameMonitor(ctx, &n.cfg, n.group, map[string]string{n.cfg.ListenRepl: n.replAddr, n.cfg.ListenAdmin: n.adminAddr}, n.fail)
+		runNameMonitor(ctx, &n.cfg, n.group, n.bound, n.fail)
 	})
 	loops.Go(func() { n.zkAuth.run(ctx) })
 	var err error
@@ -352,24 +358,6 @@ func (n *Node) notLeaderError(leader string) error {
 		return fmt.Errorf("%w; send the request to the leader, %s", ErrNotLeader, leader)
 	}
 	return ErrNotLeader
-}
-
-func listenOn(flag, addr string) (net.Listener, error) {
-	ln, err := resolver.Listen(context.Background(), addr)
-	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s (%s): %w; choose another address or stop the process that uses it", addr, flag, err)
-	}
-	return ln, nil
-}
-
-// checkPortFree returns an error if the address is in use. Only a leader opens its client ports, so
-// a port conflict would otherwise stay hidden until a failover.
-func checkPortFree(flag, addr string) error {
-	ln, err := listenOn(flag, addr)
-	if err != nil {
-		return err
-	}
-	return ln.Close()
 }
 
 // runApplier runs the applier until ctx ends. After repairable corruption, it waits for the log to

@@ -7,6 +7,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/internal/host"
+	"baton/node/listener"
 )
 
 // addressProblem tracks published addresses that members on other machines cannot reach. It is
@@ -25,10 +26,10 @@ func (r *role) findAddressProblem() (why string, own bool) {
 		if d.Machine == "" || d.Machine == n.host.Machine || d.Node == n.cfg.ID || d.State == adminapi.RoleRefused {
 			continue
 		}
-		for _, a := range []struct{ flag, address string }{{"admin", n.adminAddress()}, {"repl", n.replAddress()}} {
-			if host.IsLoopback(a.address) {
+		for _, id := range []listener.ID{listener.Admin, listener.Repl} {
+			if address := n.published[id]; host.IsLoopback(address) {
 				return fmt.Sprintf("%s runs on another host and cannot reach %s at %s; set --listen-%s to an address of this host, such as %s, or set --advertise-%s",
-					d.Node, n.cfg.ID, a.address, a.flag, net.JoinHostPort(n.host.IP, portOf(a.address)), a.flag), true
+					d.Node, n.cfg.ID, address, id, net.JoinHostPort(n.host.IP, portOf(address)), id), true
 			}
 		}
 		if host.IsLoopback(d.Admin) {

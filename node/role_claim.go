@@ -9,6 +9,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/internal/host"
+	"baton/node/listener"
 	"baton/zkclient/group"
 )
 
@@ -91,7 +92,7 @@ func (r *role) probeDuplicate(m group.Member) {
 		switch {
 		case away && host.IsLoopback(m.Data.Admin):
 			err = errNotProbeable
-		case away || m.Data.Admin != n.adminAddress():
+		case away || m.Data.Admin != n.published[listener.Admin]:
 			ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 			defer cancel()
 			holder := &adminapi.Client{Address: m.Data.Admin, HTTP: n.certs.peerHTTP()}
@@ -100,7 +101,7 @@ func (r *role) probeDuplicate(m group.Member) {
 				err = errNotProbeable
 			}
 			if err == nil && id.Node == n.cfg.ID {
-				_ = holder.Claim(ctx, n.adminAddress()) // this only informs the other process, which may deny the request
+				_ = holder.Claim(ctx, n.published[listener.Admin]) // this only informs the other process, which may deny the request
 			}
 		}
 		n.mail.post(func(r *role) { r.handleProbeResult(m, id.Node, err) })

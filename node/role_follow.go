@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/node/textfmt"
 	"baton/repl"
 	"baton/repl/election"
@@ -41,8 +42,7 @@ func (r *role) Follow(s election.Step) bool {
 		return false
 	}
 	r.follower = f
-	leader := r.newestZnodeOf(s.Leader).Data
-	r.n.state.setFollower(f, adminapi.Addresses{Stomp: leader.Clients, Admin: leader.Admin})
+	r.n.state.setFollower(f, AddressesOf(r.newestZnodeOf(s.Leader).Data))
 	return true
 }
 
@@ -55,7 +55,7 @@ func (r *role) StopFollowing() {
 	r.n.applier.LimitCommit(r.n.store.Log().Positions().Append)
 	r.follower = nil
 	r.followGen++
-	r.n.state.setFollower(nil, adminapi.Addresses{})
+	r.n.state.setFollower(nil, listener.Addresses{})
 }
 
 // newestZnodeOf returns the newest member znode of a node, or the zero value if the node has none.

@@ -10,6 +10,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/internal/host"
+	"baton/node/listener"
 	"baton/repl/election"
 	"baton/store"
 	"baton/zkclient/group"
@@ -86,7 +87,7 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 		"both addresses are loopback":  {"[::1]:1", on("there", "127.0.0.1:1"), "n2 runs on another host and cannot reach n1 at [::1]:1", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := &Node{cfg: Config{ID: "n1", SessionTimeout: time.Nanosecond}, host: host.Identity{Machine: "here", IP: "10.0.0.1"}, adminAddr: c.admin, replAddr: "10.0.0.1:9",
+			n := &Node{cfg: Config{ID: "n1", SessionTimeout: time.Nanosecond}, host: host.Identity{Machine: "here", IP: "10.0.0.1"}, published: listener.Addresses{listener.Admin: c.admin, listener.Repl: "10.0.0.1:9"},
 				events: events.New("n1", 8, nil), failed: make(chan error, 1)}
 			r := &role{Loop: &election.Loop{}, n: n, snap: group.Snapshot{Connected: true, Members: []group.Member{c.member}}}
 			why, ok := r.checkAddresses()

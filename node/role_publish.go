@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/repl/election"
 	"baton/store/record"
 	"baton/zkclient/group"
@@ -90,8 +91,8 @@ func (r *role) Publish(decision election.Decision) {
 		ID: cfg.Group, Position: -1, Weight: cfg.Weight,
 		Node: cfg.ID, Incarnation: r.Self.Incarnation, Epoch: uint64(r.Self.LastEpoch),
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
-		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), OpenWire: cfg.ListenOpenwire,
-		Admin: r.n.adminAddress(), Repl: r.n.replAddress(), Elected: r.electedEid,
+		State: r.roleName(), Clients: r.n.published[listener.STOMP], Protocols: protocolsOf(r.n.published),
+		Admin: r.n.published[listener.Admin], Repl: r.n.published[listener.Repl], Elected: r.electedEid,
 		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(disk.reason, r.n.revocations.ownProblem(), r.n.health.filesProblem()),
 		DiskFault: string(disk.fault), Replicas: cfg.Replicas, Format: int(record.NewestType), Restored: r.restoredEnd(),
 		Requested: r.n.state.currentView().elections.Requested,
@@ -107,16 +108,38 @@ func (r *role) Publish(decision election.Decision) {
 	loss := r.Self.PublishedLoss()
 	d.Loss = group.Loss{Known: logEndData(loss.Known), Possible: logEndData(loss.Possible)}
 	if r.leadership != nil {
-		if d.Address = addressScheme + r.n.replAddress(); r.n.certs.keys != nil {
-			d.Address = secureScheme + r.n.replAddress()
+		if d.Address = addressScheme + r.n.published[listener.Repl]; r.n.certs.keys != nil {
+			d.Address = secureScheme + r.n.published[listener.Repl]
 		}
 	}
 	switch {
 	case !r.joined:
 		r.n.group.Join(d)
 		r.joined = true
-	case d != r.published:
+	case !d.Equal(r.published):
 		r.n.group.Publish(d)
 	}
 	r.published = d
+}
+
+// protocolsOf returns the value of MemberData.Protocols for a node's published addresses.
+func protocolsOf(published listener.Addresses) map[string]string {
+	protocols := map[string]string{}
+	for _, id := range listener.All() {
+		if id.Spec().Optional && published[id] != "" {
+			protocols[id.String()] = published[id]
+		}
+	}
+	return protocols
+}
+
+// AddressesOf returns the addresses that a member has published.
+func AddressesOf(d group.MemberData) listener.Addresses {
+	published := listener.Addresses{listener.STOMP: d.Clients, listener.Repl: d.Repl, listener.Admin: d.Admin}
+	for _, id := range listener.All() {
+		if id.Spec().Optional {
+			published[id] = d.Protocols[id.String()]
+		}
+	}
+	return published
 }

@@ -6,6 +6,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/node/listener"
 	"baton/repl"
 )
 
@@ -20,7 +21,7 @@ type roleView struct {
 	status     roleStatus
 	leadership *leadership        // nil unless the node leads
 	follower   *repl.Follower     // nil unless the node follows
-	leaderAt   adminapi.Addresses // published addresses of the leader being followed
+	leaderAt   listener.Addresses // published addresses of the leader being followed
 	totals     totals             // counters of all finished leaderships
 	elections  problem.ElectionLog
 }
@@ -58,7 +59,7 @@ func (s *roleState) setLeadership(l *leadership) {
 	s.view.leadership = l
 }
 
-func (s *roleState) setFollower(f *repl.Follower, leader adminapi.Addresses) {
+func (s *roleState) setFollower(f *repl.Follower, leader listener.Addresses) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.view.follower, s.view.leaderAt = f, leader

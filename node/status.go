@@ -12,6 +12,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
 	"baton/node/broker"
+	"baton/node/listener"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/record"
@@ -128,7 +129,7 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 		Node: n.cfg.ID, ClusterID: meta.ClusterID, Incarnation: meta.Incarnation, Version: n.cfg.Version,
 		PID: os.Getpid(), StartedAt: n.started, Now: time.Now(),
 		Role: rs.role, State: rs.state, Reason: rs.reason, DiskFault: disk.fault, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
-		Addresses: adminapi.Addresses{Stomp: n.stompAddress(), Repl: n.replAddress(), Admin: n.adminAddress()},
+		Addresses: adminapi.Addresses(n.published),
 		Sync:      n.policy.String(), Settings: n.settings + "&users=" + url.QueryEscape(n.users.summary()),
 		Quorum:    adminapi.Quorum{Replicas: n.clusterSize(), Size: quorum.Size(n.clusterSize())},
 		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.describe(),
@@ -142,7 +143,7 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 		l.addLeaderStatus(&s)
 	case f != nil:
 		describeLink(&s, f)
-		s.Link.Stomp, s.Link.Admin = v.leaderAt.Stomp, v.leaderAt.Admin
+		s.Link.Stomp, s.Link.Admin = v.leaderAt[listener.STOMP], v.leaderAt[listener.Admin]
 	}
 	s.Usage = n.computeUsage(&s)
 	n.addHalt(&s)
@@ -288,12 +289,6 @@ func (n *Node) Topics() ([]adminapi.Topic, error) {
 	}
 	return list, err
 }
-
-func (n *Node) stompAddress() string {
-	return n.host.Advertise(n.cfg.AdvertiseStomp, n.cfg.ListenStomp)
-}
-func (n *Node) replAddress() string  { return n.host.Advertise(n.cfg.AdvertiseRepl, n.replAddr) }
-func (n *Node) adminAddress() string { return n.host.Advertise(n.cfg.AdvertiseAdmin, n.adminAddr) }
 
 // addHalt sets Status.Halt if the node cannot apply a committed batch.
 func (n *Node) addHalt(s *adminapi.Status) {

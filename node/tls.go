@@ -8,26 +8,15 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"slices"
 	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth/certs"
+	"baton/node/listener"
 	"baton/repl/wire"
 	"baton/zkclient/resolver"
 )
-
-// Port names for --plain.
-const (
-	portStomp    = "stomp"
-	portOpenwire = "openwire"
-	portRepl     = "repl"
-	portAdmin    = "admin"
-)
-
-// Ports lists the valid entries of Config.Plain.
-var Ports = []string{portStomp, portOpenwire, portRepl, portAdmin}
 
 // secureScheme prefixes the published replication address of a leader that accepts TLS, even if it
 // also accepts plaintext. A follower without certificates ignores the prefix and dials plaintext.
@@ -106,47 +95,40 @@ func describeExpiry(s adminapi.Security, verb string) string {
 	return fmt.Sprintf("certificate %s %s on %s; renew it with baton cert issue", s.File, verb, at)
 }
 
-// allowsPlaintext reports whether --plain names a port.
-func (c Config) allowsPlaintext(port string) bool { return slices.Contains(c.Plain, port) }
-
-// portConfig returns the TLS configuration of the named port, or nil if TLS is disabled.
-func (c *certificates) portConfig(name string) *certs.Port {
+// portConfig returns the TLS configuration of a listener, or nil if TLS is disabled.
+func (c *certificates) portConfig(id listener.ID) *certs.Port {
 	if c.keys == nil {
 		return nil
 	}
 	ask, check := certs.OptionalCert, c.revocations.checkClient
 	var hint, httpHint []byte
-	switch name {
-	case portStomp, portOpenwire:
-		if !c.cfg.allowsPlaintext(name) && c.cfg.Users == "" {
+	switch {
+	case id.Spec().Client:
+		if !c.cfg.allowsPlaintext(id) && c.cfg.Users == "" {
 			ask = certs.RequireClusterCert // without a users file, the certificate is the only authentication
 		}
-		httpHint = c.cfg.plaintextHTTPRefusal(name)
-		if name == portOpenwire {
-			break
-		}
-		hint = []byte("ERROR\nmessage:this port requires TLS; connect with stomp+ssl://\n\n\x00")
-	case portRepl:
+		hint, httpHint = []byte(id.Spec().TLSRequired), c.cfg.plaintextHTTPRefusal(id)
+	case id == listener.Repl:
 		ask, check = certs.RequireNodeCert, c.revocations.checkPeer
 		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember,
 			Text: fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.ID)})
-	case portAdmin:
+	case id == listener.Admin:
 		hint = fmt.Appendf(nil, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"+`{"code":%q,"message":%q}`+"\n",
 			adminapi.CodeTLSRequired, "this port requires TLS; use https, or pass --ca to the baton command")
 	}
 	own, _ := c.keys.Name()
 	server := c.keys.ServerConfig(ask)
-	if name == portStomp && ask == certs.OptionalCert {
+	if id.Spec().WebSocket && ask == certs.OptionalCert {
 		omitCertificateRequestForBrowsers(server)
 	}
-	return &certs.Port{TLS: server, Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, Check: check, HTTPHint: httpHint, Refused: func(remote net.Addr, why error) {
-		c.cfg.Logger.Info("TLS connection rejected", "port", name, "remote", remote, "error", why)
+	return &certs.Port{TLS: server, Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(id), Hint: hint, Check: check, HTTPHint: httpHint, Refused: func(remote net.Addr, why error) {
+		c.cfg.Logger.Info("TLS connection rejected", "port", id.String(), "remote", remote, "error", why)
 	}}
 }
 
-// wrapListener adds TLS to the listener of the named port, if TLS is enabled.
-func (c *certificates) wrapListener(name string, ln net.Listener) net.Listener {
-	if p := c.portConfig(name); p != nil {
+// wrapListener adds TLS to a listener, if TLS is enabled.
+func (c *certificates) wrapListener(id listener.ID, ln net.Listener) net.Listener {
+	if p := c.portConfig(id); p != nil {
 		return p.Listen(ln)
 	}
 	return ln
@@ -169,7 +151,7 @@ func (*certificates) verifyPeer(nc net.Conn, node string) error {
 // TLS.
 func (c *certificates) dialLeader(leader string, secure bool) func(context.Context, string) (net.Conn, error) {
 	switch {
-	case c.keys == nil || !secure && c.cfg.allowsPlaintext(portRepl):
+	case c.keys == nil || !secure && c.cfg.allowsPlaintext(listener.Repl):
 		return func(ctx context.Context, address string) (net.Conn, error) { return resolver.Dial(ctx, "tcp", address) }
 	case !secure:
 		return func(context.Context, string) (net.Conn, error) {
@@ -199,7 +181,7 @@ func (c *certificates) peerHTTP() *http.Client {
 		return nil
 	}
 	client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig("")})
-	if c.cfg.allowsPlaintext(portAdmin) {
+	if c.cfg.allowsPlaintext(listener.Admin) {
 		client.Transport = plaintextFallback{client.Transport, adminapi.NewHTTPClient(adminapi.HTTPConfig{}).Transport}
 	}
 	return client

@@ -63,7 +63,7 @@ func (in injector) inject(v reflect.Value) {
 				in.inject(field)
 			}
 		}
-	case reflect.Slice:
+	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
 			in.inject(v.Index(i))
 		}

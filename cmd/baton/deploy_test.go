@@ -19,7 +19,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
-	"baton/node"
+	"baton/node/listener"
 )
 
 // requireDeploy names an environment variable. If it is 1, a missing validation tool fails the test
@@ -116,7 +116,7 @@ func checkHAProxy(t *testing.T, dir, address string) {
 	requireProgram(t, "haproxy")
 	o := baton(t, "", "deploy", "haproxy")
 	require.Zero(t, o.code, o.stderr)
-	path, openwire := filepath.Join(t.TempDir(), "haproxy.cfg"), node.DefaultOpenwireAddress(address)
+	path, openwire := filepath.Join(t.TempDir(), "haproxy.cfg"), listener.OpenWire.Derive(address)
 	text := strings.NewReplacer("/etc/haproxy/baton-ca.crt", filepath.Join(dir, "ca.crt"), "bind :61613", "bind "+address,
 		"bind :61616", "bind "+openwire).Replace(o.stdout)
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

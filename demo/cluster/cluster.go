@@ -21,20 +21,21 @@ import (
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/listener"
 	"baton/node/sleep"
 	"baton/node/tcpproxy"
 )
 
 // member holds the process, addresses and proxies of one node.
 type member struct {
-	name                         string
-	admin, stomp, openwire, repl string
-	proc                         *supervisor.Process
-	api                          *adminapi.Client
-	zk                           []*tcpproxy.Proxy // one proxy per ZooKeeper server
-	clients                      *tcpproxy.Proxy   // proxy for STOMP clients; nil unless Config.ClientProxies is set
-	changed                      chan struct{}     // signals a restart or state change of the process
-	limitMu                      sync.Mutex        // held while the node's catch-up is limited
+	name      string
+	addresses listener.Addresses
+	proc      *supervisor.Process
+	api       *adminapi.Client
+	zk        []*tcpproxy.Proxy // one proxy per ZooKeeper server
+	clients   *tcpproxy.Proxy   // proxy for STOMP clients; nil unless Config.ClientProxies is set
+	changed   chan struct{}     // signals a restart or state change of the process
+	limitMu   sync.Mutex        // held while the node's catch-up is limited
 
 	mu           sync.Mutex // mu guards the fields below
 	limited      bool       // the node's catch-up is limited
@@ -187,10 +188,11 @@ func (c *Cluster) createMembers() error {
 	}
 	c.zk = zk
 	for i := range c.cfg.Nodes {
-		base := c.cfg.BasePort + 10*i
-		c.topology.Load().members = append(c.members(), &member{
-			name: c.nodeName(i), admin: loopbackAddr(base + 1), stomp: loopbackAddr(base + 3), openwire: loopbackAddr(base + 6), repl: loopbackAddr(base + 9), changed: make(chan struct{}, 1),
-		})
+		m := &member{name: c.nodeName(i), changed: make(chan struct{}, 1)}
+		for _, id := range listener.All() {
+			m.addresses[id] = loopbackAddr(nodePort(c.cfg.BasePort, i, id))
+		}
+		c.topology.Load().members = append(c.members(), m)
 	}
 	for _, m := range c.members() {
 		if err := c.openProxies(m, zk.addresses); err != nil {
@@ -203,7 +205,7 @@ func (c *Cluster) createMembers() error {
 			return err
 		}
 		m.proc = p
-		m.api = &adminapi.Client{Address: m.admin, HTTP: c.cfg.Admin}
+		m.api = &adminapi.Client{Address: m.addresses[listener.Admin], HTTP: c.cfg.Admin}
 		m.last = NodeStatus{Node: m.name}
 	}
 	return nil
@@ -223,7 +225,7 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		m.zk = append(m.zk, p)
 	}
 	if c.cfg.ClientProxies {
-		p, err := tcpproxy.New(tcpproxy.Config{Name: "clients->" + m.name, Target: m.stomp, Logger: c.cfg.Logger})
+		p, err := tcpproxy.New(tcpproxy.Config{Name: "clients->" + m.name, Target: m.addresses[listener.STOMP], Logger: c.cfg.Logger})
 		if err != nil {
 			return err
 		}
@@ -233,7 +235,7 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		if to == m {
 			continue
 		}
-		p, err := tcpproxy.New(tcpproxy.Config{Name: m.name + "->" + to.name, Target: to.repl, Logger: c.cfg.Logger})
+		p, err := tcpproxy.New(tcpproxy.Config{Name: m.name + "->" + to.name, Target: to.addresses[listener.Repl], Logger: c.cfg.Logger})
 		if err != nil {
 			return err
 		}
@@ -262,8 +264,10 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 		"node", "run", "--id", m.name, "--data-dir", c.NodeDir(m.name),
 		"--zk", strings.Join(zk, ","), "--zk-path", c.cfg.ZKPath,
 		"--replicas", strconv.Itoa(c.cfg.Nodes), "--sync", c.cfg.Sync,
-		"--listen-stomp", m.stomp, "--listen-openwire", m.openwire, "--listen-repl", m.repl, "--listen-admin", m.admin,
 		"--log-format", "json", "--parent-fd", strconv.Itoa(supervisor.ParentFD),
+	}
+	for _, id := range listener.All() {
+		args = append(args, "--"+id.ListenKey(), m.addresses[id])
 	}
 	if !c.cfg.Direct {
 		args = append(args, "--disk-drill", c.diskFaultFile(m.name))

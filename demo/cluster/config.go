@@ -10,10 +10,12 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
 	"baton/demo/ensemble"
+	"baton/node/listener"
 )
 
 var (
@@ -138,13 +140,18 @@ func (c Config) requiredPorts(base int) []ensemble.Port {
 	case len(c.ZooKeeper) == 0:
 		out = append(out, ensemble.Port{Number: base, Use: "ZooKeeper"})
 	}
+	ids := listener.All()
+	slices.SortFunc(ids, func(a, b listener.ID) int { return a.Spec().DemoOffset - b.Spec().DemoOffset })
 	for i := range c.Nodes {
-		b := base + 10*i
-		out = append(out, ensemble.Port{Number: b + 1, Use: fmt.Sprintf("admin port of n%d", i+1)},
-			ensemble.Port{Number: b + 3, Use: fmt.Sprintf("STOMP port of n%d", i+1)}, ensemble.Port{Number: b + 6, Use: fmt.Sprintf("OpenWire port of n%d", i+1)}, ensemble.Port{Number: b + 9, Use: fmt.Sprintf("replication port of n%d", i+1)})
+		for _, id := range ids {
+			out = append(out, ensemble.Port{Number: nodePort(base, i, id), Use: fmt.Sprintf("%s port of n%d", id.Spec().Title, i+1)})
+		}
 	}
 	return out
 }
+
+// nodePort returns the port of a listener of the node with index i, which counts from 0.
+func nodePort(base, i int, id listener.ID) int { return base + 10*i + id.Spec().DemoOffset }
 
 // portsStep is the increment by which the base port is raised when a port range is in use.
 const portsStep = 100

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"baton/demo/fault"
+	"baton/node/listener"
 	"baton/node/tcpproxy"
 )
 
@@ -67,7 +68,7 @@ func (c *Cluster) ClientAddresses() []string {
 		if m.clients != nil {
 			return m.clients.Addr()
 		}
-		return m.stomp
+		return m.addresses[listener.STOMP]
 	})
 }
 

@@ -47,7 +47,7 @@ func (c *Cluster) ProvisionReplacement() error {
 	if old.proc.Status().State.Alive() {
 		return fmt.Errorf("%s: %w; kill it before you replace it", old.name, supervisor.ErrRunning)
 	}
-	m := &member{name: c.replacementName(old.name), admin: old.admin, stomp: old.stomp, openwire: old.openwire, repl: old.repl,
+	m := &member{name: c.replacementName(old.name), addresses: old.addresses,
 		api: old.api, zk: old.zk, clients: old.clients, changed: make(chan struct{}, 1)}
 	m.last.Node = m.name
 	rename := func(name string) string {

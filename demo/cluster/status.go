@@ -12,6 +12,7 @@ import (
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/listener"
 	"baton/node/sleep"
 )
 
@@ -104,7 +105,7 @@ func (c *Cluster) runEvents(ctx context.Context, m *member) {
 // that is at most 200 ms old.
 func (c *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, error) {
 	for _, m := range c.members() {
-		if m.admin != admin {
+		if m.addresses[listener.Admin] != admin {
 			continue
 		}
 		m.mu.Lock()
@@ -175,12 +176,12 @@ func (c *Cluster) ZooKeeper() []string { return slices.Clone(c.zk.addresses) }
 
 // StompAddresses returns the STOMP address of each node. Only the leader accepts clients.
 func (c *Cluster) StompAddresses() []string {
-	return c.mapMembers(func(m *member) string { return m.stomp })
+	return c.mapMembers(func(m *member) string { return m.addresses[listener.STOMP] })
 }
 
 // OpenWireAddresses returns the OpenWire address of each node.
 func (c *Cluster) OpenWireAddresses() []string {
-	return c.mapMembers(func(m *member) string { return m.openwire })
+	return c.mapMembers(func(m *member) string { return m.addresses[listener.OpenWire] })
 }
 
 // NodeNames returns the node IDs in order.
@@ -200,7 +201,7 @@ func (c *Cluster) mapMembers(f func(*member) string) []string {
 func (c *Cluster) AdminAddresses() map[string]string {
 	out := map[string]string{}
 	for _, m := range c.members() {
-		out[m.name] = m.admin
+		out[m.name] = m.addresses[listener.Admin]
 	}
 	return out
 }

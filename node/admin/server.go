@@ -27,6 +27,7 @@ import (
 	"baton/node/auth"
 	brokerroute "baton/node/broker/route"
 	"baton/node/internal/panics"
+	"baton/node/listener"
 	"baton/node/textfmt"
 	"baton/repl/election"
 )
@@ -171,7 +172,7 @@ func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 func (s *Server) handleIdentity(w http.ResponseWriter, _ *http.Request) {
 	st := s.cfg.Node.Status()
 	writeJSON(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process,
-		ClusterID: st.ClusterID, ZKPath: st.ZooKeeper.Path, Stomp: st.Addresses.Stomp, Peers: st.Peers})
+		ClusterID: st.ClusterID, ZKPath: st.ZooKeeper.Path, Stomp: st.Addresses[listener.STOMP], Peers: st.Peers})
 }
 
 // handleClaim reports that another process has tried to join with this node's ID.

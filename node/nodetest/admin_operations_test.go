@@ -9,11 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/node/nodetest"
 )
 
 func adminOf(c *nodetest.Cluster, id string) *adminapi.Client {
-	return &adminapi.Client{Address: c.Status(id).Addresses.Admin}
+	return &adminapi.Client{Address: c.Status(id).Addresses[listener.Admin]}
 }
 
 func depths(t *testing.T, cl *adminapi.Client) map[string]uint64 {

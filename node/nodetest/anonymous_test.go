@@ -10,6 +10,7 @@ import (
 
 	"baton/node"
 	"baton/node/auth"
+	"baton/node/listener"
 	"baton/node/nodetest"
 	"baton/node/protocol/stompserver/stomptest"
 )
@@ -44,7 +45,7 @@ func TestAnonymousClients(t *testing.T) {
 
 	for _, route := range []string{"/v1/status", "/metrics", "/api/jolokia/version", "/admin/xml/queues.jsp"} {
 		for _, userinfo := range []string{"", "guest:@", "admin:admin@", ":@"} {
-			response, err := http.Get("http://" + userinfo + c.Status(leader).Addresses.Admin + route)
+			response, err := http.Get("http://" + userinfo + c.Status(leader).Addresses[listener.Admin] + route)
 			require.NoError(t, err)
 			response.Body.Close()
 			require.Equal(t, http.StatusUnauthorized, response.StatusCode, "%s as %q", route, userinfo)

@@ -16,6 +16,7 @@ import (
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
 	"baton/node/client"
+	"baton/node/listener"
 	"baton/node/nodetest"
 	"baton/node/protocol/stompserver/stomptest"
 )
@@ -52,7 +53,7 @@ func TestPasswordAuthentication(t *testing.T) {
 	leader := c.Healthy()
 	ctx, cancel := context.WithTimeout(t.Context(), nodetest.WaitTimeout)
 	defer cancel()
-	ask := adminapi.Client{Address: c.Status(leader).Addresses.Admin}
+	ask := adminapi.Client{Address: c.Status(leader).Addresses[listener.Admin]}
 	_, err = ask.Status(ctx)
 	require.ErrorIs(t, err, adminapi.ErrDenied)
 	ask.HTTP = adminapi.NewHTTPClient(adminapi.HTTPConfig{Credentials: adminapi.Credentials{Login: "ann", Password: passcode}})
@@ -117,7 +118,7 @@ func TestCertificateAuthentication(t *testing.T) {
 	require.ErrorContains(t, send(n1, "/queue/orders"), "authentication failed (wrong user name or password)", "a node is no client")
 
 	ask := func(as *certs.Keys) *adminapi.Client {
-		return &adminapi.Client{Address: c.Status(leader).Addresses.Admin, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: as.NodeClientConfig(leader)})}
+		return &adminapi.Client{Address: c.Status(leader).Addresses[listener.Admin], HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: as.NodeClientConfig(leader)})}
 	}
 	_, err = ask(ann).Queues(ctx)
 	require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/client"
+	"baton/node/listener"
 	"baton/node/nodetest"
 )
 
@@ -154,7 +155,7 @@ func TestUnreachableNodeIsNotReelected(t *testing.T) {
 	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
 		if cfg.ID == "n3" {
 			cfg.Weight = 9
-			cfg.AdvertiseRepl = nowhere
+			cfg.Advertise[listener.Repl] = nowhere
 		}
 	}})
 	c.StartNodes("n3", "n1")

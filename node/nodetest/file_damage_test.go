@@ -19,6 +19,7 @@ import (
 	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/client"
+	"baton/node/listener"
 	"baton/node/nodetest"
 	"baton/store"
 	"baton/store/inspect"
@@ -119,7 +120,7 @@ type damageFixture struct {
 
 func (f *damageFixture) edit(cfg *node.Config) {
 	scrubQuickly(cfg)
-	cfg.TLS, cfg.Plain = f.certs[cfg.ID], node.Ports // only a node with TLS has a revocation list
+	cfg.TLS, cfg.Plain = f.certs[cfg.ID], listener.Names() // only a node with TLS has a revocation list
 	cfg.RetentionInterval, cfg.ScrubInterval = time.Hour, 50*time.Millisecond
 	cfg.ElectionTimeout = time.Second // an additional election is harmless here
 }

@@ -11,6 +11,7 @@ import (
 
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/node/tcpproxy"
 	"baton/zkclient/devserver"
 	"baton/zkclient/porttest"
@@ -158,12 +159,12 @@ func (c *Cluster) NodeConfig(id string) node.Config {
 	m := c.lookupMember(id)
 	cfg := node.Config{
 		ID: id, DataDir: m.dir, Replicas: c.cfg.Nodes, ZK: c.cfg.ZooKeeper,
-		ListenStomp: m.stomp, ListenOpenwire: node.NoOpenwire, ListenRepl: "127.0.0.1:0", ListenAdmin: "127.0.0.1:0",
+		Listen:          listener.Addresses{listener.STOMP: m.stomp, listener.OpenWire: listener.None, listener.Repl: "127.0.0.1:0", listener.Admin: "127.0.0.1:0"},
 		ElectionTimeout: ElectionTimeout, Logger: slog.New(nodeHandler{rec: c.log, node: id}),
 		OnEvent: func(e adminapi.Event) { c.log.recordEvent(id, e) },
 	}
 	if m.repl != "" {
-		cfg.ListenRepl, cfg.ReplVia = m.repl, map[string]string{}
+		cfg.Listen[listener.Repl], cfg.ReplVia = m.repl, map[string]string{}
 		for pair, p := range c.links {
 			if pair[0] == id {
 				cfg.ReplVia[pair[1]] = p.Addr()

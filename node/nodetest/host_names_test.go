@@ -17,6 +17,7 @@ import (
 
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/node/nodetest"
 )
 
@@ -70,7 +71,7 @@ func TestFailoverWithoutDNS(t *testing.T) {
 	c := nodetest.New(t, nodetest.Config{Links: true, Edit: func(cfg *node.Config) {
 		testDNS.known.Store(cfg.ID, true)
 		cfg.ZK, cfg.ReplVia = []string{withHostName("zk", cfg.ZK[0])}, nil
-		cfg.AdvertiseRepl = withHostName(cfg.ID, cfg.ListenRepl)
+		cfg.Advertise[listener.Repl] = withHostName(cfg.ID, cfg.Listen[listener.Repl])
 	}})
 	c.StartNodes("n1", "n2", "n3")
 	testDNS.known.Store("zk", true)
@@ -96,7 +97,7 @@ func (f onWrite) Write(b []byte) (int, error) {
 func TestWaitForNames(t *testing.T) {
 	// wait calls onWarning when the node logs that it waits for a name.
 	wait := func(ctx context.Context, listen string, onWarning func()) error {
-		return node.WaitForNames(ctx, node.Config{ID: "n1", DataDir: t.TempDir(), ZK: []string{"127.0.0.1:1"}, ListenRepl: listen, Plain: []string{"repl"},
+		return node.WaitForNames(ctx, node.Config{ID: "n1", DataDir: t.TempDir(), ZK: []string{"127.0.0.1:1"}, Listen: listener.Addresses{listener.Repl: listen}, Plain: []string{"repl"},
 			Token: "0123456789abcdef0123456789abcdef", Logger: slog.New(slog.NewTextHandler(onWrite(func(line string) {
 				if strings.Contains(line, "waiting for host name to resolve") {
 					onWarning()

@@ -8,6 +8,7 @@ import (
 
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/node/nodetest"
 )
 
@@ -204,7 +205,7 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 		nowhere := closedAddress(t)
 		c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
 			if len(cfg.ID) == 2 && cfg.ID != "n4" {
-				cfg.AdvertiseAdmin = nowhere
+				cfg.Advertise[listener.Admin] = nowhere
 			}
 		}})
 		_, id, twin := start(t, c)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/node/nodetest"
 )
 
@@ -16,7 +17,7 @@ func TestFollowerIsReadyOnlyAfterCatchUp(t *testing.T) {
 	leader := c.Healthy()
 	follower := c.Followers(leader)[0]
 	isReady := func() bool {
-		r, err := http.Get("http://" + c.Status(follower).Addresses.Admin + "/readyz")
+		r, err := http.Get("http://" + c.Status(follower).Addresses[listener.Admin] + "/readyz")
 		require.NoError(t, err)
 		defer r.Body.Close()
 		return r.StatusCode == http.StatusOK

@@ -16,6 +16,7 @@ import (
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
 	"baton/node/auth/revocation"
+	"baton/node/listener"
 	"baton/node/nodetest"
 )
 
@@ -29,7 +30,7 @@ func TestCertificateRevocation(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*nodetest.WaitTimeout)
 	defer cancel()
 	api := func(k *certs.Keys, id string) *adminapi.Client {
-		return &adminapi.Client{Address: c.Status(id).Addresses.Admin, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: k.NodeClientConfig("")})}
+		return &adminapi.Client{Address: c.Status(id).Addresses[listener.Admin], HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: k.NodeClientConfig("")})}
 	}
 	requireRevoked := func(k *certs.Keys) {
 		for _, id := range c.Running() {
@@ -52,7 +53,7 @@ func TestCertificateRevocation(t *testing.T) {
 	// A revocation closes open connections, and reaches a node that was down.
 	conn, reply := connect(ann)
 	require.Contains(t, reply, "CONNECTED")
-	events, err := api(ann, leader).HTTP.Get("http://" + c.Status(leader).Addresses.Admin + "/v1/events")
+	events, err := api(ann, leader).HTTP.Get("http://" + c.Status(leader).Addresses[listener.Admin] + "/v1/events")
 	require.NoError(t, err)
 	defer events.Body.Close()
 	c.Stop(other)

@@ -14,6 +14,7 @@ import (
 
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/node/nodetest"
 	"baton/store/vfs"
 )
@@ -154,7 +155,7 @@ func TestStopWithStalledDisk(t *testing.T) {
 	orders.AwaitReceipts(20)
 	release := d.stall(old, anything)
 	defer release()
-	admin := c.Status(old).Addresses.Admin
+	admin := c.Status(old).Addresses[listener.Admin]
 	awaitClientPortClosed(c, old)
 	c.Shutdown(old)
 	require.ErrorContains(t, c.Ended(old), old+" stopped without closing its store")

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
+	"baton/node/listener"
 	"baton/node/nodetest"
 	"baton/store"
 )
@@ -19,9 +20,9 @@ func TestStartErrorMessages(t *testing.T) {
 	at := taken.Addr().String()
 
 	for flag, set := range map[string]func(*node.Config){
-		"--listen-stomp": func(cfg *node.Config) { cfg.ListenStomp = at },
-		"--listen-repl":  func(cfg *node.Config) { cfg.ListenRepl = at },
-		"--listen-admin": func(cfg *node.Config) { cfg.ListenAdmin = at },
+		"--listen-stomp": func(cfg *node.Config) { cfg.Listen[listener.STOMP] = at },
+		"--listen-repl":  func(cfg *node.Config) { cfg.Listen[listener.Repl] = at },
+		"--listen-admin": func(cfg *node.Config) { cfg.Listen[listener.Admin] = at },
 	} {
 		t.Run(flag+" port is in use", func(t *testing.T) {
 			cfg := c.NodeConfig("n1")
@@ -35,7 +36,7 @@ func TestStartErrorMessages(t *testing.T) {
 		c.StartNodes("n1")
 		defer c.Stop("n1")
 		cfg := c.NodeConfig("n1")
-		cfg.ListenStomp = "127.0.0.1:0"
+		cfg.Listen[listener.STOMP] = "127.0.0.1:0"
 		_, err := node.Start(cfg)
 		require.ErrorIs(t, err, store.ErrLocked)
 		require.ErrorContains(t, err, cfg.DataDir)

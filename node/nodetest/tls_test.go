@@ -14,6 +14,7 @@ import (
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
 	"baton/node/client"
+	"baton/node/listener"
 	"baton/node/nodetest"
 )
 
@@ -32,7 +33,7 @@ func TestRollingMigrationToTLS(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
 	stop := orders.Produce(2)
-	for _, plain := range [][]string{node.Ports, {"stomp"}} {
+	for _, plain := range [][]string{listener.Names(), {"stomp"}} {
 		for _, id := range c.IDs() {
 			orders.AwaitReceipts(10)
 			c.Stop(id)
@@ -72,7 +73,7 @@ func TestClusterWithTLS(t *testing.T) {
 		require.ErrorContains(t, with(nobody), "certificate")
 	})
 	t.Run("only health checks are anonymous", func(t *testing.T) {
-		at := c.Status(leader).Addresses.Admin
+		at := c.Status(leader).Addresses[listener.Admin]
 		_, err := (&adminapi.Client{Address: at}).Status(ctx)
 		require.ErrorContains(t, err, "this port requires TLS")
 		_, err = (&adminapi.Client{Address: at, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.NodeClientConfig("")})}).Status(ctx)
@@ -87,7 +88,7 @@ func TestClusterWithTLS(t *testing.T) {
 		require.WithinDuration(t, time.Now().Add(certs.Lifetime), st.Security.Expires, time.Hour)
 	})
 	t.Run("replication requires a matching node certificate", func(t *testing.T) {
-		at := c.Status(leader).Addresses.Repl
+		at := c.Status(leader).Addresses[listener.Repl]
 		follower := c.Followers(leader)[0]
 		c.Stop(follower)
 		cfg := c.NodeConfig(follower)

@@ -13,6 +13,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/deadletter"
 	"baton/node/escape"
+	"baton/node/listener"
 	"baton/node/textfmt"
 	"baton/tui/component"
 )
@@ -192,7 +193,7 @@ func (s *Source) Trace(ctx context.Context) (trace.Trace, error) {
 		n := &snap.Nodes[i]
 		if n.Fresh == Fresh {
 			cfg.Nodes[n.ID] = s.clientOf(n.ID)
-			cfg.Stomp = append(cfg.Stomp, n.Status.Addresses.Stomp)
+			cfg.Stomp = append(cfg.Stomp, n.Status.Addresses[listener.STOMP])
 		}
 	}
 	if snap.Leader == "" || len(cfg.Stomp) == 0 {

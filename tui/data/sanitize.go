@@ -38,6 +38,10 @@ func sanitizeValue(v reflect.Value) {
 				sanitizeValue(f)
 			}
 		}
+	case reflect.Array:
+		for i := range v.Len() {
+			sanitizeValue(v.Index(i))
+		}
 	case reflect.Pointer:
 		if !v.IsNil() {
 			own := reflect.New(v.Type().Elem())

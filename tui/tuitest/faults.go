@@ -9,6 +9,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/node/admin/problem"
+	"baton/node/listener"
 	"baton/tui/data"
 )
 
@@ -239,7 +240,7 @@ func Unsanitized() *data.Snapshot {
 	s.Cluster = evil
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		n.Status.Reason, n.Error, n.Status.Sync, n.Status.Addresses.Stomp = evil, evil, evil, evil
+		n.Status.Reason, n.Error, n.Status.Sync, n.Status.Addresses[listener.STOMP] = evil, evil, evil, evil
 		n.Status.Role, n.Status.State = adminapi.RoleElecting, evil
 	}
 	s.Nodes[1].ID, s.Processes[2].Exit, s.Processes[2].State = evil, evil, data.ProcessExited

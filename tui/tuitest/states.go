@@ -10,6 +10,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/node/listener"
 	"baton/repl/quorum"
 	"baton/tui/data"
 )
@@ -85,7 +86,7 @@ func newFollower(i, replicas int) data.Node {
 			Node: nodeID(i), ClusterID: "c0ffee", Version: "1.0.0", PID: 4710 + i, StartedAt: at.Add(-842 * time.Second), Now: at,
 			Role: adminapi.RoleFollower, State: adminapi.StateInSync, Leader: "n1", Epoch: 7, Sealed: 7,
 			Epochs:    []adminapi.EpochStart{{Epoch: 6, Start: 0}, {Epoch: 7, Start: 700_000}},
-			Addresses: adminapi.Addresses{Stomp: fmt.Sprintf("127.0.0.1:%d", base+3), Repl: fmt.Sprintf("127.0.0.1:%d", base+9), Admin: fmt.Sprintf("127.0.0.1:%d", base+1)},
+			Addresses: adminapi.Addresses{listener.STOMP: fmt.Sprintf("127.0.0.1:%d", base+3), listener.Repl: fmt.Sprintf("127.0.0.1:%d", base+9), listener.Admin: fmt.Sprintf("127.0.0.1:%d", base+1)},
 			Positions: adminapi.Positions{Applied: position, Commit: position, Flush: position, Append: position},
 			Sync:      "quorum_disk", Quorum: adminapi.Quorum{Replicas: replicas, Size: quorum.Size(replicas)},
 			Link:      &adminapi.Link{Leader: "n1", Address: "127.0.0.1:61619", Connected: true, LastHeardMS: 40},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,7 +24,7 @@ const (
 
 // formatVersion is the version of the cluster znode and the member znodes. Nodes with different
 // versions never take part in the same election.
-const formatVersion = 2
+const formatVersion = 3
 
 // MemberData is the state that a member publishes in its znode. The first six fields have the same
 // order and meaning as in ActiveMQ. The other fields are specific to Baton.
@@ -42,8 +43,7 @@ type MemberData struct {
 	Ballot      string `json:"ballot,omitempty"`      // ID of the election for which Position is valid; empty if none
 	Suspect     uint64 `json:"suspect"`               // epoch whose leader is suspected to have failed; 0 if none
 	State       string `json:"state"`                 // human-readable state of the node
-	Clients     string `json:"clients"`               // client address as host:port
-	OpenWire    string `json:"openwire,omitempty"`    // configured OpenWire listen address; "none" if disabled, empty for the default
+	Clients     string `json:"clients"`               // STOMP address as host:port
 	Admin       string `json:"admin"`                 // admin API address as host:port
 	Repl        string `json:"repl,omitempty"`        // replication address as host:port, so that members can resolve it before an election
 	Process     string `json:"process,omitempty"`     // random ID of the process that owns this znode
@@ -57,7 +57,14 @@ type MemberData struct {
 	Revocations string `json:"revocations,omitempty"` // digest of the revocation list that the node enforces
 	Requested   uint64 `json:"requested,omitempty"`   // newest epoch that an operator has ended or is ending; 0 if none is known
 	Serial      string `json:"serial,omitempty"`      // serial number of the node's certificate
+
+	// Protocols holds the addresses of the client ports other than Clients, by protocol name. Copies
+	// of a MemberData share the map, so it must not be modified.
+	Protocols map[string]string `json:"protocols,omitempty"`
 }
+
+// Equal reports whether all fields of d and other are equal.
+func (d MemberData) Equal(other MemberData) bool { return reflect.DeepEqual(d, other) }
 
 // Loss holds bounds for where a member's log ended before a storage fault.
 type Loss struct {

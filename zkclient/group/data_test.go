@@ -15,7 +15,7 @@ func TestMemberJSON(t *testing.T) {
 	b, err := json.Marshal(d)
 	require.NoError(t, err)
 	require.Equal(t, `{"id":"c","container":null,"address":null,"position":42,"weight":1,"elected":null,`+
-		`"version":2,"node_id":"n1","incarnation":"x","epoch":3,"sealed":4,"suspect":3,"state":"follower","clients":"h:1","admin":"h:2"}`, string(b))
+		`"version":3,"node_id":"n1","incarnation":"x","epoch":3,"sealed":4,"suspect":3,"state":"follower","clients":"h:1","admin":"h:2"}`, string(b))
 	got, err := group.DecodeMember(b)
 	require.NoError(t, err)
 	require.Equal(t, d, got)
@@ -31,7 +31,7 @@ func TestMemberJSON(t *testing.T) {
 	require.ErrorIs(t, err, group.ErrMalformed)
 }
 
-const clusterZnode = `{"version":2,"clusterId":"k","state":{"cluster_id":"k","replicas":3,"members":{"n1":{"incarnation":"i1"}},"epoch":7,"phase":"elected","leader":"n1"}}`
+const clusterZnode = `{"version":3,"clusterId":"k","state":{"cluster_id":"k","replicas":3,"members":{"n1":{"incarnation":"i1"}},"epoch":7,"phase":"elected","leader":"n1"}}`
 
 func TestClusterJSON(t *testing.T) {
 	c := clusterOf(7, "n1")
@@ -51,7 +51,7 @@ func TestClusterJSON(t *testing.T) {
 }
 
 func TestOtherFormatVersionIsRejected(t *testing.T) {
-	for _, version := range []string{``, `"version":3,`} {
+	for _, version := range []string{``, `"version":4,`} {
 		_, err := group.DecodeCluster([]byte(`{` + version + `"clusterId":"k","replicas":3}`))
 		require.ErrorIs(t, err, group.ErrVersion)
 		_, err = group.DecodeMember([]byte(`{` + version + `"id":"c","incarnation":"x"}`))

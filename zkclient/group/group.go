@@ -52,7 +52,7 @@ func (g *Group) Publish(data MemberData) { g.setDesired(data, false) }
 func (g *Group) setDesired(data MemberData, join bool) {
 	data.ID = cmp.Or(data.ID, g.cfg.GroupID)
 	b, err := json.Marshal(data)
-	if err != nil { // unreachable: MemberData holds only strings and numbers
+	if err != nil { // unreachable: MemberData holds only strings, numbers and a map of strings
 		panic(fmt.Sprintf("group: encode member %+v: %v", data, err))
 	}
 	g.want.Lock()

@@ -172,7 +172,7 @@ func holds(want ...group.MemberData) func(group.Snapshot) bool {
 		}
 		for _, w := range want {
 			w.ID = "c"
-			if !slices.ContainsFunc(s.Members, func(m group.Member) bool { return m.Data == w }) {
+			if !slices.ContainsFunc(s.Members, func(m group.Member) bool { return m.Data.Equal(w) }) {
 				return false
 			}
 		}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"reflect"
 	"slices"
 )
 
@@ -66,5 +67,6 @@ func (s Snapshot) equal(o Snapshot) bool {
 	if (s.Err == nil) != (o.Err == nil) || (s.Err != nil && s.Err.Error() != o.Err.Error()) {
 		return false
 	}
-	return slices.Equal(s.Members, o.Members) && slices.Equal(s.OtherMembers, o.OtherMembers)
+	same := func(a, b Member) bool { return reflect.DeepEqual(a, b) }
+	return slices.EqualFunc(s.Members, o.Members, same) && slices.EqualFunc(s.OtherMembers, o.OtherMembers, same)
 }

@@ -10,10 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-)
 
-// DefaultAdminPort is the default port of the admin API. It is added to an endpoint without a port.
-const DefaultAdminPort = "61611"
+	"baton/node/listener"
+)
 
 // endpointList is the value of --endpoints: admin addresses as host:port.
 type endpointList []string
@@ -32,7 +31,7 @@ func (l *endpointList) Set(s string) error {
 			return fmt.Errorf("%q is not host:port; omit the scheme, and use --ca for TLS", a)
 		}
 		if !strings.Contains(a, ":") {
-			a = net.JoinHostPort(a, DefaultAdminPort)
+			a = net.JoinHostPort(a, strconv.Itoa(listener.Admin.Spec().Port))
 		}
 		host, port, err := net.SplitHostPort(a)
 		if n, portErr := strconv.ParseUint(port, 10, 16); err != nil || portErr != nil || n == 0 || host == "" {

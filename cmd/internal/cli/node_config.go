@@ -12,11 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"baton/node/auth/certs"
+	"baton/node/listener"
 	"baton/store/strictyaml"
 )
-
-// DefaultAdminAddress is the default of a node's --listen-admin.
-const DefaultAdminAddress = "127.0.0.1:" + DefaultAdminPort
 
 // nodeConfigFlag is the value of --config in commands that connect to a cluster. It names the
 // configuration file of a node, from which the command takes the cluster and the credentials.
@@ -89,7 +87,7 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 		return fmt.Errorf("--config %s has no key \"zk\": add --zk or --endpoints", c.path)
 	}
 	if id := values["id"]; id != "" && !OnCommandLine(fs, "zk") {
-		c.localNode = map[string]string{id: dialAddress(cmp.Or(values["listen-admin"], DefaultAdminAddress))}
+		c.localNode = map[string]string{id: dialAddress(cmp.Or(values["listen-admin"], listener.Admin.Default()))}
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/zkclient/group"
 )
 
@@ -118,7 +119,7 @@ func (n *Node) query(ctx context.Context, at Target, book AddressBook) {
 			return
 		}
 		n.Status.Peers = id.Peers
-		s = adminapi.Status{Node: id.Node, ClusterID: id.ClusterID, ZooKeeper: adminapi.ZooKeeper{Path: id.ZKPath}, Addresses: adminapi.Addresses{Stomp: id.Stomp}}
+		s = adminapi.Status{Node: id.Node, ClusterID: id.ClusterID, ZooKeeper: adminapi.ZooKeeper{Path: id.ZKPath}, Addresses: adminapi.Addresses{listener.STOMP: id.Stomp}}
 	case n.Err != nil:
 		return
 	}
@@ -129,9 +130,9 @@ func (n *Node) query(ctx context.Context, at Target, book AddressBook) {
 			return
 		}
 	}
-	n.Member.Eid, m.Node, m.Incarnation, m.State, m.Clients = s.ZooKeeper.Eid, s.Node, s.Incarnation, s.Role, s.Addresses.Stomp
+	n.Member.Eid, m.Node, m.Incarnation, m.State, m.Clients = s.ZooKeeper.Eid, s.Node, s.Incarnation, s.Role, s.Addresses[listener.STOMP]
 	if s.Role == adminapi.RoleLeader {
-		m.Address = s.Addresses.Repl
+		m.Address = s.Addresses[listener.Repl]
 	}
 }
 

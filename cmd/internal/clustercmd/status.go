@@ -14,6 +14,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/node/listener"
 	"baton/node/textfmt"
 	"baton/repl/election"
 	"baton/zkclient/fourletter"
@@ -190,7 +191,7 @@ func (s clusterStatus) print(w io.Writer) error {
 		st := n.Status
 		state, lag := s.describeReplication(st)
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", st.Node, st.Role, state, st.Epoch,
-			st.Positions.Append, st.Positions.Commit, lag, st.Addresses.Stomp, st.Addresses.Admin)
+			st.Positions.Append, st.Positions.Commit, lag, st.Addresses[listener.STOMP], st.Addresses[listener.Admin])
 	}
 	err := errors.Join(t.Flush(), printProblems(w, s.Problems))
 	for _, note := range append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.Advice) {

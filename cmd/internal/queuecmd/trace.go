@@ -8,6 +8,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/demo/trace"
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 )
 
 // TraceCommand returns the command "trace".
@@ -43,7 +44,7 @@ The command deletes the queue afterwards, so it needs the admin API token or the
 			for _, n := range d.Nodes {
 				if n.Err == nil {
 					cfg.Nodes[n.Status.Node] = &adminapi.Client{Address: n.Member.Data.Admin, HTTP: o.Nodes}
-					cfg.Stomp = append(cfg.Stomp, n.Status.Addresses.Stomp)
+					cfg.Stomp = append(cfg.Stomp, n.Status.Addresses[listener.STOMP])
 				}
 			}
 			t, err := trace.Run(cmd.Context(), cfg)

@@ -25,6 +25,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/auth"
 	"baton/node/auth/certs"
+	"baton/node/listener"
 	"baton/zkclient/devserver"
 	"baton/zkclient/porttest"
 )
@@ -128,7 +129,7 @@ func TestCredentialsAndRoles(t *testing.T) {
 	asAdmin := connection + " --token-file token"
 	start := func(id, admin string) (stopped chan struct{}) {
 		n, err := node.Start(node.Config{ID: id, DataDir: "data-" + id, Replicas: 2, ZK: []string{zk.Addr()}, TLS: "prod/" + id, Users: "prod/users.yaml",
-			AdminToken: "s3cret", ListenAdmin: admin, ListenStomp: porttest.Address(t), ListenRepl: "127.0.0.1:0", ListenOpenwire: node.NoOpenwire, Logger: slog.New(slog.DiscardHandler)})
+			AdminToken: "s3cret", Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: porttest.Address(t), listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(t, err)
 		stopped = make(chan struct{})
 		go func() { defer close(stopped); _ = n.Run(context.Background()) }()
@@ -166,7 +167,7 @@ func TestCredentialsAndRoles(t *testing.T) {
 			target.Close()
 		}
 		require.Eventually(t, func() bool { list, err := publisher.Connections(t.Context(), ""); return err == nil && len(list) == 0 }, time.Minute, time.Millisecond)
-		target, err = tls.Dial("tcp", status.Addresses.Stomp, clientKeys.NodeClientConfig(""))
+		target, err = tls.Dial("tcp", status.Addresses[listener.STOMP], clientKeys.NodeClientConfig(""))
 		require.NoError(t, err)
 		fmt.Fprint(target, "CONNECT\naccept-version:1.2\nhost:x\nclient-id:target\n\n\x00")
 		reply, _ := bufio.NewReader(target).ReadString(0)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
+	"baton/node/listener"
 	"baton/zkclient/devserver"
 	"baton/zkclient/porttest"
 )
@@ -27,8 +28,7 @@ func TestCommandsAndHTTPAPIHaveTheSameJSON(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { zk.Close() })
 	admin, stomp := porttest.Address(t), porttest.Address(t)
-	n, err := node.Start(node.Config{ID: "n1", DataDir: "data", Replicas: 1, ZK: []string{zk.Addr()}, ListenAdmin: admin, ListenStomp: stomp,
-		ListenRepl: "127.0.0.1:0", ListenOpenwire: node.NoOpenwire, Logger: slog.New(slog.DiscardHandler)})
+	n, err := node.Start(node.Config{ID: "n1", DataDir: "data", Replicas: 1, ZK: []string{zk.Addr()}, Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: stomp, listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	stopped := make(chan struct{})
 	go func() { defer close(stopped); _ = n.Run(context.Background()) }()

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
+	"baton/node/listener"
 	"baton/zkclient/devserver"
 	"baton/zkclient/porttest"
 )
@@ -24,7 +25,7 @@ func TestMemberAddReportsRevokedCertificate(t *testing.T) {
 	start := func(id string) (admin string) {
 		admin = porttest.Address(t)
 		n, err := node.Start(node.Config{ID: id, DataDir: "data-" + id, Replicas: 1, ZK: []string{zk.Addr()}, TLS: "prod/" + id, AdminToken: "s3cret",
-			ListenAdmin: admin, ListenStomp: porttest.Address(t), ListenRepl: "127.0.0.1:0", ListenOpenwire: node.NoOpenwire, Logger: slog.New(slog.DiscardHandler)})
+			Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: porttest.Address(t), listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(t, err)
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); _ = n.Run(context.Background()) }()

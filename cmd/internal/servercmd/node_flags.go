@@ -2,6 +2,7 @@ package servercmd
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,7 @@ import (
 	"baton/node"
 	"baton/node/broker/policy"
 	"baton/node/broker/route"
+	"baton/node/listener"
 	"baton/store/bytesize"
 )
 
@@ -33,20 +35,23 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.IntVar(&cfg.Weight, "weight", 1, "election priority; among equally up-to-date nodes, the highest weight wins")
 	})
 	cli.FlagSection(c, "Network flags", func() {
-		f.StringVar(&cfg.ListenStomp, "listen-stomp", "127.0.0.1:61613", "`address` for STOMP clients; open only on the leader")
-		f.BoolVar(&cfg.WebSocket, "websocket", false, "also accept STOMP over WebSocket on the STOMP port")
-		f.StringSliceVar(&cfg.WebSocketOrigins, "websocket-origins", nil, "`origins` of the web pages that may use WebSocket, such as https://shop.example.com or https://*.example.org, or * for all (default: no web page)")
-		f.StringVar(&cfg.ListenOpenwire, "listen-openwire", "", "`address` for OpenWire clients, or none; open only on the leader (default: three ports above --listen-stomp, if that port is free)")
-		f.StringVar(&cfg.ListenRepl, "listen-repl", "127.0.0.1:61619", "`address` for replication to followers")
-		f.StringVar(&cfg.ListenAdmin, "listen-admin", cli.DefaultAdminAddress, "`address` for the admin API and metrics")
-		f.StringVar(&cfg.AdvertiseStomp, "advertise-stomp", "", "`address` to publish instead of --listen-stomp")
-		f.StringVar(&cfg.AdvertiseRepl, "advertise-repl", "", "`address` to publish instead of --listen-repl")
-		f.StringVar(&cfg.AdvertiseAdmin, "advertise-admin", "", "`address` to publish instead of --listen-admin")
+		for _, id := range listener.All() {
+			f.StringVar(&cfg.Listen[id], id.ListenKey(), id.Default(), id.Spec().Usage)
+			if id.Spec().WebSocket {
+				f.BoolVar(&cfg.WebSocket, "websocket", false, "also accept STOMP over WebSocket on the STOMP port")
+				f.StringSliceVar(&cfg.WebSocketOrigins, "websocket-origins", nil, "`origins` of the web pages that may use WebSocket, such as https://shop.example.com or https://*.example.org, or * for all (default: no web page)")
+			}
+		}
+		for _, id := range listener.All() {
+			if id.Spec().Advertised {
+				f.StringVar(&cfg.Advertise[id], id.AdvertiseKey(), "", "`address` to publish instead of --"+id.ListenKey())
+			}
+		}
 		f.StringToStringVar(&cfg.ReplVia, "repl-via", nil, "replication `routes` as node=host:port,...; used instead of the address that the leader publishes")
 	})
 	cli.FlagSection(c, "Security flags", func() {
 		f.StringVar(&cfg.TLS, "tls", "", "`directory` with tls.crt, tls.key and ca.crt; enables TLS on all ports")
-		f.StringSliceVar(&cfg.Plain, "plain", nil, "`ports` that also accept plaintext (stomp, openwire, repl or admin); use it behind a TLS proxy or while migrating to TLS")
+		f.StringSliceVar(&cfg.Plain, "plain", nil, "`ports` that also accept plaintext ("+listenerNames()+"); use it behind a TLS proxy or while migrating to TLS")
 		f.StringVar(&cfg.Users, "users", "", "`file` with users and permissions, written by baton user; must be the same on all nodes")
 		f.StringVar(&s.replTokenFile, "repl-token-file", "", "`file` containing the shared secret that authenticates replication links")
 		f.StringVar(&s.adminTokenFile, "admin-token-file", "", "`file` containing the admin API token")
@@ -74,6 +79,13 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 			`{"full":true}, {"hangs":true} or {"sync_delay_ms":200}; a new value of {"power_loss":"TEXT"} kills the node and discards unsynced writes`)
 	})
 	addParentFlag(c, &s.parentFD)
+}
+
+// listenerNames lists the names of all listeners as "a, b or c".
+func listenerNames() string {
+	names := listener.Names()
+	last := len(names) - 1
+	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
 // sectionParsers returns the parsers of the configuration keys that have no flag.

@@ -18,6 +18,7 @@ import (
 
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/zkclient/resolver"
 )
 
@@ -111,10 +112,20 @@ func (p *process) Check(ctx context.Context) error {
 	return checkNewAddresses(ctx, listenAddresses(p.cfg), result.Listen)
 }
 
-// listenAddresses returns the addresses at which a node must be able to listen.
+// listenAddresses returns the addresses at which a node must be able to listen. Those of optional
+// listeners come last.
 func listenAddresses(cfg node.Config) []string {
-	all := []string{cfg.ListenStomp, cfg.ListenRepl, cfg.ListenAdmin, cfg.ListenOpenwire}
-	return slices.DeleteFunc(all, func(a string) bool { return a == "" || a == node.NoOpenwire })
+	var required, optional []string
+	for _, id := range listener.All() {
+		switch a := cfg.Listen[id]; {
+		case a == "" || a == listener.None:
+		case id.Spec().Optional:
+			optional = append(optional, a)
+		default:
+			required = append(required, a)
+		}
+	}
+	return append(required, optional...)
 }
 
 // checkNewAddresses returns an error if the node cannot listen at an address that it does not use yet.

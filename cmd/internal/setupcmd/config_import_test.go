@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/internal/cli"
+	"baton/node/listener"
 )
 
 const importedBroker = `<broker>
@@ -46,7 +47,7 @@ func TestImportWritesOutputDespiteUnsupportedSettings(t *testing.T) {
 	mustRun(t, InitCommand(), "prod --from imported"+threeNodes)
 	cfg := readValidConfig(t, "n1")
 	require.Equal(t, []string{"zk1:2181"}, cfg.ZK)
-	require.Equal(t, "10.0.0.1:7001", cfg.ListenStomp)
+	require.Equal(t, "10.0.0.1:7001", cfg.Listen[listener.STOMP])
 }
 
 func TestImportReplacesFilesOnlyWithForce(t *testing.T) {

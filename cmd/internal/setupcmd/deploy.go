@@ -19,6 +19,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/store/strictyaml"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
@@ -40,7 +41,19 @@ type deployment struct {
 	Pace         []string // recommended settings for zoo.cfg
 }
 
-type deployedNode struct{ ID, Stomp, OpenWire, Admin string } // addresses are host:port; OpenWire is "" if disabled
+type deployedNode struct {
+	ID        string
+	Addresses listener.Addresses // published addresses
+}
+
+func (n deployedNode) Stomp() string { return n.Addresses[listener.STOMP] }
+func (n deployedNode) Admin() string { return n.Addresses[listener.Admin] }
+
+// A deployedPort is an enabled listener and its port number.
+type deployedPort struct {
+	Listener listener.ID
+	Port     string
+}
 
 type deployedServer struct {
 	ID         string // zk1, zk2, ...
@@ -112,17 +125,33 @@ func (d *deployment) renderFile(kind string) ([]byte, error) {
 
 // HasNodeNames reports whether clients reach any node by a host name.
 func (d *deployment) HasNodeNames() bool {
-	return slices.ContainsFunc(d.Nodes, func(n deployedNode) bool { return isName(n.Stomp) })
+	return slices.ContainsFunc(d.Nodes, func(n deployedNode) bool { return isName(n.Stomp()) })
 }
 
-// OpenWirePort returns the port of the first node that accepts OpenWire clients, or "".
-func (d *deployment) OpenWirePort() string {
-	for _, n := range d.Nodes {
-		if n.OpenWire != "" {
-			return portOf(n.OpenWire)
+// Port returns the port of the named listener, or "" if it is disabled.
+func (d *deployment) Port(name string) string {
+	return d.Ports[listener.ID(slices.Index(listener.Names(), name))]
+}
+
+// ClientPorts returns the enabled client listeners in d.Ports.
+func (d *deployment) ClientPorts() (list []deployedPort) {
+	for _, id := range listener.All() {
+		if id.Spec().Client && d.Ports[id] != "" {
+			list = append(list, deployedPort{id, d.Ports[id]})
 		}
 	}
-	return ""
+	return list
+}
+
+// OptionalPorts returns each optional listener with the port of the first node that enables it.
+func (d *deployment) OptionalPorts() (list []deployedPort) {
+	for _, id := range listener.All() {
+		first := slices.IndexFunc(d.Nodes, func(n deployedNode) bool { return n.Addresses[id] != "" })
+		if id.Spec().Optional && first >= 0 {
+			list = append(list, deployedPort{id, portOf(d.Nodes[first].Addresses[id])})
+		}
+	}
+	return list
 }
 
 // HasZooKeeperNames reports whether any ZooKeeper server is given by a host name.
@@ -197,22 +226,18 @@ func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
 		return nil, errors.New("cannot determine the node addresses because no node is running: start the nodes first")
 	}
 	for _, id := range slices.Sorted(maps.Keys(running)) {
-		m := running[id]
-		all = append(all, deployedNode{id, m.Clients, openwireAddress(m.Clients, m.OpenWire), m.Admin})
+		all = append(all, deployedNode{id, node.AddressesOf(running[id])})
 	}
 	return all, nil
 }
 
-// openwireAddress returns the OpenWire address for clients, or "" if OpenWire is disabled. It takes
-// the node's advertised STOMP address and its value of listen-openwire.
-func openwireAddress(stomp, listen string) string {
-	switch listen {
-	case "":
-		return node.DefaultOpenwireAddress(stomp)
-	case node.NoOpenwire:
-		return ""
+// publishedAddresses returns the addresses of a node with the given configuration keys.
+func publishedAddresses(settings map[string]string) listener.Addresses {
+	var listen, advertise listener.Addresses
+	for _, id := range listener.All() {
+		listen[id], advertise[id] = settings[id.ListenKey()], settings[id.AdvertiseKey()]
 	}
-	return net.JoinHostPort(hostOf(stomp), portOf(listen))
+	return listener.Publish(listen, advertise)
 }
 
 // readSettings returns the flag values in a node configuration file.
@@ -243,13 +268,10 @@ func (d *deployment) readClusterDir() (servers []string, err error) {
 		if settings["id"] == "" { // the operator's configuration has no node ID
 			continue
 		}
-		address := func(port string) string {
-			return cmp.Or(settings["advertise-"+port], settings["listen-"+port])
-		}
 		if len(d.Nodes) == 0 {
 			d.Ports = readPorts(settings)
 		}
-		d.Nodes = append(d.Nodes, deployedNode{settings["id"], address("stomp"), openwireAddress(address("stomp"), settings["listen-openwire"]), address("admin")})
+		d.Nodes = append(d.Nodes, deployedNode{settings["id"], publishedAddresses(settings)})
 		d.Secure = settings["tls"] != ""
 		if servers, _, err = zkclient.ParseServers(settings["zk"]); err != nil {
 			return nil, fmt.Errorf("%s: %w", f, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"baton/node/listener"
 	"baton/zkclient/group"
 )
 
@@ -23,13 +24,11 @@ func TestDeployedNodes(t *testing.T) {
 	snap.Members = append(snap.Members, at("n1", "a:1"))
 	all, err := deployedNodes(snap)
 	require.NoError(t, err)
-	require.Equal(t, []deployedNode{{ID: "n1", Admin: "a:1"}, {ID: "n2", Admin: "b:1"}}, all)
+	require.Equal(t, []deployedNode{{ID: "n1", Addresses: listener.Addresses{listener.Admin: "a:1"}}, {ID: "n2", Addresses: listener.Addresses{listener.Admin: "b:1"}}}, all)
 
-	for listen, want := range map[string]string{"": "mq1:7004", "0.0.0.0:7002": "mq1:7002", "none": ""} {
-		all, err = deployedNodes(group.Snapshot{Members: []group.Member{{Data: group.MemberData{Node: "n1", Clients: "mq1:7001", OpenWire: listen}}}})
-		require.NoError(t, err)
-		require.Equal(t, want, all[0].OpenWire)
-	}
+	all, err = deployedNodes(group.Snapshot{Members: []group.Member{{Data: group.MemberData{Node: "n1", Protocols: map[string]string{"openwire": "mq1:7002"}}}}})
+	require.NoError(t, err)
+	require.Equal(t, "mq1:7002", all[0].Addresses[listener.OpenWire])
 }
 
 // Each alert links to its own section of the troubleshooting page, and each such section has an alert.
@@ -67,7 +66,7 @@ func TestAlertsLinkToTroubleshooting(t *testing.T) {
 // A generated file must not keep the address that a host name has at startup.
 func TestFilesFollowHostNames(t *testing.T) {
 	for host, isName := range map[string]bool{"mq1.example.com": true, "10.0.0.1": false} {
-		d := deployment{Nodes: []deployedNode{{ID: "n1", Stomp: host + ":61613", OpenWire: host + ":61616", Admin: host + ":61611"}},
+		d := deployment{Nodes: []deployedNode{{ID: "n1", Addresses: listener.Addresses{listener.STOMP: host + ":61613", listener.OpenWire: host + ":61616", listener.Admin: host + ":61611"}}},
 			ZooKeeper: []deployedServer{{"zk1", 1, host, "2181"}}}
 		for kind, parts := range map[string][]string{
 			"haproxy":   {"\nresolvers dns\n", "port 61611 resolvers dns", "track baton/n1 resolvers dns", "track baton/n1-startup backup"},

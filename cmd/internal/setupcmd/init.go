@@ -22,6 +22,7 @@ import (
 	"baton/node"
 	"baton/node/auth"
 	"baton/node/auth/certs"
+	"baton/node/listener"
 	"baton/store/durable"
 	"baton/zkclient"
 )
@@ -246,7 +247,7 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority) error {
 	err = errors.Join(err, writePrivateFile(dir, "ca.crt", cert), writePrivateFile(dir, authorityKey, key), writePrivateFile(dir, usersName, users))
 	book := cli.AddressBook{Admin: map[string]string{}}
 	for _, m := range p.members {
-		book.Admin[m.id] = net.JoinHostPort(m.address, p.ports[portAdmin])
+		book.Admin[m.id] = net.JoinHostPort(m.address, p.ports[listener.Admin])
 	}
 	for _, m := range p.members {
 		own := filepath.Join(dir, m.id)
@@ -387,8 +388,8 @@ func (p *clusterPlan) printStartCommands(out io.Writer) {
 
 // printClientSettings prints the addresses and the credentials for applications.
 func (p *clusterPlan) printClientSettings(out io.Writer) {
-	ca, stomp := filepath.Join(p.name, "ca.crt"), net.JoinHostPort(p.members[0].address, p.ports[portStomp])
-	if p.base.allowsPlaintext(portStomp) {
+	ca, stomp := filepath.Join(p.name, "ca.crt"), net.JoinHostPort(p.members[0].address, p.ports[listener.STOMP])
+	if p.base.allowsPlaintext(listener.STOMP) {
 		fmt.Fprintf(out, "\nSTOMP clients connect to stomp://%s and the other nodes.\n", stomp)
 	} else {
 		fmt.Fprintf(out, "\nSTOMP clients connect to stomp+ssl://%s and the other nodes, and must trust %s.\n", stomp, ca)
@@ -401,17 +402,17 @@ func (p *clusterPlan) printClientSettings(out io.Writer) {
 		fmt.Fprintf(out, "Existing clients keep their logins. New clients can log in as the user %s with this password, which is shown only once:\n\n  %s\n\n", firstUser, p.passcode)
 	}
 	fmt.Fprintf(out, "To add a user, run baton user add NAME --users %s, and copy that file to all nodes.\n", filepath.Join(p.name, usersName))
-	if p.ports[portOpenwire] == "" {
+	if p.ports[listener.OpenWire] == "" {
 		fmt.Fprint(out, "\nOpenWire is disabled. JMS clients and baton queue migrate need the key listen-openwire on every node.\n")
 		return
 	}
 	scheme := "ssl://"
-	if p.base.allowsPlaintext(portOpenwire) {
+	if p.base.allowsPlaintext(listener.OpenWire) {
 		scheme = "tcp://"
 	}
 	var uris []string
 	for _, m := range p.members {
-		uris = append(uris, scheme+net.JoinHostPort(m.address, p.ports[portOpenwire]))
+		uris = append(uris, scheme+net.JoinHostPort(m.address, p.ports[listener.OpenWire]))
 	}
 	fmt.Fprintf(out, "\nJMS clients connect to failover:(%s).\n", strings.Join(uris, ","))
 	if scheme == "ssl://" {

@@ -19,6 +19,7 @@ import (
 	"baton/node"
 	"baton/node/auth"
 	"baton/node/escape"
+	"baton/node/listener"
 	"baton/node/textfmt"
 )
 
@@ -51,9 +52,9 @@ func readBaseConfig(dir string) (b baseConfig, err error) {
 	if b.settings, err = readSettings(b.path); err != nil {
 		return b, err
 	}
-	for _, name := range node.Ports {
-		if address := b.settings["listen-"+name]; address != "" && portOf(address) == "" && (name != portOpenwire || address != node.NoOpenwire) {
-			return b, fmt.Errorf("%s: invalid listen-%s %q: expected host:port", b.path, name, address)
+	for _, id := range listener.All() {
+		if address := b.settings[id.ListenKey()]; address != "" && portOf(address) == "" && !isDisabled(id, address) {
+			return b, fmt.Errorf("%s: invalid listen-%s %q: expected host:port", b.path, id, address)
 		}
 	}
 	for key, secret := range map[string]string{"zk-password-file": cfg.ZKPassword, "repl-token-file": cfg.Token, "admin-token-file": cfg.AdminToken} {
@@ -138,23 +139,23 @@ func (p *clusterPlan) notef(format string, args ...any) {
 
 // noteListenAddresses records a note for each imported listen address that a node does not keep.
 func (p *clusterPlan) noteListenAddresses() {
-	for _, name := range node.Ports {
-		address := p.base.settings["listen-"+name]
-		if address == "" || address == node.NoOpenwire {
+	for _, id := range listener.All() {
+		address := p.base.settings[id.ListenKey()]
+		if address == "" || address == listener.None {
 			continue
 		}
 		if slices.ContainsFunc(p.members, func(m member) bool { return listenHost(m.address) != hostOf(address) }) {
-			p.notef("--nodes overrides the host in %q.", "listen-"+name+": "+address)
+			p.notef("--nodes overrides the host in %q.", id.ListenKey()+": "+address)
 		}
 		if p.portOffset != 0 {
-			p.notef("--port-offset %d overrides the port in %q.", p.portOffset, "listen-"+name+": "+address)
+			p.notef("--port-offset %d overrides the port in %q.", p.portOffset, id.ListenKey()+": "+address)
 		}
 	}
 }
 
-// allowsPlaintext reports whether the named port also accepts connections without TLS.
-func (b *baseConfig) allowsPlaintext(port string) bool {
-	return slices.Contains(strings.Split(b.settings["plain"], ","), port)
+// allowsPlaintext reports whether a listener also accepts connections without TLS.
+func (b *baseConfig) allowsPlaintext(id listener.ID) bool {
+	return slices.Contains(strings.Split(b.settings["plain"], ","), id.String())
 }
 
 // checkNodeConfig validates the generated configuration in a node's directory.
@@ -171,18 +172,18 @@ func (p *clusterPlan) checkNodeConfig(dir string) error {
 
 // listWarnings describes the imported settings that weaken security or prevent a node's start.
 func (p *clusterPlan) listWarnings() (warnings []string) {
-	for _, name := range node.Ports {
-		if p.base.allowsPlaintext(name) && p.ports[name] != "" {
+	for _, id := range listener.All() {
+		if p.base.allowsPlaintext(id) && p.ports[id] != "" {
 			warnings = append(warnings, fmt.Sprintf("Port %s (%s) also accepts plaintext connections, which expose passwords and messages. "+
-				"When its clients use TLS, remove %s from the key plain of each node.", p.ports[name], name, name))
+				"When its clients use TLS, remove %s from the key plain of each node.", p.ports[id], id, id))
 		}
 	}
 	if users, err := auth.Parse(p.base.users); err == nil && users.AnonymousAccess() != nil { // readBaseConfig has validated the users
 		warnings = append(warnings, users.AnonymousAccess().String())
 	}
 	if m := p.members[0]; p.from != "" && isLoopback(m.address) {
-		for _, name := range node.Ports {
-			if address := net.JoinHostPort(m.address, p.ports[name]); p.ports[name] != "" && isInUse(address) {
+		for _, id := range listener.All() {
+			if address := net.JoinHostPort(m.address, p.ports[id]); p.ports[id] != "" && isInUse(address) {
 				warnings = append(warnings, fmt.Sprintf("%s is in use, so %s cannot start now. To run the nodes next to ActiveMQ, create the cluster with --port-offset 1000.", address, m.id))
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"baton/node"
 	"baton/node/auth"
 	"baton/node/broker/destination"
+	"baton/node/listener"
 )
 
 const importedSettings = `zk: zk1:2181,zk2:2181 # zkAddress
@@ -76,14 +77,14 @@ func TestInitFromKeepsImportedSettings(t *testing.T) {
 		got := readValidConfig(t, id)
 		require.Equal(t, []any{want.ZK, want.Sync, want.Like, want.Plain, want.Limits, want.Policies.Lookup(destination.Queue, "billing"), want.Token},
 			[]any{got.ZK, got.Sync, got.Like, got.Plain, got.Limits, got.Policies.Lookup(destination.Queue, "billing"), got.Token})
-		require.Equal(t, []string{host + ":7001", host + ":7002"}, []string{got.ListenStomp, got.ListenOpenwire})
+		require.Equal(t, []string{host + ":7001", host + ":7002"}, []string{got.Listen[listener.STOMP], got.Listen[listener.OpenWire]})
 		text, err := os.ReadFile("prod/" + id + "/baton.yaml")
 		require.NoError(t, err)
 		require.Contains(t, string(text), "# policyEntry in line 12")
 		require.Contains(t, string(text), "# zkAddress")
 	}
-	require.Equal(t, "mq4.test:7001", readValidConfig(t, "n4").AdvertiseStomp)
-	require.Empty(t, readValidConfig(t, "n2").AdvertiseStomp)
+	require.Equal(t, "mq4.test:7001", readValidConfig(t, "n4").Advertise[listener.STOMP])
+	require.Empty(t, readValidConfig(t, "n2").Advertise[listener.STOMP])
 
 	for kind, parts := range map[string][]string{
 		"haproxy": {"bind :7001", "bind :7002", "server n1 10.0.0.1:7001", "server n1 10.0.0.1:7002"},
@@ -139,7 +140,7 @@ func TestInitFromOnOneMachine(t *testing.T) {
 	for i := 1; i <= 4; i++ {
 		cfg := readValidConfig(t, fmt.Sprint("n", i))
 		require.Equal(t, fmt.Sprintf("[127.0.0.1:2181] data/n%[1]d 127.0.0.%[1]d:8001 127.0.0.%[1]d:8002 127.0.0.%[1]d:62619 127.0.0.%[1]d:62611\n", i),
-			fmt.Sprintln(cfg.ZK, cfg.DataDir, cfg.ListenStomp, cfg.ListenOpenwire, cfg.ListenRepl, cfg.ListenAdmin))
+			fmt.Sprintln(cfg.ZK, cfg.DataDir, cfg.Listen[listener.STOMP], cfg.Listen[listener.OpenWire], cfg.Listen[listener.Repl], cfg.Listen[listener.Admin]))
 	}
 
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -153,7 +154,7 @@ func TestInitFromWithoutOpenWire(t *testing.T) {
 	enterTempDir(t)
 	writeImport(t, "listen-openwire: none\n")
 	require.Contains(t, mustRun(t, InitCommand(), "prod --from imported --zk zk"+threeNodes), "OpenWire is disabled")
-	require.Equal(t, node.NoOpenwire, readValidConfig(t, "n2").ListenOpenwire)
+	require.Equal(t, listener.None, readValidConfig(t, "n2").Listen[listener.OpenWire])
 	for _, kind := range []string{"haproxy", "k8s"} {
 		require.NotContains(t, mustRun(t, DeployCommand(), kind+" --cluster prod"), "openwire")
 	}

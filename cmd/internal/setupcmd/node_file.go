@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"baton/cmd/internal/cli"
-	"baton/node"
+	"baton/node/listener"
 	"baton/store/strictyaml"
 )
 
@@ -94,21 +94,21 @@ func (f *nodeFile) remove(key string) {
 // setAddresses sets the listen and advertise keys for a node at host.
 func (f *nodeFile) setAddresses(host string, p ports) {
 	listen := listenHost(host)
-	for _, name := range node.Ports {
-		port := p[name]
+	for _, id := range listener.All() {
+		port := p[id]
 		switch {
-		case name != portOpenwire:
+		case !id.Spec().Optional:
 		case port == "":
-			f.set("listen-"+name, node.NoOpenwire, 0)
+			f.set(id.ListenKey(), listener.None, 0)
 			continue
-		case port == defaultOpenwirePort(p[portStomp]) && f.findKey("listen-"+name) < 0:
+		case port == p.defaultOf(id) && f.findKey(id.ListenKey()) < 0:
 			continue
 		}
-		f.set("listen-"+name, net.JoinHostPort(listen, port), yaml.DoubleQuotedStyle)
-		if listen != host && name != portOpenwire {
-			f.set("advertise-"+name, net.JoinHostPort(host, port), yaml.DoubleQuotedStyle)
+		f.set(id.ListenKey(), net.JoinHostPort(listen, port), yaml.DoubleQuotedStyle)
+		if listen != host && id.Spec().Advertised {
+			f.set(id.AdvertiseKey(), net.JoinHostPort(host, port), yaml.DoubleQuotedStyle)
 		} else {
-			f.remove("advertise-" + name)
+			f.remove(id.AdvertiseKey())
 		}
 	}
 }
@@ -144,50 +144,48 @@ func clearMergeTags(n *yaml.Node) {
 	}
 }
 
-// These constants name the entries of [node.Ports].
-const (
-	portStomp    = "stomp"
-	portOpenwire = "openwire"
-	portRepl     = "repl"
-	portAdmin    = "admin"
-)
-
-// ports maps each entry of [node.Ports] to its number. The OpenWire port is "" if it is disabled.
-type ports map[string]string
+// ports holds the port number of each listener. The port of a disabled listener is "".
+type ports map[listener.ID]string
 
 // readPorts returns the ports of the listen keys in settings. A missing key has its default port.
 func readPorts(settings map[string]string) ports {
-	p := ports{portStomp: "61613", portRepl: "61619", portAdmin: cli.DefaultAdminPort}
-	for name, otherwise := range p {
-		p[name] = cmp.Or(portOf(settings["listen-"+name]), otherwise)
-	}
-	if address := settings["listen-"+portOpenwire]; address != node.NoOpenwire {
-		p[portOpenwire] = cmp.Or(portOf(address), defaultOpenwirePort(p[portStomp]))
+	p := ports{}
+	for _, id := range listener.All() {
+		if address := settings[id.ListenKey()]; !isDisabled(id, address) {
+			p[id] = cmp.Or(portOf(address), p.defaultOf(id))
+		}
 	}
 	return p
 }
 
-func defaultOpenwirePort(stomp string) string {
-	return portOf(node.DefaultOpenwireAddress(":" + stomp))
+// defaultOf returns the port that a listener has without its listen key.
+func (p ports) defaultOf(id listener.ID) string {
+	return portOf(cmp.Or(id.Default(), id.Derive(":"+p[listener.STOMP])))
+}
+
+// isDisabled reports whether the value of a listen key disables the listener.
+func isDisabled(id listener.ID, address string) bool {
+	return id.Spec().Optional && address == listener.None
 }
 
 // addOffset adds offset to each port. It fails unless the results are valid and distinct.
 func (p ports) addOffset(offset int) error {
-	owners := map[int]string{}
-	for _, name := range node.Ports {
-		if p[name] == "" {
+	owners := map[int]listener.ID{}
+	for _, id := range listener.All() {
+		if p[id] == "" {
 			continue
 		}
-		n, err := strconv.Atoi(p[name])
-		switch n += offset; {
+		n, err := strconv.Atoi(p[id])
+		n += offset
+		switch owner, taken := owners[n]; {
 		case err != nil || n == offset:
-			return fmt.Errorf("listen-%s has the port %s: set a fixed port number", name, p[name])
+			return fmt.Errorf("listen-%s has the port %s: set a fixed port number", id, p[id])
 		case n < 1 || n > 65535:
-			return fmt.Errorf("listen-%s would have the port %d: choose a port and a --port-offset with a sum from 1 to 65535", name, n)
-		case owners[n] != "":
-			return fmt.Errorf("listen-%s and listen-%s would both have the port %d: set another port for one of these keys", owners[n], name, n)
+			return fmt.Errorf("listen-%s would have the port %d: choose a port and a --port-offset with a sum from 1 to 65535", id, n)
+		case taken:
+			return fmt.Errorf("listen-%s and listen-%s would both have the port %d: set another port for one of these keys", owner, id, n)
 		}
-		p[name], owners[n] = strconv.Itoa(n), name
+		p[id], owners[n] = strconv.Itoa(n), id
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/auth/certs"
+	"baton/node/listener"
 	"baton/zkclient"
 )
 
@@ -89,8 +90,8 @@ func readHolder(dir, id string) (h holder, err error) {
 	}
 	if settings["id"] != "" {
 		h.kind = certs.Node
-		for _, port := range []string{"stomp", "repl", "admin"} {
-			if host := hostOf(cmp.Or(settings["advertise-"+port], settings["listen-"+port])); isHost(host) {
+		for id, address := range publishedAddresses(settings) {
+			if host := hostOf(address); listener.ID(id).Spec().Advertised && isHost(host) {
 				h.addresses = append(h.addresses, host)
 			}
 		}

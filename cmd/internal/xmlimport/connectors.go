@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"baton/node/listener"
 	"baton/zkclient/resolver"
 )
 
@@ -19,8 +20,14 @@ const (
 	portStomp    = "stomp"
 )
 
-// defaultPorts holds the default numbers of Baton's ports.
-var defaultPorts = map[string]int{portOpenwire: 61616, portStomp: 61613, "replication": 61619, "admin": 61611}
+// defaultPorts holds the default numbers of Baton's ports, by listener name.
+var defaultPorts = func() map[string]int {
+	ports := map[string]int{}
+	for _, id := range listener.All() {
+		ports[id.String()] = id.Spec().Port
+	}
+	return ports
+}()
 
 // transports maps the supported URI schemes, without "+nio" and "+ssl", to Baton's ports.
 var transports = map[string]string{
@@ -172,7 +179,7 @@ func (t connector) ignoreOptions(names ...string) {
 func (c *converter) convertConnectors() {
 	c.connectors = c.parseConnectors()
 	list := slices.Clone(c.connectors)
-	used := map[int]bool{defaultPorts["replication"]: true, defaultPorts["admin"]: true}
+	used := map[int]bool{defaultPorts["repl"]: true, defaultPorts["admin"]: true}
 	var plain []string
 	for _, port := range []string{portOpenwire, portStomp} {
 		if c.convertPort(port, slices.DeleteFunc(slices.Clone(list), func(t connector) bool { return !t.serves(port) }), used) {

@@ -84,7 +84,7 @@ func (c *converter) convertStore() {
 	c.convertSync(b)
 	if p := cmp.Or(b.property("bind"), b.property("hostname")); p != nil {
 		c.warn(p, "bind and hostname were not copied, because they describe one node. Baton replicates on port %d of the hosts that you pass to baton cluster init with --nodes. "+
-			"Open that port between the nodes.", defaultPorts["replication"])
+			"Open that port between the nodes.", defaultPorts["repl"])
 	}
 	if p := b.property("weight"); c.convertCount(p, "weight", math.MaxInt32) {
 		c.warn(p, "Every node gets the same weight. To prefer one node as the leader, raise weight in its baton.yaml.")

@@ -7,8 +7,6 @@
 package clustertest
 
 import (
-	"baton/node/sleep"
-	"baton/zkclient/porttest"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -33,7 +31,10 @@ import (
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/client/clienttest"
+	"baton/node/listener"
+	"baton/node/sleep"
 	"baton/repl/quorum"
+	"baton/zkclient/porttest"
 )
 
 // Env names the environment variable that makes a test binary act as the fake. TestMain must call
@@ -126,13 +127,13 @@ func runZooKeeper(args []string) error {
 }
 
 type node struct {
-	id, shared, zk    string
-	stomp, repl, http string
-	replicas          int
-	via               map[string]string
-	zkUp, linkUp      atomic.Bool
-	started           time.Time
-	release           chan struct{} // signals a request to transfer leadership
+	id, shared, zk string
+	addresses      listener.Addresses
+	replicas       int
+	via            map[string]string
+	zkUp, linkUp   atomic.Bool
+	started        time.Time
+	release        chan struct{} // signals a request to transfer leadership
 
 	mu     sync.Mutex
 	events []adminapi.Event
@@ -167,10 +168,9 @@ func runNode(args []string) error {
 	fs.String("zk-path", "", "")
 	fs.IntVar(&n.replicas, "replicas", 0, "")
 	fs.String("sync", "", "")
-	fs.StringVar(&n.stomp, "listen-stomp", "", "")
-	fs.String("listen-openwire", "", "")
-	fs.StringVar(&n.repl, "listen-repl", "", "")
-	fs.StringVar(&n.http, "listen-admin", "", "")
+	for _, id := range listener.All() {
+		fs.StringVar(&n.addresses[id], id.ListenKey(), "", "")
+	}
 	fs.String("log-format", "", "")
 	drill := fs.String("disk-drill", "", "")
 	fs.String("zk-session-timeout", "", "")
@@ -196,11 +196,11 @@ func runNode(args []string) error {
 	if err := os.MkdirAll(n.shared, 0o700); err != nil {
 		return err
 	}
-	if err := serveEcho(n.repl); err != nil {
+	if err := serveEcho(n.addresses[listener.Repl]); err != nil {
 		return err
 	}
 	if !hasDefect("mute") {
-		ln, err := net.Listen("tcp", n.http)
+		ln, err := net.Listen("tcp", n.addresses[listener.Admin])
 		if err != nil {
 			return err
 		}
@@ -290,7 +290,7 @@ func (n *node) serveAsLeader() error {
 		return err
 	}
 	defer journal.Close()
-	ln, err := net.Listen("tcp", n.stomp)
+	ln, err := net.Listen("tcp", n.addresses[listener.STOMP])
 	if err != nil {
 		return err
 	}
@@ -319,7 +319,7 @@ func (n *node) status() adminapi.Status {
 	epoch, leader := n.currentLeader()
 	s := adminapi.Status{
 		Node: n.id, PID: os.Getpid(), StartedAt: n.started, Now: time.Now(), Leader: leader, Epoch: epoch,
-		Addresses: adminapi.Addresses{Stomp: n.stomp, Repl: n.repl, Admin: n.http},
+		Addresses: adminapi.Addresses(n.addresses),
 		Quorum:    adminapi.Quorum{Replicas: n.replicas, Size: quorum.Size(n.replicas), Have: n.replicas, OK: true},
 		ZooKeeper: adminapi.ZooKeeper{Connected: n.zkUp.Load()},
 	}

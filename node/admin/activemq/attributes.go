@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 )
 
 func uptime(st adminapi.Status) time.Duration { return max(st.Now.Sub(st.StartedAt), 0) }
@@ -83,6 +84,6 @@ func brokerAttributes(st adminapi.Status, x *snapshot) map[string]any {
 		"TotalMessageCount": depth, "TotalEnqueueCount": enqueued, "TotalDequeueCount": acked, "AverageMessageSize": averageSize(bytes, depth),
 		"TotalConsumerCount": st.Clients.Subscriptions, "TotalProducerCount": x.details.Producers, "TotalQueuesCount": len(x.queues), "TotalTopicsCount": len(x.topics),
 		"CurrentConnectionsCount": st.Clients.Connections, "TotalConnectionsCount": x.details.Connections,
-		"TransportConnectors": map[string]any{"stomp": "stomp://" + st.Addresses.Stomp},
+		"TransportConnectors": map[string]any{"stomp": "stomp://" + st.Addresses[listener.STOMP]},
 	}
 }

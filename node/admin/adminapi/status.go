@@ -1,11 +1,15 @@
 package adminapi
 
 import (
+	"bytes"
+	"encoding/json"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
 	"baton/node/escape"
+	"baton/node/listener"
 )
 
 // Values of Status.Role.
@@ -163,11 +167,30 @@ type Peer struct {
 	Admin string `json:"admin"`
 }
 
-// Addresses lists a node's published addresses. Only the leader listens on the STOMP address.
-type Addresses struct {
-	Stomp string `json:"stomp"`
-	Repl  string `json:"repl"`
-	Admin string `json:"admin"`
+// Addresses lists a node's published addresses by [listener.ID]. Only the leader listens on the
+// client addresses. The JSON form is an object with the names of the advertised listeners as keys.
+type Addresses listener.Addresses
+
+// MarshalJSON encodes the addresses in the order of the listener table.
+func (a Addresses) MarshalJSON() ([]byte, error) {
+	var fields [][]byte
+	for _, id := range listener.All() {
+		if id.Spec().Advertised {
+			value, _ := json.Marshal(a[id]) // a string is always encodable
+			fields = append(fields, fmt.Appendf(nil, "%q:%s", id, value))
+		}
+	}
+	return fmt.Appendf(nil, "{%s}", bytes.Join(fields, []byte(","))), nil
+}
+
+// UnmarshalJSON ignores the names of unknown listeners.
+func (a *Addresses) UnmarshalJSON(data []byte) error {
+	var byName map[string]string
+	err := json.Unmarshal(data, &byName)
+	for _, id := range listener.All() {
+		a[id] = byName[id.String()]
+	}
+	return err
 }
 
 // Positions holds byte offsets in the node's log. They satisfy Start <= Checkpoint <= Applied <=

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/node/textfmt"
 )
 
@@ -97,7 +98,7 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 		p.Action = "Wait until " + id + " is in sync. If it does not join, find the reason in its logs."
 		f.add(p, age, "starting", f.describeMargin())
 	case n.Status.Link != nil && !n.Status.Link.Connected || n.Status.Role == adminapi.RoleElecting && n.Status.ZooKeeper.Connected:
-		p.Action = "Check that " + id + " can reach the leader at " + l.Addresses.Repl + "."
+		p.Action = "Check that " + id + " can reach the leader at " + l.Addresses[listener.Repl] + "."
 		detail := f.describeMargin()
 		if n.Status.ZooKeeper.Connected { // otherwise the reason is the lost session, which is a separate problem
 			detail += prefixed("; ", n.Status.Reason)

@@ -93,12 +93,9 @@ func outboundIP(zk []string) string {
 	return "127.0.0.1"
 }
 
-// Advertise returns the address to publish for a listener. An explicit advertise address takes
-// precedence. Otherwise it returns the listen address, with a wildcard host replaced by id.IP.
-func (id Identity) Advertise(advertise, listen string) string {
-	if advertise != "" {
-		return advertise
-	}
+// Advertise returns the address to publish for a listen address. It replaces a wildcard host with
+// id.IP.
+func (id Identity) Advertise(listen string) string {
 	if !IsWildcard(listen) {
 		return listen
 	}

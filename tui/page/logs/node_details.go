@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -46,7 +48,7 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 	}
 	out := [][2]string{
 		{"process", fmt.Sprintf("pid %d since %s, %s of memory%s, %d goroutines", st.PID, st.StartedAt.In(f.Snap.At.Location()).Format("Jan 02 15:04:05"), component.Bytes(float64(pr.RSSBytes)), cpu, pr.Goroutines)},
-		{"addresses", fmt.Sprintf("stomp %s, replication %s, admin %s", st.Addresses.Stomp, st.Addresses.Repl, n.Admin)},
+		{"addresses", describeAddresses(st.Addresses, n.Admin)},
 		{"epoch", fmt.Sprintf("%d, sealed %d; leader %s, sync %s", st.Epoch, st.Sealed, st.Leader, st.Sync)},
 		{"log", fmt.Sprintf("from %s to %s; on disk to %s, committed to %s, applied to %s", component.Grouped(p.Start), component.Grouped(p.Append), component.Grouped(p.Flush), component.Grouped(p.Commit), component.Grouped(p.Applied))},
 		{"disk", fmt.Sprintf("store %s, free %s of %s", component.Bytes(float64(pr.StoreBytes)), component.Bytes(float64(pr.DiskFree)), component.Bytes(float64(pr.DiskTotal)))},
@@ -63,4 +65,15 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 		out = append(out, [2]string{"clients", textfmt.Count(st.Clients.Connections, "connection") + ", " + textfmt.Count(st.Clients.Subscriptions, "subscription")})
 	}
 	return out
+}
+
+// describeAddresses lists a node's published addresses. `admin` is the address that the console uses.
+func describeAddresses(a adminapi.Addresses, admin string) string {
+	var clients strings.Builder
+	for _, id := range listener.All() {
+		if s := id.Spec(); s.Client && s.Advertised {
+			fmt.Fprintf(&clients, "%s %s, ", id, a[id])
+		}
+	}
+	return fmt.Sprintf("%sreplication %s, admin %s", &clients, a[listener.Repl], admin)
 }

@@ -1,0 +1,150 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"baton/node/internal/host"
+	"baton/node/listener"
+	"baton/node/protocol/stompws"
+	"baton/zkclient/resolver"
+)
+
+// listenAddress returns the address of a listener, or "" if it is disabled. It also reports whether
+// the node must be able to listen there, which is false for a derived address.
+func (c Config) listenAddress(id listener.ID) (address string, required bool) {
+	switch address, optional := c.Listen[id], id.Spec().Optional; {
+	case optional && address == listener.None, c.withholds(id):
+		return "", false
+	case optional && address == "":
+		return id.Derive(c.Listen[listener.STOMP]), false
+	}
+	return c.Listen[id], true
+}
+
+// withholds reports whether the default port of an optional listener stays closed, because it would
+// accept plaintext from the network although --plain does not name it.
+func (c Config) withholds(id listener.ID) bool {
+	if !id.Spec().Optional || c.Listen[id] != "" || c.allowsPlaintext(id) {
+		return false
+	}
+	address := id.Derive(c.Listen[listener.STOMP])
+	return address != "" && c.checkListen(id, address) != nil
+}
+
+// allowsPlaintext reports whether --plain names a listener.
+func (c Config) allowsPlaintext(id listener.ID) bool { return slices.Contains(c.Plain, id.String()) }
+
+// listenAddresses returns the result of listenAddress for all listeners.
+func (c Config) listenAddresses() (all listener.Addresses) {
+	for _, id := range listener.All() {
+		all[id], _ = c.listenAddress(id)
+	}
+	return all
+}
+
+// advertisesOutboundIP reports whether a published address depends on the route to ZooKeeper.
+func (c Config) advertisesOutboundIP() bool {
+	return slices.ContainsFunc(listener.All(), func(id listener.ID) bool {
+		return id.Spec().Advertised && c.Advertise[id] == "" && host.IsWildcard(c.Listen[id])
+	})
+}
+
+// validateListeners returns an error for each invalid address and each unknown name in --plain.
+func (c Config) validateListeners() (errs []error) {
+	for _, p := range c.Plain {
+		if names := listener.Names(); !slices.Contains(names, p) {
+			errs = append(errs, fmt.Errorf("--plain: unknown port %q (valid ports: %s)", p, strings.Join(names, ", ")))
+		}
+	}
+	for _, id := range listener.All() {
+		errs = append(errs, checkHost(id.ListenKey(), c.Listen[id]), checkHost(id.AdvertiseKey(), c.Advertise[id]))
+		if a, required := c.listenAddress(id); required || a != "" && c.allowsPlaintext(id) {
+			errs = append(errs, c.checkListen(id, a))
+		}
+	}
+	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+}
+
+// checkHost returns an error if the host in a flag's address can never resolve.
+func checkHost(flag, address string) error {
+	if name := resolver.HostName(address); name != "" {
+		if err := resolver.CheckHost(name); err != nil {
+			return fmt.Errorf("invalid --%s: %w", flag, err)
+		}
+	}
+	return nil
+}
+
+// checkListen rejects a listen address that would expose an unprotected port to the network.
+func (c Config) checkListen(id listener.ID, addr string) error {
+	name := "--" + id.ListenKey()
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return fmt.Errorf("invalid %s %q: expected host:port", name, addr)
+	}
+	ip := net.ParseIP(host)
+	loopback := host == "localhost" || ip != nil && ip.IsLoopback()
+	switch {
+	case loopback, c.TLS != "" && !c.allowsPlaintext(id): // TLS clients need a certificate or a login
+		return nil
+	case !c.allowsPlaintext(id):
+		return fmt.Errorf("%s %s is reachable from the network but is not encrypted; create certificates with baton cluster init and pass their directory with --tls, "+
+			"or pass --plain %s if another layer encrypts the traffic", name, addr, id)
+	case c.Users != "" && id != listener.Repl: // another layer encrypts the traffic, and clients must log in
+		return nil
+	case id == listener.Repl && c.Token == "":
+		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication; set a shared secret with --repl-token-file, or remove --plain repl", name, addr)
+	case id == listener.Admin && c.AdminToken == "":
+		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication; set a token with --admin-token-file, or remove --plain admin", name, addr)
+	case id.Spec().Client:
+		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication, so any client could read every queue; set --users, or remove --plain %s to require client certificates", name, addr, id)
+	}
+	return nil
+}
+
+// webSocketOrigins returns the origin allow-list of the STOMP port, or nil if WebSocket is disabled.
+func (c Config) webSocketOrigins() (*stompws.Origins, error) {
+	if !c.WebSocket {
+		if len(c.WebSocketOrigins) > 0 {
+			return nil, errors.New("--websocket-origins has no effect because WebSocket is disabled: set --websocket, or remove the origins")
+		}
+		return nil, nil
+	}
+	origins, err := stompws.ParseOrigins(c.WebSocketOrigins)
+	if err != nil {
+		return nil, fmt.Errorf("--websocket-origins: %w", err)
+	}
+	return &origins, nil
+}
+
+// listenOn opens the port of a listener at startup.
+func (c Config) listenOn(id listener.ID) (net.Listener, error) {
+	ln, err := resolver.Listen(context.Background(), c.Listen[id])
+	if err != nil {
+		return nil, fmt.Errorf("cannot listen on %s (--%s): %w; choose another address or stop the process that uses it", c.Listen[id], id.ListenKey(), err)
+	}
+	return ln, nil
+}
+
+// checkClientPorts returns an error if a required client port is in use. Only a leader opens its
+// client ports, so a port conflict would otherwise stay hidden until a failover.
+func (c Config) checkClientPorts() error {
+	for _, id := range listener.All() {
+		if _, required := c.listenAddress(id); !required || !id.Spec().Client {
+			continue
+		}
+		ln, err := c.listenOn(id)
+		if err == nil {
+			err = ln.Close()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,44 @@
+package listener
+
+import (
+	"cmp"
+	"net"
+	"strconv"
+)
+
+// None is the listen address that disables an optional listener.
+const None = "none"
+
+// Addresses holds one host:port address for each [ID]. An empty string means that it is not set.
+type Addresses [count]string
+
+// Derive returns the default address of an optional listener for a STOMP address. It returns "" if
+// the STOMP port is 0 or invalid, or if the resulting port is out of range.
+func (id ID) Derive(stomp string) string {
+	host, port, err := net.SplitHostPort(stomp)
+	n, perr := strconv.Atoi(port)
+	derived := n + table[id].Port - table[STOMP].Port
+	if err != nil || perr != nil || n == 0 || derived < 1 || derived > 65535 {
+		return ""
+	}
+	return net.JoinHostPort(host, strconv.Itoa(derived))
+}
+
+// Publish returns the addresses at which others reach a node, given the values of its listen and
+// advertise flags. A disabled listener has no address.
+func Publish(listen, advertise Addresses) (published Addresses) {
+	for id := range count {
+		switch s := table[id]; {
+		case s.Optional && listen[id] == None:
+		case s.Optional && listen[id] == "":
+			published[id] = cmp.Or(advertise[id], id.Derive(published[STOMP]))
+		case s.Advertised:
+			published[id] = cmp.Or(advertise[id], listen[id])
+		default:
+			host, _, _ := net.SplitHostPort(published[STOMP])
+			_, port, _ := net.SplitHostPort(listen[id])
+			published[id] = net.JoinHostPort(host, port)
+		}
+	}
+	return published
+}

@@ -1,0 +1,65 @@
+package node
+
+import (
+	"fmt"
+
+	"baton/node/listener"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/openwireserver"
+	"baton/node/protocol/stompserver"
+	"baton/zkclient/resolver"
+)
+
+// newProtocol returns the server of a client listener's wire protocol.
+func (l *leadership) newProtocol(id listener.ID) connector.Protocol {
+	cfg, brokerID := &l.n.cfg, l.n.brokerID()
+	switch id {
+	case listener.STOMP:
+		return stompserver.New(stompserver.Config{Limits: cfg.Limits.frameLimits(), HeartBeatGrace: cfg.Limits.HeartBeatGrace,
+			BrokerID: brokerID, Epoch: uint64(l.epoch), LikeActiveMQ: cfg.Like == "activemq"})
+	case listener.OpenWire:
+		return openwireserver.New(openwireserver.Config{BrokerID: brokerID, Version: cfg.Version})
+	}
+	panic("no protocol for the client listener " + id.String())
+}
+
+// openClientPorts opens the ports of all enabled client listeners. It skips a derived address that
+// is in use.
+func (l *leadership) openClientPorts() (ports []*connector.Listener, err error) {
+	cfg := &l.n.cfg
+	origins, err := cfg.webSocketOrigins()
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range listener.All() {
+		address, required := cfg.listenAddress(id)
+		if !id.Spec().Client || address == "" {
+			continue
+		}
+		ln, err := resolver.Listen(l.ctx, address)
+		if err != nil && required {
+			closeClientPorts(ports)
+			return nil, err
+		}
+		if err != nil {
+			cfg.Logger.Warn("protocol disabled because its default port is unavailable", "protocol", id.Spec().Title, "advice", "set --"+id.ListenKey(), "error", err)
+			continue
+		}
+		port := &connector.Listener{Listener: ln, Protocol: l.newProtocol(id), Port: l.n.certs.portConfig(id)}
+		if id.Spec().WebSocket {
+			port.WebSocket = origins
+		}
+		ports = append(ports, port)
+	}
+	return ports, nil
+}
+
+func closeClientPorts(ports []*connector.Listener) {
+	for _, p := range ports {
+		p.Close()
+	}
+}
+
+// brokerID returns the broker ID that is sent to clients. It identifies the cluster and does not
+// change on failover.
+func (n *Node) brokerID() string { return fmt.Sprintf("%s-%s", n.cfg.Group, n.store.Meta().ClusterID) }
