@@ -15,6 +15,7 @@ import (
 	"baton/node/broker/jms"
 	"baton/node/broker/selector"
 	"baton/node/protocol/connector"
+	"baton/node/znode"
 	"baton/store/record"
 )
 
@@ -60,7 +61,7 @@ func toAPIError(err error) error {
 		code   string
 	}{
 		{ErrNotLeader, http.StatusConflict, "not_leader"},
-		{errOlderMember, http.StatusConflict, "older_member"},
+		{znode.ErrOlderMember, http.StatusConflict, "older_member"},
 		{connector.ErrNoClient, http.StatusNotFound, "no_client"},
 		{selector.ErrInvalid, http.StatusBadRequest, "bad_selector"},
 		{broker.ErrNoQueue, http.StatusNotFound, adminapi.CodeNoQueue},

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"regexp"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"baton/node/broker/route"
 	"baton/node/broker/schedule"
 	"baton/node/listener"
+	"baton/node/znode"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/vfs"
@@ -141,10 +141,6 @@ type Config struct {
 	Process Process
 }
 
-// idPattern restricts node IDs to characters that are safe in znodes, file names, flags and
-// metrics.
-var idPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-
 func (c Config) withDefaults() Config {
 	c.Group, c.Sync, c.ZKPath = cmp.Or(c.Group, "baton"), cmp.Or(c.Sync, "quorum_disk"), cmp.Or(c.ZKPath, DefaultZKPath)
 	c.BrokerName = cmp.Or(c.BrokerName, DefaultBrokerName)
@@ -197,7 +193,7 @@ func (c Config) Warnings() []string {
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if !idPattern.MatchString(c.ID) {
+	if znode.CheckID(c.ID) != nil {
 		bad("invalid --id %q: use 1 to 63 letters, digits, dots, dashes or underscores, starting with a letter or digit", c.ID)
 	}
 	if _, err := schedule.LoadZone(c.CronTimeZone); err != nil {

@@ -4,41 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
-	"maps"
 	"strings"
-	"sync"
 	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/listener"
 	"baton/repl"
 )
-
-const (
-	repeatInterval = time.Minute // minimum time between two identical events
-	maxRepeatKeys  = 64          // bounds the memory that unauthenticated peers can use
-)
-
-// repeatFilter suppresses repetitions of an event or log message. The zero value is ready to use.
-type repeatFilter struct {
-	mu       sync.Mutex
-	reported map[string]time.Time
-}
-
-// allow reports whether the event identified by key should be reported now.
-func (f *repeatFilter) allow(key string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	maps.DeleteFunc(f.reported, func(_ string, at time.Time) bool { return time.Since(at) >= repeatInterval })
-	if _, seen := f.reported[key]; seen || len(f.reported) >= maxRepeatKeys {
-		return false
-	}
-	if f.reported == nil {
-		f.reported = map[string]time.Time{}
-	}
-	f.reported[key] = time.Now()
-	return true
-}
 
 // reportRefusedPeer logs a failed replication handshake. It also emits an event if the peer is
 // authenticated. The replication server calls it.
@@ -47,7 +19,7 @@ func (n *Node) reportRefusedPeer(p repl.Refusal) {
 	if !p.Authenticated {
 		filter = &n.unauthenticatedRepeats
 	}
-	if !filter.allow(p.Node + " " + p.Text) {
+	if !filter.Allow(p.Node + " " + p.Text) {
 		return
 	}
 	n.cfg.Logger.Warn("replication handshake failed", "peer", p.Node, "remote", p.Remote, "reason", p.Text)
@@ -107,7 +79,7 @@ func (n *Node) logQuorumRestored(epoch uint64) {
 // reportIDClaim emits an event when another process tries to join with this node's ID. The argument
 // is the admin address of that process.
 func (n *Node) reportIDClaim(by string) {
-	if n.repeats.allow("claim " + by) {
+	if n.repeats.Allow("claim " + by) {
 		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()),
 			fmt.Sprintf("rejected another process (admin address %s) that tried to join as %s; give it a unique --id and --data-dir", by, n.cfg.ID), "peer", n.cfg.ID).
 			Warn("another process tried to join with this node's ID; give it a unique --id and --data-dir", "remote", by)

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"baton/node/admin/adminapi"
+	"baton/node/znode"
 	"baton/repl/election"
 	"baton/store"
 	"baton/store/record"
@@ -21,7 +22,7 @@ type elections struct{ n *Node }
 
 func (e elections) State() adminapi.ElectionState {
 	snap := e.n.group.Snapshot()
-	return adminapi.ElectionState{Node: e.n.cfg.ID, Connected: ViewOf(snap).Connected, ZooKeeper: e.n.zooKeeperStatus(roleStatus{eid: snap.Self}),
+	return adminapi.ElectionState{Node: e.n.cfg.ID, Connected: znode.ViewOf(snap).Connected, ZooKeeper: e.n.zooKeeperStatus(roleStatus{eid: snap.Self}),
 		Cluster: snap.Cluster, Version: snap.ClusterVersion, Members: append([]group.Member{}, snap.Members...), Incompatible: snap.Incompatible}
 }
 
@@ -33,7 +34,7 @@ func (e elections) Recover(ctx context.Context, request adminapi.RecoveryRequest
 	defer cancel()
 	progress, _, err := g.ReadProgress(ctx)
 	snap := g.Snapshot()
-	if err != nil || !ViewOf(snap).Connected {
+	if err != nil || !znode.ViewOf(snap).Connected {
 		return adminapi.Recovery{}, adminapi.ErrRetryLater
 	}
 	r, err := planRecovery(snap, progress, request.Nodes)
@@ -48,9 +49,9 @@ func (e elections) Recover(ctx context.Context, request adminapi.RecoveryRequest
 		return report, err
 	}
 	if r.view.Exists {
-		err = g.WriteCluster(ctx, ClusterData(r.next), r.view.Version)
+		err = g.WriteCluster(ctx, znode.ClusterData(r.next), r.view.Version)
 	} else {
-		err = g.CreateCluster(ctx, ClusterData(r.next))
+		err = g.CreateCluster(ctx, znode.ClusterData(r.next))
 	}
 	report.Epoch = uint64(r.next.Epoch)
 	return report, err
@@ -82,7 +83,7 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 		}
 	}
 	snap.Members = running
-	r.view = ViewOf(snap)
+	r.view = znode.ViewOf(snap)
 	if err := checkRecoveryNeeded(nodes, r.view); err != nil {
 		return nil, err
 	}
@@ -105,7 +106,7 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 		return nil, err
 	}
 	if progress.ClusterID == r.next.ID || clusterID == "" {
-		r.progress = ProgressOf(progress)
+		r.progress = znode.ProgressOf(progress)
 	}
 	return r, nil
 }

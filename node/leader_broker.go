@@ -8,6 +8,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/internal/applier"
+	"baton/node/znode"
 	"baton/repl"
 	"baton/store/record"
 )
@@ -27,6 +28,14 @@ func (l *leadership) Propose(b *record.Batch, done func(broker.Outcome)) {
 	if err != nil {
 		done(outcomeOf(err))
 	}
+}
+
+// checkRecordFormat returns an error if the version of a running member cannot decode the batch.
+func (l *leadership) checkRecordFormat(b *record.Batch) error {
+	if b.RequiredType() == 0 {
+		return nil
+	}
+	return znode.CheckRecordType(l.n.group.Snapshot(), b.RequiredType())
 }
 
 // admitAndPropose waits until the applier's backlog has room for a batch, and then proposes it. It calls

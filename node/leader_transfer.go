@@ -9,6 +9,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
+	"baton/node/znode"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/zkclient"
@@ -60,12 +61,12 @@ func (n *Node) transfer(ctx context.Context, to string, requested bool) error {
 func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 	n := l.n
 	for {
-		view := ViewOf(n.group.Snapshot())
+		view := znode.ViewOf(n.group.Snapshot())
 		c := view.Cluster
 		if !view.Connected || c.Epoch != l.epoch || c.Phase != election.PhaseElected || c.Leader != n.cfg.ID {
 			return errors.New("ZooKeeper is unreachable or does not list this node as the leader")
 		}
-		err := n.group.WriteClusterNow(ctx, ClusterData(election.NextElection(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
+		err := n.group.WriteClusterNow(ctx, znode.ClusterData(election.NextElection(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
 		if !errors.Is(err, zkclient.ErrVersion) || !sleep.For(ctx, 5*time.Millisecond) {
 			return err
 		}
@@ -76,7 +77,7 @@ func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 func (l *leadership) awaitSuccessor(ctx context.Context) error {
 	n := l.n
 	for {
-		v := ViewOf(n.group.Snapshot())
+		v := znode.ViewOf(n.group.Snapshot())
 		for _, m := range v.Members {
 			if c := v.Cluster; c.Epoch > l.epoch && c.Phase == election.PhaseElected && m.Node == c.Leader && m.Address != "" {
 				return nil

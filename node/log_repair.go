@@ -160,7 +160,7 @@ func (n *Node) handleScrubError(log *wal.Log, err error) {
 		return
 	}
 	n.logs.setDamage(err.Error())
-	if n.repeats.allow(err.Error()) {
+	if n.repeats.Allow(err.Error()) {
 		n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), fmt.Sprintf("the log is corrupt, and no other node has a copy: %v", err)).
 			Error("log corruption detected; no other node has a copy", "error", err)
 	}
@@ -182,7 +182,7 @@ func (l *leadership) handleReadError(err error) {
 			r.handleCorruption(err)
 		case len(l.followerSummary().InSync) > 0:
 			r.Resign(err.Error())
-		case r.n.repeats.allow(err.Error()):
+		case r.n.repeats.Allow(err.Error()):
 			r.n.events.Add(adminapi.KindCorruption, uint64(l.epoch), fmt.Sprintf("%s cannot read some messages, but remains the leader because no follower is in sync: %v", r.n.cfg.ID, err)).
 				Error("cannot read messages, and no follower can take over", "error", err)
 		}

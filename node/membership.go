@@ -9,25 +9,18 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/znode"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/record"
 	"baton/store/wal"
 )
 
-// CheckID returns an error if id is not a valid node ID.
-func CheckID(id string) error {
-	if !idPattern.MatchString(id) {
-		return fmt.Errorf("invalid node ID %q: use letters, digits, '.', '-' and '_', for example n4", id)
-	}
-	return nil
-}
-
 // ChangeMembers starts a membership change that adds and removes the given nodes. It returns the
 // new membership once the request is stored in ZooKeeper. The change completes later.
 func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]string, error) {
 	for _, id := range slices.Concat(join, leave) {
-		if err := CheckID(id); err != nil {
+		if err := znode.CheckID(id); err != nil {
 			return nil, err
 		}
 	}

@@ -44,12 +44,12 @@ type Node struct {
 	started  time.Time
 	fdLimit  fdlimit.Limit
 	events   *events.Ring
-	repeats  repeatFilter
+	repeats  events.RepeatFilter
 	mail     *mailbox
 	state    roleState
 
 	// unauthenticatedRepeats is separate from repeats, so that unauthenticated peers cannot suppress events.
-	unauthenticatedRepeats repeatFilter
+	unauthenticatedRepeats events.RepeatFilter
 
 	certs       certificates
 	users       userFile

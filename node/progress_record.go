@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"baton/node/admin/events"
 	"baton/node/sleep"
+	"baton/node/znode"
 	"baton/repl/election"
 	"baton/store"
 	"baton/store/vfs"
@@ -59,7 +61,7 @@ type progressRecord struct {
 	store *store.Store
 	group *group.Group
 
-	warnings repeatFilter
+	warnings events.RepeatFilter
 	saved    election.Progress // content of the local file; only load and save access it
 
 	mu    sync.Mutex
@@ -69,7 +71,7 @@ type progressRecord struct {
 // load merges the local file into the record, unless the file belongs to another cluster.
 func (r *progressRecord) load() {
 	if d := r.file.read(); d.ClusterID == r.store.Meta().ClusterID {
-		r.saved, _ = r.merge(ProgressOf(d))
+		r.saved, _ = r.merge(znode.ProgressOf(d))
 	}
 }
 
@@ -100,22 +102,22 @@ func (r *progressRecord) sync(ctx context.Context) (election.Progress, error) {
 		if err != nil && !errors.Is(err, zkclient.ErrAuth) {
 			return nil, err
 		}
-		if err != nil && r.warnings.allow(err.Error()) {
+		if err != nil && r.warnings.Allow(err.Error()) {
 			r.cfg.Logger.Warn("cannot read the progress record: a rollback of the data directory may go undetected", "error", err)
 		}
 		id, snap := r.store.Meta().ClusterID, r.group.Snapshot()
 		if id == "" {
-			return ProgressOf(stored), nil // the data directory may have been rolled back to before the node first joined
+			return znode.ProgressOf(stored), nil // the data directory may have been rolled back to before the node first joined
 		}
 		if stored.ClusterID != id {
 			stored.Members = nil
 		}
-		merged, _ := r.merge(ProgressOf(stored))
+		merged, _ := r.merge(znode.ProgressOf(stored))
 		foreign := snap.Cluster != nil && snap.Cluster.ClusterID != id
-		if err != nil || foreign || !snap.Connected || maps.Equal(merged, ProgressOf(stored)) {
+		if err != nil || foreign || !snap.Connected || maps.Equal(merged, znode.ProgressOf(stored)) {
 			return merged, nil
 		}
-		err = r.group.WriteProgress(ctx, progressData(id, merged), version)
+		err = r.group.WriteProgress(ctx, znode.ProgressData(id, merged), version)
 		if !errors.Is(err, zkclient.ErrVersion) && !errors.Is(err, zkclient.ErrNodeExists) {
 			return merged, nil // the next periodic save retries a failed write
 		}
@@ -128,25 +130,7 @@ func (r *progressRecord) save(ctx context.Context) {
 	if r.group.Snapshot().Connected {
 		_, _ = r.sync(ctx)
 	}
-	if known, _ := r.merge(nil); !maps.Equal(known, r.saved) && r.file.write(progressData(r.store.Meta().ClusterID, known)) == nil {
+	if known, _ := r.merge(nil); !maps.Equal(known, r.saved) && r.file.write(znode.ProgressData(r.store.Meta().ClusterID, known)) == nil {
 		r.saved = known
 	}
-}
-
-// ProgressOf converts a stored progress record to an [election.Progress].
-func ProgressOf(d group.ProgressData) election.Progress {
-	p := election.Progress{}
-	for node, f := range d.Members {
-		p[node] = election.Flushed{Incarnation: f.Incarnation, End: logEndOf(f.End)}
-	}
-	return p
-}
-
-func progressData(clusterID string, p election.Progress) group.ProgressData {
-	d := group.ProgressData{ClusterID: clusterID, Members: map[string]group.Flushed{}}
-	for node, f := range p {
-		d.Members[node] = group.Flushed{Incarnation: f.Incarnation, End: logEndData(f.End)}
-	}
-	d.Checksum = d.Sum()
-	return d
 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"baton/node/sleep"
@@ -36,22 +35,4 @@ func (n *Node) runReload(ctx context.Context) {
 			n.revocations.closeRejected() // also applies new permissions to connected clients
 		}
 	}
-}
-
-// reloadError holds the error text of the latest reload, or "" if it succeeded. It is safe for
-// concurrent use.
-type reloadError struct{ text atomic.Value }
-
-// set records the result of a reload and reports whether it is a new error.
-func (e *reloadError) set(err error) (isNew bool) {
-	if err == nil {
-		e.text.Store("")
-		return false
-	}
-	return e.text.Swap(err.Error()) != err.Error()
-}
-
-func (e *reloadError) get() string {
-	text, _ := e.text.Load().(string)
-	return text
 }

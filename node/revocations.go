@@ -127,7 +127,7 @@ func (v *revocations) runSave(ctx context.Context) {
 			}
 		}
 		err := v.save()
-		if err != nil && v.n.repeats.allow("save revocations") {
+		if err != nil && v.n.repeats.Allow("save revocations") {
 			v.n.cfg.Logger.Warn("cannot save the revocation list; retrying", "error", err)
 		}
 		if err != nil && sleep.For(ctx, reloadInterval) {
@@ -145,7 +145,7 @@ func (v *revocations) runSync(ctx context.Context) {
 		case <-v.wake:
 		case <-time.After(reloadInterval):
 		}
-		if err := v.sync(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, zkclient.ErrDisconnected) && v.n.repeats.allow("sync revocations") {
+		if err := v.sync(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, zkclient.ErrDisconnected) && v.n.repeats.Allow("sync revocations") {
 			v.n.cfg.Logger.Warn("cannot synchronize the revocation list with ZooKeeper; retrying", "error", err)
 		}
 	}

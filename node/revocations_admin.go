@@ -12,6 +12,7 @@ import (
 	"baton/node/auth"
 	"baton/node/auth/revocation"
 	"baton/node/sleep"
+	"baton/node/znode"
 	"baton/repl/quorum"
 	"baton/zkclient/group"
 )
@@ -88,7 +89,7 @@ func (v *revocations) completeEntry(r adminapi.Revoke) (e revocation.Entry, err 
 	default:
 		err = fmt.Errorf("cannot revoke a certificate of the kind %.20q: use node or user", e.Kind)
 	}
-	if err == nil && CheckID(e.Name) != nil {
+	if err == nil && znode.CheckID(e.Name) != nil {
 		err = auth.CheckName(e.Name)
 	}
 	return e, err

@@ -10,6 +10,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/auth/revocation"
 	"baton/node/sleep"
+	"baton/node/znode"
 	"baton/zkclient/group"
 )
 
@@ -21,7 +22,7 @@ const peerPollInterval = time.Second
 func (v *revocations) rememberPeers(snap group.Snapshot, members []string) {
 	old, peers := *v.peers.Load(), map[string]string{}
 	maps.Copy(peers, old)
-	for _, p := range peersOf(snap, v.n.cfg.ID) {
+	for _, p := range znode.PeersOf(snap, v.n.cfg.ID) {
 		peers[p.Node] = p.Admin
 	}
 	maps.DeleteFunc(peers, func(id, _ string) bool { return !slices.Contains(members, id) })

@@ -9,6 +9,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/listener"
 	"baton/node/textfmt"
+	"baton/node/znode"
 	"baton/repl"
 	"baton/repl/election"
 	"baton/repl/wire"
@@ -42,7 +43,7 @@ func (r *role) Follow(s election.Step) bool {
 		return false
 	}
 	r.follower = f
-	r.n.state.setFollower(f, AddressesOf(r.newestZnodeOf(s.Leader).Data))
+	r.n.state.setFollower(f, znode.AddressesOf(r.newestZnodeOf(s.Leader).Data))
 	return true
 }
 

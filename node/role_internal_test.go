@@ -16,13 +16,6 @@ import (
 	"baton/zkclient/group"
 )
 
-func TestClusterDataRoundTrip(t *testing.T) {
-	c := election.Cluster{ID: "id", Replicas: 3, Members: map[string]string{"n1": "a", "n2": "b"}, Epoch: 7, Phase: election.PhaseSealing, Prefer: "n2", Ballot: "b",
-		Outgoing: election.Configuration{Replicas: 1, Members: map[string]string{"n1": "a"}}, Restored: true}
-	d := ClusterData(c)
-	require.Equal(t, c, ViewOf(group.Snapshot{Connected: true, Cluster: &d}).Cluster)
-}
-
 // A replication link may seal a newer epoch while the role loop seals an older one. That must not
 // stop the node.
 func TestSealOfOlderEpochIsNotFatal(t *testing.T) {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"baton/node/sleep"
+	"baton/node/znode"
 	"baton/repl/election"
 )
 
@@ -26,7 +27,7 @@ type progressKey struct {
 // has been read. Until then, the loop keeps its previous view. A view from an earlier connection is
 // marked as disconnected.
 func (r *role) passViewToLoop() {
-	v, c := ViewOf(r.snap), &r.progress
+	v, c := znode.ViewOf(r.snap), &r.progress
 	key := progressKey{reads: v.Reads, exists: v.Exists}
 	if c.key.reads == key.reads {
 		key.newest = c.key.newest

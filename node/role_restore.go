@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"baton/node/admin/adminapi"
+	"baton/node/znode"
 	"baton/repl/election"
 	"baton/store/record"
 	"baton/zkclient/group"
@@ -20,7 +21,7 @@ func (r *role) restoredEnd() group.LogEnd {
 	if r.last.Kind != election.Refuse || !r.n.store.Meta().Restored() || r.Self.LoggedMembership.Replicas != 1 {
 		return group.LogEnd{}
 	}
-	return logEndData(record.LogEnd{Epoch: r.Self.LastEpoch, Position: r.Self.End})
+	return znode.LogEndData(record.LogEnd{Epoch: r.Self.LastEpoch, Position: r.Self.End})
 }
 
 // transferToRestored starts a forced recovery from a waiting node's restored backup, if this node
@@ -35,7 +36,7 @@ func (r *role) transferToRestored() {
 			continue
 		}
 		restored := election.Member{Node: d.Node, Incarnation: d.Incarnation, Sequence: m.Sequence, Replicas: d.Replicas, Sealed: record.Epoch(d.Sealed)}
-		next, ok := election.Restore(r.View, restored, logEndOf(d.Restored), rand.Text())
+		next, ok := election.Restore(r.View, restored, znode.LogEndOf(d.Restored), rand.Text())
 		if !ok {
 			continue
 		}

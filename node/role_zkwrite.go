@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
+	"baton/node/znode"
 	"baton/repl/election"
 	"baton/zkclient"
 )
@@ -32,11 +33,11 @@ func (r *role) Write(s election.Step, then func(error)) {
 		var err error
 		switch {
 		case s.Kind == election.CreateCluster:
-			err = n.group.CreateCluster(timed, ClusterData(s.Cluster))
+			err = n.group.CreateCluster(timed, znode.ClusterData(s.Cluster))
 		case s.Kind.AtMostOnce():
-			err = n.group.WriteClusterNow(timed, ClusterData(s.Cluster), version, reads)
+			err = n.group.WriteClusterNow(timed, znode.ClusterData(s.Cluster), version, reads)
 		default:
-			err = n.group.WriteCluster(timed, ClusterData(s.Cluster), version)
+			err = n.group.WriteCluster(timed, znode.ClusterData(s.Cluster), version)
 		}
 		n.mail.post(func(r *role) {
 			switch {

@@ -13,11 +13,11 @@ import (
 	"baton/node/admin/problem"
 	"baton/node/broker"
 	"baton/node/listener"
+	"baton/node/znode"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/record"
 	"baton/zkclient"
-	"baton/zkclient/group"
 )
 
 // roleStatus is the role loop's part of the node status.
@@ -136,7 +136,7 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 	}
 	s.Users, s.Storage, s.SizeMismatch = n.users.describe(), n.logs.describe(), rs.sizeMismatch
 	s.Process, s.ApplyLagMS = n.sampler.latestSample(), n.applier.Lag().Milliseconds()
-	s.Peers, s.Stopping = peersOf(n.group.Snapshot(), n.cfg.ID), n.isStopping()
+	s.Peers, s.Stopping = znode.PeersOf(n.group.Snapshot(), n.cfg.ID), n.isStopping()
 	n.addPositions(&s)
 	switch {
 	case l != nil:
@@ -149,16 +149,6 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 	n.addHalt(&s)
 	n.ready.addReadiness(&s)
 	return s
-}
-
-// peersOf returns the other nodes in a ZooKeeper snapshot, which is kept during an outage.
-func peersOf(snap group.Snapshot, self string) (list []adminapi.Peer) {
-	for _, m := range snap.Members {
-		if m.Data.Node != self && m.Data.Admin != "" {
-			list = append(list, adminapi.Peer{Node: m.Data.Node, Admin: m.Data.Admin})
-		}
-	}
-	return list
 }
 
 // computeUsage fills in Status.Usage from the other fields of the status.

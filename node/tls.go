@@ -31,7 +31,7 @@ type certificates struct {
 	// zkKeys monitors the files of --zk-tls. It is nil unless they differ from those of --tls.
 	zkKeys *certs.Keys
 
-	reloadErr    reloadError
+	reloadErr    events.ReloadError
 	expiryWarned string // text of the last warning; owned by Node.runReload
 }
 
@@ -62,7 +62,7 @@ func (c *certificates) reload() {
 		_, zkErr := c.zkKeys.Reload()
 		err = cmp.Or(err, zkErr)
 	}
-	if c.reloadErr.set(err) {
+	if c.reloadErr.Set(err) {
 		c.events.Add(adminapi.KindCertificates, 0, "cannot reload the certificates; the previous certificates remain in use: "+err.Error()).
 			Error("certificate reload failed; keeping the previous certificates", "error", err)
 	}
@@ -210,7 +210,7 @@ func (c *certificates) describe() adminapi.Security {
 	if c.keys == nil {
 		return s
 	}
-	s.Problem = cmp.Or(c.reloadErr.get(), c.revocations.ownProblem())
+	s.Problem = cmp.Or(c.reloadErr.Get(), c.revocations.ownProblem())
 	e := c.keys.Expiry()
 	if c.zkKeys != nil && c.zkKeys.Expiry().At.Before(e.At) {
 		e = c.zkKeys.Expiry()

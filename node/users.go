@@ -14,7 +14,7 @@ type userFile struct {
 	cfg       *Config
 	events    *events.Ring
 	auth      *auth.Authenticator // nil if authentication is disabled
-	reloadErr reloadError
+	reloadErr events.ReloadError
 }
 
 func (f *userFile) load() (err error) {
@@ -34,7 +34,7 @@ func (f *userFile) reload() bool {
 		return false
 	}
 	changed, err := f.auth.Reload()
-	if f.reloadErr.set(err) {
+	if f.reloadErr.Set(err) {
 		f.events.Add(adminapi.KindUsers, 0, "cannot reload the users file; the previous users remain in effect: "+err.Error()).
 			Error("users file reload failed; keeping the previous users", "cause", err)
 	}
@@ -61,6 +61,6 @@ func (f *userFile) describe() *adminapi.Users {
 		return nil
 	}
 	u := f.auth.Users()
-	return &adminapi.Users{Digest: u.Digest, Count: len(u.List), Refused: f.auth.RefusedLogins(), Problem: f.reloadErr.get(),
+	return &adminapi.Users{Digest: u.Digest, Count: len(u.List), Refused: f.auth.RefusedLogins(), Problem: f.reloadErr.Get(),
 		Anonymous: u.AnonymousAccess()}
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/znode"
 	"baton/repl/election"
 )
 
@@ -99,7 +99,7 @@ func (d Cluster) RunningView() election.View {
 			snap.Members = append(snap.Members, n.Member)
 		}
 	}
-	return node.ViewOf(snap)
+	return znode.ViewOf(snap)
 }
 
 // RespondingAddresses returns the admin addresses of the nodes that have returned their status.

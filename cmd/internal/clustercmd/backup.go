@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node"
+	"baton/node/znode"
 	"baton/store"
 	"baton/store/durable"
 	"baton/store/snapshot"
@@ -156,7 +156,7 @@ Nodes of the old cluster cannot join the new one.`,
 			if dir == "" {
 				return cli.UsageError("--data-dir is missing: specify the data directory of the restored node")
 			}
-			if err := node.CheckID(id); err != nil {
+			if err := znode.CheckID(id); err != nil {
 				return cli.UsageError("%w", err)
 			}
 			if cli.DryRun(cmd) {

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
+	"baton/node/znode"
 	"baton/repl/quorum"
 	"baton/zkclient/group"
 )
@@ -78,7 +78,7 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 			return cli.UsageError("--with is missing: specify the new node, as in: %s", strings.TrimSpace(c.Example))
 		}
 		for _, id := range slices.Concat(ch.join, ch.leave) {
-			if err := node.CheckID(id); err != nil {
+			if err := znode.CheckID(id); err != nil {
 				return cli.UsageError("%w", err)
 			}
 		}

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"baton/cmd/internal/cli"
-	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
+	"baton/node/znode"
 	"baton/tui/data"
 	"baton/zkclient"
 	"baton/zkclient/group"
@@ -63,7 +63,7 @@ func (t *treeWatch) runWatch(ctx context.Context) {
 
 // treeOf converts a ZooKeeper snapshot for the console.
 func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
-	tree := data.Tree{View: node.ViewOf(s), At: time.Now(), Path: path, Server: server, SessionMS: sessionMS}
+	tree := data.Tree{View: znode.ViewOf(s), At: time.Now(), Path: path, Server: server, SessionMS: sessionMS}
 	if c := s.Cluster; c != nil {
 		tree.Replicas, tree.Epoch, tree.Phase, tree.Leader = c.Replicas, c.Epoch, c.Phase, c.Leader
 		tree.Registered = slices.Collect(maps.Keys(c.Members))

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/listener"
+	"baton/node/znode"
 	"baton/store/strictyaml"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
@@ -226,7 +226,7 @@ func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
 		return nil, errors.New("cannot determine the node addresses because no node is running: start the nodes first")
 	}
 	for _, id := range slices.Sorted(maps.Keys(running)) {
-		all = append(all, deployedNode{id, node.AddressesOf(running[id])})
+		all = append(all, deployedNode{id, znode.AddressesOf(running[id])})
 	}
 	return all, nil
 }

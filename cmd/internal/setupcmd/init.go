@@ -19,10 +19,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"baton/cmd/internal/cli"
-	"baton/node"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/listener"
+	"baton/node/znode"
 	"baton/store/durable"
 	"baton/zkclient"
 )
@@ -123,7 +123,7 @@ func (p *clusterPlan) parseMembers() (list []member, err error) {
 		if !ok || id == "" || !isHost(bare) {
 			return nil, cli.UsageError("--nodes: %q is not id=address: specify a host without a port, as in n1=10.0.0.1; ports are set in the node's baton.yaml", x)
 		}
-		if err := node.CheckID(id); err != nil {
+		if err := znode.CheckID(id); err != nil {
 			return nil, cli.UsageError("--nodes: %w", err)
 		}
 		if slices.ContainsFunc(list, func(m member) bool { return m.id == id }) || id == operatorName || id == zooKeeperName {

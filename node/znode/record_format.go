@@ -1,4 +1,4 @@
-package node
+package znode
 
 import (
 	"errors"
@@ -8,16 +8,13 @@ import (
 	"baton/zkclient/group"
 )
 
-// errOlderMember means that a member must be upgraded before the operation can run.
-var errOlderMember = errors.New("a member runs an older version of Baton")
+// ErrOlderMember means that a member must be upgraded before the operation can run.
+var ErrOlderMember = errors.New("a member runs an older version of Baton")
 
-// checkRecordFormat returns an error if the version of a running member cannot decode the batch.
-func (l *leadership) checkRecordFormat(b *record.Batch) error {
-	if b.RequiredType() == 0 {
-		return nil
-	}
-	if m := memberTooOldFor(l.n.group.Snapshot(), b.RequiredType()); m != "" {
-		return fmt.Errorf("%w: %s does not support this operation; upgrade it first", errOlderMember, m)
+// CheckRecordType returns an [ErrOlderMember] error if a running member cannot decode the record type.
+func CheckRecordType(s group.Snapshot, t record.Type) error {
+	if m := memberTooOldFor(s, t); m != "" {
+		return fmt.Errorf("%w: %s does not support this operation; upgrade it first", ErrOlderMember, m)
 	}
 	return nil
 }

@@ -1,0 +1,150 @@
+// Package znode converts between the data in ZooKeeper (package group) and the types of the
+// election, the listeners and the admin API. It has no state and does no I/O.
+package znode
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"baton/node/admin/adminapi"
+	"baton/node/listener"
+	"baton/repl/election"
+	"baton/store/record"
+	"baton/zkclient/group"
+)
+
+// AddressScheme prefixes the replication address in ZooKeeper, as in ActiveMQ's member znodes.
+const AddressScheme = "tcp://"
+
+// ViewOf converts a ZooKeeper snapshot to the input of the election rules.
+func ViewOf(s group.Snapshot) election.View {
+	v := election.View{Connected: s.Connected, Reads: s.Reads, Exists: s.Cluster != nil, Version: s.ClusterVersion}
+	if s.Cluster == nil && errors.Is(s.Err, group.ErrMalformed) {
+		v.Connected = false // the cluster znode is malformed; wait instead of bootstrapping a new cluster
+	}
+	if s.Cluster != nil {
+		v.Cluster = election.Cluster{ID: s.Cluster.ClusterID, Replicas: s.Cluster.Replicas, Members: map[string]string{},
+			Epoch: record.Epoch(s.Cluster.Epoch), Phase: election.Phase(s.Cluster.Phase), Leader: s.Cluster.Leader, Prefer: s.Cluster.Prefer, Ballot: s.Cluster.Ballot, Restored: s.Cluster.Restored,
+			MembershipVersion: s.Cluster.MembershipVersion, Target: s.Cluster.Target}
+		f := s.Cluster.Forced
+		v.Cluster.Forced = election.Forced{Epoch: record.Epoch(f.Epoch), Incarnation: f.Incarnation, End: LogEndOf(f.End), Salvage: f.Salvage}
+		for node, m := range s.Cluster.Members {
+			v.Cluster.Members[node] = m.Incarnation
+		}
+		if o := s.Cluster.Outgoing; o != nil {
+			v.Cluster.Outgoing = election.Configuration{Replicas: o.Replicas, Members: map[string]string{}}
+			for node, m := range o.Members {
+				v.Cluster.Outgoing.Members[node] = m.Incarnation
+			}
+		}
+	}
+	for _, m := range s.Members {
+		d := m.Data
+		if d.Node == "" {
+			continue // an ActiveMQ member under the same path
+		}
+		if d.State == adminapi.RoleRefused {
+			continue // a refused process must not hide an active one with the same ID
+		}
+		e := election.Member{Node: d.Node, Incarnation: d.Incarnation, Sequence: m.Sequence,
+			LastEpoch: record.Epoch(d.Epoch), Position: d.Position, Sealed: record.Epoch(d.Sealed), Ballot: d.Ballot,
+			Suspect: record.Epoch(d.Suspect), Weight: d.Weight, Replicas: d.Replicas,
+			Loss: record.Loss{Known: LogEndOf(d.Loss.Known), Possible: LogEndOf(d.Loss.Possible)}}
+		e.Address = strings.TrimPrefix(d.Address, AddressScheme) // a tls:// prefix is kept, because Follow needs it
+		v.Members = append(v.Members, e)
+	}
+	return v
+}
+
+// LogEndOf converts a stored log end.
+func LogEndOf(e group.LogEnd) record.LogEnd {
+	return record.LogEnd{Epoch: record.Epoch(e.Epoch), Position: record.Position(e.Position)}
+}
+
+// LogEndData converts a log end to its stored form.
+func LogEndData(e record.LogEnd) group.LogEnd {
+	return group.LogEnd{Epoch: uint64(e.Epoch), Position: uint64(e.Position)}
+}
+
+// ClusterData converts a cluster to the form in which ZooKeeper stores it.
+func ClusterData(c election.Cluster) group.ClusterData {
+	d := group.ClusterData{ClusterID: c.ID, Replicas: c.Replicas, Members: map[string]group.Registration{},
+		Epoch: uint64(c.Epoch), Phase: string(c.Phase), Leader: c.Leader, Prefer: c.Prefer, Ballot: c.Ballot, Restored: c.Restored,
+		MembershipVersion: c.MembershipVersion, Target: c.Target,
+		Forced: group.Forced{Epoch: uint64(c.Forced.Epoch), Incarnation: c.Forced.Incarnation, End: LogEndData(c.Forced.End), Salvage: c.Forced.Salvage}}
+	for node, inc := range c.Members {
+		d.Members[node] = group.Registration{Incarnation: inc}
+	}
+	if c.Outgoing.Replicas > 0 {
+		d.Outgoing = &group.Configuration{Replicas: c.Outgoing.Replicas, Members: map[string]group.Registration{}}
+		for node, inc := range c.Outgoing.Members {
+			d.Outgoing.Members[node] = group.Registration{Incarnation: inc}
+		}
+	}
+	return d
+}
+
+// ProtocolsOf returns the value of MemberData.Protocols for a node's published addresses.
+func ProtocolsOf(published listener.Addresses) map[string]string {
+	protocols := map[string]string{}
+	for _, id := range listener.All() {
+		if id.Spec().Optional && published[id] != "" {
+			protocols[id.String()] = published[id]
+		}
+	}
+	return protocols
+}
+
+// AddressesOf returns the addresses that a member has published.
+func AddressesOf(d group.MemberData) listener.Addresses {
+	published := listener.Addresses{listener.STOMP: d.Clients, listener.Repl: d.Repl, listener.Admin: d.Admin}
+	for _, id := range listener.All() {
+		if id.Spec().Optional {
+			published[id] = d.Protocols[id.String()]
+		}
+	}
+	return published
+}
+
+// ProgressOf converts a stored progress record to an [election.Progress].
+func ProgressOf(d group.ProgressData) election.Progress {
+	p := election.Progress{}
+	for node, f := range d.Members {
+		p[node] = election.Flushed{Incarnation: f.Incarnation, End: LogEndOf(f.End)}
+	}
+	return p
+}
+
+// ProgressData converts a progress record to its stored form, with a checksum.
+func ProgressData(clusterID string, p election.Progress) group.ProgressData {
+	d := group.ProgressData{ClusterID: clusterID, Members: map[string]group.Flushed{}}
+	for node, f := range p {
+		d.Members[node] = group.Flushed{Incarnation: f.Incarnation, End: LogEndData(f.End)}
+	}
+	d.Checksum = d.Sum()
+	return d
+}
+
+// PeersOf returns the other nodes in a ZooKeeper snapshot, which is kept during an outage.
+func PeersOf(snap group.Snapshot, self string) (list []adminapi.Peer) {
+	for _, m := range snap.Members {
+		if m.Data.Node != self && m.Data.Admin != "" {
+			list = append(list, adminapi.Peer{Node: m.Data.Node, Admin: m.Data.Admin})
+		}
+	}
+	return list
+}
+
+// idPattern restricts node IDs to characters that are safe in znodes, file names, flags and
+// metrics.
+var idPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+
+// CheckID returns an error if id is not a valid node ID.
+func CheckID(id string) error {
+	if !idPattern.MatchString(id) {
+		return fmt.Errorf("invalid node ID %q: use letters, digits, '.', '-' and '_', for example n4", id)
+	}
+	return nil
+}
