@@ -255,7 +255,8 @@ func CheckConfig(cfg Config) error {
 	if err != nil {
 		err = configError{fmt.Errorf("--zk-tls: %w", err)}
 	}
-	return errors.Join((&certificates{cfg: &cfg}).load(), (&userFile{cfg: &cfg}).load(), err)
+	_, _, credentialsErr := openCredentials(cfg, nil)
+	return errors.Join(credentialsErr, err)
 }
 
 // ErrConfig means that an option is invalid. The error text names the option and the reason.

@@ -87,3 +87,13 @@ func TestSettingsCoverRoutes(t *testing.T) {
 		require.Equal(t, []string{"routes"}, differentSettings(settings(one), settings(other)), other)
 	}
 }
+
+func TestDifferentWebSocketSettingsAreReported(t *testing.T) {
+	settings := func(enabled bool, origins ...string) string {
+		return Config{WebSocket: enabled, WebSocketOrigins: origins}.sharedSettings()
+	}
+	const a, b = "https://a.test", "https://b.test"
+	require.Equal(t, []string{"websocket"}, differentSettings(settings(true), settings(false)))
+	require.Equal(t, []string{"websocket-origins"}, differentSettings(settings(true, a), settings(true, b)))
+	require.Empty(t, adminapi.DiffSettings(settings(true, a, b), settings(true, b, a)))
+}

@@ -95,7 +95,7 @@ func (m *healthMonitor) setDiskProblem(p diskProblem) {
 	was := m.diskProblem()
 	m.problem.Store(&p)
 	if was.fault != p.fault {
-		m.n.mail.post(func(*role) {})
+		m.n.mail.wake()
 	}
 }
 
@@ -112,7 +112,7 @@ func (m *healthMonitor) checkFiles() {
 	if now := time.Now(); now.After(m.nextFileCheck) {
 		m.nextFileCheck = now.Add(time.Second)
 		if exhausted := m.n.fdLimit.Exhausted(); m.outOfFiles.Swap(exhausted) != exhausted {
-			m.n.mail.post(func(*role) {})
+			m.n.mail.wake()
 		}
 	}
 }

@@ -214,7 +214,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 	epoch := uint64(l.epoch)
 	sc := connector.Config{
 		Broker: b, Limits: n.cfg.Limits.Server, BodyMax: n.cfg.Limits.Body,
-		Users: n.users.auth, Admit: n.fdLimit.AdmitClient, Logger: n.cfg.Logger, ServerName: "baton-" + name,
+		Users: n.users.Authenticator(), Admit: n.fdLimit.AdmitClient, Logger: n.cfg.Logger, ServerName: "baton-" + name,
 		OnFirstReceipt: func() {
 			n.events.Add(adminapi.KindFirstReceipt, epoch, "first send confirmed", "leader", n.cfg.ID).Info("first send confirmed")
 		},

@@ -29,7 +29,7 @@ type haltTracker struct {
 
 // update records that the applier has halted or, if the argument is nil, that it has resumed.
 func (t *haltTracker) update(e *store.HaltError) {
-	defer t.mail.post(func(*role) {}) // wakes the role loop, which publishes the new state
+	defer t.mail.wake() // wakes the role loop, which publishes the new state
 	if e == nil {
 		was := t.current.Swap(nil)
 		t.events.Add(adminapi.KindHaltCleared, was.Epoch, fmt.Sprintf("%s resumed applying the log after the batch at position %d", t.cfg.ID, was.Position),

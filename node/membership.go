@@ -29,7 +29,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 		return nil, fmt.Errorf("%w (%w)", election.ErrChangeUnavailable, ErrNotLeader)
 	}
 	// The previous removal must be recorded first, because this change may add the same ID again.
-	if err := n.revocations.sync(ctx); err != nil {
+	if err := n.revocations.Sync(ctx); err != nil {
 		return nil, fmt.Errorf("%w (%w)", election.ErrChangeUnavailable, err)
 	}
 	var wanted []string

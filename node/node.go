@@ -17,6 +17,10 @@ import (
 	"baton/node/admin/events"
 	"baton/node/admin/metrics"
 	"baton/node/auth/certs"
+	"baton/node/auth/nodetls"
+	"baton/node/auth/revoker"
+	"baton/node/auth/userfile"
+	"baton/node/auth/zkpassword"
 	"baton/node/internal/applier"
 	"baton/node/internal/fdlimit"
 	"baton/node/internal/host"
@@ -51,10 +55,10 @@ type Node struct {
 	// unauthenticatedRepeats is separate from repeats, so that unauthenticated peers cannot suppress events.
 	unauthenticatedRepeats events.RepeatFilter
 
-	certs       certificates
-	users       userFile
-	revocations *revocations
-	zkAuth      zkPasswords
+	certs       *nodetls.Certificates
+	users       *userfile.File
+	revocations *revoker.Revoker
+	zkAuth      *zkpassword.Reloader
 
 	disk      *vfs.Watch // observes every file operation of the store
 	store     *store.Store
@@ -117,10 +121,6 @@ func Start(cfg Config) (*Node, error) {
 		cfg.Logger.Warn("suspicious destination rule or route", "warning", warning)
 	}
 	n.events.Observer = cfg.OnEvent
-	n.revocations = newRevocations(n)
-	n.certs = certificates{revocations: n.revocations, cfg: &n.cfg, events: n.events}
-	n.users = userFile{cfg: &n.cfg, events: n.events}
-	n.zkAuth.n, n.zkAuth.wake = n, make(chan struct{}, 1)
 	n.health.n, n.history.n, n.guard.n, n.ready.n = n, n, n, n
 	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
 	if err := n.openComponents(); err != nil {
@@ -132,9 +132,9 @@ func Start(cfg Config) (*Node, error) {
 
 // openComponents starts the components in dependency order. After an error, the caller must call
 // close.
-func (n *Node) openComponents() error {
+func (n *Node) openComponents() (err error) {
 	cfg := n.cfg
-	if err := errors.Join(n.certs.load(), n.users.load()); err != nil {
+	if n.certs, n.users, err = openCredentials(cfg, n.events); err != nil {
 		return err
 	}
 	dialZK, err := certs.DialZooKeeper(cfg.ZKTLS, cfg.ZK)
@@ -163,23 +163,23 @@ func (n *Node) openComponents() error {
 	if err := n.openStore(cfg.Replicas > 1 || len(progress.read().Members) > 1); err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
-	n.revocations.load()
-	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.wrapListener(listener.Repl, replLn), VerifyPeer: n.certs.verifyPeer, Identity: n.replIdentity,
-		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
-	if err != nil {
-		return errors.Join(err, replLn.Close(), adminLn.Close())
-	}
 	n.zk, err = zkclient.Connect(zkclient.Config{Servers: cfg.ZK, First: host.LocalServer(cfg.ZK), SessionTimeout: cfg.SessionTimeout, Password: cfg.ZKPassword, Dial: dialZK, Logger: cfg.Logger})
 	if err != nil {
-		return errors.Join(err, adminLn.Close())
+		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
 	n.group = group.New(group.Config{Client: n.zk, Path: cfg.ZKPath, GroupID: cfg.Group, Logger: cfg.Logger})
 	n.progress = &progressRecord{cfg: &n.cfg, file: progress, store: n.store, group: n.group}
 	n.progress.load()
+	n.revocations, n.zkAuth = n.newRevoker(), n.newZKPassword()
+	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.WrapListener(listener.Repl, replLn, n.revocations), VerifyPeer: nodetls.VerifyPeer, Identity: n.replIdentity,
+		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
+	if err != nil {
+		return errors.Join(err, replLn.Close(), adminLn.Close())
+	}
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
-	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(listener.Admin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Restarter: restarter{n}, Settings: cfg.describe(), Events: n.events,
-		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, BrokerName: cfg.BrokerName, Users: n.users.auth, Routes: cfg.routeTable(), Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
+	n.admin = admin.Start(admin.Config{Listener: n.certs.WrapListener(listener.Admin, n.fdLimit.AdminListener(adminLn), n.revocations), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Restarter: restarter{n}, Settings: cfg.describe(), Events: n.events,
+		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, BrokerName: cfg.BrokerName, Users: n.users.Authenticator(), Routes: cfg.routeTable(), Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
 	return nil
 }
 
@@ -254,13 +254,11 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.history.sampleNode(ctx) })
 	loops.Go(func() { n.history.sampleWorkload(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
-	loops.Go(func() { n.revocations.runSync(ctx) })
-	loops.Go(func() { n.revocations.pollPeers(ctx) })
-	loops.Go(func() { n.revocations.runSave(ctx) })
+	loops.Go(func() { n.revocations.Run(ctx) })
 	loops.Go(func() {
 		runNameMonitor(ctx, &n.cfg, n.group, n.bound, n.fail)
 	})
-	loops.Go(func() { n.zkAuth.run(ctx) })
+	loops.Go(func() { n.zkAuth.Run(ctx) })
 	var err error
 	select {
 	case <-n.stop:
@@ -322,6 +320,9 @@ func (n *Node) replIdentity() repl.Identity {
 	m := n.store.Meta()
 	return repl.Identity{ClusterID: m.ClusterID, Node: n.cfg.ID, Incarnation: m.Incarnation, Token: []byte(n.cfg.Token)}
 }
+
+// clusterID returns the ID of this node's cluster, or "" before it has joined one.
+func (n *Node) clusterID() string { return n.store.Meta().ClusterID }
 
 // sealedEpoch returns the highest epoch that this node has sealed on disk.
 func (n *Node) sealedEpoch() record.Epoch { return n.store.Meta().Sealed }

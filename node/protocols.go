@@ -45,7 +45,7 @@ func (l *leadership) openClientPorts() (ports []*connector.Listener, err error) 
 			cfg.Logger.Warn("protocol disabled because its default port is unavailable", "protocol", id.Spec().Title, "advice", "set --"+id.ListenKey(), "error", err)
 			continue
 		}
-		port := &connector.Listener{Listener: ln, Protocol: l.newProtocol(id), Port: l.n.certs.portConfig(id)}
+		port := &connector.Listener{Listener: ln, Protocol: l.newProtocol(id), Port: l.n.certs.PortConfig(id, l.n.revocations)}
 		if id.Spec().WebSocket {
 			port.WebSocket = origins
 		}

@@ -2,8 +2,10 @@ package node
 
 import (
 	"context"
+	"net"
 	"time"
 
+	"baton/node/auth/certs"
 	"baton/node/sleep"
 )
 
@@ -15,7 +17,7 @@ const reloadInterval = 5 * time.Second
 // wait for the result.
 func (n *Node) Reload() {
 	sleep.Wake(n.reload)
-	sleep.Wake(n.zkAuth.wake)
+	n.zkAuth.Wake()
 }
 
 // runReload reloads changed certificate and user files until ctx ends.
@@ -23,16 +25,30 @@ func (n *Node) runReload(ctx context.Context) {
 	tick := time.NewTicker(reloadInterval)
 	defer tick.Stop()
 	for {
-		n.certs.warnOfExpiry()
+		n.certs.WarnOfExpiry()
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.reload:
 		case <-tick.C:
 		}
-		n.certs.reload()
-		if n.users.reload() {
-			n.revocations.closeRejected() // also applies new permissions to connected clients
+		n.certs.Reload()
+		if n.users.Reload() {
+			n.closeRejected() // also applies new permissions to connected clients
+		}
+	}
+}
+
+// closeRejected closes the incoming connections whose credentials are no longer accepted.
+func (n *Node) closeRejected() {
+	n.admin.CloseRevoked()
+	n.server.CloseIf(func(nc net.Conn) bool {
+		c, ok := nc.(*certs.Conn)
+		return ok && c.CheckCertificate() != nil
+	})
+	if l, _ := n.state.currentLeadership(); l != nil {
+		if _, s := l.currentService(); s != nil {
+			s.RefreshUsers()
 		}
 	}
 }

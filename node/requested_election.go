@@ -17,7 +17,7 @@ import (
 // markRequested tells all nodes that an operator ends the leadership of an epoch. It does not wait.
 func (n *Node) markRequested(epoch uint64) {
 	n.state.markRequested(epoch)
-	n.mail.post(func(*role) {}) // the next iteration of the role loop publishes the epoch
+	n.mail.wake() // the next iteration of the role loop publishes the epoch
 }
 
 // MarkRequested implements [admin.Elections].

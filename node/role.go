@@ -87,7 +87,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 	}
 	if s.Self != "" && s.Self != r.snap.Self {
 		r.n.events.Add(adminapi.KindJoined, uint64(r.Self.Sealed), "joined the election group", "eid", s.Self).Info("joined election group")
-		sleep.Wake(r.n.zkAuth.wake) // publishes the admin address
+		r.n.zkAuth.Wake() // publishes the admin address
 	}
 	if s.Cluster != nil && s.Cluster.Prefer == r.n.cfg.ID {
 		r.transferEpoch = record.Epoch(s.Cluster.Epoch)
@@ -101,7 +101,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 		}
 	}
 	r.snap, r.listed = s, r.listed || s.Self != ""
-	sleep.Wake(r.n.revocations.wake)
+	r.n.revocations.Wake()
 	r.n.ready.isMember.Store(s.Self != "")
 	r.failIfSuperseded()
 	r.passViewToLoop()
@@ -119,7 +119,7 @@ func (r *role) runIteration() time.Duration {
 		r.n.state.setStatus(r.waitingStatus(why))
 		return claimInterval / 10
 	}
-	r.UnhealthyReason = cmp.Or(r.n.health.unhealthyReason(), r.n.revocations.ownProblem())
+	r.UnhealthyReason = cmp.Or(r.n.health.unhealthyReason(), r.n.revocations.OwnProblem())
 	r.transferToRestored()
 	r.adoptCluster()
 	wake, idle := r.Advance()
@@ -223,6 +223,9 @@ func (m *mailbox) post(f func(*role)) {
 	m.mu.Unlock()
 	sleep.Wake(m.signal)
 }
+
+// wake makes the role loop run an iteration, which publishes the node's current state.
+func (m *mailbox) wake() { sleep.Wake(m.signal) }
 
 func (m *mailbox) drain() []func(*role) {
 	m.mu.Lock()

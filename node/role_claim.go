@@ -95,7 +95,7 @@ func (r *role) probeDuplicate(m group.Member) {
 		case away || m.Data.Admin != n.published[listener.Admin]:
 			ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 			defer cancel()
-			holder := &adminapi.Client{Address: m.Data.Admin, HTTP: n.certs.peerHTTP()}
+			holder := &adminapi.Client{Address: m.Data.Admin, HTTP: n.certs.PeerHTTP()}
 			id, err = holder.Identity(ctx)
 			if err == nil && id.Process == n.process {
 				err = errNotProbeable

@@ -11,6 +11,10 @@ import (
 	"baton/zkclient/group"
 )
 
+// secureScheme prefixes the published replication address of a leader that accepts TLS, even if it
+// also accepts plaintext. A follower without certificates ignores the prefix and dials plaintext.
+const secureScheme = "tls://"
+
 // Publish implements [election.ZooKeeper]. It writes the member znode only if its content has
 // changed.
 func (r *role) Publish(decision election.Decision) {
@@ -22,7 +26,7 @@ func (r *role) Publish(decision election.Decision) {
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
 		State: r.roleName(), Clients: r.n.published[listener.STOMP], Protocols: znode.ProtocolsOf(r.n.published),
 		Admin: r.n.published[listener.Admin], Repl: r.n.published[listener.Repl], Elected: r.electedEid,
-		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(disk.reason, r.n.revocations.ownProblem(), r.n.health.filesProblem()),
+		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(disk.reason, r.n.revocations.OwnProblem(), r.n.health.filesProblem()),
 		DiskFault: string(disk.fault), Replicas: cfg.Replicas, Format: int(record.NewestType), Restored: r.restoredEnd(),
 		Requested: r.n.state.currentView().elections.Requested,
 	}
@@ -32,12 +36,12 @@ func (r *role) Publish(decision election.Decision) {
 	if d.Trouble == "" {
 		d.Trouble = r.Self.Ineligible
 	}
-	r.n.revocations.publish(&d)
+	r.n.revocations.Publish(&d)
 	d.Position, d.Ballot = r.Self.Candidacy()
 	loss := r.Self.PublishedLoss()
 	d.Loss = group.Loss{Known: znode.LogEndData(loss.Known), Possible: znode.LogEndData(loss.Possible)}
 	if r.leadership != nil {
-		if d.Address = znode.AddressScheme + r.n.published[listener.Repl]; r.n.certs.keys != nil {
+		if d.Address = znode.AddressScheme + r.n.published[listener.Repl]; r.n.certs.Keys() != nil {
 			d.Address = secureScheme + r.n.published[listener.Repl]
 		}
 	}

@@ -73,6 +73,12 @@ func (s *roleState) currentLeadership() (l *leadership, leader string) {
 	return s.view.leadership, s.view.status.leader
 }
 
+// Leads reports whether this node is the leader.
+func (s *roleState) Leads() bool {
+	l, _ := s.currentLeadership()
+	return l != nil
+}
+
 // currentView returns the role for a status report. It includes a resignation or suspension that the
 // role loop has not processed yet, because the loop may be blocked on the disk.
 func (s *roleState) currentView() roleView {

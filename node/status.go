@@ -11,6 +11,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/node/auth/zkpassword"
 	"baton/node/broker"
 	"baton/node/listener"
 	"baton/node/znode"
@@ -57,7 +58,7 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 	if !r.View.Connected && !(r.snap.Connected && r.progress.reading) {
 		s.reason = "ZooKeeper is unreachable; failover is not possible until it returns"
 		if errors.Is(r.snap.Err, zkclient.ErrAuth) {
-			s.reason = r.Self.Node + " " + zkDeniedReason
+			s.reason = r.Self.Node + " " + zkpassword.DeniedReason
 		}
 	}
 	return s
@@ -130,11 +131,11 @@ func (n *Node) basicStatus(v roleView) adminapi.Status {
 		PID: os.Getpid(), StartedAt: n.started, Now: time.Now(),
 		Role: rs.role, State: rs.state, Reason: rs.reason, DiskFault: disk.fault, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
 		Addresses: adminapi.Addresses(n.published),
-		Sync:      n.policy.String(), Settings: n.settings + "&users=" + url.QueryEscape(n.users.summary()),
+		Sync:      n.policy.String(), Settings: n.settings + "&users=" + url.QueryEscape(n.users.Summary()),
 		Quorum:    adminapi.Quorum{Replicas: n.clusterSize(), Size: quorum.Size(n.clusterSize())},
-		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.describe(),
+		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.Describe(n.revocations.OwnProblem()),
 	}
-	s.Users, s.Storage, s.SizeMismatch = n.users.describe(), n.logs.describe(), rs.sizeMismatch
+	s.Users, s.Storage, s.SizeMismatch = n.users.Describe(), n.logs.describe(), rs.sizeMismatch
 	s.Process, s.ApplyLagMS = n.sampler.latestSample(), n.applier.Lag().Milliseconds()
 	s.Peers, s.Stopping = znode.PeersOf(n.group.Snapshot(), n.cfg.ID), n.isStopping()
 	n.addPositions(&s)
@@ -201,7 +202,7 @@ func (n *Node) zooKeeperStatus(rs roleStatus) adminapi.ZooKeeper {
 	st := n.zk.State()
 	return adminapi.ZooKeeper{Servers: n.cfg.ZK, Path: n.cfg.ZKPath, Connected: st.Connected, Server: st.Server,
 		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: rs.eid, Expiries: int(st.Expiries),
-		Auth: n.zkAuth.describe()}
+		Auth: n.zkAuth.Describe()}
 }
 
 // totals accumulates the counters of closed brokers or past epochs.

@@ -1,4 +1,4 @@
-package node
+package revoker
 
 import (
 	"context"
@@ -19,10 +19,10 @@ import (
 const peerPollInterval = time.Second
 
 // rememberPeers stores the admin addresses of the other members for pollPeers.
-func (v *revocations) rememberPeers(snap group.Snapshot, members []string) {
+func (v *Revoker) rememberPeers(snap group.Snapshot, members []string) {
 	old, peers := *v.peers.Load(), map[string]string{}
 	maps.Copy(peers, old)
-	for _, p := range znode.PeersOf(snap, v.n.cfg.ID) {
+	for _, p := range znode.PeersOf(snap, v.cfg.Node) {
 		peers[p.Node] = p.Admin
 	}
 	maps.DeleteFunc(peers, func(id, _ string) bool { return !slices.Contains(members, id) })
@@ -35,8 +35,8 @@ func (v *revocations) rememberPeers(snap group.Snapshot, members []string) {
 // pollPeers enforces the other members' lists until this node has read the list in ZooKeeper. The
 // local copy lacks the revocations that were made while the node was down. The entries are never
 // saved or published, because a peer may have been removed from the cluster in the meantime.
-func (v *revocations) pollPeers(ctx context.Context) {
-	client := v.n.certs.peerHTTP()
+func (v *Revoker) pollPeers(ctx context.Context) {
+	client := v.cfg.PeerHTTP
 	if client == nil {
 		return
 	}
@@ -70,7 +70,7 @@ func (v *revocations) pollPeers(ctx context.Context) {
 			all = all.Merge(revocation.List{Entries: entries})
 		}
 		if old := v.fromPeers.Swap(&all); old != nil && old.Digest() != all.Digest() { // requests wait for the first result
-			v.n.admin.CloseRevoked()
+			v.cfg.CloseRejected()
 		}
 	}
 }

@@ -1,4 +1,9 @@
-package node
+// Package nodetls holds the certificates that a node uses, reloads them, and applies them to the
+// node's listeners and outgoing connections. It asks [Revocations] whether a certificate is accepted.
+//
+// The package has no lock of its own. One goroutine calls Reload and WarnOfExpiry; all other methods
+// are safe for concurrent use.
+package nodetls
 
 import (
 	"cmp"
@@ -6,54 +11,79 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth/certs"
+	"baton/node/auth/revocation"
 	"baton/node/listener"
 	"baton/repl/wire"
 	"baton/zkclient/resolver"
 )
 
-// secureScheme prefixes the published replication address of a leader that accepts TLS, even if it
-// also accepts plaintext. A follower without certificates ignores the prefix and dials plaintext.
-const secureScheme = "tls://"
+// Config configures [Certificates].
+type Config struct {
+	Node      string   // node ID, which the certificate must name
+	Dir       string   // directory with the certificates; empty disables TLS
+	ZKDir     string   // directory with the certificates for ZooKeeper; may be empty
+	Plain     []string // names of the listeners that also accept plaintext
+	HasUsers  bool     // clients can log in with a password
+	WebSocket bool     // WebSocket is enabled
+	Events    *events.Ring
+	Logger    *slog.Logger
+}
 
-// certificates holds the node's TLS keys, and applies them to listeners and outgoing connections.
-type certificates struct {
-	cfg         *Config
-	events      *events.Ring
-	keys        *certs.Keys // nil if TLS is disabled
-	revocations *revocations
+func (c Config) allowsPlaintext(id listener.ID) bool { return slices.Contains(c.Plain, id.String()) }
+
+// Revocations decides whether a certificate that the cluster's CA has signed is still accepted.
+type Revocations interface {
+	// CheckClient applies to the client and admin ports, and CheckPeer to the replication port.
+	CheckClient(revocation.Certificate) error
+	CheckPeer(revocation.Certificate) error
+	// CheckLeader applies to a connection to a leader. It closes the connection if the certificate
+	// is revoked later.
+	CheckLeader(net.Conn, revocation.Certificate) error
+}
+
+// Certificates holds the node's TLS keys. Its methods also work if TLS is disabled.
+type Certificates struct {
+	cfg  Config
+	keys *certs.Keys // nil if TLS is disabled
 	// zkKeys monitors the files of --zk-tls. It is nil unless they differ from those of --tls.
 	zkKeys *certs.Keys
 
 	reloadErr    events.ReloadError
-	expiryWarned string // text of the last warning; owned by Node.runReload
+	expiryWarned string // text of the last warning; owned by WarnOfExpiry
 }
 
-// load reads the certificates from Config.TLS, if that is set.
-func (c *certificates) load() (err error) {
-	if c.cfg.TLS == "" {
-		return nil
+// Open reads the certificates from cfg.Dir, if that is set.
+func Open(cfg Config) (c *Certificates, err error) {
+	c = &Certificates{cfg: cfg}
+	if cfg.Dir == "" {
+		return c, nil
 	}
-	if c.keys, err = certs.Open(certs.FilesIn(c.cfg.TLS), c.cfg.ID, nil); err != nil {
-		return configError{fmt.Errorf("--tls: %w", err)}
+	if c.keys, err = certs.Open(certs.FilesIn(cfg.Dir), cfg.Node, nil); err != nil {
+		return nil, fmt.Errorf("--tls: %w", err)
 	}
-	if c.cfg.ZKTLS != "" && c.cfg.ZKTLS != c.cfg.TLS {
-		if k, err := certs.Open(certs.FilesIn(c.cfg.ZKTLS), "", nil); err == nil { // certs.DialZooKeeper reports the error
+	if cfg.ZKDir != "" && cfg.ZKDir != cfg.Dir {
+		if k, err := certs.Open(certs.FilesIn(cfg.ZKDir), "", nil); err == nil { // certs.DialZooKeeper reports the error
 			c.zkKeys = k
 		}
 	}
-	return nil
+	return c, nil
 }
 
-// reload reads the certificate files again, and uses them if they have changed and are valid.
+// Keys returns the node's keys, or nil if TLS is disabled.
+func (c *Certificates) Keys() *certs.Keys { return c.keys }
+
+// Reload reads the certificate files again, and uses them if they have changed and are valid.
 // Existing connections are not affected.
-func (c *certificates) reload() {
+func (c *Certificates) Reload() {
 	if c.keys == nil {
 		return
 	}
@@ -63,25 +93,25 @@ func (c *certificates) reload() {
 		err = cmp.Or(err, zkErr)
 	}
 	if c.reloadErr.Set(err) {
-		c.events.Add(adminapi.KindCertificates, 0, "cannot reload the certificates; the previous certificates remain in use: "+err.Error()).
+		c.cfg.Events.Add(adminapi.KindCertificates, 0, "cannot reload the certificates; the previous certificates remain in use: "+err.Error()).
 			Error("certificate reload failed; keeping the previous certificates", "error", err)
 	}
 	if changed {
 		at := c.keys.Expiry().At
-		c.events.Add(adminapi.KindCertificates, 0, "reloaded the certificates; they expire on "+at.Format(time.DateOnly)).
+		c.cfg.Events.Add(adminapi.KindCertificates, 0, "reloaded the certificates; they expire on "+at.Format(time.DateOnly)).
 			Info("certificates reloaded", "expires", at)
 	}
 }
 
-// warnOfExpiry emits one event for each certificate that expires soon.
-func (c *certificates) warnOfExpiry() {
+// WarnOfExpiry emits one event for each certificate that expires soon.
+func (c *Certificates) WarnOfExpiry() {
 	if c.keys == nil {
 		return
 	}
-	s := c.describe()
+	s := c.Describe("")
 	if text := describeExpiry(s, "expires"); time.Until(s.Expires) < adminapi.ExpiryWarning && c.expiryWarned != text {
 		c.expiryWarned = text
-		c.events.Add(adminapi.KindCertificates, 0, text).
+		c.cfg.Events.Add(adminapi.KindCertificates, 0, text).
 			Warn("certificate expires soon", "file", s.File, "position", s.Position, "subject", s.Subject, "expires", s.Expires)
 	}
 }
@@ -95,23 +125,23 @@ func describeExpiry(s adminapi.Security, verb string) string {
 	return fmt.Sprintf("certificate %s %s on %s; renew it with baton cert issue", s.File, verb, at)
 }
 
-// portConfig returns the TLS configuration of a listener, or nil if TLS is disabled.
-func (c *certificates) portConfig(id listener.ID) *certs.Port {
+// PortConfig returns the TLS configuration of a listener, or nil if TLS is disabled.
+func (c *Certificates) PortConfig(id listener.ID, r Revocations) *certs.Port {
 	if c.keys == nil {
 		return nil
 	}
-	ask, check := certs.OptionalCert, c.revocations.checkClient
+	ask, check := certs.OptionalCert, r.CheckClient
 	var hint, httpHint []byte
 	switch {
 	case id.Spec().Client:
-		if !c.cfg.allowsPlaintext(id) && c.cfg.Users == "" {
+		if !c.cfg.allowsPlaintext(id) && !c.cfg.HasUsers {
 			ask = certs.RequireClusterCert // without a users file, the certificate is the only authentication
 		}
 		hint, httpHint = []byte(id.Spec().TLSRequired), c.cfg.plaintextHTTPRefusal(id)
 	case id == listener.Repl:
-		ask, check = certs.RequireNodeCert, c.revocations.checkPeer
+		ask, check = certs.RequireNodeCert, r.CheckPeer
 		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember,
-			Text: fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.ID)})
+			Text: fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.Node)})
 	case id == listener.Admin:
 		hint = fmt.Appendf(nil, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"+`{"code":%q,"message":%q}`+"\n",
 			adminapi.CodeTLSRequired, "this port requires TLS; use https, or pass --ca to the baton command")
@@ -126,17 +156,17 @@ func (c *certificates) portConfig(id listener.ID) *certs.Port {
 	}}
 }
 
-// wrapListener adds TLS to a listener, if TLS is enabled.
-func (c *certificates) wrapListener(id listener.ID, ln net.Listener) net.Listener {
-	if p := c.portConfig(id); p != nil {
+// WrapListener adds TLS to a listener, if TLS is enabled.
+func (c *Certificates) WrapListener(id listener.ID, ln net.Listener, r Revocations) net.Listener {
+	if p := c.PortConfig(id, r); p != nil {
 		return p.Listen(ln)
 	}
 	return ln
 }
 
-// verifyPeer checks that a follower's certificate matches the node ID in its handshake, and is not
+// VerifyPeer checks that a follower's certificate matches the node ID in its handshake, and is not
 // revoked.
-func (*certificates) verifyPeer(nc net.Conn, node string) error {
+func VerifyPeer(nc net.Conn, node string) error {
 	conn, ok := nc.(*certs.Conn)
 	if !ok || conn.State() == nil {
 		return nil // the port accepted a plaintext connection
@@ -147,9 +177,9 @@ func (*certificates) verifyPeer(nc net.Conn, node string) error {
 	return conn.CheckCertificate()
 }
 
-// dialLeader returns the function that connects to a leader. `secure` means that the leader accepts
+// DialLeader returns the function that connects to a leader. `secure` means that the leader accepts
 // TLS.
-func (c *certificates) dialLeader(leader string, secure bool) func(context.Context, string) (net.Conn, error) {
+func (c *Certificates) DialLeader(leader string, secure bool, r Revocations) func(context.Context, string) (net.Conn, error) {
 	switch {
 	case c.keys == nil || !secure && c.cfg.allowsPlaintext(listener.Repl):
 		return func(ctx context.Context, address string) (net.Conn, error) { return resolver.Dial(ctx, "tcp", address) }
@@ -164,9 +194,8 @@ func (c *certificates) dialLeader(leader string, secure bool) func(context.Conte
 		if err != nil {
 			return nil, err
 		}
-		link := &peerLink{conn, certs.Describe(net.Conn(conn).(*tls.Conn).ConnectionState().PeerCertificates[0])}
-		c.revocations.leaderLink.Store(link)
-		if err := c.revocations.checkPeer(link.certificate); err != nil {
+		leaf := net.Conn(conn).(*tls.Conn).ConnectionState().PeerCertificates[0]
+		if err := r.CheckLeader(conn, certs.Describe(leaf)); err != nil {
 			conn.Close()
 			return nil, fmt.Errorf("the leader is not trusted: %w", err)
 		}
@@ -174,9 +203,9 @@ func (c *certificates) dialLeader(leader string, secure bool) func(context.Conte
 	}
 }
 
-// peerHTTP returns the HTTP client for the admin ports of other nodes, or nil if TLS is disabled.
+// PeerHTTP returns the HTTP client for the admin ports of other nodes, or nil if TLS is disabled.
 // With --plain admin, the client also reaches nodes that have no certificates yet.
-func (c *certificates) peerHTTP() *http.Client {
+func (c *Certificates) PeerHTTP() *http.Client {
 	if c.keys == nil {
 		return nil
 	}
@@ -204,13 +233,14 @@ func (t plaintextFallback) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.plain.RoundTrip(r)
 }
 
-// describe summarizes the TLS configuration for Status.Security.
-func (c *certificates) describe() adminapi.Security {
+// Describe summarizes the TLS configuration for Status.Security. `revoked` describes the
+// revocation of the node's own certificate, or is empty.
+func (c *Certificates) Describe(revoked string) adminapi.Security {
 	s := adminapi.Security{Plain: c.cfg.Plain}
 	if c.keys == nil {
 		return s
 	}
-	s.Problem = cmp.Or(c.reloadErr.Get(), c.revocations.ownProblem())
+	s.Problem = cmp.Or(c.reloadErr.Get(), revoked)
 	e := c.keys.Expiry()
 	if c.zkKeys != nil && c.zkKeys.Expiry().At.Before(e.At) {
 		e = c.zkKeys.Expiry()

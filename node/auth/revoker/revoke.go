@@ -1,4 +1,4 @@
-package node
+package revoker
 
 import (
 	"context"
@@ -25,11 +25,11 @@ const (
 )
 
 // Revocations implements [admin.Revoker].
-func (v *revocations) Revocations() []revocation.Entry { return v.list.Load().Entries }
+func (v *Revoker) Revocations() []revocation.Entry { return v.list.Load().Entries }
 
 // Revoke implements [admin.Revoker]. Without ZooKeeper, it revokes on this node only and reports
 // the other members as pending.
-func (v *revocations) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (result adminapi.Revoked, err error) {
+func (v *Revoker) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (result adminapi.Revoked, err error) {
 	if result.Entry, err = v.completeEntry(r); err != nil {
 		return result, err
 	}
@@ -46,15 +46,15 @@ func (v *revocations) Revoke(ctx context.Context, r adminapi.Revoke, force bool)
 		if saveErr := v.save(); saveErr != nil {
 			return result, fmt.Errorf("cannot store the revocation in ZooKeeper (%w) or on disk (%w); run the command again", err, saveErr)
 		}
-		result.Enforced = []string{v.n.cfg.ID}
-		result.Pending = slices.DeleteFunc(slices.Clone(l.Membership.Nodes), func(id string) bool { return id == v.n.cfg.ID })
+		result.Enforced = []string{v.cfg.Node}
+		result.Pending = slices.DeleteFunc(slices.Clone(l.Membership.Nodes), func(id string) bool { return id == v.cfg.Node })
 		return result, nil
 	}
 	// The znode of a node that has just crashed expires within this time.
-	ctx, cancel := context.WithTimeout(ctx, 2*v.n.cfg.SessionTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*v.cfg.Timeout)
 	defer cancel()
 	for {
-		result.Enforced, result.Pending, result.Offline = v.sortByConfirmation(v.n.group.Snapshot())
+		result.Enforced, result.Pending, result.Offline = v.sortByConfirmation(v.cfg.Group.Snapshot())
 		if len(result.Pending) == 0 || !sleep.For(ctx, confirmPollInterval) {
 			return result, nil
 		}
@@ -62,17 +62,17 @@ func (v *revocations) Revoke(ctx context.Context, r adminapi.Revoke, force bool)
 }
 
 // completeEntry validates a request, and fills in the kind and the time of its entry.
-func (v *revocations) completeEntry(r adminapi.Revoke) (e revocation.Entry, err error) {
-	if v.n.certs.keys == nil {
-		return e, fmt.Errorf("node %s does not use TLS, so it accepts no certificates", v.n.cfg.ID)
+func (v *Revoker) completeEntry(r adminapi.Revoke) (e revocation.Entry, err error) {
+	if v.cfg.Keys == nil {
+		return e, fmt.Errorf("node %s does not use TLS, so it accepts no certificates", v.cfg.Node)
 	}
-	if own, _ := v.n.certs.keys.Name(); r.Cluster != "" && r.Cluster != own.Cluster {
+	if own, _ := v.cfg.Keys.Name(); r.Cluster != "" && r.Cluster != own.Cluster {
 		return e, fmt.Errorf("the certificate belongs to cluster %q, but this is cluster %q; select the cluster with --cluster", r.Cluster, own.Cluster)
 	}
 	// Certificates carry the time of the operator's clock, so the later of the two clocks applies.
 	e = revocation.Entry{Kind: r.Kind, Name: r.Name, RevokedAt: time.Now().UTC()}
 	if lead := r.RevokedAt.Sub(e.RevokedAt); lead > maxClockLead {
-		return e, fmt.Errorf("the client's clock is %s ahead of the clock of %s; correct the clocks", lead.Round(time.Second), v.n.cfg.ID)
+		return e, fmt.Errorf("the client's clock is %s ahead of the clock of %s; correct the clocks", lead.Round(time.Second), v.cfg.Node)
 	} else if lead > 0 {
 		e.RevokedAt = r.RevokedAt.UTC()
 	}
@@ -97,14 +97,14 @@ func (v *revocations) completeEntry(r adminapi.Revoke) (e revocation.Entry, err 
 
 // resolveKind returns whether a name belongs to a node or a user. It rejects an unknown name, so
 // that a typing error is not reported as a success.
-func (v *revocations) resolveKind(name string) (string, error) {
+func (v *Revoker) resolveKind(name string) (string, error) {
 	l := v.list.Load()
 	listed := func(kind string) bool {
 		return slices.ContainsFunc(l.Entries, func(e revocation.Entry) bool { return e.Kind == kind && e.Name == name })
 	}
 	isNode := listed(revocation.Node) || slices.Contains(l.Membership.Nodes, name) ||
-		slices.ContainsFunc(v.n.group.Snapshot().Members, func(m group.Member) bool { return m.Data.Node == name })
-	isUser := listed(revocation.User) || v.n.users.auth != nil && v.n.users.auth.Users().Knows(name)
+		slices.ContainsFunc(v.cfg.Group.Snapshot().Members, func(m group.Member) bool { return m.Data.Node == name })
+	isUser := listed(revocation.User) || v.cfg.Users != nil && v.cfg.Users.Users().Knows(name)
 	switch {
 	case name == "":
 		return "", errors.New("the request needs a name or a serial number")
@@ -112,7 +112,7 @@ func (v *revocations) resolveKind(name string) (string, error) {
 		return "", fmt.Errorf("%s is both a node and a user; specify node/%[1]s or user/%[1]s", name)
 	case isNode:
 		return revocation.Node, nil
-	case isUser || v.n.users.auth == nil: // without a users file, any name can be a user
+	case isUser || v.cfg.Users == nil: // without a users file, any name can be a user
 		return revocation.User, nil
 	}
 	return "", fmt.Errorf("unknown user or node %q; to revoke its certificates anyway, specify user/%[1]s or node/%[1]s", name)
@@ -120,8 +120,8 @@ func (v *revocations) resolveKind(name string) (string, error) {
 
 // checkQuorum returns the running nodes whose certificate e revokes. It also returns an error if
 // the other running members would be too few for a quorum.
-func (v *revocations) checkQuorum(e revocation.Entry) (inUse []string, err error) {
-	snap, l, remaining := v.n.group.Snapshot(), v.list.Load(), map[string]bool{}
+func (v *Revoker) checkQuorum(e revocation.Entry) (inUse []string, err error) {
+	snap, l, remaining := v.cfg.Group.Snapshot(), v.list.Load(), map[string]bool{}
 	for _, m := range snap.Members {
 		c := revocation.Certificate{Kind: revocation.Node, Name: m.Data.Node, Serial: m.Data.Serial}
 		if e.Covers(c) {
@@ -141,9 +141,9 @@ func (v *revocations) checkQuorum(e revocation.Entry) (inUse []string, err error
 }
 
 // sortByConfirmation groups the members by whether they enforce this node's list.
-func (v *revocations) sortByConfirmation(snap group.Snapshot) (enforced, pending, offline []string) {
+func (v *Revoker) sortByConfirmation(snap group.Snapshot) (enforced, pending, offline []string) {
 	l := v.list.Load()
-	digest, ids := l.Digest(), slices.Concat(l.Membership.Nodes, []string{v.n.cfg.ID})
+	digest, ids := l.Digest(), slices.Concat(l.Membership.Nodes, []string{v.cfg.Node})
 	if snap.Cluster != nil {
 		ids = append(ids, snap.Cluster.Target...)
 	}
@@ -156,7 +156,7 @@ func (v *revocations) sortByConfirmation(snap group.Snapshot) (enforced, pending
 			}
 		}
 		switch {
-		case id == v.n.cfg.ID || newest != nil && (newest.Revocations == digest || newest.Revocations == digestWithoutTLS):
+		case id == v.cfg.Node || newest != nil && (newest.Revocations == digest || newest.Revocations == digestWithoutTLS):
 			enforced = append(enforced, id)
 		case newest == nil && snap.Connected:
 			offline = append(offline, id)

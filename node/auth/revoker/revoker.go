@@ -1,0 +1,350 @@
+// Package revoker enforces the certificate revocation list on one node, and revokes certificates
+// for operators. Package revocation defines the list.
+//
+// The list is stored in ZooKeeper, so that it can change without a leader. Each node keeps a copy on
+// disk, in case ZooKeeper is unreachable or loses its data. A node publishes the digest of the list
+// that it enforces in its member znode. That change makes the other nodes read the list, and their
+// digests confirm the revocation.
+//
+// All methods are safe for concurrent use. The checks take no lock. Revoker.updating is held while
+// the callbacks in [Config] run, and Revoker.saving while the local copy is written.
+package revoker
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/events"
+	"baton/node/auth"
+	"baton/node/auth/certs"
+	"baton/node/auth/revocation"
+	"baton/node/sleep"
+	"baton/store/record"
+	"baton/store/vfs"
+	"baton/zkclient"
+	"baton/zkclient/group"
+)
+
+const (
+	// retryInterval is the time between two synchronizations, and between two attempts to save.
+	retryInterval = 5 * time.Second
+
+	revocationsFileName = "REVOCATIONS"
+	// firstSyncTimeout is how long after its start a node delays clients with a certificate while it
+	// has not read the list from ZooKeeper. The node then relies on its local copy and on the other
+	// members.
+	firstSyncTimeout = 3 * time.Second
+	// digestWithoutTLS is the digest of a node that accepts no certificates.
+	digestWithoutTLS = "none"
+)
+
+// Config configures a [Revoker].
+type Config struct {
+	Node     string
+	Keys     *certs.Keys         // nil if TLS is disabled; the Revoker then has no effect
+	Users    *auth.Authenticator // nil without a users file
+	PeerHTTP *http.Client        // reaches the admin ports of other nodes; nil if TLS is disabled
+	Started  time.Time           // start of the node
+
+	FS        vfs.FS
+	Dir       string // directory of the local copy
+	Group     Group
+	Timeout   time.Duration // ZooKeeper session timeout
+	ClusterID func() string // returns the ID of this node's cluster, or "" before it has joined one
+
+	// CloseRejected closes the incoming connections whose certificates fail the checks.
+	CloseRejected func()
+	// OnDigest is called when the result of [Revoker.Publish] has changed. It must not block.
+	OnDigest func()
+
+	Events *events.Ring
+	Logger *slog.Logger
+}
+
+// Group is the part of [group.Group] that a [Revoker] uses.
+type Group interface {
+	Snapshot() group.Snapshot
+	ReadRevocations(ctx context.Context) (data []byte, version int32, err error)
+	WriteRevocations(ctx context.Context, data []byte, version int32) error
+}
+
+// Revoker enforces the revocation list, and synchronizes it with ZooKeeper and the local file.
+type Revoker struct {
+	cfg     Config
+	repeats events.RepeatFilter
+
+	wake, unsaved chan struct{} // capacity 1; wake runSync and runSave
+	synced        chan struct{} // closed after the first successful sync
+	syncedOnce    sync.Once
+
+	list       atomic.Pointer[revocation.List]
+	digest     atomic.Value             // string; digest of the list that has been applied to open connections
+	leaderLink atomic.Pointer[peerLink] // latest TLS connection to a leader
+
+	peers     atomic.Pointer[map[string]string] // last known admin addresses of the other members, by node ID
+	fromPeers atomic.Pointer[revocation.List]   // lists of the other members; applies only until the first sync
+
+	updating sync.Mutex // serializes changes of list
+	saving   sync.Mutex // serializes writes of the local file
+}
+
+// revocationsFile is the content of the local copy: a JSON object followed by a checksum. See
+// [record.AppendChecksum].
+type revocationsFile struct {
+	revocation.List
+	Peers map[string]string `json:"peers,omitempty"` // see Revoker.peers
+}
+
+// peerLink is an outgoing connection and the certificate of its server.
+type peerLink struct {
+	conn        net.Conn
+	certificate revocation.Certificate
+}
+
+// New returns a Revoker that enforces the local copy of the list.
+func New(cfg Config) *Revoker {
+	v := &Revoker{cfg: cfg, wake: make(chan struct{}, 1), unsaved: make(chan struct{}, 1), synced: make(chan struct{})}
+	v.list.Store(&revocation.List{})
+	v.peers.Store(&map[string]string{})
+	v.digest.Store(digestWithoutTLS)
+	v.load()
+	return v
+}
+
+// Run keeps the list up to date until ctx ends.
+func (v *Revoker) Run(ctx context.Context) {
+	var loops sync.WaitGroup
+	loops.Go(func() { v.runSync(ctx) })
+	loops.Go(func() { v.pollPeers(ctx) })
+	loops.Go(func() { v.runSave(ctx) })
+	loops.Wait()
+}
+
+// Wake makes Run read the list from ZooKeeper. It does not wait.
+func (v *Revoker) Wake() { sleep.Wake(v.wake) }
+
+func (v *Revoker) filePath() string { return filepath.Join(v.cfg.Dir, revocationsFileName) }
+
+// load reads the local copy. ZooKeeper replaces a copy that is unreadable.
+func (v *Revoker) load() {
+	if v.cfg.Keys == nil {
+		return
+	}
+	var f revocationsFile
+	data, err := vfs.ReadFile(v.cfg.FS, v.filePath(), 4<<20)
+	corrected, intact := record.CorrectChecksummed(data)
+	if intact {
+		err = json.Unmarshal(data[:len(data)-record.ChecksumSize], &f)
+	} else if err == nil {
+		err = errors.New("invalid checksum")
+	}
+	if corrected >= 0 {
+		v.cfg.Logger.Warn("flipped bit corrected; check the disk", "file", v.filePath(), "offset", corrected)
+		sleep.Wake(v.unsaved)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		v.cfg.Logger.Warn("cannot read the local revocation list; waiting for the list in ZooKeeper", "file", v.filePath(), "error", err)
+	}
+	v.list.Store(&f.List)
+	v.peers.Store(&f.Peers)
+	v.digest.Store(f.Digest())
+}
+
+func (v *Revoker) save() error {
+	v.saving.Lock()
+	defer v.saving.Unlock()
+	data, err := json.Marshal(revocationsFile{*v.list.Load(), *v.peers.Load()})
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFile(v.cfg.FS, v.filePath(), record.AppendChecksum(data))
+}
+
+// runSave writes the local copy after each change, so that a stalled disk cannot delay runSync.
+func (v *Revoker) runSave(ctx context.Context) {
+	for {
+		select {
+		case <-v.unsaved:
+		case <-ctx.Done():
+			if len(v.unsaved) == 0 {
+				return
+			}
+		}
+		err := v.save()
+		if err != nil && v.repeats.Allow("save revocations") {
+			v.cfg.Logger.Warn("cannot save the revocation list; retrying", "error", err)
+		}
+		if err != nil && sleep.For(ctx, retryInterval) {
+			sleep.Wake(v.unsaved)
+		}
+	}
+}
+
+// runSync synchronizes the list after each change in ZooKeeper, and periodically, until ctx ends.
+func (v *Revoker) runSync(ctx context.Context) {
+	for v.cfg.Keys != nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-v.wake:
+		case <-time.After(retryInterval):
+		}
+		if err := v.Sync(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, zkclient.ErrDisconnected) && v.repeats.Allow("sync revocations") {
+			v.cfg.Logger.Warn("cannot synchronize the revocation list with ZooKeeper; retrying", "error", err)
+		}
+	}
+}
+
+// Sync merges the lists in ZooKeeper and in memory, revokes removed members, and updates both lists.
+func (v *Revoker) Sync(ctx context.Context) error { return v.syncWith(ctx, revocation.List{}) }
+
+// syncWith is like Sync, and also stores the entries of `added`. It applies them only after ZooKeeper
+// has them, because the new digest makes the other nodes read the list.
+func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
+	if v.cfg.Keys == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, v.cfg.Timeout)
+	defer cancel()
+	for {
+		snap := v.cfg.Group.Snapshot()
+		if !snap.Connected {
+			return zkclient.ErrDisconnected
+		}
+		if id := v.cfg.ClusterID(); id != "" && snap.Cluster != nil && snap.Cluster.ClusterID != id {
+			return errors.New("the ZooKeeper path belongs to another cluster")
+		}
+		data, version, err := v.cfg.Group.ReadRevocations(ctx)
+		if err != nil {
+			return err
+		}
+		stored, _ := revocation.Decode(data) // a malformed list is replaced
+		now := time.Now().UTC()
+		merged := v.apply(stored)
+		v.syncedOnce.Do(func() { close(v.synced) })
+		v.rememberPeers(snap, merged.Membership.Nodes)
+		if snap.Cluster == nil {
+			return nil
+		}
+		// A removal takes effect only after the conditional write, so all nodes use the same time.
+		merged = stored.Merge(merged).Merge(added).WithMembership(membershipOf(snap.Cluster), now).Prune(now)
+		if sameList(merged, stored.Prune(now)) {
+			return nil
+		}
+		if data, err = merged.Encode(); err == nil {
+			err = v.cfg.Group.WriteRevocations(ctx, data, version)
+		}
+		if err != nil && !errors.Is(err, zkclient.ErrVersion) && !errors.Is(err, zkclient.ErrNodeExists) {
+			return err
+		}
+	}
+}
+
+func sameList(a, b revocation.List) bool {
+	x, _ := a.Encode()
+	y, _ := b.Encode()
+	return bytes.Equal(x, y)
+}
+
+func membershipOf(c *group.ClusterData) revocation.Membership {
+	nodes := slices.Collect(maps.Keys(c.Members))
+	if c.Outgoing != nil {
+		nodes = slices.AppendSeq(nodes, maps.Keys(c.Outgoing.Members))
+	}
+	slices.Sort(nodes)
+	return revocation.Membership{ClusterID: c.ClusterID, Version: c.MembershipVersion, ForcedEpoch: c.Forced.Epoch, Nodes: slices.Compact(nodes)}
+}
+
+// apply merges a list into the enforced one, closes the affected connections, and returns the result.
+func (v *Revoker) apply(l revocation.List) revocation.List {
+	v.updating.Lock()
+	defer v.updating.Unlock()
+	old := *v.list.Load()
+	l = l.Merge(old).Prune(time.Now())
+	if sameList(l, old) {
+		return l
+	}
+	v.list.Store(&l)
+	sleep.Wake(v.unsaved)
+	v.cfg.CloseRejected()
+	if link := v.leaderLink.Load(); link != nil && v.CheckPeer(link.certificate) != nil {
+		link.conn.Close()
+	}
+	if digest := l.Digest(); v.digest.Swap(digest) != digest {
+		v.cfg.Events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("applied the revocation list (entries: %d)", len(l.Entries))).
+			Info("revocation list applied", "entries", len(l.Entries))
+		v.cfg.OnDigest()
+	}
+	return l
+}
+
+// CheckLeader is like CheckPeer for an outgoing connection. It closes the connection if the
+// certificate is revoked later. Only the latest connection is remembered.
+func (v *Revoker) CheckLeader(conn net.Conn, c revocation.Certificate) error {
+	v.leaderLink.Store(&peerLink{conn, c})
+	return v.CheckPeer(c)
+}
+
+// CheckPeer returns an error if the certificate of a replication peer is revoked. The leader checks
+// the peer's membership separately, because a joining node is not a member yet.
+func (v *Revoker) CheckPeer(c revocation.Certificate) error { return v.list.Load().Check(c) }
+
+// CheckClient returns an error if a certificate grants no access to the client and admin ports.
+// Shortly after the node's start, it waits for the list in ZooKeeper.
+func (v *Revoker) CheckClient(c revocation.Certificate) error {
+	if left := firstSyncTimeout - time.Since(v.cfg.Started); left > 0 {
+		select {
+		case <-v.synced:
+		case <-time.After(left):
+		}
+	}
+	l := v.list.Load()
+	if err := l.Check(c); err != nil {
+		return err
+	}
+	if other := v.fromPeers.Load(); other != nil {
+		if err := other.Check(c); err != nil {
+			return err
+		}
+	}
+	if c.Kind == revocation.User && v.cfg.Users != nil {
+		return v.cfg.Users.Users().CheckCertificate(c)
+	}
+	if members := l.Membership.Nodes; c.Kind == revocation.Node && c.Name != v.cfg.Node && len(members) > 0 && !slices.Contains(members, c.Name) {
+		return fmt.Errorf("the certificate belongs to node %s, which is not a cluster member; use an operator's certificate", c.Name)
+	}
+	return nil
+}
+
+// OwnProblem returns a description if this node's own certificate is revoked, and "" otherwise.
+func (v *Revoker) OwnProblem() string {
+	if keys := v.cfg.Keys; keys != nil && len(v.list.Load().Entries) > 0 {
+		if err := v.CheckPeer(keys.Describe()); err != nil {
+			return err.Error()
+		}
+	}
+	return ""
+}
+
+// Publish adds the digest of the list and the serial number of the node's certificate to its member
+// znode.
+func (v *Revoker) Publish(d *group.MemberData) {
+	d.Revocations = v.digest.Load().(string)
+	if keys := v.cfg.Keys; keys != nil {
+		d.Serial = keys.Describe().Serial
+	}
+}

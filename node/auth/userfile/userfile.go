@@ -1,0 +1,75 @@
+// Package userfile holds the users that a node has loaded, reloads them, and describes them for the
+// status. Package auth implements the file format and the checks.
+//
+// The package has no lock of its own. All methods are safe for concurrent use.
+package userfile
+
+import (
+	"fmt"
+	"log/slog"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/events"
+	"baton/node/auth"
+	"baton/node/textfmt"
+)
+
+// File holds the users and permissions of a users file. Its methods also work without a file.
+type File struct {
+	events    *events.Ring
+	auth      *auth.Authenticator // nil if authentication is disabled
+	reloadErr events.ReloadError
+}
+
+// Open reads the users file. An empty path disables authentication.
+func Open(path string, ring *events.Ring, log *slog.Logger) (f *File, err error) {
+	f = &File{events: ring}
+	if path == "" {
+		return f, nil
+	}
+	if f.auth, err = auth.Open(path, log); err != nil {
+		return nil, fmt.Errorf("--users: %w", err)
+	}
+	return f, nil
+}
+
+// Authenticator returns the authenticator, or nil if authentication is disabled.
+func (f *File) Authenticator() *auth.Authenticator { return f.auth }
+
+// Reload reads the file again and reports whether the users have changed. If the file is invalid,
+// the previous users stay in effect.
+func (f *File) Reload() bool {
+	if f.auth == nil {
+		return false
+	}
+	changed, err := f.auth.Reload()
+	if f.reloadErr.Set(err) {
+		f.events.Add(adminapi.KindUsers, 0, "cannot reload the users file; the previous users remain in effect: "+err.Error()).
+			Error("users file reload failed; keeping the previous users", "cause", err)
+	}
+	if changed {
+		u := f.auth.Users()
+		f.events.Add(adminapi.KindUsers, 0, fmt.Sprintf("reloaded the users file (users: %d)", len(u.List)), "digest", u.Digest).
+			Info("users file reloaded", "users", len(u.List))
+	}
+	return changed
+}
+
+// Summary describes the users for Status.Settings. It is empty if authentication is disabled.
+func (f *File) Summary() string {
+	if f.auth == nil {
+		return ""
+	}
+	u := f.Describe()
+	return textfmt.Count(u.Count, "user") + " with digest " + u.Digest
+}
+
+// Describe returns the value of Status.Users, which is nil if authentication is disabled.
+func (f *File) Describe() *adminapi.Users {
+	if f.auth == nil {
+		return nil
+	}
+	u := f.auth.Users()
+	return &adminapi.Users{Digest: u.Digest, Count: len(u.List), Refused: f.auth.RefusedLogins(), Problem: f.reloadErr.Get(),
+		Anonymous: u.AnonymousAccess()}
+}

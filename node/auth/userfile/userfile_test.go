@@ -1,0 +1,35 @@
+package userfile
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/admin/events"
+)
+
+func TestInvalidFileKeepsThePreviousUsers(t *testing.T) {
+	path, ring := filepath.Join(t.TempDir(), "users.yaml"), events.New("n1", 8, nil)
+	require.NoError(t, os.WriteFile(path, []byte("users: [{name: guest, anonymous: true}]"), 0o600))
+	f, err := Open(path, ring, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	summary := f.Summary()
+
+	require.NoError(t, os.WriteFile(path, []byte("users: ["), 0o600))
+	require.False(t, f.Reload())
+	require.False(t, f.Reload())
+	require.Equal(t, summary, f.Summary())
+	require.NotEmpty(t, f.Describe().Problem)
+	require.EqualValues(t, 1, ring.Last(), "the same error is reported once")
+}
+
+func TestEmptyPathDisablesAuthentication(t *testing.T) {
+	f, err := Open("", nil, nil)
+	require.NoError(t, err)
+	require.Nil(t, f.Authenticator())
+	require.Nil(t, f.Describe())
+	require.False(t, f.Reload())
+}

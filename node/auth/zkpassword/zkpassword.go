@@ -1,0 +1,147 @@
+// Package zkpassword reloads a node's ZooKeeper password file. On the leader, it also keeps the ACLs
+// of the cluster's znodes in line with that file.
+//
+// The package has no lock. One goroutine calls Run; the other methods are safe for concurrent use.
+package zkpassword
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/events"
+	"baton/node/sleep"
+	"baton/zkclient"
+)
+
+// Config configures a [Reloader].
+type Config struct {
+	Node     string
+	Read     func() (string, error) // returns the content of the password file; may be nil
+	Client   Client
+	Group    Group
+	Path     string        // root znode of the cluster
+	Interval time.Duration // time between two checks
+	Timeout  time.Duration // time limit of one check
+	Leads    func() bool   // reports whether this node is the leader
+	Events   *events.Ring
+}
+
+// Client is the part of [zkclient.Client] that a [Reloader] uses.
+type Client interface {
+	Passwords() zkclient.Passwords
+	SetPasswords(zkclient.Passwords)
+}
+
+// Group is the part of group.Group that a [Reloader] uses.
+type Group interface {
+	RootACL(context.Context) (zkclient.ACL, error)
+	RestrictACLs(context.Context) (zkclient.Passwords, error)
+	PublishEndpoints(context.Context) error
+}
+
+// Reloader applies changes of the password file.
+type Reloader struct {
+	cfg    Config
+	wake   chan struct{} // capacity 1
+	status atomic.Pointer[adminapi.ZooKeeperAuth]
+}
+
+// New returns a Reloader, which is idle until Run is called.
+func New(cfg Config) *Reloader { return &Reloader{cfg: cfg, wake: make(chan struct{}, 1)} }
+
+// Wake makes Run check now. It does not wait.
+func (z *Reloader) Wake() { sleep.Wake(z.wake) }
+
+// Run checks the file and the ACLs periodically until ctx ends.
+func (z *Reloader) Run(ctx context.Context) {
+	if len(z.cfg.Client.Passwords()) == 0 {
+		return
+	}
+	tick := time.NewTicker(z.cfg.Interval)
+	defer tick.Stop()
+	for {
+		z.check(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-z.wake:
+		case <-tick.C:
+		}
+	}
+}
+
+// check reloads the file, publishes the admin addresses, and restricts the ACLs if this node leads. It
+// reports no problem for a ZooKeeper outage, which has its own alert.
+func (z *Reloader) check(ctx context.Context) {
+	old := z.Describe()
+	ctx, cancel := context.WithTimeout(ctx, z.cfg.Timeout)
+	defer cancel()
+	var s adminapi.ZooKeeperAuth
+	if err := z.reload(ctx); err != nil {
+		s.Problem = "cannot reload the ZooKeeper password file and keeps the previous passwords: " + err.Error()
+	}
+	s.Users = z.cfg.Client.Passwords().Users()
+	_, err := z.cfg.Group.RootACL(ctx)
+	if s.Denied = errors.Is(err, zkclient.ErrAuth); s.Denied {
+		s.Problem = DeniedReason
+	}
+	if err == nil {
+		_ = z.cfg.Group.PublishEndpoints(ctx) // the next check retries
+	}
+	if z.cfg.Leads() && err == nil {
+		granted, err := z.cfg.Group.RestrictACLs(ctx)
+		if s.ACL = granted.Users(); err != nil && !errors.Is(err, zkclient.ErrDisconnected) && !errors.Is(err, zkclient.ErrSessionExpired) {
+			s.Problem = "cannot restrict the ZooKeeper ACLs: " + err.Error()
+		}
+	}
+	z.status.Store(&s)
+	if s.Problem != "" && s.Problem != old.Problem {
+		z.cfg.Events.Add(adminapi.KindZKPassword, 0, z.cfg.Node+" "+s.Problem).Error("ZooKeeper password check failed", "error", s.Problem)
+	}
+	if users := strings.Join(s.ACL, ","); s.ACL != nil && old.ACL != nil && !slices.Equal(s.ACL, old.ACL) {
+		z.cfg.Events.Add(adminapi.KindZKPassword, 0, "the ZooKeeper ACLs now name only "+users).Info("ZooKeeper ACLs changed", "users", users)
+	}
+}
+
+// DeniedReason describes a node whose passwords are all invalid. It follows the node's name.
+const DeniedReason = "is denied access to ZooKeeper: its password is missing, wrong or was rotated; copy the file in --zk-password-file from a healthy node"
+
+// reload applies a changed password file, unless the node would lose access to ZooKeeper.
+func (z *Reloader) reload(ctx context.Context) error {
+	if z.cfg.Read == nil {
+		return nil
+	}
+	text, err := z.cfg.Read()
+	if err != nil {
+		return err
+	}
+	next, err := zkclient.ParsePasswords(text)
+	if err != nil || slices.Equal(next, z.cfg.Client.Passwords()) {
+		return err
+	}
+	switch acl, err := z.cfg.Group.RootACL(ctx); {
+	case errors.Is(err, zkclient.ErrAuth), errors.Is(err, zkclient.ErrNoNode): // the node has no access to lose
+	case err != nil:
+		return nil // the next check retries
+	case next.NamedIn(acl) == nil && !slices.Contains(next, z.cfg.Client.Passwords()[0]):
+		return fmt.Errorf("the ACL of %s names no password in the file; keep the previous password on the second line until all nodes have the new one", z.cfg.Path)
+	}
+	z.cfg.Client.SetPasswords(next)
+	users := strings.Join(next.Users(), ",")
+	z.cfg.Events.Add(adminapi.KindZKPassword, 0, "reloaded the ZooKeeper password file (users: "+users+")").Info("ZooKeeper password file reloaded", "users", users)
+	return nil
+}
+
+// Describe returns the value of Status.ZooKeeper.Auth, which is nil without a password.
+func (z *Reloader) Describe() *adminapi.ZooKeeperAuth {
+	if s := z.status.Load(); s != nil || len(z.cfg.Client.Passwords()) == 0 {
+		return s
+	}
+	return &adminapi.ZooKeeperAuth{Users: z.cfg.Client.Passwords().Users()}
+}

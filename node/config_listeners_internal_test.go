@@ -1,0 +1,30 @@
+package node
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/listener"
+)
+
+func TestPlainOpenWireNeedsUsers(t *testing.T) {
+	names := listener.Names()
+	for set := range 1 << len(names) {
+		cfg := Config{ID: "n1", DataDir: "data", ZK: []string{"zk:2181"}, TLS: "tls", Listen: listener.Addresses{listener.STOMP: "10.0.0.1:61613"}}.withDefaults()
+		for i, port := range names {
+			if set>>i&1 == 1 {
+				cfg.Plain = append(cfg.Plain, port)
+			}
+		}
+		openwire := slices.Contains(cfg.Plain, "openwire")
+		if openwire {
+			require.ErrorContains(t, cfg.Validate(), "--listen-openwire 10.0.0.1:61616 accepts plaintext connections from the network without authentication")
+		}
+
+		cfg.TLS, cfg.Users = "", "users.yaml"
+		address, _ := cfg.listenAddress(listener.OpenWire)
+		require.Equal(t, openwire, address != "", "OpenWire without TLS, with --plain %v", cfg.Plain)
+	}
+}
