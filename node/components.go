@@ -2,12 +2,20 @@ package node
 
 import (
 	"errors"
+	"maps"
+	"slices"
+	"strings"
 
 	"baton/node/admin/events"
 	"baton/node/auth/nodetls"
 	"baton/node/auth/revoker"
 	"baton/node/auth/userfile"
 	"baton/node/auth/zkpassword"
+	"baton/node/internal/halt"
+	"baton/node/internal/healthmonitor"
+	"baton/node/internal/hostnames"
+	"baton/node/internal/retention"
+	"baton/node/listener"
 )
 
 // This file passes to each component what it uses.
@@ -36,4 +44,36 @@ func (n *Node) newZKPassword() *zkpassword.Reloader {
 		Node: n.cfg.ID, Read: n.cfg.ReadZKPassword, Client: n.zk, Group: n.group, Path: n.cfg.ZKPath,
 		Interval: reloadInterval, Timeout: n.cfg.SessionTimeout, Leads: n.state.Leads, Events: n.events,
 	})
+}
+
+func (n *Node) newHaltTracker() *halt.Tracker {
+	command := "baton cluster skip-batch --zk " + strings.Join(n.cfg.ZK, ",")
+	if n.cfg.ZKPath != DefaultZKPath {
+		command += " --zk-path " + n.cfg.ZKPath
+	}
+	return halt.New(halt.Config{Node: n.cfg.ID, Store: n.store, SkipCommand: command, OnChange: n.handleHalt, Events: n.events})
+}
+
+func (n *Node) newTrimmer() *retention.Trimmer {
+	return retention.New(retention.Config{
+		Store: n.store, Snapshots: n.snapshots, Interval: n.cfg.RetentionInterval, SegmentSize: n.cfg.SegmentSize,
+		RetainBytes: n.cfg.RetainBytes, MinFollowerPosition: n.minFollowerPosition, Logger: n.cfg.Logger,
+	})
+}
+
+func (n *Node) newHealthMonitor() *healthmonitor.Monitor {
+	return healthmonitor.New(healthmonitor.Config{
+		Node: n.cfg.ID, ElectionTimeout: n.cfg.ElectionTimeout, Store: n.store, Disk: n.disk, Files: n.fdLimit, Group: n.group,
+		ClusterSize: n.clusterSize, Leader: n.state.activeLeader, Transfer: n.transfer, OnChange: n.mail.wake, Logger: n.cfg.Logger,
+	})
+}
+
+func (n *Node) hostNamesConfig() hostnames.Config {
+	cfg, listen := &n.cfg, n.cfg.listenAddresses()
+	peerFacing := []string{cfg.Advertise[listener.Repl], cfg.Advertise[listener.Admin]}
+	return hostnames.Config{
+		Addresses: slices.Concat(cfg.ZK, listen[:], peerFacing, slices.Collect(maps.Values(cfg.ReplVia))),
+		Bound:     map[string]string{listen[listener.Repl]: n.bound[listener.Repl], listen[listener.Admin]: n.bound[listener.Admin]},
+		Snapshot:  n.group.Snapshot, Fail: n.fail, Logger: cfg.Logger,
+	}
 }

@@ -12,6 +12,9 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/advisory"
 	"baton/node/internal/applier"
+	"baton/node/internal/compaction"
+	"baton/node/internal/dedup"
+	"baton/node/internal/placement"
 	"baton/node/listener"
 	"baton/node/protocol/connector"
 	"baton/node/sleep"
@@ -34,7 +37,7 @@ type leadership struct {
 	epoch         record.Epoch
 	leader        *repl.Leader
 	admission     *applier.Admission
-	earlyExpiry   atomic.Pointer[earlyExpiry] // nil if no deduplication ID has expired early
+	dedup         *dedup.Expirer
 	ctx           context.Context
 	cancel        context.CancelFunc
 	wg            sync.WaitGroup
@@ -78,6 +81,8 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 		return err
 	}
 	l.leader, l.admission = leader, n.applier.NewAdmission(n.cfg.QuorumTimeout, l.isServing)
+	l.dedup = dedup.New(dedup.Config{Window: n.cfg.DedupWindow, Count: n.cfg.DedupCount, Bytes: n.cfg.DedupBytes,
+		Index: n.store.Index, AwaitApplied: l.awaitApplied, Propose: l.proposeAndWait})
 	r.leadership = l
 	n.server.SetLeader(leader)
 	n.state.setLeadership(l)
@@ -89,10 +94,22 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	}
 	l.wg.Go(l.runServe)
 	l.wg.Go(l.transferIfHalted)
-	l.wg.Go(l.runLeaderPlacement)
-	l.wg.Go(l.runCompaction)
-	l.wg.Go(l.runDedupExpiry)
+	l.startMaintenance()
 	return nil
+}
+
+// startMaintenance starts the background tasks of a leader that serves clients.
+func (l *leadership) startMaintenance() {
+	n := l.n
+	compactor := compaction.Compactor{Store: n.store, CompactBytes: n.cfg.CompactBytes, AwaitApplied: l.awaitApplied, Propose: l.proposeAndWait,
+		OnCompacted: n.trimmer.RequestTrim, Logger: n.cfg.Logger}
+	l.wg.Go(func() { l.runPeriodically("log compaction", compactor.Compact) })
+	l.wg.Go(func() { l.runPeriodically("deduplication ID expiry", l.dedup.Expire) })
+	if n.cfg.ZKTLS == "" { // ZooKeeper's TLS port does not answer four-letter commands
+		placer := placement.Placer{ZooKeeper: n.cfg.ZK, Machine: n.host.Machine, ViaTransfer: l.viaTransfer, Snapshot: n.group.Snapshot,
+			IsServing: l.isServing, InSync: func() []string { return l.followerSummary().InSync }, Transfer: n.transfer, Logger: n.cfg.Logger}
+		l.wg.Go(func() { placer.Run(l.ctx) })
+	}
 }
 
 // StopLeading implements [election.Leader]. It disconnects clients without an ERROR frame, so that
@@ -382,7 +399,7 @@ func (l *leadership) followerSummary() election.Followers {
 
 // runPeriodically runs a background task every Config.RetentionInterval, from the epoch's first
 // commit until the leader steps down. It logs a repeated error only once.
-func (l *leadership) runPeriodically(task string, round func() error) {
+func (l *leadership) runPeriodically(task string, round func(context.Context) error) {
 	select {
 	case <-l.leader.Ready():
 	case <-l.ctx.Done():
@@ -390,7 +407,7 @@ func (l *leadership) runPeriodically(task string, round func() error) {
 	}
 	logged := ""
 	for sleep.For(l.ctx, l.n.cfg.RetentionInterval) {
-		err := round()
+		err := round(l.ctx)
 		if err == nil {
 			logged = ""
 		} else if l.ctx.Err() == nil && err.Error() != logged {

@@ -88,6 +88,14 @@ func (l *leadership) proposeAndWait(b *record.Batch) error {
 	}
 }
 
+// awaitApplied waits until all currently committed records are in the index. Afterwards, a read of
+// the index sees every confirmed message.
+func (l *leadership) awaitApplied() error {
+	at := l.leader.Commit()
+	l.n.applier.Commit(at)
+	return l.n.applier.Wait(l.ctx, at)
+}
+
 // reportExpiredSubscription writes an event, a log line and an audit entry for a durable
 // subscription that its offline timeout removed.
 func (l *leadership) reportExpiredSubscription(x broker.ExpiredSubscription) {

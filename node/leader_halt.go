@@ -19,12 +19,12 @@ import (
 // once this leader serves clients.
 func (l *leadership) transferIfHalted() {
 	for sleep.For(l.ctx, l.n.cfg.ElectionTimeout) && !l.isServing() {
-		h := l.n.halt.current.Load()
+		h := l.n.halt.Current()
 		if h == nil {
 			continue
 		}
 		if to, ok := l.findFollowerPastHaltedBatch(h); ok {
-			if err := l.n.transfer(l.ctx, to, false); err != nil && l.ctx.Err() == nil {
+			if err := l.n.transfer(l.ctx, to); err != nil && l.ctx.Err() == nil {
 				l.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "leader halted", "error", err)
 			}
 		}
@@ -49,7 +49,7 @@ var errNotHalted = errors.New("no batch to skip")
 // returns after the leader has skipped the batch.
 func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 	l, leader := o.n.state.currentLeadership()
-	h := o.n.halt.current.Load()
+	h := o.n.halt.Current()
 	refuse := func(code string, err error) error {
 		return &admin.StatusError{Status: http.StatusConflict, Code: code, Err: err}
 	}
@@ -76,4 +76,14 @@ func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 	}
 	o.n.applier.Commit(l.leader.Commit())
 	return toAPIError(o.n.applier.Wait(ctx, record.Position(h.Position)+record.Position(h.Bytes)))
+}
+
+// handleHalt publishes that the node has halted for the given reason or, if that is empty, has
+// resumed. A halted leader that serves clients resigns.
+func (n *Node) handleHalt(why string) {
+	n.mail.post(func(r *role) {
+		if why != "" && r.leadership != nil && r.leadership.isServing() {
+			r.Resign(why)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math"
 	"time"
 
 	"baton/node/sleep"
@@ -8,10 +9,19 @@ import (
 	"baton/store/record"
 )
 
+const (
+	// progressInterval is the minimum time between two writes of the progress record by the leader.
+	// The record can therefore lag behind the log by about this long.
+	progressInterval = 100 * time.Millisecond
+	// progressAckDelay is how long the leader waits after a flush before it writes the progress
+	// record. The delay gives followers time to acknowledge the batch.
+	progressAckDelay = 10 * time.Millisecond
+)
+
 // runProgress records the flushed positions of all members while this node leads.
 func (l *leadership) runProgress() {
 	n := l.n
-	defer func() { n.progress.merge(l.flushedEnds()) }()
+	defer func() { n.progress.Merge(l.flushedEnds()) }()
 	flushed, cancel := n.store.Log().Subscribe(record.FlushChanged)
 	defer cancel()
 	tick := time.NewTicker(5 * progressInterval) // also save periodically, because a follower may catch up while the log is idle
@@ -24,8 +34,8 @@ func (l *leadership) runProgress() {
 		case <-flushed:
 			sleep.For(l.ctx, progressAckDelay)
 		}
-		if _, changed := n.progress.merge(l.flushedEnds()); changed && n.group.Snapshot().Connected {
-			_, _ = n.progress.sync(l.ctx) // the next periodic save retries a failed write
+		if _, changed := n.progress.Merge(l.flushedEnds()); changed && n.group.Snapshot().Connected {
+			_, _ = n.progress.Sync(l.ctx) // the next periodic save retries a failed write
 			sleep.For(l.ctx, progressInterval-progressAckDelay)
 		}
 	}
@@ -40,4 +50,22 @@ func (l *leadership) flushedEnds() election.Progress {
 		p[f.Node] = election.Flushed{Incarnation: f.Incarnation, End: record.FlushedEnd(f.Flushed, boundaries)}
 	}
 	return p
+}
+
+// minFollowerPosition returns the lowest flushed position of all followers, and reports whether
+// this node is the leader.
+func (n *Node) minFollowerPosition() (need record.Position, leading bool) {
+	l, _ := n.state.currentLeadership()
+	if l == nil {
+		return 0, false
+	}
+	followers := l.leader.Status().Followers
+	if len(followers)+1 < n.clusterSize() {
+		return 0, true // a member that has never connected needs the whole log
+	}
+	need = math.MaxUint64
+	for _, f := range followers {
+		need = min(need, f.Flushed)
+	}
+	return need, true
 }

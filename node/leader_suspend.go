@@ -3,11 +3,19 @@ package node
 import (
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
+	"baton/repl"
+	"baton/store/record"
 )
 
-// abortLeadership disconnects clients and followers at once, without waiting for the disk. The role
+// The exported methods in this file implement [healthmonitor.Leader].
+
+func (l *leadership) Epoch() record.Epoch { return l.epoch }
+
+func (l *leadership) Replication() *repl.Leader { return l.leader }
+
+// Abort disconnects clients and followers at once, without waiting for the disk. The role
 // loop completes the step-down when it can run.
-func (l *leadership) abortLeadership(why string) {
+func (l *leadership) Abort(why string) {
 	if !l.abortReason.CompareAndSwap(nil, &why) {
 		return
 	}
@@ -27,17 +35,17 @@ func (l *leadership) closeConnections() {
 	}
 }
 
-// suspendServing disconnects clients until resumeServing is called. The node stays the leader. If
+// Suspend disconnects clients until Resume is called. The node stays the leader. If
 // no other leader was elected, it serves again as soon as a quorum is connected, even without
 // ZooKeeper.
-func (l *leadership) suspendServing(why string) {
+func (l *leadership) Suspend(why string) {
 	if l.suspendReason.CompareAndSwap(nil, &why) {
 		l.n.events.Add(adminapi.KindNoQuorum, uint64(l.epoch), why).Warn("client service suspended", "reason", why)
 	}
 	l.closeConnections() // always close, because the client ports may have opened since the last call
 }
 
-func (l *leadership) resumeServing() {
+func (l *leadership) Resume() {
 	if l.suspendReason.Swap(nil) != nil {
 		sleep.Wake(l.resumed)
 	}

@@ -26,12 +26,18 @@ const stopTransferTimeout = 2 * time.Second
 // empty. It waits for the follower to catch up, and returns when the new leader has published its
 // address. If the follower does not catch up before ctx ends, this node remains the leader. The
 // election counts as requested by an operator.
-func (n *Node) Transfer(ctx context.Context, to string) error { return n.transfer(ctx, to, true) }
+func (n *Node) Transfer(ctx context.Context, to string) error {
+	return n.transferLeadership(ctx, to, true)
+}
 
-// transfer implements [Node.Transfer]. The last argument is false if the node itself decided to transfer.
-func (n *Node) transfer(ctx context.Context, to string, requested bool) error {
+// transfer is like [Node.Transfer] for a transfer that the node itself has decided.
+func (n *Node) transfer(ctx context.Context, to string) error {
+	return n.transferLeadership(ctx, to, false)
+}
+
+func (n *Node) transferLeadership(ctx context.Context, to string, requested bool) error {
 	l, leader := n.state.currentLeadership()
-	if l == nil || !l.isServing() && n.halt.current.Load() == nil {
+	if l == nil || !l.isServing() && n.halt.Current() == nil {
 		return n.notLeaderError(leader)
 	}
 	if to == n.cfg.ID {

@@ -70,7 +70,7 @@ func (r *role) replaceLog(replace func() error) bool {
 	}
 	r.tail = unappliedTail{}
 	sleep.Wake(n.replaced)
-	n.logs.setDamage("")
+	n.logs.SetDamage("")
 	return true
 }
 
@@ -106,7 +106,7 @@ func (r *role) markDamaged(err error) {
 	if r.Self.Damaged == "" {
 		r.n.events.Add(adminapi.KindCorruption, uint64(r.Self.Sealed), fmt.Sprintf("log corruption detected; requesting a snapshot from the leader: %v", err)).
 			Error("log corruption detected; requesting a snapshot", "error", err)
-		r.n.logs.setDamage(err.Error())
+		r.n.logs.SetDamage(err.Error())
 	}
 	var after record.Position
 	if c, ok := errors.AsType[*wal.CorruptionError](err); ok {
@@ -159,7 +159,7 @@ func (n *Node) handleScrubError(log *wal.Log, err error) {
 		})
 		return
 	}
-	n.logs.setDamage(err.Error())
+	n.logs.SetDamage(err.Error())
 	if n.repeats.Allow(err.Error()) {
 		n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), fmt.Sprintf("the log is corrupt, and no other node has a copy: %v", err)).
 			Error("log corruption detected; no other node has a copy", "error", err)
@@ -175,7 +175,7 @@ func (l *leadership) handleReadError(err error) {
 	}
 	l.postToLoop(func(r *role) {
 		if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {
-			r.n.logs.setDamage(err.Error())
+			r.n.logs.SetDamage(err.Error())
 		}
 		switch {
 		case r.n.isRepairable(err):

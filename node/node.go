@@ -23,8 +23,14 @@ import (
 	"baton/node/auth/zkpassword"
 	"baton/node/internal/applier"
 	"baton/node/internal/fdlimit"
+	"baton/node/internal/halt"
+	"baton/node/internal/healthmonitor"
 	"baton/node/internal/host"
+	"baton/node/internal/hostnames"
+	"baton/node/internal/inspection"
+	"baton/node/internal/progressrecord"
 	"baton/node/internal/rates"
+	"baton/node/internal/retention"
 	"baton/node/internal/scrubber"
 	"baton/node/internal/snapshots"
 	"baton/node/listener"
@@ -64,19 +70,19 @@ type Node struct {
 	store     *store.Store
 	applier   *applier.Applier
 	snapshots *snapshots.Service
-	trimmer   *trimmer
-	halt      *haltTracker
-	logs      *logInspector
+	trimmer   *retention.Trimmer
+	halt      *halt.Tracker
+	logs      *inspection.Inspector
 
 	server   *repl.Server
 	admin    *admin.Server
 	audit    *audit.Log
 	zk       *zkclient.Client
 	group    *group.Group
-	progress *progressRecord
+	progress *progressrecord.Record
 
 	guard   quorumGuard
-	health  healthMonitor
+	health  *healthmonitor.Monitor
 	ready   readinessMonitor
 	sampler *sampler
 	history historyRecorder
@@ -101,6 +107,22 @@ type Node struct {
 // maxEvents is the number of events that a node keeps for consoles that connect later.
 const maxEvents = 4096
 
+// WaitForNames blocks until the host names that [Start] needs have resolved, and logs the names
+// that it waits for. It returns an [ErrConfig] error instead of waiting with an invalid
+// configuration, and the context's error if ctx ends.
+//
+// Start needs the names in the listen addresses. It needs the name of one ZooKeeper server only if
+// it derives an advertised address from the route to ZooKeeper. A running node waits for all other
+// names. Its own advertised name, in particular, may exist only after the node has become ready.
+func WaitForNames(ctx context.Context, cfg Config) error {
+	if err := CheckConfig(cfg); err != nil {
+		return err
+	}
+	cfg = cfg.withDefaults()
+	listen := cfg.listenAddresses()
+	return hostnames.Wait(ctx, listen[:], cfg.ZK, cfg.advertisesOutboundIP(), cfg.Logger)
+}
+
 // Start opens the store and the listeners, and begins to connect to ZooKeeper. It fails if the
 // configuration is invalid, the data directory is locked or corrupt, or a port is in use. An
 // unreachable ZooKeeper is not an error; the node keeps retrying. If the configuration contains
@@ -121,7 +143,7 @@ func Start(cfg Config) (*Node, error) {
 		cfg.Logger.Warn("suspicious destination rule or route", "warning", warning)
 	}
 	n.events.Observer = cfg.OnEvent
-	n.health.n, n.history.n, n.guard.n, n.ready.n = n, n, n, n
+	n.history.n, n.guard.n, n.ready.n = n, n, n
 	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
 	if err := n.openComponents(); err != nil {
 		n.close()
@@ -158,9 +180,9 @@ func (n *Node) openComponents() (err error) {
 	opened := make(chan struct{})
 	defer close(opened)
 	go n.warnWhileDiskBlocks(opened)
-	progress := progressFile{n.disk, filepath.Join(cfg.DataDir, progressFileName)}
+	progress := progressrecord.File{FS: n.disk, Dir: cfg.DataDir}
 	// After a membership change, only the progress record shows the size of the cluster.
-	if err := n.openStore(cfg.Replicas > 1 || len(progress.read().Members) > 1); err != nil {
+	if err := n.openStore(cfg.Replicas > 1 || len(progress.Read().Members) > 1); err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
 	n.zk, err = zkclient.Connect(zkclient.Config{Servers: cfg.ZK, First: host.LocalServer(cfg.ZK), SessionTimeout: cfg.SessionTimeout, Password: cfg.ZKPassword, Dial: dialZK, Logger: cfg.Logger})
@@ -168,9 +190,8 @@ func (n *Node) openComponents() (err error) {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
 	n.group = group.New(group.Config{Client: n.zk, Path: cfg.ZKPath, GroupID: cfg.Group, Logger: cfg.Logger})
-	n.progress = &progressRecord{cfg: &n.cfg, file: progress, store: n.store, group: n.group}
-	n.progress.load()
-	n.revocations, n.zkAuth = n.newRevoker(), n.newZKPassword()
+	n.progress = progressrecord.Load(progressrecord.Config{File: progress, Group: n.group, Timeout: cfg.SessionTimeout, ClusterID: n.clusterID, Logger: cfg.Logger})
+	n.revocations, n.zkAuth, n.health = n.newRevoker(), n.newZKPassword(), n.newHealthMonitor()
 	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.WrapListener(listener.Repl, replLn, n.revocations), VerifyPeer: nodetls.VerifyPeer, Identity: n.replIdentity,
 		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
 	if err != nil {
@@ -220,11 +241,11 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 		return err
 	}
 	n.reportRecovery()
-	n.halt = &haltTracker{cfg: cfg, store: n.store, events: n.events, mail: n.mail}
-	n.applier = applier.New(n.store, n.halt.update)
+	n.halt = n.newHaltTracker()
+	n.applier = applier.New(n.store, n.halt.Update)
 	n.applier.Commit(n.store.Recovered().Log.Commit) // the log may hold committed batches that recovery could not apply
-	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, minFollowerPosition: n.minFollowerPosition, wake: make(chan struct{}, 1)}
-	n.logs = &logInspector{store: n.store, dir: store.Config{Dir: cfg.DataDir, FS: cfg.FS}, wake: make(chan struct{}, 1)}
+	n.trimmer = n.newTrimmer()
+	n.logs = inspection.New(n.store, store.Config{Dir: cfg.DataDir, FS: cfg.FS})
 	n.sampler = &sampler{cfg: cfg, store: n.store}
 	n.state.setInitialEpoch(uint64(n.sealedEpoch()))
 	return nil
@@ -242,12 +263,12 @@ func (n *Node) Run(ctx context.Context) error {
 	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubInterval, Logger: n.cfg.Logger, OnCorruption: n.handleScrubError}
 	var loops sync.WaitGroup
 	loops.Go(func() { n.runApplier(ctx) })
-	loops.Go(func() { n.trimmer.run(ctx) })
+	loops.Go(func() { n.trimmer.Run(ctx) })
 	loops.Go(func() { scrub.Run(ctx) })
-	loops.Go(func() { n.logs.run(ctx) })
-	loops.Go(func() { n.progress.run(ctx) })
+	loops.Go(func() { n.logs.Run(ctx) })
+	loops.Go(func() { n.progress.Run(ctx) })
 	loops.Go(func() { n.runRole(ctx) })
-	loops.Go(func() { n.health.run(ctx) })
+	loops.Go(func() { n.health.Run(ctx) })
 	loops.Go(func() { n.ready.run(ctx) })
 	loops.Go(func() { n.sampler.run(ctx) })
 	loops.Go(func() { n.sampleRates(ctx) })
@@ -255,9 +276,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.history.sampleWorkload(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
 	loops.Go(func() { n.revocations.Run(ctx) })
-	loops.Go(func() {
-		runNameMonitor(ctx, &n.cfg, n.group, n.bound, n.fail)
-	})
+	loops.Go(func() { hostnames.Run(ctx, n.hostNamesConfig()) })
 	loops.Go(func() { n.zkAuth.Run(ctx) })
 	var err error
 	select {
@@ -276,7 +295,7 @@ func (n *Node) Run(ctx context.Context) error {
 		n.wg.Wait()
 		last, cancel := context.WithTimeout(context.Background(), progressInterval)
 		defer cancel()
-		n.progress.save(last)
+		n.progress.Save(last)
 		n.close()
 	}))
 	if err == nil && n.stopCause() == adminapi.CauseRestart {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/internal/hostnames"
 	"baton/node/sleep"
 	"baton/repl"
 	"baton/repl/election"
@@ -94,7 +95,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 	}
 	for _, m := range s.Members {
 		if r.newestZnodeOf(m.Data.Node).Sequence < m.Sequence {
-			prefetchMember(m.Data)
+			hostnames.PrefetchMember(m.Data)
 		}
 		if s.Cluster != nil && m.Data.Requested <= s.Cluster.Epoch { // a higher epoch belongs to another cluster
 			r.n.state.markRequested(m.Data.Requested)
@@ -119,7 +120,7 @@ func (r *role) runIteration() time.Duration {
 		r.n.state.setStatus(r.waitingStatus(why))
 		return claimInterval / 10
 	}
-	r.UnhealthyReason = cmp.Or(r.n.health.unhealthyReason(), r.n.revocations.OwnProblem())
+	r.UnhealthyReason = cmp.Or(r.n.health.DiskProblem().Reason, r.n.revocations.OwnProblem())
 	r.transferToRestored()
 	r.adoptCluster()
 	wake, idle := r.Advance()

@@ -49,7 +49,7 @@ func (r *role) passViewToLoop() {
 	c.reading = true
 	n, ctx := r.n, r.ctx
 	n.wg.Go(func() {
-		evidence, err := n.progress.sync(ctx)
+		evidence, err := n.progress.Sync(ctx)
 		if err != nil {
 			sleep.For(ctx, progressInterval)
 		}

@@ -21,7 +21,7 @@ func (r *role) installSnapshot(s election.Step, e repl.SnapshotEvent) {
 			return false
 		}
 		sleep.Wake(n.replaced)
-		n.logs.setDamage("")
+		n.logs.SetDamage("")
 		n.events.Add(adminapi.KindSnapshotFinished, uint64(s.Epoch),
 			fmt.Sprintf("installed a snapshot from %s (%s) in %s", s.Leader, e, time.Since(began).Round(time.Millisecond)),
 			"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))

@@ -6,6 +6,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/node/internal/healthmonitor"
 	"baton/node/listener"
 	"baton/repl"
 )
@@ -77,6 +78,14 @@ func (s *roleState) currentLeadership() (l *leadership, leader string) {
 func (s *roleState) Leads() bool {
 	l, _ := s.currentLeadership()
 	return l != nil
+}
+
+// activeLeader returns the leadership for the health monitor, or nil if there is none or it was aborted.
+func (s *roleState) activeLeader() healthmonitor.Leader {
+	if l := s.currentView().leadership; l != nil {
+		return l
+	}
+	return nil
 }
 
 // currentView returns the role for a status report. It includes a resignation or suspension that the

@@ -121,21 +121,21 @@ func (n *Node) Status() adminapi.Status {
 // basicStatus returns the status without the history and the message totals.
 func (n *Node) basicStatus(v roleView) adminapi.Status {
 	rs, l, f := v.status, v.leadership, v.follower
-	disk := n.health.diskProblem()
-	if disk.fault != "" && (l == nil || rs.reason == "") {
-		rs.reason = disk.reason // a disk problem takes precedence over other reasons
+	disk := n.health.DiskProblem()
+	if disk.Fault != "" && (l == nil || rs.reason == "") {
+		rs.reason = disk.Reason // a disk problem takes precedence over other reasons
 	}
 	meta := n.store.Meta()
 	s := adminapi.Status{
 		Node: n.cfg.ID, ClusterID: meta.ClusterID, Incarnation: meta.Incarnation, Version: n.cfg.Version,
 		PID: os.Getpid(), StartedAt: n.started, Now: time.Now(),
-		Role: rs.role, State: rs.state, Reason: rs.reason, DiskFault: disk.fault, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
+		Role: rs.role, State: rs.state, Reason: rs.reason, DiskFault: disk.Fault, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
 		Addresses: adminapi.Addresses(n.published),
 		Sync:      n.policy.String(), Settings: n.settings + "&users=" + url.QueryEscape(n.users.Summary()),
 		Quorum:    adminapi.Quorum{Replicas: n.clusterSize(), Size: quorum.Size(n.clusterSize())},
 		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.Describe(n.revocations.OwnProblem()),
 	}
-	s.Users, s.Storage, s.SizeMismatch = n.users.Describe(), n.logs.describe(), rs.sizeMismatch
+	s.Users, s.Storage, s.SizeMismatch = n.users.Describe(), n.logs.Describe(), rs.sizeMismatch
 	s.Process, s.ApplyLagMS = n.sampler.latestSample(), n.applier.Lag().Milliseconds()
 	s.Peers, s.Stopping = znode.PeersOf(n.group.Snapshot(), n.cfg.ID), n.isStopping()
 	n.addPositions(&s)
@@ -283,7 +283,7 @@ func (n *Node) Topics() ([]adminapi.Topic, error) {
 
 // addHalt sets Status.Halt if the node cannot apply a committed batch.
 func (n *Node) addHalt(s *adminapi.Status) {
-	h := n.halt.current.Load()
+	h := n.halt.Current()
 	if h == nil {
 		return
 	}

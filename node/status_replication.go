@@ -24,7 +24,7 @@ func (l *leadership) addLeaderStatus(s *adminapi.Status) {
 	if s.State == adminapi.StateServing && !st.Quorum.OK {
 		s.State, s.Reason = adminapi.StateNoQuorum, "too few followers are in sync; sends are blocked"
 	}
-	s.ShortDedupWindow = l.describeShortWindow(s.Now)
+	s.ShortDedupWindow = l.dedup.DescribeShortWindow(s.Now)
 	for _, f := range st.Followers {
 		s.Followers = append(s.Followers, followerStatus(f))
 	}

@@ -1,4 +1,4 @@
-package node
+package hostnames
 
 import (
 	"net/netip"

@@ -1,8 +1,12 @@
-package node
+// Package retention deletes the log segments that no queue and no follower needs. It runs
+// independently on each node.
+//
+// The package has no lock. One goroutine calls Run; any goroutine may call RequestTrim.
+package retention
 
 import (
 	"context"
-	"math"
+	"log/slog"
 	"time"
 
 	"baton/node/internal/snapshots"
@@ -24,23 +28,32 @@ const (
 	trimTimeout = 10 * time.Second
 )
 
-// trimmer enforces retention: it deletes the log segments that no queue and no follower needs. It
-// runs independently on each node.
-type trimmer struct {
-	cfg       *Config
-	store     *store.Store
-	snapshots *snapshots.Service
-	// minFollowerPosition returns the lowest position that a follower still needs, and reports whether
+// Config configures a [Trimmer]. Sizes are in bytes.
+type Config struct {
+	Store       *store.Store
+	Snapshots   *snapshots.Service
+	Interval    time.Duration // time between two rounds
+	SegmentSize int64
+	RetainBytes int64 // maximum size of old log that a leader keeps for lagging members
+	// MinFollowerPosition returns the lowest position that a follower still needs, and reports whether
 	// this node is the leader.
-	minFollowerPosition func() (need record.Position, leading bool)
-
-	wake    chan struct{} // capacity 1; starts the next round of retention early
-	pending trimReport    // only the run goroutine accesses this field
+	MinFollowerPosition func() (need record.Position, leading bool)
+	Logger              *slog.Logger
 }
 
-// run trims the log every Config.RetentionInterval until ctx ends.
-func (t *trimmer) run(ctx context.Context) {
-	tick := time.NewTicker(t.cfg.RetentionInterval)
+// Trimmer enforces retention.
+type Trimmer struct {
+	cfg     Config
+	wake    chan struct{} // capacity 1; starts the next round of retention early
+	pending trimReport    // owned by Run
+}
+
+// New returns a Trimmer, which is idle until Run is called.
+func New(cfg Config) *Trimmer { return &Trimmer{cfg: cfg, wake: make(chan struct{}, 1)} }
+
+// Run trims the log every Config.Interval until ctx ends.
+func (t *Trimmer) Run(ctx context.Context) {
+	tick := time.NewTicker(t.cfg.Interval)
 	defer tick.Stop()
 	for {
 		select {
@@ -57,8 +70,8 @@ func (t *trimmer) run(ctx context.Context) {
 	}
 }
 
-func (t *trimmer) trim(ctx context.Context) (store.TrimResult, error) {
-	free, err := t.store.TrimLimit()
+func (t *Trimmer) trim(ctx context.Context) (store.TrimResult, error) {
+	free, err := t.cfg.Store.TrimLimit()
 	if err != nil {
 		return store.TrimResult{}, err
 	}
@@ -66,29 +79,29 @@ func (t *trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 	defer cancel()
 	// A finished transfer pins the log for its follower. The pin is obsolete once every follower has
 	// flushed the log that could be deleted. A follower that still installs a snapshot is at 0.
-	if need, leading := t.minFollowerPosition(); !leading || need > 0 && need >= free {
-		t.snapshots.ReleaseFinished()
+	if need, leading := t.cfg.MinFollowerPosition(); !leading || need > 0 && need >= free {
+		t.cfg.Snapshots.ReleaseFinished()
 	}
 	t.cancelSlowSnapshots(free)
 	to := t.retainFrom(free)
-	for limit := t.store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {
-		did, err := t.store.Trim(ctx, limit)
+	for limit := t.cfg.Store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {
+		did, err := t.cfg.Store.Trim(ctx, limit)
 		if err != nil {
 			return did, err
 		}
 		if did.Segments > 0 {
-			t.requestTrim()
+			t.RequestTrim()
 			return did, nil
 		}
 	}
-	return t.store.Trim(ctx, to)
+	return t.cfg.Store.Trim(ctx, to)
 }
 
 // retainFrom returns the lowest log position to retain. The argument is the lowest position that a
 // queue needs. A leader retains up to Config.RetainBytes more for lagging members. A member that
 // lags further needs a snapshot.
-func (t *trimmer) retainFrom(free record.Position) record.Position {
-	need, leading := t.minFollowerPosition()
+func (t *Trimmer) retainFrom(free record.Position) record.Position {
+	need, leading := t.cfg.MinFollowerPosition()
 	if !leading {
 		return subtractClamped(free, followerSpareSegments*t.cfg.SegmentSize)
 	}
@@ -99,8 +112,8 @@ func subtractClamped(p record.Position, bytes int64) record.Position {
 	return p - min(p, record.Position(bytes))
 }
 
-// requestTrim starts the next round of retention early.
-func (t *trimmer) requestTrim() { sleep.Wake(t.wake) }
+// RequestTrim starts the next round of retention early.
+func (t *Trimmer) RequestTrim() { sleep.Wake(t.wake) }
 
 // trimReport sums the deleted segments for the next log line. It also holds the last error, to avoid
 // logging it twice.
@@ -111,7 +124,7 @@ type trimReport struct {
 	err      string
 }
 
-func (t *trimmer) reportTrim(did store.TrimResult, err error) {
+func (t *Trimmer) reportTrim(did store.TrimResult, err error) {
 	r := &t.pending
 	if err != nil && err.Error() != r.err {
 		t.cfg.Logger.Warn("log retention failed; retrying", "error", err)
@@ -135,31 +148,13 @@ func (t *trimmer) reportTrim(did store.TrimResult, err error) {
 
 // cancelSlowSnapshots limits the obsolete log that snapshots keep on disk. Otherwise a slow transfer
 // could fill the leader's disk. A transfer that stays ahead of the consumers is not canceled.
-func (t *trimmer) cancelSlowSnapshots(free record.Position) {
-	start, limit := t.store.Log().Positions().Start, subtractClamped(free, 2*(t.cfg.RetainBytes+t.cfg.SegmentSize))
+func (t *Trimmer) cancelSlowSnapshots(free record.Position) {
+	start, limit := t.cfg.Store.Log().Positions().Start, subtractClamped(free, 2*(t.cfg.RetainBytes+t.cfg.SegmentSize))
 	if start >= limit {
 		return
 	}
-	if released := t.snapshots.UnpinBefore(limit); released > 0 {
+	if released := t.cfg.Snapshots.UnpinBefore(limit); released > 0 {
 		t.cfg.Logger.Warn("slow snapshot transfers canceled to free disk space; increase --retain-bytes or the follower's bandwidth",
 			"snapshots", released, "bytes", free-start)
 	}
-}
-
-// minFollowerPosition returns the lowest flushed position of all followers, and reports whether
-// this node is the leader.
-func (n *Node) minFollowerPosition() (need record.Position, leading bool) {
-	l, _ := n.state.currentLeadership()
-	if l == nil {
-		return 0, false
-	}
-	followers := l.leader.Status().Followers
-	if len(followers)+1 < n.clusterSize() {
-		return 0, true // a member that has never connected needs the whole log
-	}
-	need = math.MaxUint64
-	for _, f := range followers {
-		need = min(need, f.Flushed)
-	}
-	return need, true
 }

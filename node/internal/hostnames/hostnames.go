@@ -1,17 +1,19 @@
-package node
+// Package hostnames keeps every host name that a failover may need in the cache of package resolver,
+// and logs failed lookups and address changes. All addresses have the form host:port.
+//
+// The package has no state outside Wait and Run, and no lock.
+package hostnames
 
 import (
 	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
 	"baton/node/internal/host"
-	"baton/node/listener"
 	"baton/node/sleep"
 	"baton/zkclient/group"
 	"baton/zkclient/resolver"
@@ -22,26 +24,13 @@ const (
 	nameLogInterval   = time.Minute            // period of the warning about a name that does not resolve
 )
 
-// WaitForNames blocks until the host names that [Start] needs have resolved, and logs the names
-// that it waits for. It returns an [ErrConfig] error instead of waiting with an invalid
-// configuration, and the context's error if ctx ends.
-//
-// Start needs the names in the listen addresses. It needs the name of one ZooKeeper server only if
-// it derives an advertised address from the route to ZooKeeper. A running node waits for all other
-// names. Its own advertised name, in particular, may exist only after the node has become ready.
-func WaitForNames(ctx context.Context, cfg Config) error {
-	if err := CheckConfig(cfg); err != nil {
-		return err
-	}
-	cfg = cfg.withDefaults()
-	names := nameMonitor{log: cfg.Logger}
+// Wait blocks until all listen addresses have resolved, and one ZooKeeper server if `needsZK` is
+// true. It logs the names that it waits for, and returns the context's error if ctx ends.
+func Wait(ctx context.Context, listen, zk []string, needsZK bool, log *slog.Logger) error {
+	names := nameMonitor{log: log}
 	for {
-		addresses := cfg.listenAddresses()
-		listen := addresses[:]
-		all := slices.Concat(listen, cfg.ZK)
-		names.check(all) // starts all lookups concurrently
-		ready := countResolved(listen) == len(listen) && (!cfg.advertisesOutboundIP() || countResolved(cfg.ZK) > 0)
-		if ready {
+		names.check(slices.Concat(listen, zk)) // starts all lookups concurrently
+		if countResolved(listen) == len(listen) && (!needsZK || countResolved(zk) > 0) {
 			return nil
 		}
 		if !sleep.For(ctx, nameCheckInterval/10) {
@@ -60,22 +49,29 @@ func countResolved(addresses []string) (n int) {
 	return n
 }
 
-// runNameMonitor keeps every name that a failover may need in the resolver's cache, until ctx ends.
-// It calls fail if a listener has become unreachable because its name has a new address.
-func runNameMonitor(ctx context.Context, cfg *Config, g *group.Group, bound listener.Addresses, fail func(error)) {
-	listen := cfg.listenAddresses()
-	own := slices.Concat(cfg.ZK, listen[:], []string{cfg.Advertise[listener.Repl], cfg.Advertise[listener.Admin]}, slices.Collect(maps.Values(cfg.ReplVia)))
+// Config configures [Run].
+type Config struct {
+	Addresses []string              // addresses in the node's configuration
+	Bound     map[string]string     // local address of each open listener, by listen address
+	Snapshot  func() group.Snapshot // lists the members
+	// Fail is called if a listener has become unreachable because its name has a new address.
+	Fail   func(error)
+	Logger *slog.Logger
+}
+
+// Run keeps the names of the configured addresses and of all members resolved, until ctx ends.
+func Run(ctx context.Context, cfg Config) {
 	names := nameMonitor{log: cfg.Logger}
 	for {
-		addresses := slices.Clone(own)
-		for _, m := range g.Snapshot().Members {
+		addresses := slices.Clone(cfg.Addresses)
+		for _, m := range cfg.Snapshot().Members {
 			addresses = append(addresses, m.Data.Repl, m.Data.Admin)
 		}
 		names.check(addresses)
-		for _, id := range []listener.ID{listener.Repl, listener.Admin} {
-			if name := resolver.HostName(listen[id]); name != "" {
-				if err := checkListenAddress(name, bound[id], resolver.Cached(name).Addrs); err != nil {
-					fail(err)
+		for listen, local := range cfg.Bound {
+			if name := resolver.HostName(listen); name != "" {
+				if err := checkListenAddress(name, local, resolver.Cached(name).Addrs); err != nil {
+					cfg.Fail(err)
 				}
 			}
 		}
@@ -95,9 +91,9 @@ func checkListenAddress(name, local string, addrs []netip.Addr) error {
 	return fmt.Errorf("the address of %s changed from %s to %s; restart the node, or listen on 0.0.0.0 and advertise the name", name, bound.Addr(), addrs[0])
 }
 
-// prefetchMember resolves the names of a member that has just started. Its addresses may have
+// PrefetchMember resolves the names of a member that has just started. Its addresses may have
 // changed, and it may soon become the leader.
-func prefetchMember(d group.MemberData) {
+func PrefetchMember(d group.MemberData) {
 	for _, address := range []string{d.Repl, d.Admin} {
 		if name := resolver.HostName(address); name != "" {
 			resolver.Refresh(name)

@@ -1,4 +1,9 @@
-package node
+// Package inspection describes a node's current, corrupt and quarantined logs for the status. Reading
+// a log is slow, so it happens in the background.
+//
+// All methods are safe for concurrent use. Inspector.mu is never held during I/O or a call to another
+// package.
+package inspection
 
 import (
 	"context"
@@ -12,9 +17,8 @@ import (
 	"baton/store/record"
 )
 
-// logInspector inspects corrupt and quarantined logs for the node status. The inspection is slow,
-// so it runs in the background.
-type logInspector struct {
+// Inspector holds the results of the latest inspection.
+type Inspector struct {
 	store *store.Store
 	dir   store.Config  // store configuration with the path of the data directory
 	wake  chan struct{} // capacity 1; requests a new inspection
@@ -26,9 +30,14 @@ type logInspector struct {
 	logs    []adminapi.LogCopy
 }
 
-// setDamage records corruption in the current log and requests a new inspection. An empty string
+// New returns an Inspector for an open store. `dir` names the store's directory and file system.
+func New(s *store.Store, dir store.Config) *Inspector {
+	return &Inspector{store: s, dir: dir, wake: make(chan struct{}, 1)}
+}
+
+// SetDamage records corruption in the current log and requests a new inspection. An empty string
 // clears the record. An earlier description is not overwritten.
-func (s *logInspector) setDamage(why string) {
+func (s *Inspector) SetDamage(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if why != "" && s.damage != "" {
@@ -42,7 +51,8 @@ func (s *logInspector) setDamage(why string) {
 // inspectionInterval is how often the node checks whether quarantined logs were deleted.
 const inspectionInterval = 5 * time.Second
 
-func (s *logInspector) run(ctx context.Context) {
+// Run inspects the logs after each change, and periodically, until ctx ends.
+func (s *Inspector) Run(ctx context.Context) {
 	tick := time.NewTicker(inspectionInterval)
 	defer tick.Stop()
 	for {
@@ -86,8 +96,8 @@ func inspectLogs(ctx context.Context, cfg store.Config, names []string, known []
 	return logs
 }
 
-// describe summarizes the current and quarantined logs for Status.Storage.
-func (s *logInspector) describe() adminapi.Storage {
+// Describe summarizes the current and quarantined logs for Status.Storage.
+func (s *Inspector) Describe() adminapi.Storage {
 	p, loss := s.store.Log().Positions(), s.store.Meta().Loss
 	indexCorruption := ""
 	if err := s.store.Index().Corruption(); err != nil {

@@ -1,0 +1,102 @@
+// Package dedup expires old deduplication IDs. The leader decides by its own clock and writes the
+// decision to the log, so that all nodes expire the same IDs.
+//
+// The package has no lock. One goroutine calls Expire; any goroutine may call DescribeShortWindow.
+package dedup
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/repl"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// batchIDs is the maximum number of deduplication IDs that one batch expires or moves.
+const batchIDs = 4096
+
+// Config configures an [Expirer]. An ID expires when it reaches any of the three limits.
+type Config struct {
+	Window time.Duration // maximum age
+	Count  int64         // maximum number of newer IDs
+	Bytes  int64         // maximum growth of the log since the ID was stored
+
+	Index        func() *index.Index       // returns the current index
+	AwaitApplied func() error              // waits until the index has all committed records
+	Propose      func(*record.Batch) error // commits a batch and waits for the result
+}
+
+// Expirer expires the IDs during one leadership.
+type Expirer struct {
+	cfg         Config
+	earlyExpiry atomic.Pointer[earlyExpiry] // nil if no ID has expired early
+}
+
+// New returns an Expirer.
+func New(cfg Config) *Expirer { return &Expirer{cfg: cfg} }
+
+// Expire proposes batches until all remaining IDs are within the deduplication window.
+func (e *Expirer) Expire(ctx context.Context) error {
+	cfg := &e.cfg
+	for ctx.Err() == nil {
+		if err := cfg.AwaitApplied(); err != nil {
+			return err
+		}
+		window := index.DedupWindow{Count: uint64(cfg.Count), Bytes: record.Position(cfg.Bytes), Since: time.Now().Add(-cfg.Window)}
+		ix, step := cfg.Index(), index.DedupStep{}
+		err := ix.Read(func() (err error) {
+			step, err = ix.NextDedupStep(window, batchIDs)
+			return err
+		})
+		if err != nil || step.Below == 0 {
+			return err
+		}
+		if err := e.proposeStep(step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// proposeStep commits a step. If the disk is too full for its moves, their IDs expire too, because
+// they would prevent the removal of old segments.
+func (e *Expirer) proposeStep(step index.DedupStep) error {
+	b := record.NewBatch(16)
+	b.Add(record.TypeForget, record.Forget{Below: step.Below}.AppendTo)
+	for _, m := range step.Moves {
+		b.Add(record.TypeMoveID, m.AppendTo)
+	}
+	err := e.cfg.Propose(b)
+	if n := len(step.Moves); n > 0 && errors.Is(err, repl.ErrFull) {
+		return e.proposeStep(index.DedupStep{Below: step.Below, Early: index.ByBytes, Sent: time.UnixMilli(step.Moves[n-1].Time)})
+	}
+	if err == nil && step.Early != 0 {
+		e.earlyExpiry.Store(&earlyExpiry{step.Early, step.Sent, time.Since(step.Sent)})
+	}
+	return err
+}
+
+// An earlyExpiry describes the latest deduplication ID that expired before Config.Window.
+type earlyExpiry struct {
+	limit index.DedupLimit
+	sent  time.Time
+	kept  time.Duration
+}
+
+// DescribeShortWindow returns the value of adminapi.Status.ShortDedupWindow. The window is short for as
+// long as an expired ID would still be inside the configured window.
+func (e *Expirer) DescribeShortWindow(now time.Time) *adminapi.ShortDedupWindow {
+	x, window := e.earlyExpiry.Load(), e.cfg.Window
+	if x == nil || now.Sub(x.sent) >= window {
+		return nil
+	}
+	w := &adminapi.ShortDedupWindow{KeptMS: x.kept.Milliseconds(), ConfiguredMS: window.Milliseconds(), Limit: "dedup-count"}
+	if x.limit == index.ByBytes {
+		w.Limit = "dedup-bytes"
+	}
+	return w
+}

@@ -1,0 +1,217 @@
+// Package healthmonitor detects disk faults, network isolation and a lack of file descriptors, and
+// makes an unhealthy leader step down. Package health holds the rules.
+//
+// The package has no lock. One goroutine calls Run; the other methods are safe for concurrent use.
+package healthmonitor
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/internal/fdlimit"
+	"baton/node/internal/health"
+	"baton/node/sleep"
+	"baton/repl"
+	"baton/repl/quorum"
+	"baton/store"
+	"baton/store/record"
+	"baton/store/vfs"
+	"baton/zkclient/group"
+)
+
+// transferTimeouts is the time limit, in election timeouts, for transferring leadership away from a
+// full disk. It is also the minimum time between two attempts.
+const transferTimeouts = 5
+
+// Config configures a [Monitor]. No function may wait for the disk or for the role loop, except
+// Transfer.
+type Config struct {
+	Node            string
+	ElectionTimeout time.Duration
+	Store           *store.Store
+	Disk            *vfs.Watch // observes the file operations of Store
+	Files           fdlimit.Limit
+	Group           Group
+	ClusterSize     func() int
+	Leader          func() Leader // returns nil unless this node leads and has not resigned
+	Transfer        func(ctx context.Context, to string) error
+	OnChange        func() // called when the disk fault or the lack of files begins or ends
+	Logger          *slog.Logger
+}
+
+// Group is the part of [group.Group] that a [Monitor] uses.
+type Group interface {
+	Snapshot() group.Snapshot
+	Confirm(context.Context) error
+}
+
+// Leader is the leadership of one epoch. No method may wait for the disk.
+type Leader interface {
+	Epoch() record.Epoch
+	Replication() *repl.Leader
+	// Abort ends the leadership.
+	Abort(why string)
+	// Suspend disconnects the clients until Resume is called. Both may be called repeatedly.
+	Suspend(why string)
+	Resume()
+}
+
+// Monitor holds the latest findings about the node's health.
+type Monitor struct {
+	cfg Config
+
+	problem       atomic.Pointer[DiskProblem] // nil until the first check
+	zkConfirmedAt atomic.Int64                // start of the last successful ZooKeeper probe, in Unix nanoseconds
+	probing       atomic.Bool
+	transferring  atomic.Bool
+	nextTransfer  time.Time // earliest time of the next transfer attempt; owned by Run
+
+	outOfFiles    atomic.Bool // the node has no file descriptors for admin connections
+	nextFileCheck time.Time   // owned by Run
+}
+
+// New returns a Monitor, which is idle until Run is called.
+func New(cfg Config) *Monitor { return &Monitor{cfg: cfg} }
+
+// A DiskProblem is a reason why this node should not lead. It is zero if the disk works.
+type DiskProblem struct {
+	Fault  adminapi.DiskFault
+	Reason string
+}
+
+// Run checks the node's health until ctx ends. It must never wait for the disk, for a lock that is
+// held during I/O, or for the role loop. Any of these may be blocked by the fault that it has to
+// detect.
+func (m *Monitor) Run(ctx context.Context) {
+	rules := health.New(m.cfg.ElectionTimeout)
+	for sleep.For(ctx, rules.Interval()) {
+		l := m.cfg.Leader()
+		call := m.cfg.Disk.Oldest()
+		v := rules.Evaluate(time.Now(), m.observeNode(l, call))
+		m.setDiskProblem(m.describeVerdict(v, call))
+		m.checkFiles()
+		if l != nil {
+			m.enforceVerdict(ctx, l, v)
+		}
+	}
+}
+
+// observeNode collects the input for the health rules, including the oldest pending disk operation.
+func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
+	log := m.cfg.Store.Log()
+	s := health.Observation{Call: call.Number, Full: log.Full()}
+	if l == nil {
+		return s
+	}
+	snap, fit := m.cfg.Group.Snapshot(), map[string]bool{}
+	if snap.Connected && snap.Cluster != nil {
+		s.Superseded = snap.Cluster.Epoch > uint64(l.Epoch())
+		for _, member := range snap.Members {
+			fit[member.Data.Node] = member.Data.Trouble == "" && snap.Cluster.Members[member.Data.Node].Incarnation == member.Data.Incarnation
+		}
+	}
+	s.Leads, s.Commit, s.Append = true, l.Replication().Commit(), log.Positions().Append
+	s.Quorum = quorum.Size(m.cfg.ClusterSize())
+	s.Confirmed = time.Unix(0, m.zkConfirmedAt.Load())
+	for _, f := range l.Replication().Status().Followers {
+		s.Peers = append(s.Peers, health.Peer{Node: f.Node, Healthy: fit[f.Node], Attached: f.Voter && f.Connected, Sent: f.Next, Flushed: f.Flushed})
+	}
+	return s
+}
+
+// describeVerdict returns the disk problem in a verdict.
+func (m *Monitor) describeVerdict(v health.Verdict, call vfs.Call) DiskProblem {
+	switch {
+	case v.Stalled >= m.cfg.ElectionTimeout:
+		return DiskProblem{adminapi.DiskUnresponsive, fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.cfg.Node, call.Kind, call.Name)}
+	case v.Full:
+		return DiskProblem{adminapi.DiskFull, "the disk of " + m.cfg.Node + " is full"}
+	}
+	return DiskProblem{}
+}
+
+// setDiskProblem records the state of the disk. When the fault changes, it calls OnChange, so that
+// the node publishes the change in ZooKeeper.
+func (m *Monitor) setDiskProblem(p DiskProblem) {
+	was := m.DiskProblem()
+	m.problem.Store(&p)
+	if was.Fault != p.Fault {
+		m.cfg.OnChange()
+	}
+}
+
+// DiskProblem returns the result of the latest check of the disk.
+func (m *Monitor) DiskProblem() DiskProblem {
+	if p := m.problem.Load(); p != nil {
+		return *p
+	}
+	return DiskProblem{}
+}
+
+// checkFiles checks the file descriptors once a second. Without descriptors, the node cannot serve
+// its status, so the role loop publishes the problem in ZooKeeper.
+func (m *Monitor) checkFiles() {
+	if now := time.Now(); now.After(m.nextFileCheck) {
+		m.nextFileCheck = now.Add(time.Second)
+		if exhausted := m.cfg.Files.Exhausted(); m.outOfFiles.Swap(exhausted) != exhausted {
+			m.cfg.OnChange()
+		}
+	}
+}
+
+// FilesProblem describes a lack of file descriptors, or returns "".
+func (m *Monitor) FilesProblem() string {
+	if !m.outOfFiles.Load() {
+		return ""
+	}
+	return m.cfg.Node + " is out of file descriptors and refuses connections; close connections to it, or raise ulimit -n"
+}
+
+// enforceVerdict makes the leader resign, transfer leadership or suspend service, as the verdict
+// requires.
+func (m *Monitor) enforceVerdict(ctx context.Context, l Leader, v health.Verdict) {
+	if v.Resign {
+		l.Abort(fmt.Sprintf("%s (%s)", m.DiskProblem().Reason, max(v.Stalled, m.cfg.ElectionTimeout).Round(time.Millisecond)))
+		return
+	}
+	if v.TransferTo != "" && time.Now().After(m.nextTransfer) && m.transferring.CompareAndSwap(false, true) {
+		m.nextTransfer = time.Now().Add(transferTimeouts * m.cfg.ElectionTimeout)
+		go m.transferTo(ctx, v.TransferTo)
+	}
+	if v.ProbeZooKeeper && m.probing.CompareAndSwap(false, true) {
+		go m.probeZooKeeper(ctx)
+	}
+	switch {
+	case v.Suspend:
+		l.Suspend(fmt.Sprintf("%s is isolated from the other members and from ZooKeeper; another node may be the leader", m.cfg.Node))
+	case !v.ProbeZooKeeper:
+		l.Resume()
+	}
+}
+
+// transferTo transfers leadership to a node that has free disk space.
+func (m *Monitor) transferTo(ctx context.Context, to string) {
+	defer m.transferring.Store(false)
+	ctx, cancel := context.WithTimeout(ctx, transferTimeouts*m.cfg.ElectionTimeout)
+	defer cancel()
+	if err := m.cfg.Transfer(ctx, to); err != nil {
+		m.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "disk full", "error", err)
+	}
+}
+
+// probeZooKeeper checks that ZooKeeper accepts a write. If it does, this node would be notified of
+// a new leader. The probe runs at most twice per election timeout.
+func (m *Monitor) probeZooKeeper(ctx context.Context) {
+	defer m.probing.Store(false)
+	began := time.Now()
+	asking, cancel := context.WithTimeout(ctx, m.cfg.ElectionTimeout)
+	defer cancel()
+	if m.cfg.Group.Confirm(asking) == nil {
+		m.zkConfirmedAt.Store(began.UnixNano())
+	}
+	sleep.For(ctx, m.cfg.ElectionTimeout/2-time.Since(began))
+}

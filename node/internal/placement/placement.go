@@ -1,0 +1,84 @@
+// Package placement transfers leadership away from the machine that runs ZooKeeper's leader. If that
+// machine failed, failover would have to wait for ZooKeeper's own election, which takes 2 to 10 s.
+//
+// The package has no state outside Run, and no lock.
+package placement
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"baton/node/internal/host"
+	"baton/node/sleep"
+	"baton/zkclient/fourletter"
+	"baton/zkclient/group"
+)
+
+const (
+	placementInterval = time.Second     // period of the placement check
+	placementTimeout  = 5 * time.Second // timeout of the leadership transfer
+)
+
+// Placer places one leadership.
+type Placer struct {
+	ZooKeeper   []string // servers as host:port; they must answer four-letter commands
+	Machine     string   // ID of this machine
+	ViaTransfer bool     // this node became leader through a transfer, so it keeps its leadership
+	Snapshot    func() group.Snapshot
+	IsServing   func() bool
+	InSync      func() []string // returns the IDs of the in-sync followers
+	Transfer    func(ctx context.Context, to string) error
+	Logger      *slog.Logger
+}
+
+// Run checks the placement until ctx ends. It returns at once unless this machine runs one of the
+// ZooKeeper servers.
+func (p Placer) Run(ctx context.Context) {
+	own := host.LocalServer(p.ZooKeeper)
+	if own == "" {
+		return
+	}
+	wanted := p.ViaTransfer
+	for asked := uint64(0); sleep.For(ctx, placementInterval); {
+		snap := p.Snapshot()
+		if !p.IsServing() || !snap.Connected || snap.Reads == asked {
+			continue // already checked; a ZooKeeper election would have incremented snap.Reads
+		}
+		switch fourletter.QueryMode(ctx, own) {
+		case fourletter.ModeLeader:
+			if to := p.followerOnOtherMachine(snap); !wanted && (to == "" || !p.transferAway(ctx, to)) {
+				continue
+			}
+		case fourletter.ModeFollower, fourletter.ModeStandalone:
+			wanted = false
+		default:
+			continue
+		}
+		asked = snap.Reads
+	}
+}
+
+// followerOnOtherMachine returns a healthy, in-sync follower on another machine, or "".
+func (p Placer) followerOnOtherMachine(snap group.Snapshot) string {
+	ready := p.InSync()
+	for _, m := range snap.Members {
+		if d := m.Data; d.Machine != "" && d.Machine != p.Machine && d.Trouble == "" && slices.Contains(ready, d.Node) {
+			return d.Node
+		}
+	}
+	return ""
+}
+
+func (p Placer) transferAway(ctx context.Context, node string) bool {
+	log := p.Logger.With("to", node)
+	log.Info("moving leadership away from the host of the ZooKeeper leader")
+	timed, cancel := context.WithTimeout(ctx, placementTimeout)
+	defer cancel()
+	err := p.Transfer(timed, node)
+	if err != nil && ctx.Err() == nil {
+		log.Warn("leadership transfer failed", "reason", "leader placement", "error", err)
+	}
+	return err == nil
+}

@@ -1,0 +1,20 @@
+package placement
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/zkclient/group"
+)
+
+func TestTargetIsHealthyInSyncAndOnAnotherMachine(t *testing.T) {
+	p := Placer{Machine: "here", InSync: func() []string { return []string{"same", "unknown", "full", "good"} }}
+	var snap group.Snapshot
+	for _, d := range []group.MemberData{{Node: "same", Machine: "here"}, {Node: "unknown"}, {Node: "full", Machine: "there", Trouble: "disk full"},
+		{Node: "lagging", Machine: "there"}, {Node: "good", Machine: "there"}} {
+		require.Empty(t, p.followerOnOtherMachine(snap))
+		snap.Members = append(snap.Members, group.Member{Data: d})
+	}
+	require.Equal(t, "good", p.followerOnOtherMachine(snap))
+}

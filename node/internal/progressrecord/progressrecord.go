@@ -1,0 +1,151 @@
+// Package progressrecord holds the flushed log positions of all members.
+//
+// A node cannot detect by itself that its data directory was rolled back to an older copy. The
+// leader therefore records every member's flushed position in ZooKeeper. Each node keeps a local
+// copy of this progress record, in case ZooKeeper loses its data.
+//
+// Merge and Sync are safe for concurrent use. Run and Save must not run at the same time. Record.mu
+// is never held during I/O.
+package progressrecord
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"baton/node/admin/events"
+	"baton/node/sleep"
+	"baton/node/znode"
+	"baton/repl/election"
+	"baton/store/vfs"
+	"baton/zkclient"
+	"baton/zkclient/group"
+)
+
+const (
+	fileName = "PROGRESS"
+	// saveInterval is how often a node saves its copy of the progress record.
+	saveInterval = 2 * time.Second
+)
+
+// File is the local copy of the progress record.
+type File struct {
+	FS  vfs.FS
+	Dir string // data directory
+}
+
+// Read returns the saved record, or an empty record if the file is missing or corrupt.
+func (f File) Read() group.ProgressData {
+	b, _ := vfs.ReadFile(f.FS, filepath.Join(f.Dir, fileName), 1<<20)
+	return group.DecodeProgress(b)
+}
+
+func (f File) write(d group.ProgressData) error {
+	b, err := json.Marshal(d)
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFile(f.FS, filepath.Join(f.Dir, fileName), b)
+}
+
+// Config configures a [Record].
+type Config struct {
+	File      File
+	Group     Group
+	Timeout   time.Duration // time limit of one synchronization
+	ClusterID func() string // returns the ID of this node's cluster, or "" before it has joined one
+	Logger    *slog.Logger
+}
+
+// Group is the part of [group.Group] that a [Record] uses.
+type Group interface {
+	Snapshot() group.Snapshot
+	ReadProgress(ctx context.Context) (p group.ProgressData, version int32, err error)
+	WriteProgress(ctx context.Context, p group.ProgressData, version int32) error
+}
+
+// Record holds the flushed positions of all members, and synchronizes them with ZooKeeper and with
+// the local file.
+type Record struct {
+	cfg Config
+
+	warnings events.RepeatFilter
+	saved    election.Progress // content of the local file; only Load and Save access it
+
+	mu    sync.Mutex
+	known election.Progress // never modified in place, because Merge replaces the whole map
+}
+
+// Load returns a Record with the content of the local file, unless that belongs to another cluster.
+func Load(cfg Config) *Record {
+	r := &Record{cfg: cfg}
+	if d := r.cfg.File.Read(); d.ClusterID == r.cfg.ClusterID() {
+		r.saved, _ = r.Merge(znode.ProgressOf(d))
+	}
+	return r
+}
+
+// Run saves the record periodically until ctx ends.
+func (r *Record) Run(ctx context.Context) {
+	for sleep.For(ctx, saveInterval) {
+		r.Save(ctx)
+	}
+}
+
+// Merge adds the given positions to the record. It returns the merged record and reports whether it
+// changed.
+func (r *Record) Merge(p election.Progress) (merged election.Progress, changed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	merged = r.known.Merge(p)
+	changed, r.known = !maps.Equal(merged, r.known), merged
+	return merged, changed
+}
+
+// Sync merges the records in ZooKeeper and in memory, updates both, and returns the result. It
+// fails only if ZooKeeper cannot be read.
+func (r *Record) Sync(ctx context.Context) (election.Progress, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
+	defer cancel()
+	for {
+		stored, version, err := r.cfg.Group.ReadProgress(ctx)
+		if err != nil && !errors.Is(err, zkclient.ErrAuth) {
+			return nil, err
+		}
+		if err != nil && r.warnings.Allow(err.Error()) {
+			r.cfg.Logger.Warn("cannot read the progress record: a rollback of the data directory may go undetected", "error", err)
+		}
+		id, snap := r.cfg.ClusterID(), r.cfg.Group.Snapshot()
+		if id == "" {
+			return znode.ProgressOf(stored), nil // the data directory may have been rolled back to before the node first joined
+		}
+		if stored.ClusterID != id {
+			stored.Members = nil
+		}
+		merged, _ := r.Merge(znode.ProgressOf(stored))
+		foreign := snap.Cluster != nil && snap.Cluster.ClusterID != id
+		if err != nil || foreign || !snap.Connected || maps.Equal(merged, znode.ProgressOf(stored)) {
+			return merged, nil
+		}
+		err = r.cfg.Group.WriteProgress(ctx, znode.ProgressData(id, merged), version)
+		if !errors.Is(err, zkclient.ErrVersion) && !errors.Is(err, zkclient.ErrNodeExists) {
+			return merged, nil // the next periodic save retries a failed write
+		}
+	}
+}
+
+// Save synchronizes the record with ZooKeeper and writes the local file. It ignores errors, because
+// the next call retries.
+func (r *Record) Save(ctx context.Context) {
+	if r.cfg.Group.Snapshot().Connected {
+		_, _ = r.Sync(ctx)
+	}
+	if known, _ := r.Merge(nil); !maps.Equal(known, r.saved) && r.cfg.File.write(znode.ProgressData(r.cfg.ClusterID(), known)) == nil {
+		r.saved = known
+	}
+}
