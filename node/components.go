@@ -3,14 +3,22 @@ package node
 import (
 	"errors"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 
+	"baton/node/admin"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/elections"
 	"baton/node/admin/events"
+	"baton/node/admin/metrics"
+	"baton/node/admin/operator"
+	"baton/node/admin/status"
 	"baton/node/auth/nodetls"
 	"baton/node/auth/revoker"
 	"baton/node/auth/userfile"
 	"baton/node/auth/zkpassword"
+	"baton/node/broker/policy"
 	"baton/node/internal/halt"
 	"baton/node/internal/healthmonitor"
 	"baton/node/internal/hostnames"
@@ -76,4 +84,43 @@ func (n *Node) hostNamesConfig() hostnames.Config {
 		Bound:     map[string]string{listen[listener.Repl]: n.bound[listener.Repl], listen[listener.Admin]: n.bound[listener.Admin]},
 		Snapshot:  n.group.Snapshot, Fail: n.fail, Logger: cfg.Logger,
 	}
+}
+
+func (n *Node) newStatusCollector() *status.Collector {
+	cfg, limits := &n.cfg, &n.cfg.Limits
+	return status.New(status.Config{
+		Node: cfg.ID, Version: cfg.Version, Started: n.started, Addresses: n.published, Sync: n.policy.String(), Settings: cfg.sharedSettings(),
+		ZKServers: cfg.ZK, ZKPath: cfg.ZKPath, DataDir: cfg.DataDir, Heartbeat: cfg.ElectionTimeout / 10, StoreLimit: cfg.StoreLimit,
+		HasAgeAlarm: slices.ContainsFunc(cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm.Oldest > 0 }),
+		MemoryLimits: adminapi.ClientMemory{
+			Bodies: limits.Server.BodyMemory, Outputs: limits.Server.OutputMemory, Transactions: limits.Broker.TransactionMemory,
+			Topics: limits.Broker.MemoryBytes, Proposals: limits.Broker.ProposalBytes, Waiting: limits.Broker.WaitingBytes,
+		},
+		Store: n.store, Applier: n.applier, ZooKeeper: n.zk, Snapshot: n.group.Snapshot, Roles: &n.state,
+		Parts: status.Parts{
+			Security: func() adminapi.Security { return n.certs.Describe(n.revocations.OwnProblem()) },
+			Users:    n.users.Describe, ZKAuth: n.zkAuth.Describe, Storage: n.logs.Describe, Halt: n.halt.Current,
+			DiskProblem: n.health.DiskProblem, ClusterSize: n.clusterSize, Stopping: n.stop.isRequested, LogDropped: cfg.LogDropped,
+		},
+	})
+}
+
+// startAdmin serves the admin API on ln.
+func (n *Node) startAdmin(ln net.Listener) *admin.Server {
+	cfg := &n.cfg
+	beforeKill := func() {
+		n.announceExit()
+		n.audit.Close()
+	}
+	return admin.Start(admin.Config{
+		Listener: n.certs.WrapListener(listener.Admin, n.fdLimit.AdminListener(ln), n.revocations),
+		Reporter: n.status, Metrics: metrics.Handler(n.status), Controller: n, Guard: n.guard, Revoker: n.revocations,
+		Operator: operator.New(operator.Config{Service: n.state.leaderService, Annotate: n.status.AnnotateConnections, Backup: n.snapshots.Backup, Skip: n.skipBatch}),
+		Elections: elections.Elections{Node: cfg.ID, Group: n.group, Timeout: cfg.SessionTimeout, ZooKeeper: n.status.ZooKeeper,
+			Sealed: n.sealedEpoch, Announce: n.markRequested},
+		Restarter: restarter{id: cfg.ID, process: cfg.Process, stop: n.stop, events: n.events, beforeKill: beforeKill},
+		Settings:  cfg.describe(), Process: n.process, BrokerName: cfg.BrokerName, Routes: cfg.routeTable(),
+		Token: cfg.AdminToken, Users: n.users.Authenticator(), Claimed: n.reportIDClaim,
+		Events: n.events, Log: cfg.Log, Audit: n.audit, Logger: cfg.Logger,
+	})
 }

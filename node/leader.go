@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/status"
 	"baton/node/broker"
 	"baton/node/broker/advisory"
 	"baton/node/internal/applier"
@@ -51,8 +52,8 @@ type leadership struct {
 		sync.Mutex
 		broker  *broker.Broker
 		server  *connector.Server
-		opened  int    // number of brokers opened in this epoch
-		earlier totals // summed counters of the brokers that were closed in this epoch
+		opened  int           // number of brokers opened in this epoch
+		earlier status.Totals // summed counters of the brokers that were closed in this epoch
 	}
 }
 
@@ -185,10 +186,10 @@ func (l *leadership) closeService() {
 	s.Close("this node has suspended client service")
 	l.n.applier.SetSink(nil)
 	b.Close()
-	figures, receipts, _ := l.readCounters()
+	totals := l.readTotals()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.earlier.delivered, l.mu.earlier.receipts = figures.Delivered, receipts
+	l.mu.earlier = totals
 	l.mu.broker, l.mu.server = nil, nil
 }
 
@@ -310,7 +311,7 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 	return repl.LeaderListener{
 		Commit: n.applier.Commit,
 		FollowerAttached: func(f repl.FollowerAttached) {
-			n.guard.releaseStop(f.Node)
+			n.guard.ReleaseStop(f.Node)
 			n.events.Add(adminapi.KindAttached, epoch, "follower "+f.Node+" connected", "follower", f.Node, "from", fmt.Sprint(f.From)).Info("follower connected")
 		},
 		FollowerLost: l.reportFollowerLost,

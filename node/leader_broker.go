@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/status"
 	"baton/node/broker"
 	"baton/node/internal/applier"
 	"baton/node/znode"
@@ -104,4 +105,19 @@ func (l *leadership) reportExpiredSubscription(x broker.ExpiredSubscription) {
 		"client", x.ClientID, "subscription", x.Name, "topic", x.Topic, "messages", strconv.FormatUint(x.Messages, 10)).
 		Warn("offline durable subscription removed", "offline_timeout", x.Timeout)
 	l.n.audit.Add(adminapi.AuditEntry{User: "(offline-timeout)", Verb: "unsubscribe", What: x.ClientID + " " + x.Name, Messages: &x.Messages, Outcome: adminapi.OutcomeDone})
+}
+
+// readTotals returns the counters of this leadership, including those of its closed brokers.
+func (l *leadership) readTotals() status.Totals {
+	l.mu.Lock()
+	b, s, t := l.mu.broker, l.mu.server, l.mu.earlier
+	l.mu.Unlock()
+	if b != nil {
+		t.Delivered += b.Stats().Delivered
+	}
+	if s != nil {
+		t.Receipts += s.Stats().Receipts
+	}
+	t.Commits = l.commits.Load()
+	return t
 }

@@ -45,25 +45,25 @@ func (l *leadership) findFollowerPastHaltedBatch(h *adminapi.Halt) (string, bool
 // errNotHalted means that the batch in a skip request is not blocking the leader.
 var errNotHalted = errors.New("no batch to skip")
 
-// Skip commits a record that tells all nodes to ignore the batch that the leader cannot apply. It
+// skipBatch commits a record that tells all nodes to ignore the batch that the leader cannot apply. It
 // returns after the leader has skipped the batch.
-func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
-	l, leader := o.n.state.currentLeadership()
-	h := o.n.halt.Current()
-	refuse := func(code string, err error) error {
-		return &admin.StatusError{Status: http.StatusConflict, Code: code, Err: err}
+func (n *Node) skipBatch(ctx context.Context, s adminapi.Skip) error {
+	l, leader := n.state.currentLeadership()
+	h := n.halt.Current()
+	refuse := func(err error) error {
+		return &admin.StatusError{Status: http.StatusConflict, Code: "not_halted", Err: err}
 	}
 	switch {
 	case l == nil:
-		return refuse("not_leader", o.n.notLeaderError(leader))
+		return admin.NotLeader(leader)
 	case h == nil:
-		return refuse("not_halted", fmt.Errorf("%w: %s is not halted", errNotHalted, o.n.cfg.ID))
+		return refuse(fmt.Errorf("%w: %s is not halted", errNotHalted, n.cfg.ID))
 	case h.Skip() != s:
-		return refuse("not_halted", fmt.Errorf("%w at position %d of epoch %d with checksum %08x: %s is halted at position %d of epoch %d with checksum %08x",
-			errNotHalted, s.Position, s.Epoch, s.Checksum, o.n.cfg.ID, h.Position, h.Epoch, h.Checksum))
+		return refuse(fmt.Errorf("%w at position %d of epoch %d with checksum %08x: %s is halted at position %d of epoch %d with checksum %08x",
+			errNotHalted, s.Position, s.Epoch, s.Checksum, n.cfg.ID, h.Position, h.Epoch, h.Checksum))
 	}
 	if to, ok := l.findFollowerPastHaltedBatch(h); ok {
-		return refuse("not_halted", fmt.Errorf("%w: %s has applied the batch and will become the leader; upgrade the other nodes to its version", errNotHalted, to))
+		return refuse(fmt.Errorf("%w: %s has applied the batch and will become the leader; upgrade the other nodes to its version", errNotHalted, to))
 	}
 	batch := record.NewBatch(32)
 	batch.Add(record.TypeSkip, record.Skip{Position: record.Position(s.Position), Epoch: record.Epoch(s.Epoch), BodyCRC: s.Checksum}.AppendTo)
@@ -72,10 +72,10 @@ func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 		return &admin.StatusError{Status: http.StatusServiceUnavailable, Code: "no_quorum", Err: err}
 	}
 	if err != nil {
-		return toAPIError(err)
+		return err
 	}
-	o.n.applier.Commit(l.leader.Commit())
-	return toAPIError(o.n.applier.Wait(ctx, record.Position(h.Position)+record.Position(h.Bytes)))
+	n.applier.Commit(l.leader.Commit())
+	return n.applier.Wait(ctx, record.Position(h.Position)+record.Position(h.Bytes))
 }
 
 // handleHalt publishes that the node has halted for the given reason or, if that is empty, has

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"baton/node/admin"
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
 	"baton/node/znode"
@@ -14,9 +15,6 @@ import (
 	"baton/repl/quorum"
 	"baton/zkclient"
 )
-
-// ErrNotLeader means that a leader-only operation was sent to another node.
-var ErrNotLeader = errors.New("this node is not the leader")
 
 // stopTransferTimeout limits the leadership transfer during shutdown. When it expires, the leader
 // stops and the cluster fails over as usual.
@@ -38,7 +36,7 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 func (n *Node) transferLeadership(ctx context.Context, to string, requested bool) error {
 	l, leader := n.state.currentLeadership()
 	if l == nil || !l.isServing() && n.halt.Current() == nil {
-		return n.notLeaderError(leader)
+		return admin.NotLeader(leader)
 	}
 	if to == n.cfg.ID {
 		return fmt.Errorf("cannot transfer leadership: %s is already the leader", to)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"baton/node/admin"
 	"baton/node/admin/adminapi"
 	"baton/node/znode"
 	"baton/repl/election"
@@ -26,7 +27,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	}
 	l, _ := n.state.currentLeadership()
 	if l == nil {
-		return nil, fmt.Errorf("%w (%w)", election.ErrChangeUnavailable, ErrNotLeader)
+		return nil, fmt.Errorf("%w (%w)", election.ErrChangeUnavailable, admin.ErrNotLeader)
 	}
 	// The previous removal must be recorded first, because this change may add the same ID again.
 	if err := n.revocations.Sync(ctx); err != nil {

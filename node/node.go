@@ -15,7 +15,8 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
-	"baton/node/admin/metrics"
+	"baton/node/admin/guard"
+	"baton/node/admin/status"
 	"baton/node/auth/certs"
 	"baton/node/auth/nodetls"
 	"baton/node/auth/revoker"
@@ -29,7 +30,6 @@ import (
 	"baton/node/internal/hostnames"
 	"baton/node/internal/inspection"
 	"baton/node/internal/progressrecord"
-	"baton/node/internal/rates"
 	"baton/node/internal/retention"
 	"baton/node/internal/scrubber"
 	"baton/node/internal/snapshots"
@@ -46,17 +46,16 @@ import (
 
 // Node is one broker node. Create it with [Start], then call [Node.Run].
 type Node struct {
-	cfg      Config
-	policy   quorum.Policy
-	process  string // random ID of this process, published in its member znode
-	host     host.Identity
-	settings string // cached result of Config.sharedSettings
-	started  time.Time
-	fdLimit  fdlimit.Limit
-	events   *events.Ring
-	repeats  events.RepeatFilter
-	mail     *mailbox
-	state    roleState
+	cfg     Config
+	policy  quorum.Policy
+	process string // random ID of this process, published in its member znode
+	host    host.Identity
+	started time.Time
+	fdLimit fdlimit.Limit
+	events  *events.Ring
+	repeats events.RepeatFilter
+	mail    *mailbox
+	state   roleState
 
 	// unauthenticatedRepeats is separate from repeats, so that unauthenticated peers cannot suppress events.
 	unauthenticatedRepeats events.RepeatFilter
@@ -81,12 +80,9 @@ type Node struct {
 	group    *group.Group
 	progress *progressrecord.Record
 
-	guard   quorumGuard
-	health  *healthmonitor.Monitor
-	ready   readinessMonitor
-	sampler *sampler
-	history historyRecorder
-	rates   rates.Tracker
+	health *healthmonitor.Monitor
+	status *status.Collector
+	guard  *guard.Guard
 
 	bound     listener.Addresses // listen addresses, with the actual replication and admin ports
 	published listener.Addresses // addresses at which others reach this node
@@ -96,12 +92,10 @@ type Node struct {
 
 	wg          sync.WaitGroup // background calls started by the role loop
 	failed      chan error     // capacity 1; holds the first fatal error
-	stop        chan struct{}  // closed by Shutdown, or for a restart
-	exiting     atomic.Bool    // set by Shutdown
-	reload      chan struct{}  // capacity 1; wakes runReload
-	replaced    chan struct{}  // capacity 1; wakes runApplier after the log was replaced
-	stopOnce    sync.Once      // closes the stop channel
-	networkOnce sync.Once      // closes the listeners and the ZooKeeper session
+	stop        *stopRequest
+	reload      chan struct{} // capacity 1; wakes runReload
+	replaced    chan struct{} // capacity 1; wakes runApplier after the log was replaced
+	networkOnce sync.Once     // closes the listeners and the ZooKeeper session
 }
 
 // maxEvents is the number of events that a node keeps for consoles that connect later.
@@ -136,14 +130,14 @@ func Start(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), settings: cfg.sharedSettings(), fdLimit: fdlimit.Current(),
-		events: events.New(cfg.ID, maxEvents, cfg.Logger), failed: make(chan error, 1), stop: make(chan struct{}),
+	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), fdLimit: fdlimit.Current(),
+		events: events.New(cfg.ID, maxEvents, cfg.Logger), failed: make(chan error, 1), stop: &stopRequest{requested: make(chan struct{})},
 		replaced: make(chan struct{}, 1), reload: make(chan struct{}, 1)}
 	for _, warning := range cfg.Warnings() {
 		cfg.Logger.Warn("suspicious destination rule or route", "warning", warning)
 	}
 	n.events.Observer = cfg.OnEvent
-	n.history.n, n.guard.n, n.ready.n = n, n, n
+	n.state.self = cfg.ID
 	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
 	if err := n.openComponents(); err != nil {
 		n.close()
@@ -192,6 +186,8 @@ func (n *Node) openComponents() (err error) {
 	n.group = group.New(group.Config{Client: n.zk, Path: cfg.ZKPath, GroupID: cfg.Group, Logger: cfg.Logger})
 	n.progress = progressrecord.Load(progressrecord.Config{File: progress, Group: n.group, Timeout: cfg.SessionTimeout, ClusterID: n.clusterID, Logger: cfg.Logger})
 	n.revocations, n.zkAuth, n.health = n.newRevoker(), n.newZKPassword(), n.newHealthMonitor()
+	n.status = n.newStatusCollector()
+	n.guard = guard.New(n.status.Status, n.group.Snapshot)
 	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.WrapListener(listener.Repl, replLn, n.revocations), VerifyPeer: nodetls.VerifyPeer, Identity: n.replIdentity,
 		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
 	if err != nil {
@@ -199,8 +195,7 @@ func (n *Node) openComponents() (err error) {
 	}
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
-	n.admin = admin.Start(admin.Config{Listener: n.certs.WrapListener(listener.Admin, n.fdLimit.AdminListener(adminLn), n.revocations), Node: n, Operator: operator{n}, Elections: elections{n}, Guard: &n.guard, Revoker: n.revocations, Restarter: restarter{n}, Settings: cfg.describe(), Events: n.events,
-		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, BrokerName: cfg.BrokerName, Users: n.users.Authenticator(), Routes: cfg.routeTable(), Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
+	n.admin = n.startAdmin(adminLn)
 	return nil
 }
 
@@ -246,7 +241,6 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 	n.applier.Commit(n.store.Recovered().Log.Commit) // the log may hold committed batches that recovery could not apply
 	n.trimmer = n.newTrimmer()
 	n.logs = inspection.New(n.store, store.Config{Dir: cfg.DataDir, FS: cfg.FS})
-	n.sampler = &sampler{cfg: cfg, store: n.store}
 	n.state.setInitialEpoch(uint64(n.sealedEpoch()))
 	return nil
 }
@@ -269,23 +263,19 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.progress.Run(ctx) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.health.Run(ctx) })
-	loops.Go(func() { n.ready.run(ctx) })
-	loops.Go(func() { n.sampler.run(ctx) })
-	loops.Go(func() { n.sampleRates(ctx) })
-	loops.Go(func() { n.history.sampleNode(ctx) })
-	loops.Go(func() { n.history.sampleWorkload(ctx) })
+	loops.Go(func() { n.status.Run(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
 	loops.Go(func() { n.revocations.Run(ctx) })
 	loops.Go(func() { hostnames.Run(ctx, n.hostNamesConfig()) })
 	loops.Go(func() { n.zkAuth.Run(ctx) })
 	var err error
 	select {
-	case <-n.stop:
+	case <-n.stop.requested:
 	case err = <-n.failed:
 		n.events.Add(adminapi.KindFailed, 0, err.Error()).Error("node failed", "error", err)
 	}
 	if err == nil {
-		n.events.Add(adminapi.KindStopping, 0, "node stopping", "reason", n.stopCause()).Info("node stopping")
+		n.events.Add(adminapi.KindStopping, 0, "node stopping", "reason", n.stop.cause()).Info("node stopping")
 		n.announceExit()
 		n.transferBeforeStop()
 	}
@@ -298,19 +288,23 @@ func (n *Node) Run(ctx context.Context) error {
 		n.progress.Save(last)
 		n.close()
 	}))
-	if err == nil && n.stopCause() == adminapi.CauseRestart {
+	if err == nil && n.stop.cause() == adminapi.CauseRestart {
 		return ErrRestart
 	}
 	return err
 }
 
+// Status returns the response of GET /v1/status.
+func (n *Node) Status() adminapi.Status { return n.status.Status() }
+
+// Queues returns the response of GET /v1/queues.
+func (n *Node) Queues() []adminapi.Queue { return n.status.Queues() }
+
 // Shutdown asks the node to stop. It does not wait.
 func (n *Node) Shutdown() {
-	n.exiting.Store(true)
-	n.beginStop()
+	n.stop.exiting.Store(true)
+	n.stop.begin()
 }
-
-func (n *Node) beginStop() { n.stopOnce.Do(func() { close(n.stop) }) }
 
 // fail stops the node with an error. [Node.Run] returns the first such error.
 func (n *Node) fail(err error) {
@@ -370,14 +364,6 @@ func (l appliedLog) AppendRaw(batches []byte) (record.Position, error) {
 
 func (l appliedLog) TruncateTo(to record.Position) error {
 	return l.applier.Truncate(to)
-}
-
-// notLeaderError returns [ErrNotLeader], with the leader's ID added if it is known.
-func (n *Node) notLeaderError(leader string) error {
-	if leader != "" && leader != n.cfg.ID {
-		return fmt.Errorf("%w; send the request to the leader, %s", ErrNotLeader, leader)
-	}
-	return ErrNotLeader
 }
 
 // runApplier runs the applier until ctx ends. After repairable corruption, it waits for the log to

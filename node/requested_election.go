@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -18,15 +17,6 @@ import (
 func (n *Node) markRequested(epoch uint64) {
 	n.state.markRequested(epoch)
 	n.mail.wake() // the next iteration of the role loop publishes the epoch
-}
-
-// MarkRequested implements [admin.Elections].
-func (e elections) MarkRequested(epoch uint64) error {
-	if sealed := uint64(e.n.sealedEpoch()); epoch > sealed {
-		return fmt.Errorf("epoch %d has not begun; the newest epoch of this node is %d", epoch, sealed)
-	}
-	e.n.markRequested(epoch)
-	return nil
 }
 
 // announceTimeout limits the wait in announceExit.

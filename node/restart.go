@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/events"
 )
 
 // ErrRestart is the result of [Node.Run] after a clean stop that an operator has requested as a
@@ -22,41 +23,36 @@ type Process interface {
 }
 
 // restarter implements [admin.Restarter].
-type restarter struct{ n *Node }
+type restarter struct {
+	id         string
+	process    Process // nil if the node runs inside another program
+	stop       *stopRequest
+	events     *events.Ring
+	beforeKill func()
+}
 
 func (r restarter) Check(ctx context.Context) error {
-	n := r.n
 	switch {
-	case n.cfg.Process == nil:
-		return fmt.Errorf("%s runs inside another program and cannot restart itself", n.cfg.ID)
-	case n.isStopping():
-		return fmt.Errorf("%s is already stopping", n.cfg.ID)
+	case r.process == nil:
+		return fmt.Errorf("%s runs inside another program and cannot restart itself", r.id)
+	case r.stop.isRequested():
+		return fmt.Errorf("%s is already stopping", r.id)
 	}
-	if err := n.cfg.Process.Check(ctx); err != nil {
-		return fmt.Errorf("%s keeps running, because it would not start again: %w", n.cfg.ID, err)
+	if err := r.process.Check(ctx); err != nil {
+		return fmt.Errorf("%s keeps running, because it would not start again: %w", r.id, err)
 	}
 	return nil
 }
 
-func (r restarter) Restart() { r.n.beginStop() }
+func (r restarter) Restart() { r.stop.begin() }
 
 func (r restarter) Kill(delay time.Duration, announce func()) {
-	n := r.n
-	if n.exiting.Load() { // a node that was told to stop must not return
+	if r.stop.exiting.Load() { // a node that was told to stop must not return
 		return
 	}
-	n.events.Add(adminapi.KindStopping, 0, fmt.Sprintf("node killed for a drill; it starts again in %v", delay), "reason", adminapi.CauseKill, "delay", delay.String()).
+	r.events.Add(adminapi.KindStopping, 0, fmt.Sprintf("node killed for a drill; it starts again in %v", delay), "reason", adminapi.CauseKill, "delay", delay.String()).
 		Warn("node killed for a drill")
-	n.announceExit()
-	n.audit.Close()
+	r.beforeKill()
 	announce()
-	n.cfg.Process.Kill(delay)
-}
-
-// stopCause returns why a node that is stopping gracefully does so. A stop overrides a restart.
-func (n *Node) stopCause() string {
-	if n.exiting.Load() {
-		return adminapi.CauseStop
-	}
-	return adminapi.CauseRestart
+	r.process.Kill(delay)
 }

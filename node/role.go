@@ -103,7 +103,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 	}
 	r.snap, r.listed = s, r.listed || s.Self != ""
 	r.n.revocations.Wake()
-	r.n.ready.isMember.Store(s.Self != "")
+	r.n.status.SetMember(s.Self != "")
 	r.failIfSuperseded()
 	r.passViewToLoop()
 }
@@ -120,7 +120,8 @@ func (r *role) runIteration() time.Duration {
 		r.n.state.setStatus(r.waitingStatus(why))
 		return claimInterval / 10
 	}
-	r.UnhealthyReason = cmp.Or(r.n.health.DiskProblem().Reason, r.n.revocations.OwnProblem())
+	_, diskReason := r.n.health.DiskProblem()
+	r.UnhealthyReason = cmp.Or(diskReason, r.n.revocations.OwnProblem())
 	r.transferToRestored()
 	r.adoptCluster()
 	wake, idle := r.Advance()

@@ -4,15 +4,23 @@ import (
 	"sync"
 	"time"
 
+	"baton/node/admin"
 	"baton/node/admin/adminapi"
+	"baton/node/admin/operator"
 	"baton/node/admin/problem"
+	"baton/node/admin/status"
+	"baton/node/broker"
 	"baton/node/internal/healthmonitor"
 	"baton/node/listener"
+	"baton/node/protocol/connector"
 	"baton/repl"
 )
 
 // roleState makes the current role visible to other goroutines. Only the role loop changes it.
+// It implements [status.Roles].
 type roleState struct {
+	self string // ID of this node
+
 	mu   sync.Mutex
 	view roleView
 }
@@ -23,16 +31,16 @@ type roleView struct {
 	leadership *leadership        // nil unless the node leads
 	follower   *repl.Follower     // nil unless the node follows
 	leaderAt   listener.Addresses // published addresses of the leader being followed
-	totals     totals             // counters of all finished leaderships
+	totals     status.Totals      // counters of all finished leaderships
 	elections  problem.ElectionLog
 }
 
-func (s *roleState) setStatus(status roleStatus) {
+func (s *roleState) setStatus(rs roleStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.view.status = status
-	if status.leader != "" {
-		s.view.elections.Observe(time.Now(), status.epoch)
+	s.view.status = rs
+	if rs.leader != "" {
+		s.view.elections.Observe(time.Now(), rs.epoch)
 	}
 }
 
@@ -55,7 +63,7 @@ func (s *roleState) setLeadership(l *leadership) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l == nil && s.view.leadership != nil {
-		s.view.totals.add(s.view.leadership)
+		s.view.totals = s.view.totals.Plus(s.view.leadership.readTotals())
 	}
 	s.view.leadership = l
 }
@@ -66,12 +74,15 @@ func (s *roleState) setFollower(f *repl.Follower, leader listener.Addresses) {
 	s.view.follower, s.view.leaderAt = f, leader
 }
 
-// currentLeadership returns this node's leadership, or nil if it does not lead. It also returns the ID of the
-// known leader, if any.
+// currentLeadership returns this node's leadership, or nil if it does not lead. It also returns the ID of
+// the leader if that is known to be another node.
 func (s *roleState) currentLeadership() (l *leadership, leader string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.view.leadership, s.view.status.leader
+	if leader = s.view.status.leader; leader == s.self {
+		leader = ""
+	}
+	return s.view.leadership, leader
 }
 
 // Leads reports whether this node is the leader.
@@ -105,4 +116,39 @@ func (s *roleState) currentView() roleView {
 		st.state, st.reason = adminapi.StateNoQuorum, *why
 	}
 	return v
+}
+
+// Role returns the current role with the components and counters that belong to it.
+func (s *roleState) Role() status.Role {
+	v := s.currentView()
+	rs := v.status
+	r := status.Role{Role: rs.role, State: rs.state, Reason: rs.reason, Leader: rs.leader, Epoch: rs.epoch, Eid: rs.eid, SizeMismatch: rs.sizeMismatch,
+		Elections: v.elections.Recent, Totals: v.totals, Follower: v.follower, LeaderAt: v.leaderAt}
+	if l := v.leadership; l != nil {
+		b, server := l.currentService()
+		r.Leadership = &status.Leadership{Replication: l.leader, Broker: b, Clients: server, ShortDedupWindow: l.dedup.DescribeShortWindow(time.Now())}
+		r.Totals = r.Totals.Plus(l.readTotals())
+	}
+	return r
+}
+
+// Follower returns the replication link, or nil if this node does not follow.
+func (s *roleState) Follower() *repl.Follower { return s.currentView().follower }
+
+// Service returns the broker and the client server of leaderService.
+func (s *roleState) Service() (*broker.Broker, *connector.Server, error) {
+	service, err := s.leaderService()
+	return service.Broker, service.Clients, err
+}
+
+// leaderService returns the leader's broker and client server. It returns an error from
+// [admin.NotLeader] if this node has no open broker.
+func (s *roleState) leaderService() (operator.Service, error) {
+	l, leader := s.currentLeadership()
+	if l != nil {
+		if b, server := l.currentService(); b != nil {
+			return operator.Service{Epoch: uint64(l.epoch), Broker: b, Clients: server, AwaitApplied: l.awaitApplied}, nil
+		}
+	}
+	return operator.Service{}, admin.NotLeader(leader)
 }

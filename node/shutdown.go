@@ -3,8 +3,38 @@ package node
 import (
 	"context"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
+
+	"baton/node/admin/adminapi"
 )
+
+// stopRequest records a request for a graceful stop or restart. It is safe for concurrent use.
+type stopRequest struct {
+	requested chan struct{} // closed by begin
+	once      sync.Once
+	exiting   atomic.Bool // the request is a stop
+}
+
+func (s *stopRequest) begin() { s.once.Do(func() { close(s.requested) }) }
+
+func (s *stopRequest) isRequested() bool {
+	select {
+	case <-s.requested:
+		return true
+	default:
+		return false
+	}
+}
+
+// cause returns why a node that is stopping gracefully does so. A stop overrides a restart.
+func (s *stopRequest) cause() string {
+	if s.exiting.Load() {
+		return adminapi.CauseStop
+	}
+	return adminapi.CauseRestart
+}
 
 // stopDiskTimeout is how long a single disk operation may delay shutdown.
 const stopDiskTimeout = 5 * time.Second

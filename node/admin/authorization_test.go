@@ -127,7 +127,7 @@ func startWithUsers(t *testing.T) testServer {
 	tr, ring := &http.Transport{}, events.New("n1", 16, nil)
 	ring.Add("a", 1, "for who streams events")
 	operator := &fakeOperator{}
-	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Node: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Elections: fakeElections{}, Events: ring,
+	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Reporter: &fakeNode{shutdown: make(chan struct{})}, Controller: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Elections: fakeElections{}, Events: ring,
 		Users: users, Routes: routes, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	t.Cleanup(tr.CloseIdleConnections)

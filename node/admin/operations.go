@@ -64,6 +64,19 @@ type StatusError struct {
 func (r *StatusError) Error() string { return r.Err.Error() }
 func (r *StatusError) Unwrap() error { return r.Err }
 
+// ErrNotLeader means that a leader-only operation was sent to another node.
+var ErrNotLeader = errors.New("this node is not the leader")
+
+// NotLeader returns a [StatusError] that wraps [ErrNotLeader]. It names the leader, unless that is
+// empty.
+func NotLeader(leader string) error {
+	err := ErrNotLeader
+	if leader != "" {
+		err = fmt.Errorf("%w; send the request to the leader, %s", ErrNotLeader, leader)
+	}
+	return &StatusError{http.StatusConflict, "not_leader", err}
+}
+
 // toStatusError returns the [StatusError] in err's chain, or wraps err as an internal server error.
 func toStatusError(err error) *StatusError {
 	if r, ok := errors.AsType[*StatusError](err); ok {

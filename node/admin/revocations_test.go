@@ -38,7 +38,7 @@ func TestRevocationDuringAuthenticationIsExplained(t *testing.T) {
 			port := &certs.Port{TLS: certstest.Keys(t, authority, certs.Node, "n1").ServerConfig(certs.OptionalCert), Cluster: "prod", Check: check}
 			ln, err := net.Listen("tcp", "127.0.0.1:0")
 			require.NoError(t, err)
-			server.Store(admin.Start(admin.Config{Listener: port.Listen(ln), Revoker: fakeRevoker{}, Node: &fakeNode{}, Operator: &fakeOperator{},
+			server.Store(admin.Start(admin.Config{Listener: port.Listen(ln), Revoker: fakeRevoker{}, Reporter: &fakeNode{}, Controller: &fakeNode{}, Operator: &fakeOperator{},
 				Elections: fakeElections{}, Events: events.New("n1", 16, nil), Metrics: http.NotFoundHandler()}))
 			t.Cleanup(func() { require.NoError(t, server.Load().Close()) })
 

@@ -30,9 +30,9 @@ const logRoute = "GET /v1/log"
 func (s *Server) routes() []route {
 	watch := activemq.Source{
 		BrokerName:    s.cfg.BrokerName,
-		Details:       func() adminapi.Details { return s.cfg.Node.Details() },
-		Status:        func() adminapi.Status { return s.cfg.Node.Status() },
-		Queues:        func() []adminapi.Queue { return s.cfg.Node.Queues() },
+		Details:       func() adminapi.Details { return s.cfg.Reporter.Details() },
+		Status:        func() adminapi.Status { return s.cfg.Reporter.Status() },
+		Queues:        func() []adminapi.Queue { return s.cfg.Reporter.Queues() },
 		Subscriptions: func() ([]adminapi.Subscription, error) { return s.cfg.Operator.Subscriptions() },
 	}
 	return []route{

@@ -32,14 +32,18 @@ import (
 	"baton/repl/election"
 )
 
-// Node is the node that the server reports on and controls.
-type Node interface {
+// Reporter describes the node.
+type Reporter interface {
 	// Status, Queues, Details and Topics return snapshots. They must not wait for other nodes.
 	Status() adminapi.Status
 	Queues() []adminapi.Queue
 	Details() adminapi.Details
 	Topics() ([]adminapi.Topic, error) // fails unless the node is the leader
 	RecordTimes(position uint64) adminapi.RecordTimes
+}
+
+// Controller changes the role and the membership of the node.
+type Controller interface {
 	// Transfer transfers leadership to the named follower, or to any follower if the name is empty.
 	// It blocks until the transfer ends.
 	Transfer(ctx context.Context, to string) error
@@ -51,21 +55,22 @@ type Node interface {
 
 // Config configures a [Server].
 type Config struct {
-	Listener  net.Listener // Server.Close closes the listener
-	Node      Node
-	Operator  Operator
-	Elections Elections
-	Guard     QuorumGuard // nil disables the protection of the quorum
-	Revoker   Revoker
-	Restarter Restarter
-	Events    *events.Ring
-	Log       *events.Lines       // source of GET /v1/log
-	Settings  adminapi.Config     // response of GET /v1/config
-	Audit     *audit.Log          // nil disables the audit log
-	Metrics   http.Handler        // serves GET /metrics
-	Token     string              // bearer token that grants the admin role; empty disables it
-	Users     *auth.Authenticator // nil if there is no users file
-	Process   string              // random ID of this process
+	Listener   net.Listener // Server.Close closes the listener
+	Reporter   Reporter
+	Controller Controller
+	Operator   Operator
+	Elections  Elections
+	Guard      QuorumGuard // nil disables the protection of the quorum
+	Revoker    Revoker
+	Restarter  Restarter
+	Events     *events.Ring
+	Log        *events.Lines       // source of GET /v1/log
+	Settings   adminapi.Config     // response of GET /v1/config
+	Audit      *audit.Log          // nil disables the audit log
+	Metrics    http.Handler        // serves GET /metrics
+	Token      string              // bearer token that grants the admin role; empty disables it
+	Users      *auth.Authenticator // nil if there is no users file
+	Process    string              // random ID of this process
 	// Routes holds the routes that a move would bypass. It is required if Users is set.
 	Routes *brokerroute.Table
 	// BrokerName is the default brokerName in the names of MBeans.
@@ -153,7 +158,7 @@ func (s *Server) Close() error {
 }
 
 func (s *Server) handleStatus(w http.ResponseWriter, r *http.Request) {
-	st := s.cfg.Node.Status()
+	st := s.cfg.Reporter.Status()
 	st.CallerRole = callerOf(r).role.String()
 	writeJSON(w, st)
 }
@@ -164,13 +169,13 @@ func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "the parameter position must be a number")
 		return
 	}
-	writeJSON(w, s.cfg.Node.RecordTimes(p))
+	writeJSON(w, s.cfg.Reporter.RecordTimes(p))
 }
 
 // handleIdentity returns the IDs of this node and process. Other processes use it to detect a
 // duplicate node ID.
 func (s *Server) handleIdentity(w http.ResponseWriter, _ *http.Request) {
-	st := s.cfg.Node.Status()
+	st := s.cfg.Reporter.Status()
 	writeJSON(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process,
 		ClusterID: st.ClusterID, ZKPath: st.ZooKeeper.Path, Stomp: st.Addresses[listener.STOMP], Peers: st.Peers})
 }
@@ -192,11 +197,11 @@ func (s *Server) handleClaim(w http.ResponseWriter, r *http.Request) {
 const maxAddressLen = 300
 
 func (s *Server) handleQueues(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, nonNil(s.cfg.Node.Queues()))
+	writeJSON(w, nonNil(s.cfg.Reporter.Queues()))
 }
 
 func (s *Server) handleTopics(w http.ResponseWriter, _ *http.Request) {
-	list, err := s.cfg.Node.Topics()
+	list, err := s.cfg.Reporter.Topics()
 	writeResult(w, nonNil(list), err)
 }
 
@@ -206,13 +211,13 @@ func isServing(st adminapi.Status) bool {
 
 // handleLeaderCheck responds with 200 only on the node that serves clients. Load balancers use it.
 func (s *Server) handleLeaderCheck(w http.ResponseWriter, _ *http.Request) {
-	st := s.cfg.Node.Status()
+	st := s.cfg.Reporter.Status()
 	writeHealth(w, st, isServing(st))
 }
 
 // handleReadyCheck responds with 200 on a serving leader and on a follower that has caught up.
 func (s *Server) handleReadyCheck(w http.ResponseWriter, _ *http.Request) {
-	st := s.cfg.Node.Status()
+	st := s.cfg.Reporter.Status()
 	if !st.Ready {
 		st.Reason = "(not ready: " + st.NotReadyReason + ")"
 	}
@@ -283,7 +288,7 @@ func (s *Server) handleTransfer(w http.ResponseWriter, r *http.Request) {
 	if !isForced(r) && s.refusedByGuard(w, QuorumGuard.CheckTransfer) {
 		return
 	}
-	if err := s.cfg.Node.Transfer(r.Context(), r.URL.Query().Get("to")); err != nil {
+	if err := s.cfg.Controller.Transfer(r.Context(), r.URL.Query().Get("to")); err != nil {
 		writeError(w, http.StatusConflict, "transfer_failed", textfmt.PlainError(err).Error())
 		return
 	}
@@ -295,7 +300,7 @@ func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 	if !isForced(r) && s.refusedByGuard(w, func(g QuorumGuard) error { return g.CheckChange(q["join"], q["leave"]) }) {
 		return
 	}
-	switch wanted, err := s.cfg.Node.ChangeMembers(r.Context(), q["join"], q["leave"]); {
+	switch wanted, err := s.cfg.Controller.ChangeMembers(r.Context(), q["join"], q["leave"]); {
 	case errors.Is(err, election.ErrChangeUnavailable):
 		writeError(w, http.StatusServiceUnavailable, adminapi.CodeRetryLater, err.Error())
 	case err != nil:
@@ -310,7 +315,7 @@ func (s *Server) handleShutdown(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writeJSON(w, struct{}{})
-	s.cfg.Node.Shutdown()
+	s.cfg.Controller.Shutdown()
 }
 
 func writeJSON(w http.ResponseWriter, v any) {

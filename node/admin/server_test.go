@@ -48,11 +48,14 @@ func start(t *testing.T, f *fakeNode, token string) (*adminapi.Client, *events.R
 	return startWith(t, f, &fakeOperator{}, token)
 }
 
-func startWith(t *testing.T, f admin.Node, o admin.Operator, token string) (*adminapi.Client, *events.Ring) {
+func startWith(t *testing.T, f interface {
+	admin.Reporter
+	admin.Controller
+}, o admin.Operator, token string) (*adminapi.Client, *events.Ring) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ring := events.New("n1", 16, nil)
-	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Node: f, Operator: o, Elections: fakeElections{}, Events: ring, Token: token, Metrics: http.NotFoundHandler()})
+	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Reporter: f, Controller: f, Operator: o, Elections: fakeElections{}, Events: ring, Token: token, Metrics: http.NotFoundHandler()})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}, ring
 }
@@ -174,7 +177,7 @@ func TestInvalidEventCursorIsRejected(t *testing.T) {
 func TestUnauthenticatedClaimChangesNothing(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := admin.Start(admin.Config{Listener: ln, Node: &fakeNode{}, Token: "s3cret", Metrics: http.NotFoundHandler(),
+	s := admin.Start(admin.Config{Listener: ln, Reporter: &fakeNode{}, Controller: &fakeNode{}, Token: "s3cret", Metrics: http.NotFoundHandler(),
 		Claimed: func(string) { t.Error("the claim was reported") }})
 	defer s.Close()
 	c := &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}

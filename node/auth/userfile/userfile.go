@@ -11,7 +11,6 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
 	"baton/node/auth"
-	"baton/node/textfmt"
 )
 
 // File holds the users and permissions of a users file. Its methods also work without a file.
@@ -53,15 +52,6 @@ func (f *File) Reload() bool {
 			Info("users file reloaded", "users", len(u.List))
 	}
 	return changed
-}
-
-// Summary describes the users for Status.Settings. It is empty if authentication is disabled.
-func (f *File) Summary() string {
-	if f.auth == nil {
-		return ""
-	}
-	u := f.Describe()
-	return textfmt.Count(u.Count, "user") + " with digest " + u.Digest
 }
 
 // Describe returns the value of Status.Users, which is nil if authentication is disabled.

@@ -16,12 +16,12 @@ func TestInvalidFileKeepsThePreviousUsers(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("users: [{name: guest, anonymous: true}]"), 0o600))
 	f, err := Open(path, ring, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	summary := f.Summary()
+	digest := f.Describe().Digest
 
 	require.NoError(t, os.WriteFile(path, []byte("users: ["), 0o600))
 	require.False(t, f.Reload())
 	require.False(t, f.Reload())
-	require.Equal(t, summary, f.Summary())
+	require.Equal(t, digest, f.Describe().Digest)
 	require.NotEmpty(t, f.Describe().Problem)
 	require.EqualValues(t, 1, ring.Last(), "the same error is reported once")
 }

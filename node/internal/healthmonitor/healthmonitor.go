@@ -64,7 +64,7 @@ type Leader interface {
 type Monitor struct {
 	cfg Config
 
-	problem       atomic.Pointer[DiskProblem] // nil until the first check
+	problem       atomic.Pointer[diskProblem] // nil until the first check
 	zkConfirmedAt atomic.Int64                // start of the last successful ZooKeeper probe, in Unix nanoseconds
 	probing       atomic.Bool
 	transferring  atomic.Bool
@@ -77,10 +77,10 @@ type Monitor struct {
 // New returns a Monitor, which is idle until Run is called.
 func New(cfg Config) *Monitor { return &Monitor{cfg: cfg} }
 
-// A DiskProblem is a reason why this node should not lead. It is zero if the disk works.
-type DiskProblem struct {
-	Fault  adminapi.DiskFault
-	Reason string
+// A diskProblem is a reason why this node should not lead. It is zero if the disk works.
+type diskProblem struct {
+	fault  adminapi.DiskFault
+	reason string
 }
 
 // Run checks the node's health until ctx ends. It must never wait for the disk, for a lock that is
@@ -124,32 +124,37 @@ func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 }
 
 // describeVerdict returns the disk problem in a verdict.
-func (m *Monitor) describeVerdict(v health.Verdict, call vfs.Call) DiskProblem {
+func (m *Monitor) describeVerdict(v health.Verdict, call vfs.Call) diskProblem {
 	switch {
 	case v.Stalled >= m.cfg.ElectionTimeout:
-		return DiskProblem{adminapi.DiskUnresponsive, fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.cfg.Node, call.Kind, call.Name)}
+		return diskProblem{adminapi.DiskUnresponsive, fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.cfg.Node, call.Kind, call.Name)}
 	case v.Full:
-		return DiskProblem{adminapi.DiskFull, "the disk of " + m.cfg.Node + " is full"}
+		return diskProblem{adminapi.DiskFull, "the disk of " + m.cfg.Node + " is full"}
 	}
-	return DiskProblem{}
+	return diskProblem{}
 }
 
 // setDiskProblem records the state of the disk. When the fault changes, it calls OnChange, so that
 // the node publishes the change in ZooKeeper.
-func (m *Monitor) setDiskProblem(p DiskProblem) {
-	was := m.DiskProblem()
+func (m *Monitor) setDiskProblem(p diskProblem) {
+	was := m.diskProblem()
 	m.problem.Store(&p)
-	if was.Fault != p.Fault {
+	if was.fault != p.fault {
 		m.cfg.OnChange()
 	}
 }
 
-// DiskProblem returns the result of the latest check of the disk.
-func (m *Monitor) DiskProblem() DiskProblem {
+// DiskProblem returns the fault that the latest check has found and its description, or empty strings.
+func (m *Monitor) DiskProblem() (fault adminapi.DiskFault, reason string) {
+	p := m.diskProblem()
+	return p.fault, p.reason
+}
+
+func (m *Monitor) diskProblem() diskProblem {
 	if p := m.problem.Load(); p != nil {
 		return *p
 	}
-	return DiskProblem{}
+	return diskProblem{}
 }
 
 // checkFiles checks the file descriptors once a second. Without descriptors, the node cannot serve
@@ -175,7 +180,7 @@ func (m *Monitor) FilesProblem() string {
 // requires.
 func (m *Monitor) enforceVerdict(ctx context.Context, l Leader, v health.Verdict) {
 	if v.Resign {
-		l.Abort(fmt.Sprintf("%s (%s)", m.DiskProblem().Reason, max(v.Stalled, m.cfg.ElectionTimeout).Round(time.Millisecond)))
+		l.Abort(fmt.Sprintf("%s (%s)", m.diskProblem().reason, max(v.Stalled, m.cfg.ElectionTimeout).Round(time.Millisecond)))
 		return
 	}
 	if v.TransferTo != "" && time.Now().After(m.nextTransfer) && m.transferring.CompareAndSwap(false, true) {

@@ -28,6 +28,7 @@ func TestVerdictsReachTheLeader(t *testing.T) {
 		m.enforceVerdict(t.Context(), l, v)
 	}
 	require.Equal(t, []string{"suspend", "resume", "resume", "abort: the disk of n1 is full (1s)"}, l.calls)
-	require.Equal(t, adminapi.DiskFull, m.DiskProblem().Fault)
+	fault, _ := m.DiskProblem()
+	require.Equal(t, adminapi.DiskFull, fault)
 	require.Equal(t, 1, changes)
 }

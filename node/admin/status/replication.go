@@ -1,4 +1,4 @@
-package node
+package status
 
 import (
 	"time"
@@ -11,8 +11,8 @@ import (
 )
 
 // addLeaderStatus adds the leader's quorum, followers and clients to the status.
-func (l *leadership) addLeaderStatus(s *adminapi.Status) {
-	st := l.leader.Status()
+func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
+	st := l.Replication.Status()
 	s.Positions.Commit = uint64(st.Commit)
 	s.Positions.LeaderCommit = uint64(st.Commit)
 	s.Quorum = adminapi.Quorum{Replicas: st.Quorum.Replicas, Size: st.Quorum.Size, Have: st.Quorum.Have,
@@ -24,12 +24,12 @@ func (l *leadership) addLeaderStatus(s *adminapi.Status) {
 	if s.State == adminapi.StateServing && !st.Quorum.OK {
 		s.State, s.Reason = adminapi.StateNoQuorum, "too few followers are in sync; sends are blocked"
 	}
-	s.ShortDedupWindow = l.dedup.DescribeShortWindow(s.Now)
+	s.ShortDedupWindow = l.ShortDedupWindow
 	for _, f := range st.Followers {
 		s.Followers = append(s.Followers, followerStatus(f))
 	}
-	if br, srv := l.currentService(); srv != nil {
-		s.Clients = clientStatus(srv.Stats(), br.Stats())
+	if l.Clients != nil {
+		s.Clients = clientStatus(l.Clients.Stats(), l.Broker.Stats())
 	}
 }
 

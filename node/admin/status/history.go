@@ -1,4 +1,4 @@
-package node
+package status
 
 import (
 	"cmp"
@@ -11,7 +11,6 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
 	"baton/node/broker"
-	"baton/node/broker/policy"
 	"baton/node/sleep"
 	"baton/store/record"
 )
@@ -27,10 +26,9 @@ const (
 	maxQueueCacheAge = 2 * time.Minute
 )
 
-// historyRecorder samples the node for Status.History. Package problem holds the rules. The node
+// history holds the samples for Status.History. Package problem holds the rules. The node
 // and its workload have separate loops, because a stalled disk can block a workload sample.
-type historyRecorder struct {
-	n        *Node
+type history struct {
 	node     atomic.Pointer[[]adminapi.Symptom]
 	workload atomic.Pointer[workloadFindings] // nil unless the node serves clients
 }
@@ -41,35 +39,35 @@ type workloadFindings struct {
 }
 
 // sampleNode tracks the symptoms of the node until ctx ends.
-func (h *historyRecorder) sampleNode(ctx context.Context) {
+func (c *Collector) sampleNode(ctx context.Context) {
 	var tracker problem.NodeTracker
 	for sleep.For(ctx, historyInterval) {
-		m := h.n.store.Log().Metrics()
-		symptoms := tracker.Observe(h.n.basicStatus(h.n.state.currentView()), problem.Syncs{Count: m.Flushes, Total: m.FlushTotal})
-		h.node.Store(&symptoms)
+		m := c.cfg.Store.Log().Metrics()
+		symptoms := tracker.Observe(c.basicStatus(c.cfg.Roles.Role()), problem.Syncs{Count: m.Flushes, Total: m.FlushTotal})
+		c.history.node.Store(&symptoms)
 	}
 }
 
 // sampleWorkload tracks the symptoms of destinations, transactions and clients until ctx ends.
-func (h *historyRecorder) sampleWorkload(ctx context.Context) {
+func (c *Collector) sampleWorkload(ctx context.Context) {
 	var tracker problem.WorkloadTracker
 	var cache queueCache
 	for queues := 0; sleep.For(ctx, min(max(historyInterval, time.Duration(queues)*queueSampleBudget), maxWorkloadInterval)); {
-		_, b, server, err := (operator{h.n}).requireLeader()
-		if last := h.workload.Load(); last != nil && last.broker != b {
-			h.workload.Store(nil)
+		b, server, err := c.cfg.Roles.Service()
+		if last := c.history.workload.Load(); last != nil && last.broker != b {
+			c.history.workload.Store(nil)
 			tracker, cache, queues = problem.WorkloadTracker{}, queueCache{}, 0
 		}
 		if err != nil {
 			continue
 		}
 		w := b.Admin().Workload()
-		w.Queues, w.Clients = cache.readQueues(h.n, b), server.Symptoms()
+		w.Queues, w.Clients = cache.readQueues(&c.cfg, b), server.Symptoms()
 		found := &workloadFindings{tracker.Observe(time.Now(), w), b}
 		if slices.ContainsFunc(found.Symptoms, func(x adminapi.Symptom) bool { return x.Remote != "" }) {
 			identifyClients(found.Symptoms, server.Connections(""))
 		}
-		h.workload.Store(found)
+		c.history.workload.Store(found)
 		queues = len(w.Queues)
 	}
 }
@@ -84,11 +82,10 @@ type queueCache struct {
 
 // readQueues returns the previous snapshot if it is large and recent, and neither the log nor the
 // number of subscriptions has changed. An age alarm depends on the time, so it disables the cache.
-func (c *queueCache) readQueues(n *Node, b *broker.Broker) []adminapi.Queue {
-	applied, _ := n.store.Applied()
+func (c *queueCache) readQueues(cfg *Config, b *broker.Broker) []adminapi.Queue {
+	applied, _ := cfg.Store.Applied()
 	subscriptions := b.Stats().Subscriptions
-	if len(c.queues) < minCachedQueues || time.Since(c.at) > maxQueueCacheAge || applied != c.applied || subscriptions != c.subscriptions ||
-		slices.ContainsFunc(n.cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm.Oldest > 0 }) {
+	if len(c.queues) < minCachedQueues || time.Since(c.at) > maxQueueCacheAge || applied != c.applied || subscriptions != c.subscriptions || cfg.HasAgeAlarm {
 		*c = queueCache{b.Admin().Snapshot(), time.Now(), applied, subscriptions}
 	}
 	return c.queues
@@ -114,19 +111,19 @@ func identifyClients(symptoms []adminapi.Symptom, conns []adminapi.Connection) {
 }
 
 // currentWorkload returns the last findings, or empty findings if the node does not serve clients.
-func (h *historyRecorder) currentWorkload() *workloadFindings {
-	_, b, _, _ := (operator{h.n}).requireLeader()
-	if w := h.workload.Load(); w != nil && w.broker == b {
+func (c *Collector) currentWorkload() *workloadFindings {
+	b, _, _ := c.cfg.Roles.Service()
+	if w := c.history.workload.Load(); w != nil && w.broker == b {
 		return w
 	}
 	return &workloadFindings{}
 }
 
 // addHistory sets Status.History.
-func (h *historyRecorder) addHistory(s *adminapi.Status, elections []adminapi.Election) {
-	w := h.currentWorkload()
+func (c *Collector) addHistory(s *adminapi.Status, elections []adminapi.Election) {
+	w := c.currentWorkload()
 	s.History = adminapi.History{Symptoms: w.Symptoms, Omitted: w.Omitted, Elections: elections}
-	if own := h.node.Load(); own != nil {
+	if own := c.history.node.Load(); own != nil {
 		s.History.Symptoms = slices.Concat(*own, w.Symptoms)
 	}
 }

@@ -1,4 +1,11 @@
-package node
+// Package elections serves a node's view of the election, and plans and starts a forced recovery.
+//
+// The caller of a recovery supplies the status of each running node, because nodes do not always have
+// credentials for each other's admin API. A plan requires a status for every member znode. The cluster
+// znode is written only if its version and the chosen log equal those of the confirmed preview.
+//
+// The package has no state and no lock. All methods are safe for concurrent use.
+package elections
 
 import (
 	"cmp"
@@ -8,6 +15,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/znode"
@@ -17,20 +25,46 @@ import (
 	"baton/zkclient/group"
 )
 
-// elections implements [admin.Elections].
-type elections struct{ n *Node }
+// Elections implements admin.Elections.
+type Elections struct {
+	Node      string
+	Group     Group
+	Timeout   time.Duration                       // time limit of a recovery request
+	ZooKeeper func(eid string) adminapi.ZooKeeper // describes the node's session
+	Sealed    func() record.Epoch                 // returns the node's newest epoch
+	// Announce tells all nodes that an operator ends the leadership of an epoch.
+	Announce func(epoch uint64)
+}
 
-func (e elections) State() adminapi.ElectionState {
-	snap := e.n.group.Snapshot()
-	return adminapi.ElectionState{Node: e.n.cfg.ID, Connected: znode.ViewOf(snap).Connected, ZooKeeper: e.n.zooKeeperStatus(roleStatus{eid: snap.Self}),
+// Group is the part of [group.Group] that [Elections] uses.
+type Group interface {
+	Snapshot() group.Snapshot
+	ReadProgress(ctx context.Context) (p group.ProgressData, version int32, err error)
+	CreateCluster(ctx context.Context, c group.ClusterData) error
+	WriteCluster(ctx context.Context, c group.ClusterData, version int32) error
+}
+
+// MarkRequested records that an operator has requested the election after an epoch.
+func (e Elections) MarkRequested(epoch uint64) error {
+	if sealed := uint64(e.Sealed()); epoch > sealed {
+		return fmt.Errorf("epoch %d has not begun; the newest epoch of this node is %d", epoch, sealed)
+	}
+	e.Announce(epoch)
+	return nil
+}
+
+// State returns the node's copy of the znodes.
+func (e Elections) State() adminapi.ElectionState {
+	snap := e.Group.Snapshot()
+	return adminapi.ElectionState{Node: e.Node, Connected: znode.ViewOf(snap).Connected, ZooKeeper: e.ZooKeeper(snap.Self),
 		Cluster: snap.Cluster, Version: snap.ClusterVersion, Members: append([]group.Member{}, snap.Members...), Incompatible: snap.Incompatible}
 }
 
 // Recover plans a forced recovery. If `apply` is true and the plan matches the confirmed preview, it
 // replaces the cluster znode with a conditional write.
-func (e elections) Recover(ctx context.Context, request adminapi.RecoveryRequest, apply bool) (adminapi.Recovery, error) {
-	g := e.n.group
-	ctx, cancel := context.WithTimeout(ctx, e.n.cfg.SessionTimeout)
+func (e Elections) Recover(ctx context.Context, request adminapi.RecoveryRequest, apply bool) (adminapi.Recovery, error) {
+	g := e.Group
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	progress, _, err := g.ReadProgress(ctx)
 	snap := g.Snapshot()

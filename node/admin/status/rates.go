@@ -1,4 +1,4 @@
-package node
+package status
 
 import (
 	"context"
@@ -12,16 +12,16 @@ import (
 
 // sampleRates records the message counters at a fixed interval until ctx ends. It reads only the
 // queues that have changed, so that idle queues cost nothing.
-func (n *Node) sampleRates(ctx context.Context) {
+func (c *Collector) sampleRates(ctx context.Context) {
 	for {
-		changes, first := n.store.Index().TakeQueueChanges()
+		changes, first := c.cfg.Store.Index().TakeQueueChanges()
 		sample := rates.Sample{At: time.Now(), QueueChanges: sumLevels(changes), ResetQueues: first}
-		if _, b, server, err := (operator{n}).requireLeader(); err == nil {
+		if b, server, err := c.cfg.Roles.Service(); err == nil {
 			sample.Connections = server.MessageCounts()
 			sample.Topics = map[string]rates.Counts{}
 			b.Admin().TopicCounters(func(name string, in, out uint64) { sample.Topics[name] = rates.Counts{In: in, Out: out} })
 		}
-		n.rates.Record(sample)
+		c.rates.Record(sample)
 		if !sleep.For(ctx, rates.Interval) {
 			return
 		}

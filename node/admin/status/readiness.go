@@ -1,4 +1,4 @@
-package node
+package status
 
 import (
 	"context"
@@ -17,7 +17,7 @@ const readinessInterval = 100 * time.Millisecond
 // readinessMonitor samples the replication progress for GET /readyz. Package readiness holds the
 // rules.
 type readinessMonitor struct {
-	n        *Node
+	cfg      *Config
 	isMember atomic.Bool // the node's znode is in the election group
 
 	mu      sync.Mutex
@@ -34,16 +34,16 @@ func (m *readinessMonitor) run(ctx context.Context) {
 func (m *readinessMonitor) takeSample() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	n, now := m.n, time.Now()
-	s := readiness.Sample{ZooKeeper: n.zk.State().Connected && m.isMember.Load()}
-	if f := n.state.currentView().follower; f != nil {
+	now := time.Now()
+	s := readiness.Sample{ZooKeeper: m.cfg.ZooKeeper.State().Connected && m.isMember.Load()}
+	if f := m.cfg.Roles.Follower(); f != nil {
 		if link := f.Status(); link.Connected && link.InSync {
-			applied, _ := n.store.Applied()
-			s.Connected, s.Local = link.Since, min(applied, n.store.Log().Positions().Flush)
+			applied, _ := m.cfg.Store.Applied()
+			s.Connected, s.Local = link.Since, min(applied, m.cfg.Store.Log().Positions().Flush)
 			s.LeaderCommit, s.LeaderTime = link.LeaderCommit, link.HeartbeatSent
 		}
 	}
-	m.tracker.Slack = readinessInterval + n.cfg.ElectionTimeout/10 // the leader's heartbeat interval
+	m.tracker.Slack = readinessInterval + m.cfg.Heartbeat
 	m.tracker.Observe(now, s)
 }
 

@@ -1,4 +1,4 @@
-package node
+package status
 
 import (
 	"context"
@@ -11,14 +11,12 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
-	"baton/store"
 )
 
 // sampler computes the slow parts of the status in the background. A status request therefore never
 // waits for a stalled disk.
 type sampler struct {
-	cfg   *Config
-	store *store.Store
+	cfg *Config
 
 	mu      sync.Mutex
 	process adminapi.Process
@@ -29,7 +27,7 @@ func (s *sampler) run(ctx context.Context) {
 	for {
 		began := time.Now()
 		p := readProcessStats(s.cfg.DataDir)
-		if b, err := s.store.DiskBytes(); err == nil {
+		if b, err := s.cfg.Store.DiskBytes(); err == nil {
 			p.StoreBytes = uint64(b)
 		}
 		s.mu.Lock()
@@ -46,8 +44,8 @@ func (s *sampler) latestSample() adminapi.Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.process
-	if s.cfg.LogDropped != nil {
-		p.LogDropped = s.cfg.LogDropped()
+	if s.cfg.Parts.LogDropped != nil {
+		p.LogDropped = s.cfg.Parts.LogDropped()
 	}
 	return p
 }

@@ -1,4 +1,9 @@
-package node
+// Package guard refuses stops, membership changes and leadership transfers that would cost the
+// cluster its quorum. The leader decides one request at a time, and remembers the requests that have
+// not taken effect yet. [adminapi.Availability] holds the rules.
+//
+// All methods are safe for concurrent use. Guard.mu is held while the ZooKeeper snapshot is read.
+package guard
 
 import (
 	"cmp"
@@ -8,6 +13,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/zkclient/group"
 )
 
 const (
@@ -18,10 +24,10 @@ const (
 	changeReservationTime = 2 * time.Second
 )
 
-// quorumGuard implements [admin.QuorumGuard]. The leader decides one request at a time, and
-// remembers the requests that have not taken effect yet.
-type quorumGuard struct {
-	n *Node
+// Guard implements admin.QuorumGuard.
+type Guard struct {
+	status   func() adminapi.Status
+	snapshot func() group.Snapshot
 
 	mu       sync.Mutex
 	stopping map[string]time.Time // time of each stop reservation, by node ID
@@ -29,18 +35,23 @@ type quorumGuard struct {
 	targetAt time.Time
 }
 
-func (g *quorumGuard) ReserveStop(id string, force bool) error {
-	status := g.n.Status()
+// New returns a Guard for the node with the given status and view of ZooKeeper.
+func New(status func() adminapi.Status, snapshot func() group.Snapshot) *Guard {
+	return &Guard{status: status, snapshot: snapshot}
+}
+
+func (g *Guard) ReserveStop(id string, force bool) error {
+	status := g.status()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	a, leads := g.availability(status)
-	switch self := id == "" || id == g.n.cfg.ID; {
+	switch self := id == "" || id == status.Node; {
 	case self && !leads, force && !leads:
 		return nil
 	case !leads:
 		return adminapi.QuorumRiskError("refusing to stop " + id + ": the leader has just changed, so the quorum cannot be checked")
 	}
-	id = cmp.Or(id, g.n.cfg.ID)
+	id = cmp.Or(id, status.Node)
 	if err := a.CheckStop(id); err != nil && !force {
 		return err
 	}
@@ -53,15 +64,15 @@ func (g *quorumGuard) ReserveStop(id string, force bool) error {
 	return nil
 }
 
-// releaseStop ends the reservation of a node that has connected again.
-func (g *quorumGuard) releaseStop(id string) {
+// ReleaseStop ends the reservation of a node that has connected again.
+func (g *Guard) ReleaseStop(id string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.stopping, id)
 }
 
-func (g *quorumGuard) CheckChange(join, leave []string) error {
-	status := g.n.Status()
+func (g *Guard) CheckChange(join, leave []string) error {
+	status := g.status()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	a, leads := g.availability(status)
@@ -75,8 +86,8 @@ func (g *quorumGuard) CheckChange(join, leave []string) error {
 	return err
 }
 
-func (g *quorumGuard) CheckTransfer() error {
-	status := g.n.Status()
+func (g *Guard) CheckTransfer() error {
+	status := g.status()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if a, leads := g.availability(status); leads {
@@ -87,9 +98,9 @@ func (g *quorumGuard) CheckTransfer() error {
 
 // availability combines the node's status, its view of ZooKeeper and the reservations. It also
 // reports whether this node leads. The caller holds g.mu.
-func (g *quorumGuard) availability(status adminapi.Status) (adminapi.Availability, bool) {
+func (g *Guard) availability(status adminapi.Status) (adminapi.Availability, bool) {
 	a := adminapi.AvailabilityOf([]adminapi.NodeReport{{Node: status.Node, Status: &status}})
-	snap := g.n.group.Snapshot()
+	snap := g.snapshot()
 	if c := snap.Cluster; c != nil {
 		a.Memberships = []adminapi.Membership{{Nodes: slices.Sorted(maps.Keys(c.Members)), Size: c.Replicas}, {Nodes: c.Target, Size: len(c.Target)}}
 		if old := c.Outgoing; old != nil {
@@ -110,14 +121,4 @@ func (g *quorumGuard) availability(status adminapi.Status) (adminapi.Availabilit
 		a.Unavailable[id] = cmp.Or(a.Unavailable[id], adminapi.ReasonStopping)
 	}
 	return a, a.Leader != ""
-}
-
-// isStopping reports whether a graceful stop or restart has been requested.
-func (n *Node) isStopping() bool {
-	select {
-	case <-n.stop:
-		return true
-	default:
-		return false
-	}
 }

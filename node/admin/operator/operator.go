@@ -1,4 +1,8 @@
-package node
+// Package operator implements the admin API's operations on queues, messages and clients. It calls
+// the leader's broker and client server, and converts their errors to HTTP statuses.
+//
+// The package has no state and no lock. All methods are safe for concurrent use.
+package operator
 
 import (
 	"context"
@@ -9,7 +13,6 @@ import (
 
 	"baton/node/admin"
 	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
@@ -19,35 +22,45 @@ import (
 	"baton/store/record"
 )
 
-// operator implements [admin.Operator]. Its methods fail unless this node is the leader.
-type operator struct{ n *Node }
-
-// requireLeader returns the leader's state, broker and client server. It returns [ErrNotLeader] if
-// this node has no open broker.
-func (o operator) requireLeader() (*leadership, *broker.Broker, *connector.Server, error) {
-	l, leader := o.n.state.currentLeadership()
-	if l != nil {
-		if b, s := l.currentService(); b != nil {
-			return l, b, s, nil
-		}
-	}
-	return nil, nil, nil, o.n.notLeaderError(leader)
+// Service is the broker and the client server of a leader.
+type Service struct {
+	Epoch        uint64
+	Broker       *broker.Broker
+	Clients      *connector.Server
+	AwaitApplied func() error // waits until the index has all committed records
 }
+
+// Config configures an [Operator].
+type Config struct {
+	// Service returns an error from [admin.NotLeader] if this node has no open broker.
+	Service func() (Service, error)
+	// Annotate adds the rates and symptoms to a list of connections.
+	Annotate func([]adminapi.Connection)
+	// Backup and Skip implement the methods of [admin.Operator] that work on the log.
+	Backup func(context.Context) (backup io.WriterTo, release func(), err error)
+	Skip   func(context.Context, adminapi.Skip) error
+}
+
+// Operator implements [admin.Operator]. Its methods fail unless this node is the leader.
+type Operator struct{ cfg Config }
+
+// New returns an Operator.
+func New(cfg Config) Operator { return Operator{cfg} }
 
 // callBroker passes the leader's broker to the callback. If `changes` is true, it then waits until
 // the index is up to date, so that later reads see the change.
-func callBroker[T any](o operator, changes bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
-	l, b, _, err := o.requireLeader()
+func callBroker[T any](o Operator, changes bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
+	s, err := o.cfg.Service()
 	if err == nil {
-		answer, err = do(b.Admin())
+		answer, err = do(s.Broker.Admin())
 	}
 	if err == nil && changes {
-		err = l.awaitApplied()
+		err = s.AwaitApplied()
 	}
 	return answer, toAPIError(err)
 }
 
-func (o operator) changeBroker(do func(*broker.Admin) error) error {
+func (o Operator) changeBroker(do func(*broker.Admin) error) error {
 	_, err := callBroker(o, true, func(a *broker.Admin) (struct{}, error) { return struct{}{}, do(a) })
 	return err
 }
@@ -60,7 +73,6 @@ func toAPIError(err error) error {
 		status int
 		code   string
 	}{
-		{ErrNotLeader, http.StatusConflict, "not_leader"},
 		{znode.ErrOlderMember, http.StatusConflict, "older_member"},
 		{connector.ErrNoClient, http.StatusNotFound, "no_client"},
 		{selector.ErrInvalid, http.StatusBadRequest, "bad_selector"},
@@ -86,11 +98,11 @@ func toAPIError(err error) error {
 	return err
 }
 
-func (o operator) Browse(_ context.Context, queue string, p adminapi.Browse) (adminapi.Page, error) {
+func (o Operator) Browse(_ context.Context, queue string, p adminapi.Browse) (adminapi.Page, error) {
 	return callBroker(o, false, func(a *broker.Admin) (adminapi.Page, error) { return a.Browse(queue, p) })
 }
 
-func (o operator) Publish(ctx context.Context, queue string, p adminapi.Publish) (string, error) {
+func (o Operator) Publish(ctx context.Context, queue string, p adminapi.Publish) (string, error) {
 	m := record.Message{Priority: destination.PriorityNormal, Transient: p.Transient, Deadline: max(int64(p.Expires), 0), DedupID: p.DedupID, Body: p.Body}
 	if p.Priority != nil {
 		m.Priority = min(*p.Priority, 9)
@@ -106,86 +118,86 @@ func (o operator) Publish(ctx context.Context, queue string, p adminapi.Publish)
 	return callBroker(o, true, func(a *broker.Admin) (string, error) { return a.Publish(ctx, queue, m) })
 }
 
-func (o operator) Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error) {
+func (o Operator) Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error) {
 	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Remove(ctx, queue, refs, report) })
 }
 
-func (o operator) Move(ctx context.Context, queue string, m adminapi.Move, report func(adminapi.Progress)) (adminapi.Progress, error) {
+func (o Operator) Move(ctx context.Context, queue string, m adminapi.Move, report func(adminapi.Progress)) (adminapi.Progress, error) {
 	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Move(ctx, queue, m.To, m.Refs, report) })
 }
 
-func (o operator) DeleteQueue(ctx context.Context, queue string) error {
+func (o Operator) DeleteQueue(ctx context.Context, queue string) error {
 	return o.changeBroker(func(a *broker.Admin) error { return a.DeleteQueue(ctx, queue) })
 }
 
-func (o operator) PauseQueue(ctx context.Context, queue string, paused bool) error {
+func (o Operator) PauseQueue(ctx context.Context, queue string, paused bool) error {
 	return o.changeBroker(func(a *broker.Admin) error { return a.PauseQueue(ctx, queue, paused) })
 }
 
 // Backup returns a snapshot of the leader's log, which contains every confirmed message.
-func (o operator) Backup(ctx context.Context) (io.WriterTo, func(), error) {
-	if _, _, _, err := o.requireLeader(); err != nil {
+func (o Operator) Backup(ctx context.Context) (io.WriterTo, func(), error) {
+	if _, err := o.cfg.Service(); err != nil {
 		return nil, nil, toAPIError(err)
 	}
-	backup, release, err := o.n.snapshots.Backup(ctx)
+	backup, release, err := o.cfg.Backup(ctx)
 	return backup, release, toAPIError(err)
 }
 
-func (o operator) Transactions() ([]adminapi.Transaction, error) {
+func (o Operator) Skip(ctx context.Context, s adminapi.Skip) error {
+	return toAPIError(o.cfg.Skip(ctx, s))
+}
+
+func (o Operator) Transactions() ([]adminapi.Transaction, error) {
 	return callBroker(o, false, func(a *broker.Admin) ([]adminapi.Transaction, error) { return a.Prepared(), nil })
 }
 
-func (o operator) ResolveTransaction(ctx context.Context, id string, commit bool) error {
+func (o Operator) ResolveTransaction(ctx context.Context, id string, commit bool) error {
 	return o.changeBroker(func(a *broker.Admin) error { return a.DecidePrepared(ctx, id, commit) })
 }
 
-func (o operator) Connections(queue string) ([]adminapi.Connection, error) {
-	_, _, s, err := o.requireLeader()
+func (o Operator) Connections(queue string) ([]adminapi.Connection, error) {
+	s, err := o.cfg.Service()
 	if err != nil {
 		return nil, toAPIError(err)
 	}
-	list := s.Connections(queue)
-	o.n.rates.FillConnections(list, time.Now())
-	found := o.n.history.currentWorkload()
-	for i, c := range list {
-		list[i].Symptom = found.SymptomOf(problem.OnClient, c.Address, c.DisplayName())
-	}
+	list := s.Clients.Connections(queue)
+	o.cfg.Annotate(list)
 	return list, nil
 }
 
-func (o operator) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error) {
-	l, _, s, err := o.requireLeader()
+func (o Operator) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error) {
+	s, err := o.cfg.Service()
 	if err != nil {
 		return adminapi.ConnectionChanges{}, toAPIError(err)
 	}
-	changes, err := s.ConnectionChanges(after)
+	changes, err := s.Clients.ConnectionChanges(after)
 	if err != nil { // the leader has just closed its client ports
-		return changes, toAPIError(o.n.notLeaderError(""))
+		return changes, admin.NotLeader("")
 	}
-	changes.Epoch = uint64(l.epoch)
+	changes.Epoch = s.Epoch
 	return changes, nil
 }
 
-func (o operator) Disconnect(id uint64, keepOut time.Duration) error {
-	_, _, s, err := o.requireLeader()
+func (o Operator) Disconnect(id uint64, keepOut time.Duration) error {
+	s, err := o.cfg.Service()
 	if err == nil {
-		err = s.Disconnect(id, keepOut)
+		err = s.Clients.Disconnect(id, keepOut)
 	}
 	return toAPIError(err)
 }
 
-func (o operator) Subscriptions() ([]adminapi.Subscription, error) {
+func (o Operator) Subscriptions() ([]adminapi.Subscription, error) {
 	return callBroker(o, false, func(a *broker.Admin) ([]adminapi.Subscription, error) { return a.DurableSubscriptions(), nil })
 }
 
-func (o operator) Unsubscribe(ctx context.Context, clientID, name string) error {
+func (o Operator) Unsubscribe(ctx context.Context, clientID, name string) error {
 	return o.changeBroker(func(a *broker.Admin) error { return a.RemoveDurable(ctx, clientID, name) })
 }
 
-func (o operator) Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
+func (o Operator) Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
 	return callBroker(o, false, func(a *broker.Admin) (adminapi.SchedulePage, error) { return a.Schedules(l) })
 }
 
-func (o operator) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (int, error) {
+func (o Operator) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (int, error) {
 	return callBroker(o, false, func(a *broker.Admin) (int, error) { return a.RemoveSchedules(ctx, p) })
 }

@@ -1,0 +1,32 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/admin"
+	"baton/node/admin/adminapi"
+	"baton/node/znode"
+)
+
+func TestFollowerNamesTheLeader(t *testing.T) {
+	o := New(Config{Service: func() (Service, error) { return Service{}, admin.NotLeader("n2") }})
+	_, _, backupErr := o.Backup(t.Context())
+	_, listErr := o.Connections("")
+	for _, err := range []error{backupErr, listErr, o.DeleteQueue(t.Context(), "q"), o.Disconnect(1, 0)} {
+		require.ErrorIs(t, err, admin.ErrNotLeader)
+		require.ErrorContains(t, err, "n2")
+	}
+}
+
+func TestKnownErrorsGetAStatus(t *testing.T) {
+	o := New(Config{Skip: func(context.Context, adminapi.Skip) error { return fmt.Errorf("skip: %w", znode.ErrOlderMember) }})
+	e, ok := errors.AsType[*admin.StatusError](o.Skip(t.Context(), adminapi.Skip{}))
+	require.True(t, ok)
+	require.Equal(t, []any{http.StatusConflict, "older_member"}, []any{e.Status, e.Code})
+}

@@ -1,0 +1,201 @@
+// Package status collects what the admin API reports about a node: its status and readiness, its
+// queues and topics, their rates, and the symptoms for the problem list. It only reads the other
+// components.
+//
+// All methods are safe for concurrent use. Slow values are sampled in the background, so a status
+// request never waits for a stalled disk. readinessMonitor.mu is held while the positions of the store
+// and of the replication link are read. No other lock is held during a call to another package.
+package status
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/node/broker"
+	"baton/node/listener"
+	"baton/node/textfmt"
+	"baton/node/znode"
+	"baton/repl/quorum"
+	"baton/store/record"
+)
+
+// Status returns the node's status for GET /v1/status.
+func (c *Collector) Status() adminapi.Status {
+	r := c.cfg.Roles.Role()
+	s := c.basicStatus(r)
+	c.addCounters(&s, r.Totals)
+	c.addHistory(&s, r.Elections)
+	return s
+}
+
+// basicStatus returns the status without the history and the message totals.
+func (c *Collector) basicStatus(r Role) adminapi.Status {
+	cfg, parts := &c.cfg, &c.cfg.Parts
+	fault, reason := parts.DiskProblem()
+	if fault != "" && (r.Leadership == nil || r.Reason == "") {
+		r.Reason = reason // a disk problem takes precedence over other reasons
+	}
+	meta, size, users := cfg.Store.Meta(), parts.ClusterSize(), parts.Users()
+	s := adminapi.Status{
+		Node: cfg.Node, ClusterID: meta.ClusterID, Incarnation: meta.Incarnation, Version: cfg.Version,
+		PID: os.Getpid(), StartedAt: cfg.Started, Now: time.Now(),
+		Role: r.Role, State: r.State, Reason: r.Reason, DiskFault: fault, Leader: r.Leader, Epoch: r.Epoch, Sealed: uint64(meta.Sealed),
+		Addresses: adminapi.Addresses(cfg.Addresses),
+		Sync:      cfg.Sync, Settings: cfg.Settings + "&users=" + url.QueryEscape(summarizeUsers(users)),
+		Quorum:    adminapi.Quorum{Replicas: size, Size: quorum.Size(size)},
+		ZooKeeper: c.ZooKeeper(r.Eid), Security: parts.Security(),
+	}
+	s.Users, s.Storage, s.SizeMismatch = users, parts.Storage(), r.SizeMismatch
+	s.Process, s.ApplyLagMS = c.sampler.latestSample(), cfg.Applier.Lag().Milliseconds()
+	s.Peers, s.Stopping = znode.PeersOf(cfg.Snapshot(), cfg.Node), parts.Stopping()
+	c.addPositions(&s)
+	switch {
+	case r.Leadership != nil:
+		r.Leadership.addLeaderStatus(&s)
+	case r.Follower != nil:
+		describeLink(&s, r.Follower)
+		s.Link.Stomp, s.Link.Admin = r.LeaderAt[listener.STOMP], r.LeaderAt[listener.Admin]
+	}
+	s.Usage = c.computeUsage(&s)
+	c.addHalt(&s)
+	c.ready.addReadiness(&s)
+	return s
+}
+
+// summarizeUsers describes the users for Status.Settings. It is empty if authentication is disabled.
+func summarizeUsers(u *adminapi.Users) string {
+	if u == nil {
+		return ""
+	}
+	return textfmt.Count(u.Count, "user") + " with digest " + u.Digest
+}
+
+// computeUsage fills in Status.Usage from the other fields of the status.
+func (c *Collector) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
+	l, m := c.cfg.MemoryLimits, s.Clients.Memory
+	for _, x := range []adminapi.Utilization{
+		{Used: m.Bodies, Limit: l.Bodies}, {Used: m.Outputs, Limit: l.Outputs}, {Used: m.Transactions, Limit: l.Transactions},
+		{Used: m.Topics, Limit: l.Topics}, {Used: m.Proposals, Limit: l.Proposals}, {Used: m.Waiting, Limit: l.Waiting},
+	} {
+		if u.Memory.Limit == 0 || float64(x.Used)/float64(x.Limit) > float64(u.Memory.Used)/float64(u.Memory.Limit) {
+			u.Memory = x
+		}
+	}
+	if u.Store.Limit = c.cfg.StoreLimit; u.Store.Limit == 0 {
+		u.Store = adminapi.Utilization{Used: int64(s.Process.StoreBytes), Limit: int64(s.Process.StoreBytes + s.Process.DiskFree)}
+		return u
+	}
+	u.Store.Used = int64(c.cfg.Store.Index().TotalLiveBytes())
+	return u
+}
+
+// RecordTimes returns when this node wrote, flushed, committed and applied the record at a log
+// position.
+func (c *Collector) RecordTimes(position uint64) adminapi.RecordTimes {
+	p := record.Position(position)
+	out := adminapi.RecordTimes{Leads: c.cfg.Roles.Leads()}
+	out.Committed, out.Applied = c.cfg.Applier.Times(p)
+	out.Written, out.Flushed = c.cfg.Store.Log().WriteTimes(p)
+	out.Now = time.Now()
+	return out
+}
+
+func (c *Collector) addPositions(s *adminapi.Status) {
+	p := c.cfg.Store.Log().Positions()
+	applied, chain := c.cfg.Store.Applied()
+	s.Positions = adminapi.Positions{Start: uint64(p.Start), Checkpoint: min(uint64(c.cfg.Store.Checkpoint()), uint64(applied)), Applied: uint64(applied), Commit: uint64(applied),
+		Flush: uint64(p.Flush), Append: uint64(p.Append)}
+	boundaries := c.cfg.Store.Log().EpochBoundaries()
+	for _, b := range boundaries[max(0, len(boundaries)-adminapi.EpochsMax):] {
+		s.Epochs = append(s.Epochs, adminapi.EpochStart{Epoch: uint64(b.Epoch), Start: uint64(b.Start)})
+	}
+	s.Chain = adminapi.Chain{Position: uint64(applied), Hash: fmt.Sprintf("%016x", chain)}
+	for _, point := range c.cfg.Store.Index().Points() {
+		s.Chain.Recent = append(s.Chain.Recent, adminapi.ChainPoint{Position: uint64(point.Position), Hash: fmt.Sprintf("%016x", point.Chain)})
+	}
+}
+
+// ZooKeeper describes the node's ZooKeeper session. `eid` is the name of its member znode.
+func (c *Collector) ZooKeeper(eid string) adminapi.ZooKeeper {
+	st := c.cfg.ZooKeeper.State()
+	return adminapi.ZooKeeper{Servers: c.cfg.ZKServers, Path: c.cfg.ZKPath, Connected: st.Connected, Server: st.Server,
+		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: eid, Expiries: int(st.Expiries),
+		Auth: c.cfg.Parts.ZKAuth()}
+}
+
+func (c *Collector) addCounters(s *adminapi.Status, t Totals) {
+	w := c.cfg.Store.Log().Metrics()
+	out := &s.Counters
+	out.Batches, out.Flushes, out.Delivered, out.Receipts, out.Commits = w.Batches, w.Flushes, t.Delivered, t.Receipts, t.Commits
+	stored := c.cfg.Store.Index().Totals()
+	out.Enqueued, out.Acked = stored.Enqueued, stored.Acked
+}
+
+// Queues returns all queues for GET /v1/queues. A follower reports only stored statistics, such as
+// the depth.
+func (c *Collector) Queues() []adminapi.Queue {
+	var list []adminapi.Queue
+	if b, _, err := c.cfg.Roles.Service(); err == nil {
+		list = b.Admin().Snapshot()
+		found := c.currentWorkload()
+		for i := range list {
+			list[i].Symptom = found.SymptomOf(problem.OnQueue, list[i].Name)
+		}
+	} else {
+		list = broker.QueueRows(c.cfg.Store.Index())
+	}
+	c.rates.FillQueues(list, time.Now())
+	return list
+}
+
+// Details returns the statistics for the ActiveMQ-compatible endpoints.
+func (c *Collector) Details() adminapi.Details {
+	b, server, err := c.cfg.Roles.Service()
+	if err != nil {
+		return adminapi.Details{}
+	}
+	d := b.Admin().Details()
+	d.Connections = server.Accepted()
+	return d
+}
+
+// Topics returns the topic statistics for GET /v1/topics. It fails unless this node is the leader.
+func (c *Collector) Topics() ([]adminapi.Topic, error) {
+	b, _, err := c.cfg.Roles.Service()
+	if err != nil {
+		return nil, err
+	}
+	list := b.Admin().Topics()
+	c.rates.FillTopics(list, time.Now())
+	found := c.currentWorkload()
+	for i := range list {
+		list[i].Symptom = found.SymptomOf(problem.OnTopic, list[i].Name)
+	}
+	return list, nil
+}
+
+// AnnotateConnections adds the rates and symptoms to a list of connections.
+func (c *Collector) AnnotateConnections(list []adminapi.Connection) {
+	c.rates.FillConnections(list, time.Now())
+	found := c.currentWorkload()
+	for i, conn := range list {
+		list[i].Symptom = found.SymptomOf(problem.OnClient, conn.Address, conn.DisplayName())
+	}
+}
+
+// addHalt sets Status.Halt if the node cannot apply a committed batch.
+func (c *Collector) addHalt(s *adminapi.Status) {
+	h := c.cfg.Parts.Halt()
+	if h == nil {
+		return
+	}
+	s.Halt, s.Reason = h, h.String()
+	s.Positions.Commit = max(s.Positions.Commit, min(uint64(c.cfg.Applier.Committed()), s.Positions.Append))
+	if s.Role == adminapi.RoleLeader && s.State == adminapi.StatePromoting {
+		s.State = adminapi.StateHalted
+	}
+}

@@ -1,0 +1,101 @@
+package node
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/auth/zkpassword"
+	"baton/repl/election"
+	"baton/zkclient"
+)
+
+// roleStatus is the role loop's part of the node status.
+type roleStatus struct {
+	role, state, reason string
+	leader              string
+	epoch, sealed       uint64
+	eid                 string
+	registered          []string
+	sizeMismatch        *adminapi.SizeMismatch
+}
+
+// statusAfter returns the role status that results from an election decision.
+func (r *role) statusAfter(d election.Decision) roleStatus {
+	s := roleStatus{role: r.roleName(), sealed: uint64(r.Self.Sealed), eid: r.snap.Self, sizeMismatch: r.sizeMismatch,
+		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
+	switch s.role {
+	case adminapi.RoleLeader:
+		s.leader, s.epoch, s.state = r.Self.Node, uint64(r.Self.Leading), adminapi.StatePromoting
+		if r.leadership.isServing() {
+			s.state = adminapi.StateServing
+		}
+	case adminapi.RoleFollower, adminapi.RoleLearner:
+		s.leader, s.epoch = r.View.Cluster.Leader, uint64(r.Self.Following)
+	default:
+		s.state, s.reason = adminapi.StateWaiting, d.Reason
+		if d.Kind == election.Elect || d.Kind == election.BecomeLeader { // these reasons are labels, not sentences
+			s.reason = "waiting for the elected leader to take over"
+		}
+		if r.Self.SealedHere != 0 {
+			s.state = adminapi.StateSealed
+		}
+	}
+	if r.isStarting(s) {
+		return startingStatus(s, "joining the election group")
+	}
+	if !r.View.Connected && !(r.snap.Connected && r.progress.reading) {
+		s.reason = "ZooKeeper is unreachable; failover is not possible until it returns"
+		if errors.Is(r.snap.Err, zkclient.ErrAuth) {
+			s.reason = r.Self.Node + " " + zkpassword.DeniedReason
+		}
+	}
+	return s
+}
+
+// waitingStatus returns the status of a node that is neither leader nor follower.
+func (r *role) waitingStatus(why string) roleStatus {
+	s := roleStatus{role: adminapi.RoleElecting, state: adminapi.StateWaiting, reason: why, sealed: uint64(r.Self.Sealed),
+		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
+	if r.claim.reason != "" || r.addressProblem.reported != "" {
+		s.role = adminapi.RoleRefused
+	}
+	if r.isStarting(s) {
+		if !r.snap.Connected {
+			why = "connecting to ZooKeeper"
+		}
+		return startingStatus(s, why)
+	}
+	return s
+}
+
+// connectGrace is how long a node tries its first connection before it reports that ZooKeeper is
+// unreachable.
+const connectGrace = 2 * time.Second
+
+// isStarting reports whether a node without a role is on its way to its first member znode.
+func (r *role) isStarting(s roleStatus) bool {
+	return s.role == adminapi.RoleElecting && !r.listed && (r.snap.Connected || !r.joined && time.Since(r.began) < connectGrace)
+}
+
+func startingStatus(s roleStatus, why string) roleStatus {
+	s.role, s.state, s.reason = adminapi.RoleStarting, adminapi.StateWaiting, why
+	return s
+}
+
+// roleName returns the adminapi.Role constant for the node's current activity.
+func (r *role) roleName() string {
+	switch {
+	case r.leadership != nil:
+		return adminapi.RoleLeader
+	case r.last.Kind == election.Refuse:
+		return adminapi.RoleRefused
+	case r.follower != nil && r.Self.LinkUp && r.View.Cluster.Members[r.Self.Node] != r.Self.Incarnation:
+		return adminapi.RoleLearner
+	case r.follower != nil && r.Self.LinkDead == 0:
+		return adminapi.RoleFollower
+	}
+	return adminapi.RoleElecting
+}
