@@ -301,7 +301,7 @@ var panels = []panel{
 	{"Queue alarms", "short", [][2]string{{"max by (queue, alarm) (baton_queue_alarm)", "{{queue}}: {{alarm}}"}}},
 	{"Dead-letter rate", "ops", [][2]string{{"sum by (queue) (rate(baton_queue_dead_lettered_total[5m])) > 0", queueLegend}}},
 	{"Follower lag", "bytes", [][2]string{{"baton_follower_lag_bytes", "{{follower}}"}}},
-	{"Clients", "short", [][2]string{{"sum(baton_stomp_connections)", "connections"}, {"sum(baton_stomp_subscriptions)", "subscriptions"}}},
+	{"Clients", "short", [][2]string{{"sum(baton_client_connections)", "connections"}, {"sum(baton_client_subscriptions)", "subscriptions"}}},
 	{"Store size", "bytes", [][2]string{{"baton_store_bytes", nodeLegend}}},
 	{"Free disk space", "bytes", [][2]string{{"baton_disk_free_bytes", nodeLegend}}},
 	{"Resident memory", "bytes", [][2]string{{"process_resident_memory_bytes and on (instance) baton_build_info", nodeLegend}}},

@@ -36,7 +36,7 @@ func TestScrape(t *testing.T) {
 		`baton_follower_lag_bytes{follower="n2"} 12`,
 		`baton_queue_depth{queue="odd \"name\""} 3`,
 		`baton_queue_oldest_seconds{queue="odd \"name\""} 1.5`,
-		"baton_stomp_connections_refused_total 5", `baton_messages_total{event="dropped"} 8`,
+		"baton_client_connections_refused_total 5", `baton_messages_total{event="dropped"} 8`,
 		`baton_client_memory_bytes{use="bodies"} 1`, `baton_client_memory_bytes{use="transactions"} 2`, `baton_client_memory_bytes{use="topics"} 3`,
 		`baton_client_memory_bytes{use="outputs"} 7`, `baton_client_memory_bytes{use="proposals"} 4`, `baton_client_memory_bytes{use="waiting"} 6`,
 		"baton_logins_refused_total 9", "baton_users_file_refused 1",
