@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/listener"
+	"baton/store"
 )
 
 func TestPlainOpenWireNeedsUsers(t *testing.T) {
@@ -26,5 +27,17 @@ func TestPlainOpenWireNeedsUsers(t *testing.T) {
 		cfg.TLS, cfg.Users = "", "users.yaml"
 		address, _ := cfg.listenAddress(listener.OpenWire)
 		require.Equal(t, openwire, address != "", "OpenWire without TLS, with --plain %v", cfg.Plain)
+	}
+}
+
+func TestEveryClientListenerHasAProtocol(t *testing.T) {
+	s, err := store.Open(store.Config{Dir: t.TempDir()})
+	require.NoError(t, err)
+	defer s.Close()
+	l := &leadership{n: &Node{cfg: Config{}.withDefaults(), store: s}}
+	for _, id := range listener.All() {
+		if id.Spec().Client {
+			require.NotNil(t, l.newProtocol(id), id)
+		}
 	}
 }
