@@ -34,7 +34,7 @@ func TestUserCommands(t *testing.T) {
 	user("", "add", "x", "--send", "/queues/a").refused(t, exitUsage, "--send /queues/a")
 	user("too short\n", "add", "ann", "--own-passcode").refused(t, exitUsage, "minimum 12")
 	require.Zero(t, user("a passcode of my own\n", "add", "ann", "--role", "operate", "--own-passcode").code)
-	require.Regexp(t, `clerk +none +/queue/orders /topic/audit +/queue/answers\.\* +-\nann +operate +- +- +-\n`, user("", "list").stdout)
+	require.Regexp(t, `clerk +none +/queue/orders /topic/audit +/queue/answers\.\* +- +-\nann +operate +- +- +- +-\n`, user("", "list").stdout)
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.NotContains(t, string(text), passcode)
