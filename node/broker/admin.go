@@ -11,20 +11,13 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/failure"
+	"baton/node/broker/jms"
+	"baton/node/broker/message"
+	"baton/node/broker/proposal"
+	"baton/node/broker/storage"
 	"baton/store/index"
 	"baton/store/record"
-)
-
-// Errors returned by [Admin].
-var (
-	// ErrNoQueue means that the named queue does not exist.
-	ErrNoQueue = errors.New("no such queue")
-	// ErrNoSubscription means that the named durable subscription does not exist.
-	ErrNoSubscription = errors.New("no such durable subscription")
-	// ErrInUse means that a queue or subscription cannot be deleted because it is in use.
-	ErrInUse = errors.New("still in use")
-	// ErrRef means that a message reference is malformed.
-	ErrRef = errors.New("not a valid message reference: use PRIORITY-SEQUENCE, such as 4-17")
 )
 
 const (
@@ -37,7 +30,7 @@ const (
 // concurrent use, and bulk requests do not block each other.
 type Admin struct {
 	b      *Broker
-	store  *storeReader
+	store  *storage.Reader
 	queues *queueTable
 }
 
@@ -72,10 +65,6 @@ func parseRefs(texts []string) (refs []messageRef, err error) {
 	return refs, nil
 }
 
-func queueOf(name string) destination.Destination {
-	return destination.Destination{Kind: destination.Queue, Pattern: destination.IsPattern(name), Name: name}
-}
-
 // checkQueue returns ErrDestination unless name is the valid name of a single queue.
 func (b *Broker) checkQueue(name string) error {
 	if _, err := destination.CheckName(name); err != nil {
@@ -107,18 +96,18 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 		return "", err
 	}
 	if origin, routed := a.b.routedOrigin(&m); routed {
-		markUnrouted(&m, origin)
+		message.MarkUnrouted(&m, origin)
 	}
-	if err := checkSize(&m); err != nil {
+	if err := message.CheckSize(&m); err != nil {
 		return "", err
 	}
-	m.ID = a.b.nextID(nil)
+	m.ID = a.b.term.NextID(nil)
 	if m.Timestamp == 0 {
 		m.Timestamp = a.b.cfg.Now().UnixMilli()
 	}
-	r, p := newRouter(a.b, nil), &proposal{}
+	r, p := newRouter(a.b, nil), newBatch()
 	defer r.reset()
-	err := r.resolveTargets([]destination.Destination{queueOf(queue)}, &m)
+	err := r.resolveTargets([]destination.Destination{destination.QueueNamed(queue)}, &m)
 	if err == nil {
 		err = r.addTo(p, m, 0)
 	}
@@ -126,11 +115,11 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 		err = a.b.reserveCapacity(p, r.rooms, len(r.targets) > 0, nil, nil)
 	}
 	if err != nil {
-		p.end(canceled)
+		p.End(proposal.Canceled)
 		return "", err
 	}
-	p.attachResource(resourceFunc(func(Outcome) { a.b.publishInMemory(p.published) })) // a route may lead to a topic
-	return m.ID, a.b.proposeAndWait(ctx, p).Err()
+	p.Attach(proposal.ResourceFunc(func(Outcome) { a.b.publishInMemory(p.published) })) // a route may lead to a topic
+	return m.ID, a.b.term.Commit(ctx, &p.Proposal).Err()
 }
 
 // Remove removes the referenced messages from a queue, except those delivered to consumers. If refs
@@ -162,7 +151,7 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progre
 }
 
 func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) error {
-	old, gone, err := a.store.readMessage(w.levelName(r.priority), e.Sequence, e.Position)
+	old, gone, err := a.store.Read(w.levelName(r.priority), e.Sequence, e.Position)
 	if err != nil || gone {
 		return err
 	}
@@ -172,7 +161,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 			w.skipMessage("some messages have no original queue; specify a target queue")
 			return nil
 		}
-		if slices.Contains(m.Headers, unroutedHeader(queueOf(to))) {
+		if message.IsUnrouted(&m, destination.QueueNamed(to)) {
 			w.skipMessage("some messages have not passed the routes of their original queue; use baton queue forward to route them, or specify that queue as the target")
 			return nil
 		}
@@ -181,20 +170,20 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 	if !ok {
 		return nil
 	}
-	unmarkUnrouted(&m, queueOf(to))
-	if i := headerIndex(m.Headers, headerDestination); i >= 0 { // a message from a durable subscription becomes a queue message
+	message.UnmarkUnrouted(&m, destination.QueueNamed(to))
+	if i := message.HeaderIndex(m.Headers, jms.HeaderDestination); i >= 0 { // a message from a durable subscription becomes a queue message
 		topic := m.Headers[i].Value
-		if m.Headers = withoutHeader(m.Headers, headerDestination); headerIndex(m.Headers, HeaderOriginalDestination) < 0 {
-			m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: topic})
+		if m.Headers = message.WithoutHeader(m.Headers, jms.HeaderDestination); message.HeaderIndex(m.Headers, failure.HeaderOrigin) < 0 {
+			m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: topic})
 		}
 	}
-	addRedeliveryFlags(&m, removed.redelivered, removed.inherited)
-	if isDeadLetter(&m) && a.b.cfg.Policies.IsDeadLetterQueue(w.name) {
+	message.AddRedeliveryFlags(&m, removed.redelivered, removed.inherited)
+	if message.IsDeadLetter(&m) && a.b.cfg.Policies.IsDeadLetterQueue(w.name) {
 		m.Deadline = 0 // dead-letter.expiry applies only in the dead-letter queue
 	}
 	// Reset the redelivery count, so that the message gets all delivery attempts of the target
 	// queue.
-	m.Deadline, m.Redeliveries, m.DedupID = a.b.expiryFor(a.b.policyFor(queueOf(to)), &m), 0, ""
+	m.Deadline, m.Redeliveries, m.DedupID = a.b.expiryFor(a.b.policyFor(destination.QueueNamed(to)), &m), 0, ""
 	w.addEnqueue(to, m)
 	return nil
 }
@@ -202,7 +191,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) erro
 // originalQueue returns the queue that a dead letter came from, or "" if it is unknown.
 func (b *Broker) originalQueue(m *record.Message) string {
 	for _, h := range m.Headers {
-		if name, ok := strings.CutPrefix(h.Value, "/queue/"); ok && h.Name == HeaderOriginalDestination && b.checkQueue(name) == nil {
+		if name, ok := strings.CutPrefix(h.Value, "/queue/"); ok && h.Name == failure.HeaderOrigin && b.checkQueue(name) == nil {
 			return name
 		}
 	}
@@ -212,7 +201,7 @@ func (b *Broker) originalQueue(m *record.Message) string {
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
 // without a client ID is a queue that consumes a virtual topic.
 func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
-	list := a.store.index().UnsortedSubscriptions()
+	list := a.store.Index().UnsortedSubscriptions()
 	slices.SortFunc(list, func(x, y index.Subscription) int {
 		return cmp.Or(cmp.Compare(x.ClientID, y.ClientID), cmp.Compare(x.Name, y.Name))
 	})
@@ -221,12 +210,12 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 		x := a.b.durables.newDurable(d)
 		queue := x.queue
 		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: d.Selector, NoLocal: d.NoLocal, Queue: destination.Label(queue),
-			Destination: compositeText(x.topics)}
+			Destination: destination.Join(x.topics)}
 		if d := a.queues.find(queue); d != nil {
 			out[i].Consumers = d.countConsumers()
 		}
-		levels, _ := a.store.indexLevels(queue) // the queue does not exist before its first message
-		out[i].Depth = countMessages(levels)
+		levels, _ := a.store.Levels(queue) // the queue does not exist before its first message
+		out[i].Depth = storage.CountMessages(levels)
 	}
 	return out
 }
@@ -250,7 +239,7 @@ func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 	if err != nil {
 		return err
 	}
-	return a.b.proposeAndWait(ctx, p).Err()
+	return a.b.term.Commit(ctx, p).Err()
 }
 
 // PauseQueue pauses or resumes delivery from a queue and waits for the commit. The state survives a
@@ -262,17 +251,17 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 			return err
 		}
 	}
-	a.b.cfg.CatchUp()
+	a.b.store.CatchUp()
 	stored := a.storedName(name)
-	if a.store.isPaused(stored) == paused {
+	if a.store.IsPaused(stored) == paused {
 		return nil
 	}
 	if _, err := a.indexLevels(stored); err != nil && paused && a.queues.find(stored) == nil {
 		return err
 	}
-	p := &proposal{}
-	p.addRecord(record.TypePause, record.Pause{Queue: stored, Paused: paused}.AppendTo, 64+len(stored))
-	if err := a.b.proposeAndWait(ctx, p).Err(); err != nil {
+	p := &proposal.Proposal{}
+	p.Add(record.TypePause, record.Pause{Queue: stored, Paused: paused}.AppendTo, 64+len(stored))
+	if err := a.b.term.Commit(ctx, p).Err(); err != nil {
 		return fmt.Errorf("queue %q: %w", name, err)
 	}
 	return nil
@@ -290,9 +279,12 @@ func (a *Admin) DecidePrepared(ctx context.Context, id string, commit bool) erro
 	if err != nil {
 		return err
 	}
-	p.attachResource(resourceFunc(func(Outcome) { a.b.publishInMemory(p.published) }))
-	return a.b.proposeAndWait(ctx, p).Err()
+	p.Attach(proposal.ResourceFunc(func(Outcome) { a.b.publishInMemory(p.published) }))
+	return a.b.term.Commit(ctx, &p.Proposal).Err()
 }
 
 // Prepared returns the prepared XA transactions that await a decision, oldest first.
 func (a *Admin) Prepared() []adminapi.Transaction { return a.b.xa.listPrepared() }
+
+// ErrRef means that a message reference is malformed.
+var ErrRef = errors.New("not a valid message reference: use PRIORITY-SEQUENCE, such as 4-17")

@@ -8,7 +8,10 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/message"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/storage"
 	"baton/store/record"
 )
 
@@ -17,10 +20,10 @@ import (
 type bulkOperation struct {
 	b     *Broker
 	name  string
-	p     *proposal
+	p     *proposal.Proposal
 	acks  map[uint8][]record.Sequence
 	count int
-	group copyGroup // moved copies of one message that are not in p yet
+	group message.CopyGroup // moved copies of one message that are not in p yet
 	adminapi.Progress
 }
 
@@ -47,7 +50,7 @@ func (w *bulkOperation) removeMessage(r messageRef, e Entry) (removed removal, o
 		if m == nil {
 			return removed, false
 		}
-		w.p.attachResource(resourceFunc(func(o Outcome) {
+		w.p.Attach(proposal.ResourceFunc(func(o Outcome) {
 			if o.End == Refused {
 				d.updateQueue(func(q *queue.Queue) { q.Return(m) })
 			}
@@ -71,30 +74,30 @@ const movedSharedMax = 17 << 20
 // several subscriptions, share their body.
 func (w *bulkOperation) addEnqueue(to string, m record.Message) {
 	w.b.forceReserve(w.p, to, &m)
-	if !w.group.accepts(&m) {
-		w.group.flush(w.p, 0)
+	if !w.group.Accepts(&m) {
+		w.group.Flush(w.p, 0)
 	}
-	w.group.add(w.b.levelFor(to, m.Priority), &m)
-	if recordSize(&m) > movedSharedMax {
-		w.group.flush(w.p, 0)
+	w.group.Add(w.b.levelFor(to, m.Priority), &m)
+	if message.RecordSize(&m) > movedSharedMax {
+		w.group.Flush(w.p, 0)
 	}
 }
 
-func (w *bulkOperation) isFull() bool { return w.count >= bulkRecords || w.p.size() >= bulkBytes }
+func (w *bulkOperation) isFull() bool { return w.count >= bulkRecords || w.p.Size() >= bulkBytes }
 
 func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	if w.count == 0 {
 		return nil
 	}
-	w.group.flush(w.p, 0)
+	w.group.Flush(w.p, 0)
 	for priority, seqs := range w.acks {
-		w.p.addRecord(record.TypeAck, record.Ack{Queue: w.levelName(priority), Sequences: seqs}.AppendTo, 64+6*w.count)
+		w.p.Add(record.TypeAck, record.Ack{Queue: w.levelName(priority), Sequences: seqs}.AppendTo, 64+6*w.count)
 	}
-	o := w.b.proposeAndWait(ctx, w.p)
+	o := w.b.term.Commit(ctx, w.p)
 	if o.End == Committed {
 		w.Done += uint64(w.count)
 	}
-	w.p, w.count = &proposal{}, 0
+	w.p, w.count = &proposal.Proposal{}, 0
 	clear(w.acks)
 	return o.Err()
 }
@@ -107,13 +110,13 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	a.b.cfg.CatchUp()
+	a.b.store.CatchUp()
 	name = a.storedName(name)
 	levels, err := a.indexLevels(name)
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	w := &bulkOperation{b: a.b, name: name, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
+	w := &bulkOperation{b: a.b, name: name, p: &proposal.Proposal{}, acks: map[uint8][]record.Sequence{}}
 	visit := func(r messageRef, e Entry) error {
 		if err := add(w, r, e); err != nil || !w.isFull() {
 			return err
@@ -124,7 +127,7 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 		}
 		return err
 	}
-	w.Total = countMessages(levels)
+	w.Total = storage.CountMessages(levels)
 	if refs != nil {
 		w.Total = uint64(len(refs))
 		err = a.visitRefs(w, refs, visit)
@@ -140,16 +143,16 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 
 // visitAll calls the callback for each message of a queue, except those enqueued after the
 // operation started.
-func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(messageRef, Entry) error) error {
+func (a *Admin) visitAll(ctx context.Context, levels []storage.Level, visit func(messageRef, Entry) error) error {
 	for _, l := range levels {
-		for e, err := range a.store.scanRange(l.Name, l.Head, l.Next, bulkRecords) {
+		for e, err := range a.store.Scan(l.Name, l.Head, l.Next, bulkRecords) {
 			if err != nil {
 				return fmt.Errorf("cannot read queue %q: %w", destination.Label(l.Name), err)
 			}
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			if err := visit(messageRef{l.priority, e.Sequence}, e); err != nil {
+			if err := visit(messageRef{l.Priority, e.Sequence}, e); err != nil {
 				return err
 			}
 		}
@@ -163,7 +166,7 @@ func (a *Admin) visitRefs(w *bulkOperation, refs []messageRef, visit func(messag
 		return cmp.Or(cmp.Compare(y.priority, x.priority), cmp.Compare(x.seq, y.seq))
 	})
 	for _, r := range slices.Compact(refs) {
-		found, err := a.store.index().Scan(w.levelName(r.priority), r.seq, 1)
+		found, err := a.store.Index().Scan(w.levelName(r.priority), r.seq, 1)
 		if err != nil {
 			return fmt.Errorf("cannot read queue %q: %w", destination.Label(w.name), err)
 		}

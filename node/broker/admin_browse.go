@@ -12,6 +12,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/selector"
+	"baton/node/broker/storage"
 	"baton/node/internal/panics"
 	"baton/store/record"
 )
@@ -26,7 +27,7 @@ const (
 // and the log.
 func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	page := adminapi.Page{Messages: []adminapi.Message{}}
-	a.b.cfg.CatchUp()
+	a.b.store.CatchUp()
 	name = a.storedName(name)
 	levels, err := a.indexLevels(name)
 	if err != nil {
@@ -44,15 +45,15 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	}
 	shown, looked, read := 0, 0, 0
 	for _, l := range levels {
-		if l.priority > after.priority {
+		if l.Priority > after.priority {
 			continue
 		}
 		from := l.Head
-		if l.priority == after.priority {
+		if l.Priority == after.priority {
 			from = max(from, after.seq+1)
 		}
 		for {
-			list, err := a.store.index().Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
+			list, err := a.store.Index().Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
 			if err != nil {
 				return page, fmt.Errorf("cannot read queue %q: %w", destination.Label(name), err)
 			}
@@ -64,7 +65,7 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 					page.Next = after.String()
 					return page, nil
 				}
-				from, after = e.Sequence+1, messageRef{l.priority, e.Sequence}
+				from, after = e.Sequence+1, messageRef{l.Priority, e.Sequence}
 				m, ok, err := a.browseOne(name, l, e, o.Body, want)
 				if err != nil {
 					return page, err
@@ -122,8 +123,8 @@ func decodeForBrowse(stored *record.Message) (m *record.Message, opaque bool, er
 
 // browseOne reads one message for Browse. ok is false if the message was removed or does not match
 // the filter. In the second case, only out.BodySize is set.
-func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want browseFilter) (out adminapi.Message, ok bool, err error) {
-	got, gone, err := a.store.readMessage(l.Name, e.Sequence, e.Position)
+func (a *Admin) browseOne(name string, l storage.Level, e Entry, body int, want browseFilter) (out adminapi.Message, ok bool, err error) {
+	got, gone, err := a.store.Read(l.Name, e.Sequence, e.Position)
 	if err != nil || gone {
 		return out, false, err
 	}
@@ -135,10 +136,10 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want bro
 		return adminapi.Message{BodySize: len(m.Body)}, false, nil
 	}
 	out = adminapi.Message{
-		Ref: messageRef{l.priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
+		Ref: messageRef{l.Priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
 		Size: e.Size, Timestamp: adminapi.UnixMilli(m.Timestamp), Expires: adminapi.UnixMilli(m.Deadline),
 		Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: len(m.Body),
-		Pending: a.isPending(name, l.priority, e.Sequence), Opaque: opaque,
+		Pending: a.isPending(name, l.Priority, e.Sequence), Opaque: opaque,
 	}
 	for _, h := range m.Headers {
 		if h.Name == jms.HeaderLength {

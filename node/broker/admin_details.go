@@ -73,7 +73,7 @@ func (a *Admin) Details() adminapi.Details {
 	a.queues.loadAll()
 	for _, d := range a.queues.loadedQueues() {
 		if !destination.Internal(d.name) {
-			out.Queues[d.name] = adminapi.DestinationDetails{Producers: producers[queueOf(d.name)], Memory: d.measureMemory(), Waits: d.readWaits()}
+			out.Queues[d.name] = adminapi.DestinationDetails{Producers: producers[destination.QueueNamed(d.name)], Memory: d.measureMemory(), Waits: d.readWaits()}
 			consumers.addQueue(d)
 		}
 	}
@@ -102,13 +102,13 @@ func (a *Admin) Details() adminapi.Details {
 func (b *Broker) describeTopics(producers map[destination.Destination]int) map[string]adminapi.DestinationDetails {
 	topics := map[string]adminapi.DestinationDetails{}
 	for _, name := range b.directory.listNames(destination.Topic) {
-		topics[name] = adminapi.DestinationDetails{Producers: producers[topicNamed(name)], Memory: adminapi.Utilization{Limit: b.inMemory.Max}}
+		topics[name] = adminapi.DestinationDetails{Producers: producers[destination.TopicNamed(name)], Memory: adminapi.Utilization{Limit: b.inMemory.Max}}
 	}
 	b.topics.stats.forEach(func(name string, c *topicCounters) {
 		if topic, exists := topics[name]; exists {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			topic.Published, topic.Expired, topic.Delivered, topic.Waits = c.published.Load(), c.expired.Load(), c.nonDurable, c.waits
+			topic.Published, topic.Expired, topic.Delivered, topic.Waits = c.published.Load(), c.expired.Load(), c.nonDurable, adminapi.Waits(c.waits)
 			topic.AverageSize = c.bytes / max(c.delivered.Load(), 1)
 			topics[name] = topic
 		}
@@ -134,7 +134,7 @@ func (d *dispatcher) measureMemory() adminapi.Utilization {
 func (d *dispatcher) readWaits() adminapi.Waits {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.queue.Waits
+	return adminapi.Waits(d.queue.Waits)
 }
 
 func (d *dispatcher) countWaiters() int {

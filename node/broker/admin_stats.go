@@ -69,13 +69,15 @@ func buildQueueRows(ix Index, dispatchers []*dispatcher, fill func(*dispatcher, 
 func (a *Admin) Snapshot() []adminapi.Queue {
 	a.queues.loadAll()
 	now := a.b.cfg.Now().UnixMilli()
-	return buildQueueRows(a.store.index(), a.queues.loadedQueues(), func(d *dispatcher, row *adminapi.Queue) {
+	return buildQueueRows(a.store.Index(), a.queues.loadedQueues(), func(d *dispatcher, row *adminapi.Queue) {
 		row.BlockedProducers, row.Blocked = d.blockedProducers()
 		row.Full, row.DeadLetterQueue, row.Declared = d.describeFull(row), d.deadLetters, a.queues.declared[d.name]
 		if oldest := d.fillSummary(row); oldest > 0 && row.Depth > 0 {
 			row.OldestMS = max(now-oldest, 0)
 		}
-		row.Alarms = d.policy.Alarm.Evaluate(row.Depth, time.Duration(row.OldestMS)*time.Millisecond, row.Consumers)
+		for _, x := range d.policy.Alarm.Evaluate(row.Depth, time.Duration(row.OldestMS)*time.Millisecond, row.Consumers) {
+			row.Alarms = append(row.Alarms, adminapi.Alarm(x))
+		}
 	})
 }
 

@@ -43,8 +43,6 @@ func (a *Admin) Workload() problem.Workload {
 	return w
 }
 
-const topicPrefix = "/topic/"
-
 func (r *workloadRecord) addLoss(now time.Time, x problem.Loss) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -5,8 +5,10 @@ import (
 
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
+	"baton/node/broker/topicindex"
 )
 
 const (
@@ -69,7 +71,7 @@ func (f *advisoryFeed) addEvent(e advisory.Event) {
 		default:
 			f.evicted, f.pending = true, nil
 			f.d.b.slow.evicted.Add(1)
-			f.d.b.cfg.Logger.Warn("slow subscriber disconnected", "subscription", compositeText(f.options.From), "client", f.session.clientID, "remote", f.session.address)
+			f.d.b.cfg.Logger.Warn("slow subscriber disconnected", "subscription", destination.Join(f.options.From), "client", f.session.user.ClientID, "remote", f.session.address)
 			f.session.client.Evict(fmt.Sprintf("slow subscriber: %d advisories are unread; subscribe again to receive the current destinations", limit))
 		}
 	})
@@ -84,22 +86,12 @@ func (f *advisoryFeed) refillQueue() {
 	}
 	b, q := f.d.b, f.d.queue
 	for len(f.pending) > 0 && (q.InMemoryCount() == 0 || q.Fits(queue.Demand{Messages: 1, Limit: advisoryPage})) {
-		m := f.pending[0].Message(b.nextID(nil), b.cfg.Origin)
+		m := f.pending[0].Message(b.term.NextID(nil), b.cfg.Origin)
 		if f.pending = f.pending[1:]; len(f.pending) == 0 {
 			f.pending = nil // release the initial list
 		}
-		if (&selection{b: b, message: m}).matches(f.options.Selector) {
-			q.Put(&queue.Payload{Content: m, Size: messageSize(m)}, queue.Limit{Action: policy.Block})
+		if (new(topicindex.Select(m, "", &b.evaluations))).Matches(f.options.Selector) {
+			q.Put(&queue.Payload{Content: m, Size: message.MemorySize(m)}, queue.Limit{Action: policy.Block})
 		}
 	}
-}
-
-// checkNotAdvisory returns ErrDestination if a client tries to send to an advisory topic.
-func checkNotAdvisory(to []destination.Destination) error {
-	for _, d := range to {
-		if advisory.IsTopic(d) {
-			return fmt.Errorf("%w: only the broker can send to the advisory topic %s", ErrDestination, d.Name)
-		}
-	}
-	return nil
 }

@@ -10,7 +10,7 @@ import (
 // Duplicate reports that deduplication dropped a message. Its producer still receives a normal
 // confirmation.
 func (b *Broker) Duplicate(name string, e *record.Enqueue) {
-	b.resends.countDuplicate(e.Message.ID)
+	b.resends.CountDuplicate(e.Message.ID)
 	name, _ = destination.SplitLevel(name)
 	q := b.queues.find(name)
 	if q == nil || q.flow.pending.Load() == 0 {
@@ -51,7 +51,7 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 func (b *Broker) Applied() {
 	for _, d := range b.awakened {
 		d.mu.Lock()
-		d.running = b.startGoroutine(d.runDispatch)
+		d.running = b.term.Go(d.runDispatch)
 		d.mu.Unlock()
 	}
 	clear(b.awakened)
@@ -97,9 +97,9 @@ func (b *Broker) QueueDeleted(level string) {
 	d.mu.Lock()
 	if d.running { // the running dispatch may refer to the level
 		d.idle = append(d.idle, func() {
-			if _, recreated := b.cfg.Index().Queue(level); !recreated {
+			if _, recreated := b.store.Index().Queue(level); !recreated {
 				d.queue.DropLevel(priority)
-				b.startGoroutine(func() { b.queues.dropIfUnused(d) })
+				b.term.Go(func() { b.queues.dropIfUnused(d) })
 			}
 		})
 	} else {

@@ -9,6 +9,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
+	"baton/node/broker/proposal"
 	"baton/node/sleep"
 )
 
@@ -83,10 +84,10 @@ func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
 // If the connection's own acks could unblock the send, the wait is limited to blockGrace. The send
 // is rejected if that wait times out or Config.WaitingBytes is exceeded. Error: ErrClosed.
 func (p *blockedSends) addSend(x *blockedSend) error {
-	x.bytesHeld, x.since, x.waiter = x.size()+CopyBytes*max(len(x.orderKeys)-1, 0), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
+	x.bytesHeld, x.since, x.waiter = x.Size()+CopyBytes*max(len(x.orderKeys)-1, 0), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
 	acks, acksTopic := p.s.hasAckingConsumers()
 	needsStore := func(x *blockedSend) bool { return x.needsStore }
-	x.needsStore = len(x.rooms) > 0 || x.batch != nil && p.s.b.cfg.StoreBytes > 0
+	x.needsStore = len(x.rooms) > 0 || x.HasRecords() && p.s.b.cfg.StoreBytes > 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.s.ctx.Err() == nil && p.isFull(&p.s.b.cfg, x) {
@@ -113,7 +114,7 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 	p.count.Add(1)
 	sleep.Wake(p.wake) // runRetries must register the new send with its queues
 	if !p.running {
-		p.running = p.s.b.startGoroutine(p.runRetries)
+		p.running = p.s.b.term.Go(p.runRetries)
 	}
 	return nil
 }
@@ -205,7 +206,7 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 		}
 		err := ErrClosed
 		if !dead {
-			err = p.s.b.reserveCapacity(x.proposal, x.rooms, x.batch != nil, p.s, x.waiter)
+			err = p.s.b.reserveCapacity(x.messageBatch, x.rooms, x.HasRecords(), p.s, x.waiter)
 		}
 		now := p.s.b.cfg.Now()
 		if retry := x.retryAt(err, now); err != nil && !dead && retry.After(now) {
@@ -276,12 +277,12 @@ func (p *blockedSends) waitForCapacity(left time.Duration) {
 // countDropped counts the topic messages of a failed send as dropped if the
 // producer requested no receipt. Such a producer cannot tell which sends failed.
 func (p *blockedSends) countDropped(x *blockedSend, why string) {
-	if x.op.Receipt != "" || p.s.b.isClosed() {
+	if x.op.Receipt != "" || p.s.b.term.Ended() {
 		return
 	}
 	for i := range x.published {
 		p.s.b.dropped.Add(1)
-		p.s.b.dropLog.addEvent(x.published[i].to.String(), why)
+		p.s.b.dropLog.Add(x.published[i].to.String(), why)
 		if to := x.published[i].to; to.IsTopic() {
 			p.s.b.topics.stats.countDrop(to, "", why)
 		}
@@ -290,12 +291,12 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 
 func (p *blockedSends) abandonSend(x *blockedSend) {
 	p.countDropped(x, "the producer's connection broke while the send was blocked")
-	x.end(abandoned)
+	x.End(proposal.Abandoned)
 }
 
 func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 	p.countDropped(x, why.Error())
-	x.end(canceled)
+	x.End(proposal.Canceled)
 	p.reportRefusal(x.op, why)
 }
 

@@ -1,18 +1,23 @@
 package broker
 
 import (
-	"context"
+	"errors"
 	"fmt"
-	"strconv"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"baton/node/broker/advisory"
+	"baton/node/broker/limit"
+	"baton/node/broker/logsummary"
+	"baton/node/broker/message"
 	"baton/node/broker/policy"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/resends"
+	"baton/node/broker/storage"
+	"baton/node/broker/term"
+	"baton/node/broker/worklist"
 )
 
 // A Broker serves the clients of a leader. Create it with [New] after the epoch's first record is
@@ -21,7 +26,8 @@ type Broker struct {
 	cfg           Config
 	defaultPolicy policy.Policy // policy used when Config.Policies is nil
 
-	store       *storeReader
+	term        *term.Term
+	store       *storage.Reader
 	queues      *queueTable
 	topics      topics
 	directory   directory
@@ -33,24 +39,15 @@ type Broker struct {
 	xa          *xaTable
 	maintenance *maintenance
 	admin       *Admin
-	idle        worklist[*idleTimer] // timers whose owners runIdleRemovals must check
+	idle        *worklist.List[*idleTimer] // timers whose owners runIdleRemovals must check
 
-	life struct { // prevents startGoroutine from running after Close
-		sync.Mutex
-		wg sync.WaitGroup
-	}
-	began  time.Time
-	ctx    context.Context // canceled by Close
-	cancel context.CancelFunc
-
-	proposals proposalMemory
+	proposals *proposal.Memory
 	wideSends *semaphore.Weighted // see wideSendsMax
-	resends   resendTable
+	resends   resends.Table
 	storage   storeUsage
-	cloner    bodyCloner
+	cloner    message.BodyCloner
 	awakened  []*dispatcher // queues that start their dispatch in Applied; only the applier uses the list
 
-	lastID           atomic.Uint64
 	lastTransaction  atomic.Uint64
 	lastSubscription atomic.Uint64
 	cached           queue.Budget // cached bodies of undelivered messages
@@ -68,9 +65,9 @@ type Broker struct {
 	delivered     atomic.Uint64
 	subscriptions atomic.Int64
 
-	dropLog, deadLetterLog logSummary
-	removalLog             logSummary
-	limitLog               logSummary
+	dropLog, deadLetterLog *logsummary.Summary
+	removalLog             *logsummary.Summary
+	limitLog               *logsummary.Summary
 	dispatched             chan struct{} // wakes runStallChecks
 	workload               workloadRecord
 }
@@ -82,23 +79,22 @@ func New(cfg Config) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{cfg: cfg.WithDefaults(), defaultPolicy: policy.Default(), dispatched: make(chan struct{}, 1)}
-	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.began = b.cfg.Now()
-	b.dropLog = logSummary{field: "destination", log: func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) }}
-	b.deadLetterLog = logSummary{field: "destination", log: func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) }}
-	b.removalLog = logSummary{field: "destination", log: func(fields ...any) { b.cfg.Logger.Info("inactive queues removed", fields...) }}
-	b.idle = newWorklist[*idleTimer]()
-	b.limitLog = logSummary{field: "setting", log: func(fields ...any) { b.cfg.Logger.Warn("client exceeded a limit", fields...) }}
-	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
+	b.store = storage.NewReader(cfg.Index, cfg.Messages, b.cfg.CatchUp)
+	b.term = term.New(term.Config{Proposer: cfg.Proposer, Store: b.store, IDPrefix: cfg.IDPrefix, OnFailure: b.cfg.OnFailure, Now: b.cfg.Now, Logger: b.cfg.Logger})
+	b.dropLog = logsummary.New("destination", func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) })
+	b.deadLetterLog = logsummary.New("destination", func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) })
+	b.removalLog = logsummary.New("destination", func(fields ...any) { b.cfg.Logger.Info("inactive queues removed", fields...) })
+	b.idle = worklist.New[*idleTimer]()
+	b.limitLog = logsummary.New("setting", func(fields ...any) { b.cfg.Logger.Warn("client exceeded a limit", fields...) })
 	b.queues = newQueueTable(b)
 	b.directory.init()
 	b.topics.init(b.cfg.Now, &b.directory)
-	subscriptions := b.cfg.Index().UnsortedSubscriptions()
+	subscriptions := b.store.Index().UnsortedSubscriptions()
 	b.claims, b.selectors = loadClaims(b), loadSelectors(b, subscriptions)
 	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b, subscriptions), newScheduler(b), newXATable(b), newMaintenance(b)
 	b.admin = &Admin{b: b, store: b.store, queues: b.queues}
 	b.wideSends = semaphore.NewWeighted(wideSendsMax)
-	b.proposals.init(b.cfg.ProposalBytes)
+	b.proposals = proposal.NewMemory(b.cfg.ProposalBytes)
 	b.skipped.Max = skippedBytes
 	b.cached.Max, b.inMemory.Max, b.indexed.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes, b.cfg.SelectorBytes
 	b.groups.Max = b.cfg.IdleGroups
@@ -107,60 +103,37 @@ func New(cfg Config) (*Broker, error) {
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
 	}
 	b.createDeclared()
-	b.startGoroutine(b.maintenance.runAutoAcks)
-	b.startGoroutine(b.maintenance.runQueueUpkeep)
-	b.startGoroutine(b.durables.purgeAbandoned)
-	b.startGoroutine(b.durables.runPurges)
-	b.startGoroutine(b.selectors.runWrites)
-	b.startGoroutine(b.selectors.expireInherited)
-	b.startGoroutine(b.scheduler.runExpiries)
-	b.startGoroutine(b.scheduler.runDeliveries)
-	b.startGoroutine(b.runStallChecks)
-	b.startGoroutine(b.runIdleRemovals)
+	b.term.Go(b.maintenance.runAutoAcks)
+	b.term.Go(b.maintenance.runQueueUpkeep)
+	b.term.Go(b.durables.purgeAbandoned)
+	b.term.Go(b.durables.runPurges)
+	b.term.Go(b.selectors.runWrites)
+	b.term.Go(b.selectors.expireInherited)
+	b.term.Go(b.scheduler.runExpiries)
+	b.term.Go(b.scheduler.runDeliveries)
+	b.term.Go(b.runStallChecks)
+	b.term.Go(b.runIdleRemovals)
 	return b, nil
 }
 
 // Close stops the broker's goroutines and waits for them. The caller must close the client
 // connections first. Proposal callbacks that arrive later are harmless.
 func (b *Broker) Close() {
-	b.life.Lock()
-	b.cancel()
-	b.life.Unlock()
-	b.life.wg.Wait()
+	b.term.Close()
 	b.queues.releaseSnapshot()
 	for _, d := range b.queues.loadedQueues() {
 		d.stopTimer()
 		d.idleTimer.stop()
 	}
 	b.durables.stopTimers()
-	b.removalLog.flush()
-	b.dropLog.flush()
-	b.limitLog.flush()
-	b.deadLetterLog.flush()
-}
-
-// startGoroutine runs f in a goroutine that Close waits for. It returns false if the broker is
-// closed.
-func (b *Broker) startGoroutine(f func()) bool {
-	b.life.Lock()
-	defer b.life.Unlock()
-	if b.isClosed() {
-		return false
-	}
-	b.life.wg.Go(f)
-	return true
+	b.removalLog.Flush()
+	b.dropLog.Flush()
+	b.limitLog.Flush()
+	b.deadLetterLog.Flush()
 }
 
 // Origin returns the broker's identity in advisory messages.
 func (b *Broker) Origin() advisory.Origin { return b.cfg.Origin }
-
-func (b *Broker) isClosed() bool { return b.ctx.Err() != nil }
-
-func (b *Broker) nextID(scratch []byte) string {
-	return string(strconv.AppendUint(append(scratch[:0], b.cfg.IDPrefix...), b.lastID.Add(1), 10))
-}
-
-func (b *Broker) reportFailure(err error) { b.cfg.OnFailure(err) }
 
 // Stats holds the counters and gauges of one broker. Counters start at zero in each leadership
 // term.
@@ -190,8 +163,9 @@ func (b *Broker) Stats() Stats {
 	b.storage.Lock()
 	full := b.storage.why
 	b.storage.Unlock()
+	proposed, blocked := b.proposals.Usage()
 	return Stats{
-		ProposalBytes: b.proposals.used.Load(), BlockedProposals: int(b.proposals.waiting.Load()), TransactionBytes: b.inTransaction.Load(), StoreFull: full,
+		ProposalBytes: proposed, BlockedProposals: blocked, TransactionBytes: b.inTransaction.Load(), StoreFull: full,
 		WaitingBytes:  b.waiting.Load(),
 		Delivered:     b.delivered.Load(),
 		Subscriptions: int(b.subscriptions.Load()),
@@ -209,3 +183,11 @@ func (b *Broker) Stats() Stats {
 
 // Limits returns the broker's limits, with their defaults applied.
 func (b *Broker) Limits() Limits { return b.cfg.Limits }
+
+// LogLimit logs err as a rate-limited warning if it wraps a [*limit.Error], and ignores it otherwise.
+// client identifies the client in the log. LogLimit is safe for concurrent use.
+func (b *Broker) LogLimit(client string, err error) {
+	if e, ok := errors.AsType[*limit.Error](err); ok {
+		b.limitLog.Add(e.Setting, client+": "+e.Err.Error())
+	}
+}

@@ -10,7 +10,9 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
+	"baton/node/broker/message"
 	"baton/node/broker/queue"
+	"baton/node/broker/storage"
 	"baton/node/sleep"
 	"baton/store/record"
 )
@@ -82,7 +84,7 @@ func (w *browser) resumeDelivery() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.mu.running {
-		w.mu.running = w.sub.b.startGoroutine(w.runBrowse)
+		w.mu.running = w.sub.b.term.Go(w.runBrowse)
 		return
 	}
 	sleep.Wake(w.room)
@@ -137,13 +139,13 @@ func (w *browser) browseMemoryQueue() bool {
 
 // browsePersistentQueues delivers the messages of w.queues. It returns false if the browser has stopped.
 func (w *browser) browsePersistentQueues() bool {
-	w.sub.b.cfg.CatchUp()
+	w.sub.b.store.CatchUp()
 	return !slices.ContainsFunc(w.queues, func(name string) bool { return !w.browsePersistentQueue(name) })
 }
 
 func (w *browser) browsePersistentQueue(name string) bool {
 	b := w.sub.b
-	levels, err := b.store.indexLevels(name)
+	levels, err := b.store.Levels(name)
 	if err != nil && !errors.Is(err, ErrNoQueue) {
 		b.browseFailed(name, err)
 		return false
@@ -154,7 +156,7 @@ func (w *browser) browsePersistentQueue(name string) bool {
 				b.browseFailed(name, err)
 				return false
 			}
-			got, gone, err := b.store.readMessage(l.Name, e.Sequence, e.Position)
+			got, gone, err := b.store.Read(l.Name, e.Sequence, e.Position)
 			if err != nil {
 				b.browseFailed(name, err)
 				return false
@@ -169,17 +171,17 @@ func (w *browser) browsePersistentQueue(name string) bool {
 
 // listCandidates returns the entries of a priority level that the selector may match. It uses the
 // queue's selector index as far as one exists, and then scans.
-func (w *browser) listCandidates(name string, l indexLevel) iter.Seq2[Entry, error] {
+func (w *browser) listCandidates(name string, l storage.Level) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		b, from := w.sub.b, l.Head
 		for d, f := b.queues.find(name), w.sub.options.Selector.Filter(); d != nil && f != nil && from < l.Next; {
 			d.mu.Lock()
-			seqs, next := d.queue.FindIndexed(f, l.priority, from, browsePage)
+			seqs, next := d.queue.FindIndexed(f, l.Priority, from, browsePage)
 			d.mu.Unlock()
 			if next == from {
 				break
 			}
-			found, err := b.store.lookupEntries(l.Name, seqs)
+			found, err := b.store.Lookup(l.Name, seqs)
 			if err != nil {
 				yield(Entry{}, err)
 				return
@@ -191,7 +193,7 @@ func (w *browser) listCandidates(name string, l indexLevel) iter.Seq2[Entry, err
 			}
 			from = next
 		}
-		b.store.scanRange(l.Name, from, l.Next, browsePage)(yield)
+		b.store.Scan(l.Name, from, l.Next, browsePage)(yield)
 	}
 }
 
@@ -199,7 +201,7 @@ func (w *browser) listCandidates(name string, l indexLevel) iter.Seq2[Entry, err
 const endSize = 256
 
 func (b *Broker) browseFailed(queue string, err error) {
-	b.reportFailure(fmt.Errorf("cannot browse queue %q: %w", destination.Label(queue), err))
+	b.term.Fail(fmt.Errorf("cannot browse queue %q: %w", destination.Label(queue), err))
 }
 
 // deliverIfSelected delivers m if it matches the selector. The name is that of its persistent queue, or
@@ -212,10 +214,10 @@ func (w *browser) deliverIfSelected(name string, m *record.Message, e Entry) boo
 		return false
 	}
 	w.shown++
-	redelivered, _ := redeliveryFlags(m)
+	redelivered, _ := message.RedeliveryFlags(m)
 	d := Delivery{Subscription: w.sub, Message: m, Tag: w.shown, Redelivered: e.Redeliveries > 0 || redelivered, Redeliveries: int(e.Redeliveries), Reserved: e.Size}
 	if from := w.sub.options.From; name != "" && (len(from) > 1 || from[0].Pattern) {
-		d.Destination = queueOf(name).String()
+		d.Destination = destination.QueueNamed(name).String()
 	}
 	w.sub.client.Deliver(d)
 	return true
@@ -229,7 +231,7 @@ func (w *browser) waitForClient(size int, ahead uint64) bool {
 		select {
 		case <-w.end:
 			return false
-		case <-w.sub.b.ctx.Done():
+		case <-w.sub.b.term.Context().Done():
 			return false
 		default:
 		}
@@ -239,7 +241,7 @@ func (w *browser) waitForClient(size int, ahead uint64) bool {
 		select {
 		case <-w.room:
 		case <-w.end:
-		case <-w.sub.b.ctx.Done():
+		case <-w.sub.b.term.Context().Done():
 		}
 	}
 }

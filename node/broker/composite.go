@@ -249,7 +249,7 @@ func (n *composite) wakeParts() {
 	switch {
 	case n.waking != nil:
 		n.again = true
-	case len(n.waiting) > 0 && n.sub.b.startGoroutine(n.runWake):
+	case len(n.waiting) > 0 && n.sub.b.term.Go(n.runWake):
 		n.waking = make(chan struct{})
 	}
 }

@@ -13,85 +13,9 @@ import (
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
-	"baton/node/broker/queue"
 	"baton/node/broker/route"
-	"baton/store/index"
 	"baton/store/record"
 )
-
-// A Proposer appends batches to the replicated log.
-type Proposer interface {
-	// Propose takes ownership of b and calls done exactly once with the outcome. done may run
-	// before Propose returns or on the leader's goroutine, and must not block. Propose may block to
-	// apply backpressure, but must return when the leadership ends.
-	Propose(b *record.Batch, done func(Outcome))
-}
-
-// Entry is the index entry of a message.
-type Entry = index.Entry
-
-// Index is the part of [index.Index] that the broker reads. It reflects all earlier leadership terms
-// and every change that was reported through Enqueued and Acked.
-type Index interface {
-	Queue(name string) (index.QueueInfo, bool)
-	UnsortedQueues() []index.QueueInfo
-	SnapshotQueues() *index.QueueSnapshot
-	TotalLiveBytes() uint64
-	Scan(queue string, from record.Sequence, limit int) ([]Entry, error)
-	DueBefore(t int64, after index.Due, limit int, match func(queue string) bool) ([]index.Due, error)
-	UnsortedSubscriptions() []index.Subscription
-	Claims() []index.Claim
-	GroupSelectors() []record.GroupSelector
-	Paused() []string
-}
-
-// Messages reads messages from the log.
-type Messages interface {
-	// Enqueued reads the enqueue record at a log position. The result must not alias memory that is
-	// modified later.
-	Enqueued(at record.Position) (record.Enqueue, error)
-	// ReadAhead reads the records at the given positions, in order. It may return fewer records
-	// than requested, because it stops when more would need significant extra I/O. It also stops at
-	// the first unreadable record.
-	ReadAhead(at []record.Position) []record.Enqueue
-}
-
-// Errors returned by this package. Test for them with errors.Is. If a client caused the error, its
-// text can be sent to that client.
-var (
-	// ErrNoQuorum is reported by a Proposer when too few replicas confirmed in time. The batch may
-	// still commit.
-	ErrNoQuorum = errors.New("no quorum: not enough replicas confirmed in time; the outcome is in doubt")
-	// ErrDiskFull is reported by a Proposer when the leader's disk has space only for
-	// acknowledgements. Nothing was stored.
-	ErrDiskFull = errors.New("disk full: the message was not stored; consume messages or free space on the leader's disk, then try again")
-	// ErrBusy is reported by a Proposer when too many batches are uncommitted or a leadership
-	// transfer is in progress. Nothing was stored.
-	ErrBusy = errors.New("the leader is busy: nothing was stored; try again later")
-	// ErrFull means that a queue or the store has reached its limit. The error text names the
-	// limit. Nothing was stored.
-	ErrFull = errors.New("resource limit reached")
-	// ErrClosed means that the session or the broker is closed.
-	ErrClosed = errors.New("the session is closed or this node is no longer the leader")
-	// ErrDestination means that a destination does not exist or does not support the operation.
-	ErrDestination = errors.New("cannot use the destination")
-	// ErrMessageSize means that a message exceeds a size limit of the log or of its destination.
-	ErrMessageSize = errors.New("message is too large")
-	// ErrTransaction means that a transaction is unknown, is in the wrong state, or cannot be
-	// committed.
-	ErrTransaction = errors.New("transaction error")
-	// ErrUnknownMessage means that an ack or nack does not refer to an unacknowledged message of
-	// the subscription.
-	ErrUnknownMessage = queue.ErrUnknown
-)
-
-// BodyMax is the maximum size of a message body in bytes. One log batch can hold a body of this
-// size, its headers, and the frames batched before it.
-const BodyMax = 100 << 20
-
-// HeadersMax is the maximum number of headers in a message. It leaves room for the headers that the
-// broker adds, for example to dead letters.
-const HeadersMax = record.MaxHeaders - 16
 
 // TransactionMax is the maximum size of a transaction in bytes. A transaction must fit into one log
 // batch.

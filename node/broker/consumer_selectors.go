@@ -7,8 +7,12 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
+	"baton/node/broker/term"
+	"baton/node/broker/topicindex"
+	"baton/node/broker/worklist"
 	"baton/node/sleep"
 	"baton/store/index"
 	"baton/store/record"
@@ -31,10 +35,10 @@ const selectorBatchMax = 256
 // for a consumer that has moved to the new leader.
 type selectorTable struct {
 	b      *Broker
-	writes worklist[*consumerSelector] // selectors whose records are out of date
+	writes *worklist.List[*consumerSelector] // selectors whose records are out of date
 
 	mu        sync.RWMutex
-	byQueue   subscriberTable[*consumerSelector]
+	byQueue   topicindex.Table[*consumerSelector]
 	inherited map[selectorKey][]*consumerSelector // selectors whose consumers have not reconnected
 }
 
@@ -56,12 +60,12 @@ type consumerSelector struct {
 
 // loadSelectors builds the table from the stored selectors and subscriptions.
 func loadSelectors(b *Broker, stored []index.Subscription) *selectorTable {
-	t := &selectorTable{b: b, writes: newWorklist[*consumerSelector](), inherited: map[selectorKey][]*consumerSelector{}}
+	t := &selectorTable{b: b, writes: worklist.New[*consumerSelector](), inherited: map[selectorKey][]*consumerSelector{}}
 	inherit := func(x *consumerSelector) {
-		t.byQueue.add(x.queue, x, x.selector)
+		t.byQueue.Add(x.queue, x, x.selector)
 		t.inherited[x.selectorKey] = append(t.inherited[x.selectorKey], x)
 	}
-	for _, s := range b.cfg.Index().GroupSelectors() {
+	for _, s := range b.store.Index().GroupSelectors() {
 		x := &consumerSelector{selectorKey: selectorKey{s.Queue, s.Selector}, id: s.ID}
 		if x.text != "" {
 			x.selector, _ = selector.Parse(x.text) // it was valid when stored; after an error it selects all messages
@@ -79,15 +83,15 @@ func loadSelectors(b *Broker, stored []index.Subscription) *selectorTable {
 
 // selects reports whether a consumer of the queue selects the message. As in ActiveMQ, only the
 // consumers that name a wildcard queue count for it.
-func (t *selectorTable) selects(queue string, m *selection) bool {
+func (t *selectorTable) selects(queue string, m *topicindex.Selection) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	candidates := t.byQueue.candidates
+	candidates := t.byQueue.Candidates
 	if destination.IsPattern(queue) {
-		candidates = t.byQueue.exactCandidates
+		candidates = t.byQueue.ExactCandidates
 	}
 	for x := range candidates(queue, m) {
-		if m.matches(x.selector) {
+		if m.Matches(x.selector) {
 			return true
 		}
 	}
@@ -107,7 +111,7 @@ func (t *selectorTable) register(s *Session, o *SubscribeOptions) (list []*consu
 		}
 		// Accept the consumer even if the disk is full, because only consumers can free space.
 		// runWrites retries the write.
-		if err := t.b.awaitOutcome(s.ctx, written).Err(); err != nil && !errors.Is(err, ErrDiskFull) {
+		if err := t.b.term.Await(s.ctx, written).Err(); err != nil && !errors.Is(err, ErrDiskFull) {
 			t.release(list)
 			return nil, err
 		}
@@ -131,9 +135,9 @@ func (t *selectorTable) add(d destination.Destination, s *selector.Selector) (*c
 		}
 	} else {
 		x = &consumerSelector{selectorKey: key, selector: s}
-		t.byQueue.add(x.queue, x, s)
+		t.byQueue.Add(x.queue, x, s)
 	}
-	x.id = t.b.nextID(nil)
+	x.id = t.b.term.NextID(nil)
 	return x, t.scheduleWrite(x)
 }
 
@@ -152,19 +156,19 @@ func (t *selectorTable) release(list []*consumerSelector) (written []<-chan Outc
 // scheduleWrite makes runWrites store or remove the selector's record. The caller holds t.mu.
 func (t *selectorTable) scheduleWrite(x *consumerSelector) <-chan Outcome {
 	x.written = make(chan Outcome, 1)
-	t.writes.add(x)
+	t.writes.Add(x)
 	return x.written
 }
 
 // runWrites stores and removes selector records, one batch at a time. It retries failed writes.
 func (t *selectorTable) runWrites() {
-	t.writes.runWorker(t.b, selectorBatchMax, func(list []*consumerSelector) bool {
+	t.writes.Run(t.b.term.Context(), selectorBatchMax, func(list []*consumerSelector) bool {
 		p, waiting, removed := t.prepareWrites(list)
-		o := t.b.proposeAndWait(t.b.ctx, p)
+		o := t.b.term.Commit(t.b.term.Context(), p)
 		if o.End == Committed {
 			t.mu.Lock()
 			for _, x := range removed {
-				t.byQueue.remove(x.queue, x, x.selector)
+				t.byQueue.Remove(x.queue, x, x.selector)
 			}
 			t.mu.Unlock()
 		}
@@ -174,17 +178,17 @@ func (t *selectorTable) runWrites() {
 		if o.End == Committed || o.Permanent {
 			return true
 		}
-		t.writes.add(list...)
-		return o.End != Deposed && sleep.For(t.b.ctx, retryInterval)
+		t.writes.Add(list...)
+		return o.End != Deposed && sleep.For(t.b.term.Context(), term.RetryInterval)
 	})
 }
 
 // prepareWrites returns the proposal for the current state of the selectors, the channels that wait
 // for its outcome, and the selectors that it removes.
-func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal, waiting []chan Outcome, removed []*consumerSelector) {
+func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal.Proposal, waiting []chan Outcome, removed []*consumerSelector) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p = &proposal{}
+	p = &proposal.Proposal{}
 	for _, x := range list {
 		if x.written != nil {
 			waiting, x.written = append(waiting, x.written), nil
@@ -192,7 +196,7 @@ func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal, wa
 		if x.released {
 			removed = append(removed, x)
 		}
-		p.addRecord(record.TypeGroupSelector, record.GroupSelector{ID: x.id, Queue: x.queue, Selector: x.text, Released: x.released}.AppendTo, 512)
+		p.Add(record.TypeGroupSelector, record.GroupSelector{ID: x.id, Queue: x.queue, Selector: x.text, Released: x.released}.AppendTo, 512)
 	}
 	return p, waiting, removed
 }
@@ -202,7 +206,7 @@ func (t *selectorTable) expireInherited() {
 	t.mu.RLock()
 	none := len(t.inherited) == 0
 	t.mu.RUnlock()
-	if none || !sleep.For(t.b.ctx, selectorGrace) {
+	if none || !sleep.For(t.b.term.Context(), selectorGrace) {
 		return
 	}
 	t.mu.Lock()
@@ -230,6 +234,6 @@ func (s *Session) releaseSelectors(subs ...*Subscription) {
 		return
 	}
 	for _, written := range s.b.selectors.release(list) {
-		s.b.awaitOutcome(s.ctx, written)
+		s.b.term.Await(s.ctx, written)
 	}
 }

@@ -27,7 +27,7 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 		if sub.options.Selector != nil {
 			v.Selector = sub.options.Selector.String()
 		}
-		v.Destination = compositeText(sub.options.From)
+		v.Destination = destination.Join(sub.options.From)
 		views, data = append(views, v), append(data, sub.Data)
 	}
 	return views, data

@@ -7,27 +7,19 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/deadletter"
 	"baton/node/broker/destination"
+	"baton/node/broker/failure"
 	"baton/node/broker/jms"
+	"baton/node/broker/message"
 	"baton/node/broker/policy"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
 
-// Headers that describe the origin of a dead letter.
-const (
-	HeaderOriginalDestination = deadletter.HeaderOrigin
-	HeaderDeadLetterCause     = deadletter.HeaderCause // header name used by ActiveMQ
-	HeaderDeadLetterTime      = deadletter.HeaderTime  // time of dead-lettering in Unix milliseconds
-	HeaderDeadLetterCount     = "dead-letter-redeliveries"
-	headerOriginalMode        = "originalDeliveryMode" // header name used by ActiveMQ
-	HeaderOriginalExpiration  = jms.HeaderOriginalExpiration
-)
-
 var deadLetterHeaders = []string{
-	HeaderOriginalDestination, HeaderDeadLetterCause, HeaderDeadLetterTime, HeaderDeadLetterCount, HeaderOriginalExpiration,
-	deadletter.HeaderKind, deadletter.HeaderReason, deadletter.HeaderClient,
+	failure.HeaderOrigin, failure.HeaderCause, failure.HeaderTime, headerCount, jms.HeaderOriginalExpiration,
+	failure.HeaderKind, failure.HeaderReason, failure.HeaderClient,
 }
 
 // A deadMessage is an expired or rejected message that is being removed from its queue.
@@ -38,9 +30,9 @@ type deadMessage struct {
 	target    string // name of the dead-letter queue
 }
 
-// end counts and logs the message if its removal was stored. After a temporary refusal it schedules
+// End counts and logs the message if its removal was stored. After a temporary refusal it schedules
 // a retry.
-func (x *deadMessage) end(o Outcome) {
+func (x *deadMessage) End(o Outcome) {
 	x.d.updateQueue(func(q *queue.Queue) {
 		switch {
 		case o.End == Refused && !o.Permanent:
@@ -55,9 +47,9 @@ func (x *deadMessage) end(o Outcome) {
 	x.recordLoss()
 	switch {
 	case !x.discarded:
-		x.d.b.deadLetterLog.addEvent(x.d.logName(), x.Text)
+		x.d.b.deadLetterLog.Add(destination.LogName(x.d.name), x.Text)
 	case !x.Expired(): // dropping expired messages is routine
-		x.d.b.dropLog.addEvent(x.d.logName(), x.Text)
+		x.d.b.dropLog.Add(destination.LogName(x.d.name), x.Text)
 	}
 }
 
@@ -83,8 +75,8 @@ func (c *deadCounters) count(x *deadMessage) {
 // queues if the policy keeps them. Copies of one message share their body there. removeDead returns
 // false if the leadership has ended.
 func (mt *maintenance) removeDead(dead []deadMessage) bool {
-	p, now := &proposal{}, mt.b.cfg.Now() // with one time, the copies of a message get the same headers
-	var group copyGroup                   // dead letters of one message that are not in p yet
+	p, now := &proposal.Proposal{}, mt.b.cfg.Now() // with one time, the copies of a message get the same headers
+	var group message.CopyGroup                    // dead letters of one message that are not in p yet
 	var sources []*deadMessage
 	names := 0 // size of the queue names that the group adds to the batch
 	for _, x := range sortByPosition(dead) {
@@ -92,27 +84,27 @@ func (mt *maintenance) removeDead(dead []deadMessage) bool {
 		if !ok {
 			continue
 		}
-		if !x.discarded && !group.accepts(&letter.Message) || names > groupHeadersMax {
+		if !x.discarded && !group.Accepts(&letter.Message) || names > message.GroupHeadersMax {
 			mt.addDeadLetters(p, &group, sources)
 			sources, names = sources[:0], 0
 		}
-		if p.isFull(maintenanceBatchBytes) {
-			if mt.b.proposeMaintenance(p).End == Deposed {
+		if p.IsFull(proposal.BackgroundBytes) {
+			if mt.b.term.CommitBackground(p).End == Deposed {
 				return false
 			}
-			p = &proposal{}
+			p = &proposal.Proposal{}
 		}
 		if x.discarded {
 			x.addRemoval(p)
 			continue
 		}
-		group.add(letter.Queue, &letter.Message)
+		group.Add(letter.Queue, &letter.Message)
 		sources, names = append(sources, x), names+len(x.d.name)+len(letter.Queue)
 	}
 	if len(sources) > 0 {
 		mt.addDeadLetters(p, &group, sources)
 	}
-	return len(p.resources) == 0 || mt.b.proposeMaintenance(p).End != Deposed
+	return p.Resources() == 0 || mt.b.term.CommitBackground(p).End != Deposed
 }
 
 // sortByPosition interleaves the messages of different queues in log order, which makes the
@@ -158,7 +150,7 @@ func (mt *maintenance) readDead(x *deadMessage, now time.Time) (letter record.En
 	}
 	from, policy := d.resolveDeadLetter(&e.Message)
 	x.discarded = !policy.Accepts(x.Expired(), !e.Message.Transient) || d.name == policy.Queue ||
-		x.Expired() && isDeadLetter(&e.Message) && mt.b.cfg.Policies.DeletesExpiredDeadLetters(d.name)
+		x.Expired() && message.IsDeadLetter(&e.Message) && mt.b.cfg.Policies.DeletesExpiredDeadLetters(d.name)
 	if x.discarded {
 		return letter, true
 	}
@@ -169,30 +161,24 @@ func (mt *maintenance) readDead(x *deadMessage, now time.Time) (letter record.En
 // resolveDeadLetter returns the original destination and the dead-letter policy of a message in the
 // queue. A dead letter that leaves an individual dead-letter queue keeps its original destination.
 func (d *dispatcher) resolveDeadLetter(m *record.Message) (from string, p policy.DeadLetter) {
-	from, source, subscription := queueOf(d.name).String(), d.name, ""
-	if h := m.Headers; len(h) > 0 && h[0].Name == headerDestination {
+	from, source, subscription := destination.QueueNamed(d.name).String(), d.name, ""
+	if h := m.Headers; len(h) > 0 && h[0].Name == jms.HeaderDestination {
 		from = h[0].Value // for a durable subscription, the original destination is the topic
 	}
 	if client, name, _, ok := destination.SplitDurable(d.name); ok {
-		source, subscription = strings.TrimPrefix(from, topicPrefix), client+":"+name
+		source, subscription = strings.TrimPrefix(from, destination.TopicPrefix), client+":"+name
 	}
-	if i := headerIndex(m.Headers, HeaderOriginalDestination); i >= 0 && d.b.cfg.Policies.IsIndividualDeadLetterQueue(d.name) {
+	if i := message.HeaderIndex(m.Headers, failure.HeaderOrigin); i >= 0 && d.b.cfg.Policies.IsIndividualDeadLetterQueue(d.name) {
 		from = m.Headers[i].Value
 	}
 	return from, d.policy.DeadLetter.Resolve(source, subscription)
 }
 
-// isDeadLetter reports whether a message in a dead-letter queue came from another destination. It
-// does not test the failure cause, which a dead letter migrated from ActiveMQ can lack.
-func isDeadLetter(m *record.Message) bool {
-	return headerIndex(m.Headers, HeaderOriginalDestination) >= 0
-}
-
 // addDeadLetters adds the dead letters of one message, and the removal of their sources.
-func (mt *maintenance) addDeadLetters(p *proposal, letters *copyGroup, sources []*deadMessage) {
-	before, m := p.savepoint(), letters.body
-	letters.flush(p, 0)
-	err := p.checkBatch(before)
+func (mt *maintenance) addDeadLetters(p *proposal.Proposal, letters *message.CopyGroup, sources []*deadMessage) {
+	before, m := p.Savepoint(), letters.Body()
+	letters.Flush(p, 0)
+	err := p.Check(before)
 	for _, x := range sources {
 		if err != nil {
 			mt.b.cfg.Logger.Error("cannot dead-letter a message; it remains in its queue and is not delivered",
@@ -206,10 +192,10 @@ func (mt *maintenance) addDeadLetters(p *proposal, letters *copyGroup, sources [
 
 // addRemoval adds the record that removes the message. It does not use p.acks, because a refusal
 // would then requeue the message.
-func (x *deadMessage) addRemoval(p *proposal) {
+func (x *deadMessage) addRemoval(p *proposal.Proposal) {
 	name := destination.Level(x.d.name, x.Message.Priority)
-	p.addRecord(record.TypeAck, record.Ack{Queue: name, Sequences: []record.Sequence{x.Message.Sequence}}.AppendTo, 64+len(name))
-	p.attachResource(x)
+	p.Add(record.TypeAck, record.Ack{Queue: name, Sequences: []record.Sequence{x.Message.Sequence}}.AppendTo, 64+len(name))
+	p.Attach(x)
 }
 
 // deadLetter returns the record that stores a message in the dead-letter queue. The record keeps
@@ -226,29 +212,34 @@ func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message
 		dead.Headers = append(dead.Headers, record.HeaderField{Name: name, Value: value})
 	}
 	if from != "" {
-		add(HeaderOriginalDestination, from)
+		add(failure.HeaderOrigin, from)
 	}
-	add(HeaderDeadLetterCause, cause.Text)
-	add(deadletter.HeaderKind, string(cause.Kind))
+	add(failure.HeaderCause, cause.Text)
+	add(failure.HeaderKind, string(cause.Kind))
 	if cause.Summary != "" {
-		add(deadletter.HeaderReason, cause.Summary)
+		add(failure.HeaderReason, cause.Summary)
 	}
-	add(HeaderDeadLetterTime, strconv.FormatInt(now.UnixMilli(), 10))
-	add(HeaderDeadLetterCount, strconv.FormatUint(uint64(count), 10))
-	add(HeaderOriginalExpiration, strconv.FormatInt(m.Deadline, 10))
+	add(failure.HeaderTime, strconv.FormatInt(now.UnixMilli(), 10))
+	add(headerCount, strconv.FormatUint(uint64(count), 10))
+	add(jms.HeaderOriginalExpiration, strconv.FormatInt(m.Deadline, 10))
 	if cause.Client != "" {
-		add(deadletter.HeaderClient, cause.Client)
+		add(failure.HeaderClient, cause.Client)
 	}
-	if m.Transient && headerIndex(m.Headers, headerOriginalMode) < 0 {
+	if m.Transient && message.HeaderIndex(m.Headers, headerOriginalMode) < 0 {
 		add(headerOriginalMode, "NON_PERSISTENT")
 	}
-	if m.Transient && headerIndex(m.Headers, jms.Header) < 0 { // jms.Plain adds this header to a JMS message
+	if m.Transient && message.HeaderIndex(m.Headers, jms.Header) < 0 { // jms.Plain adds this header to a JMS message
 		add(jms.HeaderPersistent, "true")
 	}
 	for _, h := range m.Headers { // the producer's headers come last, because only trailing headers can be shared
-		if h.Name != headerDestination && h.Name != jms.HeaderRedelivered && !slices.Contains(deadLetterHeaders, h.Name) {
+		if h.Name != jms.HeaderDestination && h.Name != jms.HeaderRedelivered && !slices.Contains(deadLetterHeaders, h.Name) {
 			dead.Headers = append(dead.Headers, h)
 		}
 	}
 	return record.Enqueue{Queue: b.levelFor(p.Queue, m.Priority), Message: dead}
 }
+
+const (
+	headerCount        = "dead-letter-redeliveries"
+	headerOriginalMode = "originalDeliveryMode" // header name used by ActiveMQ
+)

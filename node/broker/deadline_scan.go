@@ -91,7 +91,7 @@ func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
 	// synctest bubble select on expired timers at the same time.
 	timer := time.NewTimer(dueWaitMax)
 	defer timer.Stop()
-	for s.b.ctx.Err() == nil {
+	for s.b.term.Context().Err() == nil {
 		s.rewindTo(s.takeEarliest())
 		wait, leading := step()
 		if !leading {
@@ -100,7 +100,7 @@ func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
 		s.setSleep(s.b.cfg.Now().Add(wait))
 		timer.Reset(wait)
 		select {
-		case <-s.b.ctx.Done():
+		case <-s.b.term.Context().Done():
 		case <-timer.C:
 		case <-s.wake:
 		}
@@ -120,7 +120,7 @@ func (s *deadlineScan) processAllDue(processNext func() (more, leading bool, err
 		wait, err = s.advanceToNext()
 	}
 	if err != nil {
-		s.b.reportFailure(fmt.Errorf("cannot read the messages that are due for expiry or scheduled delivery: %w", err))
+		s.b.term.Fail(fmt.Errorf("cannot read the messages that are due for expiry or scheduled delivery: %w", err))
 		return dueWaitMax, true
 	}
 	return wait, true
@@ -131,7 +131,7 @@ func (s *deadlineScan) processAllDue(processNext func() (more, leading bool, err
 // still the leader. Errors come from the index.
 func (s *deadlineScan) processBatch(process func(list []index.Due, now time.Time) (stored, leading bool)) (more, leading bool, err error) {
 	now := s.b.cfg.Now()
-	list, err := s.b.cfg.Index().DueBefore(now.UnixMilli(), s.position, dueBatch, s.match)
+	list, err := s.b.store.Index().DueBefore(now.UnixMilli(), s.position, dueBatch, s.match)
 	if err != nil || len(list) == 0 {
 		return false, true, err
 	}
@@ -147,7 +147,7 @@ func (s *deadlineScan) processBatch(process func(list []index.Due, now time.Time
 func (s *deadlineScan) advanceToNext() (time.Duration, error) {
 	now := s.b.cfg.Now()
 	empty := now.Add(min(max(now.Sub(s.rewound), lookaheadMin), dueWaitMax)).UnixMilli() // end of the range without messages
-	list, err := s.b.cfg.Index().DueBefore(empty, s.position, 1, s.match)
+	list, err := s.b.store.Index().DueBefore(empty, s.position, 1, s.match)
 	if err != nil {
 		return 0, err
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/storage"
+	"baton/node/broker/term"
 	"baton/node/sleep"
 )
 
@@ -31,9 +33,9 @@ func (b *Broker) SubscribeDeclared(ctx context.Context) {
 		return
 	}
 	b.cfg.Logger.Error("a declared queue does not collect the messages of its virtual topic yet; retrying", "error", err)
-	b.startGoroutine(func() {
-		for sleep.For(b.ctx, retryInterval) {
-			if b.joinDeclared(b.ctx) == nil {
+	b.term.Go(func() {
+		for sleep.For(b.term.Context(), term.RetryInterval) {
+			if b.joinDeclared(b.term.Context()) == nil {
 				b.cfg.Logger.Info("all declared queues collect the messages of their virtual topics")
 				return
 			}
@@ -73,10 +75,10 @@ func (a *Admin) checkUndeclared(name string) error {
 	return nil
 }
 
-// indexLevels is like storeReader.indexLevels, but also accepts a declared queue or a durable
+// indexLevels is like storage.Reader.indexLevels, but also accepts a declared queue or a durable
 // subscription that has never had a message.
-func (a *Admin) indexLevels(name string) ([]indexLevel, error) {
-	levels, err := a.store.indexLevels(name)
+func (a *Admin) indexLevels(name string) ([]storage.Level, error) {
+	levels, err := a.store.Levels(name)
 	if d, _ := a.b.durables.findByQueue(name); d != nil || a.queues.declared[name] {
 		return levels, nil // the only error is ErrNoQueue
 	}

@@ -51,16 +51,9 @@ type dispatcher struct {
 func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory) *dispatcher {
 	d := &dispatcher{b: b, name: name, policy: p, inMemory: memory != nil}
 	d.queue = queue.New(queue.Config{Name: name, IndexBudget: &b.indexed, SkipBudget: &b.skipped, Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
-		GroupBudget: &b.groups, Window: b.cfg.Window, CloneBody: b.cloner.cloneBody, Cache: &b.cached, CacheMax: b.cfg.CacheQueue, Memory: memory})
-	d.queue.Pause(memory == nil && b.store.isPaused(name))
+		GroupBudget: &b.groups, Window: b.cfg.Window, CloneBody: b.cloner.Clone, Cache: &b.cached, CacheMax: b.cfg.CacheQueue, Memory: memory})
+	d.queue.Pause(memory == nil && b.store.IsPaused(name))
 	return d
-}
-
-func (d *dispatcher) logName() string {
-	if destination.Internal(d.name) {
-		return destination.Label(d.name)
-	}
-	return destination.Destination{Kind: destination.Queue, Name: d.name}.String()
 }
 
 // updateQueue calls f under the lock and then starts any resulting work.
@@ -76,7 +69,7 @@ func (d *dispatcher) afterChange() {
 	d.advisories.refillQueue()
 	d.forwardEvents()
 	if !d.running && !d.broken && d.queue.Ready() {
-		d.running = d.b.startGoroutine(d.runDispatch)
+		d.running = d.b.term.Go(d.runDispatch)
 	}
 }
 
@@ -86,7 +79,7 @@ func (d *dispatcher) forwardEvents() {
 	if d.inMemory {
 		for _, drop := range d.queue.TakeDrops() {
 			d.b.dropped.Add(1)
-			d.b.dropLog.addEvent(d.name, drop.Reason)
+			d.b.dropLog.Add(d.name, drop.Reason)
 			if d.subscriber != nil {
 				d.subscriber.countDrop(drop)
 			}
@@ -95,7 +88,7 @@ func (d *dispatcher) forwardEvents() {
 	}
 	if !d.listed && d.queue.NeedsMaintenance() {
 		d.listed = true
-		d.b.maintenance.upkeep.add(d)
+		d.b.maintenance.upkeep.Add(d)
 	}
 	if t := d.queue.TakeDeadline(); t != 0 {
 		d.b.scheduler.expiries.noteDeadline(t)
@@ -119,7 +112,7 @@ func (d *dispatcher) setTimer() {
 }
 
 func (d *dispatcher) onTimer() {
-	if d.b.isClosed() {
+	if d.b.term.Ended() {
 		return
 	}
 	d.updateQueue(func(q *queue.Queue) {
@@ -152,7 +145,7 @@ func (d *dispatcher) runDispatch() {
 			return
 		}
 		d.mu.Unlock()
-		if d.b.isClosed() {
+		if d.b.term.Ended() {
 			return
 		}
 		sleep.Wake(d.b.dispatched) // lock-free in the common case, because the channel is already full
@@ -203,7 +196,7 @@ func (d *dispatcher) stopWithError(err error) {
 	d.mu.Lock()
 	d.broken = true
 	d.mu.Unlock()
-	d.b.reportFailure(fmt.Errorf("cannot deliver from queue %q: %w", destination.Label(d.name), err))
+	d.b.term.Fail(fmt.Errorf("cannot deliver from queue %q: %w", destination.Label(d.name), err))
 }
 
 // withdrawMessage excludes a message from delivery by calling the callback under the queue's lock.
@@ -272,7 +265,7 @@ func (d *dispatcher) readCandidates(k *queue.SelectorScan) (err error) {
 	case k.Scan.Limit > 0:
 		found, err = d.scanIndex(k.Scan)
 	case len(k.Lookup) > 0:
-		found, err = d.b.store.lookupEntries(destination.Level(d.name, k.Scan.Priority), k.Lookup)
+		found, err = d.b.store.Lookup(destination.Level(d.name, k.Scan.Priority), k.Lookup)
 	default:
 		return nil
 	}
@@ -321,7 +314,7 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 }
 
 func (d *dispatcher) scanIndex(s queue.Scan) ([]queue.Entry, error) {
-	found, err := d.b.cfg.Index().Scan(destination.Level(d.name, s.Priority), s.From, s.Limit)
+	found, err := d.b.store.Index().Scan(destination.Level(d.name, s.Priority), s.From, s.Limit)
 	if err != nil {
 		return nil, fmt.Errorf("cannot scan the index from sequence %d: %w", s.From, err)
 	}
@@ -329,7 +322,7 @@ func (d *dispatcher) scanIndex(s queue.Scan) ([]queue.Entry, error) {
 }
 
 func (d *dispatcher) readMessage(r *queue.Read) (e record.Enqueue, gone bool, err error) {
-	return d.b.store.readMessage(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
+	return d.b.store.Read(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
 }
 
 // onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.

@@ -11,8 +11,11 @@ import (
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
+	"baton/node/broker/proposal"
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
+	"baton/node/broker/topicindex"
+	"baton/node/broker/worklist"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -34,7 +37,7 @@ type durable struct {
 func (ds *durables) newDurable(d index.Subscription) *durable {
 	x := &durable{Subscribe: d.Subscribe, queue: d.Name}
 	for name := range strings.SplitSeq(d.Destination, ",") {
-		x.topics = append(x.topics, topicNamed(name))
+		x.topics = append(x.topics, destination.TopicNamed(name))
 	}
 	if d.ClientID != "" {
 		x.queue = destination.Durable(d.ClientID, d.Name, uint64(d.Position))
@@ -52,22 +55,22 @@ func (ds *durables) newDurable(d index.Subscription) *durable {
 	return x
 }
 
-func (d *durable) acceptsMessage(from *Session, m *selection) bool {
-	if d.NoLocal && from != nil && from.clientID == d.ClientID && (d.Owner == "" || d.Owner == from.login) {
+func (d *durable) acceptsMessage(from *Session, m *topicindex.Selection) bool {
+	if d.NoLocal && from != nil && from.user.ClientID == d.ClientID && (d.Owner == "" || d.Owner == from.user.Login) {
 		return false
 	}
-	return m.matches(d.selector)
+	return m.Matches(d.selector)
 }
 
 // durables is the table of committed durable subscriptions. It also deletes the queues of
 // subscriptions that no longer exist.
 type durables struct {
 	b      *Broker
-	purges worklist[string] // names of queues for runPurges
+	purges *worklist.List[string] // names of queues for runPurges
 
 	mu      sync.RWMutex // guards the fields below
 	byID    map[durableID]*durable
-	byTopic subscriberTable[*durable]                        // excludes consumer groups
+	byTopic topicindex.Table[*durable]                       // excludes consumer groups
 	groups  map[*route.Target]*destination.Tree[route.Group] // consumer groups by topic
 	inUse   map[durableID]bool                               // true while a subscription is consumed or changed
 	changes map[durableID]*pendingChange                     // records that are proposed but not applied
@@ -77,7 +80,7 @@ type durables struct {
 // loadDurables builds the table from the stored subscriptions. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
 func loadDurables(b *Broker, stored []index.Subscription) *durables {
-	ds := &durables{b: b, purges: newWorklist[string](), byID: make(map[durableID]*durable, len(stored)),
+	ds := &durables{b: b, purges: worklist.New[string](), byID: make(map[durableID]*durable, len(stored)),
 		inUse: map[durableID]bool{}, changes: map[durableID]*pendingChange{}, members: map[string]int{},
 		groups: map[*route.Target]*destination.Tree[route.Group]{}}
 	for _, t := range b.cfg.Routes.GroupTargets() {
@@ -169,9 +172,9 @@ func (ds *durables) findByQueue(queue string) (d *durable, abandoned bool) {
 func (ds *durables) appendTargets(targets []target, from *Session, topic destination.Destination, m *record.Message, t target) []target {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
-	selected := &selection{b: ds.b, message: m, source: cmp.Or(t.original, t.topic)}
+	selected := new(topicindex.Select(m, cmp.Or(t.original, t.topic), &ds.b.evaluations))
 	seen := map[*durable]bool{} // overlapping patterns of one subscription must not cause duplicates
-	for x := range ds.byTopic.candidates(topic.Name, selected) {
+	for x := range ds.byTopic.Candidates(topic.Name, selected) {
 		if len(x.topics) > 1 {
 			if seen[x] {
 				continue
@@ -231,7 +234,7 @@ func (ds *durables) release(id durableID) {
 }
 
 // SetClientID sets the client ID under which the session's durable subscriptions are stored.
-func (s *Session) SetClientID(client string) { s.clientID = client }
+func (s *Session) SetClientID(client string) { s.user.ClientID = client }
 
 // subscribe creates or resumes a durable subscription and waits for the commit. Errors:
 // ErrDestination, ErrClosed, and errors from the Proposer.
@@ -243,19 +246,19 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 	if err != nil {
 		return queueBinding{}, err
 	}
-	want := record.Subscribe{ClientID: s.clientID, Name: o.Durable, Destination: topics, NoLocal: o.NoLocal}
+	want := record.Subscribe{ClientID: s.user.ClientID, Name: o.Durable, Destination: topics, NoLocal: o.NoLocal}
 	if o.Selector != nil {
 		want.Selector = o.Selector.String()
 	}
-	id := durableID{s.clientID, o.Durable}
+	id := durableID{s.user.ClientID, o.Durable}
 	was, err := ds.acquire(s, id)
 	if err != nil {
 		return queueBinding{}, err
 	}
 	if was != nil {
 		want.Owner = was.Owner
-	} else if !s.anonymous {
-		want.Owner = s.login
+	} else if !s.user.Anonymous {
+		want.Owner = s.user.Login
 	}
 	// The prefix depends on the protocol and the configuration. Its change must not delete messages.
 	if was != nil && strings.TrimPrefix(was.Selector, selector.ConvertPrefix) == strings.TrimPrefix(want.Selector, selector.ConvertPrefix) {
@@ -263,7 +266,7 @@ func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, er
 	}
 	name, err := ds.ensureSubscription(s, want)
 	if err == nil && (was == nil || was.Subscribe != want) {
-		s.auditChange("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, compositeText(o.From)), nil)
+		s.auditChange("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.From)), nil)
 	}
 	if err != nil {
 		ds.release(id)
@@ -297,10 +300,10 @@ func joinTopics(from []destination.Destination) (string, error) {
 }
 
 func (s *Session) checkDurable(name string) error {
-	if s.clientID == "" {
+	if s.user.ClientID == "" {
 		return fmt.Errorf("%w: a durable subscription requires a client ID; in STOMP, set the client-id header of CONNECT", ErrDestination)
 	}
-	if err := destination.CheckIdentity("client ID", s.clientID); err != nil {
+	if err := destination.CheckIdentity("client ID", s.user.ClientID); err != nil {
 		return err
 	}
 	return destination.CheckIdentity("subscription name", name)
@@ -340,7 +343,7 @@ func (ds *durables) unsubscribe(s *Session, name string) error {
 	if err := s.checkDurable(name); err != nil {
 		return err
 	}
-	id := durableID{s.clientID, name}
+	id := durableID{s.user.ClientID, name}
 	d, err := ds.acquire(s, id)
 	if err != nil {
 		return err
@@ -362,10 +365,10 @@ func (ds *durables) proposeRecord(s *Session, id durableID, typ record.Type, enc
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	p, got := &proposal{}, Outcome{}
-	p.addRecord(typ, encode, 256)
-	applied := ds.beginChange(p, id)
-	p.attachResource(resourceFunc(func(o Outcome) { got = o }))
+	p, got := newBatch(), Outcome{}
+	p.Add(typ, encode, 256)
+	applied := ds.beginChange(&p.Proposal, id)
+	p.Attach(proposal.ResourceFunc(func(o Outcome) { got = o }))
 	if err := s.submitProposal(p, nil); err != nil {
 		return err
 	}
@@ -382,11 +385,11 @@ func (ds *durables) proposeRecord(s *Session, id durableID, typ record.Type, enc
 const purgeStep = 1024
 
 // schedulePurge schedules deleteQueue for a queue. It does not block.
-func (ds *durables) schedulePurge(queue string) { ds.purges.add(queue) }
+func (ds *durables) schedulePurge(queue string) { ds.purges.Add(queue) }
 
 // purgeAbandoned schedules the purges that earlier leaders did not finish.
 func (ds *durables) purgeAbandoned() {
-	for _, name := range slices.Concat(ds.b.queues.findStored(destination.Internal), ds.b.cfg.Index().Paused()) {
+	for _, name := range slices.Concat(ds.b.queues.findStored(destination.Internal), ds.b.store.Index().Paused()) {
 		if _, abandoned := ds.findByQueue(name); abandoned {
 			ds.schedulePurge(name)
 		}
@@ -395,7 +398,7 @@ func (ds *durables) purgeAbandoned() {
 
 // runPurges deletes the queues of removed durable subscriptions, one at a time.
 func (ds *durables) runPurges() {
-	ds.purges.runWorker(ds.b, math.MaxInt, func(names []string) bool {
+	ds.purges.Run(ds.b.term.Context(), math.MaxInt, func(names []string) bool {
 		slices.Sort(names)
 		return !slices.ContainsFunc(slices.Compact(names), func(name string) bool { return !ds.deleteQueue(name) })
 	})
@@ -409,35 +412,35 @@ func (ds *durables) deleteQueue(queue string) bool {
 		d.abandoned = true
 		d.mu.Unlock()
 	}
-	if ds.b.store.isPaused(queue) {
-		p := &proposal{}
-		p.addRecord(record.TypePause, record.Pause{Queue: queue}.AppendTo, 64+len(queue))
-		if ds.b.proposeMaintenance(p).End == Deposed {
+	if ds.b.store.IsPaused(queue) {
+		p := &proposal.Proposal{}
+		p.Add(record.TypePause, record.Pause{Queue: queue}.AppendTo, 64+len(queue))
+		if ds.b.term.CommitBackground(p).End == Deposed {
 			return false
 		}
 	}
 	for priority := range uint8(10) {
 		name := destination.Level(queue, priority)
-		if _, ok := ds.b.cfg.Index().Queue(name); !ok {
+		if _, ok := ds.b.store.Index().Queue(name); !ok {
 			continue
 		}
 		for {
-			found, err := ds.b.cfg.Index().Scan(name, 1, purgeStep)
+			found, err := ds.b.store.Index().Scan(name, 1, purgeStep)
 			if err != nil {
-				ds.b.reportFailure(fmt.Errorf("cannot purge queue %q: %w", destination.Label(name), err))
+				ds.b.term.Fail(fmt.Errorf("cannot purge queue %q: %w", destination.Label(name), err))
 				return true // the next leader retries the purge
 			}
-			p, size := &proposal{}, 64+len(name)+6*len(found)
+			p, size := &proposal.Proposal{}, 64+len(name)+6*len(found)
 			if len(found) == 0 {
-				p.addRecord(record.TypeDeleteQueue, record.DeleteQueue{Queue: name}.AppendTo, size)
+				p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: name}.AppendTo, size)
 			} else {
 				ack := record.Ack{Queue: name}
 				for _, e := range found {
 					ack.Sequences = append(ack.Sequences, e.Sequence)
 				}
-				p.addRecord(record.TypeAck, ack.AppendTo, size)
+				p.Add(record.TypeAck, ack.AppendTo, size)
 			}
-			o := ds.b.proposeMaintenance(p)
+			o := ds.b.term.CommitBackground(p)
 			if o.End == Deposed {
 				return false
 			}

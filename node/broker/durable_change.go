@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"baton/node/broker/proposal"
 	"baton/store/record"
 )
 
@@ -26,7 +27,7 @@ const (
 // beginChange records that p is a change that a client or an operator has requested. It returns a
 // channel that is closed when the change ends. Clients that join a consumer group concurrently
 // share one change.
-func (ds *durables) beginChange(p *proposal, id durableID) <-chan struct{} {
+func (ds *durables) beginChange(p *proposal.Proposal, id durableID) <-chan struct{} {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if ds.changes[id] == nil {
@@ -37,7 +38,7 @@ func (ds *durables) beginChange(p *proposal, id durableID) <-chan struct{} {
 
 // beginRemoval returns the proposal that deletes a subscription on request. The caller
 // must propose it. Errors: ErrNoSubscription and ErrInUse.
-func (ds *durables) beginRemoval(id durableID) (*proposal, error) {
+func (ds *durables) beginRemoval(id durableID) (*proposal.Proposal, error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	name := fmt.Sprintf("%q of client %q", id.name, cmp.Or(id.client, "-"))
@@ -49,16 +50,16 @@ func (ds *durables) beginRemoval(id durableID) (*proposal, error) {
 	case ds.inUse[id] || id.client == "" && ds.members[id.name] > 0:
 		return nil, fmt.Errorf("%w: subscription %s has an active consumer", ErrInUse, name)
 	}
-	p := &proposal{}
-	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 256)
+	p := &proposal.Proposal{}
+	p.Add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 256)
 	ds.beginChangeLocked(p, id, onRequest)
 	return p, nil
 }
 
-func (ds *durables) beginChangeLocked(p *proposal, id durableID, cause changeCause) {
+func (ds *durables) beginChangeLocked(p *proposal.Proposal, id durableID, cause changeCause) {
 	change := &pendingChange{cause: cause, done: make(chan struct{})}
 	ds.changes[id] = change
-	p.attachResource(resourceFunc(func(o Outcome) {
+	p.Attach(proposal.ResourceFunc(func(o Outcome) {
 		if o.End != Refused { // the applier ends the change, or the broker closes
 			return
 		}

@@ -9,6 +9,8 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
+	"baton/node/broker/message"
+	"baton/node/broker/proposal"
 	"baton/node/sleep"
 	"baton/store/record"
 )
@@ -63,7 +65,7 @@ func (t *transaction) mergeReservations(more []reservation) {
 // tryReserve reserves queue capacity and attaches the reservation to the proposal. It returns
 // ErrFull if the queue is full. A non-nil session is then notified whenever space may be available,
 // until a reservation succeeds or stopWaiting is called.
-func (x *reservation) tryReserve(p *proposal, s *Session) error {
+func (x *reservation) tryReserve(p *proposal.Proposal, s *Session) error {
 	d := x.lockFlow()
 	defer d.flow.Unlock()
 	most := &d.policy.Limits
@@ -95,7 +97,7 @@ func (x *reservation) tryReserve(p *proposal, s *Session) error {
 }
 
 // reserveUnchecked is like tryReserve, but succeeds even if the queue is full.
-func (x *reservation) reserveUnchecked(p *proposal) {
+func (x *reservation) reserveUnchecked(p *proposal.Proposal) {
 	d := x.lockFlow()
 	defer d.flow.Unlock()
 	d.addReservation(p, x)
@@ -121,8 +123,8 @@ func (x *reservation) lockFlow() *dispatcher {
 }
 
 // addReservation records the reservation and attaches it to the proposal. The caller holds d.flow.
-func (d *dispatcher) addReservation(p *proposal, x *reservation) {
-	p.attachResource(*x)
+func (d *dispatcher) addReservation(p *proposal.Proposal, x *reservation) {
+	p.Attach(*x)
 	if d.flow.reserved == nil {
 		d.flow.reserved = map[string]reservedCopies{}
 	}
@@ -160,7 +162,7 @@ func (d *dispatcher) indexedUsage() (messages, bytes int64) {
 	known := d.queue.Levels()
 	d.mu.Unlock()
 	for _, l := range known {
-		info, ok := d.b.cfg.Index().Queue(destination.Level(d.name, l.Priority))
+		info, ok := d.b.store.Index().Queue(destination.Level(d.name, l.Priority))
 		if !ok {
 			continue
 		}
@@ -172,9 +174,9 @@ func (d *dispatcher) indexedUsage() (messages, bytes int64) {
 	return messages, bytes
 }
 
-// end releases the reservation unless its messages are in the log. The applier releases the
+// End releases the reservation unless its messages are in the log. The applier releases the
 // reservation of each stored message when that message reaches the index.
-func (x reservation) end(o Outcome) {
+func (x reservation) End(o Outcome) {
 	if o.Stored() {
 		return
 	}
@@ -190,13 +192,13 @@ func (x reservation) end(o Outcome) {
 
 // forceReserve reserves queue capacity for a message that the broker itself enqueues, ignoring the
 // queue's limits.
-func (b *Broker) forceReserve(p *proposal, name string, m *record.Message) {
+func (b *Broker) forceReserve(p *proposal.Proposal, name string, m *record.Message) {
 	if b.cfg.Policies == nil {
 		return
 	}
 	d := b.queues.findOrAdd(name)
 	if d.policy.Limits.Bounded() {
-		x := reservationFor(d, m.ID, recordSize(m))
+		x := reservationFor(d, m.ID, message.RecordSize(m))
 		x.reserveUnchecked(p)
 	}
 }
@@ -253,13 +255,13 @@ func (d *dispatcher) describeFull(q *adminapi.Queue) string {
 // the proposal. It also checks the store limit if the send writes to the log. On failure it
 // reserves nothing and returns ErrFull. If a waiter is given, the session is then notified when
 // space may be available.
-func (b *Broker) reserveCapacity(p *proposal, rooms []reservation, stored bool, s *Session, w *waiter) (err error) {
-	before := len(p.resources)
+func (b *Broker) reserveCapacity(p *messageBatch, rooms []reservation, stored bool, s *Session, w *waiter) (err error) {
+	before := p.Resources()
 	if stored {
 		err = b.storage.checkLimit(b)
 	}
 	for i := 0; err == nil && i < len(rooms); i++ {
-		err = rooms[i].tryReserve(p, s)
+		err = rooms[i].tryReserve(&p.Proposal, s)
 	}
 	if err == nil {
 		err = b.reserveBacklogs(p.published, w)
@@ -267,7 +269,7 @@ func (b *Broker) reserveCapacity(p *proposal, rooms []reservation, stored bool, 
 		w.stopWaiting() // a sender blocked by a full queue must not delay other topic senders
 	}
 	if err != nil {
-		p.releaseSince(before)
+		p.ReleaseSince(before)
 	}
 	return err
 }
@@ -291,7 +293,7 @@ func (st *storeUsage) checkLimit(b *Broker) error {
 	st.Lock()
 	defer st.Unlock()
 	if now := b.cfg.Now(); now.Sub(st.at) >= storageInterval {
-		st.at, st.bytes = now, int64(b.cfg.Index().TotalLiveBytes())
+		st.at, st.bytes = now, int64(b.store.Index().TotalLiveBytes())
 	}
 	if st.bytes < b.cfg.StoreBytes {
 		st.why = ""

@@ -4,7 +4,9 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/storage"
 	"baton/store/record"
 )
 
@@ -32,7 +34,7 @@ func (ds *durables) newOfflineTimer(d *durable) *idleTimer {
 }
 
 // addRemovalIfIdle implements removable.
-func (r durableRemover) addRemovalIfIdle(p *proposal) {
+func (r durableRemover) addRemovalIfIdle(p *proposal.Proposal) {
 	ds, id := r.ds, durableID{r.d.ClientID, r.d.Name}
 	unsettled := false // a prepared transaction, an ack or a dead letter is in progress
 	if d := ds.b.queues.find(r.d.queue); d != nil {
@@ -46,18 +48,18 @@ func (r durableRemover) addRemovalIfIdle(p *proposal) {
 	if unsettled || ds.byID[id] != r.d || ds.changes[id] != nil || !r.d.idleTimer.hasExpired() {
 		return
 	}
-	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 1024)
+	p.Add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 1024)
 	ds.beginChangeLocked(p, id, byTimeout)
 }
 
 // reportExpiry reports a removed subscription with its backlog. It must run before the purge.
 func (ds *durables) reportExpiry(d *durable) {
 	if d.ClientID == "" { // a consumer group has no backlog when it is removed
-		ds.b.removalLog.addEvent(queueOf(d.Name).String(), "the consumer group had no messages and no consumers for "+d.idleTimer.timeout.String())
+		ds.b.removalLog.Add(destination.QueueNamed(d.Name).String(), "the consumer group had no messages and no consumers for "+d.idleTimer.timeout.String())
 		return
 	}
-	x := ExpiredSubscription{ClientID: d.ClientID, Name: d.Name, Topic: compositeText(d.topics), Timeout: d.idleTimer.timeout}
-	levels, _ := ds.b.store.indexLevels(d.queue) // the queue does not exist before its first message
-	x.Messages = countMessages(levels)
+	x := ExpiredSubscription{ClientID: d.ClientID, Name: d.Name, Topic: destination.Join(d.topics), Timeout: d.idleTimer.timeout}
+	levels, _ := ds.b.store.Levels(d.queue) // the queue does not exist before its first message
+	x.Messages = storage.CountMessages(levels)
 	ds.b.cfg.OnSubscriptionExpired(x)
 }

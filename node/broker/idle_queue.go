@@ -5,6 +5,8 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
+	"baton/node/broker/proposal"
+	"baton/node/broker/storage"
 	"baton/store/record"
 )
 
@@ -27,11 +29,11 @@ func (b *Broker) loadQueuesWithTimeout() {
 //
 // The queue of a virtual topic's consumer group is kept, because the group still collects messages,
 // unless the policy removes idle groups.
-func (d *dispatcher) addRemovalIfIdle(p *proposal) {
+func (d *dispatcher) addRemovalIfIdle(p *proposal.Proposal) {
 	b := d.b
 	exempt := !d.policy.RemoveIdleGroups && b.durables.findByID(durableID{name: d.name}) != nil
 	d.mu.Lock()
-	levels, _ := b.store.indexLevels(d.name) // the only error is ErrNoQueue
+	levels, _ := b.store.Levels(d.name) // the only error is ErrNoQueue
 	if exempt || d.isActive(levels) {
 		d.idleTimer.restart()
 	}
@@ -51,11 +53,11 @@ func (d *dispatcher) addRemovalIfIdle(p *proposal) {
 		b.queues.dropIfUnused(d)
 	default:
 		for _, l := range levels {
-			p.addRecord(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 1024)
+			p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 1024)
 		}
-		p.attachResource(resourceFunc(func(o Outcome) {
+		p.Attach(proposal.ResourceFunc(func(o Outcome) {
 			if o.End == Committed {
-				b.removalLog.addEvent(d.logName(), "no messages and no consumers for "+d.policy.IdleTimeout.String())
+				b.removalLog.Add(destination.LogName(d.name), "no messages and no consumers for "+d.policy.IdleTimeout.String())
 			}
 		}))
 	}
@@ -63,8 +65,8 @@ func (d *dispatcher) addRemovalIfIdle(p *proposal) {
 
 // isActive reports whether the queue is paused or declared, or has messages, consumers or producers.
 // The caller holds d.mu.
-func (d *dispatcher) isActive(levels []indexLevel) bool {
-	return d.b.store.isPaused(d.name) || d.b.queues.declared[d.name] || d.producers > 0 || len(d.queue.Consumers()) > 0 || countMessages(levels) > 0
+func (d *dispatcher) isActive(levels []storage.Level) bool {
+	return d.b.store.IsPaused(d.name) || d.b.queues.declared[d.name] || d.producers > 0 || len(d.queue.Consumers()) > 0 || storage.CountMessages(levels) > 0
 }
 
 // A groupRemover removes an inactive consumer group. The group needs its own timer, because its queue
@@ -85,12 +87,12 @@ func (ds *durables) newGroupTimer(d *durable) *idleTimer {
 
 // addRemovalIfIdle implements removable. It waits until the group's queue has been removed. A message
 // that arrives during the removal of the group stays in the queue.
-func (r groupRemover) addRemovalIfIdle(p *proposal) {
+func (r groupRemover) addRemovalIfIdle(p *proposal.Proposal) {
 	ds, id := r.ds, durableID{name: r.d.Name}
 	d := ds.b.queues.find(id.name)
 	active := ds.b.queues.hasWildcardConsumer(id.name)
 	if d != nil {
-		levels, _ := ds.b.store.indexLevels(id.name) // the only error is ErrNoQueue
+		levels, _ := ds.b.store.Levels(id.name) // the only error is ErrNoQueue
 		d.mu.Lock()
 		active = active || d.isActive(levels)
 		d.mu.Unlock()
@@ -103,6 +105,6 @@ func (r groupRemover) addRemovalIfIdle(p *proposal) {
 	if d != nil || ds.byID[id] != r.d || ds.changes[id] != nil || !r.d.idleTimer.hasExpired() {
 		return
 	}
-	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{Name: id.name}.AppendTo, 1024)
+	p.Add(record.TypeUnsubscribe, record.Unsubscribe{Name: id.name}.AppendTo, 1024)
 	ds.beginChangeLocked(p, id, byTimeout)
 }

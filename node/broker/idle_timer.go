@@ -3,6 +3,8 @@ package broker
 import (
 	"sync"
 	"time"
+
+	"baton/node/broker/proposal"
 )
 
 // idleCheckInterval is the minimum time between two checks of one queue or subscription.
@@ -12,7 +14,7 @@ const idleCheckInterval = time.Second
 type removable interface {
 	// addRemovalIfIdle adds the removal records to p, if the queue or subscription is still unused
 	// and its timer has expired.
-	addRemovalIfIdle(p *proposal)
+	addRemovalIfIdle(p *proposal.Proposal)
 }
 
 // An idleTimer measures how long a queue or a durable subscription has been unused. After the
@@ -32,13 +34,13 @@ type idleTimer struct {
 
 // newIdleTimer returns a running timer, or nil if the timeout is 0.
 func (b *Broker) newIdleTimer(owner removable, timeout time.Duration) *idleTimer {
-	if timeout == 0 || b.isClosed() {
+	if timeout == 0 || b.term.Ended() {
 		return nil
 	}
 	t := &idleTimer{b: b, owner: owner, timeout: timeout, since: b.cfg.Now()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.timer = time.AfterFunc(max(timeout, idleCheckInterval), func() { b.idle.add(t) })
+	t.timer = time.AfterFunc(max(timeout, idleCheckInterval), func() { b.idle.Add(t) })
 	return t
 }
 
@@ -83,13 +85,13 @@ func (t *idleTimer) stop() {
 // removal that fails or has no effect is repeated by the next check.
 func (b *Broker) runIdleRemovals() {
 	b.loadQueuesWithTimeout()
-	b.idle.runWorker(b, maintenanceBatchRecords, func(timers []*idleTimer) bool {
-		b.cfg.CatchUp()
-		p := &proposal{}
+	b.idle.Run(b.term.Context(), proposal.BackgroundRecords, func(timers []*idleTimer) bool {
+		b.store.CatchUp()
+		p := &proposal.Proposal{}
 		for _, t := range timers {
 			t.owner.addRemovalIfIdle(p)
 		}
-		o := b.proposeMaintenance(p)
+		o := b.term.CommitBackground(p)
 		for _, t := range timers {
 			t.scheduleCheck()
 		}

@@ -1,6 +1,11 @@
 package broker
 
 import (
+	"fmt"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
+	"baton/node/broker/storage"
 	"baton/store/record"
 )
 
@@ -16,21 +21,21 @@ const lateMax = 2048
 // AckLate also does nothing if authentication is enabled. The acknowledged message may be gone, and
 // the only match may be another user's message with the same ID.
 func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.Message) bool) error {
-	if s.login != "" {
+	if s.user.Login != "" {
 		return nil
 	}
-	s.b.cfg.CatchUp()
+	s.b.store.CatchUp()
 	var found []storedMessage
 	for _, d := range sub.from.currentQueues() {
 		if d.inMemory {
 			continue
 		}
-		levels, err := s.b.store.indexLevels(d.name)
+		levels, err := s.b.store.Levels(d.name)
 		if err != nil {
 			continue // the queue never had a message
 		}
 		for _, l := range levels {
-			if found, err = s.b.store.appendMatches(found, d.name, l, match); err != nil {
+			if found, err = appendMatches(s.b.store, found, d.name, l, match); err != nil {
 				return err
 			}
 		}
@@ -39,13 +44,32 @@ func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.
 		return nil
 	}
 	m := found[0]
-	w := &bulkOperation{b: s.b, name: m.queue, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
+	w := &bulkOperation{b: s.b, name: m.queue, p: &proposal.Proposal{}, acks: map[uint8][]record.Sequence{}}
 	w.removeMessage(messageRef{m.priority, m.Sequence}, m.Entry)
-	return w.commitBatch(s.b.ctx)
+	return w.commitBatch(s.b.term.Context())
 }
 
 type storedMessage struct {
 	Entry
 	queue    string
 	priority uint8
+}
+
+// appendMatches searches the first lateMax messages of a priority level and appends those that
+// match.
+func appendMatches(st *storage.Reader, found []storedMessage, queue string, l storage.Level, match func(string, *record.Message) bool) ([]storedMessage, error) {
+	list, err := st.Index().Scan(destination.Level(queue, l.Priority), l.Head, lateMax)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read queue %q: %w", destination.Label(queue), err)
+	}
+	for _, e := range list {
+		m, gone, err := st.Read(l.Name, e.Sequence, e.Position)
+		if err != nil {
+			return nil, err
+		}
+		if !gone && match(queue, &m.Message) {
+			found = append(found, storedMessage{e, queue, l.Priority})
+		}
+	}
+	return found, nil
 }

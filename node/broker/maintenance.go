@@ -4,40 +4,35 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/term"
+	"baton/node/broker/worklist"
 	"baton/node/sleep"
 	"baton/store/record"
-)
-
-const (
-	maintenanceBatchRecords = 256
-	maintenanceBatchBytes   = 1 << 20
-	// upkeepQueues is the number of queues whose dead letters are collected together.
-	upkeepQueues = 1 << 15
 )
 
 // maintenance writes background records to the log: automatic acknowledgements, redelivery counts
 // and dead letters.
 type maintenance struct {
 	b        *Broker
-	autoAcks worklist[*ackSet]     // automatic acknowledgements, bounded by Config.AckWindow per consumer
-	upkeep   worklist[*dispatcher] // queues with redelivery counts or dead letters to store
+	autoAcks *worklist.List[*ackSet]     // automatic acknowledgements, bounded by Config.AckWindow per consumer
+	upkeep   *worklist.List[*dispatcher] // queues with redelivery counts or dead letters to store
 
 	lastShared *dispatcher // queue of the largest dead message of the previous round, if its body is shared
 }
 
 func newMaintenance(b *Broker) *maintenance {
-	return &maintenance{b: b, autoAcks: newWorklist[*ackSet](), upkeep: newWorklist[*dispatcher]()}
+	return &maintenance{b: b, autoAcks: worklist.New[*ackSet](), upkeep: worklist.New[*dispatcher]()}
 }
 
 // runQueueUpkeep proposes redelivery counts and dead letters, one batch at a time. It is separate
 // from runAutoAcks, because these records need disk space and must not delay acks.
 func (mt *maintenance) runQueueUpkeep() {
-	mt.upkeep.runWorker(mt.b, upkeepQueues, mt.proposeUpkeep)
+	mt.upkeep.Run(mt.b.term.Context(), upkeepQueues, mt.proposeUpkeep)
 }
 
 // proposeUpkeep stores the redelivery counts of the queues and removes their dead letters. It
@@ -49,7 +44,7 @@ func (mt *maintenance) proposeUpkeep(list []*dispatcher) bool {
 	for _, d := range list {
 		d.updateQueue(func(q *queue.Queue) {
 			d.listed = false
-			if list := q.TakeCounts(min(share, maintenanceBatchRecords)); len(list) > 0 {
+			if list := q.TakeCounts(min(share, proposal.BackgroundRecords)); len(list) > 0 {
 				counts = append(counts, redeliveryCounts{d, list})
 			}
 			for _, x := range q.TakeDead(share) {
@@ -58,7 +53,7 @@ func (mt *maintenance) proposeUpkeep(list []*dispatcher) bool {
 		})
 	}
 	gather := mt.isSplittingCopies(dead)
-	return mt.proposeCounts(counts) && mt.removeDead(dead) && (!gather || sleep.For(mt.b.ctx, gatherDelay))
+	return mt.proposeCounts(counts) && mt.removeDead(dead) && (!gather || sleep.For(mt.b.term.Context(), gatherDelay))
 }
 
 // gatherDelay is how long dead letters are collected while several queues dead-letter the copies of large
@@ -95,7 +90,7 @@ func (mt *maintenance) proposeCounts(counts []redeliveryCounts) bool {
 	if len(counts) == 0 {
 		return true
 	}
-	p := &proposal{}
+	p := &proposal.Proposal{}
 	for _, x := range counts {
 		byPriority := map[uint8][]record.Redelivered{}
 		x.d.mu.Lock()
@@ -104,10 +99,10 @@ func (mt *maintenance) proposeCounts(counts []redeliveryCounts) bool {
 		}
 		x.d.mu.Unlock()
 		for priority, messages := range byPriority {
-			p.addRecord(record.TypeRedeliver, record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}.AppendTo, 1024)
+			p.Add(record.TypeRedeliver, record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}.AppendTo, 1024)
 		}
 	}
-	o := mt.b.proposeMaintenance(p)
+	o := mt.b.term.CommitBackground(p)
 	if o.End == Refused && !o.Permanent {
 		for _, x := range counts {
 			x.d.updateQueue(func(q *queue.Queue) { q.ReturnCounts(x.list) })
@@ -122,7 +117,9 @@ const autoBatchMax = 1 << 10
 
 // runAutoAcks proposes automatic acknowledgements, one batch at a time. Acks that arrive meanwhile
 // form the next batch.
-func (mt *maintenance) runAutoAcks() { mt.autoAcks.runWorker(mt.b, autoBatchMax, mt.proposeAcks) }
+func (mt *maintenance) runAutoAcks() {
+	mt.autoAcks.Run(mt.b.term.Context(), autoBatchMax, mt.proposeAcks)
+}
 
 // proposeAcks proposes automatic acks, and returns false if the leadership has ended. The clients
 // already have the messages, so uncommitted acks are retried. A duplicate ack is harmless.
@@ -135,65 +132,23 @@ func (mt *maintenance) proposeAcks(list []*ackSet) bool {
 			sets = append(sets, a)
 		}
 	}
-	p := &proposal{}
-	p.addAckRecords(sets) // the acks bypass p.acks, because a refusal must not requeue the messages
-	o := mt.b.proposeAndWait(context.Background(), p)
+	p := &proposal.Proposal{}
+	addAckRecords(p, sets) // the acks bypass p.acks, because a refusal must not requeue the messages
+	o := mt.b.term.Commit(context.Background(), p)
 	switch {
 	case o.End == Committed || o.Permanent:
 		return true
-	case o.End == Deposed || !sleep.For(mt.b.ctx, retryInterval):
+	case o.End == Deposed || !sleep.For(mt.b.term.Context(), term.RetryInterval):
 		return false
 	}
 	for _, a := range sets {
 		a.d.updateQueue(func(q *queue.Queue) { a.list = q.Acking(a.list) })
 		if len(a.list) > 0 {
-			mt.autoAcks.add(a)
+			mt.autoAcks.Add(a)
 		}
 	}
 	return true
 }
 
-// A worklist is a FIFO queue of tasks for one worker goroutine.
-type worklist[T any] struct {
-	mu   sync.Mutex
-	list []T
-	wake chan struct{} // signals new tasks; capacity 1
-}
-
-func newWorklist[T any]() worklist[T] { return worklist[T]{wake: make(chan struct{}, 1)} }
-
-func (w *worklist[T]) add(more ...T) {
-	if len(more) == 0 {
-		return
-	}
-	w.mu.Lock()
-	w.list = append(w.list, more...)
-	w.mu.Unlock()
-	sleep.Wake(w.wake)
-}
-
-func (w *worklist[T]) popOldest(n int) []T {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	n = min(n, len(w.list))
-	oldest := w.list[:n:n]
-	w.list = w.list[n:]
-	return oldest
-}
-
-// runWorker passes batches of up to n tasks to the callback, until it returns false or the broker
-// closes.
-func (w *worklist[T]) runWorker(b *Broker, n int, do func([]T) bool) {
-	for {
-		select {
-		case <-b.ctx.Done():
-			return
-		case <-w.wake:
-		}
-		for list := w.popOldest(n); len(list) > 0; list = w.popOldest(n) {
-			if !do(list) {
-				return
-			}
-		}
-	}
-}
+// upkeepQueues is the number of queues whose dead letters are collected together.
+const upkeepQueues = 1 << 15

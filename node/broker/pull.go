@@ -38,8 +38,8 @@ const idleWaitMax = time.Second
 // CancelPullIfEmpty calls CancelPull as soon as all earlier commits are applied and the
 // subscription's queues have nothing to deliver. It does not block.
 func (c *Subscription) CancelPullIfEmpty(number uint64) {
-	c.b.startGoroutine(func() {
-		c.b.cfg.CatchUp()
+	c.b.term.Go(func() {
+		c.b.store.CatchUp()
 		if n, ok := c.from.(*composite); ok {
 			n.awaitWake()
 		}
@@ -58,7 +58,7 @@ func (c *Subscription) awaitIdle() {
 		case <-idle:
 		case <-timeout:
 			return
-		case <-c.b.ctx.Done():
+		case <-c.b.term.Context().Done():
 			return
 		}
 	}

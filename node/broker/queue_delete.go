@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
+	"baton/node/broker/storage"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -25,7 +27,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	if a.storedName(name) != name {
 		return fmt.Errorf("%w: %q is a durable subscription; remove it with \"baton subscription delete\"", ErrInUse, name)
 	}
-	a.b.cfg.CatchUp()
+	a.b.store.CatchUp()
 	if err := a.checkUnscheduled(name); err != nil {
 		return err
 	}
@@ -68,29 +70,29 @@ func (a *Admin) checkNoConsumers(name string) error {
 // deleteEmptyQueue deletes all priority levels of a queue, and waits until the deletion is applied.
 // Errors: ErrNoQueue, errNotEmpty, errMessageArrived, ErrInUse, and errors from the Proposer and ctx.
 func (a *Admin) deleteEmptyQueue(ctx context.Context, name string) error {
-	levels, err := a.store.indexLevels(name)
+	levels, err := a.store.Levels(name)
 	if err != nil {
 		return err
 	}
-	if countMessages(levels) > 0 {
+	if storage.CountMessages(levels) > 0 {
 		return errNotEmpty
 	}
 	if err := a.checkNoConsumers(name); err != nil {
 		return err
 	}
-	p := &proposal{}
+	p := &proposal.Proposal{}
 	for _, l := range levels {
-		p.addRecord(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
+		p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
 	}
-	if a.store.isPaused(name) { // a later queue with this name must not start paused
-		p.addRecord(record.TypePause, record.Pause{Queue: name}.AppendTo, 256)
+	if a.store.IsPaused(name) { // a later queue with this name must not start paused
+		p.Add(record.TypePause, record.Pause{Queue: name}.AppendTo, 256)
 	}
 	if d := a.queues.find(name); d != nil {
 		d.mu.Lock()
 		d.deleting = true
 		d.mu.Unlock()
 	}
-	if err := a.b.proposeAndWait(ctx, p).Err(); err != nil {
+	if err := a.b.term.Commit(ctx, p).Err(); err != nil {
 		return err
 	}
 	return a.checkDeleted(name)
@@ -98,8 +100,8 @@ func (a *Admin) deleteEmptyQueue(ctx context.Context, name string) error {
 
 // checkDeleted returns errMessageArrived if a queue exists after the commit of its deletion.
 func (a *Admin) checkDeleted(name string) error {
-	a.b.cfg.CatchUp()
-	if levels, _ := a.store.indexLevels(name); len(levels) > 0 {
+	a.b.store.CatchUp()
+	if levels, _ := a.store.Levels(name); len(levels) > 0 {
 		return errMessageArrived
 	}
 	return nil
@@ -115,7 +117,7 @@ func (a *Admin) removeGroup(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return a.b.proposeAndWait(ctx, p).Err()
+	return a.b.term.Commit(ctx, p).Err()
 }
 
 // DeleteDestination deletes a queue with its messages and its consumer group, or a topic. It waits
@@ -129,13 +131,13 @@ func (a *Admin) removeGroup(ctx context.Context, name string) error {
 //
 // Errors: ErrInUse, ErrClosed, and errors from [Permissions] and the Proposer.
 func (s *Session) DeleteDestination(to []destination.Destination) error {
-	if err := s.mayDelete(to); err != nil || len(to) != 1 {
+	if err := s.user.MayDelete(to); err != nil || len(to) != 1 {
 		return err
 	}
 	if err := s.Drain(); err != nil {
 		return err
 	}
-	s.b.cfg.CatchUp()
+	s.b.store.CatchUp()
 	var err error
 	if to[0].Kind == destination.Topic {
 		err = s.b.deleteTopic(to[0].Name)
@@ -155,13 +157,13 @@ func (s *Session) deleteQueue(name string) error {
 	if err := a.checkNoConsumers(name); err != nil {
 		return err
 	}
-	if levels, _ := a.store.indexLevels(name); len(levels) == 0 && s.b.durables.findByID(durableID{name: name}) == nil {
+	if levels, _ := a.store.Levels(name); len(levels) == 0 && s.b.durables.findByID(durableID{name: name}) == nil {
 		return nil
 	}
 	if a.queues.hasWildcardConsumer(name) { // the queue of a group may not exist yet
 		return fmt.Errorf("%w: the queue has a wildcard consumer", ErrInUse)
 	}
-	purged, err := a.purgeAndDelete(s.b.ctx, name)
+	purged, err := a.purgeAndDelete(s.b.term.Context(), name)
 	s.auditOutcome("delete queue", name, &purged, err)
 	return err
 }
@@ -186,7 +188,7 @@ func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64,
 			err = fmt.Errorf("%w: %s", ErrInUse, progress.Why)
 		}
 		if err == nil && !declared {
-			a.b.cfg.CatchUp()
+			a.b.store.CatchUp()
 			err = a.deleteEmptyQueue(ctx, name)
 		}
 		if errors.Is(err, ErrNoQueue) {
@@ -205,14 +207,14 @@ func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64,
 // deleteTopic implements DeleteDestination for a topic. A topic without subscriptions has no state
 // other than its counters.
 func (b *Broker) deleteTopic(name string) error {
-	if !b.directory.contains(topicNamed(name)) {
+	if !b.directory.contains(destination.TopicNamed(name)) {
 		return nil
 	}
 	b.topics.RLock()
-	subscribed := b.topics.subscribers.hasSubscription(name)
+	subscribed := b.topics.subscribers.HasSubscription(name)
 	b.topics.RUnlock()
 	b.durables.mu.RLock()
-	durable := b.durables.byTopic.hasSubscription(name)
+	durable := b.durables.byTopic.HasSubscription(name)
 	b.durables.mu.RUnlock()
 	if subscribed || durable {
 		return fmt.Errorf("%w: the topic has subscribers or durable subscriptions", ErrInUse)

@@ -9,6 +9,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/queue"
+	"baton/node/broker/storage"
 	"baton/store/index"
 )
 
@@ -34,7 +35,7 @@ type queueTable struct {
 }
 
 func newQueueTable(b *Broker) *queueTable {
-	t := &queueTable{b: b, declared: map[string]bool{}, byName: map[string]*dispatcher{}, stored: b.cfg.Index().SnapshotQueues(), loaded: map[string]bool{}}
+	t := &queueTable{b: b, declared: map[string]bool{}, byName: map[string]*dispatcher{}, stored: b.store.Index().SnapshotQueues(), loaded: map[string]bool{}}
 	for _, d := range b.cfg.Declared {
 		if d.Kind == destination.Queue {
 			t.declared[d.Name] = true
@@ -62,11 +63,11 @@ func (t *queueTable) find(name string) *dispatcher {
 
 // unloadedLevels returns the priority levels of a stored queue that has not been loaded. The caller
 // holds the table's lock.
-func (t *queueTable) unloadedLevels(name string) []indexLevel {
+func (t *queueTable) unloadedLevels(name string) []storage.Level {
 	if t.loaded == nil || t.loaded[name] {
 		return nil
 	}
-	levels, _ := findLevels(t.stored.Queue, name) // the only error is ErrNoQueue
+	levels, _ := storage.FindLevels(t.stored.Queue, name) // the only error is ErrNoQueue
 	return levels
 }
 
@@ -191,7 +192,7 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 	d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
 	d.deadLetters = !destination.Internal(name) && t.b.cfg.Policies.IsDeadLetterQueue(name)
 	for _, l := range t.unloadedLevels(name) {
-		d.queue.Load(l.priority, l.Head, l.Next, l.Depth == 0)
+		d.queue.Load(l.Priority, l.Head, l.Next, l.Depth == 0)
 		t.loaded[name] = true
 	}
 	if !destination.Internal(name) && !t.declared[name] {
@@ -205,7 +206,7 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 	}
 	if !destination.Internal(name) {
 		t.names.Add(name, d)
-		t.b.directory.addReference(queueOf(name), nil)
+		t.b.directory.addReference(destination.QueueNamed(name), nil)
 		for n := range t.patterns.PatternsMatching(name) {
 			n.addPartIfSelected(d)
 		}
@@ -242,7 +243,7 @@ func (t *queueTable) dropQueue(d *dispatcher) {
 	}
 	delete(t.byName, d.name)
 	t.names.Remove(d.name, d)
-	t.b.directory.removeReference(queueOf(d.name))
+	t.b.directory.removeReference(destination.QueueNamed(d.name))
 }
 
 // hasWildcardConsumer reports whether the pattern of a consumer matches a queue, which need not exist.

@@ -3,13 +3,14 @@ package broker
 import (
 	"bytes"
 	"cmp"
-	"slices"
-	"strings"
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/failure"
 	"baton/node/broker/limit"
+	"baton/node/broker/message"
 	"baton/node/broker/policy"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/node/broker/route"
 	"baton/store/record"
@@ -57,7 +58,7 @@ type router struct {
 	counted   int           // number of targets that copyBytes includes
 	now       time.Time     // time of the send; zero until an expiry policy needs it
 	orderKeys []string      // buffer of listOrderKeys
-	staged    proposal      // owns the publications and reservations until addTo or reset
+	staged    *messageBatch // owns the publications and reservations until addTo or reset
 	rooms     []reservation // capacity needed in bounded queues
 	wait      time.Duration // how long flow control may block the send
 	fields    []record.HeaderField
@@ -66,7 +67,8 @@ type router struct {
 }
 
 func newRouter(b *Broker, from *Session) *router {
-	r := &router{b: b, from: from}
+	r := &router{b: b, from: from, staged: newBatch()}
+	r.env.b = b
 	r.encode = func(dst []byte) []byte { return r.message.AppendTo(dst) }
 	return r
 }
@@ -74,9 +76,7 @@ func newRouter(b *Broker, from *Session) *router {
 // reset prepares the router for the next message. It releases the reservations of the current
 // message, unless addTo has moved them to a proposal.
 func (r *router) reset() {
-	r.staged.end(canceled)
-	clear(r.staged.resources)
-	r.staged = proposal{resources: r.staged.resources[:0], published: r.staged.published}
+	r.staged.Reset()
 	r.targets, r.rooms, r.orderKeys = truncate(r.targets), truncate(r.rooms), truncate(r.orderKeys)
 	r.wait, r.copyBytes, r.counted, r.now = 0, 0, 0, time.Time{}
 }
@@ -89,18 +89,14 @@ func truncate[T any](list []T) []T {
 	return list[:0]
 }
 
-// Limits for the copies of one message. They bound the memory and the time that a node needs to apply
-// one send.
-const (
-	CopiesMax    = 200_000
-	CopyBytesMax = 64 << 20 // total size of the queue names and origin headers of the copies
-)
+// CopyBytesMax limits the total size of the queue names and origin headers of the copies of one message.
+const CopyBytesMax = 64 << 20
 
 // checkCopies returns ErrMessageSize if the targets so far exceed CopiesMax or CopyBytesMax.
 func (r *router) checkCopies() error {
 	for ; r.counted < len(r.targets); r.counted++ {
 		t := &r.targets[r.counted]
-		r.copyBytes += referenceBytes + len(t.queue) + len(t.topic) + len(t.original)
+		r.copyBytes += message.ReferenceBytes + len(t.queue) + len(t.topic) + len(t.original)
 	}
 	switch {
 	case len(r.targets) > CopiesMax:
@@ -116,7 +112,7 @@ func (r *router) checkCopies() error {
 func (r *router) resolveTargets(to []destination.Destination, m *record.Message) (err error) {
 	original := ""
 	if len(to) > 1 {
-		original = compositeText(to)
+		original = destination.Join(to)
 	}
 	routed := false
 	for _, d := range to {
@@ -167,7 +163,7 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 		q := r.b.queues.findOrPlaceholder(r.targets[i].queue)
 		if q.policy.Limits.Bounded() {
 			if size == 0 {
-				size = recordSize(m)
+				size = message.RecordSize(m)
 			}
 			r.rooms = append(r.rooms, reservationFor(q, m.ID, size))
 			wait = max(wait, q.policy.Limits.Wait)
@@ -228,29 +224,6 @@ func (b *Broker) Prefetch(from []destination.Destination) (stomp, jms int) {
 	return stomp, jms
 }
 
-func compositeText(to []destination.Destination) string {
-	if len(to) == 1 {
-		return to[0].String()
-	}
-	var b strings.Builder
-	for i, d := range to {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		b.WriteString(d.String())
-	}
-	return b.String()
-}
-
-// recordSize returns an upper bound for the size of m's log record, excluding the queue name.
-func recordSize(m *record.Message) int {
-	size := record.RecordHeaderSize + 64 + len(m.ID) + len(m.DedupID) + len(m.Body)
-	for i := range m.Headers {
-		size += len(m.Headers[i].Name) + len(m.Headers[i].Value) + 6
-	}
-	return size
-}
-
 // levelFor returns the name under which the log stores a queue's messages of one priority. It
 // returns the plain queue name if the queue's policy ignores priorities.
 func (b *Broker) levelFor(name string, priority uint8) string {
@@ -266,32 +239,32 @@ func (b *Broker) levelFor(name string, priority uint8) string {
 // addTo adds the routed message and its reservations to the proposal. The hint is the expected
 // batch size in bytes. If the log would reject the message, addTo leaves the proposal unchanged and
 // returns ErrMessageSize.
-func (r *router) addTo(p *proposal, m record.Message, hint int) error {
-	before := p.savepoint()
+func (r *router) addTo(p *messageBatch, m record.Message, hint int) error {
+	before := p.Savepoint()
 	if len(r.targets) > 1 {
-		r.addCopies(p, &m, hint)
+		r.addCopies(&p.Proposal, &m, hint)
 	} else if len(r.targets) == 1 {
 		t, headers := &r.targets[0], m.Headers
 		if t.topic != "" || t.original != "" {
-			r.fields = appendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
+			r.fields = message.AppendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
 			headers = r.fields
 		}
 		r.fillCopy(t, &m, headers)
-		p.ensureBatch(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
+		p.EnsureBatch(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
 	}
-	if err := p.checkBatch(before); err != nil {
+	if err := p.Check(before); err != nil {
 		return err
 	}
-	p.takeResources(&r.staged)
+	p.takeResources(r.staged)
 	r.message = record.Enqueue{}
 	return nil
 }
 
 // addCopies adds m as a shared body with one reference per target. The cost per target does not depend
 // on the number of the producer's headers.
-func (r *router) addCopies(p *proposal, m *record.Message, hint int) {
-	g := copyGroup{refs: make([]record.Reference, 0, len(r.targets))}
-	hasOriginal := headerIndex(m.Headers, HeaderOriginalDestination) >= 0
+func (r *router) addCopies(p *proposal.Proposal, m *record.Message, hint int) {
+	g := message.NewCopyGroup(len(r.targets))
+	hasOriginal := message.HeaderIndex(m.Headers, failure.HeaderOrigin) >= 0
 	var origin []record.HeaderField
 	for i := range r.targets {
 		t := &r.targets[i]
@@ -299,13 +272,13 @@ func (r *router) addCopies(p *proposal, m *record.Message, hint int) {
 			t.original = ""
 		}
 		if i == 0 || t.topic != r.targets[i-1].topic || t.original != r.targets[i-1].original {
-			origin = appendWithOrigin(nil, t.topic, t.original, nil)
+			origin = message.AppendWithOrigin(nil, t.topic, t.original, nil)
 		}
 		r.fillCopy(t, m, origin)
-		g.add(r.message.Queue, &r.message.Message)
+		g.Add(r.message.Queue, &r.message.Message)
 	}
-	g.body.Headers = slices.Concat(g.body.Headers, m.Headers)
-	g.flush(p, hint)
+	g.AppendShared(m.Headers)
+	g.Flush(p, hint)
 }
 
 // fillCopy sets r.message to a target's copy of m, with the given headers.
@@ -318,23 +291,6 @@ func (r *router) fillCopy(t *target, m *record.Message, headers []record.HeaderF
 	}
 }
 
-// headerDestination names the topic that a copy was published to. The broker puts it first, and
-// producers cannot set it.
-const headerDestination = "destination"
-
-// appendWithOrigin appends the topic header, the original destination header and the message's own
-// headers to dst. It omits the first two if their values are empty. It does not replace an existing
-// original destination header.
-func appendWithOrigin(dst []record.HeaderField, topic, original string, headers []record.HeaderField) []record.HeaderField {
-	if topic != "" {
-		dst = append(dst, record.HeaderField{Name: headerDestination, Value: topic})
-	}
-	if original != "" && headerIndex(headers, HeaderOriginalDestination) < 0 {
-		dst = append(dst, record.HeaderField{Name: HeaderOriginalDestination, Value: original})
-	}
-	return append(dst, headers...)
-}
-
 // addPublication stages a copy of the message for in-memory queues. All copies share the body.
 func (r *router) addPublication(p publication, m *record.Message, original string) {
 	p.from = r.from
@@ -344,7 +300,7 @@ func (r *router) addPublication(p publication, m *record.Message, original strin
 	} else {
 		c.Body = bytes.Clone(m.Body)
 	}
-	p.Payload = &queue.Payload{Content: c, Size: messageSize(c)}
+	p.Payload = &queue.Payload{Content: c, Size: message.MemorySize(c)}
 	r.staged.published = append(r.staged.published, p)
 }
 
@@ -357,7 +313,7 @@ func (b *Broker) copyMessage(m *record.Message, to destination.Destination, orig
 	if to.Kind == destination.Topic {
 		topic = to.String()
 	}
-	c.Headers = appendWithOrigin(make([]record.HeaderField, 0, len(m.Headers)+2), topic, original, m.Headers)
+	c.Headers = message.AppendWithOrigin(make([]record.HeaderField, 0, len(m.Headers)+2), topic, original, m.Headers)
 	return &c
 }
 
@@ -380,32 +336,6 @@ func (p *publication) releaseReservations() {
 		d.updateQueue(func(q *queue.Queue) { q.Unreserve(1, p.Size) })
 	}
 	p.reserved = nil
-}
-
-func checkSize(m *record.Message) error {
-	if len(m.Headers) > HeadersMax {
-		return limit.Errorf(limit.Fixed, "%w (%d headers, limit %d)", ErrMessageSize, len(m.Headers), HeadersMax)
-	}
-	for i := range m.Headers {
-		if n := max(len(m.Headers[i].Name), len(m.Headers[i].Value)); n > record.MaxStringSize {
-			return limit.Errorf(limit.Fixed, "%w (a header has %d bytes, limit %d)", ErrMessageSize, n, record.MaxStringSize)
-		}
-	}
-	if len(m.Body) > BodyMax {
-		return limit.Errorf(limit.Fixed, "%w (the body has %d bytes, limit %d)", ErrMessageSize, len(m.Body), BodyMax)
-	}
-	return nil
-}
-
-// messageSize returns the number of bytes charged for a message in an in-memory queue.
-func messageSize(m *record.Message) int { return 256 + len(m.Body) + headerBytes(m.Headers) }
-
-// headerBytes returns the memory that decoded headers take.
-func headerBytes(headers []record.HeaderField) (size int) {
-	for i := range headers {
-		size += len(headers[i].Name) + len(headers[i].Value) + queue.HeaderOverhead
-	}
-	return size
 }
 
 // policyOf returns the policy of a persistent queue. The queue of a durable subscription uses the

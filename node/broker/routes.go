@@ -4,8 +4,10 @@ import (
 	"fmt"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
+	"baton/node/broker/topicindex"
 	"baton/store/record"
 )
 
@@ -14,9 +16,9 @@ import (
 // followRoutes adds each destination that a message reaches through routes. original is the
 // original destination header for the destinations that the producer named.
 func (r *router) followRoutes(to []destination.Destination, m *record.Message, original string) error {
-	r.env.selection = selection{b: r.b, message: m}
+	r.env.Selection = topicindex.Select(m, "", &r.b.evaluations)
 	hops, err := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env)
-	r.env.selection = selection{}
+	r.env.Selection = topicindex.Selection{}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrDestination, err)
 	}
@@ -28,7 +30,7 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 		if h.To.Kind == destination.Topic && (h.Forwarded || !h.Deliver) {
 			counters := r.b.topics.stats.countersFor(h.To.Name, trackedSubscribed)
 			if !h.Deliver { // otherwise routeToTopic counts the message
-				r.staged.attachResource(counters)
+				r.staged.Attach(counters)
 			}
 		}
 		if err := r.addHop(h, m, original); err != nil {
@@ -42,7 +44,7 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 func (r *router) addHop(h route.Hop, m *record.Message, original string) error {
 	switch {
 	case h.Dropped():
-		r.staged.attachResource(resourceFunc(func(o Outcome) { r.b.countUnrouted(h.To, o) }))
+		r.staged.Attach(proposal.ResourceFunc(func(o Outcome) { r.b.countUnrouted(h.To, o) }))
 	case h.Deliver:
 		return r.addDestination(h.To, m, original)
 	}
@@ -54,25 +56,20 @@ func (r *router) addHop(h route.Hop, m *record.Message, original string) error {
 func (b *Broker) countUnrouted(from destination.Destination, o Outcome) {
 	if o.Stored() {
 		b.unrouted.Add(1)
-		b.dropLog.addEvent(from.String(), "the route is forward-only, and none of its targets selects the message")
+		b.dropLog.Add(from.String(), "the route is forward-only, and none of its targets selects the message")
 	}
 }
 
 // routeEnvironment implements route.Environment for one message.
 type routeEnvironment struct {
-	selection
+	topicindex.Selection
+	b      *Broker
 	queues []string // result of GroupQueues; reused
 }
 
 func (e *routeEnvironment) Selects(s *selector.Selector, source destination.Destination) bool {
-	e.setSource(source)
-	return e.matches(s)
-}
-
-// setSource sets the value of JMSDestination to the source of a route.
-func (e *routeEnvironment) setSource(d destination.Destination) {
-	e.properties()
-	e.decoded.Source = d.String()
+	e.SetSource(source)
+	return e.Matches(s)
 }
 
 func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
@@ -81,10 +78,10 @@ func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
 	defer ds.mu.RUnlock()
 	e.queues = e.queues[:0]
 	if t.SelectorAware() {
-		e.setSource(topicNamed(topic))
+		e.SetSource(destination.TopicNamed(topic))
 	}
 	for g := range ds.groups[t].PatternsMatching(topic) {
-		if !t.SelectorAware() || e.b.selectors.selects(g.Queue, &e.selection) {
+		if !t.SelectorAware() || e.b.selectors.selects(g.Queue, &e.Selection) {
 			e.queues = append(e.queues, g.Queue)
 		}
 	}
@@ -161,7 +158,7 @@ func (ds *durables) removeMember(sub *Subscription) {
 func (ds *durables) indexSubscription(d *durable) {
 	if d.ClientID != "" {
 		for _, topic := range d.topics {
-			ds.byTopic.add(topic.Name, d, d.selector)
+			ds.byTopic.Add(topic.Name, d, d.selector)
 		}
 	}
 	for _, g := range d.groups {
@@ -173,7 +170,7 @@ func (ds *durables) indexSubscription(d *durable) {
 func (ds *durables) unindexSubscription(d *durable) {
 	if d.ClientID != "" {
 		for _, topic := range d.topics {
-			ds.byTopic.remove(topic.Name, d, d.selector)
+			ds.byTopic.Remove(topic.Name, d, d.selector)
 		}
 	}
 	for _, g := range d.groups {
@@ -192,4 +189,10 @@ func (ds *durables) warnUnroutedGroups() {
 	if count > 0 {
 		ds.b.cfg.Logger.Warn("consumer groups match no route; their queues are kept but get no new messages", "count", count, "example", example)
 	}
+}
+
+// routedOrigin returns the queue to which a retry would move m, and whether that queue has a route.
+func (b *Broker) routedOrigin(m *record.Message) (origin destination.Destination, routed bool) {
+	origin = destination.QueueNamed(b.originalQueue(m))
+	return origin, origin.Name != "" && b.cfg.Routes.Matches(origin)
 }

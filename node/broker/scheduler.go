@@ -95,7 +95,7 @@ func (sc *scheduler) expireOverdue() (leading bool) {
 	sc.overdue.Unlock()
 	list, err := sc.lookupOverdue(keys)
 	if err != nil {
-		sc.b.reportFailure(fmt.Errorf("cannot read the expired messages: %w", err))
+		sc.b.term.Fail(fmt.Errorf("cannot read the expired messages: %w", err))
 		sc.expiries.rewindTo(1) // the scan finds the remaining messages
 	}
 	_, leading = sc.expireMessages(list, sc.b.cfg.Now())
@@ -105,7 +105,7 @@ func (sc *scheduler) expireOverdue() (leading bool) {
 // lookupOverdue returns the messages that are still stored and have a deadline. For a reference, it
 // returns all copies that expire with it, so that their dead letters share a body.
 func (sc *scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err error) {
-	ix := sc.b.cfg.Index()
+	ix := sc.b.store.Index()
 	listed := map[index.Due]bool{}
 	for _, key := range keys {
 		found, err := ix.Scan(key.queue, key.seq, 1)
@@ -169,7 +169,7 @@ func (sc *scheduler) deliverNext() (more, leading bool, err error) {
 	select {
 	case <-sc.token:
 		defer func() { sc.token <- struct{}{} }()
-	case <-sc.b.ctx.Done():
+	case <-sc.b.term.Context().Done():
 		return false, false, nil
 	}
 	return sc.deliveries.processBatch(func(list []index.Due, now time.Time) (stored, leading bool) {
@@ -202,15 +202,15 @@ func (sc *scheduler) newScheduled(m *record.Message) Scheduled {
 // sendsTo reports whether the message goes to the queue, and whether it has only one destination.
 func (s *Scheduled) sendsTo(queue string) (is, alone bool) {
 	to, err := destination.Append(nil, s.Plan.To)
-	return err == nil && slices.Contains(to, queueOf(queue)), len(to) == 1
+	return err == nil && slices.Contains(to, destination.QueueNamed(queue)), len(to) == 1
 }
 
 // forEach calls f for each scheduled message beyond the given scan position, in due order, until f
 // returns false. It returns errors from the index and the log.
 func (sc *scheduler) forEach(after index.Due, f func(index.Due, Scheduled) bool) error {
-	sc.b.cfg.CatchUp()
+	sc.b.store.CatchUp()
 	for {
-		list, err := sc.b.cfg.Index().DueBefore(math.MaxInt64, after, dueBatch, isSchedule)
+		list, err := sc.b.store.Index().DueBefore(math.MaxInt64, after, dueBatch, isSchedule)
 		if err != nil {
 			return fmt.Errorf("cannot read the scheduled messages: %w", err)
 		}
@@ -219,7 +219,7 @@ func (sc *scheduler) forEach(after index.Due, f func(index.Due, Scheduled) bool)
 		}
 		for _, d := range list {
 			after = d
-			e, gone, err := sc.b.store.readMessage(d.Queue, d.Sequence, d.Position)
+			e, gone, err := sc.b.store.Read(d.Queue, d.Sequence, d.Position)
 			if err != nil {
 				return err
 			}

@@ -8,11 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/deadletter"
 	"baton/node/broker/destination"
+	"baton/node/broker/failure"
 	"baton/node/broker/limit"
+	"baton/node/broker/message"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/node/broker/schedule"
+	"baton/node/broker/term"
 	"baton/node/internal/panics"
 	"baton/node/sleep"
 	"baton/store/index"
@@ -60,7 +63,7 @@ func (s *Session) resolveScheduled(to []destination.Destination) ([]destination.
 	switch {
 	case !slices.ContainsFunc(to, destination.Destination.Temporary):
 		return to, nil
-	case s.permissions != nil:
+	case s.user.Permissions != nil:
 		return nil, fmt.Errorf("%w: with authentication, messages to a temporary destination cannot be scheduled; use a queue", ErrDestination)
 	case len(to) > 1:
 		return nil, fmt.Errorf("%w: the composite destination of a scheduled message cannot have a temporary part; send a separate message", ErrDestination)
@@ -84,7 +87,7 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 		}
 	}
 	// The next occurrence is stored in the same batch. It has another ID, so it cannot share the body.
-	if size := 2 * recordSize(m); p.Repeats() && size > BodyMax {
+	if size := 2 * message.RecordSize(m); p.Repeats() && size > BodyMax {
 		return limit.Errorf(limit.Fixed, "%w (its 2 copies total %d bytes, limit %d)", ErrMessageSize, size, BodyMax)
 	}
 	if p.Cron != "" {
@@ -97,7 +100,7 @@ func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Me
 	if m.Deadline != 0 {
 		p.TTL = max(m.Deadline-m.Timestamp, 1)
 	}
-	p.To = compositeText(to)
+	p.To = destination.Join(to)
 	if len(p.Encode()) > record.MaxStringSize-planGrowth {
 		return fmt.Errorf("%w: the destination name is too long", schedule.ErrPlan)
 	}
@@ -127,11 +130,12 @@ func splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField
 // their next occurrences. It returns the number of entries processed, whether the batch was stored,
 // and whether this node is still the leader. The caller must retry a batch that was not stored.
 func (sc *scheduler) deliverDue(list []index.Due, now time.Time) (n int, stored, leading bool) {
-	p, last := &proposal{publishInDoubt: true}, record.Sequence(0) // sequence number of the last message that the batch removes
-	for ; n < len(list) && !p.isFull(maintenanceBatchBytes); n++ {
-		e, gone, err := sc.b.store.readMessage(destination.Schedule, list[n].Sequence, list[n].Position)
+	p, last := newBatch(), record.Sequence(0) // sequence number of the last message that the batch removes
+	p.publishInDoubt = true
+	for ; n < len(list) && !p.IsFull(proposal.BackgroundBytes); n++ {
+		e, gone, err := sc.b.store.Read(destination.Schedule, list[n].Sequence, list[n].Position)
 		if err != nil {
-			sc.b.reportFailure(fmt.Errorf("cannot send the scheduled messages: %w", err))
+			sc.b.term.Fail(fmt.Errorf("cannot send the scheduled messages: %w", err))
 		}
 		if gone || err != nil {
 			continue
@@ -141,20 +145,20 @@ func (sc *scheduler) deliverDue(list []index.Due, now time.Time) (n int, stored,
 		if errors.Is(err, ErrFull) {
 			continue // a slow subscriber postponed the message
 		}
-		if err != nil && p.batch != nil {
+		if err != nil && p.HasRecords() {
 			break // retry the message in a batch of its own
 		}
 		if err != nil {
-			sc.appendDeadLetter(p, f, err)
+			sc.appendDeadLetter(&p.Proposal, f, err)
 		}
-		if p.batch != nil {
+		if p.HasRecords() {
 			last = f.Sequence
 		}
 	}
-	if p.batch == nil {
+	if !p.HasRecords() {
 		return n, true, true
 	}
-	o := sc.b.proposeMaintenance(p)
+	o := sc.b.term.CommitBackground(&p.Proposal)
 	if !o.Stored() {
 		return n, o.Permanent, o.End != Deposed
 	}
@@ -171,14 +175,14 @@ func (sc *scheduler) deliverDue(list []index.Due, now time.Time) (n int, stored,
 // awaitRemoval blocks until the index reflects the removal of a scheduled message. The caller holds
 // the scheduler's token meanwhile. It returns false if the leadership ends.
 func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
-	for sc.b.cfg.CatchUp(); ; {
-		found, err := sc.b.cfg.Index().Scan(destination.Schedule, seq, 1)
+	for sc.b.store.CatchUp(); ; {
+		found, err := sc.b.store.Index().Scan(destination.Schedule, seq, 1)
 		if err != nil {
-			sc.b.reportFailure(fmt.Errorf("cannot read the scheduled messages: %w", err))
+			sc.b.term.Fail(fmt.Errorf("cannot read the scheduled messages: %w", err))
 		} else if len(found) == 0 || found[0].Sequence != seq {
 			return true
 		}
-		if !sleep.For(sc.b.ctx, retryInterval) {
+		if !sleep.For(sc.b.term.Context(), term.RetryInterval) {
 			return false
 		}
 	}
@@ -214,20 +218,20 @@ func (f *dueMessage) outgoingMessage(b *Broker) record.Message {
 		m.Deadline = m.Timestamp + min(f.plan.TTL, math.MaxInt64-m.Timestamp)
 	}
 	if len(f.next.Plans) > 0 || f.plan.Sent {
-		m.ID, m.DedupID = b.nextID(nil), ""
+		m.ID, m.DedupID = b.term.NextID(nil), ""
 	}
 	return m
 }
 
 // appendReschedule adds records that remove the scheduled message and store its next occurrences.
-func (f *dueMessage) appendReschedule(p *proposal, again []schedule.Occurrence) {
+func (f *dueMessage) appendReschedule(p *proposal.Proposal, again []schedule.Occurrence) {
 	size := len(f.job.Body) + 1024
-	p.addRecord(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
+	p.Add(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
 	for _, w := range again {
 		m := *f.job
 		m.Headers = withPlan(w.Plan, f.headers)
 		m.Deadline, m.DedupID = w.Due.UnixMilli(), ""
-		p.addRecord(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo, size)
+		p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo, size)
 	}
 }
 
@@ -235,13 +239,13 @@ func (f *dueMessage) appendReschedule(p *proposal, again []schedule.Occurrence) 
 // unchanged. ErrFull means that a slow subscriber postponed the message. Other errors mean that the
 // message is undeliverable, for example because a policy has changed or its copies no longer fit
 // into one batch.
-func (sc *scheduler) appendDelivery(p *proposal, f *dueMessage) error {
+func (sc *scheduler) appendDelivery(p *messageBatch, f *dueMessage) error {
 	if f.err != nil {
 		return f.err
 	}
-	before := p.savepoint()
-	f.appendReschedule(p, f.next.Plans)
-	if err := p.checkBatch(before); err != nil || !f.next.Send {
+	before := p.Savepoint()
+	f.appendReschedule(&p.Proposal, f.next.Plans)
+	if err := p.Check(before); err != nil || !f.next.Send {
 		return err
 	}
 	m := f.outgoingMessage(sc.b)
@@ -258,11 +262,11 @@ func (sc *scheduler) appendDelivery(p *proposal, f *dueMessage) error {
 		err = r.addTo(p, m, 0)
 	}
 	if err != nil {
-		p.rollBackTo(before)
+		p.RollBackTo(before)
 		return err
 	}
 	for i := range r.rooms {
-		r.rooms[i].reserveUnchecked(p)
+		r.rooms[i].reserveUnchecked(&p.Proposal)
 	}
 	return nil
 }
@@ -270,7 +274,7 @@ func (sc *scheduler) appendDelivery(p *proposal, f *dueMessage) error {
 // appendDeadLetter moves an undeliverable scheduled message to the dead-letter queue of its first
 // destination. Its next occurrences are kept if they fit into the same batch, unless their temporary
 // destination is deleted. If nothing can be stored, the message stays in the schedule.
-func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
+func (sc *scheduler) appendDeadLetter(p *proposal.Proposal, f *dueMessage, cause error) {
 	dead, policy := f.outgoingMessage(sc.b), sc.b.defaultPolicy.DeadLetter
 	to, _ := destination.Append(nil, f.plan.To)
 	if len(to) > 0 {
@@ -278,18 +282,18 @@ func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
 	}
 	dead.Deadline = 0
 	kept := policy.Accepts(false, !dead.Transient)
-	e := sc.b.deadLetter(&policy, f.plan.To, &dead, 0, queue.Cause{Kind: deadletter.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}, f.now)
+	e := sc.b.deadLetter(&policy, f.plan.To, &dead, 0, queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}, f.now)
 	if origin, routed := sc.b.routedOrigin(&e.Message); routed {
-		markUnrouted(&e.Message, origin)
+		message.MarkUnrouted(&e.Message, origin)
 	}
 	add := func(again []schedule.Occurrence) error {
-		before := p.savepoint()
+		before := p.Savepoint()
 		if f.appendReschedule(p, again); kept {
-			p.addRecord(record.TypeEnqueue, e.AppendTo, 0)
+			p.Add(record.TypeEnqueue, e.AppendTo, 0)
 		}
-		return p.checkBatch(before)
+		return p.Check(before)
 	}
-	if errors.Is(cause, ErrNoTemporary) && f.now.Sub(sc.b.began) > announceGrace {
+	if errors.Is(cause, ErrNoTemporary) && f.now.Sub(sc.b.term.Began()) > announceGrace {
 		f.next.Plans = nil
 	}
 	err := add(f.next.Plans)

@@ -11,6 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/failure"
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
 	"baton/store/index"
@@ -126,7 +127,7 @@ func (s *Session) browseSchedule(replyTo string, pick adminapi.ScheduleFilter) e
 func advisoryHeaders(s Scheduled) []record.HeaderField {
 	out := []record.HeaderField{
 		{Name: HeaderJob, Value: s.Message.ID}, {Name: "type", Value: advisory.Type},
-		{Name: HeaderOriginalDestination, Value: s.Plan.To},
+		{Name: failure.HeaderOrigin, Value: s.Plan.To},
 	}
 	for _, h := range []struct {
 		name  string

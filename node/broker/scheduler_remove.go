@@ -7,6 +7,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
 	"baton/store/record"
 )
 
@@ -17,7 +18,7 @@ const unscheduleBatch = 16 << 10
 // authorized to remove.
 func (s *Session) RemoveSchedules(ctx context.Context, pick adminapi.ScheduleFilter) (removed int, err error) {
 	by := s
-	if s.permissions == nil {
+	if s.user.Permissions == nil {
 		by = nil
 	}
 	if removed, err = s.b.scheduler.removeScheduled(ctx, scheduleFilter{pick, by}); removed > 0 {
@@ -33,7 +34,7 @@ type scheduleFilter struct {
 }
 
 func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (removed int, err error) {
-	sc.b.cfg.CatchUp()
+	sc.b.store.CatchUp()
 	// The first search runs without the token, so that it does not delay deliveries. Its result is
 	// incomplete even if it is empty: a recurring message gets a new sequence number when it fires.
 	found, next, err := sc.findScheduled(pick, 0)
@@ -44,7 +45,7 @@ func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 	case <-sc.token:
 	case <-ctx.Done():
 		return 0, fmt.Errorf("the request ended while scheduled messages were being delivered: %w", ctx.Err())
-	case <-sc.b.ctx.Done():
+	case <-sc.b.term.Context().Done():
 		return 0, ErrClosed
 	}
 	type outcome struct {
@@ -52,7 +53,7 @@ func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 		err     error
 	}
 	done := make(chan outcome, 1)
-	if !sc.b.startGoroutine(func() { // the removal continues even if the caller stops waiting
+	if !sc.b.term.Go(func() { // the removal continues even if the caller stops waiting
 		defer func() { sc.token <- struct{}{} }()
 		n, doubtful, err := sc.removeMatches(pick, found, next)
 		if done <- (outcome{n, err}); doubtful != 0 {
@@ -72,9 +73,9 @@ func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 // findScheduled returns the scheduled messages that match the filter, starting at the given
 // sequence number. It also returns the number at which a later search should continue.
 func (sc *scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
-	info, _ := sc.b.cfg.Index().Queue(destination.Schedule)
+	info, _ := sc.b.store.Index().Queue(destination.Schedule)
 	next = info.Next
-	for e, err := range sc.b.store.scanRange(destination.Schedule, from, next, bulkRecords) {
+	for e, err := range sc.b.store.Scan(destination.Schedule, from, next, bulkRecords) {
 		if err != nil {
 			return nil, next, fmt.Errorf("cannot read the scheduled messages: %w", err)
 		}
@@ -98,7 +99,7 @@ func (sc *scheduler) matchesFilter(pick scheduleFilter, e Entry) (bool, error) {
 	if pick.ID == "" && pick.Queue == "" && pick.by == nil {
 		return true, nil
 	}
-	m, gone, err := sc.b.store.readMessage(destination.Schedule, e.Sequence, e.Position)
+	m, gone, err := sc.b.store.Read(destination.Schedule, e.Sequence, e.Position)
 	if err != nil || gone || pick.ID != "" && m.Message.ID != pick.ID {
 		return false, err
 	}
@@ -114,7 +115,7 @@ func (sc *scheduler) matchesFilter(pick scheduleFilter, e Entry) (bool, error) {
 // since that search. It returns their count and the sequence number of a message whose removal is
 // in doubt, or 0. The caller holds the scheduler's token.
 func (sc *scheduler) removeMatches(pick scheduleFilter, found []record.Sequence, next record.Sequence) (removed int, doubtful record.Sequence, err error) {
-	still, err := sc.b.store.lookupEntries(destination.Schedule, found)
+	still, err := sc.b.store.Lookup(destination.Schedule, found)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -128,9 +129,9 @@ func (sc *scheduler) removeMatches(pick scheduleFilter, found []record.Sequence,
 	}
 	for part := range slices.Chunk(append(found, more...), unscheduleBatch) {
 		ack := record.Ack{Queue: destination.Schedule, Sequences: part}
-		p := &proposal{}
-		p.addRecord(record.TypeAck, ack.AppendTo, 64+10*len(part))
-		switch o := sc.b.proposeAndWait(context.Background(), p); {
+		p := &proposal.Proposal{}
+		p.Add(record.TypeAck, ack.AppendTo, 64+10*len(part))
+		switch o := sc.b.term.Commit(context.Background(), p); {
 		case o.End == InDoubt:
 			return removed, part[0], o.Err()
 		case o.End != Committed:

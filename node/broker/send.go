@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/message"
+	"baton/node/broker/resends"
 	"baton/store/record"
 )
 
@@ -41,7 +43,7 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 		return s.FailTransaction(tx, err)
 	}
 	if s.mandatory && !s.router.hasReceiver() {
-		return s.FailTransaction(tx, fmt.Errorf("%w: no queue or subscriber would receive the message; subscribe to %s first, or send to a queue", ErrDestination, compositeText(to)))
+		return s.FailTransaction(tx, fmt.Errorf("%w: no queue or subscriber would receive the message; subscribe to %s first, or send to a queue", ErrDestination, destination.Join(to)))
 	}
 	return s.addRouted(s.message, tx, receipt)
 }
@@ -82,7 +84,7 @@ func (s *Session) endWideSend() {
 }
 
 func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Message) error {
-	if err := checkSize(m); err != nil {
+	if err := message.CheckSize(m); err != nil {
 		return err
 	}
 	if m.ID == "" {
@@ -91,9 +93,9 @@ func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Me
 	if m.DedupID == "" {
 		return nil
 	}
-	if m.DedupID = record.ScopeDedupID(m.DedupID, s.login, compositeText(to)); s.tracked < trackedSends {
+	if m.DedupID = record.ScopeDedupID(m.DedupID, s.user.Login, destination.Join(to)); s.tracked < resends.TrackedSends {
 		s.tracked++
-		s.b.resends.trackMessage(m.ID, s.deduplicated)
+		s.b.resends.Track(m.ID, s.deduplicated)
 	}
 	return nil
 }
@@ -101,13 +103,13 @@ func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Me
 // UseOwnIDPrefix makes the message IDs that the session generates start with a prefix that no other
 // message ID has. It returns the prefix.
 func (s *Session) UseOwnIDPrefix() string {
-	s.idPrefix = s.b.nextID(nil) + "-"
+	s.idPrefix = s.b.term.NextID(nil) + "-"
 	return s.idPrefix
 }
 
 func (s *Session) nextID() string {
 	if s.idPrefix == "" {
-		return s.b.nextID(s.scratch[:])
+		return s.b.term.NextID(s.scratch[:])
 	}
 	s.lastID++
 	return string(strconv.AppendUint(append(s.scratch[:0], s.idPrefix...), s.lastID, 10))
@@ -127,7 +129,7 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	}
 	op := Op{OpSend, receipt, len(r.targets) == 0}
 	if s.blocked.hasItems() || len(r.rooms) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.staged.published) {
-		if keys := r.listOrderKeys(); s.reserveOrBlock(&r.staged, keys, r.rooms, !op.Local) {
+		if keys := r.listOrderKeys(); s.reserveOrBlock(r.staged, keys, r.rooms, !op.Local) {
 			return s.blockRouted(m, op, keys)
 		}
 	}
@@ -147,7 +149,7 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 // reserveOrBlock reports whether a send must block, because a destination is full or has an earlier
 // blocked send. Otherwise it reserves capacity for the send and attaches the reservation to the
 // proposal.
-func (s *Session) reserveOrBlock(p *proposal, places []string, rooms []reservation, stored bool) bool {
+func (s *Session) reserveOrBlock(p *messageBatch, places []string, rooms []reservation, stored bool) bool {
 	return s.blocked.hasItems() && s.blocked.blocksAny(places) || s.b.reserveCapacity(p, rooms, stored, nil, nil) != nil
 }
 
@@ -156,8 +158,8 @@ func (s *Session) blockRouted(m record.Message, op Op, orderKeys []string) error
 	if err := s.Flush(); err != nil { // earlier operations must be proposed first
 		return err
 	}
-	t := &transaction{b: s.b, proposal: &proposal{}, rooms: slices.Clone(r.rooms)}
-	if err := r.addTo(t.proposal, m, 0); err != nil {
+	t := &transaction{b: s.b, messageBatch: newBatch(), rooms: slices.Clone(r.rooms)}
+	if err := r.addTo(t.messageBatch, m, 0); err != nil {
 		return err
 	}
 	x := &blockedSend{transaction: t, op: op, orderKeys: slices.Clone(orderKeys), until: s.b.cfg.Now().Add(r.wait)}

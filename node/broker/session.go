@@ -6,7 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"baton/node/broker/access"
 	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
@@ -44,7 +46,7 @@ type Session struct {
 	deduplicated *atomic.Uint64
 
 	// Only the connection's reader uses these fields.
-	current *proposal
+	current *messageBatch
 	hint    int // size of the previous batch in bytes
 	tracked int // number of sends that were added to Broker.resends
 	ops     []Op
@@ -54,15 +56,11 @@ type Session struct {
 	wide    bool                                   // the current message counts in Broker.wideSends
 	aliases map[destination.Destination]*temporary // temporary destinations that this session owns
 	// idPrefix starts the message IDs that the session generates. If it is empty, the broker generates them.
-	idPrefix string
-	lastID   uint64
-	// clientID is empty if the client did not set one.
-	clientID    string
-	clientName  string      // optional label that the client chose
-	login       string      // user name; empty if authentication is disabled
-	address     string      // client address for the audit log
-	permissions Permissions // the client's permissions; nil allows every operation
-	anonymous   bool        // see SetAnonymous
+	idPrefix   string
+	lastID     uint64
+	user       access.Identity
+	clientName string // optional label that the client chose
+	address    string // client address for the audit log
 
 	mandatory     bool // a send fails if the message has no receiver; see RequireReceiver
 	keepSelectors bool // see KeepSelectors
@@ -90,19 +88,19 @@ type Session struct {
 // A pendingAnswer reports the outcome of one proposal to the client. A session reports outcomes in
 // the order of its proposals. The pendingAnswer is the last resource attached to the proposal.
 type pendingAnswer struct {
-	s        *Session
-	ops      []Op
-	proposal *proposal
-	bytes    int
-	held     int64 // bytes acquired from Broker.proposals
-	outcome  Outcome
-	done     bool
+	s       *Session
+	ops     []Op
+	batch   *messageBatch
+	bytes   int
+	held    int64 // bytes acquired from Broker.proposals
+	outcome Outcome
+	done    bool
 }
 
 // NewSession returns a session for a client connection. The caller must close it.
 func (b *Broker) NewSession(c Client) *Session {
-	s := &Session{b: b, client: c, deduplicated: new(atomic.Uint64), current: &proposal{}}
-	s.ctx, s.cancel = context.WithCancel(b.ctx)
+	s := &Session{b: b, client: c, deduplicated: new(atomic.Uint64), current: newBatch()}
+	s.ctx, s.cancel = context.WithCancel(b.term.Context())
 	s.blocked.init(s)
 	s.open.s = s
 	s.router = newRouter(b, s)
@@ -174,7 +172,7 @@ func (s *Session) Reject(sub *Subscription, ref Ref, cause, receipt string) erro
 
 func (s *Session) addOp(op Op) error {
 	s.ops = append(s.ops, op)
-	if len(s.ops) >= s.b.cfg.BatchRecords || s.current.isFull(s.b.cfg.BatchBytes) {
+	if len(s.ops) >= s.b.cfg.BatchRecords || s.current.IsFull(s.b.cfg.BatchBytes) {
 		return s.Flush()
 	}
 	return nil
@@ -187,28 +185,24 @@ func (s *Session) Flush() error {
 		return nil
 	}
 	p, ops := s.current, s.ops
-	s.current, s.ops = &proposal{}, make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
-	if p.appendAcks(); p.batch != nil {
-		s.hint = min(p.batch.Len(), s.b.cfg.BatchBytes)
+	s.current, s.ops = newBatch(), make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
+	if p.appendAcks(); p.HasRecords() {
+		s.hint = min(p.EnsureBatch(0).Len(), s.b.cfg.BatchBytes)
 	}
 	return s.submitProposal(p, ops)
 }
 
 // submitProposal takes ownership of p and proposes it when the in-flight limits allow. The outcome
 // of ops is reported to the client. Error: ErrClosed.
-func (s *Session) submitProposal(p *proposal, ops []Op) error {
+func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 	p.appendAcks()
-	r := &pendingAnswer{s: s, ops: ops, proposal: p, bytes: p.size()}
+	r := &pendingAnswer{s: s, ops: ops, batch: p, bytes: p.Size()}
 	if !s.acquireWindow(r) {
-		p.end(abandoned)
+		p.End(proposal.Abandoned)
 		return ErrClosed
 	}
-	p.attachResource(r)
-	if p.batch == nil { // there is nothing to write to the log
-		p.end(Outcome{})
-	} else {
-		s.b.cfg.Proposer.Propose(p.batch, p.end)
-	}
+	p.Attach(r)
+	p.Submit(s.b.cfg.Proposer)
 	return nil
 }
 
@@ -222,13 +216,13 @@ func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	}
 	s.mu.Unlock()
 	var err error
-	if r.held, err = s.b.proposals.acquireBytes(s.ctx, r.bytes); err != nil {
+	if r.held, err = s.b.proposals.Acquire(s.ctx, r.bytes); err != nil {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
-		s.b.proposals.releaseBytes(r.held)
+		s.b.proposals.Release(r.held)
 		return false
 	}
 	s.mu.reports = append(s.mu.reports, r)
@@ -237,11 +231,11 @@ func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	return true
 }
 
-// end records the outcome and reports all completed proposals to the client in submission order. It
+// End records the outcome and reports all completed proposals to the client in submission order. It
 // runs on the proposer's goroutine.
-func (r *pendingAnswer) end(o Outcome) {
+func (r *pendingAnswer) End(o Outcome) {
 	s := r.s
-	s.b.proposals.releaseBytes(r.held)
+	s.b.proposals.Release(r.held)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.done, r.outcome = true, o; !s.mu.reporting {
@@ -259,7 +253,7 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 	defer s.mu.changed.Broadcast()
 	for len(s.mu.reports) > 0 && s.mu.reports[0].done {
 		head := s.mu.reports[0]
-		switch published := head.proposal.published; {
+		switch published := head.batch.published; {
 		case ownGoroutine:
 			s.mu.Unlock()
 			s.b.publishInMemory(published)
@@ -282,7 +276,7 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 // startReporting continues reportOutcomes in a new goroutine. It returns false if the broker is closed.
 // The caller holds s.mu.
 func (s *Session) startReporting() bool {
-	s.mu.reporting = s.b.startGoroutine(func() {
+	s.mu.reporting = s.b.term.Go(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.reportOutcomes(true)
@@ -394,3 +388,8 @@ func (s *Session) Finish() error {
 	s.blocked.waitUntilEmpty()
 	return s.Drain()
 }
+
+// Deduplicated returns the number of the session's sends that a queue had already stored. It is a
+// lower bound, because only the first sends of a session are tracked. It may be called from any
+// goroutine.
+func (s *Session) Deduplicated() uint64 { return s.deduplicated.Load() }

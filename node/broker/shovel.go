@@ -8,8 +8,11 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/failure"
 	"baton/node/broker/jms"
+	"baton/node/broker/message"
 	"baton/node/broker/policy"
+	"baton/node/broker/topicindex"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -76,17 +79,17 @@ type History struct {
 // wraps the error from [Permissions].
 func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message, h History) error {
 	if h.OriginalDestination != "" {
-		m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: h.OriginalDestination})
+		m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: h.OriginalDestination})
 	}
 	if queue := s.b.originalQueue(m); queue != "" {
-		if err := s.MaySend([]destination.Destination{queueOf(queue)}); err != nil {
+		if err := s.MaySend([]destination.Destination{destination.QueueNamed(queue)}); err != nil {
 			return fmt.Errorf("%w: cannot keep the original destination of the message: %w", ErrDestination, err)
 		}
 	}
 	if origin, routed := s.b.routedOrigin(m); slices.Contains(to, origin) {
-		unmarkUnrouted(m, origin) // this send applies the routes, or needs the permission
+		message.UnmarkUnrouted(m, origin) // this send applies the routes, or needs the permission
 	} else if routed && s.authorizeBypass(origin) != nil {
-		markUnrouted(m, origin)
+		message.MarkUnrouted(m, origin)
 	}
 	if m.Redeliveries = h.Redeliveries; m.Redeliveries > 0 && !s.router.migrating {
 		to = s.router.withRouteTargets(to, m)
@@ -99,16 +102,16 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 		}
 	}
 	if m.Redeliveries == 0 {
-		addRedeliveryFlags(m, h.Redelivered || h.Redeliveries > 0, h.Inherited)
+		message.AddRedeliveryFlags(m, h.Redelivered || h.Redeliveries > 0, h.Inherited)
 	}
 	return nil
 }
 
 // withRouteTargets returns the destinations, followed by those that m reaches through routes.
 func (r *router) withRouteTargets(to []destination.Destination, m *record.Message) []destination.Destination {
-	r.env.selection = selection{b: r.b, message: m}
+	r.env.Selection = topicindex.Select(m, "", &r.b.evaluations)
 	hops, _ := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env) // the send reports the error
-	r.env.selection = selection{}
+	r.env.Selection = topicindex.Selection{}
 	all := slices.Clone(to)
 	for _, h := range hops {
 		if h.Deliver && h.From.Name != "" {
@@ -123,12 +126,12 @@ func (r *router) withRouteTargets(to []destination.Destination, m *record.Messag
 func (w *browser) deliverBacklog() bool {
 	backlog, err := w.sub.b.admin.countBacklog(w.sub.session, w.sub.options)
 	if err != nil {
-		w.sub.b.reportFailure(fmt.Errorf("cannot count the backlog: %w", err))
+		w.sub.b.term.Fail(fmt.Errorf("cannot count the backlog: %w", err))
 		return false
 	}
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
-	m := &record.Message{ID: w.sub.b.nextID(nil), Body: body, Headers: []record.HeaderField{{Name: jms.HeaderLength}}}
-	return w.deliverIfSelected("", m, Entry{Size: messageSize(m)})
+	m := &record.Message{ID: w.sub.b.term.NextID(nil), Body: body, Headers: []record.HeaderField{{Name: jms.HeaderLength}}}
+	return w.deliverIfSelected("", m, Entry{Size: message.MemorySize(m)})
 }
 
 // countBacklog counts the messages in the queues that o.From names. With o.Relay it includes the
@@ -145,10 +148,10 @@ func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlo
 	selected := func(d destination.Destination) bool {
 		return d.Kind == destination.Queue && slices.ContainsFunc(patterns, func(p queuePattern) bool { return p.selects(d.Name) })
 	}
-	s.b.cfg.CatchUp()
+	s.b.store.CatchUp()
 	var backlog []adminapi.Backlog
-	for _, q := range QueueRows(s.b.cfg.Index()) {
-		if q.Depth > 0 && q.Subscription == "" && selected(queueOf(q.Name)) {
+	for _, q := range QueueRows(s.b.store.Index()) {
+		if q.Depth > 0 && q.Subscription == "" && selected(destination.QueueNamed(q.Name)) {
 			backlog = append(backlog, adminapi.Backlog{Place: "queue " + q.Name, Messages: q.Depth, Reason: a.backlogReason(q)})
 		}
 	}
@@ -190,7 +193,7 @@ func (a *Admin) backlogReason(q adminapi.Queue) string {
 func (a *Admin) backlogOutsideQueues(s *Session) (backlog []adminapi.Backlog) {
 	for _, d := range a.DurableSubscriptions() {
 		topic, _ := destination.Append(nil, d.Destination)
-		if d.ClientID != "" && d.Depth > 0 && s.mayReceive(topic) == nil {
+		if d.ClientID != "" && d.Depth > 0 && s.user.MayReceive(topic) == nil {
 			backlog = append(backlog, adminapi.Backlog{Place: fmt.Sprintf("durable subscription %s of client %s", d.Name, d.ClientID),
 				Messages: d.Depth, Reason: "only its subscriber can receive them"})
 		}

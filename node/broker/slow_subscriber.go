@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
@@ -55,7 +56,7 @@ func (t *topicSubscriber) addToBacklog(p *publication) {
 
 func (t *topicSubscriber) logger() *slog.Logger {
 	s := t.session
-	return s.b.cfg.Logger.With("subscription", t.d.name, "client", s.clientID, "remote", s.address)
+	return s.b.cfg.Logger.With("subscription", t.d.name, "client", s.user.ClientID, "remote", s.address)
 }
 
 // mayBlock reports whether a slow subscriber could block any of the topic messages.
@@ -128,7 +129,7 @@ func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 		for _, granted := range list[:i] {
 			granted.sub.d.updateQueue(func(q *queue.Queue) { q.Unreserve(granted.Messages, granted.Bytes) })
 		}
-		return &backlogFullError{subscription: topicPrefix + c.sub.listedName(), timeout: c.timeout}
+		return &backlogFullError{subscription: destination.TopicPrefix + c.sub.listedName(), timeout: c.timeout}
 	}
 	w.stopWaiting()
 	for _, c := range list {

@@ -72,10 +72,10 @@ func (b *Broker) runStallChecks() {
 	for {
 		select {
 		case <-b.dispatched:
-		case <-b.ctx.Done():
+		case <-b.term.Context().Done():
 			return
 		}
-		for unacked := true; unacked && sleep.For(b.ctx, stallCheckInterval); {
+		for unacked := true; unacked && sleep.For(b.term.Context(), stallCheckInterval); {
 			unacked = b.checkStalledConsumers()
 			b.trimGroups()
 		}
@@ -97,7 +97,7 @@ func (b *Broker) checkStalledConsumers() (anyUnacked bool) {
 		for _, c := range list {
 			if c.warn {
 				left--
-				b.cfg.Logger.Warn("consumer stalled", "destination", d.logName(), "client", c.sub.clientName, "remote", c.sub.clientAddress,
+				b.cfg.Logger.Warn("consumer stalled", "destination", destination.LogName(d.name), "client", c.sub.clientName, "remote", c.sub.clientAddress,
 					"unacked", c.unacked, "prefetch", c.sub.prefetch.Load(), "stalled_for", c.stalled.Round(time.Second))
 			}
 		}

@@ -54,7 +54,7 @@ type SubscribeOptions struct {
 // subscription, a consumer group or its selector may also return ErrClosed and errors from the
 // Proposer.
 func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
-	if err := s.mayReceive(o.From); err != nil {
+	if err := s.user.MayReceive(o.From); err != nil {
 		return nil, err
 	}
 	if o.Prefetch < 0 {
@@ -67,8 +67,8 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	sub := &Subscription{
 		Data: o.Data, b: s.b, client: s.client, session: s,
 		mode: o.Mode, options: &o,
-		clientName: fmt.Sprintf("%.64s", cmp.Or(s.clientID, s.clientName)), clientAddress: s.address,
-		user: s.login, number: s.b.lastSubscription.Add(1),
+		clientName: fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName)), clientAddress: s.address,
+		user: s.user.Login, number: s.b.lastSubscription.Add(1),
 	}
 	sub.prefetch.Store(int64(min(o.Prefetch, s.b.cfg.PrefetchMax)))
 	if o.Browse {

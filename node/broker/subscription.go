@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/store/record"
@@ -242,7 +243,7 @@ func (p *queueConsumer) ackWritten(tag uint64) {
 			list = nil
 		}
 	})
-	p.sub.b.maintenance.autoAcks.add(groupByLevel(nil, p.d, list)...)
+	p.sub.b.maintenance.autoAcks.Add(groupByLevel(nil, p.d, list)...)
 }
 
 func (p *queueConsumer) settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
@@ -281,7 +282,7 @@ func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
 	p.sub.b.topics.stats.countDelivery(p.d, x)
-	redelivered, inherited := redeliveryFlags(x.Content)
+	redelivered, inherited := message.RedeliveryFlags(x.Content)
 	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag, Advisory: p.d.advisories != nil,
 		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size,
 		Redelivery: &p.d.policy.Redelivery}

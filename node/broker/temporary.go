@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/limit"
+	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/node/broker/selector"
@@ -50,13 +51,13 @@ func (t *temporary) authorizeSender(user string, p Permissions) error {
 // inviteReceiver lets the owner of a temporary destination reply to a message that is sent there.
 // The owner needs no receive permission to get the message, so Permissions.MayReply may deny it.
 func (t *topics) inviteReceiver(from *Session, user string, m *record.Message) {
-	i := headerIndex(m.Headers, jms.HeaderReplyTo)
+	i := message.HeaderIndex(m.Headers, jms.HeaderReplyTo)
 	if user == "" || i < 0 {
 		return
 	}
 	replyTo, _ := destination.Parse(m.Headers[i].Value) // an invalid header names no destination
 	for _, d := range replyTo {
-		if x := t.findTemporary(d); x != nil && x.user != user && x.authorizeSender(from.login, from.permissions) == nil {
+		if x := t.findTemporary(d); x != nil && x.user != user && x.authorizeSender(from.user.Login, from.user.Permissions) == nil {
 			t.directory.inviteUser(x, user)
 		}
 	}
@@ -112,7 +113,7 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 		return err
 	}
 	if r.from != nil {
-		if err := t.authorizeSender(r.from.login, r.from.permissions); err != nil {
+		if err := t.authorizeSender(r.from.user.Login, r.from.user.Permissions); err != nil {
 			return err
 		}
 		r.b.topics.inviteReceiver(r.from, t.user, m)
@@ -120,11 +121,11 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 	p := publication{temp: t, to: d}
 	if t.topic {
 		p.slow = t.slow
-		r.staged.attachResource(&r.b.topics.stats.temporary)
+		r.staged.Attach(&r.b.topics.stats.temporary)
 	} else {
 		has := false
 		t.d.updateQueue(func(q *queue.Queue) {
-			has = q.Reserve(queue.Demand{Messages: 1, Bytes: messageSize(m), Limit: queue.Unlimited})
+			has = q.Reserve(queue.Demand{Messages: 1, Bytes: message.MemorySize(m), Limit: queue.Unlimited})
 		})
 		if !has {
 			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", ErrDestination)
@@ -177,8 +178,8 @@ func (s *Session) CreateTemporary(d destination.Destination) (err error) {
 		return nil
 	}
 	var c *claim
-	if s.login != "" {
-		if c, err = s.b.claims.acquire(s.ctx, d.Name, s.login); err != nil {
+	if s.user.Login != "" {
+		if c, err = s.b.claims.acquire(s.ctx, d.Name, s.user.Login); err != nil {
 			return cmp.Or(s.ctx.Err(), err)
 		}
 	}
@@ -206,7 +207,7 @@ func (s *Session) addTemporary(d destination.Destination, name string, c *claim)
 	if len(s.aliases) >= s.b.cfg.Temporaries {
 		return nil, limit.Errorf("--max-temporary-destinations", "%w: this connection already has the maximum of %d temporary destinations", ErrDestination, len(s.aliases))
 	}
-	t := &temporary{name: name, topic: d.IsTopic(), owner: s, user: s.login, claim: c}
+	t := &temporary{name: name, topic: d.IsTopic(), owner: s, user: s.user.Login, claim: c}
 	if t.topic {
 		t.slow = s.b.cfg.Policies.Lookup(destination.Topic, name).SlowSubscriber
 	} else {
@@ -258,7 +259,7 @@ func (s *Session) AwaitTemporaries(to []destination.Destination) {
 			s.b.topics.RLock()
 			there, changed := s.b.topics.temporary[d.Name] != nil, s.b.topics.announced
 			s.b.topics.RUnlock()
-			left := announceGrace - s.b.cfg.Now().Sub(s.b.began)
+			left := announceGrace - s.b.cfg.Now().Sub(s.b.term.Began())
 			if there || left <= 0 {
 				break
 			}
@@ -271,6 +272,3 @@ func (s *Session) AwaitTemporaries(to []destination.Destination) {
 		}
 	}
 }
-
-// ErrNoTemporary is the [ErrDestination] for a temporary destination that does not exist.
-var ErrNoTemporary = fmt.Errorf("%w: the temporary destination does not exist; the connection that created it may have closed", ErrDestination)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"baton/node/broker/proposal"
 	"baton/store/record"
 )
 
@@ -52,7 +53,7 @@ func connectionOf(name string) (id string, ok bool) {
 
 func loadClaims(b *Broker) *claimTable {
 	t := &claimTable{b: b, byID: map[string]*claim{}, byUser: map[string]map[string]*claim{}}
-	for _, c := range b.cfg.Index().Claims() {
+	for _, c := range b.store.Index().Claims() {
 		t.addLocked(&claim{id: c.Connection, owner: c.Owner, stored: true, lastUsed: c.Position})
 		t.clock = max(t.clock, c.Position)
 	}
@@ -122,16 +123,16 @@ func (t *claimTable) release(c *claim) {
 // above the limit returns to it.
 func (t *claimTable) store(ctx context.Context, c *claim) error {
 	t.writing.Lock()
-	p := &proposal{}
-	p.addRecord(record.TypeClaim, record.Claim{Connection: c.id, Owner: c.owner}.AppendTo, 512)
+	p := &proposal.Proposal{}
+	p.Add(record.TypeClaim, record.Claim{Connection: c.id, Owner: c.owner}.AppendTo, 512)
 	for range 2 {
 		if old := t.evictOldest(c.owner); old != nil {
-			p.addRecord(record.TypeClaim, record.Claim{Connection: old.id, Owner: old.owner, Released: true}.AppendTo, 0)
+			p.Add(record.TypeClaim, record.Claim{Connection: old.id, Owner: old.owner, Released: true}.AppendTo, 0)
 		}
 	}
-	ended := t.b.startProposal(p)
+	ended := t.b.term.Submit(p)
 	t.writing.Unlock()
-	err := t.b.awaitOutcome(ctx, ended).Err()
+	err := t.b.term.Await(ctx, ended).Err()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.stored = c.stored || err == nil
@@ -144,7 +145,7 @@ func (t *claimTable) store(ctx context.Context, c *claim) error {
 func (t *claimTable) evictOldest(user string) (oldest *claim) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.byUser[user]) <= claimsPerUser || t.b.cfg.Now().Sub(t.b.began) < announceGrace {
+	if len(t.byUser[user]) <= claimsPerUser || t.b.cfg.Now().Sub(t.b.term.Began()) < announceGrace {
 		return nil
 	}
 	for _, c := range t.byUser[user] {

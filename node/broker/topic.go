@@ -11,13 +11,14 @@ import (
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
+	"baton/node/broker/topicindex"
 	"baton/store/record"
 )
 
 // topics holds the non-durable topic subscribers and the temporary destinations.
 type topics struct {
 	sync.RWMutex
-	subscribers subscriberTable[*topicSubscriber]
+	subscribers topicindex.Table[*topicSubscriber]
 	temporary   map[string]*temporary // temporary destinations by broker-wide name
 	announced   chan struct{}         // closed and replaced when a temporary destination is created
 	directory   *directory
@@ -45,14 +46,14 @@ type topicSubscriber struct {
 	earlier []destination.Destination // the preceding topics of the subscription
 }
 
-func (t *topicSubscriber) acceptsMessage(p *publication, m *selection) bool {
+func (t *topicSubscriber) acceptsMessage(p *publication, m *topicindex.Selection) bool {
 	if t.options.NoLocal && t.session == p.from {
 		return false
 	}
 	if slices.ContainsFunc(t.earlier, func(d destination.Destination) bool { return destination.Matches(d.Name, p.to.Name) }) {
 		return false // overlapping patterns must not cause duplicates
 	}
-	return m.matches(t.options.Selector)
+	return m.Matches(t.options.Selector)
 }
 
 func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) {
@@ -65,22 +66,21 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 	}
 	t.RLock()
 	defer t.RUnlock()
-	for range t.subscribers.tree.PatternsMatching(d.Name) {
+	if t.subscribers.HasSubscription(d.Name) {
 		r.addPublication(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
 		limit = trackedSubscribed
-		break
 	}
-	r.staged.attachResource(t.stats.countersFor(d.Name, limit))
+	r.staged.Attach(t.stats.countersFor(d.Name, limit))
 }
 
 // eachSubscriber calls f for each subscriber that accepts p. It holds the lock of the subscriber
 // list during the calls.
 func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
-	m := &selection{b: b, message: p.Content}
+	m := new(topicindex.Select(p.Content, "", &b.evaluations))
 	if t := p.temp; t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		for sub := range t.subscribers.Candidates(m.properties) {
+		for sub := range t.subscribers.Candidates(m.Properties) {
 			if sub.acceptsMessage(p, m) {
 				f(sub)
 			}
@@ -89,7 +89,7 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 	}
 	b.topics.RLock()
 	defer b.topics.RUnlock()
-	for sub := range b.topics.subscribers.candidates(p.to.Name, m) {
+	for sub := range b.topics.subscribers.Candidates(p.to.Name, m) {
 		if sub.acceptsMessage(p, m) {
 			f(sub)
 		}
@@ -113,24 +113,24 @@ func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
 			subscribers = append(subscribers, &topicSubscriber{d: first.d, session: s, options: o, topic: from[i], client: first.client, earlier: from[:i]})
 		}
 		for _, x := range subscribers {
-			t.subscribers.add(x.topic.Name, x, o.Selector)
+			t.subscribers.Add(x.topic.Name, x, o.Selector)
 			t.directory.addReference(x.topic, nil)
 		}
 	}
 	leave := func(*topicSubscriber) {
 		for _, x := range subscribers {
-			t.subscribers.remove(x.topic.Name, x, o.Selector)
+			t.subscribers.Remove(x.topic.Name, x, o.Selector)
 			t.directory.removeReference(x.topic)
 		}
 	}
-	return s.newTopicBinding(compositeText(from), from[0], o, t, join, leave)
+	return s.newTopicBinding(destination.Join(from), from[0], o, t, join, leave)
 }
 
 // newTopicBinding creates a subscriber's in-memory queue. The join and leave callbacks run when the
 // binding is opened and closed, with the given lock held.
 func (s *Session) newTopicBinding(queueName string, topic destination.Destination, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) queueBinding {
 	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic.Name), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
-	x := &topicSubscriber{d: q, session: s, options: o, topic: topic, client: fmt.Sprintf("%.64s", cmp.Or(s.clientID, s.clientName, s.address, "a subscriber"))}
+	x := &topicSubscriber{d: q, session: s, options: o, topic: topic, client: fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName, s.address, "a subscriber"))}
 	q.subscriber = x
 	return queueBinding{
 		open: func() *dispatcher {
@@ -146,8 +146,4 @@ func (s *Session) newTopicBinding(queueName string, topic destination.Destinatio
 			q.discardQueue()
 		},
 	}
-}
-
-func topicNamed(name string) destination.Destination {
-	return destination.Destination{Kind: destination.Topic, Name: name}
 }

@@ -13,8 +13,9 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
 	"baton/node/broker/destination"
+	"baton/node/broker/logsummary"
+	"baton/node/broker/message"
 	"baton/node/broker/queue"
-	"baton/store/record"
 )
 
 // Limits on the size of the table of topic counters. A new topic is added only below the limit that
@@ -40,11 +41,11 @@ type topicCounters struct {
 	mu         sync.Mutex // guards the fields below
 	nonDurable uint64     // first deliveries to non-durable subscribers
 	bytes      uint64     // total size of all deliveries
-	waits      adminapi.Waits
+	waits      queue.Waits
 }
 
-// end counts one published message when its proposal completes.
-func (c *topicCounters) end(o Outcome) {
+// End counts one published message when its proposal completes.
+func (c *topicCounters) End(o Outcome) {
 	if o.Stored() {
 		c.published.Add(1)
 	}
@@ -104,7 +105,7 @@ func (s *topicStats) countersFor(topic string, limit int) *topicCounters {
 			before := c.swept
 			c.swept = c.sum() + 1 // never 0, so that a new topic survives its first sweep
 			if c.swept == before {
-				s.directory.removeReference(topicNamed(name))
+				s.directory.removeReference(destination.TopicNamed(name))
 			}
 			return c.swept == before
 		})
@@ -114,7 +115,7 @@ func (s *topicStats) countersFor(topic string, limit int) *topicCounters {
 	}
 	c, topic = &topicCounters{}, strings.Clone(topic)
 	s.byName[topic] = c
-	s.directory.addReference(topicNamed(topic), nil)
+	s.directory.addReference(destination.TopicNamed(topic), nil)
 	return c
 }
 
@@ -124,21 +125,13 @@ func (s *topicStats) removeTopic(topic string) {
 	defer s.mu.Unlock()
 	if s.byName[topic] != nil {
 		delete(s.byName, topic)
-		s.directory.removeReference(topicNamed(topic))
+		s.directory.removeReference(destination.TopicNamed(topic))
 	}
-}
-
-// topicOf returns the topic that a stored or in-memory copy was published to. m may be nil.
-func topicOf(m *record.Message) (topic string, ok bool) {
-	if m == nil || len(m.Headers) == 0 || m.Headers[0].Name != headerDestination {
-		return "", false
-	}
-	return strings.CutPrefix(m.Headers[0].Value, topicPrefix)
 }
 
 // countDelivery counts a delivery from d if the message was published to a topic.
 func (s *topicStats) countDelivery(d *dispatcher, x *queue.Delivery) {
-	if topic, ok := topicOf(x.Content); ok && d.advisories == nil {
+	if topic, ok := message.TopicOf(x.Content); ok && d.advisories == nil {
 		s.countersFor(topic, trackedSubscribed).countDelivery(d, x)
 	} else if d.subscriber != nil {
 		s.temporary.delivered.Add(1)
@@ -151,7 +144,7 @@ func (s *topicStats) countDrop(topic destination.Destination, subscriber, reason
 	if !topic.Temporary() {
 		c = s.countersFor(topic.Name, TopicsMax)
 	}
-	c.lastDrop.Store(&adminapi.TopicDrop{At: s.now(), Subscriber: subscriber, Reason: fmt.Sprintf("%.*s", loggedReasonMax, reason)})
+	c.lastDrop.Store(&adminapi.TopicDrop{At: s.now(), Subscriber: subscriber, Reason: fmt.Sprintf("%.*s", logsummary.ReasonMax, reason)})
 	c.dropped.Add(1)
 	if reason == queue.Expired {
 		c.expired.Add(1)
@@ -162,7 +155,7 @@ func (s *topicStats) countDrop(topic destination.Destination, subscriber, reason
 // to the problem list.
 func (t *topicSubscriber) countDrop(drop queue.Drop) {
 	topic := t.topic
-	if name, ok := topicOf(drop.Content); ok {
+	if name, ok := message.TopicOf(drop.Content); ok {
 		topic.Name = name
 	}
 	t.dropped.Add(1)
@@ -232,7 +225,7 @@ func (a *Admin) Topics() []adminapi.Topic {
 	}
 	for _, d := range a.DurableSubscriptions() {
 		for topic := range strings.SplitSeq(d.Destination, ",") {
-			rows.addSubscription(strings.TrimPrefix(topic, topicPrefix),
+			rows.addSubscription(strings.TrimPrefix(topic, destination.TopicPrefix),
 				adminapi.TopicSubscription{Client: d.ClientID, Durable: d.Name, Selector: d.Selector, Connected: d.Consumers > 0, Backlog: d.Depth})
 		}
 	}
@@ -261,10 +254,7 @@ func (a *Admin) Topics() []adminapi.Topic {
 // listSubscribers returns the non-durable subscribers of all regular and temporary topics.
 func (t *topics) listSubscribers() []*topicSubscriber {
 	t.RLock()
-	var list []*topicSubscriber
-	for set := range t.subscribers.tree.Matching(">") {
-		list = append(list, set.All()...)
-	}
+	list := t.subscribers.All()
 	temporaries := slices.Collect(maps.Values(t.temporary))
 	t.RUnlock()
 	for _, x := range temporaries {

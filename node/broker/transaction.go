@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"baton/node/broker/limit"
+	"baton/node/broker/logsummary"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
@@ -36,7 +38,7 @@ type openTransactions struct {
 // A transaction collects sends and acknowledgements that commit atomically. Until then it exists
 // only in memory, is invisible to other clients, and ends with its session.
 type transaction struct {
-	*proposal
+	*messageBatch
 	b         *Broker
 	number    uint64    // transaction number, unique within the broker and starting at 1
 	branch    branch    // the owner's login and the transaction's name
@@ -57,8 +59,8 @@ type transaction struct {
 // newTransaction returns an empty transaction. Its resources are released when its proposal
 // completes.
 func newTransaction(b *Broker) *transaction {
-	t := &transaction{proposal: &proposal{}, b: b, number: b.lastTransaction.Add(1)}
-	t.attachResource(resourceFunc(t.releaseHeld))
+	t := &transaction{messageBatch: newBatch(), b: b, number: b.lastTransaction.Add(1)}
+	t.Attach(proposal.ResourceFunc(t.releaseHeld))
 	return t
 }
 
@@ -69,7 +71,7 @@ func (t *transaction) releaseHeld(o Outcome) {
 	defer t.b.inTransaction.Add(int64(-t.memory))
 	if !o.Stored() {
 		for _, a := range slices.Concat(t.heldAcks, t.nacks) {
-			a.d.updateQueue(func(q *queue.Queue) { q.Restore(t.number, a.list, !o.requeue, t.b.cfg.Now()) })
+			a.d.updateQueue(func(q *queue.Queue) { q.Restore(t.number, a.list, !o.Requeues(), t.b.cfg.Now()) })
 		}
 		return
 	}
@@ -128,7 +130,7 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions", ErrTransaction, len(o.byName))
 	}
 	t := newTransaction(o.s.b)
-	t.branch = branch{o.s.login, name}
+	t.branch = branch{o.s.user.Login, name}
 	if shared {
 		// Another session has just opened this branch.
 		if _, begun := o.s.b.xa.branches.LoadOrStore(t.branch, o); begun {
@@ -153,9 +155,9 @@ func (s *Session) Commit(name, receipt string) error {
 		return err
 	}
 	op := Op{OpCommit, receipt, false}
-	if t.batch != nil || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
+	if t.HasRecords() || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
 		slices.Sort(t.orderKeys)
-		if t.orderKeys = slices.Compact(t.orderKeys); s.reserveOrBlock(t.proposal, t.orderKeys, t.rooms, t.batch != nil) {
+		if t.orderKeys = slices.Compact(t.orderKeys); s.reserveOrBlock(t.messageBatch, t.orderKeys, t.rooms, t.HasRecords()) {
 			return s.blocked.addSend(&blockedSend{transaction: t, op: op, orderKeys: t.orderKeys, until: s.b.cfg.Now().Add(t.wait)})
 		}
 	}
@@ -169,11 +171,11 @@ func (s *Session) proposeTransaction(t *transaction, op Op) error {
 	err := t.confirmAcks((*queue.Queue).AckHeld)
 	t.acks, t.heldAcks = t.heldAcks, nil
 	if err != nil {
-		t.end(canceled)
+		t.End(proposal.Canceled)
 		return fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
 	}
 	t.requeueNacks()
-	return s.submitProposal(t.proposal, []Op{op})
+	return s.submitProposal(t.messageBatch, []Op{op})
 }
 
 // Rollback discards a transaction. Messages that it acked or nacked return to their consumers as
@@ -183,7 +185,7 @@ func (s *Session) Rollback(name, receipt string) error {
 	if err != nil {
 		return err
 	}
-	t.end(canceled)
+	t.End(proposal.Canceled)
 	return s.addOp(Op{OpRollback, receipt, true})
 }
 
@@ -197,7 +199,7 @@ func (s *Session) FailTransaction(tx string, why error) error {
 	table, t := s.open.lockOwner(tx)
 	defer table.Unlock()
 	if t != nil {
-		t.markFailed(why, canceled)
+		t.markFailed(why, proposal.Canceled)
 		t.reported = true
 	}
 	return why
@@ -225,11 +227,11 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 		return nil, fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused)
 	}
 	if err := t.checkSubscriberCopies(); err != nil {
-		t.end(canceled)
+		t.End(proposal.Canceled)
 		return nil, fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, err)
 	}
 	if err := o.s.Flush(); err != nil {
-		t.end(abandoned)
+		t.End(proposal.Abandoned)
 		return nil, err
 	}
 	return t, nil
@@ -274,7 +276,7 @@ func (o *openTransactions) withTransaction(name string, f func(t *transaction) e
 	if err == nil || errors.Is(err, ErrUnknownMessage) {
 		return err
 	}
-	t.markFailed(err, canceled)
+	t.markFailed(err, proposal.Canceled)
 	t.reported = true
 	return fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, err)
 }
@@ -298,14 +300,14 @@ func AlreadyReported(err error) bool {
 // sendInTransaction adds the routed message to a transaction and charges its encoded size.
 func (s *Session) sendInTransaction(name string, m record.Message) error {
 	return s.open.withTransaction(name, func(t *transaction) error {
-		before, resources := t.size(), len(s.router.staged.resources)
+		before, resources := t.Size(), s.router.staged.Resources()
 		t.orderKeys = append(t.orderKeys, s.router.listOrderKeys()...)
-		if err := s.router.addTo(t.proposal, m, 0); before > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
+		if err := s.router.addTo(t.messageBatch, m, 0); before > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
 			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)", s.b.cfg.TransactionBytes)
 		} else if err != nil {
 			return err
 		}
-		if err := t.reserveMemory(max(t.size()-before+resources*resourceBytes, len(s.router.targets)*CopyBytes)); err != nil {
+		if err := t.reserveMemory(max(t.Size()-before+resources*resourceBytes, len(s.router.targets)*CopyBytes)); err != nil {
 			return err
 		}
 		t.mergeReservations(s.router.rooms)
@@ -352,8 +354,8 @@ func (t *transaction) reserveMemory(n int) error {
 // until the client commits or aborts it.
 func (t *transaction) markFailed(why error, o Outcome) {
 	if t.refused == nil {
-		t.end(o)
-		t.refused, t.proposal = why, &proposal{}
+		t.End(o)
+		t.refused, t.messageBatch = why, newBatch()
 		t.heldAcks, t.nacks, t.rooms, t.roomIndex, t.orderKeys = nil, nil, nil, nil, nil
 	}
 }
@@ -382,9 +384,9 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 	notify := consumes
 	if t.refused == nil {
 		notify = len(t.heldAcks)+len(t.nacks) > 0
-		cfg.Logger.Warn("transaction timed out and was rolled back", "transaction", t.branch.name[:min(len(t.branch.name), loggedReasonMax)],
+		cfg.Logger.Warn("transaction timed out and was rolled back", "transaction", t.branch.name[:min(len(t.branch.name), logsummary.ReasonMax)],
 			"user", t.branch.login, "setting", "--transaction-timeout", "timeout", cfg.TransactionTimeout)
-		t.markFailed(limit.Errorf("--transaction-timeout", "the transaction timed out after %s", cfg.TransactionTimeout), abandoned)
+		t.markFailed(limit.Errorf("--transaction-timeout", "the transaction timed out after %s", cfg.TransactionTimeout), proposal.Abandoned)
 		t.timer.Reset(expiryGrace)
 	}
 	if notify && o.s.onExpiry != nil {
@@ -397,7 +399,7 @@ func (o *openTransactions) abandonAll() {
 	defer o.Unlock()
 	for _, t := range o.byName {
 		o.removeLocked(t)
-		t.end(abandoned)
+		t.End(proposal.Abandoned)
 	}
 	o.byName = nil
 }

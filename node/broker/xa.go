@@ -13,6 +13,8 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
+	"baton/node/broker/message"
+	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
@@ -107,13 +109,13 @@ func (xa *xaTable) findOwned(login, id string) *preparedTx {
 
 // IsPrepared reports whether the session's user has a prepared transaction with this ID. Servers
 // should ignore further operations in such a transaction, because the client is replaying them.
-func (s *Session) IsPrepared(id string) bool { return s.b.xa.findOwned(s.login, id) != nil }
+func (s *Session) IsPrepared(id string) bool { return s.b.xa.findOwned(s.user.Login, id) != nil }
 
 // Prepared returns the IDs of the session user's prepared transactions that await a commit or
 // rollback.
 func (s *Session) Prepared() (ids []string) {
 	for _, t := range s.b.xa.listPrepared() {
-		if t.Login == s.login {
+		if t.Login == s.user.Login {
 			ids = append(ids, strings.TrimSuffix(t.ID, "@"+t.Login))
 		}
 	}
@@ -126,7 +128,7 @@ func (s *Session) Prepared() (ids []string) {
 // Prepare does not wait for space in a full queue. It returns ErrTransaction after rolling the
 // transaction back, or ErrClosed.
 func (s *Session) Prepare(id, receipt string) (work bool, err error) {
-	if x := s.b.xa.findOwned(s.login, id); x != nil {
+	if x := s.b.xa.findOwned(s.user.Login, id); x != nil {
 		if !x.acquireToken(s.ctx) { // waits for the outcome of the earlier prepare
 			return false, cmp.Or(s.ctx.Err(), fmt.Errorf("%w: %q could not be prepared", ErrTransaction, id))
 		}
@@ -137,18 +139,18 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if t.batch == nil && len(t.published) == 0 && countAckedMessages(t.heldAcks)+countAckedMessages(t.nacks) == 0 {
-		t.end(canceled)
+	if !t.HasRecords() && len(t.published) == 0 && countAckedMessages(t.heldAcks)+countAckedMessages(t.nacks) == 0 {
+		t.End(proposal.Canceled)
 		return false, nil
 	}
-	var p *proposal
-	if (t.batch != nil || mayBlock(t.published)) && s.reserveOrBlock(t.proposal, t.orderKeys, t.rooms, t.batch != nil) {
+	var p *messageBatch
+	if (t.HasRecords() || mayBlock(t.published)) && s.reserveOrBlock(t.messageBatch, t.orderKeys, t.rooms, t.HasRecords()) {
 		err = ErrFull
 	} else {
-		p, err = s.b.xa.prepareProposal(s.login, id, t)
+		p, err = s.b.xa.prepareProposal(s.user.Login, id, t)
 	}
 	if err != nil {
-		t.end(canceled)
+		t.End(proposal.Canceled)
 		return false, fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
 	}
 	return true, s.submitProposal(p, []Op{{OpPrepare, receipt, false}})
@@ -156,14 +158,15 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 
 // prepareProposal adds t to the table and returns the proposal that stores it. On success the table
 // owns t.
-func (xa *xaTable) prepareProposal(login, id string, t *transaction) (*proposal, error) {
+func (xa *xaTable) prepareProposal(login, id string, t *transaction) (*messageBatch, error) {
 	if err := t.confirmAcks((*queue.Queue).Prepare); err != nil {
 		return nil, err
 	}
 	x := newPreparedTx(id, login, xa.b.cfg.Now().UnixMilli(), t)
 	m := record.Message{ID: id, Timestamp: x.since, Priority: destination.PriorityNormal, Headers: []record.HeaderField{{Name: headerLogin, Value: login}}}
-	if t.addAckRecords(t.heldAcks); t.batch != nil {
-		m.Body = t.batch.Seal(0, 0, 0, xa.b.cfg.Now(), t.batch.BodyChecksum())
+	if addAckRecords(&t.Proposal, t.heldAcks); t.HasRecords() {
+		batch := t.TakeBatch()
+		m.Body = batch.Seal(0, 0, 0, xa.b.cfg.Now(), batch.BodyChecksum())
 		if err := x.countRecords(m.Body); err != nil {
 			return nil, err
 		}
@@ -171,22 +174,22 @@ func (xa *xaTable) prepareProposal(login, id string, t *transaction) (*proposal,
 	if len(m.Body) > BodyMax {
 		return nil, limit.Errorf(limit.Fixed, "the XA transaction is too large to prepare (%d bytes, limit %d)", len(m.Body), BodyMax)
 	}
-	if err := checkSize(&m); err != nil {
+	if err := message.CheckSize(&m); err != nil {
 		return nil, err
 	}
-	p := &proposal{}
-	p.addRecord(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: m}.AppendTo, len(m.Body)+1024)
-	if err := p.checkBatch(record.Savepoint{}); err != nil {
+	p := newBatch()
+	p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: m}.AppendTo, len(m.Body)+1024)
+	if err := p.Check(record.Savepoint{}); err != nil {
 		return nil, err
 	}
 	if err := xa.addPrepared(x); err != nil {
 		return nil, err
 	}
-	xa.b.inTransaction.Add(int64(t.bytes - t.memory)) // the batch is now in the log and no longer counts as memory
-	t.batch, t.memory = nil, t.bytes
-	p.attachResource(resourceFunc(func(o Outcome) {
+	xa.b.inTransaction.Add(int64(t.Size() - t.memory)) // the batch is now in the log and no longer counts as memory
+	t.memory = t.Size()
+	p.Attach(proposal.ResourceFunc(func(o Outcome) {
 		if o.End == Refused {
-			t.end(canceled)
+			t.End(proposal.Canceled)
 			xa.removePrepared(x)
 		}
 		x.token <- struct{}{}
@@ -285,7 +288,7 @@ func (s *Session) Decide(id string, commit bool, receipt string) error {
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	p, err := s.b.xa.decisionProposal(s.ctx, s.b.xa.findOwned(s.login, id), id, commit)
+	p, err := s.b.xa.decisionProposal(s.ctx, s.b.xa.findOwned(s.user.Login, id), id, commit)
 	if err != nil {
 		return cmp.Or(s.ctx.Err(), err)
 	}
@@ -294,25 +297,25 @@ func (s *Session) Decide(id string, commit bool, receipt string) error {
 
 // decisionProposal returns the proposal that commits or rolls back x. If the proposal is refused, x
 // stays prepared. The caller must publish the proposal's in-memory messages after its outcome.
-func (xa *xaTable) decisionProposal(ctx context.Context, x *preparedTx, id string, commit bool) (*proposal, error) {
+func (xa *xaTable) decisionProposal(ctx context.Context, x *preparedTx, id string, commit bool) (*messageBatch, error) {
 	unknown := fmt.Errorf("%w: no prepared transaction has the ID %q", ErrTransaction, id)
 	if x == nil || !x.acquireToken(ctx) {
 		return nil, cmp.Or(ctx.Err(), unknown)
 	}
-	p := &proposal{}
-	p.attachResource(resourceFunc(func(o Outcome) {
+	p := newBatch()
+	p.Attach(proposal.ResourceFunc(func(o Outcome) {
 		if o.Stored() {
 			xa.removePrepared(x)
 			if !commit {
-				o = canceled
+				o = proposal.Canceled
 			}
-			x.end(o)
+			x.End(o)
 			p.published = x.published
 		}
 		x.token <- struct{}{}
 	}))
-	if err := xa.addDecision(ctx, p, x, commit); err != nil {
-		p.end(canceled)
+	if err := xa.addDecision(ctx, &p.Proposal, x, commit); err != nil {
+		p.End(proposal.Canceled)
 		return nil, err
 	}
 	return p, nil
@@ -320,17 +323,17 @@ func (xa *xaTable) decisionProposal(ctx context.Context, x *preparedTx, id strin
 
 // addDecision adds the removal of the prepared transaction to p. For a commit it also adds the
 // transaction's records.
-func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparedTx, commit bool) error {
+func (xa *xaTable) addDecision(ctx context.Context, p *proposal.Proposal, x *preparedTx, commit bool) error {
 	select {
 	case <-x.indexed:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	p.addRecord(record.TypeAck, record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{x.entry.Sequence}}.AppendTo, x.entry.Size+1024)
+	p.Add(record.TypeAck, record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{x.entry.Sequence}}.AppendTo, x.entry.Size+1024)
 	if !commit {
 		return nil
 	}
-	e, gone, err := xa.b.store.readMessage(destination.Prepared, x.entry.Sequence, x.entry.Position)
+	e, gone, err := xa.b.store.Read(destination.Prepared, x.entry.Sequence, x.entry.Position)
 	if err != nil {
 		return err
 	}
@@ -350,10 +353,10 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparedTx, 
 	}
 	if len(e.Message.Body) > 0 {
 		for r := range record.Records(e.Message.Body) {
-			copyRecord(p.batch, r)
+			p.Add(r.Type, func(b []byte) []byte { return append(b, r.Body...) }, 0) // references stay valid, because all records are copied in order
 		}
 	}
-	return p.checkBatch(record.Savepoint{})
+	return p.Check(record.Savepoint{})
 }
 
 // listPrepared returns the prepared transactions, oldest first. It qualifies an ID that several
@@ -413,7 +416,7 @@ func (s *Session) LimitReplayedBranch(name string, timeout time.Duration) {
 		}
 		err := limit.Errorf(limit.Fixed, "the XA branch ended around a failover and was not prepared within %s", timeout)
 		s.b.LogLimit(name, err)
-		t.markFailed(err, canceled)
+		t.markFailed(err, proposal.Canceled)
 	})
 }
 
@@ -429,7 +432,7 @@ func (s *Session) IsOpen(name string) bool {
 func (o *openTransactions) lockOwner(name string) (*openTransactions, *transaction) {
 	table := o
 	if table.Lock(); table.byName[name] == nil {
-		if other, is := o.s.b.xa.branches.Load(branch{o.s.login, name}); is {
+		if other, is := o.s.b.xa.branches.Load(branch{o.s.user.Login, name}); is {
 			table.Unlock()
 			table = other.(*openTransactions)
 			table.Lock()

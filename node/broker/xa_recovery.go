@@ -12,18 +12,18 @@ import (
 // queues are loaded and before clients connect. An unreadable transaction is still listed, so that
 // an operator can roll it back. The messages that it acknowledged are redelivered.
 func (xa *xaTable) recoverAll() error {
-	info, _ := xa.b.cfg.Index().Queue(destination.Prepared)
+	info, _ := xa.b.store.Index().Queue(destination.Prepared)
 	if info.Depth == 0 {
 		return nil
 	}
 	for from := info.Head; ; {
-		list, err := xa.b.cfg.Index().Scan(destination.Prepared, from, bulkRecords)
+		list, err := xa.b.store.Index().Scan(destination.Prepared, from, bulkRecords)
 		if err != nil || len(list) == 0 {
 			return err
 		}
 		for _, entry := range list {
 			from = entry.Sequence + 1
-			e, gone, err := xa.b.store.readMessage(destination.Prepared, entry.Sequence, entry.Position)
+			e, gone, err := xa.b.store.Read(destination.Prepared, entry.Sequence, entry.Position)
 			if err != nil {
 				return err
 			}
@@ -55,7 +55,7 @@ func (xa *xaTable) recoverPrepared(entry Entry, m *record.Message) error {
 			continue
 		}
 		slices.Sort(ack.Sequences) // the sequences were stored in acknowledgement order
-		found, err := xa.b.store.lookupEntries(ack.Queue, ack.Sequences)
+		found, err := xa.b.store.Lookup(ack.Queue, ack.Sequences)
 		if err != nil {
 			return err
 		}

@@ -14,29 +14,26 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
-)
-
-// Headers that the broker adds to a dead letter.
-const (
-	HeaderOrigin = "original-destination"
-	HeaderCause  = "dlqDeliveryFailureCause"
-	HeaderKind   = "dead-letter-kind"   // a [Kind]
-	HeaderReason = "dead-letter-reason" // short form of the cause; absent if there is none
-	HeaderClient = "dead-letter-client"
-	HeaderTime   = "dead-letter-time"
+	"baton/node/broker/failure"
 )
 
 // Kind is the type of failure that dead-lettered a message.
-type Kind string
+type Kind = failure.Kind
 
-// Kinds of failures.
+// Headers of a dead letter, and kinds of failures; see package failure.
 const (
-	Nack            Kind = "nack"             // a consumer rejected the message, and the policy allows no redelivery
-	RedeliveryLimit Kind = "redelivery-limit" // the message exceeded the broker's redelivery limit
-	Expired         Kind = "expired"
-	Poison          Kind = "poison-ack" // a JMS client sent a poison acknowledgement
-	Schedule        Kind = "schedule"   // a scheduled message could not be sent
-	Unknown         Kind = "unknown"    // the message has no failure cause
+	HeaderOrigin    = failure.HeaderOrigin
+	HeaderCause     = failure.HeaderCause
+	HeaderKind      = failure.HeaderKind
+	HeaderReason    = failure.HeaderReason
+	HeaderClient    = failure.HeaderClient
+	HeaderTime      = failure.HeaderTime
+	Nack            = failure.Nack
+	RedeliveryLimit = failure.RedeliveryLimit
+	Expired         = failure.Expired
+	Poison          = failure.Poison
+	Schedule        = failure.Schedule
+	Unknown         = failure.Unknown
 )
 
 // A Letter holds the origin and the reason of one dead letter. Clients can influence both texts, so

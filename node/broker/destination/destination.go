@@ -249,3 +249,37 @@ func normalizeOne(text string) string {
 	}
 	return text
 }
+
+// TopicPrefix precedes the name of a topic in STOMP notation.
+const TopicPrefix = "/topic/"
+
+// QueueNamed returns the queue or queue pattern with a valid name.
+func QueueNamed(name string) Destination {
+	return Destination{Kind: Queue, Pattern: IsPattern(name), Name: name}
+}
+
+// TopicNamed returns the topic with a valid name. It does not set Pattern.
+func TopicNamed(name string) Destination { return Destination{Kind: Topic, Name: name} }
+
+// LogName returns the name of a stored queue for the log output.
+func LogName(queue string) string {
+	if Internal(queue) {
+		return Label(queue)
+	}
+	return Destination{Kind: Queue, Name: queue}.String()
+}
+
+// Join returns a composite destination in STOMP notation. It reverses [Parse].
+func Join(to []Destination) string {
+	if len(to) == 1 {
+		return to[0].String()
+	}
+	var b strings.Builder
+	for i, d := range to {
+		if i > 0 {
+			b.WriteByte(',')
+		}
+		b.WriteString(d.String())
+	}
+	return b.String()
+}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 )
 
@@ -90,17 +89,23 @@ type Alarm struct {
 	NoConsumer bool          // alarm if the queue has messages but no consumer
 }
 
+// An ActiveAlarm is a threshold that a queue has exceeded.
+type ActiveAlarm struct {
+	Kind string // type of threshold: "messages", "oldest" or "no-consumer"
+	Text string // description, to be printed after the queue name
+}
+
 // Evaluate returns the active alarms of a queue, given its depth, the age of its oldest message and
 // its number of consumers.
-func (a Alarm) Evaluate(messages uint64, oldest time.Duration, consumers int) (list []adminapi.Alarm) {
+func (a Alarm) Evaluate(messages uint64, oldest time.Duration, consumers int) (list []ActiveAlarm) {
 	if a.Messages > 0 && messages > uint64(a.Messages) {
-		list = append(list, adminapi.Alarm{Kind: "messages", Text: fmt.Sprintf("has %d messages (alarm threshold %d)", messages, a.Messages)})
+		list = append(list, ActiveAlarm{Kind: "messages", Text: fmt.Sprintf("has %d messages (alarm threshold %d)", messages, a.Messages)})
 	}
 	if a.Oldest > 0 && messages > 0 && oldest > a.Oldest {
-		list = append(list, adminapi.Alarm{Kind: "oldest", Text: fmt.Sprintf("has messages older than %s", a.Oldest)})
+		list = append(list, ActiveAlarm{Kind: "oldest", Text: fmt.Sprintf("has messages older than %s", a.Oldest)})
 	}
 	if a.NoConsumer && messages > 0 && consumers == 0 {
-		list = append(list, adminapi.Alarm{Kind: "no-consumer", Text: "has messages but no consumer"})
+		list = append(list, ActiveAlarm{Kind: "no-consumer", Text: "has messages but no consumer"})
 	}
 	return list
 }

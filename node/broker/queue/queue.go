@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"baton/node/admin/adminapi"
 	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/store/record"
@@ -68,8 +67,8 @@ type Queue struct {
 	cached int64       // bytes of cached contents
 	recent rateCounter // recent delivery rate; only tunes read-ahead
 
-	Redelivered uint64         // total number of failed deliveries
-	Waits       adminapi.Waits // Delivery.Waited of all deliveries
+	Redelivered uint64 // total number of failed deliveries
+	Waits       Waits  // Delivery.Waited of all deliveries
 }
 
 // New returns an empty queue. Use [Queue.Load] to add existing messages.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/deadletter"
+	"baton/node/broker/failure"
 	"baton/node/broker/policy"
 )
 
@@ -35,9 +35,9 @@ const rejected = "rejected by the consumer"
 
 // Cause is the reason for dead-lettering a message.
 type Cause struct {
-	Kind deadletter.Kind
+	Kind failure.Kind
 	Text string // explanation for operators
-	// Summary is the value of [deadletter.HeaderReason]. It is empty if the client has supplied Text.
+	// Summary is the value of [failure.HeaderReason]. It is empty if the client has supplied Text.
 	Summary string
 	// Brief is a short form of Text. It omits a reason that the client has supplied, because that
 	// reason may quote the message.
@@ -47,7 +47,7 @@ type Cause struct {
 }
 
 // Expired reports whether the message has expired.
-func (c Cause) Expired() bool { return c.Kind == deadletter.Expired }
+func (c Cause) Expired() bool { return c.Kind == failure.Expired }
 
 // Dead is an expired or rejected message that must be removed from the queue. It is no longer
 // delivered.
@@ -278,11 +278,11 @@ func (c *Cause) addFailure(why Reason, from *Consumer, poison bool) {
 	}
 	switch {
 	case poison:
-	case c.Kind == deadletter.RedeliveryLimit:
+	case c.Kind == failure.RedeliveryLimit:
 		c.Text += "; last failure: " + c.Brief
 		c.Summary += ": " + c.Brief
 	default:
-		c.Kind, c.Text, c.Summary = deadletter.Nack, c.Text+": "+c.Brief, c.Brief
+		c.Kind, c.Text, c.Summary = failure.Nack, c.Text+": "+c.Brief, c.Brief
 	}
 }
 
@@ -321,17 +321,17 @@ func (q *Queue) makeWaiting(list []*Message) {
 // consumer's reason for rejecting the message, or "".
 func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bool) {
 	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
-		return Cause{Kind: deadletter.Expired, Text: Expired, Summary: "expired", Brief: "expired"}, true
+		return Cause{Kind: failure.Expired, Text: Expired, Summary: "expired", Brief: "expired"}, true
 	}
 	if q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
 		return Cause{}, false
 	}
 	if reject != "" {
-		return Cause{Kind: deadletter.Poison, Text: reject, Brief: "rejected"}, true
+		return Cause{Kind: failure.Poison, Text: reject, Brief: "rejected"}, true
 	}
 	if r := &q.cfg.Policy.Redelivery; m.Redeliveries > 0 && r.Exhausted(m.Redeliveries) {
 		limit := fmt.Sprintf("redelivery limit (%d)", r.Max)
-		return Cause{Kind: deadletter.RedeliveryLimit, Text: limit + " exceeded", Summary: limit, Brief: "redelivery limit exceeded"}, true
+		return Cause{Kind: failure.RedeliveryLimit, Text: limit + " exceeded", Summary: limit, Brief: "redelivery limit exceeded"}, true
 	}
 	return Cause{}, false
 }

@@ -139,3 +139,17 @@ func (q *Queue) Levels() []Level {
 	}
 	return list
 }
+
+// Waits summarizes a series of durations in milliseconds. The zero value is an empty series.
+type Waits struct{ Count, Sum, Min, Max int64 }
+
+// Add adds a duration to the series. It ignores a negative duration, which means unknown.
+func (w *Waits) Add(ms int64) {
+	if ms < 0 {
+		return
+	}
+	if w.Count == 0 || ms < w.Min {
+		w.Min = ms
+	}
+	w.Count, w.Sum, w.Max = w.Count+1, w.Sum+ms, max(w.Max, ms)
+}

@@ -1,40 +1,42 @@
-package broker
+package message
 
 import (
 	"bytes"
+	"slices"
 
+	"baton/node/broker/proposal"
 	"baton/store/record"
 )
 
-// A copyGroup collects copies of one message, and stores them as one shared body with one reference per
+// A CopyGroup collects copies of one message, and stores them as one shared body with one reference per
 // copy. The shared body holds the trailing headers that all copies have in common. The zero value is
 // empty.
-type copyGroup struct {
+type CopyGroup struct {
 	body     record.Message
 	refs     []record.Reference
 	ownBytes int // total of headerBytes for the headers in refs
 }
 
-// groupHeadersMax bounds the total size of the headers that the copies of a group do not share, unless
+// GroupHeadersMax bounds the total size of the headers that the copies of a group do not share, unless
 // the copies belong to one send.
-const groupHeadersMax = 32 << 20
+const GroupHeadersMax = 32 << 20
 
-// referenceBytes is the approximate size of the fixed part of a reference.
-const referenceBytes = 32
+// ReferenceBytes is the approximate size of the fixed part of a reference.
+const ReferenceBytes = 32
 
-// accepts reports whether m may join the group. The copies in a group may differ only in their queue,
+// Accepts reports whether m may join the group. The copies in a group may differ only in their queue,
 // deadline, redelivery count and headers.
-func (g *copyGroup) accepts(m *record.Message) bool {
+func (g *CopyGroup) Accepts(m *record.Message) bool {
 	x := &g.body
 	if len(g.refs) == 0 {
 		return true
 	}
 	return x.ID == m.ID && x.Timestamp == m.Timestamp && x.Priority == m.Priority && x.Transient == m.Transient && x.DedupID == m.DedupID &&
-		bytes.Equal(x.Body, m.Body) && g.ownBytesWith(m.Headers) <= groupHeadersMax
+		bytes.Equal(x.Body, m.Body) && g.ownBytesWith(m.Headers) <= GroupHeadersMax
 }
 
 // ownBytesWith returns the value of g.ownBytes after a copy with the given headers is added.
-func (g *copyGroup) ownBytesWith(headers []record.HeaderField) int {
+func (g *CopyGroup) ownBytesWith(headers []record.HeaderField) int {
 	if len(g.refs) == 0 {
 		return 0
 	}
@@ -42,8 +44,8 @@ func (g *copyGroup) ownBytesWith(headers []record.HeaderField) int {
 	return g.ownBytes + headerBytes(own) + len(g.refs)*headerBytes(unshared)
 }
 
-// add adds a copy that the group accepts. The group retains only the first copy's message.
-func (g *copyGroup) add(queue string, m *record.Message) {
+// Add adds a copy that the group accepts. The group retains only the first copy's message.
+func (g *CopyGroup) Add(queue string, m *record.Message) {
 	if g.ownBytes = g.ownBytesWith(m.Headers); len(g.refs) == 0 {
 		g.body = *m
 	}
@@ -63,17 +65,17 @@ func splitShared(x, y []record.HeaderField) (_, _ []record.HeaderField) {
 	return x, y
 }
 
-// flush adds the copies to a proposal and empties the group. A single copy becomes a plain enqueue
+// Flush adds the copies to a proposal and empties the group. A single copy becomes a plain enqueue
 // record. The hint is the expected batch size in bytes.
-func (g *copyGroup) flush(p *proposal, hint int) {
+func (g *CopyGroup) Flush(p *proposal.Proposal, hint int) {
 	body, refs, size := g.body, g.refs, len(g.body.Body)+1024+g.ownBytes
-	if *g = (copyGroup{}); len(refs) == 0 {
+	if *g = (CopyGroup{}); len(refs) == 0 {
 		return
 	}
 	for i := range refs {
-		size += referenceBytes + len(refs[i].Queue)
+		size += ReferenceBytes + len(refs[i].Queue)
 	}
-	batch := p.ensureBatch(max(hint, size))
+	batch := p.EnsureBatch(max(hint, size))
 	if len(refs) == 1 {
 		batch.Add(record.TypeEnqueue, refs[0].Resolve(&body).AppendTo)
 		return
@@ -84,19 +86,25 @@ func (g *copyGroup) flush(p *proposal, hint int) {
 	}
 }
 
-// copyRecord adds a record of another batch. References stay valid if all records are copied in
-// order.
-func copyRecord(to *record.Batch, r record.Record) {
-	to.Add(r.Type, func(b []byte) []byte { return append(b, r.Body...) })
-}
-
-// A bodyCloner copies bodies for the queues' caches. Consecutive equal bodies get the same copy, so
+// A BodyCloner copies bodies for the queues' caches. Consecutive equal bodies get the same copy, so
 // the references to a shared body also share it in memory. Only the applier uses it.
-type bodyCloner struct{ last []byte }
+type BodyCloner struct{ last []byte }
 
-func (c *bodyCloner) cloneBody(body []byte) []byte {
+// Clone returns a copy of body, which must not be modified.
+func (c *BodyCloner) Clone(body []byte) []byte {
 	if len(body) == 0 || !bytes.Equal(c.last, body) {
 		c.last = bytes.Clone(body)
 	}
 	return c.last
+}
+
+// NewCopyGroup returns an empty group with capacity for n copies.
+func NewCopyGroup(n int) CopyGroup { return CopyGroup{refs: make([]record.Reference, 0, n)} }
+
+// Body returns the part of the message that the copies share.
+func (g *CopyGroup) Body() record.Message { return g.body }
+
+// AppendShared adds trailing headers to all copies. No copy may be added afterwards.
+func (g *CopyGroup) AppendShared(headers []record.HeaderField) {
+	g.body.Headers = slices.Concat(g.body.Headers, headers)
 }

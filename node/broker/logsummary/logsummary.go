@@ -1,12 +1,11 @@
-package broker
+// Package logsummary limits the rate of log lines about frequent events. A summary writes to the log
+// under its lock, and calls nothing else.
+package logsummary
 
 import (
-	"errors"
 	"slices"
 	"sync"
 	"time"
-
-	"baton/node/broker/limit"
 )
 
 const (
@@ -14,13 +13,13 @@ const (
 	summaryInterval = 10 * time.Second
 	// summaryLinesMax is the maximum number of keys that are logged individually per interval.
 	summaryLinesMax = 10
-	// loggedReasonMax limits the bytes of a logged reason, which a client may have supplied.
-	loggedReasonMax = 200
+	// ReasonMax limits the bytes of a logged reason, which a client may have supplied.
+	ReasonMax = 200
 )
 
-// A logSummary logs a frequent event with a rate limit. It logs the first event immediately. It
+// A Summary logs a frequent event with a rate limit. It logs the first event immediately. It
 // then logs one line per key and interval, with the number of events and the most recent reason.
-type logSummary struct {
+type Summary struct {
 	field string              // name of the log field that holds the key
 	log   func(fields ...any) // writes one line with a constant message
 
@@ -29,20 +28,16 @@ type logSummary struct {
 	timer   *time.Timer  // non-nil while logging is rate-limited
 }
 
+// New returns a summary that passes each line to log. The key of an event is logged in the given field.
+func New(field string, log func(fields ...any)) *Summary { return &Summary{field: field, log: log} }
+
 type eventCount struct {
 	key, reason string
 	count       int
 }
 
-// LogLimit logs err as a rate-limited warning if it wraps a [*limit.Error], and ignores it otherwise.
-// client identifies the client in the log. LogLimit is safe for concurrent use.
-func (b *Broker) LogLimit(client string, err error) {
-	if e, ok := errors.AsType[*limit.Error](err); ok {
-		b.limitLog.addEvent(e.Setting, client+": "+e.Err.Error())
-	}
-}
-
-func (l *logSummary) addEvent(key, reason string) {
+// Add logs or counts one event.
+func (l *Summary) Add(key, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := slices.IndexFunc(l.pending, func(e eventCount) bool { return e.key == key })
@@ -64,7 +59,7 @@ func (l *logSummary) addEvent(key, reason string) {
 	}
 }
 
-func (l *logSummary) onTimer() {
+func (l *Summary) onTimer() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.pending) == 0 {
@@ -76,14 +71,15 @@ func (l *logSummary) onTimer() {
 }
 
 // logPending logs and clears the pending events. The caller holds l.mu.
-func (l *logSummary) logPending() {
+func (l *Summary) logPending() {
 	for _, e := range l.pending {
-		l.log(l.field, e.key, "count", e.count, "cause", e.reason[:min(len(e.reason), loggedReasonMax)])
+		l.log(l.field, e.key, "count", e.count, "cause", e.reason[:min(len(e.reason), ReasonMax)])
 	}
 	l.pending = l.pending[:0]
 }
 
-func (l *logSummary) flush() {
+// Flush logs the pending events and stops the timer.
+func (l *Summary) Flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.timer != nil {

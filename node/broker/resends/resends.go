@@ -1,4 +1,6 @@
-package broker
+// Package resends counts, per session, the messages that deduplication has dropped. It calls nothing
+// under its lock.
+package resends
 
 import (
 	"hash/maphash"
@@ -7,24 +9,24 @@ import (
 )
 
 const (
-	// trackedSends is the number of sends with a deduplication ID that are tracked at the start of
+	// TrackedSends is the number of sends with a deduplication ID that are tracked at the start of
 	// each session. A client resends its unconfirmed messages before it sends new ones.
-	trackedSends = 4096
+	TrackedSends = 4096
 	// resendGeneration is the number of tracked sends after which older ones may be forgotten.
 	resendGeneration = 1 << 14
 )
 
-// A resendTable attributes deduplicated messages to the sessions that sent them. It maps the hashes
+// A Table attributes deduplicated messages to the sessions that sent them. It maps the hashes
 // of recent message IDs to the sessions' counters. The zero value is ready to use.
-type resendTable struct {
+type Table struct {
 	mu                sync.Mutex
 	current, previous map[uint64]*atomic.Uint64
 }
 
 var resendSeed = maphash.MakeSeed()
 
-// trackMessage records the counter to increment if the message turns out to be a duplicate.
-func (t *resendTable) trackMessage(id string, counter *atomic.Uint64) {
+// Track records the counter to increment if the message turns out to be a duplicate.
+func (t *Table) Track(id string, counter *atomic.Uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.current == nil || len(t.current) >= resendGeneration {
@@ -33,9 +35,9 @@ func (t *resendTable) trackMessage(id string, counter *atomic.Uint64) {
 	t.current[maphash.String(resendSeed, id)] = counter
 }
 
-// countDuplicate increments the counter of a tracked message. It counts a message once, even if
+// CountDuplicate increments the counter of a tracked message. It counts a message once, even if
 // several queues drop a copy.
-func (t *resendTable) countDuplicate(id string) {
+func (t *Table) CountDuplicate(id string) {
 	key := maphash.String(resendSeed, id)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -49,8 +51,3 @@ func (t *resendTable) countDuplicate(id string) {
 		delete(t.previous, key)
 	}
 }
-
-// Deduplicated returns the number of the session's sends that a queue had already stored. It is a
-// lower bound, because only the first sends of a session are tracked. It may be called from any
-// goroutine.
-func (s *Session) Deduplicated() uint64 { return s.deduplicated.Load() }

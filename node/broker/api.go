@@ -1,0 +1,66 @@
+package broker
+
+import (
+	"baton/node/broker/access"
+	"baton/node/broker/brokererr"
+	"baton/node/broker/failure"
+	"baton/node/broker/jms"
+	"baton/node/broker/message"
+	"baton/node/broker/proposal"
+	"baton/node/broker/queue"
+	"baton/node/broker/storage"
+	"baton/store/index"
+)
+
+// This file re-exports the names that the broker's callers need from its shared packages.
+
+// Errors of the broker; see package brokererr.
+var (
+	ErrNoQuorum       = brokererr.ErrNoQuorum
+	ErrDiskFull       = brokererr.ErrDiskFull
+	ErrBusy           = brokererr.ErrBusy
+	ErrFull           = brokererr.ErrFull
+	ErrClosed         = brokererr.ErrClosed
+	ErrDestination    = brokererr.ErrDestination
+	ErrMessageSize    = brokererr.ErrMessageSize
+	ErrTransaction    = brokererr.ErrTransaction
+	ErrNoQueue        = brokererr.ErrNoQueue
+	ErrNoSubscription = brokererr.ErrNoSubscription
+	ErrInUse          = brokererr.ErrInUse
+	ErrNoTemporary    = brokererr.ErrNoTemporary
+	// ErrUnknownMessage means that an ack or nack does not refer to an unacknowledged message of
+	// the subscription.
+	ErrUnknownMessage = queue.ErrUnknown
+)
+
+// Types of the log, the store and access control.
+type (
+	Proposer    = proposal.Proposer
+	Outcome     = proposal.Outcome
+	Entry       = index.Entry
+	Index       = storage.Index
+	Messages    = storage.Messages
+	Permissions = access.Permissions
+)
+
+// Size limits of a message; see package message.
+const (
+	BodyMax    = message.BodyMax
+	HeadersMax = message.HeadersMax
+	CopiesMax  = message.CopiesMax
+)
+
+// Headers that describe the origin of a dead letter.
+const (
+	HeaderOriginalDestination = failure.HeaderOrigin
+	HeaderDeadLetterCause     = failure.HeaderCause
+	HeaderOriginalExpiration  = jms.HeaderOriginalExpiration
+)
+
+// Final states of a proposal; see [proposal.End].
+const (
+	Committed = proposal.Committed
+	Refused   = proposal.Refused
+	InDoubt   = proposal.InDoubt
+	Deposed   = proposal.Deposed
+)

@@ -1,0 +1,122 @@
+package broker
+
+import (
+	"errors"
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
+	"baton/node/broker/queue"
+	"baton/store/record"
+)
+
+// A messageBatch is a proposal for the operations of clients. It also holds their acknowledgements and
+// their messages for in-memory queues.
+type messageBatch struct {
+	proposal.Proposal
+	acks []*ackSet // acknowledgements that appendAcks adds to the batch
+	// published holds the messages for in-memory queues and their reservations. After the proposal
+	// completes, the owner must pass the remaining messages to Broker.publishInMemory.
+	published      []publication
+	publishInDoubt bool // keep those messages after an InDoubt outcome; the owner awaits the commit
+	acksAppended   bool
+}
+
+func newBatch() *messageBatch {
+	p := &messageBatch{}
+	p.SetFirst((*batchContents)(p))
+	return p
+}
+
+// takeResources transfers the resources and in-memory messages of another batch to p.
+func (p *messageBatch) takeResources(from *messageBatch) {
+	for i := range from.published {
+		p.AddMemory(from.published[i].Size)
+	}
+	p.Adopt(&from.Proposal)
+	p.published = append(p.published, from.published...)
+	clear(from.published)
+	from.published = from.published[:0]
+}
+
+// An ackSet holds the acknowledged messages of one priority level of a queue.
+type ackSet struct {
+	d        *dispatcher
+	priority uint8
+	list     []*queue.Message
+}
+
+// end removes acknowledged messages from an in-memory queue, or requeues the messages if the ack
+// was refused. The applier handles stored acks for persistent queues.
+func (a *ackSet) end(o Outcome) {
+	switch {
+	case a.d.inMemory && o.Stored():
+		a.d.updateQueue(func(q *queue.Queue) { q.Done(a.list) })
+	case o.End == Refused:
+		a.d.updateQueue(func(q *queue.Queue) { q.AckRefused(a.list, a.d.b.cfg.Now()) })
+	}
+}
+
+// groupByLevel adds messages of a queue to the set for their priority, creating sets as needed.
+func groupByLevel(sets []*ackSet, d *dispatcher, list []*queue.Message) []*ackSet {
+	var set *ackSet
+	for _, m := range list {
+		if set == nil || set.priority != m.Priority {
+			i := slices.IndexFunc(sets, func(a *ackSet) bool { return a.d == d && a.priority == m.Priority })
+			if i < 0 {
+				i = len(sets)
+				sets = append(sets, &ackSet{d: d, priority: m.Priority})
+			}
+			set = sets[i]
+		}
+		set.list = append(set.list, m)
+	}
+	return sets
+}
+
+// appendAcks adds the records for p.acks to the batch. Later calls do nothing.
+func (p *messageBatch) appendAcks() {
+	if !p.acksAppended {
+		p.acksAppended = true
+		addAckRecords(&p.Proposal, p.acks)
+	}
+}
+
+func addAckRecords(p *proposal.Proposal, sets []*ackSet) {
+	for _, a := range sets {
+		if len(a.list) == 0 || a.d.inMemory {
+			continue
+		}
+		seqs := make([]record.Sequence, len(a.list))
+		for i, m := range a.list {
+			seqs[i] = m.Sequence
+		}
+		name := destination.Level(a.d.name, a.priority)
+		p.Add(record.TypeAck, record.Ack{Queue: name, Sequences: seqs}.AppendTo, 64+len(name)+6*len(seqs))
+	}
+}
+
+// batchContents is the resource for the acknowledgements and the in-memory messages of a batch.
+type batchContents messageBatch
+
+// End discards the in-memory messages of a failed batch, and settles the acknowledgements.
+func (p *batchContents) End(o Outcome) {
+	if o.End != Committed && !(o.End == InDoubt && p.publishInDoubt) {
+		p.published = slices.DeleteFunc(p.published, func(x publication) bool {
+			if x.local && o.Proposed() {
+				return false
+			}
+			x.releaseReservations()
+			return true
+		})
+	}
+	for _, a := range p.acks {
+		a.end(o)
+	}
+}
+
+// Retryable reports whether an error from Subscribe or DeleteDurable is temporary, so that the
+// client can retry on the same node.
+func Retryable(err error) bool {
+	return errors.Is(err, ErrNoQuorum) || errors.Is(err, ErrDiskFull) || errors.Is(err, ErrBusy)
+}

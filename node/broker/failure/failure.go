@@ -1,0 +1,26 @@
+// Package failure defines the headers and the failure kinds of dead letters. The broker writes them,
+// and the admin tools read them.
+package failure
+
+// Headers that the broker adds to a dead letter.
+const (
+	HeaderOrigin = "original-destination"
+	HeaderCause  = "dlqDeliveryFailureCause" // header name used by ActiveMQ
+	HeaderKind   = "dead-letter-kind"        // a [Kind]
+	HeaderReason = "dead-letter-reason"      // short form of the cause; absent if there is none
+	HeaderClient = "dead-letter-client"
+	HeaderTime   = "dead-letter-time" // time of dead-lettering in Unix milliseconds
+)
+
+// Kind is the type of failure that dead-lettered a message.
+type Kind string
+
+// Kinds of failures.
+const (
+	Nack            Kind = "nack"             // a consumer rejected the message, and the policy allows no redelivery
+	RedeliveryLimit Kind = "redelivery-limit" // the message exceeded the broker's redelivery limit
+	Expired         Kind = "expired"
+	Poison          Kind = "poison-ack" // a JMS client sent a poison acknowledgement
+	Schedule        Kind = "schedule"   // a scheduled message could not be sent
+	Unknown         Kind = "unknown"    // the message has no failure cause
+)

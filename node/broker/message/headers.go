@@ -1,0 +1,108 @@
+// Package message holds the operations on stored messages that several parts of the broker need: the
+// headers that the broker adds, size limits, and shared bodies. It has no locks, clock or I/O.
+package message
+
+import (
+	"slices"
+	"strings"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/failure"
+	"baton/node/broker/jms"
+	"baton/store/record"
+)
+
+// Values of [jms.HeaderRedelivered]. The header preserves the redelivered flag when a message moves
+// to another queue. It does not count toward the redelivery limit.
+const (
+	redeliveredYes      = "true"     // corresponds to broker.Delivery.Redelivered
+	redeliveredPossibly = "possibly" // corresponds to broker.Delivery.Inherited
+)
+
+// RedeliveryFlags returns the flags that AddRedeliveryFlags has stored.
+func RedeliveryFlags(m *record.Message) (redelivered, inherited bool) {
+	i := HeaderIndex(m.Headers, jms.HeaderRedelivered)
+	if i < 0 {
+		return false, false
+	}
+	return m.Headers[i].Value == redeliveredYes, m.Headers[i].Value == redeliveredPossibly
+}
+
+// AddRedeliveryFlags stores the redelivery flags in the message's headers. It never clears an
+// existing flag.
+func AddRedeliveryFlags(m *record.Message, redelivered, inherited bool) {
+	value := redeliveredPossibly
+	if stored, _ := RedeliveryFlags(m); stored || redelivered {
+		value = redeliveredYes
+	} else if !inherited {
+		return
+	}
+	m.Headers = append(WithoutHeader(m.Headers, jms.HeaderRedelivered), record.HeaderField{Name: jms.HeaderRedelivered, Value: value})
+}
+
+// HeaderIndex returns the index of the first header with this name, or -1.
+func HeaderIndex(headers []record.HeaderField, name string) int {
+	return slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == name })
+}
+
+// WithoutHeader returns a copy of the headers without those of this name.
+func WithoutHeader(headers []record.HeaderField, name string) []record.HeaderField {
+	return slices.DeleteFunc(slices.Clone(headers), func(h record.HeaderField) bool { return h.Name == name })
+}
+
+// AppendWithOrigin appends the topic header, the original destination header and the message's own
+// headers to dst. It omits the first two if their values are empty. It does not replace an existing
+// original destination header.
+func AppendWithOrigin(dst []record.HeaderField, topic, original string, headers []record.HeaderField) []record.HeaderField {
+	if topic != "" {
+		dst = append(dst, record.HeaderField{Name: jms.HeaderDestination, Value: topic})
+	}
+	if original != "" && HeaderIndex(headers, failure.HeaderOrigin) < 0 {
+		dst = append(dst, record.HeaderField{Name: failure.HeaderOrigin, Value: original})
+	}
+	return append(dst, headers...)
+}
+
+// TopicOf returns the topic that a stored or in-memory copy was published to. m may be nil.
+func TopicOf(m *record.Message) (topic string, ok bool) {
+	if m == nil || len(m.Headers) == 0 || m.Headers[0].Name != jms.HeaderDestination {
+		return "", false
+	}
+	return strings.CutPrefix(m.Headers[0].Value, destination.TopicPrefix)
+}
+
+// IsDeadLetter reports whether a message in a dead-letter queue came from another destination. It
+// does not test the failure cause, which a dead letter migrated from ActiveMQ can lack.
+func IsDeadLetter(m *record.Message) bool {
+	return HeaderIndex(m.Headers, failure.HeaderOrigin) >= 0
+}
+
+// A retry returns a message to its original queue without routing it, because a real dead letter has
+// already passed the routes of that queue. The following header marks the messages for which that is not known.
+
+// headerUnrouted names an original queue whose routes the message may not have passed. A move
+// returns such a message to that queue only if the caller names the queue as the target.
+const headerUnrouted = "baton-unrouted"
+
+func unroutedHeader(origin destination.Destination) record.HeaderField {
+	return record.HeaderField{Name: headerUnrouted, Value: origin.String()}
+}
+
+// MarkUnrouted records that m may not have passed the routes of its original queue.
+func MarkUnrouted(m *record.Message, origin destination.Destination) {
+	if h := unroutedHeader(origin); !slices.Contains(m.Headers, h) {
+		m.Headers = append(m.Headers, h)
+	}
+}
+
+// UnmarkUnrouted reverses MarkUnrouted.
+func UnmarkUnrouted(m *record.Message, origin destination.Destination) {
+	if i := slices.Index(m.Headers, unroutedHeader(origin)); i >= 0 {
+		m.Headers = slices.Concat(m.Headers[:i], m.Headers[i+1:]) // other copies may share the headers
+	}
+}
+
+// IsUnrouted reports whether m may not have passed the routes of its original queue.
+func IsUnrouted(m *record.Message, origin destination.Destination) bool {
+	return slices.Contains(m.Headers, unroutedHeader(origin))
+}
