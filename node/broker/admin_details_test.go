@@ -19,7 +19,7 @@ func TestDetailsMeasureWaitsAndSubscriptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, limited(policy.Limits{Bytes: 10_000}))
 		c := attach(t, b)
-		c.sess.SetClientID("app")
+		c.sess.Identity.SetClientID("app")
 		c.subscribeTo(t, "/topic/t", 1)
 		for range 3 {
 			require.NoError(t, c.sess.Send(destinations(t, "/queue/q,/topic/t"), record.Message{Priority: 4, Timestamp: time.Now().UnixMilli()}, "", ""))

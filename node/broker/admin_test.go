@@ -310,7 +310,7 @@ func TestRemoveDurable(t *testing.T) {
 	list := b.Admin().DurableSubscriptions()
 	require.Len(t, list, 2)
 	const name = "durable:c:s"
-	queue := b.Admin().StoredName(name)
+	queue := broker.StoredName(b, name)
 	require.Equal(t, adminapi.Subscription{ClientID: "c", Name: "s", Destination: "/topic/t.>", Selector: "a = 1", NoLocal: true, Queue: name}, list[0])
 	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "x"), broker.ErrNoSubscription)
 
@@ -326,7 +326,7 @@ func TestRemoveDurable(t *testing.T) {
 	eventually(t, "its queue goes", func() bool { _, ok := log.Queue(queue); return !ok })
 
 	c := attach(t, b)
-	c.sess.SetClientID("c")
+	c.sess.Identity.SetClientID("c")
 	sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: []destination.Destination{{Kind: destination.Topic, Name: "t.>", Pattern: true}}, Durable: "used", Prefetch: 1})
 	require.NoError(t, err)
 	c.sess.Start(sub)
@@ -360,7 +360,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 		c.scheduleMessage(t, "q", "2", schedule.Plan{Delay: 200_000})
 		both, err := destination.Append(nil, "/queue/q,/topic/t")
 		require.NoError(t, err)
-		require.NoError(t, c.sess.Schedule(both, record.Message{Body: []byte{0xff}}, schedule.Plan{Cron: "0 0 1 1 *"}, "", ""))
+		require.NoError(t, c.sess.Schedules.Send(both, record.Message{Body: []byte{0xff}}, schedule.Plan{Cron: "0 0 1 1 *"}, "", ""))
 		require.NoError(t, c.sess.Flush())
 
 		list := func(l adminapi.ListSchedules) (all []adminapi.Schedule) {
@@ -443,7 +443,7 @@ func TestScheduleQueueCannotBePurged(t *testing.T) {
 func TestSnapshotNamesDurableSubscriptionWithoutMessages(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	c := attach(t, b)
-	c.sess.SetClientID("app")
+	c.sess.Identity.SetClientID("app")
 	c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t"), Durable: "s"})
 	rows := b.Admin().Snapshot()
 	require.Len(t, rows, 1)
@@ -456,7 +456,7 @@ func TestDurableSubscriptionHasOneName(t *testing.T) {
 	const first, second = "durable:a:b%3Ac", "durable:a:b:c"
 	for _, id := range [][3]string{{"a", "b:c", first}, {"a:b", "c", second}} {
 		c := attach(t, b)
-		c.sess.SetClientID(id[0])
+		c.sess.Identity.SetClientID(id[0])
 		c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t"), Durable: id[1]})
 		eventually(t, "the consumer is listed under the name", func() bool {
 			consumers, _ := c.sess.Consumers(id[2])

@@ -20,7 +20,7 @@ func TestWorkloadReportsStalledConsumer(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
 		defer b.Close()
 		c := attach(t, b)
-		c.sess.SetClientID("billing-7")
+		c.sess.Identity.SetClientID("billing-7")
 		sub := c.subscribe(t, "q", broker.Individual, 1)
 		c.publish(t, "q", 1, 20)
 		stalledAfter := func(d time.Duration) bool {
@@ -50,10 +50,10 @@ func TestWorkloadReportsDeadLettersWithoutClientText(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
 		defer b.Close()
 		c := attach(t, b)
-		c.sess.SetClientID("pay-1")
+		c.sess.Identity.SetClientID("pay-1")
 		sub := c.subscribe(t, "q", broker.Individual, 1)
 		c.publish(t, "q", 1, 1)
-		require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "invalid card number 4111", ""))
+		require.NoError(t, c.sess.JMS.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "invalid card number 4111", ""))
 		synctest.Wait()
 		require.Equal(t, []problem.Loss{{Kind: problem.DeadLettering, Name: "q", Target: "DLQ", Reason: "poison ACK from pay-1", Since: time.Now(), Messages: 1, Rate: 1}},
 			b.Admin().Workload().Losses)

@@ -2,40 +2,39 @@ package broker
 
 import (
 	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
 
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/directory"
 	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/node/broker/topicindex"
 )
 
-const (
-	// advisoryPage is the number of messages that a feed queues beyond the consumer's free prefetch.
-	advisoryPage = 64
-	// advisoryLagMax is the number of events, in addition to one per destination, by which a
-	// subscriber may fall behind before it is disconnected.
-	advisoryLagMax = 1 << 16
-)
+// advisoryPage is the number of messages that a feed queues beyond the consumer's free prefetch.
+const advisoryPage = 64
 
-// An advisoryFeed supplies the in-memory queue of one subscription to advisory topics. It holds
-// compact events, and converts them to messages only as the queue drains. It therefore drops no
-// advisory, and the slow-subscriber policy does not apply. The dispatcher's lock guards the feed.
+// An advisoryFeed is the in-memory queue of one subscription to advisory topics. It converts the
+// events of its watcher to messages only as the queue drains. It therefore drops no advisory, and the
+// slow-subscriber policy does not apply.
 type advisoryFeed struct {
-	d       *dispatcher
+	*dispatcher
 	session *Session
 	options *SubscribeOptions
-	pending []advisory.Event
-	evicted bool
+	watcher *directory.Watcher
+	waking  atomic.Bool // a goroutine is about to refill the queue
 }
 
 // subscribeAdvisories returns one binding for all advisory topics of a subscription, so that
 // overlapping patterns cause no duplicates. It rejects a topic that would never get a message. Errors:
 // ErrDestination, ErrFull.
-func (s *Session) subscribeAdvisories(o *SubscribeOptions) (queueBinding, error) {
-	b, kinds := s.b, advisory.Kinds(o.From...)
-	if err := b.directory.checkWatcherLimit(s); err != nil {
+func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err error) {
+	b, kinds, f := s.b, advisory.Kinds(o.From...), &advisoryFeed{session: s, options: o}
+	if f.watcher, err = s.viewer.NewWatcher(kinds, f.wake); err != nil {
 		return queueBinding{}, err
 	}
 	for _, d := range o.From {
@@ -44,54 +43,88 @@ func (s *Session) subscribeAdvisories(o *SubscribeOptions) (queueBinding, error)
 		}
 	}
 	b.loadDirectory(kinds) // must precede open, which may run under the lock of the queue table
-	d := b.newMemoryQueue(advisory.Prefix+">", b.defaultPolicy, &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
-	d.advisories = &advisoryFeed{d: d, session: s, options: o}
-	var stop func()
+	f.dispatcher = b.newMemoryQueue(advisory.Prefix+">", b.defaultPolicy, o.ClientRedelivers, f)
 	return queueBinding{
 		open: func() *dispatcher {
-			stop = b.directory.addWatcher(&watcher{s, kinds, d.advisories.addEvent})
-			return d
+			f.watcher.Start()
+			return f.dispatcher
 		},
 		close: func() {
-			stop()
-			d.discardQueue()
+			f.watcher.Stop()
+			f.discardQueue()
 		},
 	}, nil
 }
 
-// addEvent appends an event, or disconnects a subscriber that has fallen too far behind. The caller
-// holds directory.mu.
-func (f *advisoryFeed) addEvent(e advisory.Event) {
-	limit := f.d.b.directory.countEntries() + advisoryLagMax
-	f.d.updateQueue(func(*queue.Queue) {
-		switch {
-		case f.evicted:
-		case len(f.pending) < limit:
-			f.pending = append(f.pending, e)
-		default:
-			f.evicted, f.pending = true, nil
-			f.d.b.slow.evicted.Add(1)
-			f.d.b.cfg.Logger.Warn("slow subscriber disconnected", "subscription", destination.Join(f.options.From), "client", f.session.user.ClientID, "remote", f.session.address)
-			f.session.client.Evict(fmt.Sprintf("slow subscriber: %d advisories are unread; subscribe again to receive the current destinations", limit))
-		}
-	})
+// wake handles a change of the watcher. Its caller may hold the lock of any queue, so another
+// goroutine refills the feed.
+func (f *advisoryFeed) wake() {
+	if unread := f.watcher.TakeOverflow(); unread > 0 {
+		f.b.slow.evicted.Add(1)
+		f.b.cfg.Logger.Warn("slow subscriber disconnected", "subscription", destination.Join(f.options.From), "client", f.session.user.ClientID, "remote", f.session.address)
+		f.session.client.Evict(fmt.Sprintf("slow subscriber: %d advisories are unread; subscribe again to receive the current destinations", unread))
+	}
+	if f.waking.CompareAndSwap(false, true) {
+		f.b.term.Go(func() { f.Update(func(*queue.Queue) { f.waking.Store(false) }) })
+	}
 }
 
-// refillQueue converts pending events to messages while the queue has space. An empty queue always
-// gets one message, so that the feed advances even if the topic memory is full. It does nothing if f
-// is nil. The caller holds the dispatcher's lock.
-func (f *advisoryFeed) refillQueue() {
-	if f == nil || f.d.dropped {
-		return
-	}
-	b, q := f.d.b, f.d.queue
-	for len(f.pending) > 0 && (q.InMemoryCount() == 0 || q.Fits(queue.Demand{Messages: 1, Limit: advisoryPage})) {
-		m := f.pending[0].Message(b.term.NextID(nil), b.cfg.Origin)
-		if f.pending = f.pending[1:]; len(f.pending) == 0 {
-			f.pending = nil // release the initial list
+// refill converts events to messages while the queue has space. An empty queue always gets one
+// message, so that the feed advances even if the topic memory is full.
+func (f *advisoryFeed) refill() {
+	b, q := f.b, f.queue
+	for f.state != closed && (q.InMemoryCount() == 0 || q.Fits(queue.Demand{Messages: 1, Limit: advisoryPage})) {
+		e, ok := f.watcher.Next()
+		if !ok {
+			return
 		}
-		if (new(topicindex.Select(m, "", &b.evaluations))).Matches(f.options.Selector) {
+		m := e.Message(b.term.NextID(nil), b.cfg.Origin)
+		if selection := topicindex.Select(m, "", &b.evaluations); selection.Matches(f.options.Selector) {
 			q.Put(&queue.Payload{Content: m, Size: message.MemorySize(m)}, queue.Limit{Action: policy.Block})
 		}
 	}
 }
+
+func (f *advisoryFeed) forwardEvents() { f.countDrops() }
+
+func (f *advisoryFeed) onDelivery(*queue.Delivery) (isAdvisory bool) { return true }
+
+// loadDirectory adds the stored queues to the directory if the kinds include queues.
+func (b *Broker) loadDirectory(kinds []destination.Kind) {
+	if slices.Contains(kinds, destination.Queue) {
+		b.queues.loadAll()
+	}
+}
+
+// Advisories gives a session the creation and removal of destinations without a subscription.
+type Advisories struct{ s *Session }
+
+// Watch calls f for every existing destination of the given kinds that the client may use. It then
+// calls f for each creation and removal, until stop or StopAll is called or the session ends. Unlike
+// a subscription to an advisory topic, it has no flow control, and it reports a creation before the
+// creating operation returns. f must not block or call the broker. Error: ErrFull.
+func (a Advisories) Watch(kinds []destination.Kind, f func(advisory.Event)) (stop func(), err error) {
+	var w *directory.Watcher
+	var delivering sync.Mutex // keeps the events in order, and makes stop wait for f
+	w, err = a.s.viewer.NewWatcher(kinds, func() {
+		delivering.Lock()
+		defer delivering.Unlock()
+		for e, ok := w.Next(); ok; e, ok = w.Next() {
+			f(e)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	a.s.b.loadDirectory(kinds)
+	w.Start()
+	return w.Stop, nil
+}
+
+// Refresh announces the destinations that the client can use with new permissions, and could not use
+// before. The permissions must not change afterwards, and must include the earlier ones. It may be
+// called from any goroutine.
+func (a Advisories) Refresh(p Permissions) { a.s.viewer.Refresh(p) }
+
+// StopAll ends all of the session's advisories.
+func (a Advisories) StopAll() { a.s.viewer.StopWatchers() }

@@ -55,7 +55,7 @@ func TestAdvisoriesListAndFollowDestinations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		old := attach(t, log.Broker(t))
-		old.sess.SetClientID("archive")
+		old.sess.Identity.SetClientID("archive")
 		old.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/news"), Durable: "all", Mode: broker.Individual})
 		old.post(t, "/topic/news", "x", "")
 		old.publishAs(t, "orders", 4, "x")
@@ -85,8 +85,8 @@ func TestAdvisoriesListAndFollowDestinations(t *testing.T) {
 		require.Equal(t, []string{"-/queue/orders"}, watcher.takeAdvisories(t))
 
 		reply := destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:c:1"}
-		require.NoError(t, c.sess.CreateTemporary(reply))
-		c.sess.DeleteTemporary(reply)
+		require.NoError(t, c.sess.Temporaries.Create(reply))
+		c.sess.Temporaries.Delete(reply)
 		require.Equal(t, []string{"+" + reply.String(), "-" + reply.String()}, watcher.takeAdvisories(t))
 		for _, topic := range b.Admin().Topics() {
 			require.NotContains(t, topic.Name, advisory.Prefix)
@@ -139,8 +139,8 @@ func TestStalledAdvisorySubscriberIsDisconnected(t *testing.T) {
 		watcher.subscribeTo(t, allAdvisories, 0)
 		topic := destination.Destination{Kind: destination.RemoteTempTopic, Name: "ID:c:1"}
 		for range 40_000 {
-			_ = c.sess.CreateTemporary(topic)
-			c.sess.DeleteTemporary(topic)
+			_ = c.sess.Temporaries.Create(topic)
+			c.sess.Temporaries.Delete(topic)
 		}
 		require.Len(t, watcher.evicted, 1)
 		require.Contains(t, watcher.evicted[0], "advisories are unread")
@@ -174,7 +174,7 @@ func TestAdvisoriesFollowPermissions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
 		watcher, c := attach(t, b), attach(t, b)
-		watcher.sess.Authorize("shop", "", prefixPermissions{send: "out.", receive: "in.a"})
+		watcher.sess.Identity.SetUser("shop", "", prefixPermissions{send: "out.", receive: "in.a"})
 		c.post(t, "/queue/in.a,/queue/in.b,/queue/secret,/topic/out.a,/topic/secret", "x", "")
 		watcher.subscribeTo(t, allAdvisories, 10)
 		require.ElementsMatch(t, []string{"+/queue/in.a", "+/topic/out.a"}, watcher.takeAdvisories(t))
@@ -182,7 +182,7 @@ func TestAdvisoriesFollowPermissions(t *testing.T) {
 		c.sess.Unsubscribe(c.subscribeTo(t, "/queue/hidden,/queue/out.b", 1))
 		require.Equal(t, []string{"+/queue/out.b", "-/queue/out.b"}, watcher.takeAdvisories(t))
 
-		watcher.sess.RefreshWatchers(prefixPermissions{send: "out.", receive: "in."})
+		watcher.sess.Advisories.Refresh(prefixPermissions{send: "out.", receive: "in."})
 		require.Equal(t, []string{"+/queue/in.b"}, watcher.takeAdvisories(t))
 
 		_, err := watcher.sess.Subscribe(broker.SubscribeOptions{From: destinations(t, allAdvisories+",/topic/secret")})
@@ -211,8 +211,8 @@ func TestAdvisoriesCannotBeForgedOrStored(t *testing.T) {
 	c := attach(t, brokertest.NewLog().Broker(t))
 	to := destinations(t, "/queue/q,/topic/ActiveMQ.Advisory.Queue")
 	require.ErrorIs(t, c.sess.Send(to, record.Message{}, "", ""), broker.ErrDestination)
-	require.ErrorIs(t, c.sess.Schedule(to, record.Message{}, schedule.Plan{Delay: time.Hour.Milliseconds()}, "", ""), broker.ErrDestination)
-	c.sess.SetClientID("c")
+	require.ErrorIs(t, c.sess.Schedules.Send(to, record.Message{}, schedule.Plan{Delay: time.Hour.Milliseconds()}, "", ""), broker.ErrDestination)
+	c.sess.Identity.SetClientID("c")
 	_, err := c.sess.Subscribe(broker.SubscribeOptions{From: to[1:], Durable: "d"})
 	require.ErrorIs(t, err, broker.ErrDestination)
 }

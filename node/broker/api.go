@@ -3,8 +3,10 @@ package broker
 import (
 	"baton/node/broker/access"
 	"baton/node/broker/brokererr"
+	"baton/node/broker/durable"
 	"baton/node/broker/failure"
 	"baton/node/broker/jms"
+	"baton/node/broker/management"
 	"baton/node/broker/message"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
@@ -28,19 +30,23 @@ var (
 	ErrNoSubscription = brokererr.ErrNoSubscription
 	ErrInUse          = brokererr.ErrInUse
 	ErrNoTemporary    = brokererr.ErrNoTemporary
+	ErrRef            = management.ErrRef
+	ErrPage           = management.ErrPage
 	// ErrUnknownMessage means that an ack or nack does not refer to an unacknowledged message of
 	// the subscription.
 	ErrUnknownMessage = queue.ErrUnknown
 )
 
-// Types of the log, the store and access control.
+// Types of the log, the store, access control and administration.
 type (
-	Proposer    = proposal.Proposer
-	Outcome     = proposal.Outcome
-	Entry       = index.Entry
-	Index       = storage.Index
-	Messages    = storage.Messages
-	Permissions = access.Permissions
+	Proposer            = proposal.Proposer
+	Outcome             = proposal.Outcome
+	Entry               = index.Entry
+	Index               = storage.Index
+	Messages            = storage.Messages
+	Admin               = management.Admin
+	ExpiredSubscription = durable.Expired
+	Permissions         = access.Permissions
 )
 
 // Size limits of a message; see package message.

@@ -31,17 +31,17 @@ func (b *Broker) Redelivered(name string, messages []record.Redelivered) {}
 func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
 	switch name {
 	case destination.Schedule:
-		b.scheduler.deliveries.noteDeadline(e.Message.Deadline)
+		b.scheduler.NoteScheduled(e.Message.Deadline)
 		return
 	case destination.Prepared:
-		b.xa.markIndexed(Entry{Sequence: seq, Position: at, Size: size}, &e.Message)
+		b.xa.MarkIndexed(Entry{Sequence: seq, Position: at, Size: size}, &e.Message)
 	default:
 		name, priority := destination.SplitLevel(name)
 		for !b.queues.findOrAdd(name).onEnqueued(priority, seq, at, size, e) {
 		}
 	}
 	if e.Message.Deadline != 0 { // add the message to the queue before waking the scheduler
-		b.scheduler.noteExpiry(messageKey{name, seq}, e.Message.Deadline)
+		b.scheduler.NoteExpiry(name, seq, e.Message.Deadline)
 	}
 }
 
@@ -75,15 +75,15 @@ func (b *Broker) Acked(name string, seqs []record.Sequence) {
 func (b *Broker) Moved(name string, seq record.Sequence, at record.Position, size int) {
 	name, priority := destination.SplitLevel(name)
 	if d := b.queues.find(name); d != nil {
-		d.updateQueue(func(q *queue.Queue) { q.Moved(priority, seq, at) })
+		d.Update(func(q *queue.Queue) { q.Moved(priority, seq, at) })
 	}
 }
 
 // Paused reports that a pause or resume of a queue is committed and indexed.
 func (b *Broker) Paused(name string, paused bool) {
 	if d := b.queues.find(name); d != nil {
-		d.idleTimer.restart()
-		d.updateQueue(func(q *queue.Queue) { q.Pause(paused) })
+		d.idleTimer.Restart()
+		d.Update(func(q *queue.Queue) { q.Pause(paused) })
 	}
 }
 
@@ -112,10 +112,10 @@ func (b *Broker) QueueDeleted(level string) {
 // Subscribed reports a committed durable subscription and the log position of its record. It
 // replaces any subscription with the same client ID and name.
 func (b *Broker) Subscribed(at record.Position, s *record.Subscribe) {
-	b.durables.putSubscription(index.Subscription{Subscribe: *s, Position: at})
+	b.durables.Subscribed(index.Subscription{Subscribe: *s, Position: at})
 }
 
 // Unsubscribed reports that the deletion of a durable subscription is committed.
 func (b *Broker) Unsubscribed(clientID, name string) {
-	b.durables.removeSubscription(durableID{clientID, name})
+	b.durables.Unsubscribed(clientID, name)
 }

@@ -50,10 +50,10 @@ type ackSet struct {
 // was refused. The applier handles stored acks for persistent queues.
 func (a *ackSet) end(o Outcome) {
 	switch {
-	case a.d.inMemory && o.Stored():
-		a.d.updateQueue(func(q *queue.Queue) { q.Done(a.list) })
+	case !a.d.isStored() && o.Stored():
+		a.d.Update(func(q *queue.Queue) { q.Done(a.list) })
 	case o.End == Refused:
-		a.d.updateQueue(func(q *queue.Queue) { q.AckRefused(a.list, a.d.b.cfg.Now()) })
+		a.d.Update(func(q *queue.Queue) { q.AckRefused(a.list, a.d.b.cfg.Now()) })
 	}
 }
 
@@ -84,7 +84,7 @@ func (p *messageBatch) appendAcks() {
 
 func addAckRecords(p *proposal.Proposal, sets []*ackSet) {
 	for _, a := range sets {
-		if len(a.list) == 0 || a.d.inMemory {
+		if len(a.list) == 0 || !a.d.isStored() {
 			continue
 		}
 		seqs := make([]record.Sequence, len(a.list))

@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/proposal"
+	"baton/node/broker/scheduler"
 	"baton/node/sleep"
 )
 
@@ -21,7 +22,7 @@ type blockedSends struct {
 
 	mu        sync.Mutex
 	items     []*blockedSend
-	places    map[string]int // number of items, by order key
+	byKey     map[string]int // number of items, by order key
 	bytes     int
 	fullSince time.Time // when the buffer became full; zero if it is not full
 	running   bool
@@ -55,24 +56,24 @@ func (p *blockedSends) init(s *Session) {
 
 func (p *blockedSends) hasItems() bool { return p.count.Load() > 0 }
 
-func (p *blockedSends) blocksAny(places []string) bool {
+func (p *blockedSends) blocksAny(keys []string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(places, func(place string) bool { return p.places[place] > 0 })
+	return slices.ContainsFunc(keys, func(key string) bool { return p.byKey[key] > 0 })
 }
 
-// countPlaces adds a send to p.places, or removes it if `by` is -1. The caller holds p.mu.
-func (p *blockedSends) countPlaces(x *blockedSend, by int) {
-	if p.places == nil {
-		p.places = map[string]int{}
+// countKeys adds a send to p.byKey, or removes it if `by` is -1. The caller holds p.mu.
+func (p *blockedSends) countKeys(x *blockedSend, by int) {
+	if p.byKey == nil {
+		p.byKey = map[string]int{}
 	}
-	for _, place := range x.orderKeys {
-		if p.places[place] += by; p.places[place] == 0 {
-			delete(p.places, place)
+	for _, key := range x.orderKeys {
+		if p.byKey[key] += by; p.byKey[key] == 0 {
+			delete(p.byKey, key)
 		}
 	}
-	if len(p.places) == 0 {
-		p.places = nil // a map never shrinks
+	if len(p.byKey) == 0 {
+		p.byKey = nil // a map never shrinks
 	}
 }
 
@@ -87,7 +88,7 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 	x.bytesHeld, x.since, x.waiter = x.Size()+CopyBytes*max(len(x.orderKeys)-1, 0), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
 	acks, acksTopic := p.s.hasAckingConsumers()
 	needsStore := func(x *blockedSend) bool { return x.needsStore }
-	x.needsStore = len(x.rooms) > 0 || x.HasRecords() && p.s.b.cfg.StoreBytes > 0
+	x.needsStore = len(x.reservations) > 0 || x.HasRecords() && p.s.b.cfg.StoreBytes > 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.s.ctx.Err() == nil && p.isFull(&p.s.b.cfg, x) {
@@ -109,7 +110,7 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 		return nil
 	}
 	p.items = append(p.items, x)
-	p.countPlaces(x, +1)
+	p.countKeys(x, +1)
 	p.bytes += x.bytesHeld
 	p.count.Add(1)
 	sleep.Wake(p.wake) // runRetries must register the new send with its queues
@@ -169,7 +170,7 @@ func (p *blockedSends) removeSend(x *blockedSend) {
 	p.s.b.waiting.Add(int64(-x.bytesHeld))
 	i := slices.Index(p.items, x)
 	p.items = slices.Delete(slices.Clone(p.items), i, i+1) // runRetries is iterating over the old slice
-	p.countPlaces(x, -1)
+	p.countKeys(x, -1)
 	p.bytes -= x.bytesHeld
 	p.fullSince = time.Time{}
 	p.count.Add(-1)
@@ -197,7 +198,7 @@ func (p *blockedSends) runRetries() {
 // time of the next retry, or zero if no send is waiting.
 func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 	waiting := map[string]struct{}{} // destinations of sends that remain blocked
-	stays := func(place string) bool { _, ok := waiting[place]; return ok }
+	stays := func(key string) bool { _, ok := waiting[key]; return ok }
 	for _, x := range items {
 		dead := p.s.ctx.Err() != nil
 		if !dead && slices.ContainsFunc(x.orderKeys, stays) {
@@ -206,7 +207,7 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 		}
 		err := ErrClosed
 		if !dead {
-			err = p.s.b.reserveCapacity(x.messageBatch, x.rooms, x.HasRecords(), p.s, x.waiter)
+			err = p.s.b.reserveCapacity(x.messageBatch, x.reservations, x.HasRecords(), p.s, x.waiter)
 		}
 		now := p.s.b.cfg.Now()
 		if retry := x.retryAt(err, now); err != nil && !dead && retry.After(now) {
@@ -222,9 +223,9 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 	return next
 }
 
-func addKeys(places map[string]struct{}, more []string) {
-	for _, place := range more {
-		places[place] = struct{}{}
+func addKeys(keys map[string]struct{}, more []string) {
+	for _, key := range more {
+		keys[key] = struct{}{}
 	}
 }
 
@@ -235,7 +236,7 @@ func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 	if !ok {
 		return x.until
 	}
-	poll := now.Add(backlogPollInterval)
+	poll := now.Add(scheduler.BacklogPollInterval)
 	if deadline := x.since.Add(full.timeout); full.timeout > 0 && deadline.Before(poll) {
 		return deadline
 	}
@@ -245,8 +246,8 @@ func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 // finishSend proposes a blocked send if err is nil, and otherwise rolls it back.
 func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	if err != nil {
-		x.waiter.stopWaiting()
-		for _, d := range x.rooms {
+		x.waiter.StopWaiting()
+		for _, d := range x.reservations {
 			d.d.stopWaiting(p.s)
 		}
 	}
@@ -284,7 +285,7 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 		p.s.b.dropped.Add(1)
 		p.s.b.dropLog.Add(x.published[i].to.String(), why)
 		if to := x.published[i].to; to.IsTopic() {
-			p.s.b.topics.stats.countDrop(to, "", why)
+			p.s.b.topicStats.CountDrop(to, "", why)
 		}
 	}
 }

@@ -3,21 +3,31 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 
 	"baton/node/broker/advisory"
+	"baton/node/broker/deadletter"
+	"baton/node/broker/directory"
+	"baton/node/broker/durable"
+	"baton/node/broker/idle"
 	"baton/node/broker/limit"
 	"baton/node/broker/logsummary"
+	"baton/node/broker/management"
 	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/node/broker/resends"
+	"baton/node/broker/scheduler"
 	"baton/node/broker/storage"
+	"baton/node/broker/temporary"
 	"baton/node/broker/term"
+	"baton/node/broker/topicstats"
 	"baton/node/broker/worklist"
+	"baton/node/broker/xa"
 )
 
 // A Broker serves the clients of a leader. Create it with [New] after the epoch's first record is
@@ -26,20 +36,25 @@ type Broker struct {
 	cfg           Config
 	defaultPolicy policy.Policy // policy used when Config.Policies is nil
 
-	term        *term.Term
-	store       *storage.Reader
-	queues      *queueTable
-	topics      topics
-	directory   directory
-	producers   producerTable
-	durables    *durables
-	claims      *claimTable
-	selectors   *selectorTable
-	scheduler   *scheduler
-	xa          *xaTable
-	maintenance *maintenance
-	admin       *Admin
-	idle        *worklist.List[*idleTimer] // timers whose owners runIdleRemovals must check
+	term     *term.Term
+	store    *storage.Reader
+	queues   *queueTable
+	topics   topics
+	branches sync.Map                // maps each open xa.Branch to the *openTransactions that holds it
+	autoAcks *worklist.List[*ackSet] // automatic acknowledgements, bounded by Config.AckWindow per consumer
+
+	// The features; see features.go.
+	directory   *directory.Directory
+	topicStats  *topicstats.Table
+	temporaries *temporary.Table
+	idle        *idle.Remover
+	durables    *durable.Table
+	deadLetters *deadletter.Mover
+	scheduler   *scheduler.Scheduler
+	xa          *xa.Table
+	monitor     *management.Monitor
+	producers   management.Producers
+	admin       *management.Admin
 
 	proposals *proposal.Memory
 	wideSends *semaphore.Weighted // see wideSendsMax
@@ -65,11 +80,8 @@ type Broker struct {
 	delivered     atomic.Uint64
 	subscriptions atomic.Int64
 
-	dropLog, deadLetterLog *logsummary.Summary
-	removalLog             *logsummary.Summary
-	limitLog               *logsummary.Summary
-	dispatched             chan struct{} // wakes runStallChecks
-	workload               workloadRecord
+	dropLog, limitLog *logsummary.Summary
+	dispatched        chan struct{} // wakes runPeriodicChecks
 }
 
 // New returns a broker for the queues in the index. From the start of this call, the applier must
@@ -82,37 +94,23 @@ func New(cfg Config) (*Broker, error) {
 	b.store = storage.NewReader(cfg.Index, cfg.Messages, b.cfg.CatchUp)
 	b.term = term.New(term.Config{Proposer: cfg.Proposer, Store: b.store, IDPrefix: cfg.IDPrefix, OnFailure: b.cfg.OnFailure, Now: b.cfg.Now, Logger: b.cfg.Logger})
 	b.dropLog = logsummary.New("destination", func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) })
-	b.deadLetterLog = logsummary.New("destination", func(fields ...any) { b.cfg.Logger.Warn("messages dead-lettered", fields...) })
-	b.removalLog = logsummary.New("destination", func(fields ...any) { b.cfg.Logger.Info("inactive queues removed", fields...) })
-	b.idle = worklist.New[*idleTimer]()
 	b.limitLog = logsummary.New("setting", func(fields ...any) { b.cfg.Logger.Warn("client exceeded a limit", fields...) })
 	b.queues = newQueueTable(b)
-	b.directory.init()
-	b.topics.init(b.cfg.Now, &b.directory)
-	subscriptions := b.store.Index().UnsortedSubscriptions()
-	b.claims, b.selectors = loadClaims(b), loadSelectors(b, subscriptions)
-	b.durables, b.scheduler, b.xa, b.maintenance = loadDurables(b, subscriptions), newScheduler(b), newXATable(b), newMaintenance(b)
-	b.admin = &Admin{b: b, store: b.store, queues: b.queues}
+	b.autoAcks = worklist.New[*ackSet]()
+	b.createFeatures()
 	b.wideSends = semaphore.NewWeighted(wideSendsMax)
 	b.proposals = proposal.NewMemory(b.cfg.ProposalBytes)
 	b.skipped.Max = skippedBytes
 	b.cached.Max, b.inMemory.Max, b.indexed.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes, b.cfg.SelectorBytes
 	b.groups.Max = b.cfg.IdleGroups
-	if err := b.xa.recoverAll(); err != nil {
+	if err := b.xa.Recover(); err != nil {
 		b.Close()
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
 	}
 	b.createDeclared()
-	b.term.Go(b.maintenance.runAutoAcks)
-	b.term.Go(b.maintenance.runQueueUpkeep)
-	b.term.Go(b.durables.purgeAbandoned)
-	b.term.Go(b.durables.runPurges)
-	b.term.Go(b.selectors.runWrites)
-	b.term.Go(b.selectors.expireInherited)
-	b.term.Go(b.scheduler.runExpiries)
-	b.term.Go(b.scheduler.runDeliveries)
-	b.term.Go(b.runStallChecks)
-	b.term.Go(b.runIdleRemovals)
+	b.term.Go(b.runAutoAcks)
+	b.term.Go(b.runPeriodicChecks)
+	b.startFeatures()
 	return b, nil
 }
 
@@ -123,13 +121,11 @@ func (b *Broker) Close() {
 	b.queues.releaseSnapshot()
 	for _, d := range b.queues.loadedQueues() {
 		d.stopTimer()
-		d.idleTimer.stop()
+		d.idleTimer.Stop()
 	}
-	b.durables.stopTimers()
-	b.removalLog.Flush()
+	b.closeFeatures()
 	b.dropLog.Flush()
 	b.limitLog.Flush()
-	b.deadLetterLog.Flush()
 }
 
 // Origin returns the broker's identity in advisory messages.
@@ -191,3 +187,7 @@ func (b *Broker) LogLimit(client string, err error) {
 		b.limitLog.Add(e.Setting, client+": "+e.Err.Error())
 	}
 }
+
+// skippedBytes limits the memory for expired messages that consumers have passed before the expiry scan.
+// At the limit, each queue dead-letters its own copies, so that delivery never waits for the scan.
+const skippedBytes = 48 << 20

@@ -25,7 +25,7 @@ type browser struct {
 	sub    *Subscription
 	queues []string      // sorted names of the persistent queues
 	memory *dispatcher   // the in-memory queue being browsed; nil for a persistent queue
-	room   chan struct{} // signals that the client can receive more messages; capacity 1
+	ready  chan struct{} // signals that the client can receive more messages; capacity 1
 	shown  uint64        // tag of the last delivery; used only by runBrowse
 	seen   atomic.Uint64 // highest acknowledged tag
 
@@ -42,7 +42,7 @@ const browsePage = 100
 
 // newBrowser returns a browser for the queues and patterns in o.From. Error: ErrDestination.
 func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
-	w := &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}
+	w := &browser{sub: sub, ready: make(chan struct{}, 1), end: make(chan struct{})}
 	if o.Backlog {
 		return w, nil
 	}
@@ -87,14 +87,14 @@ func (w *browser) resumeDelivery() {
 		w.mu.running = w.sub.b.term.Go(w.runBrowse)
 		return
 	}
-	sleep.Wake(w.room)
+	sleep.Wake(w.ready)
 }
 
 // settleMessages records the acknowledged tag for flow control. It removes no messages.
 func (w *browser) settleMessages(sets []*ackSet, ref Ref, _ queue.Settlement) ([]*ackSet, error) {
 	if ref.Tag > w.seen.Load() {
 		w.seen.Store(ref.Tag)
-		sleep.Wake(w.room)
+		sleep.Wake(w.ready)
 	}
 	return sets, nil
 }
@@ -239,7 +239,7 @@ func (w *browser) waitForClient(size int, ahead uint64) bool {
 			return true
 		}
 		select {
-		case <-w.room:
+		case <-w.ready:
 		case <-w.end:
 		case <-w.sub.b.term.Context().Done():
 		}

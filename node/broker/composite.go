@@ -81,13 +81,13 @@ func (n *composite) attachQueues() {
 		case x.Kind != destination.Queue:
 			n.addPart(x.open(), x)
 		case !x.Pattern || slices.Contains(n.patterns, queuePattern{name: x.Name, isGroup: true}):
-			n.addPart(b.queues.addLocked(x.Name), compositeSource{destination.Destination{Kind: destination.Queue}, queueBinding{filters: true}})
+			n.addPart(b.queues.addLocked(x.Name).dispatcher, compositeSource{destination.Destination{Kind: destination.Queue}, queueBinding{filters: true}})
 		}
 	}
 	for _, p := range n.patterns {
 		b.queues.patterns.Add(p.name, n)
 		for d := range b.queues.names.Matching(p.name) {
-			n.addPartIfSelected(d)
+			n.addPartIfSelected(d.dispatcher)
 		}
 	}
 }
@@ -197,11 +197,11 @@ func (n *composite) reduceInFlight(less int) {
 }
 
 func (n *composite) freePrefetch() int {
-	room := max(int(n.sub.prefetch.Load()-n.inFlight.Load()), 0)
-	if room == 0 && n.pulling.Load() {
+	free := max(int(n.sub.prefetch.Load()-n.inFlight.Load()), 0)
+	if free == 0 && n.pulling.Load() {
 		return 1
 	}
-	return room
+	return free
 }
 
 func (n *composite) allParts() []*queueConsumer {
@@ -210,9 +210,9 @@ func (n *composite) allParts() []*queueConsumer {
 	return slices.Collect(maps.Values(n.parts))
 }
 
-func (n *composite) setPrefetch(most int) {
+func (n *composite) setPrefetch(prefetch int) {
 	for _, p := range n.allParts() {
-		p.setPrefetch(most)
+		p.setPrefetch(prefetch)
 	}
 	n.wakeParts()
 }
@@ -271,12 +271,12 @@ const wakeMax = 2
 // runWake resumes delivery from up to wakeMax of the composite subscription's non-empty queues.
 // Each of these queues calls wakeParts again when it becomes idle.
 func (n *composite) runWake() {
-	for room := min(n.freePrefetch(), wakeMax); ; {
+	for free := min(n.freePrefetch(), wakeMax); ; {
 		n.mu.Lock()
 		if n.again {
-			n.again, room = false, min(n.freePrefetch(), wakeMax)
+			n.again, free = false, min(n.freePrefetch(), wakeMax)
 		}
-		if room <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // resumeDelivery wakes consumers that are blocked by the output buffer
+		if free <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // resumeDelivery wakes consumers that are blocked by the output buffer
 			close(n.waking)
 			n.waking = nil
 			n.mu.Unlock()
@@ -286,7 +286,7 @@ func (n *composite) runWake() {
 		n.waiting = n.waiting[1:]
 		n.mu.Unlock()
 		if p.unblockConsumer() {
-			room--
+			free--
 		}
 	}
 }

@@ -139,7 +139,7 @@ func TestDeadLetterQueueOfDurableSubscription(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, withRules(t, `{match: /topic/t.>, dead-letter: {queue: "`+template+`"}}`))
 			c := attach(t, b)
-			c.sess.SetClientID("app")
+			c.sess.Identity.SetClientID("app")
 			c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t.*"), Durable: "s", Mode: broker.Individual, Prefetch: 1})
 			c.post(t, "/topic/t.eu", "poison", "")
 			c.rejectNext(t)

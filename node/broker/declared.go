@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/storage"
 	"baton/node/broker/term"
 	"baton/node/sleep"
 )
@@ -18,7 +17,7 @@ func (b *Broker) createDeclared() {
 		if d.Kind == destination.Queue {
 			b.queues.findOrAdd(d.Name)
 		} else {
-			b.directory.addReference(d, nil)
+			b.directory.AddReference(d, nil)
 		}
 	}
 }
@@ -48,7 +47,7 @@ func (b *Broker) joinDeclared(ctx context.Context) (errs error) {
 	defer s.Abort()
 	defer context.AfterFunc(ctx, s.Abort)()
 	for _, d := range b.cfg.Declared {
-		err := b.durables.joinGroup(s, d)
+		err := s.Durables.JoinGroup(d)
 		if err != nil {
 			errs = errors.Join(errs, fmt.Errorf("%s: %w", d, err))
 		}
@@ -66,21 +65,3 @@ func (internalClient) Reserve(*Subscription, int) bool { return false }
 func (internalClient) Deliver(Delivery)                {}
 func (internalClient) Answer([]Op, Outcome)            {}
 func (internalClient) Evict(string)                    {}
-
-// checkUndeclared returns ErrInUse if a queue is declared.
-func (a *Admin) checkUndeclared(name string) error {
-	if a.queues.declared[name] {
-		return fmt.Errorf("%w: queue %q is declared; remove it from \"declare\" in the configuration of all nodes first", ErrInUse, name)
-	}
-	return nil
-}
-
-// indexLevels is like storage.Reader.indexLevels, but also accepts a declared queue or a durable
-// subscription that has never had a message.
-func (a *Admin) indexLevels(name string) ([]storage.Level, error) {
-	levels, err := a.store.Levels(name)
-	if d, _ := a.b.durables.findByQueue(name); d != nil || a.queues.declared[name] {
-		return levels, nil // the only error is ErrNoQueue
-	}
-	return levels, err
-}

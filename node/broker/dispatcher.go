@@ -13,51 +13,71 @@ import (
 	"baton/store/record"
 )
 
-// A dispatcher drives one queue.Queue. It provides the lock and the timer, reads the index and the
-// log, and passes deliveries to clients.
+// A dispatcher drives one queue.Queue. It provides the lock, the goroutine and the timer, reads the
+// index and the log, and passes deliveries to clients. What the queue is used for is up to its role.
 type dispatcher struct {
-	b        *Broker
-	name     string
-	policy   policy.Policy
-	inMemory bool // the queue's messages are not stored in the log
-	// deadLetters is true if the policies send dead letters to the queue.
-	deadLetters bool
-	flow        flowControl
-	// subscriber is nil unless the queue is the backlog of a non-durable topic subscriber.
-	subscriber *topicSubscriber
-	idleTimer  *idleTimer // nil unless the queue has an inactive timeout
-	// advisories is nil unless the queue belongs to a subscription to advisory topics.
-	advisories *advisoryFeed
+	b      *Broker
+	name   string
+	policy policy.Policy
+	role   role
 
-	mu        sync.Mutex // guards the fields below
-	queue     *queue.Queue
-	dropped   bool // the queue was removed from the queue table or discarded
-	broken    bool // delivery stopped after a read error or a discard
-	abandoned bool // the queue's durable subscription was removed
-	deleting  bool // an operator or a client is deleting the queue
-	running   bool // runDispatch is running, or Broker.Applied will start it
-	listed    bool // the queue is in the maintenance worklist
-	producers int  // open JMS producers
-	timer     *time.Timer
-	due       time.Time // time at which the timer fires
-	idle      []func()  // callbacks to run under mu when the queue becomes idle
-	counters  deadCounters
-	waiters   []queuedWaiter // senders blocked by this subscriber's full backlog, oldest first
-	warned    time.Time      // time of the last warning about blocked senders
+	mu      sync.Mutex // guards the fields below, and those of the role
+	queue   *queue.Queue
+	state   lifecycle
+	running bool // runDispatch is running, or Broker.Applied will start it
+	timer   *time.Timer
+	due     time.Time // time at which the timer fires
+	idle    []func()  // callbacks to run under mu when the queue becomes idle
 }
 
-// newDispatcher returns a dispatcher without adding it to the queue table. memory is nil for a
-// persistent queue.
-func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory) *dispatcher {
-	d := &dispatcher{b: b, name: name, policy: p, inMemory: memory != nil}
+// A role is the type that embeds a dispatcher: a storedQueue, a backlog, a temporaryQueue or an
+// advisoryFeed. Only the messages of a storedQueue are in the log.
+type role interface {
+	// refill adds the messages that the role produces on demand. The caller holds the lock.
+	refill()
+	// forwardEvents passes on what has happened in the queue. The caller holds the lock.
+	forwardEvents()
+	// onDelivery counts a delivery and returns the value of Delivery.Advisory.
+	onDelivery(x *queue.Delivery) (isAdvisory bool)
+}
+
+// lifecycle is the state of a dispatcher. It only advances.
+type lifecycle uint8
+
+const (
+	active  lifecycle = iota
+	stopped           // delivery has stopped after a read error
+	closed            // the queue was removed from the queue table, or discarded
+)
+
+// newDispatcher returns an active dispatcher. memory is nil for a persistent queue.
+func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory, r role) *dispatcher {
+	d := &dispatcher{b: b, name: name, policy: p, role: r}
 	d.queue = queue.New(queue.Config{Name: name, IndexBudget: &b.indexed, SkipBudget: &b.skipped, Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
 		GroupBudget: &b.groups, Window: b.cfg.Window, CloneBody: b.cloner.Clone, Cache: &b.cached, CacheMax: b.cfg.CacheQueue, Memory: memory})
-	d.queue.Pause(memory == nil && b.store.IsPaused(name))
 	return d
 }
 
-// updateQueue calls f under the lock and then starts any resulting work.
-func (d *dispatcher) updateQueue(f func(q *queue.Queue)) {
+func (d *dispatcher) isStored() bool {
+	_, is := d.role.(*storedQueue)
+	return is
+}
+
+// Name returns the name of the queue.
+func (d *dispatcher) Name() string { return d.name }
+
+// Policy returns the read-only policy of the queue.
+func (d *dispatcher) Policy() *policy.Policy { return &d.policy }
+
+// View calls f under the lock. f must not change the queue.
+func (d *dispatcher) View(f func(q *queue.Queue)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f(d.queue)
+}
+
+// Update calls f under the lock and then starts any resulting work.
+func (d *dispatcher) Update(f func(q *queue.Queue)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f(d.queue)
@@ -66,33 +86,16 @@ func (d *dispatcher) updateQueue(f func(q *queue.Queue)) {
 
 // afterChange starts the work that a change to the queue requires. The caller holds d.mu.
 func (d *dispatcher) afterChange() {
-	d.advisories.refillQueue()
-	d.forwardEvents()
-	if !d.running && !d.broken && d.queue.Ready() {
+	d.role.refill()
+	d.reportChanges()
+	if !d.running && d.state == active && d.queue.Ready() {
 		d.running = d.b.term.Go(d.runDispatch)
 	}
 }
 
-// forwardEvents notifies the broker of the queue's dropped messages, pending maintenance and new
-// deadlines. The caller holds d.mu.
-func (d *dispatcher) forwardEvents() {
-	if d.inMemory {
-		for _, drop := range d.queue.TakeDrops() {
-			d.b.dropped.Add(1)
-			d.b.dropLog.Add(d.name, drop.Reason)
-			if d.subscriber != nil {
-				d.subscriber.countDrop(drop)
-			}
-		}
-		d.wakeWaiter()
-	}
-	if !d.listed && d.queue.NeedsMaintenance() {
-		d.listed = true
-		d.b.maintenance.upkeep.Add(d)
-	}
-	if t := d.queue.TakeDeadline(); t != 0 {
-		d.b.scheduler.expiries.noteDeadline(t)
-	}
+// reportChanges passes the queue's events to its role, and updates the timer. The caller holds d.mu.
+func (d *dispatcher) reportChanges() {
+	d.role.forwardEvents()
 	if due := d.queue.Due(); !due.Equal(d.due) {
 		d.due = due
 		d.setTimer()
@@ -115,8 +118,8 @@ func (d *dispatcher) onTimer() {
 	if d.b.term.Ended() {
 		return
 	}
-	d.updateQueue(func(q *queue.Queue) {
-		d.due = time.Time{} // force forwardEvents to reset the timer
+	d.Update(func(q *queue.Queue) {
+		d.due = time.Time{} // force reportChanges to reset the timer
 		q.Tick(d.b.cfg.Now())
 	})
 }
@@ -135,10 +138,10 @@ func (d *dispatcher) runDispatch() {
 	var w queue.Work
 	for {
 		d.mu.Lock()
-		d.advisories.refillQueue()
-		if d.queue.Next(d.b.cfg.Now().UnixMilli(), &w); w.Idle() || d.broken {
+		d.role.refill()
+		if d.queue.Next(d.b.cfg.Now().UnixMilli(), &w); w.Idle() || d.state != active {
 			d.running = false
-			d.forwardEvents() // calling afterChange here would spin while a message group blocks the queue
+			d.reportChanges() // calling afterChange here would spin while a message group blocks the queue
 			d.wakeComposites()
 			d.runIdleCallbacks()
 			d.mu.Unlock()
@@ -162,11 +165,11 @@ func (d *dispatcher) runDispatch() {
 		default:
 			var found []queue.Entry
 			if found, err = d.scanIndex(w.Scan); err == nil {
-				d.updateQueue(func(q *queue.Queue) { q.Scanned(w.Scan, found) })
+				d.Update(func(q *queue.Queue) { q.Scanned(w.Scan, found) })
 			}
 		}
 		if err != nil {
-			d.stopWithError(err)
+			d.Stop(err)
 		}
 	}
 }
@@ -191,20 +194,20 @@ func (d *dispatcher) wakeComposites() {
 	}
 }
 
-// stopWithError stops delivery from the queue after a read error, so that no message is skipped.
-func (d *dispatcher) stopWithError(err error) {
+// Stop stops delivery from the queue after a read error, so that no message is skipped.
+func (d *dispatcher) Stop(err error) {
 	d.mu.Lock()
-	d.broken = true
+	d.state = max(d.state, stopped)
 	d.mu.Unlock()
 	d.b.term.Fail(fmt.Errorf("cannot deliver from queue %q: %w", destination.Label(d.name), err))
 }
 
-// withdrawMessage excludes a message from delivery by calling the callback under the queue's lock.
+// Withdraw excludes a message from delivery by calling the callback under the queue's lock.
 // It returns the message, or nil if the message is in use or no longer exists.
-func (d *dispatcher) withdrawMessage(take func(q *queue.Queue) *queue.Message) *queue.Message {
+func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.Message {
 	var m *queue.Message
 	unsure := false
-	d.updateQueue(func(q *queue.Queue) {
+	d.Update(func(q *queue.Queue) {
 		m = take(q)
 		unsure = m != nil && q.NeedsIndexCheck(m)
 	})
@@ -213,11 +216,11 @@ func (d *dispatcher) withdrawMessage(take func(q *queue.Queue) *queue.Message) *
 	}
 	found, err := d.scanIndex(queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
 	if err != nil {
-		d.stopWithError(err)
+		d.Stop(err)
 	} else if len(found) > 0 && found[0].Sequence == m.Sequence {
 		return m
 	}
-	d.updateQueue(func(q *queue.Queue) { q.Acked(m.Priority, []record.Sequence{m.Sequence}) })
+	d.Update(func(q *queue.Queue) { q.Acked(m.Priority, []record.Sequence{m.Sequence}) })
 	return nil
 }
 
@@ -244,7 +247,7 @@ func (d *dispatcher) loadMessages(reads []queue.Read) (err error) {
 			}
 		}
 		more := true
-		d.updateQueue(func(q *queue.Queue) {
+		d.Update(func(q *queue.Queue) {
 			if gone {
 				q.MarkMissing(r)
 			} else {
@@ -305,7 +308,7 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 		}
 	}
 	var w queue.Work
-	d.updateQueue(func(q *queue.Queue) { q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w) })
+	d.Update(func(q *queue.Queue) { q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w) })
 	for i := range w.Deliveries {
 		k.Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
 	}
@@ -325,85 +328,26 @@ func (d *dispatcher) readMessage(r *queue.Read) (e record.Enqueue, gone bool, er
 	return d.b.store.Read(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
 }
 
-// onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.
-func (d *dispatcher) onEnqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
-	if d.policy.Limits.Bounded() {
-		defer d.beginEnqueue(e.Message.ID)()
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.dropped {
-		return false
-	}
-	m := &e.Message
-	entry := queue.Entry{Sequence: seq, Position: at, Size: size, Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}
-	d.queue.Enqueued(priority, entry, m)
-	if d.abandoned {
-		d.b.durables.schedulePurge(d.name)
-	}
-	if !d.running && !d.broken && d.queue.Ready() {
-		d.running, d.b.awakened = true, append(d.b.awakened, d)
-	}
-	d.afterChange()
-	return true
+// newMemoryQueue returns the dispatcher of an in-memory queue. See queue.Memory for releaseDelivered.
+func (b *Broker) newMemoryQueue(name string, p policy.Policy, releaseDelivered bool, r role) *dispatcher {
+	return newDispatcher(b, name, p, &queue.Memory{Budget: &b.inMemory, ReleaseDelivered: releaseDelivered}, r)
 }
 
-// beginEnqueue locks d.flow while a message is added to the queue. The returned function releases
-// the message's reservation and then the lock. The lock prevents the message from counting twice
-// toward the queue's limit.
-func (d *dispatcher) beginEnqueue(id string) func() {
-	d.flow.Lock()
-	return func() {
-		defer d.flow.Unlock()
-		if d.flow.pending.Load() == 0 {
-			return
-		}
-		d.releaseMessage(id)
-		if d.policy.Limits.Bytes > 0 {
-			d.wakeProducers()
-		}
+// countDrops counts, logs and returns the messages that an in-memory queue has dropped. The caller
+// holds d.mu.
+func (d *dispatcher) countDrops() []queue.Drop {
+	drops := d.queue.TakeDrops()
+	for _, drop := range drops {
+		d.b.dropped.Add(1)
+		d.b.dropLog.Add(d.name, drop.Reason)
 	}
-}
-
-// onAcked removes messages whose acknowledgement is committed, and wakes blocked producers.
-func (d *dispatcher) onAcked(priority uint8, seqs []record.Sequence) {
-	d.idleTimer.restart()
-	d.updateQueue(func(q *queue.Queue) { q.Acked(priority, seqs) })
-	if d.policy.Limits.Bounded() {
-		d.flow.Lock()
-		defer d.flow.Unlock()
-		d.wakeProducers()
-	}
-}
-
-// isUnused reports whether the queue has no past or present messages, no reservations, no
-// producers, and no consumers other than wildcard consumers. A declared queue is never unused. The
-// caller holds d.mu.
-func (d *dispatcher) isUnused() bool {
-	if d.producers > 0 && !d.deleting { // a producer does not prevent a requested deletion
-		return false
-	}
-	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() || d.b.queues.declared[d.name] {
-		return false
-	}
-	for _, c := range d.queue.Consumers() {
-		if !c.Data.(*queueConsumer).wildcard {
-			return false
-		}
-	}
-	return true
-}
-
-// newMemoryQueue returns an in-memory queue. It is not added to the queue table.
-func (b *Broker) newMemoryQueue(name string, p policy.Policy, m *queue.Memory) *dispatcher {
-	m.Budget = &b.inMemory
-	return newDispatcher(b, name, p, m)
+	return drops
 }
 
 func (d *dispatcher) putMessage(p *queue.Payload, limit queue.Limit) (disconnect bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.dropped {
+	if d.state != closed {
 		disconnect = d.queue.Put(p, limit)
 		d.afterChange()
 	}
@@ -413,14 +357,11 @@ func (d *dispatcher) putMessage(p *queue.Payload, limit queue.Limit) (disconnect
 func (d *dispatcher) discardQueue() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.dropped {
+	if d.state == closed {
 		return
 	}
-	d.dropped, d.broken = true, true
+	d.state = closed
 	if d.queue.Discard(); d.timer != nil {
 		d.timer.Stop()
-	}
-	for _, w := range d.waiters {
-		sleep.Wake(w.wake)
 	}
 }

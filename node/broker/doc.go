@@ -36,7 +36,7 @@
 //
 // Package queue assigns messages to consumers and decides on redelivery and dead-lettering. It has
 // no locks, clock or I/O. A dispatcher drives one queue. It owns the lock and the goroutine, reads
-// the index and the log, and passes messages to clients. Changes go through dispatcher.updateQueue,
+// the index and the log, and passes messages to clients. Changes go through dispatcher.Update,
 // which starts any resulting work.
 //
 // Each priority of a queue is stored as a separate queue in the log, called a level. The default

@@ -14,12 +14,12 @@ var removals = map[string]func(*offlineTest) error{
 	"operator": func(x *offlineTest) error { return x.b.Admin().RemoveDurable(x.Context(), "app", "s") },
 	"client": func(x *offlineTest) error {
 		c := attach(x, x.b)
-		c.sess.SetClientID("app")
-		return c.sess.DeleteDurable("s")
+		c.sess.Identity.SetClientID("app")
+		return c.sess.Durables.Delete("s")
 	},
 	"replacement": func(x *offlineTest) error {
 		c := attach(x, x.b)
-		c.sess.SetClientID("app")
+		c.sess.Identity.SetClientID("app")
 		_, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(x, "/topic/other"), Durable: "s"})
 		return err
 	},
@@ -67,7 +67,7 @@ func TestClientWaitsForCreationInDoubt(t *testing.T) {
 		synctest.Wait() // for the purge of its queue
 		x.log.DelayApply(broker.ErrNoQuorum)
 		c := attach(x, x.b)
-		c.sess.SetClientID("app")
+		c.sess.Identity.SetClientID("app")
 		_, err := c.sess.Subscribe(broker.SubscribeOptions{From: destinations(x, "/topic/t"), Durable: "s"})
 		require.ErrorIs(x, err, broker.ErrNoQuorum)
 

@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"cmp"
 	"math"
 
+	"baton/node/broker/destination"
 	"baton/node/broker/queue"
 )
 
@@ -56,9 +58,6 @@ func LockQueue(b *Broker, name string) (unlock func()) {
 	return d.mu.Unlock
 }
 
-// OverdueMax is the capacity of the list of messages that arrived expired.
-const OverdueMax = overdueMax
-
 // StallEnqueue creates a queue that has limits, and blocks the applier after it has looked up the
 // queue's dispatcher. dropAndResume drops that dispatcher, reports its success, and resumes the applier.
 func StallEnqueue(b *Broker, name string) (dropAndResume func() bool) {
@@ -84,4 +83,9 @@ func StallDispatch(b *Broker, name string) (resume func()) {
 func SkippedBytes(b *Broker) int64 { return b.skipped.Used() }
 
 // StoredName returns the name under which the log stores a listed queue.
-func (a *Admin) StoredName(name string) string { return a.storedName(name) }
+func StoredName(b *Broker, name string) string {
+	if client, subscription, ok := destination.ParseLabel(name); ok {
+		return cmp.Or(b.durables.QueueOf(client, subscription), name)
+	}
+	return name
+}

@@ -55,7 +55,7 @@ func TestSendIsDeduplicatedOnce(t *testing.T) {
 				total += n * (1 - leader)
 				require.Equal(t, total, storedCopies(log), to)
 			}
-			require.NoError(t, c.sess.Schedule(destinations(t, "/topic/orders.later"), m, schedule.Plan{Delay: 1000}, "", ""))
+			require.NoError(t, c.sess.Schedules.Send(destinations(t, "/topic/orders.later"), m, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(t, c.sess.Drain())
 			clocktest.Advance(2 * time.Second)
 			total += 3 * (1 - leader)
@@ -358,7 +358,7 @@ func TestCopiesRejectedInQuickSuccessionShareBodies(t *testing.T) {
 		require.NoError(t, c.sess.Drain())
 		for _, name := range to {
 			sub := c.subscribe(t, name, broker.Individual, 1)
-			require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
+			require.NoError(t, c.sess.JMS.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
 			clocktest.Advance(5 * time.Millisecond)
 		}
 		clocktest.Advance(time.Second)

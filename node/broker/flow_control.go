@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/message"
@@ -36,7 +35,7 @@ type reservedCopies struct{ copies, bytes int64 }
 
 // A reservation is the capacity that a message or transaction needs in one bounded queue.
 type reservation struct {
-	d               *dispatcher
+	d               *storedQueue
 	messages, bytes int64
 	each            []reservedMessage
 }
@@ -46,18 +45,18 @@ type reservedMessage struct {
 	bytes int64
 }
 
-// mergeReservations adds reservations to t.rooms, keeping one entry per queue.
+// mergeReservations adds reservations to t.reservations, keeping one entry per queue.
 func (t *transaction) mergeReservations(more []reservation) {
 	for _, x := range more {
-		i, found := t.roomIndex[x.d.name]
+		i, found := t.reservationIndex[x.d.name]
 		if !found {
-			if t.roomIndex == nil {
-				t.roomIndex = map[string]int{}
+			if t.reservationIndex == nil {
+				t.reservationIndex = map[string]int{}
 			}
-			t.roomIndex[x.d.name], t.rooms = len(t.rooms), append(t.rooms, x)
+			t.reservationIndex[x.d.name], t.reservations = len(t.reservations), append(t.reservations, x)
 			continue
 		}
-		all := &t.rooms[i]
+		all := &t.reservations[i]
 		all.messages, all.bytes, all.each = all.messages+x.messages, all.bytes+x.bytes, append(all.each, x.each...)
 	}
 }
@@ -68,16 +67,16 @@ func (t *transaction) mergeReservations(more []reservation) {
 func (x *reservation) tryReserve(p *proposal.Proposal, s *Session) error {
 	d := x.lockFlow()
 	defer d.flow.Unlock()
-	most := &d.policy.Limits
+	limits := &d.policy.Limits
 	messages, bytes := d.indexedUsage()
 	messages, bytes = messages+d.flow.messages, bytes+d.flow.bytes
 	why, setting := "", ""
 	switch {
 	case messages == 0: // an empty queue admits any size, or an oversized send could never succeed
-	case most.Messages > 0 && messages+x.messages > most.Messages:
-		why, setting = fmt.Sprintf("queue %q is full (%d messages, limit %d)", destination.Label(d.name), messages, most.Messages), "limits.messages"
-	case most.Bytes > 0 && bytes+x.bytes > most.Bytes:
-		why, setting = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", destination.Label(d.name), bytes, most.Bytes), "limits.bytes"
+	case limits.Messages > 0 && messages+x.messages > limits.Messages:
+		why, setting = fmt.Sprintf("queue %q is full (%d messages, limit %d)", destination.Label(d.name), messages, limits.Messages), "limits.messages"
+	case limits.Bytes > 0 && bytes+x.bytes > limits.Bytes:
+		why, setting = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", destination.Label(d.name), bytes, limits.Bytes), "limits.bytes"
 	}
 	if why != "" {
 		d.flow.pending.Add(-x.messages)
@@ -105,13 +104,13 @@ func (x *reservation) reserveUnchecked(p *proposal.Proposal) {
 
 // lockFlow locks the queue's flow control state and returns the queue's dispatcher. It creates the
 // queue if necessary, and prevents the queue from being dropped.
-func (x *reservation) lockFlow() *dispatcher {
+func (x *reservation) lockFlow() *storedQueue {
 	for {
 		d := x.d
 		d.flow.Lock()
 		d.flow.pending.Add(x.messages)
 		d.mu.Lock()
-		dropped := d.dropped
+		dropped := d.state == closed
 		d.mu.Unlock()
 		if !dropped {
 			return d
@@ -123,7 +122,7 @@ func (x *reservation) lockFlow() *dispatcher {
 }
 
 // addReservation records the reservation and attaches it to the proposal. The caller holds d.flow.
-func (d *dispatcher) addReservation(p *proposal.Proposal, x *reservation) {
+func (d *storedQueue) addReservation(p *proposal.Proposal, x *reservation) {
 	p.Attach(*x)
 	if d.flow.reserved == nil {
 		d.flow.reserved = map[string]reservedCopies{}
@@ -138,7 +137,7 @@ func (d *dispatcher) addReservation(p *proposal.Proposal, x *reservation) {
 
 // releaseMessage releases the reservation of a message that is now indexed or will never be stored.
 // The caller holds d.flow.
-func (d *dispatcher) releaseMessage(id string) {
+func (d *storedQueue) releaseMessage(id string) {
 	a, ok := d.flow.reserved[id]
 	if !ok {
 		return // the message has no reservation, for example because an earlier leader accepted it
@@ -157,7 +156,7 @@ func (d *dispatcher) releaseMessage(id string) {
 // indexedUsage returns the queue's usage according to the index. It excludes messages that the
 // applier has not reported yet, because they are still reserved. Their bytes are briefly counted
 // twice. The caller holds d.flow.
-func (d *dispatcher) indexedUsage() (messages, bytes int64) {
+func (d *storedQueue) indexedUsage() (messages, bytes int64) {
 	d.mu.Lock()
 	known := d.queue.Levels()
 	d.mu.Unlock()
@@ -203,70 +202,40 @@ func (b *Broker) forceReserve(p *proposal.Proposal, name string, m *record.Messa
 	}
 }
 
-func reservationFor(d *dispatcher, id string, size int) reservation {
+func reservationFor(d *storedQueue, id string, size int) reservation {
 	n := int64(size)
 	return reservation{d: d, messages: 1, bytes: n, each: []reservedMessage{{id, n}}}
 }
 
 // wakeProducers wakes the sessions that wait for space in the queue. The caller holds d.flow.
-func (d *dispatcher) wakeProducers() {
+func (d *storedQueue) wakeProducers() {
 	for s := range d.flow.waiting {
 		sleep.Wake(s.blocked.wake)
 	}
 }
 
-func (d *dispatcher) stopWaiting(s *Session) {
+func (d *storedQueue) stopWaiting(s *Session) {
 	d.flow.Lock()
 	defer d.flow.Unlock()
 	delete(d.flow.waiting, s)
-}
-
-// blockedProducers returns the number of sessions that the queue's limits block, and the reason.
-func (d *dispatcher) blockedProducers() (producers int, why string) {
-	d.flow.Lock()
-	defer d.flow.Unlock()
-	if len(d.flow.waiting) == 0 {
-		return 0, ""
-	}
-	return len(d.flow.waiting), d.flow.why
-}
-
-// describeFull returns the value of adminapi.Queue.Full. A queue is full if it has reached a limit,
-// or if it has not shrunk since it refused a send.
-func (d *dispatcher) describeFull(q *adminapi.Queue) string {
-	most := &d.policy.Limits
-	if !most.Bounded() {
-		return ""
-	}
-	d.flow.Lock()
-	defer d.flow.Unlock()
-	depth, bytes := int64(q.Depth), int64(q.Bytes)
-	refuses := len(d.flow.waiting) > 0 || d.flow.refusedAt > 0 && depth >= d.flow.refusedAt
-	switch {
-	case most.Messages > 0 && (depth >= most.Messages || refuses && most.Bytes == 0):
-		return fmt.Sprintf("%d messages (limit %d)", depth, most.Messages)
-	case most.Bytes > 0 && (bytes >= most.Bytes || refuses):
-		return fmt.Sprintf("%d bytes (limit %d)", bytes, most.Bytes)
-	}
-	return ""
 }
 
 // reserveCapacity reserves capacity in queues and subscriber backlogs and attaches the reservations to
 // the proposal. It also checks the store limit if the send writes to the log. On failure it
 // reserves nothing and returns ErrFull. If a waiter is given, the session is then notified when
 // space may be available.
-func (b *Broker) reserveCapacity(p *messageBatch, rooms []reservation, stored bool, s *Session, w *waiter) (err error) {
+func (b *Broker) reserveCapacity(p *messageBatch, reservations []reservation, stored bool, s *Session, w *waiter) (err error) {
 	before := p.Resources()
 	if stored {
 		err = b.storage.checkLimit(b)
 	}
-	for i := 0; err == nil && i < len(rooms); i++ {
-		err = rooms[i].tryReserve(&p.Proposal, s)
+	for i := 0; err == nil && i < len(reservations); i++ {
+		err = reservations[i].tryReserve(&p.Proposal, s)
 	}
 	if err == nil {
 		err = b.reserveBacklogs(p.published, w)
 	} else {
-		w.stopWaiting() // a sender blocked by a full queue must not delay other topic senders
+		w.StopWaiting() // a sender blocked by a full queue must not delay other topic senders
 	}
 	if err != nil {
 		p.ReleaseSince(before)

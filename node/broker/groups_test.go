@@ -44,7 +44,7 @@ func TestQueuesShareTheLimitOnIdleGroups(t *testing.T) {
 		require.Zero(t, broker.IdleGroups(b), "a topic subscriber needs no groups")
 
 		temporary := destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:a:1"}
-		require.NoError(t, c.sess.CreateTemporary(temporary))
+		require.NoError(t, c.sess.Temporaries.Create(temporary))
 		c.useGroups(t, []destination.Destination{temporary}, 100)
 		require.EqualValues(t, 30, broker.IdleGroups(b))
 		c.useGroups(t, queueNamed("a"), 100)

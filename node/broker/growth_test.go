@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
+	"baton/node/broker/scheduler"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -107,7 +108,7 @@ func TestMessagesThatArriveExpiredDoNotRewindTheScan(t *testing.T) {
 		}
 		require.Zero(t, counter.searches.Load())
 
-		const burst = broker.OverdueMax + 10 // the scan finds the messages that exceed the list
+		const burst = scheduler.OverdueMax + 10 // the scan finds the messages that exceed the list
 		require.NoError(t, c.sess.Begin("tx", ""))
 		for range burst {
 			require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4, Timestamp: 1, Deadline: counter.deadline}, "tx", ""))

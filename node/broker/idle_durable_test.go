@@ -42,7 +42,7 @@ func (x *offlineTest) startLeader() {
 
 func (x *offlineTest) connect() *consumer {
 	c := attach(x, x.b)
-	c.sess.SetClientID("app")
+	c.sess.Identity.SetClientID("app")
 	c.listen(x, broker.SubscribeOptions{From: destinations(x, "/topic/t"), Durable: "s", Mode: broker.Individual, Prefetch: 1})
 	return c
 }
@@ -91,7 +91,7 @@ func TestPreparedTransactionDelaysOfflineRemoval(t *testing.T) {
 		d := c.next(x, 1)[0]
 		require.NoError(x, c.sess.Begin("xa", ""))
 		require.NoError(x, c.sess.Ack(d.Subscription, broker.Ref{Tag: d.Tag}, "xa", ""))
-		_, err := c.sess.Prepare("xa", "")
+		_, err := c.sess.XA.Prepare("xa", "")
 		require.NoError(x, err)
 		require.NoError(x, c.sess.Drain())
 		require.NoError(x, c.sess.Close(false))
@@ -131,7 +131,7 @@ func TestOfflineTimeoutMustCoverWildcardSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /topic/t.*, offline-timeout: 1h}`))
 		c := attach(t, b)
-		c.sess.SetClientID("app")
+		c.sess.Identity.SetClientID("app")
 		for _, topic := range []string{"t.*", "t.>"} {
 			c.sess.Unsubscribe(c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/"+topic), Durable: topic}))
 		}

@@ -271,7 +271,7 @@ func TestEnqueueToDroppedQueue(t *testing.T) {
 	go log.Propose(batch, func(o broker.Outcome) { applied <- o })
 	stacks := make([]byte, 1<<20)
 	require.Eventually(t, func() bool {
-		return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*dispatcher).beginEnqueue"))
+		return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("(*storedQueue).beginEnqueue"))
 	}, waitTimeout, time.Millisecond)
 	require.True(t, dropAndResume())
 	require.NoError(t, (<-applied).Err())

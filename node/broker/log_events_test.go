@@ -53,7 +53,7 @@ func TestDeadLetteringIsLogged(t *testing.T) {
 		}))
 		defer b.Close()
 		c := attach(t, b)
-		c.sess.SetClientName("pay-1")
+		c.sess.Identity.SetClientName("pay-1")
 		reject := func(queue string, n int) {
 			sub := c.subscribe(t, queue, broker.Individual, 1)
 			c.publish(t, queue, 1, n)
@@ -86,8 +86,8 @@ func TestStalledConsumerIsLogged(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, log.configure)
 		defer b.Close()
 		c := attach(t, b)
-		c.sess.SetClientID("billing-7")
-		c.sess.Authorize("", "10.0.0.7:4000", nil)
+		c.sess.Identity.SetClientID("billing-7")
+		c.sess.Identity.SetUser("", "10.0.0.7:4000", nil)
 		sub := c.subscribe(t, "q", broker.Individual, 3)
 		require.Empty(t, log.after(time.Minute), "an idle consumer is not stalled")
 

@@ -20,7 +20,7 @@ func TestMigrationKeepsExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/>, expiry: {default: 1m, max: 1m}}`))
 		c := attach(t, b)
-		c.sess.EnableMigration()
+		c.sess.Shovel.EnableMigration()
 		c.publishFor(t, "ActiveMQ.DLQ", "never expires", 0, false)
 		c.publishFor(t, "q", "expires in an hour", time.Hour, false)
 		clocktest.Advance(30 * time.Minute)
@@ -40,8 +40,8 @@ func (mayBypassAll) MayBypass(destination.Destination) error { return nil }
 func TestMigrationNeedsBypassPermission(t *testing.T) {
 	log := brokertest.NewLog()
 	c := attach(t, log.Broker(t, withRoutes(t, "from: /queue/routed, to: [/queue/audit]"), withRules(t, `{match: /queue/expiring, expiry: {max: 1m}}`)))
-	c.sess.Authorize("shop", "", prefixPermissions{})
-	c.sess.EnableMigration()
+	c.sess.Identity.SetUser("shop", "", prefixPermissions{})
+	c.sess.Shovel.EnableMigration()
 	for _, to := range []string{"routed", "expiring", "plain,routed", "/topic/VirtualTopic.a"} {
 		require.ErrorContains(t, c.sess.Send(destinations(t, to), coloredMessage("red"), "", ""), "no bypass", to)
 	}
@@ -59,10 +59,10 @@ func TestBypassIsAuditedOncePerLogin(t *testing.T) {
 		c.OnChange = func(e adminapi.AuditEntry) { entries = append(entries, e.User+" "+e.Verb+" "+e.What) }
 	})
 	c := attach(t, b)
-	c.sess.EnableMigration()
+	c.sess.Shovel.EnableMigration()
 	c.sendColors(t, "routed.a", "red") // without access control
 	for _, user := range []string{"ann", "bob"} {
-		c.sess.Authorize(user, "", mayBypassAll{})
+		c.sess.Identity.SetUser(user, "", mayBypassAll{})
 		for _, to := range []string{"plain", "routed.a", "routed.b"} {
 			c.sendColors(t, to, "red", "red")
 		}
@@ -76,8 +76,8 @@ func TestRetryDoesNotBypassRoutes(t *testing.T) {
 	forwardAs := func(p broker.Permissions) func(*testing.T, *broker.Broker) {
 		return func(t *testing.T, b *broker.Broker) {
 			c, m := attach(t, b), coloredMessage("red")
-			c.sess.Authorize("shop", "", p)
-			require.NoError(t, c.sess.RestoreHistory(queueNamed(dlq), &m, broker.History{OriginalDestination: "/queue/in"}))
+			c.sess.Identity.SetUser("shop", "", p)
+			require.NoError(t, c.sess.Shovel.RestoreHistory(queueNamed(dlq), &m, broker.History{OriginalDestination: "/queue/in"}))
 			require.NoError(t, c.sess.Send(queueNamed(dlq), m, "", ""))
 			require.NoError(t, c.sess.Drain())
 		}
@@ -96,7 +96,7 @@ func TestRetryDoesNotBypassRoutes(t *testing.T) {
 		}, false},
 		"scheduled, and too large for the route's target": {func(t *testing.T, b *broker.Broker) {
 			c := attach(t, b)
-			require.NoError(t, c.sess.Schedule(queueNamed("in"), coloredMessage("red"), schedule.Plan{Delay: 1}, "", ""))
+			require.NoError(t, c.sess.Schedules.Send(queueNamed("in"), coloredMessage("red"), schedule.Plan{Delay: 1}, "", ""))
 			require.NoError(t, c.sess.Drain())
 			clocktest.Advance(time.Minute)
 		}, false},
@@ -122,9 +122,9 @@ func TestRetryDoesNotBypassRoutes(t *testing.T) {
 // A marked message that is forwarded to its original queue passes the routes, so a later retry is allowed.
 func TestForwardToOriginalQueueRemovesUnroutedMark(t *testing.T) {
 	c := attach(t, brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]")))
-	c.sess.Authorize("shop", "", prefixPermissions{})
+	c.sess.Identity.SetUser("shop", "", prefixPermissions{})
 	m := record.Message{Headers: []record.HeaderField{{Name: "baton-unrouted", Value: "/queue/in"}}}
-	require.NoError(t, c.sess.RestoreHistory(queueNamed("in"), &m, broker.History{OriginalDestination: "/queue/in"}))
+	require.NoError(t, c.sess.Shovel.RestoreHistory(queueNamed("in"), &m, broker.History{OriginalDestination: "/queue/in"}))
 	require.Equal(t, []record.HeaderField{{Name: broker.HeaderOriginalDestination, Value: "/queue/in"}}, m.Headers)
 }
 
@@ -132,7 +132,7 @@ func TestForwardToOriginalQueueRemovesUnroutedMark(t *testing.T) {
 func TestRestoredRedeliveryCountRespectsRouteTargets(t *testing.T) {
 	b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]"), withRules(t, `{match: /queue/in, redelivery: {max: -1}}`, `{match: /queue/audit, redelivery: {max: 2}}`))
 	c, m := attach(t, b), coloredMessage("red")
-	require.NoError(t, c.sess.RestoreHistory(queueNamed("in"), &m, broker.History{Redeliveries: 1000}))
+	require.NoError(t, c.sess.Shovel.RestoreHistory(queueNamed("in"), &m, broker.History{Redeliveries: 1000}))
 	require.EqualValues(t, 2, m.Redeliveries)
 }
 
@@ -141,9 +141,9 @@ func TestRetryOfMigratedDeadLetterRemovesExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/q, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`))
 		c, to := attach(t, b), queueNamed("DLQ.q")
-		c.sess.EnableMigration()
+		c.sess.Shovel.EnableMigration()
 		m := record.Message{Priority: 4, Deadline: time.Now().Add(time.Hour).UnixMilli()}
-		require.NoError(t, c.sess.RestoreHistory(to, &m, broker.History{OriginalDestination: "/queue/q"}))
+		require.NoError(t, c.sess.Shovel.RestoreHistory(to, &m, broker.History{OriginalDestination: "/queue/q"}))
 		require.NoError(t, c.sess.Send(to, m, "", ""))
 		require.NoError(t, c.sess.Flush())
 		synctest.Wait()

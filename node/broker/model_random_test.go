@@ -150,8 +150,8 @@ func newModelRun(t *testing.T, rng *rand.Rand) *modelRun {
 func (r *modelRun) connect(name, user string) *modelClient {
 	c := &modelClient{r: r, name: name, user: user, lastStored: map[*modelQueue]int{}}
 	c.session = r.leader.broker.NewSession(c)
-	c.session.Authorize(user, "", nil)
-	c.session.SetClientID(name)
+	c.session.Identity.SetUser(user, "", nil)
+	c.session.Identity.SetClientID(name)
 	return c
 }
 
@@ -532,7 +532,7 @@ func (r *modelRun) settle(c *modelClient) {
 			x.failures, x.rejected = x.failures+1, true
 			r.model.requeue(x)
 		}
-		require.NoError(r.t, r.call(func() error { return c.session.Reject(c.sub, ref, "poison", "") }))
+		require.NoError(r.t, r.call(func() error { return c.session.JMS.Reject(c.sub, ref, "poison", "") }))
 	}
 }
 
@@ -635,7 +635,7 @@ func (r *modelRun) deleteSubscription(c *modelClient) {
 	if name := r.leader.subscriptionQueue(c.name, durable); name != "" {
 		c = r.reconnect(c, false)
 		r.logf("%s deletes its subscription %s", c.name, durable)
-		require.NoError(r.t, r.call(func() error { return c.session.DeleteDurable(durable) }))
+		require.NoError(r.t, r.call(func() error { return c.session.Durables.Delete(durable) }))
 		r.model.queues[name].removed = true
 	}
 }

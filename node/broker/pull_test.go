@@ -110,7 +110,7 @@ func TestUnsubscribeAt(t *testing.T) {
 					require.Equal(t, strconv.Itoa(i+1), string(d.Message.Body))
 					require.Equal(t, i < seen-1, d.Redelivered, "message %d after %d were seen", i+1, seen-1)
 				}
-				c.sess.UnsubscribeAt(sub, uint64(seen))
+				c.sess.JMS.UnsubscribeAt(sub, uint64(seen))
 			}
 		})
 	}

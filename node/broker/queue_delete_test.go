@@ -141,10 +141,10 @@ func TestDeletedGroupCollectsNothing(t *testing.T) {
 			for range backlog {
 				c.post(t, "/topic/VirtualTopic.x", "old", "")
 			}
-			require.ErrorIs(t, c.sess.DeleteDestination(queueNamed(groupQueue)), broker.ErrInUse)
+			require.ErrorIs(t, c.sess.JMS.DeleteDestination(queueNamed(groupQueue)), broker.ErrInUse)
 			c.sess.Unsubscribe(sub)
 			for range 2 {
-				require.NoError(t, c.sess.DeleteDestination(queueNamed(groupQueue)))
+				require.NoError(t, c.sess.JMS.DeleteDestination(queueNamed(groupQueue)))
 			}
 			require.Equal(t, []adminapi.AuditEntry{{User: adminapi.AnonymousUser, Verb: "delete queue", What: groupQueue, Messages: &backlog, Outcome: adminapi.OutcomeDone}}, audit)
 
@@ -167,7 +167,7 @@ func TestClientDeletionRemovesLateCopies(t *testing.T) {
 		producer.post(t, "/topic/VirtualTopic.x", "early", "")
 		log.Hold()
 		result := make(chan error, 1)
-		go func() { result <- attach(t, b).sess.DeleteDestination(queueNamed(groupQueue)) }()
+		go func() { result <- attach(t, b).sess.JMS.DeleteDestination(queueNamed(groupQueue)) }()
 		synctest.Wait()
 		require.True(t, log.Commit(1), "the removal of the group")
 		synctest.Wait()
@@ -186,14 +186,14 @@ func TestClientDeletionKeepsDeclaredAndPreparedState(t *testing.T) {
 		b.SubscribeDeclared(t.Context())
 		c := attach(t, b)
 		c.post(t, "/topic/VirtualTopic.x", "purged", "")
-		require.NoError(t, c.sess.DeleteDestination(queueNamed(groupQueue)))
+		require.NoError(t, c.sess.JMS.DeleteDestination(queueNamed(groupQueue)))
 		c.post(t, "/topic/VirtualTopic.x", "collected", "")
 
 		xa := attach(t, b)
 		xa.send(t, "prepared", "x")
 		xa.prepare(t, "tx", "prepared")
 		require.NoError(t, xa.sess.Close(false))
-		require.ErrorIs(t, c.sess.DeleteDestination(queueNamed("prepared")), broker.ErrInUse)
+		require.ErrorIs(t, c.sess.JMS.DeleteDestination(queueNamed("prepared")), broker.ErrInUse)
 		require.Equal(t, map[string]uint64{groupQueue: 1, "prepared": 1}, depths(b))
 	})
 }
@@ -202,12 +202,12 @@ func TestTopicWithDurableSubscriptionCannotBeDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
 		c, topic := attach(t, b), []destination.Destination{{Kind: destination.Topic, Name: "t"}}
-		c.sess.SetClientID("c")
+		c.sess.Identity.SetClientID("c")
 		c.sess.Unsubscribe(c.listen(t, broker.SubscribeOptions{From: topic, Durable: "d"}))
 		c.post(t, "/topic/t", "x", "")
-		require.ErrorIs(t, c.sess.DeleteDestination(topic), broker.ErrInUse)
-		require.NoError(t, c.sess.DeleteDurable("d"))
-		require.NoError(t, c.sess.DeleteDestination(topic))
+		require.ErrorIs(t, c.sess.JMS.DeleteDestination(topic), broker.ErrInUse)
+		require.NoError(t, c.sess.Durables.Delete("d"))
+		require.NoError(t, c.sess.JMS.DeleteDestination(topic))
 		require.Empty(t, b.Admin().Topics())
 	})
 }

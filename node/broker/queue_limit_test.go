@@ -168,7 +168,7 @@ func TestQueueLimitCountsBrokerSends(t *testing.T) {
 		b := log.Broker(t, limited(policy.Limits{Messages: 2}))
 		p := attach(t, b)
 		for range 2 {
-			require.NoError(t, p.sess.Schedule(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
+			require.NoError(t, p.sess.Schedules.Send(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(t, p.sess.Flush())
 		}
 		log.DelayApply(nil)

@@ -13,7 +13,7 @@ import (
 	"baton/store/index"
 )
 
-// A queueTable holds the dispatchers of all persistent queues.
+// A queueTable holds all persistent queues.
 //
 // A queue from an earlier leadership term gets its dispatcher on first use, so that a failover does
 // not wait for idle queues. The dispatcher starts from the index state at the broker's creation.
@@ -23,9 +23,9 @@ type queueTable struct {
 	declared map[string]bool // names of the declared queues; read-only
 
 	sync.RWMutex
-	byName   map[string]*dispatcher
-	names    destination.Tree[*dispatcher] // queues by name for wildcard matching, without internal queues
-	patterns destination.Tree[*composite]  // wildcard subscriptions, which are attached to matching new queues
+	byName   map[string]*storedQueue
+	names    destination.Tree[*storedQueue] // queues by name for wildcard matching, without internal queues
+	patterns destination.Tree[*composite]   // wildcard subscriptions, which are attached to matching new queues
 
 	stored *index.QueueSnapshot // the queues at the broker's creation
 	loaded map[string]bool      // stored queues that have been loaded; nil after the snapshot is released
@@ -35,7 +35,7 @@ type queueTable struct {
 }
 
 func newQueueTable(b *Broker) *queueTable {
-	t := &queueTable{b: b, declared: map[string]bool{}, byName: map[string]*dispatcher{}, stored: b.store.Index().SnapshotQueues(), loaded: map[string]bool{}}
+	t := &queueTable{b: b, declared: map[string]bool{}, byName: map[string]*storedQueue{}, stored: b.store.Index().SnapshotQueues(), loaded: map[string]bool{}}
 	for _, d := range b.cfg.Declared {
 		if d.Kind == destination.Queue {
 			t.declared[d.Name] = true
@@ -45,7 +45,7 @@ func newQueueTable(b *Broker) *queueTable {
 }
 
 // find returns the named queue, or nil if it does not exist. It loads the queue if necessary.
-func (t *queueTable) find(name string) *dispatcher {
+func (t *queueTable) find(name string) *storedQueue {
 	t.RLock()
 	d := t.byName[name]
 	load := d == nil && len(t.unloadedLevels(name)) > 0
@@ -141,7 +141,7 @@ func (t *queueTable) listSelected(p queuePattern) (names []string) {
 	return names
 }
 
-func (t *queueTable) findOrAdd(name string) *dispatcher {
+func (t *queueTable) findOrAdd(name string) *storedQueue {
 	if d := t.find(name); d != nil {
 		return d
 	}
@@ -152,12 +152,12 @@ func (t *queueTable) findOrAdd(name string) *dispatcher {
 
 // attachProducer returns the named queue, which stays in the table until detachProducer is called or
 // an operator or a client deletes the queue.
-func (t *queueTable) attachProducer(name string) *dispatcher {
+func (t *queueTable) attachProducer(name string) *storedQueue {
 	for {
 		d := t.findOrAdd(name)
 		d.mu.Lock()
 		d.producers++
-		dropped := d.dropped
+		dropped := d.state == closed
 		d.mu.Unlock()
 		if !dropped {
 			return d
@@ -165,8 +165,8 @@ func (t *queueTable) attachProducer(name string) *dispatcher {
 	}
 }
 
-func (t *queueTable) detachProducer(d *dispatcher) {
-	d.idleTimer.restart()
+func (t *queueTable) detachProducer(d *storedQueue) {
+	d.idleTimer.Restart()
 	d.mu.Lock()
 	d.producers--
 	d.mu.Unlock()
@@ -175,21 +175,21 @@ func (t *queueTable) detachProducer(d *dispatcher) {
 
 // findOrPlaceholder returns the named queue, or a placeholder if it does not exist. The placeholder
 // is marked as dropped and is not added to the table, so a rejected send creates no queue.
-func (t *queueTable) findOrPlaceholder(name string) *dispatcher {
+func (t *queueTable) findOrPlaceholder(name string) *storedQueue {
 	d := t.find(name)
 	if d == nil {
-		d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
-		d.dropped = true
+		d = newStoredQueue(t.b, name)
+		d.state = closed
 	}
 	return d
 }
 
-func (t *queueTable) addLocked(name string) *dispatcher {
+func (t *queueTable) addLocked(name string) *storedQueue {
 	d := t.byName[name]
 	if d != nil {
 		return d
 	}
-	d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
+	d = newStoredQueue(t.b, name)
 	d.deadLetters = !destination.Internal(name) && t.b.cfg.Policies.IsDeadLetterQueue(name)
 	for _, l := range t.unloadedLevels(name) {
 		d.queue.Load(l.Priority, l.Head, l.Next, l.Depth == 0)
@@ -197,18 +197,18 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 	}
 	if !destination.Internal(name) && !t.declared[name] {
 		d.mu.Lock() // the timer's goroutine reads the field under this lock
-		d.idleTimer = t.b.newIdleTimer(d, d.policy.IdleTimeout)
+		d.idleTimer = t.b.idle.NewQueueTimer(d, name, &d.policy)
 		d.mu.Unlock()
 	}
 	t.byName[name] = d
-	if _, abandoned := t.b.durables.findByQueue(name); abandoned {
-		t.b.durables.schedulePurge(name)
+	if t.b.durables.IsAbandoned(name) {
+		t.b.durables.SchedulePurge(name)
 	}
 	if !destination.Internal(name) {
 		t.names.Add(name, d)
-		t.b.directory.addReference(destination.QueueNamed(name), nil)
+		t.b.directory.AddReference(destination.QueueNamed(name), nil)
 		for n := range t.patterns.PatternsMatching(name) {
-			n.addPartIfSelected(d)
+			n.addPartIfSelected(d.dispatcher)
 		}
 	}
 	return d
@@ -216,9 +216,9 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 
 // dropIfUnused removes a persistent queue from the table if it is unused. It locks the table only
 // if the queue is unused.
-func (t *queueTable) dropIfUnused(d *dispatcher) {
+func (t *queueTable) dropIfUnused(d *storedQueue) {
 	d.mu.Lock()
-	unused := !d.inMemory && d.isUnused()
+	unused := d.isUnused()
 	d.mu.Unlock()
 	if unused {
 		t.dropQueue(d)
@@ -226,24 +226,24 @@ func (t *queueTable) dropIfUnused(d *dispatcher) {
 }
 
 // dropQueue removes a queue from the table if it is unused; see dispatcher.isUnused.
-func (t *queueTable) dropQueue(d *dispatcher) {
+func (t *queueTable) dropQueue(d *storedQueue) {
 	t.Lock()
 	defer t.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.dropped || !d.isUnused() {
+	if d.state == closed || !d.isUnused() {
 		return
 	}
-	d.dropped = true
-	d.idleTimer.stop()
+	d.state = closed
+	d.idleTimer.Stop()
 	for _, c := range slices.Clone(d.queue.Consumers()) { // only wildcard consumers remain
 		d.queue.Remove(c, queue.Left, queue.All, t.b.cfg.Now())
 		t.b.subscriptions.Add(-1)
-		c.Data.(*queueConsumer).of.removePart(d)
+		c.Data.(*queueConsumer).of.removePart(d.dispatcher)
 	}
 	delete(t.byName, d.name)
 	t.names.Remove(d.name, d)
-	t.b.directory.removeReference(destination.QueueNamed(d.name))
+	t.b.directory.RemoveReference(destination.QueueNamed(d.name))
 }
 
 // hasWildcardConsumer reports whether the pattern of a consumer matches a queue, which need not exist.
@@ -257,16 +257,16 @@ func (t *queueTable) hasWildcardConsumer(name string) bool {
 }
 
 // loadedQueues returns the queues that have a dispatcher, in any order.
-func (t *queueTable) loadedQueues() []*dispatcher {
+func (t *queueTable) loadedQueues() []*storedQueue {
 	t.RLock()
 	defer t.RUnlock()
-	return slices.AppendSeq(make([]*dispatcher, 0, len(t.byName)), maps.Values(t.byName))
+	return slices.AppendSeq(make([]*storedQueue, 0, len(t.byName)), maps.Values(t.byName))
 }
 
 // checkConsumerLimit returns ErrDestination if a new subscription would exceed Config.Consumers. It
 // does not count queues that a wildcard matches later.
 func (t *queueTable) checkConsumerLimit(from []destination.Destination) error {
-	n, most := int(t.b.subscriptions.Load()), t.b.cfg.Consumers
+	n, maxConsumers := int(t.b.subscriptions.Load()), t.b.cfg.Consumers
 	t.RLock()
 	defer t.RUnlock()
 	for _, d := range from {
@@ -278,13 +278,13 @@ func (t *queueTable) checkConsumerLimit(from []destination.Destination) error {
 			n++ // the subscription creates a wildcard queue
 		}
 		for range t.names.Matching(d.Name) {
-			if n++; n > most {
+			if n++; n > maxConsumers {
 				break
 			}
 		}
 	}
-	if n > most {
-		return limit.Errorf("--max-consumers", "%w: too many consumers (%d, limit %d)", ErrDestination, n, most)
+	if n > maxConsumers {
+		return limit.Errorf("--max-consumers", "%w: too many consumers (%d, limit %d)", ErrDestination, n, maxConsumers)
 	}
 	return nil
 }

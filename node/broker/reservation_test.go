@@ -48,7 +48,7 @@ func runReservationTest(t *testing.T, name string, scenario func(*reservationTes
 			r.b = r.log.Broker(t, reservationConfig)
 			r.producer, r.subscriber = attach(t, r.b), attach(t, r.b)
 			r.inMemory = []*broker.Subscription{r.subscriber.subscribeTo(t, "/topic/t", 1), r.subscriber.subscribeTo(t, "/temp-queue/x", 1)}
-			temp, err := r.subscriber.sess.Temporary(destinations(t, "/temp-queue/x")[0])
+			temp, err := r.subscriber.sess.Temporaries.Resolve(destinations(t, "/temp-queue/x")[0])
 			require.NoError(t, err)
 			r.to = temp.String() + ",/topic/t,/queue/q"
 
@@ -102,13 +102,13 @@ func (r *reservationTest) loseAck() {
 func (r *reservationTest) commit() error { return r.producer.sess.Commit("tx", "commit") }
 
 func (r *reservationTest) prepare() error {
-	_, err := r.producer.sess.Prepare("tx", "prepare")
+	_, err := r.producer.sess.XA.Prepare("tx", "prepare")
 	synctest.Wait()
 	return err
 }
 
 func (r *reservationTest) decide(commit bool) {
-	require.NoError(r, r.producer.sess.Decide("tx", commit, "decide"))
+	require.NoError(r, r.producer.sess.XA.Decide("tx", commit, "decide"))
 }
 
 // requireBlockedWithoutRoom requires that a send is blocked and holds no room in persistent queues.
@@ -178,7 +178,7 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 			require.ErrorIs(r, r.send(r.to, "", 1), broker.ErrClosed)
 		},
 		"log rejects a scheduled delivery": func(r *reservationTest) {
-			require.NoError(r, r.producer.sess.Schedule(destinations(r, "/topic/t,/queue/q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
+			require.NoError(r, r.producer.sess.Schedules.Send(destinations(r, "/topic/t,/queue/q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(r, r.producer.sess.Drain())
 			r.log.FailProposals(broker.ErrBusy)
 			clocktest.Advance(10500 * time.Millisecond)
@@ -255,12 +255,12 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		},
 		"rollback of an ID that another user has also prepared": func(r *reservationTest) {
 			other := attach(r, r.b)
-			other.sess.Authorize("other", "", nil)
+			other.sess.Identity.SetUser("other", "", nil)
 			other.publish(r, "other", 1, 1)
 			other.prepare(r.T, "tx", "other")
 			require.NoError(r, r.prepare())
 			r.decide(false)
-			require.NoError(r, other.sess.Decide("tx", true, ""))
+			require.NoError(r, other.sess.XA.Decide("tx", true, ""))
 		},
 		"log rejects the prepare": func(r *reservationTest) {
 			r.log.FailProposals(broker.ErrBusy)

@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/node/broker/route"
+	"baton/node/broker/topicindex"
 	"baton/store/record"
 )
 
@@ -30,7 +31,10 @@ type target struct {
 // session's publications are delivered in send order.
 type publication struct {
 	from *Session
-	temp *temporary // the temporary destination; nil for a regular topic
+	// At most one of these is set. Both are nil for a regular topic.
+	tempQueue *temporaryQueue
+	tempTopic *temporaryTopic
+
 	to   destination.Destination
 	slow policy.SlowSubscriber // the topic's slow-subscriber policy
 	// reserved lists the in-memory queues that have reserved capacity for the message. The
@@ -48,22 +52,24 @@ type router struct {
 	b    *Broker
 	from *Session // the sending session; nil if the broker itself sends
 
-	migrating bool // see Session.EnableMigration
+	migrating bool // see Shovel.EnableMigration
 	resolver  route.Resolver
 	env       routeEnvironment
+	selection topicindex.Selection // used by routeToTopic; a field avoids an allocation
+	queues    []string             // buffer of routeToTopic
 
 	// The following fields describe the message that is being routed.
-	targets   []target
-	copyBytes int           // approximate size of the targets' references, if they share no header
-	counted   int           // number of targets that copyBytes includes
-	now       time.Time     // time of the send; zero until an expiry policy needs it
-	orderKeys []string      // buffer of listOrderKeys
-	staged    *messageBatch // owns the publications and reservations until addTo or reset
-	rooms     []reservation // capacity needed in bounded queues
-	wait      time.Duration // how long flow control may block the send
-	fields    []record.HeaderField
-	message   record.Enqueue
-	encode    func([]byte) []byte // encodes r.message; allocated once per router
+	targets      []target
+	copyBytes    int           // approximate size of the targets' references, if they share no header
+	counted      int           // number of targets that copyBytes includes
+	now          time.Time     // time of the send; zero until an expiry policy needs it
+	orderKeys    []string      // buffer of listOrderKeys
+	staged       *messageBatch // owns the publications and reservations until addTo or reset
+	reservations []reservation // capacity needed in bounded queues
+	wait         time.Duration // how long flow control may block the send
+	fields       []record.HeaderField
+	message      record.Enqueue
+	encode       func([]byte) []byte // encodes r.message; allocated once per router
 }
 
 func newRouter(b *Broker, from *Session) *router {
@@ -77,7 +83,7 @@ func newRouter(b *Broker, from *Session) *router {
 // message, unless addTo has moved them to a proposal.
 func (r *router) reset() {
 	r.staged.Reset()
-	r.targets, r.rooms, r.orderKeys = truncate(r.targets), truncate(r.rooms), truncate(r.orderKeys)
+	r.targets, r.reservations, r.orderKeys = truncate(r.targets), truncate(r.reservations), truncate(r.orderKeys)
 	r.wait, r.copyBytes, r.counted, r.now = 0, 0, 0, time.Time{}
 }
 
@@ -165,7 +171,7 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 			if size == 0 {
 				size = message.RecordSize(m)
 			}
-			r.rooms = append(r.rooms, reservationFor(q, m.ID, size))
+			r.reservations = append(r.reservations, reservationFor(q, m.ID, size))
 			wait = max(wait, q.policy.Limits.Wait)
 		}
 	}
@@ -175,8 +181,8 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 }
 
 func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Message) error {
-	if most := p.Limits.MessageSize; most > 0 && int64(len(m.Body)) > most {
-		return limit.Errorf("limits.message-size", "%w (the body has %d bytes; the limit for %s is %d)", ErrMessageSize, len(m.Body), d, most)
+	if maxSize := p.Limits.MessageSize; maxSize > 0 && int64(len(m.Body)) > maxSize {
+		return limit.Errorf("limits.message-size", "%w (the body has %d bytes; the limit for %s is %d)", ErrMessageSize, len(m.Body), d, maxSize)
 	}
 	return nil
 }
@@ -322,8 +328,8 @@ func (b *Broker) copyMessage(m *record.Message, to destination.Destination, orig
 func (b *Broker) publishInMemory(published []publication) {
 	for i := range published {
 		p := &published[i]
-		if p.temp != nil && !p.temp.topic {
-			p.temp.d.putMessage(p.Payload, queue.Limit{Action: policy.Block})
+		if p.tempQueue != nil {
+			p.tempQueue.putMessage(p.Payload, queue.Limit{Action: policy.Block})
 		} else {
 			b.eachSubscriber(p, func(sub *topicSubscriber) { sub.addToBacklog(p) })
 		}
@@ -333,7 +339,7 @@ func (b *Broker) publishInMemory(published []publication) {
 
 func (p *publication) releaseReservations() {
 	for _, d := range p.reserved {
-		d.updateQueue(func(q *queue.Queue) { q.Unreserve(1, p.Size) })
+		d.Update(func(q *queue.Queue) { q.Unreserve(1, p.Size) })
 	}
 	p.reserved = nil
 }
@@ -341,8 +347,8 @@ func (p *publication) releaseReservations() {
 // policyOf returns the policy of a persistent queue. The queue of a durable subscription uses the
 // policy of its first topic.
 func (b *Broker) policyOf(queue string) policy.Policy {
-	if d, _ := b.durables.findByQueue(queue); d != nil {
-		return b.cfg.Policies.Lookup(destination.Topic, d.topics[0].Name)
+	if topic := b.durables.TopicOf(queue); topic != "" {
+		return b.cfg.Policies.Lookup(destination.Topic, topic)
 	}
 	return b.cfg.Policies.Lookup(destination.Queue, queue)
 }
@@ -351,18 +357,21 @@ func (b *Broker) policyOf(queue string) policy.Policy {
 // destination. The result is valid until reset.
 func (r *router) listOrderKeys() []string {
 	list := r.orderKeys[:0]
-	add := func(place string) {
-		if n := len(list); n == 0 || list[n-1] != place {
-			list = append(list, place)
+	add := func(key string) {
+		if n := len(list); n == 0 || list[n-1] != key {
+			list = append(list, key)
 		}
 	}
 	for i := range r.targets {
 		add(r.targets[i].queue)
 	}
 	for i := range r.staged.published {
-		if p := &r.staged.published[i]; p.temp != nil {
-			add(p.temp.name)
-		} else {
+		switch p := &r.staged.published[i]; {
+		case p.tempQueue != nil:
+			add(p.tempQueue.name)
+		case p.tempTopic != nil:
+			add(p.tempTopic.name.Name)
+		default:
 			add(p.to.String())
 		}
 	}

@@ -81,7 +81,7 @@ func TestEveryWayToSendIsRouted(t *testing.T) {
 			require.NoError(t, err)
 		},
 		"scheduled": func(t *testing.T, _ *broker.Broker, s *broker.Session) {
-			require.NoError(t, s.Schedule(in, m, schedule.Plan{Delay: 1000}, "", ""))
+			require.NoError(t, s.Schedules.Send(in, m, schedule.Plan{Delay: 1000}, "", ""))
 		},
 		"transaction": func(t *testing.T, _ *broker.Broker, s *broker.Session) {
 			for _, tx := range []string{"rolled back", "committed"} {
@@ -93,9 +93,9 @@ func TestEveryWayToSendIsRouted(t *testing.T) {
 		"XA": func(t *testing.T, _ *broker.Broker, s *broker.Session) {
 			require.NoError(t, s.Begin("tx", ""))
 			require.NoError(t, s.Send(in, m, "tx", ""))
-			_, err := s.Prepare("tx", "")
+			_, err := s.XA.Prepare("tx", "")
 			require.NoError(t, err)
-			require.NoError(t, s.Decide("tx", true, ""))
+			require.NoError(t, s.XA.Decide("tx", true, ""))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -162,7 +162,7 @@ func TestUnroutedMessagesAreCountedAndLogged(t *testing.T) {
 	require.EqualValues(t, 1, b.Stats().Unrouted)
 	require.Contains(t, output.String(), `msg="messages dropped" destination=/queue/in count=1`)
 
-	p.sess.RequireReceiver()
+	p.sess.Shovel.RequireReceiver()
 	require.ErrorIs(t, p.sess.Send(queueNamed("in"), coloredMessage("green"), "", ""), broker.ErrDestination)
 }
 
@@ -173,12 +173,12 @@ func TestDeadLettersMovesAndMigrationsAreNotRouted(t *testing.T) {
 		c := attach(t, b)
 		sub := c.consumeWhere(t, "in", "")
 		c.sendColors(t, "in", "red")
-		require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
+		require.NoError(t, c.sess.JMS.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
 		synctest.Wait()
 		require.Equal(t, 1, log.Depth("DLQ"))
 		_, err := b.Admin().Move(t.Context(), "DLQ", "", nil, nil)
 		require.NoError(t, err)
-		c.sess.EnableMigration()
+		c.sess.Shovel.EnableMigration()
 		c.sendColors(t, "in", "red")
 		require.Equal(t, []int{2, 1}, []int{log.Depth("in"), log.Depth("copy")})
 	})
@@ -251,7 +251,7 @@ func TestSelectorAwareGroupKeepsMessagesAfterFailover(t *testing.T) {
 		for _, color := range []string{"red", "blue", "blue"} {
 			c.consumeWhere(t, awareQueue, "color = '"+color+"'")
 		}
-		c.sess.KeepSelectors()
+		c.sess.Durables.KeepSelectors()
 		require.NoError(t, c.sess.Close(false))
 
 		b := log.Broker(t, routes)
@@ -362,7 +362,7 @@ func TestRetriedCopyReturnsToItsTarget(t *testing.T) {
 		c := attach(t, b)
 		sub := c.consumeWhere(t, "red", "")
 		c.sendColors(t, "in", "red")
-		require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
+		require.NoError(t, c.sess.JMS.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
 		synctest.Wait()
 		require.Zero(t, log.Depth("red"))
 		_, err := b.Admin().Move(t.Context(), "DLQ", "", nil, nil)
@@ -376,7 +376,7 @@ func TestEveryOccurrenceOfRecurringMessageIsRouted(t *testing.T) {
 		log, m := brokertest.NewLog(), coloredMessage("red")
 		p := attach(t, log.Broker(t, withRoutes(t, splitRoute), withRules(t, "{match: /queue/>, inactive-timeout: 1s}")))
 		m.DedupID = "job"
-		require.NoError(t, p.sess.Schedule(queueNamed("in"), m, schedule.Plan{Delay: 5000, Period: 5000, Repeat: 2}, "", ""))
+		require.NoError(t, p.sess.Schedules.Send(queueNamed("in"), m, schedule.Plan{Delay: 5000, Period: 5000, Repeat: 2}, "", ""))
 		require.NoError(t, p.sess.Drain())
 		clocktest.Advance(time.Minute)
 		require.Equal(t, []int{0, 3, 3}, []int{log.Depth("in"), log.Depth("a"), log.Depth("red")})

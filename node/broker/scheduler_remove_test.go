@@ -41,7 +41,7 @@ func TestRemoveScheduleThatFiresDuringTheSearch(t *testing.T) {
 		b := log.Broker(t, func(c *broker.Config) { c.Index = func() broker.Index { return ix } })
 		c := attach(t, b)
 		m := record.Message{Priority: 4, Body: []byte("tick")}
-		require.NoError(t, c.sess.Schedule(queueNamed("q"), m, schedule.Plan{Period: 300, Repeat: schedule.Forever}, "", ""))
+		require.NoError(t, c.sess.Schedules.Send(queueNamed("q"), m, schedule.Plan{Period: 300, Repeat: schedule.Forever}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		synctest.Wait()
 

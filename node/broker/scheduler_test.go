@@ -16,6 +16,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/schedule"
+	"baton/node/broker/scheduler"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -124,7 +125,7 @@ func TestExpiryPolicy(t *testing.T) {
 
 func (c *consumer) scheduleMessage(t testing.TB, queue, body string, p schedule.Plan) {
 	t.Helper()
-	require.NoError(t, c.sess.Schedule(queueNamed(queue), record.Message{Priority: 4, Timestamp: time.Now().UnixMilli(), Body: []byte(body)}, p, "", ""))
+	require.NoError(t, c.sess.Schedules.Send(queueNamed(queue), record.Message{Priority: 4, Timestamp: time.Now().UnixMilli(), Body: []byte(body)}, p, "", ""))
 	require.NoError(t, c.sess.Flush())
 }
 
@@ -160,7 +161,7 @@ func TestSchedule(t *testing.T) {
 				for range c.count() {
 					d := c.next(t, 1)[0]
 					got = append(got, sent{string(d.Message.Body), time.Since(began)})
-					require.NotEmpty(t, header(d.Message, broker.HeaderJob))
+					require.NotEmpty(t, header(d.Message, scheduler.HeaderJob))
 					require.Equal(t, time.Now().UnixMilli(), d.Message.Timestamp)
 					require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 				}
@@ -235,7 +236,7 @@ func TestScheduleWithExpiry(t *testing.T) {
 		c := attach(t, b)
 		now := time.Now().UnixMilli()
 		m := record.Message{Priority: 9, Timestamp: now, Deadline: now + 5000, Body: []byte("x")}
-		require.NoError(t, c.sess.Schedule(queueNamed("q"), m, schedule.Plan{Delay: 60000}, "", ""))
+		require.NoError(t, c.sess.Schedules.Send(queueNamed("q"), m, schedule.Plan{Delay: 60000}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		clocktest.Advance(64 * time.Second)
 		require.Equal(t, 1, log.Depth("\x019q"))
@@ -253,7 +254,7 @@ func TestScheduleInATransaction(t *testing.T) {
 		c := attach(t, b)
 		for i, end := range []func(name, receipt string) error{c.sess.Commit, c.sess.Rollback} {
 			require.NoError(t, c.sess.Begin("t", ""))
-			require.NoError(t, c.sess.Schedule(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "t", ""))
+			require.NoError(t, c.sess.Schedules.Send(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "t", ""))
 			require.NoError(t, end("t", ""))
 			require.NoError(t, c.sess.Flush())
 			clocktest.Advance(2 * time.Second)
@@ -272,20 +273,21 @@ func TestScheduleToTemporaryDestination(t *testing.T) {
 			c, to := attach(t, b), destinations(t, alias)
 			m, plan := record.Message{Priority: 4, Body: []byte("x")}, schedule.Plan{Period: time.Minute.Milliseconds(), Repeat: schedule.Forever}
 			c.subscribeTo(t, alias, 10)
-			require.NoError(t, c.sess.Schedule(to, m, plan, "", ""))
+			require.NoError(t, c.sess.Schedules.Send(to, m, plan, "", ""))
 			require.NoError(t, c.sess.Drain())
 			clocktest.Advance(2*time.Minute + time.Second)
 			require.Equal(t, []string{"x", "x"}, c.drain(t))
 
-			c.sess.CloseTemporaries()
+			c.sess.Advisories.StopAll()
+			c.sess.Temporaries.DeleteAll()
 			clocktest.Advance(time.Hour)
 			require.Equal(t, 1, log.Depth("DLQ"))
 			require.Zero(t, log.Depth(destination.Schedule), "the series ends with its destination")
-			require.ErrorIs(t, c.sess.Schedule(destinations(t, "/remote-temp-queue/gone"), m, plan, "", ""), broker.ErrNoTemporary)
+			require.ErrorIs(t, c.sess.Schedules.Send(destinations(t, "/remote-temp-queue/gone"), m, plan, "", ""), broker.ErrNoTemporary)
 
 			user := attach(t, b)
-			user.sess.Authorize("shop", "", prefixPermissions{})
-			require.ErrorIs(t, user.sess.Schedule(to, m, plan, "", ""), broker.ErrDestination)
+			user.sess.Identity.SetUser("shop", "", prefixPermissions{})
+			require.ErrorIs(t, user.sess.Schedules.Send(to, m, plan, "", ""), broker.ErrDestination)
 		})
 	}
 }
@@ -301,7 +303,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		require.NoError(t, err)
 		c.sess.Start(sub)
 		sub.Resume()
-		require.NoError(t, c.sess.Schedule(to, record.Message{Priority: 6, Body: []byte("x")}, schedule.Plan{Period: 1000, Repeat: 1}, "", ""))
+		require.NoError(t, c.sess.Schedules.Send(to, record.Message{Priority: 6, Body: []byte("x")}, schedule.Plan{Period: 1000, Repeat: 1}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		synctest.Wait()
 		require.Zero(t, c.count())
@@ -314,7 +316,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		for _, bad := range []string{"/queue/a,/temp-queue/x", "/queue/a.*", "/queue/a,/topic/>"} {
 			to, err := destination.Append(nil, bad)
 			require.NoError(t, err)
-			require.ErrorIs(t, c.sess.Schedule(to, record.Message{}, schedule.Plan{Delay: 1}, "", ""), broker.ErrDestination, bad)
+			require.ErrorIs(t, c.sess.Schedules.Send(to, record.Message{}, schedule.Plan{Delay: 1}, "", ""), broker.ErrDestination, bad)
 		}
 		b.Close()
 	})

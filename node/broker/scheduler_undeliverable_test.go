@@ -35,7 +35,7 @@ func TestScheduledMessageThatNeverExpires(t *testing.T) {
 			for _, timestamp := range []int64{0, time.Now().UnixMilli()} {
 				for _, p := range []schedule.Plan{{Delay: 2000}, {Period: 1000, Repeat: 1}, {Cron: "* * * * *"}} {
 					m := record.Message{Deadline: deadline, Timestamp: timestamp, Priority: 4}
-					require.NoError(t, c.sess.Schedule(queueNamed("q"), m, p, "", ""))
+					require.NoError(t, c.sess.Schedules.Send(queueNamed("q"), m, p, "", ""))
 				}
 			}
 		}
@@ -95,7 +95,7 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 					to, err := destination.Append(nil, x.to)
 					require.NoError(t, err)
 					m := record.Message{Priority: 4, Body: x.body}
-					require.NoError(t, c.sess.Schedule(to, m, schedule.Plan{Period: 5000, Repeat: schedule.Forever}, "", ""))
+					require.NoError(t, c.sess.Schedules.Send(to, m, schedule.Plan{Period: 5000, Repeat: schedule.Forever}, "", ""))
 				}
 				c.scheduleMessage(t, "other", "good", schedule.Plan{Delay: 5000})
 				b.Close()
@@ -134,7 +134,7 @@ func TestScheduleRejectsUndeliverableMessage(t *testing.T) {
 	later := func(to string, size int, p schedule.Plan) error {
 		list, err := destination.Append(nil, to)
 		require.NoError(t, err)
-		return c.sess.Schedule(list, record.Message{Body: make([]byte, size)}, p, "", "")
+		return c.sess.Schedules.Send(list, record.Message{Body: make([]byte, size)}, p, "", "")
 	}
 	once, often := schedule.Plan{Delay: 1e6}, schedule.Plan{Period: 1e6, Repeat: 1}
 	require.ErrorIs(t, later("/queue/a", 61<<20, once), broker.ErrMessageSize)

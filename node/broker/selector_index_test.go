@@ -62,7 +62,7 @@ func TestMessageIsEvaluatedOnlyForItsConsumers(t *testing.T) {
 	for name, o := range map[string]broker.SubscribeOptions{"queue": {From: queueNamed("q")}, "topic": {From: topic}, "durable": {From: topic, Durable: "d"}} {
 		b := brokertest.NewLog().Broker(t)
 		c := attach(t, b)
-		c.sess.SetClientID("client")
+		c.sess.Identity.SetClientID("client")
 		for i := range 100 {
 			if o.Durable != "" {
 				o.Durable = fmt.Sprint("d", i)

@@ -17,7 +17,7 @@ import (
 // scoped to the session's user and to the destinations. Send does not retain m. Errors: ErrDestination, ErrMessageSize,
 // ErrTransaction, ErrClosed, and errors from [Permissions].
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
-	if err := s.MaySend(to); err != nil {
+	if err := s.user.MaySend(to); err != nil {
 		return s.FailTransaction(tx, err)
 	}
 	if s.router.migrating {
@@ -26,7 +26,7 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 		}
 	}
 	for _, d := range to {
-		if err := s.b.durables.joinGroup(s, d); err != nil {
+		if err := s.Durables.JoinGroup(d); err != nil {
 			return s.FailTransaction(tx, err)
 		}
 	}
@@ -128,8 +128,8 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 		return s.addOp(Op{OpSend, receipt, true})
 	}
 	op := Op{OpSend, receipt, len(r.targets) == 0}
-	if s.blocked.hasItems() || len(r.rooms) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.staged.published) {
-		if keys := r.listOrderKeys(); s.reserveOrBlock(r.staged, keys, r.rooms, !op.Local) {
+	if s.blocked.hasItems() || len(r.reservations) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.staged.published) {
+		if keys := r.listOrderKeys(); s.reserveOrBlock(r.staged, keys, r.reservations, !op.Local) {
 			return s.blockRouted(m, op, keys)
 		}
 	}
@@ -149,8 +149,8 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 // reserveOrBlock reports whether a send must block, because a destination is full or has an earlier
 // blocked send. Otherwise it reserves capacity for the send and attaches the reservation to the
 // proposal.
-func (s *Session) reserveOrBlock(p *messageBatch, places []string, rooms []reservation, stored bool) bool {
-	return s.blocked.hasItems() && s.blocked.blocksAny(places) || s.b.reserveCapacity(p, rooms, stored, nil, nil) != nil
+func (s *Session) reserveOrBlock(p *messageBatch, orderKeys []string, reservations []reservation, stored bool) bool {
+	return s.blocked.hasItems() && s.blocked.blocksAny(orderKeys) || s.b.reserveCapacity(p, reservations, stored, nil, nil) != nil
 }
 
 func (s *Session) blockRouted(m record.Message, op Op, orderKeys []string) error {
@@ -158,7 +158,7 @@ func (s *Session) blockRouted(m record.Message, op Op, orderKeys []string) error
 	if err := s.Flush(); err != nil { // earlier operations must be proposed first
 		return err
 	}
-	t := &transaction{b: s.b, messageBatch: newBatch(), rooms: slices.Clone(r.rooms)}
+	t := &transaction{b: s.b, messageBatch: newBatch(), reservations: slices.Clone(r.reservations)}
 	if err := r.addTo(t.messageBatch, m, 0); err != nil {
 		return err
 	}

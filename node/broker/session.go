@@ -7,9 +7,11 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker/access"
-	"baton/node/broker/destination"
+	"baton/node/broker/directory"
+	"baton/node/broker/durable"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/temporary"
 	"baton/store/record"
 )
 
@@ -39,7 +41,19 @@ type Op struct {
 
 // A Session is the broker's side of one connection. It collects operations into one proposal until
 // Flush, so that many pipelined frames share one batch.
+//
+// Its methods are the operations that every protocol needs. The exported fields group the others. Only
+// the connection's reader may call any of them, unless a method states otherwise.
 type Session struct {
+	Identity    Identity
+	Durables    *durable.Client
+	Temporaries *temporary.Owner
+	Schedules   Schedules
+	Advisories  Advisories
+	XA          XA
+	JMS         JMS
+	Shovel      Shovel
+
 	b      *Broker
 	client Client
 	// deduplicated is allocated separately, so that Broker.resends does not retain closed sessions.
@@ -51,10 +65,9 @@ type Session struct {
 	tracked int // number of sends that were added to Broker.resends
 	ops     []Op
 	router  *router
-	message record.Message                         // the message that Send is processing
-	scratch [64]byte                               // buffer for formatting message IDs
-	wide    bool                                   // the current message counts in Broker.wideSends
-	aliases map[destination.Destination]*temporary // temporary destinations that this session owns
+	message record.Message // the message that Send is processing
+	scratch [64]byte       // buffer for formatting message IDs
+	wide    bool           // the current message counts in Broker.wideSends
 	// idPrefix starts the message IDs that the session generates. If it is empty, the broker generates them.
 	idPrefix   string
 	lastID     uint64
@@ -63,10 +76,9 @@ type Session struct {
 	address    string // client address for the audit log
 
 	mandatory     bool // a send fails if the message has no receiver; see RequireReceiver
-	keepSelectors bool // see KeepSelectors
 	bypassAudited bool // see authorizeBypass
 
-	viewer viewer // guarded by directory.mu
+	viewer *directory.Viewer
 
 	open     openTransactions
 	onExpiry func(why error) // transaction timeout callback; may be nil
@@ -103,14 +115,11 @@ func (b *Broker) NewSession(c Client) *Session {
 	s.ctx, s.cancel = context.WithCancel(b.term.Context())
 	s.blocked.init(s)
 	s.open.s = s
+	s.attachFeatures()
 	s.router = newRouter(b, s)
 	s.mu.changed = sync.NewCond(&s.mu)
 	return s
 }
-
-// SetClientName sets the name that identifies a client without a client ID in logs and dead-letter
-// causes. It applies to later subscriptions.
-func (s *Session) SetClientName(name string) { s.clientName = name }
 
 // Ack acknowledges a message. In Cumulative mode it also acknowledges all earlier deliveries. In a
 // transaction it takes effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
@@ -127,12 +136,6 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 	return s.addOp(Op{OpAck, receipt, false})
 }
 
-// AckCounted is like a transactional Ack without a receipt. It returns the number of messages added
-// to the transaction, which the caller can compare with the client's count.
-func (s *Session) AckCounted(sub *Subscription, ref Ref, tx string) (int, error) {
-	return s.settleInTransaction(tx, sub, ref, false)
-}
-
 // Nack returns a message to its queue. In Cumulative mode it also returns all earlier deliveries.
 // In a transaction it takes effect at the commit. Errors: ErrUnknownMessage, ErrTransaction,
 // ErrClosed.
@@ -142,29 +145,6 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 			return err
 		}
 	} else if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true}); err != nil {
-		return err
-	}
-	return s.addOp(Op{OpNack, receipt, true})
-}
-
-// Release requeues messages at their original positions and marks them as redelivered. Unlike Nack,
-// it does not count a failed delivery and applies no delay. Each redelivery count is raised to at
-// least the number of failures that the client reports. Errors: ErrUnknownMessage, ErrClosed.
-func (s *Session) Release(sub *Subscription, ref Ref, failures uint32, receipt string) error {
-	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
-		return err
-	}
-	return s.addOp(Op{OpNack, receipt, true})
-}
-
-// Expired is the cause to pass to Reject for a message whose time to live has elapsed.
-const Expired = queue.Expired
-
-// Reject dead-letters a message or a range of messages. cause is a human-readable sentence. The
-// cause [Expired] selects the policy for expired messages. With any other cause, a policy that
-// redelivers poison messages applies its redelivery limit first. Errors: ErrUnknownMessage, ErrClosed.
-func (s *Session) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
-	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
 		return err
 	}
 	return s.addOp(Op{OpNack, receipt, true})
@@ -315,14 +295,10 @@ func (s *Session) Start(sub *Subscription) {
 // Client.Deliver must already discard the subscription's deliveries.
 func (s *Session) Unsubscribe(sub *Subscription) { s.unsubscribe(sub, queue.Left, queue.All) }
 
-// UnsubscribeAt is like Unsubscribe, but takes the tag of the last delivery that the application
-// saw. Messages up to that tag count as redelivered. Later ones are treated as never delivered.
-func (s *Session) UnsubscribeAt(sub *Subscription, last uint64) { s.unsubscribe(sub, queue.Seen, last) }
-
 func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) {
 	sub.from.detachQueues(why, last)
-	s.b.durables.removeMember(sub)
-	s.releaseSelectors(sub)
+	s.b.durables.RemoveMember(&sub.member)
+	s.Durables.ReleaseSelectors(&sub.member)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.subs = slices.DeleteFunc(s.mu.subs, func(x *Subscription) bool { return x == sub })
@@ -360,11 +336,13 @@ func (s *Session) Leave(broken bool) error {
 		sub.from.cancelPull()
 	}
 	s.open.abandonAll()
+	var members []*durable.Member
 	for _, sub := range subs {
+		members = append(members, &sub.member)
 		sub.from.detachQueues(why, queue.All)
-		s.b.durables.removeMember(sub)
+		s.b.durables.RemoveMember(&sub.member)
 	}
-	s.releaseSelectors(subs...)
+	s.Durables.ReleaseSelectors(members...)
 	return err
 }
 
@@ -375,7 +353,8 @@ func (s *Session) Close(broken bool) error {
 	err := s.Leave(broken)
 	s.blocked.waitUntilEmpty()
 	s.Abort()
-	s.CloseTemporaries()
+	s.Advisories.StopAll()
+	s.Temporaries.DeleteAll()
 	return err
 }
 

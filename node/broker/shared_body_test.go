@@ -59,15 +59,15 @@ func TestFanOutStoresOneBody(t *testing.T) {
 			require.NoError(t, r.sess.Commit("tx", "commit"))
 		}},
 		"scheduled": {1, func(t *testing.T, r *run) {
-			require.NoError(t, r.sess.Schedule(destinations(t, to), sharedMessage(), schedule.Plan{Delay: 1000}, "", ""))
+			require.NoError(t, r.sess.Schedules.Send(destinations(t, to), sharedMessage(), schedule.Plan{Delay: 1000}, "", ""))
 		}},
 		"prepared": {1, func(t *testing.T, r *run) {
 			require.NoError(t, r.sess.Begin("tx", ""))
 			send(t, r, "tx")
-			_, err := r.sess.Prepare("tx", "prepare")
+			_, err := r.sess.XA.Prepare("tx", "prepare")
 			require.NoError(t, err)
 			r.failOver()
-			require.NoError(t, r.sess.Decide("tx", true, "decide"))
+			require.NoError(t, r.sess.XA.Decide("tx", true, "decide"))
 		}},
 	}
 	for name, path := range paths {
@@ -94,7 +94,7 @@ func TestFanOutStoresOneBody(t *testing.T) {
 				b = log.Broker(t)
 				origins := map[string]int{}
 				for _, q := range b.Admin().Snapshot() {
-					found, err := log.Scan(b.Admin().StoredName(q.Name), 1, 2)
+					found, err := log.Scan(broker.StoredName(b, q.Name), 1, 2)
 					require.NoError(t, err)
 					require.Len(t, found, 1)
 					e, err := log.Enqueued(found[0].Position)

@@ -3,21 +3,21 @@ package broker
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
-	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/failure"
 	"baton/node/broker/jms"
 	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/topicindex"
-	"baton/store/index"
 	"baton/store/record"
 )
 
 // This file implements the broker's part of the shovel extension. See package shovel.
+
+// Shovel holds the operations of a session that copies messages from another broker.
+type Shovel struct{ s *Session }
 
 // CopyID returns an ID for the stored copy of the delivered message. The ID is unique, even across
 // clusters and among copies with the same message ID. It survives a failover, but changes when
@@ -31,12 +31,12 @@ func (d *Delivery) CopyID() string {
 
 // RequireReceiver makes [Session.Send] return ErrDestination if no queue, durable subscription or
 // connected subscriber would receive the message.
-func (s *Session) RequireReceiver() { s.mandatory = true }
+func (sh Shovel) RequireReceiver() { sh.s.mandatory = true }
 
 // EnableMigration makes the session's sends bypass routes and the expiry policies of queues, because
-// the source broker of a migration has already applied them. See [Session.mayMigrate]. The session may
+// the source broker of a migration has already applied them. See Session.mayMigrate. The session may
 // send to any wildcard queue, and its wildcard consumers create no consumer groups.
-func (s *Session) EnableMigration() { s.router.migrating = true }
+func (sh Shovel) EnableMigration() { sh.s.router.migrating = true }
 
 // mayMigrate returns an error if a send would bypass a route or an expiry policy without permission.
 // Any client can request a migration, and a destination with neither needs no further permission.
@@ -55,7 +55,7 @@ func (s *Session) mayMigrate(to []destination.Destination) error {
 func (r *router) hasReceiver() bool {
 	found := len(r.targets) > 0
 	for i := 0; i < len(r.staged.published) && !found; i++ {
-		if p := &r.staged.published[i]; p.temp != nil && !p.temp.topic {
+		if p := &r.staged.published[i]; p.tempQueue != nil {
 			found = true
 		} else {
 			r.b.eachSubscriber(p, func(*topicSubscriber) { found = true })
@@ -77,12 +77,13 @@ type History struct {
 // destination, the client needs send permission for that destination. If that destination has a route
 // that the client may not bypass, the message is marked as unrouted. Error: ErrDestination, which
 // wraps the error from [Permissions].
-func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message, h History) error {
+func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message, h History) error {
+	s := sh.s
 	if h.OriginalDestination != "" {
 		m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: h.OriginalDestination})
 	}
 	if queue := s.b.originalQueue(m); queue != "" {
-		if err := s.MaySend([]destination.Destination{destination.QueueNamed(queue)}); err != nil {
+		if err := s.user.MaySend([]destination.Destination{destination.QueueNamed(queue)}); err != nil {
 			return fmt.Errorf("%w: cannot keep the original destination of the message: %w", ErrDestination, err)
 		}
 	}
@@ -124,7 +125,17 @@ func (r *router) withRouteTargets(to []destination.Destination, m *record.Messag
 // deliverBacklog delivers the backlog counts as one JSON message. It reports whether the browser is
 // still open.
 func (w *browser) deliverBacklog() bool {
-	backlog, err := w.sub.b.admin.countBacklog(w.sub.session, w.sub.options)
+	s, o := w.sub.session, w.sub.options
+	var patterns []queuePattern
+	for _, d := range o.From {
+		if d.Kind == destination.Queue {
+			patterns = append(patterns, s.newQueuePattern(d))
+		}
+	}
+	selects := func(queue string) bool {
+		return slices.ContainsFunc(patterns, func(p queuePattern) bool { return p.selects(queue) })
+	}
+	backlog, err := s.b.admin.CountBacklog(&s.user, o.From, selects, o.Relay)
 	if err != nil {
 		w.sub.b.term.Fail(fmt.Errorf("cannot count the backlog: %w", err))
 		return false
@@ -132,78 +143,4 @@ func (w *browser) deliverBacklog() bool {
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
 	m := &record.Message{ID: w.sub.b.term.NextID(nil), Body: body, Headers: []record.HeaderField{{Name: jms.HeaderLength}}}
 	return w.deliverIfSelected("", m, Entry{Size: message.MemorySize(m)})
-}
-
-// countBacklog counts the messages in the queues that o.From names. With o.Relay it includes the
-// messages that are scheduled for those queues. With o.Relay and the pattern ">" it also includes
-// durable subscriptions, messages scheduled for topics, and prepared transactions. Messages that
-// the client has no permission to receive are omitted.
-func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlog, error) {
-	var patterns []queuePattern
-	for _, d := range o.From {
-		if d.Kind == destination.Queue {
-			patterns = append(patterns, s.newQueuePattern(d))
-		}
-	}
-	selected := func(d destination.Destination) bool {
-		return d.Kind == destination.Queue && slices.ContainsFunc(patterns, func(p queuePattern) bool { return p.selects(d.Name) })
-	}
-	s.b.store.CatchUp()
-	var backlog []adminapi.Backlog
-	for _, q := range QueueRows(s.b.store.Index()) {
-		if q.Depth > 0 && q.Subscription == "" && selected(destination.QueueNamed(q.Name)) {
-			backlog = append(backlog, adminapi.Backlog{Place: "queue " + q.Name, Messages: q.Depth, Reason: a.backlogReason(q)})
-		}
-	}
-	if !o.Relay {
-		return backlog, nil
-	}
-	all := slices.ContainsFunc(o.From, func(d destination.Destination) bool { return d.Kind == destination.Queue && d.Name == ">" })
-	scheduled := map[string]uint64{}
-	err := s.b.scheduler.forEach(index.Due{}, func(_ index.Due, x Scheduled) bool {
-		if to, _ := destination.Append(nil, x.Plan.To); (all || slices.ContainsFunc(to, selected)) && s.mayViewScheduled(&x) {
-			scheduled[x.Plan.To]++
-		}
-		return true
-	})
-	for _, to := range slices.Sorted(maps.Keys(scheduled)) {
-		backlog = append(backlog, adminapi.Backlog{Place: "the schedule for " + to, Messages: scheduled[to], Reason: "not due yet"})
-	}
-	if all {
-		backlog = append(backlog, a.backlogOutsideQueues(s)...)
-	}
-	return backlog, err
-}
-
-func (a *Admin) backlogReason(q adminapi.Queue) string {
-	if d := a.queues.find(q.Name); d != nil {
-		d.fillSummary(&q)
-	}
-	switch {
-	case q.Paused:
-		return "the queue is paused"
-	case q.Pending > 0:
-		return fmt.Sprintf("%d unacknowledged by consumers", q.Pending)
-	case q.Delayed > 0:
-		return fmt.Sprintf("%d waiting for redelivery", q.Delayed)
-	}
-	return ""
-}
-
-func (a *Admin) backlogOutsideQueues(s *Session) (backlog []adminapi.Backlog) {
-	for _, d := range a.DurableSubscriptions() {
-		topic, _ := destination.Append(nil, d.Destination)
-		if d.ClientID != "" && d.Depth > 0 && s.user.MayReceive(topic) == nil {
-			backlog = append(backlog, adminapi.Backlog{Place: fmt.Sprintf("durable subscription %s of client %s", d.Name, d.ClientID),
-				Messages: d.Depth, Reason: "only its subscriber can receive them"})
-		}
-	}
-	var sends uint64
-	for _, t := range s.b.xa.listPrepared() {
-		sends += uint64(t.Sends)
-	}
-	if sends > 0 {
-		backlog = append(backlog, adminapi.Backlog{Place: "prepared transactions", Messages: sends, Reason: "not committed yet"})
-	}
-	return backlog
 }

@@ -218,16 +218,16 @@ func TestPrepareReservesBacklog(t *testing.T) {
 		prepare := func(id string) error {
 			require.NoError(t, p.sess.Begin(id, ""))
 			p.post(t, "/topic/t", id, id)
-			_, err := p.sess.Prepare(id, "")
+			_, err := p.sess.XA.Prepare(id, "")
 			return err
 		}
 		require.NoError(t, prepare("a"))
 		require.NoError(t, prepare("b"))
 		require.ErrorIs(t, prepare("c"), broker.ErrFull)
-		require.NoError(t, p.sess.Decide("a", false, ""))
+		require.NoError(t, p.sess.XA.Decide("a", false, ""))
 		require.NoError(t, prepare("d"))
-		require.NoError(t, p.sess.Decide("b", true, ""))
-		require.NoError(t, p.sess.Decide("d", true, ""))
+		require.NoError(t, p.sess.XA.Decide("b", true, ""))
+		require.NoError(t, p.sess.XA.Decide("d", true, ""))
 		require.Equal(t, []string{"b", "d"}, c.drain(t))
 	})
 }
@@ -240,7 +240,7 @@ func TestScheduledMessagesWaitForSlowSubscriber(t *testing.T) {
 		c.subscribeTo(t, "/topic/t", 1)
 		for i, body := range sequence(30) {
 			m := record.Message{Priority: 4, Body: []byte(body)}
-			require.NoError(t, p.sess.Schedule(destinations(t, "/topic/t"), m, schedule.Plan{Delay: int64(1000 + i/4)}, "", ""))
+			require.NoError(t, p.sess.Schedules.Send(destinations(t, "/topic/t"), m, schedule.Plan{Delay: int64(1000 + i/4)}, "", ""))
 		}
 		p.scheduleMessage(t, "q", "unrelated", schedule.Plan{Delay: 5000})
 		clocktest.Advance(time.Minute)

@@ -7,6 +7,7 @@ import (
 
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/durable"
 	"baton/node/broker/selector"
 )
 
@@ -80,20 +81,24 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 		return sub, nil
 	}
 	if o.Durable != "" {
-		p, err := s.b.durables.subscribe(s, &o)
+		name, release, err := s.Durables.Subscribe(durable.Options{Name: o.Durable, Topics: o.From, Selector: o.Selector, NoLocal: o.NoLocal})
 		if err != nil {
 			return nil, err
 		}
-		sub.from = newQueueConsumer(sub, nil, p)
+		sub.from = newQueueConsumer(sub, nil, queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(name).dispatcher }, close: release})
 		return sub, nil
 	}
-	s.b.durables.addMember(sub)
+	for _, d := range o.From {
+		if s.joinsGroup(d) {
+			s.b.durables.AddMember(&sub.member, d.Name)
+		}
+	}
 	parts, err := s.bindSources(&o)
 	if err == nil {
-		sub.selectors, err = s.b.selectors.register(s, &o)
+		err = s.Durables.RegisterSelectors(&sub.member, o.From, o.Selector)
 	}
 	if err != nil {
-		s.b.durables.removeMember(sub)
+		s.b.durables.RemoveMember(&sub.member)
 		return nil, err
 	}
 	if len(parts) == 1 && (parts[0].Kind != destination.Queue || !parts[0].Pattern) {
@@ -124,11 +129,11 @@ func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err
 func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:
-		binding := queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name) }, filters: true}
+		binding := queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name).dispatcher }, filters: true}
 		if !s.joinsGroup(d) {
 			return binding, nil
 		}
-		return binding, s.b.durables.joinGroup(s, d)
+		return binding, s.Durables.JoinGroup(d)
 	case destination.Topic:
 		if advisory.IsTopic(d) {
 			return s.subscribeAdvisories(o)

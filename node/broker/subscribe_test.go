@@ -92,12 +92,12 @@ func TestConsumerLimit(t *testing.T) {
 	c.listen(t, broker.SubscribeOptions{From: pattern("*.1"), Prefetch: 1})
 
 	topic := []destination.Destination{{Kind: destination.Topic, Name: "t"}}
-	c.sess.SetClientID("me")
+	c.sess.Identity.SetClientID("me")
 	sub := c.listen(t, broker.SubscribeOptions{From: topic, Durable: "a", Prefetch: 1})
 	c.sess.Unsubscribe(sub)
 	_, err = c.sess.Subscribe(broker.SubscribeOptions{From: topic, Durable: "b", Prefetch: 1})
 	require.ErrorContains(t, err, "the maximum of 1 durable subscriptions")
-	require.NoError(t, c.sess.DeleteDurable("a"))
+	require.NoError(t, c.sess.Durables.Delete("a"))
 	c.listen(t, broker.SubscribeOptions{From: topic, Durable: "b", Prefetch: 1})
 }
 

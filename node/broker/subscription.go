@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/durable"
+	"baton/node/broker/management"
 	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
@@ -72,16 +74,15 @@ type Subscription struct {
 	// Data is the value of SubscribeOptions.Data.
 	Data any
 
-	b         *Broker
-	client    Client
-	session   *Session
-	mode      Mode
-	prefetch  atomic.Int64
-	options   *SubscribeOptions
-	from      source
-	selectors []*consumerSelector // entries in the selectorTable
-	groups    []string            // consumer groups that count the subscription as a member
-	pulls     struct {
+	b        *Broker
+	client   Client
+	session  *Session
+	mode     Mode
+	prefetch atomic.Int64
+	options  *SubscribeOptions
+	from     source
+	member   durable.Member
+	pulls    struct {
 		sync.Mutex
 		last uint64 // number of the latest pull request
 	}
@@ -148,7 +149,7 @@ type queueConsumer struct {
 	origin   string // value for Delivery.Destination
 	d        *dispatcher
 	c        queue.Consumer
-	stall    stallDetector // guarded by d.mu
+	stall    management.StallDetector
 	// pullRequested is true from a pull request until the next delivery attempt; see
 	// composite.served. It is guarded by d.mu.
 	pullRequested bool
@@ -176,7 +177,7 @@ func (p *queueConsumer) attachQueues() {
 func (p *queueConsumer) tryAttach() bool {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
-	if p.d.dropped {
+	if p.d.state == closed {
 		return false
 	}
 	p.d.queue.Add(&p.c)
@@ -196,13 +197,18 @@ func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 		why = queue.Undelivered
 	}
 	here := false
-	p.d.idleTimer.restart()
-	p.d.updateQueue(func(q *queue.Queue) { here = q.Remove(&p.c, why, upTo, p.sub.b.cfg.Now()) })
+	stored, _ := p.d.role.(*storedQueue)
+	if stored != nil {
+		stored.idleTimer.Restart()
+	}
+	p.d.Update(func(q *queue.Queue) { here = q.Remove(&p.c, why, upTo, p.sub.b.cfg.Now()) })
 	if !here {
 		return
 	}
 	p.sub.b.subscriptions.Add(-1)
-	p.sub.b.queues.dropIfUnused(p.d)
+	if stored != nil {
+		p.sub.b.queues.dropIfUnused(stored)
+	}
 	if p.binding.close != nil {
 		p.binding.close()
 	}
@@ -211,18 +217,18 @@ func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 func (p *queueConsumer) resumeDelivery() { p.unblockConsumer() }
 
 func (p *queueConsumer) setPrefetch(n int) {
-	p.d.updateQueue(func(q *queue.Queue) { q.SetPrefetch(&p.c, n) })
+	p.d.Update(func(q *queue.Queue) { q.SetPrefetch(&p.c, n) })
 }
 
 func (p *queueConsumer) requestPull() {
-	p.d.updateQueue(func(q *queue.Queue) {
+	p.d.Update(func(q *queue.Queue) {
 		p.pullRequested = true
 		q.Pull(&p.c)
 	})
 }
 
 func (p *queueConsumer) cancelPull() (asked bool) {
-	p.d.updateQueue(func(q *queue.Queue) { asked = q.CancelPull(&p.c) })
+	p.d.Update(func(q *queue.Queue) { asked = q.CancelPull(&p.c) })
 	return asked
 }
 
@@ -230,20 +236,20 @@ func (p *queueConsumer) currentQueues() []*dispatcher { return []*dispatcher{p.d
 
 // unblockConsumer resumes delivery and reports whether a message may be available.
 func (p *queueConsumer) unblockConsumer() (served bool) {
-	p.d.updateQueue(func(q *queue.Queue) { served = q.Unblock(&p.c) })
+	p.d.Update(func(q *queue.Queue) { served = q.Unblock(&p.c) })
 	return served
 }
 
 func (p *queueConsumer) ackWritten(tag uint64) {
 	var list []*queue.Message
-	p.d.updateQueue(func(q *queue.Queue) {
+	p.d.Update(func(q *queue.Queue) {
 		list, _ = q.Settle(&p.c, queue.Ref{Tag: tag, UpTo: true}, queue.Settlement{}, p.sub.b.cfg.Now())
-		if p.d.inMemory {
+		if !p.d.isStored() {
 			q.Done(list)
 			list = nil
 		}
 	})
-	p.sub.b.maintenance.autoAcks.Add(groupByLevel(nil, p.d, list)...)
+	p.sub.b.autoAcks.Add(groupByLevel(nil, p.d, list)...)
 }
 
 func (p *queueConsumer) settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
@@ -252,7 +258,7 @@ func (p *queueConsumer) settleMessages(sets []*ackSet, ref Ref, how queue.Settle
 	}
 	var list []*queue.Message
 	var err error
-	p.d.updateQueue(func(q *queue.Queue) { list, err = q.Settle(&p.c, ref, how, p.sub.b.cfg.Now()) })
+	p.d.Update(func(q *queue.Queue) { list, err = q.Settle(&p.c, ref, how, p.sub.b.cfg.Now()) })
 	return groupByLevel(sets, p.d, list), err
 }
 
@@ -281,9 +287,8 @@ func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 
 func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
-	p.sub.b.topics.stats.countDelivery(p.d, x)
 	redelivered, inherited := message.RedeliveryFlags(x.Content)
-	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag, Advisory: p.d.advisories != nil,
+	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag, Advisory: p.d.role.onDelivery(x),
 		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size,
 		Redelivery: &p.d.policy.Redelivery}
 	if p.of != nil {

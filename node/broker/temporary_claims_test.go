@@ -25,12 +25,13 @@ func TestTemporaryClaimsAreBoundedPerUser(t *testing.T) {
 	elapsed.Store(int64(time.Minute)) // a new leader evicts nothing at first
 	create := func(user, connection string) (*broker.Session, error) {
 		s := b.NewSession(silentClient{})
-		s.Authorize(user, "", nil)
-		return s, s.CreateTemporary(destination.Destination{Kind: destination.RemoteTempQueue, Name: connection + ":1"})
+		s.Identity.SetUser(user, "", nil)
+		return s, s.Temporaries.Create(destination.Destination{Kind: destination.RemoteTempQueue, Name: connection + ":1"})
 	}
 	use := func(user, connection string) error {
 		s, err := create(user, connection)
-		s.CloseTemporaries()
+		s.Advisories.StopAll()
+		s.Temporaries.DeleteAll()
 		return err
 	}
 	require.NoError(t, use("shop", "shop"))
@@ -51,12 +52,12 @@ func TestTemporaryClaimsAreBoundedPerUser(t *testing.T) {
 func TestTemporaryRequiresStoredClaim(t *testing.T) {
 	log := brokertest.NewLog()
 	s := log.Broker(t).NewSession(silentClient{})
-	s.Authorize("shop", "", nil)
+	s.Identity.SetUser("shop", "", nil)
 	d := destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:shop:1"}
 	log.FailProposals(broker.ErrBusy)
-	require.ErrorIs(t, s.CreateTemporary(d), broker.ErrBusy)
+	require.ErrorIs(t, s.Temporaries.Create(d), broker.ErrBusy)
 	log.FailProposals(nil)
-	require.NoError(t, s.CreateTemporary(d))
+	require.NoError(t, s.Temporaries.Create(d))
 	require.Len(t, log.Claims(), 1)
 }
 
@@ -68,9 +69,9 @@ func TestTemporaryClaimsCommitConcurrently(t *testing.T) {
 	results := make(chan error, 2)
 	for _, user := range []string{"shop", "other"} {
 		s := b.NewSession(silentClient{})
-		s.Authorize(user, "", nil)
+		s.Identity.SetUser(user, "", nil)
 		go func() {
-			results <- s.CreateTemporary(destination.Destination{Kind: destination.RemoteTempQueue, Name: user + ":1"})
+			results <- s.Temporaries.Create(destination.Destination{Kind: destination.RemoteTempQueue, Name: user + ":1"})
 		}()
 	}
 	require.Eventually(t, func() bool { return log.Waiting() == 2 }, 10*time.Second, time.Millisecond)

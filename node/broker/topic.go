@@ -5,43 +5,30 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"time"
 
+	"baton/node/broker/access"
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
-	"baton/node/broker/queue"
 	"baton/node/broker/topicindex"
+	"baton/node/broker/topicstats"
 	"baton/store/record"
 )
 
-// topics holds the non-durable topic subscribers and the temporary destinations.
+// topics holds the non-durable subscribers of regular topics.
 type topics struct {
 	sync.RWMutex
 	subscribers topicindex.Table[*topicSubscriber]
-	temporary   map[string]*temporary // temporary destinations by broker-wide name
-	announced   chan struct{}         // closed and replaced when a temporary destination is created
-	directory   *directory
-
-	stats topicStats // has its own lock
-}
-
-func (t *topics) init(now func() time.Time, dir *directory) {
-	t.directory, t.stats.directory = dir, dir
-	t.stats.now, t.stats.byName = now, map[string]*topicCounters{}
-	t.temporary, t.announced = map[string]*temporary{}, make(chan struct{})
 }
 
 // A topicSubscriber is a non-durable subscriber. It receives messages only while connected, through
 // its own in-memory queue. A subscription to several topics has one topicSubscriber for each. They
 // share the queue, which preserves the order of publication.
 type topicSubscriber struct {
-	d       *dispatcher
+	*backlog
 	session *Session
 	options *SubscribeOptions
 	topic   destination.Destination // subscribed topic or wildcard
 	client  string                  // client ID, name or address
-	dropped atomic.Uint64
 
 	earlier []destination.Destination // the preceding topics of the subscription
 }
@@ -58,26 +45,36 @@ func (t *topicSubscriber) acceptsMessage(p *publication, m *topicindex.Selection
 
 func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) {
 	before := len(r.targets)
-	r.targets = r.b.durables.appendTargets(r.targets, r.from, d, m, target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)})
+	var sender *access.Identity
+	if r.from != nil {
+		sender = &r.from.user
+	}
+	each := target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)}
+	r.selection = topicindex.Select(m, cmp.Or(original, each.topic), &r.b.evaluations)
+	r.queues = r.b.durables.AppendQueues(r.queues, sender, d.Name, &r.selection)
+	for _, each.queue = range r.queues {
+		r.targets = append(r.targets, each)
+	}
+	r.queues, r.selection = truncate(r.queues), topicindex.Selection{}
 	t := &r.b.topics
-	limit := trackedUnsubscribed
+	limit := topicstats.UnsubscribedMax
 	if len(r.targets) > before {
-		limit = trackedSubscribed
+		limit = topicstats.SubscribedMax
 	}
 	t.RLock()
 	defer t.RUnlock()
 	if t.subscribers.HasSubscription(d.Name) {
 		r.addPublication(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
-		limit = trackedSubscribed
+		limit = topicstats.SubscribedMax
 	}
-	r.staged.Attach(t.stats.countersFor(d.Name, limit))
+	r.staged.Attach(r.b.topicStats.CountersFor(d.Name, limit))
 }
 
 // eachSubscriber calls f for each subscriber that accepts p. It holds the lock of the subscriber
 // list during the calls.
 func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 	m := new(topicindex.Select(p.Content, "", &b.evaluations))
-	if t := p.temp; t != nil {
+	if t := p.tempTopic; t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		for sub := range t.subscribers.Candidates(m.Properties) {
@@ -110,17 +107,17 @@ func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
 	join := func(first *topicSubscriber) {
 		subscribers = []*topicSubscriber{first}
 		for i := 1; i < len(from); i++ {
-			subscribers = append(subscribers, &topicSubscriber{d: first.d, session: s, options: o, topic: from[i], client: first.client, earlier: from[:i]})
+			subscribers = append(subscribers, &topicSubscriber{backlog: first.backlog, session: s, options: o, topic: from[i], client: first.client, earlier: from[:i]})
 		}
 		for _, x := range subscribers {
 			t.subscribers.Add(x.topic.Name, x, o.Selector)
-			t.directory.addReference(x.topic, nil)
+			s.b.directory.AddReference(x.topic, nil)
 		}
 	}
 	leave := func(*topicSubscriber) {
 		for _, x := range subscribers {
 			t.subscribers.Remove(x.topic.Name, x, o.Selector)
-			t.directory.removeReference(x.topic)
+			s.b.directory.RemoveReference(x.topic)
 		}
 	}
 	return s.newTopicBinding(destination.Join(from), from[0], o, t, join, leave)
@@ -129,21 +126,22 @@ func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
 // newTopicBinding creates a subscriber's in-memory queue. The join and leave callbacks run when the
 // binding is opened and closed, with the given lock held.
 func (s *Session) newTopicBinding(queueName string, topic destination.Destination, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) queueBinding {
-	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic.Name), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
-	x := &topicSubscriber{d: q, session: s, options: o, topic: topic, client: fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName, s.address, "a subscriber"))}
+	q := &backlog{}
+	q.dispatcher = s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic.Name), o.ClientRedelivers, q)
+	x := &topicSubscriber{backlog: q, session: s, options: o, topic: topic, client: fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName, s.address, "a subscriber"))}
 	q.subscriber = x
 	return queueBinding{
 		open: func() *dispatcher {
 			lock.Lock()
 			defer lock.Unlock()
 			join(x)
-			return q
+			return q.dispatcher
 		},
 		close: func() {
 			lock.Lock()
 			defer lock.Unlock()
 			leave(x)
-			q.discardQueue()
+			q.discard()
 		},
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
+	"baton/node/broker/topicstats"
 	"baton/store/record"
 )
 
@@ -31,9 +32,9 @@ func TestTopicStatistics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 2))
 		producer, slow, durable := attach(t, b), attach(t, b), attach(t, b)
-		slow.sess.SetClientID("ticker")
+		slow.sess.Identity.SetClientID("ticker")
 		slow.subscribeTo(t, "/topic/prices.>", 1)
-		durable.sess.SetClientID("archive")
+		durable.sess.Identity.SetClientID("archive")
 		durable.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/prices.eur"), Durable: "all", Mode: broker.Individual, Prefetch: 100})
 		for _, body := range sequence(10) {
 			producer.post(t, "/topic/prices.eur", body, "")
@@ -76,7 +77,7 @@ func TestTopicStatisticsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 1))
 		c := attach(t, b)
-		const names = 2 * broker.TopicsMax
+		const names = 2 * topicstats.TopicsMax
 		for i := range names {
 			c.post(t, fmt.Sprint("/topic/session.", i), "x", "")
 		}
@@ -85,7 +86,7 @@ func TestTopicStatisticsAreBounded(t *testing.T) {
 			published += topic.Published
 		}
 		require.EqualValues(t, names, published)
-		require.LessOrEqual(t, len(b.Admin().Topics()), broker.TopicsMax)
+		require.LessOrEqual(t, len(b.Admin().Topics()), topicstats.TopicsMax)
 
 		c.subscribeTo(t, "/topic/prices", 1)
 		for _, body := range sequence(5) {

@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/logsummary"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/xa"
 	"baton/store/record"
 )
 
@@ -39,16 +40,16 @@ type openTransactions struct {
 // only in memory, is invisible to other clients, and ends with its session.
 type transaction struct {
 	*messageBatch
-	b         *Broker
-	number    uint64    // transaction number, unique within the broker and starting at 1
-	branch    branch    // the owner's login and the transaction's name
-	heldAcks  []*ackSet // acknowledged messages; a commit moves them to proposal.acks
-	nacks     []*ackSet
-	rooms     []reservation  // capacity that the commit must reserve in bounded queues
-	roomIndex map[string]int // index in rooms, by queue name
-	orderKeys []string       // destinations of the sends, used to keep blocked sends in order
-	wait      time.Duration
-	memory    int // bytes charged to Broker.inTransaction
+	b                *Broker
+	number           uint64    // transaction number, unique within the broker and starting at 1
+	branch           xa.Branch // the owner's login and the transaction's name
+	heldAcks         []*ackSet // acknowledged messages; a commit moves them to proposal.acks
+	nacks            []*ackSet
+	reservations     []reservation  // capacity that the commit must reserve in bounded queues
+	reservationIndex map[string]int // index in reservations, by queue name
+	orderKeys        []string       // destinations of the sends, used to keep blocked sends in order
+	wait             time.Duration
+	memory           int // bytes charged to Broker.inTransaction
 	// refused is the error that rolled the transaction back. The empty transaction stays in its
 	// table until the client ends it.
 	refused  error
@@ -71,13 +72,13 @@ func (t *transaction) releaseHeld(o Outcome) {
 	defer t.b.inTransaction.Add(int64(-t.memory))
 	if !o.Stored() {
 		for _, a := range slices.Concat(t.heldAcks, t.nacks) {
-			a.d.updateQueue(func(q *queue.Queue) { q.Restore(t.number, a.list, !o.Requeues(), t.b.cfg.Now()) })
+			a.d.Update(func(q *queue.Queue) { q.Restore(t.number, a.list, !o.Requeues(), t.b.cfg.Now()) })
 		}
 		return
 	}
 	for _, a := range t.heldAcks {
-		if a.d.inMemory {
-			a.d.updateQueue(func(q *queue.Queue) {
+		if !a.d.isStored() {
+			a.d.Update(func(q *queue.Queue) {
 				list, _ := q.AckHeld(t.number, a.list)
 				q.Done(list)
 			})
@@ -88,7 +89,7 @@ func (t *transaction) releaseHeld(o Outcome) {
 
 func (t *transaction) requeueNacks() {
 	for _, a := range t.nacks {
-		a.d.updateQueue(func(q *queue.Queue) { q.RequeueHeld(t.number, a.list, t.b.cfg.Now()) })
+		a.d.Update(func(q *queue.Queue) { q.RequeueHeld(t.number, a.list, t.b.cfg.Now()) })
 	}
 	t.nacks = nil
 }
@@ -98,7 +99,7 @@ func (t *transaction) requeueNacks() {
 func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Message) ([]*queue.Message, int)) error {
 	lost := 0
 	for _, a := range t.heldAcks {
-		a.d.updateQueue(func(q *queue.Queue) {
+		a.d.Update(func(q *queue.Queue) {
 			list, n := confirm(q, t.number, a.list)
 			a.list = list
 			lost += n
@@ -130,10 +131,10 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions", ErrTransaction, len(o.byName))
 	}
 	t := newTransaction(o.s.b)
-	t.branch = branch{o.s.user.Login, name}
+	t.branch = xa.Branch{Login: o.s.user.Login, Name: name}
 	if shared {
 		// Another session has just opened this branch.
-		if _, begun := o.s.b.xa.branches.LoadOrStore(t.branch, o); begun {
+		if _, begun := o.s.b.branches.LoadOrStore(t.branch, o); begun {
 			return nil
 		}
 	}
@@ -157,7 +158,7 @@ func (s *Session) Commit(name, receipt string) error {
 	op := Op{OpCommit, receipt, false}
 	if t.HasRecords() || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
 		slices.Sort(t.orderKeys)
-		if t.orderKeys = slices.Compact(t.orderKeys); s.reserveOrBlock(t.messageBatch, t.orderKeys, t.rooms, t.HasRecords()) {
+		if t.orderKeys = slices.Compact(t.orderKeys); s.reserveOrBlock(t.messageBatch, t.orderKeys, t.reservations, t.HasRecords()) {
 			return s.blocked.addSend(&blockedSend{transaction: t, op: op, orderKeys: t.orderKeys, until: s.b.cfg.Now().Add(t.wait)})
 		}
 	}
@@ -241,14 +242,14 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 // too large. They are counted at the commit, because subscribers may arrive until then. The size of a
 // message covers its first copy.
 func (t *transaction) checkSubscriberCopies() error {
-	size, most := int64(t.memory), t.b.cfg.TransactionBytes
-	if size+int64(len(t.published))*t.b.subscriptions.Load()*CopyBytes <= most {
+	size, maxSize := int64(t.memory), t.b.cfg.TransactionBytes
+	if size+int64(len(t.published))*t.b.subscriptions.Load()*CopyBytes <= maxSize {
 		return nil
 	}
 	for i := range t.published {
 		var copies int64
 		t.b.eachSubscriber(&t.published[i], func(*topicSubscriber) { copies++ })
-		if size += max(copies-1, 0) * CopyBytes; size > most {
+		if size += max(copies-1, 0) * CopyBytes; size > maxSize {
 			return t.b.transactionTooLarge(size)
 		}
 	}
@@ -310,7 +311,7 @@ func (s *Session) sendInTransaction(name string, m record.Message) error {
 		if err := t.reserveMemory(max(t.Size()-before+resources*resourceBytes, len(s.router.targets)*CopyBytes)); err != nil {
 			return err
 		}
-		t.mergeReservations(s.router.rooms)
+		t.mergeReservations(s.router.reservations)
 		t.wait = max(t.wait, s.router.wait)
 		return nil
 	})
@@ -356,16 +357,9 @@ func (t *transaction) markFailed(why error, o Outcome) {
 	if t.refused == nil {
 		t.End(o)
 		t.refused, t.messageBatch = why, newBatch()
-		t.heldAcks, t.nacks, t.rooms, t.roomIndex, t.orderKeys = nil, nil, nil, nil, nil
+		t.heldAcks, t.nacks, t.reservations, t.reservationIndex, t.orderKeys = nil, nil, nil, nil, nil
 	}
 }
-
-// OnExpiry registers f to disconnect the client of a timed-out transaction. The broker calls f
-// immediately if the transaction has acknowledged messages, because they go to other consumers.
-// Otherwise it calls f after expiryGrace, if the session has consumers and has not ended the
-// transaction. f receives the error for the client and must not block. Call OnExpiry before using
-// the session.
-func (s *Session) OnExpiry(f func(why error)) { s.onExpiry = f }
 
 // expiryGrace is how long a client stays connected after a transaction timeout, so that its commit
 // can return the timeout error.
@@ -378,14 +372,14 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 	consumes, _ := o.s.hasAckingConsumers()
 	o.Lock()
 	defer o.Unlock()
-	if o.byName[t.branch.name] != t {
+	if o.byName[t.branch.Name] != t {
 		return
 	}
 	notify := consumes
 	if t.refused == nil {
 		notify = len(t.heldAcks)+len(t.nacks) > 0
-		cfg.Logger.Warn("transaction timed out and was rolled back", "transaction", t.branch.name[:min(len(t.branch.name), logsummary.ReasonMax)],
-			"user", t.branch.login, "setting", "--transaction-timeout", "timeout", cfg.TransactionTimeout)
+		cfg.Logger.Warn("transaction timed out and was rolled back", "transaction", t.branch.Name[:min(len(t.branch.Name), logsummary.ReasonMax)],
+			"user", t.branch.Login, "setting", "--transaction-timeout", "timeout", cfg.TransactionTimeout)
 		t.markFailed(limit.Errorf("--transaction-timeout", "the transaction timed out after %s", cfg.TransactionTimeout), proposal.Abandoned)
 		t.timer.Reset(expiryGrace)
 	}
@@ -409,4 +403,27 @@ func countAckedMessages(sets []*ackSet) (n int) {
 		n += len(a.list)
 	}
 	return n
+}
+
+// lockOwner locks and returns the table that holds the named transaction, which may belong to
+// another session. The transaction is nil if it is not open. The caller must unlock the table.
+func (o *openTransactions) lockOwner(name string) (*openTransactions, *transaction) {
+	table := o
+	if table.Lock(); table.byName[name] == nil {
+		if other, is := o.s.b.branches.Load(xa.Branch{Login: o.s.user.Login, Name: name}); is {
+			table.Unlock()
+			table = other.(*openTransactions)
+			table.Lock()
+		}
+	}
+	return table, table.byName[name]
+}
+
+// removeLocked removes t from the table. The caller holds the table's lock.
+func (o *openTransactions) removeLocked(t *transaction) {
+	delete(o.byName, t.branch.Name)
+	o.s.b.branches.CompareAndDelete(t.branch, o)
+	if t.timer != nil {
+		t.timer.Stop()
+	}
 }

@@ -271,7 +271,7 @@ func (r *transfers) move(rng *rand.Rand, c *consumer, sub *broker.Subscription) 
 	case 1: // forgotten
 		return false
 	case 2, 3: // runCoordinator decides the transaction later
-		work, err := c.sess.Prepare(tx, "")
+		work, err := c.sess.XA.Prepare(tx, "")
 		return err == nil && work == (len(got) > 0) && c.sess.Flush() == nil
 	}
 	return c.sess.Commit(tx, "") == nil && c.sess.Flush() == nil

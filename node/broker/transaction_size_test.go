@@ -15,11 +15,11 @@ func TestOversizedTransactionErrorsNameTheTransaction(t *testing.T) {
 	s := attach(t, brokertest.NewLog().Broker(t, func(c *broker.Config) { c.TransactionBytes = broker.TransactionMax })).sess
 	m := record.Message{Body: make([]byte, 51<<20)}
 	for _, name := range []string{"xa", "local"} {
-		require.NoError(t, s.Join(name, ""))
+		require.NoError(t, s.XA.Join(name, ""))
 		require.NoError(t, s.Send(queueNamed("q"), m, name, ""))
 		require.NoError(t, s.Send(queueNamed("q"), m, name, ""))
 	}
 	require.ErrorContains(t, s.Send(queueNamed("q"), m, "local", ""), "the transaction is too large (limit 134152192 bytes); the limit is set by --max-transaction-size")
-	_, err := s.Prepare("xa", "")
+	_, err := s.XA.Prepare("xa", "")
 	require.ErrorContains(t, err, "the XA transaction is too large to prepare")
 }

@@ -2,8 +2,11 @@ package broker
 
 import (
 	"fmt"
+	"strings"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/failure"
+	"baton/store/record"
 )
 
 // A wildcard queue is a queue whose name is a pattern. As in ActiveMQ, the consumer group
@@ -40,4 +43,25 @@ func (b *Broker) checkWildcardSend(d destination.Destination, migrating bool) er
 		return fmt.Errorf("%w: wildcards are not allowed when sending, except in the consumer queue of a virtual topic", ErrDestination)
 	}
 	return nil
+}
+
+// checkQueue returns ErrDestination unless name is the valid name of a single queue.
+func (b *Broker) checkQueue(name string) error {
+	if _, err := destination.CheckName(name); err != nil {
+		return fmt.Errorf("%w: %w", ErrDestination, err)
+	}
+	if !b.isQueueName(name) {
+		return fmt.Errorf("%w: %q is a wildcard; specify a single queue", ErrDestination, name)
+	}
+	return nil
+}
+
+// originalQueue returns the queue that a dead letter came from, or "" if it is unknown.
+func (b *Broker) originalQueue(m *record.Message) string {
+	for _, h := range m.Headers {
+		if name, ok := strings.CutPrefix(h.Value, "/queue/"); ok && h.Name == failure.HeaderOrigin && b.checkQueue(name) == nil {
+			return name
+		}
+	}
+	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/broker/management"
 	"baton/node/broker/schedule"
 	"baton/node/broker/selector"
 	"baton/store/record"
@@ -131,7 +132,7 @@ func TestWildcardQueueIsAnOrdinaryQueue(t *testing.T) {
 		c, admin := attach(t, b), b.Admin()
 		sub := c.consumeWhere(t, queue, "")
 		c.sendBody(t, "/topic/VirtualTopic.a", "1")
-		require.NoError(t, c.sess.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
+		require.NoError(t, c.sess.JMS.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
 		c.sess.Unsubscribe(sub)
 		clocktest.Advance(time.Minute)
 		require.Empty(t, admin.DurableSubscriptions(), "the inactive group is removed")
@@ -145,7 +146,7 @@ func TestWildcardQueueIsAnOrdinaryQueue(t *testing.T) {
 		c.sendBody(t, queue, "3")
 		_, err = admin.Publish(ctx, queue, record.Message{Priority: 4})
 		require.NoError(t, err)
-		require.NoError(t, c.sess.Schedule(pattern(queue), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
+		require.NoError(t, c.sess.Schedules.Send(pattern(queue), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
 		require.NoError(t, c.sess.Drain())
 		clocktest.Advance(time.Minute)
 		require.EqualValues(t, 5, admin.DurableSubscriptions()[0].Depth)
@@ -166,7 +167,7 @@ func TestMigrationMovesWildcardQueuesAndCreatesNoneAtItsSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
 		c := attach(t, b)
-		c.sess.EnableMigration()
+		c.sess.Shovel.EnableMigration()
 		c.sendBody(t, "Consumer.A.VirtualTopic.>", "1")
 		c.sendBody(t, "DLQ.Consumer.A.VirtualTopic.>", "2")
 		c.consumeWhere(t, "Consumer.>,DLQ.>", "")
@@ -187,7 +188,7 @@ func TestTopicsDoNotMultiplyTheQueuesOfPatterns(t *testing.T) {
 	for i := range 50 {
 		c.sendBody(t, fmt.Sprint("/topic/VirtualTopic.", i), "x")
 	}
-	require.Len(t, broker.QueueRows(log.Index), patterns)
+	require.Len(t, management.QueueRows(log.Index), patterns)
 }
 
 func TestRouteFromWildcardQueueLeadsToANameWithoutWildcards(t *testing.T) {
@@ -207,7 +208,7 @@ func TestSelectorSeesTheOriginalDestination(t *testing.T) {
 		p, plain, aware, durable := attach(t, b), attach(t, b), attach(t, b), attach(t, b)
 		plain.consumeWhere(t, "Consumer.A.VirtualTopic.>", topicB)
 		aware.consumeWhere(t, "P.g.vt.>", topicB)
-		durable.sess.SetClientID("c")
+		durable.sess.Identity.SetClientID("c")
 		durable.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t.>"), Durable: "d", Selector: wanted, Mode: broker.Individual, Prefetch: 10})
 		for prefix, c := range map[string]*consumer{"/topic/VirtualTopic.": plain, "/topic/vt.": aware, "/topic/t.": durable} {
 			p.sendBody(t, prefix+"a", "a")
@@ -217,7 +218,7 @@ func TestSelectorSeesTheOriginalDestination(t *testing.T) {
 
 		sub := p.consumeWhere(t, "orders", "")
 		p.sendBody(t, "orders", "dead")
-		require.NoError(t, p.sess.Reject(sub, broker.Ref{Tag: p.next(t, 1)[0].Tag}, "test", ""))
+		require.NoError(t, p.sess.JMS.Reject(sub, broker.Ref{Tag: p.next(t, 1)[0].Tag}, "test", ""))
 		p.consumeWhere(t, "DLQ", "JMSDestination = 'queue://orders'")
 		require.Equal(t, []string{"dead"}, p.drain(t))
 	})

@@ -20,9 +20,9 @@ func TestRollbackOfPreparedTransactionReleasesQueueCapacity(t *testing.T) {
 		for range 2 {
 			require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4}, "xa", ""))
 		}
-		_, err := c.sess.Prepare("xa", "")
+		_, err := c.sess.XA.Prepare("xa", "")
 		require.NoError(t, err)
-		require.NoError(t, c.sess.Decide("xa", false, ""))
+		require.NoError(t, c.sess.XA.Decide("xa", false, ""))
 		require.NoError(t, c.sess.Drain())
 
 		c.publish(t, "q", 1, 4)
@@ -43,7 +43,7 @@ func TestNewLeaderRecoversOutOfOrderPreparedAcks(t *testing.T) {
 		for _, i := range []int{2, 0, 3} {
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: got[i].Tag}, "xa", ""))
 		}
-		_, err := c.sess.Prepare("xa", "")
+		_, err := c.sess.XA.Prepare("xa", "")
 		require.NoError(t, err)
 		require.NoError(t, c.sess.Drain())
 		b.Close()

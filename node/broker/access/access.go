@@ -12,7 +12,7 @@ import (
 // Permissions authorizes the operations of one client. The broker checks every destination that a
 // client names in a send, subscription, browse, reply-to header or scheduled message. It checks
 // each part of a composite destination. The broker's own actions, such as dead-lettering, need no
-// permission.
+// permission. The methods must not block, take a lock or call the broker.
 type Permissions interface {
 	// MaySend and MayReceive return an error for the client if access is denied. Receiving from a
 	// pattern requires permission for every name that it can match. Both allow temporary

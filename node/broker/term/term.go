@@ -135,3 +135,9 @@ func (t *Term) CommitBackground(p *proposal.Proposal) proposal.Outcome {
 	}
 	return o
 }
+
+// ReconnectGrace is how long a new leader waits for clients to recreate their temporary destinations.
+const ReconnectGrace = 10 * time.Second
+
+// IDPrefix returns the start of all generated IDs.
+func (t *Term) IDPrefix() string { return t.cfg.IDPrefix }

@@ -52,8 +52,8 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 	c.info.Store(p)
 	c.activity.changes.Add(1)
 	c.refreshUser() // the users file may have been reloaded during the login
-	c.Session.SetClientID(req.ID)
-	c.Session.SetClientName(req.Name)
+	c.Session.Identity.SetClientID(req.ID)
+	c.Session.Identity.SetClientName(req.Name)
 	c.nc.SetReadDeadline(time.Time{})
 	return nil
 }
@@ -63,7 +63,7 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 func (c *Conn) authenticate(req auth.Credentials) error {
 	users, remote := c.s.cfg.Users, c.nc.RemoteAddr().String()
 	if users == nil {
-		c.Session.Authorize("", remote, nil)
+		c.Session.Identity.SetUser("", remote, nil)
 		return nil
 	}
 	ctx, cancel := context.WithDeadline(c.s.ctx, c.deadline)
@@ -83,9 +83,9 @@ func (c *Conn) authenticate(req auth.Credentials) error {
 		return err
 	}
 	c.user.Store(u)
-	c.Session.Authorize(u.Name, remote, permissions{c})
-	c.Session.RefreshWatchers(u) // sets the baseline for the next change of permissions
-	c.Session.SetAnonymous(u.Anonymous)
+	c.Session.Identity.SetUser(u.Name, remote, permissions{c})
+	c.Session.Advisories.Refresh(u) // sets the baseline for the next change of permissions
+	c.Session.Identity.SetAnonymous(u.Anonymous)
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (c *Conn) refreshUser() {
 		}
 		if c.user.CompareAndSwap(was, now) {
 			if !slices.Equal(was.Send, now.Send) || !slices.Equal(was.Receive, now.Receive) {
-				c.Session.RefreshWatchers(now) // scans all watched destinations
+				c.Session.Advisories.Refresh(now) // scans all watched destinations
 			}
 			return
 		}

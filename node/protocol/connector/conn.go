@@ -131,7 +131,7 @@ func (c *Conn) runConn() {
 	c.leaving.Store(true)
 	c.recordClose()
 	if c.s.isClosed() {
-		c.Session.KeepSelectors()
+		c.Session.Durables.KeepSelectors()
 	}
 	if graceful {
 		c.handler.CloseConsumers()

@@ -102,7 +102,7 @@ func (c *conn) settleAckRange(co *consumer, x *openwire.MessageAck) error {
 		return broker.ErrUnknownMessage
 	}
 	if tx := transactionName(x.TransactionID); tx != "" && isConsumedAck(x) {
-		n, err := c.Session.AckCounted(co.sub, ref, tx)
+		n, err := c.Session.JMS.AckCounted(co.sub, ref, tx)
 		if err != nil {
 			return err
 		}
@@ -114,14 +114,14 @@ func (c *conn) settleAckRange(co *consumer, x *openwire.MessageAck) error {
 	receipt := responseTo(&x.BaseCommand)
 	switch {
 	case isSuppressed(x):
-		return c.Session.Release(co.sub, ref, 0, receipt)
+		return c.Session.JMS.Release(co.sub, ref, 0, receipt)
 	case x.AckType == ackPoison:
 		if failures, early := co.redelivery.rejectedEarly(x, ref.Tag); early {
-			return c.Session.Release(co.sub, ref, failures, receipt)
+			return c.Session.JMS.Release(co.sub, ref, failures, receipt)
 		}
-		return c.Session.Reject(co.sub, ref, causeOf(x.PoisonCause), receipt)
+		return c.Session.JMS.Reject(co.sub, ref, causeOf(x.PoisonCause), receipt)
 	case x.AckType == ackExpired:
-		return c.Session.Reject(co.sub, ref, broker.Expired, receipt)
+		return c.Session.JMS.Reject(co.sub, ref, broker.Expired, receipt)
 	}
 	return c.Session.Ack(co.sub, ref, "", receipt)
 }
@@ -182,7 +182,7 @@ func (c *conn) settleUnmatched(co *consumer, x *openwire.MessageAck) error {
 		return c.refuseTransaction(x)
 	case c.client.FailoverReconnect && isConsumedAck(x) && x.MessageCount <= 1 && co.isStale(x.LastMessageID):
 		// A late acknowledgement: the application finished this message during the failover.
-		if err := c.Session.AckLate(co.sub, func(queue string, m *record.Message) bool { return ackMatches(x, queue, m) }); err != nil {
+		if err := c.Session.JMS.AckLate(co.sub, func(queue string, m *record.Message) bool { return ackMatches(x, queue, m) }); err != nil {
 			return err
 		}
 	}

@@ -75,15 +75,15 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 		return err
 	}
 	if c.format.Shovel {
-		c.Session.RequireReceiver()
-		c.Session.EnableMigration() // the client is "baton queue migrate"
+		c.Session.Shovel.RequireReceiver()
+		c.Session.Shovel.EnableMigration() // the client is "baton queue migrate"
 	}
 	x.Password = ""
 	c.client, c.connected, c.replay, c.branches = x, time.Now(), replayTracker{}, xaBranches{}
 	if x.FailoverReconnect {
 		c.replay = replayTracker{remaining: c.Config().Broker.Limits().Transactions, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]bool{}}
 	}
-	c.Session.OnExpiry(func(why error) { c.Evict(why.Error()) }) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
+	c.Session.JMS.OnExpiry(func(why error) { c.Evict(why.Error()) }) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
 	c.ReadTimeout = 2 * c.format.Inactivity
 	c.dec.Limit(int(c.Config().BodyMax + max(c.Config().MaxPropertiesSize+openwire.LoginMax, frameOverhead)))
 	return c.sendResponse(&x.BaseCommand)
@@ -135,7 +135,8 @@ func (c *conn) logOut(last int64) error {
 	if err := errors.Join(c.Session.Leave(false), c.Logout()); err != nil {
 		return err
 	}
-	c.Session.CloseTemporaries()
+	c.Session.Advisories.StopAll()
+	c.Session.Temporaries.DeleteAll()
 	c.removeProducers(anyProducer)
 	clear(c.windows)
 	clear(c.trackers)

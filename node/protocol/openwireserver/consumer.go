@@ -141,7 +141,7 @@ func (c *conn) removeConsumer(co *consumer, last int64) {
 		c.Session.Unsubscribe(co.sub)
 		return
 	}
-	c.Session.UnsubscribeAt(co.sub, c.deliveryTag(last))
+	c.Session.JMS.UnsubscribeAt(co.sub, c.deliveryTag(last))
 }
 
 // appendDelivery appends a MessageDispatch. A dispatch without a message marks the end of a browse
@@ -254,7 +254,7 @@ func (co *consumer) setPullTimeout(ms int64, number uint64) {
 }
 
 func (c *conn) handleRemoveSubscription(x *openwire.RemoveSubscriptionInfo) error {
-	if err := c.Session.DeleteDurable(x.SubscriptionName); err != nil {
+	if err := c.Session.Durables.Delete(x.SubscriptionName); err != nil {
 		return err
 	}
 	return c.sendResponse(&x.BaseCommand)

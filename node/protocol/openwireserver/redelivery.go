@@ -99,7 +99,7 @@ func (s tagSet) contains(tag uint64) bool {
 
 // hashID identifies the client's connection across sockets. Connection IDs are scoped to the user.
 func (c *conn) hashID() uint64 {
-	return maphash.Comparable(c.p.seed, [2]string{c.Session.User(), c.client.ConnectionID.Value})
+	return maphash.Comparable(c.p.seed, [2]string{c.Session.Identity.User(), c.client.ConnectionID.Value})
 }
 
 // startProbing selects the first delivery mode for a consumer of a reconnected client. It runs

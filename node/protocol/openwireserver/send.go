@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/jms"
 	"baton/node/broker/limit"
 	"baton/node/broker/schedule"
+	"baton/node/broker/scheduler"
 	"baton/node/internal/panics"
 	"baton/node/protocol/openwire"
 	"baton/node/protocol/openwireserver/convert"
@@ -34,7 +35,7 @@ func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) (err error) {
 	var to []destination.Destination
 	if x.Destination.Kind != 0 {
 		if to, err = c.parseDestinations(x.Destination); err == nil {
-			err = c.Session.MaySend(to)
+			err = c.Session.JMS.MaySend(to)
 		}
 		if err != nil {
 			return err
@@ -120,11 +121,11 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 	if err != nil {
 		return err
 	}
-	c.Session.AwaitTemporaries(to)
+	c.Session.Temporaries.Await(to)
 	if x.ReplyTo.Kind != 0 {
 		reply, err := panics.Parse(parseDestination, x.ReplyTo)
 		if err == nil {
-			err = c.Session.MayReplyTo(reply)
+			err = c.Session.Identity.MayReplyTo(reply)
 		}
 		if err != nil {
 			return err
@@ -138,7 +139,7 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 		return err
 	}
 	c.headers = m.Headers
-	if broker.ManagesSchedule(to) {
+	if scheduler.IsManagementTopic(to) {
 		return c.manageSchedule(x, to, m.Headers)
 	}
 	// A failover client may resend the message, so it gets a deduplication ID.
@@ -150,7 +151,7 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 	tx := transactionName(x.TransactionID)
 	c.RecordSend(to, x.ResponseRequired || tx != "", m.DedupID != "")
 	if plan.IsScheduled() && !c.format.Shovel { // a shoveled message is already due, so it must not be scheduled again
-		return c.Session.Schedule(to, m, plan, tx, c.messageReceipt(x))
+		return c.Session.Schedules.Send(to, m, plan, tx, c.messageReceipt(x))
 	}
 	return c.Session.Send(to, m, tx, c.messageReceipt(x))
 }
@@ -187,7 +188,7 @@ func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedul
 
 func (c *conn) manageSchedule(x *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
 	headers := jms.PlainHeaders(&record.Message{Headers: stored})
-	err := c.Session.ManageSchedule(topic, func(name string) (string, bool) {
+	err := c.Session.Schedules.Manage(topic, func(name string) (string, bool) {
 		if i := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == name }); i >= 0 {
 			return headers[i].Value, true
 		}

@@ -19,5 +19,5 @@ func (c *conn) restoreHistory(x *openwire.Message, to []destination.Destination,
 	if x.OriginalDestination.Kind != 0 {
 		h.OriginalDestination = convert.Text(x.OriginalDestination)
 	}
-	return c.Session.RestoreHistory(to, m, h)
+	return c.Session.Shovel.RestoreHistory(to, m, h)
 }

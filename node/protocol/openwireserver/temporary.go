@@ -33,8 +33,8 @@ func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, x.Destination)
 	}
 	if x.OperationType == convert.DestinationRemove {
-		c.Session.DeleteTemporary(to[0])
-	} else if err := c.Session.CreateTemporary(to[0]); err != nil {
+		c.Session.Temporaries.Delete(to[0])
+	} else if err := c.Session.Temporaries.Create(to[0]); err != nil {
 		return err
 	}
 	return c.sendResponse(&x.BaseCommand)
@@ -48,7 +48,7 @@ func (c *conn) deleteDestination(x *openwire.DestinationInfo) error {
 	if slices.ContainsFunc(to, destination.Destination.Temporary) { // a name can have its own prefix
 		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, x.Destination)
 	}
-	if err := c.Session.DeleteDestination(to); err != nil {
+	if err := c.Session.JMS.DeleteDestination(to); err != nil {
 		return err
 	}
 	return c.sendResponse(&x.BaseCommand)
@@ -74,7 +74,7 @@ func (c *conn) addTemporaryTracker(x *openwire.ConsumerInfo, from []destination.
 	id, number, origin, modified := x.ConsumerID, c.tagOffset, c.Config().Broker.Origin(), c.usesModifiedUTF8()
 	var listed atomic.Bool // the existing destinations were announced
 	unread := 0
-	stop, err := c.Session.WatchDestinations(advisory.Kinds(from...), func(e advisory.Event) {
+	stop, err := c.Session.Advisories.Watch(advisory.Kinds(from...), func(e advisory.Event) {
 		if !listed.Load() || !c.Backlogged() {
 			unread = 0
 		} else if unread++; unread > unreadAdvisoriesMax {

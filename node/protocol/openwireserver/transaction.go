@@ -60,13 +60,13 @@ func (c *conn) handleTransaction(x *openwire.TransactionInfo) error {
 	}
 	switch x.Operation {
 	case txBegin:
-		if c.Session.IsOpen(name) { // a failover client can send the begin twice
+		if c.Session.JMS.IsOpen(name) { // a failover client can send the begin twice
 			return c.sendResponse(&x.BaseCommand)
 		}
 		return c.recordBegin(c.Session.Begin(name, responseTo(&x.BaseCommand)))
 	case txCommitOnePhase, txCommit, txRollback, txForget:
 		c.replay.endTransaction(id)
-		if !c.Session.IsOpen(name) {
+		if !c.Session.JMS.IsOpen(name) {
 			return c.withBeginError(fmt.Errorf("transaction %s has not been started", name))
 		}
 		if x.Operation == txRollback || x.Operation == txForget {

@@ -29,7 +29,7 @@ func parseXA(name string) (*openwire.TransactionID, bool) {
 // isPrepared reports whether id names a prepared XA transaction. Sends and acknowledgements for
 // such a transaction are replays.
 func (c *conn) isPrepared(id openwire.TransactionID) bool {
-	return id.Kind == openwire.XATransactionID && c.Session.IsPrepared(transactionName(id))
+	return id.Kind == openwire.XATransactionID && c.Session.XA.IsPrepared(transactionName(id))
 }
 
 // xaReadOnly is XA_RDONLY, the result of preparing a transaction that has nothing to commit.
@@ -41,11 +41,11 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 	if x.ResponseRequired {
 		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: x.CommandID}))
 	}
-	open, prepared := c.Session.IsOpen(name), c.Session.IsPrepared(name)
+	open, prepared := c.Session.JMS.IsOpen(name), c.Session.XA.IsPrepared(name)
 	switch x.Operation {
 	case txRecover:
 		list := []openwire.Structure{}
-		for _, name := range c.Session.Prepared() {
+		for _, name := range c.Session.XA.Prepared() {
 			if id, ok := parseXA(name); ok {
 				list = append(list, id)
 			}
@@ -64,7 +64,7 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 		if !open && !prepared {
 			return &xaException{xaUnknown, errors.New("unknown XA transaction")}
 		}
-		work, err := c.Session.Prepare(name, receipt)
+		work, err := c.Session.XA.Prepare(name, receipt)
 		if err == nil && !work && receipt != "" {
 			c.writeCommand(&openwire.IntegerResponse{CorrelationID: x.CommandID, Result: xaReadOnly})
 		}
@@ -94,10 +94,10 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 // completePrepared commits or rolls back a prepared transaction. It never reports a failure as a
 // rollback, because the transaction manager would then not retry.
 func (c *conn) completePrepared(name string, commit bool, receipt string) error {
-	switch err := c.Session.Decide(name, commit, receipt); {
+	switch err := c.Session.XA.Decide(name, commit, receipt); {
 	case err == nil, closesConnection(err):
 		return err
-	case c.Session.IsPrepared(name):
+	case c.Session.XA.IsPrepared(name):
 		return &xaException{xaRetry, err}
 	default:
 		return &xaException{xaUnknown, err}
@@ -174,7 +174,7 @@ func (c *conn) startBranch(x *openwire.TransactionInfo, name string) error {
 // replayed branches.
 func (c *conn) joinTransaction(name, receipt string) error {
 	for w := &c.branches; ; w.done = w.done[1:] {
-		if err := c.Session.Join(name, receipt); !errors.Is(err, broker.ErrTransaction) || len(w.done) == 0 {
+		if err := c.Session.XA.Join(name, receipt); !errors.Is(err, broker.ErrTransaction) || len(w.done) == 0 {
 			return err
 		}
 		_ = c.Session.Rollback(w.done[0], "") // the transaction may already have ended
@@ -183,7 +183,7 @@ func (c *conn) joinTransaction(name, receipt string) error {
 
 func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
 	w := &c.branches
-	if slices.Contains(w.refused, name) || !c.Session.IsOpen(name) {
+	if slices.Contains(w.refused, name) || !c.Session.JMS.IsOpen(name) {
 		w.refused = slices.DeleteFunc(w.refused, func(n string) bool { return n == name })
 		// Open the transaction so that the client's rollback succeeds. After a failed rollback, the
 		// client would acknowledge the consumed messages in its next transaction.
@@ -191,13 +191,13 @@ func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
 		return c.Session.FailTransaction(name, &xaException{xaRolledBack, c.withBeginError(errors.New("this connection could not join the XA transaction, so its sends and acknowledgements are not part of it"))})
 	}
 	if len(w.done) >= c.branchesMax() {
-		w.done = slices.DeleteFunc(w.done, func(n string) bool { return !c.Session.IsOpen(n) })
+		w.done = slices.DeleteFunc(w.done, func(n string) bool { return !c.Session.JMS.IsOpen(n) })
 	}
 	if c.client.FailoverReconnect && len(w.done) < c.branchesMax() {
 		w.done = append(w.done, name)
 	}
 	if c.client.FailoverReconnect && time.Since(c.connected) < replayWindow {
-		c.Session.LimitReplayedBranch(name, replayTimeout)
+		c.Session.XA.LimitReplayedBranch(name, replayTimeout)
 	}
 	return c.sendResponse(&x.BaseCommand)
 }

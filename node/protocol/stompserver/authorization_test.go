@@ -427,8 +427,9 @@ func TestReplyWaitsForRecreatedTemporaryQueue(t *testing.T) {
 		c.frame("SEND", "destination:/remote-temp-queue/ID:shop:1", "receipt:r")
 		synctest.Wait()
 		owner := b.NewSession(nil)
-		require.NoError(t, owner.CreateTemporary(destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:shop:1"}))
+		require.NoError(t, owner.Temporaries.Create(destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:shop:1"}))
 		c.wantReceipt("r")
-		owner.CloseTemporaries()
+		owner.Advisories.StopAll()
+		owner.Temporaries.DeleteAll()
 	})
 }

@@ -164,7 +164,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		{Name: stomp.HeaderEpoch, Value: strconv.FormatUint(c.cfg.Epoch, 10)},
 	}}
 	if c.shovel {
-		c.Session.RequireReceiver()
+		c.Session.Shovel.RequireReceiver()
 		reply.Set(stomp.HeaderShovel, "true")
 		reply.Set(stomp.HeaderBrokerID, c.cfg.BrokerID)
 	}

@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/schedule"
+	"baton/node/broker/scheduler"
 	"baton/node/internal/panics"
 	"baton/node/protocol/stomp"
 	"baton/store/record"
@@ -33,10 +34,10 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 	if err != nil {
 		return err
 	}
-	if broker.ManagesSchedule(to) {
+	if scheduler.IsManagementTopic(to) {
 		return c.manageSchedule(f, to)
 	}
-	c.Session.AwaitTemporaries(to)
+	c.Session.Temporaries.Await(to)
 	m, err := c.parseMessage(f)
 	if err == nil {
 		err = transformSent(f, &m)
@@ -57,7 +58,7 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 		c.transactedSends++
 	}
 	if c.plan.IsScheduled() {
-		return c.Session.Schedule(to, m, c.plan, tx, f.Get("receipt"))
+		return c.Session.Schedules.Send(to, m, c.plan, tx, f.Get("receipt"))
 	}
 	return c.Session.Send(to, m, tx, f.Get("receipt"))
 }
@@ -84,13 +85,13 @@ func (c *conn) resolveReplyTo(value string) (string, error) {
 	if err != nil {
 		return value, nil
 	}
-	if err := c.Session.MayReplyTo(to); err != nil {
+	if err := c.Session.Identity.MayReplyTo(to); err != nil {
 		return value, err
 	}
 	if len(to) != 1 || !to[0].Temporary() {
 		return value, nil
 	}
-	remote, err := c.Session.Temporary(to[0])
+	remote, err := c.Session.Temporaries.Resolve(to[0])
 	if err == nil && remote != to[0] {
 		c.aliases.add(remote.String(), to[0].String())
 	}
@@ -145,7 +146,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 			continue
 		}
 		switch h.Name {
-		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "JMSXUserID", "transaction", deliveryCount, broker.HeaderJob, jms.Header,
+		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "JMSXUserID", "transaction", deliveryCount, scheduler.HeaderJob, jms.Header,
 			stomp.HeaderInherited,
 			broker.HeaderOriginalDestination: // a forged original destination would let a dead-letter retry bypass authorization
 		case contentLength:
@@ -259,7 +260,7 @@ func firstOccurrences(headers []stomp.Header) func(int) bool {
 }
 
 func (c *conn) manageSchedule(f *stomp.Frame, topic []destination.Destination) error {
-	err := c.Session.ManageSchedule(topic, f.Lookup, f.Get("transaction"))
+	err := c.Session.Schedules.Manage(topic, f.Lookup, f.Get("transaction"))
 	if errors.Is(err, broker.ErrNoQuorum) {
 		return &refusal{text: err.Error(), inDoubt: true}
 	}

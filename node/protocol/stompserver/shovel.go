@@ -38,7 +38,7 @@ func (c *conn) restoreHistory(f *stomp.Frame, to []destination.Destination, m *r
 	}
 	m.ID = f.Get("message-id")
 	inherited := f.Get(stomp.HeaderInherited) == "true"
-	return c.Session.RestoreHistory(to, m, broker.History{
+	return c.Session.Shovel.RestoreHistory(to, m, broker.History{
 		OriginalDestination: f.Get(broker.HeaderOriginalDestination),
 		Redelivered:         f.Get("redelivered") == "true" && !inherited,
 		Inherited:           inherited,

@@ -105,7 +105,7 @@ func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 		c.removeConsumer(co)
 	}
 	if durable != "" {
-		if err := c.Session.DeleteDurable(durable); err != nil {
+		if err := c.Session.Durables.Delete(durable); err != nil {
 			return err
 		}
 	}

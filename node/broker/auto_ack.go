@@ -1,0 +1,49 @@
+package broker
+
+import (
+	"context"
+
+	"baton/node/broker/proposal"
+	"baton/node/broker/queue"
+	"baton/node/broker/term"
+	"baton/node/sleep"
+)
+
+// autoBatchMax is the maximum number of ack sets in one proposal. A set holds the messages of one
+// socket write.
+const autoBatchMax = 1 << 10
+
+// runAutoAcks proposes automatic acknowledgements, one batch at a time. Acks that arrive meanwhile
+// form the next batch.
+func (b *Broker) runAutoAcks() {
+	b.autoAcks.Run(b.term.Context(), autoBatchMax, b.proposeAcks)
+}
+
+// proposeAcks proposes automatic acks, and returns false if the leadership has ended. The clients
+// already have the messages, so uncommitted acks are retried. A duplicate ack is harmless.
+func (b *Broker) proposeAcks(list []*ackSet) bool {
+	sets := list[:1]
+	for _, a := range list[1:] {
+		if last := sets[len(sets)-1]; last.d == a.d && last.priority == a.priority {
+			last.list = append(last.list, a.list...)
+		} else {
+			sets = append(sets, a)
+		}
+	}
+	p := &proposal.Proposal{}
+	addAckRecords(p, sets) // the acks bypass p.acks, because a refusal must not requeue the messages
+	o := b.term.Commit(context.Background(), p)
+	switch {
+	case o.End == Committed || o.Permanent:
+		return true
+	case o.End == Deposed || !sleep.For(b.term.Context(), term.RetryInterval):
+		return false
+	}
+	for _, a := range sets {
+		a.d.Update(func(q *queue.Queue) { a.list = q.Acking(a.list) })
+		if len(a.list) > 0 {
+			b.autoAcks.Add(a)
+		}
+	}
+	return true
+}

@@ -1,0 +1,275 @@
+package broker
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/limit"
+	"baton/node/broker/message"
+	"baton/node/broker/policy"
+	"baton/node/broker/queue"
+	"baton/node/broker/topicstats"
+	"baton/node/sleep"
+)
+
+// backlogWarnInterval is the minimum time between warnings about one subscriber.
+const backlogWarnInterval = time.Minute
+
+// A backlog is the in-memory queue of a non-durable subscription to topics.
+type backlog struct {
+	*dispatcher
+	subscriber *topicSubscriber // the subscriber of the first topic
+
+	// dispatcher.mu guards these fields.
+	dropped uint64
+	waiters []queuedWaiter // senders that the full backlog blocks, oldest first
+	warned  time.Time      // time of the last warning about blocked senders
+}
+
+func (d *backlog) refill() {}
+
+// forwardEvents counts the dropped messages, and wakes a sender if there is space.
+func (d *backlog) forwardEvents() {
+	for _, drop := range d.countDrops() {
+		topic, client := d.subscriber.topic, d.subscriber.client
+		if name, ok := message.TopicOf(drop.Content); ok {
+			topic.Name = name
+		}
+		d.dropped++
+		d.b.topicStats.CountDrop(topic, client, drop.Reason)
+		if !topic.Temporary() && queue.IsOverflow(drop.Reason) {
+			d.b.monitor.NoteOverflow(topic.Name, client)
+		}
+	}
+	d.wakeWaiter()
+}
+
+func (d *backlog) onDelivery(x *queue.Delivery) (isAdvisory bool) {
+	d.b.topicStats.CountDelivery(x, true)
+	return false
+}
+
+// discard closes the backlog and wakes the blocked senders.
+func (d *backlog) discard() {
+	d.discardQueue()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, w := range d.waiters {
+		sleep.Wake(w.wake)
+	}
+}
+
+type slowSubscribers struct {
+	tickets atomic.Uint64 // most recently issued waiter.ticket
+	blocked atomic.Int64  // number of senders blocked by a full subscriber backlog
+	evicted atomic.Uint64 // subscribers that were disconnected
+}
+
+// backlogLimit returns the subscriber's backlog limit for one topic message. As in ActiveMQ, the
+// subscriber's own limit applies only if the topic's policy drops messages.
+func (t *topicSubscriber) backlogLimit(p *publication) queue.Limit {
+	l := queue.Limit{Action: p.slow.Action, Messages: queue.Unlimited}
+	if n := p.slow.Messages; n > 0 {
+		l.Messages = int(min(n, queue.Unlimited))
+	}
+	if own := t.options.Pending; own >= 0 && l.Action == policy.DropOldest {
+		return queue.Limit{Action: policy.DropOldest, Messages: min(own, l.Messages)}
+	}
+	if t.options.NoSilentDrops && l.Action == policy.DropOldest {
+		return queue.Limit{Action: policy.Disconnect, Messages: queue.Unlimited}
+	}
+	return l
+}
+
+func (t *topicSubscriber) addToBacklog(p *publication) {
+	if !t.putMessage(p.Payload, t.backlogLimit(p)) {
+		return
+	}
+	t.session.b.slow.evicted.Add(1)
+	t.logger().Warn("slow subscriber disconnected")
+	t.session.client.Evict(fmt.Sprintf("slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription", p.to))
+}
+
+func (t *topicSubscriber) logger() *slog.Logger {
+	s := t.session
+	return s.b.cfg.Logger.With("subscription", t.name, "client", s.user.ClientID, "remote", s.address)
+}
+
+// mayBlock reports whether a slow subscriber could block any of the topic messages.
+func mayBlock(published []publication) bool {
+	for i := range published {
+		if published[i].slow.Action == policy.Block {
+			return true
+		}
+	}
+	return false
+}
+
+// backlogFullError is an ErrFull caused by a full subscriber backlog.
+type backlogFullError struct {
+	subscription string
+	timeout      time.Duration // wait limit from policy.SlowSubscriber
+}
+
+func (e *backlogFullError) Error() string { return e.Unwrap().Error() }
+
+func (e *backlogFullError) Unwrap() error {
+	return limit.Errorf("slow-subscriber.messages and --topic-memory", "%w: the backlog of a subscriber of %s is full", ErrFull, e.subscription)
+}
+
+// A backlogClaim is the capacity that one send or transaction needs in one subscriber's backlog.
+type backlogClaim struct {
+	queue.Demand
+	sub          *topicSubscriber
+	timeout      time.Duration
+	publications []*publication
+}
+
+// backlogClaims returns one claim for each subscriber that could block the topic messages.
+func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
+	index := map[*backlog]int{}
+	for i := range published {
+		p := &published[i]
+		if p.slow.Action != policy.Block {
+			continue
+		}
+		b.eachSubscriber(p, func(sub *topicSubscriber) {
+			limit := sub.backlogLimit(p)
+			if limit.Action != policy.Block {
+				return
+			}
+			at, known := index[sub.backlog]
+			if !known {
+				at, index[sub.backlog] = len(list), len(list)
+				list = append(list, backlogClaim{Demand: queue.Demand{Limit: limit.Messages}, sub: sub, timeout: p.slow.Timeout})
+			}
+			c := &list[at]
+			c.Messages, c.Bytes, c.Limit = c.Messages+1, c.Bytes+p.Size, min(c.Limit, limit.Messages)
+			c.publications = append(c.publications, p)
+		})
+	}
+	return list
+}
+
+// reserveBacklogs reserves capacity for topic messages in all subscriber backlogs that could block
+// them. If a backlog is full, it reserves nothing and adds the optional waiter to that backlog's
+// wait list. On success the waiter is in no wait list. Error: *backlogFullError.
+func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
+	list := b.backlogClaims(published)
+	for i := range list {
+		c := &list[i]
+		if c.tryReserve(w) {
+			continue
+		}
+		w.moveTo(c.sub.backlog)
+		for _, granted := range list[:i] {
+			granted.sub.Update(func(q *queue.Queue) { q.Unreserve(granted.Messages, granted.Bytes) })
+		}
+		return &backlogFullError{subscription: destination.TopicPrefix + topicstats.ListedName(c.sub.topic), timeout: c.timeout}
+	}
+	w.StopWaiting()
+	for _, c := range list {
+		for _, p := range c.publications {
+			p.reserved = append(p.reserved, c.sub.dispatcher)
+		}
+	}
+	return nil
+}
+
+// tryReserve reserves the claimed capacity, or adds the waiter to the backlog's wait list.
+func (c *backlogClaim) tryReserve(w *waiter) bool {
+	d := c.sub.backlog
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.state == closed || d.isFirstWaiter(w) && d.queue.Reserve(c.Demand) {
+		return true
+	}
+	if w == nil {
+		return false
+	}
+	i, found := d.findWaiter(w)
+	if !found {
+		d.waiters = slices.Insert(d.waiters, i, queuedWaiter{waiter: w})
+		d.b.slow.blocked.Add(1)
+		d.b.monitor.NoteBlocking(c.sub)
+	}
+	d.waiters[i].demand = c.Demand
+	if now := d.b.cfg.Now(); now.Sub(d.warned) >= backlogWarnInterval {
+		d.warned = now
+		c.sub.logger().Warn("slow subscriber blocks producers")
+	}
+	return false
+}
+
+// A waiter is a sender that waits for space in subscriber backlogs. It is in at most one wait list
+// at a time. Every backlog serves the lowest ticket number first, so small sends cannot starve a
+// large transaction and waiters cannot deadlock. A waiter belongs to one goroutine. Senders that do
+// not wait use nil.
+type waiter struct {
+	ticket uint64
+	wake   chan struct{} // signaled when the backlog may have space
+	at     *backlog      // the backlog that blocks the sender, or nil
+}
+
+// A queuedWaiter is a blocked sender and the capacity that it needs in one backlog.
+type queuedWaiter struct {
+	*waiter
+	demand queue.Demand
+}
+
+func (b *Broker) newWaiter(wake chan struct{}) *waiter {
+	return &waiter{ticket: b.slow.tickets.Add(1), wake: wake}
+}
+
+// StopWaiting leaves the wait list.
+func (w *waiter) StopWaiting() { w.moveTo(nil) }
+
+// moveTo records which backlog now blocks the waiter, and removes the waiter from its previous wait
+// list.
+func (w *waiter) moveTo(next *backlog) {
+	if w == nil || w.at == next {
+		return
+	}
+	d := w.at
+	if w.at = next; d == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	i, _ := d.findWaiter(w)
+	d.waiters = slices.Delete(d.waiters, i, i+1)
+	d.b.slow.blocked.Add(-1)
+	d.wakeWaiter()
+}
+
+// ShouldRetry reports whether a blocked sender can proceed. It can if the backlog was deleted, or
+// if the sender is first in the wait list and there is enough space.
+func (w *waiter) ShouldRetry() bool {
+	d := w.at
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.state == closed || d.isFirstWaiter(w) && d.queue.Fits(d.waiters[0].demand)
+}
+
+// findWaiter returns the position of w in d.waiters. The caller holds d.mu.
+func (d *backlog) findWaiter(w *waiter) (int, bool) {
+	return slices.BinarySearchFunc(d.waiters, w.ticket, func(x queuedWaiter, ticket uint64) int { return cmp.Compare(x.ticket, ticket) })
+}
+
+// isFirstWaiter reports whether no waiter is ahead of w. The caller holds d.mu.
+func (d *backlog) isFirstWaiter(w *waiter) bool {
+	return len(d.waiters) == 0 || w != nil && w.ticket <= d.waiters[0].ticket
+}
+
+// wakeWaiter wakes the first blocked sender if the backlog has enough space for it. The caller
+// holds d.mu.
+func (d *backlog) wakeWaiter() {
+	if len(d.waiters) > 0 && d.queue.Fits(d.waiters[0].demand) {
+		sleep.Wake(d.waiters[0].wake)
+	}
+}

@@ -1,0 +1,264 @@
+package durable
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"baton/node/broker/access"
+	"baton/node/broker/advisory"
+	"baton/node/broker/brokererr"
+	"baton/node/broker/destination"
+	"baton/node/broker/limit"
+	"baton/node/broker/proposal"
+	"baton/node/broker/selector"
+	"baton/store/record"
+)
+
+// A Session is the broker's side of one connection.
+type Session interface {
+	// Flush proposes the session's earlier operations.
+	Flush() error
+	// Commit takes over the contents of p, proposes them, and waits for the outcomes of all of the
+	// session's proposals.
+	Commit(p *proposal.Proposal) error
+	// Audit records a change in the audit log. messages may be nil.
+	Audit(verb, what string, messages *uint64)
+}
+
+// A Client changes subscriptions on behalf of one connection. It is not safe for concurrent use.
+type Client struct {
+	table         *Table
+	ctx           context.Context
+	user          *access.Identity
+	session       Session
+	keepSelectors bool
+}
+
+// NewClient returns the client for a connection. Its methods stop waiting when ctx ends. They read
+// user, which the connection may change between calls.
+func (ds *Table) NewClient(ctx context.Context, user *access.Identity, s Session) *Client {
+	return &Client{table: ds, ctx: ctx, user: user, session: s}
+}
+
+// Options describes a durable subscription of a client.
+type Options struct {
+	Name     string
+	Topics   []destination.Destination
+	Selector *selector.Selector // nil selects all messages
+	NoLocal  bool               // excludes the messages of the same client ID
+}
+
+// Subscribe creates or resumes a durable subscription and waits for the commit. It returns the name of
+// the queue. The subscription is in use until release is called. Errors:
+// ErrDestination, ErrClosed, and errors from the Proposer.
+func (c *Client) Subscribe(o Options) (queue string, release func(), err error) {
+	if err := c.checkDurable(o.Name); err != nil {
+		return "", nil, err
+	}
+	topics, err := joinTopics(o.Topics)
+	if err != nil {
+		return "", nil, err
+	}
+	want := record.Subscribe{ClientID: c.user.ClientID, Name: o.Name, Destination: topics, NoLocal: o.NoLocal}
+	if o.Selector != nil {
+		want.Selector = o.Selector.String()
+	}
+	id := key{c.user.ClientID, o.Name}
+	was, err := c.acquire(id)
+	if err != nil {
+		return "", nil, err
+	}
+	if was != nil {
+		want.Owner = was.Owner
+	} else if !c.user.Anonymous {
+		want.Owner = c.user.Login
+	}
+	// The prefix depends on the protocol and the configuration. Its change must not delete messages.
+	if was != nil && strings.TrimPrefix(was.Selector, selector.ConvertPrefix) == strings.TrimPrefix(want.Selector, selector.ConvertPrefix) {
+		want.Selector = was.Selector
+	}
+	name, err := c.ensureSubscription(want)
+	if err == nil && (was == nil || was.Subscribe != want) {
+		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
+	}
+	if err != nil {
+		c.table.release(id)
+		return "", nil, err
+	}
+	return name, func() { c.table.release(id) }, nil
+}
+
+// joinTopics returns the stored form of a durable subscription's topics, a comma-separated list of
+// names. The list has the length limit of one name, which bounds the memory of a subscription. Error:
+// ErrDestination.
+func joinTopics(from []destination.Destination) (string, error) {
+	var names []string
+	for _, d := range from {
+		switch {
+		case d.Kind != destination.Topic:
+			return "", fmt.Errorf("%w: a durable subscription requires topics that are not temporary", brokererr.ErrDestination)
+		case advisory.IsTopic(d):
+			return "", fmt.Errorf("%w: a subscription to an advisory topic cannot be durable", brokererr.ErrDestination)
+		}
+		names = append(names, d.Name)
+	}
+	list := strings.Join(names, ",")
+	if len(list) > destination.NameMax {
+		return "", limit.Errorf(limit.Fixed, "%w: the topic names of a durable subscription total %d bytes, limit %d; use a wildcard or several subscriptions", brokererr.ErrDestination, len(list), destination.NameMax)
+	}
+	return list, nil
+}
+
+func (c *Client) checkDurable(name string) error {
+	if c.user.ClientID == "" {
+		return fmt.Errorf("%w: a durable subscription requires a client ID; in STOMP, set the client-id header of CONNECT", brokererr.ErrDestination)
+	}
+	if err := destination.CheckIdentity("client ID", c.user.ClientID); err != nil {
+		return err
+	}
+	return destination.CheckIdentity("subscription name", name)
+}
+
+// acquire locks a subscription for a client and returns it, or nil if it does not exist yet. A
+// client that may not use the subscription never holds the lock, so it cannot block the owner.
+// acquire waits for a change that is in progress. Errors: ErrDestination, ErrClosed, and errors
+// from the permissions.
+func (c *Client) acquire(id key) (*subscription, error) {
+	for {
+		d, changing, err := c.tryAcquire(id)
+		if changing == nil {
+			return d, err
+		}
+		if err := c.awaitChange(changing); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// mayUseDurable returns an error unless the client may resume, replace or delete a durable
+// subscription, which may be nil. A subscription that was created anonymously or without
+// authentication has no owner. It requires permission to receive from its topics.
+func (c *Client) mayUseDurable(d *subscription) error {
+	switch {
+	case d == nil || c.user.Permissions == nil || d.Owner == c.user.Login:
+		return nil
+	case d.Owner == "":
+		return c.user.MayReceive(d.topics)
+	}
+	return fmt.Errorf("%w: the durable subscription %q of client %q belongs to another user", brokererr.ErrDestination, d.Name, d.ClientID)
+}
+
+// ensureSubscription creates or replaces a subscription unless an identical one exists. It returns
+// the queue name after the record is applied.
+func (c *Client) ensureSubscription(want record.Subscribe) (queue string, err error) {
+	id := key{want.ClientID, want.Name}
+	for {
+		c.table.mu.RLock()
+		d, change, n := c.table.byID[id], c.table.changes[id], len(c.table.byID)
+		c.table.mu.RUnlock()
+		if d != nil && change != nil { // the change may remove d
+			if err := c.awaitChange(change.done); err != nil {
+				return "", err
+			}
+			continue
+		}
+		if d != nil && d.Subscribe == want {
+			return d.queue, nil
+		}
+		if d == nil && n >= c.table.cfg.Max {
+			return "", limit.Errorf("--max-durable-subscriptions", "%w: the cluster already has the maximum of %d durable subscriptions; remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, n)
+		}
+		if err := c.proposeRecord(id, record.TypeSubscribe, want.AppendTo); err != nil {
+			return "", err
+		}
+	}
+}
+
+// Delete deletes a durable subscription of this client, with its messages. Its consumer must be closed
+// first. Errors: ErrDestination, ErrClosed, and errors from the Proposer.
+func (c *Client) Delete(name string) error {
+	if err := c.checkDurable(name); err != nil {
+		return err
+	}
+	id := key{c.user.ClientID, name}
+	d, err := c.acquire(id)
+	if err != nil {
+		return err
+	}
+	defer c.table.release(id)
+	if d == nil {
+		return fmt.Errorf("%w: client %q has no durable subscription %q", brokererr.ErrDestination, id.client, id.name)
+	}
+	err = c.proposeRecord(id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo)
+	if err == nil {
+		c.session.Audit("unsubscribe", id.client+" "+id.name, nil)
+	}
+	return err
+}
+
+// JoinGroup subscribes the queue of a consumer group to its topics, and ignores other destinations.
+// As in ActiveMQ, the subscription starts when a client first consumes from or sends to the queue.
+// Errors: ErrDestination, ErrClosed, and errors from the Proposer.
+func (c *Client) JoinGroup(d destination.Destination) (err error) {
+	if d.Kind != destination.Queue {
+		return nil
+	}
+	if want, ok := c.table.groupRecord(d.Name); ok {
+		_, err = c.ensureSubscription(want)
+	}
+	return err
+}
+
+// tryAcquire is like acquire, but does not wait. During a change, it does not acquire the
+// subscription, and returns a channel that is closed when the change ends.
+func (c *Client) tryAcquire(id key) (d *subscription, changing <-chan struct{}, err error) {
+	ds := c.table
+	d = ds.findByID(id)
+	if err := c.mayUseDurable(d); err != nil {
+		return nil, nil, err
+	}
+	ds.mu.Lock()
+	if ds.byID[id] != d { // the permission was checked for a replaced subscription
+		ds.mu.Unlock()
+		return c.tryAcquire(id)
+	}
+	defer ds.mu.Unlock()
+	if change := ds.changes[id]; change != nil {
+		return nil, change.done, nil
+	}
+	if ds.inUse[id] {
+		return nil, nil, fmt.Errorf("%w: the durable subscription %q of client %q is in use", brokererr.ErrDestination, id.name, id.client)
+	}
+	ds.inUse[id] = true
+	return d, nil, nil
+}
+
+// proposeRecord proposes a subscribe or unsubscribe record after the session's earlier operations,
+// and waits until it is applied.
+func (c *Client) proposeRecord(id key, typ record.Type, encode func([]byte) []byte) error {
+	if err := c.session.Flush(); err != nil {
+		return err
+	}
+	p, got := &proposal.Proposal{}, proposal.Outcome{}
+	p.Add(typ, encode, 256)
+	applied := c.table.beginChange(p, id)
+	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { got = o }))
+	if err := c.session.Commit(p); err != nil {
+		return err
+	}
+	if got.End != proposal.Committed {
+		return got.Err()
+	}
+	return c.awaitChange(applied)
+}
+
+// awaitChange waits for the end of a change. It returns ErrClosed if the session ends first.
+func (c *Client) awaitChange(done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-c.ctx.Done():
+		return brokererr.ErrClosed
+	}
+}

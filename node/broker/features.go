@@ -1,0 +1,345 @@
+package broker
+
+import (
+	"context"
+
+	"baton/node/broker/deadletter"
+	"baton/node/broker/destination"
+	"baton/node/broker/directory"
+	"baton/node/broker/durable"
+	"baton/node/broker/idle"
+	"baton/node/broker/management"
+	"baton/node/broker/message"
+	"baton/node/broker/policy"
+	"baton/node/broker/proposal"
+	"baton/node/broker/queue"
+	"baton/node/broker/scheduler"
+	"baton/node/broker/storage"
+	"baton/node/broker/temporary"
+	"baton/node/broker/topicstats"
+	"baton/node/broker/xa"
+	"baton/store/record"
+)
+
+// This file connects the features to the core. Each feature declares the interfaces that it needs,
+// and the adapters below implement them. No feature imports this package.
+
+// createFeatures creates the features in the order of their dependencies.
+func (b *Broker) createFeatures() {
+	cfg, queues, router := &b.cfg, queueAdapter{b}, routerAdapter{b}
+	b.directory = directory.New(cfg.Watchers)
+	b.topicStats = topicstats.NewTable(cfg.Now, b.directory)
+	b.temporaries = temporary.NewTable(b.term, b.directory, b.openTemporary, cfg.Temporaries)
+	b.idle = idle.NewRemover(b.term, cfg.Policies, queues)
+	b.durables = durable.Load(b.term, durable.Config{Routes: cfg.Routes, Policies: cfg.Policies, Max: cfg.Durables, OnExpired: cfg.OnSubscriptionExpired}, queues, b.directory, b.idle)
+	b.monitor = management.NewMonitor(b.term, queues)
+	b.deadLetters = deadletter.NewMover(b.term, deadletter.Config{Policies: cfg.Policies, DropLog: b.dropLog, OnLoss: b.monitor.NoteDeadLetter}, router)
+	b.scheduler = scheduler.New(b.term, router, router, b.deadLetters, cfg.CronZone)
+	b.xa = xa.NewTable(b.term, router, cfg.Prepared)
+	b.admin = management.NewAdmin(b.term, cfg.Policies, queues, topicAdapter{b}, router, management.Features{
+		Durables: b.durables, Scheduler: b.scheduler, XA: b.xa, Directory: b.directory, TopicStats: b.topicStats, Monitor: b.monitor, Producers: &b.producers})
+}
+
+func (b *Broker) startFeatures() {
+	b.durables.Start()
+	b.scheduler.Start()
+	b.term.Go(b.deadLetters.Run)
+	b.term.Go(b.idle.Run)
+}
+
+// closeFeatures runs after the term has ended.
+func (b *Broker) closeFeatures() {
+	b.durables.Close()
+	b.idle.Close()
+	b.deadLetters.Close()
+}
+
+// attachFeatures gives a new session its part of each feature.
+func (s *Session) attachFeatures() {
+	b := s.b
+	s.Identity, s.XA, s.JMS, s.Shovel, s.Advisories = Identity{s}, XA{s}, JMS{s}, Shovel{s}, Advisories{s}
+	s.viewer = b.directory.NewViewer()
+	s.Temporaries = b.temporaries.NewOwner(s.ctx, &s.user)
+	s.Durables = b.durables.NewClient(s.ctx, &s.user, sessionAdapter{s})
+	s.Schedules = Schedules{b.scheduler.NewClient(&s.user, sessionAdapter{s}), s}
+}
+
+// Admin returns the administration interface of b.
+func (b *Broker) Admin() *Admin { return b.admin }
+
+// sessionAdapter implements durable.Session and scheduler.Session.
+type sessionAdapter struct{ *Session }
+
+func (s sessionAdapter) Audit(verb, what string, messages *uint64) {
+	s.auditOutcome(verb, what, messages, nil)
+}
+
+func (s sessionAdapter) Commit(p *proposal.Proposal) error {
+	batch := newBatch()
+	batch.Adopt(p)
+	if err := s.submitProposal(batch, nil); err != nil {
+		return err
+	}
+	return s.Drain()
+}
+
+// queueAdapter implements the Queues of the packages durable, idle and management.
+type queueAdapter struct{ b *Broker }
+
+func (a queueAdapter) FindStored(wanted func(string) bool) []string {
+	return a.b.queues.findStored(wanted)
+}
+func (a queueAdapter) Load(wanted func(string) bool) { a.b.queues.loadQueues(wanted) }
+func (a queueAdapter) LoadAll()                      { a.b.queues.loadAll() }
+func (a queueAdapter) IsDeclared(name string) bool   { return a.b.queues.declared[name] }
+func (a queueAdapter) HasGroup(name string) bool     { return a.b.durables.QueueOf("", name) != "" }
+
+func (a queueAdapter) HasWildcardConsumer(name string) bool {
+	return a.b.queues.hasWildcardConsumer(name)
+}
+
+func (a queueAdapter) Find(name string) management.Queue {
+	if d := a.b.queues.find(name); d != nil {
+		return d
+	}
+	return nil
+}
+
+func (a queueAdapter) Loaded() []management.Queue {
+	loaded := a.b.queues.loadedQueues()
+	list := make([]management.Queue, len(loaded))
+	for i, d := range loaded {
+		list[i] = d
+	}
+	return list
+}
+
+func (a queueAdapter) Abandon(name string) {
+	if d := a.b.queues.find(name); d != nil {
+		d.markDeletion(abandoned)
+	}
+}
+
+func (a queueAdapter) HasUnsettled(name string) (unsettled bool) {
+	if d := a.b.queues.find(name); d != nil {
+		d.Update(func(q *queue.Queue) { unsettled = q.HasUnsettled() })
+	}
+	return unsettled
+}
+
+func (a queueAdapter) Activity(name string) (exists, inUse bool) {
+	d, inUse := a.b.queues.find(name), a.HasWildcardConsumer(name)
+	if d != nil {
+		levels, _ := a.b.store.Levels(name) // the only error is ErrNoQueue
+		d.View(func(*queue.Queue) { inUse = inUse || d.isActive(levels) })
+	}
+	return d != nil, inUse
+}
+
+// ConfirmIdle implements idle.Queue.
+func (d *storedQueue) ConfirmIdle(keep bool) (levels []storage.Level, isIdle bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	levels, _ = d.b.store.Levels(d.name) // the only error is ErrNoQueue
+	if keep || d.isActive(levels) {
+		d.idleTimer.Restart()
+	}
+	if !d.idleTimer.HasExpired() || d.running || d.flow.pending.Load() != 0 {
+		return levels, false
+	}
+	if d.deletion = notDeleting; len(levels) == 0 { // QueueDeleted keeps a level that is still in use
+		for _, l := range d.queue.Levels() {
+			d.queue.DropLevel(l.Priority)
+		}
+	}
+	return levels, true
+}
+
+// DropIfUnused implements idle.Queue.
+func (d *storedQueue) DropIfUnused() { d.b.queues.dropIfUnused(d) }
+
+// MarkDeleting implements management.Queue.
+func (d *storedQueue) MarkDeleting() { d.markDeletion(requested) }
+
+// StoredBytes implements management.Queue.
+func (d *storedQueue) StoredBytes() int64 {
+	d.flow.Lock()
+	defer d.flow.Unlock()
+	_, bytes := d.indexedUsage()
+	return bytes
+}
+
+// Status implements management.Queue.
+func (d *storedQueue) Status() management.QueueStatus {
+	s := management.QueueStatus{DeadLetterQueue: d.deadLetters, Dead: d.dead.Totals()}
+	d.flow.Lock()
+	if s.BlockedProducers, s.RefusedAt = len(d.flow.waiting), d.flow.refusedAt; s.BlockedProducers > 0 {
+		s.BlockedBy = d.flow.why
+	}
+	d.flow.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.loadOldest()
+	s.Summary, s.Selectors, s.Redelivered, s.Stopped = d.queue.Summary(), d.queue.IndexStats(), d.queue.Redelivered, d.state == stopped
+	return s
+}
+
+// Describe implements management.Consumer.
+func (p *queueConsumer) Describe() management.Subscription {
+	c, o := p.sub, p.sub.options
+	return management.Subscription{ID: c.number, ClientName: c.clientName, Address: c.clientAddress, User: c.user,
+		From: o.From, Selector: o.Selector, Prefetch: int(c.prefetch.Load()), Exclusive: o.Exclusive, NoLocal: o.NoLocal}
+}
+
+// StallDetector implements management.Consumer.
+func (p *queueConsumer) StallDetector() *management.StallDetector { return &p.stall }
+
+var _ management.Consumer = (*queueConsumer)(nil)
+
+// topicAdapter implements management.Topics.
+type topicAdapter struct{ b *Broker }
+
+func (a topicAdapter) MemoryLimit() int64 { return a.b.inMemory.Max }
+
+func (a topicAdapter) HasSubscriber(topic string) bool {
+	a.b.topics.RLock()
+	defer a.b.topics.RUnlock()
+	return a.b.topics.subscribers.HasSubscription(topic)
+}
+
+func (a topicAdapter) Subscribers() (list []management.Subscriber) {
+	a.b.topics.RLock()
+	all := a.b.topics.subscribers.All()
+	a.b.topics.RUnlock()
+	for _, contents := range a.b.temporaries.All() {
+		if t, is := contents.(*temporaryTopic); is {
+			t.mu.Lock()
+			all = append(all, t.subscribers.All()...)
+			t.mu.Unlock()
+		}
+	}
+	for _, sub := range all {
+		list = append(list, sub)
+	}
+	return list
+}
+
+// Status implements management.Subscriber.
+func (t *topicSubscriber) Status() management.SubscriberStatus {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := management.SubscriberStatus{Topic: t.topic, First: t == t.subscriber, Client: t.client, Address: t.session.address,
+		Selector: t.options.Selector, Backlog: t.queue.InMemoryCount(), Dropped: t.dropped}
+	if t.state != closed {
+		s.Blocked = len(t.waiters)
+	}
+	return s
+}
+
+// routerAdapter lets the features add messages to queues. It implements the Router of the packages
+// scheduler and management, and the Queues of the packages deadletter, scheduler and xa.
+type routerAdapter struct{ b *Broker }
+
+func (a routerAdapter) CheckQueue(name string) error                    { return a.b.checkQueue(name) }
+func (a routerAdapter) OriginalQueue(m *record.Message) string          { return a.b.originalQueue(m) }
+func (a routerAdapter) Policy(d destination.Destination) *policy.Policy { return a.b.policyFor(d) }
+func (a routerAdapter) Level(name string, priority uint8) string        { return a.b.levelFor(name, priority) }
+func (a routerAdapter) NewTransaction() xa.Transaction                  { return newTransaction(a.b) }
+func (a routerAdapter) NewWaiter(wake chan struct{}) scheduler.Waiter   { return a.b.newWaiter(wake) }
+
+func (a routerAdapter) Reserve(p *proposal.Proposal, name string, m *record.Message) {
+	a.b.forceReserve(p, name, m)
+}
+
+func (a routerAdapter) Deadline(name string, m *record.Message) int64 {
+	return a.b.expiryFor(a.b.policyFor(destination.QueueNamed(name)), m)
+}
+
+func (a routerAdapter) FindSource(name string) *deadletter.Source {
+	if d := a.b.queues.find(name); d != nil {
+		return d.dead
+	}
+	return nil
+}
+
+func (a routerAdapter) MarkIfRouted(m *record.Message) {
+	if origin, routed := a.b.routedOrigin(m); routed {
+		message.MarkUnrouted(m, origin)
+	}
+}
+
+func (a routerAdapter) CheckSend(to destination.Destination, m *record.Message) error {
+	if err := checkBodyLimit(to, a.b.policyFor(to), m); err != nil {
+		return err
+	}
+	return a.b.checkWildcardSend(to, false)
+}
+
+func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
+	a.MarkIfRouted(&m)
+	if err := message.CheckSize(&m); err != nil {
+		return "", err
+	}
+	m.ID = a.b.term.NextID(nil)
+	if m.Timestamp == 0 {
+		m.Timestamp = a.b.cfg.Now().UnixMilli()
+	}
+	r, p := newRouter(a.b, nil), newBatch()
+	defer r.reset()
+	err := r.resolveTargets([]destination.Destination{destination.QueueNamed(queue)}, &m)
+	if err == nil {
+		err = r.addTo(p, m, 0)
+	}
+	if err == nil {
+		err = a.b.reserveCapacity(p, r.reservations, len(r.targets) > 0, nil, nil)
+	}
+	if err != nil {
+		p.End(proposal.Canceled)
+		return "", err
+	}
+	p.Attach(proposal.ResourceFunc(func(Outcome) { a.b.publishInMemory(p.published) })) // a route may lead to a topic
+	return m.ID, a.b.term.Commit(ctx, &p.Proposal).Err()
+}
+
+func (a routerAdapter) Decide(ctx context.Context, branch xa.Branch, commit bool) error {
+	p, err := a.b.decide(ctx, branch, commit)
+	if err != nil {
+		return err
+	}
+	p.Attach(proposal.ResourceFunc(func(Outcome) { a.b.publishInMemory(p.published) }))
+	return a.b.term.Commit(ctx, &p.Proposal).Err()
+}
+
+func (a routerAdapter) NewBatch() scheduler.Batch {
+	p := newBatch()
+	p.publishInDoubt = true
+	return scheduledBatch{a.b, p}
+}
+
+// scheduledBatch implements scheduler.Batch.
+type scheduledBatch struct {
+	b *Broker
+	p *messageBatch
+}
+
+func (x scheduledBatch) Proposal() *proposal.Proposal { return &x.p.Proposal }
+func (x scheduledBatch) Publish()                     { x.b.publishInMemory(x.p.published) }
+
+func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, admit func(bool) (scheduler.Waiter, error)) error {
+	r := newRouter(x.b, nil)
+	defer r.reset()
+	if err := r.resolveTargets(to, m); err != nil {
+		return err
+	}
+	w, err := admit(mayBlock(r.staged.published))
+	if w != nil {
+		err = x.b.reserveBacklogs(r.staged.published, w.(*waiter))
+	}
+	if err == nil {
+		err = r.addTo(x.p, *m, 0)
+	}
+	for i := 0; err == nil && i < len(r.reservations); i++ {
+		r.reservations[i].reserveUnchecked(x.Proposal())
+	}
+	return err
+}

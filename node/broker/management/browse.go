@@ -1,0 +1,180 @@
+package management
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"baton/node/admin/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/broker/jms"
+	"baton/node/broker/message"
+	"baton/node/broker/queue"
+	"baton/node/broker/selector"
+	"baton/node/broker/storage"
+	"baton/node/internal/panics"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+const (
+	browseBytes = 4 << 20  // maximum size of the bodies and headers in one page
+	searchBytes = 64 << 20 // maximum bytes read from the log or decompressed for one page
+)
+
+// Browse returns one page of a queue in delivery order, including unacknowledged messages. It does
+// not change the queue. Errors: ErrNoQueue, ErrRef, selector.ErrInvalid, and errors from the index
+// and the log.
+func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
+	page := adminapi.Page{Messages: []adminapi.Message{}}
+	a.term.Store().CatchUp()
+	name = a.storedName(name)
+	levels, err := a.indexLevels(name)
+	if err != nil {
+		return page, err
+	}
+	after := messageRef{priority: 9}
+	if o.After != "" {
+		if after, err = parseRef(o.After); err != nil {
+			return page, err
+		}
+	}
+	want, err := newBrowseFilter(&o)
+	if err != nil {
+		return page, err
+	}
+	shown, looked, read := 0, 0, 0
+	for _, l := range levels {
+		if l.Priority > after.priority {
+			continue
+		}
+		from := l.Head
+		if l.Priority == after.priority {
+			from = max(from, after.seq+1)
+		}
+		for {
+			list, err := a.term.Store().Index().Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
+			if err != nil {
+				return page, fmt.Errorf("cannot read queue %q: %w", destination.Label(name), err)
+			}
+			if len(list) == 0 {
+				break
+			}
+			for _, e := range list {
+				if len(page.Messages) == o.Limit || shown > browseBytes || read > searchBytes || looked == adminapi.BrowseSearch {
+					page.Next = after.String()
+					return page, nil
+				}
+				from, after = e.Sequence+1, messageRef{l.Priority, e.Sequence}
+				m, ok, err := a.browseOne(name, l, e, o.Body, want)
+				if err != nil {
+					return page, err
+				}
+				looked, read = looked+1, read+max(e.Size, m.BodySize)
+				if ok {
+					page.Messages = append(page.Messages, m)
+					shown += m.Size - m.BodySize + len(m.Text) + len(m.Body)
+				}
+			}
+		}
+	}
+	return page, nil
+}
+
+type browseFilter struct {
+	selector *selector.Selector // nil matches all messages
+	text     []byte             // lowercase search text; empty matches all messages
+}
+
+func newBrowseFilter(o *adminapi.Browse) (s browseFilter, err error) {
+	if o.Selector != "" {
+		s.selector, err = panics.Parse(selector.Parse, o.Selector)
+	}
+	s.text = []byte(strings.ToLower(o.Text))
+	return s, err
+}
+
+// scanSize returns how many index entries to read at once when n more messages are needed.
+func (s browseFilter) scanSize(n int) int {
+	if s.selector != nil || len(s.text) > 0 {
+		return 100
+	}
+	return min(n, 100)
+}
+
+// matchesMessage reports whether a message passes the filter. The message must have been converted
+// with jms.Plain.
+func (s browseFilter) matchesMessage(p *jms.Properties, m *record.Message) bool {
+	if s.selector != nil && !s.selector.Matches(p) {
+		return false
+	}
+	has := func(text []byte) bool { return bytes.Contains(bytes.ToLower(text), s.text) }
+	return len(s.text) == 0 || has([]byte(m.ID)) || has(m.Body) ||
+		slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return has([]byte(h.Value)) })
+}
+
+// decodeForBrowse calls [jms.Plain] and recovers from panics, because the message body is untrusted
+// input. opaque is true if the body is in its OpenWire encoding.
+func decodeForBrowse(stored *record.Message) (m *record.Message, opaque bool, err error) {
+	defer panics.Recover(&err)
+	m, form := jms.Plain(stored, jms.PlainOptions{BodyMax: message.BodyMax})
+	return m, form == jms.Opaque || form == jms.Unreadable, nil
+}
+
+// browseOne reads one message for Browse. ok is false if the message was removed or does not match
+// the filter. In the second case, only out.BodySize is set.
+func (a *Admin) browseOne(name string, l storage.Level, e index.Entry, body int, want browseFilter) (out adminapi.Message, ok bool, err error) {
+	got, gone, err := a.term.Store().Read(l.Name, e.Sequence, e.Position)
+	if err != nil || gone {
+		return out, false, err
+	}
+	m, opaque, err := decodeForBrowse(&got.Message)
+	if err != nil {
+		return out, false, err
+	}
+	if !want.matchesMessage(&jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}, m) {
+		return adminapi.Message{BodySize: len(m.Body)}, false, nil
+	}
+	out = adminapi.Message{
+		Ref: messageRef{l.Priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
+		Size: e.Size, Timestamp: adminapi.UnixMilli(m.Timestamp), Expires: adminapi.UnixMilli(m.Deadline),
+		Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: len(m.Body),
+		Pending: a.isPending(name, l.Priority, e.Sequence), Opaque: opaque,
+	}
+	for _, h := range m.Headers {
+		if h.Name == jms.HeaderLength {
+			h.Value = strconv.Itoa(len(m.Body))
+		}
+		out.Headers = append(out.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
+	}
+	setBodyPreview(&out, m.Body, body)
+	return out, true, nil
+}
+
+// setBodyPreview stores the body in the result, truncated to the given number of bytes. Valid UTF-8
+// is stored as text.
+func setBodyPreview(out *adminapi.Message, body []byte, limit int) {
+	out.Truncated = len(body) > limit
+	part := body[:min(len(body), limit)]
+	for n := 1; out.Truncated && n < utf8.UTFMax && !utf8.Valid(part) && len(part) > n; n++ {
+		if text := part[:len(part)-n]; utf8.Valid(text) {
+			part = text // do not split a UTF-8 sequence
+		}
+	}
+	if utf8.Valid(part) {
+		out.Text = string(part)
+		return
+	}
+	out.Body = append([]byte(nil), part...)
+}
+
+// isPending reports whether a message is delivered and its acknowledgement is not yet committed.
+func (a *Admin) isPending(name string, priority uint8, seq record.Sequence) (pending bool) {
+	if d := a.queues.Find(name); d != nil {
+		d.View(func(q *queue.Queue) { pending = q.InUse(priority, seq) })
+	}
+	return pending
+}

@@ -1,0 +1,69 @@
+package management
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/node/broker/destination"
+	"baton/node/broker/term"
+	"baton/node/broker/topicstats"
+)
+
+// A Monitor holds the inputs of the problem list that are not part of the queue statistics. It is safe
+// for concurrent use.
+type Monitor struct {
+	term     *term.Term
+	queues   Queues
+	stalled  atomic.Pointer[[]adminapi.Symptom] // result of the last stall check
+	blocking sync.Map                           // the keys are the subscribers that have blocked a producer
+
+	mu     sync.Mutex
+	losses problem.LossLog
+}
+
+// NewMonitor returns a monitor without records.
+func NewMonitor(t *term.Term, queues Queues) *Monitor { return &Monitor{term: t, queues: queues} }
+
+// NoteBlocking records that a subscriber has started to block a producer.
+func (m *Monitor) NoteBlocking(s Subscriber) { m.blocking.Store(s, nil) }
+
+// NoteDeadLetter records a message that left a queue for the target, or was discarded if that is "".
+func (m *Monitor) NoteDeadLetter(queue, target, reason string) {
+	m.addLoss(problem.Loss{Kind: problem.DeadLettering, Name: destination.Label(queue), Target: target, Reason: reason})
+}
+
+// NoteOverflow records a message that the full backlog of a client has dropped.
+func (m *Monitor) NoteOverflow(topic, client string) {
+	m.addLoss(problem.Loss{Kind: problem.TopicDropping, Name: topic, Reason: client + " is too slow"})
+}
+
+func (m *Monitor) addLoss(x problem.Loss) {
+	now := m.term.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.losses.Add(now, x)
+}
+
+// Workload returns a sample for the problem list. The caller adds the queues from [Admin.Snapshot].
+// Call it periodically, because it also removes outdated records.
+func (a *Admin) Workload() problem.Workload {
+	m, now := a.features.Monitor, a.term.Now()
+	w := problem.Workload{Prepared: a.Prepared()}
+	if list := m.stalled.Load(); list != nil {
+		w.Stalled = *list
+	}
+	for key := range m.blocking.Range {
+		sub := key.(Subscriber)
+		if s := sub.Status(); s.Blocked > 0 {
+			w.Blocking = append(w.Blocking, adminapi.Symptom{Kind: string(problem.TopicBlocked), Name: topicstats.ListedName(s.Topic), Remote: s.Address})
+		} else if m.blocking.Delete(sub); sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
+			m.NoteBlocking(sub)
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	w.Losses = m.losses.Recent(now)
+	return w
+}

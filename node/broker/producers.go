@@ -1,0 +1,38 @@
+package broker
+
+import (
+	"slices"
+	"strings"
+
+	"baton/node/broker/destination"
+)
+
+// AddProducer counts a producer for monitoring. As in ActiveMQ, the producer creates its queues and
+// topics, and prevents their automatic removal. The list of destinations is empty for a producer
+// without a fixed destination. AddProducer does not retain the list. The caller must call remove
+// exactly once.
+func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
+	to = slices.Clone(to)
+	var queues []*storedQueue
+	for i := range to {
+		to[i].Name = strings.Clone(to[i].Name)
+		switch d := to[i]; {
+		case d.Kind == destination.Topic:
+			b.directory.AddReference(d, nil)
+		case d.Kind == destination.Queue && !d.Pattern:
+			queues = append(queues, b.queues.attachProducer(d.Name))
+		}
+	}
+	b.producers.Add(to, 1)
+	return func() {
+		b.producers.Add(to, -1)
+		for _, d := range to {
+			if d.Kind == destination.Topic {
+				b.directory.RemoveReference(d)
+			}
+		}
+		for _, d := range queues {
+			b.queues.detachProducer(d)
+		}
+	}
+}

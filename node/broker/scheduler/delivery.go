@@ -1,0 +1,317 @@
+package scheduler
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"baton/node/broker/brokererr"
+	"baton/node/broker/deadletter"
+	"baton/node/broker/destination"
+	"baton/node/broker/failure"
+	"baton/node/broker/limit"
+	"baton/node/broker/message"
+	"baton/node/broker/policy"
+	"baton/node/broker/proposal"
+	"baton/node/broker/queue"
+	"baton/node/broker/schedule"
+	"baton/node/broker/term"
+	"baton/node/internal/panics"
+	"baton/node/sleep"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+const (
+	// headerPlan is the first header of a scheduled message and holds its encoded plan. Clients
+	// cannot send this header.
+	headerPlan = "\x03plan"
+	// HeaderJob holds the ID of the scheduled message that produced a delivery. The name is
+	// ActiveMQ's.
+	HeaderJob = "scheduledJobId"
+	// planGrowth is the number of bytes by which an encoded plan may grow as it repeats.
+	planGrowth = 64
+)
+
+// Prepare adds the plan and the first due time to the message. It rejects a message that
+// is already known to be undeliverable. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
+func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p schedule.Plan) error {
+	for _, d := range to {
+		if err := sc.router.CheckSend(d, m); err != nil {
+			return err
+		}
+	}
+	// The next occurrence is stored in the same batch. It has another ID, so it cannot share the body.
+	if size := 2 * message.RecordSize(m); p.Repeats() && size > message.BodyMax {
+		return limit.Errorf(limit.Fixed, "%w (its 2 copies total %d bytes, limit %d)", brokererr.ErrMessageSize, size, message.BodyMax)
+	}
+	if p.Cron != "" {
+		p.Zone = sc.cronZone
+	}
+	due, err := firstDue(p, sc.term.Now())
+	if err != nil {
+		return err
+	}
+	if m.Deadline != 0 {
+		p.TTL = max(m.Deadline-m.Timestamp, 1)
+	}
+	p.To = destination.Join(to)
+	if len(p.Encode()) > record.MaxStringSize-planGrowth {
+		return fmt.Errorf("%w: the destination name is too long", schedule.ErrPlan)
+	}
+	m.Headers = withPlan(p, m.Headers)
+	m.Deadline = due.UnixMilli()
+	return nil
+}
+
+func withPlan(p schedule.Plan, headers []record.HeaderField) []record.HeaderField {
+	return append([]record.HeaderField{{Name: headerPlan, Value: p.Encode()}}, headers...)
+}
+
+// splitPlan reverses withPlan. If the plan cannot be read, it returns the zero
+// Plan and the remaining headers with the error.
+func splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField, err error) {
+	if len(m.Headers) == 0 || m.Headers[0].Name != headerPlan {
+		return p, m.Headers, errors.New("the message has no schedule")
+	}
+	headers = m.Headers[1:]
+	if p, err = schedule.Decode(m.Headers[0].Value); err != nil {
+		return schedule.Plan{}, headers, err
+	}
+	return p, headers, nil
+}
+
+// deliverDue proposes one batch that sends due messages, removes them from the schedule, and stores
+// their next occurrences. It returns the number of entries processed, whether the batch was stored,
+// and whether this node is still the leader. The caller must retry a batch that was not stored.
+func (sc *Scheduler) deliverDue(list []index.Due, now time.Time) (n int, stored, leading bool) {
+	batch := sc.router.NewBatch()
+	p, last := batch.Proposal(), record.Sequence(0) // sequence number of the last message that the batch removes
+	for ; n < len(list) && !p.IsFull(proposal.BackgroundBytes); n++ {
+		e, gone, err := sc.term.Store().Read(destination.Schedule, list[n].Sequence, list[n].Position)
+		if err != nil {
+			sc.term.Fail(fmt.Errorf("cannot send the scheduled messages: %w", err))
+		}
+		if gone || err != nil {
+			continue
+		}
+		f := sc.newDueMessage(list[n], &e.Message, now)
+		err = sc.appendDelivery(batch, f)
+		if errors.Is(err, brokererr.ErrFull) {
+			continue // a slow subscriber postponed the message
+		}
+		if err != nil && p.HasRecords() {
+			break // retry the message in a batch of its own
+		}
+		if err != nil {
+			sc.appendDeadLetter(p, f, err)
+		}
+		if p.HasRecords() {
+			last = f.Sequence
+		}
+	}
+	if !p.HasRecords() {
+		return n, true, true
+	}
+	o := sc.term.CommitBackground(p)
+	if !o.Stored() {
+		return n, o.Permanent, o.End != proposal.Deposed
+	}
+	if o.End == proposal.Committed {
+		batch.Publish()
+	}
+	leading = sc.awaitRemoval(last)
+	if o.End == proposal.InDoubt && leading {
+		batch.Publish()
+	}
+	return n, true, leading
+}
+
+// awaitRemoval blocks until the index reflects the removal of a scheduled message. It
+// returns false if the leadership ends.
+func (sc *Scheduler) awaitRemoval(seq record.Sequence) bool {
+	for sc.term.Store().CatchUp(); ; {
+		found, err := sc.term.Store().Index().Scan(destination.Schedule, seq, 1)
+		if err != nil {
+			sc.term.Fail(fmt.Errorf("cannot read the scheduled messages: %w", err))
+		} else if len(found) == 0 || found[0].Sequence != seq {
+			return true
+		}
+		if !sleep.For(sc.term.Context(), term.RetryInterval) {
+			return false
+		}
+	}
+}
+
+type dueMessage struct {
+	index.Due
+	now     time.Time
+	job     *record.Message
+	headers []record.HeaderField // the producer's headers, without the plan
+	plan    schedule.Plan
+	next    schedule.Next
+	err     error // error from decoding the plan
+}
+
+func (sc *Scheduler) newDueMessage(d index.Due, job *record.Message, now time.Time) *dueMessage {
+	f := &dueMessage{Due: d, now: now, job: job}
+	if f.plan, f.headers, f.err = splitPlan(job); f.err == nil {
+		f.next = f.plan.Fire(time.UnixMilli(d.Deadline), now)
+	}
+	return f
+}
+
+// outgoingMessage returns the message to send. Each occurrence of a recurring message gets a new
+// ID.
+func (f *dueMessage) outgoingMessage(t *term.Term) record.Message {
+	m := *f.job
+	if m.Headers = []record.HeaderField{{Name: HeaderJob, Value: m.ID}}; f.err == nil {
+		m.Headers = append(m.Headers, f.headers...)
+	}
+	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, record.CheckedDedupID(m.DedupID)
+	if f.plan.TTL > 0 {
+		m.Deadline = m.Timestamp + min(f.plan.TTL, math.MaxInt64-m.Timestamp)
+	}
+	if len(f.next.Plans) > 0 || f.plan.Sent {
+		m.ID, m.DedupID = t.NextID(nil), ""
+	}
+	return m
+}
+
+// appendReschedule adds records that remove the scheduled message and store its next occurrences.
+func (f *dueMessage) appendReschedule(p *proposal.Proposal, again []schedule.Occurrence) {
+	size := len(f.job.Body) + 1024
+	p.Add(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
+	for _, w := range again {
+		m := *f.job
+		m.Headers = withPlan(w.Plan, f.headers)
+		m.Deadline, m.DedupID = w.Due.UnixMilli(), ""
+		p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo, size)
+	}
+}
+
+// appendDelivery adds the delivery and rescheduling of a due message to the batch. On error it adds
+// nothing. ErrFull means that a slow subscriber postponed the message. Other errors mean that the
+// message is undeliverable, for example because a policy has changed or its copies no longer fit
+// into one batch.
+func (sc *Scheduler) appendDelivery(batch Batch, f *dueMessage) error {
+	if f.err != nil {
+		return f.err
+	}
+	p := batch.Proposal()
+	before := p.Savepoint()
+	f.appendReschedule(p, f.next.Plans)
+	if err := p.Check(before); err != nil || !f.next.Send {
+		return err
+	}
+	m := f.outgoingMessage(sc.term)
+	to, err := destination.Append(nil, f.plan.To)
+	if err == nil {
+		err = batch.Send(to, &m, func(mayBlock bool) (Waiter, error) { return sc.admit(f, mayBlock) })
+	}
+	if x := sc.postponed[f.plan.To]; x != nil && errors.Is(err, brokererr.ErrFull) {
+		x.since = min(cmp.Or(x.since, f.Deadline), f.Deadline)
+	}
+	if err != nil {
+		p.RollBackTo(before)
+	}
+	return err
+}
+
+// admit returns the waiter with which a message reserves backlog capacity, or nil if no subscriber can
+// block it. It returns ErrFull if an earlier message to the same destination is postponed.
+func (sc *Scheduler) admit(f *dueMessage, mayBlock bool) (Waiter, error) {
+	x := sc.postponed[f.plan.To]
+	switch {
+	case x != nil && x.since != 0:
+		return nil, brokererr.ErrFull
+	case !mayBlock:
+		return nil, nil
+	case x == nil:
+		x = &postponement{Waiter: sc.router.NewWaiter(sc.deliveries.wake)}
+		sc.postponed[f.plan.To] = x
+	}
+	return x.Waiter, nil
+}
+
+// appendDeadLetter moves an undeliverable scheduled message to the dead-letter queue of its first
+// destination. Its next occurrences are kept if they fit into the same batch, unless their temporary
+// destination is deleted. If nothing can be stored, the message stays in the schedule.
+func (sc *Scheduler) appendDeadLetter(p *proposal.Proposal, f *dueMessage, cause error) {
+	dead, policy := f.outgoingMessage(sc.term), policy.Default().DeadLetter
+	to, _ := destination.Append(nil, f.plan.To)
+	if len(to) > 0 {
+		policy = sc.queues.Policy(to[0]).DeadLetter.Resolve(to[0].Name, "")
+	}
+	dead.Deadline = 0
+	kept := policy.Accepts(false, !dead.Transient)
+	e := record.Enqueue{Queue: sc.queues.Level(policy.Queue, dead.Priority)}
+	e.Message = deadletter.Build(&policy, f.plan.To, &dead, 0, queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}, f.now)
+	sc.queues.MarkIfRouted(&e.Message)
+	add := func(again []schedule.Occurrence) error {
+		before := p.Savepoint()
+		if f.appendReschedule(p, again); kept {
+			p.Add(record.TypeEnqueue, e.AppendTo, 0)
+		}
+		return p.Check(before)
+	}
+	if errors.Is(cause, brokererr.ErrNoTemporary) && f.now.Sub(sc.term.Began()) > term.ReconnectGrace {
+		f.next.Plans = nil
+	}
+	err := add(f.next.Plans)
+	if err != nil && len(f.next.Plans) > 0 {
+		err = add(nil)
+	}
+	log := sc.term.Logger().With("job", f.job.ID, "destination", f.plan.To, "cause", cause)
+	if err != nil {
+		log.Error("cannot send or dead-letter a scheduled message; it remains scheduled", "error", err)
+		return
+	}
+	if kept {
+		sc.queues.Reserve(p, policy.Queue, &e.Message)
+	}
+	log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.Queue, "dead_lettered", kept)
+}
+
+// firstDue validates a client's plan, including its cron expression, and returns its first due time.
+func firstDue(p schedule.Plan, now time.Time) (_ time.Time, err error) {
+	defer panics.Recover(&err)
+	if err := p.Check(); err != nil {
+		return time.Time{}, err
+	}
+	return p.First(now)
+}
+
+// postponements tracks scheduled messages that are due but blocked by a slow
+// subscriber. The messages stay in the log, so they use no memory. The key is
+// schedule.Plan.To.
+type postponements map[string]*postponement
+
+type postponement struct {
+	Waiter
+	// since is the earliest due time of the postponed messages in Unix milliseconds. It is 0 during
+	// a retry.
+	since int64
+}
+
+// resumeReady starts a retry for each destination that has backlog space again. It returns the
+// earliest due time of the messages to retry, or 0.
+func (all postponements) resumeReady() (earliest int64) {
+	for _, x := range all {
+		if x.since != 0 && x.ShouldRetry() {
+			earliest, x.since = min(cmp.Or(earliest, x.since), x.since), 0
+		}
+	}
+	return earliest
+}
+
+func (all postponements) pruneEmpty() {
+	for to, x := range all {
+		if x.since == 0 {
+			x.StopWaiting()
+			delete(all, to)
+		}
+	}
+}

@@ -1,0 +1,317 @@
+// Package scheduler delivers scheduled messages and finds expired ones. Package schedule computes the
+// due times.
+//
+// The index orders the messages of all queues by deadline. Two independent scans follow that order, so
+// that mass expiry does not delay scheduled messages. One passes expired messages to the [Expirer].
+// The other sends the messages of the internal queue destination.Schedule. The send and the removal
+// share one batch, so each happens once, even across a failover. Requests to remove scheduled messages
+// run on the same goroutine, which continues only when the index reflects a change. No message is
+// therefore sent twice or after its removal.
+//
+// A destination may change after a message was scheduled, and then reject it. The message goes to
+// the dead-letter queue with the cause, and its schedule continues. A bad message never ends the
+// leadership, because the next leader would meet the same message. A message for a slow subscriber
+// stays in the schedule until the backlog has space.
+//
+// The package owns the scans. It needs a [Router], [Queues], an [Expirer], and a [Session] per
+// connection. Its locks guard only the wakeups of the scans, and it calls nothing under them.
+package scheduler
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"baton/node/broker/access"
+	"baton/node/broker/destination"
+	"baton/node/broker/policy"
+	"baton/node/broker/proposal"
+	"baton/node/broker/schedule"
+	"baton/node/broker/term"
+	"baton/node/sleep"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// A Router sends messages on behalf of the broker.
+type Router interface {
+	// CheckSend returns an error if a destination would reject m because of its name or size.
+	CheckSend(to destination.Destination, m *record.Message) error
+	// NewBatch returns an empty batch.
+	NewBatch() Batch
+	// NewWaiter returns a waiter that signals wake when its backlog may have space.
+	NewWaiter(wake chan struct{}) Waiter
+}
+
+// A Batch collects sends in one proposal.
+type Batch interface {
+	Proposal() *proposal.Proposal
+	// Send routes m and adds it to the proposal, ignoring the limits of queues. After routing it calls
+	// admit, whose argument tells whether a slow subscriber could block the message. If the backlog of
+	// such a subscriber is full, Send registers the waiter from admit and returns ErrFull.
+	Send(to []destination.Destination, m *record.Message, admit func(mayBlock bool) (Waiter, error)) error
+	// Publish delivers the messages for in-memory queues. Call it after the commit.
+	Publish()
+}
+
+// A Waiter is a position in the wait list of a slow subscriber's backlog.
+type Waiter interface {
+	// ShouldRetry reports whether the backlog has space for the blocked send.
+	ShouldRetry() bool
+	// StopWaiting leaves the wait list.
+	StopWaiting()
+}
+
+// BacklogPollInterval is how often a blocked sender polls for backlog space. Polling is needed
+// because senders are not woken when another queue frees shared memory.
+const BacklogPollInterval = 250 * time.Millisecond
+
+// Queues gives access to the dead-letter queues of undeliverable messages.
+type Queues interface {
+	// Policy returns the read-only policy of a destination.
+	Policy(d destination.Destination) *policy.Policy
+	// MarkIfRouted marks m as unrouted if its original queue has a route.
+	MarkIfRouted(m *record.Message)
+	// Level returns the name under which the log stores a queue's messages of one priority.
+	Level(queue string, priority uint8) string
+	// Reserve counts a message toward the limits of a queue, even if the queue is full.
+	Reserve(p *proposal.Proposal, queue string, m *record.Message)
+}
+
+// An Expirer removes expired messages; see deadletter.Mover.
+type Expirer interface {
+	// Expire skips messages that are in use. It returns false if the leadership has ended.
+	Expire(list []index.Due, now time.Time) (leading bool)
+}
+
+// A Scheduler acts on message deadlines. It is safe for concurrent use.
+type Scheduler struct {
+	term     *term.Term
+	router   Router
+	queues   Queues
+	expirer  Expirer
+	cronZone string
+
+	expiries, deliveries *deadlineScan
+	postponed            postponements // messages that wait for a slow subscriber; used only by runDeliveries
+	stopped              chan struct{} // closed when runDeliveries returns
+
+	overdue struct {
+		sync.Mutex
+		list []messageKey // messages that had already expired when they were indexed
+	}
+}
+
+// New returns a scheduler. cronZone is the time zone of new cron schedules. The caller must call Start.
+func New(t *term.Term, router Router, queues Queues, expirer Expirer, cronZone string) *Scheduler {
+	sc := &Scheduler{term: t, router: router, queues: queues, expirer: expirer, cronZone: cronZone, postponed: postponements{}, stopped: make(chan struct{}),
+		expiries:   newDeadlineScan(t, func(queue string) bool { return !isSchedule(queue) }),
+		deliveries: newDeadlineScan(t, isSchedule)}
+	sc.deliveries.tasks = make(chan func())
+	return sc
+}
+
+// Start starts the two scans.
+func (sc *Scheduler) Start() {
+	sc.term.Go(sc.runExpiries)
+	sc.term.Go(sc.runDeliveries)
+}
+
+// NoteScheduled reports the due time of a newly indexed scheduled message, in Unix milliseconds.
+func (sc *Scheduler) NoteScheduled(due int64) { sc.deliveries.noteDeadline(due) }
+
+// NoteRequeued reports the deadline of a requeued message, in Unix milliseconds. The expiry scan may
+// have skipped the message while it was in use.
+func (sc *Scheduler) NoteRequeued(deadline int64) { sc.expiries.noteDeadline(deadline) }
+
+// A messageKey identifies a message in the index.
+type messageKey struct {
+	queue string // name of the priority level
+	seq   record.Sequence
+}
+
+func isSchedule(queue string) bool { return queue == destination.Schedule }
+
+// runExpiries removes messages when they expire, until the leadership ends.
+func (sc *Scheduler) runExpiries() {
+	s := sc.expiries
+	s.run(func() (time.Duration, bool) {
+		if !sc.expireOverdue() {
+			return 0, false
+		}
+		return s.processAllDue(func() (more, leading bool, err error) { return s.processBatch(sc.expireMessages) })
+	})
+}
+
+// OverdueMax limits the length of Scheduler.overdue. Further messages rewind the scan.
+const OverdueMax = 4096
+
+// NoteExpiry reports the deadline of a newly indexed message, in Unix milliseconds. A message that
+// has already expired bypasses the scan, which would have to skip the keys of all messages that
+// have expired since its deadline.
+func (sc *Scheduler) NoteExpiry(level string, seq record.Sequence, deadline int64) {
+	listed := false
+	if deadline <= sc.term.Now().UnixMilli() {
+		sc.overdue.Lock()
+		if listed = len(sc.overdue.list) < OverdueMax; listed {
+			sc.overdue.list = append(sc.overdue.list, messageKey{level, seq})
+		}
+		sc.overdue.Unlock()
+	}
+	if listed {
+		sleep.Wake(sc.expiries.wake)
+	} else {
+		sc.expiries.noteDeadline(deadline)
+	}
+}
+
+// expireOverdue removes the messages in Scheduler.overdue. It looks them up again, because they may
+// have been removed meanwhile. It returns false if the leadership has ended.
+func (sc *Scheduler) expireOverdue() (leading bool) {
+	sc.overdue.Lock()
+	keys := sc.overdue.list
+	sc.overdue.list = nil
+	sc.overdue.Unlock()
+	list, err := sc.lookupOverdue(keys)
+	if err != nil {
+		sc.term.Fail(fmt.Errorf("cannot read the expired messages: %w", err))
+		sc.expiries.rewindTo(1) // the scan finds the remaining messages
+	}
+	return sc.expirer.Expire(list, sc.term.Now())
+}
+
+// lookupOverdue returns the messages that are still stored and have a deadline. For a reference, it
+// returns all copies that expire with it, so that their dead letters share a body.
+func (sc *Scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err error) {
+	ix := sc.term.Store().Index()
+	listed := map[index.Due]bool{}
+	for _, key := range keys {
+		found, err := ix.Scan(key.queue, key.seq, 1)
+		if err != nil {
+			return list, err
+		}
+		if len(found) == 0 || found[0].Sequence != key.seq || found[0].Deadline == 0 {
+			continue
+		}
+		e := found[0]
+		if before := (index.Due{Body: e.BodyPosition(), Entry: index.Entry{Deadline: e.Deadline}}); before.Body != 0 && !listed[before] {
+			listed[before] = true
+			copies, err := ix.DueBefore(e.Deadline, before, 1, sc.expiries.match)
+			if list = append(list, copies...); err != nil {
+				return list, err
+			}
+		}
+		list = append(list, index.Due{Queue: key.queue, Entry: e}) // Expire ignores a repetition
+	}
+	return list, nil
+}
+
+// runDeliveries sends scheduled messages when they are due, until the leadership ends.
+func (sc *Scheduler) runDeliveries() {
+	defer close(sc.stopped)
+	s := sc.deliveries
+	s.run(func() (wait time.Duration, leading bool) {
+		s.rewindTo(sc.postponed.resumeReady())
+		wait, leading = s.processAllDue(sc.deliverNext)
+		if sc.postponed.pruneEmpty(); len(sc.postponed) > 0 {
+			wait = min(wait, BacklogPollInterval)
+		}
+		return wait, leading
+	})
+}
+
+// Scheduled describes a scheduled message.
+type Scheduled struct {
+	Message *record.Message // the stored message; its ID and timestamps may change at delivery
+	Next    int64           // next delivery time in Unix milliseconds
+	Plan    schedule.Plan
+}
+
+// newScheduled decodes a stored scheduled message and strips the plan from m's headers. An
+// unreadable plan yields the zero Plan.
+func (sc *Scheduler) newScheduled(m *record.Message) Scheduled {
+	s := Scheduled{Message: m, Next: m.Deadline}
+	s.Plan, m.Headers, _ = splitPlan(m)
+	return s
+}
+
+// SendsTo reports whether the message goes to the queue, and whether it has only one destination.
+func (s *Scheduled) SendsTo(queue string) (is, alone bool) {
+	to, err := destination.Append(nil, s.Plan.To)
+	return err == nil && slices.Contains(to, destination.QueueNamed(queue)), len(to) == 1
+}
+
+// ForEach calls f for each scheduled message beyond the given scan position, in due order, until f
+// returns false. It returns errors from the index and the log.
+func (sc *Scheduler) ForEach(after index.Due, f func(index.Due, Scheduled) bool) error {
+	sc.term.Store().CatchUp()
+	for {
+		list, err := sc.term.Store().Index().DueBefore(math.MaxInt64, after, dueBatch, isSchedule)
+		if err != nil {
+			return fmt.Errorf("cannot read the scheduled messages: %w", err)
+		}
+		if len(list) == 0 {
+			return nil
+		}
+		for _, d := range list {
+			after = d
+			e, gone, err := sc.term.Store().Read(d.Queue, d.Sequence, d.Position)
+			if err != nil {
+				return err
+			}
+			if !gone && !f(d, sc.newScheduled(&e.Message)) {
+				return nil
+			}
+		}
+	}
+}
+
+func (sc *Scheduler) expireMessages(list []index.Due, now time.Time) (stored, leading bool) {
+	leading = sc.expirer.Expire(list, now)
+	return leading, leading
+}
+
+// deliverNext runs a waiting removal, and then sends one batch of due messages. The results are those
+// of deadlineScan.processBatch.
+func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
+	select {
+	case task := <-sc.deliveries.tasks:
+		task()
+	default:
+	}
+	if sc.term.Ended() {
+		return false, false, nil
+	}
+	return sc.deliveries.processBatch(func(list []index.Due, now time.Time) (stored, leading bool) {
+		for len(list) > 0 {
+			n, stored, leading := sc.deliverDue(list, now)
+			if !stored || !leading {
+				return stored, leading
+			}
+			list = list[n:]
+		}
+		return true, true
+	})
+}
+
+// VisibleTo reports whether the client may receive from all destinations of a scheduled message.
+func (s *Scheduled) VisibleTo(user *access.Identity) bool {
+	if user.Permissions == nil {
+		return true
+	}
+	to, err := destination.Append(nil, s.Plan.To)
+	return err == nil && user.MayReceive(to) == nil
+}
+
+// removableBy reports whether the client may remove a scheduled message. Receive permission is
+// enough for a queue, because receiving also removes messages. A topic requires send permission as
+// well.
+func (s *Scheduled) removableBy(user *access.Identity) bool {
+	if !s.VisibleTo(user) {
+		return false
+	}
+	to, _ := destination.Append(nil, s.Plan.To)
+	return user.MaySend(slices.DeleteFunc(to, func(d destination.Destination) bool { return !d.IsTopic() })) == nil
+}

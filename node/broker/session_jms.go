@@ -1,0 +1,101 @@
+package broker
+
+import (
+	"baton/node/broker/destination"
+	"baton/node/broker/queue"
+	"baton/store/record"
+)
+
+// JMS holds the operations of a session that only the JMS semantics of OpenWire clients need.
+type JMS struct{ s *Session }
+
+// MaySend returns an error unless the client may send to all of the destinations.
+func (j JMS) MaySend(to []destination.Destination) error { return j.s.user.MaySend(to) }
+
+// AckCounted is like a transactional Ack without a receipt. It returns the number of messages added
+// to the transaction, which the caller can compare with the client's count.
+func (j JMS) AckCounted(sub *Subscription, ref Ref, tx string) (int, error) {
+	return j.s.settleInTransaction(tx, sub, ref, false)
+}
+
+// Release requeues messages at their original positions and marks them as redelivered. Unlike Nack,
+// it does not count a failed delivery and applies no delay. Each redelivery count is raised to at
+// least the number of failures that the client reports. Errors: ErrUnknownMessage, ErrClosed.
+func (j JMS) Release(sub *Subscription, ref Ref, failures uint32, receipt string) error {
+	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
+		return err
+	}
+	return j.s.addOp(Op{OpNack, receipt, true})
+}
+
+// Expired is the cause to pass to Reject for a message whose time to live has elapsed.
+const Expired = queue.Expired
+
+// Reject dead-letters a message or a range of messages. cause is a human-readable sentence. The
+// cause [Expired] selects the policy for expired messages. With any other cause, a policy that
+// redelivers poison messages applies its redelivery limit first. Errors: ErrUnknownMessage, ErrClosed.
+func (j JMS) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
+	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
+		return err
+	}
+	return j.s.addOp(Op{OpNack, receipt, true})
+}
+
+// UnsubscribeAt is like Unsubscribe, but takes the tag of the last delivery that the application
+// saw. Messages up to that tag count as redelivered. Later ones are treated as never delivered.
+func (j JMS) UnsubscribeAt(sub *Subscription, last uint64) { j.s.unsubscribe(sub, queue.Seen, last) }
+
+// IsOpen reports whether the named transaction is open and available to the session.
+func (j JMS) IsOpen(name string) bool {
+	table, t := j.s.open.lockOwner(name)
+	table.Unlock()
+	return t != nil
+}
+
+// OnExpiry registers f to disconnect the client of a timed-out transaction. The broker calls f
+// immediately if the transaction has acknowledged messages, because they go to other consumers.
+// Otherwise it calls f after expiryGrace, if the session has consumers and has not ended the
+// transaction. f receives the error for the client and must not block. Call OnExpiry before using
+// the session.
+func (j JMS) OnExpiry(f func(why error)) { j.s.onExpiry = f }
+
+// AckLate acknowledges a message that a consumer received on an earlier connection, and waits for
+// the commit. It searches the head of each subscribed queue with the match function. It does
+// nothing if several messages match, or if a consumer holds the message. It returns errors from the
+// index, the log and the proposer.
+//
+// AckLate also does nothing if authentication is enabled. The acknowledged message may be gone, and
+// the only match may be another user's message with the same ID.
+func (j JMS) AckLate(sub *Subscription, match func(queue string, m *record.Message) bool) error {
+	if j.s.user.Login != "" {
+		return nil
+	}
+	var queues []string
+	for _, d := range sub.from.currentQueues() {
+		if d.isStored() {
+			queues = append(queues, d.name)
+		}
+	}
+	return j.s.b.admin.RemoveUnique(queues, match)
+}
+
+// DeleteDestination deletes a queue with its messages and its consumer group, or a topic. It waits
+// for the session's earlier operations, and then for the commit. The destination must not be
+// temporary.
+//
+// As in ActiveMQ, it fails while the destination has a consumer or a durable subscription, and it
+// succeeds if the destination does not exist. A wildcard is not expanded, and a composite destination
+// deletes nothing. A later or concurrent send creates the destination again. A declared queue is only
+// purged.
+//
+// Errors: ErrInUse, ErrClosed, and errors from [Permissions] and the Proposer.
+func (j JMS) DeleteDestination(to []destination.Destination) error {
+	s := j.s
+	if err := s.user.MayDelete(to); err != nil || len(to) != 1 {
+		return err
+	}
+	if err := s.Drain(); err != nil {
+		return err
+	}
+	return s.b.admin.DeleteDestination(to[0], func(purged uint64, err error) { s.auditOutcome("delete queue", to[0].Name, &purged, err) })
+}

@@ -1,0 +1,60 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/schedule"
+	"baton/node/broker/scheduler"
+	"baton/store/record"
+)
+
+// Schedules holds the operations of a session for scheduled messages.
+type Schedules struct {
+	*scheduler.Client
+	s *Session
+}
+
+// Send is like [Session.Send], but stores the message for delivery according to the plan p. It sets p.To.
+// It returns the errors of Send, or schedule.ErrPlan.
+func (sc Schedules) Send(to []destination.Destination, m record.Message, p schedule.Plan, tx, receipt string) error {
+	s := sc.s
+	if err := s.user.MaySend(to); err != nil {
+		return s.FailTransaction(tx, err)
+	}
+	to, err := s.resolveScheduled(to)
+	if err != nil {
+		return s.FailTransaction(tx, err)
+	}
+	if err := s.b.scheduler.Prepare(to, &m, p); err != nil {
+		return s.FailTransaction(tx, err)
+	}
+	if err := s.validateAndAssignID(to, &m); err != nil {
+		return s.FailTransaction(tx, err)
+	}
+	defer s.router.reset()
+	s.router.targets = append(s.router.targets, target{queue: destination.Schedule, deadline: m.Deadline})
+	s.router.wait = s.b.defaultPolicy.Limits.Wait
+	return s.addRouted(m, tx, receipt)
+}
+
+// resolveScheduled replaces the alias of a temporary destination with its broker-wide name. No
+// permission limits the use of temporary destinations. With access control they are therefore
+// rejected, because every user could fill the store or read the scheduled replies of others. Error:
+// ErrDestination.
+func (s *Session) resolveScheduled(to []destination.Destination) ([]destination.Destination, error) {
+	switch {
+	case !slices.ContainsFunc(to, destination.Destination.Temporary):
+		return to, nil
+	case s.user.Permissions != nil:
+		return nil, fmt.Errorf("%w: with authentication, messages to a temporary destination cannot be scheduled; use a queue", ErrDestination)
+	case len(to) > 1:
+		return nil, fmt.Errorf("%w: the composite destination of a scheduled message cannot have a temporary part; send a separate message", ErrDestination)
+	}
+	d, err := s.Temporaries.Resolve(to[0])
+	if err == nil {
+		_, err = s.b.temporaries.Find(d)
+	}
+	return []destination.Destination{d}, err
+}

@@ -1,0 +1,159 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"baton/node/broker/limit"
+	"baton/node/broker/proposal"
+	"baton/node/broker/queue"
+	"baton/node/broker/xa"
+)
+
+// XA holds the operations of a session for two-phase commit.
+type XA struct{ s *Session }
+
+// IsPrepared reports whether the session's user has a prepared transaction with this ID. Servers
+// should ignore further operations in such a transaction, because the client is replaying them.
+func (x XA) IsPrepared(id string) bool { return x.s.b.xa.IsPrepared(x.s.branch(id)) }
+
+// Prepared returns the IDs of the session user's prepared transactions that await a commit or
+// rollback.
+func (x XA) Prepared() (ids []string) {
+	for _, t := range x.s.b.xa.List() {
+		if t.Login == x.s.user.Login {
+			ids = append(ids, strings.TrimSuffix(t.ID, "@"+t.Login))
+		}
+	}
+	return ids
+}
+
+// Prepare stores an open transaction durably, so that another session can commit it, even after a
+// failover. The transaction ID must be unique for the user. Repeating Prepare has no effect. If
+// the transaction is empty, Prepare closes it, sends no receipt and returns false. Unlike Commit,
+// Prepare does not wait for space in a full queue. It returns ErrTransaction after rolling the
+// transaction back, or ErrClosed.
+func (x XA) Prepare(id, receipt string) (work bool, err error) {
+	s := x.s
+	if found, err := s.b.xa.AwaitPrepare(s.ctx, s.branch(id)); err != nil {
+		return false, err
+	} else if found {
+		return true, s.addOp(Op{OpPrepare, receipt, true})
+	}
+	t, err := s.open.takeForCommit(id)
+	if err != nil {
+		return false, err
+	}
+	if !t.HasRecords() && len(t.published) == 0 && countAckedMessages(t.heldAcks)+countAckedMessages(t.nacks) == 0 {
+		t.End(proposal.Canceled)
+		return false, nil
+	}
+	p := newBatch()
+	if (t.HasRecords() || mayBlock(t.published)) && s.reserveOrBlock(t.messageBatch, t.orderKeys, t.reservations, t.HasRecords()) {
+		err = ErrFull
+	} else {
+		err = s.b.xa.Prepare(&p.Proposal, s.branch(id), t)
+	}
+	if err != nil {
+		t.End(proposal.Canceled)
+		return false, fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
+	}
+	return true, s.submitProposal(p, []Op{{OpPrepare, receipt, false}})
+}
+
+// Decide commits or rolls back a transaction that the session's user has prepared. It returns
+// ErrTransaction if the ID is unknown or already decided. It may also return ErrClosed.
+func (x XA) Decide(id string, commit bool, receipt string) error {
+	s := x.s
+	if err := s.Flush(); err != nil {
+		return err
+	}
+	p, err := s.b.decide(s.ctx, s.branch(id), commit)
+	if err != nil {
+		return cmp.Or(s.ctx.Err(), err)
+	}
+	return s.submitProposal(p, []Op{{OpDecide, receipt, false}})
+}
+
+// Join opens an XA transaction that all sessions of the same login can use and end. It
+// belongs to the session that began it, counts toward its limits, and ends with it. Join does nothing
+// if the transaction is already open. Errors: ErrTransaction, ErrClosed.
+func (x XA) Join(name, receipt string) error {
+	s := x.s
+	if !s.JMS.IsOpen(name) {
+		if err := s.open.beginTransaction(name, true); err != nil {
+			return err
+		}
+	}
+	return s.addOp(Op{OpBegin, receipt, true})
+}
+
+// LimitReplayedBranch rolls back an open XA transaction after the timeout, unless it has ended by
+// then. It is for a branch that a reconnected client may have replayed although the transaction is
+// already complete. It has no effect if the transaction already has a timeout. A transaction with
+// acknowledgements is not rolled back, because clients do not replay acknowledgements.
+func (x XA) LimitReplayedBranch(name string, timeout time.Duration) {
+	table, t := x.s.open.lockOwner(name)
+	defer table.Unlock()
+	if t == nil || t.timer != nil {
+		return
+	}
+	t.timer = time.AfterFunc(timeout, func() {
+		table.Lock()
+		defer table.Unlock()
+		if table.byName[name] != t || t.refused != nil || len(t.heldAcks)+len(t.nacks) > 0 {
+			return
+		}
+		err := limit.Errorf(limit.Fixed, "the XA branch ended around a failover and was not prepared within %s", timeout)
+		x.s.b.LogLimit(name, err)
+		t.markFailed(err, proposal.Canceled)
+	})
+}
+
+func (s *Session) branch(id string) xa.Branch { return xa.Branch{Login: s.user.Login, Name: id} }
+
+// decide returns the batch that commits or rolls back a prepared transaction. The caller must publish
+// the batch's in-memory messages after its outcome.
+func (b *Broker) decide(ctx context.Context, branch xa.Branch, commit bool) (*messageBatch, error) {
+	p := newBatch()
+	t, err := b.xa.Decide(ctx, &p.Proposal, branch, commit)
+	if err != nil {
+		return nil, err
+	}
+	p.Attach(proposal.ResourceFunc(func(o Outcome) {
+		if o.Stored() {
+			p.published = t.(*transaction).published
+		}
+	}))
+	return p, nil
+}
+
+// Seal implements xa.Transaction.
+func (t *transaction) Seal() ([]byte, error) {
+	if err := t.confirmAcks((*queue.Queue).Prepare); err != nil {
+		return nil, err
+	}
+	if addAckRecords(&t.Proposal, t.heldAcks); !t.HasRecords() {
+		return nil, nil
+	}
+	batch := t.TakeBatch()
+	return batch.Seal(0, 0, 0, t.b.cfg.Now(), batch.BodyChecksum()), nil
+}
+
+// ReleaseBatch implements xa.Transaction.
+func (t *transaction) ReleaseBatch() {
+	t.b.inTransaction.Add(int64(t.Size() - t.memory))
+	t.memory = t.Size()
+}
+
+// HoldAcks implements xa.Transaction. It runs before the broker serves clients.
+func (t *transaction) HoldAcks(name string, priority uint8, entries []Entry) {
+	if d := t.b.queues.find(name); d != nil {
+		for _, e := range entries {
+			t.heldAcks = groupByLevel(t.heldAcks, d.dispatcher, []*queue.Message{d.queue.LoadPrepared(t.number, priority, e)})
+		}
+	}
+}

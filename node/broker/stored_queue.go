@@ -1,0 +1,160 @@
+package broker
+
+import (
+	"baton/node/broker/deadletter"
+	"baton/node/broker/idle"
+	"baton/node/broker/queue"
+	"baton/node/broker/storage"
+	"baton/store/record"
+)
+
+// A storedQueue is a persistent queue. The applier adds and removes its messages.
+type storedQueue struct {
+	*dispatcher
+	flow        flowControl
+	dead        *deadletter.Source
+	idleTimer   *idle.Timer // nil unless the queue has an inactive timeout
+	deadLetters bool        // the policies send dead letters to the queue
+
+	// dispatcher.mu guards these fields.
+	producers int // open JMS producers
+	deletion  deletion
+}
+
+// deletion is the reason why a queue is being deleted.
+type deletion uint8
+
+const (
+	notDeleting deletion = iota
+	requested            // an operator or a client is deleting the queue
+	abandoned            // the queue's durable subscription was removed
+)
+
+// newStoredQueue returns a queue without adding it to the queue table.
+func newStoredQueue(b *Broker, name string) *storedQueue {
+	d := &storedQueue{}
+	d.dispatcher = newDispatcher(b, name, b.policyOf(name), nil, d)
+	d.dead = deadletter.NewSource(d, name, &d.policy)
+	d.queue.Pause(b.store.IsPaused(name))
+	return d
+}
+
+func (d *storedQueue) refill() {}
+
+func (d *storedQueue) forwardEvents() {
+	if d.queue.NeedsMaintenance() {
+		d.b.deadLetters.Notify(d.dead)
+	}
+	if t := d.queue.TakeDeadline(); t != 0 {
+		d.b.scheduler.NoteRequeued(t)
+	}
+}
+
+func (d *storedQueue) onDelivery(x *queue.Delivery) (isAdvisory bool) {
+	d.b.topicStats.CountDelivery(x, false)
+	return false
+}
+
+func (d *storedQueue) markDeletion(why deletion) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.deletion = max(d.deletion, why)
+}
+
+// onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.
+func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
+	if d.policy.Limits.Bounded() {
+		defer d.beginEnqueue(e.Message.ID)()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.state == closed {
+		return false
+	}
+	m := &e.Message
+	entry := queue.Entry{Sequence: seq, Position: at, Size: size, Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}
+	d.queue.Enqueued(priority, entry, m)
+	if d.deletion == abandoned {
+		d.b.durables.SchedulePurge(d.name)
+	}
+	if !d.running && d.state == active && d.queue.Ready() {
+		d.running, d.b.awakened = true, append(d.b.awakened, d.dispatcher)
+	}
+	d.afterChange()
+	return true
+}
+
+// beginEnqueue locks d.flow while a message is added to the queue. The returned function releases
+// the message's reservation and then the lock. The lock prevents the message from counting twice
+// toward the queue's limit.
+func (d *storedQueue) beginEnqueue(id string) func() {
+	d.flow.Lock()
+	return func() {
+		defer d.flow.Unlock()
+		if d.flow.pending.Load() == 0 {
+			return
+		}
+		d.releaseMessage(id)
+		if d.policy.Limits.Bytes > 0 {
+			d.wakeProducers()
+		}
+	}
+}
+
+// onAcked removes messages whose acknowledgement is committed, and wakes blocked producers.
+func (d *storedQueue) onAcked(priority uint8, seqs []record.Sequence) {
+	d.idleTimer.Restart()
+	d.Update(func(q *queue.Queue) { q.Acked(priority, seqs) })
+	if d.policy.Limits.Bounded() {
+		d.flow.Lock()
+		defer d.flow.Unlock()
+		d.wakeProducers()
+	}
+}
+
+// isUnused reports whether the queue has no past or present messages, no reservations, no
+// producers, and no consumers other than wildcard consumers. A declared queue is never unused. The
+// caller holds d.mu.
+func (d *storedQueue) isUnused() bool {
+	if d.producers > 0 && d.deletion != requested { // a producer does not prevent a requested deletion
+		return false
+	}
+	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() || d.b.queues.declared[d.name] {
+		return false
+	}
+	for _, c := range d.queue.Consumers() {
+		if !c.Data.(*queueConsumer).wildcard {
+			return false
+		}
+	}
+	return true
+}
+
+// isActive reports whether the queue is paused or declared, or has messages, consumers or producers.
+// The caller holds d.mu.
+func (d *storedQueue) isActive(levels []storage.Level) bool {
+	return d.b.store.IsPaused(d.name) || d.b.queues.declared[d.name] || d.producers > 0 || len(d.queue.Consumers()) > 0 || storage.CountMessages(levels) > 0
+}
+
+// loadOldest loads the first index entry of each priority level while no dispatch is running. The
+// caller holds d.mu, which is released during the reads.
+func (d *storedQueue) loadOldest() {
+	for !d.running && d.state == active {
+		ask, is := d.queue.OldestEntryScan()
+		if !is {
+			return
+		}
+		d.running = true
+		d.mu.Unlock()
+		found, err := d.scanIndex(ask)
+		if err != nil {
+			d.Stop(err)
+		}
+		d.mu.Lock()
+		if d.running = false; err == nil {
+			d.queue.Scanned(ask, found)
+		}
+		d.afterChange()
+		d.runIdleCallbacks()
+	}
+}
