@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/proposal"
@@ -266,7 +267,7 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 // waitForCapacity blocks until space may be available, the timeout expires, or the session is aborted.
 func (p *blockedSends) waitForCapacity(left time.Duration) {
 	if p.s.b.cfg.StoreBytes > 0 {
-		left = min(left, storageInterval) // the store does not signal when space is freed, so the sender polls
+		left = min(left, capacity.StoreInterval) // the store does not signal when space is freed, so the sender polls
 	}
 	select {
 	case <-p.wake:

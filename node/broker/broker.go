@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"baton/node/broker/advisory"
+	"baton/node/broker/capacity"
 	"baton/node/broker/deadletter"
 	"baton/node/broker/directory"
 	"baton/node/broker/durable"
@@ -56,12 +57,12 @@ type Broker struct {
 	producers   management.Producers
 	admin       *management.Admin
 
-	proposals *proposal.Memory
-	wideSends *semaphore.Weighted // see wideSendsMax
-	resends   resends.Table
-	storage   storeUsage
-	cloner    message.BodyCloner
-	awakened  []*dispatcher // queues that start their dispatch in Applied; only the applier uses the list
+	proposals  *proposal.Memory
+	wideSends  *semaphore.Weighted // see wideSendsMax
+	resends    resends.Table
+	storeLimit *capacity.Store
+	cloner     message.BodyCloner
+	awakened   []*dispatcher // queues that start their dispatch in Applied; only the applier uses the list
 
 	lastTransaction  atomic.Uint64
 	lastSubscription atomic.Uint64
@@ -98,6 +99,7 @@ func New(cfg Config) (*Broker, error) {
 	b.queues = newQueueTable(b)
 	b.autoAcks = worklist.New[*ackSet]()
 	b.createFeatures()
+	b.storeLimit = capacity.NewStore(b.term, b.cfg.StoreBytes)
 	b.wideSends = semaphore.NewWeighted(wideSendsMax)
 	b.proposals = proposal.NewMemory(b.cfg.ProposalBytes)
 	b.skipped.Max = skippedBytes
@@ -156,12 +158,9 @@ type Stats struct {
 
 // Stats returns the current counters and gauges.
 func (b *Broker) Stats() Stats {
-	b.storage.Lock()
-	full := b.storage.why
-	b.storage.Unlock()
 	proposed, blocked := b.proposals.Usage()
 	return Stats{
-		ProposalBytes: proposed, BlockedProposals: blocked, TransactionBytes: b.inTransaction.Load(), StoreFull: full,
+		ProposalBytes: proposed, BlockedProposals: blocked, TransactionBytes: b.inTransaction.Load(), StoreFull: b.storeLimit.Full(),
 		WaitingBytes:  b.waiting.Load(),
 		Delivered:     b.delivered.Load(),
 		Subscriptions: int(b.subscriptions.Load()),

@@ -59,8 +59,8 @@ func (p *queueConsumer) deliveryStats(queue string) (h consumerStats, is bool) {
 }
 
 func (n *composite) deliveryStats(queue string) (all consumerStats, is bool) {
-	for _, p := range n.allParts() {
-		if h, of := p.deliveryStats(queue); of {
+	for _, p := range n.Parts() {
+		if h, of := p.(*queueConsumer).deliveryStats(queue); of {
 			all.add(h)
 			is = true
 		}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/node/sleep"
@@ -159,12 +158,12 @@ func (d *dispatcher) runDispatch() {
 				w.Deliveries[i].Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
 			}
 		case len(w.Reads) > 0:
-			err = d.loadMessages(w.Reads)
+			err = d.b.store.Load(d.name, w.Reads, d.onLoaded)
 		case w.SelectorScan != nil:
 			err = d.runSelectorScan(w.SelectorScan)
 		default:
 			var found []queue.Entry
-			if found, err = d.scanIndex(w.Scan); err == nil {
+			if found, err = d.b.store.ScanQueue(d.name, w.Scan); err == nil {
 				d.Update(func(q *queue.Queue) { q.Scanned(w.Scan, found) })
 			}
 		}
@@ -190,7 +189,7 @@ func (d *dispatcher) runIdleCallbacks() {
 // other queues can use the remaining prefetch.
 func (d *dispatcher) wakeComposites() {
 	for _, c := range d.queue.SharingConsumers() {
-		c.Data.(*queueConsumer).of.wakeParts()
+		c.Data.(*queueConsumer).of.Wake()
 	}
 }
 
@@ -214,7 +213,7 @@ func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.M
 	if !unsure {
 		return m
 	}
-	found, err := d.scanIndex(queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
+	found, err := d.b.store.ScanQueue(d.name, queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
 	if err != nil {
 		d.Stop(err)
 	} else if len(found) > 0 && found[0].Sequence == m.Sequence {
@@ -222,110 +221,6 @@ func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.M
 	}
 	d.Update(func(q *queue.Queue) { q.Acked(m.Priority, []record.Sequence{m.Sequence}) })
 	return nil
-}
-
-// loadMessages reads messages from the log before they are assigned, because the choice of consumer
-// may depend on their headers.
-func (d *dispatcher) loadMessages(reads []queue.Read) (err error) {
-	at := make([]record.Position, len(reads))
-	for i, r := range reads {
-		at[i] = r.Position
-	}
-	var ahead []record.Enqueue // records already read for the following entries
-	for i, r := range reads {
-		if len(ahead) == 0 {
-			ahead = d.b.cfg.Messages.ReadAhead(at[i:])
-		}
-		var e record.Enqueue
-		if len(ahead) > 0 {
-			e, ahead = ahead[0], ahead[1:]
-		}
-		gone := false
-		if e.Queue != destination.Level(d.name, r.Priority) { // the read-ahead failed or the record has moved
-			if e, gone, err = d.readMessage(&r); err != nil {
-				return err
-			}
-		}
-		more := true
-		d.Update(func(q *queue.Queue) {
-			if gone {
-				q.MarkMissing(r)
-			} else {
-				more = q.Loaded(r, &e.Message)
-			}
-		})
-		if !more {
-			break
-		}
-	}
-	return nil
-}
-
-// readCandidates reads the index entries that a selector scan needs.
-func (d *dispatcher) readCandidates(k *queue.SelectorScan) (err error) {
-	var found []queue.Entry
-	switch {
-	case k.Scan.Limit > 0:
-		found, err = d.scanIndex(k.Scan)
-	case len(k.Lookup) > 0:
-		found, err = d.b.store.Lookup(destination.Level(d.name, k.Scan.Priority), k.Lookup)
-	default:
-		return nil
-	}
-	k.AddCandidates(found)
-	return err
-}
-
-// runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
-// For an index build, it computes their keys instead.
-func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
-	if err := d.readCandidates(k); err != nil {
-		return err
-	}
-	selector, matches, bytes := k.Consumer.Data.(*queueConsumer).sub.options.Selector, 0, 0
-	var p jms.Properties
-	for i := 0; i < len(k.List) && !k.ShouldStop(matches, bytes); i++ {
-		x := &k.List[i]
-		x.Seen, bytes = true, bytes+x.Size
-		if x.Content == nil {
-			e, gone, err := d.readMessage(&x.Read)
-			if err != nil {
-				return err
-			}
-			if gone {
-				continue
-			}
-			x.Content = &e.Message
-		}
-		p = jms.Properties{Message: x.Content, Redeliveries: x.Redeliveries, Queue: d.name}
-		if k.Shape != nil {
-			x.Key, x.HasKey = k.Shape.KeyOf(&p)
-			continue
-		}
-		d.b.evaluations.Add(1)
-		if x.Wanted = selector.Matches(&p); x.Wanted {
-			matches++
-		}
-	}
-	var w queue.Work
-	d.Update(func(q *queue.Queue) { q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w) })
-	for i := range w.Deliveries {
-		k.Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
-	}
-	sleep.Wake(d.b.dispatched)
-	return nil
-}
-
-func (d *dispatcher) scanIndex(s queue.Scan) ([]queue.Entry, error) {
-	found, err := d.b.store.Index().Scan(destination.Level(d.name, s.Priority), s.From, s.Limit)
-	if err != nil {
-		return nil, fmt.Errorf("cannot scan the index from sequence %d: %w", s.From, err)
-	}
-	return found, nil
-}
-
-func (d *dispatcher) readMessage(r *queue.Read) (e record.Enqueue, gone bool, err error) {
-	return d.b.store.Read(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
 }
 
 // newMemoryQueue returns the dispatcher of an in-memory queue. See queue.Memory for releaseDelivered.
@@ -364,4 +259,31 @@ func (d *dispatcher) discardQueue() {
 	if d.queue.Discard(); d.timer != nil {
 		d.timer.Stop()
 	}
+}
+
+// onLoaded passes the result of a read to the queue; see storage.Reader.Load.
+func (d *dispatcher) onLoaded(r queue.Read, m *record.Message) (more bool) {
+	more = true
+	d.Update(func(q *queue.Queue) {
+		if m == nil {
+			q.MarkMissing(r)
+		} else {
+			more = q.Loaded(r, m)
+		}
+	})
+	return more
+}
+
+// runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
+func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
+	if err := d.b.store.Evaluate(d.name, k, k.Consumer.Data.(*queueConsumer).sub.options.Selector, &d.b.evaluations); err != nil {
+		return err
+	}
+	var w queue.Work
+	d.Update(func(q *queue.Queue) { q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w) })
+	for i := range w.Deliveries {
+		k.Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
+	}
+	sleep.Wake(d.b.dispatched)
+	return nil
 }

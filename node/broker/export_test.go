@@ -35,7 +35,7 @@ func (c *Subscription) UnsettledSlots() int {
 func Reservations(b *Broker, subs ...*Subscription) (names []string) {
 	for _, d := range b.queues.loadedQueues() {
 		d.flow.Lock()
-		if d.flow.messages != 0 || d.flow.bytes != 0 || d.flow.pending.Load() != 0 || len(d.flow.reserved) > 0 {
+		if messages, bytes := d.flow.reserved.Reserved(); messages != 0 || bytes != 0 || d.flow.pending.Load() != 0 {
 			names = append(names, d.name)
 		}
 		d.flow.Unlock()

@@ -1,13 +1,11 @@
 package broker
 
 import (
-	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
-	"baton/node/broker/limit"
 	"baton/node/broker/message"
 	"baton/node/broker/proposal"
 	"baton/node/sleep"
@@ -22,16 +20,12 @@ import (
 // full queue, and then count toward its usage.
 type flowControl struct {
 	sync.Mutex
-	messages, bytes int64                     // totals of the reserved messages that are not yet indexed
-	reserved        map[string]reservedCopies // reservations by message ID
-	pending         atomic.Int64              // reserved messages, including reservations in progress
-	waiting         map[*Session]struct{}
-	why             string // the limit that blocked the most recent producer
-	refusedAt       int64  // number of messages at the last refusal; 0 if a later send succeeded
+	reserved  capacity.Ledger
+	pending   atomic.Int64 // reserved messages, including reservations in progress
+	waiting   map[*Session]struct{}
+	why       string // the limit that blocked the most recent producer
+	refusedAt int64  // number of messages at the last refusal; 0 if a later send succeeded
 }
-
-// reservedCopies counts the reserved messages that share one ID. Clients may reuse IDs.
-type reservedCopies struct{ copies, bytes int64 }
 
 // A reservation is the capacity that a message or transaction needs in one bounded queue.
 type reservation struct {
@@ -67,27 +61,19 @@ func (t *transaction) mergeReservations(more []reservation) {
 func (x *reservation) tryReserve(p *proposal.Proposal, s *Session) error {
 	d := x.lockFlow()
 	defer d.flow.Unlock()
-	limits := &d.policy.Limits
 	messages, bytes := d.indexedUsage()
-	messages, bytes = messages+d.flow.messages, bytes+d.flow.bytes
-	why, setting := "", ""
-	switch {
-	case messages == 0: // an empty queue admits any size, or an oversized send could never succeed
-	case limits.Messages > 0 && messages+x.messages > limits.Messages:
-		why, setting = fmt.Sprintf("queue %q is full (%d messages, limit %d)", destination.Label(d.name), messages, limits.Messages), "limits.messages"
-	case limits.Bytes > 0 && bytes+x.bytes > limits.Bytes:
-		why, setting = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", destination.Label(d.name), bytes, limits.Bytes), "limits.bytes"
-	}
-	if why != "" {
+	reserved, reservedBytes := d.flow.reserved.Reserved()
+	used := capacity.Usage{Messages: messages + reserved, Bytes: bytes + reservedBytes}
+	if why, err := capacity.Check(d.name, &d.policy.Limits, used, capacity.Usage{Messages: x.messages, Bytes: x.bytes}); err != nil {
 		d.flow.pending.Add(-x.messages)
-		d.flow.refusedAt = messages
+		d.flow.refusedAt = used.Messages
 		if s != nil {
 			if d.flow.waiting == nil {
 				d.flow.waiting = map[*Session]struct{}{}
 			}
 			d.flow.waiting[s], d.flow.why = struct{}{}, why
 		}
-		return limit.Errorf(setting, "%w: %s; consume messages or raise the limit", ErrFull, why)
+		return err
 	}
 	delete(d.flow.waiting, s)
 	d.flow.refusedAt = 0
@@ -124,33 +110,17 @@ func (x *reservation) lockFlow() *storedQueue {
 // addReservation records the reservation and attaches it to the proposal. The caller holds d.flow.
 func (d *storedQueue) addReservation(p *proposal.Proposal, x *reservation) {
 	p.Attach(*x)
-	if d.flow.reserved == nil {
-		d.flow.reserved = map[string]reservedCopies{}
-	}
 	for _, m := range x.each {
-		a := d.flow.reserved[m.id]
-		d.flow.reserved[m.id] = reservedCopies{a.copies + 1, a.bytes + m.bytes}
+		d.flow.reserved.Reserve(m.id, m.bytes)
 	}
-	d.flow.messages += x.messages
-	d.flow.bytes += x.bytes
 }
 
 // releaseMessage releases the reservation of a message that is now indexed or will never be stored.
 // The caller holds d.flow.
 func (d *storedQueue) releaseMessage(id string) {
-	a, ok := d.flow.reserved[id]
-	if !ok {
-		return // the message has no reservation, for example because an earlier leader accepted it
+	if d.flow.reserved.Release(id) {
+		d.flow.pending.Add(-1)
 	}
-	bytes := a.bytes / a.copies
-	if a.copies > 1 {
-		d.flow.reserved[id] = reservedCopies{a.copies - 1, a.bytes - bytes}
-	} else {
-		delete(d.flow.reserved, id)
-	}
-	d.flow.messages--
-	d.flow.bytes -= bytes
-	d.flow.pending.Add(-1)
 }
 
 // indexedUsage returns the queue's usage according to the index. It excludes messages that the
@@ -227,7 +197,7 @@ func (d *storedQueue) stopWaiting(s *Session) {
 func (b *Broker) reserveCapacity(p *messageBatch, reservations []reservation, stored bool, s *Session, w *waiter) (err error) {
 	before := p.Resources()
 	if stored {
-		err = b.storage.checkLimit(b)
+		err = b.storeLimit.Check()
 	}
 	for i := 0; err == nil && i < len(reservations); i++ {
 		err = reservations[i].tryReserve(&p.Proposal, s)
@@ -241,33 +211,4 @@ func (b *Broker) reserveCapacity(p *messageBatch, reservations []reservation, st
 		p.ReleaseSince(before)
 	}
 	return err
-}
-
-// storeUsage caches the total size of all queues, for enforcing Config.StoreBytes.
-type storeUsage struct {
-	sync.Mutex
-	at    time.Time
-	bytes int64
-	why   string // explanation if the store is full; otherwise ""
-}
-
-// storageInterval is the maximum age of the cached store size.
-const storageInterval = 50 * time.Millisecond
-
-// checkLimit returns ErrFull if the total size of all queues has reached Config.StoreBytes.
-func (st *storeUsage) checkLimit(b *Broker) error {
-	if b.cfg.StoreBytes == 0 {
-		return nil
-	}
-	st.Lock()
-	defer st.Unlock()
-	if now := b.cfg.Now(); now.Sub(st.at) >= storageInterval {
-		st.at, st.bytes = now, int64(b.store.Index().TotalLiveBytes())
-	}
-	if st.bytes < b.cfg.StoreBytes {
-		st.why = ""
-		return nil
-	}
-	st.why = fmt.Sprintf("the store is full (%d bytes in all queues, limit %d)", st.bytes, b.cfg.StoreBytes)
-	return limit.Errorf("--store-limit", "%w: %s; consume messages or raise the limit", ErrFull, st.why)
 }

@@ -17,7 +17,7 @@ func (c *Subscription) Pull() (number uint64) {
 	c.pulls.Lock()
 	defer c.pulls.Unlock()
 	c.pulls.last++
-	c.from.requestPull()
+	c.from.RequestPull()
 	return c.pulls.last
 }
 
@@ -26,7 +26,7 @@ func (c *Subscription) Pull() (number uint64) {
 func (c *Subscription) CancelPull(number uint64) {
 	c.pulls.Lock()
 	defer c.pulls.Unlock()
-	if c.pulls.last == number && c.from.cancelPull() {
+	if c.pulls.last == number && c.from.CancelPull() {
 		c.client.Deliver(Delivery{Subscription: c, End: true})
 	}
 }
@@ -41,7 +41,7 @@ func (c *Subscription) CancelPullIfEmpty(number uint64) {
 	c.b.term.Go(func() {
 		c.b.store.CatchUp()
 		if n, ok := c.from.(*composite); ok {
-			n.awaitWake()
+			n.AwaitWake()
 		}
 		c.awaitIdle()
 		c.CancelPull(number)

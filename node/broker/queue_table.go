@@ -239,7 +239,7 @@ func (t *queueTable) dropQueue(d *storedQueue) {
 	for _, c := range slices.Clone(d.queue.Consumers()) { // only wildcard consumers remain
 		d.queue.Remove(c, queue.Left, queue.All, t.b.cfg.Now())
 		t.b.subscriptions.Add(-1)
-		c.Data.(*queueConsumer).of.removePart(d.dispatcher)
+		c.Data.(*queueConsumer).of.Remove(d.queue)
 	}
 	delete(t.byName, d.name)
 	t.names.Remove(d.name, d)

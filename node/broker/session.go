@@ -130,7 +130,7 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 		}
 		return s.addOp(Op{OpAck, receipt, true})
 	}
-	if s.current.acks, err = sub.from.settleMessages(s.current.acks, ref, queue.Settlement{}); err != nil {
+	if s.current.acks, err = sub.from.Settle(s.current.acks, ref, queue.Settlement{}); err != nil {
 		return err
 	}
 	return s.addOp(Op{OpAck, receipt, false})
@@ -144,7 +144,7 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 		if _, err := s.settleInTransaction(tx, sub, ref, true); err != nil {
 			return err
 		}
-	} else if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true}); err != nil {
+	} else if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true}); err != nil {
 		return err
 	}
 	return s.addOp(Op{OpNack, receipt, true})
@@ -333,7 +333,7 @@ func (s *Session) Leave(broken bool) error {
 	// requeued their messages. Otherwise later messages of a group could overtake those.
 	for _, sub := range subs {
 		sub.SetPrefetch(0)
-		sub.from.cancelPull()
+		sub.from.CancelPull()
 	}
 	s.open.abandonAll()
 	var members []*durable.Member

@@ -22,7 +22,7 @@ func (j JMS) AckCounted(sub *Subscription, ref Ref, tx string) (int, error) {
 // it does not count a failed delivery and applies no delay. Each redelivery count is raised to at
 // least the number of failures that the client reports. Errors: ErrUnknownMessage, ErrClosed.
 func (j JMS) Release(sub *Subscription, ref Ref, failures uint32, receipt string) error {
-	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
+	if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
 		return err
 	}
 	return j.s.addOp(Op{OpNack, receipt, true})
@@ -35,7 +35,7 @@ const Expired = queue.Expired
 // cause [Expired] selects the policy for expired messages. With any other cause, a policy that
 // redelivers poison messages applies its redelivery limit first. Errors: ErrUnknownMessage, ErrClosed.
 func (j JMS) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
-	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
+	if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
 		return err
 	}
 	return j.s.addOp(Op{OpNack, receipt, true})

@@ -142,5 +142,5 @@ func (w *browser) deliverBacklog() bool {
 	}
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
 	m := &record.Message{ID: w.sub.b.term.NextID(nil), Body: body, Headers: []record.HeaderField{{Name: jms.HeaderLength}}}
-	return w.deliverIfSelected("", m, Entry{Size: message.MemorySize(m)})
+	return w.Deliver("", m, Entry{Size: message.MemorySize(m)})
 }

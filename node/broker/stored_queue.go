@@ -146,7 +146,7 @@ func (d *storedQueue) loadOldest() {
 		}
 		d.running = true
 		d.mu.Unlock()
-		found, err := d.scanIndex(ask)
+		found, err := d.b.store.ScanQueue(d.name, ask)
 		if err != nil {
 			d.Stop(err)
 		}

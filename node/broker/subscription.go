@@ -91,7 +91,7 @@ type Subscription struct {
 // DeliveryState reports whether a delivery is unacknowledged. inFlight is false if an open
 // transaction has acked or nacked it. It must not be called from a [Client] method.
 func (s *Subscription) DeliveryState(tag uint64) (unsettled, inFlight bool) {
-	return s.from.deliveryState(tag)
+	return s.from.DeliveryState(tag)
 }
 
 // A source supplies the messages of a subscription. It is a queueConsumer, a composite or a
@@ -101,16 +101,16 @@ type source interface {
 	// detachQueues requeues the unacknowledged messages. The given reason applies to deliveries
 	// with tags up to upTo. Later deliveries are treated as never delivered.
 	detachQueues(why queue.Reason, upTo uint64)
-	resumeDelivery()
+	Resume()
 	setPrefetch(n int)
-	requestPull()
-	cancelPull() (asked bool)
+	RequestPull()
+	CancelPull() (asked bool)
 	currentQueues() []*dispatcher
-	ackWritten(tag uint64)
-	// settleMessages acks or nacks the referenced messages and adds them to the given ack sets.
+	AckWritten(tag uint64)
+	// Settle acks or nacks the referenced messages and adds them to the given ack sets.
 	// Error: ErrUnknownMessage.
-	settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error)
-	deliveryState(tag uint64) (is, isNew bool)
+	Settle(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error)
+	DeliveryState(tag uint64) (is, isNew bool)
 	// deliveryStats returns the statistics for one queue, or for all queues if the name is empty.
 	// It returns false if the source does not consume from that queue.
 	deliveryStats(queue string) (consumerStats, bool)
@@ -121,13 +121,13 @@ func (c *Subscription) Mode() Mode { return c.mode }
 
 // Resume begins delivery after Session.Start. Call it again when buffer space is available after a
 // failed Client.Reserve.
-func (c *Subscription) Resume() { c.from.resumeDelivery() }
+func (c *Subscription) Resume() { c.from.Resume() }
 
 // Written reports that all deliveries up to the given tag were written to the client. In Auto mode
 // this acknowledges them.
 func (c *Subscription) Written(tag uint64) {
 	if c.mode == Auto {
-		c.from.ackWritten(tag)
+		c.from.AckWritten(tag)
 	}
 }
 
@@ -150,8 +150,8 @@ type queueConsumer struct {
 	d        *dispatcher
 	c        queue.Consumer
 	stall    management.StallDetector
-	// pullRequested is true from a pull request until the next delivery attempt; see
-	// composite.served. It is guarded by d.mu.
+	// pullRequested is true from a pull request until the next delivery attempt.
+	// It is guarded by d.mu.
 	pullRequested bool
 }
 
@@ -164,7 +164,7 @@ func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *que
 	return p
 }
 
-// attachQueues adds the consumer to its queue. It receives nothing until resumeDelivery.
+// attachQueues adds the consumer to its queue. It receives nothing until Resume.
 func (p *queueConsumer) attachQueues() {
 	for {
 		if p.d = p.binding.open(); p.tryAttach() {
@@ -214,33 +214,33 @@ func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 	}
 }
 
-func (p *queueConsumer) resumeDelivery() { p.unblockConsumer() }
+func (p *queueConsumer) Resume() { p.Unblock() }
 
 func (p *queueConsumer) setPrefetch(n int) {
 	p.d.Update(func(q *queue.Queue) { q.SetPrefetch(&p.c, n) })
 }
 
-func (p *queueConsumer) requestPull() {
+func (p *queueConsumer) RequestPull() {
 	p.d.Update(func(q *queue.Queue) {
 		p.pullRequested = true
 		q.Pull(&p.c)
 	})
 }
 
-func (p *queueConsumer) cancelPull() (asked bool) {
+func (p *queueConsumer) CancelPull() (asked bool) {
 	p.d.Update(func(q *queue.Queue) { asked = q.CancelPull(&p.c) })
 	return asked
 }
 
 func (p *queueConsumer) currentQueues() []*dispatcher { return []*dispatcher{p.d} }
 
-// unblockConsumer resumes delivery and reports whether a message may be available.
-func (p *queueConsumer) unblockConsumer() (served bool) {
+// Unblock resumes delivery and reports whether a message may be available.
+func (p *queueConsumer) Unblock() (served bool) {
 	p.d.Update(func(q *queue.Queue) { served = q.Unblock(&p.c) })
 	return served
 }
 
-func (p *queueConsumer) ackWritten(tag uint64) {
+func (p *queueConsumer) AckWritten(tag uint64) {
 	var list []*queue.Message
 	p.d.Update(func(q *queue.Queue) {
 		list, _ = q.Settle(&p.c, queue.Ref{Tag: tag, UpTo: true}, queue.Settlement{}, p.sub.b.cfg.Now())
@@ -252,7 +252,7 @@ func (p *queueConsumer) ackWritten(tag uint64) {
 	p.sub.b.autoAcks.Add(groupByLevel(nil, p.d, list)...)
 }
 
-func (p *queueConsumer) settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
+func (p *queueConsumer) Settle(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
 	if p.sub.mode == Auto {
 		return sets, fmt.Errorf("%w (the subscription uses ack mode auto)", ErrUnknownMessage)
 	}
@@ -262,9 +262,9 @@ func (p *queueConsumer) settleMessages(sets []*ackSet, ref Ref, how queue.Settle
 	return groupByLevel(sets, p.d, list), err
 }
 
-// deliveryState reports whether a delivery is still outstanding. The second result is false if an
+// DeliveryState reports whether a delivery is still outstanding. The second result is false if an
 // open transaction has already acked or nacked it.
-func (p *queueConsumer) deliveryState(tag uint64) (is, isNew bool) {
+func (p *queueConsumer) DeliveryState(tag uint64) (is, isNew bool) {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
 	return p.c.Has(tag), p.c.InFlight(tag)
@@ -273,7 +273,9 @@ func (p *queueConsumer) deliveryState(tag uint64) (is, isNew bool) {
 // Reserve implements queue.Credit.
 func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
 	if p.of != nil {
-		return p.of.reserveCredit(p, size)
+		pulled := p.pullRequested
+		p.pullRequested = false
+		return p.of.Reserve(p, size, pulled)
 	}
 	return p.sub.client.Reserve(p.sub, size)
 }
@@ -281,7 +283,7 @@ func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
 // Settled implements queue.Credit.
 func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 	if p.of != nil {
-		p.of.reduceInFlight(n)
+		p.of.ReduceInFlight(n)
 	}
 }
 
@@ -292,7 +294,10 @@ func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size,
 		Redelivery: &p.d.policy.Redelivery}
 	if p.of != nil {
-		p.of.deliverMessage(p, d)
+		p.of.Deliver(p, d.Tag, d.Message.ID, func(tag uint64) {
+			d.Tag = tag
+			p.sub.client.Deliver(d)
+		})
 		return
 	}
 	p.sub.client.Deliver(d)

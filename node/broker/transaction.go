@@ -326,7 +326,7 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 			sets = &t.nacks
 		}
 		before := countAckedMessages(*sets)
-		all, err := sub.from.settleMessages(*sets, ref, queue.Settlement{Requeue: nack, Tx: t.number})
+		all, err := sub.from.Settle(*sets, ref, queue.Settlement{Requeue: nack, Tx: t.number})
 		*sets = all // stored even after an error, so that a rollback restores the messages
 		if err != nil {
 			return err

@@ -1,0 +1,120 @@
+// Package capacity does the accounting for the limits of queues and of the store. It is part of flow
+// control, and calls only the index under its lock.
+package capacity
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"baton/node/broker/brokererr"
+	"baton/node/broker/destination"
+	"baton/node/broker/limit"
+	"baton/node/broker/policy"
+	"baton/node/broker/term"
+)
+
+// A Ledger counts the messages that are reserved in a bounded queue but not indexed yet. The zero value
+// is empty. It is not safe for concurrent use.
+type Ledger struct {
+	messages, bytes int64
+	byID            map[string]copies
+}
+
+// copies counts the reserved messages that share one ID. Clients may reuse IDs.
+type copies struct{ count, bytes int64 }
+
+// Reserved returns the totals of the reserved messages.
+func (l *Ledger) Reserved() (messages, bytes int64) { return l.messages, l.bytes }
+
+// Reserve adds a message of the given size.
+func (l *Ledger) Reserve(id string, bytes int64) {
+	if l.byID == nil {
+		l.byID = map[string]copies{}
+	}
+	c := l.byID[id]
+	l.byID[id] = copies{c.count + 1, c.bytes + bytes}
+	l.messages, l.bytes = l.messages+1, l.bytes+bytes
+}
+
+// Release removes one message with this ID. It returns false if there is none, for example because an
+// earlier leader accepted the message.
+func (l *Ledger) Release(id string) bool {
+	c, ok := l.byID[id]
+	if !ok {
+		return false
+	}
+	bytes := c.bytes / c.count
+	if c.count > 1 {
+		l.byID[id] = copies{c.count - 1, c.bytes - bytes}
+	} else {
+		delete(l.byID, id)
+	}
+	l.messages, l.bytes = l.messages-1, l.bytes-bytes
+	return true
+}
+
+// Usage is a number of messages and their total size.
+type Usage struct{ Messages, Bytes int64 }
+
+// Check returns an explanation and ErrFull if a queue with the given usage cannot take more.
+func Check(queue string, limits *policy.Limits, used, more Usage) (why string, err error) {
+	setting := ""
+	switch {
+	case used.Messages == 0: // an empty queue admits any size, or an oversized send could never succeed
+		return "", nil
+	case limits.Messages > 0 && used.Messages+more.Messages > limits.Messages:
+		why, setting = fmt.Sprintf("queue %q is full (%d messages, limit %d)", destination.Label(queue), used.Messages, limits.Messages), "limits.messages"
+	case limits.Bytes > 0 && used.Bytes+more.Bytes > limits.Bytes:
+		why, setting = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", destination.Label(queue), used.Bytes, limits.Bytes), "limits.bytes"
+	default:
+		return "", nil
+	}
+	return why, errFull(setting, why)
+}
+
+func errFull(setting, why string) error {
+	return limit.Errorf(setting, "%w: %s; consume messages or raise the limit", brokererr.ErrFull, why)
+}
+
+// StoreInterval is the maximum age of the store size that a [Store] has cached.
+const StoreInterval = 50 * time.Millisecond
+
+// A Store enforces a limit on the total size of all queues. It is safe for concurrent use.
+type Store struct {
+	term  *term.Term
+	limit int64
+
+	mu    sync.Mutex
+	at    time.Time
+	bytes int64
+	why   string
+}
+
+// NewStore returns a limit of the given bytes. 0 means no limit.
+func NewStore(t *term.Term, limit int64) *Store { return &Store{term: t, limit: limit} }
+
+// Check returns ErrFull if the total size of all queues has reached the limit.
+func (st *Store) Check() error {
+	if st.limit == 0 {
+		return nil
+	}
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if now := st.term.Now(); now.Sub(st.at) >= StoreInterval {
+		st.at, st.bytes = now, int64(st.term.Store().Index().TotalLiveBytes())
+	}
+	if st.bytes < st.limit {
+		st.why = ""
+		return nil
+	}
+	st.why = fmt.Sprintf("the store is full (%d bytes in all queues, limit %d)", st.bytes, st.limit)
+	return errFull("--store-limit", st.why)
+}
+
+// Full returns an explanation if the last check has failed, and otherwise "".
+func (st *Store) Full() string {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return st.why
+}
