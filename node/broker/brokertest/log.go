@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,9 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
+	"baton/node/broker/proposal"
+	"baton/node/broker/storage"
+	"baton/node/broker/term"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs/vfstest"
@@ -33,7 +37,7 @@ type Log struct {
 	brokers    int // number of brokers whose tests are still running
 	held       bool
 	fault      error // if set, every proposal fails with this error
-	waiting    []proposal
+	waiting    []heldProposal
 	proposed   int
 	end        record.Position
 	records    map[record.Position]record.Record // enqueue and move records by position
@@ -50,7 +54,7 @@ type Log struct {
 // epochs counts the brokers created, so that each has a unique message ID prefix.
 var epochs atomic.Uint64
 
-type proposal struct {
+type heldProposal struct {
 	batch *record.Batch
 	done  func(broker.Outcome)
 }
@@ -92,15 +96,7 @@ func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broke
 	l.mu.Unlock()
 	t.Cleanup(func() {
 		b.Close()
-		l.mu.Lock()
-		l.brokers--
-		last := l.brokers == 0
-		l.mu.Unlock()
-		if last {
-			l.apply.Lock()
-			defer l.apply.Unlock()
-			l.Index.Close()
-		}
+		l.releaseIndex()
 	})
 	return b
 }
@@ -194,7 +190,7 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	l.proposed++
 	fault, held, lags, told := l.fault, l.held && b.Err() == nil, l.delayApply, l.delayedErr
 	if held {
-		l.waiting = append(l.waiting, proposal{b, done})
+		l.waiting = append(l.waiting, heldProposal{b, done})
 	}
 	l.mu.Unlock()
 	if err := b.Err(); err != nil {
@@ -256,11 +252,11 @@ func (l *Log) CatchUp() {
 	l.unapplied = nil
 }
 
-func (l *Log) popHeld() (proposal, bool) {
+func (l *Log) popHeld() (heldProposal, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.waiting) == 0 {
-		return proposal{}, false
+		return heldProposal{}, false
 	}
 	p := l.waiting[0]
 	l.waiting = l.waiting[1:]
@@ -443,4 +439,39 @@ func (l *Log) readRecord(at record.Position) (record.Enqueue, error) {
 		defer l.mu.Unlock()
 		return record.DecodeSharedBody(l.records[body])
 	})
+}
+
+// Term returns a leadership term that uses this log, for the tests of a single feature. The term and the
+// log are closed when the test ends.
+func (l *Log) Term(t testing.TB) *term.Term {
+	tm := term.New(term.Config{Proposer: l, Store: storage.NewReader(func() storage.Index { return l }, l, func() {}), IDPrefix: "ID-test-",
+		OnFailure: func(err error) { t.Error(err) }, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+	l.mu.Lock()
+	l.brokers++
+	l.mu.Unlock()
+	t.Cleanup(func() {
+		tm.Close()
+		l.releaseIndex()
+	})
+	return tm
+}
+
+// releaseIndex closes the index when its last broker or term has ended.
+func (l *Log) releaseIndex() {
+	l.mu.Lock()
+	l.brokers--
+	last := l.brokers == 0
+	l.mu.Unlock()
+	if last {
+		l.apply.Lock()
+		defer l.apply.Unlock()
+		l.Index.Close()
+	}
+}
+
+// Enqueue commits a message to a stored queue.
+func (l *Log) Enqueue(queue string, m record.Message) {
+	p := &proposal.Proposal{}
+	p.Add(record.TypeEnqueue, record.Enqueue{Queue: queue, Message: m}.AppendTo, 1024)
+	p.Submit(l)
 }
