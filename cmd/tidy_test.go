@@ -129,7 +129,7 @@ var layers = []layer{
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/limit", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
 	{dir: "node/protocol/openwire", may: []string{"node/broker/jms/primitive", "node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
 	{dir: "node/admin/problem", may: []string{"node/listener", "node/broker/destination", "repl/election", "repl/quorum", "node/textfmt", "node/admin/adminapi", "node/escape"}},
-	{dir: "node/admin/deadletter", may: []string{"node/admin/adminapi"}},
+	{dir: "node/admin/deadletter", may: []string{"node/broker/failure", "node/admin/adminapi"}},
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
 	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/broker/route", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
 	{dir: "node/client/openwireclient", may: []string{"node/broker/jms/primitive", "node/protocol/openwire", "zkclient/resolver", "node/sleep"}},
@@ -137,9 +137,12 @@ var layers = []layer{
 	{dir: "demo/supervisor", may: []string{"node/admin/adminapi", "node/sleep", "demo/supervisor"}},
 	{dir: "node/broker/jms/primitive", may: []string{}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
-	{dir: "node/broker/policy", may: []string{"node/broker/destination", "node/admin/adminapi", "store/bytesize", "store/strictyaml"}},
+	{dir: "node/broker/policy", may: []string{"node/broker/destination", "store/bytesize", "store/strictyaml"}},
 	{dir: "node/broker/route", may: []string{"node/broker/route", "node/broker/destination", "node/broker/selector", "store/strictyaml"}},
-	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/admin/deadletter", "node/admin/problem", "node/sleep", "store/index", "store/record"}, tests: []string{"store"}}, // no wire protocol
+	{dir: "node/broker/failure", may: []string{}},
+	{dir: "node/broker/queue", may: []string{"node/broker/destination", "node/broker/failure", "node/broker/jms", "node/broker/policy", "node/broker/selector", "store/index", "store/record"}},
+	{dir: "node/broker/management", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/admin/problem", "store/index", "store/record"}},
+	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/sleep", "store/index", "store/record"}, tests: []string{"store", "node/admin/deadletter", "node/admin/problem"}}, // no wire protocol
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient"}, tests: []string{"demo/ledger"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},

@@ -8,89 +8,36 @@
 // when the applier calls [Broker.Acked]. The applier makes both calls in log order, after the
 // commit and after it has updated the index. An uncommitted message is therefore never delivered.
 //
-// # Components
+// # Core and features
 //
-//	Session        one client connection (session.go, send.go, transaction.go)
-//	Admin          operator requests (admin*.go)
-//	queueTable     the dispatchers of all persistent queues (queue_table.go)
-//	durables       durable subscriptions and consumer groups (durable.go, routes.go)
-//	selectorTable  selectors of selector-aware consumer groups (consumer_selectors.go)
-//	directory      the names of all destinations, and their advisories (directory.go)
-//	scheduler      scheduled delivery and expiry (scheduler*.go)
-//	xaTable        XA transactions and their recovery (xa*.go)
-//	idleTimer      removal of inactive queues and offline subscriptions (idle_*.go)
-//	maintenance    automatic acks, redelivery counts and dead letters (maintenance.go)
+// This package is the core: the path of a message from its send to its acknowledgement.
 //
-// # Proposals
+//	sessions   Session, Subscription, transaction (session*.go, send.go, subscribe.go)
+//	routing    router, queueTable, topics (router.go, routes.go, topic.go)
+//	proposals  messageBatch, flow control (batch.go, flow_control.go, blocked_send.go)
+//	dispatch   dispatcher and its four roles, queueConsumer, composite
 //
-// Every change to the log is a proposal: a batch of records and the resources acquired for it.
-// Resources include queue capacity, memory, and messages withheld from delivery. Each resource is
-// attached to the proposal when it is acquired. A proposal ends exactly once, with an [Outcome],
-// and then releases or consumes all of its resources. Error paths end the proposal instead of
-// releasing single resources.
-//
-// record.Batch validates each record as it is added. An invalid message rolls the batch back to a
-// savepoint and does not affect the other messages.
+// Each feature is a package that does not import the core; node/DESIGN.md lists them. features.go
+// creates the features and implements the interfaces that they declare.
 //
 // # Queues
 //
-// Package queue assigns messages to consumers and decides on redelivery and dead-lettering. It has
-// no locks, clock or I/O. A dispatcher drives one queue. It owns the lock and the goroutine, reads
-// the index and the log, and passes messages to clients. Changes go through dispatcher.Update,
-// which starts any resulting work.
+// Package queue assigns messages to consumers and decides on redelivery and dead-lettering. A
+// dispatcher drives one queue. Changes go through dispatcher.Update, which starts any resulting work.
+// Each priority of a queue is stored as a separate queue in the log, called a level.
 //
-// Each priority of a queue is stored as a separate queue in the log, called a level. The default
-// priority uses the plain queue name.
+// The router routes a message once, when it is sent. It first applies the routes of package route.
+// Each persistent queue gets its own copy, and all copies are in one batch. In-memory queues get the
+// message when that batch commits, in session order. Their acknowledgements are not logged.
 //
-// A new broker only takes a copy-on-write snapshot of the stored queues. It creates a queue's
-// dispatcher on first use, or for the first [Admin.Snapshot].
+//	/queue/a       a storedQueue
+//	/topic/t       the storedQueue of each durable subscription, and the backlog of each other subscriber
+//	/temp-queue/x  a temporaryQueue
+//	/temp-topic/x  the backlog of each subscriber
 //
-// # Destinations
-//
-// The router routes a message once, when it is sent. Each persistent queue gets its own copy, and
-// all copies are in one batch. The copies are references to one shared body (shared_body.go),
-// and are deduplicated together. In-memory queues get the message when that batch commits, in session
-// order.
-//
-//	/queue/a       the persistent queue a
-//	/topic/t       the persistent queue of each durable subscription, and the
-//	               in-memory queue of each other subscriber
-//	/temp-queue/x  an in-memory queue
-//	/temp-topic/x  the in-memory queue of each subscriber
-//
-// The router first applies the routes of package route, which add destinations or replace the one
-// that the producer named. A virtual topic is a route to the queues of consumer groups. Routes do
-// not apply to dead letters, or to messages that an operator moves.
-//
-// An in-memory queue supports all consumer features, but its acknowledgements are not logged. A
-// full temporary queue rejects new messages.
-//
-// A durable subscription is a log record. Its queue name includes the position of that record, so a
-// recreated subscription starts empty. The old queue is purged in the background.
-//
-// A subscription has one queueConsumer per queue. A composite combines several of them under one
-// prefetch limit and one delivery order. A wildcard subscription adds consumers as queues are
-// created. Only a queue preserves the order of publication. All regular topics of a subscription
-// therefore share one queue, and so do the topics of a virtual topic's wildcard consumer
-// (wildcard_queue.go).
-//
-// # Advisories
-//
-// The directory reports each creation and removal of a destination to its watchers. A new watcher
-// first gets the existing destinations under the same lock, so it sees no gap and no duplicate. A
-// subscription to advisory topics is a watcher with an in-memory queue; see advisoryFeed.
-// Advisories are never written to the log.
-//
-// # Scheduled delivery and expiry
-//
-// The index orders the messages of all queues by deadline. Two independent scans follow that order;
-// see deadlineScan. One removes expired messages. The other sends scheduled messages to their
-// destinations. The send and the removal share one batch, so each happens once, even across a
-// failover.
-//
-// A destination may change after a message was scheduled, and then reject it. The message goes to
-// the dead-letter queue with the cause, and its schedule continues. A bad message never ends the
-// leadership, because the next leader would meet the same message.
+// A subscription has one queueConsumer per queue. Only a queue preserves the order of publication. All
+// regular topics of a subscription therefore share one queue, and so do the topics of a virtual topic's
+// wildcard consumer.
 //
 // # Flow control
 //
@@ -100,7 +47,7 @@
 // fails.
 //
 // A copy costs little in the log, but as much as a whole message in the index. Batches and transactions
-// are therefore limited by their number of copies too (batchWork, CopyBytes, CopiesMax). The Proposer
+// are therefore limited by their number of copies too (CopyBytes, CopiesMax). The Proposer
 // delays a batch while too many records await the applier.
 //
 // The acknowledgements that would free space may follow a blocked send on the same connection. The
@@ -120,7 +67,7 @@
 // subscriber. The actions drop-oldest and disconnect apply when the message is added. With block, a
 // send or a commit first reserves space in the backlog of every matching subscriber, or in none.
 // Without space it is blocked like a send to a full queue. Blocked senders proceed in arrival
-// order. A scheduled message stays in the schedule until there is space.
+// order.
 //
 // # Transactions
 //
@@ -130,42 +77,31 @@
 // the log, so it disappears with its connection. If one operation fails, the whole transaction is
 // rolled back.
 //
-// A prepared XA transaction is stored as one message in an internal queue. The messages that it
-// acknowledges stay withheld until the coordinator decides. See xaTable.
-//
 // # Goroutines
 //
-//	maintenance.runAutoAcks      proposes acks in Auto mode, one batch at a time
-//	maintenance.runQueueUpkeep   proposes redelivery counts and dead letters
-//	scheduler.runExpiries        removes expired messages
-//	scheduler.runDeliveries      sends scheduled messages
-//	Broker.runIdleRemovals       removes inactive queues and offline subscriptions
-//	durables.runPurges           deletes the queues of removed subscriptions
-//	selectorTable.runWrites      stores and removes the selectors of consumer groups
-//	dispatcher.runDispatch       one per queue that has messages to deliver
-//	browser.runBrowse            one per browser
-//	blockedSends.runRetries      one per session that has blocked sends
-//	Session.reportOutcomes         short-lived; publishes many in-memory copies
-//	composite.runWake            short-lived; resumes a composite subscription
+//	dispatcher.runDispatch    one per queue that has messages to deliver
+//	blockedSends.runRetries   one per session that has blocked sends
+//	Session.reportOutcomes    short-lived; publishes many in-memory copies
+//	Broker.runAutoAcks        proposes acks in Auto mode, one batch at a time
+//	Broker.runPeriodicChecks  finds stalled consumers and trims message groups
 //
-// Only the connection's reader calls the methods of a [Session], except Abort, Consumers and
-// RefreshWatchers.
-// Goroutines of the broker and the proposer call the methods of a [Client], which must not block.
+// The features document their own goroutines. Goroutines of the broker and the proposer call the
+// methods of a [Client], which must not block.
 //
 // # Lock order
 //
-// Proposer.Propose, Index.Scan and Messages.Enqueued run without these locks:
+// A goroutine holds at most one lock of each level, and acquires them in this order:
 //
-//	queueTable -> topics -> temporary.mu -> dispatcher.mu -> composite.mu -> Client
-//	queueTable -> durables.mu -> selectorTable.mu
-//	dispatcher.mu, topics, durables.mu, topicStats.mu -> directory.mu -> an advisoryFeed's dispatcher.mu
-//	Session.open, composite.acking -> dispatcher.mu
-//	dispatcher.flow -> dispatcher.mu, Session.blocked
-//	Session.mu -> topics, Client
+//  1. a session's or subscription's lock: Session.mu, open, blocked, Subscription.pulls, Mux.acking
+//  2. queueTable
+//  3. topics or temporaryTopic.mu
+//  4. storedQueue.flow
+//  5. dispatcher.mu
+//  6. multiplex.Mux.mu, or the lock of one Advisories.Watch
+//  7. the lock of a feature, of a shared package or of the [Client]
 //
-// No lock is taken under a worklist, xaTable.mu, claimTable.mu, deadlineScan.mu,
-// scheduler.overdue, idleTimer.mu or Broker.life.
-// scheduler.token and claimTable.writing are taken before all locks and are held during Propose.
+// A feature holds no lock while it calls the core or another feature. Proposer.Propose, Index.Scan and
+// Messages.Enqueued run without a lock.
 //
 // # Reference model
 //
