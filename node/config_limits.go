@@ -58,7 +58,7 @@ func (l Limits) Like(mode string) Limits {
 		return d
 	}
 	// Rounding gives the same limits to nodes whose memory sizes differ slightly.
-	fit := func(budget, most int64) int64 { return min(max(budget&^(16<<20-1), 16<<20), most) }
+	fit := func(budget, maximum int64) int64 { return min(max(budget&^(16<<20-1), 16<<20), maximum) }
 	s, b := &l.Server, &l.Broker
 	l.Body = cmp.Or(l.Body, fit(min(d.Server.BodyMemory/connector.BodyCopies, d.Server.OutputMemory/connector.OutputBodies), broker.BodyMax))
 	b.TransactionBytes = cmp.Or(b.TransactionBytes, fit(d.Broker.TransactionMemory, broker.TransactionMax))
@@ -97,7 +97,7 @@ func (l Limits) validate() (errs []error) {
 	for _, x := range []struct {
 		flag, unit string
 		value      int64
-		most       int64 // 0 means no upper bound
+		maximum    int64 // 0 means no upper bound
 	}{
 		{"max-connections", count, int64(s.MaxConnections), 0},
 		{"max-connections-per-address", count, int64(s.MaxConnectionsPerAddress), 0},
@@ -129,8 +129,8 @@ func (l Limits) validate() (errs []error) {
 		switch {
 		case x.value < 0:
 			bad("--%s must not be negative: specify %s, or 0 for the default", x.flag, x.unit)
-		case x.most > 0 && x.value > x.most:
-			bad("--%s is %d, but the log format allows at most %d", x.flag, x.value, x.most)
+		case x.maximum > 0 && x.value > x.maximum:
+			bad("--%s is %d, but the log format allows at most %d", x.flag, x.value, x.maximum)
 		}
 	}
 	if b.TransactionTimeout < 0 {
@@ -140,11 +140,11 @@ func (l Limits) validate() (errs []error) {
 	if n := l.HeartBeatGrace; n < stompserver.HeartBeatGraceMin || n > stompserver.HeartBeatGraceMax {
 		bad("--heartbeat-grace is %d, but must be from %d to %d", n, stompserver.HeartBeatGraceMin, stompserver.HeartBeatGraceMax)
 	}
-	if least := connector.BodyCopies * l.Body; s.BodyMemory < least {
-		bad("--body-memory is %d, but must be at least %d: receiving a message needs twice --max-body", s.BodyMemory, least)
+	if minimum := connector.BodyCopies * l.Body; s.BodyMemory < minimum {
+		bad("--body-memory is %d, but must be at least %d: receiving a message needs twice --max-body", s.BodyMemory, minimum)
 	}
-	if least := connector.OutputBodies * l.Body; s.OutputMemory < least {
-		bad("--output-memory is %d, but must be at least %d (%d times --max-body)", s.OutputMemory, least, connector.OutputBodies)
+	if minimum := connector.OutputBodies * l.Body; s.OutputMemory < minimum {
+		bad("--output-memory is %d, but must be at least %d (%d times --max-body)", s.OutputMemory, minimum, connector.OutputBodies)
 	}
 	if b.TransactionMemory < b.TransactionBytes {
 		bad("--transaction-memory is %d, but must be at least --max-transaction-size (%d)", b.TransactionMemory, b.TransactionBytes)

@@ -210,7 +210,7 @@ const maxSlowRead = 10 * time.Second
 // readWithHeartbeats is like Log.ReadInto, but sends heartbeats while it reads. Otherwise a slow
 // read of a large batch would make the follower time out, reconnect, and wait for the same batch
 // again.
-func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, most int) ([]byte, error) {
+func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, maxBytes int) ([]byte, error) {
 	every := s.l.cfg.HeartbeatInterval
 	var mu sync.Mutex // keeps these heartbeats from overlapping later writes by runSend
 	left := int(maxSlowRead / every)
@@ -224,7 +224,7 @@ func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, mo
 		}
 	})
 	mu.Unlock()
-	b, err := s.l.cfg.Log.ReadInto(buf, from, most)
+	b, err := s.l.cfg.Log.ReadInto(buf, from, maxBytes)
 	mu.Lock()
 	defer mu.Unlock()
 	left = 0

@@ -105,8 +105,8 @@ func (s *Store) segmentSize() int64 { return cmp.Or(s.cfg.SegmentSize, wal.Defau
 func (s *Store) growReserve() {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
-	if most := min(indexReserveBytes, s.segmentSize()/2); s.reserves.index.target < most {
-		s.reserves.index.target = most
+	if target := min(indexReserveBytes, s.segmentSize()/2); s.reserves.index.target < target {
+		s.reserves.index.target = target
 		s.startRefill()
 	}
 }

@@ -409,10 +409,10 @@ func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) 
 			}
 		}
 	}
-	most, limited := ch.h.Redeliveries[place]
+	maxRedeliveries, limited := ch.h.Redeliveries[place]
 	losses := ch.h.Losses[place]
-	if limited && confirmed > most+1+losses {
-		ch.addViolation(DeadLetter, m, "rejected %d times in %s, but should have been dead-lettered after %d rejections", confirmed, place, most+1)
+	if limited && confirmed > maxRedeliveries+1+losses {
+		ch.addViolation(DeadLetter, m, "rejected %d times in %s, but should have been dead-lettered after %d rejections", confirmed, place, maxRedeliveries+1)
 	}
 	if at < 0 {
 		return
@@ -422,8 +422,8 @@ func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) 
 		ch.addViolation(DeadLetter, m, "delivered from %s again after it was dead-lettered", place)
 	case d.Expired && (m.Expires == 0 || chain[at].At < m.Expires-clockSlack):
 		ch.addViolation(DeadLetter, m, "dead-lettered from %s as expired before its expiry time", place)
-	case !d.Expired && (!limited || d.Count != most+1):
-		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, expected %d", place, d.Count, most+1)
+	case !d.Expired && (!limited || d.Count != maxRedeliveries+1):
+		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, expected %d", place, d.Count, maxRedeliveries+1)
 	case !d.Expired && nacks+losses < d.Count:
 		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, but there were only %d NACKs and %d consumer disconnects", place, d.Count, nacks, losses)
 	}

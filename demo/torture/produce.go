@@ -126,8 +126,8 @@ func (p *producer) addExpiry(d *draft) {
 // addSchedule adds headers that delay the delivery by up to a few seconds. The delays are random,
 // so scheduled messages become due in a different order than they were sent.
 func (p *producer) addSchedule(d *draft) {
-	ms := func(name string, least, most int) time.Duration {
-		n := least + p.rng.IntN(most-least)
+	ms := func(name string, low, high int) time.Duration {
+		n := low + p.rng.IntN(high-low)
 		d.headers = append(d.headers, header{Name: name, Value: strconv.Itoa(n)})
 		return time.Duration(n) * time.Millisecond
 	}

@@ -100,14 +100,14 @@ func pathName(r *http.Request, segment string) string {
 
 // queryInt parses an integer query parameter from 0 to the given maximum. It returns the default if
 // the parameter is absent.
-func queryInt(r *http.Request, name string, def, most int) (int, error) {
+func queryInt(r *http.Request, name string, def, maximum int) (int, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
 		return def, nil
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 || n > most {
-		return 0, fmt.Errorf("invalid %s %q: expected a number from 0 to %d", name, text, most)
+	if err != nil || n < 0 || n > maximum {
+		return 0, fmt.Errorf("invalid %s %q: expected a number from 0 to %d", name, text, maximum)
 	}
 	return n, nil
 }
@@ -138,14 +138,14 @@ func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {
 
 // decodeBody parses a JSON request body up to the given size in bytes. On failure, it writes the
 // error response and returns false.
-func decodeBody(w http.ResponseWriter, r *http.Request, most int64, into any) bool {
-	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, most))
+func decodeBody(w http.ResponseWriter, r *http.Request, maximum int64, into any) bool {
+	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maximum))
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		writeError(w, http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the request body exceeds the limit of %d bytes", most))
+		writeError(w, http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the request body exceeds the limit of %d bytes", maximum))
 	case err != nil:
 		badRequest(w, "invalid request body: %v", err)
 	}

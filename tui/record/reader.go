@@ -356,10 +356,10 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 	}
 	previous := r.series
 	r.series = make(map[string][]float64, len(previous)) // omit the series of deleted queues
-	row := func(name string, v float64, most int) []float64 {
+	row := func(name string, v float64, maxSamples int) []float64 {
 		row := previous[name]
 		if sample {
-			row = append(slices.Clip(row[max(0, len(row)-most+1):]), v)
+			row = append(slices.Clip(row[max(0, len(row)-maxSamples+1):]), v)
 		}
 		r.series[name] = row
 		return row

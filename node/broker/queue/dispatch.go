@@ -196,14 +196,14 @@ func (r *rateCounter) count(now int64) int {
 // pendingReads returns the reads for the uncached messages starting at index i. The cache size and
 // the consumers' free prefetch limit their number.
 func (q *Queue) pendingReads(l *level, i int) []Read {
-	room := max(i-l.countDeliverable(), 0) // a lookahead reads more with each message that it skips
+	credit := max(i-l.countDeliverable(), 0) // a lookahead reads more with each message that it skips
 	for _, c := range q.plain {
 		if c.hasCredit {
-			room += c.freePrefetch()
+			credit += c.freePrefetch()
 		}
 	}
 	var list []Read
-	for size := 0; i < len(l.waiting) && l.waiting[i].content == nil && !q.isBlocked(l.waiting[i]) && len(list) < max(min(room, stepMax), 1); i++ {
+	for size := 0; i < len(l.waiting) && l.waiting[i].content == nil && !q.isBlocked(l.waiting[i]) && len(list) < max(min(credit, stepMax), 1); i++ {
 		if size += l.waiting[i].Size; len(list) > 0 && !q.cacheHasSpace(size) {
 			break
 		}

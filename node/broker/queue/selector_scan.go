@@ -172,7 +172,7 @@ type SelectorScan struct {
 	level    *level
 	next     record.Sequence // first sequence number after the candidates
 	requeued bool            // the candidates come from levelCursor.requeued
-	room     int             // number of messages that the consumer can take
+	credit   int             // number of messages that the consumer can take
 	resets   int             // the cursor's reset count when the scan began
 }
 
@@ -194,9 +194,9 @@ func newCandidate(m *Message) Candidate { return Candidate{Read: newRead(m), Con
 func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	l := c.unexaminedLevel()
 	v, x := c.cursor.at(l), c.cursor.index
-	k := &SelectorScan{Consumer: c, Scan: Scan{Priority: l.priority}, level: l, room: c.freePrefetch(), resets: c.cursor.resets}
+	k := &SelectorScan{Consumer: c, Scan: Scan{Priority: l.priority}, level: l, credit: c.freePrefetch(), resets: c.cursor.resets}
 	q.examining = c
-	limit := min(max(k.room, lookupMin), selectorScanMax)
+	limit := min(max(k.credit, lookupMin), selectorScanMax)
 	switch {
 	case len(v.requeued) > 0:
 		k.listRequeued(v, limit)
@@ -298,7 +298,7 @@ func (k *SelectorScan) AddCandidates(found []Entry) {
 // ShouldStop reports whether the scan should stop, given the number of matches so far and the total
 // size in bytes of the examined messages.
 func (k *SelectorScan) ShouldStop(matches, bytes int) bool {
-	return matches >= k.room || bytes >= selectorScanBytesMax
+	return matches >= k.credit || bytes >= selectorScanBytesMax
 }
 
 // DeliverMatches completes a SelectorScan. It delivers the matching candidates that are still

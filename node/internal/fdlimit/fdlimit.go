@@ -35,8 +35,8 @@ func (l Limit) Check(maxConnections int, log *slog.Logger) error {
 	if l < minLimit {
 		return fmt.Errorf("the open file limit is %d, but a node needs at least %d; raise it with ulimit -n", l, minLimit)
 	}
-	if most := int(l) - clientReserve; most < maxConnections {
-		log.Warn("open file limit is too low for --max-connections; raise it with ulimit -n", "max_clients", most, "limit", int(l))
+	if maxClients := int(l) - clientReserve; maxClients < maxConnections {
+		log.Warn("open file limit is too low for --max-connections; raise it with ulimit -n", "max_clients", maxClients, "limit", int(l))
 	}
 	return nil
 }

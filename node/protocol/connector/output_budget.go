@@ -98,14 +98,14 @@ func (b *outputBudget) tryReserve(o *outbox, from, to int64) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	most, idle := b.max/2, from == 0 && o.detachedBytes() == 0
+	ceiling, idle := b.max/2, from == 0 && o.detachedBytes() == 0
 	switch {
 	case idle:
-		most = max(b.max, to) // an unused budget admits a message of any size
+		ceiling = max(b.max, to) // an unused budget admits a message of any size
 	case from >= shortOutput:
-		most = b.max / 8
+		ceiling = b.max / 8
 	}
-	if b.used.Load()-from+to <= most {
+	if b.used.Load()-from+to <= ceiling {
 		b.used.Add(to - from)
 		return true
 	}

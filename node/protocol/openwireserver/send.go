@@ -44,15 +44,15 @@ func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) (err error) {
 	if err := checkID("producer", x.ProducerID.ConnectionID); err != nil {
 		return err
 	}
-	most := c.Config().MaxSubscriptions
+	maximum := c.Config().MaxSubscriptions
 	if x.WindowSize > 0 {
-		if len(c.windows) >= most {
+		if len(c.windows) >= maximum {
 			return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d producers that set producerWindowSize", broker.ErrFull, len(c.windows))
 		}
 		c.windows[x.ProducerID] = true
 	}
 	// Producers beyond the limit can send, but are not tracked. This bounds the memory per connection.
-	if c.producers[x.ProducerID] == nil && len(c.producers) < most {
+	if c.producers[x.ProducerID] == nil && len(c.producers) < maximum {
 		c.producers[x.ProducerID] = c.Config().Broker.AddProducer(to)
 	}
 	return c.sendResponse(&x.BaseCommand)
@@ -111,8 +111,8 @@ func (c *conn) refuseOversized(x *openwire.TooLargeError) {
 }
 
 func (c *conn) submitMessage(x *openwire.Message) error {
-	if most := c.Config().BodyMax; int64(len(x.Content)) > most {
-		return limit.Errorf("--max-body", "%w (the body has %d bytes, limit %d)", broker.ErrMessageSize, len(x.Content), most)
+	if maximum := c.Config().BodyMax; int64(len(x.Content)) > maximum {
+		return limit.Errorf("--max-body", "%w (the body has %d bytes, limit %d)", broker.ErrMessageSize, len(x.Content), maximum)
 	}
 	if err := c.checkProperties(x.Properties); err != nil {
 		return err

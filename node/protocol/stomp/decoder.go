@@ -219,15 +219,15 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 }
 
 // readLine returns the next line without its terminator. The result aliases the read buffer.
-func (d *Decoder) readLine(setting, what string, most int) ([]byte, error) {
+func (d *Decoder) readLine(setting, what string, maximum int) ([]byte, error) {
 	for seen := 0; ; {
 		i := bytes.IndexByte(d.buf[d.begin+seen:d.end], '\n')
 		seen += max(i, 0)
 		if i < 0 {
 			seen = d.end - d.begin
 		}
-		if seen > most+1 { // allow one extra byte for a carriage return
-			return nil, tooLargeError(setting, what+" length in bytes", most)
+		if seen > maximum+1 { // allow one extra byte for a carriage return
+			return nil, tooLargeError(setting, what+" length in bytes", maximum)
 		}
 		if i < 0 {
 			if err := d.fillBuffer(); err != nil {
@@ -243,8 +243,8 @@ func (d *Decoder) readLine(setting, what string, most int) ([]byte, error) {
 		if n := len(line); n > 0 && line[n-1] == '\r' && d.version != V11 {
 			line = line[:n-1]
 		}
-		if len(line) > most {
-			return nil, tooLargeError(setting, what+" length in bytes", most)
+		if len(line) > maximum {
+			return nil, tooLargeError(setting, what+" length in bytes", maximum)
 		}
 		if bytes.IndexByte(line, 0) >= 0 {
 			return nil, malformedError("the %s contains a NUL byte", what)
@@ -406,8 +406,8 @@ func malformedError(format string, args ...any) error {
 	return fmt.Errorf("%w (%s)", ErrMalformed, fmt.Sprintf(format, args...))
 }
 
-func tooLargeError(setting, what string, most int) error {
-	return limit.Errorf(setting, "%w (the maximum %s is %d)", ErrTooLarge, what, most)
+func tooLargeError(setting, what string, maximum int) error {
+	return limit.Errorf(setting, "%w (the maximum %s is %d)", ErrTooLarge, what, maximum)
 }
 
 // Limits bound the frames that a [Decoder] accepts. Sizes are in bytes. The zero value of a field

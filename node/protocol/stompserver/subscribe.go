@@ -342,9 +342,9 @@ func parseAckMode(value string) (broker.Mode, error) {
 	return broker.Auto, newRefusal("ack must be auto, client or client-individual")
 }
 
-func parseIntHeader(name, value string, least, most int64) (n int, err error) {
+func parseIntHeader(name, value string, minimum, maximum int64) (n int, err error) {
 	var v int64
-	err = parseBounded(&stomp.Header{Name: name, Value: value}, &v, least, most)
+	err = parseBounded(&stomp.Header{Name: name, Value: value}, &v, minimum, maximum)
 	return int(v), err
 }
 

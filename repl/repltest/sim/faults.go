@@ -116,8 +116,8 @@ func (s *Sim) trimLog(n *node) {
 	if n.proc == nil {
 		return
 	}
-	if most := min(n.proc.applied, d.flushed); most > 0 {
-		d.start = max(d.start, d.log[s.rng.IntN(most)].at)
+	if end := min(n.proc.applied, d.flushed); end > 0 {
+		d.start = max(d.start, d.log[s.rng.IntN(end)].at)
 		s.tracef("%s retains its log from %d on", n.id, d.start)
 	}
 }

@@ -315,10 +315,10 @@ func (p *process) appendEntry(e entry) {
 
 // readEntries returns consecutive intact entries and their end position, within a byte limit and a
 // count limit. The first entry may exceed the byte limit.
-func (d *disk) readEntries(from record.Position, room, most int) (list []entry, to record.Position) {
+func (d *disk) readEntries(from record.Position, maxBytes, maxEntries int) (list []entry, to record.Position) {
 	to = from
 	for _, e := range d.log[d.entriesUpTo(from):] {
-		if len(list) == most || len(list) > 0 && int(e.end-from) > room || e.damaged {
+		if len(list) == maxEntries || len(list) > 0 && int(e.end-from) > maxBytes || e.damaged {
 			break
 		}
 		list = append(list, e)
