@@ -43,6 +43,7 @@ func TestSnapshotReportsCounters(t *testing.T) {
 		d = c.next(t, 1)[0]
 	}
 	eventually(t, "all are dead", func() bool { return row(b, "DLQ").Depth == 5 && row(b, "q").Depth == 0 })
+	eventually(t, "the outcome of the last batch is counted", func() bool { return row(b, "q").DeadLettered >= 5 })
 	q = row(b, "q")
 	require.Equal(t, []uint64{5, 0}, []uint64{q.DeadLettered, q.Discarded})
 	require.Positive(t, q.Redelivered)
