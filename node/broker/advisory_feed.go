@@ -59,20 +59,21 @@ func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err 
 // wake handles a change of the watcher. Its caller may hold the lock of any queue, so another
 // goroutine refills the feed.
 func (f *advisoryFeed) wake() {
-	if unread := f.watcher.TakeOverflow(); unread > 0 {
-		f.b.slow.evicted.Add(1)
-		f.b.cfg.Logger.Warn("slow subscriber disconnected", "subscription", destination.Join(f.options.From), "client", f.session.user.ClientID, "remote", f.session.address)
-		f.session.client.Evict(fmt.Sprintf("slow subscriber: %d advisories are unread; subscribe again to receive the current destinations", unread))
-	}
 	if f.waking.CompareAndSwap(false, true) {
 		f.b.term.Go(func() { f.Update(func(*queue.Queue) { f.waking.Store(false) }) })
 	}
 }
 
 // refill converts events to messages while the queue has space. An empty queue always gets one
-// message, so that the feed advances even if the topic memory is full.
+// message, so that the feed advances even if the topic memory is full. It disconnects a client that has
+// too many unread events.
 func (f *advisoryFeed) refill() {
 	b, q := f.b, f.queue
+	if unread := f.watcher.TakeOverflow(); unread > 0 && f.state != closed {
+		b.slow.evicted.Add(1)
+		b.cfg.Logger.Warn("slow subscriber disconnected", "subscription", destination.Join(f.options.From), "client", f.session.user.ClientID, "remote", f.session.address)
+		f.session.client.Evict(fmt.Sprintf("slow subscriber: %d advisories are unread; subscribe again to receive the current destinations", unread))
+	}
 	for f.state != closed && (q.InMemoryCount() == 0 || q.Fits(queue.Demand{Messages: 1, Limit: advisoryPage})) {
 		e, ok := f.watcher.Next()
 		if !ok {

@@ -52,6 +52,7 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 	each := target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)}
 	r.selection = topicindex.Select(m, cmp.Or(original, each.topic), &r.b.evaluations)
 	r.queues = r.b.durables.AppendQueues(r.queues, sender, d.Name, &r.selection)
+	r.targets = slices.Grow(r.targets, len(r.queues))
 	for _, each.queue = range r.queues {
 		r.targets = append(r.targets, each)
 	}

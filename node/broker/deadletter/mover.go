@@ -73,7 +73,8 @@ type Totals struct {
 
 // Totals returns the counters of the source.
 func (s *Source) Totals() Totals {
-	return Totals{s.expired.Load(), s.deadLettered.Load(), s.discarded.Load()}
+	discarded := s.discarded.Load() // read first, so that it never exceeds the sum of the others
+	return Totals{s.expired.Load(), s.deadLettered.Load(), discarded}
 }
 
 // Config configures a mover. Only Policies may be nil.
