@@ -2,8 +2,6 @@ package node
 
 import (
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -16,16 +14,14 @@ import (
 type roleStatus struct {
 	role, state, reason string
 	leader              string
-	epoch, sealed       uint64
+	epoch               uint64
 	eid                 string
-	registered          []string
 	sizeMismatch        *adminapi.SizeMismatch
 }
 
 // statusAfter returns the role status that results from an election decision.
 func (r *role) statusAfter(d election.Decision) roleStatus {
-	s := roleStatus{role: r.roleName(), sealed: uint64(r.Self.Sealed), eid: r.snap.Self, sizeMismatch: r.sizeMismatch,
-		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
+	s := roleStatus{role: r.roleName(), eid: r.snap.Self, sizeMismatch: r.sizeMismatch, epoch: uint64(r.View.Cluster.Epoch)}
 	switch s.role {
 	case adminapi.RoleLeader:
 		s.leader, s.epoch, s.state = r.Self.Node, uint64(r.Self.Leading), adminapi.StatePromoting
@@ -57,8 +53,7 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 
 // waitingStatus returns the status of a node that is neither leader nor follower.
 func (r *role) waitingStatus(why string) roleStatus {
-	s := roleStatus{role: adminapi.RoleElecting, state: adminapi.StateWaiting, reason: why, sealed: uint64(r.Self.Sealed),
-		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
+	s := roleStatus{role: adminapi.RoleElecting, state: adminapi.StateWaiting, reason: why, epoch: uint64(r.View.Cluster.Epoch)}
 	if r.claim.reason != "" || r.addressProblem.reported != "" {
 		s.role = adminapi.RoleRefused
 	}
