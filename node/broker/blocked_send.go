@@ -11,7 +11,6 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/proposal"
-	"baton/node/broker/scheduler"
 	"baton/node/sleep"
 )
 
@@ -237,7 +236,7 @@ func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 	if !ok {
 		return x.until
 	}
-	poll := now.Add(scheduler.BacklogPollInterval)
+	poll := now.Add(capacity.BacklogPollInterval)
 	if deadline := x.since.Add(full.timeout); full.timeout > 0 && deadline.Before(poll) {
 		return deadline
 	}

@@ -14,6 +14,10 @@ import (
 	"baton/node/broker/term"
 )
 
+// BacklogPollInterval is how often a blocked sender polls for backlog space. Polling is needed
+// because senders are not woken when another queue frees shared memory.
+const BacklogPollInterval = 250 * time.Millisecond
+
 // A Ledger counts the messages that are reserved in a bounded queue but not indexed yet. The zero value
 // is empty. It is not safe for concurrent use.
 type Ledger struct {

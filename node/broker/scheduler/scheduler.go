@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"baton/node/broker/access"
+	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/proposal"
@@ -63,10 +64,6 @@ type Waiter interface {
 	// StopWaiting leaves the wait list.
 	StopWaiting()
 }
-
-// BacklogPollInterval is how often a blocked sender polls for backlog space. Polling is needed
-// because senders are not woken when another queue frees shared memory.
-const BacklogPollInterval = 250 * time.Millisecond
 
 // Queues gives access to the dead-letter queues of undeliverable messages.
 type Queues interface {
@@ -216,7 +213,7 @@ func (sc *Scheduler) runDeliveries() {
 		s.rewindTo(sc.postponed.resumeReady())
 		wait, leading = s.processAllDue(sc.deliverNext)
 		if sc.postponed.pruneEmpty(); len(sc.postponed) > 0 {
-			wait = min(wait, BacklogPollInterval)
+			wait = min(wait, capacity.BacklogPollInterval)
 		}
 		return wait, leading
 	})
