@@ -115,7 +115,7 @@ func (p *batchContents) End(o Outcome) {
 	}
 }
 
-// Retryable reports whether an error from Subscribe or DeleteDurable is temporary, so that the
+// Retryable reports whether an error from Subscribe or Durables.Delete is temporary, so that the
 // client can retry on the same node.
 func Retryable(err error) bool {
 	return errors.Is(err, ErrNoQuorum) || errors.Is(err, ErrDiskFull) || errors.Is(err, ErrBusy)

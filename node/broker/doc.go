@@ -82,6 +82,7 @@
 //	dispatcher.runDispatch    one per queue that has messages to deliver
 //	blockedSends.runRetries   one per session that has blocked sends
 //	Session.reportOutcomes    short-lived; publishes many in-memory copies
+//	advisoryFeed.wake         short-lived; refills the feed
 //	Broker.runAutoAcks        proposes acks in Auto mode, one batch at a time
 //	Broker.runPeriodicChecks  finds stalled consumers and trims message groups
 //
@@ -100,8 +101,9 @@
 //  6. multiplex.Mux.mu, or the lock of one Advisories.Watch
 //  7. the lock of a feature, of a shared package or of the [Client]
 //
-// A feature holds no lock while it calls the core or another feature. Proposer.Propose, Index.Scan and
-// Messages.Enqueued run without a lock.
+// A feature holds no lock while it calls the core or another feature. An idle.Timer is a value without a
+// lock, which its owner uses under its own lock. Proposer.Propose, Index.Scan and Messages.Enqueued run
+// without a lock.
 //
 // # Reference model
 //

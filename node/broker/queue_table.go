@@ -225,7 +225,7 @@ func (t *queueTable) dropIfUnused(d *storedQueue) {
 	}
 }
 
-// dropQueue removes a queue from the table if it is unused; see dispatcher.isUnused.
+// dropQueue removes a queue from the table if it is unused; see storedQueue.isUnused.
 func (t *queueTable) dropQueue(d *storedQueue) {
 	t.Lock()
 	defer t.Unlock()

@@ -43,7 +43,7 @@ type transaction struct {
 	b                *Broker
 	number           uint64    // transaction number, unique within the broker and starting at 1
 	branch           xa.Branch // the owner's login and the transaction's name
-	heldAcks         []*ackSet // acknowledged messages; a commit moves them to proposal.acks
+	heldAcks         []*ackSet // acknowledged messages; a commit moves them to messageBatch.acks
 	nacks            []*ackSet
 	reservations     []reservation  // capacity that the commit must reserve in bounded queues
 	reservationIndex map[string]int // index in reservations, by queue name

@@ -6,8 +6,8 @@
 // that it enforces in its member znode. That change makes the other nodes read the list, and their
 // digests confirm the revocation.
 //
-// All methods are safe for concurrent use. The checks take no lock. Revoker.updating is held while
-// the callbacks in [Config] run, and Revoker.saving while the local copy is written.
+// All methods are safe for concurrent use. The checks take no lock. Revoker.updating may be held
+// while the callbacks in [Config] run. Revoker.saving is held while the local copy is written.
 package revoker
 
 import (

@@ -68,8 +68,8 @@ func isTemporaryTracker(x *openwire.ConsumerInfo, from []destination.Destination
 const unreadAdvisoriesMax = 10_000
 
 // addTemporaryTracker writes advisories directly to the connection. The Java client refuses to send
-// to a temporary destination that was not announced, so a request must not overtake the advisory
-// for its reply address.
+// to a temporary destination that was not announced, so the owner's request must not overtake the
+// advisory for its reply address.
 func (c *conn) addTemporaryTracker(x *openwire.ConsumerInfo, from []destination.Destination) error {
 	id, number, origin, modified := x.ConsumerID, c.tagOffset, c.Config().Broker.Origin(), c.usesModifiedUTF8()
 	var listed atomic.Bool // the existing destinations were announced
