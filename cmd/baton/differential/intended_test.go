@@ -76,7 +76,9 @@ var intended = map[string]func(d difference) bool{
 			d.hasStep(func(s step) bool { return s.client == client && s.op == "rollback" })
 	},
 	"virtual-topic-browser": func(d difference) bool {
-		browsed := d.hasStep(func(s step) bool { return s.client == "browser" && strings.Contains(s.args["destination"], "VirtualTopic") })
+		browsed := d.hasStep(func(s step) bool {
+			return s.client == "browser" && strings.Contains(s.args["destination"], "VirtualTopic")
+		})
 		return browsed && d.differsOnlyIn(func(send step) bool {
 			label := labelOf(send.args)
 			return strings.Contains(d.activeMQ, label) && strings.Contains(send.args["destination"], "topic") && !d.followsSubscription(label)
@@ -116,7 +118,9 @@ var intended = map[string]func(d difference) bool{
 	},
 	"transformation-of-another-consumer": func(d difference) bool {
 		return d.is("transformation", "property transformation") && d.subscription().args["transformation"] == "" &&
-			d.hasStep(func(s step) bool { return s.op == "subscribe" && s.args["transformation"] == strings.TrimPrefix(d.activeMQ, "String ") })
+			d.hasStep(func(s step) bool {
+				return s.op == "subscribe" && s.args["transformation"] == strings.TrimPrefix(d.activeMQ, "String ")
+			})
 	},
 	"stomp-10-escapes": func(d difference) bool {
 		return d.is("escaped", "break") && d.send().args["escaped"] == "line\nbreak" && (d.baton == "line break" || d.baton == absent)
@@ -209,7 +213,9 @@ func (s step) selector() string {
 	return strings.Join(strings.Fields(option+s.args["selector"]), " ")
 }
 
-func (s step) durable() bool { return s.args["name"] != "" || s.args["activemq.subscriptionName"] != "" }
+func (s step) durable() bool {
+	return s.args["name"] != "" || s.args["activemq.subscriptionName"] != ""
+}
 
 // property returns the text of a property that a send sets.
 func (s step) property(name string) string {
