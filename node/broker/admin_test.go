@@ -87,21 +87,21 @@ func TestBrowseTruncatesBodies(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	put(t, b, "q", 4, "abc", "aä€", "\xff\xfe\xfd\xfc", "")
 	for _, c := range []struct {
-		most int
-		want []string // the body as text, or "=" followed by hexadecimal digits
+		bodyMax int
+		want    []string // the body as text, or "=" followed by hexadecimal digits
 	}{
 		{2, []string{"ab", "a", "=fffe", ""}}, {3, []string{"abc", "aä", "=fffefd", ""}}, {4, []string{"abc", "aä", "=fffefdfc", ""}},
 		{6, []string{"abc", "aä€", "=fffefdfc", ""}}, {0, []string{"", "", "", ""}},
 	} {
-		page, err := b.Admin().Browse("q", adminapi.Browse{Limit: 10, Body: c.most})
+		page, err := b.Admin().Browse("q", adminapi.Browse{Limit: 10, Body: c.bodyMax})
 		require.NoError(t, err)
 		for i, m := range page.Messages {
 			got := m.Text
 			if m.Body != nil {
 				got = fmt.Sprintf("=%x", m.Body)
 			}
-			require.Equal(t, c.want[i], got, "%d bytes of message %d", c.most, i)
-			require.Equal(t, m.BodySize > c.most, m.Truncated, "%d bytes of message %d", c.most, i)
+			require.Equal(t, c.want[i], got, "%d bytes of message %d", c.bodyMax, i)
+			require.Equal(t, m.BodySize > c.bodyMax, m.Truncated, "%d bytes of message %d", c.bodyMax, i)
 		}
 	}
 }

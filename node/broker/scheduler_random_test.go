@@ -335,13 +335,13 @@ func (l *slowLog) step() {
 }
 
 // apply applies a limited number of committed batches.
-func (l *slowLog) apply(most int) {
+func (l *slowLog) apply(count int) {
 	l.applying.Lock()
 	defer l.applying.Unlock()
 	l.mu.Lock()
-	most = min(most, len(l.ready))
-	list := l.ready[:most]
-	l.ready = l.ready[most:]
+	count = min(count, len(l.ready))
+	list := l.ready[:count]
+	l.ready = l.ready[count:]
 	l.mu.Unlock()
 	for _, b := range list {
 		l.run.log.Propose(b, func(broker.Outcome) {})

@@ -147,7 +147,7 @@ func TestScheduleRejectsUndeliverableMessage(t *testing.T) {
 
 // A transaction is charged its encoded size, and is rejected as soon as that exceeds the limit.
 func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
-	const most = 1 << 20
+	const transactionMax = 1 << 20
 	for name, m := range map[string]record.Message{
 		"empty messages":                  {},
 		"messages with deduplication IDs": {DedupID: strings.Repeat("d", 256)},
@@ -156,7 +156,7 @@ func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			log.Hold()
-			b := log.Broker(t, func(c *broker.Config) { c.TransactionBytes = most })
+			b := log.Broker(t, func(c *broker.Config) { c.TransactionBytes = transactionMax })
 			c := attach(t, b)
 			require.NoError(t, c.sess.Begin("t", ""))
 			to, n := queueNamed(strings.Repeat("q", destination.NameMax)), 0
@@ -175,8 +175,8 @@ func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
 			require.NoError(t, c.sess.Commit("t", ""))
 			require.Equal(t, 1, log.Waiting())
 			size := log.WaitingBytes()
-			require.LessOrEqual(t, size, most+record.HeaderSize)
-			require.Greater(t, size, most-8000, "it is the size of the batch that counts")
+			require.LessOrEqual(t, size, transactionMax+record.HeaderSize)
+			require.Greater(t, size, transactionMax-8000, "it is the size of the batch that counts")
 			log.Release()
 		})
 	}

@@ -19,10 +19,10 @@ func (noReplies) MayReply(destination.Destination) error { return errors.New("de
 
 func TestAudienceHasOwnerAndInvitedUsers(t *testing.T) {
 	a := access.NewAudience(destination.Destination{Kind: destination.RemoteTempQueue, Name: "r"}, "ann")
-	require.NoError(t, a.Authorize("ann", noReplies{}))
-	require.Error(t, a.Authorize("bob", noReplies{}))
+	require.NoError(t, a.MaySend("ann", noReplies{}))
+	require.Error(t, a.MaySend("bob", noReplies{}))
 	a.Invite("bob")
-	require.NoError(t, a.Authorize("bob", noReplies{}))
+	require.NoError(t, a.MaySend("bob", noReplies{}))
 }
 
 func TestNoClientSendsAdvisories(t *testing.T) {

@@ -34,9 +34,9 @@ func (a *Audience) IsInvited(user string) bool {
 	return ok
 }
 
-// Authorize returns an error unless a user may send to the destination. That is allowed for the
+// MaySend returns an error unless a user may send to the destination. That is allowed for the
 // owner's user, for invited users, and for users whose permissions let them receive requests.
-func (a *Audience) Authorize(user string, p Permissions) error {
+func (a *Audience) MaySend(user string, p Permissions) error {
 	if p == nil || user == a.owner || a.IsInvited(user) {
 		return nil
 	}

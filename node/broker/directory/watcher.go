@@ -30,7 +30,7 @@ type identity struct {
 
 func (v identity) maySee(d destination.Destination, e entry) bool {
 	if e.audience != nil {
-		return e.audience.Authorize(v.user, v.permissions) == nil
+		return e.audience.MaySend(v.user, v.permissions) == nil
 	}
 	return v.permissions == nil || v.permissions.MayReceive(d) == nil || v.permissions.MaySend(d) == nil
 }

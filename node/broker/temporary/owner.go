@@ -102,7 +102,7 @@ func (o *Owner) MayReplyTo(d destination.Destination) error {
 		return nil
 	}
 	if t := o.table.find(d); t != nil {
-		return t.audience.Authorize(o.user.Login, o.user.Permissions)
+		return t.audience.MaySend(o.user.Login, o.user.Permissions)
 	}
 	if owner := o.table.claims.findOwner(d.Name); owner != "" && owner != o.user.Login {
 		return o.user.Permissions.MayReply(d)
@@ -180,7 +180,7 @@ func (o *Owner) OpenToSend(d destination.Destination, m *record.Message) (Conten
 	if err != nil {
 		return nil, err
 	}
-	if err := x.audience.Authorize(o.user.Login, o.user.Permissions); err != nil {
+	if err := x.audience.MaySend(o.user.Login, o.user.Permissions); err != nil {
 		return nil, err
 	}
 	if receiver, i := x.audience.Owner(), message.HeaderIndex(m.Headers, jms.HeaderReplyTo); receiver != "" && i >= 0 {
@@ -193,7 +193,7 @@ func (o *Owner) OpenToSend(d destination.Destination, m *record.Message) (Conten
 func (o *Owner) invite(user, replyTo string) {
 	list, _ := destination.Parse(replyTo) // an invalid header names no destination
 	for _, d := range list {
-		if x := o.table.find(d); x != nil && x.audience.Owner() != user && x.audience.Authorize(o.user.Login, o.user.Permissions) == nil {
+		if x := o.table.find(d); x != nil && x.audience.Owner() != user && x.audience.MaySend(o.user.Login, o.user.Permissions) == nil {
 			o.table.directory.Invite(d, x.audience, user)
 		}
 	}
