@@ -46,9 +46,9 @@ func appendEscaped(b []byte, text string) []byte {
 // ParseXML decodes a map. It fails if the text is malformed, or has a type that a MapMessage cannot
 // hold.
 func ParseXML(text []byte) (primitive.Map, error) {
-	p := xmlParser{Decoder: xml.NewDecoder(bytes.NewReader(text))}
+	p := xmlParser{decoder: xml.NewDecoder(bytes.NewReader(text)), text: text}
 	for {
-		token, err := p.Token()
+		token, err := p.nextToken()
 		if err != nil {
 			return nil, fmt.Errorf("no XML element found: %w", err)
 		}
@@ -63,8 +63,38 @@ func ParseXML(text []byte) (primitive.Map, error) {
 }
 
 type xmlParser struct {
-	*xml.Decoder
+	decoder *xml.Decoder
+	text    []byte
 	budget
+}
+
+// tagMax is the maximum size of a tag in bytes. The decoder builds all attributes of a tag before it
+// returns, which takes about 40 times their size.
+const tagMax = 1 << 10
+
+// nextToken returns the next token, unless it is a tag above tagMax.
+func (p *xmlParser) nextToken() (xml.Token, error) {
+	rest := p.text[p.decoder.InputOffset():]
+	if len(rest) > tagMax && rest[0] == '<' && rest[1] != '!' && rest[1] != '?' && !containsTagEnd(rest[:tagMax]) {
+		return nil, fmt.Errorf("the document has a tag of more than %d bytes", tagMax)
+	}
+	return p.decoder.Token()
+}
+
+// containsTagEnd reports whether the start of a tag has a ">" outside of quotes.
+func containsTagEnd(tag []byte) bool {
+	var quote byte
+	for _, c := range tag {
+		switch {
+		case quote == 0 && c == '>':
+			return true
+		case quote == 0 && (c == '"' || c == '\''):
+			quote = c
+		case c == quote:
+			quote = 0
+		}
+	}
+	return false
 }
 
 // readElement reads the rest of an element.
@@ -74,7 +104,7 @@ func (p *xmlParser) readElement(start xml.StartElement, depth int) (element, err
 	for err := p.add(depth); ; {
 		var token xml.Token
 		if err == nil {
-			token, err = p.Token()
+			token, err = p.nextToken()
 		}
 		if err != nil {
 			return e, err

@@ -101,3 +101,13 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// The XML decoder needs 40 times the size of a tag for its attributes.
+func TestXMLTagsAreLimited(t *testing.T) {
+	_, err := xstream.ParseXML([]byte("<map " + strings.Repeat(`a=">" `, 1000) + "/>"))
+	require.ErrorContains(t, err, "tag")
+	long := strings.Repeat("<a ", 1000)
+	m, err := xstream.ParseXML([]byte(`<map><entry><string>k</string><string><![CDATA[` + long + `]]></string></entry></map>`))
+	require.NoError(t, err)
+	require.Equal(t, primitive.Map{{Name: "k", Value: long}}, m)
+}
