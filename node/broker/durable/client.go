@@ -3,6 +3,7 @@ package durable
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"baton/node/broker/access"
@@ -78,6 +79,9 @@ func (c *Client) Subscribe(o Options) (queue string, release func(), err error) 
 	if was != nil && strings.TrimPrefix(was.Selector, selector.ConvertPrefix) == strings.TrimPrefix(want.Selector, selector.ConvertPrefix) {
 		want.Selector = was.Selector
 	}
+	if was != nil && slices.Equal(topicSet(was.Destination), topicSet(want.Destination)) {
+		want.Destination = was.Destination // another order of the topics must not delete messages either
+	}
 	name, err := c.ensureSubscription(want)
 	if err == nil && (was == nil || was.Subscribe != want) {
 		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
@@ -108,6 +112,11 @@ func joinTopics(from []destination.Destination) (string, error) {
 		return "", limit.Errorf(limit.Fixed, "%w: the topic names of a durable subscription total %d bytes, limit %d; use a wildcard or several subscriptions", brokererr.ErrDestination, len(list), destination.NameMax)
 	}
 	return list, nil
+}
+
+// topicSet returns the distinct names in a result of joinTopics, in sorted order.
+func topicSet(list string) []string {
+	return slices.Compact(slices.Sorted(strings.SplitSeq(list, ",")))
 }
 
 func (c *Client) checkDurable(name string) error {

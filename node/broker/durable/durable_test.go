@@ -63,3 +63,23 @@ func TestSubscriptionLifecycle(t *testing.T) {
 	require.NoError(t, client.Delete("name"))
 	require.Empty(t, dir.Names(destination.Topic))
 }
+
+func TestOrderOfTopicsDoesNotChangeASubscription(t *testing.T) {
+	c := &core{log: brokertest.NewLog()}
+	tm := c.log.Term(t)
+	c.table = durable.Load(tm, durable.Config{Routes: route.Default(), Max: 1}, c, directory.New(1), idle.NewRemover(tm, nil, nil))
+	client := c.table.NewClient(t.Context(), &access.Identity{ClientID: "client"}, c)
+	subscribe := func(topics ...string) string {
+		o := durable.Options{Name: "name"}
+		for _, name := range topics {
+			o.Topics = append(o.Topics, destination.TopicNamed(name))
+		}
+		queue, release, err := client.Subscribe(o)
+		require.NoError(t, err)
+		release()
+		return queue
+	}
+	first := subscribe("a", "b")
+	require.Equal(t, first, subscribe("b", "a", "b"))
+	require.NotEqual(t, first, subscribe("b"))
+}
