@@ -79,6 +79,24 @@ func (j JMS) AckLate(sub *Subscription, match func(queue string, m *record.Messa
 	return j.s.b.admin.RemoveUnique(queues, match)
 }
 
+// CreateDestination creates the consumer groups that the queues name, so that they collect the messages
+// of their virtual topics. That needs the permission to receive. Every other destination is created on
+// first use. Errors: ErrDestination, ErrClosed, and errors from [Permissions] and the Proposer.
+func (j JMS) CreateDestination(to []destination.Destination) error {
+	for i, d := range to {
+		if d.Kind != destination.Queue || len(j.s.b.cfg.Routes.Groups(d.Name)) == 0 {
+			continue
+		}
+		if err := j.s.user.MayReceive(to[i : i+1]); err != nil {
+			return err
+		}
+		if err := j.s.Durables.JoinGroup(d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // DeleteDestination deletes a queue with its messages and its consumer group, or a topic. It waits
 // for the session's earlier operations, and then for the commit. The destination must not be
 // temporary.

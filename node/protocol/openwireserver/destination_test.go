@@ -2,6 +2,7 @@ package openwireserver_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -203,4 +204,13 @@ func TestDestroyDestination(t *testing.T) {
 	c.mustRequest(destroy(topic("t.missing")))
 	co.closeConsumer(0)
 	c.mustRequest(destroy(topic("t.a")))
+}
+
+func TestCreatedConsumerQueueCollectsMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := dialInBubble(t)
+		c.mustRequest(&openwire.DestinationInfo{Destination: queue("Consumer.A.VirtualTopic.t")})
+		c.send(openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "VirtualTopic.t"}, "1")
+		c.consume(queue("Consumer.A.VirtualTopic.t"), nil).want("1")
+	})
 }

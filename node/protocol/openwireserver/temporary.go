@@ -15,14 +15,10 @@ import (
 )
 
 // handleDestinationInfo creates or deletes a temporary destination, whose name must be the client's
-// connection ID, a colon and a number. It also deletes other destinations, which are created on
-// first use.
+// connection ID, a colon and a number. It also creates or deletes other destinations.
 func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 	if x.Destination.Kind != openwire.ActiveMQTempQueue && x.Destination.Kind != openwire.ActiveMQTempTopic {
-		if x.OperationType == convert.DestinationRemove {
-			return c.deleteDestination(x)
-		}
-		return c.sendResponse(&x.BaseCommand)
+		return c.changeDestination(x)
 	}
 	to, err := c.parseDestinations(x.Destination)
 	if err != nil {
@@ -40,7 +36,7 @@ func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 	return c.sendResponse(&x.BaseCommand)
 }
 
-func (c *conn) deleteDestination(x *openwire.DestinationInfo) error {
+func (c *conn) changeDestination(x *openwire.DestinationInfo) error {
 	to, err := c.parseDestinations(x.Destination)
 	if err != nil {
 		return err
@@ -48,7 +44,11 @@ func (c *conn) deleteDestination(x *openwire.DestinationInfo) error {
 	if slices.ContainsFunc(to, destination.Destination.Temporary) { // a name can have its own prefix
 		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, x.Destination)
 	}
-	if err := c.Session.JMS.DeleteDestination(to); err != nil {
+	change := c.Session.JMS.CreateDestination
+	if x.OperationType == convert.DestinationRemove {
+		change = c.Session.JMS.DeleteDestination
+	}
+	if err := change(to); err != nil {
 		return err
 	}
 	return c.sendResponse(&x.BaseCommand)
