@@ -2,10 +2,14 @@ package jms
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"baton/node/broker/jms/primitive"
 	"baton/store/record"
@@ -33,10 +37,13 @@ const (
 
 // PlainOptions configures [Plain].
 type PlainOptions struct {
-	BodyMax int // maximum size of a decompressed body in bytes
+	BodyMax int // maximum size in bytes of a decompressed body, and of the escapes in a map or stream as text
 	// Transformation is the transformation that a STOMP consumer requested, or "". It replaces the
 	// message's own, except for a BytesMessage.
 	Transformation string
+	// Share, if not nil, performs each conversion that can enlarge a body. It may return an earlier result
+	// with the same key instead of calling convert.
+	Share func(key string, convert func() ([]byte, Form, error)) ([]byte, Form, error)
 }
 
 // Plain converts a stored message to plain headers and a body, for STOMP clients and operators. It
@@ -61,12 +68,8 @@ func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 	if o.Transformation != "" && e.Kind != BytesMessage {
 		out.Headers = setHeader(out.Headers, HeaderTransformation, o.Transformation)
 	}
-	body, err := decodeBody(m.Body, e, o.BodyMax)
-	var form Form
-	if err == nil {
-		out.Body, form, err = plainBody(e.Kind, body, o.Transformation)
-	}
-	if err != nil {
+	body, form, err := convertShared(m.Body, e, o)
+	if out.Body = body; err != nil {
 		out.Body, form = m.Body, Unreadable
 		out.Headers = setHeader(out.Headers, HeaderTransformationError, err.Error())
 	}
@@ -119,21 +122,68 @@ func setHeader(headers []record.HeaderField, name, value string) []record.Header
 	return append(headers, record.HeaderField{Name: name, Value: value})
 }
 
-// plainBody converts a result of decodeBody for Plain.
-func plainBody(kind Kind, body []byte, transformation string) ([]byte, Form, error) {
-	switch kind {
+// convertShared calls convertBody, through o.Share if the body can grow.
+func convertShared(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, error) {
+	if o.Share == nil || !e.Compressed && e.Kind != MapMessage && e.Kind != StreamMessage {
+		return convertBody(stored, e, o)
+	}
+	key := fmt.Sprintf("%x %d %t %d %s", sha256.Sum256(stored), e.Kind, e.Compressed, o.BodyMax, o.Transformation)
+	return o.Share(key, func() ([]byte, Form, error) { return convertBody(stored, e, o) })
+}
+
+// convertBody converts a stored body for Plain.
+func convertBody(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, error) {
+	body, err := decodeBody(stored, e, o.BodyMax)
+	if err != nil {
+		return nil, Unreadable, err
+	}
+	var value any
+	switch e.Kind {
 	case TextMessage:
 		return primitive.DecodeText(body), Exact, nil
 	case MapMessage:
-		m, err := primitive.ParseMap(body)
-		return formatMap(m, transformation), Converted, err
+		value, err = primitive.ParseMap(body)
 	case StreamMessage:
-		all, err := primitive.ParseStream(body)
-		return appendJSON(nil, all), Converted, err
+		value, err = primitive.ParseStream(body)
 	case ObjectMessage, BlobMessage:
 		return body, Opaque, nil
+	default:
+		return body, Exact, nil
 	}
-	return body, Exact, nil
+	if err == nil && escapeBytes*countEscapes(value) > o.BodyMax {
+		err = errors.New("the body as text exceeds the maximum body size")
+	}
+	if err != nil {
+		return nil, Unreadable, err
+	}
+	if m, isMap := value.(primitive.Map); isMap {
+		return formatMap(m, o.Transformation), Converted, nil
+	}
+	return appendJSON(nil, value), Converted, nil
+}
+
+// escapeBytes is the number of bytes that an escape sequence adds to a character in JSON or XML.
+const escapeBytes = 5
+
+// countEscapes returns the number of characters in the strings of v that may need an escape sequence.
+func countEscapes(v any) (n int) {
+	switch v := v.(type) {
+	case string:
+		for _, r := range v {
+			if r == utf8.RuneError || unicode.IsControl(r) || strings.ContainsRune(`"'<>&\`, r) {
+				n++
+			}
+		}
+	case primitive.Map:
+		for _, e := range v {
+			n += countEscapes(e.Name) + countEscapes(e.Value)
+		}
+	case []any:
+		for _, x := range v {
+			n += countEscapes(x)
+		}
+	}
+	return n
 }
 
 // FormatValue formats a property value as Java's toString does. Maps, lists and byte slices become

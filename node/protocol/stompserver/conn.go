@@ -18,8 +18,9 @@ import (
 // version and aliases fields.
 type conn struct {
 	*connector.Conn
-	cfg *Config
-	dec *stomp.Decoder
+	cfg    *Config
+	bodies *sharedBodies
+	dec    *stomp.Decoder
 
 	version   atomic.Uint32 // negotiated stomp.Version, set by CONNECT
 	connected bool
@@ -44,7 +45,7 @@ type conn struct {
 
 // NewHandler implements [connector.Protocol].
 func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
-	c := &conn{Conn: shared, cfg: &p.cfg, byID: map[string]*consumer{}}
+	c := &conn{Conn: shared, cfg: &p.cfg, bodies: &p.bodies, byID: map[string]*consumer{}}
 	c.dec = stomp.NewDecoder(c, stomp.ConnectLimits())
 	c.dec.SetLenient(p.cfg.LikeActiveMQ)
 	c.dec.SetLimiter(c.BodyMemory())
@@ -155,12 +156,15 @@ const (
 )
 
 // Protocol implements [connector.Protocol] for STOMP.
-type Protocol struct{ cfg Config }
+type Protocol struct {
+	cfg    Config
+	bodies sharedBodies
+}
 
 // New returns the protocol for a [connector.Listener].
 func New(c Config) *Protocol {
 	c.Limits = c.Limits.WithDefaults()
 	c.HeartBeatGrace = cmp.Or(c.HeartBeatGrace, HeartBeatGraceMin)
 	c.Prefetch = cmp.Or(c.Prefetch, 1000)
-	return &Protocol{c}
+	return &Protocol{cfg: c}
 }

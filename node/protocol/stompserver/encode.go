@@ -50,7 +50,7 @@ func (c *conn) newConsumer(id string, destinations []destination.Destination) *c
 		number: c.lastSub, destinations: destinations, version: c.stompVersion(), prefix: prefix, aliases: &c.aliases, shovel: c.shovel,
 		destinationHeader: stomp.AppendHeader(nil, c.stompVersion(), "destination", destinations[0].String()),
 		markTransient:     c.shovel || !c.cfg.LikeActiveMQ,
-		plain:             jms.PlainOptions{BodyMax: int(c.Config().BodyMax)},
+		plain:             jms.PlainOptions{BodyMax: int(c.Config().BodyMax), Share: c.bodies.convert},
 	}
 	co.Consumer = connector.Consumer{ID: id, Append: co.appendMessage}
 	return co
