@@ -28,6 +28,8 @@ const (
 //
 //   - At most a minority of the nodes has an unrepaired storage fault or a new disk.
 //   - The loss of the FLUSHED file cannot be combined with another fault on the same node.
+//   - A segment is not truncated after a power loss. FLUSHED then lacks the last 200 ms, and a cut
+//     between two batches of that period looks like a torn write.
 //   - A data directory is rolled back only if ZooKeeper has recorded a newer log position.
 //
 // It does no I/O apart from Damage.Present, and is not safe for concurrent use.
@@ -35,6 +37,8 @@ type faultBudget struct {
 	limit   int // maximum number of damaged nodes
 	damaged map[string]*damagedNode
 	copies  map[string]*dirCopy
+	// powerLost is true from a power loss until the next restart of all stopped nodes.
+	powerLost bool
 }
 
 type damagedNode struct {
@@ -81,6 +85,8 @@ func (b *faultBudget) check(name, node string) error {
 		return fmt.Errorf("only a minority of the nodes may have storage faults; unrepaired faults: %s", b)
 	case d != nil && (name == "lose-flushed" || slices.Contains(d.faults, "lose-flushed")):
 		return errors.New("the loss of the FLUSHED file cannot be combined with another storage fault")
+	case name == "truncate-segment" && b.powerLost:
+		return errors.New("after a power loss, the truncation could look like a torn write")
 	case name == "roll-back-dir" && (b.copies[node] == nil || !b.copies[node].detectable):
 		return fmt.Errorf("the rollback would be undetectable: the node must first replicate for %v after copy-dir", rollbackDetectionTime)
 	}
@@ -94,6 +100,10 @@ func (b *faultBudget) record(name, node string, damage []corruption.Damage) {
 		b.copies[node] = &dirCopy{}
 	case "roll-back-dir":
 		delete(b.copies, node)
+	case "power-loss", "blackout":
+		b.powerLost = true
+	case "restart":
+		b.powerLost = b.powerLost && node != ""
 	}
 	if !isDamaging(name) {
 		return

@@ -80,3 +80,15 @@ func TestRollbackNeedsRecordedProgress(t *testing.T) {
 		})
 	}
 }
+
+func TestTruncationCannotFollowAPowerLoss(t *testing.T) {
+	b := newFaultBudget(3)
+	for _, crash := range []string{"power-loss", "blackout"} {
+		b.record(crash, "n1", nil)
+		require.ErrorContains(t, b.check("truncate-segment", "n1"), "torn write")
+		require.NoError(t, b.check("flip-tail", "n1"))
+		b.record("restart", "", nil)
+		b.record("kill", "n1", nil)
+		require.NoError(t, b.check("truncate-segment", "n1"))
+	}
+}
