@@ -52,6 +52,10 @@ var intended = map[string]func(d difference) bool{
 		unreliable := d.hasStep(func(s step) bool {
 			return s.op == "subscribe" && (s.durable() || s.anyOrder) || s.op == "ack" && s.protocol == overJMS && s.args["index"] != ""
 		})
+		if d.is("messages") { // with the flag, a JMS client that allows no redelivery rejects the message
+			return unreliable && len(d.baton) < len(d.activeMQ) && d.hasStep(func(s step) bool { return s.args["maximumRedeliveries"] == "0" }) &&
+				d.differsOnlyIn(func(send step) bool { return d.wasReceived(labelOf(send.args)) })
+		}
 		return d.is("redelivered", "property JMSXDeliveryCount") && unreliable && d.wasReceived(labelOf(d.message)) &&
 			d.baton != absent && (d.baton == "true" || d.baton != "false" && d.baton > d.activeMQ)
 	},
