@@ -93,7 +93,7 @@ var (
 	address   = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 	hexID     = regexp.MustCompile(`0x[0-9a-f]+`)
 	dateTime  = regexp.MustCompile(`[A-Z][a-z]{2} [A-Z][a-z]{2} \d{2} [\d:]{8} [A-Z]+ \d{4}`)
-	watcher   = regexp.MustCompile(`\n(WATCHER::|WatchedEvent [^\n]*)\n`)
+	watcher   = regexp.MustCompile(`\n(WATCHER::|WatchedEvent [^\n]*)(\n|$)`)
 	listed    = regexp.MustCompile(`^\[(/[^\]]*)\]$`)
 	startNote = regexp.MustCompile(`^(SLF4J|ZooKeeper CLI version|JLine|Connecting|Welcome)`)
 )
@@ -111,7 +111,10 @@ func tidyCli(output string) []string {
 	var answers, rest []string
 	output = shapeForeign(output)
 	for _, event := range watcher.FindAllString(output, -1) {
-		rest = append(rest, "aside: "+strings.TrimSpace(event))
+		// The client creates the events of type None itself, and may exit before it prints the last one.
+		if strings.Contains(event, " type:Node") {
+			rest = append(rest, "aside: "+strings.TrimSpace(event))
+		}
 	}
 	output = watcher.ReplaceAllString(output, "") // an event may be printed in the middle of a reply line
 	for line := range strings.Lines(output) {
