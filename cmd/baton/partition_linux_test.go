@@ -31,7 +31,7 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		nodes[i] = h.node(i)
 	}
-	h.leader()
+	h.awaitSeparateLeaders()
 	h.checkRejectedNodes()
 	c := h.produce("app", passcode)
 	l := h.awaitSeparateLeaders()
@@ -46,19 +46,19 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 			h.silence(c, 1+(first-1+i)%3, way.what, way.from, way.to)
 		}
 	}
-	h.checkErrorMessages(nodes[h.leader()], passcode)
+	h.checkErrorMessages(nodes, passcode)
 	c.end(t, 10_000)
 
-	leader := h.leader()
+	leader := h.awaitSeparateLeaders()
 	other := leader%3 + 1
 	require.NoError(t, nodes[other].cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, nodes[other].cmd.Wait())
 	h.node(other, "--like", "activemq")
-	h.awaitStatus(fmt.Sprintf("degraded: n%d and n%d have different settings: destinations is", other, leader))
+	h.awaitStatus(0, fmt.Sprintf("degraded: n%d and n%d have different settings: destinations is", other, leader))
 }
 
 // awaitSeparateLeaders waits until the Baton leader has moved off the host of the ZooKeeper leader, and returns
-// the Baton leader's host.
+// the Baton leader's host. Before that, even a healthy cluster is about to change its leader.
 func (h *hosts) awaitSeparateLeaders() (leader int) {
 	h.t.Helper()
 	require.Eventually(h.t, func() bool {
@@ -115,20 +115,21 @@ func (h *hosts) failoverTime(since time.Time) time.Duration {
 	return slices.Min(all)
 }
 
-// awaitStatus waits until the output of baton status contains a text.
-func (h *hosts) awaitStatus(what string) {
+// awaitStatus waits until the output of baton status on a host contains a text, and returns the output.
+func (h *hosts) awaitStatus(host int, what string) string {
 	h.t.Helper()
 	var out []byte
 	require.Eventually(h.t, func() bool {
-		out, _ = h.baton(0, "status").CombinedOutput()
+		out, _ = h.baton(host, "status").CombinedOutput()
 		return bytes.Contains(out, []byte(what))
 	}, patience, 50*time.Millisecond, "%s, but:\n%s", what, &out)
+	return string(out)
 }
 
 // checkErrorMessages checks the error messages of invalid requests.
-func (h *hosts) checkErrorMessages(leader *process, passcode string) {
+func (h *hosts) checkErrorMessages(nodes map[int]*process, passcode string) {
 	h.t.Helper()
-	l := h.leader()
+	l := h.awaitSeparateLeaders()
 	id, ca := fmt.Sprint("n", l), filepath.Join(h.dir, "prod", "ca.crt")
 	says := func(what, passcode, ca string) {
 		h.t.Helper()
@@ -146,12 +147,12 @@ func (h *hosts) checkErrorMessages(leader *process, passcode string) {
 
 	renew := func(life string) {
 		h.typed(fmt.Sprintf("baton cert issue prod %s --valid-for %s; scp -r prod/%s/. %s:/etc/baton", id, life, id, h.address(l)))
-		require.NoError(h.t, leader.cmd.Process.Signal(syscall.SIGHUP))
+		require.NoError(h.t, nodes[l].cmd.Process.Signal(syscall.SIGHUP))
 	}
 	renew("8s")
 	says("CONNECTED", passcode, ca)
 	says("expired", passcode, ca)
-	h.awaitStatus("certificate expired on")
+	h.awaitStatus(0, "certificate expired on")
 	renew("720h")
 	says("CONNECTED", passcode, ca)
 
@@ -163,7 +164,7 @@ func (h *hosts) checkErrorMessages(leader *process, passcode string) {
 // checkRejectedNodes checks that the cluster rejects an unreachable node and a copied data directory.
 func (h *hosts) checkRejectedNodes() {
 	for i := 1; i <= 3; i++ {
-		out := h.run(h.baton(i, "status"))
+		out := h.awaitStatus(i, "healthy")
 		for _, node := range []string{"\nn1 ", "\nn2 ", "\nn3 "} {
 			require.Contains(h.t, out, node, "on host %d", i)
 		}
