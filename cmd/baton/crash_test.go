@@ -201,14 +201,17 @@ func (r *raw) rest(t *testing.T) string {
 }
 
 // shortElectionTimeout shortens the election timeout for tests that detect an unresponsive node.
-func shortElectionTimeout(cfg *cluster.Config) { cfg.ElectionTimeout = 2 * time.Second }
+// It keeps the data in memory, so that a slow sync does not exceed the timeout.
+func shortElectionTimeout(t *testing.T) func(*cluster.Config) {
+	return func(cfg *cluster.Config) { cfg.ElectionTimeout, cfg.DataDir = 2*time.Second, memoryDir(t) }
+}
 
 // A leader that was paused for longer than the election timeout must not confirm a send after the
 // failover.
 func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 	longtest.Skip(t, "freezes a leader for seconds")
 	t.Parallel()
-	c := launch(t, shortElectionTimeout)
+	c := launch(t, shortElectionTimeout(t))
 	old := leaderOf(t, c)
 	stomp := map[string]string{}
 	for i, name := range c.NodeNames() {
@@ -265,7 +268,7 @@ func TestPausedLeaderConfirmsNothingAfterFailover(t *testing.T) {
 // quarantined.
 func TestDivergentLogTailIsQuarantined(t *testing.T) {
 	longtest.Skip(t, "waits for elections")
-	c := launch(t, shortElectionTimeout)
+	c := launch(t, shortElectionTimeout(t))
 	old := leaderOf(t, c)
 	var address string
 	for i, name := range c.NodeNames() {

@@ -22,7 +22,7 @@ func TestDemoOnARealEnsemble(t *testing.T) {
 	ensembletest.RequireInstalled(t)
 	o := batonWithin(t, 5*patience, nil, "", "demo", "--headless", "-o", "json", "--for", "14s", "--rate", "200", "--zk", "ensemble",
 		"--election-timeout", silence.String(),
-		"--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--fault",
+		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--fault",
 		"kill-zookeeper:1@1s,start-zookeeper@3s,kill-zookeeper:leader@6s,kill-leader@6s,restart@8s,start-zookeeper@8s,stop-zookeeper@11s,start-zookeeper@12s")
 	require.Zero(t, o.code, o.stderr)
 	var r struct {

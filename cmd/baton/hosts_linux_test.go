@@ -61,7 +61,7 @@ func (h *hosts) run(cmd *exec.Cmd) string {
 
 // newHosts creates a switch, one client host and three server hosts.
 func newHosts(t *testing.T) *hosts {
-	h := &hosts{t: t, name: fmt.Sprintf("baton-%d-%d-", os.Getpid(), networks.Add(1)), dir: t.TempDir()}
+	h := &hosts{t: t, name: fmt.Sprintf("baton-%d-%d-", os.Getpid(), networks.Add(1)), dir: memoryDir(t)}
 	for _, program := range []string{"ip", "nft", "java"} {
 		if _, err := exec.LookPath(program); err != nil {
 			missing(t, "%v", err)

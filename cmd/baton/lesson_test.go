@@ -201,7 +201,7 @@ func TestLessonsHeadless(t *testing.T) {
 func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "6s", "--election-timeout", silence.String(), "--fault", "slow-disk:n2@500ms,heal:n2@1500ms,fill-disk:n1@2s,fill-disk:n2@2s,fill-disk:n3@2s,heal@4s",
-		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var got struct {
 		Lost       uint64  `json:"lost"`
@@ -218,7 +218,7 @@ func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 	for name, faults := range map[string]string{"one node loses power": "power-loss:n2@1s,start:n2@4s", "all nodes lose power": "blackout@1s,restart@4s"} {
 		t.Run(name, func(t *testing.T) {
 			o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "5s", "--election-timeout", silence.String(), "--fault", faults,
-				"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+				"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 			require.Zero(t, o.code, o.stderr)
 			var got struct {
 				Lost       uint64 `json:"lost"`
@@ -237,7 +237,7 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	file := filepath.Join(t.TempDir(), "run.recording")
 	o := baton(t, "", "demo", "--headless", "--for", "4s", "--election-timeout", silence.String(), "--fault", "kill-leader@1s,restart@2s", "--record", file,
-		"-o", "json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+		"-o", "json", "--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	require.Contains(t, o.stderr, "baton recording report "+file)
 	var live, recorded map[string]any

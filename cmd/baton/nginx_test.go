@@ -38,7 +38,7 @@ func TestNginxFollowsTheLeader(t *testing.T) {
 	for _, n := range []string{"1", "2", "3"} {
 		issued := baton(t, "", "cert", "issue", dir, "n"+n, "--san", "mq.example.com")
 		require.Zero(t, issued.code, issued.stderr)
-		nodes[network+n+":61613"] = start(t, "node", "run", "--config", filepath.Join(dir, "n"+n, "baton.yaml"), "--data-dir", t.TempDir(), "--websocket")
+		nodes[network+n+":61613"] = start(t, "node", "run", "--config", filepath.Join(dir, "n"+n, "baton.yaml"), "--data-dir", memoryDir(t), "--websocket")
 	}
 	proxy := network + "9:8443"
 	startNginx(t, strings.NewReplacer("10.0.0.", network, "listen 443", "listen "+proxy, "/etc/nginx/baton-ca.crt", filepath.Join(dir, "ca.crt"),

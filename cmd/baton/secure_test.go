@@ -48,7 +48,7 @@ func TestSecureCluster(t *testing.T) {
 	dir := initCluster(t, net+"1", net+"2", net+"3")
 	nodes := map[string]*process{}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(t.TempDir(), id))
+		nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(t.TempDir(), id), "--election-timeout", silence.String())
 	}
 	require.Eventually(t, func() bool { return baton(t, "", "status").code == 0 }, patience, 100*time.Millisecond, "the only context is selected by default")
 	require.Zero(t, baton(t, "", "send", "orders", "--cluster", "prod", "--body", "hello", "--count", "3").code)

@@ -24,7 +24,7 @@ import (
 func singleNodeArgs(t *testing.T, zk string) (args []string, stomp, admin string) {
 	base := clustertest.FreeBase(t)
 	at := func(port int) string { return fmt.Sprintf("127.0.0.1:%d", base+port) }
-	return []string{"node", "run", "--id", "n1", "--replicas", "1", "--data-dir", t.TempDir(), "--zk", zk,
+	return []string{"node", "run", "--id", "n1", "--replicas", "1", "--data-dir", memoryDir(t), "--zk", zk,
 		"--listen-stomp", at(3), "--listen-repl", at(9), "--listen-admin", at(1)}, at(3), at(1)
 }
 

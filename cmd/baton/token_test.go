@@ -36,7 +36,7 @@ func commandsWithFlag(t *testing.T, flag string, parent ...string) (list []strin
 func startSingleNode(t *testing.T, flags ...string) (at []string) {
 	at = []string{"--zk", zooKeeper(t), "--zk-path", "/single"}
 	stomp := "127.0.0.1:" + strconv.Itoa(clustertest.FreeBase(t))
-	start(t, append(append([]string{"node", "run", "--id", "n1", "--replicas", "1", "--data-dir", t.TempDir(), "--listen-stomp", stomp,
+	start(t, append(append([]string{"node", "run", "--id", "n1", "--replicas", "1", "--data-dir", memoryDir(t), "--listen-stomp", stomp,
 		"--listen-openwire", "none", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0"}, at...), flags...)...)
 	await(t, "the node is ready", func() bool { return baton(t, "", append([]string{"status"}, at...)...).code == 0 })
 	return at

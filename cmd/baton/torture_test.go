@@ -18,7 +18,7 @@ func TestTorture(t *testing.T) {
 	baton(t, "", "dev", "torture", "--fault", "kill:n7@1s").refused(t, exitUsage, "n7", "n1 to n3")
 	baton(t, "", "dev", "torture", "--subscriptions", "-1").refused(t, exitUsage, "subscriptions", "0 to 4000")
 	longtest.Skip(t, "launches a cluster")
-	dir := t.TempDir()
+	dir := memoryDir(t)
 	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "6s", "--seed", "1", "-o", "json", "--data-dir", dir, "--subscriptions", "20",
 		"--fault", "kill-leader@1500ms,restart@2500ms,hang-disk:leader@3s,heal@4500ms",
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
@@ -48,7 +48,7 @@ func TestTorture(t *testing.T) {
 func TestTortureWithStorageFaults(t *testing.T) {
 	baton(t, "", "dev", "torture", "--storage-faults=false", "--fault", "flip-log:n1@1s").refused(t, exitUsage, "--storage-faults", "random plans")
 	longtest.Skip(t, "launches a cluster")
-	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "10s", "--seed", "1", "-o", "json", "--data-dir", t.TempDir(),
+	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "10s", "--seed", "1", "-o", "json", "--data-dir", memoryDir(t),
 		"--fault", "stray-files@1s,stop:n3@1s,kill-all@5s,flip-tail:n1@5s,flip-tail:n2@5s,start:n1@5s,start:n3@5s,restart@8s",
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, "%s\n%s", o.stderr, o.stdout)
