@@ -55,6 +55,9 @@ func (d watchedDemo) until(what string, ok func(*data.Snapshot) bool) (s *data.S
 	return s
 }
 
+// hasLeaderStatus reports whether a snapshot has a leader. It has none after a status request has timed out.
+func hasLeaderStatus(s *data.Snapshot) bool { return s.LeaderNode() != nil }
+
 func (d watchedDemo) untilHealthy() *data.Snapshot {
 	d.t.Helper()
 	return d.until("all nodes are in sync", func(s *data.Snapshot) bool { return s.Health == data.HealthHealthy })
@@ -80,7 +83,7 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 		if f := n.Follower; f != nil && f.CatchUp != nil {
 			percentages[100*(f.CatchUp.Done-f.CatchUp.From)/(f.CatchUp.To-f.CatchUp.From)] = true
 		}
-		return n.State == data.StateInSync
+		return n.State == data.StateInSync && hasLeaderStatus(s)
 	})
 	if d.countNoLimitEvents() == 0 { // a busy machine can delay the other follower, which lifts the limit
 		require.GreaterOrEqual(t, len(percentages), 8)
@@ -91,9 +94,12 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 	}
 
 	d.do("hold-consumers", "")
-	d.until("the prefetch buffer is full", func(s *data.Snapshot) bool { return s.Queues[0].Depth > 200 })
+	d.until("the prefetch buffer is full", func(s *data.Snapshot) bool { return len(s.Queues) > 0 && s.Queues[0].Depth > 200 })
 	d.load.SetRate(0)
 	d.until("the figures agree with the load generator", func(s *data.Snapshot) bool {
+		if !hasLeaderStatus(s) || len(s.Queues) == 0 {
+			return false
+		}
 		sum, q, clients := d.load.Summary(), s.Queues[0], s.LeaderNode().Status.Clients
 		return q.Depth == sum.Outstanding && q.Enqueued == sum.Receipted && q.Acked == sum.Received && q.InRate == 0 && q.OutRate == 0 &&
 			q.Consumers == 1 && q.Pending == 100 && q.OldestMS > 0 && clients.Connections == 3 && clients.Subscriptions == 1 &&

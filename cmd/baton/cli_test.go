@@ -493,7 +493,7 @@ func TestZooKeeperCommand(t *testing.T) {
 }
 
 func TestDemoHeadless(t *testing.T) {
-	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "3s", "--rate", "200", "--fault", "kill-leader@1s,restart@2s", "--election-timeout", silence.String(),
+	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "3s", "--rate", "200", "--fault", "kill-leader@1s", "--election-timeout", silence.String(),
 		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var r struct {

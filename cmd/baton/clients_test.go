@@ -262,7 +262,7 @@ func (e example) produce(t *testing.T, c *cluster.Cluster) (bodies []string) {
 	require.NoError(t, wait())
 	require.Len(t, o.bodies, len(bodies), "confirmed messages")
 	await(t, "the queue holds the confirmed messages", func() bool { return depthNow(c, "tasks") >= len(bodies) })
-	require.Equal(t, len(bodies), depthNow(c, "tasks"), "a resent message was stored twice")
+	require.Equal(t, len(bodies), depthOf(t, c, "tasks"), "a resent message was stored twice")
 	return bodies
 }
 

@@ -117,6 +117,13 @@ func depthNow(c *cluster.Cluster, queue string) int {
 	return 0
 }
 
+// depthOf is like depthNow, but waits until a leader responds.
+func depthOf(t *testing.T, c *cluster.Cluster, queue string) (depth int) {
+	t.Helper()
+	await(t, "the leader responds", func() bool { depth = depthNow(c, queue); return depth >= 0 })
+	return depth
+}
+
 // exactlyOnce compares the received messages with the recorded sends.
 func (a *tally) exactlyOnce(t *testing.T, received map[string]int) {
 	t.Helper()

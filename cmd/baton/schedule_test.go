@@ -36,7 +36,7 @@ func TestSchedulesAndExpirySurviveFailovers(t *testing.T) {
 	await(t, "the schedule has fired several times", func() bool { return depthNow(c, "stopped") > 2 })
 	_, err = (&adminapi.Client{Address: c.AdminAddresses()[leaderOf(t, c)]}).RemoveSchedules(t.Context(), adminapi.ScheduleFilter{Queue: "stopped"})
 	require.NoError(t, err)
-	stopped := depthNow(c, "stopped")
+	stopped := depthOf(t, c, "stopped")
 	for round := range 3 {
 		await(t, "some are due", func() bool { return depthNow(c, "later") > (round+1)*messages/5 })
 		leader := leaderOf(t, c)
@@ -59,6 +59,6 @@ func TestSchedulesAndExpirySurviveFailovers(t *testing.T) {
 			require.Equal(t, 1, n, "%s in %s", body, queue)
 		}
 	}
-	require.Equal(t, stopped, depthNow(c, "stopped"), "a deleted schedule must not fire")
+	require.Equal(t, stopped, depthOf(t, c, "stopped"), "a deleted schedule must not fire")
 	chainsEqual(t, c)
 }

@@ -39,8 +39,10 @@ func TestReplaceAllMembersUnderLoad(t *testing.T) {
 	c.Healthy()
 	c.Converged()
 	require.Greater(t, orders.Receipts(), 0)
+	depth := c.Queue(c.Leader(), "orders").Depth
+	require.GreaterOrEqual(t, int(depth), orders.Receipts()) // a send that is in doubt may be stored too
 	for _, id := range c.Running() {
-		require.EqualValues(t, orders.Receipts(), c.Queue(id, "orders").Depth, id)
+		require.Equal(t, depth, c.Queue(id, "orders").Depth, id)
 	}
 	orders.ExactlyOnce()
 }
