@@ -71,7 +71,7 @@ type LoginFlags struct{ Login, PasscodeFile string }
 // AddFlags adds --login and --passcode-file.
 func (i *LoginFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&i.Login, "login", "", "`user` name, if the cluster requires authentication")
-	c.Flags().StringVar(&i.PasscodeFile, "passcode-file", "", "`file` containing the password of --login")
+	c.Flags().StringVar(&i.PasscodeFile, "passcode-file", "", "`file` containing the password of --login; /dev/stdin reads it from a pipe")
 }
 
 // Passcode reads the password from --passcode-file. A login without a password file is a usage

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"baton/node/admin/adminapi"
-	"baton/node/escape"
 	"baton/store/strictyaml"
 )
 
@@ -208,28 +207,4 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 		}
 	}
 	return nil
-}
-
-// ReadSecret returns the trimmed content of a secret file, or "" if path is empty. It rejects empty
-// and world-readable files. Group access is allowed because Kubernetes secrets need it.
-func ReadSecret(flag, path string) (string, error) {
-	if path == "" {
-		return "", nil
-	}
-	st, err := os.Stat(path)
-	if err != nil {
-		return "", UsageError("--%s: %w", flag, err)
-	}
-	if st.Mode().Perm()&0o007 != 0 {
-		return "", UsageError("--%s %s is accessible to other users (mode %#o): run chmod 600 %s", flag, path, st.Mode().Perm(), escape.ShellQuote(path))
-	}
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return "", UsageError("--%s: %w", flag, err)
-	}
-	s := strings.TrimSpace(string(b))
-	if s == "" {
-		return "", UsageError("--%s %s is empty", flag, path)
-	}
-	return s, nil
 }

@@ -24,7 +24,7 @@ func (t *TLSFlags) Keys() (*certs.Keys, error) {
 	if t.CA == "" && t.Cert == "" {
 		return nil, nil
 	}
-	f := certs.Files{CA: t.CA, Cert: t.Cert}
+	f := certs.Files{CA: t.CA, Cert: t.Cert, Read: ReadFile}
 	if t.Cert != "" {
 		f.Key = strings.TrimSuffix(t.Cert, filepath.Ext(t.Cert)) + ".key"
 	}

@@ -15,23 +15,8 @@ import (
 	"baton/cmd/internal/cli"
 )
 
-// standardStream is the file name that selects standard input or standard output.
-const standardStream = "-"
-
 // backupBuffer is the size of the buffers for reading and writing a backup, in bytes.
 const backupBuffer = 1 << 20
-
-// namesStream reports whether name is "-" or an alias of the open stream, such as /dev/stdout. The
-// caller must not open an alias again: that fails for sockets and for the pipes of a container.
-func namesStream(name string, stream any) bool {
-	f, isFile := stream.(*os.File)
-	if link, err := os.Lstat(name); name == standardStream || !isFile || err != nil || link.Mode().IsRegular() {
-		return name == standardStream
-	}
-	named, err1 := os.Stat(name)
-	open, err2 := f.Stat()
-	return err1 == nil && err2 == nil && os.SameFile(named, open)
-}
 
 // isWritableStream reports whether name is a FIFO, a character device, or an inherited file
 // descriptor without content.
@@ -65,7 +50,7 @@ func interruptible[T any](ctx context.Context, f func() (T, error)) (T, error) {
 func openBackupStream(cmd *cobra.Command, name string) (to io.Writer, err error) {
 	_, statErr := os.Lstat(name)
 	switch {
-	case namesStream(name, cmd.OutOrStdout()):
+	case cli.NamesStream(name, cmd.OutOrStdout()):
 		to = cmd.OutOrStdout()
 		cmd.SetOut(cmd.ErrOrStderr())
 	case errors.Is(statErr, fs.ErrNotExist):
@@ -112,7 +97,7 @@ func (r interruptibleReader) Read(b []byte) (int, error) {
 // readBackup calls `read` with the content of a backup file, a FIFO or standard input.
 func readBackup(cmd *cobra.Command, name string, read func(io.Reader) error) error {
 	ctx, from := cmd.Context(), cmd.InOrStdin()
-	if !namesStream(name, from) {
+	if !cli.NamesStream(name, from) {
 		if err := cli.CheckInputFile(name); err != nil {
 			return err
 		}
@@ -129,7 +114,7 @@ func readBackup(cmd *cobra.Command, name string, read func(io.Reader) error) err
 	buffered := bufio.NewReaderSize(interruptibleReader{ctx, from}, backupBuffer)
 	_, err := buffered.Peek(1)
 	switch {
-	case errors.Is(err, io.EOF) && name == standardStream:
+	case errors.Is(err, io.EOF) && name == cli.StandardStream:
 		err = errors.New("not a Baton backup: the input is empty; check the command that writes it, and run kubectl exec or docker exec with -i")
 	case errors.Is(err, io.EOF):
 		err = errors.New("not a Baton backup: the input is empty")
@@ -144,7 +129,7 @@ func readBackup(cmd *cobra.Command, name string, read func(io.Reader) error) err
 
 // describeFile returns the name of a file for messages, or `stream` if the name is "-".
 func describeFile(name, stream string) string {
-	if name == standardStream {
+	if name == cli.StandardStream {
 		return stream
 	}
 	return name

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -118,7 +117,7 @@ func parseRevocation(args []string, serial, file string) (r adminapi.Revoke, err
 
 // readRevocation returns the request that revokes the certificate in a file.
 func readRevocation(file string) (r adminapi.Revoke, err error) {
-	data, err := os.ReadFile(file)
+	data, err := cli.ReadFile(file)
 	if err != nil {
 		return r, cli.UsageError("cannot read the certificate: %w", err)
 	}

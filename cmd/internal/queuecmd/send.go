@@ -193,6 +193,9 @@ confirmed each message. QUEUE is a name or a destination such as /topic/news.
 If a confirmation is lost in a failover, the message is sent again with the same
 deduplication ID, so the queue stores it once.
 
+In a node's container, add --login, because a node's certificate does not permit
+sending. Pipe the password to --passcode-file /dev/stdin, and use --body.
+
 --window allows several unconfirmed messages at a time. This is much faster and
 keeps the message order. If the broker rejects a message, it may already have
 stored later messages. The error reports their number.
@@ -222,6 +225,9 @@ func SendCommand() *cobra.Command {
 			}
 			if cli.OnCommandLine(cmd.Flags(), "count") && !cmd.Flags().Changed("body") {
 				newWarningPrinter(cmd)("--count has no effect without --body")
+			}
+			if flag := cli.StdinFlag(cmd); flag != "" && !cmd.Flags().Changed("body") {
+				return cli.UsageError("--%s reads standard input, so the messages cannot come from there: specify the message with --body", flag)
 			}
 			if headers == nil {
 				headers = map[string]string{}

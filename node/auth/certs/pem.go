@@ -29,11 +29,14 @@ const (
 type file struct{ path, text string }
 
 // readFile reads a file. An empty path yields the zero file.
-func readFile(path string) (file, error) {
+func readFile(path string) (file, error) { return readFileWith(os.ReadFile, path) }
+
+// readFileWith is like readFile, but gets the content from `read`.
+func readFileWith(read func(string) ([]byte, error), path string) (file, error) {
 	if path == "" {
 		return file{}, nil
 	}
-	b, err := os.ReadFile(path)
+	b, err := read(path)
 	if errors.Is(err, fs.ErrPermission) {
 		err = fmt.Errorf("%w; user ID %d must be able to read the file and enter its directory; as root, run: chown %[2]d %[3]s && chmod u+r %[3]s", err, os.Geteuid(), escape.ShellQuote(path))
 	}

@@ -18,16 +18,21 @@ import (
 type Files struct {
 	Cert, Key string // if both are empty, no certificate is presented
 	CA        string // if empty, the system root CAs are used
+	// Read returns the content of a file. The default is [os.ReadFile].
+	Read func(path string) ([]byte, error)
 }
 
 // contents holds the certificate, private key and CA files. A file that is not used is zero.
 type contents struct{ cert, key, ca file }
 
 func (f Files) readContents() (t contents, err error) {
+	if f.Read == nil {
+		f.Read = os.ReadFile
+	}
 	var errs [3]error
-	t.ca, errs[0] = readFile(f.CA)
-	t.cert, errs[1] = readFile(f.Cert)
-	t.key, errs[2] = readFile(f.Key)
+	t.ca, errs[0] = readFileWith(f.Read, f.CA)
+	t.cert, errs[1] = readFileWith(f.Read, f.Cert)
+	t.key, errs[2] = readFileWith(f.Read, f.Key)
 	if err = cmp.Or(errs[:]...); !errors.Is(err, fs.ErrNotExist) {
 		return t, err
 	}

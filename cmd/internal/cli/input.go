@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"baton/node/escape"
+)
+
+// StandardStream is the file name that selects standard input or standard output.
+const StandardStream = "-"
+
+// NamesStream reports whether name is "-" or an alias of the open stream, such as /dev/stdout. The
+// caller must not open an alias again: that fails for sockets and for the pipes of a container.
+func NamesStream(name string, stream any) bool {
+	f, isFile := stream.(*os.File)
+	if link, err := os.Lstat(name); name == StandardStream || !isFile || err != nil || link.Mode().IsRegular() {
+		return name == StandardStream
+	}
+	named, err1 := os.Stat(name)
+	open, err2 := f.Stat()
+	return err1 == nil && err2 == nil && os.SameFile(named, open)
+}
+
+// pipes holds the content of the pipes that [ReadFile] has read, by file name.
+var pipes struct {
+	sync.Mutex
+	content map[string][]byte
+}
+
+// ReadFile is like [os.ReadFile] for a small file that a flag names. The file may be standard input
+// or another pipe. A pipe is read once, and later calls return the same content. A regular file is
+// read at each call.
+func ReadFile(name string) (content []byte, err error) {
+	read := os.ReadFile
+	if NamesStream(name, os.Stdin) {
+		name, read = StandardStream, func(string) ([]byte, error) { return readStdin() }
+	} else if info, err := os.Stat(name); err != nil || info.Mode().IsRegular() {
+		return os.ReadFile(name)
+	}
+	pipes.Lock()
+	defer pipes.Unlock()
+	if content, ok := pipes.content[name]; ok {
+		return content, nil
+	}
+	if content, err = read(name); err != nil {
+		return nil, err
+	}
+	if pipes.content == nil {
+		pipes.content = map[string][]byte{}
+	}
+	pipes.content[name] = content
+	return content, nil
+}
+
+// readStdin reads standard input to its end. It rejects a terminal, which would display a secret.
+func readStdin() ([]byte, error) {
+	if IsTerminal(os.Stdin) {
+		return nil, errors.New("standard input is a terminal: redirect it from a file or a pipe, and run kubectl exec or docker exec with -i but without -t")
+	}
+	content, err := io.ReadAll(os.Stdin)
+	if err == nil && len(content) == 0 {
+		err = errors.New("standard input is empty: redirect it from a file or a pipe, and run kubectl exec or docker exec with -i")
+	}
+	return content, err
+}
+
+// StdinFlag returns the name of a flag whose file is standard input, or "" if there is none.
+func StdinFlag(cmd *cobra.Command) (name string) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if kind, _ := pflag.UnquoteUsage(f); kind == "file" && NamesStream(f.Value.String(), os.Stdin) {
+			name = f.Name
+		}
+	})
+	return name
+}
+
+// ReadSecret returns the trimmed content of a secret file, or "" if path is empty; see [ReadFile]. It
+// rejects empty and world-readable files. Group access is allowed because Kubernetes secrets need it.
+func ReadSecret(flag, path string) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+	if st, err := os.Stat(path); err == nil && st.Mode().Perm()&0o007 != 0 && !NamesStream(path, os.Stdin) {
+		return "", UsageError("--%s %s is accessible to other users (mode %#o): run chmod 600 %s", flag, path, st.Mode().Perm(), escape.ShellQuote(path))
+	}
+	b, err := ReadFile(path)
+	if err != nil {
+		return "", UsageError("--%s: %w", flag, err)
+	}
+	s := strings.TrimSpace(string(b))
+	if s == "" {
+		return "", UsageError("--%s %s is empty", flag, path)
+	}
+	return s, nil
+}
