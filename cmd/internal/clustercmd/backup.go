@@ -14,7 +14,6 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/znode"
 	"baton/store"
-	"baton/store/durable"
 	"baton/store/snapshot"
 )
 
@@ -40,7 +39,7 @@ an incomplete backup, so check the exit code (set -o pipefail).
 The backup is not encrypted. Store it where others cannot read it.`,
 		Example: "  baton backup create monday.backup\n  baton backup create - | gzip >monday.backup.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			stream, err := openBackupStream(cmd, args[0])
+			stream, err := openOutputStream(cmd, args[0], "a backup")
 			if err != nil {
 				return err
 			}
@@ -53,7 +52,11 @@ The backup is not encrypted. Store it where others cannot read it.`,
 				return err
 			}
 			defer from.Close()
-			m, err := writeBackup(cmd.Context(), args[0], stream, from)
+			var m snapshot.Manifest
+			err = writeOutput(cmd.Context(), args[0], stream, func(to io.Writer) (err error) {
+				m, err = copyBackup(to, from)
+				return err
+			})
 			if err != nil {
 				return fmt.Errorf("cannot write the backup to %s: %w", describeFile(args[0], "standard output"), explainTruncation(err))
 			}
@@ -62,22 +65,6 @@ The backup is not encrypted. Store it where others cannot read it.`,
 	}
 	o.AddFlags(c)
 	return c
-}
-
-// writeBackup writes a backup to the stream or, if that is nil, to a new file. The file appears only
-// when it is complete.
-func writeBackup(ctx context.Context, name string, stream io.Writer, from io.Reader) (m snapshot.Manifest, err error) {
-	if stream != nil {
-		if m, err = interruptible(ctx, func() (snapshot.Manifest, error) { return copyBackup(stream, from) }); err != nil {
-			return m, err
-		}
-		return m, syncIfRegular(stream)
-	}
-	err = durable.Write(name, func(f *os.File) (err error) {
-		m, err = copyBackup(f, from)
-		return err
-	})
-	return m, err
 }
 
 // copyBackup verifies a backup while it copies it.

@@ -9,10 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/store/durable"
 )
 
 // backupBuffer is the size of the buffers for reading and writing a backup, in bytes.
@@ -45,9 +47,9 @@ func interruptible[T any](ctx context.Context, f func() (T, error)) (T, error) {
 	}
 }
 
-// openBackupStream returns the stream to which a backup is written, or nil if name is a new file. If
+// openOutputStream returns the stream to which an archive is written, or nil if name is a new file. If
 // the stream is standard output, the command's other output is redirected to standard error.
-func openBackupStream(cmd *cobra.Command, name string) (to io.Writer, err error) {
+func openOutputStream(cmd *cobra.Command, name, what string) (to io.Writer, err error) {
 	_, statErr := os.Lstat(name)
 	switch {
 	case cli.NamesStream(name, cmd.OutOrStdout()):
@@ -65,10 +67,26 @@ func openBackupStream(cmd *cobra.Command, name string) (to io.Writer, err error)
 		return nil, cli.UsageError("%s already exists: choose another file name", name)
 	}
 	if cli.IsTerminal(to) {
-		return nil, cli.UsageError("refusing to write a backup to a terminal: redirect the output to a file or a pipe, and run kubectl exec or docker exec without -t")
+		return nil, cli.UsageError("refusing to write %s to a terminal: redirect the output to a file or a pipe, and run kubectl exec or docker exec without -t", what)
 	}
 	cli.IgnoreSIGPIPE()
 	return to, nil
+}
+
+// writeOutput calls `write` with the stream from [openOutputStream] or, if that is nil, with a new
+// file. The file appears only when it is complete.
+func writeOutput(ctx context.Context, name string, stream io.Writer, write func(io.Writer) error) error {
+	if stream != nil {
+		if _, err := interruptible(ctx, func() (any, error) { return nil, write(stream) }); err != nil {
+			return err
+		}
+		return syncIfRegular(stream)
+	}
+	err := durable.Write(name, func(f *os.File) error { return write(f) })
+	if errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf("%w; use the file name - to write to standard output", syscall.EROFS)
+	}
+	return err
 }
 
 // syncIfRegular flushes a stream to the disk if it was redirected to a file.

@@ -10,10 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"net/url"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -25,14 +23,14 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/textfmt"
-	"baton/store/durable"
 	"baton/zkclient/fourletter"
 )
 
 const supportBundleHelp = `Write a tar.gz archive for a bug report or an incident review. It contains the
 cluster's status and problems, the ZooKeeper state, and each reachable node's
 status, recent events and logs, effective configuration and queues. It also lists
-the leader's clients. The default FILE is baton-support-TIME.tar.gz.
+the leader's clients. The default FILE is baton-support-TIME.tar.gz. If FILE is -,
+the archive goes to standard output and the summary to standard error.
 
 The command needs neither ZooKeeper nor a leader. It reports the items that it
 could not collect, and lists them in manifest.json. Logs and configuration need
@@ -47,18 +45,20 @@ users.`
 func SupportBundleCommand() *cobra.Command {
 	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
 	c := &cobra.Command{
-		Use:     "support-bundle [FILE]",
-		Short:   "Collect status, logs and configuration in one archive",
-		Long:    supportBundleHelp,
-		Example: "  baton support-bundle\n  baton support-bundle incident.tar.gz --config /etc/baton/baton.yaml",
+		Use:   "support-bundle [FILE]",
+		Short: "Collect status, logs and configuration in one archive",
+		Long:  supportBundleHelp,
+		Example: "  baton support-bundle\n  baton support-bundle incident.tar.gz --config /etc/baton/baton.yaml\n" +
+			"  kubectl exec baton-0 -- baton support-bundle - >incident.tar.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b := &bundle{at: time.Now().UTC().Truncate(time.Second), files: map[string][]byte{}, missing: []missingItem{}}
 			file := b.directory() + ".tar.gz"
 			if len(args) > 0 {
 				file = args[0]
 			}
-			if _, err := os.Lstat(file); !errors.Is(err, fs.ErrNotExist) {
-				return cli.UsageError("%s already exists: choose another file name", file)
+			stream, err := openOutputStream(cmd, file, "a support bundle")
+			if err != nil {
+				return err
 			}
 			d, err := o.Discover(cmd.Context())
 			if err != nil {
@@ -69,8 +69,8 @@ func SupportBundleCommand() *cobra.Command {
 				return cmd.Context().Err()
 			}
 			m := b.addManifest()
-			if err := durable.Write(file, func(f *os.File) error { return b.writeArchive(f) }); err != nil {
-				return fmt.Errorf("cannot write the support bundle %s: %w", file, err)
+			if err := writeOutput(cmd.Context(), file, stream, b.writeArchive); err != nil {
+				return fmt.Errorf("cannot write the support bundle to %s: %w", describeFile(file, "standard output"), err)
 			}
 			if !slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
 				err = cli.Exit(cli.ExitUnreachable, errors.New("no node responds, so the support bundle contains only the ZooKeeper state"))
@@ -99,7 +99,7 @@ type missingItem struct {
 }
 
 func (m manifest) print(w io.Writer) error {
-	fmt.Fprintf(w, "Wrote the support bundle %s (%s).\n", m.File, textfmt.Count(len(m.Collected), "file"))
+	fmt.Fprintf(w, "Wrote the support bundle %s (%s).\n", describeFile(m.File, "to standard output"), textfmt.Count(len(m.Collected), "file"))
 	for _, x := range m.Missing {
 		fmt.Fprintf(w, "Not collected: %s: %s\n", x.Item, x.Error)
 	}
