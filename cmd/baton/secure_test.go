@@ -67,7 +67,7 @@ func TestSecureCluster(t *testing.T) {
 		}{
 			{[]string{"--uri", strings.ReplaceAll(all, "stomp+ssl", "stomp")}, "this port requires TLS; connect with stomp+ssl://"},
 			{[]string{"--uri", all}, "signed by unknown authority"},
-			{[]string{"--uri", all, "--ca", ca}, "authentication failed (wrong user name or password)"},
+			{[]string{"--uri", all, "--ca", ca}, "authentication failed (no user name was given); to log in, pass --login and --passcode-file"},
 		} {
 			o := baton(t, "", append([]string{"send", "orders", "--body", "x"}, c.args...)...)
 			require.NotZero(t, o.code)

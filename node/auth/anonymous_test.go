@@ -18,7 +18,7 @@ import (
 func loginName(t *testing.T, g *auth.Authenticator, c auth.Credentials) string {
 	u, err := g.LoginClient(t.Context(), c)
 	if err != nil {
-		require.Equal(t, auth.ErrRefused, err)
+		require.ErrorIs(t, err, auth.ErrRefused)
 		return ""
 	}
 	return u.Name

@@ -23,6 +23,12 @@ var (
 	ErrBusy    = errors.New("authentication timed out because the node is busy; try again")
 )
 
+// noLoginError is the [ErrRefused] for a client that sent no user name and no user certificate.
+type noLoginError struct{}
+
+func (noLoginError) Error() string { return "authentication failed (no user name was given)" }
+func (noLoginError) Unwrap() error { return ErrRefused }
+
 // CertificateError is the [ErrRefused] for a client certificate that is no longer accepted.
 type CertificateError struct{ Reason error }
 
@@ -275,6 +281,9 @@ func (g *Authenticator) refuseLogin(c Credentials, why string) error {
 	if more, ok := g.refusedLog.Allow(time.Now()); ok {
 		name := cmp.Or(c.Certified, c.Login)
 		g.log.Warn("authentication failed", append(more, "login", name[:min(len(name), maxLoggedName)], "remote", c.Address, "reason", why)...)
+	}
+	if c.Certified == "" && c.Login == "" {
+		return noLoginError{}
 	}
 	return ErrRefused
 }

@@ -76,6 +76,11 @@ func testLogin(t *testing.T) {
 		{auth.Credentials{Certified: "other", Login: "made", Passcode: made}, ""},
 	} {
 		u, err := g.Login(t.Context(), c.who)
+		if c.who.Login == "" && c.who.Certified == "" {
+			require.ErrorIs(t, err, auth.ErrRefused)
+			require.ErrorContains(t, err, "no user name was given")
+			continue
+		}
 		if c.want == "" {
 			require.Equal(t, auth.ErrRefused, err, "the same for each: %+v", c.who)
 			continue

@@ -44,8 +44,11 @@ type Config struct {
 
 	Login    string
 	Passcode string
-	ClientID string // client ID, which only durable subscriptions require
-	Name     string // display name in the list of clients; need not be unique
+	// LoginHint tells the user how to set Login. It is appended to the error if a broker refuses a
+	// connection without a login.
+	LoginHint string
+	ClientID  string // client ID, which only durable subscriptions require
+	Name      string // display name in the list of clients; need not be unique
 
 	// Shovel requests Baton's shovel extension. See package shovel.
 	Shovel bool

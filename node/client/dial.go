@@ -166,6 +166,8 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 		return nil, fmt.Errorf("%w: the client certificate is missing, or the broker rejected it (%w)", ErrUntrusted, err)
 	case err != nil:
 		return nil, err
+	case f.Command == stomp.CmdError && c.cfg.Login == "" && c.cfg.LoginHint != "":
+		return nil, fmt.Errorf("%w; %s", RefusedError{errorText(f)}, c.cfg.LoginHint)
 	case f.Command == stomp.CmdError:
 		return nil, RefusedError{errorText(f)}
 	case f.Command != stomp.CmdConnected:

@@ -112,10 +112,10 @@ func TestCertificateAuthentication(t *testing.T) {
 	require.ErrorContains(t, send(ben, "/queue/orders"), "authentication failed (wrong user name or password)")
 	nobody, err := certs.Open(certs.Files{CA: certs.FilesIn(dirs["n1"]).CA}, "", nil)
 	require.NoError(t, err)
-	require.ErrorContains(t, send(nobody, "/queue/orders"), "authentication failed (wrong user name or password)")
+	require.ErrorContains(t, send(nobody, "/queue/orders"), "authentication failed (no user name was given)")
 	n1, err := certs.Open(certs.FilesIn(dirs["n1"]), "n1", nil)
 	require.NoError(t, err)
-	require.ErrorContains(t, send(n1, "/queue/orders"), "authentication failed (wrong user name or password)", "a node is no client")
+	require.ErrorContains(t, send(n1, "/queue/orders"), "authentication failed (no user name was given)", "a node is no client")
 
 	ask := func(as *certs.Keys) *adminapi.Client {
 		return &adminapi.Client{Address: c.Status(leader).Addresses[listener.Admin], HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: as.NodeClientConfig(leader)})}

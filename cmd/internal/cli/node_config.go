@@ -52,6 +52,10 @@ func selectedNodeConfig(fs *pflag.FlagSet) (*nodeConfigFlag, error) {
 	return c, nil
 }
 
+// KeepsNodeCredentials marks the flag --login of a command that needs both the admin role and a
+// messaging user. With --config, the command still uses the node's credentials for the admin API.
+const KeepsNodeCredentials = "baton-keeps-node-credentials"
+
 // apply sets the connection flags from the node's settings. The command line overrides the file.
 // The environment overrides it only if BATON_CONFIG named the file, as it does for the node.
 func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
@@ -66,7 +70,7 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 	if dir := values["tls"]; dir != "" {
 		flags["ca"], flags["cert"] = certs.FilesIn(dir).CA, certs.FilesIn(dir).Cert
 	}
-	if flags["token-file"] = values["admin-token-file"]; OnCommandLine(fs, "login") {
+	if flags["token-file"] = values["admin-token-file"]; OnCommandLine(fs, "login") && fs.Lookup("login").Annotations[KeepsNodeCredentials] == nil {
 		flags["token-file"], flags["cert"] = "", ""
 	}
 	explicit := OnCommandLine(fs, "config")

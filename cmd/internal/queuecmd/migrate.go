@@ -157,6 +157,7 @@ func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
 		return cli.UsageError("--%s: %w", flag, err)
 	}
 	e.Addresses, e.Config.Login, e.Config.Passcode = uri.Addresses, cmp.Or(e.login, uri.Login), uri.Passcode
+	e.Config.LoginHint = loginHint(flag + "-")
 	if e.passcodeFile != "" {
 		if e.Config.Passcode, err = cli.ReadSecret(flag+"-passcode-file", e.passcodeFile); err != nil {
 			return err

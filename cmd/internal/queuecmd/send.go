@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -167,9 +168,17 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		}
 	}
 	cfg.Resend, cfg.Shovel, cfg.OnRetry = f.resend, f.shovel, f.onRetry
-	cfg.Login = cmp.Or(f.Login, cfg.Login)
+	cfg.Login, cfg.LoginHint = cmp.Or(f.Login, cfg.Login), loginHint("")
+	if flag == "to" {
+		cfg.LoginHint = loginHint("to-")
+	}
 	cfg.Timeout = cmp.Or(cfg.Timeout, f.timeout)
 	return client.New(cfg)
+}
+
+// loginHint names the login flags that have the given prefix.
+func loginHint(prefix string) string {
+	return fmt.Sprintf("to log in, pass --%slogin and --%[1]spasscode-file", prefix)
 }
 
 // parseDestination adds the /queue/ prefix to a bare queue name.
@@ -184,6 +193,9 @@ func parseDestination(s string) string {
 func clientError(err error) error {
 	if errors.Is(err, client.ErrNoServer) {
 		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no broker is available: %w (see baton status)", err))
+	}
+	if errors.As(err, new(*tls.CertificateVerificationError)) { // only the system's CAs were trusted
+		return fmt.Errorf("%w; if the broker has a private CA, pass its certificate with --ca", err)
 	}
 	return err
 }

@@ -22,7 +22,8 @@ written, synced, committed, delivered and acknowledged.
 
 The command deletes the queue afterwards, so it needs the admin API token or the
 "admin" role. A user also needs permission to send to and receive from
-/queue/baton.trace.>.`,
+/queue/baton.trace.>. With --config, as in a container, the node's certificate
+supplies the role, and --login names the user that sends the message.`,
 		Example: "  baton trace",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.Discover(cmd.Context())
@@ -55,5 +56,6 @@ The command deletes the queue afterwards, so it needs the admin API token or the
 		},
 	}
 	o.AddFlags(c)
+	_ = c.Flags().SetAnnotation("login", cli.KeepsNodeCredentials, []string{}) // fails only for an unknown flag
 	return c
 }

@@ -38,6 +38,9 @@ type Config struct {
 	Address         string
 	TLS             *tls.Config // nil disables TLS
 	Login, Passcode string
+	// LoginHint tells the user how to set Login. It is appended to the error if the broker refuses a
+	// connection without a login.
+	LoginHint string
 	// Shovel requests Baton's shovel extension. See package shovel.
 	Shovel bool
 	// Deliver receives the deliveries for all consumers, one at a time. Byte slices in a delivery
@@ -92,6 +95,9 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	go c.runRead()
 	err = c.Request(ctx, &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: c.id.Value, UserName: cfg.Login, Password: cfg.Passcode, FaultTolerant: true})
+	if errors.Is(err, ErrRefused) && cfg.Login == "" && cfg.LoginHint != "" {
+		err = fmt.Errorf("%w; %s", err, cfg.LoginHint)
+	}
 	if err == nil {
 		err = c.SendAsync(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: 1}}, nil)
 	}

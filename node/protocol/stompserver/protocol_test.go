@@ -60,7 +60,11 @@ func TestLogin(t *testing.T) {
 	for _, wrong := range [][]string{{"login:ann", "passcode:wrong"}, {"login:ann"}, {"login:ben", "passcode:" + users.passcode}, {"login:", "passcode:"}, nil} {
 		c := dialRaw(t, address)
 		c.frame("CONNECT", append([]string{"accept-version:1.2"}, wrong...)...)
-		require.Equal(t, "authentication failed (wrong user name or password)", c.wantError("").Get("message"), "the same for each: %q", wrong)
+		want := "authentication failed (wrong user name or password)" // does not reveal whether the user exists
+		if wrong == nil || wrong[0] == "login:" {
+			want = "authentication failed (no user name was given)"
+		}
+		require.Equal(t, want, c.wantError("").Get("message"), "%q", wrong)
 		c.wantClosed()
 	}
 }
