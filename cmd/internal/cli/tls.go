@@ -35,7 +35,16 @@ func (t *TLSFlags) Keys() (*certs.Keys, error) {
 	return k, nil
 }
 
-// NodeTLS returns the TLS configuration for connections to nodes, or nil if TLS is off.
+// MessagingTLS returns the TLS configuration for discovered STOMP addresses, or nil if TLS is off.
+func (t *TLSFlags) MessagingTLS() (*tls.Config, error) {
+	k, err := t.Keys()
+	if k == nil || err != nil {
+		return nil, err
+	}
+	return k.DiscoveredClientConfig(), nil
+}
+
+// NodeTLS returns the TLS configuration for the admin API, or nil if TLS is off.
 func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 	k, err := t.Keys()
 	if k == nil || err != nil {

@@ -211,7 +211,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
 	command, name := data.CLI{Flags: f.Args()}, cmp.Or(f.ContextName(), f.Path)
-	clients, err := f.NodeTLS()
+	clients, err := f.MessagingTLS()
 	if err != nil {
 		return err
 	}

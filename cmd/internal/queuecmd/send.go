@@ -151,7 +151,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 			if err := f.CheckIdentity(); err != nil && cfg.Login == "" {
 				return nil, err
 			}
-			cfg.TLS = k.NodeClientConfig("")
+			cfg.TLS = k.DiscoveredClientConfig()
 		case k != nil && flag == "to":
 			cfg.TLS = cli.OmitUnacceptedCert(k.ClientConfig())
 		case k != nil:

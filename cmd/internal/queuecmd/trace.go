@@ -33,7 +33,7 @@ supplies the role, and --login names the user that sends the message.`,
 			if _, err := o.LeaderOf(d); err != nil {
 				return err
 			}
-			clients, err := o.NodeTLS()
+			clients, err := o.MessagingTLS()
 			if err != nil {
 				return err
 			}

@@ -18,6 +18,7 @@ import (
 
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
+	"baton/zkclient/resolver"
 )
 
 var start = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -152,8 +153,7 @@ func exchangeMessages(t *testing.T, p *certs.Port, c *tls.Config) (server *certs
 		}
 		defer nc.Close()
 		if c != nil {
-			c.ServerName = "127.0.0.1"
-			nc = tls.Client(nc, c)
+			nc = resolver.TLSClient(nc, ln.Addr().String(), c)
 		}
 		_, err = nc.Write([]byte("hello\n"))
 		if err == nil {

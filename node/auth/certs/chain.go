@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"baton/node/escape"
 )
 
 // maxChainLength bounds the search for a certification path.
@@ -201,6 +203,36 @@ func checkValidity(c *x509.Certificate, now time.Time) error {
 func verifyHost(c *x509.Certificate, host string) error {
 	if c.VerifyHostname(host) == nil {
 		return nil
+	}
+	return hostMismatch(c, host)
+}
+
+// verifyBrokerHost is like verifyHost, but also rejects the matches that Go accepts and OpenSSL
+// rejects: a host with a trailing dot, a wildcard that is followed by only one label, and a wildcard
+// that stands for a label with an underscore. See X509_check_host.
+func verifyBrokerHost(c *x509.Certificate, host string) error {
+	if strings.HasSuffix(host, ".") {
+		return fmt.Errorf("many clients do not match %s with a certificate; omit the trailing dot", host)
+	}
+	label, domain, _ := strings.Cut(host, ".")
+	usable := *c
+	if strings.Contains(label, "_") || !strings.Contains(domain, ".") {
+		usable.DNSNames = slices.DeleteFunc(slices.Clone(c.DNSNames), func(name string) bool { return strings.HasPrefix(name, "*") })
+	}
+	switch {
+	case usable.VerifyHostname(host) == nil:
+		return nil
+	case c.VerifyHostname(host) == nil:
+		return fmt.Errorf("many clients do not accept a wildcard for this name: %w", hostMismatch(c, host))
+	}
+	return hostMismatch(c, host)
+}
+
+// hostMismatch returns the error for a server certificate that is not valid for a host.
+func hostMismatch(c *x509.Certificate, host string) error {
+	if name, ok := NameOf(c); ok && name.Kind == Node {
+		return fmt.Errorf("the certificate of node %s is valid for %q, not for %s; connect to one of those names, or run \"baton cert issue %s %s --san %[3]s\" and deploy the new certificate",
+			escape.Name(name.ID), strings.Join(HostsOf(c), ", "), host, name.Cluster, escape.ShellQuote(name.ID))
 	}
 	san := "DNS:" + host
 	if net.ParseIP(host) != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
 	"baton/zkclient/resolver"
 )
 
@@ -173,6 +174,33 @@ func TestOtherBrokerIsVerifiedByDialedHost(t *testing.T) {
 			require.NoError(t, err, c.address)
 		} else {
 			require.ErrorContains(t, err, c.err)
+		}
+	}
+}
+
+func TestMessagingClientsVerifyTheHostOfANode(t *testing.T) {
+	a := certstest.Authority(t, "prod", time.Now())
+	cert, _, err := a.Issue(certs.Node, "n1", []string{"n1.baton", "*.mq", "*.baton.ns.svc", "10.0.0.1"}, time.Now(), certs.Lifetime)
+	require.NoError(t, err)
+	leaf, err := certs.ParseLeaf("tls.crt", cert)
+	require.NoError(t, err)
+	k := certstest.Keys(t, a, certs.User, "ann")
+	for host, want := range map[string]string{
+		"n1.baton": "", "N1.baton.ns.svc": "", "10.0.0.1": "",
+		"n1.baton.other.svc": `valid for "n1.baton, *.mq, *.baton.ns.svc, 10.0.0.1", not for n1.baton.other.svc`,
+		"10.0.0.2":           "baton cert issue prod n1 --san 10.0.0.2",
+		"n1.baton.":          "omit the trailing dot",
+		"n1.mq":              "do not accept a wildcard",
+		"n_1.baton.ns.svc":   "do not accept a wildcard",
+	} {
+		state := tls.ConnectionState{ServerName: host, PeerCertificates: []*x509.Certificate{leaf}}
+		require.NoError(t, k.NodeClientConfig("n1").VerifyConnection(state), "nodes reach each other at any address")
+		for _, config := range []*tls.Config{k.ClientConfig(), k.DiscoveredClientConfig()} {
+			if err := config.VerifyConnection(state); want == "" {
+				require.NoError(t, err, host)
+			} else {
+				require.ErrorContains(t, err, want)
+			}
 		}
 	}
 }

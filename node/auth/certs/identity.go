@@ -3,8 +3,8 @@
 //
 // A certificate carries its identity as a URI: baton://CLUSTER/node/ID or
 // baton://CLUSTER/user/NAME. A shared corporate CA is therefore safe to use, because its other
-// certificates lack such a URI. Clients verify a node by this identity instead of its address,
-// which may change or be translated.
+// certificates lack such a URI. Replication and the admin API verify a node by this identity instead of
+// its address, which may change or be translated. Messaging clients verify the address.
 package certs
 
 import (

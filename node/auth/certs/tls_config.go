@@ -121,31 +121,40 @@ func (k *Keys) verifyClient(h *bundle, s tls.ConnectionState, ask ClientAuth) er
 }
 
 // NodeClientConfig returns a client configuration that accepts only nodes of the cluster, at any
-// address. If id is not empty, it accepts only that node.
+// address. If id is not empty, it accepts only that node. It is for replication and the admin API.
 func (k *Keys) NodeClientConfig(id string) *tls.Config {
-	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error {
-		name, ok := NameOf(s.PeerCertificates[0])
-		switch {
-		case !ok || name.Kind != Node:
-			return errors.New("the server's certificate is not a node certificate")
-		case h.name.Cluster != "" && name.Cluster != h.name.Cluster:
-			return fmt.Errorf("the server is a node of cluster %s, expected cluster %s", name.Cluster, h.name.Cluster)
-		case id != "" && name.ID != id:
-			return fmt.Errorf("the server is node %s, expected node %s; check the advertised addresses", name.ID, id)
-		}
-		return nil
+	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error { return h.verifyNode(s.PeerCertificates[0], id) })
+}
+
+// verifyNode checks that a server certificate belongs to a node of the cluster. If id is not empty, it
+// must belong to that node.
+func (h *bundle) verifyNode(c *x509.Certificate, id string) error {
+	name, ok := NameOf(c)
+	switch {
+	case !ok || name.Kind != Node:
+		return errors.New("the server's certificate is not a node certificate")
+	case h.name.Cluster != "" && name.Cluster != h.name.Cluster:
+		return fmt.Errorf("the server is a node of cluster %s, expected cluster %s", name.Cluster, h.name.Cluster)
+	case id != "" && name.ID != id:
+		return fmt.Errorf("the server is node %s, expected node %s; check the advertised addresses", name.ID, id)
+	}
+	return nil
+}
+
+// ClientConfig returns the configuration of a messaging client. Like the TLS libraries of
+// applications, it accepts a server only if the certificate matches the dialed host. To verify an IP
+// address, pass the configuration to resolver.TLSClient.
+func (k *Keys) ClientConfig() *tls.Config {
+	return k.newClientConfig(func(_ *bundle, s tls.ConnectionState) error {
+		return verifyBrokerHost(s.PeerCertificates[0], s.ServerName)
 	})
 }
 
-// ClientConfig returns a client configuration that accepts a server whose certificate matches the
-// dialed host. With a private CA, it also accepts any node certificate. To verify an IP address, pass
-// the configuration to resolver.TLSClient.
-func (k *Keys) ClientConfig() *tls.Config {
+// DiscoveredClientConfig is like [Keys.ClientConfig], but the server must also be a node of the
+// cluster. It is for addresses that come from ZooKeeper or from a node.
+func (k *Keys) DiscoveredClientConfig() *tls.Config {
 	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error {
-		if name, ok := NameOf(s.PeerCertificates[0]); ok && name.Kind == Node && h.roots != nil {
-			return nil // node identities are trusted only from a private CA
-		}
-		return verifyHost(s.PeerCertificates[0], s.ServerName)
+		return cmp.Or(h.verifyNode(s.PeerCertificates[0], ""), verifyBrokerHost(s.PeerCertificates[0], s.ServerName))
 	})
 }
 
