@@ -49,17 +49,18 @@ func (w *Walker) checkStart() {
 // replay computes queue statistics by building an index of the log in a temporary directory.
 type replay struct {
 	dir string
-	ix  *index.Index
+	ix  *index.Index // nil if there is no temporary directory
 	buf []byte
 	err error // error that stopped the replay
 }
 
-// newReplay creates a temporary index that ignores the given skipped batches.
+// newReplay creates a temporary index that ignores the given skipped batches. Without a temporary
+// directory, as in a container, it returns a replay that has already stopped.
 func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, error) {
 	r := &replay{}
 	var err error
 	if r.dir, err = os.MkdirTemp("", "baton-stats-"); err != nil {
-		return nil, err
+		return &replay{err: fmt.Errorf("no temporary directory for an index (%w); set TMPDIR, or use baton queue list", err)}, nil
 	}
 	if r.ix, err = index.Open(vfs.OS{}, r.dir); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(r.dir))
@@ -84,6 +85,9 @@ func (r *replay) needsSkips() bool {
 }
 
 func (r *replay) addBatch(h record.Header, batch []byte) {
+	if r.ix == nil {
+		return
+	}
 	if at, _ := r.ix.Applied(); h.End() <= at {
 		return // the batch was trimmed, but its segment file still exists
 	}
@@ -115,4 +119,9 @@ func (r *replay) fillStats(s *Stats) {
 	s.IDs = r.ix.DedupIDs()
 }
 
-func (r *replay) close() error { return errors.Join(r.ix.Close(), os.RemoveAll(r.dir)) }
+func (r *replay) close() error {
+	if r.ix == nil {
+		return nil
+	}
+	return errors.Join(r.ix.Close(), os.RemoveAll(r.dir))
+}

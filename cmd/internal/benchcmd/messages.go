@@ -74,11 +74,6 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 		return err
 	}
 	b.plan.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
-	dir, err := os.MkdirTemp(b.cluster.DataDir, "baton-bench-")
-	if err != nil {
-		return fmt.Errorf("cannot create a directory for the measurement: %w", err)
-	}
-	defer os.RemoveAll(dir)
 	if b.uri == "" {
 		b.cluster.Direct = true
 		c, err := cluster.Launch(cmd.Context(), b.cluster)
@@ -89,6 +84,11 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 		b.plan.Targets = append([]throughput.Target{b.localTarget(c)}, b.plan.Targets...)
 	}
 	if b.tls {
+		dir, err := os.MkdirTemp(b.cluster.DataDir, "baton-bench-")
+		if err != nil {
+			return fmt.Errorf("cannot create a directory for certificates: %w", err)
+		}
+		defer os.RemoveAll(dir)
 		c, t, err := b.launchSecure(cmd.Context(), dir)
 		if err != nil {
 			return err

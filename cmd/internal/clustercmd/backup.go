@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -188,7 +189,11 @@ func restoreFile(cmd *cobra.Command, name, dir, id string) (m store.Meta, err er
 
 // restoreSteps returns the procedure that turns a restored node into a cluster of three.
 func restoreSteps(dir, id, clusterID string) string {
-	others := slices.DeleteFunc([]string{"n1", "n2", "n3"}, func(other string) bool { return other == id })[:2]
+	prefix, first := strings.TrimRight(id, "0123456789"), 1
+	if id == prefix+"0" || strings.HasSuffix(prefix, "-") { // Kubernetes numbers pods from 0
+		first = 0
+	}
+	others := slices.DeleteFunc([]string{fmt.Sprint(prefix, first), fmt.Sprint(prefix, first+1), fmt.Sprint(prefix, first+2)}, func(other string) bool { return other == id })
 	where := fmt.Sprintf("--zk ZOOKEEPER --zk-path /%.15s", clusterID)
 	return fmt.Sprintf(`Restored the backup to %[1]s. Node %[2]s is the only member of the new cluster %[3]s.
 To run the cluster with three members (replace ZOOKEEPER and EMPTY_DIR, and add your usual flags):

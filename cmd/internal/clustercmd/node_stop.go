@@ -109,7 +109,8 @@ func StopCommand() *cobra.Command {
 		Short: "Stop a node gracefully",
 		Long: `Ask a node to stop gracefully. A leader transfers leadership first. The node
 remains a member of the cluster, and stays down until you start it on its host.
-The command returns when the node has accepted the request.
+Kubernetes and Compose restart a stopped container automatically. The command
+returns when the node has accepted the request.
 
 ` + quorumHelp,
 		Example: "  baton node stop n2\n  baton node stop n2 --dry-run",

@@ -99,9 +99,13 @@ allows.
 With a context or --endpoints, the nodes serve the election state, so the console
 needs no ZooKeeper credential. With --zk, the nodes are discovered in ZooKeeper.
 If --zk-path contains several clusters, you are asked to choose. The
-console can also show the ZooKeeper tree of an ActiveMQ replicated store.`,
+console can also show the ZooKeeper tree of an ActiveMQ replicated store.
+
+Without a writable state directory, as in a container, the session is not
+recorded, and the console cannot save reports or use --serve.`,
 		Example: "  baton attach --zk zk1:2181\n" +
-			"  baton attach --cluster prod --allow-actions",
+			"  baton attach --cluster prod --allow-actions\n" +
+			"  kubectl exec -it baton-0 -- baton attach",
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	cli.AddDiscoveryFlags(c, &f.Target)

@@ -34,7 +34,8 @@ const recordSuffix = ".recording"
 
 // openRecording creates the recording file. It returns a nil writer if recording is off. It calls warn
 // as soon as the recording fails. Failure to create an automatically named file is only a warning,
-// and also returns a nil writer.
+// and also returns a nil writer. An attached console without a state directory, as in a container,
+// records nothing and does not warn.
 func (f *recordFlags) openRecording(h record.Header, warn func(error)) (*record.Writer, error) {
 	if f.path == "off" {
 		return nil, nil
@@ -58,6 +59,9 @@ func (f *recordFlags) openRecording(h record.Header, warn func(error)) (*record.
 	}
 	var w *record.Writer
 	dir, err := cli.StateDir()
+	if err != nil && !h.Launched {
+		return nil, nil
+	}
 	if err == nil {
 		cfg.Path = filepath.Join(dir, "runs", h.At.Format("20060102-150405.000")+recordSuffix)
 		w, err = record.Create(cfg)

@@ -56,7 +56,7 @@ func (f *serveFlags) runConsole(ctx context.Context, cmd *cobra.Command, cfg tui
 func (f *serveFlags) startServer(cfg serve.Config) (*serve.Server, error) {
 	dir, err := cli.StateDir()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("cannot store the SSH host key: %w", err)
 	}
 	cfg.Listen, cfg.AuthorizedKeys, cfg.KeyFile = f.listen, f.keys, filepath.Join(dir, "ssh_host_ed25519")
 	s, err := serve.Start(cfg)

@@ -121,7 +121,7 @@ func userRemoveCommand(file *string) *cobra.Command {
 		Long:    "Remove a user. Nodes disconnect the user within 10 seconds after they get the new file.\nThe user's certificates stay invalid even if you add the name again.",
 		Example: "  baton user remove billing",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cli.CheckInputFile(*file); err != nil {
+			if err := checkUsersFile(*file); err != nil {
 				return err
 			}
 			remove := func(text []byte) ([]byte, error) {
@@ -159,7 +159,7 @@ func userPasswdCommand(file *string) *cobra.Command {
 		Example: "  baton user passwd billing\n" +
 			"  baton user passwd ann --own-passcode",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cli.CheckInputFile(*file); err != nil {
+			if err := checkUsersFile(*file); err != nil {
 				return err
 			}
 			return changeUsers(cmd, *file, args[0], own, func(text []byte, hash string) ([]byte, error) { return auth.SetPasscode(text, args[0], hash) })
@@ -175,7 +175,7 @@ func userListCommand(file *string) *cobra.Command {
 		Short:   "List users with their roles and permissions",
 		Example: "  baton user list --users prod/users.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cli.CheckInputFile(*file); err != nil {
+			if err := checkUsersFile(*file); err != nil {
 				return err
 			}
 			users, err := auth.Load(*file)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"baton/cmd/internal/cli"
 	"baton/node/auth/certs"
 	"baton/store/durable"
 )
@@ -95,6 +96,14 @@ func resolveSymlinks(path string) string {
 	return path
 }
 
+// checkUsersFile returns a usage error if the users file does not exist.
+func checkUsersFile(path string) error {
+	if err := cli.CheckInputFile(path); err != nil {
+		return fmt.Errorf("%w; name the users file with --users", err)
+	}
+	return nil
+}
+
 // writeUsers replaces a users file atomically, so that a node never reads a partial file.
 func writeUsers(path string, text []byte) error {
 	path = resolveSymlinks(path)
@@ -102,6 +111,9 @@ func writeUsers(path string, text []byte) error {
 		_, err := next.Write(text)
 		return errors.Join(err, copyPermissions(next, path))
 	})
+	if errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf("cannot write %s: %w; change the users file in the directory from baton cluster init, and deploy it to the nodes", path, syscall.EROFS)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot write the users file: %w", err)
 	}
