@@ -74,6 +74,37 @@ func Diagnose(v View) Outage {
 	return Outage{Cause: cause, Remedy: remedy + " (add --dry-run to see what would be lost)", Forcible: true}
 }
 
+// DiagnoseResponding is like [Diagnose], but counts only the registered nodes that respond to the
+// caller. A killed node stays registered until its session expires. A registered node may also be
+// running at an address that the caller cannot reach, so the remedy then suggests no new disk.
+func DiagnoseResponding(v View, responds func(Member) bool) Outage {
+	registered := v.Members
+	v.Members = slices.DeleteFunc(slices.Clone(registered), func(m Member) bool { return !responds(m) })
+	o := Diagnose(v)
+	if !o.TooFewNodes {
+		return o
+	}
+	conf, down := v.shortConfiguration()
+	var silent, stopped []string
+	for _, id := range down {
+		if slices.ContainsFunc(registered, func(m Member) bool { return m.Node == id }) {
+			silent = append(silent, id)
+		} else {
+			stopped = append(stopped, id)
+		}
+	}
+	if len(silent) == 0 {
+		return o
+	}
+	o.Cause = fmt.Sprintf("%d of %d members respond, %d required", len(filterMembers(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas))
+	o.Remedy = "check that this host can resolve and reach " + strings.Join(silent, " and ") + ", which ZooKeeper lists as running"
+	if len(stopped) > 0 {
+		o.Remedy += ", or start " + strings.Join(stopped, " or ")
+	}
+	o.Remedy += "; do not delete any data"
+	return o
+}
+
 // recoveryAdvice returns recovery instructions to append to a Wait reason if data was lost.
 func recoveryAdvice(v View) string {
 	if o := Diagnose(v); o.Forcible {
@@ -103,12 +134,18 @@ func filterMembers(conf Configuration, nodes []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { _, is := conf.Members[m.Node]; return !is })
 }
 
-func (v View) tooFewNodes() Outage {
-	conf := v.Cluster.configuration()
+// shortConfiguration returns the configuration that lacks a quorum of running members, and the IDs of
+// its members that are not running.
+func (v View) shortConfiguration() (conf Configuration, down []string) {
+	conf = v.Cluster.configuration()
 	if len(filterMembers(conf, v.nodes())) >= quorum.Size(conf.Replicas) {
 		conf = v.Cluster.Outgoing
 	}
-	down := slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool { _, runs := v.findMember(id); return runs })
+	return conf, slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool { _, runs := v.findMember(id); return runs })
+}
+
+func (v View) tooFewNodes() Outage {
+	conf, down := v.shortConfiguration()
 	return Outage{
 		Cause:       fmt.Sprintf("%d of %d members are running, %d required", len(filterMembers(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas)),
 		Remedy:      "start or reconnect " + cmp.Or(strings.Join(down, " or "), "the other nodes") + ", with an empty data directory if the disk is lost",

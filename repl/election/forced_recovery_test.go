@@ -38,6 +38,17 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
+func TestRegisteredNodeIsNotAdvisedToReplaceItsDisk(t *testing.T) {
+	onlyN3 := func(m election.Member) bool { return m.Node == "n3" }
+	for want, v := range map[string]election.View{
+		"check that this host can resolve and reach n1 and n2, which ZooKeeper lists as running; do not delete any data":       threeMemberView(),
+		"check that this host can resolve and reach n2, which ZooKeeper lists as running, or start n1; do not delete any data": threeMemberView(withoutFirst),
+		"start or reconnect n1 or n2, with an empty data directory if the disk is lost":                                        threeMemberView(withoutFirst, withoutFirst),
+	} {
+		require.Equal(t, want, election.DiagnoseResponding(v, onlyN3).Remedy)
+	}
+}
+
 func TestForceRegistersQuorumIncludingNewestLog(t *testing.T) {
 	offers := map[string]election.Offer{"n1": {End: end5(50)}, "n3": {End: end5(90), Salvage: true}}
 	c, chosen, err := election.Force(threeMemberView(newDisk(0), newDisk(1)), offers, "", "b")

@@ -20,11 +20,10 @@ func (s *Snapshot) healthInput() problem.Cluster {
 		c.Nodes = append(c.Nodes, s.reportOf(&s.Nodes[i]))
 	}
 	if v := s.Tree.View; s.Tree.Up() {
-		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m election.Member) bool {
+		c.Outage = election.DiagnoseResponding(v, func(m election.Member) bool {
 			n := s.NodeByID(m.Node)
-			return n == nil || !n.isResponding()
+			return n != nil && n.isResponding()
 		})
-		c.Outage = election.Diagnose(v)
 	}
 	return c
 }

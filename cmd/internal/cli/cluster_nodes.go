@@ -89,17 +89,14 @@ func (d Cluster) Leader() (found Node, ok bool) {
 	return found, ok
 }
 
-// RunningView returns the election view without the members that do not respond. A killed node
-// stays registered until its ZooKeeper session expires.
-func (d Cluster) RunningView() election.View {
-	snap := d.Snapshot
-	snap.Members = nil
-	for _, n := range d.Nodes {
-		if n.Err == nil && n.Member.Eid != "" && n.Status.Incarnation == n.Member.Data.Incarnation {
-			snap.Members = append(snap.Members, n.Member)
-		}
-	}
-	return znode.ViewOf(snap)
+// Diagnose returns the result of [election.DiagnoseResponding] for the nodes that have returned their
+// status.
+func (d Cluster) Diagnose() election.Outage {
+	return election.DiagnoseResponding(znode.ViewOf(d.Snapshot), func(m election.Member) bool {
+		return slices.ContainsFunc(d.Nodes, func(n Node) bool {
+			return n.Err == nil && n.Member.Eid != "" && n.Member.Data.Node == m.Node && n.Status.Incarnation == m.Incarnation
+		})
+	})
 }
 
 // RespondingAddresses returns the admin addresses of the nodes that have returned their status.

@@ -16,7 +16,6 @@ import (
 	"baton/node/admin/problem"
 	"baton/node/listener"
 	"baton/node/textfmt"
-	"baton/repl/election"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
 )
@@ -103,7 +102,7 @@ reports the cluster as degraded.`,
 func assessCluster(d cli.Cluster) clusterStatus {
 	c := problem.Cluster{Now: time.Now(), ZooKeeperUnreachable: d.ZooKeeperErr != nil}
 	if !d.WithoutZooKeeper {
-		c.Outage = election.Diagnose(d.RunningView())
+		c.Outage = d.Diagnose()
 		if z := d.Snapshot.Cluster; z != nil {
 			c.Members, c.Epoch = slices.Sorted(maps.Keys(z.Members)), z.Epoch
 		}
