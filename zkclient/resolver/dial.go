@@ -121,6 +121,7 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 	if err != nil {
 		return nil, err
 	}
+	addrs = c.withPreferred(host, addrs)
 	attempts, cancel := context.WithCancel(ctx)
 	defer cancel()
 	returned, results := make(chan struct{}), make(chan dialResult)

@@ -60,6 +60,12 @@ func Cached(host string) Result {
 // Refresh starts a background lookup of host, unless one is running or has just ended.
 func Refresh(host string) { shared.get(host, minInterval) }
 
+// Prefer makes [Dial] try addr before the other addresses of host, even if DNS no longer returns it.
+// Name servers with separate caches can alternate between a new and an old address. The caller must
+// have verified its peer at addr, and must pass the zero Addr when that is no longer true. Prefer
+// has no effect unless host is in the cache.
+func Prefer(host string, addr netip.Addr) { shared.prefer(host, addr) }
+
 var namePattern = regexp.MustCompile(`^(\w[\w-]{0,62}\.)*\w[\w-]{0,62}\.?$`)
 
 // CheckHost returns an error if host is neither an IP address nor a well-formed host name. It does
@@ -85,12 +91,13 @@ type cache struct {
 
 type entry struct {
 	Result
-	used     time.Time     // last use by a caller
-	checked  time.Time     // end of the latest lookup
-	resolved time.Time     // end of the latest successful lookup
-	complete time.Time     // end of the latest lookup that returned every cached address family
-	running  chan struct{} // closed when the running lookup ends; nil if none is running
-	timer    *time.Timer   // starts the next background lookup
+	preferred netip.Addr    // set by Prefer
+	used      time.Time     // last use by a caller
+	checked   time.Time     // end of the latest lookup
+	resolved  time.Time     // end of the latest successful lookup
+	complete  time.Time     // end of the latest lookup that returned every cached address family
+	running   chan struct{} // closed when the running lookup ends; nil if none is running
+	timer     *time.Timer   // starts the next background lookup
 }
 
 func newCache(resolve lookupFunc) *cache { return &cache{resolve: resolve, names: map[string]*entry{}} }
@@ -135,6 +142,24 @@ func (c *cache) lookup(ctx context.Context, host string) ([]netip.Addr, <-chan s
 			return nil, nil, &net.DNSError{Err: ErrNoResponse.Error(), Name: host, UnwrapErr: ctx.Err(), IsTimeout: true, IsTemporary: true}
 		}
 	}
+}
+
+func (c *cache) prefer(host string, addr netip.Addr) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.names[host]; e != nil {
+		e.preferred = addr
+	}
+}
+
+// withPreferred returns addrs with the preferred address of host in front, if it has one.
+func (c *cache) withPreferred(host string, addrs []netip.Addr) []netip.Addr {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.names[host]; e != nil && e.preferred.IsValid() {
+		return append([]netip.Addr{e.preferred}, addrs...)
+	}
+	return addrs
 }
 
 // evictLocked makes room for one more name.

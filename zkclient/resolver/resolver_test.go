@@ -159,6 +159,21 @@ func TestAddressChange(t *testing.T) {
 	}
 }
 
+// A second name server still returns the old address.
+func TestDialTriesPreferredAddressFirst(t *testing.T) {
+	withCache(t, func(t *testing.T, dns *fakeDNS, c *cache, dial func() string) {
+		dns.set(0, nil, "10.0.0.1")
+		dial()
+		c.prefer("mq", netip.MustParseAddr("10.0.0.2"))
+		clocktest.Advance(2 * refreshInterval)
+		require.Equal(t, "10.0.0.2:1 after 0s", dial())
+		c.prefer("mq", netip.MustParseAddr("10.0.2.2"))
+		require.Equal(t, "10.0.0.1:1 after 100ms", dial(), "the preferred address does not respond")
+		c.prefer("mq", netip.Addr{})
+		require.Equal(t, "10.0.0.1:1 after 0s", dial())
+	})
+}
+
 func TestDialTriesEveryAddress(t *testing.T) {
 	for ips, want := range map[string]string{
 		"10.0.1.1 10.0.0.1":         "10.0.0.1:1 after 0s",
