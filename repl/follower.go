@@ -160,6 +160,7 @@ type FollowerLink struct {
 	LagBytes        uint64        // bytes of the leader's log that this node has not written
 	Lag             time.Duration // time since the follower last had the leader's whole log
 	HeartbeatSent   time.Time     // when the leader sent the last heartbeat that arrived, by this node's clock
+	Followers       []string      // connected followers according to that heartbeat; must not be modified
 	Err             error         // why the last attempt failed or the follower ended
 	Ended           bool
 	// Snapshot is the progress of the snapshot being received, or nil.
@@ -245,10 +246,10 @@ func (f *Follower) recordContact(leaderEnd, own record.Position) {
 	}
 }
 
-func (f *Follower) setHeartbeatSent(at time.Time) {
+func (f *Follower) recordHeartbeat(sent time.Time, followers []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.status.HeartbeatSent = at
+	f.mu.status.HeartbeatSent, f.mu.status.Followers = sent, followers
 }
 
 func (f *Follower) setLink(up bool, err error) {
@@ -257,7 +258,7 @@ func (f *Follower) setLink(up bool, err error) {
 	if s := &f.mu.status; s.Connected != up {
 		s.Connected, s.Since = up, time.Now()
 	}
-	f.mu.status.InSync, f.mu.status.HeartbeatSent = false, time.Time{}
+	f.mu.status.InSync, f.mu.status.HeartbeatSent, f.mu.status.Followers = false, time.Time{}, nil
 	f.mu.status.Err = err
 }
 

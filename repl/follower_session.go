@@ -232,7 +232,7 @@ func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 	case wire.Heartbeat:
 		now := time.Now()
 		l.heartbeatSent = now.Add(-l.delay.Observe(time.Duration(b.Time), now))
-		f.setHeartbeatSent(l.heartbeatSent)
+		f.recordHeartbeat(l.heartbeatSent, b.Followers)
 		f.recordContact(b.LeaderEnd, l.end)
 		f.setCommit(b.Commit)
 		l.mu.Lock()

@@ -87,6 +87,20 @@ func (l *Leader) Status() LeaderStatus {
 	return s
 }
 
+// connectedFollowers returns the sorted IDs of the followers that receive the log.
+func (l *Leader) connectedFollowers() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ids := make([]string, 0, len(l.mu.peers))
+	for node, pe := range l.mu.peers {
+		if pe.session != nil && pe.prog.IsAttached() {
+			ids = append(ids, node)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 type latencies struct {
 	ring [1024]time.Duration
 	n    int // total number of samples added

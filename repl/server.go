@@ -29,6 +29,8 @@ type ServerConfig struct {
 	// Refused, if not nil, is called when either side rejects a connection. It is not called when
 	// this node merely is not the leader. It must not block.
 	Refused func(Refusal)
+	// Probed, if not nil, is called when an authenticated node has completed a [Probe]. It must not block.
+	Probed func(node string)
 	// VerifyPeer, if not nil, checks that the connection's TLS certificate belongs to the node that
 	// the peer claims to be.
 	VerifyPeer func(nc net.Conn, node string) error
@@ -187,7 +189,7 @@ func (s *Server) runConn(nc net.Conn) {
 		delete(s.mu.conns, nc)
 	}()
 	remote := nc.RemoteAddr()
-	conn, peer, attach, err := s.handshake(nc)
+	conn, peer, request, err := s.handshake(nc)
 	<-s.slots
 	if err != nil {
 		// Do not log refusals, which go to the Refused callback, or plain disconnects, which mean
@@ -196,6 +198,13 @@ func (s *Server) runConn(nc net.Conn) {
 			s.cfg.Logger.Warn("replication handshake failed", "peer", peer.Node, keyRemote, remote, keyError, err)
 		}
 		s.reportRefusal(peer.Node, remote, conn != nil, err)
+		return
+	}
+	attach, attaches := request.(wire.Attach)
+	if !attaches {
+		if s.cfg.Probed != nil {
+			s.cfg.Probed(peer.Node)
+		}
 		return
 	}
 	l := s.currentLeader()
@@ -217,9 +226,9 @@ func (s *Server) reportRefusal(node string, remote net.Addr, authenticated bool,
 	s.cfg.Refused(Refusal{Node: node, Remote: remote.String(), Code: r.Code, Text: r.Text, ByPeer: r.ByPeer, Authenticated: authenticated})
 }
 
-// handshake authenticates the peer and reads its attach frame. The Conn is not nil if the peer is
-// authenticated, even on error.
-func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.Attach, error) {
+// handshake authenticates the peer and reads its request, which is a wire.Attach or a wire.Probe. The
+// Conn is not nil if the peer is authenticated, even on error.
+func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.Body, error) {
 	epoch := s.cfg.Sealed()
 	if l := s.currentLeader(); l != nil {
 		epoch = l.cfg.Epoch
@@ -227,22 +236,22 @@ func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.A
 	conn, peer, err := transport.Accept(nc, transport.Options{Identity: s.cfg.Identity(), Epoch: epoch,
 		Handshake: s.cfg.HandshakeTimeout, Idle: s.cfg.DeadAfter, VerifyPeer: s.cfg.VerifyPeer})
 	if err != nil {
-		return nil, peer, wire.Attach{}, err
+		return nil, peer, nil, err
 	}
 	if l := s.currentLeader(); l != nil {
 		l.checkPeerEpoch(peer)
 	}
 	_, body, err := conn.Next()
 	if err != nil {
-		return conn, peer, wire.Attach{}, fmt.Errorf("read attach: %w", err)
+		return conn, peer, nil, fmt.Errorf("read attach: %w", err)
 	}
 	switch b := body.(type) {
-	case wire.Attach:
+	case wire.Attach, wire.Probe:
 		return conn, peer, b, nil
 	case wire.Refuse:
-		return conn, peer, wire.Attach{}, &transport.RefusedError{Refuse: b, ByPeer: true}
+		return conn, peer, nil, &transport.RefusedError{Refuse: b, ByPeer: true}
 	}
-	return conn, peer, wire.Attach{}, conn.Refuse(epoch, wire.Refuse{Code: wire.CodeProtocol,
+	return conn, peer, nil, conn.Refuse(epoch, wire.Refuse{Code: wire.CodeProtocol,
 		Text: fmt.Sprintf("received a %s frame, expected an attach frame", body.Type())})
 }
 

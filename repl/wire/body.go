@@ -101,11 +101,15 @@ type Ack struct {
 // Heartbeat shows that the leader is alive, and carries its commit position and log end.
 type Heartbeat struct {
 	Commit, LeaderEnd record.Position
-	Time              int64 // opaque value that the follower echoes in HeartbeatAck
+	Time              int64    // opaque value that the follower echoes in HeartbeatAck
+	Followers         []string // IDs of the connected followers, including the receiver
 }
 
 // HeartbeatAck answers a Heartbeat.
 type HeartbeatAck struct{ Time int64 }
+
+// Probe ends a connection that only checks whether the receiver is reachable.
+type Probe struct{}
 
 // The Type methods implement [Body].
 func (Hello) Type() Type        { return TypeHello }
@@ -119,6 +123,7 @@ func (Append) Type() Type       { return TypeAppend }
 func (Ack) Type() Type          { return TypeAck }
 func (Heartbeat) Type() Type    { return TypeHeartbeat }
 func (HeartbeatAck) Type() Type { return TypeHeartbeatAck }
+func (Probe) Type() Type        { return TypeProbe }
 
 func (h Hello) appendTo(b []byte) []byte {
 	b = appendStrings(b, h.ClusterID, h.Node, h.Incarnation, h.Leader)
@@ -180,10 +185,13 @@ func (a Ack) appendTo(b []byte) []byte {
 }
 
 func (h Heartbeat) appendTo(b []byte) []byte {
-	return appendU64(b, uint64(h.Commit), uint64(h.LeaderEnd), uint64(h.Time))
+	b = appendU64(b, uint64(h.Commit), uint64(h.LeaderEnd), uint64(h.Time))
+	return appendStrings(binary.LittleEndian.AppendUint16(b, uint16(len(h.Followers))), h.Followers...)
 }
 
 func (h HeartbeatAck) appendTo(b []byte) []byte { return appendU64(b, uint64(h.Time)) }
+
+func (Probe) appendTo(b []byte) []byte { return b }
 
 // Parse decodes the body of any frame. Errors are ErrBody and ErrTooLarge. The
 // batches of an Append alias the frame.
@@ -216,7 +224,7 @@ func (f Frame) Parse() (Body, error) {
 	case TypeAck:
 		body = d.readAck()
 	case TypeHeartbeat:
-		body = Heartbeat{Commit: d.readPosition(), LeaderEnd: d.readPosition(), Time: int64(d.readUint(8))}
+		body = d.readHeartbeat()
 	case TypeHeartbeatAck:
 		body = HeartbeatAck{Time: int64(d.readUint(8))}
 	case TypeSnapshot:
@@ -225,6 +233,8 @@ func (f Frame) Parse() (Body, error) {
 		body = Want{Part: Part(d.readUint(1)), At: d.readPosition()}
 	case TypeChunk:
 		body = d.readChunk()
+	case TypeProbe:
+		body = Probe{}
 	default:
 		return nil, fmt.Errorf("%w: unknown frame %s", ErrBody, f.Type)
 	}
@@ -347,6 +357,17 @@ func (d *decoder) readAck() Ack {
 	}
 	a.Backlogged = flags&flagBacklogged != 0
 	return a
+}
+
+func (d *decoder) readHeartbeat() Heartbeat {
+	h := Heartbeat{Commit: d.readPosition(), LeaderEnd: d.readPosition(), Time: int64(d.readUint(8))}
+	for range d.readUint(2) {
+		if d.err != nil {
+			break
+		}
+		h.Followers = append(h.Followers, d.readString())
+	}
+	return h
 }
 
 func (d *decoder) readPositionBody() Position {

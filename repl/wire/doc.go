@@ -8,7 +8,7 @@
 //	offset size  field
 //	     0    4  length of the whole frame, including the header
 //	     4    1  type
-//	     5    1  protocol version (3)
+//	     5    1  protocol version (4)
 //	     6    2  reserved (0)
 //	     8    8  sender's epoch: the leader's epoch, or the follower's sealed epoch
 //	    16    4  CRC of bytes 0..16 and of the body
@@ -34,11 +34,12 @@
 //	   7 Position     leader    verdict (1: 1 continue, 2 truncate), flags (1), position, leader's end, commit
 //	   8 Append       leader    commit, then whole batches as package record defines them
 //	   9 Ack          follower  received, flushed, applied, flags (1 byte; 1 = backlogged)
-//	  10 Heartbeat    leader    commit, leader's end, time (8, opaque)
+//	  10 Heartbeat    leader    commit, leader's end, time (8, opaque), number of connected followers (2), ID of each
 //	  11 HeartbeatAck follower  time of the answered heartbeat
 //	  12 Snapshot     leader    leader's end, commit, start and end of the snapshot, then its manifest
 //	  13 Want         follower  part (1), position of the first missing byte
 //	  14 Chunk        leader    part (1), position, SHA-256 (32), then the data
+//	  15 Probe        any node  empty
 //
 // Flag 1 of Attach requests a snapshot because the follower's log is corrupt. Flag 1 of Position
 // asks the follower to acknowledge each write immediately, not only each flush.
@@ -61,6 +62,9 @@
 // the protocol version, and the epochs and bodies of Hello and Challenge. It thus covers both
 // nonces and all IDs, and cannot be replayed, reflected or used in another cluster. The token
 // itself is never sent. A missing token is the empty key, which matches only another missing token.
+//
+// A node that only checks whether it can reach another node takes the follower's side of the
+// handshake. It sends Probe instead of Attach, and closes the connection. Probe has no response.
 //
 // Frames after the handshake carry a checksum, not a MAC. On an untrusted network, run the protocol
 // inside mutual TLS.

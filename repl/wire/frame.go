@@ -11,7 +11,7 @@ import (
 )
 
 // Version is the protocol version that this package implements.
-const Version = 3
+const Version = 4
 
 // Size limits, in bytes unless noted.
 const (
@@ -61,11 +61,12 @@ const (
 	TypeSnapshot     Type = 12
 	TypeWant         Type = 13
 	TypeChunk        Type = 14
+	TypeProbe        Type = 15
 )
 
 var typeNames = [...]string{"", "hello", "challenge", "proof", "welcome", "refuse", "attach",
 	"position", "append", "ack", "heartbeat", "heartbeat-ack",
-	"snapshot", "want", "chunk"}
+	"snapshot", "want", "chunk", "probe"}
 
 func (t Type) String() string {
 	if int(t) < len(typeNames) && t != 0 {

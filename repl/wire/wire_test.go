@@ -34,6 +34,8 @@ func bodies() []wire.Body {
 		wire.Attach{Start: 1, End: 99, Boundaries: []record.EpochBoundary{{Epoch: 1, Start: 1}}, ForceSnapshot: true},
 		wire.Attach{ForceSnapshot: true},
 		wire.Snapshot{LeaderEnd: 9, Commit: 8, Start: 3, End: 7, Manifest: []byte("what comes")},
+		wire.Heartbeat{Followers: []string{"n2", "n3"}},
+		wire.Probe{},
 		wire.Want{Part: 2, At: 1 << 40},
 		wire.Chunk{Part: 1, At: 5, Sum: [32]byte{6}, Data: []byte("a piece")},
 	}
@@ -237,7 +239,7 @@ func FuzzReader(f *testing.F) {
 			}
 			if _, text := body.(wire.Refuse); !text {
 				again := wire.AppendFrame(nil, a.Epoch, body)
-				require.Equal(t, a.Body, again[wire.HeaderSize:])
+				require.Equal(t, string(a.Body), string(again[wire.HeaderSize:]))
 			}
 		}
 	})

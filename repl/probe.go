@@ -1,0 +1,28 @@
+package repl
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"baton/repl/internal/transport"
+	"baton/repl/wire"
+)
+
+// Probe checks that the given node is at the other end of nc, and that it would authenticate this
+// node as its follower. The other node need not be the leader. Its [Server] reports the probe to
+// ServerConfig.Probed. Probe closes nc, and returns when ctx ends or the timeout expires.
+func Probe(ctx context.Context, nc net.Conn, self Identity, node string, timeout time.Duration) error {
+	defer nc.Close()
+	defer context.AfterFunc(ctx, func() { nc.Close() })()
+	// The epoch is 0, so that a probe never fences a leader.
+	conn, _, err := transport.Connect(nc, transport.Options{Identity: self, Handshake: timeout}, node)
+	if err != nil {
+		return err
+	}
+	if err := conn.Send(0, wire.Probe{}); err != nil {
+		return fmt.Errorf("send probe: %w", err)
+	}
+	return nil
+}
