@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"baton/node/admin/operator"
 	"baton/node/admin/status"
 	"baton/node/auth/nodetls"
+	"baton/node/auth/revocation"
 	"baton/node/auth/revoker"
 	"baton/node/auth/userfile"
 	"baton/node/auth/zkpassword"
@@ -22,6 +24,7 @@ import (
 	"baton/node/internal/halt"
 	"baton/node/internal/healthmonitor"
 	"baton/node/internal/hostnames"
+	"baton/node/internal/prober"
 	"baton/node/internal/retention"
 	"baton/node/listener"
 )
@@ -86,11 +89,25 @@ func (n *Node) hostNamesConfig() hostnames.Config {
 	}
 }
 
+func (n *Node) newProber() *prober.Prober {
+	return prober.New(prober.Config{
+		Node: n.cfg.ID, Identity: n.replIdentity, Snapshot: n.group.Snapshot, Via: n.cfg.ReplVia, ElectionTimeout: n.cfg.ElectionTimeout,
+		Joined: func() bool {
+			role := n.state.currentView().status.role
+			return n.clusterID() != "" && role != adminapi.RoleStarting && role != adminapi.RoleRefused
+		},
+		Dial: func(node string, secure bool) func(context.Context, string) (net.Conn, error) {
+			return n.certs.DialPeer(node, secure, func(_ net.Conn, c revocation.Certificate) error { return n.revocations.CheckPeer(c) })
+		},
+	})
+}
+
 func (n *Node) newStatusCollector() *status.Collector {
 	cfg, limits := &n.cfg, &n.cfg.Limits
 	return status.New(status.Config{
 		Node: cfg.ID, Version: cfg.Version, Started: n.started, Addresses: n.published, Sync: n.policy.String(), Settings: cfg.sharedSettings(),
 		ZKServers: cfg.ZK, ZKPath: cfg.ZKPath, DataDir: cfg.DataDir, Heartbeat: cfg.ElectionTimeout / 10, StoreLimit: cfg.StoreLimit,
+		ProbeLimit:  n.prober.Limit(),
 		HasAgeAlarm: slices.ContainsFunc(cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm.Oldest > 0 }),
 		MemoryLimits: adminapi.ClientMemory{
 			Bodies: limits.Server.BodyMemory, Outputs: limits.Server.OutputMemory, Transactions: limits.Broker.TransactionMemory,
@@ -99,7 +116,7 @@ func (n *Node) newStatusCollector() *status.Collector {
 		Store: n.store, Applier: n.applier, ZooKeeper: n.zk, Snapshot: n.group.Snapshot, Roles: &n.state,
 		Parts: status.Parts{
 			Security: func() adminapi.Security { return n.certs.Describe(n.revocations.OwnProblem()) },
-			Users:    n.users.Describe, ZKAuth: n.zkAuth.Describe, Storage: n.logs.Describe, Halt: n.halt.Current,
+			Users:    n.users.Describe, ZKAuth: n.zkAuth.Describe, Storage: n.logs.Describe, Halt: n.halt.Current, Probes: n.prober.Results,
 			DiskProblem: n.health.DiskProblem, ClusterSize: n.clusterSize, Stopping: n.stop.isRequested, LogDropped: cfg.LogDropped,
 		},
 	})

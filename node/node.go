@@ -29,6 +29,7 @@ import (
 	"baton/node/internal/host"
 	"baton/node/internal/hostnames"
 	"baton/node/internal/inspection"
+	"baton/node/internal/prober"
 	"baton/node/internal/progressrecord"
 	"baton/node/internal/retention"
 	"baton/node/internal/scrubber"
@@ -81,6 +82,7 @@ type Node struct {
 	progress *progressrecord.Record
 
 	health *healthmonitor.Monitor
+	prober *prober.Prober
 	status *status.Collector
 	guard  *guard.Guard
 
@@ -107,7 +109,7 @@ const maxEvents = 4096
 //
 // Start needs the names in the listen addresses. It needs the name of one ZooKeeper server only if
 // it derives an advertised address from the route to ZooKeeper. A running node waits for all other
-// names. Its own advertised name, in particular, may exist only after the node has become ready.
+// names. Its own advertised name, in particular, may exist only after the node has started.
 func WaitForNames(ctx context.Context, cfg Config) error {
 	if err := CheckConfig(cfg); err != nil {
 		return err
@@ -186,10 +188,11 @@ func (n *Node) openComponents() (err error) {
 	n.group = group.New(group.Config{Client: n.zk, Path: cfg.ZKPath, GroupID: cfg.Group, Logger: cfg.Logger})
 	n.progress = progressrecord.Load(progressrecord.Config{File: progress, Group: n.group, Timeout: cfg.SessionTimeout, ClusterID: n.clusterID, Logger: cfg.Logger})
 	n.revocations, n.zkAuth, n.health = n.newRevoker(), n.newZKPassword(), n.newHealthMonitor()
+	n.prober = n.newProber()
 	n.status = n.newStatusCollector()
 	n.guard = guard.New(n.status.Status, n.group.Snapshot)
 	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.WrapListener(listener.Repl, replLn, n.revocations), VerifyPeer: nodetls.VerifyPeer, Identity: n.replIdentity,
-		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
+		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Probed: n.prober.Heard, Logger: cfg.Logger})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
@@ -263,6 +266,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.progress.Run(ctx) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.health.Run(ctx) })
+	loops.Go(func() { n.prober.Run(ctx) })
 	loops.Go(func() { n.status.Run(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
 	loops.Go(func() { n.revocations.Run(ctx) })

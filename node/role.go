@@ -103,6 +103,7 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 	}
 	r.snap, r.listed = s, r.listed || s.Self != ""
 	r.n.revocations.Wake()
+	r.n.prober.Wake()
 	r.n.status.SetMember(s.Self != "")
 	r.failIfSuperseded()
 	r.passViewToLoop()

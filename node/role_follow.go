@@ -34,7 +34,7 @@ func (r *role) Follow(s election.Step) bool {
 		Snapshots:  r.n.snapshots, ForceSnapshot: r.Self.Damaged != "",
 		Seal: r.n.store.Seal, Sealed: r.n.sealedEpoch,
 		DeadAfter: r.n.cfg.ElectionTimeout, HeartbeatInterval: r.n.cfg.ElectionTimeout / 10, AdaptiveTimeout: &r.leaderTimeout,
-		Dial:     r.n.certs.DialLeader(s.Leader, secure, r.n.revocations),
+		Dial:     r.n.certs.DialPeer(s.Leader, secure, r.n.revocations.CheckLeader),
 		Listener: r.followerListener(s),
 		Logger:   r.n.cfg.Logger,
 	})

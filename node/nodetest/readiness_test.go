@@ -2,10 +2,12 @@ package nodetest_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/listener"
 	"baton/node/nodetest"
@@ -38,4 +40,31 @@ func TestFollowerIsReadyOnlyAfterCatchUp(t *testing.T) {
 	c.Until("the follower is ready", func() string { return c.Status(follower).NotReadyReason })
 	require.GreaterOrEqual(t, min(c.Status(follower).Positions.Flush, c.Status(follower).Positions.Applied), commit)
 	c.Until("/readyz returns 200", func() string { return map[bool]string{false: "503"}[isReady()] })
+}
+
+// A restarted node advertises an address at which another member responds, as with a stale DNS record.
+func TestFollowerIsReadyOnlyIfPeersReachIt(t *testing.T) {
+	advertise := map[string]string{}
+	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Advertise[listener.Repl] = advertise[cfg.ID] }})
+	awaitReady := func(id string) {
+		c.Until(id+" is ready", func() string { return c.Status(id).NotReadyReason })
+	}
+	followers := c.Followers(c.Healthy())
+	moved, other := followers[0], followers[1]
+	advertise[moved] = c.Status(other).Addresses[listener.Repl]
+	c.Stop(moved)
+	awaitReady(other)
+	c.StartNodes(moved)
+	c.Until("the node names its address", func() string {
+		s := c.Status(moved)
+		require.False(t, s.Ready)
+		if !strings.HasSuffix(s.NotReadyReason, " cannot reach "+moved+" at "+advertise[moved]) {
+			return s.NotReadyReason
+		}
+		return ""
+	})
+	c.Stop(moved)
+	delete(advertise, moved)
+	c.StartNodes(moved)
+	awaitReady(moved)
 }

@@ -18,7 +18,8 @@ func ReadyCommand() *cobra.Command {
 		Short: "Check that a node serves clients or has caught up",
 		Long: `Report the result of a node's /readyz check. The exit code is 0 if the node is
 ready, 1 if it is not, and 3 if it does not respond. If all members are ready,
-any one of them can be restarted.
+any one of them can be restarted. A follower is ready only if it has caught up
+and the other running nodes can reach it.
 
 Without NODE, the command checks the node that --config describes and does not
 contact ZooKeeper. Use this form as the health check of a container.`,

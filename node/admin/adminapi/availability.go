@@ -46,12 +46,13 @@ type Availability struct {
 	Leader      string            // "" if there is no leader
 	Unavailable map[string]string // why a node does not count toward a quorum, by node ID
 	NoSession   []string          // nodes that cannot vote in an election
+	Unreachable map[string]string // a node that could not follow a follower, by the ID of that follower
 }
 
 // AvailabilityOf derives the availability from status responses. For members without a report, it
 // relies on the leader's status.
 func AvailabilityOf(nodes []NodeReport) Availability {
-	a := Availability{Unavailable: map[string]string{}}
+	a := Availability{Unavailable: map[string]string{}, Unreachable: map[string]string{}}
 	var members Membership
 	var leader *Status
 	for _, n := range nodes {
@@ -66,6 +67,11 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 			a.Unavailable[n.Node] = ReasonStopping
 		case !s.ZooKeeper.Connected:
 			a.NoSession = append(a.NoSession, n.Node)
+		}
+		for _, p := range s.BrokenPaths {
+			if p.To == n.Node && !p.Recent && s.Role == RoleFollower {
+				a.Unreachable[p.To] = p.From
+			}
 		}
 		members = Membership{append(members.Nodes, n.Node), max(members.Size, s.Quorum.Replicas)}
 		if s.Role == RoleLeader && (leader == nil || s.Epoch > leader.Epoch) {
@@ -94,7 +100,8 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 }
 
 // lacksQuorum reports whether less than a majority is available without the node `except`. If so, it
-// also describes the unavailable members. With `electing`, members also need a ZooKeeper session.
+// also describes the unavailable members. With `electing`, members also need a ZooKeeper session,
+// and must be reachable as the next leader.
 func (a Availability) lacksQuorum(m Membership, except string, electing bool) (causes string, lacks bool) {
 	var list []string
 	available := 0
@@ -105,6 +112,8 @@ func (a Availability) lacksQuorum(m Membership, except string, electing bool) (c
 			list = append(list, id+" "+why)
 		case electing && slices.Contains(a.NoSession, id):
 			list = append(list, id+" "+ReasonNoSession)
+		case electing && a.Unreachable[id] != "":
+			list = append(list, a.Unreachable[id]+" cannot reach "+id)
 		default:
 			available++
 		}

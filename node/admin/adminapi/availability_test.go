@@ -9,7 +9,7 @@ import (
 
 // availability describes nodes n1, n2, ... with one letter each: L is the leader, f a follower in
 // sync, c a follower that is catching up, d is down, s is stopping, z has no ZooKeeper session, u is
-// unreachable but still in sync according to the leader, and e is electing.
+// unreachable but still in sync according to the leader, e is electing, and n3 cannot reach b.
 func availability(letters string) Availability {
 	leader := &Status{Role: RoleLeader, Quorum: Quorum{Replicas: len(letters)}, ZooKeeper: ZooKeeper{Connected: true}}
 	var reports []NodeReport
@@ -19,6 +19,8 @@ func availability(letters string) Availability {
 		switch letter {
 		case 'L':
 			s, leader.Node = leader, id
+		case 'b':
+			s.BrokenPaths = []BrokenPath{{From: "n3", To: id}}
 		case 'd', 'u':
 			s = nil
 		}
@@ -48,6 +50,8 @@ func TestQuorumRules(t *testing.T) {
 		{"Lfu", "stop n2", "n3 is down"},
 		{"Lzz", "stop n2", ""},
 		{"Lzf", "stop n1", "no quorum could elect a new leader (n2 cannot reach ZooKeeper)"},
+		{"Lbf", "stop n1", "no quorum could elect a new leader (n3 cannot reach n2)"},
+		{"Lbf", "stop n2", ""},
 		{"Lfffd", "stop n2", ""},
 		{"Lffdd", "stop n2", "n4 is down, n5 is down"},
 		{"eee", "stop n1", "the cluster has no leader"},

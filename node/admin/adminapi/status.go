@@ -84,6 +84,8 @@ type Status struct {
 	Process   Process    `json:"process"`
 	Usage     Usage      `json:"usage"`
 	Security  Security   `json:"security"`
+	// BrokenPaths lists the paths from and to this node that a leader change could need, but that do not work.
+	BrokenPaths []BrokenPath `json:"broken_paths,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
 	// ApplyLagMS is how long the node has been applying its current committed records; 0 if it is idle.
@@ -93,6 +95,21 @@ type Status struct {
 	// History holds the symptoms and elections that the node has observed over time.
 	History History `json:"history"`
 }
+
+// BrokenPath reports that one running node cannot connect to the replication address of another. It
+// could therefore not follow that node.
+type BrokenPath struct {
+	From    string `json:"from"` // ID of the node that connects
+	To      string `json:"to"`
+	Address string `json:"address"`         // replication address of To
+	Error   string `json:"error,omitempty"` // why the last attempt failed; only the node From knows it
+	// Recent is true in the first seconds after one of the nodes has connected to the leader. The path
+	// has not worked yet, but it may only be untested.
+	Recent bool `json:"recent,omitempty"`
+}
+
+// String describes the path without the error, as in "n2 cannot reach n3 at mq3:61619".
+func (p BrokenPath) String() string { return p.From + " cannot reach " + p.To + " at " + p.Address }
 
 // SizeMismatch reports that a member was started with a higher --replicas than the cluster has.
 // The flag does not add members.
@@ -302,6 +319,9 @@ type Link struct {
 	Since       time.Time `json:"since"`
 	LastHeardMS int64     `json:"last_heard_ms"`   // milliseconds since the last message from the leader
 	Error       string    `json:"error,omitempty"` // why the last connection attempt failed
+	// Followers lists the followers that are connected to the leader, including this node. It is empty
+	// until the leader's first heartbeat arrives.
+	Followers []string `json:"followers,omitempty"`
 }
 
 // ZooKeeper describes the node's ZooKeeper session.

@@ -31,6 +31,7 @@ func (f *finder) checkCluster() {
 	}
 	f.checkAvailability()
 	f.checkReplicas()
+	f.checkPaths()
 	if !f.ZooKeeperExpectedDown {
 		f.checkZooKeeper()
 	}

@@ -93,6 +93,15 @@ func TestClusterHealthAssessment(t *testing.T) {
 	}
 }
 
+func TestRecentBrokenPathDegradesWithoutBeingListed(t *testing.T) {
+	c := newCluster()
+	c.n3.BrokenPaths = []adminapi.BrokenPath{{From: "n2", To: "n3", Address: "mq3:1", Recent: true}}
+	require.Empty(t, c.run(1, nil))
+	h := problem.Find(c.input)
+	require.Equal(t, problem.Degraded, h.Condition)
+	require.Equal(t, "n2 cannot reach n3 at mq3:1", h.Reason)
+}
+
 // A follower that has just fallen behind degrades the cluster at once, but is listed only later.
 func TestShortLagDegradesWithoutBeingListed(t *testing.T) {
 	c := newCluster()

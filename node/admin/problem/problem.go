@@ -37,6 +37,7 @@ const (
 	CorruptIndex      Kind = "corrupt-index"
 	RedundancyLost    Kind = "redundancy-lost"
 	FollowerLagging   Kind = "follower-lagging"
+	PeerUnreachable   Kind = "peer-unreachable"
 	DiskFilling       Kind = "disk-filling"
 	ClientsRefused    Kind = "clients-refused"
 	ConnectionChurn   Kind = "connection-churn"
@@ -61,7 +62,7 @@ const (
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
 var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, CorruptLog, RedundancyLost, FollowerLagging,
-	DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
+	PeerUnreachable, DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
 	ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration}
 
 // Severity is the urgency of a problem.
@@ -181,7 +182,7 @@ type Health struct {
 	Reason string
 	Leader *adminapi.Status // leader of the newest epoch, even if it does not serve; nil if there is none
 	// Problems is sorted by importance. It omits a connected follower that has been out of sync for
-	// less than 5 s, although that follower degrades the cluster.
+	// less than 5 s, and a recent [adminapi.BrokenPath], although both degrade the cluster.
 	Problems []Problem
 }
 

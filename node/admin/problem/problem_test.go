@@ -133,6 +133,10 @@ func TestIncidents(t *testing.T) {
 		"one node left": {once(func(c *cluster) { c.n1, c.n2, c.n3.Role, c.n3.Link = nil, nil, adminapi.RoleElecting, nil }),
 			"CRIT quorum-lost cluster | no quorum for 40s: 1 of 3 nodes reachable, 2 required | baton member list\n" +
 				"WARN redundancy-lost n1 | down for 40s | baton member list\nWARN redundancy-lost n2 | down for 40s | baton member list"},
+		"unreachable follower": {once(func(c *cluster) {
+			c.n1.BrokenPaths = []adminapi.BrokenPath{{From: "n1", To: "n3", Address: "mq3:1", Error: "connection refused"}}
+			c.n3.BrokenPaths = []adminapi.BrokenPath{{From: "n2", To: "n3", Address: "mq3:1"}, {From: "n1", To: "n3", Address: "mq3:1"}}
+		}), "WARN peer-unreachable n3 | n1 and n2 cannot reach n3 at mq3:1: connection refused (reported for 40s) | baton status --watch"},
 		"ZooKeeper down": {once(func(c *cluster) {
 			c.n1.ZooKeeper.Connected, c.n2.ZooKeeper.Connected, c.n3.ZooKeeper.Connected = false, false, false
 		}), "CRIT zookeeper-unreachable zookeeper | unreachable for 40s; failover unavailable | baton node logs --tail 50 n3"},

@@ -189,6 +189,30 @@ func diagnoseCatchUp(link adminapi.Follower) (cause, remedy string) {
 	return rates + " (slow link or disk)", "Check the bandwidth from the leader to " + id + " and the disk of " + id + ", or reduce the producers' load."
 }
 
+// checkPaths reports each node that other running nodes could not follow if it became the leader. Both
+// ends can report a path.
+func (f *finder) checkPaths() {
+	byTarget := map[string][]adminapi.BrokenPath{}
+	for s := range f.statuses {
+		for _, p := range s.BrokenPaths {
+			byTarget[p.To] = append(byTarget[p.To], p)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(byTarget)) {
+		var from []string
+		path, recent := byTarget[id][0], true
+		for _, p := range byTarget[id] {
+			if from, recent = append(from, p.From), recent && p.Recent; p.Error != "" {
+				path = p
+			}
+		}
+		path.From = joinList(slices.Compact(slices.Sorted(slices.Values(from))))
+		f.addNode(Problem{Kind: PeerUnreachable, Degrades: true, Command: command("status --watch"), reason: path.String(), recent: recent,
+			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. Otherwise check its --advertise-repl and the firewall."},
+			id, "", path.String()+prefixed(": ", path.Error))
+	}
+}
+
 // describeMargin states how many more failures the quorum tolerates, as a clause with a leading
 // separator. It returns "" if there is no quorum.
 func (f *finder) describeMargin() string {

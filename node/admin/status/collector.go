@@ -9,6 +9,7 @@ import (
 	"baton/node/broker"
 	"baton/node/internal/applier"
 	"baton/node/internal/rates"
+	"baton/node/internal/readiness"
 	"baton/node/listener"
 	"baton/node/protocol/connector"
 	"baton/repl"
@@ -28,6 +29,7 @@ type Config struct {
 	ZKPath        string
 	DataDir       string
 	Heartbeat     time.Duration // time between two heartbeats of a leader
+	ProbeLimit    time.Duration // see [readiness.PathTracker.Limit]
 	HasAgeAlarm   bool          // a destination rule has an alarm for the age of messages
 	StoreLimit    int64         // in bytes; 0 means no limit
 	MemoryLimits  adminapi.ClientMemory
@@ -91,6 +93,7 @@ type Parts struct {
 	Storage     func() adminapi.Storage
 	Halt        func() *adminapi.Halt
 	DiskProblem func() (fault adminapi.DiskFault, reason string)
+	Probes      func() map[string]readiness.Probes
 	ClusterSize func() int
 	Stopping    func() bool
 	LogDropped  func() uint64 // may be nil
@@ -109,6 +112,7 @@ type Collector struct {
 func New(cfg Config) *Collector {
 	c := &Collector{cfg: cfg}
 	c.sampler.cfg, c.ready.cfg = &c.cfg, &c.cfg
+	c.ready.paths.Limit = cfg.ProbeLimit
 	return c
 }
 

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ type readinessMonitor struct {
 
 	mu      sync.Mutex
 	tracker readiness.Tracker
+	paths   readiness.PathTracker // observes each status, and the history requests one every second
 }
 
 // run takes samples until ctx ends, so that the result does not depend on how often it is requested.
@@ -47,11 +49,14 @@ func (m *readinessMonitor) takeSample() {
 	m.tracker.Observe(now, s)
 }
 
-// addReadiness sets Status.Ready and Status.NotReadyReason from the other fields of the status.
+// addReadiness sets Status.Ready, Status.NotReadyReason and Status.BrokenPaths from the other fields of
+// the status.
 func (m *readinessMonitor) addReadiness(s *adminapi.Status) {
 	m.takeSample()
+	probes := m.cfg.Parts.Probes()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.NotReadyReason = m.tracker.Check(s, s.DiskFault != "")
+	broken, reason := m.paths.Observe(s, probes)
+	s.BrokenPaths, s.NotReadyReason = broken, cmp.Or(m.tracker.Check(s, s.DiskFault != ""), reason)
 	s.Ready = s.NotReadyReason == ""
 }

@@ -56,7 +56,7 @@ func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 func describeLink(s *adminapi.Status, f *repl.Follower) {
 	st := f.Status()
 	s.Link = &adminapi.Link{Leader: st.Leader, Address: st.Address, Connected: st.Connected, Since: st.Since,
-		LastHeardMS: st.LastHeard.Milliseconds()}
+		LastHeardMS: st.LastHeard.Milliseconds(), Followers: st.Followers}
 	if st.Err != nil {
 		s.Link.Error = textfmt.PlainError(st.Err).Error()
 	}
@@ -74,7 +74,7 @@ func linkState(st repl.FollowerLink) string {
 		return adminapi.StateProbing
 	case st.InSync && st.LagBytes > 0 && st.Lag > time.Second:
 		return adminapi.StateLagging
-	case st.InSync:
+	case st.InSync && len(st.Followers) > 0: // before the first heartbeat, Status.BrokenPaths is incomplete
 		return adminapi.StateInSync
 	}
 	return adminapi.StateCatchingUp

@@ -9,6 +9,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/internal/applier"
+	"baton/node/internal/readiness"
 	"baton/node/protocol/connector"
 	"baton/repl"
 	"baton/store"
@@ -37,7 +38,7 @@ func TestStatusCombinesTheRoleAndTheParts(t *testing.T) {
 	defer s.Close()
 	c := New(Config{Node: "n1", Store: s, Applier: applier.New(s, nil), ZooKeeper: idleRoles{}, Roles: idleRoles{}, Snapshot: zero[group.Snapshot],
 		Parts: Parts{Security: zero[adminapi.Security], ZKAuth: zero[*adminapi.ZooKeeperAuth], Storage: zero[adminapi.Storage], Halt: zero[*adminapi.Halt],
-			Stopping: zero[bool], ClusterSize: func() int { return 5 },
+			Stopping: zero[bool], Probes: zero[map[string]readiness.Probes], ClusterSize: func() int { return 5 },
 			Users:       func() *adminapi.Users { return &adminapi.Users{Count: 2, Digest: "d"} },
 			DiskProblem: func() (adminapi.DiskFault, string) { return adminapi.DiskFull, "full" }}})
 	got := c.Status()

@@ -45,9 +45,6 @@ type Revocations interface {
 	// CheckClient applies to the client and admin ports, and CheckPeer to the replication port.
 	CheckClient(revocation.Certificate) error
 	CheckPeer(revocation.Certificate) error
-	// CheckLeader applies to a connection to a leader. It closes the connection if the certificate
-	// is revoked later.
-	CheckLeader(net.Conn, revocation.Certificate) error
 }
 
 // Certificates holds the node's TLS keys. Its methods also work if TLS is disabled.
@@ -177,27 +174,27 @@ func VerifyPeer(nc net.Conn, node string) error {
 	return conn.CheckCertificate()
 }
 
-// DialLeader returns the function that connects to a leader. `secure` means that the leader accepts
-// TLS.
-func (c *Certificates) DialLeader(leader string, secure bool, r Revocations) func(context.Context, string) (net.Conn, error) {
+// DialPeer returns the function that connects to the replication port of a node. `secure` means that
+// the node accepts TLS. `check` rejects a revoked certificate.
+func (c *Certificates) DialPeer(node string, secure bool, check func(net.Conn, revocation.Certificate) error) func(context.Context, string) (net.Conn, error) {
 	switch {
 	case c.keys == nil || !secure && c.cfg.allowsPlaintext(listener.Repl):
 		return func(ctx context.Context, address string) (net.Conn, error) { return resolver.Dial(ctx, "tcp", address) }
 	case !secure:
 		return func(context.Context, string) (net.Conn, error) {
-			return nil, errors.New("the leader does not use TLS, but this node requires it; start the leader with --tls, or start this node with --plain repl until all nodes have certificates")
+			return nil, fmt.Errorf("%s does not use TLS, but this node requires it; start %[1]s with --tls, or start this node with --plain repl until all nodes have certificates", node)
 		}
 	}
-	config := c.keys.NodeClientConfig(leader)
+	config := c.keys.NodeClientConfig(node)
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := resolver.DialTLS(ctx, "tcp", address, config)
 		if err != nil {
 			return nil, err
 		}
 		leaf := net.Conn(conn).(*tls.Conn).ConnectionState().PeerCertificates[0]
-		if err := r.CheckLeader(conn, certs.Describe(leaf)); err != nil {
+		if err := check(conn, certs.Describe(leaf)); err != nil {
 			conn.Close()
-			return nil, fmt.Errorf("the leader is not trusted: %w", err)
+			return nil, fmt.Errorf("%s is not trusted: %w", node, err)
 		}
 		return conn, nil
 	}

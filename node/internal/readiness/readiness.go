@@ -81,7 +81,7 @@ func (t *Tracker) Observe(now time.Time, s Sample) {
 }
 
 // Check returns why a node is not ready, or "" if it is ready. diskProblem reports a full or
-// stalled disk. The reason names no addresses or files, because /readyz is unauthenticated.
+// stalled disk. The reason names no files or errors, because /readyz is unauthenticated.
 func (t *Tracker) Check(s *adminapi.Status, diskProblem bool) string {
 	switch {
 	case s.Stopping:

@@ -1,0 +1,183 @@
+// Package prober checks periodically that this node could follow each other node. A probe uses the
+// address, the resolver, the TLS checks and the handshake of a replication link. Package readiness
+// interprets the results.
+//
+// Run starts one goroutine for each other node. Prober.mu is a leaf lock.
+package prober
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/internal/readiness"
+	"baton/node/sleep"
+	"baton/node/textfmt"
+	"baton/repl"
+	"baton/zkclient/group"
+	"baton/zkclient/resolver"
+)
+
+const (
+	interval   = time.Second           // time between two probes of a node
+	firstRetry = 50 * time.Millisecond // delay after a failed probe; it doubles up to interval
+)
+
+// Config configures a [Prober].
+type Config struct {
+	Node     string
+	Identity func() repl.Identity
+	Snapshot func() group.Snapshot // lists the nodes
+	Joined   func() bool           // reports whether this process takes part in the cluster
+	Via      map[string]string     // replaces published addresses, by node ID
+	// Dial returns the function that connects to a node. `secure` means that the node accepts TLS.
+	Dial            func(node string, secure bool) func(ctx context.Context, address string) (net.Conn, error)
+	ElectionTimeout time.Duration
+}
+
+// Prober sends probes and records those of the other nodes. Its methods are safe for concurrent use.
+type Prober struct {
+	cfg     Config
+	timeout time.Duration // time limit for connecting, and again for the handshake
+	wake    chan struct{}
+
+	mu      sync.Mutex
+	results map[string]readiness.Probes // by node ID
+}
+
+// New returns a Prober. It sends no probes until Run is called.
+func New(cfg Config) *Prober {
+	return &Prober{cfg: cfg, timeout: max(cfg.ElectionTimeout, time.Second), wake: make(chan struct{}, 1), results: map[string]readiness.Probes{}}
+}
+
+// Limit returns the value for [readiness.PathTracker.Limit]. It is 4 s with the default election timeout.
+func (p *Prober) Limit() time.Duration { return 2 * (interval + p.timeout) }
+
+// Wake makes Run read the list of nodes again. It does not block.
+func (p *Prober) Wake() { sleep.Wake(p.wake) }
+
+// Heard records a probe from another node.
+func (p *Prober) Heard(node string) {
+	p.update(node, func(r *readiness.Probes) { r.Heard = time.Now() })
+}
+
+// Results returns an entry for each other node that ZooKeeper lists, by node ID.
+func (p *Prober) Results() map[string]readiness.Probes {
+	targets, results := p.listTargets(), map[string]readiness.Probes{}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for node, t := range targets {
+		r := p.results[node]
+		r.Address = t.address
+		results[node] = r
+	}
+	return results
+}
+
+func (p *Prober) update(node string, edit func(*readiness.Probes)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.results[node]
+	edit(&r)
+	p.results[node] = r
+}
+
+// target identifies one process of another node.
+type target struct {
+	node, process, address string
+	secure                 bool // the node has a certificate
+	sealed                 bool // the node has sealed an epoch; before that, it may lack the cluster ID
+}
+
+// listTargets returns the newest process of each other node.
+func (p *Prober) listTargets() map[string]target {
+	targets := map[string]target{}
+	for _, m := range p.cfg.Snapshot().Members { // sorted by age
+		if d := m.Data; d.Node != "" && d.Node != p.cfg.Node && d.State != adminapi.RoleRefused {
+			targets[d.Node] = target{d.Node, d.Process, cmp.Or(p.cfg.Via[d.Node], d.Repl), d.Serial != "", d.Sealed > 0}
+		}
+	}
+	return targets
+}
+
+// Run probes the other nodes until ctx ends. It probes a new process at once.
+func (p *Prober) Run(ctx context.Context) {
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	running := map[target]context.CancelFunc{}
+	for ctx.Err() == nil {
+		targets, joined := p.listTargets(), p.cfg.Joined()
+		for t, cancel := range running {
+			if targets[t.node] != t || !joined {
+				cancel()
+				delete(running, t)
+			}
+		}
+		for _, t := range targets {
+			if running[t] == nil && t.sealed && joined {
+				ctx, cancel := context.WithCancel(ctx)
+				running[t] = cancel
+				loops.Go(func() { p.runProbes(ctx, t) })
+			}
+		}
+		p.forgetOthers(targets)
+		select {
+		case <-ctx.Done():
+		case <-p.wake:
+		case <-time.After(interval):
+		}
+	}
+}
+
+// forgetOthers deletes the results of unlisted nodes. It keeps a recent probe, which can arrive before
+// ZooKeeper lists its sender.
+func (p *Prober) forgetOthers(targets map[string]target) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.results, func(node string, r readiness.Probes) bool {
+		_, listed := targets[node]
+		return !listed && time.Since(r.Heard) > p.Limit()
+	})
+}
+
+// runProbes probes one process until ctx ends. While the probes succeed, the resolver prefers the IP
+// address at which they do. A replication link therefore uses the address that was verified.
+func (p *Prober) runProbes(ctx context.Context, t target) {
+	host := resolver.HostName(t.address)
+	defer resolver.Prefer(host, netip.Addr{})
+	for retry := firstRetry; ctx.Err() == nil; {
+		ip, err := p.probe(ctx, t)
+		resolver.Prefer(host, ip)
+		switch {
+		case ctx.Err() != nil:
+		case err == nil:
+			p.update(t.node, func(r *readiness.Probes) { r.Reached, r.Error = time.Now(), "" })
+			sleep.For(ctx, interval)
+			retry = firstRetry
+		default:
+			p.update(t.node, func(r *readiness.Probes) { r.Error = textfmt.PlainError(err).Error() })
+			sleep.For(ctx, retry)
+			retry = min(2*retry, interval)
+		}
+	}
+}
+
+// probe returns the IP address at which the target has responded, or the zero Addr and an error.
+func (p *Prober) probe(ctx context.Context, t target) (netip.Addr, error) {
+	dialing, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+	conn, err := p.cfg.Dial(t.node, t.secure)(dialing, t.address)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	if err := repl.Probe(ctx, conn, p.cfg.Identity(), t.node, p.timeout); err != nil {
+		return netip.Addr{}, err
+	}
+	remote, err := netip.ParseAddrPort(conn.RemoteAddr().String())
+	return remote.Addr(), err
+}
