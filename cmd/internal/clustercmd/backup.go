@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -189,23 +187,18 @@ func restoreFile(cmd *cobra.Command, name, dir, id string) (m store.Meta, err er
 
 // restoreSteps returns the procedure that turns a restored node into a cluster of three.
 func restoreSteps(dir, id, clusterID string) string {
-	prefix, first := strings.TrimRight(id, "0123456789"), 1
-	if id == prefix+"0" || strings.HasSuffix(prefix, "-") { // Kubernetes numbers pods from 0
-		first = 0
-	}
-	others := slices.DeleteFunc([]string{fmt.Sprint(prefix, first), fmt.Sprint(prefix, first+1), fmt.Sprint(prefix, first+2)}, func(other string) bool { return other == id })
 	where := fmt.Sprintf("--zk ZOOKEEPER --zk-path /%.15s", clusterID)
 	return fmt.Sprintf(`Restored the backup to %[1]s. Node %[2]s is the only member of the new cluster %[3]s.
-To run the cluster with three members (replace ZOOKEEPER and EMPTY_DIR, and add your usual flags):
+To run the cluster with three members (replace ZOOKEEPER, ID2, ID3 and EMPTY_DIR, and add your usual flags):
   1. Start the restored node under a --zk-path that no cluster uses:
        baton node run --id %[2]s --data-dir %[1]s %[4]s
   2. Start two nodes with empty data directories:
-       baton node run --id %[5]s --data-dir EMPTY_DIR %[4]s
-       baton node run --id %[6]s --data-dir EMPTY_DIR %[4]s
+       baton node run --id ID2 --data-dir EMPTY_DIR %[4]s
+       baton node run --id ID3 --data-dir EMPTY_DIR %[4]s
   3. Add the two nodes as members. Until then, messages are stored on %[2]s only:
-       baton member add %[5]s %[6]s %[4]s
+       baton member add ID2 ID3 %[4]s
   4. Check that the cluster is healthy, and then connect the clients:
        baton status %[4]s
 To run a single node instead, do only step 1, with --replicas 1.
-`, dir, id, clusterID, where, others[0], others[1])
+`, dir, id, clusterID, where)
 }
