@@ -34,7 +34,8 @@ const (
 	operatorName = "operator" // user with a client certificate and the admin role
 	firstUser    = "app"
 
-	zooKeeperName = "zookeeper" // directory of TLS files shared by all ZooKeeper servers
+	defaultDataDir = "/var/lib/baton"
+	zooKeeperName  = "zookeeper" // directory of TLS files shared by all ZooKeeper servers
 )
 
 // zooKeeperSettings holds the zoo.cfg lines that enable TLS.
@@ -89,7 +90,10 @@ plaintext ports accept both plaintext and TLS.
 
 To try a cluster on one machine, give the nodes the addresses 127.0.0.1, 127.0.0.2
 and 127.0.0.3. Each node then gets its own subdirectory of --data-dir. If another
-broker uses the ports, add --port-offset.`,
+broker uses the ports, add --port-offset.
+
+An address of the form NAME.NAMESPACE.svc is a Kubernetes Service. The certificate is
+then also valid for NAME, NAME.NAMESPACE and NAME.NAMESPACE.svc.cluster.local.`,
 		Example: "  baton cluster init prod --nodes n1=mq1,n2=mq2,n3=mq3 --zk zk1,zk2,zk3\n" +
 			"  baton cluster init prod --nodes n1=mq1 --zk zk1 --san mq.example.com\n" +
 			"  baton cluster init prod --from imported --nodes n1=mq1,n2=mq2,n3=mq3",
@@ -104,7 +108,7 @@ broker uses the ports, add --port-offset.`,
 	c.Flags().IntVar(&p.portOffset, "port-offset", 0, "`number` to add to every port of the nodes, so that they can share a host with another broker")
 	c.Flags().StringVar(&p.zkPath, "zk-path", "/baton", "ZooKeeper `path` of the cluster")
 	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "connect to ZooKeeper with TLS, and create its server certificates; --zk must list the secureClientPort")
-	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "data `directory` on each node")
+	c.Flags().StringVar(&p.dataDir, "data-dir", defaultDataDir, "data `directory` on each node")
 	c.Flags().Var(&p.sans, "san", "extra host `name`, wildcard name or IP address for every node certificate, such as that of a load balancer; repeatable")
 	c.Flags().StringVar(&p.caCert, "ca-cert", "", "PEM `file` with the certificates of an existing CA and its issuers, up to the root")
 	c.Flags().StringVar(&p.caKey, "ca-key", "", "PEM `file` with the private key of the CA in --ca-cert; it is copied to NAME/ca.key")
@@ -254,7 +258,7 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority) error {
 		for key, secret := range secrets {
 			err = errors.Join(err, writePrivateFile(own, secretFiles[key], secret))
 		}
-		if err = errors.Join(err, issueCertificate(own, a, certs.Node, m.id, mergeNames([]string{m.address}, loopbackNames, p.sans), certs.Lifetime),
+		if err = errors.Join(err, issueCertificate(own, a, certs.Node, m.id, mergeNames([]string{m.address}, impliedNames(m.address), p.sans), certs.Lifetime),
 			writePrivateFile(own, usersName, users), p.writeNodeFile(own, m), book.Write(filepath.Join(own, cli.AddressBookName))); err != nil {
 			return err
 		}
@@ -363,8 +367,12 @@ func (p *clusterPlan) printSteps(out io.Writer, contextDir string, err error) er
 		fmt.Fprintf(out, "\nThe context could not be saved: %v\nTo create it manually, copy %s to %s\n", err, filepath.Join(p.name, operatorName), contextDir)
 		return nil
 	}
+	status := "baton status --cluster " + p.name
+	if _, namespace, ok := splitServiceHost(p.members[0].address); ok {
+		status = "kubectl -n " + namespace + " exec baton-0 -- baton status"
+	}
 	_, err = fmt.Fprintf(out, "\nThe context is saved in %s. To use it on another machine, copy %s to the same place there.\n"+
-		"Check the cluster:\n\n  baton status --cluster %s\n", contextDir, filepath.Join(p.name, operatorName), p.name)
+		"Check the cluster:\n\n  %s\n", contextDir, filepath.Join(p.name, operatorName), status)
 	return err
 }
 
@@ -374,6 +382,10 @@ func (p *clusterPlan) printStartCommands(out io.Writer) {
 		for _, m := range p.members {
 			fmt.Fprintf(out, "  baton node run --config %s\n", filepath.Join(p.name, m.id, cli.SettingsName))
 		}
+		return
+	}
+	if _, _, ok := splitServiceHost(p.members[0].address); ok {
+		fmt.Fprintf(out, "\nGenerate the Kubernetes manifests, and run the commands in their first lines:\n\n  baton deploy k8s --cluster %s >baton.k8s.yaml\n", p.name)
 		return
 	}
 	fmt.Fprint(out, "\nCopy each node's directory to its host, and start the node:\n\n")
@@ -425,8 +437,8 @@ func (p *clusterPlan) printClientSettings(out io.Writer) {
 // if necessary.
 func issueCertificate(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration) error {
 	cert, key, err := a.Issue(kind, id, hosts, time.Now(), life)
-	if err != nil && kind == certs.Node { // the name constraints of a company CA may exclude loopback
-		cert, key, err = a.Issue(kind, id, mergeNames(hosts[:1], withoutNames(hosts, loopbackNames)), time.Now(), life)
+	if err != nil && kind == certs.Node { // the name constraints of a company CA may exclude the implied names
+		cert, key, err = a.Issue(kind, id, mergeNames(hosts[:1], withoutNames(hosts, impliedNames(hosts[0]))), time.Now(), life)
 	}
 	if err != nil {
 		return cli.UsageError("%w", err)

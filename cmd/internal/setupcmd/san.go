@@ -15,8 +15,27 @@ import (
 	"baton/zkclient"
 )
 
-// loopbackNames are in every node certificate, for clients on the node's host.
-var loopbackNames = []string{"localhost", "127.0.0.1", "::1"}
+// impliedNames returns the names that a node's certificate has in addition to the node's addresses:
+// the other names of a Kubernetes Service, and loopback for clients on the node's host.
+func impliedNames(addresses ...string) (names []string) {
+	for _, address := range addresses {
+		if name, namespace, ok := splitServiceHost(address); ok {
+			short := name + "." + namespace
+			names = append(names, name, short, short+".svc", short+".svc.cluster.local")
+		}
+	}
+	return append(names, "localhost", "127.0.0.1", "::1")
+}
+
+// splitServiceHost parses the DNS name of a Kubernetes Service: NAME.NAMESPACE.svc, optionally
+// followed by a cluster domain that ends in .local. Other domains could be ordinary DNS zones.
+func splitServiceHost(host string) (name, namespace string, ok bool) {
+	labels := strings.Split(canonicalHost(host), ".")
+	if len(labels) < 3 || labels[2] != "svc" || len(labels) > 3 && labels[len(labels)-1] != "local" {
+		return "", "", false
+	}
+	return labels[0], labels[1], true
+}
 
 // sanList is a repeatable flag that holds subject alternative names (SANs) in canonical form.
 type sanList []string
@@ -67,7 +86,7 @@ func withoutNames(names, remove []string) []string {
 type holder struct {
 	kind      certs.Kind // empty if the holder is new
 	addresses []string   // hosts in the configuration, which the certificate must name
-	extra     []string   // other names in the certificate, except loopbackNames
+	extra     []string   // other names in the certificate, except those of impliedNames
 	certified bool       // true if the directory contains a certificate
 	operator  string     // user name in the operator's certificate, which can differ from the directory's name; empty for other holders
 }
@@ -102,7 +121,7 @@ func readHolder(dir, id string) (h holder, err error) {
 	h.addresses = mergeNames(h.addresses)
 	h.extra = withoutNames(mergeNames(names), h.addresses)
 	if h.kind == certs.Node {
-		h.extra = withoutNames(h.extra, loopbackNames)
+		h.extra = withoutNames(h.extra, impliedNames(h.addresses...))
 	}
 	return h, nil
 }
@@ -163,7 +182,7 @@ func (c nameChanges) apply(dir, id string, h holder) ([]string, error) {
 				return nil, cli.UsageError("--address would move %s to %s, which is an extra name of the other nodes: to add the name to the certificate, use --san %s", id, required[0], required[0])
 			}
 		}
-		required = mergeNames(required, loopbackNames)
+		required = mergeNames(required, impliedNames(required...))
 	}
 	for _, name := range c.remove {
 		switch {
