@@ -40,8 +40,8 @@ func lookup[T any](v any, path string) T {
 }
 
 // deployObjects returns the output of baton deploy, and its documents by "kind/name".
-func deployObjects(t *testing.T, kind string) (string, map[string]object) {
-	o := baton(t, "", "deploy", kind)
+func deployObjects(t *testing.T, args ...string) (string, map[string]object) {
+	o := baton(t, "", append([]string{"deploy"}, args...)...)
 	require.Zero(t, o.code, o.stderr)
 	all := map[string]object{}
 	for d := yaml.NewDecoder(strings.NewReader(o.stdout)); ; {
@@ -99,6 +99,9 @@ func listFields(path string, v any) (lines []string) {
 // absolute because tests change the working directory.
 var acceptedManifests, _ = filepath.Abs("testdata/accepted_manifests.txt")
 
+// validatedKubernetes holds the arguments of baton deploy for acceptedManifests.
+var validatedKubernetes = []string{"k8s", "--namespace", "baton", "--storage-class", "fast"}
+
 func formatManifests(all map[string]object) string {
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -110,7 +113,7 @@ func formatManifests(all map[string]object) string {
 // CI has no kube-apiserver. This test rejects any change to the manifests that an API server has not
 // validated, such as a misspelled or missing field.
 func TestKubernetesManifestsWereValidated(t *testing.T) {
-	_, all := deployObjects(t, "k8s")
+	_, all := deployObjects(t, validatedKubernetes...)
 	accepted, err := os.ReadFile(acceptedManifests)
 	require.NoError(t, err)
 	require.Equal(t, string(accepted), formatManifests(all), "run TestKubernetesAcceptsManifests, which updates the file; see CONTRIBUTING.md")
@@ -121,7 +124,11 @@ func TestKubernetesManifestsProtectQuorumAndKeys(t *testing.T) {
 	for _, name := range []string{"baton", "zookeeper"} {
 		set := all["StatefulSet/"+name]
 		require.Equal(t, "Parallel", lookup[string](set, "spec.podManagementPolicy"), "a cold start needs a quorum")
-		require.True(t, lookup[bool](all["Service/"+name], "spec.publishNotReadyAddresses"))
+		for _, pod := range []string{name + "-0", name + "-1", name + "-2"} { // each pod has a stable address
+			require.Equal(t, object{"statefulset.kubernetes.io/pod-name": pod}, lookup[object](all["Service/"+pod], "spec.selector"))
+			require.Empty(t, lookup[string](all["Service/"+pod], "spec.clusterIP"))
+			require.True(t, lookup[bool](all["Service/"+pod], "spec.publishNotReadyAddresses"))
+		}
 		require.NotEmpty(t, lookup[[]any](set, "spec.template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution"))
 		require.NotEmpty(t, lookup[[]any](all["NetworkPolicy/"+name], "spec.ingress"))
 		require.NotEmpty(t, lookup[object](lookup[[]any](set, "spec.template.spec.containers")[0], "startupProbe"))
@@ -222,7 +229,7 @@ func TestKubernetesAcceptsManifests(t *testing.T) {
 	out, err := apply(`{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "baton",
 		"labels": {"pod-security.kubernetes.io/enforce": "restricted", "pod-security.kubernetes.io/warn": "restricted"}}}`)
 	require.NoError(t, err, out)
-	text, all := deployObjects(t, "k8s")
+	text, all := deployObjects(t, validatedKubernetes...)
 	out, err = apply(text)
 	require.NoError(t, err, out)
 	fields := formatManifests(all)

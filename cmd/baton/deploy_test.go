@@ -88,19 +88,11 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 		require.True(t, json.Valid([]byte(text)))
 		requireMetricsExist(t, source, text)
 	})
-	t.Run("containers", func(t *testing.T) {
-		for kind, want := range map[string]string{"compose": "server.3=10.0.0.3:2888:3888;10.0.0.3:2181", "k8s": "StatefulSet"} {
-			text, _ := print(t, kind)
-			require.Contains(t, text, want)
-			require.Contains(t, text, "connectToLearnerMasterLimit=5 ")
-			var into any
-			for d := yaml.NewDecoder(strings.NewReader(text)); ; {
-				if err := d.Decode(&into); err != nil {
-					require.EqualError(t, err, "EOF")
-					break
-				}
-			}
-		}
+	t.Run("compose", func(t *testing.T) {
+		text, _ := print(t, "compose")
+		require.Contains(t, text, "server.3=10.0.0.3:2888:3888;10.0.0.3:2181")
+		require.Contains(t, text, "connectToLearnerMasterLimit=5 ")
+		require.NoError(t, yaml.Unmarshal([]byte(text), new(any)))
 	})
 	text, _ := print(t, "zookeeper")
 	require.Contains(t, text, "\nconnectToLearnerMasterLimit=5\n")

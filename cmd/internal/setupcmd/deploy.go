@@ -38,12 +38,18 @@ type deployment struct {
 	Ports        ports  // listen ports of the first node in the cluster directory, or the defaults
 	Nodes        []deployedNode
 	ZooKeeper    []deployedServer
+	ZooKeeperTLS bool     // true if the nodes connect to ZooKeeper with TLS
 	Pace         []string // recommended settings for zoo.cfg
+	Kubernetes   kubernetes
 }
 
 type deployedNode struct {
 	ID        string
 	Addresses listener.Addresses // published addresses
+	// The node's subdirectory of the cluster directory, and the flags in its configuration file. Both
+	// are empty if the addresses come from a running cluster.
+	dir      string
+	settings map[string]string
 }
 
 func (n deployedNode) Stomp() string { return n.Addresses[listener.STOMP] }
@@ -61,39 +67,39 @@ type deployedServer struct {
 	Host, Port string
 }
 
-// deployKinds lists the files that baton deploy can print. needsCluster marks the files that
-// require the cluster's addresses.
+// deployKinds lists the files that baton deploy can print. prepare loads the data that a file needs,
+// and fails if the file cannot match the cluster.
 var deployKinds = []struct {
 	name, short, file string
-	needsCluster      bool
+	prepare           func(*deployment, *cobra.Command, cli.Target) error
 }{
-	{"systemd", "Print a systemd unit for a node", "/etc/systemd/system/baton.service", false},
-	{"zookeeper", "Print zoo.cfg for the ZooKeeper servers", "zoo.cfg", true},
-	{"compose", "Print a Compose file for the nodes and ZooKeeper", "compose.yaml", true},
-	{"k8s", "Print Kubernetes manifests for the nodes and ZooKeeper", "baton.k8s.yaml", false},
-	{"haproxy", "Print an HAProxy configuration that routes clients to the leader", "haproxy.cfg", true},
-	{"alerts", "Print Prometheus alert rules and a scrape configuration", "baton.rules.yml", false},
-	{"grafana", "Print a Grafana dashboard", "dashboard.json", false},
+	{"systemd", "Print a systemd unit for a node", "/etc/systemd/system/baton.service", (*deployment).prepareSystemd},
+	{"zookeeper", "Print zoo.cfg for the ZooKeeper servers", "zoo.cfg", (*deployment).prepareZooKeeper},
+	{"compose", "Print a Compose file for the nodes and ZooKeeper", "compose.yaml", (*deployment).prepareCompose},
+	{"k8s", "Print Kubernetes manifests for the nodes and ZooKeeper", "baton.k8s.yaml", (*deployment).prepareKubernetes},
+	{"haproxy", "Print an HAProxy configuration that routes clients to the leader", "haproxy.cfg", (*deployment).loadAddresses},
+	{"alerts", "Print Prometheus alert rules and a scrape configuration", "baton.rules.yml", (*deployment).prepareAlerts},
+	{"grafana", "Print a Grafana dashboard", "dashboard.json", (*deployment).prepareGrafana},
 }
 
 const deployLong = `Print files that install and monitor a cluster of this Baton version. Each file
 begins with instructions.
 
 The addresses come from the cluster directory that baton cluster init created. If
-that is not in the current directory, they come from the running cluster. To drop a
-removed member from the output, stop that node and delete its directory.`
+that is not in the current directory, or if a flag such as --zk describes the
+connection, they come from the running cluster. To drop a removed member from the
+output, stop that node and delete its directory.`
 
 // DeployCommand returns the command "deploy" with a subcommand for each kind of file.
 func DeployCommand() *cobra.Command {
 	c := &cobra.Command{Use: "deploy", Short: "Print files for systemd, containers, HAProxy and monitoring", Long: deployLong}
 	for _, k := range deployKinds {
 		var at cli.Target
+		d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Ports: readPorts(nil), Pace: fourletter.RecommendedConfig()}
 		sub := &cobra.Command{Use: k.name, Short: k.short, Example: "  baton deploy " + k.name + " >" + k.file, RunE: func(cmd *cobra.Command, _ []string) error {
-			d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Ports: readPorts(nil), Pace: fourletter.RecommendedConfig()}
-			if err := d.loadAddresses(cmd, at); err != nil && k.needsCluster {
+			d.Name = cmp.Or(cmd.Flag(cli.ClusterFlag).Value.String(), "baton")
+			if err := k.prepare(&d, cmd, at); err != nil {
 				return err
-			} else if err != nil && k.name == "alerts" {
-				fmt.Fprintln(cmd.ErrOrStderr(), "warning: the scrape configuration is omitted because the node addresses are unknown:", err)
 			}
 			text, err := d.renderFile(k.name)
 			if err != nil {
@@ -102,11 +108,94 @@ func DeployCommand() *cobra.Command {
 			_, err = cmd.OutOrStdout().Write(text)
 			return err
 		}}
+		if k.name == "k8s" {
+			d.Kubernetes.addFlags(sub)
+		}
 		cli.AddClusterFlags(sub, &at)
 		cli.AddTimeoutFlag(sub, cli.DefaultTimeout, nil)
 		c.AddCommand(sub)
 	}
 	return c
+}
+
+// findConnectionFlag returns a flag on the command line that describes the connection to a running
+// cluster, or "".
+func findConnectionFlag(cmd *cobra.Command) string {
+	for _, name := range []string{"zk", "endpoints", "config", "zk-path", "zk-tls", "zk-password-file", "ca", "cert"} {
+		if cli.OnCommandLine(cmd.Flags(), name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// rejectConnectionFlags is for the files that never use a running cluster.
+func rejectConnectionFlags(cmd *cobra.Command) error {
+	if name := findConnectionFlag(cmd); name != "" {
+		return cli.UsageError("--%s has no effect, because baton deploy %s does not contact a cluster: remove the flag", name, cmd.Name())
+	}
+	return nil
+}
+
+func (d *deployment) prepareSystemd(cmd *cobra.Command, _ cli.Target) error {
+	if err := cmp.Or(rejectConnectionFlags(cmd), d.readClusterDir()); err != nil {
+		return err
+	}
+	for _, n := range d.Nodes {
+		if dir := n.settings["data-dir"]; filepath.Clean(dir) != defaultDataDir {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the unit stores the data in %s, although %s has data-dir: %s; mount the data disk at %[1]s\n", defaultDataDir, n.ID, dir)
+			break
+		}
+	}
+	return nil
+}
+
+func (d *deployment) prepareZooKeeper(cmd *cobra.Command, at cli.Target) error {
+	if err := d.loadWithZooKeeper(cmd, at); err != nil {
+		return err
+	}
+	return d.checkZooKeeperPorts()
+}
+
+func (d *deployment) prepareCompose(cmd *cobra.Command, at cli.Target) error {
+	if err := d.loadWithZooKeeper(cmd, at); err != nil {
+		return err
+	}
+	if d.ZooKeeperTLS {
+		return cli.UsageError("the nodes connect to ZooKeeper with TLS, which the ZooKeeper containers of the Compose file do not offer: create the cluster without --zk-tls")
+	}
+	return nil
+}
+
+func (d *deployment) prepareAlerts(cmd *cobra.Command, at cli.Target) error {
+	if err := d.loadAddresses(cmd, at); err != nil {
+		d.Nodes = nil
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: the scrape configuration is omitted because the node addresses are unknown:", err)
+	}
+	return nil
+}
+
+func (d *deployment) prepareGrafana(cmd *cobra.Command, _ cli.Target) error {
+	return rejectConnectionFlags(cmd)
+}
+
+// loadWithZooKeeper is loadAddresses for the files that configure ZooKeeper.
+func (d *deployment) loadWithZooKeeper(cmd *cobra.Command, at cli.Target) error {
+	err := d.loadAddresses(cmd, at)
+	if err == nil && len(d.ZooKeeper) == 0 {
+		return cli.UsageError("the ZooKeeper servers are unknown: use --cluster or --zk instead of --endpoints")
+	}
+	return err
+}
+
+// checkZooKeeperPorts fails unless one configuration fits all ZooKeeper servers.
+func (d *deployment) checkZooKeeperPorts() error {
+	for _, s := range d.ZooKeeper {
+		if first := d.ZooKeeper[0]; s.Port != first.Port {
+			return cli.UsageError("the ZooKeeper servers have the client ports %s and %s, but share one configuration: use one port in zk", first.Port, s.Port)
+		}
+	}
+	return nil
 }
 
 func (d *deployment) renderFile(kind string) ([]byte, error) {
@@ -175,36 +264,31 @@ func portOf(address string) string {
 // loadAddresses reads the node and ZooKeeper addresses from the directory that "baton cluster init"
 // created, or else from the running cluster. It returns a usage error if neither is available.
 func (d *deployment) loadAddresses(cmd *cobra.Command, at cli.Target) error {
-	d.Name = cmd.Flag(cli.ClusterFlag).Value.String()
-	if known := cli.KnownClusters(); d.Name == "" && len(known) == 1 {
-		d.Name = known[0]
+	if findConnectionFlag(cmd) == "" {
+		if err := d.readClusterDir(); err != nil || len(d.Nodes) > 0 {
+			return err
+		}
 	}
-	d.Name = cmp.Or(d.Name, "baton")
-	servers, err := d.readClusterDir()
-	switch {
-	case err != nil:
-		return err
-	case len(servers) > 0:
-		at.Servers = servers
-	case len(at.Servers) == 0 && len(at.Endpoints) == 0:
+	if len(at.Servers) == 0 && len(at.Endpoints) == 0 {
 		return cli.UsageError("no cluster is selected: use --cluster or --zk, or create one with: baton cluster init %s", d.Name)
-	default:
-		if err = at.SetCredentials(adminapi.Credentials{}); err != nil {
-			return err
-		}
-		snap, err := cli.ReadTree(cmd.Context(), at)
-		if err != nil {
-			return err
-		}
-		if d.Nodes, err = deployedNodes(snap); err != nil {
-			return err
-		}
-		d.Secure = at.CA != ""
 	}
-	for i, s := range at.Servers {
-		d.ZooKeeper = append(d.ZooKeeper, deployedServer{fmt.Sprintf("zk%d", i+1), i + 1, hostOf(s), portOf(s)})
+	if err := at.SetCredentials(adminapi.Credentials{}); err != nil {
+		return err
 	}
-	return nil
+	snap, err := cli.ReadTree(cmd.Context(), at)
+	if err != nil {
+		return err
+	}
+	d.Secure, d.ZooKeeperTLS, d.ZooKeeper = at.CA != "", at.ZKTLSDir != "", deployedServers(at.Servers)
+	d.Nodes, err = deployedNodes(snap)
+	return err
+}
+
+func deployedServers(addresses []string) (all []deployedServer) {
+	for i, s := range addresses {
+		all = append(all, deployedServer{fmt.Sprintf("zk%d", i+1), i + 1, hostOf(s), portOf(s)})
+	}
+	return all
 }
 
 // deployedNodes returns all running nodes, sorted by ID. It includes non-members, because a load
@@ -226,7 +310,7 @@ func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
 		return nil, errors.New("cannot determine the node addresses because no node is running: start the nodes first")
 	}
 	for _, id := range slices.Sorted(maps.Keys(running)) {
-		all = append(all, deployedNode{id, znode.AddressesOf(running[id])})
+		all = append(all, deployedNode{ID: id, Addresses: znode.AddressesOf(running[id])})
 	}
 	return all, nil
 }
@@ -256,28 +340,28 @@ func readSettings(path string) (map[string]string, error) {
 	return values, err
 }
 
-// readClusterDir loads the node settings from the directory that is named after the cluster. It
-// returns the ZooKeeper servers, or nil if the directory does not exist.
-func (d *deployment) readClusterDir() (servers []string, err error) {
-	files, _ := filepath.Glob(filepath.Join(d.Name, "*", cli.SettingsName))
-	for _, f := range files {
+// readClusterDir loads the node settings from the directory that is named after the cluster. If
+// that directory does not exist, d.Nodes stays empty.
+func (d *deployment) readClusterDir() error {
+	for _, f := range cli.MatchFiles(d.Name, "*/"+cli.SettingsName) {
 		settings, err := readSettings(f)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", f, err)
+			return fmt.Errorf("%s: %w", f, err)
 		}
 		if settings["id"] == "" { // the operator's configuration has no node ID
 			continue
 		}
+		servers, _, err := zkclient.ParseServers(settings["zk"])
+		if err != nil {
+			return fmt.Errorf("%s: %w", f, err)
+		}
 		if len(d.Nodes) == 0 {
-			d.Ports = readPorts(settings)
+			d.Ports, d.ZooKeeper = readPorts(settings), deployedServers(servers)
+			d.Secure, d.ZooKeeperTLS = settings["tls"] != "", settings["zk-tls"] != ""
 		}
-		d.Nodes = append(d.Nodes, deployedNode{settings["id"], publishedAddresses(settings)})
-		d.Secure = settings["tls"] != ""
-		if servers, _, err = zkclient.ParseServers(settings["zk"]); err != nil {
-			return nil, fmt.Errorf("%s: %w", f, err)
-		}
+		d.Nodes = append(d.Nodes, deployedNode{settings["id"], publishedAddresses(settings), filepath.Dir(f), settings})
 	}
-	return servers, nil
+	return nil
 }
 
 // panel is one chart of the Grafana dashboard.

@@ -86,11 +86,13 @@ func TestInitFromKeepsImportedSettings(t *testing.T) {
 	require.Equal(t, "mq4.test:7001", readValidConfig(t, "n4").Advertise[listener.STOMP])
 	require.Empty(t, readValidConfig(t, "n2").Advertise[listener.STOMP])
 
-	for kind, parts := range map[string][]string{
-		"haproxy": {"bind :7001", "bind :7002", "server n1 10.0.0.1:7001", "server n1 10.0.0.1:7002"},
-		"k8s":     {"{name: stomp, port: 7001}", "{name: openwire, containerPort: 7002}", "[{port: 7001}, {port: 7002}, {port: 61611}]"},
+	writeImport(t, importedSettings)
+	mustRun(t, InitCommand(), "pods --from imported"+threePods)
+	for line, parts := range map[string][]string{
+		"haproxy --cluster prod": {"bind :7001", "bind :7002", "server n1 10.0.0.1:7001", "server n1 10.0.0.1:7002"},
+		"k8s --cluster pods":     {"{name: stomp, port: 7001}", "{name: openwire, containerPort: 7002}", "[{port: 7001}, {port: 7002}, {port: 61611}]"},
 	} {
-		out := mustRun(t, DeployCommand(), kind+" --cluster prod")
+		out := mustRun(t, DeployCommand(), line)
 		require.NotRegexp(t, "61613|61616", out)
 		for _, part := range parts {
 			require.Contains(t, out, part)
@@ -153,8 +155,8 @@ func TestInitFromOnOneMachine(t *testing.T) {
 func TestInitFromWithoutOpenWire(t *testing.T) {
 	enterTempDir(t)
 	writeImport(t, "listen-openwire: none\n")
-	require.Contains(t, mustRun(t, InitCommand(), "prod --from imported --zk zk"+threeNodes), "OpenWire is disabled")
-	require.Equal(t, listener.None, readValidConfig(t, "n2").Listen[listener.OpenWire])
+	require.Contains(t, mustRun(t, InitCommand(), "prod --from imported --zk zk"+threePods), "OpenWire is disabled")
+	require.Equal(t, listener.None, readValidConfig(t, "baton-1").Listen[listener.OpenWire])
 	for _, kind := range []string{"haproxy", "k8s"} {
 		require.NotContains(t, mustRun(t, DeployCommand(), kind+" --cluster prod"), "openwire")
 	}

@@ -1,0 +1,254 @@
+package setupcmd
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/auth/certs"
+	"baton/node/listener"
+)
+
+const kubernetesLong = `Print Kubernetes manifests for the cluster directory that baton cluster init
+created. Run the command in the directory that contains it.
+
+The nodes must have the addresses baton-0.NAMESPACE.svc, baton-1.NAMESPACE.svc and
+so on. Each address is the Service of one pod. If the ZooKeeper servers are
+zookeeper-0.NAMESPACE.svc and so on, the manifests include ZooKeeper. Servers with
+other names are external.
+
+If no cluster is selected, the manifests are for three nodes and three ZooKeeper
+servers, and begin with the command that creates this cluster.
+
+For the full guide, run baton help kubernetes.`
+
+// kubernetes holds the flags of baton deploy k8s, and the pods that follow from the cluster.
+type kubernetes struct {
+	Image, Namespace      string
+	Storage, StorageClass string
+	ServiceMonitor        bool
+
+	Pods          []nodePod // in the order of their ordinals
+	ZooKeeperPods []string  // names in the order of their ordinals; empty if ZooKeeper is external
+	Example       string    // flags of baton cluster init, if the cluster does not exist yet
+}
+
+// A nodePod is the pod of one node. Its Service and its Secret have the same name.
+type nodePod struct {
+	Name string
+	Host string // the node's address
+	Dir  string // the node's subdirectory of the cluster directory
+}
+
+// The patterns follow the validation of the Kubernetes API and the OCI distribution specification.
+const dnsLabel = `[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?`
+
+var (
+	namespacePattern    = regexp.MustCompile(`^` + dnsLabel + `$`)
+	storageClassPattern = regexp.MustCompile(`^` + dnsLabel + `(\.` + dnsLabel + `)*$`)
+	storagePattern      = regexp.MustCompile(`^[1-9]\d*(\.\d+)?[MGTP]i?$`)
+	imagePattern        = regexp.MustCompile(`^(\w[\w.-]*(:\d+)?/)?[a-z0-9]+([._/-]+[a-z0-9]+)*(:\w[\w.-]{0,127})?(@sha256:[0-9a-f]{64})?$`)
+)
+
+var zooKeeperPodPattern = regexp.MustCompile(`^zookeeper-\d+$`)
+
+func (k *kubernetes) addFlags(c *cobra.Command) {
+	c.Long = kubernetesLong
+	c.Example += "\n  baton deploy k8s --image registry.example.com/baton:v1 --storage 50Gi"
+	c.Flags().StringVar(&k.Image, "image", "", "`name` of the Baton image (default: baton, with the version as the tag)")
+	c.Flags().StringVar(&k.Namespace, "namespace", "", "Kubernetes `namespace`; must match the node addresses (default: their namespace)")
+	c.Flags().StringVar(&k.Storage, "storage", "10Gi", "`size` of each node's volume, as a Kubernetes quantity")
+	c.Flags().StringVar(&k.StorageClass, "storage-class", "", "storage `class` of all volumes (default: the default class of Kubernetes)")
+	c.Flags().BoolVar(&k.ServiceMonitor, "service-monitor", false, "add a ServiceMonitor for the Prometheus Operator")
+}
+
+func (k *kubernetes) checkFlags(cmd *cobra.Command) error {
+	for _, f := range []struct {
+		name    string
+		pattern *regexp.Regexp
+		want    string
+	}{
+		{"image", imagePattern, "an image name such as registry.example.com/baton:v1"},
+		{"namespace", namespacePattern, "at most 63 lowercase letters, digits and hyphens"},
+		{"storage", storagePattern, "a Kubernetes quantity with a unit, such as 500Mi or 50Gi"},
+		{"storage-class", storageClassPattern, "a name from kubectl get storageclass"},
+	} {
+		if flag := cmd.Flag(f.name); flag.Changed && !f.pattern.MatchString(flag.Value.String()) {
+			return cli.UsageError("--%s is %q: specify %s", f.name, flag.Value, f.want)
+		}
+	}
+	return nil
+}
+
+func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
+	k := &d.Kubernetes
+	if err := cmp.Or(rejectConnectionFlags(cmd), k.checkFlags(cmd), d.readClusterDir()); err != nil {
+		return err
+	}
+	k.Image = cmp.Or(k.Image, "baton:"+d.Tag)
+	switch {
+	case len(d.Nodes) > 0:
+		if err := cmp.Or(d.assignPods(), d.assignZooKeeperPods()); err != nil {
+			return cli.UsageError("%w", err)
+		}
+	case cmd.Flag(cli.ClusterFlag).Value.String() != "":
+		return cli.UsageError("the manifests need the cluster directory %s, which is not in the current directory: change to the directory that contains it, or use --cluster= to print an example", d.Name)
+	default:
+		d.useExample()
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: no cluster is selected, so the manifests are for the new cluster that their first lines create")
+	}
+	if len(k.ZooKeeperPods) == 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: the manifests do not include ZooKeeper, because the nodes use the external servers %s\n", d.Nodes[0].settings["zk"])
+	}
+	return nil
+}
+
+// serviceHosts returns the addresses of the first n pods of a StatefulSet.
+func serviceHosts(set, namespace string, n int) (hosts []string) {
+	for i := range n {
+		hosts = append(hosts, fmt.Sprintf("%s-%d.%s.svc", set, i, namespace))
+	}
+	return hosts
+}
+
+// podNames returns the names of the first n pods of a StatefulSet.
+func podNames(set string, n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprintf("%s-%d", set, i))
+	}
+	return names
+}
+
+// nodesFlag returns the flag of baton cluster init for n pods.
+func nodesFlag(namespace string, n int) string {
+	list := podNames("baton", n)
+	for i, host := range serviceHosts("baton", namespace, n) {
+		list[i] += "=" + host
+	}
+	return "--nodes " + strings.Join(list, ",")
+}
+
+// useExample describes a cluster of three nodes and three ZooKeeper servers with the default ports.
+func (d *deployment) useExample() {
+	k := &d.Kubernetes
+	k.Namespace = cmp.Or(k.Namespace, "default")
+	hosts, servers := serviceHosts("baton", k.Namespace, 3), serviceHosts("zookeeper", k.Namespace, 3)
+	k.Example = nodesFlag(k.Namespace, 3) + " \\\n#     --zk " + strings.Join(servers, ",")
+	k.ZooKeeperPods = podNames("zookeeper", 3)
+	for i, name := range podNames("baton", 3) {
+		k.Pods = append(k.Pods, nodePod{name, hosts[i], filepath.Join(d.Name, name)})
+		servers[i] += ":2181"
+	}
+	d.ZooKeeper = deployedServers(servers)
+}
+
+// assignPods finds the pod of each node. The address selects the pod, so a node keeps its volume
+// when other nodes are added or removed.
+func (d *deployment) assignPods() error {
+	k := &d.Kubernetes
+	names := podNames("baton", len(d.Nodes))
+	k.Pods = make([]nodePod, len(names))
+	for _, n := range d.Nodes {
+		host := hostOf(n.Admin())
+		name, namespace, ok := splitServiceHost(host)
+		k.Namespace = cmp.Or(k.Namespace, namespace)
+		switch i := slices.Index(names, name); {
+		case !ok || i < 0 || k.Pods[i].Name != "":
+			return fmt.Errorf("%s has the address %s, but each node needs the address of its own Service, numbered from 0: move the node with baton cert issue --address, or create the cluster with %s",
+				n.ID, host, nodesFlag(cmp.Or(k.Namespace, "NAMESPACE"), len(names)))
+		case namespace != k.Namespace:
+			return fmt.Errorf("the manifests are for the namespace %s, but the address and the certificate of %s are for the namespace %s: use that namespace, or run: baton cert issue %s %[2]s --address %[5]s.%[1]s.svc",
+				k.Namespace, n.ID, namespace, d.Name, name)
+		default:
+			k.Pods[i] = nodePod{name, host, n.dir}
+		}
+		if err := d.checkPodSettings(n, host); err != nil {
+			return fmt.Errorf("%s: %w", filepath.Join(n.dir, cli.SettingsName), err)
+		}
+		if err := d.checkPodCertificate(n, host); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkPodSettings fails if a node's configuration would not work in its pod, whose Service is host.
+func (d *deployment) checkPodSettings(n deployedNode, host string) error {
+	first := d.Nodes[0]
+	switch {
+	case n.settings["tls"] == "":
+		return fmt.Errorf("TLS is off, but the probes of the pods use it: set %q, and use the key plain for clients without TLS", "tls: .")
+	case filepath.Clean(n.settings["data-dir"]) != defaultDataDir:
+		return fmt.Errorf("data-dir is %q, but the pods mount their volume at %s: set data-dir to that path", n.settings["data-dir"], defaultDataDir)
+	case !maps.Equal(readPorts(n.settings), d.Ports):
+		return fmt.Errorf("the ports differ from those of %s, but all pods have the same ports: use the same listen keys for all nodes", first.ID)
+	case n.settings["zk"] != first.settings["zk"]:
+		return fmt.Errorf("zk differs from that of %s: use the same value for all nodes", first.ID)
+	}
+	for _, id := range listener.All() {
+		listen, want := n.settings[id.ListenKey()], net.JoinHostPort(host, d.Ports[id])
+		switch listenHost := hostOf(cmp.Or(listen, id.Default())); {
+		case d.Ports[id] == "":
+		case listenHost != "" && !net.ParseIP(listenHost).IsUnspecified():
+			return fmt.Errorf("the address of a pod is not known in advance: set %s to 0.0.0.0:%s", id.ListenKey(), d.Ports[id])
+		case id.Spec().Advertised && n.Addresses[id] != want:
+			return fmt.Errorf("the node must advertise its Service: set %s to %s", id.AdvertiseKey(), want)
+		}
+	}
+	for _, key := range append(slices.Sorted(maps.Keys(secretFiles)), "tls", "zk-tls", "users") {
+		path := n.settings[key]
+		info, err := os.Stat(filepath.Join(n.dir, path))
+		if filepath.Clean(path) != "." && (err != nil || info.IsDir() || filepath.Dir(path) != ".") {
+			return fmt.Errorf("%s is %q, but a pod gets only the files directly in %s: copy the files there, and use a relative path", key, path, n.dir)
+		}
+	}
+	return nil
+}
+
+func (d *deployment) checkPodCertificate(n deployedNode, host string) error {
+	chain, err := certs.ReadCertificates(certs.FilesIn(n.dir).Cert)
+	if err == nil {
+		err = chain[0].VerifyHostname(host)
+	}
+	if err != nil {
+		return fmt.Errorf("clients could not verify the certificate of %s: %w; run: baton cert issue %s %[1]s", n.ID, err, d.Name)
+	}
+	return nil
+}
+
+// assignZooKeeperPods includes ZooKeeper in the manifests if the nodes use the names of its Services.
+func (d *deployment) assignZooKeeperPods() error {
+	k := &d.Kubernetes
+	want := podNames("zookeeper", len(d.ZooKeeper))
+	fix := "set zk to " + strings.Join(serviceHosts("zookeeper", k.Namespace, cmp.Or(len(want), 3)), ",") + " for all nodes, or to external servers"
+	var got []string
+	for _, s := range d.ZooKeeper {
+		if isLoopback(s.Host) || s.Host == "localhost" {
+			return fmt.Errorf("the pods cannot reach ZooKeeper at %s: %s", s.Host, fix)
+		}
+		if name, namespace, _ := splitServiceHost(s.Host); namespace == k.Namespace && zooKeeperPodPattern.MatchString(name) {
+			got = append(got, name)
+		}
+	}
+	switch {
+	case len(want) == 0:
+		return fmt.Errorf("the nodes have no ZooKeeper servers: %s", fix)
+	case len(got) == 0:
+		return nil
+	case slices.ContainsFunc(want, func(name string) bool { return !slices.Contains(got, name) }):
+		return fmt.Errorf("the ZooKeeper servers %s are not the pods of one StatefulSet: %s", d.Nodes[0].settings["zk"], fix)
+	case d.ZooKeeperTLS:
+		return fmt.Errorf("the nodes connect to ZooKeeper with TLS, which the ZooKeeper pods do not offer: remove zk-tls from %s, or use external servers", filepath.Join(d.Name, "*", cli.SettingsName))
+	}
+	k.ZooKeeperPods = want
+	return d.checkZooKeeperPorts()
+}
