@@ -140,6 +140,7 @@ func TestKubernetesManifestsProtectQuorumAndKeys(t *testing.T) {
 		`containers[zookeeper].readinessProbe.exec.command`,
 		`containers[zookeeper].env[ZOO_AUTOPURGE_PURGEINTERVAL].value = "1"`,
 		`containers[config-sync].args[4] = "--follow"`,
+		`containers[config-sync].lifecycle.preStop.sleep.seconds = 5`,
 	} {
 		require.Contains(t, formatManifests(all), field)
 	}
