@@ -278,3 +278,22 @@ func TestBaseFileLeavesSpaceToSealEpoch(t *testing.T) {
 	require.NoError(t, s.Seal(5))
 	require.NoError(t, s.Close())
 }
+
+// Opening the index writes a new manifest, and goleveldb reports a failure of that write only as text.
+func TestOpenOnFullDisk(t *testing.T) {
+	faults := vfstest.NewFaults(vfstest.NewMem())
+	cfg := store.Config{Dir: "/data", FS: faults}
+	require.NoError(t, openStore(t, cfg).Close())
+	writesManifest := func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && strings.Contains(op.Name, "MANIFEST") }
+
+	faults.Set(vfstest.Rule{Match: writesManifest, Times: 1, Err: vfs.ErrFull})
+	require.NoError(t, openStore(t, cfg).Close(), "the reserve provides the space")
+
+	faults.Set(vfstest.Rule{Match: writesManifest, Times: -1, Err: vfs.ErrFull})
+	_, err := store.Open(cfg)
+	require.ErrorIs(t, err, vfs.ErrFull)
+	require.ErrorContains(t, err, "enlarge the volume")
+
+	faults.Set()
+	require.Empty(t, openStore(t, cfg).Recovered().IndexRebuilt)
+}

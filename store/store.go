@@ -185,6 +185,9 @@ func Open(cfg Config) (*Store, error) {
 			return nil, fmt.Errorf("open data directory %s: %w", cfg.Dir, err)
 		}
 	}
+	if vfs.IsFull(err) {
+		err = fmt.Errorf("%w; enlarge the volume or delete files outside the data directory, and try again", err)
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open data directory %s: %w", cfg.Dir, err), s.closeAndUnlock())
 	}

@@ -179,6 +179,7 @@ func openStorage(storage *fileStorage) (*Index, error) {
 }
 
 func openDB(storage *fileStorage) (*leveldb.DB, error) {
+	storage.manifestFull.Store(false)
 	db, err := leveldb.Open(storage, &opt.Options{
 		Strict:                 opt.StrictAll, // verifies every checksum, and skips no invalid data
 		ReadOnly:               storage.readOnly,
@@ -192,6 +193,9 @@ func openDB(storage *fileStorage) (*leveldb.DB, error) {
 		CompactionTotalSize:           3 << 20,
 		CompactionTotalSizeMultiplier: 100,
 	})
+	if err != nil && storage.manifestFull.Load() {
+		return nil, fmt.Errorf("write the manifest: %w", vfs.ErrFull)
+	}
 	return db, classifyError(err)
 }
 

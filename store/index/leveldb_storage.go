@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/syndtr/goleveldb/leveldb/storage"
@@ -31,6 +32,10 @@ type fileStorage struct {
 
 	readOnly       bool // goleveldb opens the database without writing
 	hiddenJournals int  // number of newest journals that List omits; see VerifyDir
+
+	// manifestFull records that a write to a manifest found the disk full. goleveldb returns that error
+	// only as text.
+	manifestFull atomic.Bool
 
 	mu      sync.Mutex
 	journal *fileWriter // current journal; synced when the next one is created
@@ -234,6 +239,9 @@ func (w *fileWriter) flushLocked() error {
 	w.off += int64(n)
 	w.buf = w.buf[:0]
 	w.err = err
+	if w.kind == storage.TypeManifest && vfs.IsFull(err) {
+		w.s.manifestFull.Store(true)
+	}
 	return err
 }
 
