@@ -48,8 +48,10 @@ func printProblems(w io.Writer, list []problem.Problem) error {
 	return err
 }
 
-// addConnectionFlags adds the connection flags of this invocation to each problem's command, so
-// that the command reaches the same cluster. Secrets are passed in files, so no flag contains one.
+// addConnectionFlags adds the connection flags of the command line to each problem's command, so
+// that the command reaches the same cluster from the same shell. It omits the values that a context,
+// --config or the environment has supplied, because --zk would disable the context. Secrets are
+// passed in files, so no flag contains one.
 func addConnectionFlags(cmd *cobra.Command, list []problem.Problem) {
 	connection := &cobra.Command{}
 	new(cli.OperatorFlags).AddFlags(connection)
@@ -63,15 +65,12 @@ func addConnectionFlags(cmd *cobra.Command, list []problem.Problem) {
 		flags := ""
 		cmd.Flags().Visit(func(f *pflag.Flag) {
 			if connection.Flags().Lookup(f.Name) == nil || target.Flags().Lookup(f.Name) == nil || f.Name == "output" || f.Name == "timeout" ||
-				strings.Contains(p.Command, " --"+f.Name+" ") {
+				!cli.OnCommandLine(cmd.Flags(), f.Name) || strings.Contains(p.Command, " --"+f.Name+" ") {
 				return
 			}
 			value := f.Value.String()
 			if values, ok := f.Value.(pflag.SliceValue); ok {
 				value = strings.Join(values.GetSlice(), ",")
-			}
-			if value == "" && !cli.OnCommandLine(cmd.Flags(), f.Name) { // a discarded setting from the environment
-				return
 			}
 			flags += " --" + f.Name + "=" + escape.ShellQuote(value)
 		})

@@ -72,6 +72,16 @@ func TestCommandsUseCachedAddressesWithoutZooKeeper(t *testing.T) {
 	expect(t, "cluster recover --zk "+deadZooKeeper, cli.ExitUnreachable, "ZooKeeper is unreachable")
 }
 
+// A suggested command with --zk would bypass the context, and would need the ZooKeeper password.
+func TestSuggestedCommandKeepsTheContext(t *testing.T) {
+	isolate(t)
+	saveContext(t, "a", "zk: "+deadZooKeeper+"\ntoken-file: token\n")
+	cacheAddress(deadZooKeeper, "ours", startFakeLeader(t, "ours").address)
+	for _, flags := range []string{"", " --cluster=a"} {
+		expect(t, "status"+flags, cli.ExitFailure, "$ baton node logs --tail 50 n1"+flags+"\n")
+	}
+}
+
 func TestCachedAddressOfAnotherClusterIsRefused(t *testing.T) {
 	isolate(t)
 	cacheAddress(deadZooKeeper, "ours", startFakeLeader(t, "theirs").address)
