@@ -46,7 +46,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 	require.NoError(t, err)
 	data := map[string]any{
 		"Commands": commands, "ExitCodes": cli.ExitCodes, "JSON": cli.JSONConvention,
-		"Sections": settingSections(run), "PolicyHelp": policyHelp(t, run), "Policy": policy.Default(),
+		"Sections": settingSections(run), "PolicyExample": policyExample(t, run), "Policy": policy.Default(),
 		"Metrics": describeMetrics(t), "Routes": describeRoutes(t), "Import": describeImport(),
 		"Max": map[string]int64{
 			"Body": broker.BodyMax, "Headers": broker.HeadersMax, "Transaction": broker.TransactionMax,
@@ -185,20 +185,12 @@ func settingSections(run *cobra.Command) (list []section) {
 	return list
 }
 
-// policyHelp converts the part of the help that describes destination policies to Markdown.
-func policyHelp(t *testing.T, run *cobra.Command) string {
-	start := strings.Index(run.Long, "  destinations:")
+// policyExample returns the example of destination policies in the help, without its indentation.
+func policyExample(t *testing.T, run *cobra.Command) string {
+	start := strings.Index(run.Long, "destinations:\n")
 	require.Positive(t, start, "the help has no example of a destination policy")
-	var blocks []string
-	for text := range strings.SplitSeq(run.Long[start:], "\n\n") {
-		switch {
-		case strings.HasPrefix(text, "  "):
-			blocks = append(blocks, "```yaml\n"+strings.ReplaceAll(text[2:], "\n  ", "\n")+"\n```")
-		case !strings.Contains(text, "resource limits"): // limits.md covers these
-			blocks = append(blocks, wrap(text))
-		}
-	}
-	return strings.Join(blocks, "\n\n")
+	example, _, _ := strings.Cut(run.Long[start:], "\n\n")
+	return strings.ReplaceAll(example, "\n  ", "\n")
 }
 
 // wrap refills a paragraph to 100 columns.
