@@ -108,9 +108,6 @@ func printChaosResponse(w io.Writer, a control.Response, flags string) {
 	for _, line := range a.Forecast {
 		fmt.Fprintln(w, "  "+line)
 	}
-	if len(a.Forecast) == 0 {
-		fmt.Fprintln(w, "  no expected effect on the cluster")
-	}
 	what := strings.TrimSpace(a.Verb + " " + a.Target)
 	if a.Target == data.TargetAll {
 		what = a.Verb
