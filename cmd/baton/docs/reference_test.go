@@ -42,11 +42,12 @@ const generatedNotice = "\n<!-- Generated from the code and testdata/reference.t
 func TestReferenceIsCurrent(t *testing.T) {
 	root := rootcmd.NewTree()
 	commands := describeCommands(t, root)
+	groups := extractFlagGroups(t, commands)
 	run, _, err := root.Find([]string{"node", "run"})
 	require.NoError(t, err)
 	data := map[string]any{
-		"Commands": commands, "ExitCodes": cli.ExitCodes, "JSON": cli.JSONConvention,
-		"Sections": settingSections(run), "PolicyExample": policyExample(t, run), "Policy": policy.Default(),
+		"Commands": commands, "FlagGroups": groups, "ExitCodes": cli.ExitCodes, "JSON": cli.JSONConvention,
+		"Sections": settingSections(run), "PolicyHelp": policyHelp(t, run), "Policy": policy.Default(),
 		"Metrics": describeMetrics(t), "Routes": describeRoutes(t), "Import": describeImport(),
 		"Max": map[string]int64{
 			"Body": broker.BodyMax, "Headers": broker.HeadersMax, "Transaction": broker.TransactionMax,
@@ -95,6 +96,81 @@ type command struct {
 	Depth             int
 	Global            []string // names of the global flags that the command accepts
 	Timeout           string   // default of --timeout; "" if the command lacks the flag
+	Groups            []string // titles of the flag groups that the command accepts
+}
+
+// Shared returns the sentence that lists the flags which the page omits from the command's help.
+func (c command) Shared() string {
+	var list []string
+	for _, name := range c.Global {
+		item := "`" + name + "`"
+		if name == "--timeout" && c.Timeout != "" {
+			item += " (default " + c.Timeout + ")"
+		}
+		list = append(list, item)
+	}
+	for _, title := range c.Groups {
+		title = strings.ToLower(title)
+		list = append(list, fmt.Sprintf("[%s](#%s)", title, strings.ReplaceAll(title, " ", "-")))
+	}
+	if len(list) == 0 {
+		return ""
+	}
+	return "Other flags: " + strings.Join(list, ", ") + "."
+}
+
+// flagGroup is a set of flags that the page describes once.
+type flagGroup struct {
+	Title  string
+	source string // path of the command whose help describes the flags
+	flags  string // names, separated by spaces
+	Text   string // the rows of the help
+}
+
+// extractFlagGroups returns the flag groups, and replaces each group in the commands with its title.
+// A command keeps its own rows unless it has all flags of the group with the same descriptions.
+func extractFlagGroups(t *testing.T, commands []command) []flagGroup {
+	groups := []flagGroup{
+		{Title: "Connection flags", source: "baton", flags: "--cluster --config --endpoints --zk --zk-path --zk-tls --zk-password-file --ca --cert"},
+		{Title: "Credential flags", source: "baton", flags: "--token-file --login --passcode-file"},
+		{Title: "Display flags", source: "baton demo", flags: "--theme --color --ascii --no-mouse"},
+		{Title: "Audience flags", source: "baton demo", flags: "--serve --serve-keys"},
+		{Title: "Local cluster flags", source: "baton demo", flags: "--base-port --zk"},
+		{Title: "Workload flags", source: "baton demo", flags: "--rate --producers --consumers --body-size --queues"},
+		{Title: "Dead-letter flags", source: "baton queue browse", flags: "--origin --group"},
+	}
+	emptySection := regexp.MustCompile(`(?m)^\n[\w ]*[Ff]lags:\n(\n|\z)`)
+	for i := range groups {
+		g := &groups[i]
+		source := commands[slices.IndexFunc(commands, func(c command) bool { return c.Path == g.source })]
+		names, rows := strings.Fields(g.flags), []string{}
+		for _, name := range names {
+			row := regexp.MustCompile(`(?m)^ {6}` + name + `( .*[^\\\n])?\n( {30}.*\n)*`).FindString(source.Help)
+			require.NotEmpty(t, row, "the help of %s lacks %s", g.source, name)
+			rows = append(rows, row)
+		}
+		g.Text = strings.Join(rows, "")
+		for j := range commands {
+			c := &commands[j]
+			switch {
+			case g.source == "baton" && c.Depth > 0 && every(names, func(name string) bool { return slices.Contains(c.Global, name) }):
+				c.Global = slices.DeleteFunc(c.Global, func(name string) bool { return slices.Contains(names, name) })
+			case every(rows, func(row string) bool { return strings.Contains(c.Help, row) }):
+				for _, row := range rows {
+					c.Help = emptySection.ReplaceAllString(strings.Replace(c.Help, row, "", 1), "$1")
+				}
+			default:
+				continue
+			}
+			c.Groups = append(c.Groups, g.Title)
+		}
+	}
+	return groups
+}
+
+// every reports whether ok is true for every item.
+func every(items []string, ok func(string) bool) bool {
+	return !slices.ContainsFunc(items, func(item string) bool { return !ok(item) })
 }
 
 // describeCommands returns the help of c and of its visible subcommands. Only the root command
