@@ -47,7 +47,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 	require.NoError(t, err)
 	data := map[string]any{
 		"Commands": commands, "FlagGroups": groups, "ExitCodes": cli.ExitCodes, "JSON": cli.JSONConvention,
-		"Sections": settingSections(run), "PolicyHelp": policyHelp(t, run), "Policy": policy.Default(),
+		"Sections": settingSections(run), "PolicyExample": policyExample(t, run), "Policy": policy.Default(),
 		"Metrics": describeMetrics(t), "Routes": describeRoutes(t), "Import": describeImport(),
 		"Max": map[string]int64{
 			"Body": broker.BodyMax, "Headers": broker.HeadersMax, "Transaction": broker.TransactionMax,
