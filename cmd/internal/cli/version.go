@@ -42,14 +42,22 @@ func ImageTag() string { return strings.NewReplacer("+", "-", "(", "", ")", "").
 
 // VersionCommand returns the command "version".
 func VersionCommand() *cobra.Command {
-	return AddOutputFlag(&cobra.Command{
-		Use:     "version",
-		Short:   "Print the version, the commit and the Go release",
-		Example: "  baton version",
+	var onlyImage bool
+	c := &cobra.Command{
+		Use:   "version",
+		Short: "Print the version, the commit and the Go release",
+		Example: `  baton version
+  docker build -f .ci/Containerfile -t "$(baton version --image-name)" .`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if onlyImage {
+				name := "baton:" + ImageTag()
+				return Printf(cmd, map[string]string{"image_name": name}, "%s\n", name)
+			}
 			b := readBuildInfo()
 			result := map[string]string{"version": b.version, "commit": b.commit, "go_version": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH}
 			return Printf(cmd, result, "baton %s\ncommit %s\n%s %s/%s\n", b.version, b.commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 		},
-	})
+	}
+	c.Flags().BoolVar(&onlyImage, "image-name", false, "print only the name of the container image that baton deploy uses by default")
+	return AddOutputFlag(c)
 }
