@@ -1,0 +1,45 @@
+package setupcmd
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"baton/cmd/internal/cli"
+)
+
+func TestComposeFollowsCluster(t *testing.T) {
+	for layout, parts := range map[string][]string{
+		"--nodes n1=a --zk a":                         {"up -d n1 zk1 # on a\n"},
+		"--nodes n1=a,n2=b,n3=c,n4=d,n5=e --zk c,d,e": {"up -d n1 # on a\n", "up -d n5 zk3 # on e\n"},
+		"--nodes n1=a,n2=b --zk x":                    {"up -d n1 # on a\n", "up -d zk1 # on x\n"},
+		"--nodes 1=fd00::1 --zk [fd00::1]:2181":       {`  "1":`, "server.1=[fd00::1]:2888:3888;[fd00::1]:2181\n"},
+	} {
+		enterTempDir(t)
+		mustRun(t, InitCommand(), "prod "+layout)
+		text := mustRun(t, DeployCommand(), "compose --cluster prod")
+		for _, part := range parts {
+			require.Contains(t, text, part)
+		}
+	}
+}
+
+func TestComposeLimitsMemoryAndLogs(t *testing.T) {
+	enterTempDir(t)
+	mustRun(t, InitCommand(), "prod --nodes n1=a --zk a")
+	var file struct {
+		Services map[string]struct {
+			Image    string
+			MemLimit string `yaml:"mem_limit"`
+			Logging  struct{ Options map[string]string }
+		}
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(mustRun(t, DeployCommand(), "compose --cluster prod")), &file))
+	require.Len(t, file.Services, 2)
+	for name, s := range file.Services {
+		require.NotEmpty(t, s.MemLimit, name)
+		require.NotEmpty(t, s.Logging.Options["max-size"], name)
+	}
+	require.Equal(t, mustRun(t, cli.VersionCommand(), "--image-name"), file.Services["n1"].Image+"\n")
+}
