@@ -330,7 +330,7 @@ func (p *clusterPlan) sharesMachine() bool {
 // operatorSettings returns the content of an operator's baton.yaml. It has no ZooKeeper password,
 // because that password bypasses roles and the audit log.
 func (p *clusterPlan) operatorSettings() string {
-	return fmt.Sprintf("zk: %s\nzk-path: %s\nca: ca.crt\ncert: tls.crt\n%s", p.zk, p.zkPath, p.zkSettings())
+	return fmt.Sprintf("zk: %q\nzk-path: %s\nca: ca.crt\ncert: tls.crt\n%s", p.zk, p.zkPath, p.zkSettings())
 }
 
 func (p *clusterPlan) zkSettings() string {
