@@ -37,8 +37,11 @@ func readBuildInfo() (b buildInfo) {
 // Version returns the module version of the binary, or devel-COMMIT for a development build.
 func Version() string { return readBuildInfo().version }
 
-// ImageTag returns the version in a form that is valid as a container image tag.
-func ImageTag() string { return strings.NewReplacer("+", "-", "(", "", ")", "").Replace(Version()) }
+// ImageName returns the default name of the container image. The tag is the version, without the
+// characters that a tag cannot have.
+func ImageName() string {
+	return "baton:" + strings.NewReplacer("+", "-", "(", "", ")", "").Replace(Version())
+}
 
 // VersionCommand returns the command "version".
 func VersionCommand() *cobra.Command {
@@ -50,8 +53,7 @@ func VersionCommand() *cobra.Command {
   docker build -f .ci/Containerfile -t "$(baton version --image-name)" .`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if onlyImage {
-				name := "baton:" + ImageTag()
-				return Printf(cmd, map[string]string{"image_name": name}, "%s\n", name)
+				return Printf(cmd, map[string]string{"image_name": ImageName()}, "%s\n", ImageName())
 			}
 			b := readBuildInfo()
 			result := map[string]string{"version": b.version, "commit": b.commit, "go_version": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH}

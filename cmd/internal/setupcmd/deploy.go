@@ -32,7 +32,8 @@ var deployFiles embed.FS
 
 // deployment is the data for the templates of baton deploy.
 type deployment struct {
-	Version, Tag string
+	Version      string
+	Image        string // name of the Baton image
 	Name         string // cluster name
 	Secure       bool   // true if the nodes use TLS
 	Ports        ports  // listen ports of the first node in the cluster directory, or the defaults
@@ -95,7 +96,7 @@ func DeployCommand() *cobra.Command {
 	c := &cobra.Command{Use: "deploy", Short: "Print files for systemd, containers, HAProxy and monitoring", Long: deployLong}
 	for _, k := range deployKinds {
 		var at cli.Target
-		d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Ports: readPorts(nil), Pace: fourletter.RecommendedConfig()}
+		d := deployment{Version: cli.Version(), Ports: readPorts(nil), Pace: fourletter.RecommendedConfig()}
 		sub := &cobra.Command{Use: k.name, Short: k.short, Example: "  baton deploy " + k.name + " >" + k.file, RunE: func(cmd *cobra.Command, _ []string) error {
 			d.Name = cmp.Or(cmd.Flag(cli.ClusterFlag).Value.String(), "baton")
 			if err := k.prepare(&d, cmd, at); err != nil {
@@ -108,6 +109,9 @@ func DeployCommand() *cobra.Command {
 			_, err = cmd.OutOrStdout().Write(text)
 			return err
 		}}
+		if k.name == "k8s" || k.name == "compose" {
+			sub.Flags().StringVar(&d.Image, "image", "", "`name` of the Baton image (default: the output of baton version --image-name)")
+		}
 		if k.name == "k8s" {
 			d.Kubernetes.addFlags(sub)
 		}
@@ -157,12 +161,12 @@ func (d *deployment) prepareZooKeeper(cmd *cobra.Command, at cli.Target) error {
 	return d.checkZooKeeperPorts()
 }
 
-func (d *deployment) prepareCompose(cmd *cobra.Command, at cli.Target) error {
-	if err := d.loadWithZooKeeper(cmd, at); err != nil {
-		return err
-	}
-	if d.ZooKeeperTLS {
-		return cli.UsageError("the nodes connect to ZooKeeper with TLS, which the ZooKeeper containers of the Compose file do not offer: create the cluster without --zk-tls")
+// resolveImage validates --image, or sets the default.
+func (d *deployment) resolveImage(cmd *cobra.Command) error {
+	if !cmd.Flag("image").Changed {
+		d.Image = cli.ImageName()
+	} else if !imagePattern.MatchString(d.Image) {
+		return cli.UsageError("--image is %q: specify an image name such as registry.example.com/baton:v1", d.Image)
 	}
 	return nil
 }

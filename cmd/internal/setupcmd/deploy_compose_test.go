@@ -43,3 +43,23 @@ func TestComposeLimitsMemoryAndLogs(t *testing.T) {
 	}
 	require.Equal(t, mustRun(t, cli.VersionCommand(), "--image-name"), file.Services["n1"].Image+"\n")
 }
+
+func TestComposeImageFlag(t *testing.T) {
+	enterTempDir(t)
+	mustRun(t, InitCommand(), "prod --nodes n1=a --zk a")
+	require.Contains(t, mustRun(t, DeployCommand(), "compose --cluster prod --image r.test/baton:v1"), "image: r.test/baton:v1\n")
+	_, err := runCommand(DeployCommand(), "compose --cluster prod --image https://a/b")
+	require.ErrorContains(t, err, "specify an image name")
+}
+
+func TestComposeRefusesCollisions(t *testing.T) {
+	for layout, want := range map[string]string{
+		"--nodes n1=a --zk a:2181,a:2182": "same peer ports",
+		"--nodes zk1=a --zk a":            "choose another node ID",
+	} {
+		enterTempDir(t)
+		mustRun(t, InitCommand(), "prod "+layout)
+		_, err := runCommand(DeployCommand(), "compose --cluster prod")
+		require.ErrorContains(t, err, want)
+	}
+}

@@ -33,7 +33,7 @@ For the full guide, run baton help kubernetes.`
 
 // kubernetes holds the flags of baton deploy k8s, and the pods that follow from the cluster.
 type kubernetes struct {
-	Image, Namespace      string
+	Namespace             string
 	Storage, StorageClass string
 	ServiceMonitor        bool
 
@@ -64,7 +64,6 @@ var zooKeeperPodPattern = regexp.MustCompile(`^zookeeper-\d+$`)
 func (k *kubernetes) addFlags(c *cobra.Command) {
 	c.Long = kubernetesLong
 	c.Example += "\n  baton deploy k8s --image registry.example.com/baton:v1 --storage 50Gi"
-	c.Flags().StringVar(&k.Image, "image", "", "`name` of the Baton image (default: baton, with the version as the tag)")
 	c.Flags().StringVar(&k.Namespace, "namespace", "", "Kubernetes `namespace`; must match the node addresses (default: their namespace)")
 	c.Flags().StringVar(&k.Storage, "storage", "10Gi", "`size` of each node's volume, as a Kubernetes quantity")
 	c.Flags().StringVar(&k.StorageClass, "storage-class", "", "storage `class` of all volumes (default: the default class of Kubernetes)")
@@ -77,7 +76,6 @@ func (k *kubernetes) checkFlags(cmd *cobra.Command) error {
 		pattern *regexp.Regexp
 		want    string
 	}{
-		{"image", imagePattern, "an image name such as registry.example.com/baton:v1"},
 		{"namespace", namespacePattern, "at most 63 lowercase letters, digits and hyphens"},
 		{"storage", storagePattern, "a Kubernetes quantity with a unit, such as 500Mi or 50Gi"},
 		{"storage-class", storageClassPattern, "a name from kubectl get storageclass"},
@@ -91,10 +89,9 @@ func (k *kubernetes) checkFlags(cmd *cobra.Command) error {
 
 func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 	k := &d.Kubernetes
-	if err := cmp.Or(rejectConnectionFlags(cmd), k.checkFlags(cmd), d.readClusterDir()); err != nil {
+	if err := cmp.Or(rejectConnectionFlags(cmd), d.resolveImage(cmd), k.checkFlags(cmd), d.readClusterDir()); err != nil {
 		return err
 	}
-	k.Image = cmp.Or(k.Image, "baton:"+d.Tag)
 	switch {
 	case len(d.Nodes) > 0:
 		if err := cmp.Or(d.assignPods(), d.assignZooKeeperPods()); err != nil {
