@@ -215,7 +215,7 @@ func (s *Server) handleLeaderCheck(w http.ResponseWriter, _ *http.Request) {
 	writeHealth(w, st, isServing(st))
 }
 
-// handleReadyCheck responds with 200 on a serving leader and on a follower that has caught up.
+// handleReadyCheck responds with 200 if the node is ready. Package readiness holds the rules.
 func (s *Server) handleReadyCheck(w http.ResponseWriter, _ *http.Request) {
 	st := s.cfg.Reporter.Status()
 	if !st.Ready {

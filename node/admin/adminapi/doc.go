@@ -20,7 +20,7 @@
 //	POST   /v1/kill?delay=10s    end the node as in a crash, and start it again after the delay
 //	GET    /metrics              Prometheus text format
 //	GET    /healthz              200 while the process runs
-//	GET    /readyz               200 while the node serves clients or has caught up with the leader
+//	GET    /readyz               200 while the node serves clients, or has caught up and its peers can reach it
 //	GET    /leaderz              200 while the node serves clients; for load balancers
 //
 // A client authenticates with a bearer token, a password (HTTP basic authentication) or a
