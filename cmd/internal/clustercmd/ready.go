@@ -15,7 +15,7 @@ func ReadyCommand() *cobra.Command {
 	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
 	c := &cobra.Command{
 		Use:   "ready [NODE]",
-		Short: "Check that a node serves clients or has caught up",
+		Short: "Check that a node is ready",
 		Long: `Report the result of a node's /readyz check. The exit code is 0 if the node is
 ready, 1 if it is not, and 3 if it does not respond. If all members are ready,
 any one of them can be restarted. A follower is ready only if it has caught up
