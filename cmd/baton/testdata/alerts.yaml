@@ -54,7 +54,9 @@ tests:
       - {series: 'baton_leader{cluster="prod",instance="n1"}', values: '1x200'}
       - {series: 'baton_queue_alarm{cluster="prod",instance="n1",queue="orders",alarm="oldest"}', values: '1x200'}
       - {series: 'baton_problems{cluster="prod",instance="n1",kind="consumer-stalled",severity="warning"}', values: '2x200'}
+      - {series: 'baton_problems{cluster="prod",instance="n1",kind="peer-unreachable",severity="warning"}', values: '1x200'}
       - {series: 'baton_problems{cluster="prod",instance="n1",kind="queue-paused",severity="warning"}', values: '1x200'}
+      - {series: 'baton_problems{cluster="prod",instance="n1",kind="queue-alarm",severity="warning"}', values: '1x200'}
       - {series: 'baton_problems{cluster="prod",instance="n1",kind="disk-full",severity="critical"}', values: '0x200'}
       - {series: 'baton_time_seconds{cluster="prod",instance="n1"}', values: '0+60x200'}
       - {series: 'baton_time_seconds{cluster="prod",instance="n2"}', values: '5+60x200'}
@@ -65,6 +67,6 @@ tests:
         eval_time: 180m
         exp_samples:
           - {labels: '{alertname="BatonQueueAlarm"}', value: 1}
-          - {labels: '{alertname="BatonProblem"}', value: 1}
+          - {labels: '{alertname="BatonProblem"}', value: 2}
           - {labels: '{alertname="BatonClocksDiffer"}', value: 1}
           - {labels: '{alertname="BatonLogGrows"}', value: 1}
