@@ -56,6 +56,11 @@ type deployedNode struct {
 func (n deployedNode) Stomp() string { return n.Addresses[listener.STOMP] }
 func (n deployedNode) Admin() string { return n.Addresses[listener.Admin] }
 
+// fileKeys returns the configuration keys whose values are files or directories that a node reads.
+func fileKeys() []string {
+	return append(slices.Sorted(maps.Keys(secretFiles)), "tls", "zk-tls", "users")
+}
+
 // A deployedPort is an enabled listener and its port number.
 type deployedPort struct {
 	Listener listener.ID
@@ -354,6 +359,9 @@ func (d *deployment) readClusterDir() error {
 		}
 		if settings["id"] == "" { // the operator's configuration has no node ID
 			continue
+		}
+		if i := slices.IndexFunc(d.Nodes, func(n deployedNode) bool { return n.ID == settings["id"] }); i >= 0 {
+			return cli.UsageError("%s and %s both contain the node %s: move the copy out of %s", d.Nodes[i].dir, filepath.Dir(f), settings["id"], d.Name)
 		}
 		servers, _, err := zkclient.ParseServers(settings["zk"])
 		if err != nil {

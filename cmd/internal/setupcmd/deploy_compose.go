@@ -2,13 +2,16 @@ package setupcmd
 
 import (
 	"cmp"
+	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/listener"
 )
 
 // prepareCompose loads the addresses, and fails if the services of the Compose file could not run them.
@@ -27,7 +30,25 @@ func (d *deployment) prepareCompose(cmd *cobra.Command, at cli.Target) error {
 			return cli.UsageError("the Compose file needs the names %s and %[1]s-log for ZooKeeper, but a node has one of them: choose another node ID", s.ID)
 		}
 	}
+	for i, n := range d.Nodes {
+		address := n.Addresses[listener.Repl] // unlike a client address, this one is never a load balancer
+		same := slices.IndexFunc(d.Nodes[:i], func(other deployedNode) bool { return other.Addresses[listener.Repl] == address })
+		if same >= 0 && isHost(hostOf(address)) {
+			return cli.UsageError("%s and %s both use %s, but the containers share the network of their host: give each node its own address or its own ports", d.Nodes[same].ID, n.ID, address)
+		}
+		for _, key := range fileKeys() {
+			if path := n.settings[key]; path != "" && !filepath.IsLocal(path) && !strings.HasPrefix(path+"/", "/etc/baton/") {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s has %s: %s, but its container mounts only %s; move the file there, or add a volume\n", n.ID, key, path, n.dir)
+			}
+		}
+	}
 	return nil
+}
+
+// DirOf returns a node's subdirectory of the cluster directory. For a running cluster, it assumes the
+// layout of baton cluster init.
+func (d *deployment) DirOf(n deployedNode) string {
+	return cmp.Or(n.dir, filepath.Join(d.Name, n.ID))
 }
 
 // ServicesByHost maps each host to the names of its Compose services, separated by spaces.

@@ -1,6 +1,8 @@
 package setupcmd
 
 import (
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -56,10 +58,32 @@ func TestComposeRefusesCollisions(t *testing.T) {
 	for layout, want := range map[string]string{
 		"--nodes n1=a --zk a:2181,a:2182": "same peer ports",
 		"--nodes zk1=a --zk a":            "choose another node ID",
+		"--nodes n1=a,n2=a --zk a":        "n1 and n2 both use a:61619",
 	} {
 		enterTempDir(t)
 		mustRun(t, InitCommand(), "prod "+layout)
 		_, err := runCommand(DeployCommand(), "compose --cluster prod")
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestComposeFollowsNodeDirectory(t *testing.T) {
+	enterTempDir(t)
+	mustRun(t, InitCommand(), "prod --nodes n1=a --zk a")
+	require.NoError(t, os.Rename("prod/n1", "prod/first"))
+	out := mustRun(t, DeployCommand(), "compose --cluster prod")
+	require.Contains(t, out, `"./prod/first:/etc/baton:ro"`)
+	require.NotContains(t, out, "prod/n1")
+
+	const path = "prod/first/baton.yaml"
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	for file, mounted := range map[string]bool{"/etc/baton/users.yaml": true, "a/users.yaml": true, "../users.yaml": false, "/srv/users.yaml": false} {
+		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(string(text), "users.yaml", file, 1)), 0o600))
+		require.Equal(t, mounted, !strings.Contains(mustRun(t, DeployCommand(), "compose --cluster prod"), "warning: n1 has users: "+file), file)
+	}
+
+	require.NoError(t, os.CopyFS("prod/first.old", os.DirFS("prod/first")))
+	_, err = runCommand(DeployCommand(), "compose --cluster prod")
+	require.ErrorContains(t, err, "prod/first and prod/first.old both contain the node n1")
 }
