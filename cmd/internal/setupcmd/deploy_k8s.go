@@ -3,6 +3,7 @@ package setupcmd
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/auth/certs"
 	"baton/node/listener"
+	"baton/store/bytesize"
 )
 
 const kubernetesLong = `Print Kubernetes manifests for the cluster directory that baton cluster init
@@ -106,7 +108,23 @@ func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 	if len(k.ZooKeeperPods) == 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: the manifests do not include ZooKeeper, because the nodes use the external servers %s\n", d.Nodes[0].settings["zk"])
 	}
+	d.printPodWarnings(cmd.ErrOrStderr())
 	return nil
+}
+
+// printPodWarnings reports the properties of the cluster that would interrupt its clients later.
+func (d *deployment) printPodWarnings(w io.Writer) {
+	k := &d.Kubernetes
+	if len(k.Pods) < 3 {
+		fmt.Fprintln(w, "warning: the quorum needs every node, so clients wait while any pod is updated or evicted; use at least three nodes")
+	}
+	volume, err := bytesize.Parse(k.Storage)
+	for _, n := range d.Nodes {
+		if limit, _ := bytesize.Parse(n.settings["store-limit"]); err == nil && limit >= volume {
+			fmt.Fprintf(w, "warning: %s has store-limit: %s, but its volume has %s and would fill up first; raise --storage, or lower store-limit\n", n.ID, n.settings["store-limit"], k.Storage)
+			break
+		}
+	}
 }
 
 // serviceHosts returns the addresses of the first n pods of a StatefulSet.
@@ -162,6 +180,8 @@ func (d *deployment) assignPods() error {
 		case !ok || i < 0 || k.Pods[i].Name != "":
 			return fmt.Errorf("%s has the address %s, but each node needs the address of its own Service, numbered from 0: move the node with baton cert issue --address, or create the cluster with %s",
 				n.ID, host, nodesFlag(cmp.Or(k.Namespace, "NAMESPACE"), len(names)))
+		case !namespacePattern.MatchString(namespace):
+			return fmt.Errorf("%s has the address %s, but %s is not a valid namespace: use at most 63 lowercase letters, digits and hyphens", n.ID, host, namespace)
 		case namespace != k.Namespace:
 			return fmt.Errorf("the manifests are for the namespace %s, but the address and the certificate of %s are for the namespace %s: use that namespace, or run: baton cert issue %s %[2]s --address %[5]s.%[1]s.svc",
 				k.Namespace, n.ID, namespace, d.Name, name)
@@ -201,7 +221,7 @@ func (d *deployment) checkPodSettings(n deployedNode, host string) error {
 			return fmt.Errorf("the node must advertise its Service: set %s to %s", id.AdvertiseKey(), want)
 		}
 	}
-	for _, key := range append(slices.Sorted(maps.Keys(secretFiles)), "tls", "zk-tls", "users") {
+	for _, key := range fileKeys() {
 		path := n.settings[key]
 		info, err := os.Stat(filepath.Join(n.dir, path))
 		if filepath.Clean(path) != "." && (err != nil || info.IsDir() || filepath.Dir(path) != ".") {

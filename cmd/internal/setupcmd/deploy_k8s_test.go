@@ -78,6 +78,7 @@ func TestDeployRejectsMismatchedCluster(t *testing.T) {
 		{onePod + ",n2=baton-0.mq.svc --zk zk", "k8s", "--nodes baton-0=baton-0.mq.svc,baton-1=baton-1.mq.svc"},
 		{onePod + ",n2=baton-1.shop.svc --zk zk", "k8s", "baton cert issue prod n2 --address baton-1.mq.svc"},
 		{onePod + " --zk zk", "k8s --namespace shop", "are for the namespace mq"},
+		{" --nodes n1=baton-0.m_q.svc --zk zk", "k8s", "m_q is not a valid namespace"},
 		{onePod + " --zk zk --data-dir /data", "k8s", `data-dir is "/data"`},
 		{onePod + " --zk localhost", "k8s", "cannot reach ZooKeeper at localhost"},
 		{onePod + " --zk zookeeper-0.mq.svc,zk2", "k8s", "not the pods of one StatefulSet"},
@@ -114,6 +115,20 @@ func TestKubernetesRejectsEditedSettings(t *testing.T) {
 		_, err := runCommand(DeployCommand(), "k8s --cluster prod")
 		require.ErrorContains(t, err, x.want)
 	}
+}
+
+func TestKubernetesWarnings(t *testing.T) {
+	enterTempDir(t)
+	mustRun(t, InitCommand(), "two --nodes a=baton-0.mq.svc,b=baton-1.mq.svc"+threeZooKeepers)
+	require.Contains(t, mustRun(t, DeployCommand(), "k8s --cluster two"), "warning: the quorum needs every node")
+
+	mustRun(t, InitCommand(), "prod"+threePods+threeZooKeepers)
+	const path = "prod/baton-1/baton.yaml"
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(path, append(text, "store-limit: 100GiB\n"...), 0o600))
+	require.Contains(t, mustRun(t, DeployCommand(), "k8s --cluster prod"), "warning: baton-1 has store-limit: 100GiB, but its volume has 10Gi")
+	require.NotContains(t, mustRun(t, DeployCommand(), "k8s --cluster prod --storage 1Ti"), "warning")
 }
 
 func TestDeployRejectsBadFlags(t *testing.T) {
