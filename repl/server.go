@@ -27,7 +27,7 @@ type ServerConfig struct {
 	HandshakeTimeout time.Duration       // time limit for authenticating a peer; default 2 s
 	DeadAfter        time.Duration       // read timeout for follower connections; default 1 s
 	// Refused, if not nil, is called when either side rejects a connection. It is not called when
-	// this node merely is not the leader. It must not block.
+	// this node merely is not the leader, or has no cluster ID yet. It must not block.
 	Refused func(Refusal)
 	// Probed, if not nil, is called when an authenticated node has completed a [Probe]. It must not block.
 	Probed func(node string)
@@ -222,6 +222,9 @@ func (s *Server) reportRefusal(node string, remote net.Addr, authenticated bool,
 	var r *transport.RefusedError
 	if s.cfg.Refused == nil || !errors.As(err, &r) || r.Code == wire.CodeNotLeader {
 		return
+	}
+	if r.Code == wire.CodeCluster && s.cfg.Identity().ClusterID == "" {
+		return // a peer has probed this node before it stored the cluster ID
 	}
 	s.cfg.Refused(Refusal{Node: node, Remote: remote.String(), Code: r.Code, Text: r.Text, ByPeer: r.ByPeer, Authenticated: authenticated})
 }

@@ -1,0 +1,33 @@
+package repl_test
+
+import (
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl"
+)
+
+// A new node gets its cluster ID after the first election, so the probes of its peers can arrive earlier.
+func TestOnlyAMemberReportsAProbeFromAnotherCluster(t *testing.T) {
+	for clusterID, want := range map[string]int32{"": 0, "other": 1} {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		var refusals atomic.Int32
+		server, err := repl.NewServer(repl.ServerConfig{
+			Listener: ln, HandshakeTimeout: time.Minute,
+			Identity: func() repl.Identity { return repl.Identity{ClusterID: clusterID, Node: "n2"} },
+			Refused:  func(repl.Refusal) { refusals.Add(1) },
+		})
+		require.NoError(t, err)
+		conn, err := net.Dial("tcp", ln.Addr().String())
+		require.NoError(t, err)
+		err = repl.Probe(t.Context(), conn, repl.Identity{ClusterID: "c", Node: "n1"}, "n2", time.Minute)
+		require.ErrorContains(t, err, "belongs to cluster")
+		require.NoError(t, server.Close())
+		require.Equal(t, want, refusals.Load(), "cluster ID %q", clusterID)
+	}
+}
