@@ -49,8 +49,7 @@ func VersionCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version, the commit and the Go release",
-		Example: `  baton version
-  docker build -f .ci/Containerfile -t "$(baton version --image-name)" .`,
+		Example: "  baton version\n  baton version --image-name",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if onlyImage {
 				return Printf(cmd, map[string]string{"image_name": ImageName()}, "%s\n", ImageName())
