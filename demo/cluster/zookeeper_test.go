@@ -54,8 +54,10 @@ func TestEnsembleFaults(t *testing.T) {
 	require.Equal(t, "zookeeper2", inject(t, c, "start-zookeeper:2"))
 	require.Equal(t, supervisor.StateRunning, process(c, "zookeeper2").State, "start waits until it serves")
 
+	wantModes(t, c, map[string]int{"leader": 1, "follower": 2})
 	first := inject(t, c, "kill-zookeeper:leader")
 	require.Equal(t, supervisor.StateExited, process(c, first).State)
+	wantModes(t, c, map[string]int{"leader": 1, "follower": 1, "": 1}) // a fault waits only 5 s for an election
 	second := inject(t, c, "pause-zookeeper:leader")
 	require.NotEqual(t, first, second)
 	require.Equal(t, supervisor.StatePaused, process(c, second).State)

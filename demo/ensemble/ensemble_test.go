@@ -98,14 +98,11 @@ func TestSessionSurvivesServerFailures(t *testing.T) {
 		require.NoError(t, e.WaitReady(timeoutContext(t, waitTimeout)))
 	}
 	for _, b := range breaks {
-		leader, err := e.Leader(timeoutContext(t, waitTimeout))
-		require.NoError(t, err)
+		leader := ensembletest.AwaitLeader(t, e)
 		require.NoError(t, b.doing(leader.Process))
 		require.Eventually(t, func() bool { return leader.Mode() == fourletter.ModeUnknown }, waitTimeout, poll)
 		survives("leader " + leader.Name + " " + b.name)
-		next, err := e.Leader(timeoutContext(t, waitTimeout))
-		require.NoError(t, err)
-		require.NotEqual(t, leader.Number, next.Number)
+		require.NotEqual(t, leader.Number, ensembletest.AwaitLeader(t, e).Number)
 		require.NoError(t, b.undo(leader.Process))
 		require.NoError(t, e.WaitReady(timeoutContext(t, waitTimeout)))
 		require.Eventually(t, func() bool { return leader.Mode() == fourletter.ModeFollower }, waitTimeout, poll)

@@ -45,8 +45,7 @@ func testConfirm(t *testing.T, addr string) {
 func TestConfirmFailsOnServerWithoutQuorum(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	ensemble := ensembletest.Start(t, 3)
-	leader, err := ensemble.Leader(t.Context())
-	require.NoError(t, err)
+	leader := ensembletest.AwaitLeader(t, ensemble)
 	e := newEnv(t, leader.Address)
 	g := e.group(leader.Address)
 	require.NoError(t, g.Confirm(e.within()))

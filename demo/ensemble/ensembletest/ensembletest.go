@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/demo/ensemble"
+	"baton/node/sleep"
 	"baton/zkclient/porttest"
 )
 
@@ -58,6 +59,23 @@ func Start(t testing.TB, servers int) *ensemble.Ensemble {
 		t.Fatalf("start ZooKeeper: %v", err)
 	}
 	return e
+}
+
+// AwaitLeader waits until a server reports that it is the leader. A single query can time out on a
+// busy machine.
+func AwaitLeader(t testing.TB, e *ensemble.Ensemble) *ensemble.Server {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
+	defer cancel()
+	for {
+		leader, err := e.Leader(ctx)
+		if err == nil {
+			return leader
+		}
+		if !sleep.For(ctx, 20*time.Millisecond) {
+			t.Fatal(err)
+		}
+	}
 }
 
 // FreeBase reserves the ports for an ensemble and returns the base port. See [ensemble.PortsAt].
