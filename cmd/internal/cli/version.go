@@ -47,8 +47,8 @@ func ImageName() string {
 func VersionCommand() *cobra.Command {
 	var onlyImage bool
 	c := &cobra.Command{
-		Use:   "version",
-		Short: "Print the version, the commit and the Go release",
+		Use:     "version",
+		Short:   "Print the version, the commit and the Go release",
 		Example: "  baton version\n  baton version --image-name",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if onlyImage {
