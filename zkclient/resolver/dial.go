@@ -127,9 +127,9 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 	returned, results := make(chan struct{}), make(chan dialResult)
 	defer close(returned)
 	tried := map[netip.Addr]bool{}
-	for pending := 0; ; {
-		var next <-chan time.Time
-		if i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return !tried[a] }); i >= 0 && ctx.Err() == nil {
+	var next <-chan time.Time
+	for pending, due := 0, true; ; {
+		if i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return !tried[a] }); i >= 0 && due && ctx.Err() == nil {
 			to := net.JoinHostPort(addrs[i].String(), port)
 			tried[addrs[i]], next = true, time.After(attemptDelay)
 			pending++
@@ -148,6 +148,7 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 			c.get(host, minInterval) // the name may have a new address
 			return nil, cmp.Or(err, ctx.Err())
 		}
+		due = true
 		select {
 		case r := <-results:
 			if r.err == nil {
@@ -158,6 +159,8 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 		case <-next:
 		case <-refreshed:
 			latest, _ := c.get(host, refreshInterval)
+			// Only a new address may shorten the delay after the running attempt.
+			due = slices.ContainsFunc(latest.Addrs, func(a netip.Addr) bool { return !slices.Contains(addrs, a) })
 			addrs, refreshed = latest.Addrs, nil
 		}
 	}
