@@ -4,19 +4,22 @@
 // The rules cover a stalled disk, a full disk and a network partition that isolates the leader. A
 // failover disrupts clients, so a disk problem causes one only if the other members form a healthy
 // quorum. Time during which the process was not scheduled is not counted. The time limit for a disk
-// operation is tripled while commits still advance.
+// operation is ten times as long unless commits wait for it, and it grows with the data to flush.
+// Package stall covers a leader that makes no progress for other reasons.
 package health
 
 import (
 	"time"
 
+	"baton/repl/stall"
 	"baton/store/record"
 )
 
-// Observation is the state of a node at one moment. A follower sets only Call and Full.
+// Observation is the state of a node at one moment. A follower sets only the first three fields.
 type Observation struct {
-	Call uint64 // ID of the oldest pending disk operation; 0 if there is none
-	Full bool   // the disk has no space for messages
+	Call      uint64          // ID of the oldest pending disk operation; 0 if there is none
+	Full      bool            // the disk has no space for messages
+	Unflushed record.Position // bytes of the log that are not on disk yet
 
 	Leads          bool
 	Quorum         int  // number of members that form a quorum
@@ -36,8 +39,10 @@ type Peer struct {
 
 // Verdict holds the disk's condition and the actions that the node must take.
 type Verdict struct {
-	Stalled time.Duration // how long the same disk operation has been pending
-	Full    bool          // the disk has been full for a sustained period
+	// Stalled is how long the same disk operation has been pending, less the time that a slow disk needs
+	// for the unflushed data.
+	Stalled time.Duration
+	Full    bool // the disk has been full for a sustained period
 
 	Resign     bool   // stop leading at once
 	TransferTo string // transfer leadership to this node; empty for no transfer
@@ -55,13 +60,15 @@ type Evaluator struct {
 	timeout time.Duration // election timeout
 	at      time.Time     // time of the last observation
 
-	call     uint64
-	stalled  streak // how long the oldest disk operation has been pending
-	full     streak
-	hasSpace streak // how long the disk has had free space
-	isFull   bool
+	call      uint64
+	stalled   streak        // how long the oldest disk operation has been pending
+	allowance time.Duration // time for the most data that was unflushed during that operation
+	full      streak
+	hasSpace  streak // how long the disk has had free space
+	isFull    bool
 
 	commit       progress            // commit position while this node leads
+	commitWait   streak              // how long records have waited for the commit position to advance
 	flushed      map[string]progress // flushed position of each follower
 	quorumLostAt time.Time           // when the quorum was lost; zero while there is one
 }
@@ -98,7 +105,7 @@ func New(electionTimeout time.Duration) *Evaluator {
 func (j *Evaluator) Interval() time.Duration { return j.timeout / 8 }
 
 const (
-	slowDiskTimeouts = 3  // time limit for a disk operation while commits advance, in election timeouts
+	slowDiskTimeouts = 10 // time limit for a disk operation that delays no commit, in election timeouts
 	recoveryTimeouts = 10 // how long a full disk must have free space again, in election timeouts
 )
 
@@ -108,6 +115,10 @@ func (j *Evaluator) Evaluate(now time.Time, s Observation) Verdict {
 	same := s.Call != 0 && s.Call == j.call
 	j.call = s.Call
 	j.stalled.add(same, passed)
+	if !same {
+		j.allowance = 0
+	}
+	j.allowance = max(j.allowance, stall.WriteTime(s.Unflushed))
 	j.full.add(s.Full, passed)
 	j.hasSpace.add(!s.Full, passed)
 	if j.full.duration >= j.timeout/2 {
@@ -115,8 +126,9 @@ func (j *Evaluator) Evaluate(now time.Time, s Observation) Verdict {
 	} else if j.hasSpace.duration >= recoveryTimeouts*j.timeout {
 		j.isFull = false
 	}
-	v := Verdict{Stalled: j.stalled.duration, Full: j.isFull}
+	v := Verdict{Stalled: max(j.stalled.duration-j.allowance, 0), Full: j.isFull}
 	if !s.Leads {
+		j.commitWait = streak{}
 		j.quorumLostAt, j.commit, j.flushed = time.Time{}, progress{}, map[string]progress{}
 		return v
 	}
@@ -141,6 +153,7 @@ func (j *Evaluator) elapsedRunning(now time.Time) time.Duration {
 // been unchanged.
 func (j *Evaluator) trackPositions(s Observation, passed time.Duration) {
 	j.commit.update(s.Commit, passed)
+	j.commitWait.add(s.Append > s.Commit && j.commit.unchanged.duration > 0, passed)
 	for _, o := range s.Peers {
 		p := j.flushed[o.Node]
 		if o.Flushed == 0 {
@@ -166,11 +179,11 @@ func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
 	if healthy < s.Quorum {
 		return
 	}
-	if !stuck {
+	if j.commitWait.duration < j.timeout {
 		limit *= slowDiskTimeouts
 	}
 	switch {
-	case j.stalled.duration >= limit:
+	case v.Stalled >= limit:
 		v.Resign = true
 	case j.full.duration >= j.timeout && stuck && s.Append > s.Commit:
 		v.Resign = true // the leader cannot even write the records that it has accepted

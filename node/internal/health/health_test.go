@@ -55,6 +55,7 @@ func attached(node string, sent, flushed record.Position) health.Peer {
 func TestStalledDisk(t *testing.T) {
 	call := leading()
 	call.Call = 7
+	call.Append = 1 << 20
 	for _, row := range []struct {
 		name   string
 		see    func(passed time.Duration) health.Observation
@@ -71,7 +72,23 @@ func TestStalledDisk(t *testing.T) {
 			s := call
 			s.Commit += record.Position(passed / time.Millisecond)
 			return s
-		}, 3*timeout + timeout/8},
+		}, 10*timeout + timeout/8},
+		{"no commit waits for the disk", func(time.Duration) health.Observation {
+			s := call
+			s.Append = s.Commit
+			return s
+		}, 10*timeout + timeout/8},
+		{"a busy disk takes 12 s for each large message", func(passed time.Duration) health.Observation {
+			s := call
+			s.Call = 1 + uint64(passed/(12*time.Second))
+			s.Unflushed = 50e6
+			return s
+		}, 0},
+		{"the disk hangs during a large message", func(time.Duration) health.Observation {
+			s := call
+			s.Unflushed = 50e6
+			return s
+		}, 14 * time.Second},
 		{"one follower is down", func(time.Duration) health.Observation {
 			s := call
 			s.Peers = s.Peers[:1]

@@ -103,7 +103,8 @@ func (m *Monitor) Run(ctx context.Context) {
 // observeNode collects the input for the health rules, including the oldest pending disk operation.
 func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 	log := m.cfg.Store.Log()
-	s := health.Observation{Call: call.Number, Full: log.Full()}
+	positions := log.Positions()
+	s := health.Observation{Call: call.Number, Full: log.Full(), Unflushed: positions.Append - positions.Flush}
 	if l == nil {
 		return s
 	}
@@ -114,7 +115,7 @@ func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 			fit[member.Data.Node] = member.Data.Trouble == "" && snap.Cluster.Members[member.Data.Node].Incarnation == member.Data.Incarnation
 		}
 	}
-	s.Leads, s.Commit, s.Append = true, l.Replication().Commit(), log.Positions().Append
+	s.Leads, s.Commit, s.Append = true, l.Replication().Commit(), positions.Append
 	s.Quorum = quorum.Size(m.cfg.ClusterSize())
 	s.Confirmed = time.Unix(0, m.zkConfirmedAt.Load())
 	for _, f := range l.Replication().Status().Followers {
