@@ -23,6 +23,7 @@ import (
 	"baton/node/broker/queue"
 	"baton/node/broker/resends"
 	"baton/node/broker/scheduler"
+	"baton/node/broker/sendwait"
 	"baton/node/broker/storage"
 	"baton/node/broker/temporary"
 	"baton/node/broker/term"
@@ -60,6 +61,7 @@ type Broker struct {
 	proposals  *proposal.Memory
 	wideSends  *semaphore.Weighted // see wideSendsMax
 	resends    resends.Table
+	sendWaits  sendwait.Meter
 	storeLimit *capacity.Store
 	cloner     message.BodyCloner
 	awakened   []*dispatcher // queues that start their dispatch in Applied; only the applier uses the list
@@ -175,6 +177,11 @@ func (b *Broker) Stats() Stats {
 		EvictedSubscribers:   b.slow.evicted.Load(),
 	}
 }
+
+// SendWaits reports how long accepted sends wait for their receipts. It measures the routing of each send,
+// and each batch of a client from its proposal to its outcome. A send that flow control blocks is not
+// accepted yet. SendWaits returns at once, even if the broker is stuck.
+func (b *Broker) SendWaits() sendwait.Stats { return b.sendWaits.Stats(b.cfg.Now()) }
 
 // Limits returns the broker's limits, with their defaults applied.
 func (b *Broker) Limits() Limits { return b.cfg.Limits }

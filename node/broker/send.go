@@ -17,6 +17,8 @@ import (
 // scoped to the session's user and to the destinations. Send does not retain m. Errors: ErrDestination, ErrMessageSize,
 // ErrTransaction, ErrClosed, and errors from [Permissions].
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
+	s.b.sendWaits.Begin(&s.routing, s.b.cfg.Now())
+	defer s.b.sendWaits.End(&s.routing)
 	if err := s.user.MaySend(to); err != nil {
 		return s.FailTransaction(tx, err)
 	}

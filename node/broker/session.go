@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/durable"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/sendwait"
 	"baton/node/broker/temporary"
 	"baton/store/record"
 )
@@ -66,6 +67,7 @@ type Session struct {
 	ops     []Op
 	router  *router
 	message record.Message // the message that Send is processing
+	routing sendwait.Wait  // in progress from the start of Send until it returns or flushes
 	scratch [64]byte       // buffer for formatting message IDs
 	wide    bool           // the current message counts in Broker.wideSends
 	// idPrefix starts the message IDs that the session generates. If it is empty, the broker generates them.
@@ -104,7 +106,8 @@ type pendingAnswer struct {
 	ops     []Op
 	batch   *messageBatch
 	bytes   int
-	held    int64 // bytes acquired from Broker.proposals
+	held    int64         // bytes acquired from Broker.proposals
+	wait    sendwait.Wait // in progress while the batch's records wait for their outcome
 	outcome Outcome
 	done    bool
 }
@@ -118,6 +121,7 @@ func (b *Broker) NewSession(c Client) *Session {
 	s.attachFeatures()
 	s.router = newRouter(b, s)
 	s.mu.changed = sync.NewCond(&s.mu)
+	context.AfterFunc(s.ctx, s.wakeWaiters)
 	return s
 }
 
@@ -161,6 +165,7 @@ func (s *Session) addOp(op Op) error {
 // Flush proposes the collected operations. It applies backpressure by blocking while too many of
 // the session's proposals are uncommitted. Error: ErrClosed.
 func (s *Session) Flush() error {
+	s.b.sendWaits.End(&s.routing) // every wait for flow control starts with a flush
 	if len(s.ops) == 0 {
 		return nil
 	}
@@ -180,6 +185,9 @@ func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 	if !s.acquireWindow(r) {
 		p.End(proposal.Abandoned)
 		return ErrClosed
+	}
+	if p.HasRecords() {
+		s.b.sendWaits.Begin(&r.wait, s.b.cfg.Now())
 	}
 	p.Attach(r)
 	p.Submit(s.b.cfg.Proposer)
@@ -217,9 +225,16 @@ func (r *pendingAnswer) End(o Outcome) {
 	s := r.s
 	s.b.proposals.Release(r.held)
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r.done, r.outcome = true, o; !s.mu.reporting {
+	r.done = true
+	r.outcome = o
+	if !s.mu.reporting {
 		s.reportOutcomes(false)
+	}
+	s.mu.Unlock()
+	if o.End == Committed {
+		s.b.sendWaits.Confirm(&r.wait, s.b.cfg.Now())
+	} else {
+		s.b.sendWaits.End(&r.wait)
 	}
 }
 
@@ -304,9 +319,12 @@ func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) 
 	s.mu.subs = slices.DeleteFunc(s.mu.subs, func(x *Subscription) bool { return x == sub })
 }
 
-// Abort unblocks all waiting calls of the session. It may be called from any goroutine.
-func (s *Session) Abort() {
-	s.cancel()
+// Abort unblocks all waiting calls of the session. It may be called from any goroutine. It never
+// blocks, so a stalled leader can disconnect its clients.
+func (s *Session) Abort() { s.cancel() }
+
+// wakeWaiters wakes the calls that wait for the session's context to end.
+func (s *Session) wakeWaiters() {
 	s.mu.Lock() // the lock prevents a lost wakeup
 	s.mu.changed.Broadcast()
 	s.mu.Unlock()
