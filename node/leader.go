@@ -23,6 +23,7 @@ import (
 	"baton/repl"
 	"baton/repl/election"
 	"baton/repl/progress"
+	"baton/repl/stall"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -48,6 +49,7 @@ type leadership struct {
 	resumed       chan struct{}          // capacity 1; signals the end of a suspension
 	draining      atomic.Bool            // the log is corrupt, and the leader is about to resign
 	viaTransfer   bool                   // leadership was transferred to this node
+	afterStall    atomic.Bool            // this node has replaced a leader that stalled
 	mu            struct {
 		sync.Mutex
 		broker  *broker.Broker
@@ -109,6 +111,7 @@ func (l *leadership) startMaintenance() {
 	if n.cfg.ZKTLS == "" { // ZooKeeper's TLS port does not answer four-letter commands
 		placer := placement.Placer{ZooKeeper: n.cfg.ZK, Machine: n.host.Machine, ViaTransfer: l.viaTransfer, Snapshot: n.group.Snapshot,
 			IsServing: l.isServing, InSync: func() []string { return l.followerSummary().InSync }, Transfer: n.transfer, Logger: n.cfg.Logger}
+		placer.AfterStall = l.afterStall.Load
 		l.wg.Go(func() { placer.Run(l.ctx) })
 	}
 }
@@ -118,7 +121,11 @@ func (l *leadership) startMaintenance() {
 func (r *role) StopLeading(why string) {
 	l := r.leadership
 	r.leadership = nil
-	r.n.state.setStatus(r.waitingStatus(why)) // update the status first, because stopping may block on the disk
+	stopping := r.waitingStatus(why)
+	if r.Self.Stalled != "" {
+		stopping.state = adminapi.StateStalled
+	}
+	r.n.state.setStatus(stopping) // update the status first, because stopping waits for the disk and for stuck goroutines
 	r.n.state.setLeadership(nil)
 	r.n.server.SetLeader(nil)
 	l.stop()
@@ -381,12 +388,12 @@ func (l *leadership) followerSummary() election.Followers {
 	st := l.leader.Status()
 	f := election.Followers{Ready: st.Ready, MembershipCommitted: st.MembershipCommitted, Learners: map[string]string{}}
 	end := l.n.store.Log().Positions().Append
+	f.Confirmed, f.Progress = l.observeProgress(st)
 	for _, peer := range st.Followers {
 		if !peer.Voter && peer.Connected && peer.State == progress.InSync {
 			f.Learners[peer.Node] = peer.Incarnation
 		}
 		if peer.Voter && peer.Connected {
-			f.Attached++
 			if f.Flushed += peer.Flushed; peer.Flushed >= end {
 				f.Complete++
 			}
@@ -396,6 +403,39 @@ func (l *leadership) followerSummary() election.Followers {
 		}
 	}
 	return f
+}
+
+// observeProgress returns the input of the stall detector, and reports whether a client's batch was
+// confirmed. It waits for no goroutine or lock that handles messages.
+func (l *leadership) observeProgress(st repl.LeaderStatus) (confirmed bool, o stall.Observation) {
+	positions := l.n.store.Log().Positions()
+	o = stall.Observation{
+		Commit:   st.Commit,
+		Flush:    positions.Flush,
+		Append:   positions.Append,
+		Proposed: record.Position(st.Outstanding),
+		Required: l.n.policy.Followers(st.Quorum.Replicas),
+	}
+	for _, peer := range st.Followers {
+		if peer.Voter && peer.Connected {
+			o.Followers = append(o.Followers, stall.Follower{
+				Node:       peer.Node,
+				Sent:       peer.Next,
+				Received:   peer.Received,
+				Flushed:    peer.Flushed,
+				Snapshot:   peer.Snapshot,
+				Backlogged: peer.Backlogged,
+			})
+		}
+	}
+	b, _ := l.currentService()
+	if b == nil {
+		return false, o
+	}
+	waits := b.SendWaits()
+	o.ClientWaits = waits.Waiting
+	o.ClientProgress = waits.Progress
+	return waits.Confirmed > 0, o
 }
 
 // runPeriodically runs a background task every Config.RetentionInterval, from the epoch's first

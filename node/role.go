@@ -126,6 +126,9 @@ func (r *role) runIteration() time.Duration {
 	r.transferToRestored()
 	r.adoptCluster()
 	wake, idle := r.Advance()
+	if r.leadership != nil && r.FollowsStall() {
+		r.leadership.afterStall.Store(true)
+	}
 	r.n.size.Store(int32(r.Replicas()))
 	r.checkClusterSize()
 	r.checkElectionQuorum()

@@ -30,6 +30,8 @@ func (r *role) Publish(decision election.Decision) {
 		Process: r.n.process, Machine: r.n.host.Machine, Trouble: cmp.Or(diskReason, r.n.revocations.OwnProblem(), r.n.health.FilesProblem()),
 		DiskFault: string(diskFault), Replicas: cfg.Replicas, Format: int(record.NewestType), Restored: r.restoredEnd(),
 		Requested: r.n.state.currentView().elections.Requested,
+		Confirmed: uint64(r.Self.Confirmed),
+		Stall:     group.Stall{Epoch: uint64(r.Self.Stall.Epoch), Count: r.Self.Stall.Count},
 	}
 	if r.n.halt.Current() != nil { // a node that cannot apply its log must lose every tied election
 		d.Weight = math.MinInt32

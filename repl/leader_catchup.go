@@ -39,8 +39,11 @@ const backlogMemory = 10 * time.Second
 // isThrottling reports whether producers are delayed so that the follower can catch up. A follower that
 // applies records too slowly limits only its own intake. The caller must hold Leader.mu.
 func (pe *peer) isThrottling(now time.Time) bool {
-	return pe.trend.Throttle() && now.Sub(pe.backlogged) > backlogMemory
+	return pe.trend.Throttle() && !pe.isBacklogged(now)
 }
+
+// isBacklogged reports whether the follower is limited by its index. The caller must hold Leader.mu.
+func (pe *peer) isBacklogged(now time.Time) bool { return now.Sub(pe.backlogged) <= backlogMemory }
 
 // observeCatchUps updates the trend of each follower that is behind, and turns admission control on
 // or off. The caller must hold mu.

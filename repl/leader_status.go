@@ -46,6 +46,7 @@ type FollowerStatus struct {
 	RTT                       time.Duration // latest round-trip time from an append to its ack
 	CatchUp                   *CatchUp      // nil unless the follower is connected and behind
 	Snapshot                  bool          // the catch-up is a snapshot transfer
+	Backlogged                bool          // the follower has recently waited for its index; see FollowerConfig.Backlogged
 }
 
 func (l *Leader) Status() LeaderStatus {
@@ -70,6 +71,7 @@ func (l *Leader) Status() LeaderStatus {
 		if f.LagBytes, f.LagKnown = pe.lag(end); f.LagBytes > 0 {
 			f.Lag = pe.prog.LagTime(end, now)
 		}
+		f.Backlogged = pe.isBacklogged(now)
 		if f.Connected {
 			f.Remote = pe.remote
 		}

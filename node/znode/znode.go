@@ -52,6 +52,9 @@ func ViewOf(s group.Snapshot) election.View {
 			LastEpoch: record.Epoch(d.Epoch), Position: d.Position, Sealed: record.Epoch(d.Sealed), Ballot: d.Ballot,
 			Suspect: record.Epoch(d.Suspect), Weight: d.Weight, Replicas: d.Replicas,
 			Loss: record.Loss{Known: LogEndOf(d.Loss.Known), Possible: LogEndOf(d.Loss.Possible)}}
+		e.Unhealthy = d.Trouble != ""
+		e.Confirmed = record.Epoch(d.Confirmed)
+		e.Stall = election.Stall{Epoch: record.Epoch(d.Stall.Epoch), Count: d.Stall.Count}
 		e.Address = strings.TrimPrefix(d.Address, AddressScheme) // a tls:// prefix is kept, because Follow needs it
 		v.Members = append(v.Members, e)
 	}

@@ -34,6 +34,20 @@
 //   - ZooKeeper may lose data. After a wipe or a rollback, a new epoch is higher than every
 //     published seal, and no epoch is decided twice. See "ZooKeeper rollback".
 //
+// # Stalled leaders
+//
+// A leader can respond to its followers and still commit nothing, for example if its host loses large
+// packets. Its log is then the longest, so it would win every election. Three rules replace it:
+//
+//   - A leader that package stall reports starts an election, if a quorum of the other voters can take
+//     over. It publishes a [Stall] when it steps down. So does a leader that its followers replace
+//     while it waits for their acks.
+//   - A node with a Stall sits out: the election counts neither its log nor its seal, so the safety
+//     argument is unchanged. If the other voters cannot elect a leader, its log and its seal count.
+//   - Each further stall doubles the time limit of the next leader, and delays its followers' suspicion.
+//
+// All stalls end when a later leader publishes that it has confirmed a send.
+//
 // # Storage faults
 //
 // The argument above assumes that a voter still has its acknowledged data. A voter that may have

@@ -126,12 +126,16 @@ func (e *Elector) observeBallot(v View) {
 	}
 }
 
-// stepLeader returns a leader's next step. Only a higher epoch makes the leader step down.
+// stepLeader returns a leader's next step. Only a higher epoch makes the leader step down. A stalled
+// leader writes that epoch itself, so it keeps leading while ZooKeeper accepts no write.
 func (e *Elector) stepLeader(v View, s Self) Step {
 	c := v.Cluster
 	mine := s.isLeaderOf(c) && c.Replicas == s.leaderMembership().Replicas && c.MembershipVersion == s.MembershipVersion
 	changeReady := len(c.Target) > 0 && s.Ready
 	switch {
+	case mine && s.Stalled != "":
+		next := NextElection(c, highestSealed(v, s), "", e.cfg.NewID())
+		return Step{Kind: StartElection, Cluster: next, Reason: s.Stalled}
 	case mine && c.isJoint():
 		return e.leaveJoint(c, s)
 	case mine && !c.isJoint() && changeReady:
@@ -171,34 +175,14 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 		return waitForOperator("%s", Diagnose(v)) // another election would not change the outcome
 	}
 	if ok {
-		if awaitsTransferTarget(voters, sealed, c.Prefer) && !e.heldFor("prefer", timerKey(v), e.cfg.ElectionTimeout) {
-			return wait("waiting for %s, the target of the leadership transfer", c.Prefer)
-		}
-		if m, ok := findNewerLog(voters, sealed, c.Epoch); ok && !e.heldFor("newer", timerKey(v), e.cfg.ElectionTimeout) {
-			return wait("waiting for %s, whose log has records of epoch %d", m.Node, m.LastEpoch)
-		}
-		if e.observedBallot == "" || e.observedBallot != c.Ballot {
-			if !e.heldFor("unwatched", timerKey(v), e.cfg.ElectionTimeout) {
-				return wait("waiting for another member to choose the leader of epoch %d, because this node missed the start of the election", c.Epoch)
-			}
-			return e.startElection(v, s, voters, fmt.Sprintf("all available members missed the start of the election for epoch %d", c.Epoch))
-		}
-		if !e.isMyTurn("elect", timerKey(v), sealed, s) {
-			return wait("waiting for %s to elect the leader", sealed[0].Node)
-		}
-		w := c.clone()
-		w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
-		if c.isJoint() {
-			w.MembershipVersion = c.nextMembershipVersion() // outrank any membership logged by an earlier leader
-		}
-		return Step{Kind: Elect, Cluster: w, Rule: rule, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule.Explain())}
+		return e.decideElection(v, s, win, rule)
 	}
 	if quorumOf(c.configuration(), sealed) && !c.hasQuorum(sealed) && !e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout) {
 		return wait("waiting for a quorum of the %d previous members (%s)", c.Outgoing.Replicas, joinIDs(c.Outgoing.Members))
 	}
 	able := 0 // voters that have sealed or can still seal
 	for _, m := range voters {
-		if m.Sealed < c.Epoch || m.Position >= 0 || m.isWitness() {
+		if m.canSeal(c) {
 			able++
 		}
 	}
@@ -212,6 +196,42 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 		return wait("waiting for more members to seal epoch %d: %s", c.Epoch, v.describeDataLoss(sealed))
 	}
 	return wait("waiting for a quorum to seal epoch %d (%d sealed, %d required)%s", c.Epoch, len(sealed), need, recoveryAdvice(v))
+}
+
+// decideElection returns the next step of an election that has enough seals. The caller passes the best of
+// all sealed candidates, and the rule that makes it the best.
+func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
+	c := v.Cluster
+	voters := v.voters()
+	sealed := sealedFor(voters, c)
+	if awaitsTransferTarget(voters, sealed, c.Prefer) && !e.heldFor("prefer", timerKey(v), e.cfg.ElectionTimeout) {
+		return wait("waiting for %s, the target of the leadership transfer", c.Prefer)
+	}
+	if m, ok := findNewerLog(voters, sealed, c.Epoch); ok && !e.heldFor("newer", timerKey(v), e.cfg.ElectionTimeout) {
+		return wait("waiting for %s, whose log has records of epoch %d", m.Node, m.LastEpoch)
+	}
+	chosen, decided := e.pickWithoutStalled(v, s, win)
+	if !decided {
+		return wait("waiting for a quorum to seal epoch %d without the leader that stalled", c.Epoch)
+	}
+	if chosen.Node != win.Node {
+		win, rule = chosen, RuleSitOut
+	}
+	if e.observedBallot == "" || e.observedBallot != c.Ballot {
+		if !e.heldFor("unwatched", timerKey(v), e.cfg.ElectionTimeout) {
+			return wait("waiting for another member to choose the leader of epoch %d, because this node missed the start of the election", c.Epoch)
+		}
+		return e.startElection(v, s, voters, fmt.Sprintf("all available members missed the start of the election for epoch %d", c.Epoch))
+	}
+	if !e.isMyTurn("elect", timerKey(v), sealed, s) {
+		return wait("waiting for %s to elect the leader", sealed[0].Node)
+	}
+	w := c.clone()
+	w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
+	if c.isJoint() {
+		w.MembershipVersion = c.nextMembershipVersion() // outrank any membership logged by an earlier leader
+	}
+	return Step{Kind: Elect, Cluster: w, Rule: rule, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule.Explain())}
 }
 
 // stepElected returns the next step when the epoch has a leader, or the cluster was just created.
@@ -247,7 +267,7 @@ func (e *Elector) stepElected(v View, s Self) Step {
 	if why != "" {
 		e.suspect, e.suspectReason = c.Epoch, why
 		suspects := suspectingVoters(voters, s, c.Epoch)
-		if need := quorum.Size(c.Replicas); len(suspects) >= need {
+		if len(suspects) >= quorum.Size(c.Replicas) && !e.backsOff(v, s) {
 			return e.startElection(v, s, suspects, fmt.Sprintf("%d of %d members cannot reach %s (%s)", len(suspects), c.Replicas, c.Leader, why))
 		}
 	}

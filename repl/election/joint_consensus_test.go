@@ -11,7 +11,7 @@ import (
 
 func servingLeader(change ...func(*election.View)) *fakeHost {
 	p := startLoop(threeMemberView(change...), self("n1", voters))
-	p.followers = election.Followers{Ready: true, Attached: 2, InSync: []string{"n2", "n3"}}
+	p.followers = election.Followers{Ready: true, InSync: []string{"n2", "n3"}}
 	p.loop.Advance()
 	p.drain()
 	return p

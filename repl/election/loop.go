@@ -1,11 +1,12 @@
 package election
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
-	"baton/repl/quorum"
+	"baton/repl/stall"
 	"baton/store/record"
 )
 
@@ -58,12 +59,13 @@ type Leader interface {
 // Followers summarizes a leader's replication state.
 type Followers struct {
 	Ready               bool              // the first record of the epoch is committed
-	Attached            int               // number of connected voters, excluding the leader
 	InSync              []string          // IDs of the voters that are in sync
 	Learners            map[string]string // incarnations of the learners that are in sync, by node ID
 	Complete            int               // number of voters that have flushed the whole log
 	Flushed             record.Position   // sum of the voters' flushed positions
 	MembershipCommitted bool              // a quorum has flushed the newest membership record
+	Confirmed           bool              // a client's send was confirmed in this epoch
+	Progress            stall.Observation
 }
 
 // Link controls the node's follower role.
@@ -91,9 +93,8 @@ const (
 	// retryWrite is the delay after a failed ZooKeeper write. A version conflict uses a tenth of
 	// the delay, because the watch soon delivers the new state.
 	retryWrite = 200 * time.Millisecond
-	// These durations are in election timeouts.
-	ineligibleTimeouts = 5 // how long a node that failed to lead stays ineligible
-	isolationTimeouts  = 3 // how long a new leader waits for running members to connect
+	// ineligibleTimeouts is how long, in election timeouts, a node that failed to lead stays ineligible.
+	ineligibleTimeouts = 5
 )
 
 // Loop executes the decisions of an [Elector] in the order that the package comment specifies. It
@@ -122,7 +123,8 @@ type Loop struct {
 	writing         bool      // a write to the cluster znode is in flight
 	retryAt         time.Time // earliest time to retry a failed ZooKeeper write
 	ineligibleUntil time.Time // time at which Self.Ineligible is cleared
-	isolatedUntil   time.Time // time at which a leader without enough followers resigns; zero if it has enough
+
+	stalls *stallDetectors // nil unless the node leads
 }
 
 // NewLoop returns the election loop for a node. It reads the initial log state from the host.
@@ -161,6 +163,7 @@ func (l *Loop) Advance() (wake time.Duration, idle bool) {
 		}
 		l.Self.Ready = l.Self.Followers.Ready
 		l.updateEligibility(l.host.Now())
+		l.checkProgress(l.host.Now())
 		if last, end := l.host.Log(); last != l.Self.LastEpoch {
 			l.reloadLogState() // the last epoch in the log has changed
 		} else {
@@ -186,10 +189,13 @@ func (l *Loop) nextWake(now time.Time, wake time.Duration) time.Duration {
 	if wake > 0 {
 		d = min(d, wake)
 	}
-	for _, at := range []time.Time{l.retryAt, l.ineligibleUntil, l.isolatedUntil} {
+	for _, at := range []time.Time{l.retryAt, l.ineligibleUntil} {
 		if left := at.Sub(now); left > 0 {
 			d = min(d, left)
 		}
+	}
+	if l.Self.Leading != 0 {
+		d = min(d, l.stallInterval())
 	}
 	if l.Self.Donor {
 		d = min(d, l.timeout/20) // poll: no event signals that a donor's followers have caught up
@@ -341,10 +347,9 @@ func (l *Loop) StepDown(why string) {
 	if l.Self.Leading == 0 {
 		return
 	}
-	if l.isIsolatedLeader() {
-		l.SuspendCandidacy(fmt.Sprintf("%s was elected for epoch %d, but the other members could not connect to it", l.Self.Node, l.Self.Leading))
-	}
-	l.host.StopLeading(why)
+	l.recordStall()
+	l.host.StopLeading(cmp.Or(l.Self.Stalled, why))
+	l.Self.Stalled = ""
 	l.Self.Leading, l.Self.Donor = 0, false
 	l.Self.setLeaderMembership(Membership{})
 	l.reloadLogState()
@@ -422,9 +427,7 @@ func (l *Loop) SuspendCandidacy(why string) {
 	l.Self.Ineligible, l.ineligibleUntil = why, l.host.Now().Add(ineligibleTimeouts*l.timeout)
 }
 
-// updateEligibility lifts an expired suspension unless the node is still unhealthy. It also makes a
-// new leader resign if running members do not connect to it, for example because its token differs
-// or its replication port is unreachable.
+// updateEligibility lifts an expired suspension unless the node is still unhealthy.
 func (l *Loop) updateEligibility(now time.Time) {
 	switch {
 	case l.Self.Ineligible == "" || now.Before(l.ineligibleUntil):
@@ -433,23 +436,4 @@ func (l *Loop) updateEligibility(now time.Time) {
 	default:
 		l.Self.Ineligible, l.ineligibleUntil = "", time.Time{}
 	}
-	switch {
-	case !l.isIsolatedLeader():
-		l.isolatedUntil = time.Time{}
-	case l.isolatedUntil.IsZero():
-		l.isolatedUntil = now.Add(isolationTimeouts * l.timeout)
-	case now.After(l.isolatedUntil):
-		l.isolatedUntil = time.Time{}
-		l.Resign(fmt.Sprintf("%s cannot lead: the other members are running but do not connect to it", l.Self.Node))
-	}
-}
-
-// isIsolatedLeader reports whether a new leader cannot commit because too few voters have
-// connected, although the other running voters form a quorum and could elect another leader.
-func (l *Loop) isIsolatedLeader() bool {
-	if l.Self.Leading == 0 || !l.View.Connected {
-		return false
-	}
-	f, need := l.host.Followers(), quorum.Size(l.Replicas())
-	return !f.Ready && 1+f.Attached < need && l.View.CountVoters(l.Self.Node) >= need
 }

@@ -152,7 +152,7 @@ func TestPromoteLearner(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := startLoop(threeMemberView(), self("n1", voters))
-			p.followers = election.Followers{Ready: true, Attached: 2, InSync: []string{"n2", "n3"}}
+			p.followers = election.Followers{Ready: true, InSync: []string{"n2", "n3"}}
 			if c.want == nil {
 				c.before(p)
 			}
@@ -166,22 +166,6 @@ func TestPromoteLearner(t *testing.T) {
 			require.Equal(t, c.want, p.drain())
 		})
 	}
-}
-
-// A leader resigns if running members do not connect to it.
-func TestLeaderWithoutFollowersResigns(t *testing.T) {
-	p := startLoop(threeMemberView(), self("n1", voters))
-	p.loop.Advance()
-	require.Empty(t, p.drain())
-	p.now = t0.Add(3*time.Second + time.Millisecond)
-	p.loop.Advance()
-	require.Len(t, p.did, 2)
-	require.Contains(t, p.did[0], "do not connect")
-	require.Equal(t, "stop leading", p.did[1])
-	require.NotEmpty(t, p.loop.Self.Ineligible)
-	p.now = p.now.Add(5 * time.Second)
-	p.loop.Advance()
-	require.Empty(t, p.loop.Self.Ineligible, "others had their turn")
 }
 
 func TestCountVotersIgnoresDuplicateZnodes(t *testing.T) {

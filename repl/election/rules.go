@@ -201,6 +201,7 @@ const (
 	RuleTransfer      Rule = "transfer"
 	RuleWeight        Rule = "weight"
 	RuleJoinOrder     Rule = "join_order"
+	RuleSitOut        Rule = "sit_out" // a stalled node would have won, but sat out
 )
 
 // rules lists the criteria for comparing candidates, in order of precedence.
@@ -219,6 +220,8 @@ func (r Rule) Explain() string {
 		return "the logs are equal and it has the highest weight"
 	case RuleJoinOrder:
 		return "the logs are equal and it joined first"
+	case RuleSitOut:
+		return "it has the newest log except for a leader that stalled"
 	}
 	return "it is the only candidate"
 }

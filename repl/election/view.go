@@ -96,6 +96,15 @@ type Member struct {
 	// Loss is set after a storage fault. It holds a lower and an upper bound for the former end of
 	// the log. A witness publishes a Loss and a Ballot, but no Position.
 	Loss record.Loss
+
+	Unhealthy bool         // the node reports a reason why it should not lead
+	Confirmed record.Epoch // newest epoch in which the node has confirmed a send as the leader, or 0
+	Stall     Stall        // the node's last stall as the leader
+}
+
+// canSeal reports whether the member's seal counts in the current election, or may still arrive.
+func (m Member) canSeal(c Cluster) bool {
+	return m.Sealed < c.Epoch || m.Position >= 0 || m.isWitness()
 }
 
 // View is one node's snapshot of the state in ZooKeeper.
@@ -196,6 +205,8 @@ type Self struct {
 	DamagedAt        record.Position // position just after the start of the corruption; 0 if unknown
 	Donor            bool            // the node may lead despite Damaged, without clients; see donor.go
 	LoggedMembership Membership      // membership in the newest epoch-start record; zero if there is none
+	Confirmed        record.Epoch    // see Member.Confirmed
+	Stall            Stall           // see Member.Stall
 
 	// The remaining fields are set only while the node leads. They hold the leader's copy of the
 	// membership, which survives a ZooKeeper wipe, and its replication state.
@@ -206,6 +217,7 @@ type Self struct {
 	Target            []string
 	Ready             bool // the first record of the epoch is committed
 	Followers         Followers
+	Stalled           string // why the leader starts an election for its successor, or ""
 }
 
 func (s Self) leaderMembership() Membership {

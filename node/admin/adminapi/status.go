@@ -30,6 +30,7 @@ const (
 	StatePromoting  = "promoting"   // the leader's first record is not committed and applied yet
 	StateHalted     = "halted"      // the leader cannot apply its log; see Status.Halt
 	StateNoQuorum   = "no quorum"   // the leader has too few followers
+	StateStalled    = "stalled"     // the leader confirms no send, or has resigned for that reason and is still stuck
 	StateProbing    = "probing"     // the follower is finding the end of the common log prefix
 	StateCatchingUp = "catching up" // the follower is receiving older records
 	StateInSync     = "in sync"     // the follower is within the lag limit
@@ -80,6 +81,7 @@ type Status struct {
 	Users     *Users     `json:"users,omitempty"`     // nil if authentication is disabled
 	ZooKeeper ZooKeeper  `json:"zookeeper"`
 	Clients   Clients    `json:"clients"`
+	Sends     Sends      `json:"sends"`
 	Counters  Counters   `json:"counters"`
 	Process   Process    `json:"process"`
 	Usage     Usage      `json:"usage"`
@@ -373,6 +375,17 @@ type Clients struct {
 
 	Memory ClientMemory `json:"memory"`
 }
+
+// Sends shows how long accepted sends wait for their receipts. Acknowledgements count as sends. A send
+// that flow control blocks is not accepted yet. All fields are zero unless the node serves clients.
+type Sends struct {
+	ConfirmMS     float64 `json:"confirm_ms"`      // median time of the last 256 confirmations; 0 before the first
+	LongestWaitMS int64   `json:"longest_wait_ms"` // age of the oldest send without a receipt; 0 if there is none
+	StalledMS     int64   `json:"stalled_ms"`      // the part of that age in which no send was confirmed
+}
+
+// StallLimit is the value of Sends.StalledMS at which a leader reports [StateStalled].
+const StallLimit = 3 * time.Second
 
 // ClientMemory is the memory currently used for clients, in bytes. Each field has its own limit.
 type ClientMemory struct {

@@ -26,11 +26,14 @@ type Placer struct {
 	ZooKeeper   []string // servers as host:port; they must answer four-letter commands
 	Machine     string   // ID of this machine
 	ViaTransfer bool     // this node became leader through a transfer, so it keeps its leadership
-	Snapshot    func() group.Snapshot
-	IsServing   func() bool
-	InSync      func() []string // returns the IDs of the in-sync followers
-	Transfer    func(ctx context.Context, to string) error
-	Logger      *slog.Logger
+	// AfterStall reports whether this node has replaced a stalled leader. It then keeps its leadership,
+	// because the stalled node may look like a healthy follower.
+	AfterStall func() bool
+	Snapshot   func() group.Snapshot
+	IsServing  func() bool
+	InSync     func() []string // returns the IDs of the in-sync followers
+	Transfer   func(ctx context.Context, to string) error
+	Logger     *slog.Logger
 }
 
 // Run checks the placement until ctx ends. It returns at once unless this machine runs one of the
@@ -42,6 +45,9 @@ func (p Placer) Run(ctx context.Context) {
 	}
 	wanted := p.ViaTransfer
 	for asked := uint64(0); sleep.For(ctx, placementInterval); {
+		if p.AfterStall() {
+			return
+		}
 		snap := p.Snapshot()
 		if !p.IsServing() || !snap.Connected || snap.Reads == asked {
 			continue // already checked; a ZooKeeper election would have incremented snap.Reads

@@ -12,6 +12,7 @@ import (
 	"baton/repl/election"
 	"baton/repl/internal/tally"
 	"baton/repl/quorum"
+	"baton/repl/stall"
 	"baton/store/record"
 )
 
@@ -394,8 +395,14 @@ func (n *node) StopLeading(string) {
 func (n *node) Followers() election.Followers {
 	n.advanceCommit()
 	f := election.Followers{Ready: n.leads.commit >= n.leads.start}
+	f.Progress = stall.Observation{
+		Commit:   n.leads.commit,
+		Flush:    n.End,
+		Append:   max(n.leads.start, n.leads.commit),
+		Required: n.w.Policy.Followers(n.Replicas),
+	}
 	for _, m := range n.votingFollowers() {
-		f.Attached++
+		f.Progress.Followers = append(f.Progress.Followers, stall.Follower{Node: m.ID})
 		f.InSync = append(f.InSync, m.ID)
 	}
 	return f
@@ -418,6 +425,8 @@ func (n *node) memberData(d election.Decision) election.Member {
 	m := election.Member{Node: n.ID, Incarnation: n.Incarnation, Replicas: n.Replicas, LastEpoch: n.loop.Self.LastEpoch,
 		Sealed: n.loop.Self.Sealed, Suspect: d.Suspect, Weight: n.Weight, Loss: n.loop.Self.PublishedLoss()}
 	m.Position, m.Ballot = n.loop.Self.Candidacy()
+	m.Unhealthy = n.loop.Self.Ineligible != ""
+	m.Stall = n.loop.Self.Stall
 	if n.leads != nil {
 		m.Address = n.ID
 	}

@@ -8,7 +8,8 @@
 //
 // Production code decides elections, commits, learner promotion and log divergence. ZooKeeper may
 // be rolled back once, but is never wiped. The cluster may start with any subset of three nodes and
-// change to any other subset.
+// change to any other subset. In every election, any subset of the nodes may have stalled as leaders,
+// and the wait for the seals of the others may have ended or not.
 //
 // # State space reduction
 //

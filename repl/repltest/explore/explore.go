@@ -24,6 +24,7 @@ const (
 	BugNewCommits                 // commits ignore the outgoing members during joint consensus
 	BugEarlyLeaveJoint            // joint consensus ends before both quorums have flushed it
 	BugIgnoreLoggedMembership     // a node ignores a newer membership in its own log
+	BugSitOutSealCounts           // the seal of a node that sits out counts, although its log is not compared
 )
 
 // Config bounds the exploration.

@@ -62,6 +62,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 		"followers acknowledge before flushing":             {Epochs: 3, Records: 1, Crashes: 1, Bug: explore.BugAckEarly},
 		"an epoch is decided twice":                         {Epochs: 2, Records: 1, Crashes: 1, Rollbacks: 1, Bug: explore.BugStaleSeals},
 		"a node publishes a position that is not durable":   {Epochs: 4, Records: 2, Bug: explore.BugMemoryPosition},
+		"the seal of a node that sits out counts":           {Epochs: 2, Records: 1, Bug: explore.BugSitOutSealCounts},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.States = 8_000_000

@@ -19,8 +19,11 @@ type rules struct {
 	memberships map[membership]election.Membership
 }
 
-// outcome is the result of an election: the leader's index, or -1, and the membership version.
-type outcome struct{ leader, changed int8 }
+// outcome is the result of an election: the nodes that can win, and the membership version.
+type outcome struct {
+	winners [nodes]bool
+	changed int8
+}
 
 // ballot is the state of an election as one elector sees it.
 type ballot struct {
@@ -60,11 +63,29 @@ func (b ballot) cluster() election.Cluster {
 	return c
 }
 
-// electLeader runs the production Elector on an election state and returns the result.
+// electLeader returns the possible results of an election state, for every set of stalled nodes.
 func (r *rules) electLeader(b ballot) outcome {
-	if w, ok := r.elected[b]; ok {
-		return w
+	result, cached := r.elected[b]
+	if cached {
+		return result
 	}
+	for stalled := range int8(1 << nodes) {
+		d := r.decideElection(b, stalled)
+		if d.Kind != election.Elect {
+			continue
+		}
+		result.changed = membershipOf(d.Cluster).version
+		for i := range nodes {
+			result.winners[i] = result.winners[i] || d.Cluster.Leader == nodeID(i)
+		}
+	}
+	r.elected[b] = result
+	return result
+}
+
+// decideElection runs the production Elector on an election state. stalled is a bit set of the nodes that
+// have stalled. If the elector waits, it is asked again after its timer.
+func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
 	if r.bug == BugIgnoreOutgoing {
 		v.Cluster.Outgoing = election.Configuration{}
@@ -83,34 +104,44 @@ func (r *rules) electLeader(b ballot) outcome {
 		if r.bug == BugNoEpoch {
 			last = 1
 		}
-		v.Members = append(v.Members, election.Member{Node: nodeID(i), Incarnation: incarnationName(d), Sequence: seq,
-			LastEpoch: last, Position: int64(m.end), Sealed: record.Epoch(m.sealed), Ballot: r.ballotName(m.ballot, b.current)})
+		member := election.Member{
+			Node:        nodeID(i),
+			Incarnation: incarnationName(d),
+			Sequence:    seq,
+			LastEpoch:   last,
+			Position:    int64(m.end),
+			Sealed:      record.Epoch(m.sealed),
+			Ballot:      r.ballotName(m.ballot, b.current),
+		}
+		switch {
+		case stalled>>i&1 == 0:
+		case r.bug == BugSitOutSealCounts:
+			member.LastEpoch, member.Position = 0, 0
+		default:
+			member.Stall = election.Stall{Epoch: record.Epoch(seq + 1), Count: 1}
+		}
+		v.Members = append(v.Members, member)
 		if d == b.registry[i] && m.sealed == b.epoch && b.epoch > 0 && seq < low {
 			first, low = i, seq
 		}
 	}
-	win := outcome{leader: -1}
-	if first >= 0 {
-		e := record.Epoch(b.epoch)
-		el, at := election.New(election.Config{}), time.Unix(1, 0)
-		self := election.Self{Node: nodeID(first), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: incarnationName(b.registry[first]),
-			Sealed: e, SealedHere: e, SealedFor: "now"}
-		before := v
-		before.Cluster.Epoch, before.Cluster.Ballot = e-1, "before"
-		if b.fresh {
-			el.Decide(at, before, self) // let the elector observe the start of the election
-		}
-		d := el.Decide(at, v, self)
-		if d.Kind == election.Elect {
-			for i := range b.member {
-				if d.Cluster.Leader == nodeID(i) {
-					win = outcome{int8(i), membershipOf(d.Cluster).version}
-				}
-			}
-		}
+	if first < 0 {
+		return election.Decision{}
 	}
-	r.elected[b] = win
-	return win
+	e := record.Epoch(b.epoch)
+	el, at := election.New(election.Config{}), time.Unix(1, 0)
+	self := election.Self{Node: nodeID(first), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: incarnationName(b.registry[first]),
+		Sealed: e, SealedHere: e, SealedFor: "now"}
+	before := v
+	before.Cluster.Epoch, before.Cluster.Ballot = e-1, "before"
+	if b.fresh {
+		el.Decide(at, before, self) // let the elector observe the start of the election
+	}
+	d := el.Decide(at, v, self)
+	if d.Kind == election.Wait {
+		d = el.Decide(at.Add(d.Wake), v, self)
+	}
+	return d
 }
 
 // ballotName returns one string for the current ballot and another for all earlier ballots.

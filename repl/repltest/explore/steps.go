@@ -173,32 +173,37 @@ func (x *explorer) electionSteps(s *state, out func(step, *state, string)) {
 				}
 			}
 			won := x.rules.electLeader(b)
-			w := won.leader
-			if w < 0 || done[w] {
-				continue
+			for w := range int8(nodes) {
+				if won.winners[w] && !done[w] {
+					done[w] = true
+					x.leadStep(s, w, won.changed, out)
+				}
 			}
-			done[w] = true
-			nd := &s.node[w]
-			if nd.sealed != s.epoch || nd.lastEpoch() >= s.epoch || nd.n >= logMax || !x.rules.wouldLead(s, int(w), s.epoch) {
-				continue
-			}
-			t := *s
-			t.sealing, t.membership.version = false, won.changed
-			c := &t.node[w]
-			c.lead, c.vote = s.epoch, false
-			c.applyMembership(t.membership)
-			c.voters = s.registry
-			bad := ""
-			if s.led>>s.epoch&1 == 1 {
-				bad = fmt.Sprintf("epoch %d is led again, by node %d", s.epoch, w)
-			}
-			t.led |= 1 << s.epoch
-			if !s.hasCommitted(w) {
-				bad = fmt.Sprintf("node %d leads epoch %d without a committed record", w, s.epoch)
-			}
-			out(step{stepElect, 0, w, s.epoch}, &t, bad)
 		}
 	}
+}
+
+// leadStep generates the step in which w, the winner of the current election, starts to lead.
+func (x *explorer) leadStep(s *state, w, membershipVersion int8, out func(step, *state, string)) {
+	nd := &s.node[w]
+	if nd.sealed != s.epoch || nd.lastEpoch() >= s.epoch || nd.n >= logMax || !x.rules.wouldLead(s, int(w), s.epoch) {
+		return
+	}
+	t := *s
+	t.sealing, t.membership.version = false, membershipVersion
+	c := &t.node[w]
+	c.lead, c.vote = s.epoch, false
+	c.applyMembership(t.membership)
+	c.voters = s.registry
+	bad := ""
+	if s.led>>s.epoch&1 == 1 {
+		bad = fmt.Sprintf("epoch %d is led again, by node %d", s.epoch, w)
+	}
+	t.led |= 1 << s.epoch
+	if !s.hasCommitted(w) {
+		bad = fmt.Sprintf("node %d leads epoch %d without a committed record", w, s.epoch)
+	}
+	out(step{stepElect, 0, w, s.epoch}, &t, bad)
 }
 
 // leaderSteps generates the steps of leader n, which may be stale.

@@ -91,7 +91,7 @@ type Result struct {
 // together (Groce et al., "Swarm Testing", 2012).
 type swarm struct {
 	kill, power, pause, wipe, cut, oneway, breakLinks, zkCut, zkDown, zkWipe, zkRollback, expire,
-	duplicate, slowDisk, portInUse, transfer, nonMember, staleReads, trim, clocks, blackout bool
+	duplicate, slowDisk, portInUse, transfer, nonMember, staleReads, trim, clocks, blackout, loseLarge bool
 	// These faults require Config.Storage.
 	damage, damageTails, loseSegment, loseMeta, rollBack, longOutage, forceEarly bool
 

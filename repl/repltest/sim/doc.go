@@ -9,6 +9,7 @@
 //   - election: the whole role loop, including the order in which it seals, flushes, publishes,
 //     repairs the disk and writes to ZooKeeper. The simulated operator uses Diagnose and Force.
 //   - tally, quorum and progress: voting, the commit position, flow control and learner promotion.
+//   - stall: the detection of a leader that makes no progress.
 //   - diverge and accept: log comparison and the validation of frames.
 //   - suspicion: failure detection and reconnects.
 //
@@ -32,6 +33,7 @@
 //   - Disks with a META file and a partly flushed log. They can be replaced, trimmed, or lose power
 //     during a write.
 //   - Connections with individual delays, and partitions in one or both directions.
+//   - Hosts that lose only large frames, so that handshakes succeed and replication does not.
 //   - Clocks with different offsets and speeds.
 //   - Processes that are killed, paused and restarted.
 //   - A ZooKeeper with sessions and watches. It can be unavailable, slow, wiped or rolled back.

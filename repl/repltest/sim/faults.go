@@ -24,7 +24,7 @@ func (s *Sim) injectFault() {
 		{w.slowDisk, s.slowDisk}, {w.portInUse, s.occupyClientPort}, {w.transfer, s.transferLeadership}, {w.nonMember, s.startNonMember},
 		{w.damage, s.corruptEntry}, {w.trim, s.trimLog}, {w.damage, func(n *node) { n.scrubLog() }}, {w.damageTails, s.corruptLogTails},
 		{w.loseSegment, s.loseSegment}, {w.loseMeta, s.loseMeta}, {w.rollBack, s.rollBack}, {w.rollBack, s.rollBack},
-		{w.blackout, s.powerOffAll}, {w.longOutage, s.injectLongOutage},
+		{w.blackout, s.powerOffAll}, {w.longOutage, s.injectLongOutage}, {w.loseLarge, s.loseLargeFrames},
 	}
 	all = slices.DeleteFunc(all, func(f fault) bool { return !f.on })
 	if len(all) > 0 {
@@ -153,6 +153,14 @@ func (s *Sim) partitionOneWay(n *node) {
 	}
 	s.tracef("FAULT traffic from %s to %s is blocked for %s", s.nodes[from].id, s.nodes[to].id, d)
 	s.cuts[from][to] = max(s.cuts[from][to], s.now+d)
+}
+
+// loseLargeFrames makes the host of n lose the large frames that it sends, as with a wrong MTU. The fault
+// often outlasts the time limit for a stall.
+func (s *Sim) loseLargeFrames(n *node) {
+	d := 4 * s.faultDuration()
+	s.tracef("FAULT %s loses large frames for %s", n.id, d)
+	n.losesLargeUntil = max(n.losesLargeUntil, s.now+d)
 }
 
 func (s *Sim) breakLinks(n *node) {
@@ -287,6 +295,7 @@ func (s *Sim) clearFaults() {
 	for i, n := range s.nodes {
 		clear(s.cuts[i])
 		n.slowUntil, n.portInUseUntil, n.zkCut = 0, 0, 0
+		n.losesLargeUntil = 0
 		if n.proc != nil {
 			s.resumeProcess(n.proc)
 		} else if !n.isNonMember() || s.changing {

@@ -13,6 +13,7 @@ import (
 	"baton/repl/internal/tally"
 	"baton/repl/progress"
 	"baton/repl/quorum"
+	"baton/repl/stall"
 	"baton/store/record"
 )
 
@@ -30,6 +31,7 @@ type leadership struct {
 	waiting       []proposal
 	ended         bool
 	serving       bool
+	confirmed     bool   // a proposal was committed
 	donor         bool   // the leader serves no clients and sends no snapshots
 	draining      bool   // the log is corrupt, and the leader is about to resign
 	transferTo    string // target of the pending leadership transfer, or ""
@@ -184,11 +186,23 @@ func (l *leadership) isVoter(id string, pe *peer) bool {
 
 func (l *leadership) followers() election.Followers {
 	f := election.Followers{Ready: l.commit >= l.epochEnd, Learners: map[string]string{}}
+	f.Confirmed = l.confirmed
+	f.Progress = stall.Observation{
+		Commit:   l.commit,
+		Flush:    l.p.n.disk.flushEnd(),
+		Append:   l.p.n.disk.end(),
+		Required: l.p.n.s.cfg.Policy.Followers(l.membership.Replicas),
+	}
 	rule, self := l.collectAcks()
 	f.MembershipCommitted = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || l.p.n.s.cfg.Bug == BugEarlyLeaveJoint
 	for _, id := range l.order {
 		if pe := l.peers[id]; l.isVoter(id, pe) && pe.session != nil {
-			f.Attached++
+			f.Progress.Followers = append(f.Progress.Followers, stall.Follower{
+				Node:     id,
+				Sent:     pe.Prog.Next(),
+				Received: pe.Prog.Received(),
+				Flushed:  pe.Prog.Flushed(),
+			})
 			if f.Flushed += pe.Prog.Flushed(); pe.Prog.Flushed() >= l.p.n.disk.end() {
 				f.Complete++
 			}
@@ -241,6 +255,7 @@ func (l *leadership) advanceCommit() {
 	s.check.onCommit(l, to)
 	l.p.applyUpTo(to)
 	for len(l.waiting) > 0 && l.waiting[0].end <= to {
+		l.confirmed = true
 		l.waiting[0].done(true)
 		l.waiting = l.waiting[1:]
 	}

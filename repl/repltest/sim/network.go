@@ -59,15 +59,27 @@ type conn struct {
 	peer     *conn
 	last     time.Duration // arrival time of the last message sent
 	inFlight []func()      // deliveries in flight, oldest first
+	blocked  bool          // a large message was lost, so nothing more arrives
 	closed   bool          // this end is closed, or has seen the peer close
 	heard    time.Duration
 	recv     func(message)
 	gone     func() // called when the peer closes, unless this end closed first
 }
 
-// send queues m for delivery. During a partition the message is delayed, not dropped.
+// isLarge reports whether a message needs a packet of the full size. Every message with a client's entry
+// does.
+func (m message) isLarge() bool {
+	return slices.ContainsFunc(m.entries, func(e entry) bool { return e.start.Members == nil })
+}
+
+// send queues m for delivery. During a partition the message is delayed, not dropped. A lost large
+// message blocks all later ones, as it does on a TCP connection. A new connection works again.
 func (c *conn) send(m message) {
 	if c.closed {
+		return
+	}
+	c.blocked = c.blocked || m.isLarge() && c.s.now < c.owner.n.losesLargeUntil
+	if c.blocked {
 		return
 	}
 	peer := c.peer

@@ -10,25 +10,26 @@ import (
 
 // node is a simulated machine with a disk and at most one running process.
 type node struct {
-	s              *Sim
-	i              int
-	id             string
-	replicas       int
-	weight         int
-	disk           *disk
-	proc           *process
-	boot           int // incremented on power loss or disk replacement, to cancel pending I/O
-	cuts           int // incremented when the log is truncated or replaced, to cancel pending flushes
-	flushing       bool
-	poweredOff     bool // the machine has no power, so connection attempts time out
-	slowUntil      time.Duration
-	portInUseUntil time.Duration // time until which the client port is in use
-	incarnations   int           // number of incarnations so far
-	storageFaults  int           // number of storage faults so far
-	backup         *disk         // older copy of the data directory
-	zkCut          time.Duration
-	offset         time.Duration // offset of the node's clock
-	speed          float64       // speed of the node's clock relative to virtual time
+	s               *Sim
+	i               int
+	id              string
+	replicas        int
+	weight          int
+	disk            *disk
+	proc            *process
+	boot            int // incremented on power loss or disk replacement, to cancel pending I/O
+	cuts            int // incremented when the log is truncated or replaced, to cancel pending flushes
+	flushing        bool
+	poweredOff      bool // the machine has no power, so connection attempts time out
+	slowUntil       time.Duration
+	portInUseUntil  time.Duration // time until which the client port is in use
+	losesLargeUntil time.Duration // end of the time in which the host loses the large frames that it sends
+	incarnations    int           // number of incarnations so far
+	storageFaults   int           // number of storage faults so far
+	backup          *disk         // older copy of the data directory
+	zkCut           time.Duration
+	offset          time.Duration // offset of the node's clock
+	speed           float64       // speed of the node's clock relative to virtual time
 }
 
 func (n *node) newDisk() {

@@ -218,6 +218,9 @@ func (r *role) Publish(d election.Decision) {
 	m := election.Member{Node: n.id, Incarnation: r.Self.Incarnation, LastEpoch: r.Self.LastEpoch,
 		Sealed: r.Self.Sealed, Suspect: d.Suspect, Weight: n.weight, Replicas: r.Self.Replicas, Loss: r.Self.PublishedLoss()}
 	m.Position, m.Ballot = r.Self.Candidacy()
+	m.Unhealthy = r.Self.Ineligible != ""
+	m.Confirmed = r.Self.Confirmed
+	m.Stall = r.Self.Stall
 	if r.lead != nil {
 		m.Address = n.id
 	}

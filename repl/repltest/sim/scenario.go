@@ -54,6 +54,7 @@ const forever = 1000 * time.Hour
 //	cut-zookeeper A       isolate from ZooKeeper only
 //	cut A B               partition two nodes
 //	deaf A B              drop the traffic from B to A
+//	lose-large A          drop the large frames that A sends, until "heal A"
 //	zookeeper-down, zookeeper-up
 //	busy                  start producing messages
 func (c *Scenario) Do(what string) {
@@ -88,7 +89,10 @@ func (c *Scenario) Do(what string) {
 		}
 	case "deaf":
 		s.cuts[m.i][n.i] = forever
+	case "lose-large":
+		n.losesLargeUntil = forever
 	case "heal":
+		n.losesLargeUntil = 0
 		c.partitionUntil(n, nil, 0)
 		n.zkCut = 0
 	case "zookeeper-down":
