@@ -155,6 +155,8 @@ func roleState(n *Node) State {
 			return StatePromoting
 		case adminapi.StateNoQuorum:
 			return StateNoQuorum
+		case adminapi.StateStalled:
+			return StateStalled
 		case adminapi.StateHalted:
 			return StateHalted
 		}
@@ -246,6 +248,8 @@ func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
 		return HealthZKDown
 	case h.Condition == problem.Degraded:
 		return HealthDegraded
+	case h.Condition == problem.Stalled:
+		return HealthStalled
 	case h.Condition == problem.Promoting:
 		return HealthFailover
 	case s.Epoch == 0:

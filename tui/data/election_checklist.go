@@ -44,6 +44,9 @@ func (s *Snapshot) Checklist() []Check {
 	if l != nil && l.Fresh == Fresh && s.Condition == problem.Inquorate {
 		return s.checklistNoQuorum(l)
 	}
+	if l != nil && l.Fresh == Fresh && s.Condition == problem.Stalled {
+		return append(s.checklistServing(l), Check{"sends", CheckWaiting, l.Status.Reason})
+	}
 	size := max(1, s.Quorum.Size)
 	checks := []Check{s.checkZooKeeper(), s.checkMembers(size), s.checkSuspicion(size), s.checkSealed(size), s.checkElected(), s.checkPromoted()}
 	waiting := false

@@ -17,6 +17,7 @@ const (
 	StateLeader                   // leader that serves clients
 	StatePromoting                // leader that has not committed its first record yet
 	StateNoQuorum                 // leader with too few followers to commit
+	StateStalled                  // leader with a quorum that confirms no send
 	StateHalted                   // leader that cannot apply its log
 	StateStaleLeader              // leader of an outdated epoch
 	StateInSync                   // follower that is in sync with the leader
@@ -37,13 +38,13 @@ var stateLabels = map[State]string{
 	StateUnknown: "NO ANSWER", StateDown: "DOWN", StatePaused: "PAUSED", StateStarting: "STARTING",
 	StateLeader: "LEADER", StatePromoting: "PROMOTING", StateNoQuorum: "LEADER", StateHalted: "LEADER", StateStaleLeader: "LEADER", StateInSync: "FOLLOWER",
 	StateCatchingUp: "FOLLOWER", StateProbing: "FOLLOWER", StateLagging: "FOLLOWER", StateLearner: "LEARNER",
-	StateSealed: "SEALED", StateElecting: "ELECTING", StateWaiting: "WAITING", StateElected: "ELECTED",
+	StateStalled: "LEADER", StateSealed: "SEALED", StateElecting: "ELECTING", StateWaiting: "WAITING", StateElected: "ELECTED",
 	StateRefused: "REFUSED", StateFailed: "FAILED", StateStopping: "STOPPING",
 }
 
 var stateDetails = map[State]string{
 	StateNoQuorum: "no quorum", StateHalted: "halted", StateInSync: "in sync", StateCatchingUp: "catching up",
-	StateProbing: "probing", StateLagging: "lagging",
+	StateProbing: "probing", StateLagging: "lagging", StateStalled: "stalled",
 }
 
 // Label returns the role or state in upper case, such as "FOLLOWER".
@@ -80,7 +81,7 @@ func (s State) Alive() bool {
 
 // Leads reports whether the node has the leader role, even if it cannot serve clients.
 func (s State) Leads() bool {
-	return s == StateLeader || s == StatePromoting || s == StateNoQuorum || s == StateHalted || s == StateStaleLeader
+	return s == StateLeader || s == StatePromoting || s == StateNoQuorum || s == StateStalled || s == StateHalted || s == StateStaleLeader
 }
 
 // Follows reports whether the node is connected or connecting to a leader.
@@ -104,6 +105,7 @@ const (
 	HealthElecting                  // the cluster's first election is in progress
 	HealthFailover                  // a new leader is being elected
 	HealthNoQuorum                  // too few replicas are available, so producers block
+	HealthStalled                   // the leader has a quorum, but confirms no send
 	HealthNoLeader                  // no node serves clients
 	HealthUnreachable               // the leader or all nodes are unreachable
 	HealthStarting                  // the cluster was launched and no node has responded yet
@@ -112,7 +114,7 @@ const (
 var healthLabels = map[Health]string{
 	HealthUnknown: "CONNECTING", HealthHealthy: "HEALTHY", HealthDegraded: "DEGRADED", HealthZKDown: "ZK DOWN",
 	HealthElecting: "ELECTING", HealthFailover: "FAILOVER", HealthNoQuorum: "NO QUORUM", HealthNoLeader: "NO LEADER",
-	HealthUnreachable: "NO ANSWER", HealthStarting: "STARTING",
+	HealthUnreachable: "NO ANSWER", HealthStarting: "STARTING", HealthStalled: "STALLED",
 }
 
 // Label returns the health in upper case, such as "DEGRADED".

@@ -92,7 +92,7 @@ func (c *caption) addObstacle() {
 		c.add(style.Warn, "The leader "+l.ID+" does not respond to this console.")
 	case l.State == data.StateNoQuorum:
 		c.add(style.Bad, fmt.Sprintf("%s cannot confirm sends: %d of %d nodes are in sync, and a quorum is %d.", l.ID, s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size))
-	case l.State == data.StateHalted:
+	case l.State == data.StateStalled, l.State == data.StateHalted:
 		c.add(style.Bad, l.ID+": "+l.Status.Reason)
 	case !s.ZooKeeperUp():
 		c.add(style.Warn, "ZooKeeper is down. "+l.ID+" keeps serving, but no other node can take over.")

@@ -1,8 +1,10 @@
 package diagram
 
 import (
-	"cmp"
+	"fmt"
+	"math"
 	"strings"
+	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/textfmt"
@@ -18,6 +20,9 @@ const (
 	inlineLagWidth   = 8
 )
 
+// boxEdgeWidth is the part of a box's top edge that is not available for its two texts.
+const boxEdgeWidth = 9
+
 // nodeColumn draws every node with its state, its lag and its log bar.
 func (d *drawing) nodeColumn() (out []string) {
 	for i := range d.shown {
@@ -26,7 +31,7 @@ func (d *drawing) nodeColumn() (out []string) {
 			out = append(out, d.nodeBox(i)...)
 		case d.pitch == 1:
 			row := component.Pad(d.name(n)+" "+d.state(n, false), d.barLeft-1) + d.bar(i, true)
-			out = append(out, component.Pad(row+component.PadLeft(d.lag(n, ""), inlineLagWidth), d.nodes))
+			out = append(out, component.Pad(row+component.PadLeft(d.lag(n, "")+d.confirmTime(n, false), inlineLagWidth), d.nodes))
 		default:
 			out = append(out, d.nodeHeading(n, d.nodes-1))
 			for row := range d.pitch - 1 {
@@ -40,14 +45,19 @@ func (d *drawing) nodeColumn() (out []string) {
 // nodeHeading returns the row above a node's bar.
 func (d *drawing) nodeHeading(n *data.Node, w int) string {
 	long, short := d.name(n)+" "+d.state(n, true), d.name(n)+" "+d.state(n, false)
-	right := cmp.Or(d.lag(n, "lag "), d.rate(n))
-	return component.FitSpread(w, [2]string{long, right}, [2]string{short, right}, [2]string{short, d.lag(n, "")})
+	return component.FitSpread(w,
+		[2]string{long, d.figures(n, " msg/s")},
+		[2]string{long, d.figures(n, "/s")},
+		[2]string{short, d.figures(n, "/s")},
+		[2]string{short, d.lag(n, "") + d.confirmTime(n, false)})
 }
 
 // nodeBox draws node i with a border and a note.
 func (d *drawing) nodeBox(i int) []string {
 	n := &d.s.Nodes[i]
-	box := component.Box{Title: strings.TrimPrefix(d.name(n), " ") + " " + d.state(n, true), Right: cmp.Or(d.lag(n, "lag "), d.rate(n)), Pad: true}
+	box := component.Box{Title: strings.TrimPrefix(d.name(n), " ") + " " + d.state(n, true), Pad: true}
+	room := d.nodes - component.Width(box.Title) - boxEdgeWidth
+	box.Right = component.Fit(room, d.figures(n, " msg/s"), d.figures(n, "/s"), d.lag(n, "")+d.confirmTime(n, true))
 	if _, role := page.StateStyle(d.t, n.State); role != style.Follow {
 		box.Alarm = role
 	}
@@ -104,12 +114,36 @@ func (d *drawing) lag(n *data.Node, prefix string) string {
 	return d.t.Paint(page.LagRole(n), prefix+component.Bytes(n.LagBytes))
 }
 
-// rate returns the message rate of the leader, or "" for another node.
-func (d *drawing) rate(n *data.Node) string {
-	if n.ID != d.s.Leader || n.InRate < 0 {
+// figures returns the lag of a follower, or the confirmation time and the message rate of the leader.
+func (d *drawing) figures(n *data.Node, rateUnit string) string {
+	if !n.State.Leads() {
+		return d.lag(n, "lag ")
+	}
+	text := d.confirmTime(n, true)
+	if n.ID == d.s.Leader && n.InRate >= 0 {
+		text += "  " + component.Short(n.InRate) + rateUnit
+	}
+	return strings.TrimSpace(text)
+}
+
+// confirmTime returns how long the leader takes to confirm a send, or the age of a send that has waited for
+// a second or more. The result is "" for a node that accepts no sends, and before the first send.
+func (d *drawing) confirmTime(n *data.Node, labeled bool) string {
+	sends := n.Status.Sends
+	wait := time.Duration(sends.LongestWaitMS) * time.Millisecond
+	label, value, role := "confirm ", fmt.Sprintf("%.0f ms", math.Ceil(sends.ConfirmMS)), style.Text
+	switch {
+	case n.State != data.StateLeader && n.State != data.StateStalled, n.Fresh != data.Fresh:
+		return ""
+	case wait >= time.Second:
+		label, value, role = "waiting ", textfmt.CoarseDuration(wait), style.Warn
+	case sends.ConfirmMS == 0:
 		return ""
 	}
-	return component.Short(n.InRate) + " msg/s"
+	if labeled {
+		value = label + value
+	}
+	return d.t.Paint(role, value)
 }
 
 // note returns one sentence about node i.

@@ -61,6 +61,7 @@ func logEnd(b runreport.Ballot) []uint64 {
 var winnerTexts = map[rules.Rule]string{
 	rules.RuleOnlyCandidate: "only candidate", rules.RuleNewestEpoch: "had newest log", rules.RuleLongestLog: "had longest log",
 	rules.RuleTransfer: "chosen by leader", rules.RuleWeight: "tie: top weight", rules.RuleJoinOrder: "tie: joined first",
+	rules.RuleSitOut: "old one sat out",
 }
 
 // compare describes the log of a ballot relative to the newest log in the election.

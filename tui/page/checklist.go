@@ -41,4 +41,5 @@ var ruleLabels = map[election.Rule]string{
 	election.RuleTransfer:      "leadership transfer",
 	election.RuleWeight:        "highest weight",
 	election.RuleJoinOrder:     "joined first (tie-break)",
+	election.RuleSitOut:        "the stalled leader sat out",
 }

@@ -19,7 +19,7 @@ func StateStyle(t style.Theme, s data.State) (glyph string, role style.Role) {
 		return g.Elected, style.Accent
 	case data.StateStaleLeader:
 		return g.Leader, style.Warn
-	case data.StateNoQuorum, data.StateHalted:
+	case data.StateNoQuorum, data.StateStalled, data.StateHalted:
 		return g.Leader, style.Bad
 	case data.StateInSync:
 		return g.Follower, style.Follow
@@ -47,7 +47,7 @@ func HealthStyle(t style.Theme, h data.Health) (glyph string, role style.Role) {
 		return g.Starting, style.Warn
 	case data.HealthFailover:
 		return g.Elected, style.Accent
-	case data.HealthNoQuorum, data.HealthNoLeader:
+	case data.HealthNoQuorum, data.HealthStalled, data.HealthNoLeader:
 		return g.Down, style.Bad
 	}
 	return g.Unknown, style.Warn

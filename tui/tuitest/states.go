@@ -103,6 +103,7 @@ func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 	l.CPU, l.InRate, l.OutRate, l.Producers = 8, 1250, 1180, 5
 	l.Status.Clients = adminapi.Clients{Connections: 12, Subscriptions: 7}
 	l.Status.Counters = adminapi.Counters{Enqueued: 418_203, Acked: 417_990, CommitP50: 1.1, CommitP99: 4}
+	l.Status.Sends = adminapi.Sends{ConfirmMS: 1.3}
 	l.Status.Process.RSSBytes = 61 << 20
 	l.Status.Followers = nil
 	q := &l.Status.Quorum

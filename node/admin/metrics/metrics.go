@@ -46,6 +46,7 @@ var (
 	halted              = newDesc("halted", "Whether this node is halted because it cannot apply its log (1) or not (0).")
 	quorumOK            = newDesc("quorum", "Whether a quorum of replicas is in sync (1) or not (0). Always 0 on followers.")
 	noQuorum            = newDesc("no_quorum_seconds", "Seconds since the leader lost its quorum, or 0 if it has a quorum.")
+	sendWait            = newDesc("send_wait_seconds", "Seconds for which the oldest accepted send has waited for its receipt, or 0 if none waits.")
 	epoch               = newDesc("epoch", "Epoch that this node leads or follows.")
 	sealed              = newDesc("sealed_epoch", "Highest epoch that this node has sealed. The node rejects leaders of older epochs.")
 	position            = newDesc("position_bytes", "Positions in the write-ahead log, by kind: start, checkpoint, applied, commit, flush or append.", "kind")
@@ -133,6 +134,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		gauge(commitTime, s.Counters.CommitP50/1000, "0.5")
 		gauge(commitTime, s.Counters.CommitP99/1000, "0.99")
 	}
+	gauge(sendWait, float64(s.Sends.LongestWaitMS)/1000)
 	gauge(storeBytes, float64(s.Process.StoreBytes))
 	if s.Security.TLS {
 		gauge(certificate, float64(s.Security.Expires.Unix()), s.Security.File, s.Security.Position, s.Security.Subject)

@@ -60,10 +60,14 @@ func (f *finder) checkAvailability() {
 		f.unavailable = Leaderless
 	case l == nil, l.State == adminapi.StatePromoting:
 		f.addNoLeader()
+	case l.State == adminapi.StateStalled:
+		f.addStall(l)
 	case l.State != adminapi.StateServing || !l.Quorum.OK:
 		f.addNoQuorum(l)
 	case f.Outage.Forcible: // ZooKeeper lists too few voters for the next election
 		f.addOutage(Problem{Kind: QuorumLost}, unknownAge, "recovery required", f.Outage.Cause)
+	default:
+		f.checkSendWait(l)
 	}
 }
 
@@ -77,6 +81,11 @@ func (f *finder) addNoQuorum(l *adminapi.Status) {
 	}
 	p := Problem{Kind: QuorumLost, Action: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
 		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", l.Node, cause)}
+	if f.leaderReachesNoFollower() {
+		p.Action = "Check the network of " + l.Node + " for a firewall, packet loss or a wrong MTU. " +
+			"Its followers are running, but do not receive its log."
+		p.Command = logsCommand(l.Node)
+	}
 	f.addOutage(p, max(time.Duration(l.Counters.NoQuorumMS)*time.Millisecond, f.age(NoLeader, "")), "no quorum", cause+"; sends are blocked")
 }
 

@@ -28,6 +28,7 @@ type Kind string
 const (
 	NoLeader          Kind = "no-leader"
 	QuorumLost        Kind = "quorum-lost"
+	SendsStalled      Kind = "sends-stalled"
 	Halted            Kind = "halted"
 	ZooKeeperLost     Kind = "zookeeper-unreachable"
 	DiskFull          Kind = "disk-full"
@@ -61,7 +62,7 @@ const (
 
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
-var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, CorruptLog, RedundancyLost, FollowerLagging,
+var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, SendsStalled, CorruptLog, RedundancyLost, FollowerLagging,
 	PeerUnreachable, DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
 	ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration}
 
@@ -167,6 +168,7 @@ const (
 	Degraded     Condition = "degraded"  // a problem degrades the cluster
 	Promoting    Condition = "promoting" // a new leader is waiting for its quorum
 	Inquorate    Condition = "no quorum" // too few nodes are reachable, in sync or able to vote
+	Stalled      Condition = "stalled"   // the leader has a quorum, but confirms no send
 	Leaderless   Condition = "no leader" // no node leads, or the leader is halted or rebuilds its index
 	Undetermined Condition = "unknown"   // the addresses of the nodes are unknown
 )

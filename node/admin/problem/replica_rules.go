@@ -19,6 +19,9 @@ const lagGrace = 5 * time.Second
 
 // checkReplicas reports each member that is not in sync with the leader.
 func (f *finder) checkReplicas() {
+	if f.leader != nil && f.leader.State == adminapi.StateNoQuorum && f.leaderReachesNoFollower() {
+		return // addNoQuorum has reported the cause
+	}
 	l := f.leader
 	reports := map[string]*adminapi.NodeReport{}
 	if l != nil {
@@ -92,6 +95,9 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 		p.Action, p.Command = "Start or reconnect "+id+". If its host is lost, replace the member.", command("member list")
 		f.add(p, age, state, f.describeMargin())
 	case n != nil && n.Status.Halt != nil: // checkNode reports the halt
+	case n != nil && n.Status.State == adminapi.StateStalled:
+		p.Action = "Wait until " + id + " rejoins. If it does not, check its CPU and its disk, and restart it."
+		f.add(p, age, "stuck after it resigned as leader", f.describeMargin())
 	case link.Connected:
 		f.addLag(p, age, link)
 	case n.Status.Role == adminapi.RoleStarting:

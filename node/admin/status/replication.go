@@ -5,6 +5,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
+	"baton/node/broker/sendwait"
 	"baton/node/protocol/connector"
 	"baton/node/textfmt"
 	"baton/repl"
@@ -30,6 +31,20 @@ func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
 	}
 	if l.Clients != nil {
 		s.Clients = clientStatus(l.Clients.Stats(), l.Broker.Stats())
+		addSendWaits(s, l.Broker.SendWaits())
+	}
+}
+
+// addSendWaits sets Status.Sends, and marks a serving leader that confirms no send as stalled.
+func addSendWaits(s *adminapi.Status, waits sendwait.Stats) {
+	s.Sends = adminapi.Sends{
+		ConfirmMS:     textfmt.Millis(waits.Median),
+		LongestWaitMS: waits.Longest.Milliseconds(),
+		StalledMS:     waits.Stalled.Milliseconds(),
+	}
+	if s.State == adminapi.StateServing && waits.Stalled >= adminapi.StallLimit {
+		s.State = adminapi.StateStalled
+		s.Reason = "no send was confirmed for " + textfmt.CoarseDuration(waits.Stalled)
 	}
 }
 

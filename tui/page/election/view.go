@@ -205,7 +205,7 @@ func (v view) renderChecklist(lines []string, w, h int) []string {
 		title, role = "is there a master?", style.Text
 	} else if l := v.s.LeaderNode(); isServing(l) {
 		title, role = "why is "+l.ID+" the leader?", style.Text
-	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateHalted) {
+	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateStalled || l.State == data.StateHalted) {
 		title = "why is " + l.ID + " not serving?"
 	}
 	return component.Box{Title: v.paintTitle(title), Alarm: role}.Render(v.t, lines, w, h)

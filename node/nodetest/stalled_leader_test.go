@@ -1,0 +1,124 @@
+package nodetest_test
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/problem"
+	"baton/node/nodetest"
+	"baton/store/vfs"
+)
+
+// firstReceiptBlocker blocks the first goroutine of a cluster that logs a receipt. That goroutine
+// completes the commits of all clients, and holds the lock of one session.
+type firstReceiptBlocker struct {
+	slog.Handler
+	taken   *atomic.Bool
+	release <-chan struct{}
+}
+
+func (h firstReceiptBlocker) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == "first send confirmed" && h.taken.CompareAndSwap(false, true) {
+		<-h.release
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h firstReceiptBlocker) WithAttrs(attrs []slog.Attr) slog.Handler {
+	h.Handler = h.Handler.WithAttrs(attrs)
+	return h
+}
+
+// startWithStuckLeader starts a cluster whose leader gets stuck at its first receipt, until release is called.
+func startWithStuckLeader(t *testing.T) (c *nodetest.Cluster, leader string, release func()) {
+	gate := make(chan struct{})
+	var taken atomic.Bool
+	c = nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+		cfg.Logger = slog.New(firstReceiptBlocker{cfg.Logger.Handler(), &taken, gate})
+	}})
+	release = sync.OnceFunc(func() { close(gate) })
+	t.Cleanup(release)
+	return c, c.Healthy(), release
+}
+
+func awaitStallReport(t *testing.T, c *nodetest.Cluster, leader string, atLeast time.Duration) {
+	var s adminapi.Status
+	c.Until(leader+" reports the stall", func() string {
+		s = c.Status(leader)
+		if s.State != adminapi.StateStalled || s.Sends.StalledMS < atLeast.Milliseconds() {
+			return s.Role + ", " + s.State
+		}
+		return ""
+	})
+	require.False(t, s.Ready)
+	var kinds []problem.Kind
+	for _, p := range problem.FindLocal(&s) {
+		kinds = append(kinds, p.Kind)
+	}
+	require.Contains(t, kinds, problem.SendsStalled)
+}
+
+func TestStuckLeaderIsReportedAndReplaced(t *testing.T) {
+	skipUnlessLong(t)
+	t.Parallel()
+	c, old, release := startWithStuckLeader(t)
+	orders := c.Traffic("orders")
+	stop := orders.Produce(2)
+	awaitStallReport(t, c, old, 0)
+	awaitNewLeader(c, old)
+	orders.AwaitReceipts(50)
+	release()
+	c.AwaitEvent(old, adminapi.KindResigned, func(e nodetest.Event) bool { return contains(e.Text, "has made no progress") })
+	stop()
+	c.Converged()
+	orders.ExactlyOnce()
+}
+
+func TestStuckLeaderStaysWithoutZooKeeper(t *testing.T) {
+	skipUnlessLong(t)
+	t.Parallel()
+	c, leader, release := startWithStuckLeader(t)
+	c.StopZooKeeper()
+	orders := c.Traffic("orders")
+	stop := orders.Produce(2)
+	awaitStallReport(t, c, leader, 3*nodetest.ElectionTimeout)
+	release()
+	orders.AwaitReceipts(50)
+	stop()
+	require.Empty(t, c.Events(leader, adminapi.KindResigned, adminapi.KindSteppedDown))
+	orders.ExactlyOnce()
+}
+
+// The allocation and the write of one large message each take longer than the election timeout and than the limit for a stall.
+func TestLeaderStaysDuringASlowLargeWrite(t *testing.T) {
+	skipUnlessLong(t)
+	t.Parallel()
+	const electionTimeout = 2 * time.Second
+	const size = 50e6
+	var slowNode atomic.Pointer[string]
+	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+		id := cfg.ID
+		cfg.ElectionTimeout = electionTimeout
+		cfg.QuorumTimeout = time.Minute
+		cfg.Limits.Body = 64 << 20
+		cfg.FS = vfs.NewHook(vfs.OS{}, func(op vfs.Op) error {
+			slow := slowNode.Load()
+			if slow != nil && *slow == id && op.Kind == vfs.OpWrite && op.Length > 1<<20 {
+				<-time.After(time.Duration(float64(3*electionTimeout) * float64(op.Length) / size)) // real time: the slow disk is the fault
+			}
+			return nil
+		})
+	}})
+	leader := c.Healthy()
+	slowNode.Store(&leader)
+	c.Traffic("large").Padded(size).Send(1)
+	require.Empty(t, c.Events(leader, adminapi.KindResigned, adminapi.KindSteppedDown))
+}
