@@ -22,7 +22,7 @@ func (m *Model) renderHeader() string {
 	g, label, role := describeHealth(t, s)
 	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, label))
 	quorum := formatQuorum(s)
-	if !s.Quorum.OK {
+	if !s.Quorum.OK && s.Health != data.HealthUndetermined {
 		quorum = t.Paint(style.Bad, quorum)
 	}
 	rates, short := formatRates(m.ctx.Frame)
@@ -33,7 +33,9 @@ func (m *Model) renderHeader() string {
 		extra = "   sync " + l.Status.Sync
 	}
 	zk := t.Paint(style.Good, t.Glyphs.Leader)
-	if !s.ZooKeeperUp() {
+	if s.ZooKeeperUnobserved() {
+		zk = t.Paint(style.Warn, t.Glyphs.Unknown)
+	} else if !s.ZooKeeperUp() {
 		zk = t.Paint(style.Bad, t.Glyphs.Down)
 	}
 	extra += "   zookeeper " + zk
@@ -67,6 +69,9 @@ func describeHealth(t style.Theme, s *data.Snapshot) (glyph, label string, role 
 // number of nodes that can take part in an election.
 func formatQuorum(s *data.Snapshot) string {
 	q, state := s.Quorum, "in sync"
+	if s.Health == data.HealthUndetermined {
+		return "quorum unknown"
+	}
 	if q.Replicas == 0 {
 		return textfmt.Count(q.Have, "member")
 	}
@@ -111,6 +116,9 @@ func (m *Model) modeBadge() string {
 func summaryLine(f page.Frame) string {
 	s, t := f.Snap, f.Theme
 	g, label, role := describeHealth(t, s)
+	if s.Health == data.HealthUndetermined {
+		return component.Fit(f.W, t.Paint(role, g+" "+label), t.Paint(role, g))
+	}
 	leader := cmp.Or(s.Leader, "no leader")
 	return component.Fit(f.W,
 		t.Paint(role, g+" "+label)+" "+leader+fmt.Sprintf(" %d/%d", s.Quorum.Have, s.Quorum.Replicas),

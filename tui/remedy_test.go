@@ -120,14 +120,15 @@ func TestStaleLeaderIsNotDrawnAsTheLeader(t *testing.T) {
 func TestFirstScreenWhenNoNodeResponds(t *testing.T) {
 	snap := tuitest.MustState("attached")
 	for i, n := range snap.Nodes {
-		snap.Nodes[i] = data.Node{ID: n.ID, Admin: n.Admin, Error: "x509: unknown authority"}
+		snap.Nodes[i] = data.Node{ID: n.ID, Admin: n.Admin, Error: "x509: unknown authority", Failure: adminapi.NodeUntrusted}
 	}
 	snap.Derive()
-	require.Contains(t, snap.Problems[0].Cause, "n1 is connected to ZooKeeper: x509: unknown authority")
+	require.Len(t, snap.Problems, 1)
+	require.Regexp(t, "certificate not trusted.*x509: unknown authority", snap.Problems[0].Cause)
 
 	snap.Tree.Members = nil
 	for i := range snap.Nodes {
-		snap.Nodes[i].Refused = true
+		snap.Nodes[i].Failure = adminapi.NodePortClosed
 	}
 	snap.Derive()
 	view := startModel(Config{Theme: plain()}, snap, 80, 24).View()

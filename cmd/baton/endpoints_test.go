@@ -29,7 +29,9 @@ func TestEndpointsReplaceZooKeeper(t *testing.T) {
 		require.Equal(t, 0, o.code, o.stderr)
 		require.Contains(t, run(endpoints, "queue", "list").stdout, "orders")
 	}
-	require.Equal(t, 1, run(admin[leader]+",127.0.0.1:1", "status").code, "a named node is unreachable")
+	withDeadEndpoint := run(admin[leader]+",127.0.0.1:1", "status")
+	require.Equal(t, 0, withDeadEndpoint.code, "the leader reports all members in sync")
+	require.Contains(t, withDeadEndpoint.stdout, "127.0.0.1:1  not reachable from this host")
 	run("127.0.0.1:1", "status").refused(t, 3, "no node at --endpoints responds")
 	require.Contains(t, run(all, "status", "--zk", "127.0.0.1:1").stderr, "cannot be used together")
 }

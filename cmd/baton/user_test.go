@@ -52,7 +52,10 @@ func TestUserCommands(t *testing.T) {
 	as := func(name, passcode string) []string {
 		return append(at, "--login", name, "--passcode-file", secret(name, passcode))
 	}
-	baton(t, "", append([]string{"status"}, at...)...).refused(t, 1, "authentication required")
+	denied := baton(t, "", append([]string{"status"}, at...)...)
+	require.Equal(t, 3, denied.code)
+	require.Regexp(t, `^unknown: .*credentials rejected`, denied.stdout)
+	require.Contains(t, denied.stderr, "authentication required")
 	baton(t, "", append([]string{"status", "--login", "ann"}, at...)...).refused(t, exitUsage, "add --passcode-file")
 	baton(t, "", append([]string{"send", "orders", "--login", "ann"}, at...)...).refused(t, exitUsage, "add --passcode-file")
 	o = baton(t, "", append([]string{"send", "orders", "--body", "x"}, as("clerk", passcode)...)...)

@@ -41,11 +41,11 @@ func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 		case r.ExpectedDown:
 			h.ExpectedDown = append(h.ExpectedDown, p.Name)
 		case p.State == supervisor.StateExited:
-			r.Unreachable, r.Error = "down", fmt.Sprintf("it exited unexpectedly (%v)", p.Exit)
+			r.Unreachable, r.Error = adminapi.NodeDown, fmt.Sprintf("it exited unexpectedly (%v)", p.Exit)
 		case statuses[i].Err != nil:
-			r.Unreachable, r.Error = "unreachable", statuses[i].Err.Error()
+			r.Unreachable, r.Error = adminapi.AbsenceOf(statuses[i].Err), statuses[i].Err.Error()
 		case p.PID != statuses[i].Status.PID:
-			r.Unreachable = "starting"
+			r.Unreachable = adminapi.NodeStarting
 		default:
 			s := statuses[i].Status
 			if p.DiskFreed && s.DiskFault == adminapi.DiskFull {
@@ -57,8 +57,14 @@ func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 	}
 	found := problem.Find(c)
 	h.OK, h.Condition, h.Problem = found.Condition == problem.Healthy, found.Condition, found.Reason
-	if found.Condition.Serves() {
+	if found.Condition.Serves() && found.Leader != nil {
 		h.Leader, h.Epoch = found.Leader.Node, found.Leader.Epoch
+	}
+	for _, p := range found.Problems {
+		if h.OK && p.Kind == problem.StatusUnavailable { // callers go on to query every node
+			h.OK = false
+			h.Problem = p.Label + " " + p.Cause
+		}
 	}
 	return h
 }

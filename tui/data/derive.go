@@ -31,14 +31,31 @@ func (s *Snapshot) Derive() {
 	for i := range s.Nodes {
 		s.deriveNode(&s.Nodes[i])
 	}
+	h := problem.Find(s.healthInput())
+	s.applyPeerReports(h)
 	s.deriveQuorum()
 	leader := s.LeaderNode()
 	s.QueuesStale = leader == nil || leader.Fresh != Fresh || s.QueuesFrom != s.Leader
-	h := problem.Find(s.healthInput())
 	s.Condition, s.DegradedReason = h.Condition, h.Reason
 	s.Health = s.labelHealth(h, leader)
 	if s.Problems = s.visibleProblems(h.Problems); s.InIncident() {
 		s.Problems, s.DegradedReason = symptomOf(h), "the exercise hides the reason"
+	}
+}
+
+// applyPeerReports sets the state of each node that does not respond to the console, but is connected
+// to other nodes.
+func (s *Snapshot) applyPeerReports(h problem.Health) {
+	for _, id := range h.Connected {
+		switch n := s.NodeByID(id); {
+		case id == h.LeaderID:
+			s.Leader = id
+			n.State = StateLeader
+		case n.Follower != nil:
+			n.State = cmp.Or(followerStates[n.Follower.State], StateProbing)
+		default:
+			n.State = StateInSync
+		}
 	}
 }
 
@@ -127,8 +144,10 @@ func (s *Snapshot) stateOf(n *Node) State {
 		case n.Process != nil && n.Process.State == ProcessStarting,
 			n.Process != nil && n.Fresh == Never:
 			return StateStarting
-		case n.Admin == "" && s.Tree.Up(), n.Refused && s.Tree.Up() && n.Member == nil:
+		case n.Admin == "" && s.Tree.Up(), n.Failure == adminapi.NodePortClosed && s.lacksSession(n):
 			return StateDown // the port is closed and the ZooKeeper session has ended
+		case n.Failure.IsRejection():
+			return StateRejected
 		}
 		return StateUnknown
 	}
@@ -218,10 +237,10 @@ func (s *Snapshot) deriveQuorum() {
 // labelHealth selects the label for the condition of the cluster. It adds only what the console itself
 // knows: whether its data is current, and whether a failover is in progress.
 func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
-	answered, fresh, down := 0, 0, 0
+	answered, fresh, responding := 0, 0, 0
 	for i := range s.Nodes {
-		if s.Nodes[i].State == StateDown {
-			down++
+		if s.Nodes[i].isResponding() {
+			responding++
 		}
 		if !s.Nodes[i].SeenAt.IsZero() {
 			answered++
@@ -230,15 +249,18 @@ func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
 			fresh++
 		}
 	}
-	outdated := fresh == 0 || leader != nil && leader.Fresh != Fresh
+	// The condition is outdated if it depends on a stale status.
+	outdated := fresh == 0 && responding > 0 || h.Leader != nil && leader != nil && leader.Fresh != Fresh
 	switch {
 	case answered == 0 && s.Launched:
 		return HealthStarting
-	case answered == 0 && (down == 0 || down < len(s.Nodes)):
+	case answered == 0 && (len(s.Nodes) == 0 || slices.ContainsFunc(s.Nodes, Node.awaitsFirstResponse)):
 		return HealthUnknown
-	case h.Condition == problem.Inquorate && (!outdated || down == len(s.Nodes)):
+	case h.Condition == problem.Undetermined:
+		return HealthUndetermined
+	case h.Condition == problem.Inquorate && !outdated:
 		return HealthNoQuorum
-	case h.Condition != problem.Inquorate && (outdated || h.Leader == nil) && s.ActiveFailover() != nil:
+	case h.Condition != problem.Inquorate && (outdated || h.LeaderID == "") && s.ActiveFailover() != nil:
 		return HealthFailover
 	case outdated: // the cluster may be running but unreachable
 		return HealthUnreachable
@@ -273,6 +295,16 @@ func (s *Snapshot) ZooKeeperUp() bool {
 	if !s.Tree.Derived {
 		return s.Tree.Up()
 	}
+	return s.anyNodeHasSession()
+}
+
+// ZooKeeperUnobserved reports whether the console cannot reach ZooKeeper, but has no evidence that
+// ZooKeeper is down.
+func (s *Snapshot) ZooKeeperUnobserved() bool {
+	return !s.Launched && !s.ZooKeeperUp() && (s.Condition == problem.Undetermined || s.anyNodeHasSession())
+}
+
+func (s *Snapshot) anyNodeHasSession() bool {
 	return slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh == Fresh && n.Status.ZooKeeper.Connected })
 }
 
@@ -298,7 +330,11 @@ func (s *Snapshot) ActiveFailover() *failover.Run {
 		}
 		return r
 	}
-	if l := s.LeaderNode(); l != nil && l.Fresh == Fresh && l.State == StateLeader &&
+	l := s.LeaderNode()
+	if l != nil && !l.isResponding() && s.Condition.Serves() && s.Epoch > r.EpochBefore {
+		return nil // the console does not receive the events of the new leader
+	}
+	if l != nil && l.Fresh == Fresh && l.State == StateLeader &&
 		l.Status.Epoch <= r.EpochBefore && (r.FalseAlarm() || s.At.Sub(r.Fault) > firstReceiptTimeout) {
 		return nil
 	}

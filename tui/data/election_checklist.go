@@ -38,6 +38,16 @@ func (s *Snapshot) Checklist() []Check {
 		return s.checklistActiveMQ()
 	}
 	l := s.LeaderNode()
+	if s.Health == HealthUndetermined {
+		return []Check{{"status", CheckUnknown, s.DegradedReason}}
+	}
+	if l != nil && !l.isResponding() && s.Condition.Serves() {
+		return []Check{
+			s.checkZooKeeper(),
+			{"elected", CheckDone, fmt.Sprintf("%s leads epoch %d", l.ID, s.Epoch)},
+			{"status", CheckUnknown, s.DegradedReason},
+		}
+	}
 	if l != nil && l.Fresh == Fresh && s.Condition.Serves() {
 		return s.checklistServing(l)
 	}
@@ -63,8 +73,8 @@ func (s *Snapshot) Checklist() []Check {
 
 // WhyLeader explains in one sentence why the leader l won its election.
 func (s *Snapshot) WhyLeader(l *Node) string {
-	rule := cmp.Or(s.electionRule(l.Status.Epoch), "no other candidate had a newer log")
-	return fmt.Sprintf("%s won epoch %d because %s.", l.ID, l.Status.Epoch, rule)
+	rule := cmp.Or(s.electionRule(s.Epoch), "no other candidate had a newer log")
+	return fmt.Sprintf("%s won epoch %d because %s.", l.ID, s.Epoch, rule)
 }
 
 // NextLeader describes which node will lead if the current leader fails. If no leader is serving,
@@ -73,6 +83,9 @@ func (s *Snapshot) WhyLeader(l *Node) string {
 func (s *Snapshot) NextLeader() (text string, bad bool) {
 	var f Forecast
 	if s.Tree.Foreign || s.Health == HealthUnknown || s.Health == HealthStarting || s.Tree.Epoch == 0 {
+		return "", false
+	}
+	if s.Health == HealthUndetermined {
 		return "", false
 	}
 	if l := s.LeaderNode(); l != nil && l.State == StateLeader {

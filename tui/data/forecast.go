@@ -68,7 +68,7 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 
 // CurrentForecast predicts which node will lead if no further action is taken.
 func (s *Snapshot) CurrentForecast() (f Forecast) {
-	if !s.Tree.Foreign {
+	if !s.Tree.Foreign && s.Health != HealthUndetermined {
 		f.setOutcome(s, s.situation(), "", "")
 	}
 	return f
@@ -173,7 +173,7 @@ func (s *Snapshot) downReason(id string) string {
 			return "is paused"
 		case StateStarting:
 			return "has not started yet"
-		case StateUnknown:
+		case StateUnknown, StateRejected:
 			return "is unreachable"
 		case StateFailed:
 			return "has failed"

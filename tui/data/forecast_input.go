@@ -19,7 +19,12 @@ func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 // situation converts the snapshot to the input of the election simulator.
 func (s *Snapshot) situation() forecast.Situation {
 	v := s.electionView()
-	sit := forecast.Situation{ZooKeeper: s.ZooKeeperUp(), Exists: v.Exists, Cluster: v.Cluster, Cut: map[forecast.Route]bool{}}
+	sit := forecast.Situation{
+		ZooKeeper: s.ZooKeeperUp() || s.ZooKeeperUnobserved(),
+		Exists:    v.Exists,
+		Cluster:   v.Cluster,
+		Cut:       map[forecast.Route]bool{},
+	}
 	var err error
 	if sit.Policy, err = quorum.Parse(s.syncPolicy()); err != nil {
 		sit.Policy = quorum.Default
@@ -90,6 +95,13 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 	}
 	switch {
 	case f.Down:
+	case !n.isResponding() && n.State == StateLeader: // other nodes report the state
+		f.Leading = record.Epoch(s.Epoch)
+		f.LastEpoch = f.Leading
+		f.Sealed = f.Leading
+	case !n.isResponding() && n.State.Follows():
+		f.Following = record.Epoch(s.Epoch)
+		f.Sealed = f.Following
 	case st.Role == adminapi.RoleLeader:
 		f.Leading, f.End = record.Epoch(st.Epoch), record.Position(st.Positions.Append)
 		f.LastEpoch = f.Leading
@@ -97,7 +109,7 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 		f.Following = record.Epoch(st.Epoch)
 	}
 	if leader != nil && (n.State == StateInSync || n.SeenAt.IsZero()) { // ignore position differences caused by polling at different times
-		f.End, f.LastEpoch = record.Position(leader.Status.Positions.Append), record.Epoch(leader.Status.Epoch)
+		f.End, f.LastEpoch = record.Position(leader.Status.Positions.Append), record.Epoch(s.Epoch)
 	}
 	return f
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"syscall"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -29,9 +28,9 @@ type poller struct {
 	status  adminapi.Status
 	seenAt  time.Time
 	err     string
-	refused bool
-	denied  bool     // the node rejected the credentials in the last request
-	samples []sample // recent samples for computing rates
+	failure adminapi.Absence // class of err
+	latency time.Duration    // duration of the last successful status request
+	samples []sample         // recent samples for computing rates
 	lag     series
 	commit  Commit
 }
@@ -60,6 +59,7 @@ func (p *poller) runStatus(ctx context.Context) {
 }
 
 func (p *poller) pollOnce(ctx context.Context) {
+	begun := p.source.cfg.Now()
 	call, cancel := context.WithTimeout(ctx, p.source.cfg.Timeout)
 	st, err := p.source.fetchStatus(call, p.client)
 	cancel()
@@ -74,6 +74,7 @@ func (p *poller) pollOnce(ctx context.Context) {
 	if h := st.Halt; h != nil { // drop the raw error; Status.Reason describes it
 		st.Halt = &adminapi.Halt{Position: h.Position, Epoch: h.Epoch}
 	}
+	p.recordLatency(p.source.cfg.Now().Sub(begun))
 	p.recordStatus(st)
 	if st.Role == adminapi.RoleLeader {
 		p.pollClients(ctx, st)
@@ -110,8 +111,18 @@ func (p *poller) recordError(err error) {
 		err = e.Err // the node's details show the address
 	}
 	p.err = component.Clean(textfmt.PlainError(err).Error())
-	p.refused, p.denied = errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, adminapi.ErrDenied)
+	p.failure = adminapi.AbsenceOf(err)
 }
+
+func (p *poller) recordLatency(d time.Duration) {
+	p.source.mu.Lock()
+	defer p.source.mu.Unlock()
+	p.latency = d
+}
+
+// overdue returns the age of the node's status, less the time that a request needs on a slow link. The
+// caller must hold Source.mu.
+func (p *poller) overdue(now time.Time) time.Duration { return now.Sub(p.seenAt) - p.latency*3/2 }
 
 // rateWindow is the period over which rates are averaged.
 const rateWindow = 1500 * time.Millisecond
@@ -124,7 +135,7 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	now := s.cfg.Now()
 	s.mu.Lock()
 	restarted := !p.seenAt.IsZero() && (p.status.PID != st.PID || !p.status.StartedAt.Equal(st.StartedAt))
-	returned := !p.seenAt.IsZero() && now.Sub(p.seenAt) > s.cfg.UnknownAfter
+	returned := !p.seenAt.IsZero() && p.overdue(now) > s.cfg.UnknownAfter
 	stateChanged := p.status.Role != st.Role || p.status.State != st.State
 	if restarted || p.status.Role != st.Role || p.status.State == adminapi.StatePromoting {
 		p.samples = nil // the counters also count the old records that a follower or a new leader applies
@@ -137,7 +148,7 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
 		p.samples = p.samples[1:]
 	}
-	p.status, p.seenAt, p.err, p.refused, p.denied = st, now, "", false, false
+	p.status, p.seenAt, p.err, p.failure = st, now, "", ""
 	if st.Node != "" {
 		p.id = st.Node
 	}

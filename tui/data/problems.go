@@ -32,25 +32,19 @@ func (s *Snapshot) healthInput() problem.Cluster {
 func (s *Snapshot) hasZooKeeperError() bool { return !s.Tree.Derived && s.Tree.Error != "" }
 
 // visibleProblems returns the problems to display. It returns nil while a demo starts, and until the
-// first request to each node has finished. If the console cannot query any node, it says so instead
-// of reporting an outage.
+// first request to each node has finished.
 func (s *Snapshot) visibleProblems(list []problem.Problem) []problem.Problem {
 	if s.Launched && (s.Epoch == 0 || s.Health == HealthStarting) || len(s.Nodes) == 0 && !s.hasZooKeeperError() {
 		return nil
 	}
-	if n := s.findDenyingNode(); n != nil {
-		return []problem.Problem{{Kind: problem.Configuration, Severity: problem.Critical, Object: problem.OnCluster, Label: "console", Count: 1, Cause: n.Error,
-			Action: "Restart the console with valid credentials. The cluster may still serve clients.", Command: "baton help security"}}
-	}
-	if !s.Launched && slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh == Never && n.Admin != "" && n.Error == "" }) {
+	if !s.Launched && slices.ContainsFunc(s.Nodes, Node.awaitsFirstResponse) {
 		return nil
-	}
-	if n := s.findUnreachableMember(); n != nil && len(list) > 0 && list[0].Kind == problem.QuorumLost {
-		list[0].Cause = "no node responds to this console, but " + n.ID + " is connected to ZooKeeper: " + n.Error
-		list[0].Action = "Check this host's access to the admin ports, and the console's TLS flags. The cluster may still serve clients."
 	}
 	return list
 }
+
+// awaitsFirstResponse reports whether the first request to the node is still pending.
+func (n Node) awaitsFirstResponse() bool { return n.Fresh == Never && n.Admin != "" && n.Error == "" }
 
 // InIncident reports whether a learner is looking for a hidden fault. Screens then show what the nodes
 // report, but must not suggest a remedy.
@@ -74,45 +68,56 @@ func symptomOf(h problem.Health) []problem.Problem {
 	return []problem.Problem{p}
 }
 
-// findDenyingNode returns a node that rejects the console's credentials, if no node returns its status.
-// The state of the cluster is then unknown.
-func (s *Snapshot) findDenyingNode() *Node {
-	i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.Denied })
-	if i < 0 || slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh != Never && n.Error == "" }) {
-		return nil
-	}
-	return &s.Nodes[i]
-}
-
-// findUnreachableMember detects a console that cannot reach a running cluster. If no node has ever
-// responded to an attached console, it returns a node that has a ZooKeeper session. Otherwise it
-// returns nil.
-func (s *Snapshot) findUnreachableMember() *Node {
-	if s.Launched || !s.Tree.Up() || slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh != Never }) {
-		return nil
-	}
-	if i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.Member != nil && n.Error != "" }); i >= 0 {
-		return &s.Nodes[i]
-	}
-	return nil
-}
-
 // isResponding reports whether the node's last status still applies. One slow response does not make
 // a node unreachable.
 func (n *Node) isResponding() bool {
-	return (n.Fresh == Fresh || n.Fresh == Stale && !n.Refused) && !n.Process.Stopped()
+	return (n.Fresh == Fresh || n.Fresh == Stale && n.Failure != adminapi.NodePortClosed) && !n.Process.Stopped()
 }
 
-// unreachableStates holds the values of NodeReport.Unreachable other than "down".
-var unreachableStates = map[State]string{StatePaused: "paused", StateStarting: "starting", StateUnknown: "unreachable"}
+// absenceOf returns the reason why the console has no current status of a node.
+func (s *Snapshot) absenceOf(n *Node) adminapi.Absence {
+	switch {
+	case n.State == StatePaused:
+		return adminapi.NodePaused
+	case n.State == StateStarting:
+		return adminapi.NodeStarting
+	case n.State == StateDown:
+		return adminapi.NodeDown
+	case s.lacksSession(n) && !n.Failure.IsRejection():
+		return adminapi.NodeNoSession
+	}
+	return cmp.Or(n.Failure, adminapi.NodeSlow) // without a failure, the request is pending
+}
+
+// lacksSession reports whether ZooKeeper shows that the node has no session.
+func (s *Snapshot) lacksSession(n *Node) bool {
+	return s.Tree.Up() && !s.Tree.Derived && n.Member == nil
+}
+
+// hasJustFailed reports whether a failover from a leader that does not respond has just begun. Events
+// arrive before the polled statuses of the followers show their broken links.
+func (s *Snapshot) hasJustFailed(leader string) bool {
+	r := s.LastFailover()
+	n := s.NodeByID(leader)
+	if r == nil || n == nil || n.isResponding() {
+		return false
+	}
+	return r.LeaderBefore == leader && !r.Served() && s.At.Sub(r.Fault) <= firstReceiptTimeout
+}
 
 func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
-	r := adminapi.NodeReport{Node: n.ID, Unreachable: cmp.Or(unreachableStates[n.State], "down")}
+	r := adminapi.NodeReport{Node: n.ID, Unreachable: s.absenceOf(n), Latency: n.Latency}
+	if r.Unreachable.IsRequestFailure() {
+		r.Error = n.Error
+	}
 	if n.Member != nil {
 		r.Trouble, r.DiskFault = n.Member.Trouble, n.Member.DiskFault
 	}
 	if n.isResponding() {
 		st := convertSymptomNames(n.Status, escape.ParseName)
+		if s.hasJustFailed(st.Leader) {
+			st.Link = nil
+		}
 		r.Status = &st
 		if !st.Now.IsZero() && !s.Launched {
 			r.ClockOffset = st.Now.Sub(n.SeenAt)

@@ -88,13 +88,14 @@ const (
 //
 // Recordings store the field names of Node and of the other parts of a snapshot as JSON keys.
 type Node struct {
-	ID       string
-	Admin    string
-	Fresh    Freshness
-	SeenAt   time.Time // time of the last response; zero if none
-	Error    string    // error of the last request; "" on success
-	Refused  bool      // the last request failed with "connection refused"
-	Denied   bool      // the node rejected the credentials in the last request
+	ID     string
+	Admin  string
+	Fresh  Freshness
+	SeenAt time.Time // time of the last response; zero if none
+	Error  string    // error of the last request; "" on success
+	// Failure classifies Error. It is empty if the last request succeeded.
+	Failure  adminapi.Absence `json:",omitempty"`
+	Latency  time.Duration    `json:",omitempty"` // duration of the last successful request
 	Status   adminapi.Status
 	CPU      float64 // CPU usage in percent of one core; -1 if unknown
 	InRate   float64 // enqueued messages per second; -1 if unknown

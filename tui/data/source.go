@@ -84,7 +84,7 @@ type Config struct {
 	OnQueueAction func(description string)
 
 	Refresh      time.Duration // polling interval; default 250 ms
-	Timeout      time.Duration // timeout per request; default 1 s
+	Timeout      time.Duration // timeout per request; default 5 s
 	StaleAfter   time.Duration // age at which a status becomes Stale; default 1 s
 	UnknownAfter time.Duration // age at which a status becomes Unknown; default 3 s
 	EventsMax    int           // number of events to keep; default 2000
@@ -95,7 +95,7 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.Refresh = cmp.Or(c.Refresh, 250*time.Millisecond)
-	c.Timeout = cmp.Or(c.Timeout, time.Second)
+	c.Timeout = cmp.Or(c.Timeout, 5*time.Second)
 	c.StaleAfter = cmp.Or(c.StaleAfter, max(time.Second, 2*c.Refresh))
 	c.UnknownAfter = cmp.Or(c.UnknownAfter, max(3*time.Second, 3*c.StaleAfter))
 	c.EventsMax = cmp.Or(c.EventsMax, 2000)

@@ -71,16 +71,17 @@ func (s *Source) collectState(snap *Snapshot) {
 func (p *poller) nodeState(now time.Time) Node {
 	cfg := p.source.cfg
 	n := Node{
-		ID: p.id, Admin: p.client.Address, SeenAt: p.seenAt, Error: p.err, Refused: p.refused, Denied: p.denied,
+		ID: p.id, Admin: p.client.Address, SeenAt: p.seenAt, Error: p.err, Failure: p.failure, Latency: p.latency,
 		Status: p.status, CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1, Lag: p.lag.list(), LastCommit: p.commit,
 	}
-	switch age := now.Sub(p.seenAt); {
+	refused := p.failure == adminapi.NodePortClosed
+	switch age := p.overdue(now); {
 	case p.seenAt.IsZero():
 		n.Fresh = Never
 		return n
-	case age > cfg.UnknownAfter, p.refused && age > cfg.StaleAfter:
+	case age > cfg.UnknownAfter, refused && age > cfg.StaleAfter, p.failure.IsRejection():
 		n.Fresh = Unknown
-	case age > cfg.StaleAfter, p.refused:
+	case age > cfg.StaleAfter, refused:
 		n.Fresh = Stale
 	default:
 		n.Fresh = Fresh

@@ -1,8 +1,11 @@
 package data
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
+
+	"baton/node/admin/adminapi"
 )
 
 // State is the state of a node, derived from its status, its process and ZooKeeper.
@@ -32,6 +35,7 @@ const (
 	StateRefused
 	StateFailed
 	StateStopping
+	StateRejected // authentication between the console and the node has failed
 )
 
 var stateLabels = map[State]string{
@@ -39,7 +43,7 @@ var stateLabels = map[State]string{
 	StateLeader: "LEADER", StatePromoting: "PROMOTING", StateNoQuorum: "LEADER", StateHalted: "LEADER", StateStaleLeader: "LEADER", StateInSync: "FOLLOWER",
 	StateCatchingUp: "FOLLOWER", StateProbing: "FOLLOWER", StateLagging: "FOLLOWER", StateLearner: "LEARNER",
 	StateStalled: "LEADER", StateSealed: "SEALED", StateElecting: "ELECTING", StateWaiting: "WAITING", StateElected: "ELECTED",
-	StateRefused: "REFUSED", StateFailed: "FAILED", StateStopping: "STOPPING",
+	StateRefused: "REFUSED", StateFailed: "FAILED", StateStopping: "STOPPING", StateRejected: "REJECTED",
 }
 
 var stateDetails = map[State]string{
@@ -53,8 +57,12 @@ func (s State) Label() string { return stateLabels[s] }
 // Detail returns the qualifier of the label, such as "in sync", or "" if there is none.
 func (s State) Detail() string { return stateDetails[s] }
 
-// Detail is like [State.Detail], but also reports an outdated epoch or a lost ZooKeeper session.
+// Detail is like [State.Detail], but also reports an outdated epoch, a lost ZooKeeper session, or why
+// the console knows the state only from other nodes.
 func (n *Node) Detail() string {
+	if n.State.Alive() && (n.Fresh == Never || n.Fresh == Unknown) {
+		return string(cmp.Or(n.Failure, adminapi.NodeSlow))
+	}
 	if n.State == StateStaleLeader {
 		return fmt.Sprintf("stale (epoch %d)", n.Status.Epoch)
 	}
@@ -73,7 +81,7 @@ func (s State) isRunning() bool { return s.Alive() || s == StateLearner || s == 
 // Alive reports whether the node can take part in a quorum.
 func (s State) Alive() bool {
 	switch s {
-	case StateUnknown, StateDown, StatePaused, StateStarting, StateRefused, StateFailed, StateStopping, StateLearner:
+	case StateUnknown, StateRejected, StateDown, StatePaused, StateStarting, StateRefused, StateFailed, StateStopping, StateLearner:
 		return false
 	}
 	return true
@@ -98,23 +106,25 @@ type Health uint8
 
 // Health values.
 const (
-	HealthUnknown     Health = iota // no node has responded yet
-	HealthHealthy                   // the leader serves and all replicas are in sync
-	HealthDegraded                  // the leader serves, but a replica is missing or behind
-	HealthZKDown                    // the leader serves, but failover is impossible
-	HealthElecting                  // the cluster's first election is in progress
-	HealthFailover                  // a new leader is being elected
-	HealthNoQuorum                  // too few replicas are available, so producers block
-	HealthStalled                   // the leader has a quorum, but confirms no send
-	HealthNoLeader                  // no node serves clients
-	HealthUnreachable               // the leader or all nodes are unreachable
-	HealthStarting                  // the cluster was launched and no node has responded yet
+	HealthUnknown      Health = iota // no node has responded yet
+	HealthHealthy                    // the leader serves and all replicas are in sync
+	HealthDegraded                   // the leader serves, but a replica is missing or behind
+	HealthZKDown                     // the leader serves, but failover is impossible
+	HealthElecting                   // the cluster's first election is in progress
+	HealthFailover                   // a new leader is being elected
+	HealthNoQuorum                   // too few replicas are available, so producers block
+	HealthStalled                    // the leader has a quorum, but confirms no send
+	HealthNoLeader                   // no node serves clients
+	HealthUnreachable                // the status of the leader or of all nodes is stale
+	HealthStarting                   // the cluster was launched and no node has responded yet
+	HealthUndetermined               // the console cannot observe enough nodes
 )
 
 var healthLabels = map[Health]string{
 	HealthUnknown: "CONNECTING", HealthHealthy: "HEALTHY", HealthDegraded: "DEGRADED", HealthZKDown: "ZK DOWN",
 	HealthElecting: "ELECTING", HealthFailover: "FAILOVER", HealthNoQuorum: "NO QUORUM", HealthNoLeader: "NO LEADER",
 	HealthUnreachable: "NO ANSWER", HealthStarting: "STARTING", HealthStalled: "STALLED",
+	HealthUndetermined: "UNKNOWN",
 }
 
 // Label returns the health in upper case, such as "DEGRADED".

@@ -27,6 +27,8 @@ func Caption(f page.Frame, h int) []string {
 		c.add(style.Dim, "ActiveMQ cluster: only the election state is available; press 2.")
 	case !slices.ContainsFunc(s.Nodes, func(n data.Node) bool { return !n.SeenAt.IsZero() }):
 		c.add(style.Dim, "No node has responded yet.")
+	case s.Health == data.HealthUndetermined:
+		c.add(style.Warn, "This console cannot tell whether clients are served. The diagram shows the last known logs.")
 	case s.InIncident(): // an explanation would solve the exercise
 	default:
 		c.addObstacle()
@@ -94,6 +96,8 @@ func (c *caption) addObstacle() {
 		c.add(style.Bad, fmt.Sprintf("%s cannot confirm sends: %d of %d nodes are in sync, and a quorum is %d.", l.ID, s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size))
 	case l.State == data.StateStalled, l.State == data.StateHalted:
 		c.add(style.Bad, l.ID+": "+l.Status.Reason)
+	case s.ZooKeeperUnobserved():
+		c.add(style.Warn, "This console cannot reach ZooKeeper, but the nodes can.")
 	case !s.ZooKeeperUp():
 		c.add(style.Warn, "ZooKeeper is down. "+l.ID+" keeps serving, but no other node can take over.")
 	}

@@ -143,7 +143,7 @@ func TestClientsAreAtTheLeader(t *testing.T) {
 
 func TestSilentPredecessorIsNotDrawnAsLeader(t *testing.T) {
 	s := tuitest.FailedOver()
-	s.Processes, s.Nodes[0].Fresh, s.Nodes[0].Refused = nil, data.Stale, true // attached: no exit status is known
+	s.Processes, s.Nodes[0].Fresh, s.Nodes[0].Failure = nil, data.Stale, adminapi.NodePortClosed // attached: no exit status is known
 	rows := strings.Join(picture(s), "\n")
 	require.Equal(t, 1, strings.Count(rows, "LEADER"), rows)
 	require.Equal(t, 1, strings.Count(rows, "producer"), rows)

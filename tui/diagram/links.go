@@ -25,12 +25,13 @@ func (d *drawing) hub() int {
 type linkState uint8
 
 const (
-	linkBroken linkState = iota
-	linkSlow             // the link is delayed or limited
+	linkBroken  linkState = iota
+	linkUnknown           // the console can observe neither end
+	linkSlow              // the link is delayed or limited
 	linkUp
 )
 
-var linkRoles = [...]style.Role{linkBroken: style.Bad, linkSlow: style.Warn, linkUp: style.Good}
+var linkRoles = [...]style.Role{linkBroken: style.Bad, linkUnknown: style.Dim, linkSlow: style.Warn, linkUp: style.Good}
 
 // linkTo returns the state of the link from the hub to a node. A link is up only if no end reports
 // otherwise.
@@ -40,8 +41,13 @@ func (d *drawing) linkTo(hub, n *data.Node) linkState {
 	if n.Follower != nil {
 		connected = n.Follower.Connected
 	}
+	if hub.Fresh != data.Fresh && n.Fresh != data.Fresh && hub.State.Leads() && n.State.Follows() {
+		connected = true // another follower reports the link
+	}
 	fault := d.proxyBetween(hub.ID, n.ID)
 	switch {
+	case d.s.Health == data.HealthUndetermined && !connected && n.State != data.StateDown:
+		return linkUnknown
 	case !connected || fault.Cut || hub.Process.Stopped() || n.Process.Stopped() || hub.State == data.StateDown || n.State == data.StateDown:
 		return linkBroken
 	case fault.Delay > 0 || fault.Rate > 0:
@@ -104,7 +110,7 @@ func (d *drawing) linkColumn() []string {
 // uprightGlyph returns the vertical line of the links at an offset below the bar row of node i.
 func (d *drawing) uprightGlyph(i, offset int, state linkState) string {
 	switch {
-	case offset > 0 && state == linkBroken:
+	case offset > 0 && state <= linkUnknown:
 		return d.g.brokenUpright
 	case offset > 0:
 		return d.g.upright
@@ -117,7 +123,12 @@ func (d *drawing) uprightGlyph(i, offset int, state linkState) string {
 }
 
 func (d *drawing) lineGlyph(state linkState) string {
-	return [...]string{linkBroken: d.g.brokenLine, linkSlow: d.g.slowLine, linkUp: d.g.line}[state]
+	return [...]string{
+		linkBroken:  d.g.brokenLine,
+		linkUnknown: d.g.brokenLine,
+		linkSlow:    d.g.slowLine,
+		linkUp:      d.g.line,
+	}[state]
 }
 
 // followerArm draws the end of a link at a follower in w cells.
@@ -125,6 +136,8 @@ func (d *drawing) followerArm(state linkState, w int) string {
 	cells := slices.Repeat([]string{d.lineGlyph(state)}, w)
 	if state == linkBroken {
 		cells[w/2] = d.t.Glyphs.Down
+	} else if state == linkUnknown {
+		cells[w/2] = d.t.Glyphs.Unknown
 	} else {
 		cells[0] = d.g.left
 		if l := d.s.LeaderNode(); l != nil && l.ByteRate > 0 {
@@ -198,7 +211,7 @@ func (d *drawing) clientBlock(leader *data.Node) []string {
 // clientNames returns the numbers of producers and consumers of a leader, which may be nil. Each text
 // has at most 12 cells.
 func clientNames(leader *data.Node) (producers, consumers string) {
-	if leader == nil {
+	if leader == nil || leader.Fresh == data.Never || leader.Fresh == data.Unknown {
 		return "producers", "consumers"
 	}
 	count := func(n int, noun string) string {
@@ -215,6 +228,11 @@ func clientNames(leader *data.Node) (producers, consumers string) {
 func (d *drawing) clientLines(leader *data.Node, w int) (in, out string) {
 	if leader == nil {
 		cells := slices.Repeat([]string{d.g.brokenLine}, w)
+		if d.s.Health == data.HealthUndetermined {
+			cells[w/2] = d.t.Glyphs.Unknown
+			unknown := d.t.Paint(style.Dim, strings.Join(cells, ""))
+			return unknown, unknown
+		}
 		cells[w/2] = d.t.Glyphs.Down
 		broken := d.t.Paint(style.Bad, strings.Join(cells, ""))
 		return broken, broken
@@ -241,7 +259,11 @@ func (d *drawing) clientRow() string {
 	l := d.s.LeaderNode()
 	if l == nil || l.State == data.StatePromoting {
 		broken, _ := d.clientLines(nil, 3)
-		return "producers " + broken + " no leader " + broken + " consumers"
+		text := " no leader "
+		if d.s.Health == data.HealthUndetermined {
+			text = " leader unknown "
+		}
+		return "producers " + broken + text + broken + " consumers"
 	}
 	producers, consumers := clientNames(l)
 	w := 1

@@ -91,7 +91,7 @@ func (d *drawing) state(n *data.Node, long bool) string {
 	case data.StateDown:
 		label = d.t.Paint(style.BadBadge, " "+n.State.Label()+" ")
 	}
-	if n.NoSession {
+	if n.NoSession || n.Fresh != data.Fresh && n.State.Alive() {
 		role = style.Warn
 	}
 	if n.Fresh == data.Stale && n.State.Alive() {

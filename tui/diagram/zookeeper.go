@@ -16,13 +16,15 @@ import (
 type session uint8
 
 const (
-	sessionNone session = iota // ZooKeeper has no znode for the node
+	sessionNone session = iota // ZooKeeper has no znode for the node, or the session is unknown
 	sessionLost                // the node cannot reach ZooKeeper, or has failed and its session has not expired yet
 	sessionActive
 )
 
 func sessionOf(s *data.Snapshot, n *data.Node) session {
 	switch {
+	case s.ZooKeeperUnobserved() && !n.NoSession:
+		return sessionNone
 	case n.NoSession, n.Member != nil && (!s.ZooKeeperUp() || n.State == data.StateDown || n.State == data.StatePaused):
 		return sessionLost
 	case n.Member == nil:
@@ -92,7 +94,7 @@ func (d *drawing) zooKeeperBox(h int) []string {
 	tree := &d.s.Tree
 	box := component.Box{Title: d.t.Paint(style.Strong, "zookeeper") + " " + d.t.Paint(style.Good, d.t.Glyphs.Leader), Focus: d.focus.ZooKeeper}
 	switch {
-	case tree.At.IsZero() && tree.Error == "":
+	case tree.At.IsZero() && tree.Error == "", d.s.ZooKeeperUnobserved():
 		box.Title = d.t.Paint(style.Strong, "zookeeper") + " " + d.t.Paint(style.Warn, d.t.Glyphs.Unknown)
 	case !d.s.ZooKeeperUp():
 		box.Title = d.t.Paint(style.Strong, "zookeeper") + " " + d.t.Paint(style.Bad, d.t.Glyphs.Down)

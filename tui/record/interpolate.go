@@ -125,7 +125,7 @@ func ReconstructBefore(now *data.Snapshot, r failover.Run) *data.Snapshot {
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		n.Fresh, n.SeenAt, n.Refused, n.Error = data.Fresh, s.At, false, ""
+		n.Fresh, n.SeenAt, n.Failure, n.Error = data.Fresh, s.At, "", ""
 		st := &n.Status
 		st.Node, st.Epoch, st.Sealed, st.Quorum = n.ID, r.EpochBefore, r.EpochBefore, s.Quorum
 		st.Role, st.State, st.ZooKeeper.Connected = adminapi.RoleFollower, adminapi.StateInSync, true

@@ -229,7 +229,7 @@ func (t *timeline) setReachability(p *participant) {
 		p.Fresh = data.Fresh
 	case oldLeader && t.s.ProcessByName(p.ID) == nil && !t.run.Planned && (later.Fresh != data.Fresh || !later.SeenAt.After(t.run.Fault)):
 		p.Fresh, p.Error = data.Unknown, cmp.Or(later.Error, "no response")
-	case p.Fresh == data.Stale && p.Refused:
+	case p.Fresh == data.Stale && p.Failure == adminapi.NodePortClosed:
 		p.Fresh = data.Unknown
 	case p.Fresh == data.Stale:
 		p.Fresh = data.Fresh

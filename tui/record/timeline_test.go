@@ -146,7 +146,10 @@ func (m *simulation) poll(i int, at time.Time) data.Node {
 	switch {
 	case at.Before(r.Fault):
 	case i == 0 && m.fault != data.ProcessRunning:
-		n.Fresh, n.Refused, at = data.Stale, m.fault == data.ProcessExited, r.Fault
+		n.Fresh, at = data.Stale, r.Fault
+		if m.fault == data.ProcessExited {
+			n.Failure = adminapi.NodePortClosed
+		}
 	case i == 0:
 		st.State, st.Quorum.Have, st.Quorum.OK = adminapi.StateNoQuorum, 1, false
 	case at.Before(r.Detected):

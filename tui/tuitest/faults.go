@@ -46,7 +46,7 @@ func CatchingUp() *data.Snapshot {
 // killLeader marks n1 as killed. The ago argument is the time since the kill.
 func killLeader(s *data.Snapshot, ago time.Duration) {
 	n := &s.Nodes[0]
-	n.Fresh, n.SeenAt, n.Error, n.Refused = data.Stale, at.Add(-ago), "connection refused", true
+	n.Fresh, n.SeenAt, n.Error, n.Failure = data.Stale, at.Add(-ago), "connection refused", adminapi.NodePortClosed
 	n.CPU, n.InRate, n.OutRate = -1, -1, -1
 	s.Processes[0].State, s.Processes[0].Since, s.Processes[0].Exit = data.ProcessExited, at.Add(-ago), "killed (SIGKILL)"
 	s.Tree.Members = s.Tree.Members[1:]
@@ -144,7 +144,7 @@ func NoQuorum() *data.Snapshot {
 	s := Healthy()
 	for i := 1; i < 3; i++ {
 		n := &s.Nodes[i]
-		n.Fresh, n.SeenAt, n.CPU, n.Refused, n.Error = data.Unknown, at.Add(-4200*ms), -1, true, "connection refused"
+		n.Fresh, n.SeenAt, n.CPU, n.Failure, n.Error = data.Unknown, at.Add(-4200*ms), -1, adminapi.NodePortClosed, "connection refused"
 		s.Processes[i].State, s.Processes[i].Since, s.Processes[i].Exit = data.ProcessExited, at.Add(-4200*ms), "killed (SIGKILL)"
 		n.Lag = append(constantSeries(220, 0), math.NaN(), math.NaN(), math.NaN(), math.NaN())
 	}

@@ -69,6 +69,11 @@ func (d Cluster) Outage() string {
 		}
 		return ""
 	}
+	linked := d.linkedLeader().Member.Data.Node
+	leader, queried := d.Node(linked)
+	if linked != "" && queried && leader.Err != nil {
+		return fmt.Sprintf("the leader %s does not respond to this host (%v)", linked, leader.Err)
+	}
 	unreachable := slices.DeleteFunc(d.NodeIDs(), func(id string) bool {
 		n, ok := d.Node(id)
 		return ok && n.Err == nil

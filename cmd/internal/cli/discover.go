@@ -33,12 +33,16 @@ type Node struct {
 	Status      adminapi.Status
 	Err         error         // error of the status request, or nil
 	ClockOffset time.Duration // the node's clock minus the local clock
+	Latency     time.Duration // duration of the status request
 }
 
 // DiscoverTimeout is the time limit for reading a cluster's state from ZooKeeper.
 const DiscoverTimeout = 5 * time.Second
 
 const nodeTimeout = 2 * time.Second
+
+// slowLinkTimeout replaces nodeTimeout for status requests until one node has responded.
+const slowLinkTimeout = 6 * time.Second
 
 // fallbackDelay is how long a command waits for ZooKeeper before it also asks the known nodes.
 const fallbackDelay = 500 * time.Millisecond

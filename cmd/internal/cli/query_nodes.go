@@ -34,15 +34,17 @@ func (d *Cluster) queryNodes(ctx context.Context, at Target, book AddressBook) e
 			seeds = append(seeds, Node{Member: m})
 		}
 	}
-	for _, n := range queryEach(ctx, at, seeds, book) {
+	for _, n := range queryEach(ctx, at, seeds, book, slowLinkTimeout) {
 		d.addNode(n)
 	}
 	if i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Err == nil }); i >= 0 {
 		s := d.Nodes[i].Status
 		book.ClusterID, book.Path = cmp.Or(s.ClusterID, book.ClusterID), s.ZooKeeper.Path
 	}
+	d.identifyEndpoints()
 	leader := d.linkedLeader()
-	for _, n := range queryEach(ctx, at, d.referredNodes(leader, !fromState && (at.FindPeers || !at.endpointsOnly())), book) {
+	referred := d.referredNodes(leader, !fromState && (at.FindPeers || !at.endpointsOnly()))
+	for _, n := range queryEach(ctx, at, referred, book, nodeTimeout) {
 		// With --endpoints, the other published addresses may be unreachable by design.
 		if n.Err == nil || errors.Is(n.Err, adminapi.ErrDenied) || !at.endpointsOnly() || n.Member.Data.Node == leader.Member.Data.Node {
 			d.addNode(n)
@@ -81,16 +83,52 @@ func nodeAt(id, address string) Node {
 	return Node{Member: group.Member{Data: group.MemberData{Node: id, Admin: address}}}
 }
 
-// queryEach requests the status of all given nodes concurrently, and returns the same slice.
-func queryEach(ctx context.Context, at Target, nodes []Node, book AddressBook) []Node {
-	ctx, cancel := withTimeShare(ctx, nodeTimeout)
+// queryEach requests the status of all given nodes concurrently, and returns the same slice. After the
+// first response, it waits for the other nodes as long again, but at least until nodeTimeout. A frozen
+// node therefore costs little time, and a slow link still works.
+func queryEach(ctx context.Context, at Target, nodes []Node, book AddressBook, limit time.Duration) []Node {
+	ctx, cancel := withTimeShare(ctx, limit)
 	defer cancel()
+	ctx, expire := context.WithCancelCause(ctx)
+	defer expire(nil)
 	var wg sync.WaitGroup
 	for i := range nodes {
-		wg.Go(func() { nodes[i].query(ctx, at, book) })
+		wg.Go(func() {
+			n := &nodes[i]
+			n.query(ctx, at, book)
+			if n.Err == nil {
+				time.AfterFunc(max(nodeTimeout-n.Latency, n.Latency), func() { expire(context.DeadlineExceeded) })
+			}
+		})
 	}
 	wg.Wait()
 	return nodes
+}
+
+// RefreshAfterTimeout requests the status of the responding nodes again if another node has timed out.
+// Their first responses precede the timeout, so they can still describe a frozen node as connected.
+func (d Cluster) RefreshAfterTimeout(ctx context.Context, at Target) {
+	timedOut := slices.ContainsFunc(d.Nodes, func(n Node) bool {
+		return n.Err != nil && adminapi.AbsenceOf(n.Err) == adminapi.NodeSlow
+	})
+	if !timedOut {
+		return
+	}
+	ctx, cancel := withTimeShare(ctx, nodeTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for i, n := range d.Nodes {
+		if n.Err != nil {
+			continue
+		}
+		wg.Go(func() {
+			n.query(ctx, at, AddressBook{})
+			if n.Err == nil {
+				d.Nodes[i] = n
+			}
+		})
+	}
+	wg.Wait()
 }
 
 // query requests the node's status, and checks that the expected node has responded. For a node that
@@ -104,7 +142,9 @@ func (n *Node) query(ctx context.Context, at Target, book AddressBook) {
 		return
 	}
 	client := &adminapi.Client{Address: m.Admin, HTTP: at.Nodes}
+	begun := time.Now()
 	n.Status, n.Err = client.Status(ctx)
+	n.Latency = time.Since(begun)
 	n.ClockOffset = time.Until(n.Status.Now)
 	s := n.Status
 	switch {
@@ -146,6 +186,22 @@ func (d *Cluster) addNode(n Node) {
 		d.Nodes = append(d.Nodes, n)
 	case d.Nodes[i].Err != nil && n.Err == nil:
 		d.Nodes[i] = n
+	}
+}
+
+// identifyEndpoints sets the ID of each endpoint that has not responded, if another node lists its
+// address as a peer.
+func (d Cluster) identifyEndpoints() {
+	var peers []adminapi.Peer
+	for _, n := range d.Nodes {
+		peers = append(peers, n.Status.Peers...)
+	}
+	for _, peer := range peers {
+		_, listed := d.Node(peer.Node)
+		i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Member.Data.Node == peer.Admin })
+		if i >= 0 && !listed {
+			d.Nodes[i].Member.Data.Node = peer.Node
+		}
 	}
 }
 

@@ -45,8 +45,8 @@ type nodeStatus struct {
 	Eid    string           `json:"eid"`
 	Error  string           `json:"error,omitempty"`
 	Status *adminapi.Status `json:"status,omitempty"`
-
-	down bool // the member has no ZooKeeper session
+	// Unreachable is the reason why Status is nil.
+	Unreachable adminapi.Absence `json:"unreachable,omitempty"`
 }
 
 // StatusCommand returns the command "status".
@@ -59,19 +59,20 @@ func StatusCommand() *cobra.Command {
 problem list. Each problem has a severity, a cause, a duration and a next step.
 
 The exit code is 0 if the cluster is healthy, 1 if it is degraded, 2 if it has no
-leader or no quorum, and 3 if it cannot be reached. Refused clients degrade the
-cluster, but most problems of queues and topics do not. If the status cannot be
-read, the JSON output has the health "unknown" and an error.
+leader or no quorum, and 3 if its health is unknown, because the nodes cannot be
+reached or reject the credentials. Refused clients degrade the cluster, but most
+problems of queues and topics do not.
 
 If ZooKeeper is unreachable, the command uses the last known node addresses, and
 reports the cluster as degraded.`,
 		Example: "  baton status\n  baton status --watch\n  baton status --config /etc/baton/baton.yaml\n  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.Discover(cmd.Context())
-			if err != nil {
+			if err != nil && !errors.Is(err, adminapi.ErrDenied) { // the problem list reports a denial
 				unknown := clusterStatus{Health: "unknown", Reason: err.Error(), Error: err.Error(), Nodes: []nodeStatus{}, Problems: []problem.Problem{}}
 				return errors.Join(err, cli.Printf(cmd, unknown, ""))
 			}
+			d.RefreshAfterTimeout(cmd.Context(), o.Target)
 			s := assessCluster(d)
 			s.Incompatible = d.Snapshot.Incompatible
 			addConnectionFlags(cmd, s.Problems)
@@ -88,6 +89,8 @@ reports the cluster as degraded.`,
 				return nil
 			case "degraded":
 				return cli.Exit(cli.ExitFailure, nil)
+			case "unknown":
+				return cli.Exit(cli.ExitUnreachable, err)
 			}
 			return cli.Exit(cli.ExitNoLeader, nil)
 		},
@@ -97,8 +100,8 @@ reports the cluster as degraded.`,
 	return c
 }
 
-// assessCluster presents the result of [problem.Find]. The values "healthy", "degraded" and "no leader"
-// correspond to the exit codes 0, 1 and 2.
+// assessCluster presents the result of [problem.Find]. The values "healthy", "degraded", "no leader"
+// and "unknown" correspond to the exit codes 0, 1, 2 and 3.
 func assessCluster(d cli.Cluster) clusterStatus {
 	c := problem.Cluster{Now: time.Now(), ZooKeeperUnreachable: d.ZooKeeperErr != nil}
 	if !d.WithoutZooKeeper {
@@ -110,11 +113,17 @@ func assessCluster(d cli.Cluster) clusterStatus {
 	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster}
 	s.Nodes, c.Nodes = listNodes(d, c.Members)
 	h := problem.Find(c)
-	if h.Condition.Serves() {
+	if h.Condition.Serves() || h.Condition == problem.Undetermined {
 		s.Health = string(h.Condition)
 	}
-	if h.Leader != nil {
-		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
+	if h.Condition == problem.Undetermined {
+		s.Error = h.Reason
+	}
+	s.Leader = h.LeaderID
+	for _, n := range s.Nodes {
+		if h.LeaderID != "" && n.Status != nil && (n.Node == h.LeaderID || n.Status.Leader == h.LeaderID) {
+			s.Epoch = max(s.Epoch, n.Status.Epoch)
+		}
 	}
 	s.Reason, s.Problems, s.Anonymous = h.Reason, append([]problem.Problem{}, h.Problems...), s.findAnonymousAccess()
 	return s
@@ -132,18 +141,19 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 		}
 		row := nodeStatus{Node: m.Node, Eid: n.Member.Eid}
 		r := adminapi.NodeReport{Node: m.Node, Trouble: m.Trouble, DiskFault: adminapi.DiskFault(m.DiskFault), ClockOffset: n.ClockOffset}
+		r.Latency = n.Latency
 		if n.Err != nil {
-			r.Unreachable, r.Error = "unreachable", n.Err.Error()
-			row.Error = "is unreachable: " + r.Error
+			r.Unreachable, r.Error = adminapi.AbsenceOf(n.Err), n.Err.Error()
+			row.Unreachable, row.Error = r.Unreachable, r.Error
 		} else {
 			row.Status, r.Status = &n.Status, &n.Status
 		}
 		rows, reports = append(rows, row), append(reports, r)
 	}
 	for _, id := range slices.Concat(members, disconnectedMembers(d)) {
-		if _, listed := d.Node(id); !listed {
-			rows = append(rows, nodeStatus{Node: id, Error: cli.MemberDown, down: true})
-			reports = append(reports, adminapi.NodeReport{Node: id, Unreachable: "down or partitioned"})
+		if !slices.ContainsFunc(rows, func(row nodeStatus) bool { return row.Node == id }) {
+			rows = append(rows, nodeStatus{Node: id, Error: cli.MemberDown, Unreachable: adminapi.NodeNoSession})
+			reports = append(reports, adminapi.NodeReport{Node: id, Unreachable: adminapi.NodeNoSession})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b nodeStatus) int { return strings.Compare(a.Node, b.Node) })
@@ -180,11 +190,18 @@ func (s clusterStatus) print(w io.Writer) error {
 	fmt.Fprintln(t, "NODE\tROLE\tSTATE\tEPOCH\tAPPEND\tCOMMIT\tLAG\tCLIENTS\tADMIN")
 	for _, n := range s.Nodes {
 		if n.Status == nil {
-			state := "unreachable"
-			if n.down {
-				state = "down"
+			role := "?"
+			if n.Node == s.Leader {
+				role = adminapi.RoleLeader
 			}
-			fmt.Fprintf(t, "%s\t?\t%s\n", n.Node, state)
+			state := n.Unreachable
+			switch state {
+			case adminapi.NodeNoSession:
+				state = adminapi.NodeDown
+			case adminapi.NodePortClosed:
+				state = adminapi.NodeUnreachable
+			}
+			fmt.Fprintf(t, "%s\t%s\t%s\n", n.Node, role, state)
 			continue
 		}
 		st := n.Status

@@ -89,7 +89,7 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 func findProblems(now time.Time, nodes []lesson.Node, statuses []cluster.NodeStatus) []problem.Problem {
 	c := problem.Cluster{Now: now}
 	for i, n := range nodes {
-		report := adminapi.NodeReport{Node: n.ID, Unreachable: "down"}
+		report := adminapi.NodeReport{Node: n.ID, Unreachable: adminapi.NodeDown}
 		if n.Up && statuses[i].Err == nil {
 			report.Status = &statuses[i].Status
 		}

@@ -141,7 +141,7 @@ func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error
 }
 
 // statusTimeout bounds the status request that precedes each event stream.
-const statusTimeout = time.Second
+const statusTimeout = 5 * time.Second
 
 // WatchEvents calls fn once for each event of the node until ctx ends, across reconnections and
 // node restarts. It reconnects with exponential backoff, from the `retry` delay up to 2 s. A signal

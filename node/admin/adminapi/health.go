@@ -13,15 +13,16 @@ import (
 type NodeReport struct {
 	Node   string
 	Status *Status // nil if the node did not respond
-	// Unreachable is the state of a node without a status, such as "down" or "paused". Error is
-	// the cause, if it is known.
-	Unreachable, Error string
-	ExpectedDown       bool // the node is down on purpose, which does not degrade the cluster
+	// Unreachable is the reason why Status is nil. The empty value means NodeUnreachable.
+	Unreachable  Absence
+	Error        string // error of the request or of the process; empty if it is unknown
+	ExpectedDown bool   // the node is down on purpose, which does not degrade the cluster
 
 	// The remaining fields are optional.
 	Trouble     string        // the problem that the node has published in ZooKeeper
 	DiskFault   DiskFault     // the disk fault that the node has published in ZooKeeper
 	ClockOffset time.Duration // the node's clock minus the caller's clock
+	Latency     time.Duration // duration of the request, which bounds the error of ClockOffset
 }
 
 // DiskFault is the reason why a node cannot store messages. It is empty if the disk works.

@@ -231,7 +231,7 @@ func (c Cluster) reports(ctx context.Context) []NodeReport {
 			case err == nil:
 				list[i] = NodeReport{Node: id, Status: &s}
 			case !errors.Is(err, ErrDenied):
-				list[i] = NodeReport{Node: id, Error: err.Error()}
+				list[i] = NodeReport{Node: id, Unreachable: AbsenceOf(err), Error: err.Error()}
 			}
 		})
 	}

@@ -52,8 +52,9 @@ type HTTPConfig struct {
 func NewHTTPClient(cfg HTTPConfig) *http.Client {
 	dial := host.PinLocalhost(resolver.Dial)
 	if cfg.TLS != nil {
+		config := markUntrusted(cfg.TLS)
 		dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-			return resolver.DialTLS(ctx, network, address, cfg.TLS)
+			return resolver.DialTLS(ctx, network, address, config)
 		}
 	}
 	limited := func(ctx context.Context, network, address string) (net.Conn, error) {

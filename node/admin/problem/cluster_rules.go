@@ -31,6 +31,7 @@ func (f *finder) checkCluster() {
 	}
 	f.checkAvailability()
 	f.checkReplicas()
+	f.checkAccess()
 	f.checkPaths()
 	if !f.ZooKeeperExpectedDown {
 		f.checkZooKeeper()
@@ -54,7 +55,9 @@ func (f *finder) checkCluster() {
 // and it must have a quorum.
 func (f *finder) checkAvailability() {
 	switch l := f.leader; {
-	case l == nil && f.followsLeader:
+	case f.witness != nil:
+		f.checkUnobservedLeader()
+	case l == nil && f.mayHaveUnobservedQuorum():
 		f.unavailable = Undetermined
 	case l != nil && (l.Halt != nil || l.Storage.IndexCorruption != ""): // checkNode reports the cause
 		f.unavailable = Leaderless
@@ -93,19 +96,20 @@ func (f *finder) addNoQuorum(l *adminapi.Status) {
 func (f *finder) addNoLeader() {
 	p := Problem{Kind: NoLeader, Action: "Check that the nodes can reach each other and ZooKeeper."}
 	var down, disconnected []string
-	reachable, replicas := 0, len(f.Members)
+	reachable, replicas := 0, f.replicas()
 	for _, n := range f.Nodes {
-		if s := n.Status; s == nil || n.ExpectedDown {
+		if s := n.Status; s == nil && n.Unreachable.IsRejection() {
+			reachable++
+		} else if s == nil || n.ExpectedDown {
 			down = append(down, n.Node)
 		} else if !f.isNonMember(n) {
-			reachable, replicas, p.Command = reachable+1, max(replicas, s.Quorum.Replicas), logsCommand(n.Node)
+			reachable, p.Command = reachable+1, logsCommand(n.Node)
 			if !s.ZooKeeper.Connected && s.Role != adminapi.RoleStarting {
 				disconnected = append(disconnected, n.Node)
 			}
 		}
 	}
 	slices.Sort(down)
-	replicas = cmp.Or(replicas, len(f.Nodes))
 	var cause string
 	p.reason, f.unavailable = f.explainNoLeader(), Leaderless
 	switch required := quorum.Size(replicas); {
@@ -185,6 +189,7 @@ func (f *finder) checkZooKeeper() {
 	}
 	p := Problem{Kind: ZooKeeperLost, Object: OnZooKeeper, Degrades: true, Command: command("status --watch")}
 	switch {
+	case !connected && len(lost) == 0 && f.unavailable == Undetermined: // checkAccess reports the cause
 	case !connected && (len(lost) > 0 || f.ZooKeeperUnreachable):
 		age, servers := unknownAge, ""
 		for _, s := range lost { // the outage began when the last node lost its connection

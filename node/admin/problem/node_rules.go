@@ -23,8 +23,7 @@ const (
 	maxApplyLag = 5 * time.Second
 	// certificateCritical is the remaining validity at which an expiring certificate is critical.
 	certificateCritical = 3 * 24 * time.Hour
-	// maxClockSkew is the tolerated clock difference between nodes. It exceeds the latency of a
-	// status request.
+	// maxClockSkew is the tolerated clock difference between nodes.
 	maxClockSkew = 2 * time.Second
 )
 
@@ -228,7 +227,8 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 		add(Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."}, describeDiffs(s.Node, l.Node, diffs))
 	}
 	for _, leader := range f.Nodes {
-		if off := (n.ClockOffset - leader.ClockOffset).Abs(); leader.Status == l && off > maxClockSkew {
+		off := (n.ClockOffset - leader.ClockOffset).Abs()
+		if leader.Status == l && off > maxClockSkew+max(n.Latency, leader.Latency) {
 			add(Problem{Kind: ClockSkew, Degrades: true, Command: "timedatectl status", Action: "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock."},
 				fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, off.Round(time.Second)))
 		}

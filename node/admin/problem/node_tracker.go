@@ -22,7 +22,9 @@ func FindLocal(s *adminapi.Status) []Problem { return checkLocal(s).result().Pro
 
 func checkLocal(s *adminapi.Status) *finder {
 	f := newFinder(Cluster{Now: s.Now, Nodes: []adminapi.NodeReport{{Node: s.Node, Status: s}}})
-	f.followsLeader = s.Link != nil && s.Link.Connected
+	if s.Link != nil && s.Link.Connected {
+		f.witness = s
+	}
 	f.checkCluster()
 	return f
 }

@@ -29,6 +29,7 @@ const (
 	NoLeader          Kind = "no-leader"
 	QuorumLost        Kind = "quorum-lost"
 	SendsStalled      Kind = "sends-stalled"
+	StatusUnavailable Kind = "status-unavailable"
 	Halted            Kind = "halted"
 	ZooKeeperLost     Kind = "zookeeper-unreachable"
 	DiskFull          Kind = "disk-full"
@@ -64,7 +65,8 @@ const (
 // before their effects.
 var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, SendsStalled, CorruptLog, RedundancyLost, FollowerLagging,
 	PeerUnreachable, DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
-	ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration}
+	ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration,
+	StatusUnavailable}
 
 // Severity is the urgency of a problem.
 type Severity string
@@ -170,7 +172,7 @@ const (
 	Inquorate    Condition = "no quorum" // too few nodes are reachable, in sync or able to vote
 	Stalled      Condition = "stalled"   // the leader has a quorum, but confirms no send
 	Leaderless   Condition = "no leader" // no node leads, or the leader is halted or rebuilds its index
-	Undetermined Condition = "unknown"   // the addresses of the nodes are unknown
+	Undetermined Condition = "unknown"   // the caller cannot observe enough nodes
 )
 
 // Serves reports whether a leader serves clients.
@@ -182,7 +184,13 @@ type Health struct {
 	// Reason summarizes why the cluster is not healthy, on one line without control characters. It
 	// is empty if the cluster is healthy.
 	Reason string
-	Leader *adminapi.Status // leader of the newest epoch, even if it does not serve; nil if there is none
+	Leader *adminapi.Status // leader of the newest epoch, even if it does not serve; nil without its status
+	// LeaderID names the leader. If Leader is nil, it is the leader that the followers are connected to.
+	// It is empty if no leader is known.
+	LeaderID string
+	// Connected lists the nodes without a status that have a working replication link according to
+	// the other end of that link. It can include the leader.
+	Connected []string
 	// Problems is sorted by importance. It omits a connected follower that has been out of sync for
 	// less than 5 s, and a recent [adminapi.BrokenPath], although both degrade the cluster.
 	Problems []Problem
@@ -199,8 +207,10 @@ func Find(c Cluster) Health {
 // A finder holds the input and the result of one evaluation.
 type finder struct {
 	Cluster
-	leader        *adminapi.Status
-	followsLeader bool // a leader exists, although the input lacks its status
+	leader *adminapi.Status
+	// witness is a follower that is connected to a leader whose status the input lacks, or nil.
+	witness    *adminapi.Status
+	unobserved []adminapi.NodeReport // nodes whose only known problem is the caller's failed request
 
 	unavailable Condition // why no client is served; empty if the leader serves
 	reasons     []string  // clauses of Health.Reason
@@ -210,18 +220,18 @@ type finder struct {
 func newFinder(c Cluster) *finder {
 	f := &finder{Cluster: c}
 	f.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n adminapi.NodeReport) bool { return n.Status == nil && f.isNonMember(n) })
+	for s := range f.members {
+		f.Epoch = max(f.Epoch, s.Epoch)
+	}
 	f.leader = f.findLeader()
+	f.witness = f.findWitness()
 	return f
 }
 
 // findLeader returns the leader of the newest epoch that ZooKeeper or a member knows, or nil.
 func (f *finder) findLeader() *adminapi.Status {
-	epoch := f.Epoch
 	for s := range f.members {
-		epoch = max(epoch, s.Epoch)
-	}
-	for s := range f.members {
-		if s.Role == adminapi.RoleLeader && s.Epoch == epoch {
+		if s.Role == adminapi.RoleLeader && s.Epoch == f.Epoch {
 			return s
 		}
 	}
@@ -236,6 +246,7 @@ func (f *finder) isNonMember(n adminapi.NodeReport) bool {
 }
 
 // serves reports whether the leader serves clients. It is valid after checkAvailability.
+// f.leader is nil if only the followers show that the leader serves.
 func (f *finder) serves() bool { return f.unavailable == "" }
 
 // condition returns the condition that results from the problems found so far.
@@ -251,6 +262,12 @@ func (f *finder) condition() Condition {
 
 func (f *finder) result() Health {
 	h := Health{Condition: f.condition(), Reason: escape.Text(strings.Join(f.reasons, "; ")), Leader: f.leader}
+	h.LeaderID = f.leaderID()
+	for _, n := range f.Nodes {
+		if f.isConnected(n) {
+			h.Connected = append(h.Connected, n.Node)
+		}
+	}
 	h.Problems = slices.DeleteFunc(f.sorted(), func(p Problem) bool { return p.recent })
 	return h
 }

@@ -38,6 +38,8 @@ func (f *finder) checkReplicas() {
 		switch n := reports[id]; {
 		case n != nil && n.ExpectedDown:
 			excused++
+		case n != nil && f.isOnlyUnobserved(*n):
+			f.unobserved = append(f.unobserved, *n)
 		case n == nil || !f.isNonMember(*n):
 			if why := f.checkReplica(id, n); why != "" {
 				unsynced = append(unsynced, id+" "+why)
@@ -48,6 +50,10 @@ func (f *finder) checkReplicas() {
 		return
 	}
 	reason := strings.Join(unsynced, "; ")
+	if l == nil {
+		f.explain(reason)
+		return
+	}
 	if q := l.Quorum; q.Have+excused < q.Replicas {
 		reason = fmt.Sprintf("%d of %d replicas are in sync", q.Have, q.Replicas) + prefixed(": ", reason)
 		if len(unsynced) == 0 {
@@ -78,13 +84,18 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 	case publishedTrouble(n) != "":
 		p.Action, p.Command = "Correct the problem on the host of "+id+", and check that the node is running.", command("member list")
 		f.add(p, unknownAge, "not responding", "; its last report in ZooKeeper: "+n.Trouble)
-	case n != nil && n.Status == nil && link.Connected && link.State == adminapi.StateInSync:
-		p.Action, p.Command = "Check that "+id+" is running, and that this host can reach its admin port.", command("member list")
-		f.add(p, unknownAge, "not responding", ", but the leader still reports it in sync")
+	case n != nil && f.isConnected(*n) && link.Connected && link.State != adminapi.StateInSync:
+		f.addLag(p, age, link)
+		return "is " + link.State
+	case n != nil && f.isConnected(*n): // ZooKeeper does not list the node
+		p.Kind = ZooKeeperLost
+		p.Action = "Check the connection from " + id + " to ZooKeeper."
+		f.add(p, unknownAge, "disconnected from ZooKeeper", "; it cannot vote")
+		return "has no ZooKeeper session"
 	case n != nil && n.Status == nil, n == nil && !link.Connected:
 		state := "disconnected from the leader"
-		if n != nil {
-			state = cmp.Or(n.Unreachable, "unreachable")
+		if n != nil && !n.Unreachable.IsRejection() {
+			state = stateOf(*n)
 		}
 		if l == nil {
 			age = max(age, f.age(NoLeader, ""))
@@ -149,7 +160,15 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 
 // describeUnreachable describes a node without a status, as a phrase such as "is down".
 func describeUnreachable(n adminapi.NodeReport) string {
-	return "is " + cmp.Or(n.Unreachable, "unreachable") + prefixed(": ", cmp.Or(publishedTrouble(&n), n.Error))
+	return "is " + stateOf(n) + prefixed(": ", cmp.Or(publishedTrouble(&n), n.Error))
+}
+
+// stateOf returns the state of a node without a status, such as "down".
+func stateOf(n adminapi.NodeReport) string {
+	if n.Unreachable.IsRequestFailure() {
+		return string(adminapi.NodeUnreachable)
+	}
+	return string(n.Unreachable)
 }
 
 // publishedTrouble returns the problem that a node without a status has published in ZooKeeper. It

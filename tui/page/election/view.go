@@ -203,6 +203,8 @@ func (v view) renderChecklist(lines []string, w, h int) []string {
 	title, role := "why is there no leader?", style.Bad
 	if v.s.Tree.Foreign {
 		title, role = "is there a master?", style.Text
+	} else if v.s.Health == data.HealthUndetermined {
+		title, role = "is there a leader?", style.Warn
 	} else if l := v.s.LeaderNode(); isServing(l) {
 		title, role = "why is "+l.ID+" the leader?", style.Text
 	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateStalled || l.State == data.StateHalted) {
@@ -212,7 +214,7 @@ func (v view) renderChecklist(lines []string, w, h int) []string {
 }
 
 func isServing(leader *data.Node) bool {
-	return leader != nil && leader.State == data.StateLeader && leader.Fresh == data.Fresh
+	return leader != nil && leader.State == data.StateLeader && leader.Fresh != data.Stale
 }
 
 // checklistLines returns the answer to the pane's title, the predicted next leader and the election
