@@ -164,6 +164,7 @@ func (p *Target) SetCredentials(c adminapi.Credentials) error {
 		return UsageError("--ca is missing: --cert needs it to verify the nodes' certificates")
 	}
 	p.Nodes = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: tls, Credentials: c, Endpoints: p.Endpoints})
+	p.Nodes.Transport = adminapi.BackOffWhenRejected(p.Nodes.Transport)
 	return nil
 }
 

@@ -30,6 +30,9 @@ type Client struct {
 // maxResponseSize is the maximum size of a JSON response, in bytes.
 const maxResponseSize = 64 << 20
 
+// maxErrorSize is the number of bytes of an error response that the client reads.
+const maxErrorSize = 64 << 10
+
 // Status returns the node's status.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var s Status
@@ -251,7 +254,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 		return resp, nil
 	}
 	defer resp.Body.Close()
-	b, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	b, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorSize))
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Message == "" {
 		e.Message = cmp.Or(string(bytes.TrimSpace(b)), strings.ToLower(http.StatusText(resp.StatusCode)))
