@@ -296,7 +296,7 @@ func (s *Server) resolveHandler(commit bool) http.HandlerFunc {
 
 func (s *Server) handleClients(w http.ResponseWriter, r *http.Request) {
 	list, err := s.cfg.Operator.Connections(r.URL.Query().Get("queue"))
-	writeResult(w, nonNil(list), err)
+	writeList(w, r, list, err)
 }
 
 func (s *Server) handleClientChanges(w http.ResponseWriter, r *http.Request) {

@@ -8,6 +8,7 @@ package admin
 
 import (
 	"cmp"
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -196,13 +198,13 @@ func (s *Server) handleClaim(w http.ResponseWriter, r *http.Request) {
 // maxAddressLen is the maximum length of a host:port pair, in bytes.
 const maxAddressLen = 300
 
-func (s *Server) handleQueues(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, nonNil(s.cfg.Reporter.Queues()))
+func (s *Server) handleQueues(w http.ResponseWriter, r *http.Request) {
+	writeList(w, r, s.cfg.Reporter.Queues(), nil)
 }
 
-func (s *Server) handleTopics(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleTopics(w http.ResponseWriter, r *http.Request) {
 	list, err := s.cfg.Reporter.Topics()
-	writeResult(w, nonNil(list), err)
+	writeList(w, r, list, err)
 }
 
 func isServing(st adminapi.Status) bool {
@@ -316,6 +318,21 @@ func (s *Server) handleShutdown(w http.ResponseWriter, r *http.Request) {
 	}
 	writeJSON(w, struct{}{})
 	s.cfg.Controller.Shutdown()
+}
+
+// writeList is like writeResult, for a list that consoles poll. It compresses a long list if the client
+// accepts gzip, so that the list does not delay status requests on a slow link.
+func writeList[T any](w http.ResponseWriter, r *http.Request, list []T, err error) {
+	const minCompressedRows = 100
+	if err != nil || len(list) < minCompressedRows || !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		writeResult(w, nonNil(list), err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Encoding", "gzip")
+	compressed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
+	defer compressed.Close()
+	_ = json.NewEncoder(compressed).Encode(list) // fails only if the client has disconnected
 }
 
 func writeJSON(w http.ResponseWriter, v any) {

@@ -51,7 +51,7 @@ func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
 
 // fetchClients returns the changes since the last request.
 func (p *poller) fetchClients(ctx context.Context, st adminapi.Status) (adminapi.ConnectionChanges, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*p.source.cfg.Timeout) // the first list can be long
+	ctx, cancel := context.WithTimeout(ctx, ListTimeout)
 	defer cancel()
 	if st.Epoch != p.clients.epoch {
 		p.clients = clientCursor{epoch: st.Epoch}

@@ -35,7 +35,8 @@ func (s *Snapshot) Derive() {
 	s.applyPeerReports(h)
 	s.deriveQuorum()
 	leader := s.LeaderNode()
-	s.QueuesStale = leader == nil || leader.Fresh != Fresh || s.QueuesFrom != s.Leader
+	fromLeader := leader != nil && leader.Fresh == Fresh && s.QueuesFrom == s.Leader
+	s.QueuesStale = !fromLeader || IsOverdue(s.At.Sub(s.QueuesAt), s.QueuesInterval)
 	s.Condition, s.DegradedReason = h.Condition, h.Reason
 	s.Health = s.labelHealth(h, leader)
 	if s.Problems = s.visibleProblems(h.Problems); s.InIncident() {

@@ -106,12 +106,13 @@ func (l *failoverLog) list() []failover.Run {
 
 // queueLog computes rates and depth trends from queue counters.
 type queueLog struct {
-	rows    []QueueRow
-	source  string
-	epoch   uint64 // epoch in which the source served clients; 0 if it was still being promoted
-	at      time.Time
-	history map[string]*queueHistory
-	trendAt time.Time // time of the last trend value
+	rows     []QueueRow
+	source   string
+	epoch    uint64 // epoch in which the source served clients; 0 if it was still being promoted
+	at       time.Time
+	interval time.Duration // time between two requests
+	history  map[string]*queueHistory
+	trendAt  time.Time // time of the last trend value
 }
 
 type queueHistory struct {
@@ -130,7 +131,7 @@ const trendMax = 60
 
 // recordQueues stores the queue list reported by a leader. It ignores the list if any node has
 // recently reported a newer epoch.
-func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue) {
+func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue, interval time.Duration) {
 	for i := range queues {
 		queues[i].Name = escape.Name(queues[i].Name)
 	}
@@ -144,6 +145,7 @@ func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue) {
 		}
 	}
 	s.mu.queues.observe(&st, now, queues)
+	s.mu.queues.interval = interval
 }
 
 func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi.Queue) {

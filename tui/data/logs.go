@@ -53,7 +53,7 @@ func (p *poller) runLogs(ctx context.Context) {
 		if n.Fresh != Fresh || deniedBy != nil && deniedBy.Equal(n.Status.StartedAt) {
 			return
 		}
-		call, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+		call, cancel := context.WithTimeout(ctx, ListTimeout)
 		defer cancel()
 		lines, err := cursor.Next(call, &p.client)
 		if errors.Is(err, adminapi.ErrDenied) {

@@ -47,7 +47,7 @@ func (d *simulatedRun) advance(steps int) {
 		for i, p := range d.peers {
 			p.recordStatus(d.status(p.id, i))
 		}
-		d.source.recordQueues(adminapi.Status{Node: "n1", Epoch: 1, Now: d.now}, []adminapi.Queue{{Name: "orders", Depth: uint64(d.step)}, {Name: "payments"}})
+		d.source.recordQueues(adminapi.Status{Node: "n1", Epoch: 1, Now: d.now}, []adminapi.Queue{{Name: "orders", Depth: uint64(d.step)}, {Name: "payments"}}, 0)
 		if d.step%20 == 0 { // every five seconds, add one current and one late event
 			d.event(d.now)
 			d.event(d.now.Add(-3 * time.Second))

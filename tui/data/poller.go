@@ -20,9 +20,12 @@ type poller struct {
 	reconnect chan struct{} // signals that the event stream must reconnect
 	stop      func()        // ends the poller's goroutines
 	addedAt   time.Time
-	// queuesDue is the earliest time for the next queue request. Only runStatus accesses it.
-	queuesDue time.Time
-	clients   clientCursor // only runStatus accesses it
+	leads     chan struct{} // signals that the node has returned the status of a leader
+
+	// Only runLists accesses these fields.
+	queuesDue   time.Time // earliest time for the next queue request in queuesEpoch
+	queuesEpoch uint64
+	clients     clientCursor
 
 	id      string
 	status  adminapi.Status
@@ -49,11 +52,11 @@ func newPoller(s *Source, e Endpoint) *poller {
 	return &poller{
 		source: s, id: component.Clean(id), reconnect: make(chan struct{}, 1), addedAt: s.cfg.Now(),
 		client: adminapi.Client{Address: e.Admin, HTTP: s.cfg.HTTP},
+		leads:  make(chan struct{}, 1),
 	}
 }
 
-// runStatus polls the node's status until ctx is done. If the node is the leader, it also polls the
-// clients and the queues.
+// runStatus polls the node's status until ctx is done.
 func (p *poller) runStatus(ctx context.Context) {
 	runEvery(ctx, p.source.cfg.Refresh, func() { p.pollOnce(ctx) })
 }
@@ -77,23 +80,9 @@ func (p *poller) pollOnce(ctx context.Context) {
 	p.recordLatency(p.source.cfg.Now().Sub(begun))
 	p.recordStatus(st)
 	if st.Role == adminapi.RoleLeader {
-		p.pollClients(ctx, st)
-	}
-	if st.Role != adminapi.RoleLeader || p.source.cfg.Now().Before(p.queuesDue) {
-		return
-	}
-	call, cancel = context.WithTimeout(ctx, p.source.cfg.Timeout)
-	queues, err := p.client.Queues(call)
-	cancel()
-	if err == nil {
-		p.source.recordQueues(st, queues)
-		p.queuesDue = p.source.cfg.Now().Add(time.Duration(len(queues)) * time.Second / queuesPerSecond)
+		sleep.Wake(p.leads)
 	}
 }
-
-// queuesPerSecond is the maximum number of queue rows that a console fetches from the leader per
-// second. A longer queue list is polled less often.
-const queuesPerSecond = 2000
 
 // fetchStatus returns the status of a node. For a launched cluster it reuses the status that the
 // launcher polls.

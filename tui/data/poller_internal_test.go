@@ -20,19 +20,14 @@ func TestPollerPollsLongQueueListLessOften(t *testing.T) {
 	for queues, want := range map[int]int32{100: 20, 5000: 2} {
 		var asked atomic.Int32
 		leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			var answer any = adminapi.Status{Role: adminapi.RoleLeader}
-			if r.URL.Path == "/v1/queues" {
-				asked.Add(1)
-				answer = make([]struct{}, queues)
-			}
-			_ = json.NewEncoder(w).Encode(answer)
+			asked.Add(1)
+			_ = json.NewEncoder(w).Encode(make([]struct{}, queues))
 		}))
 		defer leader.Close()
 		d := newSimulatedRun(t)
-		d.source.cfg.Timeout = time.Minute
 		p := newPoller(d.source, Endpoint{Admin: leader.Listener.Addr().String()})
 		for range 20 {
-			p.pollOnce(t.Context())
+			p.pollQueues(t.Context(), adminapi.Status{})
 			d.now = d.now.Add(250 * time.Millisecond)
 		}
 		require.Equal(t, want, asked.Load(), "%d queues", queues)
@@ -42,7 +37,7 @@ func TestPollerPollsLongQueueListLessOften(t *testing.T) {
 func TestSourceIgnoresQueuesOfStaleLeader(t *testing.T) {
 	d := newSimulatedRun(t)
 	d.peers[2].recordStatus(adminapi.Status{Node: "n3", Role: adminapi.RoleElecting, Epoch: 3})
-	d.source.recordQueues(adminapi.Status{Node: "n1", Epoch: 2}, []adminapi.Queue{{Name: "old"}})
+	d.source.recordQueues(adminapi.Status{Node: "n1", Epoch: 2}, []adminapi.Queue{{Name: "old"}}, 0)
 	require.Empty(t, d.source.Snapshot().Queues)
 }
 
@@ -137,7 +132,7 @@ func TestRatesIgnoreTheRecordsThatANewLeaderApplies(t *testing.T) {
 		recordAt(p, now, st)
 		require.Equal(t, step.rate, p.nodeState(now).InRate, "%+v", step)
 		if step.role == adminapi.RoleLeader {
-			src.recordQueues(p.status, []adminapi.Queue{{Name: "q", Enqueued: step.enqueued}})
+			src.recordQueues(p.status, []adminapi.Queue{{Name: "q", Enqueued: step.enqueued}}, 0)
 			require.Equal(t, step.rate, src.mu.queues.rows[0].InRate, "%+v", step)
 		}
 	}

@@ -25,17 +25,19 @@ type Snapshot struct {
 	Seq     uint64    // increases by one with each snapshot
 	Cluster string
 
-	Nodes       []Node // all known nodes, sorted by ID
-	Tree        Tree
-	Queues      []QueueRow // queues as last reported by a leader, sorted by name
-	QueuesFrom  string     // ID of the node that reported Queues
-	QueuesAt    time.Time  // time at which Queues was reported; zero if never
-	Events      []adminapi.Event
-	EventsTotal uint64 // number of events received; Events holds only the newest
-	Failovers   []failover.Run
-	Ledger      Ledger
-	Processes   []Process // child processes of a demo; empty for an attached cluster
-	Launched    bool
+	Nodes      []Node // all known nodes, sorted by ID
+	Tree       Tree
+	Queues     []QueueRow // queues as last reported by a leader, sorted by name
+	QueuesFrom string     // ID of the node that reported Queues
+	QueuesAt   time.Time  // time at which Queues was reported; zero if never
+	// QueuesInterval is the time between two requests for Queues. It grows with a long list or a slow link.
+	QueuesInterval time.Duration
+	Events         []adminapi.Event
+	EventsTotal    uint64 // number of events received; Events holds only the newest
+	Failovers      []failover.Run
+	Ledger         Ledger
+	Processes      []Process // child processes of a demo; empty for an attached cluster
+	Launched       bool
 
 	Servers   []ZKServer // ZooKeeper servers; empty if they are not polled
 	Links     []Link     // proxied links; empty for an attached cluster
@@ -63,7 +65,7 @@ type Snapshot struct {
 	DegradedReason string            // why the cluster is not healthy; "" if it is
 	Quorum         adminapi.Quorum   // quorum state from the leader, or estimated by the console
 	QuorumKnown    bool              // Quorum was reported by the leader
-	QueuesStale    bool              // Queues may be outdated, because no current leader has responded
+	QueuesStale    bool              // Queues is overdue, or is not from a leader that responds
 }
 
 // SSHInfo describes how viewers connect to a console that is shared over SSH.

@@ -84,7 +84,7 @@ type Config struct {
 	OnQueueAction func(description string)
 
 	Refresh      time.Duration // polling interval; default 250 ms
-	Timeout      time.Duration // timeout per request; default 5 s
+	Timeout      time.Duration // timeout per request, except for lists; default 5 s
 	StaleAfter   time.Duration // age at which a status becomes Stale; default 1 s
 	UnknownAfter time.Duration // age at which a status becomes Unknown; default 3 s
 	EventsMax    int           // number of events to keep; default 2000
@@ -237,6 +237,7 @@ func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	s.mu.pollers[e.Admin] = p
 	ctx, p.stop = context.WithCancel(ctx)
 	s.running.Go(func() { p.runStatus(ctx) })
+	s.running.Go(func() { p.runLists(ctx) })
 	if s.cfg.Local == nil {
 		s.running.Go(func() { p.client.WatchEvents(ctx, s.cfg.Refresh, p.reconnect, s.recordEvent) })
 		s.running.Go(func() { p.runLogs(ctx) })

@@ -41,6 +41,7 @@ func (s *Source) collectState(snap *Snapshot) {
 	s.mu.seq++
 	snap.At, snap.Seq, snap.Servers = now, s.mu.seq, s.mu.servers
 	snap.Queues, snap.QueuesFrom, snap.QueuesAt = s.mu.queues.rows, s.mu.queues.source, s.mu.queues.at
+	snap.QueuesInterval = s.mu.queues.interval
 	snap.Events, snap.EventsTotal = s.mu.events.list(), s.mu.events.total
 	snap.Logs, snap.LogsTotal = s.mu.logs.list(), s.mu.logs.total
 	if !snap.Launched {

@@ -28,7 +28,10 @@ type fakeNode struct {
 	queues []adminapi.Queue
 	events []adminapi.Event
 	hang   bool
-	posts  []string
+	deny   bool // the node rejects status requests
+	// queuesGate, if not nil, delays each queue list until the channel is closed.
+	queuesGate chan struct{}
+	posts      []string
 	streams,
 	lastAfter int
 }
@@ -45,8 +48,12 @@ func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 	stop := make(chan struct{})
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
-		st, hang := n.status, n.hang
+		st, hang, deny := n.status, n.hang, n.deny
 		n.mu.Unlock()
+		if deny {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
 		if hang {
 			select {
 			case <-r.Context().Done():
@@ -57,7 +64,16 @@ func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 		st.Now = time.Now()
 		_ = json.NewEncoder(w).Encode(st)
 	})
-	mux.HandleFunc("GET /v1/queues", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /v1/queues", func(w http.ResponseWriter, r *http.Request) {
+		n.mu.Lock()
+		gate := n.queuesGate
+		n.mu.Unlock()
+		if gate != nil {
+			select {
+			case <-gate:
+			case <-r.Context().Done():
+			}
+		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		_ = json.NewEncoder(w).Encode(n.queues)
@@ -217,6 +233,56 @@ func TestUnresponsiveNodeBecomesStale(t *testing.T) {
 	require.NotEmpty(t, s.NodeByID("n3").Error)
 	ns[2].set(func(n *fakeNode) { n.hang = false })
 	wait("fresh again", allFresh)
+}
+
+func TestSlowQueueListIsMarkedAndDoesNotDelayTheStatus(t *testing.T) {
+	ns, cfg := threeNodes(t)
+	_, wait := watch(t, cfg)
+	wait("fresh", allFresh)
+	gate := make(chan struct{})
+	ns[0].set(func(n *fakeNode) { n.queuesGate = gate })
+	wait("old queues of a healthy cluster", func(s *data.Snapshot) bool {
+		return s.QueuesStale && s.Health == data.HealthHealthy
+	})
+	close(gate)
+	s := wait("the slow list", allFresh)
+	require.Greater(t, s.QueuesInterval, time.Second, "a slow list is polled less often")
+}
+
+func TestRejectedConsoleReportsNoOutageAndRecovers(t *testing.T) {
+	ns, cfg := threeNodes(t)
+	_, wait := watch(t, cfg)
+	wait("fresh", allFresh)
+	for _, n := range ns {
+		n.set(func(n *fakeNode) { n.deny = true })
+	}
+	s := wait("one entry for all nodes", func(s *data.Snapshot) bool {
+		return len(s.Problems) == 1 && strings.HasPrefix(s.Problems[0].Cause, "n1, n2 and n3: credentials rejected")
+	})
+	require.Equal(t, data.HealthUndetermined, s.Health)
+	require.Equal(t, data.StateRejected, s.NodeByID("n1").State)
+	require.Empty(t, s.BlockingCondition())
+	for _, n := range ns {
+		n.set(func(n *fakeNode) { n.deny = false })
+	}
+	wait("healthy", func(s *data.Snapshot) bool { return s.Health == data.HealthHealthy })
+}
+
+func TestFollowersNameAnUnreachableLeader(t *testing.T) {
+	ns, cfg := threeNodes(t)
+	for _, n := range ns[1:] {
+		n.set(func(n *fakeNode) { n.status.Link = &adminapi.Link{Connected: true, Followers: []string{"n2", "n3"}} })
+	}
+	_, wait := watch(t, cfg)
+	wait("fresh", allFresh)
+	require.NoError(t, ns[0].Config.Close())
+	s := wait("degraded", func(s *data.Snapshot) bool {
+		return s.Health == data.HealthDegraded && s.NodeByID("n1").Fresh == data.Unknown && len(s.Problems) == 1
+	})
+	require.Equal(t, "n1", s.Leader)
+	require.Equal(t, "LEADER port closed", s.LeaderNode().StateText())
+	require.True(t, s.QueuesStale)
+	require.Equal(t, []string{"n1"}, s.CurrentForecast().Candidates)
 }
 
 func TestQueuesAreStaleAfterLeaderLoss(t *testing.T) {

@@ -114,8 +114,12 @@ func (d *drawing) lag(n *data.Node, prefix string) string {
 	return d.t.Paint(page.LagRole(n), prefix+component.Bytes(n.LagBytes))
 }
 
-// figures returns the lag of a follower, or the confirmation time and the message rate of the leader.
+// figures returns the lag of a follower, or the confirmation time and the message rate of the leader. If
+// the console has only an old status of the node and no report from the leader, it returns the age of that status.
 func (d *drawing) figures(n *data.Node, rateUnit string) string {
+	if n.Fresh == data.Unknown && n.Follower == nil && n.Process == nil {
+		return page.StatusAgeNote(d.Frame, n)
+	}
 	if !n.State.Leads() {
 		return d.lag(n, "lag ")
 	}

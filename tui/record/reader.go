@@ -315,6 +315,7 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	}
 	s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched = c.Seq, c.EventsAll, c.LogsAll, component.Clean(c.QueuesOf), c.QueuesAt, c.Launched
 	s.LogSpan = c.LogSpan
+	s.QueuesInterval = c.QueuesInterval
 	for name, raw := range r.parts {
 		if !strings.HasPrefix(name, "node/") {
 			continue

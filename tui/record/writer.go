@@ -180,6 +180,7 @@ type counts struct {
 	QueuesAt                time.Time
 	Launched                bool
 	LogSpan                 uint64
+	QueuesInterval          time.Duration
 }
 
 // sameRows reports whether two non-empty slices share a backing array and have the same length.
@@ -197,7 +198,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	now := map[string]any{
 		"tree": s.Tree, "ledger": s.Ledger, "processes": s.Processes, "servers": s.Servers,
 		"links": s.Links, "lesson": s.Lesson, "chains": s.Chains,
-		"counts": counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched, s.LogSpan},
+		"counts": counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched, s.LogSpan, s.QueuesInterval},
 	}
 	for i := range s.Nodes {
 		now["node/"+s.Nodes[i].ID] = nodePart{Node: s.Nodes[i]}

@@ -52,14 +52,13 @@ type model struct {
 	wanted string // display name of the client to select when the list arrives
 	filter string
 
-	all         []adminapi.Connection // result of the last request
-	rows        []adminapi.Connection // the connections that match the filter
-	risky       int                   // number of rows with a risky setting
-	err         error
-	loaded      bool      // a result for the current queue has arrived
-	loading     bool      // a request is pending
-	requestedAt time.Time // snapshot time of the last request
-	cursor      page.Cursor
+	all    []adminapi.Connection // result of the last request
+	rows   []adminapi.Connection // the connections that match the filter
+	risky  int                   // number of rows with a risky setting
+	err    error
+	loaded bool // a result for the current queue has arrived
+	reload page.Reload
+	cursor page.Cursor
 }
 
 // listMsg is the result of a request for the client list.
@@ -89,7 +88,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.SnapshotMsg:
 		if m.ctx.Screen != page.ClientsScreen { // the next visit starts in the first row of a new list
 			*m = model{ctx: m.ctx}
-		} else if !m.loading && m.ctx.Live.At.Sub(m.requestedAt) >= refreshInterval {
+		} else if m.reload.Due(m.ctx.Live.At) {
 			return m, m.loadClients()
 		}
 	case page.MoveMsg:
@@ -101,7 +100,8 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.updateRows()
 	case listMsg:
 		if msg.queue == m.queue {
-			m.loaded, m.loading, m.all, m.err = true, false, msg.list, msg.err
+			m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
+			m.loaded, m.all, m.err = true, msg.list, msg.err
 			m.updateRows()
 			return m, m.selectWanted()
 		}
@@ -143,7 +143,7 @@ func (m *model) loadClients() tea.Cmd {
 	if queues == nil {
 		return nil
 	}
-	m.loading, m.requestedAt = true, m.ctx.Live.At
+	m.reload.Begin(m.ctx.Live.At)
 	return m.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
 		list, err := queues.Connections(ctx, queue)
 		slices.SortStableFunc(list, func(x, y adminapi.Connection) int {

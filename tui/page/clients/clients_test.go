@@ -57,3 +57,10 @@ func TestFilterSelectsTheClientToDisconnect(t *testing.T) {
 	require.NotContains(t, d.View(), "billing-2")
 	require.Contains(t, queues.Calls, "disconnect 3 for 0s")
 }
+
+func TestOldListShowsItsAge(t *testing.T) {
+	d, _ := start(t, 80, 24)
+	require.NotContains(t, d.View(), "s old")
+	d.Context.Live.At = d.Context.Live.At.Add(20 * time.Second)
+	require.Contains(t, d.View(), "20s old")
+}

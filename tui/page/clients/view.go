@@ -33,6 +33,10 @@ func (m *model) View() string {
 	if m.risky > 0 {
 		box.Right += t.Paint(style.Warn, fmt.Sprintf(", %s with risky settings", component.Grouped(uint64(m.risky))))
 	}
+	age := m.reload.AgeNote(t, m.ctx.Live.At)
+	if age != "" {
+		box.Title += "  " + age
+	}
 	details := m.renderDetails(t, w-4)
 	rows := min(len(m.rows)+1, max(2, h/4, h-2-len(details)))
 	return page.JoinLines(box.Render(t, append(m.renderTable(t, w-2, rows), details...), w, h))
@@ -62,6 +66,7 @@ func (m *model) renderTable(t style.Theme, w, h int) []string {
 	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
 	tb := component.Table{Columns: []component.Column{{Title: "CLIENT"}, {Title: "UNACKED", Width: 7, Right: true}, {Title: "OLDEST", Width: 8, Right: true},
 		{Title: "RECV/s", Width: 7, Right: true}, {Title: "SEND/s", Width: 7, Right: true}, {Title: "RISKS", Width: 21}}, Cursor: m.cursor.At - first, Focus: true}
+	tb.Dim = m.reload.Overdue(m.ctx.Live.At)
 	if w >= 110 {
 		tb.Columns = append(tb.Columns, component.Column{Title: "SUBSCRIPTIONS", Width: w / 5})
 	}

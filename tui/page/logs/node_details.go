@@ -20,6 +20,10 @@ func renderNodeDetails(f page.Frame, n *data.Node) []string {
 	g, role := page.StateStyle(t, n.State)
 	word := strings.TrimSpace(n.State.Label() + " " + n.State.Detail())
 	box := component.Box{Title: t.Paint(style.Strong, n.ID) + " " + t.Paint(role, g+" "+word), Right: t.Paint(style.Dim, "version "+st.Version)}
+	age := page.StatusAgeNote(f, n)
+	if age != "" {
+		box.Title += "  " + age
+	}
 	w := f.W - 4
 	var lines []string
 	for _, why := range []string{st.Reason, n.Error} {

@@ -64,10 +64,13 @@ type view struct {
 // renderStats draws the statistics of the open queue in at most h rows.
 func (v view) renderStats(w, h int) []string {
 	q := v.s.QueueByName(v.name)
-	box := component.Box{Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, max(8, w-8), v.t.Glyphs.Ellipsis)), Pad: true}
-	if v.s.QueuesStale {
-		box.Right = v.t.Paint(style.Warn, "stale: no leader")
+	age := page.QueuesAgeNote(v.Frame)
+	titleWidth := max(8, w-8)
+	if age != "" {
+		titleWidth = max(8, titleWidth-component.Width(age)-3)
 	}
+	box := component.Box{Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, titleWidth, v.t.Glyphs.Ellipsis)), Pad: true}
+	box.Right = age
 	if q != nil {
 		oldest := "–"
 		if q.OldestMS > 0 {

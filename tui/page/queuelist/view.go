@@ -226,8 +226,9 @@ func (l *List) titleText(f page.Frame, title string, shown int) string {
 	if !l.brief {
 		out += t.Paint(style.Dim, "  sort "+columns[l.order].word)
 	}
-	if s.QueuesStale && !s.QueuesAt.IsZero() {
-		out += t.Paint(style.Warn, "  stale "+textfmt.Seconds(f.Now.Sub(s.QueuesAt).Seconds())+": no leader")
+	age := page.QueuesAgeNote(f)
+	if age != "" {
+		out += "  " + age
 	}
 	return out
 }

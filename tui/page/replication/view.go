@@ -50,6 +50,13 @@ func (v view) renderPositions(w, h int) []string {
 	}
 	tb.Columns = narrowRow(tb.Columns, w)
 	title := v.paintTitle("log positions") + v.t.Paint(style.Dim, "  bytes")
+	for i := range v.s.Nodes {
+		n := &v.s.Nodes[i]
+		age := page.StatusAgeNote(v.Frame, n)
+		if age != "" {
+			title += "  " + n.ID + " " + age
+		}
+	}
 	return component.Box{Title: title, Focus: true, Footer: v.consistencyText()}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 

@@ -14,6 +14,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/escape"
 	"baton/tui/component"
+	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -28,8 +29,6 @@ var explanation = dialog.Explanation{Title: "topics",
 	Text: "A topic copies each message to all of its subscribers. A non-durable subscriber that reads too slowly may miss messages, which DROPPED counts. Totals start at zero after each election."}
 
 const (
-	// requestTimeout is the timeout for each request to the leader.
-	requestTimeout = 10 * time.Second
 	// refreshInterval is the minimum time between automatic reloads of the list.
 	refreshInterval = time.Second
 	// recentDrop is the time for which a dropped message highlights its topic.
@@ -41,13 +40,12 @@ type model struct {
 	filter string
 	wanted string // escaped name of the topic to select when it appears in the list
 
-	all         []adminapi.Topic // result of the last successful request; its texts are not escaped
-	rows        []adminapi.Topic // the topics that match the filter
-	err         error
-	loaded      bool      // a result has arrived
-	loading     bool      // a request is pending
-	requestedAt time.Time // snapshot time of the last request
-	cursor      page.Cursor
+	all    []adminapi.Topic // result of the last successful request; its texts are not escaped
+	rows   []adminapi.Topic // the topics that match the filter
+	err    error
+	loaded bool // a result has arrived
+	reload page.Reload
+	cursor page.Cursor
 }
 
 // listMsg is the result of a request for the topic list.
@@ -67,7 +65,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.updateRows()
 		return m, m.loadTopics()
 	case page.SnapshotMsg:
-		if m.ctx.Screen == page.TopicsScreen && m.ctx.Live.At.Sub(m.requestedAt) >= refreshInterval {
+		if m.ctx.Screen == page.TopicsScreen && m.reload.Due(m.ctx.Live.At) {
 			return m, m.loadTopics()
 		}
 	case page.MoveMsg:
@@ -79,7 +77,9 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.filter = string(msg)
 		m.updateRows()
 	case listMsg:
-		if m.loaded, m.loading, m.err = true, false, msg.err; msg.err == nil {
+		m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
+		m.loaded, m.err = true, msg.err
+		if msg.err == nil {
 			m.all = msg.list
 			m.updateRows()
 		}
@@ -104,11 +104,11 @@ func (m *model) State() page.State {
 // loadTopics requests the topics from the leader. Topics with dropped messages come first.
 func (m *model) loadTopics() tea.Cmd {
 	queues := m.ctx.Queues
-	if queues == nil || m.loading {
+	if queues == nil || m.reload.Pending() {
 		return nil
 	}
-	m.loading, m.requestedAt = true, m.ctx.Live.At
-	return m.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
+	m.reload.Begin(m.ctx.Live.At)
+	return m.ctx.Async(data.ListTimeout, func(ctx context.Context) tea.Msg {
 		list, err := queues.Topics(ctx)
 		slices.SortStableFunc(list, func(x, y adminapi.Topic) int { return cmp.Compare(min(y.Dropped, 1), min(x.Dropped, 1)) })
 		return listMsg{list, err}

@@ -3,6 +3,7 @@ package topics
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -32,4 +33,11 @@ func TestFailedReloadKeepsStaleList(t *testing.T) {
 	queues.Err = errors.New("no leader")
 	require.Contains(t, d.Send("r").View(), "stale: no leader")
 	require.Contains(t, d.View(), "prices.eur")
+}
+
+func TestOldListShowsItsAge(t *testing.T) {
+	d := start(t, &pagetest.Queues{}, 80, 24).Send(page.SnapshotMsg{})
+	require.NotContains(t, d.View(), "s old")
+	d.Context.Live.At = d.Context.Live.At.Add(20 * time.Second)
+	require.Contains(t, d.View(), "20s old")
 }

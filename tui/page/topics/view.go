@@ -25,7 +25,11 @@ func (m *model) View() string {
 		return page.JoinLines(box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h))
 	}
 	if box.Right = component.Grouped(uint64(len(m.rows))); m.err != nil {
-		box.Right = t.Paint(style.Warn, "stale: "+component.Cut(component.Clean(m.err.Error()), max(8, w-30), t.Glyphs.Ellipsis))
+		box.Right = t.Paint(style.Warn, "stale: "+component.Cut(component.Clean(m.err.Error()), max(8, w-40), t.Glyphs.Ellipsis))
+	}
+	age := m.reload.AgeNote(t, m.ctx.Live.At)
+	if age != "" {
+		box.Title += "  " + age
 	}
 	if h < 12 {
 		return page.JoinLines(box.Render(t, m.renderTable(w-2, h-2), w, h))
@@ -57,7 +61,7 @@ func (m *model) renderTable(w, h int) []string {
 	number := func(title string) component.Column {
 		return component.Column{Title: title, Width: max(5, len(title)), Right: true}
 	}
-	tb := component.Table{Cursor: m.cursor.At - first, Focus: true, Dim: m.err != nil,
+	tb := component.Table{Cursor: m.cursor.At - first, Focus: true, Dim: m.err != nil || m.reload.Overdue(m.ctx.Live.At),
 		Columns: []component.Column{{Title: "TOPIC"}, number("SUBS"), number("DURABLE"), number("IN/s"), number("OUT/s"), number("DROPPED"), number("PUBLISHED"), number("DELIVERED")}}
 	nameWidth := tb.Widths(w)[0]
 	for _, x := range m.rows[first:max(first, min(len(m.rows), first+h-1))] {
