@@ -1,6 +1,7 @@
 package tui
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -134,4 +135,57 @@ func TestFirstScreenWhenNoNodeResponds(t *testing.T) {
 	view := startModel(Config{Theme: plain()}, snap, 80, 24).View()
 	require.Contains(t, view, "NO QUORUM")
 	require.Contains(t, view, "0 of 3 nodes reachable")
+}
+
+func TestEnterSelectsNoUnrelatedRow(t *testing.T) {
+	stalled := func(client, remote string) adminapi.Symptom {
+		return adminapi.Symptom{Kind: string(problem.ConsumerStalled), Name: "orders", Client: client, Remote: remote}
+	}
+	summary := func(kind problem.Kind) *data.Snapshot {
+		s := withSymptoms()
+		s.LeaderNode().Status.History.Omitted = map[string]int{string(kind): 5}
+		s.Derive()
+		return s
+	}
+	symptom := func(kind problem.Kind, name, origin string) *data.Snapshot {
+		return withSymptoms(adminapi.Symptom{Kind: string(kind), Name: name, Origin: origin})
+	}
+	selectedRow := regexp.MustCompile(`║▸ `)
+	for name, c := range map[string]struct {
+		snap   *data.Snapshot
+		action string // key of an action on the selected row
+	}{
+		"client has left":             {withSymptoms(stalled("gone", "")), "d"},
+		"another client has the name": {withSymptoms(stalled("billing-2", "10.0.0.1:1")), "d"},
+		"refused clients":             {symptom(problem.ClientsRefused, "shop", ""), "d"},
+		"connection churn":            {symptom(problem.ConnectionChurn, "10.0.0.1", ""), "d"},
+		"topic is gone":               {symptom(problem.TopicDropping, "gone", ""), "r"},
+		"transaction has ended":       {symptom(problem.OldTransaction, "1:cc:03", ""), "c"},
+		"dead letters are gone":       {symptom(problem.DeadLettering, "DLQ", "orders"), "R"},
+		"several queues":              {summary(problem.QueuePaused), "enter"},
+		"several topics":              {summary(problem.TopicDropping), "r"},
+		"several transactions":        {summary(problem.OldTransaction), "b"},
+		"ZooKeeper":                   {tuitest.MustState("zk-down"), "enter"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := startModelWith(screens, Config{Theme: plain(), Queues: &pagetest.Queues{}}, c.snap, 140, 40)
+			settle(t, m, "!", "enter")
+			screen := m.ctx.Screen
+			if c.snap.Problems[0].Object == problem.OnTransaction {
+				require.NotRegexp(t, `▸ 1:`, m.View())
+			} else {
+				require.NotRegexp(t, selectedRow, m.View())
+			}
+			settle(t, m, c.action)
+			require.Equal(t, screen, m.ctx.Screen)
+			require.NotRegexp(t, `will be redelivered|decision is permanent|Fix the cause first`, m.View())
+		})
+	}
+}
+
+func TestEnterSelectsTheLaggingFollower(t *testing.T) {
+	m := startModelWith(screens, Config{Theme: plain()}, tuitest.MustState("catching-up"), 80, 24)
+	settle(t, m, "!", "enter")
+	require.Equal(t, "replication", m.ctx.Screen)
+	require.Equal(t, "n3", m.router.currentState().Node)
 }

@@ -3,6 +3,10 @@ package page
 // Cursor is the index of the selected row in a list. The zero value selects the first row.
 type Cursor struct{ At int }
 
+// NoRow is the value of Cursor.At while no row is selected. A link to a missing item selects no row, so
+// that an action cannot apply to another item. Any movement selects a row again.
+const NoRow = -1
+
 // Move moves the cursor in a list of n rows. The visible argument is the number of rows per page.
 func (c *Cursor) Move(move MoveMsg, n, visible int) {
 	switch move {

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"strings"
 
 	"baton/node/admin/problem"
@@ -21,7 +22,7 @@ func (c *Context) ProblemLink(p *problem.Problem) Link {
 	l := Link{Screen: "election", Item: escape.Name(p.Name), Label: "cause and remedy", Problem: p}
 	switch {
 	case p.Client != "" && c.Queues != nil && (p.Kind == problem.ConsumerStalled || p.Kind == problem.TopicBlocked):
-		l.Screen, l.Item = ClientsScreen, escape.Name(p.Client)
+		l.Screen, l.Item = ClientsScreen, escape.Name(cmp.Or(p.Remote, p.Client))
 	case p.Kind == problem.DeadLettering && p.Origin != "":
 		l.Screen, l.View, l.Group = QueueScreen, "dlq", escape.Name(p.Origin)
 	case p.Kind == problem.FollowerLagging:

@@ -117,6 +117,7 @@ type Problem struct {
 	Command string `json:"command"` // shell command for that step, without connection flags
 
 	Client  string `json:"client,omitempty"`  // responsible client, as accepted by baton client disconnect
+	Remote  string `json:"remote,omitempty"`  // address of that client's connection
 	Origin  string `json:"origin,omitempty"`  // queue from which most dead letters come
 	Setting string `json:"setting,omitempty"` // setting that causes refusals
 

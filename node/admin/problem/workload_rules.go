@@ -91,6 +91,7 @@ func (f *finder) checkWorkload(l *adminapi.Status) {
 func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 	w := workloadKinds[Kind(x.Kind)]
 	p := Problem{Kind: Kind(x.Kind), Object: w.object, Name: x.Name, Client: x.Client, Origin: x.Origin, Command: command("queue info", x.Name)}
+	p.Remote = x.Remote
 	if x.Connection != 0 {
 		p.Client = fmt.Sprint(x.Connection)
 	}

@@ -51,6 +51,10 @@ type model struct {
 	view   string // consumerView or producerView; any other value lists both
 	wanted string // display name of the client to select when the list arrives
 	filter string
+	// linked is true while the cursor belongs to a link. It then selects the client at the address
+	// linkedAddress, or no row.
+	linked        bool
+	linkedAddress string
 
 	all    []adminapi.Connection // result of the last request
 	rows   []adminapi.Connection // the connections that match the filter
@@ -82,6 +86,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case page.OpenMsg:
 		*m = model{ctx: m.ctx, queue: msg.Group, view: msg.View, wanted: msg.Item}
+		m.linked = msg.Item != "" || msg.Problem != nil
 		return m, m.loadClients()
 	case page.CloseMsg:
 		*m = model{ctx: m.ctx}
@@ -92,8 +97,10 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			return m, m.loadClients()
 		}
 	case page.MoveMsg:
+		m.unlink()
 		m.cursor.Move(msg, len(m.rows), m.ctx.H/2)
 	case page.FindMsg:
+		m.unlink()
 		m.cursor.At = page.Cycle(m.cursor.At, int(msg), max(1, len(m.rows)))
 	case page.FilterMsg:
 		m.filter = string(msg)
@@ -123,7 +130,7 @@ func (m *model) KeyMap() keymap.Map {
 	keys := keymap.Map{
 		{Keys: []string{"C"}, Label: "list clients", Help: "list or disconnect clients", Scope: keymap.Global, Topic: "actions", Disabled: noClients, Run: open},
 		{Keys: []string{"d"}, Label: "disconnect", Help: "disconnect the selected client", InFooter: true, Mutates: true,
-			Disabled: keymap.Unless(len(m.rows) > 0, "no client is selected"), Run: m.promptDisconnect},
+			Disabled: keymap.Unless(m.hasSelection(), "no client is selected"), Run: m.promptDisconnect},
 		{Keys: []string{"r"}, Label: "refresh", Help: "reload the list", Disabled: noClients, Run: m.loadClients},
 	}
 	if noClients == "" {
@@ -168,15 +175,30 @@ func (m *model) selectWanted() tea.Cmd {
 		return nil
 	}
 	m.wanted = ""
-	i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool {
-		return clientName(c) == name || c.Address == name || strconv.FormatUint(c.ID, 10) == name
-	})
-	if i < 0 {
-		return m.ctx.Status.Info("client " + name + " is not connected")
+	var addresses []string
+	for _, c := range m.all {
+		if clientName(c) == name || c.Address == name || strconv.FormatUint(c.ID, 10) == name {
+			addresses = append(addresses, c.Address)
+		}
 	}
-	m.cursor.At = i
-	return nil
+	switch len(addresses) {
+	case 0:
+		return m.ctx.Status.Info("client " + name + " is not connected")
+	case 1:
+		m.linkedAddress = addresses[0]
+		m.updateRows()
+		return nil
+	}
+	return m.ctx.Status.Info("several clients have the name " + name + "; select one")
 }
+
+// unlink lets the user move the cursor away from the client that a link named.
+func (m *model) unlink() {
+	m.linked = false
+	m.wanted = ""
+}
+
+func (m *model) hasSelection() bool { return m.cursor.At != page.NoRow && m.cursor.At < len(m.rows) }
 
 // updateRows applies the filter and keeps the cursor on the same client.
 func (m *model) updateRows() {
@@ -187,6 +209,10 @@ func (m *model) updateRows() {
 	m.risky = 0
 	for _, c := range m.rows {
 		m.risky += min(1, len(c.RiskCodes()))
+	}
+	if m.linked {
+		m.cursor.At = slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.Address == m.linkedAddress })
+		return
 	}
 	if i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.ID == id }); i >= 0 {
 		m.cursor.At = i
@@ -203,9 +229,9 @@ func searchFields(c adminapi.Connection) []string {
 	return fields
 }
 
-// selectedClient returns the client under the cursor, or the zero value if the list is empty.
+// selectedClient returns the client under the cursor, or the zero value if there is none.
 func (m *model) selectedClient() (c adminapi.Connection) {
-	if m.cursor.At < len(m.rows) {
+	if m.hasSelection() {
 		c = m.rows[m.cursor.At]
 	}
 	return c

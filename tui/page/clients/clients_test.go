@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/admin/adminapi"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 )
@@ -63,4 +64,13 @@ func TestOldListShowsItsAge(t *testing.T) {
 	require.NotContains(t, d.View(), "s old")
 	d.Context.Live.At = d.Context.Live.At.Add(20 * time.Second)
 	require.Contains(t, d.View(), "20s old")
+}
+
+func TestCursorDoesNotPassFromTheLinkedClientToAnother(t *testing.T) {
+	d, queues := start(t, 80, 24)
+	d.Send(page.OpenMsg{Item: "billing-2"})
+	d.Send(listMsg{list: []adminapi.Connection{{ID: 7, Address: "10.0.0.1:1", Name: "bystander"}}})
+	require.Contains(t, d.View(), "no client is selected")
+	d.Send(page.Down, "d", "enter")
+	require.Contains(t, queues.Calls, "disconnect 7 for 0s")
 }

@@ -105,6 +105,9 @@ func tableRow(t style.Theme, c adminapi.Connection) []string {
 
 // renderDetails describes the selected client, its destinations and its risks.
 func (m *model) renderDetails(t style.Theme, w int) []string {
+	if !m.hasSelection() {
+		return []string{"", t.Paint(style.Dim, "  no client is selected")}
+	}
 	c := m.selectedClient()
 	facts := []string{"", fmt.Sprintf("  %s from %s since %s", c.Protocol, c.Address, c.Since.Format("15:04:05")),
 		fmt.Sprintf("  received %s   sent %s", component.Grouped(c.Delivered), component.Grouped(c.Sent))}

@@ -38,6 +38,10 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 // Update implements [tea.Model].
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
+	case page.OpenMsg:
+		if msg.Problem != nil { // the problem concerns the cluster or ZooKeeper, not a member
+			p.cursor.At = page.NoRow
+		}
 	case page.MoveMsg:
 		switch msg {
 		case page.NextPane, page.PrevPane:
@@ -65,7 +69,7 @@ func (p *Page) KeyMap() keymap.Map {
 // State implements [page.Page].
 func (p *Page) State() page.State {
 	node := ""
-	if r := memberRows(p.ctx.Snap); len(r) > 0 {
+	if r := memberRows(p.ctx.Snap); len(r) > 0 && p.cursor.At != page.NoRow {
 		node = r[min(p.cursor.At, len(r)-1)].node
 	}
 	return page.State{Title: "election", Node: node, Link: page.NodeLink(node), Explanation: explanation}

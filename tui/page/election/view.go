@@ -294,6 +294,9 @@ func (v view) renderDecision(all []row, w, h int) []string {
 
 func (v view) renderZnode(all []row, w, h int) []string {
 	box := component.Box{Title: v.paintTitle("znode"), Footer: v.t.Paint(style.Dim, "v election result")}
+	if v.cursor.At == page.NoRow {
+		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no member is selected")}, w, h)
+	}
 	if len(all) == 0 || all[min(v.cursor.At, len(all)-1)].member == nil {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no znode: the node has no session")}, w, h)
 	}

@@ -43,12 +43,13 @@ type triage struct {
 	fromList   bool              // the user came from the message list, so esc returns to it
 	group      *deadletter.Group // the message list shows only this group; may be nil
 
-	groups      []*deadletter.Group
-	groupCursor page.Cursor
-	wanted      deadletter.Filter // the group to select when the next count arrives
-	countedAt   time.Time         // snapshot time at which the last count arrived; zero before the first
-	counting    *int              // identifies the pending count; nil if there is none
-	countErr    string
+	groups       []*deadletter.Group
+	groupCursor  page.Cursor
+	wanted       deadletter.Filter // the group to select when the next count arrives
+	linkedOrigin string            // origin that the cursor keeps to until the user moves it
+	countedAt    time.Time         // snapshot time at which the last count arrived; zero before the first
+	counting     *int              // identifies the pending count; nil if there is none
+	countErr     string
 }
 
 // deadLetterKeys returns the bindings for the list of groups, or the additional bindings for the
@@ -87,6 +88,9 @@ func (p *Page) openGroups() tea.Cmd {
 	if len(p.letters) > 0 {
 		p.wanted = deadletter.Filter{Group: p.letters[max(0, min(p.cursor.At, len(p.letters)-1))].GroupID()}
 	}
+	if p.group == nil { // the user has selected a message of any origin
+		p.linkedOrigin = ""
+	}
 	p.fromList = p.fromList || p.group == nil
 	p.showGroups, p.group, p.marked = true, nil, nil
 	p.selectWantedGroup()
@@ -103,7 +107,7 @@ func (p *Page) browseGroup(g *deadletter.Group) tea.Cmd {
 }
 
 func (p *Page) selectedGroup() *deadletter.Group {
-	if p.group != nil || len(p.groups) == 0 {
+	if p.group != nil || len(p.groups) == 0 || p.groupCursor.At == page.NoRow {
 		return p.group
 	}
 	return p.groups[max(0, min(p.groupCursor.At, len(p.groups)-1))]
@@ -149,6 +153,9 @@ func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
 	}
 	p.selectWantedGroup()
 	p.wanted, p.groupCursor.At = deadletter.Filter{}, max(0, min(p.groupCursor.At, len(groups)-1))
+	if p.linkedOrigin != "" && len(groups) > 0 && groups[p.groupCursor.At].Origin != p.linkedOrigin {
+		p.groupCursor.At = slices.IndexFunc(groups, func(g *deadletter.Group) bool { return g.Origin == p.linkedOrigin })
+	}
 }
 
 // confirmRetry moves the messages that the last count found in the selected group. Dead letters
@@ -194,8 +201,13 @@ func (v view) renderGroups(w, h int) []string {
 	}
 	box.Right = t.Paint(style.Dim, textfmt.Count(len(v.groups), "group")+" at "+v.countedAt.Format(time.TimeOnly))
 	g := v.selectedGroup()
-	details := v.failureLines(g.Letter, g.Cause, w-2)
-	details = slices.Insert(details, 0, "", t.Paint(style.Dim, "group   ")+g.ID+t.Paint(style.Dim, "   first ")+v.dateTime(g.First)+t.Paint(style.Dim, "   last ")+v.dateTime(g.Last))
+	details := []string{"", t.Paint(style.Dim, "no group is selected")}
+	if g != nil {
+		heading := t.Paint(style.Dim, "group   ") + g.ID
+		heading += t.Paint(style.Dim, "   first ") + v.dateTime(g.First)
+		heading += t.Paint(style.Dim, "   last ") + v.dateTime(g.Last)
+		details = append([]string{"", heading}, v.failureLines(g.Letter, g.Cause, w-2)...)
+	}
 	rows := min(len(v.groups)+1, max(2, (h-2)/2, h-2-len(details)))
 	first := component.Scroll(v.groupCursor.At, rows-1, len(v.groups))
 	tb := component.Table{Cursor: v.groupCursor.At - first, Focus: true,

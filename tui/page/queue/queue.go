@@ -139,20 +139,25 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 		}
 	}
 	switch {
+	case p.ctx.Queues == nil && l.Problem != nil:
+		p.list.SelectOnly(l.Item)
 	case p.ctx.Queues == nil:
 		p.list.Select(l.Item)
 	case l.View == "schedule" || l.View == "scheduled-message":
 		return p.openSchedules()
 	case l.View == "transaction" || l.View == "xa":
-		return p.openTransactions(l.Item)
+		return p.openTransactions(l)
 	case l.Item != "":
 		p.list.Select(l.Item)
 		p.browser = browser{name: l.Item, pageStarts: []string{""}}
 		if l.Group != "" {
 			p.showGroups, p.wanted.Origin = true, escape.ParseName(strings.TrimPrefix(l.Group, "/queue/"))
+			p.linkedOrigin = p.wanted.Origin
 			return p.countGroups()
 		}
 		return p.loadMessages(true)
+	case l.Problem != nil: // the problem summarizes several queues
+		p.list.SelectOnly("")
 	}
 	return nil
 }
@@ -247,6 +252,7 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	case p.showGroups:
 		p.groupCursor.Move(move, len(p.groups), p.ctx.H/2)
 		p.wanted = deadletter.Filter{}
+		p.linkedOrigin = ""
 	case move == page.Left || move == page.PrevPane:
 		p.scroll.ScrollUp(1)
 	case move == page.Right || move == page.NextPane:

@@ -25,20 +25,34 @@ type transactionsDialog struct {
 	cursor  page.Cursor
 }
 
-// openTransactions opens the list and selects the transaction with the given ID, if it exists.
-func (p *Page) openTransactions(id string) tea.Cmd {
+// openTransactions opens the list and selects the transaction that the link names, if it exists.
+func (p *Page) openTransactions(l page.Link) tea.Cmd {
 	d := &transactionsDialog{owner: p}
+	if l.Item != "" || l.Problem != nil {
+		d.cursor.At = page.NoRow
+	}
 	p.ctx.Dialogs.Push(d)
-	return d.loadTransactions(id)
+	return d.loadTransactions(l.Item)
 }
 
+// selectedID returns the ID of the transaction under the cursor, or "".
+func (d *transactionsDialog) selectedID() string {
+	if d.cursor.At == page.NoRow || d.cursor.At >= len(d.list) {
+		return ""
+	}
+	return d.list[d.cursor.At].ID
+}
+
+// loadTransactions requests the list. If `selected` is not empty, it selects that transaction or no row.
 func (d *transactionsDialog) loadTransactions(selected string) tea.Cmd {
 	d.loading = true
 	return d.owner.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		list, err := q.Transactions(ctx)
 		return func() tea.Cmd {
 			d.loading, d.list, d.err = false, list, err
-			d.cursor.At = max(0, slices.IndexFunc(list, func(x adminapi.Transaction) bool { return x.ID == selected }))
+			if selected != "" {
+				d.cursor.At = slices.IndexFunc(list, func(x adminapi.Transaction) bool { return x.ID == selected })
+			}
 			return nil
 		}
 	})
@@ -51,10 +65,10 @@ func (d *transactionsDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd 
 	case isMove:
 		d.cursor.Move(move, len(d.list), s.H-4)
 	case k == "r":
-		return d.loadTransactions("")
+		return d.loadTransactions(d.selectedID())
 	case k != "c" && k != "b" && k != "y":
 		s.Pop()
-	case len(d.list) == 0:
+	case d.selectedID() == "":
 	case k == "y":
 		return ctx.Copy("the transaction ID", d.list[d.cursor.At].ID)
 	case ctx.ReadOnly != "":

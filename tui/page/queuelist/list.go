@@ -30,6 +30,7 @@ type List struct {
 	filter   component.Pattern
 	cursor   page.Cursor
 	queue    string // name of the selected queue
+	only     bool   // no row is selected while that queue is missing
 
 	rows struct { // cached result of filtering and sorting
 		of            *data.QueueRow
@@ -67,17 +68,26 @@ func (l *List) Order() string {
 	return c.word + ", " + c.orderWords[0] + " first"
 }
 
-// Selected returns the name of the queue under the cursor, or "" if the list is empty.
+// Selected returns the name of the queue under the cursor, or "" if there is none.
 func (l *List) Selected(s *data.Snapshot) string {
 	l.refreshRows(s)
-	if len(l.rows.shown) == 0 {
+	if len(l.rows.shown) == 0 || l.cursorRow(s) == page.NoRow {
 		return ""
 	}
 	return l.queueAt(s, l.cursorRow(s))
 }
 
 // Select moves the cursor to the named queue.
-func (l *List) Select(name string) { l.queue = name }
+func (l *List) Select(name string) {
+	l.queue = name
+	l.only = false
+}
+
+// SelectOnly is like [List.Select], but selects no row if the list lacks the queue.
+func (l *List) SelectOnly(name string) {
+	l.queue = name
+	l.only = true
+}
 
 // Selection returns the value for [page.State.Selection], which copies the selected queue's name.
 func (l *List) Selection(s *data.Snapshot) func() (description, text string) {
@@ -96,7 +106,8 @@ func (l *List) Move(move page.MoveMsg, s *data.Snapshot, visible int) {
 func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 	switch msg := msg.(type) {
 	case page.FilterMsg:
-		l.filter, l.cursor, l.queue = component.NewPattern(string(msg)), page.Cursor{}, ""
+		l.filter, l.cursor = component.NewPattern(string(msg)), page.Cursor{}
+		l.Select("")
 	case page.FindMsg:
 		if l.refreshRows(ctx.Snap); len(l.rows.shown) == 0 {
 			return ctx.Status.Info("no matching queues")
@@ -122,7 +133,8 @@ func (l *List) Link(ctx *page.Context) page.Link {
 
 func (l *List) selectRow(s *data.Snapshot, at int) {
 	if at >= 0 && at < len(l.rows.shown) {
-		l.cursor.At, l.queue = at, l.queueAt(s, at)
+		l.cursor.At = at
+		l.Select(l.queueAt(s, at))
 	}
 }
 
@@ -130,9 +142,12 @@ func (l *List) queueAt(s *data.Snapshot, at int) string {
 	return s.Queues[l.rows.shown[at].at].Name
 }
 
-// cursorRow returns the current row of the selected queue.
+// cursorRow returns the current row of the selected queue, or [page.NoRow].
 func (l *List) cursorRow(s *data.Snapshot) int {
 	at := max(0, min(l.cursor.At, len(l.rows.shown)-1))
+	if l.only {
+		at = page.NoRow
+	}
 	if l.queue == "" {
 		return at
 	}

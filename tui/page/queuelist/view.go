@@ -192,7 +192,7 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	lines := tb.Render(t, box.Inner(w), h-2)
 	if n == 0 {
 		lines = append(lines, t.Paint(style.Dim, "  "+l.emptyText(s)))
-	} else {
+	} else if at != page.NoRow {
 		box.Footer = l.footerText(f, &s.Queues[l.rows.shown[at].at], opts.Focus, w)
 	}
 	return box.Render(t, lines, w, h)

@@ -3,8 +3,11 @@
 package replication
 
 import (
+	"slices"
+
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -36,6 +39,10 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 // Update implements [tea.Model].
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
+	case page.OpenMsg:
+		if msg.Item != "" {
+			p.cursor.At = slices.IndexFunc(p.ctx.Snap.Nodes, func(n data.Node) bool { return n.ID == msg.Item })
+		}
 	case page.MoveMsg:
 		switch msg {
 		case page.Left, page.PrevPane:
@@ -60,7 +67,7 @@ func (p *Page) KeyMap() keymap.Map {
 // State implements [page.Page].
 func (p *Page) State() page.State {
 	node := ""
-	if nodes := p.ctx.Snap.Nodes; len(nodes) > 0 {
+	if nodes := p.ctx.Snap.Nodes; len(nodes) > 0 && p.cursor.At != page.NoRow {
 		node = nodes[min(p.cursor.At, len(nodes)-1)].ID
 	}
 	return page.State{Title: "replication", Node: node, Link: page.NodeLink(node), Explanation: explanation}

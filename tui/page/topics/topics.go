@@ -38,7 +38,10 @@ const (
 type model struct {
 	ctx    *page.Context
 	filter string
-	wanted string // escaped name of the topic to select when it appears in the list
+	// linked is true while the cursor belongs to a link. It then selects the topic with the escaped name
+	// `wanted`, or no row.
+	linked bool
+	wanted string
 
 	all    []adminapi.Topic // result of the last successful request; its texts are not escaped
 	rows   []adminapi.Topic // the topics that match the filter
@@ -62,6 +65,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case page.OpenMsg:
 		m.wanted, m.filter = strings.TrimPrefix(msg.Item, "/topic/"), ""
+		m.linked = msg.Item != "" || msg.Problem != nil
 		m.updateRows()
 		return m, m.loadTopics()
 	case page.SnapshotMsg:
@@ -69,11 +73,13 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			return m, m.loadTopics()
 		}
 	case page.MoveMsg:
-		m.wanted = ""
+		m.linked = false
 		m.cursor.Move(msg, len(m.rows), m.ctx.H/2)
 	case page.FindMsg:
+		m.linked = false
 		m.cursor.At = page.Cycle(m.cursor.At, int(msg), max(1, len(m.rows)))
 	case page.FilterMsg:
+		m.linked = false
 		m.filter = string(msg)
 		m.updateRows()
 	case listMsg:
@@ -117,17 +123,22 @@ func (m *model) loadTopics() tea.Cmd {
 
 // updateRows applies the filter and keeps the cursor on the same topic.
 func (m *model) updateRows() {
-	name, filter := cmp.Or(escape.ParseName(m.wanted), m.selectedTopic().Name), component.NewPattern(m.filter)
+	name, filter := m.selectedTopic().Name, component.NewPattern(m.filter)
 	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(t adminapi.Topic) bool { return !filter.Match(escape.Name(t.Name)) })
-	if i := slices.IndexFunc(m.rows, func(t adminapi.Topic) bool { return t.Name == name }); i >= 0 {
-		m.cursor.At, m.wanted = i, ""
+	if m.linked {
+		name = escape.ParseName(m.wanted)
+	}
+	i := slices.IndexFunc(m.rows, func(t adminapi.Topic) bool { return t.Name == name })
+	if i >= 0 || m.linked {
+		m.cursor.At = i
+		return
 	}
 	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
 }
 
-// selectedTopic returns the zero value if the list is empty.
+// selectedTopic returns the zero value if no topic is selected.
 func (m *model) selectedTopic() adminapi.Topic {
-	if m.cursor.At >= len(m.rows) {
+	if m.cursor.At == page.NoRow || m.cursor.At >= len(m.rows) {
 		return adminapi.Topic{}
 	}
 	return m.rows[m.cursor.At]

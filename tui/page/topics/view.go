@@ -90,6 +90,10 @@ func (m *model) isDropping(x adminapi.Topic) bool {
 // with the most dropped messages and the largest backlog come first.
 func (m *model) renderDetails(w, h int) []string {
 	t, x := m.ctx.Theme, m.selectedTopic()
+	if m.cursor.At == page.NoRow {
+		box := component.Box{Title: t.Paint(style.Strong, "subscriptions")}
+		return box.Render(t, []string{t.Paint(style.Dim, "  no topic is selected")}, w, h)
+	}
 	box := component.Box{Title: t.Paint(style.Strong, "subscriptions of ") + component.CutMiddle(escape.Name(x.Name), max(8, w-26), t.Glyphs.Ellipsis)}
 	var lines []string
 	if d := x.LastDrop; d != nil {
