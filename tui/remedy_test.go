@@ -189,3 +189,14 @@ func TestEnterSelectsTheLaggingFollower(t *testing.T) {
 	require.Equal(t, "replication", m.ctx.Screen)
 	require.Equal(t, "n3", m.router.currentState().Node)
 }
+
+func TestConsoleShowsTheErrorOfAnExitedNode(t *testing.T) {
+	const message = "address already in use"
+	snap := tuitest.MustState("failed-over")
+	snap.Processes[0].Error = message
+	snap.Derive()
+	require.Contains(t, snap.Problems[0].Cause, message)
+	m := startModelWith(screens, Config{Theme: plain()}, snap, 80, 24)
+	settle(t, m, "!", "enter")
+	require.Contains(t, m.View(), "exited with an error: "+message)
+}

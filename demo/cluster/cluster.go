@@ -304,6 +304,7 @@ func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor
 // handleProcessEvent logs a state change of a process. For a node, it also wakes runEvents so that
 // the event stream reconnects immediately.
 func (c *Cluster) handleProcessEvent(m *member, e supervisor.Event) {
+	kind := KindProcess
 	text := fmt.Sprintf("%s is %s", e.Name, e.State)
 	if e.State == supervisor.StateExited && e.Exit != nil {
 		text = fmt.Sprintf("%s exited: %s", e.Name, e.Exit)
@@ -311,8 +312,12 @@ func (c *Cluster) handleProcessEvent(m *member, e supervisor.Event) {
 			text += " (unexpected)"
 			c.recordUnexpectedExit(e)
 		}
+		if e.Exit.Message != "" {
+			kind = adminapi.KindFailed
+			text = fmt.Sprintf("%s exited with an error: %s", e.Name, e.Exit.Message)
+		}
 	}
-	c.log.add(adminapi.Event{At: e.At, Node: e.Name, Kind: KindProcess, Text: text})
+	c.log.add(adminapi.Event{At: e.At, Node: e.Name, Kind: kind, Text: text})
 	if m != nil {
 		sleep.Wake(m.changed)
 	}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -168,6 +169,11 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	cmd.Env = append(inheritedEnv(), p.cfg.Env...)
 	cmd.SysProcAttr = childAttr()
 	cmd.WaitDelay = time.Second // a grandchild may keep the output pipes open
+	var lastOldLine uint64
+	oldLines, _ := p.Logs(0)
+	if len(oldLines) > 0 {
+		lastOldLine = oldLines[len(oldLines)-1].Seq
+	}
 	out, errOut := &lineWriter{ring: p.log}, &lineWriter{ring: p.log}
 	cmd.Stdout, cmd.Stderr = out, errOut
 	r, w, err := os.Pipe()
@@ -191,19 +197,42 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	p.log.setBlocked(false)
 	out.flushPartialLine()
 	errOut.flushPartialLine()
-	p.recordExit(exitOf(cmd, err))
+	p.recordExit(exitOf(cmd, err), lastOldLine)
 }
 
-func (p *Process) recordExit(e Exit) {
+// recordExit records the end of the child. Output lines up to the sequence number lastOldLine belong to
+// earlier children.
+func (p *Process) recordExit(e Exit, lastOldLine uint64) {
 	p.mu.Lock()
 	e.Requested = p.exitRequested
 	p.mu.Unlock()
+	if e.Code > 0 && !e.Requested {
+		lines, _ := p.Logs(lastOldLine)
+		e.Message = errorMessage(lines)
+	}
 	p.updateStatus(func(s *Status) { s.State, s.PID, s.Exit = StateExited, 0, &e })
 	if e.Requested {
 		p.cfg.Logger.Info("process exited", "process", p.cfg.Name, "status", e.String())
 	} else {
 		p.cfg.Logger.Warn("process exited unexpectedly", "process", p.cfg.Name, "status", e.String())
 	}
+}
+
+// errorPrefixes holds the beginnings of the fatal errors of Baton and of the Go runtime.
+var errorPrefixes = []string{"baton: ", "panic: ", "fatal error: "}
+
+// errorMessage returns the last fatal error in the output of a process. A stack trace or a hint can follow
+// that line. Without a fatal error, it returns the last line.
+func errorMessage(lines []adminapi.LogLine) (last string) {
+	for _, line := range slices.Backward(lines) {
+		last = cmp.Or(last, line.Text)
+		for _, prefix := range errorPrefixes {
+			if strings.HasPrefix(line.Text, prefix) {
+				return strings.TrimPrefix(line.Text, errorPrefixes[0])
+			}
+		}
+	}
+	return last
 }
 
 func exitOf(cmd *exec.Cmd, err error) Exit {

@@ -41,6 +41,8 @@ type Exit struct {
 	At        time.Time
 	Requested bool   // Kill, Stop, Close or ExpectExit caused the exit
 	Err       string // error from starting or waiting for the process, if any
+	// Message is the error that the process printed before an unrequested exit with a positive code.
+	Message string
 }
 
 // String returns a description such as "exit 1" or "signal killed".

@@ -53,6 +53,8 @@ func child(role string) int {
 	case "fail":
 		fmt.Println("cannot go on")
 		return 3
+	case "panic":
+		panic("cannot go on")
 	case "chatty":
 		for i := 0; ; i++ {
 			fmt.Println(strings.Repeat("x", 99))
@@ -298,5 +300,17 @@ func TestConfigValidation(t *testing.T) {
 	for _, c := range []supervisor.Config{{}, {Name: "a/b", Path: "x"}} {
 		_, err := supervisor.New(c)
 		require.Error(t, err)
+	}
+}
+
+func TestExitHasTheErrorOfTheProcess(t *testing.T) {
+	for role, want := range map[string]string{"fail": "cannot go on", "panic": "panic: cannot go on"} {
+		env := []string{"BATON_TEST_CHILD=" + role}
+		p, err := supervisor.New(supervisor.Config{Name: role, Path: os.Args[0], Env: env})
+		require.NoError(t, err)
+		defer p.Close()
+		require.NoError(t, p.Start())
+		require.Eventually(t, func() bool { return p.Status().Exit != nil }, waitTimeout, time.Millisecond)
+		require.Equal(t, want, p.Status().Exit.Message)
 	}
 }

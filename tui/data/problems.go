@@ -34,7 +34,9 @@ func (s *Snapshot) hasZooKeeperError() bool { return !s.Tree.Derived && s.Tree.E
 // visibleProblems returns the problems to display. It returns nil while a demo starts, and until the
 // first request to each node has finished.
 func (s *Snapshot) visibleProblems(list []problem.Problem) []problem.Problem {
-	if s.Launched && (s.Epoch == 0 || s.Health == HealthStarting) || len(s.Nodes) == 0 && !s.hasZooKeeperError() {
+	anyFailed := slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Error != "" })
+	starting := s.Launched && !anyFailed && (s.Epoch == 0 || s.Health == HealthStarting)
+	if starting || len(s.Nodes) == 0 && !s.hasZooKeeperError() {
 		return nil
 	}
 	if !s.Launched && slices.ContainsFunc(s.Nodes, Node.awaitsFirstResponse) {
@@ -109,6 +111,9 @@ func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
 	r := adminapi.NodeReport{Node: n.ID, Unreachable: s.absenceOf(n), Latency: n.Latency}
 	if r.Unreachable.IsRequestFailure() {
 		r.Error = n.Error
+	}
+	if n.Process != nil && n.State == StateDown {
+		r.Error = n.Process.Error
 	}
 	if n.Member != nil {
 		r.Trouble, r.DiskFault = n.Member.Trouble, n.Member.DiskFault

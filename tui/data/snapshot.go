@@ -170,6 +170,7 @@ type Process struct {
 	PID   int
 	Since time.Time // time of the last state change
 	Exit  string    // exit status of an exited process, such as "killed (SIGKILL)"
+	Error string    `json:",omitempty"` // error with which the process has exited; empty if there is none
 	Mode  string    // Apache ZooKeeper only: leader, follower, standalone or no quorum
 }
 

@@ -1,6 +1,7 @@
 package diagram
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -158,7 +159,7 @@ func (d *drawing) note(i int) string {
 	case n.State == data.StatePaused:
 		return warn("frozen by SIGSTOP " + d.ago(p) + " ago")
 	case n.State == data.StateDown && p != nil:
-		return warn("the process ended " + d.ago(p) + " ago: " + p.Exit)
+		return warn("the process ended " + d.ago(p) + " ago: " + cmp.Or(p.Error, p.Exit))
 	case n.Fresh != data.Fresh && n.Error != "":
 		return warn(n.Error)
 	case n.State == data.StateStaleLeader:

@@ -39,6 +39,7 @@ func (l *Cluster) Processes() []data.Process {
 		}
 		if p.Exit != nil && p.State == supervisor.StateExited {
 			d.Exit = p.Exit.String()
+			d.Error = p.Exit.Message
 		}
 		out = append(out, d)
 	}

@@ -104,7 +104,12 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 			age = max(age, f.Now.Sub(seen))
 		}
 		p.Action, p.Command = "Start or reconnect "+id+". If its host is lost, replace the member.", command("member list")
-		f.add(p, age, state, f.describeMargin())
+		detail := f.describeMargin()
+		if n != nil && n.Unreachable == adminapi.NodeDown && n.Error != "" {
+			p.Action = "Correct the error, and start " + id + " again."
+			detail = ": " + n.Error + detail
+		}
+		f.add(p, age, state, detail)
 	case n != nil && n.Status.Halt != nil: // checkNode reports the halt
 	case n != nil && n.Status.State == adminapi.StateStalled:
 		p.Action = "Wait until " + id + " rejoins. If it does not, check its CPU and its disk, and restart it."

@@ -26,7 +26,11 @@ func renderNodeDetails(f page.Frame, n *data.Node) []string {
 	}
 	w := f.W - 4
 	var lines []string
-	for _, why := range []string{st.Reason, n.Error} {
+	reasons := []string{st.Reason, n.Error}
+	if n.Process != nil && n.Process.Error != "" {
+		reasons = []string{"exited with an error: " + n.Process.Error}
+	}
+	for _, why := range reasons {
 		lines = append(lines, component.Paragraph(t, style.Warn, " ", why, w)...)
 	}
 	for _, fact := range nodeFields(f, n) {
