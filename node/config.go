@@ -19,6 +19,7 @@ import (
 	"baton/node/znode"
 	"baton/repl/election"
 	"baton/repl/quorum"
+	"baton/repl/stall"
 	"baton/store/vfs"
 	"baton/store/wal"
 	"baton/zkclient"
@@ -164,6 +165,16 @@ func (c Config) withDefaults() Config {
 	c.Limits = c.Limits.Like(c.Like)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
+}
+
+// ResendTime returns how long a failover and the resend of an unconfirmed message can take. A
+// deduplication ID must be kept at least this long. The result is 20 s for the default timeouts.
+func (c Config) ResendTime() time.Duration {
+	const reconnect = 8 * time.Second // measured for 5,000 clients with TLS
+	c = c.withDefaults()
+	detection := max(c.SessionTimeout, c.QuorumTimeout, stall.Limit(c.ElectionTimeout, 0))
+	election := 2 * c.ElectionTimeout // allows for one failed attempt
+	return detection + election + reconnect
 }
 
 // destinationPolicies returns the policies, with unset fields taken from the defaults that

@@ -85,7 +85,7 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	}
 	l.leader, l.admission = leader, n.applier.NewAdmission(n.cfg.QuorumTimeout, l.isServing)
 	l.dedup = dedup.New(dedup.Config{Window: n.cfg.DedupWindow, Count: n.cfg.DedupCount, Bytes: n.cfg.DedupBytes,
-		Index: n.store.Index, AwaitApplied: l.awaitApplied, Propose: l.proposeAndWait})
+		Required: n.cfg.ResendTime(), Index: n.store.Index, AwaitApplied: l.awaitApplied, Propose: l.proposeAndWait})
 	r.leadership = l
 	n.server.SetLeader(leader)
 	n.state.setLeadership(l)

@@ -92,7 +92,7 @@ type Status struct {
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
 	// ApplyLagMS is how long the node has been applying its current committed records; 0 if it is idle.
 	ApplyLagMS int64 `json:"apply_lag_ms"`
-	// ShortDedupWindow is nil unless the node leads and has expired deduplication IDs before their time.
+	// ShortDedupWindow is nil unless the node leads and has recently expired deduplication IDs too soon.
 	ShortDedupWindow *ShortDedupWindow `json:"short_dedup_window,omitempty"`
 	// History holds the symptoms and elections that the node has observed over time.
 	History History `json:"history"`
@@ -123,11 +123,11 @@ type SizeMismatch struct {
 	Degraded bool `json:"degraded"`
 }
 
-// ShortDedupWindow reports that traffic has shortened the deduplication window.
+// ShortDedupWindow reports that traffic has made the deduplication window too short for a failover.
 type ShortDedupWindow struct {
-	KeptMS       int64  `json:"kept_ms"`       // time for which the most recently expired ID was kept
-	ConfiguredMS int64  `json:"configured_ms"` // value of --dedup-window
-	Limit        string `json:"limit"`         // setting that expired the ID: dedup-count or dedup-bytes
+	KeptMS     int64  `json:"kept_ms"`     // time for which the most recently expired ID was kept
+	RequiredMS int64  `json:"required_ms"` // time that a failover and the resend can take
+	Limit      string `json:"limit"`       // setting that expired the ID: dedup-count or dedup-bytes
 }
 
 // Security describes a node's TLS configuration.

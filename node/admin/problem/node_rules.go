@@ -116,13 +116,20 @@ func (f *finder) checkApplyLag(s *adminapi.Status) {
 }
 
 func (f *finder) checkDedupWindow(s *adminapi.Status) {
-	if w := s.ShortDedupWindow; w != nil {
-		kept, configured := time.Duration(w.KeptMS)*time.Millisecond, time.Duration(w.ConfiguredMS)*time.Millisecond
-		f.add(Problem{Kind: DedupWindowShort, Object: OnCluster, Command: command("help guarantees"),
-			Action: "Raise --" + w.Limit + ", or lower --dedup-window if clients resend sooner."}, unknownAge,
-			"deduplication window shortened", fmt.Sprintf(" to %s of %s by --%s; a later resend is stored twice",
-				textfmt.CoarseDuration(kept), textfmt.CoarseDuration(configured), w.Limit))
+	w := s.ShortDedupWindow
+	if w == nil {
+		return
 	}
+	kept := textfmt.CoarseDuration(time.Duration(w.KeptMS) * time.Millisecond)
+	required := textfmt.CoarseDuration(time.Duration(w.RequiredMS) * time.Millisecond)
+	p := Problem{
+		Kind:    DedupWindowShort,
+		Object:  OnCluster,
+		Action:  "Raise --" + w.Limit + " on all nodes, or lower the send rate. A later resend is stored twice.",
+		Command: command("help guarantees"),
+	}
+	detail := fmt.Sprintf(" to %s by --%s; a failover and the resend can take %s", kept, w.Limit, required)
+	f.add(p, unknownAge, "deduplication window shortened", detail)
 }
 
 func (f *finder) checkCorruption(s *adminapi.Status) {

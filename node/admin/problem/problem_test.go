@@ -152,8 +152,8 @@ func TestIncidents(t *testing.T) {
 		"filling disk": {once(func(c *cluster) { c.n3.Process = adminapi.Process{DiskTotal: 10 << 30, DiskFree: 1 << 30} }),
 			"WARN disk-filling n3 | disk nearly full for 40s: 90% used, 1.0 GiB free | baton queue list --sort bytes --top 10"},
 		"short deduplication window": {once(func(c *cluster) {
-			c.n1.ShortDedupWindow = &adminapi.ShortDedupWindow{KeptMS: 40_000, ConfiguredMS: 600_000, Limit: "dedup-bytes"}
-		}), "WARN dedup-window-short cluster | deduplication window shortened to 40s of 10m00s by --dedup-bytes; a later resend is stored twice | baton help guarantees"},
+			c.n1.ShortDedupWindow = &adminapi.ShortDedupWindow{KeptMS: 4000, RequiredMS: 20_000, Limit: "dedup-bytes"}
+		}), "WARN dedup-window-short cluster | deduplication window shortened to 4s by --dedup-bytes; a failover and the resend can take 20s | baton help guarantees"},
 		"filling store": {once(func(c *cluster) { c.n1.Usage.Store = adminapi.Utilization{Used: 9 << 20, Limit: 10 << 20} }),
 			"WARN disk-filling n1 | store nearly full for 40s: 90% of the 10 MiB limit used | baton queue list --sort bytes --top 10"},
 		"full store": {once(func(c *cluster) { c.n1.Usage.Store = adminapi.Utilization{Used: 10 << 20, Limit: 10 << 20} }),

@@ -24,6 +24,9 @@ type Config struct {
 	Window time.Duration // maximum age
 	Count  int64         // maximum number of newer IDs
 	Bytes  int64         // maximum growth of the log since the ID was stored
+	// Required is the time that a failover and the resend can take. The window is short if an ID
+	// expires sooner because of Count or Bytes.
+	Required time.Duration
 
 	Index        func() *index.Index       // returns the current index
 	AwaitApplied func() error              // waits until the index has all committed records
@@ -74,27 +77,33 @@ func (e *Expirer) proposeStep(step index.DedupStep) error {
 	if n := len(step.Moves); n > 0 && errors.Is(err, repl.ErrFull) {
 		return e.proposeStep(index.DedupStep{Below: step.Below, Early: index.ByBytes, Sent: time.UnixMilli(step.Moves[n-1].Time)})
 	}
-	if err == nil && step.Early != 0 {
-		e.earlyExpiry.Store(&earlyExpiry{step.Early, step.Sent, time.Since(step.Sent)})
+	now := time.Now()
+	kept := now.Sub(step.Sent)
+	if err == nil && step.Early != 0 && kept < e.cfg.Required {
+		e.earlyExpiry.Store(&earlyExpiry{limit: step.Early, at: now, kept: kept})
 	}
 	return err
 }
 
-// An earlyExpiry describes the latest deduplication ID that expired before Config.Window.
+// An earlyExpiry describes the latest deduplication ID that expired before Config.Required.
 type earlyExpiry struct {
 	limit index.DedupLimit
-	sent  time.Time
+	at    time.Time // time of the expiry
 	kept  time.Duration
 }
 
-// DescribeShortWindow returns the value of adminapi.Status.ShortDedupWindow. The window is short for as
-// long as an expired ID would still be inside the configured window.
+// DescribeShortWindow returns the value of adminapi.Status.ShortDedupWindow. The window counts as short
+// for Config.Required after an early expiry.
 func (e *Expirer) DescribeShortWindow(now time.Time) *adminapi.ShortDedupWindow {
-	x, window := e.earlyExpiry.Load(), e.cfg.Window
-	if x == nil || now.Sub(x.sent) >= window {
+	x := e.earlyExpiry.Load()
+	if x == nil || now.Sub(x.at) >= e.cfg.Required {
 		return nil
 	}
-	w := &adminapi.ShortDedupWindow{KeptMS: x.kept.Milliseconds(), ConfiguredMS: window.Milliseconds(), Limit: "dedup-count"}
+	w := &adminapi.ShortDedupWindow{
+		KeptMS:     x.kept.Milliseconds(),
+		RequiredMS: e.cfg.Required.Milliseconds(),
+		Limit:      "dedup-count",
+	}
 	if x.limit == index.ByBytes {
 		w.Limit = "dedup-bytes"
 	}

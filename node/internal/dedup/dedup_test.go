@@ -13,7 +13,7 @@ import (
 
 func TestFullDiskExpiresTheIDsThatCannotBeMoved(t *testing.T) {
 	results := []error{repl.ErrFull, nil}
-	e := New(Config{Window: time.Hour, Propose: func(*record.Batch) (err error) {
+	e := New(Config{Window: time.Hour, Required: time.Minute, Propose: func(*record.Batch) (err error) {
 		err, results = results[0], results[1:]
 		return err
 	}})
@@ -23,4 +23,22 @@ func TestFullDiskExpiresTheIDsThatCannotBeMoved(t *testing.T) {
 	require.Empty(t, results)
 	require.Equal(t, "dedup-bytes", e.DescribeShortWindow(now).Limit)
 	require.Nil(t, e.DescribeShortWindow(now.Add(time.Hour)))
+}
+
+func TestWindowIsShortOnlyIfAResendCouldMissIt(t *testing.T) {
+	e := New(Config{
+		Window:   time.Hour,
+		Required: 10 * time.Minute,
+		Propose:  func(*record.Batch) error { return nil },
+	})
+	expireAtAge := func(age time.Duration) {
+		step := index.DedupStep{Below: 1, Early: index.ByCount, Sent: time.Now().Add(-age)}
+		require.NoError(t, e.proposeStep(step))
+	}
+	expireAtAge(11 * time.Minute)
+	require.Nil(t, e.DescribeShortWindow(time.Now()))
+
+	expireAtAge(time.Minute)
+	require.NotNil(t, e.DescribeShortWindow(time.Now()))
+	require.Nil(t, e.DescribeShortWindow(time.Now().Add(10*time.Minute)), "the load has ended")
 }
