@@ -79,7 +79,8 @@ offsets in a block are 1 for admin, 3 for STOMP, 6 for OpenWire and 9 for replic
 ZooKeeper servers use the offsets 0 for clients, 7 for peers and 8 for elections.
 
 The demo ignores BATON_* variables that may be meant for another cluster, such as
-BATON_ZK and BATON_DATA_DIR. With the default flags, it uses less than 300 MiB of disk.`,
+BATON_ZK and BATON_DATA_DIR. With the default flags, it uses less than 300 MiB of disk.
+A higher --rate or --body-size needs more, and large bodies raise the default --store-limit.`,
 		Example: "  baton demo\n  baton demo --headless --for 30s --fault kill-leader@5s,restart@12s -o json\n" +
 			"  baton demo --zk ensemble --headless --fault kill-zookeeper:leader@5s",
 		Args: rejectDemoArgs,
@@ -139,7 +140,8 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	cli.IgnoreSIGPIPE() // SIGPIPE would kill this process and therefore its nodes
+	f.cluster.NodeArgs = storageArgs(f.cluster, f.load, f.storeLimit) // a lesson can change the workload
+	cli.IgnoreSIGPIPE()                                               // SIGPIPE would kill this process and therefore its nodes
 	if err := cli.CheckZooKeeper(cmd.Context(), f.cluster.ZooKeeper); err != nil {
 		return err
 	}
@@ -179,7 +181,10 @@ func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 		return cli.UsageError("--sync: %w", err)
 	}
 	f.cluster.Policies, f.cluster.BrowserExample = fault.DemoPolicies, docs.BrowserExample
-	f.cluster.NodeArgs, f.cluster.LogFileMax = storageArgs(f.storeLimit), demoLogFileMax
+	f.cluster.LogFileMax = demoLogFileMax
+	if !fs.Changed("store-limit") {
+		f.storeLimit = storeLimitFor(f.load)
+	}
 	f.cluster.NextPorts = !fs.Changed("base-port")
 	if f.headless {
 		return nil

@@ -1,13 +1,18 @@
 package consolecmd
 
 import (
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/cluster"
 	"baton/demo/control"
 	"baton/demo/fault"
+	"baton/demo/load"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 )
@@ -24,4 +29,29 @@ func TestChaosPrintsOnlyTheResultWithoutAForecast(t *testing.T) {
 	var out strings.Builder
 	printChaosResponse(&out, control.Response{Verb: "start-all", Target: "all", Done: true, TookMS: 9}, "")
 	require.Equal(t, "start-all: done in 9 ms\n", out.String())
+}
+
+func TestStorageSettingsFitTheWorkload(t *testing.T) {
+	for name, test := range map[string]struct {
+		cluster  cluster.Config
+		workload load.Config
+		seconds  float64 // time that a failover and the resend can take
+	}{
+		"default":       {workload: load.Config{Rate: 300, Producers: 4, BodySize: 256}, seconds: 20},
+		"high rate":     {workload: load.Config{Rate: 15_000, Producers: 16, BodySize: 256}, seconds: 20},
+		"large bodies":  {workload: load.Config{Rate: 5, Producers: 4, BodySize: 8 << 20}, seconds: 20},
+		"long timeouts": {cluster.Config{ZKSessionTimeout: time.Minute}, load.Config{Rate: 30, Producers: 4, BodySize: 32 << 10}, 70},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := test.workload
+			args := storageArgs(test.cluster, w, storeLimitFor(w))
+			value := func(flag string) float64 {
+				n, err := strconv.ParseFloat(args[slices.Index(args, flag)+1], 64)
+				require.NoError(t, err, flag)
+				return n
+			}
+			require.Greater(t, value("--dedup-bytes"), 2*w.Rate*float64(w.BodySize)*test.seconds)
+			require.Greater(t, value("--store-limit"), float64(2*w.Producers*w.BodySize))
+		})
+	}
 }

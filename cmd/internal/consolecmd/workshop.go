@@ -153,7 +153,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	room := workshop.NewRoom(workshop.RoomConfig{Seats: f.seats, CheckSeats: checkSeats,
 		Open: func(ctx context.Context, seat workshop.Seat, warn func(error)) (*workshop.Cluster, error) {
 			opened++
-			return f.openCluster(ctx, seatConfig(opened, zk.Addr()), seat, warn)
+			return f.openCluster(ctx, seatConfig(opened, zk.Addr(), f.seatLoad()), seat, warn)
 		}})
 	s, err := f.serve.startServer(serve.Config{Seats: room, ViewersMax: 3 * maxSeats})
 	if err != nil {
@@ -217,13 +217,25 @@ func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 
 // seatConfig returns the cluster configuration of the workshop's nth cluster. The nodes use little memory, and their
 // long timeouts tolerate a busy machine. A killed leader is still detected immediately.
-func seatConfig(n int, zk string) cluster.Config {
-	return cluster.Config{
+func seatConfig(n int, zk string, workload load.Config) cluster.Config {
+	cfg := cluster.Config{
 		ZooKeeper: []string{zk}, ZKPath: "/workshop/cluster-" + strconv.Itoa(n), NextPorts: true,
 		Env:             []string{"GOMEMLIMIT=" + strconv.Itoa(nodeMemory), "GOGC=50", "GOMAXPROCS=2"},
 		ElectionTimeout: seatElectionTimeout, ZKSessionTimeout: 5 * seatElectionTimeout, ClientProxies: true, Policies: fault.DemoPolicies,
-		NodeArgs: storageArgs(defaultStoreLimit), LogFileMax: demoLogFileMax,
-		StartTimeout: seatStartTimeout,
+		LogFileMax: demoLogFileMax, StartTimeout: seatStartTimeout,
+	}
+	cfg.NodeArgs = storageArgs(cfg, workload, defaultStoreLimit)
+	return cfg
+}
+
+// seatLoad returns the workload of a seat.
+func (f *workshopFlags) seatLoad() load.Config {
+	return load.Config{
+		Rate:      f.rate,
+		Producers: 2,
+		Consumers: 2,
+		Queues:    []string{"orders", "payments"},
+		BodySize:  256,
 	}
 }
 
@@ -243,7 +255,7 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config, sea
 		return nil, err
 	}
 	logger, began := slog.New(slog.DiscardHandler), time.Now()
-	traffic := load.Config{Rate: f.rate, Producers: 2, Consumers: 2, Queues: []string{"orders", "payments"}}
+	traffic := f.seatLoad()
 	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
 	src, closeTree, err := localSource(ctx, seat.Title(), c, local.NewCluster(c, demoCLISettings(c)), course.View, logger)
 	if err != nil {
