@@ -18,6 +18,8 @@ const (
 	// A disk that has more free bytes than ampleSpace, and more than the store uses, does not count
 	// as filling. Other data often occupies most of a large disk.
 	ampleSpace = 5 << 30
+	// With a small store limit, ampleLimits times that limit replaces ampleSpace.
+	ampleLimits = 25
 	// maxApplyLag is the time after which an unapplied committed record degrades the cluster. It exceeds
 	// the time that the largest transaction needs.
 	maxApplyLag = 5 * time.Second
@@ -90,8 +92,13 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	}
 	p, limit := s.Process, s.Usage.Store
 	disk := adminapi.Utilization{Used: int64(p.DiskTotal - p.DiskFree), Limit: int64(p.DiskTotal)}
-	switch hasLimit := limit.Limit != int64(p.StoreBytes+p.DiskFree); {
-	case disk.Percent() >= fillingPercent && p.DiskFree < max(ampleSpace, p.StoreBytes):
+	hasLimit := limit.Limit > 0 && limit.Limit != int64(p.StoreBytes+p.DiskFree)
+	ample := uint64(ampleSpace)
+	if hasLimit && limit.Limit < ampleSpace/ampleLimits {
+		ample = ampleLimits * uint64(limit.Limit)
+	}
+	switch {
+	case disk.Percent() >= fillingPercent && p.DiskFree < max(ample, p.StoreBytes):
 		f.addNode(space, s.Node, "disk nearly full", fmt.Sprintf(": %d%% used, %s free", disk.Percent(), formatBytes(p.DiskFree)))
 	case hasLimit && limit.Percent() >= fillingPercent && s == f.leader:
 		space.Action = "Drain the largest queues, or raise --store-limit."

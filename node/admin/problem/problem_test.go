@@ -288,6 +288,10 @@ func TestHealthyLoadRaisesNoProblem(t *testing.T) {
 		"one burst":       func(c *cluster, s uint64) { c.setQueue(adminapi.Queue{Name: "q", Depth: 100 * min(s, 5)}) },
 		"polling client":  func(c *cluster, s uint64) { c.setQueue(adminapi.Queue{Name: "q", Depth: 1 + s%20, Acked: s / 20 * 20}) },
 		"large busy disk": func(c *cluster, _ uint64) { c.n1.Process = adminapi.Process{DiskTotal: 500 << 30, DiskFree: 20 << 30} },
+		"small store on a busy disk": func(c *cluster, _ uint64) {
+			c.n1.Process = adminapi.Process{DiskTotal: 250 << 30, DiskFree: 2 << 30, StoreBytes: 60 << 20}
+			c.n1.Usage.Store.Limit = 12 << 20
+		},
 		"briefly offline subscriber": func(c *cluster, s uint64) {
 			c.setQueue(adminapi.Queue{Name: "d", Subscription: "s", Depth: s % 200})
 		},
