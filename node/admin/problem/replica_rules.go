@@ -238,7 +238,7 @@ func (f *finder) checkPaths() {
 		}
 		path.From = joinList(slices.Compact(slices.Sorted(slices.Values(from))))
 		f.addNode(Problem{Kind: PeerUnreachable, Degrades: true, Command: command("status --watch"), reason: path.String(), recent: recent,
-			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. Otherwise check its --advertise-repl and the firewall."},
+			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. Otherwise check its advertised address and the network."},
 			id, "", path.String()+prefixed(": ", path.Error))
 	}
 }
