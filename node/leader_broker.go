@@ -113,7 +113,9 @@ func (l *leadership) readTotals() status.Totals {
 	b, s, t := l.mu.broker, l.mu.server, l.mu.earlier
 	l.mu.Unlock()
 	if b != nil {
-		t.Delivered += b.Stats().Delivered
+		stats := b.Stats()
+		t.Delivered += stats.Delivered
+		t.Consumed += stats.Consumed
 	}
 	if s != nil {
 		t.Receipts += s.Stats().Receipts

@@ -54,3 +54,25 @@ func TestQueueLabel(t *testing.T) {
 	require.Equal(t, "a b/ä", adminapi.Queue{Name: "a b/ä"}.Label())
 	require.Equal(t, `a\x0a\u202e`, adminapi.Queue{Name: "a\n\u202e"}.Label())
 }
+
+func TestConsumedCountsOnlyAcknowledgedMessages(t *testing.T) {
+	b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) { p.Redelivery.Nack = policy.NackDeadLetter }))
+	put(t, b, "q", 4, "acknowledged", "rejected")
+	c := attach(t, b)
+	sub := c.subscribe(t, "q", broker.Individual, 2)
+	deliveries := c.next(t, 2)
+	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: deliveries[0].Tag}, "", ""))
+	require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: deliveries[1].Tag}, "", ""))
+	require.NoError(t, c.sess.Flush())
+	_, err := b.Admin().Publish(context.Background(), "q", record.Message{Priority: 4, Deadline: 1})
+	require.NoError(t, err)
+	eventually(t, "all are removed", func() bool { return row(b, "q").Acked == 3 && b.Stats().Consumed > 0 })
+	require.EqualValues(t, 1, row(b, "q").Consumed)
+	require.EqualValues(t, 1, b.Stats().Consumed)
+	taken := map[string]uint64{}
+	eventually(t, "the monitor has the count", func() bool {
+		taken = b.Admin().TakeConsumed()
+		return len(taken) > 0
+	})
+	require.Equal(t, map[string]uint64{"q": 1}, taken)
+}

@@ -81,6 +81,7 @@ type Broker struct {
 	unrouted      atomic.Uint64 // messages dropped by forward-only routes
 	slow          slowSubscribers
 	delivered     atomic.Uint64
+	consumed      atomic.Uint64
 	subscriptions atomic.Int64
 
 	dropLog, limitLog *logsummary.Summary
@@ -139,6 +140,7 @@ func (b *Broker) Origin() advisory.Origin { return b.cfg.Origin }
 // term.
 type Stats struct {
 	Delivered     uint64
+	Consumed      uint64 // messages that consumers have acknowledged, in persistent queues
 	Subscriptions int
 	CachedBytes   int64  // cached bodies of undelivered messages
 	MemoryBytes   int64  // bytes held for non-durable subscribers and temporary queues
@@ -165,6 +167,7 @@ func (b *Broker) Stats() Stats {
 		ProposalBytes: proposed, BlockedProposals: blocked, TransactionBytes: b.inTransaction.Load(), StoreFull: b.storeLimit.Full(),
 		WaitingBytes:  b.waiting.Load(),
 		Delivered:     b.delivered.Load(),
+		Consumed:      b.consumed.Load(),
 		Subscriptions: int(b.subscriptions.Load()),
 		CachedBytes:   b.cached.Used(),
 		MemoryBytes:   b.inMemory.Used(),

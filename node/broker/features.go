@@ -181,6 +181,7 @@ func (d *storedQueue) Status() management.QueueStatus {
 	defer d.mu.Unlock()
 	d.loadOldest()
 	s.Summary, s.Selectors, s.Redelivered, s.Stopped = d.queue.Summary(), d.queue.IndexStats(), d.queue.Redelivered, d.state == stopped
+	s.Consumed = d.queue.Consumed
 	return s
 }
 

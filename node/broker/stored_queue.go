@@ -104,7 +104,16 @@ func (d *storedQueue) beginEnqueue(id string) func() {
 // onAcked removes messages whose acknowledgement is committed, and wakes blocked producers.
 func (d *storedQueue) onAcked(priority uint8, seqs []record.Sequence) {
 	d.idleTimer.Restart()
-	d.Update(func(q *queue.Queue) { q.Acked(priority, seqs) })
+	var consumed uint64
+	d.Update(func(q *queue.Queue) {
+		before := q.Consumed
+		q.Acked(priority, seqs)
+		consumed = q.Consumed - before
+	})
+	if consumed > 0 {
+		d.b.consumed.Add(consumed)
+		d.b.monitor.NoteConsumed(d.name, consumed)
+	}
 	if d.policy.Limits.Bounded() {
 		d.flow.Lock()
 		defer d.flow.Unlock()

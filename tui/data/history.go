@@ -122,8 +122,8 @@ type queueHistory struct {
 }
 
 type queueSample struct {
-	at              time.Time
-	enqueued, acked uint64
+	at                 time.Time
+	enqueued, consumed uint64
 }
 
 // trendMax is the length of a queue's depth trend, in seconds.
@@ -184,7 +184,7 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 }
 
 func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) QueueRow {
-	p.samples = append(p.samples, queueSample{at, q.Enqueued, q.Acked})
+	p.samples = append(p.samples, queueSample{at, q.Enqueued, q.Consumed})
 	for len(p.samples) > 2 && at.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
 		p.samples = p.samples[1:]
 	}
@@ -194,9 +194,9 @@ func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) 
 	row := QueueRow{Queue: q, InRate: -1, OutRate: -1, Trend: p.trend.list()}
 	first, last := p.samples[0], p.samples[len(p.samples)-1]
 	dt := last.at.Sub(first.at).Seconds()
-	if dt > 0 && last.enqueued >= first.enqueued && last.acked >= first.acked {
+	if dt > 0 && last.enqueued >= first.enqueued && last.consumed >= first.consumed {
 		row.InRate = float64(last.enqueued-first.enqueued) / dt
-		row.OutRate = float64(last.acked-first.acked) / dt
+		row.OutRate = float64(last.consumed-first.consumed) / dt
 	}
 	return row
 }

@@ -43,7 +43,7 @@ type sample struct {
 	at       time.Time // time on the node's clock
 	cpu      float64
 	enqueued uint64
-	acked    uint64
+	consumed uint64
 	appended uint64
 }
 
@@ -132,7 +132,7 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	p.recordCommit(&st, now)
 	p.samples = append(p.samples, sample{
 		at: st.Now, cpu: st.Process.CPUSeconds, enqueued: st.Counters.Enqueued,
-		acked: st.Counters.Acked, appended: st.Positions.Append,
+		consumed: st.Counters.Consumed, appended: st.Positions.Append,
 	})
 	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
 		p.samples = p.samples[1:]

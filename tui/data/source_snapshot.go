@@ -90,7 +90,7 @@ func (p *poller) nodeState(now time.Time) Node {
 			n.CPU = 100 * cpu
 		}
 		n.InRate = p.counterRate(func(s sample) float64 { return float64(s.enqueued) })
-		n.OutRate = p.counterRate(func(s sample) float64 { return float64(s.acked) })
+		n.OutRate = p.counterRate(func(s sample) float64 { return float64(s.consumed) })
 		n.ByteRate = p.counterRate(func(s sample) float64 { return float64(s.appended) })
 	}
 	return n

@@ -52,7 +52,7 @@ func queueListCommand() *cobra.Command {
 		Short: "List queues with their depth, rates and consumers",
 		Long: `List the queues with their depth, rates, consumers and status, and the reason if
 messages are not being delivered. The status is OK, STALLED, NO CONSUMERS,
-NOT CONSUMED, GROWING, PAUSED, FULL, DEAD-LETTERING or ALARM. On a narrow
+NOT CONSUMED, GROWING, PAUSED, FULL, EXPIRING, DEAD-LETTERING or ALARM. On a narrow
 terminal, long names are shortened and less important columns are omitted; baton
 queue info shows all values of one queue.`,
 		Example: "  baton queue list\n" +

@@ -404,6 +404,7 @@ type Counters struct {
 	Enqueued   uint64  `json:"enqueued"` // messages committed to queues
 	Acked      uint64  `json:"acked"`    // messages removed by consumers
 	Delivered  uint64  `json:"delivered"`
+	Consumed   uint64  `json:"consumed"` // messages that the consumers of queues have acknowledged to this node
 	Receipts   uint64  `json:"receipts"`
 	Batches    uint64  `json:"batches"`
 	Flushes    uint64  `json:"flushes"`
@@ -453,7 +454,7 @@ type Queue struct {
 	Pending   int    `json:"unacknowledged"` // delivered but unacknowledged messages
 	Consumers int    `json:"consumers"`
 	Enqueued  uint64 `json:"enqueued"`  // messages enqueued since the queue was created
-	Acked     uint64 `json:"acked"`     // messages acknowledged since the queue was created
+	Acked     uint64 `json:"acked"`     // messages acknowledged or otherwise removed since then
 	OldestMS  int64  `json:"oldest_ms"` // age of the first message; 0 if the queue is empty
 
 	// ClientID and Subscription are set only for the queue of a durable subscription.
@@ -464,10 +465,11 @@ type Queue struct {
 	Declared        bool `json:"declared,omitempty"`          // the configuration declares the queue, so it cannot be deleted
 
 	InRate     float64 `json:"in_rate"`    // enqueued messages per second, over the last 5 seconds
-	OutRate    float64 `json:"out_rate"`   // acknowledged messages per second, over the last 5 seconds
+	OutRate    float64 `json:"out_rate"`   // consumed messages per second, over the last 5 seconds
 	Duplicates uint64  `json:"duplicates"` // total of messages suppressed by deduplication
 
-	// The next four counters start at zero when a node becomes leader.
+	// The next five counters start at zero when a node becomes leader.
+	Consumed     uint64 `json:"consumed"`      // messages that consumers have acknowledged
 	Redelivered  uint64 `json:"redelivered"`   // redeliveries that count toward the redelivery limit
 	Expired      uint64 `json:"expired"`       // number of messages
 	DeadLettered uint64 `json:"dead_lettered"` // messages that were rejected or exceeded the redelivery limit

@@ -62,7 +62,7 @@ var (
 	slowEvicted         = newDesc("topic_subscribers_disconnected_total", "Total number of slow topic subscribers disconnected by policy since this node became leader.")
 	clientBytes         = newDesc("client_memory_bytes", "Memory used for clients in bytes, by use: bodies, transactions, outputs, topics, proposals, waiting or selectors.", "use")
 	evaluations         = newDesc("selector_evaluations_total", "Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
-	counter             = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, acked, receipts, dropped, or unrouted (dropped by a forward-only route).", "event")
+	counter             = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, consumed, acked (consumed or otherwise removed), receipts, dropped, or unrouted (dropped by a forward-only route).", "event")
 	commits             = newDesc("store_events_total", "Total number of write-ahead log operations, by event: batch, flush or commit.", "event")
 	commitTime          = newDesc("commit_seconds", "Recent commit latency in seconds, from proposal to commit, by quantile. Reported by the leader only, after its first commit.", "quantile")
 	storeBytes          = newDesc("store_bytes", "Size of the data directory in bytes.")
@@ -123,7 +123,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	for use, v := range map[string]int64{"bodies": m.Bodies, "transactions": m.Transactions, "outputs": m.Outputs, "topics": m.Topics, "proposals": m.Proposals, "waiting": m.Waiting, "selectors": m.Selectors} {
 		gauge(clientBytes, float64(v), use)
 	}
-	for event, v := range map[string]uint64{"enqueued": s.Counters.Enqueued, "acked": s.Counters.Acked,
+	for event, v := range map[string]uint64{"enqueued": s.Counters.Enqueued, "acked": s.Counters.Acked, "consumed": s.Counters.Consumed,
 		"delivered": s.Counters.Delivered, "receipts": s.Counters.Receipts, "dropped": s.Clients.Dropped, "unrouted": s.Clients.Unrouted} {
 		count(counter, v, event)
 	}

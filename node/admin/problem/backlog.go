@@ -24,8 +24,8 @@ const (
 type backlog struct {
 	base, peak uint64  // depth when the queue last drained, and the highest depth since then
 	peaks      episode // samples with a new peak
-	// enqueued and acked are the queue's totals at the first of these samples.
-	enqueued, acked uint64
+	// These are the queue's totals at the first of these samples.
+	enqueued, acked, consumed uint64
 }
 
 // observe takes a sample of a queue, and returns its symptom if the backlog grows steadily.
@@ -37,6 +37,7 @@ func (b *backlog) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom,
 	if q.Depth > b.peak && q.Depth >= b.base+minBacklogMessages {
 		if b.peak = q.Depth; b.peaks.count == 0 {
 			b.enqueued, b.acked = q.Enqueued, q.Acked
+			b.consumed = q.Consumed
 		}
 		b.peaks.add(now)
 	}
@@ -44,11 +45,12 @@ func (b *backlog) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom,
 		return x, false
 	}
 	seconds := now.Sub(b.peaks.first).Seconds()
-	in, out := float64(q.Enqueued-b.enqueued)/seconds, float64(q.Acked-b.acked)/seconds
+	in, removed := float64(q.Enqueued-b.enqueued)/seconds, float64(q.Acked-b.acked)/seconds
 	// The rule for queues without consumers applies unless clients poll the queue.
-	if q.Consumers == 0 && out == 0 || (in-out)*seconds <= out*minBacklogWork.Seconds() {
+	if q.Consumers == 0 && removed == 0 || (in-removed)*seconds <= removed*minBacklogWork.Seconds() {
 		return x, false
 	}
-	return adminapi.Symptom{Kind: string(BacklogGrowing), Name: q.Name, Since: b.peaks.first, Messages: q.Depth, Rate: in - out,
-		Others: q.Consumers, Detail: fmt.Sprintf("%s in, %s out", formatRate(in), formatRate(out))}, true
+	consumed := float64(q.Consumed-b.consumed) / seconds
+	return adminapi.Symptom{Kind: string(BacklogGrowing), Name: q.Name, Since: b.peaks.first, Messages: q.Depth, Rate: in - removed,
+		Others: q.Consumers, Detail: fmt.Sprintf("%s in, %s out", formatRate(in), formatRate(consumed))}, true
 }

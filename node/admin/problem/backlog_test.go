@@ -32,6 +32,7 @@ func (c *cluster) runQueue(q *adminapi.Queue, seconds int, in, out rate) int {
 	for second := range seconds {
 		q.Enqueued += in(second)
 		q.Acked += min(out(second), q.Enqueued-q.Acked)
+		q.Consumed = q.Acked
 		q.Depth = q.Enqueued - q.Acked
 		c.setQueue(*q)
 		c.now = c.now.Add(time.Second)

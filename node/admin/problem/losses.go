@@ -10,7 +10,7 @@ const maxLosses = 10_000
 
 // Loss describes the messages that one destination has recently dead-lettered or dropped.
 type Loss struct {
-	Kind   Kind   // DeadLettering or TopicDropping
+	Kind   Kind   // DeadLettering, TopicDropping, or MessagesExpiring for expired dead letters
 	Name   string // queue or topic that lost the messages
 	Target string // dead-letter queue; empty if the messages were discarded
 	Reason string // reason for the most recent message; must not contain message content

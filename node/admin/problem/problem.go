@@ -47,6 +47,7 @@ const (
 	QueueFull         Kind = "queue-full"
 	ConsumerStalled   Kind = "consumer-stalled"
 	DeadLettering     Kind = "dead-lettering"
+	MessagesExpiring  Kind = "messages-expiring"
 	QueuePaused       Kind = "queue-paused"
 	NoConsumers       Kind = "no-consumers"
 	TopicBlocked      Kind = "topic-blocked"
@@ -64,7 +65,7 @@ const (
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
 var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, SendsStalled, CorruptLog, RedundancyLost, FollowerLagging,
-	PeerUnreachable, DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
+	PeerUnreachable, DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, MessagesExpiring, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
 	ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration,
 	StatusUnavailable}
 

@@ -368,6 +368,7 @@ func TestQueueStatus(t *testing.T) {
 		"DEAD-LETTERING": {Symptom: "dead-lettering", Depth: 1},
 		"NO CONSUMERS":   {Symptom: "consumer-stalled", Depth: 1},
 		"NOT CONSUMED":   {Symptom: "no-consumers", Consumers: 1, Depth: 1},
+		"EXPIRING":       {Symptom: "messages-expiring", Consumers: 1},
 		"GROWING":        {Symptom: "backlog-growing", Consumers: 1, Depth: 1},
 		"ALARM":          {Alarms: []adminapi.Alarm{{}}},
 	} {

@@ -20,6 +20,7 @@ const (
 	StatusPaused        = "PAUSED"
 	StatusFull          = "FULL"
 	StatusDeadLettering = "DEAD-LETTERING"
+	StatusExpiring      = "EXPIRING"     // the queue has consumers, but most messages expire
 	StatusNotConsumed   = "NOT CONSUMED" // the queue has consumers, but they receive nothing
 	StatusGrowing       = "GROWING"
 	StatusAlarm         = "ALARM" // the queue exceeds an alarm threshold and has no other status
@@ -36,7 +37,7 @@ func QueueStatus(q adminapi.Queue) string {
 		return StatusFull
 	case kind == ConsumerStalled && q.Consumers > 0:
 		return StatusStalled
-	case kind == DeadLettering && !q.DeadLetterQueue, kind == BacklogGrowing:
+	case kind == DeadLettering && !q.DeadLetterQueue, kind == BacklogGrowing, kind == MessagesExpiring:
 		return workloadKinds[kind].status
 	case q.Consumers == 0 && q.Depth > 0:
 		return StatusNoConsumers
@@ -52,18 +53,19 @@ var workloadKinds = map[Kind]struct {
 	state  string // phrase that names the state
 	status string // result of QueueStatus; empty if the queue's statistics show the present state
 }{
-	QueueFull:       {OnQueue, "full", ""},
-	ConsumerStalled: {OnQueue, "stalled", StatusStalled},
-	DeadLettering:   {OnQueue, "receiving dead letters", StatusDeadLettering},
-	QueuePaused:     {OnQueue, "paused", ""},
-	NoConsumers:     {OnQueue, "no consumers", StatusNotConsumed},
-	BacklogGrowing:  {OnQueue, "backlog growing", StatusGrowing},
-	QueueAlarm:      {OnQueue, "alarm", ""},
-	TopicBlocked:    {OnTopic, "producers blocked", ""},
-	TopicDropping:   {OnTopic, "dropping messages", ""},
-	OldTransaction:  {OnTransaction, "prepared", ""},
-	ClientsRefused:  {OnClient, "refused", ""},
-	ConnectionChurn: {OnClient, "connection churn", ""},
+	QueueFull:        {OnQueue, "full", ""},
+	ConsumerStalled:  {OnQueue, "stalled", StatusStalled},
+	DeadLettering:    {OnQueue, "receiving dead letters", StatusDeadLettering},
+	MessagesExpiring: {OnQueue, "messages expiring", StatusExpiring},
+	QueuePaused:      {OnQueue, "paused", ""},
+	NoConsumers:      {OnQueue, "no consumers", StatusNotConsumed},
+	BacklogGrowing:   {OnQueue, "backlog growing", StatusGrowing},
+	QueueAlarm:       {OnQueue, "alarm", ""},
+	TopicBlocked:     {OnTopic, "producers blocked", ""},
+	TopicDropping:    {OnTopic, "dropping messages", ""},
+	OldTransaction:   {OnTransaction, "prepared", ""},
+	ClientsRefused:   {OnClient, "refused", ""},
+	ConnectionChurn:  {OnClient, "connection churn", ""},
 }
 
 // checkWorkload reports the leader's symptoms of destinations, transactions and clients.
@@ -115,6 +117,9 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		if x.Origin == "" {
 			state, p.Action, p.Command = "discarding messages ("+x.Detail+")", "Fix the consumer. The queue's policy keeps no dead letters.", command("client list")
 		}
+	case MessagesExpiring:
+		detail = ": " + x.Detail + ", " + formatRate(x.Rate)
+		p.Action = "Add consumers, speed them up, or check their selectors. Or give the messages a longer time to live."
 	case QueuePaused:
 		detail, p.Action = ": "+textfmt.Count(x.Messages, "message")+" waiting", "Resume delivery if the pause is no longer needed."
 		p.Command = command("queue resume", x.Name)

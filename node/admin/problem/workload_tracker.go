@@ -73,8 +73,8 @@ func (f *Findings) mark(object Object, name string, kind Kind) {
 }
 
 // WorkloadTracker finds the symptoms of destinations and transactions during one leadership. It
-// keeps state only for queues that are paused, full, above an alarm threshold, or not
-// empty. The zero value is ready to use. It is not safe for concurrent use.
+// keeps state only for queues that are paused, full, above an alarm threshold, not empty, or
+// that have had an expiry. The zero value is ready to use. It is not safe for concurrent use.
 type WorkloadTracker struct {
 	conditions map[conditionKey]*condition
 	round      uint64 // number of samples
@@ -100,6 +100,7 @@ type condition struct {
 	deadLetters bool   // the queue has received dead letters
 
 	backlog *backlog // set only for BacklogGrowing
+	expiry  *expiry  // set only for MessagesExpiring
 }
 
 // hold records that a condition holds in this sample. A new condition starts with the given value.
@@ -125,9 +126,13 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		t.conditions = map[conditionKey]*condition{}
 	}
 	out := Findings{affected: map[objectKey]Kind{}}
-	all, targets := slices.Concat(summarizeLosses(w.Losses), w.Stalled, w.Clients), map[string]bool{}
-	for _, l := range w.Losses {
+	expiring := t.observeExpiry(w.Queues)
+	losses := t.reportedLosses(w.Losses)
+	all, targets := slices.Concat(summarizeLosses(losses), w.Stalled, w.Clients), map[string]bool{}
+	for _, l := range losses {
 		out.mark(workloadKinds[l.Kind].object, l.Name, l.Kind)
+	}
+	for _, l := range w.Losses {
 		targets[l.Target] = true
 	}
 	for i := range w.Queues {
@@ -146,6 +151,12 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 	for _, x := range all {
 		out.mark(workloadKinds[Kind(x.Kind)].object, x.Name, Kind(x.Kind))
 		out.mark(OnClient, x.Remote, Kind(x.Kind))
+	}
+	for _, x := range expiring {
+		if !out.explainsExpiry(x.Name) {
+			all = append(all, x)
+			out.mark(OnQueue, x.Name, MessagesExpiring)
+		}
 	}
 	for i := range w.Queues {
 		q := &w.Queues[i]

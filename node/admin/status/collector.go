@@ -78,11 +78,16 @@ type Leadership struct {
 }
 
 // Totals sums the counters of brokers or leaderships.
-type Totals struct{ Delivered, Receipts, Commits uint64 }
+type Totals struct{ Delivered, Consumed, Receipts, Commits uint64 }
 
 // Plus returns the sum of t and other.
 func (t Totals) Plus(other Totals) Totals {
-	return Totals{t.Delivered + other.Delivered, t.Receipts + other.Receipts, t.Commits + other.Commits}
+	return Totals{
+		Delivered: t.Delivered + other.Delivered,
+		Consumed:  t.Consumed + other.Consumed,
+		Receipts:  t.Receipts + other.Receipts,
+		Commits:   t.Commits + other.Commits,
+	}
 }
 
 // Parts returns the fields of the status that other components own. No function may wait for the disk.

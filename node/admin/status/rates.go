@@ -15,9 +15,10 @@ import (
 func (c *Collector) sampleRates(ctx context.Context) {
 	for {
 		changes, first := c.cfg.Store.Index().TakeQueueChanges()
-		sample := rates.Sample{At: time.Now(), QueueChanges: sumLevels(changes), ResetQueues: first}
+		sample := rates.Sample{At: time.Now(), Enqueued: sumLevels(changes), ResetQueues: first}
 		if b, server, err := c.cfg.Roles.Service(); err == nil {
 			sample.Connections = server.MessageCounts()
+			sample.Consumed = b.Admin().TakeConsumed()
 			sample.Topics = map[string]rates.Counts{}
 			b.Admin().TopicCounters(func(name string, in, out uint64) { sample.Topics[name] = rates.Counts{In: in, Out: out} })
 		}
@@ -28,13 +29,11 @@ func (c *Collector) sampleRates(ctx context.Context) {
 	}
 }
 
-// sumLevels returns the change of each queue, summed over its priority levels.
-func sumLevels(levels []index.QueueChange) map[string]rates.Counts {
-	counts := make(map[string]rates.Counts, len(levels))
+// sumLevels returns the change in each queue's enqueued messages, summed over its priority levels.
+func sumLevels(levels []index.QueueChange) map[string]uint64 {
+	enqueued := make(map[string]uint64, len(levels))
 	for _, level := range levels {
-		name := destination.Label(level.Name)
-		c := counts[name]
-		counts[name] = rates.Counts{In: c.In + level.Enqueued, Out: c.Out + level.Acked}
+		enqueued[destination.Label(level.Name)] += level.Enqueued
 	}
-	return counts
+	return enqueued
 }

@@ -131,6 +131,7 @@ func (c *Collector) addCounters(s *adminapi.Status, t Totals) {
 	w := c.cfg.Store.Log().Metrics()
 	out := &s.Counters
 	out.Batches, out.Flushes, out.Delivered, out.Receipts, out.Commits = w.Batches, w.Flushes, t.Delivered, t.Receipts, t.Commits
+	out.Consumed = t.Consumed
 	stored := c.cfg.Store.Index().Totals()
 	out.Enqueued, out.Acked = stored.Enqueued, stored.Acked
 }

@@ -41,7 +41,7 @@ func TestExpiredMessageMovesInOneBatch(t *testing.T) {
 	q := queue.New(queue.Config{Name: "q", Policy: &p, Window: 16, Cache: &queue.Budget{}, IndexBudget: &queue.Budget{}, SkipBudget: &queue.Budget{}, GroupBudget: &queue.GroupBudget{}})
 	q.Load(destination.PriorityNormal, 1, 2, false)
 	source, lost := deadletter.NewSource(storedQueue{q}, "q", &p), ""
-	mv := deadletter.NewMover(tm, deadletter.Config{OnLoss: func(_, target, _ string) { lost = target }}, queues{source})
+	mv := deadletter.NewMover(tm, deadletter.Config{OnLoss: func(_, target string, _ queue.Cause) { lost = target }}, queues{source})
 	defer mv.Close()
 	due, err := log.DueBefore(2, index.Due{}, 1, func(string) bool { return true })
 	require.NoError(t, err)

@@ -83,7 +83,7 @@ type Config struct {
 	DropLog  *logsummary.Summary // logs rejected messages that were discarded
 	// OnLoss reports a message that was dead-lettered, or rejected and discarded. In the second case
 	// the target is "". OnLoss must not block.
-	OnLoss func(queue, target, reason string)
+	OnLoss func(name, target string, cause queue.Cause)
 }
 
 // A Mover moves dead messages to their dead-letter queues. It is safe for concurrent use.

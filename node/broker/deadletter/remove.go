@@ -165,10 +165,10 @@ func (mv *Mover) endRemoval(x *deadMessage, o proposal.Outcome) {
 	log := mv.log
 	if x.discarded {
 		if x.d.discarded.Add(1); x.Expired() {
-			return // dropping expired messages is routine
+			return // the counter of expired messages is sufficient
 		}
 		log = mv.cfg.DropLog
 	}
-	mv.cfg.OnLoss(x.d.name, x.target, x.Brief)
+	mv.cfg.OnLoss(x.d.name, x.target, x.Cause)
 	log.Add(destination.LogName(x.d.name), x.Text)
 }

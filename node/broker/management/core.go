@@ -54,6 +54,7 @@ type QueueStatus struct {
 	queue.Summary
 	Selectors        queue.IndexStats
 	Redelivered      uint64
+	Consumed         uint64
 	Dead             deadletter.Totals
 	Stopped          bool   // delivery has stopped after a read error
 	DeadLetterQueue  bool   // the policies send dead letters to the queue

@@ -7,31 +7,58 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
 	"baton/node/broker/destination"
+	"baton/node/broker/queue"
 	"baton/node/broker/term"
 	"baton/node/broker/topicstats"
 )
 
-// A Monitor holds the inputs of the problem list that are not part of the queue statistics. It is safe
-// for concurrent use.
+// A Monitor holds the inputs of the problem list and the rates that are not part of the queue
+// statistics. It is safe for concurrent use.
 type Monitor struct {
 	term     *term.Term
 	queues   Queues
 	stalled  atomic.Pointer[[]adminapi.Symptom] // result of the last stall check
 	blocking sync.Map                           // the keys are the subscribers that have blocked a producer
 
-	mu     sync.Mutex
-	losses problem.LossLog
+	mu       sync.Mutex
+	losses   problem.LossLog
+	consumed map[string]uint64 // by queue name, since the last call of Admin.TakeConsumed
 }
 
 // NewMonitor returns a monitor without records.
-func NewMonitor(t *term.Term, queues Queues) *Monitor { return &Monitor{term: t, queues: queues} }
+func NewMonitor(t *term.Term, queues Queues) *Monitor {
+	return &Monitor{term: t, queues: queues, consumed: map[string]uint64{}}
+}
 
 // NoteBlocking records that a subscriber has started to block a producer.
 func (m *Monitor) NoteBlocking(s Subscriber) { m.blocking.Store(s, nil) }
 
 // NoteDeadLetter records a message that left a queue for the target, or was discarded if that is "".
-func (m *Monitor) NoteDeadLetter(queue, target, reason string) {
-	m.addLoss(problem.Loss{Kind: problem.DeadLettering, Name: destination.Label(queue), Target: target, Reason: reason})
+func (m *Monitor) NoteDeadLetter(name, target string, cause queue.Cause) {
+	loss := problem.Loss{Kind: problem.DeadLettering, Name: destination.Label(name), Target: target, Reason: cause.Brief}
+	if cause.Expired() {
+		loss.Kind = problem.MessagesExpiring
+	}
+	m.addLoss(loss)
+}
+
+// NoteConsumed records that n messages have left a queue because consumers acknowledged them.
+func (m *Monitor) NoteConsumed(name string, n uint64) {
+	label := destination.Label(name)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.consumed[label] += n
+}
+
+// TakeConsumed returns the number of messages that were consumed since the previous call, by queue
+// name. It omits idle queues. The caller owns the result.
+func (a *Admin) TakeConsumed() map[string]uint64 {
+	m := a.features.Monitor
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	taken := m.consumed
+	m.consumed = map[string]uint64{}
+	return taken
 }
 
 // NoteOverflow records a message that the full backlog of a client has dropped.

@@ -83,6 +83,7 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 			row.Selectors = (*adminapi.QueueSelectors)(&x)
 		}
 		row.Redelivered, row.Expired, row.DeadLettered, row.Discarded = s.Redelivered, s.Dead.Expired, s.Dead.DeadLettered, s.Dead.Discarded
+		row.Consumed = s.Consumed
 		row.BlockedProducers, row.Blocked = s.BlockedProducers, s.BlockedBy
 		row.Full, row.DeadLetterQueue, row.Declared = describeFull(&d.Policy().Limits, &s, row), s.DeadLetterQueue, a.queues.IsDeclared(d.Name())
 		if s.Oldest > 0 && row.Depth > 0 {

@@ -68,6 +68,7 @@ type Queue struct {
 	recent rateCounter // recent delivery rate; only tunes read-ahead
 
 	Redelivered uint64 // total number of failed deliveries
+	Consumed    uint64 // total number of messages that were removed because a consumer acknowledged them
 	Waits       Waits  // Delivery.Waited of all deliveries
 }
 
@@ -158,6 +159,9 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 			l.removed[s] = struct{}{}
 		}
 		if m := l.notWaiting[s]; m != nil {
+			if m.state == acking || m.state == prepared {
+				q.Consumed++
+			}
 			q.removeTracked(m)
 		} else if i, found := l.searchWaiting(s); found {
 			m := l.waiting[i]

@@ -19,7 +19,7 @@ const (
 	Interval = time.Second
 )
 
-// Counts holds the message totals of one queue, topic or connection.
+// Counts holds the message totals of one topic or connection.
 type Counts struct{ In, Out uint64 }
 
 // Sample holds all counters at one time. An object that is missing did not exist at that time.
@@ -28,11 +28,14 @@ type Sample struct {
 	Topics      map[string]Counts // published and delivered messages by topic name
 	Connections map[uint64]Counts // sent and delivered messages by connection ID
 
-	// QueueChanges holds the change in enqueued and acknowledged messages since the previous sample,
-	// by queue name and modulo 2^64. It omits idle queues. A deletion changes the counts to zero.
-	QueueChanges map[string]Counts
-	// ResetQueues means that QueueChanges is relative to zero, and lists all queues.
+	// Enqueued holds the change in enqueued messages since the previous sample, by queue name and
+	// modulo 2^64. It omits idle queues. A deletion changes the count to zero.
+	Enqueued map[string]uint64
+	// ResetQueues means that Enqueued is relative to zero, and lists all queues.
 	ResetQueues bool
+	// Consumed holds the messages that consumers have acknowledged since the previous sample, by queue
+	// name. It omits idle queues.
+	Consumed map[string]uint64
 }
 
 // Tracker keeps the samples of the last [Window]. The zero value is ready to use, and it is safe
@@ -40,7 +43,7 @@ type Sample struct {
 type Tracker struct {
 	mu      sync.Mutex
 	samples []Sample          // oldest first; only the first sample is older than Window
-	queues  map[string]Counts // totals by queue name as of the first sample
+	queues  map[string]uint64 // enqueued messages by queue name as of the first sample
 }
 
 // Record adds a sample. Its maps must not change afterwards.
@@ -60,14 +63,12 @@ func (t *Tracker) Record(s Sample) {
 // applyQueueChanges advances t.queues to a sample that has become the first one.
 func (t *Tracker) applyQueueChanges(s Sample) {
 	if s.ResetQueues || t.queues == nil {
-		t.queues = make(map[string]Counts, len(s.QueueChanges))
+		t.queues = make(map[string]uint64, len(s.Enqueued))
 	}
-	for name, change := range s.QueueChanges {
-		c := t.queues[name]
-		if c = (Counts{c.In + change.In, c.Out + change.Out}); c == (Counts{}) {
+	for name, change := range s.Enqueued {
+		t.queues[name] += change
+		if t.queues[name] == 0 {
 			delete(t.queues, name)
-		} else {
-			t.queues[name] = c
 		}
 	}
 }
@@ -97,8 +98,20 @@ func (t *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
 	defer t.mu.Unlock()
 	for i := 0; len(t.samples) > 0 && i < len(queues); i++ {
 		q := &queues[i]
-		q.InRate, q.OutRate = Counts{q.Enqueued, q.Acked}.ratesSince(t.queues[q.Name], now.Sub(t.samples[0].At))
+		q.InRate, _ = Counts{In: q.Enqueued}.ratesSince(Counts{In: t.queues[q.Name]}, now.Sub(t.samples[0].At))
+		q.OutRate = t.consumedRate(q.Name)
 	}
+}
+
+// consumedRate returns the messages per second that were consumed from a queue between the first and
+// the last sample. The caller holds t.mu, and there is at least one sample.
+func (t *Tracker) consumedRate(name string) float64 {
+	var consumed uint64
+	for _, s := range t.samples[1:] {
+		consumed += s.Consumed[name]
+	}
+	elapsed := t.samples[len(t.samples)-1].At.Sub(t.samples[0].At)
+	return float64(consumed) / max(elapsed, Interval).Seconds()
 }
 
 // FillTopics sets InRate and OutRate of each topic.

@@ -30,7 +30,12 @@ func TestQueueRatesCoverOnlyTheWindow(t *testing.T) {
 			if s == 0 {
 				change = total
 			}
-			r.Record(Sample{At: second(s), QueueChanges: map[string]Counts{"q": change}, ResetQueues: s == 0})
+			r.Record(Sample{
+				At:          second(s),
+				Enqueued:    map[string]uint64{"q": change.In},
+				ResetQueues: s == 0,
+				Consumed:    map[string]uint64{"q": perSecond.Out},
+			})
 		}
 		return queueRates(&r, to, adminapi.Queue{Name: "q", Enqueued: total.In, Acked: total.Out})
 	}
@@ -40,19 +45,19 @@ func TestQueueRatesCoverOnlyTheWindow(t *testing.T) {
 	require.Equal(t, Counts{12, 6}, run(61, 62, Counts{}))
 	require.Zero(t, run(63, 65, Counts{}))
 	require.Len(t, r.samples, 6)
-	require.Equal(t, Counts{2, 1}, queueRates(&r, 65, adminapi.Queue{Name: "new", Enqueued: 10, Acked: 5}))
+	require.Equal(t, Counts{2, 0}, queueRates(&r, 65, adminapi.Queue{Name: "purged", Enqueued: 10, Acked: 10}))
 	require.Equal(t, Counts{2, 0}, queueRates(&r, 65, adminapi.Queue{Name: "q", Enqueued: 10}), "the queue was created again")
 }
 
 func TestQueueTotalsFollowDeletionsAndResets(t *testing.T) {
 	var r Tracker
 	seven := uint64(7)
-	r.Record(Sample{At: second(0), QueueChanges: map[string]Counts{"idle": {5, 1}, "deleted": {seven, seven}}, ResetQueues: true})
-	r.Record(Sample{At: second(10), QueueChanges: map[string]Counts{"deleted": {-seven, -seven}}})
-	r.Record(Sample{At: second(20), QueueChanges: map[string]Counts{"restored": {3, 0}}, ResetQueues: true})
-	require.Equal(t, map[string]Counts{"idle": {5, 1}}, r.queues)
+	r.Record(Sample{At: second(0), Enqueued: map[string]uint64{"idle": 5, "deleted": seven}, ResetQueues: true})
+	r.Record(Sample{At: second(10), Enqueued: map[string]uint64{"deleted": -seven}})
+	r.Record(Sample{At: second(20), Enqueued: map[string]uint64{"restored": 3}, ResetQueues: true})
+	require.Equal(t, map[string]uint64{"idle": 5}, r.queues)
 	r.Record(Sample{At: second(30)})
-	require.Equal(t, map[string]Counts{"restored": {3, 0}}, r.queues)
+	require.Equal(t, map[string]uint64{"restored": 3}, r.queues)
 }
 
 func TestConnectionRatesIgnoreAReusedID(t *testing.T) {

@@ -50,7 +50,7 @@ var columns = []column{
 const statusColumn = 8
 
 // statusOrder lists the values of the STATUS column, least urgent first.
-var statusOrder = []string{problem.StatusOK, problem.StatusNoConsumers, problem.StatusAlarm, problem.StatusGrowing, problem.StatusNotConsumed,
+var statusOrder = []string{problem.StatusOK, problem.StatusNoConsumers, problem.StatusAlarm, problem.StatusGrowing, problem.StatusExpiring, problem.StatusNotConsumed,
 	problem.StatusPaused, problem.StatusDeadLettering, problem.StatusStalled, problem.StatusFull}
 
 func statusRank(q *data.QueueRow) float64 {
