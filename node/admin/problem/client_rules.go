@@ -16,15 +16,18 @@ const (
 	SettingTLS      = "--tls"
 	SettingOrigins  = "--websocket and --websocket-origins"
 	SettingClientID = "client ID"
+	// SettingClientTrust means that the client has rejected the node's certificate.
+	SettingClientTrust = "the client's trusted CAs"
 )
 
 // refusalActions holds the next step for the settings that are not limits, and for no setting.
 var refusalActions = map[string]string{
-	SettingUsers:    "Correct the client's credentials or destination, or its entry in the users file.",
-	SettingTLS:      "Correct the client's TLS settings or certificate.",
-	SettingOrigins:  "Correct the client, or the WebSocket settings of all nodes.",
-	SettingClientID: "Give each connection its own client ID.",
-	"":              "Correct the client. It receives the full reason with each error.",
+	SettingUsers:       "Correct the client's credentials or destination, or its entry in the users file.",
+	SettingTLS:         "Correct the client's TLS settings or certificate.",
+	SettingClientTrust: "Make the client trust the cluster's ca.crt, and connect to an address in the node's certificate.",
+	SettingOrigins:     "Correct the client, or the WebSocket settings of all nodes.",
+	SettingClientID:    "Give each connection its own client ID.",
+	"":                 "Correct the client. It receives the full reason with each error.",
 }
 
 // addRefusals reports refused operations. They degrade the cluster, because a client is not served.

@@ -315,3 +315,46 @@ func TestConcurrentHandshakes(t *testing.T) {
 		<-ended
 	}
 }
+
+// plaintextAlerts makes a TLS client send its alert without encryption, as OpenSSL 3.0 does under
+// TLS 1.3.
+type plaintextAlerts struct{ net.Conn }
+
+func (c plaintextAlerts) Write(b []byte) (int, error) {
+	if b[0] == certs.FirstByte {
+		return c.Conn.Write(b)
+	}
+	_, err := c.Conn.Write([]byte{21, 3, 3, 0, 2, 2, 48}) // fatal alert unknown_ca
+	return len(b), err
+}
+
+func TestClientThatDistrustsTheCA(t *testing.T) {
+	n1 := open(t, issueCertDir(t, newAuthority(t, "prod"), certs.Node, "n1", certs.Lifetime), "n1", at(0))
+	port := &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert)}
+	unchanged := func(nc net.Conn) net.Conn { return nc }
+	for name, test := range map[string]struct {
+		version uint16
+		wrap    func(net.Conn) net.Conn
+	}{
+		"TLS 1.2":                        {tls.VersionTLS12, unchanged},
+		"TLS 1.3":                        {tls.VersionTLS13, unchanged},
+		"TLS 1.3 with a plaintext alert": {tls.VersionTLS13, func(nc net.Conn) net.Conn { return plaintextAlerts{nc} }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ln, err := net.Listen("tcp", "127.0.0.1:0")
+			require.NoError(t, err)
+			defer ln.Close()
+			client, err := net.Dial("tcp", ln.Addr().String())
+			require.NoError(t, err)
+			defer client.Close()
+			server, err := port.Listen(ln).Accept()
+			require.NoError(t, err)
+			defer server.Close()
+
+			config := &tls.Config{ServerName: "n1", RootCAs: x509.NewCertPool(), MaxVersion: test.version}
+			go tls.Client(test.wrap(client), config).Handshake()
+			_, err = server.Read(make([]byte, 1))
+			require.ErrorContains(t, err, "the client rejected the server's certificate")
+		})
+	}
+}

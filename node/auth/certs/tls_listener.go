@@ -213,7 +213,8 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 		if err == nil {
 			return t, nil
 		}
-		if err = fmt.Errorf("TLS: %w", err); isDisconnect(err) {
+		err = fmt.Errorf("TLS: %w", explainRejection(err, begun.tail))
+		if isDisconnect(err) {
 			return nil, err
 		}
 		return nil, &HandshakeError{Err: err}
@@ -240,6 +241,7 @@ type peekedConn struct {
 	net.Conn
 	first *bytes.Reader
 	slot  *handshakeSlot // handshake slot to release on the first write; nil after the handshake
+	tail  []byte         // last bytes that the handshake has read; at most alertRecordSize
 }
 
 func (b *peekedConn) Write(p []byte) (int, error) {
@@ -253,5 +255,10 @@ func (b *peekedConn) Read(p []byte) (int, error) {
 	if b.first.Len() > 0 {
 		return b.first.Read(p)
 	}
-	return b.Conn.Read(p)
+	n, err := b.Conn.Read(p)
+	if b.slot != nil {
+		b.tail = append(b.tail, p[max(n-alertRecordSize, 0):n]...)
+		b.tail = b.tail[max(len(b.tail)-alertRecordSize, 0):]
+	}
+	return n, err
 }

@@ -139,8 +139,13 @@ var clientGreeting = regexp.MustCompile(`(?i)^\s*(CONNECT|STOMP)\r?\n|^(?s:.{5})
 
 // recordFailedTLS records the error that ended a connection, if it is a refused TLS handshake.
 func (c *Conn) recordFailedTLS(err error) {
-	if no, ok := errors.AsType[*certs.HandshakeError](err); ok && (no.Plaintext == nil || clientGreeting.Match(no.Plaintext)) {
-		c.RecordFailedHandshake(problem.SettingTLS, no.Error())
+	refused, ok := errors.AsType[*certs.HandshakeError](err)
+	switch {
+	case !ok:
+	case errors.Is(refused, certs.ErrRejectedByClient):
+		c.RecordFailedHandshake(problem.SettingClientTrust, refused.Error())
+	case refused.Plaintext == nil || clientGreeting.Match(refused.Plaintext):
+		c.RecordFailedHandshake(problem.SettingTLS, refused.Error())
 	}
 }
 

@@ -53,6 +53,9 @@ func TestRefusalsAreRecorded(t *testing.T) {
 		"old TLS version": {secure, func(c *client) {
 			tls.Client(c.Socket, &tls.Config{ServerName: "n1", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS10}).Handshake()
 		}, "connection handshakes pipe --tls"},
+		"distrusted CA": {secure, func(c *client) {
+			tls.Client(c.Socket, &tls.Config{ServerName: "n1"}).Handshake()
+		}, "connection handshakes pipe the client's trusted CAs"},
 		"foreign origin":    {websocket, raw(upgrade), "connection handshakes pipe --websocket and --websocket-origins"},
 		"late ACK":          {unchanged, request("ACK", "id:7"), ""},
 		"TCP probe":         {secure, func(*client) {}, ""},
