@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"text/template"
 
 	"github.com/spf13/cobra"
@@ -387,21 +388,37 @@ const (
 	queueLegend = "{{queue}}"
 )
 
+// panels lists the charts. In a query, "@" stands for the matcher of the selected cluster.
 var panels = []panel{
-	{"Leader", "short", [][2]string{{"baton_leader", nodeLegend}}},
-	{"Replicas in sync", "short", [][2]string{{"max(baton_replicas_in_sync and baton_leader == 1)", "in sync"}, {"max(baton_replicas)", "configured"}}},
-	{"Message rate", "ops", [][2]string{{"sum(rate(baton_messages_total{event=\"enqueued\"}[1m]))", "sent"}, {"sum(rate(baton_messages_total{event=\"acked\"}[1m]))", "acknowledged"}}},
-	{"Commit latency", "s", [][2]string{{"max by (quantile) (baton_commit_seconds)", "{{quantile}}"}}},
-	{"Deepest queues", "short", [][2]string{{"topk(10, max by (queue) (baton_queue_depth))", queueLegend}}},
-	{"Age of the oldest message", "s", [][2]string{{"topk(10, max by (queue) (baton_queue_oldest_seconds))", queueLegend}}},
-	{"Queue alarms", "short", [][2]string{{"max by (queue, alarm) (baton_queue_alarm)", "{{queue}}: {{alarm}}"}}},
-	{"Dead-letter rate", "ops", [][2]string{{"sum by (queue) (rate(baton_queue_dead_lettered_total[5m])) > 0", queueLegend}}},
-	{"Follower lag", "bytes", [][2]string{{"baton_follower_lag_bytes", "{{follower}}"}}},
-	{"Clients", "short", [][2]string{{"sum(baton_client_connections)", "connections"}, {"sum(baton_client_subscriptions)", "subscriptions"}}},
-	{"Store size", "bytes", [][2]string{{"baton_store_bytes", nodeLegend}}},
-	{"Free disk space", "bytes", [][2]string{{"baton_disk_free_bytes", nodeLegend}}},
-	{"Resident memory", "bytes", [][2]string{{"process_resident_memory_bytes and on (instance) baton_build_info", nodeLegend}}},
-	{"Time until certificate expiry", "s", [][2]string{{"baton_certificate_expiry_seconds - time()", nodeLegend}}},
+	{"Leader", "short", [][2]string{{"baton_leader{@}", nodeLegend}}},
+	{"Replicas in sync", "short", [][2]string{
+		{"max(baton_replicas_in_sync{@} and baton_leader{@} == 1)", "in sync"},
+		{"max(baton_replicas{@})", "configured"},
+	}},
+	{"Message rate", "ops", [][2]string{
+		{`max(rate(baton_messages_total{@,event="enqueued"}[1m]))`, "sent"}, // every node counts each message
+		{`sum(rate(baton_messages_total{@,event="consumed"}[1m]))`, "consumed"},
+	}},
+	{"Commit latency", "s", [][2]string{{"max by (quantile) (baton_commit_seconds{@})", "{{quantile}}"}}},
+	{"Deepest queues", "short", [][2]string{{"topk(10, max by (queue) (baton_queue_depth{@}))", queueLegend}}},
+	{"Age of the oldest message", "s", [][2]string{
+		{"topk(10, max by (queue) (baton_queue_oldest_seconds{@}))", queueLegend},
+	}},
+	{"Queue alarms", "short", [][2]string{{"max by (queue, alarm) (baton_queue_alarm{@})", "{{queue}}: {{alarm}}"}}},
+	{"Dead-letter rate", "ops", [][2]string{
+		{"sum by (queue) (rate(baton_queue_dead_lettered_total{@}[5m])) > 0", queueLegend},
+	}},
+	{"Follower lag", "bytes", [][2]string{{"baton_follower_lag_bytes{@}", "{{follower}}"}}},
+	{"Clients", "short", [][2]string{
+		{"sum(baton_client_connections{@})", "connections"},
+		{"sum(baton_client_subscriptions{@})", "subscriptions"},
+	}},
+	{"Store size", "bytes", [][2]string{{"baton_store_bytes{@}", nodeLegend}}},
+	{"Free disk space", "bytes", [][2]string{{"baton_disk_free_bytes{@}", nodeLegend}}},
+	{"Resident memory", "bytes", [][2]string{
+		{"process_resident_memory_bytes{@} and on (job, instance) baton_build_info{@}", nodeLegend},
+	}},
+	{"Time until certificate expiry", "s", [][2]string{{"baton_certificate_expiry_seconds{@} - time()", nodeLegend}}},
 }
 
 // grafanaDashboard returns the dashboard's JSON model, with two panels per row.
@@ -411,13 +428,25 @@ func grafanaDashboard(version string) map[string]any {
 	for i, p := range panels {
 		var targets []any
 		for j, q := range p.queries {
-			targets = append(targets, map[string]any{"refId": string(rune('A' + j)), "datasource": source, "expr": q[0], "legendFormat": q[1]})
+			expr := strings.ReplaceAll(q[0], "@", `cluster="$cluster"`)
+			targets = append(targets, map[string]any{"refId": string(rune('A' + j)), "datasource": source, "expr": expr, "legendFormat": q[1]})
 		}
 		all = append(all, map[string]any{"id": i + 1, "type": "timeseries", "title": p.title, "datasource": source, "targets": targets,
 			"gridPos":     map[string]int{"h": 8, "w": 12, "x": 12 * (i % 2), "y": 8 * (i / 2)},
 			"fieldConfig": map[string]any{"defaults": map[string]any{"unit": p.unit, "min": 0}, "overrides": []any{}}})
 	}
+	variables := []any{
+		map[string]any{"name": "source", "label": "Prometheus", "type": "datasource", "query": "prometheus"},
+		map[string]any{
+			"name":       "cluster",
+			"label":      "Cluster",
+			"type":       "query",
+			"datasource": source,
+			"query":      "label_values(baton_build_info, cluster)",
+			"refresh":    2, // when the time range changes
+		},
+	}
 	return map[string]any{"uid": "baton", "title": "Baton", "description": "Generated by Baton " + version, "tags": []string{"baton"}, "schemaVersion": 39, "refresh": "5s",
 		"time": map[string]string{"from": "now-1h", "to": "now"}, "panels": all,
-		"templating": map[string]any{"list": []any{map[string]string{"name": "source", "label": "Prometheus", "type": "datasource", "query": "prometheus"}}}}
+		"templating": map[string]any{"list": variables}}
 }
