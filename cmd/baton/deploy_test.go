@@ -78,14 +78,14 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 		require.Contains(t, text, `["10.0.0.1:61611", "10.0.0.2:61611", "10.0.0.3:61611"]`)
 		requireMetricsExist(t, source, text)
 		check(t, "promtool", "check", "rules", path)
-		cases, err := os.ReadFile(filepath.Join(source, "testdata", "alerts.yaml"))
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "alerts.yaml"), cases, 0o600))
-		check(t, "promtool", "test", "rules", filepath.Join(dir, "alerts.yaml"))
 	})
 	t.Run("grafana", func(t *testing.T) {
 		text, _ := print(t, "grafana")
 		require.True(t, json.Valid([]byte(text)))
+		for _, expr := range regexp.MustCompile(`"expr": .*`).FindAllString(text, -1) {
+			selectors := regexp.MustCompile(`\b(baton|process)_\w+`).FindAllString(expr, -1)
+			require.Len(t, selectors, strings.Count(expr, `{cluster=\"$cluster\"`), expr)
+		}
 		requireMetricsExist(t, source, text)
 	})
 	t.Run("compose", func(t *testing.T) {

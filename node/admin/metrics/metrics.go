@@ -3,6 +3,7 @@
 package metrics
 
 import (
+	"hash/crc32"
 	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -70,6 +71,7 @@ var (
 	certificate         = newDesc("certificate_expiry_seconds", "Expiry time of the certificate that expires first in this node's chain, in Unix seconds. The position is leaf, intermediate or root.", "file", "position", "subject")
 	diskSize            = newDesc("disk_size_bytes", "Size of the data directory's file system in bytes.")
 	buildInfo           = newDesc("build_info", "Always 1. The version label contains the Baton version of this node.", "version")
+	settingsHash        = newDesc("settings_hash", "Hash of the settings and the users that should be equal on all nodes.")
 	clock               = newDesc("time_seconds", "Current time on this node in Unix seconds. Message expiry and schedules use the leader's clock.")
 	replicas            = newDesc("replicas", "Number of members in the cluster.")
 	replicasInSync      = newDesc("replicas_in_sync", "Number of in-sync replicas, including the leader. Always 0 on followers.")
@@ -141,6 +143,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	gauge(diskSize, float64(s.Process.DiskTotal))
 	gauge(buildInfo, 1, s.Version)
+	gauge(settingsHash, float64(crc32.ChecksumIEEE([]byte(s.Settings))))
 	gauge(clock, float64(s.Now.UnixMicro())/1e6)
 	gauge(replicas, float64(s.Quorum.Replicas))
 	gauge(replicasInSync, float64(s.Quorum.Have))
