@@ -153,3 +153,9 @@ func (f *Follower) followOnce(s *failureDetector) (up time.Duration, err error) 
 	err = l.run()
 	return max(time.Since(began), 1), err
 }
+
+// IsWrongToken reports whether a link has failed because the nodes have different replication tokens.
+func IsWrongToken(err error) bool {
+	refused, ok := errors.AsType[*transport.RefusedError](err)
+	return ok && refused.Code == wire.CodeToken
+}

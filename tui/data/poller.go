@@ -31,9 +31,10 @@ type poller struct {
 	status  adminapi.Status
 	seenAt  time.Time
 	err     string
-	failure adminapi.Absence // class of err
-	latency time.Duration    // duration of the last successful status request
-	samples []sample         // recent samples for computing rates
+	failure adminapi.Absence   // class of err
+	expired *adminapi.Security // certificate whose expiry caused err, or nil
+	latency time.Duration      // duration of the last successful status request
+	samples []sample           // recent samples for computing rates
 	lag     series
 	commit  Commit
 }
@@ -101,6 +102,7 @@ func (p *poller) recordError(err error) {
 	}
 	p.err = component.Clean(textfmt.PlainError(err).Error())
 	p.failure = adminapi.AbsenceOf(err)
+	p.expired = adminapi.ExpiredCertificateOf(err)
 }
 
 func (p *poller) recordLatency(d time.Duration) {
@@ -138,6 +140,7 @@ func (p *poller) recordStatus(st adminapi.Status) {
 		p.samples = p.samples[1:]
 	}
 	p.status, p.seenAt, p.err, p.failure = st, now, "", ""
+	p.expired = nil
 	if st.Node != "" {
 		p.id = st.Node
 	}

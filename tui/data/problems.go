@@ -111,6 +111,7 @@ func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
 	r := adminapi.NodeReport{Node: n.ID, Unreachable: s.absenceOf(n), Latency: n.Latency}
 	if r.Unreachable.IsRequestFailure() {
 		r.Error = n.Error
+		r.Expired = n.Expired
 	}
 	if n.Process != nil && n.State == StateDown {
 		r.Error = n.Process.Error

@@ -96,8 +96,9 @@ type Node struct {
 	SeenAt time.Time // time of the last response; zero if none
 	Error  string    // error of the last request; "" on success
 	// Failure classifies Error. It is empty if the last request succeeded.
-	Failure  adminapi.Absence `json:",omitempty"`
-	Latency  time.Duration    `json:",omitempty"` // duration of the last successful request
+	Failure  adminapi.Absence   `json:",omitempty"`
+	Expired  *adminapi.Security `json:",omitempty"` // certificate whose expiry caused Error, or nil
+	Latency  time.Duration      `json:",omitempty"` // duration of the last successful request
 	Status   adminapi.Status
 	CPU      float64 // CPU usage in percent of one core; -1 if unknown
 	InRate   float64 // enqueued messages per second; -1 if unknown

@@ -73,7 +73,8 @@ func (p *poller) nodeState(now time.Time) Node {
 	cfg := p.source.cfg
 	n := Node{
 		ID: p.id, Admin: p.client.Address, SeenAt: p.seenAt, Error: p.err, Failure: p.failure, Latency: p.latency,
-		Status: p.status, CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1, Lag: p.lag.list(), LastCommit: p.commit,
+		Expired: p.expired,
+		Status:  p.status, CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1, Lag: p.lag.list(), LastCommit: p.commit,
 	}
 	refused := p.failure == adminapi.NodePortClosed
 	switch age := p.overdue(now); {

@@ -68,6 +68,9 @@ reports the cluster as degraded.`,
 		Example: "  baton status\n  baton status --watch\n  baton status --config /etc/baton/baton.yaml\n  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.Discover(cmd.Context())
+			if slices.ContainsFunc(d.Nodes, hasExpiredCertificate) {
+				err = nil // the problem list has the cause and the remedy
+			}
 			if err != nil && !errors.Is(err, adminapi.ErrDenied) { // the problem list reports a denial
 				unknown := clusterStatus{Health: "unknown", Reason: err.Error(), Error: err.Error(), Nodes: []nodeStatus{}, Problems: []problem.Problem{}}
 				return errors.Join(err, cli.Printf(cmd, unknown, ""))
@@ -99,6 +102,8 @@ reports the cluster as degraded.`,
 	o.AddFlags(c)
 	return c
 }
+
+func hasExpiredCertificate(n cli.Node) bool { return adminapi.ExpiredCertificateOf(n.Err) != nil }
 
 // assessCluster presents the result of [problem.Find]. The values "healthy", "degraded", "no leader"
 // and "unknown" correspond to the exit codes 0, 1, 2 and 3.
@@ -144,6 +149,7 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 		r.Latency = n.Latency
 		if n.Err != nil {
 			r.Unreachable, r.Error = adminapi.AbsenceOf(n.Err), n.Err.Error()
+			r.Expired = adminapi.ExpiredCertificateOf(n.Err)
 			row.Unreachable, row.Error = r.Unreachable, r.Error
 		} else {
 			row.Status, r.Status = &n.Status, &n.Status

@@ -51,6 +51,7 @@ var alertOf = map[problem.Kind]string{
 	problem.CertificateExpiry: "BatonProblem",
 	problem.ClockSkew:         "BatonProblem",
 	problem.Configuration:     "BatonProblem",
+	problem.StatusUnavailable: "BatonProblem",
 }
 
 // Series in the notation of promtool. Each has a sample every 30 s, and a change begins after a minute.

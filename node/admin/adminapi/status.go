@@ -3,6 +3,7 @@ package adminapi
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -143,6 +144,20 @@ type Security struct {
 	Position string    `json:"position,omitempty"`
 	Expires  time.Time `json:"ends,omitzero"`
 	Problem  string    `json:"trouble,omitempty"` // why the certificates must be replaced; empty if they are valid
+	Revoked  bool      `json:"revoked,omitempty"` // the node's own certificate is revoked
+}
+
+// ExpiredCertificateOf returns the certificate in a node's chain whose expiry has caused the error of a
+// request. The result has no File. It is nil if the error has another cause.
+func ExpiredCertificateOf(err error) *Security {
+	var expired interface {
+		ExpiredCertificate() (position, subject string, at time.Time)
+	}
+	if !errors.As(err, &expired) {
+		return nil
+	}
+	position, subject, at := expired.ExpiredCertificate()
+	return &Security{TLS: true, Subject: subject, Position: position, Expires: at}
 }
 
 // ExpiringCA describes the certificate that expires first if it belongs to a CA, as in
@@ -321,6 +336,8 @@ type Link struct {
 	Since       time.Time `json:"since"`
 	LastHeardMS int64     `json:"last_heard_ms"`   // milliseconds since the last message from the leader
 	Error       string    `json:"error,omitempty"` // why the last connection attempt failed
+	// WrongToken is true if that attempt failed because the nodes have different replication tokens.
+	WrongToken bool `json:"wrong_token,omitempty"`
 	// Followers lists the followers that are connected to the leader, including this node. It is empty
 	// until the leader's first heartbeat arrives.
 	Followers []string `json:"followers,omitempty"`

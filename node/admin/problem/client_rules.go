@@ -37,6 +37,9 @@ func (f *finder) addRefusals(x adminapi.Symptom, age time.Duration) {
 		Degrades: true, Command: logsCommand(f.leader.Node), id: x.Operation + " " + x.Setting,
 		Action: cmp.Or(refusalActions[x.Setting], "Change the client, or raise "+x.Setting+"."),
 		reason: x.Operation + prefixed(" from ", x.Client) + " are refused" + prefixed(" because of ", x.Setting)}
+	if x.Setting == SettingClientTrust { // the leader's certificate may be unusable
+		p.nodes = []string{f.leader.Node}
+	}
 	if Operation(x.Operation) == Connections {
 		p.Severity, p.Command = Critical, command("client list")
 		p.Action = "Look for a client that leaks connections, or raise " + x.Setting + "."

@@ -23,8 +23,6 @@ const (
 	// maxApplyLag is the time after which an unapplied committed record degrades the cluster. It exceeds
 	// the time that the largest transaction needs.
 	maxApplyLag = 5 * time.Second
-	// certificateCritical is the remaining validity at which an expiring certificate is critical.
-	certificateCritical = 3 * 24 * time.Hour
 	// maxClockSkew is the tolerated clock difference between nodes.
 	maxClockSkew = 2 * time.Second
 )
@@ -34,12 +32,14 @@ func formatBytes(n uint64) string { return humanize.IBytes(n) }
 // checkNode applies the rules that concern a single node.
 func (f *finder) checkNode(n adminapi.NodeReport) {
 	f.checkDisk(n)
+	f.checkCertificate(n)
 	s := n.Status
 	if s == nil {
 		return
 	}
 	if h := s.Halt; h != nil {
 		p := Problem{Kind: Halted, Degrades: true, Action: "Inspect the batch, and skip it if necessary.", Command: h.Command}
+		p.explains = replicationEffects
 		why := h.Error
 		if h.Newer {
 			p.Action, p.Command = "Upgrade "+s.Node+". Do not skip the batch, because it may hold confirmed messages.", ""
@@ -53,7 +53,6 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 	f.checkApplyLag(s)
 	f.checkDedupWindow(s)
 	f.checkCorruption(s)
-	f.checkCertificate(n)
 	f.checkZooKeeperPassword(s)
 	f.checkConfiguration(n)
 }
@@ -69,6 +68,7 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	switch {
 	case fault == adminapi.DiskFull:
 		space.Kind, space.Severity, space.Degrades, space.reason = DiskFull, Critical, true, "the disk of "+n.Node+" is full"
+		space.explains = diskEffects
 		f.addNode(space, n.Node, "disk full", "; the node cannot store messages")
 		return
 	case fault == adminapi.DiskUnresponsive:
@@ -76,6 +76,7 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 		if n.DiskFault == fault {
 			slow.reason = cmp.Or(n.Trouble, slow.reason) // names the blocked call
 		}
+		slow.explains = diskEffects
 		f.addNode(slow, n.Node, "disk unresponsive", "; the node cannot store messages")
 		return
 	case n.Trouble != "" && n.Status != nil && n.Status.Halt == nil && n.Status.Security.Problem == "": // other rules report a halt and a certificate
@@ -87,6 +88,7 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	}
 	for _, x := range s.History.Symptoms {
 		if Kind(x.Kind) == DiskSlow && x.Detail != "" {
+			slow.explains = []Kind{FollowerLagging}
 			f.addNode(slow, s.Node, "disk slow", ": "+x.Detail)
 		}
 	}
@@ -146,6 +148,7 @@ func (f *finder) checkCorruption(s *adminapi.Status) {
 			p.Severity, p.Action, p.Command = Critical, "Transfer leadership, so that the node can copy an intact log.", command("cluster transfer-leader")
 			p.reason = s.Node + " is the leader and has a corrupt log: " + why
 		}
+		p.explains = replicationEffects
 		f.addNode(p, s.Node, "corrupt log", ": "+why)
 	}
 	if why := s.Storage.IndexCorruption; why != "" {
@@ -154,6 +157,7 @@ func (f *finder) checkCorruption(s *adminapi.Status) {
 		if s == f.leader {
 			p.Severity, p.reason = Critical, "leader "+s.Node+" serves no clients while it rebuilds its corrupt index"
 		}
+		p.explains = replicationEffects
 		f.addNode(p, s.Node, "rebuilding the index", ": "+why)
 	}
 }
@@ -176,40 +180,12 @@ func (f *finder) checkQuarantine(s *adminapi.Status) {
 		"", "quarantined log: "+strings.Join(names, ", ")+" in the data directory")
 }
 
-func (f *finder) checkCertificate(n adminapi.NodeReport) {
-	s, sec := n.Status, n.Status.Security
-	p := Problem{Kind: CertificateExpiry, Degrades: sec.Problem != "", reason: s.Node + ": " + sec.Problem, Command: command("cert issue", "DIR", s.Node),
-		Action: "Renew the certificate. DIR is the directory that baton cluster init created."}
-	left, which := sec.Expires.Sub(s.Now), "certificate"
-	if ca := sec.ExpiringCA(); ca != "" && left < adminapi.ExpiryWarning {
-		which, p.Command = ca, command("help security")
-		p.Action = "Replace the CA certificate in that file with a renewed one, or rotate the CA. A new node certificate from the same chain does not help."
-	}
-	if sec.TLS && left < certificateCritical {
-		p.Severity = Critical
-	}
-	switch {
-	case sec.Problem != "":
-		if f.isNonMember(n) { // removing a member revokes its certificate
-			p.Severity, p.Action = Warning, s.Node+" is not a member. Stop it, or install a valid certificate before you add it."
-		} else if left > 0 { // the reload failed
-			p.Action, p.Command = "Correct the file. The node uses its previous certificate, so do not restart it before then.", logsCommand(s.Node)
-		}
-		f.addNode(p, s.Node, "certificate unusable", ": "+sec.Problem)
-	case sec.TLS && left < adminapi.ExpiryWarning:
-		in := textfmt.CoarseDuration(max(left, 0))
-		if left >= 36*time.Hour {
-			in = textfmt.Count(int((left+12*time.Hour)/(24*time.Hour)), "day")
-		}
-		f.addNode(p, s.Node, "", "the "+which+" of "+s.Node+" expires in "+in+prefixed(": ", sec.File))
-	}
-}
-
 func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 	p := Problem{Kind: Configuration, Degrades: true}
 	switch a := s.ZooKeeper.Auth; {
 	case a == nil:
 	case a.Denied:
+		p.explains = passwordEffects
 		p.Action, p.reason = "Copy the ZooKeeper password file from a healthy node. No restart is needed.", s.Node+" "+a.Problem
 		f.addNode(p, s.Node, "", s.Node+" is denied access to ZooKeeper and cannot vote: its password is wrong or was rotated")
 	case a.Problem != "":
@@ -230,6 +206,14 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	if u := s.Users; u != nil && u.Problem != "" {
 		add(Problem{Degrades: true, Action: "Correct the users file. Do not restart the node before then."},
 			s.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
+	}
+	if s.Link != nil && s.Link.WrongToken {
+		p := Problem{
+			Degrades: true,
+			Action:   "Give all nodes the same --repl-token-file, and restart the node whose file was wrong.",
+			explains: tokenEffects,
+		}
+		add(p, s.Node+" and the leader "+s.Leader+" have different replication tokens")
 	}
 	if s.Role == adminapi.RoleRefused && (l == nil || f.isNonMember(n)) {
 		add(Problem{Action: "Correct the node's configuration, or stop the node."}, s.Reason)

@@ -165,7 +165,7 @@ func accessFailureOf(a adminapi.Absence) accessFailure {
 	case adminapi.NodeUntrusted:
 		return accessFailure{
 			state:  "certificate not trusted by this host",
-			action: "Pass the cluster's CA with --ca. If the node's certificate has expired, renew it.",
+			action: "Pass the cluster's CA with --ca.",
 		}
 	case adminapi.NodeSlow:
 		return accessFailure{
@@ -215,6 +215,7 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 		Action:  failure.action,
 		Command: command("member list"),
 		id:      cause,
+		nodes:   ids,
 	}
 	if nodes[0].Unreachable.IsRejection() {
 		p.Command = command("help security")

@@ -128,6 +128,11 @@ type Problem struct {
 	id     string // identifies the problem if Name can change, because several clients share it
 	reason string // clause for Health.Reason; empty if the rule calls explain itself
 	recent bool   // the problem counts for the condition, but is too recent to be listed
+
+	// explains lists the kinds that this problem causes on its nodes; see removeConsequences.
+	explains []Kind
+	// nodes lists the affected nodes other than Name. The problem is a consequence if all have a cause.
+	nodes []string
 }
 
 // Same reports whether two evaluations describe the same problem of the same object.
@@ -263,6 +268,7 @@ func (f *finder) condition() Condition {
 }
 
 func (f *finder) result() Health {
+	f.removeConsequences()
 	h := Health{Condition: f.condition(), Reason: escape.Text(strings.Join(f.reasons, "; ")), Leader: f.leader}
 	h.LeaderID = f.leaderID()
 	for _, n := range f.Nodes {

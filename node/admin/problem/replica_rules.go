@@ -110,7 +110,6 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 			detail = ": " + n.Error + detail
 		}
 		f.add(p, age, state, detail)
-	case n != nil && n.Status.Halt != nil: // checkNode reports the halt
 	case n != nil && n.Status.State == adminapi.StateStalled:
 		p.Action = "Wait until " + id + " rejoins. If it does not, check its CPU and its disk, and restart it."
 		f.add(p, age, "stuck after it resigned as leader", f.describeMargin())
@@ -236,8 +235,10 @@ func (f *finder) checkPaths() {
 				path = p
 			}
 		}
-		path.From = joinList(slices.Compact(slices.Sorted(slices.Values(from))))
+		from = slices.Compact(slices.Sorted(slices.Values(from)))
+		path.From = joinList(from)
 		f.addNode(Problem{Kind: PeerUnreachable, Degrades: true, Command: command("status --watch"), reason: path.String(), recent: recent,
+			nodes:  from,
 			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. Otherwise check its advertised address and the network."},
 			id, "", path.String()+prefixed(": ", path.Error))
 	}

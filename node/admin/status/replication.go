@@ -74,6 +74,7 @@ func describeLink(s *adminapi.Status, f *repl.Follower) {
 		LastHeardMS: st.LastHeard.Milliseconds(), Followers: st.Followers}
 	if st.Err != nil {
 		s.Link.Error = textfmt.PlainError(st.Err).Error()
+		s.Link.WrongToken = repl.IsWrongToken(st.Err)
 	}
 	s.Positions.LeaderCommit = uint64(st.LeaderCommit)
 	s.Positions.Commit = min(max(s.Positions.Commit, s.Positions.LeaderCommit), s.Positions.Append)

@@ -93,7 +93,7 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 		return nil, fmt.Errorf("the certificate %q in %s cannot sign certificates; a CA needs basicConstraints=CA:TRUE and keyUsage=keyCertSign", subjectOf(own), certPath)
 	}
 	for _, c := range a.chain {
-		if err := checkValidity(c, now); err != nil {
+		if err := checkValidity(c, caPosition(c), now); err != nil {
 			return nil, fmt.Errorf("the %s CA certificate %q in %s %w; replace it with a valid certificate", caPosition(c), subjectOf(c), certPath, err)
 		}
 	}

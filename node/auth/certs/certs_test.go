@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/admin/adminapi"
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
 	"baton/zkclient/resolver"
@@ -357,4 +358,16 @@ func TestClientThatDistrustsTheCA(t *testing.T) {
 			require.ErrorContains(t, err, "the client rejected the server's certificate")
 		})
 	}
+}
+
+func TestClientLearnsWhichCertificateHasExpired(t *testing.T) {
+	a := newAuthority(t, "prod")
+	n1 := open(t, issueCertDir(t, a, certs.Node, "n1", time.Hour), "n1", at(0))
+	client := open(t, issueCertDir(t, a, certs.Node, "n2", certs.Lifetime), "n2", at(2*time.Hour))
+	port := &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert)}
+	_, err, _ := exchangeMessages(t, port, client.NodeClientConfig("n1"))
+	expired := adminapi.ExpiredCertificateOf(err)
+	require.NotNil(t, expired, "%v", err)
+	require.Equal(t, certs.Leaf, expired.Position)
+	require.Equal(t, n1.Expiry().At, expired.Expires)
 }

@@ -147,7 +147,7 @@ func (e missingIssuerError) Error() string {
 // verifyChain verifies a certificate chain, leaf first. It does not check names. The error text is
 // a predicate whose subject is the leaf certificate.
 func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage x509.ExtKeyUsage) error {
-	if err := checkValidity(chain[0], now); err != nil {
+	if err := checkValidity(chain[0], Leaf, now); err != nil {
 		return err
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{Roots: s.roots, Intermediates: newPool(chain[1:]), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}})
@@ -166,7 +166,7 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 			}
 			break
 		}
-		if err := checkValidity(issuer, now); err != nil {
+		if err := checkValidity(issuer, caPosition(issuer), now); err != nil {
 			return fmt.Errorf("depends on the %s CA certificate %q, which %w", caPosition(issuer), subjectOf(issuer), err)
 		}
 		if c = issuer; slices.Contains(s.anchors, c) {
@@ -181,20 +181,31 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 func findIssuer(c *x509.Certificate, candidates []*x509.Certificate, now time.Time) (issuer *x509.Certificate) {
 	for _, x := range candidates {
 		sameKey := len(c.AuthorityKeyId) == 0 || len(x.SubjectKeyId) == 0 || bytes.Equal(c.AuthorityKeyId, x.SubjectKeyId)
-		if sameKey && bytes.Equal(c.RawIssuer, x.RawSubject) && (issuer == nil || checkValidity(issuer, now) != nil) {
+		if sameKey && bytes.Equal(c.RawIssuer, x.RawSubject) && (issuer == nil || checkValidity(issuer, caPosition(issuer), now) != nil) {
 			issuer = x
 		}
 	}
 	return issuer
 }
 
-// checkValidity returns an error if now is outside the validity period of c.
-func checkValidity(c *x509.Certificate, now time.Time) error {
+// expiredError means that a certificate of a chain has expired. Its Expiry has no File.
+type expiredError struct{ Expiry }
+
+func (e expiredError) Error() string { return "expired on " + formatTime(e.At) }
+
+// ExpiredCertificate describes the certificate for adminapi.ExpiredCertificateOf.
+func (e expiredError) ExpiredCertificate() (position, subject string, at time.Time) {
+	return e.Position, e.Subject, e.At
+}
+
+// checkValidity returns an error if now is outside the validity period of c. position is the place of c
+// in its chain.
+func checkValidity(c *x509.Certificate, position string, now time.Time) error {
 	switch {
 	case now.Before(c.NotBefore):
 		return fmt.Errorf("is not valid until %s, but the current time is %s; check this host's clock", c.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case now.After(c.NotAfter):
-		return fmt.Errorf("expired on %s", formatTime(c.NotAfter))
+		return expiredError{Expiry{At: c.NotAfter, Subject: subjectOf(c), Position: position}}
 	}
 	return nil
 }

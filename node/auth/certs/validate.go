@@ -152,7 +152,7 @@ func checkNodeName(path string, leaf *x509.Certificate, node string) error {
 // checkCertificate checks the chain and the key usage of the presented certificate.
 func (h *bundle) checkCertificate(chain []*x509.Certificate, node string, now time.Time) error {
 	path, leaf, renew := h.contents.cert.path, chain[0], renewalAdvice(chain[0])
-	err := checkValidity(leaf, now)
+	err := checkValidity(leaf, Leaf, now)
 	if err == nil && h.roots != nil {
 		err = h.verifyChain(chain, now, x509.ExtKeyUsageAny)
 	}

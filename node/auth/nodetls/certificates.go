@@ -237,7 +237,8 @@ func (c *Certificates) Describe(revoked string) adminapi.Security {
 	if c.keys == nil {
 		return s
 	}
-	s.Problem = cmp.Or(c.reloadErr.Get(), revoked)
+	s.Problem = cmp.Or(revoked, c.reloadErr.Get())
+	s.Revoked = revoked != ""
 	e := c.keys.Expiry()
 	if c.zkKeys != nil && c.zkKeys.Expiry().At.Before(e.At) {
 		e = c.zkKeys.Expiry()
