@@ -87,6 +87,8 @@ type Status struct {
 	Process   Process    `json:"process"`
 	Usage     Usage      `json:"usage"`
 	Security  Security   `json:"security"`
+	// Trouble is the reason why the node should not lead, as published in ZooKeeper. It is normally empty.
+	Trouble string `json:"trouble,omitempty"`
 	// BrokenPaths lists the paths from and to this node that a leader change could need, but that do not work.
 	BrokenPaths []BrokenPath `json:"broken_paths,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.

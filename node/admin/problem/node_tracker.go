@@ -21,7 +21,8 @@ const (
 func FindLocal(s *adminapi.Status) []Problem { return checkLocal(s).result().Problems }
 
 func checkLocal(s *adminapi.Status) *finder {
-	f := newFinder(Cluster{Now: s.Now, Nodes: []adminapi.NodeReport{{Node: s.Node, Status: s}}})
+	report := adminapi.NodeReport{Node: s.Node, Status: s, Trouble: s.Trouble}
+	f := newFinder(Cluster{Now: s.Now, Nodes: []adminapi.NodeReport{report}})
 	if s.Link != nil && s.Link.Connected {
 		f.witness = s
 	}

@@ -359,6 +359,14 @@ func TestFindLocal(t *testing.T) {
 	require.Equal(t, "WARN redundancy-lost n2 | disconnected from the leader for 9s; one more failure loses quorum | baton member list", describe(problem.FindLocal(c.n1)))
 }
 
+func TestFindLocalReportsANodeThatCannotLead(t *testing.T) {
+	c := newCluster()
+	c.n3.Trouble = "out of file descriptors"
+	c.run(9, nil)
+	const want = "WARN configuration n3 | unable to lead for 9s: out of file descriptors | baton node logs --tail 50 n3"
+	require.Equal(t, want, describe(problem.FindLocal(c.n3)))
+}
+
 func TestQueueStatus(t *testing.T) {
 	for want, q := range map[string]adminapi.Queue{
 		"OK":             {},

@@ -51,7 +51,13 @@ func (c *Collector) basicStatus(r Role) adminapi.Status {
 	}
 	s.Users, s.Storage, s.SizeMismatch = users, parts.Storage(), r.SizeMismatch
 	s.Process, s.ApplyLagMS = c.sampler.latestSample(), cfg.Applier.Lag().Milliseconds()
-	s.Peers, s.Stopping = znode.PeersOf(cfg.Snapshot(), cfg.Node), parts.Stopping()
+	snapshot := cfg.Snapshot()
+	s.Peers, s.Stopping = znode.PeersOf(snapshot, cfg.Node), parts.Stopping()
+	for _, m := range snapshot.Members {
+		if m.Eid == r.Eid {
+			s.Trouble = m.Data.Trouble
+		}
+	}
 	c.addPositions(&s)
 	switch {
 	case r.Leadership != nil:
