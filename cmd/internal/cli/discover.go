@@ -25,6 +25,8 @@ type Cluster struct {
 	WithoutZooKeeper bool
 	// ZooKeeperErr is the reason why the last known addresses were used, or nil.
 	ZooKeeperErr error
+	// ExpiredCA is the CA certificate in this host's files whose expiry has prevented all requests, or nil.
+	ExpiredCA *adminapi.Security
 }
 
 // Node holds the ZooKeeper member record and the status of one node.

@@ -100,7 +100,24 @@ reports the cluster as degraded.`,
 	}
 	cli.AddWatchFlag(c)
 	o.AddFlags(c)
+	run := c.RunE // includes the loading of this host's certificates
+	c.RunE = func(cmd *cobra.Command, args []string) error { return reportExpiredCA(cmd, run(cmd, args)) }
 	return c
+}
+
+// reportExpiredCA prints a status if an expired CA certificate in this host's files has caused err. It
+// returns any other error unchanged.
+func reportExpiredCA(cmd *cobra.Command, err error) error {
+	expired := adminapi.ExpiredCertificateOf(err)
+	if expired == nil || expired.ExpiringCA() == "" {
+		return err
+	}
+	s := assessCluster(cli.Cluster{ExpiredCA: expired})
+	err = cli.Print(cmd, s, s.print)
+	if err != nil {
+		return err
+	}
+	return cli.Exit(cli.ExitUnreachable, nil)
 }
 
 func hasExpiredCertificate(n cli.Node) bool { return adminapi.ExpiredCertificateOf(n.Err) != nil }
@@ -109,6 +126,7 @@ func hasExpiredCertificate(n cli.Node) bool { return adminapi.ExpiredCertificate
 // and "unknown" correspond to the exit codes 0, 1, 2 and 3.
 func assessCluster(d cli.Cluster) clusterStatus {
 	c := problem.Cluster{Now: time.Now(), ZooKeeperUnreachable: d.ZooKeeperErr != nil}
+	c.ExpiredCA = d.ExpiredCA
 	if !d.WithoutZooKeeper {
 		c.Outage = d.Diagnose()
 		if z := d.Snapshot.Cluster; z != nil {

@@ -10,6 +10,10 @@ import (
 // certificateCritical is the remaining validity at which an expiring certificate is critical.
 const certificateCritical = 3 * 24 * time.Hour
 
+// renewCA is the next step for a CA certificate that expires.
+const renewCA = "Renew the CA certificate wherever it is installed, or rotate the CA. " +
+	"A new node certificate from the same chain does not help."
+
 // certificateOf returns the certificate that expires first in a node's chain, and its remaining validity.
 // If the node has not responded, the certificate is known only if it has expired.
 func (f *finder) certificateOf(n adminapi.NodeReport) (sec adminapi.Security, left time.Duration) {
@@ -67,8 +71,7 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 	if sec.ExpiringCA() != "" {
 		which = sec.ExpiringCA()
 		holders = f.nodesWithCA(sec)
-		p.Action = "Renew the CA certificate on these nodes, or rotate the CA. " +
-			"A new node certificate from the same chain does not help."
+		p.Action = renewCA
 		p.Command = command("help security")
 	}
 	if holders[0] != n.Node {
@@ -94,6 +97,23 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 	p.Object = OnCluster
 	p.nodes = holders
 	p.id = which
+	f.add(p, unknownAge, "", text)
+}
+
+// addExpiredCA reports f.ExpiredCA.
+func (f *finder) addExpiredCA() {
+	f.unavailable = Undetermined
+	ago := textfmt.CoarseDuration(f.Now.Sub(f.ExpiredCA.Expires))
+	text := "the " + f.ExpiredCA.ExpiringCA() + " expired " + ago + " ago, so this host cannot query the nodes"
+	p := Problem{
+		Kind:     CertificateExpiry,
+		Severity: Critical,
+		Object:   OnCluster,
+		Degrades: true,
+		Action:   renewCA,
+		Command:  command("help security"),
+		reason:   text,
+	}
 	f.add(p, unknownAge, "", text)
 }
 

@@ -22,6 +22,10 @@ const (
 
 // checkCluster applies all rules, in the order in which Health.Reason lists their results.
 func (f *finder) checkCluster() {
+	if f.ExpiredCA != nil {
+		f.addExpiredCA()
+		return
+	}
 	if f.ZooKeeperUnreachable && len(f.Nodes) == 0 { // the state of the nodes is unknown
 		f.unavailable = Undetermined
 		f.add(Problem{Kind: ZooKeeperLost, Severity: Critical, Object: OnZooKeeper, Degrades: true, Command: command("status"), reason: "ZooKeeper is unreachable",

@@ -86,6 +86,14 @@ func TestOneEntryPerCause(t *testing.T) {
 			cause:   `the root CA certificate "CN=CA" of n1, n2 and n3 expired`,
 			action:  "Renew the CA certificate",
 		},
+		"expired CA of the caller": {
+			change: func(c *cluster, _ reports) {
+				c.input.Nodes = nil
+				c.input.ExpiredCA = &adminapi.Security{Position: "root", Subject: "CN=CA", Expires: start}
+			},
+			entries: []string{"CRIT certificate-expiry cluster"},
+			action:  "Renew the CA certificate",
+		},
 		"certificate of another CA": {
 			change: func(c *cluster, n reports) {
 				disconnect(c)

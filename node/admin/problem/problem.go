@@ -164,6 +164,8 @@ type Cluster struct {
 	Outage election.Outage
 	// ZooKeeperUnreachable is true if the caller tried to reach ZooKeeper and failed.
 	ZooKeeperUnreachable bool
+	// ExpiredCA is set if the caller has queried no node, because its own copy of a CA certificate has expired.
+	ExpiredCA *adminapi.Security
 	// ZooKeeperExpectedDown is true if ZooKeeper may be down on purpose, which is then no problem.
 	ZooKeeperExpectedDown bool
 }

@@ -147,15 +147,14 @@ func (e missingIssuerError) Error() string {
 // verifyChain verifies a certificate chain, leaf first. It does not check names. The error text is
 // a predicate whose subject is the leaf certificate.
 func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage x509.ExtKeyUsage) error {
-	if err := checkValidity(chain[0], Leaf, now); err != nil {
-		return err
-	}
 	_, err := chain[0].Verify(x509.VerifyOptions{Roots: s.roots, Intermediates: newPool(chain[1:]), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}})
 	if err == nil {
 		return nil
 	}
 	// Find the cause by names only. The chain may come from an unauthenticated peer, so the work is
 	// bounded and includes no signature checks.
+	// An expired CA takes precedence over an expired leaf, because a new leaf would not help.
+	leafErr := checkValidity(chain[0], Leaf, now)
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	c := chain[0]
 	for range maxChainLength {
@@ -166,14 +165,15 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 			}
 			break
 		}
-		if err := checkValidity(issuer, caPosition(issuer), now); err != nil {
+		err := checkValidity(issuer, caPosition(issuer), now)
+		if err != nil && (leafErr == nil || now.After(issuer.NotAfter)) {
 			return fmt.Errorf("depends on the %s CA certificate %q, which %w", caPosition(issuer), subjectOf(issuer), err)
 		}
 		if c = issuer; slices.Contains(s.anchors, c) {
 			break
 		}
 	}
-	return fmt.Errorf("is invalid: %w", err)
+	return cmp.Or(leafErr, fmt.Errorf("is invalid: %w", err))
 }
 
 // findIssuer returns the candidate that c names as its issuer, or nil. It prefers a candidate that

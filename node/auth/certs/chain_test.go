@@ -90,6 +90,7 @@ func TestChainInUse(t *testing.T) {
 		{"byte order marks", "\ufeff" + leaf + "\ufeff" + inter, "\ufeff" + root, ownLeaf, ""},
 		{"missing intermediate", leaf, root, "", `by "issuing"; either the CA is wrong, or that intermediate CA is missing`},
 		{"expired intermediate", leaf + r.sign(t, i, -1), root, "", `intermediate CA certificate "CN=issuing", which expired on 28 February`},
+		{"leaf expired with its issuer", i.sign(t, n, -1, asNode) + r.sign(t, i, -1), root, "", `"CN=issuing", which expired`},
 		{"expired root next to an unused one", leaf + inter, r.sign(t, r, -1) + briefOld, "", `root CA certificate "CN=root", which expired`},
 		{"future intermediate", leaf + r.sign(t, i, 9, func(c *x509.Certificate) { c.NotBefore = start.Add(day) }), root, "", `"CN=issuing", which is not valid until`},
 		{"intermediate for servers only", leaf + r.sign(t, i, 9, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), root, "", "(EKU) of its CA lacks clientAuth"},

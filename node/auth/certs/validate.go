@@ -75,7 +75,9 @@ func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
 			return nil, fmt.Errorf("cannot load the CA certificate: %w", err)
 		}
 		if !slices.ContainsFunc(list, func(c *x509.Certificate) bool { return !now.After(c.NotAfter) }) {
-			return nil, fmt.Errorf("%s: the CA certificate expired on %s, so all certificates that it signed are invalid; install the renewed CA certificate, or create a new CA with \"baton cluster init\"", t.ca.path, formatTime(list[0].NotAfter))
+			return nil, fmt.Errorf("%s: the CA certificate %w, so all certificates that it signed are invalid; "+
+				`install the renewed CA certificate, or create a new CA with "baton cluster init"`,
+				t.ca.path, checkValidity(list[0], caPosition(list[0]), now))
 		}
 		h.trustStore = newTrustStore(t.ca.path, list)
 	}
@@ -153,15 +155,16 @@ func checkNodeName(path string, leaf *x509.Certificate, node string) error {
 func (h *bundle) checkCertificate(chain []*x509.Certificate, node string, now time.Time) error {
 	path, leaf, renew := h.contents.cert.path, chain[0], renewalAdvice(chain[0])
 	err := checkValidity(leaf, Leaf, now)
-	if err == nil && h.roots != nil {
+	if h.roots != nil {
 		err = h.verifyChain(chain, now, x509.ExtKeyUsageAny)
 	}
 	if _, missing := errors.AsType[missingIssuerError](err); missing {
 		return fmt.Errorf("%s %w; copy the certificate and the CA certificate from the same directory, or append the intermediate with: cat intermediate.crt >> %s", path, err, escape.ShellQuote(path))
 	}
+	expired, isExpired := errors.AsType[expiredError](err)
 	switch {
 	case err == nil:
-	case now.After(leaf.NotAfter):
+	case isExpired && expired.Position == Leaf:
 		return fmt.Errorf("%s %w; %s", path, err, renew)
 	case now.Before(leaf.NotBefore):
 		return fmt.Errorf("%s %w", path, err)
