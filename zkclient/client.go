@@ -34,6 +34,8 @@ type Client struct {
 		session *Session
 		state   State
 		changed chan struct{} // closed and replaced when state changes
+		// failures holds the latest error of each address since the last connection.
+		failures map[string]error
 	}
 }
 

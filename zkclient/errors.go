@@ -3,6 +3,8 @@ package zkclient
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"strings"
 
 	"github.com/go-zookeeper/zk"
@@ -34,6 +36,8 @@ var (
 	// ErrRefused means that a server closed the connection during the handshake. The server has no
 	// quorum, has too many connections, or has lost data that this client has seen.
 	ErrRefused = errors.New("the ZooKeeper server refused the session")
+	// ErrTLS means that the server is reachable, but one side has rejected the TLS handshake.
+	ErrTLS = errors.New("TLS handshake failed")
 	// ErrProtocol means that the peer does not speak the ZooKeeper protocol.
 	ErrProtocol = errors.New("invalid ZooKeeper response")
 )
@@ -87,4 +91,20 @@ func wrapError(verb, path string, err error) error {
 		}
 	}
 	return fmt.Errorf("%s %s: %w (%w)", verb, path, ErrDisconnected, err)
+}
+
+// isTLSAlert reports whether the server has ended the connection with a TLS alert.
+func isTLSAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
+}
+
+// markTLSError adds [ErrTLS] to an error of Config.Dial, unless the network has caused the error.
+func markTLSError(err error) error {
+	_, network := errors.AsType[net.Error](err)
+	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	if closed || network && !isTLSAlert(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrTLS, err)
 }

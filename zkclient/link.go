@@ -45,15 +45,15 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 	}
 	address, err := s.client.selector.resolveServer(ctx, server)
 	if err != nil {
-		s.recordDialError(err)
+		s.recordDialError(server, server, err)
 		return nil, err
 	}
 	conn, err := s.client.cfg.Dial(ctx, network, address)
 	if err != nil {
-		s.recordDialError(err)
+		s.recordDialError(server, address, fmt.Errorf("connect to %s: %w", address, markTLSError(err)))
 		return nil, err
 	}
-	l := &link{Conn: conn, s: s, address: address}
+	l := &link{Conn: conn, s: s, server: server, address: address}
 	if !s.setLink(l) {
 		conn.Close()
 		return nil, ErrClosed
@@ -91,7 +91,8 @@ func (s *Session) handshakeTimeout() time.Duration {
 type link struct {
 	net.Conn
 	s       *Session
-	address string
+	server  string // entry of Config.Servers
+	address string // resolved address
 	watches watches
 
 	// These fields need no lock. The connect goroutine of go-zookeeper uses them first, and its
@@ -156,7 +157,7 @@ func (l *link) Read(p []byte) (int, error) {
 func (l *link) fillBuffer() error {
 	if !l.handshakeDone {
 		if err := l.readHandshake(); err != nil {
-			l.s.recordDialError(err)
+			l.s.recordDialError(l.server, l.address, err)
 			return err
 		}
 		l.handshakeDone = true
@@ -220,6 +221,9 @@ func (l *link) readHandshake() error {
 	if err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("handshake with %s: %w", l.address, err)
+		}
+		if isTLSAlert(err) { // in TLS 1.3, the first read reports a rejected client certificate
+			return fmt.Errorf("handshake with %s: %w", l.address, markTLSError(err))
 		}
 		return fmt.Errorf("handshake with %s: %w (%w)", l.address, ErrRefused, err)
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -136,6 +138,7 @@ func (s *Session) markAttached() {
 	s.state.attached, s.state.since, s.state.refusedAt = true, time.Now(), time.Time{}
 	close(s.state.up)
 	s.state.down = make(chan struct{})
+	c.mu.failures = nil
 	st := c.mu.state
 	if st.SessionID != s.state.id {
 		st.Sessions++
@@ -235,8 +238,9 @@ func (s *Session) refusedFor() time.Duration {
 	return time.Since(s.state.since)
 }
 
-// recordDialError records why a connection attempt failed.
-func (s *Session) recordDialError(err error) {
+// recordDialError records why a connection attempt to one address of a server failed. If the name
+// of the server did not resolve, the address is that name.
+func (s *Session) recordDialError(server, address string, err error) {
 	c := s.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -246,10 +250,30 @@ func (s *Session) recordDialError(err error) {
 	if errors.Is(err, ErrRefused) {
 		s.state.refusedAt = time.Now()
 	}
-	if st := c.mu.state; st.Err == nil || st.Err.Error() != err.Error() {
-		st.Err = err
+	if c.mu.failures == nil {
+		c.mu.failures = map[string]error{}
+	}
+	delete(c.mu.failures, server) // an earlier lookup may have failed
+	c.mu.failures[address] = err
+	all := joinFailures(c.mu.failures)
+	st := c.mu.state
+	if st.Err == nil || st.Err.Error() != all.Error() {
+		st.Err = all
 		c.changeLocked(st)
 	}
+}
+
+// joinFailures returns an error that wraps the errors of all addresses. Its message is one line.
+func joinFailures(failures map[string]error) error {
+	var all error
+	for _, address := range slices.Sorted(maps.Keys(failures)) {
+		if all == nil {
+			all = failures[address]
+		} else {
+			all = fmt.Errorf("%w; %w", all, failures[address])
+		}
+	}
+	return all
 }
 
 // recordConnError records why an established connection broke. The library reports the disconnect

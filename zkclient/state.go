@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"time"
 )
 
@@ -20,7 +21,8 @@ type State struct {
 	SessionTimeout time.Duration
 	// Server is the address of the connected server. It is empty while disconnected.
 	Server string
-	// Err is the error of the last connection attempt. It is nil while connected.
+	// Err wraps the latest error of each server that the client has tried since it lost its
+	// connection. It is nil while connected.
 	Err error
 }
 
@@ -42,31 +44,65 @@ func (c *Client) changeLocked(s State) {
 // go-zookeeper. It may skip intermediate states, but always logs the latest one.
 func (c *Client) runStateLogger() {
 	l := stateLogger{log: c.log, servers: c.cfg.serverList()}
+	tick := time.NewTicker(relogMin) // a changed error may have to wait for its turn
+	defer tick.Stop()
 	for c.ctx.Err() == nil {
 		c.mu.Lock()
 		s, changed := c.mu.state, c.mu.changed
 		c.mu.Unlock()
-		l.logChange(s)
+		l.logChange(time.Now(), s)
 		select {
 		case <-c.ctx.Done():
 		case <-changed:
+		case <-tick.C:
 		}
 	}
 }
 
-// stateLogger logs the start and the end of each outage once, however many connection attempts fail
-// in between.
+// The minimum time between two log lines of one outage doubles from relogMin to relogMax.
+const (
+	relogMin = time.Second
+	relogMax = 30 * time.Second
+)
+
+// stateLogger logs the start and the end of each outage. In between, it logs only if the error has
+// changed.
 type stateLogger struct {
 	log     *slog.Logger
 	servers string
 	last    State
 	outage  bool // the start of an outage has been logged, but not its end
+
+	cause    string // result of causeOf for the last logged error
+	loggedAt time.Time
+	pause    time.Duration // minimum time from loggedAt to the next line
 }
 
-func (l *stateLogger) logChange(s State) {
-	if !s.Connected && !l.outage && (l.last.Connected || s.Err != nil) {
-		l.outage = true
-		l.log.Warn("ZooKeeper server unreachable", "servers", l.servers, "error", s.Err)
+var digits = regexp.MustCompile(`[0-9]+`)
+
+// causeOf returns the message of err without its numbers. Local ports and times differ in each
+// attempt, although the cause is the same.
+func causeOf(err error) string { return digits.ReplaceAllString(fmt.Sprint(err), "") }
+
+// logOutage logs the start of an outage, or a new error during the outage.
+func (l *stateLogger) logOutage(now time.Time, s State) {
+	switch {
+	case !l.outage && (l.last.Connected || s.Err != nil):
+		l.pause = relogMin
+	case l.outage && now.Sub(l.loggedAt) >= l.pause && causeOf(s.Err) != l.cause:
+		l.pause = min(2*l.pause, relogMax)
+	default:
+		return
+	}
+	l.outage = true
+	l.cause = causeOf(s.Err)
+	l.loggedAt = now
+	l.log.Warn("ZooKeeper server unreachable", "servers", l.servers, "error", s.Err)
+}
+
+func (l *stateLogger) logChange(now time.Time, s State) {
+	if !s.Connected {
+		l.logOutage(now, s)
 	}
 	if s.Expiries != l.last.Expiries {
 		l.log.Warn("ZooKeeper session expired", "expiries", s.Expiries)

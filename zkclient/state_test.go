@@ -1,12 +1,20 @@
 package zkclient
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 func TestOutageIsLoggedOnce(t *testing.T) {
@@ -26,7 +34,7 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 		var out strings.Builder
 		l := stateLogger{log: slog.New(slog.NewTextHandler(&out, nil))}
 		for _, s := range c.states {
-			l.logChange(s)
+			l.logChange(time.Time{}, s)
 		}
 		var got []string
 		for _, m := range regexp.MustCompile(`level=(\w+) msg="([^"]*)"`).FindAllStringSubmatch(out.String(), -1) {
@@ -36,4 +44,52 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 			t.Errorf("%s: logged %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+func TestChangedErrorIsLogged(t *testing.T) {
+	// logOutage returns the log of an outage of ten minutes.
+	logOutage := func(errorAt func(second int) error) string {
+		var out strings.Builder
+		l := stateLogger{log: slog.New(slog.NewTextHandler(&out, nil))}
+		for second := range 600 {
+			l.logChange(time.Unix(int64(second), 0), State{Err: errorAt(second)})
+		}
+		return out.String()
+	}
+	log := logOutage(func(second int) error {
+		if second < 100 {
+			return errors.New("connection refused")
+		}
+		return fmt.Errorf("read from local port %d: bad certificate", 40000+second)
+	})
+	require.Equal(t, 2, strings.Count(log, "\n"), log)
+	require.Contains(t, log, "40100: bad certificate")
+
+	log = logOutage(func(second int) error { return errors.New([]string{"EOF", "reset"}[second%2]) })
+	require.Less(t, strings.Count(log, "\n"), 25, "alternating errors must not flood the log")
+}
+
+func TestStateHasTheCurrentErrorOfEachServer(t *testing.T) {
+	const first, second = "127.0.0.1:1", "127.0.0.1:2"
+	var listens atomic.Bool
+	dial := func(_ context.Context, _, address string) (net.Conn, error) {
+		if address == first && listens.Load() {
+			return nil, errors.New("unknown authority")
+		}
+		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	}
+	c, err := Connect(Config{Servers: []string{first, second}, Dial: dial})
+	require.NoError(t, err)
+	defer c.Close()
+	await := func(want string) {
+		t.Helper()
+		matches := func() bool { return fmt.Sprint(c.State().Err) == want }
+		require.Eventually(t, matches, time.Minute, time.Millisecond)
+	}
+	const refused = ": dial: connection refused"
+	await("connect to " + first + refused + "; connect to " + second + refused)
+	require.NotErrorIs(t, c.State().Err, ErrTLS)
+	listens.Store(true)
+	await("connect to " + first + ": TLS handshake failed: unknown authority; connect to " + second + refused)
+	require.ErrorIs(t, c.State().Err, ErrTLS)
 }

@@ -15,6 +15,9 @@ import (
 func (s *Snapshot) healthInput() problem.Cluster {
 	c := problem.Cluster{Now: s.At, Members: s.Tree.Registered, Epoch: s.Epoch, ZooKeeperUnreachable: s.hasZooKeeperError(),
 		LastSeen: map[string]time.Time{}}
+	if c.ZooKeeperUnreachable {
+		c.ZooKeeperError = s.Tree.Error
+	}
 	for i := range s.Nodes {
 		c.LastSeen[s.Nodes[i].ID] = s.Nodes[i].SeenAt
 		c.Nodes = append(c.Nodes, s.reportOf(&s.Nodes[i]))

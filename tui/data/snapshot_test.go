@@ -46,7 +46,7 @@ func TestChecklist(t *testing.T) {
 	require.Empty(t, waits(tuitest.Healthy()))
 	require.Equal(t, "quorum: 1 of 3 nodes in sync, 2 required; waiting for n2, n3", waits(tuitest.NoQuorum()))
 	require.Equal(t, "promoted: a quorum must store the first record of the epoch", waits(tuitest.Failover()))
-	require.Contains(t, waits(tuitest.ZooKeeperDown()), "zookeeper: ZooKeeper at 127.0.0.1:61610 is unreachable")
+	require.Contains(t, waits(tuitest.ZooKeeperDown()), "zookeeper: connect to 127.0.0.1:61610: connection refused")
 
 	s := tuitest.Failover() // no leader is elected yet, and only one node has sealed
 	s.Tree.Phase, s.Tree.Leader, s.Tree.Members[1].Sealed = "sealing", "", 7

@@ -163,7 +163,7 @@ func NoQuorum() *data.Snapshot {
 // ZooKeeperDown returns a cluster that serves clients while ZooKeeper is down.
 func ZooKeeperDown() *data.Snapshot {
 	s := Healthy()
-	s.Tree.At, s.Tree.Error = at.Add(-6500*ms), "ZooKeeper at 127.0.0.1:61610 is unreachable"
+	s.Tree.At, s.Tree.Error = at.Add(-6500*ms), "connect to 127.0.0.1:61610: connection refused"
 	for i := range s.Nodes {
 		s.Nodes[i].Status.ZooKeeper.Connected = false
 	}

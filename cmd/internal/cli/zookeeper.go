@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"baton/node/textfmt"
 	"baton/zkclient"
 	"baton/zkclient/group"
 	"baton/zkclient/resolver"
@@ -19,6 +20,17 @@ import (
 
 // ErrZooKeeperUnreachable means that no ZooKeeper server responded in time.
 var ErrZooKeeperUnreachable = errors.New("ZooKeeper is unreachable")
+
+// ZooKeeperError is an [ErrZooKeeperUnreachable] with its cause.
+type ZooKeeperError struct {
+	Cause string // the result for each server, on one line
+}
+
+func (e *ZooKeeperError) Error() string {
+	return fmt.Sprintf("%v (%s): check the ZooKeeper servers and --zk", ErrZooKeeperUnreachable, e.Cause)
+}
+
+func (e *ZooKeeperError) Unwrap() error { return ErrZooKeeperUnreachable }
 
 // ConnectZooKeeper returns a client that has a session. The caller closes it.
 func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Client, error) {
@@ -34,7 +46,11 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 		return nil, UsageError("%w", err)
 	}
 	if _, err := zk.Session(ctx); err != nil {
+		last := zk.State().Err
 		zk.Close()
+		if errors.Is(last, zkclient.ErrTLS) { // probeServers does not use TLS
+			return nil, zkUnreachableError(textfmt.PlainError(last).Error())
+		}
 		probing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 200*time.Millisecond)
 		defer cancel()
 		why, _ := probeServers(probing, servers, false)
@@ -44,7 +60,7 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 }
 
 func zkUnreachableError(tried string) error {
-	return Exit(ExitUnreachable, fmt.Errorf("%w (%s): check the ZooKeeper servers and --zk", ErrZooKeeperUnreachable, tried))
+	return Exit(ExitUnreachable, &ZooKeeperError{Cause: tried})
 }
 
 // probeServers dials each server. It describes the results, and reports whether all servers refused

@@ -127,6 +127,9 @@ func hasExpiredCertificate(n cli.Node) bool { return adminapi.ExpiredCertificate
 func assessCluster(d cli.Cluster) clusterStatus {
 	c := problem.Cluster{Now: time.Now(), ZooKeeperUnreachable: d.ZooKeeperErr != nil}
 	c.ExpiredCA = d.ExpiredCA
+	if failure, ok := errors.AsType[*cli.ZooKeeperError](d.ZooKeeperErr); ok {
+		c.ZooKeeperError = failure.Cause
+	}
 	if !d.WithoutZooKeeper {
 		c.Outage = d.Diagnose()
 		if z := d.Snapshot.Cluster; z != nil {

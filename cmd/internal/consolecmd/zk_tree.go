@@ -14,6 +14,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
+	"baton/node/textfmt"
 	"baton/node/znode"
 	"baton/tui/data"
 	"baton/zkclient"
@@ -105,6 +106,8 @@ func (t *treeWatch) readTree(context.Context) (data.Tree, error) {
 	s, st := t.group.Snapshot(), t.zk.State()
 	tree := treeOf(s, t.at.Path, st.Server, int(st.SessionTimeout.Milliseconds()))
 	switch {
+	case st.Err != nil:
+		return tree, textfmt.PlainError(st.Err)
 	case !st.Connected:
 		return tree, fmt.Errorf("ZooKeeper at %s is unreachable", strings.Join(t.at.Servers, ","))
 	case !s.Connected && s.Err != nil:

@@ -355,6 +355,10 @@ type ZooKeeper struct {
 	TimeoutMS int      `json:"timeout_ms"`           // negotiated session timeout
 	Eid       string   `json:"eid,omitempty"`        // ten-digit election ID; the member znode is Path + "/0" + Eid
 	Expiries  int      `json:"expiries"`
+	// Error holds the latest error of each server while the node is disconnected. TLSFailed is true
+	// if one of them is a failed TLS handshake.
+	Error     string `json:"error,omitempty"`
+	TLSFailed bool   `json:"tls_failed,omitempty"`
 	// Auth is nil if the node has no ZooKeeper password.
 	Auth *ZooKeeperAuth `json:"auth,omitempty"`
 }

@@ -30,7 +30,8 @@ func (f *finder) checkCluster() {
 		f.unavailable = Undetermined
 		f.add(Problem{Kind: ZooKeeperLost, Severity: Critical, Object: OnZooKeeper, Degrades: true, Command: command("status"), reason: "ZooKeeper is unreachable",
 			Action: "Restore ZooKeeper, or correct its address. To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host."},
-			unknownAge, "unreachable", "; the node addresses are unknown, but the cluster may still serve clients")
+			unknownAge, "unreachable", "; the node addresses are unknown, but the cluster may still serve clients"+
+				prefixed("; ", f.ZooKeeperError))
 		return
 	}
 	f.checkAvailability()
@@ -207,12 +208,21 @@ func (f *finder) checkZooKeeper() {
 		}
 		p.Severity, p.Action = Critical, "Start or reconnect ZooKeeper"+servers+". Do not restart the leader until then."
 		p.reason = "ZooKeeper is unreachable; failover is unavailable"
-		f.add(p, age, "unreachable", "; failover unavailable")
+		why := f.ZooKeeperError
+		for _, s := range lost {
+			why = cmp.Or(s.ZooKeeper.Error, why)
+			if s.ZooKeeper.TLSFailed {
+				p.Action = adviseZooKeeperTLS(s.Node) + " Do not restart the leader until then."
+				break
+			}
+		}
+		f.add(p, age, "unreachable", "; failover unavailable"+prefixed("; ", why))
 		return
 	case f.ZooKeeperUnreachable:
 		p.Action = "Check the ZooKeeper address and this host's connection to it."
 		p.reason = "ZooKeeper is unreachable from this host; failover is unavailable if the nodes lose it too"
-		f.add(p, unknownAge, "unreachable from this host", "; the nodes are still connected to it")
+		f.add(p, unknownAge, "unreachable from this host", "; the nodes are still connected to it"+
+			prefixed("; ", f.ZooKeeperError))
 	}
 	for _, s := range lost {
 		effect, reason := "; it cannot vote", s.Node+" cannot vote: no ZooKeeper session"
@@ -220,9 +230,17 @@ func (f *finder) checkZooKeeper() {
 			effect = "; it serves clients but cannot transfer leadership"
 			reason = "leader " + s.Node + " has no ZooKeeper session" + effect
 		}
-		f.addNode(Problem{Kind: ZooKeeperLost, Degrades: true, Action: "Check the connection from " + s.Node + " to " + strings.Join(s.ZooKeeper.Servers, ",") + ".", reason: reason},
-			s.Node, "disconnected from ZooKeeper", effect)
+		action := "Check the connection from " + s.Node + " to " + strings.Join(s.ZooKeeper.Servers, ",") + "."
+		if s.ZooKeeper.TLSFailed {
+			action = adviseZooKeeperTLS(s.Node)
+		}
+		f.addNode(Problem{Kind: ZooKeeperLost, Degrades: true, Action: action, reason: reason},
+			s.Node, "disconnected from ZooKeeper", effect+prefixed("; ", s.ZooKeeper.Error))
 	}
+}
+
+func adviseZooKeeperTLS(node string) string {
+	return "Correct or renew ZooKeeper's certificates, or those in the --zk-tls directory of " + node + "."
 }
 
 // addNode adds a problem of a node. The default command shows the node's logs. A non-member never

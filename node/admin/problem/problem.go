@@ -166,6 +166,8 @@ type Cluster struct {
 	ZooKeeperUnreachable bool
 	// ExpiredCA is set if the caller has queried no node, because its own copy of a CA certificate has expired.
 	ExpiredCA *adminapi.Security
+	// ZooKeeperError is the caller's current error if ZooKeeperUnreachable is true. It may be empty.
+	ZooKeeperError string
 	// ZooKeeperExpectedDown is true if ZooKeeper may be down on purpose, which is then no problem.
 	ZooKeeperExpectedDown bool
 }

@@ -8,6 +8,7 @@
 package status
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -21,6 +22,7 @@ import (
 	"baton/node/znode"
 	"baton/repl/quorum"
 	"baton/store/record"
+	"baton/zkclient"
 )
 
 // Status returns the node's status for GET /v1/status.
@@ -128,9 +130,14 @@ func (c *Collector) addPositions(s *adminapi.Status) {
 // ZooKeeper describes the node's ZooKeeper session. `eid` is the name of its member znode.
 func (c *Collector) ZooKeeper(eid string) adminapi.ZooKeeper {
 	st := c.cfg.ZooKeeper.State()
-	return adminapi.ZooKeeper{Servers: c.cfg.ZKServers, Path: c.cfg.ZKPath, Connected: st.Connected, Server: st.Server,
+	z := adminapi.ZooKeeper{Servers: c.cfg.ZKServers, Path: c.cfg.ZKPath, Connected: st.Connected, Server: st.Server,
 		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: eid, Expiries: int(st.Expiries),
 		Auth: c.cfg.Parts.ZKAuth()}
+	if st.Err != nil {
+		z.Error = textfmt.PlainError(st.Err).Error()
+		z.TLSFailed = errors.Is(st.Err, zkclient.ErrTLS)
+	}
+	return z
 }
 
 func (c *Collector) addCounters(s *adminapi.Status, t Totals) {
