@@ -26,7 +26,9 @@ import (
 	"baton/node/internal/hostnames"
 	"baton/node/internal/prober"
 	"baton/node/internal/retention"
+	"baton/node/internal/zkmonitor"
 	"baton/node/listener"
+	"baton/zkclient/resolver"
 )
 
 // This file passes to each component what it uses.
@@ -54,6 +56,15 @@ func (n *Node) newZKPassword() *zkpassword.Reloader {
 	return zkpassword.New(zkpassword.Config{
 		Node: n.cfg.ID, Read: n.cfg.ReadZKPassword, Client: n.zk, Group: n.group, Path: n.cfg.ZKPath,
 		Interval: reloadInterval, Timeout: n.cfg.SessionTimeout, Leads: n.state.Leads, Events: n.events,
+	})
+}
+
+func (n *Node) newZKMonitor() *zkmonitor.Monitor {
+	return zkmonitor.New(zkmonitor.Config{
+		Client:  n.zk,
+		Servers: n.cfg.ZK,
+		Via:     n.cfg.ZKVia,
+		Resolve: resolver.Cached,
 	})
 }
 
@@ -118,6 +129,7 @@ func (n *Node) newStatusCollector() *status.Collector {
 			Security: func() adminapi.Security { return n.certs.Describe(n.revocations.OwnProblem()) },
 			Users:    n.users.Describe, ZKAuth: n.zkAuth.Describe, Storage: n.logs.Describe, Halt: n.halt.Current, Probes: n.prober.Results,
 			DiskProblem: n.health.DiskProblem, ClusterSize: n.clusterSize, Stopping: n.stop.isRequested, LogDropped: cfg.LogDropped,
+			ZKEnsemble: n.zkServers.Servers,
 		},
 	})
 }

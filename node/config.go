@@ -66,6 +66,9 @@ type Config struct {
 	// ReplVia overrides the published replication addresses of other nodes, by node ID. It is used
 	// for address translation and in tests.
 	ReplVia map[string]string
+	// ZKVia holds the address to dial for an entry of ZK, such as that of a proxy. The status still
+	// names the entry.
+	ZKVia map[string]string
 	// WebSocket makes the STOMP port also accept STOMP over WebSocket. WebSocketOrigins lists the web
 	// pages that may connect; see stompws.ParseOrigins. Both should be equal on all nodes.
 	WebSocket        bool
@@ -278,3 +281,12 @@ type configError struct{ error }
 
 func (configError) Is(target error) bool { return target == ErrConfig }
 func (e configError) Unwrap() error      { return e.error }
+
+// dialedZKServers returns the entries of ZK with the routes of ZKVia applied.
+func (cfg Config) dialedZKServers() []string {
+	var servers []string
+	for _, server := range cfg.ZK {
+		servers = append(servers, cmp.Or(cfg.ZKVia[server], server))
+	}
+	return servers
+}

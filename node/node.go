@@ -34,6 +34,7 @@ import (
 	"baton/node/internal/retention"
 	"baton/node/internal/scrubber"
 	"baton/node/internal/snapshots"
+	"baton/node/internal/zkmonitor"
 	"baton/node/listener"
 	"baton/repl"
 	"baton/repl/quorum"
@@ -85,6 +86,8 @@ type Node struct {
 	prober *prober.Prober
 	status *status.Collector
 	guard  *guard.Guard
+
+	zkServers *zkmonitor.Monitor
 
 	bound     listener.Addresses // listen addresses, with the actual replication and admin ports
 	published listener.Addresses // addresses at which others reach this node
@@ -181,7 +184,8 @@ func (n *Node) openComponents() (err error) {
 	if err := n.openStore(cfg.Replicas > 1 || len(progress.Read().Members) > 1); err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
-	n.zk, err = zkclient.Connect(zkclient.Config{Servers: cfg.ZK, First: host.LocalServer(cfg.ZK), SessionTimeout: cfg.SessionTimeout, Password: cfg.ZKPassword, Dial: dialZK, Logger: cfg.Logger})
+	servers := cfg.dialedZKServers()
+	n.zk, err = zkclient.Connect(zkclient.Config{Servers: servers, First: host.LocalServer(servers), SessionTimeout: cfg.SessionTimeout, Password: cfg.ZKPassword, Dial: dialZK, Logger: cfg.Logger})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
@@ -189,6 +193,7 @@ func (n *Node) openComponents() (err error) {
 	n.progress = progressrecord.Load(progressrecord.Config{File: progress, Group: n.group, Timeout: cfg.SessionTimeout, ClusterID: n.clusterID, Logger: cfg.Logger})
 	n.revocations, n.zkAuth, n.health = n.newRevoker(), n.newZKPassword(), n.newHealthMonitor()
 	n.prober = n.newProber()
+	n.zkServers = n.newZKMonitor()
 	n.status = n.newStatusCollector()
 	n.guard = guard.New(n.status.Status, n.group.Snapshot)
 	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.WrapListener(listener.Repl, replLn, n.revocations), VerifyPeer: nodetls.VerifyPeer, Identity: n.replIdentity,
@@ -267,6 +272,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.health.Run(ctx) })
 	loops.Go(func() { n.prober.Run(ctx) })
+	loops.Go(func() { n.zkServers.Run(ctx) })
 	loops.Go(func() { n.status.Run(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
 	loops.Go(func() { n.revocations.Run(ctx) })

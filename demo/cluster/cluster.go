@@ -245,13 +245,7 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 }
 
 func (c *Cluster) nodeArgs(t *topology, m *member) []string {
-	var zk, via []string
-	for _, p := range m.zk {
-		zk = append(zk, p.Addr())
-	}
-	if c.cfg.Direct {
-		zk = c.zk.addresses
-	}
+	var via []string
 	for _, to := range t.members {
 		if p := t.links[link{m.name, to.name}]; p != nil {
 			via = append(via, to.name+"="+p.Addr())
@@ -262,7 +256,7 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 	}
 	args := []string{
 		"node", "run", "--id", m.name, "--data-dir", c.NodeDir(m.name),
-		"--zk", strings.Join(zk, ","), "--zk-path", c.cfg.ZKPath,
+		"--zk", strings.Join(c.zk.addresses, ","), "--zk-path", c.cfg.ZKPath,
 		"--replicas", strconv.Itoa(c.cfg.Nodes), "--sync", c.cfg.Sync,
 		"--log-format", "json", "--parent-fd", strconv.Itoa(supervisor.ParentFD),
 	}
@@ -274,6 +268,9 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 	}
 	if c.cfg.BrowserExample != nil {
 		args = append(args, "--websocket", "--websocket-origins", localOrigins)
+	}
+	for i, p := range m.zk {
+		args = append(args, "--zk-via", c.zk.addresses[i]+"="+p.Addr())
 	}
 	if len(via) > 0 {
 		args = append(args, "--repl-via", strings.Join(via, ","))

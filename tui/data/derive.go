@@ -38,6 +38,7 @@ func (s *Snapshot) Derive() {
 	fromLeader := leader != nil && leader.Fresh == Fresh && s.QueuesFrom == s.Leader
 	s.QueuesStale = !fromLeader || IsOverdue(s.At.Sub(s.QueuesAt), s.QueuesInterval)
 	s.Condition, s.DegradedReason = h.Condition, h.Reason
+	s.Ensemble = h.ZooKeeper
 	s.Health = s.labelHealth(h, leader)
 	if s.Problems = s.visibleProblems(h.Problems); s.InIncident() {
 		s.Problems, s.DegradedReason = symptomOf(h), "the exercise hides the reason"

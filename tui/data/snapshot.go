@@ -60,6 +60,7 @@ type Snapshot struct {
 	Leader         string // ID of the leader of the newest epoch; "" if none
 	Epoch          uint64
 	Condition      problem.Condition
+	Ensemble       problem.Ensemble  // ZooKeeper servers, as the nodes see them
 	Health         Health            // the label for Condition
 	Problems       []problem.Problem // most important first
 	DegradedReason string            // why the cluster is not healthy; "" if it is

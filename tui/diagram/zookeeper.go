@@ -104,6 +104,7 @@ func (d *drawing) zooKeeperBox(h int) []string {
 	case tree.Epoch > 0:
 		box.Footer = fmt.Sprintf("epoch %d", tree.Epoch)
 	}
+	box.Title += d.serverCount()
 	lines := make([]string, d.shown*d.pitch+2)
 	for i := range d.shown {
 		n := &d.s.Nodes[i]
@@ -141,4 +142,18 @@ func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
 		return d.t.Paint(style.Accent, "voted"), detail
 	}
 	return "has a session", ""
+}
+
+// serverCount returns the serving and the known ZooKeeper servers, as in " 2/3". It returns "" for a
+// single server.
+func (d *drawing) serverCount() string {
+	e := d.s.Ensemble
+	if e.Servers < 2 {
+		return ""
+	}
+	role := style.Good
+	if e.Serving < e.Servers {
+		role = style.Warn
+	}
+	return " " + d.t.Paint(role, fmt.Sprintf("%d/%d", e.Serving, e.Servers))
 }

@@ -270,6 +270,11 @@ func Ensemble() *data.Snapshot {
 			server = data.ZKServer{Address: address, At: at.Add(-9 * time.Second), Error: "dial tcp " + address + ": connect: connection refused"}
 		}
 		s.Processes, s.Servers = append(s.Processes, p), append(s.Servers, server)
+		seen := adminapi.ZooKeeperServer{Address: address, Serving: mode != "", Since: p.Since}
+		for n := range s.Nodes {
+			z := &s.Nodes[n].Status.ZooKeeper
+			z.Ensemble = append(z.Ensemble, seen)
+		}
 	}
 	s.Links = nil
 	for _, l := range healthyLinks(3) {

@@ -14,6 +14,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
+	"baton/node/escape"
 	"baton/node/listener"
 	"baton/node/textfmt"
 	"baton/zkclient/fourletter"
@@ -29,6 +30,8 @@ type clusterStatus struct {
 	Epoch   uint64             `json:"epoch"`
 	Cluster *group.ClusterData `json:"cluster,omitempty"`
 	Nodes   []nodeStatus       `json:"nodes"`
+	// ZooKeeper counts the ZooKeeper servers. It is omitted if no node responds.
+	ZooKeeper problem.Ensemble `json:"zookeeper,omitzero"`
 	// Problems is sorted by importance. A problem affects Health only if it has "degrades" set.
 	Problems []problem.Problem `json:"problems"`
 	// Advice describes ZooKeeper timing settings that would slow the next failover. It is empty if
@@ -139,6 +142,7 @@ func assessCluster(d cli.Cluster) clusterStatus {
 	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster}
 	s.Nodes, c.Nodes = listNodes(d, c.Members)
 	h := problem.Find(c)
+	s.ZooKeeper = h.ZooKeeper
 	if h.Condition.Serves() || h.Condition == problem.Undetermined {
 		s.Health = string(h.Condition)
 	}
@@ -236,12 +240,25 @@ func (s clusterStatus) print(w io.Writer) error {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", st.Node, st.Role, state, st.Epoch,
 			st.Positions.Append, st.Positions.Commit, lag, st.Addresses[listener.STOMP], st.Addresses[listener.Admin])
 	}
-	err := errors.Join(t.Flush(), printProblems(w, s.Problems))
+	err := errors.Join(t.Flush(), s.printZooKeeper(w), printProblems(w, s.Problems))
 	for _, note := range append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.Advice) {
 		if note != "" && err == nil {
 			_, err = fmt.Fprintf(w, "\n%s\n", note)
 		}
 	}
+	return err
+}
+
+// printZooKeeper prints the number of ZooKeeper servers, if there are several.
+func (s clusterStatus) printZooKeeper(w io.Writer) error {
+	if s.ZooKeeper.Servers < 2 {
+		return nil
+	}
+	line := "ZooKeeper: " + s.ZooKeeper.String()
+	if len(s.ZooKeeper.Down) > 0 {
+		line += "; not serving: " + escape.Text(strings.Join(s.ZooKeeper.Down, ", "))
+	}
+	_, err := fmt.Fprintf(w, "\n%s\n", line)
 	return err
 }
 

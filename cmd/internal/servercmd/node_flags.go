@@ -48,6 +48,8 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 			}
 		}
 		f.StringToStringVar(&cfg.ReplVia, "repl-via", nil, "replication `routes` as node=host:port,...; used instead of the address that the leader publishes")
+		f.StringToStringVar(&cfg.ZKVia, "zk-via", nil,
+			"ZooKeeper `routes` as server=host:port,...; used instead of the address in --zk")
 	})
 	cli.FlagSection(c, "Security flags", func() {
 		f.StringVar(&cfg.TLS, "tls", "", "`directory` with tls.crt, tls.key and ca.crt; enables TLS on all ports")

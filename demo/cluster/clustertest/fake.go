@@ -165,6 +165,11 @@ func runNode(args []string) error {
 	fs.StringVar(&n.id, "id", "", "")
 	dir := fs.String("data-dir", "", "")
 	fs.StringVar(&n.zk, "zk", "", "")
+	fs.Func("zk-via", "", func(route string) error {
+		server, proxy, _ := strings.Cut(route, "=")
+		n.zk = strings.Replace(n.zk, server, proxy, 1)
+		return nil
+	})
 	fs.String("zk-path", "", "")
 	fs.IntVar(&n.replicas, "replicas", 0, "")
 	fs.String("sync", "", "")

@@ -359,8 +359,21 @@ type ZooKeeper struct {
 	// if one of them is a failed TLS handshake.
 	Error     string `json:"error,omitempty"`
 	TLSFailed bool   `json:"tls_failed,omitempty"`
+	// Ensemble has one entry for each server. A host name in Servers can stand for several.
+	Ensemble []ZooKeeperServer `json:"ensemble,omitempty"`
 	// Auth is nil if the node has no ZooKeeper password.
 	Auth *ZooKeeperAuth `json:"auth,omitempty"`
+}
+
+// ZooKeeperServer is a node's view of one ZooKeeper server.
+type ZooKeeperServer struct {
+	// Address is the entry of --zk, or the IP address and port if that entry has several servers.
+	Address string    `json:"address"`
+	Serving bool      `json:"serving"`        // the server holds a session of this node
+	Since   time.Time `json:"since,omitzero"` // last change of Serving
+	Error   string    `json:"error,omitempty"`
+	// Missing is true if the server has not served for 15 s, although another server has.
+	Missing bool `json:"missing,omitempty"`
 }
 
 // ZooKeeperAuth describes a node's ZooKeeper passwords. It identifies each password by its user name.

@@ -55,6 +55,8 @@ var (
 	lagSeconds          = newDesc("follower_lag_seconds", "Seconds since the follower last had the leader's entire log, at most the age of the leadership. Reported together with baton_follower_lag_bytes.", "follower")
 	inSync              = newDesc("follower_in_sync", "Whether the follower is in sync (1) or not (0). Reported by the leader only.", "follower")
 	zkConnected         = newDesc("zookeeper_connected", "Whether this node is connected to ZooKeeper (1) or not (0).")
+	zkServers           = newDesc("zookeeper_servers", "Number of ZooKeeper servers that this node knows.")
+	zkServerUp          = newDesc("zookeeper_server_up", "Whether the server serves this node (1) or not (0).", "server")
 	zkExpiries          = newDesc("zookeeper_session_expiries_total", "Total number of expired ZooKeeper sessions.")
 	connections         = newDesc("client_connections", "Number of open client connections (STOMP and OpenWire).")
 	subs                = newDesc("client_subscriptions", "Number of active subscriptions (STOMP and OpenWire).")
@@ -113,7 +115,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		}
 		gauge(inSync, boolToFloat(f.State == adminapi.StateInSync), f.Node)
 	}
-	gauge(zkConnected, boolToFloat(s.ZooKeeper.Connected))
+	collectZooKeeper(gauge, s.ZooKeeper)
 	count(zkExpiries, uint64(s.ZooKeeper.Expiries))
 	gauge(connections, float64(s.Clients.Connections))
 	gauge(subs, float64(s.Clients.Subscriptions))
@@ -152,6 +154,14 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collectProblems(gauge, &s)
 	c.collectQueues(gauge, count)
 	c.collectTopics(gauge, count)
+}
+
+func collectZooKeeper(gauge func(*prometheus.Desc, float64, ...string), z adminapi.ZooKeeper) {
+	gauge(zkConnected, boolToFloat(z.Connected))
+	gauge(zkServers, float64(len(z.Ensemble)))
+	for _, server := range z.Ensemble {
+		gauge(zkServerUp, boolToFloat(server.Serving), server.Address)
+	}
 }
 
 // collectProblems sends a series for every kind and severity, so that each series exists before its

@@ -40,6 +40,7 @@ func (f *finder) checkCluster() {
 	f.checkPaths()
 	if !f.ZooKeeperExpectedDown {
 		f.checkZooKeeper()
+		f.checkZooKeeperServers()
 	}
 	f.checkElections()
 	f.checkPasswordRotation()

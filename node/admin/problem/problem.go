@@ -32,6 +32,7 @@ const (
 	StatusUnavailable Kind = "status-unavailable"
 	Halted            Kind = "halted"
 	ZooKeeperLost     Kind = "zookeeper-unreachable"
+	ZooKeeperServer   Kind = "zookeeper-server-down"
 	DiskFull          Kind = "disk-full"
 	DiskSlow          Kind = "disk-slow"
 	ApplyLagging      Kind = "apply-lagging"
@@ -65,6 +66,7 @@ const (
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
 var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, SendsStalled, CorruptLog, RedundancyLost, FollowerLagging,
+	ZooKeeperServer,
 	PeerUnreachable, DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, MessagesExpiring, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
 	ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration,
 	StatusUnavailable}
@@ -202,6 +204,8 @@ type Health struct {
 	// Connected lists the nodes without a status that have a working replication link according to
 	// the other end of that link. It can include the leader.
 	Connected []string
+	// ZooKeeper counts the ZooKeeper servers, as the nodes see them.
+	ZooKeeper Ensemble
 	// Problems is sorted by importance. It omits a connected follower that has been out of sync for
 	// less than 5 s, and a recent [adminapi.BrokenPath], although both degrade the cluster.
 	Problems []Problem
@@ -280,6 +284,7 @@ func (f *finder) result() Health {
 			h.Connected = append(h.Connected, n.Node)
 		}
 	}
+	h.ZooKeeper = f.countZooKeeperServers()
 	h.Problems = slices.DeleteFunc(f.sorted(), func(p Problem) bool { return p.recent })
 	return h
 }

@@ -95,6 +95,7 @@ type Parts struct {
 	Security    func() adminapi.Security
 	Users       func() *adminapi.Users // nil without a users file
 	ZKAuth      func() *adminapi.ZooKeeperAuth
+	ZKEnsemble  func() []adminapi.ZooKeeperServer
 	Storage     func() adminapi.Storage
 	Halt        func() *adminapi.Halt
 	DiskProblem func() (fault adminapi.DiskFault, reason string)

@@ -132,7 +132,7 @@ func (c *Collector) ZooKeeper(eid string) adminapi.ZooKeeper {
 	st := c.cfg.ZooKeeper.State()
 	z := adminapi.ZooKeeper{Servers: c.cfg.ZKServers, Path: c.cfg.ZKPath, Connected: st.Connected, Server: st.Server,
 		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: eid, Expiries: int(st.Expiries),
-		Auth: c.cfg.Parts.ZKAuth()}
+		Auth: c.cfg.Parts.ZKAuth(), Ensemble: c.cfg.Parts.ZKEnsemble()}
 	if st.Err != nil {
 		z.Error = textfmt.PlainError(st.Err).Error()
 		z.TLSFailed = errors.Is(st.Err, zkclient.ErrTLS)
