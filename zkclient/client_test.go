@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"runtime"
 	"strings"
@@ -592,4 +593,23 @@ func requireGoroutines(t *testing.T, before int) {
 			t.Fatalf("%d goroutines, %d before:\n%s", runtime.NumGoroutine(), before, buf[:runtime.Stack(buf, true)])
 		}
 	}
+}
+
+func TestFrozenServerDoesNotDelayTheFirstSession(t *testing.T) {
+	t.Parallel()
+	frozen, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer frozen.Close()
+	first := frozen.Addr().String()
+	c, err := zkclient.Connect(zkclient.Config{
+		Servers:        []string{first, zktest.Dev(t)},
+		First:          first,
+		SessionTimeout: time.Minute, // the usual handshake timeout is then 15 s
+	})
+	require.NoError(t, err)
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
+	defer cancel()
+	_, err = c.Session(ctx)
+	require.NoError(t, err)
 }

@@ -85,6 +85,16 @@ func (s *Session) handshakeTimeout() time.Duration {
 	return min(max(timeout/3, time.Since(since)/4, handshakeFloor), handshakeMax)
 }
 
+// replyTimeout returns the time that one server gets to answer the handshake. A new client moves on
+// sooner while it has other servers to try, so that a frozen server does not delay a command.
+func (s *Session) replyTimeout() time.Duration {
+	timeout := s.handshakeTimeout()
+	if s.client.State().Sessions == 0 && s.client.selector.hasUntriedServers() {
+		return min(timeout, connectFirst)
+	}
+	return timeout
+}
+
 // link wraps the connection that go-zookeeper reads and writes. It applies a handshake timeout,
 // records the granted session timeout, and authenticates. It passes only complete, valid frames to
 // the library, and fires all watches when the connection breaks.
@@ -205,7 +215,7 @@ func (l *link) readFrame() error {
 
 // readHandshake reads the complete handshake reply and buffers it for the library.
 func (l *link) readHandshake() error {
-	if err := l.Conn.SetReadDeadline(time.Now().Add(l.s.handshakeTimeout())); err != nil {
+	if err := l.Conn.SetReadDeadline(time.Now().Add(l.s.replyTimeout())); err != nil {
 		return fmt.Errorf("handshake with %s: %w", l.address, err)
 	}
 	frame := make([]byte, 4, 4+handshakeLenMax)
