@@ -12,6 +12,7 @@ import (
 	"baton/node/znode"
 	"baton/repl"
 	"baton/store/record"
+	"baton/store/wal"
 )
 
 // Propose implements [broker.Proposer]. It refuses a batch that a running member could not decode.
@@ -48,6 +49,15 @@ func (l *leadership) admitAndPropose(b *record.Batch, done func(error)) error {
 	})
 }
 
+// dataLostError refuses a send that the broker must treat like one on a full disk.
+type dataLostError struct{}
+
+func (dataLostError) Error() string {
+	return "the leader has lost its data files: the message was not stored; run baton status, then try again"
+}
+
+func (dataLostError) Unwrap() error { return broker.ErrDiskFull }
+
 // outcomeOf converts an error from admitAndPropose or its callback to the outcome that the broker expects.
 func outcomeOf(err error) broker.Outcome {
 	switch {
@@ -55,6 +65,8 @@ func outcomeOf(err error) broker.Outcome {
 		return broker.Outcome{}
 	case errors.Is(err, repl.ErrNoQuorum):
 		return broker.Outcome{End: broker.InDoubt, Why: broker.ErrNoQuorum}
+	case errors.Is(err, wal.ErrLost):
+		return broker.Outcome{End: broker.Refused, Why: dataLostError{}}
 	case errors.Is(err, repl.ErrFull):
 		return broker.Outcome{End: broker.Refused, Why: broker.ErrDiskFull}
 	case errors.Is(err, repl.ErrOverloaded), errors.Is(err, repl.ErrTransferring), errors.Is(err, applier.ErrStalled):

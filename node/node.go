@@ -267,6 +267,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.runApplier(ctx) })
 	loops.Go(func() { n.trimmer.Run(ctx) })
 	loops.Go(func() { scrub.Run(ctx) })
+	loops.Go(func() { n.runPresenceCheck(ctx) })
 	loops.Go(func() { n.logs.Run(ctx) })
 	loops.Go(func() { n.progress.Run(ctx) })
 	loops.Go(func() { n.runRole(ctx) })

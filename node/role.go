@@ -16,6 +16,7 @@ import (
 	"baton/repl"
 	"baton/repl/election"
 	"baton/repl/suspicion"
+	"baton/store"
 	"baton/store/record"
 	"baton/zkclient/group"
 )
@@ -178,7 +179,9 @@ func (r *role) ReportResignation(why string) {
 
 func (r *role) Seal(epoch record.Epoch, then func(ok bool)) {
 	err := r.n.store.Seal(epoch)
-	if err != nil && r.n.sealedEpoch() <= epoch {
+	if errors.Is(err, store.ErrDirLost) { // see runPresenceCheck
+		r.LeaveRoles(err.Error())
+	} else if err != nil && r.n.sealedEpoch() <= epoch {
 		r.n.fail(fmt.Errorf("cannot seal epoch %d: %w", epoch, err))
 	}
 	then(err == nil)

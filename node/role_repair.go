@@ -10,6 +10,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
 	"baton/repl"
+	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/wal"
@@ -83,6 +84,9 @@ func (n *Node) isRepairable(err error) bool {
 // handleCorruption makes the node give up its role until its log is replaced. A leader first lets
 // its followers catch up, so that a node with an intact log can be elected.
 func (r *role) handleCorruption(err error) {
+	if errors.Is(r.n.store.Log().Lost(), store.ErrDirLost) {
+		return // a repair would write to a directory that the node does not own
+	}
 	l := r.leadership
 	if l == nil || r.Self.Donor {
 		r.markDamaged(err)
@@ -136,6 +140,9 @@ func (l *leadership) drainToFollowers() {
 // handleLogError handles a log error reported by replication. It starts a repair if a peer's log
 // can replace the local one, and stops the node otherwise.
 func (n *Node) handleLogError(err error) {
+	if errors.Is(err, store.ErrDirLost) {
+		return // see runPresenceCheck
+	}
 	if n.isRepairable(err) {
 		n.mail.post(func(r *role) { r.handleCorruption(err) })
 		return

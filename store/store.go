@@ -122,6 +122,7 @@ type Recovered struct {
 type Store struct {
 	cfg       Config
 	lock      io.Closer
+	dirID     vfs.ID   // the directory that was opened
 	log       *wal.Log // guarded by applying; replaced by Install
 	recovered Recovered
 
@@ -217,6 +218,11 @@ func (s *Store) openFiles() error {
 		return err
 	}
 	s.lock = lock
+	dir, err := s.cfg.FS.Stat(s.cfg.Dir)
+	if err != nil {
+		return err
+	}
+	s.dirID = dir.ID
 	if err := checkRestoreComplete(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func (OS) Stat(name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return Info{Name: st.Name(), Size: st.Size(), Dir: st.IsDir()}, nil
+	return Info{Name: st.Name(), Size: st.Size(), Dir: st.IsDir(), ID: idOf(st)}, nil
 }
 
 func (OS) SyncDir(dir string) error {

@@ -57,6 +57,7 @@ type Info struct {
 	Name string // base name, without the directory
 	Size int64
 	Dir  bool
+	ID   ID // set only by Stat
 }
 
 // MkdirAll durably creates a directory and its missing parents. It also syncs the parent of an

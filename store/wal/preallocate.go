@@ -47,7 +47,7 @@ func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 		if l.checkUsable() != nil {
 			return allocJob{}, false
 		}
-		if !l.mu.space.blocked && !l.mu.space.held {
+		if !l.mu.space.blocked && !l.mu.space.held && l.mu.space.lost == nil {
 			if job, ok := l.findAllocJob(chunk); ok {
 				l.mu.space.allocating, l.mu.space.busy = job.s, true
 				return job, true

@@ -41,6 +41,8 @@ type spaceState struct {
 	held         bool     // allocation is suspended by HoldSpace
 	full         bool     // the disk was full, and preallocation has not caught up since
 	writeBlocked bool     // a write found the disk full and is being retried
+
+	lost error // see MarkLost; allocation has ended if it is not nil
 }
 
 // offsetAfter returns the location of the end of a batch that is appended at the given location. A
@@ -103,7 +105,12 @@ func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (fileOffset, 
 			s := l.preparedFile(end.file)
 			holds = holds && s != nil && end.off <= s.allocated
 		}
-		if left, ok := l.allocatedAfter(end); holds && ok && left >= l.reservedFrom(u) {
+		left, ok := l.allocatedAfter(end)
+		fits := holds && ok && left >= l.reservedFrom(u)
+		if l.mu.space.lost != nil && (u != urgent || !fits) {
+			return fileOffset{}, fmt.Errorf("%w: %w", ErrFull, ErrLost)
+		}
+		if fits {
 			return end, nil
 		}
 		if l.mu.space.full || l.mu.space.writeBlocked {

@@ -211,6 +211,7 @@ var followerStates = map[string]State{
 	adminapi.StateInSync:     StateInSync,
 	adminapi.StateCatchingUp: StateCatchingUp,
 	adminapi.StateLagging:    StateLagging,
+	adminapi.StateDataLost:   StateFailed,
 	adminapi.StateSealed:     StateSealed,
 	adminapi.StateWaiting:    StateWaiting,
 }

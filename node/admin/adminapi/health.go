@@ -33,6 +33,7 @@ type DiskFault string
 const (
 	DiskFull         DiskFault = "full"
 	DiskUnresponsive DiskFault = "unresponsive"
+	DiskDataLost     DiskFault = "data lost" // a restart would not find the data of the running node
 )
 
 // PlaintextWarning names the ports that accept connections without TLS although the node has

@@ -36,6 +36,7 @@ const (
 	StateCatchingUp = "catching up" // the follower is receiving older records
 	StateInSync     = "in sync"     // the follower is within the lag limit
 	StateLagging    = "lagging"     // the follower was in sync, but now exceeds the lag limit
+	StateDataLost   = "data lost"   // the follower has the fault DiskDataLost
 	StateSealed     = "sealed"      // the node has sealed a new epoch and waits for the election result
 	StateWaiting    = "waiting"     // the node waits for ZooKeeper, members or the leader's address
 )

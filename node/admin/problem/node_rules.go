@@ -66,6 +66,9 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	space := Problem{Kind: DiskFilling, Command: command("queue list --sort bytes --top 10"), Action: "Enlarge the volume, or drain the largest queues."}
 	slow := Problem{Kind: DiskSlow, Command: command("trace"), Action: "Check the disk of " + n.Node + " and other processes that use it."}
 	switch {
+	case fault == adminapi.DiskDataLost:
+		f.addDataLost(n)
+		return
 	case fault == adminapi.DiskFull:
 		space.Kind, space.Severity, space.Degrades, space.reason = DiskFull, Critical, true, "the disk of "+n.Node+" is full"
 		space.explains = diskEffects
@@ -113,6 +116,37 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	}
 }
 
+// hasLostData reports whether a node has the fault DiskDataLost, by its status or by its znode.
+func hasLostData(n adminapi.NodeReport) bool {
+	if n.Status != nil {
+		return n.Status.DiskFault == adminapi.DiskDataLost
+	}
+	return n.DiskFault == adminapi.DiskDataLost
+}
+
+// addDataLost reports a running node whose data a restart would not find. A restart is safe only if
+// an intact leader has a copy.
+func (f *finder) addDataLost(n adminapi.NodeReport) {
+	p := Problem{Kind: DataLost, Severity: Critical, Degrades: true}
+	p.reason = n.Node + " has lost its data"
+	if n.DiskFault == adminapi.DiskDataLost {
+		p.reason = cmp.Or(n.Trouble, p.reason)
+	}
+	if n.Status != nil {
+		p.reason = cmp.Or(n.Status.Reason, p.reason)
+	}
+	intactLeader := f.leaderID() != "" && (f.leader == nil || f.leader.DiskFault != adminapi.DiskDataLost)
+	if intactLeader {
+		p.Action = "Find out what removed the files. Then restart " + n.Node + ", which copies the log from the leader."
+		p.Command = command("node restart", n.Node)
+	} else {
+		p.Action = "Do not restart " + n.Node + ", because its open files may hold the only copy. " +
+			"Create a backup, or let the consumers drain the queues."
+		p.Command = command("backup create", "FILE")
+	}
+	f.addNode(p, n.Node, "", p.reason+"; it accepts no messages")
+}
+
 // checkApplyLag reports a leader whose committed messages do not reach the index, and therefore no consumer.
 func (f *finder) checkApplyLag(s *adminapi.Status) {
 	if lag := time.Duration(s.ApplyLagMS) * time.Millisecond; s == f.leader && s.Halt == nil && lag >= maxApplyLag {
@@ -142,7 +176,7 @@ func (f *finder) checkDedupWindow(s *adminapi.Status) {
 }
 
 func (f *finder) checkCorruption(s *adminapi.Status) {
-	if why := s.Storage.Corruption; why != "" {
+	if why := s.Storage.Corruption; why != "" && s.DiskFault != adminapi.DiskDataLost {
 		p := Problem{Kind: CorruptLog, Degrades: s.Role == adminapi.RoleLeader, Action: "Check the disk. The node copies the log from a leader."}
 		if p.Degrades {
 			p.Severity, p.Action, p.Command = Critical, "Transfer leadership, so that the node can copy an intact log.", command("cluster transfer-leader")

@@ -33,6 +33,7 @@ const (
 	Halted            Kind = "halted"
 	ZooKeeperLost     Kind = "zookeeper-unreachable"
 	ZooKeeperServer   Kind = "zookeeper-server-down"
+	DataLost          Kind = "data-lost"
 	DiskFull          Kind = "disk-full"
 	DiskSlow          Kind = "disk-slow"
 	ApplyLagging      Kind = "apply-lagging"
@@ -65,7 +66,7 @@ const (
 
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
-var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, SendsStalled, CorruptLog, RedundancyLost, FollowerLagging,
+var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DataLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, SendsStalled, CorruptLog, RedundancyLost, FollowerLagging,
 	ZooKeeperServer,
 	PeerUnreachable, DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, MessagesExpiring, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
 	ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration,

@@ -56,12 +56,18 @@ func (f *finder) checkReplicas() {
 	}
 	if q := l.Quorum; q.Have+excused < q.Replicas {
 		reason = fmt.Sprintf("%d of %d replicas are in sync", q.Have, q.Replicas) + prefixed(": ", reason)
-		if len(unsynced) == 0 {
+		if len(unsynced) == 0 && !f.anyLostData() {
 			f.add(Problem{Kind: RedundancyLost, Object: OnCluster, Degrades: true, Action: "Start the remaining nodes.", Command: command("member list")},
 				f.age(RedundancyLost, ""), fmt.Sprintf("only %d of %d replicas in sync", q.Have, q.Replicas), f.describeMargin())
 		}
 	}
 	f.explain(reason)
+}
+
+// anyLostData reports whether a node has the problem DataLost, which explains a missing replica.
+func (f *finder) anyLostData() bool {
+	listed := slices.ContainsFunc(f.list, func(p Problem) bool { return p.Kind == DataLost })
+	return listed || slices.ContainsFunc(f.Nodes, hasLostData)
 }
 
 // checkReplica reports a member that is not in sync, and returns its state as a phrase such as "is
@@ -74,6 +80,13 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 		if i := slices.IndexFunc(l.Followers, func(x adminapi.Follower) bool { return x.Node == id }); i >= 0 {
 			link = l.Followers[i]
 		}
+	}
+	if n != nil && hasLostData(*n) { // checkDisk reports it
+		return ""
+	}
+	if n == nil && link.State == adminapi.StateDataLost {
+		f.addDataLost(adminapi.NodeReport{Node: id})
+		return ""
 	}
 	if why = f.describeReplica(n, link); why == "" {
 		return ""

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -9,6 +10,7 @@ import (
 	"baton/node/protocol/connector"
 	"baton/node/textfmt"
 	"baton/repl"
+	"baton/zkclient/group"
 )
 
 // addLeaderStatus adds the leader's quorum, followers and clients to the status.
@@ -45,6 +47,28 @@ func addSendWaits(s *adminapi.Status, waits sendwait.Stats) {
 	if s.State == adminapi.StateServing && waits.Stalled >= adminapi.StallLimit {
 		s.State = adminapi.StateStalled
 		s.Reason = "no send was confirmed for " + textfmt.CoarseDuration(waits.Stalled)
+	}
+}
+
+// discountLostData changes the state of the followers that have lost their data. They accept no
+// messages, but their positions show that only after the next send.
+func discountLostData(s *adminapi.Status, snap group.Snapshot) {
+	if s.Link != nil && s.DiskFault == adminapi.DiskDataLost {
+		s.State = adminapi.StateDataLost
+	}
+	faults := map[string]adminapi.DiskFault{}
+	for _, m := range snap.Members { // the newest znode of a node is the last
+		faults[m.Data.Node] = adminapi.DiskFault(m.Data.DiskFault)
+	}
+	for i, f := range s.Followers {
+		if !f.Connected || faults[f.Node] != adminapi.DiskDataLost {
+			continue
+		}
+		s.Followers[i].State = adminapi.StateDataLost
+		if f.Voter && !slices.Contains(s.Quorum.Missing, f.Node) {
+			s.Quorum.Have--
+			s.Quorum.Missing = append(slices.Clip(s.Quorum.Missing), f.Node)
+		}
 	}
 }
 

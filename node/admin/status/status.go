@@ -68,6 +68,7 @@ func (c *Collector) basicStatus(r Role) adminapi.Status {
 		describeLink(&s, r.Follower)
 		s.Link.Stomp, s.Link.Admin = r.LeaderAt[listener.STOMP], r.LeaderAt[listener.Admin]
 	}
+	discountLostData(&s, cfg.Snapshot())
 	s.Usage = c.computeUsage(&s)
 	c.addHalt(&s)
 	c.ready.addReadiness(&s)

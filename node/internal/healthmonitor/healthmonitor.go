@@ -6,6 +6,7 @@ package healthmonitor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -20,6 +21,7 @@ import (
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs"
+	"baton/store/wal"
 	"baton/zkclient/group"
 )
 
@@ -70,6 +72,9 @@ type Monitor struct {
 	transferring  atomic.Bool
 	nextTransfer  time.Time // earliest time of the next transfer attempt; owned by Run
 
+	lost           error // result of Log.Lost at the latest check; owned by Run
+	refusedForLoss bool  // Verdict.Full results from lost data, not from a lack of space; owned by Run
+
 	outOfFiles    atomic.Bool // the node has no file descriptors for admin connections
 	nextFileCheck time.Time   // owned by Run
 }
@@ -104,7 +109,10 @@ func (m *Monitor) Run(ctx context.Context) {
 func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 	log := m.cfg.Store.Log()
 	positions := log.Positions()
-	s := health.Observation{Call: call.Number, Full: log.Full(), Unflushed: positions.Append - positions.Flush}
+	m.lost = log.Lost()
+	m.refusedForLoss = m.lost != nil || m.refusedForLoss && !log.Full()
+	full := log.Full() || m.lost != nil
+	s := health.Observation{Call: call.Number, Full: full, Unflushed: positions.Append - positions.Flush}
 	if l == nil {
 		return s
 	}
@@ -129,10 +137,21 @@ func (m *Monitor) describeVerdict(v health.Verdict, call vfs.Call) diskProblem {
 	switch {
 	case v.Stalled >= m.cfg.ElectionTimeout:
 		return diskProblem{adminapi.DiskUnresponsive, fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.cfg.Node, call.Kind, call.Name)}
-	case v.Full:
+	case m.lost != nil:
+		return diskProblem{adminapi.DiskDataLost, m.cfg.Node + " has lost its data: " + describeLoss(m.lost)}
+	case v.Full && !m.refusedForLoss:
 		return diskProblem{adminapi.DiskFull, "the disk of " + m.cfg.Node + " is full"}
 	}
 	return diskProblem{}
+}
+
+// describeLoss returns the cause of a data loss, without the advice of a corruption error.
+func describeLoss(cause error) string {
+	c, ok := errors.AsType[*wal.CorruptionError](cause)
+	if ok {
+		return c.File + " was deleted, truncated or replaced"
+	}
+	return cause.Error()
 }
 
 // setDiskProblem records the state of the disk. When the fault changes, it calls OnChange, so that
@@ -205,7 +224,7 @@ func (m *Monitor) transferTo(ctx context.Context, to string) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeouts*m.cfg.ElectionTimeout)
 	defer cancel()
 	if err := m.cfg.Transfer(ctx, to); err != nil {
-		m.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "disk full", "error", err)
+		m.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", m.diskProblem().reason, "error", err)
 	}
 }
 

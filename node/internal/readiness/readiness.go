@@ -80,8 +80,8 @@ func (t *Tracker) Observe(now time.Time, s Sample) {
 	t.caughtUp = now.Sub(t.reached) <= limit+t.Slack
 }
 
-// Check returns why a node is not ready, or "" if it is ready. diskProblem reports a full or
-// stalled disk. The reason names no files or errors, because /readyz is unauthenticated.
+// Check returns why a node is not ready, or "" if it is ready. diskProblem reports any disk
+// fault. The reason names no files or errors, because /readyz is unauthenticated.
 func (t *Tracker) Check(s *adminapi.Status, diskProblem bool) string {
 	switch {
 	case s.Stopping:
@@ -101,7 +101,7 @@ func (t *Tracker) Check(s *adminapi.Status, diskProblem bool) string {
 	case !s.Link.Connected:
 		return "the follower is connecting to the leader or receiving a snapshot"
 	case diskProblem:
-		return "the disk is full or unresponsive"
+		return "the disk is full, is unresponsive or has lost data"
 	case s.Storage.Corruption != "" || s.Storage.LostEnd != adminapi.LogEnd{}:
 		return "the log is being repaired"
 	case !t.caughtUp:

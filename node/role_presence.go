@@ -1,0 +1,44 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/sleep"
+)
+
+// presenceInterval is the minimum time between two checks. A store with many segments is checked
+// up to ten times less often.
+const presenceInterval = time.Second
+
+// runPresenceCheck checks until ctx ends that a restart would find the node's data.
+//
+// After a loss, the log refuses messages, and the health monitor moves leadership to an intact node. A
+// follower then repairs its log from the leader. A node that has lost its whole directory can neither
+// repair it nor vote. The node still does not exit, because its open files may hold the only copy.
+func (n *Node) runPresenceCheck(ctx context.Context) {
+	var reported error
+	for pause := presenceInterval; sleep.For(ctx, pause); {
+		began := time.Now()
+		log := n.store.Log()
+		err := n.store.VerifyPresence()
+		if err == nil {
+			pause = min(max(presenceInterval, 100*time.Since(began)), 10*presenceInterval)
+			continue
+		}
+		if err != reported {
+			reported = err
+			n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), "data lost: "+err.Error()).
+				Error("data lost; the node accepts no more messages", "error", err)
+		}
+		if !n.isRepairable(err) {
+			continue
+		}
+		n.mail.post(func(r *role) {
+			if r.follower != nil && r.Self.LinkUp && r.Self.Damaged == "" && n.store.Log() == log {
+				r.handleCorruption(err)
+			}
+		})
+	}
+}

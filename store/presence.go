@@ -1,0 +1,82 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"baton/store/vfs"
+	"baton/store/wal"
+)
+
+// ErrDirLost means that the data directory of an open store was deleted, emptied, moved or replaced.
+var ErrDirLost = errors.New("was deleted, emptied, moved or replaced")
+
+// VerifyPresence checks that a restart would find the data of the open store. It costs one stat call
+// per segment. It writes META again if nothing else is missing.
+//
+// After a loss, it calls [wal.Log.MarkLost] and returns the cause. A *wal.CorruptionError means that
+// only files of the log are affected, so a snapshot can repair the store. [ErrDirLost] is permanent.
+// META is then never written again, because the path may belong to another directory.
+func (s *Store) VerifyPresence() error {
+	s.trimming.Lock() // excludes Trim and the replacement of the log
+	defer s.trimming.Unlock()
+	log := s.Log()
+	cause := log.Lost()
+	if errors.Is(cause, ErrDirLost) {
+		return cause
+	}
+	if cause == nil {
+		cause = s.verifyLogPresence(log)
+	}
+	dir, err := s.cfg.FS.Stat(s.cfg.Dir)
+	replaced := vfs.IsGone(err) || dir.ID.Differs(s.dirID)
+	metaGone := s.isGone(metaFile)
+	switch {
+	case replaced, cause != nil && (metaGone || s.isGone(lockFile)):
+		cause = fmt.Errorf("the data directory %s %w", s.cfg.Dir, ErrDirLost)
+		log.MarkLost(cause)
+		s.meta.saving.Lock()
+		defer s.meta.saving.Unlock()
+		s.meta.err = cause
+	case cause != nil:
+		log.MarkLost(cause)
+	case metaGone:
+		s.rewriteMeta()
+	}
+	return cause
+}
+
+// verifyLogPresence checks the segments, and the START file of a trimmed log.
+func (s *Store) verifyLogPresence(log *wal.Log) error {
+	err := log.VerifyPresence()
+	if err != nil {
+		return err
+	}
+	start := log.Positions().Start
+	if start > 0 && s.isGone(logDir, wal.StartFile) && s.isGone(logDir, wal.StartCopyFile) {
+		return staleStartError(s.logPath(), start)
+	}
+	return nil
+}
+
+// isGone reports whether a path below the data directory does not exist.
+func (s *Store) isGone(path ...string) bool {
+	_, err := s.cfg.FS.Stat(filepath.Join(s.cfg.Dir, filepath.Join(path...)))
+	return vfs.IsGone(err)
+}
+
+// rewriteMeta restores a deleted META file. After an error, the next check tries again.
+func (s *Store) rewriteMeta() {
+	s.meta.saving.Lock()
+	defer s.meta.saving.Unlock()
+	if s.meta.err != nil {
+		return
+	}
+	err := s.withReserve(0, func() error { return saveMeta(s.cfg.FS, s.cfg.Dir, s.Meta()) })
+	if err != nil {
+		s.cfg.Logger.Error("cannot restore the deleted META file", "dir", s.cfg.Dir, "error", err)
+		return
+	}
+	s.cfg.Logger.Warn("deleted META file restored; find out what removes files", "dir", s.cfg.Dir)
+}
