@@ -130,6 +130,7 @@ func (n *Node) newStatusCollector() *status.Collector {
 			Users:    n.users.Describe, ZKAuth: n.zkAuth.Describe, Storage: n.logs.Describe, Halt: n.halt.Current, Probes: n.prober.Results,
 			DiskProblem: n.health.DiskProblem, ClusterSize: n.clusterSize, Stopping: n.stop.isRequested, LogDropped: cfg.LogDropped,
 			ZKEnsemble: n.zkServers.Servers,
+			Faults:     n.faults.Recent,
 		},
 	})
 }
@@ -139,6 +140,7 @@ func (n *Node) startAdmin(ln net.Listener) *admin.Server {
 	cfg := &n.cfg
 	beforeKill := func() {
 		n.announceExit()
+		n.recordRequestedKill()
 		n.audit.Close()
 	}
 	return admin.Start(admin.Config{
@@ -151,5 +153,6 @@ func (n *Node) startAdmin(ln net.Listener) *admin.Server {
 		Settings:  cfg.describe(), Process: n.process, BrokerName: cfg.BrokerName, Routes: cfg.routeTable(),
 		Token: cfg.AdminToken, Users: n.users.Authenticator(), Claimed: n.reportIDClaim,
 		Events: n.events, Log: cfg.Log, Audit: n.audit, Logger: cfg.Logger,
+		ForgetFaults: n.faults.Forget,
 	})
 }

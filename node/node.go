@@ -23,6 +23,7 @@ import (
 	"baton/node/auth/userfile"
 	"baton/node/auth/zkpassword"
 	"baton/node/internal/applier"
+	"baton/node/internal/faultlog"
 	"baton/node/internal/fdlimit"
 	"baton/node/internal/halt"
 	"baton/node/internal/healthmonitor"
@@ -74,6 +75,7 @@ type Node struct {
 	trimmer   *retention.Trimmer
 	halt      *halt.Tracker
 	logs      *inspection.Inspector
+	faults    *faultlog.Log
 
 	server   *repl.Server
 	admin    *admin.Server
@@ -244,6 +246,7 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 		return err
 	}
 	n.reportRecovery()
+	n.faults = faultlog.Open(n.disk, cfg.DataDir, cfg.Logger)
 	n.halt = n.newHaltTracker()
 	n.applier = applier.New(n.store, n.halt.Update)
 	n.applier.Commit(n.store.Recovered().Log.Commit) // the log may hold committed batches that recovery could not apply
@@ -291,7 +294,11 @@ func (n *Node) Run(ctx context.Context) error {
 		n.transferBeforeStop()
 	}
 	cancel()
+	requested := err == nil
 	err = errors.Join(err, n.closeWithDiskTimeout(func() {
+		if requested {
+			n.logClosed("crash history", n.faults.Close())
+		}
 		loops.Wait()
 		n.wg.Wait()
 		last, cancel := context.WithTimeout(context.Background(), progressInterval)

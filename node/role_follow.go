@@ -85,11 +85,13 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 		LinkUp: func() {
 			n.events.Add(adminapi.KindLinkUp, epoch, "connected to leader "+s.Leader, "leader", s.Leader).Info("connected to leader")
 			n.logQuorumRestored(epoch)
+			n.faults.LinkUp(epoch, s.Leader)
 			post(func(r *role) { r.LinkIsUp() })
 		},
 		LinkLost: func(err error) {
 			n.events.Add(adminapi.KindLinkLost, epoch, fmt.Sprintf("lost the connection to leader %s: %v", s.Leader, textfmt.PlainError(err)), "leader", s.Leader).
 				Warn("disconnected from leader", "error", err)
+			n.recordLostLink(epoch)
 			post(func(r *role) { r.LinkIsLost() })
 		},
 		LeaderDead: func(reason string) {
@@ -110,7 +112,10 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("receiving a snapshot (%s) from %s, starting at position %d", e, s.Leader, e.Resumed),
 				"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End), "at", fmt.Sprint(e.Resumed)).Info("receiving snapshot")
 		},
-		SnapshotReceived:   func(e repl.SnapshotEvent) { post(func(r *role) { r.installSnapshot(s, e) }) },
+		SnapshotReceived: func(e repl.SnapshotEvent) {
+			n.faults.ExcuseLink()
+			post(func(r *role) { r.installSnapshot(s, e) })
+		},
 		NoSpaceForSnapshot: func(e repl.SnapshotEvent) { post(func(r *role) { r.clearLogForSnapshot(s, e) }) },
 		Fenced: func(higher record.Epoch) {
 			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("leader %s of epoch %d was fenced by the newer epoch %d", s.Leader, s.Epoch, higher)).
@@ -125,6 +130,14 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 			n.cfg.Logger.Error("rejected by leader", "epoch", epoch, "leader", s.Leader, "reason", text)
 		},
 		LogFailed: n.handleLogError,
+	}
+}
+
+// recordLostLink records a possible break of the replication link, unless a disk fault explains it.
+func (n *Node) recordLostLink(epoch uint64) {
+	fault, _ := n.health.DiskProblem()
+	if fault == "" {
+		n.faults.LinkLost(epoch)
 	}
 }
 

@@ -19,7 +19,7 @@ func (n *Node) markRequested(epoch uint64) {
 	n.mail.wake() // the next iteration of the role loop publishes the epoch
 }
 
-// announceTimeout limits the wait in announceExit.
+// announceTimeout limits the waits in announceExit and recordRequestedKill.
 const announceTimeout = 250 * time.Millisecond
 
 // announceExit tells all nodes that this leader is about to exit on request. It waits until ZooKeeper
@@ -37,5 +37,19 @@ func (n *Node) announceExit() {
 		if !s.Connected || slices.ContainsFunc(s.Members, func(m group.Member) bool { return m.Data.Requested >= uint64(l.epoch) }) {
 			return
 		}
+	}
+}
+
+// recordRequestedKill keeps the next process from counting a kill as a crash. A stalled disk must not
+// prevent the kill, so the wait is limited.
+func (n *Node) recordRequestedKill() {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		n.logClosed("crash history", n.faults.Close())
+	}()
+	select {
+	case <-done:
+	case <-time.After(announceTimeout):
 	}
 }

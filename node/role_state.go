@@ -41,6 +41,7 @@ func (s *roleState) setStatus(rs roleStatus) {
 	s.view.status = rs
 	if rs.leader != "" {
 		s.view.elections.Observe(time.Now(), rs.epoch)
+		s.view.elections.Leader = rs.leader
 	}
 }
 

@@ -105,6 +105,7 @@ func (c *Cluster) do(ctx context.Context, verb, target string, watched bool) err
 // recordFault adds a fault to the event log and the failover tracker. The description defaults to
 // the action name and the target. The last argument is the node that may lose leadership.
 func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
+	c.lastAction.Store(new(time.Now()))
 	if v.Hidden {
 		return
 	}

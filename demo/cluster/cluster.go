@@ -73,6 +73,7 @@ type Cluster struct {
 	faultInjected atomic.Bool // at least one fault has been injected
 	// faultedEpoch is the epoch that an injected fault may end, until reportInjectedElection has reported it.
 	faultedEpoch atomic.Uint64
+	lastAction   atomic.Pointer[time.Time] // time of the last fault or repair; nil before the first
 
 	exercise struct {
 		sync.Mutex

@@ -42,6 +42,7 @@ func (c *Cluster) runStatus(ctx context.Context, m *member) {
 			s := c.pollStatus(ctx, m).Status
 			c.addMissingMembers(m, s)
 			c.reportInjectedElection(m, s)
+			c.reportInjectedFaults(m, s)
 		}
 		sleep.For(ctx, every)
 	}
@@ -73,6 +74,26 @@ func (c *Cluster) reportInjectedElection(leader *member, s adminapi.Status) {
 	if leader.api.MarkRequested(ctx, epoch) == nil { // after an error, the next status poll tries again
 		c.faultedEpoch.CompareAndSwap(epoch, 0)
 	}
+}
+
+// recoveryTime is how long after an action a node may need to start or to reconnect.
+const recoveryTime = 30 * time.Second
+
+// reportInjectedFaults tells a node that the demo's actions caused its crashes and link breaks. The
+// node would otherwise count them towards the problems repeated-crashes and unstable-link.
+func (c *Cluster) reportInjectedFaults(m *member, s adminapi.Status) {
+	last := c.lastAction.Load()
+	if last == nil {
+		return
+	}
+	until := last.Add(recoveryTime)
+	injected := func(f adminapi.Fault) bool { return !f.At.After(until) }
+	if !slices.ContainsFunc(slices.Concat(s.History.Crashes, s.History.LinkBreaks), injected) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
+	defer cancel()
+	_ = m.api.MarkFaultsRequested(ctx, until) // after an error, the next status poll tries again
 }
 
 // pollStatus requests the status of a node and caches the result.

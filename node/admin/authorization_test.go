@@ -62,6 +62,7 @@ var needs = map[string]auth.Role{
 	"DELETE /v1/clients/{id}":                  auth.Operate,
 	"DELETE /v1/schedules":                     auth.Operate,
 	"POST /v1/transfer":                        auth.Operate,
+	"POST /v1/faults/requested":                auth.Admin,
 	"POST /v1/election/requested":              auth.Admin,
 	"GET /v1/backup":                           auth.Admin,
 	"DELETE /v1/queues/{queue}":                auth.Admin,
@@ -128,7 +129,8 @@ func startWithUsers(t *testing.T) testServer {
 	ring.Add("a", 1, "for who streams events")
 	operator := &fakeOperator{}
 	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Reporter: &fakeNode{shutdown: make(chan struct{})}, Controller: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Elections: fakeElections{}, Events: ring,
-		Users: users, Routes: routes, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
+		ForgetFaults: func(time.Time) {},
+		Users:        users, Routes: routes, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	t.Cleanup(tr.CloseIdleConnections)
 	return testServer{ln.Addr().String(), passcode, log, changes, &http.Client{Transport: tr}, operator}

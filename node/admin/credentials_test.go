@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -71,6 +72,8 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 			defer r.Close()
 			return errorOf(io.ReadAll(r))
 		},
+
+		"MarkFaultsRequested": func() error { return c.MarkFaultsRequested(ctx, time.Now()) },
 	}
 }
 

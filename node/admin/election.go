@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"time"
 
 	"baton/node/admin/adminapi"
 )
@@ -34,6 +35,16 @@ func (s *Server) handleMarkRequested(w http.ResponseWriter, r *http.Request) {
 	} else {
 		writeJSON(w, struct{}{})
 	}
+}
+
+func (s *Server) handleMarkFaults(w http.ResponseWriter, r *http.Request) {
+	until, err := time.Parse(time.RFC3339, r.URL.Query().Get("until"))
+	if err != nil {
+		badRequest(w, "the parameter until must be a time such as 2026-01-02T15:04:05Z")
+		return
+	}
+	s.cfg.ForgetFaults(until)
+	writeJSON(w, struct{}{})
 }
 
 // maxRecoveryBytes is the maximum size of a recovery request.

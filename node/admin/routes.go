@@ -85,6 +85,7 @@ func (s *Server) routes() []route {
 		{"skip", "POST /v1/skip", auth.Admin, s.handleSkip},
 		{"recover", "POST /v1/recovery", auth.Admin, s.recoveryHandler(true)},
 		{"mark election", "POST /v1/election/requested", auth.Admin, s.handleMarkRequested},
+		{"mark faults", "POST /v1/faults/requested", auth.Admin, s.handleMarkFaults},
 		{"members", "POST /v1/members", auth.Admin, s.handleChangeMembers},
 		{"revoke", revokeRoute, auth.Admin, s.handleRevoke},
 		{"claim node ID", "POST /v1/identity/claims", auth.Admin, s.handleClaim},

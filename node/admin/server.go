@@ -62,17 +62,19 @@ type Config struct {
 	Controller Controller
 	Operator   Operator
 	Elections  Elections
-	Guard      QuorumGuard // nil disables the protection of the quorum
-	Revoker    Revoker
-	Restarter  Restarter
-	Events     *events.Ring
-	Log        *events.Lines       // source of GET /v1/log
-	Settings   adminapi.Config     // response of GET /v1/config
-	Audit      *audit.Log          // nil disables the audit log
-	Metrics    http.Handler        // serves GET /metrics
-	Token      string              // bearer token that grants the admin role; empty disables it
-	Users      *auth.Authenticator // nil if there is no users file
-	Process    string              // random ID of this process
+	// ForgetFaults removes the node's crashes and link breaks up to a time from its history.
+	ForgetFaults func(until time.Time)
+	Guard        QuorumGuard // nil disables the protection of the quorum
+	Revoker      Revoker
+	Restarter    Restarter
+	Events       *events.Ring
+	Log          *events.Lines       // source of GET /v1/log
+	Settings     adminapi.Config     // response of GET /v1/config
+	Audit        *audit.Log          // nil disables the audit log
+	Metrics      http.Handler        // serves GET /metrics
+	Token        string              // bearer token that grants the admin role; empty disables it
+	Users        *auth.Authenticator // nil if there is no users file
+	Process      string              // random ID of this process
 	// Routes holds the routes that a move would bypass. It is required if Users is set.
 	Routes *brokerroute.Table
 	// BrokerName is the default brokerName in the names of MBeans.

@@ -55,7 +55,8 @@ func startWith(t *testing.T, f interface {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ring := events.New("n1", 16, nil)
-	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Reporter: f, Controller: f, Operator: o, Elections: fakeElections{}, Events: ring, Token: token, Metrics: http.NotFoundHandler()})
+	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Reporter: f, Controller: f, Operator: o, Elections: fakeElections{}, Events: ring, Token: token, Metrics: http.NotFoundHandler(),
+		ForgetFaults: func(time.Time) {}})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}, ring
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/admin/problem"
 	"baton/node/nodetest"
 	"baton/node/tcpproxy"
 )
@@ -42,4 +43,30 @@ func TestRequestedElectionsAreNotRecorded(t *testing.T) {
 		c.Link(id, leader).Partition(tcpproxy.PartitionSilent)
 	}
 	awaitRecorded(survivors, 1)
+}
+
+func TestRepeatedLinkBreaksOutlastALeaderChange(t *testing.T) {
+	skipUnlessLong(t)
+	t.Parallel()
+	c := nodetest.Start(t, nodetest.Config{Links: true})
+	for range 3 {
+		require.NoError(t, c.Transfer(c.Healthy(), ""))
+	}
+	leader := c.Healthy()
+	victim := c.Followers(leader)[0]
+	require.Empty(t, c.Status(victim).History.LinkBreaks, "a transfer is not a break")
+	for breaks := 1; breaks <= 3; breaks++ {
+		c.Link(victim, leader).ResetConnections()
+		c.Until("the follower has reconnected", func() string {
+			got := c.Status(victim).History.LinkBreaks
+			if len(got) < breaks {
+				return fmt.Sprint(got)
+			}
+			return ""
+		})
+		c.Healthy()
+	}
+	require.NoError(t, c.Transfer(leader, ""))
+	c.Healthy()
+	awaitOnlyProblem(c, problem.UnstableLink, victim)
 }

@@ -82,6 +82,13 @@ func (c *Client) MarkRequested(ctx context.Context, epoch uint64) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/election/requested", url.Values{"epoch": {strconv.FormatUint(epoch, 10)}}, nil)
 }
 
+// MarkFaultsRequested tells one node that an operator caused its crashes and link breaks up to a time,
+// by the node's clock. They then do not count as a problem.
+func (c *Client) MarkFaultsRequested(ctx context.Context, until time.Time) error {
+	query := url.Values{"until": {until.Format(time.RFC3339Nano)}}
+	return c.callJSON(ctx, http.MethodPost, "/v1/faults/requested", query, nil)
+}
+
 // UnreachableError means that a request got no response.
 type UnreachableError struct {
 	Address string // admin address of the node

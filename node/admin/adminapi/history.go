@@ -12,6 +12,16 @@ type History struct {
 	// Elections lists the most recent leader changes that the node has observed, oldest first.
 	// It omits those that an operator requested.
 	Elections []Election `json:"elections,omitempty"`
+	// Crashes lists the node's recent starts that followed a crash, and LinkBreaks its recent
+	// reconnections to the same leader. Both are oldest first, and omit requested faults.
+	Crashes    []Fault `json:"crashes,omitempty"`
+	LinkBreaks []Fault `json:"link_breaks,omitempty"`
+}
+
+// Fault is a crash or a broken replication link from which a node has recovered.
+type Fault struct {
+	At     time.Time `json:"at"`               // time of the recovery
+	Leader string    `json:"leader,omitempty"` // other end of the link
 }
 
 // Symptom is a lasting condition of a node, destination, transaction or client. The kind determines
@@ -43,4 +53,6 @@ type Symptom struct {
 type Election struct {
 	Epoch uint64    `json:"epoch"`
 	At    time.Time `json:"at"` // when the node first led or followed the epoch
+	// Previous is the leader before the change; empty if the node did not know it.
+	Previous string `json:"previous,omitempty"`
 }

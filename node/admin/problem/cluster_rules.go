@@ -42,6 +42,8 @@ func (f *finder) checkCluster() {
 		f.checkZooKeeper()
 		f.checkZooKeeperServers()
 	}
+	f.checkCrashes()
+	f.checkLinkBreaks()
 	f.checkElections()
 	f.checkPasswordRotation()
 	for _, n := range f.Nodes {
@@ -263,7 +265,9 @@ func (f *finder) checkElections() {
 			ages[e.Epoch], node = max(ages[e.Epoch], s.Now.Sub(e.At)), s.Node
 		}
 	}
-	maps.DeleteFunc(ages, func(_ uint64, age time.Duration) bool { return age > electionWindow })
+	maps.DeleteFunc(ages, func(epoch uint64, age time.Duration) bool {
+		return age > electionWindow || f.followsRepeatedCrash(epoch)
+	})
 	if len(ages) < electionsMin {
 		return
 	}

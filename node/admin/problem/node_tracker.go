@@ -107,6 +107,8 @@ type ElectionLog struct {
 	Epoch uint64
 	// Requested is the highest epoch that was passed to MarkRequested.
 	Requested uint64
+	// Leader is the leader of Epoch, if known. Set it after each call to Observe.
+	Leader string
 	// Recent holds the last leader changes. The methods never modify a slice that they have stored here.
 	Recent []adminapi.Election
 
@@ -120,7 +122,7 @@ func (l *ElectionLog) Observe(now time.Time, epoch uint64) {
 	}
 	if l.Epoch > 0 {
 		kept := l.Recent[max(len(l.Recent)+1-maxElections, 0):]
-		l.Recent = append(slices.Clip(kept), adminapi.Election{Epoch: epoch, At: now})
+		l.Recent = append(slices.Clip(kept), adminapi.Election{Epoch: epoch, At: now, Previous: l.Leader})
 	}
 	l.previous, l.Epoch = l.Epoch, epoch
 	l.dropRequested()

@@ -58,6 +58,8 @@ const (
 	QueueAlarm        Kind = "queue-alarm"
 	DedupWindowShort  Kind = "dedup-window-short"
 	RepeatedElections Kind = "repeated-elections"
+	RepeatedCrashes   Kind = "repeated-crashes"
+	UnstableLink      Kind = "unstable-link"
 	QuarantinedLog    Kind = "quarantined-log"
 	CertificateExpiry Kind = "certificate-expiry"
 	ClockSkew         Kind = "clock-skew"
@@ -67,7 +69,7 @@ const (
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
 var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DataLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, SendsStalled, CorruptLog, RedundancyLost, FollowerLagging,
-	ZooKeeperServer,
+	RepeatedCrashes, UnstableLink, ZooKeeperServer,
 	PeerUnreachable, DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, MessagesExpiring, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
 	ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration,
 	StatusUnavailable}

@@ -96,6 +96,7 @@ type Parts struct {
 	Users       func() *adminapi.Users // nil without a users file
 	ZKAuth      func() *adminapi.ZooKeeperAuth
 	ZKEnsemble  func() []adminapi.ZooKeeperServer
+	Faults      func() (crashes, linkBreaks []adminapi.Fault)
 	Storage     func() adminapi.Storage
 	Halt        func() *adminapi.Halt
 	DiskProblem func() (fault adminapi.DiskFault, reason string)

@@ -123,6 +123,7 @@ func (c *Collector) currentWorkload() *workloadFindings {
 func (c *Collector) addHistory(s *adminapi.Status, elections []adminapi.Election) {
 	w := c.currentWorkload()
 	s.History = adminapi.History{Symptoms: w.Symptoms, Omitted: w.Omitted, Elections: elections}
+	s.History.Crashes, s.History.LinkBreaks = c.cfg.Parts.Faults()
 	if own := c.history.node.Load(); own != nil {
 		s.History.Symptoms = slices.Concat(*own, w.Symptoms)
 	}

@@ -40,6 +40,7 @@ func TestStatusCombinesTheRoleAndTheParts(t *testing.T) {
 		Parts: Parts{Security: zero[adminapi.Security], ZKAuth: zero[*adminapi.ZooKeeperAuth], Storage: zero[adminapi.Storage], Halt: zero[*adminapi.Halt],
 			Stopping: zero[bool], Probes: zero[map[string]readiness.Probes], ClusterSize: func() int { return 5 },
 			ZKEnsemble:  zero[[]adminapi.ZooKeeperServer],
+			Faults:      func() (crashes, linkBreaks []adminapi.Fault) { return nil, nil },
 			Users:       func() *adminapi.Users { return &adminapi.Users{Count: 2, Digest: "d"} },
 			DiskProblem: func() (adminapi.DiskFault, string) { return adminapi.DiskFull, "full" }}})
 	got := c.Status()
