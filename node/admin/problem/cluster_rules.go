@@ -97,6 +97,10 @@ func (f *finder) addNoQuorum(l *adminapi.Status) {
 			"Its followers are running, but do not receive its log."
 		p.Command = logsCommand(l.Node)
 	}
+	if f.lostDataOnQuorum(l) {
+		p.Action = "Too many nodes have lost their data. Create a backup, and then recover from the quorum loss."
+		p.Command = command("help disaster-recovery")
+	}
 	f.addOutage(p, max(time.Duration(l.Counters.NoQuorumMS)*time.Millisecond, f.age(NoLeader, "")), "no quorum", cause+"; sends are blocked")
 }
 

@@ -58,3 +58,14 @@ func TestUnstableLink(t *testing.T) {
 	require.Len(t, list, 1)
 	require.Contains(t, describe(list), "unstable-link n1 | replication with its followers interrupted")
 }
+
+func TestQuorumWithoutDataNeedsRecovery(t *testing.T) {
+	c := newCluster()
+	for i, s := range []*adminapi.Status{c.n2, c.n3} {
+		s.DiskFault = adminapi.DiskDataLost
+		c.loseSync(i, adminapi.Follower{Connected: true, State: adminapi.StateDataLost})
+	}
+	list := c.run(0, nil)
+	require.Len(t, list, 3)
+	require.Equal(t, "baton help disaster-recovery", list[0].Command)
+}

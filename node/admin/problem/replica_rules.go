@@ -70,6 +70,17 @@ func (f *finder) anyLostData() bool {
 	return listed || slices.ContainsFunc(f.Nodes, hasLostData)
 }
 
+// lostDataOnQuorum reports whether the nodes that still have their data are too few for a quorum.
+func (f *finder) lostDataOnQuorum(l *adminapi.Status) bool {
+	intact := l.Quorum.Replicas
+	for _, n := range f.Nodes {
+		if hasLostData(n) {
+			intact--
+		}
+	}
+	return intact < l.Quorum.Size
+}
+
 // checkReplica reports a member that is not in sync, and returns its state as a phrase such as "is
 // down". It returns "" for a member that is in sync. The report n is nil if the caller did not query
 // the member.
