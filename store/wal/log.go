@@ -272,7 +272,7 @@ type Metrics struct {
 	Batches uint64 // number of appended batches
 	Bytes   uint64 // bytes written to segments
 	Groups  uint64 // number of write calls, each for a group of batches
-	Flushes uint64 // number of syncs of log data
+	Flushes uint64 // number of syncs of log data, without those that end a segment
 
 	FlushTotal time.Duration
 	FlushMax   time.Duration

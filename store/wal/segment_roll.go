@@ -56,7 +56,6 @@ func (l *Log) rollSegment(old *segment, base record.Position) error {
 		l.mu.space.tail.file--
 		l.mu.segments = append(l.mu.segments, next)
 		l.advanceFlush(base)
-		l.mu.metrics.Flushes++
 	}
 	l.resetDemand()
 	l.transition(logstate.EndRoll)

@@ -84,6 +84,20 @@ func TestCachedReadsMatchFileReads(t *testing.T) {
 	}
 }
 
+// The status divides the total duration by the count to detect a slow disk.
+func TestEveryCountedFlushHasADuration(t *testing.T) {
+	disk := vfstest.NewMem()
+	l, _ := open(t, disk)
+	fill(t, l, 1, 40, 700)
+	require.Greater(t, len(segmentBases(t, disk)), 1, "the log has started a new segment")
+	m := l.Metrics()
+	var timed uint64
+	for _, count := range m.FlushBuckets {
+		timed += count
+	}
+	require.Equal(t, timed, m.Flushes)
+}
+
 func TestCork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := open(t, vfstest.NewMem())
