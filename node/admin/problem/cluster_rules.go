@@ -42,6 +42,7 @@ func (f *finder) checkCluster() {
 		f.checkZooKeeper()
 		f.checkZooKeeperServers()
 	}
+	f.explainPartitions()
 	f.checkCrashes()
 	f.checkLinkBreaks()
 	f.checkElections()

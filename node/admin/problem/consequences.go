@@ -2,6 +2,7 @@ package problem
 
 import (
 	"slices"
+	"strings"
 
 	"baton/node/admin/adminapi"
 )
@@ -20,8 +21,7 @@ var (
 // nodes explain. The entries of these faults then degrade the cluster in its place, and state the
 // remaining redundancy.
 //
-// An outage stays in the list. It gets the advice of a known fault, unless a node is missing for
-// another reason.
+// An outage stays in the list. It gets the advice of a known fault.
 func (f *finder) removeConsequences() {
 	all := f.sorted()
 	causes := make([][]*Problem, len(all))
@@ -86,15 +86,24 @@ func (f *finder) absorb(cause *Problem, effect Problem) {
 	f.reasons = slices.DeleteFunc(f.reasons, func(reason string) bool { return reason == effect.reason })
 }
 
-// adviseOutage gives an outage the advice of the first known fault, if known faults explain all missing
-// nodes.
+// adviseOutage gives an outage the advice of the first known fault. If other nodes are missing without a
+// known fault, the advice names both remedies.
 func (f *finder) adviseOutage() {
 	outage := slices.IndexFunc(f.list, func(p Problem) bool { return p.Kind == NoLeader || p.Kind == QuorumLost })
 	cause := slices.IndexFunc(f.list, func(p Problem) bool { return len(p.explains) > 0 && p.Degrades })
-	hasUnexplained := slices.ContainsFunc(f.list, func(p Problem) bool {
-		return p.Kind == RedundancyLost || p.Kind == ZooKeeperLost
-	})
-	if outage < 0 || cause < 0 || hasUnexplained || f.Outage.Remedy != "" {
+	lostZooKeeper := slices.ContainsFunc(f.list, func(p Problem) bool { return p.Kind == ZooKeeperLost })
+	if outage < 0 || cause < 0 || lostZooKeeper || f.Outage.Remedy != "" {
+		return
+	}
+	var missing []string
+	for _, p := range f.list {
+		if p.Kind == RedundancyLost {
+			missing = append(missing, p.Label)
+		}
+	}
+	if len(missing) > 0 {
+		f.list[outage].Action = "Start or reconnect " + strings.Join(missing, " or ") +
+			", or correct the fault of " + f.list[cause].Label + "."
 		return
 	}
 	f.list[outage].Action = f.list[cause].Label + ": " + f.list[cause].Action

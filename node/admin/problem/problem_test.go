@@ -145,8 +145,8 @@ func TestIncidents(t *testing.T) {
 		"isolated follower": {once(func(c *cluster) {
 			c.n2.ZooKeeper.Connected, c.n2.Link.Connected, c.n2.Role, c.n2.Reason = false, false, adminapi.RoleElecting, "ZooKeeper is unreachable"
 			c.loseSync(0, adminapi.Follower{})
-		}), "WARN zookeeper-unreachable n2 | disconnected from ZooKeeper for 40s; it cannot vote | baton node logs --tail 50 n2\n" +
-			"WARN redundancy-lost n2 | disconnected from leader n1 for 40s; one more failure loses quorum | baton node logs --tail 50 n2"},
+		}), "WARN zookeeper-unreachable n2 | disconnected from ZooKeeper for 40s; it cannot vote and does not replicate; " +
+			"one more failure loses quorum | baton node logs --tail 50 n2"},
 		"full disk": {once(func(c *cluster) { c.n3.DiskFault = adminapi.DiskFull }),
 			"CRIT disk-full n3 | disk full for 40s; the node cannot store messages | baton queue list --sort bytes --top 10"},
 		"filling disk": {once(func(c *cluster) { c.n3.Process = adminapi.Process{DiskTotal: 10 << 30, DiskFree: 1 << 30} }),

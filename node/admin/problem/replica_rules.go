@@ -174,6 +174,8 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 		return s.Halt.String()
 	case s.Role == adminapi.RoleLeader:
 		return fmt.Sprintf("is a stale leader of epoch %d", s.Epoch)
+	case s.Role != adminapi.RoleFollower && s.DiskFault != "": // checkDisk gives the reason
+		return "is " + s.Role
 	case s.Role != adminapi.RoleFollower:
 		return fmt.Sprintf("is %s: %s", s.Role, cmp.Or(s.Reason, s.State))
 	case s.Leader != l.Node || s.Epoch != l.Epoch:

@@ -1,0 +1,42 @@
+package problem
+
+// explainPartitions finds the nodes that have lost both ZooKeeper and their replication links. A
+// partition is the probable cause, so the entry about ZooKeeper explains the missing links.
+func (f *finder) explainPartitions() {
+	for s := range f.members {
+		p := f.problemOf(s.Node, ZooKeeperLost)
+		isDenied := s.ZooKeeper.Auth != nil && s.ZooKeeper.Auth.Denied
+		switch {
+		case p == nil, isDenied:
+			continue
+		case s == f.leader && !s.Quorum.OK:
+			p.nodes = f.nodesWithSession()
+		case f.problemOf(s.Node, RedundancyLost) != nil:
+			p.Cause += " and does not replicate"
+		default:
+			continue
+		}
+		p.explains = []Kind{RedundancyLost}
+		p.Action += " " + s.Node + " may be partitioned from the other nodes too."
+	}
+}
+
+// problemOf returns the entry of f.list that has the given node and kind, or nil.
+func (f *finder) problemOf(node string, kind Kind) *Problem {
+	for i, p := range f.list {
+		if p.Object == OnNode && p.Name == node && p.Kind == kind {
+			return &f.list[i]
+		}
+	}
+	return nil
+}
+
+// nodesWithSession returns the members that report a ZooKeeper connection.
+func (f *finder) nodesWithSession() (nodes []string) {
+	for s := range f.members {
+		if s.ZooKeeper.Connected {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	return nodes
+}
