@@ -11,6 +11,21 @@ import (
 	"baton/tui/tuitest"
 )
 
+func TestDemoIsNotHealthyWhileItsClientsCannotReachTheLeader(t *testing.T) {
+	s := tuitest.Healthy()
+	for _, n := range s.Nodes {
+		s.Links = []data.Link{{Kind: data.LinkClient, From: "clients", To: n.ID, Cut: true}}
+		s.Derive()
+		if n.ID != s.Leader {
+			require.Equal(t, data.HealthHealthy, s.Health)
+			continue
+		}
+		require.Equal(t, data.HealthStalled, s.Health)
+		require.Len(t, s.Problems, 1)
+		require.Contains(t, s.Problems[0].Cause, "the clients cannot reach leader "+n.ID)
+	}
+}
+
 func TestHealth(t *testing.T) {
 	want := map[string]data.Health{
 		"healthy": data.HealthHealthy, "catching-up": data.HealthDegraded, "failover": data.HealthFailover,

@@ -22,6 +22,11 @@ func (s *Snapshot) healthInput() problem.Cluster {
 		c.LastSeen[s.Nodes[i].ID] = s.Nodes[i].SeenAt
 		c.Nodes = append(c.Nodes, s.reportOf(&s.Nodes[i]))
 	}
+	for _, link := range s.Links {
+		if link.Kind == LinkClient && link.Cut {
+			c.PartitionedFromClients = append(c.PartitionedFromClients, link.To)
+		}
+	}
 	if v := s.Tree.View; s.Tree.Up() {
 		c.Outage = election.DiagnoseResponding(v, func(m election.Member) bool {
 			n := s.NodeByID(m.Node)

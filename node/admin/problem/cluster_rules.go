@@ -35,6 +35,7 @@ func (f *finder) checkCluster() {
 		return
 	}
 	f.checkAvailability()
+	f.checkClientPartition()
 	f.checkReplicas()
 	f.checkAccess()
 	f.checkPaths()

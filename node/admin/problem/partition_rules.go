@@ -1,5 +1,25 @@
 package problem
 
+import "slices"
+
+// checkClientPartition reports a leader that could serve clients, but that they cannot reach.
+func (f *finder) checkClientPartition() {
+	leader := f.leaderID()
+	if !f.serves() || !slices.Contains(f.PartitionedFromClients, leader) {
+		return
+	}
+	f.unavailable = Stalled
+	f.add(Problem{
+		Kind:     SendsStalled,
+		Severity: Critical,
+		Object:   OnCluster,
+		Degrades: true,
+		Action:   "Reconnect the clients to " + leader + ", or transfer leadership.",
+		Command:  command("cluster transfer-leader"),
+		reason:   "the clients cannot reach leader " + leader,
+	}, unknownAge, "no send confirmed", ": the clients cannot reach leader "+leader)
+}
+
 // explainPartitions finds the nodes that have lost both ZooKeeper and their replication links. A
 // partition is the probable cause, so the entry about ZooKeeper explains the missing links.
 func (f *finder) explainPartitions() {

@@ -163,6 +163,9 @@ type Cluster struct {
 	// LastSeen holds the time of each node's last response, if the caller polls the nodes. A new leader
 	// does not know how long a node was down before the election.
 	LastSeen map[string]time.Time
+	// PartitionedFromClients lists the nodes that the clients cannot reach. Only the demo knows this,
+	// because its clients connect through its proxies.
+	PartitionedFromClients []string
 	// Epoch is the epoch in ZooKeeper; 0 if unknown. The leader of an older epoch is stale.
 	Epoch uint64
 	// Outage is the result of [election.Diagnose]. It explains a missing leader or quorum.
