@@ -274,7 +274,7 @@ func demoCLISettings(c *cluster.Cluster) data.CLI {
 func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson, warn func(error), observed *runreport.Report) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
-	src, closeTree, err := localSource(ctx, "demo", c, local.NewCluster(c, demoCLISettings(c)), view, logger)
+	src, closeTree, err := LocalSource(ctx, "demo", c, local.NewCluster(c, demoCLISettings(c)), view, logger)
 	if err != nil {
 		cancel()
 		return nil, err
@@ -336,7 +336,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	}()
 	course := f.newCourse(ctx, c)
 	var rec *record.Writer
-	src, closeTree, err := localSource(ctx, "demo", c, adapter, course.View, logger)
+	src, closeTree, err := LocalSource(ctx, "demo", c, adapter, course.View, logger)
 	if err == nil {
 		notices := tui.NewNotices()
 		warn := consoleWarning(src, notices)
@@ -429,9 +429,9 @@ func consoleLog(dir string) (*slog.Logger, func()) {
 	return slog.New(slog.NewTextHandler(file, nil)), func() { file.Close() }
 }
 
-// localSource returns the console's data source for a local cluster, and a function that closes its
+// LocalSource returns the console's data source for a local cluster, and a function that closes its
 // ZooKeeper connection.
-func localSource(ctx context.Context, name string, c *cluster.Cluster, local data.Local, view func() *data.Lesson, logger *slog.Logger) (*data.Source, func(), error) {
+func LocalSource(ctx context.Context, name string, c *cluster.Cluster, local data.Local, view func() *data.Lesson, logger *slog.Logger) (*data.Source, func(), error) {
 	tree, err := watchTree(cli.Target{Servers: c.ZooKeeper(), Path: c.ZKPath()}, logger)
 	if err != nil {
 		return nil, nil, err

@@ -257,7 +257,7 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config, sea
 	logger, began := slog.New(slog.DiscardHandler), time.Now()
 	traffic := f.seatLoad()
 	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
-	src, closeTree, err := localSource(ctx, seat.Title(), c, local.NewCluster(c, demoCLISettings(c)), course.View, logger)
+	src, closeTree, err := LocalSource(ctx, seat.Title(), c, local.NewCluster(c, demoCLISettings(c)), course.View, logger)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
