@@ -31,8 +31,15 @@ const exitUsage = 64
 // builtAs names the environment variable in which TestMain stores the path of the binary.
 const builtAs = "BATON_BINARY_UNDER_TEST"
 
+// childTest names the environment variable that is set if a test has started this process to run one of
+// its subtests. The process uses the binary of its parent.
+const childTest = "BATON_CHILD_TEST"
+
 // TestMain builds the binary once for all tests.
 func TestMain(m *testing.M) {
+	if os.Getenv(childTest) != "" {
+		os.Exit(m.Run())
+	}
 	if os.Getenv(builtAs) != "" {
 		fmt.Fprintln(os.Stderr, "the tests were started in place of the command")
 		os.Exit(1)
