@@ -16,7 +16,7 @@ const (
 )
 
 // BackOffWhenRejected returns a transport for callers that poll. After a GET request has failed
-// authentication, the transport repeats that result for the same host and path without sending a
+// authentication, the transport repeats that result for the same URL without sending a
 // request. The pause grows from 1 s to 10 s. The transport is safe for concurrent use.
 func BackOffWhenRejected(base http.RoundTripper) http.RoundTripper {
 	return &backoffTransport{base: base, rejections: map[string]rejection{}}
@@ -26,7 +26,7 @@ type backoffTransport struct {
 	base http.RoundTripper
 
 	mu         sync.Mutex
-	rejections map[string]rejection // by host and path
+	rejections map[string]rejection // by URL
 }
 
 // rejection is the result of a request that has failed authentication.
@@ -49,7 +49,7 @@ func (t *backoffTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method != http.MethodGet {
 		return t.base.RoundTrip(r)
 	}
-	key := r.URL.Host + r.URL.Path
+	key := r.URL.String() // a query parameter can require a higher role
 	t.mu.Lock()
 	last := t.rejections[key]
 	t.mu.Unlock()
