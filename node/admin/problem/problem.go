@@ -68,11 +68,46 @@ const (
 
 // Kinds lists all kinds. Problems of equal severity are sorted in this order, which puts causes
 // before their effects.
-var Kinds = []Kind{NoLeader, QuorumLost, Halted, ZooKeeperLost, DataLost, DiskFull, DiskSlow, CorruptIndex, ApplyLagging, SendsStalled, CorruptLog, RedundancyLost, FollowerLagging,
-	RepeatedCrashes, UnstableLink, ZooKeeperServer,
-	PeerUnreachable, DiskFilling, QueueFull, ClientsRefused, ConsumerStalled, MessagesExpiring, DeadLettering, QueuePaused, NoConsumers, BacklogGrowing, TopicBlocked, TopicDropping, OldTransaction,
-	ConnectionChurn, QueueAlarm, DedupWindowShort, RepeatedElections, QuarantinedLog, CertificateExpiry, ClockSkew, Configuration,
-	StatusUnavailable}
+var Kinds = []Kind{
+	NoLeader,
+	QuorumLost,
+	Halted,
+	ZooKeeperLost,
+	DataLost,
+	DiskFull,
+	DiskSlow,
+	CorruptIndex,
+	ApplyLagging,
+	SendsStalled,
+	CorruptLog,
+	RedundancyLost,
+	FollowerLagging,
+	RepeatedCrashes,
+	UnstableLink,
+	ZooKeeperServer,
+	PeerUnreachable,
+	DiskFilling,
+	QueueFull,
+	ClientsRefused,
+	ConsumerStalled,
+	MessagesExpiring,
+	DeadLettering,
+	QueuePaused,
+	NoConsumers,
+	BacklogGrowing,
+	TopicBlocked,
+	TopicDropping,
+	OldTransaction,
+	ConnectionChurn,
+	QueueAlarm,
+	DedupWindowShort,
+	RepeatedElections,
+	QuarantinedLog,
+	CertificateExpiry,
+	ClockSkew,
+	Configuration,
+	StatusUnavailable,
+}
 
 // Severity is the urgency of a problem.
 type Severity string
