@@ -421,7 +421,7 @@ func (l *leadership) observeProgress(st repl.LeaderStatus) (confirmed bool, o st
 			o.Followers = append(o.Followers, stall.Follower{
 				Node:       peer.Node,
 				Sent:       peer.Next,
-				Received:   peer.Received,
+				Received:   peer.Arrived,
 				Flushed:    peer.Flushed,
 				Snapshot:   peer.Snapshot,
 				Backlogged: peer.Backlogged,

@@ -45,7 +45,13 @@ func (l *link) sendAcks() error {
 			}
 		}
 		if due || p.Flush > sent.Flush || l.ackWrites && p.Written > sent.Written {
-			err := l.conn.Send(f.cfg.Epoch, wire.Ack{Received: p.Written, Flushed: p.Flush, Applied: f.cfg.Applied(), Backlogged: l.backlogged.Swap(false)})
+			err := l.conn.Send(f.cfg.Epoch, wire.Ack{
+				Received:   p.Written,
+				Flushed:    p.Flush,
+				Applied:    f.cfg.Applied(),
+				Partial:    l.conn.Partial(),
+				Backlogged: l.backlogged.Swap(false),
+			})
 			if err != nil {
 				return err
 			}

@@ -294,7 +294,9 @@ func (s *session) handleAck(a wire.Ack) error {
 		l.mu.Unlock()
 		return err
 	}
-	if s.pe.applied = a.Applied; a.Backlogged {
+	s.pe.prog.AckedPartial(a.Partial, l.Commit(), now)
+	s.pe.applied = a.Applied
+	if a.Backlogged {
 		s.pe.backlogged = now
 	}
 	if s.rttEnd != 0 && s.pe.prog.Match() >= s.rttEnd {

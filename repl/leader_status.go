@@ -22,6 +22,7 @@ type LeaderStatus struct {
 	CommitP50           time.Duration    // median of the recent commit latencies
 	CommitP99           time.Duration
 	Transferring        bool
+	LargeWrite          bool // the commit waits for a large write, which a voter is still storing
 }
 
 // QuorumStatus reports how many replicas are in sync.
@@ -39,6 +40,7 @@ type FollowerStatus struct {
 	State                     progress.State
 	Voter, Connected          bool
 	Received, Flushed         record.Position
+	Arrived                   record.Position // like Received, but with the part of a frame that has reached the follower
 	Applied, Next             record.Position
 	LagKnown                  bool // false until the follower has connected to this leader; LagBytes and Lag are then 0
 	LagBytes                  uint64
@@ -71,7 +73,11 @@ func (l *Leader) Status() LeaderStatus {
 		if f.LagBytes, f.LagKnown = pe.lag(end); f.LagBytes > 0 {
 			f.Lag = pe.prog.LagTime(end, now)
 		}
+		f.Arrived = pe.prog.Arrived()
 		f.Backlogged = pe.isBacklogged(now)
+		if f.Voter && pe.prog.IsStoringLargeWrite(s.Commit, now) {
+			s.LargeWrite = true
+		}
 		if f.Connected {
 			f.Remote = pe.remote
 		}
@@ -82,6 +88,7 @@ func (l *Leader) Status() LeaderStatus {
 		if g := pe.outgoing; g != nil {
 			f.State, f.Connected, f.Remote = progress.CatchingUp, true, pe.remote
 			f.Received, f.Snapshot = g.at, true
+			f.Arrived = g.at
 		}
 		s.Followers = append(s.Followers, f)
 	}

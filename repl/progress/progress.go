@@ -68,6 +68,7 @@ type Follower struct {
 	next     record.Position // end of the data sent
 	received record.Position
 	flushed  record.Position
+	arrived  record.Position // highest position that has reached the follower, including incomplete frames
 
 	from   record.Position // position at which the session started or the follower last fell behind
 	target record.Position // end of the leader's log when the session started
@@ -79,7 +80,9 @@ type Follower struct {
 	markAt   time.Time
 
 	leaderEnd  record.Position // end of the leader's log at the last Tick
-	graceUntil time.Time       // end of the grace period for the latest large write
+	largeEnd   record.Position // end of the latest large write
+	grace      time.Duration   // length of the grace period for that write
+	graceUntil time.Time       // end of the grace period
 }
 
 // A follower cannot acknowledge part of a batch, and one batch can exceed Config.LagBytes. After a
@@ -98,6 +101,8 @@ func New(cfg Config, now time.Time) Follower {
 func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
 	f.attached, f.state = true, Probing
 	f.next, f.received, f.flushed = next, 0, 0
+	f.arrived = 0
+	f.largeEnd = 0
 	f.from, f.target = next, leaderEnd
 	f.mark, f.markAt = leaderEnd, now
 	f.leaderEnd, f.graceUntil = leaderEnd, time.Time{}
@@ -136,6 +141,33 @@ func (f *Follower) Acked(received, flushed, leaderEnd record.Position, now time.
 	return moved, nil
 }
 
+// AckedPartial records that the follower has read some bytes of an incomplete frame. Call it after Acked.
+// While a large write is uncommitted, new bytes restart its grace period. The follower is then no further
+// behind than the quorum.
+func (f *Follower) AckedPartial(bytes uint64, commit record.Position, now time.Time) {
+	arrived := f.received + min(record.Position(bytes), f.next-f.received)
+	if arrived <= f.arrived {
+		return
+	}
+	f.arrived = arrived
+	if max(commit, f.received) < f.largeEnd {
+		f.startGrace(now)
+	}
+}
+
+func (f *Follower) startGrace(now time.Time) {
+	until := now.Add(f.grace)
+	if until.After(f.graceUntil) {
+		f.graceUntil = until
+	}
+}
+
+// IsStoringLargeWrite reports whether an in-sync follower is within the grace period of an uncommitted
+// large write.
+func (f *Follower) IsStoringLargeWrite(commit record.Position, now time.Time) bool {
+	return f.state == InSync && commit < f.largeEnd && now.Before(f.graceUntil)
+}
+
 // Tick updates the state for the current time and the current end of the leader's log.
 func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	f.observeWrite(leaderEnd, now)
@@ -169,9 +201,9 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 func (f *Follower) observeWrite(leaderEnd record.Position, now time.Time) {
 	if leaderEnd > f.leaderEnd+largeWrite {
 		transfer := time.Duration(min(leaderEnd-f.leaderEnd, record.MaxBatchSize)) * time.Second / graceRate
-		if until := now.Add(f.cfg.LagTime + transfer); until.After(f.graceUntil) {
-			f.graceUntil = until
-		}
+		f.largeEnd = leaderEnd
+		f.grace = f.cfg.LagTime + transfer
+		f.startGrace(now)
 	}
 	f.leaderEnd = max(f.leaderEnd, leaderEnd)
 }
@@ -183,6 +215,9 @@ func (f *Follower) IsAttached() bool { return f.attached }
 
 // Received returns the position up to which the follower has written the log.
 func (f *Follower) Received() record.Position { return f.received }
+
+// Arrived is like Received, but includes the part of a frame that has reached the follower.
+func (f *Follower) Arrived() record.Position { return f.arrived }
 
 // Flushed returns the position up to which the follower's log is on stable storage.
 func (f *Follower) Flushed() record.Position { return f.flushed }

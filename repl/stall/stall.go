@@ -7,8 +7,8 @@
 //     commit needs receives new data. A new connection or a heartbeat is not progress.
 //   - Its log is committed, a client waits for a receipt, and no client gets one.
 //
-// An idle leader and a slow leader are not stalled. A large write is one step without visible
-// progress, so it extends the time limit by its [WriteTime].
+// An idle leader and a slow leader are not stalled. A disk shows no progress during a large
+// write, so that write extends the time limit by its [WriteTime].
 package stall
 
 import (
@@ -62,7 +62,7 @@ type Observation struct {
 func (o Observation) Uncommitted() bool { return o.Commit < o.Append }
 
 // Follower is the leader's view of a connected voter. Received and Flushed are 0 until the first ack
-// of a connection.
+// of a connection. Received includes the part of a frame that has reached the follower.
 type Follower struct {
 	Node                    string
 	Sent, Received, Flushed record.Position

@@ -95,7 +95,8 @@ type Append struct {
 // Ack reports the follower's written, flushed and applied positions.
 type Ack struct {
 	Received, Flushed, Applied record.Position
-	Backlogged                 bool // since its last Ack, the follower has delayed an append to apply earlier records
+	Partial                    uint64 // bytes that have arrived of an incomplete frame
+	Backlogged                 bool   // since its last Ack, the follower has delayed an append to apply earlier records
 }
 
 // Heartbeat shows that the leader is alive, and carries its commit position and log end.
@@ -177,7 +178,7 @@ func (a Append) appendTo(b []byte) []byte {
 }
 
 func (a Ack) appendTo(b []byte) []byte {
-	b = appendU64(b, uint64(a.Received), uint64(a.Flushed), uint64(a.Applied))
+	b = appendU64(b, uint64(a.Received), uint64(a.Flushed), uint64(a.Applied), a.Partial)
 	if a.Backlogged {
 		return append(b, flagBacklogged)
 	}
@@ -351,6 +352,7 @@ func (d *decoder) readAttach() Attach {
 
 func (d *decoder) readAck() Ack {
 	a := Ack{Received: d.readPosition(), Flushed: d.readPosition(), Applied: d.readPosition()}
+	a.Partial = d.readUint(8)
 	flags := d.readUint(1)
 	if flags&^flagBacklogged != 0 && d.err == nil {
 		d.err = fmt.Errorf("%w: unknown ack flags %#x", ErrBody, flags)

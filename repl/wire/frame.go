@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"sync/atomic"
 
 	"baton/store/record"
 )
 
 // Version is the protocol version that this package implements.
-const Version = 4
+const Version = 5
 
 // Size limits, in bytes unless noted.
 const (
@@ -133,11 +134,30 @@ type Reader struct {
 	limit int
 	head  [HeaderSize]byte
 	buf   []byte
+	body  countingReader // reads the body of the current frame from r
+}
+
+// A countingReader counts the bytes that it reads.
+type countingReader struct {
+	r     io.Reader
+	bytes atomic.Uint64
+}
+
+func (c *countingReader) Read(b []byte) (int, error) {
+	n, err := c.r.Read(b)
+	c.bytes.Add(uint64(n))
+	return n, err
 }
 
 // NewReader returns a Reader for r, which should be buffered. The frame size limit is
 // initially MaxHandshake.
-func NewReader(r io.Reader) *Reader { return &Reader{r: r, limit: MaxHandshake} }
+func NewReader(r io.Reader) *Reader {
+	return &Reader{r: r, limit: MaxHandshake, body: countingReader{r: r}}
+}
+
+// Partial returns the number of body bytes that Next has read of a frame that is still incomplete. It may be
+// called while Next is running.
+func (r *Reader) Partial() uint64 { return r.body.bytes.Load() }
 
 // SetAuthenticated raises the frame size limit to MaxFrame.
 func (r *Reader) SetAuthenticated() { r.limit = MaxFrame }
@@ -166,7 +186,8 @@ func (r *Reader) Next() (Frame, error) {
 	if !keep {
 		buf = r.buf[:0]
 	}
-	body, err := readBody(r.r, buf, int(size)-HeaderSize)
+	body, err := readBody(&r.body, buf, int(size)-HeaderSize)
+	r.body.bytes.Store(0)
 	if err != nil {
 		return Frame{}, err
 	}

@@ -33,18 +33,19 @@ func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
 	}
 	if l.Clients != nil {
 		s.Clients = clientStatus(l.Clients.Stats(), l.Broker.Stats())
-		addSendWaits(s, l.Broker.SendWaits())
+		addSendWaits(s, l.Broker.SendWaits(), st.LargeWrite)
 	}
 }
 
-// addSendWaits sets Status.Sends, and marks a serving leader that confirms no send as stalled.
-func addSendWaits(s *adminapi.Status, waits sendwait.Stats) {
+// addSendWaits sets Status.Sends, and marks a serving leader that confirms no send as stalled. A leader that
+// is replicating a large write is only slow.
+func addSendWaits(s *adminapi.Status, waits sendwait.Stats, largeWrite bool) {
 	s.Sends = adminapi.Sends{
 		ConfirmMS:     textfmt.Millis(waits.Median),
 		LongestWaitMS: waits.Longest.Milliseconds(),
 		StalledMS:     waits.Stalled.Milliseconds(),
 	}
-	if s.State == adminapi.StateServing && waits.Stalled >= adminapi.StallLimit {
+	if s.State == adminapi.StateServing && waits.Stalled >= adminapi.StallLimit && !largeWrite {
 		s.State = adminapi.StateStalled
 		s.Reason = "no send was confirmed for " + textfmt.CoarseDuration(waits.Stalled)
 	}

@@ -114,6 +114,9 @@ func (c *Conn) Next() (record.Epoch, wire.Body, error) {
 	return f.Epoch, b, err
 }
 
+// Partial returns the bytes that have arrived of an incomplete frame. It may be called while Next is running.
+func (c *Conn) Partial() uint64 { return c.frames.Partial() }
+
 func (c *Conn) Send(epoch record.Epoch, b wire.Body) error {
 	c.out = wire.AppendFrame(c.out[:0], epoch, b)
 	return c.write(c.out, nil)
