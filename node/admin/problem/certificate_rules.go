@@ -91,6 +91,9 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 	}
 	text += prefixed(": ", sec.File)
 	if len(holders) == 1 {
+		if left <= 0 && n.Node == f.leaderID() && f.replicas() > 1 {
+			p.Action += " Until then, stop " + n.Node + ", so that another node accepts the clients."
+		}
 		f.addNode(p, n.Node, "", text)
 		return
 	}

@@ -94,10 +94,15 @@ func (f *finder) addNoQuorum(l *adminapi.Status) {
 	}
 	p := Problem{Kind: QuorumLost, Action: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
 		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", l.Node, cause)}
-	if f.leaderReachesNoFollower() {
-		p.Action = "Check the network of " + l.Node + " for a firewall, packet loss or a wrong MTU. " +
-			"Its followers are running, but do not receive its log."
+	const networkFaults = " for a firewall, packet loss or a wrong MTU."
+	unreached, absent := f.splitMissingFollowers()
+	switch {
+	case f.leaderReachesNoFollower():
+		p.Action = "Check the network of " + l.Node + networkFaults + " Its followers are running, but do not receive its log."
 		p.Command = logsCommand(l.Node)
+	case len(unreached) > 0 && len(absent) > 0:
+		p.Action = "Start or reconnect " + strings.Join(absent, " or ") +
+			", or check the network between " + l.Node + " and " + joinList(unreached) + networkFaults
 	}
 	if f.lostDataOnQuorum(l) {
 		p.Action = "Too many nodes have lost their data. Create a backup, and then recover from the quorum loss."

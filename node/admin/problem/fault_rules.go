@@ -73,33 +73,56 @@ func (f *finder) followsRepeatedCrash(epoch uint64) bool {
 // checkLinkBreaks reports each follower whose replication link keeps breaking. If that is true of all
 // followers of a leader, it reports the leader instead.
 func (f *finder) checkLinkBreaks() {
-	byLeader := map[string][]*adminapi.Status{}
-	for s := range f.members {
-		breaks := repeatedFaults(s, s.History.LinkBreaks)
-		if breaks != nil {
-			leader := breaks[len(breaks)-1].Leader
-			byLeader[leader] = append(byLeader[leader], s)
+	blamed := map[string]bool{}
+	for _, leader := range f.leadersOfBrokenLinks() {
+		var followers []*adminapi.Status
+		for s := range f.members {
+			if repeatedFaults(s, breaksWith(s, leader)) != nil {
+				followers = append(followers, s)
+			}
+		}
+		if len(followers) > 1 && len(followers) >= followers[0].Quorum.Replicas-1 {
+			blamed[leader] = true
+			f.addUnstableLink(leader, "its followers", followers[0], breaksWith(followers[0], leader))
 		}
 	}
-	for _, leader := range slices.Sorted(maps.Keys(byLeader)) {
-		followers := byLeader[leader]
-		if len(followers) > 1 && len(followers) >= followers[0].Quorum.Replicas-1 {
-			f.addUnstableLink(leader, "its followers", followers[0])
+	for s := range f.members {
+		breaks := slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), func(x adminapi.Fault) bool { return blamed[x.Leader] })
+		breaks = repeatedFaults(s, breaks)
+		if breaks == nil || blamed[s.Node] {
 			continue
 		}
-		for _, s := range followers {
-			f.addUnstableLink(s.Node, leader, s)
+		peer := breaks[0].Leader
+		if slices.ContainsFunc(breaks, func(x adminapi.Fault) bool { return x.Leader != peer }) {
+			peer = "its leaders"
 		}
+		f.addUnstableLink(s.Node, peer, s, breaks)
 	}
 }
 
-func (f *finder) addUnstableLink(node, peer string, witness *adminapi.Status) {
-	p := Problem{
-		Kind:   UnstableLink,
-		Name:   node,
-		Action: "Check the network between " + node + " and " + peer + ", and whether " + node + " is overloaded.",
-		reason: "replication between " + node + " and " + peer + " breaks repeatedly",
+// leadersOfBrokenLinks returns the sorted IDs of the nodes to which a member has lost its link.
+func (f *finder) leadersOfBrokenLinks() []string {
+	leaders := map[string]bool{}
+	for s := range f.members {
+		for _, x := range s.History.LinkBreaks {
+			leaders[x.Leader] = true
+		}
 	}
-	breaks := repeatedFaults(witness, witness.History.LinkBreaks)
-	f.addRepeated(p, witness, breaks, "replication with "+peer+" interrupted repeatedly")
+	return slices.Sorted(maps.Keys(leaders))
+}
+
+// breaksWith returns the breaks of a follower's link to one leader.
+func breaksWith(s *adminapi.Status, leader string) []adminapi.Fault {
+	return slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), func(x adminapi.Fault) bool { return x.Leader != leader })
+}
+
+func (f *finder) addUnstableLink(node, peer string, witness *adminapi.Status, breaks []adminapi.Fault) {
+	p := Problem{
+		Kind:     UnstableLink,
+		Name:     node,
+		Action:   "Check the network between " + node + " and " + peer + ", and whether " + node + " is overloaded.",
+		reason:   "replication between " + node + " and " + peer + " breaks repeatedly",
+		explains: []Kind{FollowerLagging},
+	}
+	f.addRepeated(p, witness, repeatedFaults(witness, breaks), "replication with "+peer+" interrupted repeatedly")
 }

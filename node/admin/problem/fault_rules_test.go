@@ -57,6 +57,22 @@ func TestUnstableLink(t *testing.T) {
 	list = problem.Find(c.input).Problems
 	require.Len(t, list, 1)
 	require.Contains(t, describe(list), "unstable-link n1 | replication with its followers interrupted")
+
+	c.n1.History.LinkBreaks = faults(c.n1, 3, "n3")
+	c.n2.History.LinkBreaks = append(c.n2.History.LinkBreaks, faults(c.n2, 1, "n3")...)
+	list = problem.Find(c.input).Problems
+	require.Len(t, list, 1, "n1 also loses its link as a follower")
+	require.Contains(t, describe(list), "unstable-link n1 | replication with its followers interrupted")
+}
+
+func TestLostQuorumSeparatesStoppedFromUnreachedFollowers(t *testing.T) {
+	c := newCluster()
+	c.n1.State = adminapi.StateNoQuorum
+	c.n2.Link.Leader = "n1"
+	c.n3 = nil
+	c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateLagging})
+	c.loseSync(1, adminapi.Follower{})
+	require.Contains(t, c.run(10, nil)[0].Action, "Start or reconnect n3, or check the network between n1 and n2")
 }
 
 func TestQuorumWithoutDataNeedsRecovery(t *testing.T) {

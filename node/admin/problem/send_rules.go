@@ -32,10 +32,12 @@ func (f *finder) addStall(l *adminapi.Status) {
 	}, wait, "no send confirmed", "; producers wait for their receipts")
 }
 
-// checkSendWait reports a leader that confirms sends, but leaves one waiting for a long time.
+// checkSendWait reports a leader that confirms sends, but leaves one waiting for a long time. It also
+// reports a large write that delays all sends.
 func (f *finder) checkSendWait(l *adminapi.Status) {
 	wait := time.Duration(l.Sends.LongestWaitMS) * time.Millisecond
-	if wait < maxSendWait || hasKnownDelay(l) {
+	delaysAll := l.Sends.StalledMS >= adminapi.StallLimit.Milliseconds()
+	if wait < maxSendWait && !delaysAll || hasKnownDelay(l) {
 		return
 	}
 	detail := "a send has waited " + textfmt.CoarseDuration(wait) + " for its receipt"
@@ -59,21 +61,29 @@ func hasKnownDelay(l *adminapi.Status) bool {
 // them receives the leader's log. The probable cause is then the leader's host.
 func (f *finder) leaderReachesNoFollower() bool {
 	l := f.leader
-	if l == nil || l.Quorum.OK || l.Quorum.Have > 1 || len(l.Quorum.Missing) < 2 {
+	if l == nil || l.Quorum.OK || l.Quorum.Have > 1 {
 		return false
 	}
+	unreached, absent := f.splitMissingFollowers()
+	return len(unreached) > 1 && len(absent) == 0
+}
+
+// splitMissingFollowers divides the followers that the leader's quorum lacks. The unreached ones run
+// without a fault of their own, but do not receive the log.
+func (f *finder) splitMissingFollowers() (unreached, absent []string) {
+	l := f.leader
 	statuses := slices.Collect(f.members)
 	for _, id := range l.Quorum.Missing {
 		i := slices.IndexFunc(statuses, func(s *adminapi.Status) bool { return s.Node == id })
-		if i < 0 || !triesToFollow(statuses[i], l) {
-			return false
-		}
 		link := l.FollowerByID(id)
-		if link != nil && link.CatchUp != nil && link.CatchUp.Rate >= 1 {
-			return false
+		catchesUp := link != nil && link.CatchUp != nil && link.CatchUp.Rate >= 1
+		if i >= 0 && triesToFollow(statuses[i], l) && !catchesUp {
+			unreached = append(unreached, id)
+		} else {
+			absent = append(absent, id)
 		}
 	}
-	return true
+	return unreached, absent
 }
 
 // triesToFollow reports whether a node without a known fault is connected, or is connecting, to a leader.
