@@ -114,7 +114,7 @@ func TestAttachWithoutZooKeeper(t *testing.T) {
 	require.NoError(t, err)
 	second := openConsoleIn(t, state, args...)
 	second.until("ZK DOWN")
-	second.until(fmt.Sprintf("%s is unreachable", strings.Join(cl.ZooKeeper(), ",")), "2")
+	second.until(fmt.Sprintf("connect to %s: connection refused", cl.ZooKeeper()[0]), "2")
 	second.typed("q")
 	require.Zero(t, second.waitExit())
 	_, err = cl.Inject(within(t), fault.Fault{Name: "start-zookeeper"})
