@@ -87,11 +87,12 @@ func TestConsoleReportsAFailedStart(t *testing.T) {
 }
 
 // Large messages write as much log in seconds as the default workload writes in ten minutes.
-// One follower stays down, and the consumers stop at the end.
+// One follower stays down, and the consumers stop at the end. The demo starts at a low rate, because a high
+// --rate raises its disk budget.
 func TestDemoLimitsItsDiskUsage(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	dir, base := t.TempDir(), strconv.Itoa(clustertest.FreeBase(t))
-	demo := start(t, "demo", "--headless", "--for", "10m", "--base-port", base, "--data-dir", dir, "--queues", "orders", "--body-size", "256KiB", "--rate", "400")
+	demo := start(t, "demo", "--headless", "--for", "10m", "--base-port", base, "--data-dir", dir, "--queues", "orders", "--body-size", "256KiB", "--rate", "1")
 	run := func(line string, done func(outcome) bool) {
 		t.Helper()
 		var o outcome
@@ -107,6 +108,9 @@ func TestDemoLimitsItsDiskUsage(t *testing.T) {
 	}
 	succeeded := func(outcome) bool { return true }
 	run("chaos kill follower --base-port "+base, succeeded)
+	for range 8 {
+		run("chaos double-rate --base-port "+base, succeeded)
+	}
 	waitForCount("enqueued", 4*60)
 	run("chaos hold-consumers --base-port "+base, succeeded)
 	waitForCount("bytes", 12<<20)
