@@ -2,6 +2,7 @@ package main_test
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +18,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"baton/node/admin/problem"
 )
 
 // hosts simulates machines with network namespaces. A switch connects them and can drop the traffic
@@ -214,19 +218,26 @@ func (h *hosts) node(i int, more ...string) *process {
 	return h.startCommand(fmt.Sprint("n", i), h.on(i, slices.Concat(h.nodeCommand, more)...))
 }
 
-// leader waits until all three nodes are in sync, and returns the leader's host.
+// leader waits until all three nodes are in sync, and returns the leader's host. The status remembers
+// repeated partitions for some minutes, so leader accepts that problem.
 func (h *hosts) leader() (host int) {
 	h.t.Helper()
-	var out []byte
-	require.Eventually(h.t, func() (healthy bool) {
-		var err error
-		out, err = h.baton(0, h.statusCommand[1:]...).CombinedOutput()
-		for line := range strings.Lines(string(out)) {
-			if f := strings.Fields(line); len(f) > 1 && f[1] == "leader" {
-				host, healthy = int(f[0][1]-'0'), err == nil
-			}
+	require.EventuallyWithT(h.t, func(t *assert.CollectT) {
+		out, _ := h.baton(0, append(slices.Clone(h.statusCommand[1:]), "-o", "json")...).Output()
+		var status struct {
+			Health   string
+			Leader   string
+			Problems []problem.Problem
 		}
-		return healthy
+		require.NoError(t, json.Unmarshal(out, &status))
+		require.NotEmpty(t, status.Leader)
+		unstable := false
+		for _, p := range status.Problems {
+			unstable = unstable || p.Kind == problem.UnstableLink
+			require.False(t, p.Degrades && p.Kind != problem.UnstableLink, "%s: %s", p.Kind, p.Cause)
+		}
+		require.True(t, status.Health == "healthy" || unstable, "%s", out)
+		host = int(status.Leader[1] - '0')
 	}, patience, 50*time.Millisecond, "the cluster does not get healthy")
 	return host
 }

@@ -54,7 +54,7 @@ func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
 	require.NoError(t, nodes[other].cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, nodes[other].cmd.Wait())
 	h.node(other, "--like", "activemq")
-	h.awaitStatus(0, fmt.Sprintf("degraded: n%d and n%d have different settings: destinations is", other, leader))
+	h.awaitStatus(0, fmt.Sprintf("n%d and n%d have different settings: destinations is", other, leader))
 }
 
 // awaitSeparateLeaders waits until the Baton leader has moved off the host of the ZooKeeper leader, and returns
@@ -152,7 +152,7 @@ func (h *hosts) checkErrorMessages(nodes map[int]*process, passcode string) {
 	renew("8s")
 	says("CONNECTED", passcode, ca)
 	says("expired", passcode, ca)
-	h.awaitStatus(0, "certificate expired on")
+	h.awaitStatus(0, "the certificate of "+id+" expired")
 	renew("720h")
 	says("CONNECTED", passcode, ca)
 
