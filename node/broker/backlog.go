@@ -214,6 +214,8 @@ type waiter struct {
 	ticket uint64
 	wake   chan struct{} // signaled when the backlog may have space
 	at     *backlog      // the backlog that blocks the sender, or nil
+	// hasRoom tests the queue or the store that has last refused the sender. It may be nil.
+	hasRoom func() bool
 }
 
 // A queuedWaiter is a blocked sender and the capacity that it needs in one backlog.
@@ -224,6 +226,13 @@ type queuedWaiter struct {
 
 func (b *Broker) newWaiter(wake chan struct{}) *waiter {
 	return &waiter{ticket: b.slow.tickets.Add(1), wake: wake}
+}
+
+// awaitRoom records the test for the queue or the store that has refused the sender.
+func (w *waiter) awaitRoom(hasRoom func() bool) {
+	if w != nil {
+		w.hasRoom = hasRoom
+	}
 }
 
 // StopWaiting leaves the wait list.
@@ -247,10 +256,13 @@ func (w *waiter) moveTo(next *backlog) {
 	d.wakeWaiter()
 }
 
-// ShouldRetry reports whether a blocked sender can proceed. It can if the backlog was deleted, or
-// if the sender is first in the wait list and there is enough space.
+// ShouldRetry reports whether a blocked sender can proceed. A backlog lets it proceed if the backlog was
+// deleted, or if the sender is first in the wait list and there is enough space.
 func (w *waiter) ShouldRetry() bool {
 	d := w.at
+	if d == nil {
+		return w.hasRoom == nil || w.hasRoom()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.state == closed || d.isFirstWaiter(w) && d.queue.Fits(d.waiters[0].demand)

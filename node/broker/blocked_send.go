@@ -207,7 +207,10 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 		}
 		err := ErrClosed
 		if !dead {
-			err = p.s.b.reserveCapacity(x.messageBatch, x.reservations, x.HasRecords(), p.s, x.waiter)
+			need := x.demand()
+			need.session = p.s
+			need.waiter = x.waiter
+			err = p.s.b.reserveCapacity(&x.Proposal, need)
 		}
 		now := p.s.b.cfg.Now()
 		if retry := x.retryAt(err, now); err != nil && !dead && retry.After(now) {

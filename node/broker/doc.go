@@ -14,7 +14,7 @@
 //
 //	sessions   Session, Subscription, transaction (session*.go, send.go, subscribe.go)
 //	routing    router, queueTable, topics (router.go, routes.go, topic.go)
-//	proposals  messageBatch, flow control (batch.go, flow_control.go, blocked_send.go)
+//	proposals  messageBatch, flow control (add.go, batch.go, flow_control.go, blocked_send.go)
 //	dispatch   dispatcher and its four roles, queueConsumer, composite
 //
 // Each feature is a package that does not import the core; node/DESIGN.md lists them. features.go

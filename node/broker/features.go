@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"baton/node/broker/capacity"
 	"baton/node/broker/deadletter"
 	"baton/node/broker/destination"
 	"baton/node/broker/directory"
@@ -44,6 +45,7 @@ func (b *Broker) startFeatures() {
 	b.durables.Start()
 	b.scheduler.Start()
 	b.term.Go(b.deadLetters.Run)
+	b.term.Go(b.deadLetters.RunParked)
 	b.term.Go(b.idle.Run)
 }
 
@@ -249,7 +251,17 @@ func (a routerAdapter) NewTransaction() xa.Transaction                  { return
 func (a routerAdapter) NewWaiter(wake chan struct{}) scheduler.Waiter   { return a.b.newWaiter(wake) }
 
 func (a routerAdapter) Reserve(p *proposal.Proposal, name string, m *record.Message) {
-	a.b.forceReserve(p, name, m)
+	for _, x := range a.b.appendReservation(nil, name, m.ID, message.RecordSize(m)) {
+		x.reserveUnchecked(p)
+	}
+}
+
+func (a routerAdapter) AddMoved(p *proposal.Proposal, copies *message.CopyGroup, from []storage.Key) error {
+	return a.b.addMoved(p, copies, from)
+}
+
+func (a routerAdapter) IsStoreFull() bool {
+	return !a.b.storeLimit.Fits(capacity.Demand{Grows: true})
 }
 
 func (a routerAdapter) Deadline(name string, m *record.Message) int64 {
@@ -289,10 +301,7 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 	defer r.reset()
 	err := r.resolveTargets([]destination.Destination{destination.QueueNamed(queue)}, &m)
 	if err == nil {
-		err = r.addTo(p, m, 0)
-	}
-	if err == nil {
-		err = a.b.reserveCapacity(p, r.reservations, len(r.targets) > 0, nil, nil)
+		err = r.addMessage(p, &m, 0, demand{store: r.storeDemand()})
 	}
 	if err != nil {
 		p.End(proposal.Canceled)
@@ -315,32 +324,4 @@ func (a routerAdapter) NewBatch() scheduler.Batch {
 	p := newBatch()
 	p.publishInDoubt = true
 	return scheduledBatch{a.b, p}
-}
-
-// scheduledBatch implements scheduler.Batch.
-type scheduledBatch struct {
-	b *Broker
-	p *messageBatch
-}
-
-func (x scheduledBatch) Proposal() *proposal.Proposal { return &x.p.Proposal }
-func (x scheduledBatch) Publish()                     { x.b.publishInMemory(x.p.published) }
-
-func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, admit func(bool) (scheduler.Waiter, error)) error {
-	r := newRouter(x.b, nil)
-	defer r.reset()
-	if err := r.resolveTargets(to, m); err != nil {
-		return err
-	}
-	w, err := admit(mayBlock(r.staged.published))
-	if w != nil {
-		err = x.b.reserveBacklogs(r.staged.published, w.(*waiter))
-	}
-	if err == nil {
-		err = r.addTo(x.p, *m, 0)
-	}
-	for i := 0; err == nil && i < len(r.reservations); i++ {
-		r.reservations[i].reserveUnchecked(x.Proposal())
-	}
-	return err
 }

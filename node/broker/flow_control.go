@@ -6,18 +6,15 @@ import (
 
 	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
-	"baton/node/broker/message"
 	"baton/node/broker/proposal"
 	"baton/node/sleep"
-	"baton/store/record"
 )
 
 // flowControl enforces the limits of a bounded queue. Usage is the index's total plus the reserved
 // messages. A message stays reserved until the applier reports it or its proposal fails, so the
 // limit holds at all times. Lock it before dispatcher.mu.
 //
-// Limits apply only to producers. Dead letters, scheduled messages and moved messages may enter a
-// full queue, and then count toward its usage.
+// Dead letters and moved messages may enter a full queue, and then count toward its usage.
 type flowControl struct {
 	sync.Mutex
 	reserved  capacity.Ledger
@@ -25,6 +22,8 @@ type flowControl struct {
 	waiting   map[*Session]struct{}
 	why       string // the limit that blocked the most recent producer
 	refusedAt int64  // number of messages at the last refusal; 0 if a later send succeeded
+	// blocksSchedule is true if a scheduled message waits for space.
+	blocksSchedule bool
 }
 
 // A reservation is the capacity that a message or transaction needs in one bounded queue.
@@ -61,10 +60,9 @@ func (t *transaction) mergeReservations(more []reservation) {
 func (x *reservation) tryReserve(p *proposal.Proposal, s *Session) error {
 	d := x.lockFlow()
 	defer d.flow.Unlock()
-	messages, bytes := d.indexedUsage()
-	reserved, reservedBytes := d.flow.reserved.Reserved()
-	used := capacity.Usage{Messages: messages + reserved, Bytes: bytes + reservedBytes}
-	if why, err := capacity.Check(d.name, &d.policy.Limits, used, capacity.Usage{Messages: x.messages, Bytes: x.bytes}); err != nil {
+	used := d.usage()
+	why, err := capacity.Check(d.name, &d.policy.Limits, used, x.usage())
+	if err != nil {
 		d.flow.pending.Add(-x.messages)
 		d.flow.refusedAt = used.Messages
 		if s != nil {
@@ -79,6 +77,30 @@ func (x *reservation) tryReserve(p *proposal.Proposal, s *Session) error {
 	d.flow.refusedAt = 0
 	d.addReservation(p, x)
 	return nil
+}
+
+// fits reports whether tryReserve may succeed. If not, the queue wakes the scheduler when it has more space.
+func (x reservation) fits() bool {
+	d := x.d.b.queues.find(x.d.name)
+	if d == nil {
+		return true
+	}
+	d.flow.Lock()
+	defer d.flow.Unlock()
+	_, err := capacity.Check(d.name, &d.policy.Limits, d.usage(), x.usage())
+	d.flow.blocksSchedule = d.flow.blocksSchedule || err != nil
+	return err == nil
+}
+
+func (x reservation) usage() capacity.Usage {
+	return capacity.Usage{Messages: x.messages, Bytes: x.bytes}
+}
+
+// usage returns the indexed and the reserved messages of the queue. The caller holds d.flow.
+func (d *storedQueue) usage() capacity.Usage {
+	messages, bytes := d.indexedUsage()
+	reserved, reservedBytes := d.flow.reserved.Reserved()
+	return capacity.Usage{Messages: messages + reserved, Bytes: bytes + reservedBytes}
 }
 
 // reserveUnchecked is like tryReserve, but succeeds even if the queue is full.
@@ -159,17 +181,16 @@ func (x reservation) End(o Outcome) {
 	d.b.queues.dropIfUnused(d)
 }
 
-// forceReserve reserves queue capacity for a message that the broker itself enqueues, ignoring the
-// queue's limits.
-func (b *Broker) forceReserve(p *proposal.Proposal, name string, m *record.Message) {
-	if b.cfg.Policies == nil {
-		return
+// appendReservation appends the reservation for a message that is not routed, if its queue is bounded.
+func (b *Broker) appendReservation(list []reservation, name, id string, size int) []reservation {
+	if b.cfg.Policies == nil || !destination.Consumable(name) {
+		return list
 	}
-	d := b.queues.findOrAdd(name)
-	if d.policy.Limits.Bounded() {
-		x := reservationFor(d, m.ID, message.RecordSize(m))
-		x.reserveUnchecked(p)
+	d := b.queues.findOrPlaceholder(name)
+	if !d.policy.Limits.Bounded() {
+		return list
 	}
+	return append(list, reservationFor(d, id, size))
 }
 
 func reservationFor(d *storedQueue, id string, size int) reservation {
@@ -177,10 +198,14 @@ func reservationFor(d *storedQueue, id string, size int) reservation {
 	return reservation{d: d, messages: 1, bytes: n, each: []reservedMessage{{id, n}}}
 }
 
-// wakeProducers wakes the sessions that wait for space in the queue. The caller holds d.flow.
+// wakeProducers wakes the senders that wait for space in the queue. The caller holds d.flow.
 func (d *storedQueue) wakeProducers() {
 	for s := range d.flow.waiting {
 		sleep.Wake(s.blocked.wake)
+	}
+	if d.flow.blocksSchedule {
+		d.flow.blocksSchedule = false
+		d.b.scheduler.NoteSpace()
 	}
 }
 
@@ -188,27 +213,4 @@ func (d *storedQueue) stopWaiting(s *Session) {
 	d.flow.Lock()
 	defer d.flow.Unlock()
 	delete(d.flow.waiting, s)
-}
-
-// reserveCapacity reserves capacity in queues and subscriber backlogs and attaches the reservations to
-// the proposal. It also checks the store limit if the send writes to the log. On failure it
-// reserves nothing and returns ErrFull. If a waiter is given, the session is then notified when
-// space may be available.
-func (b *Broker) reserveCapacity(p *messageBatch, reservations []reservation, stored bool, s *Session, w *waiter) (err error) {
-	before := p.Resources()
-	if stored {
-		err = b.storeLimit.Check()
-	}
-	for i := 0; err == nil && i < len(reservations); i++ {
-		err = reservations[i].tryReserve(&p.Proposal, s)
-	}
-	if err == nil {
-		err = b.reserveBacklogs(p.published, w)
-	} else {
-		w.StopWaiting() // a sender blocked by a full queue must not delay other topic senders
-	}
-	if err != nil {
-		p.ReleaseSince(before)
-	}
-	return err
 }

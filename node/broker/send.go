@@ -130,15 +130,17 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 		return s.addOp(Op{OpSend, receipt, true})
 	}
 	op := Op{OpSend, receipt, len(r.targets) == 0}
-	if s.blocked.hasItems() || len(r.reservations) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.staged.published) {
-		if keys := r.listOrderKeys(); s.reserveOrBlock(r.staged, keys, r.reservations, !op.Local) {
-			return s.blockRouted(m, op, keys)
-		}
+	if s.blocked.hasItems() && s.blocked.blocksAny(r.listOrderKeys()) {
+		return s.blockRouted(m, op)
 	}
 	for i := range r.staged.published {
 		r.staged.published[i].local = op.Local
 	}
-	if err := r.addTo(s.current, m, s.hint); err != nil {
+	err := r.addMessage(s.current, &m, s.hint, demand{store: r.storeDemand()})
+	if errors.Is(err, ErrFull) {
+		return s.blockRouted(m, op)
+	}
+	if err != nil {
 		return err
 	}
 	r.reset() // free the targets, because a flush can block
@@ -148,23 +150,26 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	return s.Flush()
 }
 
-// reserveOrBlock reports whether a send must block, because a destination is full or has an earlier
-// blocked send. Otherwise it reserves capacity for the send and attaches the reservation to the
-// proposal.
-func (s *Session) reserveOrBlock(p *messageBatch, orderKeys []string, reservations []reservation, stored bool) bool {
-	return s.blocked.hasItems() && s.blocked.blocksAny(orderKeys) || s.b.reserveCapacity(p, reservations, stored, nil, nil) != nil
+// reserveOrBlock reports whether a transaction must block, because a destination is full or has an earlier
+// blocked send. Otherwise it reserves the transaction's capacity.
+func (s *Session) reserveOrBlock(t *transaction) bool {
+	if s.blocked.hasItems() && s.blocked.blocksAny(t.orderKeys) {
+		return true
+	}
+	return s.b.reserveCapacity(&t.Proposal, t.demand()) != nil
 }
 
-func (s *Session) blockRouted(m record.Message, op Op, orderKeys []string) error {
+func (s *Session) blockRouted(m record.Message, op Op) error {
 	r := s.router
 	if err := s.Flush(); err != nil { // earlier operations must be proposed first
 		return err
 	}
 	t := &transaction{b: s.b, messageBatch: newBatch(), reservations: slices.Clone(r.reservations)}
+	orderKeys := slices.Clone(r.listOrderKeys())
 	if err := r.addTo(t.messageBatch, m, 0); err != nil {
 		return err
 	}
-	x := &blockedSend{transaction: t, op: op, orderKeys: slices.Clone(orderKeys), until: s.b.cfg.Now().Add(r.wait)}
+	x := &blockedSend{transaction: t, op: op, orderKeys: orderKeys, until: s.b.cfg.Now().Add(r.wait)}
 	r.reset()
 	s.endWideSend() // a full queue must not delay the wide sends of other sessions
 	return s.blocked.addSend(x)

@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"slices"
 
+	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
+	"baton/node/broker/message"
+	"baton/node/broker/proposal"
 	"baton/node/broker/schedule"
 	"baton/node/broker/scheduler"
+	"baton/node/broker/term"
 	"baton/store/record"
 )
 
@@ -57,4 +61,46 @@ func (s *Session) resolveScheduled(to []destination.Destination) ([]destination.
 		_, err = s.b.temporaries.Find(d)
 	}
 	return []destination.Destination{d}, err
+}
+
+// scheduledBatch implements scheduler.Batch.
+type scheduledBatch struct {
+	b *Broker
+	p *messageBatch
+}
+
+func (x scheduledBatch) Proposal() *proposal.Proposal { return &x.p.Proposal }
+func (x scheduledBatch) Publish()                     { x.b.publishInMemory(x.p.published) }
+
+func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, recurs bool, w scheduler.Waiter) error {
+	d := demand{waiter: w.(*waiter)}
+	r := newRouter(x.b, nil)
+	defer r.reset()
+	err := r.resolveTargets(to, m)
+	if err != nil {
+		retryAt := x.b.cfg.Now().Add(term.RetryInterval)
+		d.waiter.StopWaiting()
+		d.waiter.awaitRoom(func() bool { return !x.b.cfg.Now().Before(retryAt) })
+		return err
+	}
+	switch {
+	case recurs && len(r.targets) > 0:
+		d.store = capacity.Demand{Grows: true, Bytes: int64(message.RecordSize(m) + r.copyBytes)}
+	case len(r.targets) > 1:
+		d.store = capacity.Demand{Grows: true, Bytes: int64(r.copyBytes), LeavesSchedule: true}
+	}
+	return r.addMessage(x.p, m, 0, d)
+}
+
+func (x scheduledBatch) Store(queue string, m *record.Message, recurs bool, w scheduler.Waiter) error {
+	if queue != destination.Schedule {
+		queue = x.b.levelFor(queue, m.Priority)
+	}
+	var copies message.CopyGroup
+	copies.Add(queue, m)
+	d := demand{
+		store:  capacity.Demand{Grows: recurs, Bytes: int64(message.RecordSize(m))},
+		waiter: w.(*waiter),
+	}
+	return x.b.addUnrouted(x.Proposal(), &copies, d)
 }

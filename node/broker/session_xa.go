@@ -52,7 +52,7 @@ func (x XA) Prepare(id, receipt string) (work bool, err error) {
 		return false, nil
 	}
 	p := newBatch()
-	if (t.HasRecords() || mayBlock(t.published)) && s.reserveOrBlock(t.messageBatch, t.orderKeys, t.reservations, t.HasRecords()) {
+	if (t.HasRecords() || mayBlock(t.published)) && s.reserveOrBlock(t) {
 		err = ErrFull
 	} else {
 		err = s.b.xa.Prepare(&p.Proposal, s.branch(id), t)

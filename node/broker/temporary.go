@@ -73,7 +73,11 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 			has = q.Reserve(queue.Demand{Messages: 1, Bytes: message.MemorySize(m), Limit: queue.Unlimited})
 		})
 		if !has {
-			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", ErrDestination)
+			kind := ErrDestination
+			if r.from == nil {
+				kind = ErrFull // a scheduled message waits
+			}
+			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", kind)
 		}
 		p.tempQueue, p.reserved = t, []*dispatcher{t.dispatcher}
 	}

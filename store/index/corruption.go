@@ -16,7 +16,7 @@ import (
 )
 
 // Read runs a function that reads the index, and returns its error. Close waits for the function,
-// which must not block or call Scan, DueBefore or Verify. Those methods use Read themselves.
+// which must not block or call Scan, DueBefore, References or Verify. Those methods use Read themselves.
 //
 // An [ErrCorrupt] marks the index as corrupt. Every later call returns that error without running
 // its function.

@@ -103,15 +103,33 @@ func (c *changeSet) countReference(by int, p slot) (uint32, error) {
 	return p.size - u.size, nil
 }
 
+// References returns the number of live references to the shared body at a position.
+func (ix *Index) References(body record.Position) (n int, err error) {
+	err = ix.Read(func() error {
+		ix.mu.RLock()
+		defer ix.mu.RUnlock()
+		u, err := ix.findBodyUsage(body)
+		n = int(u.references)
+		return err
+	})
+	return n, err
+}
+
 // findBodyUsage returns the usage of the shared body at a position, or the zero value.
 func (c *changeSet) findBodyUsage(at record.Position) (bodyUsage, error) {
 	if u, ok := c.bodies[at]; ok {
 		return u, nil
 	}
-	if u, ok := c.ix.mu.bodies[at]; ok {
+	return c.ix.findBodyUsage(at)
+}
+
+// findBodyUsage is like changeSet.findBodyUsage, for the published state. The caller is Apply, or holds
+// Index.mu.
+func (ix *Index) findBodyUsage(at record.Position) (bodyUsage, error) {
+	if u, ok := ix.mu.bodies[at]; ok {
 		return u, nil
 	}
-	value, err := c.ix.mu.db.Get(bodyKey(at), nil)
+	value, err := ix.mu.db.Get(bodyKey(at), nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
 		return bodyUsage{}, nil
 	}

@@ -22,7 +22,12 @@ type Schedule struct {
 	Repeat      int64     `json:"repeat,omitempty"` // repetitions after the next delivery; -1 means unlimited
 	Cron        string    `json:"cron,omitempty"`
 	Zone        string    `json:"time_zone,omitempty"` // time zone of Cron
-	BodySize    int       `json:"body_size"`
+	// Waiting explains why a message that is due has not been sent. It is normally empty.
+	Waiting string `json:"waiting,omitempty"`
+	// Skipped is the number of occurrences that a recurring message has missed. They are never sent, and do not
+	// count toward Repeat.
+	Skipped  int64 `json:"skipped,omitempty"`
+	BodySize int   `json:"body_size"`
 	// Text, Body and Truncated have the same meaning as in [Message].
 	Text      string `json:"text,omitempty"`
 	Body      []byte `json:"body,omitempty"`

@@ -514,6 +514,8 @@ type Queue struct {
 
 	Delayed int  `json:"delayed,omitempty"` // messages waiting for their redelivery delay
 	Paused  bool `json:"paused,omitempty"`  // delivery is paused
+	// WaitingDeadLetters is the number of messages in Depth whose dead letters wait for space in the store.
+	WaitingDeadLetters int `json:"waiting_dead_letters,omitempty"`
 	// Waiting explains why stored messages are not being delivered. Blocked explains why producers
 	// are blocked. Both are normally empty.
 	Waiting          string `json:"waiting,omitempty"`

@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/policy"
+	"baton/node/broker/proposal"
 	"baton/node/broker/term"
 )
 
@@ -89,31 +90,83 @@ type Store struct {
 	term  *term.Term
 	limit int64
 
-	mu    sync.Mutex
-	at    time.Time
-	bytes int64
-	why   string
+	mu        sync.Mutex
+	at        time.Time
+	bytes     int64 // cached size of all queues
+	scheduled int64 // the part of bytes that scheduled messages use
+	reserved  int64 // total of Demand.Bytes in uncommitted proposals
+	why       string
 }
 
 // NewStore returns a limit of the given bytes. 0 means no limit.
 func NewStore(t *term.Term, limit int64) *Store { return &Store{term: t, limit: limit} }
 
-// Check returns ErrFull if the total size of all queues has reached the limit.
-func (st *Store) Check() error {
-	if st.limit == 0 {
+// A Demand is what messages need from the store. The zero value always fits.
+type Demand struct {
+	// Grows is true if the messages need a store that is not full.
+	Grows bool
+	// Bytes count toward the limit until the index includes the messages. A producer passes 0, because
+	// its uncommitted sends have their own limits.
+	Bytes int64
+	// LeavesSchedule is true if the messages replace a scheduled message. The scheduled messages then do not
+	// count toward the limit. Otherwise a store that they have filled could never be drained.
+	LeavesSchedule bool
+}
+
+// Reserve attaches a demand to a proposal. It returns ErrFull if the total size of all queues has reached
+// the limit.
+func (st *Store) Reserve(p *proposal.Proposal, d Demand) error {
+	if st.limit == 0 || !d.Grows {
 		return nil
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if now := st.term.Now(); now.Sub(st.at) >= StoreInterval {
-		st.at, st.bytes = now, int64(st.term.Store().Index().TotalLiveBytes())
+	if !st.fitsLocked(d) {
+		st.why = fmt.Sprintf("the store is full (%d bytes in all queues, limit %d)", st.bytes+st.reserved, st.limit)
+		return errFull("--store-limit", st.why)
 	}
-	if st.bytes < st.limit {
-		st.why = ""
-		return nil
+	st.why = ""
+	if d.Bytes > 0 {
+		st.reserved += d.Bytes
+		p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { st.release(d.Bytes, o) }))
 	}
-	st.why = fmt.Sprintf("the store is full (%d bytes in all queues, limit %d)", st.bytes, st.limit)
-	return errFull("--store-limit", st.why)
+	return nil
+}
+
+// release ends a reservation. Stored bytes stay in the cached size until the index is read again.
+func (st *Store) release(bytes int64, o proposal.Outcome) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.reserved -= bytes
+	if o.Stored() {
+		st.bytes += bytes
+	}
+}
+
+// Fits reports whether Reserve would succeed.
+func (st *Store) Fits(d Demand) bool {
+	if st.limit == 0 || !d.Grows {
+		return true
+	}
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return st.fitsLocked(d)
+}
+
+func (st *Store) fitsLocked(d Demand) bool {
+	now := st.term.Now()
+	if now.Sub(st.at) >= StoreInterval {
+		ix := st.term.Store().Index()
+		schedule, _ := ix.Queue(destination.Schedule)
+		st.at = now
+		st.bytes = int64(ix.TotalLiveBytes())
+		st.scheduled = int64(schedule.Bytes)
+	}
+	used := st.bytes + st.reserved
+	if d.LeavesSchedule {
+		used -= st.scheduled
+	}
+	return used < st.limit
 }
 
 // Full returns an explanation if the last check has failed, and otherwise "".

@@ -10,9 +10,11 @@ import (
 	"baton/node/broker/deadletter"
 	"baton/node/broker/destination"
 	"baton/node/broker/failure"
+	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/storage"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -30,9 +32,14 @@ func (s storedQueue) Withdraw(take func(*queue.Queue) *queue.Message) *queue.Mes
 
 type queues struct{ source *deadletter.Source }
 
-func (q queues) FindSource(string) *deadletter.Source              { return q.source }
-func (queues) Level(name string, _ uint8) string                   { return name }
-func (queues) Reserve(*proposal.Proposal, string, *record.Message) {}
+func (q queues) FindSource(string) *deadletter.Source { return q.source }
+func (queues) Level(name string, _ uint8) string      { return name }
+func (queues) IsStoreFull() bool                      { return false }
+
+func (queues) AddMoved(p *proposal.Proposal, copies *message.CopyGroup, _ []storage.Key) error {
+	copies.Flush(p, 0)
+	return nil
+}
 
 func TestExpiredMessageMovesInOneBatch(t *testing.T) {
 	log, p := brokertest.NewLog(), policy.Default()

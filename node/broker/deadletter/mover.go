@@ -2,15 +2,17 @@
 // them. It also stores the redelivery counts, which decide when a message is dead.
 //
 // Package queue decides that a message is dead. The message then reaches Mover.removeDead through
-// [Mover.Expire] or [Mover.Run]. One batch removes the message and stores its dead letter.
+// [Mover.Expire] or [Mover.Run]. One batch removes the message and stores its dead letter. A dead
+// letter waits in its queue if it would store a shared body again in a full store; see [Mover.RunParked].
 //
 // The package owns the counters and the list of queues with pending work. It needs [Queues], and a
-// [Queue] per source. It has no lock, and holds no queue's lock while it reads the log or proposes.
+// [Queue] per source. It holds no lock while it reads the log or proposes.
 package deadletter
 
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +22,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/storage"
 	"baton/node/broker/term"
 	"baton/node/broker/worklist"
 	"baton/node/sleep"
@@ -45,8 +48,11 @@ type Queues interface {
 	FindSource(name string) *Source
 	// Level returns the name under which the log stores a queue's messages of one priority.
 	Level(queue string, priority uint8) string
-	// Reserve counts a message toward the limits of a queue, even if the queue is full.
-	Reserve(p *proposal.Proposal, queue string, m *record.Message)
+	// AddMoved adds copies of one message, which replace the messages in `from`, and empties the group. It
+	// returns ErrFull if they would store a shared body again in a full store.
+	AddMoved(p *proposal.Proposal, copies *message.CopyGroup, from []storage.Key) error
+	// IsStoreFull reports whether the store has reached its limit.
+	IsStoreFull() bool
 }
 
 // A Source is the dead-letter state of one queue.
@@ -95,12 +101,23 @@ type Mover struct {
 	upkeep *worklist.List[*Source] // queues with redelivery counts or dead letters to store
 
 	lastShared *Source // queue of the largest dead message of Run's previous round, if its body is shared
+
+	wakeParked chan struct{}
+	mu         sync.Mutex
+	parked     map[*Source]struct{} // queues that may have parked messages
 }
 
-// NewMover returns a mover. The caller must start Run, and call Close after the term.
+// NewMover returns a mover. The caller must start Run and RunParked, and call Close after the term.
 func NewMover(t *term.Term, cfg Config, queues Queues) *Mover {
-	return &Mover{term: t, cfg: cfg, queues: queues, upkeep: worklist.New[*Source](),
-		log: logsummary.New("destination", func(fields ...any) { t.Logger().Warn("messages dead-lettered", fields...) })}
+	return &Mover{
+		term:       t,
+		cfg:        cfg,
+		queues:     queues,
+		log:        logsummary.New("destination", func(fields ...any) { t.Logger().Warn("messages dead-lettered", fields...) }),
+		upkeep:     worklist.New[*Source](),
+		wakeParked: make(chan struct{}, 1),
+		parked:     map[*Source]struct{}{},
+	}
 }
 
 // Close logs the dead letters that the rate limit has delayed.

@@ -2,10 +2,12 @@ package deadletter
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
+	"baton/node/broker/brokererr"
 	"baton/node/broker/destination"
 	"baton/node/broker/failure"
 	"baton/node/broker/jms"
@@ -13,6 +15,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/storage"
 	"baton/store/record"
 )
 
@@ -125,19 +128,25 @@ func (mv *Mover) resolveDeadLetter(d *Source, m *record.Message) (from string, p
 	return from, d.policy.DeadLetter.Resolve(source, subscription)
 }
 
-// addDeadLetters adds the dead letters of one message, and the removal of their sources.
+// addDeadLetters adds the dead letters of one message, and the removal of their sources. If the store
+// has no space for them, it parks the sources.
 func (mv *Mover) addDeadLetters(p *proposal.Proposal, letters *message.CopyGroup, sources []*deadMessage) {
-	before, m := p.Savepoint(), letters.Body()
-	letters.Flush(p, 0)
-	err := p.Check(before)
+	id := letters.Body().ID
+	from := make([]storage.Key, len(sources))
+	for i, x := range sources {
+		from[i] = x.key()
+	}
+	err := mv.queues.AddMoved(p, letters, from)
 	for _, x := range sources {
-		if err != nil {
+		switch {
+		case err == nil:
+			mv.addRemoval(p, x)
+		case errors.Is(err, brokererr.ErrFull):
+			mv.park(x)
+		default:
 			mv.term.Logger().Error("cannot dead-letter a message; it remains in its queue and is not delivered",
-				"queue", destination.Label(x.d.name), "message", m.ID, "cause", err)
-			continue
+				"queue", destination.Label(x.d.name), "message", id, "cause", err)
 		}
-		mv.queues.Reserve(p, x.target, &m)
-		mv.addRemoval(p, x)
 	}
 }
 

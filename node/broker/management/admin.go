@@ -115,14 +115,18 @@ func parseRefs(texts []string) (refs []messageRef, err error) {
 // ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e index.Entry) error {
-		w.removeMessage(r, e)
+		removed, ok := w.withdrawMessage(r, e)
+		if ok {
+			w.addRemoval(removed)
+		}
 		return nil
 	})
 }
 
 // Move moves messages to a target queue. If the target is "", each dead letter returns to its
 // original queue. If refs is nil, it moves all messages present at the start of the call. Each
-// message moves atomically and ignores the target's limits. It keeps its ID, original destination,
+// message moves atomically and ignores the target's limits. In a full store, a message that shares its
+// body is skipped. A moved message keeps its ID, original destination,
 // failure cause and redelivered flag. It is not routed, so the caller must authorize a target that
 // has a route. Move returns the errors of Remove or ErrDestination.
 func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
@@ -153,7 +157,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 			return nil
 		}
 	}
-	removed, ok := w.removeMessage(r, e)
+	removed, ok := w.withdrawMessage(r, e)
 	if !ok {
 		return nil
 	}
@@ -171,7 +175,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 	// Reset the redelivery count, so that the message gets all delivery attempts of the target
 	// queue.
 	m.Deadline, m.Redeliveries, m.DedupID = a.router.Deadline(to, &m), 0, ""
-	w.addEnqueue(to, m)
+	w.addMove(removed, to, m)
 	return nil
 }
 

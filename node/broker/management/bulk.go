@@ -3,10 +3,12 @@ package management
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/brokererr"
 	"baton/node/broker/destination"
 	"baton/node/broker/message"
 	"baton/node/broker/proposal"
@@ -19,12 +21,13 @@ import (
 // A bulkOperation removes or moves messages of one queue in batches and tracks its progress. The
 // messages in a batch are withheld from consumers until its outcome is known.
 type bulkOperation struct {
-	admin *Admin
-	name  string
-	p     *proposal.Proposal
-	acks  map[uint8][]record.Sequence
-	count int
-	group message.CopyGroup // moved copies of one message that are not in p yet
+	admin   *Admin
+	name    string
+	p       *proposal.Proposal
+	acks    map[uint8][]record.Sequence
+	count   int
+	group   message.CopyGroup // moved copies of one message that are not in p yet
+	sources []removal         // the messages that those copies replace
 	adminapi.Progress
 }
 
@@ -34,36 +37,45 @@ func (a *Admin) newBulkOperation(queue string) *bulkOperation {
 
 func (w *bulkOperation) levelName(priority uint8) string { return destination.Level(w.name, priority) }
 
-// A removal holds the Redelivered and Inherited flags of a removed message; see broker.Delivery.
-type removal struct{ redelivered, inherited bool }
+// A removal is a message that is withheld from delivery.
+type removal struct {
+	messageRef
+	redelivered, inherited bool   // see broker.Delivery
+	undo                   func() // returns the message to its queue
+}
 
-// removeMessage stops the delivery of a message and adds its removal to the batch. ok is false if
-// the message no longer exists or is already delivered to a consumer.
-func (w *bulkOperation) removeMessage(r messageRef, e index.Entry) (removed removal, ok bool) {
-	removed.redelivered = e.Redeliveries > 0
-	if d := w.admin.queues.Find(w.name); d != nil {
-		inUse := false
-		m := d.Withdraw(func(q *queue.Queue) (m *queue.Message) {
-			if m, inUse = q.Withdraw(r.priority, e); m != nil {
-				removed.redelivered, removed.inherited = m.Delivered()
-			}
-			return m
-		})
-		if inUse {
-			w.skipMessage("some messages are delivered but unacknowledged")
-		}
-		if m == nil {
-			return removed, false
-		}
-		w.p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
-			if o.End == proposal.Refused {
-				d.Update(func(q *queue.Queue) { q.Return(m) })
-			}
-		}))
+// withdrawMessage stops the delivery of a message. ok is false if the message no longer exists or is already
+// delivered to a consumer.
+func (w *bulkOperation) withdrawMessage(r messageRef, e index.Entry) (removed removal, ok bool) {
+	removed = removal{messageRef: r, redelivered: e.Redeliveries > 0, undo: func() {}}
+	d := w.admin.queues.Find(w.name)
+	if d == nil {
+		return removed, true
 	}
-	w.acks[r.priority] = append(w.acks[r.priority], e.Sequence)
+	inUse := false
+	m := d.Withdraw(func(q *queue.Queue) (m *queue.Message) {
+		m, inUse = q.Withdraw(r.priority, e)
+		if m != nil {
+			removed.redelivered, removed.inherited = m.Delivered()
+		}
+		return m
+	})
+	if inUse {
+		w.skipMessage("some messages are delivered but unacknowledged")
+	}
+	removed.undo = func() { d.Update(func(q *queue.Queue) { q.Return(m) }) }
+	return removed, m != nil
+}
+
+// addRemoval adds the removal of a withdrawn message to the batch.
+func (w *bulkOperation) addRemoval(x removal) {
+	w.p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
+		if o.End == proposal.Refused {
+			x.undo()
+		}
+	}))
+	w.acks[x.priority] = append(w.acks[x.priority], x.seq)
 	w.count++
-	return removed, true
 }
 
 func (w *bulkOperation) skipMessage(why string) {
@@ -75,26 +87,55 @@ func (w *bulkOperation) skipMessage(why string) {
 // message may be a different one of the maximum size, and both must fit into one batch.
 const movedSharedMax = 17 << 20
 
-// addEnqueue adds a moved message. Consecutive copies of one message, such as the dead letters of
-// several subscriptions, share their body.
-func (w *bulkOperation) addEnqueue(to string, m record.Message) {
-	w.admin.router.Reserve(w.p, to, &m)
+// addMove adds a moved message, which replaces a withdrawn one. Consecutive copies of one message, such as
+// the dead letters of several subscriptions, share their body.
+func (w *bulkOperation) addMove(from removal, to string, m record.Message) {
 	if !w.group.Accepts(&m) {
-		w.group.Flush(w.p, 0)
+		w.flushMoves()
 	}
 	w.group.Add(w.admin.router.Level(to, m.Priority), &m)
+	w.sources = append(w.sources, from)
 	if message.RecordSize(&m) > movedSharedMax {
-		w.group.Flush(w.p, 0)
+		w.flushMoves()
 	}
 }
 
-func (w *bulkOperation) isFull() bool { return w.count >= bulkRecords || w.p.Size() >= bulkBytes }
+// flushMoves adds the collected copies and the removal of their sources to the batch. If the copies do not
+// fit, their sources stay in the queue.
+func (w *bulkOperation) flushMoves() {
+	if len(w.sources) == 0 {
+		return
+	}
+	from := make([]storage.Key, len(w.sources))
+	for i, x := range w.sources {
+		from[i] = storage.Key{Level: w.levelName(x.priority), Sequence: x.seq}
+	}
+	err := w.admin.router.AddMoved(w.p, &w.group, from)
+	for _, x := range w.sources {
+		if err == nil {
+			w.addRemoval(x)
+			continue
+		}
+		x.undo()
+		if errors.Is(err, brokererr.ErrFull) {
+			w.skipMessage("some messages share their body with other copies, and the store has reached --store-limit; " +
+				"consume or purge messages first")
+		} else {
+			w.skipMessage("some messages cannot be stored: " + err.Error())
+		}
+	}
+	w.sources = nil
+}
+
+func (w *bulkOperation) isFull() bool {
+	return w.count+len(w.sources) >= bulkRecords || w.p.Size() >= bulkBytes
+}
 
 func (w *bulkOperation) commitBatch(ctx context.Context) error {
+	w.flushMoves()
 	if w.count == 0 {
 		return nil
 	}
-	w.group.Flush(w.p, 0)
 	for priority, seqs := range w.acks {
 		w.p.Add(record.TypeAck, record.Ack{Queue: w.levelName(priority), Sequences: seqs}.AppendTo, 64+6*w.count)
 	}

@@ -11,10 +11,12 @@ import (
 
 	"baton/node/broker/deadletter"
 	"baton/node/broker/destination"
+	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/node/broker/selector"
+	"baton/node/broker/storage"
 	"baton/node/broker/xa"
 	"baton/store/record"
 )
@@ -118,8 +120,9 @@ type Router interface {
 	Deadline(queue string, m *record.Message) int64
 	// Level returns the name under which the log stores a queue's messages of one priority.
 	Level(queue string, priority uint8) string
-	// Reserve counts a message toward the limits of a queue, even if the queue is full.
-	Reserve(p *proposal.Proposal, queue string, m *record.Message)
+	// AddMoved adds copies of one message, which replace the messages in `from`, and empties the group. It
+	// returns ErrFull if they would store a shared body again in a full store.
+	AddMoved(p *proposal.Proposal, copies *message.CopyGroup, from []storage.Key) error
 	// Publish implements [Admin.Publish] for a valid queue name.
 	Publish(ctx context.Context, queue string, m record.Message) (id string, err error)
 	// Decide commits or rolls back a prepared transaction, and waits for the outcome.

@@ -58,6 +58,10 @@ func (a *Admin) RemoveUnique(queues []string, match func(queue string, m *record
 	}
 	m := found[0]
 	w := a.newBulkOperation(m.queue)
-	w.removeMessage(messageRef{m.priority, m.Sequence}, m.Entry)
+	removed, ok := w.withdrawMessage(messageRef{m.priority, m.Sequence}, m.Entry)
+	if !ok {
+		return nil
+	}
+	w.addRemoval(removed)
 	return w.commitBatch(a.term.Context())
 }

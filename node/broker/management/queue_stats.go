@@ -76,6 +76,7 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 	return buildQueueRows(a.term.Store().Index(), loaded, func(d Queue, row *adminapi.Queue) {
 		s := d.Status()
 		row.Pending, row.Consumers, row.Delayed, row.Waiting = s.InFlight, s.Consumers, s.Deferred, s.Waiting
+		row.WaitingDeadLetters = s.Parked
 		if s.Stopped {
 			row.Waiting = "delivery stopped: cannot read the index or the write-ahead log"
 		}

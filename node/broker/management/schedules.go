@@ -44,6 +44,8 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		page.Schedules = append(page.Schedules, adminapi.Schedule{
 			ID: s.Message.ID, Destination: s.Plan.To, Next: adminapi.UnixMilli(s.Next), Timestamp: adminapi.UnixMilli(s.Message.Timestamp),
 			Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron, Zone: s.Plan.Zone,
+			Waiting:  a.features.Scheduler.WhyWaiting(&s),
+			Skipped:  s.Skipped(a.term.Now()),
 			BodySize: len(m.Body), Text: body.Text, Body: body.Body, Truncated: body.Truncated,
 		})
 		last, bytes, decoded = d, bytes+len(body.Text)+len(body.Body), decoded+len(m.Body)

@@ -104,6 +104,15 @@ func NewCopyGroup(n int) CopyGroup { return CopyGroup{refs: make([]record.Refere
 // Body returns the part of the message that the copies share.
 func (g *CopyGroup) Body() record.Message { return g.body }
 
+// Queues is an iterator over the queues of the copies.
+func (g *CopyGroup) Queues(yield func(string) bool) {
+	for i := range g.refs {
+		if !yield(g.refs[i].Queue) {
+			return
+		}
+	}
+}
+
 // AppendShared adds trailing headers to all copies. No copy may be added afterwards.
 func (g *CopyGroup) AppendShared(headers []record.HeaderField) {
 	g.body.Headers = slices.Concat(g.body.Headers, headers)

@@ -60,6 +60,9 @@ func (q *Queue) hasWork() bool { return slices.ContainsFunc(q.levels, (*level).h
 func (q *Queue) Next(now int64, w *Work) {
 	clear(w.Deliveries)
 	*w = Work{Deliveries: w.Deliveries[:0]}
+	if q.isParkingFull() {
+		return
+	}
 	q.yieldTurns = max(q.yieldTurns-1, 0)
 	if q.selectorFirst = !q.selectorFirst; q.selectorFirst { // consumers with and without selectors take turns
 		if c := q.nextSelective(false); c != nil {

@@ -26,7 +26,7 @@
 //
 // A message becomes dead if it expires, exceeds the redelivery limit or is rejected. It stays dead
 // until Acked removes it. A large message that has expired at its turn for delivery is skipped instead,
-// and becomes dead when the caller calls Expire.
+// and becomes dead when the caller calls Expire. [Queue.Park] sets a dead message aside.
 //
 // # Order
 //

@@ -19,6 +19,7 @@ const (
 	deferred                    // waiting for a delayed redelivery
 	skipped                     // expired; waiting for the caller's call of Expire
 	dead                        // expired, rejected or withdrawn; removal is pending
+	parked                      // dead, and waiting until its dead letter can be stored; see Queue.Park
 	gone                        // removed from the queue
 	ackedElsewhere              // removed by another ack while a transaction held it
 )

@@ -22,7 +22,7 @@ type Config struct {
 	CacheMax    int64   // maximum bytes of cached contents in this queue
 	Memory      *Memory // settings of an in-memory queue; nil for a persistent queue
 	IndexBudget *Budget // budget for selector indexes, shared by all queues; nil disables them
-	// SkipBudget is the budget for skipped messages, shared by all queues; nil disables skipping.
+	// SkipBudget is the budget for skipped and parked messages, shared by all queues; nil disables skipping.
 	SkipBudget *Budget
 	// GroupBudget limits the idle message groups of all queues. The default is no limit.
 	GroupBudget *GroupBudget
@@ -58,6 +58,9 @@ type Queue struct {
 	deadCount int        // number of expired or rejected messages that await removal
 	dead      []Dead     // expired or rejected messages that TakeDead has not returned yet
 	counts    []*Message // messages whose redelivery count must be stored; see TakeCounts
+
+	parked    map[*Message]Cause // see Park; a withdrawn message stays in the map
+	unexpired int64              // earliest deadline that Expire has ignored because of isParkingFull; 0 if none
 
 	lost       []Drop                        // see TakeDrops
 	used       int                           // bytes held by an in-memory queue
@@ -188,6 +191,7 @@ func (q *Queue) removeTracked(m *Message) {
 	case dead:
 		q.deadCount--
 	}
+	q.forgetParked(m)
 	if c != nil {
 		c.updateCredit()
 	}

@@ -492,6 +492,8 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	case m.state == skipped:
 		q.cfg.SkipBudget.used.Add(-entryBytes)
 		l.removeTracked(m)
+	case m.state == parked:
+		l.removeTracked(m)
 	default:
 		return nil, m.state == inFlight || m.state == held || m.state == heldNack || m.state == prepared
 	}
@@ -508,8 +510,13 @@ func (q *Queue) Return(m *Message) {
 	if m.state != dead {
 		return
 	}
-	m.level.removeTracked(m)
 	q.deadCount--
+	_, wasParked := q.parked[m]
+	if wasParked {
+		m.state = parked
+		return
+	}
+	m.level.removeTracked(m)
 	q.noteDeadline(m)
 	m.state = waiting
 	if m.Sequence < m.level.next {
@@ -523,8 +530,16 @@ func (q *Queue) Return(m *Message) {
 // Expire withdraws an expired message, which the caller then removes. It returns false if there is
 // nothing to remove. See NeedsIndexCheck.
 func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
+	if q.isParkingFull() {
+		q.unexpired = min(cmp.Or(q.unexpired, e.Deadline), e.Deadline)
+		return Dead{}, false
+	}
 	m, _ := q.Withdraw(priority, e)
-	if m == nil {
+	_, isParked := q.parked[m]
+	if isParked {
+		q.Return(m)
+	}
+	if m == nil || isParked {
 		return Dead{}, false // an in-flight message is checked again when it is requeued
 	}
 	cause, is := q.deadLetterCause(m, now, "")
@@ -536,9 +551,11 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 
 // noteDeadline records the expiry time of a requeued message, because the expiry scan may have
 // skipped the message while it was in flight.
-func (q *Queue) noteDeadline(m *Message) {
-	if m.Deadline != 0 && (q.deadline == 0 || m.Deadline < q.deadline) {
-		q.deadline = m.Deadline
+func (q *Queue) noteDeadline(m *Message) { q.noteExpiry(m.Deadline) }
+
+func (q *Queue) noteExpiry(deadline int64) {
+	if deadline != 0 && (q.deadline == 0 || deadline < q.deadline) {
+		q.deadline = deadline
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 type Summary struct {
 	InFlight  int // delivered messages whose ack is not yet committed
 	Deferred  int
+	Parked    int // dead messages whose dead letters cannot be stored yet
 	Consumers int
 	Oldest    int64 // timestamp of the oldest message in memory; 0 if unknown
 	// Waiting explains why ready messages are not being delivered. It is empty if delivery is not
@@ -19,7 +20,7 @@ type Summary struct {
 
 // Summary returns the queue's current statistics.
 func (q *Queue) Summary() Summary {
-	s := Summary{Consumers: len(q.consumers), Deferred: len(q.deferred)}
+	s := Summary{Consumers: len(q.consumers), Deferred: len(q.deferred), Parked: len(q.parked)}
 	for _, l := range q.levels {
 		var first *Message
 		if len(l.waiting) > 0 {
@@ -49,6 +50,8 @@ func (q *Queue) blockedReason() string {
 	switch {
 	case q.paused:
 		return "the queue is paused"
+	case q.isParkingFull():
+		return "too many dead letters wait for space in the store"
 	case len(q.consumers) == 0:
 		return "no consumer"
 	case q.exclusive != nil && !q.exclusive.hasCredit:

@@ -37,6 +37,8 @@ type Plan struct {
 	TTL int64 `json:"life,omitempty"`
 	// Sent is true if the plan has fired before.
 	Sent bool `json:"sent,omitempty"`
+	// Skipped is the number of occurrences that were missed before the last delivery; see [Plan.Missed].
+	Skipped int64 `json:"skipped,omitempty"`
 	// Timed is true if the producer set a delay or a period, which may be 0. It is not stored.
 	Timed bool `json:"-"`
 }
@@ -107,8 +109,31 @@ type Occurrence struct {
 	Due  time.Time
 }
 
-// Fire advances a plan past its current due time. Missed occurrences are skipped. Every returned
-// time is later than both the due time and the current time, so a plan cannot fire in a loop.
+// missedCronMax limits the work of counting the missed occurrences of a cron expression.
+const missedCronMax = 10_000
+
+// Missed returns the number of further occurrences that have become due since the given due time. For a
+// cron expression the result is at most 10,000.
+func (p *Plan) Missed(due, now time.Time) (n int64) {
+	switch {
+	case now.Before(due):
+	case p.Cron != "":
+		c, err := ParseCron(p.Cron)
+		for at := due.In(p.timeZone()); err == nil && n < missedCronMax; n++ {
+			at, err = c.Next(at)
+			if err != nil || at.After(now) {
+				break
+			}
+		}
+	case p.Period > 0 && (p.Repeat != 0 || p.Sent):
+		n = now.Sub(due).Milliseconds() / p.Period
+	}
+	return n
+}
+
+// Fire advances a plan past its current due time. Missed occurrences are skipped and counted, and do not
+// use up the repeat count. Every returned time is later than both the due time and the current time, so a
+// plan cannot fire in a loop.
 func (p *Plan) Fire(due, now time.Time) Next {
 	if now.Before(due) {
 		now = due
@@ -121,16 +146,21 @@ func (p *Plan) Fire(due, now time.Time) Next {
 	}
 	switch {
 	case p.Cron != "":
-		if at, err := p.nextCron(now); err == nil {
-			add(*p, at)
+		again := *p
+		again.Skipped += p.Missed(due, now)
+		at, err := p.nextCron(now)
+		if err == nil {
+			add(again, at)
 		}
 		if p.Repeat != 0 {
 			series := *p
 			series.Cron, series.Zone, n.Send = "", "", false
+			series.Skipped = 0
 			add(series, now.Add(ms(p.initialDelay())))
 		}
 	case p.Repeat != 0:
 		again := *p
+		again.Skipped += p.Missed(due, now)
 		if p.Repeat != Forever {
 			again.Repeat--
 		}

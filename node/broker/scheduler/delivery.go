@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -86,29 +85,43 @@ func splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField
 // deliverDue proposes one batch that sends due messages, removes them from the schedule, and stores
 // their next occurrences. It returns the number of entries processed, whether the batch was stored,
 // and whether this node is still the leader. The caller must retry a batch that was not stored.
-func (sc *Scheduler) deliverDue(list []index.Due, now time.Time) (n int, stored, leading bool) {
+//
+// If `only` is nil, deliverDue passes the messages of postponed streams. Otherwise it sends only the
+// messages of that postponement, and stops at the first that does not fit.
+func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponement) (n int, stored, leading bool) {
 	batch := sc.router.NewBatch()
 	p, last := batch.Proposal(), record.Sequence(0) // sequence number of the last message that the batch removes
 	for ; n < len(list) && !p.IsFull(proposal.BackgroundBytes); n++ {
-		e, gone, err := sc.term.Store().Read(destination.Schedule, list[n].Sequence, list[n].Position)
-		if err != nil {
-			sc.term.Fail(fmt.Errorf("cannot send the scheduled messages: %w", err))
-		}
-		if gone || err != nil {
+		f := sc.readDue(list[n], now)
+		if f == nil {
 			continue
 		}
-		f := sc.newDueMessage(list[n], &e.Message, now)
-		err = sc.appendDelivery(batch, f)
-		if errors.Is(err, brokererr.ErrFull) {
-			continue // a slow subscriber postponed the message
+		x := sc.postponed.byKey[f.stream]
+		if x != only {
+			if only == nil {
+				x.include(f.Due)
+			}
+			continue
 		}
-		if err != nil && p.HasRecords() {
-			break // retry the message in a batch of its own
+		var w Waiter
+		if x != nil {
+			w = x.Waiter
+		} else {
+			w = sc.router.NewWaiter(sc.deliveries.wake)
+		}
+		err := sc.appendDelivery(batch, f, w)
+		if err != nil && !errors.Is(err, brokererr.ErrFull) {
+			if p.HasRecords() {
+				break // retry the message in a batch of its own
+			}
+			err = sc.appendDeadLetter(batch, f, w, err)
 		}
 		if err != nil {
-			sc.appendDeadLetter(p, f, err)
-		}
-		if p.HasRecords() {
+			sc.postponed.block(f, w, err)
+			if only != nil {
+				break
+			}
+		} else if p.HasRecords() {
 			last = f.Sequence
 		}
 	}
@@ -151,15 +164,23 @@ type dueMessage struct {
 	job     *record.Message
 	headers []record.HeaderField // the producer's headers, without the plan
 	plan    schedule.Plan
-	next    schedule.Next
-	err     error // error from decoding the plan
+	stream  streamKey
+	next    schedule.Next // set by appendDelivery
+	err     error         // error from decoding the plan
 }
 
-func (sc *Scheduler) newDueMessage(d index.Due, job *record.Message, now time.Time) *dueMessage {
-	f := &dueMessage{Due: d, now: now, job: job}
-	if f.plan, f.headers, f.err = splitPlan(job); f.err == nil {
-		f.next = f.plan.Fire(time.UnixMilli(d.Deadline), now)
+// readDue reads a due message. It returns nil if the message is gone or unreadable.
+func (sc *Scheduler) readDue(d index.Due, now time.Time) *dueMessage {
+	e, gone, err := sc.term.Store().Read(destination.Schedule, d.Sequence, d.Position)
+	if err != nil {
+		sc.term.Fail(fmt.Errorf("cannot send the scheduled messages: %w", err))
 	}
+	if gone || err != nil {
+		return nil
+	}
+	f := &dueMessage{Due: d, now: now, job: &e.Message}
+	f.plan, f.headers, f.err = splitPlan(f.job)
+	f.stream = streamOf(&f.plan)
 	return f
 }
 
@@ -180,39 +201,27 @@ func (f *dueMessage) outgoingMessage(t *term.Term) record.Message {
 	return m
 }
 
-// appendReschedule adds records that remove the scheduled message and store its next occurrences.
-func (f *dueMessage) appendReschedule(p *proposal.Proposal, again []schedule.Occurrence) {
-	size := len(f.job.Body) + 1024
-	p.Add(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
-	for _, w := range again {
-		m := *f.job
-		m.Headers = withPlan(w.Plan, f.headers)
-		m.Deadline, m.DedupID = w.Due.UnixMilli(), ""
-		p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo, size)
-	}
+// storedMessage returns the scheduled message for one of the next occurrences.
+func (f *dueMessage) storedMessage(next schedule.Occurrence) record.Message {
+	m := *f.job
+	m.Headers = withPlan(next.Plan, f.headers)
+	m.Deadline = next.Due.UnixMilli()
+	m.DedupID = ""
+	return m
 }
 
-// appendDelivery adds the delivery and rescheduling of a due message to the batch. On error it adds
-// nothing. ErrFull means that a slow subscriber postponed the message. Other errors mean that the
-// message is undeliverable, for example because a policy has changed or its copies no longer fit
-// into one batch.
-func (sc *Scheduler) appendDelivery(batch Batch, f *dueMessage) error {
-	if f.err != nil {
-		return f.err
-	}
-	p := batch.Proposal()
+// appendReschedule adds records that replace the scheduled message by its next occurrences. It then calls
+// add. If either fails, the proposal stays unchanged.
+func (f *dueMessage) appendReschedule(p *proposal.Proposal, again []schedule.Occurrence, add func() error) error {
 	before := p.Savepoint()
-	f.appendReschedule(p, f.next.Plans)
-	if err := p.Check(before); err != nil || !f.next.Send {
-		return err
+	size := len(f.job.Body) + 1024
+	p.Add(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
+	for _, next := range again {
+		p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: f.storedMessage(next)}.AppendTo, size)
 	}
-	m := f.outgoingMessage(sc.term)
-	to, err := destination.Append(nil, f.plan.To)
+	err := p.Check(before)
 	if err == nil {
-		err = batch.Send(to, &m, func(mayBlock bool) (Waiter, error) { return sc.admit(f, mayBlock) })
-	}
-	if x := sc.postponed[f.plan.To]; x != nil && errors.Is(err, brokererr.ErrFull) {
-		x.since = min(cmp.Or(x.since, f.Deadline), f.Deadline)
+		err = add()
 	}
 	if err != nil {
 		p.RollBackTo(before)
@@ -220,26 +229,39 @@ func (sc *Scheduler) appendDelivery(batch Batch, f *dueMessage) error {
 	return err
 }
 
-// admit returns the waiter with which a message reserves backlog capacity, or nil if no subscriber can
-// block it. It returns ErrFull if an earlier message to the same destination is postponed.
-func (sc *Scheduler) admit(f *dueMessage, mayBlock bool) (Waiter, error) {
-	x := sc.postponed[f.plan.To]
-	switch {
-	case x != nil && x.since != 0:
-		return nil, brokererr.ErrFull
-	case !mayBlock:
-		return nil, nil
-	case x == nil:
-		x = &postponement{Waiter: sc.router.NewWaiter(sc.deliveries.wake)}
-		sc.postponed[f.plan.To] = x
+// appendDelivery adds the delivery and rescheduling of a due message to the batch. On error it adds
+// nothing. ErrFull means that the message must wait. Other errors mean that the message is undeliverable,
+// for example because a policy has changed or its copies no longer fit into one batch.
+func (sc *Scheduler) appendDelivery(batch Batch, f *dueMessage, w Waiter) error {
+	if f.err != nil {
+		return f.err
 	}
-	return x.Waiter, nil
+	f.next = f.plan.Fire(time.UnixMilli(f.Deadline), f.now)
+	plans := f.next.Plans
+	if !f.next.Send && len(plans) > 1 { // a cron expression starts a series, which is one more copy
+		return f.appendReschedule(batch.Proposal(), plans[:1], func() error {
+			series := f.storedMessage(plans[1])
+			return batch.Store(destination.Schedule, &series, true, w)
+		})
+	}
+	return f.appendReschedule(batch.Proposal(), plans, func() error {
+		if !f.next.Send {
+			return nil
+		}
+		to, err := destination.Append(nil, f.plan.To)
+		if err != nil {
+			return err
+		}
+		m := f.outgoingMessage(sc.term)
+		return batch.Send(to, &m, len(plans) > 0, w)
+	})
 }
 
 // appendDeadLetter moves an undeliverable scheduled message to the dead-letter queue of its first
 // destination. Its next occurrences are kept if they fit into the same batch, unless their temporary
-// destination is deleted. If nothing can be stored, the message stays in the schedule.
-func (sc *Scheduler) appendDeadLetter(p *proposal.Proposal, f *dueMessage, cause error) {
+// destination is deleted. If nothing can be stored, the message stays in the schedule. appendDeadLetter
+// returns ErrFull if the message recurs and the store is full.
+func (sc *Scheduler) appendDeadLetter(batch Batch, f *dueMessage, w Waiter, cause error) error {
 	dead, policy := f.outgoingMessage(sc.term), policy.Default().DeadLetter
 	to, _ := destination.Append(nil, f.plan.To)
 	if len(to) > 0 {
@@ -247,32 +269,34 @@ func (sc *Scheduler) appendDeadLetter(p *proposal.Proposal, f *dueMessage, cause
 	}
 	dead.Deadline = 0
 	kept := policy.Accepts(false, !dead.Transient)
-	e := record.Enqueue{Queue: sc.queues.Level(policy.Queue, dead.Priority)}
-	e.Message = deadletter.Build(&policy, f.plan.To, &dead, 0, queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}, f.now)
-	sc.queues.MarkIfRouted(&e.Message)
+	why := queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}
+	letter := deadletter.Build(&policy, f.plan.To, &dead, 0, why, f.now)
+	sc.queues.MarkIfRouted(&letter)
 	add := func(again []schedule.Occurrence) error {
-		before := p.Savepoint()
-		if f.appendReschedule(p, again); kept {
-			p.Add(record.TypeEnqueue, e.AppendTo, 0)
-		}
-		return p.Check(before)
+		return f.appendReschedule(batch.Proposal(), again, func() error {
+			if !kept {
+				return nil
+			}
+			return batch.Store(policy.Queue, &letter, len(again) > 0, w)
+		})
 	}
 	if errors.Is(cause, brokererr.ErrNoTemporary) && f.now.Sub(sc.term.Began()) > term.ReconnectGrace {
 		f.next.Plans = nil
 	}
 	err := add(f.next.Plans)
+	if errors.Is(err, brokererr.ErrFull) {
+		return err
+	}
 	if err != nil && len(f.next.Plans) > 0 {
 		err = add(nil)
 	}
 	log := sc.term.Logger().With("job", f.job.ID, "destination", f.plan.To, "cause", cause)
 	if err != nil {
 		log.Error("cannot send or dead-letter a scheduled message; it remains scheduled", "error", err)
-		return
+	} else {
+		log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.Queue, "dead_lettered", kept)
 	}
-	if kept {
-		sc.queues.Reserve(p, policy.Queue, &e.Message)
-	}
-	log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.Queue, "dead_lettered", kept)
+	return nil
 }
 
 // firstDue validates a client's plan, including its cron expression, and returns its first due time.
@@ -282,36 +306,4 @@ func firstDue(p schedule.Plan, now time.Time) (_ time.Time, err error) {
 		return time.Time{}, err
 	}
 	return p.First(now)
-}
-
-// postponements tracks scheduled messages that are due but blocked by a slow
-// subscriber. The messages stay in the log, so they use no memory. The key is
-// schedule.Plan.To.
-type postponements map[string]*postponement
-
-type postponement struct {
-	Waiter
-	// since is the earliest due time of the postponed messages in Unix milliseconds. It is 0 during
-	// a retry.
-	since int64
-}
-
-// resumeReady starts a retry for each destination that has backlog space again. It returns the
-// earliest due time of the messages to retry, or 0.
-func (all postponements) resumeReady() (earliest int64) {
-	for _, x := range all {
-		if x.since != 0 && x.ShouldRetry() {
-			earliest, x.since = min(cmp.Or(earliest, x.since), x.since), 0
-		}
-	}
-	return earliest
-}
-
-func (all postponements) pruneEmpty() {
-	for to, x := range all {
-		if x.since == 0 {
-			x.StopWaiting()
-			delete(all, to)
-		}
-	}
 }

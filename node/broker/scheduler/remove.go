@@ -47,8 +47,13 @@ func (sc *Scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 	done := make(chan outcome, 1)
 	task := func() { // the removal continues even if the caller stops waiting
 		n, doubtful, err := sc.removeMatches(pick, found, next)
-		if done <- (outcome{n, err}); doubtful != 0 {
+		done <- outcome{n, err}
+		if doubtful != 0 {
 			sc.awaitRemoval(doubtful)
+		}
+		if n > 0 || doubtful != 0 {
+			sc.postponed.retryAll()
+			sc.NoteSpace()
 		}
 	}
 	select {

@@ -10,11 +10,14 @@
 //
 // A destination may change after a message was scheduled, and then reject it. The message goes to
 // the dead-letter queue with the cause, and its schedule continues. A bad message never ends the
-// leadership, because the next leader would meet the same message. A message for a slow subscriber
-// stays in the schedule until the backlog has space.
+// leadership, because the next leader would meet the same message.
+//
+// A message stays in the schedule while its destination or the store is full. Later messages for the same
+// destination wait behind it, and all others proceed. A recurring message skips the occurrences that it
+// misses meanwhile.
 //
 // The package owns the scans. It needs a [Router], [Queues], an [Expirer], and a [Session] per
-// connection. Its locks guard only the wakeups of the scans, and it calls nothing under them.
+// connection. Its locks guard only wakeups and reports, and it calls nothing under them.
 package scheduler
 
 import (
@@ -42,24 +45,25 @@ type Router interface {
 	CheckSend(to destination.Destination, m *record.Message) error
 	// NewBatch returns an empty batch.
 	NewBatch() Batch
-	// NewWaiter returns a waiter that signals wake when its backlog may have space.
+	// NewWaiter returns a waiter that signals wake when a backlog may have space.
 	NewWaiter(wake chan struct{}) Waiter
 }
 
 // A Batch collects sends in one proposal.
 type Batch interface {
 	Proposal() *proposal.Proposal
-	// Send routes m and adds it to the proposal, ignoring the limits of queues. After routing it calls
-	// admit, whose argument tells whether a slow subscriber could block the message. If the backlog of
-	// such a subscriber is full, Send registers the waiter from admit and returns ErrFull.
-	Send(to []destination.Destination, m *record.Message, admit func(mayBlock bool) (Waiter, error)) error
+	// Send routes m and adds it to the proposal. recurs is true if the schedule keeps a copy of m. If a
+	// destination or the store has no space, Send registers the waiter and returns ErrFull.
+	Send(to []destination.Destination, m *record.Message, recurs bool, w Waiter) error
+	// Store is like Send for one queue, but ignores the routes and the limits of that queue.
+	Store(queue string, m *record.Message, recurs bool, w Waiter) error
 	// Publish delivers the messages for in-memory queues. Call it after the commit.
 	Publish()
 }
 
-// A Waiter is a position in the wait list of a slow subscriber's backlog.
+// A Waiter records what has refused a send. It is also a position in the wait list of a backlog.
 type Waiter interface {
-	// ShouldRetry reports whether the backlog has space for the blocked send.
+	// ShouldRetry reports whether there may be space for the blocked send.
 	ShouldRetry() bool
 	// StopWaiting leaves the wait list.
 	StopWaiting()
@@ -71,10 +75,6 @@ type Queues interface {
 	Policy(d destination.Destination) *policy.Policy
 	// MarkIfRouted marks m as unrouted if its original queue has a route.
 	MarkIfRouted(m *record.Message)
-	// Level returns the name under which the log stores a queue's messages of one priority.
-	Level(queue string, priority uint8) string
-	// Reserve counts a message toward the limits of a queue, even if the queue is full.
-	Reserve(p *proposal.Proposal, queue string, m *record.Message)
 }
 
 // An Expirer removes expired messages; see deadletter.Mover.
@@ -92,7 +92,8 @@ type Scheduler struct {
 	cronZone string
 
 	expiries, deliveries *deadlineScan
-	postponed            postponements // messages that wait for a slow subscriber; used only by runDeliveries
+	postponed            *postponements
+	polled               time.Time     // last search for ready postponements during a scan
 	stopped              chan struct{} // closed when runDeliveries returns
 
 	overdue struct {
@@ -103,7 +104,7 @@ type Scheduler struct {
 
 // New returns a scheduler. cronZone is the time zone of new cron schedules. The caller must call Start.
 func New(t *term.Term, router Router, queues Queues, expirer Expirer, cronZone string) *Scheduler {
-	sc := &Scheduler{term: t, router: router, queues: queues, expirer: expirer, cronZone: cronZone, postponed: postponements{}, stopped: make(chan struct{}),
+	sc := &Scheduler{term: t, router: router, queues: queues, expirer: expirer, cronZone: cronZone, postponed: newPostponements(), stopped: make(chan struct{}),
 		expiries:   newDeadlineScan(t, func(queue string) bool { return !isSchedule(queue) }),
 		deliveries: newDeadlineScan(t, isSchedule)}
 	sc.deliveries.tasks = make(chan func())
@@ -118,6 +119,9 @@ func (sc *Scheduler) Start() {
 
 // NoteScheduled reports the due time of a newly indexed scheduled message, in Unix milliseconds.
 func (sc *Scheduler) NoteScheduled(due int64) { sc.deliveries.noteDeadline(due) }
+
+// NoteSpace reports that a queue that has refused a scheduled message may have space.
+func (sc *Scheduler) NoteSpace() { sleep.Wake(sc.deliveries.wake) }
 
 // NoteRequeued reports the deadline of a requeued message, in Unix milliseconds. The expiry scan may
 // have skipped the message while it was in use.
@@ -210,9 +214,14 @@ func (sc *Scheduler) runDeliveries() {
 	defer close(sc.stopped)
 	s := sc.deliveries
 	s.run(func() (wait time.Duration, leading bool) {
-		s.rewindTo(sc.postponed.resumeReady())
+		all := sc.postponed
+		s.rewindTo(all.takeOverflow(sc.term.Now()))
 		wait, leading = s.processAllDue(sc.deliverNext)
-		if sc.postponed.pruneEmpty(); len(sc.postponed) > 0 {
+		all.poll()
+		switch {
+		case len(all.ready) > 0:
+			sleep.Wake(s.wake)
+		case len(all.byKey) > 0 || all.overflow != 0:
 			wait = min(wait, capacity.BacklogPollInterval)
 		}
 		return wait, leading
@@ -232,6 +241,11 @@ func (sc *Scheduler) newScheduled(m *record.Message) Scheduled {
 	s := Scheduled{Message: m, Next: m.Deadline}
 	s.Plan, m.Headers, _ = splitPlan(m)
 	return s
+}
+
+// Skipped returns the number of occurrences that the message has missed so far.
+func (s *Scheduled) Skipped(now time.Time) int64 {
+	return s.Plan.Skipped + s.Plan.Missed(time.UnixMilli(s.Next), now)
 }
 
 // SendsTo reports whether the message goes to the queue, and whether it has only one destination.
@@ -270,8 +284,8 @@ func (sc *Scheduler) expireMessages(list []index.Due, now time.Time) (stored, le
 	return leading, leading
 }
 
-// deliverNext runs a waiting removal, and then sends one batch of due messages. The results are those
-// of deadlineScan.processBatch.
+// deliverNext runs a waiting removal. It then sends one batch of postponed messages, and one batch of
+// messages that have become due. The results are those of deadlineScan.processBatch.
 func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
 	select {
 	case task := <-sc.deliveries.tasks:
@@ -281,9 +295,13 @@ func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
 	if sc.term.Ended() {
 		return false, false, nil
 	}
+	leading, err = sc.deliverPostponed()
+	if !leading || err != nil {
+		return false, leading, err
+	}
 	return sc.deliveries.processBatch(func(list []index.Due, now time.Time) (stored, leading bool) {
 		for len(list) > 0 {
-			n, stored, leading := sc.deliverDue(list, now)
+			n, stored, leading := sc.deliverDue(list, now, nil)
 			if !stored || !leading {
 				return stored, leading
 			}
@@ -291,6 +309,40 @@ func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
 		}
 		return true, true
 	})
+}
+
+// deliverPostponed sends one batch for the postponement whose turn it is. Errors come from the index.
+func (sc *Scheduler) deliverPostponed() (leading bool, err error) {
+	all := sc.postponed
+	now := sc.term.Now()
+	if len(all.ready) == 0 && now.Sub(sc.polled) >= capacity.BacklogPollInterval { // the main scan may never be idle
+		sc.polled = now
+		all.poll()
+	}
+	x := all.takeReady()
+	if x == nil {
+		return true, nil
+	}
+	before := x.after
+	list, err := sc.term.Store().Index().DueBefore(x.latest, before, dueBatch, isSchedule)
+	if err != nil {
+		return true, err
+	}
+	if len(list) == 0 {
+		all.end(x)
+		return true, nil
+	}
+	n, stored, leading := sc.deliverDue(list, now, x)
+	isBlocked := n < len(list) && x.after == positionBefore(list[n])
+	switch {
+	case !stored:
+		x.after = before
+		all.markReady(x)
+	case !isBlocked:
+		x.after = list[n-1]
+		all.markReady(x)
+	}
+	return leading, nil
 }
 
 // VisibleTo reports whether the client may receive from all destinations of a scheduled message.

@@ -38,7 +38,11 @@ type batch struct {
 func (b batch) Proposal() *proposal.Proposal { return b.p }
 func (b batch) Publish()                     {}
 
-func (b batch) Send([]destination.Destination, *record.Message, func(bool) (scheduler.Waiter, error)) error {
+func (b batch) Store(string, *record.Message, bool, scheduler.Waiter) error {
+	panic("the message is deliverable")
+}
+
+func (b batch) Send([]destination.Destination, *record.Message, bool, scheduler.Waiter) error {
 	b.sent <- time.Now()
 	return nil
 }

@@ -21,6 +21,7 @@ type Index interface {
 	UnsortedQueues() []index.QueueInfo
 	SnapshotQueues() *index.QueueSnapshot
 	TotalLiveBytes() uint64
+	References(body record.Position) (int, error)
 	Scan(queue string, from record.Sequence, limit int) ([]index.Entry, error)
 	DueBefore(t int64, after index.Due, limit int, match func(queue string) bool) ([]index.Due, error)
 	UnsortedSubscriptions() []index.Subscription
@@ -60,6 +61,44 @@ func (st *Reader) Index() Index { return st.index() }
 
 // CatchUp blocks until the index reflects all earlier commits, or the leadership ends.
 func (st *Reader) CatchUp() { st.catchUp() }
+
+// A Key identifies a message in the index.
+type Key struct {
+	Level    string // name of the priority level
+	Sequence record.Sequence
+}
+
+// FindBody returns the position of the record with a message's body, and the number of stored messages
+// that have this body. Both are 0 if the message is gone or the index is unreadable.
+func (st *Reader) FindBody(k Key) (body record.Position, references int) {
+	ix := st.Index()
+	found, err := ix.Scan(k.Level, k.Sequence, 1)
+	if err != nil || len(found) == 0 || found[0].Sequence != k.Sequence {
+		return 0, 0
+	}
+	body = found[0].BodyPosition()
+	if body == 0 {
+		return found[0].Position, 1
+	}
+	references, err = ix.References(body)
+	if err != nil {
+		return 0, 0
+	}
+	return body, references
+}
+
+// FreesBody reports whether the removal of some messages would remove the last use of a body.
+func (st *Reader) FreesBody(removed []Key) bool {
+	counts := map[record.Position]int{}
+	for _, k := range removed {
+		body, references := st.FindBody(k)
+		counts[body]++
+		if counts[body] == references {
+			return true
+		}
+	}
+	return false
+}
 
 // Level is the stored queue that holds the messages of one priority.
 type Level struct {

@@ -1,0 +1,74 @@
+package queue
+
+// parkedBytes is the memory in bytes of a parked message with its cause.
+const parkedBytes = entryBytes + 128
+
+// parkedMin is the number of messages that a queue may park although Config.SkipBudget is exhausted.
+const parkedMin = 16
+
+// Park makes a dead message wait until the caller can store its dead letter. The message blocks no other
+// message, and can be withdrawn. Park does nothing if the message has been removed.
+//
+// Parked messages count against Config.SkipBudget. While that is exhausted, a queue with many of them
+// neither delivers nor expires messages.
+func (q *Queue) Park(x Dead) {
+	if x.state != dead {
+		return
+	}
+	if q.parked == nil {
+		q.parked = map[*Message]Cause{}
+	}
+	q.parked[x.Message] = x.Cause
+	q.chargeSkipBudget(parkedBytes)
+	x.state = parked
+	q.deadCount--
+}
+
+// Parked returns the parked messages, in no particular order. The result includes those that are withdrawn.
+func (q *Queue) Parked() []Dead {
+	if !q.isParkingFull() && q.unexpired != 0 {
+		q.noteExpiry(q.unexpired)
+		q.unexpired = 0
+	}
+	list := make([]Dead, 0, len(q.parked))
+	for m, cause := range q.parked {
+		list = append(list, Dead{m, cause})
+	}
+	return list
+}
+
+// Unpark undoes Park. It returns false if the message has been withdrawn or removed.
+func (q *Queue) Unpark(x Dead) bool {
+	if x.state != parked {
+		return false
+	}
+	q.forgetParked(x.Message)
+	x.state = dead
+	q.deadCount++
+	return true
+}
+
+// forgetParked removes a message from q.parked, if it is there.
+func (q *Queue) forgetParked(m *Message) {
+	_, found := q.parked[m]
+	if !found {
+		return
+	}
+	delete(q.parked, m)
+	q.chargeSkipBudget(-parkedBytes)
+	if len(q.parked) == 0 {
+		q.parked = nil // a map never shrinks
+	}
+}
+
+func (q *Queue) chargeSkipBudget(bytes int64) {
+	if q.cfg.SkipBudget != nil {
+		q.cfg.SkipBudget.used.Add(bytes)
+	}
+}
+
+// isParkingFull reports whether the queue must not produce further dead messages.
+func (q *Queue) isParkingFull() bool {
+	budget := q.cfg.SkipBudget
+	return len(q.parked) >= parkedMin && budget != nil && budget.used.Load() >= budget.Max
+}
