@@ -103,6 +103,7 @@ func (q queueInfo) print(w io.Writer) error {
 		{"Depth", q.Depth},
 		{"Unacknowledged", q.Pending},
 		{"Awaiting redelivery", q.Delayed},
+		{"Waiting dead letters", describeWaitingDeadLetters(q.WaitingDeadLetters)},
 		{"Scheduled", q.Scheduled},
 		{"Bytes", q.Bytes},
 		{"Oldest message", (time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second)},
@@ -182,4 +183,12 @@ func newPauseStateCommand(paused bool, c *cobra.Command) *cobra.Command {
 	})
 	o.AddFlags(c)
 	return c
+}
+
+// describeWaitingDeadLetters returns "" for 0, which omits the row.
+func describeWaitingDeadLetters(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d, because the store has reached --store-limit", n)
 }

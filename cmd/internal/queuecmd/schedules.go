@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -32,7 +33,12 @@ func scheduleListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List scheduled and recurring messages",
 		Long: `List scheduled and recurring messages, ordered by their next delivery. Each
-delivered message carries the ID of its schedule in the header scheduledJobId.`,
+delivered message carries the ID of its schedule in the header scheduledJobId.
+
+A message that is due waits while its destination or the store is full. DUE IN
+then shows "waiting", and the reasons follow the table. SKIPPED counts the
+occurrences that a recurring message has missed. They are never sent, and do
+not use up its repeat count.`,
 		Example: "  baton schedule list\n" +
 			"  baton schedule list --queue orders --count 0",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -55,8 +61,12 @@ delivered message carries the ID of its schedule in the header scheduledJobId.`,
 			if err != nil {
 				return err
 			}
-			if err := cli.PrintTable(cmd, list, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tBYTES\tBODY", scheduleRow); err != nil {
+			err = cli.PrintTable(cmd, list, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tSKIPPED\tBYTES\tBODY", scheduleRow)
+			if err != nil {
 				return err
+			}
+			if !cli.WantsJSON(cmd) {
+				printWaiting(cmd.OutOrStdout(), list)
 			}
 			if more {
 				fmt.Fprintln(cmd.ErrOrStderr(), "more schedules exist; use --count 0 to list all")
@@ -69,6 +79,22 @@ delivered message carries the ID of its schedule in the header scheduledJobId.`,
 	c.Flags().StringVar(&l.Queue, "queue", "", "list only the schedules for this `queue`")
 	c.Flags().IntVar(&count, "count", 100, "maximum number of schedules; 0 means all")
 	return c
+}
+
+// printWaiting prints each reason why listed schedules wait, once per destination.
+func printWaiting(w io.Writer, list []adminapi.Schedule) {
+	printed := map[string]bool{}
+	for _, s := range list {
+		line := cli.Row("Waiting for %s: %s", s.Destination, s.Waiting)
+		if s.Waiting == "" || printed[line] {
+			continue
+		}
+		if len(printed) == 0 {
+			fmt.Fprintln(w)
+		}
+		printed[line] = true
+		fmt.Fprintln(w, line)
+	}
 }
 
 // fetchSchedules returns at most the given number of schedules, and reports whether more exist.
@@ -98,9 +124,12 @@ func scheduleRow(s adminapi.Schedule) string {
 	if s.Truncated {
 		body += " ..."
 	}
-	next := s.Next.Time()
-	return cli.Row("%s\t%s\t%s\t%s\t%s\t%d\t%s", s.ID, cmp.Or(s.Destination, "?"), formatMillis(s.Next),
-		max(time.Until(next), 0).Round(time.Second), s.Recurrence(), s.BodySize, body)
+	dueIn := max(time.Until(s.Next.Time()), 0).Round(time.Second).String()
+	if s.Waiting != "" {
+		dueIn = "waiting"
+	}
+	return cli.Row("%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s", s.ID, cmp.Or(s.Destination, "?"), formatMillis(s.Next),
+		dueIn, s.Recurrence(), s.Skipped, s.BodySize, body)
 }
 
 func scheduleDeleteCommand() *cobra.Command {

@@ -127,7 +127,7 @@ var brokerBeans = []Entry{
 	),
 	notNeeded("memoryUsage", "Baton keeps queues on disk, and sizes its own memory limits, such as topic-memory, for the machine.").with(usageProperties),
 	notNeeded("tempUsage", "Baton has no temporary store. Non-persistent messages in queues count towards store-limit, and topic-memory limits the backlog of topics.").with(usageProperties),
-	warning("jobSchedulerUsage", "Baton has no separate limit for scheduled messages, so they can fill the store.").with(usageProperties),
+	warning("jobSchedulerUsage", "Baton has no separate limit for scheduled messages. They count towards store-limit.").with(usageProperties),
 	notNeeded("managementContext", "Configures ActiveMQ's MBeans. Baton's admin port serves Jolokia.").with(
 		warning("createConnector", noJMX).unless("false"),
 		warning("jmxDomainName", fixedMBeanNames).unless("org.apache.activemq"),

@@ -223,6 +223,17 @@ func TestIncidents(t *testing.T) {
 		"blocking subscriber without a unique name": {once(func(c *cluster) {
 			c.workload.Blocking = []adminapi.Symptom{{Kind: "topic-blocked", Name: "prices", Client: "ui", Connection: 17}}
 		}), "WARN topic-blocked prices | producers blocked for 40s: the backlog of subscriber ui is full | baton client disconnect 17"},
+		"waiting schedules": {once(func(c *cluster) {
+			c.workload.Waiting = []adminapi.Symptom{
+				{Kind: "schedules-waiting", Name: "/queue/b", Since: c.now, Detail: "the store is full"},
+				{Kind: "schedules-waiting", Name: "/queue/a", Since: c.now, Detail: "the store is full"},
+			}
+		}), "WARN schedules-waiting schedules | scheduled messages waiting for 40s: /queue/a and 1 other destination; " +
+			"the store is full | baton schedule list"},
+		"waiting dead letters": {once(func(c *cluster) {
+			c.setQueue(adminapi.Queue{Name: "q", Depth: 2, Consumers: 1, WaitingDeadLetters: 2})
+		}), "WARN dead-letters-waiting q | dead letters waiting for 40s: 2 messages; the store has reached --store-limit | " +
+			"baton queue info q"},
 		"abandoned durable subscription": {once(func(c *cluster) {
 			c.setQueue(adminapi.Queue{Name: "durable:app:s", Depth: 2, Full: "2 messages (limit 2)"})
 		}),

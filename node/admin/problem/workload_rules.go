@@ -53,19 +53,21 @@ var workloadKinds = map[Kind]struct {
 	state  string // phrase that names the state
 	status string // result of QueueStatus; empty if the queue's statistics show the present state
 }{
-	QueueFull:        {OnQueue, "full", ""},
-	ConsumerStalled:  {OnQueue, "stalled", StatusStalled},
-	DeadLettering:    {OnQueue, "receiving dead letters", StatusDeadLettering},
-	MessagesExpiring: {OnQueue, "messages expiring", StatusExpiring},
-	QueuePaused:      {OnQueue, "paused", ""},
-	NoConsumers:      {OnQueue, "no consumers", StatusNotConsumed},
-	BacklogGrowing:   {OnQueue, "backlog growing", StatusGrowing},
-	QueueAlarm:       {OnQueue, "alarm", ""},
-	TopicBlocked:     {OnTopic, "producers blocked", ""},
-	TopicDropping:    {OnTopic, "dropping messages", ""},
-	OldTransaction:   {OnTransaction, "prepared", ""},
-	ClientsRefused:   {OnClient, "refused", ""},
-	ConnectionChurn:  {OnClient, "connection churn", ""},
+	QueueFull:          {OnQueue, "full", ""},
+	ConsumerStalled:    {OnQueue, "stalled", StatusStalled},
+	DeadLettering:      {OnQueue, "receiving dead letters", StatusDeadLettering},
+	MessagesExpiring:   {OnQueue, "messages expiring", StatusExpiring},
+	QueuePaused:        {OnQueue, "paused", ""},
+	NoConsumers:        {OnQueue, "no consumers", StatusNotConsumed},
+	BacklogGrowing:     {OnQueue, "backlog growing", StatusGrowing},
+	QueueAlarm:         {OnQueue, "alarm", ""},
+	DeadLettersWaiting: {OnQueue, "dead letters waiting", StatusDeadLettering},
+	SchedulesWaiting:   {OnCluster, "scheduled messages waiting", ""},
+	TopicBlocked:       {OnTopic, "producers blocked", ""},
+	TopicDropping:      {OnTopic, "dropping messages", ""},
+	OldTransaction:     {OnTransaction, "prepared", ""},
+	ClientsRefused:     {OnClient, "refused", ""},
+	ConnectionChurn:    {OnClient, "connection churn", ""},
 }
 
 // checkWorkload reports the leader's symptoms of destinations, transactions and clients.
@@ -133,6 +135,23 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		p.Action = "Add consumers, speed them up, or slow down the producers. The policy limits.messages bounds the backlog."
 	case QueueAlarm:
 		p.Degrades, p.Action, p.reason = true, "Check the queue's consumers.", "queue "+escape.Name(x.Name)+" "+x.Detail
+	case DeadLettersWaiting:
+		detail = ": " + textfmt.Count(x.Messages, "message")
+		if x.Others > 0 {
+			detail += " here and in " + textfmt.Count(x.Others, "other queue")
+		}
+		detail += "; the store has reached --store-limit"
+		p.Action = "Consume or purge messages, or raise --store-limit. The dead letters then move by themselves."
+	case SchedulesWaiting:
+		detail = ": " + escape.Name(x.Name)
+		if x.Others > 0 {
+			detail += " and " + textfmt.Count(x.Others, "other destination")
+		}
+		detail += "; " + x.Detail
+		p.Name = ""
+		p.Label = "schedules"
+		p.Action = "Consume messages, raise the limit, or delete the schedule. Recurring messages skip the occurrences that they miss."
+		p.Command = command("schedule list")
 	case TopicBlocked:
 		detail = ": the backlog of subscriber " + x.Client + " is full"
 		p.Action, p.Command = "Speed up or disconnect the subscriber.", command("client disconnect", p.Client)

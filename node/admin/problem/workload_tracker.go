@@ -18,6 +18,8 @@ const (
 	durableGracePeriod = 5 * time.Minute
 	// stuckFullGracePeriod replaces gracePeriod for a full queue from which nothing is consumed.
 	stuckFullGracePeriod = 10 * time.Second
+	// waitingGracePeriod replaces gracePeriod for scheduled messages and dead letters that wait for space.
+	waitingGracePeriod = 5 * time.Second
 	// A queue without consumers is growing if its first and last increase are at least growthPeriod
 	// apart, and the last is at most growthQuietPeriod old. A single burst does not qualify.
 	growthPeriod      = 10 * time.Second
@@ -35,6 +37,9 @@ type Workload struct {
 	Stalled []adminapi.Symptom
 	// Blocking holds one symptom for each topic subscriber that blocks producers. Since is unset.
 	Blocking []adminapi.Symptom
+	// Waiting holds one symptom for each destination whose scheduled messages wait for space. Since is the
+	// due time of the first such message.
+	Waiting []adminapi.Symptom
 	// Clients is the result of [ClientLog.Symptoms].
 	Clients []adminapi.Symptom
 }
@@ -143,6 +148,8 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 			all = append(all, x)
 		}
 	}
+	all = t.appendWaitingSchedules(all, w.Waiting)
+	all = t.appendWaitingDeadLetters(all, w.Queues, &out)
 	for _, tx := range w.Prepared {
 		if since := tx.Prepared.Time(); now.Sub(since) >= gracePeriod {
 			all = append(all, adminapi.Symptom{Kind: string(OldTransaction), Name: tx.ID, Since: since, Messages: uint64(tx.Sends + tx.Acks)})
@@ -217,6 +224,54 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 		}
 	}
 	return list
+}
+
+// appendWaitingSchedules appends one symptom for all destinations whose scheduled messages have waited for
+// the grace period. It names the destination that has waited longest.
+func (t *WorkloadTracker) appendWaitingSchedules(list, waiting []adminapi.Symptom) []adminapi.Symptom {
+	var oldest adminapi.Symptom
+	destinations := map[string]bool{}
+	for _, x := range waiting {
+		if t.now.Sub(x.Since) < waitingGracePeriod {
+			continue
+		}
+		destinations[x.Name] = true
+		if len(destinations) == 1 || cmp.Or(x.Since.Compare(oldest.Since), cmp.Compare(x.Name, oldest.Name)) < 0 {
+			oldest = x
+		}
+	}
+	if len(destinations) == 0 {
+		return list
+	}
+	oldest.Others = len(destinations) - 1
+	return append(list, oldest)
+}
+
+// appendWaitingDeadLetters appends one symptom for all queues whose dead letters wait for space in the store.
+// It names the first of those queues, and marks all of them.
+func (t *WorkloadTracker) appendWaitingDeadLetters(list []adminapi.Symptom, queues []adminapi.Queue, out *Findings) []adminapi.Symptom {
+	x := adminapi.Symptom{Kind: string(DeadLettersWaiting)}
+	var names []string
+	for i := range queues {
+		q := &queues[i]
+		if q.WaitingDeadLetters > 0 {
+			names = append(names, q.Name)
+			x.Messages += uint64(q.WaitingDeadLetters)
+		}
+	}
+	if len(names) == 0 {
+		return list
+	}
+	x.Since = t.hold(DeadLettersWaiting, "", 0).since
+	if t.now.Sub(x.Since) < waitingGracePeriod {
+		return list
+	}
+	for _, name := range names {
+		out.mark(OnQueue, name, DeadLettersWaiting)
+	}
+	x.Name = slices.Min(names)
+	x.Others = len(names) - 1
+	return append(list, x)
 }
 
 // observeBacklog returns the symptom of a queue whose backlog grows steadily.

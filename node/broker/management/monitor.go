@@ -89,6 +89,14 @@ func (a *Admin) Workload() problem.Workload {
 			m.NoteBlocking(sub)
 		}
 	}
+	for _, x := range a.features.Scheduler.Blocked() {
+		w.Waiting = append(w.Waiting, adminapi.Symptom{
+			Kind:   string(problem.SchedulesWaiting),
+			Name:   x.To,
+			Since:  x.Since,
+			Detail: x.Why,
+		})
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	w.Losses = m.losses.Recent(now)

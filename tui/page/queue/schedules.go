@@ -111,7 +111,11 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 		} else if x.Body != nil {
 			body = "<binary, " + textfmt.Count(x.BodySize, "byte") + ">"
 		}
-		tb.Rows = append(tb.Rows, []string{component.FormatTime(now, x.Next.Time().In(now.Location())), x.Recurrence(), x.Destination, body})
+		next := component.FormatTime(now, x.Next.Time().In(now.Location()))
+		if x.Waiting != "" {
+			next = "waiting"
+		}
+		tb.Rows = append(tb.Rows, []string{next, x.Recurrence(), x.Destination, body})
 	}
 	h := min(a.H, len(tb.Rows)+3)
 	return box.Render(t, tb.Render(t, w-2, h-2), w, h)
