@@ -123,9 +123,9 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 // hasAckingConsumers reports whether the session has any consumer that sends acks. The second
 // result counts only non-durable topic subscribers.
 func (s *Session) hasAckingConsumers() (some, topic bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, sub := range s.mu.subs {
+	s.subs.mu.Lock()
+	defer s.subs.mu.Unlock()
+	for _, sub := range s.subs.list {
 		if o := sub.options; sub.mode != Auto {
 			some = true
 			topic = topic || o.Durable == "" && slices.ContainsFunc(o.From, destination.Destination.IsTopic)

@@ -10,12 +10,10 @@ import (
 func (m Mode) String() string { return [...]string{"auto", "cumulative", "individual"}[m] }
 
 // Consumers describes the session's started subscriptions and returns the Data of each. A non-empty
-// queue restricts the result to that queue. It may be called from any goroutine.
+// queue restricts the result to that queue. It may be called from any goroutine. It does not wait
+// for the session or for a queue, so that operators can list the clients during a stall.
 func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any) {
-	s.mu.Lock()
-	subs := slices.Clone(s.mu.subs)
-	s.mu.Unlock()
-	for _, sub := range subs {
+	for _, sub := range s.subs.snapshot() {
 		h, is := sub.from.deliveryStats(queue)
 		if !is {
 			continue
@@ -51,8 +49,6 @@ func (p *queueConsumer) deliveryStats(queue string) (h consumerStats, is bool) {
 	if queue != "" && destination.Label(p.d.name) != queue {
 		return h, false
 	}
-	p.d.mu.Lock()
-	defer p.d.mu.Unlock()
 	h.count, h.since = p.c.Unsettled()
 	h.delivered = p.c.Delivered()
 	return h, true

@@ -89,3 +89,9 @@ func StoredName(b *Broker, name string) string {
 	}
 	return name
 }
+
+// LockSession blocks the proposals and receipts of a session until unlock is called.
+func LockSession(s *Session) (unlock func()) {
+	s.mu.Lock()
+	return s.mu.Unlock
+}

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -95,8 +94,8 @@ type Session struct {
 		reporting bool             // a goroutine of the session is reporting outcomes
 		bytes     int
 		count     int
-		subs      []*Subscription // started subscriptions
 	}
+	subs subscriptionList
 }
 
 // A pendingAnswer reports the outcome of one proposal to the client. A session reports outcomes in
@@ -301,9 +300,7 @@ func (s *Session) Drain() error {
 // server can confirm the subscription in between.
 func (s *Session) Start(sub *Subscription) {
 	sub.from.attachQueues()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.mu.subs = append(s.mu.subs, sub)
+	s.subs.add(sub)
 }
 
 // Unsubscribe ends a subscription and requeues its unacknowledged messages. Before the call,
@@ -314,9 +311,7 @@ func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) 
 	sub.from.detachQueues(why, last)
 	s.b.durables.RemoveMember(&sub.member)
 	s.Durables.ReleaseSelectors(&sub.member)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.mu.subs = slices.DeleteFunc(s.mu.subs, func(x *Subscription) bool { return x == sub })
+	s.subs.remove(sub)
 }
 
 // Abort unblocks all waiting calls of the session. It may be called from any goroutine. It never
@@ -343,10 +338,7 @@ func (s *Session) Leave(broken bool) error {
 	if broken {
 		why = queue.Lost
 	}
-	s.mu.Lock()
-	subs := s.mu.subs
-	s.mu.subs = nil
-	s.mu.Unlock()
+	subs := s.subs.removeAll()
 	// The consumers receive nothing more, but keep their message groups until the transactions have
 	// requeued their messages. Otherwise later messages of a group could overtake those.
 	for _, sub := range subs {

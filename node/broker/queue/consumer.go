@@ -5,6 +5,7 @@ import (
 	"container/list"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"baton/node/broker/selector"
 )
@@ -63,6 +64,15 @@ type Consumer struct {
 
 	groups list.List // message groups that the consumer owns
 	cursor selectorCursor
+
+	stats consumerStats
+}
+
+// consumerStats holds copies of a consumer's counters for readers that do not hold the queue's lock.
+type consumerStats struct {
+	unsettled atomic.Int64  // inFlight plus held
+	since     atomic.Int64  // delivery time of the oldest unsettled message
+	delivered atomic.Uint64 // lastTag
 }
 
 type slot struct {
@@ -119,16 +129,27 @@ func (c *Consumer) InFlight(tag uint64) bool {
 }
 
 // Unsettled returns the number of messages that are in flight or held by transactions. since is the
-// delivery time of the oldest one in Unix milliseconds.
+// delivery time of the oldest one in Unix milliseconds. It may be called without the queue's lock.
 func (c *Consumer) Unsettled() (n int, since int64) {
-	if i := slices.IndexFunc(c.unsettled, func(s slot) bool { return s.m != nil }); i >= 0 {
-		since = c.unsettled[i].m.since
+	n = int(c.stats.unsettled.Load())
+	if n == 0 {
+		return 0, 0
 	}
-	return c.inFlight + c.held, since
+	return n, c.stats.since.Load()
 }
 
-// Delivered returns the total number of deliveries to the consumer.
-func (c *Consumer) Delivered() uint64 { return c.lastTag }
+// Delivered returns the total number of deliveries to the consumer. It may be called without the
+// queue's lock.
+func (c *Consumer) Delivered() uint64 { return c.stats.delivered.Load() }
+
+// publishUnsettled updates the results of Unsettled. The first slot, if there is one, must have a
+// message.
+func (c *Consumer) publishUnsettled() {
+	if len(c.unsettled) > 0 && c.unsettled[0].m.since != c.stats.since.Load() {
+		c.stats.since.Store(c.unsettled[0].m.since)
+	}
+	c.stats.unsettled.Store(int64(c.inFlight + c.held))
+}
 
 // Slots returns the length of the delivery list, including settled slots.
 func (c *Consumer) Slots() int { return len(c.unsettled) }
@@ -233,6 +254,7 @@ func (c *Consumer) reduceInFlight(n int) {
 	if len(c.unsettled) > 2*(c.inFlight+c.held)+64 {
 		c.unsettled = slices.DeleteFunc(c.unsettled, func(s slot) bool { return s.m == nil })
 	}
+	c.publishUnsettled()
 }
 
 func (c *Consumer) removeDelivery(m *Message) {
@@ -257,6 +279,8 @@ func (c *Consumer) addDelivery(m *Message, now int64) {
 	m.level.addTracked(m)
 	c.unsettled = append(c.unsettled, slot{c.lastTag, m})
 	c.inFlight++
+	c.stats.delivered.Store(c.lastTag)
+	c.publishUnsettled()
 	c.updateCredit()
 }
 

@@ -201,6 +201,7 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 	}
 	list := c.settleSlots(0, len(c.unsettled), Settlement{Requeue: true})
 	c.unsettled, c.held = nil, 0
+	c.publishUnsettled()
 	q.detachConsumer(c, now)
 	seen, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
 		if m.tag <= tag {

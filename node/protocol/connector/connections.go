@@ -68,7 +68,8 @@ func (c *Conn) describeConn(info *clientInfo, queue string) adminapi.Connection 
 		v.UnackedMS = max(v.UnackedMS, x.UnackedMS)
 	}
 	v.Subscriptions = len(consumers)
-	v.Consumers = consumers[:min(len(consumers), adminapi.ConsumersMax)]
+	shown := min(len(consumers), adminapi.ConsumersMax)
+	v.Consumers = slices.Clone(consumers[:shown]) // the copy lets the other consumers be collected
 	return v
 }
 
