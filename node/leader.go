@@ -214,7 +214,7 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 		CatchUp:               func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
 		OnFailure:             l.handleReadError,
 		Origin:                advisory.Origin{Name: n.cfg.BrokerName, ID: n.brokerID(), URL: "stomp://" + n.published[listener.STOMP]},
-		OnChange:              func(c adminapi.AuditEntry) { n.audit.Add(c) },
+		OnChange:              func(c adminapi.AuditEntry) { n.audit.AddClient(c) },
 	}
 }
 

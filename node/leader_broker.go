@@ -116,7 +116,7 @@ func (l *leadership) reportExpiredSubscription(x broker.ExpiredSubscription) {
 	l.n.events.Add(adminapi.KindSubscriptionExpired, uint64(l.epoch), text,
 		"client", x.ClientID, "subscription", x.Name, "topic", x.Topic, "messages", strconv.FormatUint(x.Messages, 10)).
 		Warn("offline durable subscription removed", "offline_timeout", x.Timeout)
-	l.n.audit.Add(adminapi.AuditEntry{User: "(offline-timeout)", Verb: "unsubscribe", What: x.ClientID + " " + x.Name, Messages: &x.Messages, Outcome: adminapi.OutcomeDone})
+	l.n.audit.AddClient(adminapi.AuditEntry{User: "(offline-timeout)", Verb: "unsubscribe", What: x.ClientID + " " + x.Name, Messages: &x.Messages, Outcome: adminapi.OutcomeDone})
 }
 
 // readTotals returns the counters of this leadership, including those of its closed brokers.

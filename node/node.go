@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -204,7 +203,7 @@ func (n *Node) openComponents() (err error) {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
 	// The admin server starts last, because its handlers use all other components.
-	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
+	n.audit = audit.Open(cfg.DataDir, cfg.ID, cfg.Logger)
 	n.admin = n.startAdmin(adminLn)
 	return nil
 }

@@ -97,7 +97,7 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 		default:
 			rt.handler(out, r)
 			if rt.changesState() && !out.dryRun {
-				s.auditRequest(rt, r, out)
+				s.auditRequest(rt.verb, r, out)
 			}
 			if out.then != nil {
 				_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
@@ -110,7 +110,7 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 		if rt.role == auth.View || rt.pattern == logRoute && !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
 			s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "cause", out.failure)
 		} else if more, ok := s.denialLimiter(who).Allow(time.Now()); ok {
-			s.auditRequest(rt, r, out, more...)
+			s.auditDenial(rt, r, out, more...)
 		}
 	}
 }
@@ -170,20 +170,34 @@ func (s *Server) writeUnauthorized(w http.ResponseWriter, why string) {
 	writeError(w, http.StatusUnauthorized, "login", why)
 }
 
-// auditRequest records the outcome of a change or of a denied request. Requests of unauthenticated
-// callers go only to the node's log, so that they cannot flood the audit log.
-func (s *Server) auditRequest(rt route, r *http.Request, o *auditWriter, more ...any) {
+// auditRequest records the outcome of an authorized request.
+func (s *Server) auditRequest(verb string, r *http.Request, o *auditWriter) {
+	s.cfg.Audit.AddOperator(newAuditEntry(verb, r, o))
+}
+
+// auditDenial records a denied request. Requests of unauthenticated callers go only to the node's log,
+// so that they cannot flood the audit log.
+func (s *Server) auditDenial(rt route, r *http.Request, o *auditWriter, more ...any) {
 	who := callerOf(r)
-	c := adminapi.AuditEntry{User: who.name, Remote: r.RemoteAddr, Verb: rt.verb, What: strings.TrimSpace(auditSubject(r) + o.detail), Messages: o.messages, Outcome: cmp.Or(o.failure, adminapi.OutcomeDone)}
-	limit := textMax
+	entry := newAuditEntry(rt.verb, r, o)
 	if who.role < rt.role {
-		limit = refusedTextMax
+		entry.What = truncateText(entry.What, refusedTextMax)
 	}
-	c.What, c.Outcome = truncateText(c.What, limit), truncateText(c.Outcome, textMax)
 	if who.role == auth.NoRole && who.user == nil {
-		s.cfg.Audit.LogOnly(c, more...)
+		s.cfg.Audit.LogOnly(entry, more...)
 	} else {
-		s.cfg.Audit.Add(c, more...)
+		s.cfg.Audit.AddClient(entry, more...)
+	}
+}
+
+func newAuditEntry(verb string, r *http.Request, o *auditWriter) adminapi.AuditEntry {
+	return adminapi.AuditEntry{
+		User:     callerOf(r).name,
+		Remote:   r.RemoteAddr,
+		Verb:     verb,
+		What:     truncateText(strings.TrimSpace(auditSubject(r)+o.detail), textMax),
+		Messages: o.messages,
+		Outcome:  truncateText(cmp.Or(o.failure, adminapi.OutcomeDone), textMax),
 	}
 }
 

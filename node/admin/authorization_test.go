@@ -123,7 +123,7 @@ func startWithUsers(t *testing.T) testServer {
 	require.NoError(t, err)
 	log := &lockedLog{}
 	logger := slog.New(slog.NewTextHandler(log, nil))
-	changes := audit.Open(filepath.Join(t.TempDir(), "audit.jsonl"), "n1", logger)
+	changes := audit.Open(t.TempDir(), "n1", logger)
 	t.Cleanup(changes.Close)
 	tr, ring := &http.Transport{}, events.New("n1", 16, nil)
 	ring.Add("a", 1, "for who streams events")
@@ -261,4 +261,18 @@ func TestMoveToRoutedQueueNeedsBypassPermission(t *testing.T) {
 		response.Body.Close()
 		require.Equal(t, x.want, response.StatusCode, "%s to %q", x.user, x.to)
 	}
+}
+
+func TestDeniedRequestsDoNotDisplaceAuditedChanges(t *testing.T) {
+	p := startWithUsers(t)
+	const retained = 1000
+	for range retained {
+		p.audit.AddOperator(adminapi.AuditEntry{Verb: "pause"})
+	}
+	p.requestStatus(t, "POST /v1/shutdown", func(r *http.Request) { r.SetBasicAuth("none", p.passcode) })
+	require.Eventually(t, func() bool {
+		list := p.audit.List()
+		return list[len(list)-1].User == "none"
+	}, time.Minute, time.Millisecond)
+	require.Equal(t, retained+1, len(p.audit.List()))
 }

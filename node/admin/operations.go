@@ -269,7 +269,7 @@ func (s *Server) pauseHandler(paused bool) http.HandlerFunc {
 // client sees an incomplete response.
 func (s *Server) handleBackup(w http.ResponseWriter, r *http.Request) {
 	out := &auditWriter{ResponseWriter: w}
-	defer func() { s.auditRequest(route{verb: "backup"}, r, out) }()
+	defer func() { s.auditRequest("backup", r, out) }()
 	backup, release, err := s.cfg.Operator.Backup(r.Context())
 	if err != nil {
 		writeResult(out, nil, err)

@@ -74,7 +74,7 @@ var fileKinds = []fileKind{
 	{name: "index CURRENT", pattern: "index/CURRENT", verified: true},
 	{name: "PROGRESS", pattern: "PROGRESS"},
 	{name: "REVOCATIONS", pattern: "REVOCATIONS"},
-	{name: "audit log", pattern: "audit.jsonl*"},
+	{name: "audit log", pattern: "audit*.jsonl*"},
 	{name: "lock", pattern: "lock"},
 	{name: "reserve", pattern: "reserve-*"},
 	{name: "partly received snapshot", pattern: "incoming/*"},

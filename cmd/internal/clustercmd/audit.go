@@ -28,8 +28,9 @@ func AuditListCommand() *cobra.Command {
 		Short: "List administrative changes from the audit log",
 		Long: `List the changes that operators and clients have made, oldest first: purges,
 moves, deletions, leadership transfers and durable subscriptions. Each node
-returns its newest 1,000 entries and keeps more in audit.jsonl in its data
-directory. Denied requests appear in the node's logs.`,
+returns the newest 1,000 entries of operators and the newest 1,000 of clients.
+It keeps more in audit.jsonl and audit-clients.jsonl in its data directory.
+Denied requests appear in the node's logs.`,
 		Example: "  baton audit list --since 24h\n" +
 			"  baton audit list --match purge -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -15,15 +15,16 @@ import (
 )
 
 func TestAuditLogSurvivesRestart(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "audit.jsonl")
+	dir := t.TempDir()
+	path := filepath.Join(dir, "audit.jsonl")
 	var log strings.Builder
-	l := audit.Open(path, "n1", slog.New(slog.NewTextHandler(&log, nil)))
+	l := audit.Open(dir, "n1", slog.New(slog.NewTextHandler(&log, nil)))
 	require.Empty(t, l.List())
 	n := uint64(7)
-	l.Add(adminapi.AuditEntry{User: "ann", Remote: "10.0.0.9:5", Verb: "purge", What: "orders", Messages: &n, Outcome: adminapi.OutcomeDone}, "more", 1)
-	l.LogOnly(adminapi.AuditEntry{User: "anonymous", Verb: "purge", Outcome: "no"})
-	require.Contains(t, log.String(), `msg=audit operation=purge user=ann remote=10.0.0.9:5 target=orders messages=7 outcome=done more=1`)
-	require.Contains(t, log.String(), "user=anonymous")
+	l.AddOperator(adminapi.AuditEntry{User: "ann", Remote: "10.0.0.9:5", Verb: "purge", What: "orders", Messages: &n, Outcome: adminapi.OutcomeDone})
+	l.LogOnly(adminapi.AuditEntry{User: "anonymous", Verb: "purge", Outcome: "no"}, "more", 1)
+	require.Contains(t, log.String(), `msg=audit operation=purge user=ann remote=10.0.0.9:5 target=orders messages=7 outcome=done`)
+	require.Contains(t, log.String(), `user=anonymous remote="" target="" outcome=no more=1`)
 	l.Close()
 
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
@@ -31,10 +32,10 @@ func TestAuditLogSurvivesRestart(t *testing.T) {
 	_, err = f.WriteString(`{"at":"2026-`) // the process was killed
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
-	l = audit.Open(path, "n1", nil)
-	l.Add(adminapi.AuditEntry{User: "bob"})
+	l = audit.Open(dir, "n1", nil)
+	l.AddOperator(adminapi.AuditEntry{User: "bob"})
 	l.Close()
-	l = audit.Open(path, "n1", nil)
+	l = audit.Open(dir, "n1", nil)
 	defer l.Close()
 	list := l.List()
 	require.Len(t, list, 2)
@@ -49,16 +50,17 @@ func TestAuditLogSurvivesRestart(t *testing.T) {
 
 // The files and the in-memory list stay bounded, and keep the newest entries.
 func TestAuditLogIsBounded(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "audit.jsonl")
+	dir := t.TempDir()
+	path := filepath.Join(dir, "audit.jsonl")
 	const rounds, each = 4, 900
 	for i := range rounds {
-		l := audit.Open(path, "n1", nil)
+		l := audit.Open(dir, "n1", nil)
 		for j := range each {
-			l.Add(adminapi.AuditEntry{What: strings.Repeat("x", 1000), Verb: fmt.Sprint(i*each + j)})
+			l.AddOperator(adminapi.AuditEntry{What: strings.Repeat("x", 1000), Verb: fmt.Sprint(i*each + j)})
 		}
 		l.Close()
 	}
-	l := audit.Open(path, "n1", nil)
+	l := audit.Open(dir, "n1", nil)
 	defer l.Close()
 	list := l.List()
 	require.Len(t, list, 1000)
@@ -68,4 +70,22 @@ func TestAuditLogIsBounded(t *testing.T) {
 		require.NoError(t, err)
 		require.LessOrEqual(t, st.Size(), int64(1<<20))
 	}
+}
+
+func TestClientsDoNotDisplaceOperators(t *testing.T) {
+	dir := t.TempDir()
+	l := audit.Open(dir, "n1", nil)
+	l.AddOperator(adminapi.AuditEntry{Verb: "purge"})
+	for range 4 { // fills both generations of a file
+		for range 900 {
+			l.AddClient(adminapi.AuditEntry{Verb: "subscribe", What: strings.Repeat("x", 1000)})
+		}
+		require.Equal(t, "purge", l.List()[0].Verb)
+		l.Close()
+		l = audit.Open(dir, "n1", nil)
+	}
+	defer l.Close()
+	list := l.List()
+	require.Equal(t, 1001, len(list))
+	require.Equal(t, "purge", list[0].Verb)
 }

@@ -1,0 +1,134 @@
+package audit
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+
+	"baton/node/admin/adminapi"
+)
+
+const (
+	maxEntries = 1000    // entries kept in memory
+	fileMax    = 1 << 20 // bytes per file
+	maxQueued  = 1000    // entries queued for the file
+)
+
+// A stream keeps the most recent entries of one kind in memory and in a file.
+type stream struct {
+	path  string
+	log   *slog.Logger
+	lines chan []byte     // encoded entries that runWrite has not written yet
+	end   <-chan struct{} // closed to stop runWrite
+	done  chan struct{}   // closed when runWrite returns
+
+	mu   sync.Mutex
+	list []adminapi.AuditEntry // oldest first
+}
+
+// openStream loads the existing entries from path, and appends new ones to it until end is closed.
+func openStream(path string, log *slog.Logger, end <-chan struct{}) *stream {
+	s := &stream{
+		path:  path,
+		log:   log,
+		lines: make(chan []byte, maxQueued),
+		end:   end,
+		done:  make(chan struct{}),
+	}
+	for _, p := range []string{rotatedPath(path), path} {
+		text, err := os.ReadFile(p)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			log.Warn("cannot read the audit log file", "error", err)
+		}
+		for line := range bytes.Lines(text) {
+			var c adminapi.AuditEntry
+			if json.Unmarshal(line, &c) == nil { // skip a line that a crash left incomplete
+				s.addToList(c)
+			}
+		}
+		if p == path && len(text) > 0 && !bytes.HasSuffix(text, []byte{'\n'}) {
+			s.lines <- []byte{'\n'}
+		}
+	}
+	go s.runWrite()
+	return s
+}
+
+func rotatedPath(path string) string { return path + ".1" }
+
+func (s *stream) addToList(c adminapi.AuditEntry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = append(s.list, c)
+	if len(s.list) > maxEntries {
+		s.list = slices.Delete(s.list, 0, len(s.list)-maxEntries)
+	}
+}
+
+func (s *stream) add(c adminapi.AuditEntry) {
+	s.addToList(c)
+	line, err := json.Marshal(c)
+	if err != nil {
+		panic(err) // an entry contains only strings and numbers
+	}
+	select {
+	case s.lines <- append(line, '\n'):
+	default:
+		s.log.Warn("audit entry not written to the file because the disk is too slow", "file", s.path)
+	}
+}
+
+// appendEntries appends the retained entries to list, oldest first.
+func (s *stream) appendEntries(list []adminapi.AuditEntry) []adminapi.AuditEntry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return append(list, s.list...)
+}
+
+// runWrite writes queued entries to the file. When s.end is closed, it drains the queue and returns.
+func (s *stream) runWrite() {
+	defer close(s.done)
+	var f *os.File
+	defer func() { f.Close() }() // os.File.Close accepts a nil file
+	for {
+		var line []byte
+		select {
+		case line = <-s.lines:
+		default:
+			select {
+			case line = <-s.lines:
+			case <-s.end:
+				return
+			}
+		}
+		var err error
+		if f, err = s.appendLine(f, line); err != nil {
+			s.log.Warn("cannot write the audit log file", "error", err)
+		}
+	}
+}
+
+// appendLine appends a line to the audit file, which it opens or rotates if necessary. It returns
+// the open file for the next call.
+func (s *stream) appendLine(f *os.File, line []byte) (*os.File, error) {
+	if st, err := os.Stat(s.path); err == nil && st.Size()+int64(len(line)) > fileMax {
+		if err := os.Rename(s.path, rotatedPath(s.path)); err != nil {
+			return f, err
+		}
+		f.Close()
+		f = nil
+	}
+	if f == nil {
+		var err error
+		if f, err = os.OpenFile(s.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
+			return nil, err
+		}
+	}
+	_, err := f.Write(line)
+	return f, err
+}
