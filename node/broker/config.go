@@ -74,6 +74,9 @@ type Config struct {
 	// CronZone is the time zone that is stored with new cron schedules; see
 	// schedule.LoadZone. The default is UTC.
 	CronZone string
+	// DecodedBodyMax is the size in bytes up to which the admin API decompresses a body. The default
+	// is BodyMax.
+	DecodedBodyMax int
 
 	Window        int   // index entries cached per queue; default 1024
 	CacheBytes    int64 // total size of cached message bodies; default 16 MiB
@@ -123,6 +126,7 @@ func (c Config) WithDefaults() Config {
 	c.MemoryBytes, c.ProposalBytes, c.WaitingBytes = cmp.Or(c.MemoryBytes, 256<<20), cmp.Or(c.ProposalBytes, 256<<20), cmp.Or(c.WaitingBytes, 256<<20)
 	c.SelectorBytes = cmp.Or(c.SelectorBytes, 64<<20)
 	c.Routes = cmp.Or(c.Routes, route.Default())
+	c.DecodedBodyMax = cmp.Or(c.DecodedBodyMax, BodyMax)
 	c.CronZone = cmp.Or(c.CronZone, "UTC")
 	if c.CatchUp == nil {
 		c.CatchUp = func() {}

@@ -38,7 +38,8 @@ func (b *Broker) createFeatures() {
 	b.scheduler = scheduler.New(b.term, router, router, b.deadLetters, cfg.CronZone)
 	b.xa = xa.NewTable(b.term, router, cfg.Prepared)
 	b.admin = management.NewAdmin(b.term, cfg.Policies, queues, topicAdapter{b}, router, management.Features{
-		Durables: b.durables, Scheduler: b.scheduler, XA: b.xa, Directory: b.directory, TopicStats: b.topicStats, Monitor: b.monitor, Producers: &b.producers})
+		Durables: b.durables, Scheduler: b.scheduler, XA: b.xa, Directory: b.directory, TopicStats: b.topicStats, Monitor: b.monitor, Producers: &b.producers},
+		cfg.DecodedBodyMax)
 }
 
 func (b *Broker) startFeatures() {

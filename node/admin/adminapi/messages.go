@@ -63,7 +63,8 @@ type Message struct {
 	Pending      bool      `json:"unacknowledged"` // the message is delivered but unacknowledged
 	Headers      []Header  `json:"headers,omitempty"`
 	BodySize     int       `json:"body_size"` // size of the whole body in bytes
-	// Text holds the start of the body if the body is valid UTF-8. Other bodies are in Body.
+	// Text holds the start of the body if the body is valid UTF-8. Other bodies are in Body, and so is a
+	// text with millions of characters that JSON would escape.
 	Text string `json:"text,omitempty"`
 	Body []byte `json:"body,omitempty"` // binary body; base64 in JSON
 	// Truncated is set if Text or Body holds only part of the body.
@@ -97,7 +98,7 @@ type Browse struct {
 	Body  int    // bytes to return of each body; 0 means BrowseBody, -1 means none
 
 	// Selector and Text filter the messages; a message must match both. A page ends after
-	// [BrowseSearch] scanned messages, even if none matched.
+	// [BrowseSearch] scanned messages or after two seconds, even if none matched.
 	Selector string // JMS message selector
 	Text     string // case-insensitive substring of the ID, a header or the body
 }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"baton/node/broker/limit"
 )
 
 // lengthSize is the size in bytes of the big-endian length that precedes a text or a compressed
@@ -69,7 +71,7 @@ func decompressBytes(body []byte, bodyMax int) ([]byte, error) {
 	return plain, err
 }
 
-var errTooLarge = errors.New("the decompressed body exceeds the maximum body size")
+var errTooLarge = limit.Errorf("--max-body", "the decompressed body exceeds the maximum body size")
 
 // decompress decompresses all data. It fails if the result has more than sizeMax bytes.
 func decompress(data []byte, sizeMax int) ([]byte, error) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"baton/node/broker/jms/primitive"
+	"baton/node/broker/limit"
 	"baton/store/record"
 )
 
@@ -151,7 +151,7 @@ func convertBody(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, error
 		return body, Exact, nil
 	}
 	if err == nil && escapeBytes*countEscapes(value) > o.BodyMax {
-		err = errors.New("the body as text exceeds the maximum body size")
+		err = limit.Errorf("--max-body", "the body as text exceeds the maximum body size")
 	}
 	if err != nil {
 		return nil, Unreadable, err

@@ -49,11 +49,14 @@ type Admin struct {
 	topics   Topics
 	router   Router
 	features Features
+	bodyMax  int
 }
 
-// NewAdmin returns the administration interface of a broker. policies may be nil.
-func NewAdmin(t *term.Term, policies policy.Table, queues Queues, topics Topics, router Router, f Features) *Admin {
-	return &Admin{t, policies, queues, topics, router, f}
+// NewAdmin returns the administration interface of a broker. policies may be nil. bodyMax is the size in
+// bytes up to which a body is decompressed.
+func NewAdmin(t *term.Term, policies policy.Table, queues Queues, topics Topics, router Router, f Features,
+	bodyMax int) *Admin {
+	return &Admin{t, policies, queues, topics, router, f, bodyMax}
 }
 
 // storedName returns the name under which the log stores a queue. It differs from the given name

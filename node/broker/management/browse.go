@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
-	"baton/node/broker/message"
 	"baton/node/broker/queue"
 	"baton/node/broker/selector"
 	"baton/node/broker/storage"
@@ -22,7 +22,10 @@ import (
 
 const (
 	browseBytes = 4 << 20  // maximum size of the bodies and headers in one page
-	searchBytes = 64 << 20 // maximum bytes read from the log or decompressed for one page
+	searchBytes = 64 << 20 // maximum bytes read from the log for one page
+	// pageTime is the time after which a page ends. The cost of decompressing a body or of evaluating a
+	// selector does not depend on the stored size.
+	pageTime = 2 * time.Second
 )
 
 // Browse returns one page of a queue in delivery order, including unacknowledged messages. It does
@@ -47,6 +50,7 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 		return page, err
 	}
 	shown, looked, read := 0, 0, 0
+	deadline := a.term.Now().Add(pageTime)
 	for _, l := range levels {
 		if l.Priority > after.priority {
 			continue
@@ -64,7 +68,9 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 				break
 			}
 			for _, e := range list {
-				if len(page.Messages) == o.Limit || shown > browseBytes || read > searchBytes || looked == adminapi.BrowseSearch {
+				full := len(page.Messages) == o.Limit || shown > browseBytes
+				late := looked > 0 && a.term.Now().After(deadline)
+				if full || late || read > searchBytes || looked == adminapi.BrowseSearch {
 					page.Next = after.String()
 					return page, nil
 				}
@@ -73,15 +79,25 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 				if err != nil {
 					return page, err
 				}
-				looked, read = looked+1, read+max(e.Size, m.BodySize)
+				looked, read = looked+1, read+e.Size
 				if ok {
 					page.Messages = append(page.Messages, m)
-					shown += m.Size - m.BodySize + len(m.Text) + len(m.Body)
+					shown += shownBytes(&m)
 				}
 			}
 		}
 	}
 	return page, nil
+}
+
+// shownBytes returns the approximate size of a message in a page.
+func shownBytes(m *adminapi.Message) int {
+	const headerOverhead = 32
+	n := len(m.ID) + len(m.Text) + len(m.Body)
+	for _, h := range m.Headers {
+		n += len(h.Name) + len(h.Value) + headerOverhead
+	}
+	return n
 }
 
 type browseFilter struct {
@@ -105,70 +121,90 @@ func (s browseFilter) scanSize(n int) int {
 	return min(n, 100)
 }
 
-// matchesMessage reports whether a message passes the filter. The message must have been converted
-// with jms.Plain.
-func (s browseFilter) matchesMessage(p *jms.Properties, m *record.Message) bool {
-	if s.selector != nil && !s.selector.Matches(p) {
-		return false
-	}
+// matchesText reports whether a converted message contains the search text.
+func (s browseFilter) matchesText(m *record.Message) bool {
 	has := func(text []byte) bool { return bytes.Contains(bytes.ToLower(text), s.text) }
 	return len(s.text) == 0 || has([]byte(m.ID)) || has(m.Body) ||
 		slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return has([]byte(h.Value)) })
 }
 
-// decodeForBrowse calls [jms.Plain] and recovers from panics, because the message body is untrusted
-// input. opaque is true if the body is in its OpenWire encoding.
-func decodeForBrowse(stored *record.Message) (m *record.Message, opaque bool, err error) {
+// decodeForBrowse calls [jms.NewPreview] and recovers from panics, because the message body is untrusted
+// input.
+func decodeForBrowse(stored *record.Message, n, bodyMax int) (p jms.Preview, err error) {
 	defer panics.Recover(&err)
-	m, form := jms.Plain(stored, jms.PlainOptions{BodyMax: message.BodyMax})
-	return m, form == jms.Opaque || form == jms.Unreadable, nil
+	if n != adminapi.BrowseWholeBody {
+		n = min(n, bodyMax)
+	}
+	return jms.NewPreview(stored, n, bodyMax), nil
 }
 
 // browseOne reads one message for Browse. ok is false if the message was removed or does not match
-// the filter. In the second case, only out.BodySize is set.
+// the filter.
 func (a *Admin) browseOne(name string, l storage.Level, e index.Entry, body int, want browseFilter) (out adminapi.Message, ok bool, err error) {
 	got, gone, err := a.term.Store().Read(l.Name, e.Sequence, e.Position)
 	if err != nil || gone {
 		return out, false, err
 	}
-	m, opaque, err := decodeForBrowse(&got.Message)
-	if err != nil {
+	properties := &jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}
+	if want.selector != nil && !want.selector.Matches(properties) {
+		return out, false, nil
+	}
+	needed := body
+	if len(want.text) > 0 {
+		needed = max(body, a.bodyMax)
+	}
+	preview, err := decodeForBrowse(&got.Message, needed, a.bodyMax)
+	if err != nil || !want.matchesText(preview.Message) {
 		return out, false, err
 	}
-	if !want.matchesMessage(&jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}, m) {
-		return adminapi.Message{BodySize: len(m.Body)}, false, nil
-	}
+	m := preview.Message
+	opaque := preview.Form == jms.Opaque || preview.Form == jms.Unreadable
 	out = adminapi.Message{
 		Ref: messageRef{l.Priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
 		Size: e.Size, Timestamp: adminapi.UnixMilli(m.Timestamp), Expires: adminapi.UnixMilli(m.Deadline),
-		Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: len(m.Body),
+		Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: preview.BodySize,
 		Pending: a.isPending(name, l.Priority, e.Sequence), Opaque: opaque,
 	}
 	for _, h := range m.Headers {
 		if h.Name == jms.HeaderLength {
-			h.Value = strconv.Itoa(len(m.Body))
+			h.Value = strconv.Itoa(preview.BodySize)
 		}
 		out.Headers = append(out.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
 	}
-	setBodyPreview(&out, m.Body, body)
+	setBodyPreview(&out, preview, body)
 	return out, true, nil
 }
 
 // setBodyPreview stores the body in the result, truncated to the given number of bytes. Valid UTF-8
-// is stored as text.
-func setBodyPreview(out *adminapi.Message, body []byte, limit int) {
-	out.Truncated = len(body) > limit
+// is stored as text, unless it has too many escapes in JSON.
+func setBodyPreview(out *adminapi.Message, p jms.Preview, limit int) {
+	body := p.Message.Body
 	part := body[:min(len(body), limit)]
+	out.Truncated = len(part) < p.BodySize
 	for n := 1; out.Truncated && n < utf8.UTFMax && !utf8.Valid(part) && len(part) > n; n++ {
 		if text := part[:len(part)-n]; utf8.Valid(text) {
 			part = text // do not split a UTF-8 sequence
 		}
 	}
-	if utf8.Valid(part) {
+	if utf8.Valid(part) && countJSONEscapes(part) <= escapesMax {
 		out.Text = string(part)
 		return
 	}
 	out.Body = append([]byte(nil), part...)
+}
+
+// escapesMax is the number of escapes above which a text is returned in base64. Each escape has six bytes.
+const escapesMax = 3 << 20
+
+// countJSONEscapes returns the number of ASCII characters that package json writes as \uXXXX.
+func countJSONEscapes(text []byte) (n int) {
+	for _, c := range text {
+		isControl := c < ' ' && c != '\n' && c != '\r' && c != '\t'
+		if isControl || c == '<' || c == '>' || c == '&' {
+			n++
+		}
+	}
+	return n
 }
 
 // isPending reports whether a message is delivered and its acknowledgement is not yet committed.

@@ -24,31 +24,38 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		return page, err
 	}
 	page.Schedules = []adminapi.Schedule{} // an empty page is [] in JSON
-	last, bytes, decoded := after, 0, 0
+	last, bytes := after, 0
+	deadline := a.term.Now().Add(pageTime)
+	bodyMax := a.bodyMax
+	if o.Body == 0 {
+		bodyMax = min(bodyMax, adminapi.BrowseBodyMax) // only the size is needed
+	}
 	var decodeErr error
 	err = a.features.Scheduler.ForEach(after, func(d index.Due, s scheduler.Scheduled) bool {
 		if is, _ := s.SendsTo(o.Queue); o.Queue != "" && !is {
 			return true
 		}
-		if len(page.Schedules) == o.Limit || bytes > browseBytes || decoded > searchBytes {
+		late := len(page.Schedules) > 0 && a.term.Now().After(deadline)
+		if len(page.Schedules) == o.Limit || bytes > browseBytes || late {
 			page.Next = fmt.Sprintf("%d-%d-%d", last.Deadline, last.QueueID, last.Sequence)
 			return false
 		}
-		m, _, err := decodeForBrowse(s.Message)
+		preview, err := decodeForBrowse(s.Message, o.Body, bodyMax)
 		if err != nil {
 			decodeErr = err
 			return false
 		}
 		var body adminapi.Message
-		setBodyPreview(&body, m.Body, o.Body)
+		setBodyPreview(&body, preview, o.Body)
 		page.Schedules = append(page.Schedules, adminapi.Schedule{
 			ID: s.Message.ID, Destination: s.Plan.To, Next: adminapi.UnixMilli(s.Next), Timestamp: adminapi.UnixMilli(s.Message.Timestamp),
 			Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron, Zone: s.Plan.Zone,
 			Waiting:  a.features.Scheduler.WhyWaiting(&s),
 			Skipped:  s.Skipped(a.term.Now()),
-			BodySize: len(m.Body), Text: body.Text, Body: body.Body, Truncated: body.Truncated,
+			BodySize: preview.BodySize, Text: body.Text, Body: body.Body, Truncated: body.Truncated,
 		})
-		last, bytes, decoded = d, bytes+len(body.Text)+len(body.Body), decoded+len(m.Body)
+		last = d
+		bytes += len(s.Plan.To) + len(body.Text) + len(body.Body)
 		return true
 	})
 	return page, errors.Join(err, decodeErr)
