@@ -31,3 +31,22 @@ func TestOnlyAMemberReportsAProbeFromAnotherCluster(t *testing.T) {
 		require.Equal(t, want, refusals.Load(), "cluster ID %q", clusterID)
 	}
 }
+
+func TestSilentConnectionsDoNotLockOutAPeer(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	server, err := repl.NewServer(repl.ServerConfig{
+		Listener:         ln,
+		HandshakeTimeout: time.Hour,
+		Identity:         func() repl.Identity { return repl.Identity{ClusterID: "c", Node: "n2"} },
+	})
+	require.NoError(t, err)
+	defer server.Close()
+	var conn net.Conn
+	for range 200 {
+		conn, err = net.Dial("tcp", ln.Addr().String())
+		require.NoError(t, err)
+		defer conn.Close()
+	}
+	require.NoError(t, repl.Probe(t.Context(), conn, repl.Identity{ClusterID: "c", Node: "n1"}, "n2", time.Minute))
+}

@@ -11,13 +11,16 @@ import (
 	"sync"
 	"time"
 
+	"baton/repl/connlimit"
 	"baton/repl/internal/transport"
 	"baton/repl/wire"
 	"baton/store/record"
 )
 
-// maxHandshakes limits the number of concurrent unauthenticated connections.
-const maxHandshakes = 64
+const (
+	maxHandshakes     = 64                    // unauthenticated connections; a further one evicts another
+	handshakeTurnover = 50 * time.Millisecond // see connlimit.Config.Turnover
+)
 
 // ServerConfig configures a Server.
 type ServerConfig struct {
@@ -74,12 +77,12 @@ type Refusal struct {
 // Server accepts replication connections for the lifetime of the node. It authenticates them and
 // passes them to the current [Leader], or refuses them if the node does not lead.
 type Server struct {
-	cfg    ServerConfig
-	ctx    context.Context
-	cancel context.CancelFunc
-	slots  chan struct{} // semaphore that limits concurrent handshakes
-	wg     sync.WaitGroup
-	mu     struct {
+	cfg        ServerConfig
+	ctx        context.Context
+	cancel     context.CancelFunc
+	handshakes *connlimit.Table // connections that have not authenticated yet
+	wg         sync.WaitGroup
+	mu         struct {
 		sync.Mutex
 		leader *Leader
 		conns  map[net.Conn]struct{}
@@ -92,7 +95,8 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg.withDefaults(), slots: make(chan struct{}, maxHandshakes)}
+	s := &Server{cfg: cfg.withDefaults()}
+	s.handshakes = connlimit.New(connlimit.Config{Conns: maxHandshakes, Turnover: handshakeTurnover})
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = map[net.Conn]struct{}{}
 	s.wg.Go(s.runAccept)
@@ -160,13 +164,11 @@ func (s *Server) runAccept() {
 	}
 }
 
-// startConn serves the connection on a new goroutine, or closes it if too many handshakes are in
-// progress.
+// startConn serves the connection on a new goroutine. If too many handshakes are in progress, it first
+// ends one of them.
 func (s *Server) startConn(nc net.Conn) {
-	select {
-	case s.slots <- struct{}{}:
-	default:
-		s.cfg.Logger.Warn("replication connection dropped: too many concurrent handshakes", keyRemote, nc.RemoteAddr())
+	pending, err := s.handshakes.Admit(s.ctx, nc)
+	if err != nil { // the server is closing
 		nc.Close()
 		return
 	}
@@ -174,14 +176,14 @@ func (s *Server) startConn(nc net.Conn) {
 	defer s.mu.Unlock()
 	if s.mu.closed {
 		nc.Close()
-		<-s.slots
+		pending.Remove()
 		return
 	}
 	s.mu.conns[nc] = struct{}{}
-	s.wg.Go(func() { s.runConn(nc) })
+	s.wg.Go(func() { s.runConn(nc, pending) })
 }
 
-func (s *Server) runConn(nc net.Conn) {
+func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 	defer func() {
 		nc.Close()
 		s.mu.Lock()
@@ -190,7 +192,11 @@ func (s *Server) runConn(nc net.Conn) {
 	}()
 	remote := nc.RemoteAddr()
 	conn, peer, request, err := s.handshake(nc)
-	<-s.slots
+	evicted := pending.Context().Err() != nil
+	pending.Remove()
+	if evicted {
+		return
+	}
 	if err != nil {
 		// Do not log refusals, which go to the Refused callback, or plain disconnects, which mean
 		// that the peer has found another leader.
