@@ -157,6 +157,9 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	} else if len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated("") {
 		exceeded = limit.Errorf("--max-connections", "too many connections (limit %d)", s.cfg.MaxConnections)
 	}
+	if refusal != nil && exceeded == nil {
+		s.evictUnauthenticated("") // frees a file descriptor for the client's next attempt
+	}
 	refusal = cmp.Or(refusal, exceeded)
 	closed := s.mu.closed
 	if !closed && refusal == nil {
