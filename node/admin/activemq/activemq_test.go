@@ -3,6 +3,7 @@ package activemq_test
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -201,4 +202,24 @@ func TestPages(t *testing.T) {
          dequeueCounter="1"/>`)
 	s.Subscriptions = func() ([]adminapi.Subscription, error) { return nil, errors.New("it does not lead") }
 	require.NotContains(t, page(s.SubscriberPage), "<subscriber ")
+}
+
+func TestResponseMemoryIsBounded(t *testing.T) {
+	many := make([]adminapi.Queue, 1000)
+	for i := range many {
+		many[i].Name = fmt.Sprint("q", i)
+	}
+	s := source()
+	s.Queues = func() []adminapi.Queue { return many }
+	for request, count := range map[string]int{
+		`{"type":"list"}`: 8,
+		`{"type":"read","mbean":"org.apache.activemq:*"}`:                                                  60,
+		`{"type":"read","mbean":"org.apache.activemq:type=Broker,brokerName=localhost"}`:                   400,
+		`{"type":"search","mbean":"org.apache.activemq:*,brokerName=` + strings.Repeat("b", 10_000) + `"}`: 1,
+		`{}`: 20_000,
+	} {
+		body := "[" + strings.Repeat(request+",", count-1) + request + "]"
+		refused := strings.Contains(sendRequest(t, s, "POST", "/", body), "the request is too large")
+		require.True(t, refused, "%.100s", request)
+	}
 }

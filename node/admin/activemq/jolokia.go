@@ -25,6 +25,15 @@ const (
 	// Examining an MBean costs 1, and returning one costs resultCost.
 	workBudget = 5_000_000
 	resultCost = 50
+
+	// resultBudget bounds the memory for the results of one HTTP request, in bytes. A value counts as
+	// valueBytes plus the length of its text.
+	resultBudget = 64 << 20
+	valueBytes   = 100
+
+	requestsMax = 10_000 // maximum number of Jolokia requests in one HTTP request
+	nameMax     = 8192   // maximum length of an MBean name or pattern, in bytes
+	brokerMax   = 255    // maximum length of a requested broker name, in bytes
 )
 
 // Source supplies the node's statistics. All fields are required.
@@ -102,7 +111,7 @@ const (
 // Jolokia serves the Jolokia protocol. The route pattern must end in the wildcard {path...}, unless
 // it has no subpath.
 func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
-	v := view{source: s, query: r.URL.Query(), left: workBudget}
+	v := view{source: s, query: r.URL.Query(), left: workBudget, bytesLeft: resultBudget}
 	var out any
 	if r.Method == http.MethodPost {
 		out = v.handlePost(r)
@@ -212,6 +221,9 @@ func (v *view) handlePost(r *http.Request) any {
 		b = append(append([]byte("["), b...), ']')
 	}
 	if err == nil {
+		err = checkRequestCount(b)
+	}
+	if err == nil {
 		err = json.Unmarshal(b, &forms)
 	}
 	if err != nil || !list && len(forms) != 1 {
@@ -228,6 +240,16 @@ func (v *view) handlePost(r *http.Request) any {
 		return out[0]
 	}
 	return out
+}
+
+// checkRequestCount returns an error unless b is a JSON list of at most requestsMax values.
+func checkRequestCount(b []byte) error {
+	var requests []json.RawMessage
+	err := json.Unmarshal(b, &requests)
+	if err == nil && len(requests) > requestsMax {
+		return fmt.Errorf("the request is too large; the limit is %d requests in one list", requestsMax)
+	}
+	return err
 }
 
 // attributeOf parses the attribute field of a request. It returns a string, a []string or nil.

@@ -16,6 +16,56 @@ type view struct {
 	all    []*mbean
 	byName map[string]*mbean
 	left   int // remaining part of workBudget
+
+	bytesLeft int // remaining part of resultBudget
+}
+
+// checkBudgets returns an error if the work budget or the result budget is exhausted.
+func (v *view) checkBudgets() error {
+	const format = "the request is too large; request fewer MBeans or attributes; the limit is %d %s"
+	if v.left < 0 {
+		return jolokiaError(http.StatusBadRequest, illegalArgument, format, workBudget/resultCost, "MBeans")
+	}
+	if v.bytesLeft < 0 {
+		return jolokiaError(http.StatusBadRequest, illegalArgument, format, resultBudget>>20, "MiB of results")
+	}
+	return nil
+}
+
+// chargeResult counts the values against the result budget, and then calls checkBudgets.
+func (v *view) chargeResult(values ...any) error {
+	for _, value := range values {
+		v.bytesLeft -= sizeOf(value)
+	}
+	return v.checkBudgets()
+}
+
+// sizeOf estimates the memory for a result, in bytes.
+func sizeOf(value any) int {
+	size := valueBytes
+	switch value := value.(type) {
+	case string:
+		size += len(value)
+	case []any:
+		for _, element := range value {
+			size += sizeOf(element)
+		}
+	case map[string]any:
+		for name, element := range value {
+			size += len(name) + sizeOf(element)
+		}
+	}
+	return size
+}
+
+// attributesOf returns all attributes of an MBean, and counts their lists of references as work.
+func (v *view) attributesOf(o *mbean) map[string]any {
+	all := o.attributes()
+	for _, value := range all {
+		list, _ := value.([]any)
+		v.left -= len(list)
+	}
+	return all
 }
 
 // loadMBeans builds the MBeans for the requested broker name, unless they are already loaded.
@@ -36,9 +86,12 @@ func (v *view) loadMBeans(asked objectName) {
 	}
 }
 
-// findMBeans returns the MBeans that match a name or pattern. It fails when the work budget is
-// exhausted.
+// findMBeans returns the MBeans that match a name or pattern. It fails when a budget is exhausted.
 func (v *view) findMBeans(n objectName) ([]*mbean, error) {
+	err := v.checkBudgets()
+	if err != nil {
+		return nil, err
+	}
 	v.loadMBeans(n)
 	var found []*mbean
 	if !n.isPattern() {
@@ -53,10 +106,8 @@ func (v *view) findMBeans(n objectName) ([]*mbean, error) {
 			}
 		}
 	}
-	if v.left -= resultCost * len(found); v.left < 0 {
-		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "the request is too large; request fewer MBeans or attributes")
-	}
-	return found, nil
+	v.left -= resultCost * len(found)
+	return found, v.checkBudgets()
 }
 
 // executeRequest returns the result of a Jolokia request. It also normalizes the request's MBean
@@ -80,6 +131,10 @@ func (v *view) executeRequest(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(q.MBean) > nameMax || len(name.keys[brokerKey]) > brokerMax {
+		const format = "the request is too large; the limit is %d bytes for an MBean name, and %d for a broker name"
+		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, format, nameMax, brokerMax)
+	}
 	asked := q.MBean
 	q.MBean = name.format(q.options.canonical)
 	found, err := v.findMBeans(name)
@@ -89,7 +144,12 @@ func (v *view) executeRequest(q *request) (any, error) {
 	if q.Type == "search" {
 		names := []string{}
 		for _, o := range found {
-			names = append(names, o.name.format(q.options.canonical))
+			text := o.name.format(q.options.canonical)
+			err = v.chargeResult(text)
+			if err != nil {
+				return nil, err
+			}
+			names = append(names, text)
 		}
 		return names, nil
 	}
@@ -97,14 +157,17 @@ func (v *view) executeRequest(q *request) (any, error) {
 		if len(found) == 0 {
 			return nil, jolokiaError(http.StatusNotFound, noInstance, "%s", asked)
 		}
-		return readAttributes(found[0], q)
+		value, err := readAttributes(v.attributesOf(found[0]), q)
+		if err != nil {
+			return nil, err
+		}
+		return value, v.chargeResult(value)
 	}
-	return readAll(found, asked, q)
+	return v.readAll(found, asked, q)
 }
 
-// readAttributes returns one attribute of an MBean, or a map if several are requested.
-func readAttributes(o *mbean, q *request) (any, error) {
-	all := o.attributes()
+// readAttributes returns one of the attributes of an MBean, or a map if several are requested.
+func readAttributes(all map[string]any, q *request) (any, error) {
 	switch want := q.Attribute.(type) {
 	case string:
 		value, ok := all[want]
@@ -131,14 +194,19 @@ func readAttributes(o *mbean, q *request) (any, error) {
 
 // readAll returns the requested attributes, keyed by MBean name. It omits MBeans that have none of
 // them.
-func readAll(found []*mbean, asked string, q *request) (any, error) {
+func (v *view) readAll(found []*mbean, asked string, q *request) (any, error) {
 	want, _ := q.Attribute.([]string)
 	if one, ok := q.Attribute.(string); ok {
 		want = []string{one}
 	}
 	out := map[string]any{}
 	for _, o := range found {
-		all := o.attributes()
+		err := v.checkBudgets()
+		if err != nil {
+			return nil, err
+		}
+		all := v.attributesOf(o)
+		v.left -= len(want)
 		if want != nil {
 			some := map[string]any{}
 			for _, name := range want {
@@ -150,7 +218,12 @@ func readAll(found []*mbean, asked string, q *request) (any, error) {
 				continue
 			}
 		}
-		out[o.name.format(q.options.canonical)] = all
+		name := o.name.format(q.options.canonical)
+		err = v.chargeResult(name, all)
+		if err != nil {
+			return nil, err
+		}
+		out[name] = all
 	}
 	if len(out) == 0 {
 		return nil, jolokiaError(http.StatusNotFound, noInstance, "No MBean with pattern %s found for reading attributes", asked)
@@ -214,8 +287,12 @@ func (v *view) listMBeans(q *request) (any, error) {
 	all := map[string]any{}
 	for _, o := range found {
 		attributes := map[string]any{}
-		for name, value := range o.attributes() {
+		for name, value := range v.attributesOf(o) {
 			attributes[name] = map[string]any{"rw": false, "type": javaType(value), "desc": ""}
+		}
+		err = v.chargeResult(o.name.String(), attributes)
+		if err != nil {
+			return nil, err
 		}
 		of, ok := all[o.name.domain].(map[string]any)
 		if !ok {
