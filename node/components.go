@@ -153,6 +153,7 @@ func (n *Node) startAdmin(ln net.Listener) *admin.Server {
 		Settings:  cfg.describe(), Process: n.process, BrokerName: cfg.BrokerName, Routes: cfg.routeTable(),
 		Token: cfg.AdminToken, Users: n.users.Authenticator(), Claimed: n.reportIDClaim,
 		Events: n.events, Log: cfg.Log, Audit: n.audit, Logger: cfg.Logger,
-		ForgetFaults: n.faults.Forget,
+		ForgetFaults:   n.faults.Forget,
+		MaxConnections: n.fdLimit.AdminConnections(cfg.Limits.Server.MaxConnections),
 	})
 }

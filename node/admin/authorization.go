@@ -87,6 +87,9 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 			defer s.trackRequest(rt, r)()
 			err = checkCertificate(r) // CloseRevoked may have run during the authentication
 		}
+		if err == nil {
+			connOf(r).setCaller(who)
+		}
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 		switch {
 		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.isAnonymous() && who.role == auth.Admin && !isLiteralHost(r.Host)):
@@ -263,16 +266,16 @@ func auditFailure(w http.ResponseWriter, why string) {
 	}
 }
 
-type connKey struct{}
-
-func withConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
+// tlsConnOf returns the connection of a request if its port accepts TLS.
+func tlsConnOf(r *http.Request) (*certs.Conn, bool) {
+	c, ok := connOf(r).Conn.(*certs.Conn)
+	return c, ok
 }
 
 // peerCertificate returns the name in the client's cluster certificate. It also reports whether
 // there is such a certificate, and whether the request came over TLS.
 func peerCertificate(r *http.Request) (name certs.Name, certified, is bool) {
-	c, ok := r.Context().Value(connKey{}).(*certs.Conn)
+	c, ok := tlsConnOf(r)
 	if !ok || c.State() == nil {
 		return name, false, false
 	}

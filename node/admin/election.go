@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -47,13 +49,27 @@ func (s *Server) handleMarkFaults(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, struct{}{})
 }
 
-// maxRecoveryBytes is the maximum size of a recovery request.
-const maxRecoveryBytes = 1 << 20
+const (
+	maxRecoveryBytes = 1 << 20 // maximum size of a recovery request
+	// maxRecoveryValues limits the JSON values in a recovery request, which are counted by their commas.
+	// A decoded value can be hundreds of times larger than its text.
+	maxRecoveryValues = 50_000
+)
 
 func (s *Server) recoveryHandler(apply bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(limitBody(w, r, maxRecoveryBytes))
+		if err != nil {
+			writeBodyError(w, err)
+			return
+		}
+		if bytes.Count(body, []byte(",")) > maxRecoveryValues {
+			text := fmt.Sprintf("the request body exceeds the limit of %d values", maxRecoveryValues)
+			writeError(w, http.StatusRequestEntityTooLarge, "too_large", text)
+			return
+		}
 		var request adminapi.RecoveryRequest
-		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRecoveryBytes)).Decode(&request)
+		err = json.Unmarshal(body, &request)
 		if err != nil || len(request.Nodes) == 0 {
 			badRequest(w, "the body must be a JSON object whose key nodes lists the status of every running node")
 			return

@@ -139,17 +139,27 @@ func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {
 // decodeBody parses a JSON request body up to the given size in bytes. On failure, it writes the
 // error response and returns false.
 func decodeBody(w http.ResponseWriter, r *http.Request, maximum int64, into any) bool {
-	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maximum))
+	d := json.NewDecoder(limitBody(w, r, maximum))
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
+	if err != nil {
+		writeBodyError(w, err)
+	}
+	return err == nil
+}
+
+// writeBodyError writes the response for an error from reading or decoding the result of limitBody.
+func writeBodyError(w http.ResponseWriter, err error) {
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		writeError(w, http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the request body exceeds the limit of %d bytes", maximum))
-	case err != nil:
+		text := fmt.Sprintf("the request body exceeds the limit of %d bytes", large.Limit)
+		writeError(w, http.StatusRequestEntityTooLarge, "too_large", text)
+	case errors.Is(err, errBufferMemory):
+		writeBusy(w, err)
+	default:
 		badRequest(w, "invalid request body: %v", err)
 	}
-	return err == nil
 }
 
 func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
@@ -231,8 +241,7 @@ func (s *Server) streamProgress(w http.ResponseWriter, do func(report func(admin
 			w.Header().Set("Content-Type", "application/x-ndjson")
 			begun = true
 		}
-		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // the deadline disconnects a client that stops reading
-		_ = json.NewEncoder(w).Encode(p)                          // a disconnected client cancels the request's context
+		_ = json.NewEncoder(w).Encode(p) // a disconnected client cancels the request's context
 		_ = rc.Flush()
 	}
 	p, err := do(func(p adminapi.Progress) {
@@ -276,6 +285,7 @@ func (s *Server) handleBackup(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
+	connOf(r).isBackup.Store(true)
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if _, err := backup.WriteTo(w); err != nil {
 		auditFailure(out, err.Error())
@@ -283,9 +293,9 @@ func (s *Server) handleBackup(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *Server) handleTransactions(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleTransactions(w http.ResponseWriter, r *http.Request) {
 	list, err := s.cfg.Operator.Transactions()
-	writeResult(w, nonNil(list), err)
+	writeList(w, r, list, err)
 }
 
 func (s *Server) resolveHandler(commit bool) http.HandlerFunc {
@@ -347,7 +357,7 @@ func writeResult(w http.ResponseWriter, out any, err error) {
 	writeJSON(w, out)
 }
 
-func (s *Server) handleSubscriptions(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleSubscriptions(w http.ResponseWriter, r *http.Request) {
 	list, err := s.cfg.Operator.Subscriptions()
-	writeResult(w, nonNil(list), err)
+	writeList(w, r, list, err)
 }

@@ -57,7 +57,7 @@ func (s *Server) handleRevoke(w http.ResponseWriter, r *http.Request) {
 // result when the request ends. A request is not registered during its authentication, so that a
 // rejected client receives the reason.
 func (s *Server) trackRequest(rt route, r *http.Request) (done func()) {
-	c, ok := r.Context().Value(connKey{}).(*certs.Conn)
+	c, ok := tlsConnOf(r)
 	if !ok || rt.pattern == revokeRoute {
 		return func() {}
 	}
@@ -78,10 +78,13 @@ func (s *Server) CloseRevoked() {
 // checkCertificate returns an [auth.CertificateError] if the request's client certificate is no
 // longer accepted.
 func checkCertificate(r *http.Request) error {
-	if c, ok := r.Context().Value(connKey{}).(*certs.Conn); ok {
-		if err := c.CheckCertificate(); err != nil {
-			return auth.CertificateError{Reason: err}
-		}
+	c, ok := tlsConnOf(r)
+	if !ok {
+		return nil
+	}
+	err := c.CheckCertificate()
+	if err != nil {
+		return auth.CertificateError{Reason: err}
 	}
 	return nil
 }

@@ -35,6 +35,7 @@ func (s *Server) routes() []route {
 		Queues:        func() []adminapi.Queue { return s.cfg.Reporter.Queues() },
 		Subscriptions: func() ([]adminapi.Subscription, error) { return s.cfg.Operator.Subscriptions() },
 	}
+	monitoring := newLane() // each of ActiveMQ's endpoints takes a snapshot of all destinations
 	return []route{
 		{"health", "GET /healthz", auth.NoRole, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") }},
 		{"ready", "GET /readyz", auth.NoRole, s.handleReadyCheck},
@@ -43,31 +44,31 @@ func (s *Server) routes() []route {
 
 		{"status", "GET /v1/status", auth.View, s.handleStatus},
 		{"election", "GET /v1/election", auth.View, s.handleElection},
-		{"preview recovery", "POST /v1/recovery/preview", auth.View, s.recoveryHandler(false)},
-		{"queues", "GET /v1/queues", auth.View, s.handleQueues},
-		{"topics", "GET /v1/topics", auth.View, s.handleTopics},
+		{"preview recovery", "POST /v1/recovery/preview", auth.View, inOwnLane(s.recoveryHandler(false))},
+		{"queues", "GET /v1/queues", auth.View, inOwnLane(s.handleQueues)},
+		{"topics", "GET /v1/topics", auth.View, inOwnLane(s.handleTopics)},
 		{"passage", "GET /v1/passage", auth.View, s.handleRecordTimes},
 		{"events", "GET /v1/events", auth.View, s.handleEvents},
-		{"metrics", "GET /metrics", auth.View, s.cfg.Metrics.ServeHTTP},
-		{"clients", "GET /v1/clients", auth.View, s.handleClients},
-		{"clients", "GET /v1/clients/changes", auth.View, s.handleClientChanges},
-		{"subscriptions", "GET /v1/subscriptions", auth.View, s.handleSubscriptions},
-		{"schedules", "GET /v1/schedules", auth.View, s.handleSchedules}, // message bodies require auth.Operate
+		{"metrics", "GET /metrics", auth.View, inOwnLane(s.cfg.Metrics.ServeHTTP)},
+		{"clients", "GET /v1/clients", auth.View, inOwnLane(s.handleClients)},
+		{"clients", "GET /v1/clients/changes", auth.View, inOwnLane(s.handleClientChanges)},
+		{"subscriptions", "GET /v1/subscriptions", auth.View, inOwnLane(s.handleSubscriptions)},
+		{"schedules", "GET /v1/schedules", auth.View, inOwnLane(s.handleSchedules)}, // bodies require auth.Operate
 		{"revocations", "GET /v1/revocations", auth.View, s.handleRevocations},
-		{"transactions", "GET /v1/transactions", auth.View, s.handleTransactions},
+		{"transactions", "GET /v1/transactions", auth.View, inOwnLane(s.handleTransactions)},
 
-		{"queues", "GET /admin/xml/queues.jsp", auth.View, watch.QueuePage},
-		{"topics", "GET /admin/xml/topics.jsp", auth.View, watch.TopicPage},
-		{"subscribers", "GET /admin/xml/subscribers.jsp", auth.View, watch.SubscriberPage},
-		{"jolokia", "GET /api/jolokia", auth.View, watch.Jolokia},
-		{"jolokia", "GET /api/jolokia/{path...}", auth.View, watch.Jolokia},
-		{"jolokia", "POST /api/jolokia", auth.View, watch.Jolokia}, // Jolokia uses POST for reads too
-		{"jolokia", "POST /api/jolokia/{path...}", auth.View, watch.Jolokia},
+		{"queues", "GET /admin/xml/queues.jsp", auth.View, monitoring.wrap(watch.QueuePage)},
+		{"topics", "GET /admin/xml/topics.jsp", auth.View, monitoring.wrap(watch.TopicPage)},
+		{"subscribers", "GET /admin/xml/subscribers.jsp", auth.View, monitoring.wrap(watch.SubscriberPage)},
+		{"jolokia", "GET /api/jolokia", auth.View, monitoring.wrap(watch.Jolokia)},
+		{"jolokia", "GET /api/jolokia/{path...}", auth.View, monitoring.wrap(watch.Jolokia)},
+		{"jolokia", "POST /api/jolokia", auth.View, monitoring.wrap(watch.Jolokia)}, // POST also only reads
+		{"jolokia", "POST /api/jolokia/{path...}", auth.View, monitoring.wrap(watch.Jolokia)},
 
-		{"audit", "GET /v1/audit", auth.Operate, s.handleAudit},
+		{"audit", "GET /v1/audit", auth.Operate, inOwnLane(s.handleAudit)},
 		{"config", "GET /v1/config", auth.Operate, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, s.cfg.Settings) }},
-		{"log", logRoute, auth.Operate, s.handleLog},
-		{"browse", "GET /v1/queues/{queue}/messages", auth.Operate, s.handleBrowse},
+		{"log", logRoute, auth.Operate, inOwnLane(s.handleLog)},
+		{"browse", "GET /v1/queues/{queue}/messages", auth.Operate, inOwnLane(s.handleBrowse)},
 		{"publish", "POST /v1/queues/{queue}/messages", auth.Operate, s.handlePublish},
 		{"purge", "POST /v1/queues/{queue}/purge", auth.Operate, s.handlePurge},
 		{"move", "POST /v1/queues/{queue}/move", auth.Operate, s.handleMove},

@@ -4,15 +4,19 @@
 // Each route requires a role; see routes.go. On a plaintext port without a users file, anonymous
 // clients have the view role. Routes that need a higher role then require the bearer token, if the
 // node has one. Routes above the view role always reject cross-origin requests from browsers.
+//
+// connections.go limits the connections and their waits. memory.go limits the memory of requests.
 package admin
 
 import (
+	"bytes"
 	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -31,6 +35,7 @@ import (
 	"baton/node/internal/panics"
 	"baton/node/listener"
 	"baton/node/textfmt"
+	"baton/repl/connlimit"
 	"baton/repl/election"
 )
 
@@ -57,7 +62,11 @@ type Controller interface {
 
 // Config configures a [Server].
 type Config struct {
-	Listener   net.Listener // Server.Close closes the listener
+	Listener net.Listener // Server.Close closes the listener
+	// MaxConnections is the number of connections at which a new one evicts another. Zero and larger
+	// values mean ConnectionsMax.
+	MaxConnections int
+
 	Reporter   Reporter
 	Controller Controller
 	Operator   Operator
@@ -109,15 +118,21 @@ func Start(cfg Config) *Server {
 		mux.HandleFunc(rt.pattern, s.handlePanics(rt, s.requireRole(rt)))
 	}
 	s.http = &http.Server{
-		Handler:           mux,
+		Handler:           trackConn(mux),
 		ConnContext:       withConn,
-		ReadHeaderTimeout: 5 * time.Second,
-		IdleTimeout:       2 * time.Minute,
+		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       requestTimeout, // ends with the body, so it does not limit the handler
+		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    16 << 10,
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
-	s.wg.Go(s.runServe)
+	table := connlimit.New(connlimit.Config{
+		Conns:    min(cmp.Or(cfg.MaxConnections, ConnectionsMax), ConnectionsMax),
+		Turnover: turnover,
+		Bytes:    BufferMemory,
+	})
+	s.wg.Go(func() { s.runServe(limitedListener{cfg.Listener, ctx, table}) })
 	return s
 }
 
@@ -142,8 +157,8 @@ func (s *Server) handlePanics(rt route, next http.HandlerFunc) http.HandlerFunc 
 	}
 }
 
-func (s *Server) runServe() {
-	if err := s.http.Serve(s.cfg.Listener); !errors.Is(err, http.ErrServerClosed) {
+func (s *Server) runServe(ln net.Listener) {
+	if err := s.http.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 		s.cfg.Logger.Error("admin listener failed", "error", err)
 	}
 }
@@ -257,7 +272,6 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 		if u := callerOf(r).user; r.Context().Err() != nil || u != nil && s.cfg.Users.Revalidate(u) == nil {
 			return
 		}
-		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // the deadline disconnects a client that stops reading
 		if err != nil {
 			fmt.Fprintf(w, ": %v\n\n", err)
 		}
@@ -326,15 +340,42 @@ func (s *Server) handleShutdown(w http.ResponseWriter, r *http.Request) {
 // accepts gzip, so that the list does not delay status requests on a slow link.
 func writeList[T any](w http.ResponseWriter, r *http.Request, list []T, err error) {
 	const minCompressedRows = 100
-	if err != nil || len(list) < minCompressedRows || !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
-		writeResult(w, nonNil(list), err)
+	if err != nil {
+		writeStatusError(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
+	if len(list) < minCompressedRows || !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		encodeList(w, list)
+		return
+	}
 	w.Header().Set("Content-Encoding", "gzip")
 	compressed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
 	defer compressed.Close()
-	_ = json.NewEncoder(compressed).Encode(list) // fails only if the client has disconnected
+	encodeList(compressed, list)
+}
+
+// encodeList writes a JSON array. It encodes one element at a time, so that it needs no buffer for the
+// whole array. It stops at the first error, which means that the response cannot be completed.
+func encodeList[T any](w io.Writer, list []T) {
+	var buf bytes.Buffer
+	encoder := json.NewEncoder(&buf)
+	buf.WriteByte('[')
+	for i := range list {
+		if i > 0 {
+			buf.WriteByte(',')
+		}
+		if encoder.Encode(&list[i]) != nil {
+			return
+		}
+		buf.Truncate(buf.Len() - len("\n"))
+		_, err := buf.WriteTo(w)
+		if err != nil {
+			return
+		}
+	}
+	buf.WriteString("]\n")
+	_, _ = buf.WriteTo(w)
 }
 
 func writeJSON(w http.ResponseWriter, v any) {

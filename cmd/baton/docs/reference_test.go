@@ -22,6 +22,7 @@ import (
 	"baton/cmd/internal/rootcmd"
 	"baton/cmd/internal/xmlimport"
 	"baton/node"
+	"baton/node/admin"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/metrics"
 	"baton/node/broker"
@@ -55,6 +56,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 			"Name": destination.NameMax, "Parts": destination.PartsMax, "Identity": destination.IdentityMax,
 			"Selector": selector.TextMax, "SelectorDepth": selector.DepthMax, "Members": election.MaxReplicas,
 			"Series": metrics.QueuesMax, "Publish": adminapi.PublishMax, "Move": adminapi.MoveMax,
+			"AdminConnections": admin.ConnectionsMax, "AdminMemory": admin.BufferMemory,
 			"Page": adminapi.BrowseLimitMax, "PageBody": adminapi.BrowseBodyMax, "IdleGroups": broker.IdleGroupsMax,
 		},
 	}

@@ -41,6 +41,19 @@ func (l Limit) Check(maxConnections int, log *slog.Logger) error {
 	return nil
 }
 
+// AdminConnections returns the number of admin connections that leave enough descriptors for clients.
+// It returns 0 if the limit is unknown.
+func (l Limit) AdminConnections(maxConnections int) int {
+	if l == 0 {
+		return 0
+	}
+	shared := int(l) - clientReserve
+	// If clients can use all shared descriptors, the admin connections must fit between the two reserves.
+	// Otherwise a new one would be closed before it could evict another.
+	guaranteed := min(shared/4, (clientReserve-adminReserve)*3/4)
+	return max(shared-maxConnections, guaranteed)
+}
+
 // AdmitClient returns an error if a new client connection uses a reserved descriptor.
 func (l Limit) AdmitClient(nc net.Conn) error {
 	if l.keepsReserve(nc, clientReserve) {
