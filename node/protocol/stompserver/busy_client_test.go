@@ -85,6 +85,7 @@ func TestBusyConsumerCanSendAndAcknowledge(t *testing.T) {
 			other.wantBodies(reply)
 		}
 		c.ack(first)
+		synctest.Wait() // the server must read the acknowledgement before its blocked write fails
 		c.Socket.Close()
 		synctest.Wait()
 		other.subscribe("q", "auto")
