@@ -143,6 +143,9 @@ func printQueues(out io.Writer, width int, list []scheduledQueue) error {
 		if reason := cmp.Or(q.Blocked, q.Waiting); reason != "" {
 			notes = append(notes, reason)
 		}
+		if q.WaitingDeadLetters > 0 {
+			notes = append(notes, textfmt.Count(q.WaitingDeadLetters, "dead letter")+" waiting for space in the store")
+		}
 		if q.Scheduled > 0 {
 			next := max(time.Until(q.ScheduledNext.Time()), 0).Round(time.Second)
 			notes = append(notes, fmt.Sprintf("%d scheduled, next in %s (see: baton schedule list)", q.Scheduled, next))

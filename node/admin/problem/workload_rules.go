@@ -37,6 +37,8 @@ func QueueStatus(q adminapi.Queue) string {
 		return StatusFull
 	case kind == ConsumerStalled && q.Consumers > 0:
 		return StatusStalled
+	case q.WaitingDeadLetters > 0:
+		return StatusDeadLettering
 	case kind == DeadLettering && !q.DeadLetterQueue, kind == BacklogGrowing, kind == MessagesExpiring:
 		return workloadKinds[kind].status
 	case q.Consumers == 0 && q.Depth > 0:
