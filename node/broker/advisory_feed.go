@@ -12,7 +12,6 @@ import (
 	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
-	"baton/node/broker/topicindex"
 )
 
 // advisoryPage is the number of messages that a feed queues beyond the consumer's free prefetch.
@@ -80,9 +79,8 @@ func (f *advisoryFeed) refill() {
 			return
 		}
 		m := e.Message(b.term.NextID(nil), b.cfg.Origin)
-		if selection := topicindex.Select(m, "", &b.evaluations); selection.Matches(f.options.Selector) {
-			q.Put(&queue.Payload{Content: m, Size: message.MemorySize(m)}, queue.Limit{Action: policy.Block})
-		}
+		how := queue.Limit{Action: policy.Block, Unfiltered: f.options.Selector != nil}
+		q.Put(&queue.Payload{Content: m, Size: message.MemorySize(m)}, how)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
+	"baton/node/broker/selector"
 	"baton/node/broker/topicstats"
 	"baton/node/sleep"
 )
@@ -86,8 +87,10 @@ func (t *topicSubscriber) backlogLimit(p *publication) queue.Limit {
 	return l
 }
 
-func (t *topicSubscriber) addToBacklog(p *publication) {
-	if !t.putMessage(p.Payload, t.backlogLimit(p)) {
+func (t *topicSubscriber) addToBacklog(p *publication, verdict selector.Verdict) {
+	l := t.backlogLimit(p)
+	l.Unfiltered = verdict == selector.Undecided
+	if !t.putMessage(p.Payload, l) {
 		return
 	}
 	t.session.b.slow.evicted.Add(1)
@@ -138,7 +141,7 @@ func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
 		if p.slow.Action != policy.Block {
 			continue
 		}
-		b.eachSubscriber(p, func(sub *topicSubscriber) {
+		b.eachSubscriber(p, func(sub *topicSubscriber, _ selector.Verdict) {
 			limit := sub.backlogLimit(p)
 			if limit.Action != policy.Block {
 				return

@@ -23,6 +23,8 @@ import (
 	"baton/node/broker/queue"
 	"baton/node/broker/resends"
 	"baton/node/broker/scheduler"
+	"baton/node/broker/selector"
+	"baton/node/broker/selectormemory"
 	"baton/node/broker/sendwait"
 	"baton/node/broker/storage"
 	"baton/node/broker/temporary"
@@ -70,9 +72,11 @@ type Broker struct {
 	lastSubscription atomic.Uint64
 	cached           queue.Budget // cached bodies of undelivered messages
 	inMemory         queue.Budget // bytes held by in-memory queues
-	indexed          queue.Budget // bytes of selector indexes
 	skipped          queue.Budget // bytes that track expired messages for the expiry scan
 	groups           queue.GroupBudget
+
+	selectorMemory   *selectormemory.Budget
+	selectorThrottle *selector.Throttle
 
 	evaluations   atomic.Uint64 // selector evaluations
 	inTransaction atomic.Int64  // bytes held by open transactions
@@ -99,6 +103,8 @@ func New(cfg Config) (*Broker, error) {
 	b.term = term.New(term.Config{Proposer: cfg.Proposer, Store: b.store, IDPrefix: cfg.IDPrefix, OnFailure: b.cfg.OnFailure, Now: b.cfg.Now, Logger: b.cfg.Logger})
 	b.dropLog = logsummary.New("destination", func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) })
 	b.limitLog = logsummary.New("setting", func(fields ...any) { b.cfg.Logger.Warn("client exceeded a limit", fields...) })
+	b.selectorMemory = selectormemory.New(b.cfg.SelectorBytes)
+	b.selectorThrottle = newSelectorThrottle()
 	b.queues = newQueueTable(b)
 	b.autoAcks = worklist.New[*ackSet]()
 	b.createFeatures()
@@ -106,7 +112,7 @@ func New(cfg Config) (*Broker, error) {
 	b.wideSends = semaphore.NewWeighted(wideSendsMax)
 	b.proposals = proposal.NewMemory(b.cfg.ProposalBytes)
 	b.skipped.Max = skippedBytes
-	b.cached.Max, b.inMemory.Max, b.indexed.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes, b.cfg.SelectorBytes
+	b.cached.Max, b.inMemory.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes
 	b.groups.Max = b.cfg.IdleGroups
 	if err := b.xa.Recover(); err != nil {
 		b.Close()
@@ -147,7 +153,7 @@ type Stats struct {
 	Dropped       uint64 // non-persistent messages that were dropped undelivered
 	Unrouted      uint64 // messages that matched no target of a forward-only route
 
-	SelectorBytes       int64  // memory held by selector indexes
+	SelectorBytes       int64  // memory held by compiled selectors and selector indexes
 	SelectorEvaluations uint64 // evaluations of a subscription's selector on a message
 
 	BlockedBySubscribers int    // senders that wait for a slow topic subscriber
@@ -174,7 +180,7 @@ func (b *Broker) Stats() Stats {
 		Dropped:       b.dropped.Load(),
 		Unrouted:      b.unrouted.Load(),
 
-		SelectorBytes: b.indexed.Used(), SelectorEvaluations: b.evaluations.Load(),
+		SelectorBytes: b.selectorMemory.Used(), SelectorEvaluations: b.evaluations.Load(),
 
 		BlockedBySubscribers: int(b.slow.blocked.Load()),
 		EvictedSubscribers:   b.slow.evicted.Load(),

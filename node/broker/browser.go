@@ -21,7 +21,7 @@ type browser struct {
 
 // newBrowser returns a browser for the queues and patterns in o.From. Error: ErrDestination.
 func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
-	w := &browser{sub: sub, Browser: browse.New(s.b.term, browseClient{sub}, o.Selector, o.BrowseAhead)}
+	w := &browser{sub: sub, Browser: browse.New(s.b.term, browseClient{sub}, sub.newEvaluator(), o.BrowseAhead)}
 	if o.Backlog {
 		return w, nil
 	}

@@ -46,7 +46,7 @@ type Limits struct {
 	MemoryBytes   int64 // total size of in-memory queues; default 256 MiB
 	ProposalBytes int64 // total size of uncommitted proposals; default 256 MiB
 	WaitingBytes  int64 // total size of blocked sends; default 256 MiB
-	SelectorBytes int64 // total size of selector indexes; default 64 MiB
+	SelectorBytes int64 // total size of compiled selectors and selector indexes; default 64 MiB
 }
 
 // Config configures a broker. Proposer, Index, Messages and IDPrefix are required.

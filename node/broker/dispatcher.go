@@ -52,7 +52,7 @@ const (
 // newDispatcher returns an active dispatcher. memory is nil for a persistent queue.
 func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory, r role) *dispatcher {
 	d := &dispatcher{b: b, name: name, policy: p, role: r}
-	d.queue = queue.New(queue.Config{Name: name, IndexBudget: &b.indexed, SkipBudget: &b.skipped, Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
+	d.queue = queue.New(queue.Config{Name: name, IndexBudget: b.selectorMemory.Indexes(), SkipBudget: &b.skipped, Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
 		GroupBudget: &b.groups, Window: b.cfg.Window, CloneBody: b.cloner.Clone, Cache: &b.cached, CacheMax: b.cfg.CacheQueue, Memory: memory})
 	return d
 }
@@ -161,6 +161,8 @@ func (d *dispatcher) runDispatch() {
 			err = d.b.store.Load(d.name, w.Reads, d.onLoaded)
 		case w.SelectorScan != nil:
 			err = d.runSelectorScan(w.SelectorScan)
+		case w.Filtering != nil:
+			d.runFiltering(w.Filtering)
 		default:
 			var found []queue.Entry
 			if found, err = d.b.store.ScanQueue(d.name, w.Scan); err == nil {
@@ -272,18 +274,4 @@ func (d *dispatcher) onLoaded(r queue.Read, m *record.Message) (more bool) {
 		}
 	})
 	return more
-}
-
-// runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
-func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
-	if err := d.b.store.Evaluate(d.name, k, k.Consumer.Data.(*queueConsumer).sub.options.Selector, &d.b.evaluations); err != nil {
-		return err
-	}
-	var w queue.Work
-	d.Update(func(q *queue.Queue) { q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w) })
-	for i := range w.Deliveries {
-		k.Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
-	}
-	sleep.Wake(d.b.dispatched)
-	return nil
 }

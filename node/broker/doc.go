@@ -81,7 +81,8 @@
 //
 //	dispatcher.runDispatch    one per queue that has messages to deliver
 //	blockedSends.runRetries   one per session that has blocked sends
-//	Session.reportOutcomes    short-lived; publishes many in-memory copies
+//	Session.reportOutcomes    short-lived; publishes many in-memory copies, or evaluates selectors
+//	Broker.commitAndPublish   short-lived; publishes for a request without a session
 //	advisoryFeed.wake         short-lived; refills the feed
 //	Broker.runAutoAcks        proposes acks in Auto mode, one batch at a time
 //	Broker.runPeriodicChecks  finds stalled consumers and trims message groups
@@ -95,7 +96,7 @@
 //
 //  1. a session's or subscription's lock: Session.mu, open, blocked, Subscription.pulls, Mux.acking
 //  2. queueTable
-//  3. topics or temporaryTopic.mu
+//  3. topics, of the broker or of one temporaryTopic
 //  4. storedQueue.flow
 //  5. dispatcher.mu
 //  6. multiplex.Mux.mu, or the lock of one Advisories.Watch

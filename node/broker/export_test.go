@@ -95,3 +95,6 @@ func LockSession(s *Session) (unlock func()) {
 	s.mu.Lock()
 	return s.mu.Unlock
 }
+
+// DurableQueue returns the name of a durable subscription's queue.
+func DurableQueue(b *Broker, client, name string) string { return b.durables.QueueOf(client, name) }

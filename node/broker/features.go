@@ -32,14 +32,23 @@ func (b *Broker) createFeatures() {
 	b.topicStats = topicstats.NewTable(cfg.Now, b.directory)
 	b.temporaries = temporary.NewTable(b.term, b.directory, b.openTemporary, cfg.Temporaries)
 	b.idle = idle.NewRemover(b.term, cfg.Policies, queues)
-	b.durables = durable.Load(b.term, durable.Config{Routes: cfg.Routes, Policies: cfg.Policies, Max: cfg.Durables, OnExpired: cfg.OnSubscriptionExpired}, queues, b.directory, b.idle)
+	b.durables = durable.Load(b.term, durable.Config{Routes: cfg.Routes, Policies: cfg.Policies, Max: cfg.Durables, OnExpired: cfg.OnSubscriptionExpired,
+		SelectorMemory: b.selectorMemory}, queues, b.directory, b.idle)
 	b.monitor = management.NewMonitor(b.term, queues)
 	b.deadLetters = deadletter.NewMover(b.term, deadletter.Config{Policies: cfg.Policies, DropLog: b.dropLog, OnLoss: b.monitor.NoteDeadLetter}, router)
 	b.scheduler = scheduler.New(b.term, router, router, b.deadLetters, cfg.CronZone)
 	b.xa = xa.NewTable(b.term, router, cfg.Prepared)
 	b.admin = management.NewAdmin(b.term, cfg.Policies, queues, topicAdapter{b}, router, management.Features{
-		Durables: b.durables, Scheduler: b.scheduler, XA: b.xa, Directory: b.directory, TopicStats: b.topicStats, Monitor: b.monitor, Producers: &b.producers},
-		cfg.DecodedBodyMax)
+		Durables:         b.durables,
+		Scheduler:        b.scheduler,
+		XA:               b.xa,
+		Directory:        b.directory,
+		TopicStats:       b.topicStats,
+		Monitor:          b.monitor,
+		Producers:        &b.producers,
+		SelectorMemory:   b.selectorMemory,
+		SelectorThrottle: b.selectorThrottle,
+	}, cfg.DecodedBodyMax)
 }
 
 func (b *Broker) startFeatures() {
@@ -217,9 +226,9 @@ func (a topicAdapter) Subscribers() (list []management.Subscriber) {
 	a.b.topics.RUnlock()
 	for _, contents := range a.b.temporaries.All() {
 		if t, is := contents.(*temporaryTopic); is {
-			t.mu.Lock()
+			t.RLock()
 			all = append(all, t.subscribers.All()...)
-			t.mu.Unlock()
+			t.RUnlock()
 		}
 	}
 	for _, sub := range all {
@@ -308,8 +317,7 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 		p.End(proposal.Canceled)
 		return "", err
 	}
-	p.Attach(proposal.ResourceFunc(func(Outcome) { a.b.publishInMemory(p.published) })) // a route may lead to a topic
-	return m.ID, a.b.term.Commit(ctx, &p.Proposal).Err()
+	return m.ID, a.b.commitAndPublish(ctx, p) // a route may lead to a topic
 }
 
 func (a routerAdapter) Decide(ctx context.Context, branch xa.Branch, commit bool) error {
@@ -317,8 +325,7 @@ func (a routerAdapter) Decide(ctx context.Context, branch xa.Branch, commit bool
 	if err != nil {
 		return err
 	}
-	p.Attach(proposal.ResourceFunc(func(Outcome) { a.b.publishInMemory(p.published) }))
-	return a.b.term.Commit(ctx, &p.Proposal).Err()
+	return a.b.commitAndPublish(ctx, p)
 }
 
 func (a routerAdapter) NewBatch() scheduler.Batch {

@@ -38,7 +38,7 @@ const (
 // session to report each outcome as soon as the proposal ends.
 func shrinkSizes(c *broker.Config) {
 	c.Window, c.AckWindow, c.IdleGroups = 8, 4, modelGroupLimit
-	c.CacheBytes, c.CacheQueue, c.SelectorBytes = 4000, 1500, 4000
+	c.CacheBytes, c.CacheQueue = 4000, 1500
 	c.BatchBytes, c.BatchRecords = 8000, 20
 	c.TransactionBytes = 20 * broker.CopyBytes
 }

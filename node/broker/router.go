@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"time"
 
 	"baton/node/broker/destination"
@@ -13,6 +14,7 @@ import (
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/node/broker/route"
+	"baton/node/broker/selector"
 	"baton/node/broker/topicindex"
 	"baton/store/record"
 )
@@ -25,6 +27,7 @@ type target struct {
 	// that the producer sent to.
 	topic, original string
 	deadline        int64 // expiry of the copy in Unix milliseconds
+	unfiltered      bool  // the selector of the durable subscription must decide before the delivery
 }
 
 // A publication is a message for in-memory queues. It is delivered when its proposal commits. A
@@ -56,7 +59,6 @@ type router struct {
 	resolver  route.Resolver
 	env       routeEnvironment
 	selection topicindex.Selection // used by routeToTopic; a field avoids an allocation
-	queues    []string             // buffer of routeToTopic
 
 	// The following fields describe the message that is being routed.
 	targets      []target
@@ -253,6 +255,9 @@ func (r *router) addTo(p *messageBatch, m record.Message, hint int) error {
 		t, headers := &r.targets[0], m.Headers
 		if t.topic != "" || t.original != "" {
 			r.fields = message.AppendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
+			if t.unfiltered {
+				r.fields = queue.MarkUnfiltered(r.fields)
+			}
 			headers = r.fields
 		}
 		r.fillCopy(t, &m, headers)
@@ -280,7 +285,11 @@ func (r *router) addCopies(p *proposal.Proposal, m *record.Message, hint int) {
 		if i == 0 || t.topic != r.targets[i-1].topic || t.original != r.targets[i-1].original {
 			origin = message.AppendWithOrigin(nil, t.topic, t.original, nil)
 		}
-		r.fillCopy(t, m, origin)
+		headers := origin
+		if t.unfiltered {
+			headers = queue.MarkUnfiltered(slices.Clone(origin))
+		}
+		r.fillCopy(t, m, headers)
 		g.Add(r.message.Queue, &r.message.Message)
 	}
 	g.AppendShared(m.Headers)
@@ -331,7 +340,7 @@ func (b *Broker) publishInMemory(published []publication) {
 		if p.tempQueue != nil {
 			p.tempQueue.putMessage(p.Payload, queue.Limit{Action: policy.Block})
 		} else {
-			b.eachSubscriber(p, func(sub *topicSubscriber) { sub.addToBacklog(p) })
+			b.eachSubscriber(p, func(sub *topicSubscriber, v selector.Verdict) { sub.addToBacklog(p, v) })
 		}
 		p.releaseReservations()
 	}

@@ -70,7 +70,7 @@ type routeEnvironment struct {
 
 func (e *routeEnvironment) Selects(s *selector.Selector, source destination.Destination) bool {
 	e.SetSource(source)
-	return e.Matches(s)
+	return e.MatchesConfigured(s)
 }
 
 func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {

@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/durable"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/selector"
 	"baton/node/broker/sendwait"
 	"baton/node/broker/temporary"
 	"baton/store/record"
@@ -79,7 +80,8 @@ type Session struct {
 	mandatory     bool // a send fails if the message has no receiver; see RequireReceiver
 	bypassAudited bool // see authorizeBypass
 
-	viewer *directory.Viewer
+	viewer   *directory.Viewer
+	throttle *selector.ThrottleClient // runs the expensive evaluations of the subscriptions
 
 	open     openTransactions
 	onExpiry func(why error) // transaction timeout callback; may be nil
@@ -119,6 +121,7 @@ func (b *Broker) NewSession(c Client) *Session {
 	s.open.s = s
 	s.attachFeatures()
 	s.router = newRouter(b, s)
+	s.throttle = b.selectorThrottle.NewClient()
 	s.mu.changed = sync.NewCond(&s.mu)
 	context.AfterFunc(s.ctx, s.wakeWaiters)
 	return s
@@ -237,9 +240,14 @@ func (r *pendingAnswer) End(o Outcome) {
 	}
 }
 
-// inlineCopiesMax is the number of in-memory copies above which a proposal is published in a goroutine of
-// its own. The proposer's goroutine would delay the receipts of all clients.
+// inlineCopiesMax is the number of in-memory copies that the proposer's goroutine may publish for a proposal.
 const inlineCopiesMax = 4096
+
+// needsOwnGoroutine reports whether publishing on the proposer's goroutine could delay the receipts of
+// other clients.
+func (b *Broker) needsOwnGoroutine(published []publication) bool {
+	return int64(len(published))*b.subscriptions.Load() > inlineCopiesMax || b.mayEvaluateSelectors(published)
+}
 
 // reportOutcomes publishes and answers the completed proposals at the start of s.mu.reports. The caller
 // holds s.mu. ownGoroutine is true in the goroutine that s.mu.reporting stands for.
@@ -252,7 +260,7 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 			s.mu.Unlock()
 			s.b.publishInMemory(published)
 			s.mu.Lock()
-		case int64(len(published))*s.b.subscriptions.Load() > inlineCopiesMax && s.startReporting():
+		case s.b.needsOwnGoroutine(published) && s.startReporting():
 			return
 		default:
 			s.b.publishInMemory(published)
@@ -309,6 +317,7 @@ func (s *Session) Unsubscribe(sub *Subscription) { s.unsubscribe(sub, queue.Left
 
 func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) {
 	sub.from.detachQueues(why, last)
+	sub.closeSelector()
 	s.b.durables.RemoveMember(&sub.member)
 	s.Durables.ReleaseSelectors(&sub.member)
 	s.subs.remove(sub)
@@ -350,6 +359,7 @@ func (s *Session) Leave(broken bool) error {
 	for _, sub := range subs {
 		members = append(members, &sub.member)
 		sub.from.detachQueues(why, queue.All)
+		sub.closeSelector()
 		s.b.durables.RemoveMember(&sub.member)
 	}
 	s.Durables.ReleaseSelectors(members...)

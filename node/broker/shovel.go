@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/jms"
 	"baton/node/broker/message"
 	"baton/node/broker/policy"
+	"baton/node/broker/selector"
 	"baton/node/broker/topicindex"
 	"baton/store/record"
 )
@@ -58,7 +59,7 @@ func (r *router) hasReceiver() bool {
 		if p := &r.staged.published[i]; p.tempQueue != nil {
 			found = true
 		} else {
-			r.b.eachSubscriber(p, func(*topicSubscriber) { found = true })
+			r.b.eachSubscriber(p, func(*topicSubscriber, selector.Verdict) { found = true })
 		}
 	}
 	return found

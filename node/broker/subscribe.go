@@ -72,41 +72,54 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 		user: s.user.Login, number: s.b.lastSubscription.Add(1),
 	}
 	sub.prefetch.Store(int64(min(o.Prefetch, s.b.cfg.PrefetchMax)))
-	if o.Browse {
-		w, err := s.newBrowser(sub, &o)
-		if err != nil {
-			return nil, err
-		}
-		sub.from = w
-		return sub, nil
+	if err := s.openSource(sub); err != nil {
+		sub.closeSelector()
+		return nil, err
 	}
-	if o.Durable != "" {
-		name, release, err := s.Durables.Subscribe(durable.Options{Name: o.Durable, Topics: o.From, Selector: o.Selector, NoLocal: o.NoLocal})
+	return sub, nil
+}
+
+// openSource sets sub.from. Errors: those of Subscribe.
+func (s *Session) openSource(sub *Subscription) (err error) {
+	o := sub.options
+	sub.openSelector()
+	if o.Durable != "" && !o.Browse {
+		held, err := s.Durables.Subscribe(durable.Options{Name: o.Durable, Topics: o.From, Selector: o.Selector, NoLocal: o.NoLocal})
 		if err != nil {
-			return nil, err
+			return err
 		}
-		sub.from = newQueueConsumer(sub, nil, queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(name).dispatcher }, close: release})
-		return sub, nil
+		o.Selector = held.Selector // the durable subscription has reserved its memory
+		open := func() *dispatcher { return s.b.queues.findOrAdd(held.Queue).dispatcher }
+		sub.from = newQueueConsumer(sub, nil, queueBinding{open: open, close: held.Release})
+		return nil
+	}
+	sub.selector.memory, err = s.b.selectorMemory.Reserve(o.Selector, len(o.From))
+	if err != nil {
+		return err
+	}
+	if o.Browse {
+		sub.from, err = s.newBrowser(sub, o)
+		return err
 	}
 	for _, d := range o.From {
 		if s.joinsGroup(d) {
 			s.b.durables.AddMember(&sub.member, d.Name)
 		}
 	}
-	parts, err := s.bindSources(&o)
+	parts, err := s.bindSources(o)
 	if err == nil {
 		err = s.Durables.RegisterSelectors(&sub.member, o.From, o.Selector)
 	}
 	if err != nil {
 		s.b.durables.RemoveMember(&sub.member)
-		return nil, err
+		return err
 	}
 	if len(parts) == 1 && (parts[0].Kind != destination.Queue || !parts[0].Pattern) {
 		sub.from = newQueueConsumer(sub, nil, parts[0].queueBinding)
 	} else {
 		sub.from = newComposite(sub, parts)
 	}
-	return sub, nil
+	return nil
 }
 
 // bindSources returns one source for each destination of a subscription. All regular topics share

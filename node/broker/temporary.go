@@ -1,14 +1,11 @@
 package broker
 
 import (
-	"sync"
-
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
-	"baton/node/broker/selector"
 	"baton/node/broker/temporary"
 	"baton/store/record"
 )
@@ -20,10 +17,11 @@ type temporaryQueue struct{ *dispatcher }
 type temporaryTopic struct {
 	name destination.Destination
 	slow policy.SlowSubscriber
-
-	mu          sync.Mutex
-	subscribers selector.Set[*topicSubscriber]
+	topics
 }
+
+// temporaryTopicKey is the name of every temporary topic in its own list of subscribers.
+const temporaryTopicKey = "temporary"
 
 // openTemporary returns the contents of a new temporary destination.
 func (b *Broker) openTemporary(d destination.Destination) temporary.Contents {
@@ -96,6 +94,7 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 		return queueBinding{open: func() *dispatcher { return q.dispatcher }, filters: true}, nil
 	}
 	t := contents.(*temporaryTopic)
-	return s.newTopicBinding(t.name.Name, t.name, o, &t.mu, func(x *topicSubscriber) { t.subscribers.Add(x, o.Selector) },
-		func(x *topicSubscriber) { t.subscribers.Remove(x, o.Selector) }), nil
+	join := func(x *topicSubscriber) { t.subscribers.Add(temporaryTopicKey, x, o.Selector) }
+	leave := func(x *topicSubscriber) { t.subscribers.Remove(temporaryTopicKey, x, o.Selector) }
+	return s.newTopicBinding(t.name.Name, t.name, o, t, join, leave), nil
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -9,12 +10,13 @@ import (
 	"baton/node/broker/access"
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/selector"
 	"baton/node/broker/topicindex"
 	"baton/node/broker/topicstats"
 	"baton/store/record"
 )
 
-// topics holds the non-durable subscribers of regular topics.
+// topics holds the non-durable subscribers of all regular topics, or of one temporary topic.
 type topics struct {
 	sync.RWMutex
 	subscribers topicindex.Table[*topicSubscriber]
@@ -33,14 +35,15 @@ type topicSubscriber struct {
 	earlier []destination.Destination // the preceding topics of the subscription
 }
 
-func (t *topicSubscriber) acceptsMessage(p *publication, m *topicindex.Selection) bool {
+// verdictFor reports whether the subscriber receives a message.
+func (t *topicSubscriber) verdictFor(p *publication, m *topicindex.Selection) selector.Verdict {
 	if t.options.NoLocal && t.session == p.from {
-		return false
+		return selector.NoMatch
 	}
 	if slices.ContainsFunc(t.earlier, func(d destination.Destination) bool { return destination.Matches(d.Name, p.to.Name) }) {
-		return false // overlapping patterns must not cause duplicates
+		return selector.NoMatch // overlapping patterns must not cause duplicates
 	}
-	return m.Matches(t.options.Selector)
+	return m.Evaluate(t.options.Selector)
 }
 
 func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) {
@@ -51,12 +54,11 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 	}
 	each := target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)}
 	r.selection = topicindex.Select(m, cmp.Or(original, each.topic), &r.b.evaluations)
-	r.queues = r.b.durables.AppendQueues(r.queues, sender, d.Name, &r.selection)
-	r.targets = slices.Grow(r.targets, len(r.queues))
-	for _, each.queue = range r.queues {
+	r.b.durables.EachQueue(sender, d.Name, &r.selection, func(queue string, verdict selector.Verdict) {
+		each.queue, each.unfiltered = queue, verdict == selector.Undecided
 		r.targets = append(r.targets, each)
-	}
-	r.queues, r.selection = truncate(r.queues), topicindex.Selection{}
+	})
+	r.selection = topicindex.Selection{}
 	t := &r.b.topics
 	limit := topicstats.UnsubscribedMax
 	if len(r.targets) > before {
@@ -71,27 +73,72 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 	r.staged.Attach(r.b.topicStats.CountersFor(d.Name, limit))
 }
 
-// eachSubscriber calls f for each subscriber that accepts p. It holds the lock of the subscriber
-// list during the calls.
-func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
-	m := new(topicindex.Select(p.Content, "", &b.evaluations))
-	if t := p.tempTopic; t != nil {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		for sub := range t.subscribers.Candidates(m.Properties) {
-			if sub.acceptsMessage(p, m) {
-				f(sub)
-			}
+// A subscriberSearch is the reusable memory of eachSubscriber.
+type subscriberSearch struct {
+	selection  topicindex.Selection
+	candidates []*topicSubscriber
+}
+
+var subscriberSearches = sync.Pool{New: func() any { return new(subscriberSearch) }}
+
+// eachSubscriber calls f for each subscriber that receives p. The verdict is Match or Undecided. It holds
+// no lock while it evaluates selectors or calls f, so the subscriber may have left.
+func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber, selector.Verdict)) {
+	search := subscriberSearches.Get().(*subscriberSearch)
+	m := &search.selection
+	*m = topicindex.Select(p.Content, "", &b.evaluations)
+	t, name := b.subscribersOf(p)
+	t.subscribers.Prepare(m)
+	t.RLock()
+	candidates := t.subscribers.AppendCandidates(search.candidates, name, m)
+	t.RUnlock()
+	for _, sub := range candidates {
+		if verdict := sub.verdictFor(p, m); verdict != selector.NoMatch {
+			f(sub, verdict)
 		}
-		return
 	}
-	b.topics.RLock()
-	defer b.topics.RUnlock()
-	for sub := range b.topics.subscribers.Candidates(p.to.Name, m) {
-		if sub.acceptsMessage(p, m) {
-			f(sub)
+	clear(candidates)
+	*search = subscriberSearch{candidates: candidates[:0]}
+	subscriberSearches.Put(search)
+}
+
+// subscribersOf returns the list that holds the subscribers for a topic message, and the name of the topic
+// in that list.
+func (b *Broker) subscribersOf(p *publication) (list *topics, name string) {
+	if p.tempTopic != nil {
+		return &p.tempTopic.topics, temporaryTopicKey
+	}
+	return &b.topics, p.to.Name
+}
+
+// mayEvaluateSelectors reports whether publishInMemory may have to evaluate selectors.
+func (b *Broker) mayEvaluateSelectors(published []publication) bool {
+	for i := range published {
+		p := &published[i]
+		if p.tempQueue != nil {
+			continue
+		}
+		if t, _ := b.subscribersOf(p); t.subscribers.HasSelectors() {
+			return true
 		}
 	}
+	return false
+}
+
+// commitAndPublish commits a batch outside any session, and then publishes its in-memory messages. If ctx
+// ends first, both may still happen.
+func (b *Broker) commitAndPublish(ctx context.Context, p *messageBatch) error {
+	ended := b.term.Submit(&p.Proposal)
+	published := make(chan Outcome, 1)
+	b.term.Go(func() {
+		select {
+		case o := <-ended:
+			b.publishInMemory(p.published)
+			published <- o
+		case <-b.term.Context().Done():
+		}
+	})
+	return b.term.Await(ctx, published).Err()
 }
 
 // isRegularTopic reports whether d is a topic other than a temporary topic or an advisory topic.

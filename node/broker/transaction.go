@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/logsummary"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/selector"
 	"baton/node/broker/xa"
 	"baton/store/record"
 )
@@ -249,7 +250,7 @@ func (t *transaction) checkSubscriberCopies() error {
 	}
 	for i := range t.published {
 		var copies int64
-		t.b.eachSubscriber(&t.published[i], func(*topicSubscriber) { copies++ })
+		t.b.eachSubscriber(&t.published[i], func(*topicSubscriber, selector.Verdict) { copies++ })
 		if size += max(copies-1, 0) * CopyBytes; size > maxSize {
 			return t.b.transactionTooLarge(size)
 		}

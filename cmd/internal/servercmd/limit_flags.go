@@ -90,7 +90,8 @@ func newLimitFlags(l *node.Limits) limitFlags {
 	size(&b.MemoryBytes, "topic-memory", "memory for messages in topics and temporary queues; at the limit, the slow-subscriber policy applies")
 	size(&b.ProposalBytes, "proposal-memory", "memory for uncommitted writes; at the limit, producers wait")
 	size(&b.WaitingBytes, "waiting-memory", "memory for sends that wait for space in a full queue; at the limit, producers get an error")
-	size(&b.SelectorBytes, "selector-memory", "memory for the selector indexes of all queues; at the limit, consumers with selectors scan")
+	size(&b.SelectorBytes, "selector-memory",
+		"memory for compiled selectors and selector indexes; at the limit, new selectors are refused")
 	return limitFlags{f, l}
 }
 

@@ -39,7 +39,7 @@ type Client interface {
 type Browser struct {
 	term     *term.Term
 	client   Client
-	selector *selector.Selector
+	selector *selector.Evaluator // nil selects all messages
 	ahead    uint64
 
 	ready            chan struct{} // signals that the client can receive more messages; capacity 1
@@ -51,7 +51,7 @@ type Browser struct {
 
 // New returns a browser for the messages that s selects; s may be nil. ahead limits the unacknowledged
 // deliveries, unless it is 0.
-func New(t *term.Term, c Client, s *selector.Selector, ahead int) *Browser {
+func New(t *term.Term, c Client, s *selector.Evaluator, ahead int) *Browser {
 	return &Browser{term: t, client: c, selector: s, ahead: uint64(ahead), ready: make(chan struct{}, 1), end: make(chan struct{})}
 }
 
@@ -90,8 +90,11 @@ func (w *Browser) Stop() bool {
 // Deliver delivers m if it matches the selector. The name is that of its persistent queue, or "". It
 // returns false if the browser has stopped.
 func (w *Browser) Deliver(name string, m *record.Message, e index.Entry) bool {
-	if w.selector != nil && !w.selector.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: name}) {
-		return true
+	if w.selector != nil {
+		matches, err := w.selector.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: name})
+		if !matches {
+			return err == nil && !w.stopped.Load() && !w.term.Ended()
+		}
 	}
 	if !w.waitForClient(e.Size, w.ahead) {
 		return false

@@ -17,6 +17,19 @@ import (
 type pendingChange struct {
 	cause changeCause
 	done  chan struct{} // closed when the record is applied or refused
+	// compiled is the selector of the new subscription, so that the applier does not compile it.
+	compiled compiledSelector
+}
+
+// passSelector moves the selector to the subscription that the change has created, or releases it if d is
+// nil. The caller holds Table.mu.
+func (c *pendingChange) passSelector(d *subscription) {
+	if s := c.compiled.selector; d != nil && s != nil && s.String() == d.Selector {
+		d.compiled = c.compiled
+	} else {
+		c.compiled.memory.Release()
+	}
+	c.compiled = compiledSelector{}
 }
 
 type changeCause uint8
@@ -28,14 +41,17 @@ const (
 
 // beginChange records that p is a change that a client or an operator has requested. It returns a
 // channel that is closed when the change ends. Clients that join a consumer group concurrently
-// share one change.
-func (ds *Table) beginChange(p *proposal.Proposal, id key) <-chan struct{} {
+// share one change. The change takes ownership of the selector, which may be empty.
+func (ds *Table) beginChange(p *proposal.Proposal, id key, s compiledSelector) <-chan struct{} {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if ds.changes[id] == nil {
 		ds.beginChangeLocked(p, id, onRequest)
 	}
-	return ds.changes[id].done
+	change := ds.changes[id]
+	change.compiled.memory.Release()
+	change.compiled = s
+	return change.done
 }
 
 // beginRemoval returns the proposal that deletes a subscription on request. The caller
@@ -69,6 +85,7 @@ func (ds *Table) beginChangeLocked(p *proposal.Proposal, id key, cause changeCau
 		defer ds.mu.Unlock()
 		if ds.changes[id] == change {
 			delete(ds.changes, id)
+			change.passSelector(nil)
 			close(change.done)
 		}
 	}))

@@ -50,16 +50,22 @@ type Options struct {
 	NoLocal  bool               // excludes the messages of the same client ID
 }
 
-// Subscribe creates or resumes a durable subscription and waits for the commit. It returns the name of
-// the queue. The subscription is in use until release is called. Errors:
-// ErrDestination, ErrClosed, and errors from the Proposer.
-func (c *Client) Subscribe(o Options) (queue string, release func(), err error) {
+// A Hold is a durable subscription that is in use.
+type Hold struct {
+	Queue    string
+	Selector *selector.Selector // counted in the budget until Release; nil selects all messages
+	Release  func()             // ends the use
+}
+
+// Subscribe creates or resumes a durable subscription and waits for the commit. Errors: ErrDestination,
+// ErrFull, ErrClosed, and errors from the Proposer.
+func (c *Client) Subscribe(o Options) (Hold, error) {
 	if err := c.checkDurable(o.Name); err != nil {
-		return "", nil, err
+		return Hold{}, err
 	}
 	topics, err := joinTopics(o.Topics)
 	if err != nil {
-		return "", nil, err
+		return Hold{}, err
 	}
 	want := record.Subscribe{ClientID: c.user.ClientID, Name: o.Name, Destination: topics, NoLocal: o.NoLocal}
 	if o.Selector != nil {
@@ -68,7 +74,7 @@ func (c *Client) Subscribe(o Options) (queue string, release func(), err error) 
 	id := key{c.user.ClientID, o.Name}
 	was, err := c.acquire(id)
 	if err != nil {
-		return "", nil, err
+		return Hold{}, err
 	}
 	if was != nil {
 		want.Owner = was.Owner
@@ -82,15 +88,36 @@ func (c *Client) Subscribe(o Options) (queue string, release func(), err error) 
 	if was != nil && slices.Equal(topicSet(was.Destination), topicSet(want.Destination)) {
 		want.Destination = was.Destination // another order of the topics must not delete messages either
 	}
-	name, err := c.ensureSubscription(want)
+	compiled := o.Selector
+	if compiled != nil && compiled.String() != want.Selector {
+		if compiled, err = selector.Parse(want.Selector); err != nil {
+			c.table.release(id)
+			return Hold{}, err
+		}
+	}
+	d, err := c.ensureSubscription(want, compiled)
 	if err == nil && (was == nil || was.Subscribe != want) {
 		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
 	}
 	if err != nil {
 		c.table.release(id)
-		return "", nil, err
+		return Hold{}, err
 	}
-	return name, func() { c.table.release(id) }, nil
+	hold := Hold{Queue: d.queue, Selector: d.compiled.selector, Release: func() { c.table.release(id) }}
+	if !d.isUncompiled() {
+		return hold, nil
+	}
+	memory, err := c.table.cfg.SelectorMemory.ReserveStored(compiled, 0)
+	if err != nil {
+		c.table.release(id)
+		return Hold{}, err
+	}
+	hold.Selector = compiled
+	hold.Release = func() {
+		memory.Release()
+		c.table.release(id)
+	}
+	return hold, nil
 }
 
 // joinTopics returns the stored form of a durable subscription's topics, a comma-separated list of
@@ -159,8 +186,8 @@ func (c *Client) mayUseDurable(d *subscription) error {
 }
 
 // ensureSubscription creates or replaces a subscription unless an identical one exists. It returns
-// the queue name after the record is applied.
-func (c *Client) ensureSubscription(want record.Subscribe) (queue string, err error) {
+// the subscription after the record is applied. s is the compiled form of want.Selector, or nil.
+func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector) (*subscription, error) {
 	id := key{want.ClientID, want.Name}
 	for {
 		c.table.mu.RLock()
@@ -168,18 +195,23 @@ func (c *Client) ensureSubscription(want record.Subscribe) (queue string, err er
 		c.table.mu.RUnlock()
 		if d != nil && change != nil { // the change may remove d
 			if err := c.awaitChange(change.done); err != nil {
-				return "", err
+				return nil, err
 			}
 			continue
 		}
 		if d != nil && d.Subscribe == want {
-			return d.queue, nil
+			return d, nil
 		}
 		if d == nil && n >= c.table.cfg.Max {
-			return "", limit.Errorf("--max-durable-subscriptions", "%w: the cluster already has the maximum of %d durable subscriptions; remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, n)
+			return nil, limit.Errorf("--max-durable-subscriptions", "%w: the cluster already has the maximum of %d durable subscriptions; remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, n)
 		}
-		if err := c.proposeRecord(id, record.TypeSubscribe, want.AppendTo); err != nil {
-			return "", err
+		memory, err := c.table.cfg.SelectorMemory.ReserveToStore(s, strings.Count(want.Destination, ",")+1)
+		if err != nil {
+			return nil, err
+		}
+		compiled := compiledSelector{selector: s, memory: memory}
+		if err := c.proposeRecord(id, record.TypeSubscribe, want.AppendTo, compiled); err != nil {
+			return nil, err
 		}
 	}
 }
@@ -199,7 +231,7 @@ func (c *Client) Delete(name string) error {
 	if d == nil {
 		return fmt.Errorf("%w: client %q has no durable subscription %q", brokererr.ErrDestination, id.client, id.name)
 	}
-	err = c.proposeRecord(id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo)
+	err = c.proposeRecord(id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, compiledSelector{})
 	if err == nil {
 		c.session.Audit("unsubscribe", id.client+" "+id.name, nil)
 	}
@@ -214,7 +246,7 @@ func (c *Client) JoinGroup(d destination.Destination) (err error) {
 		return nil
 	}
 	if want, ok := c.table.groupRecord(d.Name); ok {
-		_, err = c.ensureSubscription(want)
+		_, err = c.ensureSubscription(want, nil)
 	}
 	return err
 }
@@ -244,14 +276,15 @@ func (c *Client) tryAcquire(id key) (d *subscription, changing <-chan struct{}, 
 }
 
 // proposeRecord proposes a subscribe or unsubscribe record after the session's earlier operations,
-// and waits until it is applied.
-func (c *Client) proposeRecord(id key, typ record.Type, encode func([]byte) []byte) error {
+// and waits until it is applied. It takes ownership of the selector.
+func (c *Client) proposeRecord(id key, typ record.Type, encode func([]byte) []byte, s compiledSelector) error {
 	if err := c.session.Flush(); err != nil {
+		s.memory.Release()
 		return err
 	}
 	p, got := &proposal.Proposal{}, proposal.Outcome{}
 	p.Add(typ, encode, 256)
-	applied := c.table.beginChange(p, id)
+	applied := c.table.beginChange(p, id, s)
 	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { got = o }))
 	if err := c.session.Commit(p); err != nil {
 		return err

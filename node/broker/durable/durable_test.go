@@ -14,6 +14,8 @@ import (
 	"baton/node/broker/idle"
 	"baton/node/broker/proposal"
 	"baton/node/broker/route"
+	"baton/node/broker/selector"
+	"baton/node/broker/selectormemory"
 	"baton/node/broker/topicindex"
 )
 
@@ -43,21 +45,25 @@ func (c *core) Commit(p *proposal.Proposal) error {
 func TestSubscriptionLifecycle(t *testing.T) {
 	c, dir := &core{log: brokertest.NewLog()}, directory.New(1)
 	tm := c.log.Term(t)
-	c.table = durable.Load(tm, durable.Config{Routes: route.Default(), Max: 1}, c, dir, idle.NewRemover(tm, nil, nil))
+	c.table = durable.Load(tm, durable.Config{Routes: route.Default(), Max: 1, SelectorMemory: selectormemory.New(1 << 20)}, c, dir, idle.NewRemover(tm, nil, nil))
 	client := c.table.NewClient(t.Context(), &access.Identity{ClientID: "client"}, c)
 	o := durable.Options{Name: "name", Topics: []destination.Destination{destination.TopicNamed("t")}}
-	first, release, err := client.Subscribe(o)
+	first, err := client.Subscribe(o)
 	require.NoError(t, err)
-	require.Equal(t, []string{first}, c.table.AppendQueues(nil, nil, "t", &topicindex.Selection{}))
+	var queues []string
+	c.table.EachQueue(nil, "t", &topicindex.Selection{}, func(queue string, _ selector.Verdict) {
+		queues = append(queues, queue)
+	})
+	require.Equal(t, []string{first.Queue}, queues)
 	require.ErrorIs(t, c.table.Remove(t.Context(), "client", "name"), brokererr.ErrInUse)
-	release()
+	first.Release()
 
 	o.NoLocal = true
-	second, release, err := client.Subscribe(o)
+	second, err := client.Subscribe(o)
 	require.NoError(t, err)
-	release()
-	require.NotEqual(t, first, second, "a changed subscription starts empty")
-	require.True(t, c.table.IsAbandoned(first))
+	second.Release()
+	require.NotEqual(t, first.Queue, second.Queue, "a changed subscription starts empty")
+	require.True(t, c.table.IsAbandoned(first.Queue))
 	require.Equal(t, []string{"t"}, dir.Names(destination.Topic))
 
 	require.NoError(t, client.Delete("name"))
@@ -67,17 +73,17 @@ func TestSubscriptionLifecycle(t *testing.T) {
 func TestOrderOfTopicsDoesNotChangeASubscription(t *testing.T) {
 	c := &core{log: brokertest.NewLog()}
 	tm := c.log.Term(t)
-	c.table = durable.Load(tm, durable.Config{Routes: route.Default(), Max: 1}, c, directory.New(1), idle.NewRemover(tm, nil, nil))
+	c.table = durable.Load(tm, durable.Config{Routes: route.Default(), Max: 1, SelectorMemory: selectormemory.New(1 << 20)}, c, directory.New(1), idle.NewRemover(tm, nil, nil))
 	client := c.table.NewClient(t.Context(), &access.Identity{ClientID: "client"}, c)
 	subscribe := func(topics ...string) string {
 		o := durable.Options{Name: "name"}
 		for _, name := range topics {
 			o.Topics = append(o.Topics, destination.TopicNamed(name))
 		}
-		queue, release, err := client.Subscribe(o)
+		hold, err := client.Subscribe(o)
 		require.NoError(t, err)
-		release()
-		return queue
+		hold.Release()
+		return hold.Queue
 	}
 	first := subscribe("a", "b")
 	require.Equal(t, first, subscribe("b", "a", "b"))

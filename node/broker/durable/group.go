@@ -57,6 +57,7 @@ func (ds *Table) GroupQueues(buffer []string, t *route.Target, topic string, m *
 		return queues
 	}
 	m.SetSource(destination.TopicNamed(topic))
+	ds.selectors.byQueue.Prepare(m)
 	return slices.DeleteFunc(queues, func(queue string) bool { return !ds.selectors.selects(queue, m) })
 }
 
@@ -91,15 +92,20 @@ func (ds *Table) RemoveMember(m *Member) {
 }
 
 // RegisterSelectors adds the selectors that routes need from a new consumer, and waits until they are
-// committed. After a success, the caller must call ReleaseSelectors. Errors: ErrClosed and errors from
-// the Proposer.
+// committed. After a success, the caller must call ReleaseSelectors. Errors: ErrFull, ErrClosed and errors
+// from the Proposer.
 func (c *Client) RegisterSelectors(m *Member, from []destination.Destination, s *selector.Selector) error {
 	t := c.table.selectors
 	for _, d := range from {
 		if !c.table.cfg.Routes.UsesSelectorOf(d) {
 			continue
 		}
-		x, written := t.add(d, s)
+		x, written, err := t.add(d, s)
+		if err != nil {
+			t.release(m.selectors)
+			m.selectors = nil
+			return err
+		}
 		if m.selectors = append(m.selectors, x); written == nil {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"baton/node/broker/proposal"
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
+	"baton/node/broker/selectormemory"
 	"baton/node/broker/term"
 	"baton/node/broker/topicindex"
 	"baton/node/broker/worklist"
@@ -34,6 +35,7 @@ const selectorBatchMax = 256
 // for a consumer that has moved to the new leader.
 type selectorTable struct {
 	term   *term.Term
+	memory *selectormemory.Budget
 	writes *worklist.List[*consumerSelector] // selectors whose records are out of date
 
 	mu        sync.RWMutex
@@ -49,26 +51,25 @@ type selectorKey struct {
 // A consumerSelector is the selector of one consumer for one queue name or pattern.
 type consumerSelector struct {
 	selectorKey
-	id       string             // unique; "" if the selector has no record
-	selector *selector.Selector // nil selects all messages
+	id               string // unique; "" if the selector has no record
+	compiledSelector        // a nil selector selects all messages
 
 	// selectorTable.mu guards these fields.
 	released bool                  // the record is to be removed
+	removed  bool                  // the removal is committed
 	written  chan proposal.Outcome // receives the outcome of the next write; may be nil
 }
 
 // loadSelectors builds the table from the stored selectors and subscriptions.
-func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscription) *selectorTable {
-	t := &selectorTable{term: tm, writes: worklist.New[*consumerSelector](), inherited: map[selectorKey][]*consumerSelector{}}
+func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscription, l *selectorLoader) *selectorTable {
+	t := &selectorTable{term: tm, memory: l.budget, writes: worklist.New[*consumerSelector](), inherited: map[selectorKey][]*consumerSelector{}}
 	inherit := func(x *consumerSelector) {
 		t.byQueue.Add(x.queue, x, x.selector)
 		t.inherited[x.selectorKey] = append(t.inherited[x.selectorKey], x)
 	}
 	for _, s := range tm.Store().Index().GroupSelectors() {
 		x := &consumerSelector{selectorKey: selectorKey{s.Queue, s.Selector}, id: s.ID}
-		if x.text != "" {
-			x.selector, _ = selector.Parse(x.text) // it was valid when stored; after an error it selects all messages
-		}
+		x.compiledSelector = l.compile(x.text, 1)
 		inherit(x)
 	}
 	for _, d := range stored {
@@ -80,26 +81,28 @@ func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscripti
 	return t
 }
 
-// selects reports whether a consumer of the queue selects the message. As in ActiveMQ, only the
-// consumers that name a wildcard queue count for it.
+// selects reports whether a consumer of the queue may select the message. An undecided selector counts,
+// because the consumer evaluates it again. As in ActiveMQ, only the consumers that name a wildcard queue
+// count for it.
 func (t *selectorTable) selects(queue string, m *topicindex.Selection) bool {
+	candidates := make([]*consumerSelector, 0, 16)
 	t.mu.RLock()
-	defer t.mu.RUnlock()
-	candidates := t.byQueue.Candidates
 	if destination.IsPattern(queue) {
-		candidates = t.byQueue.ExactCandidates
+		candidates = t.byQueue.AppendExactCandidates(candidates, queue, m)
+	} else {
+		candidates = t.byQueue.AppendCandidates(candidates, queue, m)
 	}
-	for x := range candidates(queue, m) {
-		if m.Matches(x.selector) {
-			return true
-		}
-	}
-	return false
+	t.mu.RUnlock()
+	return slices.ContainsFunc(candidates, func(x *consumerSelector) bool {
+		return m.Evaluate(x.selector) != selector.NoMatch
+	})
 }
 
 // add takes over an inherited selector, or adds a new one. For a new selector it also returns the
-// channel that receives the outcome of its write. The caller must then add it to t.writes.
-func (t *selectorTable) add(d destination.Destination, s *selector.Selector) (*consumerSelector, <-chan proposal.Outcome) {
+// channel that receives the outcome of its write. The caller must then add it to t.writes. Error: ErrFull.
+func (t *selectorTable) add(
+	d destination.Destination, s *selector.Selector,
+) (*consumerSelector, <-chan proposal.Outcome, error) {
 	key := selectorKey{queue: d.Name}
 	if s != nil {
 		key.text = s.String()
@@ -109,15 +112,19 @@ func (t *selectorTable) add(d destination.Destination, s *selector.Selector) (*c
 	var x *consumerSelector
 	if list := t.inherited[key]; len(list) > 0 {
 		if x, t.inherited[key] = list[0], list[1:]; x.id != "" {
-			return x, nil
+			return x, nil, nil
 		}
 	} else {
-		x = &consumerSelector{selectorKey: key, selector: s}
+		memory, err := t.memory.ReserveToStore(s, 1)
+		if err != nil {
+			return nil, nil, err
+		}
+		x = &consumerSelector{selectorKey: key, compiledSelector: compiledSelector{selector: s, memory: memory}}
 		t.byQueue.Add(x.queue, x, s)
 	}
 	x.id = t.term.NextID(nil)
 	x.written = make(chan proposal.Outcome, 1)
-	return x, x.written
+	return x, x.written, nil
 }
 
 // release starts the removal of selectors. It returns the channels that receive the outcomes of the
@@ -141,7 +148,11 @@ func (t *selectorTable) runWrites() {
 		if o.End == proposal.Committed {
 			t.mu.Lock()
 			for _, x := range removed {
-				t.byQueue.Remove(x.queue, x, x.selector)
+				if !x.removed { // a selector can be in the list twice
+					x.removed = true
+					t.byQueue.Remove(x.queue, x, x.selector)
+					x.memory.Release()
+				}
 			}
 			t.mu.Unlock()
 		}

@@ -22,6 +22,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
+	"baton/node/broker/selectormemory"
 	"baton/node/broker/term"
 	"baton/node/broker/topicindex"
 	"baton/node/broker/worklist"
@@ -54,6 +55,8 @@ type Config struct {
 	Policies  policy.Table
 	Max       int           // maximum number of subscriptions, including consumer groups
 	OnExpired func(Expired) // called when the removal of an offline subscription is applied
+
+	SelectorMemory *selectormemory.Budget // counts the stored selectors
 }
 
 // A Table holds the committed subscriptions. It is safe for concurrent use, but only the applier may
@@ -80,16 +83,21 @@ type Table struct {
 // the policy of a subscription's queue depends on its topic. The caller must call Start.
 func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.Remover) *Table {
 	stored := t.Store().Index().UnsortedSubscriptions()
-	ds := &Table{term: t, cfg: cfg, queues: queues, directory: dir, timers: timers, selectors: loadSelectors(t, cfg.Routes, stored),
+	ds := &Table{term: t, cfg: cfg, queues: queues, directory: dir, timers: timers,
 		purges: worklist.New[string](), byID: make(map[key]*subscription, len(stored)),
 		inUse: map[key]bool{}, changes: map[key]*pendingChange{}, members: map[string]int{},
 		groups: map[*route.Target]*destination.Tree[route.Group]{}}
 	for _, target := range cfg.Routes.GroupTargets() {
 		ds.groups[target] = &destination.Tree[route.Group]{}
 	}
-	for _, d := range stored {
-		ds.Subscribed(d)
+	loader := &selectorLoader{budget: cfg.SelectorMemory}
+	for _, s := range stored {
+		d := ds.newSubscription(s)
+		d.compiled = loader.compile(d.Selector, len(d.topics))
+		ds.swapSubscription(key{d.ClientID, d.Name}, d)
 	}
+	ds.selectors = loadSelectors(t, cfg.Routes, stored, loader)
+	loader.warnSkipped(t)
 	ds.warnUnroutedGroups()
 	return ds
 }
@@ -111,9 +119,11 @@ type subscription struct {
 	record.Subscribe
 	queue     string
 	topics    []destination.Destination // the parts of Destination
-	selector  *selector.Selector
-	groups    []route.Group // the topics and route targets of a consumer group
-	idleTimer *idle.Timer   // nil unless an offline or inactive timeout applies
+	groups    []route.Group             // the topics and route targets of a consumer group
+	idleTimer *idle.Timer               // nil unless an offline or inactive timeout applies
+	// compiled is empty if Selector is empty or did not fit into the budget. The selector does not change
+	// once the subscription is in the table. Table.mu guards the memory.
+	compiled compiledSelector
 }
 
 func (ds *Table) newSubscription(d index.Subscription) *subscription {
@@ -126,22 +136,21 @@ func (ds *Table) newSubscription(d index.Subscription) *subscription {
 	} else {
 		x.groups = ds.cfg.Routes.Groups(d.Name)
 	}
-	if d.Selector != "" {
-		var err error
-		// A parse error is unexpected, because the selector was validated before it was stored.
-		if x.selector, err = selector.Parse(d.Selector); err != nil {
-			ds.term.Logger().Error("invalid selector ignored; the durable subscription receives all messages",
-				"client", d.ClientID, "subscription", d.Name, "cause", err)
-		}
-	}
 	return x
 }
 
-func (d *subscription) acceptsMessage(from *access.Identity, m *topicindex.Selection) bool {
-	if d.NoLocal && from != nil && from.ClientID == d.ClientID && (d.Owner == "" || d.Owner == from.Login) {
-		return false
+// isUncompiled reports whether the subscription has a selector that senders cannot evaluate.
+func (d *subscription) isUncompiled() bool { return d.Selector != "" && d.compiled.selector == nil }
+
+// verdictFor reports whether the subscription receives a message.
+func (d *subscription) verdictFor(from *access.Identity, m *topicindex.Selection) selector.Verdict {
+	switch {
+	case d.NoLocal && from != nil && from.ClientID == d.ClientID && (d.Owner == "" || d.Owner == from.Login):
+		return selector.NoMatch
+	case d.isUncompiled():
+		return selector.Undecided
 	}
-	return m.Matches(d.selector)
+	return m.Evaluate(d.compiled.selector)
 }
 
 // Subscribed applies a committed subscription. It replaces any with the same client ID and name.
@@ -209,7 +218,7 @@ func (ds *Table) release(id key) {
 func (ds *Table) indexSubscription(d *subscription) {
 	if d.ClientID != "" {
 		for _, topic := range d.topics {
-			ds.byTopic.Add(topic.Name, d, d.selector)
+			ds.byTopic.Add(topic.Name, d, d.compiled.selector)
 		}
 	}
 	for _, g := range d.groups {
@@ -221,7 +230,7 @@ func (ds *Table) indexSubscription(d *subscription) {
 func (ds *Table) unindexSubscription(d *subscription) {
 	if d.ClientID != "" {
 		for _, topic := range d.topics {
-			ds.byTopic.Remove(topic.Name, d, d.selector)
+			ds.byTopic.Remove(topic.Name, d, d.compiled.selector)
 		}
 	}
 	for _, g := range d.groups {
@@ -239,16 +248,20 @@ func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, c
 		}
 	}
 	ds.mu.Lock()
+	change := ds.changes[id]
+	delete(ds.changes, id)
+	if change != nil {
+		change.passSelector(d)
+	}
 	if old = ds.byID[id]; old != nil {
 		ds.unindexSubscription(old)
+		old.compiled.memory.Release()
 		delete(ds.byID, id)
 	}
 	if d != nil {
 		ds.byID[id] = d
 		ds.indexSubscription(d)
 	}
-	change := ds.changes[id]
-	delete(ds.changes, id)
 	ds.mu.Unlock()
 	if old != nil { // must follow AddReference, so that a replacement does not remove the topic
 		old.idleTimer.Stop()
@@ -299,22 +312,33 @@ func (ds *Table) Describe(stored index.Subscription) (queue string, topics []des
 	return d.queue, d.topics
 }
 
-// AppendQueues appends the queue of each durable subscription that receives a message from a topic.
-// from is the sender, or nil if the broker sends.
-func (ds *Table) AppendQueues(queues []string, from *access.Identity, topic string, m *topicindex.Selection) []string {
+// candidateLists holds the reusable buffers of EachQueue.
+var candidateLists = sync.Pool{New: func() any { return new([]*subscription) }}
+
+// EachQueue calls f with the queue of each durable subscription that receives a message from a topic. The
+// verdict is Match or Undecided. from is the sender, or nil if the broker sends. EachQueue holds no lock
+// while it evaluates selectors or calls f.
+func (ds *Table) EachQueue(
+	from *access.Identity, topic string, m *topicindex.Selection, f func(queue string, v selector.Verdict),
+) {
+	buffer := candidateLists.Get().(*[]*subscription)
+	ds.byTopic.Prepare(m)
 	ds.mu.RLock()
-	defer ds.mu.RUnlock()
+	candidates := ds.byTopic.AppendCandidates(*buffer, topic, m)
+	ds.mu.RUnlock()
 	seen := map[*subscription]bool{} // overlapping patterns of one subscription must not cause duplicates
-	for x := range ds.byTopic.Candidates(topic, m) {
+	for _, x := range candidates {
 		if len(x.topics) > 1 {
 			if seen[x] {
 				continue
 			}
 			seen[x] = true
 		}
-		if x.acceptsMessage(from, m) {
-			queues = append(queues, x.queue)
+		if verdict := x.verdictFor(from, m); verdict != selector.NoMatch {
+			f(x.queue, verdict)
 		}
 	}
-	return queues
+	clear(candidates)
+	*buffer = candidates[:0]
+	candidateLists.Put(buffer)
 }

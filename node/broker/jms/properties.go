@@ -68,6 +68,40 @@ func (p *Properties) Property(name string) selector.Value {
 	return selectorValue(v)
 }
 
+// LookupSteps implements selector.CostedProperties. It excludes the decoding of the properties, which
+// happens once.
+func (p *Properties) LookupSteps(name string) int {
+	const destinationSteps = 16 // per byte of a destination that is parsed
+	steps := (len(p.Message.Headers) + len(p.typed)) * (2 + len(name)/32)
+	switch name {
+	case "JMSDestination":
+		length := len(p.findHeader(HeaderOriginal)) + len(p.Source) + len(p.findHeader(HeaderDestination))
+		steps += (length + len(p.Queue)) * destinationSteps
+	case "JMSReplyTo":
+		steps += len(p.findHeader(HeaderReplyTo)) * destinationSteps
+	case HeaderGroupSequence, HeaderOriginalExpiration:
+		steps += len(p.findHeader(name)) * destinationSteps
+	}
+	return steps
+}
+
+// quickDecodeMax is the total size in bytes of the header values that may be decoded under a lock.
+const quickDecodeMax = 8 << 10
+
+// SlowToDecode reports whether the first lookup may take too long for a caller that others wait for.
+func (p *Properties) SlowToDecode() bool {
+	bytes := 0
+	for i := range p.Message.Headers {
+		if h := &p.Message.Headers[i]; h.Name == Header {
+			bytes += len(h.Value)
+		}
+	}
+	return bytes > quickDecodeMax
+}
+
+// Decode decodes the properties now instead of at the first lookup.
+func (p *Properties) Decode() { p.typedProperties() }
+
 // originalDestination returns the value of JMSDestination. As in ActiveMQ, the original destination of
 // a routed copy or a dead letter takes precedence over its current destination.
 func (p *Properties) originalDestination() selector.Value {

@@ -20,6 +20,8 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/broker/proposal"
 	"baton/node/broker/scheduler"
+	"baton/node/broker/selector"
+	"baton/node/broker/selectormemory"
 	"baton/node/broker/storage"
 	"baton/node/broker/term"
 	"baton/node/broker/topicstats"
@@ -37,6 +39,9 @@ type Features struct {
 	TopicStats *topicstats.Table
 	Monitor    *Monitor
 	Producers  *Producers
+
+	SelectorMemory   *selectormemory.Budget
+	SelectorThrottle *selector.Throttle
 }
 
 // Admin carries out operator requests on a broker: listing, browsing, purging, moving, pausing and

@@ -2,6 +2,8 @@ package management
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,10 +12,13 @@ import (
 	"unicode/utf8"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/brokererr"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
+	"baton/node/broker/limit"
 	"baton/node/broker/queue"
 	"baton/node/broker/selector"
+	"baton/node/broker/selectormemory"
 	"baton/node/broker/storage"
 	"baton/node/internal/panics"
 	"baton/store/index"
@@ -23,14 +28,17 @@ import (
 const (
 	browseBytes = 4 << 20  // maximum size of the bodies and headers in one page
 	searchBytes = 64 << 20 // maximum bytes read from the log for one page
+
 	// pageTime is the time after which a page ends. The cost of decompressing a body or of evaluating a
 	// selector does not depend on the stored size.
 	pageTime = 2 * time.Second
+	// searchTimeMax is the time after which an expensive selector fails.
+	searchTimeMax = 30 * time.Second
 )
 
 // Browse returns one page of a queue in delivery order, including unacknowledged messages. It does
-// not change the queue. Errors: ErrNoQueue, ErrRef, selector.ErrInvalid, and errors from the index
-// and the log.
+// not change the queue. Errors: ErrNoQueue, ErrRef, ErrFull, selector.ErrInvalid, and errors from the
+// index and the log.
 func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	page := adminapi.Page{Messages: []adminapi.Message{}}
 	a.term.Store().CatchUp()
@@ -45,10 +53,13 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 			return page, err
 		}
 	}
-	want, err := newBrowseFilter(&o)
+	ctx, cancel := context.WithTimeout(a.term.Context(), searchTimeMax)
+	defer cancel()
+	want, err := a.newBrowseFilter(ctx, &o)
 	if err != nil {
 		return page, err
 	}
+	defer want.memory.Release()
 	shown, looked, read := 0, 0, 0
 	deadline := a.term.Now().Add(pageTime)
 	for _, l := range levels {
@@ -101,15 +112,25 @@ func shownBytes(m *adminapi.Message) int {
 }
 
 type browseFilter struct {
-	selector *selector.Selector // nil matches all messages
-	text     []byte             // lowercase search text; empty matches all messages
+	ctx      context.Context     // ends the evaluation of the selector
+	selector *selector.Evaluator // nil matches all messages
+	memory   selectormemory.Reservation
+	text     []byte // lowercase search text; empty matches all messages
 }
 
-func newBrowseFilter(o *adminapi.Browse) (s browseFilter, err error) {
-	if o.Selector != "" {
-		s.selector, err = panics.Parse(selector.Parse, o.Selector)
-	}
+// newBrowseFilter returns the filter for a request. The caller must release its memory.
+func (a *Admin) newBrowseFilter(ctx context.Context, o *adminapi.Browse) (s browseFilter, err error) {
+	s.ctx = ctx
 	s.text = []byte(strings.ToLower(o.Text))
+	if o.Selector == "" {
+		return s, nil
+	}
+	compiled, err := panics.Parse(selector.Parse, o.Selector)
+	if err != nil {
+		return s, err
+	}
+	s.selector = a.features.SelectorThrottle.NewClient().NewEvaluator(ctx.Done(), compiled)
+	s.memory, err = a.features.SelectorMemory.Reserve(compiled, 0)
 	return s, err
 }
 
@@ -119,6 +140,23 @@ func (s browseFilter) scanSize(n int) int {
 		return 100
 	}
 	return min(n, 100)
+}
+
+// matchesSelector reports whether the selector, if any, selects a message. Errors: selector.ErrInvalid if
+// the search takes too long, and ErrClosed.
+func (s browseFilter) matchesSelector(p *jms.Properties) (bool, error) {
+	if s.selector == nil {
+		return true, nil
+	}
+	matches, err := s.selector.Matches(p)
+	switch {
+	case err != nil && errors.Is(s.ctx.Err(), context.DeadlineExceeded):
+		return false, limit.Errorf(limit.Fixed, "%w (its evaluation takes more than %v for one page; simplify it)",
+			selector.ErrInvalid, searchTimeMax)
+	case err != nil:
+		return false, brokererr.ErrClosed
+	}
+	return matches, nil
 }
 
 // matchesText reports whether a converted message contains the search text.
@@ -146,8 +184,9 @@ func (a *Admin) browseOne(name string, l storage.Level, e index.Entry, body int,
 		return out, false, err
 	}
 	properties := &jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}
-	if want.selector != nil && !want.selector.Matches(properties) {
-		return out, false, nil
+	selected, err := want.matchesSelector(properties)
+	if !selected {
+		return out, false, err
 	}
 	needed := body
 	if len(want.text) > 0 {

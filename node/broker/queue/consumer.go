@@ -36,6 +36,10 @@ type Options struct {
 	Selective  bool             // the consumer has a selector; see SelectorScan
 	Filter     *selector.Filter // indexable part of that selector; may be nil
 
+	// ChargeFilter counts the keys of Filter against Config.IndexBudget. If they do not fit, the consumer
+	// scans. Without ChargeFilter, the caller accounts for them.
+	ChargeFilter bool
+
 	SharedPrefetch bool // Credit also enforces a prefetch that other queues share
 	IgnoreGroups   bool // the queue never has a second consumer, so it need not remember message groups
 }

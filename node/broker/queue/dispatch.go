@@ -16,11 +16,13 @@ type Work struct {
 	Reads        []Read        // messages to read; report each result with Loaded or MarkMissing
 	Scan         Scan          // index range to read if Limit > 0; pass the result to Scanned
 	SelectorScan *SelectorScan // selector to evaluate; pass the result to DeliverMatches
+	Filtering    *Filtering    // selector to evaluate; pass the result to Filtered
 }
 
 // Idle reports whether there is nothing to do.
 func (w *Work) Idle() bool {
-	return len(w.Deliveries) == 0 && len(w.Reads) == 0 && w.Scan.Limit == 0 && w.SelectorScan == nil
+	return len(w.Deliveries) == 0 && len(w.Reads) == 0 && w.Scan.Limit == 0 && w.SelectorScan == nil &&
+		w.Filtering == nil
 }
 
 // A Delivery is a message that was assigned to a consumer.
@@ -117,6 +119,12 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			}
 			return false
 		}
+		if m.unfiltered && m.content != nil {
+			if len(w.Deliveries) == 0 {
+				w.Filtering = q.beginFiltering(l.waiting[passed:])
+			}
+			return false
+		}
 		if cause, is := q.deadLetterCause(m, now, ""); is {
 			if !q.removeUndeliverable(m, cause) {
 				return false
@@ -152,6 +160,8 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 	if kept := q.takeContent(m); kept != nil {
 		content = kept
 	}
+	content = withoutUnfilteredMark(content)
+	m.unfiltered = false
 	if mem := q.cfg.Memory; mem != nil && mem.ReleaseDelivered {
 		q.freePayload(m)
 	}

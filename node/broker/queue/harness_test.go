@@ -12,6 +12,7 @@ import (
 	"baton/node/broker/jms"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
+	"baton/node/broker/selector"
 	"baton/store/record"
 )
 
@@ -160,7 +161,8 @@ func (w *harness) look(k *queue.SelectorScan, between func()) {
 		}
 		x.Seen = true
 		if k.Shape != nil && x.Content != nil {
-			x.Key, x.HasKey = k.Shape.KeyOf(&jms.Properties{Message: x.Content})
+			key, verdict := new(selector.Allowance).KeyOf(k.Shape, &jms.Properties{Message: x.Content})
+			x.Key, x.HasKey = key, verdict == selector.Match
 			continue
 		}
 		x.Wanted = x.Content != nil && k.Consumer.Data.(*client).wants(x.Content)

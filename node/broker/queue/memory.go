@@ -22,10 +22,16 @@ type Budget struct {
 func (b *Budget) Used() int64 { return b.used.Load() }
 
 // reserve adds n bytes to the usage, unless that would exceed the limit.
-func (b *Budget) reserve(n int64) bool {
+func (b *Budget) reserve(n int64) bool { return b.ReserveUpTo(n, b.Max) }
+
+// Release subtracts n bytes from the usage.
+func (b *Budget) Release(n int64) { b.used.Add(-n) }
+
+// ReserveUpTo adds n bytes to the usage, unless that would exceed limit. The limit may be above Max.
+func (b *Budget) ReserveUpTo(n, limit int64) bool {
 	for {
 		used := b.Used()
-		if used+n > b.Max {
+		if used+n > limit {
 			return false
 		}
 		if b.used.CompareAndSwap(used, used+n) {
@@ -52,6 +58,8 @@ type Memory struct {
 type Limit struct {
 	Action   policy.Action // behaviour of Put when the backlog is full
 	Messages int           // maximum undelivered messages, excluding the consumers' free prefetch
+	// Unfiltered means that the consumer's selector must still be evaluated on the message; see Filtering.
+	Unfiltered bool
 }
 
 // Unlimited is the value of Limit.Messages that disables the message limit. The Budget still
@@ -147,6 +155,7 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	l.next = l.last + 1
 	x := newMessage(l, Entry{Sequence: l.last, Size: p.Size, Timestamp: m.Timestamp, Deadline: m.Deadline})
 	x.content, x.payload, x.droppable = m, p, limit.Action == policy.DropOldest
+	x.unfiltered = limit.Unfiltered
 	l.waiting = append(l.waiting, x)
 	q.used += p.Size
 	if p.users.Add(1) == 1 {

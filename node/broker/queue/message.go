@@ -47,6 +47,7 @@ type Message struct {
 	payload    *Payload        // shared content of a message in an in-memory queue; nil once it is freed
 	droppable  bool            // the topic's policy is policy.DropOldest
 	inBatch    bool            // the message is in memory only because a lookahead has read it
+	unfiltered bool            // the consumer's selector has not accepted the message; see Filtering
 
 	// The message group fields are valid only after the headers have been read.
 	known   bool
@@ -70,5 +71,6 @@ func (m *Message) readHeaders(content *record.Message) {
 	if !m.known {
 		m.known, m.ID = true, content.ID
 		m.groupID, m.last = groupOf(content)
+		m.unfiltered = m.unfiltered || isMarkedUnfiltered(content)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"baton/node/broker/jms"
 	"baton/node/broker/policy"
+	"baton/node/broker/selector"
 	"baton/store/record"
 )
 
@@ -46,12 +47,13 @@ type Queue struct {
 	selective     []*Consumer // consumers that have a selector
 	unindexed     rotation    // selector consumers that have no index
 	indexes       []*selectorIndex
-	properties    jms.Properties // scratch space of indexMessage
-	cheap, costly []*Consumer    // selector consumers that may have work; see selectorCursor.costly
-	examining     *Consumer      // consumer of the running SelectorScan, or nil
-	selectorFirst bool           // alternates selector scans with ordinary assignment
-	costlyFirst   bool           // alternates costly consumers with cheap ones
-	yieldTurns    int            // calls of Next in which costly consumers yield to other work
+	properties    jms.Properties      // scratch space of indexMessage
+	allowance     *selector.Allowance // scratch space of indexMessage; nil before the first index
+	cheap, costly []*Consumer         // selector consumers that may have work; see selectorCursor.costly
+	examining     *Consumer           // consumer of the running SelectorScan, or nil
+	selectorFirst bool                // alternates selector scans with ordinary assignment
+	costlyFirst   bool                // alternates costly consumers with cheap ones
+	yieldTurns    int                 // calls of Next in which costly consumers yield to other work
 
 	deferred  []*Message // delayed redeliveries, sorted by Message.until
 	deadline  int64      // earliest expiry among recently requeued messages; see TakeDeadline
@@ -162,7 +164,7 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 			l.removed[s] = struct{}{}
 		}
 		if m := l.notWaiting[s]; m != nil {
-			if m.state == acking || m.state == prepared {
+			if m.state == acking && !m.unfiltered || m.state == prepared {
 				q.Consumed++
 			}
 			q.removeTracked(m)

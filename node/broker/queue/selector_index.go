@@ -28,6 +28,7 @@ type selectorIndex struct {
 	levels    map[*level]*postings
 	consumers rotation               // all consumers that use the index
 	byKey     map[shortKey]*rotation // consumers by selected key
+	keyBytes  int64                  // charged to the budget for the consumers with Options.ChargeFilter
 	expires   time.Time              // time at which the index is released if it has no consumers
 }
 
@@ -62,12 +63,9 @@ func (q *Queue) findIndex(shape *selector.Shape) *selectorIndex {
 	return nil
 }
 
-// chooseIndex returns an index for a filter, and the keys to look up in it. It returns nil if f is
-// nil or the queue already has indexesMax indexes in use.
+// chooseIndex returns an index for a filter, and the keys to look up in it. It returns nil if
+// the queue already has indexesMax indexes in use, or the budget is exhausted.
 func (q *Queue) chooseIndex(f *selector.Filter) (*selectorIndex, []selector.Key) {
-	if f == nil || q.cfg.IndexBudget == nil {
-		return nil, nil
-	}
 	if x := q.ensureIndex(f.Shape, compositeIndexesMax); x != nil {
 		return x, f.Keys
 	}
@@ -89,7 +87,7 @@ func (q *Queue) countSelectedKeys(property string) (n int) {
 }
 
 // ensureIndex returns the index for a shape, and creates it if necessary. It returns nil if the
-// queue already has limit indexes in use.
+// queue already has limit indexes in use, or the budget is exhausted.
 func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
 	if x := q.findIndex(shape); x != nil {
 		return x
@@ -98,7 +96,7 @@ func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
 	for _, x := range q.indexes {
 		inUse += min(len(x.consumers.list), 1)
 	}
-	if inUse >= limit {
+	if inUse >= limit || !q.cfg.IndexBudget.reserve(shape.Size()) {
 		return nil
 	}
 	if len(q.indexes) == indexesMax {
@@ -106,6 +104,9 @@ func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
 	}
 	x := &selectorIndex{shape: shape, levels: map[*level]*postings{}, byKey: map[shortKey]*rotation{}}
 	q.indexes = append(q.indexes, x)
+	if q.allowance == nil {
+		q.allowance = new(selector.Allowance)
+	}
 	return x
 }
 
@@ -128,6 +129,9 @@ func (q *Queue) expireIndexes(now time.Time) {
 func (q *Queue) dropIndex(x *selectorIndex) {
 	for l := range x.levels {
 		q.dropPostings(x, l)
+	}
+	if slices.Contains(q.indexes, x) { // Discard drops an index before its consumers leave
+		q.cfg.IndexBudget.Release(x.shape.Size())
 	}
 	q.indexes = slices.DeleteFunc(q.indexes, func(y *selectorIndex) bool { return y == x })
 }
@@ -155,7 +159,7 @@ func (x *selectorIndex) postingsOf(l *level) *postings {
 // addSelective registers a consumer that has a selector.
 func (q *Queue) addSelective(c *Consumer) {
 	q.selective = append(q.selective, c)
-	x, keys := q.chooseIndex(c.Filter)
+	x, keys := q.joinIndex(c)
 	if c.cursor.costly = x == nil; x == nil {
 		q.unindexed.list = append(q.unindexed.list, c)
 	} else {
@@ -171,6 +175,31 @@ func (q *Queue) addSelective(c *Consumer) {
 	c.cursor.levels = map[*level]*levelCursor{}
 }
 
+// joinIndex is chooseIndex for a new consumer. It charges the consumer's keys to the budget.
+func (q *Queue) joinIndex(c *Consumer) (*selectorIndex, []selector.Key) {
+	if c.Filter == nil || q.cfg.IndexBudget == nil {
+		return nil, nil
+	}
+	bytes := c.chargedKeyBytes()
+	if bytes > 0 && !q.cfg.IndexBudget.reserve(bytes) {
+		return nil, nil
+	}
+	x, keys := q.chooseIndex(c.Filter)
+	if x == nil {
+		q.cfg.IndexBudget.Release(bytes)
+		return nil, nil
+	}
+	x.keyBytes += bytes
+	return x, keys
+}
+
+func (c *Consumer) chargedKeyBytes() int64 {
+	if !c.ChargeFilter {
+		return 0
+	}
+	return c.Filter.KeysSize()
+}
+
 func (q *Queue) removeSelective(c *Consumer, now time.Time) {
 	is := func(x *Consumer) bool { return x == c }
 	q.selective = slices.DeleteFunc(q.selective, is)
@@ -183,6 +212,8 @@ func (q *Queue) removeSelective(c *Consumer, now time.Time) {
 		return
 	}
 	x.consumers.remove(c)
+	x.keyBytes -= c.chargedKeyBytes()
+	q.cfg.IndexBudget.Release(c.chargedKeyBytes())
 	for _, k := range c.cursor.keys {
 		if x.byKey[k].remove(c); len(x.byKey[k].list) == 0 {
 			delete(x.byKey, k)
@@ -195,16 +226,24 @@ func (q *Queue) removeSelective(c *Consumer, now time.Time) {
 
 // indexMessage adds a new message to the selector indexes, and wakes the consumers that may select
 // it. It must run before l.last includes the message.
+//
+// The applier calls it, so it skips a message whose keys are expensive. A SelectorScan then extends the index.
 func (q *Queue) indexMessage(l *level, s record.Sequence, content *record.Message) {
 	q.unindexed.each((*Consumer).wake)
 	if len(q.indexes) == 0 {
 		return
 	}
 	q.properties = jms.Properties{Message: content, Queue: q.cfg.Name}
+	*q.allowance = selector.EnqueueAllowance()
+	slow := q.properties.SlowToDecode()
 	for _, x := range q.indexes {
-		if p := x.postingsOf(l); s >= p.next && p.next > l.last {
-			key, ok := x.shape.KeyOf(&q.properties)
-			q.extendIndex(p, s, key, ok)
+		p := x.postingsOf(l)
+		if slow || s < p.next || p.next <= l.last {
+			continue
+		}
+		key, verdict := q.allowance.KeyOf(x.shape, &q.properties)
+		if verdict != selector.Undecided {
+			q.extendIndex(p, s, key, verdict == selector.Match)
 		}
 	}
 	q.properties = jms.Properties{}
@@ -276,6 +315,7 @@ func (q *Queue) IndexStats() (s IndexStats) {
 	}
 	for _, x := range q.indexes {
 		count := &s.Indexed
+		s.Bytes += x.shape.Size() + x.keyBytes
 		for l, p := range x.levels {
 			if s.Bytes += p.bytes(); p.next <= l.last && !p.canExtend(q.cfg.IndexBudget, l.last) {
 				count = &s.Limited

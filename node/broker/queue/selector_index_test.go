@@ -101,7 +101,9 @@ func selectorHistory(t *testing.T, seed uint64, budget *queue.Budget) (got [3][]
 	for k := range w.live {
 		w.q.Acked(k.priority, []record.Sequence{k.seq})
 	}
-	require.Zero(t, w.q.IndexStats().Bytes, "an empty queue needs no index memory")
+	const emptyIndexMax = 1 << 10
+	stats := w.q.IndexStats()
+	require.LessOrEqual(t, stats.Bytes, int64(len(stats.Properties))*emptyIndexMax, "an empty queue has no postings")
 	return got
 }
 

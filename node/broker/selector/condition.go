@@ -27,8 +27,7 @@ func (p *parser) parsePredicate() typedExpr {
 	case e == nil:
 		return left
 	case not:
-		f := e
-		e, terms = func(m Properties) Value { return f(m).logicalNot() }, nil
+		e, terms = negate(e), nil
 	}
 	return typedExpr{expression: e, kind: boolean, at: left.at, terms: terms}
 }
@@ -60,15 +59,15 @@ func (p *parser) parseComparison(left typedExpr) typedExpr {
 	}
 	unequal := op == "<>"
 	a, b := left.expression, right.expression
-	return typedExpr{kind: boolean, at: left.at, terms: terms, expression: func(m Properties) Value {
-		return evalComparison(a(m), b(m), accepts, unequal)
+	return typedExpr{kind: boolean, at: left.at, terms: terms, expression: func(m *evaluation) Value {
+		return m.compare(a(m), b(m), accepts, unequal)
 	}}
 }
 
-// evalComparison returns Null if either value is null. Values of incompatible types are unequal and
+// compare returns Null if either value is null. Values of incompatible types are unequal and
 // unordered.
-func evalComparison(x, y Value, accepts func(int) bool, unequal bool) Value {
-	if x.kind == null || y.kind == null {
+func (e *evaluation) compare(x, y Value, accepts func(int) bool, unequal bool) Value {
+	if x.kind == null || y.kind == null || !e.spend(comparisonSteps(x, y)) {
 		return Null
 	}
 	order, alike := compareValues(x, y)
@@ -89,7 +88,7 @@ func (p *parser) parseIsNull(left typedExpr) typedExpr {
 	p.expectToken(classKeyword, "NULL")
 	p.requireIdentifier(left, "IS")
 	f := left.expression
-	return typedExpr{kind: boolean, at: left.at, expression: func(m Properties) Value {
+	return typedExpr{kind: boolean, at: left.at, expression: func(m *evaluation) Value {
 		return Bool((f(m).kind == null) != not)
 	}}
 }
@@ -102,8 +101,8 @@ func (p *parser) parseBetween(left typedExpr) expression {
 	p.requireNumeric(left, low, high)
 	x, a, b := left.expression, low.expression, high.expression
 	return joinConditions(false,
-		func(m Properties) Value { return evalComparison(x(m), a(m), comparators[">="], false) },
-		func(m Properties) Value { return evalComparison(x(m), b(m), comparators["<="], false) },
+		func(m *evaluation) Value { return m.compare(x(m), a(m), comparators[">="], false) },
+		func(m *evaluation) Value { return m.compare(x(m), b(m), comparators["<="], false) },
 	)
 }
 
@@ -120,18 +119,22 @@ func (p *parser) parseIn(left typedExpr) (expression, []term) {
 	for s := range set {
 		keys = append(keys, hashKey(s))
 	}
-	return stringCondition(left.expression, Null, func(s string) bool { return set[s] }), newTerms(left.name, true, keys...)
+	p.size += 4*memberBytes + len(set)*memberBytes
+	isMember := func(m *evaluation, s string) bool {
+		return m.spend(operatorSteps+len(s)/comparedPerStep) && set[s]
+	}
+	return stringCondition(left.expression, Null, isMember), newTerms(left.name, true, keys...)
 }
 
 // stringCondition applies test to a string operand. The result is Null for a null operand, and
 // mismatch for an operand of any other type.
-func stringCondition(operand expression, mismatch Value, test func(string) bool) expression {
-	return func(m Properties) Value {
+func stringCondition(operand expression, mismatch Value, test func(*evaluation, string) bool) expression {
+	return func(m *evaluation) Value {
 		switch v := operand(m); v.kind {
 		case null:
 			return Null
 		case text:
-			return Bool(test(v.s))
+			return Bool(test(m, v.s))
 		}
 		return mismatch
 	}
@@ -142,6 +145,7 @@ func (p *parser) parseString() string {
 		p.failAt(p.next.at, "expected a string in single quotes")
 	}
 	s := p.next.word
+	p.size += 2 * len(s)
 	p.nextToken()
 	return s
 }
@@ -159,5 +163,7 @@ func (p *parser) parseLikeTest(left typedExpr) expression {
 			p.failAt(at, "expected one character after ESCAPE")
 		}
 	}
-	return stringCondition(left.expression, Bool(false), parseLike(s, escape).matchString)
+	pattern := parseLike(s, escape)
+	p.size += tokenBytes + cap(pattern)*runeBytes
+	return stringCondition(left.expression, Bool(false), pattern.matchString)
 }

@@ -37,6 +37,15 @@
 // as hashes. A filter never excludes a match, but it may include other messages. [Set] uses filters
 // to find the selectors that may match a message.
 //
+// # Cost
+//
+// The cost of an evaluation is the product of the size of the selector and the size of the properties,
+// and different clients may choose them. Every evaluation therefore counts its steps. A sender uses an
+// [Allowance], which gives up with the verdict [Undecided]. The owner of the selector uses an [Evaluator],
+// which always reaches a result, but shares a [Throttle] with other expensive evaluations.
+//
+// [Selector.Size] is the memory of a compiled selector.
+//
 // # Differences from ActiveMQ
 //
 // The + operator never concatenates strings. A string converts to either an integer or a

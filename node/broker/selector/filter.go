@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // A Key is a hash of property values. It is valid only within one process.
@@ -78,7 +79,7 @@ func equalityTerms(a, b typedExpr) []term {
 	if !b.constant {
 		return nil
 	}
-	v := b.expression(nil)
+	v := b.expression(unlimitedEvaluation(nil))
 	f := field{name: a.name, asText: v.kind == text}
 	key, ok := f.keyOf(v)
 	switch {
@@ -131,11 +132,19 @@ func (s *Shape) Properties() (names []string) {
 	return slices.Compact(names)
 }
 
-// KeyOf returns the key of a message. It returns false if no selector of this shape can match the
+// keyOf returns the key of a message. It returns false if no selector of this shape can match the
 // message, for example because a property is missing.
-func (s *Shape) KeyOf(p Properties) (key Key, ok bool) {
+func (s *Shape) keyOf(m *evaluation) (key Key, ok bool) {
 	for _, f := range s.fields {
-		k, ok := f.keyOf(readProperty(p, f.name, f.convert))
+		v := m.property(f.name, f.convert)
+		steps := len(v.s) / comparedPerStep
+		if !f.asText {
+			steps = conversionSteps(v)
+		}
+		if !m.spend(2*operatorSteps + steps) {
+			return 0, false
+		}
+		k, ok := f.keyOf(v)
 		if !ok {
 			return 0, false
 		}
@@ -145,7 +154,7 @@ func (s *Shape) KeyOf(p Properties) (key Key, ok bool) {
 }
 
 // A Filter is the indexable part of a selector. The selector can match a message only if
-// Shape.KeyOf returns one of Keys. The converse does not hold, so the caller must still evaluate
+// its key for Shape is one of Keys. The converse does not hold, so the caller must still evaluate
 // the selector.
 type Filter struct {
 	Shape *Shape
@@ -195,6 +204,7 @@ func newFilter(terms []term) *Filter {
 	slices.SortStableFunc(kept, func(a, b term) int { return cmp.Compare(a.name, b.name) })
 	f := &Filter{Shape: &Shape{}, Keys: []Key{0}, terms: kept}
 	for _, t := range kept {
+		t.name = strings.Clone(t.name) // an index outlives the text of the selector
 		f.Shape.fields = append(f.Shape.fields, t.field)
 		f.Shape.id += strconv.Quote(t.name) + strconv.FormatBool(t.asText) + strconv.FormatBool(t.convert)
 		keys := make([]Key, 0, len(f.Keys)*len(t.keys))

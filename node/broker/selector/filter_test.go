@@ -15,8 +15,8 @@ type propertyMap map[string]Value
 func (m propertyMap) Property(name string) Value { return m[name] }
 
 func passesFilter(f *Filter, p Properties) bool {
-	key, ok := f.Shape.KeyOf(p)
-	return ok && slices.Contains(f.Keys, key)
+	key, verdict := new(Allowance).KeyOf(f.Shape, p)
+	return verdict == Match && slices.Contains(f.Keys, key)
 }
 
 // A filter never excludes a match, for any combination of types.

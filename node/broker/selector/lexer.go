@@ -47,7 +47,7 @@ func (p *parser) failAt(at int, format string, args ...any) {
 	p.at, p.next = len(p.text), token{at: len(p.text)}
 }
 
-// failLimit is like failAt for a selector that exceeds TextMax or DepthMax.
+// failLimit is like failAt for a selector that exceeds TextMax, DepthMax or RegexBytesMax.
 func (p *parser) failLimit(at int, format string, args ...any) {
 	first := p.err == nil
 	if p.failAt(at, format, args...); first {

@@ -10,6 +10,9 @@ const (
 	anyMany rune = -2
 )
 
+// likeChunk is the number of character comparisons that matchString accounts for at once.
+const likeChunk = 32
+
 // parseLike compiles a LIKE pattern. As in ActiveMQ, the escape character is a literal unless _, %
 // or another escape character follows.
 func parseLike(s string, escape rune) likePattern {
@@ -37,14 +40,20 @@ func parseLike(s string, escape rune) likePattern {
 
 // matchString reports whether s matches the pattern. It backtracks only to the last anyMany, so it
 // takes O(len(l) * len(s)) time and does not allocate.
-func (l likePattern) matchString(s string) bool {
+func (l likePattern) matchString(m *evaluation, s string) bool {
 	at, in := 0, 0           // current positions in l and s
 	retry, retryIn := -1, -1 // backtracking positions in l and s, after the last anyMany
-	for in < len(s) {
+	for n := 0; in < len(s); n++ {
+		if n%likeChunk == 0 && !m.spend(likeChunk*likeSteps) {
+			return false
+		}
 		r, size := utf8.DecodeRuneInString(s[in:])
 		switch {
 		case at < len(l) && l[at] == anyMany:
 			at++
+			if at == len(l) {
+				return true
+			}
 			retry, retryIn = at, in
 		case at < len(l) && (l[at] == anyOne || l[at] == r):
 			at++

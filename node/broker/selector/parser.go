@@ -9,6 +9,8 @@ import (
 const (
 	TextMax  = 8 << 10 // maximum length in bytes
 	DepthMax = 64      // maximum nesting of parentheses, NOT and signs
+	// RegexBytesMax is the maximum memory of the compiled regular expressions of one selector.
+	RegexBytesMax = 1 << 20
 )
 
 // Properties provides the properties of one message.
@@ -18,7 +20,7 @@ type Properties interface {
 }
 
 // An expression computes a value from a message's properties.
-type expression func(Properties) Value
+type expression func(*evaluation) Value
 
 // A typedExpr is an expression with its static type. The kind null means that the type is known
 // only at evaluation.
@@ -37,6 +39,7 @@ type Selector struct {
 	text   string
 	root   expression
 	filter *Filter
+	size   int // see Size
 }
 
 // ConvertPrefix is ActiveMQ's prefix for a selector that converts typed properties in the same way as
@@ -45,7 +48,7 @@ const ConvertPrefix = "convert_string_expressions:"
 
 // Parse compiles a selector. Errors wrap ErrInvalid and give the position.
 func Parse(text string) (*Selector, error) {
-	source := text
+	source := strings.Clone(text) // the argument may be part of a much larger string
 	text, convert := strings.CutPrefix(source, ConvertPrefix)
 	p := &parser{text: text, convert: convert}
 	if len(text) > TextMax {
@@ -67,14 +70,17 @@ func Parse(text string) (*Selector, error) {
 	for i := range terms {
 		terms[i].convert = convert
 	}
-	return &Selector{source, root, newFilter(terms)}, nil
+	filter := newFilter(terms)
+	size := selectorBytes + allocated(len(source)) + p.size + p.regexBytes + filter.size()
+	return &Selector{text: source, root: root, filter: filter, size: size}, nil
 }
 
 // String returns the source text of the selector.
 func (s *Selector) String() string { return s.text }
 
-// Matches reports whether the selector evaluates to true for a message.
-func (s *Selector) Matches(p Properties) bool { return s.root(p).isTrue() }
+// Matches reports whether the selector evaluates to true for a message. Its duration has no limit, so it
+// suits only selectors from the configuration. See [Allowance] and [Evaluator] for those of clients.
+func (s *Selector) Matches(p Properties) bool { return s.root(unlimitedEvaluation(p)).isTrue() }
 
 // Excluding returns a copy of s that also rejects a message if the named property is a string with
 // the given prefix. The copy has the text of s. A nil s selects all other messages.
@@ -83,14 +89,18 @@ func (s *Selector) Excluding(name, prefix string) *Selector {
 	if s != nil {
 		out = *s
 	}
-	out.root = joinConditions(false, out.root, func(m Properties) Value { return Bool(!strings.HasPrefix(m.Property(name).s, prefix)) })
+	out.root = joinConditions(false, out.root, func(m *evaluation) Value {
+		return Bool(!strings.HasPrefix(m.property(name, false).s, prefix))
+	})
+	out.size += selectorBytes + 2*tokenBytes + allocated(len(prefix))
 	return &out
 }
 
 // parser is a recursive-descent parser with one token of lookahead. Like go/parser, it records
 // errors instead of returning them. Expressions built after an error must not be evaluated.
 type parser struct {
-	regexSize int // total regexSize of the regular expressions so far
+	size       int // memory of the expressions so far in bytes, without regexBytes
+	regexBytes int // memory of the regular expressions so far
 
 	text    string
 	at      int   // byte offset after the lookahead token
@@ -122,6 +132,7 @@ func (p *parser) parseNested(parse func() typedExpr) typedExpr {
 		p.failLimit(p.next.at, "the expression is nested more than %d levels deep", DepthMax)
 	}
 	defer func() { p.depth-- }()
+	p.size += tokenBytes
 	return parse()
 }
 
@@ -132,7 +143,7 @@ func (p *parser) asCondition(e typedExpr) expression {
 		return e.expression
 	case null:
 		f := e.expression
-		return func(m Properties) Value { return f(m).toBool() }
+		return func(m *evaluation) Value { return f(m).toBool() }
 	}
 	p.failAt(e.at, "expected a condition, found a string or number")
 	return nil
@@ -164,9 +175,12 @@ func (p *parser) parseLogical(word string, operand func() typedExpr, decisive bo
 // joinConditions combines conditions with three-valued logic. The first argument is the value that
 // short-circuits evaluation: true for OR, false for AND.
 func joinConditions(decisive bool, all ...expression) expression {
-	return func(m Properties) Value {
+	return func(m *evaluation) Value {
 		result := Bool(!decisive)
 		for _, f := range all {
+			if !m.spend(operatorSteps) {
+				return Null
+			}
 			if v := f(m); v.kind == null {
 				result = Null
 			} else if v.isTrue() == decisive {
@@ -183,7 +197,16 @@ func (p *parser) parseNot() typedExpr {
 		return p.parsePredicate()
 	}
 	f := p.asCondition(p.parseNested(p.parseNot))
-	return typedExpr{expression: func(m Properties) Value { return f(m).logicalNot() }, kind: boolean, at: at}
+	return typedExpr{expression: negate(f), kind: boolean, at: at}
+}
+
+func negate(f expression) expression {
+	return func(m *evaluation) Value {
+		if !m.spend(operatorSteps) {
+			return Null
+		}
+		return f(m).logicalNot()
+	}
 }
 
 func (p *parser) parseSum() typedExpr { return p.parseArithmetic("+-", p.parseProduct) }
@@ -199,8 +222,13 @@ func (p *parser) parseArithmetic(operators string, operand func() typedExpr) typ
 		right := operand()
 		p.requireNumeric(left, right)
 		a, b := left.expression, right.expression
-		left = typedExpr{expression: func(m Properties) Value { return evalArithmetic(op, a(m), b(m)) }, kind: floating, at: left.at,
-			constant: left.constant && right.constant}
+		result := func(m *evaluation) Value {
+			if !m.spend(operatorSteps) {
+				return Null
+			}
+			return m.arithmetic(op, a(m), b(m))
+		}
+		left = typedExpr{expression: result, kind: floating, at: left.at, constant: left.constant && right.constant}
 	}
 	return left
 }
@@ -224,26 +252,20 @@ func (p *parser) parseUnary() typedExpr {
 	e := p.parseNested(p.parseUnary)
 	p.requireNumeric(e)
 	f := e.expression
-	return typedExpr{kind: floating, at: at, constant: e.constant, expression: func(m Properties) Value {
+	return typedExpr{kind: floating, at: at, constant: e.constant, expression: func(m *evaluation) Value {
 		if minus {
-			return evalArithmetic('-', Int(0), f(m))
+			return m.arithmetic('-', Int(0), f(m))
 		}
-		return f(m).toNumber()
+		return m.number(f(m))
 	}}
 }
 
-// readProperty returns a property of a message. If convert is set, the result has no declared type.
-func readProperty(m Properties, name string, convert bool) Value {
-	v := m.Property(name)
-	v.typed = v.typed && !convert
-	return v
-}
-
-func constantExpr(v Value) expression { return func(Properties) Value { return v } }
+func constantExpr(v Value) expression { return func(*evaluation) Value { return v } }
 
 func (p *parser) parsePrimary() typedExpr {
 	t := p.next
 	p.nextToken()
+	p.size += 2*tokenBytes + 2*len(t.word) // an operand, and the operator that uses it
 	if t.class == classIdentifier {
 		if e, ok := p.parseExtension(t); ok {
 			return e
@@ -252,7 +274,7 @@ func (p *parser) parsePrimary() typedExpr {
 	switch {
 	case t.class == classIdentifier:
 		name, convert := t.word, p.convert
-		return typedExpr{expression: func(m Properties) Value { return readProperty(m, name, convert) }, name: name, at: t.at}
+		return typedExpr{expression: func(m *evaluation) Value { return m.property(name, convert) }, name: name, at: t.at}
 	case t.class == classString:
 		return typedExpr{expression: constantExpr(String(t.word)), kind: text, at: t.at, constant: true}
 	case t.class == classNumber:

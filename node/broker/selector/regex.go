@@ -1,10 +1,12 @@
 package selector
 
 import (
+	"io"
 	"regexp"
 	"regexp/syntax"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // parseExtension parses ActiveMQ's extensions that start with an identifier. It supports only
@@ -31,7 +33,7 @@ func (p *parser) parseRegexArguments() expression {
 	p.expectToken(classOperator, ",")
 	operand := p.parseNested(p.parseSum).expression
 	p.expectToken(classOperator, ")")
-	return func(m Properties) Value {
+	return func(m *evaluation) Value {
 		v := operand(m)
 		switch v.kind {
 		case null:
@@ -43,23 +45,180 @@ func (p *parser) parseRegexArguments() expression {
 		case floating:
 			v.s = strconv.FormatFloat(v.f, 'f', -1, 64)
 		}
-		return Bool(re.MatchString(v.s))
+		return Bool(re.matchString(m, v.s))
 	}
 }
 
-// compileRegex compiles a pattern. Repetitions count towards [TextMax] with their expanded size, so
-// the cost of a match has the same bound as that of LIKE.
-func (p *parser) compileRegex(at int, pattern string) *regexp.Regexp {
+// A regex is a compiled regular expression.
+type regex struct {
+	compiled  *regexp.Regexp
+	prefix    string // literal text with which every match starts; may be empty
+	byteSteps int    // worst-case cost of one byte of the operand
+}
+
+// matchString reports whether any part of s matches.
+func (re *regex) matchString(m *evaluation, s string) bool {
+	if re.prefix != "" {
+		if !m.spend(len(s)) {
+			return false
+		}
+		start := strings.Index(s, re.prefix)
+		if start < 0 {
+			return false
+		}
+		s = s[start:]
+	}
+	// MatchString is faster than MatchReader, but it cannot be interrupted.
+	steps := int64(len(s)+1) * int64(re.byteSteps)
+	if steps <= quantumSteps && (steps <= m.left || m.wait != nil) {
+		return m.spend(int(steps)) && re.compiled.MatchString(s)
+	}
+	if !m.spend(re.byteSteps) {
+		return false
+	}
+	return re.compiled.MatchReader(&meteredReader{evaluation: m, rest: s, runeSteps: re.byteSteps})
+}
+
+// A meteredReader reads a string, and ends early if the evaluation stops.
+type meteredReader struct {
+	evaluation *evaluation
+	rest       string
+	runeSteps  int
+}
+
+func (r *meteredReader) ReadRune() (rune, int, error) {
+	if r.rest == "" || !r.evaluation.spend(r.runeSteps) {
+		return 0, 0, io.EOF
+	}
+	c, size := utf8.DecodeRuneInString(r.rest)
+	r.rest = r.rest[size:]
+	return c, size, nil
+}
+
+// Upper bounds for the memory of a regular expression, in bytes.
+const (
+	regexpBytes      = 512      // a regexp.Regexp without its program
+	instructionBytes = 112      // an instruction, and its state during a match
+	patternByteBytes = 32       // one byte of the pattern
+	unicodeBytes     = 16 << 10 // a class such as \pL
+	foldedRuneBytes  = 2        // one character of a case-insensitive range
+	onePassBytes     = 80       // an instruction of a one-pass program, without its ranges
+	rangeBytes       = 24       // a character range in such an instruction
+)
+
+// compileRegex compiles a pattern and adds its memory to p.regexBytes. Each stage runs only if its
+// result fits into RegexBytesMax. It returns nil after an error.
+func (p *parser) compileRegex(at int, pattern string) *regex {
+	if !p.addRegexBytes(at, regexpBytes+patternBytes(pattern)) {
+		return nil
+	}
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
 		p.failAt(at, "the regular expression is not supported: %v", err)
 		return nil
 	}
-	if p.regexSize += regexSize(tree); p.regexSize > TextMax {
-		p.failLimit(at, "the regular expressions are too large: more than %d elements after expanding the repetitions", TextMax)
+	elements := regexSize(tree)
+	if !p.addRegexBytes(at, elements*instructionBytes) {
 		return nil
 	}
-	return regexp.MustCompile(pattern) // the pattern has been parsed
+	program, err := syntax.Compile(tree.Simplify())
+	if err != nil {
+		p.failAt(at, "the regular expression is not supported: %v", err)
+		return nil
+	}
+	further := max(len(program.Inst)-elements, 0)
+	if !p.addRegexBytes(at, further*instructionBytes+onePassSize(program)) {
+		return nil
+	}
+	prefix, _ := program.Prefix()
+	return &regex{
+		compiled:  regexp.MustCompile(pattern), // the pattern has been parsed
+		prefix:    prefix,
+		byteSteps: len(program.Inst) * regexSteps,
+	}
+}
+
+func (p *parser) addRegexBytes(at, n int) bool {
+	p.regexBytes += n
+	if p.regexBytes > RegexBytesMax {
+		p.failLimit(at, "the regular expressions are too large: they need more than %d bytes when compiled; "+
+			"use smaller repetition counts or fewer Unicode classes", RegexBytesMax)
+	}
+	return p.err == nil
+}
+
+// patternBytes bounds the memory of the parsed pattern without parsing it. The parser visits every
+// character of a case-insensitive range. That work counts as memory, so that a memory budget also bounds
+// the time to compile stored selectors.
+func patternBytes(pattern string) int {
+	size := len(pattern) * patternByteBytes
+	size += (strings.Count(pattern, `\p`) + strings.Count(pattern, `\P`)) * unicodeBytes
+	if !caseFlag.MatchString(pattern) {
+		return size
+	}
+	_, classes, _ := strings.Cut(pattern, "[")
+	for _, rest := range strings.Split(classes, "-")[1:] {
+		size += min(int(rangeEnd(rest)), foldedMax) * foldedRuneBytes
+	}
+	return size
+}
+
+// caseFlag matches a group that may enable case-insensitive matching.
+var caseFlag = regexp.MustCompile(`\(\?[msU]*i`)
+
+// foldedMax is an upper bound for the characters that have another case.
+const foldedMax = 0x1f000
+
+// rangeEnd returns an upper bound for the possibly escaped character at the start of s.
+func rangeEnd(s string) rune {
+	if digits, ok := strings.CutPrefix(s, `\x{`); ok {
+		digits, _, _ = strings.Cut(digits, "}")
+		n, _ := strconv.ParseUint(digits, 16, 21) // the pattern is invalid if this fails
+		return rune(n)
+	}
+	if strings.HasPrefix(s, `\`) {
+		return 0o777
+	}
+	if s == "" {
+		return '-'
+	}
+	c, _ := utf8.DecodeRuneInString(s)
+	return c
+}
+
+// onePassSize bounds the memory of the second program that package regexp builds for a short anchored
+// pattern. Each of its instructions has a copy of the character ranges that can follow.
+func onePassSize(program *syntax.Prog) int {
+	const instructionsMax = 1000 // from package regexp
+	if len(program.Inst) >= instructionsMax || program.StartCond()&syntax.EmptyBeginText == 0 {
+		return 0
+	}
+	ranges, others := 0, 0
+	distinct := map[[2]rune]bool{}
+	visited := map[*rune]bool{} // repeated instructions share their ranges
+	for _, inst := range program.Inst {
+		switch {
+		case len(inst.Rune) == 0:
+			others++
+		case len(inst.Rune) == 1:
+			cases := 1
+			if syntax.Flags(inst.Arg)&syntax.FoldCase != 0 {
+				cases = 4
+			}
+			ranges += cases
+			for i := range cases {
+				distinct[[2]rune{inst.Rune[0], rune(-i)}] = true
+			}
+		default:
+			ranges += len(inst.Rune) / 2
+			for i := 0; i < len(inst.Rune) && !visited[&inst.Rune[0]]; i += 2 {
+				distinct[[2]rune(inst.Rune[i:])] = true
+			}
+			visited[&inst.Rune[0]] = true
+		}
+	}
+	// The first and the last instruction, which fail and match, have no ranges.
+	return len(program.Inst)*onePassBytes + (ranges+(others-2)*len(distinct))*rangeBytes
 }
 
 // regexSize returns the number of elements in an expression, with repetitions expanded.

@@ -1,7 +1,7 @@
 package selector
 
 import (
-	"iter"
+	"maps"
 	"slices"
 )
 
@@ -15,6 +15,7 @@ type Set[V comparable] struct {
 type shapeGroup[V comparable] struct {
 	shape *Shape
 	byKey map[Key][]V
+	all   map[V]struct{}
 }
 
 // Empty reports whether the set has no values.
@@ -32,9 +33,10 @@ func (s *Set[V]) Add(v V, sel *Selector) {
 		if s.shapes == nil {
 			s.shapes = map[string]*shapeGroup[V]{}
 		}
-		g = &shapeGroup[V]{f.Shape, map[Key][]V{}}
+		g = &shapeGroup[V]{shape: f.Shape, byKey: map[Key][]V{}, all: map[V]struct{}{}}
 		s.shapes[f.Shape.id] = g
 	}
+	g.all[v] = struct{}{}
 	for _, k := range f.Keys {
 		g.byKey[k] = append(g.byKey[k], v)
 	}
@@ -57,45 +59,32 @@ func (s *Set[V]) Remove(v V, sel *Selector) {
 			delete(g.byKey, k)
 		}
 	}
+	delete(g.all, v)
 	if len(g.byKey) == 0 {
 		delete(s.shapes, f.Shape.id)
 	}
 }
 
-// Candidates returns each value whose selector may match a message once. The caller must still
-// evaluate the selectors. The properties function is called only if the set needs properties.
-func (s *Set[V]) Candidates(properties func() Properties) iter.Seq[V] {
-	return func(yield func(V) bool) {
-		for _, v := range s.unfiltered {
-			if !yield(v) {
-				return
-			}
-		}
-		for _, g := range s.shapes {
-			key, ok := g.shape.KeyOf(properties())
-			if !ok {
-				continue
-			}
-			for _, v := range g.byKey[key] {
-				if !yield(v) {
-					return
-				}
-			}
+// AppendCandidates appends each value whose selector may match a message once. It evaluates no selector,
+// and the allowance bounds its work on the message, so the caller may hold a lock.
+func (s *Set[V]) AppendCandidates(list []V, p Properties, a *Allowance) []V {
+	list = append(list, s.unfiltered...)
+	for _, g := range s.shapes {
+		switch key, verdict := a.KeyOf(g.shape, p); verdict {
+		case Match:
+			list = append(list, g.byKey[key]...)
+		case Undecided:
+			list = slices.AppendSeq(list, maps.Keys(g.all))
 		}
 	}
+	return list
 }
 
 // All returns all values, in no particular order.
 func (s *Set[V]) All() []V {
-	all, seen := slices.Clone(s.unfiltered), map[V]bool{}
+	all := slices.Clone(s.unfiltered)
 	for _, g := range s.shapes {
-		for _, list := range g.byKey {
-			for _, v := range list {
-				if !seen[v] {
-					all, seen[v] = append(all, v), true
-				}
-			}
-		}
+		all = slices.AppendSeq(all, maps.Keys(g.all))
 	}
 	return all
 }

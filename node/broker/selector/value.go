@@ -134,10 +134,9 @@ func compareValues(a, b Value) (order int, alike bool) {
 	return cmp.Compare(x, y), !math.IsNaN(x) && !math.IsNaN(y)
 }
 
-// evalArithmetic applies an arithmetic operator to two values. It returns Null if either operand is
-// not a number.
+// evalArithmetic applies an arithmetic operator to two results of toNumber. It returns Null if either is
+// null.
 func evalArithmetic(op byte, a, b Value) Value {
-	a, b = a.toNumber(), b.toNumber()
 	switch {
 	case a.kind == null || b.kind == null:
 		return Null

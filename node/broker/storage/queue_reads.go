@@ -75,13 +75,14 @@ func (st *Reader) readMessage(name string, r *queue.Read) (e record.Enqueue, gon
 }
 
 // Evaluate evaluates a selector on the candidates of a scan, and counts the evaluations. For an index
-// build, it computes their keys instead.
-func (st *Reader) Evaluate(name string, k *queue.SelectorScan, s *selector.Selector, evaluations *atomic.Uint64) error {
+// build, it computes their keys instead. It stops early if the evaluator is canceled.
+func (st *Reader) Evaluate(name string, k *queue.SelectorScan, v *selector.Evaluator, evaluations *atomic.Uint64) error {
 	if err := st.readCandidates(name, k); err != nil {
 		return err
 	}
 	matches, bytes := 0, 0
 	var p jms.Properties
+	var canceled error
 	for i := 0; i < len(k.List) && !k.ShouldStop(matches, bytes); i++ {
 		x := &k.List[i]
 		x.Seen, bytes = true, bytes+x.Size
@@ -97,11 +98,16 @@ func (st *Reader) Evaluate(name string, k *queue.SelectorScan, s *selector.Selec
 		}
 		p = jms.Properties{Message: x.Content, Redeliveries: x.Redeliveries, Queue: name}
 		if k.Shape != nil {
-			x.Key, x.HasKey = k.Shape.KeyOf(&p)
-			continue
+			x.Key, x.HasKey, canceled = v.KeyOf(k.Shape, &p)
+		} else {
+			evaluations.Add(1)
+			x.Wanted, canceled = v.Matches(&p)
 		}
-		evaluations.Add(1)
-		if x.Wanted = s.Matches(&p); x.Wanted {
+		if canceled != nil {
+			x.Seen = false
+			break
+		}
+		if x.Wanted {
 			matches++
 		}
 	}

@@ -2,7 +2,6 @@
 package topicindex
 
 import (
-	"iter"
 	"sync/atomic"
 
 	"baton/node/broker/destination"
@@ -16,6 +15,7 @@ import (
 type Table[V comparable] struct {
 	byPattern map[string]*selector.Set[V]
 	tree      destination.Tree[*selector.Set[V]] // the values of byPattern
+	selectors atomic.Int64                       // number of subscriptions with a selector
 }
 
 // Add adds a subscription to a topic name or pattern. s may be nil.
@@ -30,10 +30,16 @@ func (t *Table[V]) Add(pattern string, v V, s *selector.Selector) {
 		t.tree.Add(pattern, set)
 	}
 	set.Add(v, s)
+	if s != nil {
+		t.selectors.Add(1)
+	}
 }
 
-// Remove reverses Add.
+// Remove reverses a call of Add.
 func (t *Table[V]) Remove(pattern string, v V, s *selector.Selector) {
+	if s != nil {
+		t.selectors.Add(-1)
+	}
 	if set := t.byPattern[pattern]; set != nil {
 		if set.Remove(v, s); set.Empty() {
 			delete(t.byPattern, pattern)
@@ -50,63 +56,66 @@ func (t *Table[V]) HasSubscription(topic string) bool {
 	return false
 }
 
-// Candidates returns the subscriptions of a topic whose selectors may match a message.
-func (t *Table[V]) Candidates(topic string, m *Selection) iter.Seq[V] {
-	return func(yield func(V) bool) {
-		for set := range t.tree.PatternsMatching(topic) {
-			for v := range set.Candidates(m.Properties) {
-				if !yield(v) {
-					return
-				}
-			}
-		}
+// HasSelectors reports whether any subscription has a selector. It may run concurrently with changes.
+func (t *Table[V]) HasSelectors() bool { return t.selectors.Load() > 0 }
+
+// Prepare does the part of a search whose cost depends on the size of the message. Call it before taking
+// the lock of the table.
+func (t *Table[V]) Prepare(m *Selection) {
+	if t.HasSelectors() && m.properties.SlowToDecode() {
+		m.properties.Decode()
 	}
 }
 
-// ExactCandidates is like Candidates, but returns only the subscriptions with exactly this pattern.
-func (t *Table[V]) ExactCandidates(pattern string, m *Selection) iter.Seq[V] {
-	return func(yield func(V) bool) {
-		if set := t.byPattern[pattern]; set != nil {
-			set.Candidates(m.Properties)(yield)
-		}
+// AppendCandidates appends the subscriptions of a topic whose selectors may match a message. The caller
+// must release the lock of the table before it evaluates the selectors.
+func (t *Table[V]) AppendCandidates(list []V, topic string, m *Selection) []V {
+	for set := range t.tree.PatternsMatching(topic) {
+		list = set.AppendCandidates(list, &m.properties, &m.allowance)
 	}
+	return list
+}
+
+// AppendExactCandidates is like AppendCandidates, but appends only the subscriptions with exactly this
+// pattern.
+func (t *Table[V]) AppendExactCandidates(list []V, pattern string, m *Selection) []V {
+	if set := t.byPattern[pattern]; set != nil {
+		list = set.AppendCandidates(list, &m.properties, &m.allowance)
+	}
+	return list
 }
 
 // A Selection evaluates selectors on one published message. It decodes the properties at most once.
 type Selection struct {
 	evaluations *atomic.Uint64
-	message     *record.Message
-	source      string // see jms.Properties.Source
-	decoded     *jms.Properties
-}
-
-// Properties returns the properties of the message.
-func (m *Selection) Properties() selector.Properties {
-	if m.decoded == nil {
-		m.decoded = &jms.Properties{Message: m.message, Source: m.source}
-	}
-	return m.decoded
-}
-
-// Matches reports whether s selects the message. A nil selector selects all messages.
-func (m *Selection) Matches(s *selector.Selector) bool {
-	if s == nil {
-		return true
-	}
-	m.evaluations.Add(1)
-	return s.Matches(m.Properties())
+	properties  jms.Properties
+	allowance   selector.Allowance
 }
 
 // Select returns a selection for m that counts its evaluations. See jms.Properties.Source for source.
 func Select(m *record.Message, source string, evaluations *atomic.Uint64) Selection {
-	return Selection{evaluations: evaluations, message: m, source: source}
+	return Selection{evaluations: evaluations, properties: jms.Properties{Message: m, Source: source}}
+}
+
+// Evaluate evaluates a subscriber's selector within the allowance of the message. A nil selector selects
+// all messages.
+func (m *Selection) Evaluate(s *selector.Selector) selector.Verdict {
+	if s == nil {
+		return selector.Match
+	}
+	m.evaluations.Add(1)
+	return m.allowance.Evaluate(s, &m.properties)
+}
+
+// MatchesConfigured reports whether a selector from the configuration selects the message. The cost is
+// the sender's, so it has no limit.
+func (m *Selection) MatchesConfigured(s *selector.Selector) bool {
+	m.evaluations.Add(1)
+	return s.Matches(&m.properties)
 }
 
 // SetSource sets the value of JMSDestination.
-func (m *Selection) SetSource(d destination.Destination) {
-	m.Properties()
-	m.decoded.Source = d.String()
-}
+func (m *Selection) SetSource(d destination.Destination) { m.properties.Source = d.String() }
 
 // All returns all subscriptions.
 func (t *Table[V]) All() (list []V) {

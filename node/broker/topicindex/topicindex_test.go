@@ -1,7 +1,6 @@
 package topicindex_test
 
 import (
-	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -17,8 +16,8 @@ func TestCandidatesFollowPatterns(t *testing.T) {
 	table.Add("a.b", 2, nil)
 	table.Add("c", 3, nil)
 	m := topicindex.Select(&record.Message{}, "", new(atomic.Uint64))
-	require.ElementsMatch(t, []int{1, 2}, slices.Collect(table.Candidates("a.b", &m)))
-	require.Equal(t, []int{1}, slices.Collect(table.ExactCandidates("a.>", &m)))
+	require.ElementsMatch(t, []int{1, 2}, table.AppendCandidates(nil, "a.b", &m))
+	require.Equal(t, []int{1}, table.AppendExactCandidates(nil, "a.>", &m))
 	table.Remove("c", 3, nil)
 	require.False(t, table.HasSubscription("c"))
 }

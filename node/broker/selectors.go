@@ -1,0 +1,92 @@
+package broker
+
+import (
+	"context"
+	"runtime"
+
+	"baton/node/broker/jms"
+	"baton/node/broker/queue"
+	"baton/node/broker/selector"
+	"baton/node/broker/selectormemory"
+	"baton/node/sleep"
+)
+
+// newSelectorThrottle returns a throttle that leaves half of the processors for other work.
+func newSelectorThrottle() *selector.Throttle {
+	return selector.NewThrottle(max(runtime.GOMAXPROCS(0)/2, 1))
+}
+
+// A subscriptionSelector holds the resources for the selector of a subscription. The zero value is for a
+// subscription without a selector.
+type subscriptionSelector struct {
+	memory selectormemory.Reservation // empty if a durable subscription owns the selector
+	ctx    context.Context            // ends with the subscription or the term
+	cancel context.CancelFunc
+}
+
+// openSelector prepares the evaluation of the subscription's selector. The caller must call closeSelector.
+func (c *Subscription) openSelector() {
+	if c.options.Selector != nil {
+		c.selector.ctx, c.selector.cancel = context.WithCancel(c.b.term.Context())
+	}
+}
+
+// closeSelector stops the running evaluations and releases the selector's memory. It is idempotent. The
+// consumers must be detached first, because their queues would repeat a stopped evaluation.
+func (c *Subscription) closeSelector() {
+	if c.selector.cancel != nil {
+		c.selector.cancel()
+	}
+	c.selector.memory.Release()
+}
+
+// newEvaluator returns an evaluator for the subscription's selector, or nil if there is no selector.
+func (c *Subscription) newEvaluator() *selector.Evaluator {
+	if c.options.Selector == nil {
+		return nil
+	}
+	return c.session.throttle.NewEvaluator(c.selector.ctx.Done(), c.options.Selector)
+}
+
+// runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
+func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
+	consumer := k.Consumer.Data.(*queueConsumer)
+	if err := d.b.store.Evaluate(d.name, k, consumer.sub.newEvaluator(), &d.b.evaluations); err != nil {
+		return err
+	}
+	var w queue.Work
+	d.Update(func(q *queue.Queue) { q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w) })
+	for i := range w.Deliveries {
+		consumer.deliverMessage(&w.Deliveries[i])
+	}
+	sleep.Wake(d.b.dispatched)
+	return nil
+}
+
+// runFiltering evaluates a topic subscription's selector on the messages that their senders have left
+// undecided. It removes those that do not match.
+func (d *dispatcher) runFiltering(f *queue.Filtering) {
+	evaluator := f.Consumer.Data.(*queueConsumer).sub.newEvaluator()
+	for i := range f.List {
+		x := &f.List[i]
+		if evaluator == nil {
+			x.Seen, x.Wanted = true, true
+			continue
+		}
+		d.b.evaluations.Add(1)
+		matches, err := evaluator.Matches(&jms.Properties{Message: x.Content})
+		if err != nil {
+			break // the subscription has ended
+		}
+		x.Seen, x.Wanted = true, matches
+	}
+	var unwanted []*queue.Message
+	d.Update(func(q *queue.Queue) {
+		unwanted = q.Filtered(f)
+		if !d.isStored() {
+			q.Done(unwanted)
+			unwanted = nil
+		}
+	})
+	d.b.autoAcks.Add(groupByLevel(nil, d, unwanted)...)
+}
