@@ -257,7 +257,7 @@ func (a routerAdapter) CheckQueue(name string) error                    { return
 func (a routerAdapter) OriginalQueue(m *record.Message) string          { return a.b.originalQueue(m) }
 func (a routerAdapter) Policy(d destination.Destination) *policy.Policy { return a.b.policyFor(d) }
 func (a routerAdapter) Level(name string, priority uint8) string        { return a.b.levelFor(name, priority) }
-func (a routerAdapter) NewTransaction() xa.Transaction                  { return newTransaction(a.b) }
+func (a routerAdapter) NewTransaction() xa.Transaction                  { return a.b.newRecovered() }
 func (a routerAdapter) NewWaiter(wake chan struct{}) scheduler.Waiter   { return a.b.newWaiter(wake) }
 
 func (a routerAdapter) Reserve(p *proposal.Proposal, name string, m *record.Message) {

@@ -197,8 +197,9 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		"session closed": func(*reservationTest) {},
 		"transaction timeout": func(r *reservationTest) {
 			clocktest.Advance(time.Hour)
-			require.Zero(r, r.b.Stats().TransactionBytes)
+			require.Less(r, r.b.Stats().TransactionBytes, int64(2100), "only the empty transaction remains")
 			require.ErrorIs(r, r.commit(), broker.ErrTransaction)
+			require.Zero(r, r.b.Stats().TransactionBytes)
 		},
 		"rollback of an oversized transaction": func(r *reservationTest) {
 			require.ErrorIs(r, r.send(r.to, "tx", 64<<10), broker.ErrTransaction)

@@ -119,6 +119,7 @@ func (b *Broker) NewSession(c Client) *Session {
 	s.ctx, s.cancel = context.WithCancel(b.term.Context())
 	s.blocked.init(s)
 	s.open.s = s
+	s.open.memory = new(atomic.Int64)
 	s.attachFeatures()
 	s.router = newRouter(b, s)
 	s.throttle = b.selectorThrottle.NewClient()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"baton/node/broker/limit"
@@ -143,10 +144,26 @@ func (t *transaction) Seal() ([]byte, error) {
 	return batch.Seal(0, 0, 0, t.b.cfg.Now(), batch.BodyChecksum()), nil
 }
 
-// ReleaseBatch implements xa.Transaction.
+// ReleaseBatch implements xa.Transaction. The transaction stays charged for what it keeps until the
+// decision.
 func (t *transaction) ReleaseBatch() {
-	t.b.inTransaction.Add(int64(t.Size() - t.memory))
-	t.memory = t.Size()
+	kept := t.Size() + t.Resources()*resourceBytes
+	kept += (countAckedMessages(t.heldAcks) + countAckedMessages(t.nacks)) * settledBytes
+	for _, x := range t.reservations {
+		kept += len(x.each) * CopyBytes
+	}
+	t.reservations, t.reservationIndex, t.orderKeys = nil, nil, nil
+	t.addUsage(kept - t.memory)
+	t.memory = kept
+}
+
+// newRecovered returns the empty transaction for a branch that an earlier leader has prepared. It
+// counts against Config.TransactionMemory, even beyond the limit.
+func (b *Broker) newRecovered() *transaction {
+	t := newTransaction(b, new(atomic.Int64))
+	t.overhead = transactionBytes
+	t.addUsage(t.overhead)
+	return t
 }
 
 // HoldAcks implements xa.Transaction. It runs before the broker serves clients.
@@ -155,5 +172,7 @@ func (t *transaction) HoldAcks(name string, priority uint8, entries []Entry) {
 		for _, e := range entries {
 			t.heldAcks = groupByLevel(t.heldAcks, d.dispatcher, []*queue.Message{d.queue.LoadPrepared(t.number, priority, e)})
 		}
+		t.memory += len(entries) * settledBytes
+		t.addUsage(len(entries) * settledBytes)
 	}
 }

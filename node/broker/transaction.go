@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"baton/node/broker/limit"
@@ -16,8 +18,23 @@ import (
 	"baton/store/record"
 )
 
-// settledBytes is the memory charged to a transaction for each message that it acks or nacks.
-const settledBytes = 64
+// transactionBytes is the memory charged to each transaction in addition to its name. It covers the
+// structures, the timer, the table entries, and the smallest log batch or the reason for a rollback.
+const transactionBytes = 2 << 10
+
+// reasonMax is the maximum length of the error text that a transaction keeps after a rollback.
+const reasonMax = 512
+
+// consumerAllowance is the memory up to which the transactions of one session can begin and acknowledge
+// although Config.TransactionMemory is exhausted. Other clients therefore cannot stop a consumer.
+const consumerAllowance = 16 << 10
+
+// settlementBytes is the memory charged to a transaction for each ack or nack.
+const settlementBytes = 64
+
+// settledBytes is the memory charged to a transaction for each message that it acks or nacks. The
+// queue tracks such a message, but it no longer counts toward the consumer's prefetch.
+const settledBytes = 256
 
 // resourceBytes is the memory charged to a transaction for each resource of a send. A send to a
 // topic without subscribers holds nothing else.
@@ -32,6 +49,9 @@ const CopyBytes = 320
 // sessions that joined an XA branch, and timeout timers all use it under its lock.
 type openTransactions struct {
 	s *Session
+	// memory is the number of bytes charged to the transactions that the session has begun. It is
+	// allocated separately, so that a prepared transaction does not retain a closed session.
+	memory *atomic.Int64
 
 	sync.Mutex
 	byName map[string]*transaction
@@ -50,7 +70,9 @@ type transaction struct {
 	reservationIndex map[string]int // index in reservations, by queue name
 	orderKeys        []string       // destinations of the sends, used to keep blocked sends in order
 	wait             time.Duration
-	memory           int // bytes charged to Broker.inTransaction
+	memory           int           // bytes charged for the contents, which Config.TransactionBytes limits
+	overhead         int           // bytes charged for the transaction itself
+	sessionMemory    *atomic.Int64 // see openTransactions.memory
 	// refused is the error that rolled the transaction back. The empty transaction stays in its
 	// table until the client ends it.
 	refused  error
@@ -60,8 +82,8 @@ type transaction struct {
 
 // newTransaction returns an empty transaction. Its resources are released when its proposal
 // completes.
-func newTransaction(b *Broker) *transaction {
-	t := &transaction{messageBatch: newBatch(), b: b, number: b.lastTransaction.Add(1)}
+func newTransaction(b *Broker, sessionMemory *atomic.Int64) *transaction {
+	t := &transaction{messageBatch: newBatch(), b: b, number: b.lastTransaction.Add(1), sessionMemory: sessionMemory}
 	t.Attach(proposal.ResourceFunc(t.releaseHeld))
 	return t
 }
@@ -70,7 +92,7 @@ func newTransaction(b *Broker) *transaction {
 // a stored commit, only a prepared XA transaction has such messages left. The applier removes the
 // ones in persistent queues.
 func (t *transaction) releaseHeld(o Outcome) {
-	defer t.b.inTransaction.Add(int64(-t.memory))
+	defer t.addUsage(-t.memory - t.overhead)
 	if !o.Stored() {
 		for _, a := range slices.Concat(t.heldAcks, t.nacks) {
 			a.d.Update(func(q *queue.Queue) { q.Restore(t.number, a.list, !o.Requeues(), t.b.cfg.Now()) })
@@ -131,11 +153,18 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 	case len(o.byName) >= o.s.b.cfg.Transactions:
 		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions", ErrTransaction, len(o.byName))
 	}
-	t := newTransaction(o.s.b)
+	t := newTransaction(o.s.b, o.memory)
+	t.overhead = transactionBytes + len(name)
+	err := t.charge(t.overhead, consumerAllowance)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrTransaction, err)
+	}
+	name = strings.Clone(name) // the name may be part of a larger string
 	t.branch = xa.Branch{Login: o.s.user.Login, Name: name}
 	if shared {
 		// Another session has just opened this branch.
 		if _, begun := o.s.b.branches.LoadOrStore(t.branch, o); begun {
+			t.End(proposal.Canceled)
 			return nil
 		}
 	}
@@ -227,6 +256,7 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 		return nil, err
 	}
 	if t.refused != nil {
+		t.End(proposal.Canceled)
 		return nil, fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused)
 	}
 	if err := t.checkSubscriberCopies(); err != nil {
@@ -310,7 +340,7 @@ func (s *Session) sendInTransaction(name string, m record.Message) error {
 		} else if err != nil {
 			return err
 		}
-		if err := t.reserveMemory(max(t.Size()-before+resources*resourceBytes, len(s.router.targets)*CopyBytes)); err != nil {
+		if err := t.reserveMemory(max(t.Size()-before+resources*resourceBytes, len(s.router.targets)*CopyBytes), 0); err != nil {
 			return err
 		}
 		t.mergeReservations(s.router.reservations)
@@ -334,33 +364,67 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 			return err
 		}
 		added = countAckedMessages(all) - before
-		return t.reserveMemory(settledBytes * (4 + added))
+		return t.reserveMemory(settlementBytes+settledBytes*added, consumerAllowance)
 	})
 	return added, err
 }
 
-// reserveMemory charges n more bytes to the transaction. It fails if that exceeds a limit.
-func (t *transaction) reserveMemory(n int) error {
-	b := t.b
-	if int64(t.memory+n) > b.cfg.TransactionBytes {
-		return b.transactionTooLarge(int64(t.memory + n))
+// reserveMemory charges n more bytes to the transaction. It fails if that exceeds a limit. See charge
+// for the allowance.
+func (t *transaction) reserveMemory(n int, allowance int64) error {
+	if int64(t.memory+n) > t.b.cfg.TransactionBytes {
+		return t.b.transactionTooLarge(int64(t.memory + n))
 	}
-	if b.inTransaction.Add(int64(n)) > b.cfg.TransactionMemory {
-		b.inTransaction.Add(int64(-n))
-		return limit.Errorf("--transaction-memory", "the open transactions of all clients reached the memory limit of %d bytes; try again later", b.cfg.TransactionMemory)
+	err := t.charge(n, allowance)
+	if err == nil {
+		t.memory += n
 	}
-	t.memory += n
-	return nil
+	return err
 }
 
-// markFailed rolls back a transaction and records the reason. The transaction stays registered
-// until the client commits or aborts it.
-func (t *transaction) markFailed(why error, o Outcome) {
-	if t.refused == nil {
-		t.End(o)
-		t.refused, t.messageBatch = why, newBatch()
-		t.heldAcks, t.nacks, t.reservations, t.reservationIndex, t.orderKeys = nil, nil, nil, nil, nil
+// charge counts n bytes against Config.TransactionMemory. It fails if that exceeds the limit, unless the
+// transactions of the session stay within the allowance.
+func (t *transaction) charge(n int, allowance int64) error {
+	all, own := t.addUsage(n)
+	budget := t.b.cfg.TransactionMemory
+	if all <= budget || own <= allowance {
+		return nil
 	}
+	t.addUsage(-n)
+	return limit.Errorf("--transaction-memory",
+		"the open transactions of all clients reached the memory limit of %d bytes; try again later", budget)
+}
+
+// addUsage adds n bytes, which may be negative, without a check. It returns the memory of all
+// transactions, and of those of the session.
+func (t *transaction) addUsage(n int) (all, own int64) {
+	return t.b.inTransaction.Add(int64(n)), t.sessionMemory.Add(int64(n))
+}
+
+// markFailed rolls back a transaction and records the reason. The transaction stays registered, and
+// keeps its overhead, until the client commits or aborts it.
+func (t *transaction) markFailed(why error, o Outcome) {
+	if t.refused != nil {
+		return
+	}
+	t.addUsage(t.overhead) // End releases the overhead
+	t.End(o)
+	t.refused = shortenReason(why)
+	t.memory = 0
+	t.heldAcks, t.nacks, t.reservations, t.reservationIndex, t.orderKeys = nil, nil, nil, nil, nil
+	t.messageBatch = newBatch()
+	t.Attach(proposal.ResourceFunc(t.releaseHeld))
+}
+
+// shortenReason replaces an error whose text exceeds reasonMax. It keeps the start and the end of the
+// text, because the end names the limit.
+func shortenReason(why error) error {
+	text := why.Error()
+	if len(text) <= reasonMax {
+		return why
+	}
+	short := text[:reasonMax/2] + "..." + text[len(text)-reasonMax/2:]
+	return errors.New(strings.ToValidUTF8(short, ""))
 }
 
 // expiryGrace is how long a client stays connected after a transaction timeout, so that its commit

@@ -136,7 +136,7 @@ func TestTransactionWithoutTimeoutStaysOpen(t *testing.T) {
 // transaction manager never completes them.
 func TestReplayedBranchReleasesItsMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, _ := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionTimeout: broker.NoTimeout, TransactionMemory: 3000})
+		c, _ := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionTimeout: broker.NoTimeout, TransactionMemory: 7000})
 		c.mustRequest(&openwire.RemoveInfo{ObjectID: &c.id})
 		c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id, FaultTolerant: true, FailoverReconnect: true})
 		body := strings.Repeat("x", 2000)

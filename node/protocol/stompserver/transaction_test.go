@@ -19,7 +19,7 @@ func startSmall(t *testing.T, log *brokertest.Log) string {
 	_, address := startServer(t, log, func(c *config) {
 		c.Broker.Close()
 		c.Broker = log.Broker(t, func(b *broker.Config) {
-			b.Transactions, b.TransactionBytes, b.TransactionMemory = 2, 4000, 6000
+			b.Transactions, b.TransactionBytes, b.TransactionMemory = 2, 4000, 10000
 		})
 	})
 	return address
@@ -194,7 +194,7 @@ func TestTransactionLimits(t *testing.T) {
 	c.send("q", strings.Repeat("x", 3500), "transaction:a", "receipt:1")
 	c.wantReceipt("1")
 	c.send("q", strings.Repeat("x", 3500), "transaction:b")
-	c.wantError("memory limit of 6000 bytes")
+	c.wantError("memory limit of 10000 bytes")
 	c.frame("COMMIT", "transaction:a", "receipt:2")
 	c.wantReceipt("2")
 	c.frame("ABORT", "transaction:b", "receipt:3") // a failed transaction can be aborted
