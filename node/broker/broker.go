@@ -40,12 +40,13 @@ type Broker struct {
 	cfg           Config
 	defaultPolicy policy.Policy // policy used when Config.Policies is nil
 
-	term     *term.Term
-	store    *storage.Reader
-	queues   *queueTable
-	topics   topics
-	branches sync.Map                // maps each open xa.Branch to the *openTransactions that holds it
-	autoAcks *worklist.List[*ackSet] // automatic acknowledgements, bounded by Config.AckWindow per consumer
+	term      *term.Term
+	store     *storage.Reader
+	queues    *queueTable
+	wildcards *wildcards
+	topics    topics
+	branches  sync.Map                // maps each open xa.Branch to the *openTransactions that holds it
+	autoAcks  *worklist.List[*ackSet] // automatic acknowledgements, bounded by Config.AckWindow per consumer
 
 	// The features; see features.go.
 	directory   *directory.Directory
@@ -106,6 +107,7 @@ func New(cfg Config) (*Broker, error) {
 	b.selectorMemory = selectormemory.New(b.cfg.SelectorBytes)
 	b.selectorThrottle = newSelectorThrottle()
 	b.queues = newQueueTable(b)
+	b.wildcards = newWildcards(b)
 	b.autoAcks = worklist.New[*ackSet]()
 	b.createFeatures()
 	b.storeLimit = capacity.NewStore(b.term, b.cfg.StoreBytes)
@@ -120,6 +122,7 @@ func New(cfg Config) (*Broker, error) {
 	}
 	b.createDeclared()
 	b.term.Go(b.runAutoAcks)
+	b.term.Go(b.wildcards.runTasks)
 	b.term.Go(b.runPeriodicChecks)
 	b.startFeatures()
 	return b, nil

@@ -30,7 +30,7 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		case from.IsTopic() || o.Durable != "" || from.Temporary() && len(o.From) > 1:
 			return nil, fmt.Errorf("%w: a browser requires queue names or patterns, or a single temporary queue", ErrDestination)
 		case from.Pattern:
-			w.queues = append(w.queues, s.b.queues.listSelected(s.newQueuePattern(from))...)
+			w.queues = append(w.queues, s.b.wildcards.selectQueues(s.newQueuePattern(from))...)
 		case from.Kind == destination.Queue:
 			w.queues = append(w.queues, from.Name)
 		default:

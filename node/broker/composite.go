@@ -2,6 +2,7 @@ package broker
 
 import (
 	"slices"
+	"sync"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/multiplex"
@@ -16,6 +17,8 @@ type composite struct {
 	sub      *Subscription
 	from     []compositeSource
 	patterns []queuePattern // the queue patterns in from
+	// attaching is held while a part is added, so that detachQueues finds every part attached.
+	attaching sync.Mutex
 }
 
 func newComposite(sub *Subscription, from []compositeSource) *composite {
@@ -37,55 +40,48 @@ type compositeSource struct {
 // attachQueues adds a consumer to each queue. Delivery starts when Resume is called.
 func (n *composite) attachQueues() {
 	b := n.sub.b
-	b.queues.Lock()
-	defer b.queues.Unlock()
+	named := compositeSource{destination.Destination{Kind: destination.Queue}, queueBinding{filters: true}}
 	for _, x := range n.from {
 		switch {
 		case x.Kind != destination.Queue:
 			n.addPart(x.open(), x)
 		case !x.Pattern || slices.Contains(n.patterns, queuePattern{name: x.Name, isGroup: true}):
-			n.addPart(b.queues.addLocked(x.Name).dispatcher, compositeSource{destination.Destination{Kind: destination.Queue}, queueBinding{filters: true}})
+			for !n.addPart(b.queues.open(x.Name).dispatcher, named) {
+			}
 		}
 	}
-	for _, p := range n.patterns {
-		b.queues.patterns.Add(p.name, n)
-		for d := range b.queues.names.Matching(p.name) {
-			n.addPartIfSelected(d.dispatcher)
-		}
-	}
+	b.wildcards.subscribe(n)
 }
 
-// addPartIfSelected adds a wildcard consumer for a queue that one of the patterns selects. The caller
-// holds the queueTable lock.
-func (n *composite) addPartIfSelected(d *dispatcher) {
-	if slices.ContainsFunc(n.patterns, func(p queuePattern) bool { return p.selects(d.name) }) {
-		n.addPart(d, compositeSource{destination.Destination{Kind: destination.Queue, Pattern: true}, queueBinding{filters: true}})
-	}
-}
-
-// addPart adds a consumer for a queue unless one exists. The caller holds the queueTable lock, so
-// the queue cannot be dropped.
-func (n *composite) addPart(d *dispatcher, x compositeSource) {
+// addPart adds a consumer for a queue unless one exists. It returns false if the queue was dropped.
+func (n *composite) addPart(d *dispatcher, x compositeSource) bool {
+	n.attaching.Lock()
+	defer n.attaching.Unlock()
 	p := newQueueConsumer(n.sub, n, x.queueBinding)
 	p.d, p.wildcard, p.origin = d, x.Pattern && x.Kind == destination.Queue, originOf(x.Destination, d)
-	n.Add(d.queue, p, func() { p.tryAttach() })
+	attached := true
+	n.Add(d.queue, p, func() { attached = p.tryAttach() })
+	if !attached {
+		n.Remove(d.queue)
+	}
+	return attached
 }
 
 func (n *composite) detachQueues(why queue.Reason, upTo uint64) {
-	b := n.sub.b
-	b.queues.Lock()
+	n.sub.b.wildcards.unsubscribe(n)
+	n.attaching.Lock()
 	parts := n.Close(upTo)
-	for _, p := range n.patterns {
-		b.queues.patterns.Remove(p.name, n)
-	}
-	b.queues.Unlock()
+	n.attaching.Unlock()
 	for p, last := range parts {
 		p.(*queueConsumer).detachQueues(why, last)
 	}
 }
 
 func (n *composite) setPrefetch(prefetch int) {
-	for _, p := range n.Parts() {
+	n.attaching.Lock() // a part that is being added may have read the old prefetch
+	parts := n.Parts()
+	n.attaching.Unlock()
+	for _, p := range parts {
 		p.(*queueConsumer).setPrefetch(prefetch)
 	}
 	n.Wake()

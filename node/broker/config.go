@@ -40,7 +40,7 @@ type Limits struct {
 	Temporaries int // temporary destinations per session; default 1000
 	Watchers    int // advisory subscriptions per session; default 16
 	Durables    int // durable subscriptions; default 10000
-	Consumers   int // total consumers, counted once per queue; default 1000000
+	Consumers   int // total consumers, counted once per queue; default 250000
 	PrefetchMax int // largest prefetch; a larger request is lowered; default 32768
 
 	MemoryBytes   int64 // total size of in-memory queues; default 256 MiB
@@ -119,7 +119,7 @@ func (c Config) WithDefaults() Config {
 	c.InFlightBytes, c.InFlight = cmp.Or(c.InFlightBytes, 8<<20), cmp.Or(c.InFlight, 2048)
 	c.Watchers, c.IdleGroups = cmp.Or(c.Watchers, 16), cmp.Or(c.IdleGroups, IdleGroupsMax)
 	c.Temporaries, c.Prepared = cmp.Or(c.Temporaries, 1000), cmp.Or(c.Prepared, 1000)
-	c.Durables, c.Consumers = cmp.Or(c.Durables, 10000), cmp.Or(c.Consumers, 1_000_000)
+	c.Durables, c.Consumers = cmp.Or(c.Durables, 10000), cmp.Or(c.Consumers, 250_000)
 	c.Transactions, c.TransactionBytes = cmp.Or(c.Transactions, 1000), cmp.Or(c.TransactionBytes, 64<<20)
 	c.TransactionMemory = cmp.Or(c.TransactionMemory, 256<<20)
 	c.TransactionTimeout = cmp.Or(c.TransactionTimeout, 10*time.Minute)

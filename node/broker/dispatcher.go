@@ -24,6 +24,7 @@ type dispatcher struct {
 	queue   *queue.Queue
 	state   lifecycle
 	running bool // runDispatch is running, or Broker.Applied will start it
+	held    bool // no dispatch may start yet; see storedQueue.attachWildcards
 	timer   *time.Timer
 	due     time.Time // time at which the timer fires
 	idle    []func()  // callbacks to run under mu when the queue becomes idle
@@ -87,9 +88,14 @@ func (d *dispatcher) Update(f func(q *queue.Queue)) {
 func (d *dispatcher) afterChange() {
 	d.role.refill()
 	d.reportChanges()
-	if !d.running && d.state == active && d.queue.Ready() {
+	if d.needsDispatch() {
 		d.running = d.b.term.Go(d.runDispatch)
 	}
+}
+
+// needsDispatch reports whether runDispatch must be started. The caller holds d.mu.
+func (d *dispatcher) needsDispatch() bool {
+	return !d.running && !d.held && d.state == active && d.queue.Ready()
 }
 
 // reportChanges passes the queue's events to its role, and updates the timer. The caller holds d.mu.

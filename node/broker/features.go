@@ -107,11 +107,12 @@ func (a queueAdapter) IsDeclared(name string) bool   { return a.b.queues.declare
 func (a queueAdapter) HasGroup(name string) bool     { return a.b.durables.QueueOf("", name) != "" }
 
 func (a queueAdapter) HasWildcardConsumer(name string) bool {
-	return a.b.queues.hasWildcardConsumer(name)
+	return a.b.wildcards.hasConsumer(name)
 }
 
 func (a queueAdapter) Find(name string) management.Queue {
 	if d := a.b.queues.find(name); d != nil {
+		d.attachWildcards()
 		return d
 	}
 	return nil

@@ -41,11 +41,25 @@ func (c *Subscription) CancelPullIfEmpty(number uint64) {
 	c.b.term.Go(func() {
 		c.b.store.CatchUp()
 		if n, ok := c.from.(*composite); ok {
+			n.awaitNewQueues()
 			n.AwaitWake()
 		}
 		c.awaitIdle()
 		c.CancelPull(number)
 	})
+}
+
+// awaitNewQueues blocks until the subscription is attached to all matching queues, for at most idleWaitMax.
+func (n *composite) awaitNewQueues() {
+	if len(n.patterns) == 0 {
+		return
+	}
+	b := n.sub.b
+	select {
+	case <-b.wildcards.whenAttached():
+	case <-time.After(idleWaitMax):
+	case <-b.term.Context().Done():
+	}
 }
 
 // awaitIdle blocks until each queue of the subscription has been idle, for at most idleWaitMax.

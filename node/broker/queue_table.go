@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/limit"
-	"baton/node/broker/queue"
 	"baton/node/broker/storage"
 	"baton/store/index"
 )
@@ -23,9 +21,10 @@ type queueTable struct {
 	declared map[string]bool // names of the declared queues; read-only
 
 	sync.RWMutex
-	byName   map[string]*storedQueue
-	names    destination.Tree[*storedQueue] // queues by name for wildcard matching, without internal queues
-	patterns destination.Tree[*composite]   // wildcard subscriptions, which are attached to matching new queues
+	byName map[string]*storedQueue
+	// changes holds the names that were added (true) or removed (false) since the last call of
+	// takeChanges. It omits internal queues.
+	changes map[string]bool
 
 	stored *index.QueueSnapshot // the queues at the broker's creation
 	loaded map[string]bool      // stored queues that have been loaded; nil after the snapshot is released
@@ -128,17 +127,33 @@ func (t *queueTable) loadMatching(from []destination.Destination) {
 	}
 }
 
-// listSelected returns the sorted names of the loaded queues that a pattern selects.
-func (t *queueTable) listSelected(p queuePattern) (names []string) {
-	t.RLock()
-	defer t.RUnlock()
-	for d := range t.names.Matching(p.name) {
-		if p.selects(d.name) {
-			names = append(names, d.name)
-		}
+// noteChange records that a queue was added or removed. The caller holds the table's lock.
+func (t *queueTable) noteChange(name string, exists bool) {
+	if _, reverses := t.changes[name]; reverses {
+		delete(t.changes, name)
+		return
 	}
-	slices.Sort(names)
-	return names
+	if t.changes == nil {
+		t.changes = map[string]bool{}
+	}
+	t.changes[name] = exists
+}
+
+// takeChanges returns and clears t.changes.
+func (t *queueTable) takeChanges() map[string]bool {
+	t.Lock()
+	defer t.Unlock()
+	changes := t.changes
+	t.changes = nil
+	return changes
+}
+
+// open returns the named queue with its wildcard consumers. It creates the queue if necessary. The applier
+// must not call it.
+func (t *queueTable) open(name string) *storedQueue {
+	d := t.findOrAdd(name)
+	d.attachWildcards()
+	return d
 }
 
 func (t *queueTable) findOrAdd(name string) *storedQueue {
@@ -154,7 +169,7 @@ func (t *queueTable) findOrAdd(name string) *storedQueue {
 // an operator or a client deletes the queue.
 func (t *queueTable) attachProducer(name string) *storedQueue {
 	for {
-		d := t.findOrAdd(name)
+		d := t.open(name)
 		d.mu.Lock()
 		d.producers++
 		dropped := d.state == closed
@@ -190,6 +205,8 @@ func (t *queueTable) addLocked(name string) *storedQueue {
 		return d
 	}
 	d = newStoredQueue(t.b, name)
+	name = d.name
+	d.held = !destination.Internal(name) && t.b.wildcards.count.Load() > 0
 	d.deadLetters = !destination.Internal(name) && t.b.cfg.Policies.IsDeadLetterQueue(name)
 	for _, l := range t.unloadedLevels(name) {
 		d.queue.Load(l.Priority, l.Head, l.Next, l.Depth == 0)
@@ -205,11 +222,8 @@ func (t *queueTable) addLocked(name string) *storedQueue {
 		t.b.durables.SchedulePurge(name)
 	}
 	if !destination.Internal(name) {
-		t.names.Add(name, d)
+		t.noteChange(name, true)
 		t.b.directory.AddReference(destination.QueueNamed(name), nil)
-		for n := range t.patterns.PatternsMatching(name) {
-			n.addPartIfSelected(d.dispatcher)
-		}
 	}
 	return d
 }
@@ -236,24 +250,18 @@ func (t *queueTable) dropQueue(d *storedQueue) {
 	}
 	d.state = closed
 	d.idleTimer.Stop()
-	for _, c := range slices.Clone(d.queue.Consumers()) { // only wildcard consumers remain
-		d.queue.Remove(c, queue.Left, queue.All, t.b.cfg.Now())
-		t.b.subscriptions.Add(-1)
-		c.Data.(*queueConsumer).of.Remove(d.queue)
+	if remaining := slices.Clone(d.queue.Consumers()); len(remaining) > 0 { // these are wildcard consumers
+		t.b.term.Go(func() {
+			for _, c := range slices.Backward(remaining) {
+				c.Data.(*queueConsumer).removeIf(func() bool { return true })
+			}
+		})
 	}
 	delete(t.byName, d.name)
-	t.names.Remove(d.name, d)
-	t.b.directory.RemoveReference(destination.QueueNamed(d.name))
-}
-
-// hasWildcardConsumer reports whether the pattern of a consumer matches a queue, which need not exist.
-func (t *queueTable) hasWildcardConsumer(name string) bool {
-	t.RLock()
-	defer t.RUnlock()
-	for range t.patterns.PatternsMatching(name) {
-		return true
+	if !destination.Internal(d.name) {
+		t.noteChange(d.name, false)
+		t.b.directory.RemoveReference(destination.QueueNamed(d.name))
 	}
-	return false
 }
 
 // loadedQueues returns the queues that have a dispatcher, in any order.
@@ -261,30 +269,4 @@ func (t *queueTable) loadedQueues() []*storedQueue {
 	t.RLock()
 	defer t.RUnlock()
 	return slices.AppendSeq(make([]*storedQueue, 0, len(t.byName)), maps.Values(t.byName))
-}
-
-// checkConsumerLimit returns ErrDestination if a new subscription would exceed Config.Consumers. It
-// does not count queues that a wildcard matches later.
-func (t *queueTable) checkConsumerLimit(from []destination.Destination) error {
-	n, maxConsumers := int(t.b.subscriptions.Load()), t.b.cfg.Consumers
-	t.RLock()
-	defer t.RUnlock()
-	for _, d := range from {
-		if d.Kind != destination.Queue || !d.Pattern {
-			n++
-			continue
-		}
-		if t.byName[d.Name] == nil && len(t.b.cfg.Routes.Groups(d.Name)) > 0 {
-			n++ // the subscription creates a wildcard queue
-		}
-		for range t.names.Matching(d.Name) {
-			if n++; n > maxConsumers {
-				break
-			}
-		}
-	}
-	if n > maxConsumers {
-		return limit.Errorf("--max-consumers", "%w: too many consumers (%d, limit %d)", ErrDestination, n, maxConsumers)
-	}
-	return nil
 }

@@ -83,6 +83,9 @@ type Session struct {
 	viewer   *directory.Viewer
 	throttle *selector.ThrottleClient // runs the expensive evaluations of the subscriptions
 
+	wildcardUsage atomic.Int64 // what the session's wildcard consumers count against Config.Consumers
+	overLimit     atomic.Bool  // the connection is being closed because of that limit
+
 	open     openTransactions
 	onExpiry func(why error) // transaction timeout callback; may be nil
 	blocked  blockedSends

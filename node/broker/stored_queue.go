@@ -1,7 +1,10 @@
 package broker
 
 import (
+	"sync"
+
 	"baton/node/broker/deadletter"
+	"baton/node/broker/destination"
 	"baton/node/broker/idle"
 	"baton/node/broker/queue"
 	"baton/node/broker/storage"
@@ -15,10 +18,14 @@ type storedQueue struct {
 	dead        *deadletter.Source
 	idleTimer   *idle.Timer // nil unless the queue has an inactive timeout
 	deadLetters bool        // the policies send dead letters to the queue
+	path        string      // the name with its prefix, shared by the consumers; see Delivery.Destination
+
+	wildcardsOnce sync.Once // see attachWildcards
 
 	// dispatcher.mu guards these fields.
-	producers int // open JMS producers
-	deletion  deletion
+	producers       int // open JMS producers
+	deletion        deletion
+	attachRequested bool // the applier has scheduled attachWildcards
 }
 
 // deletion is the reason why a queue is being deleted.
@@ -32,7 +39,8 @@ const (
 
 // newStoredQueue returns a queue without adding it to the queue table.
 func newStoredQueue(b *Broker, name string) *storedQueue {
-	d := &storedQueue{}
+	d := &storedQueue{path: destination.Destination{Kind: destination.Queue, Name: name}.String()}
+	name = d.path[len(d.path)-len(name):] // the argument may be part of a larger string
 	d.dispatcher = newDispatcher(b, name, b.policyOf(name), nil, d)
 	d.dead = deadletter.NewSource(d, name, &d.policy)
 	d.queue.Pause(b.store.IsPaused(name))
@@ -77,7 +85,11 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 	if d.deletion == abandoned {
 		d.b.durables.SchedulePurge(d.name)
 	}
-	if !d.running && d.state == active && d.queue.Ready() {
+	if d.held && !d.attachRequested {
+		d.attachRequested = true
+		d.b.wildcards.tasks.Add(d.attachWildcards)
+	}
+	if d.needsDispatch() {
 		d.running, d.b.awakened = true, append(d.b.awakened, d.dispatcher)
 	}
 	d.afterChange()

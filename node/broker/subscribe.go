@@ -62,7 +62,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 		return nil, fmt.Errorf("the prefetch is %d, but must not be negative", o.Prefetch)
 	}
 	s.b.queues.loadMatching(o.From)
-	if err := s.b.queues.checkConsumerLimit(o.From); err != nil {
+	if err := s.checkConsumerLimit(&o); err != nil {
 		return nil, err
 	}
 	sub := &Subscription{
@@ -89,7 +89,7 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 			return err
 		}
 		o.Selector = held.Selector // the durable subscription has reserved its memory
-		open := func() *dispatcher { return s.b.queues.findOrAdd(held.Queue).dispatcher }
+		open := func() *dispatcher { return s.b.queues.open(held.Queue).dispatcher }
 		sub.from = newQueueConsumer(sub, nil, queueBinding{open: open, close: held.Release})
 		return nil
 	}
@@ -142,7 +142,7 @@ func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err
 func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:
-		binding := queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name).dispatcher }, filters: true}
+		binding := queueBinding{open: func() *dispatcher { return s.b.queues.open(d.Name).dispatcher }, filters: true}
 		if !s.joinsGroup(d) {
 			return binding, nil
 		}

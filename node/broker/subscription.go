@@ -184,7 +184,7 @@ func (p *queueConsumer) tryAttach() bool {
 	}
 	p.d.queue.Add(&p.c)
 	p.d.afterChange()
-	p.sub.b.subscriptions.Add(1)
+	p.countConsumer(1)
 	return true
 }
 
@@ -207,7 +207,7 @@ func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 	if !here {
 		return
 	}
-	p.sub.b.subscriptions.Add(-1)
+	p.countConsumer(-1)
 	if stored != nil {
 		p.sub.b.queues.dropIfUnused(stored)
 	}
@@ -309,7 +309,7 @@ func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 func originOf(of destination.Destination, d *dispatcher) string {
 	switch of.Kind {
 	case destination.Queue:
-		return destination.Destination{Kind: destination.Queue, Name: d.name}.String()
+		return d.role.(*storedQueue).path
 	case destination.Topic: // topic messages carry a destination header
 		return ""
 	}

@@ -136,6 +136,13 @@ func (n *Mux[S]) freePrefetch() int {
 	return free
 }
 
+// Has reports whether a queue has a part.
+func (n *Mux[S]) Has(q *queue.Queue) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.parts[q] != nil
+}
+
 // Parts returns the parts in any order.
 func (n *Mux[S]) Parts() []Part[S] {
 	n.mu.Lock()

@@ -51,7 +51,9 @@ func (q *Queue) Add(c *Consumer) {
 	if c.SharedPrefetch {
 		q.sharing = append(q.sharing, c)
 	}
-	q.chooseExclusive()
+	if c.Exclusive {
+		q.chooseExclusive()
+	}
 	c.updateCredit()
 }
 
@@ -60,6 +62,16 @@ func insertByPriority(list []*Consumer, c *Consumer) []*Consumer {
 		return cmp.Or(cmp.Compare(c.Priority, x.Priority), -1)
 	})
 	return slices.Insert(list, i, c)
+}
+
+// withoutConsumer removes c from a list. Removing the last consumer takes constant time.
+func withoutConsumer(list []*Consumer, c *Consumer) []*Consumer {
+	for i, x := range slices.Backward(list) {
+		if x == c {
+			return slices.Delete(list, i, i+1)
+		}
+	}
+	return list
 }
 
 // Pause stops or resumes delivery. Messages in flight are not recalled.
@@ -71,19 +83,20 @@ func (q *Queue) Pause(paused bool) {
 }
 
 func (q *Queue) detachConsumer(c *Consumer, now time.Time) {
-	is := func(x *Consumer) bool { return x == c }
-	q.consumers = slices.DeleteFunc(q.consumers, is)
+	q.consumers = withoutConsumer(q.consumers, c)
 	if c.Selective {
 		q.removeSelective(c, now)
 	} else {
-		q.plain = slices.DeleteFunc(q.plain, is)
+		q.plain = withoutConsumer(q.plain, c)
 	}
 	if c.SharedPrefetch {
-		q.sharing = slices.DeleteFunc(q.sharing, is)
+		q.sharing = withoutConsumer(q.sharing, c)
 	}
 	q.releaseGroupsOf(c)
 	c.attached = false
-	q.chooseExclusive()
+	if c.Exclusive {
+		q.chooseExclusive()
+	}
 	c.updateCredit()
 }
 

@@ -1,0 +1,292 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/limit"
+	"baton/node/broker/proposal"
+	"baton/node/broker/queue"
+	"baton/node/broker/worklist"
+)
+
+// wildcards matches queues with wildcard subscriptions. That work grows with the number of queues and
+// subscriptions. It therefore never runs on the applier's goroutine, or under the lock of the queue table.
+type wildcards struct {
+	b     *Broker
+	tasks *worklist.List[func()] // work that the applier has passed to runTasks
+	count atomic.Int64           // number of subscriptions in patterns
+	// surcharge is what the wildcard consumers count against Config.Consumers beyond one each.
+	surcharge atomic.Int64
+
+	evicting sync.Mutex // held by makeRoom; acquired before all other locks of the table
+
+	searching sync.Mutex               // guards names; acquired before the lock of the queue table
+	names     destination.Tree[string] // the queues at the last search, without internal queues
+
+	mu        sync.RWMutex // guards the fields below
+	patterns  destination.Tree[*composite]
+	bySession map[*Session]map[*composite]struct{}
+}
+
+func newWildcards(b *Broker) *wildcards {
+	return &wildcards{
+		b:         b,
+		tasks:     worklist.New[func()](),
+		bySession: map[*Session]map[*composite]struct{}{},
+	}
+}
+
+// runTasks attaches wildcard consumers to the queues that messages have created, until the term ends.
+func (w *wildcards) runTasks() {
+	w.tasks.Run(w.b.term.Context(), proposal.BackgroundRecords, func(tasks []func()) bool {
+		for _, task := range tasks {
+			task()
+		}
+		return !w.b.term.Ended()
+	})
+}
+
+// whenAttached returns a channel that is closed when the existing queues have their wildcard consumers.
+func (w *wildcards) whenAttached() <-chan struct{} {
+	done := make(chan struct{})
+	w.tasks.Add(func() { close(done) })
+	return done
+}
+
+// selectQueues returns the names of the loaded queues that a pattern selects, in any order.
+func (w *wildcards) selectQueues(p queuePattern) (names []string) {
+	w.searching.Lock()
+	defer w.searching.Unlock()
+	for name, exists := range w.b.queues.takeChanges() {
+		if exists {
+			w.names.Add(name, name)
+		} else {
+			w.names.Remove(name, name)
+		}
+	}
+	for name := range w.names.Matching(p.name) {
+		if p.selects(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// subscribe attaches a subscription to the existing and future queues that its patterns select.
+func (w *wildcards) subscribe(n *composite) {
+	if len(n.patterns) == 0 {
+		return
+	}
+	s := n.sub.session
+	w.mu.Lock()
+	for _, p := range n.patterns {
+		w.patterns.Add(p.name, n)
+	}
+	if w.bySession[s] == nil {
+		w.bySession[s] = map[*composite]struct{}{}
+	}
+	w.bySession[s][n] = struct{}{}
+	w.count.Add(1)
+	w.mu.Unlock()
+	for _, p := range n.patterns {
+		for _, name := range w.selectQueues(p) {
+			if d := w.b.queues.find(name); d != nil {
+				d.attachWildcards()
+				w.attach(n, d)
+			}
+		}
+	}
+}
+
+// unsubscribe ends the attachment of a subscription to new queues. It is idempotent.
+func (w *wildcards) unsubscribe(n *composite) {
+	if len(n.patterns) == 0 {
+		return
+	}
+	s := n.sub.session
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if _, subscribed := w.bySession[s][n]; !subscribed {
+		return
+	}
+	for _, p := range n.patterns {
+		w.patterns.Remove(p.name, n)
+	}
+	delete(w.bySession[s], n)
+	if len(w.bySession[s]) == 0 {
+		delete(w.bySession, s)
+	}
+	w.count.Add(-1)
+}
+
+// hasConsumer reports whether the pattern of a subscription matches a queue, which need not exist.
+func (w *wildcards) hasConsumer(name string) bool {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	for range w.patterns.PatternsMatching(name) {
+		return true
+	}
+	return false
+}
+
+// attachWildcards attaches the wildcard subscriptions that are older than the queue, or waits until another
+// goroutine has done so. The queue delivers nothing before, so that consumer priorities and exclusive
+// consumers apply to its first message. The caller holds no lock.
+func (d *storedQueue) attachWildcards() {
+	d.wildcardsOnce.Do(func() {
+		w := d.b.wildcards
+		held := false
+		d.View(func(*queue.Queue) { held = d.held })
+		if !held {
+			return
+		}
+		w.mu.RLock()
+		matching := slices.Collect(w.patterns.PatternsMatching(d.name))
+		w.mu.RUnlock()
+		for _, n := range matching {
+			if slices.ContainsFunc(n.patterns, func(p queuePattern) bool { return p.selects(d.name) }) {
+				w.attach(n, d)
+			}
+		}
+		d.Update(func(*queue.Queue) { d.held = false })
+	})
+}
+
+// attach adds a wildcard consumer to a queue, unless its connection is closed for lack of room.
+func (w *wildcards) attach(n *composite, d *storedQueue) {
+	if n.Has(d.queue) || !w.makeRoom(n.sub.session, wildcardWeight(n.sub.options)) {
+		return
+	}
+	pattern := destination.Destination{Kind: destination.Queue, Pattern: true}
+	n.addPart(d.dispatcher, compositeSource{pattern, queueBinding{filters: true}})
+}
+
+// selectorBytesEach is the length of a selector that takes as much memory in each queue as a consumer.
+const selectorBytesEach = 64
+
+// wildcardWeight returns how often a wildcard consumer counts against Config.Consumers for each queue.
+func wildcardWeight(o *SubscribeOptions) int64 {
+	if o.Selector == nil {
+		return 1
+	}
+	return 1 + int64(len(o.Selector.String())/selectorBytesEach)
+}
+
+// countConsumer counts a consumer that was added to a queue (n is 1) or removed from it (n is -1).
+func (p *queueConsumer) countConsumer(n int64) {
+	b := p.sub.b
+	b.subscriptions.Add(n)
+	if p.wildcard {
+		weight := wildcardWeight(p.sub.options)
+		b.wildcards.surcharge.Add(n * (weight - 1))
+		p.sub.session.wildcardUsage.Add(n * weight)
+	}
+}
+
+// usage returns what all consumers count against Config.Consumers.
+func (w *wildcards) usage() int64 { return w.b.subscriptions.Load() + w.surcharge.Load() }
+
+// usageMax returns the usage up to which wildcards get consumers. The last tenth of Config.Consumers is
+// reserved for consumers that name their destination.
+func (w *wildcards) usageMax() int64 {
+	all := int64(w.b.cfg.Consumers)
+	return all - all/10
+}
+
+// checkConsumerLimit returns ErrDestination if a new subscription would exceed Config.Consumers.
+func (s *Session) checkConsumerLimit(o *SubscribeOptions) error {
+	w := s.b.wildcards
+	n := w.usage()
+	maximum := int64(s.b.cfg.Consumers)
+	scope := ""
+	for _, d := range o.From {
+		if d.Kind != destination.Queue || !d.Pattern {
+			n++
+			continue
+		}
+		maximum = w.usageMax()
+		scope = " for wildcard consumers, which count once per queue"
+		if s.joinsGroup(d) && s.b.queues.find(d.Name) == nil {
+			n++ // the subscription creates a wildcard queue
+		}
+		if n <= maximum {
+			n += int64(len(w.selectQueues(s.newQueuePattern(d)))) * wildcardWeight(o)
+		}
+	}
+	if n > maximum {
+		return limit.Errorf("--max-consumers", "%w: too many consumers (%d, limit %d)%s", ErrDestination, n, maximum, scope)
+	}
+	return nil
+}
+
+// makeRoom reports whether a session may have another wildcard consumer of this weight. At the limit, it
+// closes the connections with the most wildcard consumers. A subscription that stayed open without the new
+// queue would silently miss its messages.
+func (w *wildcards) makeRoom(s *Session, weight int64) bool {
+	isDecided := func() bool { return s.overLimit.Load() || w.usage()+weight <= w.usageMax() }
+	if !isDecided() {
+		w.evicting.Lock()
+		defer w.evicting.Unlock()
+		for !isDecided() {
+			w.evict(w.findLargest(s))
+		}
+	}
+	return !s.overLimit.Load()
+}
+
+// findLargest returns the open session with the most wildcard consumers. It prefers s in a tie.
+func (w *wildcards) findLargest(s *Session) *Session {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	for other := range w.bySession {
+		if !other.overLimit.Load() && other.wildcardUsage.Load() > s.wildcardUsage.Load() {
+			s = other
+		}
+	}
+	return s
+}
+
+// evict closes the connection of a session. It removes the wildcard consumers without deliveries at once.
+// The others return their messages when the connection ends.
+func (w *wildcards) evict(s *Session) {
+	s.overLimit.Store(true)
+	err := limit.Errorf("--max-consumers",
+		"too many consumers (limit %d for wildcard consumers, which count once per queue); "+
+			"this connection has the most (%d); use fewer or narrower wildcards",
+		w.usageMax(), s.wildcardUsage.Load())
+	w.b.LogLimit(fmt.Sprintf("%.64s", s.address), err)
+	s.client.Evict(err.Error())
+
+	var subscriptions []*composite
+	w.mu.RLock()
+	for n := range w.bySession[s] {
+		subscriptions = append(subscriptions, n)
+	}
+	w.mu.RUnlock()
+	for _, n := range subscriptions {
+		w.unsubscribe(n)
+		for _, part := range n.Parts() {
+			p := part.(*queueConsumer)
+			if p.wildcard {
+				p.removeIf(func() bool { return p.c.Delivered() == 0 })
+			}
+		}
+	}
+}
+
+// removeIf removes a wildcard consumer from its queue and from its subscription if a condition holds under
+// the queue's lock.
+func (p *queueConsumer) removeIf(condition func() bool) {
+	removed := false
+	p.d.Update(func(q *queue.Queue) {
+		removed = condition() && q.Remove(&p.c, queue.Left, queue.All, p.sub.b.cfg.Now())
+	})
+	if removed {
+		p.countConsumer(-1)
+		p.of.Remove(p.d.queue)
+	}
+}

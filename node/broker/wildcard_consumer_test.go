@@ -1,0 +1,95 @@
+package broker_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/selector"
+)
+
+func TestWildcardConsumersOfLaterQueuesAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, queues = 100, 40
+		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Consumers = limit })
+		modest, greedy, producer := attach(t, b), attach(t, b), attach(t, b)
+		modest.listen(t, broker.SubscribeOptions{From: pattern("jobs.>"), Mode: broker.Individual, Prefetch: queues})
+		for range 20 {
+			greedy.listen(t, broker.SubscribeOptions{From: pattern("jobs.>"), Mode: broker.Individual})
+		}
+		for i := range queues {
+			producer.publish(t, fmt.Sprint("jobs.", i), i, i)
+			synctest.Wait()
+			require.LessOrEqual(t, b.Stats().Subscriptions, limit*9/10)
+		}
+		require.Len(t, greedy.evicted, 1)
+		require.Contains(t, greedy.evicted[0], "--max-consumers")
+		require.Empty(t, modest.evicted)
+		require.Equal(t, queues, modest.count())
+
+		require.NoError(t, greedy.sess.Close(true))
+		require.NoError(t, modest.sess.Close(false))
+		require.Zero(t, b.Stats().Subscriptions)
+	})
+}
+
+func TestWildcardConsumerCountsItsSelectorInEachQueue(t *testing.T) {
+	b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Consumers = 100 })
+	c := attach(t, b)
+	for i := range 10 {
+		c.publish(t, fmt.Sprint("jobs.", i), i, i)
+	}
+	long, err := selector.Parse("a IN (" + strings.Repeat("'x', ", 200) + "'y')")
+	require.NoError(t, err)
+	_, err = c.sess.Subscribe(broker.SubscribeOptions{From: pattern("jobs.>"), Selector: long})
+	require.ErrorContains(t, err, "--max-consumers")
+}
+
+// blockingClient blocks the goroutine that evicts it.
+type blockingClient struct {
+	consumer
+	resume chan struct{}
+}
+
+func (c *blockingClient) Evict(string) { <-c.resume }
+
+func TestAttachingWildcardConsumersDelaysNoOtherQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Consumers = 20 })
+		slow := &blockingClient{resume: make(chan struct{})}
+		slow.sess = b.NewSession(slow)
+		defer slow.sess.Close(false)
+		defer close(slow.resume)
+		for range 30 {
+			slow.listen(t, broker.SubscribeOptions{From: pattern("jobs.>"), Mode: broker.Individual})
+		}
+		c := attach(t, b)
+		c.publish(t, "jobs.1", 1, 1)
+		synctest.Wait()
+		require.Equal(t, 18, b.Stats().Subscriptions, "the attachment is blocked at the limit")
+
+		c.publish(t, "other", 1, 1)
+		c.subscribe(t, "other", broker.Individual, 1)
+		c.next(t, 1)
+	})
+}
+
+func TestFirstMessageOfQueueFollowsWildcardPriorities(t *testing.T) {
+	b := brokertest.NewLog().Broker(t)
+	low, high := attach(t, b), attach(t, b)
+	const queues = 50
+	for range 200 {
+		low.listen(t, broker.SubscribeOptions{From: pattern(">"), Mode: broker.Individual, Prefetch: queues})
+	}
+	high.listen(t, broker.SubscribeOptions{From: pattern("jobs.*"), Mode: broker.Individual, Prefetch: queues, Priority: 1})
+	for i := range queues {
+		low.publish(t, fmt.Sprint("jobs.", i), i, i)
+	}
+	eventually(t, "all deliveries", func() bool { return low.count()+high.count() == queues })
+	require.Zero(t, low.count())
+}
