@@ -25,7 +25,6 @@ type advisoryFeed struct {
 	session *Session
 	options *SubscribeOptions
 	watcher *directory.Watcher
-	waking  atomic.Bool // a goroutine is about to refill the queue
 }
 
 // subscribeAdvisories returns one binding for all advisory topics of a subscription, so that
@@ -33,7 +32,7 @@ type advisoryFeed struct {
 // ErrDestination, ErrFull.
 func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err error) {
 	b, kinds, f := s.b, advisory.Kinds(o.From...), &advisoryFeed{session: s, options: o}
-	if f.watcher, err = s.viewer.NewWatcher(kinds, f.wake); err != nil {
+	if f.watcher, err = s.viewer.NewWatcher(kinds, f.addPage); err != nil {
 		return queueBinding{}, err
 	}
 	for _, d := range o.From {
@@ -41,7 +40,7 @@ func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err 
 			return queueBinding{}, fmt.Errorf("%w: Baton publishes no advisories to %s; only the advisory topics Queue, Topic, TempQueue and TempTopic are supported; use the metrics or the admin API instead", ErrDestination, d.Name)
 		}
 	}
-	b.loadDirectory(kinds) // must precede open, which may run under the lock of the queue table
+	b.loadDirectory(kinds)
 	f.dispatcher = b.newMemoryQueue(advisory.Prefix+">", b.defaultPolicy, o.ClientRedelivers, f)
 	return queueBinding{
 		open: func() *dispatcher {
@@ -55,33 +54,40 @@ func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err 
 	}, nil
 }
 
-// wake handles a change of the watcher. Its caller may hold the lock of any queue, so another
-// goroutine refills the feed.
-func (f *advisoryFeed) wake() {
-	if f.waking.CompareAndSwap(false, true) {
-		f.b.term.Go(func() { f.Update(func(*queue.Queue) { f.waking.Store(false) }) })
+// refill asks the directory to call addPage if the queue has space for an unread event.
+func (f *advisoryFeed) refill() {
+	if f.hasSpace() && f.watcher.HasUnread() {
+		f.watcher.Wake()
 	}
 }
 
-// refill converts events to messages while the queue has space. An empty queue always gets one
-// message, so that the feed advances even if the topic memory is full. It disconnects a client that has
-// too many unread events.
-func (f *advisoryFeed) refill() {
-	b, q := f.b, f.queue
-	if unread := f.watcher.TakeOverflow(); unread > 0 && f.state != closed {
+// hasSpace reports whether the queue takes another message. An empty queue always does, so that the feed
+// advances even if the topic memory is full. The caller holds f.mu.
+func (f *advisoryFeed) hasSpace() bool {
+	q := f.queue
+	return f.state != closed && (q.InMemoryCount() == 0 || q.Fits(queue.Demand{Messages: 1, Limit: advisoryPage}))
+}
+
+// addPage converts up to advisoryPage events to messages while the queue has space. It disconnects a client
+// that has too many unread events. It runs on the directory's goroutine.
+func (f *advisoryFeed) addPage() {
+	b := f.b
+	if f.watcher.TakeOverflow() {
 		b.slow.evicted.Add(1)
 		b.cfg.Logger.Warn("slow subscriber disconnected", "subscription", destination.Join(f.options.From), "client", f.session.user.ClientID, "remote", f.session.address)
-		f.session.client.Evict(fmt.Sprintf("slow subscriber: %d advisories are unread; subscribe again to receive the current destinations", unread))
+		f.session.client.Evict("slow subscriber: too many advisories are unread; subscribe again to receive the current destinations")
 	}
-	for f.state != closed && (q.InMemoryCount() == 0 || q.Fits(queue.Demand{Messages: 1, Limit: advisoryPage})) {
-		e, ok := f.watcher.Next()
-		if !ok {
-			return
+	f.Update(func(q *queue.Queue) {
+		for n := 0; n < advisoryPage && f.hasSpace(); n++ {
+			e, ok := f.watcher.Next()
+			if !ok {
+				return
+			}
+			m := e.Message(b.term.NextID(nil), b.cfg.Origin)
+			how := queue.Limit{Action: policy.Block, Unfiltered: f.options.Selector != nil}
+			q.Put(&queue.Payload{Content: m, Size: message.MemorySize(m)}, how)
 		}
-		m := e.Message(b.term.NextID(nil), b.cfg.Origin)
-		how := queue.Limit{Action: policy.Block, Unfiltered: f.options.Selector != nil}
-		q.Put(&queue.Payload{Content: m, Size: message.MemorySize(m)}, how)
-	}
+	})
 }
 
 func (f *advisoryFeed) forwardEvents() { f.countDrops() }
@@ -98,25 +104,39 @@ func (b *Broker) loadDirectory(kinds []destination.Kind) {
 // Advisories gives a session the creation and removal of destinations without a subscription.
 type Advisories struct{ s *Session }
 
-// Watch calls f for every existing destination of the given kinds that the client may use. It then
-// calls f for each creation and removal, until stop or StopAll is called or the session ends. Unlike
-// a subscription to an advisory topic, it has no flow control, and it reports a creation before the
+// Watch calls f for every existing temporary destination of the given kinds that the client may use. It
+// calls pace after each of them, which may block until the client has read its output. It then calls f
+// for each creation and removal, until stop or StopAll is called or the session ends. Unlike a
+// subscription to an advisory topic, it then has no flow control, and it reports a creation before the
 // creating operation returns. f must not block or call the broker. Error: ErrFull.
-func (a Advisories) Watch(kinds []destination.Kind, f func(advisory.Event)) (stop func(), err error) {
+func (a Advisories) Watch(kinds []destination.Kind, f func(advisory.Event), pace func()) (stop func(), err error) {
 	var w *directory.Watcher
 	var delivering sync.Mutex // keeps the events in order, and makes stop wait for f
-	w, err = a.s.viewer.NewWatcher(kinds, func() {
+	var listed atomic.Bool
+	deliverAll := func() {
+		if !listed.Load() {
+			return
+		}
 		delivering.Lock()
 		defer delivering.Unlock()
 		for e, ok := w.Next(); ok; e, ok = w.Next() {
 			f(e)
 		}
-	})
+		if w.TakeOverflow() {
+			a.s.client.Evict("the client does not read the advisories for temporary destinations")
+		}
+	}
+	w, err = a.s.viewer.NewDirectWatcher(kinds, deliverAll)
 	if err != nil {
 		return nil, err
 	}
-	a.s.b.loadDirectory(kinds)
 	w.Start()
+	for e, ok := w.Next(); ok; e, ok = w.Next() {
+		f(e)
+		pace()
+	}
+	listed.Store(true)
+	deliverAll()
 	return w.Stop, nil
 }
 

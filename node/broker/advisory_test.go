@@ -137,11 +137,12 @@ func TestStalledAdvisorySubscriberIsDisconnected(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
 		watcher, c := attach(t, b), attach(t, b)
 		watcher.subscribeTo(t, allAdvisories, 0)
-		topic := destination.Destination{Kind: destination.RemoteTempTopic, Name: "ID:c:1"}
-		for range 40_000 {
+		topic := destination.Destination{Kind: destination.RemoteTempTopic, Name: strings.Repeat("c", 1000) + ":1"}
+		for range 30_000 {
 			_ = c.sess.Temporaries.Create(topic)
 			c.sess.Temporaries.Delete(topic)
 		}
+		synctest.Wait()
 		require.Len(t, watcher.evicted, 1)
 		require.Contains(t, watcher.evicted[0], "advisories are unread")
 	})
@@ -267,6 +268,53 @@ func TestProducerKeepsQueueInExistence(t *testing.T) {
 		require.NoError(t, b.Admin().DeleteQueue(t.Context(), "q"))
 		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t), "a producer does not prevent a deletion")
 	})
+}
+
+func TestAdvisoryConsumersShareTheListOfDestinations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const queues, consumers = 4000, 100
+		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Watchers = consumers })
+		c := attach(t, b)
+		for i := range queues {
+			c.publish(t, fmt.Sprint("q", i), i, i)
+		}
+		before := liveHeap()
+		for range consumers {
+			c.subscribeTo(t, allAdvisories, 0)
+		}
+		synctest.Wait()
+		require.Less(t, liveHeap()-before, int64(consumers*80<<10))
+	})
+}
+
+// blockingPermissions blocks each check until the channel is closed.
+type blockingPermissions struct {
+	prefixPermissions
+	resume chan struct{}
+}
+
+func (p blockingPermissions) MayReceive(d destination.Destination) error {
+	if d.Kind == destination.Queue {
+		<-p.resume
+	}
+	return nil
+}
+
+func TestAdvisoryConsumerDelaysNoQueue(t *testing.T) {
+	b := brokertest.NewLog().Broker(t)
+	watcher, c := attach(t, b), attach(t, b)
+	resume := make(chan struct{})
+	watcher.sess.Identity.SetUser("shop", "", blockingPermissions{resume: resume})
+	watcher.subscribeTo(t, allAdvisories, 10)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer close(resume)
+	wg.Go(func() {
+		c.publish(t, "first", 1, 1)
+		c.publish(t, "second", 1, 1)
+		c.subscribe(t, "second", broker.Individual, 1)
+	})
+	c.next(t, 1)
 }
 
 func TestAdvisoryConsumersAreLimited(t *testing.T) {

@@ -52,6 +52,7 @@ func (b *Broker) createFeatures() {
 }
 
 func (b *Broker) startFeatures() {
+	b.term.Go(func() { b.directory.Run(b.term.Context()) })
 	b.durables.Start()
 	b.scheduler.Start()
 	b.term.Go(b.deadLetters.Run)

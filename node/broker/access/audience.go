@@ -37,7 +37,15 @@ func (a *Audience) IsInvited(user string) bool {
 // MaySend returns an error unless a user may send to the destination. That is allowed for the
 // owner's user, for invited users, and for users whose permissions let them receive requests.
 func (a *Audience) MaySend(user string, p Permissions) error {
-	if p == nil || user == a.owner || a.IsInvited(user) {
+	if a.IsInvited(user) {
+		return nil
+	}
+	return a.MaySendUninvited(user, p)
+}
+
+// MaySendUninvited is like MaySend, but ignores invitations.
+func (a *Audience) MaySendUninvited(user string, p Permissions) error {
+	if p == nil || user == a.owner {
 		return nil
 	}
 	return p.MayReply(a.to)

@@ -26,7 +26,7 @@ func TestWatcherGetsExistingDestinationsAndThenChanges(t *testing.T) {
 	var got []string
 	var w *directory.Watcher
 	viewer := dir.NewViewer()
-	w, err := viewer.NewWatcher(queues, func() { got = append(got, drain(w)...) }) // deadlocks if the lock is held
+	w, err := viewer.NewDirectWatcher(queues, func() { got = append(got, drain(w)...) }) // deadlocks if the lock is held
 	require.NoError(t, err)
 	w.Start()
 	dir.AddReference(b, nil)
@@ -45,11 +45,11 @@ func TestOverflowIsReportedOnce(t *testing.T) {
 	w, err := dir.NewViewer().NewWatcher(queues, func() {})
 	require.NoError(t, err)
 	w.Start()
-	for range 1 << 16 {
+	for range 1 << 18 {
 		dir.AddReference(a, nil)
 		dir.RemoveReference(a)
 	}
-	require.Positive(t, w.TakeOverflow())
-	require.Zero(t, w.TakeOverflow())
+	require.True(t, w.TakeOverflow())
+	require.False(t, w.TakeOverflow())
 	require.Empty(t, drain(w))
 }

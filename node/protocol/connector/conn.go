@@ -318,8 +318,14 @@ func (c *Conn) prepareRead() error {
 	if err := c.Session.Flush(); err != nil {
 		return err
 	}
-	c.waitForDrain(func() bool { return c.body.reservedBytes > 0 && c.body.isTooSlow(0) })
+	c.AwaitResponses()
 	return nil
+}
+
+// AwaitResponses blocks while the client has too many unread responses. Only the connection's reader may
+// call it.
+func (c *Conn) AwaitResponses() {
+	c.waitForDrain(func() bool { return c.body.reservedBytes > 0 && c.body.isTooSlow(0) })
 }
 
 // runWriter is the writer goroutine. It writes the outbox, and sends heartbeats while the outbox is

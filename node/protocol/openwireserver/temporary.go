@@ -85,7 +85,7 @@ func (c *conn) addTemporaryTracker(x *openwire.ConsumerInfo, from []destination.
 		m := convert.Advisory(e, c.p.cfg.BrokerID+"-"+strconv.FormatInt(number, 10), origin, modified)
 		m.MessageID.BrokerSequenceID = number
 		c.writeCommand(&openwire.MessageDispatch{ConsumerID: id, Destination: m.Destination, Message: m})
-	})
+	}, c.AwaitResponses)
 	if err != nil {
 		return err
 	}
