@@ -42,6 +42,7 @@ func (c Config) sharedSettings() string {
 		"max-properties": l.Server.MaxProperties, "max-properties-size": size(l.Server.MaxPropertiesSize), "max-subscriptions": l.Server.MaxSubscriptions,
 		"max-transactions": l.Broker.Transactions, "max-transaction-size": size(l.Broker.TransactionBytes), "transaction-timeout": timeout,
 		"max-prepared-transactions": l.Broker.Prepared, "max-temporary-destinations": l.Broker.Temporaries, "max-durable-subscriptions": l.Broker.Durables,
+		"max-queues":    l.Broker.Queues,
 		"max-consumers": l.Broker.Consumers, "max-prefetch": l.Broker.PrefetchMax, "max-advisory-consumers": l.Broker.Watchers,
 		"store-limit": size(c.StoreLimit), "dedup-window": c.DedupWindow, "dedup-count": c.DedupCount, "heartbeat-grace": l.HeartBeatGrace,
 	} {

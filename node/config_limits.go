@@ -110,6 +110,7 @@ func (l Limits) validate() (errs []error) {
 		{"max-temporary-destinations", count, int64(b.Temporaries), 0},
 		{"max-durable-subscriptions", count, int64(b.Durables), 0},
 		{"max-advisory-consumers", count, int64(b.Watchers), 0},
+		{"max-queues", count, int64(b.Queues), 0},
 		{"max-consumers", count, int64(b.Consumers), 0},
 		{"max-prefetch", count, int64(b.PrefetchMax), 0},
 		{"max-prepared-transactions", count, int64(b.Prepared), 0},

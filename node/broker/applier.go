@@ -90,11 +90,13 @@ func (b *Broker) Paused(name string, paused bool) {
 // QueueDeleted reports that an empty queue was removed from the index.
 func (b *Broker) QueueDeleted(level string) {
 	name, priority := destination.SplitLevel(level)
+	b.queueCount.SetStored(name, priority, false)
 	d := b.queues.find(name)
 	if d == nil {
 		return
 	}
 	d.mu.Lock()
+	d.counted &^= 1 << priority
 	if d.running { // the running dispatch may refer to the level
 		d.idle = append(d.idle, func() {
 			if _, recreated := b.store.Index().Queue(level); !recreated {

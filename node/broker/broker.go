@@ -40,13 +40,14 @@ type Broker struct {
 	cfg           Config
 	defaultPolicy policy.Policy // policy used when Config.Policies is nil
 
-	term      *term.Term
-	store     *storage.Reader
-	queues    *queueTable
-	wildcards *wildcards
-	topics    topics
-	branches  sync.Map                // maps each open xa.Branch to the *openTransactions that holds it
-	autoAcks  *worklist.List[*ackSet] // automatic acknowledgements, bounded by Config.AckWindow per consumer
+	term       *term.Term
+	store      *storage.Reader
+	queues     *queueTable
+	queueCount *queueCount
+	wildcards  *wildcards
+	topics     topics
+	branches   sync.Map                // maps each open xa.Branch to the *openTransactions that holds it
+	autoAcks   *worklist.List[*ackSet] // automatic acknowledgements, bounded by Config.AckWindow per consumer
 
 	// The features; see features.go.
 	directory   *directory.Directory
@@ -106,6 +107,7 @@ func New(cfg Config) (*Broker, error) {
 	b.limitLog = logsummary.New("setting", func(fields ...any) { b.cfg.Logger.Warn("client exceeded a limit", fields...) })
 	b.selectorMemory = selectormemory.New(b.cfg.SelectorBytes)
 	b.selectorThrottle = newSelectorThrottle()
+	b.queueCount = newQueueCount(b)
 	b.queues = newQueueTable(b)
 	b.wildcards = newWildcards(b)
 	b.autoAcks = worklist.New[*ackSet]()
@@ -122,6 +124,7 @@ func New(cfg Config) (*Broker, error) {
 	}
 	b.createDeclared()
 	b.term.Go(b.runAutoAcks)
+	b.term.Go(b.queueCount.runReleases)
 	b.term.Go(b.wildcards.runTasks)
 	b.term.Go(b.runPeriodicChecks)
 	b.startFeatures()

@@ -40,6 +40,7 @@ type Limits struct {
 	Temporaries int // temporary destinations per session; default 1000
 	Watchers    int // advisory subscriptions per session; default 16
 	Durables    int // durable subscriptions; default 10000
+	Queues      int // persistent queues; see capacity.Queues; default 120000
 	Consumers   int // total consumers, counted once per queue; default 250000
 	PrefetchMax int // largest prefetch; a larger request is lowered; default 32768
 
@@ -120,6 +121,7 @@ func (c Config) WithDefaults() Config {
 	c.Watchers, c.IdleGroups = cmp.Or(c.Watchers, 16), cmp.Or(c.IdleGroups, IdleGroupsMax)
 	c.Temporaries, c.Prepared = cmp.Or(c.Temporaries, 1000), cmp.Or(c.Prepared, 1000)
 	c.Durables, c.Consumers = cmp.Or(c.Durables, 10000), cmp.Or(c.Consumers, 250_000)
+	c.Queues = cmp.Or(c.Queues, 120_000)
 	c.Transactions, c.TransactionBytes = cmp.Or(c.Transactions, 1000), cmp.Or(c.TransactionBytes, 64<<20)
 	c.TransactionMemory = cmp.Or(c.TransactionMemory, 256<<20)
 	c.TransactionTimeout = cmp.Or(c.TransactionTimeout, 10*time.Minute)

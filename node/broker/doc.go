@@ -83,7 +83,8 @@
 //	blockedSends.runRetries   one per session that has blocked sends
 //	Session.reportOutcomes    short-lived; publishes many in-memory copies, or evaluates selectors
 //	Broker.commitAndPublish   short-lived; publishes for a request without a session
-//	advisoryFeed.wake         short-lived; refills the feed
+//	wildcards.runTasks        attaches wildcard consumers to the queues that messages create
+//	queueCount.runReleases    ends the reservations of new queues after they are applied
 //	Broker.runAutoAcks        proposes acks in Auto mode, one batch at a time
 //	Broker.runPeriodicChecks  finds stalled consumers and trims message groups
 //
@@ -94,13 +95,16 @@
 //
 // A goroutine holds at most one lock of each level, and acquires them in this order:
 //
-//  1. a session's or subscription's lock: Session.mu, open, blocked, Subscription.pulls, Mux.acking
-//  2. queueTable
+//  1. a session's or subscription's lock: Session.mu, open, blocked, Subscription.pulls, Mux.acking,
+//     composite.attaching
+//  2. queueTable, which wildcards.searching precedes
 //  3. topics, of the broker or of one temporaryTopic
 //  4. storedQueue.flow
 //  5. dispatcher.mu
 //  6. multiplex.Mux.mu, or the lock of one Advisories.Watch
 //  7. the lock of a feature, of a shared package or of the [Client]
+//
+// storedQueue.wildcardsOnce and then wildcards.evicting precede all of these locks.
 //
 // A feature holds no lock while it calls the core or another feature. An idle.Timer is a value without a
 // lock, which its owner uses under its own lock. Proposer.Propose, Index.Scan and Messages.Enqueued run

@@ -107,6 +107,8 @@ func (a queueAdapter) LoadAll()                      { a.b.queues.loadAll() }
 func (a queueAdapter) IsDeclared(name string) bool   { return a.b.queues.declared[name] }
 func (a queueAdapter) HasGroup(name string) bool     { return a.b.durables.QueueOf("", name) != "" }
 
+func (a queueAdapter) CheckRoom(name string) error { return a.b.queueCount.check(name) }
+
 func (a queueAdapter) HasWildcardConsumer(name string) bool {
 	return a.b.wildcards.hasConsumer(name)
 }
@@ -274,6 +276,14 @@ func (a routerAdapter) AddMoved(p *proposal.Proposal, copies *message.CopyGroup,
 
 func (a routerAdapter) IsStoreFull() bool {
 	return !a.b.storeLimit.Fits(capacity.Demand{Grows: true})
+}
+
+func (a routerAdapter) ReserveQueue(p *proposal.Proposal, name string) error {
+	claim, err := a.b.queueCount.reserve(nil, name, capacity.NoPriority)
+	if err == nil {
+		p.Attach(claim)
+	}
+	return err
 }
 
 func (a routerAdapter) Deadline(name string, m *record.Message) int64 {

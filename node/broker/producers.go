@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
 )
 
@@ -20,7 +21,11 @@ func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 		case d.Kind == destination.Topic:
 			b.directory.AddReference(d, nil)
 		case d.Kind == destination.Queue && !d.Pattern:
-			queues = append(queues, b.queues.attachProducer(d.Name))
+			claim, err := b.queueCount.reserve(nil, d.Name, capacity.NoPriority)
+			if err == nil { // otherwise each send gets the error
+				queues = append(queues, b.queues.attachProducer(d.Name))
+				claim.release()
+			}
 		}
 	}
 	b.producers.Add(to, 1)

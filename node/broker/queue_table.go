@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
 	"baton/node/broker/storage"
 	"baton/store/index"
@@ -218,6 +219,7 @@ func (t *queueTable) addLocked(name string) *storedQueue {
 		d.mu.Unlock()
 	}
 	t.byName[name] = d
+	t.b.queueCount.Hold(name)
 	if t.b.durables.IsAbandoned(name) {
 		t.b.durables.SchedulePurge(name)
 	}
@@ -258,6 +260,7 @@ func (t *queueTable) dropQueue(d *storedQueue) {
 		})
 	}
 	delete(t.byName, d.name)
+	t.b.queueCount.Release(d.name, capacity.NoPriority)
 	if !destination.Internal(d.name) {
 		t.noteChange(d.name, false)
 		t.b.directory.RemoveReference(destination.QueueNamed(d.name))

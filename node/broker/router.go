@@ -116,7 +116,8 @@ func (r *router) checkCopies() error {
 }
 
 // resolveTargets finds the queues and subscribers for a message that already has its ID. The caller
-// must call reset afterwards, also on failure. Errors: ErrDestination, ErrMessageSize.
+// must call reset afterwards, also on failure. Errors: ErrDestination, ErrMessageSize, and ErrFull for
+// too many queues.
 func (r *router) resolveTargets(to []destination.Destination, m *record.Message) (err error) {
 	original := ""
 	if len(to) > 1 {
@@ -140,7 +141,7 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 		return err
 	}
 	r.applyQueuePolicies(m)
-	return nil
+	return r.b.queueCount.reserveTargets(&r.staged.Proposal, r.targets, m.Priority)
 }
 
 // addDestination adds the queue or the subscribers of one destination, without following routes.

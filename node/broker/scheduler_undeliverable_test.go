@@ -155,11 +155,12 @@ func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
-			log.Hold()
 			b := log.Broker(t, func(c *broker.Config) { c.TransactionBytes = transactionMax })
 			c := attach(t, b)
-			require.NoError(t, c.sess.Begin("t", ""))
 			to, n := queueNamed(strings.Repeat("q", destination.NameMax)), 0
+			c.publishAs(t, to[0].Name, m.Priority, "a new queue would need a reservation for each message")
+			log.Hold()
+			require.NoError(t, c.sess.Begin("t", ""))
 			var err error
 			for ; err == nil; n++ {
 				err = c.sess.Send(to, m, "t", "")

@@ -312,6 +312,8 @@ func (s *Session) Drain() error {
 // server can confirm the subscription in between.
 func (s *Session) Start(sub *Subscription) {
 	sub.from.attachQueues()
+	sub.claim.release()
+	sub.claim = nil
 	s.subs.add(sub)
 }
 

@@ -25,7 +25,8 @@ type storedQueue struct {
 	// dispatcher.mu guards these fields.
 	producers       int // open JMS producers
 	deletion        deletion
-	attachRequested bool // the applier has scheduled attachWildcards
+	attachRequested bool   // the applier has scheduled attachWildcards
+	counted         uint16 // one bit for each priority that onEnqueued has reported to Broker.queueCount
 }
 
 // deletion is the reason why a queue is being deleted.
@@ -78,6 +79,10 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 	defer d.mu.Unlock()
 	if d.state == closed {
 		return false
+	}
+	if d.counted&(1<<priority) == 0 {
+		d.counted |= 1 << priority
+		d.b.queueCount.SetStored(d.name, priority, true)
 	}
 	m := &e.Message
 	entry := queue.Entry{Sequence: seq, Position: at, Size: size, Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}

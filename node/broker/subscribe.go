@@ -101,6 +101,11 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 		sub.from, err = s.newBrowser(sub, o)
 		return err
 	}
+	claim, err := s.b.queueCount.reserveSources(o.From)
+	if err != nil {
+		return err
+	}
+	sub.claim = claim
 	for _, d := range o.From {
 		if s.joinsGroup(d) {
 			s.b.durables.AddMember(&sub.member, d.Name)
@@ -111,6 +116,7 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 		err = s.Durables.RegisterSelectors(&sub.member, o.From, o.Selector)
 	}
 	if err != nil {
+		claim.release()
 		s.b.durables.RemoveMember(&sub.member)
 		return err
 	}

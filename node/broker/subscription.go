@@ -83,6 +83,7 @@ type Subscription struct {
 	selector subscriptionSelector
 	from     source
 	member   durable.Member
+	claim    *queueClaim // the queues that Session.Start may create; nil afterwards
 	pulls    struct {
 		sync.Mutex
 		last uint64 // number of the latest pull request

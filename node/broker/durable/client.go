@@ -205,12 +205,19 @@ func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector)
 		if d == nil && n >= c.table.cfg.Max {
 			return nil, limit.Errorf("--max-durable-subscriptions", "%w: the cluster already has the maximum of %d durable subscriptions; remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, n)
 		}
+		if d == nil {
+			err := c.table.queues.CheckRoom(queueName(&want, 0))
+			if err != nil {
+				return nil, err
+			}
+		}
 		memory, err := c.table.cfg.SelectorMemory.ReserveToStore(s, strings.Count(want.Destination, ",")+1)
 		if err != nil {
 			return nil, err
 		}
 		compiled := compiledSelector{selector: s, memory: memory}
-		if err := c.proposeRecord(id, record.TypeSubscribe, want.AppendTo, compiled); err != nil {
+		err = c.proposeRecord(id, record.TypeSubscribe, want.AppendTo, compiled)
+		if err != nil {
 			return nil, err
 		}
 	}

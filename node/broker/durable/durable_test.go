@@ -26,6 +26,8 @@ type core struct {
 }
 
 func (*core) FindStored(func(string) bool) []string { return nil }
+func (*core) CheckRoom(string) error                { return nil }
+
 func (*core) Abandon(string)                        {}
 func (*core) HasUnsettled(string) bool              { return false }
 func (*core) Activity(string) (exists, active bool) { return false, false }

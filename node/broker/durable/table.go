@@ -35,6 +35,8 @@ type Queues interface {
 	// FindStored returns the names of the queues from earlier terms that satisfy a condition. It may
 	// omit queues that are loaded.
 	FindStored(wanted func(name string) bool) []string
+	// CheckRoom returns ErrFull if a queue does not exist and cannot be created.
+	CheckRoom(queue string) error
 	// Abandon makes each further message in the queue trigger [Table.SchedulePurge].
 	Abandon(queue string)
 	// HasUnsettled reports whether a prepared transaction, an ack or a dead letter is in progress.
@@ -126,14 +128,20 @@ type subscription struct {
 	compiled compiledSelector
 }
 
+// queueName returns the name of the queue for a subscription whose record has this position.
+func queueName(s *record.Subscribe, at record.Position) string {
+	if s.ClientID == "" {
+		return s.Name
+	}
+	return destination.Durable(s.ClientID, s.Name, uint64(at))
+}
+
 func (ds *Table) newSubscription(d index.Subscription) *subscription {
-	x := &subscription{Subscribe: d.Subscribe, queue: d.Name}
+	x := &subscription{Subscribe: d.Subscribe, queue: queueName(&d.Subscribe, d.Position)}
 	for name := range strings.SplitSeq(d.Destination, ",") {
 		x.topics = append(x.topics, destination.TopicNamed(name))
 	}
-	if d.ClientID != "" {
-		x.queue = destination.Durable(d.ClientID, d.Name, uint64(d.Position))
-	} else {
+	if d.ClientID == "" {
 		x.groups = ds.cfg.Routes.Groups(d.Name)
 	}
 	return x

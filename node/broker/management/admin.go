@@ -165,8 +165,15 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 			return nil
 		}
 	}
+	before := w.p.Resources()
+	err = a.router.ReserveQueue(w.p, to)
+	if err != nil {
+		w.skipMessage(err.Error())
+		return nil
+	}
 	removed, ok := w.withdrawMessage(r, e)
 	if !ok {
+		w.p.ReleaseSince(before)
 		return nil
 	}
 	message.UnmarkUnrouted(&m, destination.QueueNamed(to))

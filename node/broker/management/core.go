@@ -114,6 +114,8 @@ type SubscriberStatus struct {
 type Router interface {
 	// CheckQueue returns ErrDestination unless name is the valid name of a single queue.
 	CheckQueue(name string) error
+	// ReserveQueue returns ErrFull if a queue does not exist and cannot be created. Otherwise p may create it.
+	ReserveQueue(p *proposal.Proposal, name string) error
 	// OriginalQueue returns the queue that a dead letter came from, or "" if it is unknown.
 	OriginalQueue(m *record.Message) string
 	// Deadline returns the expiry of a message that enters a queue now, in Unix milliseconds.

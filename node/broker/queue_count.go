@@ -1,0 +1,151 @@
+package broker
+
+import (
+	"math"
+	"sync"
+	"unique"
+
+	"baton/node/broker/capacity"
+	"baton/node/broker/destination"
+	"baton/node/broker/proposal"
+	"baton/node/broker/worklist"
+)
+
+// queueCount enforces Config.Queues. An operation that may create a queue reserves it first. Queues that
+// are stored or declared, and those for dead letters, count but are never refused. The queue of a durable
+// subscription or a consumer group is checked only when the subscription is created.
+type queueCount struct {
+	*capacity.Queues
+	b      *Broker
+	stored *worklist.List[*queueClaim] // claims whose messages the applier may not have reported yet
+
+	countStoredOnce sync.Once
+}
+
+func newQueueCount(b *Broker) *queueCount {
+	return &queueCount{
+		Queues: capacity.NewQueues(b.cfg.Queues),
+		b:      b,
+		stored: worklist.New[*queueClaim](),
+	}
+}
+
+// countStored counts the queues of earlier terms. It runs before the first reservation, so that the start
+// of a leader does not wait for it.
+func (l *queueCount) countStored() {
+	snapshot := l.b.store.Index().SnapshotQueues()
+	defer snapshot.Release()
+	for _, level := range snapshot.FindNames(destination.Consumable) {
+		name, priority := destination.SplitLevel(level)
+		l.UpdateStored(name, priority, func() bool {
+			_, exists := l.b.store.Index().Queue(level)
+			return exists
+		})
+	}
+}
+
+// A queueClaim holds reservations for queues that may not exist yet. It is a proposal.Resource.
+type queueClaim struct {
+	limit    *queueCount
+	priority []uint8 // for each name
+	names    []unique.Handle[string]
+}
+
+// reserve adds a queue to a claim, which may be nil, and returns the claim. Error: ErrFull.
+func (l *queueCount) reserve(c *queueClaim, name string, priority uint8) (*queueClaim, error) {
+	l.countStoredOnce.Do(l.countStored)
+	shared := unique.Make(name) // all messages of a transaction share one copy
+	err := l.Reserve(shared.Value(), priority)
+	if err != nil {
+		return c, err
+	}
+	if c == nil {
+		c = &queueClaim{limit: l}
+	}
+	c.names = append(c.names, shared)
+	c.priority = append(c.priority, priority)
+	return c, nil
+}
+
+// release ends the reservations of a claim, which may be nil.
+func (c *queueClaim) release() {
+	if c == nil {
+		return
+	}
+	for i, name := range c.names {
+		c.limit.Release(name.Value(), c.priority[i])
+	}
+}
+
+// End implements proposal.Resource. The reservations for stored messages last until their queues exist.
+func (c *queueClaim) End(o Outcome) {
+	if o.Stored() {
+		c.limit.stored.Add(c)
+	} else {
+		c.release()
+	}
+}
+
+// runReleases releases the claims of stored messages after they are applied, until the term ends.
+func (l *queueCount) runReleases() {
+	l.stored.Run(l.b.term.Context(), math.MaxInt, func(claims []*queueClaim) bool {
+		l.b.store.CatchUp()
+		for _, c := range claims {
+			c.release()
+		}
+		return true
+	})
+}
+
+// isSubscribed reports whether a queue belongs to a durable subscription or a consumer group.
+func (l *queueCount) isSubscribed(name string) bool {
+	return destination.Internal(name) || l.b.durables.QueueOf("", name) != ""
+}
+
+// reserveTargets reserves the queues and priorities that a message would create, and attaches the
+// reservations to p. On failure it reserves nothing. Error: ErrFull.
+func (l *queueCount) reserveTargets(p *proposal.Proposal, targets []target, priority uint8) error {
+	var c *queueClaim
+	for i := range targets {
+		name := targets[i].queue
+		if destination.Internal(name) || l.IsStored(name, priority) || l.isSubscribed(name) {
+			continue
+		}
+		_, level := destination.SplitLevel(l.b.levelFor(name, priority))
+		if l.IsStored(name, level) {
+			continue
+		}
+		var err error
+		c, err = l.reserve(c, name, level)
+		if err != nil {
+			c.release()
+			return err
+		}
+	}
+	if c != nil {
+		p.Attach(c)
+	}
+	return nil
+}
+
+// reserveSources reserves the queues that a consumer would create. The result may be nil. Error: ErrFull.
+func (l *queueCount) reserveSources(from []destination.Destination) (c *queueClaim, err error) {
+	for _, d := range from {
+		if d.Kind != destination.Queue || d.Pattern || l.isSubscribed(d.Name) {
+			continue
+		}
+		c, err = l.reserve(c, d.Name, capacity.NoPriority)
+		if err != nil {
+			c.release()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// check returns ErrFull if a queue does not exist and cannot be created now.
+func (l *queueCount) check(name string) error {
+	c, err := l.reserve(nil, name, capacity.NoPriority)
+	c.release()
+	return err
+}
