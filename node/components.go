@@ -123,6 +123,7 @@ func (n *Node) newStatusCollector() *status.Collector {
 		MemoryLimits: adminapi.ClientMemory{
 			Bodies: limits.Server.BodyMemory, Outputs: limits.Server.OutputMemory, Transactions: limits.Broker.TransactionMemory,
 			Topics: limits.Broker.MemoryBytes, Proposals: limits.Broker.ProposalBytes, Waiting: limits.Broker.WaitingBytes,
+			Connections: limits.Broker.ConnectionBytes,
 		},
 		Store: n.store, Applier: n.applier, ZooKeeper: n.zk, Snapshot: n.group.Snapshot, Roles: &n.state,
 		Parts: status.Parts{

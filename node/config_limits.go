@@ -41,7 +41,7 @@ func (l Limits) Within(memory int64) Limits {
 		return l
 	}
 	for _, budget := range []*int64{&l.Server.BodyMemory, &l.Server.OutputMemory, &l.Broker.TransactionMemory,
-		&l.Broker.MemoryBytes, &l.Broker.ProposalBytes, &l.Broker.WaitingBytes} {
+		&l.Broker.MemoryBytes, &l.Broker.ProposalBytes, &l.Broker.WaitingBytes, &l.Broker.ConnectionBytes} {
 		*budget = max(*budget>>20*(memory>>20)/(referenceMemory>>20)<<20, budgetMin)
 	}
 	l.Broker.SelectorBytes = min(l.Broker.SelectorBytes, max(memory>>25, 1)<<20) // 1/32 of the memory
@@ -124,6 +124,7 @@ func (l Limits) validate() (errs []error) {
 		{"transaction-memory", size, b.TransactionMemory, 0},
 		{"topic-memory", size, b.MemoryBytes, 0},
 		{"proposal-memory", size, b.ProposalBytes, 0},
+		{"connection-memory", size, b.ConnectionBytes, 0},
 		{"waiting-memory", size, b.WaitingBytes, 0},
 		{"selector-memory", size, b.SelectorBytes, 0},
 	} {

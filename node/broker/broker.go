@@ -21,6 +21,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/quota"
 	"baton/node/broker/resends"
 	"baton/node/broker/scheduler"
 	"baton/node/broker/selector"
@@ -90,6 +91,9 @@ type Broker struct {
 	consumed      atomic.Uint64
 	subscriptions atomic.Int64
 
+	connections *quota.Budget
+	throttled   throttledConsumers
+
 	dropLog, limitLog *logsummary.Summary
 	dispatched        chan struct{} // wakes runPeriodicChecks
 }
@@ -115,6 +119,7 @@ func New(cfg Config) (*Broker, error) {
 	b.storeLimit = capacity.NewStore(b.term, b.cfg.StoreBytes)
 	b.wideSends = semaphore.NewWeighted(wideSendsMax)
 	b.proposals = proposal.NewMemory(b.cfg.ProposalBytes)
+	b.connections = quota.NewBudget(b.cfg.ConnectionBytes)
 	b.skipped.Max = skippedBytes
 	b.cached.Max, b.inMemory.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes
 	b.groups.Max = b.cfg.IdleGroups
@@ -169,6 +174,7 @@ type Stats struct {
 	BlockedProposals int    // sessions that wait for proposal memory
 	TransactionBytes int64  // memory held by open transactions
 	WaitingBytes     int64  // memory held by blocked sends
+	ConnectionBytes  int64  // memory that connections keep between frames
 	StoreFull        string // explanation if the store limit blocks producers; otherwise ""
 }
 
@@ -187,6 +193,8 @@ func (b *Broker) Stats() Stats {
 		Unrouted:      b.unrouted.Load(),
 
 		SelectorBytes: b.selectorMemory.Used(), SelectorEvaluations: b.evaluations.Load(),
+
+		ConnectionBytes: b.connections.Used(),
 
 		BlockedBySubscribers: int(b.slow.blocked.Load()),
 		EvictedSubscribers:   b.slow.evicted.Load(),

@@ -43,6 +43,10 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		slices.Sort(w.queues)
 		w.queues = slices.Compact(w.queues) // overlapping patterns must not cause duplicates
 	}
+	const nameBytes = 16 // the names themselves belong to the queues
+	if err := s.Memory.Resize(&sub.memory, cap(w.queues)*nameBytes); err != nil {
+		return nil, err
+	}
 	return w, nil
 }
 
@@ -82,6 +86,17 @@ func (w *browser) deliverAll() bool {
 	w.memory.mu.Lock()
 	all := w.memory.queue.InMemory()
 	w.memory.mu.Unlock()
+	// The list keeps the messages in memory even after they are consumed.
+	size := 0
+	for _, m := range all {
+		size += message.MemorySize(m.Content)
+	}
+	account := w.sub.session.Memory
+	if err := account.Reserve(size); err != nil {
+		w.sub.client.Evict(err.Error())
+		return false
+	}
+	defer account.Add(-size)
 	for _, m := range all {
 		if !w.Deliver("", m.Content, m.Entry) {
 			return false

@@ -44,6 +44,10 @@ type Limits struct {
 	Consumers   int // total consumers, counted once per queue; default 250000
 	PrefetchMax int // largest prefetch; a larger request is lowered; default 32768
 
+	// ConnectionBytes is the memory for what connections keep between frames; see package quota. The
+	// default is 256 MiB.
+	ConnectionBytes int64
+
 	MemoryBytes   int64 // total size of in-memory queues; default 256 MiB
 	ProposalBytes int64 // total size of uncommitted proposals; default 256 MiB
 	WaitingBytes  int64 // total size of blocked sends; default 256 MiB
@@ -127,6 +131,7 @@ func (c Config) WithDefaults() Config {
 	c.TransactionTimeout = cmp.Or(c.TransactionTimeout, 10*time.Minute)
 	c.MemoryBytes, c.ProposalBytes, c.WaitingBytes = cmp.Or(c.MemoryBytes, 256<<20), cmp.Or(c.ProposalBytes, 256<<20), cmp.Or(c.WaitingBytes, 256<<20)
 	c.SelectorBytes = cmp.Or(c.SelectorBytes, 64<<20)
+	c.ConnectionBytes = cmp.Or(c.ConnectionBytes, 256<<20)
 	c.Routes = cmp.Or(c.Routes, route.Default())
 	c.DecodedBodyMax = cmp.Or(c.DecodedBodyMax, BodyMax)
 	c.CronZone = cmp.Or(c.CronZone, "UTC")

@@ -72,7 +72,7 @@ func (s *Session) attachFeatures() {
 	b := s.b
 	s.Identity, s.XA, s.JMS, s.Shovel, s.Advisories = Identity{s}, XA{s}, JMS{s}, Shovel{s}, Advisories{s}
 	s.viewer = b.directory.NewViewer()
-	s.Temporaries = b.temporaries.NewOwner(s.ctx, &s.user)
+	s.Temporaries = b.temporaries.NewOwner(s.ctx, &s.user, s.Memory)
 	s.Durables = b.durables.NewClient(s.ctx, &s.user, sessionAdapter{s})
 	s.Schedules = Schedules{b.scheduler.NewClient(&s.user, sessionAdapter{s}), s}
 }

@@ -8,6 +8,15 @@ import (
 	"baton/node/broker/destination"
 )
 
+// ProducerBytes returns the memory that [Broker.AddProducer] keeps for a producer, without its queues.
+func ProducerBytes(to []destination.Destination) int {
+	size := sourceBytes
+	for _, d := range to {
+		size += sourceBytes + len(d.Name)
+	}
+	return size
+}
+
 // AddProducer counts a producer for monitoring. As in ActiveMQ, the producer creates its queues and
 // topics, and prevents their automatic removal. The list of destinations is empty for a producer
 // without a fixed destination. AddProducer does not retain the list. The caller must call remove

@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/durable"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/quota"
 	"baton/node/broker/selector"
 	"baton/node/broker/sendwait"
 	"baton/node/broker/temporary"
@@ -54,6 +55,8 @@ type Session struct {
 	XA          XA
 	JMS         JMS
 	Shovel      Shovel
+	// Memory is the account for what the connection keeps between frames. Any goroutine may use it.
+	Memory *quota.Account
 
 	b      *Broker
 	client Client
@@ -120,6 +123,7 @@ type pendingAnswer struct {
 func (b *Broker) NewSession(c Client) *Session {
 	s := &Session{b: b, client: c, deduplicated: new(atomic.Uint64), current: newBatch()}
 	s.ctx, s.cancel = context.WithCancel(b.term.Context())
+	s.Memory = b.connections.NewAccount()
 	s.blocked.init(s)
 	s.open.s = s
 	s.open.memory = new(atomic.Int64)
@@ -326,6 +330,7 @@ func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) 
 	sub.closeSelector()
 	s.b.durables.RemoveMember(&sub.member)
 	s.Durables.ReleaseSelectors(&sub.member)
+	sub.releaseMemory()
 	s.subs.remove(sub)
 }
 
@@ -367,6 +372,7 @@ func (s *Session) Leave(broken bool) error {
 		sub.from.detachQueues(why, queue.All)
 		sub.closeSelector()
 		s.b.durables.RemoveMember(&sub.member)
+		sub.releaseMemory()
 	}
 	s.Durables.ReleaseSelectors(members...)
 	return err
@@ -381,6 +387,7 @@ func (s *Session) Close(broken bool) error {
 	s.Abort()
 	s.Advisories.StopAll()
 	s.Temporaries.DeleteAll()
+	s.Memory.Close()
 	return err
 }
 

@@ -17,6 +17,8 @@ type SubscribeOptions struct {
 	Mode     Mode
 	Prefetch int // limit on unacknowledged messages; 0 means pull only
 	Data     any // caller's value, copied to Subscription.Data
+	// DataBytes is the variable part of the memory that Data keeps, such as a subscription ID.
+	DataBytes int
 
 	// Durable is the name of a durable subscription of the session's client ID, or empty.
 	Durable  string
@@ -55,6 +57,26 @@ type SubscribeOptions struct {
 // subscription, a consumer group or its selector may also return ErrClosed and errors from the
 // Proposer.
 func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
+	size := o.memorySize()
+	if err := s.Memory.Reserve(size); err != nil {
+		return nil, err
+	}
+	sub, err := s.newSubscription(o)
+	if err != nil {
+		s.Memory.Add(-size)
+		return nil, err
+	}
+	sub.memory += size
+	return sub, nil
+}
+
+// releaseMemory returns the memory of an ended subscription to its session. It is idempotent.
+func (c *Subscription) releaseMemory() {
+	c.session.Memory.Add(-c.memory)
+	c.memory = 0
+}
+
+func (s *Session) newSubscription(o SubscribeOptions) (*Subscription, error) {
 	if err := s.user.MayReceive(o.From); err != nil {
 		return nil, err
 	}

@@ -84,6 +84,7 @@ type Subscription struct {
 	from     source
 	member   durable.Member
 	claim    *queueClaim // the queues that Session.Start may create; nil afterwards
+	memory   int         // bytes charged to Session.Memory; used only by the connection's reader
 	pulls    struct {
 		sync.Mutex
 		last uint64 // number of the latest pull request
@@ -152,6 +153,7 @@ type queueConsumer struct {
 	d        *dispatcher
 	c        queue.Consumer
 	stall    management.StallDetector
+	unacked  unackedMemory
 	// pullRequested is true from a pull request until the next delivery attempt.
 	// It is guarded by d.mu.
 	pullRequested bool
@@ -275,6 +277,9 @@ func (p *queueConsumer) DeliveryState(tag uint64) (is, isNew bool) {
 
 // Reserve implements queue.Credit.
 func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
+	if !p.mayDeliver() {
+		return false
+	}
 	if p.of != nil {
 		pulled := p.pullRequested
 		p.pullRequested = false
@@ -285,6 +290,7 @@ func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
 
 // Settled implements queue.Credit.
 func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
+	p.releaseDeliveries(n)
 	if p.of != nil {
 		p.of.ReduceInFlight(n)
 	}
@@ -292,6 +298,7 @@ func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 
 func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
+	p.chargeDelivery(x.Content.ID)
 	redelivered, inherited := message.RedeliveryFlags(x.Content)
 	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag, Advisory: p.d.role.onDelivery(x),
 		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size,

@@ -216,6 +216,7 @@ func resetMemoryDefaults(flags *pflag.FlagSet) {
 		"transaction-memory": l.Broker.TransactionMemory, "topic-memory": l.Broker.MemoryBytes,
 		"proposal-memory": l.Broker.ProposalBytes, "waiting-memory": l.Broker.WaitingBytes,
 		"selector-memory":      l.Broker.SelectorBytes,
+		"connection-memory":    l.Broker.ConnectionBytes,
 		"max-transaction-size": l.Broker.TransactionBytes,
 	} {
 		if f := flags.Lookup(name); f != nil {

@@ -79,6 +79,8 @@ func newLimitFlags(l *node.Limits) limitFlags {
 	f.IntVar(&s.MaxProperties, "max-properties", s.MaxProperties, "maximum number of properties of a JMS message, up to 10000")
 	size(&s.MaxPropertiesSize, "max-properties-size", "maximum total size of the properties of a JMS message, up to 8MiB")
 	size(&s.BodyMemory, "body-memory", "memory for receiving bodies larger than 64KiB; each body counts twice; at the limit, producers wait")
+	size(&b.ConnectionBytes, "connection-memory", "memory for consumers, producers, temporary destinations and "+
+		"unacknowledged deliveries; near the limit, prefetching pauses; at the limit, new ones are refused")
 	f.DurationVar(&s.ConnectTimeout, "connect-timeout", s.ConnectTimeout, "time limit for a new connection to send CONNECT")
 	f.DurationVar(&s.WriteTimeout, "write-timeout", s.WriteTimeout, "time after which a client that does not read is disconnected; 0 means no limit")
 	f.IntVar(&l.HeartBeatGrace, "heartbeat-grace", l.HeartBeatGrace, "number of heartbeat intervals after which a silent STOMP client is disconnected, from 2 to 1000")

@@ -426,6 +426,9 @@ const StallLimit = 3 * time.Second
 
 // ClientMemory is the memory currently used for clients, in bytes. Each field has its own limit.
 type ClientMemory struct {
+	// Connections covers consumers, producers, temporary destinations, unacknowledged deliveries and buffers.
+	Connections int64 `json:"connections"`
+
 	Bodies       int64 `json:"bodies"` // large message bodies being received
 	Transactions int64 `json:"transactions"`
 	Outputs      int64 `json:"outputs"` // buffered output in excess of 16 KiB per client

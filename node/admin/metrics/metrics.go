@@ -63,7 +63,7 @@ var (
 	rejectedConnections = newDesc("client_connections_refused_total", "Total number of client connections rejected by a connection limit since this node became leader.")
 	slowBlocked         = newDesc("topic_blocked_producers", "Number of producers blocked by a slow topic subscriber.")
 	slowEvicted         = newDesc("topic_subscribers_disconnected_total", "Total number of slow topic subscribers disconnected by policy since this node became leader.")
-	clientBytes         = newDesc("client_memory_bytes", "Memory used for clients in bytes, by use: bodies, transactions, outputs, topics, proposals, waiting or selectors.", "use")
+	clientBytes         = newDesc("client_memory_bytes", "Memory used for clients in bytes, by use: connections, bodies, transactions, outputs, topics, proposals, waiting or selectors.", "use")
 	evaluations         = newDesc("selector_evaluations_total", "Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
 	counter             = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, consumed, acked (consumed or otherwise removed), receipts, dropped, or unrouted (dropped by a forward-only route).", "event")
 	commits             = newDesc("store_events_total", "Total number of write-ahead log operations, by event: batch, flush or commit.", "event")
@@ -124,7 +124,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	count(slowEvicted, s.Clients.EvictedSubscribers)
 	count(evaluations, s.Clients.SelectorEvaluations)
 	m := s.Clients.Memory
-	for use, v := range map[string]int64{"bodies": m.Bodies, "transactions": m.Transactions, "outputs": m.Outputs, "topics": m.Topics, "proposals": m.Proposals, "waiting": m.Waiting, "selectors": m.Selectors} {
+	for use, v := range map[string]int64{"connections": m.Connections, "bodies": m.Bodies, "transactions": m.Transactions, "outputs": m.Outputs, "topics": m.Topics, "proposals": m.Proposals, "waiting": m.Waiting, "selectors": m.Selectors} {
 		gauge(clientBytes, float64(v), use)
 	}
 	for event, v := range map[string]uint64{"enqueued": s.Counters.Enqueued, "acked": s.Counters.Acked, "consumed": s.Counters.Consumed,

@@ -89,6 +89,7 @@ func (c *Collector) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 	for _, x := range []adminapi.Utilization{
 		{Used: m.Bodies, Limit: l.Bodies}, {Used: m.Outputs, Limit: l.Outputs}, {Used: m.Transactions, Limit: l.Transactions},
 		{Used: m.Topics, Limit: l.Topics}, {Used: m.Proposals, Limit: l.Proposals}, {Used: m.Waiting, Limit: l.Waiting},
+		{Used: m.Connections, Limit: l.Connections},
 	} {
 		if u.Memory.Limit == 0 || float64(x.Used)/float64(x.Limit) > float64(u.Memory.Used)/float64(u.Memory.Limit) {
 			u.Memory = x

@@ -31,6 +31,12 @@ type node[V comparable] struct {
 	values   []V
 }
 
+// TreeBytes returns the memory in bytes that a [Tree] needs for a name that shares no level with others.
+func TreeBytes(name string) int {
+	const levelBytes = 512 // a node, its map of children and its entry in the inverted index
+	return levelBytes * (1 + strings.Count(name, "."))
+}
+
 // Len returns the number of values in the tree.
 func (t *Tree[V]) Len() int { return t.size }
 

@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/jms"
 	"baton/node/broker/limit"
 	"baton/node/broker/message"
+	"baton/node/broker/quota"
 	"baton/node/broker/term"
 	"baton/store/record"
 )
@@ -22,13 +23,14 @@ type Owner struct {
 	table   *Table
 	ctx     context.Context
 	user    *access.Identity
+	memory  *quota.Account
 	aliases map[destination.Destination]*entry
 }
 
 // NewOwner returns the owner for a connection. Its methods stop waiting when ctx ends. They read user,
-// which the connection may change between calls.
-func (t *Table) NewOwner(ctx context.Context, user *access.Identity) *Owner {
-	return &Owner{table: t, ctx: ctx, user: user}
+// which the connection may change between calls. The destinations are charged to memory.
+func (t *Table) NewOwner(ctx context.Context, user *access.Identity, memory *quota.Account) *Owner {
+	return &Owner{table: t, ctx: ctx, user: user, memory: memory}
 }
 
 // Await waits until the given temporary destinations exist. It waits only during the
@@ -61,7 +63,7 @@ func (o *Owner) Await(to []destination.Destination) {
 // Create creates a temporary destination with a client-chosen name. Its kind must be
 // RemoteTempQueue or RemoteTempTopic. Repeating the call in the same session has no effect. With
 // authentication, the first call for a connection ID waits for a commit. Errors:
-// ErrDestination, ErrClosed, and errors from the Proposer.
+// ErrDestination, ErrFull, ErrClosed, and errors from the Proposer.
 func (o *Owner) Create(d destination.Destination) (err error) {
 	if o.aliases[d] != nil {
 		return nil
@@ -79,8 +81,8 @@ func (o *Owner) Create(d destination.Destination) (err error) {
 }
 
 // Resolve resolves a session's alias to a broker-wide temporary destination, creating it on first
-// use. The name is random, so other clients can learn it only from a reply-to header. Error:
-// ErrDestination.
+// use. The name is random, so other clients can learn it only from a reply-to header. Errors:
+// ErrDestination, ErrFull.
 func (o *Owner) Resolve(d destination.Destination) (_ destination.Destination, err error) {
 	if d.Remote() {
 		return d, nil
@@ -110,9 +112,18 @@ func (o *Owner) MayReplyTo(d destination.Destination) error {
 	return nil
 }
 
+// memorySize returns the bytes that a temporary destination keeps, without its messages.
+func memorySize(alias destination.Destination) int {
+	const emptyBytes = 2 << 10
+	return emptyBytes + 2*len(alias.Name)
+}
+
 func (o *Owner) add(alias destination.Destination, name string, c *claim) (*entry, error) {
 	if len(o.aliases) >= o.table.perOwner {
 		return nil, limit.Errorf("--max-temporary-destinations", "%w: this connection already has the maximum of %d temporary destinations", brokererr.ErrDestination, len(o.aliases))
+	}
+	if err := o.memory.Reserve(memorySize(alias)); err != nil {
+		return nil, err
 	}
 	d := destination.Destination{Kind: destination.RemoteTempQueue, Name: name}
 	if alias.IsTopic() {
@@ -120,6 +131,7 @@ func (o *Owner) add(alias destination.Destination, name string, c *claim) (*entr
 	}
 	x := &entry{name: d, owner: o, audience: access.NewAudience(d, o.user.Login), claim: c, contents: o.table.open(d)}
 	if !o.table.add(x) {
+		o.memory.Add(-memorySize(alias))
 		return nil, fmt.Errorf("%w: another connection owns the temporary destination %s", brokererr.ErrDestination, alias)
 	}
 	if o.aliases == nil {
@@ -136,6 +148,7 @@ func (o *Owner) Delete(d destination.Destination) bool {
 	if x != nil {
 		delete(o.aliases, d)
 		o.table.remove(x)
+		o.memory.Add(-memorySize(d))
 	}
 	return x != nil
 }

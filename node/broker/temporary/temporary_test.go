@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
 	"baton/node/broker/directory"
+	"baton/node/broker/quota"
 	"baton/node/broker/temporary"
 )
 
@@ -26,28 +27,28 @@ func TestClaimOutlivesConnectionAndTerm(t *testing.T) {
 		return temporary.NewTable(log.Term(t), directory.New(1), func(destination.Destination) temporary.Contents { return contents{func() {}} }, 1)
 	}
 	table := newTable()
-	ann := table.NewOwner(t.Context(), &access.Identity{Login: "ann"})
+	ann := table.NewOwner(t.Context(), &access.Identity{Login: "ann"}, newAccount())
 	require.NoError(t, ann.Create(reply))
-	_, err := table.NewOwner(t.Context(), &access.Identity{Login: "ann"}).OpenToReceive(reply)
+	_, err := table.NewOwner(t.Context(), &access.Identity{Login: "ann"}, newAccount()).OpenToReceive(reply)
 	require.ErrorIs(t, err, brokererr.ErrDestination, "only the creating connection may receive")
 	ann.DeleteAll()
 	_, err = table.Find(reply)
 	require.ErrorIs(t, err, brokererr.ErrNoTemporary)
 
 	table = newTable()
-	require.ErrorIs(t, table.NewOwner(t.Context(), &access.Identity{Login: "bob"}).Create(reply), brokererr.ErrDestination)
-	require.NoError(t, table.NewOwner(t.Context(), &access.Identity{Login: "ann"}).Create(reply))
+	require.ErrorIs(t, table.NewOwner(t.Context(), &access.Identity{Login: "bob"}, newAccount()).Create(reply), brokererr.ErrDestination)
+	require.NoError(t, table.NewOwner(t.Context(), &access.Identity{Login: "ann"}, newAccount()).Create(reply))
 }
 
 func TestCreationWaitsUntilRemovalIsAnnounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, resume := directory.New(1), make(chan struct{})
 		table := temporary.NewTable(brokertest.NewLog().Term(t), dir, func(destination.Destination) temporary.Contents { return contents{func() { <-resume }} }, 1)
-		first, created := table.NewOwner(t.Context(), &access.Identity{}), make(chan error, 1)
+		first, created := table.NewOwner(t.Context(), &access.Identity{}, newAccount()), make(chan error, 1)
 		require.NoError(t, first.Create(reply))
 		go first.DeleteAll()
 		synctest.Wait()
-		go func() { created <- table.NewOwner(t.Context(), &access.Identity{}).Create(reply) }()
+		go func() { created <- table.NewOwner(t.Context(), &access.Identity{}, newAccount()).Create(reply) }()
 		synctest.Wait()
 		require.Empty(t, created)
 		close(resume)
@@ -55,3 +56,5 @@ func TestCreationWaitsUntilRemovalIsAnnounced(t *testing.T) {
 		require.True(t, dir.Contains(reply))
 	})
 }
+
+func newAccount() *quota.Account { return quota.NewBudget(1 << 20).NewAccount() }

@@ -89,8 +89,10 @@ func (c *conn) ServeClient() error {
 		case c.client == nil:
 			err = c.handleBeforeLogin(cmd)
 		default:
-			c.trackReplay(cmd)
-			err = c.handleCommand(cmd)
+			err = c.trackReplay(cmd)
+			if err == nil {
+				err = c.handleCommand(cmd)
+			}
 		}
 		switch {
 		case err == nil:

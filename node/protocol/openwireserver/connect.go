@@ -79,9 +79,9 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 		c.Session.Shovel.EnableMigration() // the client is "baton queue migrate"
 	}
 	x.Password = ""
-	c.client, c.connected, c.replay, c.branches = x, time.Now(), replayTracker{}, xaBranches{}
+	c.client, c.connected = x, time.Now()
 	if x.FailoverReconnect {
-		c.replay = replayTracker{remaining: c.Config().Broker.Limits().Transactions, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]bool{}}
+		c.replay = replayTracker{remaining: c.Config().Broker.Limits().Transactions, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]uint64{}}
 	}
 	c.Session.JMS.OnExpiry(func(why error) { c.Evict(why.Error()) }) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
 	c.ReadTimeout = 2 * c.format.Inactivity
@@ -138,7 +138,7 @@ func (c *conn) logOut(last int64) error {
 	c.Session.Advisories.StopAll()
 	c.Session.Temporaries.DeleteAll()
 	c.removeProducers(anyProducer)
-	clear(c.windows)
+	c.forgetTransactions()
 	clear(c.trackers)
 	c.client, c.loggedOut = nil, true
 	return nil

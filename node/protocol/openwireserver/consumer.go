@@ -39,8 +39,9 @@ type consumer struct {
 	pullTimer *time.Timer           // timeout of the latest pull request; nil if it has none
 	lastPull  *openwire.MessagePull // latest pull request; nil before the first
 
-	refusals map[int64]uint64 // unmatched acknowledgements: maps a broker sequence number to a hash of the transaction ID
-	lastTag  atomic.Uint64    // tag of the latest delivery; written by any goroutine
+	refusals       map[int64]uint64 // unmatched acknowledgements: maps a broker sequence number to a hash of the transaction ID
+	refusalsMemory int              // bytes charged for the refusals
+	lastTag        atomic.Uint64    // tag of the latest delivery; written by any goroutine
 }
 
 // handleConsumerInfo creates a consumer. It accepts a duplicate ID, because failover clients replay
@@ -72,6 +73,7 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 		Browse: x.Browser, BrowseAhead: co.prefetch, NoLocal: x.NoLocal, Exclusive: x.Exclusive, Priority: int(x.Priority), Pending: -1,
 	}
 	o.ClientRedelivers = true
+	o.DataBytes = 3*len(co.ID) + len(co.from.PhysicalName) // a pull request also holds the ID
 	if !slices.ContainsFunc(from, destination.Destination.IsTopic) {
 		o.Durable = "" // ActiveMQ ignores the subscription name of a queue consumer
 	}
@@ -137,11 +139,22 @@ func (c *conn) removeConsumer(co *consumer, last int64) {
 	co.credit.Unlock()
 	co.setPullTimeout(0, 0)
 	c.StopDelivery(&co.Consumer)
+	co.releaseMemory()
 	if last == lastUnknown {
 		c.Session.Unsubscribe(co.sub)
 		return
 	}
 	c.Session.JMS.UnsubscribeAt(co.sub, c.deliveryTag(last))
+}
+
+// releaseMemory releases the memory of the consumer's delivery history. No delivery may follow.
+func (co *consumer) releaseMemory() {
+	r := &co.redelivery
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	co.conn.Session.Memory.Add(-co.refusalsMemory - len(r.padded)*tagRangeBytes)
+	co.refusalsMemory = 0
+	r.padded = nil
 }
 
 // appendDelivery appends a MessageDispatch. A dispatch without a message marks the end of a browse

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"baton/node/broker"
+	"baton/node/broker/quota"
 	"baton/node/protocol/openwire"
 	"baton/node/protocol/openwireserver/deliverymode"
 )
@@ -73,7 +74,7 @@ func (r *redelivery) handle(e deliverymode.Event) {
 // probing reports whether the consumer is in probing mode. The caller holds mu.
 func (r *redelivery) probing() bool { return r.state.Mode() == deliverymode.Probing }
 
-// tagSet holds delivery tags as ranges. It drops the oldest range when it is full.
+// tagSet holds delivery tags as ranges. It drops the oldest range when it is full or out of memory.
 type tagSet []tagRange
 
 type tagRange struct{ first, last uint64 }
@@ -81,13 +82,18 @@ type tagRange struct{ first, last uint64 }
 // tagSetMax is the maximum number of ranges in a tagSet. It exceeds the largest prefetch.
 const tagSetMax = 1 << 15
 
-func (s *tagSet) add(tag uint64) {
+// tagRangeBytes is the memory charged for each range, including the spare capacity of its tagSet.
+const tagRangeBytes = 32
+
+func (s *tagSet) add(tag uint64, memory *quota.Account) {
 	n := len(*s)
 	if n > 0 && (*s)[n-1].last+1 == tag {
 		(*s)[n-1].last = tag
 		return
 	}
-	if n == tagSetMax {
+	if n == 0 {
+		memory.Add(tagRangeBytes)
+	} else if n == tagSetMax || memory.Reserve(tagRangeBytes) != nil {
 		*s = (*s)[1:]
 	}
 	*s = append(*s, tagRange{tag, tag})
@@ -212,7 +218,7 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 	padded := flag && d.Redeliveries == 0 && !r.noRetries
 	if m.RedeliveryCounter = int32(d.Redeliveries); padded {
 		m.RedeliveryCounter = 1
-		r.padded.add(d.Tag)
+		r.padded.add(d.Tag, co.conn.Session.Memory)
 	}
 	m.GroupFirstForConsumer = d.First
 	if alias {

@@ -17,19 +17,27 @@ type replayTracker struct {
 	open      map[openwire.TransactionID]*replayedTx
 
 	// A client can send a command twice, and the duplicate must not hide a missing command.
-	numbers map[int32]bool // IDs of the first numbersMax commands
+	numbers map[int32]uint64 // set of the first command IDs; each entry has one bit for each of 64 IDs
 	highest int32
+
+	memory int // bytes charged to the session
 }
 
-const numbersMax = 1 << 14
+// numbersMax is the maximum number of entries in replayTracker.numbers, enough for 16,384 consecutive IDs.
+const numbersMax = 1<<14/64 + 2
+
+// replayedTxBytes is the memory charged for each tracked transaction.
+const replayedTxBytes = 192 + idMax
 
 // isNew records a command ID and reports whether this is certainly its first use on this socket.
 func (r *replayTracker) isNew(number int32) bool {
 	isNew := number > r.highest
 	r.highest = max(r.highest, number)
 	if len(r.numbers) < numbersMax {
-		isNew = !r.numbers[number]
-		r.numbers[number] = true
+		entry := number >> 6
+		bit := uint64(1) << (number & 63)
+		isNew = r.numbers[entry]&bit == 0
+		r.numbers[entry] |= bit
 	}
 	return isNew
 }
@@ -44,12 +52,13 @@ type replayedTx struct {
 
 var errAckLost = errors.New("the transaction's acknowledgements may have been lost in a failover")
 
-// trackReplay records a command of a reconnected client. Call it before handling the command.
-func (c *conn) trackReplay(cmd openwire.Command) {
+// trackReplay records a command of a reconnected client. Call it before handling the command. An
+// error ends the connection.
+func (c *conn) trackReplay(cmd openwire.Command) error {
 	r, number := &c.replay, cmd.Base().CommandID
 	if r.remaining == 0 && len(r.open) == 0 {
 		r.numbers = nil
-		return
+		return c.keepOrDisconnect(&r.memory, 0)
 	}
 	isNew := r.isNew(number)
 	for _, t := range r.open {
@@ -67,6 +76,7 @@ func (c *conn) trackReplay(cmd openwire.Command) {
 	case *openwire.TransactionInfo:
 		c.trackReplayedTransaction(x)
 	}
+	return c.keepOrDisconnect(&r.memory, len(r.open)*replayedTxBytes)
 }
 
 func (c *conn) trackReplayedTransaction(x *openwire.TransactionInfo) {

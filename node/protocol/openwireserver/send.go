@@ -45,30 +45,49 @@ func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) (err error) {
 		return err
 	}
 	maximum := c.Config().MaxSubscriptions
-	if x.WindowSize > 0 {
+	if x.WindowSize > 0 && !c.windows[x.ProducerID] {
 		if len(c.windows) >= maximum {
 			return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d producers that set producerWindowSize", broker.ErrFull, len(c.windows))
 		}
+		if err := c.Session.Memory.Reserve(producerIDBytes(x.ProducerID)); err != nil {
+			return err
+		}
 		c.windows[x.ProducerID] = true
 	}
-	// Producers beyond the limit can send, but are not tracked. This bounds the memory per connection.
-	if c.producers[x.ProducerID] == nil && len(c.producers) < maximum {
-		c.producers[x.ProducerID] = c.Config().Broker.AddProducer(to)
+	// Producers beyond the limits can send, but are not tracked.
+	size := producerIDBytes(x.ProducerID) + broker.ProducerBytes(to)
+	if c.producers[x.ProducerID] == nil && len(c.producers) < maximum && c.Session.Memory.Reserve(size) == nil {
+		remove := c.Config().Broker.AddProducer(to)
+		c.producers[x.ProducerID] = func() {
+			remove()
+			c.Session.Memory.Add(-size)
+		}
 	}
 	return c.sendResponse(&x.BaseCommand)
 }
+
+// producerIDBytes returns the memory of a map entry whose key is id.
+func producerIDBytes(id openwire.ProducerID) int { return 128 + len(id.ConnectionID) }
 
 func (c *conn) removeProducer(id openwire.ProducerID) {
 	if remove := c.producers[id]; remove != nil {
 		remove()
 	}
 	delete(c.producers, id)
+	if c.windows[id] {
+		c.Session.Memory.Add(-producerIDBytes(id))
+	}
 	delete(c.windows, id)
 }
 
-// removeProducers removes the counted producers that satisfy a condition.
+// removeProducers removes the producers that satisfy a condition.
 func (c *conn) removeProducers(match func(openwire.ProducerID) bool) {
 	for id := range c.producers {
+		if match(id) {
+			c.removeProducer(id)
+		}
+	}
+	for id := range c.windows {
 		if match(id) {
 			c.removeProducer(id)
 		}

@@ -54,7 +54,9 @@ func (co *consumer) recordUnmatchedAck(x *openwire.MessageAck) (retried bool) {
 	if id == (openwire.MessageID{}) {
 		id = x.LastMessageID
 	}
-	if co.refusals == nil || len(co.refusals) >= refusalsMax {
+	const entryBytes = 48
+	noMemory := co.conn.Session.Memory.Resize(&co.refusalsMemory, len(co.refusals)*entryBytes) != nil
+	if co.refusals == nil || len(co.refusals) >= refusalsMax || noMemory {
 		co.refusals = map[int64]uint64{}
 	}
 	tx := maphash.String(co.conn.p.seed, transactionName(x.TransactionID))

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"strconv"
 
+	"baton/node/admin/problem"
 	"baton/node/broker/limit"
+	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
 
@@ -77,4 +79,22 @@ func (c *conn) handleTransaction(x *openwire.TransactionInfo) error {
 		return c.sendResponse(&x.BaseCommand)
 	}
 	return fmt.Errorf("unknown local transaction operation %d", x.Operation)
+}
+
+// forgetTransactions discards what the connection has recorded about its client's transactions.
+func (c *conn) forgetTransactions() {
+	c.Session.Memory.Add(-c.replay.memory - c.branches.memory)
+	c.replay = replayTracker{}
+	c.branches = xaBranches{}
+}
+
+// keepOrDisconnect changes the reservation *held to n bytes. It is for state without which the connection
+// cannot continue safely, so its error closes the socket.
+func (c *conn) keepOrDisconnect(held *int, n int) error {
+	err := c.Session.Memory.Resize(held, n)
+	if err == nil {
+		return nil
+	}
+	c.sendError(problem.Requests, &openwire.BaseCommand{}, err)
+	return connector.ErrDisconnected
 }

@@ -1,6 +1,7 @@
 package openwireserver
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -146,6 +147,21 @@ type xaBranches struct {
 	// every transaction that it has joined, even if another connection has committed it. The listed
 	// branches are rolled back when the connection reaches its transaction limit.
 	done []string
+
+	memory int // bytes charged to the session
+}
+
+// chargeBranches updates the memory of the lists in c.branches. An error ends the connection.
+func (c *conn) chargeBranches() error {
+	const entryBytes = 32
+	w := &c.branches
+	size := 0
+	for _, list := range [][]string{w.refused, w.done} {
+		for _, name := range list {
+			size += entryBytes + len(name)
+		}
+	}
+	return c.keepOrDisconnect(&w.memory, size)
 }
 
 // A branch that ends within replayWindow of a reconnection may be a replay that the transaction
@@ -166,6 +182,7 @@ func (c *conn) startBranch(x *openwire.TransactionInfo, name string) error {
 			return errUnexpected
 		}
 		c.branches.refused = append(c.branches.refused, name)
+		return cmp.Or(c.chargeBranches(), err)
 	}
 	return err
 }
@@ -190,11 +207,15 @@ func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
 		_ = c.joinTransaction(name, "")
 		return c.Session.FailTransaction(name, &xaException{xaRolledBack, c.withBeginError(errors.New("this connection could not join the XA transaction, so its sends and acknowledgements are not part of it"))})
 	}
-	if len(w.done) >= c.branchesMax() {
+	// The list also shrinks when memory is short, because most of its transactions have ended.
+	if len(w.done) >= c.branchesMax() || !c.Session.Memory.MayPrefetch() {
 		w.done = slices.DeleteFunc(w.done, func(n string) bool { return !c.Session.JMS.IsOpen(n) })
 	}
 	if c.client.FailoverReconnect && len(w.done) < c.branchesMax() {
 		w.done = append(w.done, name)
+		if err := c.chargeBranches(); err != nil {
+			return err
+		}
 	}
 	if c.client.FailoverReconnect && time.Since(c.connected) < replayWindow {
 		c.Session.XA.LimitReplayedBranch(name, replayTimeout)

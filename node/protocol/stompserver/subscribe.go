@@ -33,6 +33,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)
 	o.Data, co.durable, co.browser = &co.Consumer, o.Durable, o.Browse
+	o.DataBytes = len(id) + cap(co.prefix)
 	co.relay = o.Relay
 	if co.plain.Transformation, err = requestedTransformation(f, o.From); err != nil {
 		return err

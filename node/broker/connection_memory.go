@@ -1,0 +1,117 @@
+package broker
+
+import (
+	"sync"
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/sleep"
+)
+
+// The memory that is charged to Session.Memory, in bytes.
+const (
+	subscriptionBytes = 1536     // a subscription, including the state of its protocol
+	backlogBytes      = 1536     // the in-memory queue of a topic subscriber
+	browserBytes      = 24 << 10 // the goroutine of a browser, a page of the index, and one small message
+	sourceBytes       = 512      // each destination of a subscription or a producer
+	deliveryBytes     = 256      // an unacknowledged delivery, without its message ID
+)
+
+// memorySize returns the memory that a subscription with these options keeps, without its selector.
+func (o *SubscribeOptions) memorySize() int {
+	size := subscriptionBytes + o.DataBytes + len(o.Durable)
+	if o.Browse {
+		size += browserBytes
+	}
+	hasBacklog := false
+	for _, d := range o.From {
+		size += sourceBytes + 3*len(d.Name) // the name is also encoded for deliveries and for logs
+		if d.IsTopic() || d.Pattern {
+			size += destination.TreeBytes(d.Name)
+		}
+		hasBacklog = hasBacklog || d.IsTopic()
+	}
+	if hasBacklog {
+		size += backlogBytes
+	}
+	return size
+}
+
+// unackedMemory is the memory of one queueConsumer's unacknowledged deliveries. The lock of the consumer's
+// queue guards it.
+type unackedMemory struct {
+	count     int
+	bytes     int
+	throttled bool // the consumer waits for an acknowledgement or for memory
+}
+
+// mayDeliver reports whether the memory allows another delivery. A consumer without unacknowledged
+// messages always gets one. The caller holds p.d.mu.
+func (p *queueConsumer) mayDeliver() bool {
+	if p.unacked.count == 0 || p.sub.session.Memory.MayPrefetch() {
+		return true
+	}
+	p.unacked.throttled = true
+	p.sub.b.throttled.add(p)
+	return false
+}
+
+// chargeDelivery counts a delivery of the message with this ID. The caller holds p.d.mu.
+func (p *queueConsumer) chargeDelivery(id string) {
+	size := deliveryBytes + len(id)
+	p.unacked.count++
+	p.unacked.bytes += size
+	p.sub.session.Memory.Add(size)
+}
+
+// releaseDeliveries releases the average memory of n deliveries, and resumes a throttled consumer. n is
+// negative if a rollback has restored deliveries. The caller holds p.d.mu.
+func (p *queueConsumer) releaseDeliveries(n int) {
+	u := &p.unacked
+	size := n * deliveryBytes
+	if n > 0 {
+		size = u.bytes * n / max(u.count, n)
+	}
+	u.count -= n
+	u.bytes -= size
+	p.sub.session.Memory.Add(-size)
+	if u.throttled {
+		u.throttled = false
+		p.sub.b.term.Go(func() { p.Unblock() })
+	}
+}
+
+// throttleInterval is how often a throttled consumer checks whether other connections have freed memory.
+const throttleInterval = time.Second
+
+// throttledConsumers holds the consumers that wait for Config.ConnectionBytes. The zero value is empty.
+type throttledConsumers struct {
+	mu  sync.Mutex
+	set map[*queueConsumer]struct{} // nil unless a retry is scheduled
+}
+
+// add makes p retry its delivery within throttleInterval.
+func (t *throttledConsumers) add(p *queueConsumer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.set == nil {
+		t.set = map[*queueConsumer]struct{}{}
+		term := p.sub.b.term
+		term.Go(func() {
+			if sleep.For(term.Context(), throttleInterval) {
+				t.retryAll()
+			}
+		})
+	}
+	t.set[p] = struct{}{}
+}
+
+func (t *throttledConsumers) retryAll() {
+	t.mu.Lock()
+	set := t.set
+	t.set = nil
+	t.mu.Unlock()
+	for p := range set {
+		p.Unblock()
+	}
+}
