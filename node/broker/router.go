@@ -85,6 +85,8 @@ func newRouter(b *Broker, from *Session) *router {
 // message, unless addTo has moved them to a proposal.
 func (r *router) reset() {
 	r.staged.Reset()
+	r.fields = message.ReuseHeaders(r.fields)
+	r.message = record.Enqueue{}
 	r.targets, r.reservations, r.orderKeys = truncate(r.targets), truncate(r.reservations), truncate(r.orderKeys)
 	r.wait, r.copyBytes, r.counted, r.now = 0, 0, 0, time.Time{}
 }
@@ -94,6 +96,7 @@ func truncate[T any](list []T) []T {
 	if cap(list) > 256 {
 		return nil
 	}
+	clear(list)
 	return list[:0]
 }
 
@@ -268,7 +271,6 @@ func (r *router) addTo(p *messageBatch, m record.Message, hint int) error {
 		return err
 	}
 	p.takeResources(r.staged)
-	r.message = record.Enqueue{}
 	return nil
 }
 

@@ -67,11 +67,15 @@ func (d Destination) Remote() bool { return d.Kind >= RemoteTempQueue }
 // Parse is like [Append], but returns a new slice.
 func Parse(text string) ([]Destination, error) { return Append(nil, text) }
 
+// sharedBytesMax is the number of other bytes of a destination header that a parsed name may retain.
+const sharedBytesMax = 128
+
 // Append parses a comma-separated destination header and appends its distinct parts to dst. It
 // ignores surrounding spaces and tabs. A name without a prefix is a queue. An unknown prefix that
 // starts with a slash is an error. Error: ErrInvalid.
 func Append(dst []Destination, text string) ([]Destination, error) {
 	first := len(dst)
+	size := len(text)
 	for more := true; more; {
 		var part string
 		part, text, more = strings.Cut(text, ",")
@@ -84,6 +88,9 @@ func Append(dst []Destination, text string) ([]Destination, error) {
 		}
 		if len(dst)-first == PartsMax {
 			return dst[:first], tooLargef("a composite destination can have at most %d parts", PartsMax)
+		}
+		if size > len(d.Name)+sharedBytesMax {
+			d.Name = strings.Clone(d.Name)
 		}
 		dst = append(dst, d)
 	}

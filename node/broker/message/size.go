@@ -41,7 +41,12 @@ func CheckSize(m *record.Message) error {
 }
 
 // MemorySize returns the number of bytes charged for a message in an in-memory queue.
-func MemorySize(m *record.Message) int { return 256 + len(m.Body) + headerBytes(m.Headers) }
+func MemorySize(m *record.Message) int {
+	const overhead = 256
+	const ordinaryIDs = 64 // the part of the overhead that is for the IDs
+	ids := max(len(m.ID)+len(m.DedupID)-ordinaryIDs, 0)
+	return overhead + ids + len(m.Body) + headerBytes(m.Headers)
+}
 
 // headerBytes returns the memory that decoded headers take.
 func headerBytes(headers []record.HeaderField) (size int) {
@@ -54,3 +59,13 @@ func headerBytes(headers []record.HeaderField) (size int) {
 // CopiesMax is the maximum number of copies of one message. It bounds the memory and the time that a
 // node needs to apply one send.
 const CopiesMax = 200_000
+
+// ReuseHeaders empties a header buffer of a connection, so that an idle connection keeps no header text.
+// It returns nil for a large buffer.
+func ReuseHeaders(headers []record.HeaderField) []record.HeaderField {
+	if cap(headers) > 64 {
+		return nil
+	}
+	clear(headers)
+	return headers[:0]
+}

@@ -102,14 +102,30 @@ type bodyReader struct {
 	since         time.Time // when memory was last reserved for the current body
 	received      int       // bytes that Conn.Read has returned since the reservation
 	reservedBytes int64
+	buffered      bool // the connection has reserved bufferBytes
+}
+
+// bufferBytes is the memory for the largest buffers that a decoder keeps: 64 KiB each for the input, the
+// body, the raw headers and the parsed headers.
+const bufferBytes = 256 << 10
+
+// MayBuffer implements the decoders' MemoryLimiter. A client that has not logged in gets no large buffers.
+func (in *bodyReader) MayBuffer() bool {
+	if !in.buffered && in.info.Load() != nil {
+		in.buffered = in.Session.Memory.ReserveBuffers(bufferBytes)
+	}
+	return in.buffered
 }
 
 // Reserve implements the decoders' MemoryLimiter. It does not wait when it extends a reservation,
 // because two partly received bodies could then wait for each other.
 func (in *bodyReader) Reserve(n, held int) error {
 	defer in.exitOnPanic()
+	if in.info.Load() == nil { // a login frame is small, and a stranger must not delay the bodies of clients
+		return nil
+	}
 	// An OpenWire frame with a body of the maximum size can need more than the whole budget.
-	need, timeout := min(BodyCopies*int64(n), in.s.bodies.max), bodyMemoryTimeout
+	need, timeout := min(BodyCopies*int64(n), in.s.bodies.max-in.reservedBytes), bodyMemoryTimeout
 	if held > 0 {
 		timeout = 0
 	}

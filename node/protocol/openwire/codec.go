@@ -58,6 +58,9 @@ func Decode(frame []byte) (Command, error) {
 		return nil, fmt.Errorf("%w: type %d is not a command", ErrType, frame[0])
 	}
 	c := codec{Cursor: primitive.Cursor{Buf: frame[1:]}}
+	if _, isList := cmd.(*DataArrayResponse); isList {
+		c.elements = elementsMax - math.MaxInt16
+	}
 	cmd.visitFields(&c)
 	if err := c.End(); err != nil {
 		return nil, fmt.Errorf("cannot decode a command of type %d: %w", frame[0], err)
@@ -94,7 +97,12 @@ type codec struct {
 	writing   bool
 	omit      []byte // see AppendExcept
 	omittedAt int
+	elements  int // array elements that count against elementsMax
 }
+
+// elementsMax is the maximum number of array elements in a command other than a DataArrayResponse. Such
+// arrays list the brokers that a command has passed. An element of a few bytes can need 600 bytes of memory.
+const elementsMax = 64
 
 func (c *codec) visitMagic() {
 	const magic = "ActiveMQ"
@@ -299,6 +307,11 @@ func (c *codec) visitArray(v *[]Structure) {
 	n := int(int16(binary.BigEndian.Uint16(b)))
 	if n < 0 || n > len(c.Buf) {
 		c.Fail("an array of %d elements does not fit in the remaining %d bytes", n, len(c.Buf))
+		return
+	}
+	c.elements += n
+	if c.elements > elementsMax {
+		c.Fail("the arrays of the command have too many elements")
 		return
 	}
 	*v = []Structure{}

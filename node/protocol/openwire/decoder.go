@@ -12,6 +12,8 @@ import (
 const (
 	bufferMin = 4 << 10  // initial size of the read buffer
 	bufferMax = 64 << 10 // largest read buffer that is kept between frames
+	// bufferSmall replaces bufferMax if the MemoryLimiter allows no large buffer.
+	bufferSmall = 16 << 10
 
 	sizeLength   = 4                  // bytes in a frame's size prefix
 	headerLength = sizeLength + 1 + 5 // bytes in the size prefix, type number and BaseCommand
@@ -20,12 +22,15 @@ const (
 // Frame size limits in bytes for a client that has not logged in.
 const (
 	NegotiationMax = 4 << 10  // applies to the first frame, a WireFormatInfo
-	LoginMax       = 64 << 10 // applies until the client has sent ConnectionInfo
+	LoginMax       = 15 << 10 // applies until the client has sent ConnectionInfo
 )
 
-// MemoryLimiter bounds the memory that several decoders use for frames above 64 KiB. A decoder
+// MemoryLimiter bounds the memory that several decoders use for large frames. A decoder
 // reserves the memory before it reads such a frame.
 type MemoryLimiter interface {
+	// MayBuffer reports whether the decoder may keep a buffer of 64 KiB instead of 16 KiB. A frame is
+	// large if it exceeds that size. Once the result is true, it must not change.
+	MayBuffer() bool
 	// Reserve reserves n more bytes for a frame. `held` is the number of bytes already reserved.
 	// Reserve may block only if `held` is 0. After an error, [Decoder.Next] skips the frame.
 	Reserve(n, held int) error
@@ -41,7 +46,7 @@ type TooLargeError struct {
 	ResponseRequired bool
 	Size, Limit      int // frame size and its limit, in bytes
 	// Producer and Transaction are set only if the frame is a message and the limit exceeds
-	// LoginMax.
+	// 64 KiB.
 	Producer    ProducerID
 	Transaction TransactionID
 	// NoMemory is the error of the [MemoryLimiter] if it rejected a frame within the size limit.
@@ -83,10 +88,15 @@ func (d *Decoder) Limit(n int) { d.limit = n }
 // call [Decoder.Release] when it has finished decoding.
 func (d *Decoder) SetLimiter(r MemoryLimiter) { d.limiter = r }
 
+// isLarge reports whether n bytes exceed the size of the buffer that the decoder may keep.
+func (d *Decoder) isLarge(n int) bool {
+	return n > bufferMax || n > bufferSmall && d.limiter != nil && !d.limiter.MayBuffer()
+}
+
 // Release frees the memory of the last frame. The byte slices of that command must not be used
 // afterwards.
 func (d *Decoder) Release() {
-	if len(d.buf) > bufferMax {
+	if d.isLarge(len(d.buf)) {
 		rest := d.buf[d.begin:d.end]
 		d.buf = make([]byte, max(bufferMin, len(rest)))
 		d.begin, d.end = 0, copy(d.buf, rest)
@@ -136,7 +146,7 @@ func (d *Decoder) readFrame(n int) ([]byte, error) {
 	if n > d.limit {
 		return nil, d.rejectOversized(n, nil)
 	}
-	if d.limiter != nil && n > bufferMax {
+	if d.limiter != nil && d.isLarge(n) {
 		if err := d.limiter.Reserve(n, 0); err != nil {
 			return nil, d.rejectOversized(n, err)
 		}
@@ -159,12 +169,13 @@ func (d *Decoder) rejectOversized(n int, noMemory error) error {
 	}
 	b := d.buf[d.begin+sizeLength:]
 	e := &TooLargeError{Type: Type(b[0]), CommandID: int32(binary.BigEndian.Uint32(b[1:])), ResponseRequired: b[5] != 0, Size: n, Limit: d.limit, NoMemory: noMemory}
-	if m, is := newStructure(e.Type).(*Message); is && d.limit > LoginMax {
-		if err := d.fillBuffer(LoginMax); err != nil {
+	if m, is := newStructure(e.Type).(*Message); is && d.limit > bufferMax {
+		start := min(sizeLength+n, bufferMax)
+		if err := d.fillBuffer(start); err != nil {
 			return err
 		}
 		// Decode the leading fields that fit in the buffer.
-		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}})
+		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : start]}})
 		// The message ID follows the transaction ID on the wire, so its presence shows that the
 		// producer and transaction were decoded.
 		if m.MessageID == (MessageID{}) {
@@ -200,8 +211,12 @@ func (d *Decoder) fillBuffer(n int) error {
 			d.end = copy(d.buf, d.buf[d.begin:d.end])
 			d.begin = 0
 		}
-		if d.end == len(d.buf) || d.full && len(d.buf) < bufferMax {
-			bigger := make([]byte, min(2*len(d.buf), max(n, bufferMax)))
+		if d.end == len(d.buf) || d.full && !d.isLarge(2*len(d.buf)) {
+			size := 2 * len(d.buf)
+			if d.isLarge(size) {
+				size = min(size, n)
+			}
+			bigger := make([]byte, size)
 			copy(bigger, d.buf[:d.end])
 			d.buf = bigger
 		}

@@ -108,6 +108,8 @@ func (p *fixedLimiter) Reserve(n, _ int) error {
 	return nil
 }
 
+func (p *fixedLimiter) MayBuffer() bool { return true }
+
 func (p *fixedLimiter) Release(n int) { p.left += n }
 
 func TestLargeFramesReserveMemory(t *testing.T) {

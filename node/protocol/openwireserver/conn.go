@@ -93,6 +93,7 @@ func (c *conn) ServeClient() error {
 			if err == nil {
 				err = c.handleCommand(cmd)
 			}
+			clear(c.to)
 		}
 		switch {
 		case err == nil:

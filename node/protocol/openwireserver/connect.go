@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"baton/node/broker/jms/primitive"
+	"baton/node/broker/limit"
 	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
@@ -40,6 +41,9 @@ func (c *conn) handleBeforeLogin(cmd openwire.Command) error {
 // frameOverhead is the minimum number of bytes that a message frame may have in addition to its body.
 const frameOverhead = 1 << 20
 
+// fieldsMax is the number of bytes that a message frame may have in addition to its body and properties.
+const fieldsMax = 64 << 10
+
 // keepAlives is the number of keep-alives sent per inactivity timeout.
 const keepAlives = 3
 
@@ -69,6 +73,10 @@ func (c *conn) handleWireFormat(x *openwire.WireFormatInfo) error {
 }
 
 func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
+	// After a logout, the frame can be larger than the first login.
+	if size := len(x.ConnectionID.Value) + len(x.ClientID) + len(x.UserName); size > openwire.LoginMax {
+		return limit.Errorf(limit.Fixed, "the names in the login are too long (%d bytes, limit %d)", size, openwire.LoginMax)
+	}
 	err := c.Login(connector.LoginRequest{ID: x.ClientID, Login: x.UserName, Passcode: x.Password, ConnectionID: x.ConnectionID.Value,
 		FailoverTransport: x.FaultTolerant, SendsHeartbeats: c.format.Inactivity > 0})
 	if err != nil {
@@ -78,14 +86,14 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 		c.Session.Shovel.RequireReceiver()
 		c.Session.Shovel.EnableMigration() // the client is "baton queue migrate"
 	}
-	x.Password = ""
+	x.Password, x.ClientIP, x.BrokerPath = "", "", nil
 	c.client, c.connected = x, time.Now()
 	if x.FailoverReconnect {
 		c.replay = replayTracker{remaining: c.Config().Broker.Limits().Transactions, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]uint64{}}
 	}
 	c.Session.JMS.OnExpiry(func(why error) { c.Evict(why.Error()) }) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
 	c.ReadTimeout = 2 * c.format.Inactivity
-	c.dec.Limit(int(c.Config().BodyMax + max(c.Config().MaxPropertiesSize+openwire.LoginMax, frameOverhead)))
+	c.dec.Limit(int(c.Config().BodyMax + max(c.Config().MaxPropertiesSize+fieldsMax, frameOverhead)))
 	return c.sendResponse(&x.BaseCommand)
 }
 

@@ -1,6 +1,7 @@
 package openwireserver
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/limit"
+	"baton/node/broker/message"
 	"baton/node/broker/schedule"
 	"baton/node/broker/scheduler"
 	"baton/node/internal/panics"
@@ -150,14 +152,17 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 			return err
 		}
 	}
+	if err := checkMessageID(x.MessageID); err != nil {
+		return err
+	}
 	m, plan, err := c.parseMessage(x)
+	defer func() { c.headers = message.ReuseHeaders(m.Headers) }()
 	if err == nil && c.format.Shovel {
 		err = c.restoreHistory(x, to, &m)
 	}
 	if err != nil {
 		return err
 	}
-	c.headers = m.Headers
 	if scheduler.IsManagementTopic(to) {
 		return c.manageSchedule(x, to, m.Headers)
 	}
@@ -173,6 +178,11 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 		return c.Session.Schedules.Send(to, m, plan, tx, c.messageReceipt(x))
 	}
 	return c.Session.Send(to, m, tx, c.messageReceipt(x))
+}
+
+// checkMessageID bounds an ID, which a queue keeps in memory until the message is acknowledged.
+func checkMessageID(id openwire.MessageID) error {
+	return cmp.Or(checkID("message", id.TextView), checkID("producer", id.ProducerID.ConnectionID))
 }
 
 // checkProperties enforces the limits on encoded properties, which start with their count. The

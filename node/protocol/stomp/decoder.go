@@ -15,12 +15,20 @@ const (
 	bufferMin = 4 << 10  // initial size of the read buffer
 	bufferMax = 64 << 10 // size to which the read buffer grows under load
 	bodyStep  = 64 << 10 // minimum growth of a body buffer; the declared content-length is never preallocated
-	bodyKeep  = 64 << 10 // body buffers above this size are not reused for the next frame
+	// bufferSmall replaces bufferMax if the MemoryLimiter allows no large buffers.
+	bufferSmall = 16 << 10
+
+	headerOverhead = 96  // memory per header in addition to its text
+	sharedTextMax  = 512 // size up to which the headers of a frame share one string
+	headersKeep    = 64  // header slices above this capacity are not reused for the next frame
 )
 
-// MemoryLimiter bounds the memory that several decoders use for bodies above 64 KiB. A decoder
-// reserves the memory before it reads such a body.
+// MemoryLimiter bounds the memory that several decoders use for large bodies and headers. A decoder
+// reserves the memory before it reads them.
 type MemoryLimiter interface {
+	// MayBuffer reports whether the decoder may keep buffers of 64 KiB instead of 16 KiB. A body or
+	// headers are large if they exceed that size. Once the result is true, it must not change.
+	MayBuffer() bool
 	// Reserve reserves n more bytes for a body. `held` is the number of bytes already reserved.
 	// Reserve may block only if that is 0. [Decoder.Next] passes an error on to its caller.
 	Reserve(n, held int) error
@@ -47,12 +55,13 @@ type Decoder struct {
 
 	limiter MemoryLimiter // limits the memory for large bodies; nil means no limit
 
-	frame    Frame
-	used     int // number of bytes read so far in the current frame
-	reserved int // bytes reserved for the current body
-	head     []byte
-	spans    []headerSpan
-	body     []byte
+	frame        Frame
+	used         int // number of bytes read so far in the current frame
+	reserved     int // bytes reserved for the current body
+	headReserved int // bytes reserved for the current headers
+	head         []byte
+	spans        []headerSpan
+	body         []byte
 }
 
 // headerSpan locates a header in Decoder.head. The name is at [name, value) and the value at
@@ -79,28 +88,57 @@ func (d *Decoder) SetLenient(lenient bool) { d.lenient = lenient }
 // call [Decoder.Release] when it has finished decoding.
 func (d *Decoder) SetLimiter(r MemoryLimiter) { d.limiter = r }
 
-// Release frees the memory of the last frame's body, which must not be used afterwards.
+// isLarge reports whether n bytes exceed the size of the buffers that the decoder may keep.
+func (d *Decoder) isLarge(n int) bool {
+	return n > bufferMax || n > bufferSmall && d.limiter != nil && !d.limiter.MayBuffer()
+}
+
+// Release frees the memory of the last frame, whose body and header slice must not be used afterwards.
 func (d *Decoder) Release() {
-	if cap(d.body) > bodyKeep {
+	clear(d.frame.Headers)
+	if cap(d.spans) > headersKeep {
+		d.spans = nil
+		d.frame.Headers = nil
+	}
+	if d.isLarge(cap(d.head)) {
+		d.head = nil
+	}
+	if d.isLarge(cap(d.body)) {
 		if d.limiter != nil {
 			d.limiter.Recycle(d.body)
 		}
 		d.body, d.frame.Body = nil, nil
 	}
-	if d.reserved > 0 {
-		d.limiter.Release(d.reserved)
+	if held := d.reserved + d.headReserved; held > 0 {
+		d.limiter.Release(held)
 		d.reserved = 0
+		d.headReserved = 0
 	}
+}
+
+// reserveHeaders reserves memory if the current headers, which need n bytes so far, are large. The first
+// reservation is enough for the default limits, because only that one can wait for memory.
+func (d *Decoder) reserveHeaders(n int) error {
+	if d.limiter == nil || n <= d.headReserved || !d.isLarge(n) {
+		return nil
+	}
+	const first = 384 << 10
+	more := max(n, first)
+	if err := d.limiter.Reserve(more, d.headReserved); err != nil {
+		return err
+	}
+	d.headReserved += more
+	return nil
 }
 
 // reserveBody extends the reservation for the current body to n bytes. Small bodies need no
 // reservation.
 func (d *Decoder) reserveBody(n int) error {
-	if d.limiter == nil || n <= max(bodyKeep, d.reserved) {
+	if d.limiter == nil || n <= d.reserved || !d.isLarge(n) {
 		return nil
 	}
 	more := n - d.reserved
-	if err := d.limiter.Reserve(more, d.reserved); err != nil {
+	if err := d.limiter.Reserve(more, d.reserved+d.headReserved); err != nil {
 		return err
 	}
 	d.reserved += more
@@ -163,8 +201,8 @@ func (d *Decoder) readFrame() error {
 	return d.readBody()
 }
 
-// readHeaders reads and unescapes the headers. All names and values are substrings of one string,
-// which saves allocations.
+// readHeaders reads and unescapes the headers. Small headers are substrings of one string, which
+// saves allocations. Large headers are not, or a short name that is kept would retain all of them.
 func (d *Decoder) readHeaders() error {
 	d.head, d.spans = d.head[:0], d.spans[:0]
 	version := d.version
@@ -185,9 +223,20 @@ func (d *Decoder) readHeaders() error {
 		if len(d.spans) == d.limits.Headers {
 			return tooLargeError("--max-headers", "number of headers", d.limits.Headers)
 		}
+		if err := d.reserveHeaders(total + len(d.spans)*headerOverhead); err != nil {
+			return err
+		}
 		if err := d.addHeader(version, line); err != nil {
 			return err
 		}
+	}
+	if len(d.head) > sharedTextMax {
+		for _, s := range d.spans {
+			text := string(d.head[s.name:s.end])
+			split := s.value - s.name
+			d.frame.Headers = append(d.frame.Headers, Header{text[:split], text[split:]})
+		}
+		return nil
 	}
 	text := string(d.head)
 	for _, s := range d.spans {
@@ -340,7 +389,7 @@ func (d *Decoder) readUnsizedBody() error {
 		if err := d.countBytes(len(chunk)); err != nil {
 			return err
 		}
-		if n := len(d.body) + len(chunk); n > max(d.reserved, bodyKeep) {
+		if n := len(d.body) + len(chunk); n > d.reserved && d.isLarge(n) {
 			if err := d.reserveBody(min(2*n, d.limits.Body)); err != nil { // append can double the capacity
 				return err
 			}
@@ -371,7 +420,7 @@ func (d *Decoder) fillBuffer() error {
 		d.end = copy(d.buf, d.buf[d.begin:d.end])
 		d.begin = 0
 	}
-	if d.end == len(d.buf) || d.full && len(d.buf) < bufferMax {
+	if d.end == len(d.buf) || d.full && !d.isLarge(2*len(d.buf)) {
 		bigger := make([]byte, 2*len(d.buf))
 		copy(bigger, d.buf[:d.end])
 		d.buf = bigger

@@ -77,6 +77,7 @@ func (c *conn) ServeClient() error {
 		f, err := panics.Parse((*stomp.Decoder).Next, c.dec)
 		if err == nil {
 			err = c.handleFrame(f)
+			clear(c.to)
 		} else if _, exceeded := errors.AsType[*limit.Error](err); exceeded || errors.Is(err, stomp.ErrMalformed) {
 			f, err = nil, &refusal{text: err.Error(), cause: err, fatal: true}
 		}

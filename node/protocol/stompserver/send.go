@@ -12,6 +12,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
+	"baton/node/broker/message"
 	"baton/node/broker/schedule"
 	"baton/node/broker/scheduler"
 	"baton/node/internal/panics"
@@ -30,6 +31,7 @@ const (
 
 // handleSend handles SEND. The frame's bytes are copied only once, into the log batch.
 func (c *conn) handleSend(f *stomp.Frame) error {
+	defer func() { c.headers = message.ReuseHeaders(c.headers) }()
 	to, err := c.parseDestinations(f)
 	if err != nil {
 		return err
