@@ -110,6 +110,8 @@ type browseClient struct{ sub *Subscription }
 
 func (c browseClient) Reserve(size int) bool { return c.sub.client.Reserve(c.sub, size) }
 
+func (c browseClient) Release(size int) { c.sub.client.Release(size) }
+
 func (c browseClient) ViewQueue(name string, f func(*queue.Queue)) {
 	if d := c.sub.b.queues.find(name); d != nil {
 		d.View(f)

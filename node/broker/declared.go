@@ -62,6 +62,7 @@ func (b *Broker) joinDeclared(ctx context.Context) (errs error) {
 type internalClient struct{}
 
 func (internalClient) Reserve(*Subscription, int) bool { return false }
+func (internalClient) Release(int)                     {}
 func (internalClient) Deliver(Delivery)                {}
 func (internalClient) Answer([]Op, Outcome)            {}
 func (internalClient) Evict(string)                    {}

@@ -117,6 +117,8 @@ type modelClient struct {
 
 func (c *modelClient) Reserve(*broker.Subscription, int) bool { return true }
 
+func (c *modelClient) Release(int) {}
+
 func (c *modelClient) Evict(why string) { c.r.t.Errorf("%s was disconnected: %s", c.name, why) }
 
 func (c *modelClient) Deliver(d broker.Delivery) {

@@ -36,9 +36,20 @@ func (c *Subscription) CancelPull(number uint64) {
 const idleWaitMax = time.Second
 
 // CancelPullIfEmpty calls CancelPull as soon as all earlier commits are applied and the
-// subscription's queues have nothing to deliver. It does not block.
+// subscription's queues have nothing to deliver. It does not block. The calls for one subscription share
+// one goroutine.
 func (c *Subscription) CancelPullIfEmpty(number uint64) {
-	c.b.term.Go(func() {
+	c.pulls.Lock()
+	defer c.pulls.Unlock()
+	if c.pulls.ifEmpty == 0 {
+		c.b.term.Go(func() { c.cancelEmptyPulls(number) })
+	}
+	c.pulls.ifEmpty = number
+}
+
+// cancelEmptyPulls handles the given request, and then the latest request that has arrived meanwhile.
+func (c *Subscription) cancelEmptyPulls(number uint64) {
+	for number != 0 {
 		c.b.store.CatchUp()
 		if n, ok := c.from.(*composite); ok {
 			n.awaitNewQueues()
@@ -46,7 +57,13 @@ func (c *Subscription) CancelPullIfEmpty(number uint64) {
 		}
 		c.awaitIdle()
 		c.CancelPull(number)
-	})
+		c.pulls.Lock()
+		if c.pulls.ifEmpty == number {
+			c.pulls.ifEmpty = 0
+		}
+		number = c.pulls.ifEmpty
+		c.pulls.Unlock()
+	}
 }
 
 // awaitNewQueues blocks until the subscription is attached to all matching queues, for at most idleWaitMax.

@@ -31,6 +31,8 @@ type Client interface {
 	// Reserve reserves size bytes of output buffer. If it returns false, delivery to sub stops
 	// until sub.Resume is called.
 	Reserve(sub *Subscription, size int) bool
+	// Release frees reserved bytes for which no delivery follows.
+	Release(size int)
 	// Deliver sends a message using its reserved buffer space. It must not modify the message, and
 	// must drop it if the subscription is closed. In Auto mode, the client must call
 	// Subscription.Written after writing the message.
@@ -87,7 +89,8 @@ type Subscription struct {
 	memory   int         // bytes charged to Session.Memory; used only by the connection's reader
 	pulls    struct {
 		sync.Mutex
-		last uint64 // number of the latest pull request
+		last    uint64 // number of the latest pull request
+		ifEmpty uint64 // number of the latest request for CancelPullIfEmpty; 0 if none is in progress
 	}
 }
 

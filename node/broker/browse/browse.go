@@ -28,6 +28,8 @@ import (
 type Client interface {
 	// Reserve reserves size bytes of output buffer. If it returns false, the browser waits for Resume.
 	Reserve(size int) bool
+	// Release frees reserved bytes for which no delivery follows.
+	Release(size int)
 	// Deliver sends a message, for which e.Size bytes are reserved. queue is the name of its persistent
 	// queue, or "". A nil message is the end marker.
 	Deliver(queue string, m *record.Message, e index.Entry, tag uint64)
@@ -90,17 +92,57 @@ func (w *Browser) Stop() bool {
 // Deliver delivers m if it matches the selector. The name is that of its persistent queue, or "". It
 // returns false if the browser has stopped.
 func (w *Browser) Deliver(name string, m *record.Message, e index.Entry) bool {
-	if w.selector != nil {
-		matches, err := w.selector.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: name})
-		if !matches {
-			return err == nil && !w.stopped.Load() && !w.term.Ended()
-		}
+	selected, running := w.selects(name, m, e)
+	if !selected {
+		return running
 	}
 	if !w.waitForClient(e.Size, w.ahead) {
 		return false
 	}
 	w.shown++
 	w.client.Deliver(name, m, e, w.shown)
+	return true
+}
+
+// selects reports whether the selector, if any, matches m. running is false if the browser has stopped.
+func (w *Browser) selects(name string, m *record.Message, e index.Entry) (selected, running bool) {
+	if w.selector == nil {
+		return true, true
+	}
+	selected, err := w.selector.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: name})
+	return selected, err == nil && !w.stopped.Load() && !w.term.Ended()
+}
+
+// unreservedMax is the size in bytes of the largest message that a browser keeps while it waits for its
+// client. It reads a larger message only after it has reserved the output buffer.
+const unreservedMax = 8 << 10
+
+// deliverStored reads a message from a level of a persistent queue, and delivers it like Deliver.
+func (w *Browser) deliverStored(name, level string, e index.Entry) bool {
+	reserved := e.Size > unreservedMax
+	if reserved && !w.waitForClient(e.Size, w.ahead) {
+		return false
+	}
+	got, gone, err := w.term.Store().Read(level, e.Sequence, e.Position)
+	if err != nil || gone {
+		if reserved {
+			w.client.Release(e.Size)
+		}
+		if err != nil {
+			w.fail(name, err)
+		}
+		return err == nil
+	}
+	if !reserved {
+		return w.Deliver(name, &got.Message, e)
+	}
+	selected, running := w.selects(name, &got.Message, e)
+	if !selected {
+		w.client.Release(e.Size)
+		return running
+	}
+	w.shown++
+	w.client.Deliver(name, &got.Message, e, w.shown)
 	return true
 }
 
@@ -131,12 +173,7 @@ func (w *Browser) deliverQueue(name string) bool {
 				w.fail(name, err)
 				return false
 			}
-			got, gone, err := store.Read(l.Name, e.Sequence, e.Position)
-			if err != nil {
-				w.fail(name, err)
-				return false
-			}
-			if !gone && !w.Deliver(name, &got.Message, e) {
+			if !w.deliverStored(name, l.Name, e) {
 				return false
 			}
 		}

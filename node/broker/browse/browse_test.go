@@ -16,6 +16,7 @@ import (
 type client chan *record.Message
 
 func (client) Reserve(int) bool                                               { return true }
+func (client) Release(int)                                                    {}
 func (client) ViewQueue(string, func(*queue.Queue))                           {}
 func (c client) Deliver(_ string, m *record.Message, _ index.Entry, _ uint64) { c <- m }
 

@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -25,16 +26,16 @@ type outbox struct {
 	drained         *sync.Cond  // signalled after each attempt to write, and when the outbox is closed
 	queued          frameBuffer // output appended since the last swapBuffers
 	writing         frameBuffer
-	writeOffset     int   // number of bytes already written from the current write buffer
-	partEnd         int   // end offset of the write in progress
-	writingBody     bool  // the write in progress is part of a detached body
-	writtenMessages int   // number of messages completely written from the current write buffer
-	reserved        int   // bytes reserved for deliveries in progress
-	charged         int64 // bytes charged to the shared budget
-	stalled         []*broker.Subscription
-	draining        bool   // the writer exits after it has written the buffered output
-	closed          bool   // further output is discarded
-	messages        uint64 // total number of deliveries
+	writeOffset     int                    // number of bytes already written from the current write buffer
+	partEnd         int                    // end offset of the write in progress
+	writingBody     bool                   // the write in progress is part of a detached body
+	writtenMessages int                    // number of messages completely written from the current write buffer
+	reserved        int                    // bytes reserved for deliveries in progress
+	charged         int64                  // bytes charged to the shared budget
+	stalled         []*broker.Subscription // subscriptions that wait for space; each is listed once
+	draining        bool                   // the writer exits after it has written the buffered output
+	closed          bool                   // further output is discarded
+	messages        uint64                 // total number of deliveries
 }
 
 // Consumer is the connection's state for one subscription. It is stored as the Data of a
@@ -43,8 +44,9 @@ type Consumer struct {
 	ID string // subscription ID for display; may be empty
 	// Append appends the frame for a delivery. It is called in delivery order and must not block.
 	// It may detach a body of at least DetachMin bytes instead of appending it.
-	Append func([]byte, *broker.Delivery) ([]byte, DetachedBody)
-	ended  bool // the subscription has ended; guarded by outbox.mu
+	Append  func([]byte, *broker.Delivery) ([]byte, DetachedBody)
+	ended   bool // the subscription has ended; guarded by outbox.mu
+	stalled bool // the subscription is in outbox.stalled; guarded by outbox.mu
 }
 
 // A DetachedBody is a message body that is written to the socket without being copied into the
@@ -141,12 +143,25 @@ func (o *outbox) Reserve(sub *broker.Subscription, n int) bool {
 	}
 	need := chargedBytes(o.totalBytes() - o.detachedBytes() + n)
 	if o.totalBytes() >= o.highWater || !o.budget.tryReserve(o, o.charged, need) {
-		o.stalled = append(o.stalled, sub)
+		c := sub.Data.(*Consumer)
+		if !c.stalled && !c.ended {
+			c.stalled = true
+			o.stalled = append(o.stalled, sub)
+		}
 		return false
 	}
 	o.reserved += n
 	o.charged = need
 	return true
+}
+
+// Release implements [broker.Client].
+func (o *outbox) Release(n int) {
+	o.mu.Lock()
+	o.reserved -= n
+	o.updateBudget()
+	o.mu.Unlock()
+	o.wakeWriter() // the released reservation may unblock a stalled subscription
 }
 
 // Deliver implements [broker.Client]. It encodes a message unless its subscription has ended.
@@ -177,6 +192,9 @@ func (o *outbox) Deliver(d broker.Delivery) {
 		body.At += headerSize
 	}
 	o.queued.detached += len(body.Bytes)
+	if d.End && d.Reserved == 0 { // the response to a pull request
+		o.queued.responses += len(o.queued.bytes) - from
+	}
 	o.messages++
 	if d.Inherited {
 		o.inherited.Add(1)
@@ -193,6 +211,9 @@ func (o *outbox) Deliver(d broker.Delivery) {
 func (o *outbox) StopDelivery(c *Consumer) {
 	o.mu.Lock()
 	c.ended = true
+	if c.stalled {
+		o.stalled = slices.DeleteFunc(o.stalled, func(sub *broker.Subscription) bool { return sub.Data == c })
+	}
 	var begun []messageSpan
 	for _, x := range o.writing.messages[o.writtenMessages:] {
 		if x.from < o.partEnd && x.sub.Data == c {
@@ -350,6 +371,9 @@ func (o *outbox) takeStalled() []*broker.Subscription {
 	}
 	subs := o.stalled
 	o.stalled = nil
+	for _, sub := range subs {
+		sub.Data.(*Consumer).stalled = false
+	}
 	return subs
 }
 

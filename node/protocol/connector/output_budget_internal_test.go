@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
 )
 
 // A transaction to a wide topic fills the outboxes of all subscribers at once.
@@ -11,7 +13,7 @@ func TestManyClientsGetShortOutputBuffers(t *testing.T) {
 	const clients, message = 1000, 4 << 10
 	budget := &outputBudget{max: 256 << 20}
 	fill := func() (bytes int) {
-		for o := newOutbox(1<<20, budget); o.Reserve(nil, message); {
+		for o := newOutbox(1<<20, budget); o.Reserve(newSubscription(), message); {
 			bytes += message
 		}
 		return bytes
@@ -21,4 +23,17 @@ func TestManyClientsGetShortOutputBuffers(t *testing.T) {
 		require.GreaterOrEqual(t, fill(), unchargedOutput)
 	}
 	require.LessOrEqual(t, budget.used.Load(), budget.max/4)
+}
+
+func newSubscription() *broker.Subscription { return &broker.Subscription{Data: &Consumer{}} }
+
+// A client that does not read can subscribe and unsubscribe any number of times.
+func TestStalledSubscriptionIsListedOnceUntilItEnds(t *testing.T) {
+	o := newOutbox(0, &outputBudget{max: 1 << 20})
+	sub := newSubscription()
+	require.False(t, o.Reserve(sub, 1))
+	require.False(t, o.Reserve(sub, 1))
+	require.Len(t, o.stalled, 1)
+	o.StopDelivery(sub.Data.(*Consumer))
+	require.Empty(t, o.stalled)
 }
