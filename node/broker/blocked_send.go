@@ -86,6 +86,7 @@ func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
 // is rejected if that wait times out or Config.WaitingBytes is exceeded. Error: ErrClosed.
 func (p *blockedSends) addSend(x *blockedSend) error {
 	x.bytesHeld, x.since, x.waiter = x.Size()+CopyBytes*max(len(x.orderKeys)-1, 0), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
+	x.bytesHeld += x.op.extraBytes()
 	acks, acksTopic := p.s.hasAckingConsumers()
 	needsStore := func(x *blockedSend) bool { return x.needsStore }
 	x.needsStore = len(x.reservations) > 0 || x.HasRecords() && p.s.b.cfg.StoreBytes > 0

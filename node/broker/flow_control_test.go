@@ -25,7 +25,8 @@ func limited(l policy.Limits) func(*broker.Config) {
 
 func (c *consumer) send(t testing.TB, queue, body string) {
 	t.Helper()
-	require.NoError(t, c.sess.Send(queueNamed(queue), record.Message{Priority: 4, Body: []byte(body)}, "", body))
+	receipt := body[:min(len(body), 64)] // a long receipt ID counts against the limits
+	require.NoError(t, c.sess.Send(queueNamed(queue), record.Message{Priority: 4, Body: []byte(body)}, "", receipt))
 	require.NoError(t, c.sess.Flush())
 }
 

@@ -41,6 +41,10 @@ type Op struct {
 	Local bool
 }
 
+// extraBytes returns the memory of a receipt ID beyond the ordinary size, for which the limits on the
+// number of operations are enough.
+func (op *Op) extraBytes() int { return max(len(op.Receipt)-64, 0) }
+
 // A Session is the broker's side of one connection. It collects operations into one proposal until
 // Flush, so that many pipelined frames share one batch.
 //
@@ -192,6 +196,9 @@ func (s *Session) Flush() error {
 func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 	p.appendAcks()
 	r := &pendingAnswer{s: s, ops: ops, batch: p, bytes: p.Size()}
+	for i := range ops {
+		r.bytes += ops[i].extraBytes()
+	}
 	if !s.acquireWindow(r) {
 		p.End(proposal.Abandoned)
 		return ErrClosed
@@ -209,7 +216,8 @@ func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	s.mu.Lock()
 	for s.ctx.Err() == nil && len(s.mu.reports) > 0 &&
-		(s.mu.bytes+r.bytes > s.b.cfg.InFlightBytes || s.mu.count+len(r.ops) > s.b.cfg.InFlight) {
+		(s.mu.bytes+r.bytes > s.b.cfg.InFlightBytes || s.mu.count+len(r.ops) > s.b.cfg.InFlight ||
+			s.b.proposals.MustWait(s.mu.bytes, r.bytes)) {
 		s.mu.changed.Wait()
 	}
 	s.mu.Unlock()

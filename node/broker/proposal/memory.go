@@ -27,6 +27,13 @@ func NewMemory(limit int64) *Memory {
 // Usage returns the acquired bytes and the number of blocked calls.
 func (m *Memory) Usage() (bytes int64, blocked int) { return m.used.Load(), int(m.waiting.Load()) }
 
+// MustWait reports whether a session with `pending` uncommitted bytes must wait for them before it acquires
+// n more. The exempt proposals of a session then stay within exemptBytes together.
+func (m *Memory) MustWait(pending, n int) bool {
+	full := m.waiting.Load() > 0 || m.used.Load()+int64(n) > m.limit
+	return full && n <= exemptBytes && pending+n > exemptBytes
+}
+
 // Acquire waits in FIFO order until n bytes are available, and returns the amount to release.
 // A proposal larger than the limit takes the whole limit.
 func (m *Memory) Acquire(ctx context.Context, n int) (held int64, err error) {
