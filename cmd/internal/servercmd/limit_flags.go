@@ -68,7 +68,8 @@ func newLimitFlags(l *node.Limits) limitFlags {
 	f.IntVar(&s.MaxSubscriptions, "max-subscriptions", s.MaxSubscriptions, "maximum number of subscriptions (JMS consumers) per connection")
 	f.IntVar(&b.Temporaries, "max-temporary-destinations", b.Temporaries, "maximum number of temporary queues and topics per connection")
 	f.IntVar(&b.Watchers, "max-advisory-consumers", b.Watchers, "maximum number of consumers of destination advisories per connection")
-	f.IntVar(&b.Durables, "max-durable-subscriptions", b.Durables, "maximum number of durable subscriptions")
+	f.IntVar(&b.Durables, "max-durable-subscriptions", b.Durables,
+		"maximum number of durable subscriptions; each counts once per 16 levels of its topic names")
 	f.IntVar(&b.Queues, "max-queues", b.Queues, "maximum number of queues; a queue counts once for each priority that it uses")
 	f.IntVar(&b.Consumers, "max-consumers", b.Consumers, "maximum number of consumers of all connections; a wildcard consumer counts once per queue")
 	f.IntVar(&b.PrefetchMax, "max-prefetch", b.PrefetchMax, "maximum prefetch of a consumer; a larger prefetch is lowered to this value")

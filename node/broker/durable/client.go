@@ -191,7 +191,7 @@ func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector)
 	id := key{want.ClientID, want.Name}
 	for {
 		c.table.mu.RLock()
-		d, change, n := c.table.byID[id], c.table.changes[id], len(c.table.byID)
+		d, change, n := c.table.byID[id], c.table.changes[id], c.table.weight
 		c.table.mu.RUnlock()
 		if d != nil && change != nil { // the change may remove d
 			if err := c.awaitChange(change.done); err != nil {
@@ -202,7 +202,16 @@ func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector)
 		if d != nil && d.Subscribe == want {
 			return d, nil
 		}
-		if d == nil && n >= c.table.cfg.Max {
+		added := weightOf(want.Destination)
+		if d != nil {
+			added -= weightOf(d.Destination)
+		}
+		if added > 0 && n < c.table.cfg.Max && n+added > c.table.cfg.Max {
+			return nil, limit.Errorf("--max-durable-subscriptions",
+				"%w: the cluster has room for %d more durable subscriptions, and the topic names of this one count as %d; "+
+					"use fewer topics or levels", brokererr.ErrDestination, c.table.cfg.Max-n, added)
+		}
+		if added > 0 && n >= c.table.cfg.Max {
 			return nil, limit.Errorf("--max-durable-subscriptions", "%w: the cluster already has the maximum of %d durable subscriptions; remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, n)
 		}
 		if d == nil {

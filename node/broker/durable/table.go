@@ -74,6 +74,7 @@ type Table struct {
 
 	mu      sync.RWMutex // guards the fields below
 	byID    map[key]*subscription
+	weight  int                                              // sum of weightOf for byID
 	byTopic topicindex.Table[*subscription]                  // excludes consumer groups
 	groups  map[*route.Target]*destination.Tree[route.Group] // consumer groups by topic
 	inUse   map[key]bool                                     // true while a subscription is consumed or changed
@@ -134,6 +135,14 @@ func queueName(s *record.Subscribe, at record.Position) string {
 		return s.Name
 	}
 	return destination.Durable(s.ClientID, s.Name, uint64(at))
+}
+
+// weightOf returns how often a subscription to a comma-separated list of topics counts against Config.Max.
+// It counts once for every 16 levels, because each level of a name needs about 512 bytes in the topic index.
+func weightOf(topics string) int {
+	const levelsEach = 16
+	separators := strings.Count(topics, ".") + strings.Count(topics, ",")
+	return 1 + separators/levelsEach
 }
 
 func (ds *Table) newSubscription(d index.Subscription) *subscription {
@@ -265,9 +274,11 @@ func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, c
 		ds.unindexSubscription(old)
 		old.compiled.memory.Release()
 		delete(ds.byID, id)
+		ds.weight -= weightOf(old.Destination)
 	}
 	if d != nil {
 		ds.byID[id] = d
+		ds.weight += weightOf(d.Destination)
 		ds.indexSubscription(d)
 	}
 	ds.mu.Unlock()
