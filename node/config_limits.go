@@ -25,11 +25,11 @@ type Limits struct {
 	Broker broker.Limits
 }
 
-// DefaultLimits returns the default limits. They are safe for a node with 2 GiB of memory.
+// DefaultLimits returns the default limits. They are sized for a node with 4 GiB of memory; see [Limits.Within].
 func DefaultLimits() Limits { return Limits{}.withDefaults() }
 
 const (
-	referenceMemory = 2 << 30 // memory for which DefaultLimits is sized
+	referenceMemory = 4 << 30 // memory for which DefaultLimits is sized
 	budgetMin       = 32 << 20
 )
 

@@ -47,13 +47,14 @@ func TestDefaultLimitsAreAccepted(t *testing.T) {
 func TestLimitsScaleDownForSmallMemory(t *testing.T) {
 	require.Equal(t, DefaultLimits(), DefaultLimits().Within(0))
 	require.Equal(t, DefaultLimits(), DefaultLimits().Within(64<<30))
-	for _, mib := range []int64{1, 64, 256, 300, 512, 1000, 1024, 2047} {
+	for _, mib := range []int64{1, 64, 256, 300, 512, 1000, 1024, 2048, 4095} {
 		l := DefaultLimits().Within(mib << 20)
 		require.Empty(t, l.validate(), "%d MiB", mib)
 		like := l
 		like.Body, like.Broker.TransactionBytes = 0, 0
 		require.Empty(t, like.Like("activemq").validate(), "%d MiB", mib)
 		total := l.Server.BodyMemory + l.Server.OutputMemory + l.Broker.TransactionMemory + l.Broker.MemoryBytes + l.Broker.ProposalBytes + l.Broker.WaitingBytes
-		require.LessOrEqual(t, total, max(mib*3/4, 6*32)<<20, "%d MiB", mib)
+		total += l.Broker.ConnectionBytes
+		require.LessOrEqual(t, total, max(mib/2, 7*32)<<20, "%d MiB", mib)
 	}
 }

@@ -69,7 +69,7 @@ value. baton config check shows the effective limits.
 The file can also set routes, which provide virtual topics and composite queues.
 Run "baton help routes" for details.
 
-The defaults of the resource limits are lower if the process has less than 2GiB
+The defaults of the resource limits are lower if the process has less than 4GiB
 of memory. The node also rejects clients while fewer than 256 file descriptors
 are free (ulimit -n).`
 
