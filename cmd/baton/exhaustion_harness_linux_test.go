@@ -329,3 +329,10 @@ func (x *target) awaitIdle() {
 		return unchanged
 	}, patience, 500*time.Millisecond, "the queues keep changing")
 }
+
+// logEnd returns the number of bytes that the node has written to its log.
+func (x *target) logEnd() uint64 {
+	status, err := x.admin.Status(within(x.t))
+	require.NoError(x.t, err)
+	return uint64(status.Positions.Append)
+}

@@ -1,7 +1,11 @@
 package main_test
 
 import (
+	"bytes"
+	"compress/zlib"
+	"encoding/binary"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -42,13 +46,18 @@ const (
 	connectionsMax = 400
 	durablesMax    = 2000
 	consumersMax   = 20_000
+	queuesMax      = 4000
+
+	otherFilesMax = 1000 // open files in addition to client connections, as in sizing.md
+	storeSlackMiB = 16   // sends in progress can exceed --store-limit
 
 	baseMiB       = 64 // less than in sizing.md, because the rows fill neither the log buffers nor the caches
 	connectionKiB = 160
 	durableKiB    = 12
 	consumerKiB   = 1
+	queueKiB      = 5
 
-	countedKiB = connectionsMax*connectionKiB + durablesMax*durableKiB + consumersMax*consumerKiB
+	countedKiB = connectionsMax*connectionKiB + durablesMax*durableKiB + consumersMax*consumerKiB + queuesMax*queueKiB
 	boundMiB   = baseMiB + budgets*budgetMiB + 4*transactionMiB + countedKiB>>10
 )
 
@@ -59,6 +68,7 @@ func smallLimits() []string {
 		fmt.Sprint("--max-connections-per-address=", connectionsMax),
 		fmt.Sprint("--max-durable-subscriptions=", durablesMax),
 		fmt.Sprint("--max-consumers=", consumersMax),
+		fmt.Sprint("--max-queues=", queuesMax),
 	}
 	for _, kind := range [budgets]string{
 		"body", "connection", "output", "proposal", "selector", "topic", "transaction", "waiting",
@@ -104,6 +114,13 @@ func TestExhaustion(t *testing.T) {
 
 			err := row.run(x)
 			check("first")
+			files, readErr := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pidOf(t, x.cluster, "n1")))
+			require.NoError(t, readErr)
+			require.LessOrEqual(t, len(files), connectionsMax+otherFilesMax, "open files")
+			if row.storeMiB > 0 {
+				stored := x.logEnd() >> 20
+				require.LessOrEqual(t, stored, uint64(row.storeMiB+storeSlackMiB), "size of the log in MiB")
+			}
 			if row.refusal == "" {
 				require.NoError(t, err)
 			} else {
@@ -202,6 +219,17 @@ func fillQueue(x *target, destination string, n int) error {
 	return x.send(destination, "")
 }
 
+// subscribeUnread adds n subscriptions, with `each` on one connection. The attacker reads no message.
+func subscribeUnread(x *target, n, each int, destination string) error {
+	for i := range n {
+		err := x.request(i/each, stomp.CmdSubscribe, fmt.Sprint("id:", i), "destination:"+destination, "ack:client")
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // subscribeDurably creates the durable subscription i, and leaves it offline.
 func subscribeDurably(x *target, i int, topics string, headers ...string) error {
 	headers = append(headers, "id:d", "destination:"+topics, padded("activemq.subscriptionName:", i, 500))
@@ -211,7 +239,93 @@ func subscribeDurably(x *target, i int, topics string, headers ...string) error 
 	return x.request(0, stomp.CmdUnsubscribe, "id:d")
 }
 
+// largeSelector returns a different selector for each i. It is short, but large when it is compiled.
+func largeSelector(i int) string {
+	return fmt.Sprintf("selector:REGEX('%d%s', p)", i, strings.Repeat(`\\pL`, 30))
+}
+
 var stompExhaustions = []exhaustion{
+	{
+		name:      "STOMP selectors",
+		refusal:   "--selector-memory",
+		times:     2000,
+		benchmark: true,
+		repeat:    func(x *target, i int) error { return x.subscribe(i, "/temp-queue/t", largeSelector(i)) },
+	},
+	{
+		name:      "STOMP stored selectors",
+		refusal:   "--selector-memory",
+		times:     durablesMax,
+		benchmark: true,
+		repeat:    func(x *target, i int) error { return subscribeDurably(x, i, "/topic/app.t", largeSelector(i)) },
+	},
+	{
+		name:      "STOMP queues",
+		refusal:   "--max-queues",
+		times:     100_000,
+		benchmark: true,
+		repeat: func(x *target, i int) error {
+			return x.send(composite(i, 60, func(j int) string { return fmt.Sprint("app.", j) }), "")
+		},
+	},
+	{
+		name:    "STOMP queues with deep names",
+		refusal: "--max-queues",
+		times:   5000,
+		repeat:  func(x *target, i int) error { return x.send(deepName(i, 1024), "") },
+	},
+	{
+		name:      "STOMP wildcard consumers and later queues",
+		times:     1000,
+		benchmark: true,
+		prepare:   func(x *target) error { return subscribeUnread(x, 900, perConnection, "/queue/app.>") },
+		repeat:    func(x *target, i int) error { return x.send(fmt.Sprint("app.", i), "") },
+	},
+	{
+		name:      "STOMP advisory consumers and later queues",
+		times:     2000,
+		benchmark: true,
+		prepare:   func(x *target) error { return subscribeUnread(x, 800, 16, "/topic/ActiveMQ.Advisory.Queue") },
+		repeat:    func(x *target, i int) error { return x.send(padded("app.", i, 200), "") },
+	},
+	{
+		name:      "STOMP empty transactions",
+		refusal:   "--transaction-memory",
+		times:     30_000,
+		benchmark: true,
+		repeat: func(x *target, i int) error {
+			return x.request(i/perConnection, stomp.CmdBegin, padded("transaction:", i, 10_000))
+		},
+	},
+	{
+		name:     "STOMP recurring message",
+		times:    1,
+		storeMiB: 8,
+		repeat: func(x *target, _ int) error {
+			return x.send("app.q", largeBody, "AMQ_SCHEDULED_PERIOD:1", "AMQ_SCHEDULED_REPEAT:100")
+		},
+	},
+	{
+		name:     "STOMP dead letters of a shared body",
+		times:    16,
+		storeMiB: 8,
+		prepare: func(x *target) error {
+			for i := range 16 {
+				require.NoError(x.t, subscribeDurably(x, i, "/topic/app.rejected"))
+			}
+			return x.send("/topic/app.rejected", largestBody)
+		},
+		repeat: func(x *target, i int) error {
+			conn := x.stomp(0)
+			require.NoError(x.t, conn.Write(stomp.CmdSubscribe, "", fmt.Sprint("id:", i), "ack:client-individual",
+				"destination:/topic/app.rejected", padded("activemq.subscriptionName:", i, 500)))
+			message, err := conn.Await(stomp.CmdMessage)
+			require.NoError(x.t, err)
+			require.NoError(x.t, conn.Request(stomp.CmdNack, "", "id:"+message.Get("ack")))
+			x.awaitIdle() // dead letters in one batch would share their body again
+			return nil
+		},
+	},
 	{
 		name:    "STOMP connections after their largest frames",
 		refusal: "--max-connections-per-address",
@@ -269,7 +383,7 @@ var stompExhaustions = []exhaustion{
 	},
 	{
 		name:    "STOMP consumer groups of deep virtual topics",
-		refusal: "--max-durable-subscriptions",
+		refusal: "--max-queues",
 		times:   durablesMax + 1,
 		repeat: func(x *target, i int) error {
 			return x.send("/queue/Consumer.a.VirtualTopic."+deepName(i, 1000), "")
@@ -386,6 +500,24 @@ func xaOperation(i int, operation int8) *openwire.TransactionInfo {
 
 var openWireExhaustions = []exhaustion{
 	{
+		name:      "OpenWire message for expensive selectors",
+		times:     1,
+		benchmark: true,
+		prepare: func(x *target) error {
+			for i := range 10 {
+				selector := fmt.Sprintf("selector:REGEX('%sb%d', p)", strings.Repeat("a{0,1000}", 2), i)
+				require.NoError(x.t, x.subscribe(i, "/topic/app.t", selector))
+			}
+			return nil
+		},
+		repeat: func(x *target, i int) error {
+			m := x.openWire(0).message(i, queueNamed("app.q,topic://app.t"))
+			property := primitive.Entry{Name: "p", Value: strings.Repeat("a", 1_000_000)}
+			m.Properties = primitive.AppendMap(nil, primitive.Map{property}, true)
+			return x.openWire(0).request(m)
+		},
+	},
+	{
 		name:  "OpenWire connections after their largest messages",
 		times: 300,
 		repeat: func(x *target, i int) error {
@@ -480,7 +612,58 @@ var openWireExhaustions = []exhaustion{
 	},
 }
 
+// sendCompressed stores and schedules a small text message that decompresses to 100 MB.
+func sendCompressed(x *target) error {
+	const size = 100_000_000
+	var body bytes.Buffer
+	w := zlib.NewWriter(&body)
+	_, _ = w.Write(binary.BigEndian.AppendUint32(nil, size))
+	_, _ = w.Write(bytes.Repeat([]byte("a"), size))
+	require.NoError(x.t, w.Close())
+	c := x.openWire(0)
+	for i, properties := range []primitive.Map{nil, {{Name: "AMQ_SCHEDULED_DELAY", Value: int64(3_600_000)}}} {
+		m := c.message(i, queueNamed("app.q"))
+		m.Kind = openwire.ActiveMQTextMessage
+		m.Compressed = true
+		m.Content = body.Bytes()
+		m.Properties = primitive.AppendMap(nil, properties, true)
+		require.NoError(x.t, c.request(m))
+	}
+	return nil
+}
+
 var adminExhaustions = []exhaustion{
+	{
+		name:      "admin listings of a compressed message",
+		times:     2,
+		benchmark: true,
+		prepare:   sendCompressed,
+		repeat: func(x *target, i int) error {
+			return x.getConcurrently(8, []string{"/v1/schedules", "/v1/queues/app.q/messages"}[i])
+		},
+	},
+	{
+		name:  "admin listings of many queues",
+		times: 3,
+		prepare: func(x *target) error {
+			for i := range 3000 {
+				require.NoError(x.t, x.send(padded("app.", i, 200), ""))
+			}
+			return nil
+		},
+		repeat: func(x *target, i int) error {
+			return x.getConcurrently(60, []string{"/v1/queues", "/metrics", "/admin/xml/queues.jsp"}[i])
+		},
+	},
+	{
+		name:  "admin requests that never end",
+		times: 2000,
+		repeat: func(x *target, _ int) error {
+			head := "POST /v1/kill HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 100\r\n"
+			writeUnread(x.dial(attackerHost, x.admin.Address), head+"\r\n")
+			return nil
+		},
+	},
 	{
 		name:  "admin publishes",
 		times: 150,
