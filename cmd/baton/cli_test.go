@@ -345,7 +345,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +0s +every 100ms +4 +"tick"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +(1h0m0s|59m\d+s) +- +5 +"later"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +cron "0 3 \* \* \*" UTC +7 +"nightly"$`, o.stdout)
-		require.Regexp(t, `(?m)^ticks .*3 scheduled, next in 0s \(see: baton schedule list\)$`, run(t, "", "queue", "list").stdout)
+		require.Regexp(t, `(?m)^ticks .*3 scheduled, next is due \(see: baton schedule list\)$`, run(t, "", "queue", "list").stdout)
 		require.Contains(t, run(t, "", "queue", "list", "-o", "json").stdout, `"scheduled": 3`)
 
 		run(t, "", "schedule", "delete", "--yes").refused(t, exitUsage, "select the schedules to delete")

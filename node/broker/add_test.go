@@ -216,3 +216,41 @@ func TestMoveInAFullStoreSkipsOnlySharedMessages(t *testing.T) {
 		require.Equal(t, []string{string(sharedBody)}, c.drain(t))
 	})
 }
+
+// A store that recurring messages have filled can be drained by consumers alone.
+func TestRecurringMessagesLeaveAFullStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, storeLimit(5000))
+		c := attach(t, b)
+		c.scheduleMessage(t, "q", strings.Repeat("x", 6000), schedule.Plan{Delay: 1000, Period: 1000, Repeat: 2})
+		clocktest.Advance(time.Minute)
+		require.Equal(t, 1, log.Depth("q"), "only one occurrence exceeds the limit")
+
+		c.subscribe(t, "q", broker.Individual, 10)
+		received := 0
+		for range 10 {
+			received += len(c.drain(t))
+			clocktest.Advance(time.Second)
+		}
+		require.Equal(t, 3, received)
+		require.Empty(t, listSchedules(t, b))
+	})
+}
+
+func TestDelayedMessageWaitsAtTheQueueLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t, func(c *broker.Config) { c.Queues = 1 })
+		c := attach(t, b)
+		c.send(t, "first", "x")
+		c.scheduleMessage(t, "second", "y", schedule.Plan{Delay: 1000})
+		clocktest.Advance(time.Minute)
+		require.Contains(t, listSchedules(t, b)[0].Waiting, "queues")
+
+		purge(t, b, "first")
+		require.NoError(t, b.Admin().DeleteQueue(t.Context(), "first"))
+		clocktest.Advance(time.Minute)
+		require.Equal(t, map[string]uint64{"second": 1}, depths(b))
+	})
+}

@@ -85,9 +85,9 @@ func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, re
 	}
 	switch {
 	case recurs && len(r.targets) > 0:
-		d.store = capacity.Demand{Grows: true, Bytes: int64(message.RecordSize(m) + r.copyBytes)}
+		d.store = capacity.Demand{Grows: true, Bytes: int64(message.RecordSize(m) + r.copyBytes), FromSchedule: true}
 	case len(r.targets) > 1:
-		d.store = capacity.Demand{Grows: true, Bytes: int64(r.copyBytes), LeavesSchedule: true}
+		d.store = capacity.Demand{Grows: true, Bytes: int64(r.copyBytes), FromSchedule: true}
 	}
 	return r.addMessage(x.p, m, 0, d)
 }

@@ -147,8 +147,12 @@ func printQueues(out io.Writer, width int, list []scheduledQueue) error {
 			notes = append(notes, textfmt.Count(q.WaitingDeadLetters, "dead letter")+" waiting for space in the store")
 		}
 		if q.Scheduled > 0 {
-			next := max(time.Until(q.ScheduledNext.Time()), 0).Round(time.Second)
-			notes = append(notes, fmt.Sprintf("%d scheduled, next in %s (see: baton schedule list)", q.Scheduled, next))
+			next := "next is due"
+			wait := time.Until(q.ScheduledNext.Time()).Round(time.Second)
+			if wait > 0 {
+				next = "next in " + wait.String()
+			}
+			notes = append(notes, fmt.Sprintf("%d scheduled, %s (see: baton schedule list)", q.Scheduled, next))
 		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Pending,
 			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, q.Status, escape.Text(strings.Join(notes, "; ")))

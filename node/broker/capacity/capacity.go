@@ -108,9 +108,10 @@ type Demand struct {
 	// Bytes count toward the limit until the index includes the messages. A producer passes 0, because
 	// its uncommitted sends have their own limits.
 	Bytes int64
-	// LeavesSchedule is true if the messages replace a scheduled message. The scheduled messages then do not
-	// count toward the limit. Otherwise a store that they have filled could never be drained.
-	LeavesSchedule bool
+	// FromSchedule is true if a scheduled message is sent to its queues. It also fits into a full store while
+	// the queues hold less than a tenth of the limit. Otherwise consumers could never drain a store that
+	// scheduled messages have filled.
+	FromSchedule bool
 }
 
 // Reserve attaches a demand to a proposal. It returns ErrFull if the total size of all queues has reached
@@ -163,8 +164,8 @@ func (st *Store) fitsLocked(d Demand) bool {
 		st.scheduled = int64(schedule.Bytes)
 	}
 	used := st.bytes + st.reserved
-	if d.LeavesSchedule {
-		used -= st.scheduled
+	if d.FromSchedule && used-st.scheduled <= st.limit/10 {
+		return true
 	}
 	return used < st.limit
 }
