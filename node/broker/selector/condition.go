@@ -53,6 +53,8 @@ func (p *parser) parseComparison(left typedExpr) typedExpr {
 	if op != "=" && op != "<>" {
 		p.requireNumeric(left, right)
 	}
+	p.rejectConcatenation(left, right)
+	p.rejectConcatenation(right, left)
 	var terms []term
 	if op == "=" && p.err == nil {
 		terms = equalityTerms(left, right)
@@ -62,6 +64,17 @@ func (p *parser) parseComparison(left typedExpr) typedExpr {
 	return typedExpr{kind: boolean, at: left.at, terms: terms, expression: func(m *evaluation) Value {
 		return m.compare(a(m), b(m), accepts, unequal)
 	}}
+}
+
+// rejectConcatenation fails if a sum is compared with a string that is no number. The
+// comparison could never match here, but it can in ActiveMQ, where + concatenates strings.
+func (p *parser) rejectConcatenation(sum, other typedExpr) {
+	if p.err != nil || !sum.isSum || other.kind != text {
+		return
+	}
+	if other.expression(unlimitedEvaluation(nil)).toNumber().kind == null {
+		p.failAt(other.at, "expected a number, because + does not concatenate strings")
+	}
 }
 
 // compare returns Null if either value is null. Values of incompatible types are unequal and

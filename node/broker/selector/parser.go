@@ -31,6 +31,7 @@ type typedExpr struct {
 	at   int
 
 	constant bool   // the expression uses no property
+	isSum    bool   // the last operation is +
 	terms    []term // necessary conditions for the expression to be true
 }
 
@@ -143,7 +144,7 @@ func (p *parser) asCondition(e typedExpr) expression {
 		return e.expression
 	case null:
 		f := e.expression
-		return func(m *evaluation) Value { return f(m).toBool() }
+		return func(m *evaluation) Value { return f(m).toCondition() }
 	}
 	p.failAt(e.at, "expected a condition, found a string or number")
 	return nil
@@ -229,6 +230,7 @@ func (p *parser) parseArithmetic(operators string, operand func() typedExpr) typ
 			return m.arithmetic(op, a(m), b(m))
 		}
 		left = typedExpr{expression: result, kind: floating, at: left.at, constant: left.constant && right.constant}
+		left.isSum = op == '+'
 	}
 	return left
 }

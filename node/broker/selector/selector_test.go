@@ -31,7 +31,7 @@ func TestMatches(t *testing.T) {
 		// A string is converted to the type of the other operand.
 		{"weight = 2500|weight > 2499|weight >= 2500|weight < 2500.5|weight = 2.5e3|weight <> 7", "weight = 2499|weight > 2500|weight = 2500.5"},
 		{"price > 9|price = 9.5|price BETWEEN 9 AND 10", "price > 10|price BETWEEN 10 AND 9"},
-		{"big = TRUE|small = false|big|NOT small|big AND NOT small", "small|big = FALSE|color|NOT color|color = TRUE"},
+		{"big = TRUE|small = false|big|NOT small|big AND NOT small|NOT color", "small|big = FALSE|color|color = TRUE"},
 		{"minus < 0|minus = -3|minus = - 3|-minus = 3|+minus = -3", "minus > 0"},
 		{"weight = '2500'|price <> '9.50'", "weight = '2500.0'"},
 		// A non-numeric string is unequal to every number.
@@ -99,6 +99,7 @@ func TestInvalidSelectorIsRejected(t *testing.T) {
 		"NOT 'x'":                  "at character 5: expected a condition",
 		"a > 'x'":                  "at character 5: expected a number",
 		"a < TRUE":                 "at character 5: expected a number",
+		"a + b = 'xy'":             "at character 9: expected a number, because + does not concatenate strings",
 		"a + 'x' = 1":              "at character 5: expected a number",
 		"-TRUE = 1":                "at character 2: expected a number",
 		"a BETWEEN 'a' AND 'b'":    "at character 11: expected a number",

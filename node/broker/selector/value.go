@@ -101,6 +101,14 @@ func (v Value) toBool() Value {
 	return Null
 }
 
+// toCondition is like toBool. As in ActiveMQ, a value that is neither null nor a boolean is false.
+func (v Value) toCondition() Value {
+	if v.kind == null {
+		return Null
+	}
+	return Bool(v.toBool().isTrue())
+}
+
 func (v Value) isTrue() bool { return v.kind == boolean && v.n == 1 }
 
 func (v Value) logicalNot() Value {
