@@ -214,3 +214,10 @@ func TestCreatedConsumerQueueCollectsMessages(t *testing.T) {
 		c.consume(queue("Consumer.A.VirtualTopic.t"), nil).want("1")
 	})
 }
+
+func TestQueueIsNeverReadAsATopic(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	x := c.wantException("InvalidDestinationException", c.message(queue("topic://a"), "x"))
+	require.Contains(t, x.Message, "createTopic")
+}

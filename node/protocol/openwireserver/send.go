@@ -3,6 +3,7 @@ package openwireserver
 import (
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"math"
 	"slices"
 
@@ -25,6 +26,10 @@ import (
 func (c *conn) parseDestinations(d openwire.Destination) (_ []destination.Destination, err error) {
 	defer panics.Recover(&err)
 	c.to, err = destination.Append(c.to[:0], convert.Text(d))
+	if err == nil && d.Kind == openwire.ActiveMQQueue && len(c.to) == 1 && c.to[0].Kind == destination.Topic {
+		// ActiveMQ would store the messages in a queue with this name. A topic could drop them.
+		return nil, fmt.Errorf("%w: the name of a queue starts with topic://; use createTopic", broker.ErrDestination)
+	}
 	return c.to, err
 }
 
