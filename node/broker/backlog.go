@@ -42,8 +42,8 @@ func (d *backlog) forwardEvents() {
 			topic.Name = name
 		}
 		d.dropped++
-		d.b.topicStats.CountDrop(topic, client, drop.Reason)
-		if !topic.Temporary() && queue.IsOverflow(drop.Reason) {
+		d.b.topicStats.CountDrop(topic, client, drop.Text)
+		if !topic.Temporary() && queue.IsOverflow(drop.Text) {
 			d.b.monitor.NoteOverflow(topic.Name, client)
 		}
 	}

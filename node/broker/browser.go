@@ -19,7 +19,7 @@ type browser struct {
 	memory *dispatcher // the in-memory queue being browsed; nil for a persistent queue
 }
 
-// newBrowser returns a browser for the queues and patterns in o.From. Error: ErrDestination.
+// newBrowser returns a browser for the queues and patterns in o.From. Errors: those of Subscribe.
 func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
 	w := &browser{sub: sub, Browser: browse.New(s.b.term, browseClient{sub}, sub.newEvaluator(), o.BrowseAhead)}
 	if o.Backlog {
@@ -32,6 +32,10 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		case from.Pattern:
 			w.queues = append(w.queues, s.b.wildcards.selectQueues(s.newQueuePattern(from))...)
 		case from.Kind == destination.Queue:
+			err := s.Durables.JoinGroup(from)
+			if err != nil {
+				return nil, err
+			}
 			w.queues = append(w.queues, from.Name)
 		default:
 			p, err := s.subscribeTemporary(from, o)

@@ -241,10 +241,14 @@ func (b *Broker) newMemoryQueue(name string, p policy.Policy, releaseDelivered b
 func (d *dispatcher) countDrops() []queue.Drop {
 	drops := d.queue.TakeDrops()
 	for _, drop := range drops {
-		d.b.dropped.Add(1)
-		d.b.dropLog.Add(d.name, drop.Reason)
+		d.countDrop(drop)
 	}
 	return drops
+}
+
+func (d *dispatcher) countDrop(drop queue.Drop) {
+	d.b.dropped.Add(1)
+	d.b.dropLog.Add(d.name, drop.Text)
 }
 
 func (d *dispatcher) putMessage(p *queue.Payload, limit queue.Limit) (disconnect bool) {

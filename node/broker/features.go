@@ -35,7 +35,12 @@ func (b *Broker) createFeatures() {
 	b.durables = durable.Load(b.term, durable.Config{Routes: cfg.Routes, Policies: cfg.Policies, Max: cfg.Durables, OnExpired: cfg.OnSubscriptionExpired,
 		SelectorMemory: b.selectorMemory}, queues, b.directory, b.idle)
 	b.monitor = management.NewMonitor(b.term, queues)
-	b.deadLetters = deadletter.NewMover(b.term, deadletter.Config{Policies: cfg.Policies, DropLog: b.dropLog, OnLoss: b.monitor.NoteDeadLetter}, router)
+	b.deadLetters = deadletter.NewMover(b.term, deadletter.Config{
+		Policies: cfg.Policies,
+		DropLog:  b.dropLog,
+		Memory:   &b.inMemory,
+		OnLoss:   b.monitor.NoteDeadLetter,
+	}, router)
 	b.scheduler = scheduler.New(b.term, router, router, b.deadLetters, cfg.CronZone)
 	b.xa = xa.NewTable(b.term, router, cfg.Prepared)
 	b.admin = management.NewAdmin(b.term, cfg.Policies, queues, topicAdapter{b}, router, management.Features{
@@ -57,6 +62,7 @@ func (b *Broker) startFeatures() {
 	b.scheduler.Start()
 	b.term.Go(b.deadLetters.Run)
 	b.term.Go(b.deadLetters.RunParked)
+	b.term.Go(b.deadLetters.RunTemporary)
 	b.term.Go(b.idle.Run)
 }
 
@@ -272,6 +278,12 @@ func (a routerAdapter) Reserve(p *proposal.Proposal, name string, m *record.Mess
 
 func (a routerAdapter) AddMoved(p *proposal.Proposal, copies *message.CopyGroup, from []storage.Key) error {
 	return a.b.addMoved(p, copies, from)
+}
+
+func (a routerAdapter) AddNew(p *proposal.Proposal, copies *message.CopyGroup) error {
+	body := copies.Body()
+	store := capacity.Demand{Grows: true, Bytes: int64(message.RecordSize(&body))}
+	return a.b.addUnrouted(p, copies, demand{store: store})
 }
 
 func (a routerAdapter) IsStoreFull() bool {

@@ -395,6 +395,7 @@ func (s *Session) Close(broken bool) error {
 	s.Abort()
 	s.Advisories.StopAll()
 	s.Temporaries.DeleteAll()
+	s.Durables.Close()
 	s.Memory.Close()
 	return err
 }

@@ -41,7 +41,14 @@ func (t *temporaryTopic) Discard() {}
 
 func (q *temporaryQueue) refill() {}
 
-func (q *temporaryQueue) forwardEvents() { q.countDrops() }
+func (q *temporaryQueue) forwardEvents() {
+	for _, drop := range q.queue.TakeDrops() {
+		source := destination.Destination{Kind: destination.TempQueue, Name: q.name}
+		if !q.b.deadLetters.AddTemporary(source.String(), &q.policy, drop) {
+			q.countDrop(drop)
+		}
+	}
+}
 
 func (q *temporaryQueue) onDelivery(x *queue.Delivery) (isAdvisory bool) {
 	q.b.topicStats.CountDelivery(x, false)

@@ -81,15 +81,13 @@ var intended = map[string]func(d difference) bool{
 	},
 	"virtual-topic-browser": func(d difference) bool {
 		browsed := d.hasStep(func(s step) bool {
-			return s.client == "browser" && strings.Contains(s.args["destination"], "VirtualTopic")
+			return s.client == "browser" && strings.Contains(s.args["destination"], "VirtualTopic") &&
+				strings.ContainsAny(s.args["destination"], "*>")
 		})
 		return browsed && d.differsOnlyIn(func(send step) bool {
 			label := labelOf(send.args)
 			return strings.Contains(d.activeMQ, label) && strings.Contains(send.args["destination"], "topic") && !d.followsSubscription(label)
 		})
-	},
-	"selector-java-types": func(d difference) bool {
-		return d.subscription().selector() == "NOT flag" && d.differsOnlyIn(func(send step) bool { return send.args["String flag"] != "" })
 	},
 	"browser-redelivery": func(d difference) bool {
 		return d.steps[d.step].client == "browser" && d.is("redelivered", "property JMSXDeliveryCount", "property JMSXGroupFirstForConsumer")

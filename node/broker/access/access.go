@@ -35,6 +35,8 @@ type Identity struct {
 	Permissions Permissions // nil allows every operation
 	Anonymous   bool        // the client acts as the anonymous user
 	ClientID    string      // empty if the client did not set one
+	// GeneratedID owns the durable subscriptions of a client without a ClientID. It may be empty.
+	GeneratedID string
 }
 
 // MaySend returns an error unless the client may send to all of the destinations. No client
@@ -88,4 +90,12 @@ func checkNotAdvisory(to []destination.Destination) error {
 		}
 	}
 	return nil
+}
+
+// DurableID returns the client ID under which the client's durable subscriptions are stored, or "".
+func (u *Identity) DurableID() string {
+	if u.ClientID != "" {
+		return u.ClientID
+	}
+	return u.GeneratedID
 }

@@ -41,6 +41,10 @@ func (queues) AddMoved(p *proposal.Proposal, copies *message.CopyGroup, _ []stor
 	return nil
 }
 
+func (q queues) AddNew(p *proposal.Proposal, copies *message.CopyGroup) error {
+	return q.AddMoved(p, copies, nil)
+}
+
 func TestExpiredMessageMovesInOneBatch(t *testing.T) {
 	log, p := brokertest.NewLog(), policy.Default()
 	tm := log.Term(t)

@@ -51,6 +51,8 @@ type Queues interface {
 	// AddMoved adds copies of one message, which replace the messages in `from`, and empties the group. It
 	// returns ErrFull if they would store a shared body again in a full store.
 	AddMoved(p *proposal.Proposal, copies *message.CopyGroup, from []storage.Key) error
+	// AddNew is like AddMoved for a message that is not in the store. It returns ErrFull if the store is full.
+	AddNew(p *proposal.Proposal, copies *message.CopyGroup) error
 	// IsStoreFull reports whether the store has reached its limit.
 	IsStoreFull() bool
 }
@@ -87,6 +89,7 @@ func (s *Source) Totals() Totals {
 type Config struct {
 	Policies policy.Table
 	DropLog  *logsummary.Summary // logs rejected messages that were discarded
+	Memory   *queue.Budget       // counts the dead letters of temporary queues until they are stored
 	// OnLoss reports a message that was dead-lettered, or rejected and discarded. In the second case
 	// the target is "". OnLoss must not block.
 	OnLoss func(name, target string, cause queue.Cause)
@@ -100,6 +103,8 @@ type Mover struct {
 	log    *logsummary.Summary
 	upkeep *worklist.List[*Source] // queues with redelivery counts or dead letters to store
 
+	temporary *worklist.List[*temporaryLetter]
+
 	lastShared *Source // queue of the largest dead message of Run's previous round, if its body is shared
 
 	wakeParked chan struct{}
@@ -107,7 +112,8 @@ type Mover struct {
 	parked     map[*Source]struct{} // queues that may have parked messages
 }
 
-// NewMover returns a mover. The caller must start Run and RunParked, and call Close after the term.
+// NewMover returns a mover. The caller must start Run, RunParked and RunTemporary, and call Close after
+// the term.
 func NewMover(t *term.Term, cfg Config, queues Queues) *Mover {
 	return &Mover{
 		term:       t,
@@ -115,6 +121,7 @@ func NewMover(t *term.Term, cfg Config, queues Queues) *Mover {
 		queues:     queues,
 		log:        logsummary.New("destination", func(fields ...any) { t.Logger().Warn("messages dead-lettered", fields...) }),
 		upkeep:     worklist.New[*Source](),
+		temporary:  worklist.New[*temporaryLetter](),
 		wakeParked: make(chan struct{}, 1),
 		parked:     map[*Source]struct{}{},
 	}

@@ -2,6 +2,7 @@ package durable
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,6 +35,7 @@ type Client struct {
 	user          *access.Identity
 	session       Session
 	keepSelectors bool
+	generated     map[key]bool // the subscriptions of a generated client ID
 }
 
 // NewClient returns the client for a connection. Its methods stop waiting when ctx ends. They read
@@ -67,11 +69,11 @@ func (c *Client) Subscribe(o Options) (Hold, error) {
 	if err != nil {
 		return Hold{}, err
 	}
-	want := record.Subscribe{ClientID: c.user.ClientID, Name: o.Name, Destination: topics, NoLocal: o.NoLocal}
+	want := record.Subscribe{ClientID: c.user.DurableID(), Name: o.Name, Destination: topics, NoLocal: o.NoLocal}
 	if o.Selector != nil {
 		want.Selector = o.Selector.String()
 	}
-	id := key{c.user.ClientID, o.Name}
+	id := key{c.user.DurableID(), o.Name}
 	was, err := c.acquire(id)
 	if err != nil {
 		return Hold{}, err
@@ -96,6 +98,10 @@ func (c *Client) Subscribe(o Options) (Hold, error) {
 		}
 	}
 	d, err := c.ensureSubscription(want, compiled)
+	isRefused := errors.Is(err, brokererr.ErrDestination) || errors.Is(err, brokererr.ErrFull)
+	if isGenerated(id.client) && !isRefused {
+		c.generated[id] = true
+	}
 	if err == nil && (was == nil || was.Subscribe != want) {
 		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
 	}
@@ -147,10 +153,13 @@ func topicSet(list string) []string {
 }
 
 func (c *Client) checkDurable(name string) error {
-	if c.user.ClientID == "" {
+	if c.user.DurableID() == "" {
 		return fmt.Errorf("%w: a durable subscription requires a client ID; in STOMP, set the client-id header of CONNECT", brokererr.ErrDestination)
 	}
-	if err := destination.CheckIdentity("client ID", c.user.ClientID); err != nil {
+	if isGenerated(c.user.ClientID) {
+		return fmt.Errorf("%w: client IDs that start with %q are reserved", brokererr.ErrDestination, generatedPrefix)
+	}
+	if err := destination.CheckIdentity("client ID", c.user.DurableID()); err != nil {
 		return err
 	}
 	return destination.CheckIdentity("subscription name", name)
@@ -238,7 +247,7 @@ func (c *Client) Delete(name string) error {
 	if err := c.checkDurable(name); err != nil {
 		return err
 	}
-	id := key{c.user.ClientID, name}
+	id := key{c.user.DurableID(), name}
 	d, err := c.acquire(id)
 	if err != nil {
 		return err
@@ -249,13 +258,14 @@ func (c *Client) Delete(name string) error {
 	}
 	err = c.proposeRecord(id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, compiledSelector{})
 	if err == nil {
+		delete(c.generated, id)
 		c.session.Audit("unsubscribe", id.client+" "+id.name, nil)
 	}
 	return err
 }
 
 // JoinGroup subscribes the queue of a consumer group to its topics, and ignores other destinations.
-// As in ActiveMQ, the subscription starts when a client first consumes from or sends to the queue.
+// As in ActiveMQ, the subscription starts when a client first consumes from, browses or sends to the queue.
 // Errors: ErrDestination, ErrClosed, and errors from the Proposer.
 func (c *Client) JoinGroup(d destination.Destination) (err error) {
 	if d.Kind != destination.Queue {

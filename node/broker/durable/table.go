@@ -71,6 +71,7 @@ type Table struct {
 	timers    *idle.Remover
 	selectors *selectorTable
 	purges    *worklist.List[string] // names of queues for runPurges
+	orphans   *worklist.List[key]    // subscriptions of generated client IDs whose connection has ended
 
 	mu      sync.RWMutex // guards the fields below
 	byID    map[key]*subscription
@@ -87,7 +88,7 @@ type Table struct {
 func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.Remover) *Table {
 	stored := t.Store().Index().UnsortedSubscriptions()
 	ds := &Table{term: t, cfg: cfg, queues: queues, directory: dir, timers: timers,
-		purges: worklist.New[string](), byID: make(map[key]*subscription, len(stored)),
+		purges: worklist.New[string](), orphans: worklist.New[key](), byID: make(map[key]*subscription, len(stored)),
 		inUse: map[key]bool{}, changes: map[key]*pendingChange{}, members: map[string]int{},
 		groups: map[*route.Target]*destination.Tree[route.Group]{}}
 	for _, target := range cfg.Routes.GroupTargets() {
@@ -98,6 +99,9 @@ func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.R
 		d := ds.newSubscription(s)
 		d.compiled = loader.compile(d.Selector, len(d.topics))
 		ds.swapSubscription(key{d.ClientID, d.Name}, d)
+		if isGenerated(d.ClientID) {
+			ds.orphans.Add(key{d.ClientID, d.Name})
+		}
 	}
 	ds.selectors = loadSelectors(t, cfg.Routes, stored, loader)
 	loader.warnSkipped(t)
@@ -109,6 +113,7 @@ func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.R
 func (ds *Table) Start() {
 	ds.term.Go(ds.purgeAbandoned)
 	ds.term.Go(ds.runPurges)
+	ds.term.Go(ds.runOrphanRemovals)
 	ds.term.Go(ds.selectors.runWrites)
 	ds.term.Go(ds.selectors.expireInherited)
 }
@@ -162,7 +167,7 @@ func (d *subscription) isUncompiled() bool { return d.Selector != "" && d.compil
 // verdictFor reports whether the subscription receives a message.
 func (d *subscription) verdictFor(from *access.Identity, m *topicindex.Selection) selector.Verdict {
 	switch {
-	case d.NoLocal && from != nil && from.ClientID == d.ClientID && (d.Owner == "" || d.Owner == from.Login):
+	case d.NoLocal && from != nil && from.DurableID() == d.ClientID && (d.Owner == "" || d.Owner == from.Login):
 		return selector.NoMatch
 	case d.isUncompiled():
 		return selector.Undecided

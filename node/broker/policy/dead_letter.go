@@ -48,15 +48,17 @@ func (d DeadLetter) Resolve(source, subscription string) DeadLetter {
 	name := strings.NewReplacer(placeholderName, source, placeholderSubscription, subscription).Replace(d.Queue)
 	pattern, err := destination.CheckName(name)
 	if err != nil || pattern && subscription != "" || strings.HasSuffix(name, " ") || subscription == "" && strings.Contains(d.Queue, placeholderSubscription) {
-		return d.useShared()
+		return d.UseShared()
 	}
 	d.Queue, d.Shared = name, ""
 	return d
 }
 
-// useShared replaces a template by the shared queue.
-func (d DeadLetter) useShared() DeadLetter {
-	d.Queue, d.Shared = d.Shared, ""
+// UseShared returns d with the shared queue in place of a template.
+func (d DeadLetter) UseShared() DeadLetter {
+	if d.Shared != "" {
+		d.Queue, d.Shared = d.Shared, ""
+	}
 	return d
 }
 
@@ -100,7 +102,7 @@ func (t Table) DeletesExpiredDeadLetters(queue string) bool {
 // names such as DLQ.DLQ.orders.
 func (t Table) preventChain(queue string, d DeadLetter) DeadLetter {
 	if d.Shared != "" && (queue == d.Shared || t.IsIndividualDeadLetterQueue(queue)) {
-		return d.useShared()
+		return d.UseShared()
 	}
 	return d
 }

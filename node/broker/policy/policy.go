@@ -36,6 +36,9 @@ type Policy struct {
 	IdleTimeout time.Duration
 	// RemoveIdleGroups applies IdleTimeout to the consumer groups of virtual topics too.
 	RemoveIdleGroups bool
+	// DeadLetterTemporary applies DeadLetter to temporary queues too. Otherwise they drop their dead
+	// messages, so that the readers of the dead-letter queue see no private replies.
+	DeadLetterTemporary bool
 }
 
 // Action is the broker's response to a topic subscriber whose backlog is full.
@@ -125,7 +128,7 @@ func Default() Policy {
 // Like returns a default policy that imitates another broker. The empty name returns [Default]. The
 // only other name is "activemq", which differs as follows:
 //
-//   - Dead letters go to ActiveMQ.DLQ.
+//   - Dead letters go to ActiveMQ.DLQ, also those of temporary queues.
 //   - A NACK dead-letters a message at once, but a lost consumer never does.
 //   - Queues ignore priorities.
 //   - Slow topic subscribers block producers.
@@ -137,7 +140,9 @@ func Like(broker string) (Policy, error) {
 	case "activemq":
 		p.DeadLetter.Queue = "ActiveMQ.DLQ"
 		p.Redelivery.Nack, p.Redelivery.Max = NackDeadLetter, -1
-		p.IgnorePriority, p.RemoveIdleGroups = true, true
+		p.IgnorePriority = true
+		p.RemoveIdleGroups = true
+		p.DeadLetterTemporary = true
 		p.SlowSubscriber = SlowSubscriber{Action: Block}
 	default:
 		return p, fmt.Errorf("unknown compatibility mode %q: the only supported value is activemq", broker)

@@ -141,7 +141,7 @@ const (
 // first occurs, and the caller must then disconnect the consumer.
 func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	if q.overflowed {
-		q.lost = append(q.lost, Drop{disconnected, p.Content})
+		q.lost = append(q.lost, Drop{Cause: Cause{Text: disconnected}, Content: p.Content})
 		return false
 	}
 	m := p.Content
@@ -170,7 +170,7 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 		q.overflowed = true
 		for _, l := range q.levels {
 			for _, m := range l.waiting {
-				q.dropMessage(m, disconnected)
+				q.dropMessage(m, Cause{Text: disconnected})
 			}
 			l.waiting = nil
 		}
@@ -202,7 +202,7 @@ func (q *Queue) trimBacklog(newest *Message, limit int) {
 	}
 	if q.overLimit(limit) || q.exceedsEmptyQueueLimit(newest, limit) {
 		newest.level.removeWaiting(len(newest.level.waiting) - 1)
-		q.dropMessage(newest, backlogFull)
+		q.dropMessage(newest, Cause{Text: backlogFull})
 	}
 }
 
@@ -213,7 +213,7 @@ func (q *Queue) dropOldest(keep *Message) bool {
 		if len(l.waiting) > 0 && l.waiting[0] != keep && l.waiting[0].droppable {
 			m := l.waiting[0]
 			l.removeWaiting(0)
-			q.dropMessage(m, backlogFull)
+			q.dropMessage(m, Cause{Text: backlogFull})
 			return true
 		}
 	}
@@ -222,9 +222,9 @@ func (q *Queue) dropOldest(keep *Message) bool {
 
 // dropMessage drops a message from an in-memory queue and records the reason. m must not be in the
 // waiting list.
-func (q *Queue) dropMessage(m *Message, why string) {
+func (q *Queue) dropMessage(m *Message, why Cause) {
 	m.state = gone
-	q.lost = append(q.lost, Drop{why, m.content})
+	q.lost = append(q.lost, Drop{Cause: why, Content: m.content, Redeliveries: m.Redeliveries})
 	q.freePayload(m)
 }
 
@@ -245,8 +245,9 @@ func (q *Queue) freePayload(m *Message) {
 
 // A Drop is a message that was dropped from an in-memory queue.
 type Drop struct {
-	Reason  string
-	Content *record.Message // nil if the message was already freed; see Memory.ReleaseDelivered
+	Cause                        // Kind is empty unless the message has expired or was rejected
+	Content      *record.Message // nil if the message was already freed; see Memory.ReleaseDelivered
+	Redeliveries uint32
 }
 
 // TakeDrops returns the messages dropped from an in-memory queue since the last call.

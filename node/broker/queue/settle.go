@@ -242,7 +242,7 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 		}
 		if q.cfg.Memory != nil && m.payload == nil { // the message was freed at delivery or by Discard
 			if m.state = gone; why == Refused {
-				q.dropMessage(m, rejected)
+				q.dropMessage(m, Cause{Text: rejected})
 			}
 			continue
 		}
@@ -341,7 +341,7 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 // list.
 func (q *Queue) deadLetter(m *Message, cause Cause) {
 	if q.cfg.Memory != nil {
-		q.dropMessage(m, cause.Text)
+		q.dropMessage(m, cause)
 		return
 	}
 	q.markDead(m)

@@ -27,7 +27,6 @@ type conn struct {
 	shovel    bool // the client uses the shovel extension
 	// likeActiveMQ is [Config.LikeActiveMQ], unless the client uses the shovel extension.
 	likeActiveMQ bool
-	hasClientID  bool   // CONNECT had a client-id header
 	idPrefix     string // starts the IDs of the messages that the client sends; set only with likeActiveMQ
 
 	consumers    []*consumer          // open consumers, sorted by consumer.number

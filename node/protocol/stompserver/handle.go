@@ -144,10 +144,13 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	case err != nil:
 		return newFatalRefusal("%s", err)
 	}
-	c.connected, c.hasClientID = true, client != ""
+	c.connected = true
 	c.dec.Configure(version, c.cfg.Limits)
 	if c.likeActiveMQ {
 		c.idPrefix = c.Session.UseOwnIDPrefix()
+	}
+	if c.likeActiveMQ && client == "" {
+		c.Session.Durables.GenerateClientID()
 	}
 	if client == "" {
 		client = c.NextSessionID()

@@ -97,9 +97,6 @@ func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 	if err != nil && durable == "" {
 		return err
 	}
-	if c.ignoresDurableNames() {
-		durable = ""
-	}
 	// ActiveMQ refuses to delete a subscription that has a consumer. Clients that repeat the headers
 	// of SUBSCRIBE in UNSUBSCRIBE therefore keep their subscription.
 	if co != nil && (durable == "" || co.durable == durable && !c.likeActiveMQ) {
@@ -123,11 +120,6 @@ func (c *conn) confirmFrame(f *stomp.Frame) error {
 	}
 	return nil
 }
-
-// ignoresDurableNames reports whether the connection's durable subscriptions are non-durable. ActiveMQ
-// generates a client ID for a connection that has none, so no later connection resumes its
-// subscriptions.
-func (c *conn) ignoresDurableNames() bool { return c.likeActiveMQ && !c.hasClientID }
 
 func durableName(f *stomp.Frame) (string, error) {
 	for _, header := range []string{"activemq.subscriptionName", "durable-subscription-name"} {
@@ -266,9 +258,6 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		return o, err
 	}
 	onTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
-	if onTopics && c.ignoresDurableNames() {
-		durable = ""
-	}
 	o.From, o.Durable, o.Pending, o.Prefetch = slices.Clone(from), durable, -1, c.cfg.Prefetch
 	if onTopics && durable == "" {
 		o.Prefetch = topicPrefetch
