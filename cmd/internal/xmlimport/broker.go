@@ -24,6 +24,7 @@ func (c *converter) convertBroker() {
 	c.warnAboutDefaults()
 	c.convertStore()
 	c.convertConnectors()
+	c.warnAboutClients()
 	c.convertUsage()
 	c.convertDeclared()
 	routes := c.convertRoutes()
@@ -48,6 +49,33 @@ func (c *converter) warnAboutDefaults() {
 	}
 	if c.broker.property("advisorySupport") == nil {
 		c.warn(c.broker, fewAdvisories)
+	}
+}
+
+// These warnings name the differences that can break an application, and that no setting of the file
+// controls.
+const (
+	allClientsDiffer = "Baton ignores ActiveMQ.Retain, so a retroactive consumer receives only later messages. " +
+		"It rejects selector extensions such as XPATH, a send to a name with a wildcard, and an operation beyond its limits. " +
+		"If applications depend on these, see baton help activemq-differences."
+	jmsClientsDiffer = "Baton closes a JMS connection with maxInactivityDuration=0 that is still unused after 30 seconds. " +
+		"Call start on such a connection. Baton also rejects a queue whose name starts with topic://."
+	stompClientsDiffer = "Baton rejects the STOMP transformations jms-object-xml and jms-object-json. " +
+		"A rejected SEND rolls back its transaction. In a selector, only the header value false equals FALSE."
+)
+
+// warnAboutClients reports the differences for the protocols of the connectors. Both protocols are
+// possible if the file has no supported connector.
+func (c *converter) warnAboutClients() {
+	serves := func(port string) bool {
+		return len(c.connectors) == 0 || slices.ContainsFunc(c.connectors, func(t connector) bool { return t.serves(port) })
+	}
+	c.warn(c.broker, allClientsDiffer)
+	if serves(portOpenwire) {
+		c.warn(c.broker, jmsClientsDiffer)
+	}
+	if serves(portStomp) {
+		c.warn(c.broker, stompClientsDiffer)
 	}
 }
 

@@ -89,7 +89,7 @@ var attributeVerdicts = map[string]string{
 	"<broker>" + policyEntries(deadLetterEntry(`queue=">"`, `<individualDeadLetterStrategy %s/>`)) + "</broker>": `
 		queueSuffix=.DLQ warning`,
 	`<broker><plugins><discardingDLQBrokerPlugin dropAll="false" %s/></plugins></broker>`: `
-		dropTemporaryQueues=false warning`,
+		dropTemporaryQueues=true warning`,
 	"<broker>" + virtualDestinations(`<virtualTopic name="t.>" %s/>`) + "</broker>": `
 		prefix=Copy. warning`,
 	`<broker><transportConnectors><transportConnector uri="tcp://h:1" %s/></transportConnectors></broker>`: `
@@ -198,5 +198,9 @@ func TestDefaultsOfActiveMQCauseWarnings(t *testing.T) {
 
 	result, _ = mustImport(t, testOptions(`<broker schedulerSupport="true" advisorySupport="false">`+connector+"<plugins>"+simplePlugin("", userBen)+"</plugins>"+
 		policyEntries(pendingLimitEntry(`topic=">"`, `<constantPendingMessageLimitStrategy limit="1"/>`))+"</broker>"))
-	require.Empty(t, result.Report.Warnings)
+	var texts []string
+	for _, w := range result.Report.Warnings {
+		texts = append(texts, w.Text)
+	}
+	require.Equal(t, []string{allClientsDiffer, jmsClientsDiffer}, texts)
 }
