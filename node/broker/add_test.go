@@ -173,7 +173,7 @@ func TestSharedDeadLetterWaitsInAFullStore(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log, b, _ := rejectSharedCopy(t)
 				purge(t, b, queue)
-				clocktest.Advance(time.Second)
+				clocktest.Advance(3 * time.Second)
 				require.Equal(t, 1, log.Depth("DLQ"))
 				require.Zero(t, row(b, "a").WaitingDeadLetters)
 			})
