@@ -241,6 +241,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 	sc := connector.Config{
 		Broker: b, Limits: n.cfg.Limits.Server, BodyMax: n.cfg.Limits.Body,
 		Users: n.users.Authenticator(), Admit: n.fdLimit.AdmitClient, Logger: n.cfg.Logger, ServerName: "baton-" + name,
+		UnlimitedBodyWait: n.cfg.Like == "activemq",
 		OnFirstReceipt: func() {
 			n.events.Add(adminapi.KindFirstReceipt, epoch, "first send confirmed", "leader", n.cfg.ID).Info("first send confirmed")
 		},

@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,6 +12,7 @@ import (
 	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
+	"baton/node/broker/policy"
 	"baton/node/broker/proposal"
 	"baton/node/sleep"
 )
@@ -24,6 +27,7 @@ type blockedSends struct {
 	items     []*blockedSend
 	byKey     map[string]int // number of items, by order key
 	bytes     int
+	unlimited int       // number of items with an unlimited wait
 	fullSince time.Time // when the buffer became full; zero if it is not full
 	running   bool
 	count     atomic.Int32  // len(items), readable without mu
@@ -43,6 +47,22 @@ type blockedSend struct {
 	bytesHeld int       // buffered size in bytes, with CopyBytes for each further destination
 	// needsStore is true if a full queue or a full store can block the send.
 	needsStore bool
+	// unlimited is true if the send is never refused because of the budgets for blocked sends.
+	unlimited bool
+	// needsClient is true if the send is canceled when its session closes.
+	needsClient bool
+	canceled    atomic.Bool
+	// movedBytes is the transaction memory that counts against Config.WaitingBytes instead.
+	movedBytes int
+}
+
+// errCanceled is the outcome of a blocked commit or prepare that its client has given up.
+var errCanceled = fmt.Errorf("%w: the transaction was rolled back while it waited for space", ErrTransaction)
+
+// cancel makes runRetries roll the send back, unless it has already found space.
+func (x *blockedSend) cancel() {
+	x.canceled.Store(true)
+	sleep.Wake(x.waiter.wake)
 }
 
 // blockGrace limits how long a connection with consumers stops reading when its buffer of blocked
@@ -81,15 +101,36 @@ func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
 	return len(p.items) > 0 && (len(p.items) >= cfg.InFlight || p.bytes+x.bytesHeld > cfg.InFlightBytes)
 }
 
+// newSend returns the blocked send of a transaction. The caller must pass it to addSend.
+func (p *blockedSends) newSend(t *transaction, op Op) *blockedSend {
+	b := p.s.b
+	now := b.cfg.Now()
+	return &blockedSend{
+		transaction: t,
+		op:          op,
+		orderKeys:   t.orderKeys,
+		until:       now.Add(t.wait),
+		since:       now,
+		waiter:      b.newWaiter(p.wake),
+		bytesHeld:   t.Size() + CopyBytes*max(len(t.orderKeys)-1, 0) + op.extraBytes(),
+		needsStore:  len(t.reservations) > 0 || t.HasRecords() && b.cfg.StoreBytes > 0,
+		// Without a time limit, the messages that a commit has consumed could keep the store full.
+		needsClient: op.Kind == OpPrepare || t.wait == policy.Unlimited && len(t.heldAcks)+len(t.nacks) > 0,
+	}
+}
+
 // addSend takes ownership of a blocked send and buffers it. If the buffer is full, addSend waits.
 // If the connection's own acks could unblock the send, the wait is limited to blockGrace. The send
-// is rejected if that wait times out or Config.WaitingBytes is exceeded. Error: ErrClosed.
+// is rejected if that wait times out or Config.WaitingBytes is exceeded. For a send with an unlimited
+// wait, see addUnlimited. Error: ErrClosed.
 func (p *blockedSends) addSend(x *blockedSend) error {
-	x.bytesHeld, x.since, x.waiter = x.Size()+CopyBytes*max(len(x.orderKeys)-1, 0), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
-	x.bytesHeld += x.op.extraBytes()
 	acks, acksTopic := p.s.hasAckingConsumers()
+	// A subscriber that fills its own backlog would wait forever. Its send stores nothing, and may fail.
+	if x.wait == policy.Unlimited && (x.HasRecords() || !acksTopic) {
+		return p.addUnlimited(x)
+	}
+	p.s.endWideSend() // a full queue must not delay the wide sends of other sessions
 	needsStore := func(x *blockedSend) bool { return x.needsStore }
-	x.needsStore = len(x.reservations) > 0 || x.HasRecords() && p.s.b.cfg.StoreBytes > 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.s.ctx.Err() == nil && p.isFull(&p.s.b.cfg, x) {
@@ -110,6 +151,12 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 		p.refuseUnlocked(x, limit.Errorf("--waiting-memory", "%w: %d bytes of messages from all connections are already blocked by flow control; try again later", ErrFull, all-int64(x.bytesHeld)))
 		return nil
 	}
+	p.appendSend(x)
+	return nil
+}
+
+// appendSend adds a send that Broker.waiting already counts to the buffer. The caller holds p.mu.
+func (p *blockedSends) appendSend(x *blockedSend) {
 	p.items = append(p.items, x)
 	p.countKeys(x, +1)
 	p.bytes += x.bytesHeld
@@ -118,7 +165,87 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 	if !p.running {
 		p.running = p.s.b.term.Go(p.runRetries)
 	}
+}
+
+// addUnlimited buffers a send even if that exceeds a budget. It then blocks the connection's reader until
+// the budget has room again, so each connection exceeds a budget by at most one send. That send is retried
+// like any other, because the sends that use the budget may wait for a different queue. Error: ErrClosed.
+func (p *blockedSends) addUnlimited(x *blockedSend) error {
+	b := p.s.b
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.s.ctx.Err() != nil {
+		p.abandonSend(x)
+		return ErrClosed
+	}
+	wasUsedUp := p.isUsedUp()
+	x.unlimited = true
+	x.bytesHeld = max(x.bytesHeld, x.memory) + max(x.overhead, transactionBytes)
+	fits := b.waiting.Add(int64(x.bytesHeld)) <= b.cfg.WaitingBytes
+	if fits && x.overhead > 0 {
+		// Consumers need the transaction memory to drain the store.
+		x.movedBytes = x.memory + x.overhead
+		x.addUsage(-x.movedBytes)
+	}
+	p.unlimited++
+	p.appendSend(x)
+	// A send beyond Config.WaitingBytes stays within the limits for bodies, wide sends and transactions,
+	// because the reader holds its share of them.
+	for !fits && b.waiting.Load() > b.cfg.WaitingBytes && slices.Contains(p.items, x) {
+		if p.s.connected.Err() != nil {
+			return ErrClosed
+		}
+		p.waitAtMost(capacity.BacklogPollInterval) // other sessions do not signal p.changed
+	}
+	p.s.endWideSend()
+	if !wasUsedUp {
+		return nil
+	}
+	return p.awaitBudgetLocked()
+}
+
+// isUsedUp reports whether the buffer is full and holds a send with an unlimited wait. One large send
+// does not fill the buffer. The caller holds p.mu.
+func (p *blockedSends) isUsedUp() bool {
+	cfg := &p.s.b.cfg
+	tooMany := len(p.items) >= cfg.InFlight
+	tooLarge := len(p.items) > 1 && p.bytes >= cfg.InFlightBytes
+	return p.unlimited > 0 && (tooMany || tooLarge)
+}
+
+// awaitBudgetLocked waits while isUsedUp is true. The caller holds p.mu. Error: ErrClosed.
+func (p *blockedSends) awaitBudgetLocked() error {
+	for p.isUsedUp() {
+		if p.s.connected.Err() != nil {
+			return ErrClosed
+		}
+		p.changed.Wait()
+	}
 	return nil
+}
+
+// AwaitBlockedSends waits while sends with an unlimited wait use up the session's budget for blocked sends.
+// A reader calls it before it reserves shared memory for a frame, so that it holds none while it waits.
+// Error: ErrClosed.
+func (s *Session) AwaitBlockedSends() error {
+	s.blocked.mu.Lock()
+	defer s.blocked.mu.Unlock()
+	return s.blocked.awaitBudgetLocked()
+}
+
+// HasUnlimitedSends reports whether flow control blocks a send that has no time limit. [Session.Abort]
+// would discard that send. Any goroutine may call HasUnlimitedSends.
+func (s *Session) HasUnlimitedSends() bool {
+	s.blocked.mu.Lock()
+	defer s.blocked.mu.Unlock()
+	return s.blocked.unlimited > 0
+}
+
+// HasConsumers reports whether the session has a subscription. Any goroutine may call it.
+func (s *Session) HasConsumers() bool {
+	s.subs.mu.Lock()
+	defer s.subs.mu.Unlock()
+	return len(s.subs.list) > 0
 }
 
 // hasAckingConsumers reports whether the session has any consumer that sends acks. The second
@@ -153,14 +280,19 @@ func (p *blockedSends) waitWithinGrace() bool {
 	if left <= 0 {
 		return false
 	}
-	timer := time.AfterFunc(left, func() {
+	p.waitAtMost(left)
+	return true
+}
+
+// waitAtMost waits for a change to the buffer, or for the timeout. The caller holds p.mu.
+func (p *blockedSends) waitAtMost(timeout time.Duration) {
+	timer := time.AfterFunc(timeout, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.changed.Broadcast()
 	})
 	defer timer.Stop()
 	p.changed.Wait()
-	return true
 }
 
 // removeSend removes a finished send from the buffer, which unblocks later sends to the same
@@ -173,6 +305,9 @@ func (p *blockedSends) removeSend(x *blockedSend) {
 	p.items = slices.Delete(slices.Clone(p.items), i, i+1) // runRetries is iterating over the old slice
 	p.countKeys(x, -1)
 	p.bytes -= x.bytesHeld
+	if x.unlimited {
+		p.unlimited--
+	}
 	p.fullSince = time.Time{}
 	p.count.Add(-1)
 	p.changed.Broadcast()
@@ -201,12 +336,12 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 	waiting := map[string]struct{}{} // destinations of sends that remain blocked
 	stays := func(key string) bool { _, ok := waiting[key]; return ok }
 	for _, x := range items {
-		dead := p.s.ctx.Err() != nil
+		dead := p.s.ctx.Err() != nil || x.canceled.Load()
 		if !dead && slices.ContainsFunc(x.orderKeys, stays) {
 			addKeys(waiting, x.orderKeys)
 			continue
 		}
-		err := ErrClosed
+		err := errCanceled // finishSend ignores the error if the session is aborted
 		if !dead {
 			need := x.demand()
 			need.session = p.s
@@ -249,6 +384,12 @@ func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 
 // finishSend proposes a blocked send if err is nil, and otherwise rolls it back.
 func (p *blockedSends) finishSend(x *blockedSend, err error) {
+	if x.movedBytes > 0 {
+		x.addUsage(x.movedBytes) // the end of the transaction releases them
+	}
+	if x.op.Kind == OpPrepare && !p.s.b.blockedPrepares.CompareAndDelete(x.branch, x) {
+		err = errCanceled
+	}
 	if err != nil {
 		x.waiter.StopWaiting()
 		for _, d := range x.reservations {
@@ -257,7 +398,12 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	}
 	switch {
 	case err == nil:
-		if err := p.s.proposeTransaction(x.transaction, x.op); errors.Is(err, ErrTransaction) {
+		propose := p.s.proposeTransaction
+		if x.op.Kind == OpPrepare {
+			propose = p.s.proposePrepare
+		}
+		err = propose(x.transaction, x.op)
+		if errors.Is(err, ErrTransaction) {
 			p.reportRefusal(x.op, err)
 		}
 	case p.s.ctx.Err() != nil:
@@ -296,11 +442,13 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 
 func (p *blockedSends) abandonSend(x *blockedSend) {
 	p.countDropped(x, "the producer's connection broke while the send was blocked")
+	p.s.b.blockedPrepares.CompareAndDelete(x.branch, x)
 	x.End(proposal.Abandoned)
 }
 
 func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 	p.countDropped(x, why.Error())
+	p.s.b.blockedPrepares.CompareAndDelete(x.branch, x)
 	x.End(proposal.Canceled)
 	p.reportRefusal(x.op, why)
 }
@@ -314,10 +462,24 @@ func (p *blockedSends) reportRefusal(op Op, why error) {
 	}
 }
 
-func (p *blockedSends) waitUntilEmpty() {
+// cancelForClose cancels the sends that must not outlive their client.
+func (p *blockedSends) cancelForClose() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.s.ctx.Err() == nil && len(p.items) > 0 {
+	for _, x := range p.items {
+		if x.needsClient {
+			x.cancel()
+		}
+	}
+}
+
+// waitUntilEmpty reports whether the buffer is empty before ctx ends. The end of ctx must call
+// Session.wakeWaiters.
+func (p *blockedSends) waitUntilEmpty(ctx context.Context) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for ctx.Err() == nil && len(p.items) > 0 {
 		p.changed.Wait()
 	}
+	return len(p.items) == 0
 }

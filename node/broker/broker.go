@@ -47,8 +47,11 @@ type Broker struct {
 	queueCount *queueCount
 	wildcards  *wildcards
 	topics     topics
-	branches   sync.Map                // maps each open xa.Branch to the *openTransactions that holds it
-	autoAcks   *worklist.List[*ackSet] // automatic acknowledgements, bounded by Config.AckWindow per consumer
+	branches   sync.Map // maps each open xa.Branch to the *openTransactions that holds it
+	// blockedPrepares maps an xa.Branch to the *blockedSend of its prepare. Whoever removes an entry decides
+	// whether the prepare is canceled.
+	blockedPrepares sync.Map
+	autoAcks        *worklist.List[*ackSet] // automatic acknowledgements, bounded by Config.AckWindow per consumer
 
 	// The features; see features.go.
 	directory   *directory.Directory

@@ -57,6 +57,10 @@
 // any other connection is no longer read. Blocked sends are still completed after their client
 // disconnects.
 //
+// A send whose policy has an unlimited wait gets no error. It enters the buffer even beyond a budget, and
+// the connection is then no longer read, whether or not it has consumers. A closed socket ends that pause
+// ([Session.Disconnect]), so that the connection's unacknowledged messages return to their queues.
+//
 // A stalled consumer receives at most its prefetch and its output buffer. It does not affect other
 // consumers.
 //

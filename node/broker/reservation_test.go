@@ -248,7 +248,9 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		},
 		"prepare fails on a full destination": func(r *reservationTest) {
 			r.fill("/topic/t")
-			require.ErrorIs(r, r.prepare(), broker.ErrFull)
+			require.NoError(r, r.prepare())
+			clocktest.Advance(2 * time.Minute)
+			r.requireRefused("prepare", broker.ErrFull)
 		},
 		"prepare after an acknowledged message was requeued": func(r *reservationTest) {
 			r.loseAck()

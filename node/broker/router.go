@@ -153,6 +153,7 @@ func (r *router) addDestination(d destination.Destination, m *record.Message, or
 	if err := checkBodyLimit(d, p, m); err != nil {
 		return err
 	}
+	r.wait = max(r.wait, p.Limits.Wait)
 	switch d.Kind {
 	case destination.Queue:
 		t := target{queue: d.Name, original: original, deadline: m.Deadline}
@@ -168,21 +169,29 @@ func (r *router) addDestination(d destination.Destination, m *record.Message, or
 	return r.checkCopies()
 }
 
-// applyQueuePolicies computes the capacity needed in bounded queues, and the flow control timeout.
+// applyQueuePolicies computes the capacity needed in bounded queues, and the flow control timeout. The
+// timeout is the longest wait of the bounded queues, or else of all queues. A message without a queue keeps
+// the wait of its destinations.
 func (r *router) applyQueuePolicies(m *record.Message) {
-	wait, size := time.Duration(-1), 0
-	for i := 0; i < len(r.targets) && r.b.cfg.Policies != nil; i++ {
+	if r.b.cfg.Policies == nil || len(r.targets) == 0 {
+		return
+	}
+	var boundedWait, storeWait time.Duration
+	size := 0
+	for i := range r.targets {
 		q := r.b.queues.findOrPlaceholder(r.targets[i].queue)
+		storeWait = max(storeWait, q.policy.Limits.Wait)
 		if q.policy.Limits.Bounded() {
 			if size == 0 {
 				size = message.RecordSize(m)
 			}
 			r.reservations = append(r.reservations, reservationFor(q, m.ID, size))
-			wait = max(wait, q.policy.Limits.Wait)
+			boundedWait = max(boundedWait, q.policy.Limits.Wait)
 		}
 	}
-	if r.wait = wait; wait < 0 { // no bounded queue; only the store limit applies
-		r.wait = r.b.defaultPolicy.Limits.Wait
+	r.wait = storeWait
+	if len(r.reservations) > 0 {
+		r.wait = boundedWait
 	}
 }
 

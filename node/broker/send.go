@@ -153,6 +153,8 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 // reserveOrBlock reports whether a transaction must block, because a destination is full or has an earlier
 // blocked send. Otherwise it reserves the transaction's capacity.
 func (s *Session) reserveOrBlock(t *transaction) bool {
+	slices.Sort(t.orderKeys)
+	t.orderKeys = slices.Compact(t.orderKeys)
 	if s.blocked.hasItems() && s.blocked.blocksAny(t.orderKeys) {
 		return true
 	}
@@ -164,13 +166,16 @@ func (s *Session) blockRouted(m record.Message, op Op) error {
 	if err := s.Flush(); err != nil { // earlier operations must be proposed first
 		return err
 	}
-	t := &transaction{b: s.b, messageBatch: newBatch(), reservations: slices.Clone(r.reservations)}
-	orderKeys := slices.Clone(r.listOrderKeys())
+	t := &transaction{
+		b:            s.b,
+		messageBatch: newBatch(),
+		reservations: slices.Clone(r.reservations),
+		orderKeys:    slices.Clone(r.listOrderKeys()),
+		wait:         r.wait,
+	}
 	if err := r.addTo(t.messageBatch, m, 0); err != nil {
 		return err
 	}
-	x := &blockedSend{transaction: t, op: op, orderKeys: orderKeys, until: s.b.cfg.Now().Add(r.wait)}
 	r.reset()
-	s.endWideSend() // a full queue must not delay the wide sends of other sessions
-	return s.blocked.addSend(x)
+	return s.blocked.addSend(s.blocked.newSend(t, op))
 }

@@ -99,6 +99,9 @@ type Session struct {
 	ctx      context.Context // canceled by Abort or Broker.Close
 	cancel   context.CancelFunc
 
+	connected  context.Context // canceled by Disconnect, and with ctx
+	disconnect context.CancelFunc
+
 	mu struct {
 		sync.Mutex
 		changed   *sync.Cond
@@ -127,6 +130,7 @@ type pendingAnswer struct {
 func (b *Broker) NewSession(c Client) *Session {
 	s := &Session{b: b, client: c, deduplicated: new(atomic.Uint64), current: newBatch()}
 	s.ctx, s.cancel = context.WithCancel(b.term.Context())
+	s.connected, s.disconnect = context.WithCancel(s.ctx)
 	s.Memory = b.connections.NewAccount()
 	s.blocked.init(s)
 	s.open.s = s
@@ -136,6 +140,7 @@ func (b *Broker) NewSession(c Client) *Session {
 	s.throttle = b.selectorThrottle.NewClient()
 	s.mu.changed = sync.NewCond(&s.mu)
 	context.AfterFunc(s.ctx, s.wakeWaiters)
+	context.AfterFunc(s.connected, s.wakeWaiters)
 	return s
 }
 
@@ -346,6 +351,11 @@ func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) 
 // blocks, so a stalled leader can disconnect its clients.
 func (s *Session) Abort() { s.cancel() }
 
+// Disconnect reports that the connection is closed. A reader that waits for blocked sends gets ErrClosed, so
+// that it can return its unacknowledged messages. The sends keep waiting. Disconnect may be called from any
+// goroutine, and never blocks.
+func (s *Session) Disconnect() { s.disconnect() }
+
 // wakeWaiters wakes the calls that wait for the session's context to end.
 func (s *Session) wakeWaiters() {
 	s.mu.Lock() // the lock prevents a lost wakeup
@@ -388,10 +398,12 @@ func (s *Session) Leave(broken bool) error {
 
 // Close calls Leave, waits for the sends that flow control has blocked, and ends the session. It
 // waits because a client may disconnect and still expect those messages to be stored. Abort
-// interrupts the wait.
+// interrupts the wait. Close rolls back a blocked prepare, and a commit with acknowledgements and an
+// unlimited wait.
 func (s *Session) Close(broken bool) error {
 	err := s.Leave(broken)
-	s.blocked.waitUntilEmpty()
+	s.blocked.cancelForClose()
+	s.blocked.waitUntilEmpty(s.ctx)
 	s.Abort()
 	s.Advisories.StopAll()
 	s.Temporaries.DeleteAll()
@@ -406,7 +418,9 @@ func (s *Session) Finish() error {
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	s.blocked.waitUntilEmpty()
+	if !s.blocked.waitUntilEmpty(s.connected) {
+		return ErrClosed
+	}
 	return s.Drain()
 }
 

@@ -39,7 +39,9 @@ func (sc Schedules) Send(to []destination.Destination, m record.Message, p sched
 	}
 	defer s.router.reset()
 	s.router.targets = append(s.router.targets, target{queue: destination.Schedule, deadline: m.Deadline})
-	s.router.wait = s.b.defaultPolicy.Limits.Wait
+	for _, d := range to {
+		s.router.wait = max(s.router.wait, s.b.policyFor(d).Limits.Wait)
+	}
 	return s.addRouted(m, tx, receipt)
 }
 

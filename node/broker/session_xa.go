@@ -34,9 +34,8 @@ func (x XA) Prepared() (ids []string) {
 
 // Prepare stores an open transaction durably, so that another session can commit it, even after a
 // failover. The transaction ID must be unique for the user. Repeating Prepare has no effect. If
-// the transaction is empty, Prepare closes it, sends no receipt and returns false. Unlike Commit,
-// Prepare does not wait for space in a full queue. It returns ErrTransaction after rolling the
-// transaction back, or ErrClosed.
+// the transaction is empty, Prepare closes it, sends no receipt and returns false. Flow control
+// blocks it like a commit. It returns ErrTransaction after rolling the transaction back, or ErrClosed.
 func (x XA) Prepare(id, receipt string) (work bool, err error) {
 	s := x.s
 	if found, err := s.b.xa.AwaitPrepare(s.ctx, s.branch(id)); err != nil {
@@ -52,17 +51,37 @@ func (x XA) Prepare(id, receipt string) (work bool, err error) {
 		t.End(proposal.Canceled)
 		return false, nil
 	}
-	p := newBatch()
+	x.CancelPrepare(id) // the client has reconnected and replayed the transaction
+	op := Op{OpPrepare, receipt, false}
 	if (t.HasRecords() || mayBlock(t.published)) && s.reserveOrBlock(t) {
-		err = ErrFull
-	} else {
-		err = s.b.xa.Prepare(&p.Proposal, s.branch(id), t)
+		blocked := s.blocked.newSend(t, op)
+		s.b.blockedPrepares.Store(t.branch, blocked)
+		return true, s.blocked.addSend(blocked)
 	}
+	err = s.proposePrepare(t, op)
+	return err == nil, err
+}
+
+// proposePrepare prepares a transaction that has passed flow control. It returns ErrTransaction after
+// rolling the transaction back, or ErrClosed.
+func (s *Session) proposePrepare(t *transaction, op Op) error {
+	p := newBatch()
+	err := s.b.xa.Prepare(&p.Proposal, t.branch, t)
 	if err != nil {
 		t.End(proposal.Canceled)
-		return false, fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
+		return fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
 	}
-	return true, s.submitProposal(p, []Op{{OpPrepare, receipt, false}})
+	return s.submitProposal(p, []Op{op})
+}
+
+// CancelPrepare rolls back a transaction of the session's user if flow control blocks its prepare on any
+// connection. It reports whether there was such a transaction. The prepare then fails with ErrTransaction.
+func (x XA) CancelPrepare(id string) bool {
+	blocked, found := x.s.b.blockedPrepares.LoadAndDelete(x.s.branch(id))
+	if found {
+		blocked.(*blockedSend).cancel()
+	}
+	return found
 }
 
 // Decide commits or rolls back a transaction that the session's user has prepared. It returns

@@ -223,12 +223,14 @@ func TestPrepareReservesBacklog(t *testing.T) {
 		}
 		require.NoError(t, prepare("a"))
 		require.NoError(t, prepare("b"))
-		require.ErrorIs(t, prepare("c"), broker.ErrFull)
+		require.NoError(t, prepare("c"))
+		synctest.Wait()
+		require.False(t, p.sess.XA.IsPrepared("c"))
 		require.NoError(t, p.sess.XA.Decide("a", false, ""))
-		require.NoError(t, prepare("d"))
+		require.NoError(t, p.sess.Finish())
 		require.NoError(t, p.sess.XA.Decide("b", true, ""))
-		require.NoError(t, p.sess.XA.Decide("d", true, ""))
-		require.Equal(t, []string{"b", "d"}, c.drain(t))
+		require.NoError(t, p.sess.XA.Decide("c", true, ""))
+		require.Equal(t, []string{"b", "c"}, c.drain(t))
 	})
 }
 

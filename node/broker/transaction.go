@@ -187,10 +187,8 @@ func (s *Session) Commit(name, receipt string) error {
 	}
 	op := Op{OpCommit, receipt, false}
 	if t.HasRecords() || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
-		slices.Sort(t.orderKeys)
-		t.orderKeys = slices.Compact(t.orderKeys)
 		if s.reserveOrBlock(t) {
-			return s.blocked.addSend(&blockedSend{transaction: t, op: op, orderKeys: t.orderKeys, until: s.b.cfg.Now().Add(t.wait)})
+			return s.blocked.addSend(s.blocked.newSend(t, op))
 		}
 	}
 	return s.proposeTransaction(t, op)

@@ -93,7 +93,8 @@ func newLimitFlags(l *node.Limits) limitFlags {
 	size(&s.OutputMemory, "output-memory", "memory for output buffers beyond 16KiB per client; at the limit, delivery to slow clients pauses")
 	size(&b.MemoryBytes, "topic-memory", "memory for messages in topics and temporary queues; at the limit, the slow-subscriber policy applies")
 	size(&b.ProposalBytes, "proposal-memory", "memory for uncommitted writes; at the limit, producers wait")
-	size(&b.WaitingBytes, "waiting-memory", "memory for sends that wait for space in a full queue; at the limit, producers get an error")
+	size(&b.WaitingBytes, "waiting-memory", "memory for sends that wait for space in a full queue or store; "+
+		"at the limit, producers get an error, or wait if limits.wait is unlimited")
 	size(&b.SelectorBytes, "selector-memory",
 		"memory for compiled selectors and selector indexes; at the limit, new selectors are refused")
 	return limitFlags{f, l}

@@ -125,7 +125,7 @@ func (y *ruleYAML) applyTo(r *Rule) error {
 		strictyaml.Set(&p.Limits.Messages, y.Limits.Messages, parseCount),
 		strictyaml.Set(&p.Limits.Bytes, y.Limits.Bytes, bytesize.Parse),
 		strictyaml.Set(&p.Limits.MessageSize, y.Limits.MessageSize, bytesize.Parse),
-		strictyaml.Set(&p.Limits.Wait, y.Limits.Wait, parseDuration),
+		strictyaml.Set(&p.Limits.Wait, y.Limits.Wait, parseWait),
 		strictyaml.Set(&p.Alarm.Messages, y.Alarm.Messages, parseCount),
 		strictyaml.Set(&p.Alarm.Oldest, y.Alarm.Oldest, parseDuration),
 		strictyaml.Set(&p.Alarm.NoConsumer, y.Alarm.NoConsumer, strictyaml.ParseBool),
@@ -172,6 +172,17 @@ func parseDuration(text string) (time.Duration, error) {
 		return d, nil
 	}
 	return 0, fmt.Errorf("invalid duration %q: use a value such as 500ms, 10s, 5m or 24h", text)
+}
+
+func parseWait(text string) (time.Duration, error) {
+	if text == "unlimited" {
+		return Unlimited, nil
+	}
+	d, err := parseDuration(text)
+	if err != nil {
+		return 0, fmt.Errorf("%w, or unlimited", err)
+	}
+	return d, nil
 }
 
 func parseCount(text string) (int64, error) {

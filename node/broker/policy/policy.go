@@ -82,8 +82,11 @@ type Limits struct {
 	Messages    int64
 	Bytes       int64         // total size of the queue's log records
 	MessageSize int64         // maximum size of one message body in bytes
-	Wait        time.Duration // how long a send to a full queue blocks
+	Wait        time.Duration // how long a send waits for a full queue or store; may be Unlimited
 }
+
+// Unlimited is the value of Limits.Wait with which a send never fails for lack of space.
+const Unlimited time.Duration = math.MaxInt64
 
 // Alarm holds the thresholds at which a queue raises an alarm. The zero value raises none.
 type Alarm struct {
@@ -132,6 +135,7 @@ func Default() Policy {
 //   - A NACK dead-letters a message at once, but a lost consumer never does.
 //   - Queues ignore priorities.
 //   - Slow topic subscribers block producers.
+//   - A send waits for a full queue or store without a time limit.
 //   - The removal of an inactive queue also removes its consumer group.
 func Like(broker string) (Policy, error) {
 	p := Default()
@@ -144,6 +148,7 @@ func Like(broker string) (Policy, error) {
 		p.RemoveIdleGroups = true
 		p.DeadLetterTemporary = true
 		p.SlowSubscriber = SlowSubscriber{Action: Block}
+		p.Limits.Wait = Unlimited
 	default:
 		return p, fmt.Errorf("unknown compatibility mode %q: the only supported value is activemq", broker)
 	}

@@ -37,25 +37,32 @@ type bodyLimiter struct {
 
 type bodyWaiter struct {
 	n       int64
+	held    int64         // memory that the waiter has already reserved
 	granted chan struct{} // closed when the memory is reserved
 }
 
 // acquire reserves n bytes and reports whether it succeeded. It waits in FIFO order until the
-// timeout expires or the `end` channel is closed. With a timeout of 0, it bypasses other waiters
-// and succeeds only if the memory is free.
-func (r *bodyLimiter) acquire(n int64, timeout time.Duration, end <-chan struct{}) bool {
+// timeout expires or the `end` channel is closed. With a timeout of 0, it does not wait.
+//
+// A caller that already holds memory bypasses the other waiters. It fails at once if the memory that it and
+// they hold leaves no room for n bytes, because they would wait for each other.
+func (r *bodyLimiter) acquire(n, held int64, timeout time.Duration, end <-chan struct{}) bool {
 	r.mu.Lock()
-	if (len(r.waiting) == 0 || timeout == 0) && r.used+n <= r.max {
+	if (len(r.waiting) == 0 || held > 0) && r.used+n <= r.max {
 		r.used += n
 		r.mu.Unlock()
 		return true
 	}
-	if timeout == 0 {
+	if timeout == 0 || held > 0 && r.heldByWaiters()+held+n > r.max {
 		r.mu.Unlock()
 		return false
 	}
-	x := &bodyWaiter{n: n, granted: make(chan struct{})}
-	r.waiting = append(r.waiting, x)
+	x := &bodyWaiter{n: n, held: held, granted: make(chan struct{})}
+	if held > 0 {
+		r.waiting = slices.Insert(r.waiting, 0, x)
+	} else {
+		r.waiting = append(r.waiting, x)
+	}
 	r.mu.Unlock()
 	select {
 	case <-x.granted:
@@ -72,6 +79,14 @@ func (r *bodyLimiter) acquire(n int64, timeout time.Duration, end <-chan struct{
 	r.waiting = slices.Delete(r.waiting, i, i+1)
 	r.grantWaiters() // the next waiter may need less memory
 	return false
+}
+
+// heldByWaiters returns the memory that the waiters have already reserved. The caller holds r.mu.
+func (r *bodyLimiter) heldByWaiters() (sum int64) {
+	for _, x := range r.waiting {
+		sum += x.held
+	}
+	return sum
 }
 
 func (r *bodyLimiter) release(n int64) {
@@ -117,8 +132,8 @@ func (in *bodyReader) MayBuffer() bool {
 	return in.buffered
 }
 
-// Reserve implements the decoders' MemoryLimiter. It does not wait when it extends a reservation,
-// because two partly received bodies could then wait for each other.
+// Reserve implements the decoders' MemoryLimiter. It waits to extend a reservation only with
+// Config.UnlimitedBodyWait.
 func (in *bodyReader) Reserve(n, held int) error {
 	defer in.exitOnPanic()
 	if in.info.Load() == nil { // a login frame is small, and a stranger must not delay the bodies of clients
@@ -126,13 +141,21 @@ func (in *bodyReader) Reserve(n, held int) error {
 	}
 	// An OpenWire frame with a body of the maximum size can need more than the whole budget.
 	need, timeout := min(BodyCopies*int64(n), in.s.bodies.max-in.reservedBytes), bodyMemoryTimeout
-	if held > 0 {
+	if in.s.cfg.UnlimitedBodyWait {
+		timeout = math.MaxInt64
+	} else if held > 0 {
 		timeout = 0
 	}
 	if err := in.Session.Flush(); err != nil { // flush first, so that earlier operations are not delayed by the wait for memory
 		return err
 	}
-	if !in.s.bodies.acquire(need, timeout, in.socketClosed) {
+	if held == 0 {
+		err := in.Session.AwaitBlockedSends()
+		if err != nil {
+			return err
+		}
+	}
+	if !in.s.bodies.acquire(need, in.reservedBytes, timeout, in.socketClosed) {
 		return limit.Errorf("--body-memory", "message rejected: other large messages are using all of --body-memory; send it again later")
 	}
 	in.reservedBytes += need

@@ -76,7 +76,7 @@ func (c *Conn) acquireClientID(id, connectionID string) error {
 			return &ClientIDInUseError{id, holder.nc.RemoteAddr().String()}
 		case holderUnreachable:
 			c.s.cfg.Logger.Warn("stale connection closed because the client reconnected", "client", id, "remote", holder.Host)
-			holder.Abort()
+			holder.drop()
 			select {
 			case <-holder.released:
 			case <-c.socketClosed:

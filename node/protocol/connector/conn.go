@@ -245,6 +245,27 @@ func (c *Conn) Abort() {
 	c.Session.Abort()
 }
 
+// drop closes the socket without sending a frame. It aborts the broker session unless that would discard
+// sends that wait without a time limit. It is safe for concurrent use.
+func (c *Conn) drop() {
+	c.CloseSocket()
+	if !c.Session.HasUnlimitedSends() {
+		c.Session.Abort()
+	}
+}
+
+// handleWriteError ends the output of the connection. A producer may have closed its socket while flow
+// control kept the server from reading its last sends. The reader then continues until the input ends,
+// unless the connection has consumers, whose messages must return to their queues.
+func (c *Conn) handleWriteError(err error) {
+	mayHaveInput := !errors.Is(err, errSlow) && !c.leaving.Load() && c.Session.HasUnlimitedSends()
+	if mayHaveInput && !c.Session.HasConsumers() {
+		c.outbox.close()
+		return
+	}
+	c.drop()
+}
+
 // CloseSocket discards buffered output and closes the socket, which ends the reader and the writer.
 // It is safe for concurrent use.
 func (c *Conn) CloseSocket() {
@@ -252,6 +273,7 @@ func (c *Conn) CloseSocket() {
 	c.closeOnce.Do(func() {
 		close(c.socketClosed)
 		c.socket.Close()
+		c.Session.Disconnect()
 	})
 }
 
@@ -349,10 +371,10 @@ func (c *Conn) runWriter() {
 			}
 			continue
 		}
-		n, ok := c.writePart(part)
+		n, err := c.writePart(part)
 		c.markWritten(n)
-		if !ok {
-			c.Abort()
+		if err != nil {
+			c.handleWriteError(err)
 			return
 		}
 		c.resumeStalled()

@@ -104,7 +104,7 @@ func (c *Conn) Evict(reason string) {
 		if c.webSocket != nil {
 			c.closeAfterFlush() // sends the close frame
 		}
-		time.AfterFunc(evictGrace, c.Abort)
+		time.AfterFunc(evictGrace, c.drop)
 	}
 }
 

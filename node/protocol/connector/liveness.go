@@ -34,7 +34,7 @@ func (c *Conn) watchHost() *time.Timer {
 		case !known:
 		case peer.Idle >= unreachableTimeout && peer.Unanswered >= unreachableAttempts:
 			c.s.cfg.Logger.Info("client disconnected because its host is unreachable", "remote", c.Host, "silent_for", peer.Idle.Round(time.Second))
-			c.socket.Close() // the reader and the writer handle this like any other TCP failure
+			c.CloseSocket()
 		default:
 			timer.Reset(max(unreachableTimeout-peer.Idle, slowInterval))
 		}

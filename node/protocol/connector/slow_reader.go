@@ -19,16 +19,14 @@ type writeProgress struct {
 // recordMax is the maximum payload of a TLS record, in bytes.
 const recordMax = 16 << 10
 
-// writePart writes some of the given bytes and returns their count. ok is false if the client must
-// be disconnected. Without TLS it blocks for at most slowInterval. With TLS it blocks until one TLS
+// writePart writes some of the given bytes and returns their count. After an error, no more output can
+// be written. Without TLS it blocks for at most slowInterval. With TLS it blocks until one TLS
 // record is written.
-func (c *Conn) writePart(part []byte) (n int, ok bool) {
+func (c *Conn) writePart(part []byte) (n int, err error) {
 	if c.nc == c.socket {
-		n, err := c.writeSome(part)
-		return n, err == nil
+		return c.writeSome(part)
 	}
-	n, err := c.nc.Write(part[:min(len(part), recordMax)])
-	return n, err == nil
+	return c.nc.Write(part[:min(len(part), recordMax)])
 }
 
 // errSlow ends the connection of a client that does not read.

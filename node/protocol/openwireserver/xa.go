@@ -42,6 +42,11 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 	if x.ResponseRequired {
 		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: x.CommandID}))
 	}
+	if x.Operation == txRollback && c.Session.XA.CancelPrepare(name) && !c.Session.JMS.IsOpen(name) {
+		c.replay.endTransaction(x.TransactionID)
+		c.writeReceipt(receipt)
+		return nil
+	}
 	open, prepared := c.Session.JMS.IsOpen(name), c.Session.XA.IsPrepared(name)
 	switch x.Operation {
 	case txRecover:

@@ -30,7 +30,8 @@ type MemoryLimiter interface {
 	// headers are large if they exceed that size. Once the result is true, it must not change.
 	MayBuffer() bool
 	// Reserve reserves n more bytes for a body. `held` is the number of bytes already reserved.
-	// Reserve may block only if that is 0. [Decoder.Next] passes an error on to its caller.
+	// Reserve may block, but two bodies must not wait for each other. [Decoder.Next] passes an error on
+	// to its caller.
 	Reserve(n, held int) error
 	// Release frees n reserved bytes.
 	Release(n int)
@@ -117,7 +118,7 @@ func (d *Decoder) Release() {
 }
 
 // reserveHeaders reserves memory if the current headers, which need n bytes so far, are large. The first
-// reservation is enough for the default limits, because only that one can wait for memory.
+// reservation is enough for the default limits, because only that one can always wait for memory.
 func (d *Decoder) reserveHeaders(n int) error {
 	if d.limiter == nil || n <= d.headReserved || !d.isLarge(n) {
 		return nil
