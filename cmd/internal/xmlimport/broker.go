@@ -145,11 +145,12 @@ var brokerBeans = []Entry{
 	),
 	converted("systemUsage", "See its properties.").with(
 		containers("memoryUsage storeUsage tempUsage jobSchedulerUsage"),
-		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout", "slow-subscriber.timeout of all topics. A warning states that queues have a fixed timeout."),
+		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout",
+			"limits.wait of all destinations, and slow-subscriber.timeout of all topics."),
 		notNeeded("name checkLimitsLogLevel", tuningOnly),
 	),
 	converted("storeUsage", "See its properties.").with(
-		converted("limit", "store-limit. A warning states that a blocked send fails after 30 seconds."),
+		converted("limit", "store-limit"),
 		unsupported("percentLimit total", "Baton's limit is a size. Set store-limit.").unless("0"),
 		notNeeded("name store percentUsageMinDelta pollingTime", tuningOnly),
 	),

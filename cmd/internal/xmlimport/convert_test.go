@@ -65,13 +65,20 @@ var conversions = []conversion{
 		config: "zk: a:2181,b:2182/root, zk-path: /baton, zk-session-timeout: 2s, replicas: 5, weight: 2", mentions: "keeps its own default, quorum_disk"},
 	{name: "replication address", content: replicatedStore(`bind="tcp://0.0.0.0:62222" hostname="mq1"`), mentions: "bind: bind and hostname were not copied"},
 	{name: "no connector", mentions: "<broker>: The file has no connector that Baton supports"},
-	{name: "send timeout of a queue", content: policyEntries(`<policyEntry queue="a" sendFailIfNoSpace="true"/>`), mentions: "sendFailIfNoSpace: Baton applies this timeout only to topics"},
+	{name: "send timeout of a queue", content: policyEntries(`<policyEntry queue="a" sendFailIfNoSpace="true"/>`),
+		config: "destinations: [{match: /queue/a, limits: {wait: 1ms}}]"},
+	{name: "send timeout with a pending limit",
+		content: policyEntries(pendingLimitEntry(`topic="a" sendFailIfNoSpaceAfterTimeout="2000"`,
+			`<constantPendingMessageLimitStrategy limit="1"/>`)),
+		config: "destinations: [{match: /topic/a, slow-subscriber: {action: drop-oldest, messages: 1}, " +
+			"limits: {wait: 2s}}]"},
 	{name: "weak sync", content: replicatedStore(`sync="local_mem, remote_mem"`), config: "sync: local_mem,remote_mem", mentions: "any failover can lose confirmed messages"},
 	{name: "invalid store", content: replicatedStore(`zkAddress="a:b:c" replicas="0" sync="fast" zkPassword="ENC(secret)"`),
 		unsupported: "<replicatedLevelDB> zkAddress, <replicatedLevelDB> replicas, <replicatedLevelDB> sync, <replicatedLevelDB> zkPassword", mentions: "Jasypt"},
 	{name: "disabled disk syncs", content: `<persistenceAdapter><kahaDB enableJournalDiskSyncs="false"><locker><lease-database-locker a="1"/></locker></kahaDB></persistenceAdapter>`},
 	{name: "store limit", content: `<systemUsage><systemUsage sendFailIfNoSpaceAfterTimeout="3000"><storeUsage><storeUsage limit="512 MB"/></storeUsage></systemUsage></systemUsage>`,
-		config: "store-limit: 512MiB, destinations: [{match: /topic/>, slow-subscriber: {action: block, timeout: 3s}}]"},
+		config: "store-limit: 512MiB, destinations: [{match: /queue/>, limits: {wait: 3s}}, " +
+			"{match: /topic/>, limits: {wait: 3s}, slow-subscriber: {action: block, timeout: 3s}}]"},
 
 	{name: "TLS only", content: transportConnectors("nio+ssl://0.0.0.0:61617?transport.enabledProtocols=TLSv1.2", "stomp+nio+ssl://[::]:61612"),
 		config: "listen-openwire: 0.0.0.0:61617, listen-stomp: [::]:61612", mentions: "must trust its ca.crt"},
@@ -137,7 +144,9 @@ var conversions = []conversion{
 		pendingLimitEntry(`topic="b"`, `<constantPendingMessageLimitStrategy limit="-1"/>`) + pendingLimitEntry(`queue="c"`, `<constantPendingMessageLimitStrategy limit="5"/>`)),
 		config: "destinations: [{match: /topic/a, prefetch: 10, jms-prefetch: 10, slow-subscriber: {action: drop-oldest, messages: 25}}]"},
 	{name: "entry disables the send timeout", content: `<systemUsage><systemUsage sendFailIfNoSpace="true"/></systemUsage>` + policyEntries(`<policyEntry topic="a" sendFailIfNoSpace="false"/>`),
-		config: "destinations: [{match: /topic/a, slow-subscriber: {action: block}}, {match: /topic/>, slow-subscriber: {action: block, timeout: 1ms}}]"},
+		config: "destinations: [{match: /queue/>, limits: {wait: 1ms}}, " +
+			"{match: /topic/a, limits: {wait: unlimited}, slow-subscriber: {action: block}}, " +
+			"{match: /topic/>, limits: {wait: 1ms}, slow-subscriber: {action: block, timeout: 1ms}}]"},
 	{name: "consumer priority", content: policyEntries(`<policyEntry queue="a" useConsumerPriority="false"/><policyEntry queue="b" useConsumerPriority="true"/>`),
 		unsupported: "<policyEntry> useConsumerPriority"},
 	{name: "zero prefetch", content: policyEntries(`<policyEntry queue="a" queuePrefetch="0"/>`), unsupported: "<policyEntry> queuePrefetch"},

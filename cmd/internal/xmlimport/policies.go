@@ -9,16 +9,14 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/policy"
 )
 
 const (
-	queuesOnDisk   = "Baton keeps queues on disk, and limits the memory of all topics with topic-memory."
-	someAdvisory   = "Baton does not send this advisory. Use an alarm in the destination's rule, or the metrics."
-	storeLimitWait = "At store-limit, a persistent send waits for 30 seconds and then fails."
-	otherKind      = "ActiveMQ applies this setting only to the other kind of destination."
-	noRetroactive  = "Baton keeps no messages for retroactive consumers, so a new subscriber receives only later messages. Use a durable subscription or a virtual topic."
-	noSpooling     = "Baton keeps the backlog of a non-durable topic subscriber in memory, whereas ActiveMQ can write it to disk. Producers wait when one backlog reaches a quarter of topic-memory. " +
+	queuesOnDisk  = "Baton keeps queues on disk, and limits the memory of all topics with topic-memory."
+	someAdvisory  = "Baton does not send this advisory. Use an alarm in the destination's rule, or the metrics."
+	otherKind     = "ActiveMQ applies this setting only to the other kind of destination."
+	noRetroactive = "Baton keeps no messages for retroactive consumers, so a new subscriber receives only later messages. Use a durable subscription or a virtual topic."
+	noSpooling    = "Baton keeps the backlog of a non-durable topic subscriber in memory, whereas ActiveMQ can write it to disk. Producers wait when one backlog reaches a quarter of topic-memory. " +
 		"To drop messages instead, set slow-subscriber.action to drop-oldest."
 )
 
@@ -43,7 +41,8 @@ var policyBeans = []Entry{
 		converted("queuePrefetch topicPrefetch", "prefetch and jms-prefetch, up to max-prefetch. 0 is unsupported."),
 		converted("gcInactiveDestinations inactiveTimeoutBeforeGC inactiveTimoutBeforeGC", "inactive-timeout, if the broker sets schedulePeriodForDestinationPurge."),
 		converted("producerFlowControl", "A slow topic subscriber blocks producers, unless the entry has a pending message limit. false then causes a warning. Queues need no flow control."),
-		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout", "slow-subscriber.timeout of a topic. For a queue, a timeout other than 30 seconds causes a warning."),
+		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout",
+			"limits.wait, and slow-subscriber.timeout of a topic."),
 		warning("memoryLimit", "Baton has no memory limit for one destination, so it does not block producers at this limit. "+queuesOnDisk+
 			" To bound a queue, set limits.bytes. The limit is not needed if producerFlowControl is false.").unless("0"),
 		warning("storeUsageHighWaterMark", "Baton blocks the producers of all destinations at store-limit, and none before. To stop the producers of a queue earlier, set limits.bytes.").unless("100"),
@@ -103,8 +102,10 @@ var policyBeans = []Entry{
 // policy map and each plugin independently, so each of them yields a separate list of rules. It
 // returns the merged rules.
 func (c *converter) convertPolicies() []rule {
+	queues := rule{match: matchAll(destination.Queue)}
 	topics := rule{match: matchAll(destination.Topic)}
-	c.convertSendTimeout(c.systemUsage(), &topics.settings)
+	c.convertSendTimeout(c.systemUsage(), &queues.settings, false)
+	c.convertSendTimeout(c.systemUsage(), &topics.settings, true)
 	if p := c.broker.property("offlineDurableSubscriberTimeout"); p.millisOr(0) > 0 {
 		setRuleKey(p, &topics.settings, "", "offline-timeout", formatDuration(p.millisOr(0)))
 	} else {
@@ -112,7 +113,7 @@ func (c *converter) convertPolicies() []rule {
 	}
 	c.broker.property("schedulePeriodForDestinationPurge").notNeeded("No queue has an inactive-timeout.")
 	policies := c.parseDestinationMap(c.broker.property("destinationPolicy").bean("policyMap"), "policyEntries", "policyEntry", c.parsePolicyEntry)
-	rules := overlay([]rule{{match: matchAll(destination.Queue)}, topics}, policies)
+	rules := overlay([]rule{queues, topics}, policies)
 	ignoreOtherKind(policies)
 	if slices.ContainsFunc(rules, blocksProducers) {
 		c.warn(cmp.Or(c.systemUsage().property("tempUsage").bean("tempUsage"), c.broker), noSpooling)
@@ -198,11 +199,8 @@ func (c *converter) parsePolicyEntry(b *node, kind destination.Kind) (settings m
 		c.convertSlowSubscriber(b, &settings)
 		return settings
 	}
-	if p, timeout := c.findSendTimeout(b); timeout > 0 && p.parent == b {
-		c.warnAboutQueueTimeout(p, timeout)
-	}
+	c.convertSendTimeout(b, &settings, false)
 	ignore("Baton keeps queues on disk, and blocks their producers only at store-limit.", b.property("producerFlowControl"))
-	ignore(storeLimitWait, b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout"))
 	ignore(otherKind, b.property("pendingMessageLimitStrategy").beans()...)
 	return settings
 }
@@ -255,10 +253,11 @@ func (c *converter) convertSlowSubscriber(b *node, settings *mapping) {
 	flowControl := b.property("producerFlowControl")
 	if limit := c.parsePendingLimit(b); limit > 0 {
 		settings.set("slow-subscriber", mapping{{"action", "drop-oldest"}, {"messages", limit}})
-		ignore("The pending message limit drops messages instead of blocking producers.", flowControl, b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout"))
+		ignore("The pending message limit drops messages instead of blocking producers.", flowControl)
+		c.convertSendTimeout(b, settings, false)
 		return
 	}
-	c.convertSendTimeout(b, settings)
+	c.convertSendTimeout(b, settings, true)
 	if flowControl.hasValue("true") {
 		flowControl.convert("With like: activemq, a slow subscriber blocks producers.")
 	} else {
@@ -301,21 +300,32 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 	return limit
 }
 
-// convertSendTimeout converts sendFailIfNoSpace and sendFailIfNoSpaceAfterTimeout for topics. b is a
-// policyEntry or the systemUsage.
-func (c *converter) convertSendTimeout(b *node, settings *mapping) {
+// convertSendTimeout converts sendFailIfNoSpace and sendFailIfNoSpaceAfterTimeout. b is a policyEntry or
+// the systemUsage. subscribersBlock is true for topics whose slow subscribers block producers.
+func (c *converter) convertSendTimeout(b *node, settings *mapping, subscribersBlock bool) {
 	immediate, delayed := b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout")
+	defer ignore("This value does not change how long a send waits.", immediate, delayed)
 	_, inherited := c.findSendTimeout(c.systemUsage())
-	switch p, timeout := c.findSendTimeout(b); {
-	case timeout > 0 && (p.parent == b || timeout != inherited):
-		settings.set("slow-subscriber", mapping{{"action", "block"}, {"timeout", formatDuration(timeout)}})
-		p.convert("slow-subscriber.timeout: %s", formatDuration(timeout))
-		c.warnAboutQueueTimeout(p, timeout)
-	case timeout != inherited:
-		settings.set("slow-subscriber", mapping{{"action", "block"}})
-		cmp.Or(immediate, delayed).convert("slow-subscriber.action: block, without a timeout")
+	p, timeout := c.findSendTimeout(b)
+	setsTimeout := timeout > 0 && p.parent == b
+	if !setsTimeout && timeout == inherited {
+		return
 	}
-	ignore("This value does not change how long a send waits.", immediate, delayed)
+	wait := "unlimited"
+	slow := mapping{{"action", "block"}}
+	if timeout > 0 {
+		wait = formatDuration(timeout)
+		slow.set("timeout", wait)
+	}
+	if !setsTimeout {
+		p = cmp.Or(immediate, delayed)
+	}
+	settings.set("limits", mapping{{"wait", wait}})
+	p.convert("limits.wait: %s", wait)
+	if subscribersBlock {
+		settings.set("slow-subscriber", slow)
+		p.convert("limits.wait and slow-subscriber.timeout: %s", wait)
+	}
 }
 
 // findSendTimeout returns the time after which a blocked send fails, or 0, and the property that sets
@@ -327,10 +337,4 @@ func (c *converter) findSendTimeout(b *node) (p *node, timeout time.Duration) {
 	}
 	p = find("sendFailIfNoSpaceAfterTimeout")
 	return p, p.millisOr(0)
-}
-
-func (c *converter) warnAboutQueueTimeout(p *node, timeout time.Duration) {
-	if timeout != policy.Default().Limits.Wait {
-		c.warn(p, "Baton applies this timeout only to topics with a slow subscriber. %s", storeLimitWait)
-	}
 }

@@ -38,11 +38,11 @@ func TestReportCountsEachProblemOnce(t *testing.T) {
 }
 
 func TestReportMergesEqualWarnings(t *testing.T) {
-	result, _ := mustImport(t, testOptions("<broker>"+policyEntries(`<policyEntry queue="a" sendFailIfNoSpace="true"/>
-		<policyEntry queue="b" sendFailIfNoSpace="true"/>`)+"</broker>"))
+	result, _ := mustImport(t, testOptions("<broker>"+policyEntries(`<policyEntry queue="a" maxBrowsePageSize="10"/>
+		<policyEntry queue="b" maxBrowsePageSize="10"/>`)+"</broker>"))
 	text := result.Report.String()
-	require.Equal(t, 1, strings.Count(text, "only to topics"))
-	require.Contains(t, text, `The same applies to <policyEntry queue="b"> sendFailIfNoSpace on line 2.`)
+	require.Equal(t, 1, strings.Count(text, "A queue browser receives"))
+	require.Contains(t, text, `The same applies to <policyEntry queue="b"> maxBrowsePageSize on line 2.`)
 	require.NotContains(t, text, "Not needed")
 }
 

@@ -189,9 +189,6 @@ func (c *converter) convertUsage() {
 		limit.notNeeded("0 means no limit, which is Baton's default.")
 	default:
 		c.setKey(limit, "store-limit", bytesize.Format(size))
-		if _, timeout := c.findSendTimeout(usage); timeout == 0 {
-			c.warn(limit, "%s ActiveMQ blocks the producer until the store has space.", storeLimitWait)
-		}
 	}
 }
 

@@ -57,7 +57,7 @@ var attributeVerdicts = map[string]string{
 		enableIndexWriteAsync=true not needed
 		enableIndexTypo=true unsupported`,
 	`<broker><systemUsage><systemUsage><storeUsage><storeUsage %s/></storeUsage></systemUsage></systemUsage></broker>`: `
-		limit=1gb warning`,
+		limit=1gb converted`,
 	"<broker>" + policyEntries(`<policyEntry queue="a" %s/>`) + "</broker>": `
 		memoryLimit=1mb warning
 		usePrefetchExtension=false warning
@@ -70,7 +70,7 @@ var attributeVerdicts = map[string]string{
 		storeUsageHighWaterMark=50 warning
 		storeUsageHighWaterMark=100 not needed
 		messageGroupMapFactoryType=simple warning
-		sendFailIfNoSpaceAfterTimeout=30000 not needed
+		sendFailIfNoSpaceAfterTimeout=30000 converted
 		durableTopicPrefetch=1 not needed
 		advisoryForTypo=false unsupported`,
 	"<broker>" + policyEntries(`<policyEntry queue="a" producerFlowControl="false" %s/>`) + "</broker>": `
