@@ -7,6 +7,8 @@ import (
 
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/broker/policy"
+	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
 
@@ -52,6 +54,29 @@ func (c *client) sendInXA(to openwire.Destination, text string) {
 	m.TransactionID = branch
 	c.write(m)
 	c.mustRequest(&openwire.TransactionInfo{TransactionID: branch, Operation: end})
+}
+
+// A transaction manager can roll back on another connection while the prepare waits for a full queue.
+func TestRollbackEndsWaitingPrepare(t *testing.T) {
+	log := brokertest.NewLog()
+	b := log.Broker(t, func(cfg *broker.Config) {
+		cfg.Policies = brokertest.Policies(func(p *policy.Policy) {
+			p.Limits = policy.Limits{Messages: 1, Wait: policy.Unlimited}
+		})
+	})
+	_, address := serve(t, log, func(cfg *connector.Config, _ *connector.Listener) { cfg.Broker = b })
+	c := dial(t, address, nil)
+	c.send(queue("q"), "fills the queue")
+	c.sendInXA(queue("q"), "waits")
+	request := &openwire.TransactionInfo{TransactionID: branch, Operation: prepare}
+	request.ResponseRequired = true
+	c.write(request)
+	prepareID := c.last
+	finish(c, openwire.TransactionID{}, recovery) // the response shows that the prepare was read
+
+	require.IsType(t, &openwire.IntegerResponse{}, finish(dial(t, address, nil), branch, rollback))
+	failure := c.answer(prepareID).(*openwire.ExceptionResponse)
+	require.Contains(t, failure.Exception.Message, " xaErrorCode:100")
 }
 
 // A transaction manager can share one transaction between two connections to the same broker, and
