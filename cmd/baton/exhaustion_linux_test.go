@@ -31,6 +31,8 @@ type exhaustion struct {
 	times int
 	// storeMiB, if not 0, is the value of --store-limit. The row fills the store.
 	storeMiB int
+	// like is the value of --like.
+	like string
 	// benchmark selects the row for BenchmarkSendBesideExhaustion.
 	benchmark bool
 
@@ -99,7 +101,7 @@ func TestExhaustion(t *testing.T) {
 	for _, row := range slices.Concat(stompExhaustions, openWireExhaustions, adminExhaustions) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			args := append(smallLimits(), fmt.Sprintf("--store-limit=%dMiB", row.storeMiB))
+			args := append(smallLimits(), fmt.Sprintf("--store-limit=%dMiB", row.storeMiB), "--like="+row.like)
 			// The memory limit makes the peak show retained memory instead of garbage.
 			x := newTarget(t, args, []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", boundMiB*2/3)})
 			for range 2 {
@@ -471,6 +473,23 @@ var stompExhaustions = []exhaustion{
 			frame := "SEND\ndestination:app.q\n" + padded("receipt:", i, 10_000) + "\n\n\x00"
 			writeUnread(x.stomp(i).Socket, strings.Repeat(frame, 700))
 			return x.request(i, stomp.CmdBegin, "transaction:t")
+		},
+	},
+	{
+		name:     "STOMP sends that wait without a time limit",
+		times:    300,
+		storeMiB: 1,
+		like:     "activemq",
+		prepare: func(x *target) error {
+			err := x.send("app.q", largestBody)
+			x.awaitIdle()
+			return err
+		},
+		repeat: func(x *target, i int) error {
+			size := []int{1, 10_000, 1 << 20}[i%3]
+			frame := fmt.Sprintf("SEND\ndestination:app.q\ncontent-length:%d\n\n%s\x00", size, largeBody[:size])
+			go writeUnread(x.stomp(i).Socket, strings.Repeat(frame, min(3000, 4<<20/size)))
+			return nil
 		},
 	},
 	{
