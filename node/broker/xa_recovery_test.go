@@ -31,16 +31,28 @@ func TestRollbackOfPreparedTransactionReleasesQueueCapacity(t *testing.T) {
 	})
 }
 
+// received waits until the broker is idle, and returns the bodies of the new deliveries. It needs a
+// synctest bubble.
+func (c *consumer) received(t *testing.T) (bodies []string) {
+	synctest.Wait()
+	for _, d := range c.next(t, c.count()) {
+		bodies = append(bodies, string(d.Message.Body))
+	}
+	return bodies
+}
+
 func TestNewLeaderRecoversOutOfOrderPreparedAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t)
 		c := attach(t, b)
-		c.publish(t, "q", 1, 5)
-		sub := c.subscribe(t, "q", broker.Individual, 5)
-		got := c.next(t, 5)
+		c.publish(t, "q", 1, 6)
+		sub := c.subscribe(t, "q", broker.Individual, 6)
+		got := c.next(t, 6)
+		// The gap makes an index scan for the messages 1 to 4 pass the end of that range.
+		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: got[2].Tag}, "", ""))
 		require.NoError(t, c.sess.Begin("xa", ""))
-		for _, i := range []int{2, 0, 3} {
+		for _, i := range []int{0, 3, 1} {
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: got[i].Tag}, "xa", ""))
 		}
 		_, err := c.sess.XA.Prepare("xa", "")
@@ -50,11 +62,6 @@ func TestNewLeaderRecoversOutOfOrderPreparedAcks(t *testing.T) {
 
 		c = attach(t, log.Broker(t))
 		c.subscribe(t, "q", broker.Individual, 5)
-		synctest.Wait()
-		var bodies []string
-		for _, d := range c.next(t, c.count()) {
-			bodies = append(bodies, string(d.Message.Body))
-		}
-		require.Equal(t, []string{"2", "5"}, bodies, "the prepared transaction holds 1, 3 and 4")
+		require.Equal(t, []string{"5", "6"}, c.received(t), "the prepared transaction holds 1, 2 and 4")
 	})
 }
