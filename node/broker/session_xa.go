@@ -8,10 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
 	"baton/node/broker/xa"
+	"baton/store/record"
 )
 
 // XA holds the operations of a session for two-phase commit.
@@ -185,11 +187,26 @@ func (b *Broker) newRecovered() *transaction {
 	return t
 }
 
+// readForGroup reads a message to find its group. It returns nil if the message is gone or unreadable, or
+// if the queue belongs to a durable subscription, which ignores groups.
+func (b *Broker) readForGroup(name string, priority uint8, e Entry) *record.Message {
+	_, _, _, durable := destination.SplitDurable(name)
+	if durable {
+		return nil
+	}
+	stored, gone, err := b.term.Store().Read(destination.Level(name, priority), e.Sequence, e.Position)
+	if gone || err != nil { // the dispatcher reports the error if it must deliver the message
+		return nil
+	}
+	return &stored.Message
+}
+
 // HoldAcks implements xa.Transaction. It runs before the broker serves clients.
 func (t *transaction) HoldAcks(name string, priority uint8, entries []Entry) {
 	if d := t.b.queues.find(name); d != nil {
 		for _, e := range entries {
-			t.heldAcks = groupByLevel(t.heldAcks, d.dispatcher, []*queue.Message{d.queue.LoadPrepared(t.number, priority, e)})
+			m := d.queue.LoadPrepared(t.number, priority, e, t.b.readForGroup(name, priority, e))
+			t.heldAcks = groupByLevel(t.heldAcks, d.dispatcher, []*queue.Message{m})
 		}
 		t.memory += len(entries) * settledBytes
 		t.addUsage(len(entries) * settledBytes)

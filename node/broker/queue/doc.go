@@ -47,6 +47,9 @@
 // also releases the least recently used groups without unacknowledged messages if
 // Config.GroupBudget is exceeded.
 //
+// A transaction can outlast the consumer or the leader. A placeholder consumer without credit then
+// owns the groups of its messages until it ends, so that a rollback keeps their order.
+//
 // A group is blocked while its owner cannot take its messages. Other consumers skip any number of
 // such messages. If they fill the window, a lookahead reads the rest of the priority level in
 // batches. Each group records the range of its skipped messages, and its release moves the cursors

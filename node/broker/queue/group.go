@@ -150,6 +150,30 @@ func (q *Queue) addGroup(id groupID, owner *Consumer) *group {
 	return g
 }
 
+// ensurePlaceholder returns the consumer that stands for the detached consumers of messages in
+// transactions. It never has credit.
+func (q *Queue) ensurePlaceholder() *Consumer {
+	if q.placeholder == nil {
+		q.placeholder = &Consumer{q: q}
+	}
+	return q.placeholder
+}
+
+// blockGroup blocks the group of m until m is removed or requeued. A transaction holds m, and its
+// consumer is detached. blockGroup does nothing if another consumer owns the group.
+func (q *Queue) blockGroup(m *Message) {
+	g := q.groups.byID[m.groupID]
+	if g == nil {
+		g = q.addGroup(m.groupID, q.ensurePlaceholder())
+	}
+	if g.owner != q.placeholder {
+		return
+	}
+	g.unacked++
+	m.group = g
+	m.counted = true
+}
+
 // settleGroup records that a message was removed or requeued. It does nothing unless the message
 // counts as unacknowledged in its group.
 func (q *Queue) settleGroup(m *Message) {
@@ -159,6 +183,10 @@ func (q *Queue) settleGroup(m *Message) {
 	g := m.group
 	m.counted = false
 	if g.unacked--; g.unacked > 0 || g.owner == nil {
+		return
+	}
+	if g.owner == q.placeholder {
+		q.rewindTo(q.releaseGroup(g))
 		return
 	}
 	g.idle = q.groups.idle.PushBack(g)

@@ -44,6 +44,8 @@ type Queue struct {
 	withCredit int // number of consumers without selectors that can take a message
 	paused     bool
 
+	placeholder *Consumer // see ensurePlaceholder; nil until it is needed
+
 	selective     []*Consumer // consumers that have a selector
 	unindexed     rotation    // selector consumers that have no index
 	indexes       []*selectorIndex

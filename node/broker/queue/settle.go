@@ -9,6 +9,7 @@ import (
 
 	"baton/node/broker/failure"
 	"baton/node/broker/policy"
+	"baton/store/record"
 )
 
 // deadMax limits the number of expired or rejected messages that await removal. At the limit,
@@ -148,12 +149,17 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 }
 
 // LoadPrepared withholds a message that a recovered XA transaction has acknowledged. Call it after
-// Load and before adding consumers.
-func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry) *Message {
+// Load and before adding consumers. If content is not nil, the message also blocks its group.
+func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry, content *record.Message) *Message {
 	m := newMessage(q.ensureLevel(priority, e.Sequence+1), e)
-	// The original consumer no longer exists, so use a placeholder consumer.
-	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, &Consumer{q: q}
+	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, q.ensurePlaceholder()
 	m.level.addTracked(m)
+	if content != nil {
+		m.groupID, _ = groupOf(content)
+	}
+	if m.groupID != (groupID{}) {
+		q.blockGroup(m)
+	}
 	return m
 }
 
@@ -194,15 +200,22 @@ const All = math.MaxUint64
 
 // Remove detaches a consumer and requeues its in-flight messages. The given reason applies to
 // deliveries with tags up to upTo. Later deliveries are treated as never delivered. Messages held
-// by a transaction are not requeued. Remove returns false if the consumer was already detached.
+// by a transaction are not requeued, and block their groups until it ends. Remove returns false if
+// the consumer was already detached.
 func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool {
 	if !c.attached {
 		return false
 	}
 	list := c.settleSlots(0, len(c.unsettled), Settlement{Requeue: true})
+	inTransactions := c.unsettled
 	c.unsettled, c.held = nil, 0
 	c.publishUnsettled()
 	q.detachConsumer(c, now)
+	for _, s := range inTransactions {
+		if s.m != nil && s.m.counted {
+			q.blockGroup(s.m)
+		}
+	}
 	seen, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
 		if m.tag <= tag {
 			return -1

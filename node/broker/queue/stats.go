@@ -60,6 +60,8 @@ func (q *Queue) blockedReason() string {
 		return q.consumers[0].noCreditReason()
 	case slices.ContainsFunc(q.selective, looks):
 		return ""
+	case q.placeholder != nil && q.placeholder.groups.Len() > 0:
+		return "a message group waits for an open or prepared transaction"
 	case q.withCredit == 0:
 		return "no available consumer matches the messages (selectors or message groups)"
 	}
