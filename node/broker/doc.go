@@ -79,7 +79,7 @@
 // batch as they arrive. The messages that it acknowledges are withheld from delivery. A commit
 // proposes the single batch, which the log stores atomically. An open transaction has nothing in
 // the log, so it disappears with its connection. If one operation fails, the whole transaction is
-// rolled back.
+// rolled back. rollback.go decides whether its messages stay with their consumers or are requeued.
 //
 // # Goroutines
 //
@@ -100,7 +100,7 @@
 // A goroutine holds at most one lock of each level, and acquires them in this order:
 //
 //  1. a session's or subscription's lock: Session.mu, open, blocked, Subscription.pulls, Mux.acking,
-//     composite.attaching
+//     composite.attaching; rollbackGuard.mu follows these
 //  2. queueTable, which wildcards.searching precedes
 //  3. topics, of the broker or of one temporaryTopic
 //  4. storedQueue.flow

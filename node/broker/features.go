@@ -345,7 +345,7 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 }
 
 func (a routerAdapter) Decide(ctx context.Context, branch xa.Branch, commit bool) error {
-	p, err := a.b.decide(ctx, branch, commit)
+	p, err := a.b.decide(ctx, nil, branch, commit)
 	if err != nil {
 		return err
 	}

@@ -93,6 +93,9 @@ type Session struct {
 	wildcardUsage atomic.Int64 // what the session's wildcard consumers count against Config.Consumers
 	overLimit     atomic.Bool  // the connection is being closed because of that limit
 
+	joins   atomic.Uint64 // number of times that the client has started or resumed an XA transaction
+	process atomic.Uint64 // see JMS.SetProcess
+
 	open     openTransactions
 	onExpiry func(why error) // transaction timeout callback; may be nil
 	blocked  blockedSends
@@ -153,8 +156,12 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 		}
 		return s.addOp(Op{OpAck, receipt, true})
 	}
-	if s.current.acks, err = sub.from.Settle(s.current.acks, ref, queue.Settlement{}); err != nil {
+	s.current.acks, err = sub.settleGuarded(s.current.acks, ref, queue.Settlement{KeepHeld: ref.UpTo})
+	if err != nil {
 		return err
+	}
+	if isRange(ref) {
+		sub.guard.rangeAcks.Add(1)
 	}
 	return s.addOp(Op{OpAck, receipt, false})
 }

@@ -35,6 +35,9 @@ const Expired = queue.Expired
 // cause [Expired] selects the policy for expired messages. With any other cause, a policy that
 // redelivers poison messages applies its redelivery limit first. Errors: ErrUnknownMessage, ErrClosed.
 func (j JMS) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
+	if cause == Expired {
+		sub.guard.noteExpired()
+	}
 	if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
 		return err
 	}
@@ -44,6 +47,10 @@ func (j JMS) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
 // UnsubscribeAt is like Unsubscribe, but takes the tag of the last delivery that the application
 // saw. Messages up to that tag count as redelivered. Later ones are treated as never delivered.
 func (j JMS) UnsubscribeAt(sub *Subscription, last uint64) { j.s.unsubscribe(sub, queue.Seen, last) }
+
+// SetProcess identifies the client's process. Its connections notice each other's rollbacks of XA
+// transactions. The ID 0 means that the process is unknown.
+func (j JMS) SetProcess(id uint64) { j.s.process.Store(id) }
 
 // IsOpen reports whether the named transaction is open and available to the session.
 func (j JMS) IsOpen(name string) bool {

@@ -93,7 +93,7 @@ func (x XA) Decide(id string, commit bool, receipt string) error {
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	p, err := s.b.decide(s.ctx, s.branch(id), commit)
+	p, err := s.b.decide(s.ctx, s, s.branch(id), commit)
 	if err != nil {
 		return cmp.Or(s.ctx.Err(), err)
 	}
@@ -105,6 +105,7 @@ func (x XA) Decide(id string, commit bool, receipt string) error {
 // if the transaction is already open. Errors: ErrTransaction, ErrClosed.
 func (x XA) Join(name, receipt string) error {
 	s := x.s
+	s.joins.Add(1)
 	if !s.JMS.IsOpen(name) {
 		if err := s.open.beginTransaction(name, true); err != nil {
 			return err
@@ -138,13 +139,14 @@ func (x XA) LimitReplayedBranch(name string, timeout time.Duration) {
 func (s *Session) branch(id string) xa.Branch { return xa.Branch{Login: s.user.Login, Name: id} }
 
 // decide returns the batch that commits or rolls back a prepared transaction. The caller must publish
-// the batch's in-memory messages after its outcome.
-func (b *Broker) decide(ctx context.Context, branch xa.Branch, commit bool) (*messageBatch, error) {
+// the batch's in-memory messages after its outcome. by is nil for an operator.
+func (b *Broker) decide(ctx context.Context, by *Session, branch xa.Branch, commit bool) (*messageBatch, error) {
 	p := newBatch()
 	t, err := b.xa.Decide(ctx, &p.Proposal, branch, commit)
 	if err != nil {
 		return nil, err
 	}
+	t.(*transaction).ending = ending{ended: true, by: by, requested: !commit, prepared: true}
 	p.Attach(proposal.ResourceFunc(func(o Outcome) {
 		if o.Stored() {
 			p.published = t.(*transaction).published

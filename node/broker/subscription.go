@@ -84,6 +84,7 @@ type Subscription struct {
 	options  *SubscribeOptions
 	selector subscriptionSelector
 	from     source
+	guard    rollbackGuard
 	member   durable.Member
 	claim    *queueClaim // the queues that Session.Start may create; nil afterwards
 	memory   int         // bytes charged to Session.Memory; used only by the connection's reader

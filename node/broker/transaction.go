@@ -52,6 +52,8 @@ type openTransactions struct {
 	// memory is the number of bytes charged to the transactions that the session has begun. It is
 	// allocated separately, so that a prepared transaction does not retain a closed session.
 	memory *atomic.Int64
+	// beginRefused is true if a limit has ever prevented a transaction. Only the session's reader uses it.
+	beginRefused bool
 
 	sync.Mutex
 	byName map[string]*transaction
@@ -66,6 +68,9 @@ type transaction struct {
 	branch           xa.Branch // the owner's login and the transaction's name
 	heldAcks         []*ackSet // acknowledged messages; a commit moves them to messageBatch.acks
 	nacks            []*ackSet
+	participants     []participant
+	isXA             bool
+	ending           ending
 	reservations     []reservation  // capacity that the commit must reserve in bounded queues
 	reservationIndex map[string]int // index in reservations, by queue name
 	orderKeys        []string       // destinations of the sends, used to keep blocked sends in order
@@ -94,11 +99,10 @@ func newTransaction(b *Broker, sessionMemory *atomic.Int64) *transaction {
 func (t *transaction) releaseHeld(o Outcome) {
 	defer t.addUsage(-t.memory - t.overhead)
 	if !o.Stored() {
-		for _, a := range slices.Concat(t.heldAcks, t.nacks) {
-			a.d.Update(func(q *queue.Queue) { q.Restore(t.number, a.list, !o.Requeues(), t.b.cfg.Now()) })
-		}
+		t.returnMessages(o)
 		return
 	}
+	t.countRangeAcks()
 	for _, a := range t.heldAcks {
 		if !a.d.isStored() {
 			a.d.Update(func(q *queue.Queue) {
@@ -151,14 +155,17 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 	case o.byName[name] != nil:
 		return fmt.Errorf("%w: %q is already open", ErrTransaction, name)
 	case len(o.byName) >= o.s.b.cfg.Transactions:
+		o.beginRefused = true
 		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions", ErrTransaction, len(o.byName))
 	}
 	t := newTransaction(o.s.b, o.memory)
 	t.overhead = transactionBytes + len(name)
 	err := t.charge(t.overhead, consumerAllowance)
 	if err != nil {
+		o.beginRefused = true
 		return fmt.Errorf("%w: %w", ErrTransaction, err)
 	}
+	t.isXA = shared
 	name = strings.Clone(name) // the name may be part of a larger string
 	t.branch = xa.Branch{Login: o.s.user.Login, Name: name}
 	if shared {
@@ -209,12 +216,13 @@ func (s *Session) proposeTransaction(t *transaction, op Op) error {
 }
 
 // Rollback discards a transaction. Messages that it acked or nacked return to their consumers as
-// unacknowledged. Errors: ErrTransaction, ErrClosed.
+// unacknowledged, or to their queues; see rollbackAction. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Rollback(name, receipt string) error {
 	t, err := s.open.takeTransaction(name)
 	if err != nil {
 		return err
 	}
+	t.ending.requested = true
 	t.End(proposal.Canceled)
 	return s.addOp(Op{OpRollback, receipt, true})
 }
@@ -243,6 +251,7 @@ func (o *openTransactions) takeTransaction(name string) (*transaction, error) {
 		return nil, fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
 	table.removeLocked(t)
+	t.ending = ending{ended: true, by: o.s}
 	return t, nil
 }
 
@@ -356,14 +365,21 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 			sets = &t.nacks
 		}
 		before := countAckedMessages(*sets)
-		all, err := sub.from.Settle(*sets, ref, queue.Settlement{Requeue: nack, Tx: t.number})
+		all, err := sub.settleGuarded(*sets, ref, queue.Settlement{Requeue: nack, Tx: t.number})
 		*sets = all // stored even after an error, so that a rollback restores the messages
+		// The transaction of a client that redelivers fails after any error.
+		if err == nil || sub.options.ClientRedelivers {
+			t.addParticipant(sub, ref)
+		}
 		if err != nil {
 			return err
 		}
 		added = countAckedMessages(all) - before
 		return t.reserveMemory(settlementBytes+settledBytes*added, consumerAllowance)
 	})
+	if errors.Is(err, ErrTransaction) {
+		s.open.guardRefused(name, sub, ref)
+	}
 	return added, err
 }
 
@@ -410,6 +426,7 @@ func (t *transaction) markFailed(why error, o Outcome) {
 	t.refused = shortenReason(why)
 	t.memory = 0
 	t.heldAcks, t.nacks, t.reservations, t.reservationIndex, t.orderKeys = nil, nil, nil, nil, nil
+	t.participants = slices.Clone(t.participants[:min(len(t.participants), failedParticipantsMax)])
 	t.messageBatch = newBatch()
 	t.Attach(proposal.ResourceFunc(t.releaseHeld))
 }

@@ -104,13 +104,15 @@ type Settlement struct {
 	// then the minimum redelivery count of the requeued messages.
 	Release  bool
 	Failures uint32
+	// KeepHeld makes an ack outside a transaction skip the messages that a transaction holds.
+	KeepHeld bool
 	// Tx is the broker-wide number of the enclosing transaction. If it is 0, the ack or nack takes
 	// effect immediately.
 	Tx uint64
 }
 
 // appliesTo reports whether the settlement can be applied to m. An ack outside a transaction also
-// removes messages that an open transaction has acknowledged.
+// removes messages that an open transaction has acknowledged, unless KeepHeld is set.
 func (how Settlement) appliesTo(m *Message) bool {
 	return m.state == inFlight || m.state == held && how == Settlement{}
 }

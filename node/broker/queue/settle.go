@@ -173,7 +173,8 @@ func (q *Queue) RequeueHeld(tx uint64, list []*Message, now time.Time) {
 }
 
 // Restore returns the messages of a rolled-back transaction to their consumers as unacknowledged.
-// It requeues them instead if their consumer is detached or toConsumers is false.
+// It requeues them instead if their consumer is detached, or if toConsumers is false and the queue
+// still has their content.
 func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.Time) {
 	var back []*Message
 	for _, m := range list {
@@ -181,7 +182,8 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 			continue
 		}
 		c := m.consumer
-		if !toConsumers || !c.attached {
+		freed := q.cfg.Memory != nil && m.payload == nil
+		if !c.attached || !toConsumers && !freed {
 			c.removeDelivery(m)
 			back = append(back, m)
 			continue

@@ -126,18 +126,22 @@ func (c *conn) settleAckRange(co *consumer, x *openwire.MessageAck) error {
 	return c.Session.Ack(co.sub, ref, "", receipt)
 }
 
-// isMiscounted reports whether the message count in a failover client's acknowledgement differs
-// from n, the broker's count for that range. They differ if the client discarded or reordered
-// deliveries.
+// isMiscounted reports whether an acknowledgement's message count differs from n, the broker's count
+// for that range. They differ if the client discarded or reordered deliveries. No range may cover more
+// messages than the client has consumed. The other checks apply only to failover clients.
 func (c *conn) isMiscounted(x *openwire.MessageAck, n int) bool {
 	count := int(x.MessageCount)
 	switch {
-	case !c.client.FaultTolerant || x.FirstMessageID == openwire.MessageID{}:
+	case x.FirstMessageID == openwire.MessageID{}:
+		return false
+	case n > count:
+		return true
+	case !c.client.FaultTolerant:
 		return false
 	case x.FirstMessageID.BrokerSequenceID > x.LastMessageID.BrokerSequenceID:
 		return true
 	case x.TransactionID.Kind == openwire.XATransactionID: // a resumed XA branch acknowledges its earlier deliveries again
-		return c.client.FailoverReconnect && n > count
+		return false
 	}
 	return n != count
 }
@@ -203,12 +207,15 @@ func ackMatches(x *openwire.MessageAck, queue string, stored *record.Message) bo
 	return m.Destination == x.Destination && sameMessage(x.LastMessageID, m.MessageID)
 }
 
+var errUnmatchedAck = errors.New("the transaction acknowledges messages that were requeued, " +
+	"usually because of a failover, or that belong to an earlier transaction that was rolled back")
+
 // refuseTransaction responds to an acknowledgement that matches no delivery, and marks its
 // transaction, if any, for rollback. A commit would be unsafe, because other consumers may receive
 // the same messages.
 func (c *conn) refuseTransaction(x *openwire.MessageAck) error {
 	if !c.isPrepared(x.TransactionID) {
-		_ = c.Session.FailTransaction(transactionName(x.TransactionID), errors.New("the transaction acknowledges messages that were requeued, usually because of a failover"))
+		_ = c.Session.FailTransaction(transactionName(x.TransactionID), errUnmatchedAck)
 	}
 	return c.sendResponse(&x.BaseCommand)
 }

@@ -92,6 +92,7 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 		c.replay = replayTracker{remaining: c.Config().Broker.Limits().Transactions, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]uint64{}}
 	}
 	c.Session.JMS.OnExpiry(func(why error) { c.Evict(why.Error()) }) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
+	c.Session.JMS.SetProcess(c.processID())
 	c.ReadTimeout = 2 * c.format.Inactivity
 	c.dec.Limit(int(c.Config().BodyMax + max(c.Config().MaxPropertiesSize+fieldsMax, frameOverhead)))
 	return c.sendResponse(&x.BaseCommand)

@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash/maphash"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +27,19 @@ func parseXA(name string) (*openwire.TransactionID, bool) {
 	branch, berr := hex.DecodeString(parts[2])
 	return &openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: int32(format), GlobalTransactionID: string(global), BranchQualifier: string(branch)},
 		errors.Join(err, gerr, berr) == nil
+}
+
+// javaConnectionID matches the IDs from the Java client's IdGenerator: a prefix, a port, the start time,
+// the number of the generator and the number of the connection. The first three identify the process.
+var javaConnectionID = regexp.MustCompile(`^(.*-\d+-\d+)-\d+:\d+$`)
+
+// processID returns a hash that is equal for the connections of one Java process, or 0 for other clients.
+func (c *conn) processID() uint64 {
+	match := javaConnectionID.FindStringSubmatch(c.client.ConnectionID.Value)
+	if match == nil {
+		return 0
+	}
+	return maphash.String(c.p.seed, match[1])
 }
 
 // isPrepared reports whether id names a prepared XA transaction. Sends and acknowledgements for

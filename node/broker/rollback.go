@@ -1,0 +1,227 @@
+package broker
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"baton/node/broker/queue"
+)
+
+// A rollback leaves the acknowledged messages with their consumers, where a later range or cumulative
+// acknowledgement would cover them. That is safe only if the client has noticed the rollback. This file
+// handles the other cases.
+//
+// A STOMP client has noticed a rollback only if it has requested it.
+//
+// The Java client acknowledges all messages that it has consumed since its last commit or rollback as
+// one range. It redelivers them from its own memory if a connection of its process ends the transaction
+// without success. It fails to do so if the consumer's session has started or resumed an XA transaction
+// in the meantime. The broker does not learn which session of a connection does that.
+
+// A rollbackAction says how a consumer gets the messages of a rolled-back transaction again.
+type rollbackAction uint8
+
+const (
+	// actionRestore leaves the messages with a client that has noticed the rollback.
+	actionRestore rollbackAction = iota
+	// actionGuard leaves the messages with a client that may have noticed it; see rollbackGuard.
+	actionGuard
+	// actionRequeue requeues the messages, because the client will not process its copies again.
+	actionRequeue
+)
+
+// A rollbackCause describes a rollback from the view of one subscription.
+type rollbackCause struct {
+	byBroker    bool // the broker has rolled the transaction back, and no client has ended it yet
+	sameSession bool // the subscription's session has ended the transaction
+	sameProcess bool // another session of the same client process has ended it
+	requested   bool // the transaction was ended with a rollback, not with a failed commit or prepare
+	prepared    bool
+
+	clientRedelivers bool // see SubscribeOptions.ClientRedelivers
+	joinedSince      bool // the session has started or resumed an XA transaction since the acknowledgement
+	rangeAckedSince  bool // the client has completed a later range, and so has discarded its copies
+}
+
+func (c rollbackCause) action() rollbackAction {
+	switch {
+	case c.byBroker:
+		return actionGuard
+	case c.rangeAckedSince, !c.sameSession && !c.sameProcess:
+		return actionRequeue
+	case c.joinedSince && c.prepared && !c.sameSession: // a recovery manager in the consumer's process
+		return actionRequeue
+	case c.joinedSince, !c.clientRedelivers && !c.requested:
+		return actionGuard
+	}
+	return actionRestore
+}
+
+// A rollbackGuard keeps the acknowledgements of one subscription from covering the messages of a rollback
+// that the client may not have noticed. An acknowledgement that ends at one of these messages proves that
+// the client has processed them again. One that ends at a later message proves nothing.
+type rollbackGuard struct {
+	rangeAcks atomic.Uint64 // number of completed acknowledgements of a range with several deliveries
+
+	// mu is held from the check of upTo until the acknowledgement is applied.
+	mu      sync.Mutex
+	upTo    uint64 // highest guarded delivery tag; 0 if there is none
+	expired bool   // the client has discarded an expired message since its last acknowledgement
+}
+
+// protect guards the deliveries up to a tag. The caller must restore them afterwards, not before.
+func (g *rollbackGuard) protect(tag uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.upTo = max(g.upTo, tag)
+}
+
+// release undoes protect, unless it was also called with a higher tag.
+func (g *rollbackGuard) release(tag uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.upTo == tag {
+		g.upTo = 0
+	}
+}
+
+// noteExpired records that the client has discarded an expired message. The Java client then acknowledges
+// its earlier messages even if the application has received none of them again.
+func (g *rollbackGuard) noteExpired() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.expired = true
+}
+
+// settleGuarded is like source.Settle, but does not cover guarded deliveries. It requeues them. In a
+// transaction of a client that redelivers, it returns ErrUnknownMessage instead, because the application
+// may have processed them again. The caller must then fail the transaction, which the client notices.
+func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
+	if c.mode != Cumulative && !ref.UpTo {
+		return c.from.Settle(sets, ref, how)
+	}
+	g := &c.guard
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	guarded := Ref{UpTo: true, From: ref.From, Tag: min(g.upTo, ref.Tag)}
+	unproven := g.upTo != 0 && (ref.Tag > g.upTo || g.expired)
+	g.expired = false
+	switch {
+	case !unproven:
+	case how.Tx != 0 && c.options.ClientRedelivers:
+		before := countAckedMessages(sets)
+		sets, _ = c.from.Settle(sets, guarded, how) // a range without a message ID cannot fail
+		if countAckedMessages(sets) > before {
+			return sets, ErrUnknownMessage
+		}
+	default:
+		_, _ = c.from.Settle(nil, guarded, queue.Settlement{Requeue: true, Release: true})
+	}
+	sets, err := c.from.Settle(sets, ref, how)
+	// A client that redelivers one guarded message redelivers all of them.
+	passed := g.upTo <= ref.Tag || c.options.ClientRedelivers
+	if err == nil && ref.From <= g.upTo && passed {
+		g.upTo = 0
+	}
+	return sets, err
+}
+
+// isRange reports whether ref spans several deliveries.
+func isRange(ref Ref) bool { return ref.UpTo && ref.From < ref.Tag }
+
+// A participant is a subscription that has sent an ack or a nack in a transaction.
+type participant struct {
+	sub       *Subscription
+	upTo      uint64 // highest delivery tag
+	hasRange  bool   // one of the acknowledgements spans several deliveries
+	joins     uint64 // Session.joins at the latest acknowledgement
+	rangeAcks uint64 // rollbackGuard.rangeAcks at that time
+}
+
+// failedParticipantsMax limits the participants of a failed transaction, whose memory is not charged.
+// The deliveries of further subscriptions stay guarded.
+const failedParticipantsMax = 8
+
+// addParticipant records an ack or a nack of the transaction.
+func (t *transaction) addParticipant(sub *Subscription, ref Ref) {
+	i := slices.IndexFunc(t.participants, func(p participant) bool { return p.sub == sub })
+	if i < 0 && t.refused != nil && len(t.participants) >= failedParticipantsMax {
+		return
+	}
+	if i < 0 {
+		i = len(t.participants)
+		t.participants = append(t.participants, participant{sub: sub})
+	}
+	p := &t.participants[i]
+	p.upTo = max(p.upTo, ref.Tag)
+	p.hasRange = p.hasRange || isRange(ref)
+	p.joins = sub.session.joins.Load()
+	p.rangeAcks = sub.guard.rangeAcks.Load()
+}
+
+// guardRefused guards the deliveries of an ack or a nack that the named transaction has not accepted.
+// The client may send its next acknowledgement before it reads the error.
+func (o *openTransactions) guardRefused(name string, sub *Subscription, ref Ref) {
+	unsettled, _ := sub.DeliveryState(ref.Tag)
+	if !unsettled && !sub.options.ClientRedelivers {
+		return
+	}
+	table, t := o.lockOwner(name)
+	defer table.Unlock()
+	if t != nil {
+		t.addParticipant(sub, ref)
+	}
+	// Otherwise a STOMP client has named a transaction that it never began.
+	if t != nil || o.beginRefused || sub.options.ClientRedelivers {
+		sub.guard.protect(ref.Tag)
+	}
+}
+
+// An ending records who has ended a transaction. The zero value means that nobody has.
+type ending struct {
+	ended     bool
+	by        *Session // nil for an operator
+	requested bool     // see rollbackCause
+	prepared  bool
+}
+
+func (t *transaction) rollbackCauseFor(p participant) rollbackCause {
+	own, by := p.sub.session, t.ending.by
+	return rollbackCause{
+		byBroker:         !t.ending.ended,
+		sameSession:      by == own,
+		sameProcess:      by != nil && by.process.Load() != 0 && by.process.Load() == own.process.Load(),
+		requested:        t.ending.requested,
+		prepared:         t.ending.prepared,
+		clientRedelivers: p.sub.options.ClientRedelivers,
+		joinedSince:      t.isXA && own.joins.Load() != p.joins,
+		rangeAckedSince:  p.sub.guard.rangeAcks.Load() != p.rangeAcks,
+	}
+}
+
+// returnMessages returns the messages of a transaction that was not stored to their consumers or queues.
+func (t *transaction) returnMessages(o Outcome) {
+	requeue := o.Requeues()
+	for _, p := range t.participants {
+		action := t.rollbackCauseFor(p).action()
+		requeue = requeue || action == actionRequeue
+		if action == actionRestore {
+			p.sub.guard.release(p.upTo)
+		} else { // also for actionRequeue, because Restore cannot requeue every message
+			p.sub.guard.protect(p.upTo)
+		}
+	}
+	for _, a := range slices.Concat(t.heldAcks, t.nacks) {
+		a.d.Update(func(q *queue.Queue) { q.Restore(t.number, a.list, !requeue, t.b.cfg.Now()) })
+	}
+}
+
+// countRangeAcks records that the transaction's acknowledgements are complete.
+func (t *transaction) countRangeAcks() {
+	for _, p := range t.participants {
+		if p.hasRange {
+			p.sub.guard.rangeAcks.Add(1)
+		}
+	}
+}
