@@ -60,7 +60,8 @@ func (c rollbackCause) action() rollbackAction {
 
 // A rollbackGuard keeps the acknowledgements of one subscription from covering the messages of a rollback
 // that the client may not have noticed. An acknowledgement that ends at one of these messages proves that
-// the client has processed them again. One that ends at a later message proves nothing.
+// the client has processed them again. One that ends at a later message proves nothing. Neither does one
+// that follows an expired message, which the Java client sends even if the application has received nothing.
 type rollbackGuard struct {
 	rangeAcks atomic.Uint64 // number of completed acknowledgements of a range with several deliveries
 
@@ -68,30 +69,53 @@ type rollbackGuard struct {
 	mu      sync.Mutex
 	upTo    uint64 // highest guarded delivery tag; 0 if there is none
 	expired bool   // the client has discarded an expired message since its last acknowledgement
+	retries bool   // the client has noticed a rollback since then, and redelivers all of its copies
+
+	requeuedUpTo uint64 // highest delivery tag that a rollback has requeued
 }
 
-// protect guards the deliveries up to a tag. The caller must restore them afterwards, not before.
-func (g *rollbackGuard) protect(tag uint64) {
+// record notes a rollback of the deliveries up to a tag. The caller must restore them afterwards, not
+// before.
+func (g *rollbackGuard) record(action rollbackAction, tag uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.upTo = max(g.upTo, tag)
-}
-
-// release undoes protect, unless it was also called with a higher tag.
-func (g *rollbackGuard) release(tag uint64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.upTo == tag {
-		g.upTo = 0
+	switch action {
+	case actionRestore:
+		g.retries = true
+		if g.upTo == tag { // the client has now noticed the failure of this transaction
+			g.upTo = 0
+		}
+	case actionGuard:
+		g.upTo = max(g.upTo, tag)
+	case actionRequeue:
+		g.upTo = max(g.upTo, tag) // Queue.Restore cannot requeue every message
+		g.requeuedUpTo = max(g.requeuedUpTo, tag)
 	}
 }
 
-// noteExpired records that the client has discarded an expired message. The Java client then acknowledges
-// its earlier messages even if the application has received none of them again.
-func (g *rollbackGuard) noteExpired() {
+// startsWithRequeuedCopy reports whether the application has processed the first message of a range
+// again, from the client's memory, although a rollback has requeued it. The caller holds c.guard.mu.
+func (c *Subscription) startsWithRequeuedCopy(ref Ref) bool {
+	if !c.guard.retries || ref.From == 0 || ref.From > c.guard.requeuedUpTo {
+		return false
+	}
+	unsettled, _ := c.DeliveryState(ref.From)
+	return !unsettled
+}
+
+// rejectGuarded dead-letters messages. It only requeues a range that has failed because it starts with a
+// requeued copy.
+func (c *Subscription) rejectGuarded(ref Ref, cause string) error {
+	g := &c.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.expired = true
+	g.expired = g.expired || cause == Expired
+	how := queue.Settlement{Requeue: true, Reject: cause}
+	if c.startsWithRequeuedCopy(ref) {
+		how = queue.Settlement{Requeue: true, Release: true}
+	}
+	_, err := c.from.Settle(nil, ref, how)
+	return err
 }
 
 // settleGuarded is like source.Settle, but does not cover guarded deliveries. It requeues them. In a
@@ -104,9 +128,13 @@ func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settleme
 	g := &c.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if how.Tx != 0 && c.startsWithRequeuedCopy(ref) {
+		return sets, ErrUnknownMessage
+	}
 	guarded := Ref{UpTo: true, From: ref.From, Tag: min(g.upTo, ref.Tag)}
 	unproven := g.upTo != 0 && (ref.Tag > g.upTo || g.expired)
 	g.expired = false
+	g.retries = false
 	switch {
 	case !unproven:
 	case how.Tx != 0 && c.options.ClientRedelivers:
@@ -174,7 +202,7 @@ func (o *openTransactions) guardRefused(name string, sub *Subscription, ref Ref)
 	}
 	// Otherwise a STOMP client has named a transaction that it never began.
 	if t != nil || o.beginRefused || sub.options.ClientRedelivers {
-		sub.guard.protect(ref.Tag)
+		sub.guard.record(actionGuard, ref.Tag)
 	}
 }
 
@@ -206,11 +234,7 @@ func (t *transaction) returnMessages(o Outcome) {
 	for _, p := range t.participants {
 		action := t.rollbackCauseFor(p).action()
 		requeue = requeue || action == actionRequeue
-		if action == actionRestore {
-			p.sub.guard.release(p.upTo)
-		} else { // also for actionRequeue, because Restore cannot requeue every message
-			p.sub.guard.protect(p.upTo)
-		}
+		p.sub.guard.record(action, p.upTo)
 	}
 	for _, a := range slices.Concat(t.heldAcks, t.nacks) {
 		a.d.Update(func(q *queue.Queue) { q.Restore(t.number, a.list, !requeue, t.b.cfg.Now()) })

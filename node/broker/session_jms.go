@@ -35,10 +35,8 @@ const Expired = queue.Expired
 // cause [Expired] selects the policy for expired messages. With any other cause, a policy that
 // redelivers poison messages applies its redelivery limit first. Errors: ErrUnknownMessage, ErrClosed.
 func (j JMS) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
-	if cause == Expired {
-		sub.guard.noteExpired()
-	}
-	if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
+	err := sub.rejectGuarded(ref, cause)
+	if err != nil {
 		return err
 	}
 	return j.s.addOp(Op{OpNack, receipt, true})

@@ -263,3 +263,20 @@ func TestRangeWithTooManyMessagesIsRefused(t *testing.T) {
 		require.False(t, succeeds(w.c, 1, onePhase))
 	})
 }
+
+// A later rollback makes the client redeliver its copy of a message that the broker has requeued.
+func TestRetryWithRequeuedCopyIsRefused(t *testing.T) {
+	forEachSource(t, "batch", func(t *testing.T, w *worker) {
+		w.work(1, 0, 0)
+		w.must(w.c, 1, prepare)
+		w.rollBackAsOperator()
+		w.want("0")
+		w.work(2, 0, 1)
+		w.must(w.c, 2, rollback)
+
+		w.work(3, 0, 1)
+		require.False(t, succeeds(w.c, 3, onePhase), "message 0 would be processed twice")
+		w.ack(poison, w.got[0], w.got[1], nil) // the client has reached its redelivery limit
+		w.want("1")
+	})
+}
