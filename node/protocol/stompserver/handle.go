@@ -152,6 +152,11 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	if c.likeActiveMQ && client == "" {
 		c.Session.Durables.GenerateClientID()
 	}
+	return c.confirmConnect(f, client, answer)
+}
+
+// confirmConnect answers the CONNECT frame of a client that has logged in. The client ID may be empty.
+func (c *conn) confirmConnect(f *stomp.Frame, client string, answer stomp.HeartBeat) error {
 	if client == "" {
 		client = c.NextSessionID()
 	}
@@ -160,7 +165,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		server = "ActiveMQ-compatible " + server
 	}
 	reply := stomp.Frame{Command: stomp.CmdConnected, Headers: []stomp.Header{
-		{Name: "version", Value: version.String()},
+		{Name: "version", Value: c.stompVersion().String()},
 		{Name: "session", Value: client},
 		{Name: "server", Value: server},
 		{Name: "heart-beat", Value: answer.String()},
@@ -178,7 +183,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	if ok { // like ActiveMQ, confirm a CONNECT receipt in the CONNECTED frame
 		reply.Headers = append(reply.Headers, stomp.Header{Name: "response-id", Value: id}, stomp.Header{Name: "receipt-id", Value: id})
 	}
-	c.Write(func(b []byte) []byte { return stomp.AppendFrame(b, version, &reply) })
+	c.Write(func(b []byte) []byte { return stomp.AppendFrame(b, c.stompVersion(), &reply) })
 	return nil
 }
 
