@@ -80,6 +80,16 @@ func (u *Users) admitAnonymous(c anonymousClient) *User {
 	return &admitted
 }
 
+// hasLogins reports whether a login distinguishes messaging clients. It does not if the anonymous
+// user is the only user, or if that user accepts any login and has full access.
+func (u *Users) hasLogins() bool {
+	if u.anonymous == nil {
+		return true
+	}
+	open := u.anonymous.AcceptAnyLogin && u.anonymous.HasFullAccess()
+	return !open && len(u.List) > 1
+}
+
 // AnonymousAccess describes the anonymous user. It returns nil if anonymous access is off.
 func (u *Users) AnonymousAccess() *adminapi.AnonymousAccess {
 	if u.anonymous == nil {

@@ -148,3 +148,24 @@ func TestReloadAffectsOnlyExcludedAnonymousClients(t *testing.T) {
 		}
 	}
 }
+
+func TestUsersAreIsolatedOnlyWithLogins(t *testing.T) {
+	const (
+		full  = "send: [/queue/>, /topic/>], receive: [/queue/>, /topic/>]"
+		named = "{name: ann, " + full + "}"
+	)
+	for users, want := range map[string]bool{
+		"{name: a, anonymous: true, send: [/queue/a]}":                                   false,
+		"{name: a, anonymous: true, accept-any-login: true, " + full + "}":               false,
+		"{name: a, anonymous: true, accept-any-login: true, " + full + "}, " + named:     false,
+		"{name: a, anonymous: true, " + full + "}, " + named:                             true,
+		"{name: a, anonymous: true, accept-any-login: true, send: [/queue/>]}, " + named: true,
+		named: true,
+	} {
+		file, err := auth.Parse([]byte("users: [" + users + "]"))
+		require.NoError(t, err)
+		for _, u := range file.List {
+			require.Equal(t, want, u.Isolated(), users)
+		}
+	}
+}

@@ -63,6 +63,19 @@ func (u *User) MayReply(to destination.Destination) error {
 	return &Denial{User: u.Name, Verb: verbSend, Destination: to}
 }
 
+// HasFullAccess reports whether the user may send to and receive from every queue and topic.
+func (u *User) HasFullAccess() bool {
+	queues := destination.Destination{Kind: destination.Queue, Name: ">"}
+	topics := destination.Destination{Kind: destination.Topic, Name: ">"}
+	sendsToAll := isCovered(u.Send, queues) && isCovered(u.Send, topics)
+	return sendsToAll && isCovered(u.Receive, queues) && isCovered(u.Receive, topics)
+}
+
+// Isolated reports whether the rules that protect users from each other apply. The result is the
+// same for all users of a file. It is false if the anonymous user is the only user, or if that user
+// accepts any login and has full access.
+func (u *User) Isolated() bool { return u.isolated }
+
 func (u *User) checkPermission(verb string, d destination.Destination) error {
 	if d.Temporary() || isCovered(u.rulesFor(verb), d) {
 		return nil

@@ -55,6 +55,7 @@ type User struct {
 	Addresses      []netip.Prefix // addresses of anonymous clients; nil allows all
 
 	passcode passcodeHash
+	isolated bool            // see [User.Isolated]
 	client   anonymousClient // set only in the copies that admitAnonymous returns
 }
 
@@ -152,6 +153,10 @@ func Parse(text []byte) (*Users, error) {
 		u.byName[x.Name] = x
 		u.List = append(u.List, x)
 		u.maxRounds = max(u.maxRounds, x.passcode.rounds)
+	}
+	isolated := u.hasLogins()
+	for _, x := range u.List {
+		x.isolated = isolated
 	}
 	return u, nil
 }

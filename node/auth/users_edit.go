@@ -168,7 +168,10 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	if err != nil {
 		return nil, err
 	}
-	equal := func(a, b *User) bool { return reflect.DeepEqual(a, b) }
+	equal := func(a, b *User) bool {
+		a.isolated = b.isolated // derived from the whole file, so any edit may change it
+		return reflect.DeepEqual(a, b)
+	}
 	if !slices.EqualFunc(slices.DeleteFunc(before.List, isNamed), slices.DeleteFunc(after.List, isNamed), equal) {
 		return nil, errSideEffect
 	}

@@ -161,6 +161,8 @@ func checkPrefix(d destination.Destination, prefix string) error {
 
 func (p prefixPermissions) MaySend(d destination.Destination) error { return checkPrefix(d, p.send) }
 func (p prefixPermissions) MayReply(destination.Destination) error  { return nil }
+func (p prefixPermissions) HasFullAccess() bool                     { return false }
+func (p prefixPermissions) Isolated() bool                          { return true }
 func (p prefixPermissions) MayDelete(d destination.Destination) error {
 	return checkPrefix(d, p.receive)
 }

@@ -25,6 +25,9 @@ func (id Identity) SetAnonymous(anonymous bool) { id.s.user.Anonymous = anonymou
 // User returns the client's user name, or "" if authentication is disabled.
 func (id Identity) User() string { return id.s.user.Login }
 
+// Isolated reports whether the rules that protect users from each other apply to the client.
+func (id Identity) Isolated() bool { return id.s.user.Isolated() }
+
 // auditOutcome records a change, which may have failed part way, in the audit log.
 func (s *Session) auditOutcome(verb, what string, messages *uint64, err error) {
 	outcome := adminapi.OutcomeDone

@@ -69,10 +69,10 @@ func (j JMS) OnExpiry(f func(why error)) { j.s.onExpiry = f }
 // nothing if several messages match, or if a consumer holds the message. It returns errors from the
 // index, the log and the proposer.
 //
-// AckLate also does nothing if authentication is enabled. The acknowledged message may be gone, and
+// AckLate also does nothing if the broker has logins. The acknowledged message may be gone, and
 // the only match may be another user's message with the same ID.
 func (j JMS) AckLate(sub *Subscription, match func(queue string, m *record.Message) bool) error {
-	if j.s.user.Login != "" {
+	if j.s.user.Isolated() {
 		return nil
 	}
 	var queues []string

@@ -46,15 +46,15 @@ func (sc Schedules) Send(to []destination.Destination, m record.Message, p sched
 }
 
 // resolveScheduled replaces the alias of a temporary destination with its broker-wide name. No
-// permission limits the use of temporary destinations. With access control they are therefore
-// rejected, because every user could fill the store or read the scheduled replies of others. Error:
-// ErrDestination.
+// permission limits the use of temporary destinations, so this requires full access. Otherwise every
+// user could fill the store. Error: ErrDestination.
 func (s *Session) resolveScheduled(to []destination.Destination) ([]destination.Destination, error) {
 	switch {
 	case !slices.ContainsFunc(to, destination.Destination.Temporary):
 		return to, nil
-	case s.user.Permissions != nil:
-		return nil, fmt.Errorf("%w: with authentication, messages to a temporary destination cannot be scheduled; use a queue", ErrDestination)
+	case !s.user.HasFullAccess():
+		return nil, fmt.Errorf("%w: scheduling a message for a temporary destination requires permission "+
+			"to send to and receive from /queue/> and /topic/>; use a queue", ErrDestination)
 	case len(to) > 1:
 		return nil, fmt.Errorf("%w: the composite destination of a scheduled message cannot have a temporary part; send a separate message", ErrDestination)
 	}

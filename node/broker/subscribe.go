@@ -34,6 +34,9 @@ type SubscribeOptions struct {
 	// Relay declares that the consumer passes messages to another broker. Messages that it
 	// leaves unacknowledged are not marked as redelivered.
 	Relay bool
+	// SharedTemporaries permits the temporary destinations of other connections, unless the broker
+	// has logins.
+	SharedTemporaries bool
 	// NoLocal excludes topic messages that this session sent.
 	NoLocal bool
 	// Exclusive requests that this consumer be the only one to receive from the queue.

@@ -28,9 +28,19 @@ func (b *Broker) openTemporary(d destination.Destination) temporary.Contents {
 	if d.IsTopic() {
 		return &temporaryTopic{name: d, slow: b.cfg.Policies.Lookup(destination.Topic, d.Name).SlowSubscriber}
 	}
+	return b.newTemporaryQueue(d.Name)
+}
+
+func (b *Broker) newTemporaryQueue(name string) *temporaryQueue {
 	q := &temporaryQueue{}
-	q.dispatcher = b.newMemoryQueue(d.Name, b.cfg.Policies.Lookup(destination.Queue, d.Name), false, q)
+	q.dispatcher = b.newMemoryQueue(name, b.cfg.Policies.Lookup(destination.Queue, name), false, q)
 	return q
+}
+
+func (q *temporaryQueue) isDiscarded() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.state == closed
 }
 
 // Discard implements temporary.Contents.
@@ -93,12 +103,18 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 // subscribeTemporary returns the binding for a consumer of a temporary destination. Error:
 // ErrDestination.
 func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
-	contents, err := s.Temporaries.OpenToReceive(d)
+	contents, err := s.Temporaries.OpenToReceive(d, o.SharedTemporaries)
 	if err != nil {
 		return queueBinding{}, err
 	}
 	if q, is := contents.(*temporaryQueue); is {
-		return queueBinding{open: func() *dispatcher { return q.dispatcher }, filters: true}, nil
+		open := func() *dispatcher {
+			if q.isDiscarded() { // another connection owned the queue, so the consumer gets an empty one
+				return s.b.newTemporaryQueue(d.Name).dispatcher
+			}
+			return q.dispatcher
+		}
+		return queueBinding{open: open, filters: true}, nil
 	}
 	t := contents.(*temporaryTopic)
 	join := func(x *topicSubscriber) { t.subscribers.Add(temporaryTopicKey, x, o.Selector) }

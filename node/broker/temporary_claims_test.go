@@ -79,3 +79,24 @@ func TestTemporaryClaimsCommitConcurrently(t *testing.T) {
 	require.NoError(t, <-results)
 	require.NoError(t, <-results)
 }
+
+func TestOwnerDeletesSharedTemporaryQueueBeforeConsumerStarts(t *testing.T) {
+	b := brokertest.NewLog().Broker(t)
+	owner, other := b.NewSession(silentClient{}), b.NewSession(silentClient{})
+	d := destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:shop:1"}
+	require.NoError(t, owner.Temporaries.Create(d))
+	sub, err := other.Subscribe(broker.SubscribeOptions{From: []destination.Destination{d}, SharedTemporaries: true})
+	require.NoError(t, err)
+	owner.Temporaries.DeleteAll()
+
+	started := make(chan struct{})
+	go func() {
+		other.Start(sub)
+		close(started)
+	}()
+	select {
+	case <-started:
+	case <-time.After(20 * time.Second):
+		t.Fatal("Start does not return")
+	}
+}

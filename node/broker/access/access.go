@@ -27,6 +27,10 @@ type Permissions interface {
 	// MayReply returns an error for the client unless it may send to a temporary destination of
 	// another user. It may be called from any goroutine.
 	MayReply(to destination.Destination) error
+	// HasFullAccess reports whether the client may send to and receive from every queue and topic.
+	HasFullAccess() bool
+	// Isolated reports whether the broker has logins, and so must protect its users from each other.
+	Isolated() bool
 }
 
 // An Identity describes a client. The zero value may do everything.
@@ -37,6 +41,15 @@ type Identity struct {
 	ClientID    string      // empty if the client did not set one
 	// GeneratedID owns the durable subscriptions of a client without a ClientID. It may be empty.
 	GeneratedID string
+}
+
+// HasFullAccess reports whether the client may send to and receive from every queue and topic.
+func (u *Identity) HasFullAccess() bool { return u.Permissions == nil || u.Permissions.HasFullAccess() }
+
+// Isolated reports whether the rules that protect users from each other apply to the client. They do
+// not apply in a broker without logins, even if a users file gives the client a name and permissions.
+func (u *Identity) Isolated() bool {
+	return u.Login != "" && (u.Permissions == nil || u.Permissions.Isolated())
 }
 
 // MaySend returns an error unless the client may send to all of the destinations. No client

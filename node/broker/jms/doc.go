@@ -5,7 +5,7 @@
 // Fields that have a STOMP header are stored as that header, so that the broker handles groups,
 // reply addresses and dead letters in one way:
 //
-//	correlation-id, type, reply-to, JMSXGroupID, JMSXGroupSeq
+//	correlation-id, type, reply-to, JMSXGroupID, JMSXGroupSeq, JMSXUserID
 //
 // ID, timestamp, priority, persistence and expiry are fields of the record. The body is stored
 // unchanged. The rest is an [Envelope], stored in [Header]:

@@ -115,5 +115,6 @@ func EnvelopeOf(headers []record.HeaderField) Envelope {
 	return b
 }
 
-// PropertyUser is the JMS property that names the authenticated sender.
+// PropertyUser is the JMS property that names the sender. It is also the header for OpenWire's
+// field UserID.
 const PropertyUser = "JMSXUserID"

@@ -18,7 +18,7 @@ import (
 // reservedHeaders lists the headers that the broker sets. Plain omits properties with these names,
 // so that producers cannot forge them.
 var reservedHeaders = []string{"destination", "message-id", "subscription", "ack", "redelivered", "receipt", "transaction",
-	PropertyUser, "JMSXDeliveryCount", HeaderLength, HeaderPersistent, HeaderReplyTo, HeaderOriginal, Header}
+	"JMSXDeliveryCount", HeaderLength, HeaderPersistent, HeaderReplyTo, HeaderOriginal, Header}
 
 // A Form states how the body of a result of [Plain] relates to the producer's body.
 type Form uint8

@@ -346,12 +346,16 @@ func (sc *Scheduler) deliverPostponed() (leading bool, err error) {
 }
 
 // VisibleTo reports whether the client may receive from all destinations of a scheduled message.
+// A message for a temporary destination is visible only with full access.
 func (s *Scheduled) VisibleTo(user *access.Identity) bool {
-	if user.Permissions == nil {
+	if user.HasFullAccess() {
 		return true
 	}
 	to, err := destination.Append(nil, s.Plan.To)
-	return err == nil && user.MayReceive(to) == nil
+	if err != nil || slices.ContainsFunc(to, destination.Destination.Temporary) {
+		return false
+	}
+	return user.MayReceive(to) == nil
 }
 
 // removableBy reports whether the client may remove a scheduled message. Receive permission is

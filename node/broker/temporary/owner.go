@@ -172,14 +172,14 @@ func (o *Owner) find(d destination.Destination) (*entry, error) {
 	return nil, brokererr.ErrNoTemporary
 }
 
-// OpenToReceive returns the contents of one of the connection's own destinations. Error:
-// ErrDestination.
-func (o *Owner) OpenToReceive(d destination.Destination) (Contents, error) {
+// OpenToReceive returns the contents of one of the connection's own destinations. If shared is true
+// and the broker has no logins, the destination may belong to another connection. Error: ErrDestination.
+func (o *Owner) OpenToReceive(d destination.Destination, shared bool) (Contents, error) {
 	x, err := o.find(d)
 	if err != nil {
 		return nil, err
 	}
-	if x.owner != o {
+	if x.owner != o && (!shared || o.user.Isolated()) {
 		return nil, fmt.Errorf("%w: only the connection that created a temporary destination can consume from it", brokererr.ErrDestination)
 	}
 	return x.contents, nil

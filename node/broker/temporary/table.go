@@ -1,6 +1,6 @@
 // Package temporary manages temporary queues and topics. Only the connection that owns such a
-// destination may receive from it. It is deleted when that connection ends. See access.Audience for
-// who may send.
+// destination may receive from it, except as [Owner.OpenToReceive] describes. It is deleted when that
+// connection ends. See access.Audience for who may send.
 //
 // The package owns the names, their owners and the stored claims on them. It needs a [Directory], and
 // the [Contents] of each destination, which are opaque to it. It calls both without holding a lock.

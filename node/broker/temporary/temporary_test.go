@@ -29,7 +29,7 @@ func TestClaimOutlivesConnectionAndTerm(t *testing.T) {
 	table := newTable()
 	ann := table.NewOwner(t.Context(), &access.Identity{Login: "ann"}, newAccount())
 	require.NoError(t, ann.Create(reply))
-	_, err := table.NewOwner(t.Context(), &access.Identity{Login: "ann"}, newAccount()).OpenToReceive(reply)
+	_, err := table.NewOwner(t.Context(), &access.Identity{Login: "ann"}, newAccount()).OpenToReceive(reply, true)
 	require.ErrorIs(t, err, brokererr.ErrDestination, "only the creating connection may receive")
 	ann.DeleteAll()
 	_, err = table.Find(reply)

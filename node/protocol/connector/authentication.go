@@ -124,6 +124,10 @@ func (r permissions) MayDelete(d destination.Destination) error { return r.c.use
 
 func (r permissions) MayReply(to destination.Destination) error { return r.c.user.Load().MayReply(to) }
 
+func (r permissions) HasFullAccess() bool { return r.c.user.Load().HasFullAccess() }
+
+func (r permissions) Isolated() bool { return r.c.user.Load().Isolated() }
+
 // RefreshUsers applies a changed users file or revocation list to open connections. New permissions
 // take effect immediately.
 // A client is disconnected if its user has lost a permission or can no longer log in.

@@ -263,12 +263,12 @@ func TestPoisonCauseCannotForgeLogLines(t *testing.T) {
 }
 
 func TestUserIDCannotBeForged(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, nil)
-	m, rest := c.message(queue("q"), "1"), primitive.Entry{Name: "n", Value: int32(1)}
+	cluster := newTenants(t)
+	c := cluster.login("shop", "ID:shop")
+	m, rest := c.message(queue("orders"), "1"), primitive.Entry{Name: "n", Value: int32(1)}
 	m.UserID, m.Properties = "root", primitive.AppendMap(nil, primitive.Map{{Name: "JMSXUserID", Value: "root"}, rest}, false)
 	c.mustRequest(m)
-	got := c.consume(queue("q"), nil).want("1")[0].Message
+	got := cluster.login("service", "ID:service").consume(queue("orders"), nil).want("1")[0].Message
 	require.Empty(t, got.UserID)
 	require.Equal(t, primitive.AppendMap(nil, primitive.Map{rest}, false), got.Properties)
 }

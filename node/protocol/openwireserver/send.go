@@ -210,8 +210,11 @@ func (c *conn) checkProperties(b []byte) error {
 // are valid until the next call.
 func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedule.Plan, err error) {
 	defer panics.Recover(&err)
-	if err = convert.RemoveUserID(x, c.usesModifiedUTF8()); err != nil {
-		return m, plan, err
+	if c.Session.Identity.Isolated() {
+		err = convert.RemoveUserID(x, c.usesModifiedUTF8())
+		if err != nil {
+			return m, plan, err
+		}
 	}
 	if plan, err = convert.ExtractSchedule(x, c.usesModifiedUTF8()); err != nil {
 		return m, plan, err

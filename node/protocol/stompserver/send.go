@@ -148,9 +148,13 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 			continue
 		}
 		switch h.Name {
-		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "JMSXUserID", "transaction", deliveryCount, scheduler.HeaderJob, jms.Header,
+		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "transaction", deliveryCount, scheduler.HeaderJob, jms.Header,
 			stomp.HeaderInherited,
 			broker.HeaderOriginalDestination: // a forged original destination would let a dead-letter retry bypass authorization
+		case jms.PropertyUser: // ActiveMQ also removes this header, but a shovel copies it from a JMS message
+			if c.shovel && !c.Session.Identity.Isolated() {
+				c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
+			}
 		case contentLength:
 			sized = true
 		case "persistent":

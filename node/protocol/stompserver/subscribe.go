@@ -259,6 +259,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 	}
 	onTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
 	o.From, o.Durable, o.Pending, o.Prefetch = slices.Clone(from), durable, -1, c.cfg.Prefetch
+	o.SharedTemporaries = c.likeActiveMQ
 	if onTopics && durable == "" {
 		o.Prefetch = topicPrefetch
 	}

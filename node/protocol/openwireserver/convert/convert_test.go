@@ -152,7 +152,7 @@ func TestPlainForm(t *testing.T) {
 		"stream":     {openwire.Message{Kind: openwire.ActiveMQStreamMessage, Content: []byte{5, 0, 0, 0, 1, 9, 0, 1, 'a'}}, `[1,"a"]`, map[string]string{}},
 		"properties": {openwire.Message{Properties: primitive.AppendMap(nil, values, true), Kind: openwire.ActiveMQMessage}, "", map[string]string{"b": "true", "by": "-3", "c": "x", "f": "2.5", "d": "1.0E10", "whole": "3.0", "small": "1.0E-4", "inf": "-Infinity", "nan": "NaN", "nul": "null", "l": "1099511627776"}},
 		"forged broker headers": {openwire.Message{Kind: openwire.ActiveMQMessage, Properties: primitive.AppendMap(nil, primitive.Map{
-			{Name: "destination", Value: "/queue/x"}, {Name: "content-length", Value: int32(9)}, {Name: "JMSXUserID", Value: "root"}, {Name: "a", Value: "b"}}, true)}, "", map[string]string{"a": "b"}},
+			{Name: "destination", Value: "/queue/x"}, {Name: "content-length", Value: int32(9)}, {Name: "reply-to", Value: "/queue/x"}, {Name: "a", Value: "b"}}, true)}, "", map[string]string{"a": "b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, _ := jms.Plain(stored(t, c.m), plainOptions)

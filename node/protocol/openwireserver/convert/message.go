@@ -57,6 +57,8 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 			out.CorrelationID = &h.Value
 		case jms.HeaderType:
 			out.JmsType = &h.Value
+		case jms.PropertyUser:
+			out.UserID = h.Value
 		case jms.HeaderGroup:
 			out.GroupID = &h.Value
 		case jms.HeaderGroupSequence:

@@ -13,9 +13,10 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// RemoveUserID removes the JMSXUserID property, so that a client cannot forge its identity. It returns
-// [openwire.ErrMalformed] for invalid properties.
+// RemoveUserID removes the field UserID and the property JMSXUserID, so that a client cannot forge its
+// identity. It returns [openwire.ErrMalformed] for invalid properties.
 func RemoveUserID(m *openwire.Message, modified bool) error {
+	m.UserID = ""
 	if !bytes.Contains(m.Properties, []byte(jms.PropertyUser)) {
 		return nil
 	}

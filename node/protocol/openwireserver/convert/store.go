@@ -38,6 +38,9 @@ func Store(m *openwire.Message, dst []record.HeaderField) (record.Message, error
 	if m.ReplyTo.Kind != 0 {
 		add(jms.HeaderReplyTo, Text(m.ReplyTo))
 	}
+	if m.UserID != "" {
+		add(jms.PropertyUser, m.UserID)
+	}
 	if m.GroupID != nil {
 		add(jms.HeaderGroup, *m.GroupID)
 	}
