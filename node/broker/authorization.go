@@ -4,7 +4,9 @@ import (
 	"cmp"
 
 	"baton/node/admin/adminapi"
+	"baton/node/broker/access"
 	"baton/node/broker/destination"
+	"baton/node/internal/panics"
 )
 
 // Identity holds the operations of a session that set or check who the client is.
@@ -53,12 +55,18 @@ func (s *Session) authorizeBypass(d destination.Destination) error {
 	return nil
 }
 
-// MayReplyTo returns an error unless the client has send or receive permission for each reply
-// destination. Without this check, a client could make a responder send to a forbidden destination.
-func (id Identity) MayReplyTo(to []destination.Destination) error {
+// MayReplyTo returns an error unless the client has send or receive permission for each destination
+// in the stored value of a reply-to header. Without this check, a client could make a responder send to
+// a forbidden destination. A client with full access may use any value. Errors: destination.ErrInvalid,
+// and errors from [Permissions].
+func (id Identity) MayReplyTo(value string) error {
 	s := id.s
-	if s.user.Permissions == nil {
+	if s.user.HasFullAccess() {
 		return nil
+	}
+	to, err := panics.Parse(access.ParseReplyTo, value)
+	if err != nil {
+		return err
 	}
 	for _, d := range to {
 		if d.Temporary() {

@@ -86,6 +86,6 @@ func (s *Session) joinsGroup(d destination.Destination) bool {
 
 // routedOrigin returns the queue to which a retry would move m, and whether that queue has a route.
 func (b *Broker) routedOrigin(m *record.Message) (origin destination.Destination, routed bool) {
-	origin = destination.QueueNamed(b.originalQueue(m))
+	origin = destination.QueueNamed(originalQueueName(m))
 	return origin, origin.Name != "" && b.cfg.Routes.Matches(origin)
 }

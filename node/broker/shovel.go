@@ -83,7 +83,7 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 	if h.OriginalDestination != "" {
 		m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: h.OriginalDestination})
 	}
-	if queue := s.b.originalQueue(m); queue != "" {
+	if queue := originalQueueName(m); queue != "" {
 		if err := s.user.MaySend([]destination.Destination{destination.QueueNamed(queue)}); err != nil {
 			return fmt.Errorf("%w: cannot keep the original destination of the message: %w", ErrDestination, err)
 		}

@@ -58,8 +58,23 @@ func (b *Broker) checkQueue(name string) error {
 
 // originalQueue returns the queue that a dead letter came from, or "" if it is unknown.
 func (b *Broker) originalQueue(m *record.Message) string {
+	name := originalQueueName(m)
+	if name == "" || !b.isQueueName(name) {
+		return ""
+	}
+	return name
+}
+
+// originalQueueName returns the valid queue name or pattern in the original destination of m, or "".
+// A pattern can become the name of a wildcard queue later, so authorization must use this result.
+func originalQueueName(m *record.Message) string {
 	for _, h := range m.Headers {
-		if name, ok := strings.CutPrefix(h.Value, "/queue/"); ok && h.Name == failure.HeaderOrigin && b.checkQueue(name) == nil {
+		name, isQueue := strings.CutPrefix(h.Value, "/queue/")
+		if h.Name != failure.HeaderOrigin || !isQueue {
+			continue
+		}
+		_, err := destination.CheckName(name)
+		if err == nil {
 			return name
 		}
 	}

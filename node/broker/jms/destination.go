@@ -35,8 +35,19 @@ var notations = [...]struct{ prefix, scheme string }{
 // String returns d in JMS notation, as in "queue://a".
 func (d Destination) String() string { return notations[d.Kind].scheme + d.Name }
 
+// HasScheme reports whether a name starts with a scheme such as "topic://". [Destination.Text] reads
+// such a name as another destination.
+func HasScheme(name string) bool {
+	for _, n := range notations[Queue:] {
+		if strings.HasPrefix(name, n.scheme) {
+			return true
+		}
+	}
+	return false
+}
+
 // Text returns d in STOMP notation, as in "/queue/a,/topic/b". Like ActiveMQ, it omits the empty
-// parts of a composite destination. It does not validate names.
+// parts of a composite destination and the spaces around names. It does not validate names.
 func (d Destination) Text() string {
 	var b strings.Builder
 	parts := strings.Split(d.Name, ",")
@@ -54,7 +65,7 @@ func (d Destination) Text() string {
 			}
 		}
 		b.WriteString(prefix)
-		b.WriteString(name)
+		b.WriteString(strings.Trim(name, " "))
 	}
 	return b.String()
 }

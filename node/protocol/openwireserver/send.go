@@ -149,9 +149,9 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 	}
 	c.Session.Temporaries.Await(to)
 	if x.ReplyTo.Kind != 0 {
-		reply, err := panics.Parse(parseDestination, x.ReplyTo)
+		_, err := panics.Parse(parseDestination, x.ReplyTo)
 		if err == nil {
-			err = c.Session.Identity.MayReplyTo(reply)
+			err = c.Session.Identity.MayReplyTo(convert.Text(x.ReplyTo))
 		}
 		if err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
+	"strings"
 
 	"baton/node/broker"
 	"baton/node/broker/destination"
@@ -110,13 +111,13 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	sized := false
 	for i := range m.Headers {
 		h := &m.Headers[i]
-		switch h.Name {
-		case contentLength:
+		switch {
+		case h.Name == contentLength:
 			sized = true
-		case jms.HeaderRedelivered: // d.Redelivered and d.Inherited already reflect this header
-		case replyTo:
+		case h.Name == jms.HeaderRedelivered: // d.Redelivered and d.Inherited already reflect this header
+		case h.Name == replyTo:
 			b = stomp.AppendHeader(b, v, h.Name, c.aliases.aliasFor(h.Value))
-		default:
+		case !imitatesCheckedHeader(h.Name):
 			b = stomp.AppendHeader(b, v, h.Name, h.Value)
 		}
 	}
@@ -127,6 +128,17 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		return stomp.AppendBody(b, nil), connector.DetachedBody{At: len(b) + 1, Bytes: m.Body}
 	}
 	return stomp.AppendBody(b, m.Body), connector.DetachedBody{}
+}
+
+// imitatesCheckedHeader reports whether a consumer could mistake a header for one that the broker
+// checks in a send. STOMP 1.0 ends a name at its first colon, and many libraries trim names.
+func imitatesCheckedHeader(name string) bool {
+	read, _, _ := strings.Cut(name, ":")
+	read = strings.TrimSpace(read)
+	if len(read) == len(name) {
+		return false
+	}
+	return read == replyTo || read == jms.HeaderOriginal || read == jms.PropertyUser
 }
 
 // appendField appends a numeric field of a message. As in ActiveMQ, a JMS property with the same

@@ -76,28 +76,41 @@ func (c *conn) parseDestinations(f *stomp.Frame) (_ []destination.Destination, e
 	return c.to, err
 }
 
-// resolveReplyTo returns the reply-to value to store. It replaces the connection's alias for a
-// temporary destination with the global name. A value that is not a valid destination is returned
-// unchanged.
+// resolveReplyTo authorizes a reply-to value and returns the value to store. It replaces each of the
+// connection's aliases for temporary destinations with the global name. A value without a temporary
+// destination is returned unchanged.
 func (c *conn) resolveReplyTo(value string) (string, error) {
-	to, err := panics.Parse(destination.Parse, value)
-	if panics.InParser(err) {
-		return value, err
-	}
+	err := c.Session.Identity.MayReplyTo(value)
 	if err != nil {
+		return "", err
+	}
+	to, err := panics.Parse(parseLeniently, value)
+	if panics.InParser(err) {
+		return "", err
+	}
+	if !slices.ContainsFunc(to, destination.Destination.Temporary) {
 		return value, nil
 	}
-	if err := c.Session.Identity.MayReplyTo(to); err != nil {
-		return value, err
+	for i, d := range to {
+		if !d.Temporary() || d.Remote() {
+			continue
+		}
+		to[i], err = c.Session.Temporaries.Resolve(d)
+		if err != nil {
+			return "", err
+		}
+		c.aliases.add(to[i].String(), d.String())
 	}
-	if len(to) != 1 || !to[0].Temporary() {
-		return value, nil
+	return destination.Join(to), nil
+}
+
+// parseLeniently parses a destination header. If the header is invalid, it applies ActiveMQ's rules.
+func parseLeniently(text string) ([]destination.Destination, error) {
+	to, err := destination.Parse(text)
+	if err != nil {
+		return destination.Parse(destination.Normalize(text))
 	}
-	remote, err := c.Session.Temporaries.Resolve(to[0])
-	if err == nil && remote != to[0] {
-		c.aliases.add(remote.String(), to[0].String())
-	}
-	return remote.String(), err
+	return to, nil
 }
 
 // tempAliases maps the global names of a connection's temporary destinations to the client's own

@@ -27,8 +27,8 @@ func Destination(text string) openwire.Destination {
 }
 
 // parseReplyTo converts a producer's reply-to header. It returns the zero value for an invalid
-// header, which has bypassed authorization and must not reach clients. For example, a client would
-// read /queue/secret?a=b as the queue "secret".
+// header, which a client would reject or read as another destination. For example, a client would
+// read /queue/a?b=c as the queue "a".
 func parseReplyTo(text string) openwire.Destination {
 	if _, err := destination.Append(nil, text); err != nil {
 		return openwire.Destination{}
