@@ -71,6 +71,11 @@ func (c *converter) convertSecurity() error {
 // authenticationPlugins lists ActiveMQ's own authentication plugins.
 var authenticationPlugins = strings.Fields("simpleAuthenticationPlugin jaasAuthenticationPlugin jaasDualAuthenticationPlugin jaasCertificateAuthenticationPlugin")
 
+// loginsDiffer is the warning about the rules that protect users from each other.
+const loginsDiffer = "With logins, Baton removes a JMSXUserID that a producer sets. " +
+	"A durable subscription or an XA transaction belongs to the user that created it, " +
+	"so a recovery manager must log in as the application's user."
+
 // convertAuthentication returns the accounts of the broker. Their names are valid and distinct.
 func (c *converter) convertAuthentication(plugins securityPlugins) (accounts []*account) {
 	if len(plugins.authentication) == 0 {
@@ -96,6 +101,10 @@ func (c *converter) convertAuthentication(plugins securityPlugins) (accounts []*
 	renameAnonymousAccount(accounts)
 	if len(accounts) == 0 {
 		c.warn(p, "No user was imported, so Baton refuses all clients. Add users with baton user add.")
+	}
+	hasLogins := slices.ContainsFunc(accounts, func(a *account) bool { return !a.anonymous })
+	if hasLogins {
+		c.warn(p, loginsDiffer)
 	}
 	return accounts
 }

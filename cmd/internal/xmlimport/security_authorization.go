@@ -45,6 +45,8 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 	authorizationMap.convert("Each user gets the permissions of all entries that list one of its groups.")
 	c.warn(authorizationMap, "Baton refuses three operations that ActiveMQ can allow: a send whose reply address the user may not use, a wildcard subscription that no single permission covers, "+
 		"and a reply to a temporary destination by a user without any receive permission. Grant these permissions in %s if clients need them.", UsersName)
+	c.warn(authorizationMap, "Baton refuses a scheduled message for a temporary destination, such as a delayed reply, "+
+		"unless the user may send to and receive from all queues and topics.")
 	mapHasGroups := checkGroupClass(authorizationMap)
 	for _, entry := range authorizationMap.argument("authorizationEntries", 0).beans() {
 		if entry.beanType() == "authorizationEntry" {

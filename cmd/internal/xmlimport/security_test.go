@@ -333,3 +333,24 @@ func FuzzJAASFiles(f *testing.F) {
 			map[string]string{"conf/login.config": config, "conf/users.properties": users, "conf/groups.properties": groups})
 	})
 }
+
+func TestWarningsAboutIsolationOfUsers(t *testing.T) {
+	const (
+		userID       = "JMSXUserID"
+		delayedReply = "scheduled message for a temporary destination"
+	)
+	authentication := simplePlugin("", userAnn)
+	authorization := authorizationPlugin(`<authorizationEntry queue="q" read="a" write="a"/>`, "")
+	for plugins, want := range map[string][]string{
+		"": nil,
+		simplePlugin(`anonymousAccessAllowed="true"`, ""): nil,
+		authentication:                 {userID},
+		authentication + authorization: {userID, delayedReply},
+	} {
+		_, report := importSecurity(t, "<plugins>"+plugins+"</plugins>", "", nil)
+		report = strings.Join(strings.Fields(report), " ")
+		for _, warning := range []string{userID, delayedReply} {
+			require.Equal(t, slices.Contains(want, warning), strings.Contains(report, warning), report)
+		}
+	}
+}

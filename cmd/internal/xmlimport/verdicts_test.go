@@ -202,5 +202,5 @@ func TestDefaultsOfActiveMQCauseWarnings(t *testing.T) {
 	for _, w := range result.Report.Warnings {
 		texts = append(texts, w.Text)
 	}
-	require.Equal(t, []string{allClientsDiffer, jmsClientsDiffer}, texts)
+	require.Equal(t, []string{allClientsDiffer, jmsClientsDiffer, loginsDiffer}, texts)
 }
