@@ -2,8 +2,12 @@ package stomp
 
 import "strconv"
 
-// AppendHeader appends a header line, escaped for version v.
+// AppendHeader appends a header line, escaped for version v. It replaces the characters that the
+// version cannot represent; see [ReceivedValue].
 func AppendHeader(dst []byte, v Version, name, value string) []byte {
+	if v == V10 {
+		name = safeName(name)
+	}
 	dst = appendEscaped(dst, v, name)
 	dst = append(dst, ':')
 	dst = appendEscaped(dst, v, value)

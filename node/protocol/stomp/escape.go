@@ -3,51 +3,68 @@ package stomp
 import (
 	"bytes"
 	"strings"
+	"unicode"
 )
 
-func needsEscape(v Version, s string) bool {
-	for i := range len(s) { // faster than strings.ContainsAny, which builds a table on each call
-		if c := s[i]; c == '\\' || c == '\n' || c == ':' || c == '\r' && v != V11 {
-			return v != V10
+// replacement stands for a character that a header cannot contain and that has no escape sequence.
+const replacement = "\uFFFD"
+
+// isSpecial marks the bytes that at least one version of STOMP escapes or replaces.
+var isSpecial = [256]bool{0: true, '\n': true, '\r': true, ':': true, '\\': true}
+
+// appendEscaped appends a header name or value, escaped for version v. No version has an escape sequence
+// for NUL, which would end the frame, so it becomes U+FFFD. STOMP 1.0 has no escape sequences, so its
+// line ends become spaces.
+func appendEscaped(dst []byte, v Version, s string) []byte {
+	start := 0
+	for i := range len(s) {
+		if isSpecial[s[i]] {
+			dst = append(dst, s[start:i]...)
+			dst = appendSpecial(dst, v, s[i])
+			start = i + 1
 		}
 	}
-	return false
+	return append(dst, s[start:]...)
 }
 
-// appendEscaped appends a header name or value, escaped for version v. STOMP 1.0 has no escapes, so
-// line ends are replaced by spaces to prevent header injection.
-func appendEscaped(dst []byte, v Version, s string) []byte {
-	if v == V10 {
-		if !strings.ContainsAny(s, "\n\r") {
-			return append(dst, s...)
-		}
-		for i := range len(s) {
-			if c := s[i]; c == '\n' || c == '\r' {
-				dst = append(dst, ' ')
-			} else {
-				dst = append(dst, c)
-			}
-		}
-		return dst
+func appendSpecial(dst []byte, v Version, c byte) []byte {
+	switch {
+	case c == 0:
+		return append(dst, replacement...)
+	case v == V10 && (c == '\n' || c == '\r'):
+		return append(dst, ' ')
+	case v == V10, v == V11 && c == '\r':
+		return append(dst, c)
+	case c == '\n':
+		return append(dst, `\n`...)
+	case c == '\r':
+		return append(dst, `\r`...)
+	case c == ':':
+		return append(dst, `\c`...)
 	}
-	if !needsEscape(v, s) {
-		return append(dst, s...)
+	return append(dst, `\\`...)
+}
+
+// safeName returns a header name that a STOMP 1.0 client cannot read as another name. Such a client ends
+// the name at a colon and trims it, so U+FFFD replaces each colon and marks a trimmed name.
+func safeName(name string) string {
+	name = strings.ReplaceAll(name, ":", replacement)
+	trimmed := strings.TrimFunc(name, func(r rune) bool { return r <= ' ' || unicode.IsSpace(r) })
+	if trimmed != name {
+		return trimmed + replacement
 	}
-	for i := range len(s) {
-		switch c := s[i]; {
-		case c == '\\':
-			dst = append(dst, `\\`...)
-		case c == '\n':
-			dst = append(dst, `\n`...)
-		case c == ':':
-			dst = append(dst, `\c`...)
-		case c == '\r' && v == V12:
-			dst = append(dst, `\r`...)
-		default:
-			dst = append(dst, c)
-		}
+	return name
+}
+
+// ReceivedValue returns the value that a peer decodes from a header that [AppendHeader] has encoded.
+func ReceivedValue(v Version, value string) string {
+	value = strings.ReplaceAll(value, "\x00", replacement)
+	if v != V10 {
+		return value
 	}
-	return dst
+	value = strings.ReplaceAll(value, "\n", " ")
+	value = strings.ReplaceAll(value, "\r", " ")
+	return strings.TrimSpace(value)
 }
 
 // Unescape decodes the escape sequences of STOMP 1.2 in a header value. It keeps undefined escape

@@ -67,7 +67,8 @@ func hashContent(m *record.Message) uint64 {
 
 // add records a delivery and returns the value of its message-id header.
 func (t *deliveryTable) add(co *consumer, tag uint64, m *record.Message) string {
-	key, content := co.deliveryKey(m.ID), hashContent(m)
+	key := co.deliveryKey(stomp.ReceivedValue(co.version, m.ID))
+	content := hashContent(m)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byKey == nil {

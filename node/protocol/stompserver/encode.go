@@ -117,6 +117,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		case h.Name == jms.HeaderRedelivered: // d.Redelivered and d.Inherited already reflect this header
 		case h.Name == replyTo:
 			b = stomp.AppendHeader(b, v, h.Name, c.aliases.aliasFor(h.Value))
+		case h.Name == "": // a header without a name is malformed
 		case !imitatesCheckedHeader(h.Name):
 			b = stomp.AppendHeader(b, v, h.Name, h.Value)
 		}
@@ -166,7 +167,7 @@ func appendRefusal(b []byte, v stomp.Version, r *refusal, receipt string) []byte
 	f := stomp.Frame{
 		Command: stomp.CmdError,
 		Headers: []stomp.Header{{Name: "message", Value: r.text}, {Name: "content-type", Value: "text/plain"}},
-		Body:    []byte(r.text),
+		Body:    []byte(strings.ReplaceAll(r.text, "\x00", "\uFFFD")), // some clients ignore content-length
 	}
 	if r.inDoubt {
 		f.Headers = append(f.Headers, stomp.Header{Name: OutcomeHeader, Value: OutcomeInDoubt})
