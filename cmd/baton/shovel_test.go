@@ -329,7 +329,7 @@ func TestForwardWithoutShovelExtension(t *testing.T) {
 	}
 	require.Contains(t, succeeds(t, "queue", "forward", "q", "--uri", plain.Addr(), "--to", b.stomp, "--idle", "300ms").stderr, "does not report whether messages are left")
 	require.Equal(t, 4, b.log.Depth("q"))
-	require.Equal(t, 2, strings.Count(succeeds(t, "receive", "q", "--uri", b.stomp, "--count", "4", "-o", "json").stdout, `"original-message-id":"ID-test-`))
+	require.Equal(t, 2, strings.Count(succeeds(t, "receive", "q", "--uri", b.stomp, "--count", "4", "-o", "json").stdout, `"original-message-id":"ID:test-`))
 }
 
 func TestReceiveIntoAClosedPipe(t *testing.T) {

@@ -60,9 +60,9 @@ type Config struct {
 	// Index returns the current index. It is a function, because the store replaces a corrupt index.
 	Index    func() Index
 	Messages Messages
-	// IDPrefix starts every message ID that this broker generates. It must be unique to the
+	// IDPrefix follows "ID:" in every message ID that this broker generates. It must be unique to the
 	// leadership term, so it should contain the node ID and the epoch. Only letters, digits and
-	// dashes are allowed, because some clients escape other characters.
+	// dashes are allowed, because it is also part of the names of temporary destinations.
 	IDPrefix string
 	// ClusterID distinguishes this log from those of other clusters. It is part of [Delivery.CopyID].
 	ClusterID string

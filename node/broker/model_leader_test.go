@@ -97,7 +97,7 @@ func (l *modelLeader) reopenStore(rebuild bool) {
 func (l *modelLeader) startBroker() {
 	l.epoch++
 	c := broker.Config{
-		Proposer: l, Index: func() broker.Index { return l.store.Index() }, Messages: l.store, IDPrefix: fmt.Sprintf("ID-%d-", l.epoch),
+		Proposer: l, Index: func() broker.Index { return l.store.Index() }, Messages: l.store, IDPrefix: fmt.Sprintf("%d-", l.epoch),
 		Policies:  brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = modelRedeliveries, 0 }),
 		OnFailure: func(err error) { l.t.Errorf("the broker cannot read the store: %v", err) },
 	}

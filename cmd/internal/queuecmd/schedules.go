@@ -140,7 +140,7 @@ func scheduleDeleteCommand() *cobra.Command {
 		Short: "Delete scheduled messages",
 		Long: `Permanently delete one schedule by its ID, all schedules of a queue, or all
 schedules. After the command returns, no deleted schedule fires again.`,
-		Example: "  baton schedule delete ID-n1-4-17\n" +
+		Example: "  baton schedule delete ID:n1-4-17\n" +
 			"  baton schedule delete --queue orders --dry-run",
 		Args: func(_ *cobra.Command, args []string) error {
 			p.Queue = queueName(p.Queue)

@@ -81,7 +81,7 @@ func Policies(change func(*policy.Policy)) policy.Table {
 func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broker {
 	l.apply.Lock()
 	defer l.apply.Unlock()
-	cfg := broker.Config{Proposer: l, Index: func() broker.Index { return l }, Messages: l, IDPrefix: fmt.Sprintf("ID-test-%019d-", epochs.Add(1)), ClusterID: l.clusterID}
+	cfg := broker.Config{Proposer: l, Index: func() broker.Index { return l }, Messages: l, IDPrefix: fmt.Sprintf("test-%019d-", epochs.Add(1)), ClusterID: l.clusterID}
 	cfg.Policies = Policies(func(p *policy.Policy) { p.Redelivery.Delay = 0 })
 	for _, f := range change {
 		f(&cfg)
@@ -444,7 +444,7 @@ func (l *Log) readRecord(at record.Position) (record.Enqueue, error) {
 // Term returns a leadership term that uses this log, for the tests of a single feature. The term and the
 // log are closed when the test ends.
 func (l *Log) Term(t testing.TB) *term.Term {
-	tm := term.New(term.Config{Proposer: l, Store: storage.NewReader(func() storage.Index { return l }, l, func() {}), IDPrefix: "ID-test-",
+	tm := term.New(term.Config{Proposer: l, Store: storage.NewReader(func() storage.Index { return l }, l, func() {}), IDPrefix: "test-",
 		OnFailure: func(err error) { t.Error(err) }, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 	l.mu.Lock()
 	l.brokers++

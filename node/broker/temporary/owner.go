@@ -89,7 +89,7 @@ func (o *Owner) Resolve(d destination.Destination) (_ destination.Destination, e
 	}
 	t := o.aliases[d]
 	if t == nil {
-		if t, err = o.add(d, o.table.term.IDPrefix()+rand.Text(), nil); err != nil {
+		if t, err = o.add(d, "ID-"+o.table.term.IDPrefix()+rand.Text(), nil); err != nil {
 			return d, err
 		}
 	}

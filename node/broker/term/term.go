@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"baton/node/broker/brokererr"
+	"baton/node/broker/jms"
 	"baton/node/broker/proposal"
 	"baton/node/broker/storage"
 	"baton/node/sleep"
@@ -22,7 +23,7 @@ import (
 type Config struct {
 	Proposer  proposal.Proposer
 	Store     *storage.Reader
-	IDPrefix  string      // starts every generated ID
+	IDPrefix  string      // follows jms.IDPrefix in every generated ID
 	OnFailure func(error) // receives errors of the index and the log; must not block
 	Now       func() time.Time
 	Logger    *slog.Logger
@@ -75,7 +76,9 @@ func (t *Term) Fail(err error) { t.cfg.OnFailure(err) }
 
 // NextID returns an ID that is unique across all terms. scratch is an optional buffer.
 func (t *Term) NextID(scratch []byte) string {
-	return string(strconv.AppendUint(append(scratch[:0], t.cfg.IDPrefix...), t.lastID.Add(1), 10))
+	id := append(scratch[:0], jms.IDPrefix...)
+	id = append(id, t.cfg.IDPrefix...)
+	return string(strconv.AppendUint(id, t.lastID.Add(1), 10))
 }
 
 // Go runs f in a goroutine that Close waits for. It returns false if the term has
@@ -139,5 +142,5 @@ func (t *Term) CommitBackground(p *proposal.Proposal) proposal.Outcome {
 // ReconnectGrace is how long a new leader waits for clients to recreate their temporary destinations.
 const ReconnectGrace = 10 * time.Second
 
-// IDPrefix returns the start of all generated IDs.
+// IDPrefix returns the text that distinguishes the IDs of this term from those of other terms.
 func (t *Term) IDPrefix() string { return t.cfg.IDPrefix }

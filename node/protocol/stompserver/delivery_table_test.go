@@ -30,7 +30,7 @@ func TestAckByIDRemovesOnlyTheNamedMessage(t *testing.T) {
 				producer.wantReceipt("p")
 				return c.wantBodies(body)[0].Get("message-id")
 			}
-			require.Equal(t, "same", deliver(x.firstQueue, "unprocessed"))
+			require.Equal(t, "ID:same", deliver(x.firstQueue, "unprocessed"))
 			headers := []string{"message-id:" + deliver("q", "processed"), "receipt:a"}
 			if x.version == "1.1" {
 				headers = append(headers, "subscription:s-"+x.from)

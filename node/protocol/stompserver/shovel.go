@@ -36,7 +36,7 @@ func (c *conn) restoreHistory(f *stomp.Frame, to []destination.Destination, m *r
 			return err
 		}
 	}
-	m.ID = f.Get("message-id")
+	m.ID = jms.ForeignID(f.Get("message-id"))
 	inherited := f.Get(stomp.HeaderInherited) == "true"
 	return c.Session.Shovel.RestoreHistory(to, m, broker.History{
 		OriginalDestination: f.Get(broker.HeaderOriginalDestination),

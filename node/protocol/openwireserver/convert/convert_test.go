@@ -43,7 +43,7 @@ func captured(t *testing.T) (all []*openwire.Message) {
 
 func TestMessagesRoundTrip(t *testing.T) {
 	big := &openwire.Message{Kind: openwire.ActiveMQBlobMessage, RemoteBlobURL: "http://x", MimeType: "a/b", DeletedByBroker: true, Persistent: true,
-		MessageID:  openwire.MessageID{TextView: "foreign", ProducerID: openwire.ProducerID{ConnectionID: "c", SessionID: 1, Value: 2}, ProducerSequenceID: 3},
+		MessageID:  openwire.MessageID{TextView: "ID:foreign", ProducerID: openwire.ProducerID{ConnectionID: "c", SessionID: 1, Value: 2}, ProducerSequenceID: 3},
 		ReplyTo:    openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: "ID:a-1:2:3"},
 		Properties: primitive.AppendMap(nil, primitive.Map{{Name: "long", Value: strings.Repeat("ä", 200_000)}, {Name: "n", Value: nil}}, true)}
 	big.ProducerID = big.MessageID.ProducerID
@@ -68,7 +68,7 @@ func TestMessagesRoundTrip(t *testing.T) {
 }
 
 func stomp(body string, headers ...string) *record.Message {
-	m := &record.Message{ID: "ID-n1-5-42", Timestamp: 7, Priority: 4, Body: []byte(body)}
+	m := &record.Message{ID: "ID:n1-5-42", Timestamp: 7, Priority: 4, Body: []byte(body)}
 	for i := 0; i < len(headers); i += 2 {
 		m.Headers = append(m.Headers, record.HeaderField{Name: headers[i], Value: headers[i+1]})
 	}
@@ -84,7 +84,7 @@ func TestSTOMPMessagesConvertToOpenWire(t *testing.T) {
 	require.Equal(t, openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "r"}, m.ReplyTo)
 	require.Equal(t, openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "a,topic://b,c"}, m.OriginalDestination)
 	require.Equal(t, primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: "1"}}, false), m.Properties)
-	require.Equal(t, openwire.MessageID{TextView: "ID-n1-5-42", ProducerID: openwire.ProducerID{ConnectionID: "ID:ID-n1-5-"}, ProducerSequenceID: 42}, m.MessageID)
+	require.Equal(t, openwire.MessageID{TextView: "ID:n1-5-42", ProducerID: openwire.ProducerID{ConnectionID: "ID:n1-5-"}, ProducerSequenceID: 42}, m.MessageID)
 	require.Nil(t, convert.OpenWire(stomp(""), false).CorrelationID)
 
 	for _, m := range []*record.Message{stomp("ab", "content-length", ""), stomp("\xff\x00")} {

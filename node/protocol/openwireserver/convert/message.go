@@ -121,8 +121,8 @@ func stompContent(body []byte, sized bool) (openwire.Type, []byte) {
 }
 
 // messageID converts a stored message ID to its OpenWire form. An ID in a foreign format is kept as
-// TextView, which applications see unchanged. Its trailing digits become the producer sequence
-// number.
+// TextView. It starts with [jms.IDPrefix], so applications see it unchanged. Its trailing digits become
+// the producer sequence number.
 func messageID(id string, extra primitive.Map) openwire.MessageID {
 	if connection, ok := extra.Get(extraConnection).(string); ok {
 		out := openwire.MessageID{TextView: id, ProducerID: openwire.ProducerID{ConnectionID: connection}}
@@ -139,5 +139,5 @@ func messageID(id string, extra primitive.Map) openwire.MessageID {
 	if err != nil {
 		end = len(id)
 	}
-	return openwire.MessageID{TextView: id, ProducerID: openwire.ProducerID{ConnectionID: "ID:" + id[:end]}, ProducerSequenceID: n}
+	return openwire.MessageID{TextView: id, ProducerID: openwire.ProducerID{ConnectionID: id[:end]}, ProducerSequenceID: n}
 }

@@ -48,9 +48,17 @@ func Store(m *openwire.Message, dst []record.HeaderField) (record.Message, error
 		add(jms.HeaderGroupSequence, strconv.Itoa(int(m.GroupSequence)))
 	}
 	return record.Message{
-		ID: m.MessageID.String(), Timestamp: max(m.Timestamp, 0), Priority: uint8(min(max(m.Priority, 0), priorityMax)),
+		ID: storedID(m.MessageID), Timestamp: max(m.Timestamp, 0), Priority: uint8(min(max(m.Priority, 0), priorityMax)),
 		Transient: !m.Persistent, Deadline: max(m.Expiration, 0), Headers: envelopeOf(m).AppendHeaders(dst), Body: m.Content,
 	}, nil
+}
+
+// storedID returns the JMSMessageID that applications see for an ID.
+func storedID(id openwire.MessageID) string {
+	if id.TextView != "" {
+		return jms.ForeignID(id.TextView)
+	}
+	return id.String()
 }
 
 const priorityMax = 9
