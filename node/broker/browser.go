@@ -43,6 +43,7 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 				return nil, err
 			}
 			w.memory = p.open()
+			w.Temporary = w.memory.name
 		}
 		slices.Sort(w.queues)
 		w.queues = slices.Compact(w.queues) // overlapping patterns must not cause duplicates

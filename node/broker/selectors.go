@@ -66,7 +66,12 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 // runFiltering evaluates a topic subscription's selector on the messages that their senders have left
 // undecided. It removes those that do not match.
 func (d *dispatcher) runFiltering(f *queue.Filtering) {
-	evaluator := f.Consumer.Data.(*queueConsumer).sub.newEvaluator()
+	sub := f.Consumer.Data.(*queueConsumer).sub
+	evaluator := sub.newEvaluator()
+	source := ""
+	if from := sub.options.From[0]; from.Temporary() { // its messages have no destination header
+		source = from.String()
+	}
 	for i := range f.List {
 		x := &f.List[i]
 		if evaluator == nil {
@@ -74,7 +79,7 @@ func (d *dispatcher) runFiltering(f *queue.Filtering) {
 			continue
 		}
 		d.b.evaluations.Add(1)
-		matches, err := evaluator.Matches(&jms.Properties{Message: x.Content})
+		matches, err := evaluator.Matches(&jms.Properties{Message: x.Content, Source: source})
 		if err != nil {
 			break // the subscription has ended
 		}

@@ -53,7 +53,12 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 		sender = &r.from.user
 	}
 	each := target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)}
-	r.selection = topicindex.Select(m, cmp.Or(original, each.topic), &r.b.evaluations)
+	stored := m
+	if each.deadline != m.Deadline || original != "" { // selectors must see the copy that is delivered
+		stored = r.b.copyMessage(m, d, original)
+		stored.Deadline = each.deadline
+	}
+	r.selection = topicindex.Select(stored, cmp.Or(original, each.topic), &r.b.evaluations)
 	r.b.durables.EachQueue(sender, d.Name, &r.selection, func(queue string, verdict selector.Verdict) {
 		each.queue, each.unfiltered = queue, verdict == selector.Undecided
 		r.targets = append(r.targets, each)
@@ -87,6 +92,9 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber, selecto
 	search := subscriberSearches.Get().(*subscriberSearch)
 	m := &search.selection
 	*m = topicindex.Select(p.Content, "", &b.evaluations)
+	if p.to.Temporary() { // the copy has no destination header
+		m.SetSource(p.to)
+	}
 	t, name := b.subscribersOf(p)
 	t.subscribers.Prepare(m)
 	t.RLock()

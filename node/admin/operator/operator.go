@@ -110,12 +110,21 @@ func (o Operator) Publish(ctx context.Context, queue string, p adminapi.Publish)
 	if p.Text != "" {
 		m.Body = []byte(p.Text)
 	}
-	for _, h := range p.Headers {
-		if h.Name != jms.Header && h.Name != jms.HeaderDestination { // only the broker sets these headers
-			m.Headers = append(m.Headers, record.HeaderField{Name: h.Name, Value: h.Value})
+	m.Headers = storedHeaders(p.Headers)
+	return callBroker(o, true, func(a *broker.Admin) (string, error) { return a.Publish(ctx, queue, m) })
+}
+
+// storedHeaders omits the headers that only the broker sets. As in STOMP, it keeps only the first header
+// with each name, so that selectors and all protocols see the same value.
+func storedHeaders(headers []adminapi.Header) (list []record.HeaderField) {
+	omit := map[string]bool{jms.Header: true, jms.HeaderDestination: true}
+	for _, h := range headers {
+		if !omit[h.Name] {
+			list = append(list, record.HeaderField{Name: h.Name, Value: h.Value})
+			omit[h.Name] = true
 		}
 	}
-	return callBroker(o, true, func(a *broker.Admin) (string, error) { return a.Publish(ctx, queue, m) })
+	return list
 }
 
 func (o Operator) Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error) {

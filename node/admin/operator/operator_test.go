@@ -12,6 +12,7 @@ import (
 	"baton/node/admin"
 	"baton/node/admin/adminapi"
 	"baton/node/znode"
+	"baton/store/record"
 )
 
 func TestFollowerNamesTheLeader(t *testing.T) {
@@ -29,4 +30,10 @@ func TestKnownErrorsGetAStatus(t *testing.T) {
 	e, ok := errors.AsType[*admin.StatusError](o.Skip(t.Context(), adminapi.Skip{}))
 	require.True(t, ok)
 	require.Equal(t, []any{http.StatusConflict, "older_member"}, []any{e.Status, e.Code})
+}
+
+// A selector reads the first header with a name, and a JMS client would read the last.
+func TestRepeatedHeaderIsStoredOnce(t *testing.T) {
+	sent := []adminapi.Header{{Name: "a", Value: "1"}, {Name: "destination", Value: "x"}, {Name: "a", Value: "2"}}
+	require.Equal(t, []record.HeaderField{{Name: "a", Value: "1"}}, storedHeaders(sent))
 }

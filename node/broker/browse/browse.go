@@ -6,6 +6,7 @@
 package browse
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -39,6 +40,9 @@ type Client interface {
 
 // A Browser delivers messages at the pace of its client.
 type Browser struct {
+	// Temporary is the name of the temporary queue that is browsed, or "". Set it before Resume.
+	Temporary string
+
 	term     *term.Term
 	client   Client
 	selector *selector.Evaluator // nil selects all messages
@@ -109,7 +113,12 @@ func (w *Browser) selects(name string, m *record.Message, e index.Entry) (select
 	if w.selector == nil {
 		return true, true
 	}
-	selected, err := w.selector.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: name})
+	selected, err := w.selector.Matches(&jms.Properties{
+		Message:      m,
+		Redeliveries: e.Redeliveries,
+		Queue:        cmp.Or(name, w.Temporary),
+		Temporary:    w.Temporary != "",
+	})
 	return selected, err == nil && !w.stopped.Load() && !w.term.Ended()
 }
 

@@ -3,6 +3,8 @@ package jms
 import (
 	"slices"
 	"strings"
+
+	"baton/node/broker/destination"
 )
 
 // DestinationKind distinguishes queues, topics and their temporary variants.
@@ -32,8 +34,14 @@ var notations = [...]struct{ prefix, scheme string }{
 	TempTopic: {"/remote-temp-topic/", "temp-topic://"},
 }
 
-// String returns d in JMS notation, as in "queue://a".
-func (d Destination) String() string { return notations[d.Kind].scheme + d.Name }
+// String returns d in JMS notation, as in "queue://a". As in ActiveMQ's client, a composite destination
+// has no leading scheme.
+func (d Destination) String() string {
+	if strings.Contains(d.Name, ",") {
+		return d.Name
+	}
+	return notations[d.Kind].scheme + d.Name
+}
 
 // HasScheme reports whether a name starts with a scheme such as "topic://". [Destination.Text] reads
 // such a name as another destination.
@@ -93,4 +101,15 @@ func ParseDestination(text string) (d Destination) {
 	}
 	d.Name = b.String()
 	return d
+}
+
+// ParseReplyTo returns the JMSReplyTo field for a producer's reply-to header. It returns the zero value
+// for an invalid header, which has bypassed authorization and must not reach clients. For example, a
+// client would read /queue/secret?a=b as the queue "secret".
+func ParseReplyTo(text string) Destination {
+	_, err := destination.Append(nil, text)
+	if err != nil {
+		return Destination{}
+	}
+	return ParseDestination(text)
 }

@@ -2,6 +2,7 @@ package jms
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"baton/node/broker/jms/primitive"
@@ -32,6 +33,16 @@ const (
 // HeaderOriginalExpiration holds the expiration time that a dead letter had in its original
 // destination, or 0. The name is ActiveMQ's. For JMS clients, the property has the type long.
 const HeaderOriginalExpiration = "originalExpiration"
+
+// HeaderDedupID is the STOMP header that shows the deduplication ID of a message.
+const HeaderDedupID = "baton-dedup-id"
+
+// ParseGroupSequence returns the JMSXGroupSeq field for the value of [HeaderGroupSequence]. It returns 0
+// if the value is not an integer, and the nearest int32 if it is out of range.
+func ParseGroupSequence(text string) int32 {
+	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
+	return int32(n)
+}
 
 const (
 	flagCompressed = 1

@@ -13,7 +13,9 @@ import (
 type Properties struct {
 	Message      *record.Message
 	Redeliveries uint32
+	Redelivered  bool   // the message was delivered before, even if Redeliveries does not count it
 	Queue        string // queue that holds the message, or ""
+	Temporary    bool   // Queue is a temporary queue
 	Source       string // destination from which the message is being routed, in STOMP notation, or ""
 
 	read     bool
@@ -35,8 +37,11 @@ func (p *Properties) Property(name string) selector.Value {
 	case "JMSMessageID":
 		return selector.String(m.ID)
 	case "JMSRedelivered":
-		return selector.Bool(p.Redeliveries > 0 || slices.Contains(m.Headers, record.HeaderField{Name: HeaderRedelivered, Value: "true"}))
+		return selector.Bool(p.isRedelivered())
 	case "JMSXDeliveryCount":
+		if p.Redeliveries == 0 && p.isRedelivered() { // JMS clients derive the flag from the count
+			return selector.Int(2)
+		}
 		return selector.Int(int64(p.Redeliveries) + 1)
 	case "JMSDeliveryMode":
 		if m.Transient {
@@ -55,6 +60,15 @@ func (p *Properties) Property(name string) selector.Value {
 		if typed := p.typedProperties(); p.envelope.Kind != 0 {
 			return selectorValue(typed.Get(name))
 		}
+	case HeaderCorrelation, HeaderReplyTo, HeaderOriginal, HeaderRedelivered, HeaderPersistent:
+		// A JMS consumer receives these headers as fields, so they do not replace a property.
+		if v := p.typedProperties().Get(name); v != nil {
+			return selectorValue(v)
+		}
+	case HeaderDedupID:
+		if id, _, _ := record.SplitDedupID(m.DedupID); id != "" && p.typedProperties().Get(name) == nil {
+			return selector.String(id)
+		}
 	}
 	for i := range m.Headers {
 		if h := &m.Headers[i]; h.Name == header {
@@ -66,6 +80,11 @@ func (p *Properties) Property(name string) selector.Value {
 		return selector.Int(0)
 	}
 	return selectorValue(v)
+}
+
+func (p *Properties) isRedelivered() bool {
+	stored := record.HeaderField{Name: HeaderRedelivered, Value: "true"}
+	return p.Redeliveries > 0 || p.Redelivered || slices.Contains(p.Message.Headers, stored)
 }
 
 // LookupSteps implements selector.CostedProperties. It excludes the decoding of the properties, which
@@ -110,8 +129,11 @@ func (p *Properties) originalDestination() selector.Value {
 			return selector.String(d.String())
 		}
 	}
-	if p.Queue == "" {
+	switch {
+	case p.Queue == "":
 		return selector.Null
+	case p.Temporary:
+		return selector.String(Destination{TempQueue, p.Queue}.String())
 	}
 	return selector.String(Destination{Queue, p.Queue}.String())
 }
@@ -130,11 +152,13 @@ func (p *Properties) headerValue(name, text string) selector.Value {
 	p.typedProperties()
 	switch name {
 	case "JMSReplyTo":
-		if d := ParseDestination(text); d.Kind != 0 {
+		if d := ParseReplyTo(text); d.Kind != 0 {
 			return selector.String(d.String())
 		}
 		return selector.Null // a JMS consumer receives such a header as a property
-	case HeaderGroupSequence, HeaderOriginalExpiration:
+	case HeaderGroupSequence:
+		return selector.Int(int64(ParseGroupSequence(text)))
+	case HeaderOriginalExpiration:
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 			return selector.Int(n)
 		}
@@ -173,7 +197,7 @@ func selectorValue(v any) selector.Value {
 	case int64:
 		return selector.Typed(selector.Int(v))
 	case float32:
-		return selector.Typed(selector.Float(float64(v)))
+		return selector.Typed(selector.Float32(v))
 	case float64:
 		return selector.Typed(selector.Float(v))
 	}

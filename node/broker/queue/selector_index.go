@@ -233,7 +233,7 @@ func (q *Queue) indexMessage(l *level, s record.Sequence, content *record.Messag
 	if len(q.indexes) == 0 {
 		return
 	}
-	q.properties = jms.Properties{Message: content, Queue: q.cfg.Name}
+	q.properties = q.propertiesOf(content)
 	*q.allowance = selector.EnqueueAllowance()
 	slow := q.properties.SlowToDecode()
 	for _, x := range q.indexes {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"baton/node/broker/jms"
 	"baton/node/broker/selector"
 	"baton/store/record"
 )
@@ -169,6 +170,7 @@ type SelectorScan struct {
 	Shape *selector.Shape
 	List  []Candidate
 
+	queue    *Queue
 	level    *level
 	next     record.Sequence // first sequence number after the candidates
 	requeued bool            // the candidates come from levelCursor.requeued
@@ -185,9 +187,27 @@ type Candidate struct {
 	Wanted  bool            // the selector matches; Content must be set
 	Key     selector.Key
 	HasKey  bool
+
+	delivered bool // copy of Message.delivered, which needs the queue's lock
 }
 
-func newCandidate(m *Message) Candidate { return Candidate{Read: newRead(m), Content: m.content} }
+func newCandidate(m *Message) Candidate {
+	return Candidate{Read: newRead(m), Content: m.content, delivered: m.delivered}
+}
+
+// Properties returns the values that a selector sees for a candidate whose Content is set. It needs no lock.
+func (k *SelectorScan) Properties(x *Candidate) jms.Properties {
+	p := k.queue.propertiesOf(x.Content)
+	p.Redeliveries = x.Redeliveries
+	p.Redelivered = x.delivered
+	return p
+}
+
+// propertiesOf returns the values that a selector sees for an undelivered message. An in-memory queue
+// evaluates selectors only if it is a temporary queue.
+func (q *Queue) propertiesOf(content *record.Message) jms.Properties {
+	return jms.Properties{Message: content, Queue: q.cfg.Name, Temporary: q.cfg.Memory != nil}
+}
 
 // beginSelectorScan returns the next step for a consumer that has unexamined messages. In order of
 // preference, the step examines requeued messages, uses the index, extends the index, or scans.
@@ -195,6 +215,7 @@ func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	l := c.unexaminedLevel()
 	v, x := c.cursor.at(l), c.cursor.index
 	k := &SelectorScan{Consumer: c, Scan: Scan{Priority: l.priority}, level: l, credit: c.freePrefetch(), resets: c.cursor.resets}
+	k.queue = q
 	q.examining = c
 	limit := min(max(k.credit, lookupMin), selectorScanMax)
 	switch {

@@ -25,6 +25,8 @@ type Value struct {
 	s    string
 	// typed is true if the sender declared the type. A typed string is never converted.
 	typed bool
+	// single is true for a float32. A string that is compared with it is rounded to a float32.
+	single bool
 }
 
 // Null is the value of a missing property and of an unknown condition.
@@ -38,6 +40,9 @@ func Int(n int64) Value { return Value{kind: whole, n: n} }
 
 // Float returns a floating-point value.
 func Float(f float64) Value { return Value{kind: floating, f: f} }
+
+// Float32 returns a floating-point value that equals the string of its shortest decimal form.
+func Float32(f float32) Value { return Value{kind: floating, f: float64(f), single: true} }
 
 // Bool returns a boolean value.
 func Bool(b bool) Value {
@@ -131,6 +136,7 @@ func compareValues(a, b Value) (order int, alike bool) {
 		a, b = a.toBool(), b.toBool()
 		return cmp.Compare(a.n, b.n), a.kind == boolean && b.kind == boolean
 	}
+	round := a.single && b.kind == text || b.single && a.kind == text
 	a, b = a.toNumber(), b.toNumber()
 	switch {
 	case a.kind == null || b.kind == null:
@@ -139,6 +145,9 @@ func compareValues(a, b Value) (order int, alike bool) {
 		return cmp.Compare(a.n, b.n), true
 	}
 	x, y := a.toFloat(), b.toFloat()
+	if round {
+		x, y = float64(float32(x)), float64(float32(y))
+	}
 	return cmp.Compare(x, y), !math.IsNaN(x) && !math.IsNaN(y)
 }
 

@@ -96,7 +96,7 @@ func (st *Reader) Evaluate(name string, k *queue.SelectorScan, v *selector.Evalu
 			}
 			x.Content = &e.Message
 		}
-		p = jms.Properties{Message: x.Content, Redeliveries: x.Redeliveries, Queue: name}
+		p = k.Properties(x)
 		if k.Shape != nil {
 			x.Key, x.HasKey, canceled = v.KeyOf(k.Shape, &p)
 		} else {

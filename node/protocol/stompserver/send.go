@@ -218,7 +218,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 
 // DedupHeader carries the producer's deduplication ID. Within the deduplication window, a queue
 // stores only one message for each user and ID. A duplicate is confirmed but not stored.
-const DedupHeader = "baton-dedup-id"
+const DedupHeader = jms.HeaderDedupID
 
 // dedupMax is the maximum length of a deduplication ID, in bytes.
 const dedupMax = 256

@@ -3,7 +3,6 @@ package convert
 import (
 	"slices"
 
-	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/protocol/openwire"
 )
@@ -22,16 +21,9 @@ func Text(d openwire.Destination) string {
 // Destination converts a destination from STOMP notation. It returns the zero value if a
 // prefix is unknown.
 func Destination(text string) openwire.Destination {
-	d := jms.ParseDestination(text)
-	return openwire.Destination{Kind: destinationTypes[d.Kind], PhysicalName: d.Name}
+	return wireDestination(jms.ParseDestination(text))
 }
 
-// parseReplyTo converts a producer's reply-to header. It returns the zero value for an invalid
-// header, which a client would reject or read as another destination. For example, a client would
-// read /queue/a?b=c as the queue "a".
-func parseReplyTo(text string) openwire.Destination {
-	if _, err := destination.Append(nil, text); err != nil {
-		return openwire.Destination{}
-	}
-	return Destination(text)
+func wireDestination(d jms.Destination) openwire.Destination {
+	return openwire.Destination{Kind: destinationTypes[d.Kind], PhysicalName: d.Name}
 }

@@ -62,10 +62,9 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 		case jms.HeaderGroup:
 			out.GroupID = &h.Value
 		case jms.HeaderGroupSequence:
-			n, _ := strconv.ParseInt(strings.TrimSpace(h.Value), 10, 32)
-			out.GroupSequence = int32(n)
+			out.GroupSequence = jms.ParseGroupSequence(h.Value)
 		case jms.HeaderReplyTo:
-			if out.ReplyTo = parseReplyTo(h.Value); out.ReplyTo.Kind == 0 {
+			if out.ReplyTo = wireDestination(jms.ParseReplyTo(h.Value)); out.ReplyTo.Kind == 0 {
 				more = append(more, primitive.Entry{Name: h.Name, Value: h.Value})
 			}
 		default:
