@@ -5,6 +5,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/selector"
 )
 
 func (m Mode) String() string { return [...]string{"auto", "cumulative", "individual"}[m] }
@@ -23,7 +24,7 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 			v.UnackedMS = max(sub.b.cfg.Now().UnixMilli()-h.since, 0)
 		}
 		if sub.options.Selector != nil {
-			v.Selector = sub.options.Selector.String()
+			v.Selector = selector.Condition(sub.options.Selector.String())
 		}
 		v.Destination = destination.Join(sub.options.From)
 		views, data = append(views, v), append(data, sub.Data)

@@ -84,7 +84,7 @@ func (c *Client) Subscribe(o Options) (Hold, error) {
 		want.Owner = c.user.Login
 	}
 	// The prefix depends on the protocol and the configuration. Its change must not delete messages.
-	if was != nil && strings.TrimPrefix(was.Selector, selector.ConvertPrefix) == strings.TrimPrefix(want.Selector, selector.ConvertPrefix) {
+	if was != nil && selector.Condition(was.Selector) == selector.Condition(want.Selector) {
 		want.Selector = was.Selector
 	}
 	if was != nil && slices.Equal(topicSet(was.Destination), topicSet(want.Destination)) {

@@ -204,7 +204,8 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 	out := make([]adminapi.Subscription, len(list))
 	for i, d := range list {
 		queue, topics := a.features.Durables.Describe(d)
-		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: d.Selector, NoLocal: d.NoLocal, Queue: destination.Label(queue),
+		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: selector.Condition(d.Selector),
+			NoLocal: d.NoLocal, Queue: destination.Label(queue),
 			Destination: destination.Join(topics)}
 		if d := a.queues.Find(queue); d != nil {
 			out[i].Consumers = countConsumers(d)

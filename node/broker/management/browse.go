@@ -125,7 +125,7 @@ func (a *Admin) newBrowseFilter(ctx context.Context, o *adminapi.Browse) (s brow
 	if o.Selector == "" {
 		return s, nil
 	}
-	compiled, err := panics.Parse(selector.Parse, o.Selector)
+	compiled, err := panics.Parse(selector.ParseConverting, o.Selector)
 	if err != nil {
 		return s, err
 	}

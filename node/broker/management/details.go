@@ -9,6 +9,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
+	"baton/node/broker/selector"
 )
 
 // Producers counts the producers that clients have declared. The zero value is ready to use.
@@ -129,7 +130,7 @@ func (rows consumerRows) addQueue(q *queue.Queue, subscriber *SubscriberStatus) 
 func describeOptions(s *Subscription) *adminapi.ConsumerDetails {
 	row := &adminapi.ConsumerDetails{ID: s.ID, Client: cmp.Or(s.ClientName, s.Address), User: s.User, Prefetch: s.Prefetch, Exclusive: s.Exclusive, NoLocal: s.NoLocal}
 	if s.Selector != nil {
-		row.Selector = s.Selector.String()
+		row.Selector = selector.Condition(s.Selector.String())
 	}
 	for _, d := range s.From {
 		switch d.Kind {

@@ -8,6 +8,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/selector"
 	"baton/node/broker/topicstats"
 )
 
@@ -57,7 +58,7 @@ func (a *Admin) Topics() []adminapi.Topic {
 		s := sub.Status()
 		row := adminapi.TopicSubscription{Client: s.Client, Connected: true, Dropped: s.Dropped, Backlog: uint64(s.Backlog)}
 		if s.Selector != nil {
-			row.Selector = s.Selector.String()
+			row.Selector = selector.Condition(s.Selector.String())
 		}
 		rows.addSubscription(topicstats.ListedName(s.Topic), row)
 	}

@@ -47,6 +47,15 @@ type Selector struct {
 // STOMP headers.
 const ConvertPrefix = "convert_string_expressions:"
 
+// ParseConverting is like [Parse], but adds [ConvertPrefix] if it is missing. It is for readers that see
+// every property as text.
+func ParseConverting(text string) (*Selector, error) {
+	return Parse(ConvertPrefix + Condition(text))
+}
+
+// Condition returns the text of a selector without [ConvertPrefix].
+func Condition(text string) string { return strings.TrimPrefix(text, ConvertPrefix) }
+
 // Parse compiles a selector. Errors wrap ErrInvalid and give the position.
 func Parse(text string) (*Selector, error) {
 	source := strings.Clone(text) // the argument may be part of a much larger string

@@ -7,7 +7,6 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
-	"baton/node/broker/selector"
 	"baton/node/protocol/stomp"
 )
 
@@ -71,7 +70,7 @@ func stompValue(header, value string) string {
 }
 
 // adaptSubscribe normalizes the names of the activemq.* headers, whose first letter may be upper
-// case. It removes the headers that have no effect, and makes the selector convert JMS properties.
+// case. It removes the headers that have no effect.
 func adaptSubscribe(f *stomp.Frame) {
 	for i, h := range f.Headers {
 		if option, ok := strings.CutPrefix(h.Name, "activemq."); ok && option != "" {
@@ -79,9 +78,6 @@ func adaptSubscribe(f *stomp.Frame) {
 		}
 	}
 	f.Headers = slices.DeleteFunc(f.Headers, hasNoEffect)
-	if text := strings.TrimSpace(f.Get("selector")); text != "" {
-		f.Set("selector", selector.ConvertPrefix+text)
-	}
 }
 
 // hasNoEffect reports whether a subscription header leaves ActiveMQ's default unchanged, although

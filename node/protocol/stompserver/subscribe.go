@@ -295,8 +295,12 @@ func (c *conn) parseSubscribeOption(o *broker.SubscribeOptions, name, value stri
 	switch name {
 	case "ack":
 		o.Mode, err = parseAckMode(value)
-	case "selector", "activemq.selector":
-		if value != "" && (o.Selector == nil || name != "selector") { // activemq.selector takes precedence
+	case "selector":
+		if value != "" && o.Selector == nil { // activemq.selector takes precedence
+			o.Selector, err = panics.Parse(selector.ParseConverting, value)
+		}
+	case "activemq.selector": // as in ActiveMQ, it does not convert JMS properties
+		if value != "" {
 			o.Selector, err = panics.Parse(selector.Parse, value)
 		}
 	case "activemq.prefetchSize":
