@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"baton/node/broker/jms"
@@ -40,11 +41,18 @@ type delivery struct {
 	content  uint64 // result of hashContent
 }
 
+// newDeliveryKey returns a key without a consumer. Some clients escape the colons of a message ID once too
+// often, as go-stomp does in STOMP 1.0, so both forms have the same key.
+func newDeliveryKey(messageID string) deliveryKey {
+	return deliveryKey{messageID: strings.ReplaceAll(messageID, `\c`, ":")}
+}
+
 func (c *consumer) deliveryKey(messageID string) deliveryKey {
-	if c.version == stomp.V10 {
-		return deliveryKey{nil, messageID}
+	key := newDeliveryKey(messageID)
+	if c.version != stomp.V10 {
+		key.consumer = c
 	}
-	return deliveryKey{c, messageID}
+	return key
 }
 
 var contentSeed = maphash.MakeSeed()
@@ -67,7 +75,8 @@ func hashContent(m *record.Message) uint64 {
 
 // add records a delivery and returns the value of its message-id header.
 func (t *deliveryTable) add(co *consumer, tag uint64, m *record.Message) string {
-	key := co.deliveryKey(stomp.ReceivedValue(co.version, m.ID))
+	id := stomp.ReceivedValue(co.version, m.ID)
+	key := co.deliveryKey(id)
 	content := hashContent(m)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,11 +85,12 @@ func (t *deliveryTable) add(co *consumer, tag uint64, m *record.Message) string 
 	}
 	list := t.byKey[key]
 	for ; len(list) > 0 && list[0].content != content; list = t.byKey[key] {
-		key.messageID += "#" + strconv.FormatUint(content, 36)
+		id += "#" + strconv.FormatUint(content, 36)
+		key = co.deliveryKey(id)
 	}
 	t.byKey[key] = append(list, delivery{co, tag, content})
 	t.size++
-	return key.messageID
+	return id
 }
 
 // find returns the oldest unacknowledged delivery of a key. A non-nil consumer restricts the search.

@@ -174,7 +174,7 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 		}
 		return do(co.sub, broker.Ref{Tag: tag}, tx, receipt)
 	}
-	key := deliveryKey{messageID: f.Get("message-id")}
+	key := newDeliveryKey(f.Get("message-id"))
 	if key.messageID == "" {
 		return newRefusal("%s requires a message-id header", f.Command)
 	}
