@@ -1,0 +1,85 @@
+package xmlimport
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A trigger is the part of activemq.xml that makes a difference possible.
+type trigger string
+
+const (
+	always            trigger = "always"
+	withOpenWire      trigger = "OpenWire"
+	withSTOMP         trigger = "STOMP"
+	withLogins        trigger = "logins"
+	withAuthorization trigger = "authorization"
+)
+
+// breakingDifferences maps the rows of the manual's first table to a part of their warnings.
+var breakingDifferences = map[string]struct {
+	when    trigger
+	warning string
+}{
+	"advisory-topics":                  {always, "ActiveMQ.Advisory.Consumer"},
+	"retroactive-consumer":             {always, "ActiveMQ.Retain"},
+	"scheduler-always-on":              {always, "AMQ_SCHEDULED_"},
+	"topic-backlog-on-disk":            {always, "backlog of a non-durable topic subscriber"},
+	"limits":                           {always, "beyond its limits"},
+	"selector-extensions":              {always, "XPATH"},
+	"wildcard-in-sent-name":            {always, "name with a wildcard"},
+	"unused-openwire-connection":       {withOpenWire, "maxInactivityDuration=0"},
+	"jms-name-with-scheme":             {withOpenWire, "topic://"},
+	"object-transformation":            {withSTOMP, "jms-object-xml"},
+	"stomp-failed-transacted-send":     {withSTOMP, "rolls back its transaction"},
+	"stomp-selector-conversion":        {withSTOMP, "equals FALSE"},
+	"jms-user-id":                      {withLogins, "JMSXUserID"},
+	"user-owned-identifiers":           {withLogins, "belongs to the user"},
+	"reply-to-permission":              {withAuthorization, "reply address"},
+	"temporary-destination-permission": {withAuthorization, "reply to a temporary destination"},
+	"schedule-temporary-destination":   {withAuthorization, "delayed reply"},
+}
+
+func TestManualStartsWithTheBreakingDifferences(t *testing.T) {
+	page, err := os.ReadFile("../../baton/docs/reference/activemq-differences.md")
+	require.NoError(t, err)
+	first, _, found := strings.Cut(string(page), "## Other differences")
+	require.True(t, found)
+	var names []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(first, -1) {
+		names = append(names, row[1])
+	}
+	require.ElementsMatch(t, slices.Collect(maps.Keys(breakingDifferences)), names)
+}
+
+func TestImportWarnsAboutPossibleBreakingDifferences(t *testing.T) {
+	const authorization = `<authorizationPlugin><map><authorizationMap><authorizationEntries>
+		<authorizationEntry queue="a" read="*" write="*" admin="*"/>
+		</authorizationEntries></authorizationMap></map></authorizationPlugin>`
+	openWire := transportConnectors("tcp://h:1")
+	logins := simplePlugin("", userBen)
+	for content, present := range map[string][]trigger{
+		openWire:                           {withOpenWire},
+		transportConnectors("stomp://h:1"): {withSTOMP},
+		transportConnectors("auto://h:1"):  {withOpenWire, withSTOMP},
+
+		openWire + "<plugins>" + logins + "</plugins>":                 {withOpenWire, withLogins},
+		openWire + "<plugins>" + logins + authorization + "</plugins>": {withOpenWire, withLogins, withAuthorization},
+	} {
+		result, _ := mustImport(t, testOptions("<broker>"+content+"</broker>"))
+		var warnings strings.Builder
+		for _, w := range result.Report.Warnings {
+			warnings.WriteString(w.Text)
+		}
+		for name, d := range breakingDifferences {
+			possible := d.when == always || slices.Contains(present, d.when)
+			require.Equal(t, possible, strings.Contains(warnings.String(), d.warning), "%s in %s", name, content)
+		}
+	}
+}
