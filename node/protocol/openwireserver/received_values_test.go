@@ -152,7 +152,9 @@ func newValueTest(t *testing.T, seed uint64) *valueTest {
 
 func pick[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(values))] }
 
-func (v *valueTest) text() string { return pick(v.rng, "", "a", "it's", "007", "1.0", "true", " b ", "ä€") }
+func (v *valueTest) text() string {
+	return pick(v.rng, "", "a", "it's", "007", "1.0", "true", " b ", "ä€")
+}
 
 // headers returns random headers in the form NAME:VALUE.
 func (v *valueTest) headers() (list []string) {
