@@ -342,9 +342,9 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		plan("/queue/ticks,/queue/tocks", "nightly", "AMQ_SCHEDULED_CRON=0 3 * * *")
 		await(t, "the schedule has fired", func() bool { return depthNow(c, "ticks") > 1 })
 		o := run(t, "", "schedule", "list")
-		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +0s +every 100ms +4 +"tick"$`, o.stdout)
-		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +(1h0m0s|59m\d+s) +- +5 +"later"$`, o.stdout)
-		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +cron "0 3 \* \* \*" UTC +7 +"nightly"$`, o.stdout)
+		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +0s +every 100ms +\d+ +4 +"tick"$`, o.stdout)
+		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +(1h0m0s|59m\d+s) +- +0 +5 +"later"$`, o.stdout)
+		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +cron "0 3 \* \* \*" UTC +0 +7 +"nightly"$`, o.stdout)
 		require.Regexp(t, `(?m)^ticks .*3 scheduled, next is due \(see: baton schedule list\)$`, run(t, "", "queue", "list").stdout)
 		require.Contains(t, run(t, "", "queue", "list", "-o", "json").stdout, `"scheduled": 3`)
 

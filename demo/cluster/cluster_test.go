@@ -308,7 +308,7 @@ func TestLaunchReportsStartupErrors(t *testing.T) {
 		cfg.StartTimeout = 3 * time.Second // long enough for the processes to start
 		_, err := cluster.Launch(testContext(t), cfg)
 		require.ErrorIs(t, err, cluster.ErrNotReady)
-		require.ErrorContains(t, err, "n1, n2 and n3: not reachable")
+		require.Regexp(t, "n1, n2 and n3: (slow or )?not reachable", err)
 	})
 	t.Run("executable does not exist", func(t *testing.T) {
 		cfg := config(t, "")
