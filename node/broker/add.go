@@ -96,14 +96,14 @@ func (r *router) addMessage(p *messageBatch, m *record.Message, hint int, d dema
 }
 
 // storeDemand returns what a producer's send of the routed message needs from the store.
-func (r *router) storeDemand() capacity.Demand {
-	return capacity.Demand{Grows: len(r.targets) > 0}
+func (r *router) storeDemand(m *record.Message) capacity.Demand {
+	return capacity.Demand{Grows: len(r.targets) > 0, NonPersistent: m.Transient}
 }
 
 // demand returns the capacity that a transaction needs for its commit.
 func (t *transaction) demand() demand {
 	return demand{
-		store:     capacity.Demand{Grows: t.HasRecords()},
+		store:     capacity.Demand{Grows: t.HasRecords(), NonPersistent: !t.hasPersistent},
 		queues:    t.reservations,
 		published: t.published,
 	}

@@ -20,6 +20,7 @@ type messageBatch struct {
 	published      []publication
 	publishInDoubt bool // keep those messages after an InDoubt outcome; the owner awaits the commit
 	acksAppended   bool
+	hasPersistent  bool // router.addTo has stored a persistent message
 }
 
 func newBatch() *messageBatch {

@@ -335,7 +335,7 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 	defer r.reset()
 	err := r.resolveTargets([]destination.Destination{destination.QueueNamed(queue)}, &m)
 	if err == nil {
-		err = r.addMessage(p, &m, 0, demand{store: r.storeDemand()})
+		err = r.addMessage(p, &m, 0, demand{store: r.storeDemand(&m)})
 	}
 	if err != nil {
 		p.End(proposal.Canceled)

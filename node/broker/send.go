@@ -136,7 +136,7 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	for i := range r.staged.published {
 		r.staged.published[i].local = op.Local
 	}
-	err := r.addMessage(s.current, &m, s.hint, demand{store: r.storeDemand()})
+	err := r.addMessage(s.current, &m, s.hint, demand{store: r.storeDemand(&m)})
 	if errors.Is(err, ErrFull) {
 		return s.blockRouted(m, op)
 	}

@@ -112,6 +112,9 @@ type Demand struct {
 	// the queues hold less than a tenth of the limit. Otherwise consumers could never drain a store that
 	// scheduled messages have filled.
 	FromSchedule bool
+	// NonPersistent is true if no message is persistent. Such messages may exceed the limit by a tenth, so that
+	// a consumer that sends non-persistent replies can drain a full store, as in ActiveMQ.
+	NonPersistent bool
 }
 
 // Reserve attaches a demand to a proposal. It returns ErrFull if the total size of all queues has reached
@@ -126,7 +129,9 @@ func (st *Store) Reserve(p *proposal.Proposal, d Demand) error {
 		st.why = fmt.Sprintf("the store is full (%d bytes in all queues, limit %d)", st.bytes+st.reserved, st.limit)
 		return errFull("--store-limit", st.why)
 	}
-	st.why = ""
+	if st.bytes+st.reserved < st.limit {
+		st.why = ""
+	}
 	if d.Bytes > 0 {
 		st.reserved += d.Bytes
 		p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { st.release(d.Bytes, o) }))
@@ -166,6 +171,9 @@ func (st *Store) fitsLocked(d Demand) bool {
 	used := st.bytes + st.reserved
 	if d.FromSchedule && used-st.scheduled <= st.limit/10 {
 		return true
+	}
+	if d.NonPersistent {
+		return used < st.limit+st.limit/10
 	}
 	return used < st.limit
 }
