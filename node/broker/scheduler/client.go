@@ -13,6 +13,7 @@ import (
 	"baton/node/broker/brokererr"
 	"baton/node/broker/destination"
 	"baton/node/broker/failure"
+	"baton/node/broker/jms"
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
 	"baton/store/index"
@@ -146,7 +147,12 @@ func (c *Client) browseSchedule(replyTo string, pick Filter) error {
 		}
 		m := *x.Message
 		m.Transient, m.Deadline, m.DedupID, m.ID = true, 0, "", ""
-		m.Headers = append(advisoryHeaders(x), m.Headers...)
+		m.Headers = advisoryHeaders(x)
+		for _, h := range x.Message.Headers {
+			if h.Name != jms.HeaderType && h.Name != jms.HeaderPersistent { // the copy is a non-persistent advisory
+				m.Headers = append(m.Headers, h)
+			}
+		}
 		failed = c.session.Send(to, m, "", "")
 		return failed == nil
 	})
@@ -160,7 +166,7 @@ func (c *Client) browseSchedule(replyTo string, pick Filter) error {
 // header holds the remaining count.
 func advisoryHeaders(s Scheduled) []record.HeaderField {
 	out := []record.HeaderField{
-		{Name: HeaderJob, Value: s.Message.ID}, {Name: "type", Value: advisory.Type},
+		{Name: HeaderJob, Value: s.Message.ID}, {Name: jms.HeaderType, Value: advisory.Type},
 		{Name: failure.HeaderOrigin, Value: s.Plan.To},
 	}
 	for _, h := range []struct {

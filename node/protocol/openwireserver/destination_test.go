@@ -125,6 +125,7 @@ func TestSchedulerManagement(t *testing.T) {
 	send := func(to openwire.Destination, text string, properties ...primitive.Entry) {
 		m := c.message(to, text)
 		m.ReplyTo, m.Properties = queue("list"), primitive.AppendMap(nil, properties, false)
+		m.JmsType = new("order")
 		c.mustRequest(m)
 	}
 	manage := func(action string, more ...primitive.Entry) {
@@ -134,7 +135,9 @@ func TestSchedulerManagement(t *testing.T) {
 	send(queue("q"), "second", primitive.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(2e7)})
 	list := c.consume(queue("list"), nil)
 	manage("BROWSE")
-	job, err := primitive.ParseMap(list.want("first", "second")[0].Message.Properties)
+	listed := list.want("first", "second")[0].Message
+	require.Equal(t, "Advisory", *listed.JmsType)
+	job, err := primitive.ParseMap(listed.Properties)
 	require.NoError(t, err)
 	manage("REMOVE", primitive.Entry{Name: "scheduledJobId", Value: job.Get("scheduledJobId")})
 	manage("BROWSE")

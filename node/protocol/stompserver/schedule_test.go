@@ -104,8 +104,9 @@ func TestSchedulerManagement(t *testing.T) {
 		}
 		c.send("q", "third", "AMQ_SCHEDULED_CRON:0 3 * * *")
 		c.send("q", "second", "AMQ_SCHEDULED_DELAY:60000", "AMQ_SCHEDULED_PERIOD:2000", "AMQ_SCHEDULED_REPEAT:3", "mine:yes", "type:t", "expires:"+fmt.Sprint(now+1000))
-		c.send("q", "first", "AMQ_SCHEDULED_DELAY:5000")
+		c.send("q", "first", "AMQ_SCHEDULED_DELAY:5000", "persistent:true")
 		frames := browse([]string{"first", "second", "third"})
+		require.NotContains(t, frames[0].Headers, stomp.Header{Name: "persistent", Value: "true"})
 		for name, want := range map[string]string{"destination": "/temp-queue/r", "original-destination": "/queue/q", "type": "Advisory", "mine": "yes",
 			"AMQ_SCHEDULED_DELAY": "60000", "AMQ_SCHEDULED_PERIOD": "2000", "AMQ_SCHEDULED_REPEAT": "3", "expires": "0", "persistent": "false"} {
 			require.Equal(t, want, frames[1].Get(name), name)
