@@ -81,7 +81,7 @@ func (c *jmsClient) do(op string, args fields, w wait) (r result, err error) {
 }
 
 // stompClient is a STOMP connection with at most one subscription and one transaction. Each frame requests
-// a receipt.
+// a receipt, unless its step has the argument "async".
 type stompClient struct {
 	net.Conn
 	version     stomp.Version
@@ -101,7 +101,7 @@ func dialSTOMP(broker string) (client, error) {
 	c := &stompClient{Conn: conn, frames: make(chan *stomp.Frame, 1000)}
 	go func() { // exits when the connection closes
 		defer close(c.frames)
-		limits := stomp.Limits{Body: 1 << 20}
+		limits := stomp.Limits{Body: 2 * withStoreLimit.StoreLimit}
 		d := stomp.NewDecoder(conn, limits)
 		for f, err := d.Next(); err == nil; f, err = d.Next() {
 			c.frames <- f.Clone()
@@ -134,13 +134,13 @@ func (c *stompClient) do(op string, args fields, w wait) (result, error) {
 		return c.settle(stomp.CmdNack, args["index"], w), nil
 	case "begin":
 		c.inTx, c.beforeBegin = true, slices.Clone(c.unsettled)
-		return c.request(stomp.CmdBegin, c.inTransaction(fields{}), w), nil
+		return c.request(stomp.CmdBegin, c.inTransaction(args), w), nil
 	case "commit":
 		defer func() { c.inTx = false }()
-		return c.request(stomp.CmdCommit, c.inTransaction(fields{}), w), nil
+		return c.request(stomp.CmdCommit, c.inTransaction(args), w), nil
 	case "rollback":
 		defer func() { c.inTx, c.unsettled = false, c.beforeBegin }()
-		return c.request(stomp.CmdAbort, c.inTransaction(fields{}), w), nil
+		return c.request(stomp.CmdAbort, c.inTransaction(args), w), nil
 	case "unsubscribe", "remove":
 		c.unsettled = nil
 		return c.request(stomp.CmdUnsubscribe, args, w), nil
@@ -184,8 +184,13 @@ func (c *stompClient) write(command string, args fields) {
 	c.Write(fmt.Appendf(b, "\n%s\x00", args["body"]))
 }
 
-// request sends a frame and waits for the response.
+// request sends a frame and waits for the response, unless args has the key "async".
 func (c *stompClient) request(command string, args fields, w wait) result {
+	if args["async"] != "" {
+		delete(args, "async")
+		c.write(command, args)
+		return result{outcome: "ok"}
+	}
 	args["receipt"] = "r"
 	c.write(command, args)
 	for {

@@ -2,6 +2,7 @@ package differential
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"text/template"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -28,9 +30,9 @@ import (
 )
 
 var (
-	programs = flag.Int("programs", 8*len(topologies), "number of programs")
+	programs = flag.Int("programs", 8*len(families), "number of programs")
 	first    = flag.Int("first", 0, "number of the first program")
-	workers  = flag.Int("workers", 32, "number of programs that run concurrently")
+	workers  = flag.Int("workers", 32, "number of programs that run concurrently in each setup")
 )
 
 const (
@@ -45,34 +47,71 @@ const (
 	xstreamJar   = "/usr/share/java/xstream.jar" // ActiveMQ needs it for STOMP transformations
 )
 
+// A setup is a variant of testdata/activemq.xml. The template reads the exported fields.
+type setup struct {
+	name       string
+	Logins     bool
+	StoreLimit int // in bytes; 0 keeps the default
+}
+
+var (
+	withoutLogins  = setup{name: "without logins"}
+	withLogins     = setup{name: "with logins", Logins: true}
+	withStoreLimit = setup{name: "with a store limit", StoreLimit: 16 << 20}
+)
+
 func TestRandomProgramsBehaveAsOnActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ and a node")
 	seed := seedtest.Seed(t)
-	activeMQ, baton := startBrokers(t, []string{"jakarta", "javax"}[seed&1])
+	agent := startAgent(t, []string{"jakarta", "javax"}[seed&1])
+	binary := filepath.Join(t.TempDir(), "baton")
+	runCommand(t, "go", "build", "-o", binary, "..")
+
+	numbers := map[setup][]int{}
+	for number := *first; number < *first+*programs; number++ {
+		s := familyOf(number).setup
+		numbers[s] = append(numbers[s], number)
+	}
+	// The programs mostly wait, so all setups run concurrently whatever -parallel says.
+	var running sync.WaitGroup
+	for s := range numbers {
+		running.Go(func() {
+			t.Run(s.name, func(t *testing.T) {
+				activeMQ, baton := startBrokers(t, s, binary, agent)
+				runPrograms(t, seed, numbers[s], activeMQ, baton)
+			})
+		})
+	}
+	running.Wait()
+}
+
+// runPrograms runs the programs with the given numbers on both brokers, and logs statistics.
+func runPrograms(t *testing.T, seed uint64, numbers []int, activeMQ, baton broker) {
 	var (
 		mu      sync.Mutex
 		counts  = map[string]int{}
 		running errgroup.Group
 	)
 	running.SetLimit(*workers)
-	for number := *first; number < *first+*programs; number++ {
+	for _, number := range numbers {
 		running.Go(func() error {
-			name, steps := generate(seed, uint64(number))
+			steps := generate(seed, number)
 			c, err := runOnBoth(steps, activeMQ, baton)
 			if err != nil {
 				return fmt.Errorf("program %d: %w", number, err)
 			}
 			if len(c.unlisted) > 0 {
-				t.Errorf("program %d (%s) with BATON_SEED=%d:\n%s", number, name, seed, c.report(steps))
+				t.Errorf("program %d (%s) with BATON_SEED=%d:\n%s", number, familyOf(number).name, seed, c.report(steps))
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			for name := range c.listed {
 				counts["programs with the difference "+name]++
 			}
+			counts["programs"]++
 			counts["steps generated"] += len(steps)
-			counts["steps compared"] += len(c.baton)
-			for _, r := range c.baton {
+			counts["steps compared"] += c.compared
+			for _, r := range c.baton[:c.compared] {
 				counts["messages compared"] += len(r.messages)
 			}
 			return nil
@@ -88,6 +127,7 @@ func TestRandomProgramsBehaveAsOnActiveMQ(t *testing.T) {
 // A comparison holds the results of one program on both brokers.
 type comparison struct {
 	activeMQ, baton []result
+	compared        int             // number of steps up to the first difference on which later steps depend
 	listed          map[string]bool // names of the intended differences that occurred
 	unlisted        []difference
 }
@@ -110,12 +150,21 @@ func runOnBoth(steps []step, activeMQ, baton broker) (c comparison, err error) {
 		if c.baton, err = baton.run(steps, reference, factor*quiet); err != nil {
 			return c, fmt.Errorf("Baton: %w", err)
 		}
+		c.compared = len(c.baton)
 		for _, d := range compare(steps, c.activeMQ, c.baton) {
+			if d.is("outcome", "messages") {
+				c.compared = d.step + 1
+			}
 			if name := explain(d); name != "" {
 				c.listed[name] = true
 			} else {
 				c.unlisted = append(c.unlisted, d)
 			}
+		}
+		if violations := auditXA(steps, c.baton); len(violations) > 0 {
+			c.unlisted = append(c.unlisted, violations...)
+			slices.SortStableFunc(c.unlisted, func(a, b difference) int { return a.step - b.step })
+			break
 		}
 		if len(c.unlisted) == 0 {
 			break
@@ -153,43 +202,46 @@ func (c comparison) report(steps []step) string {
 	return b.String()
 }
 
-// startBrokers starts ActiveMQ, a Baton node with the imported configuration, and the JMS agent with the
-// jars of the given Maven profile.
-func startBrokers(t *testing.T, profile string) (activeMQ, baton broker) {
-	jars := filepath.Join(os.Getenv("BATON_JMS"), profile)
-	_, err := os.Stat(jars)
-	_, xstreamErr := os.Stat(xstreamJar)
-	if err = errors.Join(err, xstreamErr, activemq.CheckInstallation(activeMQHome)); err != nil && os.Getenv("BATON_REQUIRE_CLIENTS") != "1" {
-		t.Skipf("see .ci/setup: %v", err)
-	}
-	require.NoError(t, err)
+// startBrokers starts ActiveMQ, and a Baton node with the imported configuration.
+func startBrokers(t *testing.T, s setup, binary, agent string) (activeMQ, baton broker) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 
 	dir, port := t.TempDir(), clustertest.FreeBase(t)
-	activeMQ = broker{stomp: fmt.Sprint("127.0.0.1:", port), openwire: fmt.Sprint("127.0.0.1:", port+1), agent: startAgent(t, profile, jars)}
-	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata")))
+	activeMQ = broker{stomp: fmt.Sprint("127.0.0.1:", port), openwire: fmt.Sprint("127.0.0.1:", port+1), agent: agent}
 	properties := fmt.Sprintf("openwire.address=%s\nstomp.address=%s\n", activeMQ.openwire, activeMQ.stomp)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "broker.properties"), []byte(properties), 0o600))
+	source, err := template.ParseFiles(filepath.Join("testdata", "activemq.xml"))
+	require.NoError(t, err)
+	var expanded bytes.Buffer
+	require.NoError(t, source.Execute(&expanded, s))
 	xml := filepath.Join(dir, "activemq.xml")
+	require.NoError(t, os.WriteFile(xml, expanded.Bytes(), 0o600))
 	reference, err := activemq.Start(ctx, activemq.Config{Home: activeMQHome, Dir: dir, File: xml, STOMP: activeMQ.stomp,
 		JVMArgs: append(slices.Clone(smallJVM), "-Xmx2g", "-Dactivemq.classpath="+xstreamJar)})
 	require.NoError(t, err)
 	t.Cleanup(reference.Close)
 
 	baton = broker{stomp: fmt.Sprint("127.0.0.1:", port+2), openwire: fmt.Sprint("127.0.0.1:", port+3), agent: activeMQ.agent}
-	startNode(t, xml, baton)
+	startNode(t, binary, xml, baton)
+	if s.StoreLimit > 0 {
+		// ActiveMQ has no time limit that a longer period could reach.
+		activeMQ.store = startLimitedStore(t, activeMQ.stomp, s.StoreLimit, time.Second)
+		baton.store = startLimitedStore(t, baton.stomp, s.StoreLimit, beyondDefaultWait)
+	}
 	return activeMQ, baton
 }
 
+func runCommand(t *testing.T, name string, args ...string) {
+	out, err := exec.Command(name, args...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
 // startNode imports an activemq.xml, and runs a cluster of one node with the result until the test ends.
-func startNode(t *testing.T, xml string, b broker) {
+func startNode(t *testing.T, binary, xml string, b broker) {
 	dir := t.TempDir()
-	binary, imported := filepath.Join(dir, "baton"), filepath.Join(dir, "imported")
-	for _, command := range [][]string{{"go", "build", "-o", binary, ".."}, {binary, "config", "import", xml, "--out", imported}} {
-		out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
-		require.NoError(t, err, "%s", out)
-	}
+	imported := filepath.Join(dir, "imported")
+	runCommand(t, binary, "config", "import", xml, "--out", imported)
 	node := exec.CommandContext(t.Context(), binary, "node", "run", "--config", filepath.Join(imported, "baton.yaml"),
 		"--id", "n1", "--replicas", "1", "--data-dir", filepath.Join(dir, "data"), "--zk", zktest.Dev(t), "--zk-session-timeout", "30s",
 		"--listen-stomp", b.stomp, "--listen-openwire", b.openwire, "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0")
@@ -211,8 +263,18 @@ func startNode(t *testing.T, xml string, b broker) {
 // smallJVM reduces the CPU time that a JVM needs to start.
 var smallJVM = []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
 
-// startAgent runs Agent.java until the test ends, and returns its address.
-func startAgent(t *testing.T, profile, jars string) string {
+// startAgent runs Agent.java with the jars of a Maven profile until the test ends, and returns its address.
+// It skips the test if the jars or ActiveMQ are not installed.
+func startAgent(t *testing.T, profile string) string {
+	jars := filepath.Join(os.Getenv("BATON_JMS"), profile)
+	_, jarsErr := os.Stat(jars)
+	_, xstreamErr := os.Stat(xstreamJar)
+	err := errors.Join(jarsErr, xstreamErr, activemq.CheckInstallation(activeMQHome))
+	if err != nil && os.Getenv("BATON_REQUIRE_CLIENTS") != "1" {
+		t.Skipf("see .ci/setup: %v", err)
+	}
+	require.NoError(t, err)
+
 	text, err := os.ReadFile(filepath.Join("testdata", "Agent.java"))
 	require.NoError(t, err)
 	source := filepath.Join(t.TempDir(), "Agent.java")

@@ -6,6 +6,11 @@
 // the received messages. A difference fails the test unless the manual page
 // reference/activemq-differences.md lists it.
 //
+// Besides plain messaging, the programs use logins and permissions, the scheduler, XA transactions, a full
+// store, and selectors that are built from received headers. Logins and the store limit each have their own
+// pair of brokers. ActiveMQ can lose a message in some XA programs, so the test also checks Baton's queues
+// against the committed transactions.
+//
 // The JMS clients are ActiveMQ's own, and run in testdata/Agent.java. To run more programs:
 //
 //	eval "$(.ci/setup --env)"

@@ -134,14 +134,77 @@ var intended = map[string]func(d difference) bool{
 	},
 	"selector-stomp-headers": func(d difference) bool {
 		s := d.subscription()
-		return s.protocol == overJMS && comparesNumberOrBoolean.MatchString(s.selector()) &&
+		selected := s.args["select"]
+		typed := comparesNumberOrBoolean.MatchString(s.selector()) || selected == "n" || selected == "flag"
+		return s.protocol == overJMS && typed &&
 			d.differsOnlyIn(func(send step) bool { return send.protocol == overSTOMP })
 	},
 	"stomp-selector-conversion": func(d difference) bool {
 		s := d.subscription()
+		if s.protocol == overSTOMP && s.args["select"] == "flag" {
+			return len(d.baton) > len(d.activeMQ) &&
+				d.differsOnlyIn(func(send step) bool { return send.args["Boolean flag"] != "" })
+		}
 		return s.protocol == overSTOMP && strings.HasSuffix(s.selector(), "flag") &&
 			d.differsOnlyIn(func(send step) bool { return send.args["Boolean flag"] == "" })
 	},
+	"jms-user-id": func(d difference) bool {
+		if !d.hasLogins() {
+			return false
+		}
+		if d.is("messages") {
+			return d.subscription().args["select"] == "JMSXUserID" &&
+				d.hasStep(func(s step) bool { return s.args["String JMSXUserID"] != "" })
+		}
+		return d.is("JMSXUserID", "property JMSXUserID") && d.baton == absent
+	},
+	"reply-to-permission": func(d difference) bool {
+		s := d.steps[d.step]
+		forbidden := strings.HasSuffix(s.args["reply-to"], ".payroll") || strings.HasSuffix(s.args["reply-to"], ".old")
+		return d.onlyBatonRefuses() && forbidden
+	},
+	"wildcard-permission": func(d difference) bool {
+		s := d.steps[d.step]
+		pattern := s.args["destination"]
+		tooWide := strings.HasSuffix(pattern, "SCOPE.>") || strings.HasSuffix(pattern, "orders.>")
+		return d.onlyBatonRefuses() && d.isRestricted() && s.op == "subscribe" && tooWide
+	},
+	"composite-permission": func(d difference) bool {
+		twoEntries := strings.Contains(d.steps[d.step].args["destination"], "orders.eu,")
+		return d.is("outcome") && d.baton == "ok" && d.isRestricted() && twoEntries
+	},
+	"schedule-temporary-destination": func(d difference) bool {
+		s := d.steps[d.step]
+		temporary := strings.Contains(s.args["destination"], "temp-queue")
+		return d.onlyBatonRefuses() && d.isRestricted() && s.isScheduled() && temporary
+	},
+	"schedule-timestamp": func(d difference) bool {
+		return d.is("timestamp") && d.baton == "<now>" && d.send().isScheduled() && d.message["expires"] == "0"
+	},
+	"scheduler-invalid-request": func(d difference) bool {
+		removes := d.steps[d.step].property("AMQ_SCHEDULER_ACTION") == "REMOVE"
+		return d.onlyBatonRefuses() && removes && len(d.earlier[d.step-1].messages) == 0
+	},
+	"scheduler-composite": func(d difference) bool {
+		once := slices.Compact(strings.Fields(d.activeMQ))
+		return d.is("messages") && d.listsSchedules() && slices.Equal(once, strings.Fields(d.baton)) &&
+			d.hasStep(func(s step) bool { return s.isScheduled() && strings.Contains(s.args["destination"], ",") })
+	},
+	"scheduler-list-format": func(d difference) bool {
+		name := strings.TrimPrefix(d.field, "property ")
+		asString := strings.HasPrefix(name, "AMQ_SCHEDULED_") && d.baton == "String "+d.send().property(name)
+		neverExpires := d.is("expires") && d.baton == "0"
+		formats := []string{"jms-advisory-json", "jms-map-xml", "jms-object-xml"}
+		transformed := slices.Contains(formats, d.message["transformation"])
+		asAdvisory := transformed && d.is("body", "content-length", "transformation")
+		return d.listsSchedules() && (asString || neverExpires || asAdvisory)
+	},
+	"xa-delivery-count": func(d difference) bool {
+		return d.is("property JMSXDeliveryCount") && d.baton != "Integer 1" && d.baton < d.activeMQ &&
+			d.hasStep(func(s step) bool { return s.client == "manager" && s.op == "xa-rollback" })
+	},
+	// ActiveMQ is no reference for the rest of these programs. auditXA checks Baton instead.
+	"xa-undecided-transaction": difference.followsUndecidedBranch,
 }
 
 var comparesNumberOrBoolean = regexp.MustCompile(`\bn [^']*$|\bflag\b`)
@@ -157,6 +220,19 @@ func TestManualListsEachIntendedDifference(t *testing.T) {
 func (d difference) is(fields ...string) bool { return slices.Contains(fields, d.field) }
 
 func (d difference) onlyInBaton() bool { return d.activeMQ == absent }
+
+func (d difference) onlyBatonRefuses() bool {
+	return d.is("outcome") && d.activeMQ == "ok" && d.baton != "timeout" && d.baton != "closed"
+}
+
+func (d difference) hasLogins() bool { return d.steps[0].args["login"] != "" }
+
+// isRestricted reports whether the user of the step lacks some permissions.
+func (d difference) isRestricted() bool { return strings.HasPrefix(d.steps[d.step].client, "user") }
+
+func (d difference) listsSchedules() bool {
+	return strings.HasSuffix(d.subscription().args["destination"], ".schedules")
+}
 
 // count returns the number of earlier steps with an operation.
 func (d difference) count(op string) (n int) {
@@ -213,6 +289,10 @@ func (s step) expired() bool { return s.args["ttl"] == "1" || s.args["expires"] 
 func (s step) selector() string {
 	_, option, _ := strings.Cut(s.args["destination"], "consumer.selector=")
 	return strings.Join(strings.Fields(option+s.args["selector"]), " ")
+}
+
+func (s step) isScheduled() bool {
+	return s.property("AMQ_SCHEDULED_DELAY") != "" || s.property("AMQ_SCHEDULED_PERIOD") != ""
 }
 
 func (s step) durable() bool {

@@ -17,12 +17,7 @@ func (g *generator) sendBatch(c *connection) {
 	}
 	expired := false
 	for range 1 + g.IntN(4) {
-		args := g.headers(c)
-		if c.protocol == overJMS {
-			g.completeJMS(args)
-		} else {
-			g.completeSTOMP(c, args)
-		}
+		args := g.message(c)
 		// A subscribed consumer could receive the message before it expires.
 		if g.expiring && !slices.ContainsFunc(g.consumers, func(c *connection) bool { return c.subscribed }) && g.chance(50) {
 			expired = true
@@ -37,6 +32,39 @@ func (g *generator) sendBatch(c *connection) {
 	if expired {
 		g.steps = append(g.steps, step{op: "pause"})
 	}
+}
+
+// message returns the arguments of a send with random headers and a random body.
+func (g *generator) message(c *connection) fields {
+	args := g.headers(c)
+	if c.protocol == overJMS {
+		g.completeJMS(args)
+	} else {
+		g.completeSTOMP(c, args)
+	}
+	return args
+}
+
+// plainMessage returns the arguments of a send that reaches no listed difference in bodies or headers.
+func (g *generator) plainMessage(c *connection, to string) fields {
+	g.sent++
+	args := fields{"destination": g.destination(c, to), "persistent": g.persistence}
+	if g.persistence == "mixed" {
+		args["persistent"] = pick(g, "true", "false")
+	}
+	if c.protocol == overJMS {
+		args["kind"] = "text"
+	}
+	c.setProperty(args, "String", "label", fmt.Sprintf("m%02d", g.sent))
+	return args
+}
+
+// setProperty adds a property to the arguments of a send. Only JMS uses the type.
+func (c *connection) setProperty(args fields, javaType, name, value string) {
+	if c.protocol == overJMS {
+		name = javaType + " " + name
+	}
+	args[name] = value
 }
 
 // headers returns the arguments that both protocols have. The property "label" identifies the message.
@@ -61,14 +89,22 @@ func (g *generator) headers(c *connection) fields {
 	return args
 }
 
+func (g *generator) bodySize(choices ...int) int {
+	size := pick(g, choices...)
+	if g.smallBodies {
+		return min(size, 1500)
+	}
+	return size
+}
+
 // text returns a body that is valid UTF-8.
 func (g *generator) text() string {
 	unit := pick(g, "a", "a", "plain text ", "größe ☃ ", "line\r\n", `{"a":"<b>"}`, "a", "\U0001F600")
-	return strings.Repeat(unit, pick(g, 0, 1, 1, 11, 150, 1500, 70_000)/len(unit)+g.IntN(2))
+	return strings.Repeat(unit, g.bodySize(0, 1, 1, 11, 150, 1500, 70_000)/len(unit)+g.IntN(2))
 }
 
 func (g *generator) binary() string {
-	b := make([]byte, pick(g, 0, 1, 11, 1023, 1024, 1500, 70_000))
+	b := make([]byte, g.bodySize(0, 1, 11, 1023, 1024, 1500, 70_000))
 	for i := range b {
 		b[i] = byte(g.UintN(256) * g.UintN(2))
 	}
@@ -98,6 +134,7 @@ func (g *generator) completeJMS(args fields) {
 	g.maybe(5, args, "Double ratio", "1e21", "0.001", "-1.5e-5", "NaN")
 	g.maybe(5, args, "Float weight", "0.1", "12345678")
 	g.maybe(3, args, "null nothing", "")
+	g.maybe(10, args, "String JMSXUserID", "customer-7")
 }
 
 // completeSTOMP adds a body and the headers that only STOMP has.

@@ -1,6 +1,7 @@
 package differential
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -28,7 +29,8 @@ const (
 // scope is the part of each name that a run replaces, so that concurrent runs share no destination.
 const scope = "SCOPE"
 
-// A step is one operation of one client. The operation "pause" has no client.
+// A step is one operation of one client. The operations "pause", "fill-store" and "free-store" have
+// no client.
 type step struct {
 	client   string // the name of a connection
 	protocol string
@@ -67,11 +69,13 @@ const (
 	groupPattern   = "queue://Consumer.C.VirtualTopic.SCOPE.>"
 )
 
+var oneQueue = topology{"queue", []string{queueA}, []source{{name: queueA}}, []string{queueA}}
+
 // In each topology, at most one consumer can receive a given copy of a message. The brokers would
 // otherwise be free to choose.
 var topologies = []topology{
-	{"queue", []string{queueA}, []source{{name: queueA}}, []string{queueA}},
-	{"queue", []string{queueA}, []source{{name: queueA}}, []string{queueA}},
+	oneQueue,
+	oneQueue,
 	{"exclusive consumer", []string{queueA}, []source{{name: queueA, rank: "exclusive"}, {name: queueA}}, []string{queueA}},
 	{"consumer priority", []string{queueA}, []source{{name: queueA, rank: "priority"}, {name: queueA}}, []string{queueA}},
 	{"topic", []string{topicA}, []source{{name: topicA}, {name: topicA, durable: true}}, []string{topicA}},
@@ -89,6 +93,7 @@ var topologies = []topology{
 type connection struct {
 	name, protocol string
 	source         source
+	user           string // overrides the user of the generator
 	version        string // of STOMP
 	ackMode        string
 	selector       string // constant, because a new selector deletes a durable subscription
@@ -106,6 +111,9 @@ type generator struct {
 	consumers   []*connection
 	persistence string // "true", "false" or "mixed"
 	expiring    bool
+	user        string // the login of the clients, or "" for a broker without logins
+	smallBodies bool
+	unordered   bool // timers or transactions decide the order of the messages
 	sent        int
 }
 
@@ -120,11 +128,75 @@ func (g *generator) maybe(percent int, args fields, name string, values ...strin
 	}
 }
 
+// A family is a kind of program.
+type family struct {
+	name  string
+	setup setup
+	build func(*generator)
+}
+
+// families lists the kinds of programs. The number of a program selects one of them.
+var families = append(messagingFamilies(),
+	family{"received headers", withoutLogins, (*generator).selectByHeaders},
+	family{"received headers", withoutLogins, (*generator).selectByHeaders},
+	family{"scheduler", withoutLogins, (*generator).scheduleMessages},
+	family{"request and reply", withoutLogins, (*generator).requestAndReply},
+	family{"XA", withoutLogins, (*generator).workInXA},
+	family{"XA", withoutLogins, (*generator).workInXA},
+	family{"permissions", withLogins, (*generator).tryPermissions},
+	family{"permissions", withLogins, (*generator).tryPermissions},
+	family{"with a login", withLogins, (*generator).anyProgram},
+	family{"full store", withStoreLimit, (*generator).sendToFullStore},
+)
+
+func messagingFamilies() []family {
+	var list []family
+	for _, t := range topologies {
+		list = append(list, family{t.name, withoutLogins, func(g *generator) { g.exchangeMessages(t) }})
+	}
+	return list
+}
+
+func familyOf(number int) family { return families[number%len(families)] }
+
 // generate returns the program with the given number. Equal arguments give equal programs.
-func generate(seed, number uint64) (name string, steps []step) {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, number))}
-	g.topology = topologies[number%uint64(len(topologies))]
-	g.persistence, g.expiring = pick(g, "true", "true", "true", "false", "mixed"), g.chance(20)
+func generate(seed uint64, number int) []step {
+	f := familyOf(number)
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, uint64(number)))}
+	g.persistence = pick(g, "true", "true", "true", "false", "mixed")
+	if f.setup.Logins {
+		g.user = "admin"
+	}
+	f.build(g)
+	return g.steps
+}
+
+// newClient connects a client that uses a random protocol and no transactions.
+func (g *generator) newClient(name string) *connection {
+	return g.newClientOver(pick(g, overJMS, overSTOMP), name)
+}
+
+func (g *generator) newClientOver(protocol, name string) *connection {
+	c := &connection{
+		name:      name,
+		protocol:  protocol,
+		version:   "1.2",
+		ackMode:   "auto",
+		connected: true,
+	}
+	g.add(c, "connect", fields{"accept-version": c.version})
+	return c
+}
+
+// listen subscribes with automatic acknowledgement and no options.
+func (g *generator) listen(c *connection, name string) {
+	g.add(c, "subscribe", fields{"id": "s", "destination": g.destination(c, name)})
+}
+
+// exchangeMessages builds a program in which producers and consumers use the destinations of a topology.
+func (g *generator) exchangeMessages(t topology) {
+	g.topology = t
+	g.expiring = g.chance(20)
 	for i := range 2 {
 		c := &connection{name: fmt.Sprint("producer", i), protocol: pick(g, overJMS, overSTOMP)}
 		g.producers = append(g.producers, c)
@@ -145,7 +217,6 @@ func generate(seed, number uint64) (name string, steps []step) {
 		g.receiveAll()
 	}
 	g.finish()
-	return g.name, g.steps
 }
 
 // competing reports whether two consumers share a queue.
@@ -154,10 +225,15 @@ func (g *generator) competing() bool { return g.sources[0].rank != "" }
 // anyOrder reports whether the order of a consumer's messages is undefined. JMS orders only the messages of
 // one delivery mode.
 func (g *generator) anyOrder(c *connection) bool {
-	return c.source.anyOrder || g.persistence == "mixed"
+	return c.source.anyOrder || g.unordered || g.persistence == "mixed"
 }
 
 func (g *generator) add(c *connection, op string, args fields) {
+	user := cmp.Or(c.user, g.user)
+	if op == "connect" && user != "" {
+		args["login"] = user
+		args["passcode"] = cmp.Or(args["passcode"], user+"-secret")
+	}
 	g.steps = append(g.steps, step{c.name, c.protocol, op, args, g.anyOrder(c)})
 }
 

@@ -13,17 +13,29 @@ import (
 )
 
 // A broker holds the addresses of one broker under test.
-type broker struct{ stomp, openwire, agent string }
+type broker struct {
+	stomp    string
+	openwire string
+	agent    string
+	store    *limitedStore // nil if the store has no limit
+}
 
 // runs counts the runs of all programs. The count replaces [scope] in each run.
 var runs atomic.Int64
 
 // run executes a program and returns one result for each executed step. If reference is not nil, a
 // receive step waits for as many messages as the reference has. The run then ends after the first step
-// with a different outcome or number of messages, because later steps depend on these.
+// with a different outcome or number of messages, because later steps depend on these. A program with an
+// audit continues without the reference instead.
 func (b broker) run(steps []step, reference []result, quiet time.Duration) (results []result, err error) {
 	name, began := fmt.Sprint("run", runs.Add(1), "x"), time.Now()
 	clients, sent := map[string]client{}, map[string]fields{}
+	var seen []fields // the messages of the last step with the argument "remember", before normalization
+	var member *member
+	if b.store != nil {
+		member = b.store.join()
+		defer member.leave()
+	}
 	defer func() {
 		for _, c := range clients {
 			c.Close()
@@ -31,6 +43,7 @@ func (b broker) run(steps []step, reference []result, quiet time.Duration) (resu
 	}()
 	for i, s := range steps {
 		w := wait{patience: patience, quiet: quiet}
+		w.expect, _ = strconv.Atoi(s.args["at-least"])
 		if reference != nil {
 			w.expect = len(reference[i].messages)
 		}
@@ -38,31 +51,40 @@ func (b broker) run(steps []step, reference []result, quiet time.Duration) (resu
 		for key, value := range s.args {
 			args[key] = strings.ReplaceAll(value, scope, name)
 		}
-		r, err := b.execute(clients, s, args, w)
+		useReceived(s, args, seen)
+		r, err := b.execute(clients, member, s, args, w)
 		if err != nil {
 			return nil, fmt.Errorf("step %d: %w", i, err)
 		}
 		if s.op == "send" {
 			sent[labelOf(args)] = r.sent
 		}
-		for _, m := range r.messages {
-			normalize(m, sent[labelOf(m)], name, began)
-		}
 		if s.anyOrder {
 			slices.SortStableFunc(r.messages, func(a, b fields) int {
 				return cmp.Or(cmp.Compare(labelOf(a), labelOf(b)), cmp.Compare(a["destination"], b["destination"]))
 			})
 		}
+		if s.args["remember"] != "" {
+			seen = labeled(r.messages)
+		}
+		for _, m := range r.messages {
+			normalize(m, sent[labelOf(m)], name, began)
+		}
 		results = append(results, r)
 		if reference != nil && (r.outcome != reference[i].outcome || len(r.messages) != w.expect) {
-			break
+			if !slices.ContainsFunc(steps, step.isAudit) {
+				break
+			}
+			reference = nil
 		}
 	}
 	return results, nil
 }
 
-func (b broker) execute(clients map[string]client, s step, args fields, w wait) (result, error) {
+func (b broker) execute(clients map[string]client, m *member, s step, args fields, w wait) (result, error) {
 	switch s.op {
+	case "fill-store", "free-store":
+		return result{outcome: "ok"}, m.awaitNextPhase()
 	case "pause":
 		<-time.After(w.quiet) // real time: a time to live of 1 ms must elapse in both brokers
 		return result{outcome: "ok"}, nil
@@ -74,6 +96,7 @@ func (b broker) execute(clients map[string]client, s step, args fields, w wait) 
 		if s.protocol == overSTOMP {
 			dial = func() (client, error) { return dialSTOMP(b.stomp) }
 		}
+		w.patience *= 4 // Baton hashes passwords slowly, and throttles failed logins
 		c, err := dial()
 		if err != nil {
 			return result{}, err
@@ -81,6 +104,15 @@ func (b broker) execute(clients map[string]client, s step, args fields, w wait) 
 		clients[s.client] = c
 	}
 	return clients[s.client].do(s.op, args, w)
+}
+
+// labels returns the label of each received message.
+func (r result) labels() []string {
+	var list []string
+	for _, m := range r.messages {
+		list = append(list, labelOf(m))
+	}
+	return list
 }
 
 // labelOf returns the label in the arguments of a send, or in a received message.
@@ -96,6 +128,7 @@ var (
 // normalize replaces the values that differ between two runs on one broker. Sent holds the values that the
 // producer knows.
 func normalize(m, sent fields, run string, began time.Time) {
+	postponed := isPostponed(m, sent, began)
 	for name, value := range maps.Clone(m) {
 		switch strings.TrimPrefix(name, "property ") {
 		case "body":
@@ -111,12 +144,30 @@ func normalize(m, sent fields, run string, began time.Time) {
 			} else if ms >= began.UnixMilli() && ms <= time.Now().UnixMilli() {
 				m[name] = parts[1] + "<now>"
 			}
+		case "scheduledJobId":
+			m[name] = "<generated>"
 		case "dlqDeliveryFailureCause":
 			m[name] = "<text>"
 		default:
 			m[name] = temporaryName.ReplaceAllString(strings.ReplaceAll(value, run, scope), "$1<name>")
 		}
 	}
+	if postponed {
+		m["expires"] = "<postponed>"
+	}
+}
+
+// isPostponed reports whether a message comes from the scheduler, which has moved its expiry time by at most
+// the age of the message.
+func isPostponed(m, sent fields, began time.Time) bool {
+	number := func(text string) int64 {
+		n, _ := strconv.ParseInt(text, 10, 64)
+		return n
+	}
+	scheduled := m["scheduledJobId"] != "" || m["property scheduledJobId"] != ""
+	age := time.Now().UnixMilli() - cmp.Or(number(sent["timestamp"]), began.UnixMilli())
+	shift := number(m["expires"]) - number(sent["expires"])
+	return scheduled && number(sent["expires"]) > 0 && shift >= 0 && shift <= age
 }
 
 // A difference is one field in which the results of a step differ.
@@ -168,13 +219,7 @@ func (d difference) subscription() step {
 // compare returns the differences between the results of a program. It stops after a difference in an
 // outcome or in the list of messages.
 func compare(steps []step, activeMQ, baton []result) (found []difference) {
-	labels := func(r result) string {
-		var list []string
-		for _, m := range r.messages {
-			list = append(list, labelOf(m))
-		}
-		return strings.Join(list, " ")
-	}
+	labels := func(r result) string { return strings.Join(r.labels(), " ") }
 	for i, b := range baton {
 		a := activeMQ[i]
 		if a.outcome != b.outcome {

@@ -42,6 +42,7 @@ var breakingDifferences = map[string]struct {
 	"jms-user-id":                      {withLogins, "JMSXUserID"},
 	"user-owned-identifiers":           {withLogins, "belongs to the user"},
 	"reply-to-permission":              {withAuthorization, "reply address"},
+	"wildcard-permission":              {withAuthorization, "wildcard subscription"},
 	"temporary-destination-permission": {withAuthorization, "reply to a temporary destination"},
 	"schedule-temporary-destination":   {withAuthorization, "delayed reply"},
 }

@@ -3,6 +3,7 @@ import java.net.*;
 import java.nio.charset.StandardCharsets;
 import java.util.*;
 import javax.jms.*;
+import javax.transaction.xa.*;
 import org.apache.activemq.*;
 import org.apache.activemq.command.*;
 
@@ -35,7 +36,9 @@ public class Agent {
   private ActiveMQConnection connection;
   private Session session;
   private MessageConsumer consumer;
+  private MessageProducer asyncProducer;
   private Destination temporary;
+  private boolean otherProcess; // the connection acts as if it belonged to another JVM
   private final List<javax.jms.Message> unsettled = new ArrayList<>();
   private Map<String, String> args;
   private Map<String, String> result;
@@ -50,7 +53,10 @@ public class Agent {
         result = new TreeMap<>(Map.of("outcome", "ok"));
         try {
           execute(args.get("op"));
-        } catch (JMSException | RuntimeException e) {
+        } catch (XAException e) {
+          result.put("outcome", "XAException " + e.errorCode);
+          result.put("detail", String.valueOf(e.getMessage()));
+        } catch (JMSException | InterruptedException | RuntimeException e) {
           result.put("outcome", e.getClass().getSimpleName());
           result.put("detail", String.valueOf(e.getMessage()));
         }
@@ -62,13 +68,14 @@ public class Agent {
     }
   }
 
-  private void execute(String op) throws JMSException {
+  private void execute(String op) throws JMSException, XAException, InterruptedException {
     switch (op) {
       case "connect" -> connect();
       case "send" -> send();
       case "subscribe" -> subscribe();
       case "receive" -> receive();
       case "browse" -> browse();
+      case "await" -> await();
       case "ack" -> acknowledge();
       case "commit" -> session.commit();
       case "rollback" -> session.rollback();
@@ -76,6 +83,12 @@ public class Agent {
       case "unsubscribe" -> closeConsumer();
       case "remove" -> session.unsubscribe(args.get("name"));
       case "disconnect" -> connection.close();
+      case "xa-start" -> resource().start(xid(), XAResource.TMNOFLAGS);
+      case "xa-end" -> resource().end(xid(), XAResource.TMSUCCESS);
+      case "xa-prepare" -> resource().prepare(xid());
+      case "xa-commit" -> commit();
+      case "xa-rollback" -> rollback();
+      case "xa-recover" -> listPrepared();
       default -> throw new Error("unknown operation " + op);
     }
     if (Set.of("commit", "rollback", "recover", "unsubscribe").contains(op)) unsettled.clear();
@@ -84,8 +97,11 @@ public class Agent {
   }
 
   private void connect() throws JMSException {
-    ActiveMQConnectionFactory factory = new ActiveMQConnectionFactory(args.get("uri"));
-    factory.setAlwaysSyncSend(true);
+    boolean xa = "xa".equals(args.get("ack"));
+    String uri = args.get("uri");
+    ActiveMQConnectionFactory factory = xa ? new ActiveMQXAConnectionFactory(uri) : new ActiveMQConnectionFactory(uri);
+    otherProcess = args.containsKey("other-process");
+    if (otherProcess) factory.setConnectionIDPrefix("ID:other-process");
     factory.setTrustAllPackages(true);
     factory.setUseCompression(args.containsKey("compress"));
     factory.setOptimizeAcknowledge(args.containsKey("optimizeAcknowledge"));
@@ -94,10 +110,62 @@ public class Agent {
     factory.getRedeliveryPolicy().setRedeliveryDelay(0);
     factory.getRedeliveryPolicy().setMaximumRedeliveries(number("maximumRedeliveries", 6));
     factory.setWatchTopicAdvisories(false);
-    connection = (ActiveMQConnection) factory.createConnection();
+    connection = (ActiveMQConnection) factory.createConnection(args.get("login"), args.get("passcode"));
     connection.start();
+    if (xa) {
+      session = ((XAConnection) connection).createXASession();
+      return;
+    }
     int mode = List.of("transacted", "auto", "client", "dups-ok", "individual").indexOf(args.getOrDefault("ack", "auto"));
     session = connection.createSession(mode == Session.SESSION_TRANSACTED, mode);
+    // A connection with a blocked send cannot create a producer.
+    asyncProducer = session.createProducer(null);
+  }
+
+  private XAResource resource() {
+    return ((XASession) session).getXAResource();
+  }
+
+  private XATransactionId xid() {
+    XATransactionId xid = new XATransactionId();
+    xid.setFormatId(1);
+    xid.setGlobalTransactionId(args.get("global").getBytes(StandardCharsets.UTF_8));
+    xid.setBranchQualifier(args.get("branch").getBytes(StandardCharsets.UTF_8));
+    return xid;
+  }
+
+  /** Reports each prepared branch of the global transaction as a message whose label is the qualifier. */
+  private void listPrepared() throws XAException {
+    for (Xid xid : resource().recover(XAResource.TMSTARTRSCAN | XAResource.TMENDRSCAN)) {
+      String global = new String(xid.getGlobalTransactionId(), StandardCharsets.UTF_8);
+      String branch = new String(xid.getBranchQualifier(), StandardCharsets.UTF_8);
+      if (global.equals(args.get("global"))) out.println(encode(Map.of("label", branch)));
+    }
+  }
+
+  private void commit() throws JMSException, XAException {
+    if (otherProcess) {
+      decide(TransactionInfo.COMMIT_TWO_PHASE);
+    } else {
+      resource().commit(xid(), args.containsKey("one-phase"));
+    }
+  }
+
+  private void rollback() throws JMSException, XAException {
+    if (otherProcess) {
+      decide(TransactionInfo.ROLLBACK);
+    } else {
+      resource().rollback(xid());
+    }
+  }
+
+  /**
+   * Decides a transaction like a recovery manager in another process. An XAResource sends the same command,
+   * but also notifies the sessions of this JVM that took part in the transaction.
+   */
+  private void decide(byte decision) throws JMSException {
+    ConnectionId id = connection.getConnectionInfo().getConnectionId();
+    connection.syncSendPacket(new TransactionInfo(id, xid(), decision));
   }
 
   private int number(String key, int otherwise) {
@@ -106,7 +174,7 @@ public class Agent {
 
   private Destination destination(String key) throws JMSException {
     String name = args.get(key);
-    if (name.startsWith("temp-queue://")) return temporary != null ? temporary : (temporary = session.createTemporaryQueue());
+    if (name.equals("temp-queue://r")) return temporary != null ? temporary : (temporary = session.createTemporaryQueue());
     return ActiveMQDestination.createDestination(name, ActiveMQDestination.QUEUE_TYPE);
   }
 
@@ -119,11 +187,15 @@ public class Agent {
       String[] typeAndName = e.getKey().split(" ", 2);
       if (typeAndName.length == 2) m.setObjectProperty(typeAndName[1], value(typeAndName[0], e.getValue()));
     }
-    MessageProducer producer = session.createProducer(destination("destination"));
+    boolean async = args.containsKey("async");
+    connection.setAlwaysSyncSend(!async);
+    connection.setUseAsyncSend(async);
+    Destination to = destination("destination");
+    MessageProducer producer = async ? asyncProducer : session.createProducer(to);
     producer.setDisableMessageTimestamp(args.containsKey("no-timestamp"));
     int mode = args.get("persistent").equals("true") ? DeliveryMode.PERSISTENT : DeliveryMode.NON_PERSISTENT;
-    producer.send(m, mode, number("priority", 4), number("ttl", 0));
-    producer.close();
+    producer.send(to, m, mode, number("priority", 4), number("ttl", 0));
+    if (!async) producer.close();
     result.put("message-id", m.getJMSMessageID());
     result.put("timestamp", "" + m.getJMSTimestamp());
     result.put("expires", "" + m.getJMSExpiration());
@@ -200,6 +272,20 @@ public class Agent {
       if (m != null) out.println(encode(describe(m)));
     }
     browser.close();
+  }
+
+  /** Waits up to "patience" ms until a queue holds "count" messages. */
+  private void await() throws JMSException, InterruptedException {
+    long deadline = System.currentTimeMillis() + number("patience", 0);
+    while (System.currentTimeMillis() < deadline) {
+      QueueBrowser browser = session.createBrowser((javax.jms.Queue) destination("destination"));
+      Enumeration<?> messages = browser.getEnumeration();
+      long count = Collections.list(messages).stream().filter(Objects::nonNull).count();
+      browser.close();
+      if (count >= number("count", 0)) return;
+      Thread.sleep(100);
+    }
+    result.put("outcome", "timeout");
   }
 
   /** Acknowledges the message with the given index, or all messages. */
