@@ -93,25 +93,37 @@ func (g *rollbackGuard) record(action rollbackAction, tag uint64) {
 	}
 }
 
-// startsWithRequeuedCopy reports whether the application has processed the first message of a range
-// again, from the client's memory, although a rollback has requeued it. The caller holds c.guard.mu.
-func (c *Subscription) startsWithRequeuedCopy(ref Ref) bool {
-	if !c.guard.retries || ref.From == 0 || ref.From > c.guard.requeuedUpTo {
+// startsWithObsoleteCopy reports whether the application has processed the first message of a range
+// again, from the client's memory, although a rollback has requeued it or an earlier transaction has
+// taken it. The caller holds c.guard.mu.
+func (c *Subscription) startsWithObsoleteCopy(ref Ref) bool {
+	g := &c.guard
+	if !g.retries || ref.From == 0 {
 		return false
 	}
-	unsettled, _ := c.DeliveryState(ref.From)
-	return !unsettled
+	unsettled, inFlight := c.DeliveryState(ref.From)
+	if unsettled {
+		return !inFlight
+	}
+	// A valid range can start with a message that has expired before its retry.
+	return !g.expired || ref.From <= g.requeuedUpTo
 }
 
-// rejectGuarded dead-letters messages. It only requeues a range that has failed because it starts with a
-// requeued copy.
+// isHeld reports whether a transaction holds a delivery.
+func (c *Subscription) isHeld(tag uint64) bool {
+	unsettled, inFlight := c.DeliveryState(tag)
+	return unsettled && !inFlight
+}
+
+// rejectGuarded dead-letters messages. It only requeues a range that has failed because it starts with an
+// obsolete copy.
 func (c *Subscription) rejectGuarded(ref Ref, cause string) error {
 	g := &c.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.expired = g.expired || cause == Expired
 	how := queue.Settlement{Requeue: true, Reject: cause}
-	if c.startsWithRequeuedCopy(ref) {
+	if c.startsWithObsoleteCopy(ref) {
 		how = queue.Settlement{Requeue: true, Release: true}
 	}
 	_, err := c.from.Settle(nil, ref, how)
@@ -128,8 +140,11 @@ func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settleme
 	g := &c.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if how.Tx != 0 && c.startsWithRequeuedCopy(ref) {
+	if how.Tx != 0 && c.startsWithObsoleteCopy(ref) {
 		return sets, ErrUnknownMessage
+	}
+	if how.Tx != 0 && c.options.ClientRedelivers && countAckedMessages(sets) == 0 && c.isHeld(ref.Tag) {
+		return sets, ErrUnknownMessage // the range ends with a message that another transaction has taken
 	}
 	guarded := Ref{UpTo: true, From: ref.From, Tag: min(g.upTo, ref.Tag)}
 	unproven := g.upTo != 0 && (ref.Tag > g.upTo || g.expired)

@@ -280,3 +280,52 @@ func TestRetryWithRequeuedCopyIsRefused(t *testing.T) {
 		w.want("1")
 	})
 }
+
+// A later rollback also makes the client redeliver its copy of a message that an earlier transaction has taken.
+func TestRetryWithCopyOfEarlierTransactionIsRefused(t *testing.T) {
+	for name, decide := range map[string]func(w *worker){
+		"undecided": func(*worker) {},
+		"committed by another process": func(w *worker) {
+			w.must(dial(w.t, w.address, inProcess(otherProcess)), 1, commit)
+		},
+	} {
+		forEachSource(t, name, func(t *testing.T, w *worker) {
+			w.work(1, 0, 0)
+			w.must(w.c, 1, prepare)
+			decide(w)
+			w.work(2, 0, 1)
+			w.must(w.c, 2, rollback)
+
+			w.work(3, 0, 1)
+			require.False(t, succeeds(w.c, 3, onePhase), "message 0 would be processed twice")
+			w.ack(poison, w.got[0], w.got[1], nil) // the client has reached its redelivery limit
+			w.want("1")
+		})
+	}
+}
+
+// The client's range also includes a message that expired before its retry.
+func TestRetryMayStartWithExpiredMessage(t *testing.T) {
+	forEachSource(t, "batch", func(t *testing.T, w *worker) {
+		w.work(1, 0, 1)
+		w.must(w.c, 1, rollback)
+		w.ack(expired, w.got[0], w.got[0], nil)
+		w.work(2, 0, 1)
+		w.must(w.c, 2, onePhase)
+	})
+}
+
+// The Java client applies the rollback of an earlier transaction to the consumers of its latest one.
+func TestRangeMayNotEndInAnotherTransaction(t *testing.T) {
+	forEachSource(t, "prepared", func(t *testing.T, w *worker) {
+		w.work(1, 0, 0)
+		w.must(w.c, 1, prepare)
+		w.work(2, 0, 1)
+		w.must(w.c, 2, prepare)
+		w.must(dial(t, w.address, inProcess(workerProcess)), 1, rollback)
+		w.want("0")
+
+		w.work(3, 0, 1)
+		require.False(t, succeeds(w.c, 3, onePhase), "both messages would be processed twice")
+	})
+}
