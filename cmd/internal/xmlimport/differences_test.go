@@ -18,6 +18,7 @@ const (
 	always            trigger = "always"
 	withOpenWire      trigger = "OpenWire"
 	withSTOMP         trigger = "STOMP"
+	withStoreLimit    trigger = "store limit"
 	withLogins        trigger = "logins"
 	withAuthorization trigger = "authorization"
 )
@@ -39,6 +40,7 @@ var breakingDifferences = map[string]struct {
 	"object-transformation":            {withSTOMP, "jms-object-xml"},
 	"stomp-failed-transacted-send":     {withSTOMP, "rolls back its transaction"},
 	"stomp-selector-conversion":        {withSTOMP, "equals FALSE"},
+	"non-persistent-storage":           {withStoreLimit, "Non-persistent messages"},
 	"jms-user-id":                      {withLogins, "JMSXUserID"},
 	"user-owned-identifiers":           {withLogins, "belongs to the user"},
 	"reply-to-permission":              {withAuthorization, "reply address"},
@@ -63,10 +65,12 @@ func TestImportWarnsAboutPossibleBreakingDifferences(t *testing.T) {
 	const authorization = `<authorizationPlugin><map><authorizationMap><authorizationEntries>
 		<authorizationEntry queue="a" read="*" write="*" admin="*"/>
 		</authorizationEntries></authorizationMap></map></authorizationPlugin>`
+	const storeLimit = `<systemUsage><systemUsage><storeUsage><storeUsage limit="1 gb"/></storeUsage></systemUsage></systemUsage>`
 	openWire := transportConnectors("tcp://h:1")
 	logins := simplePlugin("", userBen)
 	for content, present := range map[string][]trigger{
 		openWire:                           {withOpenWire},
+		openWire + storeLimit:              {withOpenWire, withStoreLimit},
 		transportConnectors("stomp://h:1"): {withSTOMP},
 		transportConnectors("auto://h:1"):  {withOpenWire, withSTOMP},
 

@@ -189,6 +189,7 @@ func (c *converter) convertUsage() {
 		limit.notNeeded("0 means no limit, which is Baton's default.")
 	default:
 		c.setKey(limit, "store-limit", bytesize.Format(size))
+		c.warn(limit, "Non-persistent messages in queues also count towards this limit, so their producers can wait too.")
 	}
 }
 

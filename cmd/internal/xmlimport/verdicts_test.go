@@ -57,7 +57,7 @@ var attributeVerdicts = map[string]string{
 		enableIndexWriteAsync=true not needed
 		enableIndexTypo=true unsupported`,
 	`<broker><systemUsage><systemUsage><storeUsage><storeUsage %s/></storeUsage></systemUsage></systemUsage></broker>`: `
-		limit=1gb converted`,
+		limit=1gb warning`,
 	"<broker>" + policyEntries(`<policyEntry queue="a" %s/>`) + "</broker>": `
 		memoryLimit=1mb warning
 		usePrefetchExtension=false warning
