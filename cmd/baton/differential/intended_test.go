@@ -179,7 +179,8 @@ var intended = map[string]func(d difference) bool{
 		return d.onlyBatonRefuses() && d.isRestricted() && s.isScheduled() && temporary
 	},
 	"schedule-timestamp": func(d difference) bool {
-		return d.is("timestamp") && d.baton == "<now>" && d.send().isScheduled() && d.message["expires"] == "0"
+		kept := d.message["expires"] == "0" || d.activeMQ == "0"
+		return d.is("timestamp") && d.baton == "<now>" && d.send().isScheduled() && kept
 	},
 	"scheduler-invalid-request": func(d difference) bool {
 		removes := d.steps[d.step].property("AMQ_SCHEDULER_ACTION") == "REMOVE"

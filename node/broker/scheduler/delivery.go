@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -54,7 +55,8 @@ func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p 
 		return err
 	}
 	if m.Deadline != 0 {
-		p.TTL = max(m.Deadline-m.Timestamp, 1)
+		sent := cmp.Or(m.Timestamp, sc.term.Now().UnixMilli()) // a producer can disable timestamps
+		p.TTL = max(m.Deadline-sent, 1)
 	}
 	p.To = destination.Join(to)
 	if len(p.Encode()) > record.MaxStringSize-planGrowth {

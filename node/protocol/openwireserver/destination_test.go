@@ -119,6 +119,19 @@ func TestMultipleAdvisoryConsumers(t *testing.T) {
 	require.Empty(t, c.early)
 }
 
+// A producer that disables timestamps can still set an expiration time.
+func TestScheduledMessageWithoutTimestampKeepsItsTimeToLive(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	m := c.message(queue("q"), "delayed")
+	m.Timestamp = 0
+	m.Expiration = time.Now().Add(time.Hour).UnixMilli()
+	m.Properties = primitive.AppendMap(nil, primitive.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1)}}, false)
+	c.mustRequest(m)
+	got := c.consume(queue("q"), nil).want("delayed")[0].Message
+	require.WithinDuration(t, time.UnixMilli(m.Expiration), time.UnixMilli(got.Expiration), 10*time.Minute)
+}
+
 func TestSchedulerManagement(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
