@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"baton/node/broker"
 	"baton/node/broker/jms"
 	"baton/node/protocol/stomp"
 	"baton/store/record"
@@ -36,9 +37,10 @@ type deliveryKey struct {
 }
 
 type delivery struct {
-	consumer *consumer
-	tag      uint64
-	content  uint64 // result of hashContent
+	consumer    *consumer
+	tag         uint64
+	content     uint64 // result of hashContent
+	redelivered bool
 }
 
 // newDeliveryKey returns a key without a consumer. Some clients escape the colons of a message ID once too
@@ -74,7 +76,8 @@ func hashContent(m *record.Message) uint64 {
 }
 
 // add records a delivery and returns the value of its message-id header.
-func (t *deliveryTable) add(co *consumer, tag uint64, m *record.Message) string {
+func (t *deliveryTable) add(co *consumer, d *broker.Delivery) string {
+	m := d.Message
 	id := stomp.ReceivedValue(co.version, m.ID)
 	key := co.deliveryKey(id)
 	content := hashContent(m)
@@ -88,7 +91,7 @@ func (t *deliveryTable) add(co *consumer, tag uint64, m *record.Message) string 
 		id += "#" + strconv.FormatUint(content, 36)
 		key = co.deliveryKey(id)
 	}
-	t.byKey[key] = append(list, delivery{co, tag, content})
+	t.byKey[key] = append(list, delivery{co, d.Tag, content, d.Redelivered})
 	t.size++
 	return id
 }

@@ -77,7 +77,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	}
 	messageID := m.ID
 	if c.deliveries != nil {
-		messageID = c.deliveries.add(c, d.Tag, d.Message)
+		messageID = c.deliveries.add(c, d)
 	}
 	b = stomp.AppendHeader(b, v, "message-id", messageID)
 	if v == stomp.V12 && d.Subscription.Mode() != broker.Auto {

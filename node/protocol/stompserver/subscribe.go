@@ -189,7 +189,8 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 		key = co.deliveryKey(key.messageID)
 	}
 	if d, ok := c.deliveries.find(key, co); ok {
-		err := do(d.consumer.sub, broker.Ref{Tag: d.tag}, tx, receipt)
+		sub := d.consumer.sub
+		err := do(sub, sub.RefByID(d.tag, d.redelivered), tx, receipt)
 		c.deliveries.prune(key)
 		c.deliveries.sweep()
 		return err

@@ -11,6 +11,7 @@ import (
 	"baton/cmd/clocktest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/protocol/stomp"
 	"baton/store/record"
 )
 
@@ -335,4 +336,38 @@ func TestTransactionFailsIfMessageWasMoved(t *testing.T) {
 	}
 	require.Zero(t, log.Depth("out"))
 	require.Equal(t, 1, log.Depth("in"))
+}
+
+// STOMP 1.1 acknowledges by message ID. The retry of a timed-out transaction therefore names the
+// redelivery, which follows the prefetched messages.
+func TestRetryAfterTimeoutDoesNotCoverPrefetchedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		l := servePipes(t, func(c *config) { c.Broker = log.Broker(t) })
+		c := l.dial(t)
+		c.connect("1.1")
+		c.publish("in", "1", "2", "3")
+		c.subscribe("in", "client")
+		got := c.wantBodies("1", "2", "3")
+		ack := func(f *stomp.Frame, headers ...string) {
+			c.frame("ACK", append(headers, "subscription:"+f.Get("subscription"), "message-id:"+f.Get("message-id"))...)
+		}
+		c.frame("BEGIN", "transaction:t")
+		ack(got[0], "transaction:t", "receipt:a")
+		c.wantReceipt("a")
+		clocktest.Advance(10*time.Minute + time.Second)
+		c.wantBodies("1")
+		c.frame("COMMIT", "transaction:t")
+		c.wantError("timed out")
+
+		c.frame("BEGIN", "transaction:retry")
+		ack(got[0], "transaction:retry")
+		c.frame("COMMIT", "transaction:retry", "receipt:c")
+		c.wantReceipt("c")
+		require.Equal(t, 2, log.Depth("in"))
+
+		ack(got[2], "receipt:rest")
+		c.wantReceipt("rest")
+		require.Zero(t, log.Depth("in"))
+	})
 }
