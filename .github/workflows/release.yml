@@ -33,6 +33,8 @@ jobs:
           check-latest: true
       - name: Build the files
         run: |
+          .ci/notes "$GITHUB_REF_NAME" >"$RUNNER_TEMP/notes.md"
+          export IMAGE_REPOSITORY=ghcr.io/${GITHUB_REPOSITORY,,}
           SOURCE_URL=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY .ci/release "$RUNNER_TEMP/release"
           if [ ! -e "$RUNNER_TEMP/release/baton_${GITHUB_REF_NAME#v}_amd64.deb" ]; then
             echo "Go did not derive the version from $GITHUB_REF_NAME. Use one tag of the form v0.1.0 or v0.1.0-rc.1."
@@ -44,11 +46,11 @@ jobs:
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           for arch in amd64 arm64; do
             docker load -i "$RUNNER_TEMP/release/baton_${GITHUB_REF_NAME#v}_image_$arch.tar.gz"
-            docker tag "baton:$GITHUB_REF_NAME" "$image-$arch"
+            docker tag "$image" "$image-$arch"
             docker push "$image-$arch"
           done
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
       - name: Publish the files
         run: >-
-          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file "$RUNNER_TEMP/notes.md"
           --prerelease=${{ contains(github.ref_name, '-') }} "$RUNNER_TEMP"/release/*

@@ -37,10 +37,14 @@ func readBuildInfo() (b buildInfo) {
 // Version returns the module version of the binary, or devel-COMMIT for a development build.
 func Version() string { return readBuildInfo().version }
 
+// imageRepository is the name of the container image without its tag. .ci/release sets it with the linker to
+// the repository that publishes the image.
+var imageRepository = "baton"
+
 // ImageName returns the default name of the container image. The tag is the version, without the
 // characters that a tag cannot have.
 func ImageName() string {
-	return "baton:" + strings.NewReplacer("+", "-", "(", "", ")", "").Replace(Version())
+	return imageRepository + ":" + strings.NewReplacer("+", "-", "(", "", ")", "").Replace(Version())
 }
 
 // VersionCommand returns the command "version".
