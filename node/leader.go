@@ -205,7 +205,11 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 	n := l.n
 	return broker.Config{
 		Proposer: l, Index: func() broker.Index { return n.store.Index() }, Messages: n.store,
-		IDPrefix: name + "-", Policies: n.cfg.destinationPolicies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
+		IDPrefix:              name + "-",
+		Policies:              n.cfg.destinationPolicies(),
+		StoreBytes:            n.cfg.StoreLimit,
+		Limits:                n.cfg.Limits.Broker,
+		Logger:                n.cfg.Logger,
 		CronZone:              n.cfg.CronTimeZone,
 		DecodedBodyMax:        int(n.cfg.Limits.Body),
 		OnSubscriptionExpired: l.reportExpiredSubscription,

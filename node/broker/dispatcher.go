@@ -53,7 +53,12 @@ const (
 // newDispatcher returns an active dispatcher. memory is nil for a persistent queue.
 func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory, r role) *dispatcher {
 	d := &dispatcher{b: b, name: name, policy: p, role: r}
-	d.queue = queue.New(queue.Config{Name: name, IndexBudget: b.selectorMemory.Indexes(), SkipBudget: &b.skipped, Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
+	d.queue = queue.New(queue.Config{
+		Name:        name,
+		IndexBudget: b.selectorMemory.Indexes(),
+		SkipBudget:  &b.skipped,
+		Policy:      &d.policy,
+		DeadLetters: name == p.DeadLetter.Queue,
 		GroupBudget: &b.groups, Window: b.cfg.Window, CloneBody: b.cloner.Clone, Cache: &b.cached, CacheMax: b.cfg.CacheQueue, Memory: memory})
 	return d
 }

@@ -32,7 +32,11 @@ func (b *Broker) createFeatures() {
 	b.topicStats = topicstats.NewTable(cfg.Now, b.directory)
 	b.temporaries = temporary.NewTable(b.term, b.directory, b.openTemporary, cfg.Temporaries)
 	b.idle = idle.NewRemover(b.term, cfg.Policies, queues)
-	b.durables = durable.Load(b.term, durable.Config{Routes: cfg.Routes, Policies: cfg.Policies, Max: cfg.Durables, OnExpired: cfg.OnSubscriptionExpired,
+	b.durables = durable.Load(b.term, durable.Config{
+		Routes:         cfg.Routes,
+		Policies:       cfg.Policies,
+		Max:            cfg.Durables,
+		OnExpired:      cfg.OnSubscriptionExpired,
 		SelectorMemory: b.selectorMemory}, queues, b.directory, b.idle)
 	b.monitor = management.NewMonitor(b.term, queues)
 	b.deadLetters = deadletter.NewMover(b.term, deadletter.Config{

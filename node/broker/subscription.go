@@ -168,7 +168,11 @@ func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *que
 	p := &queueConsumer{sub: sub, of: of, binding: where}
 	p.c = queue.Consumer{Data: p, Options: queue.Options{Name: cmp.Or(sub.clientName, sub.clientAddress), Credit: p, SharedPrefetch: of != nil,
 		Prefetch: int(sub.prefetch.Load()), AckWindow: sub.b.cfg.AckWindow, IgnoreGroups: !where.filters,
-		Cumulative: sub.mode == Cumulative, Priority: o.Priority, Exclusive: o.Exclusive, Selective: o.Selector != nil && where.filters, Filter: o.Selector.Filter(),
+		Cumulative:   sub.mode == Cumulative,
+		Priority:     o.Priority,
+		Exclusive:    o.Exclusive,
+		Selective:    o.Selector != nil && where.filters,
+		Filter:       o.Selector.Filter(),
 		ChargeFilter: of != nil}}
 	return p
 }

@@ -34,8 +34,10 @@ var pluginBeans = []Entry{
 	),
 	converted("discardingDLQBrokerPlugin", "dead-letter.discard").with(
 		converted("dropAll dropOnly", "The destinations that discard dead letters. In dropOnly, only names and the suffix \\..* are supported."),
-		warning("dropTemporaryQueues", "Baton keeps the dead letters of temporary queues. Purge them, or set dead-letter.expiry.").unless("false"),
-		warning("dropTemporaryTopics", "Baton never dead-letters the messages of a temporary topic. Use a queue to keep them.").unless("true"),
+		warning("dropTemporaryQueues",
+			"Baton keeps the dead letters of temporary queues. Purge them, or set dead-letter.expiry.").unless("false"),
+		warning("dropTemporaryTopics",
+			"Baton never dead-letters the messages of a temporary topic. Use a queue to keep them.").unless("true"),
 		notNeeded("reportInterval", "Baton counts discarded messages in its metrics."),
 	),
 	warning("loggingBrokerPlugin", "Baton does not log each operation of a client. Use baton trace, baton client list and the audit log."),

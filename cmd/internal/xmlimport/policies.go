@@ -15,8 +15,10 @@ const (
 	queuesOnDisk  = "Baton keeps queues on disk, and limits the memory of all topics with topic-memory."
 	someAdvisory  = "Baton does not send this advisory. Use an alarm in the destination's rule, or the metrics."
 	otherKind     = "ActiveMQ applies this setting only to the other kind of destination."
-	noRetroactive = "Baton keeps no messages for retroactive consumers, so a new subscriber receives only later messages. Use a durable subscription or a virtual topic."
-	noSpooling    = "Baton keeps the backlog of a non-durable topic subscriber in memory, whereas ActiveMQ can write it to disk. Producers wait when one backlog reaches a quarter of topic-memory. " +
+	noRetroactive = "Baton keeps no messages for retroactive consumers, so a new subscriber receives only later messages. " +
+		"Use a durable subscription or a virtual topic."
+	noSpooling = "Baton keeps the backlog of a non-durable topic subscriber in memory, whereas ActiveMQ can write it to disk. " +
+		"Producers wait when one backlog reaches a quarter of topic-memory. " +
 		"To drop messages instead, set slow-subscriber.action to drop-oldest."
 )
 

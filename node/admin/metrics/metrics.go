@@ -63,22 +63,24 @@ var (
 	rejectedConnections = newDesc("client_connections_refused_total", "Total number of client connections rejected by a connection limit since this node became leader.")
 	slowBlocked         = newDesc("topic_blocked_producers", "Number of producers blocked by a slow topic subscriber.")
 	slowEvicted         = newDesc("topic_subscribers_disconnected_total", "Total number of slow topic subscribers disconnected by policy since this node became leader.")
-	clientBytes         = newDesc("client_memory_bytes", "Memory used for clients in bytes, by use: connections, bodies, transactions, outputs, topics, proposals, waiting or selectors.", "use")
-	evaluations         = newDesc("selector_evaluations_total", "Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
-	counter             = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, consumed, acked (consumed or otherwise removed), receipts, dropped, or unrouted (dropped by a forward-only route).", "event")
-	commits             = newDesc("store_events_total", "Total number of write-ahead log operations, by event: batch, flush or commit.", "event")
-	commitTime          = newDesc("commit_seconds", "Recent commit latency in seconds, from proposal to commit, by quantile. Reported by the leader only, after its first commit.", "quantile")
-	storeBytes          = newDesc("store_bytes", "Size of the data directory in bytes.")
-	logDropped          = newDesc("log_lines_dropped_total", "Total number of log lines dropped because the log output was too slow.")
-	certificate         = newDesc("certificate_expiry_seconds", "Expiry time of the certificate that expires first in this node's chain, in Unix seconds. The position is leaf, intermediate or root.", "file", "position", "subject")
-	diskSize            = newDesc("disk_size_bytes", "Size of the data directory's file system in bytes.")
-	buildInfo           = newDesc("build_info", "Always 1. The version label contains the Baton version of this node.", "version")
-	settingsHash        = newDesc("settings_hash", "Hash of the settings and the users that should be equal on all nodes.")
-	clock               = newDesc("time_seconds", "Current time on this node in Unix seconds. Message expiry and schedules use the leader's clock.")
-	replicas            = newDesc("replicas", "Number of members in the cluster.")
-	replicasInSync      = newDesc("replicas_in_sync", "Number of in-sync replicas, including the leader. Always 0 on followers.")
-	problems            = newDesc("problems", "Number of problems that this node can see, by kind and severity. Only the leader reports the problems of followers, destinations and transactions.", "kind", "severity")
-	diskFree            = newDesc("disk_free_bytes", "Free space on the data directory's file system in bytes.")
+	clientBytes         = newDesc("client_memory_bytes",
+		"Memory used for clients in bytes, by use: connections, bodies, transactions, outputs, topics, proposals, waiting or selectors.",
+		"use")
+	evaluations    = newDesc("selector_evaluations_total", "Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
+	counter        = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, consumed, acked (consumed or otherwise removed), receipts, dropped, or unrouted (dropped by a forward-only route).", "event")
+	commits        = newDesc("store_events_total", "Total number of write-ahead log operations, by event: batch, flush or commit.", "event")
+	commitTime     = newDesc("commit_seconds", "Recent commit latency in seconds, from proposal to commit, by quantile. Reported by the leader only, after its first commit.", "quantile")
+	storeBytes     = newDesc("store_bytes", "Size of the data directory in bytes.")
+	logDropped     = newDesc("log_lines_dropped_total", "Total number of log lines dropped because the log output was too slow.")
+	certificate    = newDesc("certificate_expiry_seconds", "Expiry time of the certificate that expires first in this node's chain, in Unix seconds. The position is leaf, intermediate or root.", "file", "position", "subject")
+	diskSize       = newDesc("disk_size_bytes", "Size of the data directory's file system in bytes.")
+	buildInfo      = newDesc("build_info", "Always 1. The version label contains the Baton version of this node.", "version")
+	settingsHash   = newDesc("settings_hash", "Hash of the settings and the users that should be equal on all nodes.")
+	clock          = newDesc("time_seconds", "Current time on this node in Unix seconds. Message expiry and schedules use the leader's clock.")
+	replicas       = newDesc("replicas", "Number of members in the cluster.")
+	replicasInSync = newDesc("replicas_in_sync", "Number of in-sync replicas, including the leader. Always 0 on followers.")
+	problems       = newDesc("problems", "Number of problems that this node can see, by kind and severity. Only the leader reports the problems of followers, destinations and transactions.", "kind", "severity")
+	diskFree       = newDesc("disk_free_bytes", "Free space on the data directory's file system in bytes.")
 )
 
 // Describe sends no descriptors, because the queues and followers change at run time. Prometheus
@@ -124,7 +126,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	count(slowEvicted, s.Clients.EvictedSubscribers)
 	count(evaluations, s.Clients.SelectorEvaluations)
 	m := s.Clients.Memory
-	for use, v := range map[string]int64{"connections": m.Connections, "bodies": m.Bodies, "transactions": m.Transactions, "outputs": m.Outputs, "topics": m.Topics, "proposals": m.Proposals, "waiting": m.Waiting, "selectors": m.Selectors} {
+	for use, v := range memoryByUse(m) {
 		gauge(clientBytes, float64(v), use)
 	}
 	for event, v := range map[string]uint64{"enqueued": s.Counters.Enqueued, "acked": s.Counters.Acked, "consumed": s.Counters.Consumed,
@@ -186,4 +188,18 @@ func boolToFloat(b bool) float64 {
 		return 1
 	}
 	return 0
+}
+
+// memoryByUse returns the bytes for each value of the label "use".
+func memoryByUse(m adminapi.ClientMemory) map[string]int64 {
+	return map[string]int64{
+		"connections":  m.Connections,
+		"bodies":       m.Bodies,
+		"transactions": m.Transactions,
+		"outputs":      m.Outputs,
+		"topics":       m.Topics,
+		"proposals":    m.Proposals,
+		"waiting":      m.Waiting,
+		"selectors":    m.Selectors,
+	}
 }

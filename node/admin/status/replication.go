@@ -76,8 +76,15 @@ func discountLostData(s *adminapi.Status, snap group.Snapshot) {
 func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
 	return adminapi.Clients{Connections: s.Connections, Revision: s.Revision, Subscriptions: b.Subscriptions, Refused: s.Refused, Dropped: b.Dropped, Unrouted: b.Unrouted,
 		BlockedBySubscribers: b.BlockedBySubscribers, EvictedSubscribers: b.EvictedSubscribers, SelectorEvaluations: b.SelectorEvaluations, Memory: adminapi.ClientMemory{
-			Connections: b.ConnectionBytes,
-			Bodies:      s.BodyBytes, Transactions: b.TransactionBytes, Outputs: s.OutputBytes, Topics: b.MemoryBytes, Proposals: b.ProposalBytes, Waiting: b.WaitingBytes, Selectors: b.SelectorBytes}}
+			Connections:  b.ConnectionBytes,
+			Bodies:       s.BodyBytes,
+			Transactions: b.TransactionBytes,
+			Outputs:      s.OutputBytes,
+			Topics:       b.MemoryBytes,
+			Proposals:    b.ProposalBytes,
+			Waiting:      b.WaitingBytes,
+			Selectors:    b.SelectorBytes,
+		}}
 }
 
 func followerStatus(f repl.FollowerStatus) adminapi.Follower {

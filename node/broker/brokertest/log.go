@@ -81,7 +81,13 @@ func Policies(change func(*policy.Policy)) policy.Table {
 func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broker {
 	l.apply.Lock()
 	defer l.apply.Unlock()
-	cfg := broker.Config{Proposer: l, Index: func() broker.Index { return l }, Messages: l, IDPrefix: fmt.Sprintf("test-%019d-", epochs.Add(1)), ClusterID: l.clusterID}
+	cfg := broker.Config{
+		Proposer:  l,
+		Index:     func() broker.Index { return l },
+		Messages:  l,
+		IDPrefix:  fmt.Sprintf("test-%019d-", epochs.Add(1)),
+		ClusterID: l.clusterID,
+	}
 	cfg.Policies = Policies(func(p *policy.Policy) { p.Redelivery.Delay = 0 })
 	for _, f := range change {
 		f(&cfg)

@@ -221,7 +221,9 @@ func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector)
 					"use fewer topics or levels", brokererr.ErrDestination, c.table.cfg.Max-n, added)
 		}
 		if added > 0 && n >= c.table.cfg.Max {
-			return nil, limit.Errorf("--max-durable-subscriptions", "%w: the cluster already has the maximum of %d durable subscriptions; remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, n)
+			return nil, limit.Errorf("--max-durable-subscriptions",
+				"%w: the cluster already has the maximum of %d durable subscriptions; "+
+					"remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, n)
 		}
 		if d == nil {
 			err := c.table.queues.CheckRoom(queueName(&want, 0))

@@ -62,7 +62,12 @@ type consumerSelector struct {
 
 // loadSelectors builds the table from the stored selectors and subscriptions.
 func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscription, l *selectorLoader) *selectorTable {
-	t := &selectorTable{term: tm, memory: l.budget, writes: worklist.New[*consumerSelector](), inherited: map[selectorKey][]*consumerSelector{}}
+	t := &selectorTable{
+		term:      tm,
+		memory:    l.budget,
+		writes:    worklist.New[*consumerSelector](),
+		inherited: map[selectorKey][]*consumerSelector{},
+	}
 	inherit := func(x *consumerSelector) {
 		t.byQueue.Add(x.queue, x, x.selector)
 		t.inherited[x.selectorKey] = append(t.inherited[x.selectorKey], x)

@@ -235,7 +235,7 @@ func setBodyPreview(out *adminapi.Message, p jms.Preview, limit int) {
 // escapesMax is the number of escapes above which a text is returned in base64. Each escape has six bytes.
 const escapesMax = 3 << 20
 
-// countJSONEscapes returns the number of ASCII characters that package json writes as \uXXXX.
+// countJSONEscapes returns the number of ASCII characters that package json writes as Unicode escapes.
 func countJSONEscapes(text []byte) (n int) {
 	for _, c := range text {
 		isControl := c < ' ' && c != '\n' && c != '\r' && c != '\t'

@@ -89,7 +89,11 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 	x.Password, x.ClientIP, x.BrokerPath = "", "", nil
 	c.client, c.connected = x, time.Now()
 	if x.FailoverReconnect {
-		c.replay = replayTracker{remaining: c.Config().Broker.Limits().Transactions, open: map[openwire.TransactionID]*replayedTx{}, numbers: map[int32]uint64{}}
+		c.replay = replayTracker{
+			remaining: c.Config().Broker.Limits().Transactions,
+			open:      map[openwire.TransactionID]*replayedTx{},
+			numbers:   map[int32]uint64{},
+		}
 	}
 	c.Session.JMS.OnExpiry(func(why error) { c.Evict(why.Error()) }) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
 	c.Session.JMS.SetProcess(c.processID())

@@ -161,7 +161,8 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 			continue
 		}
 		switch h.Name {
-		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "transaction", deliveryCount, scheduler.HeaderJob, jms.Header,
+		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "transaction",
+			deliveryCount, scheduler.HeaderJob, jms.Header,
 			stomp.HeaderInherited,
 			broker.HeaderOriginalDestination: // a forged original destination would let a dead-letter retry bypass authorization
 		case jms.PropertyUser: // ActiveMQ also removes this header, but a shovel copies it from a JMS message
