@@ -34,7 +34,8 @@ that of a load balancer, and does not change the node's addresses. --address mov
 the node. A new node gets the extra names that all other nodes have.
 
 A new NAME gets a user certificate, or a node certificate with --address. Only nodes
-get the ZooKeeper password.
+get the ZooKeeper password. The name zookeeper renews the certificates of the
+ZooKeeper servers.
 
 Earlier certificates of NAME stay valid. If one leaks, use baton cert revoke.`,
 		Example: "  baton cert issue prod n1\n" +
@@ -69,6 +70,9 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	if err != nil {
 		return err
 	}
+	if id == zooKeeperName && !usesZooKeeperTLS(dir) {
+		return runQuorumCertIssue(cmd, dir, names, life)
+	}
 	own := filepath.Join(dir, id)
 	h, err := readHolder(dir, id)
 	if err != nil {
@@ -93,10 +97,17 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	if err != nil {
 		return err
 	}
+	note := ""
+	if kind == certs.Server {
+		expiry, err := issueQuorumCertificate(dir, life)
+		if err != nil {
+			return err
+		}
+		note = describeQuorumCertificate(dir, expiry)
+	}
 	if err := issueCertificate(own, a, kind, cmp.Or(h.operator, id), hosts, life); err != nil {
 		return err
 	}
-	note := ""
 	switch {
 	case kind == certs.User:
 		note, err = writeUserSettings(dir, id)

@@ -35,17 +35,7 @@ const (
 	firstUser    = "app"
 
 	defaultDataDir = "/var/lib/baton"
-	zooKeeperName  = "zookeeper" // directory of TLS files shared by all ZooKeeper servers
 )
-
-// zooKeeperSettings holds the zoo.cfg lines that enable TLS.
-const zooKeeperSettings = `secureClientPort=2281
-serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
-ssl.keyStore.location=/etc/zookeeper/tls/server.pem
-ssl.keyStore.type=PEM
-ssl.trustStore.location=/etc/zookeeper/tls/ca.crt
-ssl.trustStore.type=PEM
-`
 
 // clusterPlan describes the cluster that baton cluster init creates.
 type clusterPlan struct {
@@ -75,9 +65,9 @@ func InitCommand() *cobra.Command {
 		Use:   "init NAME",
 		Short: "Create the certificates and configuration of a new cluster",
 		Long: `Create the directory NAME with everything that a secure cluster needs: a
-subdirectory for each node, with its certificate and configuration, and one for
-operators. The command also creates the context NAME, and prints the steps to
-start the nodes.
+subdirectory for each node, with its certificate and configuration, one for
+operators, and one for the ZooKeeper servers. The command also creates the context
+NAME, and prints the steps to start the nodes.
 
 NAME/ca.key can issue certificates for any node or user. Only baton cert issue
 needs it, so keep it off the cluster's machines. The command creates a new CA,
@@ -263,9 +253,13 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority) error {
 			return err
 		}
 	}
+	_, err = issueQuorumCertificate(dir, certs.Lifetime)
+	if err != nil {
+		return err
+	}
 	if p.zkTLS {
 		own := filepath.Join(dir, zooKeeperName)
-		err = errors.Join(err, issueCertificate(own, a, certs.Server, zooKeeperName, mergeNames(p.zkHosts()), certs.Lifetime), writePrivateFile(own, "tls.cfg", []byte(zooKeeperSettings)))
+		err = issueCertificate(own, a, certs.Server, zooKeeperName, mergeNames(p.zkHosts()), certs.Lifetime)
 	}
 	own := filepath.Join(dir, operatorName)
 	return errors.Join(err, issueCertificate(own, a, certs.User, p.operator, nil, certs.Lifetime),
@@ -360,9 +354,6 @@ func (p *clusterPlan) printSteps(out io.Writer, contextDir string, err error) er
 	}
 	p.printStartCommands(out)
 	p.printClientSettings(out)
-	if p.zkTLS {
-		fmt.Fprintf(out, "\nCopy %s to /etc/zookeeper/tls on each ZooKeeper server, and append its tls.cfg to zoo.cfg.\n", filepath.Join(p.name, zooKeeperName))
-	}
 	if err != nil {
 		fmt.Fprintf(out, "\nThe context could not be saved: %v\nTo create it manually, copy %s to %s\n", err, filepath.Join(p.name, operatorName), contextDir)
 		return nil
@@ -374,6 +365,13 @@ func (p *clusterPlan) printSteps(out io.Writer, contextDir string, err error) er
 	_, err = fmt.Fprintf(out, "\nThe context is saved in %s. To use it on another machine, copy %s to the same place there.\n"+
 		"Check the cluster:\n\n  %s\n", contextDir, filepath.Join(p.name, operatorName), status)
 	return err
+}
+
+// printZooKeeperSteps prints what a new ensemble and an existing ensemble need.
+func (p *clusterPlan) printZooKeeperSteps(out io.Writer) {
+	fmt.Fprintf(out, "\nFor a new ZooKeeper ensemble, generate zoo.cfg and follow its first lines:\n\n"+
+		"  baton deploy zookeeper --cluster %s >zoo.cfg\n\n"+
+		"Do not replace the configuration or the certificates of an ensemble that is in use.\n", p.name)
 }
 
 func (p *clusterPlan) printStartCommands(out io.Writer) {
@@ -388,6 +386,7 @@ func (p *clusterPlan) printStartCommands(out io.Writer) {
 		fmt.Fprintf(out, "\nGenerate the Kubernetes manifests, and run the commands in their first lines:\n\n  baton deploy k8s --cluster %s >baton.k8s.yaml\n", p.name)
 		return
 	}
+	p.printZooKeeperSteps(out)
 	fmt.Fprint(out, "\nCopy each node's directory to its host, and start the node:\n\n")
 	for _, m := range p.members {
 		host := m.address

@@ -114,7 +114,7 @@ func readHolder(dir, id string) (h holder, err error) {
 				h.addresses = append(h.addresses, host)
 			}
 		}
-	} else if _, err := os.Stat(filepath.Join(own, "tls.cfg")); err == nil && id == zooKeeperName {
+	} else if id == zooKeeperName {
 		h.kind = certs.Server
 		h.addresses = readZooKeeperHosts(dir)
 	}
