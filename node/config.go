@@ -224,8 +224,8 @@ func (c Config) Validate() error {
 			bad("--zk: %w", err)
 		}
 	}
-	if !strings.HasPrefix(c.ZKPath, "/") || c.ZKPath == "/" || strings.HasSuffix(c.ZKPath, "/") || strings.Contains(c.ZKPath, "//") {
-		bad("invalid --zk-path %q: the path must start with / and must not end with /, for example /baton", c.ZKPath)
+	if err := CheckZKPath(c.ZKPath); err != nil {
+		bad("%w", err)
 	}
 	if c.Replicas < 1 || c.Replicas > election.MaxReplicas {
 		bad("invalid --replicas %d: the cluster size must be from 1 to 99 (usually 3)", c.Replicas)
@@ -289,4 +289,13 @@ func (cfg Config) dialedZKServers() []string {
 		servers = append(servers, cmp.Or(cfg.ZKVia[server], server))
 	}
 	return servers
+}
+
+// CheckZKPath returns an error unless path is a valid ZooKeeper path for a cluster.
+func CheckZKPath(path string) error {
+	if !strings.HasPrefix(path, "/") || strings.HasSuffix(path, "/") || strings.Contains(path, "//") {
+		return fmt.Errorf("invalid --zk-path %q: the path must start with / and must not end with /, "+
+			"for example /baton", path)
+	}
+	return nil
 }

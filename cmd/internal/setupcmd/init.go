@@ -61,6 +61,7 @@ type clusterPlan struct {
 // InitCommand returns the command "cluster init".
 func InitCommand() *cobra.Command {
 	var p clusterPlan
+	var update bool
 	c := &cobra.Command{
 		Use:   "init NAME",
 		Short: "Create the certificates and configuration of a new cluster",
@@ -83,12 +84,20 @@ and 127.0.0.3. Each node then gets its own subdirectory of --data-dir. If anothe
 broker uses the ports, add --port-offset.
 
 An address of the form NAME.NAMESPACE.svc is a Kubernetes Service. The certificate is
-then also valid for NAME, NAME.NAMESPACE and NAME.NAMESPACE.svc.cluster.local.`,
+then also valid for NAME, NAME.NAMESPACE and NAME.NAMESPACE.svc.cluster.local.
+
+With --update, the command writes --zk and --zk-path to every configuration file in
+the existing directory NAME, and to the saved contexts of that cluster. A server
+without a port gets the port of the current servers. Running nodes are not changed.`,
 		Example: "  baton cluster init prod --nodes n1=mq1,n2=mq2,n3=mq3 --zk zk1,zk2,zk3\n" +
 			"  baton cluster init prod --nodes n1=mq1 --zk zk1 --san mq.example.com\n" +
-			"  baton cluster init prod --from imported --nodes n1=mq1,n2=mq2,n3=mq3",
+			"  baton cluster init prod --from imported --nodes n1=mq1,n2=mq2,n3=mq3\n" +
+			"  baton cluster init prod --update --zk zk1,zk2,zk4  # zk4 replaces zk3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.name = args[0]
+			if update {
+				return p.update(cmd)
+			}
 			return p.run(cmd)
 		},
 	}
@@ -102,7 +111,8 @@ then also valid for NAME, NAME.NAMESPACE and NAME.NAMESPACE.svc.cluster.local.`,
 	c.Flags().Var(&p.sans, "san", "extra host `name`, wildcard name or IP address for every node certificate, such as that of a load balancer; repeatable")
 	c.Flags().StringVar(&p.caCert, "ca-cert", "", "PEM `file` with the certificates of an existing CA and its issuers, up to the root")
 	c.Flags().StringVar(&p.caKey, "ca-key", "", "PEM `file` with the private key of the CA in --ca-cert; it is copied to NAME/ca.key")
-	for _, name := range []string{"ca-cert", "ca-key", "san", "nodes", "zk", "zk-path", "zk-tls", "data-dir", "from", "port-offset"} {
+	c.Flags().BoolVar(&update, "update", false, "change --zk or --zk-path of the existing cluster directory NAME")
+	for _, name := range []string{"update", "ca-cert", "ca-key", "san", "nodes", "zk", "zk-path", "zk-tls", "data-dir", "from", "port-offset"} {
 		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // ignore the environment, which describes an existing cluster
 	}
 	return cli.AddOutputFlag(c)
@@ -169,11 +179,12 @@ func (p *clusterPlan) resolveSettings(flags *pflag.FlagSet) (err error) {
 
 // run creates the cluster directory atomically, saves the context and prints the next steps.
 func (p *clusterPlan) run(cmd *cobra.Command) error {
+	if _, err := os.Lstat(p.name); err == nil {
+		return cli.UsageError("%s already exists, and nothing was changed: choose another name, "+
+			"renew certificates with baton cert issue, or change --zk or --zk-path with --update", p.name)
+	}
 	if err := p.resolveSettings(cmd.Flags()); err != nil {
 		return err
-	}
-	if _, err := os.Lstat(p.name); err == nil {
-		return cli.UsageError("%s already exists, and nothing was changed: choose another name, or renew certificates with baton cert issue", p.name)
 	}
 	a, err := p.loadAuthority()
 	if err != nil {
