@@ -45,7 +45,7 @@ func TestBackupAndRestore(t *testing.T) {
 	baton(t, "", "backup", "restore", file+".cut", "--data-dir", filepath.Join(dir, "n1")).refused(t, 1, "the backup is incomplete")
 	o = baton(t, "", "backup", "restore", file, "--id", "n1", "--data-dir", filepath.Join(dir, "n1"))
 	require.Zero(t, o.code, o.stderr)
-	require.Contains(t, o.stdout, "baton member add ID2 ID3 --zk")
+	require.Contains(t, o.stdout, "Node n1 is the only member of the new cluster")
 	baton(t, "", "backup", "restore", file, "--id", "n1", "--data-dir", filepath.Join(dir, "n1")).refused(t, 1, "is not empty")
 	stranger := os.DirFS(filepath.Join(c.DataDir(), "n2"))
 	c = launch(t, func(cfg *cluster.Config) { cfg.DataDir = dir })

@@ -127,9 +127,12 @@ func restoreCommand() *cobra.Command {
 		Use:   "restore FILE",
 		Short: "Create a new cluster from a backup",
 		Long: `Create the data directory of the first member of a new cluster from a backup. The
-command never overwrites data. It prints the remaining steps: start that node
-under an unused --zk-path, start the other nodes with empty data directories, and
-add them with baton member add.
+command never overwrites data.
+
+Afterwards, give all nodes a ZooKeeper path that no cluster has used, for example with
+baton cluster init --update --zk-path. Start the restored node, start the other nodes
+with empty data directories, and add them with baton member add. To run the restored
+node alone, start it with --replicas 1.
 
 If FILE is -, the backup is read from standard input. If the backup is truncated
 or corrupt, the command fails and leaves no files.
@@ -156,7 +159,10 @@ Nodes of the old cluster cannot join the new one.`,
 			if err != nil {
 				return err
 			}
-			return cli.Printf(cmd, map[string]any{"node": id, "data_dir": dir, "cluster_id": m.ClusterID}, "%s", restoreSteps(dir, id, m.ClusterID))
+			result := map[string]any{"node": id, "data_dir": dir, "cluster_id": m.ClusterID}
+			return cli.Printf(cmd, result, "Restored the backup to %s. Node %s is the only member of the new cluster %s.\n"+
+				"Start the nodes with a zk-path that no cluster has used. Then add the others with baton member add.\n",
+				dir, id, m.ClusterID)
 		},
 	}
 	c.Flags().StringVar(&dir, "data-dir", "", "data `directory` of the node; must be empty or not exist (required)")
@@ -183,22 +189,4 @@ func restoreFile(cmd *cobra.Command, name, dir, id string) (m store.Meta, err er
 		return m, err
 	}
 	return m, fmt.Errorf("cannot restore %w", err)
-}
-
-// restoreSteps returns the procedure that turns a restored node into a cluster of three.
-func restoreSteps(dir, id, clusterID string) string {
-	where := fmt.Sprintf("--zk ZOOKEEPER --zk-path /%.15s", clusterID)
-	return fmt.Sprintf(`Restored the backup to %[1]s. Node %[2]s is the only member of the new cluster %[3]s.
-To run the cluster with three members (replace ZOOKEEPER, ID2, ID3 and EMPTY_DIR, and add your usual flags):
-  1. Start the restored node under a --zk-path that no cluster uses:
-       baton node run --id %[2]s --data-dir %[1]s %[4]s
-  2. Start two nodes with empty data directories:
-       baton node run --id ID2 --data-dir EMPTY_DIR %[4]s
-       baton node run --id ID3 --data-dir EMPTY_DIR %[4]s
-  3. Add the two nodes as members. Until then, messages are stored on %[2]s only:
-       baton member add ID2 ID3 %[4]s
-  4. Check that the cluster is healthy, and then connect the clients:
-       baton status %[4]s
-To run a single node instead, do only step 1, with --replicas 1.
-`, dir, id, clusterID, where)
 }
