@@ -16,7 +16,6 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
-	"baton/node/sleep"
 	"baton/store/durable"
 	"baton/zkclient"
 )
@@ -25,7 +24,7 @@ const rotateZKPassword = "baton cluster rotate-zk-password"
 
 // RotateZKPasswordCommand returns the command "cluster rotate-zk-password".
 func RotateZKPasswordCommand() *cobra.Command {
-	r := passwordRotation{OperatorFlags: cli.OperatorFlags{Target: cli.Target{FindPeers: true}}}
+	r := passwordRotation{rotation: newRotation("the ZooKeeper password")}
 	var finish bool
 	c := &cobra.Command{
 		Use:   "rotate-zk-password DIR",
@@ -62,26 +61,11 @@ zk.secret from the directories of nodes that are not members.`,
 
 // passwordRotation is one step of a ZooKeeper password rotation. The password files hold all state.
 type passwordRotation struct {
-	cli.OperatorFlags
-	dir       string
-	cluster   cli.Cluster
+	rotation
 	files     []string           // password files of the members
 	exposed   bool               // an obsolete file contains the newest password
 	obsolete  []string           // password files of other nodes
 	passwords zkclient.Passwords // content of the members' files; the longest if a step was interrupted
-}
-
-// discover updates r.cluster. It fails without a leader, because only the leader changes ACLs.
-func (r *passwordRotation) discover(ctx context.Context) error {
-	d, err := r.Discover(ctx)
-	if err != nil {
-		return err
-	}
-	if _, ok := d.Leader(); !ok || d.Snapshot.Cluster == nil {
-		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot rotate the ZooKeeper password: %s; see baton status", cmp.Or(d.Outage(), "the membership is unknown")))
-	}
-	r.cluster = d
-	return nil
 }
 
 // load reads the membership and the password files.
@@ -152,20 +136,13 @@ func (r *passwordRotation) start(cmd *cobra.Command) error {
 // finish removes the old password from the files. If they have only one password, it verifies that
 // the rotation is complete.
 func (r *passwordRotation) finish(cmd *cobra.Command) error {
-	ctx, user, final := cmd.Context(), r.passwords.Users()[0], len(r.passwords) == 1
+	user, final := r.passwords.Users()[0], len(r.passwords) == 1
 	if r.exposed || final && !strings.HasPrefix(user, "baton-") {
 		return fmt.Errorf("the files contain no new password that only members have: run %s %s first", rotateZKPassword, r.dir)
 	}
-	reported := ""
-	for waiting := r.waitingFor(user, final); waiting != ""; waiting = r.waitingFor(user, final) {
-		if waiting != reported {
-			reported = waiting
-			fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
-		}
-		if !sleep.For(ctx, pollInterval) {
-			return cli.Exit(cli.ExitInterrupted, fmt.Errorf("the rotation is not complete: stopped while waiting %s; run the command again to continue", waiting))
-		}
-		_ = r.discover(ctx) // during a failover, the previous view remains and the wait continues
+	err := r.await(cmd, func() string { return r.waitingFor(user, final) })
+	if err != nil {
+		return err
 	}
 	if !final {
 		r.passwords = r.passwords[:1]
@@ -183,12 +160,7 @@ func (r *passwordRotation) finish(cmd *cobra.Command) error {
 // they must have no other password. Otherwise it describes what is missing.
 func (r *passwordRotation) waitingFor(user string, only bool) string {
 	has := func(users []string) bool { return len(users) > 0 && users[0] == user && (!only || len(users) == 1) }
-	var behind []string
-	for _, m := range listMembers(r.cluster) {
-		if n, _ := r.cluster.Node(m.Node); m.Reachable && !has(authOf(n).Users) {
-			behind = append(behind, m.Node)
-		}
-	}
+	behind := r.membersWhere(func(m member, n cli.Node) bool { return m.Reachable && !has(authOf(n).Users) })
 	leader, _ := r.cluster.Leader()
 	switch a := authOf(leader); {
 	case len(behind) > 0:
@@ -206,13 +178,7 @@ func authOf(n cli.Node) adminapi.ZooKeeperAuth {
 }
 
 func (r *passwordRotation) unreachableMembers() []string {
-	down := []string{}
-	for _, m := range listMembers(r.cluster) {
-		if !m.Reachable {
-			down = append(down, m.Node)
-		}
-	}
-	return down
+	return r.membersWhere(func(m member, _ cli.Node) bool { return !m.Reachable })
 }
 
 // writeFiles writes r.passwords to the members' files, deletes the obsolete files, and prints the

@@ -1,0 +1,77 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/sleep"
+)
+
+// A rotation replaces a credential in steps. Each step changes files in the cluster directory, and the
+// operator copies them to the hosts. The next step first waits until the nodes report those files.
+type rotation struct {
+	cli.OperatorFlags
+	credential string // name in messages, such as "the ZooKeeper password"
+	dir        string // cluster directory
+	cluster    cli.Cluster
+}
+
+func newRotation(credential string) rotation {
+	return rotation{
+		OperatorFlags: cli.OperatorFlags{Target: cli.Target{FindPeers: true}},
+		credential:    credential,
+	}
+}
+
+// discover updates r.cluster. It fails without a leader, because the membership may then be outdated.
+func (r *rotation) discover(ctx context.Context) error {
+	d, err := r.Discover(ctx)
+	if err != nil {
+		return err
+	}
+	_, hasLeader := d.Leader()
+	if !hasLeader || d.Snapshot.Cluster == nil {
+		cause := cmp.Or(d.Outage(), "the membership is unknown")
+		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot rotate %s: %s; see baton status", r.credential, cause))
+	}
+	r.cluster = d
+	return nil
+}
+
+// await updates r.cluster until waitingFor returns "". Any other result completes the sentence
+// "waiting ...", which await prints whenever it changes. await fails when the command's context ends.
+func (r *rotation) await(cmd *cobra.Command, waitingFor func() string) error {
+	ctx := cmd.Context()
+	reported := ""
+	for {
+		waiting := waitingFor()
+		if waiting == "" {
+			return nil
+		}
+		if waiting != reported && (ctx.Err() == nil || reported == "") {
+			reported = waiting
+			fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
+		}
+		if !sleep.For(ctx, pollInterval) {
+			return cli.Exit(cli.ExitInterrupted, fmt.Errorf("the rotation is not complete: "+
+				"stopped while waiting %s; run the command again to continue", reported))
+		}
+		_ = r.discover(ctx) // during a failover, the previous view remains and the wait continues
+	}
+}
+
+// membersWhere returns the IDs of the members that match. The node is zero if it was not queried.
+func (r *rotation) membersWhere(match func(member, cli.Node) bool) []string {
+	ids := []string{}
+	for _, m := range listMembers(r.cluster) {
+		n, _ := r.cluster.Node(m.Node)
+		if match(m, n) {
+			ids = append(ids, m.Node)
+		}
+	}
+	return ids
+}
