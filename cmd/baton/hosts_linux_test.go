@@ -25,7 +25,7 @@ import (
 )
 
 // hosts simulates machines with network namespaces. A switch connects them and can drop the traffic
-// of any host. Each host has its own /etc and /var/lib. Host 0 runs the clients.
+// of any host. Each host has its own /etc and /var. Host 0 runs the clients.
 type hosts struct {
 	t    *testing.T
 	name string // prefix of the namespace names
@@ -36,6 +36,9 @@ type hosts struct {
 
 const switchHost = "s"
 
+// serverHosts is the number of hosts besides host 0.
+const serverHosts = 5
+
 // networks counts the calls of newHosts, so that parallel tests use different namespaces.
 var networks atomic.Int32
 
@@ -45,9 +48,13 @@ func (h *hosts) address(i int) string { return fmt.Sprintf("10.0.0.%d", cmp.Or(i
 // machine returns the directory that holds a host's private files.
 func (h *hosts) machine(i int) string { return filepath.Join(h.dir, h.address(i)) }
 
-// on returns a command that runs with a host's network and private files.
+// on returns a command that runs with a host's network and private files. Each of the listed
+// directories is private if it exists in the host's directory.
 func (h *hosts) on(i int, args ...string) *exec.Cmd {
-	const script = `mount --bind "$0/etc" /etc; mount --bind "$0/var/lib" /var/lib; exec "$@"`
+	const script = `for dir in etc var root usr/local/bin run tmp; do
+		[ ! -d "$0/$dir" ] || mount --no-mtab --bind "$0/$dir" "/$dir"
+	done
+	exec "$@"`
 	return h.in(i, append([]string{"sh", "-ec", script, h.machine(i)}, args...)...)
 }
 
@@ -63,7 +70,7 @@ func (h *hosts) run(cmd *exec.Cmd) string {
 	return string(out)
 }
 
-// newHosts creates a switch, one client host and three server hosts.
+// newHosts creates a switch, one client host and the server hosts.
 func newHosts(t *testing.T) *hosts {
 	h := &hosts{t: t, name: fmt.Sprintf("baton-%d-%d-", os.Getpid(), networks.Add(1)), dir: memoryDir(t)}
 	for _, program := range []string{"ip", "nft", "java"} {
@@ -75,12 +82,13 @@ func newHosts(t *testing.T) *hosts {
 		t.Skipf("no network namespaces here: %v %s", err, out)
 	}
 	t.Cleanup(func() {
-		for _, host := range []string{switchHost, "0", "1", "2", "3"} {
-			_ = exec.Command("ip", "netns", "del", h.name+host).Run() // fails if the namespace was never created
+		_ = exec.Command("ip", "netns", "del", h.name+switchHost).Run()
+		for i := range 1 + serverHosts {
+			_ = exec.Command("ip", "netns", "del", fmt.Sprint(h.name, i)).Run() // fails if it was never created
 		}
 	})
 	h.run(h.in(switchHost, "sh", "-ec", "ip link add br0 type bridge; ip link set br0 up; nft add table bridge f; nft 'add chain bridge f cut { type filter hook forward priority 0; }'"))
-	for i := range 4 {
+	for i := range 1 + serverHosts {
 		h.run(exec.Command("ip", "netns", "add", fmt.Sprint(h.name, i)))
 		h.run(h.in(switchHost, "sh", "-ec", fmt.Sprintf("ip link add p%d type veth peer name eth0 netns %s%d; ip link set p%d master br0 up", i, h.name, i, i)))
 		h.run(h.in(i, "sh", "-ec", "ip link set lo up; ip link set eth0 up; ip addr add "+h.address(i)+"/24 dev eth0"))
@@ -115,12 +123,9 @@ func installBlock(t *testing.T, prefix string) string {
 // manualBlock returns the first code block of a manual page that starts with prefix.
 func manualBlock(t *testing.T, page, prefix string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("docs", page))
-	require.NoError(t, err)
-	for i, part := range strings.Split(string(text), "```") {
-		_, block, _ := strings.Cut(part, "\n") // skip the language tag
-		if block = strings.TrimSpace(block); i%2 == 1 && strings.HasPrefix(block, prefix) {
-			return block
+	for _, block := range codeBlocks(manualPage(t, page)) {
+		if strings.HasPrefix(block.text, prefix) {
+			return block.text
 		}
 	}
 	t.Fatalf("%s has no code block that starts with %q", page, prefix)
@@ -181,6 +186,9 @@ func (h *hosts) startCommand(name string, cmd *exec.Cmd) *process {
 	return p
 }
 
+// generatedPassword matches the password in the output of baton cluster init.
+var generatedPassword = regexp.MustCompile(`\b[A-Z2-7]{26}\b`)
+
 // setUp runs the installation guide's commands that create and distribute the configuration. The
 // caller starts the nodes. It returns the password of the user "app".
 func (h *hosts) setUp() (passcode string) {
@@ -191,7 +199,7 @@ func (h *hosts) setUp() (passcode string) {
 	h.t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	h.t.Setenv("XDG_CONFIG_HOME", filepath.Join(h.dir, "config"))
 	out := h.typed(installBlock(h.t, "baton cluster init "))
-	passcode = regexp.MustCompile(`\b[A-Z2-7]{26}\b`).FindString(out)
+	passcode = generatedPassword.FindString(out)
 	require.NotEmpty(h.t, passcode, "no password in: %s", out)
 	h.typed(installBlock(h.t, "scp -r "))
 	h.nodeCommand = strings.Fields(installBlock(h.t, "baton node run "))
@@ -264,15 +272,20 @@ func (h *hosts) produce(login, passcode string) *producer {
 	for i := range at {
 		at[i] = h.address(i+1) + ":61613"
 	}
-	return h.produceAt(at, login, passcode, filepath.Join(h.dir, "prod", "ca.crt"))
+	return h.produceAt(at, login, passcode, filepath.Join(h.dir, "prod", "ca.crt"), fullRate)
 }
 
-// produceAt starts a producer that tries the addresses in turn, and trusts the CA file.
-func (h *hosts) produceAt(at []string, login, passcode, ca string) *producer {
+// fullRate is the rate of a producer that measures outages, in messages per second.
+const fullRate = 500
+
+// produceAt starts a producer that tries the addresses in turn, and trusts the CA file. It sends at most
+// rate messages per second.
+func (h *hosts) produceAt(at []string, login, passcode, ca string, rate int) *producer {
 	if out, err := exec.Command(python, "-c", "import stomp").CombinedOutput(); err != nil {
 		missing(h.t, "%s has no module stomp (Debian: python3-stomp): %v %s", python, err, out)
 	}
-	cmd := h.in(0, python, filepath.Join("testdata", "hosts.py"), strings.Join(at, ","), "orders", login, passcode, ca)
+	script := filepath.Join("testdata", "hosts.py")
+	cmd := h.in(0, python, script, strings.Join(at, ","), "orders", login, passcode, ca, strconv.Itoa(rate))
 	in, err := cmd.StdinPipe()
 	require.NoError(h.t, err)
 	cmd.Stderr = os.Stderr

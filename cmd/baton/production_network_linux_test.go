@@ -143,7 +143,8 @@ func newProductionNetwork(t *testing.T, useNames bool) *productionNetwork {
 	n.startCommand("haproxy", n.on(0, "haproxy", "-db", "-f", "/etc/haproxy/haproxy.cfg"))
 	n.awaitIssuer(n.address(0)+":61613", intermediate)
 	// The producer uses an IP address, so that its own lookups do not count as an outage.
-	n.producer = n.produceAt([]string{n.address(0) + ":61613"}, "app", created.Password, filepath.Join(n.machine(0), "etc/haproxy/baton-ca.crt"))
+	ca := filepath.Join(n.machine(0), "etc/haproxy/baton-ca.crt")
+	n.producer = n.produceAt([]string{n.address(0) + ":61613"}, "app", created.Password, ca, fullRate)
 	n.producer.outage(t, 0, func() {})
 	return n
 }

@@ -1,8 +1,8 @@
 """A producer and then a consumer of stomp.py, for hosts that fall silent.
 
-usage: hosts.py HOST:PORT,... QUEUE LOGIN PASSCODE CA
+usage: hosts.py HOST:PORT,... QUEUE LOGIN PASSCODE CA RATE
 
-Sends numbered messages until standard input ends, and says "sent N" when so many
+Sends at most RATE numbered messages per second until standard input ends, and says "sent N" when so many
 have their receipts. Then takes all there is: "got N" for each, and "done". A message
 without a receipt is sent again with the same baton-dedup-id.
 """
@@ -78,7 +78,7 @@ while not (known and stop.is_set()):  # an unconfirmed batch may be stored in pa
     if known:
         n += AT_ONCE
         print("sent", n, flush=True)
-        time.sleep(0.02)
+        time.sleep(AT_ONCE / int(sys.argv[6]))
     else:
         link.close()
         link = connect()
