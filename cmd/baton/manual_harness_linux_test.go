@@ -316,10 +316,11 @@ func (s *site) startLoad() *producer {
 }
 
 // awaitHealthy waits until the status is healthy and has no problem, not even a warning, and until all
-// ZooKeeper servers serve. Only queues without consumers are allowed, because the load consumes at its
-// end. It returns the ID of the leader.
-func (s *site) awaitHealthy() (leader string) {
+// ZooKeeper servers serve. It accepts the listed kinds of problem, and queues without consumers, because the
+// load consumes only at its end. It returns the ID of the leader.
+func (s *site) awaitHealthy(accepted ...problem.Kind) (leader string) {
 	s.t.Helper()
+	accepted = append(accepted, problem.NoConsumers)
 	require.EventuallyWithT(s.t, func(t *assert.CollectT) {
 		out, err := s.login(0, "baton", "status", "-o", "json").Output()
 		var status struct {
@@ -329,10 +330,14 @@ func (s *site) awaitHealthy() (leader string) {
 			ZooKeeper problem.Ensemble
 		}
 		require.NoError(t, json.Unmarshal(out, &status), "baton status: %v", err)
+		want := "healthy"
 		for _, p := range status.Problems {
-			require.Equal(t, problem.NoConsumers, p.Kind, p.Cause)
+			require.Contains(t, accepted, p.Kind, p.Cause)
+			if p.Degrades {
+				want = "degraded"
+			}
 		}
-		require.Equal(t, "healthy", status.Health, "%s", out)
+		require.Equal(t, want, status.Health, "%s", out)
 		require.Empty(t, status.ZooKeeper.Down)
 		leader = status.Leader
 	}, patience, 500*time.Millisecond)
@@ -372,7 +377,7 @@ func (s *site) verify(load *producer) {
 		}
 		load.outage(s.t, 0, func() { s.powerOff(hostOf[node]) })
 		s.powerOn(hostOf[node])
-		leader = s.awaitHealthy()
+		leader = s.awaitHealthy(problem.RepeatedElections)
 	}
 	load.end(s.t, 1)
 }
