@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 180
     container:
       image: golang:1.26-bookworm
-      options: --init
+      options: --init --privileged # the tests of the manual create namespaces
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -305,12 +305,18 @@ func (s *site) install(zooKeeperTLS bool) {
 // after the first confirmations.
 func (s *site) startLoad() *producer {
 	s.t.Helper()
+	return s.startLoadTrusting("/root/prod/ca.crt")
+}
+
+// startLoadTrusting is like startLoad. The client reads the workstation's file caFile for each connection.
+func (s *site) startLoadTrusting(caFile string) *producer {
+	s.t.Helper()
 	var addresses []string
 	for host := 1; host <= serverHosts; host++ {
 		addresses = append(addresses, s.address(host)+":61613")
 	}
 	const rate = 50
-	load := s.produceAt(addresses, "app", s.password, s.file(0, "/root/prod/ca.crt"), rate)
+	load := s.produceAt(addresses, "app", s.password, s.file(0, caFile), rate)
 	load.outage(s.t, 0, func() {})
 	return load
 }
@@ -364,20 +370,26 @@ func (s *site) members() map[string]int {
 	return hostOf
 }
 
+// makeLeader waits until the cluster is healthy, and transfers leadership to a node unless it is the leader.
+func (s *site) makeLeader(node string) {
+	s.t.Helper()
+	if s.awaitHealthy(problem.RepeatedElections) != node {
+		s.paste("baton cluster transfer-leader --to " + node)
+	}
+}
+
 // verify checks the result of a procedure, and ends the load. The status must have no problem. Then each
 // member in turn becomes the leader, and its host loses power; the other members must serve the load.
 // Finally, the client must receive each confirmed message exactly once.
 func (s *site) verify(load *producer) {
 	s.t.Helper()
-	leader := s.awaitHealthy()
+	s.awaitHealthy()
 	hostOf := s.members()
 	for _, node := range slices.Sorted(maps.Keys(hostOf)) {
-		if node != leader {
-			s.paste("baton cluster transfer-leader --to " + node)
-		}
+		s.makeLeader(node)
 		load.outage(s.t, 0, func() { s.powerOff(hostOf[node]) })
 		s.powerOn(hostOf[node])
-		leader = s.awaitHealthy(problem.RepeatedElections)
 	}
+	s.awaitHealthy(problem.RepeatedElections)
 	load.end(s.t, 1)
 }

@@ -1,11 +1,77 @@
 package main_test
 
-import "testing"
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
 
 // The tests in this file follow procedures of the manual. The comment on site explains how to add one.
 
-func TestManualInstall(t *testing.T) {
+// withEachZooKeeper runs a test on two new clusters. One connects to ZooKeeper with TLS.
+func withEachZooKeeper(t *testing.T, test func(*testing.T, *site)) {
+	for name, zooKeeperTLS := range map[string]bool{"plain": plainZooKeeper, "zk-tls": tlsZooKeeper} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.install(zooKeeperTLS)
+			test(t, s)
+		})
+	}
+}
+
+func TestManualReplaceNode(t *testing.T) {
+	withEachZooKeeper(t, func(t *testing.T, s *site) {
+		load := s.startLoad()
+		s.makeLeader("n3")
+		load.outage(t, 0, func() { s.lose(3) })
+		s.follow(maintenancePage, "Replace a node")
+		require.Equal(t, map[string]int{"n1": 1, "n2": 2, "n4": 4}, s.members())
+		s.verify(load)
+	})
+}
+
+func TestManualReplaceNodeAtItsAddress(t *testing.T) {
 	s := newSite(t)
 	s.install(tlsZooKeeper)
-	s.verify(s.startLoad())
+	load := s.startLoad()
+	s.lose(3)
+	s.powerOn(3)
+	s.follow(maintenancePage, "Replace a node", "10.0.0.4", "10.0.0.3")
+	require.Equal(t, map[string]int{"n1": 1, "n2": 2, "n4": 3}, s.members())
+	s.verify(load)
+}
+
+func TestManualRotateCA(t *testing.T) {
+	withEachZooKeeper(t, func(t *testing.T, s *site) {
+		// The application has its own copy of ca.crt, which changes only where the manual says so.
+		const updateApplication = "cp prod/ca.crt /tmp/ca.crt && mv /tmp/ca.crt /tmp/application.crt"
+		s.paste("cp -r prod /tmp/old; " + updateApplication)
+		load := s.startLoadTrusting("/tmp/application.crt")
+
+		rotation := s.procedure(securityPage, "CA rotation")
+		clientStep := 1 + slices.IndexFunc(rotation.steps, func(step string) bool {
+			return strings.HasPrefix(step, "Give `prod/ca.crt`")
+		})
+		require.NotZero(t, clientStep, "no step gives the new CA to the applications")
+		rotation.run(1, clientStep)
+		s.paste(updateApplication)
+		load.outage(t, 0, func() { rotation.run(clientStep+1, len(rotation.steps)) })
+		s.paste(updateApplication)
+
+		// The second line of a PEM file is a header that many keys share, so search for the third.
+		const findOldCA = `grep -rlF -e "$(sed -n 3p /tmp/old/ca.crt)" -e "$(sed -n 3p /tmp/old/ca.key)" `
+		require.Empty(t, strings.TrimSpace(s.paste(findOldCA+"/root || test $? = 1")))
+		for host := 1; host <= 3; host++ {
+			s.paste("scp -r /tmp/old root@" + s.address(host) + ":/tmp/old")
+			found := s.pasteOn(host, findOldCA+"/etc/baton /etc/zookeeper || test $? = 1")
+			require.Empty(t, strings.TrimSpace(found))
+		}
+
+		// A node with a certificate from prod can join only if prod has the new CA.
+		s.follow(maintenancePage, "Add nodes")
+		s.follow(maintenancePage, "Remove nodes")
+		s.verify(load)
+	})
 }
