@@ -148,6 +148,14 @@ type Security struct {
 	Expires  time.Time `json:"ends,omitzero"`
 	Problem  string    `json:"trouble,omitempty"` // why the certificates must be replaced; empty if they are valid
 	Revoked  bool      `json:"revoked,omitempty"` // the node's own certificate is revoked
+	Cluster  string    `json:"cluster,omitempty"` // name of the cluster in the node's certificate
+	// Issuer is the CA that has signed the node's certificate, and Trusted lists the CAs in its ca.crt.
+	// Each is the hexadecimal SHA-256 hash of a public key.
+	Issuer  string   `json:"issuer,omitempty"`
+	Trusted []string `json:"trusted,omitempty"`
+	// TrustReduced is true if a CA has been removed since the node started. Connections that were
+	// authenticated with that CA may still be open.
+	TrustReduced bool `json:"trust_reduced,omitempty"`
 }
 
 // ExpiredCertificateOf returns the certificate in a node's chain whose expiry has caused the error of a

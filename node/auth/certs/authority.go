@@ -47,8 +47,10 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
+	// The serial number gives the old and the new CA of a rotation different subjects.
+	subject := pkix.Name{CommonName: "baton " + cluster, SerialNumber: rand.Text()[:8]}
 	t := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "baton " + cluster}, URIs: []*url.URL{{Scheme: scheme, Host: cluster}},
+		Subject: subject, URIs: []*url.URL{{Scheme: scheme, Host: cluster}},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(AuthorityLifetime),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
@@ -74,8 +76,7 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 	if err := cmp.Or(err, certFile.checkSyntax(), keyErr); err != nil {
 		return nil, err
 	}
-	// Roots come first, because keytool imports only the first certificate of a file.
-	slices.SortStableFunc(list, func(a, b *x509.Certificate) int { return strings.Compare(caPosition(b), caPosition(a)) })
+	list = rootsFirst(list)
 	a := &Authority{key: key, trust: newTrustStore(certPath, list)}
 	for _, c := range list { // a renewed or cross-signed CA has several certificates
 		if !matchesKey(c, key) {
@@ -104,6 +105,16 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 	a.cluster = cmp.Or(cluster, filepath.Base(dir))
 	return a, Name{Cluster: a.cluster, ID: "ca"}.Validate()
 }
+
+// rootsFirst returns a sorted copy of list. keytool imports only the first certificate of a file.
+func rootsFirst(list []*x509.Certificate) []*x509.Certificate {
+	return slices.SortedStableFunc(slices.Values(list), func(a, b *x509.Certificate) int {
+		return strings.Compare(caPosition(b), caPosition(a))
+	})
+}
+
+// Chain returns the CA's certificate, followed by its known issuers.
+func (a *Authority) Chain() CASet { return slices.Clone(a.chain) }
 
 // Expiry returns the first expiry time in the CA's chain. No issued certificate is valid for longer.
 func (a *Authority) Expiry() time.Time { return firstToExpire(a.chain).NotAfter }

@@ -54,6 +54,7 @@ func (k *Keys) Reload() (changed bool, err error) {
 	if err != nil || !changed {
 		return false, err
 	}
+	h.trust = h.describeTrust(k.current.Load())
 	k.current.Store(h)
 	return true, nil
 }

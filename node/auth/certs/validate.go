@@ -63,6 +63,7 @@ type bundle struct {
 	certificate *tls.Certificate // certificate to present; nil if there is none
 	name        Name             // name in the presented certificate; zero if it has none
 	expiry      Expiry           // first expiry in the chain of the presented certificate
+	trust       Trust
 }
 
 // parseBundle parses certificate files, and checks that they match and are valid at now. node is
@@ -76,7 +77,7 @@ func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
 		}
 		if !slices.ContainsFunc(list, func(c *x509.Certificate) bool { return !now.After(c.NotAfter) }) {
 			return nil, fmt.Errorf("%s: the CA certificate %w, so all certificates that it signed are invalid; "+
-				`install the renewed CA certificate, or create a new CA with "baton cluster init"`,
+				`install the renewed CA certificate, or create a new CA with "baton cluster rotate-ca --offline"`,
 				t.ca.path, checkValidity(list[0], caPosition(list[0]), now))
 		}
 		h.trustStore = newTrustStore(t.ca.path, list)

@@ -1,9 +1,12 @@
 package certs
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"net"
+	"slices"
 )
 
 // DialZooKeeper returns a TLS dial function that uses the certificates in dir. servers are the
@@ -27,4 +30,42 @@ func DialZooKeeper(dir string, servers []string) (func(ctx context.Context, netw
 		_, _ = k.Reload() // if the new files are invalid, the old certificates stay in use
 		return d.DialContext(ctx, network, address)
 	}, nil
+}
+
+// ServerHello is what a TLS server reveals before it knows its client.
+type ServerHello struct {
+	Chain         []*x509.Certificate // certificates of the server, leaf first; not verified
+	acceptableCAs [][]byte            // subjects in the server's certificate request
+}
+
+// Accepts reports whether the server names a CA of s as an issuer of client certificates.
+func (h ServerHello) Accepts(s CASet) bool {
+	return slices.ContainsFunc(s, func(c *x509.Certificate) bool {
+		return slices.ContainsFunc(h.acceptableCAs, func(subject []byte) bool { return bytes.Equal(subject, c.RawSubject) })
+	})
+}
+
+// ProbeServer starts a TLS handshake with host:port, and sends neither a certificate nor data.
+func ProbeServer(ctx context.Context, address string) (ServerHello, error) {
+	var hello ServerHello
+	requested := false
+	config := &tls.Config{
+		InsecureSkipVerify: true, // the caller inspects the chain
+		VerifyConnection: func(s tls.ConnectionState) error {
+			hello.Chain = s.PeerCertificates
+			return nil
+		},
+		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			requested = true
+			hello.acceptableCAs = request.AcceptableCAs
+			return new(tls.Certificate), nil
+		},
+	}
+	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+	if err == nil {
+		conn.Close()
+	} else if !requested { // a server that requires a certificate ends the handshake after its request
+		return ServerHello{}, err
+	}
+	return hello, nil
 }

@@ -245,6 +245,12 @@ func (c *Certificates) Describe(revoked string) adminapi.Security {
 	}
 	s.File, s.Subject, s.Position, s.Expires = e.File, e.Subject, e.Position, e.At
 	s.TLS = true
+	name, _ := c.keys.Name()
+	trust := c.keys.Trust()
+	s.Cluster = name.Cluster
+	s.Issuer = trust.Issuer
+	s.Trusted = trust.Trusted
+	s.TrustReduced = trust.Reduced
 	if s.Problem == "" && time.Now().After(s.Expires) {
 		s.Problem = describeExpiry(s, "expired")
 	}
