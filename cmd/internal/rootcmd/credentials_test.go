@@ -40,6 +40,7 @@ var adminCommands = map[string]struct {
 	"subscription list": {"", auth.View}, "schedule list": {"", auth.View}, "transaction list": {"", auth.View},
 	"client list": {"", auth.View}, "member list": {"", auth.View}, "cert revocations": {"", auth.View},
 	"node ready": {"n1", auth.View}, "cluster rotate-zk-password": {"prod", auth.View}, // the rotation writes only local files
+	"cluster rotate-ca": {"prod --step 4 --timeout 1s", auth.View},
 
 	"queue browse": {"q", auth.Operate}, "queue dead-letters": {"q", auth.Operate}, "queue pause": {"q", auth.Operate},
 	"queue resume": {"q", auth.Operate}, "queue purge": {"q", auth.Operate}, "queue move": {"q --to r", auth.Operate},

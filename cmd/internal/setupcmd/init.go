@@ -446,18 +446,46 @@ func (p *clusterPlan) printClientSettings(out io.Writer) {
 // issueCertificate writes a new certificate, its key and the CA certificate to dir. It creates dir
 // if necessary.
 func issueCertificate(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration) error {
-	cert, key, err := a.Issue(kind, id, hosts, time.Now(), life)
+	err := issueKeyPair(dir, a, kind, id, hosts, life)
+	if err != nil {
+		return err
+	}
+	ca, _, err := a.PEM()
+	if err != nil {
+		return err
+	}
+	return writePrivateFile(dir, "ca.crt", ca)
+}
+
+// issueKeyPair writes a new key, and then its certificate, to dir.
+func issueKeyPair(
+	dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration,
+) error {
+	cert, key, err := signKeyPair(a, kind, id, hosts, life)
+	if err == nil && kind == certs.Server { // Java expects the key and the certificate in one file
+		err = writePrivateFile(dir, "server.pem", slices.Concat(key, cert))
+	}
+	if err == nil {
+		err = writePrivateFile(dir, "tls.key", key)
+	}
+	if err != nil {
+		return err
+	}
+	return writePrivateFile(dir, "tls.crt", cert)
+}
+
+// signKeyPair returns a new certificate and its key in PEM format. The first host of a node is its address.
+func signKeyPair(
+	a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration,
+) (cert, key []byte, err error) {
+	cert, key, err = a.Issue(kind, id, hosts, time.Now(), life)
 	if err != nil && kind == certs.Node { // the name constraints of a company CA may exclude the implied names
 		cert, key, err = a.Issue(kind, id, mergeNames(hosts[:1], withoutNames(hosts, impliedNames(hosts[0]))), time.Now(), life)
 	}
 	if err != nil {
-		return cli.UsageError("%w", err)
+		return nil, nil, cli.UsageError("%w", err)
 	}
-	ca, _, err := a.PEM()
-	if kind == certs.Server { // Java expects the key and the certificate in one file
-		err = errors.Join(err, writePrivateFile(dir, "server.pem", slices.Concat(key, cert)))
-	}
-	return errors.Join(err, writePrivateFile(dir, "ca.crt", ca), writePrivateFile(dir, "tls.key", key), writePrivateFile(dir, "tls.crt", cert))
+	return cert, key, nil
 }
 
 // writePrivateFile atomically writes a file that only its owner can read.

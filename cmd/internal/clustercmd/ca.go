@@ -1,0 +1,342 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/cmd/internal/setupcmd"
+	"baton/node/admin/adminapi"
+	"baton/node/auth/certs"
+	"baton/node/auth/revocation"
+)
+
+const rotateCA = "baton cluster rotate-ca"
+
+// probeTimeout is the time limit for the TLS handshake with one ZooKeeper server.
+const probeTimeout = 5 * time.Second
+
+// RotateCACommand returns the command "cluster rotate-ca".
+func RotateCACommand() *cobra.Command {
+	r := caRotation{rotation: newRotation("the CA")}
+	r.Timeout = time.Minute
+	c := &cobra.Command{
+		Use:   "rotate-ca DIR",
+		Short: "Replace the CA and all certificates without downtime",
+		Long: `Replace the CA of a running cluster. DIR is the directory that baton cluster init
+created. Each step changes the files in DIR and the saved context. Copy the files
+to the hosts after each step. The next step waits until every member has them,
+and with TLS to ZooKeeper every ZooKeeper server. You can repeat a step.
+
+1. Create a CA, and add it to each ca.crt. Then let all clients trust it.
+2. Renew the certificates with the new CA, and replace DIR/ca.key. Then give
+   the users their new certificates.
+3. Remove the old CA from each ca.crt. Then restart the nodes.
+4. Verify that nothing in the cluster trusts the old CA.
+
+"CA rotation" in baton help security has the complete procedure.`,
+		Example: "  " + rotateCA + " prod --step 1\n  " + rotateCA + " prod --step 2 --skip n3  # n3 is down",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return r.runOnline(cmd) },
+	}
+	flags := c.Flags()
+	flags.IntVar((*int)(&r.step), "step", 0, "`number` of the step, from 1 to 4 (required)")
+	flags.StringVar(&r.caCert, "ca-cert", "", "for step 1, PEM `file` with an existing CA and its issuers, as the new CA")
+	flags.StringVar(&r.caKey, "ca-key", "", "PEM `file` with the private key of the CA in --ca-cert")
+	flags.Var(&r.skip, "skip", "`names` of the members, ZooKeeper hosts and contexts not to wait for, as name,...")
+	flags.BoolVar(&r.offline, "offline", false, "change the files without any check, if the CA has expired")
+	for _, name := range []string{"step", "ca-cert", "ca-key", "skip", "offline"} {
+		_ = flags.SetAnnotation(name, cli.CommandLineOnly, nil) // fails only for an unknown flag
+	}
+	r.AddFlags(c)
+	connectAndRun := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		r.dir = args[0]
+		err := r.load()
+		switch {
+		case err != nil:
+			return err
+		case r.step < r.files.Done:
+			return cli.Printf(cmd, map[string]any{"step": r.files.Done},
+				"Step %d is already done, and nothing was changed. Copy the files to the hosts, and then run:\n\n  %s\n",
+				r.step, r.command(r.files.Done+1))
+		case r.offline:
+			return r.change(cmd, nil, revocation.List{})
+		}
+		return connectAndRun(cmd, args)
+	}
+	return c
+}
+
+// caRotation is one step of a CA rotation.
+type caRotation struct {
+	rotation
+	step          setupcmd.CAStep
+	caCert, caKey string
+	skip          cli.CommaList
+	offline       bool
+	files         *setupcmd.CARotation
+}
+
+func (r *caRotation) command(step setupcmd.CAStep) string {
+	return fmt.Sprintf("%s %s --step %d", rotateCA, r.dir, step)
+}
+
+// load checks the flags and the order of the steps.
+func (r *caRotation) load() (err error) {
+	switch {
+	case r.step < setupcmd.TrustNewCA || r.step > setupcmd.VerifyNewCA:
+		return cli.UsageError("--step must be 1, 2, 3 or 4: begin with %s", r.command(setupcmd.TrustNewCA))
+	case r.step != setupcmd.TrustNewCA && r.caCert+r.caKey != "":
+		return cli.UsageError("--ca-cert and --ca-key apply only to step 1: remove them")
+	case r.step == setupcmd.VerifyNewCA && r.offline:
+		return cli.UsageError("step 4 checks the running cluster: start the nodes, and remove --offline")
+	}
+	r.files, err = setupcmd.OpenCARotation(r.dir)
+	if err != nil {
+		return err
+	}
+	repeatsVerification := r.step == setupcmd.VerifyNewCA && r.files.New == nil
+	if r.step > r.files.Done+1 && !repeatsVerification {
+		return fmt.Errorf("step %d has not been done, and nothing was changed: run %s",
+			r.files.Done+1, r.command(r.files.Done+1))
+	}
+	// An interrupted step may have left the context with a key that does not match its certificate.
+	_, err = r.files.UpdateContexts()
+	return err
+}
+
+// runOnline waits until the previous step has reached the cluster, and then does the step.
+func (r *caRotation) runOnline(cmd *cobra.Command) error {
+	ctx := cmd.Context()
+	err := r.discover(ctx)
+	if err == nil {
+		err = r.checkCluster()
+	}
+	if err == nil {
+		err = r.await(cmd, func() string { return r.waitingFor(ctx) })
+	}
+	if err != nil {
+		return err
+	}
+	if r.step == setupcmd.VerifyNewCA {
+		return r.finish(cmd)
+	}
+	leader, err := r.LeaderOf(r.cluster)
+	if err != nil {
+		return err
+	}
+	revoked, err := leader.Revocations(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot read the revocation list: %w", err)
+	}
+	members := r.membersWhere(func(member, cli.Node) bool { return true })
+	return r.change(cmd, members, revocation.List{Entries: revoked})
+}
+
+// checkCluster fails unless the cluster directory belongs to the running cluster and has all its members.
+func (r *caRotation) checkCluster() error {
+	leader, _ := r.cluster.Leader()
+	security := leader.Status.Security
+	knownCAs := r.files.Current.With(r.files.Old).KeyIDs()
+	if security.Cluster != r.files.Cluster || !slices.Contains(knownCAs, security.Issuer) {
+		return cli.UsageError("the certificate of the leader %s is not from %s, and nothing was changed: "+
+			"select the right cluster with --cluster, and use the newest copy of its directory", leader.Status.Node, r.dir)
+	}
+	missing := r.members(func(n string, _ adminapi.Security) bool { return !r.files.HasNode(n) })
+	if len(missing) > 0 {
+		return cli.UsageError("%s has no certificate of the member %s: run baton cert issue %[1]s %[2]s --address HOST",
+			r.dir, missing[0])
+	}
+	return nil
+}
+
+// members returns the members that match, except those in --skip. The security status of a member that
+// does not respond is zero.
+func (r *caRotation) members(match func(id string, s adminapi.Security) bool) []string {
+	return r.membersWhere(func(m member, n cli.Node) bool {
+		return !slices.Contains(r.skip, m.Node) && match(m.Node, n.Status.Security)
+	})
+}
+
+// waitingFor returns "" if the previous step has reached everything that it must reach. Otherwise it
+// describes what is missing.
+func (r *caRotation) waitingFor(ctx context.Context) string {
+	waiting := r.waitingForMembers()
+	if waiting == "" {
+		waiting = r.waitingForZooKeeper(ctx)
+	}
+	if waiting == "" {
+		waiting = r.waitingForContexts()
+	}
+	return waiting
+}
+
+func (r *caRotation) waitingForMembers() string {
+	silent := r.members(func(_ string, s adminapi.Security) bool { return !s.TLS })
+	if len(silent) > 0 {
+		return fmt.Sprintf("for %s to respond with TLS (to continue without a node that is down, add --skip %s)",
+			strings.Join(silent, ", "), strings.Join(silent, ","))
+	}
+	behind := r.members(func(id string, s adminapi.Security) bool { return !r.hasPreviousStep(id, s) })
+	if len(behind) > 0 {
+		n, _ := r.cluster.Node(behind[0])
+		advice := "copy them from " + filepath.Join(r.dir, behind[0])
+		if problem := n.Status.Security.Problem; problem != "" {
+			advice += "; " + behind[0] + " reports: " + problem
+		}
+		return fmt.Sprintf("for %s to load the new ca.crt, tls.crt and tls.key (%s)", strings.Join(behind, ", "), advice)
+	}
+	running := r.members(func(_ string, s adminapi.Security) bool { return s.TrustReduced })
+	if len(running) > 0 && r.step == setupcmd.VerifyNewCA {
+		return fmt.Sprintf("for %s to restart, which closes the connections of the old CA (run baton cluster restart)",
+			strings.Join(running, ", "))
+	}
+	return ""
+}
+
+// hasPreviousStep reports whether a node uses the files of the previous step.
+func (r *caRotation) hasPreviousStep(id string, s adminapi.Security) bool {
+	switch r.step {
+	case setupcmd.UseNewCA:
+		return slices.Contains(s.Trusted, certs.KeyID(r.files.Signer()))
+	case setupcmd.RemoveOldCA:
+		return s.Issuer == certs.KeyID(r.files.Signer())
+	case setupcmd.VerifyNewCA:
+		own, _ := certs.ReadCertificates(certs.FilesIn(filepath.Join(r.dir, id)).CA) // Current suffices for most nodes
+		allowed := r.files.Current.With(own).Without(r.files.Old).KeyIDs()
+		return !slices.ContainsFunc(s.Trusted, func(ca string) bool { return !slices.Contains(allowed, ca) })
+	}
+	return true
+}
+
+// waitingForZooKeeper checks the certificate of each server, and the CAs that it accepts. A server that
+// has never used the old CA passes every check.
+func (r *caRotation) waitingForZooKeeper(ctx context.Context) string {
+	old := r.files.Old
+	next := r.files.Current.Without(old)
+	for _, server := range r.files.ZooKeeperServers() {
+		host, _, _ := net.SplitHostPort(server)
+		if slices.Contains(r.skip, host) || slices.Contains(r.skip, server) {
+			continue
+		}
+		probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
+		hello, err := certs.ProbeServer(probeCtx, server)
+		cancel()
+		if err != nil {
+			return fmt.Sprintf("for the ZooKeeper server %s to respond (to continue without it, add --skip %s)", server, host)
+		}
+		lacksTrust := r.step >= setupcmd.UseNewCA && hello.Accepts(old) && !hello.Accepts(r.files.New)
+		hasOldCertificate := r.step >= setupcmd.RemoveOldCA && old.Signed(hello.Chain) && !next.Signed(hello.Chain)
+		trustsOld := r.step == setupcmd.VerifyNewCA && hello.Accepts(old)
+		if lacksTrust || hasOldCertificate || trustsOld {
+			return fmt.Sprintf("for the ZooKeeper server %s to load the new ca.crt and server.pem "+
+				"(copy them from %s, and restart the server)", server, filepath.Join(r.dir, "zookeeper"))
+		}
+	}
+	return ""
+}
+
+// waitingForContexts checks that the step locks out neither the operator nor another cluster that uses
+// the same ZooKeeper servers.
+func (r *caRotation) waitingForContexts() string {
+	for _, c := range r.files.OldContexts() {
+		locksOut := r.step == setupcmd.UseNewCA && !c.TrustsNew || r.step == setupcmd.RemoveOldCA && !c.UsesNew
+		switch {
+		case !locksOut, slices.Contains(r.skip, c.Name):
+		case c.Identity.Cluster == r.files.Cluster:
+			return fmt.Sprintf("for a new certificate for the context %s (run baton cert issue %s %s, or add --skip %[1]s)",
+				c.Name, r.dir, c.Identity.ID)
+		case c.SharesZooKeeper:
+			return fmt.Sprintf("for step %d in the cluster %s, which shares the CA and ZooKeeper "+
+				"(rotate it to the same CA, or add --skip %s)", r.step-1, c.Identity.Cluster, c.Name)
+		}
+	}
+	return ""
+}
+
+// change does one of the steps that change files, and prints what the operator must do next.
+func (r *caRotation) change(cmd *cobra.Command, members []string, revoked revocation.List) (err error) {
+	var summary, next string
+	renewals := []setupcmd.Renewal{}
+	caFile := certs.FilesIn(r.dir).CA
+	switch r.step {
+	case setupcmd.TrustNewCA:
+		err = r.files.Trust(r.caCert, r.caKey)
+		summary = "each ca.crt contains the old and the new CA."
+		next = "Give " + caFile + " to all clients."
+	case setupcmd.UseNewCA:
+		renewals, err = r.files.Renew(members, revoked)
+		summary = "the new CA has issued the certificates, and has replaced ca.key."
+		next = "Give each user its new directory."
+	default:
+		err = r.files.RemoveOld()
+		summary = "each ca.crt contains only the new CA."
+		next = "Restart the nodes with baton cluster restart."
+	}
+	if err != nil {
+		return err
+	}
+	contexts, err := r.files.UpdateContexts()
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("Step %d of 4: %s\n", r.step, summary)
+	for _, renewal := range renewals {
+		if renewal.Omitted == "" {
+			text += fmt.Sprintf("Renewed %s (%s).\n", renewal.Dir, renewal.Kind)
+		} else {
+			text += fmt.Sprintf("Did not renew %s, because %s.\n", renewal.Dir, renewal.Omitted)
+		}
+	}
+	for _, name := range contexts {
+		text += fmt.Sprintf("Updated the context %s.\n", name)
+	}
+	text += "\nCopy ca.crt, tls.crt and tls.key from each node's directory to its host.\n"
+	if len(r.files.ZooKeeperServers()) > 0 {
+		text += fmt.Sprintf("Copy ca.crt and server.pem from %s to each ZooKeeper server, and restart it.\n",
+			filepath.Join(r.dir, "zookeeper"))
+	}
+	result := map[string]any{
+		"step":         r.step,
+		"certificates": renewals,
+		"contexts":     append([]string{}, contexts...),
+	}
+	return cli.Printf(cmd, result, "%s%s Then run:\n\n  %s\n", text, next, r.command(r.step+1))
+}
+
+// finish ends the rotation, and prints what the operator must still do.
+func (r *caRotation) finish(cmd *cobra.Command) error {
+	complete := len(r.skip) == 0
+	text := "Step 4 of 4: the rotation is complete. Nothing in the cluster trusts the old CA.\n"
+	switch {
+	case !complete:
+		text = fmt.Sprintf("Step 4 of 4: %s may still trust the old CA. Nothing else in the cluster does.\n"+
+			"Repeat this step without --skip later.\n", strings.Join(r.skip, ", "))
+	case r.files.Old == nil:
+		text = fmt.Sprintf("No CA rotation is in progress. The members trust only the CAs in %s.\n", r.dir)
+	}
+	if r.files.New != nil {
+		text += fmt.Sprintf("Give %s to all clients. Replace all copies of %s, which contain the old key.\n",
+			certs.FilesIn(r.dir).CA, r.dir)
+	}
+	for _, c := range r.files.OldContexts() {
+		text += fmt.Sprintf("The context %s of the cluster %s still depends on the old CA.\n", c.Name, c.Identity.Cluster)
+	}
+	err := r.files.Finish(complete)
+	if err != nil {
+		return err
+	}
+	result := map[string]any{
+		"step":     r.step,
+		"complete": complete,
+		"skipped":  append([]string{}, r.skip...),
+	}
+	return cli.Printf(cmd, result, "%s", text)
+}

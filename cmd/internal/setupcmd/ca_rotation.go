@@ -1,0 +1,387 @@
+package setupcmd
+
+import (
+	"bytes"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"baton/cmd/internal/cli"
+	"baton/node/auth"
+	"baton/node/auth/certs"
+	"baton/node/auth/revocation"
+	"baton/zkclient"
+)
+
+// These files exist in the cluster directory during a CA rotation.
+const (
+	oldCAName    = "old-ca.crt" // certificates that the rotation removes
+	newCAKeyName = "new-ca.key"
+	newCAName    = "new-ca.crt" // the new CA and its issuers; written last and deleted first
+)
+
+// CAStep is a step of a CA rotation. The zero value precedes the first step.
+type CAStep int
+
+const (
+	TrustNewCA  CAStep = iota + 1 // every ca.crt gets the new CA
+	UseNewCA                      // the new CA issues all certificates
+	RemoveOldCA                   // every ca.crt loses the old CA
+	VerifyNewCA                   // the files of the rotation are deleted
+)
+
+// CARotation changes the files of a cluster directory, and the saved contexts of its cluster, during a
+// CA rotation. The files hold all state. Each step writes the file that marks it as done last, so an
+// interrupted step can be repeated.
+type CARotation struct {
+	Cluster string      // name of the cluster in its certificates
+	Done    CAStep      // last step that is complete; 0 if no rotation is in progress
+	Current certs.CASet // content of ca.crt in the cluster directory
+	New     certs.CASet // empty unless a rotation has begun
+	Old     certs.CASet // empty unless a rotation has begun, or the last one was verified only in part
+
+	dir     string
+	holders []certified
+}
+
+// certified is a directory with a certificate.
+type certified struct {
+	dir   string
+	name  certs.Name
+	chain []*x509.Certificate // content of tls.crt
+}
+
+// listCertified returns the subdirectories of dir that have a certificate with a Baton identity.
+func listCertified(dir string) (list []certified) {
+	for _, file := range cli.MatchFiles(dir, "*/tls.crt") {
+		chain, err := certs.ReadCertificates(file)
+		if err != nil {
+			continue // an unreadable certificate is of no use with either CA
+		}
+		name, ok := certs.NameOf(chain[0])
+		if ok {
+			list = append(list, certified{filepath.Dir(file), name, chain})
+		}
+	}
+	return list
+}
+
+// OpenCARotation reads the state of the cluster directory dir. It does not need the key of the old CA.
+func OpenCARotation(dir string) (*CARotation, error) {
+	r := &CARotation{dir: dir, holders: listCertified(dir)}
+	var err error
+	r.Current, err = certs.ReadCertificates(certs.FilesIn(dir).CA)
+	if err != nil || len(r.holders) == 0 {
+		return nil, cli.UsageError("%s lacks a readable ca.crt or the certificates of the nodes: "+
+			"specify the directory that baton cluster init created", dir)
+	}
+	r.Cluster = r.holders[0].name.Cluster
+	r.Old, err = certs.ReadCertificates(r.path(oldCAName))
+	if isMissing(r.path(newCAName)) {
+		return r, nil
+	}
+	if err == nil {
+		r.New, err = certs.ReadCertificates(r.path(newCAName))
+	}
+	var newKey []byte
+	if err == nil {
+		newKey, err = os.ReadFile(r.path(newCAKeyName))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot continue the CA rotation: %w; restore that file", err)
+	}
+	key, _ := os.ReadFile(r.path(authorityKey)) // the old key may be lost
+	switch {
+	case !r.Current.Contains(r.Signer()):
+	case !bytes.Equal(key, newKey):
+		r.Done = TrustNewCA
+	case slices.ContainsFunc(r.Current, r.Old.Contains):
+		r.Done = UseNewCA
+	default:
+		r.Done = RemoveOldCA
+	}
+	return r, nil
+}
+
+// Signer returns the certificate of the new CA itself, without its issuers. A rotation must have begun.
+func (r *CARotation) Signer() *x509.Certificate {
+	i := slices.IndexFunc(r.New, func(ca *x509.Certificate) bool {
+		own := certs.CASet{ca}
+		return !slices.ContainsFunc(r.New.Without(own), func(c *x509.Certificate) bool { return own.Signed(certs.CASet{c}) })
+	})
+	return r.New[max(i, 0)]
+}
+
+func (r *CARotation) path(name string) string { return filepath.Join(r.dir, name) }
+
+// Trust is the step [TrustNewCA]. certFile and keyFile name the new CA. If they are empty, Trust creates
+// a CA, unless the rotation already has one.
+func (r *CARotation) Trust(certFile, keyFile string) error {
+	plan := clusterPlan{name: r.Cluster, caCert: certFile, caKey: keyFile}
+	next, err := plan.loadAuthority()
+	if err != nil {
+		return cli.UsageError("%w", err)
+	}
+	if r.New == nil {
+		err = r.begin(next)
+	} else if certFile != "" && !r.New.Contains(next.Chain()[0]) {
+		err = cli.UsageError("a rotation to the CA in %s is in progress, and nothing was changed: "+
+			"complete it, and then rotate again", r.path(newCAName))
+	}
+	if err != nil {
+		return err
+	}
+	return r.writeTrust(TrustNewCA)
+}
+
+// begin writes the files of the rotation, if the CA next can replace the current CA.
+func (r *CARotation) begin(next *certs.Authority) error {
+	var old certs.CASet
+	for _, h := range r.holders {
+		old = old.With(r.Current.IssuersOf(h.chain))
+	}
+	if len(old) == 0 {
+		return cli.UsageError("no CA in %s has signed the certificates in %s: restore that file",
+			certs.FilesIn(r.dir).CA, r.dir)
+	}
+	err := old.CheckSuccessor(next.Chain())
+	if err != nil {
+		return cli.UsageError("cannot use --ca-cert, and nothing was changed: %w", err)
+	}
+	for _, h := range r.holders { // the constraints of the new CA must permit every certificate
+		_, _, err := signKeyPair(next, h.name.Kind, h.name.ID, h.hosts(), certs.Lifetime)
+		if err != nil {
+			return err
+		}
+	}
+	_, key, err := next.PEM()
+	if err == nil {
+		err = writePrivateFile(r.dir, oldCAName, old.PEM())
+	}
+	if err == nil {
+		err = writePrivateFile(r.dir, newCAKeyName, key)
+	}
+	if err != nil {
+		return err
+	}
+	r.Old, r.New = old, next.Chain()
+	return writePrivateFile(r.dir, newCAName, r.New.PEM())
+}
+
+// hosts returns the host names and IP addresses of the certificate, with a node's own address first.
+func (h certified) hosts() []string {
+	configured, _ := readHolder(filepath.Dir(h.dir), filepath.Base(h.dir)) // the certificate's names suffice
+	return mergeNames(configured.addresses, certs.HostsOf(h.chain[0]))
+}
+
+// writeTrust completes a step that changes every ca.crt.
+func (r *CARotation) writeTrust(step CAStep) error {
+	var dirs []string
+	for _, file := range cli.MatchFiles(r.dir, "*/ca.crt") {
+		dirs = append(dirs, filepath.Dir(file))
+	}
+	for _, dir := range append(dirs, r.dir) {
+		err := r.updateCAFile(dir, step)
+		if err != nil {
+			return err
+		}
+	}
+	r.Done = step
+	return nil
+}
+
+// updateCAFile gives ca.crt in dir the CAs that it has after step. It keeps all unrelated CAs.
+func (r *CARotation) updateCAFile(dir string, step CAStep) error {
+	before, err := certs.ReadCertificates(certs.FilesIn(dir).CA)
+	if err != nil {
+		return fmt.Errorf("%w; replace the file with %s, and run the command again", err, certs.FilesIn(r.dir).CA)
+	}
+	after := certs.CASet(before).With(r.New)
+	if step >= RemoveOldCA {
+		after = after.Without(r.Old)
+	}
+	if slices.Equal(before, after) {
+		return nil
+	}
+	return writePrivateFile(dir, "ca.crt", after.PEM())
+}
+
+// Renewal is the outcome of [CARotation.Renew] for one directory.
+type Renewal struct {
+	Dir     string     `json:"directory"`
+	Kind    certs.Kind `json:"kind"`
+	Omitted string     `json:"omitted,omitempty"` // why the certificate was not renewed
+}
+
+// Renew is the step [UseNewCA]. It renews the certificates that are valid, so that it restores nobody's
+// access. members lists the nodes to renew; nil stands for all.
+func (r *CARotation) Renew(members []string, revoked revocation.List) ([]Renewal, error) {
+	next, err := certs.OpenAuthority(r.Cluster, r.path(newCAName), r.path(newCAKeyName), time.Now())
+	if err != nil {
+		return nil, err
+	}
+	users, err := auth.Load(r.path(usersName))
+	if err != nil {
+		return nil, err
+	}
+	var renewals []Renewal
+	for _, h := range r.holders {
+		renewal := Renewal{Dir: h.dir, Kind: h.name.Kind, Omitted: r.whyOmit(h, members, users, revoked)}
+		renewals = append(renewals, renewal)
+		if renewal.Omitted != "" || r.New.Signed(h.chain) {
+			continue
+		}
+		life := certs.Lifetime
+		if !r.endsWithCA(h) {
+			life = h.chain[0].NotAfter.Sub(certs.Describe(h.chain[0]).Issued)
+		}
+		err := issueKeyPair(h.dir, next, h.name.Kind, h.name.ID, h.hosts(), life)
+		if err != nil {
+			return nil, err
+		}
+	}
+	key, err := os.ReadFile(r.path(newCAKeyName))
+	if err != nil {
+		return nil, err
+	}
+	r.holders = listCertified(r.dir)
+	r.Done = UseNewCA
+	return renewals, writePrivateFile(r.dir, authorityKey, key)
+}
+
+// whyOmit returns the reason not to renew a certificate, or "".
+func (r *CARotation) whyOmit(h certified, members []string, users *auth.Users, revoked revocation.List) string {
+	cert := certs.Describe(h.chain[0])
+	isUser := h.name.Kind == certs.User
+	switch {
+	case h.name.Kind == certs.Node && members != nil && !slices.Contains(members, h.name.ID):
+		return "the node is not a member"
+	case isUser && users.Find(h.name.ID) == nil:
+		return "the user is not in " + r.path(usersName)
+	case revoked.Check(cert) != nil, isUser && users.CheckCertificate(cert) != nil:
+		return "the certificate is revoked"
+	case isUser && !r.Current.Signed(h.chain):
+		return "the certificate is from an earlier CA"
+	case isUser && time.Now().After(h.chain[0].NotAfter) && !r.endsWithCA(h):
+		return "the certificate has expired"
+	}
+	return ""
+}
+
+// endsWithCA reports whether the expiry of the old CA has limited the validity of a certificate.
+func (r *CARotation) endsWithCA(h certified) bool {
+	return slices.ContainsFunc(r.Old, func(ca *x509.Certificate) bool { return !ca.NotAfter.After(h.chain[0].NotAfter) })
+}
+
+// RemoveOld is the step [RemoveOldCA].
+func (r *CARotation) RemoveOld() error { return r.writeTrust(RemoveOldCA) }
+
+// Finish deletes the files of the rotation. Unless everything is verified, it keeps the certificate of the
+// old CA for a later check.
+func (r *CARotation) Finish(verified bool) error {
+	names := []string{newCAName, newCAKeyName}
+	if verified {
+		names = append(names, oldCAName)
+	}
+	for _, name := range names {
+		err := os.Remove(r.path(name))
+		if err != nil && !os.IsNotExist(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// HasNode reports whether the cluster directory has a certificate for the node id.
+func (r *CARotation) HasNode(id string) bool {
+	return slices.ContainsFunc(r.holders, func(h certified) bool { return h.name.Kind == certs.Node && h.name.ID == id })
+}
+
+// ZooKeeperServers returns the host:port addresses of the ZooKeeper servers, or nil if the nodes do not
+// use TLS to ZooKeeper.
+func (r *CARotation) ZooKeeperServers() []string {
+	for _, h := range r.holders {
+		servers := readTLSServers(h.dir)
+		if len(servers) > 0 {
+			return servers
+		}
+	}
+	return nil
+}
+
+// readTLSServers returns the ZooKeeper servers of the configuration in dir, if it sets zk-tls.
+func readTLSServers(dir string) []string {
+	settings, _ := readSettings(filepath.Join(dir, cli.SettingsName)) // a user's directory has no configuration
+	if settings["zk-tls"] == "" {
+		return nil
+	}
+	servers, _, _ := zkclient.ParseServers(settings["zk"])
+	return servers
+}
+
+// listContexts returns the saved contexts whose certificate is from the old or the new CA.
+func (r *CARotation) listContexts() []certified {
+	dir, err := cli.ClustersDir()
+	if err != nil {
+		return nil // the user has no configuration directory, and therefore no context
+	}
+	return slices.DeleteFunc(listCertified(dir), func(c certified) bool { return !r.Old.With(r.New).Signed(c.chain) })
+}
+
+// UpdateContexts applies the completed steps to the saved contexts of the cluster, and returns their
+// names.
+func (r *CARotation) UpdateContexts() (names []string, err error) {
+	for _, context := range r.listContexts() {
+		if context.name.Cluster != r.Cluster {
+			continue
+		}
+		err := r.updateCAFile(context.dir, r.Done)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(r.holders, func(h certified) bool { return h.name == context.name && r.New.Signed(h.chain) })
+		if i >= 0 && !r.New.Signed(context.chain) {
+			err = copyFiles(r.holders[i].dir, context.dir, "tls.key", "tls.crt")
+		}
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, filepath.Base(context.dir))
+	}
+	return names, nil
+}
+
+// OldContext is a saved context that has a certificate of the old CA, or trusts that CA.
+type OldContext struct {
+	Name     string
+	Identity certs.Name // identity in its certificate
+	// SharesZooKeeper is true if its cluster uses TLS to one of this cluster's ZooKeeper servers.
+	SharesZooKeeper bool
+	TrustsNew       bool
+	UsesNew         bool // its certificate is from the new CA
+}
+
+// OldContexts lists the contexts of all clusters that depend on the old CA during a rotation.
+func (r *CARotation) OldContexts() (list []OldContext) {
+	if r.New == nil {
+		return nil
+	}
+	own := r.ZooKeeperServers()
+	for _, c := range r.listContexts() {
+		trusted, _ := certs.ReadCertificates(certs.FilesIn(c.dir).CA) // an unreadable file trusts nothing
+		context := OldContext{
+			Name:            filepath.Base(c.dir),
+			Identity:        c.name,
+			SharesZooKeeper: slices.ContainsFunc(readTLSServers(c.dir), func(s string) bool { return slices.Contains(own, s) }),
+			TrustsNew:       slices.ContainsFunc(trusted, r.New.Contains),
+			UsesNew:         r.New.Signed(c.chain),
+		}
+		if !context.UsesNew || slices.ContainsFunc(trusted, r.Old.Contains) {
+			list = append(list, context)
+		}
+	}
+	return list
+}
