@@ -58,7 +58,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		"attach": true, // needs a terminal; TestEveryClientMethodWithEveryCredential in node/admin covers its requests
 
 		"cluster rotate-zk-password": true, // needs a cluster directory; see TestRotateZooKeeperPassword
-		"cluster rotate-ca":          true, // needs a cluster directory; see TestRotateCA
+		"cluster rotate-ca":          true, // needs a cluster directory; see TestManualRotateCA
 	}
 	for _, x := range []struct {
 		command, args string
