@@ -60,11 +60,13 @@ func TestManualRotateCA(t *testing.T) {
 		load.outage(t, 0, func() { rotation.run(clientStep+1, len(rotation.steps)) })
 		s.paste(updateApplication)
 
-		// The second line of a PEM file is a header that many keys share, so search for the third.
-		const findOldCA = `grep -rlF -e "$(sed -n 3p /tmp/old/ca.crt)" -e "$(sed -n 3p /tmp/old/ca.key)" `
+		// The last full line of a PEM file is unique. Earlier lines also occur in issued certificates.
+		s.paste(`for file in ca.crt ca.key; do grep -xE '.{64}' /tmp/old/$file | tail -n 1; done > /tmp/old-ca`)
+		const findOldCA = "grep -rlFf /tmp/old-ca "
+		require.Len(t, strings.Fields(s.paste(findOldCA+"/tmp/old/ca.crt /tmp/old/ca.key")), 2)
 		require.Empty(t, strings.TrimSpace(s.paste(findOldCA+"/root || test $? = 1")))
 		for host := 1; host <= 3; host++ {
-			s.paste("scp -r /tmp/old root@" + s.address(host) + ":/tmp/old")
+			s.paste("scp /tmp/old-ca root@" + s.address(host) + ":/tmp/")
 			found := s.pasteOn(host, findOldCA+"/etc/baton /etc/zookeeper || test $? = 1")
 			require.Empty(t, strings.TrimSpace(found))
 		}
