@@ -253,6 +253,28 @@ func (d *deployment) OptionalPorts() (list []deployedPort) {
 	return list
 }
 
+// QuorumSettings returns the lines of zoo.cfg that admit only servers with the quorum certificate to
+// the ensemble. Each server needs the files of ZooKeeperDir in /etc/zookeeper/tls.
+func (d *deployment) QuorumSettings() []string {
+	return []string{
+		"sslQuorum=true",
+		"ssl.quorum.keyStore.location=/etc/zookeeper/tls/" + quorumKeyStore,
+		"ssl.quorum.keyStore.type=PEM",
+		"ssl.quorum.trustStore.location=/etc/zookeeper/tls/" + quorumTrustStore,
+		"ssl.quorum.trustStore.type=PEM",
+		"ssl.quorum.hostnameVerification=false",
+		// Closing a TLS connection to an unreachable server must not delay an election.
+		"leader.closeSocketAsync=true",
+		"learner.closeSocketAsync=true",
+	}
+}
+
+// ZooKeeperDir returns the subdirectory of the cluster directory with the certificates of the
+// ZooKeeper servers.
+func (d *deployment) ZooKeeperDir() string {
+	return filepath.Join(d.Name, zooKeeperName)
+}
+
 // HasZooKeeperNames reports whether any ZooKeeper server is given by a host name.
 func (d *deployment) HasZooKeeperNames() bool {
 	return slices.ContainsFunc(d.ZooKeeper, func(s deployedServer) bool { return isName(net.JoinHostPort(s.Host, s.Port)) })
