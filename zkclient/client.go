@@ -22,6 +22,8 @@ type Client struct {
 	selector *serverSelector
 
 	passwords atomic.Pointer[Passwords] // never nil
+	// authRequired is true from an ErrAuthRequired until a server accepts the client again.
+	authRequired atomic.Bool
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc

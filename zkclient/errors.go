@@ -29,6 +29,10 @@ var (
 	// ErrAuth means that the server or the znode's ACL denied access. The usual cause is a wrong
 	// ZooKeeper password.
 	ErrAuth = errors.New("ZooKeeper denied access")
+	// ErrAuthRequired means that the server closes the connection because the client has not used the
+	// authentication scheme that the server enforces. This client supports only passwords (the scheme
+	// "digest") and TLS certificates ("x509").
+	ErrAuthRequired = errors.New("the server requires SASL, which Baton does not support, or other missing credentials")
 	// ErrTooLarge means that the data exceeds [DataMax]. The request was not sent.
 	ErrTooLarge = errors.New("data is too large for a znode")
 	// ErrClosed means that the client was closed.
@@ -80,12 +84,8 @@ func wrapError(verb, path string, err error) error {
 			return fmt.Errorf("%s %s: %w", verb, path, err)
 		}
 	}
-	// go-zookeeper reports unknown error codes only as text. Code -124 means that the server
-	// requires authentication.
+	// go-zookeeper reports unknown error codes only as text.
 	if code, ok := strings.CutPrefix(err.Error(), "unknown error: "); ok {
-		if code == "-124" {
-			return fmt.Errorf("%s %s: %w (the server requires authentication)", verb, path, ErrAuth)
-		}
 		if code != "-4" && code != "-7" { // -4 is connection loss; -7 is operation timeout
 			return fmt.Errorf("%s %s: ZooKeeper returned error code %s", verb, path, code)
 		}

@@ -22,6 +22,8 @@ const (
 
 	xidAuth = -4
 	opAuth  = 100
+
+	codeAuthRequired = -124 // SESSIONCLOSEDREQUIRESASLAUTH in ZooKeeper's KeeperException.Code
 )
 
 // dial is the dialer that go-zookeeper calls. The library passes no context and holds no lock
@@ -196,6 +198,10 @@ func (l *link) readFrame() error {
 		return fmt.Errorf("read from %s: %w", l.address, err)
 	}
 	xid, code := int32(binary.BigEndian.Uint32(l.frame[4:])), int32(binary.BigEndian.Uint32(l.frame[16:]))
+	if code == codeAuthRequired {
+		l.s.client.authRequired.Store(true)
+		return fmt.Errorf("read from %s: %w", l.address, ErrAuthRequired)
+	}
 	if xid == xidAuth && code != 0 {
 		return fmt.Errorf("authenticate at %s: %w (code %d)", l.address, ErrAuth, code)
 	}
@@ -241,6 +247,9 @@ func (l *link) readHandshake() error {
 	if err == nil {
 		err = l.s.recordHandshake(h, l.address)
 	}
+	if err == nil && h.id != 0 {
+		err = l.recheckAccess()
+	}
 	if err == nil {
 		err = l.Conn.SetReadDeadline(time.Time{})
 	}
@@ -249,6 +258,21 @@ func (l *link) readHandshake() error {
 	}
 	l.rest = frame
 	return nil
+}
+
+// recheckAccess tests a new connection after an [ErrAuthRequired]. Such a server grants a session and
+// rejects the first request, so the client would otherwise report a connection at every attempt.
+func (l *link) recheckAccess() error {
+	client := l.s.client
+	if !client.authRequired.Load() {
+		return nil
+	}
+	err := client.checkAccess(l.Conn)
+	if err != nil {
+		return err
+	}
+	client.authRequired.Store(false)
+	return l.Conn.SetWriteDeadline(time.Time{})
 }
 
 // handshake is the server's reply to a connect request. A session ID of 0 means that the session

@@ -243,6 +243,9 @@ func runCall(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (re
 			return result{}, fmt.Errorf("%s %s: %w", verb, path, s.endedError())
 		default:
 		}
+		if s.client.authRequired.Load() {
+			return result{}, fmt.Errorf("%s %s: %w: %w", verb, path, ErrDisconnected, ErrAuthRequired)
+		}
 		return result{}, wrapError(verb, path, out.err)
 	case <-s.done:
 		return result{}, fmt.Errorf("%s %s: %w", verb, path, s.endedError())

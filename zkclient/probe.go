@@ -72,13 +72,30 @@ func (c *Client) openProbeSession(conn net.Conn) (time.Duration, error) {
 	if h.id == 0 {
 		return 0, ErrRefused
 	}
+	return h.timeout, c.checkAccess(conn)
+}
+
+// checkAccess sends the passwords and a ping on a connection that has just completed its handshake. It
+// returns [ErrAuthRequired] if the server enforces another scheme. It leaves a deadline on conn.
+func (c *Client) checkAccess(conn net.Conn) error {
 	for _, password := range c.Passwords() {
 		_, err := exchange(conn, authFrame("digest", password))
 		if err != nil {
-			return 0, err
+			return err
 		}
 	}
-	return h.timeout, nil
+	reply, err := exchange(conn, requestFrame(xidPing, opPing))
+	if err != nil {
+		return err
+	}
+	if len(reply) < replyLenMin {
+		return fmt.Errorf("%w: invalid frame length of %d bytes", ErrProtocol, len(reply))
+	}
+	code := int32(binary.BigEndian.Uint32(reply[replyLenMin-4:]))
+	if code == codeAuthRequired {
+		return ErrAuthRequired
+	}
+	return nil
 }
 
 // exchange sends one frame and returns the body of the next frame, which must be short.

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"baton/node/admin/problem"
 	"baton/node/textfmt"
 	"baton/zkclient"
 	"baton/zkclient/group"
@@ -144,6 +145,10 @@ func readZooKeeper(ctx context.Context, at Target) (snap group.Snapshot, publish
 			}
 		case <-ctx.Done():
 			s := o.Snapshot()
+			last := zk.State().Err
+			if errors.Is(last, zkclient.ErrAuthRequired) {
+				return s, nil, UsageError("cannot use ZooKeeper: %w. %s", last, problem.ZooKeeperAuthAdvice)
+			}
 			why := cmp.Or(s.Err, errors.New("no response"))
 			return s, nil, zkUnreachableError(fmt.Sprintf("cannot read %s: %v", at.Path, why))
 		}

@@ -368,6 +368,8 @@ type ZooKeeper struct {
 	// if one of them is a failed TLS handshake.
 	Error     string `json:"error,omitempty"`
 	TLSFailed bool   `json:"tls_failed,omitempty"`
+	// AuthRequired is true if a server in Error requires another form of authentication, such as SASL.
+	AuthRequired bool `json:"auth_required,omitempty"`
 	// Ensemble has one entry for each server. A host name in Servers can stand for several.
 	Ensemble []ZooKeeperServer `json:"ensemble,omitempty"`
 	// Auth is nil if the node has no ZooKeeper password.

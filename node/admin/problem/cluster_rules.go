@@ -225,8 +225,9 @@ func (f *finder) checkZooKeeper() {
 		why := f.ZooKeeperError
 		for _, s := range lost {
 			why = cmp.Or(s.ZooKeeper.Error, why)
-			if s.ZooKeeper.TLSFailed {
-				p.Action = adviseZooKeeperTLS(s.Node) + " Do not restart the leader until then."
+			advice := adviseZooKeeperRejection(s)
+			if advice != "" {
+				p.Action = advice + " Do not restart the leader until then."
 				break
 			}
 		}
@@ -245,16 +246,26 @@ func (f *finder) checkZooKeeper() {
 			reason = "leader " + s.Node + " has no ZooKeeper session" + effect
 		}
 		action := "Check the connection from " + s.Node + " to " + strings.Join(s.ZooKeeper.Servers, ",") + "."
-		if s.ZooKeeper.TLSFailed {
-			action = adviseZooKeeperTLS(s.Node)
-		}
+		action = cmp.Or(adviseZooKeeperRejection(s), action)
 		f.addNode(Problem{Kind: ZooKeeperLost, Degrades: true, Action: action, reason: reason},
 			s.Node, "disconnected from ZooKeeper", effect+prefixed("; ", s.ZooKeeper.Error))
 	}
 }
 
-func adviseZooKeeperTLS(node string) string {
-	return "Correct or renew ZooKeeper's certificates, or those in the --zk-tls directory of " + node + "."
+// ZooKeeperAuthAdvice is the action for an ensemble that enforces another form of authentication.
+const ZooKeeperAuthAdvice = "Set --zk-password-file or --zk-tls if the ensemble expects them. Otherwise remove " +
+	"sessionRequireClientSASLAuth and enforce.auth.enabled from zoo.cfg, or use another ensemble."
+
+// adviseZooKeeperRejection returns the action for a node that reaches ZooKeeper but cannot authenticate,
+// or "" for any other node.
+func adviseZooKeeperRejection(s *adminapi.Status) string {
+	switch {
+	case s.ZooKeeper.AuthRequired:
+		return ZooKeeperAuthAdvice
+	case s.ZooKeeper.TLSFailed:
+		return "Correct or renew ZooKeeper's certificates, or those in the --zk-tls directory of " + s.Node + "."
+	}
+	return ""
 }
 
 // addNode adds a problem of a node. The default command shows the node's logs. A non-member never

@@ -138,6 +138,7 @@ func (c *Collector) ZooKeeper(eid string) adminapi.ZooKeeper {
 	if st.Err != nil {
 		z.Error = textfmt.PlainError(st.Err).Error()
 		z.TLSFailed = errors.Is(st.Err, zkclient.ErrTLS)
+		z.AuthRequired = errors.Is(st.Err, zkclient.ErrAuthRequired)
 	}
 	return z
 }
