@@ -383,6 +383,10 @@ func (p *clusterPlan) printZooKeeperSteps(out io.Writer) {
 	fmt.Fprintf(out, "\nFor a new ZooKeeper ensemble, generate zoo.cfg and follow its first lines:\n\n"+
 		"  baton deploy zookeeper --cluster %s >zoo.cfg\n\n"+
 		"Do not replace the configuration or the certificates of an ensemble that is in use.\n", p.name)
+	if p.zkTLS && p.caCert == "" {
+		fmt.Fprint(out, "An ensemble that serves another cluster with TLS trusts only that cluster's CA. To share it,\n"+
+			"create this cluster with --ca-cert OTHER/ca.crt --ca-key OTHER/ca.key instead.\n")
+	}
 }
 
 func (p *clusterPlan) printStartCommands(out io.Writer) {
