@@ -97,13 +97,9 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	if err != nil {
 		return err
 	}
-	note := ""
-	if kind == certs.Server {
-		expiry, err := issueQuorumCertificate(dir, life)
-		if err != nil {
-			return err
-		}
-		note = describeQuorumCertificate(dir, expiry)
+	note, err := renewQuorumCertificate(dir, kind, life)
+	if err != nil {
+		return err
 	}
 	if err := issueCertificate(own, a, kind, cmp.Or(h.operator, id), hosts, life); err != nil {
 		return err

@@ -114,6 +114,19 @@ func runQuorumCertIssue(cmd *cobra.Command, dir string, names nameChanges, life 
 	return cli.Printf(cmd, result, "%s", describeQuorumCertificate(dir, expiry))
 }
 
+// renewQuorumCertificate issues the quorum certificate if kind is that of the ZooKeeper servers. It
+// returns a line for the user, or "" for another kind.
+func renewQuorumCertificate(dir string, kind certs.Kind, life time.Duration) (string, error) {
+	if kind != certs.Server {
+		return "", nil
+	}
+	expiry, err := issueQuorumCertificate(dir, life)
+	if err != nil {
+		return "", err
+	}
+	return describeQuorumCertificate(dir, expiry), nil
+}
+
 func describeQuorumCertificate(dir string, expiry time.Time) string {
 	return fmt.Sprintf("Issued the quorum certificate of ZooKeeper in %s, valid until %s.\n",
 		filepath.Join(dir, zooKeeperName), expiry.Format(time.DateOnly))
