@@ -2,7 +2,7 @@
 //
 // A limit that refuses new connections lets any host lock out all others. A full [Table] therefore
 // closes an existing connection instead. It chooses the oldest connection of the owner that has the
-// most. The replication port and the admin port use the package.
+// most. The replication port, the admin port and the console's SSH server use the package.
 package connlimit
 
 import (

@@ -2,6 +2,7 @@
 // Sessions are read-only, unless [Config.Seats] gives each user a separate cluster. The server offers
 // no shell, port forwarding or file access. Its only command is "handout", which needs Config.Seats.
 //
+// connection.go limits the connections, and session.go limits what the requests of a session can hold.
 // [Server.Close] stops the accept loop and the goroutines of all sessions.
 package serve
 
@@ -10,23 +11,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
+	"io"
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/charmbracelet/ssh"
-	"github.com/charmbracelet/wish"
-	gossh "golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh"
 
 	"baton/demo/lesson/runner"
-	"baton/store/durable"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/style"
@@ -47,7 +43,7 @@ type Config struct {
 	Seats          Seats          // if not nil, provides the consoles instead of Hub
 	Console        tui.Config     // template for the viewers' consoles
 	ViewersMax     int            // maximum number of sessions; default 100
-	IdleTimeout    time.Duration  // idle sessions are closed after this time; default 2 h
+	LoginTimeout   time.Duration  // time from the connection to the end of the authentication; default 30 s
 	KeepAlive      time.Duration  // interval of keep-alive requests; default 10 s
 	Logger         *slog.Logger
 }
@@ -76,19 +72,21 @@ func ValidateAddress(listen, authorizedKeys string) error {
 
 // Server is an SSH server that shows the console to viewers.
 type Server struct {
-	cfg      Config
-	ssh      *ssh.Server
-	ln       net.Listener
-	ctx      context.Context // canceled by Close
-	cancel   context.CancelFunc
-	wg       sync.WaitGroup // tracks runServe
-	sessions sync.WaitGroup // tracks the active sessions
-	viewers  atomic.Int64
+	cfg     Config
+	hostKey ssh.Signer
+	ln      net.Listener
 
-	fingerprint string // SHA-256 fingerprint of the host key
+	ctx        context.Context // ends the sessions
+	cancel     context.CancelFunc
+	connsCtx   context.Context // ends the connections
+	closeConns context.CancelFunc
+	wg         sync.WaitGroup // tracks runAccept and the connections
+	sessions   sync.WaitGroup // tracks the active sessions
+	viewers    atomic.Int64
 
-	mu     sync.Mutex // mu guards closed
-	closed bool
+	mu       sync.Mutex // mu guards the fields below
+	closed   bool
+	keyConns map[string][]ssh.Conn // connections by the fingerprint of their key, oldest first
 }
 
 // Start starts an SSH server. The caller must call Close.
@@ -97,54 +95,33 @@ func Start(cfg Config) (*Server, error) {
 		return nil, err
 	}
 	cfg.ViewersMax = cmp.Or(cfg.ViewersMax, 100)
-	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Hour)
+	cfg.LoginTimeout = cmp.Or(cfg.LoginTimeout, 30*time.Second)
 	cfg.KeepAlive = cmp.Or(cfg.KeepAlive, 10*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	if err := durable.MkdirAll(filepath.Dir(cfg.KeyFile)); err != nil {
-		return nil, fmt.Errorf("cannot create the host key directory: %w", err)
-	}
-	_, keyErr := os.Stat(cfg.KeyFile)
-	s := &Server{cfg: cfg}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	options := []ssh.Option{
-		wish.WithHostKeyPath(cfg.KeyFile), wish.WithIdleTimeout(cfg.IdleTimeout),
-		wish.WithMiddleware(func(ssh.Handler) ssh.Handler { return s.handleSession }),
-	}
 	if cfg.AuthorizedKeys != "" {
-		options = append(options, wish.WithAuthorizedKeys(cfg.AuthorizedKeys))
-	}
-	var err error
-	if s.ssh, err = wish.NewServer(options...); err != nil {
-		return nil, fmt.Errorf("cannot start the SSH server: %w", err)
-	}
-	if err := checkKeyMode(cfg.KeyFile); err != nil {
-		return nil, err
-	}
-	if errors.Is(keyErr, os.ErrNotExist) { // wish.NewServer generated the key
-		if err := durable.Sync(cfg.KeyFile); err != nil {
-			return nil, fmt.Errorf("cannot sync the host key: %w", err)
+		_, err := os.ReadFile(cfg.AuthorizedKeys)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the authorized keys: %w", err)
 		}
 	}
-	if s.fingerprint, err = keyFingerprint(cfg.KeyFile); err != nil {
+	hostKey, err := loadHostKey(cfg.KeyFile)
+	if err != nil {
 		return nil, err
 	}
-	if s.ln, err = net.Listen("tcp", cfg.Listen); err != nil {
+	ln, err := net.Listen("tcp", cfg.Listen)
+	if err != nil {
 		return nil, fmt.Errorf("cannot start the SSH server: %w", err)
 	}
-	s.wg.Go(s.runServe)
+	s := &Server{
+		cfg:      cfg,
+		hostKey:  hostKey,
+		ln:       ln,
+		keyConns: map[string][]ssh.Conn{},
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.connsCtx, s.closeConns = context.WithCancel(context.Background())
+	s.wg.Go(s.runAccept)
 	return s, nil
-}
-
-// checkKeyMode returns an error if anyone but the owner can access the host key file.
-func checkKeyMode(path string) error {
-	st, err := os.Stat(path)
-	if err != nil {
-		return fmt.Errorf("cannot read the host key: %w", err)
-	}
-	if st.Mode().Perm()&0o077 != 0 {
-		return fmt.Errorf("%w: host key %s is accessible to other users (mode %#o); run chmod 600 on it", ErrConfig, path, st.Mode().Perm())
-	}
-	return nil
 }
 
 // Addr returns the listen address.
@@ -163,26 +140,20 @@ func (s *Server) Close() error {
 	s.closed = true
 	s.mu.Unlock()
 	s.cancel()
-	err := s.ln.Close() // close the listener directly, in case Serve has not started yet
+	err := s.ln.Close()
 	left := make(chan struct{})
 	go func() { s.sessions.Wait(); close(left) }()
 	select {
 	case <-left:
 	case <-time.After(closeTimeout):
 	}
-	err = errors.Join(err, s.ssh.Close())
+	s.closeConns()
 	<-left
 	s.wg.Wait()
-	if errors.Is(err, ssh.ErrServerClosed) || errors.Is(err, net.ErrClosed) {
+	if errors.Is(err, net.ErrClosed) {
 		return nil
 	}
 	return err
-}
-
-func (s *Server) runServe() {
-	if err := s.ssh.Serve(s.ln); err != nil && s.ctx.Err() == nil {
-		s.cfg.Logger.Error("SSH server failed", "error", err)
-	}
 }
 
 // trackSession registers a session. It returns false if the server is closing.
@@ -195,70 +166,72 @@ func (s *Server) trackSession() bool {
 	return !s.closed
 }
 
-// handleSession runs the console for one SSH session.
-func (s *Server) handleSession(sess ssh.Session) {
+// Causes for refusing a session. The client prints the text.
+var (
+	errClosed     = errors.New("the host closed the console")
+	errViewersMax = errors.New("the viewer limit is reached; try again later")
+	errNoConsole  = errors.New("this server only shows the Baton console; connect from a terminal, without a command")
+)
+
+// handleSession serves a session that the client has started, and closes it.
+func (s *Server) handleSession(ctx context.Context, sess *session) {
 	if !s.trackSession() {
+		sess.exit(errClosed)
 		return
 	}
 	defer s.sessions.Done()
-	defer func() { _ = sess.Exit(0) }() // has no effect if an exit status was already sent
-	if n := s.viewers.Add(1); int(n) > s.cfg.ViewersMax {
-		s.viewers.Add(-1)
-		wish.Fatalln(sess, "The viewer limit is reached. Try again later.")
-		return
-	}
+	sess.exit(s.runSession(ctx, sess))
+}
+
+// runSession sends the handout, or shows the console until it ends.
+func (s *Server) runSession(ctx context.Context, sess *session) error {
+	viewers := s.viewers.Add(1)
 	defer s.viewers.Add(-1)
-	if s.cfg.Seats != nil && slices.Equal(sess.Command(), []string{"handout"}) {
-		s.sendHandout(sess)
-		return
+	switch {
+	case int(viewers) > s.cfg.ViewersMax:
+		return errViewersMax
+	case s.cfg.Seats != nil && strings.TrimSpace(sess.command) == "handout":
+		return s.sendHandout(sess)
+	case !sess.hasTerminal || sess.command != "":
+		return errNoConsole
 	}
-	if _, _, ok := sess.Pty(); !ok || len(sess.Command()) > 0 {
-		wish.Fatalln(sess, "This server only shows the Baton console. Connect from a terminal, without a command.")
-		return
-	}
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
-	stop := context.AfterFunc(sess.Context(), cancel)
-	defer stop()
-	go runKeepAlive(ctx, sess.Context().Value(ssh.ContextKeyConn).(gossh.Conn), s.cfg.KeepAlive)
-	input, err := readInput(ctx, sess, cancel), ErrRejoin
+	err := ErrRejoin
 	for errors.Is(err, ErrRejoin) {
-		err = s.runConsole(ctx, sess, input)
+		err = s.runConsole(ctx, sess)
 	}
 	switch {
 	case s.ctx.Err() != nil:
-		wish.Println(sess, "The host closed the console.")
-	case err != nil:
-		wish.Fatalln(sess, "baton: "+err.Error())
-	case s.cfg.Seats != nil:
-		wish.Print(sess, "Your cluster keeps running. Log in with the same name to return to it.\r\n"+
-			"To save your handout, append this to your ssh command: handout > handout.md\r\n")
+		_, err = io.WriteString(sess, "The host closed the console.\n")
+	case err == nil && s.cfg.Seats != nil:
+		_, err = io.WriteString(sess, "Your cluster keeps running. Log in with the same name to return to it.\n"+
+			"To save your handout, append this to your ssh command: handout > handout.md\n")
 	}
+	return err
 }
 
-func (s *Server) sendHandout(sess ssh.Session) {
-	text, err := s.cfg.Seats.Handout(userOf(sess))
+func (s *Server) sendHandout(sess *session) error {
+	text, err := s.cfg.Seats.Handout(userOf(sess.conn))
 	if err != nil {
-		wish.Fatalln(sess, "baton: "+err.Error())
-		return
+		return err
 	}
-	wish.Print(sess, text)
+	_, err = io.WriteString(sess, text)
+	return err
 }
 
 // runConsole shows one console on a session. It returns nil if the user quit, and otherwise the cause
 // that ended the console.
-func (s *Server) runConsole(ctx context.Context, sess ssh.Session, input <-chan []byte) error {
+func (s *Server) runConsole(ctx context.Context, sess *session) error {
 	ctx, disconnect := context.WithCancelCause(ctx)
 	defer disconnect(nil)
-	cfg, leave, err := s.consoleConfig(userOf(sess), disconnect)
+	cfg, leave, err := s.consoleConfig(userOf(sess.conn), disconnect)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	pty, windows, _ := sess.Pty()
-	cfg.Theme = detectTheme(sess.Environ(), pty.Term)
-	if err := tui.RunRemote(ctx, cfg, &consoleInput{ctx: ctx, chunks: input}, sess, windowSizes(ctx, pty.Window, windows)); err != nil {
-		s.cfg.Logger.Warn("SSH session failed", "remote", sess.RemoteAddr().String(), "error", err)
+	cfg.Theme = detectTheme(sess.env)
+	err = tui.RunRemote(ctx, cfg, consoleInput{ctx, &sess.input}, sess, sess.windowSizes(ctx))
+	if err != nil {
+		s.cfg.Logger.Warn("SSH session failed", "remote", sess.conn.RemoteAddr().String(), "error", err)
 	}
 	return context.Cause(ctx)
 }
@@ -273,7 +246,7 @@ func (s *Server) consoleConfig(user User, disconnect func(error)) (tui.Config, f
 	cfg.Source, cfg.ReadOnly, cfg.Launched, cfg.ExportDir = viewer, true, false, ""
 	cfg.Lesson, cfg.Player, cfg.Queues, cfg.Notices = nil, nil, nil, nil
 	if s.cfg.Course != nil {
-		voter := s.cfg.Course.Voter(cmp.Or(user.Key, user.Login), user.Name) // a person can change the login, but not the key
+		voter := s.cfg.Course.Voter(user.ID(), user.Name)
 		cfg.Lesson, viewer.FilterLesson = voter, voter.FilterView
 	}
 	cfg.ReadOnlyReason = "this console is read-only"
@@ -286,7 +259,11 @@ func (s *Server) SSHInfo() *data.SSHInfo {
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		host = externalAddress()
 	}
-	return &data.SSHInfo{Command: "ssh -p " + port + " NAME@" + host, Fingerprint: s.fingerprint, Viewers: s.Viewers()}
+	return &data.SSHInfo{
+		Command:     "ssh -p " + port + " NAME@" + host,
+		Fingerprint: ssh.FingerprintSHA256(s.hostKey.PublicKey()),
+		Viewers:     s.Viewers(),
+	}
 }
 
 // externalAddress returns a global unicast IPv4 address of this machine, or else its host name.
@@ -301,46 +278,9 @@ func externalAddress() string {
 	return name
 }
 
-// keyFingerprint returns the SHA-256 fingerprint of a host key, in the format that SSH clients
-// display.
-func keyFingerprint(file string) (string, error) {
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return "", fmt.Errorf("cannot read the host key: %w", err)
-	}
-	key, err := gossh.ParsePrivateKey(b)
-	if err != nil {
-		return "", fmt.Errorf("cannot read host key %s: %w", file, err)
-	}
-	return gossh.FingerprintSHA256(key.PublicKey()), nil
-}
-
-// windowSizes yields the initial terminal size and each size change until ctx is done.
-func windowSizes(ctx context.Context, size ssh.Window, more <-chan ssh.Window) iter.Seq2[int, int] {
-	return func(yield func(w, h int) bool) {
-		for ok := true; ok && yield(size.Width, size.Height); {
-			select {
-			case <-ctx.Done():
-				return
-			case size, ok = <-more:
-			}
-		}
-	}
-}
-
-// detectTheme chooses a theme from the viewer's environment and terminal type.
-func detectTheme(env []string, term string) style.Theme {
-	t, err := style.Detect(style.Options{}, func(key string) string {
-		if key == "TERM" {
-			return term
-		}
-		for _, e := range env {
-			if v, ok := strings.CutPrefix(e, key+"="); ok {
-				return v
-			}
-		}
-		return ""
-	})
+// detectTheme chooses a theme from the viewer's environment.
+func detectTheme(env map[string]string) style.Theme {
+	t, err := style.Detect(style.Options{}, func(name string) string { return env[name] })
 	if err != nil { // cannot happen with default options
 		return style.New(style.Mono, false, true)
 	}

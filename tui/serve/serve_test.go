@@ -100,7 +100,12 @@ func connect(t *testing.T, addr string) *gossh.Client {
 
 func view(t *testing.T, addr string, w, h int) *viewer {
 	t.Helper()
-	sess, err := connect(t, addr).NewSession()
+	return viewOn(t, connect(t, addr), w, h)
+}
+
+func viewOn(t *testing.T, c *gossh.Client, w, h int) *viewer {
+	t.Helper()
+	sess, err := c.NewSession()
 	require.NoError(t, err)
 	v := &viewer{t: t, sess: sess, done: make(chan error, 1)}
 	v.in, err = sess.StdinPipe()

@@ -1,0 +1,170 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"baton/node/sleep"
+	"baton/repl/connlimit"
+)
+
+// Limits of the connections.
+const (
+	connectionsMax    = 256
+	turnover          = time.Second // see connlimit.Config.Turnover
+	connectionsPerKey = 4           // a further connection closes the key's oldest one
+	sessionsMax       = 2           // open sessions of one connection, such as a console and a handout
+	loginBytesMax     = 64 << 10    // bytes that a client may send before it has logged in
+	readRate          = 256 << 10   // bytes per second that the server reads from one connection
+)
+
+// acceptRetryInterval is the pause after a failed accept, for example when no file descriptor is free.
+const acceptRetryInterval = 100 * time.Millisecond
+
+// runAccept accepts connections until the listener is closed.
+func (s *Server) runAccept() {
+	table := connlimit.New(connlimit.Config{Conns: connectionsMax, Turnover: turnover})
+	for {
+		nc, err := s.ln.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			sleep.For(s.ctx, acceptRetryInterval)
+			continue
+		}
+		entry, err := table.Admit(s.connsCtx, nc)
+		if err != nil {
+			nc.Close()
+			return
+		}
+		s.wg.Go(func() {
+			defer entry.Remove()
+			s.serveConn(nc, entry)
+		})
+	}
+}
+
+// serveConn serves a connection until it is closed and its sessions have ended.
+func (s *Server) serveConn(nc net.Conn, entry *connlimit.Entry) {
+	defer nc.Close()
+	context.AfterFunc(entry.Context(), func() { nc.Close() })
+	conn, channels, requests, err := s.logIn(nc, entry)
+	if err != nil {
+		return
+	}
+	user := userOf(conn)
+	entry.SetOwner(connlimit.User, user.ID())
+	if user.Key != "" {
+		s.addKeyConn(user.Key, conn)
+		defer s.removeKeyConn(user.Key, conn)
+	}
+
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithCancel(entry.Context())
+	defer cancel()
+	wg.Go(func() { ssh.DiscardRequests(requests) })
+	wg.Go(func() { runKeepAlive(ctx, conn, s.cfg.KeepAlive) })
+	var open atomic.Int64
+	for offer := range channels {
+		switch {
+		case offer.ChannelType() != "session":
+			_ = offer.Reject(ssh.Prohibited, "this server only shows the Baton console")
+		case open.Load() >= sessionsMax:
+			_ = offer.Reject(ssh.ResourceShortage, fmt.Sprintf("a connection can have at most %d sessions", sessionsMax))
+		default:
+			channel, channelRequests, err := offer.Accept()
+			if err != nil { // the connection is closed
+				continue
+			}
+			open.Add(1)
+			wg.Go(func() {
+				defer open.Add(-1)
+				newSession(conn, channel).serve(s.ctx, channelRequests, s.handleSession)
+			})
+		}
+	}
+}
+
+// logIn runs the key exchange and the authentication, within Config.LoginTimeout and loginBytesMax.
+func (s *Server) logIn(
+	nc net.Conn, entry *connlimit.Entry,
+) (*ssh.ServerConn, <-chan ssh.NewChannel, <-chan *ssh.Request, error) {
+	cfg := &ssh.ServerConfig{
+		NoClientAuth:      s.cfg.AuthorizedKeys == "",
+		PublicKeyCallback: s.authorizeKey,
+		// A connection has another owner after the key exchange, so that a flood of silent connections
+		// from the same address does not evict it.
+		AuthLogCallback: func(ssh.ConnMetadata, string, error) {
+			entry.SetOwner(connlimit.Stranger, "login from "+entry.Host)
+		},
+	}
+	cfg.AddHostKey(s.hostKey)
+	deadline := time.AfterFunc(s.cfg.LoginTimeout, func() { nc.Close() })
+	defer deadline.Stop()
+	limited := &limitedConn{Conn: nc}
+	defer limited.loginEnded.Store(true)
+	return ssh.NewServerConn(limited, cfg)
+}
+
+// addKeyConn records a connection of a key. If the key has too many, it closes the oldest one. Dead
+// connections therefore cannot lock out the owner of the key.
+func (s *Server) addKeyConn(key string, conn ssh.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	conns := append(s.keyConns[key], conn)
+	if len(conns) > connectionsPerKey {
+		conns[0].Close()
+		conns = slices.Delete(conns, 0, 1)
+	}
+	s.keyConns[key] = conns
+}
+
+func (s *Server) removeKeyConn(key string, conn ssh.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.keyConns[key] = slices.DeleteFunc(s.keyConns[key], func(c ssh.Conn) bool { return c == conn })
+}
+
+var errLoginTooLarge = errors.New("the client sent too much data before the login")
+
+// limitedConn applies loginBytesMax and readRate to a connection. The rate bounds the CPU time of every
+// kind of request. It also bounds the packets that arrive until runKeepAlive closes a blocked connection.
+type limitedConn struct {
+	net.Conn
+	loginEnded atomic.Bool
+	received   int64 // bytes
+}
+
+// Read implements [io.Reader].
+func (c *limitedConn) Read(b []byte) (int, error) {
+	if c.received > loginBytesMax && !c.loginEnded.Load() {
+		return 0, errLoginTooLarge
+	}
+	n, err := c.Conn.Read(b)
+	c.received += int64(n)
+	time.Sleep(time.Duration(n) * time.Second / readRate)
+	return n, err
+}
+
+// keepAliveMisses is the number of keep-alive intervals that a client may take to respond.
+const keepAliveMisses = 3
+
+// runKeepAlive sends keep-alive requests until ctx is done. It closes the connection if the client
+// does not read or respond, for example because a laptop is suspended.
+func runKeepAlive(ctx context.Context, conn ssh.Conn, interval time.Duration) {
+	for sleep.For(ctx, interval) {
+		timeout := time.AfterFunc(keepAliveMisses*interval, func() { conn.Close() })
+		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // a refusal is also a response
+		timeout.Stop()
+	}
+}
