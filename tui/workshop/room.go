@@ -97,7 +97,7 @@ func NewRoom(cfg RoomConfig) *Room {
 }
 
 // Join implements [serve.Seats]. A new user gets the first free seat. A returning user takes over the
-// old seat, and the previous console is disconnected.
+// old seat, and the previous console is disconnected. One key holds one seat, which keeps its first name.
 func (r *Room) Join(user serve.User, disconnect func(cause error)) (cfg tui.Config, leave func(), err error) {
 	r.assignMu.Lock()
 	defer r.assignMu.Unlock()
@@ -145,19 +145,20 @@ func (r *Room) occupants() []*occupant {
 	return slices.DeleteFunc(slices.Clone(r.seats), func(o *occupant) bool { return o == nil })
 }
 
-// findOccupant returns the occupant with the user's login, or nil. It returns an error if that
-// occupant authenticated with another key.
+// findOccupant returns the user's occupant, or nil. If the user has no seat, it returns an error if
+// another participant uses the login.
 func (r *Room) findOccupant(user serve.User) (*occupant, error) {
+	var err error
 	for _, o := range r.occupants() {
-		switch {
-		case o.user.Login != user.Login:
-		case o.user.Key != user.Key:
-			return nil, fmt.Errorf("a participant with another SSH key uses the name %s; log in with a different name, or ask the trainer to free that seat", user.Name)
-		default:
+		if o.user.ID() == user.ID() {
 			return o, nil
 		}
+		if o.user.Login == user.Login {
+			err = fmt.Errorf("a participant with another SSH key uses the name %s; "+
+				"log in with a different name, or ask the trainer to free that seat", user.Name)
+		}
 	}
-	return nil, nil
+	return nil, err
 }
 
 // occupyFreeSeat gives the user the first free seat. The caller must hold r.assignMu.

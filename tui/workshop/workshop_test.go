@@ -132,6 +132,26 @@ func TestReturningUserTakesOverTheSeat(t *testing.T) {
 	require.Equal(t, "handout of ann", handout)
 }
 
+func TestOneKeyHoldsOneSeat(t *testing.T) {
+	f := newFixture(t)
+	var cause error
+	_, _, err := f.room.Join(serve.User{Login: "ann", Name: "ann", Key: "a"}, func(err error) { cause = err })
+	require.NoError(t, err)
+	_, _, err = f.room.Join(serve.User{Login: "bob", Name: "bob", Key: "b"}, func(error) {})
+	require.NoError(t, err)
+
+	for _, name := range []string{"anne", "bob"} {
+		user := serve.User{Login: name, Name: name, Key: "a"}
+		cfg, _, err := f.room.Join(user, func(error) {})
+		require.NoError(t, err)
+		require.Equal(t, "seat 1 ann", cfg.Cluster)
+		handout, err := f.room.Handout(user)
+		require.NoError(t, err)
+		require.Equal(t, "handout of ann", handout)
+	}
+	require.ErrorContains(t, cause, "another session")
+}
+
 func TestTrainerAddsResetsAndFreesSeats(t *testing.T) {
 	f := newFixture(t)
 	require.Contains(t, f.press("f"), "seat 1 is free")

@@ -67,7 +67,8 @@ func WorkshopCommand() *cobra.Command {
 		Short: "Give each SSH participant a cluster and a console",
 		Long: `Listen for SSH connections. Each participant gets a three-node cluster on this
 machine, with a workload and a console that can inject faults and run lessons.
-A participant who logs in again under the same name takes over the old seat.
+One SSH key holds one seat; without --serve-keys, one name does. A participant
+who logs in again takes over the old seat.
 Participants do not get a shell.
 
 On a terminal, you see all seats in one table. You can watch, add, free and reset
