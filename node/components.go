@@ -154,6 +154,7 @@ func (n *Node) startAdmin(ln net.Listener) *admin.Server {
 		Settings:  cfg.describe(), Process: n.process, BrokerName: cfg.BrokerName, Routes: cfg.routeTable(),
 		Token: cfg.AdminToken, Users: n.users.Authenticator(), Claimed: n.reportIDClaim,
 		Events: n.events, Log: cfg.Log, Audit: n.audit, Logger: cfg.Logger,
+		Advertised:     n.published[listener.Admin],
 		ForgetFaults:   n.faults.Forget,
 		MaxConnections: n.fdLimit.AdminConnections(cfg.Limits.Server.MaxConnections),
 	})

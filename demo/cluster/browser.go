@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"baton/node/listener"
 )
 
 // localOrigins matches the pages that are served from this machine. A demo has no authentication,
@@ -18,6 +20,10 @@ func (c *Cluster) BrowserExampleURL() string { return "http://" + c.reservation.
 func (c *Cluster) serveBrowserExample() {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
+		if listener.CanRebind(r.Host) {
+			http.Error(w, "open this page at "+c.BrowserExampleURL(), http.StatusForbidden)
+			return
+		}
 		if !r.URL.Query().Has("nodes") {
 			http.Redirect(w, r, "/?nodes=ws://"+strings.Join(c.StompAddresses(), ",ws://"), http.StatusFound)
 			return

@@ -171,7 +171,8 @@ func (c Config) zooCfg(number int) string {
 	put("dataLogDir", filepath.Join(dir, "log"))
 	put("maxClientCnxns", 0) // no limit, because all clients share the loopback address
 	put("admin.enableServer", false)
-	put("4lw.commands.whitelist", "*")
+	// A web page can send a four-letter command as an HTTP method, so none may reveal sessions or znodes.
+	put("4lw.commands.whitelist", "conf,isro,mntr,ruok,srvr")
 	put("autopurge.snapRetainCount", 3)
 	put("autopurge.purgeInterval", 1) // purge interval in hours
 	if c.Servers == 1 {

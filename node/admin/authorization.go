@@ -15,6 +15,7 @@ import (
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/broker/destination"
+	"baton/node/listener"
 )
 
 // caller is the authenticated sender of a request.
@@ -92,8 +93,8 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 		}
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 		switch {
-		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.isAnonymous() && who.role == auth.Admin && !isLiteralHost(r.Host)):
-			writeError(out, http.StatusForbidden, "cross_origin", "cross-origin admin requests are not allowed; omit the Origin header, and connect by IP address or as localhost")
+		case rt.role > auth.View && r.Header.Get("Origin") != "":
+			writeError(out, http.StatusForbidden, "cross_origin", "cross-origin admin requests are not allowed; omit the Origin header")
 		case err != nil:
 			s.writeUnauthorized(out, err.Error())
 		case !s.checkRole(out, r, rt.role):
@@ -126,13 +127,23 @@ func (s *Server) denialLimiter(who caller) *auth.LogLimiter {
 	return &s.denials.known
 }
 
-// isLiteralHost reports whether a Host header is an IP address or "localhost". With any other name,
-// a web page could use DNS rebinding to bypass the cross-origin check.
-func isLiteralHost(host string) bool {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
+// refuseRebinding wraps the server's handler. If the node has no credentials, it refuses each plaintext
+// request that a web page could have sent by DNS rebinding. Such a node accepts plaintext only on
+// loopback, so monitoring from other hosts is not affected.
+func (s *Server) refuseRebinding(next http.Handler) http.Handler {
+	if s.cfg.Token != "" || s.cfg.Users != nil {
+		return next
 	}
-	return host == "localhost" || net.ParseIP(strings.Trim(host, "[]")) != nil
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _, tls := peerCertificate(r)
+		if !tls && listener.CanRebind(r.Host, s.cfg.Advertised) {
+			writeError(w, http.StatusForbidden, "cross_origin",
+				"this node has no credentials, so it does not answer under another host name; "+
+					"connect by IP address or as localhost, or start the node with --admin-token-file")
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // checkRole reports whether the caller has the required role. If not, it writes the error response.

@@ -4,6 +4,7 @@
 // Each route requires a role; see routes.go. On a plaintext port without a users file, anonymous
 // clients have the view role. Routes that need a higher role then require the bearer token, if the
 // node has one. Routes above the view role always reject cross-origin requests from browsers.
+// A node without a token and without users checks the Host header of every plaintext request.
 //
 // connections.go limits the connections and their waits. memory.go limits the memory of requests.
 package admin
@@ -63,6 +64,8 @@ type Controller interface {
 // Config configures a [Server].
 type Config struct {
 	Listener net.Listener // Server.Close closes the listener
+	// Advertised is the address of the port that the node publishes, as host:port.
+	Advertised string
 	// MaxConnections is the number of connections at which a new one evicts another. Zero and larger
 	// values mean ConnectionsMax.
 	MaxConnections int
@@ -118,7 +121,7 @@ func Start(cfg Config) *Server {
 		mux.HandleFunc(rt.pattern, s.handlePanics(rt, s.requireRole(rt)))
 	}
 	s.http = &http.Server{
-		Handler:           trackConn(mux),
+		Handler:           trackConn(s.refuseRebinding(mux)),
 		ConnContext:       withConn,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       requestTimeout, // ends with the body, so it does not limit the handler

@@ -88,7 +88,7 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 		}
 		packet, err := wire.ReadFrame(in)
 		var length *wire.FrameLengthError
-		if errors.As(err, &length) && kind == taskConnect {
+		if errors.As(err, &length) && kind == taskConnect && atEndOfLine(in) {
 			kind, packet, err = taskFourLetter, length.Prefix[:], nil
 		}
 		if err != nil {
@@ -201,4 +201,11 @@ func (c *conn) writeFrame(b []byte) error {
 		}
 	}
 	return nil
+}
+
+// atEndOfLine reports whether the received input ends or continues with a line break. It distinguishes
+// a four-letter command from an HTTP request, whose method a web page can choose.
+func atEndOfLine(in *bufio.Reader) bool {
+	next, _ := in.Peek(min(1, in.Buffered())) // cannot fail for buffered input
+	return len(next) == 0 || next[0] == '\n' || next[0] == '\r'
 }

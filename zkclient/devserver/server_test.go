@@ -324,3 +324,23 @@ func FuzzConnection(f *testing.F) {
 		observer.must(wire.OpExists, path("/", false))
 	})
 }
+
+// A web page can choose any word as the method of an HTTP request.
+func TestFourLetterCommandIsNotAnHTTPMethod(t *testing.T) {
+	s := start(t, devserver.Config{})
+	ask := func(request string) string {
+		c, err := net.Dial("tcp", s.Addr())
+		require.NoError(t, err)
+		defer c.Close()
+		_, err = io.WriteString(c, request)
+		require.NoError(t, err)
+		reply, _ := io.ReadAll(c) // the server may reset the connection
+		return string(reply)
+	}
+	for _, request := range []string{"ruok", "ruok\n", "ruok\r\n"} {
+		require.Equal(t, "imok", ask(request))
+	}
+	for _, method := range []string{"srvr", "mntrX", "GET"} {
+		require.Empty(t, ask(method+" / HTTP/1.1\r\nHost: page.example\r\n\r\n"), method)
+	}
+}

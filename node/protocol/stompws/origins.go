@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"baton/node/listener"
 )
 
 // Origins is an allow-list of web origins (RFC 6454). The zero value allows no web page.
@@ -84,15 +86,10 @@ func (l Origins) Allows(originHeader, hostHeader string) bool {
 	if err != nil {
 		return false
 	}
-	if own, err := parseOrigin(o.scheme + "://" + hostHeader); err == nil && own == o && !o.usesDNS() {
+	if own, err := parseOrigin(o.scheme + "://" + hostHeader); err == nil && own == o && !listener.CanRebind(o.host) {
 		return true
 	}
 	return slices.ContainsFunc(l.patterns, o.matches)
-}
-
-func (o origin) usesDNS() bool {
-	_, err := netip.ParseAddr(strings.Trim(o.host, "[]"))
-	return err != nil && o.host != "localhost"
 }
 
 func (o origin) matches(pattern origin) bool {
