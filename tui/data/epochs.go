@@ -11,6 +11,7 @@ import (
 	"baton/demo/runreport"
 	"baton/node/admin/adminapi"
 	"baton/repl/election"
+	"baton/tui/component"
 )
 
 // Epoch describes one leader's term.
@@ -56,10 +57,17 @@ func (s *Snapshot) Epochs() []Epoch {
 	return out
 }
 
+// Lengths in bytes at which the texts of a ballot are cut. Valid texts are not longer.
+const (
+	nodeIDMax = 255
+	numberMax = 20
+)
+
 // Ballots returns the ballots of the nodes that sealed an epoch, sorted by node ID, and the rule
-// that decided the election.
+// that decided the election. It returns at most [election.MaxReplicas] ballots.
 func Ballots(events []adminapi.Event, epoch uint64) (out []runreport.Ballot, rule election.Rule) {
 	winner := ""
+	sealed := map[string]bool{}
 	for i := range events {
 		e := &events[i]
 		if e.Epoch != epoch || epoch == 0 {
@@ -67,9 +75,16 @@ func Ballots(events []adminapi.Event, epoch uint64) (out []runreport.Ballot, rul
 		}
 		switch e.Kind {
 		case adminapi.KindSealed:
-			if !slices.ContainsFunc(out, func(b runreport.Ballot) bool { return b.Node == e.Node }) {
-				out = append(out, runreport.Ballot{Node: e.Node, LastEpoch: e.Fields["last_epoch"], Position: e.Fields["position"]})
+			node := component.Prefix(e.Node, nodeIDMax)
+			if len(out) == election.MaxReplicas || sealed[node] {
+				continue
 			}
+			sealed[node] = true
+			out = append(out, runreport.Ballot{
+				Node:      node,
+				LastEpoch: component.Prefix(e.Fields["last_epoch"], numberMax),
+				Position:  component.Prefix(e.Fields["position"], numberMax),
+			})
 		case adminapi.KindElected:
 			winner, rule = e.Fields["leader"], election.Rule(e.Fields["rule"])
 		}

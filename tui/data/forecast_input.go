@@ -76,7 +76,8 @@ func normalizePositions(nodes []forecast.Node) {
 // its last reported log position. A node that never responded is assumed to be up to date.
 func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast.Node {
 	st := &n.Status
-	f := forecast.Node{ID: n.ID, Incarnation: st.Incarnation, Replicas: cmp.Or(st.Quorum.Replicas, v.Cluster.Replicas), LastEpoch: record.Epoch(st.Epoch),
+	replicas := max(0, cmp.Or(st.Quorum.Replicas, v.Cluster.Replicas)) // a recording can contain any number
+	f := forecast.Node{ID: n.ID, Incarnation: st.Incarnation, Replicas: replicas, LastEpoch: record.Epoch(st.Epoch),
 		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.isRunning(), ZooKeeperUnreachable: s.isDisconnectedFromZooKeeper(n), Halted: st.Halt != nil}
 	for _, m := range v.Members {
 		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper sequence numbers start at 0, the simulator's at 1

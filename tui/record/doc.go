@@ -20,7 +20,7 @@
 // trends, are not stored.
 //
 // The stream is flushed every second, so a killed console loses at most one second. A line is
-// limited to 16 MiB.
+// limited to 16 MiB. limits.go bounds the memory and the time for decoding a file.
 //
 // # Rotation
 //

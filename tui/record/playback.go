@@ -70,12 +70,16 @@ func (f *Playback) shouldInterpolate() bool {
 // maxEventDelay is the longest expected time for an event to reach the console.
 const maxEventDelay = 250 * time.Millisecond
 
+// maxLookahead limits the frames that are decoded ahead of the position. A console records fewer within
+// maxEventDelay, but a crafted file can give any number of frames the same time.
+const maxLookahead = 8
+
 // lookaheadFrame returns the first frame that is late enough to contain all events up to the
 // playback position.
 func (f *Playback) lookaheadFrame() int {
 	by := f.now() + maxEventDelay
 	n := min(f.frame+1, f.lastFrame())
-	for n < f.lastFrame() && f.frames.Time(n) < by {
+	for n < min(f.frame+maxLookahead, f.lastFrame()) && f.frames.Time(n) < by {
 		n++
 	}
 	return n

@@ -3,13 +3,13 @@ package record
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/flate"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"os"
 	"slices"
@@ -38,7 +38,7 @@ type Recording struct {
 		lines [][]byte
 	}
 	at        int // index of the most recently decoded frame; -1 if none
-	parts     map[string]json.RawMessage
+	parts     map[string]part
 	queues    []data.QueueRow // decoded form of the part "queues"; nil if it is not decoded yet
 	series    map[string][]float64
 	sampledAt time.Time // time of the newest sample in the time series
@@ -60,7 +60,7 @@ type block struct {
 
 // Sizes for loading a recording, in bytes.
 const (
-	blockBytes = 1 << 20 // uncompressed size at which a block ends
+	blockBytes = 1 << 20 // uncompressed size or cost at which a block ends
 	itemCost   = 200     // estimated memory for a frame, an event or a log line, without its text
 )
 
@@ -82,7 +82,8 @@ func Read(path string) (*Recording, error) {
 }
 
 func decodeRecording(from io.Reader, memory int) (*Recording, error) {
-	zip, err := gzip.NewReader(from)
+	file := &countingReader{Reader: from}
+	zip, err := gzip.NewReader(file)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
@@ -99,6 +100,10 @@ func decodeRecording(from io.Reader, memory int) (*Recording, error) {
 		}
 		if l.used > memory && !l.skipOldest() {
 			return nil, ErrTooBig
+		}
+		err := cmp.Or(checkLine(lines.Bytes()), checkExpansion(l.processed, file.bytes))
+		if err != nil {
+			return nil, err
 		}
 		if err := l.addFrame(lines.Bytes()); err != nil {
 			if lines.Scan() { // only the last line may be incomplete
@@ -130,18 +135,19 @@ func (r *Recording) parseHeader(b []byte) error {
 	if r.Header.Version != Version {
 		return fmt.Errorf("%w %d (supported: %d); open it with the Baton release that wrote it", ErrVersion, r.Header.Version, Version)
 	}
-	r.Header.Cluster, r.Header.Product, r.Header.Command = component.Clean(r.Header.Cluster), component.Clean(r.Header.Product), component.Clean(r.Header.Command)
+	r.Header = data.Sanitized(r.Header)
 	return nil
 }
 
 // loader adds frames to a Recording.
 type loader struct {
 	*Recording
-	used  int    // cost of all complete blocks
-	block *block // the incomplete block
-	lines []byte // lines of the incomplete block
-	count int    // number of those lines
-	zip   *flate.Writer
+	processed int64  // bytes of all lines, plus the cost of their frames
+	used      int    // cost of all complete blocks
+	block     *block // the incomplete block
+	lines     []byte // lines of the incomplete block
+	count     int    // number of those lines
+	zip       *flate.Writer
 }
 
 func (l *loader) addFrame(line []byte) error {
@@ -160,22 +166,33 @@ func (l *loader) addFrame(line []byte) error {
 	if n := len(l.frames); n > 0 {
 		f.T = max(f.T, l.frames[n-1].t) // the clock may have moved backward
 	}
-	l.block.cost += itemCost
+	cost := itemCost
 	for _, e := range data.Sanitized(f.Events) {
 		l.events = append(l.events, e)
-		l.block.cost += 2*itemCost + len(e.Text)
+		cost += eventCost(e)
 	}
 	for _, x := range data.Sanitized(f.Logs) {
 		l.logs = append(l.logs, x)
-		l.block.cost += itemCost + len(x.Text)
+		cost += itemCost + len(x.Source) + len(x.Level) + len(x.Text)
 	}
+	l.block.cost += cost
+	l.processed += int64(len(line) + cost)
 	l.frames = append(l.frames, frame{t: f.T, key: f.Key, block: l.block, line: l.count,
 		events: l.skipped.events + len(l.events), logs: l.skipped.logs + len(l.logs)})
 	l.lines, l.count = append(append(l.lines, line...), '\n'), l.count+1
-	if len(l.lines) >= blockBytes {
+	if max(len(l.lines), l.block.cost) >= blockBytes {
 		l.endBlock()
 	}
 	return nil
+}
+
+// eventCost returns the estimated memory for an event, in bytes.
+func eventCost(e adminapi.Event) int {
+	cost := 2*itemCost + len(e.Node) + len(e.Kind) + len(e.Text)
+	for name, value := range e.Fields {
+		cost += 2*memberBytes + len(name) + len(value)
+	}
+	return cost
 }
 
 // endBlock compresses the incomplete block and starts a new one. Writing to a buffer cannot fail.
@@ -248,7 +265,7 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 		for !r.frames[from].key {
 			from--
 		}
-		r.at, r.parts, r.series, r.sampledAt = from-1, map[string]json.RawMessage{}, nil, time.Time{}
+		r.at, r.parts, r.series, r.sampledAt = from-1, map[string]part{}, nil, time.Time{}
 	}
 	var s *data.Snapshot
 	for s == nil || r.at < i {
@@ -260,19 +277,36 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 				r.queues = nil
 			}
 		}
-		if err == nil {
+		if err == nil && r.affordsTrend(i-r.at) {
 			s, err = r.buildSnapshot(i - r.at)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: frame %d: %w", ErrFormat, r.at, err)
+			err = fmt.Errorf("%w: frame %d: %w", ErrFormat, r.at, err)
+			r.at = -1 // the next call must not use the rejected parts
+			return nil, err
 		}
 	}
 	return s, nil
 }
 
+// affordsTrend reports whether frame r.at is decoded on the way to the frame that is `ahead` frames later.
+// The larger its parts are, the closer it must be. Very large frames therefore have shorter time series.
+func (r *Recording) affordsTrend(ahead int) bool {
+	if ahead > seriesMax {
+		return false
+	}
+	size := 0
+	for name, p := range r.parts {
+		if name != "failovers" && (name != "queues" || ahead <= trendMax) {
+			size += p.decoded
+		}
+	}
+	return size*ahead <= trendBytesMax
+}
+
 // applyFrame merges the changes of frame i into the parts of the previous frame. A key frame replaces
 // them.
-func (r *Recording) applyFrame(i int, parts map[string]json.RawMessage) (queuesChanged bool, err error) {
+func (r *Recording) applyFrame(i int, parts map[string]part) (queuesChanged bool, err error) {
 	f := r.frames[i]
 	if r.unpacked.block != f.block {
 		lines, err := io.ReadAll(flate.NewReader(bytes.NewReader(f.block.compressed)))
@@ -288,9 +322,17 @@ func (r *Recording) applyFrame(i int, parts map[string]json.RawMessage) (queuesC
 	if f.key {
 		clear(parts)
 	}
-	maps.Copy(parts, line.Parts)
-	maps.DeleteFunc(parts, func(_ string, raw json.RawMessage) bool { return string(raw) == "null" })
-	return f.key || line.Parts["queues"] != nil, nil
+	for name, raw := range line.Parts {
+		if string(raw) == "null" {
+			delete(parts, name)
+			continue
+		}
+		parts[name], err = newPart(name, raw)
+		if err != nil {
+			return false, err
+		}
+	}
+	return f.key || line.Parts["queues"] != nil, checkParts(parts)
 }
 
 // eventsMax is the maximum number of events in a snapshot.
@@ -307,8 +349,8 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	var c counts
 	for name, to := range map[string]any{"counts": &c, "tree": &s.Tree, "ledger": &s.Ledger, "processes": &s.Processes,
 		"failovers": &s.Failovers, "servers": &s.Servers, "links": &s.Links, "lesson": &s.Lesson, "chains": &s.Chains} {
-		if raw, ok := r.parts[name]; ok && (ahead == 0 || name != "failovers") {
-			if err := json.Unmarshal(raw, to); err != nil {
+		if p, ok := r.parts[name]; ok && (ahead == 0 || name != "failovers") {
+			if err := json.Unmarshal(p.raw, to); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
 		}
@@ -316,12 +358,12 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched = c.Seq, c.EventsAll, c.LogsAll, component.Clean(c.QueuesOf), c.QueuesAt, c.Launched
 	s.LogSpan = c.LogSpan
 	s.QueuesInterval = c.QueuesInterval
-	for name, raw := range r.parts {
+	for name, p := range r.parts {
 		if !strings.HasPrefix(name, "node/") {
 			continue
 		}
 		n := data.Node{}
-		if err := json.Unmarshal(raw, &n); err != nil {
+		if err := json.Unmarshal(p.raw, &n); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		s.Nodes = append(s.Nodes, n)
@@ -329,8 +371,8 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	slices.SortFunc(s.Nodes, func(a, b data.Node) int { return strings.Compare(a.ID, b.ID) })
 	*s = data.Sanitized(*s)
 	if ahead <= trendMax {
-		if raw, ok := r.parts["queues"]; ok && r.queues == nil {
-			if err := json.Unmarshal(raw, &r.queues); err != nil {
+		if p, ok := r.parts["queues"]; ok && r.queues == nil {
+			if err := json.Unmarshal(p.raw, &r.queues); err != nil {
 				r.queues = nil
 				return nil, fmt.Errorf("queues: %w", err)
 			}

@@ -32,3 +32,18 @@ func TestLongRecordingKeepsNewestFrames(t *testing.T) {
 		require.Equal(t, []uint64{want, want, want}, []uint64{s.Seq, s.Events[len(s.Events)-1].Seq, s.Logs[len(s.Logs)-1].Seq})
 	}
 }
+
+func TestAllFieldsOfEventsCountTowardMemory(t *testing.T) {
+	const memory = 2 << 20
+	long := strings.Repeat("x", 4000)
+	var file bytes.Buffer
+	zip := gzip.NewWriter(&file)
+	fmt.Fprintln(zip, `{"format":"baton recording","version":3}`)
+	for range 1000 {
+		fmt.Fprintf(zip, `{"key":true,"events":[{"node":%q,"fields":{"a":%[1]q}}],"logs":[{"Source":%[1]q}]}`+"\n", long)
+	}
+	require.NoError(t, zip.Close())
+	r, err := decodeRecording(&file, memory)
+	require.NoError(t, err)
+	require.Less(t, r.Len()*3*len(long), 2*memory)
+}

@@ -228,13 +228,15 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	f.Events, f.Logs = w.newEvents(s), w.newLogs(s)
 	for {
 		line, err := json.Marshal(f)
-		switch {
-		case err != nil:
+		if err != nil {
 			return fmt.Errorf("cannot encode a frame: %w", err)
-		case len(line) <= lineMax:
+		}
+		err = checkLine(line)
+		if err == nil {
 			return w.file.writeLine(line)
-		case len(f.Events)+len(f.Logs) == 0:
-			return fmt.Errorf("%w: one frame has %d bytes", ErrTooBig, len(line))
+		}
+		if len(f.Events)+len(f.Logs) == 0 {
+			return err
 		}
 		f.Events, f.Logs = f.Events[(len(f.Events)+1)/2:], f.Logs[(len(f.Logs)+1)/2:] // keep the newer half
 	}

@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"sort"
 	"strings"
 	"time"
 
@@ -13,7 +14,8 @@ import (
 	"baton/tui/data"
 )
 
-// NewFailover builds the report for one failover and explains it. The events may cover the whole run.
+// NewFailover builds the report for one failover and explains it. The events must be sorted by
+// time, and may cover the whole run.
 func NewFailover(run failover.Run, events []adminapi.Event) runreport.Failover {
 	f := runreport.NewFailover(run)
 	own := eventsOfRun(run, events)
@@ -27,20 +29,20 @@ func NewFailover(run failover.Run, events []adminapi.Event) runreport.Failover {
 	return f
 }
 
-// eventsOfRun returns the events around a failover, from 1 s before it to at least 30 s after it.
+// runEventsMax limits the events that explain one failover, and with them the time for a report.
+const runEventsMax = 10_000
+
+// eventsOfRun returns the first events around a failover, from 1 s before it to at least 30 s after it.
 func eventsOfRun(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	end := run.FirstReceipt
 	if end.IsZero() || !run.Heard {
 		end = run.Fault.Add(10 * time.Minute)
 	}
 	end = end.Add(30 * time.Second)
-	var out []adminapi.Event
-	for _, e := range events {
-		if e.At.After(run.Fault.Add(-time.Second)) && e.At.Before(end) {
-			out = append(out, e)
-		}
-	}
-	return out
+	begin := run.Fault.Add(-time.Second)
+	events = events[sort.Search(len(events), func(i int) bool { return events[i].At.After(begin) }):]
+	count := sort.Search(len(events), func(i int) bool { return !events[i].At.Before(end) })
+	return events[:min(count, runEventsMax)]
 }
 
 // firstInSyncTime returns when the first follower caught up with the new leader, or the zero time.

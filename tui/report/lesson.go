@@ -16,7 +16,7 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 			continue
 		}
 		h := runreport.Lesson{Name: e.Name, Title: e.Title, Failed: e.Failed, Steps: []runreport.LessonStep{}}
-		for _, s := range e.Steps[:min(e.Step+1, len(e.Steps))] {
+		for _, s := range e.Steps[:max(0, min(e.Step+1, len(e.Steps)))] {
 			step := stepOf(s)
 			if s.Repair {
 				step.Wrong = e.WrongActions

@@ -2,6 +2,7 @@ package report_test
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -9,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/demo/runreport"
+	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/tui/data"
 	"baton/tui/report"
 	"baton/tui/tuitest"
 )
@@ -94,4 +97,22 @@ func TestReportListsClientImpact(t *testing.T) {
 	b, err := json.Marshal(r)
 	require.NoError(t, err)
 	require.Contains(t, string(b), `"resent":{"accuracy":"unknown"}`, "an unknown count has no value")
+}
+
+// A recording can contain any number of events, and any number in a field.
+func TestReportOfCraftedSnapshotIsBounded(t *testing.T) {
+	s := tuitest.TwoFailovers()
+	s.Lesson = &data.Lesson{Name: "failover", Step: -5}
+	run := s.LastFailover()
+	var events []adminapi.Event
+	for i := range 2000 {
+		events = append(events, adminapi.Event{
+			At:     run.Fault,
+			Kind:   adminapi.KindSealed,
+			Epoch:  run.Epoch,
+			Node:   strconv.Itoa(i) + strings.Repeat("x", 8000),
+			Fields: map[string]string{"position": strings.Repeat("9", 8000)},
+		})
+	}
+	require.Less(t, len(report.New(s, events, s.At).Text()), 200_000)
 }

@@ -111,8 +111,10 @@ func withRecording(src record.Source, w *record.Writer) record.Source {
 // readRecording loads a recording. A missing or invalid file is a usage error.
 func readRecording(path string) (*record.Recording, error) {
 	r, err := record.Read(path)
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, record.ErrFormat) || errors.Is(err, record.ErrVersion) || errors.Is(err, record.ErrEmpty) {
-		return nil, cli.Exit(cli.ExitUsage, err)
+	for _, cause := range []error{os.ErrNotExist, record.ErrFormat, record.ErrVersion, record.ErrEmpty, record.ErrTooBig} {
+		if errors.Is(err, cause) {
+			return nil, cli.Exit(cli.ExitUsage, err)
+		}
 	}
 	return r, err
 }

@@ -82,12 +82,16 @@ func (s Situation) updateNodes(which func(*Node) bool, do func(*Node)) Situation
 	return s
 }
 
+// maxSearchedNodes is the largest cluster for which Candidates and RecoveryPlans try alternatives. Their
+// cost grows with the third power of the number of nodes, or faster.
+const maxSearchedNodes = 9
+
 // Candidates returns one outcome for each possible leader, most likely first. Several leaders are
 // possible if the cluster is busy. The same holds if more than a quorum is running, because the
-// first quorum to seal decides the election.
+// first quorum to seal decides the election. With more than nine nodes, it returns only the first outcome.
 func Candidates(s Situation) []Outcome {
 	out := []Outcome{Simulate(s)}
-	if out[0].Rule == "" || out[0].Leader == "" {
+	if out[0].Rule == "" || out[0].Leader == "" || len(s.Nodes) > maxSearchedNodes {
 		return out
 	}
 	for late := s; ; {
@@ -129,9 +133,9 @@ const (
 )
 
 // RecoveryPlans returns the smallest sets of remedies after which a leader is elected. It returns
-// nil if no remedy is needed, or if more than three are needed.
+// nil if no remedy is needed, if more than three are needed, or if there are more than nine nodes.
 func RecoveryPlans(s Situation) (ways [][]Remedy) {
-	if Simulate(s).Leader != "" {
+	if len(s.Nodes) > maxSearchedNodes || Simulate(s).Leader != "" {
 		return nil
 	}
 	all := possibleRemedies(s)

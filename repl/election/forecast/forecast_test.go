@@ -1,6 +1,7 @@
 package forecast_test
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -63,4 +64,15 @@ func TestForecastIsDeterministic(t *testing.T) {
 	for range 20 {
 		require.Equal(t, forecast.Candidates(s.Without("n1")), forecast.Candidates(s.Without("n1")))
 	}
+}
+
+// The number of simulations would grow with the third power of the number of nodes.
+func TestLargeClusterGetsOneSimulation(t *testing.T) {
+	s := healthyCluster(nil)
+	for i := range 10 {
+		s.Nodes = append(s.Nodes, forecast.Node{ID: "spare" + strconv.Itoa(i), Down: true})
+	}
+	s.Busy = true
+	require.Len(t, forecast.Candidates(s.Without("n1")), 1)
+	require.Nil(t, forecast.RecoveryPlans(s.Without("n1", "n2")))
 }
