@@ -65,8 +65,8 @@ func TestCraftedRecordingsAreRefused(t *testing.T) {
 		"many queues":       frameWithParts(`"queues":` + list("{}", 20_000)),
 		"many failovers":    frameWithParts(`"failovers":` + list("{}", 2000)),
 		"nested lists":      frameWithParts(`"lesson":{"Earlier":` + list(`{"Steps":`+list("{}", 500)+"}", 500) + "}"),
-		"many nodes":        frameWithParts(repeatNumbered(`"node/#":{},`, 1000) + `"tree":{}`),
-		"accumulated nodes": keyFrame + repeatNumbered(`{"parts":{"node/#":{}}}`+"\n", 1000),
+		"many nodes":        frameWithParts(repeatNumbered(`"node/#":{"ID":"#"},`, 1000) + `"tree":{}`),
+		"accumulated nodes": keyFrame + repeatNumbered(`{"parts":{"node/#":{"ID":"#"}}}`+"\n", 1000),
 		"accumulated bytes": keyFrame + repeatNumbered(`{"parts":{"#":"`+padding+`"}}`+"\n", 40),
 		"many frames":       strings.Repeat(keyFrame, 500_000),
 		"white space":       strings.Repeat(padding+keyFrame, 100),
@@ -79,6 +79,13 @@ func TestCraftedRecordingsAreRefused(t *testing.T) {
 			require.ErrorIs(t, err, record.ErrTooBig)
 		})
 	}
+}
+
+func TestNodeWithoutIDIsRefused(t *testing.T) {
+	r, err := record.Read(craft(t, frameWithParts(`"node/n1":{}`)))
+	require.NoError(t, err)
+	_, err = r.Last()
+	require.ErrorIs(t, err, record.ErrFormat)
 }
 
 func TestSeekDoesNotDecodeLargePartsForEveryFrame(t *testing.T) {

@@ -366,6 +366,9 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 		if err := json.Unmarshal(p.raw, &n); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
+		if n.ID == "" {
+			return nil, fmt.Errorf("the part %.40q has no node ID", name)
+		}
 		s.Nodes = append(s.Nodes, n)
 	}
 	slices.SortFunc(s.Nodes, func(a, b data.Node) int { return strings.Compare(a.ID, b.ID) })
