@@ -103,10 +103,13 @@ func TestFanOutKeepsDeduplicationWindow(t *testing.T) {
 	require.EqualValues(t, 1, pay())
 	require.Nil(t, c.Status(leader).ShortDedupWindow)
 
-	for i := range 210 {
-		send(t, conn, "/queue/other", "x", fmt.Sprint("baton-dedup-id:", i))
-	}
+	// An ID that was moved expires later, so the number of sends until the first expiry varies.
+	sent := 0
 	c.Until("the status reports the short window", func() string {
+		for range 50 {
+			send(t, conn, "/queue/other", "x", fmt.Sprint("baton-dedup-id:", sent))
+			sent++
+		}
 		s := c.Status(leader)
 		if slices.ContainsFunc(problem.FindLocal(&s), func(p problem.Problem) bool {
 			return p.Kind == problem.DedupWindowShort && strings.Contains(p.Action, "--dedup-count")
