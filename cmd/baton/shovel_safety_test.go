@@ -195,6 +195,7 @@ func TestShovelRefusesLoops(t *testing.T) {
 	b := startBroker(t)
 	b.send(t, "/queue/o.a", 3)
 	proxy := &faultProxy{remaining: math.MaxInt} // gives the broker a second address
+	t.Cleanup(proxy.stopListening)
 	alias := &testBroker{stomp: proxy.listen(t, b.stomp), openwire: proxy.listen(t, b.openwire)}
 	forward := func(from, to string) []string {
 		return append(shovelCommands["forward"](from, b, alias), "--to-queue", to, "--count", "10")

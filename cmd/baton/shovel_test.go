@@ -357,6 +357,16 @@ type faultProxy struct {
 	mu        sync.Mutex
 	remaining int // chunks before the fault
 	conns     []net.Conn
+
+	listeners []net.Listener
+}
+
+// stopListening releases the addresses of the proxy. A shovel that still runs would reconnect to
+// another test that has got one of them.
+func (p *faultProxy) stopListening() {
+	for _, ln := range p.listeners {
+		ln.Close()
+	}
 }
 
 const faultChunk = 256 // bytes
@@ -383,7 +393,7 @@ func (p *faultProxy) passes() bool {
 func (p *faultProxy) listen(t *testing.T, upstream string) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	t.Cleanup(func() { ln.Close() })
+	p.listeners = append(p.listeners, ln)
 	relay := func(from, to net.Conn) {
 		defer from.Close()
 		defer to.Close()
@@ -454,6 +464,7 @@ func TestShovelSurvivesAFaultAtEachStep(t *testing.T) {
 						}
 						done := make(chan error, 1)
 						go func() {
+							defer proxy.stopListening() // a crashed run can outlast the subtest
 							_, err := engine(t.Context(), from, to, func(a string) string { return addresses[a] })
 							done <- err
 						}()
