@@ -35,11 +35,10 @@ created. Each step changes the files in DIR and the saved context. Copy the file
 to the hosts after each step. The next step waits until every member has them,
 and with TLS to ZooKeeper every ZooKeeper server. You can repeat a step.
 
-1. Create a CA, and add it to each ca.crt. Then let all clients trust it.
-2. Renew the certificates with the new CA, and replace DIR/ca.key. Then give
-   the users their new certificates.
-3. Remove the old CA from each ca.crt. Then restart the nodes.
-4. Verify that nothing in the cluster trusts the old CA.
+  1.  Create a CA, and add it to each ca.crt. Then let all clients trust it.
+  2.  Renew the certificates, and replace DIR/ca.key. Then give the users their new certificates.
+  3.  Remove the old CA from each ca.crt. Then restart the nodes.
+  4.  Verify that nothing in the cluster trusts the old CA.
 
 "CA rotation" in baton help security has the complete procedure.`,
 		Example: "  " + rotateCA + " prod --step 1\n  " + rotateCA + " prod --step 2 --skip n3  # n3 is down",

@@ -33,11 +33,9 @@ func RotateZKPasswordCommand() *cobra.Command {
 baton cluster init created. The rotation has three steps, and each step prints
 the next one. You can repeat an interrupted step.
 
-1. Without --finish, the command adds a new password to zk.secret in the
-   directory of each member. Copy these files to the nodes.
-2. With --finish, it waits until the nodes have the new password, and removes
-   the old password from the files. Copy the files to the nodes again.
-3. With --finish again, it waits until only the new password has access.
+  1.  Without --finish, the command adds a new password to each member's zk.secret. Copy these files to the nodes.
+  2.  With --finish, it waits until the nodes have the new password, and removes the old one. Copy the files again.
+  3.  With --finish again, it waits until only the new password has access.
 
 Nodes reload the file within 10 seconds, or at once on SIGHUP. The command deletes
 zk.secret from the directories of nodes that are not members.`,

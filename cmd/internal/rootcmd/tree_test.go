@@ -59,6 +59,7 @@ func TestHelpLayout(t *testing.T) {
 		assert.Equal(t, 1, strings.Count(help, globalTitle+":\n"), c.CommandPath())
 		assert.NotContains(t, help, "[=", c.CommandPath())
 		assert.NotContains(t, help, "`", c.CommandPath())
+		assert.NotRegexp(t, `\. \d\.\s`, help, "%s: a numbered list is wrapped as one paragraph", c.CommandPath())
 		if c.HasParent() {
 			assert.Contains(t, helpOf(t, c.Parent()), "\n  "+c.Name()+" ", "%s is in no group", c.CommandPath())
 		}
