@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -40,6 +41,30 @@ func TestManualReplaceNodeAtItsAddress(t *testing.T) {
 	s.powerOn(3)
 	s.follow(maintenancePage, "Replace a node", "10.0.0.4", "10.0.0.3")
 	require.Equal(t, map[string]int{"n1": 1, "n2": 2, "n4": 3}, s.members())
+	s.verify(load)
+}
+
+// The reader loses the first host instead of the third, and exchanges the two in the examples.
+// The new ZooKeeper server then has the number 1.
+func TestManualReplaceAnotherNode(t *testing.T) {
+	s := newSite(t)
+	s.install(tlsZooKeeper)
+	load := s.startLoad()
+	s.lose(1)
+
+	// An interactive shell continues after an error, so the block itself must stop.
+	unadapted := shellScript(s.procedure(maintenancePage, "Replace a node").steps[0])
+	s.paste("set +e\n" + unadapted + "\nset -e")
+	assert.DirExists(t, s.file(0, "/root/prod/n3"), "the block went on after an error")
+
+	s.follow(maintenancePage, "Replace a node",
+		"10.0.0.1,10.0.0.2,10.0.0.4", "10.0.0.4,10.0.0.2,10.0.0.3",
+		"n1", "n3",
+		"n3", "n1",
+		"10.0.0.1", "10.0.0.3",
+		"10.0.0.3", "10.0.0.1",
+	)
+	require.Equal(t, map[string]int{"n2": 2, "n3": 3, "n4": 4}, s.members())
 	s.verify(load)
 }
 
