@@ -1,9 +1,11 @@
 package tui
 
 import (
+	"context"
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/clocktest"
+	"baton/node/admin/adminapi"
+	"baton/tui/page"
 	"baton/tui/tuitest"
 )
 
@@ -52,5 +56,55 @@ func TestRemoteConsoleSurvivesItsTerminal(t *testing.T) {
 		require.NoError(t, <-ended)
 		require.Equal(t, maxRemoteHeight, out.maxRows)
 		require.Less(t, out.bytes, 1<<20)
+	})
+}
+
+// hungQueues is a leader that never answers a request to browse a queue.
+type hungQueues struct {
+	page.Queues
+	requests atomic.Int64
+}
+
+func (q *hungQueues) Browse(ctx context.Context, _ string, _ adminapi.Browse) (adminapi.Page, error) {
+	q.requests.Add(1)
+	<-ctx.Done()
+	return adminapi.Page{}, ctx.Err()
+}
+
+func (q *hungQueues) Schedules(context.Context, adminapi.ListSchedules) (adminapi.SchedulePage, error) {
+	return adminapi.SchedulePage{}, nil
+}
+
+func TestRemoteConsoleLimitsPendingRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hub := NewHub(&fakeSource{})
+		hub.mu.last = tuitest.MustState("healthy")
+		in, keyboard := io.Pipe()
+		defer keyboard.Close()
+		queues := &hungQueues{}
+		cfg := Config{Source: hub.Console(), Queues: queues}
+		size := func(yield func(w, h int) bool) { yield(80, 24) }
+		ended := make(chan error, 1)
+		go func() { ended <- RunRemote(t.Context(), cfg, in, io.Discard, size) }()
+		send := func(input string) {
+			clocktest.Advance(100 * time.Millisecond)
+			_, err := io.WriteString(keyboard, input)
+			require.NoError(t, err)
+			clocktest.Advance(100 * time.Millisecond)
+		}
+		flood := func() int64 {
+			for range 10 {
+				send(strings.Repeat("r", 100))
+			}
+			return queues.requests.Swap(0)
+		}
+		send(":queue orders\r")
+		require.InDelta(t, maxRemoteCommands, flood(), 10)
+
+		clocktest.Advance(time.Minute)
+		require.InDelta(t, maxRemoteCommands, flood(), 10, "the keys work again after the requests have timed out")
+
+		send("\x03")
+		require.NoError(t, <-ended, "ctrl+c works at the limit")
 	})
 }

@@ -299,7 +299,8 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
-	c.program = terminal.NewProgram(newModel(ctx, cfg, screens), pacedReader{in}, tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
+	model := &commandLimiter{Model: newModel(ctx, cfg, screens)}
+	c.program = terminal.NewProgram(model, pacedReader{in}, tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
 		tea.WithOutput(out), tea.WithContext(ctx))
 	newest := newMailbox[tea.WindowSizeMsg]()
 	go func() { // not waited for, because sizes stops only when the caller's context is done
