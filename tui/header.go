@@ -101,15 +101,15 @@ func (m *Model) modeBadge() string {
 	t := m.ctx.Theme
 	switch {
 	case m.ctx.Live.Playback != nil:
-		return t.Paint(style.WarnBadge, "[recording]")
+		return t.Paint(style.AccentBadge, "[recording]")
 	case m.cfg.ReadOnly && m.cfg.Launched:
-		return t.Paint(style.WarnBadge, "[READ ONLY]")
+		return t.Paint(style.AccentBadge, "[READ ONLY]")
 	case m.ctx.ReadOnly != "":
-		return t.Paint(style.WarnBadge, "[attached READ ONLY]")
+		return t.Paint(style.AccentBadge, "[attached READ ONLY]")
 	case m.cfg.Launched:
 		return t.Paint(style.Dim, "[launched]")
 	}
-	return t.Paint(style.WarnBadge, "[attached]")
+	return t.Paint(style.AccentBadge, "[attached]")
 }
 
 // summaryLine returns the health, leader and quorum in one line, for very small terminals.

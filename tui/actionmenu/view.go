@@ -129,7 +129,7 @@ func targetsLine(t style.Theme, s *data.Snapshot, target string, w int) string {
 func joinTargets(t style.Theme, s *data.Snapshot, target, gap string) string {
 	line := " " + t.Paint(style.Focus, t.Glyphs.Left) + " "
 	for _, id := range s.Targets() {
-		glyph, role := t.Glyphs.Leader, style.Follow
+		glyph, role := t.Glyphs.Leader, style.Text
 		word := ""
 		if n := s.NodeByID(id); n != nil {
 			glyph, role = page.StateStyle(t, n.State)

@@ -56,7 +56,7 @@ func (d *drawing) cells(i, from, to int, labeled bool) string {
 
 // run draws n cells of one kind and epoch.
 func (d *drawing) run(kind cellKind, epoch uint64, n int) string {
-	role, _ := style.EpochRole(epoch)
+	role := style.Accent
 	if epoch == 0 {
 		role = style.Dim
 	}
@@ -86,7 +86,7 @@ const labelPeriod = 8
 // places of the log, so that the numbers move left as the log grows. A run that includes no such
 // place starts with its number.
 func (d *drawing) labeledRun(epoch uint64, from, n int) string {
-	_, badge := style.EpochRole(epoch)
+	badge := style.AccentBadge
 	label := strconv.FormatUint(epoch, 10)
 	x := (labelPeriod - (from+d.scale.scroll)%labelPeriod) % labelPeriod
 	if x+len(label) > n {
@@ -116,7 +116,7 @@ func (d *drawing) legend(w int) string {
 	slices.Sort(epochs)
 	var items []string
 	for _, epoch := range epochs {
-		_, badge := style.EpochRole(epoch)
+		badge := style.AccentBadge
 		items = append(items, d.t.Paint(badge, fmt.Sprintf(" epoch %d ", epoch))+d.describeLeader(epoch))
 	}
 	for len(items) > 1 && component.Width(strings.Join(items, "  ")) > w {

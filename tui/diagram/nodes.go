@@ -59,7 +59,7 @@ func (d *drawing) nodeBox(i int) []string {
 	box := component.Box{Title: strings.TrimPrefix(d.name(n), " ") + " " + d.state(n, true), Pad: true}
 	room := d.nodes - component.Width(box.Title) - boxEdgeWidth
 	box.Right = component.Fit(room, d.figures(n, " msg/s"), d.figures(n, "/s"), d.lag(n, "")+d.confirmTime(n, true))
-	if _, role := page.StateStyle(d.t, n.State); role != style.Follow {
+	if _, role := page.StateStyle(d.t, n.State); role != style.Text {
 		box.Alarm = role
 	}
 	lines := []string{component.Cut(d.note(i), box.Inner(d.nodes), d.t.Glyphs.Ellipsis)}

@@ -93,7 +93,7 @@ func legendLines(t style.Theme) []string {
 	}
 	return []string{
 		" " + t.Paint(style.Strong, "symbols"),
-		"  " + sign(style.Good, g.Leader, "leader") + sign(style.Follow, g.Follower, "in sync"),
+		"  " + sign(style.Good, g.Leader, "leader") + sign(style.Text, g.Follower, "in sync"),
 		"  " + sign(style.Warn, g.CatchUp, "catching up") + sign(style.Accent, g.Elected, "elected"),
 		"  " + sign(style.Bad, g.Down, "down") + sign(style.Warn, g.Paused, "paused"),
 		"  " + sign(style.Warn, g.Unknown, "unreachable") + "204? stale value",

@@ -22,7 +22,7 @@ func StateStyle(t style.Theme, s data.State) (glyph string, role style.Role) {
 	case data.StateNoQuorum, data.StateStalled, data.StateHalted:
 		return g.Leader, style.Bad
 	case data.StateInSync:
-		return g.Follower, style.Follow
+		return g.Follower, style.Text
 	case data.StateCatchingUp, data.StateProbing, data.StateLagging, data.StateLearner:
 		return g.CatchUp, style.Warn
 	case data.StateSealed, data.StateElecting, data.StateWaiting, data.StateStarting, data.StateStopping:
@@ -74,7 +74,7 @@ func LagRole(n *data.Node) style.Role {
 	case n.LagBytes > LagFloor, n.LagBytes > 0 && n.LagSeconds >= lagWarnSeconds:
 		return style.Warn
 	}
-	return style.Follow
+	return style.Text
 }
 
 // LagTrend returns an arrow that shows whether the lag is rising or falling. A lag below the

@@ -22,9 +22,9 @@ func (c *Controller) Badge() string {
 			word = formatSpeed(p.Speed)
 		}
 		if c.Replaying() {
-			return "  " + t.Paint(style.WarnBadge, " replay "+word+" ") + " "
+			return "  " + t.Paint(style.AccentBadge, " replay "+word+" ") + " "
 		}
-		return "  " + t.Paint(style.WarnBadge, fmt.Sprintf(" %s/%s %s ", textfmt.Duration(p.At), textfmt.Duration(p.Length), word)) + " "
+		return "  " + t.Paint(style.AccentBadge, fmt.Sprintf(" %s/%s %s ", textfmt.Duration(p.At), textfmt.Duration(p.Length), word)) + " "
 	}
 	if c.frozen == nil {
 		return " "
@@ -34,7 +34,7 @@ func (c *Controller) Badge() string {
 		label = textfmt.Duration(ago) + " ago"
 	}
 	text := fmt.Sprintf(" %s +%d ", label, c.ctx.Live.EventsTotal-min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal))
-	return "  " + t.Paint(style.WarnBadge, text) + " "
+	return "  " + t.Paint(style.AccentBadge, text) + " "
 }
 
 // formatSpeed formats a playback speed, such as "x1", "x0.5" or "x1/200".

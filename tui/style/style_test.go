@@ -72,8 +72,8 @@ func TestGlyphsAreOneCell(t *testing.T) {
 
 func TestPaint(t *testing.T) {
 	require.Equal(t, "x", style.New(style.Plain, false, false).Paint(style.Bad, "x"))
-	require.Equal(t, "\x1b[1;91mx\x1b[0m", style.New(style.Colour, false, false).Paint(style.Bad, "x"))
-	require.Equal(t, "\x1b[1;31mx\x1b[0m", style.New(style.Colour, true, false).Paint(style.Bad, "x"))
+	require.Equal(t, "\x1b[36mx\x1b[0m", style.New(style.Colour, false, false).Paint(style.Accent, "x"))
+	require.Equal(t, "\x1b[34mx\x1b[0m", style.New(style.Colour, true, false).Paint(style.Accent, "x"))
 	require.Equal(t, "\x1b[7mx\x1b[0m", style.New(style.Mono, false, false).Paint(style.Badge, "x"), "a selection shows without colour")
 	require.Empty(t, style.New(style.Colour, false, false).Paint(style.Bad, ""))
 }

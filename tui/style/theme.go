@@ -2,44 +2,29 @@
 // that never queries the terminal, so rendering is deterministic.
 package style
 
-import (
-	"strconv"
-	"strings"
-)
+import "strings"
 
 // Role is the meaning of a piece of text. The theme determines its appearance.
 type Role uint8
 
-// Text roles. Screens must also show each state with a glyph or a word, never by colour alone.
+// Text roles. Screens must also show each state with a glyph or a word, never by colour alone. Only Warn,
+// Bad and BadBadge are yellow or red, and screens use them only for trouble.
 const (
-	Text   Role = iota // default foreground colour
-	Dim                // outdated, secondary or unavailable items
-	Strong             // headings and important values
-	Good               // the leader and healthy states
-	Follow             // followers that are in sync
-	Warn               // catching-up, degraded or paused states
-	Bad                // failures, data loss and destructive actions
-	Focus              // the selection and the focused pane
-	Accent             // elected nodes, failover phases and links
-	Badge              // label in reverse video
-	GoodBadge
-	BadBadge
-	WarnBadge
-	Match           // search match
-	firstEpoch      // see EpochRole
-	firstEpochBadge = firstEpoch + epochColours
-	numRoles        = firstEpochBadge + epochColours
+	Text        Role = iota // default foreground colour
+	Dim                     // outdated, secondary or unavailable items
+	Strong                  // headings and important values
+	Good                    // the leader, confirmed writes and a healthy cluster
+	Warn                    // a degraded state
+	Bad                     // failures, data loss and destructive actions
+	Focus                   // the selection and the focused pane
+	Accent                  // the current epoch, elections and progress
+	Badge                   // a key, or another label in reverse video
+	GoodBadge               // Good in reverse video
+	BadBadge                // Bad in reverse video
+	AccentBadge             // a mode of the console, such as a replay
+	Match                   // search match
+	numRoles
 )
-
-// epochColours is the number of colours that epochs use in turn.
-const epochColours = 4
-
-// EpochRole returns the role of an epoch's records, and the same colour in reverse video.
-// Consecutive epochs have different colours.
-func EpochRole(epoch uint64) (fill, badge Role) {
-	i := Role(epoch % epochColours)
-	return firstEpoch + i, firstEpochBadge + i
-}
 
 // Level is the set of terminal attributes that a theme may use.
 type Level uint8
@@ -96,48 +81,54 @@ func (t Theme) sgrCode(r Role) string {
 	case Mono:
 		return monoCodes[r%numRoles]
 	}
-	c := colourCodes[r%numRoles]
-	if c.hue == 0 {
-		return c.attr
+	if t.Light {
+		return lightCodes[r%numRoles]
 	}
-	base := 30
-	if !t.Light && c.bright {
-		base = 90 // normal blue and red are often unreadable on black
-	}
-	hue := strconv.Itoa(base + c.hue)
-	if c.attr == "" {
-		return hue
-	}
-	return c.attr + ";" + hue
+	return darkCodes[r%numRoles]
 }
 
-var monoCodes = [numRoles]string{
-	Dim: "2", Strong: "1", Good: "1", Bad: "1", Focus: "1", Accent: "1",
-	Badge: "7", GoodBadge: "1;7", BadBadge: "1;7", WarnBadge: "7", Match: "4",
-	firstEpochBadge: "7", "7", "7", "7",
-}
+// Parameters of the SGR escape sequence for each role.
+var (
+	monoCodes = [numRoles]string{
+		Dim:         "2",
+		Strong:      "1",
+		Good:        "1",
+		Bad:         "1",
+		Focus:       "1",
+		Accent:      "1",
+		Badge:       "7",
+		GoodBadge:   "1;7",
+		BadBadge:    "1;7",
+		AccentBadge: "7",
+		Match:       "4",
+	}
+	darkCodes  = colourCodes(cyan)
+	lightCodes = colourCodes(blue)
+)
 
-type colour struct {
-	attr   string
-	hue    int // ANSI colour 1 to 7; 0 for the default foreground
-	bright bool
-}
+// Foreground colours. Many terminals do not report a light background, on which the bright variants are
+// unreadable, so no theme uses them.
+const (
+	red    = "31"
+	green  = "32"
+	yellow = "33"
+	blue   = "34"
+	cyan   = "36"
+)
 
-var colourCodes = [numRoles]colour{
-	Dim:       {attr: "2"},
-	Strong:    {attr: "1"},
-	Good:      {hue: 2, bright: true},
-	Follow:    {hue: 4, bright: true},
-	Warn:      {hue: 3, bright: true},
-	Bad:       {attr: "1", hue: 1, bright: true},
-	Focus:     {hue: 5, bright: true},
-	Accent:    {hue: 6, bright: true},
-	Badge:     {attr: "7"},
-	GoodBadge: {attr: "1;7", hue: 2, bright: true},
-	BadBadge:  {attr: "1;7", hue: 1, bright: true},
-	WarnBadge: {attr: "7", hue: 3, bright: true},
-	Match:     {attr: "4", hue: 5, bright: true},
-
-	firstEpoch: {hue: 6, bright: true}, {hue: 4, bright: true}, {hue: 3, bright: true}, {hue: 5, bright: true},
-	firstEpochBadge: {"1;7", 6, true}, {"1;7", 4, true}, {"1;7", 3, true}, {"1;7", 5, true},
+func colourCodes(accent string) [numRoles]string {
+	return [numRoles]string{
+		Dim:         "2",
+		Strong:      "1",
+		Good:        green,
+		Warn:        yellow,
+		Bad:         "1;" + red,
+		Focus:       "1;" + accent,
+		Accent:      accent,
+		Badge:       "7",
+		GoodBadge:   "1;7;" + green,
+		BadBadge:    "1;7;" + red,
+		AccentBadge: "7;" + accent,
+		Match:       "1;4;" + accent,
+	}
 }

@@ -90,7 +90,7 @@ func (v view) renderMembers(all []row, w, h int) []string {
 	}
 	title := v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tr.Epoch, phase))
 	if tr.Foreign {
-		title = v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.WarnBadge, " ActiveMQ cluster, read-only ")
+		title = v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.AccentBadge, " ActiveMQ cluster, read-only ")
 	}
 	if tr.Leader != "" {
 		title += " " + v.t.Paint(style.Good, tr.Leader)
@@ -178,7 +178,7 @@ func (v view) formatLogEnd(id string) string {
 // activeMQRole returns the role of a member of an ActiveMQ store. The master publishes an address,
 // and the member with the lowest sequence number is the elector.
 func (v view) activeMQRole(m *data.Member) string {
-	word := v.t.Paint(style.Follow, v.t.Glyphs.Follower+" slave")
+	word := v.t.Paint(style.Text, v.t.Glyphs.Follower+" slave")
 	if m.Address != "" {
 		word = v.t.Paint(style.Good, v.t.Glyphs.Leader+" master "+m.Address)
 	}
@@ -371,7 +371,7 @@ func (v view) renderServers(w, h int) []string {
 		case z.Error != "":
 			mode, role = v.t.Glyphs.Down+" down", style.Bad
 		case z.Mode == "follower":
-			mode, role = v.t.Glyphs.Follower+" follower", style.Follow
+			mode, role = v.t.Glyphs.Follower+" follower", style.Text
 		case z.At.IsZero():
 			mode, role = v.t.Glyphs.Starting+" checking", style.Dim
 		}

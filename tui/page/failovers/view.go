@@ -118,7 +118,7 @@ type view struct {
 }
 
 // PhaseRoles are the colors of the failover phases, in order.
-var PhaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Follow, style.Good}
+var PhaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Text, style.Good}
 
 // renderPhases draws the pane with the waterfall chart and the outcome of the failover.
 func (v view) renderPhases(w, h int) []string {

@@ -31,7 +31,7 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	right := t.Paint(style.Good, "following")
 	if p.paused {
-		right = t.Paint(style.WarnBadge, fmt.Sprintf(" PAUSED +%d new ", f.Snap.LogsTotal+f.Snap.EventsTotal-min(p.totalAtPause, f.Snap.LogsTotal+f.Snap.EventsTotal)))
+		right = t.Paint(style.AccentBadge, fmt.Sprintf(" PAUSED +%d new ", f.Snap.LogsTotal+f.Snap.EventsTotal-min(p.totalAtPause, f.Snap.LogsTotal+f.Snap.EventsTotal)))
 	}
 	foot := fmt.Sprintf("%s, %d hidden", textfmt.Count(len(lines), "line"), hidden)
 	if gone := f.Snap.LogsTotal - min(f.Snap.LogsTotal, uint64(len(f.Snap.Logs))); gone > 0 {
@@ -109,7 +109,7 @@ func (p *Page) paintMessage(t style.Theme, text string) string {
 
 // sourceRoles are the colors that distinguish nodes. They exclude the colors for warnings and
 // errors.
-var sourceRoles = []style.Role{style.Follow, style.Accent, style.Focus}
+var sourceRoles = []style.Role{style.Text, style.Accent, style.Focus}
 
 func (p *Page) sourceText(f page.Frame, source string, w int) string {
 	for i := range f.Snap.Nodes {

@@ -116,7 +116,7 @@ func eventRole(kind string) style.Role {
 	if strings.HasPrefix(kind, "election.") {
 		return style.Accent
 	}
-	return style.Follow
+	return style.Text
 }
 
 // lastFailoverText returns the number and duration of the newest finished failover.
