@@ -64,6 +64,10 @@ func (c *Collector) basicStatus(r Role) adminapi.Status {
 	switch {
 	case r.Leadership != nil:
 		r.Leadership.addLeaderStatus(&s)
+		// The log is read again, so that the leader has every record that it reports as replicated.
+		log := c.cfg.Store.Log().Positions()
+		s.Positions.Flush = uint64(log.Flush)
+		s.Positions.Append = uint64(log.Append)
 	case r.Follower != nil:
 		describeLink(&s, r.Follower)
 		s.Link.Stomp, s.Link.Admin = r.LeaderAt[listener.STOMP], r.LeaderAt[listener.Admin]
