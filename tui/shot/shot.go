@@ -179,6 +179,10 @@ func blockOf(s string) (block, bool) {
 		return block{0, 1 - f, 1, f, 1}, true
 	case c >= '▉' && c <= '▏':
 		return block{0, 0, float64('▏'-c+1) / 8, 1, 1}, true
+	case c == '▀':
+		return block{0, 0, 1, .5, 1}, true
+	case c == '━':
+		return block{0, .42, 1, .16, 1}, true
 	case c == '▕':
 		return block{.875, 0, .125, 1, 1}, true
 	case c == '▒':
