@@ -3,56 +3,72 @@ package tui
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"baton/node/admin/problem"
 	"baton/node/textfmt"
+	"baton/repl/quorum"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/style"
 )
 
-// renderHeader draws the first line, with the health, quorum, rates and time of the cluster. It omits
+// renderHeader draws the first line, with the health, replicas, rates and time of the cluster. It omits
 // less important parts on narrow terminals.
 func (m *Model) renderHeader() string {
-	s, t := m.ctx.Snap, m.ctx.Theme
-	name := " " + component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis) + "  " + m.modeBadge()
-	left := " " + t.Paint(style.Strong, "baton") + " " + name
-	g, label, role := describeHealth(t, s)
-	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, label))
-	quorum := formatQuorum(s)
-	if !s.Quorum.OK && s.Health != data.HealthUndetermined {
-		quorum = t.Paint(style.Bad, quorum)
+	s := m.ctx.Snap
+	t := m.ctx.Theme
+	product := t.Paint(style.Strong, "baton")
+	name := component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis)
+	mode := m.modeBadge()
+	glyph, label, role := describeHealth(t, s)
+	health := t.Paint(role, glyph) + " " + t.Paint(style.Strong, t.Paint(role, label))
+	replicas := t.Paint(style.Dim, formatQuorum(s))
+	if !s.Quorum.OK && s.Health != data.HealthUndetermined && s.Health != data.HealthStarting {
+		replicas = t.Paint(style.Bad, formatQuorum(s))
 	}
-	rates, short := formatRates(m.ctx.Frame)
-	epoch, clock := fmt.Sprintf("epoch %d", s.Epoch), s.At.Format("15:04:05")
-	end := m.playback.Badge()
-	extra := ""
-	if l := s.LeaderNode(); l != nil && l.Status.Sync != "" {
-		extra = "   sync " + l.Status.Sync
-	}
-	zk := t.Paint(style.Good, t.Glyphs.Leader)
-	if s.ZooKeeperUnobserved() {
-		zk = t.Paint(style.Warn, t.Glyphs.Unknown)
-	} else if !s.ZooKeeperUp() {
-		zk = t.Paint(style.Bad, t.Glyphs.Down)
-	}
-	extra += "   zookeeper " + zk
+	unusual := describeUnusual(t, s)
 	title := m.router.currentState().Title
+	rates, rate := formatRates(m.ctx.Frame)
+	clock := t.Paint(style.Dim, s.At.Format(time.TimeOnly))
+	playback := strings.TrimSpace(m.playback.Badge())
+	left := func(parts ...string) string { return " " + joinParts(parts) + "  " }
+	right := func(parts ...string) string { return joinParts(append(parts, playback)) + " " }
 	return component.FitSpread(m.w,
-		[2]string{left + "  " + health + "   " + quorum + extra + "   " + title, rates + "   " + epoch + "   " + clock + end},
-		[2]string{left + "  " + health + "  " + quorum + strings.ReplaceAll(extra, "   ", "  ") + "  " + title, rates + "  " + epoch + "  " + clock + end},
-		[2]string{left + "  " + health + "   " + quorum + extra, rates + "   " + epoch + "   " + clock + end},
-		[2]string{left + "  " + health + "  " + quorum, short + "  " + epoch + "  " + clock + end},
-		[2]string{left + "  " + health + "  " + quorum, short + "  " + clock + end},
-		[2]string{left + "  " + health + "  " + quorum, clock + end},
-		[2]string{name + "  " + health + "  " + quorum, clock + end},
-		[2]string{name + "  " + health + "  " + quorum, strings.TrimSpace(end)},
-		[2]string{" " + m.modeBadge() + "  " + health + "  " + quorum, strings.TrimSpace(end)},
-		[2]string{" " + health + "  " + quorum, clock + end},
-		[2]string{" " + health + "  " + quorum, strings.TrimSpace(end)},
-		[2]string{" " + health, strings.TrimSpace(end)})
+		[2]string{left(product, name, mode, health, replicas, unusual, title), right(rates, clock)},
+		[2]string{left(product, name, mode, health, replicas, unusual), right(rates, clock)},
+		[2]string{left(product, name, mode, health, replicas, unusual), right(rate, clock)},
+		[2]string{left(product, name, mode, health, replicas), right(rate, clock)},
+		[2]string{left(product, name, mode, health, replicas), right(clock)},
+		[2]string{left(name, mode, health, replicas), right(clock)},
+		[2]string{left(name, mode, health, replicas), playback},
+		[2]string{left(mode, health, replicas), playback},
+		[2]string{left(health, replicas), right(clock)},
+		[2]string{left(health, replicas), playback},
+		[2]string{left(health), playback})
+}
+
+// joinParts joins the parts of the header that are not empty.
+func joinParts(parts []string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "  ")
+}
+
+// describeUnusual returns the sync mode unless it is the default, and the state of ZooKeeper unless it is up.
+func describeUnusual(t style.Theme, s *data.Snapshot) string {
+	var parts []string
+	l := s.LeaderNode()
+	if l != nil && l.Status.Sync != "" && l.Status.Sync != quorum.Default.String() {
+		parts = append(parts, "sync "+l.Status.Sync)
+	}
+	if s.ZooKeeperUnobserved() {
+		parts = append(parts, "zookeeper "+t.Paint(style.Warn, t.Glyphs.Unknown))
+	} else if !s.ZooKeeperUp() && s.Health != data.HealthStarting {
+		parts = append(parts, "zookeeper "+t.Paint(style.Bad, t.Glyphs.Down))
+	}
+	return joinParts(parts)
 }
 
 // describeHealth returns the symbol, text and color of the cluster's health. If replication is healthy
@@ -90,13 +106,15 @@ func formatRates(f page.Frame) (long, short string) {
 	}
 	l := s.LeaderNode()
 	if l == nil || l.InRate < 0 {
-		return "–/s in   –/s out", "–/s"
+		return "", ""
 	}
 	in := component.Short(l.InRate) + "/s"
-	return in + " in   " + component.Short(max(0, l.OutRate)) + "/s out", in
+	out := component.Short(max(0, l.OutRate)) + "/s"
+	return t.Paint(style.Dim, in+" in  "+out+" out"), t.Paint(style.Dim, in)
 }
 
-// modeBadge shows whether the cluster is launched, attached or recorded, and whether it is read-only.
+// modeBadge shows whether the cluster is attached or recorded, and whether it is read-only. It returns ""
+// for a demo that the user controls.
 func (m *Model) modeBadge() string {
 	t := m.ctx.Theme
 	switch {
@@ -107,7 +125,7 @@ func (m *Model) modeBadge() string {
 	case m.ctx.ReadOnly != "":
 		return t.Paint(style.AccentBadge, "[attached READ ONLY]")
 	case m.cfg.Launched:
-		return t.Paint(style.Dim, "[launched]")
+		return ""
 	}
 	return t.Paint(style.AccentBadge, "[attached]")
 }

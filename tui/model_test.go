@@ -44,7 +44,7 @@ func TestKeyBindings(t *testing.T) {
 		{name: "the palette opens a screen", state: "healthy", keys: []string{":", "r", "e", "p", "l", "enter"}, see: "log positions"},
 		{name: "the palette finds an action and its target", state: "healthy", keys: []string{":", "p", "a", "u", "s", "e", " ", "n", "3", "enter", "y"}, did: []string{"pause n3"}},
 		{name: "a number key switches screens", state: "healthy", keys: []string{"2"}, see: "why is n1 the leader?"},
-		{name: "esc goes back to the overview", state: "healthy", keys: []string{"3", "esc"}, see: "commit: stored on"},
+		{name: "esc goes back to the overview", state: "healthy", keys: []string{"3", "esc"}, see: "latest writes"},
 		{name: "heal needs no confirmation", state: "healthy", keys: []string{"x", "u"}, did: []string{"heal n1"}},
 		{name: "the focused node is the action target", state: "healthy", keys: []string{"right", "right", "x", "t", "y"}, did: []string{"stop n3"}},
 		{name: "killing the last follower needs confirmation", state: "paused", keys: []string{"right", "x", "k"}, see: "The quorum will be lost: 1 of 3 nodes remain"},
@@ -76,7 +76,7 @@ func TestKeyBindings(t *testing.T) {
 		{name: "sort by the next column", state: "healthy", keys: []string{"s"}, see: "sorted by in, highest first"},
 		{name: "reverse the sort order", state: "healthy", keys: []string{"S"}, see: "sorted by depth, lowest first"},
 		{name: "enter opens the node details", state: "healthy", keys: []string{"right", "enter"}, see: "sealed 7; leader n1"},
-		{name: "esc returns from the node details", state: "healthy", keys: []string{"right", "enter", "esc"}, see: "commit: stored on"},
+		{name: "esc returns from the node details", state: "healthy", keys: []string{"right", "enter", "esc"}, see: "latest writes"},
 		{name: "l opens the logs", state: "two-failovers", keys: []string{"l"}, see: "source n2", not: "sealed 8; leader"},
 		{name: "enter opens the election screen", state: "healthy", keys: []string{"tab", "tab", "tab", "enter"}, see: "why is n1 the leader?"},
 		{name: "down selects the next node", state: "healthy", keys: []string{"down"}, see: "▸○ n2"},
@@ -203,11 +203,11 @@ func TestMouse(t *testing.T) {
 	}
 	click(30, 7)
 	require.Contains(t, m.View(), "▸○ n3")
-	click(20, 20)
+	click(20, 18)
 	require.Contains(t, m.View(), "▸ orders")
 	m.Update(tea.MouseMsg{Button: tea.MouseButtonWheelDown, Action: tea.MouseActionPress})
 	require.Contains(t, m.View(), "▸ payments")
-	click(27, 18)
+	click(27, 16)
 	require.Contains(t, m.View(), "DEPTH▲", "a click on a heading turns the order round")
 	click(30, 7)
 	require.NotContains(t, m.View(), "source n3")

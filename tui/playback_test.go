@@ -61,8 +61,8 @@ Sends are confirmed again. No confirmed message was lost.`, seen)
 		for text := range strings.SplitSeq(seen, "\n") {
 			require.Contains(t, m.View(), text, "the explanations accumulate")
 		}
-		require.Contains(t, m.View(), "DEPTH", "the queues stay visible")
 	}
+	require.Contains(t, m.View(), "DEPTH", "the queues stay visible on a large terminal")
 	press(m, "esc")
 	require.Nil(t, m.ctx.Snap.Playback)
 	require.Equal(t, "replication", m.ctx.Screen, "back where it was begun")

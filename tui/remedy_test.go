@@ -98,7 +98,7 @@ func TestProblemListScrolls(t *testing.T) {
 		symptoms = append(symptoms, adminapi.Symptom{Kind: string(problem.QueuePaused), Name: name})
 	}
 	m := startModel(Config{Theme: plain()}, withSymptoms(symptoms...), 80, 24)
-	require.Contains(t, m.View(), "3 more")
+	require.Contains(t, m.View(), "5 more")
 	press(m, "end")
 	require.Contains(t, m.View(), "▸ WARN last")
 }
@@ -114,7 +114,7 @@ func TestStaleLeaderIsNotDrawnAsTheLeader(t *testing.T) {
 	old.Role, old.Epoch = adminapi.RoleLeader, old.Epoch-1
 	snap.Derive()
 	view := startModel(Config{Theme: plain()}, snap, 140, 40).View()
-	require.Equal(t, 1, strings.Count(view, " msg/s"))
+	require.Equal(t, 1, strings.Count(view, "confirm 2 ms"))
 	require.Contains(t, view, "replaced by a newer leader")
 }
 

@@ -42,7 +42,7 @@ type logSpan struct {
 // observe adds a growth rate in bytes per second. The span changes only if it is wrong by more than
 // a factor of two.
 func (l *logSpan) observe(rate float64) {
-	const seconds, weight = 20, 0.1
+	const seconds, weight = 5, 0.1
 	if rate <= 0 {
 		return
 	}

@@ -47,7 +47,7 @@ type Snapshot struct {
 	Lesson    *Lesson         // lesson state; nil unless a lesson is running
 	SSH       *SSHInfo        // connection details; nil unless the console is shared over SSH
 	Chains    Chains
-	// LogSpan is about the number of bytes that the log grows in 20 seconds of traffic. It changes
+	// LogSpan is about the number of bytes that the log grows in 5 seconds of traffic. It changes
 	// rarely, so that it can serve as the scale of a drawing. It is 0 until the log has grown.
 	LogSpan uint64
 

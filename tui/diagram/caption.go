@@ -87,7 +87,7 @@ func (c *caption) addObstacle() {
 			c.add(style.Bad, "No leader can be elected. To recover, "+forecast.Recovery+".")
 			return
 		}
-		c.add(style.Warn, describePhase(r))
+		c.add(style.Text, describePhase(r))
 	case l == nil:
 		c.add(style.Warn, cmp.Or(s.BlockingCondition(), "No leader serves clients."))
 	case l.Fresh != data.Fresh:
@@ -130,7 +130,7 @@ func (c *caption) addCatchUp(n *data.Node) {
 	c.addLimit(n)
 	if e := done(adminapi.KindTruncated); e != nil {
 		if from, to := data.EventRange(e); to > from {
-			c.add(style.Warn, fmt.Sprintf("%s cut off a divergent tail of %s that was never committed.", n.ID, component.Bytes(float64(to-from))))
+			c.add(style.Text, fmt.Sprintf("%s cut off a divergent tail of %s that was never committed.", n.ID, component.Bytes(float64(to-from))))
 		}
 	}
 	if e := done(adminapi.KindCatchUp); e != nil && n.State == data.StateInSync && c.s.Leader != "" && e.Epoch == c.s.Epoch {
@@ -138,7 +138,7 @@ func (c *caption) addCatchUp(n *data.Node) {
 		r := c.s.LastFailover()
 		restarted := r != nil && n.Status.StartedAt.After(r.Fault)
 		if from, to := data.EventRange(e); (restarted || to-from > page.LagFloor) && done(adminapi.KindSnapshotFinished) == nil {
-			c.add(style.Good, fmt.Sprintf("%s rejoined as a follower, copied the %s that it missed, and is in sync.", n.ID, component.Bytes(float64(to-from))))
+			c.add(style.Text, fmt.Sprintf("%s rejoined as a follower, copied the %s that it missed, and is in sync.", n.ID, component.Bytes(float64(to-from))))
 		}
 	}
 }
@@ -149,8 +149,8 @@ func (c *caption) addProgress(n *data.Node, p *adminapi.CatchUp) {
 	figures := component.Fill(fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n)), 13)
 	text := " " + component.Fit(c.W-25, n.ID+" copies the records that it missed from "+c.s.Leader, n.ID+" catches up") + " "
 	if len(c.lines) < c.h {
-		bar := component.Bar(c.t, style.Good, share, max(0, min(60, c.W-component.Width(text+figures))))
-		c.lines = append(c.lines, c.t.Paint(style.Warn, text)+bar+strings.TrimRight(figures, " "))
+		bar := component.Bar(c.t, style.Accent, share, max(0, min(60, c.W-component.Width(text+figures))))
+		c.lines = append(c.lines, text+bar+strings.TrimRight(figures, " "))
 	}
 }
 
@@ -162,7 +162,7 @@ func (c *caption) addLimit(n *data.Node) {
 			if k := c.Hints.ActionMenu; k != "" {
 				text += " Press " + k + ", then C, for full speed."
 			}
-			c.add(style.Text, text)
+			c.add(style.Dim, text)
 		}
 	}
 }
@@ -180,9 +180,14 @@ func (c *caption) addTakeover() {
 	if r.LeaderAfter == r.LeaderBefore {
 		text = fmt.Sprintf("%s leads again after %s.", r.LeaderAfter, textfmt.Duration(r.Outage()))
 	}
-	if _, rule := data.Ballots(c.s.Events, r.Epoch); rule == rules.RuleJoinOrder {
-		text += " The longest log wins. The logs were equal, and " + r.LeaderAfter + " had joined ZooKeeper first."
-	} else if rule != "" {
+	_, rule := data.Ballots(c.s.Events, r.Epoch)
+	switch rule {
+	case "":
+	case rules.RuleLongestLog:
+		text += " It won because it had the longest log."
+	case rules.RuleJoinOrder:
+		text += " It won a tie because it had joined first."
+	default:
 		text += " It won because " + rule.Explain() + "."
 	}
 	c.add(style.Text, text)

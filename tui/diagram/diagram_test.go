@@ -24,43 +24,80 @@ func frameOf(s *data.Snapshot, w int) page.Frame {
 	return page.Frame{Snap: s, Now: s.At, Theme: style.New(style.Plain, false, false), W: w}
 }
 
-// picture returns the compact diagram: the legend, two rows per node, and the commit position.
-func picture(s *data.Snapshot) []string { return Render(frameOf(s, 80), 8, Focus{}) }
+// picture returns the compact diagram: two rows of titles, two rows per node, and two rows about the commit.
+func picture(s *data.Snapshot) []string { return Render(frameOf(s, 80), 10, Focus{}) }
 
-// barOf returns the cells of the log bar of node i in a picture.
-func barOf(rows []string, i int) string {
-	_, bar, _ := strings.Cut(rows[2+2*i], "▕")
-	bar, _, _ = strings.Cut(bar, "▏")
-	return bar
+// rowOf returns the first row of node i in a picture.
+func rowOf(rows []string, i int) string { return rows[2+2*i] }
+
+// logOfNode returns the history and the cells of node i in a picture, without blanks.
+func logOfNode(rows []string, i int) string {
+	g := newGeometry(frameOf(tuitest.Healthy(), 80), len(rows))
+	return strings.ReplaceAll(string([]rune(rowOf(rows, i))[g.logLeft():g.zooKeeperLeft()]), " ", "")
 }
 
-// filled returns the number of cells in a bar that show records.
-func filled(bar string) (n int) {
-	for _, r := range bar {
-		if !strings.ContainsRune(" ·«│✓", r) {
-			n++
-		}
-	}
-	return n
-}
+// filled returns the number of cells in a log that show records.
+func filled(log string) int { return strings.Count(log, "■") + strings.Count(log, "□") }
 
 func captionOf(s *data.Snapshot) string { return strings.Join(Caption(frameOf(s, 140), 3), "\n") }
 
 func TestQuorumConfirmsWrite(t *testing.T) {
 	s := tuitest.Healthy()
 	leader := &s.Nodes[0].Status
+	follower := &leader.Followers[0]
+	ends := func() (out []string) { // the last confirmed cell and the waiting cells of each log
+		for i := range s.Nodes {
+			confirmed, waiting, _ := strings.Cut(logOfNode(picture(s), i), "╎")
+			cells := []rune(confirmed)
+			out = append(out, string(cells[len(cells)-1])+"╎"+waiting)
+		}
+		return out
+	}
+	require.Equal(t, []string{"■╎", "■╎", "■╎"}, ends())
 	leader.Positions.Append += 100
-	rows := picture(s)
-	require.Contains(t, barOf(rows, 0), "✓▒", "only the leader has the record")
-	require.NotContains(t, barOf(rows, 1), "▒")
-
-	leader.Followers[0].Received += 100
+	require.Equal(t, []string{"■╎□", "■╎", "■╎"}, ends(), "the leader has written the record")
+	leader.Positions.Flush += 100
+	follower.Received += 100
+	require.Equal(t, []string{"■╎■", "■╎□", "■╎"}, ends(), "the record is on one disk")
+	follower.Flushed += 100
 	leader.Positions.Commit += 100
-	rows = picture(s)
-	require.NotContains(t, barOf(rows, 0), "▒")
-	require.Contains(t, barOf(rows, 1), "✓")
-	require.Contains(t, barOf(rows, 2), "«│", "the committed record is on its way to n3")
-	require.Contains(t, rows[7], "stored on 2 of 3 nodes")
+	require.Equal(t, []string{"■╎", "■╎", "·╎"}, ends(), "the record is on two disks")
+	require.Contains(t, picture(s)[8], "✓ ✓╎")
+	require.Contains(t, picture(s)[9], "confirmed: on 2 of 3 disks")
+}
+
+func TestRuleFollowsTheSyncMode(t *testing.T) {
+	s := tuitest.Healthy()
+	for _, mode := range []string{"quorum_mem", "local_disk", "local_disk,remote_mem"} {
+		s.Nodes[0].Status.Sync = mode
+		require.NotContains(t, picture(s)[9], "disks")
+	}
+}
+
+// Writes in flight change only the cells near the commit line.
+func TestHealthyClusterLooksStill(t *testing.T) {
+	rng := rand.New(rand.NewPCG(seedtest.Seed(t), 0))
+	withoutCells := strings.NewReplacer("■", " ", "□", " ", "·", " ")
+	want := withoutCells.Replace(strings.Join(picture(tuitest.Healthy()), "\n"))
+	for range 100 {
+		s := tuitest.Healthy()
+		leader := &s.Nodes[0].Status
+		commit := leader.Positions.Commit
+		leader.Positions.Append += rng.Uint64N(2000)
+		leader.Positions.Flush += rng.Uint64N(leader.Positions.Append - commit + 1)
+		for i := range leader.Followers {
+			f := &leader.Followers[i]
+			f.Flushed -= rng.Uint64N(2000) * uint64(i)
+			f.Received = f.Flushed + rng.Uint64N(leader.Positions.Append-f.Flushed+1)
+			f.LagBytes = new(leader.Positions.Append - f.Received)
+		}
+		require.Equal(t, want, withoutCells.Replace(strings.Join(picture(s), "\n")))
+	}
+}
+
+func TestEachEpochIsLabeledOnce(t *testing.T) {
+	rows := Render(frameOf(tuitest.FailedOver(), 140), 16, Focus{})
+	require.Regexp(t, `epoch 6[ ─]+epoch 7[ ─]+epoch 8[ ─]+│`, rows[1])
 }
 
 func TestBrokenLinkIsDrawnBroken(t *testing.T) {
@@ -68,8 +105,8 @@ func TestBrokenLinkIsDrawnBroken(t *testing.T) {
 	require.NotContains(t, strings.Join(picture(s), "\n"), "✗")
 	s.Nodes[0].Status.Followers[1].Connected = false
 	rows := picture(s)
-	require.Contains(t, rows[4], "◀──")
-	require.Contains(t, rows[6], "╌✗╌")
+	require.Contains(t, rowOf(rows, 1), "◀─")
+	require.Contains(t, rowOf(rows, 2), "✗╌")
 }
 
 func TestLongestLogWinsByOneByte(t *testing.T) {
@@ -81,38 +118,38 @@ func TestLongestLogWinsByOneByte(t *testing.T) {
 		require.Equal(t, s.Nodes[i+1].ID, m.Node)
 	}
 	rows := picture(s)
-	require.Greater(t, filled(barOf(rows, 1)), filled(barOf(rows, 2)))
-	require.Equal(t, filled(barOf(rows, 1)), filled(barOf(rows, 0)), "the old leader wrote every record, although its last status is older")
-	require.Contains(t, rows[4], "had longest log")
-	require.Contains(t, rows[6], "had 1 B less")
+	require.Greater(t, filled(logOfNode(rows, 1)), filled(logOfNode(rows, 2)))
+	require.Equal(t, filled(logOfNode(rows, 1)), filled(logOfNode(rows, 0)), "the old leader wrote every record, although its last status is older")
+	require.Contains(t, rows[5], "longest log")
+	require.Contains(t, rowOf(rows, 2), "1 B shorter")
 }
 
 func TestDivergentTailIsMarkedAndCutOff(t *testing.T) {
 	s := tuitest.Partitioned()
 	rows := picture(s)
-	require.Regexp(t, "[█7]xxx·+│", barOf(rows, 0))
-	require.NotContains(t, barOf(rows, 1)+barOf(rows, 2), "x")
+	require.Regexp(t, "■xx·+╎", logOfNode(rows, 0))
+	require.NotContains(t, logOfNode(rows, 1)+logOfNode(rows, 2), "x")
 
 	st := &s.Nodes[0].Status
 	end := st.Positions.Append
 	st.Role, st.State, st.Epoch, st.Positions.Append = adminapi.RoleFollower, adminapi.StateCatchingUp, 8, end-900
 	s.Events = append(s.Events, adminapi.Event{At: s.At, Node: "n1", Kind: adminapi.KindTruncated,
 		Fields: map[string]string{"from": fmt.Sprint(end - 900), "to": fmt.Sprint(end)}})
-	require.Contains(t, barOf(picture(s), 0), "x", "the tail stays visible for a moment")
+	require.Contains(t, logOfNode(picture(s), 0), "x", "the tail stays visible for a moment")
 	s.At = s.At.Add(cutDuration + time.Second)
-	require.NotContains(t, barOf(picture(s), 0), "x")
+	require.NotContains(t, logOfNode(picture(s), 0), "x")
 	require.Contains(t, captionOf(s), "n1 cut off a divergent tail of 900 B")
 }
 
-func TestBarGrowsBackDuringCatchUp(t *testing.T) {
+func TestLogGrowsBackDuringCatchUp(t *testing.T) {
 	var lengths []int
-	for percent := uint64(0); percent <= 100; percent += 20 {
+	for percent := uint64(0); percent <= 100; percent += 25 {
 		s := tuitest.CatchingUp()
 		f := &s.Nodes[0].Status.Followers[1]
-		f.CatchUp.From = f.CatchUp.To / 2
+		f.CatchUp.From = f.CatchUp.To - 800_000
 		f.Received = f.CatchUp.From + (f.CatchUp.To-f.CatchUp.From)*percent/100
 		f.CatchUp.Done = f.Received
-		lengths = append(lengths, filled(barOf(picture(s), 2)))
+		lengths = append(lengths, filled(logOfNode(picture(s), 2)))
 		require.Regexp(t, fmt.Sprintf(`▏ +%d%%`, percent), captionOf(s))
 	}
 	require.IsIncreasing(t, lengths)
@@ -132,13 +169,13 @@ func TestShortCatchUpIsExplainedOnlyAfterRestart(t *testing.T) {
 func TestUnknownPositionIsNotAnEmptyLog(t *testing.T) {
 	s := tuitest.FailedOver()
 	s.Nodes[0] = data.Node{ID: "n1"}
-	require.Contains(t, barOf(picture(s), 0), "position unknown")
+	require.Contains(t, logOfNode(picture(s), 0), "positionunknown")
 }
 
 func TestClientsAreAtTheLeader(t *testing.T) {
-	require.Regexp(t, "5 producers ══▶ ● n1", picture(tuitest.Healthy())[1])
-	require.Regexp(t, "producers ╌✗╌", strings.Join(picture(tuitest.Failover()), "\n"))
-	require.Regexp(t, "5 producers ══▶ ● n2", picture(tuitest.FailedOver())[3])
+	require.Regexp(t, "5 producers ─▶ ● n1", rowOf(picture(tuitest.Healthy()), 0))
+	require.Regexp(t, "producers ╌✗", strings.Join(picture(tuitest.Failover()), "\n"))
+	require.Regexp(t, "5 producers ─▶ ● n2", rowOf(picture(tuitest.FailedOver()), 1))
 }
 
 func TestSilentPredecessorIsNotDrawnAsLeader(t *testing.T) {
@@ -176,7 +213,7 @@ func TestEveryStateFitsAtEverySize(t *testing.T) {
 	}
 }
 
-func TestLongerLogHasLongerBar(t *testing.T) {
+func TestLongerLogHasMoreCells(t *testing.T) {
 	rng := rand.New(rand.NewPCG(seedtest.Seed(t), 0))
 	for range 5000 {
 		size := func() uint64 { return rng.Uint64N(1 << rng.IntN(50)) }
@@ -189,7 +226,7 @@ func TestLongerLogHasLongerBar(t *testing.T) {
 			}
 			all.nodes, all.oldest = append(all.nodes, nodeLog{known: true, end: end}), min(all.oldest, end)
 		}
-		cells := 14 + rng.IntN(150)
+		cells := 7 + rng.IntN(30)
 		s := newScale(all, cells)
 		require.Len(t, s.starts, cells)
 		require.True(t, slices.IsSorted(s.starts))
@@ -207,8 +244,8 @@ func TestLongerLogHasLongerBar(t *testing.T) {
 
 func TestFocusAt(t *testing.T) {
 	f := frameOf(tuitest.Healthy(), 80)
-	require.Equal(t, Focus{}, FocusAt(f, 8, 20, 0))
-	require.Equal(t, Focus{Node: "n2"}, FocusAt(f, 8, 20, 4))
-	require.Equal(t, Focus{ZooKeeper: true}, FocusAt(f, 8, 70, 4))
-	require.Equal(t, Focus{}, FocusAt(f, 8, 20, 7))
+	require.Equal(t, Focus{}, FocusAt(f, 10, 20, 1))
+	require.Equal(t, Focus{Node: "n2"}, FocusAt(f, 10, 20, 5))
+	require.Equal(t, Focus{ZooKeeper: true}, FocusAt(f, 10, 70, 4))
+	require.Equal(t, Focus{}, FocusAt(f, 10, 20, 8))
 }

@@ -10,10 +10,10 @@ import (
 
 // nodeLog is what the console knows about the log of one node. Positions are byte offsets.
 type nodeLog struct {
-	known  bool
-	inSync bool // the records that the node lacks are on their way
-	end    uint64
-	epochs []adminapi.EpochStart
+	known   bool
+	end     uint64
+	flushed uint64 // the records before this position are on disk
+	epochs  []adminapi.EpochStart
 	// cutFrom and cutTo are the positions of a divergent tail that the node has just truncated. They
 	// are equal if there is none.
 	cutFrom, cutTo uint64
@@ -26,7 +26,7 @@ type logs struct {
 	// epochs lists the epochs of the log that has the newest epoch. A record of an older epoch in
 	// the same place is divergent.
 	epochs []adminapi.EpochStart
-	// oldest is the lowest position that the bars must show, such as the start of a catch-up.
+	// oldest is the lowest position that the cells must show, such as the start of a catch-up.
 	oldest uint64
 	span   uint64 // see Snapshot.LogSpan
 }
@@ -60,9 +60,11 @@ func logsOf(s *data.Snapshot) logs {
 	}
 	all.oldest = all.commit
 	for i := range s.Nodes {
-		n, l := &s.Nodes[i], &all.nodes[i]
+		n := &s.Nodes[i]
+		l := &all.nodes[i]
 		if n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader {
 			l.end = max(l.end, all.endOfEpoch(n.Status.Epoch)) // the node wrote every record of its epoch
+			l.flushed = l.end
 		}
 		if l.known {
 			all.oldest = min(all.oldest, l.end)
@@ -80,20 +82,43 @@ func logsOf(s *data.Snapshot) logs {
 // logOf returns the log of a node from the most recent source: the leader's record of a connected
 // follower, the node's vote in a running election, or the node's own status.
 func logOf(s *data.Snapshot, n *data.Node) nodeLog {
-	l := nodeLog{inSync: n.State == data.StateInSync && s.Leader != "", end: n.Status.Positions.Append, epochs: n.Status.Epochs}
-	l.known = !n.SeenAt.IsZero() && (l.end > 0 || n.Status.Role != adminapi.RoleStarting)
-	if f, m := n.Follower, n.Member; f != nil && f.Connected && f.State != adminapi.StateProbing {
-		l.known, l.end, l.epochs = true, f.Received, s.LeaderNode().Status.Epochs
-	} else if m != nil && s.Leader == "" && m.Sealed == s.Tree.Epoch && m.Sealed > n.Status.Epoch && m.Position >= 0 {
-		l.known, l.end = true, uint64(m.Position)
+	own := n.Status.Positions
+	l := nodeLog{
+		known:   !n.SeenAt.IsZero() && (own.Append > 0 || n.Status.Role != adminapi.RoleStarting),
+		end:     own.Append,
+		flushed: own.Flush,
+		epochs:  n.Status.Epochs,
 	}
-	if e := newestEvent(s, cutDuration, func(e *adminapi.Event) bool { return e.Kind == adminapi.KindTruncated && e.Node == n.ID }); e != nil && n.State != data.StateInSync {
-		l.cutFrom, l.cutTo = data.EventRange(e)
+	switch {
+	case n.Follower != nil && n.Follower.Connected && n.Follower.State != adminapi.StateProbing:
+		l.known = true
+		l.end = n.Follower.Received
+		l.flushed = n.Follower.Flushed
+		l.epochs = s.LeaderNode().Status.Epochs
+	case isVoting(s, n):
+		l.known = true
+		l.end = uint64(n.Member.Position)
+		l.flushed = l.end // a node flushes its log before it votes
+	}
+	truncation := newestEvent(s, cutDuration, func(e *adminapi.Event) bool {
+		return e.Kind == adminapi.KindTruncated && e.Node == n.ID
+	})
+	if truncation != nil && n.State != data.StateInSync {
+		l.cutFrom, l.cutTo = data.EventRange(truncation)
 	}
 	return l
 }
 
-// cutDuration is how long a bar shows the tail that its node has truncated, unless the node is
+// isVoting reports whether a node has published the end of its log for the running election.
+func isVoting(s *data.Snapshot, n *data.Node) bool {
+	m := n.Member
+	if m == nil || s.Leader != "" {
+		return false
+	}
+	return m.Sealed == s.Tree.Epoch && m.Sealed > n.Status.Epoch && m.Position >= 0
+}
+
+// cutDuration is how long a log shows the tail that its node has truncated, unless the node is
 // in sync earlier.
 const cutDuration = 3 * time.Second
 
@@ -113,43 +138,48 @@ func (all *logs) endOfEpoch(epoch uint64) (end uint64) {
 	return end
 }
 
-// cellKind classifies the records in one cell of a log bar.
+// allEpochs returns the epochs that occur in any log, in ascending order.
+func (all *logs) allEpochs() []uint64 {
+	var epochs []uint64
+	for _, l := range all.nodes {
+		for _, e := range l.epochs {
+			epochs = append(epochs, e.Epoch)
+		}
+	}
+	slices.Sort(epochs)
+	return slices.Compact(epochs)
+}
+
+// cellKind classifies the records in one cell of a log.
 type cellKind uint8
 
 const (
-	cellEmpty       cellKind = iota // no node has committed records here, and this node has none
-	cellAbsent                      // the node lacks committed records
-	cellInTransit                   // the node is in sync, and has not received the newest committed records yet
-	cellCommitted                   // the node has committed records
-	cellUncommitted                 // the node has records beyond the commit position
-	cellDivergent                   // the node has records that a newer epoch has replaced
+	cellEmpty     cellKind = iota // no node has committed records here, and this node has none
+	cellMissing                   // the node lacks committed records
+	cellInMemory                  // the node has records that it has not flushed yet
+	cellOnDisk                    // the node has flushed the records
+	cellDivergent                 // the node has records that a newer epoch has replaced
+	cellKinds
 )
 
-// cellAt returns the kind and the epoch of the record at a position in the log of node i.
-func (all *logs) cellAt(i int, position uint64) (cellKind, uint64) {
+// cellAt returns the kind and the epoch of the records of node i between two positions. The epoch is 0
+// if the node has no valid records there.
+func (all *logs) cellAt(i int, from, to uint64) (cellKind, uint64) {
 	l := &all.nodes[i]
-	epoch := epochAt(l.epochs, position)
+	epoch := epochAt(l.epochs, from)
 	switch {
-	case l.cutFrom <= position && position < l.cutTo:
+	case l.cutFrom <= from && from < l.cutTo:
 		return cellDivergent, 0
-	case position >= l.end && position < all.commit && l.inSync:
-		return cellInTransit, 0
-	case position >= l.end && position < all.commit:
-		return cellAbsent, 0
-	case position >= l.end:
+	case from >= l.end && from < all.commit:
+		return cellMissing, 0
+	case from >= l.end:
 		return cellEmpty, 0
-	case epoch != 0 && epoch < epochAt(all.epochs, position):
+	case epoch != 0 && epoch < epochAt(all.epochs, from):
 		return cellDivergent, 0
-	case position >= all.commit:
-		return cellUncommitted, epoch
+	case l.flushed < min(to, l.end):
+		return cellInMemory, epoch
 	}
-	return cellCommitted, epoch
-}
-
-// hasCommitted reports whether node i stores every committed record.
-func (all *logs) hasCommitted(i int) bool {
-	l := &all.nodes[i]
-	return l.known && l.end >= all.commit && !all.diverges(i)
+	return cellOnDisk, epoch
 }
 
 // diverges reports whether the log of node i ends with records that a newer epoch has replaced.

@@ -1,22 +1,35 @@
 package diagram
 
 import (
+	"math"
 	"slices"
 )
 
-// scale maps log positions to the cells of a bar. All bars share one scale.
+// scale maps log positions to the cells of the latest writes. All logs share one scale. The positions
+// before the first cell are the history, which every log has.
 //
 // The scale is linear, with one exception: each position at which a log or an epoch ends gets a cell
 // boundary of its own. A difference of a single record is therefore visible beside megabytes of log,
-// and a longer log always has a longer bar.
+// and a longer log always has more cells.
 type scale struct {
 	starts []uint64 // position of the first byte of each cell, in ascending order
 	commit int      // index of the first cell at or beyond the commit position
-	scroll int      // number of cells that have left the bar; it moves the labels as the log grows
 }
 
-// minSpan is the smallest range of positions that a bar covers, in bytes.
-const minSpan = 4 << 10
+// end returns the position after the last byte of a cell.
+func (s scale) end(cell int) uint64 {
+	if cell+1 < len(s.starts) {
+		return s.starts[cell+1]
+	}
+	return math.MaxUint64
+}
+
+const (
+	// minSpan is the smallest range of positions that the confirmed cells cover, in bytes.
+	minSpan = 4 << 10
+	// waitingCells is the usual number of cells beyond the commit position.
+	waitingCells = 3
+)
 
 // mark is a position that is drawn at the left edge of a cell.
 type mark struct {
@@ -24,72 +37,95 @@ type mark struct {
 	cell     int
 }
 
-// newScale returns a scale with the given number of cells. The bars end near the right edge, and
-// cover the recent log and the end of every log. A log that is shorter than that starts at the left edge.
+// newScale returns a scale with the given number of cells. The cells cover the recent writes and the end
+// of every log. The commit position keeps its cell, unless the ends of the logs do not fit otherwise.
 func newScale(all logs, cells int) scale {
 	if cells < 2 {
 		return scale{}
 	}
-	step := 1 + cells/60                    // minimum number of cells between two marks
-	head := cells - max(1, min(cells/6, 8)) // cell of the commit position; the rest is for uncommitted records
-	span := max(minSpan, all.span)
+	recent := min(max(minSpan, all.span), all.commit-all.commit/4)
 	behind := all.commit - all.oldest
-	from := all.commit - min(all.commit, max(span, behind+behind/3))
-	bytesPerCell := float64(max(span, all.commit-from)) / float64(head)
+	from := all.commit - min(all.commit, max(recent, behind+behind/3+1))
+	confirmedCells := cells - min(waitingCells, cells/3)
+	bytesPerCell := float64(max(1, all.commit-from)) / float64(confirmedCells)
 
-	marks := marksOf(all, from)
+	marks := marksOf(all, from, cells, cells-confirmedCells)
 	for i := range marks {
-		marks[i].cell = int(min(float64(cells), float64(marks[i].position-from)/bytesPerCell+0.5))
+		cell := float64(marks[i].position-from) / bytesPerCell
+		marks[i].cell = int(math.Round(min(float64(cells), cell)))
 	}
-	at := slices.IndexFunc(marks, func(m mark) bool { return m.position == all.commit })
-	spread(marks, at, min(step, cells/len(marks)), cells)
+	commit := slices.IndexFunc(marks, func(m mark) bool { return m.position == all.commit })
+	spread(marks, commit, cells)
 
-	s := scale{commit: marks[at].cell, scroll: int(from / max(1, span/uint64(head)) % (1 << 30))}
+	s := scale{commit: marks[commit].cell}
 	last := marks[len(marks)-1]
 	for i, m := range marks[:len(marks)-1] {
 		next := marks[i+1]
-		for x := m.cell; x < next.cell; x++ {
-			s.starts = append(s.starts, m.position+(next.position-m.position)/uint64(next.cell-m.cell)*uint64(x-m.cell))
+		step := (next.position - m.position) / uint64(next.cell-m.cell)
+		for x := range next.cell - m.cell {
+			s.starts = append(s.starts, m.position+step*uint64(x))
 		}
 	}
 	s.starts = append(s.starts, slices.Repeat([]uint64{last.position}, cells-last.cell)...)
 	return s
 }
 
-// marksOf returns the distinct positions that need a cell boundary, in ascending order. The first one is from.
-func marksOf(all logs, from uint64) []mark {
-	positions := []uint64{from, all.commit}
-	addTail := func(start, end uint64) { // a divergent tail gets three steps, so that it stands out
-		positions = append(positions, start, start+(end-start)/3, end-(end-start)/3, end)
+// marksOf returns the positions that get a cell boundary, in ascending order. The first one is from. If
+// the cells do not suffice, the ends of the logs take precedence. Other positions beyond the commit get a
+// boundary only if it fits into the waiting cells.
+func marksOf(all logs, from uint64, cells, waiting int) []mark {
+	var positions []uint64
+	beyondCommit := 0
+	add := func(position uint64, required bool) {
+		beyond := position > all.commit
+		full := len(positions) > cells || beyond && beyondCommit >= waiting && !required
+		if full || position < from || slices.Contains(positions, position) {
+			return
+		}
+		positions = append(positions, position)
+		if beyond {
+			beyondCommit++
+		}
+	}
+	add(from, true)
+	add(all.commit, true)
+	for _, l := range all.nodes {
+		add(l.end, true)
 	}
 	for i, l := range all.nodes {
-		positions = append(positions, l.end)
-		addTail(l.cutFrom, l.cutTo)
-		addTail(all.divergence(i), l.end)
-		for _, e := range l.epochs {
-			positions = append(positions, min(e.Start, l.end))
-		}
+		add(all.divergence(i), true)
+		add(l.cutFrom, true)
+		add(l.cutTo, true)
+	}
+	for _, e := range slices.Backward(all.epochs) {
+		add(e.Start, false)
+	}
+	for i, l := range all.nodes {
+		add(l.flushed, false)
+		// A divergent tail gets two cells, so that it stands out.
+		add(middle(all.divergence(i), l.end), false)
+		add(middle(l.cutFrom, l.cutTo), false)
 	}
 	slices.Sort(positions)
-	var marks []mark
-	for _, p := range slices.Compact(positions) {
-		if p >= from {
-			marks = append(marks, mark{position: p})
-		}
+	marks := make([]mark, len(positions))
+	for i, position := range positions {
+		marks[i].position = position
 	}
 	return marks
 }
 
-// spread moves the marks at least step cells apart, within the range from 0 to cells. It moves
-// marks[fixed] only if the other marks do not fit otherwise. The first mark ends at cell 0.
-func spread(marks []mark, fixed, step, cells int) {
+func middle(from, to uint64) uint64 { return from + (to-from)/2 }
+
+// spread gives each mark its own cell, within the range from 0 to cells. It moves marks[fixed] only if
+// the other marks do not fit otherwise. The first mark ends at cell 0.
+func spread(marks []mark, fixed, cells int) {
 	last := len(marks) - 1
-	marks[fixed].cell = max(fixed*step, min(marks[fixed].cell, cells-(last-fixed)*step))
+	marks[fixed].cell = max(fixed, min(marks[fixed].cell, cells-(last-fixed)))
 	for i := fixed + 1; i <= last; i++ {
-		marks[i].cell = min(max(marks[i].cell, marks[i-1].cell+step), cells-(last-i)*step)
+		marks[i].cell = min(max(marks[i].cell, marks[i-1].cell+1), cells-(last-i))
 	}
 	for i := fixed - 1; i >= 0; i-- {
-		marks[i].cell = max(min(marks[i].cell, marks[i+1].cell-step), i*step)
+		marks[i].cell = max(min(marks[i].cell, marks[i+1].cell-1), i)
 	}
 	marks[0].cell = 0
 }

@@ -1,6 +1,7 @@
 package diagram
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -59,11 +60,15 @@ func logEnd(b runreport.Ballot) []uint64 {
 	return []uint64{epoch, position}
 }
 
-// winnerTexts summarizes each election rule in at most 17 cells.
+// winnerTexts summarizes each election rule in at most 15 cells.
 var winnerTexts = map[rules.Rule]string{
-	rules.RuleOnlyCandidate: "only candidate", rules.RuleNewestEpoch: "had newest log", rules.RuleLongestLog: "had longest log",
-	rules.RuleTransfer: "chosen by leader", rules.RuleWeight: "tie: top weight", rules.RuleJoinOrder: "tie: joined first",
-	rules.RuleSitOut: "old one sat out",
+	rules.RuleOnlyCandidate: "only candidate",
+	rules.RuleNewestEpoch:   "newest epoch",
+	rules.RuleLongestLog:    "longest log",
+	rules.RuleTransfer:      "by transfer",
+	rules.RuleWeight:        "highest weight",
+	rules.RuleJoinOrder:     "joined first",
+	rules.RuleSitOut:        "old one sat out",
 }
 
 // compare describes the log of a ballot relative to the newest log in the election.
@@ -71,89 +76,109 @@ func (e election) compare(b runreport.Ballot) string {
 	if b.Won && e.rule != "" {
 		return winnerTexts[e.rule]
 	}
+	var best []uint64
+	for _, other := range e.ballots {
+		if other.Node != b.Node && slices.Compare(logEnd(other), best) > 0 {
+			best = logEnd(other)
+		}
+	}
 	own := logEnd(b)
-	others := slices.DeleteFunc(slices.Clone(e.ballots), func(o runreport.Ballot) bool { return o.Node == b.Node })
-	if len(others) == 0 {
+	order := slices.Compare(own, best)
+	switch {
+	case best == nil:
 		return ""
-	}
-	best := logEnd(slices.MaxFunc(others, func(a, b runreport.Ballot) int { return slices.Compare(logEnd(a), logEnd(b)) }))
-	switch order := slices.Compare(own, best); {
 	case order == 0:
-		return "had equal log"
+		return "equal log"
 	case order > 0:
-		return "had longest log"
+		return "longest log"
 	case own[0] < best[0]:
-		return "had older log"
+		return "older epoch"
 	}
-	return "had " + component.Bytes(float64(best[1]-own[1])) + " less"
+	return component.Bytes(float64(best[1]-own[1])) + " shorter"
 }
 
-// zooKeeperBox draws the election state in h rows. The text for each node starts in the row of its
-// session line.
+// zooKeeperBox draws the election state in h rows. The text for each node is in the rows of that node.
 func (d *drawing) zooKeeperBox(h int) []string {
 	tree := &d.s.Tree
-	box := component.Box{Title: d.t.Paint(style.Strong, "zookeeper") + " " + d.t.Paint(style.Good, d.t.Glyphs.Leader), Focus: d.focus.ZooKeeper}
+	box := component.Box{
+		Title: d.t.Paint(style.Strong, "zookeeper"),
+		Focus: d.focus.ZooKeeper,
+	}
 	switch {
 	case tree.At.IsZero() && tree.Error == "", d.s.ZooKeeperUnobserved():
-		box.Title = d.t.Paint(style.Strong, "zookeeper") + " " + d.t.Paint(style.Warn, d.t.Glyphs.Unknown)
+		box.Title += " " + d.t.Paint(style.Warn, d.t.Glyphs.Unknown)
 	case !d.s.ZooKeeperUp():
-		box.Title = d.t.Paint(style.Strong, "zookeeper") + " " + d.t.Paint(style.Bad, d.t.Glyphs.Down)
-		box.Footer, box.Alarm = d.t.Paint(style.Bad, "down"), style.Bad
+		box.Title += " " + d.t.Paint(style.Bad, d.t.Glyphs.Down)
+		box.Footer = d.t.Paint(style.Bad, "down")
+		box.Alarm = style.Bad
 	case tree.Phase == string(rules.PhaseSealing):
-		box.Footer, box.Alarm = d.t.Paint(style.Accent, fmt.Sprintf("vote: epoch %d", tree.Epoch)), style.Accent
+		box.Footer = d.t.Paint(style.Accent, component.Fit(d.zooKeeper-6, fmt.Sprintf("vote: epoch %d", tree.Epoch), "vote"))
+		box.Alarm = style.Accent
 	case tree.Epoch > 0:
-		box.Footer = fmt.Sprintf("epoch %d", tree.Epoch)
+		box.Footer = d.t.Paint(style.Dim, fmt.Sprintf("epoch %d", tree.Epoch))
 	}
-	box.Title += d.serverCount()
-	lines := make([]string, d.shown*d.pitch+2)
+	lines := make([]string, h)
+	if d.margin > 1 {
+		lines[0] = " " + d.serverCount()
+	}
 	for i := range d.shown {
-		n := &d.s.Nodes[i]
-		vote, detail := d.describeMember(n)
-		y := i*d.pitch + d.sessionRow()
-		lines[y] = component.Fit(box.Inner(d.zooKeeper), " "+d.t.Paint(style.Strong, d.shortID(n.ID))+" "+vote, " "+vote)
-		if d.pitch > 1 {
-			lines[y+1] = "  " + detail
+		vote, detail := d.describeMember(&d.s.Nodes[i])
+		y := d.margin - 1 + i*d.pitch + d.mainRow()
+		if d.pitch == 1 {
+			lines[y] = " " + cmp.Or(detail, vote)
+			continue
 		}
+		lines[y] = " " + vote
+		lines[y+1] = " " + detail
 	}
 	return box.Render(d.t, lines, d.zooKeeper, h)
 }
 
 // describeMember returns two rows about a node's session and its vote in the newest election.
 func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
-	tree, m := &d.s.Tree, n.Member
-	switch state := sessionOf(d.s, n); {
+	tree := &d.s.Tree
+	m := n.Member
+	session := sessionOf(d.s, n)
+	switch {
 	case !d.s.ZooKeeperUp():
 		return d.t.Paint(style.Dim, "unknown"), ""
-	case state == sessionLost && m != nil:
-		return d.t.Paint(style.Warn, "disconnected"), d.t.Paint(style.Dim, "session expiring")
-	case state != sessionActive:
-		return d.t.Paint(style.Dim, "has no session"), ""
+	case session == sessionLost && m != nil:
+		return d.t.Paint(style.Warn, "disconnected"), d.t.Paint(style.Warn, "session expires")
+	case session != sessionActive:
+		return d.t.Paint(style.Warn, "no session"), ""
 	}
 	ballot := d.election.ballotOf(n.ID)
-	if ballot != nil && tree.Epoch > 1 { // all logs are empty in the first election
+	if ballot != nil {
 		detail = d.election.compare(*ballot)
 	}
+	tie := d.election.rule == rules.RuleJoinOrder || d.election.rule == rules.RuleWeight
+	if tie && tree.Leader == n.ID && detail != "" {
+		detail = component.Fit(d.zooKeeper-3, "tie: "+detail, detail)
+	}
+	sealing := tree.Phase == string(rules.PhaseSealing)
 	switch {
-	case tree.Leader == n.ID && tree.Phase != string(rules.PhaseSealing):
+	case tree.Leader == n.ID && !sealing:
 		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" elected"), d.t.Paint(style.Good, detail)
 	case m.Suspect > 0 && m.Sealed <= m.Suspect:
 		return d.t.Paint(style.Warn, "suspects leader"), ""
-	case ballot != nil || tree.Phase == string(rules.PhaseSealing) && m.Sealed == tree.Epoch:
+	case sealing && (ballot != nil || m.Sealed == tree.Epoch):
 		return d.t.Paint(style.Accent, "voted"), detail
+	case ballot != nil:
+		return d.t.Paint(style.Dim, cmp.Or(detail, "voted")), ""
 	}
-	return "has a session", ""
+	return d.t.Paint(style.Dim, "has a session"), ""
 }
 
-// serverCount returns the serving and the known ZooKeeper servers, as in " 2/3". It returns "" for a
+// serverCount returns the serving and the known ZooKeeper servers, as in "2/3 servers". It returns "" for a
 // single server.
 func (d *drawing) serverCount() string {
 	e := d.s.Ensemble
 	if e.Servers < 2 {
 		return ""
 	}
-	role := style.Good
+	role := style.Dim
 	if e.Serving < e.Servers {
 		role = style.Warn
 	}
-	return " " + d.t.Paint(role, fmt.Sprintf("%d/%d", e.Serving, e.Servers))
+	return d.t.Paint(role, fmt.Sprintf("%d/%d servers", e.Serving, e.Servers))
 }

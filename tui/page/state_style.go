@@ -25,7 +25,9 @@ func StateStyle(t style.Theme, s data.State) (glyph string, role style.Role) {
 		return g.Follower, style.Text
 	case data.StateCatchingUp, data.StateProbing, data.StateLagging, data.StateLearner:
 		return g.CatchUp, style.Warn
-	case data.StateSealed, data.StateElecting, data.StateWaiting, data.StateStarting, data.StateStopping:
+	case data.StateSealed, data.StateElecting, data.StateStarting:
+		return g.Starting, style.Accent
+	case data.StateWaiting, data.StateStopping:
 		return g.Starting, style.Warn
 	case data.StatePaused:
 		return g.Paused, style.Warn
@@ -43,8 +45,10 @@ func HealthStyle(t style.Theme, h data.Health) (glyph string, role style.Role) {
 		return g.Leader, style.Good
 	case data.HealthDegraded, data.HealthZKDown:
 		return g.CatchUp, style.Warn
-	case data.HealthElecting, data.HealthStarting:
+	case data.HealthElecting:
 		return g.Starting, style.Warn
+	case data.HealthStarting:
+		return g.Starting, style.Accent
 	case data.HealthFailover:
 		return g.Elected, style.Accent
 	case data.HealthNoQuorum, data.HealthStalled, data.HealthNoLeader:

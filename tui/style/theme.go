@@ -18,6 +18,7 @@ const (
 	Bad                     // failures, data loss and destructive actions
 	Focus                   // the selection and the focused pane
 	Accent                  // the current epoch, elections and progress
+	Faded                   // a second shade beside Dim
 	Badge                   // a key, or another label in reverse video
 	GoodBadge               // Good in reverse video
 	BadBadge                // Bad in reverse video
@@ -96,6 +97,7 @@ var (
 		Bad:         "1",
 		Focus:       "1",
 		Accent:      "1",
+		Faded:       "2",
 		Badge:       "7",
 		GoodBadge:   "1;7",
 		BadBadge:    "1;7",
@@ -125,6 +127,7 @@ func colourCodes(accent string) [numRoles]string {
 		Bad:         "1;" + red,
 		Focus:       "1;" + accent,
 		Accent:      accent,
+		Faded:       "2;" + accent,
 		Badge:       "7",
 		GoodBadge:   "1;7;" + green,
 		BadBadge:    "1;7;" + red,

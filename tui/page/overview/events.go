@@ -18,33 +18,10 @@ func (v view) eventsPane(w, h int) []string {
 	title := v.paintTitle("events")
 	back := min(v.eventScroll, max(0, len(v.s.Events)-1))
 	if back > 0 {
-		title += v.t.Paint(style.Warn, "  "+strconv.Itoa(back)+" newer events")
+		title += v.t.Paint(style.Accent, "  "+strconv.Itoa(back)+" newer events")
 	}
-	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText()}
-	if text := v.securityWarnings(); text != "" {
-		box.Right = v.t.Paint(style.Warn, component.Cut(text, max(0, w-component.Width(title)-12), v.t.Glyphs.Ellipsis))
-	}
+	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText(), Pad: true}
 	return box.Render(v.t, v.eventLines(box.Inner(w), h-2, back), w, h)
-}
-
-// securityWarnings returns the warnings about anonymous access and connections without TLS, or "".
-func (v view) securityWarnings() string {
-	var list []string
-	anonymous := false
-	for i := range v.s.Nodes {
-		n := &v.s.Nodes[i]
-		if n.Fresh != data.Fresh {
-			continue
-		}
-		anonymous = anonymous || n.Status.Users != nil && n.Status.Users.Anonymous != nil
-		if text := n.Status.PlaintextWarning(); text != "" {
-			list = append(list, text)
-		}
-	}
-	if anonymous {
-		list = slices.Insert(list, 0, "anonymous access is on")
-	}
-	return strings.Join(list, "; ")
 }
 
 func (v view) eventLines(w, h, back int) []string {
@@ -70,14 +47,16 @@ func (v view) eventLines(w, h, back int) []string {
 
 // renderEvent draws one event in at most h lines.
 func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
-	group, _, _ := strings.Cut(e.Kind, ".")
-	role := eventRole(e.Kind)
-	if e.Kind == data.KindConsole {
-		group = "you"
-	}
 	text := briefText(e)
-	head := v.t.Paint(style.Dim, e.At.Format(time.TimeOnly)) + " " + component.Pad(e.Node, names) + " " + v.t.Paint(role, component.Pad(group, 8)) + " "
-	lines := component.WrapHanging(head, text, w)
+	if e.Kind == data.KindConsole {
+		text = "you: " + text
+	}
+	role := eventRole(e.Kind)
+	if v.s.Health == data.HealthHealthy { // the trouble is over
+		role = style.Dim
+	}
+	head := v.t.Paint(style.Dim, e.At.Format(time.TimeOnly)+"  "+component.Pad(e.Node, names)) + "  "
+	lines := component.WrapHangingStyled(v.t, role, head, text, w)
 	if len(lines) > h {
 		lines = append(lines[:h-1], component.Cut(lines[h-1]+" "+strings.TrimSpace(lines[h]), w, v.t.Glyphs.Ellipsis))
 	}
@@ -108,22 +87,15 @@ func eventRole(kind string) style.Role {
 	case adminapi.KindSuspected, adminapi.KindLinkLost, adminapi.KindDetached, adminapi.KindZKLost, adminapi.KindTruncated,
 		adminapi.KindResigned, adminapi.KindSteppedDown, adminapi.KindStopping:
 		return style.Warn
-	case adminapi.KindServing, adminapi.KindFirstReceipt, adminapi.KindInSync, adminapi.KindQuorumBack:
-		return style.Good
-	case data.KindConsole:
-		return style.Focus
 	}
-	if strings.HasPrefix(kind, "election.") {
-		return style.Accent
-	}
-	return style.Text
+	return style.Dim
 }
 
 // lastFailoverText returns the number and duration of the newest finished failover.
 func (v view) lastFailoverText() string {
 	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
 		if r := &v.s.Failovers[i]; r.Served() {
-			return v.t.Paint(style.Dim, "last failover #"+strconv.Itoa(r.ID)+" ") + v.t.Paint(style.Strong, textfmt.Duration(r.Outage()))
+			return v.t.Paint(style.Dim, "last failover #"+strconv.Itoa(r.ID)+" "+textfmt.Duration(r.Outage()))
 		}
 	}
 	return ""

@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"baton/node/admin/adminapi"
@@ -13,7 +14,8 @@ import (
 )
 
 // hint returns the line that suggests the next key, or "". A demo leads the user through a tour: kill
-// the leader, replay the failover, restart the node, and start the first lesson.
+// the leader, replay the failover, restart the node, and start the first lesson. Any other
+// console shows the security warnings in this line.
 func (p *Page) hint(f page.Frame) string {
 	t := f.Theme
 	key := func(k string) string { return t.Paint(style.Badge, " "+k+" ") }
@@ -24,10 +26,35 @@ func (p *Page) hint(f page.Frame) string {
 		}
 		return component.FitSpread(f.W, [2]string{keys, "press " + key("esc") + " to return to the live view "}, [2]string{keys, key("esc") + " live "})
 	}
+	warnings := securityWarnings(f.Snap)
+	if warnings != "" {
+		warnings = " " + warnings
+	}
 	if !f.Snap.Launched || f.Snap.Playback != nil || f.Hints.ActionMenu == "" {
-		return ""
+		return t.Paint(style.Warn, component.Cut(warnings, f.W, t.Glyphs.Ellipsis))
 	}
 	return component.Cut(" "+t.Paint(style.Focus, "Next:")+" "+p.nextStep(f, key), f.W, t.Glyphs.Ellipsis)
+}
+
+// securityWarnings returns the warnings about anonymous access and connections without TLS, or "".
+func securityWarnings(s *data.Snapshot) string {
+	var list []string
+	anonymous := false
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		if n.Fresh != data.Fresh {
+			continue
+		}
+		anonymous = anonymous || n.Status.Users != nil && n.Status.Users.Anonymous != nil
+		text := n.Status.PlaintextWarning()
+		if text != "" {
+			list = append(list, text)
+		}
+	}
+	if anonymous {
+		list = slices.Insert(list, 0, "anonymous access is on")
+	}
+	return strings.Join(list, "; ")
 }
 
 // nextStep returns the instruction for the next step of the tour. The function key styles a key name.
@@ -37,6 +64,10 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 	returning := slices.IndexFunc(s.Nodes, func(n data.Node) bool {
 		return n.State == data.StateStarting || n.State == data.StateProbing || n.State == data.StateCatchingUp || n.State == data.StateLearner
 	})
+	recovery := "" // what makes an election possible
+	if s.Leader == "" && r != nil {
+		recovery = s.CurrentForecast().Recovery
+	}
 	switch {
 	case s != p.ctx.Live:
 		return "press " + key("L") + " to return to the live view"
@@ -48,6 +79,8 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 		return "watch the election"
 	case f.Hints.Undo != "" && r != nil && r.Served() && !p.replayed && len(s.Failovers) == 1 && s.Leader != "":
 		return "press " + key(f.Hints.Replay) + " to replay the failover in slow motion"
+	case recovery != "" && (f.Hints.Undo == "" || !strings.Contains(strings.ToLower(recovery), strings.ToLower(f.Hints.Undo))):
+		return "press " + key(f.Hints.ActionMenu) + " to " + recovery
 	case down >= 0 && len(s.Nodes) > 1 && f.Hints.Undo == "start "+s.Nodes[down].ID:
 		return "press " + key("U") + " to restart " + s.Nodes[down].ID + " and watch it catch up"
 	case f.Hints.Undo != "" && s.Health != data.HealthHealthy:

@@ -8,6 +8,7 @@ import (
 // Sizes at which the layout changes, in terminal cells.
 const (
 	wideWidth  = 132 // minimum width for the phase chart beside the explanations of a replay
+	airyHeight = 30  // minimum height for a blank row above the caption and below the hint
 	fullHeight = 18  // minimum height for showing the queues together with another pane
 )
 
@@ -16,19 +17,21 @@ const (
 	captionRows     = 3
 	minPaneHeight   = 3
 	minQueuesHeight = 5
-	// minMiddleHeight is the room between the diagram and the queues in a terminal of 24 rows. It holds
-	// all explanations of a replay.
-	minMiddleHeight = 8
+	maxEventsHeight = 10
+	minRestHeight   = 6 // the diagram leaves at least these rows, if it can
+	replayHeight    = 8 // all explanations of a replay, and its keys
 )
 
 // area is a range of rows. A part with no rows is hidden.
 type area struct{ y, h int }
 
-func (a area) contains(y int) bool { return a.y <= y && y < a.y+a.h }
+func (a area) end() int { return a.y + a.h }
 
-// layout holds the rows of each part, from top to bottom. The diagram and the queues depend only on
-// the size of the terminal and on the numbers of nodes and queues, so they keep their places during a
-// failover. The other parts share the rows between them.
+func (a area) contains(y int) bool { return a.y <= y && y < a.end() }
+
+// layout holds the rows of each part, from top to bottom. The diagram depends only on the size of the
+// terminal and on the number of nodes, so it keeps its place during a failover. The other parts get rows
+// in this order: the caption and the hint, the problems, the queues, and the events.
 type layout struct {
 	diagram, caption, hint, problems, events, queues area
 
@@ -39,30 +42,58 @@ type layout struct {
 
 func (p *Page) layoutOf(f page.Frame) layout {
 	var l layout
-	spare := f.H - minMiddleHeight - minQueuesHeight
-	const compactDiagram = 8 // a quarter of the rows beyond this height goes to the panes
-	l.diagram.h = min(f.H, diagram.Height(len(f.Snap.Nodes), min(spare, compactDiagram+(spare-compactDiagram)*3/4)))
-	rest := f.H - l.diagram.h
+	nodes := len(f.Snap.Nodes)
+	limit := min(f.H/2+1, f.H/4+3*nodes, f.H-minRestHeight)
+	l.diagram.h = min(f.H, diagram.Height(nodes, limit))
+	gap := 0
+	if f.H >= airyHeight {
+		gap = 1
+	}
+	rest := f.H - l.diagram.h - 2*gap
 	pane := p.currentPane(f)
 	switch {
+	case len(f.Replay) > 0 && rest < replayHeight+minQueuesHeight:
 	case f.H >= fullHeight:
-		l.queues.h = min(rest, max(minQueuesHeight, min(len(f.Snap.Queues)+3, (rest-minMiddleHeight)*2/3)))
-	case len(f.Replay) == 0 && rest > minPaneHeight && pane != paneProblems && pane != paneEvents:
+		l.queues.h = min(rest, minQueuesHeight)
+	case rest > minPaneHeight && pane != paneProblems && pane != paneEvents:
 		l.queues.h = max(minPaneHeight+1, rest-2)
 	}
 	p.layoutMiddle(&l, f, rest-l.queues.h)
-	y := 0
-	for _, a := range []*area{&l.diagram, &l.caption, &l.hint, &l.problems, &l.events, &l.queues} {
-		a.y, y = y, y+a.h
+	if pane != paneEvents && l.queues.h > 0 {
+		l.growQueues(len(f.Snap.Queues))
 	}
+	if gap == 0 && l.events.h == minPaneHeight-1 && l.problems.h == 0 { // too few rows for a pane
+		gap = 1
+		l.events.h = 0
+	}
+	l.caption.y = l.diagram.end() + gap
+	l.hint.y = l.caption.end()
+	l.problems.y = l.hint.end() + gap
+	l.events.y = l.problems.end()
+	l.queues.y = l.events.end()
 	return l
+}
+
+// growQueues gives rows of the events to the queues, until all queues fit. It also gives them the rows
+// beyond maxEventsHeight. A large terminal keeps a few events beside any number of queues.
+func (l *layout) growQueues(queues int) {
+	const chrome = 3 // the borders and the column titles
+	spare := l.events.h
+	if spare > maxEventsHeight {
+		spare -= maxEventsHeight / 2
+	}
+	wanted := max(queues+chrome-l.queues.h, l.events.h-maxEventsHeight)
+	moved := max(0, min(spare, wanted))
+	l.events.h -= moved
+	l.queues.h += moved
 }
 
 // layoutMiddle divides the h rows between the diagram and the queues. A replay takes all of them for
 // its explanations. Otherwise the problems take precedence over the events, and a focused pane takes
 // rows from the caption.
 func (p *Page) layoutMiddle(l *layout, f page.Frame, h int) {
-	if l.hintLine = p.hint(f); l.hintLine != "" && h > 1 {
+	l.hintLine = p.hint(f)
+	if l.hintLine != "" && h > 1 {
 		l.hint.h = 1
 	}
 	if len(f.Replay) > 0 {
@@ -78,11 +109,14 @@ func (p *Page) layoutMiddle(l *layout, f page.Frame, h int) {
 		rows -= 2 * minPaneHeight
 	}
 	rows = max(0, min(rows, captionRows))
-	l.captionLines = caption(f, rows)
 	l.caption.h = rows // blank rows keep the hint in its place, unless the problems need them
-	if problems := p.problems.layoutRows(f, f.W-2, maxProblemRows, false); len(problems) > 0 {
-		l.caption.h = max(len(l.captionLines), min(rows, h-l.hint.h-len(problems)-2))
+	problems := p.problems.layoutRows(f, f.W-2, maxProblemRows, false)
+	if len(problems) > 0 {
+		l.caption.h = max(0, min(rows, h-l.hint.h-len(problems)-2))
+		rows = min(rows, max(l.caption.h, captionRows-1))
 	}
+	l.captionLines = caption(f, rows)
+	l.caption.h = max(l.caption.h, len(l.captionLines))
 	rest := h - l.hint.h - l.caption.h
 	if pane != paneEvents || rest >= 3*minPaneHeight {
 		l.problemRows = p.problems.layoutRows(f, f.W-2, min(rest-2, maxProblemRows), pane == paneProblems)
@@ -91,7 +125,4 @@ func (p *Page) layoutMiddle(l *layout, f page.Frame, h int) {
 		l.problems.h = len(l.problemRows) + 2
 	}
 	l.events.h = rest - l.problems.h
-	if l.events.h < minPaneHeight && l.problems.h > 0 {
-		l.problems.h, l.events.h = rest, 0
-	}
 }

@@ -36,9 +36,11 @@ var Screen = page.Screen{Name: "overview", Help: "problems, nodes, lag, queues a
 
 var explanations = []dialog.Explanation{
 	paneNode: {Title: "diagram",
-		Text: "The clients use the leader, which replicates its log to the followers. Each bar shows the recent log of one node, and the number on it is the epoch. " +
-			"A check mark means that the node has stored everything up to the commit position. Shaded records are not committed yet, dots are missing records, small arrows are records in transit, " +
-			"and x marks divergent records. A difference between two logs takes at least one cell, however small it is.",
+		Text: "The clients use the leader, which replicates its log to the followers. " +
+			"Each row shows the log of one node: a line for the history that all nodes share, and cells for the latest writes. " +
+			"A filled cell is on disk, and a hollow one only in memory. A dot is missing, and x is divergent. " +
+			"A check mark means that the writes above it are confirmed. " +
+			"A cell stands for one or more writes. A difference between two logs takes at least one cell.",
 		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"}},
 	paneTree: {Title: "zookeeper",
 		Text:  "This pane shows the election state that the nodes store in ZooKeeper. A node votes by sealing the new epoch and publishing the end of its log. Messages do not pass through ZooKeeper, so the leader keeps serving if ZooKeeper is down.",

@@ -48,13 +48,13 @@ func TestGoldenThemes(t *testing.T) {
 }
 
 func TestOlderEventIsShownWholeOrNotAtAll(t *testing.T) {
-	d := pagetest.New(t, Screen, "healthy", 100, 30)
+	d := pagetest.New(t, Screen, "healthy", 100, 44)
 	events := d.Context.Snap.Events
-	events[len(events)-2].Text = strings.Repeat("long ", 200)
+	events[len(events)-2].Text = strings.Repeat("long ", 400)
 	require.NotContains(t, d.View(), "long long")
 	require.Contains(t, d.View(), events[len(events)-1].Text)
 
-	events[len(events)-1].Text = strings.Repeat("newest ", 200)
+	events[len(events)-1].Text = strings.Repeat("newest ", 400)
 	require.Contains(t, d.View(), "newest newest", "the newest event is truncated instead")
 }
 
@@ -69,7 +69,7 @@ func TestStalledCatchUpHasNoEstimate(t *testing.T) {
 
 // The notice must fit beside the plaintext warnings, which an imported cluster also has.
 func TestAnonymousAccessIsShown(t *testing.T) {
-	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	d := pagetest.New(t, Screen, "attached", 80, 24)
 	require.NotContains(t, d.View(), "anonymous")
 	d.Context.Snap.Nodes[0].Status.Security.Plain = []string{"openwire", "stomp"}
 	d.Context.Snap.Nodes[2].Status.Users = &adminapi.Users{Anonymous: &adminapi.AnonymousAccess{User: "guest"}}
@@ -86,7 +86,7 @@ func TestPartsKeepTheirPlacesDuringFailover(t *testing.T) {
 		places := func(state string, replay []page.ReplayStep) (rows []int) {
 			d := pagetest.New(t, Screen, state, size[0], size[1])
 			d.Context.Replay = replay
-			for _, part := range []string{"─ zookeeper", `\S n1 .*(LEADER|DOWN)`, `\S n3 .*lag \S+`, "─ queues", "audit.events +90 211"} {
+			for _, part := range []string{"─ zookeeper", `\S n1 .*(LEADER|DOWN)`, `[○◐◌✗] n3 `, "latest writes"} {
 				rows = append(rows, rowOf(d.View(), part))
 			}
 			return rows
@@ -98,6 +98,34 @@ func TestPartsKeepTheirPlacesDuringFailover(t *testing.T) {
 			require.Equal(t, want, places(state, slices.Repeat([]page.ReplayStep{{Text: "step"}}, 7)), "replay of %s at %v", state, size)
 		}
 	}
+}
+
+func TestQueuesGetRowsBeforeEvents(t *testing.T) {
+	for _, size := range [][2]int{{100, 32}, {140, 40}, {200, 55}} {
+		d := pagetest.New(t, Screen, "healthy", size[0], size[1])
+		for _, q := range d.Context.Snap.Queues {
+			require.Contains(t, d.View(), q.Name, size)
+		}
+		events := rowOf(d.View(), "─ events")
+		require.True(t, events < 0 || rowOf(d.View(), "─ queues")-events <= maxEventsHeight, size)
+	}
+}
+
+func TestProblemIsListedAfterFailoverOnSmallTerminal(t *testing.T) {
+	require.Contains(t, pagetest.New(t, Screen, "failed-over", 80, 24).View(), "one more failure loses quorum")
+}
+
+func TestHintNamesWhatBlocksTheElection(t *testing.T) {
+	d := pagetest.New(t, Screen, "failover", 80, 24)
+	s := d.Context.Snap
+	down := tuitest.ZooKeeperDown()
+	s.Tree = down.Tree
+	for i := 1; i < len(s.Nodes); i++ {
+		s.Nodes[i].Status.ZooKeeper = down.Nodes[i].Status.ZooKeeper
+	}
+	s.Derive()
+	d.Context.Hints.Undo = "start n1"
+	require.Regexp(t, "Next: .*ZooKeeper", d.View())
 }
 
 func TestHintLeadsThroughTheTour(t *testing.T) {

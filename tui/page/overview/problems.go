@@ -101,7 +101,7 @@ func (v view) problemsPane(rows []problemRow, w, h int) []string {
 		box.Footer = v.t.Paint(style.Dim, "enter cause and remedy")
 	}
 	if first, last := rows[0].index, rows[len(rows)-1].index; last-first+1 < len(list) {
-		box.Right = v.t.Paint(style.Warn, fmt.Sprintf("%d more  ↑↓ scroll", len(list)-(last-first+1)))
+		box.Right = v.t.Paint(style.Dim, fmt.Sprintf("%d more  ↑↓ scroll", len(list)-(last-first+1)))
 	}
 	lines := make([]string, len(rows))
 	for i, r := range rows {

@@ -24,12 +24,11 @@ type view struct {
 	s *data.Snapshot
 }
 
-func (p *Page) render(f page.Frame) (out []string) {
+func (p *Page) render(f page.Frame) []string {
 	l := p.layoutOf(f)
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
-	place := func(a area, lines []string) {
-		out = append(out, append(lines, make([]string, a.h)...)[:a.h]...)
-	}
+	out := make([]string, f.H)
+	place := func(a area, lines []string) { copy(out[a.y:a.end()], lines) }
 	place(l.diagram, diagram.Render(f, l.diagram.h, p.diagramFocus(f)))
 	if len(f.Replay) > 0 {
 		l.captionLines = v.replayRows(l.caption.h)
@@ -39,10 +38,13 @@ func (p *Page) render(f page.Frame) (out []string) {
 	place(l.problems, v.problemsPane(l.problemRows, f.W, l.problems.h))
 	if l.events.h >= minPaneHeight {
 		place(l.events, v.eventsPane(f.W, l.events.h))
-	} else {
-		place(l.events, nil)
 	}
-	place(l.queues, p.queues.Render(f, f.W, l.queues.h, queuelist.Options{Title: "queues", Right: v.messageCounts(), Focus: v.hasFocus(paneQueues)}))
+	options := queuelist.Options{
+		Title: "queues",
+		Right: v.messageCounts(),
+		Focus: v.hasFocus(paneQueues),
+	}
+	place(l.queues, p.queues.Render(f, f.W, l.queues.h, options))
 	return out
 }
 
@@ -80,9 +82,9 @@ func phaseRow(f page.Frame, r *failover.Run) string {
 	for i, p := range r.Phases() {
 		mark, role, at := t.Glyphs.Pending, style.Dim, ""
 		if p.At >= 0 {
-			mark, role, at = t.Glyphs.OK, failovers.PhaseRoles[i], " +"+textfmt.Duration(p.At)
+			mark, role, at = t.Glyphs.OK, style.Dim, " +"+textfmt.Duration(p.At)
 		} else if i == r.Running() {
-			mark, role = t.Glyphs.Timer, style.Warn
+			mark, role = t.Glyphs.Timer, style.Accent
 		}
 		plain = append(plain, t.Paint(role, mark+" "+p.Name))
 		timed = append(timed, plain[i]+t.Paint(style.Dim, at))
@@ -133,13 +135,13 @@ func (v view) messageCounts() []string {
 	if l.Lost > 0 {
 		lost = t.Paint(style.Bad, t.Glyphs.Down+" LOST "+component.Grouped(l.Lost))
 	}
-	parts := []string{"confirmed " + component.Grouped(l.Receipted), "received " + component.Grouped(l.Received)}
+	parts := []string{t.Paint(style.Dim, "confirmed "+component.Grouped(l.Receipted))}
 	for _, c := range []struct {
 		name string
 		n    uint64
 	}{{"in doubt", l.InDoubt}, {"out of order", l.OutOfOrder}, {"duplicates", l.Duplicates}} {
 		if c.n > 0 {
-			parts = append(parts, t.Paint(style.Warn, c.name+" "+component.Grouped(c.n)))
+			parts = append(parts, t.Paint(style.Dim, c.name+" "+component.Grouped(c.n)))
 		}
 	}
 	return append(parts, lost)

@@ -1,0 +1,96 @@
+package diagram
+
+import (
+	"slices"
+	"strings"
+
+	"baton/node/textfmt"
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/style"
+)
+
+// clientNameWidth is the width of a text from clientNames, with the blank after it.
+const clientNameWidth = 13
+
+// clientColumn draws the producers and consumers beside each node that believes that it leads.
+// Without such a node, it draws disconnected clients beside the hub.
+func (d *drawing) clientColumn() []string {
+	if d.clients == 0 {
+		return nil
+	}
+	out := make([]string, d.shown*d.pitch)
+	place := func(node int, leader *data.Node) {
+		producers, consumers := clientNames(leader)
+		in, from := d.clientLines(leader, d.clients-clientNameWidth)
+		y := min(node*d.pitch+d.mainRow(), len(out)-2)
+		out[y] = component.PadLeft(producers+" ", clientNameWidth) + in
+		out[y+1] = component.PadLeft(consumers+" ", clientNameWidth) + from
+	}
+	served := false
+	for i := range d.shown {
+		n := &d.s.Nodes[i]
+		if n.State.Leads() && n.State != data.StatePromoting {
+			place(i, n)
+			served = true
+		}
+	}
+	hub := d.hub()
+	if !served && hub >= 0 {
+		place(hub, nil)
+	}
+	return out
+}
+
+// clientNames returns the numbers of producers and consumers of a leader, which may be nil. Each text
+// has at most 12 cells.
+func clientNames(leader *data.Node) (producers, consumers string) {
+	if leader == nil || leader.Fresh == data.Never || leader.Fresh == data.Unknown {
+		return "producers", "consumers"
+	}
+	count := func(n int, noun string) string {
+		if n > 99 {
+			return component.Short(float64(n)) + " " + noun[:4] + "."
+		}
+		return textfmt.Count(n, noun)
+	}
+	return count(leader.Producers, "producer"), count(leader.Status.Clients.Subscriptions, "consumer")
+}
+
+// clientLines draws the lines from the producers to a leader and from the leader to the consumers,
+// each in w cells. For nil, it draws broken lines.
+func (d *drawing) clientLines(leader *data.Node, w int) (in, out string) {
+	if leader == nil {
+		role, symbol := style.Bad, d.t.Glyphs.Down
+		if d.s.Health == data.HealthUndetermined {
+			role, symbol = style.Dim, d.t.Glyphs.Unknown
+		}
+		cells := slices.Repeat([]string{d.g.brokenLine}, w)
+		cells[w/2] = symbol
+		broken := d.t.Paint(role, strings.Join(cells, ""))
+		return broken, broken
+	}
+	role := style.Good
+	if leader.State != data.StateLeader {
+		role = style.Warn
+	}
+	line := strings.Repeat(d.g.line, w-1)
+	return d.t.Paint(role, line+d.g.right), d.t.Paint(role, d.g.left+line)
+}
+
+// clientRow draws the producers, the leader and the consumers in one row.
+func (d *drawing) clientRow() string {
+	leader := d.s.LeaderNode()
+	name := "no leader"
+	switch {
+	case leader != nil && leader.State != data.StatePromoting:
+		name = d.t.Paint(style.Strong, d.shortID(leader.ID))
+	case d.s.Health == data.HealthUndetermined:
+		leader, name = nil, "leader unknown"
+	default:
+		leader = nil
+	}
+	producers, consumers := clientNames(leader)
+	line, _ := d.clientLines(leader, 3)
+	return strings.Join([]string{producers, line, name, line, consumers}, " ")
+}

@@ -1,0 +1,141 @@
+package diagram
+
+import (
+	"baton/tui/component"
+	"baton/tui/page"
+)
+
+// Rows per node.
+const (
+	cardHeight = 3 // a node with a border, and a large cell
+	maxPitch   = 5
+)
+
+// Widths of the terminal at which the layout changes.
+const (
+	cardsWidth = 120 // nodes have a border, and cells are large
+	maxWidth   = 170 // the diagram stops growing
+)
+
+// Widths of the parts, in cells.
+const (
+	maxIDWidth   = 12
+	figureWidth  = 12 // the lag of a node that has one row
+	minLogWidth  = 25 // a narrower log takes the room of the clients
+	tinyLogWidth = 16 // a narrower log also takes the room of ZooKeeper
+)
+
+// rows divides the height of a drawing.
+type rows struct {
+	margin int // rows above the nodes, and also below them
+	pitch  int // rows per node
+	shown  int // number of nodes that fit
+}
+
+func newRows(nodes, h int) rows {
+	r := rows{margin: 2}
+	if h < nodes+2*r.margin {
+		r.margin = 1
+	}
+	room := h - 2*r.margin
+	r.pitch = max(1, min(maxPitch, room/max(1, nodes)))
+	r.shown = max(0, min(nodes, room/r.pitch))
+	return r
+}
+
+// geometry holds the sizes of the parts of a drawing. A column of width 0 is omitted.
+type geometry struct {
+	rows
+	cards bool // nodes have a border, and cells are large
+
+	indent, clients, nodes, links, log, zooKeeper int // widths of the columns
+
+	// A log consists of its history and its latest writes. Each write cell is followed by a gap.
+	history   int // width of the history, with the gap after it
+	cellWidth int
+	gap       int
+	cells     int // number of write cells
+}
+
+func newGeometry(f page.Frame, h int) geometry {
+	g := geometry{rows: newRows(len(f.Snap.Nodes), h)}
+	g.cards = f.W >= cardsWidth && g.pitch >= cardHeight
+	idWidth := 2
+	for i := range f.Snap.Nodes {
+		idWidth = max(idWidth, min(maxIDWidth, component.Width(f.Snap.Nodes[i].ID)))
+	}
+	g.divideWidth(f.W, idWidth)
+	g.divideLog()
+	return g
+}
+
+// divideWidth sets the widths of the columns, for node IDs of at most idWidth cells.
+func (g *geometry) divideWidth(w, idWidth int) {
+	g.indent = max(0, w-maxWidth) / 2
+	g.clients = 15
+	g.nodes = idWidth + 16
+	g.links = 4
+	g.zooKeeper = 18
+	if w >= cardsWidth {
+		g.clients = 19
+		g.links = 7
+		g.zooKeeper = 22
+	}
+	switch {
+	case g.cards:
+		g.nodes = max(27, idWidth+22)
+	case g.pitch == 1:
+		g.nodes += figureWidth
+	}
+	rest := func() int { return w - 2*g.indent - g.clients - g.nodes - g.links - g.zooKeeper }
+	if rest() < minLogWidth || g.shown*g.pitch < 2 {
+		g.clients = 0
+	}
+	if rest() < tinyLogWidth {
+		g.zooKeeper = 0
+	}
+	g.nodes = min(g.nodes, max(0, w-g.links))
+	g.log = max(0, rest())
+}
+
+// divideLog gives about a fifth of the log's width to the history, and the rest to the latest writes.
+func (g *geometry) divideLog() {
+	g.cellWidth = 1
+	g.gap = 1
+	if g.cards {
+		g.cellWidth = 3
+	}
+	const rightMargin = 1
+	room := max(0, g.log-rightMargin-g.lineWidth())
+	g.cells = (room - room/5) / (g.cellWidth + g.gap)
+	g.history = room - g.cells*(g.cellWidth+g.gap)
+}
+
+// lineWidth returns the width that the commit line adds. Between small cells, the line fills a gap.
+func (g geometry) lineWidth() int {
+	if g.cards {
+		return 2
+	}
+	return 0
+}
+
+func (g geometry) logLeft() int { return g.indent + g.clients + g.nodes + g.links }
+
+func (g geometry) zooKeeperLeft() int { return g.logLeft() + g.log }
+
+// mainRow returns the offset of a node's link and history within the node's rows.
+func (g geometry) mainRow() int {
+	if g.cards {
+		return cardHeight / 2
+	}
+	return 0
+}
+
+// noteRow returns the offset of the sentence about a node within the node's rows. The result is at least
+// g.pitch if there is no room.
+func (g geometry) noteRow() int {
+	if g.cards {
+		return cardHeight
+	}
+	return 2
+}
