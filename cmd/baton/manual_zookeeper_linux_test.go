@@ -1,6 +1,7 @@
 package main_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,4 +42,18 @@ func TestManualSplitWithZooKeeperTLS(t *testing.T) {
 	require.Contains(t, s.paste("baton receive invoices --count 1 --cluster billing"), "first")
 	s.paste("baton context use prod")
 	s.awaitHealthy()
+}
+
+func TestManualRotateCertificatesAndPassword(t *testing.T) {
+	s := newSite(t)
+	s.install(tlsZooKeeper)
+	load := s.startLoad()
+	s.follow(securityPage, "Certificate rotation")
+	for host := 1; host <= 3; host++ {
+		s.paste(fmt.Sprintf(`test "$(openssl x509 -noout -serial -in prod/n%d/tls.crt)" = \
+			"$(openssl s_client -connect %s:61611 2>/dev/null | openssl x509 -noout -serial)"`, host, s.address(host)))
+	}
+	require.Contains(t, s.follow(securityPage, "ZooKeeper password rotation"), "the rotation is complete")
+	s.awaitHealthy()
+	load.end(t, 1)
 }
