@@ -75,6 +75,11 @@ func TestManualRotateCA(t *testing.T) {
 		s.paste("cp -r prod /tmp/old; " + updateApplication)
 		load := s.startLoadTrusting("/tmp/application.crt")
 
+		// Step 2 waits for an operator who has forgotten to copy the files. The procedure then repeats step 1.
+		s.paste("baton cluster rotate-ca prod --step 1")
+		refusal := s.paste("baton cluster rotate-ca prod --step 2 --timeout 3s || test $? = 3")
+		require.Contains(t, refusal, "copy them from each node's directory in prod")
+
 		rotation := s.procedure(securityPage, "CA rotation")
 		clientStep := 1 + slices.IndexFunc(rotation.steps, func(step string) bool {
 			return strings.HasPrefix(step, "Give `prod/ca.crt`")

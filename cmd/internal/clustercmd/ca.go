@@ -186,7 +186,7 @@ func (r *caRotation) waitingForMembers() string {
 	behind := r.members(func(id string, s adminapi.Security) bool { return !r.hasPreviousStep(id, s) })
 	if len(behind) > 0 {
 		n, _ := r.cluster.Node(behind[0])
-		advice := "copy them from " + filepath.Join(r.dir, behind[0])
+		advice := "copy them from each node's directory in " + r.dir
 		if problem := n.Status.Security.Problem; problem != "" {
 			advice += "; " + behind[0] + " reports: " + problem
 		}
