@@ -235,7 +235,7 @@ func (d *drawing) ruleRow() string {
 	text, role := d.describeCommit()
 	right := d.zooKeeperLeft() - 1
 	x := max(0, min(d.logLeft()+d.history, right-len(text)))
-	legend := component.Fill("", d.indent+1) + d.legend(x-d.indent-3)
+	legend := " " + d.legend(x-3)
 	return component.Pad(legend, x) + d.t.Paint(role, component.Cut(text, right-x, ""))
 }
 

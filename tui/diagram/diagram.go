@@ -37,8 +37,8 @@ func Render(f page.Frame, h int, focus Focus) []string {
 	}
 	d := newDrawing(f, h)
 	d.focus = focus
-	widths := []int{d.indent, d.clients, d.nodes, d.links, d.log}
-	body := component.JoinHorizontal(widths, nil, d.clientColumn(), d.nodeColumn(), d.linkColumn(), d.logColumn())
+	widths := []int{d.clients, d.nodes, d.links, d.log}
+	body := component.JoinHorizontal(widths, d.clientColumn(), d.nodeColumn(), d.linkColumn(), d.logColumn())
 	left := slices.Concat(d.topRows(), body, d.bottomRows())
 	widths = []int{d.zooKeeperLeft(), d.zooKeeper}
 	copy(out, component.JoinHorizontal(widths, left, d.zooKeeperBox(len(left))))

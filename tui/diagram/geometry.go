@@ -11,18 +11,14 @@ const (
 	maxPitch   = 5
 )
 
-// Widths of the terminal at which the layout changes.
-const (
-	cardsWidth = 120 // nodes have a border, and cells are large
-	maxWidth   = 170 // the diagram stops growing
-)
-
 // Widths of the parts, in cells.
 const (
+	cardsWidth   = 120 // in a terminal of this width, nodes have a border and cells are large
 	maxIDWidth   = 12
 	figureWidth  = 12 // the lag of a node that has one row
 	minLogWidth  = 25 // a narrower log takes the room of the clients
 	tinyLogWidth = 16 // a narrower log also takes the room of ZooKeeper
+	wideLogWidth = 90 // a wider log has more space between its cells
 )
 
 // rows divides the height of a drawing.
@@ -48,7 +44,7 @@ type geometry struct {
 	rows
 	cards bool // nodes have a border, and cells are large
 
-	indent, clients, nodes, links, log, zooKeeper int // widths of the columns
+	clients, nodes, links, log, zooKeeper int // widths of the columns
 
 	// A log consists of its history and its latest writes. Each write cell is followed by a gap.
 	history   int // width of the history, with the gap after it
@@ -71,7 +67,6 @@ func newGeometry(f page.Frame, h int) geometry {
 
 // divideWidth sets the widths of the columns, for node IDs of at most idWidth cells.
 func (g *geometry) divideWidth(w, idWidth int) {
-	g.indent = max(0, w-maxWidth) / 2
 	g.clients = 15
 	g.nodes = idWidth + 16
 	g.links = 4
@@ -87,7 +82,7 @@ func (g *geometry) divideWidth(w, idWidth int) {
 	case g.pitch == 1:
 		g.nodes += figureWidth
 	}
-	rest := func() int { return w - 2*g.indent - g.clients - g.nodes - g.links - g.zooKeeper }
+	rest := func() int { return w - g.clients - g.nodes - g.links - g.zooKeeper }
 	if rest() < minLogWidth || g.shown*g.pitch < 2 {
 		g.clients = 0
 	}
@@ -105,6 +100,9 @@ func (g *geometry) divideLog() {
 	if g.cards {
 		g.cellWidth = 3
 	}
+	if g.log >= wideLogWidth {
+		g.gap = 2
+	}
 	const rightMargin = 1
 	room := max(0, g.log-rightMargin-g.lineWidth())
 	g.cells = (room - room/5) / (g.cellWidth + g.gap)
@@ -114,12 +112,12 @@ func (g *geometry) divideLog() {
 // lineWidth returns the width that the commit line adds. Between small cells, the line fills a gap.
 func (g geometry) lineWidth() int {
 	if g.cards {
-		return 2
+		return 3 - g.gap
 	}
 	return 0
 }
 
-func (g geometry) logLeft() int { return g.indent + g.clients + g.nodes + g.links }
+func (g geometry) logLeft() int { return g.clients + g.nodes + g.links }
 
 func (g geometry) zooKeeperLeft() int { return g.logLeft() + g.log }
 

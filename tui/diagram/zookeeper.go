@@ -60,15 +60,15 @@ func logEnd(b runreport.Ballot) []uint64 {
 	return []uint64{epoch, position}
 }
 
-// winnerTexts summarizes each election rule in at most 15 cells.
+// winnerTexts summarizes each election rule in at most 13 cells.
 var winnerTexts = map[rules.Rule]string{
-	rules.RuleOnlyCandidate: "only candidate",
+	rules.RuleOnlyCandidate: "only choice",
 	rules.RuleNewestEpoch:   "newest epoch",
 	rules.RuleLongestLog:    "longest log",
 	rules.RuleTransfer:      "by transfer",
-	rules.RuleWeight:        "highest weight",
+	rules.RuleWeight:        "top weight",
 	rules.RuleJoinOrder:     "joined first",
-	rules.RuleSitOut:        "old one sat out",
+	rules.RuleSitOut:        "other stalled",
 }
 
 // compare describes the log of a ballot relative to the newest log in the election.
@@ -152,11 +152,13 @@ func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
 		detail = d.election.compare(*ballot)
 	}
 	tie := d.election.rule == rules.RuleJoinOrder || d.election.rule == rules.RuleWeight
-	if tie && tree.Leader == n.ID && detail != "" {
+	if tie && tree.Leader == n.ID && detail != "" && d.pitch > 1 {
 		detail = component.Fit(d.zooKeeper-3, "tie: "+detail, detail)
 	}
 	sealing := tree.Phase == string(rules.PhaseSealing)
 	switch {
+	case tree.Leader == n.ID && !sealing && d.pitch == 1:
+		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" "+cmp.Or(detail, "elected")), ""
 	case tree.Leader == n.ID && !sealing:
 		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" elected"), d.t.Paint(style.Good, detail)
 	case m.Suspect > 0 && m.Sealed <= m.Suspect:
