@@ -119,7 +119,7 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 
 	// Drain and check even if the run was interrupted.
 	ctx = context.WithoutCancel(ctx)
-	cfg.Progress("draining")
+	cfg.Progress("draining the queues and comparing the logs")
 	drain, cancel := context.WithTimeout(ctx, cfg.DrainTimeout)
 	err = l.Drain(drain)
 	cancel()
@@ -128,7 +128,6 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 		r.Problems = append(r.Problems, err.Error())
 	}
 	r.ElapsedMS = time.Since(began).Milliseconds()
-	cfg.Progress("waiting for the cluster to be healthy")
 	awaitHealthy(ctx, cfg, c, &r)
 	addMessageCounts(&r, l)
 	addClusterResults(&r, c)
@@ -193,7 +192,7 @@ func injectFault(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fa
 	res := runreport.Fault{Name: f.Name, Node: f.Node, PlannedMS: f.At.Milliseconds(), AtMS: at.Milliseconds()}
 	node, err := c.Inject(ctx, f)
 	res.Node = cmp.Or(node, res.Node)
-	text := strings.TrimSpace(fmt.Sprintf("%v: %s %s", at.Round(time.Millisecond), f.Name, res.Node))
+	text := strings.TrimSpace("injected " + f.String() + " " + res.Node)
 	if err != nil {
 		res.Error = err.Error()
 		text += ": " + res.Error

@@ -40,7 +40,7 @@ func runOnCluster(t *testing.T, cfg demo.Config) runreport.Report {
 	defer cancel()
 	r, err := demo.Headless(ctx, cfg)
 	require.NoError(t, err)
-	t.Log("\n" + r.Text())
+	t.Log("\n" + r.Summary())
 	return r
 }
 
@@ -68,7 +68,7 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 	require.Len(t, r.Nodes, 3)
 	require.Len(t, r.Faults, 3)
 	require.GreaterOrEqual(t, r.Faults[0].AtMS, int64(500))
-	require.Contains(t, r.Text(), "PASSED")
+	require.Contains(t, r.Summary(), "PASSED")
 
 	b, err := json.Marshal(r)
 	require.NoError(t, err)
@@ -106,7 +106,7 @@ func TestHeadlessFailsOnMessageLoss(t *testing.T) {
 	require.NotEmpty(t, r.Missing)
 	require.False(t, r.Drained)
 	require.True(t, r.Healthy)
-	require.Contains(t, r.Text(), "FAILED\n")
+	require.Contains(t, r.Summary(), "FAILED\n")
 	require.Contains(t, r.Err().Error(), " lost")
 }
 
@@ -142,7 +142,7 @@ func TestHeadlessReportsAfterInterrupt(t *testing.T) {
 	require.True(t, r.Interrupted)
 	require.NoError(t, r.Err(), "what was sent until then is judged")
 	require.Empty(t, r.Faults)
-	require.Contains(t, r.Text(), "interrupted")
+	require.Contains(t, r.Summary(), "interrupted")
 }
 
 func TestHeadlessConfigValidation(t *testing.T) {

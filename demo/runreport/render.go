@@ -26,19 +26,10 @@ func writeWrapped(b *strings.Builder, prefix, text string) {
 // Text renders the report as plain text. It does not wrap tables and commands.
 func (r Report) Text() string {
 	var b strings.Builder
-	b.WriteString(r.verdictText())
 	fmt.Fprintf(&b, "%s  %s to %s (%v)  final state: %s\n", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"),
 		r.To.Sub(r.From).Round(time.Second), r.Health)
-	for _, p := range r.Problems {
-		writeWrapped(&b, "  ! ", p)
-	}
-	if m := r.Messages; m != nil {
-		fmt.Fprintf(&b, "\nMessages\n  sent %d, confirmed %d, received %d\n  lost %d, duplicates %d, out of order %d, in doubt %d, resent %d\n",
-			m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
-	}
-	if r.Verification != nil {
-		b.WriteString(r.messagesText())
-	}
+	r.writeProblems(&b)
+	r.writeMessages(&b)
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Text())
 	}
@@ -61,8 +52,30 @@ func (r Report) Text() string {
 			}
 		}
 	}
+	r.writeNodes(&b)
+	return b.String()
+}
+
+func (r Report) writeProblems(b *strings.Builder) {
+	for _, p := range r.Problems {
+		writeWrapped(b, "  ! ", p)
+	}
+}
+
+// writeMessages writes the message counts, if a load generator ran.
+func (r Report) writeMessages(b *strings.Builder) {
+	m := r.Messages
+	if m == nil {
+		return
+	}
+	fmt.Fprintf(b, "\nMessages\n  sent %d, confirmed %d, received %d\n", m.Sent, m.Receipted, m.Received)
+	fmt.Fprintf(b, "  lost %d, duplicates %d, out of order %d, in doubt %d, resent %d\n",
+		m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
+}
+
+func (r Report) writeNodes(b *strings.Builder) {
 	b.WriteString("\nFinal node states\n")
-	t := textfmt.NewTable(&b)
+	t := textfmt.NewTable(b)
 	for _, n := range r.Nodes {
 		if n.ExpectedDown {
 			n.State += " (expected)"
@@ -70,10 +83,6 @@ func (r Report) Text() string {
 		fmt.Fprintf(t, "  %s\t%s\tepoch %d\tlog position %d\tcommit %d\n", n.ID, n.State, n.Epoch, n.Append, n.Commit)
 	}
 	t.Flush()
-	if r.Verification != nil && r.ChainsEqual {
-		b.WriteString("  The logs are identical at every position that the nodes share.\n")
-	}
-	return b.String()
 }
 
 // FailoversText renders the failovers as plain text. An empty line precedes each of them.

@@ -25,6 +25,7 @@ type Report struct {
 
 	Lessons   []Lesson      `json:"lessons,omitempty"`
 	Failovers []Failover    `json:"failovers"`
+	CatchUps  []CatchUp     `json:"catch_ups"`
 	Compared  []ActionStats `json:"compared"` // failover statistics by action
 	Actions   []Action      `json:"actions"`
 	Nodes     []Node        `json:"nodes"`
@@ -62,6 +63,19 @@ type Failover struct {
 	WaitedForOperator bool `json:"waited_for_operator,omitempty"`
 	// Clients is nil if the console had no client list.
 	Clients *failover.Impact `json:"clients,omitempty"`
+}
+
+// CatchUp describes how a node that was down or behind rejoined its leader.
+type CatchUp struct {
+	Node   string    `json:"node"`
+	Leader string    `json:"leader"`
+	At     time.Time `json:"at"`   // when the node connected to the leader
+	From   uint64    `json:"from"` // end of the node's log, after any truncation; 0 with a snapshot
+	To     uint64    `json:"to"`   // end of the leader's log; equal to From if the node missed no messages
+
+	Truncated uint64   `json:"truncated,omitempty"` // uncommitted bytes that the node removed from its log
+	Snapshot  bool     `json:"snapshot,omitempty"`  // the node received a snapshot
+	TookMS    *float64 `json:"took_ms,omitempty"`   // time until the node was in sync; nil if not observed
 }
 
 // Ballot is the log position that a member published for an election.

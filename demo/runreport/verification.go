@@ -56,11 +56,8 @@ func (r Report) Err() error {
 	return nil
 }
 
-// verdictText returns the result of a headless demo, or "" for another run.
+// verdictText returns the result of a headless demo.
 func (r Report) verdictText() string {
-	if r.Verification == nil {
-		return ""
-	}
 	text := "PASSED: no confirmed message was lost, and the cluster is healthy\n"
 	if r.Err() != nil {
 		text = "FAILED\n"
@@ -73,8 +70,12 @@ func (r Report) verdictText() string {
 
 // messagesText returns the lines that a verification adds to the message counts.
 func (v *Verification) messagesText() string {
-	text := fmt.Sprintf("  recovered %d, rejected %d, redelivered %d\n", v.Recovered, v.Refused, v.Redelivered)
-	text += fmt.Sprintf("  latency p50 %.1f ms, p99 %.1f ms, longest outage %.0f ms\n", v.SendP50MS, v.SendP99MS, v.LongestGapMS)
+	text := ""
+	if v.Recovered+v.Refused+v.Redelivered > 0 {
+		text = fmt.Sprintf("  recovered %d, rejected %d, redelivered %d\n", v.Recovered, v.Refused, v.Redelivered)
+	}
+	text += fmt.Sprintf("  latency p50 %.1f ms, p99 %.1f ms, longest gap between confirmations %.0f ms\n",
+		v.SendP50MS, v.SendP99MS, v.LongestGapMS)
 	if len(v.Missing) > 0 {
 		text += "  missing: " + strings.Join(v.Missing, " ") + "\n"
 	}

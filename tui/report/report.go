@@ -44,6 +44,7 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 			r.Problems = append(r.Problems, fmt.Sprintf("no send was confirmed after failover %d (%s)", f.ID, f.Cause))
 		}
 	}
+	r.CatchUps = catchUps(events, from)
 	r.Compared = Compare(s.Failovers)
 	for _, e := range events {
 		if e.Kind == data.KindConsole {

@@ -251,8 +251,13 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 		return cli.LaunchFailure(err)
 	}
 	// Only the console has the events, which explain the failovers and list the actions.
-	r.Cluster, r.Failovers, r.Compared, r.Actions = observed.Cluster, observed.Failovers, observed.Compared, observed.Actions
-	if err := cli.Printf(cmd, r, "%s", r.Text()); err != nil && !errors.Is(err, syscall.EPIPE) {
+	r.Cluster = observed.Cluster
+	r.Failovers = observed.Failovers
+	r.CatchUps = observed.CatchUps
+	r.Compared = observed.Compared
+	r.Actions = observed.Actions
+	fmt.Fprintln(cmd.ErrOrStderr()) // separates the progress lines from the report
+	if err := cli.Printf(cmd, r, "%s", r.Summary()); err != nil && !errors.Is(err, syscall.EPIPE) {
 		return err
 	}
 	return r.Err()

@@ -1,0 +1,187 @@
+package runreport
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"baton/node/textfmt"
+	"baton/repl/election"
+)
+
+const (
+	// entryIndent aligns the details of a timeline entry with its title.
+	entryIndent = "         "
+	// barWidth is the width of the longest log in a summary, in columns.
+	barWidth = 20
+)
+
+// timelineEntry is an action, a failover or a catch-up. Its text is a title line and indented details.
+type timelineEntry struct {
+	at   time.Time
+	text string
+}
+
+// Summary renders the report of a headless demo as plain text: the verdict, a timeline of the
+// actions, failovers and catch-ups, the message counts, and the final node states. One failover and
+// one catch-up fit in about 25 lines. The report must have a Verification.
+func (r Report) Summary() string {
+	var b strings.Builder
+	b.WriteString(r.verdictText())
+	r.writeProblems(&b)
+	gap := true
+	for _, e := range r.timeline() {
+		if gap {
+			b.WriteString("\n")
+		}
+		fmt.Fprintf(&b, "%6.1fs  %s", e.at.Sub(r.From).Seconds(), e.text)
+		gap = strings.Count(e.text, "\n") > 1
+	}
+	r.writeMessages(&b)
+	b.WriteString(r.messagesText())
+	r.writeNodes(&b)
+	if r.ChainsEqual {
+		b.WriteString("  The logs are identical at every position that the nodes share.\n")
+	}
+	return b.String()
+}
+
+// timeline returns the entries in order of time. An action precedes the failover that it caused.
+func (r Report) timeline() []timelineEntry {
+	var entries []timelineEntry
+	for _, a := range r.Actions {
+		entries = append(entries, timelineEntry{a.At, a.Text + "\n"})
+	}
+	for _, f := range r.Failovers {
+		entries = append(entries, timelineEntry{f.electedAt(), f.summary(len(r.Nodes))})
+	}
+	for _, c := range r.CatchUps {
+		entries = append(entries, timelineEntry{c.At, c.summary()})
+	}
+	slices.SortStableFunc(entries, func(a, b timelineEntry) int { return a.at.Compare(b.at) })
+	return entries
+}
+
+// electedAt returns the time of the election, or the time of the fault if there was no election.
+func (f Failover) electedAt() time.Time {
+	for _, p := range f.Phases {
+		if p.Name == "elected" && p.AtMS != nil {
+			return f.At.Add(time.Duration(*p.AtMS * float64(time.Millisecond)))
+		}
+	}
+	return f.At
+}
+
+// summary returns the timeline entry of the failover: who won, with which log, and why. The
+// cluster has the given number of nodes.
+func (f Failover) summary(nodes int) string {
+	var b strings.Builder
+	if f.LeaderAfter == "" {
+		fmt.Fprintf(&b, "Failover %d: no leader was elected after %s\n", f.ID, f.Cause)
+		return b.String()
+	}
+	fmt.Fprintf(&b, "Failover %d: %s is elected leader for epoch %d\n", f.ID, f.LeaderAfter, f.Epoch)
+	writeLogs(&b, f.candidateLogs())
+	if f.Rule != "" {
+		writeWrapped(&b, entryIndent, fmt.Sprintf("%s won because %s.", f.LeaderAfter, f.Rule.Explain()))
+	}
+	writeWrapped(&b, entryIndent, "Result of "+f.Cause+": "+f.Outcome+".")
+	if f.WaitedForOperator && nodes < 3 {
+		writeWrapped(&b, entryIndent, "A cluster needs three nodes to keep a majority when one fails.")
+	}
+	return b.String()
+}
+
+// logRow is the log of one node in a summary.
+type logRow struct {
+	node string
+	end  uint64 // log position
+	note string
+}
+
+// candidateLogs returns the logs of the candidates, compared with the log of the winner.
+func (f Failover) candidateLogs() []logRow {
+	var winner Ballot
+	for _, c := range f.Candidates {
+		if c.Won {
+			winner = c
+		}
+	}
+	winnerEpoch, winnerEnd := winner.logEnd()
+	var rows []logRow
+	for _, c := range f.Candidates {
+		epoch, end := c.logEnd()
+		newer := cmp.Or(cmp.Compare(epoch, winnerEpoch), cmp.Compare(end, winnerEnd)) > 0
+		row := logRow{node: c.Node, end: end}
+		switch {
+		case c.Won:
+			row.note = "wins"
+		case !winner.Won:
+		case newer && f.Rule == election.RuleSitOut:
+			row.note = "sat out"
+		case newer:
+			row.note = "sealed too late"
+		case epoch < winnerEpoch:
+			row.note = "older epoch"
+		case end < winnerEnd:
+			row.note = humanize.IBytes(winnerEnd-end) + " behind"
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// logEnd returns the epoch and the position at which the log ends. An invalid number is 0.
+func (b Ballot) logEnd() (epoch, position uint64) {
+	epoch, _ = strconv.ParseUint(b.LastEpoch, 10, 64)
+	position, _ = strconv.ParseUint(b.Position, 10, 64)
+	return epoch, position
+}
+
+// summary returns the timeline entry of the catch-up.
+func (c CatchUp) summary() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Catch-up: %s rejoins as a follower of %s\n", c.Node, c.Leader)
+	work := "had missed no messages"
+	switch {
+	case c.Snapshot:
+		work = "needed a snapshot of the leader's store"
+	case c.To > c.From:
+		missed := humanize.IBytes(c.To - c.From)
+		work = "had to copy " + missed
+		writeLogs(&b, []logRow{
+			{node: c.Node, end: c.From, note: missed + " behind"},
+			{node: c.Leader, end: c.To, note: "leader"},
+		})
+	}
+	if c.Truncated > 0 {
+		size := humanize.IBytes(c.Truncated)
+		writeWrapped(&b, entryIndent, c.Node+" removed "+size+" that the cluster had never committed.")
+	}
+	result := ""
+	if c.TookMS != nil {
+		result = ", and was in sync after " + textfmt.DurationMillis(*c.TookMS)
+	}
+	writeWrapped(&b, entryIndent, c.Node+" "+work+result+".")
+	return b.String()
+}
+
+// writeLogs draws each log as a bar that starts at position 0. Only the longest logs fill the width.
+func writeLogs(b *strings.Builder, rows []logRow) {
+	longest := uint64(1)
+	for _, row := range rows {
+		longest = max(longest, row.end)
+	}
+	t := textfmt.NewTable(b)
+	for _, row := range rows {
+		filled := int(barWidth * (float64(row.end) / float64(longest)))
+		bar := strings.Repeat("#", filled) + strings.Repeat(".", barWidth-filled)
+		fmt.Fprintf(t, "%s  %s\t%s\tlog ends at %d\t%s\n", entryIndent, row.node, bar, row.end, row.note)
+	}
+	t.Flush()
+}

@@ -1,0 +1,90 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"baton/demo/runreport"
+	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
+	"baton/tui/data"
+)
+
+// minCatchUp is the smallest catch-up that a report lists for a node that kept running, in bytes.
+// A follower often misses a few records while it connects to a new leader.
+const minCatchUp = 64 << 10
+
+// rejoin is the progress of one node that is not yet in sync with its leader.
+type rejoin struct {
+	runreport.CatchUp
+	restarted bool // the node has started with an existing log
+}
+
+// begin records the leader's first event about the node, and ignores later events.
+func (j *rejoin) begin(e *adminapi.Event) {
+	if j.Leader != "" {
+		return
+	}
+	j.At = e.At
+	j.Leader = e.Node
+	j.From, _ = strconv.ParseUint(e.Fields["from"], 10, 64) // a snapshot has no such field
+	j.To = j.From
+}
+
+// notable reports whether the report lists the catch-up.
+func (j *rejoin) notable() bool {
+	return j.Leader != "" && (j.restarted || j.Snapshot || j.Truncated > 0 || j.To >= j.From+minCatchUp)
+}
+
+// catchUps returns the catch-ups that began after the given time, sorted by their start. The events
+// must be sorted by time.
+func catchUps(events []adminapi.Event, after time.Time) []runreport.CatchUp {
+	list := []runreport.CatchUp{}
+	pending := map[string]rejoin{}
+	for i := range events {
+		e := &events[i]
+		if e.At.Before(after) {
+			continue
+		}
+		follower := e.Fields["follower"] // set only in the events of a leader
+		node := cmp.Or(follower, e.Node)
+		j := pending[node]
+		j.Node = node
+		switch {
+		case e.Kind == adminapi.KindRecovered:
+			j = rejoin{restarted: e.Fields["append"] != "0"}
+		case e.Kind == adminapi.KindServing:
+			j = rejoin{}
+		case e.Kind == adminapi.KindTruncated:
+			low, high := data.EventRange(e)
+			j.Truncated += high - low
+		case follower == "":
+			continue
+		case e.Kind == adminapi.KindAttached:
+			j.begin(e)
+		case e.Kind == adminapi.KindSnapshotStarted:
+			j.begin(e)
+			j.Snapshot = true
+		case e.Kind == adminapi.KindCatchUp:
+			_, j.To = data.EventRange(e)
+		case e.Kind == adminapi.KindInSync:
+			if j.notable() {
+				j.TookMS = new(textfmt.Millis(e.At.Sub(j.At)))
+				list = append(list, j.CatchUp)
+			}
+			j = rejoin{}
+		}
+		pending[node] = j
+	}
+	for _, j := range pending {
+		if j.notable() {
+			list = append(list, j.CatchUp)
+		}
+	}
+	slices.SortFunc(list, func(a, b runreport.CatchUp) int {
+		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Node, b.Node))
+	})
+	return list
+}
