@@ -55,10 +55,9 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"demo --headless --serve 127.0.0.1:0", "--serve is a console flag"},
 		{"demo --sync tape", "--sync: "},
 		{"--nonsense", "unknown flag: --nonsense"},
-		{"demo", "requires a terminal; use `baton status` or `baton demo --headless`"},
-		{"demo --for 3s", "--for needs --headless"},
-		{"demo -o text", "--output needs --headless"},
-		{"demo --theme plaid", `theme "plaid"`},
+		{"demo --headless=false", "requires a terminal; use `baton status` or `baton demo --headless`"},
+		{"lesson start failover", "a lesson requires a terminal; with --headless"},
+		{"demo --headless=false --theme plaid", `theme "plaid"`},
 		{"demo --headless --fault frighten@1s", `"frighten" is unknown. Faults without a target: kill-leader`},
 		{"demo --headless --rate -1", "rate -1"},
 		{"demo --headless --nodes 0 --base-port 12990 --for 1ms", "--nodes is 0"},
@@ -509,4 +508,19 @@ func TestDemoHeadless(t *testing.T) {
 	require.Zero(t, r.Lost)
 	require.NotEmpty(t, r.Failovers)
 	require.NotEqual(t, r.Failovers[0].Before, r.Failovers[0].After)
+}
+
+// The README's first command shows a failover and a catch-up in one screen, also without a terminal.
+func TestDemoWithoutTerminalRunsTheTour(t *testing.T) {
+	longtest.Skip(t, "runs a load for ten seconds")
+	o := baton(t, "", "demo", "--election-timeout", silence.String(), "--data-dir", memoryDir(t),
+		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	require.Zero(t, o.code, o.stderr)
+	require.Regexp(t, `(?s)^PASSED.*kill n\d.*log ends at \d+ +wins.*won because.*Catch-up.*in sync.*lost 0`, o.stdout)
+	require.Equal(t, 1, strings.Count(o.stderr+o.stdout, "in a terminal"))
+	lines := strings.Split(o.stderr+o.stdout, "\n")
+	require.LessOrEqual(t, len(lines), 40)
+	for _, line := range lines {
+		require.LessOrEqual(t, len(line), 80, line)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -52,7 +53,10 @@ type demoFlags struct {
 
 // DemoCommand returns the command "demo".
 func DemoCommand() *cobra.Command {
-	var f demoFlags
+	return new(demoFlags).demoCommand()
+}
+
+func (f *demoFlags) demoCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a local three-node cluster with a workload and the console",
@@ -63,9 +67,13 @@ restart nodes.
 The STOMP ports also accept WebSocket connections from pages on localhost. Open
 http://127.0.0.1:61612/ (--base-port plus 2) for an example that runs in a browser.
 
-With --headless, the demo needs no terminal. It injects the faults in --fault and
-prints a report. The exit code is 0 only if no confirmed message was lost. A repair,
-such as restart or heal, waits until the earlier faults have taken effect.
+With --headless, the demo injects the faults in --fault and prints a report. The exit
+code is 0 only if no confirmed message was lost. A repair, such as restart or heal,
+waits until the earlier faults have taken effect.
+
+If standard input or output is not a terminal, the demo is headless without that flag.
+Unless you set --fault, it then runs for 10 s, kills the leader after 3 s, and restarts it
+after 6 s. A shorter --for moves both faults forward.
 
 A fault is written as NAME@TIME. The names are: ` + strings.Join(fault.FaultNames(), ", ") + `.
 
@@ -133,6 +141,11 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	if f.cluster.Nodes < 1 || f.cluster.BasePort < 1 { // package cluster would replace 0 with its default
 		return cli.UsageError("--nodes is %d and --base-port is %d: both must be at least 1", f.cluster.Nodes, f.cluster.BasePort)
 	}
+	hasTerminal := tui.CheckTerminal(os.Stdin, os.Stdout) == nil
+	notice, err := f.selectMode(cmd.Flags(), hasTerminal)
+	if err != nil {
+		return err
+	}
 	if err := f.validate(cmd.Flags()); err != nil {
 		return err
 	}
@@ -149,7 +162,9 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	case f.headless && f.lesson != "":
 		return f.runLesson(cmd, l)
 	case f.headless:
-		return f.runHeadless(cmd)
+		return f.runHeadless(cmd, notice)
+	case f.lesson != "" && !hasTerminal:
+		return cli.UsageError("a lesson requires a terminal; with --headless, it performs its own steps")
 	}
 	return f.runConsole(cmd)
 }
@@ -165,18 +180,8 @@ func rejectDemoArgs(_ *cobra.Command, args []string) error {
 	return cli.UsageError("unexpected argument %q: baton demo accepts only flags (see: baton demo --help, baton lesson list)", args[0])
 }
 
-// validate rejects conflicting flags and an invalid sync policy. It also completes the cluster
-// configuration.
+// validate rejects an invalid sync policy or SSH address. It also completes the cluster configuration.
 func (f *demoFlags) validate(fs *pflag.FlagSet) error {
-	others, why := []string{"for", "fault", "output"}, "--%s needs --headless, because the console is interactive"
-	if f.headless {
-		others, why = []string{"theme", "color", "ascii", "no-mouse", "serve", "serve-keys"}, "--%s is a console flag and cannot be combined with --headless"
-	}
-	for _, name := range others {
-		if fs.Lookup(name) != nil && cli.OnCommandLine(fs, name) {
-			return cli.UsageError(why, name)
-		}
-	}
 	if _, err := quorum.Parse(f.cluster.Sync); err != nil {
 		return cli.UsageError("--sync: %w", err)
 	}
@@ -222,7 +227,9 @@ func (f *demoFlags) prepareLesson() (l lesson.Lesson, err error) {
 	return l, nil
 }
 
-func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
+// runHeadless runs the fault plan and prints the report. If the flags are valid, it first prints the
+// notice, which may be empty.
+func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 	faults, err := fault.ParsePlan(f.faults)
 	if err != nil {
 		return cli.UsageError("--fault: %w", err)
@@ -231,6 +238,9 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 	cfg := demo.Config{Cluster: f.cluster, Load: f.load, Faults: faults, For: f.duration}
 	if err := cfg.Validate(); err != nil {
 		return cli.Exit(cli.ExitUsage, err)
+	}
+	if notice != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), notice)
 	}
 	cfg.Progress = timedProgress(cmd)
 	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
