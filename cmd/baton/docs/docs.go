@@ -1,11 +1,10 @@
-// Package docs embeds the pages of the manual, so that "baton help" can print them offline.
+// Package docs embeds the pages of the manual, so that "baton help" can print and search them offline.
 package docs
 
 import (
 	"embed"
 	"io/fs"
 	"path"
-	"regexp"
 	"strings"
 )
 
@@ -40,37 +39,4 @@ func Pages() []Page {
 		pages = append(pages, Page{topic, name, strings.TrimPrefix(heading, "# "), string(text)})
 	}
 	return pages
-}
-
-// Section is a heading of the manual with its text and its subsections.
-type Section struct {
-	Topic string // topic of the page that contains the section
-	Text  string // Markdown source, starting with the heading
-}
-
-// Search returns the sections whose heading has a word that starts with term, ignoring case. It
-// skips the command reference, which repeats the help of each command.
-func Search(term string) []Section {
-	match := regexp.MustCompile(`(?i)^#+ (.*\W)?` + regexp.QuoteMeta(strings.ToValidUTF8(term, "?")))
-	var found []Section
-	for _, p := range Pages() {
-		if p.Topic == "cli" {
-			continue
-		}
-		open, inCode := 0, false // heading level of the matching section; 0 outside a match
-		for line := range strings.Lines(p.Text) {
-			inCode = inCode != strings.HasPrefix(line, "```")
-			level := len(line) - len(strings.TrimLeft(line, "#"))
-			if level > 0 && !inCode && (open == 0 || level <= open) {
-				open = 0
-				if match.MatchString(line) {
-					open, found = level, append(found, Section{Topic: p.Topic})
-				}
-			}
-			if open > 0 {
-				found[len(found)-1].Text += line
-			}
-		}
-	}
-	return found
 }

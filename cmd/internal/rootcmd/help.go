@@ -70,6 +70,7 @@ func writeConventions(w io.Writer) {
 	writeRow(w, "", 2, cli.JSONConvention)
 	fmt.Fprint(w, "\nRun \"baton COMMAND --help\" for the details of a command.\n")
 	fmt.Fprint(w, "Run \"baton help topics\" to list the pages of the manual.\n")
+	fmt.Fprint(w, "Run \"baton help WORDS\" to search the manual.\n")
 }
 
 // writeCommands lists the visible subcommands in one section of the help.

@@ -3,68 +3,113 @@ package rootcmd
 import (
 	"fmt"
 	"io"
-	"path"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"baton/cmd/baton/docs"
 	"baton/cmd/internal/cli"
+	"baton/node/textfmt"
+)
+
+// The results of a search fit on a screen of 24 rows.
+const (
+	maxResults   = 4
+	excerptLines = 2
+	resultIndent = "   "
 )
 
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "help [COMMAND...|TOPIC|TERM]",
-		Short: "Show the help of a command or a page of the manual",
+		Use:   "help [COMMAND...|TOPIC|WORDS...]",
+		Short: "Show the help of a command, or read and search the manual",
 		Long: `Show the help of a command, or print a page of the manual as Markdown. The manual
 is part of the program and needs no network. "baton help topics" lists its pages.
 
-Any other argument is a search term. The command prints each section of the
-manual whose heading contains the term.`,
-		Example: "  baton help queue purge\n  baton help topics\n  baton help concepts | less\n  baton help split brain",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			target, unknown := findTarget(cmd.Root(), args)
-			switch {
-			case len(unknown) == 0:
-				return target.Help()
-			case target.HasParent():
-				return unknownCommand(target, unknown[0])
-			}
-			name := strings.Join(args, " ")
-			text := manualText(name)
-			switch {
-			case text == "" && len(args) > 1:
-				return cli.UsageError("unknown command or topic %q (see: baton help topics)", name)
-			case text == "":
-				return cli.UsageError("%w\nRun \"baton help topics\" to list the pages of the manual.", unknownCommand(target, args[0]))
-			}
-			_, err := io.WriteString(cmd.OutOrStdout(), text)
-			return err
-		},
+For a term of the glossary, the command prints the definition and the section that
+explains the term. For other words, it searches the whole manual and lists the best
+sections. The command fails if no section matches.`,
+		Example: "  baton help queue purge\n  baton help topics\n  baton help concepts | less\n" +
+			"  baton help disk full\n  baton help concepts/catch-up",
+		RunE: runHelpCommand,
 	}
 }
 
-// manualText returns the page of the manual with a given topic, file name or path. For the name
-// "topics", it returns the list of pages. For any other name, it returns the matching sections,
-// or "" if there are none.
-func manualText(name string) string {
-	if name == "topics" {
+func runHelpCommand(cmd *cobra.Command, args []string) error {
+	words := strings.Fields(strings.Join(args, " ")) // an argument may hold several words
+	target, rest := findTarget(cmd.Root(), words)
+	if len(rest) == 0 {
+		return target.Help()
+	}
+	query := strings.Join(words, " ")
+	text := manualText(query)
+	if text == "" {
+		return noResult(query, suggestCommands(target, rest[0]))
+	}
+	_, err := io.WriteString(cmd.OutOrStdout(), text)
+	return err
+}
+
+// noResult returns the error for a search without results. The commands have a similar name.
+func noResult(query string, commands []string) error {
+	advice := "Try fewer or other words"
+	if len(commands) > 0 {
+		advice = "Did you mean " + strings.Join(commands, ", or ") + "?\nOtherwise, try other words"
+	}
+	advice += ", or list the pages with: baton help topics"
+	return cli.UsageError("no section of the manual matches %q.\n%s", query, advice)
+}
+
+// manualText returns the list of pages for the query "topics", and a page or a section for its name.
+// For other queries, it returns the glossary entry and the best sections, or "" if nothing matches.
+func manualText(query string) string {
+	if query == "topics" {
 		return listTopics()
 	}
-	name = strings.TrimSuffix(strings.TrimLeft(path.Clean(name), "./"), ".md") // also accept a relative Markdown link
-	for _, p := range docs.Pages() {
-		if strings.EqualFold(name, p.Topic) || strings.EqualFold(name+".md", p.Path) {
-			return p.Text
-		}
+	section, ok := docs.Find(query)
+	if ok {
+		return section.Text
 	}
-	if name == "" {
-		return ""
+	w := &strings.Builder{}
+	results := docs.Search(query, maxResults)
+	title := fmt.Sprintf("Best sections for %q:", query)
+	term, ok := docs.Define(query)
+	if ok {
+		writeRow(w, "", 0, term.Definition)
+		shown := term.Section
+		fmt.Fprintf(w, "\nFrom \"baton help %s\":\n\n%s\n", shown.Page.Topic, strings.TrimSpace(shown.Text))
+		results = slices.DeleteFunc(results, func(r docs.Result) bool { return strings.Contains(shown.Text, r.Text) })
+		title = "\nOther sections:"
 	}
-	var sections []string
-	for _, s := range docs.Search(name) {
-		sections = append(sections, fmt.Sprintf("From \"baton help %s\":\n\n%s\n", s.Topic, strings.TrimSpace(s.Text)))
+	if len(results) > 0 {
+		fmt.Fprintln(w, title)
 	}
-	return strings.Join(sections, "\n")
+	for i, r := range results {
+		writeResult(w, i+1, r)
+	}
+	return w.String()
+}
+
+// writeResult writes the heading, the page and the excerpt of a result, and the command that prints
+// the whole section.
+func writeResult(w io.Writer, rank int, r docs.Result) {
+	const ellipsis = " ..."
+	title := r.Heading
+	if r.Anchor != "" {
+		title += " (" + r.Page.Title + ")"
+	}
+	fmt.Fprintln(w)
+	writeRow(w, "", 0, fmt.Sprintf("%d. %s", rank, title))
+	lines := textfmt.Wrap(r.Excerpt, helpWidth-len(resultIndent)-len(ellipsis))
+	if len(lines) > excerptLines {
+		lines = lines[:excerptLines]
+		lines[excerptLines-1] += ellipsis
+	}
+	for _, line := range lines {
+		fmt.Fprintln(w, resultIndent+line)
+	}
+	fmt.Fprintln(w, resultIndent+"$ baton help "+r.Name())
 }
 
 // listTopics lists the pages of the manual.
@@ -74,6 +119,7 @@ func listTopics() string {
 	for _, p := range docs.Pages() {
 		writeRow(w, "  "+p.Topic, flagColumn, p.Title)
 	}
-	fmt.Fprint(w, "\nRun \"baton help TOPIC\" to print a page.\nRun \"baton help TERM\" to print the sections about a term, such as fencing.\n")
+	fmt.Fprint(w, "\nRun \"baton help TOPIC\" to print a page.\n")
+	fmt.Fprint(w, "Run \"baton help WORDS\" to search the manual, as in: baton help disk full\n")
 	return w.String()
 }

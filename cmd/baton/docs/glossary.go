@@ -1,0 +1,47 @@
+package docs
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// glossaryTerms is the name of the section that lists the terms.
+const glossaryTerms = "glossary/terms"
+
+// Term is an entry of the glossary.
+type Term struct {
+	Definition string  // plain text, starting with the term
+	Section    Section // section that explains the term
+}
+
+// glossaryEntry matches the term, its abbreviation and the link of an entry in the glossary.
+var glossaryEntry = regexp.MustCompile(`^\[([^\](]+)(?:\((\w+)\))?\]\(([^)]+)\)`)
+
+// Define returns the glossary entry for a term in any inflection, and reports whether it exists. It
+// also accepts the abbreviation of a term, and the emphasized phrases in a definition.
+func Define(term string) (Term, bool) {
+	stems := stemmer{}
+	want := stems.split(term)
+	list, _ := Find(glossaryTerms)
+	for entry := range strings.SplitSeq(list.body, "\n- ") {
+		match := glossaryEntry.FindStringSubmatch(entry)
+		if match == nil {
+			continue
+		}
+		names := []string{match[1], match[2], match[1] + match[2]}
+		for _, emphasized := range emphasis.FindAllStringSubmatch(entry, -1) {
+			if strings.Contains(emphasized[1], " ") { // a single word, such as "ready", has other meanings too
+				names = append(names, emphasized[1])
+			}
+		}
+		for _, name := range names {
+			if name != "" && slices.Equal(stems.split(name), want) {
+				section, ok := Find(path.Join(path.Dir(list.Page.Path), match[3]))
+				return Term{Definition: plainText(entry), Section: section}, ok
+			}
+		}
+	}
+	return Term{}, false
+}

@@ -1,0 +1,227 @@
+package docs
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The score of a section is the Okapi BM25 score of its text, plus bonuses for matches in headings
+// and for phrases. A weight is a multiple of the inverse document frequency of the matching words.
+const (
+	saturation = 1.2 // k1 of BM25
+	lengthBias = 0.5 // b of BM25
+
+	headingWeight      = 1.0 // the word is in the heading
+	wholeHeadingWeight = 3.0 // multiplied by the share of the heading that the query covers
+	titleWeight        = 0.5 // the word is in the title of the page
+	phraseWeight       = 1.5 // the words are adjacent, as in the query
+
+	// minCoverage is the share of the query's weight that a section must exceed.
+	minCoverage = 0.6
+	// minScore is the lowest score of a result, as a share of the best score.
+	minScore = 0.4
+)
+
+// pageWeights lowers the score of the pages that repeat other pages, or that few readers need.
+var pageWeights = map[string]float64{
+	"manual":          0.5,
+	"development":     0.7,
+	"activemq-import": 0.7,
+	"console":         0.9,
+	"limits":          0.9,
+	"cli":             0.8,
+	"compose":         0.8,
+	"kubernetes":      0.8,
+	"teaching":        0.8,
+}
+
+// Result is a section that matches a query.
+type Result struct {
+	Section
+	Excerpt string // plain text on one line, from the best sentence to the end of its paragraph
+}
+
+// document is a section with the stems of its words.
+type document struct {
+	section  Section
+	title    []string
+	headings [][]string // the heading, followed by its aliases
+	body     []string
+	words    []string // the headings and the body
+	score    float64
+}
+
+// query is a search text with the statistics of the manual.
+type query struct {
+	stems      stemmer
+	phrase     []string           // stems of all words, in order
+	keywords   []string           // distinct stems without the stop words
+	weights    map[string]float64 // inverse document frequency of each keyword
+	meanLength float64            // mean number of words in the body of a section
+}
+
+// Search returns at most limit sections that match the words of a text, best first. It ignores case,
+// punctuation and inflection. A section may lack some of the words if it has the rarer ones.
+func Search(text string, limit int) []Result {
+	stems := stemmer{}
+	documents := readDocuments(stems, stems.split(text))
+	q := newQuery(text, stems, documents)
+	for i := range documents {
+		documents[i].score = q.score(&documents[i])
+	}
+	slices.SortStableFunc(documents, func(a, b document) int { return cmp.Compare(b.score, a.score) })
+	var results []Result
+	for _, d := range documents {
+		if len(results) == limit || d.score <= minScore*documents[0].score {
+			break
+		}
+		results = append(results, Result{Section: d.section, Excerpt: q.excerpt(&d)})
+	}
+	return results
+}
+
+// readDocuments returns all sections of the manual. A section gets only the aliases whose keywords are
+// all in the query.
+func readDocuments(stems stemmer, query []string) []document {
+	var documents []document
+	for _, p := range Pages() {
+		title := stems.split(p.Title)
+		for _, s := range p.sections() {
+			d := document{
+				section:  s,
+				title:    title,
+				headings: [][]string{stems.split(s.Heading)},
+				body:     stems.split(markdownLink.ReplaceAllString(s.body, "$1")),
+			}
+			for _, alias := range aliases[s.Name()] {
+				heading := stems.split(alias)
+				if shareIn(query, heading) == 1 {
+					d.headings = append(d.headings, heading)
+				}
+			}
+			d.words = append(slices.Concat(d.headings...), d.body...)
+			documents = append(documents, d)
+		}
+	}
+	return documents
+}
+
+func newQuery(text string, stems stemmer, documents []document) *query {
+	q := &query{stems: stems, phrase: stems.split(text), weights: map[string]float64{}}
+	q.keywords = keywords(q.phrase)
+	total := float64(len(documents))
+	for _, d := range documents {
+		q.meanLength += float64(len(d.body)) / total
+	}
+	for _, word := range q.keywords {
+		matches := 0.0
+		for _, d := range documents {
+			if slices.Contains(d.words, word) {
+				matches++
+			}
+		}
+		q.weights[word] = math.Log(1 + (total-matches+0.5)/(matches+0.5))
+	}
+	return q
+}
+
+// weightIn returns the sum of the weights of the keywords that occur in the stems.
+func (q *query) weightIn(stems []string) float64 {
+	sum := 0.0
+	for _, word := range q.keywords {
+		if slices.Contains(stems, word) {
+			sum += q.weights[word]
+		}
+	}
+	return sum
+}
+
+// phraseWeightIn returns the weight of the query, multiplied by the share of its pairs of adjacent
+// words that occur in the stems. It returns 0 for a query of one word.
+func (q *query) phraseWeightIn(stems []string) float64 {
+	pairs := len(q.phrase) - 1
+	sum := 0.0
+	for i := range pairs {
+		pair := q.phrase[i : i+2]
+		if q.weightIn(pair) > 0 && countPhrase(stems, pair...) > 0 {
+			sum += q.weightIn(q.keywords) / float64(pairs)
+		}
+	}
+	return sum
+}
+
+// score returns the relevance of a section, or 0 if the section does not match.
+func (q *query) score(d *document) float64 {
+	covered := q.weightIn(slices.Concat(d.words, d.title))
+	if q.weightIn(d.words) == 0 || covered <= minCoverage*q.weightIn(q.keywords) {
+		return 0
+	}
+	score := 0.0
+	lengthNorm := 1 - lengthBias + lengthBias*float64(len(d.body))/q.meanLength
+	for _, word := range q.keywords {
+		count := float64(countPhrase(d.body, word))
+		score += q.weights[word] * count * (saturation + 1) / (count + saturation*lengthNorm)
+	}
+	headingScore := 0.0
+	for _, heading := range d.headings {
+		weight := headingWeight + wholeHeadingWeight*shareIn(q.keywords, heading)
+		headingScore = max(headingScore, weight*q.weightIn(heading))
+	}
+	score += headingScore
+	score += titleWeight * q.weightIn(d.title)
+	score += phraseWeight * q.phraseWeightIn(d.words)
+	score *= covered / q.weightIn(q.keywords)
+	return score * cmp.Or(pageWeights[d.section.Page.Topic], 1)
+}
+
+// shareIn returns the share of a heading's keywords that the query contains, from 0 to 1.
+func shareIn(query, heading []string) float64 {
+	words := keywords(heading)
+	found := 0
+	for _, word := range words {
+		if slices.Contains(query, word) {
+			found++
+		}
+	}
+	return float64(found) / float64(max(1, len(words)))
+}
+
+var (
+	// paragraphBreak matches an empty line, and the start of a list item, a table row or a flag.
+	paragraphBreak = regexp.MustCompile(`\n\s*\n\s*(?:- |\d+\. |\| )?|\n *(?:- |\d+\. |\| )|\n {6}\B`)
+	tableRule      = regexp.MustCompile(`(?m)^ *\|.*\n *\|[-:|]+$`)
+)
+
+// excerpt returns the text from the sentence that matches the query best to the end of its
+// paragraph. If the heading has all keywords, it returns the first paragraph.
+func (q *query) excerpt(d *document) string {
+	headingMatches := q.weightIn(d.headings[0]) == q.weightIn(q.keywords)
+	_, text, _ := strings.Cut(d.section.Text, "\n")
+	if strings.TrimSpace(d.section.body) != "" {
+		text = d.section.body
+	}
+	best := ""
+	bestWeight := -1.0
+	for _, paragraph := range paragraphBreak.Split("\n"+tableRule.ReplaceAllString(text, ""), -1) {
+		if strings.HasPrefix(paragraph, "#") {
+			continue
+		}
+		sentences := strings.SplitAfter(strings.TrimSuffix(plainText(paragraph), " |"), ". ")
+		for i, sentence := range sentences {
+			stems := q.stems.split(sentence)
+			weight := q.weightIn(stems) + q.phraseWeightIn(stems)
+			if len(stems) == 0 || weight <= bestWeight {
+				continue
+			}
+			best = strings.Join(sentences[i:], "")
+			bestWeight = weight
+			if headingMatches {
+				return best
+			}
+		}
+	}
+	return best
+}

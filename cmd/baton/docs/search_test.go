@@ -1,0 +1,88 @@
+package docs
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestSearchFindsTheRightSectionFirst(t *testing.T) {
+	for query, want := range map[string]string{
+		"add a node":              "maintenance/add-nodes",
+		"backups":                 "disaster-recovery/backup",
+		"certificate has expired": "security/certificate-rotation",
+		"clock skew":              "troubleshooting/clock-skew",
+		"colour":                  "console/terminal-settings",
+		"connection refused":      "troubleshooting/clients-cannot-connect",
+		"corrupted":               "disaster-recovery/corruption",
+		"downgrading":             "maintenance/downgrade",
+		"duplicate messages":      "troubleshooting/duplicate-messages",
+		"exactly-once":            "guarantees/at-least-once-delivery",
+		"exit code":               "cli/exit-codes",
+		"firewall":                "install/firewall-ports",
+		"forgot my password":      "troubleshooting/a-password-is-lost",
+		"Full Disks":              "troubleshooting/a-disk-is-full",
+		"how do I purge a queue?": "queue purge",
+		"how many nodes":          "sizing/number-of-nodes",
+		"k8s":                     "kubernetes",
+		"lost messages":           "troubleshooting/messages-are-missing",
+		"lost password":           "troubleshooting/a-password-is-lost",
+		"max message size":        "sizing/message-size",
+		"no leader":               "troubleshooting/no-leader",
+		"OOM":                     "troubleshooting/a-node-runs-out-of-memory",
+		"out of sync":             "troubleshooting/a-follower-is-lagging",
+		"poison message":          "clients/poison-messages",
+		"port already in use":     "getting-started/start-the-demo",
+		"quorum lost":             "disaster-recovery/quorum-loss-two-disks-lost",
+		"renew":                   "security/certificate-rotation",
+		"replace a node":          "maintenance/replace-a-node",
+		"slow failover":           "troubleshooting/failover-is-slow-or-the-leader-changes-often",
+		"split brain":             "concepts/fencing-and-split-brain",
+		"SSL":                     "security/tls",
+		"too many open files":     "troubleshooting/too-many-open-files",
+		"upgrade":                 "maintenance/rolling-upgrade",
+		"zookeeper is down":       "disaster-recovery/zookeeper-is-unavailable",
+	} {
+		t.Run(query, func(t *testing.T) {
+			t.Parallel()
+			results := Search(query, 1)
+			require.Len(t, results, 1)
+			assert.Equal(t, want, results[0].Name())
+			assert.NotEmpty(t, results[0].Excerpt)
+		})
+	}
+}
+
+func TestExcerptBeginsAtTheMatchingSentence(t *testing.T) {
+	results := Search("timedatectl", 1)
+	require.Len(t, results, 1)
+	assert.Equal(t, "Check NTP on each host, for example with timedatectl.", results[0].Excerpt)
+}
+
+func TestEverySectionHasItsOwnName(t *testing.T) {
+	for _, p := range Pages() {
+		for _, s := range p.sections() {
+			if strings.HasPrefix(s.Heading, "baton ") {
+				continue // the name is a command
+			}
+			found, ok := Find(s.Name())
+			assert.True(t, ok && found.Text == s.Text, s.Name())
+		}
+	}
+	found, ok := Find("../operations/troubleshooting.md#batonnoleader")
+	require.True(t, ok)
+	assert.Equal(t, "BatonNoLeader", found.Heading)
+}
+
+func TestAliasesAndWeightsNameExistingSections(t *testing.T) {
+	for name := range aliases {
+		s, ok := Find(name)
+		assert.True(t, ok && s.Name() == name, name)
+	}
+	for topic := range pageWeights {
+		_, ok := Find(topic)
+		assert.True(t, ok, topic)
+	}
+}
