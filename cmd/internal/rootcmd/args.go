@@ -33,29 +33,6 @@ func firstExample(cmd *cobra.Command) string {
 	return strings.Join(strings.Fields(line), " ")
 }
 
-// unknownCommand returns a usage error that suggests commands with a similar name.
-func unknownCommand(parent *cobra.Command, name string) error {
-	similar := suggestCommands(parent, name)
-	if len(similar) == 0 {
-		for _, sub := range parent.Commands() {
-			similar = append(similar, suggestCommands(sub, name)...)
-		}
-	}
-	if len(similar) == 0 || len(similar) > 3 {
-		return cli.UsageError("unknown command %q (see: %s --help)", name, parent.CommandPath())
-	}
-	return cli.UsageError("unknown command %q: did you mean %s?", name, strings.Join(similar, ", or "))
-}
-
-// suggestCommands returns the full names of the subcommands that resemble a mistyped name.
-func suggestCommands(parent *cobra.Command, name string) (similar []string) {
-	parent.SuggestionsMinimumDistance = 2
-	for _, s := range parent.SuggestionsFor(name) {
-		similar = append(similar, parent.CommandPath()+" "+s)
-	}
-	return similar
-}
-
 // requireSubcommand handles a command group that is run without a valid subcommand.
 func requireSubcommand(cmd *cobra.Command, _ []string) error {
 	if !cli.WantsJSON(cmd) {

@@ -76,7 +76,7 @@ func TestGlobalFlagsBeforeAnIncompleteCommand(t *testing.T) {
 	for line, want := range map[string]string{
 		"--zk a:1 member lst":         "did you mean baton member list?",
 		"member --zk a:1 lst --tail":  "did you mean baton member list?",
-		"--zk a:1 context lst":        "did you mean baton context list,",
+		"--zk a:1 context lst":        "did you mean baton context list?",
 		"--endpoints a:1 node stp n1": "did you mean baton node stop?",
 		"--zk a:1 statsu":             "did you mean baton status?",
 		"queue lst --help":            "did you mean baton queue list?",
