@@ -80,7 +80,7 @@ func actions() map[string]action {
 type action func(ctx context.Context, c *Cluster, v fault.Verb, target string) error
 
 // Do applies the named action to a node or ZooKeeper server. Cluster-wide actions ignore the
-// target. During an exercise, Do grades the action and may refuse it; see [Cluster.InjectHidden].
+// target. During an exercise, Do grades the action; see [Cluster.InjectHidden].
 func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	return c.do(ctx, verb, target, false)
 }
@@ -94,11 +94,11 @@ func (c *Cluster) do(ctx context.Context, verb, target string, watched bool) err
 		target = ""
 	}
 	v.Watched = watched
-	var err error
-	if c.updateExercise(func(e *fault.Exercise) { err = e.Admit(v, target) }); err != nil {
-		return err
-	}
-	defer c.updateExercise(func(e *fault.Exercise) { e.Record(v, target) })
+	before := c.defects()
+	defer func() {
+		after := c.defects()
+		c.updateExercise(func(e *fault.Exercise) { e.Record(v, target, before, after) })
+	}()
 	return actions()[v.Name](ctx, c, v, target)
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"baton/demo/diskfault"
 	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
@@ -198,10 +197,9 @@ func (c *Cluster) reasonAgainstLimit(m *member) string {
 // during an election.
 func (c *Cluster) supportsQuorum(m *member, leader *adminapi.Status) bool {
 	m.mu.Lock()
-	disk, limited := m.diskFaults, m.limited
+	limited := m.limited
 	m.mu.Unlock()
-	disk.PowerLoss, disk.Quiet = "", false // these fields remain set after a restart
-	if m.currentStatus() == nil || limited || disk != (diskfault.Faults{}) || c.hasLinkFault(m) {
+	if m.currentStatus() == nil || limited || m.hasDiskFault() || c.hasLinkFault(m) {
 		return false
 	}
 	if leader == nil || leader.Node == m.name {
@@ -215,10 +213,7 @@ func (c *Cluster) supportsQuorum(m *member, leader *adminapi.Status) bool {
 // another node affects only the links to that node.
 func (c *Cluster) hasLinkFault(m *member) bool {
 	links, _ := peerProxies(c, m)
-	return !slices.ContainsFunc(links, func(p *tcpproxy.Proxy) bool {
-		s := p.State()
-		return !s.Partitioned && s.Delay == 0 && s.Rate == 0
-	})
+	return !slices.ContainsFunc(links, func(p *tcpproxy.Proxy) bool { return !isImpaired(p) })
 }
 
 // reportingLeader returns the current status of the promoted leader of the highest epoch, or nil.

@@ -456,9 +456,7 @@ func TestHiddenFaultLeavesNoRecord(t *testing.T) {
 	}
 	require.False(t, partitioned())
 
-	require.ErrorIs(t, c.Heal(""), fault.ErrNotInExercise)
 	require.NoError(t, c.Heal(target))
-	require.Equal(t, []string{"heal"}, c.Exercise().Wrong)
 	require.NoError(t, c.Do(testContext(t), "cut", "n1"))
 	require.True(t, partitioned(), "later faults are visible again")
 }

@@ -59,6 +59,13 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	return durable.WriteFile(c.diskFaultFile(m.name), b)
 }
 
+// hasDiskFault reports whether the disk of a node is full, slow or hung.
+func (m *member) hasDiskFault() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.diskFaults.Full || m.diskFaults.Hangs || m.diskFaults.SyncDelayMS > 0
+}
+
 // clearDiskFaults removes all disk faults of a node.
 func (c *Cluster) clearDiskFaults(m *member) error {
 	m.mu.Lock()
@@ -143,7 +150,7 @@ func (c *Cluster) powerLossTargets(name string) ([]*member, error) {
 }
 
 // wipeDisk simulates a disk replacement. It kills the node, deletes its data directory and restarts
-// it.
+// it. The new disk has none of the faults of the old disk.
 func wipeDisk(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 	c.recordFault(v, m.name, "", m.name)
 	if err := m.proc.Kill(); err != nil && !errors.Is(err, supervisor.ErrNotRunning) {
@@ -155,7 +162,8 @@ func wipeDisk(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 			return fmt.Errorf("%s did not exit after it was killed", m.name)
 		}
 	}
-	if err := os.RemoveAll(c.NodeDir(m.name)); err != nil {
+	err := errors.Join(os.RemoveAll(c.NodeDir(m.name)), c.clearDiskFaults(m))
+	if err != nil {
 		return err
 	}
 	return c.startLimited(v, m)

@@ -3,8 +3,11 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"baton/demo/fault"
+	"baton/demo/supervisor"
+	"baton/node/tcpproxy"
 )
 
 // InjectHidden is like [Cluster.Do], but leaves only the symptoms of the fault visible, and starts a
@@ -40,4 +43,34 @@ func (c *Cluster) updateExercise(update func(*fault.Exercise)) {
 	c.exercise.Lock()
 	defer c.exercise.Unlock()
 	update(&c.exercise.state)
+}
+
+// defects returns the parts of the cluster and its load that do not work now.
+func (c *Cluster) defects() []fault.Defect {
+	var all []fault.Defect
+	add := func(present bool, part fault.Part, node string) {
+		if present {
+			all = append(all, fault.Defect{Part: part, Node: node})
+		}
+	}
+	for _, p := range c.Processes() {
+		add(!p.State.Alive() || p.State == supervisor.StatePaused, fault.PartProcess, p.Name)
+	}
+	for _, m := range c.members() {
+		add(c.hasLinkFault(m) || slices.ContainsFunc(m.proxies(), isImpaired), fault.PartNetwork, m.name)
+		add(m.hasDiskFault(), fault.PartDisk, m.name)
+		add(m.proc.OutputBlocked(), fault.PartOutput, m.name)
+	}
+	l := c.Load()
+	if l != nil {
+		add(l.ConsumersPaused(), fault.PartConsumers, "")
+		add(l.SpeedChanged(), fault.PartRate, "")
+	}
+	return all
+}
+
+// isImpaired reports whether a link has an injected fault. The catch-up limit is not a fault.
+func isImpaired(p *tcpproxy.Proxy) bool {
+	s := p.State()
+	return s.Partitioned || s.Delay > 0 || s.Rate > 0
 }

@@ -1,74 +1,67 @@
 package fault
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 )
 
-// ErrNotInExercise is returned for an action that an [Exercise] does not allow.
-var ErrNotInExercise = errors.New("not allowed during the exercise")
-
 // wrongMax is the maximum length of Exercise.Wrong.
 const wrongMax = 99
 
-// Exercise grades the actions of a learner who must repair a hidden fault. The only remedy is the
-// action that undoes the fault, on the same target. The zero value is an inactive exercise. It is not
-// safe for concurrent use, but a copy does not change when the original does.
+// Defect is a part of a cluster that does not work, such as the disk of n2.
+type Defect struct {
+	Part Part
+	Node string // name of the process; empty for a part of the load
+}
+
+// Part is a component that a fault can impair.
+type Part uint8
+
+// Parts of a process and of the load.
+const (
+	PartProcess   Part = iota + 1 // the process is down or paused
+	PartNetwork                   // a link is partitioned, delayed or throttled
+	PartDisk                      // the disk is full, slow or hung
+	PartOutput                    // nobody reads the log output
+	PartConsumers                 // the consumers are paused
+	PartRate                      // the producers or the consumers do not run at their normal speed
+)
+
+// Exercise grades the actions of a learner who must repair a hidden fault. It grades an action by its
+// effect, so every action that removes the fault is a remedy. The zero value is an inactive exercise.
+// It is not safe for concurrent use, but a copy does not change when the original does.
 type Exercise struct {
-	Repaired bool     // the learner has applied the remedy
-	Wrong    []string // actions that did not repair the fault, such as "restart n2", oldest first
+	Repaired bool     // an action has removed the hidden fault
+	Wrong    []string // actions that repaired nothing, such as "restart n2", oldest first
 
-	remedy   string
-	cleanups []string // actions that undo one of the wrong actions
+	hidden Defect
 }
 
-// NewExercise returns the exercise for a hidden fault. The target is empty for a cluster-wide fault.
+// NewExercise returns the exercise for a hidden fault. The fault must stop a process, impair the
+// network or the disk of the target, or pause the consumers.
 func NewExercise(hidden Verb, target string) Exercise {
-	return Exercise{remedy: describeAction(hidden.Undo, target)}
+	parts := map[Group]Part{
+		GroupProcess: PartProcess,
+		GroupNetwork: PartNetwork,
+		GroupDisk:    PartDisk,
+		GroupLoad:    PartConsumers,
+	}
+	return Exercise{hidden: Defect{Part: parts[hidden.Group], Node: target}}
 }
-
-func describeAction(verb, target string) string { return strings.TrimSpace(verb + " " + target) }
 
 // Active reports whether the hidden fault is still in effect.
-func (e *Exercise) Active() bool { return e.remedy != "" && !e.Repaired }
+func (e *Exercise) Active() bool { return e.hidden != Defect{} && !e.Repaired }
 
-// Admit refuses the actions that could remove a fault without a diagnosis: those that apply to all
-// nodes, and those that destroy data. A refused action counts as wrong, and the error wraps
-// [ErrNotInExercise]. The result does not depend on the hidden fault.
-func (e *Exercise) Admit(v Verb, target string) error {
-	why := ""
-	switch {
-	case !e.Active(), v.Name == CatchUpLimit, v.Group == GroupLoad && v.Repairs():
-		return nil
-	case v.LosesSynced:
-		why = "it destroys data"
-	case v.Group == GroupLoad:
-		why = "only normal-load may change the load"
-	case target == "":
-		why = "choose one node"
-	default:
-		return nil
+// Record grades an action, given the defects of the cluster before and after it. An action that removes
+// another defect is not wrong. It may undo an earlier mistake, or start a node that has exited.
+func (e *Exercise) Record(v Verb, target string, before, after []Defect) {
+	if !e.Active() || v.Name == CatchUpLimit {
+		return
 	}
-	e.AddWrong(describeAction(v.Name, target))
-	return fmt.Errorf("%w: %s", ErrNotInExercise, why)
-}
-
-// Record grades an action that has run. An action that undoes an earlier wrong action is not wrong.
-func (e *Exercise) Record(v Verb, target string) {
-	action := describeAction(v.Name, target)
-	switch i := slices.Index(e.cleanups, action); {
-	case !e.Active(), v.Name == CatchUpLimit:
-	case action == e.remedy:
-		e.Repaired = true
-	case i >= 0:
-		e.cleanups = slices.Delete(slices.Clone(e.cleanups), i, i+1)
-	default:
-		e.AddWrong(action)
-		if undo := describeAction(v.Undo, target); v.Undo != "" && !slices.Contains(e.cleanups, undo) {
-			e.cleanups = append(slices.Clip(e.cleanups), undo)
-		}
+	removed := slices.DeleteFunc(slices.Clone(before), func(d Defect) bool { return slices.Contains(after, d) })
+	e.Repaired = slices.Contains(removed, e.hidden)
+	if len(removed) == 0 {
+		e.AddWrong(strings.TrimSpace(v.Name + " " + target))
 	}
 }
 

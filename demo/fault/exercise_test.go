@@ -1,7 +1,6 @@
 package fault_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,28 +9,25 @@ import (
 )
 
 func TestExerciseGradesActions(t *testing.T) {
-	parse := func(action string) (fault.Verb, string) {
-		name, target, _ := strings.Cut(action, " ")
+	verb := func(name string) fault.Verb {
 		v, ok := fault.FindVerb(name)
 		require.True(t, ok, name)
-		return v, target
+		return v
 	}
-	e := fault.NewExercise(parse("fill-disk n2"))
-	refused := []string{"heal", "start-all", "resume", "stop-producers", "wipe n2"}
-	for _, action := range refused {
-		require.ErrorIs(t, e.Admit(parse(action)), fault.ErrNotInExercise, action)
-	}
-	for _, action := range []string{"restart n2", "heal n3", "normal-load", "kill n3", "start n3", "start n3"} {
-		require.NoError(t, e.Admit(parse(action)))
-		e.Record(parse(action))
-	}
-	wrong := append(refused, "restart n2", "heal n3", "normal-load", "kill n3", "start n3")
-	require.Equal(t, wrong, e.Wrong, "the first start only undoes the kill")
+	full := []fault.Defect{{Part: fault.PartDisk, Node: "n2"}}
+	fullAndDown := append([]fault.Defect{{Part: fault.PartProcess, Node: "n2"}}, full...)
+
+	e := fault.NewExercise(verb("fill-disk"), "n2")
+	e.Record(verb("heal"), "n3", full, full)
+	e.Record(verb("kill"), "n2", full, fullAndDown)
+	e.Record(verb("start-all"), "", fullAndDown, full)
+	e.Record(verb(fault.CatchUpLimit), "", full, full)
+	wrong := []string{"heal n3", "kill n2"}
+	require.Equal(t, wrong, e.Wrong, "start-all only undoes the kill")
 	require.True(t, e.Active())
 
-	e.Record(parse("heal n2"))
+	e.Record(verb("heal"), "", full, nil)
+	e.Record(verb("restart"), "n2", nil, nil)
 	require.True(t, e.Repaired)
-	require.NoError(t, e.Admit(parse("heal")))
-	e.Record(parse("start n2"))
 	require.Equal(t, wrong, e.Wrong, "actions after the repair are not graded")
 }

@@ -101,7 +101,7 @@ func (in incident) repairStep() Step {
 		Story: "Find the cause on the other screens. Then repair it with one action, from the menu (x) or the command palette (:). " +
 			"Every wrong action counts, and you must name the cause afterwards.",
 		Hint: "On screen 3, press enter on a node to see its details. Screen 6 shows the queues. " +
-			"The action start starts a process, heal repairs the network and the disk of one node, and normal-load repairs the consumers.",
+			"The action start starts a process, heal repairs the network and the disk, and normal-load repairs the consumers.",
 		Checks: []Check{
 			{"the cause is removed", func(s *Observation) bool { return s.Now.Exercise.Repaired }},
 			{"all three nodes are running and in sync, and the symptom has ended", func(s *Observation) bool {
@@ -124,11 +124,13 @@ func (in incident) remedyStep() Step {
 
 // wrongRemedySteps returns one step for each plausible action that must not repair the incident.
 func (in incident) wrongRemedySteps() (steps []Step) {
-	wrong := []string{"heal", "start-all", stopProducers, "heal other", "restart other"}
-	if in.onNode {
-		wrong = []string{"heal", "start-all", normalLoad, "wipe target", "heal other", "heal target", "restart target"}
+	wrong := []string{normalLoad, "heal other", "restart target"}
+	switch in.remedy {
+	case "start":
+		wrong = append(wrong, "heal")
+	case normalLoad:
+		wrong = []string{"heal", "start-all", "restart other"}
 	}
-	wrong = slices.DeleteFunc(wrong, func(action string) bool { return action == in.remedy+" target" })
 	for i, action := range wrong {
 		verb, node, _ := strings.Cut(action, " ")
 		steps = append(steps, Step{

@@ -59,9 +59,12 @@ func (c *onCall) next() int {
 // do records an action of the learner.
 func (c *onCall) do(verb, target string) {
 	v, _ := fault.FindVerb(verb)
-	if c.env.facts.Exercise.Record(v, target); c.env.facts.Exercise.Repaired {
-		c.env.facts.Problems = nil
+	if verb != c.hidden.Undo {
+		c.env.facts.Exercise.Record(v, target, nil, nil)
+		return
 	}
+	c.env.facts.Exercise.Repaired = true
+	c.env.facts.Problems = nil
 }
 
 // finish repairs the fault, gives an answer, and returns the view of the finished lesson.

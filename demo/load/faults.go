@@ -21,6 +21,9 @@ func (l *Load) Reset() {
 	l.PauseConsumers(false)
 }
 
+// SpeedChanged reports whether the send rate or the consumer delay differs from the configuration.
+func (l *Load) SpeedChanged() bool { return l.Rate() != l.cfg.Rate || l.consumerDelay.Load() != 0 }
+
 // SendPoison sends one poison message, which should end up in the dead-letter queue. The ledger
 // does not record it.
 func (l *Load) SendPoison(ctx context.Context) error {
@@ -135,6 +138,13 @@ func (l *Load) PauseConsumers(paused bool) {
 	}
 	close(l.resumed)
 	l.resumed = nil
+}
+
+// ConsumersPaused reports whether [Load.PauseConsumers] has paused the consumers.
+func (l *Load) ConsumersPaused() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.resumed != nil
 }
 
 // waitWhilePaused blocks while the consumers are paused. It returns false if the load is closed

@@ -102,6 +102,12 @@ func (r *logRing) setBlocked(on bool) {
 	}
 }
 
+func (r *logRing) isBlocked() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.blocked != nil
+}
+
 func (r *logRing) waitUnblocked() {
 	r.mu.Lock()
 	blocked := r.blocked

@@ -123,6 +123,9 @@ func (p *Process) BlockOutput() error {
 // UnblockOutput resumes reading the output of the process after [Process.BlockOutput].
 func (p *Process) UnblockOutput() { p.log.setBlocked(false) }
 
+// OutputBlocked reports whether [Process.BlockOutput] is in effect.
+func (p *Process) OutputBlocked() bool { return p.log.isBlocked() }
+
 // Restart stops the process if it is running, and then starts it.
 func (p *Process) Restart() error {
 	p.op <- struct{}{}
