@@ -107,6 +107,32 @@ func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error
 	})
 }
 
+// BlackoutDuringSync simulates a power loss on all nodes after a send was confirmed that no node has
+// synced. It requires a load, and a sync policy that does not wait for a disk. It may block until ctx
+// is cancelled.
+//
+// On a busy machine, the nodes of a plain blackout can fail so far apart that the last one syncs every
+// write. BlackoutDuringSync therefore stalls all syncs first.
+func (c *Cluster) BlackoutDuringSync(ctx context.Context) error {
+	l := c.Load()
+	if l == nil {
+		return ErrNoLoad
+	}
+	stall := func(d *diskfault.Faults) { d.SyncDelayMS = diskfault.MaxSyncDelay.Milliseconds() }
+	err := c.forEachMember(func(m *member) error { return c.setDiskFaults(m, stall) })
+	if err != nil {
+		return err
+	}
+	const unsyncedSends = 20
+	want := l.Summary().Sent + unsyncedSends
+	for l.Summary().Receipted < want {
+		if !sleep.For(ctx, startEvery) {
+			return fmt.Errorf("wait for confirmed sends: %w", ctx.Err())
+		}
+	}
+	return c.Do(ctx, "blackout", "")
+}
+
 // waitStarted waits until the process has answered its first status request or is down.
 func (m *member) waitStarted(ctx context.Context) error {
 	for m.proc.Status().State == supervisor.StateStarting {

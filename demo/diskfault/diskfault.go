@@ -26,6 +26,9 @@ type Faults struct {
 	Quiet       bool   `json:"quiet,omitempty"`         // the node does not log these faults
 }
 
+// MaxSyncDelay is the upper limit of Faults.SyncDelayMS.
+const MaxSyncDelay = time.Minute
+
 // FS wraps the file system of the operating system and injects the [Faults] that the control file
 // selects.
 type FS struct {
@@ -77,7 +80,7 @@ func (d *FS) reloadFaults(file string, logger *slog.Logger) Faults {
 	if b, err := os.ReadFile(file); err != nil || json.Unmarshal(b, &f) != nil {
 		f = Faults{}
 	}
-	f.SyncDelayMS = max(0, min(f.SyncDelayMS, time.Minute.Milliseconds()))
+	f.SyncDelayMS = max(0, min(f.SyncDelayMS, MaxSyncDelay.Milliseconds()))
 	full, hangs, delay := d.full.Swap(f.Full), d.hangs.Swap(f.Hangs), d.delay.Swap(f.SyncDelayMS)
 	if full != f.Full {
 		d.freed.Store(0)
@@ -94,11 +97,23 @@ func (d *FS) injectFaults(op vfs.Op) error {
 	}
 	switch {
 	case op.Kind == vfs.OpSync && d.delay.Load() > 0:
-		time.Sleep(time.Duration(d.delay.Load()) * time.Millisecond)
+		d.delaySync()
 	case d.full.Load():
 		return d.simulateFullDisk(op)
 	}
 	return nil
+}
+
+// delaySync waits for the sync delay. A change of the delay also applies to a sync that is waiting.
+func (d *FS) delaySync() {
+	begun := time.Now()
+	for {
+		left := time.Duration(d.delay.Load())*time.Millisecond - time.Since(begun)
+		if left <= 0 {
+			return
+		}
+		time.Sleep(min(left, pollInterval))
+	}
 }
 
 // simulateFullDisk simulates a full disk. A write fails unless the node has freed enough space by

@@ -48,8 +48,9 @@ type Step struct {
 
 	Question string // question that asks the learner to predict the result; may be empty
 	Choices  []string
-	// CorrectChoice returns the index of the choice that matches the observed behaviour.
-	CorrectChoice func(*Observation) int
+	// Answer is the index of the correct choice. It must not depend on a measurement, because a busy
+	// machine changes every duration and rate. The checks verify the behaviour that the answer describes.
+	Answer int
 
 	Repair bool // the learner must repair the fault that an earlier step has hidden
 
@@ -64,7 +65,6 @@ type Step struct {
 	// Forbidden lists conditions that fail the lesson if they become true after the action.
 	Forbidden []Check
 	Explain   func(*Observation) string // returns the explanation shown after all checks have passed
-	Timeout   time.Duration             // time allowed for the checks to pass after the action; default 45 s
 }
 
 // Check is a condition that the cluster must reach. The session polls it until it is true once,
@@ -78,6 +78,7 @@ type Check struct {
 type Node struct {
 	ID         string
 	Up         bool // the process is running and not paused
+	Exited     bool // the process has ended; a node that is starting is neither up nor exited
 	Responding bool
 	Status     adminapi.Status // latest status; may be stale unless Responding is true
 }

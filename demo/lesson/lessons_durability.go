@@ -17,8 +17,8 @@ func divergentTailLesson() Lesson {
 					Title:    "Isolate the leader",
 					Story:    "A network partition separates the leader from the followers and from ZooKeeper. The leader's clients stay connected and keep sending.",
 					Question: "What happens to sends to the isolated leader?", Choices: []string{"they are confirmed, because the leader has them on disk", "they are not confirmed, because one node is not a quorum", "the leader rejects them immediately"},
-					CorrectChoice: func(*Observation) int { return 1 },
-					Verb:          VerbIsolateAndSend, Target: rememberLeader,
+					Answer: 1,
+					Verb:   VerbIsolateAndSend, Target: rememberLeader,
 					Checks: []Check{
 						leaderChanged(),
 						{"producers have reconnected to the new leader", func(s *Observation) bool {
@@ -39,8 +39,8 @@ func divergentTailLesson() Lesson {
 					Title:    "Heal the partition",
 					Story:    "The old leader learns about the newer epoch and becomes a follower. The end of its log conflicts with the new leader's log.",
 					Question: "What happens to the conflicting records?", Choices: []string{"they are merged into the new leader's log", "they are saved to a file and removed from the log", "they block the node until an operator wipes its disk"},
-					CorrectChoice: func(*Observation) int { return 1 },
-					Verb:          "heal", Target: rememberedLeader,
+					Answer: 1,
+					Verb:   "heal", Target: rememberedLeader,
 					Checks: []Check{
 						{"the old leader has truncated its log", func(s *Observation) bool { return s.HasEvent(adminapi.KindTruncated, s.Notes["leader"]) }},
 						allInSync(),
@@ -64,9 +64,9 @@ func wipedDiskLesson() Lesson {
 					Title:    "Wipe a follower",
 					Story:    "A follower is killed and restarts with an empty data directory.",
 					Question: "Can the node vote immediately?", Choices: []string{"yes, because it has the same name", "no, it must copy the log first", "no, it can never vote again"},
-					CorrectChoice: func(*Observation) int { return 1 },
-					Hint:          "Could an empty node help to elect a leader with an incomplete log?",
-					Verb:          "wipe", Target: func(s *Observation) string {
+					Answer: 1,
+					Hint:   "Could an empty node help to elect a leader with an incomplete log?",
+					Verb:   "wipe", Target: func(s *Observation) string {
 						id := rememberFollower(s)
 						s.Notes["incarnation"] = s.Now.Node(id).Status.Incarnation
 						return id
@@ -82,9 +82,10 @@ func wipedDiskLesson() Lesson {
 						{"the node copied the log and became a voter", func(s *Observation) bool { return s.Acted && s.Now.AllInSync && incarnationRegistered(s) }},
 						sendsConfirmed("sends are still confirmed"),
 					},
-					Forbidden: []Check{duplicateSeen(), {"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtAction.Epoch }}},
+					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("%s copied the whole log in %.1f s. The node did not count toward the quorum until the leader had registered the new disk.", s.Notes["follower"], s.Elapsed().Seconds())
+						return fmt.Sprintf("%s copied the whole log in %.1f s. The node did not count toward the quorum until the leader had registered the new disk.", s.Notes["follower"], s.Elapsed().Seconds()) +
+							describeUnrelatedElection(s)
 					},
 				},
 				verifyStep(),
@@ -143,8 +144,8 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 				Title:    "Isolate the leader",
 				Story:    "A network partition separates the leader from the followers and from ZooKeeper. The leader's clients stay connected for a while. The followers elect a new leader, which lacks the old leader's latest messages.",
 				Question: "Will confirmed messages be lost?", Choices: []string{"no", "yes, the messages that only the isolated leader has"},
-				CorrectChoice: func(*Observation) int { return choiceIndex(loses) },
-				Verb:          VerbIsolateAndSend, Target: rememberLeader,
+				Answer: choiceIndex(loses),
+				Verb:   VerbIsolateAndSend, Target: rememberLeader,
 				Checks: []Check{leaderChanged(), {"the old leader kept appending to its log", func(s *Observation) bool {
 					n := s.Now.Node(s.Notes["leader"])
 					return s.Acted && n.Status.Positions.Append > s.AtAction.Node(n.ID).Status.Positions.Append
@@ -176,7 +177,9 @@ func countLossStep(loses bool) Step {
 		Verb: stopProducers,
 		Checks: []Check{{text, func(s *Observation) bool {
 			m := s.Now.Messages
-			return unchangedFor(s, "counts", fmt.Sprint(m.Received, m.Outstanding), 3*time.Second, !s.Acted) && (m.Outstanding > 0) == loses
+			queued := loses && (s.Now.Leader == "" || totalDepth(&s.Now) > 0) // a queued message is late, not lost
+			stable := unchangedFor(s, "counts", fmt.Sprint(m.Received, m.Outstanding), 3*time.Second, !s.Acted || queued)
+			return stable && (m.Outstanding > 0) == loses
 		}}},
 		Explain: func(s *Observation) string {
 			m := s.Now.Messages

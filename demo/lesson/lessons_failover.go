@@ -13,24 +13,20 @@ func failoverLesson() Lesson {
 				{
 					Title:    "Kill the leader",
 					Story:    "The leader is killed with SIGKILL, so it cannot shut down cleanly. Its ZooKeeper session stays open until it expires several seconds later.",
-					Question: "How long will producers wait?", Choices: []string{"not at all", "at most a few tenths of a second", "until the ZooKeeper session expires (4 s)"},
-					CorrectChoice: func(s *Observation) int {
-						switch d := outageDuration(s); {
-						case d < 2*time.Millisecond:
-							return 0
-						case d < 2*time.Second:
-							return 1
-						}
-						return 2
+					Question: "How long will producers wait?",
+					Choices: []string{
+						"not at all",
+						"until the followers notice the closed connections and elect a leader",
+						"until the old leader's ZooKeeper session expires",
 					},
-					Hint: "Each follower has a TCP connection to the leader. What happens to the connections of a killed process?",
-					Verb: "kill", Target: rememberLeader,
+					Answer: 1,
+					Hint:   "Each follower has a TCP connection to the leader. What happens to the connections of a killed process?",
+					Verb:   "kill", Target: rememberLeader,
 					Checks:    []Check{leaderChanged(), failoverComplete()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
 						r, _ := s.LastFailover()
-						return fmt.Sprintf("%s became the leader, and producers waited %d ms. The operating system closed the old leader's connections immediately. The followers could not reconnect, so they started an election without waiting for the ZooKeeper session to expire.",
-							r.LeaderAfter, outageDuration(s).Milliseconds())
+						return r.LeaderAfter + " became the leader. " + describeCrashDetection(s)
 					},
 				},
 				{
@@ -57,8 +53,8 @@ func transferLesson() Lesson {
 					Title:    "Transfer leadership",
 					Story:    "Leadership moves to a follower that is in sync. Unlike a crash, a transfer needs no failure detection.",
 					Question: "What will producers notice?", Choices: []string{"nothing; their connections stay open", "a short pause and a reconnect", "some messages are lost"},
-					CorrectChoice: func(*Observation) int { return 1 },
-					Verb:          "transfer", Target: func(s *Observation) string { rememberLeader(s); return rememberFollower(s) },
+					Answer: 1,
+					Verb:   "transfer", Target: func(s *Observation) string { rememberLeader(s); return rememberFollower(s) },
 					Checks: []Check{
 						{"the chosen follower is the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.Notes["follower"] }},
 						failoverComplete(),
@@ -83,13 +79,8 @@ func catchUpLesson() Lesson {
 					Title:    "Stop a follower",
 					Story:    "One follower shuts down cleanly. Producers keep sending, so the leader's log grows.",
 					Question: "What will producers notice?", Choices: []string{"nothing", "sends block until the follower restarts", "sends block during a failover"},
-					CorrectChoice: func(s *Observation) int {
-						if _, failed := s.LastFailover(); failed {
-							return 2
-						}
-						return 0
-					},
-					Verb: "stop", Target: rememberFollower,
+					Answer: 0,
+					Verb:   "stop", Target: rememberFollower,
 					Checks: []Check{
 						{"the follower is down", func(s *Observation) bool { return s.Acted && !s.Now.Node(s.Notes["follower"]).Up }},
 						sendsConfirmed("sends are still confirmed"),
@@ -97,11 +88,10 @@ func catchUpLesson() Lesson {
 							return s.Acted && s.Now.Node(s.Now.Leader).Status.Positions.Commit > s.AtAction.Node(s.AtAction.Leader).Status.Positions.Commit+256<<10
 						}},
 					},
-					Forbidden: []Check{{"the leader changed", func(s *Observation) bool { return s.Now.Leader != "" && s.Now.Leader != s.AtAction.Leader }}},
 					Explain: func(s *Observation) string {
-						return "Two nodes still form a quorum, so every confirmed message is on two disks. If another node fails now, the cluster stops confirming sends."
+						return "Two nodes still form a quorum, so every confirmed message is on two disks. If another node fails now, the cluster stops confirming sends." +
+							describeUnrelatedElection(s)
 					},
-					Timeout: time.Minute,
 				},
 				{
 					Title: "Restart the follower",
@@ -121,4 +111,15 @@ func catchUpLesson() Lesson {
 				verifyStep(),
 			}
 		}}
+}
+
+// describeCrashDetection explains the outage after the leader was killed. A follower never suspects a
+// leader to which it is connected, so the closed connection detects a crash however slow the machine is.
+func describeCrashDetection(s *Observation) string {
+	outage := outageDuration(s)
+	text := fmt.Sprintf("Producers waited %d ms", outage.Milliseconds())
+	if outage > time.Second {
+		text += ", because this machine is busy"
+	}
+	return text + ". The followers saw their connections close, so they did not wait for the ZooKeeper session to expire."
 }

@@ -87,10 +87,9 @@ func (in incident) injectStep(follower int) Step {
 		Checks: []Check{{"the cluster reports a problem", func(s *Observation) bool {
 			// The learner may act at once, which can repair the fault or change its symptom.
 			learnerActed := s.Now.Exercise.Repaired || len(s.Now.Exercise.Wrong) > 0
-			exited := in.onNode && !s.Now.Node(incidentTarget(s)).Up // a node with a full disk exits if it votes
+			exited := in.onNode && s.Now.Node(incidentTarget(s)).Exited // a node with a full disk exits if it votes
 			return s.Elapsed() > symptomTime && (in.isReported(s) || learnerActed || exited)
 		}}},
-		Timeout: 2 * time.Minute,
 		Explain: func(*Observation) string { return "You have been paged. The cluster needs your attention." },
 	}
 }
@@ -108,7 +107,6 @@ func (in incident) repairStep() Step {
 				return s.Now.Exercise.Repaired && s.Now.AllInSync && !in.isReported(s)
 			}},
 		},
-		Timeout: 90 * time.Second,
 		Explain: func(*Observation) string { return "The cluster has recovered." },
 	}
 }
@@ -172,8 +170,8 @@ func (in incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 		Title:    "Report the cause",
 		Story:    "The incident report needs the root cause.",
 		Question: "What was wrong?", Choices: causes,
-		CorrectChoice: func(*Observation) int { return slices.Index(causes, in.cause) },
-		Verb:          VerbObserve, Label: "submit the report",
+		Answer: slices.Index(causes, in.cause),
+		Verb:   VerbObserve, Label: "submit the report",
 		Checks: []Check{{"the report is submitted", func(s *Observation) bool { return s.Acted }}},
 		Explain: func(s *Observation) string {
 			return fmt.Sprintf("The hidden fault was %q. %s To repeat this incident, run \"baton lesson start on-call --seed %d\".",

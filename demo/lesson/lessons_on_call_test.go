@@ -137,7 +137,7 @@ func playOnCallWithExitedNode(t *testing.T) {
 		switch action := strings.Join(w.did, ""); {
 		case action == lesson.HiddenPrefix+"fill-disk n2":
 			w.facts.AllInSync, w.facts.Problems = false, []problem.Problem{{Kind: problem.RedundancyLost, Name: "n2"}}
-			w.facts.Nodes[1].Up = false
+			w.facts.Nodes[1] = lesson.Node{ID: "n2", Exited: true}
 		case strings.HasPrefix(action, lesson.AttemptPrefix):
 			w.facts.Exercise.Wrong = append(w.facts.Exercise.Wrong, action)
 		case action == "heal n2":

@@ -17,9 +17,9 @@ func corruptionLesson() Lesson {
 					Title:    "Corrupt a follower's log",
 					Story:    "One bit changes in a log file of a follower, as it can on a failing disk. The node keeps running.",
 					Question: "What will clients notice?", Choices: []string{"nothing", "a consumer receives a corrupt message", "sends block until the log is repaired"},
-					CorrectChoice: func(*Observation) int { return 0 },
-					Hint:          "Which node delivers messages to consumers? How many intact copies remain?",
-					Verb:          "flip-log", Target: rememberFollower,
+					Answer: 0,
+					Hint:   "Which node delivers messages to consumers? How many intact copies remain?",
+					Verb:   "flip-log", Target: rememberFollower,
 					Checks:    []Check{sendsConfirmed("sends are still confirmed")},
 					Forbidden: []Check{corruptMessageSeen()},
 					Explain: func(*Observation) string {
@@ -58,8 +58,8 @@ func repairLogStep() Step {
 		Title:    "Detect and repair",
 		Story:    "A node scans its log when it starts, and then at most once a minute. The follower restarts, so that you do not have to wait for the next scan.",
 		Question: "What does the node do when a checksum is wrong?", Choices: []string{"it skips the corrupt batch", "it stops until an operator restores a backup", "it quarantines its log and copies the leader's log"},
-		CorrectChoice: func(*Observation) int { return 2 },
-		Verb:          "restart", Target: rememberedFollower,
+		Answer: 2,
+		Verb:   "restart", Target: rememberedFollower,
 		Checks: []Check{
 			{"the problem list reports the corruption", func(s *Observation) bool { return s.Acted && quarantined(s) != nil }},
 			{"all three nodes are in sync, and their log hashes are equal", func(s *Observation) bool {
@@ -101,9 +101,9 @@ func loseHostStep() Step {
 		Title:    "Lose a host",
 		Story:    "One host fails permanently, together with its disk. The other two nodes still form a quorum.",
 		Question: "What does the cluster do with the lost member?", Choices: []string{"it removes the member after a timeout", "it keeps the member and waits for it", "it stops until the member is replaced"},
-		CorrectChoice: func(*Observation) int { return 1 },
-		Hint:          "Can the other nodes distinguish a destroyed host from a network partition?",
-		Verb:          "kill", Target: func(s *Observation) string {
+		Answer: 1,
+		Hint:   "Can the other nodes distinguish a destroyed host from a network partition?",
+		Verb:   "kill", Target: func(s *Observation) string {
 			s.Notes["lost"], s.Notes["new"] = s.Now.Replaceable, s.Now.Replacement
 			return s.Notes["lost"]
 		},
@@ -125,8 +125,8 @@ func provisionStep() Step {
 		Title:    "Start a new node",
 		Story:    "A new node starts with a new ID and an empty data directory. It takes over the address of the lost host, so the clients need no new configuration.",
 		Question: "Does the new node restore the redundancy?", Choices: []string{"yes, as soon as it has connected", "no, it is not a member yet"},
-		CorrectChoice: func(*Observation) int { return 1 },
-		Verb:          VerbProvision, Target: func(s *Observation) string { return s.Notes["new"] },
+		Answer: 1,
+		Verb:   VerbProvision, Target: func(s *Observation) string { return s.Notes["new"] },
 		Checks: []Check{{"the new node is running and has connected to ZooKeeper", func(s *Observation) bool {
 			n := s.Now.Node(s.Notes["new"])
 			return n.Responding && n.Status.ZooKeeper.Connected && n.Status.Role != adminapi.RoleStarting && s.Now.Node(s.Now.Leader).Status.Quorum.Have == 2
@@ -142,8 +142,8 @@ func replaceMemberStep() Step {
 		Title:    "Replace the member",
 		Story:    "One command adds the new node and removes the lost member. Producers keep sending during the change.",
 		Question: "When does the new node start to count toward the quorum?", Choices: []string{"as soon as the command is issued", "after it has copied the log", "after all nodes have restarted"},
-		CorrectChoice: func(*Observation) int { return 1 },
-		Verb:          VerbReplaceMember, Target: func(s *Observation) string { return s.Notes["lost"] + " --with " + s.Notes["new"] },
+		Answer: 1,
+		Verb:   VerbReplaceMember, Target: func(s *Observation) string { return s.Notes["lost"] + " --with " + s.Notes["new"] },
 		Checks: []Check{
 			{"the new node is a member, and the lost node is not", func(s *Observation) bool {
 				l := s.Now.Node(s.Now.Leader).Status

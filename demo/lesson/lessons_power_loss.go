@@ -3,6 +3,7 @@ package lesson
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 func powerMemLesson() Lesson {
@@ -19,6 +20,10 @@ func powerLesson(name, policy, title, about string, loses bool) Lesson {
 	if loses {
 		promise = "A send is confirmed after a quorum (2 of 3 nodes) has the message in memory. The nodes sync it to disk a fraction of a second later."
 	}
+	powerOff := blackout
+	if loses {
+		powerOff = VerbBlackoutDuringSync
+	}
 	return policyLesson(name, policy, title, about, promise, func() []Step {
 		return []Step{
 			slowDisksStep(loses),
@@ -26,9 +31,9 @@ func powerLesson(name, policy, title, about string, loses bool) Lesson {
 				Title:    "Power off all nodes",
 				Story:    "All three hosts lose power at the same time. Unlike a process crash, a power loss also discards writes that the operating system has not yet synced to disk.",
 				Question: "Will confirmed messages be lost?", Choices: []string{"no", "yes, the messages that were not yet on any disk"},
-				CorrectChoice: func(*Observation) int { return choiceIndex(loses) },
-				Hint:          "Replication protects against the loss of one host. Where is each copy stored when the send is confirmed?",
-				Verb:          blackout,
+				Answer: choiceIndex(loses),
+				Hint:   "Replication protects against the loss of one host. Where is each copy stored when the send is confirmed?",
+				Verb:   powerOff,
 				Checks: []Check{{"all three nodes are down", func(s *Observation) bool {
 					return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return n.Up })
 				}}},
@@ -48,9 +53,12 @@ func slowDisksStep(loses bool) Step {
 		Title:    "Slow down the disks",
 		Story:    "Every disk sync (fsync) now takes 200 ms longer, as it can on a busy disk.",
 		Question: "Will producers notice?", Choices: []string{"no, confirmations do not wait for the disks", "yes, every confirmation waits for the disks"},
-		CorrectChoice: func(*Observation) int { return choiceIndex(!loses) },
-		Verb:          slowAll,
-		Checks:        []Check{sendsConfirmed("sends are confirmed while every disk is slow")},
+		Answer: choiceIndex(!loses),
+		Verb:   slowAll,
+		Checks: []Check{
+			{"the disks have been slow for 2 s", func(s *Observation) bool { return s.Elapsed() > 2*time.Second }},
+			sendsConfirmed("sends are confirmed while every disk is slow"),
+		},
 		Explain: func(s *Observation) string {
 			rate := float64(s.Now.Messages.Receipted-s.AtAction.Messages.Receipted) / max(0.1, s.Elapsed().Seconds())
 			if loses {
@@ -65,7 +73,9 @@ func slowDisksStep(loses bool) Step {
 // have committed records that the leader lacks. That node then stops instead of discarding them.
 func powerOnStep(loses bool) Step {
 	back := allInSync()
+	forbidden := []Check{duplicateSeen()}
 	if loses {
+		forbidden = nil // the power loss can also discard acknowledgements, so a message may arrive twice
 		back = Check{"all nodes are in sync, or one stopped to keep records the leader lacks", func(s *Observation) bool {
 			return s.Acted && (s.Now.AllInSync || stoppedNode(s) != "")
 		}}
@@ -75,7 +85,7 @@ func powerOnStep(loses bool) Step {
 		Story: "The nodes restart, and their disks run at normal speed again. Each node recovers its log. The candidate with the longest log becomes the leader.",
 		Verb:  VerbPowerOn, Leaderless: true,
 		Checks:    []Check{back, sendsConfirmed("sends are confirmed again")},
-		Forbidden: []Check{duplicateSeen()},
+		Forbidden: forbidden,
 		Explain: func(s *Observation) string {
 			if n := stoppedNode(s); n != "" {
 				return fmt.Sprintf("%s is the leader. %s started after the election and has committed records that the leader lacks. That node stopped to avoid discarding the records. An operator can recover the messages from its log and then wipe the node.", s.Now.Leader, n)
@@ -89,7 +99,7 @@ func powerOnStep(loses bool) Step {
 // none.
 func stoppedNode(s *Observation) string {
 	for _, n := range s.Now.Nodes {
-		if !n.Up && s.Now.Leader != "" {
+		if n.Exited && s.Now.Leader != "" {
 			return n.ID
 		}
 	}

@@ -20,17 +20,9 @@ func deadLetterLesson() Lesson {
 					Title:    "Send a poison message",
 					Story:    "A producer sends a poison message, which the consumer rejects on every delivery. The consumer processes all other messages normally.",
 					Question: "What happens to the poison message?", Choices: []string{"it blocks the queue until an operator removes it", "it is redelivered several times and then dead-lettered", "it is dropped after the first rejection"},
-					CorrectChoice: func(s *Observation) int {
-						switch again := s.Now.Nacks - s.AtAction.Nacks; {
-						case s.Now.Queue(deadLetters).Depth <= s.AtAction.Queue(deadLetters).Depth:
-							return 0
-						case again > 1:
-							return 1
-						}
-						return 2
-					},
-					Hint: "A consumer can fail for a temporary reason (a database outage) or a permanent one (a bug).",
-					Verb: poison,
+					Answer: 1,
+					Hint:   "A consumer can fail for a temporary reason (a database outage) or a permanent one (a bug).",
+					Verb:   poison,
 					Checks: []Check{
 						{"the consumer rejected the message", func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks }},
 						{"the message was redelivered and rejected again", func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks+1 }},
@@ -49,8 +41,8 @@ func deadLetterLesson() Lesson {
 					Title:    "Kill the leader during redelivery",
 					Story:    "A second poison message is sent. After two deliveries, the leader is killed. The new leader also has the message, because it was replicated to a quorum.",
 					Question: "How will the new leader count the deliveries?", Choices: []string{"it starts again from zero", "it continues from the old leader's count"},
-					CorrectChoice: func(s *Observation) int { return choiceIndex(s.Now.Nacks-s.AtAction.Nacks <= 8) },
-					Verb:          VerbPoisonAndKill, Target: rememberLeader,
+					Answer: 1,
+					Verb:   VerbPoisonAndKill, Target: rememberLeader,
 					Checks: []Check{
 						leaderChanged(),
 						{"the second message is in the dead-letter queue", func(s *Observation) bool {
@@ -102,13 +94,8 @@ func slowConsumerLesson() Lesson {
 					Title:    "Slow down the consumers",
 					Story:    "Each consumer now needs 50 ms per message, so it can process only 20 messages per second. The producers send much faster than that.",
 					Question: "What will producers notice?", Choices: []string{"nothing", "they are slowed to the speed of the consumers", "their oldest messages are dropped"},
-					CorrectChoice: func(s *Observation) int {
-						if s.Now.Messages.Receipted-s.AtAction.Messages.Receipted > 3*(s.Now.Messages.Received-s.AtAction.Messages.Received) {
-							return 0
-						}
-						return 1
-					},
-					Verb: slowConsumers,
+					Answer: 0,
+					Verb:   slowConsumers,
 					Checks: []Check{
 						{"the backlog exceeds 500 messages", func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) > 500 }},
 						sendsConfirmed("sends are still confirmed"),
@@ -144,16 +131,8 @@ func fullQueueLesson() Lesson {
 					Title:    "Fill the queue",
 					Story:    "An additional producer sends to the limited queue, which has no consumer.",
 					Question: fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1), Choices: []string{"it replaces the oldest message", "its producer blocks until the queue has space", "it is stored, and the broker logs a warning"},
-					CorrectChoice: func(s *Observation) int {
-						switch q := small(&s.Now); {
-						case q.Depth > fault.SmallQueueMax:
-							return 2
-						case q.BlockedProducers > 0:
-							return 1
-						}
-						return 0
-					},
-					Verb: fillQueue,
+					Answer: 1,
+					Verb:   fillQueue,
 					Checks: []Check{
 						{fmt.Sprintf("the queue contains %d messages", fault.SmallQueueMax), func(s *Observation) bool { return s.Acted && small(&s.Now).Depth == fault.SmallQueueMax }},
 						{"the producer is blocked", func(s *Observation) bool { return s.Acted && small(&s.Now).BlockedProducers > 0 }},

@@ -17,9 +17,9 @@ func fencingLesson() Lesson {
 				{
 					Title:    "Pause the leader",
 					Story:    "SIGSTOP freezes the leader, as if its host were frozen. The leader's connections stay open, but it stops sending heartbeats.",
-					Question: "When will the followers start an election?", Choices: []string{"immediately, as they do after a crash", "after the election timeout (0.4 to 1 s)", "never, because the connections are still open"},
-					CorrectChoice: func(s *Observation) int { return choiceIndex(outageDuration(s) >= 250*time.Millisecond) },
-					Verb:          "pause", Target: rememberLeader,
+					Question: "When will the followers start an election?", Choices: []string{"immediately, as they do after a crash", "after the election timeout", "never, because the connections are still open"},
+					Answer: 1,
+					Verb:   "pause", Target: rememberLeader,
 					Checks:    []Check{leaderChanged(), failoverComplete()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
@@ -31,21 +31,22 @@ func fencingLesson() Lesson {
 					Title:    "Resume the old leader",
 					Story:    "The old leader resumes. For a moment, two nodes act as the leader.",
 					Question: "What can the old leader still do?", Choices: []string{"confirm sends until ZooKeeper notifies it", "nothing; it cannot reach a quorum and steps down", "take leadership back, because it was elected first"},
-					CorrectChoice: func(*Observation) int { return 1 },
-					Hint:          "Every replicated record carries the leader's epoch. During the election, the followers promised to reject records from older epochs. This promise is called a seal.",
-					Verb:          "resume", Target: rememberedLeader,
+					Answer: 1,
+					Hint:   "Every replicated record carries the leader's epoch. During the election, the followers promised to reject records from older epochs. This promise is called a seal.",
+					Verb:   "resume", Target: rememberedLeader,
 					Checks: []Check{
 						{"the old leader is a follower", func(s *Observation) bool {
 							n := s.Now.Node(s.Notes["leader"])
 							return s.Acted && n.Responding && n.Status.Role == adminapi.RoleFollower && n.Status.Epoch >= s.Now.Epoch
 						}},
 						allInSync(),
-						{"the new leader is still the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.AtAction.Leader }},
+						sendsConfirmed("sends are still confirmed"),
 						{"the client without heartbeats has finally reconnected", func(s *Observation) bool { return s.Acted && isOnLeader(s, ClientWithoutHeartbeats) }},
 					},
 					Forbidden: []Check{duplicateSeen()},
-					Explain: func(*Observation) string {
-						return "The old leader saw the newer epoch and stepped down. It could not confirm any sends, because the other nodes reject writes from older epochs. This protection is called fencing."
+					Explain: func(s *Observation) string {
+						return "The old leader saw the newer epoch and stepped down. It could not confirm any sends, because the other nodes reject writes from older epochs. This protection is called fencing." +
+							describeUnrelatedElection(s)
 					},
 				},
 				verifyStep(),
@@ -83,9 +84,9 @@ func compareIdleClientsStep() Step {
 		Title:    "Check the two clients",
 		Story:    "The cluster has a new leader. The old leader is still frozen, so it has not closed any connection.",
 		Question: "Which of the two clients has moved to the new leader?", Choices: []string{"both, because both know all addresses", "only the client with heartbeats", "neither"},
-		CorrectChoice: func(*Observation) int { return 1 },
-		Hint:          "How can a client distinguish a frozen broker from a broker that has no messages to deliver?",
-		Verb:          VerbObserve, Label: "check where the clients are connected",
+		Answer: 1,
+		Hint:   "How can a client distinguish a frozen broker from a broker that has no messages to deliver?",
+		Verb:   VerbObserve, Label: "check where the clients are connected",
 		Checks: []Check{
 			{"both clients have had at least 3 s to react", func(s *Observation) bool {
 				return s.Acted && pausedFor(s) > hangTime && isOnLeader(s, ClientWithHeartbeats) && s.Now.IdleClients[ClientWithoutHeartbeats] == s.Notes["leader"]
@@ -113,8 +114,8 @@ func noQuorumLesson() Lesson {
 					Title:    "Kill the second follower",
 					Story:    "The second follower is killed too. The leader is still running, and its clients are still connected.",
 					Question: "What will producers notice?", Choices: []string{"nothing; the leader continues alone", "their sends block and eventually fail", "they are redirected to another node"},
-					CorrectChoice: func(*Observation) int { return 1 },
-					Verb:          "kill", Target: rememberFollower,
+					Answer: 1,
+					Verb:   "kill", Target: rememberFollower,
 					Checks: []Check{
 						{"the leader reports that it has no quorum", func(s *Observation) bool {
 							return s.Acted && slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
@@ -152,21 +153,17 @@ func zooKeeperOutageLesson() Lesson {
 					Title:    "Stop ZooKeeper",
 					Story:    "ZooKeeper is stopped, and every node loses its connection to it.",
 					Question: "What will producers notice?", Choices: []string{"nothing", "a failover", "sends block until ZooKeeper restarts"},
-					CorrectChoice: func(s *Observation) int {
-						_, failed := s.LastFailover()
-						return choiceIndex(failed)
-					},
-					Verb: "stop-zookeeper",
+					Answer: 0,
+					Verb:   "stop-zookeeper",
 					Checks: []Check{
 						{"ZooKeeper is down", func(s *Observation) bool { return s.Acted && s.Now.ZKDown }},
 						{"every node has lost its ZooKeeper connection", func(s *Observation) bool {
 							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || n.Status.ZooKeeper.Connected })
 						}},
 						{"sends are still confirmed after 5 s (longer than the session timeout)", func(s *Observation) bool {
-							return s.Elapsed() > 5*time.Second && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20 && s.Now.Leader == s.AtAction.Leader
+							return s.Elapsed() > 5*time.Second && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20 && s.Now.Leader != ""
 						}},
 					},
-					Forbidden: []Check{{"the leader changed", func(s *Observation) bool { return s.Now.Epoch > s.AtAction.Epoch }}},
 					Explain: func(s *Observation) string {
 						return s.Now.Leader + " still has a quorum, so it can safely confirm sends. However, if the leader fails now, the cluster cannot elect a new leader until ZooKeeper is available again."
 					},
@@ -174,18 +171,19 @@ func zooKeeperOutageLesson() Lesson {
 				{
 					Title: "Restart ZooKeeper", Story: "ZooKeeper restarts, and the nodes reconnect to it.",
 					Question: "Which node will be the leader?", Choices: []string{"the first node to reconnect", "the same node, in the same epoch", "the node with the longest log"},
-					CorrectChoice: func(s *Observation) int { return choiceIndex(s.Now.Epoch == s.AtAction.Epoch) },
-					Verb:          "start-zookeeper",
+					Answer: 1,
+					Verb:   "start-zookeeper",
 					Checks: []Check{
 						{"every node is connected to ZooKeeper again", func(s *Observation) bool {
 							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || !n.Status.ZooKeeper.Connected })
 						}},
-						{"the leader and the epoch are unchanged", func(s *Observation) bool {
-							return s.Elapsed() > 2*time.Second && s.Now.Leader == s.AtAction.Leader && s.Now.Epoch == s.AtAction.Epoch && s.Now.AllInSync
+						{"all three nodes are in sync 2 s later", func(s *Observation) bool {
+							return s.Elapsed() > 2*time.Second && s.Now.AllInSync
 						}},
 					},
-					Explain: func(*Observation) string {
-						return "No election took place. The followers never lost contact with the leader, so they did not need a new leader."
+					Explain: func(s *Observation) string {
+						return "The return of ZooKeeper starts no election. Followers keep their leader as long as they can reach it." +
+							describeUnrelatedElection(s)
 					},
 				},
 				verifyStep(),

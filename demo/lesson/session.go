@@ -57,6 +57,10 @@ func NewSession(l Lesson, w Environment, auto bool) *Session {
 // randomSeedMax keeps a random seed short enough to type.
 const randomSeedMax = 999_999
 
+// StepTimeout is the time allowed for the action of a step and its checks. It is long, so that a busy
+// machine does not fail a lesson.
+const StepTimeout = 3 * time.Minute
+
 // PollInterval is the interval between two evaluations of the current step.
 const PollInterval = 50 * time.Millisecond
 
@@ -125,9 +129,9 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 		s.completeStep(step, v)
 	case s.auto && s.canAct(step) && !m.acting:
 		return true
-	case s.timedOut(step) && step.Verb != "" && !m.seen.Acted:
+	case s.timedOut() && step.Verb != "" && !m.seen.Acted:
 		s.failLesson(fmt.Sprintf("step %d: timed out waiting for a leader", i+1))
-	case s.timedOut(step):
+	case s.timedOut():
 		s.failLesson(fmt.Sprintf("step %d: timed out waiting for this check: %s", i+1, firstFailedCheck(*v)))
 	}
 	return false
@@ -141,13 +145,12 @@ func (s *Session) canAct(step *Step) bool {
 
 // timedOut reports whether a step has exceeded its timeout. The timeout does not run while the
 // session waits for the learner.
-func (s *Session) timedOut(step *Step) bool {
+func (s *Session) timedOut() bool {
 	m := &s.mu
 	if !s.auto && !m.seen.Acted {
 		return false
 	}
-	limit := cmp.Or(step.Timeout, 45*time.Second)
-	return m.seen.Now.At.Sub(m.seen.AtAction.At) > limit
+	return m.seen.Now.At.Sub(m.seen.AtAction.At) > StepTimeout
 }
 
 func firstFailedCheck(v StepView) string {
@@ -173,8 +176,8 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 	if step.Explain != nil {
 		v.Explain = step.Explain(&s.mu.seen)
 	}
-	if step.CorrectChoice != nil {
-		v.Right = step.CorrectChoice(&s.mu.seen)
+	if step.Question != "" {
+		v.Right = step.Answer
 	}
 	if s.auto {
 		s.advanceStep()

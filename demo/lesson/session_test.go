@@ -31,8 +31,8 @@ func twoStepLesson() lesson.Lesson {
 		return []lesson.Step{
 			{Title: "look", Checks: []lesson.Check{{Text: "somebody leads", Holds: func(s *lesson.Observation) bool { return s.Now.Leader != "" }}}},
 			{
-				Title: "kill", Question: "what then?", Choices: []string{"nothing", "another"}, CorrectChoice: func(*lesson.Observation) int { return 1 },
-				Verb: "kill", Target: func(s *lesson.Observation) string { return s.AtStart.Leader }, Timeout: time.Minute,
+				Title: "kill", Question: "what then?", Choices: []string{"nothing", "another"}, Answer: 1,
+				Verb: "kill", Target: func(s *lesson.Observation) string { return s.AtStart.Leader },
 				Checks:    []lesson.Check{{Text: "n1 is gone", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "" }}, {Text: "another leads", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "n2" }}},
 				Forbidden: []lesson.Check{{Text: "something was lost", Holds: func(s *lesson.Observation) bool { return s.Now.Messages.Outstanding > 0 }}},
 				Explain:   func(*lesson.Observation) string { return "so it is" },
@@ -87,7 +87,7 @@ func TestSessionReportsFailures(t *testing.T) {
 		says string
 	}{
 		"a forbidden condition becomes true": {func(w *fakeEnvironment) { w.facts.Messages = ledger.Summary{Outstanding: 1} }, "something was lost"},
-		"a check times out":                  {func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * time.Minute) }, "timed out waiting for this check: n1 is gone"},
+		"a check times out":                  {func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * lesson.StepTimeout) }, "timed out waiting for this check: n1 is gone"},
 		"the action returns an error":        {func(w *fakeEnvironment) { w.err = errors.New("no such process") }, "no such process"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -128,7 +128,7 @@ func TestCatalogLessonsAreComplete(t *testing.T) {
 			require.NotEmpty(t, s.Story)
 			require.NotEmpty(t, s.Checks, "%s: a step that shows nothing teaches nothing", s.Title)
 			require.Equal(t, s.Question != "", len(s.Choices) >= 2, s.Title)
-			require.Equal(t, s.Question != "", s.CorrectChoice != nil, s.Title)
+			require.Less(t, s.Answer, max(1, len(s.Choices)), s.Title)
 		}
 	}
 	_, err := lesson.Find("nonsense")
@@ -192,7 +192,7 @@ func TestAutomaticSessionFailsWithoutLeader(t *testing.T) {
 	s, w := reachAction(t, "failover", true)
 	w.facts.Leader = ""
 	s.Poll(t.Context())
-	w.facts.At = w.facts.At.Add(time.Minute)
+	w.facts.At = w.facts.At.Add(2 * lesson.StepTimeout)
 	s.Poll(t.Context())
 	require.ErrorContains(t, s.Err(), "step 2: timed out waiting for a leader")
 }

@@ -23,9 +23,12 @@ func sendsConfirmed(text string) Check {
 	}}
 }
 
-func nothingLost() Check {
+// nothingLost checks that the consumers have received every confirmed message. It stores the counts
+// with which it passed, because later counts can include a message in transit.
+func nothingLost(counts *ledger.Summary) Check {
 	return Check{"every confirmed message was received", func(s *Observation) bool {
 		m := s.Now.Messages
+		*counts = m
 		settled := m.Sent == m.Receipted+m.InDoubt+m.Refused || s.Elapsed() > 2*time.Second // wait for the last sends, so that the counts add up
 		return s.Acted && settled && m.Outstanding == 0 && m.Receipted > 0
 	}}
@@ -52,6 +55,9 @@ const (
 	blackout           = "blackout"
 	VerbPowerOn        = "power-on" // clear all faults and start all nodes
 
+	// VerbBlackoutDuringSync powers off all nodes after a send was confirmed and before it is synced.
+	VerbBlackoutDuringSync = "blackout-during-sync"
+
 	VerbObserve          = "observe"           // do nothing; the step only waits for the learner's answer
 	VerbConnectIdle      = "connect-idle"      // connect ClientWithHeartbeats and ClientWithoutHeartbeats
 	VerbDeleteQuarantine = "delete-quarantine" // delete the quarantined logs of the target
@@ -76,7 +82,8 @@ func describeVerb(verb string) string {
 		"cut": "isolate", VerbIsolateAndSend: "isolate", "heal": "reconnect", "transfer": "transfer leadership to", poison: "send a poison message", VerbPoisonAndKill: "send a poison message, then kill",
 		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
 		slowAll: "slow down every disk", blackout: "power off all nodes", VerbPowerOn: "restore the disks and start all nodes",
-		VerbDeleteQuarantine: "delete the quarantined log of", "flip-log": "flip one bit in the log of",
+		VerbBlackoutDuringSync: "power off all nodes",
+		VerbDeleteQuarantine:   "delete the quarantined log of", "flip-log": "flip one bit in the log of",
 		VerbProvision: "start the new node", VerbReplaceMember: "run: baton member replace",
 		"start-all": "start all stopped nodes", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
 	}[verb]
@@ -100,14 +107,14 @@ func introStep(story string) Step {
 // verifyStep returns the last step of a lesson, which stops the producers and checks that no
 // message was lost.
 func verifyStep() Step {
+	var m ledger.Summary
 	return Step{
 		Title:     "Check for lost messages",
 		Story:     "The producers stop and the consumers drain the queues. Every message is numbered, so the demo can compare the confirmed messages with the received messages.",
 		Verb:      stopProducers,
-		Checks:    []Check{nothingLost(), {"the cluster is healthy", isHealthy}},
+		Checks:    []Check{nothingLost(&m), {"the cluster is healthy", isHealthy}},
 		Forbidden: []Check{duplicateSeen()},
-		Explain: func(s *Observation) string {
-			m := s.Now.Messages
+		Explain: func(*Observation) string {
 			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %s Confirmed messages lost: %d.", m.Sent, m.Receipted, m.Received, describeResends(m), m.Outstanding)
 		},
 	}
@@ -143,6 +150,15 @@ func leaderChanged() Check {
 	return Check{"another node is the leader, in a newer epoch", func(s *Observation) bool {
 		return s.Acted && s.Now.Leader != "" && s.Now.Leader != s.Notes["leader"] && s.Now.Epoch > s.AtAction.Epoch
 	}}
+}
+
+// describeUnrelatedElection returns a note if the epoch changed during a step that needs no election.
+// The note begins with a space. Otherwise it returns "".
+func describeUnrelatedElection(s *Observation) string {
+	if s.Now.Epoch <= s.AtAction.Epoch {
+		return ""
+	}
+	return " An unrelated election also took place, as can happen on a busy machine."
 }
 
 // outageDuration returns the time from the fault to the first receipt, or -1 if the failover is

@@ -21,7 +21,7 @@ func (s *fixedEnvironment) Do(context.Context, string, string) error { return ni
 func TestAudienceVotesAreHiddenUntilReveal(t *testing.T) {
 	w := &fixedEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1"}}
 	l := lesson.Lesson{Name: "one", Steps: func() []lesson.Step {
-		return []lesson.Step{{Title: "kill", Question: "what then?", Choices: []string{"nothing", "another"}, Verb: "kill", CorrectChoice: func(*lesson.Observation) int { return 1 },
+		return []lesson.Step{{Title: "kill", Question: "what then?", Choices: []string{"nothing", "another"}, Verb: "kill", Answer: 1,
 			Checks: []lesson.Check{{Text: "another leads", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "n2" }}}}}
 	}}
 	c := NewCourse(t.Context(), CourseConfig{})

@@ -65,6 +65,7 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 	for i, p := range nodes {
 		s := statuses[i]
 		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Status: s.Status}
+		n.Exited = p.State == supervisor.StateExited
 		n.Responding = n.Up && s.Err == nil && f.At.Sub(s.At) < freshFor
 		f.Nodes = append(f.Nodes, n)
 	}
@@ -171,6 +172,8 @@ func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
 		return w.cluster.CompleteReplacement(ctx)
 	case lesson.VerbPowerOn:
 		return errors.Join(w.cluster.Heal(""), w.cluster.StartAll())
+	case lesson.VerbBlackoutDuringSync:
+		return w.cluster.BlackoutDuringSync(ctx)
 	case lesson.VerbPoisonAndKill:
 		if err := w.sendPoisonAndWait(ctx); err != nil {
 			return err

@@ -5,7 +5,6 @@ package lesson
 import (
 	"context"
 	"errors"
-	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 
@@ -26,12 +25,6 @@ var Screen = page.Screen{Name: page.LessonScreen, Help: "guided lessons",
 var explanation = dialog.Explanation{Title: "lesson",
 	Text:  "Each step describes a situation and asks you to predict the result. The step then runs an action on the live cluster and checks the outcome.",
 	Terms: []string{"quorum", "confirmed", "in doubt"}}
-
-// Timeouts for a step's action and for preparing the cluster for a lesson.
-const (
-	actionTimeout = 20 * time.Second
-	startTimeout  = time.Minute
-)
 
 // Page is the model of the lesson screen.
 type Page struct {
@@ -148,7 +141,7 @@ func (p *Page) advanceLesson() tea.Cmd {
 	l, lessons, status := p.ctx.Live.Lesson, p.ctx.Lessons, &p.ctx.Status
 	if name := p.lessonToStart(p.ctx.Live); name != "" {
 		return tea.Batch(status.Info("repairing the cluster"+p.ctx.Theme.Glyphs.Ellipsis),
-			p.ctx.Async(startTimeout, func(ctx context.Context) tea.Msg { return doneMsg{started: true, err: lessons.Start(ctx, name)} }))
+			p.ctx.Async(lesson.StepTimeout, func(ctx context.Context) tea.Msg { return doneMsg{started: true, err: lessons.Start(ctx, name)} }))
 	}
 	if l.Step >= len(l.Steps) || l.Failed != "" {
 		return status.Info("no lessons remain; the cluster keeps running")
@@ -162,7 +155,7 @@ func (p *Page) advanceLesson() tea.Cmd {
 	case step.Do == "":
 		return status.Info("waiting for the cluster to reach the expected state")
 	}
-	return p.ctx.Async(actionTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: lessons.Act(ctx)} })
+	return p.ctx.Async(lesson.StepTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: lessons.Act(ctx)} })
 }
 
 // lessonToStart returns the lesson that the enter key starts, or "" during a lesson. In the table

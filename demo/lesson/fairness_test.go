@@ -1,0 +1,71 @@
+package lesson_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"baton/demo/ledger"
+	"baton/demo/lesson"
+	"baton/node/admin/failover"
+)
+
+// stepsOf returns the steps of a lesson without random choices, by title.
+func stepsOf(t *testing.T, name string) map[string]lesson.Step {
+	l, err := lesson.Find(name)
+	require.NoError(t, err)
+	steps := map[string]lesson.Step{}
+	for _, step := range l.Steps() {
+		steps[step.Title] = step
+	}
+	return steps
+}
+
+// observe returns an observation after an action on a cluster that n1 led in epoch 1.
+func observe(now lesson.State) *lesson.Observation {
+	before := lesson.State{At: time.Now(), Leader: "n1", Epoch: 1}
+	now.At = before.At.Add(time.Minute)
+	return &lesson.Observation{Now: now, AtStart: before, AtAction: before, Acted: true, Notes: map[string]string{}}
+}
+
+// A busy machine can elect a new leader during any step.
+func TestUnrelatedElectionFailsNoStep(t *testing.T) {
+	s := observe(lesson.State{Leader: "n2", Epoch: 2, AllInSync: true, Messages: ledger.Summary{Receipted: 100}})
+	s.Now.Runs = []failover.Run{{Fault: s.Now.At, Elected: s.Now.At}}
+	for _, l := range lesson.Catalog() {
+		if l.Steps == nil {
+			continue
+		}
+		for _, step := range l.Steps() {
+			for _, c := range step.Forbidden {
+				assert.False(t, c.Holds(s), "%s: %s", l.Name, c.Text)
+			}
+		}
+	}
+	restart := stepsOf(t, "zookeeper")["Restart ZooKeeper"]
+	for _, c := range restart.Checks {
+		assert.True(t, c.Holds(s), c.Text)
+	}
+	assert.NotContains(t, restart.Explain(s), "No election took place")
+	assert.Contains(t, restart.Explain(s), "busy machine")
+}
+
+// A power loss under quorum_mem can also discard acknowledgements.
+func TestPowerLossMayRedeliverOnlyWithQuorumMem(t *testing.T) {
+	assert.Empty(t, stepsOf(t, "power-mem")["Restore the power"].Forbidden)
+	assert.NotEmpty(t, stepsOf(t, "power-disk")["Restore the power"].Forbidden)
+}
+
+func TestStartingNodeIsNotReportedAsStopped(t *testing.T) {
+	s := observe(lesson.State{Leader: "n1", Nodes: []lesson.Node{{ID: "n1", Up: true}, {ID: "n2"}}})
+	assert.False(t, stepsOf(t, "power-mem")["Restore the power"].Checks[0].Holds(s))
+}
+
+func TestMessagesInTransitAreNotReportedAsLost(t *testing.T) {
+	verify := stepsOf(t, "failover")["Check for lost messages"]
+	require.True(t, verify.Checks[0].Holds(observe(lesson.State{Messages: ledger.Summary{Sent: 9, Receipted: 9, Received: 9}})))
+	late := observe(lesson.State{Messages: ledger.Summary{Sent: 10, Receipted: 10, Received: 9, Outstanding: 1}})
+	assert.Contains(t, verify.Explain(late), "lost: 0")
+}
