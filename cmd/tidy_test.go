@@ -150,7 +150,8 @@ var layers = []layer{
 	{dir: "demo/torture", may: []string{"demo", "repl/quorum", "node/admin/adminapi", "node/admin/deadletter", "node/client", "node/protocol/stomp", "node/sleep", "store/inspect", "store/record"}}, // verifies the logs
 	{dir: "demo/fault", may: []string{}},
 	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep", "node/textfmt"}},
-	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep", "node/textfmt"}}, // no process launcher
+	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep", "node/textfmt",
+		"repl/election", "repl/quorum"}}, // no process launcher
 	{dir: "demo", may: []string{"node/listener", "demo", "repl/election", "repl/quorum", "node/admin/problem", "node/textfmt", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
 	{dir: "tui/serve", may: []string{"tui", "demo/lesson/runner", "node/sleep", "repl/connlimit", "store/durable"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -195,6 +196,23 @@ func TestLessonsHeadless(t *testing.T) {
 		baton(t, "", "lesson", "start", "failover", "--headless", "--fault", "kill-leader@1s").refused(t, exitUsage, "unknown flag: --fault")
 		baton(t, "", "lesson", "start", "failover", "--headless", "--seed", "1").refused(t, exitUsage, "omit --seed")
 	})
+}
+
+// The first lesson shows the longest log win, although its winner would lose a tie.
+func TestLongestLogWinsInFirstLesson(t *testing.T) {
+	longtest.Skip(t, "launches two clusters")
+	for _, nodes := range []string{"3", "5"} {
+		t.Run(nodes+" nodes", func(t *testing.T) {
+			c := openConsole(t, "demo", "--nodes", nodes, "--election-timeout", silence.String(),
+				"--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t))
+			c.until("HEALTHY")
+			c.until("step 1 of", "7", "\r", "", "", "")
+			c.until("won the election because", "b", "\r", "", "")
+			ahead := regexp.MustCompile(`(n\d) now receives each write before`).FindStringSubmatch(c.text())
+			require.NotNil(t, ahead, tail(c.text()))
+			c.until(ahead[1] + " won the election because it has the longest log")
+		})
+	}
 }
 
 // Producers block on a full disk and continue afterwards. No message is lost.

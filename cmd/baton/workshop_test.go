@@ -132,10 +132,10 @@ func TestWorkshopRunsTenSeats(t *testing.T) {
 				err = p.until("HEALTHY")
 			}
 			if err == nil {
-				err = p.until("step 1 of 4", "7", "\r", "", "", "") // the first lesson
+				err = p.until("step 1 of 5", "7", "\r", "", "", "") // the first lesson
 			}
 			if err == nil {
-				err = p.until("became the leader, and", "b", "\r", "")
+				err = p.until("won the election because", "b", "\r", "")
 			}
 			errs[i] = err
 		})
@@ -176,7 +176,7 @@ func TestViewersVoteOverSSH(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	c := openConsole(t, append(startLessonArgs(t, "failover"), "--serve", "127.0.0.1:0")...)
 	c.until("ssh -p ")
-	c.until("step 2 of 4", "\r", "", "") // this step asks a question
+	c.until("step 3 of 5", "\r", "", "") // this step asks a question
 	var port string
 	_, after, _ := strings.Cut(c.text(), "ssh -p ")
 	_, err := fmt.Sscanf(after, "%s NAME@127.0.0.1", &port)
@@ -189,7 +189,7 @@ func TestViewersVoteOverSSH(t *testing.T) {
 		p, client, err := logIn("127.0.0.1:"+port, name)
 		require.NoError(t, err)
 		t.Cleanup(func() { client.Close() })
-		require.NoError(t, p.until("step 2 of 4", "7"))
+		require.NoError(t, p.until("step 3 of 5", "7"))
 		people[name] = p
 	}
 	c.until("3 viewers")
@@ -201,7 +201,7 @@ func TestViewersVoteOverSSH(t *testing.T) {
 	again, client, err := logIn("127.0.0.1:"+port, "bob") // a second session changes bob's vote
 	require.NoError(t, err)
 	t.Cleanup(func() { client.Close() })
-	require.NoError(t, again.until("step 2 of 4", "7"))
+	require.NoError(t, again.until("step 3 of 5", "7"))
 	_, err = io.WriteString(again.in, "c")
 	require.NoError(t, err)
 	const changed = "audience votes:   a 0   b 2   c 1"

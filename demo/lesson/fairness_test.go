@@ -1,6 +1,7 @@
 package lesson_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"baton/demo/ledger"
 	"baton/demo/lesson"
+	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 )
 
@@ -68,4 +70,41 @@ func TestMessagesInTransitAreNotReportedAsLost(t *testing.T) {
 	require.True(t, verify.Checks[0].Holds(observe(lesson.State{Messages: ledger.Summary{Sent: 9, Receipted: 9, Received: 9}})))
 	late := observe(lesson.State{Messages: ledger.Summary{Sent: 10, Receipted: 10, Received: 9, Outstanding: 1}})
 	assert.Contains(t, verify.Explain(late), "lost: 0")
+}
+
+func TestFailoverExplainsWhatDecided(t *testing.T) {
+	kill := stepsOf(t, "failover")["Kill the leader"]
+	explain := func(rule, n2End string, outage time.Duration) string {
+		s := observe(lesson.State{Leader: "n3", Epoch: 2})
+		at := s.Now.At
+		s.Now.Runs = []failover.Run{{Fault: at, FirstReceipt: at.Add(outage)}}
+		event := func(node, kind string, fields map[string]string) adminapi.Event {
+			return adminapi.Event{Seq: 1, At: at, Epoch: 2, Node: node, Kind: kind, Fields: fields}
+		}
+		s.Now.Events = []adminapi.Event{
+			event("n2", adminapi.KindSealed, map[string]string{"position": n2End}),
+			event("n3", adminapi.KindSealed, map[string]string{"position": "900"}),
+			event("n2", adminapi.KindElected, map[string]string{"leader": "n3", "rule": rule}),
+		}
+		return kill.Explain(s)
+	}
+	slow := explain("longest_log", "600", 2250*time.Millisecond)
+	assert.Contains(t, slow, "n3 won the election because it has the longest log, 300 bytes longer than that of n2.")
+	assert.Contains(t, slow, "did not wait for the ZooKeeper session")
+	assert.Contains(t, kill.Choices[kill.Answer], "closed connections")
+
+	tie := explain("join_order", "900", time.Millisecond)
+	assert.Contains(t, tie, "joined first")
+	assert.NotContains(t, tie, "longest")
+}
+
+func TestFailoverDelaysTheWinnersOfATie(t *testing.T) {
+	state := lesson.State{Leader: "n1"}
+	for i, id := range []string{"n4", "n1", "n5", "n3", "n2"} {
+		node := lesson.Node{ID: id, Up: true}
+		node.Status.ZooKeeper.Eid = fmt.Sprintf("%010d", 8+i)
+		state.Nodes = append([]lesson.Node{node}, state.Nodes...)
+	}
+	delay := stepsOf(t, "failover")["Let one follower get ahead"]
+	assert.Equal(t, "n4, n5, n3", delay.Target(observe(state)))
 }

@@ -1,6 +1,7 @@
 package lesson
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -31,6 +32,7 @@ type Lesson struct {
 	Sync         string
 	Policies     string
 	OwnZooKeeper bool // the lesson stops ZooKeeper, so it cannot use an external ensemble
+	MoreNodes    bool // the lesson also runs on more than three nodes
 	// SendWindow is the number of unconfirmed sends per producer; 0 keeps the window of the workload.
 	SendWindow int
 	Steps      func() []Step
@@ -146,6 +148,19 @@ func (f *State) Followers() []string {
 		}
 	}
 	return out
+}
+
+// SplitFollowers returns the follower that joined ZooKeeper last, which loses every tie in an election,
+// and the other followers in join order. The results are empty if there is no follower.
+func (f *State) SplitFollowers() (last string, others []string) {
+	all := f.Followers()
+	if len(all) == 0 {
+		return "", nil
+	}
+	slices.SortStableFunc(all, func(a, b string) int {
+		return cmp.Compare(f.Node(a).Status.ZooKeeper.Eid, f.Node(b).Status.ZooKeeper.Eid)
+	})
+	return all[len(all)-1], all[:len(all)-1]
 }
 
 // Environment is the cluster that a lesson observes and acts on.

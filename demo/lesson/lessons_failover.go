@@ -2,33 +2,28 @@ package lesson
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
+
+	"baton/demo/fault"
+	"baton/node/admin/adminapi"
+	"baton/repl/election"
 )
 
 func failoverLesson() Lesson {
-	return Lesson{Name: "failover", Title: "Leader failure", About: "Kill the leader and measure how long the failover takes",
+	return Lesson{
+		Name:      "failover",
+		Title:     "Leader failure",
+		About:     "Kill the leader and see the longest log win the election",
+		MoreNodes: true,
 		Steps: func() []Step {
 			return []Step{
-				introStep("The leader accepts messages from producers and replicates them to two followers. It confirms a send only after a quorum (2 of 3 nodes) has the message on disk. A confirmed message therefore survives the loss of any one node."),
-				{
-					Title:    "Kill the leader",
-					Story:    "The leader is killed with SIGKILL, so it cannot shut down cleanly. Its ZooKeeper session stays open until it expires several seconds later.",
-					Question: "How long will producers wait?",
-					Choices: []string{
-						"not at all",
-						"until the followers notice the closed connections and elect a leader",
-						"until the old leader's ZooKeeper session expires",
-					},
-					Answer: 1,
-					Hint:   "Each follower has a TCP connection to the leader. What happens to the connections of a killed process?",
-					Verb:   "kill", Target: rememberLeader,
-					Checks:    []Check{leaderChanged(), failoverComplete()},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						r, _ := s.LastFailover()
-						return r.LeaderAfter + " became the leader. " + describeCrashDetection(s)
-					},
-				},
+				introStep("The leader replicates each message to the followers. It confirms a send only after a " +
+					"quorum (a majority of the nodes) has the message on disk. In the diagram, a filled cell " +
+					"is a write on disk, and a check mark below it means that the write is confirmed."),
+				delayFollowersStep(),
+				killLeaderStep(),
 				{
 					Title: "Restart the old leader",
 					Story: "The old leader restarts with its existing log. The cluster is now in a newer epoch, so the node rejoins as a follower.",
@@ -41,7 +36,106 @@ func failoverLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
+}
+
+func delayFollowersStep() Step {
+	return Step{
+		Title: "Let one follower get ahead",
+		Story: fmt.Sprintf("Followers on one machine nearly always have equal logs. On a real network, they do not. "+
+			"The lesson therefore delays replication by %d ms for all followers but one.",
+			fault.DelayAmount.Milliseconds()),
+		Verb: VerbDelayFollowers,
+		Target: func(s *Observation) string {
+			ahead, behind := s.Now.SplitFollowers()
+			s.Notes["ahead"], s.Notes["behind"] = ahead, strings.Join(behind, ", ")
+			return s.Notes["behind"]
+		},
+		Checks: []Check{{"sends are still confirmed", func(s *Observation) bool {
+			return s.Elapsed() > 2*fault.DelayAmount && s.Now.Messages.Receipted > s.AtAction.Messages.Sent
+		}}},
+		Explain: func(s *Observation) string {
+			ahead, behind := s.Notes["ahead"], s.Notes["behind"]
+			first, _, several := strings.Cut(behind, ",")
+			text := fmt.Sprintf("%s now receives each write before %s. A dot in the diagram is a missing write. "+
+				"With equal logs, %s would win an election, because it joined first.", ahead, behind, first)
+			if several {
+				text += " The lesson makes sure that " + ahead + " is among the first voters."
+			}
+			return text
+		},
+	}
+}
+
+func killLeaderStep() Step {
+	return Step{
+		Title: "Kill the leader",
+		Story: "The leader is killed with SIGKILL. The writes in transit on a delayed link are lost, and the " +
+			"delay ends. The leader's ZooKeeper session stays open until it expires several seconds later.",
+		Question: "How long will producers wait?",
+		Choices: []string{
+			"not at all",
+			"until the followers notice the closed connections and elect a leader",
+			"until the old leader's ZooKeeper session expires",
+		},
+		Answer:    1,
+		Hint:      "Each follower has a TCP connection to the leader. What happens to the connections of a killed process?",
+		Verb:      VerbKillWithUnequalLogs,
+		Target:    rememberLeader,
+		Checks:    []Check{leaderChanged(), failoverComplete(), electionReported()},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return describeWinner(s) + " " + describeCrashDetection(s)
+		},
+	}
+}
+
+// findElection returns the event with the result of the first election after the action, or nil.
+func findElection(s *Observation) *adminapi.Event {
+	events := s.NewEvents()
+	for i := range events {
+		if events[i].Kind == adminapi.KindElected && events[i].Epoch > s.AtAction.Epoch {
+			return &events[i]
+		}
+	}
+	return nil
+}
+
+// electionReported checks that the result of the election has arrived. It can follow the first receipt.
+func electionReported() Check {
+	return Check{"a quorum has compared its logs", func(s *Observation) bool {
+		return s.Acted && findElection(s) != nil
+	}}
+}
+
+// describeWinner says which node won the election and which rule decided it. If the longest log won, it
+// also gives the lead over the next log.
+func describeWinner(s *Observation) string {
+	result := findElection(s)
+	if result == nil {
+		return s.Now.Leader + " is the leader."
+	}
+	winner := result.Fields["leader"]
+	rule := election.Rule(result.Fields["rule"])
+	text := winner + " won the election because " + rule.Explain()
+
+	var winnerEnd, secondEnd uint64
+	second := ""
+	for _, e := range s.NewEvents() {
+		end, err := strconv.ParseUint(e.Fields["position"], 10, 64)
+		switch {
+		case e.Kind != adminapi.KindSealed || e.Epoch != result.Epoch || err != nil:
+		case e.Node == winner:
+			winnerEnd = end
+		case end > secondEnd:
+			second, secondEnd = e.Node, end
+		}
+	}
+	if rule == election.RuleLongestLog && second != "" && winnerEnd > secondEnd {
+		text += fmt.Sprintf(", %d bytes longer than that of %s", winnerEnd-secondEnd, second)
+	}
+	return text + "."
 }
 
 func transferLesson() Lesson {

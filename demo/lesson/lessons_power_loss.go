@@ -82,7 +82,7 @@ func powerOnStep(loses bool) Step {
 	}
 	return Step{
 		Title: "Restore the power",
-		Story: "The nodes restart, and their disks run at normal speed again. Each node recovers its log. The candidate with the longest log becomes the leader.",
+		Story: "The nodes restart, and their disks run at normal speed again. Each node recovers its log, and the first quorum elects a leader.",
 		Verb:  VerbPowerOn, Leaderless: true,
 		Checks:    []Check{back, sendsConfirmed("sends are confirmed again")},
 		Forbidden: forbidden,
@@ -90,7 +90,7 @@ func powerOnStep(loses bool) Step {
 			if n := stoppedNode(s); n != "" {
 				return fmt.Sprintf("%s is the leader. %s started after the election and has committed records that the leader lacks. That node stopped to avoid discarding the records. An operator can recover the messages from its log and then wipe the node.", s.Now.Leader, n)
 			}
-			return fmt.Sprintf("%s is the leader in epoch %d.", s.Now.Leader, s.Now.Epoch)
+			return describeWinner(s)
 		},
 	}
 }

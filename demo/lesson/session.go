@@ -242,7 +242,7 @@ func (s *Session) Guess(choice int) {
 }
 
 // Act performs the action of the current step. It returns [ErrNoAction] if no action is pending,
-// or if the action still waits for a leader. It may block until ctx is cancelled.
+// or if the action still waits for a leader. It may block for up to [StepTimeout].
 func (s *Session) Act(ctx context.Context) error {
 	s.mu.Lock()
 	m := &s.mu
@@ -263,6 +263,8 @@ func (s *Session) Act(ctx context.Context) error {
 	v := &m.view.Steps[m.view.Step]
 	v.Acted, v.Did = true, cmp.Or(step.Label, strings.TrimSpace(describeVerb(step.Verb)+" "+target))
 	s.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
+	defer cancel()
 	err := textfmt.PlainError(s.env.Do(ctx, step.Verb, target))
 	s.mu.Lock()
 	defer s.mu.Unlock()

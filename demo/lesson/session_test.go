@@ -168,7 +168,7 @@ func reachAction(t *testing.T, name string, auto bool) (*lesson.Session, *fakeEn
 
 // One late status report or an election makes the leader unknown for a moment.
 func TestActionWaitsForLeader(t *testing.T) {
-	for name, action := range map[string]string{"failover": "kill n1", "catch-up": "stop n2", "wiped-disk": "wipe n2", "zookeeper": "stop-zookeeper "} {
+	for name, action := range map[string]string{"failover": "delay-followers n2", "catch-up": "stop n2", "wiped-disk": "wipe n2", "zookeeper": "stop-zookeeper "} {
 		for _, auto := range []bool{false, true} {
 			s, w := reachAction(t, name, auto)
 			w.facts.Leader, w.facts.Epoch = "", 0

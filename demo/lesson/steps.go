@@ -8,12 +8,13 @@ import (
 	"baton/demo/fault"
 	"baton/demo/ledger"
 	"baton/node/admin/adminapi"
+	"baton/repl/quorum"
 )
 
 func isHealthy(s *Observation) bool { return s.Now.Healthy }
 
 func allInSync() Check {
-	return Check{"all three nodes are in sync again", func(s *Observation) bool { return s.Acted && s.Now.AllInSync }}
+	return Check{"all nodes are in sync again", func(s *Observation) bool { return s.Acted && s.Now.AllInSync }}
 }
 
 // sendsConfirmed checks that producers have received more than 20 receipts since the action.
@@ -55,6 +56,11 @@ const (
 	blackout           = "blackout"
 	VerbPowerOn        = "power-on" // clear all faults and start all nodes
 
+	// VerbDelayFollowers delays the replication links of the targets, which are separated by ", ".
+	VerbDelayFollowers = "delay-followers"
+	// VerbKillWithUnequalLogs kills the leader while the first result of [State.SplitFollowers] has the
+	// longest log.
+	VerbKillWithUnequalLogs = "kill-with-unequal-logs"
 	// VerbBlackoutDuringSync powers off all nodes after a send was confirmed and before it is synced.
 	VerbBlackoutDuringSync = "blackout-during-sync"
 
@@ -82,8 +88,10 @@ func describeVerb(verb string) string {
 		"cut": "isolate", VerbIsolateAndSend: "isolate", "heal": "reconnect", "transfer": "transfer leadership to", poison: "send a poison message", VerbPoisonAndKill: "send a poison message, then kill",
 		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
 		slowAll: "slow down every disk", blackout: "power off all nodes", VerbPowerOn: "restore the disks and start all nodes",
-		VerbBlackoutDuringSync: "power off all nodes",
-		VerbDeleteQuarantine:   "delete the quarantined log of", "flip-log": "flip one bit in the log of",
+		VerbDelayFollowers:      "delay replication to",
+		VerbKillWithUnequalLogs: "kill",
+		VerbBlackoutDuringSync:  "power off all nodes",
+		VerbDeleteQuarantine:    "delete the quarantined log of", "flip-log": "flip one bit in the log of",
 		VerbProvision: "start the new node", VerbReplaceMember: "run: baton member replace",
 		"start-all": "start all stopped nodes", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
 	}[verb]
@@ -95,11 +103,14 @@ func introStep(story string) Step {
 	return Step{
 		Title: "The cluster and its quorum", Story: story,
 		Checks: []Check{
-			{"the cluster has a leader and two in-sync followers", func(s *Observation) bool { return s.Now.AllInSync && s.Now.Leader != "" }},
+			{"the cluster has a leader, and all followers are in sync", func(s *Observation) bool { return s.Now.AllInSync && s.Now.Leader != "" }},
 			{"sends are confirmed", func(s *Observation) bool { return s.Now.Messages.Receipted > 50 }},
 		},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("%s is the leader in epoch %d. The epoch is a number that increases with every election. The quorum is 2 of 3 nodes, so every confirmed message is on at least two disks.", s.Now.Leader, s.Now.Epoch)
+			size := quorum.Size(len(s.Now.Nodes))
+			return fmt.Sprintf("%s is the leader in epoch %d. The epoch is a number that increases with every election. "+
+				"The quorum is %d of %d nodes, so every confirmed message is on at least %d disks.",
+				s.Now.Leader, s.Now.Epoch, size, len(s.Now.Nodes), size)
 		},
 	}
 }

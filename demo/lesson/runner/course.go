@@ -69,10 +69,11 @@ func (c *Course) catalogLocked() []lesson.CatalogEntry {
 // returns "" if the lesson can run.
 func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 	const usual = "quorum_disk"
+	nodes := cmp.Or(c.Nodes, 3)
 	switch sync := cmp.Or(l.Sync, usual); {
 	case sync != cmp.Or(c.Sync, usual):
 		return "this lesson requires the sync policy " + sync + "; run: baton lesson start " + l.Name
-	case c.Nodes != 0 && c.Nodes != 3:
+	case nodes < 3, nodes > 3 && !l.MoreNodes:
 		return "this lesson requires three nodes; run: baton lesson start " + l.Name
 	case l.OwnZooKeeper && len(c.ZooKeeper) > 0:
 		return "this lesson stops ZooKeeper, so it cannot use an external ZooKeeper"

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 // Only the nodes are fakes. The launcher, the load, the actions and the ledger are real.
 func TestPlayOnAFakeCluster(t *testing.T) {
 	play := func(quirks string) runner.Outcome {
-		l, err := lesson.Find("failover")
+		l, err := lesson.Find("transfer")
 		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()

@@ -172,6 +172,17 @@ func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
 		return w.cluster.CompleteReplacement(ctx)
 	case lesson.VerbPowerOn:
 		return errors.Join(w.cluster.Heal(""), w.cluster.StartAll())
+	case lesson.VerbDelayFollowers:
+		var errs []error
+		for name := range strings.SplitSeq(target, ", ") {
+			errs = append(errs, w.cluster.Do(ctx, "delay", name))
+		}
+		return errors.Join(errs...)
+	case lesson.VerbKillWithUnequalLogs:
+		state := w.State(ctx)
+		state.Leader = target // the state lacks the leader if one status report is late
+		ahead, behind := state.SplitFollowers()
+		return w.cluster.KillLeaderWithUnequalLogs(ctx, target, ahead, behind)
 	case lesson.VerbBlackoutDuringSync:
 		return w.cluster.BlackoutDuringSync(ctx)
 	case lesson.VerbPoisonAndKill:
