@@ -88,13 +88,13 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 		lines = append(lines, component.Cut(line, f.W-4, t.Glyphs.Ellipsis))
 	}
 	e := all[at]
-	lines = append(lines, "")
+	lines = append(lines, t.Paint(style.Dim, describeHiddenRows(t, from, len(all)-from-show)))
 	inner := f.W - 4
 	if !whole || e.Why != "" {
 		lines = append(lines, textfmt.Wrap(e.About+".", inner)...)
 	}
 	if e.Why != "" {
-		lines = append(lines, component.Paragraph(t, style.Warn, "", "Unavailable: "+e.Why, inner)...)
+		lines = append(lines, component.Paragraph(t, style.Strong, "", "Unavailable: "+e.Why, inner)...)
 	} else if l != nil && !l.Watched {
 		lines = append(lines, t.Paint(style.Focus, t.Glyphs.Cursor)+" "+t.Paint(style.Strong, "enter")+" repair all faults in this cluster and start the lesson")
 	}
@@ -104,6 +104,21 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	}
 	box := component.Box{Title: t.Paint(style.Strong, "lessons"), Right: t.Paint(style.Dim, fmt.Sprintf("%d of %d passed", passed, len(all))), Focus: true, Pad: true}
 	return box.Render(t, lines, f.W, min(f.H, len(lines)+2))
+}
+
+// describeHiddenRows returns the scroll mark of the list, or "" if all rows are visible.
+func describeHiddenRows(t style.Theme, above, below int) string {
+	var parts []string
+	if above > 0 {
+		parts = append(parts, fmt.Sprintf("%d more above", above))
+	}
+	if below > 0 {
+		parts = append(parts, fmt.Sprintf("%d more below", below))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "     " + t.Glyphs.Ellipsis + "  " + strings.Join(parts, ", ")
 }
 
 // renderAudience draws the audience pane.
@@ -129,7 +144,7 @@ func (v view) audienceLines(w int) []string {
 		scores = append(scores, fmt.Sprintf("%s %d/%d", s.Name, s.Right, s.Asked))
 	}
 	if line := strings.Join(scores, "   "); line != "" {
-		out = append(out, component.Cut(v.t.Paint(style.Accent, "score")+"  "+line, w, v.t.Glyphs.Ellipsis))
+		out = append(out, component.Cut(v.t.Paint(style.Dim, "score")+"  "+line, w, v.t.Glyphs.Ellipsis))
 	}
 	return out
 }

@@ -14,6 +14,7 @@ import (
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
+	"baton/tui/style"
 )
 
 func TestGolden(t *testing.T) {
@@ -106,4 +107,32 @@ func TestEveryStepFitsBelowTheDiagram(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestContentsMarkHiddenLessons(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	require.Contains(t, d.View(), "more below")
+	require.NotContains(t, d.View(), "above")
+	d.Send(page.Bottom)
+	require.Contains(t, d.View(), "more above")
+	require.NotContains(t, d.View(), "below")
+	require.NotContains(t, pagetest.New(t, Screen, "healthy", 140, 40).View(), "more below")
+}
+
+func TestOnlyTroubleIsYellowOrRed(t *testing.T) {
+	frame := pagetest.New(t, Screen, "lesson", 140, 40).Context.Frame
+	frame.Theme = style.New(style.Colour, false, false)
+	p := &Page{showHint: true}
+	l := frame.Snap.Lesson
+	l.Steps[l.Step].Hint = "a hint"
+	step := func() string {
+		return strings.Join(view{Page: p, Frame: frame, t: frame.Theme, l: l}.stepLines(76, 30), "\n")
+	}
+	const yellowOrRed = `\x1b\[(1;)?3[13]m`
+	assert.NotRegexp(t, yellowOrRed, step())
+	assert.NotRegexp(t, yellowOrRed, strings.Join(p.renderContents(frame, nil), "\n"))
+
+	s := &l.Steps[l.Step]
+	s.Ready, s.Guess, s.Right = true, 0, 1
+	assert.Regexp(t, yellowOrRed, step(), "a wrong answer")
 }

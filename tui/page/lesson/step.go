@@ -14,8 +14,7 @@ import (
 // renderStep draws the pane with the current step or the end of the lesson.
 func (v view) renderStep(w, h int) []string {
 	n := len(v.l.Steps)
-	box := component.Box{Title: v.t.Paint(style.Strong, v.l.Title), Focus: true, Pad: true, Right: v.t.Paint(style.Dim, fmt.Sprintf("step %d of %d", min(v.l.Step+1, n), n)),
-		Footer: v.t.Paint(style.Dim, "t all lessons")}
+	box := component.Box{Title: v.t.Paint(style.Strong, v.l.Title), Focus: true, Pad: true, Right: v.t.Paint(style.Dim, fmt.Sprintf("step %d of %d", min(v.l.Step+1, n), n))}
 	return box.Render(v.t, v.stepLines(box.Inner(w), h), w, h)
 }
 
@@ -104,7 +103,7 @@ func (v view) stepLines(w, h int) []string {
 
 func (p *textBuilder) addStep(s data.LessonStep) {
 	hint := p.showHint && s.Hint != "" && !s.Ready
-	p.addParagraph(rankRequired, style.Accent, s.Title)
+	p.addParagraph(rankRequired, style.Strong, s.Title)
 	p.addBlankLine()
 	if !s.Ready || s.Ask == "" && !s.Repair { // hide the introduction once the answer is shown
 		p.addParagraph(min(rankIf(s.Acted, rankRead), rankIf(hint, rankContext)), style.Text, s.Story)
@@ -128,7 +127,7 @@ func (p *textBuilder) addStep(s data.LessonStep) {
 	}
 	if hint {
 		p.addBlankLine()
-		p.addParagraph(rankRequired, style.Warn, "Hint: "+s.Hint)
+		p.addParagraph(rankRequired, style.Accent, "Hint: "+s.Hint)
 	}
 }
 
@@ -208,11 +207,11 @@ func (p *textBuilder) addQuestion(s data.LessonStep) {
 	case s.Guess < 0 && p.l.Watched && !s.Open:
 		p.addParagraph(rankRequired, style.Dim, "Voting is closed.")
 	case s.Guess < 0:
-		p.addParagraph(rankRequired, style.Warn, "Press the letter of your answer.")
+		p.addParagraph(rankRequired, style.Accent, "Press the letter of your answer.")
 	case p.l.Watched && s.Open:
-		p.addItem(rankRequired, p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Vote recorded. You can change it until the trainer reveals the votes.")
+		p.addItem(rankRequired, p.t.Paint(style.Dim, p.t.Glyphs.OK), style.Dim, "Vote recorded. You can change it until the trainer reveals the votes.")
 	default:
-		p.addItem(rankFinished, p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Answer recorded.")
+		p.addItem(rankFinished, p.t.Paint(style.Dim, p.t.Glyphs.OK), style.Dim, "Answer recorded.")
 	}
 	if s.Trainer != "" {
 		p.addParagraph(rankRequired, style.Accent, "The trainer's answer: "+s.Trainer)

@@ -85,7 +85,7 @@ type view struct {
 
 func (v view) renderMessageCounts(w, h int) []string {
 	l := v.s.Ledger
-	lost := v.t.Paint(style.Good, "0")
+	lost := "0"
 	if l.Lost > 0 {
 		lost = v.t.Paint(style.Bad, component.Grouped(l.Lost))
 	}
@@ -102,7 +102,7 @@ func (v view) renderStepList(w, h int) []string {
 		mark, role := v.t.Glyphs.Pending, style.Dim
 		switch {
 		case i < v.l.Step:
-			mark, role = v.t.Glyphs.OK, style.Good
+			mark, role = v.t.Glyphs.OK, style.Dim
 		case i == v.l.Step:
 			mark, role = v.t.Glyphs.Cursor, style.Focus
 		}
