@@ -102,7 +102,8 @@ func (l *Load) IdleClients() map[string]string {
 }
 
 // SendAfter connects a new producer, calls the given function, and then sends one message in the
-// background. The send starts even if all other producers are waiting for receipts.
+// background. The send starts even if all other producers are waiting for receipts. The new
+// producer disconnects when its send has ended.
 func (l *Load) SendAfter(ctx context.Context, do func() error) error {
 	c, err := l.newClient("late producer", true, 0)
 	if err != nil {
@@ -120,7 +121,10 @@ func (l *Load) SendAfter(ctx context.Context, do func() error) error {
 		return err
 	}
 	account := l.ledger.AddProducer(false)
-	l.prodWG.Go(func() { l.sendMessage(l.sendCtx, c, account, "/queue/"+l.cfg.Queues[0]) })
+	l.prodWG.Go(func() {
+		defer c.Close()
+		l.sendMessage(l.sendCtx, c, account, "/queue/"+l.cfg.Queues[0])
+	})
 	return nil
 }
 
