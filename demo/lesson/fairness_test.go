@@ -108,3 +108,14 @@ func TestFailoverDelaysTheWinnersOfATie(t *testing.T) {
 	delay := stepsOf(t, "failover")["Let one follower get ahead"]
 	assert.Equal(t, "n4, n5, n3", delay.Target(observe(state)))
 }
+
+func TestIntroductionSurvivesLateStatus(t *testing.T) {
+	l, err := lesson.Find("failover")
+	require.NoError(t, err)
+	env := &fakeEnvironment{facts: lesson.State{Leader: "n1", AllInSync: true, Messages: ledger.Summary{Receipted: 100}}}
+	s := lesson.NewSession(l, env, false)
+	s.Poll(t.Context())
+	env.facts.Leader = ""
+	s.Poll(t.Context())
+	assert.Contains(t, s.View().Steps[0].Explain, "n1 is the leader")
+}

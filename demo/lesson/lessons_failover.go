@@ -76,7 +76,7 @@ func killLeaderStep() Step {
 		Question: "How long will producers wait?",
 		Choices: []string{
 			"not at all",
-			"until the followers notice the closed connections and elect a leader",
+			"until the followers see the closed connections",
 			"until the old leader's ZooKeeper session expires",
 		},
 		Answer:    1,

@@ -169,7 +169,8 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 	if step.Repair {
 		s.mu.view.Incident = false
 	}
-	if s.mu.final {
+	leaderUnknown := v.Explain != "" && s.mu.seen.Now.Leader == "" // as after one late status report
+	if s.mu.final || leaderUnknown && step.Verb == "" {
 		return
 	}
 	s.mu.final = s.mu.seen.Acted && !s.mu.acting

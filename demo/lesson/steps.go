@@ -104,7 +104,7 @@ func introStep(story string) Step {
 		Title: "The cluster and its quorum", Story: story,
 		Checks: []Check{
 			{"the cluster has a leader, and all followers are in sync", func(s *Observation) bool { return s.Now.AllInSync && s.Now.Leader != "" }},
-			{"sends are confirmed", func(s *Observation) bool { return s.Now.Messages.Receipted > 50 }},
+			{"sends are confirmed", func(s *Observation) bool { return s.Now.Leader != "" && s.Now.Messages.Receipted > 50 }},
 		},
 		Explain: func(s *Observation) string {
 			size := quorum.Size(len(s.Now.Nodes))
