@@ -46,3 +46,16 @@ func TestPaneAnswersItsTitleFirst(t *testing.T) {
 		assert.Regexp(t, want, pagetest.New(t, Screen, state, 140, 40).View())
 	}
 }
+
+func TestTieNamesOnlyTheDecidingRule(t *testing.T) {
+	for _, rule := range []string{"join_order", "weight", "transfer"} {
+		d := pagetest.New(t, Screen, "two-failovers", 200, 55)
+		for _, e := range d.Context.Snap.Events {
+			if e.Fields["rule"] != "" {
+				e.Fields["rule"] = rule
+			}
+		}
+		assert.Contains(t, d.View(), "The logs were equal, so", rule)
+		assert.NotContains(t, d.View(), "newest log", rule)
+	}
+}

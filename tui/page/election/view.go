@@ -287,6 +287,10 @@ func (v view) renderDecision(all []row, w, h int) []string {
 		why = "A node lost data. It rejects candidates behind its former log position."
 	} else if rule == rules.RuleJoinOrder {
 		why = "The logs were equal, so the node that joined first won."
+	} else if rule == rules.RuleWeight {
+		why = "The logs were equal, so the node with the highest weight won."
+	} else if rule == rules.RuleTransfer {
+		why = "The logs were equal, so the target of the transfer won."
 	}
 	lines = append(lines, component.Paragraph(v.t, style.Dim, " ", why, w-4)...)
 	return box.Render(v.t, lines, w, h)
