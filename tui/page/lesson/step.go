@@ -233,6 +233,7 @@ func (p *textBuilder) addResult(s data.LessonStep) {
 	}
 	p.addParagraph(rankRequired, style.Text, s.Explain)
 	if !p.l.Watched {
+		p.addBlankLine()
 		p.addEnterHint("continue")
 	}
 }
