@@ -67,7 +67,8 @@ func TestStartingNodeIsNotReportedAsStopped(t *testing.T) {
 
 func TestMessagesInTransitAreNotReportedAsLost(t *testing.T) {
 	verify := stepsOf(t, "failover")["Check for lost messages"]
-	require.True(t, verify.Checks[0].Holds(observe(lesson.State{Messages: ledger.Summary{Sent: 9, Receipted: 9, Received: 9}})))
+	drained := observe(lesson.State{Messages: ledger.Summary{Sent: 9, Receipted: 9, Received: 9}})
+	require.True(t, verify.Checks[0].Holds(drained))
 	late := observe(lesson.State{Messages: ledger.Summary{Sent: 10, Receipted: 10, Received: 9, Outstanding: 1}})
 	assert.Contains(t, verify.Explain(late), "lost: 0")
 }

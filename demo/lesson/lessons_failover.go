@@ -215,5 +215,6 @@ func describeCrashDetection(s *Observation) string {
 	if outage > time.Second {
 		text += ", because this machine is busy"
 	}
-	return text + ". The followers saw their connections close, so they did not wait for the ZooKeeper session to expire."
+	return text + ". The followers saw their connections close, " +
+		"so they did not wait for the ZooKeeper session to expire."
 }

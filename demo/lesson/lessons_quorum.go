@@ -182,7 +182,8 @@ func zooKeeperOutageLesson() Lesson {
 						}},
 					},
 					Explain: func(s *Observation) string {
-						return "The return of ZooKeeper starts no election. Followers keep their leader as long as they can reach it." +
+						return "The return of ZooKeeper starts no election. " +
+							"Followers keep their leader as long as they can reach it." +
 							describeUnrelatedElection(s)
 					},
 				},

@@ -104,12 +104,15 @@ func introStep(story string) Step {
 		Title: "The cluster and its quorum", Story: story,
 		Checks: []Check{
 			{"the cluster has a leader, and all followers are in sync", func(s *Observation) bool { return s.Now.AllInSync && s.Now.Leader != "" }},
-			{"sends are confirmed", func(s *Observation) bool { return s.Now.Leader != "" && s.Now.Messages.Receipted > 50 }},
+			{"sends are confirmed", func(s *Observation) bool {
+				return s.Now.Leader != "" && s.Now.Messages.Receipted > 50
+			}},
 		},
 		Explain: func(s *Observation) string {
 			size := quorum.Size(len(s.Now.Nodes))
-			return fmt.Sprintf("%s is the leader in epoch %d. The epoch is a number that increases with every election. "+
-				"The quorum is %d of %d nodes, so every confirmed message is on at least %d disks.",
+			return fmt.Sprintf("%s is the leader in epoch %d. The epoch is a number that increases "+
+				"with every election. The quorum is %d of %d nodes, "+
+				"so every confirmed message is on at least %d disks.",
 				s.Now.Leader, s.Now.Epoch, size, len(s.Now.Nodes), size)
 		},
 	}
