@@ -121,7 +121,7 @@ func TestLongestLogWinsByOneByte(t *testing.T) {
 	require.Greater(t, filled(logOfNode(rows, 1)), filled(logOfNode(rows, 2)))
 	require.Equal(t, filled(logOfNode(rows, 1)), filled(logOfNode(rows, 0)), "the old leader wrote every record, although its last status is older")
 	require.Contains(t, rows[5], "longest log")
-	require.Contains(t, rowOf(rows, 2), "1 B shorter")
+	require.Contains(t, rowOf(rows, 2), "had 1 B less")
 }
 
 func TestDivergentTailIsMarkedAndCutOff(t *testing.T) {

@@ -88,13 +88,13 @@ func (e election) compare(b runreport.Ballot) string {
 	case best == nil:
 		return ""
 	case order == 0:
-		return "equal log"
+		return "had equal log"
 	case order > 0:
-		return "longest log"
+		return "had longest log"
 	case own[0] < best[0]:
-		return "older epoch"
+		return "had older log"
 	}
-	return component.Bytes(float64(best[1]-own[1])) + " shorter"
+	return "had " + component.Bytes(float64(best[1]-own[1])) + " less"
 }
 
 // zooKeeperBox draws the election state in h rows. The text for each node is in the rows of that node.
