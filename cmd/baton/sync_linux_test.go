@@ -6,12 +6,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/demo/cluster/clustertest"
 )
 
 // unsynced replays a system call trace and tracks what a power loss could lose. Its
@@ -91,11 +93,47 @@ func requireSynced(t *testing.T, dir string, args ...string) {
 	}))
 }
 
-func TestCommandsSyncTheirFiles(t *testing.T) {
-	longtest.Skip(t, "starts servers")
-	if err := exec.Command("strace", "-o", os.DevNull, "true").Run(); err != nil {
+func skipWithoutStrace(t *testing.T) {
+	err := exec.Command("strace", "-o", os.DevNull, "true").Run()
+	if err != nil {
 		t.Skipf("strace is unavailable: %v", err)
 	}
+}
+
+// os.File.Sync is F_FULLFSYNC on macOS and fsync on Linux. The processes of a temporary demo must not
+// call it, except that goleveldb syncs its manifest when ZooKeeper starts.
+func TestOnlyATemporaryDemoAvoidsFullSyncs(t *testing.T) {
+	longtest.Skip(t, "launches clusters")
+	skipWithoutStrace(t)
+	const demo = "demo --headless --nodes 1 --for 1s --rate 20"
+	nodeSync := regexp.MustCompile(`fsync\(\d+<[^>]*/n1[/>]`)
+	zooKeeperSync := regexp.MustCompile(`fsync\(\d+<[^>]*/zk/\d+\.log>`)
+	for line, full := range map[string]bool{
+		demo:                      false,
+		demo + " --data-dir kept": true,
+		"bench messages --nodes 1 --for 100ms --rounds 1 --workload publish-sync-1": true,
+	} {
+		t.Run(line, func(t *testing.T) {
+			dir := t.TempDir()
+			args := []string{"-f", "-y", "--seccomp-bpf", "-o", "trace", "-e", "trace=fsync", os.Getenv(builtAs)}
+			args = append(args, strings.Fields(line)...)
+			args = append(args, "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+			cmd := exec.CommandContext(within(t), "strace", args...)
+			cmd.Dir = dir
+			cmd.Env = append(cleanEnv(), "BATON_DEMO_TEMPORARY_DIR=kept") // the children must not inherit it
+			out, err := cmd.CombinedOutput()
+			require.NoError(t, err, "%s", out)
+			trace, err := os.ReadFile(filepath.Join(dir, "trace"))
+			require.NoError(t, err)
+			require.Equal(t, full, nodeSync.Match(trace), "full syncs of the node:\n%s", trace)
+			require.Equal(t, full, zooKeeperSync.Match(trace), "full syncs of ZooKeeper:\n%s", trace)
+		})
+	}
+}
+
+func TestCommandsSyncTheirFiles(t *testing.T) {
+	longtest.Skip(t, "starts servers")
+	skipWithoutStrace(t)
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	at := startSingleNode(t)

@@ -61,6 +61,7 @@ func (c CatchUpConfig) withDefaults() CatchUpConfig {
 	c.Load.BodySize = cmp.Or(c.Load.BodySize, 1024)
 	c.Load.Rate = fullRate
 	c.Cluster.Direct = true
+	c.Cluster.FullSync = true
 	return c
 }
 

@@ -40,6 +40,7 @@ const maxIdleClients = 9000
 var undoFault = map[string]string{"kill-leader": "restart", "pause-leader": "resume", "cut-leader": "heal", "transfer": ""}
 
 func (c FailoverConfig) withDefaults() FailoverConfig {
+	c.Cluster.FullSync = true
 	c.Runs = cmp.Or(c.Runs, 20)
 	c.Fault = cmp.Or(c.Fault, "kill-leader")
 	if c.Settle <= 0 {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -292,8 +293,12 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 }
 
 func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor.Process, error) {
+	env := slices.Clone(c.cfg.Env)
+	if c.dir.marker != nil && !c.cfg.FullSync {
+		env = append(env, tempEnv+"="+c.dir.path)
+	}
 	return supervisor.New(supervisor.Config{
-		Name: name, Path: c.cfg.Binary, Args: args, Env: c.cfg.Env, LogDir: c.dir.path, LogFileMax: c.cfg.LogFileMax,
+		Name: name, Path: c.cfg.Binary, Args: args, Env: env, LogDir: c.dir.path, LogFileMax: c.cfg.LogFileMax,
 		StopTimeout: c.cfg.StopTimeout, Logger: c.cfg.Logger,
 		OnEvent: func(e supervisor.Event) { c.handleProcessEvent(m, e) },
 	})

@@ -66,6 +66,7 @@ type Config struct {
 	Policies         string        // destination policies in YAML, passed to each node with --config
 	LogFileMax       int64         // size in bytes at which the log file of a process is rotated; default 64 MiB
 	Direct           bool          // disable proxies and disk fault injection, for benchmarks
+	FullSync         bool          // sync like a real node even in a temporary directory, for benchmarks
 
 	StartTimeout time.Duration // limit for Launch; default 30 s
 	StopTimeout  time.Duration // delay between SIGTERM and SIGKILL; default 3 s

@@ -16,7 +16,17 @@ const (
 	// tempMarker is the file that marks a data directory as temporary. The demo locks the file while
 	// it runs. The file contains the directory's name, so a copy of the directory is not temporary.
 	tempMarker = "temporary.lock"
+	// tempEnv is the environment variable that passes the path of a temporary data directory to the
+	// child processes. It has no flag and no configuration key, and children do not inherit it.
+	tempEnv = "BATON_DEMO_TEMPORARY_DIR"
 )
+
+// IsTemporary reports whether a demo has started this process with the data directory dir, and
+// deletes that directory when it ends. Such data need not survive a real power loss.
+func IsTemporary(dir string) bool {
+	parent := os.Getenv(tempEnv)
+	return parent != "" && filepath.Dir(dir) == filepath.Clean(parent)
+}
 
 // dataDir is the directory that holds the data and the logs of all processes of a cluster.
 type dataDir struct {

@@ -15,7 +15,7 @@ import (
 	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/node/sleep"
-	"baton/store/durable"
+	"baton/store/vfs"
 )
 
 // ErrNoDiskFaults is returned for a disk fault if Config.Direct disables disk fault injection.
@@ -56,7 +56,7 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(c.diskFaultFile(m.name), b)
+	return vfs.WriteFile(vfs.TemporaryOS{}, c.diskFaultFile(m.name), b)
 }
 
 // hasDiskFault reports whether the disk of a node is full, slow or hung.

@@ -44,11 +44,11 @@ type FS struct {
 // nodes, the nodes therefore fail up to this far apart.
 const pollInterval = 20 * time.Millisecond
 
-// Start returns a file system that polls the control file until ctx is cancelled. A simulated power
-// loss kills the calling process.
-func Start(ctx context.Context, file string, logger *slog.Logger) *FS {
+// Start wraps fsys in a file system that polls the control file until ctx is cancelled. A simulated
+// power loss kills the calling process.
+func Start(ctx context.Context, fsys vfs.FS, file string, logger *slog.Logger) *FS {
 	d := &FS{}
-	d.PowerLossFS = NewPowerLossFS(vfs.NewHook(vfs.OS{}, d.injectFaults))
+	d.PowerLossFS = NewPowerLossFS(vfs.NewHook(fsys, d.injectFaults))
 	logger.Warn("disk fault injection enabled", "file", file)
 	d.powerLoss = d.reloadFaults(file, logger).PowerLoss
 	go d.runWatch(ctx, file, logger)

@@ -28,6 +28,22 @@ type ReadOnlyOS struct{ OS }
 
 func (ReadOnlyOS) Open(name string) (File, error) { return osOpen(name, os.O_RDONLY) }
 
+// TemporaryOS is like [OS], but its syncs do not flush the drive's cache on macOS, where that takes
+// 5 to 20 ms. Synced data may then not survive a power loss. Use it only for data that is deleted
+// after the run.
+type TemporaryOS struct{ OS }
+
+func (t TemporaryOS) Create(name string) (File, error) { return asTemporary(t.OS.Create(name)) }
+func (t TemporaryOS) Open(name string) (File, error)   { return asTemporary(t.OS.Open(name)) }
+func (TemporaryOS) SyncDir(dir string) error           { return syncDir(dir, quickSync) }
+
+func asTemporary(f File, err error) (File, error) {
+	if err == nil {
+		f.(*osFile).temporary = true
+	}
+	return f, err
+}
+
 func osOpen(name string, flag int) (File, error) {
 	f, err := os.OpenFile(name, flag, 0o640)
 	if err != nil {
@@ -74,12 +90,28 @@ func (OS) Stat(name string) (Info, error) {
 	return Info{Name: st.Name(), Size: st.Size(), Dir: st.IsDir(), ID: idOf(st)}, nil
 }
 
-func (OS) SyncDir(dir string) error {
+func (OS) SyncDir(dir string) error { return syncDir(dir, (*os.File).Sync) }
+
+func syncDir(dir string, sync func(*os.File) error) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(d.Sync(), d.Close())
+	return cmp.Or(sync(d), d.Close())
+}
+
+// syncWith calls a system call such as fsync on f. It retries after EINTR, which does not indicate
+// a failed sync.
+func syncWith(name string, call func(fd int) error, f *os.File) error {
+	for {
+		err := call(int(f.Fd()))
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, syscall.EINTR) {
+			return &os.PathError{Op: name, Path: f.Name(), Err: err}
+		}
+	}
 }
 
 // Lock takes an flock(2) lock, which the kernel releases when the process exits. It writes the
@@ -111,7 +143,8 @@ func (OS) Lock(name string) (io.Closer, error) {
 }
 
 type osFile struct {
-	f *os.File
+	f         *os.File
+	temporary bool // opened by TemporaryOS
 	// resized makes the next Sync use fsync, because the behavior of fdatasync after shrinking a
 	// file is undocumented.
 	resized atomic.Bool
@@ -127,6 +160,9 @@ func (f *osFile) Truncate(size int64) error {
 }
 
 func (f *osFile) Sync() error {
+	if f.temporary {
+		return quickSync(f.f)
+	}
 	if f.resized.Swap(false) {
 		return f.f.Sync()
 	}

@@ -1,24 +1,16 @@
 package vfs
 
 import (
-	"errors"
 	"os"
 	"syscall"
 )
 
 // datasync calls fdatasync(2), which is faster than fsync because it skips inode timestamps.
-func datasync(f *os.File) error {
-	for {
-		err := syscall.Fdatasync(int(f.Fd()))
-		if err == nil {
-			return nil
-		}
-		// Retry after EINTR, which does not indicate a failed sync.
-		if !errors.Is(err, syscall.EINTR) {
-			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
-		}
-	}
-}
+func datasync(f *os.File) error { return syncWith("fdatasync", syscall.Fdatasync, f) }
+
+// quickSync is the sync of [TemporaryOS]. It never calls fsync(2), so a trace on Linux shows which
+// syncs would be F_FULLFSYNC on macOS in a temporary directory.
+func quickSync(f *os.File) error { return datasync(f) }
 
 // Allocate calls fallocate(2), and writes zeros if that fails. Not all file systems support
 // fallocate, and it does not report partial allocation on a full disk.

@@ -17,7 +17,8 @@ func TestFileSystems(t *testing.T) {
 	for name, fsys := range map[string]vfs.FS{
 		"real file system": vfs.OS{}, "in-memory file system": vfstest.NewMem(), "Hook wrapper": vfs.NewHook(vfstest.NewMem(), func(vfs.Op) error { return nil }),
 		"Faults wrapper": vfstest.NewFaults(vfstest.NewMem()), "Disk wrapper": vfstest.NewDisk(vfstest.NewMem(), 1<<20),
-		"Watch wrapper": vfs.NewWatch(vfstest.NewMem()),
+		"Watch wrapper":         vfs.NewWatch(vfstest.NewMem()),
+		"temporary file system": vfs.TemporaryOS{},
 	} {
 		t.Run(name, func(t *testing.T) { vfstest.CheckContract(t, fsys) })
 	}

@@ -17,6 +17,8 @@ type Config struct {
 	// if needed, and only one server can use it at a time. If it is empty, the server keeps its
 	// state in memory.
 	DataDir string
+	// NoSync disables the syncs of changes. They then survive a process crash, but not a power loss.
+	NoSync bool
 	// TickTime is ZooKeeper's basic time unit. The default is 2 s.
 	TickTime time.Duration
 	// MinSessionTimeout and MaxSessionTimeout limit the session timeouts that clients request. The

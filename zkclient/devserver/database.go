@@ -45,11 +45,11 @@ func newDatabase(now time.Time) *database {
 }
 
 // open loads the state from dir, which it creates if needed. It fails if another server uses dir.
-func (db *database) open(dir string, now time.Time) (err error) {
+func (db *database) open(dir string, noSync bool, now time.Time) (err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	db.disk, err = leveldb.OpenFile(dir, &opt.Options{WriteBuffer: writeBuffer})
+	db.disk, err = leveldb.OpenFile(dir, &opt.Options{WriteBuffer: writeBuffer, NoSync: noSync})
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return errors.New("the directory is in use by another server; stop that server or choose another directory")
 	}

@@ -74,7 +74,7 @@ func newProcessor(cfg Config, now time.Time) (*processor, error) {
 		p.db.beginEpoch(now)
 		return p, nil
 	}
-	if err := p.db.open(cfg.DataDir, now); err != nil {
+	if err := p.db.open(cfg.DataDir, cfg.NoSync, now); err != nil {
 		return nil, fmt.Errorf("open data directory %s: %w", cfg.DataDir, err)
 	}
 	p.db.beginEpoch(now)

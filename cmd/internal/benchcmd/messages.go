@@ -34,7 +34,7 @@ type benchMessages struct {
 }
 
 func benchMessagesCommand() *cobra.Command {
-	var b benchMessages
+	b := benchMessages{cluster: cluster.Config{FullSync: true}}
 	c := &cobra.Command{
 		Use:   "messages",
 		Short: "Measure message throughput and latency",

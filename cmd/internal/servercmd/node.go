@@ -10,10 +10,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"baton/cmd/internal/cli"
+	"baton/demo/cluster"
 	"baton/demo/diskfault"
 	"baton/node"
 	"baton/node/admin/events"
 	"baton/node/sleep"
+	"baton/store/vfs"
 )
 
 const nodeLong = `Run one node of a cluster. The node registers in ZooKeeper and becomes the leader
@@ -112,8 +114,12 @@ func RunCommand() *cobra.Command {
 				cfg.Logger.Info("cron schedules use UTC, not the local time zone; set --cron-time-zone to change this", "local", name)
 			}
 			limitHeap(memoryLimit("/"))
+			cfg.FS = vfs.OS{}
+			if cluster.IsTemporary(cfg.DataDir) {
+				cfg.FS = vfs.TemporaryOS{}
+			}
 			if s.drillFile != "" {
-				cfg.FS = diskfault.Start(ctx, s.drillFile, cfg.Logger)
+				cfg.FS = diskfault.Start(ctx, cfg.FS, s.drillFile, cfg.Logger)
 			}
 			return runProcess(ctx, cfg, lines)
 		},

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/demo/cluster"
 	"baton/demo/ensemble"
 	"baton/zkclient/devserver"
 )
@@ -56,7 +57,13 @@ watches and quotas.`,
 			if servers > 0 {
 				return runEnsemble(ctx, cmd.OutOrStdout(), servers, listen, dir, logger)
 			}
-			s, err := devserver.Start(devserver.Config{Listen: listen, DataDir: dir, TickTime: tick, Logger: logger})
+			s, err := devserver.Start(devserver.Config{
+				Listen:   listen,
+				DataDir:  dir,
+				NoSync:   cluster.IsTemporary(dir),
+				TickTime: tick,
+				Logger:   logger,
+			})
 			if err != nil {
 				return err
 			}
