@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,10 +14,14 @@ import (
 	"baton/store/durable"
 )
 
-// ClustersDir returns the directory that holds one subdirectory per context.
+// ClustersDir returns the directory that holds one subdirectory per context. On every platform, it is
+// $XDG_CONFIG_HOME/baton, or ~/.config/baton by default.
 func ClustersDir() (string, error) {
-	dir, err := os.UserConfigDir()
-	return filepath.Join(dir, "baton"), err
+	base := baseDir("XDG_CONFIG_HOME", ".config")
+	if !filepath.IsAbs(base) {
+		return "", errors.New("cannot locate the contexts: set HOME or XDG_CONFIG_HOME to an absolute path")
+	}
+	return filepath.Join(base, "baton"), nil
 }
 
 // KnownClusters returns the names of all saved contexts.

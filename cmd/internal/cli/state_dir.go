@@ -40,6 +40,17 @@ func UseStateDir(use func(dir string) error) error {
 	return fmt.Errorf("%w; set XDG_STATE_HOME to a writable directory with a short path", errs[0])
 }
 
+// baseDir returns a directory of the XDG Base Directory Specification: the absolute path in the
+// environment variable, or else the default below the home directory. The result is relative if HOME
+// is not set.
+func baseDir(variable, belowHome string) string {
+	dir := os.Getenv(variable)
+	if filepath.IsAbs(dir) {
+		return dir
+	}
+	return filepath.Join(os.Getenv("HOME"), belowHome)
+}
+
 // stateDir is one possible location of the state directory.
 type stateDir struct {
 	path   string
@@ -50,10 +61,7 @@ type stateDir struct {
 // directory contains a hash of the preferred path, so that two home directories do not share state.
 // /tmp precedes $TMPDIR, because two terminals may have different values of TMPDIR.
 func stateDirs() (dirs []stateDir) {
-	base := os.Getenv("XDG_STATE_HOME")
-	if !filepath.IsAbs(base) {
-		base = filepath.Join(os.Getenv("HOME"), ".local", "state")
-	}
+	base := baseDir("XDG_STATE_HOME", ".local/state")
 	if filepath.IsAbs(base) {
 		dirs = append(dirs, stateDir{path: filepath.Join(base, "baton")})
 	}
