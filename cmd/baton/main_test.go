@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"baton/cmd/hometest"
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
 	"baton/zkclient/zktest"
@@ -54,10 +55,10 @@ func TestMain(m *testing.M) {
 		if out, err := exec.Command("go", "build", "-o", bin, ".").CombinedOutput(); err != nil {
 			return 1, fmt.Errorf("build the command: %w\n%s", err, out)
 		}
-		if err := errors.Join(os.Setenv(builtAs, bin), os.Setenv("XDG_STATE_HOME", filepath.Join(dir, "state")), os.Setenv("XDG_CONFIG_HOME", filepath.Join(dir, "config"))); err != nil {
+		if err := os.Setenv(builtAs, bin); err != nil {
 			return 1, err
 		}
-		return m.Run(), nil
+		return hometest.Run(m), nil
 	}()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -37,7 +37,6 @@ func helpOf(t *testing.T, c *cobra.Command) string {
 // parse resolves and parses a command line and applies the settings, but does not run the command.
 func parse(t *testing.T, args ...string) *cobra.Command {
 	t.Helper()
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	root := NewTree()
 	cmd, resolved := resolve(root, args)
 	cmd.RunE = func(*cobra.Command, []string) error { return nil }

@@ -1,0 +1,78 @@
+package cmd
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// homePackage is the only package that locates the user's files.
+const homePackage = "cmd/internal/cli"
+
+// The directories of package os differ between platforms, so the manual could not name them.
+func TestOnlyOneFunctionLocatesTheHomeDirectory(t *testing.T) {
+	lookups := []string{
+		"os.UserHomeDir",
+		"os.UserConfigDir",
+		"os.UserCacheDir",
+		".HomeDir",
+		`Getenv("HOME"`,
+		`Getenv("XDG_`,
+		`LookupEnv("HOME"`,
+		`LookupEnv("XDG_`,
+	}
+	_, files := load(t)
+	for _, f := range files {
+		if f.name == homePackage+"/state_dir.go" || f.dir == "cmd/hometest" || f.name == "cmd/home_test.go" {
+			continue
+		}
+		for _, lookup := range lookups {
+			if strings.Contains(f.text, lookup) {
+				t.Errorf("%s contains %s: use cli.ClustersDir or cli.StateDir", f.name, lookup)
+			}
+		}
+	}
+}
+
+// A test can reach the user's files if it links homePackage, or if it runs the executable.
+func TestTestsUseATemporaryHomeDirectory(t *testing.T) {
+	_, files := load(t)
+	prefix := modulePath(t) + "/"
+	imports := map[string][]string{}
+	tested := map[string]bool{}
+	isolated := map[string]bool{}
+	for _, f := range files {
+		if !below(f.dir, "cmd") {
+			continue // Go does not let other packages import homePackage
+		}
+		for _, imp := range f.ast.Imports {
+			path, _ := strconv.Unquote(imp.Path.Value)
+			imports[f.dir] = append(imports[f.dir], strings.TrimPrefix(path, prefix))
+		}
+		if f.test {
+			tested[f.dir] = true
+			hasMain := strings.Contains(f.text, "\nfunc TestMain(")
+			isolated[f.dir] = isolated[f.dir] || hasMain && strings.Contains(f.text, "hometest.Run(m)")
+		}
+	}
+	for dir := range tested {
+		reaches := below(dir, "cmd/baton") || slices.Contains(dependencies(imports, dir), homePackage)
+		if reaches && !isolated[dir] {
+			t.Errorf("the tests of %s can reach the user's files: call hometest.Run(m) in TestMain", dir)
+		}
+	}
+}
+
+// dependencies returns dir and all packages that it imports, directly or indirectly.
+func dependencies(imports map[string][]string, dir string) []string {
+	all := []string{dir}
+	for i := 0; i < len(all); i++ {
+		for _, imported := range imports[all[i]] {
+			if !slices.Contains(all, imported) {
+				all = append(all, imported)
+			}
+		}
+	}
+	return all
+}
