@@ -1,7 +1,9 @@
 package supervisor
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"syscall"
 
@@ -16,10 +18,13 @@ func childAttr() *syscall.SysProcAttr {
 const maxPipeSize = 1 << 20
 
 // shrinkOutputPipes reduces the stdout and stderr pipes of a process to the smallest possible
-// capacity, so that they fill quickly when the parent stops reading.
+// capacity, so that they fill quickly when the parent stops reading. It does nothing without /proc.
 func shrinkOutputPipes(pid int) error {
 	for fd := 1; fd <= 2; fd++ {
 		f, err := os.OpenFile(fmt.Sprintf("/proc/%d/fd/%d", pid, fd), os.O_WRONLY|unix.O_NONBLOCK, 0)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
 		if err != nil {
 			return err
 		}

@@ -176,7 +176,7 @@ func (p *Process) sendSignal(verb string, sig syscall.Signal, ends bool) (exited
 		p.UnblockOutput() // a process that is blocked on its output cannot exit promptly
 	}
 	if err := syscall.Kill(-pid, sig); err != nil {
-		if err == syscall.ESRCH {
+		if err == syscall.ESRCH || err == syscall.EPERM { // macOS returns EPERM for a group of zombies
 			err = ErrNotRunning
 		}
 		return nil, fmt.Errorf("%s %s: %w", verb, p.cfg.Name, err)

@@ -3,6 +3,8 @@ package supervisor_test
 import (
 	"bufio"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"baton/demo/supervisor"
 )
@@ -44,7 +47,14 @@ func child(role string) int {
 			fmt.Println(err)
 			return 9
 		}
-		fmt.Println("watching")
+		address := os.Getenv("TEST_OBSERVER")
+		if address != "" {
+			conn, err := net.Dial("tcp", address)
+			if err != nil {
+				return 9
+			}
+			defer conn.Close()
+		}
 		<-gone
 		return 7
 	case "stubborn":
@@ -69,6 +79,12 @@ func child(role string) int {
 		w.Flush()
 		return 0
 	}
+	ping := make(chan os.Signal, 1)
+	signal.Notify(ping, syscall.SIGUSR1)
+	go func() {
+		<-ping
+		fmt.Println("awake")
+	}()
 	fmt.Println("up", os.Getpid())
 	<-term
 	fmt.Println("bye")
@@ -123,13 +139,20 @@ func waitForOutput(t *testing.T, p *supervisor.Process, want string) {
 	require.Eventually(t, func() bool { return strings.Contains(text(p), want) }, waitTimeout, 2*time.Millisecond, "log: %s", text(p))
 }
 
-func procState(t *testing.T, pid int) string {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return "gone"
-	}
-	_, rest, _ := strings.Cut(string(b), ") ")
-	return rest[:1]
+// requireReaped fails if a process exists, even as a zombie.
+func requireReaped(t *testing.T, pid int) {
+	t.Helper()
+	require.ErrorIs(t, syscall.Kill(pid, 0), syscall.ESRCH)
+}
+
+// waitForStop waits until the kernel reports that a child has stopped.
+func waitForStop(t *testing.T, pid int) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		var status unix.WaitStatus
+		changed, _ := unix.Wait4(pid, &status, unix.WUNTRACED|unix.WNOHANG, nil)
+		return changed == pid
+	}, waitTimeout, time.Millisecond)
 }
 
 func TestProcessLifecycle(t *testing.T) {
@@ -153,7 +176,7 @@ func TestProcessLifecycle(t *testing.T) {
 		p, _ := start(t, "polite", nil)
 		pid := p.Status().PID
 		require.NoError(t, p.Kill())
-		require.Equal(t, "gone", procState(t, pid), "reaped on return")
+		requireReaped(t, pid)
 		require.Equal(t, syscall.SIGKILL, p.Status().Exit.Signal)
 		require.Equal(t, -1, p.Status().Exit.Code)
 		require.Equal(t, "signal killed", p.Status().Exit.String())
@@ -164,9 +187,10 @@ func TestProcessLifecycle(t *testing.T) {
 		require.ErrorIs(t, p.Resume(), supervisor.ErrNotPaused)
 		require.NoError(t, p.Pause())
 		pid := p.Status().PID
-		require.Eventually(t, func() bool { return procState(t, pid) == "T" }, waitTimeout, time.Millisecond)
+		waitForStop(t, pid)
+		require.NoError(t, syscall.Kill(pid, syscall.SIGUSR1))
 		require.NoError(t, p.Resume())
-		require.Eventually(t, func() bool { return procState(t, pid) == "S" }, waitTimeout, time.Millisecond)
+		waitForOutput(t, p, "awake")
 		require.Equal(t, []supervisor.State{"starting", "paused", "running"}, r.all())
 		require.NoError(t, p.Pause())
 		require.NoError(t, p.Stop(), "a paused process is continued to stop")
@@ -202,7 +226,7 @@ func TestProcessLifecycle(t *testing.T) {
 		require.NoError(t, p.Pause())
 		pid := p.Status().PID
 		require.NoError(t, p.Close())
-		require.Equal(t, "gone", procState(t, pid))
+		requireReaped(t, pid)
 	})
 }
 
@@ -259,20 +283,24 @@ func TestLongLineIsTruncated(t *testing.T) {
 	waitForOutput(t, p, strings.Repeat("y", 200)+" [truncated]\n")
 }
 
+// The child holds a connection to the test, which ends when the child exits.
 func TestChildDiesWithParent(t *testing.T) {
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), "BATON_TEST_CHILD=parent")
-	out, err := cmd.StdoutPipe()
+	observer, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	require.NoError(t, err)
+	defer observer.Close()
+	require.NoError(t, observer.SetDeadline(time.Now().Add(waitTimeout)))
+	cmd := exec.CommandContext(t.Context(), os.Args[0])
+	cmd.Env = append(os.Environ(), "BATON_TEST_CHILD=parent", "TEST_OBSERVER="+observer.Addr().String())
 	require.NoError(t, cmd.Start())
-	var pid int
-	var word string
-	_, err = fmt.Fscan(out, &word, &pid)
+	conn, err := observer.Accept()
 	require.NoError(t, err)
-	require.NotEqual(t, "gone", procState(t, pid))
+	defer conn.Close()
+
 	require.NoError(t, cmd.Process.Kill())
 	_ = cmd.Wait()
-	require.Eventually(t, func() bool { s := procState(t, pid); return s == "gone" || s == "Z" }, waitTimeout, time.Millisecond)
+	require.NoError(t, conn.SetDeadline(time.Now().Add(waitTimeout)))
+	_, err = conn.Read(make([]byte, 1))
+	require.ErrorIs(t, err, io.EOF)
 }
 
 func TestWatchParent(t *testing.T) {
