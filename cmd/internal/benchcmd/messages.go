@@ -40,7 +40,7 @@ func benchMessagesCommand() *cobra.Command {
 		Short: "Measure message throughput and latency",
 		Long: `Run workloads against a new local cluster, or against the broker at --uri. With
 --vs, the brokers are measured alternately, so that background load affects them
-equally.
+equally. The CPU time per message is measured only on Linux.
 
 Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 		Example: "  baton bench messages --workload publish-window-256,consume-1\n" +

@@ -163,8 +163,13 @@ func (t *recorder) toSample(took, cpu time.Duration) Sample {
 	return s
 }
 
-// cpuTime returns the total user and system CPU time of the processes.
+// cpuTime returns the total user and system CPU time of the processes. It returns 0 on a system
+// without /proc, such as macOS.
 func cpuTime(pids []int) (time.Duration, error) {
+	_, err := os.Stat("/proc/self/stat")
+	if err != nil {
+		return 0, nil
+	}
 	var sum time.Duration
 	for _, pid := range pids {
 		p, err := procfs.NewProc(pid)

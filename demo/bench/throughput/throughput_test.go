@@ -27,6 +27,19 @@ func startBroker(t *testing.T) string {
 	return "stomp://" + s.Addr()
 }
 
+// This test is fast, so that it also runs on systems without /proc.
+func TestRunAcceptsProcessIDs(t *testing.T) {
+	r, err := throughput.Run(t.Context(), throughput.Config{
+		Targets:   []throughput.Target{{Name: "a", URI: startBroker(t), PIDs: []int{os.Getpid()}}},
+		Workloads: []string{"publish-sync-1", "consume-1"},
+		For:       100 * time.Millisecond,
+		Rounds:    1,
+		Backlog:   10,
+	})
+	require.NoError(t, err)
+	require.Len(t, r.Rows, 2)
+}
+
 func TestRunMeasuresWorkloads(t *testing.T) {
 	longtest.Skip(t, "runs every workload")
 	uri := startBroker(t)
@@ -46,7 +59,8 @@ func TestRunMeasuresWorkloads(t *testing.T) {
 		}
 		spent += row.Targets[0].Samples[0].PerMsg
 	}
-	require.Positive(t, spent, "processor time of this process")
+	_, err = os.Stat("/proc/self/stat")
+	require.Equal(t, err == nil, spent > 0, "the CPU time is known if /proc exists")
 	require.Regexp(t, `(?m)^consume-4 +1024 +b .* x \d`, r.Text())
 
 	b, err := json.Marshal(r)
