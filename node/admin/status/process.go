@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"runtime"
+	"runtime/metrics"
 	"sync"
 	"time"
 
@@ -59,6 +60,9 @@ func readProcessStats(dir string) adminapi.Process {
 			p.RSSBytes = uint64(stat.ResidentMemory())
 		}
 	}
+	if p.RSSBytes == 0 {
+		p.RSSBytes = runtimeMemory()
+	}
 	var ru unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &ru) == nil {
 		p.CPUSeconds = time.Duration(ru.Utime.Nano() + ru.Stime.Nano()).Seconds()
@@ -69,4 +73,14 @@ func readProcessStats(dir string) adminapi.Process {
 		p.DiskTotal = fs.Blocks * uint64(fs.Bsize)
 	}
 	return p
+}
+
+// runtimeMemory returns the bytes that the Go runtime holds. It approximates the resident memory.
+func runtimeMemory() uint64 {
+	samples := []metrics.Sample{
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+	}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64() - samples[1].Value.Uint64()
 }
