@@ -1,5 +1,21 @@
 package vfs
 
+import (
+	"errors"
+	"syscall"
+)
+
+// Free returns the free bytes that statfs(2) reports. It ignores quotas.
+func (OS) Free(dir string) (int64, bool) {
+	var st syscall.Statfs_t
+	for {
+		err := syscall.Statfs(dir, &st)
+		if !errors.Is(err, syscall.EINTR) {
+			return int64(st.Bavail) * int64(st.Bsize), err == nil
+		}
+	}
+}
+
 // Free returns the free bytes of the file system that contains dir. The second result is false if
 // fsys cannot report free space.
 func Free(fsys FS, dir string) (int64, bool) {

@@ -24,6 +24,12 @@ func TestFileSystems(t *testing.T) {
 	}
 }
 
+func TestFreeSpaceIsKnown(t *testing.T) {
+	free, known := vfs.Free(vfs.TemporaryOS{}, t.TempDir())
+	require.True(t, known)
+	require.Positive(t, free)
+}
+
 func TestCrashKeepsSyncedData(t *testing.T) {
 	old, changed := strings.Repeat("o", 4*vfstest.SectorSize), strings.Repeat("n", 4*vfstest.SectorSize)
 	sectors, names, sizes := map[string]bool{}, map[string]bool{}, map[int]bool{}
