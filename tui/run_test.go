@@ -14,6 +14,7 @@ import (
 	"github.com/charmbracelet/x/term"
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"baton/tui/data"
 	"baton/tui/style"
@@ -135,6 +136,7 @@ func TestRunRestoresTerminal(t *testing.T) {
 			}
 			after, err := term.GetState(tm.tty.Fd())
 			require.NoError(t, err)
+			after.Lflag &^= unix.PENDIN // macOS sets this status bit when canonical mode returns
 			require.Equal(t, before, after, "the terminal's modes are back")
 			if !src.panics { // the panic may precede the switch to the alternate screen
 				require.Eventually(t, func() bool { return tm.received("\x1b[?1049l") && tm.received("\x1b[?25h") }, waitLimit, time.Millisecond, "screen and cursor are back")

@@ -29,12 +29,14 @@ const (
 
 // Find looks for Java in JAVA_HOME and then on PATH, and for the jars of the Debian packages. It
 // reports all missing parts in one [ErrNotInstalled].
-func Find() (Installation, error) { return findInstallation(jarDir, os.Getenv("JAVA_HOME")) }
-
-func findInstallation(jars, javaHome string) (Installation, error) {
+func Find() (Installation, error) {
 	if runtime.GOOS != "linux" {
 		return Installation{}, fmt.Errorf("%w on %s, because its processes could outlive Baton; use the embedded server or external servers", ErrNotInstalled, runtime.GOOS)
 	}
+	return findInstallation(jarDir, os.Getenv("JAVA_HOME"))
+}
+
+func findInstallation(jars, javaHome string) (Installation, error) {
 	var in Installation
 	var missing []string
 	for _, jar := range []string{zookeeperJar, loggingJar} {

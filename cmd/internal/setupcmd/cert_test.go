@@ -12,6 +12,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
 )
 
 // runCommand runs a command with the arguments in line, and returns its output.
@@ -98,9 +99,7 @@ func TestCertificateNames(t *testing.T) {
 
 // A company CA contains no cluster name, so "cert issue" takes it from the existing certificates.
 func TestCompanyCA(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("openssl is not installed")
-	}
+	certstest.SkipWithout(t, "openssl")
 	enterTempDir(t)
 	const request = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -addext basicConstraints=critical,CA:true "
 	out, err := exec.Command("sh", "-c", request+"-subj /CN=root -keyout root.key -out root.crt && "+

@@ -3,7 +3,10 @@ package ensembletest
 
 import (
 	"context"
+	"fmt"
 	"os"
+	"os/exec"
+	"sync"
 	"testing"
 	"time"
 
@@ -22,13 +25,27 @@ const startTimeout = 180 * time.Second
 // RequireInstalled skips the test if Java or ZooKeeper is not installed. See [RequireEnv].
 func RequireInstalled(t testing.TB) {
 	t.Helper()
-	if _, err := ensemble.Find(); err != nil {
+	err := checkInstallation()
+	if err != nil {
 		if os.Getenv(RequireEnv) == "1" {
 			t.Fatal(err)
 		}
 		t.Skip(err)
 	}
 }
+
+// checkInstallation also starts Java once, because an installed Java does not run without /proc.
+var checkInstallation = sync.OnceValue(func() error {
+	found, err := ensemble.Find()
+	if err != nil {
+		return err
+	}
+	out, err := exec.Command(found.Java, "-version").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%s does not run: %w: %s", found.Java, err, out)
+	}
+	return nil
+})
 
 // Standalone is like [Start] for a single server, and returns the client address of that server.
 func Standalone(t testing.TB) string {

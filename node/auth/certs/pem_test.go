@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
 )
 
 // TestUnusableFiles creates each kind of unusable file with the usual tools. It checks the reason in
@@ -59,9 +60,12 @@ func TestUnusableFiles(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			for _, tool := range []string{"openssl", "keytool", "ssh-keygen", "iconv"} {
-				if _, err := exec.LookPath(tool); err != nil && strings.Contains(c.damage, tool) {
-					t.Skip(tool, "is not installed")
+				if strings.Contains(c.damage, tool) {
+					certstest.SkipWithout(t, tool)
 				}
+			}
+			if c.convertible {
+				certstest.SkipWithout(t, "openssl") // most suggested commands use it
 			}
 			dir := filepath.Join(t.TempDir(), "with space")
 			require.NoError(t, os.Mkdir(dir, 0o700))
