@@ -23,3 +23,23 @@ jobs:
           fetch-depth: 0 # the upgrade test builds the last release tag
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
+
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26.x"
+      - run: go test ./...
+      - name: Check that the tests left no files in the home directory
+        run: |
+          for dir in .config/baton .local/state/baton "Library/Application Support/baton"; do
+            if [ -e "$HOME/$dir" ]; then
+              echo "The tests created $HOME/$dir."
+              exit 1
+            fi
+          done
+      - run: go run ./cmd/baton demo --headless --fault kill-leader@5s
+      - run: go run ./cmd/baton bench messages --for 200ms --rounds 1
