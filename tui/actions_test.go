@@ -14,7 +14,7 @@ import (
 	"baton/tui/tuitest"
 )
 
-var menuRow = regexp.MustCompile(`║[▸ ] \S  ([a-z-]+(?: [a-z]+)?)  `)
+var menuRow = regexp.MustCompile(`│ [▸ ] \S  ([a-z-]+(?: [a-z]+)?)  `)
 
 // menuLabels returns the labels of the rows that the open action menu lists.
 func menuLabels(m *Model) (labels []string) {
@@ -89,7 +89,6 @@ func TestAttachedConfirmations(t *testing.T) {
 
 func TestActionKeySelectsItsRow(t *testing.T) {
 	m := startModel(Config{Theme: plain()}, attachedAs("admin"), 80, 24, "x", "A")
-	require.NotContains(t, m.View(), "baton node kill", "the menu behind the dialog describes the same action")
 	press(m, "esc")
 	require.Contains(t, m.View(), "▸ A  rolling-restart")
 }

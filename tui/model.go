@@ -125,11 +125,21 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.filter = nil
 	}
 	m.ctx.Hints.Undo = m.menu.NextUndo()
-	m.ctx.H = bodyHeight(m.h) - len(m.router.renderRemedy(m.h))
+	m.fitBody()
 	if p, ok := m.cfg.Source.(presenter); ok {
 		p.presentReplay(m.playback.ReplayFrame())
 	}
 	return m, cmd
+}
+
+// fitBody gives the current screen the rows that the open dialog or the next action of a problem leaves.
+func (m *Model) fitBody() {
+	full := bodyHeight(m.h) - len(m.router.renderRemedy(m.h))
+	m.ctx.H = full
+	if box := m.ctx.Dialogs.View(); box != nil {
+		m.ctx.H = max(0, min(full, m.h-2-len(box)))
+	}
+	m.ctx.DialogRows = full - m.ctx.H
 }
 
 // broadcast delivers msg to every component and screen. Each one ignores unknown message types.
@@ -246,7 +256,7 @@ func (m *Model) requestQuit() tea.Cmd {
 }
 
 func (m *Model) confirmQuit(title, text string) tea.Cmd {
-	m.quitDialog = &dialog.Confirm{Title: title, Text: []string{text}, OnAccept: func() tea.Cmd { return tea.Quit }}
+	m.quitDialog = &dialog.Confirm{Question: dialog.Ask(title, text), Verb: "quit", OnAccept: func() tea.Cmd { return tea.Quit }}
 	return m.ctx.OpenDialog(m.quitDialog)
 }
 
@@ -275,22 +285,38 @@ func (m *Model) View() string {
 	return component.Finalize(m.ctx.Theme, m.renderLines(), m.w, m.h)
 }
 
-// renderLines draws the header, the current screen, the tab bar, the footer and the dialogs.
+// minRowsAboveDialog is the smallest height at which a screen is drawn above a dialog.
+const minRowsAboveDialog = 6
+
+// renderLines draws the header, the current screen, the tab bar and the footer. An open dialog replaces
+// the tab bar and the key hints.
 func (m *Model) renderLines() []string {
 	t := m.ctx.Theme
 	if m.ctx.Snap == nil {
 		return []string{" " + t.Paint(style.Strong, "baton") + "  " + m.cfg.Cluster, "",
-			"  " + t.Paint(style.Warn, t.Glyphs.Starting) + " connecting to the cluster" + t.Glyphs.Ellipsis + "  (press q to quit)"}
+			"  " + t.Paint(style.Accent, t.Glyphs.Starting) + " connecting to the cluster" + t.Glyphs.Ellipsis + "  (press q to quit)"}
 	}
+	box := m.ctx.Dialogs.View()
 	if m.w < minWidth || m.h < minHeight {
-		return m.ctx.Dialogs.Overlay([]string{summaryLine(m.ctx.Frame)}, m.w, m.h)
+		if box != nil {
+			return box
+		}
+		return []string{summaryLine(m.ctx.Frame)}
 	}
 	lines := make([]string, m.h)
-	lines[0], lines[m.h-1] = m.renderHeader(), m.renderFooter()
-	copy(lines[1:m.h-1], strings.Split(m.router.currentPage().View(), "\n"))
+	lines[0] = m.renderHeader()
+	if box == nil || m.ctx.H >= minRowsAboveDialog {
+		copy(lines[1:m.h-1], strings.Split(m.router.currentPage().View(), "\n"))
+	}
+	if box != nil {
+		lines[m.h-1] = m.footerNotice()
+		copy(lines[max(0, m.h-1-len(box)):], box)
+		return lines
+	}
+	lines[m.h-1] = m.renderFooter()
 	if m.h >= tabBarHeight {
 		copy(lines[1+m.ctx.H:], m.router.renderRemedy(m.h))
 		lines[m.h-2] = joinButtons(tabButtons(m.router))
 	}
-	return m.ctx.Dialogs.Overlay(lines, m.w, m.h)
+	return lines
 }

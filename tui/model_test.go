@@ -27,10 +27,10 @@ func TestKeyBindings(t *testing.T) {
 		quit        bool
 		see, not    string
 	}{
-		{name: "killing the leader needs confirmation", state: "healthy", keys: []string{"x", "k"}, see: "kill n1?"},
-		{name: "y confirms the kill", state: "healthy", keys: []string{"x", "k", "y"}, did: []string{"kill n1"}, see: "kill n1: done", not: "press a key to run"},
-		{name: "enter cancels the confirmation", state: "healthy", keys: []string{"x", "k", "enter"}, see: "press a key to run"},
-		{name: "esc cancels the confirmation", state: "healthy", keys: []string{"x", "k", "esc", "esc"}, not: "press a key to run"},
+		{name: "killing the leader needs confirmation", state: "healthy", keys: []string{"x", "k"}, see: "kill n1, the leader?"},
+		{name: "y confirms the kill", state: "healthy", keys: []string{"x", "k", "y"}, did: []string{"kill n1"}, see: "kill n1: done", not: "←→ target"},
+		{name: "enter cancels the confirmation", state: "healthy", keys: []string{"x", "k", "enter"}, see: "←→ target"},
+		{name: "esc cancels the confirmation", state: "healthy", keys: []string{"x", "k", "esc", "esc"}, not: "←→ target"},
 		{name: "killing a follower needs confirmation", state: "healthy", keys: []string{"x", "right", "k"}, see: "n1 remains leader"},
 		{name: "y confirms killing a follower", state: "healthy", keys: []string{"x", "right", "k", "y"}, did: []string{"kill n2"}, see: "U undo (start)"},
 		{name: "undo restarts the killed node", state: "failed-over", keys: []string{"x", "k", "y", "U"}, did: []string{"kill n2", "start n2"}},
@@ -38,8 +38,8 @@ func TestKeyBindings(t *testing.T) {
 			did: []string{"cut n1", "kill n2", "hold-consumers all", "normal-load all", "start n2", "heal n1"}, see: "nothing to undo"},
 		{name: "undo skips an action that was reversed by hand", state: "healthy", keys: []string{"x", "h", "x", "n", "y", "x", "u", "U"},
 			did: []string{"hold-consumers all", "cut n1", "heal n1", "normal-load all"}},
-		{name: "page down selects the next group of actions", state: "healthy", keys: []string{"x", ".", "pgdown", "pgdown"}, see: "fill-disk n1: expected result"},
-		{name: "the leader is the default target", state: "failed-over", keys: []string{"x"}, see: "kill n2: expected result"},
+		{name: "page down selects the next group of actions", state: "healthy", keys: []string{"x", ".", "pgdown", "pgdown"}, see: "chaos fill-disk n1"},
+		{name: "the leader is the default target", state: "failed-over", keys: []string{"x"}, see: "chaos kill n2"},
 		{name: "enter runs the selected action", state: "healthy", keys: []string{"x", "right", "down", "enter", "y"}, did: []string{"stop n2"}},
 		{name: "the palette opens a screen", state: "healthy", keys: []string{":", "r", "e", "p", "l", "enter"}, see: "log positions"},
 		{name: "the palette finds an action and its target", state: "healthy", keys: []string{":", "p", "a", "u", "s", "e", " ", "n", "3", "enter", "y"}, did: []string{"pause n3"}},
@@ -53,12 +53,12 @@ func TestKeyBindings(t *testing.T) {
 		{name: "a stopped node can be started", state: "failed-over", keys: []string{"left", "x", "s"}, did: []string{"start n1"}},
 		{name: "a paused node can be resumed", state: "paused", keys: []string{"right", "right", "x", "c"}, did: []string{"resume n3"}},
 		{name: "an unsupported action shows the reason", state: "healthy", no: "cut", keys: []string{"x", "n"}, see: "cut: not supported here"},
-		{name: "a blackout ignores the selected target", state: "healthy", keys: []string{"x", "right", "B"}, see: "blackout all?", not: "n2 is"},
+		{name: "a blackout ignores the selected target", state: "healthy", keys: []string{"x", "right", "B"}, see: "blackout?", not: "n2 is"},
 		{name: "undo reverses a blackout", state: "healthy", keys: []string{"x", "right", "B", "y", "U"}, did: []string{"blackout all", "start-all all"}, see: "start-all: done"},
 		{name: "the palette lists blackout without a target", state: "healthy", keys: []string{":", "b", "l", "a", "c", "k", "enter", "y"}, did: []string{"blackout all"}},
 		{name: "leadership transfer to a follower succeeds", state: "healthy", keys: []string{"x", "right", "T", "y"}, did: []string{"transfer n2"}},
 		{name: "leadership transfer to a lagging follower is refused", state: "catching-up", keys: []string{"right", "right", "x", "T"}, see: "n3 is not in sync"},
-		{name: "a read-only console does not open the action menu", state: "healthy", readOnly: true, keys: []string{"x", "k", "y", "x"}, see: "is read-only", not: "press a key to run"},
+		{name: "a read-only console does not open the action menu", state: "healthy", readOnly: true, keys: []string{"x", "k", "y", "x"}, see: "is read-only", not: "←→ target"},
 		{name: "overview keys never inject faults", state: "healthy", keys: []string{"k", "K", "t", "p", "R", "z", "T", "w", "o", "b", "n", "y"}},
 		{name: "an attached cluster requires the node name", state: "attached", attached: true, keys: []string{"x", "t", "y", "enter"}, see: "the name did not match"},
 		{name: "typing the node name confirms on an attached cluster", state: "attached", attached: true, keys: []string{"x", "t", "n", "1", "enter"}, did: []string{"stop n1"}},
@@ -89,7 +89,7 @@ func TestKeyBindings(t *testing.T) {
 		{name: "a common shortcut shows the equivalent key", state: "healthy", keys: []string{"ctrl+k"}, see: "press x, then k to kill"},
 		{name: "an unknown key points to the help", state: "healthy", keys: []string{"Y"}, see: "Y has no function here"},
 		{name: "i explains the focused pane", state: "healthy", keys: []string{"tab", "tab", "tab", "i"}, see: "has recorded the new epoch on disk"},
-		{name: "the help dialog forwards unhandled keys", state: "healthy", keys: []string{"?", "x"}, see: "press a key to run"},
+		{name: "the help dialog forwards unhandled keys", state: "healthy", keys: []string{"?", "x"}, see: "←→ target"},
 		{name: "the palette finds actions on the leader", state: "failed-over", keys: []string{":", "k", "i", "l", "l", " ", "l", "e", "a", "d", "e", "r", "enter", "y"}, did: []string{"kill n2"}},
 		{name: "question mark opens the help", state: "healthy", keys: []string{"?"}, see: "show or hide this help"},
 		{name: "question mark closes the help", state: "healthy", keys: []string{"?", "?"}, not: "show or hide this help"},
@@ -131,7 +131,7 @@ func TestConfirmRechecksPreconditions(t *testing.T) {
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})
 	deliver(t, m, pagetest.Key("y"))
 	require.Empty(t, src.did)
-	require.Contains(t, m.View(), "action unavailable: n1 is down")
+	require.Contains(t, m.View(), "was not run: n1 is down")
 }
 
 func TestFreezeKeepsDisplayedSnapshot(t *testing.T) {
@@ -189,7 +189,7 @@ func TestMultipleKeysInOneMessage(t *testing.T) {
 	require.Equal(t, []string{"stop n3"}, src.did)
 	bundle("xky", true)
 	require.Equal(t, []string{"stop n3"}, src.did, "a paste presses no keys")
-	require.NotContains(t, m.View(), "press a key to run")
+	require.NotContains(t, m.View(), "←→ target")
 	bundle("/pay", false)
 	require.Contains(t, m.View(), `filter "pay"`)
 	bundle("ments", true)

@@ -44,6 +44,9 @@ func requirePartsFit(t *testing.T, what string, m *Model) {
 		requireFits(t, what, m.renderLines(), m.w, m.h)
 		return
 	}
+	if m.ctx.Dialogs.Top() != nil && m.ctx.H < minRowsAboveDialog {
+		return
+	}
 	requireFits(t, "body of "+what, strings.Split(m.router.currentPage().View(), "\n"), m.ctx.W, m.ctx.H)
 	requireFits(t, "header and footer of "+what, []string{m.renderHeader(), m.renderFooter()}, m.w, 2)
 }
@@ -88,6 +91,7 @@ func TestSizes(t *testing.T) {
 					draw(keys, max(1, samples/2))
 					m.ctx.Dialogs.Clear()
 					m.filter = nil
+					m.fitBody()
 				}
 			})
 		})

@@ -41,7 +41,7 @@ func TestAttachReadOnlyAndWithActions(t *testing.T) {
 	acting.until("transfer leadership without")
 	acting.typed("t")
 	leader := leaderOf(t, cl) // the cursor starts on the leader's card
-	acting.until("attached cluster: type " + leader + " to confirm")
+	acting.until("type " + leader + " to confirm")
 	acting.typed("n9\r") // a wrong name cancels the action
 	acting.until("the name did not match")
 	require.Equal(t, 3, len(up(cl)), "nothing was stopped")

@@ -120,12 +120,12 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 		return s
 	}
 	for name, c := range map[string]struct{ before, says string }{
-		"isolated leader":             {"cut leader", `no leader can be elected: (n\d) is isolated`},
-		"isolated follower":           {"cut follower", `no leader can be elected: (n\d) is isolated`},
-		"wiped follower is a learner": {"throttle follower, wipe follower", `no leader can be elected: (n\d) has a new disk and cannot vote yet`},
+		"isolated leader":             {"cut leader", `No leader can be elected: (n\d) is isolated`},
+		"isolated follower":           {"cut follower", `No leader can be elected: (n\d) is isolated`},
+		"wiped follower is a learner": {"throttle follower, wipe follower", `No leader can be elected: (n\d) has a new disk and cannot vote yet`},
 		// This text appears once the demo's producers are sending. The forecast for an idle cluster
 		// would be outdated as soon as they start.
-		"healthy cluster": {"", `Forecast: the node with the longest log becomes leader`},
+		"healthy cluster": {"", `n\d or n\d takes over`},
 	} {
 		if t.Failed() {
 			return // the cluster still has the faults of the failed case
@@ -145,7 +145,7 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 			o := until(t, "forecast", "--dry-run kill leader", func(o outcome) bool { return o.code == 0 && regexp.MustCompile(c.says).MatchString(o.stdout) })
 			leader := regexp.MustCompile(`kill (n\d): not executed`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos("kill "+leader).code)
-			if !strings.Contains(o.stdout, "no leader can be elected") {
+			if !strings.Contains(o.stdout, "No leader can be elected") {
 				s := state(until(t, "a new leader is elected", "-o json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))
 				require.Contains(t, o.stdout, s.Leader)
 				require.Zero(t, chaos("start "+leader).code)

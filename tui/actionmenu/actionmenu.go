@@ -1,5 +1,5 @@
 // Package actionmenu implements the console's action menu, which injects faults and runs operator
-// actions. It shows a forecast for each action, asks for confirmation, and can undo actions.
+// actions. It asks for confirmation with a forecast, and can undo actions.
 package actionmenu
 
 import (
@@ -113,28 +113,72 @@ func (m *Menu) PaletteEntries() []dialog.Entry {
 }
 
 // faultBinding returns the key binding that injects a fault into the target. The binding asks for
-// confirmation if the fault has a warning.
+// confirmation if the fault is disruptive.
 func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
 	r := request{v.Name, v.EffectiveTarget(target)}
 	return keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Help: v.Help, Topic: v.Group.String(), Mutates: true, Disabled: m.disabledReason(v, target),
 		Run: func() tea.Cmd {
 			m.target = target
-			warning := v.Warning(m.ctx.Live, target)
-			if len(warning) == 0 {
+			if !v.Confirm {
 				return m.startAction(v, r.target)
 			}
-			title, subject := v.Name+" "+r.target, r.target
-			if v.Name == data.ActionRollingRestart {
-				title, subject = "restart all nodes", m.ctx.Live.Cluster
-			}
-			return m.ctx.Confirm(title, warning, subject, func() tea.Cmd {
-				// The cluster may have changed while the dialog was open.
-				if reason := m.disabledReason(v, target); reason != "" {
-					return m.ctx.Status.Error("action unavailable: " + reason)
-				}
-				return m.startAction(v, r.target)
-			})
+			return m.confirm(v, target)
 		}}
+}
+
+// confirm opens the confirmation of an action. Its forecast follows the live cluster. The action is refused
+// while it cannot run, and while the target has another role than the title says.
+func (m *Menu) confirm(v data.Verb, target string) tea.Cmd {
+	r := request{v.Name, v.EffectiveTarget(target)}
+	title := r.String() + roleSuffix(m.ctx.Live, r.target)
+	subject := r.target
+	if v.Name == data.ActionRollingRestart {
+		title = "restart all nodes"
+		subject = m.ctx.Live.Cluster
+	}
+	wasLeader := r.target == m.ctx.Live.Leader
+	refusal := func() string {
+		reason := m.disabledReason(v, target)
+		isLeader := r.target == m.ctx.Live.Leader
+		switch {
+		case reason != "" || isLeader == wasLeader:
+			return reason
+		case isLeader:
+			return target + " is now the leader"
+		}
+		return target + " is no longer the leader"
+	}
+	question := func() dialog.Question {
+		live := m.ctx.Live
+		return dialog.Question{
+			Title:   title,
+			Text:    v.Warning(live, target),
+			Severe:  v.StopsCluster(live, target),
+			Refusal: refusal(),
+		}
+	}
+	accept := func() tea.Cmd {
+		reason := refusal()
+		if reason != "" {
+			return m.ctx.Status.Error(r.String() + " was not run: " + reason)
+		}
+		return m.startAction(v, r.target)
+	}
+	return m.ctx.OpenConfirmation(&dialog.Confirm{Question: question, Verb: v.Name, OnAccept: accept}, subject)
+}
+
+// roleSuffix names the role of a node for the title of a confirmation. It returns "" for other targets.
+func roleSuffix(s *data.Snapshot, target string) string {
+	n := s.NodeByID(target)
+	switch {
+	case n == nil:
+		return ""
+	case target == s.Leader:
+		return ", the leader"
+	case n.State.Follows():
+		return ", a follower"
+	}
+	return ""
 }
 
 // disabledReason returns the reason why an action cannot run on the target now, or "" if it can.

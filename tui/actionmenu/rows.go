@@ -78,7 +78,7 @@ func (m *Menu) moreRow() row {
 	if !m.ctx.Launched {
 		help = "actions on queues and clients"
 	}
-	return row{Binding: keymap.Binding{Keys: []string{moreKey}, Label: "more actions", Help: help, Detail: "This lists the other actions. Their keys also work on this level.",
+	return row{Binding: keymap.Binding{Keys: []string{moreKey}, Label: "more actions", Help: help,
 		Run: func() tea.Cmd {
 			m.second, m.selected = !m.second, ""
 			return nil
@@ -114,7 +114,7 @@ func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 			rows = append(rows, row{Binding: keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Disabled: data.DemoOnly}})
 		}
 		if i := slices.IndexFunc(rows, func(r row) bool { return r.Key() == k }); i >= 0 {
-			m.selected = k // the menu stays visible behind a confirmation
+			m.selected = k // the menu returns to this row if the user cancels
 			return m.runRow(s, rows[i])
 		}
 	}

@@ -1,7 +1,6 @@
 package component
 
 import (
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -83,34 +82,6 @@ func sgrLength(s string) int {
 		}
 	}
 	return 0
-}
-
-// Overlay draws a box on top of the base lines, with its top left corner at (x, y). Rows that do
-// not fit are dropped. The surrounding text keeps its colors. A half-covered wide character becomes
-// a space.
-func Overlay(base, box []string, x, y, w int) []string {
-	out := slices.Clone(base)
-	for i, line := range box {
-		row := y + i
-		if row < 0 || row >= len(out) {
-			continue
-		}
-		left := Fill(ansi.Truncate(out[row], x, ""), x)
-		used := x + Width(line)
-		right := ""
-		if used < w {
-			under := out[row]
-			right = ansi.TruncateLeft(under, used, "")
-			if Width(under)-used < Width(right) { // the box covers half of a wide character
-				right = ansi.TruncateLeft(under, used+1, "")
-			}
-			if want := Width(under) - used; want > Width(right) {
-				right = spaces(want-Width(right)) + right
-			}
-		}
-		out[row] = left + line + right
-	}
-	return out
 }
 
 // Fill pads s with spaces to w cells. Unlike [Pad], it never truncates.

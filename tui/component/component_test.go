@@ -141,16 +141,6 @@ func TestBoxHasRequestedSize(t *testing.T) {
 	}
 }
 
-func TestOverlay(t *testing.T) {
-	base := []string{"日本語日本語", "abcdefghijkl", "x"}
-	got := component.Overlay(base, []string{"##", "##", "##", "##"}, 3, 0, 12)
-	require.Equal(t, []string{"日 ## 日本語", "abc##fghijkl", "x  ##"}, got)
-	for _, l := range got[:2] {
-		require.Equal(t, 12, component.Width(l))
-	}
-	require.Equal(t, "日本語日本語", base[0], "the base is not changed")
-}
-
 func TestTableKeepsTheNameColumn(t *testing.T) {
 	tb := component.Table{Columns: []component.Column{{Title: "NAME"}, {Title: "A", Width: 8, Right: true}, {Title: "B", Width: 8, Right: true}}, Rows: [][]string{{"queue", "1", "2"}}, Cursor: 0, Focus: true}
 	require.Equal(t, []string{"  NAME                A        B", "▸ queue               1        2"}, tb.Render(theme, 32, 5))

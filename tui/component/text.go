@@ -1,5 +1,5 @@
 // Package component provides the drawing primitives of the console: boxes, tables, bars,
-// sparklines, overlays and text layout. All are functions from data to lines and keep no state. All
+// sparklines and text layout. All are functions from data to lines and keep no state. All
 // widths are in terminal cells.
 package component
 

@@ -47,35 +47,33 @@ func TestDowntimeSurvivesLeaderChange(t *testing.T) {
 	require.Contains(t, s.Problems[0].Cause, "down for 40s")
 }
 
-func TestRisk(t *testing.T) {
-	cases := []struct {
+func TestWarning(t *testing.T) {
+	const fragile = "2 of 3 nodes remain. One more failure stops the cluster."
+	for _, c := range []struct {
 		state, action, target string
-		sentences             int
+		want                  []string
 	}{
-		{"healthy", data.ActionKill, "n1", 2},
-		{"healthy", data.ActionKill, "n2", 0},
-		{"healthy", "transfer", "n1", 0},
-		{"healthy", "start", "n1", 0},
-		{"healthy", data.ActionKill, "zookeeper", 1},
-		{"failed-over", data.ActionPause, "n3", 1},
-		{"failed-over", data.ActionKill, "n1", 0},
-		{"five-nodes", data.ActionKill, "n4", 0},
-		{"healthy", data.ActionKill, "nobody", 0},
+		{"healthy", "kill", "n1", []string{"n2 or n3 takes over. Producers wait about 100 ms.", fragile}},
+		{"healthy", "kill", "n2", []string{"n1 remains leader. Producers are not affected.", fragile}},
+		{"healthy", "transfer", "n1", []string{"n2 or n3 takes over. Producers wait tens of milliseconds."}},
+		{"healthy", "start", "n1", nil},
+		{"healthy", "kill", "zookeeper", []string{"Without ZooKeeper, the leader keeps serving, but failover is impossible."}},
+		{"failed-over", "kill", "n2", []string{
+			"No leader can be elected: n1 is down. Producers block, then get an error after the quorum timeout.",
+			"The quorum will be lost: 1 of 3 nodes remain, 2 required.",
+			"To recover, start n1 or start n2.",
+		}},
+	} {
+		v, _ := data.VerbByName(c.action)
+		require.Equal(t, c.want, v.Warning(tuitest.MustState(c.state), c.target), "%s: %s %s", c.state, c.action, c.target)
 	}
-	states := map[string]*data.Snapshot{}
-	for _, s := range tuitest.States() {
-		states[s.Name] = s.Snap
-	}
-	ensemble := *states["healthy"]
-	ensemble.Processes = slices.DeleteFunc(slices.Clone(ensemble.Processes), func(p data.Process) bool { return p.Kind == data.KindZooKeeper })
+	kill, _ := data.VerbByName(data.ActionKill)
+	ensemble := tuitest.MustState("healthy")
+	ensemble.Processes = slices.DeleteFunc(ensemble.Processes, func(p data.Process) bool { return p.Kind == data.KindZooKeeper })
 	for _, name := range []string{"zookeeper1", "zookeeper2", "zookeeper3"} {
 		ensemble.Processes = append(ensemble.Processes, data.Process{Name: name, Kind: data.KindZooKeeper, State: data.ProcessRunning})
 	}
-	require.Contains(t, ensemble.Risk(data.ActionKill, "zookeeper1")[0], "2 of 3 ZooKeeper servers remain", "the other two go on")
+	require.Contains(t, kill.Warning(ensemble, "zookeeper1")[0], "2 of 3 ZooKeeper servers remain", "the other two go on")
 	ensemble.Processes[len(ensemble.Processes)-1].State = data.ProcessExited
-	require.Len(t, ensemble.Risk(data.ActionKill, "zookeeper1"), 1, "the last one is no quorum")
-	for _, c := range cases {
-		got := states[c.state].Risk(c.action, c.target)
-		require.Len(t, got, c.sentences, "%s: %s %s: %q", c.state, c.action, c.target, got)
-	}
+	require.Contains(t, kill.Warning(ensemble, "zookeeper1")[0], "failover is impossible", "the last one is no quorum")
 }

@@ -27,19 +27,21 @@ type Forecast struct {
 	Unavailable                     bool // the cluster stays unavailable until an operator intervenes
 
 	startsWithID bool // Outcome starts with a node ID, which must not be capitalized
+	takeover     bool // one of the candidates replaces the leader
 }
 
 // Forecast predicts the result of applying an action to a target.
 func (s *Snapshot) Forecast(action, target string) Forecast {
 	f := Forecast{Remaining: s.VotersAfter(action, target), QuorumSize: s.Quorum.Size, Replicas: s.Quorum.Replicas, Stall: -1}
-	f.QuorumText = fmt.Sprintf("%d of %d nodes remain, %d required", f.Remaining, f.Replicas, f.QuorumSize)
 	effect := effectOf(action)
+	f.QuorumText = fmt.Sprintf("%d of %d nodes remain", f.Remaining, f.Replicas)
 	switch {
-	case !effect.TakesDown():
 	case f.Remaining < f.QuorumSize:
-		f.QuorumText += ". Producers block until a node returns"
+		f.QuorumText = fmt.Sprintf("The quorum will be lost: %s, %d required.", f.QuorumText, f.QuorumSize)
 	case f.Remaining == f.QuorumSize:
-		f.QuorumText += ". One more failure stops the cluster"
+		f.QuorumText += ". One more failure stops the cluster."
+	default:
+		f.QuorumText += fmt.Sprintf(", %d required.", f.QuorumSize)
 	}
 	if s.Tree.Foreign {
 		return f
@@ -47,6 +49,7 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 	if effect == fault.EffectTransfer && target != s.Leader {
 		f.Candidates = []string{target}
 		f.Outcome = target + " becomes leader as soon as it has caught up"
+		f.startsWithID = true
 		s.forecastStall(&f, action)
 		return f
 	}
@@ -57,13 +60,38 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 		f.StallText = "producers block, then get an error after the quorum timeout"
 	case f.Candidates[0] == s.Leader:
 		f.Outcome = s.Leader + " remains leader"
+		f.startsWithID = true
 		if effect.TakesDown() {
 			f.StallText = "producers are not affected"
 		}
 	default:
+		f.takeover = true
 		s.forecastStall(&f, action)
 	}
 	return f
+}
+
+// Summary returns the next leader and the wait for producers in at most two sentences. Unlike Outcome, it
+// omits the tie-break.
+func (f Forecast) Summary() string {
+	text := f.Outcome
+	switch {
+	case text == "":
+		return ""
+	case f.takeover:
+		names := slices.Sorted(slices.Values(f.Candidates))
+		last := len(names) - 1
+		text = names[last] + " takes over"
+		if last > 0 {
+			text = strings.Join(names[:last], ", ") + " or " + text
+		}
+	case !f.startsWithID:
+		text = capitalize(text)
+	}
+	if f.StallText == "" {
+		return text + "."
+	}
+	return text + ". " + capitalize(f.StallText) + "."
 }
 
 // CurrentForecast predicts which node will lead if no further action is taken.

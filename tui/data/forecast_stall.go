@@ -33,16 +33,16 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	if stalls := s.measuredStalls(action); len(stalls) > 0 {
 		f.Stall, f.Runs = failover.Median(stalls), len(stalls)
 		runs := textfmt.Count(f.Runs, "run")
-		f.StallText = fmt.Sprintf("producers typically wait %s (%s, range %s to %s)", textfmt.Duration(f.Stall), runs, textfmt.Duration(stalls[0]), textfmt.Duration(stalls[len(stalls)-1]))
+		f.StallText = fmt.Sprintf("producers typically wait %s (%s)", textfmt.Duration(f.Stall), runs)
 		return
 	}
 	switch effectOf(action) {
 	case fault.EffectUnresponsive:
-		f.StallText = "producers wait about one election timeout, until the followers detect that the leader is unresponsive"
+		f.StallText = "producers wait about one election timeout"
 	case fault.EffectTransfer, fault.EffectShutdown:
-		f.StallText = "producers wait tens of milliseconds, because a planned transfer needs no failure detection"
+		f.StallText = "producers wait tens of milliseconds"
 	default:
-		f.StallText = "producers wait about 100 ms, because followers detect closed connections immediately"
+		f.StallText = "producers wait about 100 ms"
 	}
 }
 

@@ -53,36 +53,8 @@ func (s *Snapshot) VotersAfter(action, target string) int {
 	return have
 }
 
-// Risk returns warnings about an action's effect on the leader, the quorum and failover. An empty
-// result means that clients are not affected.
-func (s *Snapshot) Risk(action, target string) []string {
-	if !effectOf(action).TakesDown() {
-		return nil
-	}
-	n := s.NodeByID(target)
-	if n == nil {
-		if p := s.ProcessByName(target); p != nil && p.Kind == KindZooKeeper && p.State == ProcessRunning {
-			return s.zooKeeperRisk(p)
-		}
-		return nil
-	}
-	var out []string
-	if n.State.Leads() {
-		out = append(out, fmt.Sprintf("%s is the LEADER and has %s.", n.ID, textfmt.Count(n.Status.Clients.Connections, "client connection")))
-	}
-	left, size := s.VotersAfter(action, target), s.Quorum.Size
-	switch {
-	case !n.State.Alive():
-	case left < size:
-		out = append(out, fmt.Sprintf("The quorum will be lost: %d of %d nodes remain, %d required.", left, s.Quorum.Replicas, size))
-	case len(out) > 0 && left == size:
-		out = append(out, fmt.Sprintf("%d of %d nodes remain. One more failure stops the cluster.", left, s.Quorum.Replicas))
-	}
-	return out
-}
-
-// zooKeeperRisk describes the effect of losing one ZooKeeper server.
-func (s *Snapshot) zooKeeperRisk(lost *Process) []string {
+// zooKeeperRisk describes the effect of losing the named ZooKeeper server.
+func (s *Snapshot) zooKeeperRisk(lost string) []string {
 	all, up := 0, 0
 	for i := range s.Processes {
 		p := &s.Processes[i]
@@ -90,7 +62,7 @@ func (s *Snapshot) zooKeeperRisk(lost *Process) []string {
 			continue
 		}
 		all++
-		if p != lost && p.State == ProcessRunning {
+		if p.Name != lost && p.State == ProcessRunning {
 			up++
 		}
 	}

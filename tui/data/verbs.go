@@ -7,6 +7,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/node/admin/adminapi"
+	"baton/node/textfmt"
 )
 
 // TargetAll is the target of actions that apply to the whole cluster.
@@ -155,12 +156,13 @@ func canTransfer(s *Snapshot, n *Node, target string) (bool, string) {
 	return false, target + " is not in sync"
 }
 
-// Warning returns the sentences to show before the user confirms the action: the risks, the
-// expected leader and the expected wait for producers. It returns nil if no confirmation is needed.
+// Warning returns the lines to show before the user confirms the action: the expected leader and the
+// wait for producers, the remaining quorum, and notes. It returns nil if no confirmation is needed.
 func (v Verb) Warning(s *Snapshot, target string) []string {
 	if !v.Confirm {
 		return nil
 	}
+	n := s.NodeByID(target)
 	switch {
 	case v.Name == ActionRollingRestart:
 		return []string{adminapi.RollingRestartNotice(s.Quorum.Replicas), v.Note}
@@ -168,31 +170,36 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 		return s.blackoutRisk()
 	case v.Scope == ScopeCluster:
 		return []string{v.Note}
+	case n == nil:
+		return s.zooKeeperRisk(target)
 	}
 	f := s.Forecast(v.Name, target)
-	out := s.Risk(v.Name, target)
-	if s.NodeByID(target) == nil {
-		return out
+	var out []string
+	if v.Effect != fault.EffectNone || f.Unavailable { // otherwise the note describes the effect
+		out = append(out, f.Summary())
 	}
-	if len(out) == 0 && v.Effect.TakesDown() {
-		out = append(out, f.QuorumText+".")
-	}
-	if f.Outcome != "" {
-		out = append(out, "Forecast: "+f.Outcome+".")
+	if v.Effect.TakesDown() {
+		out = append(out, f.QuorumText)
 	}
 	if f.Recovery != "" && v.remote == nil { // the note says how the node of an attached cluster returns
 		out = append(out, "To recover, "+f.Recovery+".")
 	}
-	if f.StallText != "" {
-		out = append(out, capitalize(f.StallText)+".")
+	if v.remote != nil && target == s.Leader {
+		out = append(out, target+" has "+textfmt.Count(n.Status.Clients.Connections, "client connection")+".")
 	}
-	if v.Note != "" {
-		out = append(out, v.Note)
-	}
+	out = append(out, v.Note)
 	if v.LosesUnsynced {
 		out = append(out, s.powerLossRisk(1))
 	}
-	return out
+	return slices.DeleteFunc(out, func(line string) bool { return line == "" })
+}
+
+// StopsCluster reports whether no node can serve clients after the action.
+func (v Verb) StopsCluster(s *Snapshot, target string) bool {
+	if v.Scope == ScopeCluster {
+		return v.Effect.TakesDown()
+	}
+	return s.NodeByID(target) != nil && s.Forecast(v.Name, target).Unavailable
 }
 
 func capitalize(s string) string {

@@ -1,21 +1,39 @@
 package dialog
 
 import (
+	"cmp"
+
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/tui/component"
 	"baton/tui/style"
 )
 
+// Question is the content of a confirmation.
+type Question struct {
+	Title  string   // the action, without a question mark
+	Text   []string // consequences of the action; each element starts a line
+	Severe bool     // the action makes the cluster unavailable
+	// Refusal says why the action can no longer run as the title describes it. If it is not empty, the
+	// dialog shows it instead of the text.
+	Refusal string
+}
+
+// Ask returns a value for [Confirm.Question] that never changes.
+func Ask(title string, text ...string) func() Question {
+	return func() Question { return Question{Title: title, Text: text} }
+}
+
 // Confirm asks for confirmation before a destructive action.
 type Confirm struct {
-	Title string
-	Text  []string // consequences of the action, one sentence per element
+	// Question is called for every frame, so that the dialog follows the cluster.
+	Question func() Question
+	Verb     string // label of the key that confirms; the default is "confirm"
 	// Word is the text that the user must type to confirm. If it is empty, the y key confirms and any
 	// other key cancels.
 	Word       string
-	FullName   string // the name from which Word was shortened; typing it also confirms
-	OnAccept   func() tea.Cmd
+	FullName   string         // the name from which Word was shortened; typing it also confirms
+	OnAccept   func() tea.Cmd // must check a refusal itself
 	OnMismatch func() tea.Cmd // called if the input differs from Word; required if Word is set
 
 	input *Input
@@ -56,23 +74,32 @@ func (c *Confirm) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 
 // View implements [Dialog].
 func (c *Confirm) View(a Area) []string {
-	t, w := a.Theme, min(70, a.W)
-	lines := []string{""}
-	for _, s := range c.Text {
-		bullet := "  " + t.Glyphs.Dot + " "
-		if len(c.Text) == 1 {
-			bullet = "    "
-		}
-		lines = append(lines, component.WrapHanging(bullet, s, w-4)...)
+	t := a.Theme
+	q := c.Question()
+	key := "y"
+	var input []string
+	if c.Word != "" {
+		key = "enter"
+		input = []string{"", "type " + t.Paint(style.Strong, c.Word) + " to confirm > " + c.wordInput().View(t)}
 	}
-	lines = append(lines, "")
-	if c.Word == "" {
-		lines = append(lines, "  "+t.Paint(style.Bad, "y")+" yes    "+t.Paint(style.Strong, "N")+" no (any other key)")
-	} else {
-		lines = append(lines, "  attached cluster: type "+t.Paint(style.Strong, c.Word)+" to confirm", "  > "+c.wordInput().View(t),
-			"  "+t.Paint(style.Bad, "enter")+" confirm    "+t.Paint(style.Strong, "esc")+" cancel")
+	keys := key + " " + cmp.Or(c.Verb, "confirm") + "  esc cancel"
+	text := q.Text
+	role := style.Text
+	switch {
+	case q.Refusal != "":
+		text = []string{"The action is no longer possible: " + q.Refusal + "."}
+		role = style.Warn
+		keys = "esc cancel"
+		input = nil
+	case q.Severe:
+		role = style.Warn
 	}
-	lines = append(lines, "")
-	box := component.Box{Title: t.Paint(style.Bad, component.CutMiddle(c.Title, max(8, w-10), t.Glyphs.Ellipsis)+"?"), Focus: true}
-	return box.Render(t, lines, w, min(len(lines)+2, a.H))
+	var lines []string
+	for _, s := range text {
+		lines = append(lines, component.Paragraph(t, role, "", s, a.Inner())...)
+	}
+	lines = lines[:max(0, min(len(lines), a.H-2-len(input)))]
+	box := a.Box(component.CutMiddle(q.Title, max(8, a.W-10), t.Glyphs.Ellipsis)+"?", "")
+	box.Footer = t.Paint(style.Strong, keys)
+	return a.Render(box, append(lines, input...))
 }

@@ -15,11 +15,36 @@ type Area struct {
 	W, H  int
 }
 
-// Dialog is a modal box drawn over the screen. While it is on top of the stack, it receives all keys.
+// compactRows is the number of rows below the diagram in a terminal of 24 rows.
+const compactRows = 12
+
+// LowerRows returns the height up to which a dialog leaves the diagram visible. It is at most a.H.
+func (a Area) LowerRows() int { return min(a.H, max(compactRows, a.H/2)) }
+
+// Box returns the border of a dialog. The keys argument lists the dialog's keys.
+func (a Area) Box(title, keys string) component.Box {
+	return component.Box{
+		Title:  a.Theme.PaintAll(style.Strong, title),
+		Footer: a.Theme.PaintAll(style.Dim, keys),
+		Alarm:  style.Focus,
+		Pad:    true,
+	}
+}
+
+// Inner returns the width of a dialog's content.
+func (a Area) Inner() int { return component.Box{Pad: true}.Inner(a.W) }
+
+// Render draws a dialog across the full width. It omits the lines that do not fit.
+func (a Area) Render(box component.Box, lines []string) []string {
+	return box.Render(a.Theme, lines, a.W, min(len(lines)+2, a.H))
+}
+
+// Dialog is a modal box below the screen. Only the dialog on top of the stack is drawn, and it receives
+// all keys.
 type Dialog interface {
 	// HandleKey processes a key press. A dialog closes itself by calling s.Pop.
 	HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd
-	// View returns lines of equal width that fit into the given area.
+	// View returns at most a.H lines of a.W cells.
 	View(a Area) []string
 }
 
@@ -46,17 +71,12 @@ func (s *Stack) Top() Dialog {
 	return s.dialogs[len(s.dialogs)-1]
 }
 
-// Overlay draws the two topmost dialogs in the center of a screen of w by h cells.
-func (s *Stack) Overlay(lines []string, w, h int) []string {
-	for _, d := range s.dialogs[max(0, len(s.dialogs)-2):] {
-		for len(lines) < h {
-			lines = append(lines, "")
-		}
-		if box := d.View(s.Area); len(box) > 0 {
-			lines = component.Overlay(lines, box, (w-component.Width(box[0]))/2, max(0, (h-len(box))/2), w)
-		}
+// View draws the top dialog. It returns nil if no dialog is open.
+func (s *Stack) View() []string {
+	if s.Top() == nil {
+		return nil
 	}
-	return lines
+	return s.Top().View(s.Area)
 }
 
 // AcceptsText reports whether a dialog reads typed text instead of single keys. d may be nil.

@@ -61,11 +61,17 @@ func (e *Explain) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 
 // View implements [Dialog].
 func (e *Explain) View(a Area) []string {
-	t, w := a.Theme, min(76, a.W)
-	lines := slices.Concat([]string{""}, component.Paragraph(t, style.Text, "  ", e.Text, w-6), []string{""})
-	for _, term := range e.Terms {
-		lines = append(lines, component.WrapHanging("  "+t.Paint(style.Focus, component.Pad(term, 13)), glossary[term], w-4)...)
+	t := a.Theme
+	w := min(maxTextWidth, a.Inner())
+	lines := component.Paragraph(t, style.Text, "", e.Text, w)
+	if len(e.Terms) > 0 {
+		lines = append(lines, "")
 	}
-	box := component.Box{Title: t.Paint(style.Strong, e.Title), Focus: true, Footer: t.Paint(style.Dim, "tab next pane  esc close")}
-	return box.Render(t, lines, w, min(len(lines)+2, a.H))
+	for _, term := range e.Terms {
+		lines = append(lines, component.WrapHanging(t.Paint(style.Strong, component.Pad(term, 13)), glossary[term], w)...)
+	}
+	return a.Render(a.Box(e.Title, "tab next pane  esc close"), lines)
 }
+
+// maxTextWidth limits the lines of an explanation, in cells, because longer lines are hard to read.
+const maxTextWidth = 110

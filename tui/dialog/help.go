@@ -44,11 +44,11 @@ const (
 
 // renderColumns arranges the help in as many columns as fit, and balances their heights.
 func (h *Help) renderColumns(a Area) []string {
-	n := max(1, min(maxColumns, (a.W-2)/minColumnWidth))
-	widths := component.Split(a.W-2, n)
+	n := max(1, min(maxColumns, a.Inner()/minColumnWidth))
+	widths := component.Split(a.Inner(), n)
 	var blocks [][]string
 	for _, t := range h.Topics {
-		blocks = append(blocks, topicLines(a.Theme, t, widths[0]-1))
+		blocks = append(blocks, topicLines(a.Theme, t, widths[0]-2))
 	}
 	blocks = append(blocks, legendLines(a.Theme))
 	for height := 1; ; height++ {
@@ -74,15 +74,15 @@ func packColumns(blocks [][]string, height, n int) [][]string {
 }
 
 func topicLines(t style.Theme, topic keymap.Topic, w int) []string {
-	out := []string{" " + t.Paint(style.Strong, topic.Name)}
+	out := []string{t.Paint(style.Strong, topic.Name)}
 	wide := 0
 	for _, l := range topic.Lines {
 		wide = max(wide, component.Width(l.Keys)+2)
 	}
 	for _, l := range topic.Lines {
-		out = append(out, component.WrapHanging("  "+t.Paint(style.Focus, component.Pad(l.Keys, wide)), l.Help, w)...)
+		out = append(out, component.WrapHanging(" "+t.Paint(style.Accent, component.Pad(l.Keys, wide)), l.Help, w)...)
 	}
-	return out
+	return append(out, "")
 }
 
 // legendLines returns the legend of the node state symbols.
@@ -92,21 +92,21 @@ func legendLines(t style.Theme) []string {
 		return t.Paint(r, glyph) + " " + component.Pad(word, 13)
 	}
 	return []string{
-		" " + t.Paint(style.Strong, "symbols"),
-		"  " + sign(style.Good, g.Leader, "leader") + sign(style.Text, g.Follower, "in sync"),
-		"  " + sign(style.Warn, g.CatchUp, "catching up") + sign(style.Accent, g.Elected, "elected"),
-		"  " + sign(style.Bad, g.Down, "down") + sign(style.Warn, g.Paused, "paused"),
-		"  " + sign(style.Warn, g.Unknown, "unreachable") + "204? stale value",
+		t.Paint(style.Strong, "symbols"),
+		" " + sign(style.Good, g.Leader, "leader") + sign(style.Text, g.Follower, "in sync"),
+		" " + sign(style.Warn, g.CatchUp, "catching up") + sign(style.Accent, g.Elected, "elected"),
+		" " + sign(style.Bad, g.Down, "down") + sign(style.Warn, g.Paused, "paused"),
+		" " + sign(style.Warn, g.Unknown, "unreachable") + "204? stale value",
 	}
 }
 
 // View implements [Dialog].
 func (h *Help) View(a Area) []string {
-	t, lines := a.Theme, h.renderColumns(a)
-	height := min(len(lines)+2, a.H)
-	box := component.Box{Title: t.Paint(style.Strong, "help"), Footer: t.Paint(style.Dim, "esc close"), Focus: true}
-	if len(lines) > height-2 {
-		box.Footer = t.Paint(style.Dim, "space scroll  esc close")
+	lines := h.renderColumns(a)
+	rows := min(len(lines), a.H-2)
+	keys := "esc close"
+	if rows < len(lines) {
+		keys = "space scroll  esc close"
 	}
-	return box.Render(t, component.Scrolled(&h.scroll, lines, height-2), a.W, height)
+	return a.Render(a.Box("help", keys), component.Scrolled(&h.scroll, lines, rows))
 }

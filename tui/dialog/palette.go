@@ -97,6 +97,9 @@ type Palette struct {
 	refused *Entry // disabled entry that the query names; nil if there is none, or if an entry is selected
 }
 
+// maxPaletteHeight limits the height of the palette, in rows.
+const maxPaletteHeight = 18
+
 // maxQueryLength limits the palette's search text, in characters.
 const maxQueryLength = 1000
 
@@ -167,18 +170,18 @@ func (p *Palette) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 
 // View implements [Dialog].
 func (p *Palette) View(a Area) []string {
-	t, w, h := a.Theme, min(78, a.W), min(18, a.H)
+	t, w, h := a.Theme, a.Inner(), min(maxPaletteHeight, a.LowerRows())
 	all := p.matches
-	lines := []string{" " + t.Paint(style.Focus, ":") + p.input.View(t), ""}
+	lines := []string{t.Paint(style.Focus, ":") + p.input.View(t), ""}
 	rows := h - 4
 	from := component.Scroll(p.cursor, rows, len(all))
 	for i := from; i < len(all) && i < from+rows; i++ {
 		e := all[i]
 		name := component.Pad(e.Name, 19) + " " + component.PadLeft(e.Key(), 6)
 		if e.Kind == ObjectEntry {
-			name = component.Fill(component.CutMiddle(e.Name, w-9-len(e.Help), t.Glyphs.Ellipsis), 26)
+			name = component.Fill(component.CutMiddle(e.Name, w-5-len(e.Help), t.Glyphs.Ellipsis), 26)
 		}
-		mark, text := "  ", component.Pad(name+"  "+e.Help, w-5)
+		mark, text := "  ", component.Pad(name+"  "+e.Help, w-2)
 		if i == p.cursor {
 			mark, text = t.Paint(style.Focus, t.Glyphs.Cursor+" "), t.Paint(style.Strong, text)
 		}
@@ -194,10 +197,9 @@ func (p *Palette) View(a Area) []string {
 	case p.cursor >= 0:
 		keys = "enter open  " + keys
 	case p.refused != nil:
-		lines[1] = t.Paint(style.Warn, component.Cut("  "+p.refused.Name+" is unavailable: "+p.refused.Disabled, w-2, t.Glyphs.Ellipsis))
+		lines[1] = t.Paint(style.Accent, component.Cut("  "+p.refused.Name+" is unavailable: "+p.refused.Disabled, w, t.Glyphs.Ellipsis))
 	case len(all) > 0:
-		lines[1] = t.Paint(style.Warn, "  no view has this name; press ↓ to select a related action")
+		lines[1] = t.Paint(style.Accent, "  no view has this name; press ↓ to select a related action")
 	}
-	box := component.Box{Title: t.Paint(style.Strong, "command"), Focus: true, Footer: t.Paint(style.Dim, keys)}
-	return box.Render(t, lines, w, h)
+	return a.Box("command", keys).Render(t, lines, a.W, h)
 }

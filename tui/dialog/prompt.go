@@ -30,8 +30,7 @@ func (p *Prompt) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 
 // View implements [Dialog].
 func (p *Prompt) View(a Area) []string {
-	t, w := a.Theme, min(70, a.W)
-	lines := append([]string{""}, component.Paragraph(t, style.Text, "  ", p.Text, w-6)...)
-	lines = append(lines, "", "  > "+p.Input.View(t), "", "  "+t.Paint(style.Strong, "enter")+" confirm    "+t.Paint(style.Strong, "esc")+" cancel")
-	return component.Box{Title: t.Paint(style.Strong, p.Title), Focus: true}.Render(t, lines, w, min(a.H, len(lines)+2))
+	lines := component.Paragraph(a.Theme, style.Text, "", p.Text, a.Inner())
+	lines = append(lines, "", "> "+p.Input.View(a.Theme))
+	return a.Render(a.Box(p.Title, "enter confirm  esc cancel"), lines)
 }

@@ -100,7 +100,7 @@ func TestControllerDryRunAppliesNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, a.Done)
 	require.Equal(t, "start", a.Undo)
-	require.Contains(t, strings.Join(a.Forecast, " "), "n1 is the LEADER")
+	require.Contains(t, strings.Join(a.Forecast, " "), "n2 or n3 takes over")
 	require.Empty(t, f.did)
 }
 

@@ -20,9 +20,12 @@ import (
 type Frame struct {
 	Snap  *data.Snapshot // displayed snapshot, which is older than the live one during playback
 	Theme style.Theme
-	W, H  int       // size of the screen's body in cells
-	Now   time.Time // current time for the failover stopwatch; never earlier than Snap.At
-	Hints Hints
+	W, H  int // size of the screen's body in cells
+	// DialogRows is the number of rows that an open dialog has taken from H. A screen adds it to H when it
+	// computes the height of the diagram, so that a dialog does not change the diagram.
+	DialogRows int
+	Now        time.Time // current time for the failover stopwatch; never earlier than Snap.At
+	Hints      Hints
 	// Replay explains the phases that the slow replay of a failover has reached, oldest first. It is
 	// empty outside a replay.
 	Replay []ReplayStep
@@ -117,20 +120,34 @@ func (c *Context) Async(timeout time.Duration, f func(context.Context) tea.Msg) 
 	}
 }
 
-// Confirm opens a confirmation dialog and calls accept if the user agrees. On an attached cluster,
-// the dialog names the cluster, and the user must type the name given in subject (or its last 16
-// characters). On a demo cluster, or if subject is empty, the user presses y.
+// Confirm opens a confirmation dialog with a fixed text, and calls accept if the user agrees. See
+// [Context.OpenConfirmation] for the subject.
 func (c *Context) Confirm(title string, text []string, subject string, accept func() tea.Cmd) tea.Cmd {
-	d := &dialog.Confirm{Title: title, Text: text, OnAccept: accept}
-	if name := []rune(subject); !c.Launched {
-		d.Text = append(slices.Clip(text), "The cluster is "+c.Live.Cluster+".")
-		d.Word, d.FullName = string(name[max(0, len(name)-16):]), subject
-		d.OnMismatch = func() tea.Cmd { return c.Status.Info("canceled: the name did not match") }
+	return c.OpenConfirmation(&dialog.Confirm{Question: dialog.Ask(title, text...), OnAccept: accept}, subject)
+}
+
+// OpenConfirmation opens d. On an attached cluster, the dialog names the cluster, and the user must type
+// the name given in subject (or its last 16 characters). On a demo cluster, or if subject is empty, the
+// user presses y.
+func (c *Context) OpenConfirmation(d *dialog.Confirm, subject string) tea.Cmd {
+	if c.Launched {
+		return c.OpenDialog(d)
 	}
+	question := d.Question
+	d.Question = func() dialog.Question {
+		q := question()
+		q.Text = append(slices.Clip(q.Text), "The cluster is "+c.Live.Cluster+".")
+		return q
+	}
+	name := []rune(subject)
+	d.Word = string(name[max(0, len(name)-16):])
+	d.FullName = subject
+	d.OnMismatch = func() tea.Cmd { return c.Status.Info("canceled: the name did not match") }
 	return c.OpenDialog(d)
 }
 
-// OpenDialog opens a dialog on top of the others. It always returns a nil command.
+// OpenDialog opens a dialog. The previous dialog returns when it closes. OpenDialog always returns a nil
+// command.
 func (c *Context) OpenDialog(d dialog.Dialog) tea.Cmd {
 	c.Dialogs.Push(d)
 	return nil

@@ -1,6 +1,8 @@
 package workshop
 
 import (
+	"fmt"
+
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/tui/component"
@@ -56,7 +58,7 @@ func (d *menu) View(a dialog.Area) []string {
 		}
 		lines, keys = []string{line, ""}, "tab target  "+keys
 	}
-	show := max(1, min(len(d.items), a.H-2-len(lines)))
+	show := max(1, min(len(d.items), a.LowerRows()-2-len(lines)))
 	from := component.Scroll(d.cursor.At, show, len(d.items))
 	for i, item := range d.items[from:min(len(d.items), from+show)] {
 		text := t.Paint(style.Strong, component.Pad(item.name, 17)) + item.help
@@ -65,6 +67,9 @@ func (d *menu) View(a dialog.Area) []string {
 		}
 		lines = append(lines, component.CursorMark(t, from+i == d.cursor.At)+text)
 	}
-	box := component.Box{Title: t.Paint(style.Strong, d.title), Footer: t.Paint(style.Dim, keys), Focus: true}
-	return box.Render(t, lines, min(76, a.W), len(lines)+2)
+	box := a.Box(d.title, keys)
+	if show < len(d.items) {
+		box.Right = t.Paint(style.Dim, fmt.Sprintf("%d of %d", d.cursor.At+1, len(d.items)))
+	}
+	return a.Render(box, lines)
 }

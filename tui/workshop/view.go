@@ -26,21 +26,24 @@ func (m *Model) View() string {
 			lines = append(lines, key)
 		}
 	}
-	table := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: m.dialogs.Top() == nil}
-	height := m.h - len(lines) - 1
+	box := m.dialogs.View()
+	lines = lines[:max(0, min(len(lines), m.h-len(box)-1))]
+	height := m.h - len(lines) - len(box) - 1
 	details := m.detailLines(seats[m.cursor.At])
 	details = details[:min(len(details), max(2, height/2))]
 	rows := component.Table{Columns: columns, Cursor: m.cursor.At, Focus: true}
 	for _, s := range seats {
 		rows.Rows = append(rows.Rows, m.seatCells(s))
 	}
+	table := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: box == nil}
 	shown := rows.Render(t, min(m.w-2, maxTableWidth), max(2, height-2-len(details)))
 	lines = append(lines, table.Render(t, append(shown, details...), m.w, height)...)
+	lines = append(lines, box...)
 	lines = append(lines, m.footerLine())
-	return component.Finalize(t, m.dialogs.Overlay(lines, m.w, m.h), m.w, m.h)
+	return component.Finalize(t, lines, m.w, m.h)
 }
 
-// footerLine returns the status message, or else the keys.
+// footerLine returns the status message, or else the keys. A dialog lists its own keys.
 func (m *Model) footerLine() (line string) {
 	t := m.cfg.Theme
 	if m.status.Text != "" {
@@ -49,6 +52,9 @@ func (m *Model) footerLine() (line string) {
 			role = style.Bad
 		}
 		return " " + t.Paint(role, component.Cut(m.status.Text, m.w-1, t.Glyphs.Ellipsis))
+	}
+	if m.dialogs.Top() != nil {
+		return ""
 	}
 	for _, b := range m.keyMap() {
 		line += " " + t.Paint(style.Strong, b.Key()) + " " + t.Paint(style.Dim, b.Label) + " "

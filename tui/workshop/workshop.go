@@ -63,8 +63,11 @@ type Model struct {
 func New(ctx context.Context, cfg Config) *Model {
 	m := &Model{ctx: ctx, cfg: cfg}
 	m.setSize(80, 24)
-	m.quitDialog = &dialog.Confirm{Title: "stop all clusters and quit", OnAccept: func() tea.Cmd { return tea.Quit },
-		Text: []string{"All participants are disconnected, and their clusters are deleted."}}
+	m.quitDialog = &dialog.Confirm{
+		Question: dialog.Ask("stop all clusters and quit", "All participants are disconnected, and their clusters are deleted."),
+		Verb:     "quit",
+		OnAccept: func() tea.Cmd { return tea.Quit },
+	}
 	return m
 }
 
@@ -171,9 +174,9 @@ func (m *Model) openDialog(d dialog.Dialog) tea.Cmd {
 }
 
 // confirm asks for confirmation. It then runs the action in the background and shows its result.
-func (m *Model) confirm(title string, text []string, action func(context.Context) (string, error)) tea.Cmd {
-	return m.openDialog(&dialog.Confirm{Title: title, Text: text, OnAccept: func() tea.Cmd {
-		return tea.Batch(m.status.Info(title+m.cfg.Theme.Glyphs.Ellipsis), func() tea.Msg {
+func (m *Model) confirm(question func() dialog.Question, action func(context.Context) (string, error)) tea.Cmd {
+	return m.openDialog(&dialog.Confirm{Question: question, OnAccept: func() tea.Cmd {
+		return tea.Batch(m.status.Info(question().Title+m.cfg.Theme.Glyphs.Ellipsis), func() tea.Msg {
 			ctx, cancel := context.WithTimeout(m.ctx, actionTimeout)
 			defer cancel()
 			text, err := action(ctx)
@@ -189,14 +192,14 @@ func (m *Model) addSeat() tea.Cmd {
 
 func (m *Model) confirmFree(s Seat) tea.Cmd {
 	text := []string{s.Login + " is disconnected, and the cluster is deleted with its messages.", "The next participant who logs in gets the seat."}
-	return m.confirm("free "+s.Title(), text, func(context.Context) (string, error) {
+	return m.confirm(dialog.Ask("free "+s.Title(), text...), func(context.Context) (string, error) {
 		return fmt.Sprintf("seat %d is free", s.Number), m.cfg.Room.FreeSeat(s)
 	})
 }
 
 func (m *Model) confirmReset(s Seat) tea.Cmd {
 	text := []string{"The cluster is deleted with its messages and its lesson progress.", s.Login + " keeps the seat and gets a new cluster."}
-	return m.confirm("reset "+s.Title(), text, func(context.Context) (string, error) {
+	return m.confirm(dialog.Ask("reset "+s.Title(), text...), func(context.Context) (string, error) {
 		return fmt.Sprintf("seat %d has a new cluster", s.Number), m.cfg.Room.ResetSeat(s)
 	})
 }
@@ -239,7 +242,8 @@ func (m *Model) openLessonMenu(seats []Seat) tea.Cmd {
 			return m.status.Error(e.Why)
 		}
 		text := []string{"Every cluster is restored to a healthy state, and lessons in progress end.", "Every participant's console shows the lesson: " + e.Title + "."}
-		return m.confirm("start the lesson "+e.Name+" on all seats", text, func(ctx context.Context) (string, error) { return m.cfg.Room.StartLesson(ctx, e.Name) })
+		question := dialog.Ask("start the lesson "+e.Name+" on all seats", text...)
+		return m.confirm(question, func(ctx context.Context) (string, error) { return m.cfg.Room.StartLesson(ctx, e.Name) })
 	}
 	return m.openDialog(d)
 }
@@ -255,8 +259,11 @@ func (m *Model) openFaultMenu() tea.Cmd {
 		if verbs[item].Scope == data.ScopeCluster || fault.Verb == data.ActionHeal { // heal without a target applies to all nodes
 			fault.Target = ""
 		}
-		return m.confirm(faultName(fault)+" on all seats", m.fitForecast(m.cfg.Room.Forecast(m.ctx, fault)),
-			func(ctx context.Context) (string, error) { return m.cfg.Room.InjectFault(ctx, fault) })
+		question := func() dialog.Question {
+			text := m.fitForecast(m.cfg.Room.Forecast(m.ctx, fault))
+			return dialog.Question{Title: faultName(fault) + " on all seats", Text: text}
+		}
+		return m.confirm(question, func(ctx context.Context) (string, error) { return m.cfg.Room.InjectFault(ctx, fault) })
 	}
 	return m.openDialog(d)
 }
@@ -267,7 +274,7 @@ func (m *Model) fitForecast(paragraphs []string) []string {
 	unlimited := m.dialogs.Area
 	unlimited.H++
 	text := paragraphs
-	for n := len(paragraphs) - 1; n > 0 && len((&dialog.Confirm{Text: text}).View(unlimited)) > m.dialogs.H; n-- {
+	for n := len(paragraphs) - 1; n > 0 && len((&dialog.Confirm{Question: dialog.Ask("", text...)}).View(unlimited)) > m.dialogs.H; n-- {
 		text = append(paragraphs[:n:n], "Enlarge the terminal to see "+textfmt.Count(len(paragraphs)-n, "more forecast")+".")
 	}
 	return text

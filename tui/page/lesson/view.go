@@ -36,8 +36,8 @@ func (p *Page) render(f page.Frame) []string {
 // wide. The diagram takes at most half of the screen, and is omitted if not even its smallest form fits.
 func (v view) renderDiagram(w int) []string {
 	text := slices.DeleteFunc(v.stepLines(component.Box{Pad: true}.Inner(w), 0), func(line string) bool { return line == "" })
-	free := v.H - len(text) - 2
-	h := diagram.Height(len(v.s.Nodes), min(free, v.H/2))
+	free := min(v.H, v.H+v.DialogRows-len(text)-2)
+	h := diagram.Height(len(v.s.Nodes), min(free, (v.H+v.DialogRows)/2))
 	if h > free {
 		return nil
 	}

@@ -43,13 +43,14 @@ type layout struct {
 func (p *Page) layoutOf(f page.Frame) layout {
 	var l layout
 	nodes := len(f.Snap.Nodes)
-	limit := min(f.H/2+1, f.H/4+3*nodes, f.H-minRestHeight)
+	full := f.H + f.DialogRows
+	limit := min(full/2+1, full/4+3*nodes, full-minRestHeight)
 	l.diagram.h = min(f.H, diagram.Height(nodes, limit))
 	gap := 0
 	if f.H >= airyHeight {
 		gap = 1
 	}
-	rest := f.H - l.diagram.h - 2*gap
+	rest := max(0, f.H-l.diagram.h-2*gap)
 	pane := p.currentPane(f)
 	switch {
 	case len(f.Replay) > 0 && rest < replayHeight+minQueuesHeight:

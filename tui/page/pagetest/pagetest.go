@@ -137,11 +137,14 @@ func (d *Driver) routeMessage(msg tea.Msg) tea.Cmd {
 	return ctx.Run(b)
 }
 
-// View returns the body of the screen with its open dialogs.
+// View returns the body of the screen with the open dialog in place of its last rows.
 func (d *Driver) View() string {
 	ctx := d.Context
 	ctx.Dialogs.Area = dialog.Area{Theme: ctx.Theme, W: ctx.W, H: ctx.H}
-	return component.Finalize(ctx.Theme, ctx.Dialogs.Overlay(strings.Split(d.page.View(), "\n"), ctx.W, ctx.H), ctx.W, ctx.H)
+	box := ctx.Dialogs.View()
+	lines := strings.Split(d.page.View(), "\n")
+	lines = append(lines[:min(len(lines), ctx.H-len(box))], box...)
+	return component.Finalize(ctx.Theme, lines, ctx.W, ctx.H)
 }
 
 // Golden compares the view with testdata/NAME-WIDTH.golden.

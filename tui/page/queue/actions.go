@@ -115,14 +115,21 @@ func (p *Page) confirmDelete() tea.Cmd {
 }
 
 func (p *Page) confirmPurge() tea.Cmd {
-	var text []string
-	if q := p.ctx.Live.QueueByName(p.name); q != nil {
-		text = []string{fmt.Sprintf("%s holds %s. The purge keeps %s.", q.Name, textfmt.Count(q.Depth, "message"), textfmt.Count(q.Pending, "unacknowledged message"))}
+	name := p.name
+	partial := p.showGroups || p.group != nil || p.search != ""
+	question := func() dialog.Question {
+		var text []string
+		if q := p.ctx.Live.QueueByName(name); q != nil {
+			text = append(text, fmt.Sprintf("%s holds %s. The purge keeps %s.",
+				q.Name, textfmt.Count(q.Depth, "message"), textfmt.Count(q.Pending, "unacknowledged message")))
+		}
+		if partial {
+			text = append(text, "The purge is not limited to the selected group or the search results.")
+		}
+		return dialog.Question{Title: "purge " + name, Text: append(text, "Purged messages are deleted permanently.")}
 	}
-	if p.showGroups || p.group != nil || p.search != "" {
-		text = append(text, "The purge is not limited to the selected group or the search results.")
-	}
-	return p.ctx.Confirm("purge "+p.name, append(text, "Purged messages are deleted permanently."), p.name, p.purgeAction("purged", nil))
+	d := &dialog.Confirm{Question: question, Verb: "purge", OnAccept: p.purgeAction("purged", nil)}
+	return p.ctx.OpenConfirmation(d, name)
 }
 
 // purgeAction returns an action that removes the given messages from the open queue. If refs is nil,

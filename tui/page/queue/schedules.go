@@ -57,7 +57,7 @@ func (d *schedulesDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 	k, ctx := key.String(), d.owner.ctx
 	switch move, isMove := page.ListKeys[k]; {
 	case isMove:
-		d.cursor.Move(move, len(d.page.Schedules), s.H-4)
+		d.cursor.Move(move, len(d.page.Schedules), s.LowerRows()-3)
 	case k == "r":
 		return d.loadSchedules()
 	case k != "d" && k != "D":
@@ -90,13 +90,13 @@ func (d *schedulesDialog) confirmRemove(which adminapi.ScheduleFilter, word, tit
 
 // View implements [dialog.Dialog].
 func (d *schedulesDialog) View(a dialog.Area) []string {
-	t, w, now := a.Theme, min(110, a.W), d.owner.ctx.Live.At
-	box := component.Box{Title: t.Paint(style.Strong, "scheduled messages"), Focus: true, Footer: t.Paint(style.Dim, d.owner.ctx.IfWritable("d delete  D delete all  ")+"r refresh  esc close")}
+	t, now := a.Theme, d.owner.ctx.Live.At
+	box := a.Box("scheduled messages", d.owner.ctx.IfWritable("d delete  D delete all  ")+"r refresh  esc close")
 	if d.queue != "" {
-		box.Title += t.Paint(style.Dim, " for ") + component.Cut(d.queue, w/2, t.Glyphs.Ellipsis)
+		box.Title += t.Paint(style.Dim, " for ") + component.Cut(d.queue, a.W/2, t.Glyphs.Ellipsis)
 	}
 	if d.err != nil || len(d.page.Schedules) == 0 {
-		return renderPlaceholder(a, box, w, d.loading, d.err, "no scheduled messages")
+		return renderPlaceholder(a, box, d.loading, d.err, "no scheduled messages")
 	}
 	box.Right = component.Grouped(uint64(len(d.page.Schedules)))
 	if d.page.Next != "" {
@@ -117,19 +117,17 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 		}
 		tb.Rows = append(tb.Rows, []string{next, x.Recurrence(), x.Destination, body})
 	}
-	h := min(a.H, len(tb.Rows)+3)
-	return box.Render(t, tb.Render(t, w-2, h-2), w, h)
+	return a.Render(box, tb.Render(t, a.Inner(), a.LowerRows()-2))
 }
 
 // renderPlaceholder draws a list dialog without rows: a loading notice, an error or a default text.
-func renderPlaceholder(a dialog.Area, box component.Box, w int, loading bool, err error, empty string) []string {
+func renderPlaceholder(a dialog.Area, box component.Box, loading bool, err error, empty string) []string {
 	t := a.Theme
-	lines := []string{"", t.Paint(style.Dim, "  "+empty), ""}
 	switch {
 	case loading:
-		lines[1] = "  loading" + t.Glyphs.Ellipsis
+		return a.Render(box, []string{"loading" + t.Glyphs.Ellipsis})
 	case err != nil:
-		lines = append(lines[:1], textfmt.Wrap(t.Glyphs.Down+" "+component.Clean(err.Error()), w-4)...)
+		return a.Render(box, textfmt.Wrap(t.Glyphs.Down+" "+component.Clean(err.Error()), a.Inner()))
 	}
-	return box.Render(t, lines, w, min(a.H, len(lines)+2))
+	return a.Render(box, []string{t.Paint(style.Dim, empty)})
 }

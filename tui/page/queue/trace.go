@@ -37,16 +37,11 @@ func (d *traceDialog) HandleKey(s *dialog.Stack, _ tea.KeyMsg) tea.Cmd {
 
 // View implements [dialog.Dialog].
 func (d *traceDialog) View(a dialog.Area) []string {
-	t, w := a.Theme, min(76, a.W)
-	lines := []string{" " + d.ID + t.Paint(style.Dim, "   log position "+component.Grouped(d.Position)), ""}
+	t := a.Theme
+	lines := []string{d.ID + t.Paint(style.Dim, "   log position "+component.Grouped(d.Position)), ""}
 	for _, s := range d.Steps {
-		at, role := s.FormatTime(), style.Accent
-		if s.At < 0 {
-			role = style.Warn
-		}
 		node := t.Paint(style.Strong, s.Node)
-		lines = append(lines, t.Paint(role, component.PadLeft(at, 12))+"  "+component.Pad(node, 5)+" "+s.What)
+		lines = append(lines, t.Paint(style.Accent, component.PadLeft(s.FormatTime(), 12))+"  "+component.Pad(node, 5)+" "+s.What)
 	}
-	box := component.Box{Title: t.Paint(style.Strong, "message trace"), Focus: true, Footer: t.Paint(style.Dim, "times use each node's clock; press any key to close")}
-	return box.Render(t, lines, w, min(a.H, len(lines)+2))
+	return a.Render(a.Box("message trace", "times use each node's clock; press any key to close"), lines)
 }

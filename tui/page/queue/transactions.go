@@ -13,7 +13,6 @@ import (
 	"baton/tui/component"
 	"baton/tui/dialog"
 	"baton/tui/page"
-	"baton/tui/style"
 )
 
 // transactionsDialog lists the prepared XA transactions, oldest first.
@@ -63,7 +62,7 @@ func (d *transactionsDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd 
 	k, ctx := key.String(), d.owner.ctx
 	switch move, isMove := page.ListKeys[k]; {
 	case isMove:
-		d.cursor.Move(move, len(d.list), s.H-4)
+		d.cursor.Move(move, len(d.list), s.LowerRows()-3)
 	case k == "r":
 		return d.loadTransactions(d.selectedID())
 	case k != "c" && k != "b" && k != "y":
@@ -96,19 +95,17 @@ func (d *transactionsDialog) confirmResolve(x adminapi.Transaction, commit bool)
 
 // View implements [dialog.Dialog].
 func (d *transactionsDialog) View(a dialog.Area) []string {
-	t, w, ctx := a.Theme, min(110, a.W), d.owner.ctx
-	box := component.Box{Title: t.Paint(style.Strong, "prepared transactions"), Focus: true,
-		Footer: t.Paint(style.Dim, ctx.IfWritable("c commit  b roll back  ")+"y copy ID  r refresh  esc close")}
+	t, ctx := a.Theme, d.owner.ctx
+	box := a.Box("prepared transactions", ctx.IfWritable("c commit  b roll back  ")+"y copy ID  r refresh  esc close")
 	if d.err != nil || len(d.list) == 0 {
-		return renderPlaceholder(a, box, w, d.loading, d.err, "no prepared transactions")
+		return renderPlaceholder(a, box, d.loading, d.err, "no prepared transactions")
 	}
 	tb := component.Table{Columns: []component.Column{{Title: "ID"}, {Title: "AGE", Width: 8, Right: true}, {Title: "SENDS", Width: 6, Right: true},
 		{Title: "ACKS", Width: 6, Right: true}, {Title: "USER", Width: 12}}, Cursor: d.cursor.At, Focus: true}
-	idWidth := tb.Widths(w - 2)[0]
+	idWidth := tb.Widths(a.Inner())[0]
 	for _, x := range d.list {
 		tb.Rows = append(tb.Rows, []string{component.CutMiddle(x.ID, idWidth, t.Glyphs.Ellipsis),
 			textfmt.Duration(max(0, ctx.Live.At.Sub(x.Prepared.Time()))), strconv.Itoa(x.Sends), strconv.Itoa(x.Acks), x.Login})
 	}
-	h := min(a.H, 12, len(tb.Rows)+3)
-	return box.Render(t, tb.Render(t, w-2, h-2), w, h)
+	return a.Render(box, tb.Render(t, a.Inner(), a.LowerRows()-2))
 }
