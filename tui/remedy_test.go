@@ -150,7 +150,7 @@ func TestEnterSelectsNoUnrelatedRow(t *testing.T) {
 	symptom := func(kind problem.Kind, name, origin string) *data.Snapshot {
 		return withSymptoms(adminapi.Symptom{Kind: string(kind), Name: name, Origin: origin})
 	}
-	selectedRow := regexp.MustCompile(`║▸ `)
+	selectedRow := regexp.MustCompile(`│▸ `)
 	for name, c := range map[string]struct {
 		snap   *data.Snapshot
 		action string // key of an action on the selected row

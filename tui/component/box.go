@@ -11,7 +11,7 @@ type Box struct {
 	Title  string // text in the top edge; may contain color sequences
 	Right  string // text at the right end of the top edge
 	Footer string // text at the right end of the bottom edge
-	Focus  bool   // draw a double border and a focus marker
+	Focus  bool   // draw the border in the accent color, with a focus marker
 	Pad    bool   // leave one blank column inside each side of the border
 	Alarm  style.Role
 }
@@ -32,7 +32,7 @@ func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 	}
 	edge, role := t.Glyphs.Border, style.Dim
 	if b.Focus {
-		edge, role = t.Glyphs.Heavy, style.Focus
+		role = style.Accent
 	}
 	if b.Alarm != style.Text {
 		role = b.Alarm

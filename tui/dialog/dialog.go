@@ -26,7 +26,7 @@ func (a Area) Box(title, keys string) component.Box {
 	return component.Box{
 		Title:  a.Theme.PaintAll(style.Strong, title),
 		Footer: a.Theme.PaintAll(style.Dim, keys),
-		Alarm:  style.Focus,
+		Alarm:  style.Accent,
 		Pad:    true,
 	}
 }

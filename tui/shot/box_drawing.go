@@ -8,7 +8,7 @@ import "fmt"
 func strokeCode(s string) string {
 	return map[string]string{
 		"─": "lr", "│": "ud", "╭": "crd", "╮": "cld", "╰": "cru", "╯": "clu", "├": "udr", "┤": "udl",
-		"═": "LR", "║": "UD", "╔": "RD", "╗": "LD", "╚": "RU", "╝": "LU",
+		"═": "LR",
 	}[s]
 }
 
@@ -51,20 +51,8 @@ func (d *drawing) strokePath(s string, x, y float64) string {
 			out += fmt.Sprintf("M%.2f %.2fV%.2f", mx, my, b)
 		}
 	}
-	switch s {
-	case "LR":
+	if s == "LR" {
 		return fmt.Sprintf("M%.2f %.2fH%.2fM%.2f %.2fH%.2f", x, my-g, r, x, my+g, r)
-	case "UD":
-		return fmt.Sprintf("M%.2f %.2fV%.2fM%.2f %.2fV%.2f", mx-g, y, b, mx+g, y, b)
-	case "RD", "LD", "RU", "LU":
-		ex, ey, sx, sy := r, b, -g, -g // sx and sy are the offsets of the outer corner
-		if s[0] == 'L' {
-			ex, sx = x, g
-		}
-		if s[1] == 'U' {
-			ey, sy = y, g
-		}
-		return fmt.Sprintf("M%.2f %.2fH%.2fV%.2fM%.2f %.2fH%.2fV%.2f", ex, my+sy, mx+sx, ey, ex, my-sy, mx-sx, ey)
 	}
 	return out
 }

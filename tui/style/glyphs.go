@@ -8,8 +8,7 @@ type Glyphs struct {
 	BarLeft, BarRight, Block, Falling, Rising                           string
 
 	Spark  []string // sparkline bars, from lowest to highest
-	Border Border   // border of an unfocused pane
-	Heavy  Border   // border of the focused pane
+	Border Border
 }
 
 // Border holds the four corners and the two edge characters of a frame.
@@ -23,7 +22,6 @@ func unicodeGlyphs() Glyphs {
 		BarLeft: "▕", BarRight: "▏", Block: "█", Falling: "▼", Rising: "▲",
 		Spark:  []string{"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"},
 		Border: Border{"╭", "╮", "╰", "╯", "─", "│"},
-		Heavy:  Border{"╔", "╗", "╚", "╝", "═", "║"},
 	}
 }
 
@@ -35,6 +33,5 @@ func asciiGlyphs() Glyphs {
 		BarLeft: "[", BarRight: "]", Block: "#", Falling: "-", Rising: "+",
 		Spark:  []string{"_", ".", ":", "-", "=", "+", "*", "#"},
 		Border: Border{"+", "+", "+", "+", "-", "|"},
-		Heavy:  Border{"#", "#", "#", "#", "=", "#"},
 	}
 }
