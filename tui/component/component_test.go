@@ -143,8 +143,8 @@ func TestBoxHasRequestedSize(t *testing.T) {
 
 func TestTableKeepsTheNameColumn(t *testing.T) {
 	tb := component.Table{Columns: []component.Column{{Title: "NAME"}, {Title: "A", Width: 8, Right: true}, {Title: "B", Width: 8, Right: true}}, Rows: [][]string{{"queue", "1", "2"}}, Cursor: 0, Focus: true}
-	require.Equal(t, []string{"  NAME                A        B", "▸ queue               1        2"}, tb.Render(theme, 32, 5))
-	require.Equal(t, "  NAME            A", tb.Render(theme, 19, 5)[0], "the last column goes first")
+	require.Equal(t, []string{"  NAME              A         B", "▸ queue             1         2"}, tb.Render(theme, 32, 5))
+	require.Equal(t, "  NAME             A", tb.Render(theme, 21, 5)[0], "the last column goes first")
 	for w := range 40 {
 		require.NotPanics(t, func() { tb.Render(theme, w, 3) })
 	}

@@ -10,6 +10,22 @@ type Column struct {
 	Right bool // align the cells to the right
 }
 
+// Horizontal spaces of a table, in cells.
+const (
+	cursorWidth = 2
+	columnGap   = 2
+	rightMargin = 1
+)
+
+// ColumnsWidth returns the cells that a table with columns of the given widths needs.
+func ColumnsWidth(widths ...int) int {
+	total := cursorWidth + rightMargin - columnGap
+	for _, w := range widths {
+		total += w + columnGap
+	}
+	return total
+}
+
 // Table draws rows below a header. It scrolls so that the selected row is visible.
 type Table struct {
 	Columns []Column
@@ -58,7 +74,7 @@ func (t Table) joinCells(cells []string, widths []int) string {
 			cell = cells[i]
 		}
 		if out != "" {
-			out += " "
+			out += spaces(columnGap)
 		}
 		if t.Columns[i].Right {
 			out += PadLeft(cell, w)
@@ -72,13 +88,13 @@ func (t Table) joinCells(cells []string, widths []int) string {
 // ColumnAt returns the index of the column at cell x in a table that is w cells wide, or -1 if
 // there is none.
 func (t Table) ColumnAt(w, x int) int {
-	from := 2
+	from := cursorWidth
 	for i, n := range t.Widths(w) {
 		if n > 0 && x >= from && x < from+n {
 			return i
 		}
 		if n > 0 {
-			from += n + 1
+			from += n + columnGap
 		}
 	}
 	return -1
@@ -99,10 +115,10 @@ func (t Table) Widths(w int) []int {
 		return out
 	}
 	for last := len(out) - 1; ; last-- {
-		rest := w - 2
+		rest := w - cursorWidth - rightMargin
 		for i, n := range out {
 			if n > 0 && i != elastic {
-				rest -= n + 1
+				rest -= n + columnGap
 			}
 		}
 		if rest >= 8 || last < 0 {
