@@ -62,7 +62,7 @@ const defaultReadOnlyReason = "this console is read-only; restart it with --allo
 func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 	cfg = cfg.withDefaults()
 	ctx := &page.Context{
-		Frame: page.Frame{Theme: cfg.Theme, Hints: page.Hints{Filter: filterKey, Sort: sortKey}},
+		Frame: page.Frame{Theme: cfg.Theme},
 		Base:  base, Queues: cfg.Queues, Lessons: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
 		CommandFlags: cmp.Or(cfg.CLI.DemoFlags, cfg.CLI.Flags),
 	}

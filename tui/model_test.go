@@ -73,17 +73,17 @@ func TestKeyBindings(t *testing.T) {
 		{name: "filter input does not run bindings", state: "healthy", keys: []string{"/", "q", "x"}, see: "no matching queues", not: "Quitting stops"},
 		{name: "esc restores the previous filter", state: "healthy", keys: []string{"/", "p", "a", "y", "esc"}, see: "orders"},
 		{name: "esc clears an applied filter", state: "healthy", keys: []string{"/", "p", "a", "y", "enter", "esc"}, see: "orders"},
-		{name: "sort by the next column", state: "healthy", keys: []string{"s"}, see: "sorted by in, highest first"},
-		{name: "reverse the sort order", state: "healthy", keys: []string{"S"}, see: "sorted by depth, lowest first"},
+		{name: "sort by the next column", state: "healthy", keys: []string{"s"}, see: "sorted by name, a first"},
+		{name: "reverse the sort order", state: "healthy", keys: []string{"S"}, see: "sorted by status, healthy first"},
 		{name: "enter opens the node details", state: "healthy", keys: []string{"right", "enter"}, see: "sealed 7; leader n1"},
 		{name: "esc returns from the node details", state: "healthy", keys: []string{"right", "enter", "esc"}, see: "latest writes"},
 		{name: "l opens the logs", state: "two-failovers", keys: []string{"l"}, see: "source n2", not: "sealed 8; leader"},
 		{name: "enter opens the election screen", state: "healthy", keys: []string{"tab", "tab", "tab", "enter"}, see: "why is n1 the leader?"},
 		{name: "down selects the next node", state: "healthy", keys: []string{"down"}, see: "▸○ n2"},
-		{name: "down continues in the queues", state: "healthy", keys: []string{"down", "down", "down"}, see: "▸ audit.events"},
+		{name: "down continues in the queues", state: "healthy", keys: []string{"down", "down", "down"}, see: "▸ DLQ"},
 		{name: "up returns to the nodes", state: "healthy", keys: []string{"down", "down", "down", "up"}, see: "▸○ n3"},
-		{name: "key 6 opens the queue list", state: "healthy", keys: []string{"6"}, see: "UNACKED STATUS", not: "zookeeper"},
-		{name: "n goes to the next match", state: "healthy", keys: []string{"/", "m", "enter", "n"}, see: "▸ mail.out"},
+		{name: "key 6 opens the queue list", state: "healthy", keys: []string{"6"}, see: "UNACKED  ", not: "zookeeper"},
+		{name: "n goes to the next match", state: "healthy", keys: []string{"/", "m", "enter", "n"}, see: "▸ payments"},
 		{name: "n shows the newest log match in context", state: "two-failovers", keys: []string{"4", "/", "e", "l", "e", "c", "t", "e", "d", "enter", "n"}, see: "in sync with leader"},
 		{name: "n without a search shows a hint", state: "healthy", keys: []string{"n"}, see: "press / to search first"},
 		{name: "a common shortcut shows the equivalent key", state: "healthy", keys: []string{"ctrl+k"}, see: "press x, then k to kill"},
@@ -204,10 +204,12 @@ func TestMouse(t *testing.T) {
 	click(30, 7)
 	require.Contains(t, m.View(), "▸○ n3")
 	click(20, 18)
-	require.Contains(t, m.View(), "▸ orders")
+	require.Contains(t, m.View(), "▸ audit.events")
 	m.Update(tea.MouseMsg{Button: tea.MouseButtonWheelDown, Action: tea.MouseActionPress})
-	require.Contains(t, m.View(), "▸ payments")
-	click(27, 16)
+	require.Contains(t, m.View(), "▸ mail.out")
+	click(30, 16)
+	require.Contains(t, m.View(), "DEPTH▼", "a click on a heading sorts by its column")
+	click(30, 16)
 	require.Contains(t, m.View(), "DEPTH▲", "a click on a heading turns the order round")
 	click(30, 7)
 	require.NotContains(t, m.View(), "source n3")
@@ -224,10 +226,10 @@ func TestMouse(t *testing.T) {
 }
 
 func TestCursorStaysOnItsQueue(t *testing.T) {
-	m := startModel(Config{Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "shift+tab", "down")
+	m := startModel(Config{Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "shift+tab", "down", "down", "down")
 	require.Contains(t, m.View(), "▸ orders")
 	moved := tuitest.Healthy()
-	moved.Queues[4].Depth = 5_000_000 // payments becomes the deepest queue
+	moved.Queues[4].Paused = true // payments moves to the first row
 	moved.Derive()
 	m.Update(snapshotMsg{moved, time.Time{}})
 	require.Contains(t, m.View(), "▸ orders")

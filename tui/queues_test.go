@@ -19,7 +19,7 @@ func TestQueueScreen(t *testing.T) {
 	open := func(queues *pagetest.Queues, cfg Config) *Model {
 		cfg.Queues, cfg.Theme, cfg.Launched = queues, plain(), true
 		m := startModel(cfg, tuitest.MustState("healthy"), 80, 24)
-		settle(t, m, "shift+tab", "down", "enter")
+		settle(t, m, "shift+tab", "down", "down", "down", "enter")
 		return m
 	}
 	t.Run("browsing shows messages and loads the next page", func(t *testing.T) {
@@ -85,7 +85,7 @@ func TestQueueScreen(t *testing.T) {
 		require.Contains(t, m.View(), "needs a token")
 	})
 	t.Run("queue keys are disabled without queue access", func(t *testing.T) {
-		m := startModel(Config{Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24, "shift+tab", "down", "enter")
+		m := startModel(Config{Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24, "shift+tab", "down", "down", "down", "enter")
 		require.Contains(t, m.View(), "this console cannot browse messages")
 	})
 }
@@ -98,7 +98,7 @@ func mutatingCalls(queues *pagetest.Queues) []string {
 func TestMarkedMessageActions(t *testing.T) {
 	queues, dir := &pagetest.Queues{}, t.TempDir()
 	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true, ExportDir: dir}, tuitest.MustState("healthy"), 140, 40)
-	settle(t, m, "shift+tab", "down", "enter", " ", "down", " ")
+	settle(t, m, "shift+tab", "down", "down", "down", "enter", " ", "down", " ")
 	require.Contains(t, m.View(), "2 marked")
 	settle(t, m, "w")
 	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
@@ -123,7 +123,7 @@ func TestDisconnectClient(t *testing.T) {
 	require.Contains(t, m.View(), "invalid duration")
 	require.Equal(t, []string{"disconnect 7 for 5m0s"}, mutatingCalls(queues))
 	m = startModel(Config{Queues: queues, Theme: plain(), ReadOnly: true}, tuitest.MustState("healthy"), 80, 24)
-	settle(t, m, "shift+tab", "down", "enter", "C")
+	settle(t, m, "shift+tab", "down", "down", "down", "enter", "C")
 	require.Equal(t, "clients orders", queues.Calls[len(queues.Calls)-1])
 	settle(t, m, "d")
 	require.Contains(t, m.View(), "is read-only")

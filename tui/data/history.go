@@ -119,6 +119,14 @@ type queueHistory struct {
 	samples []queueSample
 	trend   series
 	seen    time.Time
+
+	in, out, depth Steady
+	shown          queueContent // content at the time of the depth that is shown
+}
+
+type queueContent struct {
+	depth, bytes uint64
+	pending      int
 }
 
 type queueSample struct {
@@ -198,5 +206,14 @@ func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) 
 		row.InRate = float64(last.enqueued-first.enqueued) / dt
 		row.OutRate = float64(last.consumed-first.consumed) / dt
 	}
+	row.InRate = p.in.Rate(at, row.InRate)
+	row.OutRate = p.out.Rate(at, row.OutRate)
+	depth := p.depth.Backlog(at, q.Depth, row.OutRate, q.OldestMS)
+	if depth != p.shown.depth || !row.InTransit() {
+		p.shown = queueContent{depth: q.Depth, bytes: q.Bytes, pending: q.Pending}
+	}
+	row.Depth = p.shown.depth
+	row.Pending = p.shown.pending
+	row.Bytes = p.shown.bytes
 	return row
 }

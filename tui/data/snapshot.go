@@ -137,6 +137,10 @@ type QueueRow struct {
 	Trend   []float64 // queue depth, one value per second, newest last
 }
 
+// InTransit reports whether the queue holds only messages that are passing through. Depth, Pending and Bytes
+// are then a recent measurement, and not always the last one. See [Steady].
+func (q *QueueRow) InTransit() bool { return q.Consumers > 0 && InTransit(q.OutRate, q.OldestMS) }
+
 // Label returns the queue's name for display. The name in a snapshot is already escaped.
 func (q *QueueRow) Label() string { return escape.Text(q.Name) }
 

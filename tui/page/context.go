@@ -42,8 +42,8 @@ func (f Frame) Small() bool { return f.W < 70 || f.H < 16 }
 
 // Hints holds the key names that screens show for global actions. "" means an unavailable action.
 type Hints struct {
-	Filter, Sort, ActionMenu, Replay string
-	Undo                             string // what the undo key would do, such as "start n1"
+	ActionMenu, Replay string
+	Undo               string // what the undo key would do, such as "start n1"
 }
 
 // Context holds the state and services that the root model shares with all screens. The root model

@@ -63,7 +63,7 @@ func (m *Model) footerLine() (line string) {
 }
 
 // columns are the columns of the seat table. A narrow terminal omits the last ones. At 80 cells, the
-// table ends with FAILOVERS.
+// table ends with LOST.
 var columns = []component.Column{{Title: "#", Width: 2}, {Title: "LOGIN"}, {Title: "HEALTH", Width: 9}, {Title: "LESSON", Width: 17},
 	{Title: "ANSWERS", Width: 11}, {Title: "SCORE", Width: 5}, {Title: "LOST", Width: 4}, {Title: "FAILOVERS", Width: 9},
 	{Title: "LAST", Width: 8}, {Title: "LEADER", Width: 6}, {Title: "EPOCH", Width: 5}, {Title: "PORTS", Width: 5}}

@@ -234,7 +234,7 @@ func TestTableShowsAnswersAndScores(t *testing.T) {
 		Earlier: []lesson.View{{Steps: []lesson.StepView{question(0, 0)}}}}
 	*seats[1].Snapshot.Lesson = lesson.View{Name: "on-call", Step: 2, Steps: []lesson.StepView{{Repair: true, Ready: true}, question(1, 1)}, WrongActions: []string{"restart n2", "heal n3"}}
 	frame := f.press()
-	require.Regexp(t, `ann +degraded +fencing 4/5 +b✓ a✗ a \? +2/3 +0 +2 `, frame)
+	require.Regexp(t, `ann +degraded +fencing 4/5 +b✓ a✗ a \? +2/3 +0 `, frame)
 	require.Regexp(t, `bob +degraded +on-call ✗ +fix\+2✗ b✓ +1/2 `, frame)
 	require.Contains(t, frame, "a✗ What happens? nothing")
 	require.Contains(t, f.press("down"), "2 wrong actions: restart n2, heal n3")

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/deadletter"
@@ -72,12 +71,10 @@ func (v view) renderStats(w, h int) []string {
 	box := component.Box{Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, titleWidth, v.t.Glyphs.Ellipsis)), Pad: true}
 	box.Right = age
 	if q != nil {
-		oldest := "–"
-		if q.OldestMS > 0 {
-			oldest = textfmt.Duration(time.Duration(q.OldestMS) * time.Millisecond)
-		}
+		oldest := page.OldestText(q.Depth, q.OutRate, q.OldestMS)
+		trend := v.t.Paint(style.Dim, component.DepthSpark(v.t, q.Trend, min(30, max(0, w-70))))
 		lines := []string{
-			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.DepthSpark(v.t, q.Trend, min(30, max(0, w-70))),
+			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), trend,
 				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
 			fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Pending) + v.pausedText(q) + v.scheduledText(),
 			fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),

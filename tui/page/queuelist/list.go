@@ -19,13 +19,13 @@ import (
 
 // Explanation describes the queue table.
 var Explanation = dialog.Explanation{Title: "queues",
-	Text:  "This table lists all queues on the leader. Click a column heading to sort by it. Press enter to browse a queue without consuming its messages.",
+	Text:  "This table lists all queues on the leader, those with problems first. Click a column heading to sort by it. Press enter to browse a queue without consuming its messages.",
 	Terms: []string{"depth", "unacked", "oldest", "consumers"}}
 
 // List holds the state of the table. Create it with [New].
 type List struct {
-	order    int  // index of the sort column
-	reversed bool // sort opposite to the column's default direction
+	order    *column // sort column
+	reversed bool    // sort opposite to the column's default direction
 	brief    bool
 	filter   component.Pattern
 	cursor   page.Cursor
@@ -35,7 +35,7 @@ type List struct {
 	rows struct { // cached result of filtering and sorting
 		of            *data.QueueRow
 		all           int
-		order         int
+		order         *column
 		reversed      bool
 		filter        string
 		shown         []row
@@ -50,18 +50,18 @@ type row struct {
 	at  int32
 }
 
-// New returns a list sorted by depth, deepest queue first.
-func New() List { return List{order: byDepth} }
+// New returns a list that has the queues with problems first, and is otherwise sorted by name.
+func New() List { return List{order: statusColumn} }
 
 // NewBrief is like [New], but the list prefers the depth trend to the details of the consumers.
-func NewBrief() List { return List{order: byDepth, brief: true} }
+func NewBrief() List { return List{order: statusColumn, brief: true} }
 
 // Filter returns the pattern that queue names must match.
 func (l *List) Filter() string { return l.filter.String() }
 
 // Order describes the sort order, such as "depth, highest first".
 func (l *List) Order() string {
-	c := columns[l.order]
+	c := l.order
 	if l.reversed {
 		return c.word + ", " + c.orderWords[1] + " first"
 	}
@@ -117,7 +117,7 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 		if msg.Reverse {
 			l.reversed = !l.reversed
 		} else {
-			l.order, l.reversed = (l.order+1)%len(columns), false
+			l.order, l.reversed = nextSortColumn(l.order), false
 		}
 		return ctx.Status.Info("sorted by " + l.Order())
 	}
@@ -174,7 +174,7 @@ func (l *List) refreshRows(s *data.Snapshot) {
 	}
 	r.of, r.all, r.order, r.reversed, r.filter = of, len(s.Queues), l.order, l.reversed, l.Filter()
 	r.shown, r.longest, r.longestStatus = make([]row, 0, len(s.Queues)), 0, 0
-	key := columns[l.order].key
+	key := l.order.key
 	for i := range s.Queues {
 		if before != nil {
 			i = int(before[i].at)

@@ -2,6 +2,7 @@ package queuelist_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -31,7 +32,7 @@ func frame(s *data.Snapshot, w, h int) page.Frame {
 
 func TestLongNamesStayDistinct(t *testing.T) {
 	l, s := queuelist.New(), longNamedQueues()
-	for _, w := range []int{80, 140, 300} {
+	for _, w := range []int{80, 140, 320} {
 		lines := l.Render(frame(s, w, 30), w, 30, queuelist.Options{Title: "queues", Focus: true})
 		require.Len(t, lines, 30)
 		seen := map[string]bool{}
@@ -41,8 +42,8 @@ func TestLongNamesStayDistinct(t *testing.T) {
 			require.False(t, seen[name], "%s stands for two queues", name)
 			seen[name] = true
 		}
-		if w == 300 {
-			require.Contains(t, lines[2], s.Queues[976].Name, "there is room for the whole name")
+		if w == 320 {
+			require.Contains(t, lines[2], s.Queues[0].Name, "there is room for the whole name")
 		}
 	}
 }
@@ -58,7 +59,7 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 		require.NoError(t, err)
 		return n
 	}
-	seen := map[string]int{"depth, highest first": first()}
+	seen := map[string]int{l.Order(): first()}
 	for range 8 {
 		l.Update(ctx, page.SortMsg{})
 		seen[l.Order()] = first()
@@ -66,7 +67,7 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 		l.Update(ctx, page.SortMsg{Reverse: true})
 		seen[l.Order()] = first()
 	}
-	for order, want := range map[string]int{"name, a first": 0, "name, z first": 4999, "depth, highest first": 976, "oldest message, oldest first": 4999,
+	for order, want := range map[string]int{"status, problems first": 0, "name, a first": 0, "name, z first": 4999, "depth, highest first": 976, "oldest message, oldest first": 4999,
 		"oldest message, newest first": 0, "unacked, highest first": 0, "unacked, lowest first": 4999, "consumers, highest first": 2} {
 		require.Equal(t, want, seen[order], order)
 	}
@@ -88,4 +89,25 @@ func TestFindHighlightsAndWraps(t *testing.T) {
 	require.Equal(t, begin, l.Selected(s))
 	l.Update(ctx, page.FindMsg(-1))
 	require.NotEqual(t, begin, l.Selected(s))
+}
+
+func TestRowsKeepTheirPlacesUnderTraffic(t *testing.T) {
+	snapshot := func(orders, payments uint64) *data.Snapshot {
+		busy := func(name string, depth uint64) data.QueueRow {
+			q := adminapi.Queue{Name: name, Depth: depth, Pending: int(depth), Bytes: 300 * depth, OldestMS: int64(depth), Consumers: 1}
+			return data.QueueRow{Queue: q, InRate: 150, OutRate: 150}
+		}
+		paused := data.QueueRow{Queue: adminapi.Queue{Name: "reports", Paused: true}}
+		return &data.Snapshot{Queues: []data.QueueRow{busy("orders", orders), busy("payments", payments), paused}}
+	}
+	l := queuelist.New()
+	names := func(s *data.Snapshot) []string {
+		view := strings.Join(l.Render(frame(s, 140, 8), 140, 8, queuelist.Options{}), "\n")
+		return regexp.MustCompile("orders|payments|reports").FindAllString(view, -1)
+	}
+	require.Equal(t, []string{"reports", "orders", "payments"}, names(snapshot(0, 2)), "problems come first")
+	for range 9 {
+		require.Equal(t, names(snapshot(0, 2)), names(snapshot(2, 0)), l.Order())
+		l.Update(&page.Context{}, page.SortMsg{})
+	}
 }

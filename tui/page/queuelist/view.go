@@ -4,162 +4,71 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
-	"baton/node/admin/problem"
-	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/style"
 )
 
-// column is a sortable column of the table.
-type column struct {
-	title      string
-	word       string
-	orderWords [2]string // labels for the default and the reversed order, such as "oldest" and "newest"
-	width      int
-	key        func(*data.QueueRow) float64 // sort key, highest first; nil sorts by name
-	text       func(*data.QueueRow) string
-	showStale  bool // show the last known value while the data is stale
-}
-
 const (
-	byName = iota
-	byDepth
+	minNameWidth = 12
+	// A brief list has at most briefColumns columns beside the name, unless it is wider than briefWidth.
+	briefColumns = 5
+	briefWidth   = 100
 )
 
-var highestAndLowest = [2]string{"highest", "lowest"}
-
-var columns = []column{
-	byName:  {title: "QUEUE", word: "name", orderWords: [2]string{"a", "z"}},
-	byDepth: {title: "DEPTH", word: "depth", orderWords: highestAndLowest, width: 10, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Depth) }, text: func(q *data.QueueRow) string { return formatDepth(q.Depth) }},
-	{title: "IN/s", word: "in", orderWords: highestAndLowest, width: 7, key: func(q *data.QueueRow) float64 { return q.InRate }, text: func(q *data.QueueRow) string { return component.Short(q.InRate) }},
-	{title: "OUT/s", word: "out", orderWords: highestAndLowest, width: 7, key: func(q *data.QueueRow) float64 { return q.OutRate }, text: func(q *data.QueueRow) string { return component.Short(q.OutRate) }},
-	{title: "CONS", word: "consumers", orderWords: highestAndLowest, width: 5, key: func(q *data.QueueRow) float64 { return float64(q.Consumers) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Consumers) }},
-	{title: "UNACKED", word: "unacked", orderWords: highestAndLowest, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.Pending) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Pending) }},
-	{title: "OLDEST", word: "oldest message", orderWords: [2]string{"oldest", "newest"}, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.OldestMS) }, text: formatOldest},
-	{title: "BYTES", word: "bytes", orderWords: highestAndLowest, width: 8, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Bytes) }, text: func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }},
-	{title: "STATUS", word: "status", orderWords: [2]string{"problems", "healthy"}, key: statusRank},
-}
-
-// statusColumn is the index of the STATUS column. Its width depends on the longest status in the list.
-const statusColumn = 8
-
-// statusOrder lists the values of the STATUS column, least urgent first.
-var statusOrder = []string{problem.StatusOK, problem.StatusNoConsumers, problem.StatusAlarm, problem.StatusGrowing, problem.StatusExpiring, problem.StatusNotConsumed,
-	problem.StatusPaused, problem.StatusDeadLettering, problem.StatusStalled, problem.StatusFull}
-
-func statusRank(q *data.QueueRow) float64 {
-	return float64(slices.Index(statusOrder, problem.QueueStatus(q.Queue)))
-}
-
-// paintStatus returns the colored status of a queue. A queue without consumers is highlighted only
-// while the leader reports it as a problem, because dead-letter queues usually have none.
-func paintStatus(t style.Theme, q *data.QueueRow) string {
-	status, role := problem.QueueStatus(q.Queue), style.Warn
-	switch {
-	case status == problem.StatusOK:
-		role = style.Good
-	case status == problem.StatusFull:
-		role = style.Bad
-	case status == problem.StatusNoConsumers && q.Symptom == "":
-		role = style.Dim
+func (l *List) columnWidth(c *column) int {
+	if c == statusColumn {
+		return max(c.width, l.rows.longestStatus)
 	}
-	return t.Paint(role, status)
+	return c.width
 }
 
-func (l *List) columnWidth(c int) int {
-	switch c {
-	case trend:
-		if l.brief {
-			return briefTrendWidth
+// visibleColumns returns the columns that fit in w cells, in display order. The name and the sort column have
+// the highest priority.
+func (l *List) visibleColumns(w int) []*column {
+	priority := func(c *column) int {
+		switch {
+		case c == l.order:
+			return 0
+		case l.brief:
+			return c.briefPriority
 		}
-		return trendWidth
-	case statusColumn:
-		return max(l.rows.longestStatus, len("STATUS")+1) // the sort marker takes one cell
+		return c.priority
 	}
-	return columns[c].width
-}
-
-// columnPriority lists the columns by importance. Narrow terminals omit the last ones.
-var columnPriority = []int{byDepth, statusColumn, 5, 4, 2, 3, 6, trend, 7}
-
-// briefPriority replaces columnPriority in a brief list. Such a list has the last four columns only
-// if it is wider than briefWidth.
-var briefPriority = []int{byDepth, statusColumn, trend, 2, 3, 4, 5, 6, 7}
-
-const (
-	trend           = -1
-	trendWidth      = 12
-	briefTrendWidth = 20
-	briefWidth      = 100
-	minNameWidth    = 12
-)
-
-func formatDepth(n uint64) string {
-	if s := component.Grouped(n); len(s) <= 10 {
-		return s
+	wanted := slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return c == nameColumn })
+	slices.SortFunc(wanted, func(a, b *column) int { return cmp.Compare(priority(a), priority(b)) })
+	if l.brief && w <= briefWidth {
+		wanted = wanted[:briefColumns]
 	}
-	return component.Short(float64(n))
-}
-
-func formatOldest(q *data.QueueRow) string {
-	if q.OldestMS == 0 {
-		return "–"
-	}
-	return textfmt.Duration(time.Duration(q.OldestMS) * time.Millisecond)
-}
-
-// visibleColumns returns the columns that fit beside the queue name in w cells, in display order.
-// The sort column has the highest priority.
-func (l *List) visibleColumns(w int) []int {
-	room := w - 2 - max(minNameWidth, min(l.rows.longest, w*2/5))
-	var out []int
-	priority := columnPriority
-	if l.brief && w > briefWidth {
-		priority = briefPriority
-	} else if l.brief {
-		priority = briefPriority[:5]
-	}
-	for _, c := range append([]int{l.order}, priority...) {
-		need := l.columnWidth(c) + 1
-		if c == byName || slices.Contains(out, c) || need > room {
-			continue
+	shown := []*column{nameColumn}
+	widths := []int{max(minNameWidth, min(l.rows.longest, w*2/5))}
+	for _, c := range wanted {
+		wider := append(widths, l.columnWidth(c))
+		if component.ColumnsWidth(wider...) <= w {
+			widths = wider
+			shown = append(shown, c)
 		}
-		room -= need
-		out = append(out, c)
 	}
-	slices.Sort(out)
-	if len(out) > 0 && out[0] == trend { // the trend column is displayed last
-		out = append(out[1:], trend)
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return !slices.Contains(shown, c) })
 }
 
-// newTable returns an empty table that is w cells wide, and the indexes of its data columns.
-func (l *List) newTable(t style.Theme, w int) (component.Table, []int) {
+// newTable returns an empty table that is w cells wide, and its columns.
+func (l *List) newTable(t style.Theme, w int) (component.Table, []*column) {
 	shown := l.visibleColumns(w)
-	head := func(c int) string {
-		if c != l.order {
-			return columns[c].title
-		}
-		rising := l.reversed != (c == byName)
-		if rising {
-			return columns[c].title + t.Glyphs.Rising
-		}
-		return columns[c].title + t.Glyphs.Falling
-	}
-	tb := component.Table{Columns: []component.Column{{Title: head(byName)}}}
+	var tb component.Table
 	for _, c := range shown {
-		if c == trend {
-			tb.Columns = append(tb.Columns, component.Column{Title: "TREND", Width: l.columnWidth(trend)})
-			continue
+		title := c.title
+		switch {
+		case c != l.order:
+		case l.reversed != (c == nameColumn):
+			title += t.Glyphs.Rising
+		default:
+			title += t.Glyphs.Falling
 		}
-		tb.Columns = append(tb.Columns, component.Column{Title: head(c), Width: l.columnWidth(c), Right: c != statusColumn})
+		tb.Columns = append(tb.Columns, component.Column{Title: title, Width: l.columnWidth(c), Right: !c.left})
 	}
 	return tb, shown
 }
@@ -185,36 +94,34 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	seen := max(0, h-3)
 	from := component.Scroll(at, seen, n)
 	tb.Cursor, tb.Focus, tb.Dim = at-from, opts.Focus, s.QueuesStale
-	name := tb.Widths(box.Inner(w))[0]
+	widths := tb.Widths(box.Inner(w))
 	for _, r := range l.rows.shown[from:min(n, from+seen)] {
-		tb.Rows = append(tb.Rows, l.rowCells(t, s, &s.Queues[r.at], shown, name))
+		tb.Rows = append(tb.Rows, l.rowCells(t, s, &s.Queues[r.at], shown, widths))
 	}
 	lines := tb.Render(t, box.Inner(w), h-2)
 	if n == 0 {
 		lines = append(lines, t.Paint(style.Dim, "  "+l.emptyText(s)))
-	} else if at != page.NoRow {
-		box.Footer = l.footerText(f, &s.Queues[l.rows.shown[at].at], opts.Focus, w)
+	} else if at != page.NoRow && opts.Focus {
+		box.Footer = footerText(t, &s.Queues[l.rows.shown[at].at])
 	}
 	return box.Render(t, lines, w, h)
 }
 
-func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []int, name int) []string {
-	out := []string{l.filter.Highlight(t, l.filter.Cut(q.Label(), name, t.Glyphs.Ellipsis))}
-	for _, c := range shown {
+func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []*column, widths []int) []string {
+	cells := make([]string, len(shown))
+	for i, c := range shown {
 		switch {
-		case c == trend:
-			out = append(out, component.DepthSpark(t, q.Trend, l.columnWidth(trend)))
-		case !s.QueuesStale && c == statusColumn:
-			out = append(out, paintStatus(t, q))
-		case !s.QueuesStale:
-			out = append(out, columns[c].text(q))
-		case columns[c].showStale:
-			out = append(out, columns[c].text(q)+"?")
+		case c == nameColumn:
+			cells[i] = l.filter.Highlight(t, l.filter.Cut(q.Label(), widths[i], t.Glyphs.Ellipsis))
+		case !s.QueuesStale || c.stale == staleUnchanged:
+			cells[i] = c.text(t, q, widths[i])
+		case c.stale == staleMarked:
+			cells[i] = c.text(t, q, widths[i]) + "?"
 		default:
-			out = append(out, "–")
+			cells[i] = "–"
 		}
 	}
-	return out
+	return cells
 }
 
 func (l *List) titleText(f page.Frame, title string, shown int) string {
@@ -223,9 +130,6 @@ func (l *List) titleText(f page.Frame, title string, shown int) string {
 	if l.Filter() != "" {
 		out = t.Paint(style.Strong, title) + fmt.Sprintf(" %d/%d  filter \"%s\"", shown, len(s.Queues), l.filter)
 	}
-	if !l.brief {
-		out += t.Paint(style.Dim, "  sort "+columns[l.order].word)
-	}
 	age := page.QueuesAgeNote(f)
 	if age != "" {
 		out += "  " + age
@@ -233,20 +137,13 @@ func (l *List) titleText(f page.Frame, title string, shown int) string {
 	return out
 }
 
-// footerText returns the key hints. If the selected queue is not draining, the reason comes first.
-func (l *List) footerText(f page.Frame, q *data.QueueRow, focus bool, w int) string {
-	t, keys := f.Theme, ""
-	if f.Hints.Filter != "" {
-		keys = f.Hints.Filter + " filter"
+// footerText returns the reason why a queue is not draining, or "".
+func footerText(t style.Theme, q *data.QueueRow) string {
+	role := style.Dim
+	if hasProblem(q) {
+		role = style.Warn
 	}
-	if f.Hints.Sort != "" {
-		keys += "  " + f.Hints.Sort + " sort"
-	}
-	why := cmp.Or(q.Blocked, q.AlarmText(), q.Waiting)
-	if why == "" || !focus {
-		return t.Paint(style.Dim, keys)
-	}
-	return t.Paint(style.Warn, component.Cut(why, w-component.Width(keys)-10, t.Glyphs.Ellipsis)) + "   " + t.Paint(style.Dim, keys)
+	return t.Paint(role, cmp.Or(q.Blocked, q.AlarmText(), q.Waiting))
 }
 
 func (l *List) emptyText(s *data.Snapshot) string {
@@ -269,15 +166,11 @@ func (l *List) Click(x, y int, f page.Frame, w, h int) bool {
 		tb, shown := l.newTable(f.Theme, box.Inner(w))
 		at := tb.ColumnAt(box.Inner(w), x-(w-box.Inner(w))/2)
 		switch {
-		case at < 0 || at > 0 && shown[at-1] == trend:
-			return false
-		case at > 0:
-			at = shown[at-1]
-		}
-		if at == l.order {
+		case at < 0 || shown[at].word == "":
+		case shown[at] == l.order:
 			l.reversed = !l.reversed
-		} else {
-			l.order, l.reversed = at, false
+		default:
+			l.order, l.reversed = shown[at], false
 		}
 		return false
 	}

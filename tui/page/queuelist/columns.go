@@ -1,0 +1,224 @@
+package queuelist
+
+import (
+	"slices"
+	"strconv"
+
+	"baton/node/admin/problem"
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// column describes a column of the table.
+type column struct {
+	title string
+	width int // minimum width in cells, including the sort marker
+	left  bool
+	// priority and briefPriority select the columns of a narrow table, lowest number first.
+	priority      int
+	briefPriority int
+	// text draws a cell of at most w cells. It is nil for the name.
+	text  func(t style.Theme, q *data.QueueRow, w int) string
+	stale staleCell
+
+	word       string                       // name of the sort order; "" if the column cannot be sorted
+	orderWords [2]string                    // labels of the default and the reversed order
+	key        func(*data.QueueRow) float64 // sort key, highest first; nil sorts by name
+}
+
+// staleCell says what a cell shows while the queue list is stale.
+type staleCell uint8
+
+const (
+	staleDash   staleCell = iota
+	staleMarked           // the last value and a question mark
+	staleUnchanged
+)
+
+var highestAndLowest = [2]string{"highest", "lowest"}
+
+// columns lists the columns in display order.
+var columns = []*column{
+	nameColumn,
+	{
+		title:         "DEPTH",
+		width:         9,
+		priority:      1,
+		briefPriority: 1,
+		text:          plain(func(q *data.QueueRow) string { return formatDepth(q.Depth) }),
+		stale:         staleMarked,
+		word:          "depth",
+		orderWords:    highestAndLowest,
+		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.Depth) }),
+	},
+	{
+		title:         "IN/s",
+		width:         5,
+		priority:      4,
+		briefPriority: 4,
+		text:          plain(func(q *data.QueueRow) string { return component.Short(q.InRate) }),
+		word:          "in",
+		orderWords:    highestAndLowest,
+		key:           func(q *data.QueueRow) float64 { return q.InRate },
+	},
+	{
+		title:         "OUT/s",
+		width:         6,
+		priority:      5,
+		briefPriority: 5,
+		text:          plain(func(q *data.QueueRow) string { return component.Short(q.OutRate) }),
+		word:          "out",
+		orderWords:    highestAndLowest,
+		key:           func(q *data.QueueRow) float64 { return q.OutRate },
+	},
+	{
+		title:         "CONS",
+		width:         5,
+		priority:      6,
+		briefPriority: 6,
+		text:          plain(func(q *data.QueueRow) string { return strconv.Itoa(q.Consumers) }),
+		word:          "consumers",
+		orderWords:    highestAndLowest,
+		key:           func(q *data.QueueRow) float64 { return float64(q.Consumers) },
+	},
+	{
+		title:         "UNACKED",
+		width:         8,
+		priority:      3,
+		briefPriority: 7,
+		text:          plain(func(q *data.QueueRow) string { return strconv.Itoa(q.Pending) }),
+		word:          "unacked",
+		orderWords:    highestAndLowest,
+		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.Pending) }),
+	},
+	{
+		title:         "OLDEST",
+		width:         7,
+		priority:      7,
+		briefPriority: 8,
+		text:          plain(func(q *data.QueueRow) string { return page.OldestText(q.Depth, q.OutRate, q.OldestMS) }),
+		word:          "oldest message",
+		orderWords:    [2]string{"oldest", "newest"},
+		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.OldestMS) }),
+	},
+	{
+		title:         "BYTES",
+		width:         9,
+		priority:      9,
+		briefPriority: 9,
+		text:          plain(func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }),
+		stale:         staleMarked,
+		word:          "bytes",
+		orderWords:    highestAndLowest,
+		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.Bytes) }),
+	},
+	statusColumn,
+	{
+		title:         "TREND",
+		width:         12,
+		left:          true,
+		priority:      8,
+		briefPriority: 3,
+		text:          paintTrend,
+		stale:         staleUnchanged,
+	},
+}
+
+// nameColumn takes the width that the other columns leave.
+var nameColumn = &column{
+	title:      "QUEUE",
+	left:       true,
+	word:       "name",
+	orderWords: [2]string{"a", "z"},
+}
+
+// statusColumn grows with the longest status in the list.
+var statusColumn = &column{
+	title:         "STATUS",
+	width:         7,
+	left:          true,
+	priority:      2,
+	briefPriority: 2,
+	text:          paintStatus,
+	word:          "status",
+	orderWords:    [2]string{"problems", "healthy"},
+	key:           statusRank,
+}
+
+// nextSortColumn returns the sortable column after c, wrapping around at the end.
+func nextSortColumn(c *column) *column {
+	for {
+		c = columns[page.Cycle(slices.Index(columns, c), 1, len(columns))]
+		if c.word != "" {
+			return c
+		}
+	}
+}
+
+// plain adapts a function that returns text without a style.
+func plain(text func(*data.QueueRow) string) func(style.Theme, *data.QueueRow, int) string {
+	return func(_ style.Theme, q *data.QueueRow, _ int) string { return text(q) }
+}
+
+// backlogKey returns a sort key that ignores the few messages that are passing through a queue, so that busy
+// queues do not swap their rows.
+func backlogKey(key func(*data.QueueRow) float64) func(*data.QueueRow) float64 {
+	return func(q *data.QueueRow) float64 {
+		if q.InTransit() && float64(q.Depth) <= data.NormalBacklog(q.OutRate) {
+			return 0
+		}
+		return key(q)
+	}
+}
+
+// statusOrder lists the statuses of queues with a problem, least urgent first.
+var statusOrder = []string{
+	problem.StatusNoConsumers,
+	problem.StatusAlarm,
+	problem.StatusGrowing,
+	problem.StatusExpiring,
+	problem.StatusNotConsumed,
+	problem.StatusPaused,
+	problem.StatusDeadLettering,
+	problem.StatusStalled,
+	problem.StatusFull,
+}
+
+// hasProblem reports whether the status of a queue needs attention. A queue without consumers does only while
+// the leader reports it, because dead-letter queues usually have none.
+func hasProblem(q *data.QueueRow) bool {
+	status := problem.QueueStatus(q.Queue)
+	return status != problem.StatusOK && (status != problem.StatusNoConsumers || q.Symptom != "")
+}
+
+func statusRank(q *data.QueueRow) float64 {
+	if !hasProblem(q) {
+		return 0
+	}
+	return float64(1 + slices.Index(statusOrder, problem.QueueStatus(q.Queue)))
+}
+
+func paintStatus(t style.Theme, q *data.QueueRow, _ int) string {
+	status := problem.QueueStatus(q.Queue)
+	switch {
+	case status == problem.StatusFull:
+		return t.Paint(style.Bad, status)
+	case hasProblem(q):
+		return t.Paint(style.Warn, status)
+	}
+	return t.Paint(style.Dim, status)
+}
+
+func paintTrend(t style.Theme, q *data.QueueRow, w int) string {
+	return t.Paint(style.Dim, component.DepthSpark(t, q.Trend, w))
+}
+
+func formatDepth(n uint64) string {
+	s := component.Grouped(n)
+	if len(s) > len("9 999 999") {
+		return component.Short(float64(n))
+	}
+	return s
+}
