@@ -98,7 +98,7 @@ func (m *Model) footerButtons() (hints []button) {
 		if _, overridden := local.Find(b.Keys[0]); overridden && (i < 2 || i >= 2+len(local)) {
 			continue
 		}
-		text := " " + t.Paint(style.Strong, b.Key()) + " " + t.Paint(style.Dim, cmp.Or(b.FooterLabel, b.Label)) + " "
+		text := " " + b.Key() + " " + t.Paint(style.Dim, cmp.Or(b.FooterLabel, b.Label)) + " "
 		if space -= component.Width(text); space <= 0 {
 			break
 		}
@@ -117,16 +117,24 @@ func tabButtons(r *router) (tabs []button) {
 	}{{gap: " "}, {}, {short: true}, {digits: true}} {
 		tabs = tabs[:0]
 		for i, b := range keys {
-			mark, role, name := " ", style.Dim, " "+b.Label
+			name := b.Label
 			if form.short {
-				name = " " + cmp.Or(r.screens[i].Short, b.Label)
+				name = cmp.Or(r.screens[i].Short, b.Label)
 			}
-			if i == r.current {
-				mark, role = t.Paint(style.Focus, t.Glyphs.Cursor), style.Focus
-			} else if form.digits {
-				name = ""
+			number := strconv.Itoa(i + 1)
+			text := number + " " + t.Paint(style.Dim, name)
+			switch {
+			case i == r.current && form.gap == "": // a marker before the number would touch the previous name
+				text = t.Paint(style.Focus, number+t.Glyphs.Cursor+name)
+			case i == r.current:
+				text = t.Paint(style.Focus, t.Glyphs.Cursor+number+" "+name)
+			case form.digits:
+				text = number
 			}
-			tabs = append(tabs, button{mark + t.Paint(style.Strong, strconv.Itoa(i+1)) + t.Paint(role, name) + form.gap, b})
+			if i != r.current || form.gap == "" {
+				text = " " + text
+			}
+			tabs = append(tabs, button{text + form.gap, b})
 		}
 		if component.Width(joinButtons(tabs)) <= r.ctx.W {
 			break

@@ -109,5 +109,5 @@ func TestReadOnlyConsoleOffersNoChanges(t *testing.T) {
 
 func TestTabsAreNamedAt80Columns(t *testing.T) {
 	m := startModelWith(screens, Config{Theme: plain()}, tuitest.MustState("healthy"), 80, 24)
-	require.Regexp(t, `^(.[1-9] [a-z]{4,})+ *$`, strings.Split(m.View(), "\n")[22])
+	require.Regexp(t, `^( [1-9][ ▸][a-z]{4,})+ *$`, strings.Split(m.View(), "\n")[22])
 }

@@ -10,19 +10,11 @@ import (
 	"baton/tui/style"
 )
 
-// Spark draws values as a sparkline of w cells, scaled to the highest value. NaN values are drawn
-// as gaps. If there are more values than cells, each cell shows the maximum of its values.
+// Spark draws counts or rates as a sparkline of w cells, with 50% headroom. The y-axis extends to at least 20, so
+// that a single message does not look like a spike. NaN values are drawn as gaps. If there are more values
+// than cells, each cell shows the maximum of its values.
 func Spark(t style.Theme, values []float64, w int) string {
-	return renderSpark(t, values, w, 1, 0)
-}
-
-// DepthSpark is like [Spark] for queue depths, with 50% headroom. The y-axis extends to at least 20, so
-// that a single message does not look like a spike.
-func DepthSpark(t style.Theme, values []float64, w int) string {
-	return renderSpark(t, values, w, 1.5, 20)
-}
-
-func renderSpark(t style.Theme, values []float64, w int, room, floor float64) string {
+	const room, floor = 1.5, 20
 	if w <= 0 {
 		return ""
 	}

@@ -87,10 +87,10 @@ func FuzzClip(f *testing.F) {
 
 func TestSpark(t *testing.T) {
 	nan := math.NaN()
-	require.Equal(t, "▁▄█", component.Spark(theme, []float64{0, 5, 10}, 3))
-	require.Equal(t, "  ▁█", component.Spark(theme, []float64{nan, 1, 100}, 4))
+	require.Equal(t, "▁▃▆", component.Spark(theme, []float64{0, 50, 100}, 3))
+	require.Equal(t, "  ▁▆", component.Spark(theme, []float64{nan, 1, 100}, 4))
 	require.Equal(t, "▁▁▁", component.Spark(theme, []float64{1000, 0, 0, 0}, 3)[3:]+"▁", "a spike that has left does not set the scale")
-	require.Equal(t, "█▁", component.Spark(theme, []float64{0, 9, 0, 0}, 2), "merging keeps the spike")
+	require.Equal(t, "▆▁", component.Spark(theme, []float64{0, 90, 0, 0}, 2), "merging keeps the spike")
 	for _, w := range []int{-1, 0, 1} {
 		require.NotPanics(t, func() { component.Spark(theme, nil, w); component.Chart(theme, nil, w, 3, 0) })
 	}

@@ -35,6 +35,7 @@ type poller struct {
 	expired *adminapi.Security // certificate whose expiry caused err, or nil
 	latency time.Duration      // duration of the last successful status request
 	samples []sample           // recent samples for computing rates
+	rates   nodeRates
 	lag     series
 	commit  Commit
 }
@@ -139,6 +140,7 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
 		p.samples = p.samples[1:]
 	}
+	p.updateRates(now)
 	p.status, p.seenAt, p.err, p.failure = st, now, "", ""
 	p.expired = nil
 	if st.Node != "" {
@@ -163,6 +165,16 @@ func (p *poller) recordCommit(st *adminapi.Status, now time.Time) {
 	if st.State == adminapi.StateServing || st.Link != nil && st.Link.Connected {
 		p.commit = Commit{Position: max(p.commit.Position, st.Positions.Commit), At: now}
 	}
+}
+
+// nodeRates holds the rates of a node per second, as the console shows them.
+type nodeRates struct{ in, out, bytes Steady }
+
+// updateRates measures the rates from the recent samples. The caller must hold Source.mu.
+func (p *poller) updateRates(now time.Time) {
+	p.rates.in.Rate(now, p.counterRate(func(s sample) float64 { return float64(s.enqueued) }))
+	p.rates.out.Rate(now, p.counterRate(func(s sample) float64 { return float64(s.consumed) }))
+	p.rates.bytes.Rate(now, p.counterRate(func(s sample) float64 { return float64(s.appended) }))
 }
 
 // counterRate returns the increase of a counter per second over the recent samples, or -1 if it is

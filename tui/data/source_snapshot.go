@@ -90,9 +90,9 @@ func (p *poller) nodeState(now time.Time) Node {
 		if cpu := p.counterRate(func(s sample) float64 { return s.cpu }); cpu >= 0 {
 			n.CPU = 100 * cpu
 		}
-		n.InRate = p.counterRate(func(s sample) float64 { return float64(s.enqueued) })
-		n.OutRate = p.counterRate(func(s sample) float64 { return float64(s.consumed) })
-		n.ByteRate = p.counterRate(func(s sample) float64 { return float64(s.appended) })
+		n.InRate = p.rates.in.shown
+		n.OutRate = p.rates.out.shown
+		n.ByteRate = p.rates.bytes.shown
 	}
 	return n
 }

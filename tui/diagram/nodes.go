@@ -130,7 +130,7 @@ func (d *drawing) figure(n *data.Node) string {
 
 // isCalm reports whether a node is a follower about which there is nothing to report.
 func isCalm(n *data.Node) bool {
-	return n.State == data.StateInSync && n.Fresh == data.Fresh && !n.NoSession && page.LagRole(n) == style.Text
+	return page.HasNormalLag(n) && n.Fresh == data.Fresh && !n.NoSession
 }
 
 // confirmTime returns how long the leader takes to confirm a send, or the age of a send that has waited for

@@ -88,15 +88,15 @@ func topicLines(t style.Theme, topic keymap.Topic, w int) []string {
 // legendLines returns the legend of the node state symbols.
 func legendLines(t style.Theme) []string {
 	g := t.Glyphs
-	sign := func(r style.Role, glyph, word string) string {
-		return t.Paint(r, glyph) + " " + component.Pad(word, 13)
+	sign := func(glyph, word string) string {
+		return " " + t.Paint(style.Accent, glyph) + " " + component.Pad(word, 13)
 	}
 	return []string{
 		t.Paint(style.Strong, "symbols"),
-		" " + sign(style.Good, g.Leader, "leader") + sign(style.Text, g.Follower, "in sync"),
-		" " + sign(style.Warn, g.CatchUp, "catching up") + sign(style.Accent, g.Elected, "elected"),
-		" " + sign(style.Bad, g.Down, "down") + sign(style.Warn, g.Paused, "paused"),
-		" " + sign(style.Warn, g.Unknown, "unreachable") + "204? stale value",
+		sign(g.Leader, "leader") + sign(g.Follower, "in sync"),
+		sign(g.CatchUp, "catching up") + sign(g.Elected, "elected"),
+		sign(g.Down, "down") + sign(g.Paused, "paused"),
+		sign(g.Unknown, "unreachable") + " 204? stale value",
 	}
 }
 

@@ -24,7 +24,8 @@ func CheckLines(t style.Theme, checks []data.Check, w int) []string {
 		if c.State == data.CheckLater {
 			textRole = style.Dim
 		}
-		out = append(out, component.WrapHangingStyled(t, textRole, t.Paint(role, mark+" "+component.Pad(c.Name, 10))+" ", c.Text, w)...)
+		head := t.Paint(role, mark) + " " + t.Paint(style.Dim, component.Pad(c.Name, 10))
+		out = append(out, component.WrapHangingStyled(t, textRole, head, c.Text, w)...)
 	}
 	return out
 }

@@ -73,6 +73,8 @@ func LagRole(n *data.Node) style.Role {
 	switch {
 	case math.IsNaN(n.LagBytes):
 		return style.Dim
+	case n.State == data.StateInSync && n.LagSeconds < lagWarnSeconds: // heavy traffic causes many bytes of lag
+		return style.Text
 	case n.LagBytes >= lagBadBytes, n.LagBytes > LagFloor && n.LagSeconds >= lagBadSeconds:
 		return style.Bad
 	case n.LagBytes > LagFloor, n.LagBytes > 0 && n.LagSeconds >= lagWarnSeconds:
@@ -80,6 +82,10 @@ func LagRole(n *data.Node) style.Role {
 	}
 	return style.Text
 }
+
+// HasNormalLag reports whether a follower is in sync and less than a second behind. Screens do not show
+// such a lag exactly, because it changes with every write.
+func HasNormalLag(n *data.Node) bool { return n.State == data.StateInSync && LagRole(n) == style.Text }
 
 // LagTrend returns an arrow that shows whether the lag is rising or falling. A lag below the
 // warning threshold is always shown as flat.

@@ -57,7 +57,7 @@ func (m *Model) footerLine() (line string) {
 		return ""
 	}
 	for _, b := range m.keyMap() {
-		line += " " + t.Paint(style.Strong, b.Key()) + " " + t.Paint(style.Dim, b.Label) + " "
+		line += " " + b.Key() + " " + t.Paint(style.Dim, b.Label) + " "
 	}
 	return line
 }
@@ -85,7 +85,7 @@ func (m *Model) seatCells(s Seat) []string {
 	}
 	snap := s.Snapshot
 	if snap == nil {
-		return []string{number, login, t.Paint(style.Warn, "starting")}
+		return []string{number, login, t.Paint(style.Accent, "starting")}
 	}
 	_, role := page.HealthStyle(t, snap.Health)
 	count, last := 0, ""
@@ -99,7 +99,7 @@ func (m *Model) seatCells(s Seat) []string {
 			last = textfmt.Duration(r.FirstReceipt.Sub(r.Fault))
 		}
 	}
-	lost := t.Paint(style.Good, "0")
+	lost := "0"
 	if snap.Ledger.Lost > 0 {
 		lost = t.Paint(style.Bad, fmt.Sprint(snap.Ledger.Lost))
 	}

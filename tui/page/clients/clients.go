@@ -17,6 +17,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/textfmt"
 	"baton/tui/component"
+	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -35,7 +36,7 @@ var Screen = page.Screen{Name: page.ClientsScreen, Help: "connected clients and 
 }
 
 var explanation = dialog.Explanation{Title: "clients",
-	Text:  "This screen lists the connections to the leader. The client with the most unacknowledged messages is in the first row. RISKS names settings that can lose or duplicate messages, or prolong an outage. Select a client to see the remedies.",
+	Text:  "This screen lists the connections to the leader. Clients that are slow to acknowledge messages come first. RISKS names settings that can lose or duplicate messages, or prolong an outage. Select a client to see the remedies.",
 	Terms: []string{"unacked", "redelivered", "confirmed"}}
 
 const (
@@ -63,6 +64,8 @@ type model struct {
 	loaded bool // a result for the current queue has arrived
 	reload page.Reload
 	cursor page.Cursor
+
+	figures map[uint64]steadyFigures // by connection ID
 }
 
 // listMsg is the result of a request for the client list.
@@ -109,6 +112,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if msg.queue == m.queue {
 			m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
 			m.loaded, m.all, m.err = true, msg.list, msg.err
+			m.steadyList()
 			m.updateRows()
 			return m, m.selectWanted()
 		}
@@ -153,11 +157,46 @@ func (m *model) loadClients() tea.Cmd {
 	m.reload.Begin(m.ctx.Live.At)
 	return m.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
 		list, err := queues.Connections(ctx, queue)
-		slices.SortStableFunc(list, func(x, y adminapi.Connection) int {
-			return cmp.Or(cmp.Compare(y.Unacked, x.Unacked), cmp.Compare(y.UnackedMS, x.UnackedMS), cmp.Compare(loadRank(x), loadRank(y)))
-		})
+		slices.SortStableFunc(list, compareClients)
 		return listMsg{queue, list, err}
 	})
+}
+
+// compareClients orders clients by their backlog, largest first, and then by name.
+func compareClients(x, y adminapi.Connection) int {
+	return cmp.Or(
+		cmp.Compare(backlog(y), backlog(x)),
+		cmp.Compare(loadRank(x), loadRank(y)),
+		cmp.Compare(clientName(x), clientName(y)),
+		cmp.Compare(x.ID, y.ID),
+	)
+}
+
+// backlog returns the number of unacknowledged messages, or 0 if they are only in transit. Busy clients would
+// otherwise swap their rows.
+func backlog(c adminapi.Connection) int {
+	if data.InTransit(c.OutRate, c.UnackedMS) {
+		return 0
+	}
+	return c.Unacked
+}
+
+// steadyFigures holds the figures of a client that would otherwise jitter.
+type steadyFigures struct{ in, out, unacked data.Steady }
+
+// steadyList removes the jitter from the figures in m.all.
+func (m *model) steadyList() {
+	now := m.ctx.Live.At
+	next := make(map[uint64]steadyFigures, len(m.all))
+	for i := range m.all {
+		c := &m.all[i]
+		f := m.figures[c.ID]
+		c.InRate = f.in.Rate(now, c.InRate)
+		c.OutRate = f.out.Rate(now, c.OutRate)
+		c.Unacked = int(f.unacked.Backlog(now, uint64(c.Unacked), c.OutRate, c.UnackedMS))
+		next[c.ID] = f
+	}
+	m.figures = next
 }
 
 // loadRank sorts the demo's load clients after other clients.

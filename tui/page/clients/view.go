@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"baton/node/admin/adminapi"
-	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/page"
 	"baton/tui/style"
@@ -64,8 +62,8 @@ func (m *model) placeholder() string {
 // renderTable draws the header and the visible rows in w by h cells.
 func (m *model) renderTable(t style.Theme, w, h int) []string {
 	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
-	tb := component.Table{Columns: []component.Column{{Title: "CLIENT"}, {Title: "UNACKED", Width: 7, Right: true}, {Title: "OLDEST", Width: 8, Right: true},
-		{Title: "RECV/s", Width: 7, Right: true}, {Title: "SEND/s", Width: 7, Right: true}, {Title: "RISKS", Width: 21}}, Cursor: m.cursor.At - first, Focus: true}
+	tb := component.Table{Columns: []component.Column{{Title: "CLIENT"}, {Title: "UNACKED", Width: 7, Right: true}, {Title: "OLDEST", Width: 6, Right: true},
+		{Title: "RECV/s", Width: 6, Right: true}, {Title: "SEND/s", Width: 6, Right: true}, {Title: "RISKS", Width: 21}}, Cursor: m.cursor.At - first, Focus: true}
 	tb.Dim = m.reload.Overdue(m.ctx.Live.At)
 	if w >= 110 {
 		tb.Columns = append(tb.Columns, component.Column{Title: "SUBSCRIPTIONS", Width: w / 5})
@@ -80,16 +78,14 @@ func (m *model) renderTable(t style.Theme, w, h int) []string {
 }
 
 func tableRow(t style.Theme, c adminapi.Connection) []string {
-	oldest, subscriptions, risks := "–", "–", "–"
+	subscriptions, risks := "", ""
 	switch codes := c.RiskCodes(); {
 	case len(codes) == 1:
 		risks = t.Paint(style.Warn, codes[0])
 	case len(codes) > 1:
 		risks = t.Paint(style.Warn, fmt.Sprintf("%s +%d", codes[0], len(codes)-1))
 	}
-	if c.Unacked > 0 {
-		oldest = textfmt.Duration(time.Duration(c.UnackedMS) * time.Millisecond)
-	}
+	oldest := page.OldestText(uint64(c.Unacked), c.OutRate, c.UnackedMS)
 	if len(c.Consumers) > 0 {
 		subscriptions = component.Clean(c.Consumers[0].Destination)
 	}
@@ -118,7 +114,7 @@ func (m *model) renderDetails(t style.Theme, w int) []string {
 		facts[2] = component.Cut(facts[2]+" to "+component.Clean(strings.Join(a.SendsTo, ", ")), w, t.Glyphs.Ellipsis)
 	}
 	if c.Unread > 0 {
-		facts[1] += t.Paint(style.Warn, "   unread "+component.Bytes(float64(c.Unread)))
+		facts[1] += "   unread " + component.Bytes(float64(c.Unread))
 	}
 	if c.Symptom != "" {
 		facts = append(facts, t.Paint(style.Warn, "  ! problem: "+c.Symptom))

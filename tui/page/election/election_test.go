@@ -27,21 +27,21 @@ func TestChecklistAndServerAddressAreNotTruncated(t *testing.T) {
 		for _, state := range []string{"healthy", "two-failovers", "failover", "no-quorum", "zk-down", "catching-up", "five-nodes"} {
 			d := pagetest.New(t, Screen, state, size[0], size[1])
 			screen := d.View()
-			for _, line := range page.CheckLines(d.Context.Theme, d.Context.Snap.Checklist(), size[0]*55/100-2) {
+			for _, line := range page.CheckLines(d.Context.Theme, d.Context.Snap.Checklist(), size[0]*3/5-4) {
 				require.Contains(t, screen, strings.TrimSpace(line), "%s at %v", state, size)
 			}
-			require.Regexp(t, `127.0.0.1:61610 +● standalone`, screen, "%s at %v", state, size)
+			require.Regexp(t, `127.0.0.1:61610 +standalone`, screen, "%s at %v", state, size)
 		}
 	}
 }
 
 func TestPaneAnswersItsTitleFirst(t *testing.T) {
 	for state, want := range map[string]string{
-		"healthy":       `why is n1 the leader\?.*\n│n1 won epoch 7 because`,
-		"two-failovers": `why is n2 the leader\?.*\n│n2 won epoch 8 because it has the longest log`,
-		"zk-down":       `why is n1 the leader\?.*\n│n1 won epoch 7 because`,
-		"failover":      `why is there no leader\?.*\n│A quorum must store the first record`,
-		"no-quorum":     `why is n1 not serving\?.*\n│n1 remains leader but cannot commit`,
+		"healthy":       `why is n1 the leader\?.*\n│ n1 won epoch 7 because`,
+		"two-failovers": `why is n2 the leader\?.*\n│ n2 won epoch 8 because it has the longest log`,
+		"zk-down":       `why is n1 the leader\?.*\n│ n1 won epoch 7 because`,
+		"failover":      `why is there no leader\?.*\n│ A quorum must store the first record`,
+		"no-quorum":     `why is n1 not serving\?.*\n│ n1 remains leader but cannot commit`,
 	} {
 		assert.Regexp(t, want, pagetest.New(t, Screen, state, 140, 40).View())
 	}

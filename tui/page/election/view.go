@@ -43,7 +43,7 @@ func (p *Page) render(f page.Frame) []string {
 	if f.Small() {
 		return append(v.renderMembers(all, f.W, members), v.renderChecklist(v.checklistLines(f.W), f.W, f.H-members)...)
 	}
-	members = min(members, f.H/3)
+	members = min(members, f.H*2/5)
 	rest, decision, events := f.H-members, 9, 0
 	if f.H >= 30 || f.Snap.Tree.Foreign {
 		decision = 13
@@ -54,7 +54,8 @@ func (p *Page) render(f page.Frame) []string {
 	rest -= events
 
 	// The checklist pane grows to fit its text. The epoch table gets the remaining rows.
-	left, right := f.W*55/100, f.W-f.W*55/100
+	left := f.W * 3 / 5
+	right := f.W - left
 	lines := v.checklistLines(left)
 	checklist := upperPaneHeight(max(decision, len(lines)+2), rest)
 	decision = upperPaneHeight(decision, rest)
@@ -82,6 +83,9 @@ type view struct {
 
 func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 
+// minStateWidth is the width of the longest common state, "FOLLOWER catching up", with its symbol.
+const minStateWidth = 22
+
 func (v view) renderMembers(all []row, w, h int) []string {
 	tr := v.s.Tree
 	phase, placeholder := cmp.Or(tr.Phase, "no election yet"), "no members are registered"
@@ -93,7 +97,7 @@ func (v view) renderMembers(all []row, w, h int) []string {
 		title = v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.AccentBadge, " ActiveMQ cluster, read-only ")
 	}
 	if tr.Leader != "" {
-		title += " " + v.t.Paint(style.Good, tr.Leader)
+		title += " " + v.t.Paint(style.Dim, tr.Leader)
 	}
 	right := ""
 	switch {
@@ -103,20 +107,23 @@ func (v view) renderMembers(all []row, w, h int) []string {
 		right = v.t.Paint(style.Dim, "reported by the nodes")
 	}
 	tb := component.Table{
-		Columns: []component.Column{{Title: "NODE", Width: 6}, {Title: "STATE"}, {Title: "LOG POSITION", Width: 13, Right: true},
+		Columns: []component.Column{page.NodeColumn(v.s), {Title: "STATE"}, {Title: "LOG POSITION", Width: 13, Right: true},
 			{Title: "EPOCH", Width: 5, Right: true}, {Title: "SEALED", Width: 6, Right: true}, {Title: "SUSPECTS", Width: 8, Right: true},
-			{Title: "ZNODE", Width: 10}, {Title: "SESSION", Width: 16}, {Title: "WEIGHT", Width: 6, Right: true}},
+			znodeColumn(all), {Title: "SESSION", Width: 16}, {Title: "WEIGHT", Width: 6, Right: true}},
 		Cursor: min(v.cursor.At, len(all)-1), Focus: true, Dim: tr.Error != "",
 	}
 	for _, r := range all {
 		tb.Rows = append(tb.Rows, v.memberRow(r))
+	}
+	for !tr.Foreign && len(tb.Columns) > 3 && tb.Widths(w - 2)[1] < minStateWidth {
+		tb.Columns = tb.Columns[:len(tb.Columns)-1]
 	}
 	if tr.Foreign { // ActiveMQ has no epochs, so drop those columns
 		tb.Columns = append([]component.Column{{Title: "MEMBER", Width: 12}}, tb.Columns[1], tb.Columns[2], tb.Columns[6], tb.Columns[7], tb.Columns[8])
 		for i, r := range tb.Rows {
 			tb.Rows[i] = append(append([]string{}, r[:3]...), r[6:]...)
 		}
-	} else if w >= 125 { // put the spare width into an empty last column
+	} else if w >= 132 { // put the spare width into an empty last column
 		tb.Columns[1].Width = 32
 		tb.Columns = append(tb.Columns, component.Column{})
 	}
@@ -130,6 +137,20 @@ func (v view) renderMembers(all []row, w, h int) []string {
 	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
+// znodeNumber returns the sequence number of a member's znode without leading zeros.
+func znodeNumber(m *data.Member) string { return cmp.Or(strings.TrimLeft(m.Eid, "0"), "0") }
+
+func znodeColumn(all []row) component.Column {
+	const maxDigits = 11
+	c := component.Column{Title: "ZNODE", Width: len("ZNODE"), Right: true}
+	for _, r := range all {
+		if r.member != nil {
+			c.Width = max(c.Width, min(len(znodeNumber(r.member)), maxDigits))
+		}
+	}
+	return c
+}
+
 func (v view) memberRow(r row) []string {
 	word := v.t.Paint(style.Bad, v.t.Glyphs.Down+" no session")
 	switch n := v.s.NodeByID(r.node); {
@@ -139,7 +160,7 @@ func (v view) memberRow(r row) []string {
 		switch {
 		case r.member == nil && n.State != data.StateStaleLeader: // the node is running without a ZooKeeper session
 			text, role = n.State.Label()+" no session", style.Warn
-		case n.ID == v.s.Tree.Leader:
+		case n.ID == v.s.Tree.Leader && !n.State.Leads() && n.State != data.StateElected:
 			text += " " + v.t.Glyphs.Vote + " elected"
 		}
 		word = v.t.Paint(role, g+" "+text)
@@ -158,9 +179,12 @@ func (v view) memberRow(r row) []string {
 	}
 	suspect := ""
 	if m.Suspect > 0 {
-		suspect = v.t.Paint(style.Warn, "epoch "+strconv.FormatUint(m.Suspect, 10))
+		suspect = "epoch " + strconv.FormatUint(m.Suspect, 10)
 	}
-	return []string{m.Node, word, position, formatEpoch(m.Epoch), formatEpoch(m.Sealed), suspect, m.Eid, m.Session, strconv.Itoa(m.Weight)}
+	if m.Suspect >= v.s.Epoch {
+		suspect = v.t.Paint(style.Warn, suspect)
+	}
+	return []string{m.Node, word, position, formatEpoch(m.Epoch), formatEpoch(m.Sealed), suspect, znodeNumber(m), m.Session, strconv.Itoa(m.Weight)}
 }
 
 // formatLogEnd formats the node's last log position. It appends "?" if the value is stale.
@@ -185,7 +209,7 @@ func (v view) activeMQRole(m *data.Member) string {
 	if m.Eid == v.s.Tree.Members[0].Eid {
 		word += v.t.Paint(style.Accent, " "+v.t.Glyphs.Vote+" elector")
 		if m.Elected != "" {
-			word += v.t.Paint(style.Dim, ", chose 0"+m.Elected)
+			word += v.t.Paint(style.Dim, ", chose "+cmp.Or(strings.TrimLeft(m.Elected, "0"), "0"))
 		}
 	}
 	return word
@@ -210,7 +234,7 @@ func (v view) renderChecklist(lines []string, w, h int) []string {
 	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateStalled || l.State == data.StateHalted) {
 		title = "why is " + l.ID + " not serving?"
 	}
-	return component.Box{Title: v.paintTitle(title), Alarm: role}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.paintTitle(title), Alarm: role, Pad: true}.Render(v.t, lines, w, h)
 }
 
 func isServing(leader *data.Node) bool {
@@ -220,24 +244,25 @@ func isServing(leader *data.Node) bool {
 // checklistLines returns the answer to the pane's title, the predicted next leader and the election
 // checklist, wrapped to w cells.
 func (v view) checklistLines(w int) (out []string) {
+	w = component.Box{Pad: true}.Inner(w)
 	text, bad := v.s.NextLeader()
 	switch l := v.s.LeaderNode(); {
 	case isServing(l):
-		out = component.Paragraph(v.t, style.Strong, "", v.s.WhyLeader(l), w-2)
+		out = component.Paragraph(v.t, style.Text, "", v.s.WhyLeader(l), w)
 	case text != "" && !bad: // otherwise, the prediction is the answer
-		out = component.Paragraph(v.t, style.Strong, "", v.s.BlockingCondition(), w-2)
+		out = component.Paragraph(v.t, style.Text, "", v.s.BlockingCondition(), w)
 	}
-	role := style.Accent
-	if bad {
+	role := style.Dim
+	if bad && v.s.Health != data.HealthHealthy { // a healthy cluster of one node has no next leader either
 		role = style.Warn
 	}
-	for _, l := range textfmt.Wrap(text, w-2) {
-		out = append(out, v.t.Paint(style.Strong, v.t.Paint(role, l)))
+	if text != "" {
+		out = append(out, component.Paragraph(v.t, role, "", text+".", w)...)
 	}
 	if len(out) > 0 && v.H >= 30 {
 		out = append(out, "")
 	}
-	return append(out, page.CheckLines(v.t, v.s.Checklist(), w-2)...)
+	return append(out, page.CheckLines(v.t, v.s.Checklist(), w)...)
 }
 
 // renderDecision draws the result of the last election, or the selected member's znode in raw mode.
@@ -251,36 +276,32 @@ func (v view) renderDecision(all []row, w, h int) []string {
 			"The member with the lowest sequence number is the elector.", "Without a master, each member publishes its log position. The elector chooses the member with the highest position.",
 			"The new master publishes its address. While a master exists, positions are -1 (not published).",
 			"ActiveMQ has no epochs, so it cannot fence a replaced master."} {
-			lines = append(lines, textfmt.Wrap(p, w-3)...)
+			lines = append(lines, textfmt.Wrap(p, w-4)...)
 		}
-		return component.Box{Title: v.paintTitle("ActiveMQ's election"), Footer: v.t.Paint(style.Dim, "v raw znode")}.Render(v.t, lines, w, h)
+		return component.Box{Title: v.paintTitle("ActiveMQ's election"), Pad: true, Footer: v.t.Paint(style.Dim, "v raw znode")}.Render(v.t, lines, w, h)
 	}
 	epoch := v.s.Tree.Epoch
 	ballots, rule := data.Ballots(v.s.Events, epoch)
 	title := v.paintTitle(fmt.Sprintf("election for epoch %d", epoch))
 	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
-		lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", w-3)
-		lines = append(lines, textfmt.Wrap("A quorum seals the epoch. Among those nodes, the newest log wins. Tie-breaks: weight, then join order.", w-3)...)
+		box.Pad = true
+		lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", box.Inner(w))
+		lines = append(lines, textfmt.Wrap("A quorum seals the epoch. Among those nodes, the newest log wins. Tie-breaks: weight, then join order.", box.Inner(w))...)
 		return box.Render(v.t, lines, w, h)
 	}
-	tb := component.Table{Columns: []component.Column{{Title: "NODE", Width: 5}, {Title: "EPOCH", Width: 5, Right: true}, {Title: "LOG POSITION", Width: 13, Right: true}, {Title: ""}}, Cursor: -1}
-	if w < 44 { // a narrow pane shows only the winner's symbol
-		tb.Columns[0].Width, tb.Columns[3].Width = 0, 1
-	}
+	tb := component.Table{Columns: []component.Column{{Title: "NODE", Width: 4}, {Title: "EPOCH", Width: 5, Right: true}, {Title: "POSITION", Width: 13, Right: true}}, Cursor: -1}
 	for _, b := range ballots {
-		won := ""
+		name := b.Node
 		if b.Won {
-			won = v.t.Paint(style.Good, v.t.Glyphs.Vote+" elected")
-			if w < 44 {
-				won = v.t.Paint(style.Good, v.t.Glyphs.Vote)
-			}
+			name = v.t.Paint(style.Good, name+" "+v.t.Glyphs.Vote)
 		}
-		tb.Rows = append(tb.Rows, []string{b.Node, b.LastEpoch, component.GroupedText(b.Position), won})
+		tb.Columns[0].Width = max(tb.Columns[0].Width, min(component.Width(name), w/4))
+		tb.Rows = append(tb.Rows, []string{name, b.LastEpoch, component.GroupedText(b.Position)})
 	}
 	lines := tb.Render(v.t, w-2, len(ballots)+1)
 	if rule != "" {
-		lines = append(lines, "", " "+v.t.Paint(style.Accent, page.RuleLabel(rule)))
+		lines = append(lines, "", "  "+v.t.Paint(style.Accent, page.RuleLabel(rule)))
 	}
 	why := "The newest log in a quorum has every committed record."
 	if slices.ContainsFunc(v.s.Tree.View.Members, func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }) {
@@ -292,12 +313,12 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	} else if rule == rules.RuleTransfer {
 		why = "The logs were equal, so the target of the transfer won."
 	}
-	lines = append(lines, component.Paragraph(v.t, style.Dim, " ", why, w-4)...)
+	lines = append(lines, component.Paragraph(v.t, style.Dim, "  ", why, w-5)...)
 	return box.Render(v.t, lines, w, h)
 }
 
 func (v view) renderZnode(all []row, w, h int) []string {
-	box := component.Box{Title: v.paintTitle("znode"), Footer: v.t.Paint(style.Dim, "v election result")}
+	box := component.Box{Title: v.paintTitle("znode"), Pad: true, Footer: v.t.Paint(style.Dim, "v election result")}
 	if v.cursor.At == page.NoRow {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no member is selected")}, w, h)
 	}
@@ -340,7 +361,7 @@ func (v view) renderEpochs(w, h int) []string {
 	}
 	lines := tb.Render(v.t, w-2, h-2)
 	if len(tb.Rows) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "no elections yet")}
+		lines = []string{v.t.Paint(style.Dim, "  no elections yet")}
 	}
 	return component.Box{Title: v.paintTitle("epochs"), Footer: v.t.Paint(style.Dim, "[ ] step through history")}.Render(v.t, lines, w, h)
 }
@@ -353,14 +374,14 @@ func (v view) renderEvents(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events {
 		if strings.HasPrefix(e.Kind, "zk.") || strings.HasPrefix(e.Kind, "election.") || e.Kind == data.KindConsole {
-			lines = append(lines, component.WrapHanging(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", e.Text, w-2)...)
+			lines = append(lines, component.WrapHanging(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", e.Text, w-4)...)
 		}
 	}
-	return component.Box{Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  ZooKeeper, elections and your actions")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
+	return component.Box{Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  ZooKeeper, elections and your actions"), Pad: true}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
 }
 
 func (v view) renderServers(w, h int) []string {
-	tb := component.Table{Columns: []component.Column{{Title: "SERVER"}, {Title: "MODE", Width: 12}, {Title: "CONN", Width: 4, Right: true}, {Title: "ZNODES", Width: 6, Right: true},
+	tb := component.Table{Columns: []component.Column{{Title: "SERVER"}, {Title: "MODE", Width: 10}, {Title: "CONN", Width: 4, Right: true}, {Title: "ZNODES", Width: 6, Right: true},
 		{Title: "LATENCY", Width: 7, Right: true}}, Cursor: -1}
 	host, title := "", v.paintTitle("zookeeper servers")
 	if w < 60 { // omit the common host name, so that the ports stay visible
@@ -370,18 +391,16 @@ func (v view) renderServers(w, h int) []string {
 		title += v.t.Paint(style.Dim, "  at "+host)
 	}
 	for _, z := range v.s.Servers {
-		mode, role := v.t.Glyphs.Leader+" "+z.Mode, style.Good
+		mode, role := z.Mode, style.Text
 		switch {
 		case z.Error != "":
 			mode, role = v.t.Glyphs.Down+" down", style.Bad
-		case z.Mode == "follower":
-			mode, role = v.t.Glyphs.Follower+" follower", style.Text
 		case z.At.IsZero():
 			mode, role = v.t.Glyphs.Starting+" checking", style.Dim
 		}
 		cells := []string{strings.TrimPrefix(z.Address, host), v.t.Paint(role, mode), "", "", ""}
 		if z.Error == "" && !z.At.IsZero() {
-			cells[2], cells[3], cells[4] = strconv.Itoa(z.Connections), strconv.Itoa(z.NodeCount), textfmt.Duration(z.Took)
+			cells[2], cells[3], cells[4] = strconv.Itoa(z.Connections), strconv.Itoa(z.NodeCount), page.LatencyText(z.Took)
 		}
 		for len(tb.Columns) > 2 && tb.Widths(w - 2)[0] < component.Width(cells[0]) { // drop columns until the address fits
 			tb.Columns = tb.Columns[:len(tb.Columns)-1]
@@ -390,7 +409,7 @@ func (v view) renderServers(w, h int) []string {
 	}
 	lines := tb.Render(v.t, w-2, h-2)
 	if len(tb.Rows) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "server addresses unknown")}
+		lines = []string{v.t.Paint(style.Dim, "  server addresses unknown")}
 	}
 	return component.Box{Title: title}.Render(v.t, lines, w, h)
 }

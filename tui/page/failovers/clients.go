@@ -26,7 +26,7 @@ func (v view) clientSummary() string {
 	case i.Returned < i.Connected:
 		return v.t.Paint(style.Warn, i.Summary())
 	default:
-		return v.t.Paint(style.Good, i.Summary())
+		return i.Summary()
 	}
 }
 
@@ -46,12 +46,12 @@ func (v view) renderClientPane(w, h int) []string {
 // clientTable draws the header and the visible clients. A cursor of -1 selects no row.
 func (v view) clientTable(cursor, w, h int) []string {
 	table := component.Table{Cursor: cursor, Focus: true, Columns: []component.Column{{Title: "CLIENT", Width: max(18, w/5)}, {Title: "DESTINATIONS"},
-		{Title: "RECONNECT", Width: 14}, {Title: "RESENT", Width: 12}, {Title: "REDELIVERED", Width: 12}}}
+		{Title: "RECONNECT", Width: 14}, {Title: "RESENT", Width: 11}, {Title: "REDELIVERED", Width: 11}}}
 	if w >= 110 {
 		table.Columns = append(table.Columns, component.Column{Title: "RISKS", Width: w / 4})
 	}
 	for _, c := range v.r.Clients.Clients {
-		role := style.Good
+		role := style.Text
 		if !c.Returned {
 			role = style.Bad
 		}
@@ -75,7 +75,7 @@ func (v view) renderClientDetails(cursor int) []string {
 	}
 	details := []string{""}
 	for _, note := range i.Caveats() {
-		details = append(details, component.Paragraph(v.t, style.Warn, "  ", note, v.W-6)...)
+		details = append(details, component.Paragraph(v.t, style.Dim, "  ", note, v.W-6)...)
 	}
 	if len(i.Clients) == 0 {
 		return box.Render(v.t, details, v.W, v.H)

@@ -117,15 +117,12 @@ type view struct {
 	scroll   *viewport.Model // nil in an embedded chart
 }
 
-// PhaseRoles are the colors of the failover phases, in order.
-var PhaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Text, style.Good}
-
 // renderPhases draws the pane with the waterfall chart and the outcome of the failover.
 func (v view) renderPhases(w, h int) []string {
 	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.n)) + "  " + v.r.Cause + v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
-	right := v.t.Paint(style.Warn, v.rep.Outcome)
-	if v.r.Automatic() {
-		right = v.t.Paint(style.Good, v.rep.Outcome)
+	right := v.t.Paint(style.Strong, v.rep.Outcome)
+	if !v.r.Served() {
+		right = v.t.Paint(style.Accent, v.rep.Outcome)
 	}
 	lines := v.waterfallRows(w - 2)
 	to := cmp.Or(v.r.LeaderAfter, v.t.Glyphs.Ellipsis)
@@ -152,7 +149,7 @@ func (v view) renderPhases(w, h int) []string {
 // waterfallRows returns one line per phase, with a bar that starts where the previous phase ended.
 func (v view) waterfallRows(w int) []string {
 	const name, took, since = 16, 12, 11
-	bar := max(4, w-name-took-since-2)
+	bar := max(4, w-name-took-since-3)
 	total, running := v.chartMillis(), v.r.Running()
 	var lines []string
 	before := 0.0
@@ -171,10 +168,10 @@ func (v view) waterfallRows(w int) []string {
 			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+component.Pad(p.Name, name-3)+component.PadLeft(v.missingPhaseText(i), took)))
 			continue
 		}
-		line := " " + v.t.Paint(PhaseRoles[i], mark+" "+component.Pad(p.Name, name-3)) + component.PadLeft(length, took) + v.t.Paint(style.Dim, component.PadLeft(stamp, since)) + "  "
+		line := " " + v.t.Paint(style.Accent, mark) + " " + component.Pad(p.Name, name-3) + component.PadLeft(length, took) + v.t.Paint(style.Dim, component.PadLeft(stamp, since)) + "  "
 		if from, to := int(before/total*float64(bar)), int(at/total*float64(bar)); at <= total {
 			from = min(from, bar-1)
-			line += component.Fill("", from) + v.t.Paint(PhaseRoles[i], strings.Repeat(fill, min(max(to-from, 1), bar-from)))
+			line += component.Fill("", from) + v.t.Paint(style.Accent, strings.Repeat(fill, min(max(to-from, 1), bar-from)))
 		}
 		before = max(before, at)
 		lines = append(lines, line)
@@ -240,7 +237,7 @@ func (v view) renderCandidates(w, h int) []string {
 		if b.Won {
 			mark = v.t.Paint(style.Good, v.t.Glyphs.Vote+" ")
 		}
-		lines = append(lines, component.Spread(mark+b.Node+v.t.Paint(style.Dim, " epoch "+b.LastEpoch), b.Position, w-4))
+		lines = append(lines, component.Spread(mark+b.Node+v.t.Paint(style.Dim, " epoch "+b.LastEpoch), component.GroupedText(b.Position), w-4))
 	}
 	if len(lines) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "no candidates recorded")}
@@ -258,7 +255,7 @@ func (v view) renderComparison(w, h int) []string {
 		if c.Runs == 1 {
 			figures = textfmt.DurationMillis(c.MedianMS)
 		}
-		lines = append(lines, component.Spread(fmt.Sprintf("%s n=%d", component.Pad(c.Action, 9), c.Runs), figures, w-4))
+		lines = append(lines, component.Spread(component.Pad(c.Action, 9)+" "+v.t.Paint(style.Dim, fmt.Sprintf("n=%d", c.Runs)), figures, w-4))
 	}
 	if len(lines) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "no completed failovers")}
@@ -270,7 +267,7 @@ func (v view) renderComparison(w, h int) []string {
 func (v view) reasonLines(w int) []string {
 	var lines []string
 	explain := func(i int, text string) {
-		lines = append(lines, component.WrapHanging(v.t.Paint(PhaseRoles[i], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
+		lines = append(lines, component.WrapHanging(v.t.Paint(style.Dim, component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-4)...)
 	}
 	running, waits := -1, ""
 	if v.isNewest() && v.r.Running() >= 0 { // list the phase in progress first
@@ -288,11 +285,11 @@ func (v view) reasonLines(w int) []string {
 }
 
 func (v view) renderReasons(lines []string, w, h int) []string {
-	foot := "E export  ←→ other failovers"
+	foot := "←→ other failovers"
 	if len(lines) > h-2 {
 		foot = "↑↓ scroll  " + foot
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "explanation"), Footer: v.t.Paint(style.Dim, foot)}.Render(v.t, component.Scrolled(v.scroll, lines, h-2), w, h)
+	return component.Box{Title: v.t.Paint(style.Strong, "explanation"), Pad: true, Footer: v.t.Paint(style.Dim, foot)}.Render(v.t, component.Scrolled(v.scroll, lines, h-2), w, h)
 }
 
 func (v view) renderTimeline(w, h int) []string {
@@ -310,7 +307,7 @@ func (v view) renderTimeline(w, h int) []string {
 			sign, d = "-", -d
 		}
 		head := v.t.Paint(style.Dim, component.PadLeft(fmt.Sprintf("%s%.1f ms", sign, textfmt.Millis(d)), 12)) + "  " + component.Pad(e.Node, 9) + " "
-		lines = append(lines, component.WrapHanging(head, e.Text, w-2)...)
+		lines = append(lines, component.WrapHanging(head, e.Text, w-3)...)
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}.Render(v.t, lines, w, h)
 }

@@ -18,8 +18,7 @@ import (
 func renderNodeDetails(f page.Frame, n *data.Node) []string {
 	t, st := f.Theme, n.Status
 	g, role := page.StateStyle(t, n.State)
-	word := strings.TrimSpace(n.State.Label() + " " + n.State.Detail())
-	box := component.Box{Title: t.Paint(style.Strong, n.ID) + " " + t.Paint(role, g+" "+word), Right: t.Paint(style.Dim, "version "+st.Version)}
+	box := component.Box{Title: t.Paint(style.Strong, n.ID) + " " + t.Paint(role, g+" "+n.StateText()), Right: t.Paint(style.Dim, "version "+st.Version)}
 	age := page.StatusAgeNote(f, n)
 	if age != "" {
 		box.Title += "  " + age
@@ -63,7 +62,11 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 		{"zookeeper", session},
 	}
 	if l := st.Link; l != nil && !n.State.Leads() {
-		link := fmt.Sprintf("to %s at %s, lag %s", l.Leader, l.Address, component.Bytes(n.LagBytes))
+		lag := component.Bytes(n.LagBytes)
+		if page.HasNormalLag(n) {
+			lag = "<1s"
+		}
+		link := fmt.Sprintf("to %s at %s, lag %s", l.Leader, l.Address, lag)
 		if !l.Connected {
 			link = "to " + l.Leader + " is down: " + l.Error
 		}

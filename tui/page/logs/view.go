@@ -29,25 +29,28 @@ func (p *Page) render(f page.Frame) []string {
 	if p.filter.String() != "" {
 		title += t.Paint(style.Dim, "   match ") + t.Paint(style.Focus, `"`+p.filter.String()+`"`)
 	}
-	right := t.Paint(style.Good, "following")
+	right := t.Paint(style.Dim, "following")
 	if p.paused {
 		right = t.Paint(style.AccentBadge, fmt.Sprintf(" PAUSED +%d new ", f.Snap.LogsTotal+f.Snap.EventsTotal-min(p.totalAtPause, f.Snap.LogsTotal+f.Snap.EventsTotal)))
 	}
-	foot := fmt.Sprintf("%s, %d hidden", textfmt.Count(len(lines), "line"), hidden)
+	foot := textfmt.Count(len(lines), "line")
+	if hidden > 0 {
+		foot += fmt.Sprintf(", %d hidden", hidden)
+	}
 	if gone := f.Snap.LogsTotal - min(f.Snap.LogsTotal, uint64(len(f.Snap.Logs))); gone > 0 {
 		foot += fmt.Sprintf(", %d older or dropped", gone)
 	}
 	if len(f.Snap.Logs) == 0 {
 		foot = "events only; log files are on each host"
 	}
-	box := component.Box{Title: title, Right: right, Footer: t.Paint(style.Dim, foot), Focus: true}
-	return append(head, box.Render(t, p.renderLines(f, lines, f.W-2, f.H-2), f.W, f.H)...)
+	box := component.Box{Title: title, Right: right, Footer: t.Paint(style.Dim, foot), Focus: true, Pad: true}
+	return append(head, box.Render(t, p.renderLines(f, lines, box.Inner(f.W), f.H-2), f.W, f.H)...)
 }
 
 // renderLines draws the newest lines that fit into h rows.
 func (p *Page) renderLines(f page.Frame, lines []line, w, h int) []string {
 	if len(lines) == 0 {
-		return []string{f.Theme.Paint(style.Dim, " no matching lines (v change level, tab change source, esc clear filter)")}
+		return []string{f.Theme.Paint(style.Dim, "no matching lines (v change level, tab change source, esc clear filter)")}
 	}
 	names := 2
 	for _, l := range lines[max(0, len(lines)-200):] {
@@ -68,21 +71,19 @@ func (p *Page) renderLine(f page.Frame, l line, names, w int) []string {
 		rule := strings.Repeat(t.Glyphs.Border.H, side)
 		return []string{t.Paint(style.Accent, rule+" "+l.text+" "+rule)}
 	}
-	role := style.Text
+	role := style.Dim
 	switch l.level {
 	case data.LevelWarn:
 		role = style.Warn
 	case data.LevelError:
 		role = style.Bad
-	case data.LevelDebug:
-		role = style.Dim
 	}
 	level := cmp.Or(l.level, "-")
 	stamp := style.Dim
 	if p.showContext && p.paused && l.at.Equal(p.pausedAt) && l.seq == p.pausedSeq {
 		stamp = style.Badge
 	}
-	head := t.Paint(stamp, l.at.Format("15:04:05.000")) + " " + p.sourceText(f, l.source, names) + " " + t.Paint(role, component.Pad(level, 5)) + " "
+	head := t.Paint(stamp, l.at.Format("15:04:05.000")) + " " + component.Pad(l.source, names) + " " + t.Paint(role, component.Pad(level, 5)) + " "
 	room := w - component.Width(head)
 	if !p.wrap || room < 20 {
 		return []string{head + p.paintMessage(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}
@@ -105,17 +106,4 @@ func (p *Page) paintMessage(t style.Theme, text string) string {
 		return out
 	}
 	return out + t.PaintAll(style.Dim, "  "+p.filter.Highlight(t, rest))
-}
-
-// sourceRoles are the colors that distinguish nodes. They exclude the colors for warnings and
-// errors.
-var sourceRoles = []style.Role{style.Text, style.Accent, style.Focus}
-
-func (p *Page) sourceText(f page.Frame, source string, w int) string {
-	for i := range f.Snap.Nodes {
-		if f.Snap.Nodes[i].ID == source {
-			return f.Theme.Paint(sourceRoles[i%len(sourceRoles)], component.Pad(source, w))
-		}
-	}
-	return component.Pad(source, w)
 }

@@ -72,7 +72,7 @@ func (v view) renderStats(w, h int) []string {
 	box.Right = age
 	if q != nil {
 		oldest := page.OldestText(q.Depth, q.OutRate, q.OldestMS)
-		trend := v.t.Paint(style.Dim, component.DepthSpark(v.t, q.Trend, min(30, max(0, w-70))))
+		trend := v.t.Paint(style.Dim, component.Spark(v.t, q.Trend, min(30, max(0, w-70))))
 		lines := []string{
 			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), trend,
 				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
@@ -134,7 +134,7 @@ func (v view) renderMessageList(w, h int) []string {
 		title += v.t.Paint(style.Accent, "  search "+v.search)
 	}
 	if v.waiting {
-		title += v.t.Paint(style.Warn, "  loading"+v.t.Glyphs.Ellipsis)
+		title += v.t.Paint(style.Dim, "  loading"+v.t.Glyphs.Ellipsis)
 	} else {
 		title += v.t.Paint(style.Dim, fmt.Sprintf("  page %d at %s; messages are not consumed", len(v.pageStarts), v.loadedAt.Format("15:04:05")))
 	}
@@ -195,7 +195,7 @@ func previewBody(m *adminapi.Message) string {
 }
 
 func (v view) renderMessage(w, h int) []string {
-	box := component.Box{Title: v.t.Paint(style.Strong, "message"), Footer: v.t.Paint(style.Dim, "v format  ←→ scroll")}
+	box := component.Box{Title: v.t.Paint(style.Strong, "message"), Pad: true, Footer: v.t.Paint(style.Dim, "v format  ←→ scroll")}
 	m, ok := v.selectedMessage()
 	if !ok || h < 3 {
 		return box.Render(v.t, nil, w, max(0, h))
@@ -204,7 +204,7 @@ func (v view) renderMessage(w, h int) []string {
 	var lines []string
 	letter := v.letters[max(0, min(v.cursor.At, len(v.letters)-1))]
 	if letter.Kind != deadletter.Unknown {
-		lines = v.failureLines(letter, m.Header(deadletter.HeaderCause), w-2)
+		lines = v.failureLines(letter, m.Header(deadletter.HeaderCause), box.Inner(w))
 	}
 	lines = append(lines, v.replicationLines(m)...)
 	facts := fmt.Sprintf("priority %d", m.Priority)
@@ -231,7 +231,7 @@ func (v view) renderMessage(w, h int) []string {
 		lines = append(lines, v.t.Paint(style.Dim, hd.Name+": ")+hd.Value)
 	}
 	lines = append(lines, "")
-	lines = append(lines, v.bodyLines(m, w-2)...)
+	lines = append(lines, v.bodyLines(m, box.Inner(w))...)
 	if m.Truncated {
 		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s truncated; full size %d bytes", v.t.Glyphs.Ellipsis, m.BodySize)))
 	}
@@ -256,6 +256,8 @@ func (v view) replicationLines(m adminapi.Message) []string {
 			out += " " + v.t.Paint(style.Warn, v.t.Glyphs.Unknown+n.ID)
 		case flushed > m.Position:
 			out += " " + v.t.Paint(style.Good, v.t.Glyphs.OK+n.ID)
+		case n.State == data.StateInSync || n.State == data.StateLeader: // the message is on its way
+			out += " " + v.t.Paint(style.Dim, v.t.Glyphs.Pending+n.ID)
 		default:
 			out += " " + v.t.Paint(style.Bad, v.t.Glyphs.Down+n.ID)
 		}

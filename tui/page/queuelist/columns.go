@@ -212,7 +212,7 @@ func paintStatus(t style.Theme, q *data.QueueRow, _ int) string {
 }
 
 func paintTrend(t style.Theme, q *data.QueueRow, w int) string {
-	return t.Paint(style.Dim, component.DepthSpark(t, q.Trend, w))
+	return t.Paint(style.Dim, component.Spark(t, q.Trend, w))
 }
 
 func formatDepth(n uint64) string {

@@ -6,8 +6,10 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"baton/demo/fault"
+	"baton/node/admin/adminapi"
 	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -40,9 +42,9 @@ func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 
 func (v view) renderPositions(w, h int) []string {
 	tb := component.Table{
-		Columns: []component.Column{{Title: "NODE", Width: 5}, {Title: "STATE"}, {Title: "RECEIVED", Width: 13, Right: true}, {Title: "FLUSHED", Width: 13, Right: true},
+		Columns: []component.Column{page.NodeColumn(v.s), {Title: "STATE"}, {Title: "RECEIVED", Width: 13, Right: true}, {Title: "FLUSHED", Width: 13, Right: true},
 			{Title: "COMMIT", Width: 13, Right: true}, {Title: "APPLIED", Width: 13, Right: true}, {Title: "LAG", Width: 8, Right: true},
-			{Title: "MSGS", Width: 6, Right: true}, {Title: "TIME", Width: 6, Right: true}, {Title: "", Width: 1}},
+			{Title: "BYTES", Width: 8, Right: true}, {Title: "MSGS", Width: 5, Right: true}},
 		Cursor: min(v.cursor.At, len(v.s.Nodes)-1), Focus: true,
 	}
 	for i := range v.s.Nodes {
@@ -60,12 +62,12 @@ func (v view) renderPositions(w, h int) []string {
 	return component.Box{Title: title, Focus: true, Footer: v.consistencyText()}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
-// narrowRow drops the less important columns on terminals narrower than 100 cells.
+// narrowRow drops the less important columns on terminals narrower than 120 cells.
 func narrowRow[T any](cells []T, w int) []T {
-	if w >= 100 {
+	if w >= 120 {
 		return cells
 	}
-	return slices.Concat(cells[:4], cells[6:7], cells[8:])
+	return slices.Concat(cells[:4], cells[6:8])
 }
 
 func (v view) nodeRow(n *data.Node) []string {
@@ -76,7 +78,7 @@ func (v view) nodeRow(n *data.Node) []string {
 	} else if d != "" {
 		word = d
 	}
-	cells := []string{n.ID, v.t.Paint(role, g+" "+word), "–", "–", "–", "–", "", "", "", ""}
+	cells := []string{n.ID, v.t.Paint(role, g+" "+word), "–", "–", "–", "–", "", "", ""}
 	if n.SeenAt.IsZero() {
 		return cells
 	}
@@ -95,12 +97,15 @@ func (v view) nodeRow(n *data.Node) []string {
 	if n.State.Leads() {
 		return cells
 	}
-	cells[6] = v.t.Paint(page.LagRole(n), component.Bytes(n.LagBytes))
-	if m := v.s.MessagesBehind(n.LagBytes); m >= 0 {
-		cells[7] = component.Short(math.Ceil(m))
+	if page.HasNormalLag(n) {
+		cells[6] = v.t.Paint(style.Dim, "<1s")
+		return cells
 	}
-	cells[8] = textfmt.Seconds(n.LagSeconds)
-	cells[9] = page.LagTrend(v.t, n, n.Lag)
+	cells[6] = page.LagTrend(v.t, n, n.Lag) + " " + v.t.Paint(page.LagRole(n), textfmt.Seconds(n.LagSeconds))
+	cells[7] = v.t.Paint(page.LagRole(n), component.Bytes(n.LagBytes))
+	if m := v.s.MessagesBehind(n.LagBytes); m >= 0 {
+		cells[8] = component.Short(math.Ceil(m))
+	}
 	return cells
 }
 
@@ -112,7 +117,8 @@ func (v view) consistencyText() string {
 	case c.Replicas < 2:
 		return v.t.Paint(style.Dim, "no common position to compare")
 	default:
-		return v.t.Paint(style.Good, fmt.Sprintf("%s %d replicas are identical up to %s", v.t.Glyphs.OK, c.Replicas, component.Grouped(c.Position)))
+		text := fmt.Sprintf("%d replicas are identical up to %s", c.Replicas, component.Grouped(c.Position))
+		return v.t.Paint(style.Good, v.t.Glyphs.OK) + " " + v.t.Paint(style.Dim, text)
 	}
 }
 
@@ -134,18 +140,18 @@ func (v view) renderLagCharts(w, h int) []string {
 	}
 	title := v.paintTitle("replication lag") + v.t.Paint(style.Dim, text)
 	if len(followers) == 0 || h < 4 {
-		return component.Box{Title: title}.Render(v.t, []string{v.t.Paint(style.Dim, "no followers")}, w, h)
+		return component.Box{Title: title, Pad: true}.Render(v.t, []string{v.t.Paint(style.Dim, "no followers")}, w, h)
 	}
-	foot := v.t.Paint(style.Dim, "v scale")
+	foot := ""
 	if i := slices.IndexFunc(v.s.Links, func(l data.Link) bool { return l.CatchUp }); i >= 0 {
 		l := v.s.Links[i]
-		foot = v.t.Paint(style.Warn, fmt.Sprintf("the demo limits %s to %s/s; :%s turns this off", l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
+		foot = v.t.Paint(style.Accent, fmt.Sprintf("the demo limits %s to %s/s; :%s turns this off", l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
 	}
 	var lines []string
 	for i, rows := range component.Split(h-2, len(followers)) {
-		lines = append(lines, v.renderLagChart(followers[i], w-2, rows, shared)...)
+		lines = append(lines, v.renderLagChart(followers[i], w-4, rows, shared)...)
 	}
-	return component.Box{Title: title, Footer: foot}.Render(v.t, lines, w, h)
+	return component.Box{Title: title, Footer: foot, Pad: true}.Render(v.t, lines, w, h)
 }
 
 // renderLagChart draws one follower's lag. The shared argument is the minimum y-axis range in
@@ -163,7 +169,14 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	}
 	top := "max " + component.Bytes(component.Peak(n.Lag))
 	lagRole := page.LagRole(n)
-	bar := max(1, w-8-22)
+	if page.HasNormalLag(n) {
+		now = ""
+		lagRole = style.Dim
+	}
+	if component.Peak(n.Lag) <= page.LagFloor {
+		top = ""
+	}
+	bar := max(1, w-8-20)
 	if h == 1 {
 		now = cmp.Or(page.TimeLeft(n), now) // the table shows the lag
 		return []string{head + " " + v.t.Paint(lagRole, strings.Join(component.Chart(v.t, n.Lag, bar, 1, floor), "")) + " " + component.PadLeft(now, 9)}
@@ -176,7 +189,7 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 		case 0:
 			label, side = head+" ", v.t.Paint(style.Dim, top)
 		case len(body) - 1:
-			side = v.t.Paint(style.Strong, now) + " now"
+			side = v.t.Paint(style.Strong, now)
 		}
 		out = append(out, component.Pad(label, 7)+v.t.Paint(lagRole, component.Pad(row, bar))+" "+side)
 	}
@@ -204,12 +217,13 @@ func (v view) catchUpLine(n *data.Node, w int) string {
 		text += ", about " + textfmt.Seconds(c.ETASecs) + " left"
 	}
 	bar := min(30, w-component.Width(text))
-	return component.Bar(v.t, style.Warn, share, max(0, bar)) + text
+	return component.Bar(v.t, style.Accent, share, max(0, bar)) + text
 }
 
 func (v view) linkText(n *data.Node) string {
 	if f := n.Follower; f != nil && n.State == data.StateInSync {
-		return fmt.Sprintf("in sync with %s; acknowledges a write in %.1f ms", v.s.Leader, f.RTTMillis)
+		took := time.Duration(f.RTTMillis * float64(time.Millisecond))
+		return "acknowledges a write in " + page.LatencyText(took)
 	}
 	if l := n.Status.Link; l != nil && l.Error != "" && n.Fresh == data.Fresh {
 		return "link to " + l.Leader + ": " + l.Error
@@ -230,14 +244,14 @@ func (v view) renderQuorum(w, h int) []string {
 		lines = append(lines, fmt.Sprintf("%s: %d of %d nodes required", l.Status.Sync, q.Size, q.Replicas))
 		c := l.Status.Counters
 		if c.CommitP99 > 0 {
-			lines = append(lines, fmt.Sprintf("commit p50 %.1f ms  p99 %.1f ms", c.CommitP50, c.CommitP99))
+			lines = append(lines, fmt.Sprintf("commit p50 %.0f ms  p99 %.0f ms", math.Ceil(c.CommitP50), math.Ceil(c.CommitP99)))
 		}
 		if c.NoQuorumMS > 0 {
 			lines = append(lines, v.t.Paint(style.Bad, "no quorum for "+textfmt.Seconds(float64(c.NoQuorumMS)/1000)))
 		}
 		for _, f := range l.Status.Followers {
 			mark, role := v.t.Glyphs.OK, style.Good
-			note := fmt.Sprintf("acknowledged up to %s", component.Grouped(f.Flushed))
+			note := "counts toward the quorum"
 			switch {
 			case !f.Connected:
 				mark, role, note = v.t.Glyphs.Down, style.Bad, "not connected"
@@ -245,10 +259,10 @@ func (v view) renderQuorum(w, h int) []string {
 				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "catching up, no vote yet"
 			case f.Flushed == 0:
 				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "no acknowledgement yet"
-			case f.Flushed < l.Status.Positions.Commit:
-				mark, role = v.t.Glyphs.CatchUp, style.Warn
+			case f.State != adminapi.StateInSync:
+				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "acknowledged up to "+component.Grouped(f.Flushed)
 			}
-			lines = append(lines, v.t.Paint(role, mark+" "+component.Pad(f.Node, 4))+note)
+			lines = append(lines, v.t.Paint(role, mark)+" "+component.Fill(f.Node, 3)+" "+note)
 		}
 	} else {
 		lines = append(lines, v.t.Paint(style.Bad, "no commits without a leader"))
@@ -256,25 +270,34 @@ func (v view) renderQuorum(w, h int) []string {
 	if len(q.Missing) > 0 {
 		lines = append(lines, v.t.Paint(style.Warn, "missing: "+strings.Join(q.Missing, ", ")))
 	}
-	return component.Box{Title: v.paintTitle("quorum")}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.paintTitle("quorum"), Pad: true}.Render(v.t, lines, w, h)
 }
 
 func (v view) renderThroughput(w, h int) []string {
 	lines := []string{v.t.Paint(style.Dim, "no leader")}
 	if l := v.s.LeaderNode(); l != nil {
 		p := l.Status.Positions
+		c := l.Status.Counters
+		label := func(text string) string { return v.t.Paint(style.Dim, component.Pad(text, 14)) }
+		rate := func(now float64, history []float64) string {
+			chart := component.Spark(v.t, history, max(0, w-26))
+			return component.Pad(component.Short(now)+"/s", 8) + v.t.Paint(style.Dim, chart)
+		}
 		lines = []string{
-			"log growth    " + component.Bytes(l.ByteRate) + "/s",
-			fmt.Sprintf("log size      %s (%s to %s)", component.Bytes(float64(p.Append-min(p.Append, p.Start))), component.Grouped(p.Start), component.Grouped(p.Append)),
-			fmt.Sprintf("batches %s  flushes %s  commits %s", component.Short(float64(l.Status.Counters.Batches)), component.Short(float64(l.Status.Counters.Flushes)), component.Short(float64(l.Status.Counters.Commits))),
-			"messages in   " + component.Spark(v.t, v.s.InRate, max(0, w-28)) + " " + component.Short(l.InRate) + "/s",
-			"messages out  " + component.Spark(v.t, v.s.OutRate, max(0, w-28)) + " " + component.Short(l.OutRate) + "/s",
+			label("messages in") + rate(l.InRate, v.s.InRate),
+			label("messages out") + rate(l.OutRate, v.s.OutRate),
+			label("log growth") + component.Bytes(l.ByteRate) + "/s",
+			label("log size") + component.Bytes(float64(p.Append-min(p.Append, p.Start))),
+			label("batches") + component.Short(float64(c.Batches)),
+			label("flushes") + component.Short(float64(c.Flushes)),
+			label("commits") + component.Short(float64(c.Commits)),
 		}
 	}
+	var faults []string
 	for _, k := range v.s.Links {
 		if k.Kind == data.LinkReplication && k.Faulty() {
-			lines = append(lines, v.t.Paint(style.Warn, v.t.Glyphs.Down+" link "+k.From+" "+v.t.Glyphs.Arrow+" "+k.To+": "+k.FaultText()))
+			faults = append(faults, v.t.Paint(style.Warn, v.t.Glyphs.Down+" link "+k.From+" "+v.t.Glyphs.Arrow+" "+k.To+": "+k.FaultText()))
 		}
 	}
-	return component.Box{Title: v.paintTitle("throughput")}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.paintTitle("throughput"), Pad: true}.Render(v.t, append(faults, lines...), w, h)
 }

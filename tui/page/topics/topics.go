@@ -49,6 +49,7 @@ type model struct {
 	loaded bool // a result has arrived
 	reload page.Reload
 	cursor page.Cursor
+	rates  map[string]steadyRates // by topic name
 }
 
 // listMsg is the result of a request for the topic list.
@@ -87,6 +88,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.loaded, m.err = true, msg.err
 		if msg.err == nil {
 			m.all = msg.list
+			m.steadyList()
 			m.updateRows()
 		}
 	}
@@ -119,6 +121,22 @@ func (m *model) loadTopics() tea.Cmd {
 		slices.SortStableFunc(list, func(x, y adminapi.Topic) int { return cmp.Compare(min(y.Dropped, 1), min(x.Dropped, 1)) })
 		return listMsg{list, err}
 	})
+}
+
+// steadyRates holds the rates of a topic.
+type steadyRates struct{ in, out data.Steady }
+
+// steadyList removes the jitter from the rates in m.all.
+func (m *model) steadyList() {
+	next := make(map[string]steadyRates, len(m.all))
+	for i := range m.all {
+		x := &m.all[i]
+		r := m.rates[x.Name]
+		x.InRate = r.in.Rate(m.ctx.Live.At, x.InRate)
+		x.OutRate = r.out.Rate(m.ctx.Live.At, x.OutRate)
+		next[x.Name] = r
+	}
+	m.rates = next
 }
 
 // updateRows applies the filter and keeps the cursor on the same topic.
