@@ -43,6 +43,7 @@ func (s *Snapshot) Derive() {
 	if s.Problems = s.visibleProblems(h.Problems); s.InIncident() {
 		s.Problems, s.DegradedReason = symptomOf(h), "the exercise hides the reason"
 	}
+	s.explainDrills()
 }
 
 // applyPeerReports sets the state of each node that does not respond to the console, but is connected
@@ -65,6 +66,7 @@ func (s *Snapshot) linkNodeData() {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		n.Process, n.Member, n.Follower = s.ProcessByName(n.ID), nil, nil
+		n.Drill = s.drillOf(n)
 		for j := range s.Tree.Members { // if a node has two znodes, the newest wins
 			if s.Tree.Members[j].Node == n.ID {
 				n.Member = &s.Tree.Members[j]
@@ -84,7 +86,7 @@ func (s *Snapshot) findLeader() {
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.Fresh != Fresh && n.Fresh != Stale || n.Status.Role != adminapi.RoleLeader || n.Process.Stopped() {
+		if n.Fresh != Fresh && n.Fresh != Stale || n.Status.Role != adminapi.RoleLeader || n.isStopped() {
 			continue
 		}
 		if n.Status.Epoch >= s.Epoch {
@@ -92,6 +94,9 @@ func (s *Snapshot) findLeader() {
 		}
 	}
 }
+
+// isStopped reports whether the console knows that the node's process does not run.
+func (n *Node) isStopped() bool { return n.Process.Stopped() || n.Drill != nil }
 
 // Stopped reports whether the process has exited or is paused. It returns false for a nil process.
 func (p *Process) Stopped() bool {
@@ -130,6 +135,9 @@ func (s *Snapshot) deriveLag(n *Node, leaderEnd uint64) {
 }
 
 func (s *Snapshot) stateOf(n *Node) State {
+	if n.Drill != nil {
+		return StateDown
+	}
 	if p := n.Process; p != nil {
 		switch p.State {
 		case ProcessExited:

@@ -81,7 +81,7 @@ func symptomOf(h problem.Health) []problem.Problem {
 // isResponding reports whether the node's last status still applies. One slow response does not make
 // a node unreachable.
 func (n *Node) isResponding() bool {
-	return (n.Fresh == Fresh || n.Fresh == Stale && n.Failure != adminapi.NodePortClosed) && !n.Process.Stopped()
+	return (n.Fresh == Fresh || n.Fresh == Stale && n.Failure != adminapi.NodePortClosed) && !n.isStopped()
 }
 
 // absenceOf returns the reason why the console has no current status of a node.

@@ -116,8 +116,9 @@ type Node struct {
 	Follower    *adminapi.Follower // this node's replication status as reported by the leader; nil if unavailable
 	Process     *Process
 	Member      *Member
-	StaleLeader bool // the node claims to lead an outdated epoch
-	NoSession   bool // ZooKeeper is up, but this node is disconnected from it
+	Drill       *Drill `json:",omitempty"` // nil unless the node is down for a failover drill
+	StaleLeader bool   // the node claims to lead an outdated epoch
+	NoSession   bool   // ZooKeeper is up, but this node is disconnected from it
 	LagBytes    float64
 	LagSeconds  float64 // replication lag; this field and LagBytes are NaN if unknown
 }

@@ -57,9 +57,12 @@ func (s State) Label() string { return stateLabels[s] }
 // Detail returns the qualifier of the label, such as "in sync", or "" if there is none.
 func (s State) Detail() string { return stateDetails[s] }
 
-// Detail is like [State.Detail], but also reports an outdated epoch, a lost ZooKeeper session, or why
+// Detail is like [State.Detail], but also reports a drill, an outdated epoch, a lost ZooKeeper session, or why
 // the console knows the state only from other nodes.
 func (n *Node) Detail() string {
+	if n.Drill != nil && n.State == StateDown {
+		return "drill"
+	}
 	if n.State.Alive() && (n.Fresh == Never || n.Fresh == Unknown) {
 		return string(cmp.Or(n.Failure, adminapi.NodeSlow))
 	}

@@ -116,6 +116,8 @@ func (d *drawing) state(n *data.Node) string {
 // old status of the node and no report from the leader, it returns the age of that status.
 func (d *drawing) figure(n *data.Node) string {
 	switch {
+	case n.Drill != nil:
+		return n.Drill.Return()
 	case n.Fresh == data.Unknown && n.Follower == nil && n.Process == nil:
 		return page.StatusAgeNote(d.Frame, n)
 	case n.State.Leads():
@@ -159,6 +161,8 @@ func (d *drawing) note(i int) string {
 		text = "frozen by SIGSTOP " + d.ago(p) + " ago"
 	case n.State == data.StateDown && p != nil:
 		text = "the process ended " + d.ago(p) + " ago: " + cmp.Or(p.Error, p.Exit)
+	case n.Drill != nil:
+		text = "killed on request; starts again by itself"
 	case n.Fresh != data.Fresh && n.Error != "":
 		text = n.Error
 	case n.State == data.StateStaleLeader:
