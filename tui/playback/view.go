@@ -2,6 +2,7 @@ package playback
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"baton/node/textfmt"
@@ -37,12 +38,19 @@ func (c *Controller) Badge() string {
 	return "  " + t.Paint(style.AccentBadge, text) + " "
 }
 
-// formatSpeed formats a playback speed, such as "x1", "x0.5" or "x1/200".
+// formatSpeed formats a playback speed as a round figure, such as "real time" or "200x slower".
 func formatSpeed(speed float64) string {
-	if speed > 0 && speed < 0.2 {
-		return fmt.Sprintf("x1/%.0f", 1/speed)
+	factor, direction := speed, "faster"
+	if speed > 0 && speed < 1 {
+		factor, direction = 1/speed, "slower"
 	}
-	return fmt.Sprintf("x%.3g", speed)
+	switch {
+	case factor < 1.5:
+		return "real time"
+	case factor >= 100:
+		factor = math.Round(factor/100) * 100
+	}
+	return fmt.Sprintf("%.0fx %s", factor, direction)
 }
 
 // Caption returns a footer line that describes the current phase of a replayed failover. It returns
