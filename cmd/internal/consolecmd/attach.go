@@ -7,12 +7,16 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node"
 	"baton/node/admin/adminapi"
+	"baton/node/escape"
+	"baton/node/listener"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/record"
@@ -83,6 +87,8 @@ type attachFlags struct {
 	served  data.TreeReader // reads the election state from the nodes; may be nil
 	// watchesZooKeeper is true if the console reads the election state in ZooKeeper.
 	watchesZooKeeper bool
+	// member is the status of a node of the cluster. It is the zero value if no node has responded.
+	member adminapi.Status
 }
 
 // AttachCommand returns the command "attach".
@@ -155,6 +161,11 @@ func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint,
 	if e, ok := errors.AsType[cli.ExitError](err); ok && e.Code == cli.ExitUsage { // the console itself reports any other error
 		return nil, err
 	}
+	for _, n := range d.Nodes {
+		if n.Err == nil {
+			f.member = n.Status
+		}
+	}
 	if !d.FromZooKeeper {
 		nodes = consoleEndpoints(d)
 	}
@@ -171,6 +182,29 @@ func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint,
 	}
 	f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout)
 	return nil, err
+}
+
+// clusterName returns the name that the console shows, and that the user types to confirm a rolling restart.
+func (f *attachFlags) clusterName() string {
+	return cmp.Or(f.ContextName(), nameWithoutContext(f.Path, &f.member))
+}
+
+// nameWithoutContext returns the ZooKeeper path of a cluster. Many clusters have the default path, so such a
+// cluster is named after its Kubernetes namespace and the start of its ID, as in "mq-k3x9qa".
+func nameWithoutContext(path string, member *adminapi.Status) string {
+	if path != node.DefaultZKPath || member.ZooKeeper.Path != path || member.ClusterID == "" {
+		return path
+	}
+	prefix := "baton"
+	host, _, _ := strings.Cut(member.Addresses[listener.Admin], ":")
+	labels := strings.Split(host, ".")
+	service := slices.Index(labels, "svc")
+	if service > 0 {
+		prefix = labels[service-1]
+	}
+	const idLength = 6
+	id := member.ClusterID[:min(idLength, len(member.ClusterID))]
+	return escape.Text(prefix + "-" + strings.ToLower(id))
 }
 
 // consoleEndpoints returns the addresses of the discovered nodes, including those that do not respond.
@@ -214,7 +248,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
-	command, name := data.CLI{Flags: f.Args()}, cmp.Or(f.ContextName(), f.Path)
+	command, name := data.CLI{Flags: f.Args()}, f.clusterName()
 	clients, err := f.MessagingTLS()
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/node/listener"
 	"baton/tui/data"
 )
 
@@ -26,4 +27,19 @@ func TestAttachAddsPeersOfEndpoints(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []data.Endpoint{{ID: "n1", Admin: follower}, {Admin: "127.0.0.1:1"}, {ID: "n2", Admin: leader}}, nodes)
 	require.False(t, f.watchesZooKeeper)
+}
+
+func TestClustersWithTheDefaultPathHaveDistinctNames(t *testing.T) {
+	for _, c := range []struct{ path, admin, id, want string }{
+		{"/baton", "baton-0.mq.svc:8161", "K3X9QA77", "mq-k3x9qa"},
+		{"/baton", "baton-0.billing.svc.cluster.local:8161", "K3X9QA77", "billing-k3x9qa"},
+		{"/baton", "10.0.0.1:8161", "P2M4ZZ11", "baton-p2m4zz"},
+		{"/baton", "", "", "/baton"},
+		{"/brokers/eu", "baton-0.mq.svc:8161", "K3X9QA77", "/brokers/eu"},
+	} {
+		member := adminapi.Status{ClusterID: c.id}
+		member.ZooKeeper.Path = c.path
+		member.Addresses[listener.Admin] = c.admin
+		require.Equal(t, c.want, nameWithoutContext(c.path, &member))
+	}
 }
