@@ -19,6 +19,9 @@ const (
 	secondLevelHeight = 17
 )
 
+// maxRowWidth keeps the name of a group close to its first action in a wide terminal.
+const maxRowWidth = 84
+
 // View implements [dialog.Dialog].
 func (m *Menu) View(a dialog.Area) []string {
 	t, w := a.Theme, a.Inner()
@@ -46,7 +49,7 @@ func (m *Menu) View(a dialog.Area) []string {
 			line = rowLine(t, rows[i], i == cursor)
 		}
 		if i < len(rows) && startsGroup(rows, i) {
-			line = component.Spread(line, t.Paint(style.Dim, rows[i].Topic), w)
+			line = component.Spread(line, t.Paint(style.Dim, rows[i].Topic), min(w, maxRowWidth))
 		}
 		lines = append(lines, line)
 	}

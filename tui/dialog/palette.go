@@ -181,9 +181,9 @@ func (p *Palette) View(a Area) []string {
 		if e.Kind == ObjectEntry {
 			name = component.Fill(component.CutMiddle(e.Name, w-5-len(e.Help), t.Glyphs.Ellipsis), 26)
 		}
-		mark, text := "  ", component.Pad(name+"  "+e.Help, w-2)
+		mark, text := "  ", name+"  "+t.Paint(style.Dim, e.Help)
 		if i == p.cursor {
-			mark, text = t.Paint(style.Focus, t.Glyphs.Cursor+" "), t.Paint(style.Strong, text)
+			mark, text = t.Paint(style.Focus, t.Glyphs.Cursor+" "), t.Paint(style.Strong, name)+"  "+e.Help
 		}
 		lines = append(lines, mark+text)
 	}

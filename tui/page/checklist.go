@@ -41,6 +41,6 @@ var ruleLabels = map[election.Rule]string{
 	election.RuleLongestLog:    "longest log",
 	election.RuleTransfer:      "leadership transfer",
 	election.RuleWeight:        "highest weight",
-	election.RuleJoinOrder:     "joined first (tie-break)",
+	election.RuleJoinOrder:     "joined first (tie)",
 	election.RuleSitOut:        "the stalled leader sat out",
 }

@@ -18,14 +18,9 @@ func NodeColumn(s *data.Snapshot) component.Column {
 	return c
 }
 
-// LatencyText formats the duration of a request. It gives only an upper bound below 100 ms, because the
-// exact value changes with every request.
-func LatencyText(d time.Duration) string {
-	if d < 100*time.Millisecond {
-		return "<100 ms"
-	}
-	return textfmt.Duration(d)
-}
+// NormalLatency is the duration of a request below which screens do not show the exact value, because it
+// changes with every request.
+const NormalLatency = 100 * time.Millisecond
 
 // OldestText formats the age of the oldest of count waiting messages, which leave at the given rate per
 // second. It gives no fractions of a second, because they change with every message.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"baton/node/textfmt"
 	rules "baton/repl/election"
@@ -400,7 +401,7 @@ func (v view) renderServers(w, h int) []string {
 		}
 		cells := []string{strings.TrimPrefix(z.Address, host), v.t.Paint(role, mode), "", "", ""}
 		if z.Error == "" && !z.At.IsZero() {
-			cells[2], cells[3], cells[4] = strconv.Itoa(z.Connections), strconv.Itoa(z.NodeCount), page.LatencyText(z.Took)
+			cells[2], cells[3], cells[4] = strconv.Itoa(z.Connections), strconv.Itoa(z.NodeCount), latencyText(z.Took)
 		}
 		for len(tb.Columns) > 2 && tb.Widths(w - 2)[0] < component.Width(cells[0]) { // drop columns until the address fits
 			tb.Columns = tb.Columns[:len(tb.Columns)-1]
@@ -412,6 +413,13 @@ func (v view) renderServers(w, h int) []string {
 		lines = []string{v.t.Paint(style.Dim, "  server addresses unknown")}
 	}
 	return component.Box{Title: title}.Render(v.t, lines, w, h)
+}
+
+func latencyText(d time.Duration) string {
+	if d < page.NormalLatency {
+		return "<" + textfmt.Duration(page.NormalLatency)
+	}
+	return textfmt.Duration(d)
 }
 
 // sharedHost returns the host name that all servers have in common. It returns "" if the hosts

@@ -220,10 +220,14 @@ func (v view) catchUpLine(n *data.Node, w int) string {
 	return component.Bar(v.t, style.Accent, share, max(0, bar)) + text
 }
 
+// linkText describes the link of a follower. It returns "" if the follower is in sync and answers quickly.
 func (v view) linkText(n *data.Node) string {
 	if f := n.Follower; f != nil && n.State == data.StateInSync {
 		took := time.Duration(f.RTTMillis * float64(time.Millisecond))
-		return "acknowledges a write in " + page.LatencyText(took)
+		if took < page.NormalLatency {
+			return ""
+		}
+		return "acknowledges a write in " + textfmt.Duration(took)
 	}
 	if l := n.Status.Link; l != nil && l.Error != "" && n.Fresh == data.Fresh {
 		return "link to " + l.Leader + ": " + l.Error
