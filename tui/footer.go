@@ -72,6 +72,8 @@ func (m *Model) footerNotice() string {
 		return t.Paint(style.Bad, component.Pad(" "+t.Glyphs.Down+" "+status.Text, m.w))
 	case status.Text != "":
 		return t.Paint(style.Accent, component.Pad(" "+t.Glyphs.Cursor+" "+status.Text, m.w))
+	case m.router.current == homeScreen && !m.ctx.Small(): // the overview explains the replay itself
+		return ""
 	}
 	return m.playback.Caption()
 }

@@ -184,7 +184,7 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	if f.Recovery != "" && v.remote == nil { // the note says how the node of an attached cluster returns
 		out = append(out, "To recover, "+f.Recovery+".")
 	}
-	if v.remote != nil && target == s.Leader {
+	if v.remote != nil && n.Status.Clients.Connections > 0 {
 		out = append(out, target+" has "+textfmt.Count(n.Status.Clients.Connections, "client connection")+".")
 	}
 	out = append(out, v.Note)
