@@ -172,10 +172,13 @@ func compareClients(x, y adminapi.Connection) int {
 	)
 }
 
-// backlog returns the number of unacknowledged messages, or 0 if they are only in transit. Busy clients would
-// otherwise swap their rows.
+// slowAck is the age of an unacknowledged message at which its client moves to the top of the list.
+const slowAck = 15 * time.Second
+
+// backlog returns the number of unacknowledged messages of a client that is slow or has a problem, and 0 for
+// any other client. Busy clients would otherwise swap their rows.
 func backlog(c adminapi.Connection) int {
-	if data.InTransit(c.OutRate, c.UnackedMS) {
+	if c.Symptom == "" && c.UnackedMS < slowAck.Milliseconds() {
 		return 0
 	}
 	return c.Unacked

@@ -74,3 +74,11 @@ func TestCursorDoesNotPassFromTheLinkedClientToAnother(t *testing.T) {
 	d.Send(page.Down, "d", "enter")
 	require.Contains(t, queues.Calls, "disconnect 7 for 0s")
 }
+
+func TestOnlySlowClientsChangeTheirRow(t *testing.T) {
+	first := adminapi.Connection{ID: 1, Name: "billing"}
+	second := adminapi.Connection{ID: 2, Name: "shipping", Unacked: 100, UnackedMS: 6000}
+	require.Negative(t, compareClients(first, second))
+	second.UnackedMS = slowAck.Milliseconds()
+	require.Positive(t, compareClients(first, second))
+}

@@ -253,21 +253,7 @@ func (v view) renderQuorum(w, h int) []string {
 		if c.NoQuorumMS > 0 {
 			lines = append(lines, v.t.Paint(style.Bad, "no quorum for "+textfmt.Seconds(float64(c.NoQuorumMS)/1000)))
 		}
-		for _, f := range l.Status.Followers {
-			mark, role := v.t.Glyphs.OK, style.Good
-			note := "counts toward the quorum"
-			switch {
-			case !f.Connected:
-				mark, role, note = v.t.Glyphs.Down, style.Bad, "not connected"
-			case !f.Voter:
-				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "catching up, no vote yet"
-			case f.Flushed == 0:
-				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "no acknowledgement yet"
-			case f.State != adminapi.StateInSync:
-				mark, role, note = v.t.Glyphs.CatchUp, style.Warn, "acknowledged up to "+component.Grouped(f.Flushed)
-			}
-			lines = append(lines, v.t.Paint(role, mark)+" "+component.Fill(f.Node, 3)+" "+note)
-		}
+		lines = append(lines, v.followerLines(l)...)
 	} else {
 		lines = append(lines, v.t.Paint(style.Bad, "no commits without a leader"))
 	}
@@ -275,6 +261,32 @@ func (v view) renderQuorum(w, h int) []string {
 		lines = append(lines, v.t.Paint(style.Warn, "missing: "+strings.Join(q.Missing, ", ")))
 	}
 	return component.Box{Title: v.paintTitle("quorum"), Pad: true}.Render(v.t, lines, w, h)
+}
+
+// followerLines returns one line for all followers that count toward the quorum, and one for each other follower.
+func (v view) followerLines(leader *data.Node) (lines []string) {
+	var counted []string
+	for _, f := range leader.Status.Followers {
+		mark := v.t.Paint(style.Warn, v.t.Glyphs.CatchUp)
+		note := "acknowledged up to " + component.Grouped(f.Flushed)
+		switch {
+		case !f.Connected:
+			mark = v.t.Paint(style.Bad, v.t.Glyphs.Down)
+			note = "not connected"
+		case !f.Voter:
+			note = "catching up, no vote yet"
+		case f.Flushed == 0:
+			note = "no acknowledgement yet"
+		case f.State == adminapi.StateInSync:
+			counted = append(counted, f.Node)
+			continue
+		}
+		lines = append(lines, mark+" "+f.Node+" "+note)
+	}
+	if len(counted) > 0 {
+		lines = append(lines, v.t.Paint(style.Good, v.t.Glyphs.OK)+" "+strings.Join(counted, ", ")+" in sync")
+	}
+	return lines
 }
 
 func (v view) renderThroughput(w, h int) []string {
