@@ -16,6 +16,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 	"time"
 )
@@ -76,6 +77,8 @@ func (c Config) withDefaults() Config {
 // Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	switch {
+	case math.IsNaN(c.Rate):
+		return fmt.Errorf("message rate %v must be a number", c.Rate)
 	case c.Rate < 0:
 		return fmt.Errorf("message rate %v must not be negative", c.Rate)
 	case c.BodySize > bodyMax:

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,11 +28,10 @@ const runHeader = "demo-load"
 type Load struct {
 	cfg       Config
 	ledger    *ledger.Ledger
-	rate      atomic.Uint64 // messages per second, as math.Float64bits
-	wake      chan struct{} // wakes a paused producer after SetRate
-	clientsMu sync.Mutex    // clientsMu serializes Drain and the addition of clients
-	name      string        // random ID of this load generator, sent with every message
-	pauser    *pauser       // nil unless Config.PauseLastQueue is set
+	rate      atomic.Pointer[sendRate]
+	clientsMu sync.Mutex // clientsMu serializes Drain and the addition of clients
+	name      string     // random ID of this load generator, sent with every message
+	pauser    *pauser    // nil unless Config.PauseLastQueue is set
 
 	consumerDelay atomic.Int64  // processing time per message in nanoseconds
 	nacks         atomic.Uint64 // number of NACKs sent for poison messages
@@ -61,11 +59,11 @@ func Start(cfg Config) (*Load, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	l := &Load{cfg: cfg.withDefaults(), ledger: &ledger.Ledger{}, wake: make(chan struct{}, 1), name: rand.Text()}
+	l := &Load{cfg: cfg.withDefaults(), ledger: &ledger.Ledger{}, name: rand.Text()}
 	l.latency = hdrhistogram.New(1, latencyMax.Microseconds(), 2)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.sendCtx, l.stopSending = context.WithCancel(l.ctx)
-	l.rate.Store(math.Float64bits(cfg.Rate))
+	l.SetRate(cfg.Rate)
 	if queues := len(l.cfg.Queues); cfg.PauseLastQueue {
 		l.pauser = &pauser{began: time.Now(), share: float64(l.cfg.Producers/queues) / float64(l.cfg.Producers), bodySize: l.cfg.BodySize}
 	}
@@ -183,25 +181,37 @@ const catchUpMax = 250 * time.Millisecond
 
 // runProducer sends messages at this producer's share of the total rate.
 func (l *Load) runProducer(ctx context.Context, c *client.Client, account int, dest string) {
-	var next time.Time
-	for {
-		now := time.Now()
-		interval := l.sendInterval()
-		if interval == 0 {
-			next = time.Time{}
-			if !l.waitForRate(ctx) {
-				return
-			}
+	for ctx.Err() == nil {
+		rate := l.rate.Load()
+		if rate.perSecond > 0 {
+			l.sendAtRate(ctx, rate, func() { l.sendMessage(ctx, c, account, dest) })
+		}
+		select {
+		case <-ctx.Done():
+		case <-rate.replaced:
+		}
+	}
+}
+
+// sendAtRate calls send at once and then periodically, until the rate is replaced or ctx is cancelled.
+func (l *Load) sendAtRate(ctx context.Context, rate *sendRate, send func()) {
+	interval := l.sendInterval(rate.perSecond)
+	next := time.Now()
+	for ctx.Err() == nil && l.rate.Load() == rate {
+		send()
+		next = next.Add(interval)
+		if time.Since(next) > interval+catchUpMax {
+			next = time.Now()
+		}
+		wait := time.Until(next)
+		if wait <= 0 {
 			continue
 		}
-		if next.IsZero() || now.Sub(next) > interval+catchUpMax {
-			next = now
+		select {
+		case <-ctx.Done():
+		case <-rate.replaced:
+		case <-time.After(wait):
 		}
-		if !sleep.For(ctx, next.Sub(now)) {
-			return
-		}
-		next = next.Add(interval)
-		l.sendMessage(ctx, c, account, dest)
 	}
 }
 
@@ -229,33 +239,31 @@ func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, d
 	}
 }
 
+// sendRate is an immutable target rate of the producers.
+type sendRate struct {
+	perSecond float64
+	replaced  chan struct{} // closed when SetRate stores another rate
+}
+
 // SetRate sets the total number of messages per second. A rate of 0 or less pauses the producers.
 func (l *Load) SetRate(r float64) {
-	l.rate.Store(math.Float64bits(max(0, r)))
-	sleep.Wake(l.wake)
+	old := l.rate.Swap(&sendRate{perSecond: max(0, r), replaced: make(chan struct{})})
+	if old != nil {
+		close(old.replaced)
+	}
 }
 
 // Rate returns the target rate in messages per second.
-func (l *Load) Rate() float64 { return math.Float64frombits(l.rate.Load()) }
+func (l *Load) Rate() float64 { return l.rate.Load().perSecond }
 
-func (l *Load) sendInterval() time.Duration {
-	r := l.Rate()
-	if r <= 0 {
-		return 0
-	}
-	return time.Duration(float64(l.cfg.Producers*l.cfg.Window) / r * float64(time.Second))
-}
+// maxSendInterval keeps the interval of a very low rate from overflowing.
+const maxSendInterval = 365 * 24 * time.Hour
 
-// waitForRate blocks a paused producer until the rate changes, for at most 50 ms. The timeout is
-// needed because SetRate wakes only one producer. It returns false if ctx is cancelled.
-func (l *Load) waitForRate(ctx context.Context) bool {
-	select {
-	case <-l.wake:
-	case <-time.After(50 * time.Millisecond):
-	case <-ctx.Done():
-		return false
-	}
-	return true
+// sendInterval returns the time between two sends of one producer at a positive total rate. It is 0 if
+// the rate is too high to be paced.
+func (l *Load) sendInterval(perSecond float64) time.Duration {
+	seconds := float64(l.cfg.Producers*l.cfg.Window) / perSecond
+	return time.Duration(min(seconds, maxSendInterval.Seconds()) * float64(time.Second))
 }
 
 // makeBody returns a message body made of the key and a pseudo-random pattern derived from it.
