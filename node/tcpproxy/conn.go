@@ -1,11 +1,13 @@
 package tcpproxy
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"baton/node/sleep"
@@ -97,68 +99,93 @@ func resetConn(c net.Conn) {
 	_ = c.Close()
 }
 
-// forward copies one direction of the connection until it ends. The reader runs up to chunksMax
-// chunks ahead of the writer, so a delay adds latency without reducing throughput.
+// stream is one direction of a proxied connection.
+type stream struct {
+	from, to net.Conn
+	way      direction
+	queue    chan chunk   // chunks that a fault holds back
+	queued   atomic.Int32 // number of chunks that are in queue or that runWrite is writing
+}
+
+// forward copies one direction of the connection until it ends. During a fault, the reader runs up to
+// chunksMax chunks ahead of the writer, so a delay adds latency without reducing throughput.
 func (pc *proxyConn) forward(from, to net.Conn, way direction) {
-	ch := make(chan chunk, chunksMax)
+	s := &stream{from: from, to: to, way: way, queue: make(chan chunk, chunksMax)}
 	var reader sync.WaitGroup
-	reader.Go(func() { pc.runRead(from, ch, way) })
-	if err := pc.runWrite(to, ch, way); err != nil {
+	reader.Go(func() { pc.runRead(s) })
+	if err := pc.runWrite(s); err != nil {
 		pc.reset() // resetting the connection also unblocks the reader goroutine
 	}
 	reader.Wait()
 }
 
-func (pc *proxyConn) runRead(from net.Conn, ch chan<- chunk, way direction) {
+// readBuffers holds the read buffers of closed connections.
+var readBuffers = sync.Pool{New: func() any { return new([chunkMax]byte) }}
+
+func (pc *proxyConn) runRead(s *stream) {
+	buf := readBuffers.Get().(*[chunkMax]byte)
+	defer readBuffers.Put(buf)
 	for {
-		buf := make([]byte, chunkMax)
-		n, err := from.Read(buf)
-		delay, _ := pc.p.delayAndRate(way)
-		due := time.Now().Add(delay)
-		if n > 0 && !sendChunk(pc.ctx, ch, chunk{data: buf[:n], due: due}) {
+		n, err := s.from.Read(buf[:])
+		if n > 0 && pc.relay(s, buf[:n]) != nil {
+			pc.reset()
 			return
 		}
 		if err != nil {
-			sendChunk(pc.ctx, ch, chunk{due: due, err: err})
+			_ = pc.enqueue(s, chunk{err: err}) // fails only if the connection has ended
 			return
 		}
 	}
 }
 
-func sendChunk(ctx context.Context, ch chan<- chunk, c chunk) bool {
+// relay writes data at once if the link has no fault and no earlier chunk is waiting. This avoids a
+// copy and the wake-up of runWrite. Otherwise relay queues a copy of the data.
+func (pc *proxyConn) relay(s *stream, data []byte) error {
+	if s.queued.Load() == 0 && !pc.p.hasFault() {
+		return pc.writeChunk(s.to, data, s.way)
+	}
+	return pc.enqueue(s, chunk{data: bytes.Clone(data)})
+}
+
+// enqueue sets the due time of a chunk and passes the chunk to runWrite.
+func (pc *proxyConn) enqueue(s *stream, c chunk) error {
+	delay, _ := pc.p.delayAndRate(s.way)
+	c.due = time.Now().Add(delay)
+	s.queued.Add(1)
 	select {
-	case ch <- c:
-		return true
-	case <-ctx.Done():
-		return false
+	case s.queue <- c:
+		return nil
+	case <-pc.ctx.Done():
+		return pc.ctx.Err()
 	}
 }
 
 // runWrite writes each chunk after its delay, and blocks during a partition. At EOF it half-closes
 // the destination and returns nil.
-func (pc *proxyConn) runWrite(to net.Conn, ch <-chan chunk, way direction) error {
+func (pc *proxyConn) runWrite(s *stream) error {
 	for {
 		var c chunk
 		select {
-		case c = <-ch:
+		case c = <-s.queue:
 		case <-pc.ctx.Done():
 			return pc.ctx.Err()
 		}
 		if d := time.Until(c.due); d > 0 && !sleep.For(pc.ctx, d) {
 			return pc.ctx.Err()
 		}
-		if !pc.p.waitUnblocked(pc.ctx, way) {
+		if !pc.p.waitUnblocked(pc.ctx, s.way) {
 			return context.Canceled
 		}
 		if c.data == nil {
-			if t, ok := to.(*net.TCPConn); ok && errors.Is(c.err, io.EOF) {
+			if t, ok := s.to.(*net.TCPConn); ok && errors.Is(c.err, io.EOF) {
 				return t.CloseWrite()
 			}
 			return c.err
 		}
-		if err := pc.writeChunk(to, c.data, way); err != nil {
+		if err := pc.writeChunk(s.to, c.data, s.way); err != nil {
 			return err
 		}
+		s.queued.Add(-1)
 	}
 }
 

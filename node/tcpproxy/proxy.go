@@ -245,6 +245,13 @@ func (p *Proxy) waitUnblocked(ctx context.Context, ways ...direction) bool {
 	}
 }
 
+// hasFault reports whether a partition, a delay or a bandwidth limit affects either direction.
+func (p *Proxy) hasFault() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.partitioned || p.delay > 0 || p.rate > 0 || p.replyRate > 0
+}
+
 func (p *Proxy) delayAndRate(way direction) (time.Duration, float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

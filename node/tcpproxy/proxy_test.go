@@ -4,6 +4,9 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -173,4 +176,32 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		_, err = tcpproxy.New(tcpproxy.Config{Name: "x", Listen: ln.Addr().String(), Target: "127.0.0.1:1"})
 		require.ErrorContains(t, err, "open proxy x")
 	})
+}
+
+func TestProxyDoesNotAllocateForEachRead(t *testing.T) {
+	c := dial(t, proxy(t, startEchoServer(t).Addr().String()).Addr())
+	const rounds = 200
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range rounds {
+		writeString(t, c, "ping")
+		require.NoError(t, expectString(t, c, "ping", time.Minute))
+	}
+	runtime.ReadMemStats(&after)
+	perRound := (after.TotalAlloc - before.TotalAlloc) / rounds
+	require.Less(t, perRound, uint64(8<<10))
+}
+
+func TestProxyKeepsTheOrderWhenADelayEnds(t *testing.T) {
+	p := proxy(t, startEchoServer(t).Addr().String())
+	c := dial(t, p.Addr())
+	var sent strings.Builder
+	for i := range 2000 {
+		p.Delay(time.Duration(i/50%2) * 5 * time.Millisecond)
+		text := strconv.Itoa(i) + " "
+		writeString(t, c, text)
+		sent.WriteString(text)
+		runtime.Gosched()
+	}
+	require.NoError(t, expectString(t, c, sent.String(), time.Minute))
 }
