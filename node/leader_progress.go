@@ -6,6 +6,7 @@ import (
 
 	"baton/node/sleep"
 	"baton/repl/election"
+	"baton/repl/tick"
 	"baton/store/record"
 )
 
@@ -24,13 +25,11 @@ func (l *leadership) runProgress() {
 	defer func() { n.progress.Merge(l.flushedEnds()) }()
 	flushed, cancel := n.store.Log().Subscribe(record.FlushChanged)
 	defer cancel()
-	tick := time.NewTicker(5 * progressInterval) // also save periodically, because a follower may catch up while the log is idle
-	defer tick.Stop()
 	for {
 		select {
 		case <-l.ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(tick.Next(5 * progressInterval)): // a follower may catch up while the log is idle
 		case <-flushed:
 			sleep.For(l.ctx, progressAckDelay)
 		}

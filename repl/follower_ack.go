@@ -3,6 +3,7 @@ package repl
 import (
 	"time"
 
+	"baton/repl/tick"
 	"baton/repl/wire"
 	"baton/store/record"
 )
@@ -24,7 +25,7 @@ func (l *link) sendAcks() error {
 	f := l.f
 	logC, cancel := f.cfg.Log.Subscribe(l.ackTriggers())
 	defer cancel()
-	beat := time.NewTicker(f.cfg.HeartbeatInterval)
+	beat := time.NewTimer(tick.Next(f.cfg.HeartbeatInterval))
 	defer beat.Stop()
 	late := time.NewTimer(time.Hour)
 	late.Stop()
@@ -68,6 +69,7 @@ func (l *link) sendAcks() error {
 		case <-logC:
 			check = true
 		case <-beat.C:
+			beat.Reset(tick.Next(f.cfg.HeartbeatInterval))
 			check, due = true, true
 		case <-late.C:
 			armed, due = false, f.cfg.Log.Positions().Written > sent.Written

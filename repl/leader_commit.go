@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/repl/quorum"
+	"baton/repl/tick"
 	"baton/store/record"
 )
 
@@ -33,8 +34,8 @@ func (l *Leader) runCommit() {
 	logC, cancel := l.cfg.Log.Subscribe(l.commitTriggers())
 	defer cancel()
 	trySignal(l.kick) // the log may have been flushed before the subscription
-	tick := time.NewTicker(l.cfg.HeartbeatInterval)
-	defer tick.Stop()
+	timer := time.NewTimer(tick.Next(l.cfg.HeartbeatInterval))
+	defer timer.Stop()
 	for {
 		ticked := false
 		select {
@@ -43,7 +44,8 @@ func (l *Leader) runCommit() {
 			return
 		case <-l.kick:
 		case <-logC:
-		case <-tick.C:
+		case <-timer.C:
+			timer.Reset(tick.Next(l.cfg.HeartbeatInterval))
 			ticked = true
 		}
 		l.completeProposals(ticked)

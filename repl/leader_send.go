@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"baton/repl/internal/pace"
+	"baton/repl/tick"
 	"baton/repl/wire"
 	"baton/store/record"
 	"baton/store/record/reuse"
@@ -17,7 +18,7 @@ func (s *session) runSend() error {
 	defer s.conn.Close() // closing the connection unblocks the reading goroutine
 	logC, cancel := s.l.cfg.Log.Subscribe(record.WrittenChanged)
 	defer cancel()
-	beat := time.NewTicker(s.l.cfg.HeartbeatInterval)
+	beat := time.NewTimer(tick.Next(s.l.cfg.HeartbeatInterval))
 	defer beat.Stop()
 	late := time.NewTimer(time.Hour)
 	late.Stop()
@@ -43,6 +44,7 @@ func (s *session) runSend() error {
 		case <-logC:
 		case <-s.kick:
 		case <-beat.C:
+			beat.Reset(tick.Next(s.l.cfg.HeartbeatInterval))
 			err = s.onHeartbeatTick()
 		case <-late.C:
 			s.commitTimerSet.Store(false) // must be cleared before the commit position is read again

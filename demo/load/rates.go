@@ -53,7 +53,7 @@ func (l *Load) recordGap(at time.Time) {
 }
 
 func (l *Load) runSample() {
-	for sleep.For(l.ctx, sampleEvery) {
+	for sleep.UntilTick(l.ctx, sampleEvery) {
 		s := l.ledger.Summary()
 		l.mu.Lock()
 		i := l.stats.n % samples

@@ -4,6 +4,8 @@ package sleep
 import (
 	"context"
 	"time"
+
+	"baton/repl/tick"
 )
 
 // For sleeps for the given duration and returns true. It returns false as soon as ctx ends.
@@ -19,6 +21,12 @@ func For(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// UntilTick is like [For], but sleeps until the next multiple of period on the wall clock. A loop that
+// runs in an idle process uses it to share its wake-ups with other loops. See package tick.
+func UntilTick(ctx context.Context, period time.Duration) bool {
+	return For(ctx, tick.Next(period))
 }
 
 // Wake signals the goroutine that waits on c, and never blocks. The channel must have capacity 1, so

@@ -41,7 +41,7 @@ type workloadFindings struct {
 // sampleNode tracks the symptoms of the node until ctx ends.
 func (c *Collector) sampleNode(ctx context.Context) {
 	var tracker problem.NodeTracker
-	for sleep.For(ctx, historyInterval) {
+	for sleep.UntilTick(ctx, historyInterval) {
 		m := c.cfg.Store.Log().Metrics()
 		symptoms := tracker.Observe(c.basicStatus(c.cfg.Roles.Role()), problem.Syncs{Count: m.Flushes, Total: m.FlushTotal})
 		c.history.node.Store(&symptoms)

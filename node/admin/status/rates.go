@@ -23,7 +23,7 @@ func (c *Collector) sampleRates(ctx context.Context) {
 			b.Admin().TopicCounters(func(name string, in, out uint64) { sample.Topics[name] = rates.Counts{In: in, Out: out} })
 		}
 		c.rates.Record(sample)
-		if !sleep.For(ctx, rates.Interval) {
+		if !sleep.UntilTick(ctx, rates.Interval) {
 			return
 		}
 	}

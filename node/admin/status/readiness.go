@@ -28,7 +28,7 @@ type readinessMonitor struct {
 
 // run takes samples until ctx ends, so that the result does not depend on how often it is requested.
 func (m *readinessMonitor) run(ctx context.Context) {
-	for sleep.For(ctx, readinessInterval) {
+	for sleep.UntilTick(ctx, readinessInterval) {
 		m.takeSample()
 	}
 }

@@ -75,7 +75,7 @@ func Run(ctx context.Context, cfg Config) {
 				}
 			}
 		}
-		if !sleep.For(ctx, nameCheckInterval) {
+		if !sleep.UntilTick(ctx, nameCheckInterval) {
 			return
 		}
 	}

@@ -44,7 +44,7 @@ func (p Placer) Run(ctx context.Context) {
 		return
 	}
 	wanted := p.ViaTransfer
-	for asked := uint64(0); sleep.For(ctx, placementInterval); {
+	for asked := uint64(0); sleep.UntilTick(ctx, placementInterval); {
 		if p.AfterStall() {
 			return
 		}

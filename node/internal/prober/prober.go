@@ -19,6 +19,7 @@ import (
 	"baton/node/sleep"
 	"baton/node/textfmt"
 	"baton/repl"
+	"baton/repl/tick"
 	"baton/zkclient/group"
 	"baton/zkclient/resolver"
 )
@@ -129,7 +130,7 @@ func (p *Prober) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-p.wake:
-		case <-time.After(interval):
+		case <-time.After(tick.Next(interval)):
 		}
 	}
 }
@@ -157,7 +158,7 @@ func (p *Prober) runProbes(ctx context.Context, t target) {
 		case ctx.Err() != nil:
 		case err == nil:
 			p.update(t.node, func(r *readiness.Probes) { r.Reached, r.Error = time.Now(), "" })
-			sleep.For(ctx, interval)
+			sleep.UntilTick(ctx, interval)
 			retry = firstRetry
 		default:
 			p.update(t.node, func(r *readiness.Probes) { r.Error = textfmt.PlainError(err).Error() })

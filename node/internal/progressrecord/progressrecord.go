@@ -92,7 +92,7 @@ func Load(cfg Config) *Record {
 
 // Run saves the record periodically until ctx ends.
 func (r *Record) Run(ctx context.Context) {
-	for sleep.For(ctx, saveInterval) {
+	for sleep.UntilTick(ctx, saveInterval) {
 		r.Save(ctx)
 	}
 }

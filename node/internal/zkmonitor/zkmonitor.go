@@ -76,7 +76,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer m.probes.Wait()
 	for {
 		m.setTargets(ctx, m.resolveTargets())
-		if !sleep.For(ctx, checkInterval) {
+		if !sleep.UntilTick(ctx, checkInterval) {
 			return
 		}
 		m.countFailures()
