@@ -133,7 +133,7 @@ var layers = []layer{
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
 	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/broker/route", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
 	{dir: "node/client/openwireclient", may: []string{"node/broker/jms/primitive", "node/protocol/openwire", "zkclient/resolver", "node/sleep"}},
-	{dir: "node/client", may: []string{"node/client", "node/internal/host", "zkclient/resolver", "node/sleep", "node/protocol/stomp"}},
+	{dir: "node/client", may: []string{"node/client", "repl/tick", "node/internal/host", "zkclient/resolver", "node/sleep", "node/protocol/stomp"}},
 	{dir: "demo/supervisor", may: []string{"node/admin/adminapi", "node/sleep", "demo/supervisor"}},
 	{dir: "node/broker/jms/primitive", may: []string{}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},

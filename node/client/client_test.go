@@ -244,6 +244,28 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		b := serve(t, second, nil) // a still sends heartbeats, like a partitioned leader
 		require.Eventually(t, func() bool { return b.Stats().Connects > 0 && c.Server() == b.Addr() || c.Connections() > 1 }, patience, time.Millisecond)
 	})
+	t.Run("idle client makes one attempt per probe", func(t *testing.T) {
+		a := serve(t, "127.0.0.1:0", nil)
+		second := freeAddr(t)
+		attempts := make(chan time.Time, 1000)
+		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == second {
+				attempts <- time.Now()
+			}
+			return new(net.Dialer).DialContext(ctx, network, address)
+		}
+		c := connect(t, client.Config{Addresses: []string{a.Addr(), second}, IdleProbe: time.Millisecond, Dial: dial})
+		require.NoError(t, c.Wait(within(t)))
+		connected := time.Now()
+		var last time.Time
+		for n := 0; n < 12; {
+			last = <-attempts
+			if last.After(connected) {
+				n++
+			}
+		}
+		require.Greater(t, last.Sub(connected), 600*time.Millisecond) // a probe starts at most every 75 ms
+	})
 	t.Run("idle client does not return to a stale leader", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", func(c *clienttest.Config) { c.Epoch = 2 })
 		second := freeAddr(t)

@@ -5,25 +5,39 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"baton/repl/tick"
 )
+
+// idleBackoffDivisor is the ratio of a connection's idle time to the time between its probes.
+const idleBackoffDivisor = 16
 
 // runMonitor detects a server that is frozen or partitioned while the connection stays open. It
 // enforces the heartbeat timeout and probes for a new leader.
 func (s *session) runMonitor() {
-	tick := time.NewTicker(max(s.c.cfg.ProbeAfter/4, 5*time.Millisecond))
-	defer tick.Stop()
-	for {
+	interval := max(s.c.cfg.ProbeAfter/4, 5*time.Millisecond)
+	var idleProbeDue time.Time
+	for s.isAlive() {
+		now := time.Now()
+		silence := s.sinceLastRead(now)
+		idle := now.Sub(time.Unix(0, s.lastFrame.Load()))
+		switch {
+		case s.beatIn > 0 && silence > 3*s.beatIn:
+			s.closeWithError(fmt.Errorf("connection to %s lost: no data or heartbeat received for %v",
+				s.address, silence.Round(time.Millisecond)))
+		case s.isOverdue(now):
+			s.probeOtherNodes(0)
+			if time.Since(now) >= interval { // the next check is already due
+				continue
+			}
+		case s.c.cfg.IdleProbe > 0 && idle > s.c.cfg.IdleProbe && now.After(idleProbeDue):
+			// An idle connection is usually healthy, so the probes become less frequent.
+			idleProbeDue = now.Add(min(idle/idleBackoffDivisor, s.c.cfg.ProbeAfter))
+			s.probeOtherNodes(1)
+		}
 		select {
 		case <-s.done:
-			return
-		case now := <-tick.C:
-			if s.beatIn > 0 && s.sinceLastRead(now) > 3*s.beatIn {
-				s.closeWithError(fmt.Errorf("connection to %s lost: no data or heartbeat received for %v", s.address, s.sinceLastRead(now).Round(time.Millisecond)))
-				return
-			}
-			if s.isOverdue(now) {
-				s.probeOtherNodes()
-			}
+		case <-time.After(tick.Next(interval)):
 		}
 	}
 }
@@ -32,14 +46,9 @@ func (s *session) sinceLastRead(now time.Time) time.Duration {
 	return now.Sub(time.Unix(0, max(s.conn.last.Load(), s.at.UnixNano())))
 }
 
-// isOverdue reports whether a receipt or heartbeat is late, or the connection has been idle for
-// IdleProbe.
+// isOverdue reports whether a receipt or heartbeat is late.
 func (s *session) isOverdue(now time.Time) bool {
 	if s.beatIn > 0 && s.sinceLastRead(now) > s.beatIn*3/2 {
-		return true
-	}
-	idle := s.c.cfg.IdleProbe
-	if idle > 0 && now.Sub(time.Unix(0, s.lastFrame.Load())) > idle {
 		return true
 	}
 	s.mu.Lock()
@@ -53,15 +62,16 @@ func (s *session) isOverdue(now time.Time) bool {
 }
 
 // probeOtherNodes dials all other addresses for up to ProbeAfter. If a node accepts and its epoch is
-// not older, the current session ends and the client switches to the new connection.
-func (s *session) probeOtherNodes() {
+// not older, the current session ends and the client switches to the new connection. A positive
+// `tries` limits the attempts per address.
+func (s *session) probeOtherNodes(tries int) {
 	others := slices.DeleteFunc(s.c.knownAddresses(), func(a string) bool { return a == s.address })
 	if len(others) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.c.cfg.ProbeAfter)
 	defer cancel()
-	next, _ := s.c.dialAny(ctx, others, 0, false) // keep this connection if no other node accepts
+	next, _ := s.c.dialAny(ctx, others, tries, false) // keep this connection if no other node accepts
 	if next == nil {
 		return
 	}
