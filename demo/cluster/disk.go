@@ -40,7 +40,7 @@ func onDisk(change func(*diskfault.Faults)) action {
 	}
 }
 
-// setDiskFaults atomically rewrites the disk fault file that the node polls.
+// setDiskFaults atomically rewrites the disk fault file, and tells the node to read it.
 func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error {
 	if c.cfg.Direct {
 		return ErrNoDiskFaults
@@ -56,6 +56,7 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	if err != nil {
 		return err
 	}
+	defer m.proc.Notify(diskfault.ReloadSignal)
 	return vfs.WriteFile(vfs.TemporaryOS{}, c.diskFaultFile(m.name), b)
 }
 
@@ -77,6 +78,7 @@ func (c *Cluster) clearDiskFaults(m *member) error {
 	if err := os.Remove(c.diskFaultFile(m.name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove the disk faults of %s: %w", m.name, err)
 	}
+	m.proc.Notify(diskfault.ReloadSignal)
 	return nil
 }
 

@@ -9,11 +9,12 @@ import (
 	"encoding/json"
 	"log/slog"
 	"os"
+	"os/signal"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"baton/node/sleep"
+	"baton/repl/tick"
 	"baton/store/vfs"
 )
 
@@ -40,23 +41,39 @@ type FS struct {
 	powerLoss string // value of Faults.PowerLoss at startup
 }
 
-// pollInterval is the interval between reads of the control file. In a simulated power loss of all
-// nodes, the nodes therefore fail up to this far apart.
-const pollInterval = 20 * time.Millisecond
+// ReloadSignal makes a node read its control file at once. A process ignores this signal by default,
+// so it cannot kill a node that has not called [Start] yet.
+const ReloadSignal = syscall.SIGWINCH
 
-// Start wraps fsys in a file system that polls the control file until ctx is cancelled. A simulated
+const (
+	// pollInterval is the interval between reads of the control file, for a writer that sends no signal.
+	pollInterval = 200 * time.Millisecond
+	// hangInterval is the interval at which a hung operation checks whether the fault has ended.
+	hangInterval = 20 * time.Millisecond
+)
+
+// Start wraps fsys in a file system that follows the control file until ctx is cancelled. A simulated
 // power loss kills the calling process.
 func Start(ctx context.Context, fsys vfs.FS, file string, logger *slog.Logger) *FS {
 	d := &FS{}
 	d.PowerLossFS = NewPowerLossFS(vfs.NewHook(fsys, d.injectFaults))
 	logger.Warn("disk fault injection enabled", "file", file)
+	reload := make(chan os.Signal, 1)
+	signal.Notify(reload, ReloadSignal)
 	d.powerLoss = d.reloadFaults(file, logger).PowerLoss
-	go d.runWatch(ctx, file, logger)
+	go d.runWatch(ctx, file, reload, logger)
 	return d
 }
 
-func (d *FS) runWatch(ctx context.Context, file string, logger *slog.Logger) {
-	for sleep.For(ctx, pollInterval) {
+func (d *FS) runWatch(ctx context.Context, file string, reload chan os.Signal, logger *slog.Logger) {
+	defer signal.Stop(reload)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-reload:
+		case <-time.After(tick.Next(pollInterval)):
+		}
 		if p := d.reloadFaults(file, logger).PowerLoss; p != "" && p != d.powerLoss {
 			d.simulatePowerLoss(logger)
 		}
@@ -93,7 +110,7 @@ func (d *FS) reloadFaults(file string, logger *slog.Logger) Faults {
 
 func (d *FS) injectFaults(op vfs.Op) error {
 	for d.hangs.Load() && op.Mutates() {
-		time.Sleep(pollInterval)
+		time.Sleep(hangInterval)
 	}
 	switch {
 	case op.Kind == vfs.OpSync && d.delay.Load() > 0:

@@ -104,6 +104,12 @@ func (p *Process) Resume() error {
 	return nil
 }
 
+// Notify sends a signal that neither ends nor pauses the process. It does nothing if the process is
+// down. It does not wait for other operations, so the function passed to ExpectExit may call it.
+func (p *Process) Notify(sig syscall.Signal) {
+	_, _ = p.sendSignal("notify", sig, false)
+}
+
 // BlockOutput stops reading stdout and stderr of the process, like a hung log collector. The pipes
 // then fill quickly. Reading resumes after UnblockOutput or when the process exits.
 func (p *Process) BlockOutput() error {
