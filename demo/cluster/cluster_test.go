@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -92,6 +95,29 @@ func TestUnexpectedExitIsReportedAfterARestart(t *testing.T) {
 	require.Len(t, exits, 1)
 	require.Contains(t, exits[0], "n2 exited unexpectedly")
 	require.Empty(t, c.TakeUnexpectedExits())
+}
+
+// statusCounter counts the status requests of a cluster.
+type statusCounter struct{ requests atomic.Int64 }
+
+func (s *statusCounter) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.HasSuffix(r.URL.Path, "/status") {
+		s.requests.Add(1)
+	}
+	return http.DefaultTransport.RoundTrip(r)
+}
+
+func TestUndisturbedClusterIsPolledRarely(t *testing.T) {
+	counter := &statusCounter{}
+	cfg := config(t, "")
+	cfg.Admin = &http.Client{Transport: counter}
+	launch(t, cfg)
+	began := time.Now()
+	before := counter.requests.Load()
+	const requests = 15 // five for each node
+	polled := func() bool { return counter.requests.Load() >= before+requests }
+	require.Eventually(t, polled, time.Minute, 10*time.Millisecond)
+	require.Greater(t, time.Since(began), time.Second)
 }
 
 func TestRollbackNeedsAStoppedNode(t *testing.T) {

@@ -28,6 +28,7 @@ type eventLog struct {
 	mu      sync.Mutex
 	entries []adminapi.Event
 	seq     uint64
+	added   chan struct{} // closed by the next add; nil while no reader waits
 }
 
 func (l *eventLog) add(e adminapi.Event) {
@@ -41,6 +42,19 @@ func (l *eventLog) add(e adminapi.Event) {
 		l.entries = slices.Clone(l.entries[entriesMax+1:])
 	}
 	l.entries = append(l.entries, e)
+	if l.added != nil {
+		close(l.added)
+		l.added = nil
+	}
+}
+
+func (l *eventLog) nextAdded() <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.added == nil {
+		l.added = make(chan struct{})
+	}
+	return l.added
 }
 
 func (l *eventLog) eventsAfter(after uint64) (events []adminapi.Event, last uint64) {

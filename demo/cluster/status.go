@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	statusEvery   = 100 * time.Millisecond
+	statusEvery   = 100 * time.Millisecond // polling interval for recoveryTime after an action
+	quietMaxAge   = 400 * time.Millisecond // age at which a status is polled again at other times
 	statusTimeout = 500 * time.Millisecond
 	startEvery    = 10 * time.Millisecond // polling interval while a process is starting
 )
@@ -30,8 +31,10 @@ type NodeStatus struct {
 	Err    error           // error of the latest poll; nil after a success
 }
 
-// runStatus polls the status of a node until ctx is cancelled.
+// runStatus keeps the cached status of a node current until ctx is cancelled. It sends no requests of
+// its own while a console polls an undisturbed cluster.
 func (c *Cluster) runStatus(ctx context.Context, m *member) {
+	var handled time.Time // time of the last status that was acted on
 	for ctx.Err() == nil {
 		every := statusEvery
 		switch m.proc.Status().State {
@@ -39,13 +42,38 @@ func (c *Cluster) runStatus(ctx context.Context, m *member) {
 			every = startEvery
 			c.pollStatus(ctx, m)
 		case supervisor.StateRunning:
-			s := c.pollStatus(ctx, m).Status
-			c.addMissingMembers(m, s)
-			c.reportInjectedElection(m, s)
-			c.reportInjectedFaults(m, s)
+			s := c.recentStatus(ctx, m, c.statusMaxAge())
+			if s.At.After(handled) {
+				handled = s.At
+				c.addMissingMembers(m, s.Status)
+				c.reportInjectedElection(m, s.Status)
+				c.reportInjectedFaults(m, s.Status)
+			}
 		}
-		sleep.For(ctx, every)
+		sleep.UntilTick(ctx, every)
 	}
+}
+
+// statusMaxAge returns the age at which runStatus replaces a cached status. Lessons and the catch-up
+// limit follow the effects of an action closely.
+func (c *Cluster) statusMaxAge() time.Duration {
+	last := c.lastAction.Load()
+	if last != nil && time.Since(*last) < recoveryTime {
+		return 0
+	}
+	return quietMaxAge
+}
+
+// recentStatus returns the cached status of a node. It polls first if the status has reached maxAge, or
+// if the last poll failed.
+func (c *Cluster) recentStatus(ctx context.Context, m *member, maxAge time.Duration) NodeStatus {
+	m.mu.Lock()
+	s := m.last
+	m.mu.Unlock()
+	if s.Err != nil || time.Since(s.At) >= maxAge {
+		return c.pollStatus(ctx, m)
+	}
+	return s
 }
 
 // addMissingMembers asks the leader to add the nodes that are running but are not cluster members.
@@ -123,18 +151,13 @@ func (c *Cluster) runEvents(ctx context.Context, m *member) {
 }
 
 // Status returns the status of the node with the given admin address. It uses the cached status if
-// that is at most 200 ms old.
+// that is less than 100 ms old.
 func (c *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, error) {
 	for _, m := range c.members() {
 		if m.addresses[listener.Admin] != admin {
 			continue
 		}
-		m.mu.Lock()
-		s := m.last
-		m.mu.Unlock()
-		if s.Err != nil || time.Since(s.At) > 2*statusEvery {
-			s = c.pollStatus(ctx, m)
-		}
+		s := c.recentStatus(ctx, m, statusEvery)
 		return s.Status, s.Err
 	}
 	return adminapi.Status{}, fmt.Errorf("%w: no node has the admin address %s", ErrUnknownNode, admin)
@@ -178,6 +201,10 @@ func (c *Cluster) Statuses() []NodeStatus {
 func (c *Cluster) Events(after uint64) (events []adminapi.Event, last uint64) {
 	return c.log.eventsAfter(after)
 }
+
+// EventAdded returns a channel that is closed when the next event arrives. Call it before
+// [Cluster.Events], so that no event is missed.
+func (c *Cluster) EventAdded() <-chan struct{} { return c.log.nextAdded() }
 
 // Tracker returns the failover tracker. Callers report producer receipts with its Receipt method.
 func (c *Cluster) Tracker() *failover.Tracker { return &c.tracker }

@@ -11,9 +11,8 @@ import (
 
 // Limits for collecting process output.
 const (
-	logsMax      = 5000
-	logsInterval = 200 * time.Millisecond
-	logLineMax   = 2000 // maximum line length in bytes
+	logsMax    = 5000
+	logLineMax = 2000 // maximum line length in bytes
 )
 
 // logBuffer holds the merged output of all processes.
@@ -27,13 +26,19 @@ type logBuffer struct {
 // runLocalEvents collects the node events and fault events of a launched cluster until ctx is done.
 func (s *Source) runLocalEvents(ctx context.Context) {
 	after := uint64(0)
-	runEvery(ctx, logsInterval/4, func() {
+	for {
+		added := s.cfg.Local.EventAdded()
 		var events []adminapi.Event
 		events, after = s.cfg.Local.Events(after)
 		for _, e := range events {
 			s.appendEvent(Sanitized(e))
 		}
-	})
+		select {
+		case <-ctx.Done():
+			return
+		case <-added:
+		}
+	}
 }
 
 // remoteLogsInterval is the polling interval for the logs of an attached cluster.

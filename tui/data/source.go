@@ -56,6 +56,8 @@ type Watcher interface {
 	// Events returns the events after a sequence number, oldest first, and the sequence number of
 	// the last event. Injected faults appear as [KindConsole] events.
 	Events(after uint64) ([]adminapi.Event, uint64)
+	// EventAdded returns a channel that is closed when the next event arrives.
+	EventAdded() <-chan struct{}
 	// ProcessLogs returns the log lines of a process after a sequence number, in order, and the
 	// total number of dropped lines. Sequence numbers are counted per process.
 	ProcessLogs(name string, after uint64) (lines []LogLine, dropped uint64)
@@ -183,7 +185,6 @@ func (s *Source) Run(ctx context.Context, publish func(*Snapshot)) error {
 		s.running.Go(func() { s.runZKServer(ctx, a) })
 	}
 	if s.cfg.Local != nil {
-		s.running.Go(func() { runEvery(ctx, logsInterval, s.collectLogs) })
 		s.running.Go(func() { s.runLocalEvents(ctx) })
 	} else {
 		s.running.Go(func() { runEvery(ctx, time.Second, s.removeFormerNodes) })
@@ -199,15 +200,19 @@ func (s *Source) runPublish(ctx context.Context, publish func(*Snapshot)) {
 	tick := time.NewTicker(s.cfg.Refresh)
 	defer tick.Stop()
 	for {
-		publish(s.Snapshot())
-		if !sleep.For(ctx, min(publishGap, s.cfg.Refresh)) {
-			return
+		if s.cfg.Local != nil {
+			s.collectLogs()
 		}
+		publish(s.Snapshot())
+		earliest := time.Now().Add(min(publishGap, s.cfg.Refresh))
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		case <-s.wake:
+		}
+		if !sleep.For(ctx, time.Until(earliest)) {
+			return
 		}
 	}
 }

@@ -374,9 +374,10 @@ func TestZooKeeperDiscoveryAndOutage(t *testing.T) {
 
 // fakeLocal is a fake launched cluster.
 type fakeLocal struct {
-	mu  sync.Mutex
-	did []string
-	ps  []data.Process
+	added chan struct{}
+	mu    sync.Mutex
+	did   []string
+	ps    []data.Process
 }
 
 func (l *fakeLocal) Processes() []data.Process {
@@ -388,8 +389,17 @@ func (l *fakeLocal) Do(_ context.Context, action, node string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.did = append(l.did, action+" "+node)
+	close(l.added)
+	l.added = make(chan struct{})
 	return nil
 }
+
+func (l *fakeLocal) EventAdded() <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.added
+}
+
 func (l *fakeLocal) Ledger() data.Ledger              { return data.Ledger{OK: true, Sent: 5} }
 func (l *fakeLocal) Failovers() []failover.Run        { return []failover.Run{{ID: 3}} }
 func (l *fakeLocal) Supports(a string) (bool, string) { return a != data.ActionCut, "no proxies" }
@@ -414,6 +424,7 @@ func (l *fakeLocal) Events(after uint64) (out []adminapi.Event, last uint64) {
 func TestLocalCluster(t *testing.T) {
 	ns, cfg := threeNodes(t)
 	l := &fakeLocal{ps: []data.Process{{Name: "n3", Kind: "node", State: data.ProcessPaused}}}
+	l.added = make(chan struct{})
 	cfg.Local = l
 	src, wait := watch(t, cfg)
 	s := wait("paused", func(s *data.Snapshot) bool { return allFresh(s) && s.NodeByID("n3").State == data.StatePaused })

@@ -101,6 +101,9 @@ func (l *Cluster) Events(after uint64) ([]adminapi.Event, uint64) {
 	return events, last
 }
 
+// EventAdded implements data.Watcher.
+func (l *Cluster) EventAdded() <-chan struct{} { return l.c.EventAdded() }
+
 // consoleEvent converts a fault event to the form that the console displays and records.
 func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
 	f := fault.Fault{Name: e.Fields[cluster.FieldVerb], Node: e.Node, At: max(0, e.At.Sub(l.startedAt)).Round(100 * time.Millisecond)}
