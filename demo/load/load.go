@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -193,17 +194,20 @@ func (l *Load) runProducer(ctx context.Context, c *client.Client, account int, d
 	}
 }
 
-// sendAtRate calls send at once and then periodically, until the rate is replaced or ctx is cancelled.
+// sendAtRate calls send at once and then once per interval, until the rate is replaced or ctx is
+// cancelled. All producers send at the same instants. Their messages then share the syncs and the
+// wake-ups of the nodes, which halves the CPU time of a demo.
 func (l *Load) sendAtRate(ctx context.Context, rate *sendRate, send func()) {
 	interval := l.sendInterval(rate.perSecond)
-	next := time.Now()
+	currentSlot := func() time.Duration { return time.Since(rate.since).Truncate(interval) }
+	slot := currentSlot()
 	for ctx.Err() == nil && l.rate.Load() == rate {
 		send()
-		next = next.Add(interval)
-		if time.Since(next) > interval+catchUpMax {
-			next = time.Now()
+		slot += interval
+		if time.Since(rate.since)-slot > interval+catchUpMax {
+			slot = currentSlot()
 		}
-		wait := time.Until(next)
+		wait := slot + jitter(slot, interval) - time.Since(rate.since)
 		if wait <= 0 {
 			continue
 		}
@@ -213,6 +217,16 @@ func (l *Load) sendAtRate(ctx context.Context, rate *sendRate, send func()) {
 		case <-time.After(wait):
 		}
 	}
+}
+
+// maxJitter limits the result of jitter.
+const maxJitter = 20 * time.Millisecond
+
+// jitter returns a pseudo-random delay for the sends of a time slot. It is the same for all producers.
+// Without the delay, a console that polls periodically could miss every write in flight.
+func jitter(slot, interval time.Duration) time.Duration {
+	random := mathrand.NewPCG(uint64(slot), 0).Uint64()
+	return time.Duration(random % uint64(min(interval/2, maxJitter)+1))
 }
 
 func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, dest string) {
@@ -242,12 +256,13 @@ func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, d
 // sendRate is an immutable target rate of the producers.
 type sendRate struct {
 	perSecond float64
+	since     time.Time     // origin of the producers' time slots
 	replaced  chan struct{} // closed when SetRate stores another rate
 }
 
 // SetRate sets the total number of messages per second. A rate of 0 or less pauses the producers.
 func (l *Load) SetRate(r float64) {
-	old := l.rate.Swap(&sendRate{perSecond: max(0, r), replaced: make(chan struct{})})
+	old := l.rate.Swap(&sendRate{perSecond: max(0, r), since: time.Now(), replaced: make(chan struct{})})
 	if old != nil {
 		close(old.replaced)
 	}
