@@ -22,8 +22,9 @@ const (
 
 // markFile is the open Config.MarkFile. A nil *markFile records nothing.
 type markFile struct {
-	file  vfs.File
-	dirty atomic.Bool // the file was written since its last sync
+	file    vfs.File
+	dirty   atomic.Bool   // the file was written since its last sync
+	dirtied chan struct{} // signals that dirty has become true; capacity 1
 }
 
 // ParseMarkFile decodes a mark file. It corrects a single flipped bit in b. It returns the zero
@@ -69,7 +70,7 @@ func openMarkFile(cfg Config, end record.LogEnd) (*markFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open flush mark: %w", err)
 	}
-	m := &markFile{file: f}
+	m := &markFile{file: f, dirtied: make(chan struct{}, 1)}
 	if err := m.reset(end); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -84,7 +85,12 @@ func (m *markFile) write(end record.LogEnd) error {
 	if _, err := m.file.WriteAt(b, 0); err != nil {
 		return fmt.Errorf("write flush mark: %w", err)
 	}
-	m.dirty.Store(true)
+	if !m.dirty.Swap(true) {
+		select {
+		case m.dirtied <- struct{}{}:
+		default:
+		}
+	}
 	return nil
 }
 
@@ -130,7 +136,8 @@ func (m *markFile) close() (err error) {
 	return errors.Join(err, m.file.Close())
 }
 
-// runMarkSync syncs the mark file periodically, off the commit path.
+// runMarkSync syncs the mark file periodically, off the commit path. It does not wake while the log
+// is idle.
 func (l *Log) runMarkSync() {
 	tick := time.NewTicker(markSyncInterval)
 	defer tick.Stop()
@@ -141,6 +148,12 @@ func (l *Log) runMarkSync() {
 		case <-tick.C:
 		}
 		if !l.mark.dirty.Load() {
+			select {
+			case <-l.closing:
+				return
+			case <-l.mark.dirtied:
+			}
+			tick.Reset(markSyncInterval)
 			continue
 		}
 		if err := l.mark.sync(); err != nil {
