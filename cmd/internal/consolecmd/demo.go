@@ -330,6 +330,10 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		return err
 	}
 	f.cluster.ClientProxies = true
+	if os.Getenv("GOMAXPROCS") == "" {
+		// The nodes are mostly idle. With more threads, the Go scheduler wakes a second one for each event.
+		f.cluster.Env = append(f.cluster.Env, "GOMAXPROCS=1")
+	}
 	c, err := cluster.Open(f.cluster)
 	if err != nil {
 		return cli.LaunchFailure(err)
