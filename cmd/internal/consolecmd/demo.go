@@ -48,7 +48,8 @@ type demoFlags struct {
 	lesson   string
 	seed     uint64 // seed of a lesson with random choices; 0 selects a random seed
 
-	storeLimit int64 // value of --store-limit, in bytes
+	lessonLoad load.Config // workload of a lesson that is started in the console
+	storeLimit int64       // value of --store-limit, in bytes
 }
 
 // DemoCommand returns the command "demo".
@@ -101,7 +102,7 @@ A higher --rate or --body-size needs more, and large bodies raise the default --
 		fl.IntVar(&f.cluster.Nodes, "nodes", defaultNodes, "number of nodes")
 		fl.StringVar(&f.cluster.Sync, "sync", defaultSync, "sync `policy` of the nodes")
 	})
-	f.addFlags(c)
+	f.addFlags(c, demoRate, demoBodySize)
 	return c
 }
 
@@ -110,8 +111,16 @@ const (
 	defaultSync  = "quorum_disk"
 )
 
-// addFlags adds the flags that the demo and the lessons share.
-func (f *demoFlags) addFlags(c *cobra.Command) {
+// Default workloads, in messages per second and bytes. The CPU time depends on the rate, so a demo that
+// runs for hours sends few messages. Its log must still grow faster than [fault.ThrottleAmount].
+const (
+	demoRate       = 100
+	demoBodySize   = 1 << 10
+	lessonBodySize = 256
+)
+
+// addFlags adds the flags that the demo and the lessons share, with the given default workload.
+func (f *demoFlags) addFlags(c *cobra.Command, rate float64, bodySize int) {
 	fl := c.Flags()
 	fl.BoolVar(&f.headless, "headless", false, "run without the console, and print a report")
 	f.record.addFlags(c)
@@ -126,10 +135,10 @@ func (f *demoFlags) addFlags(c *cobra.Command) {
 		fl.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0, "ZooKeeper session timeout of the nodes (default 4s)")
 	})
 	cli.FlagSection(c, "Workload flags", func() {
-		fl.Float64Var(&f.load.Rate, "rate", 300, "total messages per second; 0 disables the workload")
+		fl.Float64Var(&f.load.Rate, "rate", rate, "total messages per second; 0 disables the workload")
 		fl.IntVar(&f.load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
 		fl.IntVar(&f.load.Consumers, "consumers", 2, "number of consumers; each acknowledges every message")
-		fl.Var(bytesize.Flag(&f.load.BodySize, 256), "body-size", "size of a message body")
+		fl.Var(bytesize.Flag(&f.load.BodySize, bodySize), "body-size", "size of a message body")
 		f.load.Queues = []string{"orders", "payments"}
 		fl.Var((*cli.CommaList)(&f.load.Queues), "queues", "`names` of the queues")
 	})
@@ -180,7 +189,8 @@ func rejectDemoArgs(_ *cobra.Command, args []string) error {
 	return cli.UsageError("unexpected argument %q: baton demo accepts only flags (see: baton demo --help, baton lesson list)", args[0])
 }
 
-// validate rejects an invalid sync policy or SSH address. It also completes the cluster configuration.
+// validate rejects an invalid sync policy or SSH address. It also completes the cluster configuration
+// and the workload of the lessons.
 func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 	if _, err := quorum.Parse(f.cluster.Sync); err != nil {
 		return cli.UsageError("--sync: %w", err)
@@ -189,6 +199,13 @@ func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 	f.cluster.LogFileMax = demoLogFileMax
 	if !fs.Changed("store-limit") {
 		f.storeLimit = storeLimitFor(f.load)
+	}
+	f.lessonLoad = f.load
+	if !fs.Changed("rate") {
+		f.lessonLoad.Rate = runner.DefaultRate
+	}
+	if !fs.Changed("body-size") {
+		f.lessonLoad.BodySize = lessonBodySize
 	}
 	f.cluster.NextPorts = !fs.Changed("base-port")
 	if f.headless {

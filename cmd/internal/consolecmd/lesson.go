@@ -67,7 +67,7 @@ if the cluster does not behave as the lesson describes.`,
 		},
 	}
 	c.Flags().Uint64Var(&f.seed, "seed", 0, "repeat the on-call exercise that printed this `number` (default: random)")
-	f.addFlags(c)
+	f.addFlags(c, runner.DefaultRate, lessonBodySize)
 	return c
 }
 
@@ -107,7 +107,13 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 // newCourse returns the set of lessons for the demo cluster. It starts the lesson named on the
 // command line, if any.
 func (f *demoFlags) newCourse(ctx context.Context, c *cluster.Cluster) *runner.Course {
-	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: f.cluster, Load: f.load, Passed: passedLessons(), OnPass: savePassedLesson})
+	course := runner.NewCourse(ctx, runner.CourseConfig{
+		Running: c,
+		Cluster: f.cluster,
+		Load:    f.lessonLoad,
+		Passed:  passedLessons(),
+		OnPass:  savePassedLesson,
+	})
 	if l, err := lesson.Find(f.lesson); err == nil { // Find fails if no lesson was named
 		l.Seed = f.seed
 		course.Begin(l)

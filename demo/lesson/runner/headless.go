@@ -87,13 +87,13 @@ func (o Outcome) Text() string {
 	return b.String()
 }
 
-// lessonRate is the default load of a lesson in messages per second.
-const lessonRate = 300
+// DefaultRate is the default load of a lesson in messages per second.
+const DefaultRate = 300
 
 // Prepare adjusts the cluster and load configurations to the requirements of a lesson.
 func Prepare(l lesson.Lesson, c *cluster.Config, ld *load.Config) {
 	if ld.Rate <= 0 {
-		ld.Rate = lessonRate
+		ld.Rate = DefaultRate
 	}
 	if l.Sync != "" { // keep messages in the queues, because prefetched messages cannot be lost
 		c.Sync, ld.Prefetch = l.Sync, 1
