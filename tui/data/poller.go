@@ -36,6 +36,7 @@ type poller struct {
 	latency time.Duration      // duration of the last successful status request
 	samples []sample           // recent samples for computing rates
 	rates   nodeRates
+	confirm Steady // replaces Sends.ConfirmMS of the status
 	lag     series
 	commit  Commit
 }
@@ -141,6 +142,7 @@ func (p *poller) recordStatus(st adminapi.Status) {
 		p.samples = p.samples[1:]
 	}
 	p.updateRates(now)
+	st.Sends.ConfirmMS = p.confirm.Latency(now, st.Sends.ConfirmMS)
 	p.status, p.seenAt, p.err, p.failure = st, now, "", ""
 	p.expired = nil
 	if st.Node != "" {

@@ -50,6 +50,16 @@ func roundRate(rate float64) float64 {
 	return math.Round(rate/unit) * unit
 }
 
+// Latency adds a latency in milliseconds, and returns the latency to show, rounded up to a millisecond. The
+// value 0 means unknown and is returned unchanged.
+func (s *Steady) Latency(now time.Time, ms float64) float64 {
+	const minTolerance = 5
+	if ms == 0 || s.shown == 0 {
+		return s.observe(now, math.Ceil(ms), 0)
+	}
+	return s.observe(now, math.Ceil(ms), max(minTolerance, s.shown/2))
+}
+
 // InTransit reports whether a number of waiting messages is only the normal result of traffic: messages
 // leave at the given rate per second, and the oldest one has waited for less than a second.
 func InTransit(rate float64, oldestMS int64) bool { return rate > 0 && oldestMS < 1000 }

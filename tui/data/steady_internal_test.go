@@ -69,3 +69,14 @@ func TestSteadyRateFollowsRealChanges(t *testing.T) {
 		require.InDelta(t, step.want, s.Rate(start.Add(step.second*time.Second), step.rate), 0, "second %d", step.second)
 	}
 }
+
+func TestLatencyIgnoresOnlyJitter(t *testing.T) {
+	var s Steady
+	now := time.Unix(1000, 0)
+	var shown []float64
+	for _, ms := range []float64{0, 1.2, 3.4, 0.9, 40, 44, 0} {
+		now = now.Add(250 * time.Millisecond)
+		shown = append(shown, s.Latency(now, ms))
+	}
+	require.Equal(t, []float64{0, 2, 2, 2, 40, 40, 0}, shown)
+}
