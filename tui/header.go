@@ -34,7 +34,7 @@ func (m *Model) renderHeader() string {
 	title := m.router.currentState().Title
 	rates, rate := formatRates(m.ctx.Frame)
 	clock := t.Paint(style.Dim, s.At.Format(time.TimeOnly))
-	playback := strings.TrimSpace(m.playback.Badge())
+	playback := m.playback.Badge()
 	left := func(parts ...string) string { return " " + joinParts(parts) + "  " }
 	right := func(parts ...string) string { return joinParts(append(parts, playback)) + " " }
 	return component.FitSpread(m.w,

@@ -13,7 +13,7 @@ import (
 	"baton/tui/style"
 )
 
-// Badge returns the playback indicator for the header. It is a single space while the display is live.
+// Badge returns the playback indicator for the header. It is "" while the display is live.
 func (c *Controller) Badge() string {
 	t := c.ctx.Theme
 	if s := c.ctx.Snap; s.Playback != nil {
@@ -23,19 +23,20 @@ func (c *Controller) Badge() string {
 			word = formatSpeed(p.Speed)
 		}
 		if c.Replaying() {
-			return "  " + t.Paint(style.AccentBadge, " replay "+word+" ") + " "
+			return t.Paint(style.AccentBadge, " replay "+word+" ")
 		}
-		return "  " + t.Paint(style.AccentBadge, fmt.Sprintf(" %s/%s %s ", textfmt.Duration(p.At), textfmt.Duration(p.Length), word)) + " "
+		position := textfmt.Duration(p.At) + "/" + textfmt.Duration(p.Length)
+		return t.Paint(style.AccentBadge, " "+position+" "+word+" ")
 	}
 	if c.frozen == nil {
-		return " "
+		return ""
 	}
 	label := "FROZEN"
 	if ago := c.ctx.Live.At.Sub(c.frozen.At); ago > time.Second {
 		label = textfmt.Duration(ago) + " ago"
 	}
 	text := fmt.Sprintf(" %s +%d ", label, c.ctx.Live.EventsTotal-min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal))
-	return "  " + t.Paint(style.AccentBadge, text) + " "
+	return t.Paint(style.AccentBadge, text)
 }
 
 // formatSpeed formats a playback speed as a round figure, such as "real time" or "200x slower".
