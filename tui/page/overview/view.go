@@ -135,7 +135,7 @@ func (v view) messageCounts() []string {
 	if l.Lost > 0 {
 		lost = t.Paint(style.Bad, t.Glyphs.Down+" LOST "+component.Grouped(l.Lost))
 	}
-	parts := []string{t.Paint(style.Dim, "confirmed "+component.Grouped(l.Receipted))}
+	parts := []string{t.Paint(style.Dim, "confirmed "+component.Short(float64(l.Receipted)))}
 	for _, c := range []struct {
 		name string
 		n    uint64
