@@ -149,7 +149,7 @@ func (c *caption) addProgress(n *data.Node, p *adminapi.CatchUp) {
 	figures := component.Fill(fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n)), 13)
 	text := " " + component.Fit(c.W-25, n.ID+" copies the records that it missed from "+c.s.Leader, n.ID+" catches up") + " "
 	if len(c.lines) < c.h {
-		bar := component.Bar(c.t, style.Accent, share, max(0, min(60, c.W-component.Width(text+figures))))
+		bar := component.Bar(c.t, style.Accent, share, max(0, min(30, c.W-component.Width(text+figures))))
 		c.lines = append(c.lines, text+bar+strings.TrimRight(figures, " "))
 	}
 }

@@ -199,7 +199,7 @@ func (d *drawing) logTitles() string {
 	if !d.hasLogs() {
 		return ""
 	}
-	history := component.Fill(component.Fit(d.history-1, "history", ""), d.history)
+	history := component.Fill(component.Fit(d.history-2, "history", ""), d.history)
 	return d.t.Paint(style.Dim, component.Cut(history+"latest writes", d.log, ""))
 }
 
@@ -275,5 +275,10 @@ func (d *drawing) legend(w int) string {
 	join := func(disk, memory string) string {
 		return item(cellOnDisk, style.Accent, disk) + "  " + item(cellInMemory, style.Accent, memory) + "  " + last
 	}
-	return component.Fit(w, join("on disk", "in memory"), join("disk", "memory"), "")
+	long := join("on disk", "in memory")
+	withEpochs := long
+	if len(d.epochs) > 0 && epochAt(d.logs.epochs, d.scale.starts[0]) != d.epochs[len(d.epochs)-1] {
+		withEpochs += "  " + item(cellOnDisk, style.Dim, "older epoch")
+	}
+	return component.Fit(w, withEpochs, long, join("disk", "memory"), "")
 }

@@ -112,14 +112,12 @@ func (d *drawing) zooKeeperBox(h int) []string {
 		box.Footer = d.t.Paint(style.Bad, "down")
 		box.Alarm = style.Bad
 	case tree.Phase == string(rules.PhaseSealing):
-		box.Footer = d.t.Paint(style.Accent, component.Fit(d.zooKeeper-6, fmt.Sprintf("vote: epoch %d", tree.Epoch), "vote"))
 		box.Alarm = style.Accent
-	case tree.Epoch > 0:
-		box.Footer = d.t.Paint(style.Dim, fmt.Sprintf("epoch %d", tree.Epoch))
 	}
+	box.Footer = cmp.Or(box.Footer, d.serverCount())
 	lines := make([]string, h)
 	if d.margin > 1 {
-		lines[0] = " " + d.serverCount()
+		lines[0] = " " + d.describeElection()
 	}
 	for i := range d.shown {
 		vote, detail := d.describeMember(&d.s.Nodes[i])
@@ -134,6 +132,20 @@ func (d *drawing) zooKeeperBox(h int) []string {
 	return box.Render(d.t, lines, d.zooKeeper, h)
 }
 
+// describeElection returns the heading of the votes, or "" if ZooKeeper shows no election.
+func (d *drawing) describeElection() string {
+	tree := &d.s.Tree
+	if tree.Epoch == 0 || !d.s.ZooKeeperUp() {
+		return ""
+	}
+	role := style.Dim
+	if tree.Phase == string(rules.PhaseSealing) {
+		role = style.Accent
+	}
+	long := fmt.Sprintf("election, epoch %d", tree.Epoch)
+	return d.t.Paint(role, component.Fit(d.zooKeeper-4, long, fmt.Sprintf("vote, epoch %d", tree.Epoch), "election"))
+}
+
 // describeMember returns two rows about a node's session and its vote in the newest election.
 func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
 	tree := &d.s.Tree
@@ -143,7 +155,7 @@ func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
 	case !d.s.ZooKeeperUp():
 		return d.t.Paint(style.Dim, "unknown"), ""
 	case session == sessionLost && m != nil:
-		return d.t.Paint(style.Warn, "disconnected"), d.t.Paint(style.Warn, "session expires")
+		return d.t.Paint(style.Warn, "disconnected"), d.t.Paint(style.Warn, "not yet expired")
 	case session != sessionActive:
 		return d.t.Paint(style.Warn, "no session"), ""
 	}
