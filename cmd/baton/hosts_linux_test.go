@@ -203,7 +203,8 @@ func (h *hosts) setUp() (passcode string) {
 	require.NotEmpty(h.t, passcode, "no password in: %s", out)
 	h.typed(installBlock(h.t, "scp -r "))
 	h.nodeCommand = strings.Fields(installBlock(h.t, "baton node run "))
-	h.statusCommand = strings.Fields(installBlock(h.t, "baton status"))
+	condition, _, _ := strings.Cut(installBlock(h.t, "until baton status"), ";")
+	h.statusCommand = strings.Fields(condition)[1:]
 	return passcode
 }
 
