@@ -15,9 +15,6 @@ import (
 
 // logColumn draws the log of every node, and the commit line through all of them.
 func (d *drawing) logColumn() []string {
-	if !d.hasLogs() {
-		return nil
-	}
 	height := 1
 	if d.cards {
 		height = cardHeight
@@ -27,12 +24,14 @@ func (d *drawing) logColumn() []string {
 		note := d.note(i)
 		for row := range d.pitch {
 			switch {
+			case row == d.noteRow() && note != "":
+				out = append(out, component.Cut(note, d.log-1, d.t.Glyphs.Ellipsis))
+			case !d.hasLogs():
+				out = append(out, "")
 			case row == d.mainRow() && !d.logs.nodes[i].known:
 				out = append(out, d.t.Paint(style.Dim, component.Cut("position unknown", d.log, "")))
 			case row < height && d.logs.nodes[i].known:
 				out = append(out, d.logRow(i, row))
-			case row == d.noteRow() && note != "":
-				out = append(out, component.Cut(note, d.log-1, d.t.Glyphs.Ellipsis))
 			default:
 				out = append(out, d.joinCells("", func(int) string { return "" }))
 			}

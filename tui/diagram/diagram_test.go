@@ -172,6 +172,12 @@ func TestUnknownPositionIsNotAnEmptyLog(t *testing.T) {
 	require.Contains(t, logOfNode(picture(s), 0), "positionunknown")
 }
 
+func TestErrorIsShownAlthoughNoLogIsKnown(t *testing.T) {
+	s := tuitest.Starting()
+	s.Nodes[0].Error = "invalid credentials"
+	require.Contains(t, strings.Join(Render(frameOf(s, 140), 16, Focus{}), "\n"), "invalid credentials")
+}
+
 func TestClientsAreAtTheLeader(t *testing.T) {
 	require.Regexp(t, "5 producers ─▶ ● n1", rowOf(picture(tuitest.Healthy()), 0))
 	require.Regexp(t, "producers ╌✗", strings.Join(picture(tuitest.Failover()), "\n"))
