@@ -133,7 +133,10 @@ var layers = []layer{
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
 	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/broker/route", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
 	{dir: "node/client/openwireclient", may: []string{"node/broker/jms/primitive", "node/protocol/openwire", "zkclient/resolver", "node/sleep"}},
-	{dir: "node/client", may: []string{"node/client", "repl/tick", "node/internal/host", "zkclient/resolver", "node/sleep", "node/protocol/stomp"}},
+	{dir: "node/client", may: []string{
+		"node/client", "repl/tick", "node/internal/host", "zkclient/resolver", "node/sleep",
+		"node/protocol/stomp",
+	}},
 	{dir: "demo/supervisor", may: []string{"node/admin/adminapi", "node/sleep", "demo/supervisor"}},
 	{dir: "node/broker/jms/primitive", may: []string{}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
@@ -150,9 +153,17 @@ var layers = []layer{
 	{dir: "demo/torture", may: []string{"demo", "repl/quorum", "node/admin/adminapi", "node/admin/deadletter", "node/client", "node/protocol/stomp", "node/sleep", "store/inspect", "store/record"}}, // verifies the logs
 	{dir: "demo/fault", may: []string{}},
 	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/admin/problem", "node/sleep", "node/textfmt"}},
-	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem", "node/sleep", "node/textfmt",
-		"repl/election", "repl/quorum"}}, // no process launcher
-	{dir: "demo", may: []string{"node/listener", "demo", "repl/election", "repl/quorum", "repl/tick", "node/admin/problem", "node/textfmt", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/durable", "store/vfs", "demo/ensemble"}},
+	{dir: "demo/lesson", may: []string{
+		"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/admin/problem",
+		"node/sleep", "node/textfmt", "repl/election", "repl/quorum",
+	}}, // no process launcher
+	{dir: "demo", may: []string{
+		"node/listener", "demo", "repl/election", "repl/quorum", "repl/tick", "node/admin/problem",
+		"node/textfmt", "node/tcpproxy", "node/admin/adminapi", "node/admin/failover",
+		"zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire",
+		"node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor",
+		"store/durable", "store/vfs", "demo/ensemble",
+	}},
 	{dir: "tui/serve", may: []string{"tui", "demo/lesson/runner", "node/sleep", "repl/connlimit", "store/durable"}},
 	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
 	{dir: "tui", may: []string{"node/listener", "tui", "node/textfmt", "node/escape", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/deadletter", "node/broker/destination", "node/admin/failover", "node/admin/problem", "node/client", "node/sleep"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},

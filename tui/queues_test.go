@@ -85,7 +85,8 @@ func TestQueueScreen(t *testing.T) {
 		require.Contains(t, m.View(), "needs a token")
 	})
 	t.Run("queue keys are disabled without queue access", func(t *testing.T) {
-		m := startModel(Config{Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24, "shift+tab", "down", "down", "down", "enter")
+		keys := []string{"shift+tab", "down", "down", "down", "enter"}
+		m := startModel(Config{Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24, keys...)
 		require.Contains(t, m.View(), "this console cannot browse messages")
 	})
 }

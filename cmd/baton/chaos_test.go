@@ -120,9 +120,12 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 		return s
 	}
 	for name, c := range map[string]struct{ before, says string }{
-		"isolated leader":             {"cut leader", `No leader can be elected: (n\d) is isolated`},
-		"isolated follower":           {"cut follower", `No leader can be elected: (n\d) is isolated`},
-		"wiped follower is a learner": {"throttle follower, wipe follower", `No leader can be elected: (n\d) has a new disk and cannot vote yet`},
+		"isolated leader":   {"cut leader", `No leader can be elected: (n\d) is isolated`},
+		"isolated follower": {"cut follower", `No leader can be elected: (n\d) is isolated`},
+		"wiped follower is a learner": {
+			"throttle follower, wipe follower",
+			`No leader can be elected: (n\d) has a new disk and cannot vote yet`,
+		},
 		// This text appears once the demo's producers are sending. The forecast for an idle cluster
 		// would be outdated as soon as they start.
 		"healthy cluster": {"", `n\d or n\d takes over`},

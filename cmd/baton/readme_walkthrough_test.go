@@ -30,7 +30,14 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 	}
 
 	// The expected screen text after each key. A failover can be replayed only after it has finished.
-	brings := []string{"SIGKILL", `kill n\d, the leader\?`, "to replay the failover", "Sends are confirmed again", `to restart n\d`, "rejoined as a follower"}
+	brings := []string{
+		"SIGKILL",
+		`kill n\d, the leader\?`,
+		"to replay the failover",
+		"Sends are confirmed again",
+		`to restart n\d`,
+		"rejoined as a follower",
+	}
 	require.Len(t, keys, len(brings))
 	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t), "--election-timeout", silence.String())
 	c.until("to kill the leader")

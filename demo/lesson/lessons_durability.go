@@ -84,7 +84,9 @@ func wipedDiskLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return fmt.Sprintf("%s copied the whole log in %.1f s. The node did not count toward the quorum until the leader had registered the new disk.", s.Notes["follower"], s.Elapsed().Seconds()) +
+						copied := fmt.Sprintf("%s copied the whole log in %.1f s. ", s.Notes["follower"], s.Elapsed().Seconds())
+						return copied +
+							"The node did not count toward the quorum until the leader had registered the new disk." +
 							describeUnrelatedElection(s)
 					},
 				},

@@ -183,7 +183,8 @@ func catchUpLesson() Lesson {
 						}},
 					},
 					Explain: func(s *Observation) string {
-						return "Two nodes still form a quorum, so every confirmed message is on two disks. If another node fails now, the cluster stops confirming sends." +
+						return "Two nodes still form a quorum, so every confirmed message is on two disks. If " +
+							"another node fails now, the cluster stops confirming sends." +
 							describeUnrelatedElection(s)
 					},
 				},

@@ -82,8 +82,9 @@ func powerOnStep(loses bool) Step {
 	}
 	return Step{
 		Title: "Restore the power",
-		Story: "The nodes restart, and their disks run at normal speed again. Each node recovers its log, and the first quorum elects a leader.",
-		Verb:  VerbPowerOn, Leaderless: true,
+		Story: "The nodes restart, and their disks run at normal speed again. Each node recovers its " +
+			"log, and the first quorum elects a leader.",
+		Verb: VerbPowerOn, Leaderless: true,
 		Checks:    []Check{back, sendsConfirmed("sends are confirmed again")},
 		Forbidden: forbidden,
 		Explain: func(s *Observation) string {

@@ -17,7 +17,12 @@ func fencingLesson() Lesson {
 				{
 					Title:    "Pause the leader",
 					Story:    "SIGSTOP freezes the leader, as if its host were frozen. The leader's connections stay open, but it stops sending heartbeats.",
-					Question: "When will the followers start an election?", Choices: []string{"immediately, as they do after a crash", "after the election timeout", "never, because the connections are still open"},
+					Question: "When will the followers start an election?",
+					Choices: []string{
+						"immediately, as they do after a crash",
+						"after the election timeout",
+						"never, because the connections are still open",
+					},
 					Answer: 1,
 					Verb:   "pause", Target: rememberLeader,
 					Checks:    []Check{leaderChanged(), failoverComplete()},
@@ -32,8 +37,9 @@ func fencingLesson() Lesson {
 					Story:    "The old leader resumes. For a moment, two nodes act as the leader.",
 					Question: "What can the old leader still do?", Choices: []string{"confirm sends until ZooKeeper notifies it", "nothing; it cannot reach a quorum and steps down", "take leadership back, because it was elected first"},
 					Answer: 1,
-					Hint:   "Every replicated record carries the leader's epoch. During the election, the followers promised to reject records from older epochs. This promise is called a seal.",
-					Verb:   "resume", Target: rememberedLeader,
+					Hint: "Every replicated record carries the leader's epoch. During the election, the " +
+						"followers promised to reject records from older epochs. This promise is called a seal.",
+					Verb: "resume", Target: rememberedLeader,
 					Checks: []Check{
 						{"the old leader is a follower", func(s *Observation) bool {
 							n := s.Now.Node(s.Notes["leader"])
@@ -45,7 +51,9 @@ func fencingLesson() Lesson {
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
-						return "The old leader saw the newer epoch and stepped down. It could not confirm any sends, because the other nodes reject writes from older epochs. This protection is called fencing." +
+						return "The old leader saw the newer epoch and stepped down. It could not confirm any " +
+							"sends, because the other nodes reject writes from older epochs. This protection " +
+							"is called fencing." +
 							describeUnrelatedElection(s)
 					},
 				},
@@ -161,7 +169,8 @@ func zooKeeperOutageLesson() Lesson {
 							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || n.Status.ZooKeeper.Connected })
 						}},
 						{"sends are still confirmed after 5 s (longer than the session timeout)", func(s *Observation) bool {
-							return s.Elapsed() > 5*time.Second && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20 && s.Now.Leader != ""
+							confirmed := s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20
+							return s.Elapsed() > 5*time.Second && confirmed && s.Now.Leader != ""
 						}},
 					},
 					Explain: func(s *Observation) string {

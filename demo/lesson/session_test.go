@@ -87,8 +87,11 @@ func TestSessionReportsFailures(t *testing.T) {
 		says string
 	}{
 		"a forbidden condition becomes true": {func(w *fakeEnvironment) { w.facts.Messages = ledger.Summary{Outstanding: 1} }, "something was lost"},
-		"a check times out":                  {func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * lesson.StepTimeout) }, "timed out waiting for this check: n1 is gone"},
-		"the action returns an error":        {func(w *fakeEnvironment) { w.err = errors.New("no such process") }, "no such process"},
+		"a check times out": {
+			func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * lesson.StepTimeout) },
+			"timed out waiting for this check: n1 is gone",
+		},
+		"the action returns an error": {func(w *fakeEnvironment) { w.err = errors.New("no such process") }, "no such process"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1"}}
@@ -168,7 +171,13 @@ func reachAction(t *testing.T, name string, auto bool) (*lesson.Session, *fakeEn
 
 // One late status report or an election makes the leader unknown for a moment.
 func TestActionWaitsForLeader(t *testing.T) {
-	for name, action := range map[string]string{"failover": "delay-followers n2", "catch-up": "stop n2", "wiped-disk": "wipe n2", "zookeeper": "stop-zookeeper "} {
+	actions := map[string]string{
+		"failover":   "delay-followers n2",
+		"catch-up":   "stop n2",
+		"wiped-disk": "wipe n2",
+		"zookeeper":  "stop-zookeeper ",
+	}
+	for name, action := range actions {
 		for _, auto := range []bool{false, true} {
 			s, w := reachAction(t, name, auto)
 			w.facts.Leader, w.facts.Epoch = "", 0

@@ -103,7 +103,9 @@ func introStep(story string) Step {
 	return Step{
 		Title: "The cluster and its quorum", Story: story,
 		Checks: []Check{
-			{"the cluster has a leader, and all followers are in sync", func(s *Observation) bool { return s.Now.AllInSync && s.Now.Leader != "" }},
+			{"the cluster has a leader, and all followers are in sync", func(s *Observation) bool {
+				return s.Now.AllInSync && s.Now.Leader != ""
+			}},
 			{"sends are confirmed", func(s *Observation) bool {
 				return s.Now.Leader != "" && s.Now.Messages.Receipted > 50
 			}},

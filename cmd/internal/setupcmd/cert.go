@@ -273,5 +273,6 @@ func missingRootNote(a *certs.Authority, dir string) string {
 	if a.HasRoot() {
 		return ""
 	}
-	return fmt.Sprintf("Warning: %s lacks the root CA certificate. HAProxy and other OpenSSL clients need it, so append it to their copies of the file.\n", certs.FilesIn(dir).CA)
+	return fmt.Sprintf("Warning: %s lacks the root CA certificate. HAProxy and other OpenSSL clients need "+
+		"it, so append it to their copies of the file.\n", certs.FilesIn(dir).CA)
 }

@@ -36,7 +36,9 @@ var Screen = page.Screen{Name: page.ClientsScreen, Help: "connected clients and 
 }
 
 var explanation = dialog.Explanation{Title: "clients",
-	Text:  "This screen lists the connections to the leader. Clients that are slow to acknowledge messages come first. RISKS names settings that can lose or duplicate messages, or prolong an outage. Select a client to see the remedies.",
+	Text: "This screen lists the connections to the leader. Clients that are slow to acknowledge messages come " +
+		"first. RISKS names settings that can lose or duplicate messages, or prolong an outage. Select a " +
+		"client to see the remedies.",
 	Terms: []string{"unacked", "redelivered", "confirmed"}}
 
 const (

@@ -62,8 +62,18 @@ func (m *model) placeholder() string {
 // renderTable draws the header and the visible rows in w by h cells.
 func (m *model) renderTable(t style.Theme, w, h int) []string {
 	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
-	tb := component.Table{Columns: []component.Column{{Title: "CLIENT"}, {Title: "UNACKED", Width: 7, Right: true}, {Title: "OLDEST", Width: 6, Right: true},
-		{Title: "RECV/s", Width: 6, Right: true}, {Title: "SEND/s", Width: 6, Right: true}, {Title: "RISKS", Width: 21}}, Cursor: m.cursor.At - first, Focus: true}
+	tb := component.Table{
+		Columns: []component.Column{
+			{Title: "CLIENT"},
+			{Title: "UNACKED", Width: 7, Right: true},
+			{Title: "OLDEST", Width: 6, Right: true},
+			{Title: "RECV/s", Width: 6, Right: true},
+			{Title: "SEND/s", Width: 6, Right: true},
+			{Title: "RISKS", Width: 21},
+		},
+		Cursor: m.cursor.At - first,
+		Focus:  true,
+	}
 	tb.Dim = m.reload.Overdue(m.ctx.Live.At)
 	if w >= 110 {
 		tb.Columns = append(tb.Columns, component.Column{Title: "SUBSCRIPTIONS", Width: w / 5})

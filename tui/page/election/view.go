@@ -185,7 +185,17 @@ func (v view) memberRow(r row) []string {
 	if m.Suspect >= v.s.Epoch {
 		suspect = v.t.Paint(style.Warn, suspect)
 	}
-	return []string{m.Node, word, position, formatEpoch(m.Epoch), formatEpoch(m.Sealed), suspect, znodeNumber(m), m.Session, strconv.Itoa(m.Weight)}
+	return []string{
+		m.Node,
+		word,
+		position,
+		formatEpoch(m.Epoch),
+		formatEpoch(m.Sealed),
+		suspect,
+		znodeNumber(m),
+		m.Session,
+		strconv.Itoa(m.Weight),
+	}
 }
 
 // formatLogEnd formats the node's last log position. It appends "?" if the value is stale.
@@ -279,7 +289,12 @@ func (v view) renderDecision(all []row, w, h int) []string {
 			"ActiveMQ has no epochs, so it cannot fence a replaced master."} {
 			lines = append(lines, textfmt.Wrap(p, w-4)...)
 		}
-		return component.Box{Title: v.paintTitle("ActiveMQ's election"), Pad: true, Footer: v.t.Paint(style.Dim, "v raw znode")}.Render(v.t, lines, w, h)
+		box := component.Box{
+			Title:  v.paintTitle("ActiveMQ's election"),
+			Pad:    true,
+			Footer: v.t.Paint(style.Dim, "v raw znode"),
+		}
+		return box.Render(v.t, lines, w, h)
 	}
 	epoch := v.s.Tree.Epoch
 	ballots, rule := data.Ballots(v.s.Events, epoch)
@@ -288,10 +303,19 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	if len(ballots) == 0 {
 		box.Pad = true
 		lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", box.Inner(w))
-		lines = append(lines, textfmt.Wrap("A quorum seals the epoch. Among those nodes, the newest log wins. Tie-breaks: weight, then join order.", box.Inner(w))...)
+		const rule = "A quorum seals the epoch. Among those nodes, the newest log wins. " +
+			"Tie-breaks: weight, then join order."
+		lines = append(lines, textfmt.Wrap(rule, box.Inner(w))...)
 		return box.Render(v.t, lines, w, h)
 	}
-	tb := component.Table{Columns: []component.Column{{Title: "NODE", Width: 4}, {Title: "EPOCH", Width: 5, Right: true}, {Title: "POSITION", Width: 13, Right: true}}, Cursor: -1}
+	tb := component.Table{
+		Columns: []component.Column{
+			{Title: "NODE", Width: 4},
+			{Title: "EPOCH", Width: 5, Right: true},
+			{Title: "POSITION", Width: 13, Right: true},
+		},
+		Cursor: -1,
+	}
 	for _, b := range ballots {
 		name := b.Node
 		if b.Won {
@@ -375,15 +399,28 @@ func (v view) renderEvents(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events {
 		if strings.HasPrefix(e.Kind, "zk.") || strings.HasPrefix(e.Kind, "election.") || e.Kind == data.KindConsole {
-			lines = append(lines, component.WrapHanging(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", e.Text, w-4)...)
+			prefix := v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, 9) + " "
+			lines = append(lines, component.WrapHanging(prefix, e.Text, w-4)...)
 		}
 	}
-	return component.Box{Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  ZooKeeper, elections and your actions"), Pad: true}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
+	box := component.Box{
+		Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  ZooKeeper, elections and your actions"),
+		Pad:   true,
+	}
+	return box.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
 }
 
 func (v view) renderServers(w, h int) []string {
-	tb := component.Table{Columns: []component.Column{{Title: "SERVER"}, {Title: "MODE", Width: 10}, {Title: "CONN", Width: 4, Right: true}, {Title: "ZNODES", Width: 6, Right: true},
-		{Title: "LATENCY", Width: 7, Right: true}}, Cursor: -1}
+	tb := component.Table{
+		Columns: []component.Column{
+			{Title: "SERVER"},
+			{Title: "MODE", Width: 10},
+			{Title: "CONN", Width: 4, Right: true},
+			{Title: "ZNODES", Width: 6, Right: true},
+			{Title: "LATENCY", Width: 7, Right: true},
+		},
+		Cursor: -1,
+	}
 	host, title := "", v.paintTitle("zookeeper servers")
 	if w < 60 { // omit the common host name, so that the ports stay visible
 		host = sharedHost(v.s.Servers)

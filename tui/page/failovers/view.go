@@ -168,7 +168,9 @@ func (v view) waterfallRows(w int) []string {
 			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+component.Pad(p.Name, name-3)+component.PadLeft(v.missingPhaseText(i), took)))
 			continue
 		}
-		line := " " + v.t.Paint(style.Accent, mark) + " " + component.Pad(p.Name, name-3) + component.PadLeft(length, took) + v.t.Paint(style.Dim, component.PadLeft(stamp, since)) + "  "
+		label := v.t.Paint(style.Accent, mark) + " " + component.Pad(p.Name, name-3)
+		times := component.PadLeft(length, took) + v.t.Paint(style.Dim, component.PadLeft(stamp, since))
+		line := " " + label + times + "  "
 		if from, to := int(before/total*float64(bar)), int(at/total*float64(bar)); at <= total {
 			from = min(from, bar-1)
 			line += component.Fill("", from) + v.t.Paint(style.Accent, strings.Repeat(fill, min(max(to-from, 1), bar-from)))
@@ -237,7 +239,8 @@ func (v view) renderCandidates(w, h int) []string {
 		if b.Won {
 			mark = v.t.Paint(style.Good, v.t.Glyphs.Vote+" ")
 		}
-		lines = append(lines, component.Spread(mark+b.Node+v.t.Paint(style.Dim, " epoch "+b.LastEpoch), component.GroupedText(b.Position), w-4))
+		candidate := mark + b.Node + v.t.Paint(style.Dim, " epoch "+b.LastEpoch)
+		lines = append(lines, component.Spread(candidate, component.GroupedText(b.Position), w-4))
 	}
 	if len(lines) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "no candidates recorded")}
@@ -255,7 +258,8 @@ func (v view) renderComparison(w, h int) []string {
 		if c.Runs == 1 {
 			figures = textfmt.DurationMillis(c.MedianMS)
 		}
-		lines = append(lines, component.Spread(component.Pad(c.Action, 9)+" "+v.t.Paint(style.Dim, fmt.Sprintf("n=%d", c.Runs)), figures, w-4))
+		action := component.Pad(c.Action, 9) + " " + v.t.Paint(style.Dim, fmt.Sprintf("n=%d", c.Runs))
+		lines = append(lines, component.Spread(action, figures, w-4))
 	}
 	if len(lines) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "no completed failovers")}
@@ -289,7 +293,12 @@ func (v view) renderReasons(lines []string, w, h int) []string {
 	if len(lines) > h-2 {
 		foot = "↑↓ scroll  " + foot
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "explanation"), Pad: true, Footer: v.t.Paint(style.Dim, foot)}.Render(v.t, component.Scrolled(v.scroll, lines, h-2), w, h)
+	box := component.Box{
+		Title:  v.t.Paint(style.Strong, "explanation"),
+		Pad:    true,
+		Footer: v.t.Paint(style.Dim, foot),
+	}
+	return box.Render(v.t, component.Scrolled(v.scroll, lines, h-2), w, h)
 }
 
 func (v view) renderTimeline(w, h int) []string {

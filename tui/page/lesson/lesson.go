@@ -140,8 +140,11 @@ func (p *Page) toggleContents() tea.Cmd {
 func (p *Page) advanceLesson() tea.Cmd {
 	l, lessons, status := p.ctx.Live.Lesson, p.ctx.Lessons, &p.ctx.Status
 	if name := p.lessonToStart(p.ctx.Live); name != "" {
+		start := func(ctx context.Context) tea.Msg {
+			return doneMsg{started: true, err: lessons.Start(ctx, name)}
+		}
 		return tea.Batch(status.Info("repairing the cluster"+p.ctx.Theme.Glyphs.Ellipsis),
-			p.ctx.Async(lesson.StepTimeout, func(ctx context.Context) tea.Msg { return doneMsg{started: true, err: lessons.Start(ctx, name)} }))
+			p.ctx.Async(lesson.StepTimeout, start))
 	}
 	if l.Step >= len(l.Steps) || l.Failed != "" {
 		return status.Info("no lessons remain; the cluster keeps running")

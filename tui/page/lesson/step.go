@@ -14,7 +14,12 @@ import (
 // renderStep draws the pane with the current step or the end of the lesson.
 func (v view) renderStep(w, h int) []string {
 	n := len(v.l.Steps)
-	box := component.Box{Title: v.t.Paint(style.Strong, v.l.Title), Focus: true, Pad: true, Right: v.t.Paint(style.Dim, fmt.Sprintf("step %d of %d", min(v.l.Step+1, n), n))}
+	box := component.Box{
+		Title: v.t.Paint(style.Strong, v.l.Title),
+		Focus: true,
+		Pad:   true,
+		Right: v.t.Paint(style.Dim, fmt.Sprintf("step %d of %d", min(v.l.Step+1, n), n)),
+	}
 	return box.Render(v.t, v.stepLines(box.Inner(w), h), w, h)
 }
 
@@ -209,7 +214,8 @@ func (p *textBuilder) addQuestion(s data.LessonStep) {
 	case s.Guess < 0:
 		p.addParagraph(rankRequired, style.Accent, "Press the letter of your answer.")
 	case p.l.Watched && s.Open:
-		p.addItem(rankRequired, p.t.Paint(style.Dim, p.t.Glyphs.OK), style.Dim, "Vote recorded. You can change it until the trainer reveals the votes.")
+		const text = "Vote recorded. You can change it until the trainer reveals the votes."
+		p.addItem(rankRequired, p.t.Paint(style.Dim, p.t.Glyphs.OK), style.Dim, text)
 	default:
 		p.addItem(rankFinished, p.t.Paint(style.Dim, p.t.Glyphs.OK), style.Dim, "Answer recorded.")
 	}

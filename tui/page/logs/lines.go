@@ -76,7 +76,8 @@ func levelOf(kind string) string {
 	switch kind {
 	case adminapi.KindFailed, adminapi.KindRefused, adminapi.KindNoQuorum:
 		return data.LevelError
-	case adminapi.KindSuspected, adminapi.KindLinkLost, adminapi.KindDetached, adminapi.KindZKLost, adminapi.KindZKExpired, adminapi.KindFenced:
+	case adminapi.KindSuspected, adminapi.KindLinkLost, adminapi.KindDetached,
+		adminapi.KindZKLost, adminapi.KindZKExpired, adminapi.KindFenced:
 		return data.LevelWarn
 	}
 	return data.LevelInfo

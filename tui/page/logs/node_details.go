@@ -18,7 +18,10 @@ import (
 func renderNodeDetails(f page.Frame, n *data.Node) []string {
 	t, st := f.Theme, n.Status
 	g, role := page.StateStyle(t, n.State)
-	box := component.Box{Title: t.Paint(style.Strong, n.ID) + " " + t.Paint(role, g+" "+n.StateText()), Right: t.Paint(style.Dim, "version "+st.Version)}
+	box := component.Box{
+		Title: t.Paint(style.Strong, n.ID) + " " + t.Paint(role, g+" "+n.StateText()),
+		Right: t.Paint(style.Dim, "version "+st.Version),
+	}
 	age := page.StatusAgeNote(f, n)
 	if age != "" {
 		box.Title += "  " + age

@@ -31,7 +31,8 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	right := t.Paint(style.Dim, "following")
 	if p.paused {
-		right = t.Paint(style.AccentBadge, fmt.Sprintf(" PAUSED +%d new ", f.Snap.LogsTotal+f.Snap.EventsTotal-min(p.totalAtPause, f.Snap.LogsTotal+f.Snap.EventsTotal)))
+		total := f.Snap.LogsTotal + f.Snap.EventsTotal
+		right = t.Paint(style.AccentBadge, fmt.Sprintf(" PAUSED +%d new ", total-min(p.totalAtPause, total)))
 	}
 	foot := textfmt.Count(len(lines), "line")
 	if hidden > 0 {
@@ -83,7 +84,8 @@ func (p *Page) renderLine(f page.Frame, l line, names, w int) []string {
 	if p.showContext && p.paused && l.at.Equal(p.pausedAt) && l.seq == p.pausedSeq {
 		stamp = style.Badge
 	}
-	head := t.Paint(stamp, l.at.Format("15:04:05.000")) + " " + component.Pad(l.source, names) + " " + t.Paint(role, component.Pad(level, 5)) + " "
+	at := t.Paint(stamp, l.at.Format("15:04:05.000"))
+	head := at + " " + component.Pad(l.source, names) + " " + t.Paint(role, component.Pad(level, 5)) + " "
 	room := w - component.Width(head)
 	if !p.wrap || room < 20 {
 		return []string{head + p.paintMessage(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}

@@ -19,7 +19,8 @@ import (
 
 // Explanation describes the queue table.
 var Explanation = dialog.Explanation{Title: "queues",
-	Text:  "This table lists all queues on the leader, those with problems first. Click a column heading to sort by it. Press enter to browse a queue without consuming its messages.",
+	Text: "This table lists all queues on the leader, those with problems first. Click a column heading to sort " +
+		"by it. Press enter to browse a queue without consuming its messages.",
 	Terms: []string{"depth", "unacked", "oldest", "consumers"}}
 
 // List holds the state of the table. Create it with [New].

@@ -67,8 +67,18 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 		l.Update(ctx, page.SortMsg{Reverse: true})
 		seen[l.Order()] = first()
 	}
-	for order, want := range map[string]int{"status, problems first": 0, "name, a first": 0, "name, z first": 4999, "depth, highest first": 976, "oldest message, oldest first": 4999,
-		"oldest message, newest first": 0, "unacked, highest first": 0, "unacked, lowest first": 4999, "consumers, highest first": 2} {
+	firstRows := map[string]int{
+		"status, problems first":       0,
+		"name, a first":                0,
+		"name, z first":                4999,
+		"depth, highest first":         976,
+		"oldest message, oldest first": 4999,
+		"oldest message, newest first": 0,
+		"unacked, highest first":       0,
+		"unacked, lowest first":        4999,
+		"consumers, highest first":     2,
+	}
+	for order, want := range firstRows {
 		require.Equal(t, want, seen[order], order)
 	}
 }

@@ -42,9 +42,17 @@ func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 
 func (v view) renderPositions(w, h int) []string {
 	tb := component.Table{
-		Columns: []component.Column{page.NodeColumn(v.s), {Title: "STATE"}, {Title: "RECEIVED", Width: 13, Right: true}, {Title: "FLUSHED", Width: 13, Right: true},
-			{Title: "COMMIT", Width: 13, Right: true}, {Title: "APPLIED", Width: 13, Right: true}, {Title: "LAG", Width: 8, Right: true},
-			{Title: "BYTES", Width: 8, Right: true}, {Title: "MSGS", Width: 5, Right: true}},
+		Columns: []component.Column{
+			page.NodeColumn(v.s),
+			{Title: "STATE"},
+			{Title: "RECEIVED", Width: 13, Right: true},
+			{Title: "FLUSHED", Width: 13, Right: true},
+			{Title: "COMMIT", Width: 13, Right: true},
+			{Title: "APPLIED", Width: 13, Right: true},
+			{Title: "LAG", Width: 8, Right: true},
+			{Title: "BYTES", Width: 8, Right: true},
+			{Title: "MSGS", Width: 5, Right: true},
+		},
 		Cursor: min(v.cursor.At, len(v.s.Nodes)-1), Focus: true,
 	}
 	for i := range v.s.Nodes {
@@ -145,7 +153,8 @@ func (v view) renderLagCharts(w, h int) []string {
 	foot := ""
 	if i := slices.IndexFunc(v.s.Links, func(l data.Link) bool { return l.CatchUp }); i >= 0 {
 		l := v.s.Links[i]
-		foot = v.t.Paint(style.Accent, fmt.Sprintf("the demo limits %s to %s/s; :%s turns this off", l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
+		const format = "the demo limits %s to %s/s; :%s turns this off"
+		foot = v.t.Paint(style.Accent, fmt.Sprintf(format, l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
 	}
 	var lines []string
 	for i, rows := range component.Split(h-2, len(followers)) {
