@@ -47,7 +47,7 @@ func (p *Page) layoutOf(f page.Frame) layout {
 	limit := min(full/2+1, full/4+3*nodes, full-minRestHeight)
 	l.diagram.h = min(f.H, diagram.Height(nodes, limit))
 	gap := 0
-	if f.H >= airyHeight {
+	if f.H >= airyHeight && f.H-l.diagram.h >= 2 {
 		gap = 1
 	}
 	rest := max(0, f.H-l.diagram.h-2*gap)

@@ -34,6 +34,24 @@ func TestGoldenSizes(t *testing.T) {
 	pagetest.New(t, Screen, "catching-up", 200, 60).Golden("wide")
 }
 
+func TestPartsStayWithinHeight(t *testing.T) {
+	for _, nodes := range []int{1, 2, 5, 9, 99} {
+		d := pagetest.New(t, Screen, "no-quorum", 80, 24)
+		f := d.Context.Frame
+		f.Snap.Nodes = slices.Repeat(f.Snap.Nodes[:1], nodes)
+		for _, f.DialogRows = range []int{0, 5, 30} {
+			for f.H = 4; f.H <= 60; f.H++ {
+				for pane := range explanations {
+					p := Screen.New(d.Context).(*Page)
+					p.focusedPane = pane
+					l := p.layoutOf(f)
+					require.LessOrEqual(t, l.queues.end(), f.H, "%d nodes, %d rows of a dialog, pane %d", nodes, f.DialogRows, pane)
+				}
+			}
+		}
+	}
+}
+
 func TestGoldenThemes(t *testing.T) {
 	check := func(name, state string, w, h int, level style.Level, ascii bool) {
 		d := pagetest.New(t, Screen, state, w, h)
