@@ -76,7 +76,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer m.probes.Wait()
 	for {
 		m.setTargets(ctx, m.resolveTargets())
-		if !sleep.UntilTick(ctx, checkInterval) {
+		if !sleep.For(ctx, checkInterval) { // countFailures needs whole intervals
 			return
 		}
 		m.countFailures()
