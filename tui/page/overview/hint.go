@@ -33,6 +33,9 @@ func (p *Page) hint(f page.Frame) string {
 	if !f.Snap.Launched || f.Snap.Playback != nil || f.Hints.ActionMenu == "" {
 		return t.Paint(style.Warn, component.Cut(warnings, f.W, t.Glyphs.Ellipsis))
 	}
+	if f.DialogRows > 0 { // the dialog names its own keys
+		return ""
+	}
 	return component.Cut(" "+t.Paint(style.Focus, "Next:")+" "+p.nextStep(f, key), f.W, t.Glyphs.Ellipsis)
 }
 
