@@ -130,7 +130,8 @@ func (c *caption) addCatchUp(n *data.Node) {
 	c.addLimit(n)
 	if e := done(adminapi.KindTruncated); e != nil {
 		if from, to := data.EventRange(e); to > from {
-			c.add(style.Text, fmt.Sprintf("%s cut off a divergent tail of %s that was never committed.", n.ID, component.Bytes(float64(to-from))))
+			size := component.Bytes(float64(to - from))
+			c.add(style.Text, fmt.Sprintf("%s cut off a divergent tail of %s that was never committed.", n.ID, size))
 		}
 	}
 	if e := done(adminapi.KindCatchUp); e != nil && n.State == data.StateInSync && c.s.Leader != "" && e.Epoch == c.s.Epoch {
@@ -138,7 +139,8 @@ func (c *caption) addCatchUp(n *data.Node) {
 		r := c.s.LastFailover()
 		restarted := r != nil && n.Status.StartedAt.After(r.Fault)
 		if from, to := data.EventRange(e); (restarted || to-from > page.LagFloor) && done(adminapi.KindSnapshotFinished) == nil {
-			c.add(style.Text, fmt.Sprintf("%s rejoined as a follower, copied the %s that it missed, and is in sync.", n.ID, component.Bytes(float64(to-from))))
+			size := component.Bytes(float64(to - from))
+			c.add(style.Text, fmt.Sprintf("%s rejoined as a follower, copied the %s that it missed, and is in sync.", n.ID, size))
 		}
 	}
 }

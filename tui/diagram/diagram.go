@@ -8,8 +8,8 @@ package diagram
 
 import (
 	"slices"
-	"strconv"
 
+	"baton/node/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -101,7 +101,7 @@ func (d *drawing) topRows() []string {
 	hidden := len(d.s.Nodes) - d.shown
 	switch {
 	case hidden > 0:
-		first = component.Spread(" "+d.clientRow(), d.t.Paint(style.Dim, "+"+strconv.Itoa(hidden)+" nodes"), w)
+		first = component.Spread(" "+d.clientRow(), d.t.Paint(style.Dim, "+"+textfmt.Count(hidden, "node")), w)
 	case d.clients == 0:
 		first = component.Cut(" "+d.clientRow(), w, d.t.Glyphs.Ellipsis)
 	}

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"baton/cmd/seedtest"
+	"baton/demo/runreport"
 	"baton/node/admin/adminapi"
+	rules "baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -119,9 +121,23 @@ func TestLongestLogWinsByOneByte(t *testing.T) {
 	}
 	rows := picture(s)
 	require.Greater(t, filled(logOfNode(rows, 1)), filled(logOfNode(rows, 2)))
-	require.Equal(t, filled(logOfNode(rows, 1)), filled(logOfNode(rows, 0)), "the old leader wrote every record, although its last status is older")
+	require.Equal(t, filled(logOfNode(rows, 1)), filled(logOfNode(rows, 0)),
+		"the old leader wrote every record, although its last status is older")
+	require.Contains(t, logOfNode(rows, 0), "□", "the old leader did not report a flush of the last record")
 	require.Contains(t, rows[5], "longest log")
 	require.Contains(t, rowOf(rows, 2), "had 1 B less")
+}
+
+func TestLateVoterDoesNotContradictTheWinner(t *testing.T) {
+	e := election{
+		ballots: []runreport.Ballot{
+			{Node: "n1", LastEpoch: "1", Position: "200", Won: true},
+			{Node: "n2", LastEpoch: "1", Position: "100"},
+			{Node: "n3", LastEpoch: "1", Position: "300"},
+		},
+		rule: rules.RuleLongestLog,
+	}
+	require.Equal(t, "voted too late", e.compare(e.ballots[2], 15))
 }
 
 func TestDivergentTailIsMarkedAndCutOff(t *testing.T) {

@@ -64,7 +64,6 @@ func logsOf(s *data.Snapshot) logs {
 		l := &all.nodes[i]
 		if n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader {
 			l.end = max(l.end, all.endOfEpoch(n.Status.Epoch)) // the node wrote every record of its epoch
-			l.flushed = l.end
 		}
 		if l.known {
 			all.oldest = min(all.oldest, l.end)

@@ -71,8 +71,8 @@ var winnerTexts = map[rules.Rule]string{
 	rules.RuleSitOut:        "other stalled",
 }
 
-// compare describes the log of a ballot relative to the newest log in the election.
-func (e election) compare(b runreport.Ballot) string {
+// compare describes the log of a ballot relative to the newest log in the election, in at most w cells.
+func (e election) compare(b runreport.Ballot, w int) string {
 	if b.Won && e.rule != "" {
 		return winnerTexts[e.rule]
 	}
@@ -87,6 +87,10 @@ func (e election) compare(b runreport.Ballot) string {
 	switch {
 	case best == nil:
 		return ""
+	case order > 0 && e.rule == rules.RuleSitOut:
+		return "sat out"
+	case order > 0 && e.rule != "", order == 0 && e.rule == rules.RuleLongestLog:
+		return "voted too late"
 	case order == 0:
 		return "had equal log"
 	case order > 0:
@@ -94,7 +98,8 @@ func (e election) compare(b runreport.Ballot) string {
 	case own[0] < best[0]:
 		return "had older log"
 	}
-	return "had " + component.Bytes(float64(best[1]-own[1])) + " less"
+	less := component.Bytes(float64(best[1]-own[1])) + " less"
+	return component.Fit(w, "had "+less, less)
 }
 
 // zooKeeperBox draws the election state in h rows. The text for each node is in the rows of that node.
@@ -161,7 +166,7 @@ func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
 	}
 	ballot := d.election.ballotOf(n.ID)
 	if ballot != nil {
-		detail = d.election.compare(*ballot)
+		detail = d.election.compare(*ballot, d.zooKeeper-3)
 	}
 	tie := d.election.rule == rules.RuleJoinOrder || d.election.rule == rules.RuleWeight
 	if tie && tree.Leader == n.ID && detail != "" && d.pitch > 1 {
