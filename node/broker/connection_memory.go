@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/queue"
 	"baton/node/sleep"
 )
 
@@ -56,12 +57,17 @@ func (p *queueConsumer) mayDeliver() bool {
 	return false
 }
 
-// chargeDelivery counts a delivery of the message with this ID. The caller holds p.d.mu.
-func (p *queueConsumer) chargeDelivery(id string) {
-	size := deliveryBytes + len(id)
-	p.unacked.count++
-	p.unacked.bytes += size
-	p.sub.session.Memory.Add(size)
+// chargeDeliveries charges new deliveries to their consumers. The caller still holds the lock under which
+// the queue assigned them, so that no delivery is released before it is charged.
+func chargeDeliveries(deliveries []queue.Delivery) {
+	for i := range deliveries {
+		x := &deliveries[i]
+		p := x.Consumer.Data.(*queueConsumer)
+		size := deliveryBytes + len(x.Content.ID)
+		p.unacked.count++
+		p.unacked.bytes += size
+		p.sub.session.Memory.Add(size)
+	}
 }
 
 // releaseDeliveries releases the average memory of n deliveries, and resumes a throttled consumer. n is

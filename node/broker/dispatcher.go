@@ -149,7 +149,9 @@ func (d *dispatcher) runDispatch() {
 	for {
 		d.mu.Lock()
 		d.role.refill()
-		if d.queue.Next(d.b.cfg.Now().UnixMilli(), &w); w.Idle() || d.state != active {
+		d.queue.Next(d.b.cfg.Now().UnixMilli(), &w)
+		chargeDeliveries(w.Deliveries)
+		if w.Idle() || d.state != active {
 			d.running = false
 			d.reportChanges() // calling afterChange here would spin while a message group blocks the queue
 			d.wakeComposites()

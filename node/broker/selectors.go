@@ -55,7 +55,10 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 		return err
 	}
 	var w queue.Work
-	d.Update(func(q *queue.Queue) { q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w) })
+	d.Update(func(q *queue.Queue) {
+		q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w)
+		chargeDeliveries(w.Deliveries)
+	})
 	for i := range w.Deliveries {
 		consumer.deliverMessage(&w.Deliveries[i])
 	}

@@ -306,7 +306,6 @@ func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 
 func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
-	p.chargeDelivery(x.Content.ID)
 	redelivered, inherited := message.RedeliveryFlags(x.Content)
 	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag, Advisory: p.d.role.onDelivery(x),
 		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size,
