@@ -256,7 +256,7 @@ func (n *node) runElections() error {
 		if err == nil {
 			err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
 		}
-		if err == nil {
+		if err == nil && n.mayLead() {
 			err = n.serveAsLeader()
 		}
 		if err != nil {
@@ -265,6 +265,25 @@ func (n *node) runElections() error {
 		lock.Close()
 		time.Sleep(50 * time.Millisecond) // let another node acquire the lock
 	}
+}
+
+// successorFile returns the path of the file that names the target of a leadership transfer.
+func (n *node) successorFile() string { return filepath.Join(n.shared, "successor") }
+
+// mayLead reports whether the node may use the lock that it holds. During a transfer, only the target may.
+// A transfer whose target does not take the lock ends after transferTimeout.
+func (n *node) mayLead() bool {
+	const transferTimeout = 10 * time.Second
+	info, err := os.Stat(n.successorFile())
+	if err != nil {
+		return true
+	}
+	target, _ := os.ReadFile(n.successorFile())
+	if len(target) > 0 && string(target) != n.id && time.Since(info.ModTime()) < transferTimeout {
+		return false
+	}
+	_ = os.Remove(n.successorFile()) // only the holder of the lock removes the file
+	return true
 }
 
 // serveAsLeader accepts clients until a leadership transfer is requested.
@@ -354,13 +373,18 @@ func (n *node) status() adminapi.Status {
 func (n *node) adminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(n.status()) })
-	mux.HandleFunc("POST /v1/transfer", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("POST /v1/transfer", func(w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
 		leads := n.server != nil
 		n.mu.Unlock()
 		if !leads {
 			w.WriteHeader(http.StatusConflict)
 			json.NewEncoder(w).Encode(adminapi.Error{Code: "not_leader", Message: n.id + " does not lead"})
+			return
+		}
+		err := os.WriteFile(n.successorFile(), []byte(r.URL.Query().Get("to")), 0o600)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}
 		sleep.Wake(n.release)
