@@ -122,15 +122,21 @@ func testGroups(t *testing.T, consumers ...*stomptest.Conn) {
 	for i, conn := range consumers {
 		subscribe(t, conn, "groups", "activemq.prefetchSize:3")
 		go func() {
+			// A delivery counts only after the receipt of its ACK, because the test then closes conn.
+			var unconfirmed []delivery
 			for {
 				f, err := conn.Next()
 				if err != nil {
 					return
 				}
+				if f.Command == "RECEIPT" && len(unconfirmed) > 0 {
+					all <- unconfirmed[0]
+					unconfirmed = unconfirmed[1:]
+				}
 				if f.Command != "MESSAGE" {
 					continue
 				}
-				all <- delivery{i, f.Get("JMSXGroupID"), string(f.Body)}
+				unconfirmed = append(unconfirmed, delivery{i, f.Get("JMSXGroupID"), string(f.Body)})
 				if conn.Write("ACK", "", "id:"+f.Get("ack"), "receipt:asked") != nil {
 					return
 				}
