@@ -87,6 +87,9 @@ func newSite(t *testing.T) *site {
 	return s
 }
 
+// hostHome is the home directory of root on a simulated host. The manual's commands run in it.
+const hostHome = "/root"
+
 // file returns the path by which the test reaches a host's file.
 func (s *site) file(host int, name string) string { return filepath.Join(s.machine(host), name) }
 
@@ -305,7 +308,7 @@ func (s *site) install(zooKeeperTLS bool) {
 // after the first confirmations.
 func (s *site) startLoad() *producer {
 	s.t.Helper()
-	return s.startLoadTrusting("/root/prod/ca.crt")
+	return s.startLoadTrusting(hostHome + "/prod/ca.crt")
 }
 
 // startLoadTrusting is like startLoad. The client reads the workstation's file caFile for each connection.

@@ -55,7 +55,7 @@ func TestManualReplaceAnotherNode(t *testing.T) {
 	// An interactive shell continues after an error, so the block itself must stop.
 	unadapted := shellScript(s.procedure(maintenancePage, "Replace a node").steps[0])
 	s.paste("set +e\n" + unadapted + "\nset -e")
-	assert.DirExists(t, s.file(0, "/root/prod/n3"), "the block went on after an error")
+	assert.DirExists(t, s.file(0, hostHome+"/prod/n3"), "the block went on after an error")
 
 	s.follow(maintenancePage, "Replace a node",
 		"10.0.0.1,10.0.0.2,10.0.0.4", "10.0.0.4,10.0.0.2,10.0.0.3",
@@ -94,7 +94,7 @@ func TestManualRotateCA(t *testing.T) {
 		s.paste(`for file in ca.crt ca.key; do grep -xE '.{64}' /tmp/old/$file | tail -n 1; done > /tmp/old-ca`)
 		const findOldCA = "grep -rlFf /tmp/old-ca "
 		require.Len(t, strings.Fields(s.paste(findOldCA+"/tmp/old/ca.crt /tmp/old/ca.key")), 2)
-		require.Empty(t, strings.TrimSpace(s.paste(findOldCA+"/root || test $? = 1")))
+		require.Empty(t, strings.TrimSpace(s.paste(findOldCA+hostHome+" || test $? = 1")))
 		for host := 1; host <= 3; host++ {
 			s.paste("scp /tmp/old-ca root@" + s.address(host) + ":/tmp/")
 			found := s.pasteOn(host, findOldCA+"/etc/baton /etc/zookeeper || test $? = 1")
