@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"baton/node/admin/adminapi"
 	"baton/node/broker/access"
 	"baton/node/broker/brokererr"
 	"baton/node/broker/durable"
@@ -10,8 +11,11 @@ import (
 	"baton/node/broker/message"
 	"baton/node/broker/proposal"
 	"baton/node/broker/queue"
+	"baton/node/broker/quota"
+	"baton/node/broker/sendwait"
 	"baton/node/broker/storage"
 	"baton/store/index"
+	"baton/store/record"
 )
 
 // This file re-exports the names that the broker's callers need from its shared packages.
@@ -48,6 +52,24 @@ type (
 	ExpiredSubscription = durable.Expired
 	Permissions         = access.Permissions
 )
+
+// MemoryAccount counts the memory that the broker holds for one connection.
+type MemoryAccount = quota.Account
+
+// SendWaits describes the sends that wait for the log.
+type SendWaits = sendwait.Stats
+
+// QueueRows returns the index's counters for each queue, sorted by name. It needs no running broker.
+// See [management.QueueRows].
+func QueueRows(ix Index) []adminapi.Queue {
+	return management.QueueRows(ix)
+}
+
+// ReuseHeaders empties the header buffer of a connection for the next message. It returns nil for a
+// large buffer.
+func ReuseHeaders(headers []record.HeaderField) []record.HeaderField {
+	return message.ReuseHeaders(headers)
+}
 
 // Size limits of a message; see package message.
 const (

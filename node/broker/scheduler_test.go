@@ -16,7 +16,6 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/schedule"
-	"baton/node/broker/scheduler"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -161,7 +160,7 @@ func TestSchedule(t *testing.T) {
 				for range c.count() {
 					d := c.next(t, 1)[0]
 					got = append(got, sent{string(d.Message.Body), time.Since(began)})
-					require.NotEmpty(t, header(d.Message, scheduler.HeaderJob))
+					require.NotEmpty(t, header(d.Message, schedule.HeaderJob))
 					require.Equal(t, time.Now().UnixMilli(), d.Message.Timestamp)
 					require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 				}

@@ -6,7 +6,6 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker"
-	"baton/node/broker/sendwait"
 	"baton/node/protocol/connector"
 	"baton/node/textfmt"
 	"baton/repl"
@@ -39,7 +38,7 @@ func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
 
 // addSendWaits sets Status.Sends, and marks a serving leader that confirms no send as stalled. A leader that
 // is replicating a large write is only slow.
-func addSendWaits(s *adminapi.Status, waits sendwait.Stats, largeWrite bool) {
+func addSendWaits(s *adminapi.Status, waits broker.SendWaits, largeWrite bool) {
 	s.Sends = adminapi.Sends{
 		ConfirmMS:     textfmt.Millis(waits.Median),
 		LongestWaitMS: waits.Longest.Milliseconds(),

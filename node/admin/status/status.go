@@ -16,7 +16,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/problem"
-	"baton/node/broker/management"
+	"baton/node/broker"
 	"baton/node/listener"
 	"baton/node/textfmt"
 	"baton/node/znode"
@@ -167,7 +167,7 @@ func (c *Collector) Queues() []adminapi.Queue {
 			list[i].Symptom = found.SymptomOf(problem.OnQueue, list[i].Name)
 		}
 	} else {
-		list = management.QueueRows(c.cfg.Store.Index())
+		list = broker.QueueRows(c.cfg.Store.Index())
 	}
 	c.rates.FillQueues(list, time.Now())
 	return list

@@ -53,9 +53,8 @@ func (c *Client) Remove(ctx context.Context, pick Filter) (removed int, err erro
 	return removed, err
 }
 
-// ActiveMQ's management topic for scheduled messages, and the headers of its requests.
+// The headers of requests to ActiveMQ's management topic for scheduled messages.
 const (
-	schedulerTopic  = "ActiveMQ.Scheduler.Management"
 	schedulerAction = "AMQ_SCHEDULER_ACTION"
 	schedulerFrom   = "ACTION_START_TIME"
 	schedulerUntil  = "ACTION_END_TIME"
@@ -63,11 +62,6 @@ const (
 
 // manageTimeout is the time limit for one scheduler management request.
 const manageTimeout = 30 * time.Second
-
-// IsManagementTopic reports whether the destination is the scheduler management topic.
-func IsManagementTopic(to []destination.Destination) bool {
-	return len(to) == 1 && to[0].Kind == destination.Topic && to[0].Name == schedulerTopic
-}
 
 // Manage executes a request sent to the scheduler management topic. The request lists or
 // removes scheduled messages, subject to the client's permissions. A listing is sent to the
@@ -92,9 +86,9 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 		replyTo, _ := header("reply-to")
 		return c.browseSchedule(replyTo, pick)
 	case "REMOVE":
-		id, _ := header(HeaderJob)
+		id, _ := header(schedule.HeaderJob)
 		if pick = (Filter{ID: id}); id == "" {
-			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message", schedule.ErrPlan, action, HeaderJob)
+			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message", schedule.ErrPlan, action, schedule.HeaderJob)
 		}
 	case "REMOVEALL":
 	default:
@@ -166,7 +160,7 @@ func (c *Client) browseSchedule(replyTo string, pick Filter) error {
 // header holds the remaining count.
 func advisoryHeaders(s Scheduled) []record.HeaderField {
 	out := []record.HeaderField{
-		{Name: HeaderJob, Value: s.Message.ID}, {Name: jms.HeaderType, Value: advisory.Type},
+		{Name: schedule.HeaderJob, Value: s.Message.ID}, {Name: jms.HeaderType, Value: advisory.Type},
 		{Name: failure.HeaderOrigin, Value: s.Plan.To},
 	}
 	for _, h := range []struct {

@@ -28,9 +28,6 @@ const (
 	// headerPlan is the first header of a scheduled message and holds its encoded plan. Clients
 	// cannot send this header.
 	headerPlan = "\x03plan"
-	// HeaderJob holds the ID of the scheduled message that produced a delivery. The name is
-	// ActiveMQ's.
-	HeaderJob = "scheduledJobId"
 	// planGrowth is the number of bytes by which an encoded plan may grow as it repeats.
 	planGrowth = 64
 )
@@ -190,7 +187,7 @@ func (sc *Scheduler) readDue(d index.Due, now time.Time) *dueMessage {
 // ID.
 func (f *dueMessage) outgoingMessage(t *term.Term) record.Message {
 	m := *f.job
-	if m.Headers = []record.HeaderField{{Name: HeaderJob, Value: m.ID}}; f.err == nil {
+	if m.Headers = []record.HeaderField{{Name: schedule.HeaderJob, Value: m.ID}}; f.err == nil {
 		m.Headers = append(m.Headers, f.headers...)
 	}
 	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, record.CheckedDedupID(m.DedupID)

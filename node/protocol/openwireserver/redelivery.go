@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"baton/node/broker"
-	"baton/node/broker/quota"
 	"baton/node/protocol/openwire"
 	"baton/node/protocol/openwireserver/deliverymode"
 )
@@ -85,7 +84,7 @@ const tagSetMax = 1 << 15
 // tagRangeBytes is the memory charged for each range, including the spare capacity of its tagSet.
 const tagRangeBytes = 32
 
-func (s *tagSet) add(tag uint64, memory *quota.Account) {
+func (s *tagSet) add(tag uint64, memory *broker.MemoryAccount) {
 	n := len(*s)
 	if n > 0 && (*s)[n-1].last+1 == tag {
 		(*s)[n-1].last = tag

@@ -12,9 +12,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/limit"
-	"baton/node/broker/message"
 	"baton/node/broker/schedule"
-	"baton/node/broker/scheduler"
 	"baton/node/internal/panics"
 	"baton/node/protocol/openwire"
 	"baton/node/protocol/openwireserver/convert"
@@ -161,14 +159,14 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 		return err
 	}
 	m, plan, err := c.parseMessage(x)
-	defer func() { c.headers = message.ReuseHeaders(m.Headers) }()
+	defer func() { c.headers = broker.ReuseHeaders(m.Headers) }()
 	if err == nil && c.format.Shovel {
 		err = c.restoreHistory(x, to, &m)
 	}
 	if err != nil {
 		return err
 	}
-	if scheduler.IsManagementTopic(to) {
+	if schedule.IsManagementTopic(to) {
 		return c.manageSchedule(x, to, m.Headers)
 	}
 	// A failover client may resend the message, so it gets a deduplication ID.

@@ -12,9 +12,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
-	"baton/node/broker/message"
 	"baton/node/broker/schedule"
-	"baton/node/broker/scheduler"
 	"baton/node/internal/panics"
 	"baton/node/protocol/stomp"
 	"baton/store/record"
@@ -31,12 +29,12 @@ const (
 
 // handleSend handles SEND. The frame's bytes are copied only once, into the log batch.
 func (c *conn) handleSend(f *stomp.Frame) error {
-	defer func() { c.headers = message.ReuseHeaders(c.headers) }()
+	defer func() { c.headers = broker.ReuseHeaders(c.headers) }()
 	to, err := c.parseDestinations(f)
 	if err != nil {
 		return err
 	}
-	if scheduler.IsManagementTopic(to) {
+	if schedule.IsManagementTopic(to) {
 		return c.manageSchedule(f, to)
 	}
 	c.Session.Temporaries.Await(to)
@@ -162,7 +160,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 		}
 		switch h.Name {
 		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "transaction",
-			deliveryCount, scheduler.HeaderJob, jms.Header,
+			deliveryCount, schedule.HeaderJob, jms.Header,
 			stomp.HeaderInherited,
 			broker.HeaderOriginalDestination: // a forged original destination would let a dead-letter retry bypass authorization
 		case jms.PropertyUser: // ActiveMQ also removes this header, but a shovel copies it from a JMS message

@@ -1,0 +1,14 @@
+package schedule
+
+import "baton/node/broker/destination"
+
+// HeaderJob holds the ID of the scheduled message that produced a delivery. The name is ActiveMQ's.
+const HeaderJob = "scheduledJobId"
+
+// managementTopic is ActiveMQ's topic for requests that list or remove scheduled messages.
+const managementTopic = "ActiveMQ.Scheduler.Management"
+
+// IsManagementTopic reports whether the only destination in to is the scheduler management topic.
+func IsManagementTopic(to []destination.Destination) bool {
+	return len(to) == 1 && to[0].Kind == destination.Topic && to[0].Name == managementTopic
+}
