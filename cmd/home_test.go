@@ -24,7 +24,7 @@ func TestOnlyOneFunctionLocatesTheHomeDirectory(t *testing.T) {
 	}
 	_, files := load(t)
 	for _, f := range files {
-		if f.name == homePackage+"/state_dir.go" || f.dir == "cmd/hometest" || f.name == "cmd/home_test.go" {
+		if f.name == homePackage+"/state_dir.go" || f.name == "cmd/batontest/home.go" || f.name == "cmd/batontest/home_test.go" || f.name == "cmd/home_test.go" {
 			continue
 		}
 		for _, lookup := range lookups {
@@ -53,13 +53,13 @@ func TestTestsUseATemporaryHomeDirectory(t *testing.T) {
 		if f.test {
 			tested[f.dir] = true
 			hasMain := strings.Contains(f.text, "\nfunc TestMain(")
-			isolated[f.dir] = isolated[f.dir] || hasMain && strings.Contains(f.text, "hometest.Run(m)")
+			isolated[f.dir] = isolated[f.dir] || hasMain && strings.Contains(f.text, "batontest.RunInTempHome(m)")
 		}
 	}
 	for dir := range tested {
-		reaches := below(dir, "cmd/baton") || slices.Contains(dependencies(imports, dir), homePackage)
+		reaches := below(dir, "cmd/e2e") || slices.Contains(dependencies(imports, dir), homePackage)
 		if reaches && !isolated[dir] {
-			t.Errorf("the tests of %s can reach the user's files: call hometest.Run(m) in TestMain", dir)
+			t.Errorf("the tests of %s can reach the user's files: call batontest.RunInTempHome(m) in TestMain", dir)
 		}
 	}
 }

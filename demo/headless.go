@@ -15,8 +15,8 @@ import (
 	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/demo/runreport"
-	"baton/node/admin/problem"
-	"baton/node/sleep"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/sleep"
 )
 
 // Config configures a headless run.

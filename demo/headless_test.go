@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo"
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
@@ -45,7 +45,7 @@ func runOnCluster(t *testing.T, cfg demo.Config) runreport.Report {
 }
 
 func TestHeadlessReportsFailovers(t *testing.T) {
-	longtest.Skip(t, "runs a load for seconds")
+	batontest.Long(t, "runs a load for seconds")
 	r := runOnCluster(t, headlessConfig(t, 2*time.Second, "kill-leader@500ms,restart@1s,transfer@1500ms", ""))
 	require.NoError(t, r.Err())
 	require.Greater(t, r.Receipted, uint64(30))
@@ -85,7 +85,7 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 }
 
 func TestHeadlessIgnoresKilledNode(t *testing.T) {
-	longtest.Skip(t, "runs a load for seconds")
+	batontest.Long(t, "runs a load for seconds")
 	r := runOnCluster(t, headlessConfig(t, time.Second, "kill:n3@300ms", ""))
 	require.NoError(t, r.Err())
 	for _, n := range r.Nodes {
@@ -96,7 +96,7 @@ func TestHeadlessIgnoresKilledNode(t *testing.T) {
 }
 
 func TestHeadlessFailsOnMessageLoss(t *testing.T) {
-	longtest.Skip(t, "runs a load for seconds")
+	batontest.Long(t, "runs a load for seconds")
 	// The first leader confirms messages without delivering them, and the next leader loses them.
 	cfg := headlessConfig(t, 1500*time.Millisecond, "kill-leader@700ms", "forget,hold")
 	cfg.DrainTimeout = 500 * time.Millisecond
@@ -111,7 +111,7 @@ func TestHeadlessFailsOnMessageLoss(t *testing.T) {
 }
 
 func TestHeadlessFailsOnDivergedLogs(t *testing.T) {
-	longtest.Skip(t, "runs a load for seconds")
+	batontest.Long(t, "runs a load for seconds")
 	r := runOnCluster(t, headlessConfig(t, 300*time.Millisecond, "", "diverge"))
 	require.ErrorIs(t, r.Err(), runreport.ErrFailed)
 	require.ErrorContains(t, r.Err(), "logs differ")
@@ -120,7 +120,7 @@ func TestHeadlessFailsOnDivergedLogs(t *testing.T) {
 }
 
 func TestHeadlessFailsWithoutLeader(t *testing.T) {
-	longtest.Skip(t, "runs a load for seconds")
+	batontest.Long(t, "runs a load for seconds")
 	cfg := headlessConfig(t, 600*time.Millisecond, "kill-all@300ms", "")
 	cfg.DrainTimeout, cfg.HealthTimeout = 300*time.Millisecond, 200*time.Millisecond
 	r := runOnCluster(t, cfg)
@@ -167,7 +167,7 @@ func TestHeadlessConfigValidation(t *testing.T) {
 
 // A restart that overtakes the kill finds no stopped node, and leaves the killed node down.
 func TestRepairWaitsForEarlierFaults(t *testing.T) {
-	longtest.Skip(t, "runs a load for seconds")
+	batontest.Long(t, "runs a load for seconds")
 	for _, plan := range []string{"kill-leader@100ms,restart@100ms", "stop:follower@100ms,restart@100ms"} {
 		r := runOnCluster(t, headlessConfig(t, 500*time.Millisecond, plan, ""))
 		require.NoError(t, r.Err(), plan)

@@ -9,7 +9,7 @@ import (
 	"baton/demo/load"
 	"baton/demo/runreport"
 	"baton/demo/supervisor"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 )
 
 // missingMax is the maximum number of lost messages that a report names.

@@ -9,12 +9,12 @@ import (
 	"strings"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
 	"baton/node/admin/elections"
 	"baton/node/admin/events"
 	"baton/node/admin/metrics"
 	"baton/node/admin/operator"
 	"baton/node/admin/status"
+	"baton/node/adminapi"
 	"baton/node/auth/nodetls"
 	"baton/node/auth/revocation"
 	"baton/node/auth/revoker"

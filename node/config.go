@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 	"baton/node/auth/certs"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"

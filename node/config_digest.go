@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/policy"
-	"baton/store/bytesize"
+	"baton/node/pkg/bytesize"
 )
 
 // sharedSettings lists the settings that should be equal on all nodes, in the format of

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
 	"baton/repl"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strconv"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/status"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/internal/applier"
 	"baton/node/znode"

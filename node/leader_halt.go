@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/repl"
 	"baton/repl/progress"
 	"baton/store/record"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/store/index"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/repl/election"
 	"baton/repl/tick"
 	"baton/store/record"

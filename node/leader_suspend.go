@@ -1,8 +1,8 @@
 package node
 
 import (
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/repl"
 	"baton/store/record"
 )

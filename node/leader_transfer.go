@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/node/znode"
 	"baton/repl/election"
 	"baton/repl/quorum"

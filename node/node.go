@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
 	"baton/node/admin/guard"
 	"baton/node/admin/status"
+	"baton/node/adminapi"
 	"baton/node/auth/certs"
 	"baton/node/auth/nodetls"
 	"baton/node/auth/revoker"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"baton/node/auth/certs"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // reloadInterval is the polling interval for the certificate and user files. File notifications

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 )
 
 // ErrRestart is the result of [Node.Run] after a clean stop that an operator has requested as a

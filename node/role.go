@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/internal/hostnames"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/repl"
 	"baton/repl/election"
 	"baton/repl/suspicion"

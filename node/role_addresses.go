@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/internal/host"
 	"baton/node/listener"
 )

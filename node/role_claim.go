@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/internal/host"
 	"baton/node/listener"
 	"baton/zkclient/group"

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/node/znode"
 	"baton/repl"
 	"baton/repl/election"

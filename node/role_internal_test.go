@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 	"baton/node/internal/host"
 	"baton/node/listener"
 	"baton/repl/election"

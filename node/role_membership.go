@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/znode"
 	"baton/repl/election"
 	"baton/repl/quorum"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 )
 
 // presenceInterval is the minimum time between two checks. A store with many segments is checked

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/node/znode"
 	"baton/repl/election"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/zkclient/group"
 )
 

@@ -4,7 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/znode"
 	"baton/repl/election"
 	"baton/store/record"

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
 	"baton/node/admin/operator"
-	"baton/node/admin/problem"
 	"baton/node/admin/status"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 	"baton/node/broker"
 	"baton/node/internal/healthmonitor"
 	"baton/node/listener"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth/zkpassword"
 	"baton/repl/election"
 	"baton/zkclient"

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // stopRequest records a request for a graceful stop or restart. It is safe for concurrent use.

@@ -9,8 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/repl"
 	"baton/store/record"
 )
@@ -19,7 +18,7 @@ import (
 // Every confirmed proposal must be in the log of every later leader, in the order of confirmation.
 // BATON_SEED repeats a run as far as goroutine scheduling allows.
 func TestNothingCommittedIsLost(t *testing.T) {
-	longtest.Skip(t, "runs a cluster in real time")
+	batontest.Long(t, "runs a cluster in real time")
 	checkGoroutines(t)
 	h := newHistory(t)
 	until := time.Now().Add(3 * time.Second)
@@ -52,7 +51,7 @@ type report struct {
 }
 
 func newHistory(t *testing.T) *history {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	h := &history{t: t, r: rand.New(rand.NewPCG(seed, 1))}
 	for i := range 3 {
 		h.nodes = append(h.nodes, newNode(t, fmt.Sprintf("n%d", i+1)))

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/repl"
 	"baton/repl/wire"
 	"baton/store/record"
@@ -200,7 +200,7 @@ func TestSnapshotSurvivesSlowResume(t *testing.T) {
 		a.mustCommit("retained")
 		a.leader.SetVoter("n3", "") // add n3 as a learner
 
-		tk := &sink{begin: func() { clocktest.Advance(10 * deadAfter) }}
+		tk := &sink{begin: func() { batontest.AdvanceClock(10 * deadAfter) }}
 		c.follow(a, 1, receives(tk, c.snapshotEvents), func(cfg *repl.FollowerConfig) { cfg.Dial = network.dial })
 		c.journal.wait(t, "snapshot received")
 		require.Equal(t, 1, tk.takes, "the leader took it for dead")

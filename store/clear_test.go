@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/snapshot"
@@ -92,7 +92,7 @@ func TestClearCrash(t *testing.T) {
 	s := openStore(t, cfg)
 	oldLog, was := logBytes(t, s), s.Meta()
 	whole, anew := 0, 0
-	for dieAt, done := 1, false; !done; dieAt += longtest.Stride(3) {
+	for dieAt, done := 1, false; !done; dieAt += batontest.Stride(3) {
 		for outcome := range 2 {
 			where := fmt.Sprintf("call %d outcome %d", dieAt, outcome)
 			disk, cfg := receiverDisk(t)

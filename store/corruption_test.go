@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -81,7 +81,7 @@ func endOf(p record.Position) record.LogEnd { return record.LogEnd{Epoch: 3, Pos
 
 func TestBitFlipAfterCrashIsRecordedAsLoss(t *testing.T) {
 	killed, at := killedStore(t, 3, 30)
-	for p := record.Position(0); p < at[3]; p += record.Position(longtest.Stride(7)) {
+	for p := record.Position(0); p < at[3]; p += record.Position(batontest.Stride(7)) {
 		disk := killed.Clone()
 		flipBit(t, disk, p)
 		single := memberConfig(disk.Clone())
@@ -100,7 +100,7 @@ func TestBitFlipAfterCrashIsRecordedAsLoss(t *testing.T) {
 func TestBitFlipWithoutMarkFileIsRecordedAsLoss(t *testing.T) {
 	killed, at := killedStore(t, 3, 30)
 	require.NoError(t, killed.Remove("/data/"+store.MarkFile))
-	for p := record.Position(0); p < at[3]; p += record.Position(longtest.Stride(7)) {
+	for p := record.Position(0); p < at[3]; p += record.Position(batontest.Stride(7)) {
 		disk := killed.Clone()
 		flipBit(t, disk, p)
 		s := openStore(t, memberConfig(disk))
@@ -203,7 +203,7 @@ func TestMarkFileOfIdleLogSurvivesPowerLoss(t *testing.T) {
 }
 
 func TestTornWriteIsNotRecordedAsDefiniteLoss(t *testing.T) {
-	for seed := range uint64(200 / longtest.Stride(4)) {
+	for seed := range uint64(200 / batontest.Stride(4)) {
 		mem := vfstest.NewMem()
 		var hold atomic.Bool
 		stopped, release := make(chan struct{}, 1), make(chan struct{})

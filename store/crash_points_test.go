@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -143,7 +143,7 @@ func TestCrashAtEveryCall(t *testing.T) {
 	if os.Getenv("BATON_EXHAUSTIVE") != "" {
 		sample = 1
 	}
-	stride := longtest.Stride(11)
+	stride := batontest.Stride(11)
 	var points, again atomic.Int64
 	t.Run("all crash modes", func(t *testing.T) {
 		for i, mode := range crashModes {

@@ -12,8 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -60,9 +59,9 @@ func (m *model) cutTo(p record.Position) {
 // TestRandomCrashes runs a random workload until a simulated crash at a random disk call. It then
 // reopens the store and compares it with the model, repeatedly on the same directory.
 func TestRandomCrashes(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	lives := 40
-	if !longtest.Wanted() {
+	if !batontest.LongEnabled() {
 		lives = 15
 	}
 	for run := range 2 {

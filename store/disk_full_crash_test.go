@@ -8,8 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -80,8 +79,8 @@ func (f *fullScript) run(s *store.Store) error {
 // TestFullDiskCrashPoints crashes at each mutating call on a full disk, and checks that seals and
 // flushed data survive.
 func TestFullDiskCrashPoints(t *testing.T) {
-	longtest.Skip(t, "crashes at every call")
-	seed := seedtest.Seed(t)
+	batontest.Long(t, "crashes at every call")
+	seed := batontest.Seed(t)
 	points := 0
 	for dieAt := int64(0); ; dieAt++ {
 		where := fmt.Sprintf("seed %d, dies before call %d", seed, dieAt)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -248,7 +248,7 @@ func TestOpenLeavesReleasedReserveToIndex(t *testing.T) {
 		s = openStore(t, cfg)
 		require.True(t, s.Log().Full())
 		require.NoError(t, s.Close())
-		clocktest.Advance(time.Minute) // a goroutine of goleveldb outlives Close
+		batontest.AdvanceClock(time.Minute) // a goroutine of goleveldb outlives Close
 	})
 }
 

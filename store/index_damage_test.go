@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -58,7 +58,7 @@ func requireIndex(t *testing.T, disk vfs.FS, want string, damage ...any) {
 func TestDamagedIndexFileNeverChangesTheContent(t *testing.T) {
 	disks, want := indexRuns(t)
 	for path, b := range indexFiles(t, disks[2]) {
-		for at := 0; at < len(b); at += longtest.Stride(23) {
+		for at := 0; at < len(b); at += batontest.Stride(23) {
 			disk := disks[2].Clone()
 			editFile(t, disk, path, func(b []byte) []byte { b[at] ^= 1 << (at % 8); return b })
 			requireIndex(t, disk, want, "%s with a flipped bit in byte %d", path, at)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/snapshot"
 	"baton/store/vfs/vfstest"
@@ -24,7 +24,7 @@ func verifyBackup(b []byte) error {
 func trimmedStore(t *testing.T) *store.Store { return trimmedStoreOn(t, vfstest.NewMem()) }
 
 func trimmedStoreOn(t *testing.T, disk *vfstest.Mem) *store.Store {
-	k := newRetentionDriver(t, seedtest.Seed(t), 1)
+	k := newRetentionDriver(t, batontest.Seed(t), 1)
 	cfg := crashConfig(disk)
 	cfg.Dir = "/trimmed"
 	s := openStore(t, cfg)

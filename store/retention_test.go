@@ -12,8 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -25,9 +24,9 @@ import (
 // TestRetentionModel runs random workloads with acknowledgements, moves, trims, crashes and
 // rebuilds.
 func TestRetentionModel(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	lives := 25
-	if !longtest.Wanted() {
+	if !batontest.LongEnabled() {
 		lives = 10
 	}
 	for run := range uint64(3) {
@@ -76,7 +75,7 @@ func TestRetentionModel(t *testing.T) {
 // TestRetentionCrashPoints crashes a small workload with shared bodies, a compaction and three trims
 // at each mutating disk call.
 func TestRetentionCrashPoints(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	script := func(k *retentionDriver, s *store.Store) error {
 		steps := []func() error{
 			func() error { return k.add(s, []op{{queue: "q0", seq: 1}, {queue: "q1", seq: 1}}, nil) },
@@ -317,7 +316,7 @@ func TestCompactionMovesOldLiveMessage(t *testing.T) {
 		var err error
 		through, err = strconv.ParseInt(s, 10, 64)
 		require.NoError(t, err)
-	} else if !longtest.Wanted() {
+	} else if !batontest.LongEnabled() {
 		through /= 8
 	}
 	fs := vfstest.NewMem()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -65,7 +65,7 @@ func heapNow() uint64 {
 // TestDeepQueue checks that the heap does not grow with queue depth, and that the depth survives a
 // restart.
 func TestDeepQueue(t *testing.T) {
-	longtest.Skip(t, "takes seconds")
+	batontest.Long(t, "takes seconds")
 	for _, depth := range []int{10_000, 300_000} {
 		t.Run(fmt.Sprint(depth), func(t *testing.T) {
 			d := buildDeep(t, depth)
@@ -84,7 +84,7 @@ func TestDeepQueue(t *testing.T) {
 
 // TestManyQueues checks that memory per queue is bounded, and that all queues survive a restart.
 func TestManyQueues(t *testing.T) {
-	longtest.Skip(t, "takes seconds")
+	batontest.Long(t, "takes seconds")
 	const queues = 100_000
 	dir := t.TempDir()
 	before := heapNow()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -91,7 +91,7 @@ func TestCompactionCopiesSharedBodyOnce(t *testing.T) {
 
 // Moved references are larger than the originals, so they may not fit into one batch.
 func TestCompactionSplitsReferencesOfLargestBatch(t *testing.T) {
-	longtest.Skip(t, "writes 256 MiB")
+	batontest.Long(t, "writes 256 MiB")
 	const references = 100
 	s := openStore(t, store.Config{Dir: t.TempDir(), FS: vfs.OS{}, SegmentSize: 1 << 20})
 	publish(t, s, make([]byte, record.MaxBatchSize-100-25*references), references)

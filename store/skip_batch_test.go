@@ -10,8 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -241,10 +240,10 @@ func (l *skipLog) addRandomBatch(t *testing.T, rng *rand.Rand) {
 // TestSkipConvergesOnAllNodes lets nodes apply, trim, reopen and rebuild in different orders, and
 // learn of Skip records early or late. All nodes must end with the same index.
 func TestSkipConvergesOnAllNodes(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	decided, copies, freed := 0, 0, record.Position(0)
 	runs := uint64(10)
-	if !longtest.Wanted() {
+	if !batontest.LongEnabled() {
 		runs = 3
 	}
 	for run := range runs {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/record"
 	"baton/store/snapshot"
@@ -242,7 +242,7 @@ func TestInstallCrash(t *testing.T) {
 	oldLog := logBytes(t, openStore(t, cfg))
 	outcomes := []int{0, 0}
 	points := 0
-	for dieAt, done := 1, false; !done; dieAt += longtest.Stride(7) {
+	for dieAt, done := 1, false; !done; dieAt += batontest.Stride(7) {
 		for outcome := range 4 {
 			where := fmt.Sprintf("call %d outcome %d", dieAt, outcome)
 			disk, cfg := receiverDisk(t)

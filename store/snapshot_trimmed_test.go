@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/snapshot"
@@ -19,7 +19,7 @@ import (
 // TestInstallTrimmedLog checks that a snapshot of a trimmed log with moves and no-op moves produces
 // the same index.
 func TestInstallTrimmedLog(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	for run := range uint64(6) {
 		k := newRetentionDriver(t, seed, run)
 		k.where = fmt.Sprintf("seed %d run %d", seed, run)
@@ -68,7 +68,7 @@ func TestInstallTrimmedLog(t *testing.T) {
 
 // Consumers may empty the log during a transfer. The transfer must not retain what it has sent.
 func TestSnapshotContinuesAfterItsStartIsTrimmed(t *testing.T) {
-	ctx, k := context.Background(), newRetentionDriver(t, seedtest.Seed(t), 0)
+	ctx, k := context.Background(), newRetentionDriver(t, batontest.Seed(t), 0)
 	from := openStore(t, crashConfig(vfstest.NewMem()))
 	require.NoError(t, from.SetIdentity("c1", "n1"))
 	for seq := range record.Sequence(400) {

@@ -15,7 +15,7 @@ import (
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/tui/data"
 	"baton/tui/style"
 	"baton/tui/tuitest"

@@ -15,9 +15,9 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/node/admin/adminapi"
-	"baton/node/escape"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
+	"baton/node/pkg/escape"
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
@@ -115,7 +115,7 @@ func allocatedBytes() uint64 {
 // keys, clicks and sizes. The seed also selects the screen's noun. Every frame must be safe and of
 // bounded cost.
 func FuzzScreens(f *testing.F) {
-	for i := 0; i < len(hostileTexts); i += longtest.Stride(7) {
+	for i := 0; i < len(hostileTexts); i += batontest.Stride(7) {
 		f.Add(hostileTexts[i], uint64(i))
 	}
 	f.Fuzz(func(t *testing.T, text string, seed uint64) {

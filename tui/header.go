@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/problem"
-	"baton/node/textfmt"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/textfmt"
 	"baton/repl/quorum"
 	"baton/tui/component"
 	"baton/tui/data"

@@ -7,8 +7,8 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/charmbracelet/x/ansi"
 
-	"baton/node/admin/problem"
-	"baton/node/textfmt"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/keymap"
 	"baton/tui/page"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/tui/page"
 	"baton/tui/tuitest"
 )
@@ -48,7 +48,7 @@ func TestRemoteConsoleSurvivesItsTerminal(t *testing.T) {
 		send := func(input string) {
 			_, err := io.WriteString(keyboard, input)
 			require.NoError(t, err)
-			clocktest.Advance(time.Second)
+			batontest.AdvanceClock(time.Second)
 		}
 		send(strings.Repeat("\x1b[<64;72;15M", 10_000) + "\x1b[200~" + strings.Repeat("q", 1<<20))
 		require.Empty(t, ended, "pasted text must not quit")
@@ -87,10 +87,10 @@ func TestRemoteConsoleLimitsPendingRequests(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- RunRemote(t.Context(), cfg, in, io.Discard, size) }()
 		send := func(input string) {
-			clocktest.Advance(100 * time.Millisecond)
+			batontest.AdvanceClock(100 * time.Millisecond)
 			_, err := io.WriteString(keyboard, input)
 			require.NoError(t, err)
-			clocktest.Advance(100 * time.Millisecond)
+			batontest.AdvanceClock(100 * time.Millisecond)
 		}
 		flood := func() int64 {
 			for range 10 {
@@ -101,7 +101,7 @@ func TestRemoteConsoleLimitsPendingRequests(t *testing.T) {
 		send(":queue orders\r")
 		require.InDelta(t, maxRemoteCommands, flood(), 10)
 
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.InDelta(t, maxRemoteCommands, flood(), 10, "the keys work again after the requests have timed out")
 
 		send("\x03")

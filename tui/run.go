@@ -19,11 +19,11 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/charmbracelet/x/term"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/playback"
-	"baton/tui/record"
+	"baton/tui/recording"
 	"baton/tui/style"
 	"baton/tui/terminal"
 )
@@ -76,7 +76,7 @@ type Config struct {
 	ReadOnly    bool     // refuse every action that changes the cluster
 	// ReadOnlyReason replaces the default message for refused actions.
 	ReadOnlyReason string
-	Player         *record.Player    // controls the recording that Source plays; nil for a live cluster
+	Player         *recording.Player // controls the recording that Source plays; nil for a live cluster
 	Queues         page.Queues       // queue, client and schedule operations; nil disables them
 	Lesson         page.LessonRunner // lesson control; nil if this console cannot run lessons
 	ExportDir      string            // directory for reports and screenshots; empty disables saving

@@ -13,7 +13,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/tui/component"
 	"baton/tui/page/pagetest"
 	"baton/tui/style"
@@ -54,7 +54,7 @@ func requirePartsFit(t *testing.T, what string, m *Model) {
 // TestSizes draws every registered screen and every dialog in every state, at sizes from 1x1 to
 // 300x100. It uses a random sample of sizes. BATON_SIZES sets the number of sizes per view.
 func TestSizes(t *testing.T) {
-	r := rand.New(rand.NewPCG(seedtest.Seed(t), 1))
+	r := rand.New(rand.NewPCG(batontest.Seed(t), 1))
 	samples, _ := strconv.Atoi(cmp.Or(os.Getenv("BATON_SIZES"), "12"))
 	if raceEnabled {
 		samples = 2
@@ -116,7 +116,7 @@ func TestScrolledViewsFitAfterShrinking(t *testing.T) {
 
 // TestRandomInput sends random keys, clicks, sizes and snapshots, and checks that every frame fits.
 func TestRandomInput(t *testing.T) {
-	r := rand.New(rand.NewPCG(seedtest.Seed(t), 1))
+	r := rand.New(rand.NewPCG(batontest.Seed(t), 1))
 	states := tuitest.States()
 	src, queues := &fakeSource{}, &pagetest.Queues{}
 	m := startModelWith(screens, Config{Source: src, Queues: queues, ReadOnly: true, Launched: true, Theme: plain()}, states[0].Snap, 80, 24)

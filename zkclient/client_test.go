@@ -14,12 +14,11 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo/ensemble/ensembletest"
-	"baton/node/tcpproxy"
+	"baton/demo/tcpproxy"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
-	"baton/zkclient/porttest"
 	"baton/zkclient/zktest"
 )
 
@@ -36,13 +35,13 @@ const (
 var servers = map[string]func(testing.TB) string{"zookeeper": real, "devserver": zktest.Dev, "ensemble": follower}
 
 func real(t testing.TB) string {
-	longtest.Skip(t, "starts a Java process")
+	batontest.Long(t, "starts a Java process")
 	return ensembletest.Standalone(t)
 }
 
 // follower is a server of a real ensemble that is not its leader.
 func follower(t testing.TB) string {
-	longtest.Skip(t, "starts three Java processes")
+	batontest.Long(t, "starts three Java processes")
 	for _, s := range ensembletest.Start(t, 3).Servers() {
 		if s.Mode() == fourletter.ModeFollower {
 			return s.Address
@@ -53,7 +52,7 @@ func follower(t testing.TB) string {
 }
 
 func TestClient(t *testing.T) {
-	longtest.Skip(t, "waits for session timeouts")
+	batontest.Long(t, "waits for session timeouts")
 	for kind, start := range servers {
 		t.Run(kind, func(t *testing.T) {
 			addr := start(t)
@@ -91,7 +90,7 @@ func connect(t *testing.T, cfg zkclient.Config) *zkclient.Client {
 
 func proxy(t *testing.T, target string) *tcpproxy.Proxy {
 	t.Helper()
-	return proxyAt(t, porttest.Address(t), target)
+	return proxyAt(t, batontest.ReserveAddress(t), target)
 }
 
 // proxyAt starts a proxy on a reserved address, such as that of a closed proxy.
@@ -435,7 +434,7 @@ func testClose(t *testing.T, addr string) {
 	ctx := within(t, waitMax)
 	r := root(t, other)
 	before := runtime.NumGoroutine()
-	refused := porttest.Address(t)
+	refused := batontest.ReserveAddress(t)
 	hung := proxy(t, addr)
 	hung.Partition(tcpproxy.PartitionSilent)
 	var clients []*zkclient.Client
@@ -509,7 +508,7 @@ func testBlocked(t *testing.T, addr string) {
 // connected. The client has seen a later zxid, so the server refuses it forever without reporting a
 // session expiry.
 func TestRolledBackServer(t *testing.T) {
-	longtest.Skip(t, "starts a Java process twice")
+	batontest.Long(t, "starts a Java process twice")
 	e := ensembletest.Start(t, 1)
 	server, data := e.Servers()[0], e.Dir()
 	writer := connect(t, zkclient.Config{Servers: e.Addresses()})
@@ -546,7 +545,7 @@ func TestRolledBackServer(t *testing.T) {
 }
 
 func TestNoZooKeeper(t *testing.T) {
-	addr := porttest.Address(t)
+	addr := batontest.ReserveAddress(t)
 	c := connect(t, zkclient.Config{Servers: []string{addr}})
 	require.Eventually(t, func() bool { return c.State().Err != nil }, waitMax, poll)
 	_, _, err := c.Get(within(t, 100*time.Millisecond), "/x")

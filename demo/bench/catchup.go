@@ -13,10 +13,10 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/load"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/client"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 )
 
 // CatchUpConfig configures the catch-up benchmark. The benchmark kills one follower, writes to the

@@ -14,10 +14,10 @@ import (
 	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/demo/runreport"
-	"baton/node/admin/failover"
+	"baton/node/adminapi/failover"
 	"baton/node/client"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 )
 
 // FailoverConfig configures a benchmark of consecutive failovers.

@@ -11,8 +11,8 @@ import (
 	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
-	"baton/node/tcpproxy"
+	"baton/demo/tcpproxy"
+	"baton/node/adminapi"
 )
 
 // actions returns the implementation of every [fault.Verb], by name.

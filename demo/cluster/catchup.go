@@ -9,9 +9,9 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
-	"baton/node/tcpproxy"
+	"baton/demo/tcpproxy"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/repl/quorum"
 )
 

@@ -20,11 +20,11 @@ import (
 	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
+	"baton/demo/tcpproxy"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/node/listener"
-	"baton/node/sleep"
-	"baton/node/tcpproxy"
+	"baton/node/pkg/sleep"
 )
 
 // member holds the process, addresses and proxies of one node.

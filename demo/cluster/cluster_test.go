@@ -16,13 +16,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
-	"baton/node/tcpproxy"
+	"baton/demo/tcpproxy"
+	"baton/node/adminapi"
 )
 
 func TestMain(m *testing.M) {
@@ -312,7 +312,7 @@ func TestCloseRemovesOnlyTemporaryDataDirectory(t *testing.T) {
 }
 
 func TestLaunchReportsStartupErrors(t *testing.T) {
-	longtest.Skip(t, "waits for the start timeout")
+	batontest.Long(t, "waits for the start timeout")
 	t.Run("port is in use", func(t *testing.T) {
 		cfg := config(t, "")
 		ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", cfg.BasePort+13))

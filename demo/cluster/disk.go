@@ -14,7 +14,7 @@ import (
 	"baton/demo/diskfault"
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store/vfs"
 )
 

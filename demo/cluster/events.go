@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // Event kinds for process changes and injected faults. Event.Node names the affected process, and

@@ -7,7 +7,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/node/tcpproxy"
+	"baton/demo/tcpproxy"
 )
 
 // InjectHidden is like [Cluster.Do], but leaves only the symptoms of the fault visible, and starts a

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/sleep"
 )
 
 // Health is the result of a cluster health check.

@@ -10,7 +10,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // CheckFault returns an error if a cluster with this configuration does not support the fault.

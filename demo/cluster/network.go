@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"baton/demo/fault"
+	"baton/demo/tcpproxy"
 	"baton/node/listener"
-	"baton/node/tcpproxy"
 )
 
 // ErrNoClientProxy is returned for a client network fault if the cluster has no client proxies.

@@ -9,7 +9,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // Values of Process.Kind.

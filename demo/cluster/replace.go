@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
-	"baton/node/tcpproxy"
+	"baton/demo/tcpproxy"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 )
 
 // replacementName returns the ID of the node that can replace the given node, or "". Only the last

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/node/listener"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/sleep"
-	"baton/node/tcpproxy"
+	"baton/demo/tcpproxy"
+	"baton/node/pkg/sleep"
 	"baton/repl/quorum"
 )
 

@@ -14,8 +14,8 @@ import (
 	"baton/demo/ensemble"
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/node/sleep"
-	"baton/node/tcpproxy"
+	"baton/demo/tcpproxy"
+	"baton/node/pkg/sleep"
 	"baton/repl/quorum"
 	"baton/zkclient/fourletter"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo/cluster"
 	"baton/demo/ensemble"
 	"baton/demo/ensemble/ensembletest"
@@ -35,7 +35,7 @@ func wantModes(t *testing.T, c *cluster.Cluster, want map[string]int) {
 
 // The faults target a single server, the leader of the ensemble, and all servers.
 func TestEnsembleFaults(t *testing.T) {
-	longtest.Skip(t, "starts three Java processes")
+	batontest.Long(t, "starts three Java processes")
 	ensembletest.RequireInstalled(t)
 	cfg := config(t, "")
 	cfg.Ensemble, cfg.DataDir = 3, t.TempDir()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 )
 
 func TestControlFileIsReadAfterASignalAndPeriodically(t *testing.T) {
@@ -25,7 +25,7 @@ func TestControlFileIsReadAfterASignalAndPeriodically(t *testing.T) {
 		require.True(t, d.full.Load())
 
 		require.NoError(t, os.Remove(file))
-		clocktest.Advance(pollInterval)
+		batontest.AdvanceClock(pollInterval)
 		synctest.Wait()
 		require.False(t, d.full.Load())
 	})

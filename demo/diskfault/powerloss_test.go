@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store/vfs"
 	"baton/store/vfs/vfstest"
 )
@@ -18,7 +18,7 @@ import (
 // After a random sequence of writes, truncations, syncs and renames, a power loss leaves the contents
 // of the last sync, shortened by any later truncation.
 func TestPowerOffRevertsUnsyncedWrites(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 300 {
 		inner := vfstest.NewMem()

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"baton/demo/supervisor"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/zkclient/fourletter"
 )
 

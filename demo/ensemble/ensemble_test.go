@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo/ensemble"
 	"baton/demo/ensemble/ensembletest"
 	"baton/demo/supervisor"
@@ -53,7 +53,7 @@ func connect(t *testing.T, servers []string, timeout time.Duration) *zkclient.Cl
 // The test kills, stops and pauses single servers and then the leader. A client must keep its
 // session and its ephemeral znode throughout.
 func TestSessionSurvivesServerFailures(t *testing.T) {
-	longtest.Skip(t, "starts three Java processes")
+	batontest.Long(t, "starts three Java processes")
 	e := ensembletest.Start(t, 3)
 	c := connect(t, e.Addresses(), 10*time.Second)
 	s, err := c.Session(timeoutContext(t, waitTimeout))
@@ -121,7 +121,7 @@ func retryOnDisconnect(ctx context.Context, do func() error) error {
 // With two of three servers down, the third reports no quorum and WaitReady fails. The data survives
 // the restart.
 func TestEnsembleRecoversFromQuorumLoss(t *testing.T) {
-	longtest.Skip(t, "starts three Java processes")
+	batontest.Long(t, "starts three Java processes")
 	e := ensembletest.Start(t, 3)
 	pace, ok := fourletter.QueryTiming(t.Context(), e.Addresses())
 	require.True(t, ok)

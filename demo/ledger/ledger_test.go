@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/demo/ledger"
 )
 
@@ -127,7 +127,7 @@ func TestRecordingSecondSendOutcomePanics(t *testing.T) {
 // A random valid history has no violation; with one receipted delivery taken
 // out it has exactly one message lost.
 func TestRandomHistories(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 200 {
 		l, n := &ledger.Ledger{}, 1+r.IntN(200)

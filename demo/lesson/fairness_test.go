@@ -10,8 +10,8 @@ import (
 
 	"baton/demo/ledger"
 	"baton/demo/lesson"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 )
 
 // stepsOf returns the steps of a lesson without random choices, by title.

@@ -9,9 +9,9 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/ledger"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/adminapi/problem"
 )
 
 // Errors for an unknown lesson name, a failed lesson, and a step without a pending action.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 func divergentTailLesson() Lesson {

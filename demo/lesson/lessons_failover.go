@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"baton/demo/fault"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/repl/election"
 )
 

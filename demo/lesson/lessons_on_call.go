@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 )
 
 // incident is a fault that the on-call exercise can inject.

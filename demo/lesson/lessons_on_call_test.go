@@ -11,11 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/demo/fault"
 	"baton/demo/ledger"
 	"baton/demo/lesson"
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 )
 
 // onCall is an on-call exercise that has reached the step in which the learner repairs the fault.
@@ -131,7 +131,7 @@ func playOnCallWithExitedNode(t *testing.T) {
 	w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1", Healthy: true, AllInSync: true, Messages: ledger.Summary{Receipted: 100},
 		Nodes: []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}}}}
 	s := lesson.NewSession(l, w, true)
-	for ; !s.Finished(); clocktest.Advance(time.Second) {
+	for ; !s.Finished(); batontest.AdvanceClock(time.Second) {
 		w.did, w.facts.At = nil, time.Now()
 		s.Poll(t.Context())
 		switch action := strings.Join(w.did, ""); {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 )
 
 func corruptionLesson() Lesson {

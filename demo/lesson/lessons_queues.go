@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"baton/demo/fault"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // deadLetters is the name of the default dead-letter queue.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 )
 
 // Session tracks the progress of one run of a lesson. It is safe for concurrent use.

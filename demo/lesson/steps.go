@@ -7,7 +7,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/ledger"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/repl/quorum"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"baton/demo/ledger"
 	"baton/node/client"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 )

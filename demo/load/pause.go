@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // Schedule of the periodic pause; see Config.PauseLastQueue.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"baton/demo/ledger"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // The send rate is computed from the last ten samples, taken 100 ms apart.

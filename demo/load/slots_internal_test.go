@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 )
 
 func TestProducersSendTogetherAtVaryingPhases(t *testing.T) {
@@ -27,7 +27,7 @@ func TestProducersSendTogetherAtVaryingPhases(t *testing.T) {
 				l.sendAtRate(ctx, l.rate.Load(), func() {
 					sends[i] = append(sends[i], time.Since(began))
 					if i == 1 && len(sends[i]) == 1 {
-						clocktest.Advance(1013 * time.Millisecond) // a failover stalls this producer
+						batontest.AdvanceClock(1013 * time.Millisecond) // a failover stalls this producer
 					}
 				})
 			})

@@ -3,8 +3,8 @@ package runreport
 import (
 	"time"
 
-	"baton/node/admin/failover"
-	"baton/node/textfmt"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/textfmt"
 )
 
 // NewFailover converts a measured failover. It leaves out what only the events of the run show: the

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/failover"
-	"baton/node/textfmt"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/textfmt"
 )
 
 // textWidth is the width at which a text report wraps its sentences, in columns.

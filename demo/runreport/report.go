@@ -6,7 +6,7 @@ package runreport
 import (
 	"time"
 
-	"baton/node/admin/failover"
+	"baton/node/adminapi/failover"
 	"baton/repl/election"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/repl/election"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // logRing keeps the latest output lines of a process in memory and appends them to a file. It

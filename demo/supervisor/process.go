@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // Config configures a [Process].

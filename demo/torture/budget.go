@@ -11,7 +11,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/corruption"
 	"baton/demo/fault"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/repl/quorum"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"baton/demo/history"
+	"baton/node/pkg/sleep"
 	"baton/node/protocol/stomp"
-	"baton/node/sleep"
 )
 
 // consumer receives from one queue or subscription, and reconnects at random. It is not safe for

@@ -11,7 +11,7 @@ import (
 	"baton/demo/corruption"
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // observeEvery is the interval at which a round checks for repairs and exits.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"baton/demo/history"
+	"baton/node/pkg/sleep"
 	"baton/node/protocol/stomp"
-	"baton/node/sleep"
 )
 
 // producer sends a random mix of messages. It is not safe for concurrent use.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"baton/demo/history"
-	"baton/node/admin/deadletter"
+	"baton/node/adminapi/deadletter"
 	"baton/node/protocol/stomp"
 )
 

@@ -17,8 +17,8 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/history"
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/store/inspect"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/node/protocol/stomp"
-	"baton/node/sleep"
 	"baton/store/inspect"
 	"baton/store/record"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"baton/demo/history"
+	"baton/node/pkg/sleep"
 	"baton/node/protocol/stomp"
-	"baton/node/sleep"
 )
 
 // Destinations of the test messages. The redelivery limit applies only to the queues torture.a,

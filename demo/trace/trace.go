@@ -15,10 +15,10 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/client"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 )
 
 // ErrTimeout is returned if the trace times out while waiting for the message.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/broker/destination"

@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 	"baton/node/auth"
 	"baton/node/broker/route"
 	"baton/store/record"

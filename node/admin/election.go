@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // Elections gives access to the election state in ZooKeeper. Its methods work on every node, and

@@ -15,10 +15,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 )
 
 // pipeListener accepts in-memory connections, which work with a fake clock. They have no buffer.
@@ -130,7 +130,7 @@ func TestUnfinishedRequestsTimeOut(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := startOnPipes(t, noQueues)
 				l.send(t, text)
-				clocktest.Advance(70 * time.Second)
+				batontest.AdvanceClock(70 * time.Second)
 				require.Zero(t, l.open.Load())
 			})
 		})
@@ -193,7 +193,7 @@ func TestUnreadResponsesShareABudget(t *testing.T) {
 		l := startOnPipes(t, queuesOfSize(50))
 		for range 4 {
 			l.send(t, listQueues)
-			clocktest.Advance(time.Millisecond) // the oldest response is evicted
+			batontest.AdvanceClock(time.Millisecond) // the oldest response is evicted
 		}
 		require.EqualValues(t, 2, l.open.Load(), "two responses fit")
 	})

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/store/record"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/store/record"
 )
 

@@ -3,7 +3,7 @@ package admin
 import (
 	"net/http"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // QuorumGuard refuses operations after which the cluster would stop serving clients. Its errors are

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // statusWithHost sends a request with the given Host header, and returns the status of the response.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // Restarter replaces the node's process with a new one.

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 )
 
 type fakeRestarter struct {

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/auth/revocation"

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
 	"baton/node/auth/revocation"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"baton/node/admin/activemq"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth"
 )
 

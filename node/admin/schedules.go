@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth"
 )
 

@@ -28,14 +28,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 	"baton/node/auth"
 	brokerroute "baton/node/broker/route"
 	"baton/node/internal/panics"
 	"baton/node/listener"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/repl/connlimit"
 	"baton/repl/election"
 )

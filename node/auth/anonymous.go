@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // anonymousClient holds the properties of a client that decide whether it may be anonymous.

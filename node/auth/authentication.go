@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"baton/node/internal/boundedset"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // Errors returned by [Authenticator.Login]. Their text is safe to send to the client.

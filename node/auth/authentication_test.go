@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/auth"
 )
 
@@ -141,7 +141,7 @@ func TestFailedLoginsAreThrottled(t *testing.T) {
 		require.ErrorIs(t, err, auth.ErrBusy)
 		all.Wait()
 		require.Equal(t, 20*time.Second, time.Since(begin))
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		begin = time.Now()
 		for range 50 {
 			try("10.0.0.1", "wrong")

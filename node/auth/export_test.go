@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // FakePBKDF2 replaces PBKDF2 for the rest of the test. The replacement sleeps for perHash, scaled by

@@ -13,7 +13,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 // Role is a user's level of access to the admin API. Each role includes the lower ones.

@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 // Entry is a user to add to a users file.

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"baton/node/auth/revocation"
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 // removalComment matches a removal that is written as a YAML comment.

@@ -1,11 +1,11 @@
 package broker
 
 import (
-	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
-	"baton/node/broker/message"
-	"baton/node/broker/proposal"
-	"baton/node/broker/storage"
+	"baton/node/broker/internal/capacity"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/storage"
 	"baton/store/record"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -24,7 +24,7 @@ func TestDetailsMeasureWaitsAndSubscriptions(t *testing.T) {
 		for range 3 {
 			require.NoError(t, c.sess.Send(destinations(t, "/queue/q,/topic/t"), record.Message{Priority: 4, Timestamp: time.Now().UnixMilli()}, "", ""))
 			require.NoError(t, c.sess.Flush())
-			clocktest.Advance(time.Second)
+			batontest.AdvanceClock(time.Second)
 		}
 		c.listen(t, broker.SubscribeOptions{From: destinations(t, "/queue/>"), Mode: broker.Individual, Prefetch: 2})
 		synctest.Wait()

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -408,7 +408,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 			}
 			require.Equal(t, x.left, left, "%+v", x.pick)
 		}
-		clocktest.Advance(400 * time.Second)
+		batontest.AdvanceClock(400 * time.Second)
 		require.Zero(t, log.Depth("q")+log.Depth("r"))
 		b.Close()
 	})

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -24,7 +24,7 @@ func TestWorkloadReportsStalledConsumer(t *testing.T) {
 		sub := c.subscribe(t, "q", broker.Individual, 1)
 		c.publish(t, "q", 1, 20)
 		stalledAfter := func(d time.Duration) bool {
-			clocktest.Advance(d)
+			batontest.AdvanceClock(d)
 			synctest.Wait()
 			return len(b.Admin().Workload().Stalled) > 0
 		}

@@ -8,10 +8,10 @@ import (
 
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
-	"baton/node/broker/directory"
-	"baton/node/broker/message"
+	"baton/node/broker/internal/directory"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/queue"
 	"baton/node/broker/policy"
-	"baton/node/broker/queue"
 )
 
 // advisoryPage is the number of messages that a feed queues beyond the consumer's free prefetch.

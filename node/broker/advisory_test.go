@@ -12,8 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/advisory"
 	"baton/node/broker/brokertest"
@@ -235,7 +234,7 @@ func TestRemovalOfInactiveQueueIsAnnounced(t *testing.T) {
 		watcher.subscribeTo(t, allAdvisories, 10)
 		attach(t, b).useQueue(t, "q")
 		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t))
-		clocktest.Advance(time.Hour)
+		batontest.AdvanceClock(time.Hour)
 		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t))
 		require.Empty(t, b.Admin().Details().Queues)
 	})
@@ -257,11 +256,11 @@ func TestProducerKeepsQueueInExistence(t *testing.T) {
 
 		closeProducer := b.AddProducer(q)
 		c.useQueue(t, "q")
-		clocktest.Advance(time.Hour + 30*time.Second)
+		batontest.AdvanceClock(time.Hour + 30*time.Second)
 		closeProducer()
-		clocktest.Advance(59 * time.Second)
+		batontest.AdvanceClock(59 * time.Second)
 		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t), "the inactive timeout starts when the producer closes")
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		require.Equal(t, []string{"-/queue/q"}, watcher.takeAdvisories(t))
 
 		defer b.AddProducer(q)()
@@ -329,7 +328,7 @@ func TestAdvisoryConsumersAreLimited(t *testing.T) {
 // Clients create and remove destinations concurrently. The advisories for each destination must
 // alternate between creation and removal, and must end with the destinations that exist.
 func TestAdvisoriesDuringConcurrentChanges(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
 		watcher := attach(t, b)

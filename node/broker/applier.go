@@ -2,7 +2,7 @@ package broker
 
 import (
 	"baton/node/broker/destination"
-	"baton/node/broker/queue"
+	"baton/node/broker/internal/queue"
 	"baton/store/index"
 	"baton/store/record"
 )

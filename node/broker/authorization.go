@@ -3,9 +3,9 @@ package broker
 import (
 	"cmp"
 
-	"baton/node/admin/adminapi"
-	"baton/node/broker/access"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/access"
 	"baton/node/internal/panics"
 )
 

@@ -3,10 +3,10 @@ package broker
 import (
 	"context"
 
-	"baton/node/broker/proposal"
-	"baton/node/broker/queue"
-	"baton/node/broker/term"
-	"baton/node/sleep"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/term"
+	"baton/node/pkg/sleep"
 )
 
 // autoBatchMax is the maximum number of ack sets in one proposal. A set holds the messages of one

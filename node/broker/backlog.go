@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/topicstats"
 	"baton/node/broker/limit"
-	"baton/node/broker/message"
 	"baton/node/broker/policy"
-	"baton/node/broker/queue"
 	"baton/node/broker/selector"
-	"baton/node/broker/topicstats"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // backlogWarnInterval is the minimum time between warnings about one subscriber.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/proposal"
-	"baton/node/broker/queue"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
 	"baton/store/record"
 )
 

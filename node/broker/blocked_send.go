@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/capacity"
+	"baton/node/broker/internal/proposal"
 	"baton/node/broker/limit"
 	"baton/node/broker/policy"
-	"baton/node/broker/proposal"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // blockedSends buffers a session's sends while their queue or subscriber backlog is full. The

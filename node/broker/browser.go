@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"baton/node/broker/browse"
 	"baton/node/broker/destination"
-	"baton/node/broker/message"
-	"baton/node/broker/queue"
+	"baton/node/broker/internal/browse"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/queue"
 	"baton/store/record"
 )
 

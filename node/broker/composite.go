@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/multiplex"
-	"baton/node/broker/queue"
+	"baton/node/broker/internal/multiplex"
+	"baton/node/broker/internal/queue"
 )
 
 // A composite is a subscription to several queues, given as a list or a wildcard. A wildcard also

@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"

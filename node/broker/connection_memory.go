@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/queue"
-	"baton/node/sleep"
+	"baton/node/broker/internal/queue"
+	"baton/node/pkg/sleep"
 )
 
 // The memory that is charged to Session.Memory, in bytes.

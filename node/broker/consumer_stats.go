@@ -3,7 +3,7 @@ package broker
 import (
 	"slices"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
 )

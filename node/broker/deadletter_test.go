@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -87,9 +87,9 @@ func TestDeadLetterExpiry(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, withRules(t, c.rules...))
 			attach(t, b).publishFor(t, "q", "late", time.Minute, false)
-			clocktest.Advance(time.Hour)
+			batontest.AdvanceClock(time.Hour)
 			require.Equal(t, map[string]uint64{c.first: 1}, depths(b), name)
-			clocktest.Advance(3 * time.Hour)
+			batontest.AdvanceClock(3 * time.Hour)
 			require.Equal(t, c.remain, depths(b), name)
 		})
 	}
@@ -106,9 +106,9 @@ func TestDeadLettersExpireInSharedQueue(t *testing.T) {
 			c.subscribe(t, queue, broker.Individual, 1)
 			c.rejectNext(t)
 		}
-		clocktest.Advance(59 * time.Minute)
+		batontest.AdvanceClock(59 * time.Minute)
 		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 3}, depths(b))
-		clocktest.Advance(3 * time.Minute)
+		batontest.AdvanceClock(3 * time.Minute)
 		require.Empty(t, depths(b))
 	})
 }
@@ -117,10 +117,10 @@ func TestRetryRemovesDeadLetterExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/q, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`))
 		attach(t, b).publishFor(t, "q", "late", time.Minute, false)
-		clocktest.Advance(2 * time.Minute)
+		batontest.AdvanceClock(2 * time.Minute)
 		_, err := b.Admin().Move(t.Context(), "DLQ.q", "", nil, nil)
 		require.NoError(t, err)
-		clocktest.Advance(3 * time.Hour)
+		batontest.AdvanceClock(3 * time.Hour)
 		require.Equal(t, map[string]uint64{"q": 1}, depths(b))
 	})
 }
@@ -129,7 +129,7 @@ func TestOverlongDeadLetterQueueNameKeepsMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/>, dead-letter: {queue: "DLQ.{name}"}}`))
 		attach(t, b).publishFor(t, strings.Repeat("q", destination.NameMax), "late", time.Minute, false)
-		clocktest.Advance(3 * time.Hour)
+		batontest.AdvanceClock(3 * time.Hour)
 		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 1}, depths(b))
 	})
 }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/term"
-	"baton/node/sleep"
+	"baton/node/broker/internal/term"
+	"baton/node/pkg/sleep"
 )
 
 // createDeclared creates the declared queues and topics. Like a queue that only has a consumer, a

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
@@ -62,10 +62,10 @@ func TestDeclaredSubscriptionIsRetried(t *testing.T) {
 		b := log.Broker(t, withDeclared(t, groupQueue))
 		log.FailProposals(broker.ErrDiskFull)
 		b.SubscribeDeclared(t.Context())
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Empty(t, b.Admin().DurableSubscriptions())
 		log.FailProposals(nil)
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Len(t, b.Admin().DurableSubscriptions(), 1)
 	})
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/queue"
 	"baton/node/broker/policy"
-	"baton/node/broker/queue"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store/record"
 )
 

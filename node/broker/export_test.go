@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/queue"
+	"baton/node/broker/internal/queue"
 )
 
 // IdleGroups returns the number of idle message groups in all queues.

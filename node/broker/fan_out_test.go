@@ -11,8 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -57,7 +56,7 @@ func TestSendIsDeduplicatedOnce(t *testing.T) {
 			}
 			require.NoError(t, c.sess.Schedules.Send(destinations(t, "/topic/orders.later"), m, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(t, c.sess.Drain())
-			clocktest.Advance(2 * time.Second)
+			batontest.AdvanceClock(2 * time.Second)
 			total += 3 * (1 - leader)
 			require.Equal(t, total, storedCopies(log))
 			require.EqualValues(t, len(copies)+1, log.DedupIDs(), "each send uses one ID")
@@ -250,7 +249,7 @@ func TestDeadLettersOfWideFanOutShareOneBody(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if x.long {
-				longtest.Skip(t, "dead-letters 40,000 copies")
+				batontest.Long(t, "dead-letters 40,000 copies")
 			}
 			synctest.Test(t, func(t *testing.T) {
 				log := brokertest.NewLog()
@@ -262,7 +261,7 @@ func TestDeadLettersOfWideFanOutShareOneBody(t *testing.T) {
 					require.NoError(t, c.sess.Send(destinations(t, "/topic/t"), m, "", ""))
 				}
 				require.NoError(t, c.sess.Finish())
-				clocktest.Advance(2 * time.Second)
+				batontest.AdvanceClock(2 * time.Second)
 				require.Equal(t, x.subscriptions*x.messages, log.Depth("DLQ"))
 				require.Equal(t, 2*x.messages, storedBodies(log))
 			})
@@ -329,7 +328,7 @@ func TestCopiesThatConsumersSkipShareOneDeadLetterBody(t *testing.T) {
 		}
 		require.NoError(t, c.sess.Send(to, record.Message{Priority: 4}, "", ""))
 		require.NoError(t, c.sess.Drain())
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		for i := range groups {
 			c.subscribe(t, fmt.Sprint(i), broker.Individual, 1)
 			require.Empty(t, c.next(t, 1)[0].Message.Body, "delivery does not wait for the scan")
@@ -359,9 +358,9 @@ func TestCopiesRejectedInQuickSuccessionShareBodies(t *testing.T) {
 		for _, name := range to {
 			sub := c.subscribe(t, name, broker.Individual, 1)
 			require.NoError(t, c.sess.JMS.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "test", ""))
-			clocktest.Advance(5 * time.Millisecond)
+			batontest.AdvanceClock(5 * time.Millisecond)
 		}
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		require.Equal(t, queues, log.Depth("DLQ"))
 		require.LessOrEqual(t, storedBodies(log), 4)
 	})

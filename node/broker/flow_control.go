@@ -4,10 +4,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
-	"baton/node/broker/proposal"
-	"baton/node/sleep"
+	"baton/node/broker/internal/capacity"
+	"baton/node/broker/internal/proposal"
+	"baton/node/pkg/sleep"
 )
 
 // flowControl enforces the limits of a bounded queue. Usage is the index's total plus the reserved

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -351,7 +351,7 @@ func TestBlockedSendsAreBoundedPerBroker(t *testing.T) {
 		}
 		require.Equal(t, 11, refused)
 		require.Greater(t, b.Stats().WaitingBytes, int64(9000))
-		clocktest.Advance(2 * time.Minute)
+		batontest.AdvanceClock(2 * time.Minute)
 		require.Zero(t, b.Stats().WaitingBytes)
 		b.Close()
 	})
@@ -422,20 +422,20 @@ func TestFullStore(t *testing.T) {
 		p, c := attach(t, b), attach(t, b)
 		p.send(t, "a", strings.Repeat("x", 3000))
 		p.send(t, "b", strings.Repeat("x", 3000))
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		to, err := destination.Append(nil, "/topic/t")
 		require.NoError(t, err)
 		require.NoError(t, p.sess.Send(to, record.Message{}, "", "published"))
 		require.NoError(t, p.sess.Flush())
 		require.Contains(t, p.outcomes(), "published", "what is not stored needs no room")
 		p.send(t, "c", "waits")
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		require.Zero(t, log.Depth("c"))
 		require.Contains(t, b.Stats().StoreFull, "limit 5000")
 		sub := c.subscribe(t, "a", broker.Individual, 1)
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		require.Equal(t, 1, log.Depth("c"))
 		require.Empty(t, b.Stats().StoreFull)
 		b.Close()

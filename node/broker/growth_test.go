@@ -8,12 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/scheduler"
 	"baton/node/broker/schedule"
-	"baton/node/broker/scheduler"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -22,7 +22,7 @@ import (
 type slowReads struct{ broker.Messages }
 
 func (s slowReads) Enqueued(at record.Position) (record.Enqueue, error) {
-	clocktest.Advance(time.Millisecond)
+	batontest.AdvanceClock(time.Millisecond)
 	return s.Messages.Enqueued(at)
 }
 
@@ -34,10 +34,10 @@ func TestMassExpiryDoesNotDelayScheduledMessages(t *testing.T) {
 			c.publishFor(t, "expiring", "", time.Second, false)
 		}
 		c.scheduleMessage(t, "q", "on time", schedule.Plan{Delay: 1010})
-		clocktest.Advance(1020 * time.Millisecond)
+		batontest.AdvanceClock(1020 * time.Millisecond)
 		require.Equal(t, 1, log.Depth("q"))
 		require.Positive(t, log.Depth("expiring"))
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		require.Equal(t, 600, log.Depth("DLQ"))
 	})
 }
@@ -66,10 +66,10 @@ func TestShortDeadlinesDoNotRescanLaterOnes(t *testing.T) {
 		for i := range 100 {
 			c.scheduleMessage(t, "q", "", schedule.Plan{Delay: 5})
 			c.publishFor(t, "expiring", "", 5*time.Millisecond, false)
-			clocktest.Advance(5 * time.Millisecond)
+			batontest.AdvanceClock(5 * time.Millisecond)
 			synctest.Wait()
 			require.Equal(t, []int{i + 1, i + 1}, []int{log.Depth("q"), log.Depth("DLQ")})
-			clocktest.Advance(100 * time.Millisecond)
+			batontest.AdvanceClock(100 * time.Millisecond)
 		}
 		require.LessOrEqual(t, counter.searches.Load(), int32(2), "one search per scan at the start")
 	})

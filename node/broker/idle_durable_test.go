@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
@@ -49,7 +49,7 @@ func (x *offlineTest) connect() *consumer {
 
 func (x *offlineTest) requireSubscriptionsAfter(d time.Duration, n int) {
 	x.Helper()
-	clocktest.Advance(d)
+	batontest.AdvanceClock(d)
 	synctest.Wait()
 	require.Len(x, x.b.Admin().DurableSubscriptions(), n)
 }
@@ -135,7 +135,7 @@ func TestOfflineTimeoutMustCoverWildcardSubscription(t *testing.T) {
 		for _, topic := range []string{"t.*", "t.>"} {
 			c.sess.Unsubscribe(c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/"+topic), Durable: topic}))
 		}
-		clocktest.Advance(2 * time.Hour)
+		batontest.AdvanceClock(2 * time.Hour)
 		left := b.Admin().DurableSubscriptions()
 		require.Len(t, left, 1)
 		require.Equal(t, "t.>", left[0].Name)

@@ -13,8 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/schedule"
@@ -58,19 +57,19 @@ func TestInactiveGroupsAreRemovedInActiveMQMode(t *testing.T) {
 		c.post(t, "/topic/VirtualTopic.backlog", "x", "")
 		c.listen(t, broker.SubscribeOptions{From: pattern("*.wildcard.>"), Prefetch: 1})
 		sub := c.subscribe(t, group("connected"), broker.Individual, 1)
-		clocktest.Advance(59 * time.Second)
+		batontest.AdvanceClock(59 * time.Second)
 		require.Len(t, groups(), 6)
-		clocktest.Advance(3 * time.Second)
+		batontest.AdvanceClock(3 * time.Second)
 		require.Equal(t, []string{"backlog", "connected", "declared", "wildcard"}, groups())
 
-		clocktest.Advance(50 * time.Second)
+		batontest.AdvanceClock(50 * time.Second)
 		c.sess.Unsubscribe(sub)
-		clocktest.Advance(59 * time.Second)
+		batontest.AdvanceClock(59 * time.Second)
 		require.Contains(t, groups(), "connected", "the timeout starts when the last consumer leaves")
 
 		b.Close()
 		b = log.Broker(t, rules, declared)
-		clocktest.Advance(62 * time.Second)
+		batontest.AdvanceClock(62 * time.Second)
 		require.Equal(t, []string{"backlog", "declared"}, groups())
 		attach(t, b).post(t, "/topic/VirtualTopic.used", "x", "")
 		require.Equal(t, map[string]uint64{group("backlog"): 1}, depths(b))
@@ -95,11 +94,11 @@ func TestOnlyInactiveQueuesAreRemoved(t *testing.T) {
 		xa.prepare(t, "tx", "prepared")
 		require.NoError(t, xa.sess.Close(false))
 
-		clocktest.Advance(59 * time.Second)
+		batontest.AdvanceClock(59 * time.Second)
 		require.Contains(t, queueNames(b), "idle")
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		require.Equal(t, kept, queueNames(b))
-		clocktest.Advance(time.Hour)
+		batontest.AdvanceClock(time.Hour)
 		require.Equal(t, kept, queueNames(b))
 		c.post(t, "/topic/VirtualTopic.x", "collected", "")
 		require.Equal(t, 1, log.Depth(groupQueue))
@@ -122,10 +121,10 @@ func TestUseAndFailoverRestartInactiveTimeout(t *testing.T) {
 			func() { b.Close(); b = log.Broker(t, rules) },
 		} {
 			use()
-			clocktest.Advance(59 * time.Second)
+			batontest.AdvanceClock(59 * time.Second)
 			require.Len(t, log.Queues(), 1)
 		}
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		require.Empty(t, log.Queues())
 	})
 }
@@ -140,9 +139,9 @@ func TestAbandonedQueuesAreFreed(t *testing.T) {
 			require.NoError(t, c.sess.Send(queueNamed(fmt.Sprint("session-", i)), m, "", ""))
 		}
 		require.NoError(t, c.sess.Flush())
-		clocktest.Advance(30 * time.Second)
+		batontest.AdvanceClock(30 * time.Second)
 		require.Len(t, log.Queues(), 10_000)
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Empty(t, log.Queues())
 		require.Zero(t, broker.LoadedQueues(b))
 	})
@@ -165,13 +164,13 @@ func TestRemovalKeepsPendingSends(t *testing.T) {
 		c.send(t, "in", "prepared")
 		c.prepare(t, "xa", "in")
 
-		clocktest.Advance(2 * time.Minute)
+		batontest.AdvanceClock(2 * time.Minute)
 		require.NotContains(t, queueNames(b), "out")
 		require.NoError(t, c.sess.Send(queueNamed("out"), record.Message{Priority: 4, DedupID: "once"}, "", ""))
 		require.NoError(t, c.sess.Commit("open", ""))
 		require.NoError(t, c.sess.Drain())
 		require.NoError(t, b.Admin().DecidePrepared(t.Context(), "xa", true))
-		clocktest.Advance(2 * time.Hour)
+		batontest.AdvanceClock(2 * time.Hour)
 		c.subscribe(t, "out", broker.Individual, 1)
 		require.Equal(t, []string{"open", "prepared", "scheduled"}, c.drain(t))
 	})
@@ -187,7 +186,7 @@ func TestRemovalKeepsNewConsumerGroup(t *testing.T) {
 		log.Hold()
 		joining := attach(t, b)
 		go joining.sess.Subscribe(broker.SubscribeOptions{From: queueNamed(groupQueue)})
-		clocktest.Advance(2 * time.Minute)
+		batontest.AdvanceClock(2 * time.Minute)
 		require.Equal(t, 2, log.Waiting(), "the subscription and the removal")
 		log.Release()
 		synctest.Wait()
@@ -198,7 +197,7 @@ func TestRemovalKeepsNewConsumerGroup(t *testing.T) {
 // Producers and consumers act at the instants at which removals are due, while commits lag. Every
 // message must be delivered exactly once, and every queue must be removed in the end.
 func TestSendsRaceWithRemoval(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, withRules(t, `{match: /queue/bounded.*, inactive-timeout: 1s, limits: {messages: 3}}`,
@@ -220,7 +219,7 @@ func TestSendsRaceWithRemoval(t *testing.T) {
 			}
 		}
 		log.Release()
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Empty(t, log.Queues())
 		require.Zero(t, broker.LoadedQueues(b))
 		deletions := 0
@@ -237,7 +236,7 @@ func TestSendsRaceWithRemoval(t *testing.T) {
 
 func raceWithRemoval(t *testing.T, b *broker.Broker, queue string, rng *rand.Rand) {
 	c := attach(t, b)
-	pause := func() { clocktest.Advance(time.Duration(rng.IntN(6)) * 500 * time.Millisecond) }
+	pause := func() { batontest.AdvanceClock(time.Duration(rng.IntN(6)) * 500 * time.Millisecond) }
 	for round := range 150 {
 		var sub *broker.Subscription
 		if pause(); rng.IntN(3) == 0 {

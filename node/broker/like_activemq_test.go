@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/failure"
@@ -33,7 +33,7 @@ func TestTemporaryQueueDeadLettersInActiveMQMode(t *testing.T) {
 			send(t, c, record.Message{Body: []byte("rejected")})
 			send(t, c, record.Message{Body: []byte("expired"), Deadline: time.Now().Add(time.Second).UnixMilli()})
 			send(t, c, record.Message{Body: []byte("non-persistent"), Transient: true})
-			clocktest.Advance(time.Minute)
+			batontest.AdvanceClock(time.Minute)
 			c.rejectNext(t)
 			c.rejectNext(t)
 			require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 2}, depths(b))
@@ -57,12 +57,12 @@ func TestTemporaryQueueDeadLettersInActiveMQMode(t *testing.T) {
 			c.subscribeTo(t, replies, 1)
 			send(t, c, record.Message{Body: []byte(strings.Repeat("x", 5000))})
 			c.rejectNext(t)
-			clocktest.Advance(time.Minute)
+			batontest.AdvanceClock(time.Minute)
 			require.Equal(t, map[string]uint64{"filler": 1}, depths(b))
 			require.Greater(t, b.Stats().MemoryBytes, int64(5000))
 
 			purge(t, b, "filler")
-			clocktest.Advance(time.Minute)
+			batontest.AdvanceClock(time.Minute)
 			require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 1}, depths(b))
 			require.Zero(t, b.Stats().MemoryBytes)
 		})
@@ -73,7 +73,7 @@ func TestTemporaryQueueDeadLettersInActiveMQMode(t *testing.T) {
 			c := attach(t, b)
 			c.subscribeTo(t, replies, 1)
 			send(t, c, record.Message{Deadline: time.Now().Add(-time.Second).UnixMilli()})
-			clocktest.Advance(time.Minute)
+			batontest.AdvanceClock(time.Minute)
 			require.Empty(t, depths(b))
 		})
 	})
@@ -114,7 +114,7 @@ func TestDurableSubscriptionWithGeneratedClientID(t *testing.T) {
 			subscribe(t, c)
 			c.next(t, 1)
 			require.NoError(t, c.sess.Close(false))
-			clocktest.Advance(time.Minute)
+			batontest.AdvanceClock(time.Minute)
 			require.Empty(t, b.Admin().DurableSubscriptions())
 		})
 	})
@@ -123,7 +123,7 @@ func TestDurableSubscriptionWithGeneratedClientID(t *testing.T) {
 			log, b, _ := start(t)
 			b.Close()
 			b = log.Broker(t)
-			clocktest.Advance(time.Minute)
+			batontest.AdvanceClock(time.Minute)
 			require.Empty(t, b.Admin().DurableSubscriptions())
 		})
 	})
@@ -158,7 +158,7 @@ func TestNonPersistentReplyPassesAFullStore(t *testing.T) {
 		for range 30 {
 			require.NoError(t, worker.sess.Send(queueNamed("replies"), reply, "", ""))
 			require.NoError(t, worker.sess.Flush())
-			clocktest.Advance(100 * time.Millisecond)
+			batontest.AdvanceClock(100 * time.Millisecond)
 		}
 		require.InDelta(t, 10, depths(b)["replies"], 1, "they may exceed the limit by a tenth")
 		require.Zero(t, depths(b)["persistent"])

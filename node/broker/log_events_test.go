@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -34,7 +34,7 @@ func (w *warningLog) configure(c *broker.Config) { c.Logger = slog.New(slog.NewT
 
 // after advances the time by d and returns the new warnings, without time and level.
 func (w *warningLog) after(d time.Duration) (lines []string) {
-	clocktest.Advance(d)
+	batontest.AdvanceClock(d)
 	synctest.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -23,9 +23,9 @@ func TestMigrationKeepsExpiry(t *testing.T) {
 		c.sess.Shovel.EnableMigration()
 		c.publishFor(t, "ActiveMQ.DLQ", "never expires", 0, false)
 		c.publishFor(t, "q", "expires in an hour", time.Hour, false)
-		clocktest.Advance(30 * time.Minute)
+		batontest.AdvanceClock(30 * time.Minute)
 		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 1, "q": 1}, depths(b))
-		clocktest.Advance(time.Hour)
+		batontest.AdvanceClock(time.Hour)
 		require.Equal(t, map[string]uint64{"ActiveMQ.DLQ": 2}, depths(b))
 	})
 }
@@ -98,7 +98,7 @@ func TestRetryDoesNotBypassRoutes(t *testing.T) {
 			c := attach(t, b)
 			require.NoError(t, c.sess.Schedules.Send(queueNamed("in"), coloredMessage("red"), schedule.Plan{Delay: 1}, "", ""))
 			require.NoError(t, c.sess.Drain())
-			clocktest.Advance(time.Minute)
+			batontest.AdvanceClock(time.Minute)
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -149,7 +149,7 @@ func TestRetryOfMigratedDeadLetterRemovesExpiry(t *testing.T) {
 		synctest.Wait()
 		_, err := b.Admin().Move(t.Context(), "DLQ.q", "", nil, nil)
 		require.NoError(t, err)
-		clocktest.Advance(90 * time.Minute)
+		batontest.AdvanceClock(90 * time.Minute)
 		require.Equal(t, map[string]uint64{"q": 1}, depths(b))
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -123,7 +123,7 @@ func (l *modelLeader) startBroker() {
 func (l *modelLeader) close() {
 	l.broker.Close()
 	l.store.Close()
-	clocktest.Advance(2 * time.Second) // goroutines of the index run for a second after Close
+	batontest.AdvanceClock(2 * time.Second) // goroutines of the index run for a second after Close
 }
 
 // Propose implements broker.Proposer.

@@ -15,9 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/limit"
 	"baton/node/broker/selector"
@@ -32,8 +30,8 @@ import (
 // A failure prints the history of its run. BATON_SEED and the name of the subtest repeat the run. It
 // can still take another course, because the broker's goroutines run concurrently within a step.
 func TestRandomOperationsMatchModel(t *testing.T) {
-	seed := seedtest.Seed(t)
-	for run := 0; run < 100 && !t.Failed(); run += longtest.Stride(7) {
+	seed := batontest.Seed(t)
+	for run := 0; run < 100 && !t.Failed(); run += batontest.Stride(7) {
 		t.Run(strconv.Itoa(run), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newModelRun(t, rand.New(rand.NewPCG(seed, uint64(run))))
@@ -349,7 +347,7 @@ func (r *modelRun) apply(sink index.Sink) {
 }
 
 func (r *modelRun) advance(d time.Duration) {
-	clocktest.Advance(d)
+	batontest.AdvanceClock(d)
 	r.logf("the time is %s", time.Now().UTC().Format(modelTimeFormat))
 	r.endStep()
 }

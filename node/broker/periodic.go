@@ -1,9 +1,9 @@
 package broker
 
 import (
-	"baton/node/broker/management"
-	"baton/node/broker/queue"
-	"baton/node/sleep"
+	"baton/node/broker/internal/management"
+	"baton/node/broker/internal/queue"
+	"baton/node/pkg/sleep"
 )
 
 // trimGroups makes the queues without traffic forget the idle message groups that exceed their

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/capacity"
 )
 
 // ProducerBytes returns the memory that [Broker.AddProducer] keeps for a producer, without its queues.

@@ -5,10 +5,10 @@ import (
 	"sync"
 	"unique"
 
-	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
-	"baton/node/broker/proposal"
-	"baton/node/broker/worklist"
+	"baton/node/broker/internal/capacity"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/worklist"
 )
 
 // queueCount enforces Config.Queues. An operation that may create a queue reserves it first. Queues that

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -121,7 +121,7 @@ func TestConfirmedMessagesIgnoreTheQueueLimit(t *testing.T) {
 		c.publishFor(t, "a", "expires", time.Second, false)
 		c.post(t, "/topic/t", "x", "")
 		require.EqualValues(t, 1, b.Admin().DurableSubscriptions()[0].Depth)
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		synctest.Wait()
 		require.Equal(t, 1, log.Depth(policy.Default().DeadLetter.Queue))
 	})

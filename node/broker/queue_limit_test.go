@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -172,7 +172,7 @@ func TestQueueLimitCountsBrokerSends(t *testing.T) {
 			require.NoError(t, p.sess.Flush())
 		}
 		log.DelayApply(nil)
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		synctest.Wait()
 		p.send(t, "q", "too many")
 		_, err := b.Admin().Publish(t.Context(), "q", record.Message{Priority: 4})

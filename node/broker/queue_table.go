@@ -6,9 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
-	"baton/node/broker/storage"
+	"baton/node/broker/internal/capacity"
+	"baton/node/broker/internal/storage"
 	"baton/store/index"
 )
 

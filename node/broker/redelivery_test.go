@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -196,10 +196,10 @@ func TestDeadLettersWaitForDiskSpace(t *testing.T) {
 		nack(got[1])
 		again := c.next(t, 1)[0]
 		require.Equal(t, "2", string(again.Message.Body))
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Equal(t, 2, log.Depth("q"))
 		log.FailProposals(nil)
-		clocktest.Advance(3 * time.Second)
+		batontest.AdvanceClock(3 * time.Second)
 		require.Equal(t, 1, log.Depth("DLQ"))
 		require.Equal(t, 1, log.Depth("q"))
 		found, err := log.Scan("q", 1, 1)
@@ -224,7 +224,7 @@ func TestInDoubtDeadLetterIsStoredOnce(t *testing.T) {
 		require.Equal(t, 1, log.Waiting())
 		log.CommitLate(broker.ErrNoQuorum)
 		log.Release()
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Equal(t, 1, log.Depth("DLQ"))
 		require.Zero(t, log.Depth("q"))
 		b.Close()
@@ -242,7 +242,7 @@ func TestRemovalOfDelayedMessage(t *testing.T) {
 		d := c.next(t, 1)[0]
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		b.Acked("q", []record.Sequence{1}) // simulates the applier
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Zero(t, c.count())
 		b.Close()
 	})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -120,7 +120,7 @@ func (r *reservationTest) requireBlockedWithoutRoom() {
 
 // requireRefused waits for all timeouts and requires that an operation failed with err.
 func (r *reservationTest) requireRefused(receipt string, err error) {
-	clocktest.Advance(time.Hour)
+	batontest.AdvanceClock(time.Hour)
 	require.ErrorIs(r, r.producer.outcomes()[receipt], err)
 }
 
@@ -181,9 +181,9 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 			require.NoError(r, r.producer.sess.Schedules.Send(destinations(r, "/topic/t,/queue/q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(r, r.producer.sess.Drain())
 			r.log.FailProposals(broker.ErrBusy)
-			clocktest.Advance(10500 * time.Millisecond)
+			batontest.AdvanceClock(10500 * time.Millisecond)
 			r.log.FailProposals(nil)
-			clocktest.Advance(time.Minute)
+			batontest.AdvanceClock(time.Minute)
 			require.Equal(r, 1, r.log.Depth("q"))
 		},
 	} {
@@ -196,7 +196,7 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		"rollback":       func(r *reservationTest) { require.NoError(r, r.producer.sess.Rollback("tx", "")) },
 		"session closed": func(*reservationTest) {},
 		"transaction timeout": func(r *reservationTest) {
-			clocktest.Advance(time.Hour)
+			batontest.AdvanceClock(time.Hour)
 			require.Less(r, r.b.Stats().TransactionBytes, int64(2100), "only the empty transaction remains")
 			require.ErrorIs(r, r.commit(), broker.ErrTransaction)
 			require.Zero(r, r.b.Stats().TransactionBytes)
@@ -249,7 +249,7 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 		"prepare fails on a full destination": func(r *reservationTest) {
 			r.fill("/topic/t")
 			require.NoError(r, r.prepare())
-			clocktest.Advance(2 * time.Minute)
+			batontest.AdvanceClock(2 * time.Minute)
 			r.requireRefused("prepare", broker.ErrFull)
 		},
 		"prepare after an acknowledged message was requeued": func(r *reservationTest) {

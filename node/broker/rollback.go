@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"baton/node/broker/queue"
+	"baton/node/broker/internal/queue"
 )
 
 // A rollback leaves the acknowledged messages with their consumers, where a later range or cumulative

@@ -8,14 +8,14 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/failure"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/topicindex"
 	"baton/node/broker/limit"
-	"baton/node/broker/message"
 	"baton/node/broker/policy"
-	"baton/node/broker/proposal"
-	"baton/node/broker/queue"
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
-	"baton/node/broker/topicindex"
 	"baton/store/record"
 )
 

@@ -4,11 +4,11 @@ import (
 	"fmt"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/proposal"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/topicindex"
+	"baton/node/broker/internal/topicstats"
 	"baton/node/broker/route"
 	"baton/node/broker/selector"
-	"baton/node/broker/topicindex"
-	"baton/node/broker/topicstats"
 	"baton/store/record"
 )
 

@@ -13,10 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/schedule"
@@ -30,7 +28,7 @@ import (
 // deadlines arrive during deliveries. Some are removed just as they become due, and must then have
 // been sent already or never be sent.
 func TestRandomDeadlines(t *testing.T) {
-	seed, runs := seedtest.Seed(t), 10/longtest.Stride(5)
+	seed, runs := batontest.Seed(t), 10/batontest.Stride(5)
 	for i := range runs {
 		seed := seed + uint64(i)
 		if !t.Run(fmt.Sprintf("BATON_SEED=%d", seed), func(t *testing.T) {
@@ -101,15 +99,15 @@ func (r *dueRun) run() {
 		case n < 14:
 			r.remove()
 		case n < 40:
-			clocktest.Advance(time.Duration(r.rng.IntN([]int{400, 400, 400, 200_000}[r.rng.IntN(4)])) * time.Millisecond)
+			batontest.AdvanceClock(time.Duration(r.rng.IntN([]int{400, 400, 400, 200_000}[r.rng.IntN(4)])) * time.Millisecond)
 		default:
 			r.job(client)
 		}
 	}
 	r.faulty.Store(false)
-	clocktest.Advance(200 * time.Hour) // exceeds the total by which clocks were set back
+	batontest.AdvanceClock(200 * time.Hour) // exceeds the total by which clocks were set back
 	before := r.log.Depth("ticks")
-	clocktest.Advance(100 * duePeriod * time.Millisecond)
+	batontest.AdvanceClock(100 * duePeriod * time.Millisecond)
 	require.InDelta(r.t, 100, r.log.Depth("ticks")-before, 1, "what goes on for ever goes on once")
 	r.check()
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -27,7 +27,7 @@ type slowIndex struct {
 func (ix *slowIndex) Queue(name string) (index.QueueInfo, bool) {
 	info, ok := ix.Index.Queue(name)
 	if name == destination.Schedule && ix.armed.CompareAndSwap(true, false) {
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 	}
 	return info, ok
 }
@@ -51,7 +51,7 @@ func TestRemoveScheduleThatFiresDuringTheSearch(t *testing.T) {
 		require.False(t, ix.armed.Load(), "the search was delayed")
 		require.Equal(t, 1, removed)
 		depth := log.Depth("q")
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Equal(t, depth, log.Depth("q"))
 	})
 }

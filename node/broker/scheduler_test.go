@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -47,10 +47,10 @@ func TestExpiry(t *testing.T) {
 		got := c.next(t, 3)
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: got[0].Tag}, "", ""))
 		held := append(got[1:], c.next(t, 1)...)
-		clocktest.Advance(50*time.Second + time.Millisecond) // the later half, 50 among them
+		batontest.AdvanceClock(50*time.Second + time.Millisecond) // the later half, 50 among them
 		require.Equal(t, 51, log.Depth("q"))
 		require.Equal(t, 49, log.Depth("DLQ"), "one was not persistent")
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Equal(t, 4, log.Depth("q"), "three are with the consumer")
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: held[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
@@ -85,7 +85,7 @@ func TestAlreadyExpiredMessageIsNotDelivered(t *testing.T) {
 			p.publishFor(t, "q", fmt.Sprint("old ", i), time.Second, false)
 		}
 		first.Close()
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		b := log.Broker(t)
 		c := attach(t, b)
 		c.publishFor(t, "q", "late", -time.Hour, false)
@@ -113,9 +113,9 @@ func TestExpiryPolicy(t *testing.T) {
 		for _, want := range []int{3, 2, 2, 1} {
 			synctest.Wait()
 			require.Equal(t, want, log.Depth("q"))
-			clocktest.Advance(4 * time.Second)
+			batontest.AdvanceClock(4 * time.Second)
 		}
-		clocktest.Advance(45 * time.Second)
+		batontest.AdvanceClock(45 * time.Second)
 		require.Zero(t, log.Depth("q"))
 		require.Zero(t, log.Depth("DLQ"))
 		b.Close()
@@ -186,12 +186,12 @@ func TestScheduleFiresOnceAfterOutage(t *testing.T) {
 		}
 		c.scheduleMessage(t, "r", "x", schedule.Plan{Period: 1000, Repeat: schedule.Forever})
 		b.Close()
-		clocktest.Advance(time.Hour)
+		batontest.AdvanceClock(time.Hour)
 		b = log.Broker(t)
 		synctest.Wait()
 		require.Equal(t, 600, log.Depth("q"))
 		require.Equal(t, 1, log.Depth("r"))
-		clocktest.Advance(2*time.Second + time.Millisecond)
+		batontest.AdvanceClock(2*time.Second + time.Millisecond)
 		require.Equal(t, 3, log.Depth("r"))
 		c = attach(t, b)
 		c.subscribe(t, "q", broker.Individual, 1000)
@@ -210,18 +210,18 @@ func TestInDoubtScheduledDeliveryIsNotRepeated(t *testing.T) {
 		c := attach(t, b)
 		c.scheduleMessage(t, "q", "doubtful", schedule.Plan{Delay: 1000})
 		log.Hold()
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		require.Equal(t, 1, log.Waiting())
 		log.CommitLate(broker.ErrNoQuorum)
 		log.Release()
 		c.scheduleMessage(t, "q", "refused", schedule.Plan{Delay: 1000})
 		log.FailProposals(broker.ErrDiskFull)
-		clocktest.Advance(10 * time.Second)
+		batontest.AdvanceClock(10 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
 		log.FailProposals(nil)
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		require.Equal(t, 2, log.Depth("q"))
-		clocktest.Advance(time.Hour)
+		batontest.AdvanceClock(time.Hour)
 		require.Equal(t, 2, log.Depth("q"))
 		b.Close()
 	})
@@ -237,9 +237,9 @@ func TestScheduleWithExpiry(t *testing.T) {
 		m := record.Message{Priority: 9, Timestamp: now, Deadline: now + 5000, Body: []byte("x")}
 		require.NoError(t, c.sess.Schedules.Send(queueNamed("q"), m, schedule.Plan{Delay: 60000}, "", ""))
 		require.NoError(t, c.sess.Flush())
-		clocktest.Advance(64 * time.Second)
+		batontest.AdvanceClock(64 * time.Second)
 		require.Equal(t, 1, log.Depth("\x019q"))
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		require.Zero(t, log.Depth("\x019q"))
 		require.Equal(t, 1, log.Depth("\x019DLQ"))
 		b.Close()
@@ -256,7 +256,7 @@ func TestScheduleInATransaction(t *testing.T) {
 			require.NoError(t, c.sess.Schedules.Send(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "t", ""))
 			require.NoError(t, end("t", ""))
 			require.NoError(t, c.sess.Flush())
-			clocktest.Advance(2 * time.Second)
+			batontest.AdvanceClock(2 * time.Second)
 			require.Equal(t, 1, log.Depth("q"), i)
 		}
 		require.Zero(t, log.Depth("\x03schedule"))
@@ -274,12 +274,12 @@ func TestScheduleToTemporaryDestination(t *testing.T) {
 			c.subscribeTo(t, alias, 10)
 			require.NoError(t, c.sess.Schedules.Send(to, m, plan, "", ""))
 			require.NoError(t, c.sess.Drain())
-			clocktest.Advance(2*time.Minute + time.Second)
+			batontest.AdvanceClock(2*time.Minute + time.Second)
 			require.Equal(t, []string{"x", "x"}, c.drain(t))
 
 			c.sess.Advisories.StopAll()
 			c.sess.Temporaries.DeleteAll()
-			clocktest.Advance(time.Hour)
+			batontest.AdvanceClock(time.Hour)
 			require.Equal(t, 1, log.Depth("DLQ"))
 			require.Zero(t, log.Depth(destination.Schedule), "the series ends with its destination")
 			require.ErrorIs(t, c.sess.Schedules.Send(destinations(t, "/remote-temp-queue/gone"), m, plan, "", ""), broker.ErrNoTemporary)
@@ -306,7 +306,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		require.NoError(t, c.sess.Flush())
 		synctest.Wait()
 		require.Zero(t, c.count())
-		clocktest.Advance(2*time.Second + time.Millisecond)
+		batontest.AdvanceClock(2*time.Second + time.Millisecond)
 		for _, d := range c.next(t, 2) {
 			require.Equal(t, "x", string(d.Message.Body))
 		}
@@ -331,7 +331,7 @@ func TestScheduleFiresOnceDuringConcurrentApply(t *testing.T) {
 			c := attach(t, b)
 			c.scheduleMessage(t, "q", "often", schedule.Plan{Delay: 1000, Period: 1000, Repeat: 2})
 			log.DelayApply(told)
-			clocktest.Advance(time.Second)
+			batontest.AdvanceClock(time.Second)
 			synctest.Wait()
 			for i := range 3 { // each message is due earlier than the previous one
 				b.Enqueued(destination.Schedule, 99, 0, 0, &record.Enqueue{Message: record.Message{Deadline: time.Now().UnixMilli() - int64(i)}})
@@ -339,7 +339,7 @@ func TestScheduleFiresOnceDuringConcurrentApply(t *testing.T) {
 			}
 			log.CatchUp()
 			require.Equal(t, 1, log.Depth("q"))
-			clocktest.Advance(time.Hour)
+			batontest.AdvanceClock(time.Hour)
 			require.Equal(t, 3, log.Depth("q"))
 			b.Close()
 		}
@@ -356,13 +356,13 @@ func TestScheduleAfterClockIsSetBack(t *testing.T) {
 		})
 		c := attach(t, b)
 		c.scheduleMessage(t, "q", "before", schedule.Plan{Delay: 1000})
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		back.Store(int64(time.Hour))
-		clocktest.Advance(2 * time.Minute)
+		batontest.AdvanceClock(2 * time.Minute)
 		c.scheduleMessage(t, "q", "after", schedule.Plan{Delay: 300_000})
-		clocktest.Advance(299 * time.Second)
+		batontest.AdvanceClock(299 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		require.Equal(t, 2, log.Depth("q"))
 		b.Close()
 	})
@@ -399,7 +399,7 @@ func TestExpiryHappensOnceWithStaleIndex(t *testing.T) {
 		for range 5 {
 			c.publishFor(t, "q", "", time.Second, false)
 		}
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Positive(t, late.again.Load())
 		require.Equal(t, 5, log.Depth("DLQ"))
 	})

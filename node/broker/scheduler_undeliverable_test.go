@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -40,7 +40,7 @@ func TestScheduledMessageThatNeverExpires(t *testing.T) {
 			}
 		}
 		require.NoError(t, c.sess.Flush())
-		clocktest.Advance(time.Minute + time.Second)
+		batontest.AdvanceClock(time.Minute + time.Second)
 		for _, d := range c.next(t, 2*2*4) {
 			require.EqualValues(t, math.MaxInt64, d.Message.Deadline)
 		}
@@ -107,7 +107,7 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 					p.Limits.MessageSize = 1000
 					c.Policies = policy.Table{{Match: destination.Destination{Kind: destination.Queue, Name: "small"}, Policy: p}}
 				})
-				clocktest.Advance(15*time.Second + time.Millisecond)
+				batontest.AdvanceClock(15*time.Second + time.Millisecond)
 				require.Equal(t, 1, log.Depth("other"))
 				require.Equal(t, x.dead, log.Depth("DLQ"))
 				require.Equal(t, x.stays, log.Depth(destination.Schedule))

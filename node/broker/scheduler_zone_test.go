@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/schedule"
@@ -35,7 +35,7 @@ func requireDaily(t *testing.T, log *brokertest.Log, zone, utc string, leaders .
 		next := page.Schedules[0].Next.Time()
 		require.Equal(t, zone, page.Schedules[0].Zone)
 		require.Equal(t, utc, next.UTC().Format("15:04"))
-		clocktest.Advance(time.Until(next) + time.Second)
+		batontest.AdvanceClock(time.Until(next) + time.Second)
 		require.Equal(t, i+1, log.Depth("q"))
 		b.Close()
 	}

@@ -10,8 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -23,8 +22,8 @@ import (
 // Consumers with wildcards, selectors, priorities and exclusivity come and go while commits are
 // slow. Every message is consumed, selectors are respected, and a group never has two consumers.
 func TestRandomConsumerOptions(t *testing.T) {
-	longtest.Skip(t, "runs concurrent clients in real time")
-	seed := seedtest.Seed(t)
+	batontest.Long(t, "runs concurrent clients in real time")
+	seed := batontest.Seed(t)
 	for _, faulty := range []bool{false, true} {
 		t.Run("fault injection="+strconv.FormatBool(faulty), func(t *testing.T) {
 			r := &consumerRun{t: t, log: brokertest.NewLog(), holder: map[string]*consumer{}, held: map[string]int{}}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"runtime"
 
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/selectormemory"
 	"baton/node/broker/jms"
-	"baton/node/broker/queue"
 	"baton/node/broker/selector"
-	"baton/node/broker/selectormemory"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // newSelectorThrottle returns a throttle that leaves half of the processors for other work.

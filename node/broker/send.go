@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/message"
-	"baton/node/broker/resends"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/resends"
 	"baton/store/record"
 )
 

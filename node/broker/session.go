@@ -5,15 +5,15 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"baton/node/broker/access"
-	"baton/node/broker/directory"
-	"baton/node/broker/durable"
-	"baton/node/broker/proposal"
-	"baton/node/broker/queue"
-	"baton/node/broker/quota"
+	"baton/node/broker/internal/access"
+	"baton/node/broker/internal/directory"
+	"baton/node/broker/internal/durable"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/quota"
+	"baton/node/broker/internal/sendwait"
+	"baton/node/broker/internal/temporary"
 	"baton/node/broker/selector"
-	"baton/node/broker/sendwait"
-	"baton/node/broker/temporary"
 	"baton/store/record"
 )
 

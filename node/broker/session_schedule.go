@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"slices"
 
-	"baton/node/broker/capacity"
 	"baton/node/broker/destination"
-	"baton/node/broker/message"
-	"baton/node/broker/proposal"
+	"baton/node/broker/internal/capacity"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/scheduler"
+	"baton/node/broker/internal/term"
 	"baton/node/broker/schedule"
-	"baton/node/broker/scheduler"
-	"baton/node/broker/term"
 	"baton/store/record"
 )
 

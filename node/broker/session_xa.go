@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/xa"
 	"baton/node/broker/limit"
-	"baton/node/broker/proposal"
-	"baton/node/broker/queue"
-	"baton/node/broker/xa"
 	"baton/store/record"
 )
 

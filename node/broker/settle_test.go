@@ -11,8 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -22,7 +21,7 @@ import (
 // A consumer acks and nacks in random order, directly and in overlapping transactions. The results
 // match a model, and the next consumer gets the remaining messages in order.
 func TestAcksAndNacksInRandomOrder(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	composite, err := destination.Append(nil, "/queue/x.a,/queue/x.b")
 	require.NoError(t, err)
 	for name, from := range map[string][]destination.Destination{
@@ -30,7 +29,7 @@ func TestAcksAndNacksInRandomOrder(t *testing.T) {
 	} {
 		for _, mode := range []broker.Mode{broker.Cumulative, broker.Individual} {
 			t.Run(fmt.Sprintf("%s, ack mode=%d", name, mode), func(t *testing.T) {
-				for i := range uint64(40 / longtest.Stride(5)) {
+				for i := range uint64(40 / batontest.Stride(5)) {
 					synctest.Test(t, func(t *testing.T) {
 						s := &settler{t: t, rng: rand.New(rand.NewPCG(seed, i)), log: brokertest.NewLog(), mode: mode}
 						b := s.log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Delay, p.Redelivery.Max = 0, -1 }))

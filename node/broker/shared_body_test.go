@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -87,7 +87,7 @@ func TestFanOutStoresOneBody(t *testing.T) {
 				path.send(t, r)
 				require.NoError(t, r.sess.Finish())
 				require.NoError(t, errors.Join(r.errs...))
-				clocktest.Advance(2 * time.Second)
+				batontest.AdvanceClock(2 * time.Second)
 				require.Equal(t, 1+path.staged, storedBodies(log))
 
 				b.Close()
@@ -174,7 +174,7 @@ func TestDeadLettersShareBody(t *testing.T) {
 			require.NoError(t, c.sess.Send(destinations(t, strings.Join(to, ",")), m, "", ""))
 		}
 		require.NoError(t, c.sess.Finish())
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		require.Equal(t, queues*messages, log.Depth("DLQ"))
 		require.Equal(t, 2*messages, storedBodies(log))
 

@@ -7,11 +7,11 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/failure"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/topicindex"
 	"baton/node/broker/jms"
-	"baton/node/broker/message"
 	"baton/node/broker/policy"
 	"baton/node/broker/selector"
-	"baton/node/broker/topicindex"
 	"baton/store/record"
 )
 

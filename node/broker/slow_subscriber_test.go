@@ -11,9 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -88,7 +86,7 @@ func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
 					c.post(t, x.to, body, "")
 				}
 				c.post(t, "/queue/free", "unrelated", "")
-				clocktest.Advance(time.Hour)
+				batontest.AdvanceClock(time.Hour)
 				require.Len(t, c.outcomes(), 1+5+1, "prefetch, backlog and the unrelated send")
 				require.Equal(t, 1, b.Stats().BlockedBySubscribers)
 				require.LessOrEqual(t, log.Depth("copy"), 6, "a composite send is atomic")
@@ -108,7 +106,7 @@ func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
 }
 
 func TestActiveMQCompatibilityDropsNoTopicMessages(t *testing.T) {
-	longtest.Skip(t, "sends 20,000 messages")
+	batontest.Long(t, "sends 20,000 messages")
 	synctest.Test(t, func(t *testing.T) {
 		like, err := policy.Like("activemq")
 		require.NoError(t, err)
@@ -124,7 +122,7 @@ func TestActiveMQCompatibilityDropsNoTopicMessages(t *testing.T) {
 				}
 			}
 		}()
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Greater(t, len(p.outcomes()), 11000)
 		require.Less(t, len(p.outcomes()), n)
 		require.LessOrEqual(t, b.Stats().MemoryBytes, int64(memory/4+1000), "a quarter, plus one message")
@@ -160,9 +158,9 @@ func TestBlockedSendTimesOut(t *testing.T) {
 			p.post(t, "/topic/t", body, "")
 		}
 		p.sendSized(t, "/topic/t", 1) // without a receipt
-		clocktest.Advance(time.Minute - time.Millisecond)
+		batontest.AdvanceClock(time.Minute - time.Millisecond)
 		require.Len(t, p.outcomes(), 2)
-		clocktest.Advance(2 * time.Millisecond)
+		batontest.AdvanceClock(2 * time.Millisecond)
 		require.ErrorIs(t, p.outcomes()["2"], broker.ErrFull)
 		require.EqualValues(t, 1, b.Stats().Dropped)
 		require.Equal(t, sequence(2), c.drain(t))
@@ -183,7 +181,7 @@ func TestSenderWithQueueConsumerIsBlockedNotRejected(t *testing.T) {
 				p.post(t, "/topic/t", body, "")
 			}
 		}()
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Equal(t, sequence(20), c.drain(t))
 	})
 }
@@ -245,7 +243,7 @@ func TestScheduledMessagesWaitForSlowSubscriber(t *testing.T) {
 			require.NoError(t, p.sess.Schedules.Send(destinations(t, "/topic/t"), m, schedule.Plan{Delay: int64(1000 + i/4)}, "", ""))
 		}
 		p.scheduleMessage(t, "q", "unrelated", schedule.Plan{Delay: 5000})
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Equal(t, 27, log.Depth(destination.Schedule))
 		require.Equal(t, 1, log.Depth("q"), "other scheduled messages are sent on time")
 		require.Equal(t, sequence(30), c.drain(t))
@@ -345,7 +343,7 @@ func TestTopicMemoryIsFreedOnce(t *testing.T) {
 // Several producers send to overlapping topics while subscribers consume at random.
 // Every subscriber must get every message, in order per producer and topic.
 func TestBlockPolicyUnderRandomLoad(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) {

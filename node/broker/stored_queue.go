@@ -3,11 +3,11 @@ package broker
 import (
 	"sync"
 
-	"baton/node/broker/deadletter"
 	"baton/node/broker/destination"
-	"baton/node/broker/idle"
-	"baton/node/broker/queue"
-	"baton/node/broker/storage"
+	"baton/node/broker/internal/deadletter"
+	"baton/node/broker/internal/idle"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/storage"
 	"baton/store/record"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
-	"baton/node/broker/durable"
+	"baton/node/broker/internal/durable"
 	"baton/node/broker/selector"
 )
 

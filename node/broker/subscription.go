@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker/destination"
-	"baton/node/broker/durable"
-	"baton/node/broker/management"
-	"baton/node/broker/message"
+	"baton/node/broker/internal/durable"
+	"baton/node/broker/internal/management"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/queue"
 	"baton/node/broker/policy"
-	"baton/node/broker/queue"
 	"baton/store/record"
 )
 

@@ -2,11 +2,11 @@ package broker
 
 import (
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/temporary"
 	"baton/node/broker/limit"
-	"baton/node/broker/message"
 	"baton/node/broker/policy"
-	"baton/node/broker/queue"
-	"baton/node/broker/temporary"
 	"baton/store/record"
 )
 

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"sync"
 
-	"baton/node/broker/access"
 	"baton/node/broker/advisory"
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/access"
+	"baton/node/broker/internal/topicindex"
+	"baton/node/broker/internal/topicstats"
 	"baton/node/broker/selector"
-	"baton/node/broker/topicindex"
-	"baton/node/broker/topicstats"
 	"baton/store/record"
 )
 

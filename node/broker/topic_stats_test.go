@@ -10,12 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/broker/internal/topicstats"
 	"baton/node/broker/policy"
-	"baton/node/broker/topicstats"
 	"baton/store/record"
 )
 
@@ -94,7 +94,7 @@ func TestTopicStatisticsAreBounded(t *testing.T) {
 		}
 		require.EqualValues(t, 3, topicNamed(t, b, "prices").Dropped, "a subscribed topic has its own entry")
 
-		clocktest.Advance(time.Hour)
+		batontest.AdvanceClock(time.Hour)
 		c.post(t, "/topic/new", "x", "")
 		require.EqualValues(t, 1, topicNamed(t, b, "new").Published, "idle topics are forgotten")
 	})

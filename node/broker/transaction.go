@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/internal/logsummary"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/xa"
 	"baton/node/broker/limit"
-	"baton/node/broker/logsummary"
-	"baton/node/broker/proposal"
-	"baton/node/broker/queue"
 	"baton/node/broker/selector"
-	"baton/node/broker/xa"
 	"baton/store/record"
 )
 

@@ -12,8 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -26,8 +25,8 @@ const transferMessages = 1500
 // commits and failovers. Each message ends up exactly once in the target queue or the dead-letter
 // queue.
 func TestRandomTransactionalTransfers(t *testing.T) {
-	longtest.Skip(t, "runs concurrent clients in real time")
-	seed := seedtest.Seed(t)
+	batontest.Long(t, "runs concurrent clients in real time")
+	seed := batontest.Seed(t)
 	r := &transfers{t: t, log: brokertest.NewLog(), rng: rand.New(rand.NewPCG(seed, 99)), stored: map[int]bool{}}
 	late := time.Now().Add(3 * waitTimeout)
 	for epoch := uint64(1); !r.finished(); epoch++ {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -33,7 +33,7 @@ func fullStore(t *testing.T, rules string, change func(*broker.Config)) *broker.
 	})
 	t.Cleanup(b.Close)
 	attach(t, b).send(t, "filler", strings.Repeat("x", 1<<20))
-	clocktest.Advance(time.Second)
+	batontest.AdvanceClock(time.Second)
 	return b
 }
 
@@ -44,7 +44,7 @@ func freeStore(t *testing.T, b *broker.Broker) {
 	d := c.next(t, 1)[0]
 	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 	require.NoError(t, c.sess.Flush())
-	clocktest.Advance(time.Second)
+	batontest.AdvanceClock(time.Second)
 }
 
 var kilobyteMessage = record.Message{Priority: 4, Body: make([]byte, 1000)}
@@ -118,7 +118,7 @@ func TestUnlimitedWaitRefusesNoSend(t *testing.T) {
 						}
 						done <- err
 					}()
-					clocktest.Advance(2 * time.Minute)
+					batontest.AdvanceClock(2 * time.Minute)
 					require.Empty(t, done, "the session accepted all operations")
 					require.Less(t, b.Stats().WaitingBytes, int64(20_000))
 					freeStore(t, b)

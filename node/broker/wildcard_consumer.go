@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/worklist"
 	"baton/node/broker/limit"
-	"baton/node/broker/proposal"
-	"baton/node/broker/queue"
-	"baton/node/broker/worklist"
 )
 
 // wildcards matches queues with wildcard subscriptions. That work grows with the number of queues and

@@ -13,10 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/node/client"
 	"baton/node/client/clienttest"
-	"baton/zkclient/porttest"
 )
 
 // patience bounds every wait. It is long because the machine may be busy.
@@ -29,7 +28,7 @@ func listen(t *testing.T, addr string) net.Listener {
 }
 
 // freeAddr returns an address without a listener.
-func freeAddr(t *testing.T) string { return porttest.Address(t) }
+func freeAddr(t *testing.T) string { return batontest.ReserveAddress(t) }
 
 func serve(t *testing.T, addr string, change func(*clienttest.Config)) *clienttest.Server {
 	cfg := clienttest.Config{Listener: listen(t, addr)}
@@ -194,7 +193,7 @@ func TestInDoubtSends(t *testing.T) {
 }
 
 func TestFailsOverFromUnresponsiveServer(t *testing.T) {
-	longtest.Skip(t, "waits for heartbeat timeouts")
+	batontest.Long(t, "waits for heartbeat timeouts")
 	t.Parallel()
 	t.Run("another node accepts connections", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)

@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/pkg/sleep"
 	"baton/node/protocol/stomp"
-	"baton/node/sleep"
 	"baton/zkclient/resolver"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/client"
 )
 
@@ -32,7 +32,7 @@ func TestConcurrentDialsAreLimited(t *testing.T) {
 			go func() {
 				in := bufio.NewReader(there)
 				_, _ = in.ReadString(0)
-				clocktest.Advance(time.Millisecond)
+				batontest.AdvanceClock(time.Millisecond)
 				_, _ = io.WriteString(there, "CONNECTED\nversion:1.2\n\n\x00")
 				_, _ = io.Copy(io.Discard, in)
 			}()
@@ -45,7 +45,7 @@ func TestConcurrentDialsAreLimited(t *testing.T) {
 			require.NoError(t, err)
 			clients = append(clients, c)
 		}
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		synctest.Wait()
 		require.Less(t, tries.Swap(0), int64(4*many), "each alone would try two dozen times")
 		open.Store(true)
@@ -61,6 +61,6 @@ func TestConcurrentDialsAreLimited(t *testing.T) {
 		for _, c := range clients {
 			require.NoError(t, c.Close())
 		}
-		clocktest.Advance(time.Second) // all dial slots are free again
+		batontest.AdvanceClock(time.Second) // all dial slots are free again
 	})
 }

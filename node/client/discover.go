@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // The client first calls Config.Discover after discoverFirst, the duration of a normal failover.

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"

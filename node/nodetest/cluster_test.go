@@ -8,15 +8,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/node/nodetest"
 )
 
 // skipUnlessLong skips the test unless long tests are enabled.
 func skipUnlessLong(t *testing.T) {
 	t.Helper()
-	longtest.Skip(t, "runs a cluster for seconds")
+	batontest.Long(t, "runs a cluster for seconds")
 }
 
 func TestClusterServes(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/nodetest"
 	"baton/node/protocol/stompserver/stomptest"
 )

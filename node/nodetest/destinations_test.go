@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/route"
 	"baton/node/nodetest"
 	"baton/node/protocol/stompserver/stomptest"

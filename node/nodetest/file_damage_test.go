@@ -15,9 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/client"
 	"baton/node/listener"
 	"baton/node/nodetest"
@@ -92,7 +92,7 @@ func TestEveryFileHasAnAnswerToDamage(t *testing.T) {
 			for _, victims := range slices.Compact([]int{1, nodes}) {
 				for _, kind := range fileKinds {
 					for damage, name := range damageNames {
-						if damage != flipped && !longtest.Wanted() {
+						if damage != flipped && !batontest.LongEnabled() {
 							continue
 						}
 						t.Run(fmt.Sprintf("%s %s on %d", kind.name, name, victims), func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/node"
 	"baton/node/nodetest"
 	"baton/store/vfs"
@@ -24,7 +24,7 @@ func runInMountNamespace(t *testing.T) bool {
 	if os.Getenv(inside) != "" {
 		return true
 	}
-	longtest.Skip(t, "fills file systems")
+	batontest.Long(t, "fills file systems")
 	probe := exec.Command("true")
 	probe.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	if err := probe.Run(); err != nil && os.Getenv("BATON_REQUIRE_MOUNT") == "" {

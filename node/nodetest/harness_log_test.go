@@ -1,7 +1,7 @@
 package nodetest
 
 import (
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"context"
 	"fmt"
 	"log/slog"

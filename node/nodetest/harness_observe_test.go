@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // IDs returns the sorted IDs of all nodes, including stopped ones.

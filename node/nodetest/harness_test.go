@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"baton/cmd/batontest"
+	"baton/demo/tcpproxy"
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
-	"baton/node/tcpproxy"
 	"baton/zkclient/devserver"
-	"baton/zkclient/porttest"
 	"baton/zkclient/zktest"
 )
 
@@ -69,7 +69,7 @@ func New(t testing.TB, cfg Config) *Cluster {
 	if cfg.Nodes == 0 {
 		cfg.Nodes = 3
 	}
-	c := &Cluster{t: t, cfg: cfg, dir: t.TempDir(), log: &recorder{}, nodes: map[string]*member{}, basePort: porttest.Base(t, portsMax)}
+	c := &Cluster{t: t, cfg: cfg, dir: t.TempDir(), log: &recorder{}, nodes: map[string]*member{}, basePort: batontest.ReservePorts(t, portsMax)}
 	t.Cleanup(c.close)
 	if len(cfg.ZooKeeper) == 0 {
 		c.zkAt = loopbackAddress(c.allocatePort())
@@ -336,7 +336,7 @@ func (c *Cluster) allocatePort() int {
 	return c.basePort + c.ports - 1
 }
 
-func loopbackAddress(port int) string { return porttest.Loopback(port) }
+func loopbackAddress(port int) string { return batontest.Loopback(port) }
 
 // Reload asks a node to reload its certificate and user files.
 func (c *Cluster) Reload(id string) {

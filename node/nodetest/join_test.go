@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
 	"baton/node/nodetest"
 )

@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/demo/tcpproxy"
+	"baton/node/adminapi"
 	"baton/node/nodetest"
-	"baton/node/tcpproxy"
 )
 
 // startPartitionable starts a cluster whose replication links can be cut. ZooKeeper stays
@@ -141,7 +141,7 @@ func TestFollowerPartitionedFromLeader(t *testing.T) {
 // Links are cut in one order and healed in another.
 func TestPartitionsHealInAnyOrder(t *testing.T) {
 	skipUnlessLong(t)
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	c := startPartitionable(t)
 	orders := c.Traffic("orders")

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/problem"
+	"baton/demo/tcpproxy"
+	"baton/node/adminapi/problem"
 	"baton/node/nodetest"
-	"baton/node/tcpproxy"
 )
 
 // The election history feeds the problem repeated-elections. It must omit the elections that an

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/client"
 	"baton/node/nodetest"
 	"baton/store/vfs"

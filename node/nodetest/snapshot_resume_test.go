@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/tcpproxy"
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/nodetest"
-	"baton/node/tcpproxy"
 )
 
 // The link is cut and the follower is stopped during a snapshot transfer, while the log grows and

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 	"baton/node/nodetest"
 	"baton/store/vfs"
 )

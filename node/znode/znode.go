@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
 	"baton/repl/election"
 	"baton/store/record"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/repl/connlimit"
 )
 
@@ -36,7 +36,7 @@ func admit(t *testing.T, table *connlimit.Table, host string, rank connlimit.Ran
 	c.Entry, err = table.Admit(t.Context(), c)
 	require.NoError(t, err)
 	c.SetOwner(rank, host)
-	clocktest.Advance(time.Microsecond)
+	batontest.AdvanceClock(time.Microsecond)
 	return c
 }
 

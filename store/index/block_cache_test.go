@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs/vfstest"
@@ -16,7 +16,7 @@ import (
 // TestUncachedBlocksMatchCachedBlocks compares an index that must read every block from the
 // database with one that has all blocks in memory, under random acknowledgements.
 func TestUncachedBlocksMatchCachedBlocks(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	queues := []string{"a", "b"}
 	const depth = 3000

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store/record"
 )
 
@@ -29,7 +29,7 @@ func randomSlots(rng *rand.Rand) *slotSet {
 // TestBlockEncoding checks that a block round-trips, and that truncated or extended encodings are
 // rejected.
 func TestBlockEncoding(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	got := randomSlots(rng) // decode must overwrite the existing content
 	for range 100 {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs/vfstest"
@@ -17,7 +17,7 @@ import (
 // However wide the fan-out is, an ID is retained until it has enough newer IDs or message bytes. The IDs
 // still retain no more log than the window allows.
 func TestDedupWindowIgnoresFanOut(t *testing.T) {
-	rng := rand.New(rand.NewPCG(seedtest.Seed(t), 0))
+	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
 	for limit, x := range map[index.DedupLimit]struct {
 		window     index.DedupWindow
 		body, kept int

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs"
@@ -202,7 +202,7 @@ func TestApplyStopsAtUnknownRecord(t *testing.T) {
 // TestApplyIsIndependentOfChunking applies a random log in random pieces, with restarts, and always
 // expects the same index.
 func TestApplyIsIndependentOfChunking(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	var l logBuilder
 	ends := []record.Position{0}

@@ -11,8 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs/vfstest"
@@ -514,8 +513,8 @@ func (w *logGenerator) finishOld(b *record.Batch) {
 // TestIndexMatchesModel applies random logs with all record types and compares the index with the
 // model. It also rebuilds the index from trimmed logs and continues with the result.
 func TestIndexMatchesModel(t *testing.T) {
-	seed := seedtest.Seed(t)
-	for run := range uint64(4 / longtest.Stride(4)) {
+	seed := batontest.Seed(t)
+	for run := range uint64(4 / batontest.Stride(4)) {
 		rng := rand.New(rand.NewPCG(seed, run))
 		w := &logGenerator{model: newModel(), rng: rng}
 		mem := vfstest.NewMem()

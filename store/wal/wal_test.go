@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/store/record"
 	"baton/store/vfs"
 	"baton/store/vfs/vfstest"
@@ -455,7 +455,7 @@ func TestFlushInterval(t *testing.T) {
 		for i := range 98 {
 			_, err := l.Append(1, 0, newBatch(fmt.Sprint(i), 10))
 			require.NoError(t, err)
-			clocktest.Advance(50 * time.Millisecond)
+			batontest.AdvanceClock(50 * time.Millisecond)
 		}
 		require.InDelta(t, 5, syncs.Load()-before, 0, "in 4.9 seconds")
 		p := l.Positions()

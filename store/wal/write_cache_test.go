@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/store/record"
 	"baton/store/record/reuse"
 	"baton/store/vfs/vfstest"
@@ -38,7 +38,7 @@ func TestRecentWritesAreCached(t *testing.T) {
 // After any sequence of operations, cached reads return the same bytes as file reads, and those
 // bytes stay valid.
 func TestCachedReadsMatchFileReads(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	l, _ := open(t, vfstest.NewMem(), func(c *wal.Config) { c.SegmentSize = 256 << 10 })
 	var readers [8]struct {

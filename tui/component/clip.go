@@ -6,7 +6,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 	"baton/tui/style"
 )
 

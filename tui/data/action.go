@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // ActiveMQ's Replicated LevelDB Store (versions 5.9 to 5.16) uses the same member znodes as Baton,

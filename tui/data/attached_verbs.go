@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"baton/demo/fault"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // ActionRollingRestart is the action that restarts all nodes of an attached cluster.

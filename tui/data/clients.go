@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // clientsPerSecond is the maximum number of connections that a console fetches from the leader per

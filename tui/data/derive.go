@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/adminapi/problem"
 	"baton/repl/quorum"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/textfmt"
 )
 
 // drillGrace is the time that a node may need to start after a drill. A node that is later counts as failed.

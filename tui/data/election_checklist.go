@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/textfmt"
 	"baton/repl/election"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"baton/demo/runreport"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/repl/election"
 	"baton/tui/component"
 )

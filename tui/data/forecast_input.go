@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"baton/demo/fault"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/repl/election"
 	"baton/repl/election/forecast"
 	"baton/repl/quorum"

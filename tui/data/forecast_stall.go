@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"baton/demo/fault"
-	"baton/node/admin/failover"
-	"baton/node/textfmt"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/textfmt"
 )
 
 // measuredStalls returns how long producers waited in each automatic failover caused by only this

@@ -6,9 +6,9 @@ import (
 	"sort"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
-	"baton/node/escape"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/escape"
 )
 
 // seriesMax is the default length of a series: two minutes at four values per second.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // ListTimeout is the timeout of a request for a list, such as the queues or the clients.

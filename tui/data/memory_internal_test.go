@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 )
 
 // simulatedRun feeds simulated time and data into a Source that is not running. Each step is 250 ms
@@ -90,7 +90,7 @@ func heap() int64 {
 // A console retains two minutes of snapshots. They must use only a few megabytes, however long it
 // runs.
 func TestSourceMemoryIsBounded(t *testing.T) {
-	longtest.Skip(t, "simulates a long run")
+	batontest.Long(t, "simulates a long run")
 	before := heap()
 	d := newSimulatedRun(t)
 	d.advance(held)

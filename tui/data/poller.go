@@ -6,10 +6,10 @@ import (
 	"errors"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/escape"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 func TestPollerPollsLongQueueListLessOften(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
-	"baton/node/escape"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/escape"
 	"baton/repl/election"
 )
 

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"baton/demo/trace"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/deadletter"
-	"baton/node/escape"
+	"baton/node/adminapi"
+	"baton/node/adminapi/deadletter"
 	"baton/node/listener"
-	"baton/node/textfmt"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 )
 

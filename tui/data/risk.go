@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"baton/demo/fault"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/repl/quorum"
 )
 

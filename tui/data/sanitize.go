@@ -3,7 +3,7 @@ package data
 import (
 	"reflect"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 	"baton/tui/component"
 )
 

@@ -11,10 +11,10 @@ package data
 import (
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
-	"baton/node/admin/problem"
-	"baton/node/escape"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/escape"
 	"baton/repl/election"
 )
 

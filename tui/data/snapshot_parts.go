@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"baton/demo/lesson"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // Log levels.

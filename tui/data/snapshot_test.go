@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/demo/fault"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/repl/election"
 	"baton/tui/data"
 	"baton/tui/tuitest"

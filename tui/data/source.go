@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"baton/demo/load"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/tui/component"
 )
 

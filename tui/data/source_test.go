@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // State is the state of a node, derived from its status, its process and ZooKeeper.

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 )
 
 func TestQueueFiguresAreStillUnderSteadyTraffic(t *testing.T) {
-	r := rand.New(rand.NewPCG(seedtest.Seed(t), 1))
+	r := rand.New(rand.NewPCG(batontest.Seed(t), 1))
 	var log queueLog
 	now := time.Unix(1000, 0)
 	sent := uint64(0)

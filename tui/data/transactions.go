@@ -3,7 +3,7 @@ package data
 import (
 	"context"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // Transactions returns the prepared transactions, oldest first.

@@ -19,9 +19,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/cmd/longtest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 	"baton/tui/data"
 )
 
@@ -108,7 +107,7 @@ func attachToChurn(t *testing.T, withZooKeeper bool, test func(*testing.T, *chur
 		src, err := data.New(cfg)
 		require.NoError(t, err)
 		go func() { _ = src.Run(t.Context(), func(*data.Snapshot) {}) }()
-		clocktest.Advance(5 * time.Second)
+		batontest.AdvanceClock(5 * time.Second)
 		test(t, c, src)
 	})
 }
@@ -124,10 +123,10 @@ func TestOnlyReplacedNodeIsRemoved(t *testing.T) {
 	for _, withZooKeeper := range []bool{true, false} {
 		attachToChurn(t, withZooKeeper, func(t *testing.T, c *churnCluster, src *data.Source) {
 			c.change(func() { c.followerUp = false })
-			clocktest.Advance(time.Minute)
+			batontest.AdvanceClock(time.Minute)
 			require.Equal(t, "n2", src.Snapshot().NodeByID("n2").Admin, "a member that is down is still polled")
 			c.change(func() { c.follower = "n3" })
-			clocktest.Advance(5 * time.Second)
+			batontest.AdvanceClock(5 * time.Second)
 			require.NotContains(t, nodeIDs(src.Snapshot()), "n2")
 		})
 	}
@@ -139,7 +138,7 @@ func TestLogOfRestartedNodeIsComplete(t *testing.T) {
 		for _, log := range []string{"a b", "c d e f", "g h i", "j"} {
 			c.change(func() { c.log, c.started = strings.Fields(log), time.Now() })
 			want = append(want, strings.Fields(log)...)
-			clocktest.Advance(5 * time.Second)
+			batontest.AdvanceClock(5 * time.Second)
 		}
 		for _, l := range src.Snapshot().Logs {
 			got = append(got, l.Text)
@@ -151,7 +150,7 @@ func TestLogOfRestartedNodeIsComplete(t *testing.T) {
 func TestDeniedLogRequestIsNotRepeated(t *testing.T) {
 	attachToChurn(t, true, func(t *testing.T, c *churnCluster, _ *data.Source) {
 		c.change(func() { c.denyLog, c.logRequests = true, 0 })
-		clocktest.Advance(5 * time.Minute)
+		batontest.AdvanceClock(5 * time.Minute)
 		c.change(func() { require.Equal(t, 2, c.logRequests, "one request per node") })
 	})
 }
@@ -159,7 +158,7 @@ func TestDeniedLogRequestIsNotRepeated(t *testing.T) {
 // TestChurnDoesNotGrowMemory replaces a node every 20 seconds, and all queues on every poll. Every
 // buffer is full after the first period, so the second period must not add memory or goroutines.
 func TestChurnDoesNotGrowMemory(t *testing.T) {
-	longtest.Skip(t, "simulates a long run")
+	batontest.Long(t, "simulates a long run")
 	attachToChurn(t, true, func(t *testing.T, c *churnCluster, src *data.Source) {
 		node := 2
 		churn := func(d time.Duration) (heap uint64, goroutines int) {
@@ -170,7 +169,7 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 					c.log = slices.Repeat([]string{fmt.Sprintf("%050d", node)}, 100)
 				})
 				src.AddEvent("", fmt.Sprintf("%05000d", node))
-				clocktest.Advance(20 * time.Second)
+				batontest.AdvanceClock(20 * time.Second)
 			}
 			var stats runtime.MemStats
 			runtime.GC()

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"baton/demo/fault"
-	"baton/node/admin/adminapi"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
 )
 
 // TargetAll is the target of actions that apply to the whole cluster.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/zkclient/fourletter"
 )

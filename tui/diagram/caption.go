@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/textfmt"
 	rules "baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"

@@ -9,7 +9,7 @@ package diagram
 import (
 	"slices"
 
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

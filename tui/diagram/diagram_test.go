@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/demo/runreport"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	rules "baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -78,7 +78,7 @@ func TestRuleFollowsTheSyncMode(t *testing.T) {
 
 // Writes in flight change only the cells near the commit line.
 func TestHealthyClusterLooksStill(t *testing.T) {
-	rng := rand.New(rand.NewPCG(seedtest.Seed(t), 0))
+	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
 	withoutCells := strings.NewReplacer("■", " ", "□", " ", "·", " ")
 	want := withoutCells.Replace(strings.Join(picture(tuitest.Healthy()), "\n"))
 	for range 100 {
@@ -215,7 +215,7 @@ func TestReplacedLeaderIsNotDescribedAsLeading(t *testing.T) {
 }
 
 func TestEveryStateFitsAtEverySize(t *testing.T) {
-	rng := rand.New(rand.NewPCG(seedtest.Seed(t), 0))
+	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
 	for _, state := range tuitest.States() {
 		if state.Name == "unsanitized" {
 			continue
@@ -236,7 +236,7 @@ func TestEveryStateFitsAtEverySize(t *testing.T) {
 }
 
 func TestLongerLogHasMoreCells(t *testing.T) {
-	rng := rand.New(rand.NewPCG(seedtest.Seed(t), 0))
+	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
 	for range 5000 {
 		size := func() uint64 { return rng.Uint64N(1 << rng.IntN(50)) }
 		all := logs{commit: size(), span: size()}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/tui/data"
 )
 

@@ -11,8 +11,8 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
 )
 

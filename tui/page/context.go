@@ -9,7 +9,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/demo/trace"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"

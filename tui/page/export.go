@@ -12,7 +12,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/charmbracelet/x/ansi"
 
-	"baton/store/durable"
+	"baton/node/pkg/atomicfile"
 	"baton/tui/keymap"
 )
 
@@ -32,7 +32,7 @@ func (c *Context) ExportDisabled() string {
 func (c *Context) Save(name string, files ...File) tea.Cmd {
 	dir := c.ExportDir
 	return func() tea.Msg {
-		if err := durable.MkdirAll(dir); err != nil {
+		if err := atomicfile.MkdirAll(dir); err != nil {
 			return resultMsg{err: fmt.Errorf("cannot create %s: %w", dir, err)}
 		}
 		base := filepath.Join(dir, name)
@@ -44,7 +44,7 @@ func (c *Context) Save(name string, files ...File) tea.Cmd {
 		}
 		var exts []string
 		for _, f := range files {
-			if err := durable.WriteFile(base+"."+f.Ext, f.Content); err != nil {
+			if err := atomicfile.WriteFile(base+"."+f.Ext, f.Content); err != nil {
 				return resultMsg{err: fmt.Errorf("cannot save %s.%s: %w", base, f.Ext, err)}
 			}
 			exts = append(exts, f.Ext)

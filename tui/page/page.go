@@ -8,7 +8,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
-	"baton/node/admin/problem"
-	"baton/node/escape"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/escape"
 	"baton/tui/style"
 )
 

@@ -3,7 +3,7 @@ package page
 import (
 	"time"
 
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 	"baton/tui/style"
 )

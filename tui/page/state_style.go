@@ -3,7 +3,7 @@ package page
 import (
 	"math"
 
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/failover"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
-	"baton/tui/record"
+	"baton/tui/recording"
 )
 
 // Limits of the snapshot history. The history normally covers two minutes. It is shorter if the
@@ -64,11 +64,11 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 
 // pinFailover retains the evicted snapshots of the given failover and drops those of older ones.
 func (h *history) pinFailover(r *failover.Run, evicted []entry) {
-	if len(h.pinned) > 0 && !record.InReplayWindow(r, h.pinned[0].At) {
+	if len(h.pinned) > 0 && !recording.InReplayWindow(r, h.pinned[0].At) {
 		h.pinned = nil
 	}
 	for _, e := range evicted {
-		if record.InReplayWindow(r, e.At) && len(h.pinned) < maxPinned {
+		if recording.InReplayWindow(r, e.At) && len(h.pinned) < maxPinned {
 			h.pinned = append(h.pinned, e)
 		}
 	}

@@ -7,11 +7,11 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/failover"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
 	"baton/tui/keymap"
 	"baton/tui/page"
-	"baton/tui/record"
+	"baton/tui/recording"
 )
 
 // replayKey is the key that replays the last failover.
@@ -41,7 +41,7 @@ type Navigator interface {
 type Controller struct {
 	ctx    *page.Context
 	nav    Navigator
-	player *record.Player // player of the recording; nil for a live cluster
+	player *recording.Player // player of the recording; nil for a live cluster
 
 	history    history
 	frozen     *data.Snapshot // snapshot that replaces the live one on screen; nil if the display is live
@@ -51,17 +51,17 @@ type Controller struct {
 
 	replayWantedUntil time.Time // a failover that ends before this time is replayed at once
 
-	replay       *record.Playback // replay of a failover of the live cluster; nil if none is active
-	replayed     failover.Run     // failover that the replay shows
-	replayFrames frames           // snapshots that the replay plays
-	advancedAt   time.Time        // time of the last FrameMsg
-	generation   int              // generation of the pending FrameMsg
+	replay       *recording.Playback // replay of a failover of the live cluster; nil if none is active
+	replayed     failover.Run        // failover that the replay shows
+	replayFrames frames              // snapshots that the replay plays
+	advancedAt   time.Time           // time of the last FrameMsg
+	generation   int                 // generation of the pending FrameMsg
 
 	following following
 }
 
 // New returns a controller that displays the live snapshot. The player is nil for a live cluster.
-func New(ctx *page.Context, nav Navigator, player *record.Player) *Controller {
+func New(ctx *page.Context, nav Navigator, player *recording.Player) *Controller {
 	return &Controller{ctx: ctx, nav: nav, player: player}
 }
 
@@ -142,10 +142,10 @@ func (c *Controller) KeyMap() keymap.Map {
 		noPlayback = "the presenter controls this replay; press esc to leave it"
 	}
 	skip := func(d time.Duration) func() tea.Cmd {
-		return func() tea.Cmd { return c.adjustPlayback(func(f *record.Playback) { f.Skip(d) }) }
+		return func() tea.Cmd { return c.adjustPlayback(func(f *recording.Playback) { f.Skip(d) }) }
 	}
 	speedUp := func(steps int) func() tea.Cmd {
-		return func() tea.Cmd { return c.adjustPlayback(func(f *record.Playback) { f.StepSpeed(steps) }) }
+		return func() tea.Cmd { return c.adjustPlayback(func(f *recording.Playback) { f.StepSpeed(steps) }) }
 	}
 	return keymap.Map{
 		{Keys: []string{replayKey}, Label: "replay", Help: "replay the last failover in slow motion",
@@ -167,7 +167,7 @@ func (c *Controller) KeyMap() keymap.Map {
 func (c *Controller) hasPlayback() bool { return c.replay != nil || c.player != nil }
 
 // adjustPlayback calls a function on the active replay or recording. hasPlayback must be true.
-func (c *Controller) adjustPlayback(change func(*record.Playback)) tea.Cmd {
+func (c *Controller) adjustPlayback(change func(*recording.Playback)) tea.Cmd {
 	if c.replay == nil {
 		c.player.Control(change)
 		return nil
@@ -183,7 +183,7 @@ func (c *Controller) stepSnapshot(step int) tea.Cmd {
 	all := c.history.recent
 	switch {
 	case c.hasPlayback():
-		return c.adjustPlayback(func(f *record.Playback) { f.Step(step) })
+		return c.adjustPlayback(func(f *recording.Playback) { f.Step(step) })
 	case len(all) == 0:
 		return nil
 	}
@@ -193,7 +193,7 @@ func (c *Controller) stepSnapshot(step int) tea.Cmd {
 func (c *Controller) stepEvent(step int) tea.Cmd {
 	c.following.active = false
 	if c.hasPlayback() {
-		return c.adjustPlayback(func(f *record.Playback) { f.StepEvent(step) })
+		return c.adjustPlayback(func(f *recording.Playback) { f.StepEvent(step) })
 	}
 	all := c.history.recent
 	for i := c.history.indexOf(c.frozen) + step; i > 0 && i < len(all); i += step {
@@ -207,7 +207,7 @@ func (c *Controller) stepEvent(step int) tea.Cmd {
 func (c *Controller) toggleFreeze() tea.Cmd {
 	switch {
 	case c.hasPlayback():
-		return c.adjustPlayback((*record.Playback).Toggle)
+		return c.adjustPlayback((*recording.Playback).Toggle)
 	case c.frozen != nil:
 		return c.GoLive()
 	}

@@ -6,13 +6,13 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/failover"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
 	"baton/tui/keymap"
-	"baton/tui/record"
+	"baton/tui/recording"
 )
 
-// frames adapts history entries to [record.Frames].
+// frames adapts history entries to [recording.Frames].
 type frames []entry
 
 func (f frames) Len() int                               { return len(f) }
@@ -57,10 +57,10 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 	case live.Playback != nil:
 		return status.Info("only the presenter can replay this recording")
 	default:
-		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool { return !record.InReplayWindow(r, e.At) })
+		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool { return !recording.InReplayWindow(r, e.At) })
 		if len(seen) < 2 || seen[0].At.After(r.Fault) {
 			// The console started after the fault. Reconstruct the earlier state from the nodes' events.
-			before := record.ReconstructBefore(live, *r)
+			before := recording.ReconstructBefore(live, *r)
 			if before == nil {
 				return status.Info("cannot replay: this console has no data from that failover")
 			}
@@ -70,14 +70,14 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 		c.nav.BeginReplay(!c.Replaying())
 		c.following.active = false
 		c.replayed, c.replayFrames = *r, seen
-		c.replay = record.NewPlayback(&c.replayFrames)
+		c.replay = recording.NewPlayback(&c.replayFrames)
 	}
-	return c.adjustPlayback(func(f *record.Playback) { f.ReplayFailover(*r) })
+	return c.adjustPlayback(func(f *recording.Playback) { f.ReplayFailover(*r) })
 }
 
 // extendReplay adds a live snapshot to a replay that started before the cluster had settled.
 func (c *Controller) extendReplay(s *data.Snapshot) {
-	if c.replay != nil && record.InReplayWindow(&c.replayed, s.At) && s.At.After(c.replayFrames[len(c.replayFrames)-1].At) && len(c.replayFrames) < maxSnapshots+maxPinned {
+	if c.replay != nil && recording.InReplayWindow(&c.replayed, s.At) && s.At.After(c.replayFrames[len(c.replayFrames)-1].At) && len(c.replayFrames) < maxSnapshots+maxPinned {
 		c.replayFrames = append(c.replayFrames, entry{Snapshot: s})
 	}
 }

@@ -5,11 +5,11 @@ import (
 	"math"
 	"time"
 
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
-	"baton/tui/record"
+	"baton/tui/recording"
 	"baton/tui/style"
 )
 
@@ -84,7 +84,7 @@ func explainReplay(s *data.Snapshot) []page.ReplayStep {
 	serving := func(leader string, epoch uint64) []page.ReplayStep {
 		return []page.ReplayStep{{Text: fmt.Sprintf("%s is the leader of epoch %d.", leader, epoch)}}
 	}
-	switch current := s.ActiveFailover() != nil || r != nil && r.Served() && record.InReplayWindow(r, s.At); {
+	switch current := s.ActiveFailover() != nil || r != nil && r.Served() && recording.InReplayWindow(r, s.At); {
 	case !current && p.Failover && s.Leader != "":
 		return serving(s.Leader, s.Epoch)
 	case !current:

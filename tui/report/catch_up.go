@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"baton/demo/runreport"
-	"baton/node/admin/adminapi"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 )
 

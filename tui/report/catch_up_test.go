@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/demo/runreport"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/tui/data"
 	"baton/tui/report"
 )

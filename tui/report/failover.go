@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"baton/demo/runreport"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 )
 

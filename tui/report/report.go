@@ -14,9 +14,9 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"baton/demo/runreport"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 )
 

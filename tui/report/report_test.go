@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/demo/runreport"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
 	"baton/tui/report"
 	"baton/tui/tuitest"

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/repl/connlimit"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"sync"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // inputMax is the maximum size of a session's unread input, in bytes.

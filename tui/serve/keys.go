@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"baton/store/durable"
+	"baton/node/pkg/atomicfile"
 )
 
 // loadHostKey reads the host key. It creates an Ed25519 key if the file does not exist.
@@ -46,7 +46,7 @@ func createHostKey(path string) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(path, pem.EncodeToMemory(block))
+	return atomicfile.WriteFile(path, pem.EncodeToMemory(block))
 }
 
 // checkKeyMode returns an error if anyone but the owner can access the host key file.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // requestBytesMax limits the total size of a session's "env", "pty-req" and "exec" requests.

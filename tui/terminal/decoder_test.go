@@ -12,7 +12,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 )
 
 // chunks is a terminal that sends strings and pauses for durations.
@@ -28,10 +28,10 @@ func (c *chunks) Read(b []byte) (int, error) {
 			}
 			return n, nil
 		}
-		clocktest.Advance(next.(time.Duration))
+		batontest.AdvanceClock(next.(time.Duration))
 		*c = (*c)[1:]
 	}
-	clocktest.Advance(time.Minute)
+	batontest.AdvanceClock(time.Minute)
 	return 0, io.EOF
 }
 

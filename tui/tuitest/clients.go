@@ -1,7 +1,7 @@
 package tuitest
 
 import (
-	"baton/node/admin/failover"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
 )
 

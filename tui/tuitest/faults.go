@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/adminapi/problem"
 	"baton/node/listener"
 	"baton/tui/data"
 )

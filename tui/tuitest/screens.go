@@ -6,7 +6,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/lesson"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/repl/election"
 	"baton/tui/data"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/node/listener"
 	"baton/repl/quorum"
 	"baton/tui/data"

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"baton/demo/control"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/local"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

@@ -15,7 +15,7 @@ import (
 
 	"baton/demo/control"
 	"baton/demo/lesson"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/dialog"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/zkclient/devserver"
 	"baton/zkclient/devserver/wire"
 	"baton/zkclient/zktest"
@@ -146,7 +146,7 @@ func verify(t *testing.T, c *client, answered map[string]string) {
 // TestSuspendedServerDoesNotExpireSessions freezes the server for longer than the session timeout.
 // The session must survive.
 func TestSuspendedServerDoesNotExpireSessions(t *testing.T) {
-	longtest.Skip(t, "waits for session timeouts")
+	batontest.Long(t, "waits for session timeouts")
 	t.Parallel()
 	addr, process, _ := startChild(t, t.TempDir())
 	const timeout = 2 * time.Second // longer than the stalls of a busy machine
@@ -215,7 +215,7 @@ func TestStateSurvivesCleanRestart(t *testing.T) {
 // TestRestartResetsSessionDeadlines stops the server for longer than the session timeout. The session
 // then gets its full timeout from the restart.
 func TestRestartResetsSessionDeadlines(t *testing.T) {
-	longtest.Skip(t, "waits for session timeouts")
+	batontest.Long(t, "waits for session timeouts")
 	t.Parallel()
 	dir := t.TempDir()
 	s := start(t, devserver.Config{DataDir: dir})

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/zkclient/devserver"
 	"baton/zkclient/devserver/wire"
 	"baton/zkclient/zktest"
@@ -72,7 +72,7 @@ func TestCloseStopsAllGoroutines(t *testing.T) {
 }
 
 func TestMntrStatistics(t *testing.T) {
-	longtest.Skip(t, "waits for session timeouts")
+	batontest.Long(t, "waits for session timeouts")
 	t.Parallel()
 	s := start(t, devserver.Config{})
 	c := connect(t, s.Addr(), 2*time.Second)
@@ -216,7 +216,7 @@ func TestPipelining(t *testing.T) {
 // TestExpiryIsExact measures when an idle session expires, also while other clients keep the server
 // busy.
 func TestExpiryIsExact(t *testing.T) {
-	longtest.Skip(t, "waits for session timeouts")
+	batontest.Long(t, "waits for session timeouts")
 	t.Parallel()
 	s := start(t, devserver.Config{})
 	t.Run("idle server", func(t *testing.T) { testExpiry(t, s) })

@@ -11,13 +11,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo/ensemble/ensembletest"
-	"baton/node/tcpproxy"
+	"baton/demo/tcpproxy"
 	"baton/zkclient"
 	"baton/zkclient/group"
 	"baton/zkclient/internal/faultproxy"
-	"baton/zkclient/porttest"
 	"baton/zkclient/zktest"
 )
 
@@ -34,7 +33,7 @@ const (
 type server func(testing.TB) string
 
 func TestGroup(t *testing.T) {
-	longtest.Skip(t, "waits for session timeouts")
+	batontest.Long(t, "waits for session timeouts")
 	for kind, start := range map[string]server{"zookeeper": real, "devserver": zktest.Dev, "ensemble": oneOfThree} {
 		t.Run(kind, func(t *testing.T) {
 			addr := start(t)
@@ -50,13 +49,13 @@ func TestGroup(t *testing.T) {
 }
 
 func real(t testing.TB) string {
-	longtest.Skip(t, "starts a Java process")
+	batontest.Long(t, "starts a Java process")
 	return ensembletest.Standalone(t)
 }
 
 // oneOfThree is a server of a real ensemble.
 func oneOfThree(t testing.TB) string {
-	longtest.Skip(t, "starts three Java processes")
+	batontest.Long(t, "starts three Java processes")
 	return ensembletest.Start(t, 3).Addresses()[0]
 }
 
@@ -113,7 +112,7 @@ func (e *env) clientFor(addr string, session time.Duration) *zkclient.Client {
 	return c
 }
 
-func (e *env) proxy() *tcpproxy.Proxy { return e.proxyAt(porttest.Address(e), e.addr) }
+func (e *env) proxy() *tcpproxy.Proxy { return e.proxyAt(batontest.ReserveAddress(e), e.addr) }
 
 // proxyAt starts a proxy on a reserved address, such as that of a closed proxy.
 func (e *env) proxyAt(listen, target string) *tcpproxy.Proxy {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo/ensemble/ensembletest"
 	"baton/zkclient"
 	"baton/zkclient/group"
@@ -43,7 +43,7 @@ func testConfirm(t *testing.T, addr string) {
 
 // A partitioned ZooKeeper leader still answers reads for a while, but confirms no write.
 func TestConfirmFailsOnServerWithoutQuorum(t *testing.T) {
-	longtest.Skip(t, "starts three Java processes")
+	batontest.Long(t, "starts three Java processes")
 	ensemble := ensembletest.Start(t, 3)
 	leader := ensembletest.AwaitLeader(t, ensemble)
 	e := newEnv(t, leader.Address)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo/ensemble/ensembletest"
 	"baton/zkclient/devserver"
 	"baton/zkclient/devserver/wire"
@@ -52,7 +52,7 @@ var scripts = []struct {
 // TestEmbeddedServerMatchesRecording compares the embedded server with the
 // recorded transcripts of the real one, so it needs no Java.
 func TestEmbeddedServerMatchesRecording(t *testing.T) {
-	longtest.Skip(t, "waits for session timeouts")
+	batontest.Long(t, "waits for session timeouts")
 	t.Parallel()
 	server := zktest.StartDev(t, devserver.Config{})
 	compare(t, server.Addr())
@@ -60,7 +60,7 @@ func TestEmbeddedServerMatchesRecording(t *testing.T) {
 
 // TestEmbeddedServerWithDataDirMatchesRecording repeats the comparison with a data directory.
 func TestEmbeddedServerWithDataDirMatchesRecording(t *testing.T) {
-	longtest.Skip(t, "waits for session timeouts")
+	batontest.Long(t, "waits for session timeouts")
 	t.Parallel()
 	server := zktest.StartDev(t, devserver.Config{DataDir: t.TempDir()})
 	compare(t, server.Addr())
@@ -68,7 +68,7 @@ func TestEmbeddedServerWithDataDirMatchesRecording(t *testing.T) {
 
 // TestZooKeeperMatchesRecording checks that a real server still produces the recorded transcripts.
 func TestZooKeeperMatchesRecording(t *testing.T) {
-	longtest.Skip(t, "starts a Java process")
+	batontest.Long(t, "starts a Java process")
 	compare(t, ensembletest.Standalone(t))
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo/ensemble/ensembletest"
 	"baton/zkclient/devserver"
 	"baton/zkclient/zktest"
@@ -35,7 +35,7 @@ var foreigners = []foreign{
 // TestThirdPartyClientsMatchRealZooKeeper runs each client against the real server
 // and the embedded one.
 func TestThirdPartyClientsMatchRealZooKeeper(t *testing.T) {
-	longtest.Skip(t, "starts Java processes")
+	batontest.Long(t, "starts Java processes")
 	real := ensembletest.Standalone(t)
 	for _, f := range foreigners {
 		t.Run(f.name, func(t *testing.T) {

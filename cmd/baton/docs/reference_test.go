@@ -23,14 +23,14 @@ import (
 	"baton/cmd/internal/xmlimport"
 	"baton/node"
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
 	"baton/node/admin/metrics"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/node/broker/selector"
+	"baton/node/pkg/bytesize"
 	"baton/repl/election"
-	"baton/store/bytesize"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated reference pages")

@@ -12,7 +12,7 @@ import (
 	"baton/cmd/internal/setupcmd"
 	"baton/demo/bench"
 	"baton/demo/cluster"
-	"baton/store/bytesize"
+	"baton/node/pkg/bytesize"
 )
 
 // BenchCommands returns the subcommands of "bench".

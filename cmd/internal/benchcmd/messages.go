@@ -17,7 +17,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/supervisor"
 	"baton/node/client"
-	"baton/store/bytesize"
+	"baton/node/pkg/bytesize"
 )
 
 type benchMessages struct {

@@ -16,7 +16,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/torture"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 )
 
 // TortureCommand returns the command "dev torture".

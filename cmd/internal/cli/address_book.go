@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/admin/adminapi"
-	"baton/store/durable"
+	"baton/node/adminapi"
+	"baton/node/pkg/atomicfile"
 	"baton/zkclient/group"
 )
 
@@ -44,7 +44,7 @@ func (b AddressBook) Write(file string) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(file, append(text, '\n'))
+	return atomicfile.WriteFile(file, append(text, '\n'))
 }
 
 // cacheFile returns the path of the cluster's cached address book, or "" if there is no state

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/znode"
 	"baton/repl/election"
 )

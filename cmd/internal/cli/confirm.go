@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 // Unattended marks a destructive command that needs no --yes when standard input is not a terminal.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"baton/store/durable"
+	"baton/node/pkg/atomicfile"
 )
 
 // ClustersDir returns the directory that holds one subdirectory per context. On every platform, it is
@@ -55,7 +55,7 @@ func SetCurrentContext(name string) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(filepath.Join(dir, currentContextFile), []byte(name+"\n"))
+	return atomicfile.WriteFile(filepath.Join(dir, currentContextFile), []byte(name+"\n"))
 }
 
 // ClusterFlag is the name of the flag that selects a context.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/demo/control"
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 // findDemo returns the ZooKeeper location of the local demo. It returns a usage error unless

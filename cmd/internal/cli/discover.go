@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/zkclient/group"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // electionGrace is how long [ReadElection] waits for the remaining nodes after the first response.

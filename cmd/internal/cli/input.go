@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 // StandardStream is the file name that selects standard input or standard output.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // livenessTransport ends a request without a deadline if the node stops responding. A backup or a

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // slowNode answers /healthz at once and other requests after an hour, unless it is frozen.

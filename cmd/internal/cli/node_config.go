@@ -13,7 +13,7 @@ import (
 
 	"baton/node/auth/certs"
 	"baton/node/listener"
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 // nodeConfigFlag is the value of --config in commands that connect to a cluster. It names the

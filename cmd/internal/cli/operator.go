@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // OperatorFlags holds the discovery and authentication flags of commands that use the admin API.

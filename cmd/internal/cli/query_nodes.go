@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
 	"baton/zkclient/group"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"baton/node/admin/adminapi"
-	"baton/store/strictyaml"
+	"baton/node/adminapi"
+	"baton/node/pkg/strictyaml"
 )
 
 // BindSettings lets every flag of a command be set by an environment variable, such as

@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"baton/node/escape"
-	"baton/node/textfmt"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 )
 

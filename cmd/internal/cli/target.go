@@ -11,9 +11,9 @@ import (
 
 	"baton/demo/cluster"
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth/certs"
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 	"baton/zkclient"
 )
 

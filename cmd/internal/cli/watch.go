@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 // AddWatchFlag adds --watch, which repeats c.RunE until the user interrupts it. Call it after RunE

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"baton/node/admin/problem"
-	"baton/node/textfmt"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/textfmt"
 	"baton/zkclient"
 	"baton/zkclient/group"
 	"baton/zkclient/resolver"

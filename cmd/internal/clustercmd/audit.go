@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // AuditListCommand returns the command "audit list".

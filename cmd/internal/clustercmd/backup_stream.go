@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/store/durable"
+	"baton/node/pkg/atomicfile"
 )
 
 // backupBuffer is the size of the buffers for reading and writing a backup, in bytes.
@@ -82,7 +82,7 @@ func writeOutput(ctx context.Context, name string, stream io.Writer, write func(
 		}
 		return syncIfRegular(stream)
 	}
-	err := durable.Write(name, func(f *os.File) error { return write(f) })
+	err := atomicfile.Write(name, func(f *os.File) error { return write(f) })
 	if errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("%w; use the file name - to write to standard output", syscall.EROFS)
 	}

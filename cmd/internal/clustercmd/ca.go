@@ -13,7 +13,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/cmd/internal/setupcmd"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth/certs"
 	"baton/node/auth/revocation"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // forceFlag is the value of --force, which overrides the protection of the quorum.

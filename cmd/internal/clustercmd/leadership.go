@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/zkclient/group"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/node/znode"
 	"baton/repl/quorum"
 	"baton/zkclient/group"

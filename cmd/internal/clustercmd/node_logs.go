@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/escape"
+	"baton/node/adminapi"
+	"baton/node/pkg/escape"
 )
 
 // LogsCommand returns the command "node logs".

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/escape"
+	"baton/node/adminapi"
+	"baton/node/pkg/escape"
 )
 
 const quorumHelp = `Without --force, the command fails if the cluster would lose quorum or could not

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 	"baton/store/record"
 	"baton/zkclient/group"
 )

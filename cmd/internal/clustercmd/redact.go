@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 )
 
 // This file removes the text from a support bundle that can quote a message or a secret. Nodes never

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 )
 
 func TestRedactLogLine(t *testing.T) {

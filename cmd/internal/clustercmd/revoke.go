@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth/certs"
 	"baton/node/auth/revocation"
 )

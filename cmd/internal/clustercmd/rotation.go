@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // A rotation replaces a credential in steps. Each step changes files in the cluster directory, and the

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
 )
 
 // SkipBatchCommand returns the command "cluster skip-batch".

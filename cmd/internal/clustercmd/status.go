@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
-	"baton/node/escape"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 	"baton/node/listener"
-	"baton/node/textfmt"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/problem"
-	"baton/node/escape"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/escape"
 	"baton/tui/component"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 )
 
 func TestStatusPrintsProblemsWithConnectionFlags(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/broker/destination"
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 	"baton/store"
 	"baton/store/inspect"
 	"baton/store/record"

@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/store/durable"
+	"baton/node/adminapi"
+	"baton/node/pkg/atomicfile"
 	"baton/zkclient"
 )
 
@@ -184,7 +184,7 @@ func (r *passwordRotation) unreachableMembers() []string {
 func (r *passwordRotation) writeFiles(cmd *cobra.Command, state, summary string) error {
 	text := summary + "\n"
 	for _, file := range r.files {
-		if err := durable.WriteFile(file, []byte(strings.Join(r.passwords, "\n")+"\n")); err != nil {
+		if err := atomicfile.WriteFile(file, []byte(strings.Join(r.passwords, "\n")+"\n")); err != nil {
 			return fmt.Errorf("cannot write %s: %w; correct the error and run the command again", file, err)
 		}
 	}

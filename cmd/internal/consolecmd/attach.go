@@ -14,12 +14,12 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node"
-	"baton/node/admin/adminapi"
-	"baton/node/escape"
+	"baton/node/adminapi"
 	"baton/node/listener"
+	"baton/node/pkg/escape"
 	"baton/tui"
 	"baton/tui/data"
-	"baton/tui/record"
+	"baton/tui/recording"
 	"baton/tui/style"
 )
 
@@ -269,7 +269,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 		return err
 	}
 	notices := tui.NewNotices()
-	rec, err := f.record.openRecording(record.Header{Cluster: name}, consoleWarning(src, notices))
+	rec, err := f.record.openRecording(recording.Header{Cluster: name}, consoleWarning(src, notices))
 	if err != nil {
 		return err
 	}

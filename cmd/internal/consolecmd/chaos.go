@@ -17,7 +17,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/demo/cluster"
 	"baton/demo/control"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 	"baton/tui/local"
 )

@@ -26,13 +26,13 @@ import (
 	"baton/demo/load"
 	"baton/demo/runreport"
 	"baton/demo/supervisor"
-	"baton/node/escape"
+	"baton/node/pkg/bytesize"
+	"baton/node/pkg/escape"
 	"baton/repl/quorum"
-	"baton/store/bytesize"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/local"
-	"baton/tui/record"
+	"baton/tui/recording"
 	"baton/tui/report"
 )
 
@@ -260,7 +260,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), notice)
 	}
 	cfg.Progress = timedProgress(cmd)
-	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
+	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
 	if err != nil {
 		return err
 	}
@@ -303,7 +303,7 @@ func demoCLISettings(c *cluster.Cluster) data.CLI {
 
 // watchHeadless records a headless run and serves its control socket. A nil writer disables
 // recording. The returned function stops both, and stores the console's report in observed.
-func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson, warn func(error), observed *runreport.Report) (func(), error) {
+func watchHeadless(c *cluster.Cluster, to *recording.Writer, view func() *data.Lesson, warn func(error), observed *runreport.Report) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
 	src, closeTree, err := LocalSource(ctx, "demo", c, local.NewCluster(c, demoCLISettings(c)), view, logger)
@@ -371,7 +371,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		}
 	}()
 	course := f.newCourse(ctx, c)
-	var rec *record.Writer
+	var rec *recording.Writer
 	src, closeTree, err := LocalSource(ctx, "demo", c, adapter, course.View, logger)
 	if err == nil {
 		notices := tui.NewNotices()
@@ -383,7 +383,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 			src.AddEvent("", browserExampleHint(c))
 			notices.Post(tui.Notice{Text: browserExampleHint(c)})
 		}
-		if rec, err = f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, warn); err == nil {
+		if rec, err = f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, warn); err == nil {
 			stopControl := serveControl(c, src, logger, warn)
 			cfg := tui.Config{Source: withRecording(src, rec), Cluster: "demo", Launched: true, CLI: demoCLISettings(c), Theme: theme, NoMouse: f.console.noMouse,
 				Queues: src, Lesson: course, Notices: notices, Logger: logger}

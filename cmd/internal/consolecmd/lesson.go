@@ -13,8 +13,8 @@ import (
 	"baton/demo/lesson"
 	"baton/demo/lesson/runner"
 	"baton/demo/runreport"
-	"baton/node/textfmt"
-	"baton/tui/record"
+	"baton/node/pkg/textfmt"
+	"baton/tui/recording"
 )
 
 // LessonCommands returns the subcommands of "lesson".
@@ -74,7 +74,7 @@ if the cluster does not behave as the lesson describes.`,
 // runLesson runs a lesson without a terminal. It fails if the cluster does not behave as the lesson
 // describes.
 func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
-	rec, err := f.record.openRecording(record.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
+	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
 	if err != nil {
 		return err
 	}

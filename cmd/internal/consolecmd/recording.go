@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 	"baton/tui"
-	"baton/tui/record"
+	"baton/tui/recording"
 	"baton/tui/report"
 )
 
@@ -36,12 +36,12 @@ const recordSuffix = ".recording"
 // as soon as the recording fails. Failure to create an automatically named file is only a warning,
 // and also returns a nil writer. An attached console without a state directory, as in a container,
 // records nothing and does not warn.
-func (f *recordFlags) openRecording(h record.Header, warn func(error)) (*record.Writer, error) {
+func (f *recordFlags) openRecording(h recording.Header, warn func(error)) (*recording.Writer, error) {
 	if f.path == "off" {
 		return nil, nil
 	}
 	h.Product, h.Command, h.At = cli.Version(), strings.Join(os.Args, " "), time.Now()
-	cfg := record.Config{Path: f.path, Header: h, OnEnd: func(err error) {
+	cfg := recording.Config{Path: f.path, Header: h, OnEnd: func(err error) {
 		if errno, ok := errors.AsType[syscall.Errno](err); ok { // the path would push the cause off the console's footer
 			err = errno
 		}
@@ -51,20 +51,20 @@ func (f *recordFlags) openRecording(h record.Header, warn func(error)) (*record.
 		cfg.BytesMax = demoRecordingMax
 	}
 	if f.path != "" {
-		w, err := record.Create(cfg)
+		w, err := recording.Create(cfg)
 		if err != nil {
 			return nil, cli.Exit(cli.ExitUsage, err)
 		}
 		return w, nil
 	}
-	var w *record.Writer
+	var w *recording.Writer
 	dir, err := cli.StateDir()
 	if err != nil && !h.Launched {
 		return nil, nil
 	}
 	if err == nil {
 		cfg.Path = filepath.Join(dir, "runs", h.At.Format("20060102-150405.000")+recordSuffix)
-		w, err = record.Create(cfg)
+		w, err = recording.Create(cfg)
 	}
 	if err != nil {
 		warn(fmt.Errorf("this session is not recorded: %w", err))
@@ -76,7 +76,7 @@ func (f *recordFlags) openRecording(h record.Header, warn func(error)) (*record.
 
 // finishRecording closes a recording and prints the commands that display it. If the run never
 // began, it deletes the new file instead.
-func finishRecording(w *record.Writer, began bool, to io.Writer) {
+func finishRecording(w *recording.Writer, began bool, to io.Writer) {
 	if w == nil {
 		return
 	}
@@ -101,17 +101,17 @@ func pruneRecordings(dir string) {
 
 // withRecording wraps a data source so that it is recorded. A nil writer returns the source
 // unchanged.
-func withRecording(src record.Source, w *record.Writer) record.Source {
+func withRecording(src recording.Source, w *recording.Writer) recording.Source {
 	if w == nil {
 		return src
 	}
-	return record.Tee{Source: src, To: w}
+	return recording.Tee{Source: src, To: w}
 }
 
 // readRecording loads a recording. A missing or invalid file is a usage error.
-func readRecording(path string) (*record.Recording, error) {
-	r, err := record.Read(path)
-	for _, cause := range []error{os.ErrNotExist, record.ErrFormat, record.ErrVersion, record.ErrEmpty, record.ErrTooBig} {
+func readRecording(path string) (*recording.Recording, error) {
+	r, err := recording.Read(path)
+	for _, cause := range []error{os.ErrNotExist, recording.ErrFormat, recording.ErrVersion, recording.ErrEmpty, recording.ErrTooBig} {
 		if errors.Is(err, cause) {
 			return nil, cli.Exit(cli.ExitUsage, err)
 		}
@@ -133,8 +133,8 @@ and baton attach record every session and print the file name when they end.`,
 		Example: "  baton recording play run.recording\n" +
 			"  baton recording play run.recording --at 30s --speed 0.1",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if speed < record.MinSpeed || speed > record.MaxSpeed {
-				return cli.UsageError("--speed is %g: it must be between %g and %g (1 is real time)", speed, record.MinSpeed, float64(record.MaxSpeed))
+			if speed < recording.MinSpeed || speed > recording.MaxSpeed {
+				return cli.UsageError("--speed is %g: it must be between %g and %g (1 is real time)", speed, recording.MinSpeed, float64(recording.MaxSpeed))
 			}
 			if err := viewers.validate(); err != nil {
 				return err
@@ -147,8 +147,8 @@ and baton attach record every session and print the file name when they end.`,
 			if err != nil {
 				return err
 			}
-			player := record.NewPlayer(r)
-			player.Control(func(f *record.Playback) {
+			player := recording.NewPlayer(r)
+			player.Control(func(f *recording.Playback) {
 				f.Seek(at)
 				f.SetSpeed(speed)
 			})

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"baton/cmd/internal/cli"
-	"baton/store/durable"
+	"baton/node/pkg/atomicfile"
 )
 
 // statePath returns the path of a file in [cli.StateDir], or "" if there is no state directory.
@@ -33,6 +33,6 @@ func loadState[T any](name string) T {
 func saveState(name string, v any) {
 	b, err := json.Marshal(v)
 	if path := statePath(name); err == nil && path != "" {
-		_ = durable.WriteFile(path, b)
+		_ = atomicfile.WriteFile(path, b)
 	}
 }

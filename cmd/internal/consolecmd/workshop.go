@@ -22,13 +22,13 @@ import (
 	"baton/demo/fault"
 	"baton/demo/lesson/runner"
 	"baton/demo/load"
-	"baton/node/escape"
-	"baton/node/textfmt"
-	"baton/store/bytesize"
-	"baton/store/durable"
+	"baton/node/pkg/atomicfile"
+	"baton/node/pkg/bytesize"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 	"baton/tui/data"
 	"baton/tui/local"
-	"baton/tui/record"
+	"baton/tui/recording"
 	"baton/tui/report"
 	"baton/tui/serve"
 	"baton/tui/workshop"
@@ -181,7 +181,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 // created with the first recording.
 func (f *workshopFlags) createRecordDir() error {
 	if f.recordDir != "" {
-		if err := durable.MkdirAll(f.recordDir); err != nil {
+		if err := atomicfile.MkdirAll(f.recordDir); err != nil {
 			return cli.UsageError("--record-dir: %w", err)
 		}
 		return nil
@@ -242,7 +242,7 @@ func (f *workshopFlags) seatLoad() load.Config {
 
 // seatSource is the data source of a seat. It records the snapshots that it publishes.
 type seatSource struct {
-	record.Source
+	recording.Source
 	live *data.Source
 }
 
@@ -263,7 +263,7 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config, sea
 		return nil, errors.Join(err, c.Close())
 	}
 	base := f.seatFileBase(seat)
-	rec, err := (&recordFlags{path: base + recordSuffix}).openRecording(record.Header{Cluster: seat.Title(), Launched: true}, warn)
+	rec, err := (&recordFlags{path: base + recordSuffix}).openRecording(recording.Header{Cluster: seat.Title(), Launched: true}, warn)
 	if err != nil {
 		warn(err)
 	}
@@ -278,7 +278,7 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config, sea
 		Handout: handout,
 		Close: func() error {
 			stopControl()
-			errs := []error{durable.WriteFile(base+".md", []byte(handout()))}
+			errs := []error{atomicfile.WriteFile(base+".md", []byte(handout()))}
 			if rec != nil {
 				errs = append(errs, rec.Close())
 			}

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 	"baton/node/znode"
 	"baton/tui/data"
 	"baton/zkclient"

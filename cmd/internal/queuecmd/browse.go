@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/deadletter"
-	"baton/node/escape"
-	"baton/node/textfmt"
-	"baton/store/bytesize"
+	"baton/node/adminapi"
+	"baton/node/adminapi/deadletter"
+	"baton/node/pkg/bytesize"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 )
 
 func browseCommand() *cobra.Command {

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/deadletter"
-	"baton/node/escape"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/deadletter"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/deadletter"
+	"baton/node/adminapi"
+	"baton/node/adminapi/deadletter"
 )
 
 func TestPrintGroupsWrapsLongReasons(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/client"
 	"baton/node/client/shovel"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 )
 
 const forwardHelp = `Send the messages of a queue to every --to broker over STOMP. A message is acknowledged at the source after all

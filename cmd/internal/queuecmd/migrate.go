@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/client/shovel"
-	"baton/node/escape"
-	"baton/node/textfmt"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 )
 
 var errSameBroker = cli.UsageError("--from and --to are the same broker")

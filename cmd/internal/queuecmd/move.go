@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/deadletter"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/deadletter"
+	"baton/node/pkg/textfmt"
 )
 
 const moveHelp = `Each message is moved atomically, and unacknowledged messages are skipped. A

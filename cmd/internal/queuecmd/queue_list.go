@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/escape"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 )
 
 // queueOrders maps each numeric --sort column to its sort key. Queues sort in descending order by

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 func TestQueueListFiltersAndSorts(t *testing.T) {

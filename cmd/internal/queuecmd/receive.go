@@ -13,7 +13,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/client"
 	"baton/node/client/shovel"
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 	"baton/node/protocol/stomp"
 )
 

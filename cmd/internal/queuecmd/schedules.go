@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/textfmt"
 )
 
 // scheduleBody is the number of body bytes requested for each scheduled message.

@@ -17,10 +17,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/client"
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 	"baton/zkclient/group"
 )
 

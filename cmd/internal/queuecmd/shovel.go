@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/client"
 	"baton/node/client/shovel"
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 // topicSourceHelp is the paragraph about topics in the help of "receive" and "queue forward".

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
-	"baton/node/escape"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 )
 
 // TopicListCommand returns the command "topic list".

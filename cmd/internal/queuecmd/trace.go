@@ -7,7 +7,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/demo/trace"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
 )
 

@@ -20,14 +20,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/listener"
 	"baton/zkclient/devserver"
-	"baton/zkclient/porttest"
 )
 
 // adminCommands lists each command that uses the admin API, with arguments and the lowest role that
@@ -67,7 +66,7 @@ var deniedPattern = regexp.MustCompile(`authentication (failed|required)|require
 
 // Every admin command and every route runs with each kind of credential and each role.
 func TestCredentialsAndRoles(t *testing.T) {
-	longtest.Skip(t, "runs every command with every credential")
+	batontest.Long(t, "runs every command with every credential")
 	reference, err := os.ReadFile("../../baton/docs/reference/http-api.md") // TestReferenceIsCurrent ensures that it lists all routes
 	require.NoError(t, err)
 	routes := regexp.MustCompile("(?m)^\\| `([A-Z]+) (/\\S*)` \\| `?(none|view|operate|admin)`? \\|").FindAllStringSubmatch(string(reference), -1)
@@ -125,12 +124,12 @@ func TestCredentialsAndRoles(t *testing.T) {
 	addUser("reused", auth.Admin)
 	must("cert issue prod n9 --address 127.0.0.1")
 
-	address := porttest.Address(t)
+	address := batontest.ReserveAddress(t)
 	connection := " --yes --ca prod/ca.crt --endpoints " + address
 	asAdmin := connection + " --token-file token"
 	start := func(id, admin string) (stopped chan struct{}) {
 		n, err := node.Start(node.Config{ID: id, DataDir: "data-" + id, Replicas: 2, ZK: []string{zk.Addr()}, TLS: "prod/" + id, Users: "prod/users.yaml",
-			AdminToken: "s3cret", Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: porttest.Address(t), listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
+			AdminToken: "s3cret", Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: batontest.ReserveAddress(t), listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(t, err)
 		stopped = make(chan struct{})
 		go func() { defer close(stopped); _ = n.Run(context.Background()) }()
@@ -146,7 +145,7 @@ func TestCredentialsAndRoles(t *testing.T) {
 		stopped = start("n1", address)
 		await("topic list")
 	}
-	removed := porttest.Address(t)
+	removed := batontest.ReserveAddress(t)
 	start("n2", removed)
 	await("member remove n2 --force --timeout 2s --endpoints " + address + "," + removed)
 	await("topic list")

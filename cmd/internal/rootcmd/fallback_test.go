@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/zkclient/group"
 )
 

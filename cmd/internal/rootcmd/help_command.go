@@ -10,7 +10,7 @@ import (
 
 	"baton/cmd/baton/docs"
 	"baton/cmd/internal/cli"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 )
 
 // The results of a search fit on a screen of 24 rows.

@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node"
 	"baton/node/listener"
 	"baton/zkclient/devserver"
-	"baton/zkclient/porttest"
 )
 
 // A command may add keys to a response of the HTTP API, but it must not rename a key or change the
@@ -27,7 +27,7 @@ func TestCommandsAndHTTPAPIHaveTheSameJSON(t *testing.T) {
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0"})
 	require.NoError(t, err)
 	t.Cleanup(func() { zk.Close() })
-	admin, stomp := porttest.Address(t), porttest.Address(t)
+	admin, stomp := batontest.ReserveAddress(t), batontest.ReserveAddress(t)
 	n, err := node.Start(node.Config{ID: "n1", DataDir: "data", Replicas: 1, ZK: []string{zk.Addr()}, Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: stomp, listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	stopped := make(chan struct{})

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node"
 	"baton/node/listener"
 	"baton/zkclient/devserver"
-	"baton/zkclient/porttest"
 )
 
 func TestMemberAddReportsRevokedCertificate(t *testing.T) {
@@ -23,9 +23,9 @@ func TestMemberAddReportsRevokedCertificate(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { zk.Close() })
 	start := func(id string) (admin string) {
-		admin = porttest.Address(t)
+		admin = batontest.ReserveAddress(t)
 		n, err := node.Start(node.Config{ID: id, DataDir: "data-" + id, Replicas: 1, ZK: []string{zk.Addr()}, TLS: "prod/" + id, AdminToken: "s3cret",
-			Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: porttest.Address(t), listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
+			Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: batontest.ReserveAddress(t), listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(t, err)
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); _ = n.Run(context.Background()) }()

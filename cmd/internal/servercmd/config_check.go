@@ -9,7 +9,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth"
 )
 

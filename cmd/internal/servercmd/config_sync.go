@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // syncInterval is the time between two comparisons of the directories.

@@ -8,7 +8,7 @@ import (
 
 	"baton/node"
 	"baton/node/broker"
-	"baton/store/bytesize"
+	"baton/node/pkg/bytesize"
 )
 
 // limitFlags are the resource limit flags. Their defaults depend on the available memory and on

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/cmd/internal/cli"
-	"baton/cmd/longtest"
 )
 
 // With a blocked output, writes do not block. Excess lines are dropped and counted, and the log
@@ -79,7 +79,7 @@ func TestLogWriterFullDisk(t *testing.T) {
 
 // Close returns even if the output is blocked.
 func TestLogWriterCloseWithBlockedOutput(t *testing.T) {
-	longtest.Skip(t, "waits for the flush timeout")
+	batontest.Long(t, "waits for the flush timeout")
 	_, w := io.Pipe()
 	log, out, err := (&logFlags{level: "info", format: "text"}).newLogger(w)
 	require.NoError(t, err)

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"baton/cmd/hometest"
+	"baton/cmd/batontest"
 )
 
-func TestMain(m *testing.M) { os.Exit(hometest.Run(m)) }
+func TestMain(m *testing.M) { os.Exit(batontest.RunInTempHome(m)) }

@@ -14,7 +14,7 @@ import (
 	"baton/demo/diskfault"
 	"baton/node"
 	"baton/node/admin/events"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store/vfs"
 )
 

@@ -12,7 +12,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/broker/route"
 	"baton/node/listener"
-	"baton/store/bytesize"
+	"baton/node/pkg/bytesize"
 )
 
 func (s *nodeSettings) addFlags(c *cobra.Command) {

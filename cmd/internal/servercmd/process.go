@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"baton/node"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
 	"baton/zkclient/resolver"
 )

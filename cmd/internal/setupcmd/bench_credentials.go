@@ -9,7 +9,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/load"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth/certs"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/cmd/internal/xmlimport"
-	"baton/node/escape"
-	"baton/store/durable"
+	"baton/node/pkg/atomicfile"
+	"baton/node/pkg/escape"
 )
 
 // configImport holds the flags of baton config import.
@@ -146,7 +146,7 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 	out := filepath.Clean(p.out)
 	dir := out
 	if _, err := os.Stat(out); errors.Is(err, os.ErrNotExist) {
-		if err = durable.MkdirAll(filepath.Dir(out)); err == nil {
+		if err = atomicfile.MkdirAll(filepath.Dir(out)); err == nil {
 			dir, err = os.MkdirTemp(filepath.Dir(out), ".import-")
 		}
 		if err != nil {
@@ -160,7 +160,7 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 		}
 	}
 	if dir != out {
-		if err := durable.Rename(dir, out); err != nil {
+		if err := atomicfile.Rename(dir, out); err != nil {
 			return nil, fmt.Errorf("cannot create %s: %w", p.out, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 const contextHelp = `A context holds the addresses and credentials of one cluster. baton cluster init

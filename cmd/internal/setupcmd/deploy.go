@@ -18,10 +18,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
+	"baton/node/pkg/strictyaml"
 	"baton/node/znode"
-	"baton/store/strictyaml"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"

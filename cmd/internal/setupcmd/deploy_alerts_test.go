@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 )
 
 // alertOf names the alert for a problem that the leader reports. Add each new kind here. If no node can

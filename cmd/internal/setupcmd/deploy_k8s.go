@@ -17,7 +17,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/node/auth/certs"
 	"baton/node/listener"
-	"baton/store/bytesize"
+	"baton/node/pkg/bytesize"
 )
 
 const kubernetesLong = `Print Kubernetes manifests for the cluster directory that baton cluster init

@@ -22,8 +22,8 @@ import (
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/listener"
+	"baton/node/pkg/atomicfile"
 	"baton/node/znode"
-	"baton/store/durable"
 	"baton/zkclient"
 )
 
@@ -207,7 +207,7 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	if err := durable.Rename(staging, p.name); err != nil {
+	if err := atomicfile.Rename(staging, p.name); err != nil {
 		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
 	fmt.Fprint(cmd.ErrOrStderr(), missingRootNote(a, p.name))
@@ -498,7 +498,7 @@ func signKeyPair(
 
 // writePrivateFile atomically writes a file that only its owner can read.
 func writePrivateFile(dir, name string, text []byte) error {
-	if err := durable.WriteFile(filepath.Join(dir, name), text); err != nil {
+	if err := atomicfile.WriteFile(filepath.Join(dir, name), text); err != nil {
 		return fmt.Errorf("cannot write %s: %w", name, err)
 	}
 	return nil

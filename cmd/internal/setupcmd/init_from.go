@@ -18,9 +18,9 @@ import (
 	"baton/cmd/internal/servercmd"
 	"baton/node"
 	"baton/node/auth"
-	"baton/node/escape"
 	"baton/node/listener"
-	"baton/node/textfmt"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 )
 
 // secretFiles maps each key that names a secret to the name of that file in a node's directory.

@@ -15,7 +15,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/listener"
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 // nodeFile edits the top-level keys of a node's configuration file. It keeps the other keys and

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/auth/certs"
-	"baton/store/durable"
+	"baton/node/pkg/atomicfile"
 )
 
 // updateUsersFile applies a change to a users file and to the nodes' copies, creating the file if
@@ -107,7 +107,7 @@ func checkUsersFile(path string) error {
 // writeUsers replaces a users file atomically, so that a node never reads a partial file.
 func writeUsers(path string, text []byte) error {
 	path = resolveSymlinks(path)
-	err := durable.Write(path, func(next *os.File) error {
+	err := atomicfile.Write(path, func(next *os.File) error {
 		_, err := next.Write(text)
 		return errors.Join(err, copyPermissions(next, path))
 	})

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"baton/node/broker"
-	"baton/store/bytesize"
+	"baton/node/pkg/bytesize"
 )
 
 // unlimitedConnections is the share of max-connections for a connector that has no limit. It is

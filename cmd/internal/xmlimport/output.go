@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"baton/node/broker/route"
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 // Names of the output files.

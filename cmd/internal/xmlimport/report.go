@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 // Status is the outcome of importing one setting.

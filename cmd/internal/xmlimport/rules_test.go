@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 )
@@ -83,7 +83,7 @@ func TestRulesMatchRecordedChoices(t *testing.T) {
 // TestRulesSelectActiveMQsEntries checks that the first matching rule combines the policy entry and
 // the redelivery policy that ActiveMQ looks up independently.
 func TestRulesSelectActiveMQsEntries(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	r, names, checked := rand.New(rand.NewPCG(seed, 0)), allNames(), 0
 	base, err := policy.Like("activemq")
 	require.NoError(t, err)

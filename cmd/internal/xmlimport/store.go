@@ -10,9 +10,9 @@ import (
 	"time"
 	"unicode"
 
+	"baton/node/pkg/bytesize"
 	"baton/repl/election"
 	"baton/repl/quorum"
-	"baton/store/bytesize"
 	"baton/zkclient"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // fillWindow is the number of unconfirmed sends allowed while a queue is filled.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 )
 
 // Report holds the results of a benchmark run.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 
 	"github.com/prometheus/procfs"
 )

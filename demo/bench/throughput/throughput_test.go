@@ -10,10 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/demo/bench/throughput"
 	"baton/node/client/clienttest"
-	"baton/zkclient/porttest"
 )
 
 // startBroker starts a fake STOMP broker and returns its URI.
@@ -41,7 +40,7 @@ func TestRunAcceptsProcessIDs(t *testing.T) {
 }
 
 func TestRunMeasuresWorkloads(t *testing.T) {
-	longtest.Skip(t, "runs every workload")
+	batontest.Long(t, "runs every workload")
 	uri := startBroker(t)
 	cfg := throughput.Config{
 		Targets: []throughput.Target{{Name: "a", URI: uri, PIDs: []int{os.Getpid()}}, {Name: "b", URI: uri}},
@@ -78,7 +77,7 @@ func TestRunMeasuresWorkloads(t *testing.T) {
 }
 
 func TestRunFailsOnUnreachableBroker(t *testing.T) {
-	addr := porttest.Address(t)
+	addr := batontest.ReserveAddress(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	_, err := throughput.Run(ctx, throughput.Config{

@@ -28,13 +28,13 @@ import (
 	"testing"
 	"time"
 
+	"baton/cmd/batontest"
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/client/clienttest"
 	"baton/node/listener"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/repl/quorum"
-	"baton/zkclient/porttest"
 )
 
 // Env names the environment variable that makes a test binary act as the fake. TestMain must call
@@ -419,5 +419,5 @@ func (n *node) streamEvents(ctx context.Context, w http.ResponseWriter, after ui
 // nodes and six ZooKeeper servers.
 func FreeBase(t testing.TB) int {
 	t.Helper()
-	return porttest.Base(t, 60)
+	return batontest.ReservePorts(t, 60)
 }

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"baton/cmd/batontest"
 	"baton/demo/ensemble"
-	"baton/node/sleep"
-	"baton/zkclient/porttest"
+	"baton/node/pkg/sleep"
 )
 
 // RequireEnv is the environment variable that controls tests when ZooKeeper is not installed. If it
@@ -98,5 +98,5 @@ func AwaitLeader(t testing.TB, e *ensemble.Ensemble) *ensemble.Server {
 // FreeBase reserves the ports for an ensemble and returns the base port. See [ensemble.PortsAt].
 func FreeBase(t testing.TB, servers int) int {
 	t.Helper()
-	return porttest.Base(t, 10*servers)
+	return batontest.ReservePorts(t, 10*servers)
 }

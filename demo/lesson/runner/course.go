@@ -11,7 +11,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/load"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 )
 
 // CourseConfig configures a [Course]. The Running field is the cluster, and the Cluster field must

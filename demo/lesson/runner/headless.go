@@ -10,7 +10,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/load"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // Config configures [Play].

@@ -14,9 +14,9 @@ import (
 	"baton/demo/lesson"
 	"baton/demo/load"
 	"baton/demo/supervisor"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/sleep"
 )
 
 // liveCluster implements [lesson.Environment] for a launched cluster and its load.

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin/activemq"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 var queues = []adminapi.Queue{

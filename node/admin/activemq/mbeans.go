@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
 )
 

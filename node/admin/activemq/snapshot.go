@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin/activemq"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 const brokerMBean = "org.apache.activemq:type=Broker,brokerName=amq"

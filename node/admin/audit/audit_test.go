@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/audit"
+	"baton/node/adminapi"
 )
 
 func TestAuditLogSurvivesRestart(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 const (

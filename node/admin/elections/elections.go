@@ -17,7 +17,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/znode"
 	"baton/repl/election"
 	"baton/store"

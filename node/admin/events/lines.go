@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"sync"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 const (

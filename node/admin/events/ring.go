@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // ErrMissed means that events were overwritten before the reader fetched them.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 )
 
 func TestAfterReturnsLaterEvents(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/zkclient/group"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/metrics"
+	"baton/node/adminapi"
 )
 
 type source struct{}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // QueuesMax is the maximum number of queues that have their own time series. It bounds the

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/metrics"
+	"baton/node/adminapi"
 )
 
 // queues is a source whose queues change.

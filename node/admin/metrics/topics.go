@@ -1,6 +1,6 @@
 package metrics
 
-import "baton/node/admin/adminapi"
+import "baton/node/adminapi"
 
 // TopicsMax is the maximum number of topics that have their own time series.
 const TopicsMax = 200

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/znode"
 	"baton/store/record"
 )

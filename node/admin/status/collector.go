@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/internal/applier"
 	"baton/node/internal/rates"

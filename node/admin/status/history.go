@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 	"baton/node/broker"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store/record"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 func TestIdentifyClientsUsesConnectionIDUnlessNameIsUnique(t *testing.T) {

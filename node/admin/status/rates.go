@@ -6,7 +6,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/internal/rates"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store/index"
 )
 

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/internal/readiness"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 )
 
 // readinessInterval is the time between two samples of the replication progress.

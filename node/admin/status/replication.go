@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker"
+	"baton/node/pkg/textfmt"
 	"baton/node/protocol/connector"
-	"baton/node/textfmt"
 	"baton/repl"
 	"baton/zkclient/group"
 )

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
 	"baton/zkclient/resolver"

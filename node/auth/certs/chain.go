@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 // maxChainLength bounds the search for a certification path.

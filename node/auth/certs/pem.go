@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 const (

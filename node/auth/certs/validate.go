@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/escape"
+	"baton/node/pkg/escape"
 )
 
 // Files holds the paths of a certificate, its private key and the CA certificate.

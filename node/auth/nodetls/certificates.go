@@ -17,8 +17,8 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 	"baton/node/auth/certs"
 	"baton/node/auth/revocation"
 	"baton/node/listener"

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 )
 
 var t0 = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
@@ -43,7 +43,7 @@ func TestParseSerial(t *testing.T) {
 
 // Nodes merge their lists in any order, and must reach the same digest without restoring access.
 func TestMergeConverges(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	random := func() (l List) {
 		for range r.IntN(6) {

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth/revocation"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/node/znode"
 	"baton/zkclient/group"
 )

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/auth"
 	"baton/node/auth/revocation"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/node/znode"
 	"baton/repl/quorum"
 	"baton/zkclient/group"

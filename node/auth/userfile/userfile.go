@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"log/slog"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 	"baton/node/auth"
 )
 

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/zkclient"
 )
 

@@ -15,10 +15,10 @@ import (
 
 	"baton/node/broker"
 	"baton/node/broker/destination"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/storage"
+	"baton/node/broker/internal/term"
 	"baton/node/broker/policy"
-	"baton/node/broker/proposal"
-	"baton/node/broker/storage"
-	"baton/node/broker/term"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/vfs/vfstest"

@@ -9,13 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker/destination"
 )
 
 // A tree of names and a tree of patterns agree with Matches while values are added and removed.
 func TestTreesAgreeWithMatches(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	path := func(last string, levels ...string) string {
 		var p []string

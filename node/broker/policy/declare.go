@@ -6,7 +6,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"baton/node/broker/destination"
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 // ParseDeclared returns the distinct queues and topics under the "declare" key of a node

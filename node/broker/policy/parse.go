@@ -12,8 +12,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"baton/node/broker/destination"
-	"baton/store/bytesize"
-	"baton/store/strictyaml"
+	"baton/node/pkg/bytesize"
+	"baton/node/pkg/strictyaml"
 )
 
 // ruleYAML is one item of the "destinations" list. The package comment describes its keys.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"baton/node/broker/destination"
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 // Limits on the search for cycles.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker/destination"
 	"baton/node/broker/route"
 )
@@ -62,7 +62,7 @@ func findLoop(routes []modelRoute, path ...destination.Destination) []destinatio
 }
 
 func TestAcceptedRandomRoutesTerminate(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	r, names := rand.New(rand.NewPCG(seed, 0)), []string{"a", "b", "ab"}
 	for i := 0; strings.Count(names[i], ".") < 3; i++ {
 		names = append(names, names[i]+".a", names[i]+".b", names[i]+".ab")

@@ -11,7 +11,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
-	"baton/store/strictyaml"
+	"baton/node/pkg/strictyaml"
 )
 
 // ruleYAML is one item of the "routes" list. The package comment describes its keys.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"baton/node/broker/jms/primitive"
+	"baton/node/pkg/sleep"
 	"baton/node/protocol/openwire"
-	"baton/node/sleep"
 	"baton/zkclient/resolver"
 )
 

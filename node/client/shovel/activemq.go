@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms/primitive"
 	"baton/node/broker/route"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"baton/node/client/openwireclient"
+	"baton/node/pkg/sleep"
 	"baton/node/protocol/openwire"
-	"baton/node/sleep"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/protocol/openwire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 const (

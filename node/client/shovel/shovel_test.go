@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
-	"baton/node/admin/adminapi"
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
 )
 
 // modelCopy is a stored copy. Only serial tells apart the copies of one message.
@@ -138,7 +138,7 @@ func (m *model) runProcess(opts Options) (result Result, err error) {
 
 // For each random scenario, the shovel crashes at each step in turn and is restarted until it succeeds.
 func TestCrashAtEachStepLosesNoCopy(t *testing.T) {
-	first := seedtest.Seed(t)
+	first := batontest.Seed(t)
 	for seed := first; seed != first+100; seed++ {
 		for crashAt, crashed := 1, true; crashed; crashAt++ {
 			m := newModel(t, seed)
@@ -174,7 +174,7 @@ func TestCrashAtEachStepLosesNoCopy(t *testing.T) {
 }
 
 func TestCountLimitsTransferredMessages(t *testing.T) {
-	first := seedtest.Seed(t)
+	first := batontest.Seed(t)
 	for seed := first; seed != first+1000; seed++ {
 		m := newModel(t, seed)
 		m.identifies, m.targetFails = true, false

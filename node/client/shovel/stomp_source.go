@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/protocol/stomp"

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store/record"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/store"
 	"baton/store/record"
 )
@@ -57,7 +57,7 @@ func (l *slowLeader) propose(n int, work record.Work) {
 func (l *slowLeader) apply(to record.Position) {
 	l.store.grow(to)
 	l.applier.Commit(to)
-	clocktest.Advance(2 * followerDelay)
+	batontest.AdvanceClock(2 * followerDelay)
 	synctest.Wait()
 }
 
@@ -111,12 +111,12 @@ func TestAdmissionFailsOnlyIfBacklogCannotShrink(t *testing.T) {
 		l := newSlowLeader(t)
 		l.propose(4, laneWork)
 		l.applier.Commit(1) // the store is slow
-		clocktest.Advance(3 * testTimeout)
+		batontest.AdvanceClock(3 * testTimeout)
 		synctest.Wait()
 		require.Empty(t, l.errs)
 
 		l.apply(1) // the second batch is never committed
-		clocktest.Advance(testTimeout)
+		batontest.AdvanceClock(testTimeout)
 		synctest.Wait()
 		require.Len(t, l.admitted, 2)
 		require.Equal(t, []error{ErrStalled, ErrStalled}, l.errs)

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -137,7 +137,7 @@ func TestApplierAppliesAReplacedLog(t *testing.T) {
 			return nil
 		}))
 		a.Commit(100) // the leader repeats the commit position
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		applied, _ := m.Applied()
 		require.EqualValues(t, 100, applied)
 		cancel()

@@ -1,7 +1,7 @@
 package applier
 
 import (
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store/record"
 )
 

@@ -9,7 +9,7 @@ import (
 	"log/slog"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store"
 	"baton/store/record"
 )

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/repl"
 	"baton/store/index"
 	"baton/store/record"

@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 	"baton/store/vfs"
 )
 

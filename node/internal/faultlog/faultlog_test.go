@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/node/admin/problem"
+	"baton/cmd/batontest"
+	"baton/node/adminapi/problem"
 	"baton/node/internal/faultlog"
 	"baton/store/vfs"
 )
@@ -23,7 +23,7 @@ func TestCrashesSurviveARestart(t *testing.T) {
 		dir := t.TempDir()
 		restart := func(want int) *faultlog.Log {
 			t.Helper()
-			clocktest.Advance(time.Second)
+			batontest.AdvanceClock(time.Second)
 			l := open(dir)
 			crashes, _ := l.Recent()
 			require.Len(t, crashes, want)
@@ -34,7 +34,7 @@ func TestCrashesSurviveARestart(t *testing.T) {
 		restart(1)
 		restart(2).Forget(time.Now().Add(-time.Second))
 		restart(2)
-		clocktest.Advance(problem.FaultWindow)
+		batontest.AdvanceClock(problem.FaultWindow)
 		restart(1)
 	})
 }

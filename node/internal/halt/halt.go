@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/store"
 	"baton/store/inspect"

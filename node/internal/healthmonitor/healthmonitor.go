@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/internal/fdlimit"
 	"baton/node/internal/health"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/repl"
 	"baton/repl/quorum"
 	"baton/store"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"baton/node/internal/host"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/zkclient/group"
 	"baton/zkclient/resolver"
 )

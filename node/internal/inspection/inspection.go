@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
 	"baton/store"
 	"baton/store/record"
 )

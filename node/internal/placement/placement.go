@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"baton/node/internal/host"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
 )

@@ -14,10 +14,10 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/internal/readiness"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 	"baton/repl"
 	"baton/repl/tick"
 	"baton/zkclient/group"

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"baton/node/admin/events"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/node/znode"
 	"baton/repl/election"
 	"baton/store/vfs"

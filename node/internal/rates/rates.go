@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 const (

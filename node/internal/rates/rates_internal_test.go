@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 var start = time.Unix(1700000000, 0)

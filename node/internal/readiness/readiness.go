@@ -7,7 +7,7 @@ package readiness
 import (
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/store/record"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"baton/node/internal/snapshots"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store"
 	"baton/store/record"
 )

@@ -10,7 +10,7 @@ import (
 	"log/slog"
 	"time"
 
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"

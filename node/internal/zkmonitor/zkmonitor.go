@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/sleep"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/sleep"
+	"baton/node/pkg/textfmt"
 	"baton/zkclient"
 	"baton/zkclient/resolver"
 )

@@ -13,9 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/internal/zkmonitor"
-	"baton/node/sleep"
+	"baton/node/pkg/sleep"
 	"baton/zkclient"
 	"baton/zkclient/resolver"
 )
@@ -79,7 +79,7 @@ func (e *ensemble) run(seconds time.Duration, down ...string) string {
 	e.mu.Lock()
 	e.down = down
 	e.mu.Unlock()
-	clocktest.Advance(seconds * time.Second)
+	batontest.AdvanceClock(seconds * time.Second)
 	var missing []string
 	for _, s := range e.Servers() {
 		if s.Missing {

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/broker"

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"baton/node/broker"
+	"baton/node/pkg/sleep"
 	"baton/node/protocol/stompws"
-	"baton/node/sleep"
 	"baton/store/record/reuse"
 )
 

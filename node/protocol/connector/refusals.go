@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/broker"

@@ -16,11 +16,11 @@ import (
 	"syscall"
 	"time"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/node/auth"
 	"baton/node/broker/limit"
+	"baton/node/pkg/sleep"
 	"baton/node/protocol/stompws"
-	"baton/node/sleep"
 )
 
 // Server serves clients on its listeners during one leadership term.

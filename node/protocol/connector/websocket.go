@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/node/protocol/stompws"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"

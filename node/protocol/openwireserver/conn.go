@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/internal/boundedset"

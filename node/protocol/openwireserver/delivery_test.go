@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/jms/primitive"
@@ -83,7 +83,7 @@ func TestRefusedSendsAreRecorded(t *testing.T) {
 		s, c := serveInBubble(t)
 		for range 6 {
 			c.wantException("InvalidDestinationException", c.message(queue("a.*"), "x"))
-			clocktest.Advance(2 * time.Second)
+			batontest.AdvanceClock(2 * time.Second)
 		}
 		x := s.Symptoms()[0]
 		require.Equal(t, []string{"sends", "cannot use the destination"}, []string{x.Operation, x.Detail})

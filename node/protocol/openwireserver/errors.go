@@ -3,7 +3,7 @@ package openwireserver
 import (
 	"errors"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/node/auth"
 	"baton/node/broker"
 	"baton/node/broker/destination"

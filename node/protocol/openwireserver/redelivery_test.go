@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -89,7 +89,7 @@ func (f *failoverClient) receive(co *consumer, texts ...string) (all []*openwire
 }
 
 // advanceClock moves the fake clock of a synctest bubble. It takes no real time.
-func advanceClock(d time.Duration) { clocktest.Advance(d) }
+func advanceClock(d time.Duration) { batontest.AdvanceClock(d) }
 
 func numbers(n int) (texts []string) {
 	for i := range n {

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"

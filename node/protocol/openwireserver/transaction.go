@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/node/broker/limit"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"

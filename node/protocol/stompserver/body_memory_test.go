@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
 )
@@ -51,7 +51,7 @@ func (c *client) sendSlowly(every time.Duration, bytes int) {
 		if _, err := c.Socket.Write(make([]byte, bytes)); err != nil {
 			return
 		}
-		clocktest.Advance(every)
+		batontest.AdvanceClock(every)
 	}
 }
 
@@ -72,7 +72,7 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 							io.WriteString(c.Socket, largeHead("r", sized))
 							for at := 0; at < len(body); at += 16 << 10 {
 								c.Socket.Write(body[at : at+16<<10])
-								clocktest.Advance(time.Millisecond)
+								batontest.AdvanceClock(time.Millisecond)
 							}
 							io.WriteString(c.Socket, "\x00")
 							c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
@@ -121,7 +121,7 @@ func TestSlowUploadIsEvictedUnderMemoryPressure(t *testing.T) {
 			go c.sendSlowly(500*time.Millisecond, 1)
 			slow = append(slow, c)
 		}
-		clocktest.Advance(5 * time.Minute)
+		batontest.AdvanceClock(5 * time.Minute)
 		require.EqualValues(t, 4*largeBody, s.Stats().BodyBytes)
 		c := l.dial(t)
 		c.connect("1.2")
@@ -152,7 +152,7 @@ func TestSlowUploadIsEvictedUnderMemoryPressure(t *testing.T) {
 		for _, c := range slow {
 			c.Socket.Close()
 		}
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		require.Zero(t, s.Stats().BodyBytes)
 	})
 }
@@ -190,7 +190,7 @@ func TestBodyMemoryWaitTimesOut(t *testing.T) {
 		require.Equal(t, 1, s.Stats().BodyWaiting)
 		s.Abort("end of test")
 		synctest.Wait()
-		clocktest.Advance(time.Second) // let the slow senders notice the closed sockets
+		batontest.AdvanceClock(time.Second) // let the slow senders notice the closed sockets
 		require.Equal(t, connector.Stats{}, connector.Stats{BodyBytes: s.Stats().BodyBytes, BodyWaiting: s.Stats().BodyWaiting})
 	})
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/connector"
 )
@@ -64,7 +64,7 @@ func TestBusyConsumerStaysConnected(t *testing.T) {
 		c := connect()
 		body := c.publishLarge("q", 3)
 		c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "ack:auto")
-		clocktest.Advance(time.Hour)
+		batontest.AdvanceClock(time.Hour)
 		c.wantBodies(body, body, body)
 	})
 }
@@ -100,11 +100,11 @@ func TestHeartbeatsAreCheckedWhileOutputIsBlocked(t *testing.T) {
 		body := other.publishLarge("q", 1)
 		c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "ack:client")
 		for range 100 {
-			clocktest.Advance(time.Second)
+			batontest.AdvanceClock(time.Second)
 			c.raw("\n")
 		}
 		require.Equal(t, 2, s.Stats().Connections)
-		clocktest.Advance(2 * time.Second)
+		batontest.AdvanceClock(2 * time.Second)
 		synctest.Wait()
 		require.Equal(t, 1, s.Stats().Connections)
 		other.subscribe("q", "client")
@@ -120,7 +120,7 @@ func TestDisconnectWaitsForBusyConsumer(t *testing.T) {
 		c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "ack:auto")
 		synctest.Wait()
 		c.frame("DISCONNECT", "receipt:bye")
-		clocktest.Advance(time.Hour)
+		batontest.AdvanceClock(time.Hour)
 		c.raw("\n")
 		c.wantBodies(body)
 		c.wantReceipt("bye")
@@ -149,11 +149,11 @@ func TestCloseWaitsForOutputInKernel(t *testing.T) {
 		c.connect("1.2")
 		state.Store(&connector.TCPState{Pending: true})
 		c.frame("DISCONNECT")
-		clocktest.Advance(10 * time.Minute)
+		batontest.AdvanceClock(10 * time.Minute)
 		synctest.Wait()
 		require.Equal(t, 1, s.Stats().Connections)
 		state.Store(&connector.TCPState{})
-		clocktest.Advance(time.Second)
+		batontest.AdvanceClock(time.Second)
 		synctest.Wait()
 		require.Zero(t, s.Stats().Connections)
 	})
@@ -184,10 +184,10 @@ func TestUnreachableHostIsDisconnected(t *testing.T) {
 				if !x.state.Pending {
 					c.wantBodies("1")
 				}
-				clocktest.Advance(10 * time.Minute)
+				batontest.AdvanceClock(10 * time.Minute)
 				require.Equal(t, 1, s.Stats().Connections)
 				state.Store(&x.state)
-				clocktest.Advance(time.Minute)
+				batontest.AdvanceClock(time.Minute)
 				synctest.Wait()
 				require.Equal(t, x.connected, s.Stats().Connections == 1)
 				if !x.connected {
@@ -225,7 +225,7 @@ type pausedConn struct {
 
 func (c pausedConn) Read(p []byte) (int, error) {
 	if c.pause.Swap(false) {
-		clocktest.Advance(5 * time.Second)
+		batontest.AdvanceClock(5 * time.Second)
 		return 0, os.ErrDeadlineExceeded
 	}
 	return c.Conn.Read(p)
@@ -249,7 +249,7 @@ func TestClientMustReadBeforeLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveOnPipes(t)
 		l.dial(t).frame("NONSENSE")
-		clocktest.Advance(31 * time.Second)
+		batontest.AdvanceClock(31 * time.Second)
 		require.Zero(t, s.Stats().Connections)
 	})
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -14,7 +14,7 @@ import (
 
 // The default configuration has the behaviour that ActiveMQ clients rely on.
 func TestActiveMQConformance(t *testing.T) {
-	longtest.Skip(t, "waits for frames that must not arrive")
+	batontest.Long(t, "waits for frames that must not arrive")
 	t.Parallel()
 	_, address := startServer(t, brokertest.NewLog())
 	stomptest.Run(t, stomptest.Baton, address, stomptest.Plain)
@@ -23,7 +23,7 @@ func TestActiveMQConformance(t *testing.T) {
 
 // The compatibility setting reproduces further ActiveMQ behaviour.
 func TestActiveMQCompatibilityMode(t *testing.T) {
-	longtest.Skip(t, "waits for frames that must not arrive")
+	batontest.Long(t, "waits for frames that must not arrive")
 	t.Parallel()
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/node/broker/destination"
 	"baton/node/broker/limit"
 	"baton/node/broker/schedule"

@@ -17,8 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -95,7 +94,7 @@ func TestHeartBeats(t *testing.T) {
 			c := servePipes(t).dial(t)
 			require.Equal(t, "0,1000", c.connect("1.2", "heart-beat:1000,0").Get("heart-beat"))
 			for range 10 { // each heartbeat is late, but within the grace period
-				clocktest.Advance(1900 * time.Millisecond)
+				batontest.AdvanceClock(1900 * time.Millisecond)
 				c.raw("\n")
 			}
 			begin := time.Now()
@@ -116,7 +115,7 @@ func TestHeartBeats(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := servePipes(t).dial(t)
 			c.connect("1.2")
-			clocktest.Advance(24 * time.Hour)
+			batontest.AdvanceClock(24 * time.Hour)
 			c.publish("q", "1")
 		})
 	})
@@ -133,7 +132,7 @@ func TestConnectTimeout(t *testing.T) {
 				go func() {
 					defer close(dripped)
 					for _, b := range []byte(drip) {
-						clocktest.Advance(time.Second)
+						batontest.AdvanceClock(time.Second)
 						if _, err := c.Socket.Write([]byte{b}); err != nil {
 							return
 						}
@@ -164,7 +163,7 @@ func TestWriteTimeoutDisconnectsSlowReader(t *testing.T) {
 		p.publish("r", "2")
 		other.wantBodies("2")
 		require.Less(t, time.Since(begin), time.Second)
-		clocktest.Advance(31 * time.Second)
+		batontest.AdvanceClock(31 * time.Second)
 		slow.wantClosed()
 		other.subscribe("q", "client")
 		require.Equal(t, "true", other.wantBodies("1")[0].Get("redelivered"))
@@ -285,7 +284,7 @@ func goroutines() (list []string) {
 }
 
 func TestFailedConnectionsLeakNothing(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	log := brokertest.NewLog()
 	s, address := startServer(t, log, func(c *config) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 )
@@ -108,7 +108,7 @@ func TestMessageGroups(t *testing.T) {
 // Message groups keep their order and their consumer if the queue exceeds its memory window, and on
 // a new leader.
 func TestMessageGroupsInLongQueue(t *testing.T) {
-	longtest.Skip(t, "waits for frames that must not arrive")
+	batontest.Long(t, "waits for frames that must not arrive")
 	t.Parallel()
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)

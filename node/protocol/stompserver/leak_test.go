@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -18,7 +18,7 @@ import (
 
 // A closed connection retains no memory, whatever its client did.
 func TestClosedConnectionsRetainNoMemory(t *testing.T) {
-	longtest.Skip(t, "opens 9,000 connections")
+	batontest.Long(t, "opens 9,000 connections")
 	const times, most = 150, 4 << 10 // a leaked connection takes at least 20 KiB
 	for name, frames := range map[string][]string{
 		"refused by a full queue":       {"SEND destination:/queue/full receipt:end"},

@@ -17,9 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
-	"baton/cmd/longtest"
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -39,7 +37,7 @@ import (
 // node then applies the log and must reach the same index, also after a restart.
 func TestRandomFramesKeepReplicasConsistent(t *testing.T) {
 	t.Parallel()
-	seed, runs := seedtest.Seed(t), 5/longtest.Stride(5)
+	seed, runs := batontest.Seed(t), 5/batontest.Stride(5)
 	frames, records := 0, 0
 	for i := range runs {
 		seed := seed + uint64(i)
@@ -76,7 +74,7 @@ func FuzzFrames(f *testing.F) {
 			_, l, end := x.serve(t)
 			c := x.connect(t, l)
 			c.write(string(frames))
-			clocktest.Advance(3 * time.Second) // let scheduled messages become due
+			batontest.AdvanceClock(3 * time.Second) // let scheduled messages become due
 			c.nc.Close()
 			end()
 			x.end(t)
@@ -101,7 +99,7 @@ func (x *randomRun) run(t *testing.T) {
 		x.log = brokertest.NewLog()
 		for range 4 {
 			x.lead(t)
-			clocktest.Advance(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour)) // synctest's clock ends in the year 2262
+			batontest.AdvanceClock(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour)) // synctest's clock ends in the year 2262
 		}
 		x.end(t)
 	})
@@ -128,7 +126,7 @@ func (x *randomRun) lead(t *testing.T) {
 		case x.rng.IntN(60) == 0:
 			c.nc.Close()
 		case x.rng.IntN(20) == 0:
-			clocktest.Advance(time.Duration(x.rng.IntN(3000)) * time.Millisecond)
+			batontest.AdvanceClock(time.Duration(x.rng.IntN(3000)) * time.Millisecond)
 		case x.rng.IntN(10) == 0:
 			x.operate(b)
 		case !c.write(x.frame(c)):

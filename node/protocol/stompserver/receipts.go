@@ -1,7 +1,7 @@
 package stompserver
 
 import (
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/node/broker"
 	"baton/node/protocol/connector"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/auth"
 	"baton/node/protocol/stompws"
 )
@@ -69,7 +69,7 @@ func TestRefusalsAreRecorded(t *testing.T) {
 					c := l.dial(t)
 					test.attempt(c)
 					c.Close()
-					clocktest.Advance(3 * time.Second)
+					batontest.AdvanceClock(3 * time.Second)
 				}
 				got := ""
 				for _, x := range s.Symptoms() {
@@ -99,7 +99,7 @@ func TestChurnIsRecorded(t *testing.T) {
 			c := l.dial(t)
 			c.connect("1.2", "client-id:shop")
 			c.Close()
-			clocktest.Advance(250 * time.Millisecond)
+			batontest.AdvanceClock(250 * time.Millisecond)
 			require.Less(t, s.Accepted(), uint64(140))
 		}
 		require.Equal(t, "shop at pipe", s.Symptoms()[0].Client)

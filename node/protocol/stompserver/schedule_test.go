@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/stomp"
 )
@@ -30,7 +30,7 @@ func TestExpiryHeader(t *testing.T) {
 		c.subscribe("q", "client-individual", "activemq.prefetchSize:1")
 		f := c.wantBodies("true")[0]
 		require.Equal(t, expires, f.Get("expires"))
-		clocktest.Advance(time.Minute + time.Second)
+		batontest.AdvanceClock(time.Minute + time.Second)
 		c.ack(f)
 		f = c.wantBodies("for ever")[0]
 		require.Equal(t, "0", f.Get("expires"))
@@ -130,7 +130,7 @@ func TestSchedulerManagement(t *testing.T) {
 			manage(x[0], x[2:]...)
 			c.wantError(x[1])
 		}
-		clocktest.Advance(48 * time.Hour)
+		batontest.AdvanceClock(48 * time.Hour)
 		require.Zero(t, log.Depth("q"))
 	})
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
@@ -159,7 +159,7 @@ func TestStalledTLSClient(t *testing.T) {
 			}
 			before := writes.Load()
 			c.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
-			clocktest.Advance(20 * time.Second)
+			batontest.AdvanceClock(20 * time.Second)
 			require.Less(t, writes.Load()-before, int64(30))
 			if reads {
 				for range 5 {
@@ -167,7 +167,7 @@ func TestStalledTLSClient(t *testing.T) {
 				}
 				return
 			}
-			clocktest.Advance(11 * time.Second)
+			batontest.AdvanceClock(11 * time.Second)
 			require.Zero(t, s.Stats().Connections)
 		})
 	}

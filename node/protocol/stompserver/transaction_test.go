@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/protocol/stomp"
@@ -300,7 +300,7 @@ func TestTransactionTimeout(t *testing.T) {
 		c.frame("BEGIN", "transaction:t")
 		c.ack(f, "transaction:t", "receipt:a")
 		c.wantReceipt("a")
-		clocktest.Advance(10*time.Minute + time.Second)
+		batontest.AdvanceClock(10*time.Minute + time.Second)
 		c.wantBodies("1")
 		c.frame("COMMIT", "transaction:t")
 		c.wantError("timed out after 10m")
@@ -355,7 +355,7 @@ func TestRetryAfterTimeoutDoesNotCoverPrefetchedMessages(t *testing.T) {
 		c.frame("BEGIN", "transaction:t")
 		ack(got[0], "transaction:t", "receipt:a")
 		c.wantReceipt("a")
-		clocktest.Advance(10*time.Minute + time.Second)
+		batontest.AdvanceClock(10*time.Minute + time.Second)
 		c.wantBodies("1")
 		c.frame("COMMIT", "transaction:t")
 		c.wantError("timed out")

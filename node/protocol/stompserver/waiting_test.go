@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
@@ -83,7 +83,7 @@ func TestWaitingSendsOutliveTheirConnection(t *testing.T) {
 				p := l.dial(t)
 				p.connect("1.2", "heart-beat:1000,1000")
 				p.writeInBackground(numberedSends(10, 1)+c.last, func() { p.Socket.Close() })
-				clocktest.Advance(10 * time.Minute)
+				batontest.AdvanceClock(10 * time.Minute)
 				wantNumbered(t, l, 10)
 			})
 		})
@@ -116,7 +116,7 @@ func TestBrokenWaitingConnectionReturnsItsMessages(t *testing.T) {
 		p.want("MESSAGE")
 		synctest.Wait()
 		p.Socket.Close()
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		wantNumbered(t, l, 4)
 	})
 }
@@ -128,7 +128,7 @@ func TestWaitingConnectionLeavesBodyMemoryToOthers(t *testing.T) {
 		p := l.dial(t)
 		p.connect("1.2")
 		p.writeInBackground(numberedSends(8, largeBody), func() {})
-		clocktest.Advance(time.Minute)
+		batontest.AdvanceClock(time.Minute)
 		require.Zero(t, s.Stats().BodyBytes)
 		wantNumbered(t, l, 8)
 	})
@@ -145,7 +145,7 @@ func TestLargeBodiesWaitBehindWaitingSends(t *testing.T) {
 		synctest.Wait()
 		other := strings.Replace(largeHead("r", true), "/queue/q", "/queue/other", 1)
 		second.writeInBackground(other+strings.Repeat("x", largeBody)+"\x00", func() {})
-		clocktest.Advance(10 * time.Minute)
+		batontest.AdvanceClock(10 * time.Minute)
 		require.Equal(t, 1, s.Stats().BodyWaiting)
 		wantNumbered(t, l, 2)
 		second.wantReceipt("r")
@@ -163,7 +163,7 @@ func TestUnsizedBodyWaitsForMoreMemory(t *testing.T) {
 		synctest.Wait()
 		other := strings.Replace(largeHead("r", false), "/queue/q", "/queue/other", 1)
 		second.writeInBackground(other+strings.Repeat("x", largeBody/2)+"\x00", func() {})
-		clocktest.Advance(10 * time.Minute)
+		batontest.AdvanceClock(10 * time.Minute)
 		wantNumbered(t, l, 2)
 		second.wantReceipt("r")
 	})

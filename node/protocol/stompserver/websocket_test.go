@@ -12,7 +12,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/node/auth"
 	"baton/node/auth/certs"
 	"baton/node/auth/certs/certstest"
@@ -219,10 +219,10 @@ func TestWebSocketConnectTimeout(t *testing.T) {
 			c := l.dial(t)
 			c.raw(x.first)
 			for range 5 {
-				clocktest.Advance(time.Second)
+				batontest.AdvanceClock(time.Second)
 				c.raw(x.repeated)
 			}
-			clocktest.Advance(time.Second)
+			batontest.AdvanceClock(time.Second)
 			require.Zero(t, s.Stats().Connections, name)
 		})
 	}
@@ -247,7 +247,7 @@ func TestWebSocketHeartbeats(t *testing.T) {
 			require.Equal(t, "\n", c.wantMessage(websocket.MessageText))
 			c.raw("\n")
 		}
-		clocktest.Advance(3 * time.Second)
+		batontest.AdvanceClock(3 * time.Second)
 		require.Zero(t, s.Stats().Connections)
 	})
 }
@@ -261,7 +261,7 @@ func TestWebSocketSlowLargeMessage(t *testing.T) {
 		c.connect("1.2")
 		half := strings.Repeat("x", 100<<10)
 		c.raw(fmt.Sprintf("SEND\ndestination:/queue/q\nreceipt:r\ncontent-length:%d\n\n%s", 2*len(half), half))
-		clocktest.Advance(10 * time.Second)
+		batontest.AdvanceClock(10 * time.Second)
 		require.Positive(t, s.Stats().BodyBytes)
 		c.raw(half + "\x00")
 		c.wantReceipt("r")
@@ -290,7 +290,7 @@ func TestWebSocketMinimumUploadRate(t *testing.T) {
 			synctest.Wait()
 			for i := 0; i < 20 && s.Stats().BodyWaiting > 0; i++ {
 				_ = socket.WriteRaw(strings.Repeat(x.repeated, 600)) // 75 KiB; fails after the eviction
-				clocktest.Advance(time.Second)
+				batontest.AdvanceClock(time.Second)
 			}
 			require.Equal(t, x.evicted, s.Stats().BodyWaiting == 0, name)
 		})
@@ -320,9 +320,9 @@ func TestWebSocketSlowReader(t *testing.T) {
 		c.connect("1.2")
 		c.publish("q", "unread")
 		c.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
-		clocktest.Advance(29 * time.Second)
+		batontest.AdvanceClock(29 * time.Second)
 		require.Equal(t, 1, s.Stats().Connections)
-		clocktest.Advance(3 * time.Second)
+		batontest.AdvanceClock(3 * time.Second)
 		require.Zero(t, s.Stats().Connections)
 
 		next := upgrade(l.dial(t))

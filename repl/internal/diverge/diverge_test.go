@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/repl/internal/diverge"
 	"baton/store/record"
 )
@@ -88,7 +88,7 @@ func boundaries(log []entry) diverge.Log {
 // TestDecideOnRandomHistories generates logs by random elections, and checks that Decide returns
 // exactly their common prefix.
 func TestDecideOnRandomHistories(t *testing.T) {
-	seed := seedtest.Seed(t)
+	seed := batontest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 20_000 {
 		logs := make([][]entry, 3)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/clocktest"
+	"baton/cmd/batontest"
 	"baton/repl/internal/transport"
 	"baton/repl/suspicion"
 	"baton/repl/wire"
@@ -365,7 +365,7 @@ func TestIdleTimeoutAfterHandshake(t *testing.T) {
 		frame := wire.AppendFrame(nil, 1, wire.Append{Batches: make([]byte, 20)})
 		go func() {
 			for _, c := range frame {
-				clocktest.Advance(10 * time.Millisecond)
+				batontest.AdvanceClock(10 * time.Millisecond)
 				client.Write([]byte{c})
 			}
 		}()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/repl/repltest/explore"
 )
 
@@ -17,7 +17,7 @@ import (
 // epochs,records,crashes,wipes,rollbacks,states. A state limit of 0 means no limit.
 func TestExplore(t *testing.T) {
 	bounds := []string{"2,3,2,1,0,0", "2,2,1,0,1,0"}
-	if !longtest.Wanted() {
+	if !batontest.LongEnabled() {
 		bounds = []string{"2,1,1,1,0,0", "2,1,0,0,1,0"}
 	}
 	if v := os.Getenv("BATON_EXPLORE"); v != "" {
@@ -41,7 +41,7 @@ func TestExplore(t *testing.T) {
 // single rule rejects all stale frames.
 func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
 	cfg := explore.Config{Epochs: 2, Records: 2, Crashes: 2, Wipes: 1, Bug: explore.BugNoSeal}
-	if !longtest.Wanted() {
+	if !batontest.LongEnabled() {
 		cfg.Records, cfg.Crashes = 1, 1
 	}
 	r, err := explore.Run(cfg)
@@ -52,7 +52,7 @@ func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
 
 // TestInjectedBugsAreDetected checks that the exploration detects each disabled rule.
 func TestInjectedBugsAreDetected(t *testing.T) {
-	longtest.Skip(t, "takes long under the race detector, and has one thread")
+	batontest.Long(t, "takes long under the race detector, and has one thread")
 	for name, c := range map[string]explore.Config{
 		"elections ignore the log epoch":                    {Epochs: 3, Records: 1, Crashes: 1, Bug: explore.BugNoEpoch},
 		"a wiped disk votes":                                {Epochs: 3, Records: 1, Crashes: 2, Wipes: 1, Bug: explore.BugWipedVotes},

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/repl/repltest/explore"
 )
 
@@ -16,7 +16,7 @@ import (
 // members. BATON_EXPLORE_CHANGES sets other bounds as changes,epochs,records,crashes,rollbacks.
 func TestMembershipChanges(t *testing.T) {
 	bounds := []string{"1,2,0,1,0"}
-	if longtest.Wanted() {
+	if batontest.LongEnabled() {
 		bounds = append(bounds, "1,2,0,0,1", "2,2,0,0,0")
 	}
 	if v := os.Getenv("BATON_EXPLORE_CHANGES"); v != "" {

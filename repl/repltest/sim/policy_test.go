@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/longtest"
+	"baton/cmd/batontest"
 	"baton/repl/quorum"
 	"baton/repl/repltest/sim"
 )
@@ -17,7 +17,7 @@ var policies = []string{"local_mem", "local_disk", "remote_mem", "remote_disk", 
 // may look like corruption, but the cluster must recover under every policy.
 func TestTotalPowerLossRecoversAutomatically(t *testing.T) {
 	var sum total
-	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n += uint64(longtest.Stride(100)) {
+	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n += uint64(batontest.Stride(100)) {
 		for _, name := range policies {
 			policy, err := quorum.Parse(name)
 			require.NoError(t, err)

@@ -14,8 +14,8 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/demo/load"
-	"baton/node/admin/adminapi"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"

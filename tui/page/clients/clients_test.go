@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
 )

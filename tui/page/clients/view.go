@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/tui/component"
 	"baton/tui/page"
 	"baton/tui/style"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	rules "baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"

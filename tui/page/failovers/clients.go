@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/tui/component"
 	"baton/tui/style"
 )

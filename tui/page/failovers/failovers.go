@@ -10,7 +10,7 @@ import (
 	"github.com/charmbracelet/bubbles/viewport"
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/failover"
+	"baton/node/adminapi/failover"
 	"baton/tui/data"
 	"baton/tui/dialog"
 	"baton/tui/keymap"

@@ -10,8 +10,8 @@ import (
 	"github.com/charmbracelet/bubbles/viewport"
 
 	"baton/demo/runreport"
-	"baton/node/admin/failover"
-	"baton/node/textfmt"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

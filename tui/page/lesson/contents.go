@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"baton/demo/lesson"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

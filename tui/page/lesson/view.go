@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"baton/node/admin/failover"
+	"baton/node/adminapi/failover"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/diagram"

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/listener"
-	"baton/node/textfmt"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

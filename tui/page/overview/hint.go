@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

@@ -7,7 +7,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/tui/data"
 	"baton/tui/diagram"
 	"baton/tui/dialog"

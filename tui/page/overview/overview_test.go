@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"baton/demo/lesson"
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"

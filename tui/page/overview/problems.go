@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/tui/component"
 	"baton/tui/page"
 	"baton/tui/style"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/admin/failover"
-	"baton/node/textfmt"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/diagram"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"baton/demo/trace"
-	"baton/node/admin/adminapi"
-	"baton/node/admin/deadletter"
+	"baton/node/adminapi"
+	"baton/node/adminapi/deadletter"
 )
 
 // Queues is a fake [page.Queues] that returns fixed data, including text with escape sequences.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 )
 
 // Transactions implements [page.Queues].

@@ -9,11 +9,11 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/deadletter"
-	"baton/node/admin/problem"
-	"baton/node/escape"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/adminapi/deadletter"
+	"baton/node/adminapi/problem"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"

@@ -12,9 +12,9 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/deadletter"
-	"baton/node/admin/problem"
+	"baton/node/adminapi"
+	"baton/node/adminapi/deadletter"
+	"baton/node/adminapi/problem"
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"

@@ -16,9 +16,9 @@ import (
 	"github.com/charmbracelet/bubbles/viewport"
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/adminapi"
-	"baton/node/admin/deadletter"
-	"baton/node/escape"
+	"baton/node/adminapi"
+	"baton/node/adminapi/deadletter"
+	"baton/node/pkg/escape"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"

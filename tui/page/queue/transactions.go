@@ -8,8 +8,8 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/adminapi"
-	"baton/node/textfmt"
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/dialog"
 	"baton/tui/page"

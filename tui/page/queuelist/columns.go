@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

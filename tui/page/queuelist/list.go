@@ -9,7 +9,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/problem"
+	"baton/node/adminapi/problem"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"

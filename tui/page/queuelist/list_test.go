@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

@@ -11,8 +11,8 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/admin/adminapi"
-	"baton/node/escape"
+	"baton/node/adminapi"
+	"baton/node/pkg/escape"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"

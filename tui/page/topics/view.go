@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"baton/node/admin/adminapi"
+	"baton/node/adminapi"
 	"baton/node/broker/destination"
-	"baton/node/escape"
-	"baton/node/textfmt"
+	"baton/node/pkg/escape"
+	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/page"
 	"baton/tui/style"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/cmd/seedtest"
+	"baton/cmd/batontest"
 	"baton/zkclient/devserver/tree"
 	"baton/zkclient/devserver/wire"
 )
@@ -32,7 +32,7 @@ func walk(t *tree.Tree, path string, see func(string, *tree.Node)) {
 }
 
 func seed(t *testing.T) *rand.Rand {
-	n := seedtest.Seed(t)
+	n := batontest.Seed(t)
 	return rand.New(rand.NewPCG(n, 0))
 }
 

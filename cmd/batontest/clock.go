@@ -1,0 +1,19 @@
+package batontest
+
+import (
+	"bytes"
+	"runtime"
+	"time"
+)
+
+// AdvanceClock blocks until the fake clock of a [testing/synctest] bubble has advanced by d. It panics
+// outside a bubble, where it would sleep in real time. Tests use it instead of time.Sleep.
+func AdvanceClock(d time.Duration) {
+	// The first line of a stack trace names the goroutine's bubble.
+	var buf [128]byte
+	header, _, _ := bytes.Cut(buf[:runtime.Stack(buf[:], false)], []byte("\n"))
+	if !bytes.Contains(header, []byte("synctest bubble")) {
+		panic("batontest.AdvanceClock outside a synctest bubble: wait on a condition instead")
+	}
+	time.Sleep(d)
+}

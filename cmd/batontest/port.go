@@ -1,0 +1,115 @@
+package batontest
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+)
+
+// The reserved ports are below the kernel's ephemeral port range.
+const (
+	firstPort  = 12000
+	blockSize  = 10 // ports per block
+	portBlocks = 2000
+)
+
+// ReservePorts reserves n consecutive free ports until the test ends, and returns the first one.
+// A reserved port is not used by another test, by another test binary, or as an ephemeral port. A test can
+// therefore stop a server and start it again at the same address.
+//
+// Ports are reserved in blocks, with one file lock per block. The kernel releases the locks when the
+// process exits.
+func ReservePorts(t testing.TB, n int) int {
+	t.Helper()
+	want := (n + blockSize - 1) / blockSize
+	begin := rand.IntN(portBlocks)
+	for i := range portBlocks {
+		b := (begin + i) % portBlocks
+		if b+want > portBlocks {
+			continue
+		}
+		release, err := lockBlocks(b, want)
+		if err != nil {
+			t.Fatalf("reserve ports: %v", err)
+		}
+		if release != nil {
+			t.Cleanup(release)
+			return firstPort + blockSize*b
+		}
+	}
+	t.Fatalf("found no %d free ports from %d to %d", n, firstPort, firstPort+blockSize*portBlocks)
+	return 0
+}
+
+// ReserveAddress reserves a free port until the test ends, and returns its loopback address.
+func ReserveAddress(t testing.TB) string {
+	t.Helper()
+	return Loopback(ReservePorts(t, 1))
+}
+
+// Loopback returns the address 127.0.0.1:port.
+func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+
+// lockBlocks locks n consecutive blocks. It returns a nil function if any of them is in use.
+func lockBlocks(from, n int) (release func(), err error) {
+	var locks []*os.File
+	release = func() {
+		for _, f := range locks {
+			f.Close()
+		}
+	}
+	for b := from; b < from+n; b++ {
+		f, err := lockBlock(b)
+		if err != nil {
+			release()
+			return nil, err
+		}
+		if f != nil {
+			locks = append(locks, f)
+		}
+		if f == nil || !isBlockFree(b) {
+			release()
+			return nil, nil
+		}
+	}
+	return release, nil
+}
+
+// lockBlock locks one block. It returns a nil file if another test holds the lock.
+func lockBlock(block int) (*os.File, error) {
+	dir := filepath.Join(os.TempDir(), fmt.Sprintf("baton-test-ports-%d", os.Getuid()))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(filepath.Join(dir, strconv.Itoa(firstPort+blockSize*block)), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		f.Close()
+		if errors.Is(err, syscall.EWOULDBLOCK) {
+			return nil, nil
+		}
+		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
+	}
+	return f, nil
+}
+
+// isBlockFree reports whether every port of a block accepts a listener. Programs other than tests
+// do not take the locks.
+func isBlockFree(block int) bool {
+	for p := firstPort + blockSize*block; p < firstPort+blockSize*(block+1); p++ {
+		ln, err := net.Listen("tcp", Loopback(p))
+		if err != nil {
+			return false
+		}
+		ln.Close()
+	}
+	return true
+}

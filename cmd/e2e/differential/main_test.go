@@ -1,0 +1,10 @@
+package differential
+
+import (
+	"os"
+	"testing"
+
+	"baton/cmd/batontest"
+)
+
+func TestMain(m *testing.M) { os.Exit(batontest.RunInTempHome(m)) }

@@ -1,0 +1,310 @@
+package e2e
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/charmbracelet/x/ansi"
+	"github.com/creack/pty"
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
+	"baton/demo/cluster/clustertest"
+)
+
+// lessons returns the names of all lessons.
+func lessons(t *testing.T) []string {
+	o := baton(t, "", "lesson", "list")
+	require.Zero(t, o.code)
+	var out []string
+	for line := range strings.SplitSeq(strings.TrimSpace(o.stdout), "\n") {
+		out = append(out, strings.Fields(line)[0])
+	}
+	require.GreaterOrEqual(t, len(out), 18)
+	return out
+}
+
+// startLessonArgs returns the arguments that start a lesson on unused ports. Only the lessons that wait
+// for the election timeout use its default value.
+func startLessonArgs(t *testing.T, name string) []string {
+	args := []string{"lesson", "start", name, "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t)}
+	if !slices.Contains([]string{"fencing", "divergent", "sync-local", "sync-quorum"}, name) {
+		args = append(args, "--election-timeout", silence.String())
+	}
+	return args
+}
+
+// console is a baton process on a pseudo-terminal.
+type console struct {
+	t    *testing.T
+	cmd  *exec.Cmd
+	tty  *os.File
+	done chan struct{}
+
+	mu  sync.Mutex
+	out bytes.Buffer
+}
+
+func openConsole(t *testing.T, args ...string) *console {
+	t.Helper()
+	return openConsoleIn(t, t.TempDir(), args...)
+}
+
+// openConsoleIn opens a console with the given state directory.
+func openConsoleIn(t *testing.T, state string, args ...string) *console {
+	t.Helper()
+	return onTerminal(t, state, command(args...))
+}
+
+// onTerminal starts a program on a new pseudo-terminal.
+func onTerminal(t *testing.T, state string, cmd *exec.Cmd) *console {
+	t.Helper()
+	c := &console{t: t, cmd: cmd, done: make(chan struct{})}
+	c.cmd.Env = append(cleanEnv(), "TERM=tmux-256color", "XDG_STATE_HOME="+state)
+	tty, err := pty.StartWithSize(c.cmd, &pty.Winsize{Rows: 40, Cols: 140})
+	require.NoError(t, err)
+	c.tty = tty
+	go func() { // exits when the program exits
+		defer close(c.done)
+		buf := make([]byte, 32<<10)
+		for {
+			n, err := tty.Read(buf)
+			c.mu.Lock()
+			c.out.Write(buf[:n])
+			c.mu.Unlock()
+			if err != nil {
+				return
+			}
+		}
+	}()
+	t.Cleanup(func() {
+		_ = c.cmd.Process.Kill()
+		<-c.done
+		tty.Close()
+	})
+	return c
+}
+
+// text returns all output so far, without escape sequences.
+func (c *console) text() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return ansi.Strip(c.out.String())
+}
+
+func (c *console) typed(keys string) {
+	_, err := io.WriteString(c.tty, keys)
+	require.NoError(c.t, err)
+}
+
+// until repeats the keys until text appears.
+func (c *console) until(text string, keys ...string) {
+	c.t.Helper()
+	tick := time.NewTicker(150 * time.Millisecond)
+	defer tick.Stop()
+	deadline := time.After(3 * patience)
+	for i := 0; !strings.Contains(c.text(), text); i++ {
+		select {
+		case <-tick.C:
+		case <-c.done:
+			c.t.Fatalf("the console left before it drew %q; last:\n%s", text, tail(c.text()))
+		case <-deadline:
+			c.t.Fatalf("never drawn: %q; last:\n%s", text, tail(c.text()))
+		}
+		if len(keys) > 0 {
+			c.typed(keys[i%len(keys)])
+		}
+	}
+}
+
+func tail(s string) string { return s[max(0, len(s)-6000):] }
+
+// waitExit waits for the program to exit and returns its exit code.
+func (c *console) waitExit() int {
+	<-c.done
+	_ = c.cmd.Wait() // the exit code reports any failure
+	return c.cmd.ProcessState.ExitCode()
+}
+
+// TestLessonsInConsole completes every lesson in the console with only the keys that a learner uses.
+func TestLessonsInConsole(t *testing.T) {
+	batontest.Long(t, "launches a cluster per lesson")
+	for _, name := range lessons(t) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			args := startLessonArgs(t, name)
+			if name == "on-call" {
+				args = append(args, "--seed", "5") // one follower loses ZooKeeper
+			}
+			c := openConsole(t, args...)
+			if name == "on-call" {
+				c.until("Every wrong action", "\r", "")
+				c.typed(":normal-load\r")
+				c.until("normal-load did not repair the fault")
+				c.until("The cluster has recovered", ":heal n1\r", ":heal n2\r", ":heal n3\r")
+			}
+			c.until("Lesson complete", "b", "\r", "")
+			if _, reason, failed := strings.Cut(c.text(), "The lesson failed"); failed {
+				t.Fatalf("the lesson failed%.1000s", reason)
+			}
+			c.typed("qy")
+			require.Zero(t, c.waitExit(), tail(c.text()))
+			require.Equal(t, name != "on-call", strings.Contains(c.text(), "All checks passed"))
+		})
+	}
+}
+
+// TestLessonsHeadless runs the lessons without a terminal and checks their JSON results.
+func TestLessonsHeadless(t *testing.T) {
+	batontest.Long(t, "launches a cluster per lesson")
+	for _, name := range lessons(t) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			args := append(startLessonArgs(t, name), "--headless", "-o", "json")
+			if name == "on-call" {
+				args = append(args, "--seed", strconv.FormatUint(batontest.Seed(t), 10))
+			}
+			o := batonWithin(t, 3*patience, nil, "", args...)
+			require.Zero(t, o.code, "%s\n%s", o.stdout, o.stderr)
+			var got struct {
+				Held  bool
+				Steps []struct{ Checks []struct{ Held bool } }
+			}
+			require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
+			require.True(t, got.Held)
+			for _, s := range got.Steps {
+				for _, ch := range s.Checks {
+					require.True(t, ch.Held)
+				}
+			}
+		})
+	}
+	t.Run("invalid usage", func(t *testing.T) {
+		baton(t, "", "lesson", "start", "nonsense", "--headless").refused(t, exitUsage, "nonsense", "failover")
+		baton(t, "", "lesson", "start", "failover", "--headless", "--fault", "kill-leader@1s").refused(t, exitUsage, "unknown flag: --fault")
+		baton(t, "", "lesson", "start", "failover", "--headless", "--seed", "1").refused(t, exitUsage, "omit --seed")
+	})
+}
+
+// The first lesson shows the longest log win, although its winner would lose a tie.
+func TestLongestLogWinsInFirstLesson(t *testing.T) {
+	batontest.Long(t, "launches two clusters")
+	for _, nodes := range []string{"3", "5"} {
+		t.Run(nodes+" nodes", func(t *testing.T) {
+			c := openConsole(t, "demo", "--nodes", nodes, "--election-timeout", silence.String(),
+				"--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t))
+			c.until("HEALTHY")
+			c.until("step 1 of", "7", "\r", "", "", "")
+			c.until("won the election because", "b", "\r", "", "")
+			ahead := regexp.MustCompile(`(n\d) now receives each write before`).FindStringSubmatch(c.text())
+			require.NotNil(t, ahead, tail(c.text()))
+			c.until(ahead[1] + " won the election because it has the longest log")
+		})
+	}
+}
+
+// Producers block on a full disk and continue afterwards. No message is lost.
+func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
+	batontest.Long(t, "launches a cluster")
+	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "6s", "--election-timeout", silence.String(), "--fault", "slow-disk:n2@500ms,heal:n2@1500ms,fill-disk:n1@2s,fill-disk:n2@2s,fill-disk:n3@2s,heal@4s",
+		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	require.Zero(t, o.code, o.stderr)
+	var got struct {
+		Lost       uint64  `json:"lost"`
+		LongestGap float64 `json:"longest_gap_ms"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
+	require.Zero(t, got.Lost)
+	require.Greater(t, got.LongestGap, 1000.0, "no send was confirmed while all disks were full")
+}
+
+// With quorum_disk, confirmed messages survive a power loss of one node or of all nodes.
+func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
+	batontest.Long(t, "launches two clusters")
+	for name, faults := range map[string]string{"one node loses power": "power-loss:n2@1s,start:n2@4s", "all nodes lose power": "blackout@1s,restart@4s"} {
+		t.Run(name, func(t *testing.T) {
+			o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "5s", "--election-timeout", silence.String(), "--fault", faults,
+				"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+			require.Zero(t, o.code, o.stderr)
+			var got struct {
+				Lost       uint64 `json:"lost"`
+				Duplicates uint64 `json:"duplicates"`
+				Receipted  uint64 `json:"receipted"`
+			}
+			require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
+			require.Zero(t, got.Lost+got.Duplicates)
+			require.NotZero(t, got.Receipted)
+		})
+	}
+}
+
+// The recording of a headless run can be reported and replayed.
+func TestDemoRecordingReportAndReplay(t *testing.T) {
+	batontest.Long(t, "launches a cluster")
+	file := filepath.Join(t.TempDir(), "run.recording")
+	o := baton(t, "", "demo", "--headless", "--for", "4s", "--election-timeout", silence.String(), "--fault", "kill-leader@1s,restart@2s", "--record", file,
+		"-o", "json", "--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	require.Zero(t, o.code, o.stderr)
+	require.Contains(t, o.stderr, "baton recording report "+file)
+	var live, recorded map[string]any
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &live))
+
+	o = baton(t, "", "recording", "report", file, "-o", "json")
+	require.Zero(t, o.code, o.stderr)
+	var got struct {
+		Health    string
+		Failovers []struct {
+			Cause, Rule string
+			Phases      []struct {
+				Why  string
+				AtMS *float64 `json:"at_ms"`
+			}
+			Candidates []any
+		}
+		Actions []struct{ Text, CLI, Fault string }
+	}
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &recorded))
+	for key := range recorded {
+		require.Contains(t, live, key, "the demo and its recording have one report format")
+	}
+	require.Contains(t, []string{"healthy", "degraded"}, got.Health, "the node that was killed may still be catching up")
+	require.Len(t, got.Failovers, 1)
+	f := got.Failovers[0]
+	require.True(t, strings.HasPrefix(f.Cause, "kill n"), f.Cause)
+	require.NotEmpty(t, f.Rule)
+	require.GreaterOrEqual(t, len(f.Candidates), 2)
+	require.Len(t, f.Phases, 5)
+	for _, p := range f.Phases {
+		require.NotNil(t, p.AtMS)
+		require.NotEmpty(t, p.Why)
+	}
+	require.NotEmpty(t, got.Actions)
+	require.Contains(t, got.Actions[0].CLI, "baton chaos kill n")
+	require.Contains(t, got.Actions[0].Fault, "--fault kill:n")
+	require.Contains(t, baton(t, "", "recording", "report", file, "--markdown").stdout, "| phase | duration ms |")
+	require.Contains(t, baton(t, "", "recording", "report", file).stdout, "Failover 1: kill n")
+
+	c := openConsole(t, "recording", "play", file)
+	c.until("[recording]")
+	c.until("why is n", "2") // the election screen
+	c.until("1 of 1", "5")   // the failover screen
+	c.typed("x")
+	c.until("this is a recording")
+	c.typed("q")
+	require.Zero(t, c.waitExit())
+
+	baton(t, "", "recording", "play", filepath.Join(t.TempDir(), "none")).refused(t, exitUsage, "no such file")
+	baton(t, "", "recording", "report", os.Getenv(builtAs)).refused(t, exitUsage, "not a valid Baton recording")
+}

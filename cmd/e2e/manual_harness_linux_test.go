@@ -1,0 +1,398 @@
+package e2e
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"baton/node/adminapi/problem"
+)
+
+// site is a workstation and five Debian hosts, 10.0.0.1 to 10.0.0.5, on which a test follows the manual.
+// Each host has its own network, processes and writable files, so several sites can share a machine.
+// testdata/host has the shims for ssh, scp, sudo, apt and systemctl. ZooKeeper starts from Debian's
+// init script, and a node starts from the unit that the manual installs.
+//
+// To test a procedure, add a function like this one to manual_linux_test.go:
+//
+//	func TestManualReplaceNode(t *testing.T) {
+//		s := newSite(t)
+//		s.install(tlsZooKeeper)
+//		load := s.startLoad()
+//		s.lose(3)
+//		s.follow(maintenancePage, "Replace a node")
+//		s.verify(load)
+//	}
+//
+// Run it as root:
+//
+//	eval "$(.ci/setup --env)"
+//	BATON_MANUAL=1 go test -v -timeout 30m -run TestManualReplaceNode ./cmd/e2e
+type site struct {
+	*hosts
+	zookeeperd string           // directory with the files of Debian's package
+	running    map[int]*process // the init process of each host that is on
+	power      map[int]io.Closer
+	shell      *process // the operator's shell on the workstation
+	keyboard   io.Writer
+	password   string // of the user "app"
+}
+
+const (
+	sitePath = "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+	// stepTimeout limits one step, which can restart all nodes and ZooKeeper servers.
+	stepTimeout = 5 * patience
+	// endOfScript is the line that the shell prints after a successful script.
+	endOfScript = "--- end of script ---"
+)
+
+// newSite starts the workstation and the hosts. Only the baton binary is installed on them.
+func newSite(t *testing.T) *site {
+	if os.Getenv("BATON_MANUAL") == "" {
+		t.Skip("follows the manual for several minutes: runs with BATON_MANUAL=1")
+	}
+	s := &site{
+		zookeeperd: os.Getenv("BATON_ZOOKEEPERD"),
+		running:    map[int]*process{},
+		power:      map[int]io.Closer{},
+	}
+	require.DirExists(t, s.zookeeperd, "run .ci/setup, and set the variables of .ci/setup --env")
+	out, err := exec.Command("unshare", "--net", "--mount", "--pid", "--fork", "true").CombinedOutput()
+	require.NoError(t, err, "the test must be allowed to create namespaces: %s", out)
+	s.hosts = newHosts(t)
+	t.Cleanup(s.printLogs)
+	s.provision(0)
+	require.NoError(t, os.Mkdir(s.file(0, "/run/hosts"), 0o700))
+	for host := 1; host <= serverHosts; host++ {
+		s.provision(host)
+		s.powerOn(host)
+	}
+	s.startShell()
+	return s
+}
+
+// hostHome is the home directory of root on a simulated host. The manual's commands run in it.
+const hostHome = "/root"
+
+// file returns the path by which the test reaches a host's file.
+func (s *site) file(host int, name string) string { return filepath.Join(s.machine(host), name) }
+
+func (s *site) provision(host int) {
+	s.run(exec.Command("testdata/host/provision", s.machine(host), os.Getenv(builtAs), s.zookeeperd))
+}
+
+// login returns a command that runs in /root on a host. It cannot write to the machine's root file system.
+func (s *site) login(host int, args ...string) *exec.Cmd {
+	const script = `mount --no-mtab -o remount,bind,ro /; cd /root; exec "$@"`
+	prefix := []string{"env", "-i", sitePath, "HOME=/root", "BATON_RECORD=off", "sh", "-ec", script, "login"}
+	return s.on(host, append(prefix, args...)...)
+}
+
+func (s *site) startShell() {
+	cmd := s.login(0, "bash", "-e")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	keyboard, err := cmd.StdinPipe()
+	require.NoError(s.t, err)
+	s.keyboard = keyboard
+	s.shell = s.startCommand("workstation", cmd)
+	s.t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+}
+
+// powerOn boots a host, and starts its enabled services.
+func (s *site) powerOn(host int) {
+	s.t.Helper()
+	s.run(s.in(switchHost, "ip", "link", "set", fmt.Sprint("p", host), "up"))
+	// When its input ends, the init process exits, and the kernel kills all processes of the host.
+	const init = "rm -rf /run/*; systemctl default; echo up; cat; exit"
+	cmd := s.login(host, "unshare", "--pid", "--kill-child", "--mount-proc", "bash", "-ec", init)
+	power, err := cmd.StdinPipe()
+	require.NoError(s.t, err)
+	s.power[host] = power
+	s.running[host] = s.startCommand(s.address(host), cmd)
+	s.t.Cleanup(func() { _ = power.Close() }) // fails if the host is off
+	require.Equal(s.t, "up", s.running[host].line(s.t))
+	pid := strconv.Itoa(cmd.Process.Pid)
+	require.NoError(s.t, os.WriteFile(s.file(0, "/run/hosts/"+s.address(host)), []byte(pid), 0o600))
+}
+
+// powerOff kills all processes of a host. The other hosts receive no more packets from it.
+func (s *site) powerOff(host int) {
+	s.t.Helper()
+	s.t.Logf("%s loses power", s.address(host))
+	s.run(s.in(switchHost, "ip", "link", "set", fmt.Sprint("p", host), "down"))
+	require.NoError(s.t, os.Remove(s.file(0, "/run/hosts/"+s.address(host))))
+	require.NoError(s.t, s.power[host].Close())
+	require.NoError(s.t, s.running[host].cmd.Wait())
+}
+
+// lose powers a host off and erases its disk. powerOn then boots a new host at the same address.
+func (s *site) lose(host int) {
+	s.t.Helper()
+	s.powerOff(host)
+	require.NoError(s.t, os.RemoveAll(s.machine(host)))
+	s.provision(host)
+}
+
+// printLogs prints the end of each node's log if the test has failed.
+func (s *site) printLogs() {
+	for host := 1; host <= serverHosts && s.t.Failed(); host++ {
+		log, err := os.ReadFile(s.file(host, "/var/log/baton.log"))
+		if err == nil {
+			s.t.Logf("node on %s:\n%s", s.address(host), log[max(0, len(log)-5000):])
+		}
+	}
+}
+
+// paste runs a script in the operator's shell, and returns its output. The shell keeps its variables and
+// its directory between scripts. The test fails at the first command that fails.
+func (s *site) paste(script string) string {
+	s.t.Helper()
+	s.t.Log("$", script)
+	require.NoError(s.t, os.WriteFile(s.file(0, "/run/script"), []byte(script+"\n"), 0o600))
+	_, err := fmt.Fprintf(s.keyboard, "source /run/script </dev/null 2>&1\nprintf '\\n%%s\\n' '%s'\n", endOfScript)
+	require.NoError(s.t, err)
+	var output string
+	timeout := time.After(stepTimeout)
+	for {
+		select {
+		case line, open := <-s.shell.lines:
+			require.True(s.t, open, "the script failed:\n%s\noutput:\n%s", script, output)
+			if line == endOfScript {
+				s.t.Log(strings.TrimSpace(output))
+				return output
+			}
+			output += line + "\n"
+		case <-timeout:
+			s.t.Fatalf("the script does not end:\n%s\noutput:\n%s", script, output)
+		}
+	}
+}
+
+// pasteOn is like paste, but uses a new shell on a host.
+func (s *site) pasteOn(host int, script string) string {
+	s.t.Helper()
+	quoted := "'" + strings.ReplaceAll(script, "'", `'\''`) + "'"
+	return s.paste(fmt.Sprintf("ssh root@%s 'set -e;' %s", s.address(host), quoted))
+}
+
+// procedure is a section of the manual. Tests can change the fields before they call run.
+type procedure struct {
+	site     *site
+	page     string
+	heading  string
+	steps    []string
+	eachHost []int             // the meaning of "On each host,"
+	replacer *strings.Replacer // adapts the example names and addresses
+}
+
+// procedure reads a section. The page is relative to the manual's directory. The optional pairs of old and
+// new strings adapt the examples, as for strings.NewReplacer.
+func (s *site) procedure(page, heading string, oldNew ...string) *procedure {
+	s.t.Helper()
+	return &procedure{
+		site:     s,
+		page:     page,
+		heading:  heading,
+		steps:    manualSteps(s.t, page, heading),
+		eachHost: []int{1, 2, 3},
+		replacer: strings.NewReplacer(oldNew...),
+	}
+}
+
+// follow runs all steps of a section, and returns their output.
+func (s *site) follow(page, heading string, oldNew ...string) string {
+	s.t.Helper()
+	p := s.procedure(page, heading, oldNew...)
+	return p.run(1, len(p.steps))
+}
+
+// run runs the steps from first to last, and returns their output. The first step has the number 1.
+func (p *procedure) run(first, last int) string {
+	p.site.t.Helper()
+	var output string
+	for number := first; number <= last; number++ {
+		p.site.t.Logf("=== %s, step %d", p.heading, number)
+		output += p.runStep(p.replacer.Replace(p.steps[number-1]))
+	}
+	return output
+}
+
+var (
+	onOneHost   = regexp.MustCompile(`^On 10\.0\.0\.(\d)\b`)
+	leadingLink = regexp.MustCompile(`^\[[^]]+\]\(([^#)]*)#([^)]+)\)`)
+	healthCheck = regexp.MustCompile("[Cc]heck that `baton status`[^.]* prints `healthy`")
+)
+
+// runStep runs the code blocks of a step on the workstation, unless the step starts with "On 10.0.0.N" or
+// "On each host". A step without a block must start with a link to another procedure, or check the status.
+func (p *procedure) runStep(step string) string {
+	s := p.site
+	s.t.Helper()
+	script := shellScript(step)
+	prose := strings.Join(strings.Fields(step), " ")
+	host := onOneHost.FindStringSubmatch(prose)
+	link := leadingLink.FindStringSubmatch(prose)
+	var output string
+	switch {
+	case script != "" && host != nil:
+		output = s.pasteOn(int(host[1][0]-'0'), script)
+	case script != "" && strings.HasPrefix(prose, "On each host"):
+		for _, host := range p.eachHost {
+			output += s.pasteOn(host, script)
+		}
+	case script != "":
+		output = s.paste(script)
+	case link != nil:
+		linked := *p
+		linked.page = path.Join(path.Dir(p.page), cmp.Or(link[1], path.Base(p.page)))
+		linked.heading = link[2]
+		linked.steps = manualSteps(s.t, linked.page, linked.heading)
+		output = linked.run(1, len(linked.steps))
+	case healthCheck.MatchString(prose):
+		s.awaitHealthy()
+	default:
+		s.t.Fatalf("%s, %q: this step has no command:\n%s", p.page, p.heading, step)
+	}
+	return output
+}
+
+const (
+	installPage     = "operations/install.md"
+	maintenancePage = "operations/maintenance.md"
+	securityPage    = "operations/security.md"
+)
+
+// Whether the nodes connect to ZooKeeper with TLS. All other connections always use TLS.
+const (
+	plainZooKeeper = false
+	tlsZooKeeper   = true
+)
+
+// install follows the installation guide, and starts the nodes with systemd.
+func (s *site) install(zooKeeperTLS bool) {
+	s.t.Helper()
+	guide := s.procedure(installPage, "Install on three hosts")
+	first := guide
+	if zooKeeperTLS {
+		first = s.procedure(securityPage, "TLS to ZooKeeper")
+	}
+	s.password = generatedPassword.FindString(first.run(1, 1))
+	require.NotEmpty(s.t, s.password)
+	guide.run(2, 5)
+	// The section on systemd replaces step 6. Its introduction says to run the steps on each host.
+	unitSteps := strings.Join(manualSteps(s.t, installPage, "systemd"), "")
+	for host := 1; host <= 3; host++ {
+		s.pasteOn(host, shellScript(unitSteps))
+	}
+	s.awaitHealthy()
+	guide.run(7, len(guide.steps))
+}
+
+// startLoad starts a client that sends messages to all five addresses, and trusts prod/ca.crt. It returns
+// after the first confirmations.
+func (s *site) startLoad() *producer {
+	s.t.Helper()
+	return s.startLoadTrusting(hostHome + "/prod/ca.crt")
+}
+
+// startLoadTrusting is like startLoad. The client reads the workstation's file caFile for each connection.
+func (s *site) startLoadTrusting(caFile string) *producer {
+	s.t.Helper()
+	var addresses []string
+	for host := 1; host <= serverHosts; host++ {
+		addresses = append(addresses, s.address(host)+":61613")
+	}
+	const rate = 50
+	load := s.produceAt(addresses, "app", s.password, s.file(0, caFile), rate)
+	load.outage(s.t, 0, func() {})
+	return load
+}
+
+// awaitHealthy waits until the status is healthy and has no problem, not even a warning, and until all
+// ZooKeeper servers serve. It accepts the listed kinds of problem, and queues without consumers, because the
+// load consumes only at its end. It returns the ID of the leader.
+func (s *site) awaitHealthy(accepted ...problem.Kind) (leader string) {
+	s.t.Helper()
+	accepted = append(accepted, problem.NoConsumers)
+	require.EventuallyWithT(s.t, func(t *assert.CollectT) {
+		out, err := s.login(0, "baton", "status", "-o", "json").Output()
+		var status struct {
+			Health    string
+			Leader    string
+			Problems  []problem.Problem
+			ZooKeeper problem.Ensemble
+		}
+		require.NoError(t, json.Unmarshal(out, &status), "baton status: %v", err)
+		want := "healthy"
+		for _, p := range status.Problems {
+			require.Contains(t, accepted, p.Kind, p.Cause)
+			if p.Degrades {
+				want = "degraded"
+			}
+		}
+		require.Equal(t, want, status.Health, "%s", out)
+		require.Empty(t, status.ZooKeeper.Down)
+		leader = status.Leader
+	}, patience, 500*time.Millisecond)
+	return leader
+}
+
+// members returns the host of each member, by node ID.
+func (s *site) members() map[string]int {
+	s.t.Helper()
+	var list []struct {
+		Node    string
+		Address string `json:"admin_address"`
+	}
+	out := s.run(s.login(0, "baton", "member", "list", "-o", "json"))
+	require.NoError(s.t, json.Unmarshal([]byte(out), &list))
+	require.NotEmpty(s.t, list)
+	hostOf := map[string]int{}
+	for _, member := range list {
+		var host int
+		_, err := fmt.Sscanf(member.Address, "10.0.0.%d:", &host)
+		require.NoError(s.t, err, "address of %s", member.Node)
+		hostOf[member.Node] = host
+	}
+	return hostOf
+}
+
+// makeLeader waits until the cluster is healthy, and transfers leadership to a node unless it is the leader.
+func (s *site) makeLeader(node string) {
+	s.t.Helper()
+	if s.awaitHealthy(problem.RepeatedElections) != node {
+		s.paste("baton cluster transfer-leader --to " + node)
+	}
+}
+
+// verify checks the result of a procedure, and ends the load. The status must have no problem. Then each
+// member in turn becomes the leader, and its host loses power; the other members must serve the load.
+// Finally, the client must receive each confirmed message exactly once.
+func (s *site) verify(load *producer) {
+	s.t.Helper()
+	s.awaitHealthy()
+	hostOf := s.members()
+	for _, node := range slices.Sorted(maps.Keys(hostOf)) {
+		s.makeLeader(node)
+		load.outage(s.t, 0, func() { s.powerOff(hostOf[node]) })
+		s.powerOn(hostOf[node])
+	}
+	s.awaitHealthy(problem.RepeatedElections)
+	load.end(s.t, 1)
+}

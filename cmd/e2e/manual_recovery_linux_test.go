@@ -1,0 +1,131 @@
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/adminapi/problem"
+)
+
+const recoveryPage = "operations/disaster-recovery.md"
+
+// The survivor is the leader, so it has every confirmed message.
+func TestManualTwoHostsAreLost(t *testing.T) {
+	s := newSite(t)
+	s.install(tlsZooKeeper)
+	load := s.startLoad()
+	s.makeLeader("n1")
+	s.lose(2)
+	s.lose(3)
+	load.outage(t, 0, func() { s.follow(recoveryPage, "Two hosts are lost") })
+	s.follow(recoveryPage, "Return to three hosts")
+	s.verify(load)
+}
+
+func TestManualRestore(t *testing.T) {
+	s := newSite(t)
+	s.install(plainZooKeeper)
+	load := s.startLoad()
+	confirmed := load.confirmed()
+	s.follow(recoveryPage, "Backup")
+	load.end(t, confirmed)
+
+	s.follow(recoveryPage, "Restore")
+	s.awaitHealthy(problem.RepeatedElections)
+	s.makeLeader("n1")
+	s.powerOff(1)
+	s.paste("until baton queue list; do sleep 1; done")
+	bodies := strings.Fields(s.paste(fmt.Sprintf("baton receive orders --count %d 2>/dev/null", confirmed)))
+	require.Len(t, bodies, confirmed)
+	for i, body := range bodies {
+		require.Equal(t, strconv.Itoa(i), body)
+	}
+}
+
+func TestManualResizeAndMove(t *testing.T) {
+	s := newSite(t)
+	s.install(tlsZooKeeper)
+	load := s.startLoad()
+	s.follow(maintenancePage, "Add nodes")
+	s.awaitHealthy(problem.RepeatedElections)
+	require.Len(t, s.members(), 5)
+	s.follow(maintenancePage, "Remove nodes")
+	s.awaitHealthy(problem.RepeatedElections)
+	require.Len(t, s.members(), 3)
+
+	move := s.procedure(maintenancePage, "Change the address of a node")
+	move.run(1, 3)
+	s.powerOff(3)
+	s.powerOff(4)
+	require.NoError(t, os.RemoveAll(s.machine(4)))
+	require.NoError(t, os.Rename(s.machine(3), s.machine(4)))
+	s.run(s.login(4, "systemctl", "disable", "baton")) // the node cannot listen on its old address
+	s.powerOn(4)
+	s.pasteOn(4, "systemctl enable baton")
+	move.run(4, len(move.steps))
+	s.verify(load)
+}
+
+func TestManualDataLoss(t *testing.T) {
+	s := newSite(t)
+	s.install(plainZooKeeper)
+	load := s.startLoad()
+
+	for host := 1; host <= 3; host++ {
+		s.pasteOn(host, "rm -r /var/lib/zookeeper")
+	}
+	s.follow(recoveryPage, "ZooKeeper data is lost")
+	s.awaitHealthy(problem.RepeatedElections)
+
+	s.makeLeader("n3")
+	s.corruptLog(2)
+	s.corruptLog(3)
+	for host := 2; host <= 3; host++ {
+		s.pasteOn(host, "until grep 'log corruption detected' /var/log/baton.log; do sleep 1; done")
+	}
+	s.follow(recoveryPage, "Corruption on a cluster member")
+	s.follow(recoveryPage, "Corruption on a cluster member", "10.0.0.3", "10.0.0.2")
+	s.awaitHealthy(problem.RepeatedElections)
+
+	const eraseDisk = "rm -rf /var/lib/baton/*"
+	oneDisk := s.procedure(recoveryPage, "Loss of one disk")
+	oneDisk.run(1, 1)
+	s.pasteOn(3, eraseDisk)
+	oneDisk.run(2, len(oneDisk.steps))
+	s.awaitHealthy(problem.RepeatedElections)
+
+	s.makeLeader("n1") // the survivor then has every confirmed message
+	for host := 2; host <= 3; host++ {
+		s.pasteOn(host, "systemctl stop baton; "+eraseDisk)
+	}
+	s.follow(recoveryPage, "Quorum loss (two disks lost)")
+	s.verify(load)
+}
+
+// corruptLog overwrites a part of the first log segment of a host's node.
+func (s *site) corruptLog(host int) {
+	s.t.Helper()
+	segments, err := filepath.Glob(s.file(host, "/var/lib/baton/log/*.log"))
+	require.NoError(s.t, err)
+	require.NotEmpty(s.t, segments)
+	segment, err := os.OpenFile(segments[0], os.O_WRONLY, 0)
+	require.NoError(s.t, err)
+	defer segment.Close()
+	const offset = 4096 // within the messages that startLoad has waited for
+	_, err = segment.WriteAt(bytes.Repeat([]byte{0xAA}, 64), offset)
+	require.NoError(s.t, err)
+}
+
+// confirmed returns the number of messages that have their receipts.
+func (c *producer) confirmed() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.sent
+}

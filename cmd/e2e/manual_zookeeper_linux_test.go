@@ -1,0 +1,59 @@
+package e2e
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestManualZooKeeperCertificates(t *testing.T) {
+	s := newSite(t)
+	s.install(tlsZooKeeper)
+	load := s.startLoad()
+	const expiryCheck = "(for host in 10.0.0.1 10.0.0.2 10.0.0.3; do\n  ssh root@$host 'for file"
+	require.Contains(t, s.paste(manualBlock(t, securityPage, expiryCheck)), "will not expire")
+
+	const readQuorumCertificate = "ssh root@10.0.0.3 openssl x509 -noout -serial -in /etc/zookeeper/tls/quorum.pem"
+	for _, heading := range []string{"Renew ZooKeeper's certificates", "Replace the quorum CA"} {
+		before := s.paste(readQuorumCertificate)
+		s.follow(securityPage, heading)
+		require.NotEqual(t, before, s.paste(readQuorumCertificate))
+		s.awaitHealthy()
+	}
+	load.end(t, 1)
+}
+
+// The site has only two spare hosts, so the second cluster has two nodes.
+func TestManualSplitWithZooKeeperTLS(t *testing.T) {
+	s := newSite(t)
+	s.install(tlsZooKeeper)
+	s.paste("baton send invoices --body first")
+	split := s.procedure("operations/sizing.md", "Splitting destinations over several clusters",
+		",n3=10.0.1.3", "",
+		",ssl://10.0.1.3:61616", "",
+		" 10.0.1.3", "",
+		"10.0.1.1", "10.0.0.4",
+		"10.0.1.2", "10.0.0.5")
+	initWithTLS := codeBlocks(split.steps[0])[1].text
+	s.paste(split.replacer.Replace(initWithTLS))
+	split.run(2, 3)
+	split.run(5, 7) // step 4 stops the applications
+	require.Contains(t, s.paste("baton receive invoices --count 1 --cluster billing"), "first")
+	s.paste("baton context use prod")
+	s.awaitHealthy()
+}
+
+func TestManualRotateCertificatesAndPassword(t *testing.T) {
+	s := newSite(t)
+	s.install(tlsZooKeeper)
+	load := s.startLoad()
+	s.follow(securityPage, "Certificate rotation")
+	for host := 1; host <= 3; host++ {
+		s.paste(fmt.Sprintf(`test "$(openssl x509 -noout -serial -in prod/n%d/tls.crt)" = \
+			"$(openssl s_client -connect %s:61611 2>/dev/null | openssl x509 -noout -serial)"`, host, s.address(host)))
+	}
+	require.Contains(t, s.follow(securityPage, "ZooKeeper password rotation"), "the rotation is complete")
+	s.awaitHealthy()
+	load.end(t, 1)
+}

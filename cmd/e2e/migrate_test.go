@@ -1,0 +1,172 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/jms/primitive"
+	"baton/node/client"
+	"baton/node/client/openwireclient"
+	"baton/node/protocol/openwire"
+)
+
+// openwireForTest starts an in-process OpenWire broker.
+func openwireForTest(t *testing.T) (*brokertest.Log, string) {
+	t.Helper()
+	b := startBroker(t)
+	return b.log, b.openwire
+}
+
+// testMessage returns the i-th test message. The messages cover each type and each field that a
+// migration must preserve.
+func testMessage(i int, id openwire.MessageID) *openwire.Message {
+	properties := primitive.Map{{Name: "int", Value: int32(i)}, {Name: "double", Value: 1.5}, {Name: "text", Value: "ä 😀"}, {Name: "yes", Value: true}}
+	text := fmt.Sprint(i)
+	return &openwire.Message{Kind: openwire.ActiveMQMessage + openwire.Type(i%6), Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: fmt.Sprintf("q.%d", i%2)},
+		MessageID: id, ProducerID: id.ProducerID, Persistent: true, Priority: 4, Timestamp: 1000 + int64(i), CorrelationID: &text, JmsType: &text, Properties: primitive.AppendMap(nil, properties, false),
+		ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "answers"}, Content: []byte{0, 0, 0, 1, byte(i)}}
+}
+
+// seen formats the application-visible fields of a message. It omits the redelivered flag, which
+// ActiveMQ sets on the messages that a killed migration had received.
+func seen(m *openwire.Message) string {
+	return fmt.Sprint(m.MessageID, m.Kind, m.Destination, m.Persistent, m.Priority, m.Timestamp, *m.CorrelationID, *m.JmsType, m.ReplyTo, m.Properties, m.Content)
+}
+
+// moveThereAndBack fills a broker, migrates the messages to Baton and back, and compares them with
+// the originals. It kills the first migration halfway.
+func moveThereAndBack(t *testing.T, there string) {
+	const messages = 4000
+	log, here := openwireForTest(t)
+	type arrival struct {
+		seen string
+		ack  *openwire.MessageAck
+	}
+	dispatched := make(chan arrival, messages+1)
+	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: there, Deliver: func(d *openwire.MessageDispatch) {
+		dispatched <- arrival{seen(d.Message), openwireclient.AckOf(d)}
+	}})
+	require.NoError(t, err)
+	defer c.Close()
+	require.NoError(t, c.Request(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(1)}))
+	want := map[string]int{}
+	for i := range messages {
+		m := testMessage(i, openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: int64(i + 1)})
+		want[seen(m)]++
+		require.NoError(t, c.SendAsync(m, nil))
+	}
+	require.NoError(t, c.Request(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(2)}), "all are sent")
+
+	killed := exec.Command(os.Getenv(builtAs), "queue", "migrate", "--from", "tcp://"+there, "--to", "tcp://"+here)
+	killed.Env = cleanEnv()
+	require.NoError(t, killed.Start())
+	stored := func() int { return log.Depth("q.0") + log.Depth("q.1") }
+	require.Eventually(t, func() bool { return stored() > 0 }, patience, time.Millisecond)
+	require.NoError(t, killed.Process.Kill())
+	_ = killed.Wait()
+
+	require.Equal(t, 0, baton(t, "", "queue", "migrate", "q.0", "q.1", "--from", "tcp://"+there, "--to", "tcp://"+here, "--idle", "1s").code)
+	require.Equal(t, messages, stored())
+	out := baton(t, "", "queue", "migrate", "q.>", "--from", "tcp://"+here, "--to", "tcp://"+there, "--idle", "1s")
+	require.Equal(t, fmt.Sprintf("q.0    %[1]d\nq.1    %[1]d\nmoved  %[2]d\n", messages/2, messages), out.stdout, out.stderr)
+	require.Zero(t, stored())
+
+	require.NoError(t, c.SendAsync(&openwire.ConsumerInfo{ConsumerID: c.ConsumerID(1), PrefetchSize: messages + 1, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: ">"}}, nil))
+	got := map[string]int{}
+	for range messages {
+		select {
+		case m := <-dispatched:
+			got[m.seen]++
+			require.NoError(t, c.SendAsync(m.ack, nil)) // without acknowledgements, ActiveMQ reads more messages only twice a minute
+		case <-within(t).Done():
+			require.Fail(t, "messages are missing", "%d of %d came", len(got), messages)
+		}
+	}
+	require.Equal(t, want, got)
+}
+
+func TestMigrate(t *testing.T) {
+	batontest.Long(t, "starts servers")
+	t.Parallel()
+	_, there := openwireForTest(t)
+	moveThereAndBack(t, there)
+}
+
+func TestMigrateActiveMQ(t *testing.T) {
+	batontest.Long(t, "starts ActiveMQ")
+	t.Parallel()
+	_, there := activeMQ(t)
+	moveThereAndBack(t, there)
+}
+
+func TestMigrateActiveMQEdgeCases(t *testing.T) {
+	batontest.Long(t, "starts ActiveMQ")
+	t.Parallel()
+	stomp, there := activeMQ(t)
+	here := startBroker(t)
+	migrate := func(from, to string, queues ...string) outcome {
+		return baton(t, "", append([]string{"queue", "migrate", "--from", from, "--to", to, "--idle", "1s"}, queues...)...)
+	}
+	here.fillWithTwins(t, "twins", 5)
+	want := here.contents(t, "twins")
+	for range 2 {
+		require.Zero(t, migrate(here.openwire, there).code)
+		require.Equal(t, outcome{stdout: "twins  10\nmoved  10\n"}, migrate(there, here.openwire))
+		require.Equal(t, want, here.contents(t, "twins"))
+	}
+
+	const wildcard = "Consumer.A.VirtualTopic.orders.>"
+	c := dialSTOMP(t, client.Config{Addresses: []string{stomp}})
+	sub, err := c.Subscribe(within(t), "/queue/"+wildcard, client.AckIndividual, 1, func(*client.Message) {})
+	require.NoError(t, err)
+	require.NoError(t, sub.Close())
+	_, err = c.Subscribe(within(t), "/queue/held", client.AckIndividual, 1, func(*client.Message) {})
+	require.NoError(t, err)
+	durable := dialSTOMP(t, client.Config{Addresses: []string{stomp}, ClientID: "app"})
+	_, err = durable.Subscribe(within(t), "/topic/news", client.AckIndividual, 1, func(*client.Message) {}, client.WithHeader("activemq.subscriptionName", "d"))
+	require.NoError(t, err)
+	durable.Close()
+	for destination, headers := range map[string]map[string]string{"/topic/VirtualTopic.orders.new": nil, "/topic/plain": nil, "/queue/held": nil, "/queue/later": {"AMQ_SCHEDULED_DELAY": "3600000"}} {
+		_, err := c.Send(within(t), destination, "", []byte("x"), headers)
+		require.NoError(t, err)
+	}
+	o := migrate(there, here.openwire, "Consumer.>")
+	require.Equal(t, 1, o.code)
+	require.Contains(t, o.stderr, "wildcard consumers of VirtualTopic.orders.new")
+	require.Zero(t, migrate(there, here.openwire, wildcard).code)
+	require.Equal(t, 1, here.log.Depth(wildcard))
+
+	_, err = c.Send(within(t), "/topic/VirtualTopic.orders.new", "", []byte("x"), nil)
+	require.NoError(t, err)
+	o = migrate(there, here.openwire)
+	require.Equal(t, 1, o.code)
+	for _, want := range []string{"1 in queue held", "1 in the schedule for queue://later", "durable subscriptions to news (", "for the topics news, plain."} {
+		require.Contains(t, o.stderr, want)
+	}
+	require.Equal(t, 2, here.log.Depth(wildcard), "a migration of all queues finds the wildcard queue")
+}
+
+func TestMigrateReportsErrors(t *testing.T) {
+	batontest.Long(t, "starts servers")
+	t.Parallel()
+	_, here := openwireForTest(t)
+	for want, args := range map[string][]string{
+		"--from is missing":    {"--to", here},
+		"--to is missing":      {"--from", here},
+		"use stomp://":         {"--from", "http://a:1", "--to", here},
+		"the same broker":      {"--from", here, "--to", "tcp://" + here},
+		"connection refused":   {"--from", here, "--to", "127.0.0.1:1", "--timeout", "1s"},
+		"--from-passcode-file": {"--from", here, "--to", "a:1", "--from-passcode-file", "/nowhere"},
+	} {
+		out := baton(t, "", append([]string{"queue", "migrate"}, args...)...)
+		require.NotZero(t, out.code, want)
+		require.Contains(t, out.stderr, want)
+	}
+}

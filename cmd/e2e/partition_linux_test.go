@@ -1,0 +1,192 @@
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
+)
+
+// TestThreeHostsSurviveNetworkPartitions follows docs/operations/install.md. Each of three hosts
+// runs a node and a ZooKeeper server, and a fourth runs a third-party client. Service must continue
+// without loss or duplicates when any host is partitioned in either direction.
+func TestThreeHostsSurviveNetworkPartitions(t *testing.T) {
+	batontest.Long(t, "starts three ZooKeepers and three nodes on hosts of their own")
+	h := newHosts(t)
+	h.startZooKeepers()
+	passcode := h.setUp()
+	nodes := map[int]*process{}
+	for i := 1; i <= 3; i++ {
+		nodes[i] = h.node(i)
+	}
+	h.awaitSeparateLeaders()
+	h.checkRejectedNodes()
+	c := h.produce("app", passcode)
+	l := h.awaitSeparateLeaders()
+	c.outage(t, 0, func() { require.NoError(t, nodes[l].cmd.Process.Kill()) })
+	nodes[l] = h.node(l)
+	for _, way := range []struct {
+		what     string
+		from, to bool
+	}{{"silent and deaf", true, true}, {"silent", true, false}, {"deaf", false, true}} {
+		first := h.awaitSeparateLeaders()
+		for i := range 3 {
+			h.silence(c, 1+(first-1+i)%3, way.what, way.from, way.to)
+		}
+	}
+	h.checkErrorMessages(nodes, passcode)
+	c.end(t, 10_000)
+
+	leader := h.awaitSeparateLeaders()
+	other := leader%3 + 1
+	require.NoError(t, nodes[other].cmd.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, nodes[other].cmd.Wait())
+	h.node(other, "--like", "activemq")
+	h.awaitStatus(0, fmt.Sprintf("n%d and n%d have different settings: destinations is", other, leader))
+}
+
+// awaitSeparateLeaders waits until the Baton leader has moved off the host of the ZooKeeper leader, and returns
+// the Baton leader's host. Before that, even a healthy cluster is about to change its leader.
+func (h *hosts) awaitSeparateLeaders() (leader int) {
+	h.t.Helper()
+	require.Eventually(h.t, func() bool {
+		leader = h.leader()
+		return leader != h.zooKeeperLeader()
+	}, patience, 50*time.Millisecond, "clients are served where ZooKeeper's leader is")
+	return leader
+}
+
+// backWithin is the maximum accepted failover time.
+const backWithin = 1500 * time.Millisecond
+
+// silence partitions a host temporarily. If it was the leader, a new leader must be ready within
+// backWithin.
+func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
+	h.t.Helper()
+	for try := 1; ; try++ { // one of three attempts must pass, because a busy machine adds unmeasured delays
+		leader := h.awaitSeparateLeaders()
+		if try > 1 { // the previous attempt moved the leadership
+			host = leader
+		}
+		var since time.Time
+		lacked := c.outage(h.t, backWithin, func() { h.cut(host, from, to); since = time.Now() })
+		h.heal()
+		if host != leader {
+			h.t.Logf("host %d was %s, host %d leads", host, what, leader)
+			return
+		}
+		gap := h.failoverTime(since) - lacked
+		h.t.Logf("leader host %d was %s: a new leader was ready after %v", host, what, gap)
+		if gap <= backWithin {
+			return
+		}
+		require.Less(h.t, try, 3, "the leader's host is %s", what)
+	}
+}
+
+// failoverTime returns the time until another node accepted connections, according to the nodes' logs.
+// The client's outage is longer, because it tries the hosts in turn.
+func (h *hosts) failoverTime(since time.Time) time.Duration {
+	h.t.Helper()
+	var all []time.Duration // the new leader may transfer leadership again
+	for i := 1; i <= 3; i++ {
+		b, err := os.ReadFile(filepath.Join(h.dir, fmt.Sprint("n", i, ".log")))
+		require.NoError(h.t, err)
+		for line := range strings.Lines(string(b)) {
+			stamp, ok := strings.CutPrefix(strings.Fields(line + " -")[0], "time=")
+			if at, err := time.Parse(time.RFC3339Nano, stamp); ok && err == nil && at.After(since) && strings.Contains(line, `msg="accepting client connections"`) {
+				all = append(all, at.Sub(since))
+			}
+		}
+	}
+	require.NotEmpty(h.t, all, "no new leader was elected")
+	return slices.Min(all)
+}
+
+// awaitStatus waits until the output of baton status on a host contains a text, and returns the output.
+func (h *hosts) awaitStatus(host int, what string) string {
+	h.t.Helper()
+	var out []byte
+	require.Eventually(h.t, func() bool {
+		out, _ = h.baton(host, "status").CombinedOutput()
+		return bytes.Contains(out, []byte(what))
+	}, patience, 50*time.Millisecond, "%s, but:\n%s", what, &out)
+	return string(out)
+}
+
+// checkErrorMessages checks the error messages of invalid requests.
+func (h *hosts) checkErrorMessages(nodes map[int]*process, passcode string) {
+	h.t.Helper()
+	l := h.awaitSeparateLeaders()
+	id, ca := fmt.Sprint("n", l), filepath.Join(h.dir, "prod", "ca.crt")
+	says := func(what, passcode, ca string) {
+		h.t.Helper()
+		var out []byte
+		require.Eventually(h.t, func() bool {
+			out, _ = h.in(0, python, filepath.Join("testdata", "answer.py"), h.address(l), "61613", "app", passcode, ca).CombinedOutput()
+			return bytes.Contains(out, []byte(what))
+		}, patience, 50*time.Millisecond, "%s, but:\n%s", what, &out)
+	}
+	says("CONNECTED", passcode, ca)
+	says("authentication failed (wrong user name or password)", passcode+"x", ca)
+	says("this port requires TLS", passcode, "")
+	h.typed("XDG_CONFIG_HOME=$PWD/other-config baton cluster init other --nodes n1=10.0.0.1 --zk 10.0.0.1")
+	says("certificate verify failed", passcode, filepath.Join(h.dir, "other", "ca.crt"))
+
+	renew := func(life string) {
+		h.typed(fmt.Sprintf("baton cert issue prod %s --valid-for %s; scp -r prod/%s/. %s:/etc/baton", id, life, id, h.address(l)))
+		require.NoError(h.t, nodes[l].cmd.Process.Signal(syscall.SIGHUP))
+	}
+	renew("8s")
+	says("CONNECTED", passcode, ca)
+	says("expired", passcode, ca)
+	h.awaitStatus(0, "the certificate of "+id+" expired")
+	renew("720h")
+	says("CONNECTED", passcode, ca)
+
+	out, err := h.on(l%3+1, "baton", "node", "run", "--config", "/etc/baton/baton.yaml", "--id", id, "--data-dir", "/var/lib/x").CombinedOutput()
+	require.Error(h.t, err)
+	require.Contains(h.t, string(out), fmt.Sprintf("is for node n%d, but this is node %s", l%3+1, id))
+}
+
+// checkRejectedNodes checks that the cluster rejects an unreachable node and a copied data directory.
+func (h *hosts) checkRejectedNodes() {
+	for i := 1; i <= 3; i++ {
+		out := h.awaitStatus(i, "healthy")
+		for _, node := range []string{"\nn1 ", "\nn2 ", "\nn3 "} {
+			require.Contains(h.t, out, node, "on host %d", i)
+		}
+	}
+	out, err := h.in(0, "baton", "node", "run", "--id", "n4", "--data-dir", filepath.Join(h.dir, "n4"), "--zk", h.address(1),
+		"--zk-password-file", filepath.Join(h.dir, "prod", "n1", "zk.secret"), "--zk-session-timeout", "1s").CombinedOutput()
+	require.Error(h.t, err)
+	require.Contains(h.t, string(out), "cannot reach n4 at 127.0.0.1:61611; set --listen-admin to an address of this host, such as "+h.address(0)+":61611")
+
+	h.run(exec.Command("cp", "-r", filepath.Join(h.machine(3), "etc"), filepath.Join(h.machine(3), "var"), h.machine(0)))
+	for _, address := range []string{h.address(0), "127.0.0.1"} {
+		copied := h.on(0, append(slices.Clone(h.nodeCommand), "--listen-stomp", address+":61613", "--listen-repl", address+":61619", "--listen-admin", address+":61611")...)
+		said, err := copied.StderrPipe()
+		require.NoError(h.t, err)
+		p := startCommand(h.t, copied)
+		lines := bufio.NewScanner(said)
+		for lines.Scan() && !strings.Contains(lines.Text(), "node ID n3 is in use by another process (admin address "+h.address(3)) {
+		}
+		require.NoError(h.t, lines.Err())
+		require.NotEmpty(h.t, lines.Text(), "it ended")
+		go func() { _, _ = io.Copy(io.Discard, said) }()
+		require.NoError(h.t, p.cmd.Process.Signal(syscall.SIGTERM))
+	}
+	h.leader()
+}

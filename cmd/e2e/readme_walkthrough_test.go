@@ -1,0 +1,56 @@
+package e2e
+
+import (
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
+	"baton/demo/cluster/clustertest"
+)
+
+// TestReadmeConsoleWalkthrough presses the keys of the README's section "Watch a failover" in a new demo,
+// and checks the screen after each key.
+func TestReadmeConsoleWalkthrough(t *testing.T) {
+	batontest.Long(t, "launches a cluster")
+	readme, err := os.ReadFile("../../README.md")
+	require.NoError(t, err)
+	_, section, ok := strings.Cut(string(readme), "## Watch a failover\n")
+	require.True(t, ok)
+	section, _, _ = strings.Cut(section, "\n## ")
+	var keys []string
+	for _, line := range regexp.MustCompile("(?m)^- ((?:`[^`]+` )+)").FindAllStringSubmatch(section, -1) {
+		keys = append(keys, strings.Fields(strings.ReplaceAll(line[1], "`", ""))...)
+	}
+
+	// The expected screen text after each key. A failover can be replayed only after it has finished.
+	brings := []string{
+		"SIGKILL",
+		`kill n\d, the leader\?`,
+		"to replay the failover",
+		"Sends are confirmed again",
+		`to restart n\d`,
+		"rejoined as a follower",
+	}
+	require.Len(t, keys, len(brings))
+	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t), "--election-timeout", silence.String())
+	c.until("to kill the leader")
+	for i, key := range keys {
+		from := len(c.text())
+		c.typed(strings.ReplaceAll(key, "esc", "\x1b"))
+		if !assert.Eventually(t, func() bool { return regexp.MustCompile(brings[i]).MatchString(c.text()[from:]) }, patience, 100*time.Millisecond) {
+			t.Fatalf("%s does not bring %s; last:\n%s", key, brings[i], tail(c.text()))
+		}
+	}
+	// The demo does not slow the catch-up while the other follower is late, as it can be on a busy machine.
+	if !regexp.MustCompile(`(?s)▏ +\d+%.*rejoined as a follower`).MatchString(c.text()) {
+		c.typed("4") // the logs screen
+		c.until("catches up at full speed: the quorum needs this node")
+	}
+}

@@ -1,0 +1,63 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
+	"baton/demo/cluster/clustertest"
+)
+
+// TestTorture runs one short round with a fixed fault plan. Random plans take minutes or hours.
+func TestTorture(t *testing.T) {
+	baton(t, "", "dev", "torture", "--fault", "frighten@1s").refused(t, exitUsage, "frighten", "kill-leader")
+	baton(t, "", "dev", "torture", "--fault", "kill:n7@1s").refused(t, exitUsage, "n7", "n1 to n3")
+	baton(t, "", "dev", "torture", "--subscriptions", "-1").refused(t, exitUsage, "subscriptions", "0 to 4000")
+	batontest.Long(t, "launches a cluster")
+	dir := memoryDir(t)
+	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "6s", "--seed", "1", "-o", "json", "--data-dir", dir, "--subscriptions", "20",
+		"--fault", "kill-leader@1500ms,restart@2500ms,hang-disk:leader@3s,heal@4500ms",
+		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	require.Zero(t, o.code, "%s\n%s", o.stderr, o.stdout)
+	var got struct {
+		Seed, Rounds int
+		Faults       map[string]int
+		Counts       struct{ Confirmed, Scheduled, Transactions int }
+		Shared       struct{ Written, References, Moved int } `json:"shared_bodies"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
+	require.Equal(t, []int{1, 1}, []int{got.Seed, got.Rounds})
+	require.Equal(t, map[string]int{"kill-leader": 1, "restart": 1, "hang-disk": 1, "heal": 1}, got.Faults)
+	require.NotZero(t, got.Counts.Confirmed)
+	require.NotZero(t, got.Counts.Scheduled)
+	require.NotZero(t, got.Counts.Transactions)
+	require.NotZero(t, got.Shared.Written)
+	require.Greater(t, got.Shared.References, 5*got.Shared.Written, "some messages reach the further subscriptions")
+	require.NotZero(t, got.Shared.Moved)
+	kept, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	require.NotEmpty(t, kept, "an explicit --data-dir is kept")
+}
+
+// A damaged node and a stale node return before the only intact node. They must
+// wait for it, and the cluster must then repair the damaged node.
+func TestTortureWithStorageFaults(t *testing.T) {
+	baton(t, "", "dev", "torture", "--storage-faults=false", "--fault", "flip-log:n1@1s").refused(t, exitUsage, "--storage-faults", "random plans")
+	batontest.Long(t, "launches a cluster")
+	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "10s", "--seed", "1", "-o", "json", "--data-dir", memoryDir(t),
+		"--fault", "stray-files@1s,stop:n3@1s,kill-all@5s,flip-tail:n1@5s,flip-tail:n2@5s,start:n1@5s,start:n3@5s,restart@8s",
+		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	require.Zero(t, o.code, "%s\n%s", o.stderr, o.stdout)
+	var got struct {
+		Faults, Skipped map[string]int
+		Repairs         int
+	}
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
+	require.Equal(t, 1, got.Faults["flip-tail"])
+	require.Equal(t, map[string]int{"flip-tail": 1}, got.Skipped, "two damaged nodes are a majority")
+	require.Equal(t, 1, got.Repairs)
+}

@@ -1,0 +1,212 @@
+package tcpproxy
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"baton/node/pkg/sleep"
+)
+
+// A partitioned or delayed connection buffers at most 32 chunks of 32 KiB in each direction.
+const (
+	chunkMax  = 32 << 10
+	chunksMax = 32
+)
+
+// dialTimeout limits the time to connect to the target.
+const dialTimeout = 2 * time.Second
+
+// chunk is the data from one read of a connection. An empty chunk represents EOF, so that delays
+// and partitions also apply to EOF.
+type chunk struct {
+	data []byte
+	due  time.Time
+	err  error
+}
+
+// proxyConn is one proxied connection.
+type proxyConn struct {
+	p      *Proxy
+	ctx    context.Context // cancelled when the connection is reset or both directions reach EOF
+	cancel context.CancelFunc
+
+	mu     sync.Mutex
+	client net.Conn
+	server net.Conn // connection to the target; nil until it is established
+	dead   bool
+}
+
+func (pc *proxyConn) run() {
+	defer pc.p.wg.Done()
+	defer func() {
+		pc.reset()
+		pc.p.mu.Lock()
+		delete(pc.p.conns, pc)
+		pc.p.mu.Unlock()
+	}()
+	if !pc.p.waitUnblocked(pc.ctx, toTarget, toDialler) {
+		return
+	}
+	d := net.Dialer{Timeout: dialTimeout}
+	server, err := d.DialContext(pc.ctx, "tcp", pc.p.cfg.Target)
+	if err != nil {
+		return // the deferred reset notifies the client
+	}
+	if wrap := pc.p.cfg.WrapTarget; wrap != nil {
+		server = wrap(server)
+	}
+	pc.mu.Lock()
+	pc.server = server
+	dead := pc.dead
+	pc.mu.Unlock()
+	if dead {
+		resetConn(server)
+		return
+	}
+	var both sync.WaitGroup
+	both.Go(func() { pc.forward(pc.client, server, toTarget) })
+	both.Go(func() { pc.forward(server, pc.client, toDialler) })
+	both.Wait()
+}
+
+// reset aborts both sides of the connection with a TCP reset.
+func (pc *proxyConn) reset() {
+	pc.cancel()
+	pc.mu.Lock()
+	was := pc.dead
+	pc.dead = true
+	client, server := pc.client, pc.server
+	pc.mu.Unlock()
+	if was {
+		return
+	}
+	resetConn(client)
+	if server != nil {
+		resetConn(server)
+	}
+}
+
+func resetConn(c net.Conn) {
+	if t, ok := c.(*net.TCPConn); ok {
+		_ = t.SetLinger(0)
+	}
+	_ = c.Close()
+}
+
+// stream is one direction of a proxied connection.
+type stream struct {
+	from, to net.Conn
+	way      direction
+	queue    chan chunk   // chunks that a fault holds back
+	queued   atomic.Int32 // number of chunks that are in queue or that runWrite is writing
+}
+
+// forward copies one direction of the connection until it ends. During a fault, the reader runs up to
+// chunksMax chunks ahead of the writer, so a delay adds latency without reducing throughput.
+func (pc *proxyConn) forward(from, to net.Conn, way direction) {
+	s := &stream{from: from, to: to, way: way, queue: make(chan chunk, chunksMax)}
+	var reader sync.WaitGroup
+	reader.Go(func() { pc.runRead(s) })
+	if err := pc.runWrite(s); err != nil {
+		pc.reset() // resetting the connection also unblocks the reader goroutine
+	}
+	reader.Wait()
+}
+
+// readBuffers holds the read buffers of closed connections.
+var readBuffers = sync.Pool{New: func() any { return new([chunkMax]byte) }}
+
+func (pc *proxyConn) runRead(s *stream) {
+	buf := readBuffers.Get().(*[chunkMax]byte)
+	defer readBuffers.Put(buf)
+	for {
+		n, err := s.from.Read(buf[:])
+		if n > 0 && pc.relay(s, buf[:n]) != nil {
+			pc.reset()
+			return
+		}
+		if err != nil {
+			_ = pc.enqueue(s, chunk{err: err}) // fails only if the connection has ended
+			return
+		}
+	}
+}
+
+// relay writes data at once if the link has no fault and no earlier chunk is waiting. This avoids a
+// copy and the wake-up of runWrite. Otherwise relay queues a copy of the data.
+func (pc *proxyConn) relay(s *stream, data []byte) error {
+	if s.queued.Load() == 0 && !pc.p.hasFault() {
+		return pc.writeChunk(s.to, data, s.way)
+	}
+	return pc.enqueue(s, chunk{data: bytes.Clone(data)})
+}
+
+// enqueue sets the due time of a chunk and passes the chunk to runWrite.
+func (pc *proxyConn) enqueue(s *stream, c chunk) error {
+	delay, _ := pc.p.delayAndRate(s.way)
+	c.due = time.Now().Add(delay)
+	s.queued.Add(1)
+	select {
+	case s.queue <- c:
+		return nil
+	case <-pc.ctx.Done():
+		return pc.ctx.Err()
+	}
+}
+
+// runWrite writes each chunk after its delay, and blocks during a partition. At EOF it half-closes
+// the destination and returns nil.
+func (pc *proxyConn) runWrite(s *stream) error {
+	for {
+		var c chunk
+		select {
+		case c = <-s.queue:
+		case <-pc.ctx.Done():
+			return pc.ctx.Err()
+		}
+		if d := time.Until(c.due); d > 0 && !sleep.For(pc.ctx, d) {
+			return pc.ctx.Err()
+		}
+		if !pc.p.waitUnblocked(pc.ctx, s.way) {
+			return context.Canceled
+		}
+		if c.data == nil {
+			if t, ok := s.to.(*net.TCPConn); ok && errors.Is(c.err, io.EOF) {
+				return t.CloseWrite()
+			}
+			return c.err
+		}
+		if err := pc.writeChunk(s.to, c.data, s.way); err != nil {
+			return err
+		}
+		s.queued.Add(-1)
+	}
+}
+
+// writeChunk writes data to the connection. If the link is throttled, it splits the data into
+// pieces that each take 50 ms at the bandwidth limit.
+func (pc *proxyConn) writeChunk(to net.Conn, data []byte, way direction) error {
+	for len(data) > 0 {
+		n := len(data)
+		if _, rate := pc.p.delayAndRate(way); rate > 0 {
+			n = min(n, max(1, int(rate/20)))
+			if !sleep.For(pc.ctx, time.Duration(float64(n)/rate*float64(time.Second))) {
+				return pc.ctx.Err()
+			}
+		}
+		if _, err := to.Write(data[:n]); err != nil {
+			return err
+		}
+		data = data[n:]
+		pc.p.mu.Lock()
+		pc.p.forwarded += uint64(n)
+		pc.p.mu.Unlock()
+	}
+	return nil
+}

@@ -1,0 +1,292 @@
+package adminapi
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"baton/node/pkg/textfmt"
+	"baton/zkclient/resolver"
+)
+
+// Client calls the admin API of one node. It does not need to be closed.
+type Client struct {
+	Address string       // admin address as host:port
+	HTTP    *http.Client // from NewHTTPClient; nil means anonymous and without TLS
+	// Force disables the node's refusal of operations after which the cluster would lose quorum.
+	Force bool
+}
+
+// maxResponseSize is the maximum size of a JSON response, in bytes.
+const maxResponseSize = 64 << 20
+
+// maxErrorSize is the number of bytes of an error response that the client reads.
+const maxErrorSize = 64 << 10
+
+// Status returns the node's status.
+func (c *Client) Status(ctx context.Context) (Status, error) {
+	var s Status
+	return s, c.callJSON(ctx, http.MethodGet, "/v1/status", nil, &s)
+}
+
+// RecordTimes returns when the node wrote, flushed, committed and applied the record that starts at
+// position.
+func (c *Client) RecordTimes(ctx context.Context, position uint64) (RecordTimes, error) {
+	var p RecordTimes
+	return p, c.callJSON(ctx, http.MethodGet, "/v1/passage", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
+}
+
+// Claim tells the node that another process wants to join with its ID, and passes the admin address
+// of that process. The node reports this as an event.
+func (c *Client) Claim(ctx context.Context, by string) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/identity/claims", url.Values{"by": {by}}, nil)
+}
+
+// Identity returns the node's identity. It requires no role.
+func (c *Client) Identity(ctx context.Context) (id Identity, err error) {
+	return id, c.callJSON(ctx, http.MethodGet, "/v1/identity", nil, &id)
+}
+
+// Queues returns all queues, sorted by name.
+func (c *Client) Queues(ctx context.Context) ([]Queue, error) {
+	var q []Queue
+	return q, c.callJSON(ctx, http.MethodGet, "/v1/queues", nil, &q)
+}
+
+// Log returns the retained log lines that follow the given sequence number. If that number is
+// beyond the last line, as it can be after a restart, Log returns all lines.
+func (c *Client) Log(ctx context.Context, after uint64) ([]LogLine, error) {
+	var l []LogLine
+	return l, c.callJSON(ctx, http.MethodGet, "/v1/log", url.Values{"after": {strconv.FormatUint(after, 10)}}, &l)
+}
+
+// Transfer asks the leader to transfer leadership to the named node. If the name is empty, the
+// leader chooses a follower.
+func (c *Client) Transfer(ctx context.Context, to string) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/transfer", c.withForce(url.Values{"to": {to}}), nil)
+}
+
+// MarkRequested tells the cluster that an operator ended the leadership of an epoch by means that the
+// nodes cannot see, such as a signal. The resulting election then does not count as a problem.
+func (c *Client) MarkRequested(ctx context.Context, epoch uint64) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/election/requested", url.Values{"epoch": {strconv.FormatUint(epoch, 10)}}, nil)
+}
+
+// MarkFaultsRequested tells one node that an operator caused its crashes and link breaks up to a time,
+// by the node's clock. They then do not count as a problem.
+func (c *Client) MarkFaultsRequested(ctx context.Context, until time.Time) error {
+	query := url.Values{"until": {until.Format(time.RFC3339Nano)}}
+	return c.callJSON(ctx, http.MethodPost, "/v1/faults/requested", query, nil)
+}
+
+// UnreachableError means that a request got no response.
+type UnreachableError struct {
+	Address string // admin address of the node
+	Err     error
+}
+
+func (e *UnreachableError) Error() string {
+	return fmt.Sprintf("cannot reach node at %s: %v", e.Address, textfmt.PlainError(e.Err))
+}
+
+// Unwrap returns the network error.
+func (e *UnreachableError) Unwrap() error { return e.Err }
+
+// ErrUnsupported means that the node does not have the requested route.
+var ErrUnsupported = errors.New("this operation is not supported; check that the address is the admin port of a node, and that the node and this command have the same version")
+
+// CodeRetryLater is the [Error] code of a temporary failure. The caller may retry with the current
+// leader.
+const CodeRetryLater = "not_now"
+
+// ErrRetryLater is the error that a [Client] returns for [CodeRetryLater].
+var ErrRetryLater = errors.New("temporarily unavailable")
+
+// ChangeMembers asks the leader to add and remove members. It returns the new membership. The
+// change completes later, when the new nodes have caught up.
+func (c *Client) ChangeMembers(ctx context.Context, join, leave []string) (wanted []string, err error) {
+	err = c.callJSON(ctx, http.MethodPost, "/v1/members", c.withForce(url.Values{"join": join, "leave": leave}), &wanted)
+	return wanted, err
+}
+
+// Shutdown asks the node to stop gracefully. It returns before the node has stopped.
+func (c *Client) Shutdown(ctx context.Context) error {
+	return c.callJSON(ctx, http.MethodPost, "/v1/shutdown", c.withForce(url.Values{}), nil)
+}
+
+// Events calls fn for each event that follows the given sequence number, oldest first, on the
+// caller's goroutine. It runs until ctx ends or the connection breaks, and always returns a non-nil
+// error.
+func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error {
+	q := url.Values{"after": {strconv.FormatUint(after, 10)}}
+	resp, err := c.doRequest(ctx, http.MethodGet, "/v1/events", q, nil)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	sc := bufio.NewScanner(resp.Body)
+	sc.Buffer(make([]byte, 0, 4096), 1<<20)
+	for sc.Scan() {
+		data, ok := strings.CutPrefix(sc.Text(), "data: ")
+		if !ok {
+			continue
+		}
+		var e Event
+		if err := json.Unmarshal([]byte(data), &e); err != nil {
+			return fmt.Errorf("invalid event from node at %s: %w", c.Address, err)
+		}
+		fn(e)
+	}
+	return fmt.Errorf("cannot read events from node at %s: %w", c.Address, cmp.Or(sc.Err(), io.ErrUnexpectedEOF))
+}
+
+// statusTimeout bounds the status request that precedes each event stream.
+const statusTimeout = 5 * time.Second
+
+// WatchEvents calls fn once for each event of the node until ctx ends, across reconnections and
+// node restarts. It reconnects with exponential backoff, from the `retry` delay up to 2 s. A signal
+// on the channel `again` triggers an immediate reconnection. Before each reconnection it checks
+// whether the node has restarted, because a restart resets the sequence numbers.
+func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-chan struct{}, fn func(Event)) {
+	after, of, wait := uint64(0), Status{}, retry
+	for ctx.Err() == nil {
+		call, cancel := context.WithTimeout(ctx, statusTimeout)
+		st, err := c.Status(call)
+		cancel()
+		if err == nil {
+			if st.PID != of.PID || !st.StartedAt.Equal(of.StartedAt) {
+				after, of = 0, st
+			}
+			begun := time.Now()
+			after = c.readEventStream(ctx, after, again, fn)
+			if time.Since(begun) > time.Second {
+				wait = retry
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-again:
+			wait = retry
+		case <-time.After(wait):
+			wait = min(2*wait, 2*time.Second)
+		}
+	}
+}
+
+// readEventStream reads events until the stream ends or a reconnection is requested. It returns the
+// last sequence number seen.
+func (c *Client) readEventStream(ctx context.Context, after uint64, again <-chan struct{}, fn func(Event)) uint64 {
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		select {
+		case <-again:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	_ = c.Events(ctx, after, func(e Event) { // the caller reconnects after any error
+		after = max(after, e.Seq)
+		fn(e)
+	})
+	cancel()
+	<-ended
+	return after
+}
+
+func (c *Client) callJSON(ctx context.Context, method, path string, q url.Values, out any) error {
+	resp, err := c.doRequest(ctx, method, path, q, nil)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
+	if err != nil {
+		return fmt.Errorf("cannot read the response from node at %s: %w", c.Address, textfmt.PlainError(err))
+	}
+	if out == nil {
+		return nil
+	}
+	if err := json.Unmarshal(b, out); err != nil {
+		return fmt.Errorf("invalid response from node at %s: %w", c.Address, err)
+	}
+	return nil
+}
+
+// doRequest sends a request and converts a status other than 2xx to an error. The path must already
+// be escaped.
+func (c *Client) doRequest(ctx context.Context, method, path string, q url.Values, body io.Reader) (*http.Response, error) {
+	u := "http://" + c.Address + path
+	if len(q) > 0 {
+		u += "?" + q.Encode()
+	}
+	req, err := http.NewRequestWithContext(ctx, method, u, body)
+	if err != nil {
+		return nil, &UnreachableError{c.Address, err}
+	}
+	if req.URL.Host != c.Address { // reject an address that would inject a URL path
+		return nil, fmt.Errorf("invalid admin address %q: expected host:port", c.Address)
+	}
+	if body != nil {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	resp, err := cmp.Or(c.HTTP, anonymousClient).Do(req)
+	if u, ok := errors.AsType[*url.Error](err); ok {
+		err = u.Err // unwrap url.Error, whose text would repeat the address
+	}
+	if errors.Is(err, ErrCredentialsWithheld) {
+		return nil, err
+	}
+	if name := resolver.HostName(c.Address); name != "" && err == context.DeadlineExceeded && len(resolver.Cached(name).Addrs) == 0 {
+		err = fmt.Errorf("DNS lookup of %s: %w", name, err)
+	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		err = errors.New("the node does not use TLS; use --zk instead of --cluster, and omit --ca")
+	}
+	if err != nil {
+		return nil, &UnreachableError{c.Address, err}
+	}
+	if resp.StatusCode/100 == 2 {
+		return resp, nil
+	}
+	defer resp.Body.Close()
+	b, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorSize))
+	var e Error
+	if json.Unmarshal(b, &e) != nil || e.Message == "" {
+		e.Message = cmp.Or(string(bytes.TrimSpace(b)), strings.ToLower(http.StatusText(resp.StatusCode)))
+		if resp.StatusCode == http.StatusNotFound {
+			return nil, fmt.Errorf("node at %s: %w", c.Address, ErrUnsupported)
+		}
+	}
+	if e.Code == CodeQuorumRisk {
+		return nil, QuorumRiskError(e.Message)
+	}
+	if e.Code == CodeRetryLater {
+		return nil, fmt.Errorf("node at %s is %w: %s", c.Address, ErrRetryLater, e.Message)
+	}
+	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || e.Code == CodeTLSRequired {
+		return nil, fmt.Errorf("%w by node at %s: %s", ErrDenied, c.Address, e.Message)
+	}
+	return nil, fmt.Errorf("node at %s: %w", c.Address, &e)
+}
+
+// Backup streams a backup file from the leader. The caller must close the reader, and should verify
+// the file's checksums.
+func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
+	resp, err := c.doRequest(ctx, http.MethodGet, "/v1/backup", nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
+}

@@ -1,0 +1,210 @@
+package deadletter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"baton/node/adminapi"
+)
+
+// A Browser reads pages of a queue, like [adminapi.Client].
+type Browser interface {
+	Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error)
+}
+
+// A Filter selects dead letters. The zero value selects all messages.
+type Filter struct {
+	Group  string // ID of a group
+	Origin string // as in [Letter.Origin]
+}
+
+func (f Filter) matches(l Letter) bool {
+	return (f.Origin == "" || f.Origin == l.Origin) && (f.Group == "" || f.Group == l.GroupID())
+}
+
+// A Group is the set of dead letters that have one origin and one reason. In its Reason, # replaces
+// each number or ID that differs between the messages.
+type Group struct {
+	ID string `json:"id"`
+	Letter
+	Count int       `json:"count"`
+	First time.Time `json:"first"` // earliest time of dead-lettering
+	Last  time.Time `json:"last"`  // latest time of dead-lettering
+	Cause string    `json:"cause"` // full failure cause of the first message
+
+	parts []string // see splitReason
+	refs  []byte   // message references, each followed by a space
+}
+
+// Refs returns the references of the group's messages at the time of [Summarize].
+func (g *Group) Refs() []string { return strings.Fields(string(g.refs)) }
+
+// GroupsMax is the maximum number of groups that [Summarize] distinguishes.
+const GroupsMax = 10_000
+
+// OtherGroup is the ID of the group that collects the messages beyond [GroupsMax] groups. It cannot
+// be used in a [Filter].
+const OtherGroup = "other"
+
+// Summarize reads the headers of all messages in a queue and returns the groups that match the
+// filter, largest first. It needs about ten bytes of memory per message.
+func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Group, error) {
+	byKey := map[string]*Group{}
+	var groups []*Group
+	var last *Group // group of the previous message, which often has an identical reason
+	var lastLetter Letter
+	for b := (adminapi.Browse{Limit: adminapi.BrowseLimitMax, Body: -1}); ; {
+		page, err := scanPage(ctx, from, queue, b)
+		if err != nil {
+			return nil, err
+		}
+		for i := range page.Messages {
+			m := &page.Messages[i]
+			if l := Describe(m); l != lastLetter {
+				if lastLetter, last = l, nil; !f.matches(l) {
+					continue
+				}
+				parts := splitReason(l.Reason)
+				key := groupKey(l.Origin, parts)
+				id := groupID(key)
+				if byKey[key] == nil && len(byKey) >= GroupsMax {
+					key, id, l, parts = OtherGroup, OtherGroup, Letter{Kind: Unknown}, []string{"other origins and reasons"}
+				}
+				if last = byKey[key]; last == nil {
+					last = &Group{ID: id, Letter: l, Cause: m.Header(HeaderCause), parts: parts}
+					byKey[key], groups = last, append(groups, last)
+				}
+				last.maskDifferences(parts)
+			}
+			if last != nil {
+				last.addMessage(m)
+			}
+		}
+		if b.After = page.Next; b.After == "" {
+			break
+		}
+	}
+	for _, g := range groups {
+		g.Reason = strings.Join(g.parts, "")
+	}
+	slices.SortStableFunc(groups, func(a, b *Group) int { return cmp.Compare(b.Count, a.Count) })
+	return groups, nil
+}
+
+// scanPage reads one page. It fails if the cursor does not advance, because the scan would not end.
+func scanPage(ctx context.Context, from Browser, queue string, b adminapi.Browse) (adminapi.Page, error) {
+	page, err := from.Browse(ctx, queue, b)
+	if err == nil && page.Next != "" && page.Next == b.After {
+		err = fmt.Errorf("cannot read queue %q: the leader repeated the page after message %s", queue, b.After)
+	}
+	return page, err
+}
+
+// maskDifferences replaces the values in the group's reason that differ in another reason.
+func (g *Group) maskDifferences(parts []string) {
+	for i := 1; i < min(len(parts), len(g.parts)); i += 2 {
+		if g.parts[i] != parts[i] {
+			g.parts[i] = "#"
+		}
+	}
+}
+
+func (g *Group) addMessage(m *adminapi.Message) {
+	ms, _ := strconv.ParseInt(m.Header(HeaderTime), 10, 64)
+	if ms <= 0 || ms > maxMillis {
+		ms = min(max(int64(m.Timestamp), 0), maxMillis)
+	}
+	at := time.UnixMilli(ms).UTC()
+	if g.Count == 0 || at.Before(g.First) {
+		g.First = at
+	}
+	if at.After(g.Last) {
+		g.Last = at
+	}
+	g.Count++
+	g.refs = append(append(g.refs, m.Ref...), ' ')
+}
+
+// maxMillis is a time in the year 9999. JSON cannot encode much later times.
+const maxMillis = 253_400_000_000_000
+
+// Browse is like [Browser.Browse], but returns only messages that match the filter. It requests
+// bodies only for those messages.
+func Browse(ctx context.Context, from Browser, queue string, b adminapi.Browse, f Filter) (adminapi.Page, error) {
+	if f == (Filter{}) {
+		return from.Browse(ctx, queue, b)
+	}
+	var result adminapi.Page
+	limit, scan := cmp.Or(b.Limit, adminapi.BrowseLimit), b
+	scan.Limit, scan.Body = adminapi.BrowseLimitMax, -1
+	matches := func(m adminapi.Message) bool { return f.matches(Describe(&m)) }
+	for {
+		page, err := scanPage(ctx, from, queue, scan)
+		if err != nil {
+			return result, err
+		}
+		for list := page.Messages; len(list) > 0; {
+			n := 0 // length of the next run of matching messages
+			for n < len(list) && len(result.Messages)+n < limit && matches(list[n]) {
+				n++
+			}
+			if n > 0 {
+				b.After, b.Limit = scan.After, n
+				run, err := from.Browse(ctx, queue, b)
+				if err != nil {
+					return result, err
+				}
+				// The queue may have changed since the scan, and the leader may return a shorter page.
+				result.Messages = append(result.Messages, slices.DeleteFunc(run.Messages, func(m adminapi.Message) bool { return !matches(m) })...)
+				if run.Next == "" || len(result.Messages) == limit {
+					result.Next = run.Next
+					return result, nil
+				}
+				n = 1 + slices.IndexFunc(list, func(m adminapi.Message) bool { return m.Ref == run.Next })
+				if scan.After = run.Next; n == 0 {
+					page.Next = run.Next
+					break
+				}
+			} else {
+				n, scan.After = 1, list[0].Ref
+			}
+			list = list[n:]
+		}
+		if scan.After = page.Next; scan.After == "" {
+			return result, nil
+		}
+	}
+}
+
+// moveRefsMax is the number of references in one move request. It is far below [adminapi.MoveMax].
+const moveRefsMax = 5000
+
+// Move moves the messages of the groups. It calls move with one batch of references at a time, and
+// calls the optional report after each batch. The leader moves each message atomically, so after an
+// error a message is in exactly one of the two queues.
+func Move(groups []*Group, move func(refs []string) (adminapi.Progress, error), report func(adminapi.Progress)) (adminapi.Progress, error) {
+	var refs []string
+	for _, g := range groups {
+		refs = append(refs, g.Refs()...)
+	}
+	total := adminapi.Progress{Total: uint64(len(refs))}
+	for batch := range slices.Chunk(refs, moveRefsMax) {
+		p, err := move(batch)
+		total.Done += p.Done
+		if err != nil {
+			return total, fmt.Errorf("interrupted after at least %d of %d messages; no message is lost, so repeat the operation for the rest: %w", total.Done, total.Total, err)
+		}
+		if kept := uint64(len(batch)) - min(p.Done, uint64(len(batch))); kept > 0 {
+			total.Kept, total.Why = total.Kept+kept, cmp.Or(p.Why, "some messages are no longer in the queue")
+		}
+		if total.Finished = total.Done+total.Kept == total.Total; report != nil {
+			report(total)
+		}
+	}
+	return total, nil
+}

@@ -1,0 +1,142 @@
+// Package deadletter groups the messages of a dead-letter queue by origin and reason, and browses
+// or moves one group.
+//
+// The package runs in the command or console. It uses only the paginated browse and move requests
+// of the admin API, so the leader reads only one page at a time, even in a large queue.
+package deadletter
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"baton/node/adminapi"
+	"baton/node/broker/failure"
+)
+
+// Kind is the type of failure that dead-lettered a message.
+type Kind = failure.Kind
+
+// Headers of a dead letter, and kinds of failures; see package failure.
+const (
+	HeaderOrigin    = failure.HeaderOrigin
+	HeaderCause     = failure.HeaderCause
+	HeaderKind      = failure.HeaderKind
+	HeaderReason    = failure.HeaderReason
+	HeaderClient    = failure.HeaderClient
+	HeaderTime      = failure.HeaderTime
+	Nack            = failure.Nack
+	RedeliveryLimit = failure.RedeliveryLimit
+	Expired         = failure.Expired
+	Poison          = failure.Poison
+	Schedule        = failure.Schedule
+	Unknown         = failure.Unknown
+)
+
+// A Letter holds the origin and the reason of one dead letter. Clients can influence both texts, so
+// callers must escape them.
+type Letter struct {
+	Origin string `json:"origin"` // queue name, or another destination with its prefix; empty if unknown
+	Kind   Kind   `json:"kind"`
+	Reason string `json:"reason"` // short form of the failure cause, which names the client if it is known
+}
+
+// CanRetry reports whether the message can return from the given queue to an original queue. A dead
+// letter from a topic cannot.
+func (l Letter) CanRetry(queue string) bool {
+	return l.Origin != "" && l.Origin != queue && l.Origin[0] != '/' && !strings.Contains(l.Origin, ",")
+}
+
+// Limits in bytes. They bound the time and memory that one dead letter costs.
+const (
+	causeMax   = 2048 // the part of a cause that is examined
+	patternMax = 512  // the part of a reason's pattern that distinguishes groups
+)
+
+// clientLimitCause matches the policy that ActiveMQ's client prints before the application's exception.
+var clientLimitCause = regexp.MustCompile(`^java\.lang\.Throwable: .*? exceeds [^{]*RedeliveryPolicy \{[^}]*\}(?:, cause:null|, cause(:))?`)
+
+// Describe returns the origin and the reason of a message. A dead letter from ActiveMQ has no
+// [HeaderKind], so its failure cause counts as the exception in a poison acknowledgement.
+func Describe(m *adminapi.Message) Letter {
+	l := Letter{Origin: strings.TrimPrefix(m.Header(HeaderOrigin), "/queue/"), Kind: Kind(m.Header(HeaderKind))}
+	cause := cmp.Or(m.Header(HeaderReason), m.Header(HeaderCause))
+	cause = strings.ToValidUTF8(cause[:min(len(cause), causeMax)], "")
+	switch {
+	case cause == "":
+		l.Kind, l.Reason = Unknown, "no failure cause"
+	case slices.Contains([]Kind{Nack, RedeliveryLimit, Expired, Schedule}, l.Kind):
+		l.Reason = cause
+	default:
+		l.Kind, l.Reason = Poison, describePoison(cause, m.Header(HeaderClient))
+	}
+	return l
+}
+
+// describePoison shortens the exception in a poison acknowledgement. The client may be empty.
+func describePoison(cause, client string) string {
+	if m := clientLimitCause.FindStringSubmatch(cause); m != nil {
+		cause = strings.TrimSpace("client redelivery limit" + m[1] + " " + cause[len(m[0]):])
+	}
+	if client != "" {
+		client = fmt.Sprintf(" from %.64s", client)
+	}
+	return "poison ACK" + client + ": " + strings.Join(strings.Fields(cause), " ")
+}
+
+var (
+	// token matches a JMS ID, a UUID, an email address or a word.
+	token = regexp.MustCompile(`ID:[^\s,;'")\]]*\w|[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}|[\w.+-]+@[\w.-]*\w|[[:alnum:]]+`)
+	// numberedName matches a word with a numeric suffix, such as worker7. It requires a letter from g
+	// to z, so that it does not match a hexadecimal ID.
+	numberedName = regexp.MustCompile(`^([[:alpha:]]{0,3}[g-z][a-z]{3,})\d+$`)
+)
+
+// splitReason separates the constant text of a reason from its numbers and IDs. The result
+// alternates between the two, and starts and ends with constant text.
+func splitReason(reason string) []string {
+	var parts []string
+	end := 0
+	for _, at := range token.FindAllStringIndex(reason, -1) {
+		from, word := at[0], reason[at[0]:at[1]]
+		isHex := len(word) >= 6 && strings.Trim(word, "abcdefABCDEF") == ""
+		if !isHex && !strings.ContainsAny(word, "0123456789@:-") || strings.HasSuffix(word, "Exception") || strings.HasSuffix(word, "Error") {
+			continue
+		}
+		if m := numberedName.FindStringSubmatch(word); m != nil {
+			from += len(m[1])
+		}
+		if from >= 2 && reason[from-2:from] == " -" { // a negative number
+			from--
+		}
+		if between := reason[end:from]; len(parts) > 0 && len(between) == 1 && strings.Contains("-.,:_/+", between) {
+			parts[len(parts)-1] += reason[end:at[1]] // one value, such as 12.50 or an address
+		} else {
+			parts = append(parts, between, reason[from:at[1]])
+		}
+		end = at[1]
+	}
+	return append(parts, reason[end:])
+}
+
+// GroupID returns the ID of the letter's group: eight hexadecimal digits. Letters have the same ID
+// if they have the same origin, and their reasons differ only in numbers or IDs. Different groups
+// can have the same ID by chance.
+func (l Letter) GroupID() string { return groupID(groupKey(l.Origin, splitReason(l.Reason))) }
+
+// groupKey returns the exact identity of a group.
+func groupKey(origin string, parts []string) string {
+	var pattern []byte
+	for i := 0; i < len(parts); i += 2 {
+		pattern = append(append(pattern, parts[i]...), 0)
+	}
+	return origin + "\x00" + string(pattern[:min(len(pattern), patternMax)])
+}
+
+func groupID(key string) string {
+	sum := sha256.Sum256([]byte(key))
+	return fmt.Sprintf("%x", sum[:4])
+}

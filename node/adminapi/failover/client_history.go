@@ -1,0 +1,186 @@
+package failover
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
+)
+
+// Limits on the memory of a ClientHistory.
+const (
+	termsMax = 8 // number of leaders whose connections are retained
+	// A term retains its recentClosedMax most recently closed connections, because the next failover
+	// may have closed them. A new term also retains the earliestClosedMax closed connections that
+	// opened first, because they may belong to clients that reconnected after the previous failover.
+	recentClosedMax   = 1000
+	earliestClosedMax = 10000
+	// listedMax is the total length of Impact.Clients over all failovers. Older failovers keep only
+	// their totals.
+	listedMax = 500
+)
+
+// A term holds the connections of one leader.
+type term struct {
+	epoch        uint64
+	began, until time.Time // times of the first and the latest observation
+	conns        map[connKey]*client
+	producers    int // open connections that have sent a message
+}
+
+// connKey identifies a connection. The ID is not sufficient, because a leader numbers its
+// connections from 1 again after it has reopened its client ports.
+type connKey struct {
+	id    uint64
+	since int64
+}
+
+func (t *term) clients() []*client { return slices.Collect(maps.Values(t.conns)) }
+
+// applyChanges updates the connections, and reports whether any may have changed.
+func (t *term) applyChanges(changes adminapi.ConnectionChanges) bool {
+	listed := make(map[connKey]bool, len(changes.Connections))
+	for _, c := range changes.Connections {
+		key := connKey{c.ID, c.Since.UnixNano()}
+		t.conns[key], listed[key] = newClient(c), true
+	}
+	if !changes.Complete && len(listed) == 0 {
+		return false
+	}
+	var closed []connKey
+	t.producers = 0
+	for key, c := range t.conns {
+		if changes.Complete && c.isOpen() && !listed[key] {
+			c.Closed = t.until
+		}
+		if !c.isOpen() {
+			closed = append(closed, key)
+		} else if len(c.Activity.SendsTo) > 0 {
+			t.producers++
+		}
+	}
+	t.pruneClosed(closed)
+	return true
+}
+
+// pruneClosed deletes closed connections beyond the limits. It prunes in batches, to sort rarely.
+func (t *term) pruneClosed(closed []connKey) {
+	earliest := 0
+	if t.until.Sub(t.began) < 2*ReturnWindow {
+		earliest = earliestClosedMax
+	}
+	if len(closed) <= earliest+2*recentClosedMax {
+		return
+	}
+	slices.SortFunc(closed, func(a, b connKey) int { return cmp.Compare(a.since, b.since) })
+	closed = closed[earliest:]
+	slices.SortFunc(closed, func(a, b connKey) int { return t.conns[b].Closed.Compare(t.conns[a].Closed) })
+	for _, key := range closed[recentClosedMax:] {
+		delete(t.conns, key)
+	}
+}
+
+// ClientHistory collects the client lists of successive leaders and computes the [Impact] of each
+// failover from them. Its memory is bounded. The zero value is ready to use. It is not safe for
+// concurrent use.
+type ClientHistory struct {
+	// LoadPrefix starts the names of the demo's load clients. It may be empty.
+	LoadPrefix string
+
+	terms      []*term              // in ascending order of epoch
+	changed    bool                 // a term has changed since the impacts were computed
+	computedAt time.Time            // time of the last computation, on the leader's clock
+	impacts    map[uint64]*Impact   // by the epoch that the failover ended
+	faults     map[uint64]time.Time // fault time used for each impact that is not final, by epoch
+}
+
+// Observe records the changes to a leader's connections. The time is on the leader's clock. Empty
+// changes confirm that the list is still current. The history retains the connections.
+func (h *ClientHistory) Observe(at time.Time, changes adminapi.ConnectionChanges) {
+	i, found := h.findTerm(changes.Epoch)
+	if !found {
+		h.terms = slices.Insert(h.terms, i, &term{epoch: changes.Epoch, began: at, conns: map[connKey]*client{}})
+	}
+	t := h.terms[i]
+	t.until = at
+	h.changed = t.applyChanges(changes) || h.changed
+	h.terms = slices.Delete(h.terms, 0, max(0, len(h.terms)-termsMax))
+}
+
+// Producers returns the number of open connections to the leader of an epoch that have sent a
+// message. It returns 0 for an epoch that was not observed.
+func (h *ClientHistory) Producers(epoch uint64) int {
+	if i, found := h.findTerm(epoch); found {
+		return h.terms[i].producers
+	}
+	return 0
+}
+
+func (h *ClientHistory) findTerm(epoch uint64) (int, bool) {
+	return slices.BinarySearchFunc(h.terms, epoch, func(t *term, epoch uint64) int { return cmp.Compare(t.epoch, epoch) })
+}
+
+// Annotate returns a copy of runs with Run.Clients set wherever the client lists of the old leader
+// and of a later leader are known. The impacts are shared and must not be modified.
+func (h *ClientHistory) Annotate(runs []Run) []Run {
+	if len(h.terms) == 0 {
+		return runs
+	}
+	h.updateImpacts(runs)
+	runs = slices.Clone(runs)
+	retained, listed := map[uint64]*Impact{}, 0
+	for i, r := range slices.Backward(runs) {
+		impact := h.impacts[r.EpochBefore]
+		if impact == nil || !r.Served() {
+			continue
+		}
+		if listed += len(impact.Clients); listed > listedMax && len(impact.Clients) > 0 {
+			totals := *impact
+			totals.Clients, impact = []ClientImpact{}, &totals
+		}
+		runs[i].Clients, retained[r.EpochBefore] = impact, impact
+	}
+	h.impacts = retained
+	return runs
+}
+
+// matchedPerSecond limits the work of matching. With more connections, the impacts are recomputed
+// less often.
+const matchedPerSecond = 2000
+
+// updateImpacts recomputes the impacts that are not final, if their inputs have changed.
+func (h *ClientHistory) updateImpacts(runs []Run) {
+	newest := h.terms[len(h.terms)-1]
+	var tracked []Run
+	faults := map[uint64]time.Time{}
+	for _, r := range runs {
+		impact := h.impacts[r.EpochBefore]
+		_, known := h.findTerm(r.EpochBefore)
+		switch {
+		case !r.Served() || r.EpochBefore >= newest.epoch || impact != nil && impact.Final:
+		case impact != nil && (!known || newest.until.After(r.returnDeadline())):
+			final := *impact
+			final.Final, h.impacts[r.EpochBefore] = true, &final
+		case known:
+			tracked, faults[r.EpochBefore] = append(tracked, r), r.Fault
+		}
+	}
+	delay := time.Duration(len(newest.conns)/matchedPerSecond) * time.Second
+	outdated := h.changed && newest.until.Sub(h.computedAt).Abs() >= delay
+	if len(tracked) == 0 || !outdated && maps.EqualFunc(faults, h.faults, time.Time.Equal) {
+		return
+	}
+	if h.changed, h.computedAt, h.faults = false, newest.until, faults; h.impacts == nil {
+		h.impacts = map[uint64]*Impact{}
+	}
+	for i, matches := range matchClients(tracked, h.terms) {
+		r := tracked[i]
+		old, _ := h.findTerm(r.EpochBefore)
+		impact := summarizeMatches(r, matches, h.LoadPrefix)
+		impact.ListAgeMS = textfmt.Millis(max(0, r.Fault.Sub(h.terms[old].until)))
+		h.impacts[r.EpochBefore] = impact
+	}
+}

@@ -1,0 +1,387 @@
+// Package failover reconstructs failovers from cluster events: the cause, the old and the new
+// leader, the duration of each phase, and the impact on each client. It never reads the clock, so a
+// recording gives the same result as the live run.
+package failover
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"baton/node/adminapi"
+)
+
+// Run describes one failover. A zero time means that the failover has not reached that phase.
+type Run struct {
+	ID           int       // number of the failover, starting at 1
+	Cause        string    // description of the cause, such as "kill n1"; "suspected" if unknown
+	Action       string    // name of the first fault, such as "kill", or one of the Action constants
+	Compound     bool      // further faults were injected during the failover
+	Fault        time.Time // when the fault was injected or first noticed
+	LeaderBefore string
+	LeaderAfter  string
+	EpochBefore  uint64
+	Epoch        uint64 // the new leader's epoch; 0 until an election starts
+
+	Detected     time.Time // when the first follower suspected the leader
+	Sealed       time.Time // when a quorum sealed the new epoch
+	Elected      time.Time // when the winner was written to ZooKeeper
+	Promoted     time.Time // when the new leader opened its client ports
+	FirstReceipt time.Time // when the new leader confirmed the first send
+	Repaired     time.Time // when a node or a link was first restored during the failover; zero if never
+
+	Alarm   bool // true if the failover was inferred from node events instead of a reported fault
+	Planned bool // leadership was transferred, so there is no suspicion phase
+	// Heard is true if FirstReceipt was measured by a monitored producer. Otherwise FirstReceipt
+	// comes from the leader's event, and can be much later than the end of the outage.
+	Heard bool
+
+	Clients *Impact `json:",omitempty"` // set by [ClientHistory.Annotate]; nil if unknown
+
+	early []time.Time // receipts reported before the promotion event; at most earlyMax
+}
+
+// FalseAlarm reports whether no election followed a suspicion or an announced transfer.
+func (r Run) FalseAlarm() bool {
+	return r.Alarm && r.Sealed.IsZero() && r.Elected.IsZero() && r.Promoted.IsZero()
+}
+
+// Phase is one step of a failover.
+type Phase struct {
+	Name string
+	At   time.Duration // time since the fault; -1 if not reached
+}
+
+// Done reports whether the new leader has confirmed a send.
+func (r Run) Done() bool { return !r.FirstReceipt.IsZero() }
+
+// Served reports whether the new leader accepts clients. Any later fault counts as a new failover,
+// even if no send has been confirmed.
+func (r Run) Served() bool { return r.Done() || !r.Promoted.IsZero() }
+
+// Outage returns the time from the fault to the first receipt of a monitored producer. Without such
+// a receipt, it returns the time until the new leader accepted clients. It returns -1 while the
+// outage lasts.
+func (r Run) Outage() time.Duration {
+	switch {
+	case r.Done() && (r.Heard || r.Promoted.IsZero()):
+		return max(0, r.FirstReceipt.Sub(r.Fault))
+	case r.Served():
+		return max(0, r.Promoted.Sub(r.Fault))
+	}
+	return -1
+}
+
+// WaitedForOperator reports whether the outage ended only after a repair, such as the restart of a
+// node. The duration of such an outage says nothing about the speed of an automatic failover.
+func (r Run) WaitedForOperator() bool {
+	return r.Served() && r.Repaired.After(r.Fault) && r.Repaired.Before(r.Fault.Add(r.Outage()))
+}
+
+// Automatic reports whether the failover has finished without a repair.
+func (r Run) Automatic() bool { return r.Served() && !r.WaitedForOperator() }
+
+// Median returns the median of a sorted, non-empty slice. For an even count, it returns the mean of
+// the two middle values.
+func Median[T ~int64 | ~float64](sorted []T) T {
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
+
+// Values of Run.Action for a failover whose fault was not passed to [Tracker.Fault]. A leader that
+// announces a restart or a kill gives [adminapi.CauseRestart] or [adminapi.CauseKill].
+const (
+	ActionStop      = "stop"      // the leader announced its shutdown
+	ActionTransfer  = "transfer"  // the leader announced a leadership transfer
+	ActionSuspected = "suspected" // a follower suspected the leader
+	ActionElection  = "election"  // only the election was observed
+)
+
+// Phases returns the five phases in order.
+func (r Run) Phases() []Phase {
+	since := func(t time.Time) time.Duration {
+		if t.IsZero() {
+			return -1
+		}
+		return max(0, t.Sub(r.Fault))
+	}
+	return []Phase{
+		{"suspected", since(r.Detected)},
+		{"sealed", since(r.Sealed)},
+		{"elected", since(r.Elected)},
+		{"promoted", since(r.Promoted)},
+		{"first receipt", since(r.FirstReceipt)},
+	}
+}
+
+// Running returns the index of the phase in progress, or -1 if the new leader serves. A planned
+// transfer skips the suspicion phase.
+func (r Run) Running() (phase int) {
+	if r.Served() {
+		return -1
+	}
+	for i, p := range r.Phases() {
+		if p.At >= 0 || i == 0 && r.Planned {
+			phase = i + 1
+		}
+	}
+	return phase
+}
+
+// runsMax is the number of most recent failovers that a Tracker keeps.
+const runsMax = 500
+
+// Tracker reconstructs failovers from faults, node events and receipts. It is safe for concurrent
+// use, and the zero value is ready to use. The events of one node must arrive in order. Events of
+// different nodes may be interleaved in any way.
+type Tracker struct {
+	mu         sync.Mutex
+	leader     string
+	epoch      uint64 // epoch of the last serving leader; 0 before the first
+	runs       []Run  // failovers, oldest first; only the last one can be in progress
+	begun      int    // total number of failovers seen
+	cachedRuns []Run  // cached result of Runs; nil after a change
+}
+
+// Leader returns the last leader that served clients, and its epoch.
+func (t *Tracker) Leader() (node string, epoch uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.leader, t.epoch
+}
+
+// causeMax is the length of Run.Cause, in bytes, at which further faults are no longer appended.
+const causeMax = 200
+
+// earlyMax is the number of receipts that are buffered until the new leader's promotion event
+// arrives.
+const earlyMax = 4096
+
+// alarmMax is the maximum time from a suspicion to an election for both to count as one failover.
+const alarmMax = 10 * time.Second
+
+// Fault records a fault that is injected into a node. If that node is the leader, a new [Run]
+// starts. If a failover is already in progress, the cause is appended to its Run instead. The
+// action is the name of the fault, and the cause is its description. Call Fault before injecting the
+// fault.
+func (t *Tracker) Fault(at time.Time, action, cause, node string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.cachedRuns = nil
+	if r := t.lastRun(); r != nil && r.FalseAlarm() && node == t.leader {
+		r.Action, r.Cause = action, cause
+		r.Fault, r.Detected, r.Alarm, r.Planned = at, time.Time{}, false, false
+		return
+	}
+	if r := t.lastRun(); r != nil && !r.Served() && !r.FalseAlarm() {
+		r.Compound = true
+		if len(r.Cause) < causeMax {
+			r.Cause = fmt.Sprintf("%s, %s", r.Cause, cause)
+		}
+		return
+	}
+	if t.epoch != 0 && node == t.leader {
+		t.beginRun(at, action, cause)
+	}
+}
+
+// Repair records that a fault was undone, for example by starting a node or healing a partition.
+func (t *Tracker) Repair(at time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.recordRepair(at, 0)
+}
+
+// repairDelayMin is the time after a fault from which the return of a node counts as a repair. An
+// earlier return is part of the fault, as in a restart.
+const repairDelayMin = 2 * time.Second
+
+// recordRepair records the first repair that happens more than delay after the last fault.
+func (t *Tracker) recordRepair(at time.Time, delay time.Duration) {
+	if r := t.lastRun(); r != nil && !r.Done() && at.Sub(r.Fault) > delay && !r.Repaired.After(r.Fault) {
+		r.Repaired, t.cachedRuns = at, nil
+	}
+}
+
+// Observe updates the failovers with one event of a node.
+func (t *Tracker) Observe(e adminapi.Event) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch e.Kind {
+	case adminapi.KindSuspected:
+		t.cachedRuns = nil
+		t.observeSuspicion(e)
+	case adminapi.KindStopping:
+		if t.epoch != 0 && e.Node == t.leader {
+			t.cachedRuns = nil
+			action := cmp.Or(e.Fields["reason"], ActionStop)
+			t.observeIntent(e, t.epoch, action, action+" "+e.Node)
+		}
+	case adminapi.KindTransfer:
+		t.cachedRuns = nil
+		if r := t.observeIntent(e, e.Epoch, ActionTransfer, strings.TrimSpace("transfer to "+e.Fields["to"])); r != nil {
+			r.Planned, r.Detected = true, time.Time{}
+		}
+	case adminapi.KindStarted, adminapi.KindZKConnected:
+		t.recordRepair(e.At, repairDelayMin)
+	case adminapi.KindFollowing:
+		if t.epoch == 0 { // learn the leader from a follower, because the leader's own events may be lost
+			t.leader, t.epoch = e.Fields["leader"], e.Epoch
+		}
+	case adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt:
+		t.cachedRuns = nil
+		t.observePhase(e)
+	}
+}
+
+// Receipt records when a producer received a receipt, and when it had connected. The receipt counts
+// only if the producer connected after the fault and the receipt follows the promotion. This
+// excludes receipts from the old leader during a transfer. The promotion event may arrive after
+// this call.
+func (t *Tracker) Receipt(connected, at time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.lastRun()
+	switch {
+	case r == nil || r.FalseAlarm() || !connected.After(r.Fault):
+	case r.Promoted.IsZero():
+		if len(r.early) >= earlyMax {
+			r.early = r.early[1:]
+		}
+		r.early = append(r.early, at)
+	default:
+		if r.addReceipt(at) {
+			t.cachedRuns = nil
+		}
+	}
+}
+
+// Runs returns up to 500 of the most recent failovers, oldest first. Callers share the slice and
+// must not modify it.
+func (t *Tracker) Runs() []Run {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.cachedRuns == nil && len(t.runs) > 0 {
+		t.cachedRuns = slices.Clone(t.runs)
+		for i := range t.cachedRuns {
+			t.cachedRuns[i].early = nil
+		}
+	}
+	return t.cachedRuns
+}
+
+func (t *Tracker) lastRun() *Run {
+	if len(t.runs) == 0 {
+		return nil
+	}
+	return &t.runs[len(t.runs)-1]
+}
+
+func (t *Tracker) beginRun(at time.Time, action, cause string) *Run {
+	if len(t.runs) >= runsMax {
+		t.runs = slices.Clone(t.runs[len(t.runs)-runsMax+1:])
+	}
+	t.begun++
+	t.runs = append(t.runs, Run{ID: t.begun, Action: action, Cause: cause, Fault: at, LeaderBefore: t.leader, EpochBefore: t.epoch})
+	return t.lastRun()
+}
+
+// observeIntent records that a leader announced a stop or a transfer. The announcement may arrive
+// after the election events that it caused. It returns the affected failover, or nil.
+func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, action, cause string) *Run {
+	r := t.lastRun()
+	if r == nil || r.EpochBefore != epoch {
+		if epoch != t.epoch || epoch == 0 {
+			return nil // a late event about an earlier leader
+		}
+		r = t.beginRun(e.At, action, cause)
+		r.Alarm = true
+		return r
+	}
+	stale := r.FalseAlarm() && (r.Action == action || e.At.Sub(r.Fault) > alarmMax)
+	unexplained := !r.Compound && (r.Action == ActionSuspected || r.Action == ActionElection)
+	if unexplained || stale {
+		r.Action, r.Cause, r.Fault = action, cause, e.At
+	}
+	return r
+}
+
+func (t *Tracker) observeSuspicion(e adminapi.Event) {
+	if t.epoch == 0 {
+		return // the first election is not a failover
+	}
+	r := t.lastRun()
+	if r != nil && r.Planned && e.Epoch == r.EpochBefore {
+		return // a transfer makes followers lose the old leader, which is expected
+	}
+	if e.Epoch < t.epoch { // a late event about an earlier leader
+		if r == nil || e.Epoch != r.EpochBefore || e.Epoch == 0 {
+			return
+		}
+	} else if r == nil || r.Served() || r.FalseAlarm() && e.At.Sub(r.Fault) > alarmMax {
+		if r != nil && r.FalseAlarm() && !r.Served() {
+			r.Fault, r.Detected = e.At, time.Time{}
+		} else {
+			r = t.beginRun(e.At, ActionSuspected, "suspected")
+			r.Alarm = true
+		}
+	}
+	if r.Detected.IsZero() || e.At.Before(r.Detected) && !e.At.Before(r.Fault) {
+		r.Detected = e.At
+	}
+}
+
+func (t *Tracker) observePhase(e adminapi.Event) {
+	r := t.lastRun()
+	if e.Epoch > t.epoch && t.epoch != 0 && (r == nil || r.Served() && r.Epoch < e.Epoch) {
+		r = t.beginRun(e.At, ActionElection, "election")
+	}
+	if r != nil && e.Epoch > r.EpochBefore && e.Epoch >= r.Epoch {
+		if e.Epoch > r.Epoch { // a later election supersedes a failed one
+			r.Epoch, r.Sealed, r.Elected, r.Promoted, r.LeaderAfter = e.Epoch, time.Time{}, time.Time{}, time.Time{}, ""
+		}
+		r.setPhase(e)
+	}
+	if e.Kind == adminapi.KindServing && e.Epoch >= t.epoch {
+		t.leader, t.epoch = e.Node, e.Epoch
+	}
+}
+
+// addReceipt records a monitored producer's receipt, and reports whether the failover changed.
+func (r *Run) addReceipt(at time.Time) bool {
+	first := !at.Before(r.Promoted) && (r.FirstReceipt.IsZero() || at.Before(r.FirstReceipt))
+	if first {
+		r.FirstReceipt = at
+	}
+	heard := !r.Heard && !at.Before(r.Promoted)
+	r.Heard = r.Heard || heard
+	return first || heard
+}
+
+func (r *Run) setPhase(e adminapi.Event) {
+	first := func(at *time.Time) {
+		if at.IsZero() || e.At.Before(*at) {
+			*at = e.At
+		}
+	}
+	switch e.Kind {
+	case adminapi.KindQuorumSealed:
+		first(&r.Sealed)
+	case adminapi.KindElected:
+		first(&r.Elected)
+		r.LeaderAfter = e.Fields["leader"]
+	case adminapi.KindServing:
+		first(&r.Promoted)
+		r.LeaderAfter = e.Node
+		for _, at := range r.early {
+			r.addReceipt(at)
+		}
+		r.early = nil
+	case adminapi.KindFirstReceipt:
+		if r.FirstReceipt.IsZero() { // a time that a client observed takes precedence
+			r.FirstReceipt = e.At
+		}
+	}
+}

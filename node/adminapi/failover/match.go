@@ -1,0 +1,281 @@
+package failover
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
+)
+
+// ReturnWindow is how long after the new leader's promotion a client can still count as returned.
+const ReturnWindow = 10 * time.Minute
+
+// A client is one connection, or several successive connections of the same application.
+type client struct {
+	adminapi.Connection
+	stableID string // identity that survives a reconnect; "" if the client has none
+	origin   string // protocol, login, name and host
+	settings string // heartbeat and transport settings
+	identity string // equal for clients that cannot be told apart
+}
+
+// generatedPrefix starts the client IDs that ActiveMQ's clients generate for each new connection.
+const generatedPrefix = "ID:"
+
+func newClient(c adminapi.Connection) *client {
+	a := c.Activity
+	c.Consumers = nil // not needed for matching
+	x := &client{Connection: c}
+	x.origin = fmt.Sprintf("%t%q%q%s", c.IsOpenWire(), c.Login, c.Name, hostOf(c.Address))
+	x.settings = fmt.Sprint(c.Protocol, a.BrokerHeartbeatMS, a.ClientHeartbeats, a.FailoverTransport)
+	// The failover transport keeps the generated client ID, which is as unique as the connection ID.
+	// Without that transport, the application gets new IDs when it connects again.
+	switch {
+	case c.ClientID != "" && (!x.hasGeneratedID() || a.FailoverTransport):
+		x.stableID = fmt.Sprintf("client %q%q", c.Login, c.ClientID)
+	case a.FailoverTransport && a.ConnectionID != "":
+		x.stableID = "connection " + a.ConnectionID
+	}
+	x.identity = cmp.Or(x.stableID, fmt.Sprintf("%s %s %q%q", x.origin, x.settings, a.SendsTo, a.ReceivesFrom))
+	return x
+}
+
+func (c *client) hasGeneratedID() bool {
+	return c.IsOpenWire() && strings.HasPrefix(c.ClientID, generatedPrefix)
+}
+
+func (c *client) isOpen() bool { return c.Closed.IsZero() }
+
+func hostOf(address string) string {
+	if host, _, err := net.SplitHostPort(address); err == nil {
+		return host
+	}
+	return address
+}
+
+// mergeReconnects combines the successive connections of each application, and returns the result
+// in order of connection time. An anonymous connection continues an identical one that closed
+// before it opened. Without this step, one application that connects twice would count as two.
+func mergeReconnects(conns []*client) (merged []*client) {
+	slices.SortFunc(conns, func(a, b *client) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID)) })
+	replaceable := map[string][]int{} // indexes into merged, by identity
+	for _, c := range conns {
+		key := c.identity
+		list, at := replaceable[key], len(merged)
+		if i := slices.IndexFunc(list[:min(len(list), candidatesMax)], func(i int) bool { return c.stableID != "" || !merged[i].Closed.After(c.Since) }); i >= 0 {
+			at, list = list[i], slices.Delete(list, i, i+1)
+			merged[at] = merged[at].continuedBy(c)
+		} else {
+			merged = append(merged, c)
+		}
+		if c.stableID != "" || !c.isOpen() {
+			list = append(list, at)
+		}
+		replaceable[key] = list
+	}
+	return merged
+}
+
+// continuedBy returns a client that combines c with its next connection.
+func (c client) continuedBy(next *client) *client {
+	c.Closed, c.Sent = next.Closed, c.Sent+next.Sent
+	c.Activity.WithoutDedupID += next.Activity.WithoutDedupID
+	c.Activity.Deduplicated += next.Activity.Deduplicated
+	c.Activity.PossiblyRedelivered += next.Activity.PossiblyRedelivered
+	return &c
+}
+
+// A match pairs a client of the old leader with its connection to a later leader.
+type match struct {
+	before, after *client // after is nil if the client has not returned
+	epoch         uint64  // epoch of the leader that after connected to
+}
+
+// connectedAt returns an unmatched entry for each client that the fault affected. It omits clients
+// that disconnected before the fault, and those that both connected and disconnected after it.
+func connectedAt(t *term, fault time.Time) (matches []match) {
+	conns := slices.DeleteFunc(t.clients(), func(c *client) bool { return !c.isOpen() && c.Closed.Before(fault) })
+	for _, c := range mergeReconnects(conns) {
+		if c.isOpen() || !c.Since.After(fault) {
+			matches = append(matches, match{before: c})
+		}
+	}
+	return matches
+}
+
+// matchClients returns the matches of each failover. The runs and terms are in ascending order of
+// epoch, and each run's old epoch must have a term.
+//
+// Each connection matches at most one client. The newest failover is matched first. Otherwise, a
+// client that survives two failovers could be mistaken for an identical client that never returned
+// after the first failover.
+func matchClients(runs []Run, terms []*term) [][]match {
+	matches := make([][]match, len(runs))
+	for _, t := range terms {
+		var arrivals []*client
+		if runs[0].EpochBefore < t.epoch {
+			arrivals = mergeReconnects(t.clients())
+		}
+		for i, r := range slices.Backward(runs) {
+			switch {
+			case r.EpochBefore == t.epoch:
+				matches[i] = connectedAt(t, r.Fault)
+			case r.EpochBefore < t.epoch:
+				matchArrivals(matches[i], arrivals, t.epoch, r.returnDeadline())
+			}
+		}
+	}
+	return matches
+}
+
+// returnDeadline returns the end of a served failover's ReturnWindow.
+func (r Run) returnDeadline() time.Time { return r.Fault.Add(r.Outage() + ReturnWindow) }
+
+// candidatesMax limits the comparisons for one client, so that matching takes linear time.
+const candidatesMax = 64
+
+// matchArrivals assigns arrivals to the unmatched clients, and replaces the assigned arrivals with
+// nil. It first pairs equal identities. It then pairs anonymous clients with similar destinations,
+// because a client may not have used all of its destinations again.
+func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline time.Time) {
+	for _, pass := range []struct {
+		key     func(*client) string
+		accepts func(before, after *client) bool
+	}{
+		{func(c *client) string { return c.identity }, func(_, _ *client) bool { return true }},
+		{func(c *client) string { return cmp.Or(c.stableID, c.origin) }, func(a, b *client) bool { return isSimilar(a, b) && sharesDestination(a, b) }},
+		{func(c *client) string { return cmp.Or(c.stableID, c.origin) }, isSimilar},
+	} {
+		free := map[string][]int{}
+		for i, c := range arrivals {
+			if c != nil && c.Since.Before(deadline) {
+				free[pass.key(c)] = append(free[pass.key(c)], i)
+			}
+		}
+		for i := range matches {
+			m := &matches[i]
+			if m.after != nil {
+				continue
+			}
+			key := pass.key(m.before)
+			list := free[key]
+			if at := slices.IndexFunc(list[:min(len(list), candidatesMax)], func(i int) bool { return pass.accepts(m.before, arrivals[i]) }); at >= 0 {
+				m.after, m.epoch, arrivals[list[at]] = arrivals[list[at]], epoch, nil
+				copy(list[1:], list[:at])
+				free[key] = list[1:]
+			}
+		}
+	}
+}
+
+// isSimilar reports whether two anonymous clients of the same origin can be the same application. A
+// consumer subscribes as soon as it connects, but a producer may be idle for any length of time.
+func isSimilar(before, after *client) bool {
+	a, b := before.Activity, after.Activity
+	switch {
+	case before.settings != after.settings:
+		return false
+	case len(a.ReceivesFrom)+len(b.ReceivesFrom) > 0:
+		return overlaps(a.ReceivesFrom, b.ReceivesFrom) && (len(a.SendsTo) == 0 || len(b.SendsTo) == 0 || overlaps(a.SendsTo, b.SendsTo))
+	case len(b.SendsTo) == 0:
+		return after.isOpen()
+	}
+	return len(a.SendsTo) == 0 || overlaps(a.SendsTo, b.SendsTo)
+}
+
+func sharesDestination(a, b *client) bool {
+	return overlaps(a.Activity.SendsTo, b.Activity.SendsTo) || overlaps(a.Activity.ReceivesFrom, b.Activity.ReceivesFrom)
+}
+
+// overlaps reports whether two lists of destinations may have a common element. It returns true if
+// both lists have the maximum length, because they may be truncated.
+func overlaps(a, b []string) bool {
+	return min(len(a), len(b)) >= adminapi.DestinationsMax || slices.ContainsFunc(a, func(d string) bool { return slices.Contains(b, d) })
+}
+
+// clientsMax is the maximum length of Impact.Clients.
+const clientsMax = 200
+
+// summarizeMatches builds the impact of a failover. Clients whose names start with a non-empty
+// loadPrefix belong to the load generator.
+func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
+	out := &Impact{Connected: len(matches), Clients: []ClientImpact{}}
+	isLoad := func(m match) bool { return loadPrefix != "" && strings.HasPrefix(m.before.Name, loadPrefix) }
+	reconnect := func(m match) time.Duration { return max(0, m.after.Since.Sub(r.Fault)) }
+	identical := map[string]int{}
+	for _, m := range matches {
+		identical[m.before.identity]++
+		if m.after != nil {
+			out.Returned++
+			out.SlowestMS = max(out.SlowestMS, textfmt.Millis(reconnect(m)))
+		}
+	}
+	slices.SortStableFunc(matches, func(a, b match) int {
+		if order := cmp.Or(compareBools(isLoad(a), isLoad(b)), compareBools(a.after != nil, b.after != nil)); order != 0 || a.after == nil {
+			return order
+		}
+		return cmp.Compare(reconnect(b), reconnect(a))
+	})
+	for _, m := range matches[:min(len(matches), clientsMax)] {
+		c := describeClient(m.before)
+		c.Load = isLoad(m)
+		if n := identical[m.before.identity]; n > 1 {
+			c.Identical = n
+		}
+		if m.after != nil {
+			c.Returned, c.ReconnectMS, c.Epoch = true, new(textfmt.Millis(reconnect(m))), m.epoch
+			c.Resent, c.Redelivered = m.countResent(), m.countRedelivered()
+		}
+		out.Clients = append(out.Clients, c)
+	}
+	return out
+}
+
+// compareBools orders false before true.
+func compareBools(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// describeClient returns the impact on a client that has not returned.
+func describeClient(c *client) ClientImpact {
+	protocol, _, _ := strings.Cut(c.Protocol, " ")
+	out := ClientImpact{Name: c.DisplayName(), Protocol: protocol, Address: c.Address, SendsTo: c.Activity.SendsTo, ReceivesFrom: c.Activity.ReceivesFrom,
+		Risks: c.RiskCodes(), Uncertain: c.stableID == "", Resent: Count{Accuracy: NotApplicable}, Redelivered: Count{Accuracy: NotApplicable}}
+	if c.hasGeneratedID() {
+		out.Name = c.Login
+	}
+	return out
+}
+
+func (m match) countResent() Count {
+	a, b := m.before.Activity, m.after.Activity
+	switch {
+	case m.before.Sent+m.after.Sent == 0:
+		return Count{Accuracy: NotApplicable}
+	case b.Deduplicated == 0 && a.WithoutDedupID+b.WithoutDedupID > 0:
+		return Count{Accuracy: Unknown}
+	}
+	return Count{AtLeast, &b.Deduplicated}
+}
+
+func (m match) countRedelivered() Count {
+	switch n := m.after.Activity.PossiblyRedelivered; {
+	case len(m.before.Activity.ReceivesFrom)+len(m.after.Activity.ReceivesFrom) == 0:
+		return Count{Accuracy: NotApplicable}
+	case n == 0:
+		return Count{Exact, &n}
+	default:
+		return Count{AtMost, &n}
+	}
+}

@@ -1,0 +1,42 @@
+package failover
+
+import (
+	"slices"
+
+	"baton/node/adminapi"
+)
+
+// IsRelevant reports whether [FromEvents] uses events of this kind.
+func IsRelevant(e adminapi.Event) bool {
+	return slices.Contains([]string{
+		adminapi.KindSuspected, adminapi.KindStopping, adminapi.KindTransfer, adminapi.KindFollowing, adminapi.KindSealed,
+		adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt, adminapi.KindInSync,
+		adminapi.KindStarted, adminapi.KindZKConnected,
+	}, e.Kind)
+}
+
+// FromEvents reconstructs failovers from the nodes' events, which must be sorted by time.
+//
+// A leader loses its events when it restarts. FromEvents then assumes that it served clients from
+// the moment a follower was in sync. Otherwise its whole epoch would count as an outage.
+func FromEvents(events []adminapi.Event) []Run {
+	type leadership struct {
+		node  string
+		epoch uint64
+	}
+	observed := map[leadership]bool{}
+	for _, e := range events {
+		if e.Kind == adminapi.KindSealed || e.Kind == adminapi.KindServing {
+			observed[leadership{e.Node, e.Epoch}] = true
+		}
+	}
+	var t Tracker
+	for _, e := range events {
+		if l := (leadership{e.Fields["leader"], e.Epoch}); e.Kind == adminapi.KindInSync && l.node != "" && !observed[l] {
+			observed[l] = true
+			e.Kind, e.Node = adminapi.KindServing, l.node
+		}
+		t.Observe(e)
+	}
+	return t.Runs()
+}

@@ -1,0 +1,56 @@
+package problem
+
+import (
+	"fmt"
+	"time"
+
+	"baton/node/adminapi"
+)
+
+// A backlog grows steadily if the queue's depth keeps reaching new peaks without draining.
+const (
+	// The new peaks must span backlogPeriod, and backlogPauses times the longest pause between two of
+	// them. A few bursts therefore do not qualify, but batches that accumulate do.
+	backlogPeriod = 80 * time.Second
+	backlogPauses = 5
+	// The depth must have grown by minBacklogMessages, and by minBacklogWork of the consumers' time.
+	minBacklogMessages = 10
+	minBacklogWork     = 5 * time.Second
+	// The backlog has drained if at most 1/drainedFraction of its growth remains.
+	drainedFraction = 10
+)
+
+// A backlog tracks the growth of one queue since the queue last drained.
+type backlog struct {
+	base, peak uint64  // depth when the queue last drained, and the highest depth since then
+	peaks      episode // samples with a new peak
+	// These are the queue's totals at the first of these samples.
+	enqueued, acked, consumed uint64
+}
+
+// observe takes a sample of a queue, and returns its symptom if the backlog grows steadily.
+func (b *backlog) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom, growing bool) {
+	drained := q.Depth <= b.base+(b.peak-b.base)/drainedFraction
+	if b.peak == 0 || drained || b.peaks.count > 0 && now.Sub(b.peaks.last) > growthQuietPeriod {
+		*b = backlog{base: q.Depth, peak: q.Depth}
+	}
+	if q.Depth > b.peak && q.Depth >= b.base+minBacklogMessages {
+		if b.peak = q.Depth; b.peaks.count == 0 {
+			b.enqueued, b.acked = q.Enqueued, q.Acked
+			b.consumed = q.Consumed
+		}
+		b.peaks.add(now)
+	}
+	if b.peaks.span() < max(backlogPeriod, backlogPauses*b.peaks.longestGap) || !b.peaks.continues(now) {
+		return x, false
+	}
+	seconds := now.Sub(b.peaks.first).Seconds()
+	in, removed := float64(q.Enqueued-b.enqueued)/seconds, float64(q.Acked-b.acked)/seconds
+	// The rule for queues without consumers applies unless clients poll the queue.
+	if q.Consumers == 0 && removed == 0 || (in-removed)*seconds <= removed*minBacklogWork.Seconds() {
+		return x, false
+	}
+	consumed := float64(q.Consumed-b.consumed) / seconds
+	return adminapi.Symptom{Kind: string(BacklogGrowing), Name: q.Name, Since: b.peaks.first, Messages: q.Depth, Rate: in - removed,
+		Others: q.Consumers, Detail: fmt.Sprintf("%s in, %s out", formatRate(in), formatRate(consumed))}, true
+}

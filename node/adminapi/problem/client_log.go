@@ -1,0 +1,197 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/adminapi"
+)
+
+const (
+	// Refusals are a problem once minRefusals of them, with one cause, span minRefusalSpan. A mistyped
+	// password does not qualify. A refusal by a connection limit is a problem at once.
+	minRefusals    = 5
+	minRefusalSpan = 5 * time.Second
+
+	// A host has connection churn if it closes churnRate short connections per second for churnPeriod,
+	// without a pause of churnPause. The period exceeds two rate windows, so one burst does not qualify.
+	shortConnection = 10 * time.Second
+	churnRate       = 2
+	churnPeriod     = 30 * time.Second
+	churnPause      = 5 * time.Second
+
+	// A ClientLog tracks at most maxChurnHosts hosts, and maxClients clients per host or cause.
+	maxChurnHosts = 1000
+	maxClients    = 16
+	// maxNamedClients is the number of clients that one problem names.
+	maxNamedClients = 3
+	// Text that a client can choose is cut to these numbers of characters.
+	maxNameLength   = 64
+	maxReasonLength = 200
+)
+
+// Operation names what the server has refused, as a plural noun.
+type Operation string
+
+// Operations of a [Refusal].
+const (
+	Connections   Operation = "connections"           // a connection limit is reached
+	Handshakes    Operation = "connection handshakes" // TLS, WebSocket or protocol negotiation
+	Logins        Operation = "logins"
+	Sends         Operation = "sends"
+	Subscriptions Operation = "subscriptions"
+	Requests      Operation = "requests" // any other operation
+)
+
+// Client identifies a client across its connections. Any field may be empty.
+type Client struct {
+	Name string // client ID or client name
+	User string
+	Host string // IP address
+}
+
+// shortened returns a copy of c that has a bounded size and retains none of its memory.
+func (c Client) shortened() Client {
+	return Client{shorten(c.Name, maxNameLength), shorten(c.User, maxNameLength), shorten(c.Host, maxNameLength)}
+}
+
+func shorten(text string, characters int) string { return fmt.Sprintf("%.*s", characters, text) }
+
+// label returns the most specific name of the client.
+func (c Client) label() string { return cmp.Or(c.Name, c.User, c.Host) }
+
+// String returns a phrase such as "billing-7 (user app) at 10.0.0.7".
+func (c Client) String() string {
+	switch {
+	case c.Name != "" && c.User != "":
+		return c.Name + " (user " + c.User + ") at " + c.Host
+	case c.Name != "":
+		return c.Name + " at " + c.Host
+	case c.User != "":
+		return "user " + c.User + " at " + c.Host
+	}
+	return c.Host
+}
+
+// Refusal is one refused operation of a client.
+type Refusal struct {
+	Operation Operation
+	// Setting names the flag, policy key or file that caused the refusal, or is empty. It must come
+	// from a fixed set, because it is not bounded by the log.
+	Setting string
+	Reason  string // must not contain message content
+	Client  Client
+}
+
+// ClientLog counts refusals by cause, and short connections by host. Its memory is bounded. The
+// zero value is ready to use. It is not safe for concurrent use.
+type ClientLog struct {
+	refusals map[refusalCause]*clientGroup
+	churn    map[string]*clientGroup
+}
+
+type refusalCause struct {
+	operation Operation
+	setting   string
+}
+
+// A clientGroup holds the events of one cause or host, and the clients that had most of them.
+type clientGroup struct {
+	episode
+	clients   []clientCount
+	fastSince time.Time // start of the period with at least churnRate events per second
+}
+
+type clientCount struct {
+	Client
+	count  uint64
+	last   time.Time
+	reason string
+}
+
+// addEvent counts an event of a client. If the group is full, a new client replaces the one with
+// the fewest events.
+func (g *clientGroup) addEvent(now time.Time, c Client, reason string) {
+	g.add(now)
+	i := slices.IndexFunc(g.clients, func(x clientCount) bool { return x.Client == c })
+	if i < 0 {
+		i = min(len(g.clients), maxClients-1)
+		g.clients = append(g.clients[:i], clientCount{Client: c})
+	}
+	x := &g.clients[i]
+	x.count, x.last, x.reason = x.count+1, now, reason
+	slices.SortStableFunc(g.clients, func(a, b clientCount) int { return cmp.Compare(b.count, a.count) })
+}
+
+// describe returns the group's symptom. It names the clients with the most events.
+func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
+	g.clients = slices.DeleteFunc(g.clients, func(x clientCount) bool { return g.last.Sub(x.last) > max(minQuietPeriod, 2*g.longestGap) })
+	var names []string
+	for i, x := range g.clients {
+		if i == maxNamedClients || i > 0 && x.count == 1 {
+			names = append(names, "other clients")
+			break
+		}
+		names = append(names, x.String())
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return strings.TrimSpace(name) == "" })
+	x := adminapi.Symptom{Kind: string(kind), Name: g.clients[0].label(), Since: g.first, Messages: g.count, Rate: rate, Detail: g.clients[0].reason}
+	if len(names) > 0 {
+		x.Client = joinList(names)
+	}
+	return x
+}
+
+// AddRefusal counts a refused operation.
+func (l *ClientLog) AddRefusal(now time.Time, r Refusal) {
+	groupOf(&l.refusals, refusalCause{r.Operation, r.Setting}).addEvent(now, r.Client.shortened(), shorten(r.Reason, maxReasonLength))
+}
+
+// AddClose records that a client which had logged in has closed a connection of the given age.
+func (l *ClientLog) AddClose(now time.Time, c Client, age time.Duration) {
+	if age < shortConnection && (len(l.churn) < maxChurnHosts || l.churn[c.Host] != nil) {
+		groupOf(&l.churn, c.Host).addEvent(now, c.shortened(), "")
+	}
+}
+
+// groupOf returns the group for a key, and creates it if necessary.
+func groupOf[K comparable](groups *map[K]*clientGroup, key K) *clientGroup {
+	if *groups == nil {
+		*groups = map[K]*clientGroup{}
+	}
+	if (*groups)[key] == nil {
+		(*groups)[key] = &clientGroup{}
+	}
+	return (*groups)[key]
+}
+
+// Symptoms returns the current symptoms in no particular order, and forgets old events. Call it
+// periodically.
+func (l *ClientLog) Symptoms(now time.Time) (list []adminapi.Symptom) {
+	maps.DeleteFunc(l.refusals, func(_ refusalCause, g *clientGroup) bool { return now.Sub(g.last) > quietPeriod })
+	for cause, g := range l.refusals {
+		rate := g.sampleRate(now)
+		if g.continues(now) && (cause.operation == Connections || g.count >= minRefusals && g.span() >= minRefusalSpan) {
+			x := g.describe(ClientsRefused, rate)
+			x.Operation, x.Setting = string(cause.operation), cause.setting
+			list = append(list, x)
+		}
+	}
+	maps.DeleteFunc(l.churn, func(_ string, g *clientGroup) bool { return now.Sub(g.last) > churnPause })
+	for host, g := range l.churn {
+		rate := g.sampleRate(now)
+		if rate < churnRate || g.fastSince.IsZero() {
+			g.fastSince = now
+		}
+		if now.Sub(g.fastSince) >= churnPeriod {
+			x := g.describe(ConnectionChurn, rate)
+			x.Host = host
+			list = append(list, x)
+		}
+	}
+	return list
+}

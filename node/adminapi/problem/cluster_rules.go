@@ -1,0 +1,323 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
+	"baton/repl/quorum"
+)
+
+const (
+	// The leader changes too often if it changes electionsMin times within electionWindow. Changes
+	// that an operator requested do not count; see [ElectionLog].
+	electionsMin   = 3
+	electionWindow = 5 * time.Minute
+)
+
+// checkCluster applies all rules, in the order in which Health.Reason lists their results.
+func (f *finder) checkCluster() {
+	if f.ExpiredCA != nil {
+		f.addExpiredCA()
+		return
+	}
+	if f.ZooKeeperUnreachable && len(f.Nodes) == 0 { // the state of the nodes is unknown
+		f.unavailable = Undetermined
+		f.add(Problem{Kind: ZooKeeperLost, Severity: Critical, Object: OnZooKeeper, Degrades: true, Command: command("status"), reason: "ZooKeeper is unreachable",
+			Action: "Restore ZooKeeper, or correct its address. To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host."},
+			unknownAge, "unreachable", "; the node addresses are unknown, but the cluster may still serve clients"+
+				prefixed("; ", f.ZooKeeperError))
+		return
+	}
+	f.checkAvailability()
+	f.checkClientPartition()
+	f.checkReplicas()
+	f.checkAccess()
+	f.checkPaths()
+	if !f.ZooKeeperExpectedDown {
+		f.checkZooKeeper()
+		f.checkZooKeeperServers()
+	}
+	f.explainPartitions()
+	f.checkCrashes()
+	f.checkLinkBreaks()
+	f.checkElections()
+	f.checkPasswordRotation()
+	for _, n := range f.Nodes {
+		if !n.ExpectedDown {
+			f.checkNode(n)
+		}
+	}
+	if f.leader != nil {
+		f.checkWorkload(f.leader)
+	}
+	for s := range f.statuses {
+		f.checkQuarantine(s) // last, because its advice depends on the condition
+	}
+}
+
+// checkAvailability decides whether clients are served. The leader must report that it serves them,
+// and it must have a quorum.
+func (f *finder) checkAvailability() {
+	switch l := f.leader; {
+	case f.witness != nil:
+		f.checkUnobservedLeader()
+	case l == nil && f.mayHaveUnobservedQuorum():
+		f.unavailable = Undetermined
+	case l != nil && (l.Halt != nil || l.Storage.IndexCorruption != ""): // checkNode reports the cause
+		f.unavailable = Leaderless
+	case l == nil, l.State == adminapi.StatePromoting:
+		f.addNoLeader()
+	case l.State == adminapi.StateStalled:
+		f.addStall(l)
+	case l.State != adminapi.StateServing || !l.Quorum.OK:
+		f.addNoQuorum(l)
+	case f.Outage.Forcible: // ZooKeeper lists too few voters for the next election
+		f.addOutage(Problem{Kind: QuorumLost}, unknownAge, "recovery required", f.Outage.Cause)
+	default:
+		f.checkSendWait(l)
+	}
+}
+
+// addNoQuorum reports a leader that has lost its quorum, or that has suspended its service.
+func (f *finder) addNoQuorum(l *adminapi.Status) {
+	f.unavailable = Inquorate
+	q := l.Quorum
+	cause := fmt.Sprintf("%d of %d replicas in sync, %d required", q.Have, q.Replicas, q.Size)
+	if q.OK {
+		cause = cmp.Or(l.Reason, l.State)
+	}
+	p := Problem{Kind: QuorumLost, Action: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
+		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", l.Node, cause)}
+	const networkFaults = " for a firewall, packet loss or a wrong MTU."
+	unreached, absent := f.splitMissingFollowers()
+	switch {
+	case f.leaderReachesNoFollower():
+		p.Action = "Check the network of " + l.Node + networkFaults + " Its followers are running, but do not receive its log."
+		p.Command = logsCommand(l.Node)
+	case len(unreached) > 0 && len(absent) > 0:
+		p.Action = "Start or reconnect " + strings.Join(absent, " or ") +
+			", or check the network between " + l.Node + " and " + joinList(unreached) + networkFaults
+	}
+	if f.lostDataOnQuorum(l) {
+		p.Action = "Too many nodes have lost their data. Create a backup, and then recover from the quorum loss."
+		p.Command = command("help disaster-recovery")
+	}
+	f.addOutage(p, max(time.Duration(l.Counters.NoQuorumMS)*time.Millisecond, f.age(NoLeader, "")), "no quorum", cause+"; sends are blocked")
+}
+
+// addNoLeader reports that no node leads yet, as a lost quorum if too few nodes can vote.
+func (f *finder) addNoLeader() {
+	p := Problem{Kind: NoLeader, Action: "Check that the nodes can reach each other and ZooKeeper."}
+	var down, disconnected []string
+	reachable, replicas := 0, f.replicas()
+	for _, n := range f.Nodes {
+		if s := n.Status; s == nil && n.Unreachable.IsRejection() {
+			reachable++
+		} else if s == nil || n.ExpectedDown {
+			down = append(down, n.Node)
+		} else if !f.isNonMember(n) {
+			reachable, p.Command = reachable+1, logsCommand(n.Node)
+			if !s.ZooKeeper.Connected && s.Role != adminapi.RoleStarting {
+				disconnected = append(disconnected, n.Node)
+			}
+		}
+	}
+	slices.Sort(down)
+	var cause string
+	p.reason, f.unavailable = f.explainNoLeader(), Leaderless
+	switch required := quorum.Size(replicas); {
+	case len(down) > replicas-required:
+		p.Kind, p.Command, p.Action = QuorumLost, "", "Start or reconnect "+cmp.Or(strings.Join(down, " or "), "the nodes")+"."
+		cause = fmt.Sprintf("%d of %d nodes reachable, %d required", reachable, replicas, required)
+	case f.Outage.Cause != "":
+		p.Kind, cause = QuorumLost, f.Outage.Cause
+	case f.leader != nil:
+		cause, f.unavailable = p.reason, Promoting
+	case reachable > 0 && len(disconnected) == reachable:
+		cause, p.Action = "an election requires ZooKeeper", "Restore ZooKeeper."
+	case len(down)+len(disconnected) > replicas-required:
+		p.Kind, cause = QuorumLost, fmt.Sprintf("%d of %d nodes can vote, %d required", reachable-len(disconnected), replicas, required)
+	default:
+		cause = p.reason
+	}
+	state := "no leader"
+	if p.Kind == QuorumLost {
+		state, f.unavailable = "no quorum", Inquorate
+	}
+	f.addOutage(p, f.age(NoLeader, ""), state, cause)
+}
+
+// explainNoLeader explains why there is no leader, and lists the unreachable nodes. If f.Outage has
+// the explanation, it returns only the list.
+func (f *finder) explainNoLeader() string {
+	if f.leader != nil {
+		if f.leader.Quorum.OK && f.leader.ApplyLagMS > 0 {
+			return f.leader.Node + " was elected and is applying the log"
+		}
+		return f.leader.Node + " was elected and is waiting for a quorum of followers"
+	}
+	why := "no reachable node is the leader"
+	for s := range f.members {
+		if s.Reason != "" && s.Halt == nil && s.DiskFault == "" && !hasLostZooKeeper(s) { // other rules report these causes
+			why = s.Reason
+		}
+	}
+	var clauses []string
+	if f.Outage.Cause == "" {
+		clauses = append(clauses, why)
+	}
+	for _, n := range f.Nodes {
+		if n.Status == nil && !n.ExpectedDown {
+			clauses = append(clauses, n.Node+" "+describeUnreachable(n))
+		}
+	}
+	return strings.Join(clauses, "; ")
+}
+
+// addOutage adds a critical problem of the cluster. If f.Outage has a remedy, it replaces the action.
+func (f *finder) addOutage(p Problem, age time.Duration, state, cause string) {
+	p.Severity, p.Object, p.Degrades, p.Command = Critical, OnCluster, true, cmp.Or(p.Command, command("member list"))
+	if remedy := f.Outage.Remedy; remedy != "" {
+		p.Action = strings.ToUpper(remedy[:1]) + remedy[1:] + "."
+	}
+	if f.Outage.Forcible {
+		p.Command = command("cluster recover --dry-run")
+	}
+	f.add(p, age, state, ": "+cause)
+	f.explain(f.Outage.String())
+}
+
+// hasLostZooKeeper reports whether a node should have a ZooKeeper connection, but has none.
+func hasLostZooKeeper(s *adminapi.Status) bool {
+	return !s.ZooKeeper.Connected && s.Role != adminapi.RoleStopping && s.Role != adminapi.RoleStarting
+}
+
+func (f *finder) checkZooKeeper() {
+	var lost []*adminapi.Status
+	connected := false
+	for s := range f.statuses {
+		if connected = connected || s.ZooKeeper.Connected; hasLostZooKeeper(s) {
+			lost = append(lost, s)
+		}
+	}
+	p := Problem{Kind: ZooKeeperLost, Object: OnZooKeeper, Degrades: true, Command: command("status --watch")}
+	switch {
+	case !connected && len(lost) == 0 && f.unavailable == Undetermined: // checkAccess reports the cause
+	case !connected && (len(lost) > 0 || f.ZooKeeperUnreachable):
+		age, servers := unknownAge, ""
+		for _, s := range lost { // the outage began when the last node lost its connection
+			if a := f.age(ZooKeeperLost, s.Node); a >= 0 && (age < 0 || a < age) && s.Now.Sub(s.StartedAt)-a > 2*time.Second {
+				age = a
+			}
+			servers, p.Command = " at "+strings.Join(s.ZooKeeper.Servers, ","), logsCommand(s.Node)
+		}
+		if age < 0 && len(lost) > 0 { // all nodes started during the outage
+			age = f.age(ZooKeeperLost, lost[0].Node)
+		}
+		p.Severity, p.Action = Critical, "Start or reconnect ZooKeeper"+servers+". Do not restart the leader until then."
+		p.reason = "ZooKeeper is unreachable; failover is unavailable"
+		why := f.ZooKeeperError
+		for _, s := range lost {
+			why = cmp.Or(s.ZooKeeper.Error, why)
+			advice := adviseZooKeeperRejection(s)
+			if advice != "" {
+				p.Action = advice + " Do not restart the leader until then."
+				break
+			}
+		}
+		f.add(p, age, "unreachable", "; failover unavailable"+prefixed("; ", why))
+		return
+	case f.ZooKeeperUnreachable:
+		p.Action = "Check the ZooKeeper address and this host's connection to it."
+		p.reason = "ZooKeeper is unreachable from this host; failover is unavailable if the nodes lose it too"
+		f.add(p, unknownAge, "unreachable from this host", "; the nodes are still connected to it"+
+			prefixed("; ", f.ZooKeeperError))
+	}
+	for _, s := range lost {
+		effect, reason := "; it cannot vote", s.Node+" cannot vote: no ZooKeeper session"
+		if s == f.leader && f.serves() {
+			effect = "; it serves clients but cannot transfer leadership"
+			reason = "leader " + s.Node + " has no ZooKeeper session" + effect
+		}
+		action := "Check the connection from " + s.Node + " to " + strings.Join(s.ZooKeeper.Servers, ",") + "."
+		action = cmp.Or(adviseZooKeeperRejection(s), action)
+		f.addNode(Problem{Kind: ZooKeeperLost, Degrades: true, Action: action, reason: reason},
+			s.Node, "disconnected from ZooKeeper", effect+prefixed("; ", s.ZooKeeper.Error))
+	}
+}
+
+// ZooKeeperAuthAdvice is the action for an ensemble that enforces another form of authentication.
+const ZooKeeperAuthAdvice = "Set --zk-password-file or --zk-tls if the ensemble expects them. Otherwise remove " +
+	"sessionRequireClientSASLAuth and enforce.auth.enabled from zoo.cfg, or use another ensemble."
+
+// adviseZooKeeperRejection returns the action for a node that reaches ZooKeeper but cannot authenticate,
+// or "" for any other node.
+func adviseZooKeeperRejection(s *adminapi.Status) string {
+	switch {
+	case s.ZooKeeper.AuthRequired:
+		return ZooKeeperAuthAdvice
+	case s.ZooKeeper.TLSFailed:
+		return "Correct or renew ZooKeeper's certificates, or those in the --zk-tls directory of " + s.Node + "."
+	}
+	return ""
+}
+
+// addNode adds a problem of a node. The default command shows the node's logs. A non-member never
+// degrades the cluster.
+func (f *finder) addNode(p Problem, node, state, detail string) {
+	p.Object, p.Name, p.Command = OnNode, node, cmp.Or(p.Command, logsCommand(node))
+	if slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool { return n.Node == node && f.isNonMember(n) }) {
+		p.Degrades = false
+	}
+	f.add(p, f.age(p.Kind, node), state, detail)
+}
+
+// checkElections merges the elections that the nodes have observed, because a restarted node has
+// lost its history.
+func (f *finder) checkElections() {
+	ages, node := map[uint64]time.Duration{}, ""
+	for s := range f.statuses {
+		for _, e := range s.History.Elections {
+			ages[e.Epoch], node = max(ages[e.Epoch], s.Now.Sub(e.At)), s.Node
+		}
+	}
+	maps.DeleteFunc(ages, func(epoch uint64, age time.Duration) bool {
+		return age > electionWindow || f.followsRepeatedCrash(epoch)
+	})
+	if len(ages) < electionsMin {
+		return
+	}
+	recent := slices.Sorted(maps.Values(ages))
+	f.add(Problem{Kind: RepeatedElections, Object: OnCluster, Command: logsCommand(node),
+		Action: "Look for crashes, a stalled disk, an overloaded host or packet loss."},
+		recent[len(recent)-1], "repeated elections", fmt.Sprintf(": %d leader changes, the last %s ago", len(recent), textfmt.CoarseDuration(recent[0])))
+}
+
+// checkPasswordRotation reports the nodes that have more than one ZooKeeper password.
+func (f *finder) checkPasswordRotation() {
+	var nodes []string
+	for s := range f.statuses {
+		if a := s.ZooKeeper.Auth; a != nil && len(a.Users) > 1 {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	if slices.Sort(nodes); len(nodes) > 0 {
+		f.add(Problem{Kind: Configuration, Object: OnZooKeeper, Command: command("cluster rotate-zk-password", "DIR") + " --finish",
+			Action: "Finish the rotation. DIR is the directory that baton cluster init created."},
+			unknownAge, "password rotation in progress", ": the old password is still loaded on "+strings.Join(nodes, ", "))
+	}
+}
+
+// prefixed returns the text with a prefix, or "" if the text is empty.
+func prefixed(prefix, text string) string {
+	if text == "" {
+		return ""
+	}
+	return prefix + text
+}

@@ -1,0 +1,128 @@
+package problem
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
+)
+
+// A fault is repeated if it has occurred faultsMin times within FaultWindow. The node is then likely to
+// be unavailable when another one fails.
+const (
+	FaultWindow = 5 * time.Minute
+	faultsMin   = 3
+)
+
+// repeatedFaults returns the faults of a node that are within the window, or nil if there are too few.
+func repeatedFaults(s *adminapi.Status, faults []adminapi.Fault) []adminapi.Fault {
+	for len(faults) > 0 && s.Now.Sub(faults[0].At) > FaultWindow {
+		faults = faults[1:]
+	}
+	if len(faults) < faultsMin {
+		return nil
+	}
+	return faults
+}
+
+// addRepeated adds a problem of the node p.Name for faults that the node s has recorded.
+func (f *finder) addRepeated(p Problem, s *adminapi.Status, faults []adminapi.Fault, state string) {
+	first := max(s.Now.Sub(faults[0].At), 0)
+	last := max(s.Now.Sub(faults[len(faults)-1].At), 0)
+	p.Object = OnNode
+	p.Degrades = true
+	p.Command = logsCommand(p.Name)
+	f.add(p, first, state, fmt.Sprintf(": %d times, the last %s ago", len(faults), textfmt.CoarseDuration(last)))
+}
+
+// checkCrashes reports each member that keeps crashing, even if it is in sync now.
+func (f *finder) checkCrashes() {
+	for s := range f.members {
+		crashes := repeatedFaults(s, s.History.Crashes)
+		if crashes == nil {
+			continue
+		}
+		p := Problem{
+			Kind:   RepeatedCrashes,
+			Name:   s.Node,
+			Action: "Find the cause in the service manager's log on the host of " + s.Node + ", such as a lack of memory.",
+			reason: s.Node + " crashes repeatedly",
+		}
+		f.addRepeated(p, s, crashes, "repeated crashes")
+	}
+}
+
+// followsRepeatedCrash reports whether an epoch has replaced a leader that checkCrashes reports.
+func (f *finder) followsRepeatedCrash(epoch uint64) bool {
+	crashes := func(node string) bool {
+		return slices.ContainsFunc(f.list, func(p Problem) bool { return p.Kind == RepeatedCrashes && p.Name == node })
+	}
+	for s := range f.statuses {
+		for _, e := range s.History.Elections {
+			if e.Epoch == epoch && crashes(e.Previous) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// checkLinkBreaks reports each follower whose replication link keeps breaking. If that is true of all
+// followers of a leader, it reports the leader instead.
+func (f *finder) checkLinkBreaks() {
+	blamed := map[string]bool{}
+	for _, leader := range f.leadersOfBrokenLinks() {
+		var followers []*adminapi.Status
+		for s := range f.members {
+			if repeatedFaults(s, breaksWith(s, leader)) != nil {
+				followers = append(followers, s)
+			}
+		}
+		if len(followers) > 1 && len(followers) >= followers[0].Quorum.Replicas-1 {
+			blamed[leader] = true
+			f.addUnstableLink(leader, "its followers", followers[0], breaksWith(followers[0], leader))
+		}
+	}
+	for s := range f.members {
+		breaks := slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), func(x adminapi.Fault) bool { return blamed[x.Leader] })
+		breaks = repeatedFaults(s, breaks)
+		if breaks == nil || blamed[s.Node] {
+			continue
+		}
+		peer := breaks[0].Leader
+		if slices.ContainsFunc(breaks, func(x adminapi.Fault) bool { return x.Leader != peer }) {
+			peer = "its leaders"
+		}
+		f.addUnstableLink(s.Node, peer, s, breaks)
+	}
+}
+
+// leadersOfBrokenLinks returns the sorted IDs of the nodes to which a member has lost its link.
+func (f *finder) leadersOfBrokenLinks() []string {
+	leaders := map[string]bool{}
+	for s := range f.members {
+		for _, x := range s.History.LinkBreaks {
+			leaders[x.Leader] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(leaders))
+}
+
+// breaksWith returns the breaks of a follower's link to one leader.
+func breaksWith(s *adminapi.Status, leader string) []adminapi.Fault {
+	return slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), func(x adminapi.Fault) bool { return x.Leader != leader })
+}
+
+func (f *finder) addUnstableLink(node, peer string, witness *adminapi.Status, breaks []adminapi.Fault) {
+	p := Problem{
+		Kind:     UnstableLink,
+		Name:     node,
+		Action:   "Check the network between " + node + " and " + peer + ", and whether " + node + " is overloaded.",
+		reason:   "replication between " + node + " and " + peer + " breaks repeatedly",
+		explains: []Kind{FollowerLagging},
+	}
+	f.addRepeated(p, witness, repeatedFaults(witness, breaks), "replication with "+peer+" interrupted repeatedly")
+}

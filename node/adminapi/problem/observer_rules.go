@@ -1,0 +1,251 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/repl/quorum"
+)
+
+// maxLeaderSilence is the longest time without a message from the leader for which a follower's link
+// shows that the leader is running. With a long --election-timeout, a link outlasts a paused leader.
+const maxLeaderSilence = 1500 * time.Millisecond
+
+// findWitness returns a follower that is connected to the leader of the newest epoch, if the caller has
+// failed to get the status of that leader. It prefers a follower that is in sync.
+func (f *finder) findWitness() (witness *adminapi.Status) {
+	if f.leader != nil {
+		return nil
+	}
+	for s := range f.members {
+		link := s.Link
+		if link == nil || !link.Connected || s.Epoch != f.Epoch || link.LastHeardMS > maxLeaderSilence.Milliseconds() {
+			continue
+		}
+		leaderIsAbsent := slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool {
+			return n.Node == s.Leader && !mayBeRunning(n)
+		})
+		if !leaderIsAbsent && (witness == nil || s.State == adminapi.StateInSync) {
+			witness = s
+		}
+	}
+	return witness
+}
+
+// mayBeRunning reports whether a node has no status, and is not known to be stopped.
+func mayBeRunning(n adminapi.NodeReport) bool {
+	if n.Status != nil || n.ExpectedDown {
+		return false
+	}
+	return n.Unreachable.IsRequestFailure() || n.Unreachable == adminapi.NodeNoSession
+}
+
+// leaderID returns the ID of the leader, or "" if none is known.
+func (f *finder) leaderID() string {
+	switch {
+	case f.leader != nil:
+		return f.leader.Node
+	case f.witness != nil:
+		return f.witness.Leader
+	}
+	return ""
+}
+
+// isConnected reports whether a node has no status, but another node reports that it replicates.
+func (f *finder) isConnected(n adminapi.NodeReport) bool {
+	switch {
+	case !mayBeRunning(n):
+		return false
+	case f.leader != nil:
+		link := f.leader.FollowerByID(n.Node)
+		return link != nil && link.Connected
+	case f.witness != nil:
+		return n.Node == f.witness.Leader || slices.Contains(f.witness.Link.Followers, n.Node)
+	}
+	return false
+}
+
+// isOnlyUnobserved reports whether the failed status request is the only known problem of a node.
+func (f *finder) isOnlyUnobserved(n adminapi.NodeReport) bool {
+	switch {
+	case n.Status != nil, !n.Unreachable.IsRequestFailure(), publishedTrouble(&n) != "":
+		return false
+	case f.leader != nil:
+		link := f.leader.FollowerByID(n.Node)
+		if link == nil { // the caller knows only the address of the node
+			return f.leader.Quorum.Have >= f.leader.Quorum.Replicas
+		}
+		return link.Connected && link.State == adminapi.StateInSync
+	case f.witness != nil && len(f.witness.Link.Followers) > 0:
+		return f.isConnected(n)
+	}
+	return f.isConnected(n) || f.unavailable == Undetermined || n.Unreachable.IsRejection()
+}
+
+// replicas returns the number of members if the leader's status is missing.
+func (f *finder) replicas() int {
+	replicas := len(f.Members)
+	for s := range f.members {
+		replicas = max(replicas, s.Quorum.Replicas)
+	}
+	return cmp.Or(replicas, len(f.Nodes))
+}
+
+// checkUnobservedLeader decides from f.witness whether clients are served.
+func (f *finder) checkUnobservedLeader() {
+	w := f.witness
+	wasQueried := slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool { return n.Node == w.Leader })
+	if !wasQueried {
+		f.explain("the status of the leader " + w.Leader + " is missing")
+	}
+	if !wasQueried || w.State != adminapi.StateInSync {
+		f.unavailable = Undetermined
+		return
+	}
+	connected := 1 // the leader
+	for _, id := range w.Link.Followers {
+		if len(f.Members) == 0 || slices.Contains(f.Members, id) {
+			connected++
+		}
+	}
+	replicas := f.replicas()
+	required := quorum.Size(replicas)
+	if connected >= required {
+		return
+	}
+	f.unavailable = Inquorate
+	cause := fmt.Sprintf("%d of %d nodes connected, %d required", connected, replicas, required)
+	p := Problem{
+		Kind:   QuorumLost,
+		Action: "Start or reconnect the followers.",
+		reason: fmt.Sprintf("leader %s has no quorum (%s)", w.Leader, cause),
+	}
+	f.addOutage(p, unknownAge, "no quorum", cause)
+}
+
+// mayHaveUnobservedQuorum reports whether the nodes without a status could serve clients on their own.
+// A responding member that is connected to ZooKeeper would follow their leader, so it shows that they do not.
+func (f *finder) mayHaveUnobservedQuorum() bool {
+	anyResponds := false
+	anyHasSession := false
+	for s := range f.members {
+		anyResponds = true
+		anyHasSession = anyHasSession || s.ZooKeeper.Connected
+	}
+	candidates := 0
+	for _, n := range f.Nodes {
+		switch {
+		case n.Status != nil, n.ExpectedDown, !n.Unreachable.IsRequestFailure():
+		case n.Unreachable.IsRejection(), !anyResponds:
+			candidates++
+		case !anyHasSession && n.Unreachable != adminapi.NodePortClosed: // the caller may be on the minority side
+			candidates++
+		}
+	}
+	return candidates >= quorum.Size(f.replicas())
+}
+
+// accessFailure describes one cause of failed status requests.
+type accessFailure struct {
+	state  string // phrase that follows the names of the nodes
+	action string
+}
+
+// accessFailureOf returns the description of a failed request.
+func accessFailureOf(a adminapi.Absence) accessFailure {
+	switch a {
+	case adminapi.NodeRejecting:
+		return accessFailure{
+			state:  "credentials rejected",
+			action: "Run the command again with a valid password, token or certificate, or correct the users file.",
+		}
+	case adminapi.NodeUntrusted:
+		return accessFailure{
+			state:  "certificate not trusted by this host",
+			action: "Pass the cluster's CA with --ca.",
+		}
+	case adminapi.NodeSlow:
+		return accessFailure{
+			state:  "slow or not reachable from this host",
+			action: "Check this host's network link to the admin port, and the load on the node.",
+		}
+	}
+	return accessFailure{
+		state:  "not reachable from this host",
+		action: "Check this host's network, the firewall of the admin port, and --advertise-admin.",
+	}
+}
+
+// checkAccess reports f.unobserved, with one problem for each cause. One network fault can produce
+// different errors, so all failures other than rejections count as one cause.
+func (f *finder) checkAccess() {
+	var rejecting, untrusted, unreachable []adminapi.NodeReport
+	for _, n := range f.unobserved {
+		switch n.Unreachable {
+		case adminapi.NodeRejecting:
+			rejecting = append(rejecting, n)
+		case adminapi.NodeUntrusted:
+			untrusted = append(untrusted, n)
+		default:
+			unreachable = append(unreachable, n)
+		}
+	}
+	f.addAccessFailure("rejecting", rejecting)
+	f.addAccessFailure("untrusted", untrusted)
+	f.addAccessFailure("unreachable", unreachable)
+}
+
+// addAccessFailure adds one problem for nodes whose status requests have failed for the same cause. It
+// degrades the cluster if the leader is affected, because only the leader reports the state of the clients.
+func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
+	if len(nodes) == 0 {
+		return
+	}
+	var ids []string
+	for _, n := range nodes {
+		ids = append(ids, n.Node)
+	}
+	failure := accessFailureOf(nodes[0].Unreachable)
+	p := Problem{
+		Kind:    StatusUnavailable,
+		Object:  OnCluster,
+		Action:  failure.action,
+		Command: command("member list"),
+		id:      cause,
+		nodes:   ids,
+	}
+	if nodes[0].Unreachable.IsRejection() {
+		p.Command = command("help security")
+	}
+	names := joinList(ids)
+	state := names + ": " + failure.state
+	if len(ids) == 1 {
+		p.Object = OnNode
+		p.Name = ids[0]
+		state = failure.state
+	}
+	var evidence string
+	switch leader := f.leaderID(); {
+	case f.leader == nil && slices.Contains(ids, leader):
+		p.Degrades = true
+		evidence = fmt.Sprintf("; %s is the leader, and its follower %s is %s", leader, f.witness.Node, f.witness.State)
+	case f.unavailable == Undetermined:
+		p.Degrades = true
+		evidence = "; the cluster may still serve clients"
+		if !nodes[0].Unreachable.IsRejection() {
+			p.Action = "Check that the nodes are running. " + p.Action
+		}
+	case f.leader != nil:
+		evidence = "; in sync according to the leader"
+	case leader != "":
+		evidence = "; connected to the leader"
+	}
+	if f.ZooKeeperUnreachable && len(nodes) == len(f.Nodes) && !nodes[0].Unreachable.IsRejection() {
+		evidence += "; ZooKeeper is not reachable either"
+	}
+	p.reason = names + ": " + failure.state + evidence
+	f.add(p, unknownAge, state, evidence+prefixed("; error: ", nodes[0].Error))
+}

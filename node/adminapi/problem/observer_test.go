@@ -1,0 +1,179 @@
+package problem_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+)
+
+func TestFailedRequestsAreNotOutages(t *testing.T) {
+	const (
+		rejected  = adminapi.NodeRejecting
+		slow      = adminapi.NodeSlow
+		closed    = adminapi.NodePortClosed
+		noSession = adminapi.NodeNoSession
+		access    = problem.StatusUnavailable
+	)
+	type absences = [3]adminapi.Absence
+	type kinds = []problem.Kind
+	loseLinks := func(c *cluster) {
+		c.n2.Link.Connected = false
+		c.n3.Link.Connected = false
+	}
+	for name, test := range map[string]struct {
+		absent    absences // by node; n1 is the leader
+		change    func(*cluster)
+		condition problem.Condition
+		leader    string
+		kinds     kinds
+		cause     string // part of the first problem's cause
+	}{
+		"all nodes reject the credentials": {
+			absent:    absences{rejected, rejected, rejected},
+			change:    func(c *cluster) { c.input.ZooKeeperUnreachable = true },
+			condition: problem.Undetermined,
+			kinds:     kinds{access},
+			cause:     "n1, n2 and n3: credentials rejected",
+		},
+		"the observer has lost its network": {
+			absent:    absences{slow, adminapi.NodeUnreachable, slow},
+			change:    func(c *cluster) { c.input.ZooKeeperUnreachable = true },
+			condition: problem.Undetermined,
+			kinds:     kinds{access},
+			cause:     "ZooKeeper is not reachable either",
+		},
+		"all admin ports are closed": {
+			absent:    absences{closed, closed, closed},
+			condition: problem.Undetermined,
+			kinds:     kinds{access},
+		},
+		"one node is down and the others reject the credentials": {
+			absent:    absences{rejected, rejected, noSession},
+			condition: problem.Undetermined,
+			kinds:     kinds{problem.RedundancyLost, access},
+		},
+		"all nodes are down": {
+			absent:    absences{noSession, noSession, closed},
+			condition: problem.Inquorate,
+			kinds:     kinds{problem.QuorumLost, problem.RedundancyLost, problem.RedundancyLost, problem.RedundancyLost},
+		},
+		"the leader is unreachable": {
+			absent:    absences{closed},
+			condition: problem.Degraded,
+			leader:    "n1",
+			kinds:     kinds{access},
+			cause:     "not reachable from this host; n1 is the leader",
+		},
+		"the leader and a follower are slow": {
+			absent:    absences{slow, slow},
+			condition: problem.Degraded,
+			leader:    "n1",
+			kinds:     kinds{access},
+			cause:     "n1 and n2: slow",
+		},
+		"the leader is unreachable and a follower has died": {
+			absent:    absences{closed, closed},
+			change:    func(c *cluster) { c.n3.Link.Followers = []string{"n3"} },
+			condition: problem.Degraded,
+			leader:    "n1",
+			kinds:     kinds{problem.RedundancyLost, access},
+		},
+		"the unreachable leader has too few followers": {
+			absent: absences{closed, closed},
+			change: func(c *cluster) {
+				c.n3.Link.Followers = []string{"n3"}
+				c.n3.Quorum.Replicas = 5
+			},
+			condition: problem.Inquorate,
+			leader:    "n1",
+			kinds:     kinds{problem.QuorumLost, problem.RedundancyLost, access},
+		},
+		"the leader has died": {
+			absent:    absences{closed},
+			change:    loseLinks,
+			condition: problem.Leaderless,
+			kinds:     kinds{problem.NoLeader, problem.RedundancyLost},
+		},
+		"the leader and a follower have died": {
+			absent:    absences{closed, closed},
+			change:    loseLinks,
+			condition: problem.Inquorate,
+			kinds:     kinds{problem.QuorumLost, problem.RedundancyLost, problem.RedundancyLost},
+		},
+		"the leader is silent": {
+			absent: absences{slow},
+			change: func(c *cluster) {
+				c.n2.Link.LastHeardMS = 2000
+				c.n3.Link.LastHeardMS = 2000
+			},
+			condition: problem.Leaderless,
+			kinds:     kinds{problem.NoLeader, problem.RedundancyLost},
+		},
+		"the supervisor has paused the leader": {
+			absent:    absences{adminapi.NodePaused},
+			condition: problem.Leaderless,
+			kinds:     kinds{problem.NoLeader, problem.RedundancyLost},
+		},
+		"both followers are unreachable": {
+			absent:    absences{"", closed, slow},
+			condition: problem.Healthy,
+			leader:    "n1",
+			kinds:     kinds{access},
+			cause:     "in sync according to the leader",
+		},
+		"a follower in sync has no session": {
+			absent:    absences{"", noSession},
+			condition: problem.Degraded,
+			leader:    "n1",
+			kinds:     kinds{problem.ZooKeeperLost},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster()
+			c.n2.Link.Followers = []string{"n2", "n3"}
+			c.n3.Link.Followers = []string{"n2", "n3"}
+			if test.change != nil {
+				test.change(c)
+			}
+			for i, s := range []*adminapi.Status{c.n1, c.n2, c.n3} {
+				report := adminapi.NodeReport{Node: s.Node, Unreachable: test.absent[i]}
+				if report.Unreachable == "" {
+					report.Status = s
+				}
+				c.input.Nodes = append(c.input.Nodes, report)
+			}
+			h := problem.Find(c.input)
+			var got kinds
+			for _, p := range h.Problems {
+				got = append(got, p.Kind)
+			}
+			require.Equal(t, test.condition, h.Condition, h.Reason)
+			require.Equal(t, test.leader, h.LeaderID)
+			require.Equal(t, test.kinds, got)
+			require.Contains(t, h.Problems[0].Cause, test.cause)
+		})
+	}
+}
+
+func TestUnreachableSingleNodeIsUnknownUntilItsSessionEnds(t *testing.T) {
+	c := problem.Cluster{
+		Members: []string{"n1"},
+		Nodes:   []adminapi.NodeReport{{Node: "n1", Unreachable: adminapi.NodePortClosed}},
+	}
+	require.Equal(t, problem.Undetermined, problem.Find(c).Condition)
+	c.Nodes[0].Unreachable = adminapi.NodeNoSession
+	require.Equal(t, problem.Inquorate, problem.Find(c).Condition)
+}
+
+func TestLatencyIsNotClockSkew(t *testing.T) {
+	c := newCluster()
+	c.run(0, nil)
+	c.input.Nodes[1].ClockOffset = -3 * time.Second
+	require.Equal(t, problem.Degraded, problem.Find(c.input).Condition)
+	c.input.Nodes[1].Latency = 3 * time.Second
+	require.Equal(t, problem.Healthy, problem.Find(c.input).Condition)
+}

@@ -1,0 +1,284 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/listener"
+	"baton/node/pkg/textfmt"
+)
+
+// lagGrace is how long a connected follower may be behind before it is listed. Bursts and restarts
+// cause shorter lags.
+const lagGrace = 5 * time.Second
+
+// checkReplicas reports each member that is not in sync with the leader.
+func (f *finder) checkReplicas() {
+	if f.leader != nil && f.leader.State == adminapi.StateNoQuorum && f.leaderReachesNoFollower() {
+		return // addNoQuorum has reported the cause
+	}
+	l := f.leader
+	reports := map[string]*adminapi.NodeReport{}
+	if l != nil {
+		for _, id := range l.Quorum.Missing {
+			reports[id] = nil
+		}
+	}
+	for i, n := range f.Nodes {
+		reports[n.Node] = &f.Nodes[i]
+	}
+	var unsynced []string
+	excused := 0
+	for _, id := range slices.Sorted(maps.Keys(reports)) {
+		switch n := reports[id]; {
+		case n != nil && n.ExpectedDown:
+			excused++
+		case n != nil && f.isOnlyUnobserved(*n):
+			f.unobserved = append(f.unobserved, *n)
+		case n == nil || !f.isNonMember(*n):
+			if why := f.checkReplica(id, n); why != "" {
+				unsynced = append(unsynced, id+" "+why)
+			}
+		}
+	}
+	if !f.serves() { // the outage is the reason
+		return
+	}
+	reason := strings.Join(unsynced, "; ")
+	if l == nil {
+		f.explain(reason)
+		return
+	}
+	if q := l.Quorum; q.Have+excused < q.Replicas {
+		reason = fmt.Sprintf("%d of %d replicas are in sync", q.Have, q.Replicas) + prefixed(": ", reason)
+		if len(unsynced) == 0 && !f.anyLostData() {
+			f.add(Problem{Kind: RedundancyLost, Object: OnCluster, Degrades: true, Action: "Start the remaining nodes.", Command: command("member list")},
+				f.age(RedundancyLost, ""), fmt.Sprintf("only %d of %d replicas in sync", q.Have, q.Replicas), f.describeMargin())
+		}
+	}
+	f.explain(reason)
+}
+
+// anyLostData reports whether a node has the problem DataLost, which explains a missing replica.
+func (f *finder) anyLostData() bool {
+	listed := slices.ContainsFunc(f.list, func(p Problem) bool { return p.Kind == DataLost })
+	return listed || slices.ContainsFunc(f.Nodes, hasLostData)
+}
+
+// lostDataOnQuorum reports whether the nodes that still have their data are too few for a quorum.
+func (f *finder) lostDataOnQuorum(l *adminapi.Status) bool {
+	intact := l.Quorum.Replicas
+	for _, n := range f.Nodes {
+		if hasLostData(n) {
+			intact--
+		}
+	}
+	return intact < l.Quorum.Size
+}
+
+// checkReplica reports a member that is not in sync, and returns its state as a phrase such as "is
+// down". It returns "" for a member that is in sync. The report n is nil if the caller did not query
+// the member.
+func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
+	l := f.leader
+	var link adminapi.Follower // the leader's view
+	if l != nil {
+		if i := slices.IndexFunc(l.Followers, func(x adminapi.Follower) bool { return x.Node == id }); i >= 0 {
+			link = l.Followers[i]
+		}
+	}
+	if n != nil && hasLostData(*n) { // checkDisk reports it
+		return ""
+	}
+	if n == nil && link.State == adminapi.StateDataLost {
+		f.addDataLost(adminapi.NodeReport{Node: id})
+		return ""
+	}
+	if why = f.describeReplica(n, link); why == "" {
+		return ""
+	}
+	p := Problem{Kind: RedundancyLost, Object: OnNode, Name: id, Degrades: true, Command: logsCommand(id)}
+	age := f.age(RedundancyLost, id)
+	switch {
+	case publishedTrouble(n) != "":
+		p.Action, p.Command = "Correct the problem on the host of "+id+", and check that the node is running.", command("member list")
+		f.add(p, unknownAge, "not responding", "; its last report in ZooKeeper: "+n.Trouble)
+	case n != nil && f.isConnected(*n) && link.Connected && link.State != adminapi.StateInSync:
+		f.addLag(p, age, link)
+		return "is " + link.State
+	case n != nil && f.isConnected(*n): // ZooKeeper does not list the node
+		p.Kind = ZooKeeperLost
+		p.Action = "Check the connection from " + id + " to ZooKeeper."
+		f.add(p, unknownAge, "disconnected from ZooKeeper", "; it cannot vote")
+		return "has no ZooKeeper session"
+	case n != nil && n.Status == nil, n == nil && !link.Connected:
+		state := "disconnected from the leader"
+		if n != nil && !n.Unreachable.IsRejection() {
+			state = stateOf(*n)
+		}
+		if l == nil {
+			age = max(age, f.age(NoLeader, ""))
+		}
+		if seen := f.LastSeen[id]; !seen.IsZero() && f.Now.Sub(seen) >= time.Second {
+			age = max(age, f.Now.Sub(seen))
+		}
+		p.Action, p.Command = "Start or reconnect "+id+". If its host is lost, replace the member.", command("member list")
+		detail := f.describeMargin()
+		if n != nil && n.Unreachable == adminapi.NodeDown && n.Error != "" {
+			p.Action = "Correct the error, and start " + id + " again."
+			detail = ": " + n.Error + detail
+		}
+		f.add(p, age, state, detail)
+	case n != nil && n.Status.State == adminapi.StateStalled:
+		p.Action = "Wait until " + id + " rejoins. If it does not, check its CPU and its disk, and restart it."
+		f.add(p, age, "stuck after it resigned as leader", f.describeMargin())
+	case link.Connected:
+		f.addLag(p, age, link)
+	case n.Status.Role == adminapi.RoleStarting:
+		p.Action = "Wait until " + id + " is in sync. If it does not join, find the reason in its logs."
+		f.add(p, age, "starting", f.describeMargin())
+	case n.Status.Link != nil && !n.Status.Link.Connected || n.Status.Role == adminapi.RoleElecting && n.Status.ZooKeeper.Connected:
+		p.Action = "Check that " + id + " can reach the leader at " + l.Addresses[listener.Repl] + "."
+		detail := f.describeMargin()
+		if n.Status.ZooKeeper.Connected { // otherwise the reason is the lost session, which is a separate problem
+			detail += prefixed("; ", n.Status.Reason)
+		}
+		f.add(p, age, "disconnected from leader "+l.Node, detail)
+	default:
+		p.Action = "Find the reason in the logs of " + id + "."
+		f.add(p, age, "not replicating", f.describeMargin()+"; it "+why)
+	}
+	return why
+}
+
+// describeReplica explains why a member is not in sync, or returns "". The link is the leader's view
+// of the member. Without a leader, it reports only unreachable members.
+func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower) string {
+	switch {
+	case n == nil && link.Connected:
+		return "is " + link.State
+	case n == nil:
+		return "is disconnected from the leader"
+	}
+	switch s, l := n.Status, f.leader; {
+	case s == nil:
+		return describeUnreachable(*n)
+	case l == nil, s == l:
+		return ""
+	case s.Halt != nil:
+		return s.Halt.String()
+	case s.Role == adminapi.RoleLeader:
+		return fmt.Sprintf("is a stale leader of epoch %d", s.Epoch)
+	case s.Role != adminapi.RoleFollower && s.DiskFault != "": // checkDisk gives the reason
+		return "is " + s.Role
+	case s.Role != adminapi.RoleFollower:
+		return fmt.Sprintf("is %s: %s", s.Role, cmp.Or(s.Reason, s.State))
+	case s.Leader != l.Node || s.Epoch != l.Epoch:
+		return fmt.Sprintf("follows %s in epoch %d instead of %s in epoch %d", cmp.Or(s.Leader, "no leader"), s.Epoch, l.Node, l.Epoch)
+	case s.State != adminapi.StateInSync:
+		return "is " + s.State
+	case link.Node != "" && link.State != adminapi.StateInSync:
+		return fmt.Sprintf("is %s according to leader %s", link.State, l.Node)
+	}
+	return ""
+}
+
+// describeUnreachable describes a node without a status, as a phrase such as "is down".
+func describeUnreachable(n adminapi.NodeReport) string {
+	return "is " + stateOf(n) + prefixed(": ", cmp.Or(publishedTrouble(&n), n.Error))
+}
+
+// stateOf returns the state of a node without a status, such as "down".
+func stateOf(n adminapi.NodeReport) string {
+	if n.Unreachable.IsRequestFailure() {
+		return string(adminapi.NodeUnreachable)
+	}
+	return string(n.Unreachable)
+}
+
+// publishedTrouble returns the problem that a node without a status has published in ZooKeeper. It
+// omits a disk fault, which checkDisk reports.
+func publishedTrouble(n *adminapi.NodeReport) string {
+	if n == nil || n.Status != nil || n.DiskFault != "" {
+		return ""
+	}
+	return n.Trouble
+}
+
+func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
+	p.recent = age < lagGrace
+	p.Kind, p.Action = FollowerLagging, "Check the disk of "+p.Name+" and its network link to the leader."
+	state, detail := "lagging", ": its position is unknown"
+	if link.LagBytes != nil {
+		detail = ": " + formatBytes(*link.LagBytes) + " behind"
+	}
+	switch c := link.CatchUp; {
+	case c == nil:
+	case c.Stalled:
+		var cause string
+		cause, p.Action = diagnoseCatchUp(link)
+		detail += " and cannot catch up: " + cause
+	case c.ETASecs > 0: // without an estimate, the lag may be growing
+		detail += ", catching up, about " + textfmt.CoarseDuration(time.Duration(c.ETASecs+1)*time.Second) + " left"
+		p.Action, p.Command = "Wait until "+p.Name+" is in sync. Do not restart another node until then.", command("status --watch")
+	}
+	f.add(p, age, state, detail+f.describeMargin())
+}
+
+// diagnoseCatchUp returns the probable cause and the remedy for a follower that cannot catch up. It
+// compares the data that waits for the follower's fsync with the data that has not been written.
+func diagnoseCatchUp(link adminapi.Follower) (cause, remedy string) {
+	c, id := link.CatchUp, link.Node
+	if c.Rate < 1 {
+		return "it accepts no data", "Check whether the disk of " + id + " is full or stalled, and whether its process is running."
+	}
+	rates := fmt.Sprintf("it copies %s/s while the log grows by %s/s", formatBytes(uint64(c.Rate)), formatBytes(uint64(c.Growth)))
+	if link.Flushed > 0 && link.Received-link.Flushed > link.Next-min(link.Next, link.Received) {
+		return rates + " (slow disk)", "Give " + id + " a faster disk, or reduce the producers' load."
+	}
+	return rates + " (slow link or disk)", "Check the bandwidth from the leader to " + id + " and the disk of " + id + ", or reduce the producers' load."
+}
+
+// checkPaths reports each node that other running nodes could not follow if it became the leader. Both
+// ends can report a path.
+func (f *finder) checkPaths() {
+	byTarget := map[string][]adminapi.BrokenPath{}
+	for s := range f.statuses {
+		for _, p := range s.BrokenPaths {
+			byTarget[p.To] = append(byTarget[p.To], p)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(byTarget)) {
+		var from []string
+		path, recent := byTarget[id][0], true
+		for _, p := range byTarget[id] {
+			if from, recent = append(from, p.From), recent && p.Recent; p.Error != "" {
+				path = p
+			}
+		}
+		from = slices.Compact(slices.Sorted(slices.Values(from)))
+		path.From = joinList(from)
+		f.addNode(Problem{Kind: PeerUnreachable, Degrades: true, Command: command("status --watch"), reason: path.String(), recent: recent,
+			nodes:  from,
+			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. Otherwise check its advertised address and the network."},
+			id, "", path.String()+prefixed(": ", path.Error))
+	}
+}
+
+// describeMargin states how many more failures the quorum tolerates, as a clause with a leading
+// separator. It returns "" if there is no quorum.
+func (f *finder) describeMargin() string {
+	l := f.leader
+	switch {
+	case l == nil || !l.Quorum.OK || l.Quorum.Have >= l.Quorum.Replicas:
+		return ""
+	case l.Quorum.Have <= l.Quorum.Size:
+		return "; one more failure loses quorum"
+	}
+	return "; the quorum tolerates " + textfmt.Count(l.Quorum.Have-l.Quorum.Size, "more failure")
+}

@@ -1,0 +1,93 @@
+package problem
+
+import (
+	"slices"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
+)
+
+// maxSendWait is the time after which one waiting send degrades the cluster, although the leader confirms
+// others.
+const maxSendWait = 5 * time.Second
+
+// addStall reports a leader that has a quorum, but confirms none of the sends that it has accepted.
+func (f *finder) addStall(l *adminapi.Status) {
+	f.unavailable = Stalled
+	if hasKnownDelay(l) {
+		return
+	}
+	wait := time.Duration(l.Sends.StalledMS) * time.Millisecond
+	f.add(Problem{
+		Kind:     SendsStalled,
+		Severity: Critical,
+		Object:   OnNode,
+		Name:     l.Node,
+		Degrades: true,
+		Action: "Another node takes over if it can. If the stall lasts, check the CPU, the disk and the network of " +
+			l.Node + ", and restart it.",
+		Command: logsCommand(l.Node),
+		reason:  "leader " + l.Node + " has confirmed no send for " + textfmt.CoarseDuration(wait),
+	}, wait, "no send confirmed", "; producers wait for their receipts")
+}
+
+// checkSendWait reports a leader that confirms sends, but leaves one waiting for a long time. It also
+// reports a large write that delays all sends.
+func (f *finder) checkSendWait(l *adminapi.Status) {
+	wait := time.Duration(l.Sends.LongestWaitMS) * time.Millisecond
+	delaysAll := l.Sends.StalledMS >= adminapi.StallLimit.Milliseconds()
+	if wait < maxSendWait && !delaysAll || hasKnownDelay(l) {
+		return
+	}
+	detail := "a send has waited " + textfmt.CoarseDuration(wait) + " for its receipt"
+	f.add(Problem{
+		Kind:     SendsStalled,
+		Object:   OnNode,
+		Name:     l.Node,
+		Degrades: true,
+		Action:   "Reduce the producers' load, or check the CPU, the disk and the network of " + l.Node + ".",
+		Command:  command("trace"),
+		reason:   detail,
+	}, unknownAge, "sends are slow", ": "+detail)
+}
+
+// hasKnownDelay reports whether another rule explains why the leader's receipts are late.
+func hasKnownDelay(l *adminapi.Status) bool {
+	return l.DiskFault != "" || time.Duration(l.ApplyLagMS)*time.Millisecond >= maxApplyLag
+}
+
+// leaderReachesNoFollower reports whether several followers run without a fault of their own, and none of
+// them receives the leader's log. The probable cause is then the leader's host.
+func (f *finder) leaderReachesNoFollower() bool {
+	l := f.leader
+	if l == nil || l.Quorum.OK || l.Quorum.Have > 1 {
+		return false
+	}
+	unreached, absent := f.splitMissingFollowers()
+	return len(unreached) > 1 && len(absent) == 0
+}
+
+// splitMissingFollowers divides the followers that the leader's quorum lacks. The unreached ones run
+// without a fault of their own, but do not receive the log.
+func (f *finder) splitMissingFollowers() (unreached, absent []string) {
+	l := f.leader
+	statuses := slices.Collect(f.members)
+	for _, id := range l.Quorum.Missing {
+		i := slices.IndexFunc(statuses, func(s *adminapi.Status) bool { return s.Node == id })
+		link := l.FollowerByID(id)
+		catchesUp := link != nil && link.CatchUp != nil && link.CatchUp.Rate >= 1
+		if i >= 0 && triesToFollow(statuses[i], l) && !catchesUp {
+			unreached = append(unreached, id)
+		} else {
+			absent = append(absent, id)
+		}
+	}
+	return unreached, absent
+}
+
+// triesToFollow reports whether a node without a known fault is connected, or is connecting, to a leader.
+func triesToFollow(s, leader *adminapi.Status) bool {
+	hasFault := s.DiskFault != "" || s.Security.Problem != "" || s.Halt != nil
+	return s.Link != nil && s.Link.Leader == leader.Node && !hasFault
+}

@@ -1,0 +1,55 @@
+package problem_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+)
+
+func TestLateReceiptsGiveOneProblem(t *testing.T) {
+	stall := func(c *cluster) {
+		c.n1.State = adminapi.StateStalled
+		c.n1.Sends = adminapi.Sends{LongestWaitMS: 9000, StalledMS: 9000}
+	}
+	for name, x := range map[string]struct {
+		change    func(*cluster)
+		condition problem.Condition
+		kind      problem.Kind
+		action    string
+	}{
+		"no cause is known": {stall, problem.Stalled, problem.SendsStalled, "network of n1"},
+		"the disk hangs": {func(c *cluster) {
+			stall(c)
+			c.n1.DiskFault = adminapi.DiskUnresponsive
+		}, problem.Stalled, problem.DiskSlow, "disk of n1"},
+		"other sends are confirmed": {func(c *cluster) {
+			c.n1.Sends.LongestWaitMS = 6000
+		}, problem.Degraded, problem.SendsStalled, "producers' load"},
+		"the old leader is still stuck": {func(c *cluster) {
+			c.n2.Role = adminapi.RoleElecting
+			c.n2.State = adminapi.StateStalled
+			c.n2.Link = nil
+			c.loseSync(0, adminapi.Follower{State: adminapi.StateProbing})
+		}, problem.Degraded, problem.RedundancyLost, "restart it"},
+		"the log reaches no follower": {func(c *cluster) {
+			c.n1.State = adminapi.StateNoQuorum
+			c.n2.Link.Leader = "n1"
+			c.n3.Link.Leader = "n1"
+			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp})
+			c.loseSync(1, adminapi.Follower{State: adminapi.StateProbing})
+		}, problem.Inquorate, problem.QuorumLost, "Check the network of n1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster()
+			x.change(c)
+			list := c.run(10, nil)
+			require.Len(t, list, 1)
+			require.Equal(t, x.kind, list[0].Kind)
+			require.Contains(t, list[0].Action, x.action)
+			require.Equal(t, x.condition, problem.Find(c.input).Condition)
+		})
+	}
+}

@@ -1,0 +1,326 @@
+package problem
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/pkg/textfmt"
+)
+
+const (
+	// gracePeriod is how long a condition must last before it is reported. It applies to a queue without
+	// consumers, a full queue, a subscriber that blocks producers, and a prepared transaction.
+	gracePeriod = 30 * time.Second
+	// durableGracePeriod replaces gracePeriod for a durable subscription without a consumer, because such
+	// a subscriber is expected to be offline at times.
+	durableGracePeriod = 5 * time.Minute
+	// stuckFullGracePeriod replaces gracePeriod for a full queue from which nothing is consumed.
+	stuckFullGracePeriod = 10 * time.Second
+	// waitingGracePeriod replaces gracePeriod for scheduled messages and dead letters that wait for space.
+	waitingGracePeriod = 5 * time.Second
+	// A queue without consumers is growing if its first and last increase are at least growthPeriod
+	// apart, and the last is at most growthQuietPeriod old. A single burst does not qualify.
+	growthPeriod      = 10 * time.Second
+	growthQuietPeriod = 2 * time.Minute
+	// maxPerKind is the maximum number of symptoms of one kind in a status.
+	maxPerKind = 10
+)
+
+// Workload is a sample of the leader's destinations, transactions and clients.
+type Workload struct {
+	Queues   []adminapi.Queue
+	Prepared []adminapi.Transaction
+	Losses   []Loss
+	// Stalled holds one symptom for each queue that has stalled consumers.
+	Stalled []adminapi.Symptom
+	// Blocking holds one symptom for each topic subscriber that blocks producers. Since is unset.
+	Blocking []adminapi.Symptom
+	// Waiting holds one symptom for each destination whose scheduled messages wait for space. Since is the
+	// due time of the first such message.
+	Waiting []adminapi.Symptom
+	// Clients is the result of [ClientLog.Symptoms].
+	Clients []adminapi.Symptom
+}
+
+// Findings is the result of [WorkloadTracker.Observe].
+type Findings struct {
+	Symptoms []adminapi.Symptom // at most 10 per kind, oldest first
+	Omitted  map[string]int     // number of further symptoms by kind
+
+	affected map[objectKey]Kind // includes the objects of omitted symptoms
+}
+
+type objectKey struct {
+	object Object
+	name   string
+}
+
+// SymptomOf returns the kind of an object's most important symptom, or "" if it has none. It is the
+// value of the field Symptom in the lists of queues, topics and clients. A client has several names,
+// such as its client ID and its address.
+func (f *Findings) SymptomOf(object Object, names ...string) string {
+	for _, name := range names {
+		if kind := f.affected[objectKey{object, name}]; kind != "" {
+			return string(kind)
+		}
+	}
+	return ""
+}
+
+// mark records that an object has a symptom.
+func (f *Findings) mark(object Object, name string, kind Kind) {
+	key := objectKey{object, name}
+	if old := f.affected[key]; name != "" && (old == "" || slices.Index(Kinds, kind) < slices.Index(Kinds, old)) {
+		f.affected[key] = kind
+	}
+}
+
+// WorkloadTracker finds the symptoms of destinations and transactions during one leadership. It
+// keeps state only for queues that are paused, full, above an alarm threshold, not empty, or
+// that have had an expiry. The zero value is ready to use. It is not safe for concurrent use.
+type WorkloadTracker struct {
+	conditions map[conditionKey]*condition
+	round      uint64 // number of samples
+	now        time.Time
+}
+
+type conditionKey struct {
+	kind Kind
+	name string
+}
+
+// A condition is a state, such as a full queue, that every sample has shown since its start.
+type condition struct {
+	since time.Time
+	round uint64 // last sample in which it held
+
+	// These fields track the increases of one counter: the queue's depth or its acknowledgements.
+	value                   uint64
+	firstValue              uint64 // value at firstChange
+	firstChange, lastChange time.Time
+
+	acked       uint64 // the queue's acknowledgements in the last sample
+	deadLetters bool   // the queue has received dead letters
+
+	backlog *backlog // set only for BacklogGrowing
+	expiry  *expiry  // set only for MessagesExpiring
+}
+
+// hold records that a condition holds in this sample. A new condition starts with the given value.
+func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition {
+	c := t.conditions[conditionKey{kind, name}]
+	if c == nil {
+		c = &condition{since: t.now, value: value}
+		t.conditions[conditionKey{kind, name}] = c
+	}
+	if c.round = t.round; value > c.value {
+		if t.now.Sub(c.lastChange) > growthQuietPeriod {
+			c.firstChange, c.firstValue = t.now, value
+		}
+		c.lastChange = t.now
+	}
+	c.value = value
+	return c
+}
+
+// Observe takes a periodic sample and returns the current symptoms.
+func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
+	if t.now, t.round = now, t.round+1; t.conditions == nil {
+		t.conditions = map[conditionKey]*condition{}
+	}
+	out := Findings{affected: map[objectKey]Kind{}}
+	expiring := t.observeExpiry(w.Queues)
+	losses := t.reportedLosses(w.Losses)
+	all, targets := slices.Concat(summarizeLosses(losses), w.Stalled, w.Clients), map[string]bool{}
+	for _, l := range losses {
+		out.mark(workloadKinds[l.Kind].object, l.Name, l.Kind)
+	}
+	for _, l := range w.Losses {
+		targets[l.Target] = true
+	}
+	for i := range w.Queues {
+		all = t.appendQueueSymptoms(all, &w.Queues[i], targets[w.Queues[i].Name])
+	}
+	for _, x := range w.Blocking {
+		if x.Since = t.hold(TopicBlocked, x.Name+"\x00"+x.Remote, 0).since; now.Sub(x.Since) >= gracePeriod {
+			all = append(all, x)
+		}
+	}
+	all = t.appendWaitingSchedules(all, w.Waiting)
+	all = t.appendWaitingDeadLetters(all, w.Queues, &out)
+	for _, tx := range w.Prepared {
+		if since := tx.Prepared.Time(); now.Sub(since) >= gracePeriod {
+			all = append(all, adminapi.Symptom{Kind: string(OldTransaction), Name: tx.ID, Since: since, Messages: uint64(tx.Sends + tx.Acks)})
+		}
+	}
+	for _, x := range all {
+		out.mark(workloadKinds[Kind(x.Kind)].object, x.Name, Kind(x.Kind))
+		out.mark(OnClient, x.Remote, Kind(x.Kind))
+	}
+	for _, x := range expiring {
+		if !out.explainsExpiry(x.Name) {
+			all = append(all, x)
+			out.mark(OnQueue, x.Name, MessagesExpiring)
+		}
+	}
+	for i := range w.Queues {
+		q := &w.Queues[i]
+		if x, growing := t.observeBacklog(q); growing && out.SymptomOf(OnQueue, q.Name) == "" { // another symptom explains the growth better
+			all = append(all, x)
+			out.mark(OnQueue, q.Name, BacklogGrowing)
+		}
+	}
+	for key, c := range t.conditions {
+		if c.round != t.round {
+			delete(t.conditions, key)
+		}
+	}
+	out.Symptoms, out.Omitted = limitSymptoms(all)
+	return out
+}
+
+func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *adminapi.Queue, receivesDeadLetters bool) []adminapi.Symptom {
+	add := func(kind Kind, c *condition, rate float64, detail string) {
+		list = append(list, adminapi.Symptom{Kind: string(kind), Name: q.Name, Since: c.since, Messages: q.Depth, Rate: rate, Detail: detail})
+	}
+	if q.Paused {
+		add(QueuePaused, t.hold(QueuePaused, q.Name, 0), 0, "")
+	}
+	if len(q.Alarms) > 0 {
+		add(QueueAlarm, t.hold(QueueAlarm, q.Name, 0), 0, q.AlarmText())
+	}
+	if q.Full != "" {
+		c := t.hold(QueueFull, q.Name, q.Acked)
+		if age := t.now.Sub(c.since); age >= gracePeriod || min(age, t.now.Sub(c.lastChange)) >= stuckFullGracePeriod {
+			detail := q.Full
+			if q.BlockedProducers > 0 {
+				detail += "; " + textfmt.Count(q.BlockedProducers, "producer") + " blocked"
+			}
+			if q.Consumers == 0 {
+				detail += "; no consumers"
+			}
+			add(QueueFull, c, 0, detail)
+		}
+	}
+	// Consumers that receive nothing, for example because of their selectors, count as absent.
+	if idle := q.Consumers == 0 || q.Pending == 0 && q.Waiting != ""; idle && q.Depth > 0 && !q.Paused && q.Full == "" {
+		c, limit := t.hold(NoConsumers, q.Name, q.Depth), gracePeriod
+		if q.Acked != c.acked { // a consumer came and went between two samples
+			*c = condition{since: t.now, round: t.round, value: q.Depth, deadLetters: c.deadLetters}
+		}
+		c.acked, c.deadLetters = q.Acked, c.deadLetters || receivesDeadLetters
+		if q.Subscription != "" {
+			limit = durableGracePeriod
+		}
+		grown := c.lastChange.Sub(c.firstChange)
+		if !c.deadLetters && t.now.Sub(c.since) >= limit && grown >= growthPeriod && t.now.Sub(c.lastChange) <= growthQuietPeriod && q.Depth > c.firstValue {
+			detail := ""
+			if q.Consumers > 0 {
+				detail = q.Waiting
+			}
+			add(NoConsumers, c, float64(q.Depth-c.firstValue)/t.now.Sub(c.firstChange).Seconds(), detail)
+		}
+	}
+	return list
+}
+
+// appendWaitingSchedules appends one symptom for all destinations whose scheduled messages have waited for
+// the grace period. It names the destination that has waited longest.
+func (t *WorkloadTracker) appendWaitingSchedules(list, waiting []adminapi.Symptom) []adminapi.Symptom {
+	var oldest adminapi.Symptom
+	destinations := map[string]bool{}
+	for _, x := range waiting {
+		if t.now.Sub(x.Since) < waitingGracePeriod {
+			continue
+		}
+		destinations[x.Name] = true
+		if len(destinations) == 1 || cmp.Or(x.Since.Compare(oldest.Since), cmp.Compare(x.Name, oldest.Name)) < 0 {
+			oldest = x
+		}
+	}
+	if len(destinations) == 0 {
+		return list
+	}
+	oldest.Others = len(destinations) - 1
+	return append(list, oldest)
+}
+
+// appendWaitingDeadLetters appends one symptom for all queues whose dead letters wait for space in the store.
+// It names the first of those queues, and marks all of them.
+func (t *WorkloadTracker) appendWaitingDeadLetters(list []adminapi.Symptom, queues []adminapi.Queue, out *Findings) []adminapi.Symptom {
+	x := adminapi.Symptom{Kind: string(DeadLettersWaiting)}
+	var names []string
+	for i := range queues {
+		q := &queues[i]
+		if q.WaitingDeadLetters > 0 {
+			names = append(names, q.Name)
+			x.Messages += uint64(q.WaitingDeadLetters)
+		}
+	}
+	if len(names) == 0 {
+		return list
+	}
+	x.Since = t.hold(DeadLettersWaiting, "", 0).since
+	if t.now.Sub(x.Since) < waitingGracePeriod {
+		return list
+	}
+	for _, name := range names {
+		out.mark(OnQueue, name, DeadLettersWaiting)
+	}
+	x.Name = slices.Min(names)
+	x.Others = len(names) - 1
+	return append(list, x)
+}
+
+// observeBacklog returns the symptom of a queue whose backlog grows steadily.
+func (t *WorkloadTracker) observeBacklog(q *adminapi.Queue) (x adminapi.Symptom, growing bool) {
+	if q.Depth == 0 || q.Paused || q.Consumers == 0 && q.Acked == 0 {
+		return x, false
+	}
+	c := t.hold(BacklogGrowing, q.Name, 0)
+	if c.backlog == nil {
+		c.backlog = &backlog{}
+	}
+	return c.backlog.observe(t.now, q)
+}
+
+// summarizeLosses returns one symptom per dead-letter queue, and one for each destination that
+// discards its messages. A dead-letter queue's symptom names the origin with the highest rate.
+func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
+	losses = slices.SortedFunc(slices.Values(losses), func(a, b Loss) int {
+		return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Messages, a.Messages), cmp.Compare(a.Name, b.Name))
+	})
+	byTarget := map[string]int{}
+	for _, l := range losses {
+		if i, ok := byTarget[l.Target]; ok {
+			x := &list[i]
+			x.Messages, x.Rate, x.Others = x.Messages+l.Messages, x.Rate+l.Rate, x.Others+1
+			if l.Since.Before(x.Since) {
+				x.Since = l.Since
+			}
+			continue
+		}
+		x := adminapi.Symptom{Kind: string(l.Kind), Name: l.Name, Since: l.Since, Messages: l.Messages, Rate: l.Rate, Detail: l.Reason}
+		if l.Target != "" {
+			x.Name, x.Origin, byTarget[l.Target] = l.Target, l.Name, len(list)
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+// limitSymptoms keeps the oldest symptoms of each kind, and counts the others.
+func limitSymptoms(all []adminapi.Symptom) (kept []adminapi.Symptom, omitted map[string]int) {
+	slices.SortFunc(all, func(a, b adminapi.Symptom) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name)) })
+	count, omitted := map[string]int{}, map[string]int{}
+	for _, x := range all {
+		if count[x.Kind]++; count[x.Kind] <= maxPerKind {
+			kept = append(kept, x)
+		} else {
+			omitted[x.Kind]++
+		}
+	}
+	return kept, omitted
+}

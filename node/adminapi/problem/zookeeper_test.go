@@ -1,0 +1,92 @@
+package problem_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+)
+
+func TestZooKeeperOutageShowsTheCurrentError(t *testing.T) {
+	c := newCluster()
+	fail := func(message string, tls bool, nodes ...*adminapi.Status) {
+		for _, s := range nodes {
+			s.ZooKeeper = adminapi.ZooKeeper{Error: message, TLSFailed: tls}
+		}
+	}
+	c.input.ZooKeeperUnreachable = true
+	c.input.ZooKeeperError = "zk:2181: timed out"
+	require.Contains(t, describe(c.run(0, nil)), "still connected to it; zk:2181: timed out")
+
+	c.input.ZooKeeperUnreachable = false
+	fail("connection refused", false, c.n2)
+	require.Contains(t, describe(c.run(0, nil)), "it cannot vote; connection refused")
+
+	fail("connection refused", false, c.n1, c.n2, c.n3)
+	fail("unknown authority", true, c.n2)
+	list := c.run(0, nil)
+	require.Len(t, list, 1)
+	require.Contains(t, list[0].Cause, "unknown authority")
+	require.Contains(t, list[0].Action, "--zk-tls directory of n2")
+}
+
+// setEnsemble makes a node see the servers zk1, zk2 and so on. Their state has held for one minute.
+func setEnsemble(s *adminapi.Status, servers int, missing ...int) {
+	s.ZooKeeper.Ensemble = nil
+	for i := 1; i <= servers; i++ {
+		server := adminapi.ZooKeeperServer{Address: fmt.Sprint("zk", i), Since: s.Now.Add(-time.Minute)}
+		server.Missing = slices.Contains(missing, i)
+		server.Serving = !server.Missing
+		s.ZooKeeper.Ensemble = append(s.ZooKeeper.Ensemble, server)
+	}
+}
+
+func TestZooKeeperServers(t *testing.T) {
+	c := newCluster()
+	c.run(0, nil)
+	find := func(servers int, missing ...int) problem.Health {
+		for _, s := range []*adminapi.Status{c.n1, c.n2, c.n3} {
+			setEnsemble(s, servers, missing...)
+		}
+		return problem.Find(c.input)
+	}
+	require.Empty(t, find(1).Problems)
+	require.Empty(t, find(3).Problems)
+
+	h := find(3, 2)
+	require.Equal(t, problem.Degraded, h.Condition)
+	require.Equal(t, problem.Ensemble{Servers: 3, Serving: 2, Down: []string{"zk2"}}, h.ZooKeeper)
+	require.Len(t, h.Problems, 1)
+	require.Regexp(t, "^server zk2 down for .*; 2 of 3 servers are serving; one more failure", h.Problems[0].Cause)
+	require.Len(t, problem.FindLocal(c.n2), 1)
+
+	c.n3.ZooKeeper.Ensemble[1].Address = "alias"
+	require.Len(t, problem.Find(c.input).Problems, 1, "two names of one server")
+
+	require.Contains(t, describe(find(5, 2).Problems), "ZooKeeper tolerates 1 more failure")
+	require.Len(t, find(5, 2, 4).Problems, 2)
+
+	find(3, 2)
+	c.n1.ZooKeeper.Ensemble[1] = adminapi.ZooKeeperServer{Address: "zk2", Serving: true, Since: c.n1.Now}
+	require.Empty(t, problem.Find(c.input).Problems, "n1 is the first to notice that the server has returned")
+
+	find(3)
+	setEnsemble(c.n2, 3, 3)
+	h = problem.Find(c.input)
+	require.Equal(t, problem.Healthy, h.Condition)
+	require.Equal(t, 3, h.ZooKeeper.Serving)
+	require.Len(t, h.Problems, 1)
+	require.Contains(t, describe(h.Problems), "n2 | cannot reach ZooKeeper at zk3")
+
+	for _, s := range []*adminapi.Status{c.n1, c.n2, c.n3} {
+		s.ZooKeeper.Connected = false
+	}
+	h = find(3, 1, 2)
+	require.Len(t, h.Problems, 1)
+	require.Equal(t, problem.ZooKeeperLost, h.Problems[0].Kind)
+}

@@ -1,0 +1,127 @@
+package capacity
+
+import (
+	"math/bits"
+	"strings"
+	"sync"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/limit"
+)
+
+// NoPriority stands for a queue itself, which can exist without a stored priority.
+const NoPriority = 10
+
+// A queue counts once more for this many bytes or segments of its name.
+const (
+	nameBytesEach    = 256
+	nameSegmentsEach = 8
+)
+
+// Queues counts the persistent queues against a limit. A queue counts once for each priority that it has
+// stored, and at least once. A long name multiplies that count. Queues is safe for concurrent use.
+type Queues struct {
+	max int
+
+	mu     sync.RWMutex
+	used   int
+	byName map[string]queueUsage
+}
+
+// queueUsage holds the reasons why a queue counts. It counts nothing if it is the zero value.
+type queueUsage struct {
+	stored uint16                // one bit for each priority that is in the index
+	holds  [NoPriority + 1]int32 // by priority
+}
+
+// weight returns how often the queue with this name counts.
+func (u queueUsage) weight(name string) int {
+	if u == (queueUsage{}) {
+		return 0
+	}
+	priorities := u.stored
+	for priority, n := range u.holds[:NoPriority] {
+		if n > 0 {
+			priorities |= 1 << priority
+		}
+	}
+	each := 1 + len(name)/nameBytesEach + strings.Count(name, ".")/nameSegmentsEach
+	return each * max(bits.OnesCount16(priorities), 1)
+}
+
+// NewQueues returns an empty count with a limit.
+func NewQueues(maximum int) *Queues {
+	return &Queues{max: maximum, byName: map[string]queueUsage{}}
+}
+
+// update changes the usage of a queue. If checked is true, it returns ErrFull instead of raising the count
+// beyond the limit.
+func (q *Queues) update(name string, checked bool, change func(*queueUsage)) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	usage := q.byName[name]
+	before := usage.weight(name)
+	change(&usage)
+	added := usage.weight(name) - before
+	if checked && added > 0 && q.used+added > q.max {
+		return q.refusal(name, before > 0)
+	}
+	q.used += added
+	if usage == (queueUsage{}) {
+		delete(q.byName, name)
+	} else {
+		q.byName[name] = usage
+	}
+	return nil
+}
+
+func (q *Queues) refusal(name string, exists bool) error {
+	what := "create the queue"
+	if exists {
+		what = "add a priority to the queue"
+	}
+	return limit.Errorf("--max-queues",
+		"%w: cannot %s %.100q: too many queues (%d, limit %d; further priorities and long names count extra); "+
+			"remove unused ones with \"baton queue delete\"",
+		brokererr.ErrFull, what, destination.Label(name), q.used, q.max)
+}
+
+// IsStored reports whether a priority of a queue is stored.
+func (q *Queues) IsStored(name string, priority uint8) bool {
+	q.mu.RLock()
+	defer q.mu.RUnlock()
+	return q.byName[name].stored&(1<<priority) != 0
+}
+
+// SetStored records whether a priority (0 to 9) of a queue is stored. It ignores the limit.
+func (q *Queues) SetStored(name string, priority uint8, stored bool) {
+	q.UpdateStored(name, priority, func() bool { return stored })
+}
+
+// UpdateStored is like SetStored, but calls isStored under the lock. Its result therefore cannot replace
+// that of a later call.
+func (q *Queues) UpdateStored(name string, priority uint8, isStored func() bool) {
+	_ = q.update(name, false, func(u *queueUsage) {
+		u.stored &^= 1 << priority
+		if isStored() {
+			u.stored |= 1 << priority
+		}
+	})
+}
+
+// Reserve counts a priority of a queue, or NoPriority, until Release is called. It returns ErrFull if that
+// raises the count beyond the limit.
+func (q *Queues) Reserve(name string, priority uint8) error {
+	return q.update(name, true, func(u *queueUsage) { u.holds[priority]++ })
+}
+
+// Hold is like Reserve for NoPriority, but ignores the limit.
+func (q *Queues) Hold(name string) {
+	_ = q.update(name, false, func(u *queueUsage) { u.holds[NoPriority]++ })
+}
+
+// Release reverses one call of Reserve or Hold.
+func (q *Queues) Release(name string, priority uint8) {
+	_ = q.update(name, false, func(u *queueUsage) { u.holds[priority]-- })
+}

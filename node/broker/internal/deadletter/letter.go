@@ -1,0 +1,65 @@
+package deadletter
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"baton/node/broker/failure"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/jms"
+	"baton/node/broker/policy"
+	"baton/store/record"
+)
+
+// Build returns the dead letter for a message from a destination in STOMP notation. The letter keeps
+// the message ID, and notes the original destination, redelivery count and cause. As in ActiveMQ, a
+// dead letter is always persistent. The policy must be resolved.
+func Build(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause queue.Cause, now time.Time) record.Message {
+	dead := *m
+	dead.Deadline, dead.Redeliveries, dead.DedupID, dead.Transient = 0, 0, "", false
+	if p.TTL > 0 {
+		dead.Deadline = now.Add(p.TTL).UnixMilli()
+	}
+	dead.Headers = make([]record.HeaderField, 0, len(deadLetterHeaders)+len(m.Headers))
+	add := func(name, value string) {
+		dead.Headers = append(dead.Headers, record.HeaderField{Name: name, Value: value})
+	}
+	if from != "" {
+		add(failure.HeaderOrigin, from)
+	}
+	add(failure.HeaderCause, cause.Text)
+	add(failure.HeaderKind, string(cause.Kind))
+	if cause.Summary != "" {
+		add(failure.HeaderReason, cause.Summary)
+	}
+	add(failure.HeaderTime, strconv.FormatInt(now.UnixMilli(), 10))
+	add(headerCount, strconv.FormatUint(uint64(count), 10))
+	add(jms.HeaderOriginalExpiration, strconv.FormatInt(m.Deadline, 10))
+	if cause.Client != "" {
+		add(failure.HeaderClient, cause.Client)
+	}
+	if m.Transient && message.HeaderIndex(m.Headers, headerOriginalMode) < 0 {
+		add(headerOriginalMode, "NON_PERSISTENT")
+	}
+	if m.Transient && message.HeaderIndex(m.Headers, jms.Header) < 0 { // jms.Plain adds this header to a JMS message
+		add(jms.HeaderPersistent, "true")
+	}
+	for _, h := range m.Headers { // the producer's headers come last, because only trailing headers can be shared
+		if h.Name != jms.HeaderDestination && h.Name != jms.HeaderRedelivered && !slices.Contains(deadLetterHeaders, h.Name) {
+			dead.Headers = append(dead.Headers, h)
+		}
+	}
+	return dead
+}
+
+var deadLetterHeaders = []string{
+	failure.HeaderOrigin, failure.HeaderCause, failure.HeaderTime, headerCount, jms.HeaderOriginalExpiration,
+	failure.HeaderKind, failure.HeaderReason, failure.HeaderClient,
+}
+
+const (
+	headerCount        = "dead-letter-redeliveries"
+	headerOriginalMode = "originalDeliveryMode" // header name used by ActiveMQ
+)

@@ -1,0 +1,244 @@
+// Package deadletter moves expired and rejected messages to their dead-letter queues, or discards
+// them. It also stores the redelivery counts, which decide when a message is dead.
+//
+// Package queue decides that a message is dead. The message then reaches Mover.removeDead through
+// [Mover.Expire] or [Mover.Run]. One batch removes the message and stores its dead letter. A dead
+// letter waits in its queue if it would store a shared body again in a full store; see [Mover.RunParked].
+//
+// The package owns the counters and the list of queues with pending work. It needs [Queues], and a
+// [Queue] per source. It holds no lock while it reads the log or proposes.
+package deadletter
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/logsummary"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/storage"
+	"baton/node/broker/internal/term"
+	"baton/node/broker/internal/worklist"
+	"baton/node/broker/policy"
+	"baton/node/pkg/sleep"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// A Queue is a persistent queue. Its methods call the function under the queue's lock.
+type Queue interface {
+	// View lets f read the queue.
+	View(f func(*queue.Queue))
+	// Update lets f change the queue, and starts any resulting delivery.
+	Update(f func(*queue.Queue))
+	// Withdraw excludes the result of take from delivery. It returns nil if that message is gone.
+	Withdraw(take func(*queue.Queue) *queue.Message) *queue.Message
+	// Stop stops delivery after a read error.
+	Stop(err error)
+}
+
+// Queues is the set of persistent queues.
+type Queues interface {
+	// FindSource returns the source of the named queue, or nil if the queue does not exist.
+	FindSource(name string) *Source
+	// Level returns the name under which the log stores a queue's messages of one priority.
+	Level(queue string, priority uint8) string
+	// AddMoved adds copies of one message, which replace the messages in `from`, and empties the group. It
+	// returns ErrFull if they would store a shared body again in a full store.
+	AddMoved(p *proposal.Proposal, copies *message.CopyGroup, from []storage.Key) error
+	// AddNew is like AddMoved for a message that is not in the store. It returns ErrFull if the store is full.
+	AddNew(p *proposal.Proposal, copies *message.CopyGroup) error
+	// IsStoreFull reports whether the store has reached its limit.
+	IsStoreFull() bool
+}
+
+// A Source is the dead-letter state of one queue.
+type Source struct {
+	queue  Queue
+	name   string
+	policy *policy.Policy
+	listed bool // the source is in Mover.upkeep; guarded by the queue's lock
+
+	expired, deadLettered, discarded atomic.Uint64
+}
+
+// NewSource returns the source for a queue.
+func NewSource(q Queue, name string, p *policy.Policy) *Source {
+	return &Source{queue: q, name: name, policy: p}
+}
+
+// Totals counts the messages that have left a queue without an acknowledgement in this term.
+type Totals struct {
+	Expired      uint64
+	DeadLettered uint64 // messages that were rejected or exceeded the redelivery limit
+	Discarded    uint64 // expired or rejected messages that were dropped
+}
+
+// Totals returns the counters of the source.
+func (s *Source) Totals() Totals {
+	discarded := s.discarded.Load() // read first, so that it never exceeds the sum of the others
+	return Totals{s.expired.Load(), s.deadLettered.Load(), discarded}
+}
+
+// Config configures a mover. Only Policies may be nil.
+type Config struct {
+	Policies policy.Table
+	DropLog  *logsummary.Summary // logs rejected messages that were discarded
+	Memory   *queue.Budget       // counts the dead letters of temporary queues until they are stored
+	// OnLoss reports a message that was dead-lettered, or rejected and discarded. In the second case
+	// the target is "". OnLoss must not block.
+	OnLoss func(name, target string, cause queue.Cause)
+}
+
+// A Mover moves dead messages to their dead-letter queues. It is safe for concurrent use.
+type Mover struct {
+	term   *term.Term
+	cfg    Config
+	queues Queues
+	log    *logsummary.Summary
+	upkeep *worklist.List[*Source] // queues with redelivery counts or dead letters to store
+
+	temporary *worklist.List[*temporaryLetter]
+
+	lastShared *Source // queue of the largest dead message of Run's previous round, if its body is shared
+
+	wakeParked chan struct{}
+	mu         sync.Mutex
+	parked     map[*Source]struct{} // queues that may have parked messages
+}
+
+// NewMover returns a mover. The caller must start Run, RunParked and RunTemporary, and call Close after
+// the term.
+func NewMover(t *term.Term, cfg Config, queues Queues) *Mover {
+	return &Mover{
+		term:       t,
+		cfg:        cfg,
+		queues:     queues,
+		log:        logsummary.New("destination", func(fields ...any) { t.Logger().Warn("messages dead-lettered", fields...) }),
+		upkeep:     worklist.New[*Source](),
+		temporary:  worklist.New[*temporaryLetter](),
+		wakeParked: make(chan struct{}, 1),
+		parked:     map[*Source]struct{}{},
+	}
+}
+
+// Close logs the dead letters that the rate limit has delayed.
+func (mv *Mover) Close() { mv.log.Flush() }
+
+// Notify reports that a queue has dead messages or changed redelivery counts. The caller holds the
+// queue's lock.
+func (mv *Mover) Notify(s *Source) {
+	if !s.listed {
+		s.listed = true
+		mv.upkeep.Add(s)
+	}
+}
+
+// Run proposes the redelivery counts and dead letters of the reported queues, one batch at a time,
+// until the term ends.
+func (mv *Mover) Run() { mv.upkeep.Run(mv.term.Context(), upkeepQueues, mv.proposeUpkeep) }
+
+// Expire dead-letters or discards the listed messages if they have expired. It skips a message that is
+// in use or repeated. It returns false if the leadership has ended.
+func (mv *Mover) Expire(list []index.Due, now time.Time) (leading bool) {
+	var dead []deadMessage
+	for _, d := range list {
+		name, priority := destination.SplitLevel(d.Queue)
+		if at := mv.queues.FindSource(name); at != nil {
+			var x queue.Dead
+			if at.queue.Withdraw(func(q *queue.Queue) (m *queue.Message) {
+				if found, is := q.Expire(priority, d.Entry, now.UnixMilli()); is {
+					x, m = found, found.Message
+				}
+				return m
+			}) != nil {
+				dead = append(dead, deadMessage{d: at, Dead: x})
+			}
+		}
+	}
+	return mv.removeDead(dead)
+}
+
+// upkeepQueues is the number of queues whose dead letters are collected together.
+const upkeepQueues = 1 << 15
+
+// proposeUpkeep stores the redelivery counts of the queues and removes their dead letters. It
+// returns false if the leadership has ended.
+func (mv *Mover) proposeUpkeep(list []*Source) bool {
+	var counts []redeliveryCounts
+	var dead []deadMessage
+	share := max(message.CopiesMax/len(list), 1) // a queue with more work adds itself to the list again
+	for _, d := range list {
+		d.queue.Update(func(q *queue.Queue) {
+			d.listed = false
+			if list := q.TakeCounts(min(share, proposal.BackgroundRecords)); len(list) > 0 {
+				counts = append(counts, redeliveryCounts{d, list})
+			}
+			for _, x := range q.TakeDead(share) {
+				dead = append(dead, deadMessage{d: d, Dead: x})
+			}
+		})
+	}
+	gather := mv.isSplittingCopies(dead)
+	return mv.proposeCounts(counts) && mv.removeDead(dead) && (!gather || sleep.For(mv.term.Context(), gatherDelay))
+}
+
+// gatherDelay is how long dead letters are collected while several queues dead-letter the copies of large
+// messages. Only the copies in one batch can share a body.
+const gatherDelay = 500 * time.Millisecond
+
+// isSplittingCopies reports whether the largest dead message has a shared body, and another queue has
+// such a message now or had one in the previous call. More of its copies are then likely to follow.
+func (mv *Mover) isSplittingCopies(dead []deadMessage) bool {
+	if len(dead) == 0 {
+		return false
+	}
+	x := slices.MaxFunc(dead, func(x, y deadMessage) int { return cmp.Compare(x.Size, y.Size) })
+	previous := cmp.Or(mv.lastShared, x.d)
+	if mv.lastShared = nil; x.Size < queue.LargeMessage {
+		return false
+	}
+	found, _ := mv.term.Store().Index().Scan(destination.Level(x.d.name, x.Priority), x.Sequence, 1) // an error only prevents the delay
+	if len(found) == 0 || found[0].BodyDistance == 0 {
+		return false
+	}
+	mv.lastShared = x.d
+	return previous != x.d || dead[0].d != dead[len(dead)-1].d
+}
+
+// redeliveryCounts lists the messages of a queue whose redelivery counts must be stored.
+type redeliveryCounts struct {
+	d    *Source
+	list []*queue.Message
+}
+
+// proposeCounts stores redelivery counts. It returns false if the leadership has ended.
+func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
+	if len(counts) == 0 {
+		return true
+	}
+	p := &proposal.Proposal{}
+	for _, x := range counts {
+		byPriority := map[uint8][]record.Redelivered{}
+		x.d.queue.View(func(*queue.Queue) {
+			for _, m := range x.list {
+				byPriority[m.Priority] = append(byPriority[m.Priority], record.Redelivered{Sequence: m.Sequence, Count: m.Redeliveries})
+			}
+		})
+		for priority, messages := range byPriority {
+			p.Add(record.TypeRedeliver, record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}.AppendTo, 1024)
+		}
+	}
+	o := mv.term.CommitBackground(p)
+	if o.End == proposal.Refused && !o.Permanent {
+		for _, x := range counts {
+			x.d.queue.Update(func(q *queue.Queue) { q.ReturnCounts(x.list) })
+		}
+	}
+	return o.End != proposal.Deposed
+}

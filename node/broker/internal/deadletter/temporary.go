@@ -1,0 +1,93 @@
+package deadletter
+
+import (
+	"errors"
+	"math"
+
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/term"
+	"baton/node/broker/policy"
+	"baton/node/pkg/sleep"
+	"baton/store/record"
+)
+
+// A temporaryLetter is the dead letter for a message of a temporary queue. It exists only in memory.
+type temporaryLetter struct {
+	source  string // the temporary queue in STOMP notation
+	target  string // name of the dead-letter queue
+	message record.Message
+	cause   queue.Cause
+}
+
+func (l *temporaryLetter) size() int64 { return int64(message.MemorySize(&l.message)) }
+
+// AddTemporary dead-letters a message that a temporary queue has dropped, and reports whether the policy
+// keeps the message. The source is in STOMP notation. The letter counts against Config.Memory until it is
+// stored. AddTemporary does not block.
+func (mv *Mover) AddTemporary(source string, p *policy.Policy, drop queue.Drop) bool {
+	if !p.DeadLetterTemporary || drop.Content == nil || drop.Cause.Kind == "" {
+		return false
+	}
+	if !p.DeadLetter.Accepts(drop.Cause.Expired(), !drop.Content.Transient) {
+		return false
+	}
+	shared := p.DeadLetter.UseShared() // each temporary queue would leave an individual queue behind
+	letter := &temporaryLetter{
+		source:  source,
+		target:  shared.Queue,
+		message: Build(&shared, source, drop.Content, drop.Redeliveries, drop.Cause, mv.term.Now()),
+		cause:   drop.Cause,
+	}
+	mv.cfg.Memory.ReserveUpTo(letter.size(), math.MaxInt64) // the dropped message has just freed this memory
+	mv.temporary.Add(letter)
+	return true
+}
+
+// RunTemporary stores the letters of AddTemporary until the term ends. They wait while the store is full.
+func (mv *Mover) RunTemporary() {
+	mv.temporary.Run(mv.term.Context(), proposal.BackgroundRecords, func(letters []*temporaryLetter) bool {
+		for len(letters) > 0 && !mv.term.Ended() {
+			letters = letters[mv.storeTemporary(letters):]
+		}
+		return !mv.term.Ended()
+	})
+}
+
+// storeTemporary stores the first letters in one batch, and returns their number. It sleeps if there is
+// no space.
+func (mv *Mover) storeTemporary(letters []*temporaryLetter) (n int) {
+	p := &proposal.Proposal{}
+	var err error
+	for ; n < len(letters) && !p.IsFull(proposal.BackgroundBytes); n++ {
+		l := letters[n]
+		var group message.CopyGroup
+		group.Add(mv.queues.Level(l.target, l.message.Priority), &l.message)
+		err = mv.queues.AddNew(p, &group)
+		if err != nil {
+			break
+		}
+	}
+	if n == 0 && errors.Is(err, brokererr.ErrFull) {
+		sleep.For(mv.term.Context(), term.RetryInterval)
+		return 0
+	}
+	if n == 0 {
+		mv.cfg.DropLog.Add(letters[0].source, "cannot store the dead letter: "+err.Error())
+		mv.cfg.Memory.Release(letters[0].size())
+		return 1
+	}
+	o := mv.term.CommitBackground(p)
+	if o.End == proposal.Refused && !o.Permanent {
+		return 0
+	}
+	for _, l := range letters[:n] {
+		mv.cfg.Memory.Release(l.size())
+		if o.Stored() {
+			mv.log.Add(l.source, l.cause.Text)
+		}
+	}
+	return n
+}

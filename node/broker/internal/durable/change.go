@@ -1,0 +1,102 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/proposal"
+	"baton/store/record"
+)
+
+// A pendingChange is a proposed record that creates, replaces or deletes a durable subscription.
+// Clients wait until the record is applied or refused, because it can commit after its proposer has
+// stopped waiting. A client that attached in the meantime would consume from a deleted queue, and miss
+// all messages.
+type pendingChange struct {
+	cause changeCause
+	done  chan struct{} // closed when the record is applied or refused
+	// compiled is the selector of the new subscription, so that the applier does not compile it.
+	compiled compiledSelector
+}
+
+// passSelector moves the selector to the subscription that the change has created, or releases it if d is
+// nil. The caller holds Table.mu.
+func (c *pendingChange) passSelector(d *subscription) {
+	if s := c.compiled.selector; d != nil && s != nil && s.String() == d.Selector {
+		d.compiled = c.compiled
+	} else {
+		c.compiled.memory.Release()
+	}
+	c.compiled = compiledSelector{}
+}
+
+type changeCause uint8
+
+const (
+	onRequest changeCause = iota // a client or an operator requested the change
+	byTimeout                    // the offline or inactive timeout has expired
+)
+
+// beginChange records that p is a change that a client or an operator has requested. It returns a
+// channel that is closed when the change ends. Clients that join a consumer group concurrently
+// share one change. The change takes ownership of the selector, which may be empty.
+func (ds *Table) beginChange(p *proposal.Proposal, id key, s compiledSelector) <-chan struct{} {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if ds.changes[id] == nil {
+		ds.beginChangeLocked(p, id, onRequest)
+	}
+	change := ds.changes[id]
+	change.compiled.memory.Release()
+	change.compiled = s
+	return change.done
+}
+
+// beginRemoval returns the proposal that deletes a subscription on request. The caller
+// must propose it. Errors: ErrNoSubscription and ErrInUse.
+func (ds *Table) beginRemoval(id key) (*proposal.Proposal, error) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	name := fmt.Sprintf("%q of client %q", id.name, cmp.Or(id.client, "-"))
+	switch {
+	case ds.byID[id] == nil:
+		return nil, fmt.Errorf("%w: %s", brokererr.ErrNoSubscription, name)
+	case ds.changes[id] != nil:
+		return nil, fmt.Errorf("%w: subscription %s is already being removed or changed", brokererr.ErrInUse, name)
+	case ds.inUse[id] || id.client == "" && ds.members[id.name] > 0:
+		return nil, fmt.Errorf("%w: subscription %s has an active consumer", brokererr.ErrInUse, name)
+	}
+	p := &proposal.Proposal{}
+	p.Add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 256)
+	ds.beginChangeLocked(p, id, onRequest)
+	return p, nil
+}
+
+func (ds *Table) beginChangeLocked(p *proposal.Proposal, id key, cause changeCause) {
+	change := &pendingChange{cause: cause, done: make(chan struct{})}
+	ds.changes[id] = change
+	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
+		if o.End != proposal.Refused { // the applier ends the change, or the broker closes
+			return
+		}
+		ds.mu.Lock()
+		defer ds.mu.Unlock()
+		if ds.changes[id] == change {
+			delete(ds.changes, id)
+			change.passSelector(nil)
+			close(change.done)
+		}
+	}))
+}
+
+// Remove deletes a subscription or a consumer group that has no consumer, and waits for the commit.
+// Errors: ErrNoSubscription, ErrInUse, and errors from the Proposer and ctx.
+func (ds *Table) Remove(ctx context.Context, client, name string) error {
+	p, err := ds.beginRemoval(key{client, name})
+	if err != nil {
+		return err
+	}
+	return ds.term.Commit(ctx, p).Err()
+}

@@ -1,0 +1,334 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"baton/node/broker/advisory"
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/access"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/limit"
+	"baton/node/broker/selector"
+	"baton/store/record"
+)
+
+// A Session is the broker's side of one connection.
+type Session interface {
+	// Flush proposes the session's earlier operations.
+	Flush() error
+	// Commit takes over the contents of p, proposes them, and waits for the outcomes of all of the
+	// session's proposals.
+	Commit(p *proposal.Proposal) error
+	// Audit records a change in the audit log. messages may be nil.
+	Audit(verb, what string, messages *uint64)
+}
+
+// A Client changes subscriptions on behalf of one connection. It is not safe for concurrent use.
+type Client struct {
+	table         *Table
+	ctx           context.Context
+	user          *access.Identity
+	session       Session
+	keepSelectors bool
+	generated     map[key]bool // the subscriptions of a generated client ID
+}
+
+// NewClient returns the client for a connection. Its methods stop waiting when ctx ends. They read
+// user, which the connection may change between calls.
+func (ds *Table) NewClient(ctx context.Context, user *access.Identity, s Session) *Client {
+	return &Client{table: ds, ctx: ctx, user: user, session: s}
+}
+
+// Options describes a durable subscription of a client.
+type Options struct {
+	Name     string
+	Topics   []destination.Destination
+	Selector *selector.Selector // nil selects all messages
+	NoLocal  bool               // excludes the messages of the same client ID
+}
+
+// A Hold is a durable subscription that is in use.
+type Hold struct {
+	Queue    string
+	Selector *selector.Selector // counted in the budget until Release; nil selects all messages
+	Release  func()             // ends the use
+}
+
+// Subscribe creates or resumes a durable subscription and waits for the commit. Errors: ErrDestination,
+// ErrFull, ErrClosed, and errors from the Proposer.
+func (c *Client) Subscribe(o Options) (Hold, error) {
+	if err := c.checkDurable(o.Name); err != nil {
+		return Hold{}, err
+	}
+	topics, err := joinTopics(o.Topics)
+	if err != nil {
+		return Hold{}, err
+	}
+	want := record.Subscribe{ClientID: c.user.DurableID(), Name: o.Name, Destination: topics, NoLocal: o.NoLocal}
+	if o.Selector != nil {
+		want.Selector = o.Selector.String()
+	}
+	id := key{c.user.DurableID(), o.Name}
+	was, err := c.acquire(id)
+	if err != nil {
+		return Hold{}, err
+	}
+	if was != nil {
+		want.Owner = was.Owner
+	} else if !c.user.Anonymous {
+		want.Owner = c.user.Login
+	}
+	// The prefix depends on the protocol and the configuration. Its change must not delete messages.
+	if was != nil && selector.Condition(was.Selector) == selector.Condition(want.Selector) {
+		want.Selector = was.Selector
+	}
+	if was != nil && slices.Equal(topicSet(was.Destination), topicSet(want.Destination)) {
+		want.Destination = was.Destination // another order of the topics must not delete messages either
+	}
+	compiled := o.Selector
+	if compiled != nil && compiled.String() != want.Selector {
+		if compiled, err = selector.Parse(want.Selector); err != nil {
+			c.table.release(id)
+			return Hold{}, err
+		}
+	}
+	d, err := c.ensureSubscription(want, compiled)
+	isRefused := errors.Is(err, brokererr.ErrDestination) || errors.Is(err, brokererr.ErrFull)
+	if isGenerated(id.client) && !isRefused {
+		c.generated[id] = true
+	}
+	if err == nil && (was == nil || was.Subscribe != want) {
+		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
+	}
+	if err != nil {
+		c.table.release(id)
+		return Hold{}, err
+	}
+	hold := Hold{Queue: d.queue, Selector: d.compiled.selector, Release: func() { c.table.release(id) }}
+	if !d.isUncompiled() {
+		return hold, nil
+	}
+	memory, err := c.table.cfg.SelectorMemory.ReserveStored(compiled, 0)
+	if err != nil {
+		c.table.release(id)
+		return Hold{}, err
+	}
+	hold.Selector = compiled
+	hold.Release = func() {
+		memory.Release()
+		c.table.release(id)
+	}
+	return hold, nil
+}
+
+// joinTopics returns the stored form of a durable subscription's topics, a comma-separated list of
+// names. The list has the length limit of one name, which bounds the memory of a subscription. Error:
+// ErrDestination.
+func joinTopics(from []destination.Destination) (string, error) {
+	var names []string
+	for _, d := range from {
+		switch {
+		case d.Kind != destination.Topic:
+			return "", fmt.Errorf("%w: a durable subscription requires topics that are not temporary", brokererr.ErrDestination)
+		case advisory.IsTopic(d):
+			return "", fmt.Errorf("%w: a subscription to an advisory topic cannot be durable", brokererr.ErrDestination)
+		}
+		names = append(names, d.Name)
+	}
+	list := strings.Join(names, ",")
+	if len(list) > destination.NameMax {
+		return "", limit.Errorf(limit.Fixed, "%w: the topic names of a durable subscription total %d bytes, limit %d; use a wildcard or several subscriptions", brokererr.ErrDestination, len(list), destination.NameMax)
+	}
+	return list, nil
+}
+
+// topicSet returns the distinct names in a result of joinTopics, in sorted order.
+func topicSet(list string) []string {
+	return slices.Compact(slices.Sorted(strings.SplitSeq(list, ",")))
+}
+
+func (c *Client) checkDurable(name string) error {
+	if c.user.DurableID() == "" {
+		return fmt.Errorf("%w: a durable subscription requires a client ID; in STOMP, set the client-id header of CONNECT", brokererr.ErrDestination)
+	}
+	if isGenerated(c.user.ClientID) {
+		return fmt.Errorf("%w: client IDs that start with %q are reserved", brokererr.ErrDestination, generatedPrefix)
+	}
+	if err := destination.CheckIdentity("client ID", c.user.DurableID()); err != nil {
+		return err
+	}
+	return destination.CheckIdentity("subscription name", name)
+}
+
+// acquire locks a subscription for a client and returns it, or nil if it does not exist yet. A
+// client that may not use the subscription never holds the lock, so it cannot block the owner.
+// acquire waits for a change that is in progress. Errors: ErrDestination, ErrClosed, and errors
+// from the permissions.
+func (c *Client) acquire(id key) (*subscription, error) {
+	for {
+		d, changing, err := c.tryAcquire(id)
+		if changing == nil {
+			return d, err
+		}
+		if err := c.awaitChange(changing); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// mayUseDurable returns an error unless the client may resume, replace or delete a durable
+// subscription, which may be nil. A subscription that was created anonymously or without
+// authentication has no owner. It requires permission to receive from its topics.
+func (c *Client) mayUseDurable(d *subscription) error {
+	switch {
+	case d == nil || c.user.Permissions == nil || d.Owner == c.user.Login:
+		return nil
+	case d.Owner == "":
+		return c.user.MayReceive(d.topics)
+	}
+	return fmt.Errorf("%w: the durable subscription %q of client %q belongs to another user", brokererr.ErrDestination, d.Name, d.ClientID)
+}
+
+// ensureSubscription creates or replaces a subscription unless an identical one exists. It returns
+// the subscription after the record is applied. s is the compiled form of want.Selector, or nil.
+func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector) (*subscription, error) {
+	id := key{want.ClientID, want.Name}
+	for {
+		c.table.mu.RLock()
+		d, change, n := c.table.byID[id], c.table.changes[id], c.table.weight
+		c.table.mu.RUnlock()
+		if d != nil && change != nil { // the change may remove d
+			if err := c.awaitChange(change.done); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if d != nil && d.Subscribe == want {
+			return d, nil
+		}
+		added := weightOf(want.Destination)
+		if d != nil {
+			added -= weightOf(d.Destination)
+		}
+		if added > 0 && n < c.table.cfg.Max && n+added > c.table.cfg.Max {
+			return nil, limit.Errorf("--max-durable-subscriptions",
+				"%w: the cluster has room for %d more durable subscriptions, and the topic names of this one count as %d; "+
+					"use fewer topics or levels", brokererr.ErrDestination, c.table.cfg.Max-n, added)
+		}
+		if added > 0 && n >= c.table.cfg.Max {
+			return nil, limit.Errorf("--max-durable-subscriptions",
+				"%w: the cluster already has the maximum of %d durable subscriptions; "+
+					"remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, n)
+		}
+		if d == nil {
+			err := c.table.queues.CheckRoom(queueName(&want, 0))
+			if err != nil {
+				return nil, err
+			}
+		}
+		memory, err := c.table.cfg.SelectorMemory.ReserveToStore(s, strings.Count(want.Destination, ",")+1)
+		if err != nil {
+			return nil, err
+		}
+		compiled := compiledSelector{selector: s, memory: memory}
+		err = c.proposeRecord(id, record.TypeSubscribe, want.AppendTo, compiled)
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// Delete deletes a durable subscription of this client, with its messages. Its consumer must be closed
+// first. Errors: ErrDestination, ErrClosed, and errors from the Proposer.
+func (c *Client) Delete(name string) error {
+	if err := c.checkDurable(name); err != nil {
+		return err
+	}
+	id := key{c.user.DurableID(), name}
+	d, err := c.acquire(id)
+	if err != nil {
+		return err
+	}
+	defer c.table.release(id)
+	if d == nil {
+		return fmt.Errorf("%w: client %q has no durable subscription %q", brokererr.ErrDestination, id.client, id.name)
+	}
+	err = c.proposeRecord(id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, compiledSelector{})
+	if err == nil {
+		delete(c.generated, id)
+		c.session.Audit("unsubscribe", id.client+" "+id.name, nil)
+	}
+	return err
+}
+
+// JoinGroup subscribes the queue of a consumer group to its topics, and ignores other destinations.
+// As in ActiveMQ, the subscription starts when a client first consumes from, browses or sends to the queue.
+// Errors: ErrDestination, ErrClosed, and errors from the Proposer.
+func (c *Client) JoinGroup(d destination.Destination) (err error) {
+	if d.Kind != destination.Queue {
+		return nil
+	}
+	if want, ok := c.table.groupRecord(d.Name); ok {
+		_, err = c.ensureSubscription(want, nil)
+	}
+	return err
+}
+
+// tryAcquire is like acquire, but does not wait. During a change, it does not acquire the
+// subscription, and returns a channel that is closed when the change ends.
+func (c *Client) tryAcquire(id key) (d *subscription, changing <-chan struct{}, err error) {
+	ds := c.table
+	d = ds.findByID(id)
+	if err := c.mayUseDurable(d); err != nil {
+		return nil, nil, err
+	}
+	ds.mu.Lock()
+	if ds.byID[id] != d { // the permission was checked for a replaced subscription
+		ds.mu.Unlock()
+		return c.tryAcquire(id)
+	}
+	defer ds.mu.Unlock()
+	if change := ds.changes[id]; change != nil {
+		return nil, change.done, nil
+	}
+	if ds.inUse[id] {
+		return nil, nil, fmt.Errorf("%w: the durable subscription %q of client %q is in use", brokererr.ErrDestination, id.name, id.client)
+	}
+	ds.inUse[id] = true
+	return d, nil, nil
+}
+
+// proposeRecord proposes a subscribe or unsubscribe record after the session's earlier operations,
+// and waits until it is applied. It takes ownership of the selector.
+func (c *Client) proposeRecord(id key, typ record.Type, encode func([]byte) []byte, s compiledSelector) error {
+	if err := c.session.Flush(); err != nil {
+		s.memory.Release()
+		return err
+	}
+	p, got := &proposal.Proposal{}, proposal.Outcome{}
+	p.Add(typ, encode, 256)
+	applied := c.table.beginChange(p, id, s)
+	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { got = o }))
+	if err := c.session.Commit(p); err != nil {
+		return err
+	}
+	if got.End != proposal.Committed {
+		return got.Err()
+	}
+	return c.awaitChange(applied)
+}
+
+// awaitChange waits for the end of a change. It returns ErrClosed if the session ends first.
+func (c *Client) awaitChange(done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-c.ctx.Done():
+		return brokererr.ErrClosed
+	}
+}

@@ -1,0 +1,141 @@
+package durable
+
+import (
+	"errors"
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/topicindex"
+	"baton/node/broker/route"
+	"baton/node/broker/selector"
+	"baton/store/record"
+)
+
+// groupRecord returns the record that subscribes a consumer group, or false if the queue name does
+// not name a group.
+//
+// The record only states that the group exists. Each leader derives the group's topics from the
+// queue name and its own routes, so a changed route needs no migration.
+func (ds *Table) groupRecord(queue string) (record.Subscribe, bool) {
+	groups := ds.cfg.Routes.Groups(queue)
+	if len(groups) == 0 {
+		return record.Subscribe{}, false
+	}
+	s := record.Subscribe{Name: queue, Destination: groups[0].Topic}
+	for _, g := range groups {
+		if g.SelectorAware() {
+			s.SelectorAware = true
+		}
+	}
+	return s, true
+}
+
+// warnUnroutedGroups logs the stored consumer groups that no route serves any longer.
+func (ds *Table) warnUnroutedGroups() {
+	count, example := 0, ""
+	for _, d := range ds.byID {
+		if d.ClientID == "" && len(d.groups) == 0 {
+			count, example = count+1, d.Name
+		}
+	}
+	if count > 0 {
+		ds.term.Logger().Warn("consumer groups match no route; their queues are kept but get no new messages", "count", count, "example", example)
+	}
+}
+
+// GroupQueues returns the queues of the consumer groups of a route target that receive a message from
+// a topic. It reuses buffer.
+func (ds *Table) GroupQueues(buffer []string, t *route.Target, topic string, m *topicindex.Selection) []string {
+	queues := buffer[:0]
+	ds.mu.RLock()
+	for g := range ds.groups[t].PatternsMatching(topic) {
+		queues = append(queues, g.Queue)
+	}
+	ds.mu.RUnlock()
+	if !t.SelectorAware() {
+		return queues
+	}
+	m.SetSource(destination.TopicNamed(topic))
+	ds.selectors.byQueue.Prepare(m)
+	return slices.DeleteFunc(queues, func(queue string) bool { return !ds.selectors.selects(queue, m) })
+}
+
+// A Member is the membership of one consumer in consumer groups. The zero value has no groups.
+type Member struct {
+	groups    []string
+	selectors []*consumerSelector
+}
+
+// AddMember prevents the removal of a consumer group until RemoveMember is called. It must precede
+// [Client.JoinGroup].
+func (ds *Table) AddMember(m *Member, group string) {
+	m.groups = append(m.groups, group)
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	ds.members[group]++
+}
+
+// RemoveMember reverses all calls of AddMember. It is idempotent.
+func (ds *Table) RemoveMember(m *Member) {
+	for _, name := range m.groups {
+		ds.mu.Lock()
+		if ds.members[name]--; ds.members[name] == 0 {
+			delete(ds.members, name)
+		}
+		if d := ds.byID[key{name: name}]; d != nil {
+			d.idleTimer.Restart()
+		}
+		ds.mu.Unlock()
+	}
+	m.groups = nil
+}
+
+// RegisterSelectors adds the selectors that routes need from a new consumer, and waits until they are
+// committed. After a success, the caller must call ReleaseSelectors. Errors: ErrFull, ErrClosed and errors
+// from the Proposer.
+func (c *Client) RegisterSelectors(m *Member, from []destination.Destination, s *selector.Selector) error {
+	t := c.table.selectors
+	for _, d := range from {
+		if !c.table.cfg.Routes.UsesSelectorOf(d) {
+			continue
+		}
+		x, written, err := t.add(d, s)
+		if err != nil {
+			t.release(m.selectors)
+			m.selectors = nil
+			return err
+		}
+		if m.selectors = append(m.selectors, x); written == nil {
+			continue
+		}
+		t.writes.Add(x)
+		// Accept the consumer even if the disk is full, because only consumers can free space.
+		// runWrites retries the write.
+		if err := t.term.Await(c.ctx, written).Err(); err != nil && !errors.Is(err, brokererr.ErrDiskFull) {
+			t.release(m.selectors)
+			m.selectors = nil
+			return err
+		}
+	}
+	return nil
+}
+
+// KeepSelectors makes the selectors of the connection's consumers outlive it. Call it before the
+// consumers are closed if the leadership is ending, because they will reconnect to the next leader.
+func (c *Client) KeepSelectors() { c.keepSelectors = true }
+
+// ReleaseSelectors removes the selectors of closed consumers. It waits for the first attempt, so that
+// the removal normally applies to all messages that are sent afterwards.
+func (c *Client) ReleaseSelectors(members ...*Member) {
+	var list []*consumerSelector
+	for _, m := range members {
+		list, m.selectors = append(list, m.selectors...), nil
+	}
+	if len(list) == 0 || c.keepSelectors {
+		return
+	}
+	for _, written := range c.table.selectors.release(list) {
+		c.table.term.Await(c.ctx, written)
+	}
+}

@@ -1,0 +1,208 @@
+package durable
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/selectormemory"
+	"baton/node/broker/internal/term"
+	"baton/node/broker/internal/topicindex"
+	"baton/node/broker/internal/worklist"
+	"baton/node/broker/route"
+	"baton/node/broker/selector"
+	"baton/node/pkg/sleep"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// selectorGrace is how long a new leader applies the selectors of consumers that were connected to
+// an earlier leader. It is ten times the longest default reconnect delay of ActiveMQ's clients.
+const selectorGrace = 5 * time.Minute
+
+// selectorBatchMax is the maximum number of selector records in one batch.
+const selectorBatchMax = 256
+
+// A selectorTable holds the selectors of the consumers of selector-aware groups. Such a group gets a
+// message only if one of these selectors matches.
+//
+// Each consumer has a record in the log, so that a new leader keeps the messages for consumers that
+// have not reconnected yet. A consumer that reconnects takes over a record with the same queue and
+// selector. A selector applies before its record is committed, and until its removal is committed. A
+// deposed leader cannot commit the removal. It therefore never confirms a message without storing it
+// for a consumer that has moved to the new leader.
+type selectorTable struct {
+	term   *term.Term
+	memory *selectormemory.Budget
+	writes *worklist.List[*consumerSelector] // selectors whose records are out of date
+
+	mu        sync.RWMutex
+	byQueue   topicindex.Table[*consumerSelector]
+	inherited map[selectorKey][]*consumerSelector // selectors whose consumers have not reconnected
+}
+
+type selectorKey struct {
+	queue string // name or pattern that the consumer has subscribed to
+	text  string // "" if the consumer has no selector
+}
+
+// A consumerSelector is the selector of one consumer for one queue name or pattern.
+type consumerSelector struct {
+	selectorKey
+	id               string // unique; "" if the selector has no record
+	compiledSelector        // a nil selector selects all messages
+
+	// selectorTable.mu guards these fields.
+	released bool                  // the record is to be removed
+	removed  bool                  // the removal is committed
+	written  chan proposal.Outcome // receives the outcome of the next write; may be nil
+}
+
+// loadSelectors builds the table from the stored selectors and subscriptions.
+func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscription, l *selectorLoader) *selectorTable {
+	t := &selectorTable{
+		term:      tm,
+		memory:    l.budget,
+		writes:    worklist.New[*consumerSelector](),
+		inherited: map[selectorKey][]*consumerSelector{},
+	}
+	inherit := func(x *consumerSelector) {
+		t.byQueue.Add(x.queue, x, x.selector)
+		t.inherited[x.selectorKey] = append(t.inherited[x.selectorKey], x)
+	}
+	for _, s := range tm.Store().Index().GroupSelectors() {
+		x := &consumerSelector{selectorKey: selectorKey{s.Queue, s.Selector}, id: s.ID}
+		x.compiledSelector = l.compile(x.text, 1)
+		inherit(x)
+	}
+	for _, d := range stored {
+		if d.ClientID == "" && !d.SelectorAware && slices.ContainsFunc(routes.Groups(d.Name), route.Group.SelectorAware) {
+			// The route has just become selector-aware, so the group's selectors are unknown.
+			inherit(&consumerSelector{selectorKey: selectorKey{queue: d.Name}})
+		}
+	}
+	return t
+}
+
+// selects reports whether a consumer of the queue may select the message. An undecided selector counts,
+// because the consumer evaluates it again. As in ActiveMQ, only the consumers that name a wildcard queue
+// count for it.
+func (t *selectorTable) selects(queue string, m *topicindex.Selection) bool {
+	candidates := make([]*consumerSelector, 0, 16)
+	t.mu.RLock()
+	if destination.IsPattern(queue) {
+		candidates = t.byQueue.AppendExactCandidates(candidates, queue, m)
+	} else {
+		candidates = t.byQueue.AppendCandidates(candidates, queue, m)
+	}
+	t.mu.RUnlock()
+	return slices.ContainsFunc(candidates, func(x *consumerSelector) bool {
+		return m.Evaluate(x.selector) != selector.NoMatch
+	})
+}
+
+// add takes over an inherited selector, or adds a new one. For a new selector it also returns the
+// channel that receives the outcome of its write. The caller must then add it to t.writes. Error: ErrFull.
+func (t *selectorTable) add(
+	d destination.Destination, s *selector.Selector,
+) (*consumerSelector, <-chan proposal.Outcome, error) {
+	key := selectorKey{queue: d.Name}
+	if s != nil {
+		key.text = s.String()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var x *consumerSelector
+	if list := t.inherited[key]; len(list) > 0 {
+		if x, t.inherited[key] = list[0], list[1:]; x.id != "" {
+			return x, nil, nil
+		}
+	} else {
+		memory, err := t.memory.ReserveToStore(s, 1)
+		if err != nil {
+			return nil, nil, err
+		}
+		x = &consumerSelector{selectorKey: key, compiledSelector: compiledSelector{selector: s, memory: memory}}
+		t.byQueue.Add(x.queue, x, s)
+	}
+	x.id = t.term.NextID(nil)
+	x.written = make(chan proposal.Outcome, 1)
+	return x, x.written, nil
+}
+
+// release starts the removal of selectors. It returns the channels that receive the outcomes of the
+// first attempts.
+func (t *selectorTable) release(list []*consumerSelector) (written []<-chan proposal.Outcome) {
+	t.mu.Lock()
+	for _, x := range list {
+		x.released, x.written = true, make(chan proposal.Outcome, 1)
+		written = append(written, x.written)
+	}
+	t.mu.Unlock()
+	t.writes.Add(list...)
+	return written
+}
+
+// runWrites stores and removes selector records, one batch at a time. It retries failed writes.
+func (t *selectorTable) runWrites() {
+	t.writes.Run(t.term.Context(), selectorBatchMax, func(list []*consumerSelector) bool {
+		p, waiting, removed := t.prepareWrites(list)
+		o := t.term.Commit(t.term.Context(), p)
+		if o.End == proposal.Committed {
+			t.mu.Lock()
+			for _, x := range removed {
+				if !x.removed { // a selector can be in the list twice
+					x.removed = true
+					t.byQueue.Remove(x.queue, x, x.selector)
+					x.memory.Release()
+				}
+			}
+			t.mu.Unlock()
+		}
+		for _, c := range waiting {
+			c <- o
+		}
+		if o.End == proposal.Committed || o.Permanent {
+			return true
+		}
+		t.writes.Add(list...)
+		return o.End != proposal.Deposed && sleep.For(t.term.Context(), term.RetryInterval)
+	})
+}
+
+// prepareWrites returns the proposal for the current state of the selectors, the channels that wait
+// for its outcome, and the selectors that it removes.
+func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal.Proposal, waiting []chan proposal.Outcome, removed []*consumerSelector) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p = &proposal.Proposal{}
+	for _, x := range list {
+		if x.written != nil {
+			waiting, x.written = append(waiting, x.written), nil
+		}
+		if x.released {
+			removed = append(removed, x)
+		}
+		p.Add(record.TypeGroupSelector, record.GroupSelector{ID: x.id, Queue: x.queue, Selector: x.text, Released: x.released}.AppendTo, 512)
+	}
+	return p, waiting, removed
+}
+
+// expireInherited removes the selectors whose consumers do not reconnect within selectorGrace.
+func (t *selectorTable) expireInherited() {
+	t.mu.RLock()
+	none := len(t.inherited) == 0
+	t.mu.RUnlock()
+	if none || !sleep.For(t.term.Context(), selectorGrace) {
+		return
+	}
+	t.mu.Lock()
+	inherited := t.inherited
+	t.inherited = nil
+	t.mu.Unlock()
+	for _, list := range inherited {
+		t.release(list)
+	}
+}

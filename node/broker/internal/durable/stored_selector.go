@@ -1,0 +1,52 @@
+package durable
+
+import (
+	"baton/node/broker/internal/selectormemory"
+	"baton/node/broker/internal/term"
+	"baton/node/broker/selector"
+)
+
+// A compiledSelector is a stored selector with its memory. The zero value has no selector.
+type compiledSelector struct {
+	selector *selector.Selector
+	memory   selectormemory.Reservation
+}
+
+// A selectorLoader compiles the stored selectors at the start of a term, as far as they fit into the
+// budget. An earlier leader may have had a larger budget.
+type selectorLoader struct {
+	budget  *selectormemory.Budget
+	full    bool  // a selector did not fit; compiling the others would only delay the start
+	skipped int   // number of selectors that were not compiled
+	cause   error // why the last of them was not compiled
+}
+
+// compile returns the zero value if text is empty, invalid or too large.
+func (l *selectorLoader) compile(text string, destinations int) compiledSelector {
+	if text == "" {
+		return compiledSelector{}
+	}
+	if l.full {
+		l.skipped++
+		return compiledSelector{}
+	}
+	s, err := selector.Parse(text) // an error is unexpected, because the text was validated
+	var memory selectormemory.Reservation
+	if err == nil {
+		memory, err = l.budget.ReserveStored(s, destinations)
+		l.full = err != nil
+	}
+	if err != nil {
+		l.skipped++
+		l.cause = err
+		return compiledSelector{}
+	}
+	return compiledSelector{selector: s, memory: memory}
+}
+
+func (l *selectorLoader) warnSkipped(t *term.Term) {
+	if l.skipped > 0 {
+		t.Logger().Warn("stored selectors were not compiled; their subscriptions store every message",
+			"count", l.skipped, "cause", l.cause)
+	}
+}

@@ -1,0 +1,368 @@
+// Package durable manages durable subscriptions and the consumer groups of virtual topics.
+//
+// A durable subscription is a log record. Its queue name includes the position of that record, so a
+// recreated subscription starts empty. The old queue is purged in the background. A removal is
+// unconditional, so a returning client waits until the record is applied or refused.
+//
+// A consumer group is a Subscribe record without a client ID. It has exactly one queue. Each consumer
+// of a selector-aware group also has a GroupSelector record.
+//
+// The package owns the subscriptions, their pending changes and the selectors. It needs [Queues], a
+// [Directory], the timers of package idle, and a [Session] per connection. It calls them without
+// holding a lock, and never holds its two locks together.
+package durable
+
+import (
+	"strings"
+	"sync"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/access"
+	"baton/node/broker/internal/idle"
+	"baton/node/broker/internal/selectormemory"
+	"baton/node/broker/internal/term"
+	"baton/node/broker/internal/topicindex"
+	"baton/node/broker/internal/worklist"
+	"baton/node/broker/policy"
+	"baton/node/broker/route"
+	"baton/node/broker/selector"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// Queues gives access to the persistent queues of the subscriptions.
+type Queues interface {
+	// FindStored returns the names of the queues from earlier terms that satisfy a condition. It may
+	// omit queues that are loaded.
+	FindStored(wanted func(name string) bool) []string
+	// CheckRoom returns ErrFull if a queue does not exist and cannot be created.
+	CheckRoom(queue string) error
+	// Abandon makes each further message in the queue trigger [Table.SchedulePurge].
+	Abandon(queue string)
+	// HasUnsettled reports whether a prepared transaction, an ack or a dead letter is in progress.
+	HasUnsettled(queue string) bool
+	// Activity reports whether a queue exists, and whether it or a wildcard that matches it is in use.
+	Activity(queue string) (exists, active bool)
+}
+
+// A Directory lists the existing topics; see package directory.
+type Directory interface {
+	AddReference(d destination.Destination, audience *access.Audience)
+	RemoveReference(d destination.Destination)
+}
+
+// Config configures a table. Only Policies may be nil.
+type Config struct {
+	Routes    *route.Table
+	Policies  policy.Table
+	Max       int           // maximum number of subscriptions, including consumer groups
+	OnExpired func(Expired) // called when the removal of an offline subscription is applied
+
+	SelectorMemory *selectormemory.Budget // counts the stored selectors
+}
+
+// A Table holds the committed subscriptions. It is safe for concurrent use, but only the applier may
+// call Subscribed and Unsubscribed.
+type Table struct {
+	term      *term.Term
+	cfg       Config
+	queues    Queues
+	directory Directory
+	timers    *idle.Remover
+	selectors *selectorTable
+	purges    *worklist.List[string] // names of queues for runPurges
+	orphans   *worklist.List[key]    // subscriptions of generated client IDs whose connection has ended
+
+	mu      sync.RWMutex // guards the fields below
+	byID    map[key]*subscription
+	weight  int                                              // sum of weightOf for byID
+	byTopic topicindex.Table[*subscription]                  // excludes consumer groups
+	groups  map[*route.Target]*destination.Tree[route.Group] // consumer groups by topic
+	inUse   map[key]bool                                     // true while a subscription is consumed or changed
+	changes map[key]*pendingChange                           // records that are proposed but not applied
+	members map[string]int                                   // number of consumers by consumer group
+}
+
+// Load builds the table from the stored subscriptions. It must run before queues are loaded, because
+// the policy of a subscription's queue depends on its topic. The caller must call Start.
+func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.Remover) *Table {
+	stored := t.Store().Index().UnsortedSubscriptions()
+	ds := &Table{term: t, cfg: cfg, queues: queues, directory: dir, timers: timers,
+		purges: worklist.New[string](), orphans: worklist.New[key](), byID: make(map[key]*subscription, len(stored)),
+		inUse: map[key]bool{}, changes: map[key]*pendingChange{}, members: map[string]int{},
+		groups: map[*route.Target]*destination.Tree[route.Group]{}}
+	for _, target := range cfg.Routes.GroupTargets() {
+		ds.groups[target] = &destination.Tree[route.Group]{}
+	}
+	loader := &selectorLoader{budget: cfg.SelectorMemory}
+	for _, s := range stored {
+		d := ds.newSubscription(s)
+		d.compiled = loader.compile(d.Selector, len(d.topics))
+		ds.swapSubscription(key{d.ClientID, d.Name}, d)
+		if isGenerated(d.ClientID) {
+			ds.orphans.Add(key{d.ClientID, d.Name})
+		}
+	}
+	ds.selectors = loadSelectors(t, cfg.Routes, stored, loader)
+	loader.warnSkipped(t)
+	ds.warnUnroutedGroups()
+	return ds
+}
+
+// Start starts the goroutines that purge queues and store selectors.
+func (ds *Table) Start() {
+	ds.term.Go(ds.purgeAbandoned)
+	ds.term.Go(ds.runPurges)
+	ds.term.Go(ds.runOrphanRemovals)
+	ds.term.Go(ds.selectors.runWrites)
+	ds.term.Go(ds.selectors.expireInherited)
+}
+
+type key struct{ client, name string }
+
+// A subscription is a committed durable subscription. Its queue collects the topic's messages even while
+// the client is disconnected. A subscription without a client ID represents a consumer group of a
+// virtual topic. It is named after the group's queue.
+type subscription struct {
+	record.Subscribe
+	queue     string
+	topics    []destination.Destination // the parts of Destination
+	groups    []route.Group             // the topics and route targets of a consumer group
+	idleTimer *idle.Timer               // nil unless an offline or inactive timeout applies
+	// compiled is empty if Selector is empty or did not fit into the budget. The selector does not change
+	// once the subscription is in the table. Table.mu guards the memory.
+	compiled compiledSelector
+}
+
+// queueName returns the name of the queue for a subscription whose record has this position.
+func queueName(s *record.Subscribe, at record.Position) string {
+	if s.ClientID == "" {
+		return s.Name
+	}
+	return destination.Durable(s.ClientID, s.Name, uint64(at))
+}
+
+// weightOf returns how often a subscription to a comma-separated list of topics counts against Config.Max.
+// It counts once for every 16 levels, because each level of a name needs about 512 bytes in the topic index.
+func weightOf(topics string) int {
+	const levelsEach = 16
+	separators := strings.Count(topics, ".") + strings.Count(topics, ",")
+	return 1 + separators/levelsEach
+}
+
+func (ds *Table) newSubscription(d index.Subscription) *subscription {
+	x := &subscription{Subscribe: d.Subscribe, queue: queueName(&d.Subscribe, d.Position)}
+	for name := range strings.SplitSeq(d.Destination, ",") {
+		x.topics = append(x.topics, destination.TopicNamed(name))
+	}
+	if d.ClientID == "" {
+		x.groups = ds.cfg.Routes.Groups(d.Name)
+	}
+	return x
+}
+
+// isUncompiled reports whether the subscription has a selector that senders cannot evaluate.
+func (d *subscription) isUncompiled() bool { return d.Selector != "" && d.compiled.selector == nil }
+
+// verdictFor reports whether the subscription receives a message.
+func (d *subscription) verdictFor(from *access.Identity, m *topicindex.Selection) selector.Verdict {
+	switch {
+	case d.NoLocal && from != nil && from.DurableID() == d.ClientID && (d.Owner == "" || d.Owner == from.Login):
+		return selector.NoMatch
+	case d.isUncompiled():
+		return selector.Undecided
+	}
+	return m.Evaluate(d.compiled.selector)
+}
+
+// Subscribed applies a committed subscription. It replaces any with the same client ID and name.
+func (ds *Table) Subscribed(stored index.Subscription) {
+	d := ds.newSubscription(stored)
+	if old, _ := ds.swapSubscription(key{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
+		ds.SchedulePurge(old.queue)
+	}
+}
+
+// Unsubscribed drops a subscription whose deletion is committed. A virtual topic's queue is
+// kept.
+func (ds *Table) Unsubscribed(client, name string) {
+	id := key{client, name}
+	old, cause := ds.swapSubscription(id, nil)
+	if old == nil {
+		return
+	}
+	if cause == byTimeout {
+		ds.reportExpiry(old)
+	}
+	if destination.Internal(old.queue) {
+		ds.SchedulePurge(old.queue)
+	}
+}
+
+// Close stops the timers of the subscriptions. Call it after the term.
+func (ds *Table) Close() {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	for _, d := range ds.byID {
+		d.idleTimer.Stop()
+	}
+}
+
+func (ds *Table) findByID(id key) *subscription {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	return ds.byID[id]
+}
+
+// findByQueue returns the subscription that owns a queue, or nil. It also reports whether the queue
+// belonged to a subscription that was deleted or replaced.
+func (ds *Table) findByQueue(queue string) (d *subscription, abandoned bool) {
+	client, name, _, ok := destination.SplitDurable(queue)
+	if !ok {
+		return nil, false
+	}
+	if d := ds.findByID(key{client, name}); d != nil && d.queue == queue {
+		return d, false
+	}
+	return nil, true
+}
+
+func (ds *Table) release(id key) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	delete(ds.inUse, id)
+	if d := ds.byID[id]; d != nil {
+		d.idleTimer.Restart()
+	}
+}
+
+// indexSubscription makes a subscription receive messages. The caller holds ds.mu.
+func (ds *Table) indexSubscription(d *subscription) {
+	if d.ClientID != "" {
+		for _, topic := range d.topics {
+			ds.byTopic.Add(topic.Name, d, d.compiled.selector)
+		}
+	}
+	for _, g := range d.groups {
+		ds.groups[g.Target].Add(g.Topic, g)
+	}
+}
+
+// unindexSubscription reverses indexSubscription.
+func (ds *Table) unindexSubscription(d *subscription) {
+	if d.ClientID != "" {
+		for _, topic := range d.topics {
+			ds.byTopic.Remove(topic.Name, d, d.compiled.selector)
+		}
+	}
+	for _, g := range d.groups {
+		ds.groups[g.Target].Remove(g.Topic, g)
+	}
+}
+
+// swapSubscription replaces a subscription and returns the previous one. Either may be nil. It
+// ends the subscription's pending change and returns its cause.
+func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, cause changeCause) {
+	if d != nil {
+		d.idleTimer = ds.newOfflineTimer(d)
+		for _, topic := range d.topics {
+			ds.directory.AddReference(topic, nil)
+		}
+	}
+	ds.mu.Lock()
+	change := ds.changes[id]
+	delete(ds.changes, id)
+	if change != nil {
+		change.passSelector(d)
+	}
+	if old = ds.byID[id]; old != nil {
+		ds.unindexSubscription(old)
+		old.compiled.memory.Release()
+		delete(ds.byID, id)
+		ds.weight -= weightOf(old.Destination)
+	}
+	if d != nil {
+		ds.byID[id] = d
+		ds.weight += weightOf(d.Destination)
+		ds.indexSubscription(d)
+	}
+	ds.mu.Unlock()
+	if old != nil { // must follow AddReference, so that a replacement does not remove the topic
+		old.idleTimer.Stop()
+		for _, topic := range old.topics {
+			ds.directory.RemoveReference(topic)
+		}
+	}
+	if change == nil {
+		return old, onRequest
+	}
+	close(change.done)
+	return old, change.cause
+}
+
+// QueueOf returns the name of a subscription's queue, or "" if the subscription does not exist. A
+// consumer group has an empty client ID.
+func (ds *Table) QueueOf(client, name string) string {
+	if d := ds.findByID(key{client, name}); d != nil {
+		return d.queue
+	}
+	return ""
+}
+
+// TopicOf returns the first topic of the subscription that owns a queue, or "".
+func (ds *Table) TopicOf(queue string) string {
+	if d, _ := ds.findByQueue(queue); d != nil {
+		return d.topics[0].Name
+	}
+	return ""
+}
+
+// IsAbandoned reports whether a queue belonged to a subscription that was deleted or replaced.
+func (ds *Table) IsAbandoned(queue string) bool {
+	_, abandoned := ds.findByQueue(queue)
+	return abandoned
+}
+
+// HasSubscription reports whether any durable subscription matches a topic. It ignores consumer groups.
+func (ds *Table) HasSubscription(topic string) bool {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	return ds.byTopic.HasSubscription(topic)
+}
+
+// Describe returns the queue and the topics of a stored subscription.
+func (ds *Table) Describe(stored index.Subscription) (queue string, topics []destination.Destination) {
+	d := ds.newSubscription(stored)
+	return d.queue, d.topics
+}
+
+// candidateLists holds the reusable buffers of EachQueue.
+var candidateLists = sync.Pool{New: func() any { return new([]*subscription) }}
+
+// EachQueue calls f with the queue of each durable subscription that receives a message from a topic. The
+// verdict is Match or Undecided. from is the sender, or nil if the broker sends. EachQueue holds no lock
+// while it evaluates selectors or calls f.
+func (ds *Table) EachQueue(
+	from *access.Identity, topic string, m *topicindex.Selection, f func(queue string, v selector.Verdict),
+) {
+	buffer := candidateLists.Get().(*[]*subscription)
+	ds.byTopic.Prepare(m)
+	ds.mu.RLock()
+	candidates := ds.byTopic.AppendCandidates(*buffer, topic, m)
+	ds.mu.RUnlock()
+	seen := map[*subscription]bool{} // overlapping patterns of one subscription must not cause duplicates
+	for _, x := range candidates {
+		if len(x.topics) > 1 {
+			if seen[x] {
+				continue
+			}
+			seen[x] = true
+		}
+		if verdict := x.verdictFor(from, m); verdict != selector.NoMatch {
+			f(x.queue, verdict)
+		}
+	}
+	clear(candidates)
+	*buffer = candidates[:0]
+	candidateLists.Put(buffer)
+}

@@ -1,0 +1,301 @@
+package management
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"baton/node/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/broker/failure"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/directory"
+	"baton/node/broker/internal/durable"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/scheduler"
+	"baton/node/broker/internal/selectormemory"
+	"baton/node/broker/internal/storage"
+	"baton/node/broker/internal/term"
+	"baton/node/broker/internal/topicstats"
+	"baton/node/broker/internal/xa"
+	"baton/node/broker/jms"
+	"baton/node/broker/policy"
+	"baton/node/broker/selector"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// Features holds the other packages of the broker that an [Admin] operates on.
+type Features struct {
+	Durables   *durable.Table
+	Scheduler  *scheduler.Scheduler
+	XA         *xa.Table
+	Directory  *directory.Directory
+	TopicStats *topicstats.Table
+	Monitor    *Monitor
+	Producers  *Producers
+
+	SelectorMemory   *selectormemory.Budget
+	SelectorThrottle *selector.Throttle
+}
+
+// Admin carries out operator requests on a broker: listing, browsing, purging, moving, pausing and
+// deleting. It does no authorization. It names queues as [destination.Label] does. It is safe for
+// concurrent use, and bulk requests do not block each other.
+type Admin struct {
+	term     *term.Term
+	policies policy.Table
+	queues   Queues
+	topics   Topics
+	router   Router
+	features Features
+	bodyMax  int
+}
+
+// NewAdmin returns the administration interface of a broker. policies may be nil. bodyMax is the size in
+// bytes up to which a body is decompressed.
+func NewAdmin(t *term.Term, policies policy.Table, queues Queues, topics Topics, router Router, f Features,
+	bodyMax int) *Admin {
+	return &Admin{t, policies, queues, topics, router, f, bodyMax}
+}
+
+// storedName returns the name under which the log stores a queue. It differs from the given name
+// only for an existing durable subscription.
+func (a *Admin) storedName(name string) string {
+	if client, subscription, ok := destination.ParseLabel(name); ok {
+		return cmp.Or(a.features.Durables.QueueOf(client, subscription), name)
+	}
+	return name
+}
+
+// Publish sends a message to a queue and returns its ID after the commit. Unlike a client's send, it
+// fails immediately if the queue or a target of its routes is full. m.DedupID must be the result of
+// record.ScopeDedupID. Errors: ErrDestination,
+// ErrMessageSize, ErrFull, ErrClosed, and errors from the Proposer and ctx.
+func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
+	if err := a.router.CheckQueue(queue); err != nil {
+		return "", err
+	}
+	return a.router.Publish(ctx, queue, m)
+}
+
+const (
+	bulkRecords = 256     // maximum messages per batch of a bulk request
+	bulkBytes   = 1 << 20 // maximum bytes per batch of a bulk request
+)
+
+// A messageRef identifies a message in a queue by priority and sequence.
+type messageRef struct {
+	priority uint8
+	seq      record.Sequence
+}
+
+func (r messageRef) String() string { return fmt.Sprintf("%d-%d", r.priority, r.seq) }
+
+func parseRef(s string) (messageRef, error) {
+	p, n, ok := strings.Cut(s, "-")
+	seq, err := strconv.ParseUint(n, 10, 64)
+	if !ok || err != nil || len(p) != 1 || p[0] < '0' || p[0] > '9' {
+		return messageRef{}, fmt.Errorf("%q is %w", s, ErrRef)
+	}
+	return messageRef{p[0] - '0', record.Sequence(seq)}, nil
+}
+
+func parseRefs(texts []string) (refs []messageRef, err error) {
+	for _, s := range texts {
+		r, err := parseRef(s)
+		if err != nil {
+			return nil, err
+		}
+		refs = append(refs, r)
+	}
+	return refs, nil
+}
+
+// Remove removes the referenced messages from a queue, except those delivered to consumers. If refs
+// is nil, it purges all messages present at the start of the call. The optional progress callback
+// runs after each full batch. An error does not undo earlier batches. Errors: ErrNoQueue, ErrRef,
+// ErrClosed, and errors from the Proposer and ctx.
+func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
+	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e index.Entry) error {
+		removed, ok := w.withdrawMessage(r, e)
+		if ok {
+			w.addRemoval(removed)
+		}
+		return nil
+	})
+}
+
+// Move moves messages to a target queue. If the target is "", each dead letter returns to its
+// original queue. If refs is nil, it moves all messages present at the start of the call. Each
+// message moves atomically and ignores the target's limits. In a full store, a message that shares its
+// body is skipped. A moved message keeps its ID, original destination,
+// failure cause and redelivered flag. It is not routed, so the caller must authorize a target that
+// has a route. Move returns the errors of Remove or ErrDestination.
+func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
+	if to != "" {
+		if err := a.router.CheckQueue(to); err != nil {
+			return adminapi.Progress{}, err
+		}
+		if to == name {
+			return adminapi.Progress{}, fmt.Errorf("%w: the source and the target are the same queue", brokererr.ErrDestination)
+		}
+	}
+	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e index.Entry) error { return a.moveOne(w, to, r, e) })
+}
+
+func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry) error {
+	old, gone, err := a.term.Store().Read(w.levelName(r.priority), e.Sequence, e.Position)
+	if err != nil || gone {
+		return err
+	}
+	m := old.Message
+	if to == "" {
+		if to = a.router.OriginalQueue(&m); to == "" || to == w.name {
+			w.skipMessage("some messages have no original queue; specify a target queue")
+			return nil
+		}
+		if message.IsUnrouted(&m, destination.QueueNamed(to)) {
+			w.skipMessage("some messages have not passed the routes of their original queue; use baton queue forward to route them, or specify that queue as the target")
+			return nil
+		}
+	}
+	before := w.p.Resources()
+	err = a.router.ReserveQueue(w.p, to)
+	if err != nil {
+		w.skipMessage(err.Error())
+		return nil
+	}
+	removed, ok := w.withdrawMessage(r, e)
+	if !ok {
+		w.p.ReleaseSince(before)
+		return nil
+	}
+	message.UnmarkUnrouted(&m, destination.QueueNamed(to))
+	if i := message.HeaderIndex(m.Headers, jms.HeaderDestination); i >= 0 { // a message from a durable subscription becomes a queue message
+		topic := m.Headers[i].Value
+		if m.Headers = message.WithoutHeader(m.Headers, jms.HeaderDestination); message.HeaderIndex(m.Headers, failure.HeaderOrigin) < 0 {
+			m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: topic})
+		}
+	}
+	message.AddRedeliveryFlags(&m, removed.redelivered, removed.inherited)
+	if message.IsDeadLetter(&m) && a.policies.IsDeadLetterQueue(w.name) {
+		m.Deadline = 0 // dead-letter.expiry applies only in the dead-letter queue
+	}
+	// Reset the redelivery count, so that the message gets all delivery attempts of the target
+	// queue.
+	m.Deadline, m.Redeliveries, m.DedupID = a.router.Deadline(to, &m), 0, ""
+	w.addMove(removed, to, m)
+	return nil
+}
+
+// DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
+// without a client ID is a queue that consumes a virtual topic.
+func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
+	list := a.term.Store().Index().UnsortedSubscriptions()
+	slices.SortFunc(list, func(x, y index.Subscription) int {
+		return cmp.Or(cmp.Compare(x.ClientID, y.ClientID), cmp.Compare(x.Name, y.Name))
+	})
+	out := make([]adminapi.Subscription, len(list))
+	for i, d := range list {
+		queue, topics := a.features.Durables.Describe(d)
+		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: selector.Condition(d.Selector),
+			NoLocal: d.NoLocal, Queue: destination.Label(queue),
+			Destination: destination.Join(topics)}
+		if d := a.queues.Find(queue); d != nil {
+			out[i].Consumers = countConsumers(d)
+		}
+		levels, _ := a.term.Store().Levels(queue) // the queue does not exist before its first message
+		out[i].Depth = storage.CountMessages(levels)
+	}
+	return out
+}
+
+// PauseQueue pauses or resumes delivery from a queue and waits for the commit. The state survives a
+// failover. Producers and messages already delivered are not affected. Errors: ErrDestination,
+// ErrNoQueue, ErrClosed, and errors from the Proposer and ctx.
+func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error {
+	if _, _, durable := destination.ParseLabel(name); !durable {
+		if err := a.router.CheckQueue(name); err != nil {
+			return err
+		}
+	}
+	a.term.Store().CatchUp()
+	stored := a.storedName(name)
+	if a.term.Store().IsPaused(stored) == paused {
+		return nil
+	}
+	if _, err := a.indexLevels(stored); err != nil && paused && a.queues.Find(stored) == nil {
+		return err
+	}
+	p := &proposal.Proposal{}
+	p.Add(record.TypePause, record.Pause{Queue: stored, Paused: paused}.AppendTo, 64+len(stored))
+	if err := a.term.Commit(ctx, p).Err(); err != nil {
+		return fmt.Errorf("queue %q: %w", name, err)
+	}
+	return nil
+}
+
+// ErrRef means that a message reference is malformed.
+var ErrRef = errors.New("not a valid message reference: use PRIORITY-SEQUENCE, such as 4-17")
+
+// checkUndeclared returns ErrInUse if a queue is declared.
+func (a *Admin) checkUndeclared(name string) error {
+	if a.queues.IsDeclared(name) {
+		return fmt.Errorf("%w: queue %q is declared; remove it from \"declare\" in the configuration of all nodes first", brokererr.ErrInUse, name)
+	}
+	return nil
+}
+
+// indexLevels is like storage.Reader.Levels, but also accepts a declared queue or a durable
+// subscription that has never had a message.
+func (a *Admin) indexLevels(name string) ([]storage.Level, error) {
+	levels, err := a.term.Store().Levels(name)
+	if a.features.Durables.TopicOf(name) != "" || a.queues.IsDeclared(name) {
+		return levels, nil // the only error is ErrNoQueue
+	}
+	return levels, err
+}
+
+// RemoveDurable deletes a durable subscription that has no consumer, and waits for the commit. Its
+// messages are purged in the background. The client "-" selects a virtual topic subscription, whose
+// queue is kept. Errors: ErrNoSubscription, ErrInUse, ErrClosed, and errors from the Proposer and
+// ctx.
+func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
+	id := client
+	if client == "-" && a.features.Durables.QueueOf(client, name) == "" {
+		id = ""
+	}
+	if client == "" || a.features.Durables.QueueOf(id, name) == "" {
+		return fmt.Errorf("%w: %q of client %q", brokererr.ErrNoSubscription, name, client)
+	}
+	if err := a.checkUndeclared(name); err != nil && id == "" {
+		return err
+	}
+	return a.features.Durables.Remove(ctx, id, name)
+}
+
+// DecidePrepared commits or rolls back any prepared transaction, for use when its coordinator is
+// lost. It waits for the outcome. Errors: ErrTransaction, ErrClosed, and errors from the Proposer
+// and ctx.
+func (a *Admin) DecidePrepared(ctx context.Context, id string, commit bool) error {
+	branch, err := a.features.XA.Resolve(id)
+	if err != nil {
+		return err
+	}
+	return a.router.Decide(ctx, branch, commit)
+}
+
+// Prepared returns the prepared XA transactions that await a decision, oldest first.
+func (a *Admin) Prepared() []adminapi.Transaction {
+	list := []adminapi.Transaction{}
+	for _, x := range a.features.XA.List() {
+		list = append(list, adminapi.Transaction{ID: x.ID, Login: x.Login, Prepared: adminapi.UnixMilli(x.Prepared), Sends: x.Sends, Acks: x.Acks})
+	}
+	return list
+}

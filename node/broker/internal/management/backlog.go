@@ -1,0 +1,85 @@
+package management
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"baton/node/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/access"
+	"baton/node/broker/internal/scheduler"
+	"baton/store/index"
+)
+
+// CountBacklog counts the messages in the queues that selects accepts. With relay it includes the
+// messages that are scheduled for those queues. With relay and the pattern ">" it also includes
+// durable subscriptions, messages scheduled for topics, and prepared transactions. Messages that
+// the client has no permission to receive are omitted.
+func (a *Admin) CountBacklog(user *access.Identity, from []destination.Destination, selects func(queue string) bool, relay bool) ([]adminapi.Backlog, error) {
+	selected := func(d destination.Destination) bool {
+		return d.Kind == destination.Queue && selects(d.Name)
+	}
+	a.term.Store().CatchUp()
+	var backlog []adminapi.Backlog
+	for _, q := range QueueRows(a.term.Store().Index()) {
+		if q.Depth > 0 && q.Subscription == "" && selected(destination.QueueNamed(q.Name)) {
+			backlog = append(backlog, adminapi.Backlog{Place: "queue " + q.Name, Messages: q.Depth, Reason: a.backlogReason(q)})
+		}
+	}
+	if !relay {
+		return backlog, nil
+	}
+	all := slices.ContainsFunc(from, func(d destination.Destination) bool { return d.Kind == destination.Queue && d.Name == ">" })
+	scheduled := map[string]uint64{}
+	err := a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, x scheduler.Scheduled) bool {
+		if to, _ := destination.Append(nil, x.Plan.To); (all || slices.ContainsFunc(to, selected)) && x.VisibleTo(user) {
+			scheduled[x.Plan.To]++
+		}
+		return true
+	})
+	for _, to := range slices.Sorted(maps.Keys(scheduled)) {
+		backlog = append(backlog, adminapi.Backlog{Place: "the schedule for " + to, Messages: scheduled[to], Reason: "not due yet"})
+	}
+	if all {
+		backlog = append(backlog, a.backlogOutsideQueues(user)...)
+	}
+	return backlog, err
+}
+
+func (a *Admin) backlogReason(q adminapi.Queue) string {
+	if d := a.queues.Find(q.Name); d != nil {
+		s := d.Status()
+		q.Pending, q.Delayed = s.InFlight, s.Deferred
+		q.WaitingDeadLetters = s.Parked
+	}
+	switch {
+	case q.Paused:
+		return "the queue is paused"
+	case q.Pending > 0:
+		return fmt.Sprintf("%d unacknowledged by consumers", q.Pending)
+	case q.WaitingDeadLetters > 0:
+		return fmt.Sprintf("%d dead letters waiting for space in the store", q.WaitingDeadLetters)
+	case q.Delayed > 0:
+		return fmt.Sprintf("%d waiting for redelivery", q.Delayed)
+	}
+	return ""
+}
+
+func (a *Admin) backlogOutsideQueues(user *access.Identity) (backlog []adminapi.Backlog) {
+	for _, d := range a.DurableSubscriptions() {
+		topic, _ := destination.Append(nil, d.Destination)
+		if d.ClientID != "" && d.Depth > 0 && user.MayReceive(topic) == nil {
+			backlog = append(backlog, adminapi.Backlog{Place: fmt.Sprintf("durable subscription %s of client %s", d.Name, d.ClientID),
+				Messages: d.Depth, Reason: "only its subscriber can receive them"})
+		}
+	}
+	var sends uint64
+	for _, t := range a.features.XA.List() {
+		sends += uint64(t.Sends)
+	}
+	if sends > 0 {
+		backlog = append(backlog, adminapi.Backlog{Place: "prepared transactions", Messages: sends, Reason: "not committed yet"})
+	}
+	return backlog
+}

@@ -1,0 +1,255 @@
+package management
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"baton/node/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/selectormemory"
+	"baton/node/broker/internal/storage"
+	"baton/node/broker/jms"
+	"baton/node/broker/limit"
+	"baton/node/broker/selector"
+	"baton/node/internal/panics"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+const (
+	browseBytes = 4 << 20  // maximum size of the bodies and headers in one page
+	searchBytes = 64 << 20 // maximum bytes read from the log for one page
+
+	// pageTime is the time after which a page ends. The cost of decompressing a body or of evaluating a
+	// selector does not depend on the stored size.
+	pageTime = 2 * time.Second
+	// searchTimeMax is the time after which an expensive selector fails.
+	searchTimeMax = 30 * time.Second
+)
+
+// Browse returns one page of a queue in delivery order, including unacknowledged messages. It does
+// not change the queue. Errors: ErrNoQueue, ErrRef, ErrFull, selector.ErrInvalid, and errors from the
+// index and the log.
+func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
+	page := adminapi.Page{Messages: []adminapi.Message{}}
+	a.term.Store().CatchUp()
+	name = a.storedName(name)
+	levels, err := a.indexLevels(name)
+	if err != nil {
+		return page, err
+	}
+	after := messageRef{priority: 9}
+	if o.After != "" {
+		if after, err = parseRef(o.After); err != nil {
+			return page, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(a.term.Context(), searchTimeMax)
+	defer cancel()
+	want, err := a.newBrowseFilter(ctx, &o)
+	if err != nil {
+		return page, err
+	}
+	defer want.memory.Release()
+	shown, looked, read := 0, 0, 0
+	deadline := a.term.Now().Add(pageTime)
+	for _, l := range levels {
+		if l.Priority > after.priority {
+			continue
+		}
+		from := l.Head
+		if l.Priority == after.priority {
+			from = max(from, after.seq+1)
+		}
+		for {
+			list, err := a.term.Store().Index().Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
+			if err != nil {
+				return page, fmt.Errorf("cannot read queue %q: %w", destination.Label(name), err)
+			}
+			if len(list) == 0 {
+				break
+			}
+			for _, e := range list {
+				full := len(page.Messages) == o.Limit || shown > browseBytes
+				late := looked > 0 && a.term.Now().After(deadline)
+				if full || late || read > searchBytes || looked == adminapi.BrowseSearch {
+					page.Next = after.String()
+					return page, nil
+				}
+				from, after = e.Sequence+1, messageRef{l.Priority, e.Sequence}
+				m, ok, err := a.browseOne(name, l, e, o.Body, want)
+				if err != nil {
+					return page, err
+				}
+				looked, read = looked+1, read+e.Size
+				if ok {
+					page.Messages = append(page.Messages, m)
+					shown += shownBytes(&m)
+				}
+			}
+		}
+	}
+	return page, nil
+}
+
+// shownBytes returns the approximate size of a message in a page.
+func shownBytes(m *adminapi.Message) int {
+	const headerOverhead = 32
+	n := len(m.ID) + len(m.Text) + len(m.Body)
+	for _, h := range m.Headers {
+		n += len(h.Name) + len(h.Value) + headerOverhead
+	}
+	return n
+}
+
+type browseFilter struct {
+	ctx      context.Context     // ends the evaluation of the selector
+	selector *selector.Evaluator // nil matches all messages
+	memory   selectormemory.Reservation
+	text     []byte // lowercase search text; empty matches all messages
+}
+
+// newBrowseFilter returns the filter for a request. The caller must release its memory.
+func (a *Admin) newBrowseFilter(ctx context.Context, o *adminapi.Browse) (s browseFilter, err error) {
+	s.ctx = ctx
+	s.text = []byte(strings.ToLower(o.Text))
+	if o.Selector == "" {
+		return s, nil
+	}
+	compiled, err := panics.Parse(selector.ParseConverting, o.Selector)
+	if err != nil {
+		return s, err
+	}
+	s.selector = a.features.SelectorThrottle.NewClient().NewEvaluator(ctx.Done(), compiled)
+	s.memory, err = a.features.SelectorMemory.Reserve(compiled, 0)
+	return s, err
+}
+
+// scanSize returns how many index entries to read at once when n more messages are needed.
+func (s browseFilter) scanSize(n int) int {
+	if s.selector != nil || len(s.text) > 0 {
+		return 100
+	}
+	return min(n, 100)
+}
+
+// matchesSelector reports whether the selector, if any, selects a message. Errors: selector.ErrInvalid if
+// the search takes too long, and ErrClosed.
+func (s browseFilter) matchesSelector(p *jms.Properties) (bool, error) {
+	if s.selector == nil {
+		return true, nil
+	}
+	matches, err := s.selector.Matches(p)
+	switch {
+	case err != nil && errors.Is(s.ctx.Err(), context.DeadlineExceeded):
+		return false, limit.Errorf(limit.Fixed, "%w (its evaluation takes more than %v for one page; simplify it)",
+			selector.ErrInvalid, searchTimeMax)
+	case err != nil:
+		return false, brokererr.ErrClosed
+	}
+	return matches, nil
+}
+
+// matchesText reports whether a converted message contains the search text.
+func (s browseFilter) matchesText(m *record.Message) bool {
+	has := func(text []byte) bool { return bytes.Contains(bytes.ToLower(text), s.text) }
+	return len(s.text) == 0 || has([]byte(m.ID)) || has(m.Body) ||
+		slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return has([]byte(h.Value)) })
+}
+
+// decodeForBrowse calls [jms.NewPreview] and recovers from panics, because the message body is untrusted
+// input.
+func decodeForBrowse(stored *record.Message, n, bodyMax int) (p jms.Preview, err error) {
+	defer panics.Recover(&err)
+	if n != adminapi.BrowseWholeBody {
+		n = min(n, bodyMax)
+	}
+	return jms.NewPreview(stored, n, bodyMax), nil
+}
+
+// browseOne reads one message for Browse. ok is false if the message was removed or does not match
+// the filter.
+func (a *Admin) browseOne(name string, l storage.Level, e index.Entry, body int, want browseFilter) (out adminapi.Message, ok bool, err error) {
+	got, gone, err := a.term.Store().Read(l.Name, e.Sequence, e.Position)
+	if err != nil || gone {
+		return out, false, err
+	}
+	properties := &jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}
+	selected, err := want.matchesSelector(properties)
+	if !selected {
+		return out, false, err
+	}
+	needed := body
+	if len(want.text) > 0 {
+		needed = max(body, a.bodyMax)
+	}
+	preview, err := decodeForBrowse(&got.Message, needed, a.bodyMax)
+	if err != nil || !want.matchesText(preview.Message) {
+		return out, false, err
+	}
+	m := preview.Message
+	opaque := preview.Form == jms.Opaque || preview.Form == jms.Unreadable
+	out = adminapi.Message{
+		Ref: messageRef{l.Priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
+		Size: e.Size, Timestamp: adminapi.UnixMilli(m.Timestamp), Expires: adminapi.UnixMilli(m.Deadline),
+		Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: preview.BodySize,
+		Pending: a.isPending(name, l.Priority, e.Sequence), Opaque: opaque,
+	}
+	for _, h := range m.Headers {
+		if h.Name == jms.HeaderLength {
+			h.Value = strconv.Itoa(preview.BodySize)
+		}
+		out.Headers = append(out.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
+	}
+	setBodyPreview(&out, preview, body)
+	return out, true, nil
+}
+
+// setBodyPreview stores the body in the result, truncated to the given number of bytes. Valid UTF-8
+// is stored as text, unless it has too many escapes in JSON.
+func setBodyPreview(out *adminapi.Message, p jms.Preview, limit int) {
+	body := p.Message.Body
+	part := body[:min(len(body), limit)]
+	out.Truncated = len(part) < p.BodySize
+	for n := 1; out.Truncated && n < utf8.UTFMax && !utf8.Valid(part) && len(part) > n; n++ {
+		if text := part[:len(part)-n]; utf8.Valid(text) {
+			part = text // do not split a UTF-8 sequence
+		}
+	}
+	if utf8.Valid(part) && countJSONEscapes(part) <= escapesMax {
+		out.Text = string(part)
+		return
+	}
+	out.Body = append([]byte(nil), part...)
+}
+
+// escapesMax is the number of escapes above which a text is returned in base64. Each escape has six bytes.
+const escapesMax = 3 << 20
+
+// countJSONEscapes returns the number of ASCII characters that package json writes as Unicode escapes.
+func countJSONEscapes(text []byte) (n int) {
+	for _, c := range text {
+		isControl := c < ' ' && c != '\n' && c != '\r' && c != '\t'
+		if isControl || c == '<' || c == '>' || c == '&' {
+			n++
+		}
+	}
+	return n
+}
+
+// isPending reports whether a message is delivered and its acknowledgement is not yet committed.
+func (a *Admin) isPending(name string, priority uint8, seq record.Sequence) (pending bool) {
+	if d := a.queues.Find(name); d != nil {
+		d.View(func(q *queue.Queue) { pending = q.InUse(priority, seq) })
+	}
+	return pending
+}

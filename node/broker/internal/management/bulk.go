@@ -1,0 +1,228 @@
+package management
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"baton/node/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/storage"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// A bulkOperation removes or moves messages of one queue in batches and tracks its progress. The
+// messages in a batch are withheld from consumers until its outcome is known.
+type bulkOperation struct {
+	admin   *Admin
+	name    string
+	p       *proposal.Proposal
+	acks    map[uint8][]record.Sequence
+	count   int
+	group   message.CopyGroup // moved copies of one message that are not in p yet
+	sources []removal         // the messages that those copies replace
+	adminapi.Progress
+}
+
+func (a *Admin) newBulkOperation(queue string) *bulkOperation {
+	return &bulkOperation{admin: a, name: queue, p: &proposal.Proposal{}, acks: map[uint8][]record.Sequence{}}
+}
+
+func (w *bulkOperation) levelName(priority uint8) string { return destination.Level(w.name, priority) }
+
+// A removal is a message that is withheld from delivery.
+type removal struct {
+	messageRef
+	redelivered, inherited bool   // see broker.Delivery
+	undo                   func() // returns the message to its queue
+}
+
+// withdrawMessage stops the delivery of a message. ok is false if the message no longer exists or is already
+// delivered to a consumer.
+func (w *bulkOperation) withdrawMessage(r messageRef, e index.Entry) (removed removal, ok bool) {
+	removed = removal{messageRef: r, redelivered: e.Redeliveries > 0, undo: func() {}}
+	d := w.admin.queues.Find(w.name)
+	if d == nil {
+		return removed, true
+	}
+	inUse := false
+	m := d.Withdraw(func(q *queue.Queue) (m *queue.Message) {
+		m, inUse = q.Withdraw(r.priority, e)
+		if m != nil {
+			removed.redelivered, removed.inherited = m.Delivered()
+		}
+		return m
+	})
+	if inUse {
+		w.skipMessage("some messages are delivered but unacknowledged")
+	}
+	removed.undo = func() { d.Update(func(q *queue.Queue) { q.Return(m) }) }
+	return removed, m != nil
+}
+
+// addRemoval adds the removal of a withdrawn message to the batch.
+func (w *bulkOperation) addRemoval(x removal) {
+	w.p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
+		if o.End == proposal.Refused {
+			x.undo()
+		}
+	}))
+	w.acks[x.priority] = append(w.acks[x.priority], x.seq)
+	w.count++
+}
+
+func (w *bulkOperation) skipMessage(why string) {
+	w.Kept++
+	w.Why = why
+}
+
+// movedSharedMax is the largest size of a moved message that waits for further copies. The next
+// message may be a different one of the maximum size, and both must fit into one batch.
+const movedSharedMax = 17 << 20
+
+// addMove adds a moved message, which replaces a withdrawn one. Consecutive copies of one message, such as
+// the dead letters of several subscriptions, share their body.
+func (w *bulkOperation) addMove(from removal, to string, m record.Message) {
+	if !w.group.Accepts(&m) {
+		w.flushMoves()
+	}
+	w.group.Add(w.admin.router.Level(to, m.Priority), &m)
+	w.sources = append(w.sources, from)
+	if message.RecordSize(&m) > movedSharedMax {
+		w.flushMoves()
+	}
+}
+
+// flushMoves adds the collected copies and the removal of their sources to the batch. If the copies do not
+// fit, their sources stay in the queue.
+func (w *bulkOperation) flushMoves() {
+	if len(w.sources) == 0 {
+		return
+	}
+	from := make([]storage.Key, len(w.sources))
+	for i, x := range w.sources {
+		from[i] = storage.Key{Level: w.levelName(x.priority), Sequence: x.seq}
+	}
+	err := w.admin.router.AddMoved(w.p, &w.group, from)
+	for _, x := range w.sources {
+		if err == nil {
+			w.addRemoval(x)
+			continue
+		}
+		x.undo()
+		if errors.Is(err, brokererr.ErrFull) {
+			w.skipMessage("some messages share their body with other copies, and the store has reached --store-limit; " +
+				"consume or purge messages first")
+		} else {
+			w.skipMessage("some messages cannot be stored: " + err.Error())
+		}
+	}
+	w.sources = nil
+}
+
+func (w *bulkOperation) isFull() bool {
+	return w.count+len(w.sources) >= bulkRecords || w.p.Size() >= bulkBytes
+}
+
+func (w *bulkOperation) commitBatch(ctx context.Context) error {
+	w.flushMoves()
+	if w.count == 0 {
+		return nil
+	}
+	for priority, seqs := range w.acks {
+		w.p.Add(record.TypeAck, record.Ack{Queue: w.levelName(priority), Sequences: seqs}.AppendTo, 64+6*w.count)
+	}
+	o := w.admin.term.Commit(ctx, w.p)
+	if o.End == proposal.Committed {
+		w.Done += uint64(w.count)
+	}
+	w.p, w.count = &proposal.Proposal{}, 0
+	clear(w.acks)
+	return o.Err()
+}
+
+// runBulk calls the callback for each referenced message, or for all current messages if there are
+// no references. It commits the resulting batches one at a time.
+func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, progress func(adminapi.Progress),
+	add func(*bulkOperation, messageRef, index.Entry) error) (adminapi.Progress, error) {
+	refs, err := parseRefs(refTexts)
+	if err != nil {
+		return adminapi.Progress{}, err
+	}
+	a.term.Store().CatchUp()
+	name = a.storedName(name)
+	levels, err := a.indexLevels(name)
+	if err != nil {
+		return adminapi.Progress{}, err
+	}
+	w := a.newBulkOperation(name)
+	visit := func(r messageRef, e index.Entry) error {
+		if err := add(w, r, e); err != nil || !w.isFull() {
+			return err
+		}
+		err := w.commitBatch(ctx)
+		if err == nil && progress != nil {
+			progress(w.Progress)
+		}
+		return err
+	}
+	w.Total = storage.CountMessages(levels)
+	if refs != nil {
+		w.Total = uint64(len(refs))
+		err = a.visitRefs(w, refs, visit)
+	} else {
+		err = a.visitAll(ctx, levels, visit)
+	}
+	if cerr := w.commitBatch(ctx); err == nil {
+		err = cerr
+	}
+	w.Finished = err == nil
+	return w.Progress, err
+}
+
+// visitAll calls the callback for each message of a queue, except those enqueued after the
+// operation started.
+func (a *Admin) visitAll(ctx context.Context, levels []storage.Level, visit func(messageRef, index.Entry) error) error {
+	for _, l := range levels {
+		for e, err := range a.term.Store().Scan(l.Name, l.Head, l.Next, bulkRecords) {
+			if err != nil {
+				return fmt.Errorf("cannot read queue %q: %w", destination.Label(l.Name), err)
+			}
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if err := visit(messageRef{l.Priority, e.Sequence}, e); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// visitRefs calls visit for each referenced message. Missing messages are counted as skipped.
+func (a *Admin) visitRefs(w *bulkOperation, refs []messageRef, visit func(messageRef, index.Entry) error) error {
+	slices.SortFunc(refs, func(x, y messageRef) int {
+		return cmp.Or(cmp.Compare(y.priority, x.priority), cmp.Compare(x.seq, y.seq))
+	})
+	for _, r := range slices.Compact(refs) {
+		found, err := a.term.Store().Index().Scan(w.levelName(r.priority), r.seq, 1)
+		if err != nil {
+			return fmt.Errorf("cannot read queue %q: %w", destination.Label(w.name), err)
+		}
+		if len(found) == 0 || found[0].Sequence != r.seq {
+			w.skipMessage("some messages are no longer in the queue")
+			continue
+		}
+		if err := visit(r, found[0]); err != nil {
+			return err
+		}
+	}
+	return nil
+}

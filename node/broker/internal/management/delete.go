@@ -1,0 +1,197 @@
+package management
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/scheduler"
+	"baton/node/broker/internal/storage"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+var (
+	errNotEmpty       = fmt.Errorf("%w: the queue is not empty; purge it first", brokererr.ErrInUse)
+	errMessageArrived = fmt.Errorf("%w: a message arrived during the deletion", brokererr.ErrInUse)
+)
+
+// DeleteQueue deletes an empty, unused, undeclared queue and its consumer group, and waits until the
+// deletion is applied. If a message arrives first, the queue survives and DeleteQueue fails. Errors:
+// ErrNoQueue, ErrInUse, ErrClosed, and errors from the Proposer and ctx.
+func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
+	if err := a.checkUndeclared(name); err != nil {
+		return err
+	}
+	if a.storedName(name) != name {
+		return fmt.Errorf("%w: %q is a durable subscription; remove it with \"baton subscription delete\"", brokererr.ErrInUse, name)
+	}
+	a.term.Store().CatchUp()
+	if err := a.checkUnscheduled(name); err != nil {
+		return err
+	}
+	if err := a.deleteEmptyQueue(ctx, name); err != nil {
+		return err
+	}
+	switch err := a.removeGroup(ctx, name); {
+	case errors.Is(err, brokererr.ErrInUse): // a new consumer keeps the group
+	case err != nil:
+		return fmt.Errorf("the queue was deleted, but its consumer group may remain; remove it with \"baton subscription delete - %s\": %w", name, err)
+	}
+	return a.checkDeleted(name) // the group collected messages until it was removed
+}
+
+// checkUnscheduled returns ErrInUse if a scheduled message would recreate the queue.
+func (a *Admin) checkUnscheduled(name string) error {
+	id := ""
+	err := a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, s scheduler.Scheduled) bool {
+		if is, _ := s.SendsTo(name); is {
+			id = s.Message.ID
+		}
+		return id == ""
+	})
+	if err == nil && id != "" {
+		err = fmt.Errorf("%w: the queue has a scheduled message; remove it first with: baton schedule delete %s", brokererr.ErrInUse, id)
+	}
+	return err
+}
+
+// checkNoConsumers returns ErrInUse if the queue has consumers, including wildcard consumers.
+func (a *Admin) checkNoConsumers(name string) error {
+	if d := a.queues.Find(name); d != nil {
+		if consumers := countConsumers(d); consumers > 0 {
+			return fmt.Errorf("%w: the queue has %d consumers", brokererr.ErrInUse, consumers)
+		}
+	}
+	return nil
+}
+
+// deleteEmptyQueue deletes all priority levels of a queue, and waits until the deletion is applied.
+// Errors: ErrNoQueue, errNotEmpty, errMessageArrived, ErrInUse, and errors from the Proposer and ctx.
+func (a *Admin) deleteEmptyQueue(ctx context.Context, name string) error {
+	levels, err := a.term.Store().Levels(name)
+	if err != nil {
+		return err
+	}
+	if storage.CountMessages(levels) > 0 {
+		return errNotEmpty
+	}
+	if err := a.checkNoConsumers(name); err != nil {
+		return err
+	}
+	p := &proposal.Proposal{}
+	for _, l := range levels {
+		p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
+	}
+	if a.term.Store().IsPaused(name) { // a later queue with this name must not start paused
+		p.Add(record.TypePause, record.Pause{Queue: name}.AppendTo, 256)
+	}
+	if d := a.queues.Find(name); d != nil {
+		d.MarkDeleting()
+	}
+	if err := a.term.Commit(ctx, p).Err(); err != nil {
+		return err
+	}
+	return a.checkDeleted(name)
+}
+
+// checkDeleted returns errMessageArrived if a queue exists after the commit of its deletion.
+func (a *Admin) checkDeleted(name string) error {
+	a.term.Store().CatchUp()
+	if levels, _ := a.term.Store().Levels(name); len(levels) > 0 {
+		return errMessageArrived
+	}
+	return nil
+}
+
+// removeGroup ends the subscription of a queue to a virtual topic, if it has one, and waits for the
+// commit. Errors: ErrInUse, and errors from the Proposer and ctx.
+func (a *Admin) removeGroup(ctx context.Context, name string) error {
+	if err := a.features.Durables.Remove(ctx, "", name); !errors.Is(err, brokererr.ErrNoSubscription) {
+		return err
+	}
+	return nil
+}
+
+// deleteAttempts limits how often purgeAndDelete purges a queue that keeps receiving messages.
+const deleteAttempts = 3
+
+// purgeAndDelete deletes a queue that may have messages, and returns the number of deleted messages.
+// It removes the consumer group first, so that a virtual topic cannot refill the queue. Sends that
+// were routed earlier can still arrive, so it repeats the purge.
+func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64, err error) {
+	declared := a.queues.IsDeclared(name)
+	if !declared {
+		if err := a.removeGroup(ctx, name); err != nil {
+			return 0, err
+		}
+	}
+	for range deleteAttempts {
+		progress, err := a.Remove(ctx, name, nil, nil)
+		purged += progress.Done
+		if err == nil && progress.Kept > 0 {
+			err = fmt.Errorf("%w: %s", brokererr.ErrInUse, progress.Why)
+		}
+		if err == nil && !declared {
+			a.term.Store().CatchUp()
+			err = a.deleteEmptyQueue(ctx, name)
+		}
+		if errors.Is(err, brokererr.ErrNoQueue) {
+			return purged, nil
+		}
+		if !errors.Is(err, errNotEmpty) && !errors.Is(err, errMessageArrived) {
+			return purged, err
+		}
+		if a.checkNoConsumers(name) != nil {
+			break
+		}
+	}
+	return purged, nil // the remaining messages belong to a new queue with the same name
+}
+
+// DeleteDestination deletes a topic, or a queue with its messages and its consumer group, at the request
+// of a client. It calls audit if it has started to delete a queue. The deletion continues if the client
+// disconnects, because NMS clients do not wait for the result. Errors: ErrInUse, ErrClosed, and errors
+// from the Proposer.
+func (a *Admin) DeleteDestination(d destination.Destination, audit func(purged uint64, err error)) (err error) {
+	a.term.Store().CatchUp()
+	if d.Kind == destination.Topic {
+		err = a.deleteTopic(d.Name)
+	} else {
+		err = a.deleteWithMessages(d.Name, audit)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot delete %s: %w", d, err)
+	}
+	return nil
+}
+
+func (a *Admin) deleteWithMessages(name string, audit func(purged uint64, err error)) error {
+	if err := a.checkNoConsumers(name); err != nil {
+		return err
+	}
+	if levels, _ := a.term.Store().Levels(name); len(levels) == 0 && a.features.Durables.QueueOf("", name) == "" {
+		return nil
+	}
+	if a.queues.HasWildcardConsumer(name) { // the queue of a group may not exist yet
+		return fmt.Errorf("%w: the queue has a wildcard consumer", brokererr.ErrInUse)
+	}
+	purged, err := a.purgeAndDelete(a.term.Context(), name)
+	audit(purged, err)
+	return err
+}
+
+// deleteTopic deletes a topic without subscriptions, which has no state other than its counters.
+func (a *Admin) deleteTopic(name string) error {
+	if !a.features.Directory.Contains(destination.TopicNamed(name)) {
+		return nil
+	}
+	if a.topics.HasSubscriber(name) || a.features.Durables.HasSubscription(name) {
+		return fmt.Errorf("%w: the topic has subscribers or durable subscriptions", brokererr.ErrInUse)
+	}
+	a.features.TopicStats.Remove(name)
+	return nil
+}

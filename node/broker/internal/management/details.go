@@ -1,0 +1,144 @@
+package management
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+
+	"baton/node/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/selector"
+)
+
+// Producers counts the producers that clients have declared. The zero value is ready to use.
+type Producers struct {
+	mu            sync.Mutex
+	total         int
+	byDestination map[destination.Destination]int
+}
+
+// Add adds delta to the total and to the count of each destination.
+func (t *Producers) Add(to []destination.Destination, delta int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.total += delta; t.byDestination == nil {
+		t.byDestination = map[destination.Destination]int{}
+	}
+	for _, d := range to {
+		if t.byDestination[d] += delta; t.byDestination[d] == 0 {
+			delete(t.byDestination, d)
+		}
+	}
+}
+
+func (t *Producers) counts() (byDestination map[destination.Destination]int, total int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.byDestination), t.total
+}
+
+// Details returns the statistics of all destinations and non-durable subscriptions. It leaves
+// Connections at zero.
+func (a *Admin) Details() adminapi.Details {
+	producers, total := a.features.Producers.counts()
+	out := adminapi.Details{Queues: map[string]adminapi.DestinationDetails{}, Topics: a.describeTopics(producers), Producers: total}
+	consumers := consumerRows{}
+	a.queues.LoadAll()
+	for _, d := range a.queues.Loaded() {
+		if destination.Internal(d.Name()) {
+			continue
+		}
+		row := adminapi.DestinationDetails{Producers: producers[destination.QueueNamed(d.Name())]}
+		d.View(func(q *queue.Queue) {
+			row.Memory, row.Waits = measureMemory(q), adminapi.Waits(q.Waits)
+			consumers.addQueue(q, nil)
+		})
+		if limit := d.Policy().Limits.Bytes; limit > 0 {
+			row.Memory = adminapi.Utilization{Used: d.StoredBytes(), Limit: limit}
+		}
+		out.Queues[d.Name()] = row
+	}
+	for _, sub := range a.topics.Subscribers() {
+		s := sub.Status()
+		if s.Topic.Temporary() {
+			continue
+		}
+		var used adminapi.Utilization
+		sub.View(func(q *queue.Queue) {
+			if used = measureMemory(q); s.First {
+				consumers.addQueue(q, &s)
+			}
+		})
+		if topic, exists := out.Topics[s.Topic.Name]; exists { // a wildcard is not a topic
+			topic.Memory = adminapi.Utilization{Used: topic.Memory.Used + used.Used, Limit: used.Limit}
+			topic.Blocked += s.Blocked
+			out.Topics[s.Topic.Name] = topic
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(consumers)) {
+		out.Consumers = append(out.Consumers, *consumers[id])
+	}
+	return out
+}
+
+// describeTopics returns the counters of all existing topics.
+func (a *Admin) describeTopics(producers map[destination.Destination]int) map[string]adminapi.DestinationDetails {
+	topics := map[string]adminapi.DestinationDetails{}
+	for _, name := range a.features.Directory.Names(destination.Topic) {
+		topics[name] = adminapi.DestinationDetails{Producers: producers[destination.TopicNamed(name)], Memory: adminapi.Utilization{Limit: a.topics.MemoryLimit()}}
+	}
+	for _, c := range a.features.TopicStats.Totals() {
+		if topic, exists := topics[c.Name]; exists {
+			topic.Published, topic.Expired, topic.Delivered, topic.Waits = c.Published, c.Expired, c.NonDurable, adminapi.Waits(c.Waits)
+			topic.AverageSize = c.Bytes / max(c.Delivered, 1)
+			topics[c.Name] = topic
+		}
+	}
+	return topics
+}
+
+// measureMemory returns a queue's part of the shared cache or topic memory.
+func measureMemory(q *queue.Queue) adminapi.Utilization {
+	used, budget := q.MemoryUsage()
+	return adminapi.Utilization{Used: used, Limit: budget.Max}
+}
+
+// consumerRows collects [adminapi.Details.Consumers] by subscription ID.
+type consumerRows map[uint64]*adminapi.ConsumerDetails
+
+// addQueue adds the statistics of a queue's consumers to the rows of their subscriptions. subscriber is
+// nil unless the queue is a backlog.
+func (rows consumerRows) addQueue(q *queue.Queue, subscriber *SubscriberStatus) {
+	for _, c := range q.Consumers() {
+		sub := c.Data.(Consumer).Describe()
+		if rows[sub.ID] == nil {
+			rows[sub.ID] = describeOptions(&sub)
+		}
+		row := rows[sub.ID]
+		unacked, _ := c.Unsettled()
+		row.Delivered, row.Unacked = row.Delivered+c.Delivered(), row.Unacked+unacked
+		if subscriber != nil {
+			row.Backlog += max(q.InMemoryCount()-unacked, 0)
+			row.Dropped += subscriber.Dropped
+		}
+	}
+}
+
+// describeOptions describes a subscription without its statistics.
+func describeOptions(s *Subscription) *adminapi.ConsumerDetails {
+	row := &adminapi.ConsumerDetails{ID: s.ID, Client: cmp.Or(s.ClientName, s.Address), User: s.User, Prefetch: s.Prefetch, Exclusive: s.Exclusive, NoLocal: s.NoLocal}
+	if s.Selector != nil {
+		row.Selector = selector.Condition(s.Selector.String())
+	}
+	for _, d := range s.From {
+		switch d.Kind {
+		case destination.Queue:
+			row.Queues = append(row.Queues, d.Name)
+		case destination.Topic:
+			row.Topics = append(row.Topics, d.Name)
+		}
+	}
+	return row
+}

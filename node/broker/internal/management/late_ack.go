@@ -1,0 +1,67 @@
+package management
+
+import (
+	"fmt"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/storage"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// lateMax is the number of messages per priority level that RemoveUnique searches. Messages delivered
+// before a failover are near the head of their queue.
+const lateMax = 2048
+
+type storedMessage struct {
+	index.Entry
+	queue    string
+	priority uint8
+}
+
+// appendMatches searches the first lateMax messages of a priority level and appends those that
+// match.
+func appendMatches(st *storage.Reader, found []storedMessage, queue string, l storage.Level, match func(string, *record.Message) bool) ([]storedMessage, error) {
+	list, err := st.Index().Scan(destination.Level(queue, l.Priority), l.Head, lateMax)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read queue %q: %w", destination.Label(queue), err)
+	}
+	for _, e := range list {
+		m, gone, err := st.Read(l.Name, e.Sequence, e.Position)
+		if err != nil {
+			return nil, err
+		}
+		if !gone && match(queue, &m.Message) {
+			found = append(found, storedMessage{e, queue, l.Priority})
+		}
+	}
+	return found, nil
+}
+
+// RemoveUnique searches the head of each queue with the match function, removes the message, and waits
+// for the commit. It does nothing if several messages match, or if a consumer holds the message. It
+// returns errors from the index, the log and the Proposer.
+func (a *Admin) RemoveUnique(queues []string, match func(queue string, m *record.Message) bool) (err error) {
+	store := a.term.Store()
+	store.CatchUp()
+	var found []storedMessage
+	for _, name := range queues {
+		levels, _ := store.Levels(name) // the queue may never have had a message
+		for _, l := range levels {
+			if found, err = appendMatches(store, found, name, l, match); err != nil {
+				return err
+			}
+		}
+	}
+	if len(found) != 1 {
+		return nil
+	}
+	m := found[0]
+	w := a.newBulkOperation(m.queue)
+	removed, ok := w.withdrawMessage(messageRef{m.priority, m.Sequence}, m.Entry)
+	if !ok {
+		return nil
+	}
+	w.addRemoval(removed)
+	return w.commitBatch(a.term.Context())
+}

@@ -1,0 +1,104 @@
+package management
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/term"
+	"baton/node/broker/internal/topicstats"
+)
+
+// A Monitor holds the inputs of the problem list and the rates that are not part of the queue
+// statistics. It is safe for concurrent use.
+type Monitor struct {
+	term     *term.Term
+	queues   Queues
+	stalled  atomic.Pointer[[]adminapi.Symptom] // result of the last stall check
+	blocking sync.Map                           // the keys are the subscribers that have blocked a producer
+
+	mu       sync.Mutex
+	losses   problem.LossLog
+	consumed map[string]uint64 // by queue name, since the last call of Admin.TakeConsumed
+}
+
+// NewMonitor returns a monitor without records.
+func NewMonitor(t *term.Term, queues Queues) *Monitor {
+	return &Monitor{term: t, queues: queues, consumed: map[string]uint64{}}
+}
+
+// NoteBlocking records that a subscriber has started to block a producer.
+func (m *Monitor) NoteBlocking(s Subscriber) { m.blocking.Store(s, nil) }
+
+// NoteDeadLetter records a message that left a queue for the target, or was discarded if that is "".
+func (m *Monitor) NoteDeadLetter(name, target string, cause queue.Cause) {
+	loss := problem.Loss{Kind: problem.DeadLettering, Name: destination.Label(name), Target: target, Reason: cause.Brief}
+	if cause.Expired() {
+		loss.Kind = problem.MessagesExpiring
+	}
+	m.addLoss(loss)
+}
+
+// NoteConsumed records that n messages have left a queue because consumers acknowledged them.
+func (m *Monitor) NoteConsumed(name string, n uint64) {
+	label := destination.Label(name)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.consumed[label] += n
+}
+
+// TakeConsumed returns the number of messages that were consumed since the previous call, by queue
+// name. It omits idle queues. The caller owns the result.
+func (a *Admin) TakeConsumed() map[string]uint64 {
+	m := a.features.Monitor
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	taken := m.consumed
+	m.consumed = map[string]uint64{}
+	return taken
+}
+
+// NoteOverflow records a message that the full backlog of a client has dropped.
+func (m *Monitor) NoteOverflow(topic, client string) {
+	m.addLoss(problem.Loss{Kind: problem.TopicDropping, Name: topic, Reason: client + " is too slow"})
+}
+
+func (m *Monitor) addLoss(x problem.Loss) {
+	now := m.term.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.losses.Add(now, x)
+}
+
+// Workload returns a sample for the problem list. The caller adds the queues from [Admin.Snapshot].
+// Call it periodically, because it also removes outdated records.
+func (a *Admin) Workload() problem.Workload {
+	m, now := a.features.Monitor, a.term.Now()
+	w := problem.Workload{Prepared: a.Prepared()}
+	if list := m.stalled.Load(); list != nil {
+		w.Stalled = *list
+	}
+	for key := range m.blocking.Range {
+		sub := key.(Subscriber)
+		if s := sub.Status(); s.Blocked > 0 {
+			w.Blocking = append(w.Blocking, adminapi.Symptom{Kind: string(problem.TopicBlocked), Name: topicstats.ListedName(s.Topic), Remote: s.Address})
+		} else if m.blocking.Delete(sub); sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
+			m.NoteBlocking(sub)
+		}
+	}
+	for _, x := range a.features.Scheduler.Blocked() {
+		w.Waiting = append(w.Waiting, adminapi.Symptom{
+			Kind:   string(problem.SchedulesWaiting),
+			Name:   x.To,
+			Since:  x.Since,
+			Detail: x.Why,
+		})
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	w.Losses = m.losses.Recent(now)
+	return w
+}

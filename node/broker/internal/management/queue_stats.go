@@ -1,0 +1,116 @@
+package management
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/storage"
+	"baton/node/broker/policy"
+	"baton/store/index"
+)
+
+// QueueRows returns the index's counters for each queue, sorted by name. The name is the result of
+// [destination.Label], and the priority levels of a queue are summed. Internal queues are omitted,
+// except those of durable subscriptions.
+func QueueRows(ix storage.Index) []adminapi.Queue { return buildQueueRows(ix, nil, nil) }
+
+// buildQueueRows returns the rows of [QueueRows] and one for each loaded queue. It calls fill for each
+// row that has a loaded queue. It sorts references instead of rows, because a row is large.
+func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi.Queue)) []adminapi.Queue {
+	type source struct {
+		name   string
+		level  *index.QueueInfo
+		d      Queue
+		paused bool
+	}
+	levels, paused := ix.UnsortedQueues(), ix.Paused()
+	sources := make([]source, 0, len(levels)+len(paused)+len(loaded))
+	for i := range levels {
+		if name, _ := destination.SplitLevel(levels[i].Name); destination.Consumable(name) {
+			sources = append(sources, source{name: destination.Label(name), level: &levels[i]})
+		}
+	}
+	for _, name := range paused {
+		sources = append(sources, source{name: destination.Label(name), paused: true})
+	}
+	rows := make([]adminapi.Queue, 0, max(len(sources), len(loaded)))
+	for _, d := range loaded {
+		sources = append(sources, source{name: destination.Label(d.Name()), d: d})
+	}
+	slices.SortFunc(sources, func(x, y source) int { return strings.Compare(x.name, y.name) })
+	for len(sources) > 0 {
+		rows = append(rows, adminapi.Queue{Name: sources[0].name})
+		row := &rows[len(rows)-1]
+		row.ClientID, row.Subscription, _ = destination.ParseLabel(row.Name)
+		var d Queue
+		for ; len(sources) > 0 && sources[0].name == row.Name; sources = sources[1:] {
+			row.Paused, d = row.Paused || sources[0].paused, cmp.Or(d, sources[0].d)
+			if l := sources[0].level; l != nil {
+				row.Depth += l.Depth
+				row.Bytes += l.Bytes
+				row.Enqueued += l.Enqueued
+				row.Acked += l.Acked
+				row.Duplicates += l.Duplicates
+			}
+		}
+		if d != nil {
+			fill(d, row)
+		}
+	}
+	return rows
+}
+
+// Snapshot returns the state of all queues, sorted by name. For an idle queue it may read one index
+// entry per priority to find the oldest message.
+func (a *Admin) Snapshot() []adminapi.Queue {
+	a.queues.LoadAll()
+	now := a.term.Now().UnixMilli()
+	// The queue of a replaced subscription has the same label as its successor.
+	loaded := slices.DeleteFunc(a.queues.Loaded(), func(d Queue) bool { return a.features.Durables.IsAbandoned(d.Name()) })
+	return buildQueueRows(a.term.Store().Index(), loaded, func(d Queue, row *adminapi.Queue) {
+		s := d.Status()
+		row.Pending, row.Consumers, row.Delayed, row.Waiting = s.InFlight, s.Consumers, s.Deferred, s.Waiting
+		row.WaitingDeadLetters = s.Parked
+		if s.Stopped {
+			row.Waiting = "delivery stopped: cannot read the index or the write-ahead log"
+		}
+		if x := s.Selectors; len(x.Properties)+x.Scanning+x.Limited > 0 {
+			row.Selectors = (*adminapi.QueueSelectors)(&x)
+		}
+		row.Redelivered, row.Expired, row.DeadLettered, row.Discarded = s.Redelivered, s.Dead.Expired, s.Dead.DeadLettered, s.Dead.Discarded
+		row.Consumed = s.Consumed
+		row.BlockedProducers, row.Blocked = s.BlockedProducers, s.BlockedBy
+		row.Full, row.DeadLetterQueue, row.Declared = describeFull(&d.Policy().Limits, &s, row), s.DeadLetterQueue, a.queues.IsDeclared(d.Name())
+		if s.Oldest > 0 && row.Depth > 0 {
+			row.OldestMS = max(now-s.Oldest, 0)
+		}
+		for _, x := range d.Policy().Alarm.Evaluate(row.Depth, time.Duration(row.OldestMS)*time.Millisecond, row.Consumers) {
+			row.Alarms = append(row.Alarms, adminapi.Alarm(x))
+		}
+	})
+}
+
+// describeFull returns the value of adminapi.Queue.Full. A queue is full if it has reached a limit,
+// or if it has not shrunk since it refused a send.
+func describeFull(limits *policy.Limits, s *QueueStatus, row *adminapi.Queue) string {
+	depth, bytes := int64(row.Depth), int64(row.Bytes)
+	refuses := s.BlockedProducers > 0 || s.RefusedAt > 0 && depth >= s.RefusedAt
+	switch {
+	case limits.Messages > 0 && (depth >= limits.Messages || refuses && limits.Bytes == 0):
+		return fmt.Sprintf("%d messages (limit %d)", depth, limits.Messages)
+	case limits.Bytes > 0 && (bytes >= limits.Bytes || refuses):
+		return fmt.Sprintf("%d bytes (limit %d)", bytes, limits.Bytes)
+	}
+	return ""
+}
+
+func countConsumers(d Queue) (n int) {
+	d.View(func(q *queue.Queue) { n = len(q.Consumers()) })
+	return n
+}

@@ -1,0 +1,115 @@
+package management
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/adminapi/problem"
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/queue"
+)
+
+const (
+	// stallTimeout is how long a consumer may hold messages without an ack or nack before it counts
+	// as stalled. It equals the default of ActiveMQ's abortSlowAckConsumerStrategy.
+	stallTimeout = 30 * time.Second
+	// firstStallTimeout applies until a consumer's first ack or nack. Its speed is still unknown, and a
+	// worker may have to initialize itself.
+	firstStallTimeout = time.Minute
+	// maxStallTimeout limits the longer timeout of a consumer that has recovered from a stall. Such
+	// a consumer may need more than stallTimeout for every message.
+	maxStallTimeout = 2 * time.Minute
+	// StallCheckInterval is the time between checks for stalled consumers.
+	StallCheckInterval = 5 * time.Second
+	// stallLogInterval is the minimum time between two warnings about one consumer.
+	stallLogInterval = 5 * time.Minute
+	// stallLinesMax is the maximum number of warnings per check. Later checks report the remaining
+	// stalled consumers.
+	stallLinesMax = 5
+)
+
+// A StallDetector tracks the progress of one consumer between checks. It only samples counters that
+// the queue keeps anyway, so deliveries and acknowledgements do no extra work.
+type StallDetector struct {
+	settled  uint64    // number of settled deliveries at the last check
+	progress time.Time // time of the last check that found newly settled deliveries
+	warned   time.Time
+	stalled  time.Duration // time without progress at the last check
+	timeout  time.Duration // replaces stallTimeout if it is longer
+}
+
+// observe samples a consumer. It returns how long the consumer has been stalled, or 0.
+func (s *StallDetector) observe(now time.Time, settled uint64, unacked int, oldest time.Time) time.Duration {
+	if settled != s.settled {
+		s.settled, s.progress, s.timeout = settled, now, 0
+		if s.stalled >= stallTimeout-StallCheckInterval {
+			s.timeout = min(2*s.stalled, maxStallTimeout)
+		}
+	}
+	if s.stalled = min(now.Sub(s.progress), now.Sub(oldest)); unacked == 0 {
+		s.stalled = 0
+	}
+	if s.stalled < max(stallTimeout, s.timeout) || settled == 0 && s.stalled < firstStallTimeout {
+		return 0
+	}
+	return s.stalled
+}
+
+// A stalledConsumer holds the details for a "consumer stalled" warning.
+type stalledConsumer struct {
+	sub     Subscription
+	unacked int
+	stalled time.Duration
+	warn    bool // a warning is due
+}
+
+// CheckStalledConsumers logs the stalled consumers and records them for the problem list. It
+// reports whether any message is unacknowledged. Only one goroutine may call it.
+func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
+	var symptoms []adminapi.Symptom
+	now, left := m.term.Now(), stallLinesMax
+	consumed := slices.DeleteFunc(m.queues.Loaded(), func(d Queue) bool { return countConsumers(d) == 0 })
+	slices.SortFunc(consumed, func(x, y Queue) int { return cmp.Compare(x.Name(), y.Name()) })
+	for _, d := range consumed {
+		var list []stalledConsumer
+		unacked := false
+		d.View(func(q *queue.Queue) { list, unacked = findStalled(q, now, left) })
+		if anyUnacked = anyUnacked || unacked; len(list) == 0 {
+			continue
+		}
+		for _, c := range list {
+			if c.warn {
+				left--
+				m.term.Logger().Warn("consumer stalled", "destination", destination.LogName(d.Name()), "client", c.sub.ClientName, "remote", c.sub.Address,
+					"unacked", c.unacked, "prefetch", c.sub.Prefetch, "stalled_for", c.stalled.Round(time.Second))
+			}
+		}
+		c := slices.MaxFunc(list, func(x, y stalledConsumer) int { return cmp.Compare(x.stalled, y.stalled) })
+		symptoms = append(symptoms, adminapi.Symptom{Kind: string(problem.ConsumerStalled), Name: destination.Label(d.Name()), Since: now.Add(-c.stalled),
+			Client: c.sub.ClientName, Remote: c.sub.Address, Messages: uint64(c.unacked), Prefetch: c.sub.Prefetch, Others: len(list) - 1})
+	}
+	m.stalled.Store(&symptoms)
+	return anyUnacked
+}
+
+// findStalled samples the progress of the queue's consumers, and returns the stalled ones. It
+// selects up to maxWarnings of them for a warning.
+func findStalled(q *queue.Queue, now time.Time, maxWarnings int) (list []stalledConsumer, anyUnacked bool) {
+	for _, c := range q.Consumers() {
+		p := c.Data.(Consumer)
+		unacked, oldest := c.Unsettled()
+		anyUnacked = anyUnacked || unacked > 0
+		stalled := p.StallDetector().observe(now, c.Delivered()-uint64(unacked), unacked, time.UnixMilli(oldest))
+		if stalled == 0 {
+			continue
+		}
+		warn := maxWarnings > 0 && now.Sub(p.StallDetector().warned) >= stallLogInterval
+		if warn {
+			p.StallDetector().warned, maxWarnings = now, maxWarnings-1
+		}
+		list = append(list, stalledConsumer{p.Describe(), unacked, stalled, warn})
+	}
+	return list, anyUnacked
+}

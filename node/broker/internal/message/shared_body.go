@@ -1,0 +1,119 @@
+package message
+
+import (
+	"bytes"
+	"slices"
+
+	"baton/node/broker/internal/proposal"
+	"baton/store/record"
+)
+
+// A CopyGroup collects copies of one message, and stores them as one shared body with one reference per
+// copy. The shared body holds the trailing headers that all copies have in common. The zero value is
+// empty.
+type CopyGroup struct {
+	body     record.Message
+	refs     []record.Reference
+	ownBytes int // total of headerBytes for the headers in refs
+}
+
+// GroupHeadersMax bounds the total size of the headers that the copies of a group do not share, unless
+// the copies belong to one send.
+const GroupHeadersMax = 32 << 20
+
+// ReferenceBytes is the approximate size of the fixed part of a reference.
+const ReferenceBytes = 32
+
+// Accepts reports whether m may join the group. The copies in a group may differ only in their queue,
+// deadline, redelivery count and headers.
+func (g *CopyGroup) Accepts(m *record.Message) bool {
+	x := &g.body
+	if len(g.refs) == 0 {
+		return true
+	}
+	return x.ID == m.ID && x.Timestamp == m.Timestamp && x.Priority == m.Priority && x.Transient == m.Transient && x.DedupID == m.DedupID &&
+		bytes.Equal(x.Body, m.Body) && g.ownBytesWith(m.Headers) <= GroupHeadersMax
+}
+
+// ownBytesWith returns the value of g.ownBytes after a copy with the given headers is added.
+func (g *CopyGroup) ownBytesWith(headers []record.HeaderField) int {
+	if len(g.refs) == 0 {
+		return 0
+	}
+	own, unshared := splitShared(headers, g.body.Headers)
+	return g.ownBytes + headerBytes(own) + len(g.refs)*headerBytes(unshared)
+}
+
+// Add adds a copy that the group accepts. The group retains only the first copy's message.
+func (g *CopyGroup) Add(queue string, m *record.Message) {
+	if g.ownBytes = g.ownBytesWith(m.Headers); len(g.refs) == 0 {
+		g.body = *m
+	}
+	own, unshared := splitShared(m.Headers, g.body.Headers)
+	for i := 0; i < len(g.refs) && len(unshared) > 0; i++ {
+		g.refs[i].Headers = append(g.refs[i].Headers, unshared...)
+	}
+	g.body.Headers = g.body.Headers[len(unshared):]
+	g.refs = append(g.refs, record.Reference{Queue: queue, Deadline: m.Deadline, Redeliveries: m.Redeliveries, Headers: append([]record.HeaderField(nil), own...)})
+}
+
+// splitShared returns x and y without the trailing headers that they have in common.
+func splitShared(x, y []record.HeaderField) (_, _ []record.HeaderField) {
+	for len(x) > 0 && len(y) > 0 && x[len(x)-1] == y[len(y)-1] {
+		x, y = x[:len(x)-1], y[:len(y)-1]
+	}
+	return x, y
+}
+
+// Flush adds the copies to a proposal and empties the group. A single copy becomes a plain enqueue
+// record. The hint is the expected batch size in bytes.
+func (g *CopyGroup) Flush(p *proposal.Proposal, hint int) {
+	body, refs, size := g.body, g.refs, len(g.body.Body)+1024+g.ownBytes
+	if *g = (CopyGroup{}); len(refs) == 0 {
+		return
+	}
+	for i := range refs {
+		size += ReferenceBytes + len(refs[i].Queue)
+	}
+	batch := p.EnsureBatch(max(hint, size))
+	if len(refs) == 1 {
+		batch.Add(record.TypeEnqueue, refs[0].Resolve(&body).AppendTo)
+		return
+	}
+	batch.AddSharedBody(body)
+	for i := range refs {
+		batch.AddReference(refs[i])
+	}
+}
+
+// A BodyCloner copies bodies for the queues' caches. Consecutive equal bodies get the same copy, so
+// the references to a shared body also share it in memory. Only the applier uses it.
+type BodyCloner struct{ last []byte }
+
+// Clone returns a copy of body, which must not be modified.
+func (c *BodyCloner) Clone(body []byte) []byte {
+	if len(body) == 0 || !bytes.Equal(c.last, body) {
+		c.last = bytes.Clone(body)
+	}
+	return c.last
+}
+
+// NewCopyGroup returns an empty group with capacity for n copies.
+func NewCopyGroup(n int) CopyGroup { return CopyGroup{refs: make([]record.Reference, 0, n)} }
+
+// Body returns the part of the message that the copies share.
+func (g *CopyGroup) Body() record.Message { return g.body }
+
+// Queues is an iterator over the queues of the copies.
+func (g *CopyGroup) Queues(yield func(string) bool) {
+	for i := range g.refs {
+		if !yield(g.refs[i].Queue) {
+			return
+		}
+	}
+}
+
+// AppendShared adds trailing headers to all copies. No copy may be added afterwards.
+func (g *CopyGroup) AppendShared(headers []record.HeaderField) {
+	g.body.Headers = slices.Concat(g.body.Headers, headers)
+}

@@ -1,0 +1,114 @@
+// Package quota does the accounting for --connection-memory. That budget covers what a connection keeps
+// between frames: subscriptions, producers, temporary destinations, unacknowledged deliveries, read buffers
+// and protocol state. All sizes are in bytes.
+package quota
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/limit"
+)
+
+// Allowance is the memory that each account can reserve although the budget is exhausted. A client with
+// a few consumers and producers is therefore never refused because of other clients.
+const Allowance = 16 << 10
+
+// A Budget is the memory that all accounts share. It is safe for concurrent use.
+type Budget struct {
+	limit int64
+	used  atomic.Int64
+}
+
+// NewBudget returns an unused budget.
+func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
+
+// Used returns the sum of all accounts.
+func (b *Budget) Used() int64 { return b.used.Load() }
+
+// An Account is the part of a budget that one connection uses. It is safe for concurrent use.
+type Account struct {
+	budget *Budget
+
+	mu      sync.Mutex
+	used    int64 // excludes buffers, which do not use up the allowance
+	buffers int64
+	closed  bool
+}
+
+// NewAccount returns an empty account. The caller must close it.
+func (b *Budget) NewAccount() *Account { return &Account{budget: b} }
+
+// Add adds n bytes without a check. A negative n releases memory.
+func (a *Account) Add(n int) { a.add(n) }
+
+// add returns the new usage of the account and of the budget.
+func (a *Account) add(n int) (own, all int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed {
+		return 0, 0
+	}
+	a.used += int64(n)
+	return a.used, a.budget.used.Add(int64(n))
+}
+
+// Reserve adds n bytes. If that exceeds both the budget and the allowance, it adds nothing and returns a
+// [*limit.Error] that wraps ErrFull.
+func (a *Account) Reserve(n int) error {
+	if n == 0 {
+		return nil
+	}
+	own, all := a.add(n)
+	if n < 0 || all <= a.budget.limit || own <= Allowance {
+		return nil
+	}
+	a.Add(-n)
+	return limit.Errorf("--connection-memory",
+		"%w: the consumers, producers and temporary destinations of all connections reached the memory limit "+
+			"of %d bytes; close unused ones", brokererr.ErrFull, a.budget.limit)
+}
+
+// Resize changes the reservation *held to n bytes. It fails like Reserve, and then changes nothing.
+func (a *Account) Resize(held *int, n int) error {
+	err := a.Reserve(n - *held)
+	if err == nil {
+		*held = n
+	}
+	return err
+}
+
+// MayPrefetch reports whether the connection may have further unacknowledged deliveries. Deliveries
+// leave a quarter of the budget free, so that they cause no refusal.
+func (a *Account) MayPrefetch() bool {
+	if a.budget.Used() < a.budget.limit/4*3 {
+		return true
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.used < Allowance/2
+}
+
+// ReserveBuffers adds n bytes until Close, and reports whether it has done so. It is for buffers that
+// only make a connection faster, so it succeeds only while three quarters of the budget are free.
+func (a *Account) ReserveBuffers(n int) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed || a.budget.Used()+int64(n) > a.budget.limit/4 {
+		return false
+	}
+	a.buffers += int64(n)
+	a.budget.used.Add(int64(n))
+	return true
+}
+
+// Close releases all memory of the account. Later calls of any method change nothing.
+func (a *Account) Close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.closed {
+		a.closed = true
+		a.budget.used.Add(-a.used - a.buffers)
+	}
+}

@@ -1,0 +1,178 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"baton/node/broker/advisory"
+	"baton/node/broker/destination"
+	"baton/node/broker/failure"
+	"baton/node/broker/internal/access"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/jms"
+	"baton/node/broker/schedule"
+	"baton/node/internal/panics"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// A Session is the broker's side of one connection.
+type Session interface {
+	// Send sends a message on behalf of the client.
+	Send(to []destination.Destination, m record.Message, tx, receipt string) error
+	// Drain waits for the outcomes of the session's earlier operations.
+	Drain() error
+	// Audit records a change in the audit log.
+	Audit(verb, what string, messages *uint64)
+}
+
+// A Client lists and removes scheduled messages on behalf of one connection.
+type Client struct {
+	scheduler *Scheduler
+	user      *access.Identity
+	session   Session
+}
+
+// NewClient returns the client for a connection. Its methods read user, which the connection may change
+// between calls.
+func (sc *Scheduler) NewClient(user *access.Identity, s Session) *Client { return &Client{sc, user, s} }
+
+// Remove is like [Scheduler.Remove], but skips messages that the client is not authorized to remove.
+func (c *Client) Remove(ctx context.Context, pick Filter) (removed int, err error) {
+	filter := scheduleFilter{Filter: pick}
+	if c.user.Permissions != nil {
+		filter.by = c.user
+	}
+	if removed, err = c.scheduler.removeScheduled(ctx, filter); removed > 0 {
+		c.session.Audit("unschedule", pick.ID, new(uint64(removed)))
+	}
+	return removed, err
+}
+
+// The headers of requests to ActiveMQ's management topic for scheduled messages.
+const (
+	schedulerAction = "AMQ_SCHEDULER_ACTION"
+	schedulerFrom   = "ACTION_START_TIME"
+	schedulerUntil  = "ACTION_END_TIME"
+)
+
+// manageTimeout is the time limit for one scheduler management request.
+const manageTimeout = 30 * time.Second
+
+// Manage executes a request sent to the scheduler management topic. The request lists or
+// removes scheduled messages, subject to the client's permissions. A listing is sent to the
+// reply-to destination. Messages that the session scheduled earlier are included. It returns
+// schedule.ErrPlan or an error of Send. After ErrNoQuorum the removal may still take effect.
+func (c *Client) Manage(topic []destination.Destination, header func(string) (string, bool), transaction string) error {
+	if err := c.user.MaySend(topic); err != nil {
+		return err
+	}
+	if transaction != "" {
+		return fmt.Errorf("%w: %s is not allowed in a transaction", schedule.ErrPlan, schedulerAction)
+	}
+	pick, err := parseTimeRange(header)
+	if err != nil {
+		return err
+	}
+	if err := c.session.Drain(); err != nil {
+		return err
+	}
+	switch action, _ := header(schedulerAction); action {
+	case "BROWSE":
+		replyTo, _ := header("reply-to")
+		return c.browseSchedule(replyTo, pick)
+	case "REMOVE":
+		id, _ := header(schedule.HeaderJob)
+		if pick = (Filter{ID: id}); id == "" {
+			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message", schedule.ErrPlan, action, schedule.HeaderJob)
+		}
+	case "REMOVEALL":
+	default:
+		return fmt.Errorf("%w: %s is %q, but must be BROWSE, REMOVE or REMOVEALL", schedule.ErrPlan, schedulerAction, action)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), manageTimeout)
+	defer cancel()
+	if _, err = c.Remove(ctx, pick); errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w: %w", brokererr.ErrNoQuorum, err)
+	}
+	return err
+}
+
+// parseTimeRange parses the time range of a management request. Both bounds are required if either
+// is set. ActiveMQ instead ignores a single bound and removes all messages.
+func parseTimeRange(header func(string) (string, bool)) (p Filter, err error) {
+	for _, x := range []struct {
+		name string
+		to   *int64
+	}{
+		{schedulerFrom, &p.From}, {schedulerUntil, &p.Until},
+		// The names of the Java constants are also accepted.
+		{"AMQ_SCHEDULER_" + schedulerFrom, &p.From}, {"AMQ_SCHEDULER_" + schedulerUntil, &p.Until},
+	} {
+		if text, ok := header(x.name); ok {
+			if *x.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64); err != nil || *x.to < 1 {
+				return p, fmt.Errorf("%w: %s must be a positive number", schedule.ErrPlan, x.name)
+			}
+		}
+	}
+	if (p.From == 0) != (p.Until == 0) {
+		return p, fmt.Errorf("%w: %s and %s must be set together", schedule.ErrPlan, schedulerFrom, schedulerUntil)
+	}
+	return p, nil
+}
+
+// browseSchedule sends a copy of each scheduled message to replyTo, in due order.
+func (c *Client) browseSchedule(replyTo string, pick Filter) error {
+	to, err := panics.Parse(destination.Parse, replyTo)
+	if err != nil {
+		return fmt.Errorf("%w: BROWSE requires a valid reply-to header: %w", schedule.ErrPlan, err)
+	}
+	var failed error
+	err = c.scheduler.ForEach(index.Due{}, func(_ index.Due, x Scheduled) bool {
+		if x.Next < pick.From || !x.VisibleTo(c.user) {
+			return true
+		}
+		if pick.Until != 0 && x.Next > pick.Until {
+			return false
+		}
+		m := *x.Message
+		m.Transient, m.Deadline, m.DedupID, m.ID = true, 0, "", ""
+		m.Headers = advisoryHeaders(x)
+		for _, h := range x.Message.Headers {
+			if h.Name != jms.HeaderType && h.Name != jms.HeaderPersistent { // the copy is a non-persistent advisory
+				m.Headers = append(m.Headers, h)
+			}
+		}
+		failed = c.session.Send(to, m, "", "")
+		return failed == nil
+	})
+	if err = errors.Join(err, failed); err != nil {
+		return err
+	}
+	return c.session.Drain()
+}
+
+// advisoryHeaders returns the headers that ActiveMQ adds to a browsed scheduled message. The repeat
+// header holds the remaining count.
+func advisoryHeaders(s Scheduled) []record.HeaderField {
+	out := []record.HeaderField{
+		{Name: schedule.HeaderJob, Value: s.Message.ID}, {Name: jms.HeaderType, Value: advisory.Type},
+		{Name: failure.HeaderOrigin, Value: s.Plan.To},
+	}
+	for _, h := range []struct {
+		name  string
+		value int64
+	}{{schedule.HeaderDelay, s.Plan.Delay}, {schedule.HeaderPeriod, s.Plan.Period}, {schedule.HeaderRepeat, s.Plan.Repeat}} {
+		if h.value != 0 {
+			out = append(out, record.HeaderField{Name: h.name, Value: strconv.FormatInt(h.value, 10)})
+		}
+	}
+	if s.Plan.Cron != "" {
+		out = append(out, record.HeaderField{Name: schedule.HeaderCron, Value: s.Plan.Cron})
+	}
+	return out
+}

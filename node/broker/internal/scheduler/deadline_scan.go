@@ -1,0 +1,167 @@
+package scheduler
+
+import (
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"baton/node/broker/internal/term"
+	"baton/node/pkg/sleep"
+	"baton/store/index"
+)
+
+const (
+	dueBatch = 256
+	// dueWaitMax limits the sleep of a deadlineScan, because the system clock may be changed.
+	dueWaitMax = time.Minute
+	// lookaheadMin is the smallest range of deadlines in which a deadlineScan searches for the next
+	// one.
+	lookaheadMin = 16 * time.Millisecond
+)
+
+// A deadlineScan follows the index's deadline order for some queues, and processes each message
+// when it is due. Its position only advances, unless a deadline is added behind it.
+//
+// The index also has to skip the keys of removed messages and of other queues. To visit each of
+// them only a few times, the scan searches for the next deadline with an exponential search. It
+// looks ahead as far as the time since its last rewind, and then advances over the empty range.
+// This affects only the cost. Every message is processed at its deadline.
+type deadlineScan struct {
+	term  *term.Term
+	match func(queue string) bool
+	wake  chan struct{}
+	tasks chan func() // functions that the scan's goroutine runs between batches; may be nil
+
+	// Only the scan's goroutine uses these fields.
+	position index.Due // all messages up to this position are processed or skipped
+	rewound  time.Time // time of the last rewind
+
+	mu       sync.Mutex // guards the fields below, which are in Unix milliseconds
+	earliest int64      // earliest deadline that was added since the last wakeup; 0 if none
+	latest   int64      // later deadlines need no wakeup, because the scan reaches them in time
+}
+
+func newDeadlineScan(t *term.Term, match func(queue string) bool) *deadlineScan {
+	return &deadlineScan{term: t, match: match, wake: make(chan struct{}, 1), latest: math.MaxInt64}
+}
+
+// noteDeadline makes the scan return to a deadline in Unix milliseconds, if the scan may have
+// passed it. Call it after a message is indexed, and after a skipped message is requeued.
+func (s *deadlineScan) noteDeadline(deadline int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if deadline <= s.latest && (s.earliest == 0 || deadline < s.earliest) {
+		s.earliest = deadline
+		sleep.Wake(s.wake)
+	}
+}
+
+// takeEarliest returns and clears the earliest added deadline. Until the next call to setSleep,
+// every added deadline is recorded, because the position may pass it.
+func (s *deadlineScan) takeEarliest() (deadline int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	deadline, s.earliest, s.latest = s.earliest, 0, math.MaxInt64
+	return deadline
+}
+
+// setSleep records that the scan sleeps until the given time. No wakeup is lost, because any
+// deadline added since takeEarliest has already signaled the scan.
+func (s *deadlineScan) setSleep(until time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.latest = max(s.position.Deadline, until.UnixMilli()-1)
+}
+
+// positionAfter returns the position that follows all messages with the given deadline.
+func positionAfter(deadline int64) index.Due {
+	return index.Due{QueueID: math.MaxUint64, Entry: index.Entry{Deadline: deadline}}
+}
+
+// rewindTo moves the position before a deadline. It ignores 0.
+func (s *deadlineScan) rewindTo(deadline int64) {
+	if deadline != 0 && deadline <= s.position.Deadline {
+		s.position, s.rewound = positionAfter(deadline-1), s.term.Now()
+	}
+}
+
+// run calls step after each wakeup, until step returns false or the broker closes. step returns the
+// time until the next call.
+func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
+	// The timer must not start expired. The race detector of Go 1.26 crashes if two goroutines in a
+	// synctest bubble select on expired timers at the same time.
+	timer := time.NewTimer(dueWaitMax)
+	defer timer.Stop()
+	for s.term.Context().Err() == nil {
+		s.rewindTo(s.takeEarliest())
+		wait, leading := step()
+		if !leading {
+			return
+		}
+		s.setSleep(s.term.Now().Add(wait))
+		timer.Reset(wait)
+		select {
+		case <-s.term.Context().Done():
+		case <-timer.C:
+		case <-s.wake:
+		case task := <-s.tasks:
+			task()
+		}
+	}
+}
+
+// processAllDue calls processNext until no more messages are due. It returns the time until the
+// scan must continue, and whether this node is still the leader.
+func (s *deadlineScan) processAllDue(processNext func() (more, leading bool, err error)) (wait time.Duration, leading bool) {
+	var err error
+	for more := true; more; {
+		if more, leading, err = processNext(); !leading {
+			return 0, false
+		}
+	}
+	if err == nil {
+		wait, err = s.advanceToNext()
+	}
+	if err != nil {
+		s.term.Fail(fmt.Errorf("cannot read the messages that are due for expiry or scheduled delivery: %w", err))
+		return dueWaitMax, true
+	}
+	return wait, true
+}
+
+// processBatch passes one batch of due messages to process. It advances the position if process
+// has stored its changes. It reports whether more messages may be due and whether this node is
+// still the leader. Errors come from the index.
+func (s *deadlineScan) processBatch(process func(list []index.Due, now time.Time) (stored, leading bool)) (more, leading bool, err error) {
+	now := s.term.Now()
+	list, err := s.term.Store().Index().DueBefore(now.UnixMilli(), s.position, dueBatch, s.match)
+	if err != nil || len(list) == 0 {
+		return false, true, err
+	}
+	stored, leading := process(list, now)
+	if stored {
+		s.position = list[len(list)-1]
+	}
+	return true, leading, nil
+}
+
+// advanceToNext advances the position up to the next message, or to the end of the lookahead. It
+// returns the time until a message after the position can be due.
+func (s *deadlineScan) advanceToNext() (time.Duration, error) {
+	now := s.term.Now()
+	empty := now.Add(min(max(now.Sub(s.rewound), lookaheadMin), dueWaitMax)).UnixMilli() // end of the range without messages
+	list, err := s.term.Store().Index().DueBefore(empty, s.position, 1, s.match)
+	if err != nil {
+		return 0, err
+	}
+	if len(list) > 0 {
+		empty = list[0].Deadline - 1
+	}
+	if empty > s.position.Deadline {
+		s.position = positionAfter(empty)
+	} else if len(list) == 0 && s.position.QueueID == math.MaxUint64 {
+		empty = s.position.Deadline // an earlier search went further
+	}
+	return min(max(time.UnixMilli(empty+1).Sub(s.term.Now()), time.Millisecond), dueWaitMax), nil
+}

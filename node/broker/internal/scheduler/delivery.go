@@ -1,0 +1,308 @@
+package scheduler
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/failure"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/deadletter"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/queue"
+	"baton/node/broker/internal/term"
+	"baton/node/broker/limit"
+	"baton/node/broker/policy"
+	"baton/node/broker/schedule"
+	"baton/node/internal/panics"
+	"baton/node/pkg/sleep"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+const (
+	// headerPlan is the first header of a scheduled message and holds its encoded plan. Clients
+	// cannot send this header.
+	headerPlan = "\x03plan"
+	// planGrowth is the number of bytes by which an encoded plan may grow as it repeats.
+	planGrowth = 64
+)
+
+// Prepare adds the plan and the first due time to the message. It rejects a message that
+// is already known to be undeliverable. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
+func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p schedule.Plan) error {
+	for _, d := range to {
+		if err := sc.router.CheckSend(d, m); err != nil {
+			return err
+		}
+	}
+	// The next occurrence is stored in the same batch. It has another ID, so it cannot share the body.
+	if size := 2 * message.RecordSize(m); p.Repeats() && size > message.BodyMax {
+		return limit.Errorf(limit.Fixed, "%w (its 2 copies total %d bytes, limit %d)", brokererr.ErrMessageSize, size, message.BodyMax)
+	}
+	if p.Cron != "" {
+		p.Zone = sc.cronZone
+	}
+	due, err := firstDue(p, sc.term.Now())
+	if err != nil {
+		return err
+	}
+	if m.Deadline != 0 {
+		sent := cmp.Or(m.Timestamp, sc.term.Now().UnixMilli()) // a producer can disable timestamps
+		p.TTL = max(m.Deadline-sent, 1)
+	}
+	p.To = destination.Join(to)
+	if len(p.Encode()) > record.MaxStringSize-planGrowth {
+		return fmt.Errorf("%w: the destination name is too long", schedule.ErrPlan)
+	}
+	m.Headers = withPlan(p, m.Headers)
+	m.Deadline = due.UnixMilli()
+	return nil
+}
+
+func withPlan(p schedule.Plan, headers []record.HeaderField) []record.HeaderField {
+	return append([]record.HeaderField{{Name: headerPlan, Value: p.Encode()}}, headers...)
+}
+
+// splitPlan reverses withPlan. If the plan cannot be read, it returns the zero
+// Plan and the remaining headers with the error.
+func splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField, err error) {
+	if len(m.Headers) == 0 || m.Headers[0].Name != headerPlan {
+		return p, m.Headers, errors.New("the message has no schedule")
+	}
+	headers = m.Headers[1:]
+	if p, err = schedule.Decode(m.Headers[0].Value); err != nil {
+		return schedule.Plan{}, headers, err
+	}
+	return p, headers, nil
+}
+
+// deliverDue proposes one batch that sends due messages, removes them from the schedule, and stores
+// their next occurrences. It returns the number of entries processed, whether the batch was stored,
+// and whether this node is still the leader. The caller must retry a batch that was not stored.
+//
+// If `only` is nil, deliverDue passes the messages of postponed streams. Otherwise it sends only the
+// messages of that postponement, and stops at the first that does not fit.
+func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponement) (n int, stored, leading bool) {
+	batch := sc.router.NewBatch()
+	p, last := batch.Proposal(), record.Sequence(0) // sequence number of the last message that the batch removes
+	for ; n < len(list) && !p.IsFull(proposal.BackgroundBytes); n++ {
+		f := sc.readDue(list[n], now)
+		if f == nil {
+			continue
+		}
+		x := sc.postponed.byKey[f.stream]
+		if x != only {
+			if only == nil {
+				x.include(f.Due)
+			}
+			continue
+		}
+		var w Waiter
+		if x != nil {
+			w = x.Waiter
+		} else {
+			w = sc.router.NewWaiter(sc.deliveries.wake)
+		}
+		err := sc.appendDelivery(batch, f, w)
+		if err != nil && !errors.Is(err, brokererr.ErrFull) {
+			if p.HasRecords() {
+				break // retry the message in a batch of its own
+			}
+			err = sc.appendDeadLetter(batch, f, w, err)
+		}
+		if err != nil {
+			sc.postponed.block(f, w, err)
+			if only != nil {
+				break
+			}
+		} else if p.HasRecords() {
+			last = f.Sequence
+		}
+	}
+	if !p.HasRecords() {
+		return n, true, true
+	}
+	o := sc.term.CommitBackground(p)
+	if !o.Stored() {
+		return n, o.Permanent, o.End != proposal.Deposed
+	}
+	if o.End == proposal.Committed {
+		batch.Publish()
+	}
+	leading = sc.awaitRemoval(last)
+	if o.End == proposal.InDoubt && leading {
+		batch.Publish()
+	}
+	return n, true, leading
+}
+
+// awaitRemoval blocks until the index reflects the removal of a scheduled message. It
+// returns false if the leadership ends.
+func (sc *Scheduler) awaitRemoval(seq record.Sequence) bool {
+	for sc.term.Store().CatchUp(); ; {
+		found, err := sc.term.Store().Index().Scan(destination.Schedule, seq, 1)
+		if err != nil {
+			sc.term.Fail(fmt.Errorf("cannot read the scheduled messages: %w", err))
+		} else if len(found) == 0 || found[0].Sequence != seq {
+			return true
+		}
+		if !sleep.For(sc.term.Context(), term.RetryInterval) {
+			return false
+		}
+	}
+}
+
+type dueMessage struct {
+	index.Due
+	now     time.Time
+	job     *record.Message
+	headers []record.HeaderField // the producer's headers, without the plan
+	plan    schedule.Plan
+	stream  streamKey
+	next    schedule.Next // set by appendDelivery
+	err     error         // error from decoding the plan
+}
+
+// readDue reads a due message. It returns nil if the message is gone or unreadable.
+func (sc *Scheduler) readDue(d index.Due, now time.Time) *dueMessage {
+	e, gone, err := sc.term.Store().Read(destination.Schedule, d.Sequence, d.Position)
+	if err != nil {
+		sc.term.Fail(fmt.Errorf("cannot send the scheduled messages: %w", err))
+	}
+	if gone || err != nil {
+		return nil
+	}
+	f := &dueMessage{Due: d, now: now, job: &e.Message}
+	f.plan, f.headers, f.err = splitPlan(f.job)
+	f.stream = streamOf(&f.plan)
+	return f
+}
+
+// outgoingMessage returns the message to send. Each occurrence of a recurring message gets a new
+// ID.
+func (f *dueMessage) outgoingMessage(t *term.Term) record.Message {
+	m := *f.job
+	if m.Headers = []record.HeaderField{{Name: schedule.HeaderJob, Value: m.ID}}; f.err == nil {
+		m.Headers = append(m.Headers, f.headers...)
+	}
+	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, record.CheckedDedupID(m.DedupID)
+	if f.plan.TTL > 0 {
+		m.Deadline = m.Timestamp + min(f.plan.TTL, math.MaxInt64-m.Timestamp)
+	}
+	if len(f.next.Plans) > 0 || f.plan.Sent {
+		m.ID, m.DedupID = t.NextID(nil), ""
+	}
+	return m
+}
+
+// storedMessage returns the scheduled message for one of the next occurrences.
+func (f *dueMessage) storedMessage(next schedule.Occurrence) record.Message {
+	m := *f.job
+	m.Headers = withPlan(next.Plan, f.headers)
+	m.Deadline = next.Due.UnixMilli()
+	m.DedupID = ""
+	return m
+}
+
+// appendReschedule adds records that replace the scheduled message by its next occurrences. It then calls
+// add. If either fails, the proposal stays unchanged.
+func (f *dueMessage) appendReschedule(p *proposal.Proposal, again []schedule.Occurrence, add func() error) error {
+	before := p.Savepoint()
+	size := len(f.job.Body) + 1024
+	p.Add(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
+	for _, next := range again {
+		p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: f.storedMessage(next)}.AppendTo, size)
+	}
+	err := p.Check(before)
+	if err == nil {
+		err = add()
+	}
+	if err != nil {
+		p.RollBackTo(before)
+	}
+	return err
+}
+
+// appendDelivery adds the delivery and rescheduling of a due message to the batch. On error it adds
+// nothing. ErrFull means that the message must wait. Other errors mean that the message is undeliverable,
+// for example because a policy has changed or its copies no longer fit into one batch.
+func (sc *Scheduler) appendDelivery(batch Batch, f *dueMessage, w Waiter) error {
+	if f.err != nil {
+		return f.err
+	}
+	f.next = f.plan.Fire(time.UnixMilli(f.Deadline), f.now)
+	plans := f.next.Plans
+	if !f.next.Send && len(plans) > 1 { // a cron expression starts a series, which is one more copy
+		return f.appendReschedule(batch.Proposal(), plans[:1], func() error {
+			series := f.storedMessage(plans[1])
+			return batch.Store(destination.Schedule, &series, true, w)
+		})
+	}
+	return f.appendReschedule(batch.Proposal(), plans, func() error {
+		if !f.next.Send {
+			return nil
+		}
+		to, err := destination.Append(nil, f.plan.To)
+		if err != nil {
+			return err
+		}
+		m := f.outgoingMessage(sc.term)
+		return batch.Send(to, &m, len(plans) > 0, w)
+	})
+}
+
+// appendDeadLetter moves an undeliverable scheduled message to the dead-letter queue of its first
+// destination. Its next occurrences are kept if they fit into the same batch, unless their temporary
+// destination is deleted. If nothing can be stored, the message stays in the schedule. appendDeadLetter
+// returns ErrFull if the message recurs and the store is full.
+func (sc *Scheduler) appendDeadLetter(batch Batch, f *dueMessage, w Waiter, cause error) error {
+	dead, policy := f.outgoingMessage(sc.term), policy.Default().DeadLetter
+	to, _ := destination.Append(nil, f.plan.To)
+	if len(to) > 0 {
+		policy = sc.queues.Policy(to[0]).DeadLetter.Resolve(to[0].Name, "")
+	}
+	dead.Deadline = 0
+	kept := policy.Accepts(false, !dead.Transient)
+	why := queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}
+	letter := deadletter.Build(&policy, f.plan.To, &dead, 0, why, f.now)
+	sc.queues.MarkIfRouted(&letter)
+	add := func(again []schedule.Occurrence) error {
+		return f.appendReschedule(batch.Proposal(), again, func() error {
+			if !kept {
+				return nil
+			}
+			return batch.Store(policy.Queue, &letter, len(again) > 0, w)
+		})
+	}
+	if errors.Is(cause, brokererr.ErrNoTemporary) && f.now.Sub(sc.term.Began()) > term.ReconnectGrace {
+		f.next.Plans = nil
+	}
+	err := add(f.next.Plans)
+	if errors.Is(err, brokererr.ErrFull) {
+		return err
+	}
+	if err != nil && len(f.next.Plans) > 0 {
+		err = add(nil)
+	}
+	log := sc.term.Logger().With("job", f.job.ID, "destination", f.plan.To, "cause", cause)
+	if err != nil {
+		log.Error("cannot send or dead-letter a scheduled message; it remains scheduled", "error", err)
+	} else {
+		log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.Queue, "dead_lettered", kept)
+	}
+	return nil
+}
+
+// firstDue validates a client's plan, including its cron expression, and returns its first due time.
+func firstDue(p schedule.Plan, now time.Time) (_ time.Time, err error) {
+	defer panics.Recover(&err)
+	if err := p.Check(); err != nil {
+		return time.Time{}, err
+	}
+	return p.First(now)
+}

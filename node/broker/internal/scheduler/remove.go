@@ -1,0 +1,149 @@
+package scheduler
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/access"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/proposal"
+	"baton/node/broker/internal/storage"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// A Filter selects scheduled messages. The zero value selects all.
+type Filter struct {
+	ID          string
+	Queue       string // matches messages whose only destination is this queue
+	From, Until int64  // range of the next delivery, in Unix milliseconds; 0 means unbounded
+}
+
+type scheduleFilter struct {
+	Filter
+	by *access.Identity // client whose permissions apply; nil allows all
+}
+
+// Remove removes the selected scheduled messages, waits until the removal is applied, and returns their
+// count. Errors: ErrClosed, and errors from the Proposer, ctx, the index and the log.
+func (sc *Scheduler) Remove(ctx context.Context, pick Filter) (removed int, err error) {
+	return sc.removeScheduled(ctx, scheduleFilter{Filter: pick})
+}
+
+func (sc *Scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (removed int, err error) {
+	sc.term.Store().CatchUp()
+	// The first search runs on the caller's goroutine, so that it does not delay deliveries. Its result is
+	// incomplete even if it is empty: a recurring message gets a new sequence number when it fires.
+	found, next, err := sc.findScheduled(pick, 0)
+	if err != nil {
+		return 0, err
+	}
+	type outcome struct {
+		removed int
+		err     error
+	}
+	done := make(chan outcome, 1)
+	task := func() { // the removal continues even if the caller stops waiting
+		n, doubtful, err := sc.removeMatches(pick, found, next)
+		done <- outcome{n, err}
+		if doubtful != 0 {
+			sc.awaitRemoval(doubtful)
+		}
+		if n > 0 || doubtful != 0 {
+			sc.postponed.retryAll()
+			sc.NoteSpace()
+		}
+	}
+	select {
+	case sc.deliveries.tasks <- task:
+	case <-ctx.Done():
+		return 0, fmt.Errorf("the request ended while scheduled messages were being delivered: %w", ctx.Err())
+	case <-sc.stopped:
+		return 0, brokererr.ErrClosed
+	}
+	select {
+	case o := <-done:
+		return o.removed, o.err
+	case <-ctx.Done():
+		return 0, fmt.Errorf("the outcome is in doubt: %w", ctx.Err())
+	}
+}
+
+// unscheduleBatch is the maximum number of scheduled messages that one batch removes.
+const unscheduleBatch = 16 << 10
+
+// findScheduled returns the scheduled messages that match the filter, starting at the given
+// sequence number. It also returns the number at which a later search should continue.
+func (sc *Scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
+	info, _ := sc.term.Store().Index().Queue(destination.Schedule)
+	next = info.Next
+	for e, err := range sc.term.Store().Scan(destination.Schedule, from, next, storage.PageSize) {
+		if err != nil {
+			return nil, next, fmt.Errorf("cannot read the scheduled messages: %w", err)
+		}
+		is, err := sc.matchesFilter(pick, e)
+		if err != nil {
+			return nil, next, err
+		}
+		if is {
+			found = append(found, e.Sequence)
+		}
+	}
+	return found, next, nil
+}
+
+// matchesFilter reports whether the filter selects a scheduled message. It reads the log only if
+// necessary.
+func (sc *Scheduler) matchesFilter(pick scheduleFilter, e index.Entry) (bool, error) {
+	if e.Deadline < pick.From || pick.Until != 0 && e.Deadline > pick.Until {
+		return false, nil
+	}
+	if pick.ID == "" && pick.Queue == "" && pick.by == nil {
+		return true, nil
+	}
+	m, gone, err := sc.term.Store().Read(destination.Schedule, e.Sequence, e.Position)
+	if err != nil || gone || pick.ID != "" && m.Message.ID != pick.ID {
+		return false, err
+	}
+	s := sc.newScheduled(&m.Message)
+	if pick.by != nil && !s.removableBy(pick.by) {
+		return false, nil
+	}
+	is, alone := s.SendsTo(pick.Queue)
+	return pick.Queue == "" || is && alone, nil
+}
+
+// removeMatches removes the scheduled messages that findScheduled returned, and any matches added
+// since that search. It returns their count and the sequence number of a message whose removal is
+// in doubt, or 0. It runs on the goroutine of runDeliveries.
+func (sc *Scheduler) removeMatches(pick scheduleFilter, found []record.Sequence, next record.Sequence) (removed int, doubtful record.Sequence, err error) {
+	still, err := sc.term.Store().Lookup(destination.Schedule, found)
+	if err != nil {
+		return 0, 0, err
+	}
+	more, _, err := sc.findScheduled(pick, next)
+	if err != nil {
+		return 0, 0, err
+	}
+	found = found[:0]
+	for _, e := range still {
+		found = append(found, e.Sequence)
+	}
+	for part := range slices.Chunk(append(found, more...), unscheduleBatch) {
+		ack := record.Ack{Queue: destination.Schedule, Sequences: part}
+		p := &proposal.Proposal{}
+		p.Add(record.TypeAck, ack.AppendTo, 64+10*len(part))
+		switch o := sc.term.Commit(context.Background(), p); {
+		case o.End == proposal.InDoubt:
+			return removed, part[0], o.Err()
+		case o.End != proposal.Committed:
+			return removed, 0, o.Err()
+		case !sc.awaitRemoval(part[0]):
+			return removed, 0, brokererr.ErrClosed
+		}
+		removed += len(part)
+	}
+	return removed, 0, nil
+}

@@ -1,0 +1,224 @@
+// Package storage gives the packages of the broker read access to the index and the log. It has no
+// state and no locks.
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/brokererr"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// Index is the part of [index.Index] that the broker reads. It reflects all earlier leadership terms
+// and every change that was reported through Enqueued and Acked.
+type Index interface {
+	Queue(name string) (index.QueueInfo, bool)
+	UnsortedQueues() []index.QueueInfo
+	SnapshotQueues() *index.QueueSnapshot
+	TotalLiveBytes() uint64
+	References(body record.Position) (int, error)
+	Scan(queue string, from record.Sequence, limit int) ([]index.Entry, error)
+	DueBefore(t int64, after index.Due, limit int, match func(queue string) bool) ([]index.Due, error)
+	UnsortedSubscriptions() []index.Subscription
+	Claims() []index.Claim
+	GroupSelectors() []record.GroupSelector
+	Paused() []string
+}
+
+// Messages reads messages from the log.
+type Messages interface {
+	// Enqueued reads the enqueue record at a log position. The result must not alias memory that is
+	// modified later.
+	Enqueued(at record.Position) (record.Enqueue, error)
+	// ReadAhead reads the records at the given positions, in order. It may return fewer records
+	// than requested, because it stops when more would need significant extra I/O. It also stops at
+	// the first unreadable record.
+	ReadAhead(at []record.Position) []record.Enqueue
+}
+
+// A Reader reads queues from the index and messages from the log.
+type Reader struct {
+	index    func() Index
+	messages Messages
+	catchUp  func()
+}
+
+// PageSize is the number of index entries that a long scan reads at once.
+const PageSize = 256
+
+// NewReader returns a reader. index returns the current index, and catchUp implements [Reader.CatchUp].
+func NewReader(index func() Index, messages Messages, catchUp func()) *Reader {
+	return &Reader{index, messages, catchUp}
+}
+
+// Index returns the current index.
+func (st *Reader) Index() Index { return st.index() }
+
+// CatchUp blocks until the index reflects all earlier commits, or the leadership ends.
+func (st *Reader) CatchUp() { st.catchUp() }
+
+// A Key identifies a message in the index.
+type Key struct {
+	Level    string // name of the priority level
+	Sequence record.Sequence
+}
+
+// FindBody returns the position of the record with a message's body, and the number of stored messages
+// that have this body. Both are 0 if the message is gone or the index is unreadable.
+func (st *Reader) FindBody(k Key) (body record.Position, references int) {
+	ix := st.Index()
+	found, err := ix.Scan(k.Level, k.Sequence, 1)
+	if err != nil || len(found) == 0 || found[0].Sequence != k.Sequence {
+		return 0, 0
+	}
+	body = found[0].BodyPosition()
+	if body == 0 {
+		return found[0].Position, 1
+	}
+	references, err = ix.References(body)
+	if err != nil {
+		return 0, 0
+	}
+	return body, references
+}
+
+// FreesBody reports whether the removal of some messages would remove the last use of a body.
+func (st *Reader) FreesBody(removed []Key) bool {
+	counts := map[record.Position]int{}
+	for _, k := range removed {
+		body, references := st.FindBody(k)
+		counts[body]++
+		if counts[body] == references {
+			return true
+		}
+	}
+	return false
+}
+
+// Level is the stored queue that holds the messages of one priority.
+type Level struct {
+	index.QueueInfo
+	Priority uint8
+}
+
+// Read reads a message of a persistent queue. If compaction has moved the message, it looks
+// up the new position in the index. The result gone is true if the message has been removed.
+func (st *Reader) Read(name string, seq record.Sequence, at record.Position) (e record.Enqueue, gone bool, err error) {
+	for {
+		e, err = st.messages.Enqueued(at)
+		if err == nil && e.Queue != name {
+			err = fmt.Errorf("the message belongs to queue %q, not %q", destination.Label(e.Queue), destination.Label(name))
+		}
+		if err == nil {
+			return e, false, nil
+		}
+		err = fmt.Errorf("cannot read message %d at log position %d: %w", seq, at, err)
+		found, errScan := st.index().Scan(name, seq, 1)
+		if errScan != nil {
+			return e, false, errors.Join(err, errScan)
+		}
+		if len(found) == 0 || found[0].Sequence != seq {
+			return e, true, nil
+		}
+		if found[0].Position == at {
+			return e, false, err
+		}
+		at = found[0].Position
+	}
+}
+
+// Levels returns the priority levels of a queue, highest first. It returns ErrNoQueue if there
+// are none.
+func (st *Reader) Levels(name string) ([]Level, error) {
+	return FindLevels(st.index().Queue, name)
+}
+
+// FindLevels implements Levels for any view of the index.
+func FindLevels(lookup func(level string) (index.QueueInfo, bool), name string) (levels []Level, err error) {
+	if base, _ := destination.SplitLevel(name); base != name {
+		return nil, fmt.Errorf("%w: %q is an internal priority level of a queue", brokererr.ErrNoQueue, name)
+	}
+	if !destination.Consumable(name) {
+		return nil, fmt.Errorf("%w: %q is an internal queue", brokererr.ErrNoQueue, name)
+	}
+	for p := 9; p >= 0; p-- {
+		if info, ok := lookup(destination.Level(name, uint8(p))); ok {
+			levels = append(levels, Level{info, uint8(p)})
+		}
+	}
+	if len(levels) == 0 {
+		return nil, fmt.Errorf("%w: %q", brokererr.ErrNoQueue, destination.Label(name))
+	}
+	return levels, nil
+}
+
+// CountMessages returns the number of messages in the priority levels of a queue.
+func CountMessages(levels []Level) (n uint64) {
+	for _, l := range levels {
+		n += l.Depth
+	}
+	return n
+}
+
+// Scan iterates over the live index entries of a stored queue with sequence numbers in [from,
+// to). It reads the index in pages of the given size, and stops after the first error.
+func (st *Reader) Scan(name string, from, to record.Sequence, page int) iter.Seq2[index.Entry, error] {
+	return func(yield func(index.Entry, error) bool) {
+		for from < to {
+			list, err := st.index().Scan(name, from, page)
+			if err != nil {
+				yield(index.Entry{}, err)
+			}
+			if err != nil || len(list) == 0 {
+				return
+			}
+			for _, e := range list {
+				if from = e.Sequence + 1; from > to || !yield(e, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// lookupGapMax is the distance between two sequence numbers up to which reading the entries between
+// them is cheaper than a new index scan.
+const lookupGapMax = 8
+
+// Lookup returns the index entries for the given sequence numbers, skipping removed
+// messages. The numbers must be in ascending order.
+func (st *Reader) Lookup(name string, seqs []record.Sequence) (found []index.Entry, err error) {
+	for len(seqs) > 0 {
+		n := 1 // one scan reads a run of nearby entries
+		for n < len(seqs) && seqs[n]-seqs[n-1] <= lookupGapMax && seqs[n]-seqs[0] < PageSize {
+			n++
+		}
+		list, err := st.index().Scan(name, seqs[0], int(seqs[n-1]-seqs[0])+1)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the index of %q: %w", destination.Label(name), err)
+		}
+		if len(list) == 0 {
+			break
+		}
+		for _, e := range list {
+			for len(seqs) > 0 && seqs[0] < e.Sequence {
+				seqs = seqs[1:]
+			}
+			if len(seqs) > 0 && seqs[0] == e.Sequence {
+				found, seqs = append(found, e), seqs[1:]
+			}
+		}
+	}
+	return found, nil
+}
+
+// IsPaused reports whether delivery from a queue is paused.
+func (st *Reader) IsPaused(name string) bool {
+	_, is := slices.BinarySearch(st.index().Paused(), name)
+	return is
+}

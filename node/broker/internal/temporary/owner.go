@@ -1,0 +1,213 @@
+package temporary
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/access"
+	"baton/node/broker/internal/brokererr"
+	"baton/node/broker/internal/message"
+	"baton/node/broker/internal/quota"
+	"baton/node/broker/internal/term"
+	"baton/node/broker/jms"
+	"baton/node/broker/limit"
+	"baton/store/record"
+)
+
+// An Owner holds the temporary destinations of one connection. It is not safe for concurrent use.
+type Owner struct {
+	table   *Table
+	ctx     context.Context
+	user    *access.Identity
+	memory  *quota.Account
+	aliases map[destination.Destination]*entry
+}
+
+// NewOwner returns the owner for a connection. Its methods stop waiting when ctx ends. They read user,
+// which the connection may change between calls. The destinations are charged to memory.
+func (t *Table) NewOwner(ctx context.Context, user *access.Identity, memory *quota.Account) *Owner {
+	return &Owner{table: t, ctx: ctx, user: user, memory: memory}
+}
+
+// Await waits until the given temporary destinations exist. It waits only during the
+// first 10 seconds after a failover, while their owners are reconnecting. It does not wait for a
+// name that an earlier leader generated, because no client can recreate it.
+func (o *Owner) Await(to []destination.Destination) {
+	for _, d := range to {
+		for d.Remote() {
+			if _, recreatable := connectionOf(d.Name); !recreatable {
+				break
+			}
+			o.table.mu.RLock()
+			x, changed := o.table.byName[d.Name], o.table.changed
+			there := x != nil && !x.deleted
+			o.table.mu.RUnlock()
+			left := term.ReconnectGrace - o.table.term.Now().Sub(o.table.term.Began())
+			if there || left <= 0 {
+				break
+			}
+			select {
+			case <-changed:
+			case <-time.After(left):
+			case <-o.ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// Create creates a temporary destination with a client-chosen name. Its kind must be
+// RemoteTempQueue or RemoteTempTopic. Repeating the call in the same session has no effect. With
+// authentication, the first call for a connection ID waits for a commit. Errors:
+// ErrDestination, ErrFull, ErrClosed, and errors from the Proposer.
+func (o *Owner) Create(d destination.Destination) (err error) {
+	if o.aliases[d] != nil {
+		return nil
+	}
+	var c *claim
+	if o.user.Login != "" {
+		if c, err = o.table.claims.acquire(o.ctx, d.Name, o.user.Login); err != nil {
+			return cmp.Or(o.ctx.Err(), err)
+		}
+	}
+	if _, err = o.add(d, d.Name, c); err != nil {
+		o.table.claims.release(c)
+	}
+	return err
+}
+
+// Resolve resolves a session's alias to a broker-wide temporary destination, creating it on first
+// use. The name is random, so other clients can learn it only from a reply-to header. Errors:
+// ErrDestination, ErrFull.
+func (o *Owner) Resolve(d destination.Destination) (_ destination.Destination, err error) {
+	if d.Remote() {
+		return d, nil
+	}
+	t := o.aliases[d]
+	if t == nil {
+		if t, err = o.add(d, "ID-"+o.table.term.IDPrefix()+rand.Text(), nil); err != nil {
+			return d, err
+		}
+	}
+	return t.name, nil
+}
+
+// MayReplyTo returns an error if a reply address belongs to a user that the client may not
+// reply to. A name without an owner is allowed, because a shovel copies the reply addresses of
+// another broker.
+func (o *Owner) MayReplyTo(d destination.Destination) error {
+	if !d.Remote() {
+		return nil
+	}
+	if t := o.table.find(d); t != nil {
+		return t.audience.MaySend(o.user.Login, o.user.Permissions)
+	}
+	if owner := o.table.claims.findOwner(d.Name); owner != "" && owner != o.user.Login {
+		return o.user.Permissions.MayReply(d)
+	}
+	return nil
+}
+
+// memorySize returns the bytes that a temporary destination keeps, without its messages.
+func memorySize(alias destination.Destination) int {
+	const emptyBytes = 2 << 10
+	return emptyBytes + 2*len(alias.Name)
+}
+
+func (o *Owner) add(alias destination.Destination, name string, c *claim) (*entry, error) {
+	if len(o.aliases) >= o.table.perOwner {
+		return nil, limit.Errorf("--max-temporary-destinations", "%w: this connection already has the maximum of %d temporary destinations", brokererr.ErrDestination, len(o.aliases))
+	}
+	if err := o.memory.Reserve(memorySize(alias)); err != nil {
+		return nil, err
+	}
+	d := destination.Destination{Kind: destination.RemoteTempQueue, Name: name}
+	if alias.IsTopic() {
+		d.Kind = destination.RemoteTempTopic
+	}
+	x := &entry{name: d, owner: o, audience: access.NewAudience(d, o.user.Login), claim: c, contents: o.table.open(d)}
+	if !o.table.add(x) {
+		o.memory.Add(-memorySize(alias))
+		return nil, fmt.Errorf("%w: another connection owns the temporary destination %s", brokererr.ErrDestination, alias)
+	}
+	if o.aliases == nil {
+		o.aliases = map[destination.Destination]*entry{}
+	}
+	o.aliases[alias] = x
+	return x, nil
+}
+
+// Delete deletes a temporary destination of the connection and stops delivery to its consumers. It
+// returns false if the connection has no such destination.
+func (o *Owner) Delete(d destination.Destination) bool {
+	x := o.aliases[d]
+	if x != nil {
+		delete(o.aliases, d)
+		o.table.remove(x)
+		o.memory.Add(-memorySize(d))
+	}
+	return x != nil
+}
+
+// DeleteAll deletes the temporary destinations of the connection.
+func (o *Owner) DeleteAll() {
+	for d := range o.aliases {
+		o.Delete(d)
+	}
+}
+
+// find returns the destination with an alias or a broker-wide name.
+func (o *Owner) find(d destination.Destination) (*entry, error) {
+	d, err := o.Resolve(d)
+	if err != nil {
+		return nil, err
+	}
+	if x := o.table.find(d); x != nil {
+		return x, nil
+	}
+	return nil, brokererr.ErrNoTemporary
+}
+
+// OpenToReceive returns the contents of one of the connection's own destinations. If shared is true
+// and the broker has no logins, the destination may belong to another connection. Error: ErrDestination.
+func (o *Owner) OpenToReceive(d destination.Destination, shared bool) (Contents, error) {
+	x, err := o.find(d)
+	if err != nil {
+		return nil, err
+	}
+	if x.owner != o && (!shared || o.user.Isolated()) {
+		return nil, fmt.Errorf("%w: only the connection that created a temporary destination can consume from it", brokererr.ErrDestination)
+	}
+	return x.contents, nil
+}
+
+// OpenToSend returns the contents of the destination to which the connection sends m. It lets the
+// owner of that destination reply to m. That owner needs no receive permission to get the message,
+// so Permissions.MayReply may deny the reply. Errors: ErrDestination, and errors from the permissions.
+func (o *Owner) OpenToSend(d destination.Destination, m *record.Message) (Contents, error) {
+	x, err := o.find(d)
+	if err != nil {
+		return nil, err
+	}
+	if err := x.audience.MaySend(o.user.Login, o.user.Permissions); err != nil {
+		return nil, err
+	}
+	if receiver, i := x.audience.Owner(), message.HeaderIndex(m.Headers, jms.HeaderReplyTo); receiver != "" && i >= 0 {
+		o.invite(receiver, m.Headers[i].Value)
+	}
+	return x.contents, nil
+}
+
+// invite lets a user send to the reply addresses to which the connection may send.
+func (o *Owner) invite(user, replyTo string) {
+	list, _ := destination.Parse(replyTo) // an invalid header names no destination
+	for _, d := range list {
+		if x := o.table.find(d); x != nil && x.audience.Owner() != user && x.audience.MaySend(o.user.Login, o.user.Permissions) == nil {
+			o.table.directory.Invite(d, x.audience, user)
+		}
+	}
+}

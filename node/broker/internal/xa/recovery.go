@@ -1,0 +1,67 @@
+package xa
+
+import (
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/internal/storage"
+	"baton/store/index"
+	"baton/store/record"
+)
+
+// Recover loads the transactions that were prepared under earlier leaders. It runs after the
+// queues are loaded and before clients connect. An unreadable transaction is still listed, so that
+// an operator can roll it back. The messages that it acknowledged are redelivered.
+func (table *Table) Recover() error {
+	info, _ := table.term.Store().Index().Queue(destination.Prepared)
+	if info.Depth == 0 {
+		return nil
+	}
+	for from := info.Head; ; {
+		list, err := table.term.Store().Index().Scan(destination.Prepared, from, storage.PageSize)
+		if err != nil || len(list) == 0 {
+			return err
+		}
+		for _, entry := range list {
+			from = entry.Sequence + 1
+			e, gone, err := table.term.Store().Read(destination.Prepared, entry.Sequence, entry.Position)
+			if err != nil {
+				return err
+			}
+			if gone {
+				continue
+			}
+			if err := table.recoverPrepared(entry, &e.Message); err != nil {
+				table.term.Logger().Error("cannot read a prepared transaction; roll it back", "id", e.Message.ID, "error", err)
+			}
+		}
+	}
+}
+
+func (table *Table) recoverPrepared(entry index.Entry, m *record.Message) error {
+	t := table.queues.NewTransaction()
+	x := newPreparedTx(m.ID, preparedBy(m), m.Timestamp, t)
+	x.recovered, x.entry = true, entry
+	close(x.indexed)
+	x.token <- struct{}{}
+	if err := table.addPrepared(x); err != nil {
+		return err
+	}
+	if err := x.countRecords(m.Body); err != nil {
+		return err
+	}
+	for r := range recordsOf(m.Body) {
+		ack, is := r.(record.Ack)
+		if !is {
+			continue
+		}
+		slices.Sort(ack.Sequences) // the sequences were stored in acknowledgement order
+		found, err := table.term.Store().Lookup(ack.Queue, ack.Sequences)
+		if err != nil {
+			return err
+		}
+		name, priority := destination.SplitLevel(ack.Queue)
+		t.HoldAcks(name, priority, found)
+	}
+	return nil
+}

@@ -1,0 +1,63 @@
+package textfmt
+
+import (
+	"bytes"
+	"io"
+	"strings"
+
+	"github.com/charmbracelet/x/ansi"
+
+	"baton/node/pkg/escape"
+)
+
+// ColumnGap is the number of spaces between the columns of a [Table].
+const ColumnGap = 2
+
+// Table aligns tab-separated lines in columns. It measures terminal cells, so wide characters count
+// as two. It escapes every cell with [escape.Text]. The caller must escape cells that may contain a
+// tab or a line feed.
+type Table struct {
+	bytes.Buffer
+	Out io.Writer
+	// Fit, if not nil, returns the cells to print. It can drop columns and shorten cells.
+	Fit func(rows [][]string) [][]string
+}
+
+// NewTable returns an empty table. The caller must call [Table.Flush].
+func NewTable(to io.Writer) *Table { return &Table{Out: to} }
+
+// Flush writes the buffered rows to Out and empties the buffer.
+func (t *Table) Flush() error {
+	var rows [][]string
+	for l := range strings.Lines(t.String()) {
+		rows = append(rows, strings.Split(escape.Lines(strings.TrimSuffix(l, "\n")), "\t"))
+	}
+	t.Reset()
+	if t.Fit != nil {
+		rows = t.Fit(rows)
+	}
+	widths := ColumnWidths(rows)
+	var out bytes.Buffer
+	for _, row := range rows {
+		line := ""
+		for i, cell := range row {
+			line += cell + strings.Repeat(" ", widths[i]+ColumnGap-ansi.StringWidth(cell))
+		}
+		out.WriteString(strings.TrimRight(line, " ") + "\n")
+	}
+	_, err := t.Out.Write(out.Bytes())
+	return err
+}
+
+// ColumnWidths returns the width of the widest cell in each column. Rows may differ in length.
+func ColumnWidths(rows [][]string) (widths []int) {
+	for _, row := range rows {
+		for i, cell := range row {
+			if i == len(widths) {
+				widths = append(widths, 0)
+			}
+			widths[i] = max(widths[i], ansi.StringWidth(cell))
+		}
+	}
+	return widths
+}

@@ -1,0 +1,134 @@
+package recording
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/tui/data"
+)
+
+// Interpolate reconstructs the cluster state at a time between two snapshots. The later snapshot
+// supplies the events and the failovers up to that time.
+//
+// A snapshot combines statuses that were polled at different times, and a failover is often shorter
+// than the polling interval. During a failover, Interpolate therefore derives every role, link and
+// quorum from the failover's timeline. Only measurements, such as CPU usage, come from the statuses.
+func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
+	s := *before
+	s.At = at
+	s.Nodes, s.Tree.Members = slices.Clone(before.Nodes), slices.Clone(before.Tree.Members)
+	s.Processes = processesAt(before, after, at)
+	s.Failovers = runsAt(after.Failovers, at)
+	n := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(at.Add(clockSlack)) })
+	s.Events, s.EventsTotal = after.Events[:n:n], after.EventsTotal-min(after.EventsTotal, uint64(len(after.Events)-n))
+	lines := len(after.Logs)
+	for lines > 0 && after.Logs[lines-1].At.After(at) {
+		lines--
+	}
+	s.Logs, s.LogsTotal = after.Logs[:lines:lines], after.LogsTotal-min(after.LogsTotal, uint64(len(after.Logs)-lines))
+	if slices.ContainsFunc(s.Events, func(e adminapi.Event) bool { return e.Kind == data.KindConsole && e.At.After(before.At) }) {
+		s.Links = after.Links
+	}
+	if r := failoverAround(after, at); r != nil {
+		newTimeline(&s, after, *r).apply()
+	} else {
+		s.Derive()
+	}
+	return &s
+}
+
+// ReplayMargin is the time before and after a failover that belongs to its replay.
+const ReplayMargin = 2 * time.Second
+
+// InReplayWindow reports whether a time falls within the replay of a failover.
+func InReplayWindow(r *failover.Run, at time.Time) bool {
+	end := r.Promoted
+	if r.Done() {
+		end = r.FirstReceipt
+	}
+	return at.After(r.Fault.Add(-ReplayMargin)) && (end.IsZero() || at.Before(end.Add(ReplayMargin)))
+}
+
+// failoverAround returns the failover whose replay includes the given time, or nil. It prefers the
+// newest failover that has begun.
+func failoverAround(s *data.Snapshot, at time.Time) (found *failover.Run) {
+	for i := range s.Failovers {
+		r := &s.Failovers[i]
+		if (r.Served() || r == s.ActiveFailover()) && InReplayWindow(r, at) && (found == nil || !r.Fault.After(at)) {
+			found = r
+		}
+	}
+	return found
+}
+
+func processesAt(before, after *data.Snapshot, at time.Time) []data.Process {
+	out := slices.Clone(after.Processes)
+	for i, p := range out {
+		if was := before.ProcessByName(p.Name); was != nil && p.Since.After(at) {
+			out[i] = *was
+		}
+	}
+	return out
+}
+
+// clockSlack is the tolerance for comparing parsed timestamps with local clock readings.
+const clockSlack = 100 * time.Microsecond
+
+// runsAt returns the failovers as they were at the given time, without later phases.
+func runsAt(runs []failover.Run, at time.Time) []failover.Run {
+	n := len(runs)
+	for n > 0 && runs[n-1].Fault.After(at) {
+		n--
+	}
+	if n == 0 {
+		return nil
+	}
+	out := slices.Clone(runs[:n])
+	out[n-1] = runAt(out[n-1], at)
+	return out
+}
+
+// runAt returns a failover without the phases that end after the given time. Different nodes report
+// the phases, so their times can be out of order. A phase then ends together with the next one.
+func runAt(r failover.Run, at time.Time) failover.Run {
+	var next time.Time
+	for _, t := range []*time.Time{&r.FirstReceipt, &r.Promoted, &r.Elected, &r.Sealed, &r.Detected} {
+		if at.Before(r.Fault) || t.After(at.Add(clockSlack)) {
+			*t = next
+		}
+		if !t.IsZero() {
+			next = *t
+		}
+	}
+	if r.Elected.IsZero() && !r.Served() {
+		r.LeaderAfter = ""
+	}
+	return r
+}
+
+// ReconstructBefore estimates the cluster state just before a failover that the console did not
+// observe. It assumes that all followers were in sync with the old leader, and keeps the current
+// counters. It returns nil if the events of the failover are no longer available.
+func ReconstructBefore(now *data.Snapshot, r failover.Run) *data.Snapshot {
+	if !slices.ContainsFunc(now.Events, func(e adminapi.Event) bool { return e.Kind == adminapi.KindServing && e.Epoch == r.Epoch }) {
+		return nil
+	}
+	s := *now
+	s.At = r.Fault.Add(-ReplayMargin / 2)
+	s.Nodes, s.Processes, s.Tree.Members = slices.Clone(now.Nodes), slices.Clone(now.Processes), slices.Clone(now.Tree.Members)
+	s.Tree.Error = ""
+	for i := range s.Processes {
+		s.Processes[i].State, s.Processes[i].Since = data.ProcessRunning, s.At
+	}
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		n.Fresh, n.SeenAt, n.Failure, n.Error = data.Fresh, s.At, "", ""
+		st := &n.Status
+		st.Node, st.Epoch, st.Sealed, st.Quorum = n.ID, r.EpochBefore, r.EpochBefore, s.Quorum
+		st.Role, st.State, st.ZooKeeper.Connected = adminapi.RoleFollower, adminapi.StateInSync, true
+	}
+	return Interpolate(&s, now, s.At)
+}

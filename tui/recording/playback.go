@@ -1,0 +1,307 @@
+package recording
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"baton/node/adminapi/failover"
+	"baton/tui/data"
+)
+
+// Frames is a non-empty sequence of snapshots in time order.
+type Frames interface {
+	Len() int
+	Start() time.Time         // time of the first frame
+	Time(i int) time.Duration // offset of frame i from the first frame
+	EventCount(i int) uint64  // number of events up to and including frame i
+	Snapshot(i int) (*data.Snapshot, error)
+}
+
+// Playback plays frames at a variable speed. In slow motion it uses [Interpolate] to show the
+// states between frames. It is not safe for concurrent use; use a [Player] for that.
+type Playback struct {
+	frames    Frames
+	file      string
+	truncated bool
+
+	frame    int
+	offset   time.Duration // offset from the current frame
+	playing  bool
+	speed    float64
+	segments []segment     // time ranges of the failover replay, each with its own speed; nil outside a replay
+	replayed *failover.Run // failover of the last replay; nil if there was none
+	cache    frameCache
+}
+
+// Limits of the playback speed, as multiples of real time.
+const (
+	MinSpeed = 0.001
+	MaxSpeed = 30
+)
+
+// speeds lists the presets for StepSpeed.
+var speeds = []float64{MinSpeed, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10, MaxSpeed}
+
+const (
+	minFrameInterval = 40 * time.Millisecond // limits the display to 25 frames per second
+	maxGap           = 5 * time.Second       // longer gaps between frames are skipped
+)
+
+// NewPlayback returns a Playback that plays from the first frame at real-time speed.
+func NewPlayback(frames Frames) *Playback { return &Playback{frames: frames, speed: 1, playing: true} }
+
+func (f *Playback) lastFrame() int { return f.frames.Len() - 1 }
+
+func (f *Playback) now() time.Duration { return f.frames.Time(f.frame) + f.offset }
+
+// inReplay reports whether the playback position is within the replayed failover.
+func (f *Playback) inReplay() bool {
+	return f.replayed != nil && InReplayWindow(f.replayed, f.frames.Start().Add(f.now()))
+}
+
+// shouldInterpolate reports whether the position is within the replayed failover, or whether
+// playback is in slow motion and events occurred shortly after the current frame.
+func (f *Playback) shouldInterpolate() bool {
+	speed, _ := f.currentSpeed()
+	return f.inReplay() || speed < 1 && f.frames.EventCount(f.lookaheadFrame()) > f.frames.EventCount(f.frame)
+}
+
+// maxEventDelay is the longest expected time for an event to reach the console.
+const maxEventDelay = 250 * time.Millisecond
+
+// maxLookahead limits the frames that are decoded ahead of the position. A console records fewer within
+// maxEventDelay, but a crafted file can give any number of frames the same time.
+const maxLookahead = 8
+
+// lookaheadFrame returns the first frame that is late enough to contain all events up to the
+// playback position.
+func (f *Playback) lookaheadFrame() int {
+	by := f.now() + maxEventDelay
+	n := min(f.frame+1, f.lastFrame())
+	for n < min(f.frame+maxLookahead, f.lastFrame()) && f.frames.Time(n) < by {
+		n++
+	}
+	return n
+}
+
+// currentSpeed returns the current speed and the playback position at which the speed changes.
+func (f *Playback) currentSpeed() (speed float64, until time.Duration) {
+	for i, s := range f.segments {
+		if f.now() < s.end || i == len(f.segments)-1 {
+			return s.speed, s.end
+		}
+	}
+	return f.speed, f.frames.Time(f.lastFrame())
+}
+
+// Advance moves the playback forward by an amount of wall-clock time, scaled by the speed. It does
+// nothing while playback is paused.
+func (f *Playback) Advance(by time.Duration) {
+	if !f.playing {
+		return
+	}
+	speed, until := f.currentSpeed()
+	to := f.now() + time.Duration(float64(by)*speed)
+	if f.segments == nil && f.frame < f.lastFrame() && f.offset <= maxGap && to-f.frames.Time(f.frame) > maxGap {
+		to = max(to, f.frames.Time(f.frame+1))
+	}
+	f.Seek(min(to, until))
+	if f.frame == f.lastFrame() || f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end {
+		f.playing = false
+	}
+}
+
+// NextUpdate returns the wall-clock time until the displayed snapshot changes.
+func (f *Playback) NextUpdate() time.Duration {
+	switch speed, _ := f.currentSpeed(); {
+	case !f.playing || f.frame == f.lastFrame():
+		return time.Hour
+	case f.shouldInterpolate():
+		return minFrameInterval
+	default:
+		rest := min(f.frames.Time(f.frame+1)-f.now(), maxGap)
+		return max(minFrameInterval, time.Duration(float64(rest)/speed)+time.Millisecond)
+	}
+}
+
+// Seek moves to an offset from the first frame, clamped to the recording.
+func (f *Playback) Seek(t time.Duration) {
+	t = max(0, min(t, f.frames.Time(f.lastFrame())))
+	f.frame = max(0, sort.Search(f.frames.Len(), func(i int) bool { return f.frames.Time(i) > t })-1)
+	f.offset = t - f.frames.Time(f.frame)
+}
+
+func (f *Playback) pauseAt(frame int) {
+	f.frame, f.offset, f.playing, f.segments = max(0, min(frame, f.lastFrame())), 0, false, nil
+}
+
+// Toggle pauses or resumes playback. At the last frame it restarts from the beginning.
+func (f *Playback) Toggle() {
+	switch {
+	case f.playing:
+	case f.frame == f.lastFrame():
+		f.frame, f.offset = 0, 0
+	case f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end:
+		f.segments = nil // the failover replay has ended; resume at normal speed
+	}
+	f.playing = !f.playing
+}
+
+// Step moves by a number of frames and pauses.
+func (f *Playback) Step(frames int) { f.pauseAt(f.frame + frames) }
+
+// StepEvent moves to the next (step 1) or previous (step -1) frame that has a new event, and
+// pauses.
+func (f *Playback) StepEvent(step int) {
+	f.playing = false
+	for i := f.frame + step; i > 0 && i <= f.lastFrame(); i += step {
+		if f.frames.EventCount(i) > f.frames.EventCount(i-1) {
+			f.pauseAt(i)
+			return
+		}
+	}
+}
+
+// Skip moves the position by d, which may be negative.
+func (f *Playback) Skip(d time.Duration) { f.Seek(f.now() + d) }
+
+// SetSpeed sets the speed, clamped to the range from [MinSpeed] to [MaxSpeed]. It ends a failover
+// replay.
+func (f *Playback) SetSpeed(speed float64) {
+	f.speed, f.segments = max(MinSpeed, min(speed, MaxSpeed)), nil
+}
+
+// StepSpeed selects the next faster preset speed, or the next slower preset if step is negative.
+func (f *Playback) StepSpeed(step int) {
+	speed, _ := f.currentSpeed()
+	at, isPreset := slices.BinarySearch(speeds, speed)
+	if step < 0 {
+		at--
+	} else if isPreset {
+		at++
+	}
+	if at >= 0 && at < len(speeds) {
+		f.SetSpeed(speeds[at])
+	}
+}
+
+// ReplayFailover plays a failover in slow motion over ten seconds and then pauses. Each phase stays
+// on screen long enough to read. The last frame shows the recovered cluster.
+func (f *Playback) ReplayFailover(r failover.Run) {
+	fault := r.Fault.Sub(f.frames.Start())
+	begin, all := replaySegments(r, fault)
+	f.segments, f.playing, f.replayed = all, true, &r
+	f.Seek(begin)
+}
+
+// segment is a time range of a failover replay that has its own speed.
+type segment struct {
+	end   time.Duration // offset from the first frame
+	speed float64
+}
+
+// Duration of a whole failover replay, and minimum duration of each phase in it.
+const (
+	replayDuration   = 10 * time.Second
+	minPhaseDuration = 1300 * time.Millisecond
+)
+
+// settleTime is how long a replay continues after the last phase. In this time, the remaining
+// followers catch up, the consumers reconnect and the rates recover.
+const settleTime = 1250 * time.Millisecond
+
+// replaySegments divides replayDuration among the phases of a failover. Each phase gets
+// minPhaseDuration plus a share of the remainder in proportion to its real length. The first
+// segment shows the moment before the fault, and the last segment shows the recovery.
+func replaySegments(r failover.Run, fault time.Duration) (begin time.Duration, out []segment) {
+	ends := []time.Duration{0}
+	for _, p := range r.Phases() {
+		if p.At > ends[len(ends)-1] {
+			ends = append(ends, p.At)
+		}
+	}
+	total := ends[len(ends)-1]
+	lead := max(time.Millisecond, min(total/8, 250*time.Millisecond))
+	out = append(out, segment{fault, float64(lead) / float64(minPhaseDuration)})
+	spare := float64(replayDuration - minPhaseDuration*time.Duration(len(ends)+1))
+	for i := 1; i < len(ends); i++ {
+		took := float64(ends[i] - ends[i-1])
+		out = append(out, segment{fault + ends[i], took / (float64(minPhaseDuration) + spare*took/float64(total))})
+	}
+	return fault - lead, append(out, segment{fault + total + settleTime, float64(settleTime) / float64(minPhaseDuration)})
+}
+
+// position identifies the snapshot that a Playback displays.
+type position struct {
+	frame       int
+	at          time.Time
+	interpolate bool          // show an interpolated state instead of the frame
+	lookahead   int           // later frame that supplies the events for interpolation
+	replayed    *failover.Run // final state of the replayed failover; may be nil
+	status      data.PlaybackStatus
+}
+
+func (f *Playback) currentPosition() position {
+	speed, _ := f.currentSpeed()
+	return position{frame: f.frame, at: f.frames.Start().Add(f.now()), interpolate: f.shouldInterpolate(), lookahead: f.lookaheadFrame(), replayed: f.replayed,
+		status: data.PlaybackStatus{File: f.file, At: f.now(), Length: f.frames.Time(f.lastFrame()), Frame: f.frame, Frames: f.frames.Len(),
+			Playing: f.playing, Speed: speed, Truncated: f.truncated, Failover: f.inReplay()}}
+}
+
+// Current returns the snapshot at the playback position, with its Playback field set.
+func (f *Playback) Current() (*data.Snapshot, error) {
+	return f.cache.snapshotAt(f.frames, f.currentPosition())
+}
+
+// frameCache keeps the decoded frames from the playback position onward, because seeking backward
+// in a recording is expensive.
+type frameCache struct {
+	from      int
+	snapshots []*data.Snapshot // consecutive frames; the from field is the index of the first
+}
+
+func (l *frameCache) loadFrame(frames Frames, i int) (*data.Snapshot, error) {
+	for n := l.from + len(l.snapshots); n <= i; n++ {
+		s, err := frames.Snapshot(n)
+		if err != nil {
+			return nil, err
+		}
+		l.snapshots = append(l.snapshots, s)
+	}
+	return l.snapshots[i-l.from], nil
+}
+
+func (l *frameCache) snapshotAt(frames Frames, at position) (*data.Snapshot, error) {
+	if at.frame < l.from || at.frame > l.from+len(l.snapshots) {
+		l.from, l.snapshots = at.frame, nil
+	}
+	before, err := l.loadFrame(frames, at.frame)
+	if err != nil {
+		return nil, err
+	}
+	l.from, l.snapshots = at.frame, slices.Clone(l.snapshots[at.frame-l.from:])
+	shown := *before
+	if at.interpolate {
+		after, err := l.loadFrame(frames, at.lookahead)
+		if err != nil {
+			return nil, err
+		}
+		shown = *Interpolate(before, withFailover(after, at.replayed), at.at)
+	}
+	shown.Playback = &at.status
+	return &shown, nil
+}
+
+// withFailover returns a copy of s that contains the final state of a failover. The snapshot may be
+// older than the events that complete the failover. It returns s if r is nil.
+func withFailover(s *data.Snapshot, r *failover.Run) *data.Snapshot {
+	if r == nil || s.At.Before(r.Fault.Add(-ReplayMargin)) {
+		return s
+	}
+	out := *s
+	out.Failovers = slices.DeleteFunc(slices.Clone(s.Failovers), func(o failover.Run) bool { return o.EpochBefore == r.EpochBefore })
+	at := sort.Search(len(out.Failovers), func(i int) bool { return out.Failovers[i].EpochBefore > r.EpochBefore })
+	out.Failovers = slices.Insert(out.Failovers, at, *r)
+	return &out
+}

@@ -1,0 +1,430 @@
+package recording
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"compress/flate"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/tui/component"
+	"baton/tui/data"
+)
+
+// Recording is a recording file loaded into memory. It is not safe for concurrent use.
+type Recording struct {
+	Header    Header
+	Path      string
+	Truncated bool // the file ends in the middle of a frame
+
+	frames []frame
+	events []adminapi.Event // all events in order of arrival
+	logs   []data.LogLine
+	// skipped counts the events and log lines that were removed from the start of those lists.
+	skipped struct{ events, logs int }
+
+	unpacked struct { // the most recently decompressed block
+		block *block
+		lines [][]byte
+	}
+	at        int // index of the most recently decoded frame; -1 if none
+	parts     map[string]part
+	queues    []data.QueueRow // decoded form of the part "queues"; nil if it is not decoded yet
+	series    map[string][]float64
+	sampledAt time.Time // time of the newest sample in the time series
+}
+
+type frame struct {
+	t            time.Duration
+	key          bool
+	block        *block
+	line         int // index of the frame in its block
+	events, logs int // total numbers of events and log lines up to this frame
+}
+
+// block holds the lines of consecutive frames in compressed form.
+type block struct {
+	compressed []byte
+	cost       int // estimated memory for the frames and their events and log lines, in bytes
+}
+
+// Sizes for loading a recording, in bytes.
+const (
+	blockBytes = 1 << 20 // uncompressed size or cost at which a block ends
+	itemCost   = 200     // estimated memory for a frame, an event or a log line, without its text
+)
+
+// Read loads a recording into memory. If the recording needs more than 192 MiB, Read skips its oldest
+// frames and sets Header.Rotated. If the file is truncated, Read returns the complete frames
+// and sets Truncated. An invalid file yields [ErrFormat], [ErrVersion], [ErrEmpty] or [ErrTooBig].
+func Read(path string) (*Recording, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the recording: %w", err)
+	}
+	defer f.Close()
+	r, err := decodeRecording(f, memoryMax)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read recording %s: %w", path, err)
+	}
+	r.Path = path
+	return r, nil
+}
+
+func decodeRecording(from io.Reader, memory int) (*Recording, error) {
+	file := &countingReader{Reader: from}
+	zip, err := gzip.NewReader(file)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	r := &Recording{at: -1}
+	lines := bufio.NewScanner(zip)
+	lines.Buffer(make([]byte, 0, 64<<10), lineMax+1)
+	l := loader{Recording: r, block: &block{}}
+	for n := 0; lines.Scan(); n++ {
+		if n == 0 {
+			if err := r.parseHeader(lines.Bytes()); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if l.used > memory && !l.skipOldest() {
+			return nil, ErrTooBig
+		}
+		err := cmp.Or(checkLine(lines.Bytes()), checkExpansion(l.processed, file.bytes))
+		if err != nil {
+			return nil, err
+		}
+		if err := l.addFrame(lines.Bytes()); err != nil {
+			if lines.Scan() { // only the last line may be incomplete
+				return nil, fmt.Errorf("%w: line %d: %w", ErrFormat, n+1, err)
+			}
+			r.Truncated = true
+		}
+	}
+	switch err := lines.Err(); {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		r.Truncated = true
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	if r.Header.Magic == "" {
+		return nil, ErrFormat
+	}
+	if len(r.frames) == 0 {
+		return nil, ErrEmpty
+	}
+	l.endBlock()
+	return r, nil
+}
+
+func (r *Recording) parseHeader(b []byte) error {
+	if err := json.Unmarshal(b, &r.Header); err != nil || r.Header.Magic != magic {
+		return ErrFormat
+	}
+	if r.Header.Version != Version {
+		return fmt.Errorf("%w %d (supported: %d); open it with the Baton release that wrote it", ErrVersion, r.Header.Version, Version)
+	}
+	r.Header = data.Sanitized(r.Header)
+	return nil
+}
+
+// loader adds frames to a Recording.
+type loader struct {
+	*Recording
+	processed int64  // bytes of all lines, plus the cost of their frames
+	used      int    // cost of all complete blocks
+	block     *block // the incomplete block
+	lines     []byte // lines of the incomplete block
+	count     int    // number of those lines
+	zip       *flate.Writer
+}
+
+func (l *loader) addFrame(line []byte) error {
+	var f struct { // a frameLine without its parts, which are decoded on demand
+		T      time.Duration
+		Key    bool
+		Events []adminapi.Event
+		Logs   []data.LogLine
+	}
+	if err := json.Unmarshal(line, &f); err != nil {
+		return err
+	}
+	if len(l.frames) == 0 && !f.Key {
+		return errors.New("the first frame is not a key frame")
+	}
+	if n := len(l.frames); n > 0 {
+		f.T = max(f.T, l.frames[n-1].t) // the clock may have moved backward
+	}
+	cost := itemCost
+	for _, e := range data.Sanitized(f.Events) {
+		l.events = append(l.events, e)
+		cost += eventCost(e)
+	}
+	for _, x := range data.Sanitized(f.Logs) {
+		l.logs = append(l.logs, x)
+		cost += itemCost + len(x.Source) + len(x.Level) + len(x.Text)
+	}
+	l.block.cost += cost
+	l.processed += int64(len(line) + cost)
+	l.frames = append(l.frames, frame{t: f.T, key: f.Key, block: l.block, line: l.count,
+		events: l.skipped.events + len(l.events), logs: l.skipped.logs + len(l.logs)})
+	l.lines, l.count = append(append(l.lines, line...), '\n'), l.count+1
+	if max(len(l.lines), l.block.cost) >= blockBytes {
+		l.endBlock()
+	}
+	return nil
+}
+
+// eventCost returns the estimated memory for an event, in bytes.
+func eventCost(e adminapi.Event) int {
+	cost := 2*itemCost + len(e.Node) + len(e.Kind) + len(e.Text)
+	for name, value := range e.Fields {
+		cost += 2*memberBytes + len(name) + len(value)
+	}
+	return cost
+}
+
+// endBlock compresses the incomplete block and starts a new one. Writing to a buffer cannot fail.
+func (l *loader) endBlock() {
+	var b bytes.Buffer
+	if l.zip == nil {
+		l.zip, _ = flate.NewWriter(nil, flate.BestSpeed)
+	}
+	l.zip.Reset(&b)
+	_, _ = l.zip.Write(l.lines)
+	_ = l.zip.Close()
+	l.block.compressed = bytes.Clone(b.Bytes())
+	l.block.cost += b.Len()
+	l.used += l.block.cost
+	l.block, l.lines, l.count = &block{}, l.lines[:0], 0
+}
+
+// skipOldest removes the frames before the first key frame that is not in the oldest block. It
+// reports false if there is no such key frame.
+func (l *loader) skipOldest() bool {
+	n := slices.IndexFunc(l.frames, func(f frame) bool { return f.key && f.block != l.frames[0].block })
+	if n < 0 {
+		return false
+	}
+	for i, f := range l.frames[:n] {
+		if f.block != l.frames[i+1].block {
+			l.used -= f.block.cost
+		}
+	}
+	last := l.frames[n-1]
+	l.frames = dropFirst(l.frames, n)
+	l.events, l.logs = dropFirst(l.events, last.events-l.skipped.events), dropFirst(l.logs, last.logs-l.skipped.logs)
+	l.skipped.events, l.skipped.logs, l.Header.Rotated = last.events, last.logs, true
+	return true
+}
+
+// dropFirst removes n elements from the start of a list, and releases the memory that they refer to.
+func dropFirst[T any](list []T, n int) []T {
+	clear(list[:n])
+	return list[n:]
+}
+
+// Len returns the number of frames.
+func (r *Recording) Len() int { return len(r.frames) }
+
+// Time returns the offset of frame i from the first frame.
+func (r *Recording) Time(i int) time.Duration { return r.frames[i].t - r.frames[0].t }
+
+// Start returns the time of the first frame.
+func (r *Recording) Start() time.Time { return r.Header.At.Add(r.frames[0].t) }
+
+// EventCount returns the number of events up to and including frame i.
+func (r *Recording) EventCount(i int) uint64 { return uint64(r.frames[i].events) }
+
+// Events returns all events of the recording, sorted by time.
+func (r *Recording) Events() []adminapi.Event {
+	out := slices.Clone(r.events)
+	slices.SortStableFunc(out, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
+	return out
+}
+
+// seriesMax is the length of a time series: two minutes at four values per second.
+const seriesMax = 480
+
+// Snapshot returns the snapshot of frame i. The index is clamped to the valid range.
+func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
+	i = max(0, min(i, len(r.frames)-1))
+	if i < r.at || r.at < 0 || i-r.at > seriesMax {
+		from := max(0, i-seriesMax)
+		for !r.frames[from].key {
+			from--
+		}
+		r.at, r.parts, r.series, r.sampledAt = from-1, map[string]part{}, nil, time.Time{}
+	}
+	var s *data.Snapshot
+	for s == nil || r.at < i {
+		var err error
+		if r.at < i {
+			r.at++
+			var queuesChanged bool
+			if queuesChanged, err = r.applyFrame(r.at, r.parts); queuesChanged {
+				r.queues = nil
+			}
+		}
+		if err == nil && r.affordsTrend(i-r.at) {
+			s, err = r.buildSnapshot(i - r.at)
+		}
+		if err != nil {
+			err = fmt.Errorf("%w: frame %d: %w", ErrFormat, r.at, err)
+			r.at = -1 // the next call must not use the rejected parts
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// affordsTrend reports whether frame r.at is decoded on the way to the frame that is `ahead` frames later.
+// The larger its parts are, the closer it must be. Very large frames therefore have shorter time series.
+func (r *Recording) affordsTrend(ahead int) bool {
+	if ahead > seriesMax {
+		return false
+	}
+	size := 0
+	for name, p := range r.parts {
+		if name != "failovers" && (name != "queues" || ahead <= trendMax) {
+			size += p.decoded
+		}
+	}
+	return size*ahead <= trendBytesMax
+}
+
+// applyFrame merges the changes of frame i into the parts of the previous frame. A key frame replaces
+// them.
+func (r *Recording) applyFrame(i int, parts map[string]part) (queuesChanged bool, err error) {
+	f := r.frames[i]
+	if r.unpacked.block != f.block {
+		lines, err := io.ReadAll(flate.NewReader(bytes.NewReader(f.block.compressed)))
+		if err != nil {
+			return false, err
+		}
+		r.unpacked.block, r.unpacked.lines = f.block, bytes.Split(lines, []byte{'\n'})
+	}
+	var line struct{ Parts map[string]json.RawMessage }
+	if err := json.Unmarshal(r.unpacked.lines[f.line], &line); err != nil {
+		return false, err
+	}
+	if f.key {
+		clear(parts)
+	}
+	for name, raw := range line.Parts {
+		if string(raw) == "null" {
+			delete(parts, name)
+			continue
+		}
+		parts[name], err = newPart(name, raw)
+		if err != nil {
+			return false, err
+		}
+	}
+	return f.key || line.Parts["queues"] != nil, checkParts(parts)
+}
+
+// eventsMax is the maximum number of events in a snapshot.
+const eventsMax = 2000
+
+// trendMax is the length of a queue's depth trend.
+const trendMax = 60
+
+// buildSnapshot returns the snapshot of frame r.at. If `ahead` is positive, the caller is seeking to
+// frame r.at+ahead, and the snapshot contains only the inputs for the time series of that frame.
+func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
+	f := r.frames[r.at]
+	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}
+	var c counts
+	for name, to := range map[string]any{"counts": &c, "tree": &s.Tree, "ledger": &s.Ledger, "processes": &s.Processes,
+		"failovers": &s.Failovers, "servers": &s.Servers, "links": &s.Links, "lesson": &s.Lesson, "chains": &s.Chains} {
+		if p, ok := r.parts[name]; ok && (ahead == 0 || name != "failovers") {
+			if err := json.Unmarshal(p.raw, to); err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+		}
+	}
+	s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched = c.Seq, c.EventsAll, c.LogsAll, component.Clean(c.QueuesOf), c.QueuesAt, c.Launched
+	s.LogSpan = c.LogSpan
+	s.QueuesInterval = c.QueuesInterval
+	for name, p := range r.parts {
+		if !strings.HasPrefix(name, "node/") {
+			continue
+		}
+		n := data.Node{}
+		if err := json.Unmarshal(p.raw, &n); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		if n.ID == "" {
+			return nil, fmt.Errorf("the part %.40q has no node ID", name)
+		}
+		s.Nodes = append(s.Nodes, n)
+	}
+	slices.SortFunc(s.Nodes, func(a, b data.Node) int { return strings.Compare(a.ID, b.ID) })
+	*s = data.Sanitized(*s)
+	if ahead <= trendMax {
+		if p, ok := r.parts["queues"]; ok && r.queues == nil {
+			if err := json.Unmarshal(p.raw, &r.queues); err != nil {
+				r.queues = nil
+				return nil, fmt.Errorf("queues: %w", err)
+			}
+			r.queues = data.Sanitized(r.queues)
+		}
+		s.Queues = slices.Clone(r.queues)
+	}
+	if ahead == 0 {
+		events, logs := f.events-r.skipped.events, f.logs-r.skipped.logs
+		s.Events = slices.Clone(r.events[max(0, events-eventsMax):events])
+		slices.SortStableFunc(s.Events, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
+		s.Logs = r.logs[max(0, logs-5000):logs]
+	}
+	s.Derive()
+	r.updateTrends(s)
+	return s, nil
+}
+
+// updateTrends rebuilds the time series for sparklines, which recordings do not store.
+func (r *Recording) updateTrends(s *data.Snapshot) {
+	sample := r.sampledAt.IsZero() || s.At.Sub(r.sampledAt) >= 200*time.Millisecond
+	if sample {
+		r.sampledAt = s.At
+	}
+	previous := r.series
+	r.series = make(map[string][]float64, len(previous)) // omit the series of deleted queues
+	row := func(name string, v float64, maxSamples int) []float64 {
+		row := previous[name]
+		if sample {
+			row = append(slices.Clip(row[max(0, len(row)-maxSamples+1):]), v)
+		}
+		r.series[name] = row
+		return row
+	}
+	in, out := 0.0, 0.0
+	if l := s.LeaderNode(); l != nil {
+		in, out = l.InRate, l.OutRate
+		if in < 0 || out < 0 {
+			in, out = math.NaN(), math.NaN()
+		}
+	}
+	s.InRate, s.OutRate = row("in", in, seriesMax), row("out", out, seriesMax)
+	for i := range s.Nodes {
+		s.Nodes[i].Lag = row("lag/"+s.Nodes[i].ID, s.Nodes[i].LagBytes, seriesMax)
+	}
+	for i := range s.Queues {
+		s.Queues[i].Trend = row("queue/"+s.Queues[i].Name, float64(s.Queues[i].Depth), trendMax)
+	}
+}
+
+// Last returns the snapshot of the last frame.
+func (r *Recording) Last() (*data.Snapshot, error) { return r.Snapshot(len(r.frames) - 1) }

@@ -1,0 +1,141 @@
+package recording
+
+import (
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// rotatingFile is a recording file of limited size. It consists of gzip members: one for the header,
+// and one for each segment of frames. A rotation replaces the file with a copy of its newest
+// segments, so the path holds a valid recording at all times.
+type rotatingFile struct {
+	path     string
+	header   Header
+	bytesMax int64 // limit for the file and its copy together
+
+	file     *os.File
+	size     int64
+	zip      *gzip.Writer // compresses the current segment
+	segments []int64      // start offset of each segment
+}
+
+// The sizes that control rotation, in 64ths of the limit. The file and its copy use at most
+// rotateShare+segmentShare+keepShare, plus one frame.
+const (
+	segmentShare = 1
+	rotateShare  = 34
+	keepShare    = 26
+)
+
+func createRotatingFile(path string, header Header, bytesMax int64) (*rotatingFile, error) {
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	f := &rotatingFile{path: path, header: header, bytesMax: bytesMax, file: file}
+	f.zip = gzip.NewWriter(f)
+	if err := f.writeHeader(); err != nil {
+		return nil, errors.Join(err, file.Close(), os.Remove(path))
+	}
+	f.segments = []int64{f.size}
+	f.zip.Reset(f)
+	return f, nil
+}
+
+// Write appends compressed data to the file.
+func (f *rotatingFile) Write(b []byte) (int, error) {
+	n, err := f.file.Write(b)
+	f.size += int64(n)
+	return n, err
+}
+
+func (f *rotatingFile) writeHeader() error {
+	line, err := json.Marshal(f.header)
+	if err != nil {
+		return err
+	}
+	f.zip.Reset(f)
+	return errors.Join(f.writeLine(line), f.zip.Close())
+}
+
+func (f *rotatingFile) writeLine(line []byte) error {
+	_, err := f.zip.Write(append(line, '\n'))
+	return err
+}
+
+func (f *rotatingFile) flush() error { return f.zip.Flush() }
+
+func (f *rotatingFile) close() error { return errors.Join(f.zip.Close(), f.file.Close()) }
+
+func (f *rotatingFile) share(n int64) int64 { return f.bytesMax / 64 * n }
+
+func (f *rotatingFile) segmentFull() bool {
+	return f.size-f.segments[len(f.segments)-1] > f.share(segmentShare)
+}
+
+// startSegment ends the current segment, and rotates the file if necessary. The next line must be a
+// key frame.
+func (f *rotatingFile) startSegment() error {
+	if err := f.zip.Close(); err != nil {
+		return err
+	}
+	if f.size > f.share(rotateShare) {
+		if err := f.rotate(); err != nil {
+			return fmt.Errorf("cannot delete the oldest frames: %w", err)
+		}
+	}
+	f.segments = append(f.segments, f.size)
+	f.zip.Reset(f)
+	return nil
+}
+
+// checkPath returns an error if the user has moved the recording, and another file now has its path.
+func (f *rotatingFile) checkPath() error {
+	own, err := f.file.Stat()
+	if found, pathErr := os.Lstat(f.path); err == nil && pathErr == nil && !os.SameFile(own, found) {
+		return errors.New("another file has replaced the recording")
+	}
+	return err
+}
+
+// rotate replaces the file with one that holds only the newest segments. After an error, the file is
+// unchanged.
+func (f *rotatingFile) rotate() error {
+	if err := f.checkPath(); err != nil {
+		return err
+	}
+	first, _ := slices.BinarySearch(f.segments, f.size-f.share(keepShare))
+	kept := f.segments[min(first, len(f.segments)-1):]
+	file, err := os.CreateTemp(filepath.Dir(f.path), "."+filepath.Base(f.path)+".*.tmp")
+	if err != nil {
+		return err
+	}
+	next := rotatingFile{header: f.header, file: file, zip: gzip.NewWriter(nil)}
+	next.header.Rotated = true
+	err = next.writeHeader()
+	shift := next.size - kept[0]
+	if err == nil {
+		_, err = io.Copy(&next, io.NewSectionReader(f.file, kept[0], f.size-kept[0]))
+	}
+	if err == nil {
+		err = file.Sync()
+	}
+	if err == nil {
+		err = os.Rename(file.Name(), f.path)
+	}
+	if err != nil {
+		return errors.Join(err, file.Close(), os.Remove(file.Name()))
+	}
+	for i := range kept {
+		kept[i] += shift
+	}
+	old := f.file
+	f.file, f.size, f.segments = file, next.size, kept
+	return old.Close()
+}

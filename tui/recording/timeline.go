@@ -1,0 +1,392 @@
+package recording
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/repl/quorum"
+	"baton/tui/data"
+)
+
+// stage is the progress of one node through a failover.
+type stage int
+
+const (
+	stageOldEpoch stage = iota // the node leads or follows the old epoch
+	stageLinkLost
+	stageElecting
+	stageSealed
+	stageFollowing // the node follows the new leader, but is not in sync yet
+	stageInSync
+)
+
+// participant is a node with its progress through a failover.
+type participant struct {
+	*data.Node
+	stage    stage
+	sealed   uint64          // highest epoch that the node has sealed
+	position uint64          // end of the node's log when it sealed; 0 if unknown
+	eventAt  time.Time       // time of the node's last event
+	eventual stage           // stage that the node reaches in the later snapshot
+	polled   adminapi.Status // the status before the timeline changed it
+	final    uint64          // end of the node's log in the old epoch, according to the later snapshot; 0 if unknown
+}
+
+// timeline sets the nodes of a snapshot to the state that a failover had at the snapshot's time.
+//
+// The events of each node determine its stage. The phases of the failover then bound the stages,
+// because events can be late or missing. For example, a quorum is in sync once the leader serves.
+type timeline struct {
+	s, after *data.Snapshot
+	run      failover.Run // the failover without the phases that end after s.At
+	begun    bool         // the fault has occurred
+	quorum   adminapi.Quorum
+	nodes    []*participant
+}
+
+func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
+	t := &timeline{s: s, after: after, run: runAt(r, s.At), begun: !s.At.Before(r.Fault)}
+	t.quorum.Replicas = cmp.Or(s.Quorum.Replicas, after.Quorum.Replicas, len(s.Nodes))
+	t.quorum.Size = quorum.Size(t.quorum.Replicas)
+	t.applyFault()
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		if p := s.ProcessByName(n.ID); !p.Stopped() {
+			now := t.trackNode(n, s.Events)
+			later := t.trackNode(n, after.Events)
+			now.eventual, now.final = later.stage, later.position
+			t.nodes = append(t.nodes, now)
+		}
+	}
+	return t
+}
+
+// applyFault stops the old leader's process at the time of the fault. The supervisor reports a
+// killed or paused process slightly later.
+func (t *timeline) applyFault() {
+	now, later := t.s.ProcessByName(t.run.LeaderBefore), t.after.ProcessByName(t.run.LeaderBefore)
+	if t.begun && !t.run.Planned && now != nil && now.Since.Before(t.run.Fault) && later.Stopped() {
+		*now = *later
+		now.Since = t.run.Fault
+	}
+}
+
+// trackNode returns the progress of a node according to the events and to its polled status.
+func (t *timeline) trackNode(n *data.Node, events []adminapi.Event) *participant {
+	p := &participant{Node: n, polled: n.Status, sealed: t.run.EpochBefore}
+	for i := range events {
+		if e := &events[i]; e.Node == n.ID && e.Kind != data.KindConsole {
+			p.applyEvent(e, &t.run)
+		}
+	}
+	if st := &n.Status; st.Role == adminapi.RoleFollower && st.Epoch > t.run.EpochBefore && st.State == adminapi.StateInSync {
+		p.stage = stageInSync
+	}
+	return p
+}
+
+func (p *participant) applyEvent(e *adminapi.Event, r *failover.Run) {
+	p.eventAt = e.At
+	if e.Kind == adminapi.KindStarted && e.At.After(r.Fault) {
+		p.stage = stageElecting
+	}
+	if e.Epoch < r.EpochBefore {
+		return
+	}
+	old := e.Epoch == r.EpochBefore
+	switch e.Kind {
+	case adminapi.KindLinkLost:
+		p.stage = max(p.stage, stageLinkLost)
+	case adminapi.KindSuspected, adminapi.KindSteppedDown, adminapi.KindFenced, adminapi.KindResigned:
+		p.stage = max(p.stage, stageElecting)
+	case adminapi.KindSealed:
+		if !old {
+			p.stage, p.sealed = stageSealed, e.Epoch
+			p.position, _ = strconv.ParseUint(e.Fields["position"], 10, 63)
+		}
+	case adminapi.KindFollowing, adminapi.KindLinkUp, adminapi.KindInSync:
+		switch {
+		case old:
+			p.stage = stageOldEpoch
+		case e.Kind == adminapi.KindInSync:
+			p.stage = stageInSync
+		default:
+			p.stage = max(p.stage, stageFollowing)
+		}
+	}
+}
+
+// apply rewrites the snapshot and derives its health.
+func (t *timeline) apply() {
+	t.boundStages()
+	t.setTree()
+	for _, p := range t.nodes {
+		t.setReachability(p)
+		t.setStatus(p)
+	}
+	t.setLogs()
+	for _, p := range t.nodes {
+		if p.Status.Role == adminapi.RoleLeader {
+			t.setFollowers(p)
+		}
+	}
+	s := t.s
+	s.Derive()
+	if s.ActiveFailover() == nil {
+		return
+	}
+	s.Health = data.HealthFailover
+	if running := slices.DeleteFunc(slices.Clone(t.nodes), func(p *participant) bool { return !p.State.Alive() }); len(running) < t.quorum.Size {
+		s.Health = data.HealthNoQuorum
+	}
+}
+
+// boundStages makes the stages of the nodes agree with the phases of the failover.
+func (t *timeline) boundStages() {
+	r := &t.run
+	elected := r.LeaderAfter != ""
+	for _, p := range t.nodes {
+		switch {
+		case p.stage > stageSealed && !elected && p.sealed == r.EpochBefore:
+			p.stage = stageOldEpoch // the status is newer than the events
+		case !elected:
+			p.stage = min(p.stage, stageSealed)
+		}
+	}
+	rank := func(p *participant) int {
+		switch p.ID {
+		case r.LeaderAfter:
+			return 100
+		case r.LeaderBefore:
+			return 10 * int(p.stage)
+		}
+		return 10*int(p.stage) + int(p.eventual) + 1
+	}
+	slices.SortStableFunc(t.nodes, func(a, b *participant) int { return rank(b) - rank(a) })
+	count, least := 0, stageOldEpoch
+	switch {
+	case r.Served():
+		count, least = t.quorum.Size, stageInSync
+	case elected || !r.Sealed.IsZero():
+		count, least = t.quorum.Size, stageSealed
+	case !r.Detected.IsZero():
+		count, least = 1, stageElecting
+	}
+	for i, p := range t.nodes {
+		if i < count {
+			p.stage, p.eventAt = max(p.stage, least), t.s.At
+		} else if least >= stageSealed && p.ID != r.LeaderBefore {
+			p.stage = max(p.stage, stageElecting) // the node can no longer follow the old leader
+		}
+		if p.stage > stageSealed || i < count && least == stageSealed {
+			p.sealed = max(r.Epoch, r.EpochBefore+1)
+		}
+	}
+}
+
+// setTree sets the election state in ZooKeeper.
+func (t *timeline) setTree() {
+	tree, r := &t.s.Tree, &t.run
+	tree.Epoch, tree.Phase, tree.Leader = r.EpochBefore, "elected", r.LeaderBefore
+	for _, p := range t.nodes {
+		if p.sealed > tree.Epoch {
+			tree.Epoch, tree.Phase, tree.Leader = p.sealed, "sealing", ""
+		}
+		for i := range tree.Members {
+			if m := &tree.Members[i]; m.Node == p.ID {
+				m.Sealed, m.Suspect = p.sealed, 0
+				m.Position = cmp.Or(int64(p.position), m.Position) // the position was parsed with 63 bits
+				if p.stage == stageElecting && p.ID != r.LeaderBefore {
+					m.Suspect = r.EpochBefore
+				}
+			}
+		}
+	}
+	if r.LeaderAfter != "" {
+		tree.Phase, tree.Leader = "elected", r.LeaderAfter
+	}
+	if shown := t.s.LastFailover(); t.begun && tree.Epoch == r.EpochBefore {
+		shown.Epoch = 0
+	} else if t.begun {
+		shown.Epoch = tree.Epoch
+	}
+}
+
+// recentEvent is how long a node counts as running after it has reported an event.
+const recentEvent = time.Second
+
+// setReachability decides whether a node responds. The age of its polled status is not sufficient,
+// because the status can be older than the fault or than a restart.
+func (t *timeline) setReachability(p *participant) {
+	later := cmp.Or(t.after.NodeByID(p.ID), p.Node)
+	oldLeader := p.ID == t.run.LeaderBefore
+	switch {
+	case oldLeader && !t.begun, p.stage > stageOldEpoch && t.s.At.Sub(p.eventAt) < recentEvent:
+		p.Fresh = data.Fresh
+	case oldLeader && t.s.ProcessByName(p.ID) == nil && !t.run.Planned && (later.Fresh != data.Fresh || !later.SeenAt.After(t.run.Fault)):
+		p.Fresh, p.Error = data.Unknown, cmp.Or(later.Error, "no response")
+	case p.Fresh == data.Stale && p.Failure == adminapi.NodePortClosed:
+		p.Fresh = data.Unknown
+	case p.Fresh == data.Stale:
+		p.Fresh = data.Fresh
+	}
+}
+
+// setStatus sets the role, epoch and replication link of a node.
+func (t *timeline) setStatus(p *participant) {
+	st, r := &p.Status, &t.run
+	if p.stage == stageOldEpoch && slices.Contains(bystanderRoles, st.Role) {
+		return
+	}
+	polled := p.polled
+	st.Role, st.State, st.Reason, st.Followers = adminapi.RoleElecting, adminapi.StateWaiting, "", nil
+	st.Epoch, st.Leader, st.Sealed, st.Link = r.EpochBefore, "", p.sealed, &adminapi.Link{Leader: r.LeaderBefore}
+	switch process := t.s.ProcessByName(p.ID); {
+	case p.ID == r.LeaderAfter && r.Served():
+		t.setLeader(p, p.sealed, r.Done())
+	case p.stage == stageOldEpoch && process != nil && process.Since.After(r.Fault) && process.PID != polled.PID:
+		st.Role, st.Link = adminapi.RoleStarting, nil
+	case p.stage == stageOldEpoch && p.ID == r.LeaderBefore:
+		t.setLeader(p, r.EpochBefore, !t.begun)
+	case p.stage == stageOldEpoch:
+		setFollower(st, &polled, r.LeaderBefore, r.EpochBefore, !isBehind(&polled, r.EpochBefore))
+	case p.stage == stageLinkLost:
+		st.Role, st.State, st.Leader = adminapi.RoleFollower, adminapi.StateProbing, r.LeaderBefore
+	case p.stage > stageSealed && p.ID != r.LeaderAfter:
+		setFollower(st, &polled, r.LeaderAfter, p.sealed, p.stage == stageInSync && r.Served())
+	case p.stage >= stageSealed:
+		st.State, st.Link = adminapi.StateSealed, nil
+	case p.ID == r.LeaderBefore:
+		st.Link = nil
+	}
+}
+
+// setLogs makes the log positions agree with the stages of the nodes. The statuses were polled at
+// different times, so their positions cannot be compared with each other.
+func (t *timeline) setLogs() {
+	var leader *participant
+	for _, p := range t.nodes {
+		if p.ID == t.run.LeaderAfter {
+			leader = p
+		}
+		if st := &p.Status; t.begun && p.final > 0 && (p.stage <= stageSealed || !t.run.Served() || !hasEpochAfter(st, t.run.EpochBefore)) {
+			endLogAt(st, p.final, t.run.EpochBefore) // the log did not grow after the fault
+		} else if i := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > t.run.EpochBefore }); i >= 0 && !t.run.Served() {
+			endLogAt(st, cmp.Or(p.final, st.Epochs[i].Start), t.run.EpochBefore)
+		}
+	}
+	if leader == nil || !t.run.Served() {
+		return
+	}
+	st := &leader.Status
+	if !hasEpochAfter(st, t.run.EpochBefore) { // the leader has committed a first record of unknown size
+		st.Epochs = append(slices.Clip(st.Epochs), adminapi.EpochStart{Epoch: st.Epoch, Start: st.Positions.Append})
+		st.Positions.Append++
+		st.Positions.Flush, st.Positions.Commit = st.Positions.Append, st.Positions.Append
+	}
+}
+
+// hasEpochAfter reports whether the log of a node has records of an epoch later than the given one.
+func hasEpochAfter(st *adminapi.Status, epoch uint64) bool {
+	return len(st.Epochs) > 0 && st.Epochs[len(st.Epochs)-1].Epoch > epoch
+}
+
+// endLogAt makes the log of a node end at a position, without the epochs after the given one.
+func endLogAt(st *adminapi.Status, end, epoch uint64) {
+	st.Epochs = slices.DeleteFunc(slices.Clone(st.Epochs), func(e adminapi.EpochStart) bool { return e.Epoch > epoch })
+	st.Positions.Append, st.Positions.Flush, st.Positions.Commit = end, end, min(st.Positions.Commit, end)
+}
+
+// bystanderRoles are the roles of nodes that take no part in an election.
+var bystanderRoles = []string{adminapi.RoleLearner, adminapi.RoleRefused, adminapi.RoleFailed, adminapi.RoleStarting}
+
+// setLeader makes a node the leader of an epoch. Its rates are zero unless it confirms sends.
+func (t *timeline) setLeader(p *participant, epoch uint64, confirms bool) {
+	st := &p.Status
+	if later := t.after.NodeByID(p.ID); later != nil && later.Status.Role == adminapi.RoleLeader && later.Status.Epoch == epoch && st.Clients.Connections == 0 && confirms {
+		st.Clients = later.Status.Clients
+	}
+	st.Role, st.State, st.Epoch, st.Leader, st.Link = adminapi.RoleLeader, adminapi.StateServing, epoch, p.ID, nil
+	if !confirms {
+		p.InRate, p.OutRate, p.ByteRate = 0, 0, 0
+	}
+}
+
+// setFollower makes a node a connected follower. If the node is not in sync, it keeps the state
+// that was polled in the same epoch.
+func setFollower(st, polled *adminapi.Status, leader string, epoch uint64, inSync bool) {
+	st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleFollower, adminapi.StateProbing, epoch, leader
+	st.Link = &adminapi.Link{Leader: leader, Connected: true}
+	if inSync {
+		st.State = adminapi.StateInSync
+	} else if isBehind(polled, epoch) {
+		st.State = polled.State
+	}
+}
+
+// isBehind reports whether a status shows a follower that lags or catches up in the given epoch.
+func isBehind(st *adminapi.Status, epoch uint64) bool {
+	return st.Epoch == epoch && st.Link != nil && (st.State == adminapi.StateLagging || st.State == adminapi.StateCatchingUp)
+}
+
+// setFollowers sets the followers and the quorum of a leader from the states of the other nodes.
+func (t *timeline) setFollowers(leader *participant) {
+	st, q := &leader.Status, t.quorum
+	q.Have = 1
+	for i := range t.s.Nodes {
+		n := &t.s.Nodes[i]
+		running := n.Fresh == data.Fresh && slices.ContainsFunc(t.nodes, func(p *participant) bool { return p.Node == n })
+		f := &n.Status
+		follows := running && f.Role == adminapi.RoleFollower && f.Epoch == st.Epoch && f.Link.Connected
+		if follows && f.State == adminapi.StateInSync {
+			alignWithLeader(f, leader)
+		}
+		if follows {
+			link := adminapi.Follower{Node: n.ID, State: f.State, Voter: true, Connected: true, RTTMillis: t.roundTrip(leader.ID, n.ID),
+				Received: f.Positions.Append, Flushed: f.Positions.Flush, Next: f.Positions.Append}
+			if f.State == adminapi.StateInSync { // otherwise Derive measures the lag from the commit position
+				link.LagBytes, link.LagSeconds = new(st.Positions.Append-f.Positions.Append), new(float64)
+			}
+			st.Followers = append(st.Followers, link)
+		}
+		if follows && f.State == adminapi.StateInSync {
+			q.Have++
+		} else if n != leader.Node {
+			q.Missing = append(q.Missing, n.ID)
+		}
+	}
+	if q.OK = q.Have >= q.Size; !q.OK {
+		st.State = adminapi.StateNoQuorum
+	}
+	st.Quorum = q
+}
+
+// alignWithLeader gives an in-sync follower the log that the leader has recorded for it. If the
+// leader's status is older than the follower's connection, the follower gets the committed log.
+func alignWithLeader(f *adminapi.Status, leader *participant) {
+	st := &leader.Status
+	end := min(st.Positions.Commit, st.Positions.Append)
+	for _, r := range leader.polled.Followers {
+		if r.Node == f.Node && r.State == adminapi.StateInSync && leader.polled.Epoch == st.Epoch {
+			end = min(r.Received, st.Positions.Append)
+		}
+	}
+	f.Epochs, f.Positions.Append, f.Positions.Flush, f.Positions.Commit = st.Epochs, end, end, min(end, st.Positions.Commit)
+}
+
+// roundTrip returns the acknowledgement time in milliseconds that a leader reports for a follower
+// in the later snapshot, or 0.
+func (t *timeline) roundTrip(leader, follower string) float64 {
+	if l := t.after.NodeByID(leader); l != nil {
+		for _, f := range l.Status.Followers {
+			if f.Node == follower {
+				return f.RTTMillis
+			}
+		}
+	}
+	return 0
+}

@@ -1,0 +1,320 @@
+package recording
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
+	"baton/node/pkg/atomicfile"
+	"baton/tui/data"
+)
+
+// Config configures a [Writer].
+type Config struct {
+	Path     string
+	Header   Header
+	BytesMax int64 // maximum disk use; the oldest frames are deleted to stay below it; default 128 MiB
+	Backlog  int   // number of queued snapshots before new ones are dropped; default 16
+	// OnEnd is called once if recording stops before Close, because of a write error.
+	OnEnd func(error)
+}
+
+// Writer writes a recording in a background goroutine. The caller must call Close.
+type Writer struct {
+	cfg   Config
+	file  *rotatingFile
+	inbox chan *data.Snapshot
+	done  chan struct{}
+
+	// Only runWrite accesses the following fields.
+	last        map[string][]byte
+	frames      int
+	events      map[eventKey]struct{}
+	eventsTotal uint64          // Snapshot.EventsTotal of the last frame
+	logs        uint64          // sequence number of the last written log line
+	queues      time.Time       // time at which the queues were last written
+	rows        []data.QueueRow // queue rows that were last written
+	failovers   []failover.Run  // failovers that were last written
+
+	mu struct {
+		sync.Mutex
+		closed bool
+		err    error
+	}
+}
+
+type eventKey struct {
+	node, kind, text string
+	seq              uint64
+	at               int64
+}
+
+// Create starts a recording in a new file, and creates its directory if needed. It fails if the
+// file exists.
+func Create(cfg Config) (*Writer, error) {
+	cfg.BytesMax = cmp.Or(cfg.BytesMax, 128<<20)
+	cfg.Backlog = cmp.Or(cfg.Backlog, 16)
+	if cfg.OnEnd == nil {
+		cfg.OnEnd = func(error) {}
+	}
+	cfg.Header.Magic, cfg.Header.Version = magic, Version
+	if err := atomicfile.MkdirAll(filepath.Dir(cfg.Path)); err != nil {
+		return nil, fmt.Errorf("cannot create the recording: %w", err)
+	}
+	f, err := createRotatingFile(cfg.Path, cfg.Header, cfg.BytesMax)
+	if err != nil {
+		return nil, fmt.Errorf("cannot create the recording: %w", err)
+	}
+	w := &Writer{cfg: cfg, file: f, inbox: make(chan *data.Snapshot, cfg.Backlog), done: make(chan struct{}),
+		last: map[string][]byte{}, events: map[eventKey]struct{}{}}
+	go w.runWrite()
+	return w, nil
+}
+
+// Path returns the path of the recording file.
+func (w *Writer) Path() string { return w.cfg.Path }
+
+// Record queues a snapshot for writing and never blocks. If the queue is full, it drops the
+// snapshot. The next frame then includes the missed events and log lines.
+func (w *Writer) Record(s *data.Snapshot) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.mu.closed {
+		return
+	}
+	select {
+	case w.inbox <- s:
+	default:
+	}
+}
+
+// Close writes the queued snapshots and closes the file. It returns the first write error.
+func (w *Writer) Close() error {
+	w.mu.Lock()
+	if !w.mu.closed {
+		w.mu.closed = true
+		close(w.inbox)
+	}
+	w.mu.Unlock()
+	<-w.done
+	return w.mu.err
+}
+
+func (w *Writer) runWrite() {
+	defer close(w.done)
+	flush := time.NewTicker(time.Second)
+	defer flush.Stop()
+	var err error
+	for err == nil {
+		select {
+		case s, ok := <-w.inbox:
+			if !ok {
+				w.closeFile(nil)
+				return
+			}
+			err = w.writeFrame(s)
+		case <-flush.C:
+			err = w.file.flush()
+		}
+	}
+	w.closeFile(err)
+	w.cfg.OnEnd(err)
+	for range w.inbox { // discard snapshots until Close
+	}
+}
+
+func (w *Writer) closeFile(err error) {
+	err = errors.Join(err, w.file.close())
+	if err == nil {
+		if err = atomicfile.Sync(w.cfg.Path); errors.Is(err, os.ErrNotExist) { // the user moved or deleted the file
+			err = nil
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil {
+		w.mu.err = fmt.Errorf("cannot write recording %s: %w", w.cfg.Path, err)
+	}
+}
+
+type frameLine struct {
+	T      int64                      `json:"t"`
+	Key    bool                       `json:"key,omitempty"`
+	Parts  map[string]json.RawMessage `json:"parts,omitempty"`
+	Events []adminapi.Event           `json:"events,omitempty"`
+	Logs   logLines                   `json:"logs,omitempty"`
+}
+
+// logLines encodes log lines with capitalized JSON keys, as the recording format requires. Decoding
+// needs no special handling, because encoding/json matches keys case-insensitively.
+type logLines []data.LogLine
+
+func (lines logLines) MarshalJSON() ([]byte, error) {
+	type stored struct {
+		Seq                 uint64
+		At                  time.Time
+		Source, Level, Text string
+	}
+	out := make([]stored, len(lines))
+	for i, l := range lines {
+		out[i] = stored(l)
+	}
+	return json.Marshal(out)
+}
+
+// counts is the stored form of a snapshot's scalar fields.
+type counts struct {
+	Seq, EventsAll, LogsAll uint64
+	QueuesOf                string
+	QueuesAt                time.Time
+	Launched                bool
+	LogSpan                 uint64
+	QueuesInterval          time.Duration
+}
+
+// sameRows reports whether two non-empty slices share a backing array and have the same length.
+func sameRows(a, b []data.QueueRow) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }
+
+func (w *Writer) writeFrame(s *data.Snapshot) error {
+	if w.file.segmentFull() {
+		if err := w.file.startSegment(); err != nil {
+			return err
+		}
+		w.frames = 0 // a segment starts with a key frame
+	}
+	f := frameLine{T: s.At.Sub(w.cfg.Header.At).Nanoseconds(), Key: w.frames%keyFrameInterval == 0, Parts: map[string]json.RawMessage{}}
+	w.frames++
+	now := map[string]any{
+		"tree": s.Tree, "ledger": s.Ledger, "processes": s.Processes, "servers": s.Servers,
+		"links": s.Links, "lesson": s.Lesson, "chains": s.Chains,
+		"counts": counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched, s.LogSpan, s.QueuesInterval},
+	}
+	for i := range s.Nodes {
+		now["node/"+s.Nodes[i].ID] = nodePart{Node: s.Nodes[i]}
+	}
+	if f.Key || s.At.Sub(w.queues) >= max(time.Second, time.Duration(len(s.Queues))*time.Second/queuesPerSecond) && !sameRows(s.Queues, w.rows) {
+		w.queues, w.rows = s.At, s.Queues
+		now["queues"] = storedQueues(s.Queues)
+	}
+	if f.Key || !reflect.DeepEqual(s.Failovers, w.failovers) { // comparing is cheap, because snapshots share the client lists
+		w.failovers, now["failovers"] = s.Failovers, s.Failovers
+	}
+	for name, v := range now {
+		b, err := json.Marshal(v)
+		if err != nil {
+			return fmt.Errorf("cannot encode %s: %w", name, err)
+		}
+		if f.Key || !bytes.Equal(w.last[name], b) {
+			f.Parts[name], w.last[name] = b, b
+		}
+	}
+	for name := range w.last {
+		if _, ok := now[name]; !ok && name != "queues" && name != "failovers" {
+			f.Parts[name] = json.RawMessage("null")
+			delete(w.last, name)
+		}
+	}
+	f.Events, f.Logs = w.newEvents(s), w.newLogs(s)
+	for {
+		line, err := json.Marshal(f)
+		if err != nil {
+			return fmt.Errorf("cannot encode a frame: %w", err)
+		}
+		err = checkLine(line)
+		if err == nil {
+			return w.file.writeLine(line)
+		}
+		if len(f.Events)+len(f.Logs) == 0 {
+			return err
+		}
+		f.Events, f.Logs = f.Events[(len(f.Events)+1)/2:], f.Logs[(len(f.Logs)+1)/2:] // keep the newer half
+	}
+}
+
+// Limits of the recorded queue list.
+const (
+	queuesPerSecond = 500     // rows per second; a longer list is recorded less often
+	queueBytesMax   = 4 << 20 // estimated size of one list
+	queueRowBytes   = 400     // estimated size of a row without its strings
+)
+
+// storedQueues returns the rows to record. If they exceed queueBytesMax, it omits the queues with the
+// fewest messages.
+func storedQueues(all []data.QueueRow) []data.QueueRow {
+	rows := append([]data.QueueRow{}, all...)
+	slices.SortStableFunc(rows, func(a, b data.QueueRow) int { return cmp.Compare(b.Depth, a.Depth) })
+	kept, size := map[string]bool{}, 0
+	for _, q := range rows {
+		size += queueRowBytes + 2*(len(q.Name)+len(q.ClientID)+len(q.Subscription))
+		kept[q.Name] = size <= queueBytesMax
+	}
+	rows = rows[:0]
+	for _, q := range all {
+		if q.Trend = nil; kept[q.Name] {
+			rows = append(rows, q)
+		}
+	}
+	return rows
+}
+
+// newEvents returns the events that have not been recorded yet. It checks the whole list, because a
+// late event can be sorted before recorded ones.
+func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
+	if s.EventsTotal == w.eventsTotal {
+		return nil
+	}
+	w.eventsTotal = s.EventsTotal
+	var fresh []adminapi.Event
+	seen := make(map[eventKey]struct{}, len(s.Events))
+	for _, e := range s.Events {
+		k := eventKey{e.Node, e.Kind, e.Text, e.Seq, e.At.UnixNano()}
+		seen[k] = struct{}{}
+		if _, old := w.events[k]; !old {
+			fresh = append(fresh, e)
+		}
+	}
+	w.events = seen
+	return fresh
+}
+
+// newLogs returns the log lines of s that are not yet recorded.
+func (w *Writer) newLogs(s *data.Snapshot) []data.LogLine {
+	from := len(s.Logs)
+	for from > 0 && s.Logs[from-1].Seq > w.logs {
+		from--
+	}
+	w.logs = max(w.logs, s.LogsTotal)
+	return s.Logs[from:]
+}
+
+// Source is a console source that can be recorded.
+type Source interface {
+	Run(ctx context.Context, publish func(*data.Snapshot)) error
+	Do(ctx context.Context, action, node string) error
+	Can(action string) (ok bool, why string)
+}
+
+// Tee is a [Source] that also records every snapshot that it publishes.
+type Tee struct {
+	Source
+	To *Writer
+}
+
+// Run runs the wrapped source and records each snapshot before publishing it.
+func (t Tee) Run(ctx context.Context, publish func(*data.Snapshot)) error {
+	return t.Source.Run(ctx, func(s *data.Snapshot) {
+		t.To.Record(s)
+		publish(s)
+	})
+}
