@@ -215,7 +215,8 @@ func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *runrep
 		cancel()
 	}
 	err = c.WaitLogsEqual(ctx)
-	if r.ChainsEqual = err == nil; !r.ChainsEqual {
+	r.ChainsEqual = err == nil
+	if !r.ChainsEqual {
 		r.Problems = append(r.Problems, err.Error())
 	}
 }

@@ -400,7 +400,8 @@ func (l *leadership) followerSummary() election.Followers {
 			f.Learners[peer.Node] = peer.Incarnation
 		}
 		if peer.Voter && peer.Connected {
-			if f.Flushed += peer.Flushed; peer.Flushed >= end {
+			f.Flushed += peer.Flushed
+			if peer.Flushed >= end {
 				f.Complete++
 			}
 			if peer.State == progress.InSync {

@@ -156,7 +156,8 @@ func Start(cfg Config) (*Node, error) {
 // close.
 func (n *Node) openComponents() (err error) {
 	cfg := n.cfg
-	if n.certs, n.users, err = openCredentials(cfg, n.events); err != nil {
+	n.certs, n.users, err = openCredentials(cfg, n.events)
+	if err != nil {
 		return err
 	}
 	dialZK, err := certs.DialZooKeeper(cfg.ZKTLS, cfg.ZK)
@@ -214,10 +215,12 @@ func (n *Node) openPorts() (replLn, adminLn net.Listener, err error) {
 	if err = n.cfg.checkClientPorts(); err != nil {
 		return nil, nil, err
 	}
-	if replLn, err = n.cfg.listenOn(listener.Repl); err != nil {
+	replLn, err = n.cfg.listenOn(listener.Repl)
+	if err != nil {
 		return nil, nil, err
 	}
-	if adminLn, err = n.cfg.listenOn(listener.Admin); err != nil {
+	adminLn, err = n.cfg.listenOn(listener.Admin)
+	if err != nil {
 		replLn.Close()
 		return nil, nil, err
 	}

@@ -35,7 +35,8 @@ func (r *role) passViewToLoop() {
 	for _, m := range v.Members {
 		key.newest = max(key.newest, m.Sequence)
 	}
-	if v.Progress = c.evidence; !v.Connected || c.done && c.key == key {
+	v.Progress = c.evidence
+	if !v.Connected || c.done && c.key == key {
 		r.SetView(v)
 		return
 	}

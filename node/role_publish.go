@@ -44,7 +44,8 @@ func (r *role) Publish(decision election.Decision) {
 	loss := r.Self.PublishedLoss()
 	d.Loss = group.Loss{Known: znode.LogEndData(loss.Known), Possible: znode.LogEndData(loss.Possible)}
 	if r.leadership != nil {
-		if d.Address = znode.AddressScheme + r.n.published[listener.Repl]; r.n.certs.Keys() != nil {
+		d.Address = znode.AddressScheme + r.n.published[listener.Repl]
+		if r.n.certs.Keys() != nil {
 			d.Address = secureScheme + r.n.published[listener.Repl]
 		}
 	}

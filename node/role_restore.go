@@ -43,7 +43,8 @@ func (r *role) transferToRestored() {
 		why := d.Node + " has a restored backup, and the cluster is empty"
 		// Check again that the log is empty, because clients could write until the step-down. The
 		// ZooKeeper write fails if another node is elected first.
-		if r.StepDown(why); r.n.logIsUnused() {
+		r.StepDown(why)
+		if r.n.logIsUnused() {
 			r.Write(election.Step{Kind: election.StartElection, Cluster: next, Reason: why}, func(error) {})
 		}
 		return

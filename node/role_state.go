@@ -80,7 +80,8 @@ func (s *roleState) setFollower(f *repl.Follower, leader listener.Addresses) {
 func (s *roleState) currentLeadership() (l *leadership, leader string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if leader = s.view.status.leader; leader == s.self {
+	leader = s.view.status.leader
+	if leader == s.self {
 		leader = ""
 	}
 	return s.view.leadership, leader

@@ -75,7 +75,8 @@ func (l *link) attach(peer transport.Peer) error {
 	if sealed < e {
 		if err := f.cfg.Seal(e); err != nil {
 			// If the node sealed a higher epoch concurrently, report fencing, not a disk failure.
-			if sealed = f.cfg.Sealed(); sealed > e {
+			sealed = f.cfg.Sealed()
+			if sealed > e {
 				l.conn.Refuse(sealed, l.fencedRefusal(sealed))
 				return fencedBy(sealed, "this node has sealed epoch %d, which is newer than epoch %d", sealed, e)
 			}
@@ -262,7 +263,8 @@ func (l *link) appendBatches(b []byte) error {
 			return newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "%s", why)
 		}
 		at, epoch = h.End(), h.Epoch
-		if rest = rest[h.Length:]; len(rest) == 0 {
+		rest = rest[h.Length:]
+		if len(rest) == 0 {
 			break
 		}
 	}
@@ -274,7 +276,8 @@ func (l *link) appendBatches(b []byte) error {
 		panic(fmt.Sprintf("repl: log ends at %d after batches up to %d were appended", end, at))
 	}
 	l.end, l.epoch = at, epoch
-	if l.unackedBytes += len(b); l.unackedBytes >= ackBytes {
+	l.unackedBytes += len(b)
+	if l.unackedBytes >= ackBytes {
 		l.unackedBytes = 0
 		trySignal(l.wake)
 	}

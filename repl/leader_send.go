@@ -88,7 +88,8 @@ func (s *session) checkStalled() error {
 		s.stalledAt, s.stalledBeats = match, 0
 		return nil
 	}
-	if s.stalledBeats++; s.stalledBeats < maxStalledHeartbeats {
+	s.stalledBeats++
+	if s.stalledBeats < maxStalledHeartbeats {
 		return nil
 	}
 	return fmt.Errorf("the follower is not accepting data, and log position %d is no longer retained", match)
@@ -221,7 +222,8 @@ func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, ma
 	beat = time.AfterFunc(every, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if left--; left >= 0 && s.sendHeartbeat() == nil { // an error will recur on the next write
+		left--
+		if left >= 0 && s.sendHeartbeat() == nil { // an error will recur on the next write
 			beat.Reset(every)
 		}
 	})

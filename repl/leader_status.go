@@ -70,7 +70,8 @@ func (l *Leader) Status() LeaderStatus {
 		f := FollowerStatus{Node: node, Incarnation: pe.Incarnation, State: pe.prog.State(),
 			Voter: pe.IsVoter(), Connected: pe.session != nil && pe.prog.IsAttached(),
 			Received: pe.prog.Received(), Flushed: pe.prog.Flushed(), Applied: pe.applied, Next: pe.prog.Next(), RTT: pe.rtt}
-		if f.LagBytes, f.LagKnown = pe.lag(end); f.LagBytes > 0 {
+		f.LagBytes, f.LagKnown = pe.lag(end)
+		if f.LagBytes > 0 {
 			f.Lag = pe.prog.LagTime(end, now)
 		}
 		f.Arrived = pe.prog.Arrived()

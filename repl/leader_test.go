@@ -159,7 +159,8 @@ func TestProposalsArePipelinedAndCompleteInOrder(t *testing.T) {
 			require.NoError(t, err)
 			mu.Lock()
 			defer mu.Unlock()
-			if order = append(order, i); len(order) == n {
+			order = append(order, i)
+			if len(order) == n {
 				close(done)
 			}
 		})

@@ -150,7 +150,8 @@ func TestLeaderSendsHeartbeatsDuringSlowRead(t *testing.T) {
 		require.NoError(t, err, "after %d heartbeats", beats)
 		switch b := body.(type) {
 		case wire.Heartbeat:
-			if beats++; beats == 5 { // the leader sends the first heartbeat before the read
+			beats++
+			if beats == 5 { // the leader sends the first heartbeat before the read
 				close(slow.read)
 			}
 		case wire.Append:

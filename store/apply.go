@@ -177,11 +177,13 @@ func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sin
 		if err != nil {
 			return fmt.Errorf("apply log from position %d: %w", at, err)
 		}
-		if raw = record.BatchesUpTo(raw, to); len(raw) == 0 {
+		raw = record.BatchesUpTo(raw, to)
+		if len(raw) == 0 {
 			return nil
 		}
 		if err := ix.Apply(raw, sink); err != nil {
-			if ix, err = s.handleApplyError(ix, to, sink, err); err != nil {
+			ix, err = s.handleApplyError(ix, to, sink, err)
+			if err != nil {
 				return fmt.Errorf("apply log from position %d: %w", at, err)
 			}
 		}

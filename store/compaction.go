@@ -111,7 +111,8 @@ func (m *moveBuilder) makeRoom(records, size int) error {
 
 func (m *moveBuilder) commitBatch() error {
 	b := m.batch
-	if m.batch = nil; b == nil {
+	m.batch = nil
+	if b == nil {
 		return nil
 	}
 	return m.commit(b)

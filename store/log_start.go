@@ -56,7 +56,8 @@ func readStartFiles(fsys vfs.FS, dir string) (start LogStart, err error) {
 	if err != nil {
 		return LogStart{}, fmt.Errorf("read %s: %w", path, err)
 	}
-	if start.Trim, err = index.DecodeTrim(start.files.Start); err != nil {
+	start.Trim, err = index.DecodeTrim(start.files.Start)
+	if err != nil {
 		return LogStart{}, &wal.CorruptionError{File: path, Expected: "a valid START file", Found: err.Error(), Hint: wal.HintRepair, Err: err}
 	}
 	start.Base, start.files.Base, err = readBaseFile(fsys, dir, start.Trim.Base)
@@ -69,7 +70,8 @@ func readStartCopy(fsys vfs.FS, dir string) (start LogStart, ok bool) {
 	if _, intact := record.CorrectChecksummed(data); err != nil || !intact {
 		return LogStart{}, false
 	}
-	if start.files, err = snapshot.DecodeTrimFiles(data[:len(data)-record.ChecksumSize]); err == nil {
+	start.files, err = snapshot.DecodeTrimFiles(data[:len(data)-record.ChecksumSize])
+	if err == nil {
 		start.Trim, err = index.DecodeTrim(start.files.Start)
 	}
 	if err == nil {

@@ -105,7 +105,8 @@ func (s *Store) Quarantine(newDisk bool) (moved string, err error) {
 	p := s.Log().Positions()
 	end := record.LogEnd{Epoch: p.Epoch, Position: p.Append}
 	err = s.beginEmptyLog(func(m *Meta) {
-		if m.addLoss(record.Loss{Known: end, Possible: end}); newDisk {
+		m.addLoss(record.Loss{Known: end, Possible: end})
+		if newDisk {
 			m.resetIncarnation()
 		}
 	}, func() (err error) {

@@ -120,7 +120,8 @@ func (s *Store) appendRestoredEpoch(ctx context.Context, epoch record.Epoch) err
 		b := &record.Batch{}
 		b.Add(record.TypeEpochStart, start.AppendTo)
 		var err error
-		if end, err = s.log.Append(epoch, end, b); err != nil {
+		end, err = s.log.Append(epoch, end, b)
+		if err != nil {
 			return err
 		}
 	}

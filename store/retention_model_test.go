@@ -334,7 +334,8 @@ func (k *retentionDriver) someMoves(s *store.Store) (moves []record.Move, err er
 			e.Message.Headers = slices.Clone(e.Message.Headers)
 			moves = append(moves, record.Move{Sequence: l.Sequence, From: l.Position, Enqueue: e})
 		}
-		if n++; n == 12 {
+		n++
+		if n == 12 {
 			return errEnough
 		}
 		return nil
@@ -360,12 +361,14 @@ func (k *retentionDriver) runSteps(s *store.Store, steps int) error {
 		case n < 58:
 			var seg store.Segment
 			var ok bool
-			if seg, ok, err = s.OldestLiveSegment(); ok {
+			seg, ok, err = s.OldestLiveSegment()
+			if ok {
 				err = k.compact(s, seg, k.randomOps())
 			}
 		case n < 65:
 			var moves []record.Move
-			if moves, err = k.someMoves(s); err == nil && len(moves) > 0 {
+			moves, err = k.someMoves(s)
+			if err == nil && len(moves) > 0 {
 				if k.rng.IntN(2) == 0 { // let other records come between creating and appending a move
 					err = k.add(s, append(k.ackOld(), k.randomOps()...), nil)
 				}
@@ -380,7 +383,8 @@ func (k *retentionDriver) runSteps(s *store.Store, steps int) error {
 			}
 		case n < 80:
 			var did store.TrimResult
-			if did, err = s.Trim(context.Background(), noTrimLimit); did.To > did.From {
+			did, err = s.Trim(context.Background(), noTrimLimit)
+			if did.To > did.From {
 				k.trims++
 			}
 		default:

@@ -42,7 +42,8 @@ func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 		return c, err
 	}
 	loss, err := src.log.Loss()
-	if c.End = loss.Known; loss.Possible.Epoch != record.UnknownEpoch {
+	c.End = loss.Known
+	if loss.Possible.Epoch != record.UnknownEpoch {
 		c.End = loss.Possible
 	}
 	if err != nil || !src.hasStart {
@@ -69,7 +70,8 @@ func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
 	}
 	src.hasStart = err == nil
 	w := cfg.walConfig()
-	if w.Name, w.Start = name, src.start.Trim.Base; name == CurrentLog {
+	w.Name, w.Start = name, src.start.Trim.Base
+	if name == CurrentLog {
 		w.MarkFile = filepath.Join(cfg.Dir, MarkFile)
 	}
 	src.log, err = wal.OpenDamaged(w)
@@ -136,7 +138,8 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 	}
 	w := s.cfg.walConfig()
 	w.Name, w.Start = snapshot.IncomingDir, src.start.Trim.Base
-	if w.Boundaries, err = src.log.Boundaries(); err != nil {
+	w.Boundaries, err = src.log.Boundaries()
+	if err != nil {
 		return err
 	}
 	if err := snapshot.Discard(s.cfg.FS, s.cfg.Dir); err != nil {

@@ -69,7 +69,8 @@ func waitForIdle() {
 	for quiet, before := 0, processorTime(syscall.RUSAGE_SELF); quiet < 4; {
 		<-every.C
 		now := processorTime(syscall.RUSAGE_SELF)
-		if quiet++; now-before > tick/10 {
+		quiet++
+		if now-before > tick/10 {
 			quiet = 0
 		}
 		before = now

@@ -63,7 +63,8 @@ func (s *Store) findSkipRecord(ix *index.Index, bad *HaltError, to record.Positi
 		if err != nil {
 			return fmt.Errorf("scan for a skip record from position %d: %w", s.halt.searched, err)
 		}
-		if raw = record.BatchesUpTo(raw, to); len(raw) == 0 {
+		raw = record.BatchesUpTo(raw, to)
+		if len(raw) == 0 {
 			break
 		}
 		for h, b := range record.Batches(raw) {
@@ -131,7 +132,8 @@ func (s *Store) hasBatch(skip record.Skip) (bool, error) {
 				return record.SkipOf(h) == skip, nil
 			}
 		}
-		if at += record.Position(len(raw)); len(raw) == 0 {
+		at += record.Position(len(raw))
+		if len(raw) == 0 {
 			return false, nil
 		}
 	}

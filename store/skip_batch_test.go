@@ -177,7 +177,8 @@ func (n *skipNode) randomStep(t *testing.T, rng *rand.Rand, l *skipLog) bool {
 	case 1:
 		n.s.Close()
 		var s *store.Store
-		if s, err = store.Open(n.config()); err == nil {
+		s, err = store.Open(n.config())
+		if err == nil {
 			n.s = s
 		}
 	case 2, 3, 4, 5, 6, 7:

@@ -68,7 +68,8 @@ func receiveAndInstall(s *store.Store, from *snapshot.Snapshot) (shipped int, er
 		return 0, err
 	}
 	defer r.Close()
-	if shipped, err = copyAll(r, from, 1000); err != nil {
+	shipped, err = copyAll(r, from, 1000)
+	if err != nil {
 		return shipped, err
 	}
 	return shipped, s.Install()

@@ -182,7 +182,8 @@ func Open(cfg Config) (*Store, error) {
 	s := newStore(cfg)
 	err := s.openFiles()
 	if s.canQuarantine(err) {
-		if s, err = s.reopenWithoutLog(err); s == nil {
+		s, err = s.reopenWithoutLog(err)
+		if s == nil {
 			return nil, fmt.Errorf("open data directory %s: %w", cfg.Dir, err)
 		}
 	}
@@ -236,7 +237,8 @@ func (s *Store) openFiles() error {
 	if err := s.openReserves(); err != nil {
 		return err
 	}
-	if s.recovered.Log, err = s.openLog(); err != nil {
+	s.recovered.Log, err = s.openLog()
+	if err != nil {
 		return err
 	}
 	s.mu.Lock() // the refill goroutine may be running
@@ -334,7 +336,8 @@ func (s *Store) saveMeta(change func(*Meta)) error {
 	}
 	was := s.Meta()
 	m := was
-	if change(&m); m == was {
+	change(&m)
+	if m == was {
 		return nil
 	}
 	err := s.withReserve(0, func() error { return saveMeta(s.cfg.FS, s.cfg.Dir, m) })

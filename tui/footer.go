@@ -81,7 +81,8 @@ func (m *Model) footerNotice() string {
 // clickButton runs the binding of the button in column x, if there is one.
 func clickButton(ctx *page.Context, buttons []button, x int) tea.Cmd {
 	for _, b := range buttons {
-		if x -= component.Width(b.text); x < 0 {
+		x -= component.Width(b.text)
+		if x < 0 {
 			return ctx.Run(b.binding)
 		}
 	}
@@ -101,7 +102,8 @@ func (m *Model) footerButtons() (hints []button) {
 			continue
 		}
 		text := " " + b.Key() + " " + t.Paint(style.Dim, cmp.Or(b.FooterLabel, b.Label)) + " "
-		if space -= component.Width(text); space <= 0 {
+		space -= component.Width(text)
+		if space <= 0 {
 			break
 		}
 		hints = append(hints, button{text, b})

@@ -142,7 +142,8 @@ func (m *Model) goBack() tea.Cmd {
 }
 
 func (m *Model) toggleMouse() tea.Cmd {
-	if m.mouse = !m.mouse; m.mouse {
+	m.mouse = !m.mouse
+	if m.mouse {
 		return tea.Batch(tea.EnableMouseCellMotion, m.ctx.Status.Info("mouse on; hold shift or option and drag to select text"))
 	}
 	return tea.Batch(tea.DisableMouse, m.ctx.Status.Info("mouse off; drag to select text"))

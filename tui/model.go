@@ -79,7 +79,8 @@ func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 // updateAccess makes the console read-only if its configuration says so, or if the nodes report that
 // its role allows no change.
 func (m *Model) updateAccess(live *data.Snapshot) {
-	if m.ctx.ReadOnly = live.MissingRole("operate"); m.cfg.ReadOnly {
+	m.ctx.ReadOnly = live.MissingRole("operate")
+	if m.cfg.ReadOnly {
 		m.ctx.ReadOnly = cmp.Or(m.cfg.ReadOnlyReason, defaultReadOnlyReason)
 	}
 	m.ctx.Hints.ActionMenu = m.ctx.IfWritable(actionmenu.OpenKey)

@@ -18,7 +18,8 @@ const paletteKey = ":"
 func (m *Model) paletteEntries(query string) []dialog.Entry {
 	entries := slices.Concat(viewEntries(m.router, query), objectEntries(m.ctx, query))
 	for _, b := range m.ctx.Offered(m.activeKeys(m.router.localKeys())) {
-		if b.Disabled = m.ctx.DisabledReason(b); b.Key() == paletteKey || b.Topic == "screens" {
+		b.Disabled = m.ctx.DisabledReason(b)
+		if b.Key() == paletteKey || b.Topic == "screens" {
 			continue
 		}
 		e := dialog.Entry{Binding: b, Name: b.Label}
@@ -59,7 +60,8 @@ func viewEntries(r *router, query string) []dialog.Entry {
 				nouns = append(nouns, e)
 			}
 			isPhrase := slices.ContainsFunc(s.Nouns, func(n string) bool { return strings.HasPrefix(n+"s", strings.ToLower(first+"-"+item)) })
-			if link.Item = item; item != "" && !isPhrase && dialog.IsNoun(strings.ToLower(first), noun) {
+			link.Item = item
+			if item != "" && !isPhrase && dialog.IsNoun(strings.ToLower(first), noun) {
 				nouns = append(nouns, linkEntry(r.ctx, dialog.ObjectEntry, query, s.Name+" screen", link))
 			}
 		}

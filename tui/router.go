@@ -91,7 +91,8 @@ func (r *router) openLink(l page.Link) tea.Cmd {
 		return r.ctx.Status.Info(l.Disabled)
 	}
 	trail := append(r.history[max(0, len(r.history)-maxHistory+1):], r.current)
-	if r.showScreen(l.Screen); r.ctx.Screen != l.Screen {
+	r.showScreen(l.Screen)
+	if r.ctx.Screen != l.Screen {
 		return nil
 	}
 	r.history, r.problem = trail, l.Problem

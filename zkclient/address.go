@@ -25,7 +25,8 @@ func ParseServers(s string) (servers []string, root string, err error) {
 		}
 	}
 	for h := range strings.SplitSeq(hosts, ",") {
-		if h = strings.TrimSpace(h); h == "" {
+		h = strings.TrimSpace(h)
+		if h == "" {
 			continue
 		}
 		server, err := FullAddress(h)

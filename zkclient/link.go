@@ -156,7 +156,8 @@ func (l *link) Read(p []byte) (int, error) {
 		}
 		if err := l.fillBuffer(); err != nil {
 			l.ended = err
-			if l.rest = l.watches.fireAll(); len(l.rest) == 0 {
+			l.rest = l.watches.fireAll()
+			if len(l.rest) == 0 {
 				return 0, err
 			}
 		}

@@ -25,7 +25,8 @@ type Passwords []string
 // of a line without a colon is "baton". Errors never contain a password.
 func ParsePasswords(text string) (list Passwords, err error) {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
 		if !strings.Contains(line, ":") {

@@ -43,7 +43,8 @@ func newServerSelector(servers []string, first string) *serverSelector {
 	for _, s := range servers {
 		resolver.Refresh(resolver.HostName(s)) // a later reconnect then needs no lookup
 	}
-	if r.mu.next = slices.Index(servers, first); r.mu.next < 0 {
+	r.mu.next = slices.Index(servers, first)
+	if r.mu.next < 0 {
 		r.mu.next = rand.IntN(len(servers)) // spread clients over the servers
 	}
 	return r

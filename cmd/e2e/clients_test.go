@@ -142,7 +142,8 @@ func (o *exampleOutput) add(line string) {
 		o.other = append(o.other, line)
 		return
 	}
-	if o.bodies[m[1]]++; o.bodies[m[1]] > 1 {
+	o.bodies[m[1]]++
+	if o.bodies[m[1]] > 1 {
 		o.repeated++
 		if m[2] == "" {
 			o.unflagged++

@@ -66,7 +66,8 @@ func (s *guideShell) run(prefix string) (output string, err error) {
 		var stderr strings.Builder
 		cmd.Stderr = &stderr
 		out, err := cmd.Output()
-		if output += string(out); err != nil {
+		output += string(out)
+		if err != nil {
 			return output, fmt.Errorf("%s: %w\n%s%s", line, err, out, &stderr)
 		}
 	}

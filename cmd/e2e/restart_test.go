@@ -46,7 +46,8 @@ func TestAttachedKillAndRollingRestart(t *testing.T) {
 		await(t, "all nodes are ready", func() bool {
 			for id, c := range admins {
 				s, err := c.Status(t.Context())
-				if all[id], leader = s, s.Leader; err != nil || !s.Ready {
+				all[id], leader = s, s.Leader
+				if err != nil || !s.Ready {
 					return false
 				}
 			}

@@ -81,7 +81,8 @@ func receiveLarge(conn *stomptest.Conn, size int64, checksum uint32) error {
 	in, ack, head := bufio.NewReader(conn.Socket), "", ""
 	for !strings.HasSuffix(head, "\n\n") {
 		line, err := in.ReadString('\n')
-		if head += line; err != nil {
+		head += line
+		if err != nil {
 			return fmt.Errorf("after %q: %w", head, err)
 		}
 		if id, ok := strings.CutPrefix(line, "ack:"); ok {

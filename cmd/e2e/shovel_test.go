@@ -381,7 +381,8 @@ func (p *faultProxy) faulted() bool {
 func (p *faultProxy) passes() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.remaining--; p.remaining < 0 && p.crash {
+	p.remaining--
+	if p.remaining < 0 && p.crash {
 		for _, c := range p.conns {
 			c.Close()
 		}
@@ -469,7 +470,8 @@ func TestShovelSurvivesAFaultAtEachStep(t *testing.T) {
 							done <- err
 						}()
 						await(t, "the run has ended or crashed", func() bool { return len(done) > 0 || crash && proxy.faulted() })
-						if faulted = proxy.faulted(); crash && faulted {
+						faulted = proxy.faulted()
+						if crash && faulted {
 							_, err := engine(within(t), from, to, func(a string) string { return a })
 							require.NoError(t, err)
 						} else {

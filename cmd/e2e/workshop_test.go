@@ -52,7 +52,8 @@ func logIn(address, user string) (*participant, *gossh.Client, error) {
 	}
 	p := &participant{}
 	s.Stdout = p
-	if p.in, err = s.StdinPipe(); err == nil {
+	p.in, err = s.StdinPipe()
+	if err == nil {
 		err = s.RequestPty("xterm-256color", 40, 140, gossh.TerminalModes{})
 	}
 	if err == nil {

@@ -155,7 +155,8 @@ type catchUpBench struct {
 
 func (b *catchUpBench) run(ctx context.Context) error {
 	var err error
-	if b.l, err = b.c.StartLoad(b.cfg.Load); err != nil {
+	b.l, err = b.c.StartLoad(b.cfg.Load)
+	if err != nil {
 		return err
 	}
 	if !b.cfg.Consume {
@@ -204,10 +205,12 @@ func (b *catchUpBench) measureBefore(ctx context.Context) (err error) {
 
 // buildBacklog kills a follower, measures the producer rate without it, and grows the log.
 func (b *catchUpBench) buildBacklog(ctx context.Context) (err error) {
-	if b.r.Follower, err = b.c.Inject(ctx, fault.Fault{Name: "kill-follower"}); err != nil {
+	b.r.Follower, err = b.c.Inject(ctx, fault.Fault{Name: "kill-follower"})
+	if err != nil {
 		return err
 	}
-	if b.r.Away, err = b.measureRate(ctx, "with "+b.r.Follower+" down"); err != nil {
+	b.r.Away, err = b.measureRate(ctx, "with "+b.r.Follower+" down")
+	if err != nil {
 		return err
 	}
 	b.l.SetRate(0)
@@ -298,7 +301,8 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 }
 
 func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
-	if b.r.After, err = b.measureRate(ctx, "with all nodes in sync again"); err != nil {
+	b.r.After, err = b.measureRate(ctx, "with all nodes in sync again")
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
@@ -310,7 +314,8 @@ func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
 	s := b.l.Summary()
 	b.r.Sent, b.r.Receipted, b.r.Lost = s.Sent, s.Receipted, s.Outstanding
 	err = b.c.WaitLogsEqual(ctx)
-	if b.r.ChainsEqual = err == nil; !b.r.ChainsEqual {
+	b.r.ChainsEqual = err == nil
+	if !b.r.ChainsEqual {
 		b.r.Problems = append(b.r.Problems, err.Error())
 	}
 	return nil

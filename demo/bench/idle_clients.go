@@ -39,7 +39,8 @@ func (c idleClients) sendAll(ctx context.Context) (done func() (last time.Time, 
 	for i, one := range c {
 		all.Go(func() error {
 			r, err := one.Send(ctx, "/queue/bench.clients", "text/plain", nil, nil)
-			if at[i] = r.At; err != nil {
+			at[i] = r.At
+			if err != nil {
 				return fmt.Errorf("client %d of %d did not reconnect in time: %w", i+1, len(c), err)
 			}
 			return nil

@@ -161,7 +161,8 @@ func Open(cfg Config) (*Cluster, error) {
 	c.topology.Store(&topology{links: map[link]*tcpproxy.Proxy{}})
 	c.SeedStorageFaults(rand.Uint64())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	if c.dir, err = openDataDir(cfg.DataDir); err != nil {
+	c.dir, err = openDataDir(cfg.DataDir)
+	if err != nil {
 		claim.Close()
 		return nil, err
 	}

@@ -54,10 +54,12 @@ func openDataDir(named string) (dataDir, error) {
 }
 
 func createTempDir() (d dataDir, err error) {
-	if d.path, err = os.MkdirTemp("", tempPrefix); err != nil {
+	d.path, err = os.MkdirTemp("", tempPrefix)
+	if err != nil {
 		return d, err
 	}
-	if d.marker, err = os.Create(filepath.Join(d.path, tempMarker)); err != nil {
+	d.marker, err = os.Create(filepath.Join(d.path, tempMarker))
+	if err != nil {
 		return dataDir{}, errors.Join(err, os.Remove(d.path))
 	}
 	// Write the name only while the lock is held. The marker stays empty on a file system without

@@ -56,7 +56,8 @@ func (c *Cluster) Inject(ctx context.Context, f fault.Fault) (node string, err e
 		return c.injectZooKeeper(ctx, f)
 	}
 	verb, node := f.Expand()
-	if node, err = c.ResolveNode(ctx, node); err != nil {
+	node, err = c.ResolveNode(ctx, node)
+	if err != nil {
 		return "", fmt.Errorf("%s: %w", f.Name, err)
 	}
 	return node, c.Do(ctx, verb, node)

@@ -61,7 +61,8 @@ func (c *Cluster) ProvisionReplacement() error {
 		after.links[link{rename(l.from), rename(l.to)}] = p
 	}
 	var err error
-	if m.proc, err = c.newProcess(m.name, c.nodeArgs(after, m), m); err != nil {
+	m.proc, err = c.newProcess(m.name, c.nodeArgs(after, m), m)
+	if err != nil {
 		return err
 	}
 	if err := errors.Join(c.Heal(old.name), old.proc.Close(), os.RemoveAll(c.NodeDir(old.name))); err != nil {

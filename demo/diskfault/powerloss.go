@@ -84,7 +84,8 @@ func (l *PowerLossFS) revertFile(name string, v *fileState) error {
 	defer f.Close()
 	for page, b := range v.savedPages {
 		off := page * pageSize
-		if b = b[:max(0, min(int64(len(b)), v.synced-off))]; len(b) == 0 {
+		b = b[:max(0, min(int64(len(b)), v.synced-off))]
+		if len(b) == 0 {
 			continue
 		}
 		if _, err := f.WriteAt(b, off); err != nil {

@@ -31,13 +31,15 @@ type pauser struct {
 // the total number of messages sent per second.
 func (p *pauser) delay(now time.Time, rate float64) time.Duration {
 	since := now.Sub(p.began) - firstPause
-	if rate *= p.share; since < 0 || rate <= 0 {
+	rate *= p.share
+	if since < 0 || rate <= 0 {
 		return 0
 	}
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	pause := seconds(min(pauseTime.Seconds(), maxPauseBytes/(rate*float64(p.bodySize))))
 	drained := pause + pause/(drainFactor-1)
-	if since %= pauseEvery; since >= drained {
+	since %= pauseEvery
+	if since >= drained {
 		p.handled.Store(0)
 		return 0
 	}

@@ -23,7 +23,8 @@ func OpenLogFile(path string, sizeMax int64) (*LogFile, error) {
 }
 
 func (l *LogFile) openLocked() (err error) {
-	if l.file, err = os.OpenFile(l.path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600); err != nil {
+	l.file, err = os.OpenFile(l.path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
 		return err
 	}
 	l.size = 0

@@ -187,7 +187,8 @@ func (p *producer) send(hard context.Context, d draft) {
 	p.w.rec.addMessage(d.m)
 	headers := append(p.w.rec.identityHeaders(d.m, d.body), d.headers...)
 	headers = append(headers, header{Name: "destination", Value: strings.Join(d.m.To, ",")})
-	if d.dedup = d.dedup && p.w.dedup.reserve(d.m); d.dedup {
+	d.dedup = d.dedup && p.w.dedup.reserve(d.m)
+	if d.dedup {
 		defer p.w.dedup.release(d.m)
 		headers = append(headers, p.dedupID())
 	}

@@ -96,7 +96,8 @@ func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.D
 	d := &history.Delivery{At: r.now(), Place: place, ID: f.Get("message-id"), Connection: c.number, Redelivered: f.Get("redelivered") == "true", Left: c.disconnecting.Load()}
 	d.Corrupt = f.Get(sumHeader) != strconv.FormatUint(uint64(crc32.ChecksumIEEE(f.Body)), 16)
 	if subscription, expired := strings.CutPrefix(place, expiredPrefix); expired || place == deadLetters {
-		if d.Place = f.Get("original-destination"); expired {
+		d.Place = f.Get("original-destination")
+		if expired {
 			d.Place, _, _ = strings.Cut(subscription, ":")
 		}
 		count, err := strconv.Atoi(f.Get("dead-letter-redeliveries"))

@@ -53,7 +53,8 @@ func (r *round) scanLog(ctx context.Context) {
 		if h.Position < s.next { // the walk restarts if the node deletes a segment
 			return nil
 		}
-		if s.next = h.End(); s.shared.AddBatch(batch) {
+		s.next = h.End()
+		if s.shared.AddBatch(batch) {
 			s.releaseEnd = h.End()
 		}
 		for _, l := range inspect.Lines(h, batch, int(h.Count)) {

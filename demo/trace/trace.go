@@ -209,7 +209,8 @@ func (t *Trace) deleteQueue(ctx context.Context, cfg Config) error {
 	for {
 		var last error
 		for _, api := range cfg.Nodes {
-			if last = api.DeleteQueue(ctx, t.Queue); last == nil {
+			last = api.DeleteQueue(ctx, t.Queue)
+			if last == nil {
 				return nil
 			}
 			_, _ = api.Purge(ctx, t.Queue, nil)

@@ -48,7 +48,8 @@ func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	case s.cfg.Users == nil && tls:
 		return anonymous, nil
 	case s.cfg.Users == nil:
-		if anonymous.role = auth.View; s.cfg.Token == "" {
+		anonymous.role = auth.View
+		if s.cfg.Token == "" {
 			anonymous.role = auth.Admin
 		}
 		return anonymous, nil
@@ -56,7 +57,8 @@ func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	who := auth.Credentials{}
 	who.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
 	var ok bool
-	if who.Login, who.Passcode, ok = r.BasicAuth(); !ok {
+	who.Login, who.Passcode, ok = r.BasicAuth()
+	if !ok {
 		if !certified {
 			return anonymous, nil
 		}

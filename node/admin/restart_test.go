@@ -25,7 +25,8 @@ type fakeRestarter struct {
 func (f *fakeRestarter) Check(context.Context) error { return f.err }
 func (f *fakeRestarter) Restart()                    {}
 func (f *fakeRestarter) Kill(delay time.Duration, announce func()) {
-	if announce(); f.kill != nil {
+	announce()
+	if f.kill != nil {
 		f.kill(delay)
 	}
 }

@@ -45,7 +45,8 @@ func newRecordingServer(t *testing.T, start func(http.Handler) *httptest.Server)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		header := r.Header.Get("Authorization")
-		if s.headers = append(s.headers, header); header == "" && r.URL.Path != "/v1/status" {
+		s.headers = append(s.headers, header)
+		if header == "" && r.URL.Path != "/v1/status" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 		_, _ = w.Write([]byte("null"))

@@ -60,7 +60,8 @@ func (w *windowCounter) add(key throttleKey) int {
 	if w.counts == nil || !ok && len(w.counts) >= maxCounters {
 		w.counts = map[throttleKey]windowCount{}
 	}
-	if c.last = time.Now(); c.last.Sub(c.start) >= throttleWindow {
+	c.last = time.Now()
+	if c.last.Sub(c.start) >= throttleWindow {
 		c.start, c.n = c.last, 0
 	}
 	c.n++
@@ -122,7 +123,8 @@ func (m *keyedMutex) lock(ctx context.Context, key throttleKey) (unlock func(), 
 	dereference := func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if l.references--; l.references == 0 {
+		l.references--
+		if l.references == 0 {
 			delete(m.locks, key)
 		}
 	}

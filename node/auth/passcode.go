@@ -80,7 +80,8 @@ func parsePasscodeHash(text string) (s passcodeHash, err error) {
 	case "p1":
 		var rounds string
 		rounds, rest, _ = strings.Cut(rest, ":")
-		if s.rounds, err = strconv.Atoi(rounds); err != nil || s.rounds < roundsMin || s.rounds > roundsMax {
+		s.rounds, err = strconv.Atoi(rounds)
+		if err != nil || s.rounds < roundsMin || s.rounds > roundsMax {
 			return passcodeHash{}, fmt.Errorf("a p1 password hash must have %d to %d rounds", roundsMin, roundsMax)
 		}
 	default:

@@ -74,7 +74,8 @@ func Remove(text []byte, name string) ([]byte, error) {
 			return fmt.Errorf("%w: %s", ErrNoUser, name)
 		}
 		comments := detachComments(list.Content[i])
-		if list.Content = slices.Delete(list.Content, i, i+1); i < len(list.Content) && comments != "" {
+		list.Content = slices.Delete(list.Content, i, i+1)
+		if i < len(list.Content) && comments != "" {
 			list.Content[i].HeadComment = comments + "\n\n" + list.Content[i].HeadComment
 		} else {
 			key.FootComment = strings.TrimSpace(comments + "\n" + key.FootComment)

@@ -64,7 +64,8 @@ func TestBrowseFilters(t *testing.T) {
 			for _, m := range page.Messages {
 				bodies = append(bodies, m.Text)
 			}
-			if o.After = page.Next; o.After == "" {
+			o.After = page.Next
+			if o.After == "" {
 				return bodies
 			}
 		}

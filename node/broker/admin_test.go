@@ -37,7 +37,8 @@ func browse(t *testing.T, b *broker.Broker, queue string, limit int) (all []admi
 		require.NoError(t, err)
 		require.LessOrEqual(t, len(page.Messages), limit)
 		all = append(all, page.Messages...)
-		if after = page.Next; after == "" {
+		after = page.Next
+		if after == "" {
 			return all
 		}
 	}
@@ -369,7 +370,8 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 				require.NoError(t, err)
 				require.LessOrEqual(t, len(page.Schedules), 1)
 				all = append(all, page.Schedules...)
-				if l.After = page.Next; l.After == "" {
+				l.After = page.Next
+				if l.After == "" {
 					return all
 				}
 			}

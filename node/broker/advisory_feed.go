@@ -32,7 +32,8 @@ type advisoryFeed struct {
 // ErrDestination, ErrFull.
 func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err error) {
 	b, kinds, f := s.b, advisory.Kinds(o.From...), &advisoryFeed{session: s, options: o}
-	if f.watcher, err = s.viewer.NewWatcher(kinds, f.addPage); err != nil {
+	f.watcher, err = s.viewer.NewWatcher(kinds, f.addPage)
+	if err != nil {
 		return queueBinding{}, err
 	}
 	for _, d := range o.From {

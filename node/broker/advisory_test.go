@@ -362,7 +362,8 @@ func TestAdvisoriesDuringConcurrentChanges(t *testing.T) {
 		announced, existing := map[string]bool{}, map[string]bool{}
 		for _, a := range watcher.takeAdvisories(t) {
 			require.Equal(t, a[0] == '-', announced[a[1:]], a)
-			if announced[a[1:]] = true; a[0] == '-' {
+			announced[a[1:]] = true
+			if a[0] == '-' {
 				delete(announced, a[1:])
 			}
 		}

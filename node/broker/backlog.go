@@ -248,7 +248,8 @@ func (w *waiter) moveTo(next *backlog) {
 		return
 	}
 	d := w.at
-	if w.at = next; d == nil {
+	w.at = next
+	if d == nil {
 		return
 	}
 	d.mu.Lock()

@@ -88,7 +88,8 @@ func (p *blockedSends) countKeys(x *blockedSend, by int) {
 		p.byKey = map[string]int{}
 	}
 	for _, key := range x.orderKeys {
-		if p.byKey[key] += by; p.byKey[key] == 0 {
+		p.byKey[key] += by
+		if p.byKey[key] == 0 {
 			delete(p.byKey, key)
 		}
 	}

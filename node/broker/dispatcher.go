@@ -178,7 +178,8 @@ func (d *dispatcher) runDispatch() {
 			d.runFiltering(w.Filtering)
 		default:
 			var found []queue.Entry
-			if found, err = d.b.store.ScanQueue(d.name, w.Scan); err == nil {
+			found, err = d.b.store.ScanQueue(d.name, w.Scan)
+			if err == nil {
 				d.Update(func(q *queue.Queue) { q.Scanned(w.Scan, found) })
 			}
 		}
@@ -275,7 +276,8 @@ func (d *dispatcher) discardQueue() {
 		return
 	}
 	d.state = closed
-	if d.queue.Discard(); d.timer != nil {
+	d.queue.Discard()
+	if d.timer != nil {
 		d.timer.Stop()
 	}
 }

@@ -173,7 +173,8 @@ func (d *storedQueue) ConfirmIdle(keep bool) (levels []storage.Level, isIdle boo
 	if !d.idleTimer.HasExpired() || d.running || d.flow.pending.Load() != 0 {
 		return levels, false
 	}
-	if d.deletion = notDeleting; len(levels) == 0 { // QueueDeleted keeps a level that is still in use
+	d.deletion = notDeleting
+	if len(levels) == 0 { // QueueDeleted keeps a level that is still in use
 		for _, l := range d.queue.Levels() {
 			d.queue.DropLevel(l.Priority)
 		}
@@ -199,7 +200,8 @@ func (d *storedQueue) StoredBytes() int64 {
 func (d *storedQueue) Status() management.QueueStatus {
 	s := management.QueueStatus{DeadLetterQueue: d.deadLetters, Dead: d.dead.Totals()}
 	d.flow.Lock()
-	if s.BlockedProducers, s.RefusedAt = len(d.flow.waiting), d.flow.refusedAt; s.BlockedProducers > 0 {
+	s.BlockedProducers, s.RefusedAt = len(d.flow.waiting), d.flow.refusedAt
+	if s.BlockedProducers > 0 {
 		s.BlockedBy = d.flow.why
 	}
 	d.flow.Unlock()

@@ -239,7 +239,8 @@ func raceWithRemoval(t *testing.T, b *broker.Broker, queue string, rng *rand.Ran
 	pause := func() { batontest.AdvanceClock(time.Duration(rng.IntN(6)) * 500 * time.Millisecond) }
 	for round := range 150 {
 		var sub *broker.Subscription
-		if pause(); rng.IntN(3) == 0 {
+		pause()
+		if rng.IntN(3) == 0 {
 			sub = c.subscribe(t, queue, broker.Individual, 1)
 		}
 		want, got := make([]string, 1+rng.IntN(3)), []string{}
@@ -247,7 +248,8 @@ func raceWithRemoval(t *testing.T, b *broker.Broker, queue string, rng *rand.Ran
 			want[i] = fmt.Sprint(round, "-", i)
 			c.publishAs(t, queue, uint8(3+rng.IntN(3)), want[i])
 		}
-		if pause(); sub == nil {
+		pause()
+		if sub == nil {
 			sub = c.subscribe(t, queue, broker.Individual, 1)
 		}
 		for range want {

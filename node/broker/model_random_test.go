@@ -327,7 +327,8 @@ func (r *modelRun) endProposal(err error) {
 		r.retrying = true
 	}
 	r.leader.endProposal(err)
-	if r.endStep(); !r.lagging && !r.leader.isApplied() {
+	r.endStep()
+	if !r.lagging && !r.leader.isApplied() {
 		r.apply(r.leader.broker)
 	}
 }
@@ -437,7 +438,8 @@ func (r *modelRun) sendBurst(c *modelClient) {
 	for range pick(r.rng, 10, 10, 20, 20, 40, modelBurst) {
 		s := r.newSend(c)
 		s.to, s.priority, s.deadline = first.to, first.priority, first.deadline
-		if s.id = ""; first.id != "" {
+		s.id = ""
+		if first.id != "" {
 			s.id = fmt.Sprint("id", len(r.sends)+1)
 		}
 		r.send(c, s)
@@ -487,7 +489,8 @@ func (r *modelRun) callWithinLimits(c *modelClient, receipt string, f func() err
 		return
 	}
 	r.logf("    refused: %v", err)
-	if delete(r.receipts, receipt); c.tx != nil {
+	delete(r.receipts, receipt)
+	if c.tx != nil {
 		r.rollBack(c)
 	}
 }

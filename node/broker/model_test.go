@@ -397,7 +397,8 @@ func (m *model) checkDelivery(k *modelConsumer, q *modelQueue, s storedCopy, tag
 		q.groups[c.group] = &modelGroup{owner: k}
 	}
 	c.deliveredIn = q.groups[c.group]
-	if c.deliveredIn.forgettable = false; c.closesGroup {
+	c.deliveredIn.forgettable = false
+	if c.closesGroup {
 		delete(q.groups, c.group)
 	}
 }

@@ -79,7 +79,8 @@ func TestHigherPriorityIsDeliveredFirst(t *testing.T) {
 		require.NoError(t, c.sess.Flush())
 		d := c.next(t, 1)[0]
 		got = append(got[1:], d)
-		if bodies = append(bodies, string(d.Message.Body)); len(bodies) == 10 {
+		bodies = append(bodies, string(d.Message.Body))
+		if len(bodies) == 10 {
 			break
 		}
 	}

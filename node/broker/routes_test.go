@@ -218,7 +218,8 @@ func storedColors(t *testing.T, log *brokertest.Log, b *broker.Broker) (stored [
 	p := attach(t, b)
 	for _, color := range []string{"red", "blue", "green"} {
 		before := log.Depth(awareQueue)
-		if p.sendColors(t, "/topic/vt.a", color); log.Depth(awareQueue) > before {
+		p.sendColors(t, "/topic/vt.a", color)
+		if log.Depth(awareQueue) > before {
 			stored = append(stored, color)
 		}
 	}

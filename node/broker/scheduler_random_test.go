@@ -131,7 +131,8 @@ func (r *dueRun) job(c *consumer) {
 	name, now := strconv.Itoa(len(r.jobs)), r.now().UnixMilli()
 	first := 1 + r.rng.Int64N([]int64{20, 2000, 600_000}[r.rng.IntN(3)])
 	j := dueJob{times: 1, due: now + first}
-	if j.expires = r.rng.IntN(4) == 0; j.expires {
+	j.expires = r.rng.IntN(4) == 0
+	if j.expires {
 		m := record.Message{Priority: 4, Timestamp: now, Deadline: j.due, Body: []byte(name)}
 		require.NoError(r.t, c.sess.Send(queueNamed("short"), m, "", "r"))
 		j.err = r.outcome(c)
@@ -160,7 +161,8 @@ func (r *dueRun) remove() {
 		return // the job recurs endlessly
 	}
 	j := &r.jobs[i]
-	if _, j.err = r.b.Admin().RemoveSchedules(r.t.Context(), adminapi.ScheduleFilter{ID: x.ID}); j.err != nil {
+	_, j.err = r.b.Admin().RemoveSchedules(r.t.Context(), adminapi.ScheduleFilter{ID: x.ID})
+	if j.err != nil {
 		j.err = errDoubt
 		return
 	}
@@ -195,7 +197,8 @@ func (r *dueRun) check() {
 		times, first := map[string]int{}, map[string]int64{}
 		for _, d := range c.next(r.t, r.log.Depth(queue)) {
 			body := string(d.Message.Body)
-			if times[body]++; times[body] == 1 {
+			times[body]++
+			if times[body] == 1 {
 				first[body] = d.Message.Timestamp
 			}
 		}
@@ -313,7 +316,8 @@ func (l *slowLog) step() {
 		n = l.rng.IntN(n + 1)
 	}
 	for _, x := range l.open[:n] {
-		if l.ready = append(l.ready, x.batch); x.tell != nil {
+		l.ready = append(l.ready, x.batch)
+		if x.tell != nil {
 			committed = append(committed, x.tell)
 		}
 	}

@@ -200,7 +200,8 @@ func (r *consumerRun) settled(d broker.Delivery, faulty bool) {
 	if g := groupOf(d); g != "" && !faulty {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.held[g]--; r.held[g] == 0 {
+		r.held[g]--
+		if r.held[g] == 0 {
 			delete(r.holder, g)
 		}
 	}

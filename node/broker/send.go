@@ -64,14 +64,16 @@ func (s *Session) resolveTargets(to []destination.Destination, m *record.Message
 	if err := s.router.resolveTargets(to, m); err != nil || s.router.copyBytes < wideSendBytes {
 		return err
 	}
-	if s.wide = s.b.wideSends.TryAcquire(1); s.wide {
+	s.wide = s.b.wideSends.TryAcquire(1)
+	if s.wide {
 		return nil
 	}
 	s.router.reset()
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	if s.wide = s.b.wideSends.Acquire(s.ctx, 1) == nil; !s.wide {
+	s.wide = s.b.wideSends.Acquire(s.ctx, 1) == nil
+	if !s.wide {
 		return ErrClosed
 	}
 	return s.router.resolveTargets(to, m)
@@ -95,7 +97,8 @@ func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Me
 	if m.DedupID == "" {
 		return nil
 	}
-	if m.DedupID = record.ScopeDedupID(m.DedupID, s.user.Login, destination.Join(to)); s.tracked < resends.TrackedSends {
+	m.DedupID = record.ScopeDedupID(m.DedupID, s.user.Login, destination.Join(to))
+	if s.tracked < resends.TrackedSends {
 		s.tracked++
 		s.b.resends.Track(m.ID, s.deduplicated)
 	}

@@ -197,7 +197,8 @@ func (s *Session) Flush() error {
 	}
 	p, ops := s.current, s.ops
 	s.current, s.ops = newBatch(), make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
-	if p.appendAcks(); p.HasRecords() {
+	p.appendAcks()
+	if p.HasRecords() {
 		s.hint = min(p.EnsureBatch(0).Len(), s.b.cfg.BatchBytes)
 	}
 	return s.submitProposal(p, ops)
@@ -234,7 +235,8 @@ func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	}
 	s.mu.Unlock()
 	var err error
-	if r.held, err = s.b.proposals.Acquire(s.ctx, r.bytes); err != nil {
+	r.held, err = s.b.proposals.Acquire(s.ctx, r.bytes)
+	if err != nil {
 		return false
 	}
 	s.mu.Lock()

@@ -160,7 +160,8 @@ func (t *transaction) Seal() ([]byte, error) {
 	if err := t.confirmAcks((*queue.Queue).Prepare); err != nil {
 		return nil, err
 	}
-	if addAckRecords(&t.Proposal, t.heldAcks); !t.HasRecords() {
+	addAckRecords(&t.Proposal, t.heldAcks)
+	if !t.HasRecords() {
 		return nil, nil
 	}
 	batch := t.TakeBatch()

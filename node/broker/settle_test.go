@@ -159,7 +159,8 @@ func (s *settler) leave(b *broker.Broker) {
 		if left[x.queue] == nil {
 			left[x.queue] = map[int]bool{}
 		}
-		if left[x.queue][n] = true; x.over && !x.nacked {
+		left[x.queue][n] = true
+		if x.over && !x.nacked {
 			delete(left[x.queue], n)
 		}
 	}

@@ -93,7 +93,8 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 	} else if routed && s.authorizeBypass(origin) != nil {
 		message.MarkUnrouted(m, origin)
 	}
-	if m.Redeliveries = h.Redeliveries; m.Redeliveries > 0 && !s.router.migrating {
+	m.Redeliveries = h.Redeliveries
+	if m.Redeliveries > 0 && !s.router.migrating {
 		to = s.router.withRouteTargets(to, m)
 	}
 	for _, d := range to {

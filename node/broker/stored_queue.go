@@ -177,7 +177,8 @@ func (d *storedQueue) loadOldest() {
 			d.Stop(err)
 		}
 		d.mu.Lock()
-		if d.running = false; err == nil {
+		d.running = false
+		if err == nil {
 			d.queue.Scanned(ask, found)
 		}
 		d.afterChange()

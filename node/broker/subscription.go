@@ -180,7 +180,8 @@ func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *que
 // attachQueues adds the consumer to its queue. It receives nothing until Resume.
 func (p *queueConsumer) attachQueues() {
 	for {
-		if p.d = p.binding.open(); p.tryAttach() {
+		p.d = p.binding.open()
+		if p.tryAttach() {
 			return
 		}
 	}

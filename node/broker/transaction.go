@@ -288,7 +288,8 @@ func (t *transaction) checkSubscriberCopies() error {
 	for i := range t.published {
 		var copies int64
 		t.b.eachSubscriber(&t.published[i], func(*topicSubscriber, selector.Verdict) { copies++ })
-		if size += max(copies-1, 0) * CopyBytes; size > maxSize {
+		size += max(copies-1, 0) * CopyBytes
+		if size > maxSize {
 			return t.b.transactionTooLarge(size)
 		}
 	}
@@ -490,7 +491,8 @@ func countAckedMessages(sets []*ackSet) (n int) {
 // another session. The transaction is nil if it is not open. The caller must unlock the table.
 func (o *openTransactions) lockOwner(name string) (*openTransactions, *transaction) {
 	table := o
-	if table.Lock(); table.byName[name] == nil {
+	table.Lock()
+	if table.byName[name] == nil {
 		if other, is := o.s.b.branches.Load(xa.Branch{Login: o.s.user.Login, Name: name}); is {
 			table.Unlock()
 			table = other.(*openTransactions)

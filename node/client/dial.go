@@ -149,7 +149,8 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	conn := &activityConn{Conn: raw}
 	if c.cfg.Secure {
-		if conn.Conn, err = c.handshakeTLS(ctx, raw, address); err != nil {
+		conn.Conn, err = c.handshakeTLS(ctx, raw, address)
+		if err != nil {
 			return nil, err
 		}
 	}

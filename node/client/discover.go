@@ -35,7 +35,8 @@ func (c *Client) findLeader() (*session, error) {
 		})
 		s, err := c.dialAny(ctx, known, c.cfg.MaxReconnectAttempts, false)
 		restart := s == nil && ctx.Err() != nil && c.ctx.Err() == nil
-		if cancel(); !restart {
+		cancel()
+		if !restart {
 			return s, err
 		}
 	}

@@ -51,7 +51,8 @@ func (c *Client) withDedupID(headers map[string]string) map[string]string {
 	if headers[DedupHeader] != "" {
 		return headers
 	}
-	if headers = maps.Clone(headers); headers == nil {
+	headers = maps.Clone(headers)
+	if headers == nil {
 		headers = map[string]string{}
 	}
 	headers[DedupHeader] = c.name + "-" + c.nextID()

@@ -62,7 +62,8 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 
 func (t *Stream) startSend(ctx context.Context, m *streamMessage) (err error) {
 	if t.s == nil {
-		if t.s, err = t.c.awaitSession(ctx); err != nil {
+		t.s, err = t.c.awaitSession(ctx)
+		if err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,8 @@ func TestSendFailsWithoutQuorum(t *testing.T) {
 	c.Stop(gone...)
 	var s adminapi.Status
 	c.Until("the leader says that it lacks a quorum", func() string {
-		if s = c.Status(leader); s.State != adminapi.StateNoQuorum || s.Quorum.OK || s.Quorum.Have != 1 {
+		s = c.Status(leader)
+		if s.State != adminapi.StateNoQuorum || s.Quorum.OK || s.Quorum.Have != 1 {
 			return s.State
 		}
 		return ""

@@ -141,7 +141,8 @@ func newDamageFixture(t *testing.T, nodes int) *damageFixture {
 	_, f.certs = issueNodeCertificates(t)
 	trims := func() bool { return len(f.copies) < 2 }
 	c := nodetest.New(t, nodetest.Config{Nodes: nodes, Edit: func(cfg *node.Config) {
-		if f.edit(cfg); trims() {
+		f.edit(cfg)
+		if trims() {
 			fastRetention(cfg)
 		}
 	}})

@@ -170,7 +170,8 @@ func (c *Cluster) Converged() {
 			return fmt.Sprintf("%s has applied %d of %d bytes", leader, want.Chain.Position, want.Positions.Append)
 		}
 		for _, id := range c.Followers(leader) {
-			if chains[id] = c.Status(id).Chain; chains[id].Position != want.Chain.Position {
+			chains[id] = c.Status(id).Chain
+			if chains[id].Position != want.Chain.Position {
 				return fmt.Sprintf("%s has applied %d of %d bytes", id, chains[id].Position, want.Chain.Position)
 			}
 		}

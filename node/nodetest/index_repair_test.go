@@ -47,7 +47,8 @@ func TestIndexReadErrorStartsRebuild(t *testing.T) {
 				disks[id] = vfstest.NewFaults(vfs.OS{})
 			}
 			c := nodetest.Start(t, nodetest.Config{Nodes: tc.nodes, Edit: func(cfg *node.Config) {
-				if cfg.FS = disks[cfg.ID]; tc.scrubber {
+				cfg.FS = disks[cfg.ID]
+				if tc.scrubber {
 					cfg.ScrubRate, cfg.ScrubInterval = 1<<30, 10*time.Millisecond
 				}
 			}})

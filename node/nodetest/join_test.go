@@ -112,7 +112,8 @@ func TestNonMembersAreRefused(t *testing.T) {
 		c.AwaitEvent(id, adminapi.KindRefused, nil)
 		var s adminapi.Status
 		c.Until(id+" is refused", func() string {
-			if s = c.Status(id); s.Role != adminapi.RoleRefused {
+			s = c.Status(id)
+			if s.Role != adminapi.RoleRefused {
 				return "it is " + s.Role
 			}
 			return ""

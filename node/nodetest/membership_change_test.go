@@ -63,7 +63,8 @@ func awaitMembers(c *nodetest.Cluster, ids ...string) {
 		for _, f := range s.Followers {
 			all = append(all, f.Node)
 		}
-		if slices.Sort(all); !slices.Equal(all, slices.Sorted(slices.Values(ids))) || s.Quorum.Have != len(ids) || s.Quorum.Replicas != len(ids) {
+		slices.Sort(all)
+		if !slices.Equal(all, slices.Sorted(slices.Values(ids))) || s.Quorum.Have != len(ids) || s.Quorum.Replicas != len(ids) {
 			return fmt.Sprintf("%v, %+v", all, s.Quorum)
 		}
 		return ""

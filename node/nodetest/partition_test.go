@@ -22,7 +22,8 @@ func startPartitionable(t *testing.T) *nodetest.Cluster {
 // awaitNewLeader waits until a node other than old serves with a quorum.
 func awaitNewLeader(c *nodetest.Cluster, old string) (leader string) {
 	c.Until("another node leads", func() string {
-		if leader = c.Leader(); leader == old {
+		leader = c.Leader()
+		if leader == old {
 			return old + " still does"
 		}
 		return ""

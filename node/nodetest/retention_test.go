@@ -86,7 +86,8 @@ func TestRetentionTrimsLog(t *testing.T) {
 	before := map[string]uint64{}
 	c.Until("the data directories are as large as what is in them", func() string {
 		for _, id := range c.IDs() {
-			if before[id] = c.Status(id).Process.StoreBytes; before[id] < deep {
+			before[id] = c.Status(id).Process.StoreBytes
+			if before[id] < deep {
 				return fmt.Sprintf("%s says %d bytes", id, before[id])
 			}
 		}

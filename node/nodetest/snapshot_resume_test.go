@@ -38,7 +38,8 @@ func TestSnapshotTransferResumes(t *testing.T) {
 	c.Until("a third of the snapshot is there", func() string {
 		for _, f := range c.Status(leader).Followers {
 			if f.Node == away && f.CatchUp != nil {
-				if done = f.CatchUp.Done - f.CatchUp.From; done > size/3 {
+				done = f.CatchUp.Done - f.CatchUp.From
+				if done > size/3 {
 					return ""
 				}
 			}

@@ -19,7 +19,8 @@ func recreateAsLeader(v View, s Self) Step {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
 	}
 	c := Cluster{ID: s.ClusterID, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Restored: true}.WithMembership(s.leaderMembership())
-	if v.Cluster = c; !c.quorumOfIDs(v.nodes()) {
+	v.Cluster = c
+	if !c.quorumOfIDs(v.nodes()) {
 		return wait("waiting to restore the cluster state in ZooKeeper: %s; start the other members, with empty data directories if their disks are lost",
 			v.tooFewNodes().Cause)
 	}

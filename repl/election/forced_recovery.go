@@ -235,11 +235,13 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
 		w.Members[m.Node] = m.Incarnation
 	}
-	if w.Restored = v.Exists || top > 0; w.MembershipVersion > 0 || wanted != nil || mayBeStale {
+	w.Restored = v.Exists || top > 0
+	if w.MembershipVersion > 0 || wanted != nil || mayBeStale {
 		w.MembershipVersion = w.nextMembershipVersion() // outrank all logged memberships
 	}
 	offer := offers[nodes[0].Node]
-	if w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage}); v.hasRunningLeader(offer.End.Epoch) {
+	w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage})
+	if v.hasRunningLeader(offer.End.Epoch) {
 		w.Forced.End.Position = record.UnknownPosition // the running leader's log may still grow
 	}
 	return w, nodes[0].Node, nil

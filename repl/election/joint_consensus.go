@@ -96,7 +96,8 @@ func enterJoint(c Cluster, s Self) Step {
 	for _, node := range c.Target {
 		disk, is := c.Members[node]
 		if !is {
-			if disk, is = s.Followers.Learners[node]; !is {
+			disk, is = s.Followers.Learners[node]
+			if !is {
 				return wait("membership change: waiting for %s to catch up", node)
 			}
 			ready = append(ready, Member{Node: node, Incarnation: disk})

@@ -35,7 +35,8 @@ func (l *Loop) syncMembership() {
 		return
 	}
 	before, differs := s.leaderMembership().AllNodes(), !slices.Equal(c.Target, s.Target)
-	if s.Target = c.Target; c.MembershipVersion > s.MembershipVersion {
+	s.Target = c.Target
+	if c.MembershipVersion > s.MembershipVersion {
 		s.setLeaderMembership(c.Membership())
 		differs = true
 	}

@@ -158,7 +158,8 @@ func (l *Loop) Advance() (wake time.Duration, idle bool) {
 			return time.Second, true
 		}
 		l.syncMembership()
-		if l.Self.Followers = (Followers{}); l.Self.Leading != 0 {
+		l.Self.Followers = (Followers{})
+		if l.Self.Leading != 0 {
 			l.Self.Followers = l.host.Followers()
 		}
 		l.Self.Ready = l.Self.Followers.Ready
@@ -170,7 +171,8 @@ func (l *Loop) Advance() (wake time.Duration, idle bool) {
 			l.Self.End = end
 		}
 		var d Decision
-		if l.changed = false; !l.repairStorage() {
+		l.changed = false
+		if !l.repairStorage() {
 			d = l.elector.Decide(l.host.Now(), l.View, l.Self)
 			l.host.Publish(d)
 			l.executeStep(d.Step)

@@ -77,7 +77,8 @@ func (p *fakeHost) ClearLoss(then func(bool)) {
 }
 func (p *fakeHost) Quarantine(_ string, newDisk bool) bool {
 	p.note("quarantine, new disk: %v", newDisk)
-	if p.end = 0; newDisk {
+	p.end = 0
+	if newDisk {
 		p.disk = "new"
 	}
 	return true

@@ -37,7 +37,8 @@ func TestRollbackDetection(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := startLoop(c.view, self("n2", func(s *election.Self) {
-				if s.Following, s.LinkUp = 0, false; c.loss > 0 {
+				s.Following, s.LinkUp = 0, false
+				if c.loss > 0 {
 					s.Loss.Possible = end5(c.loss)
 				}
 			}))

@@ -130,7 +130,8 @@ func (l *Loop) resignDamaged() {
 	s := &l.Self
 	if epoch := s.Leading; epoch != 0 {
 		ready := s.Ready
-		if l.Resign(damagedLog); ready {
+		l.Resign(damagedLog)
+		if ready {
 			s.LastCommit = record.LogEnd{Epoch: epoch, Position: l.host.Commit()}
 		}
 	}

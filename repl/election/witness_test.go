@@ -24,7 +24,8 @@ func sealedBy(voters [3]voter) election.View {
 	v.Members = nil
 	for i, m := range members {
 		if x := voters[i]; x != (voter{}) {
-			if m.Address, m.Position = "", x.position; x.possible > 0 {
+			m.Address, m.Position = "", x.position
+			if x.possible > 0 {
 				m.Loss.Possible = end5(x.possible)
 			}
 			if x.known > 0 {

@@ -186,7 +186,8 @@ func (c *changeSet) notifySink() {
 			continue
 		}
 		m, size := next[0], next[0].Size()
-		switch next = next[1:]; m.Type {
+		next = next[1:]
+		switch m.Type {
 		case record.TypeSharedBody:
 			body, _ = record.DecodeSharedBody(m.Record)
 			continue
@@ -326,7 +327,8 @@ func (c *changeSet) applyAck(r record.Record) error {
 		var was slot
 		var b *block
 		if q != nil && seq >= q.Head && seq < q.Next {
-			if b, was, err = c.findSlot(messageID{q.ID, seq}); err != nil {
+			b, was, err = c.findSlot(messageID{q.ID, seq})
+			if err != nil {
 				return err
 			}
 		}

@@ -151,7 +151,8 @@ func DecodeBase(data []byte) (Base, error) {
 	d := fieldReader{b: body}
 	b := Base{Position: record.Position(d.nextUvarint()), Epoch: record.Epoch(d.nextUvarint()), Chain: d.nextUvarint(), StartEpoch: record.Epoch(d.nextUvarint())}
 	if start := d.nextBytes(d.nextUvarint()); b.StartEpoch != 0 && d.err == nil {
-		if b.Start, err = record.ParseEpochStart(start); err != nil {
+		b.Start, err = record.ParseEpochStart(start)
+		if err != nil {
 			return b, fmt.Errorf("%w: %w", ErrBase, err)
 		}
 	} else if len(start) > 0 {
@@ -214,7 +215,8 @@ func (b *Base) decodeSubscriptions(d *fieldReader) error {
 			return nil // the caller's d.finishValue reports the error
 		}
 		var err error
-		if s.Subscribe, err = record.ParseSubscribe(body); err != nil {
+		s.Subscribe, err = record.ParseSubscribe(body)
+		if err != nil {
 			return fmt.Errorf("%w: %w", ErrBase, err)
 		}
 		b.Subscriptions = append(b.Subscriptions, s)

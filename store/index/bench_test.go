@@ -41,7 +41,8 @@ func BenchmarkShallowQueue(b *testing.B) {
 							batch.Add(record.TypeEnqueue, e.AppendTo)
 						}
 					})
-					if next += record.Sequence(size); int(next-head) <= lag {
+					next += record.Sequence(size)
+					if int(next-head) <= lag {
 						continue
 					}
 					apply(func(batch *record.Batch) {

@@ -53,7 +53,8 @@ func (c *blockCache) get(id blockID) *block {
 }
 
 func (c *blockCache) put(b *block) {
-	if c.entered++; c.entered > cacheBlocks+max(c.busy, c.kept) {
+	c.entered++
+	if c.entered > cacheBlocks+max(c.busy, c.kept) {
 		for _, b := range c.young {
 			b.young = false
 		}

@@ -12,7 +12,8 @@ func TestCacheVisitsEditedBlocksInLinearTime(t *testing.T) {
 	c, visited := newBlockCache(), 0
 	for i := range uint64(blocks) {
 		size := len(c.young) + len(c.old)
-		if c.put(&block{blockID: blockID{queue: i}, edited: true}); c.entered == 0 {
+		c.put(&block{blockID: blockID{queue: i}, edited: true})
+		if c.entered == 0 {
 			visited += size
 		}
 	}

@@ -74,7 +74,8 @@ func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (
 		return false, nil
 	}
 	c.sends.ids++
-	if duplicate, err = c.retainID(dedupEntry{at, c.time, c.sends, m.DedupID}); duplicate {
+	duplicate, err = c.retainID(dedupEntry{at, c.time, c.sends, m.DedupID})
+	if duplicate {
 		c.sends.ids--
 	}
 	return duplicate, err

@@ -296,12 +296,14 @@ func (ix *Index) loadState() error {
 	if err != nil {
 		return classifyError(err)
 	}
-	if m.state, err = decodeState(value); err != nil {
+	m.state, err = decodeState(value)
+	if err != nil {
 		return err
 	}
 	ix.written, ix.synced = m.applied, m.applied
 	m.points.add(m.applied, m.chain)
-	if value, err = ix.mu.db.Get(epochStartKey, nil); err == nil {
+	value, err = ix.mu.db.Get(epochStartKey, nil)
+	if err == nil {
 		m.start, err = decodeEpochStart(value)
 	}
 	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {

@@ -48,7 +48,8 @@ func (ix *Index) StartSegment() {
 func (c *changeSet) countLive(by int, p slot) (err error) {
 	at, size := p.at, p.size
 	if p.bodyDistance != 0 {
-		if size, err = c.countReference(by, p); err != nil {
+		size, err = c.countReference(by, p)
+		if err != nil {
 			return err
 		}
 	}
@@ -226,14 +227,16 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 		l.Body, l.Reference, l.Size = f.body, m.Reference, l.Size+f.body.Size
 	case record.TypeSharedBody:
 		var body record.SharedBody
-		if body, err = record.DecodeSharedBody(r); err == nil {
+		body, err = record.DecodeSharedBody(r)
+		if err == nil {
 			f.body = &body
 			f.duplicate, err = f.isDuplicate(r, &body.Message)
 			return l, e, false, err
 		}
 	case record.TypeDeleteQueue:
 		var d record.DeleteQueue
-		if d, err = record.ParseDeleteQueue(r.Body); err == nil {
+		d, err = record.ParseDeleteQueue(r.Body)
+		if err == nil {
 			return l, e, false, f.trackDeletion(r.Position, d.Queue)
 		}
 	default:

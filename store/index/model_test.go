@@ -57,7 +57,8 @@ func newModel() *model {
 
 // retainID reports whether an ID is known, and otherwise adds it.
 func (m *model) retainID(id string, at record.Position) (known bool) {
-	if known = m.ids[id] != 0; !known && id != "" {
+	known = m.ids[id] != 0
+	if !known && id != "" {
 		m.ids[id] = at
 	}
 	return known
@@ -160,7 +161,8 @@ func (m *model) pause(p record.Pause) {
 	if m.paused[p.Queue] != p.Paused {
 		m.events.Paused(p.Queue, p.Paused)
 	}
-	if m.paused[p.Queue] = p.Paused; !p.Paused {
+	m.paused[p.Queue] = p.Paused
+	if !p.Paused {
 		delete(m.paused, p.Queue)
 	}
 }
@@ -200,10 +202,12 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 			bytes += msg.size
 			e := index.Entry{Sequence: seq, Position: msg.at, Size: msg.size, Timestamp: msg.e.Message.Timestamp,
 				Deadline: msg.e.Message.Deadline, Redeliveries: msg.count}
-			if liveBytes += msg.size; bodies[msg.body] {
+			liveBytes += msg.size
+			if bodies[msg.body] {
 				liveBytes -= msg.body.size
 			}
-			if bodies[msg.body] = true; msg.body.at != 0 {
+			bodies[msg.body] = true
+			if msg.body.at != 0 {
 				e.BodyDistance = uint32(msg.at - msg.body.at)
 			}
 			want = append(want, e)
@@ -253,7 +257,8 @@ func (m *model) compareDue(t *testing.T, ix *index.Index, due []index.Due, where
 	for after := (index.Due{}); ; after = got[len(got)-1] {
 		page, err := ix.DueBefore(1<<62, after, 3, anyQueue)
 		require.NoError(t, err)
-		if got = append(got, page...); len(page) > 3 {
+		got = append(got, page...)
+		if len(page) > 3 {
 			require.NotZero(t, page[2].Body, "only references extend a page")
 		}
 		if n := len(got); n > 0 && n < len(due) && due[n].Body != 0 && due[n].Deadline == due[n-1].Deadline {

@@ -32,7 +32,8 @@ func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry)
 	var was slot
 	var b *block
 	if q != nil && entry.Sequence < q.Next {
-		if b, was, err = c.findSlot(messageID{q.ID, entry.Sequence}); err != nil {
+		b, was, err = c.findSlot(messageID{q.ID, entry.Sequence})
+		if err != nil {
 			return err
 		}
 	}

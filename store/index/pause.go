@@ -24,8 +24,10 @@ func (c *changeSet) applyPause(r record.Record) error {
 	if is == p.Paused {
 		return nil
 	}
-	if c.paused = slices.Clone(c.paused); is {
-		if c.paused = slices.Delete(c.paused, i, i+1); len(c.paused) == 0 {
+	c.paused = slices.Clone(c.paused)
+	if is {
+		c.paused = slices.Delete(c.paused, i, i+1)
+		if len(c.paused) == 0 {
 			c.paused = nil
 		}
 		c.kv.Delete(pausedKey(p.Queue))

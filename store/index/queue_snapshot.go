@@ -67,7 +67,8 @@ func (s *QueueSnapshot) FindNames(wanted func(name string) bool) (names []string
 		if wanted(name) {
 			names = append(names, name)
 		}
-		if visited++; visited%namesPerLock == 0 {
+		visited++
+		if visited%namesPerLock == 0 {
 			mu.RUnlock() // a map may change between two iterations
 			mu.RLock()
 		}

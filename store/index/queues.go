@@ -22,7 +22,8 @@ type queueDraft struct {
 func (c *changeSet) draftOf(name string) *queueDraft {
 	q := c.ix.mu.queues[name] // no lock is needed, because only Apply modifies the map
 	if q == nil {
-		if q = c.created[name]; q == nil {
+		q = c.created[name]
+		if q == nil {
 			return nil
 		}
 	}

@@ -43,7 +43,8 @@ func decodeRegistration(value []byte) (key string, r record.Record, err error) {
 	d := fieldReader{b: value}
 	r = record.Record{Type: record.Type(d.nextUvarint()), Position: record.Position(d.nextUvarint())}
 	r.Body = slices.Clone(d.b)
-	if key, _, err = registrationKey(r); err != nil {
+	key, _, err = registrationKey(r)
+	if err != nil {
 		return "", r, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return key, r, nil

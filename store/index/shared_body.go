@@ -71,7 +71,8 @@ func (c *changeSet) applyReference(r record.Record) error {
 	}
 	if !body.checked {
 		body.checked = true
-		if body.duplicate, err = c.checkSend(body.Position, body.Size, &body.Message); err != nil {
+		body.duplicate, err = c.checkSend(body.Position, body.Size, &body.Message)
+		if err != nil {
 			return err
 		}
 	}

@@ -38,7 +38,8 @@ func decodeSubscription(value []byte) (Subscription, error) {
 		return s, fmt.Errorf("%w: subscription: %w", ErrCorrupt, d.err)
 	}
 	var err error
-	if s.Subscribe, err = record.ParseSubscribe(d.b); err != nil {
+	s.Subscribe, err = record.ParseSubscribe(d.b)
+	if err != nil {
 		return s, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return s, nil

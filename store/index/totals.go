@@ -63,7 +63,8 @@ func (ix *Index) TakeQueueChanges() (changes []QueueChange, first bool) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	t := &ix.mu.totals
-	if first = !t.tracking; first {
+	first = !t.tracking
+	if first {
 		t.tracking = true
 		for _, q := range ix.mu.queues {
 			t.update(q)

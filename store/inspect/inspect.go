@@ -257,7 +257,8 @@ type segmentScan struct {
 func (s *segmentScan) offset(p record.Position) int64 { return wal.SegmentHeaderSize + int64(p-s.base) }
 
 func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
-	if n = min(n, s.size-off); n <= 0 {
+	n = min(n, s.size-off)
+	if n <= 0 {
 		return nil, nil
 	}
 	if off < s.off || off+n > s.off+int64(len(s.buf)) {
@@ -276,11 +277,14 @@ func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
 
 // readBatch reads the batch at a position. It returns validation errors and I/O errors separately.
 func (s *segmentScan) readBatch(p record.Position) (h record.Header, b []byte, bad, err error) {
-	if b, err = s.readBytes(s.offset(p), record.HeaderSize); err != nil {
+	b, err = s.readBytes(s.offset(p), record.HeaderSize)
+	if err != nil {
 		return h, nil, nil, err
 	}
-	if h, bad = record.ParseHeader(b); bad == nil {
-		if b, err = s.readBytes(s.offset(p), int64(h.Length)); err != nil {
+	h, bad = record.ParseHeader(b)
+	if bad == nil {
+		b, err = s.readBytes(s.offset(p), int64(h.Length))
+		if err != nil {
 			return h, nil, nil, err
 		}
 		h, bad = record.Verify(b)
@@ -315,7 +319,8 @@ func (s *segmentScan) scanBatches() error {
 				break
 			}
 			s.buf = nil // a running node may have completed the batch since it was read
-			if _, _, bad, err = s.readBatch(s.at); err != nil {
+			_, _, bad, err = s.readBatch(s.at)
+			if err != nil {
 				return err
 			} else if bad == nil {
 				continue
@@ -365,7 +370,8 @@ func (s *segmentScan) examineTail() (corrupt bool, err error) {
 	if errors.Is(err, io.EOF) { // a running node has shortened the file
 		return false, nil
 	}
-	if corrupt = t.Corrupt() || t.Bytes > 0 && s.logEnd().Before(s.w.marked); !corrupt {
+	corrupt = t.Corrupt() || t.Bytes > 0 && s.logEnd().Before(s.w.marked)
+	if !corrupt {
 		s.w.TornBytes = t.Bytes
 	}
 	return corrupt, err

@@ -59,10 +59,12 @@ type replay struct {
 func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, error) {
 	r := &replay{}
 	var err error
-	if r.dir, err = os.MkdirTemp("", "baton-stats-"); err != nil {
+	r.dir, err = os.MkdirTemp("", "baton-stats-")
+	if err != nil {
 		return &replay{err: fmt.Errorf("no temporary directory for an index (%w); set TMPDIR, or use baton queue list", err)}, nil
 	}
-	if r.ix, err = index.Open(vfs.OS{}, r.dir); err != nil {
+	r.ix, err = index.Open(vfs.OS{}, r.dir)
+	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(r.dir))
 	}
 	start, bad := readStart(dir)
@@ -107,7 +109,8 @@ func (r *replay) applyBuffered() {
 // fillStats copies queues, subscriptions and the deduplication ID count into s, unless the replay
 // failed.
 func (r *replay) fillStats(s *Stats) {
-	if r.applyBuffered(); r.err != nil {
+	r.applyBuffered()
+	if r.err != nil {
 		return
 	}
 	for _, q := range r.ix.Queues() {

@@ -23,7 +23,8 @@ func (s *SharedBodies) AddBatch(batch []byte) (found bool) {
 		if previous == record.TypeSharedBody { // the first reference shows whether a body is new
 			bodies, found = 1, true
 		}
-		switch previous = r.Type; r.Type {
+		previous = r.Type
+		switch r.Type {
 		case record.TypeReference:
 			s.Written, s.References = s.Written+bodies, s.References+1
 		case record.TypeMoveReference:

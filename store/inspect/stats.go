@@ -92,7 +92,8 @@ func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip
 		return s, false, err
 	}
 	s.Segments, s.Start, s.End, s.TornBytes, s.Epochs = w.Segments, w.Start, w.End, w.TornBytes, w.Boundaries
-	if count.fillStats(&s); count.err != nil {
+	count.fillStats(&s)
+	if count.err != nil {
 		s.Uncounted = count.err.Error()
 	}
 	s.Meta = w.meta

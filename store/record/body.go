@@ -53,7 +53,8 @@ func (d *decoder) readEpochStart() (EpochStart, error) {
 	e := EpochStart{ClusterID: d.readString(), Leader: d.readString()}
 	e.Replicas, e.Members = d.readMembers()
 	if len(d.b) > 0 {
-		if e.Changed = d.readUvarint(1 << 63); e.Changed == 0 && d.err == nil {
+		e.Changed = d.readUvarint(1 << 63)
+		if e.Changed == 0 && d.err == nil {
 			d.fail(fmt.Errorf("%w: a membership change has no version number", ErrCorrupt))
 		}
 		e.OldReplicas, e.OldMembers = d.readMembers()

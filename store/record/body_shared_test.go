@@ -32,7 +32,8 @@ func TestReferenceResolvesAfterCopy(t *testing.T) {
 	var got []record.Enqueue
 	records := map[record.Position]record.Record{}
 	for r := range record.Records(copied) {
-		if records[r.Position] = r; r.Type.IsReference() {
+		records[r.Position] = r
+		if r.Type.IsReference() {
 			e, err := record.ResolveMessage(r, func(at record.Position) (record.SharedBody, error) { return record.DecodeSharedBody(records[at]) })
 			require.NoError(t, err)
 			got = append(got, e)

@@ -55,7 +55,8 @@ func (d *decoder) readSubscribe() (Subscribe, error) {
 	s.NoLocal, s.SelectorAware = flags&flagNoLocal != 0, flags&flagSelectorAware != 0
 	s.Destination, s.Selector = d.readString(), d.readString()
 	if flags&flagOwner != 0 {
-		if s.Owner = d.readString(); s.Owner == "" && d.err == nil {
+		s.Owner = d.readString()
+		if s.Owner == "" && d.err == nil {
 			d.fail(fmt.Errorf("%w: subscription with an empty owner", ErrCorrupt))
 		}
 	}

@@ -139,7 +139,8 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 			}
 		} else {
 			for buf = buf[:0]; len(buf) < backupChunk && at+record.Position(len(buf)) < m.End; {
-				if buf, err = readBatch(r, buf); err != nil {
+				buf, err = readBatch(r, buf)
+				if err != nil {
 					return err
 				}
 			}

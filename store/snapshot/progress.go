@@ -58,7 +58,8 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 // files. Errors: ErrDiffers, ErrChunk.
 func (p *progress) addTrimChunk(b []byte) (*TrimFiles, error) {
 	p.trimData = append(p.trimData, b...)
-	if p.trimAt += int64(len(b)); p.trimAt < p.m.TrimSize {
+	p.trimAt += int64(len(b))
+	if p.trimAt < p.m.TrimSize {
 		return nil, nil
 	}
 	whole := p.trimData

@@ -61,7 +61,8 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 
 // openIncoming opens the partly received log and recomputes the transfer's progress.
 func (r *Receiver) openIncoming() (err error) {
-	if r.log, _, err = wal.Open(r.cfg); err != nil {
+	r.log, _, err = wal.Open(r.cfg)
+	if err != nil {
 		return err
 	}
 	if err := r.reuseTrimFiles(); err != nil {

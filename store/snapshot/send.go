@@ -96,7 +96,8 @@ func (s *Snapshot) readPart(part Part, at record.Position, limit int) ([]byte, e
 		if err != nil {
 			return nil, err
 		}
-		if b = record.BatchesUpTo(b, s.manifest.End); len(b) == 0 {
+		b = record.BatchesUpTo(b, s.manifest.End)
+		if len(b) == 0 {
 			return nil, fmt.Errorf("%w: no batch starts at position %d", ErrChunk, at)
 		}
 		return b, nil

@@ -23,7 +23,8 @@ func baseFile(start record.Position) string { return fmt.Sprintf("%016x.base", u
 // ReadTrimFiles reads the START file and the base file of a trimmed log. It returns fs.ErrNotExist
 // if a file is missing.
 func ReadTrimFiles(fsys vfs.FS, dir string, start record.Position) (s TrimFiles, err error) {
-	if s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), MaxTrimSize/2); err == nil {
+	s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), MaxTrimSize/2)
+	if err == nil {
 		s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), MaxTrimSize/2)
 	}
 	return s, err

@@ -130,7 +130,8 @@ func appendFor(b *testing.B, l *wal.Log, writers int, atLeast time.Duration) (ba
 		p := proposal{done: make(chan struct{})}
 		mu.Lock()
 		var err error
-		if p.end, err = l.Append(1, 0, batch); err == nil {
+		p.end, err = l.Append(1, 0, batch)
+		if err == nil {
 			queue = append(queue, p)
 		}
 		mu.Unlock()
@@ -302,7 +303,8 @@ func BenchmarkRead(b *testing.B) {
 	for b.Loop() {
 		raw, err := l.Read(at, 1<<20)
 		require.NoError(b, err)
-		if at += record.Position(len(raw)); raw == nil {
+		at += record.Position(len(raw))
+		if raw == nil {
 			at = 0
 		}
 	}

@@ -71,7 +71,8 @@ func (d *Damaged) Loss() (record.Loss, error) {
 	})
 	loss.Known = known.Max(record.LogEnd{Epoch: tail.From.Epoch, Position: max(tail.From.Position, m.Position, d.cfg.Flushed)})
 	if !m.Sealed && tail.Reach.Epoch != 0 && !tail.Reach.Before(loss.Known) {
-		if loss.Possible = tail.Reach; tail.Reach.Epoch == record.UnknownEpoch {
+		loss.Possible = tail.Reach
+		if tail.Reach.Epoch == record.UnknownEpoch {
 			loss.Possible.Position = max(tail.Reach.Position, loss.Known.Position)
 		}
 	}

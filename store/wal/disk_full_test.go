@@ -180,7 +180,8 @@ func TestSyncFailureOnFullDiskIsPermanent(t *testing.T) {
 			var err error
 			for err == nil {
 				var end record.Position
-				if end, err = l.Append(1, 0, newBatch("m", 700)); err == nil {
+				end, err = l.Append(1, 0, newBatch("m", 700))
+				if err == nil {
 					err = l.WaitFlushed(context.Background(), end)
 				}
 			}

@@ -65,7 +65,8 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	}
 	var last flushMark
 	if len(segments) > 0 {
-		if last, err = checkHeaders(cfg, segments, sizes); err != nil {
+		last, err = checkHeaders(cfg, segments, sizes)
+		if err != nil {
 			return recoveredLog{}, err
 		}
 	}
@@ -91,7 +92,8 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	}
 	active := segments[len(segments)-1]
 	active.slot = markA
-	if active.file, err = files.acquire(active.path); err != nil {
+	active.file, err = files.acquire(active.path)
+	if err != nil {
 		return recoveredLog{}, fmt.Errorf("open segment: %w", err)
 	}
 	r.report = Recovery{Start: segments[0].base, Segments: len(segments), Commit: active.header.Commit}
@@ -244,7 +246,8 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 			return err
 		}
 	}
-	if r.report.TornCopy, err = saveTail(cfg, scan, tail); err != nil {
+	r.report.TornCopy, err = saveTail(cfg, scan, tail)
+	if err != nil {
 		return err
 	}
 	r.report.TornBytes, r.report.TornFile, s.allocated = tail.Bytes, s.path, s.offset(end.Position)

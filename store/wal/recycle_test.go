@@ -24,7 +24,8 @@ func recycledLog(t *testing.T, fs vfs.FS) (l *wal.Log, at []record.Position) {
 		bases := l.Bases()
 		active := bases[len(bases)-1]
 		require.NoError(t, l.TrimTo(active))
-		if at = append(at, end); at[0] < active {
+		at = append(at, end)
+		if at[0] < active {
 			at = []record.Position{active, end}
 		}
 		if len(at) == 4 && info(t, fs, active).Recycled {

@@ -67,7 +67,8 @@ func (s *scanner) offset(p record.Position) int64 { return headerBlock + int64(p
 
 // readBytes returns n bytes at off, or fewer at the end of the file.
 func (s *scanner) readBytes(off, n int64) ([]byte, error) {
-	if n = min(n, s.size-off); n <= 0 {
+	n = min(n, s.size-off)
+	if n <= 0 {
 		return nil, nil
 	}
 	if off < s.off || off+n > s.off+int64(len(s.buf)) {
@@ -94,10 +95,12 @@ func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 	}
 	h, bad := record.ParseHeader(b)
 	if bad == nil {
-		if b, err = s.readBytes(off, int64(h.Length)); err != nil {
+		b, err = s.readBytes(off, int64(h.Length))
+		if err != nil {
 			return h, nil, err
 		}
-		if h, bad = record.Verify(b); bad != nil && s.correct && record.CorrectHeader(b) && record.CorrectBody(b) {
+		h, bad = record.Verify(b)
+		if bad != nil && s.correct && record.CorrectHeader(b) && record.CorrectBody(b) {
 			h, bad = record.Verify(b)
 		}
 	}
@@ -139,7 +142,8 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 			break
 		}
 		if firstEnd == 0 {
-			if firstEnd = h.Position; h.Position == from.Position {
+			firstEnd = h.Position
+			if h.Position == from.Position {
 				firstEnd = h.End()
 			}
 		}
@@ -194,7 +198,8 @@ func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 			continue
 		}
 		off += int64(i)
-		if b, err = s.readBytes(off, record.HeaderSize); err != nil {
+		b, err = s.readBytes(off, record.HeaderSize)
+		if err != nil {
 			return record.Header{}, false, err
 		}
 		if h, bad := record.ParseHeader(b); bad == nil && s.offset(h.Position) == off {

@@ -210,7 +210,8 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 	s := segments[keep]
 	if keep < len(segments)-1 {
 		var err error
-		if s.file, err = l.files.acquire(s.path); err != nil {
+		s.file, err = l.files.acquire(s.path)
+		if err != nil {
 			return fmt.Errorf("open segment: %w", err)
 		}
 	}

@@ -124,7 +124,8 @@ func nextWriteSize(group [][]byte, room int64, alone bool) (n int) {
 			break
 		}
 		fits := wholeBatchBytes(q, room-int64(n), alone && n == 0)
-		if n += fits; fits < len(q) || fits >= largeWrite {
+		n += fits
+		if fits < len(q) || fits >= largeWrite {
 			break
 		}
 	}
@@ -178,7 +179,8 @@ func (l *Log) advanceWritten(b []byte) {
 	l.mu.metrics.Bytes += uint64(n)
 	l.notifySubscribers()
 	// The preallocator works ahead, so it need not be woken for every write.
-	if l.mu.space.used += n; l.mu.space.used >= min(allocChunk, l.cfg.SegmentSize)/allocFraction {
+	l.mu.space.used += n
+	if l.mu.space.used >= min(allocChunk, l.cfg.SegmentSize)/allocFraction {
 		l.mu.space.used = 0
 		l.preallocatorWake.Signal()
 	}

@@ -159,7 +159,8 @@ func (m *Menu) runRow(s *dialog.Stack, r row) tea.Cmd {
 // at the ends.
 func startOfGroup(rows []row, cursor, step int) int {
 	for range rows {
-		if cursor = page.Cycle(cursor, step, len(rows)); startsGroup(rows, cursor) {
+		cursor = page.Cycle(cursor, step, len(rows))
+		if startsGroup(rows, cursor) {
 			break
 		}
 	}

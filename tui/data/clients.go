@@ -39,7 +39,8 @@ func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
 		if err != nil {
 			delay = clientsRetry
 		}
-		if cursor.due = s.cfg.Now().Add(delay); err != nil {
+		cursor.due = s.cfg.Now().Add(delay)
+		if err != nil {
 			return
 		}
 		cursor.epoch, cursor.revision, changes = changes.Epoch, changes.Revision, Sanitized(changes)

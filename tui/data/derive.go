@@ -40,7 +40,8 @@ func (s *Snapshot) Derive() {
 	s.Condition, s.DegradedReason = h.Condition, h.Reason
 	s.Ensemble = h.ZooKeeper
 	s.Health = s.labelHealth(h, leader)
-	if s.Problems = s.visibleProblems(h.Problems); s.InIncident() {
+	s.Problems = s.visibleProblems(h.Problems)
+	if s.InIncident() {
 		s.Problems, s.DegradedReason = symptomOf(h), "the exercise hides the reason"
 	}
 	s.explainDrills()

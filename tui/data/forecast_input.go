@@ -26,7 +26,8 @@ func (s *Snapshot) situation() forecast.Situation {
 		Cut:       map[forecast.Route]bool{},
 	}
 	var err error
-	if sit.Policy, err = quorum.Parse(s.syncPolicy()); err != nil {
+	sit.Policy, err = quorum.Parse(s.syncPolicy())
+	if err != nil {
 		sit.Policy = quorum.Default
 	}
 	leader := s.LeaderNode()
@@ -53,7 +54,8 @@ func (s *Snapshot) situation() forecast.Situation {
 func normalizePositions(nodes []forecast.Node) {
 	var ends []record.Position
 	for _, n := range nodes {
-		if ends = append(ends, n.End); n.Loss != (record.Loss{}) {
+		ends = append(ends, n.End)
+		if n.Loss != (record.Loss{}) {
 			ends = append(ends, n.Loss.Known.Position, n.Loss.Possible.Position)
 		}
 	}
@@ -65,7 +67,8 @@ func normalizePositions(nodes []forecast.Node) {
 	}
 	for i := range nodes {
 		n := &nodes[i]
-		if rank(&n.End); n.Loss != (record.Loss{}) {
+		rank(&n.End)
+		if n.Loss != (record.Loss{}) {
 			rank(&n.Loss.Known.Position)
 			rank(&n.Loss.Possible.Position)
 		}

@@ -219,7 +219,8 @@ func statusOf(a sim.NodeState, registered string, epoch uint64) adminapi.Status 
 	case self.Leading != 0:
 		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleLeader, adminapi.StateServing, uint64(self.Leading), a.ID
 		st.Quorum.Have = 1 + len(a.InSync)
-		if st.Quorum.OK = st.Quorum.Have >= st.Quorum.Size; !st.Quorum.OK {
+		st.Quorum.OK = st.Quorum.Have >= st.Quorum.Size
+		if !st.Quorum.OK {
 			st.State = adminapi.StateNoQuorum
 		}
 		for _, id := range a.InSync {

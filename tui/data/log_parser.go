@@ -25,7 +25,8 @@ func parseLog(l *LogLine) {
 			return
 		}
 	case strings.HasPrefix(text, "time="):
-		if fields = parseTextFields(l.Text); fields == nil {
+		fields = parseTextFields(l.Text)
+		if fields == nil {
 			return
 		}
 	default:

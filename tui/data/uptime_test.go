@@ -86,7 +86,8 @@ func (c *churnCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 		for i := after; i < len(c.log) && node == "n1"; i++ {
 			lines = append(lines, adminapi.LogLine{Seq: uint64(i + 1), Text: c.log[i]})
 		}
-		if answer = lines; c.denyLog {
+		answer = lines
+		if c.denyLog {
 			code, answer = http.StatusUnauthorized, adminapi.Error{Code: "wrong_token"}
 		}
 	default:

@@ -60,7 +60,8 @@ type CLI struct {
 func (v Verb) Command(c CLI, target, leader string) string {
 	command := "baton chaos " + DescribeAction(v.Name, v.EffectiveTarget(target))
 	if v.remote != nil {
-		if command = v.remote.command; v.Effect == fault.EffectTransfer && target == leader {
+		command = v.remote.command
+		if v.Effect == fault.EffectTransfer && target == leader {
 			command = strings.TrimSuffix(command, " --to TARGET") // the leader picks its successor
 		}
 		command = strings.ReplaceAll(command, "TARGET", target)
@@ -70,7 +71,8 @@ func (v Verb) Command(c CLI, target, leader string) string {
 
 // ParseActionEvent returns the action and the target of a fault event, or false for other events.
 func ParseActionEvent(e adminapi.Event) (v Verb, target string, ok bool) {
-	if v, ok = VerbByName(e.Fields[FieldVerb]); !ok || e.Kind != KindConsole {
+	v, ok = VerbByName(e.Fields[FieldVerb])
+	if !ok || e.Kind != KindConsole {
 		return v, "", false
 	}
 	if v.Scope == ScopeCluster {

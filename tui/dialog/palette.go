@@ -129,7 +129,8 @@ func (p *Palette) updateMatches() {
 	}
 	p.matches, p.cursor, p.refused = nil, -1, nil
 	for rank := range noMatch {
-		switch p.matches = append(p.matches, enabled[rank]...); {
+		p.matches = append(p.matches, enabled[rank]...)
+		switch {
 		case rank >= describedAction || p.cursor >= 0 || p.refused != nil:
 		case len(p.matches) > 0:
 			p.cursor = 0

@@ -39,7 +39,8 @@ func (c *Controller) Follow(frame *data.Snapshot) (cmd tea.Cmd) {
 		c.nav.BeginReplay(true)
 		f.active = true
 	}
-	if f.started, f.early = frame != nil, nil; f.active {
+	f.started, f.early = frame != nil, nil
+	if f.active {
 		c.showSnapshot(frame) // a frozen display needs no timer
 	}
 	return cmd

@@ -273,7 +273,8 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 		if r.at < i {
 			r.at++
 			var queuesChanged bool
-			if queuesChanged, err = r.applyFrame(r.at, r.parts); queuesChanged {
+			queuesChanged, err = r.applyFrame(r.at, r.parts)
+			if queuesChanged {
 				r.queues = nil
 			}
 		}

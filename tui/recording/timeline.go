@@ -359,7 +359,8 @@ func (t *timeline) setFollowers(leader *participant) {
 			q.Missing = append(q.Missing, n.ID)
 		}
 	}
-	if q.OK = q.Have >= q.Size; !q.OK {
+	q.OK = q.Have >= q.Size
+	if !q.OK {
 		st.State = adminapi.StateNoQuorum
 	}
 	st.Quorum = q

@@ -261,7 +261,8 @@ func storedQueues(all []data.QueueRow) []data.QueueRow {
 	}
 	rows = rows[:0]
 	for _, q := range all {
-		if q.Trend = nil; kept[q.Name] {
+		q.Trend = nil
+		if kept[q.Name] {
 			rows = append(rows, q)
 		}
 	}

@@ -139,7 +139,8 @@ func (d *decoder) step(b byte) {
 	case d.state == stateCSI:
 		d.stepSequence(b)
 	case d.state == stateMouse:
-		if d.pending = append(d.pending, b); len(d.pending) == 3 {
+		d.pending = append(d.pending, b)
+		if len(d.pending) == 3 {
 			d.emitMouse(int(d.pending[0])-32, int(d.pending[1])-32, int(d.pending[2])-32, false)
 		}
 	case d.state == stateLinuxFn:
@@ -160,7 +161,8 @@ func (d *decoder) stepGround(b byte) {
 	if utf8.RuneStart(b) {
 		d.pending = d.pending[:0]
 	}
-	if d.pending = append(d.pending, b); !utf8.FullRune(d.pending) {
+	d.pending = append(d.pending, b)
+	if !utf8.FullRune(d.pending) {
 		return
 	}
 	switch r, _ := utf8.DecodeRune(d.pending); {
@@ -254,7 +256,8 @@ func (d *decoder) stepPaste(b byte) {
 	if len(d.tail) == len(pasteEnd) {
 		d.tail = slices.Delete(d.tail, 0, 1)
 	}
-	if d.tail = append(d.tail, b); string(d.tail) == pasteEnd {
+	d.tail = append(d.tail, b)
+	if string(d.tail) == pasteEnd {
 		text := strings.ToValidUTF8(strings.TrimSuffix(string(d.pending), pasteEnd), "")
 		d.emit(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(text), Paste: true})
 	}
@@ -285,13 +288,15 @@ func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 	for _, msg := range msgs {
 		switch key, _ := msg.(tea.KeyMsg); {
 		case key.Type == tea.KeyCtrlC:
-			if interrupts++; interrupts > 2 { // the second one confirms quitting
+			interrupts++
+			if interrupts > 2 { // the second one confirms quitting
 				continue
 			}
 		case flood:
 			continue
 		case len(key.Runes) == 0 || key.Paste:
-			if events++; events > maxReadEvents {
+			events++
+			if events > maxReadEvents {
 				continue
 			}
 		}

@@ -23,7 +23,8 @@ func (c *chunks) Read(b []byte) (int, error) {
 		next := (*c)[0]
 		if s, ok := next.(string); ok {
 			n := copy(b, s)
-			if (*c)[0] = s[n:]; n == len(s) {
+			(*c)[0] = s[n:]
+			if n == len(s) {
 				*c = (*c)[1:]
 			}
 			return n, nil

@@ -112,7 +112,8 @@ func (r *Room) Join(user serve.User, disconnect func(cause error)) (cfg tui.Conf
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	o.disconnectLocked(errTakenOver)
-	if o.session = s; o.seat.Problem != "" {
+	o.session = s
+	if o.seat.Problem != "" {
 		s.notices.Post(tui.Notice{Text: o.seat.Problem, IsError: true})
 	}
 	c := o.cluster
@@ -243,7 +244,8 @@ func (r *Room) Seats() []Seat {
 	defer r.mu.Unlock()
 	out := make([]Seat, len(r.seats))
 	for i, o := range r.seats {
-		if out[i].Number = i + 1; o != nil {
+		out[i].Number = i + 1
+		if o != nil {
 			out[i] = o.stateLocked()
 		}
 	}

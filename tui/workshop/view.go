@@ -22,7 +22,8 @@ func (m *Model) View() string {
 		if component.Width(join)+component.Width(key) < m.w { // the host key fingerprint fits on the same line
 			join, key = join+" "+key, ""
 		}
-		if lines = append(lines, join); key != "" {
+		lines = append(lines, join)
+		if key != "" {
 			lines = append(lines, key)
 		}
 	}

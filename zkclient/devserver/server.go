@@ -55,7 +55,8 @@ func Start(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg, listener: listener}
 	s.mu.conns = map[*conn]struct{}{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	if s.processor, err = newProcessor(cfg, time.Now()); err != nil {
+	s.processor, err = newProcessor(cfg, time.Now())
+	if err != nil {
 		listener.Close()
 		s.cancel()
 		return nil, err

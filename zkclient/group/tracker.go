@@ -217,7 +217,8 @@ func (t *tracker) runList() {
 			names, _, err = t.s.Children(t.ctx, path)
 		}
 		if errors.Is(err, zkclient.ErrNoNode) && watch {
-			if events, err = t.awaitNode(path); err != nil || events == nil {
+			events, err = t.awaitNode(path)
+			if err != nil || events == nil {
 				return closedEvents(), err
 			}
 			names = nil
@@ -237,7 +238,8 @@ func (t *tracker) runCluster() {
 		data, stat, events, err := t.readZnode(t.ctx, path, watch)
 		switch {
 		case errors.Is(err, zkclient.ErrNoNode) && watch:
-			if events, err = t.awaitNode(path); err != nil || events == nil {
+			events, err = t.awaitNode(path)
+			if err != nil || events == nil {
 				return closedEvents(), err
 			}
 			t.submitUpdate(t.ctx, func() { t.setCluster(nil, -1, nil) })

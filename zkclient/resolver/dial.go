@@ -47,7 +47,8 @@ func DialTLS(ctx context.Context, network, address string, config *tls.Config) (
 // config may be nil. Its VerifyConnection receives that host as ServerName. Package tls would pass
 // an empty name for an IP address, because the SNI extension cannot contain one.
 func TLSClient(raw net.Conn, address string, config *tls.Config) *tls.Conn {
-	if config = config.Clone(); config == nil {
+	config = config.Clone()
+	if config == nil {
 		config = new(tls.Config)
 	}
 	if config.ServerName == "" {

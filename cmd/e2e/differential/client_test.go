@@ -72,7 +72,8 @@ func (c *jmsClient) do(op string, args fields, w wait) (r result, err error) {
 		for name := range values {
 			f[name] = values.Get(name)
 		}
-		if r.outcome = f["outcome"]; r.outcome != "" {
+		r.outcome = f["outcome"]
+		if r.outcome != "" {
 			r.detail, r.sent = f["detail"], f
 			return r, nil
 		}
@@ -266,7 +267,8 @@ func (c *stompClient) settle(command, index string, w wait) result {
 		if c.version != stomp.V12 {
 			args = fields{"message-id": f.Get("message-id"), "subscription": f.Get("subscription")}
 		}
-		if r = c.request(command, c.inTransaction(args), w); index != "" {
+		r = c.request(command, c.inTransaction(args), w)
+		if index != "" {
 			break
 		}
 	}

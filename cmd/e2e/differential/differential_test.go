@@ -146,7 +146,8 @@ func runOnBoth(steps []step, activeMQ, baton broker) (c comparison, err error) {
 			continue
 		}
 		c = comparison{activeMQ: reference, listed: map[string]bool{}}
-		if c.baton, err = baton.run(steps, reference, factor*quiet); err != nil {
+		c.baton, err = baton.run(steps, reference, factor*quiet)
+		if err != nil {
 			return c, fmt.Errorf("Baton: %w", err)
 		}
 		c.compared = len(c.baton)

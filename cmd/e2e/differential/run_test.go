@@ -133,7 +133,8 @@ func normalize(m, sent fields, run string, began time.Time) {
 		switch strings.TrimPrefix(name, "property ") {
 		case "body":
 		case "message-id", "ack":
-			if m[name] = "<generated>"; value == sent[name] {
+			m[name] = "<generated>"
+			if value == sent[name] {
 				m[name] = "<as sent>"
 			}
 		case "timestamp", "expires", "originalExpiration", "broker-in-time":
@@ -232,7 +233,8 @@ func compare(steps []step, activeMQ, baton []result) (found []difference) {
 			both := maps.Clone(want)
 			maps.Copy(both, b.messages[j])
 			for _, d.field = range slices.Sorted(maps.Keys(both)) {
-				if d.activeMQ, d.baton = valueOf(want, d.field), valueOf(b.messages[j], d.field); d.activeMQ != d.baton {
+				d.activeMQ, d.baton = valueOf(want, d.field), valueOf(b.messages[j], d.field)
+				if d.activeMQ != d.baton {
 					found = append(found, d)
 				}
 			}

@@ -97,7 +97,8 @@ func (p *Target) knownAddresses() AddressBook {
 			b = readAddressBook(filepath.Join(dir, AddressBookName), p.Path)
 		}
 	}
-	if b.Path = p.Path; b.Admin == nil {
+	b.Path = p.Path
+	if b.Admin == nil {
 		b.Admin = map[string]string{}
 	}
 	maps.Copy(b.Admin, p.config.localNode)

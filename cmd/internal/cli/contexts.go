@@ -126,12 +126,14 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 	}
 	given := map[string]bool{}
 	fs.VisitAll(func(f *pflag.Flag) {
-		if given[f.Name] = OnCommandLine(fs, f.Name); !given[f.Name] {
+		given[f.Name] = OnCommandLine(fs, f.Name)
+		if !given[f.Name] {
 			_ = fs.SetAnnotation(f.Name, inherited, nil) // fails only for an unknown flag
 		}
 	})
 	if f := fs.Lookup("endpoints"); f != nil {
-		if given["endpoints"] = given["endpoints"] || usesEndpoints(fs) || given["zk"]; !given["endpoints"] {
+		given["endpoints"] = given["endpoints"] || usesEndpoints(fs) || given["zk"]
+		if !given["endpoints"] {
 			_ = fs.SetAnnotation("endpoints", fromContext, nil) // fails only for an unknown flag
 		}
 	}

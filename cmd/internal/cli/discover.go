@@ -119,7 +119,8 @@ func (d *Cluster) readElectionState(ctx context.Context, at Target, book *Addres
 	case unreachable && !known:
 		return fmt.Errorf("%w; to reach the nodes without ZooKeeper, use --endpoints HOST:PORT,... or, on a node's host, --config FILE", err)
 	case unreachable && ctx.Err() == nil:
-		if d.ZooKeeperErr = err; !at.PrefersNodes() { // the nodes may still be connected to ZooKeeper
+		d.ZooKeeperErr = err
+		if !at.PrefersNodes() { // the nodes may still be connected to ZooKeeper
 			readFromNodes()
 		}
 	case !at.PrefersNodes() || !known || ctx.Err() != nil:

@@ -40,7 +40,8 @@ func (l *CommaList) Type() string { return "list" }
 func (l *CommaList) Set(s string) error {
 	*l = nil
 	for p := range strings.SplitSeq(s, ",") {
-		if p = strings.TrimSpace(p); p != "" {
+		p = strings.TrimSpace(p)
+		if p != "" {
 			*l = append(*l, p)
 		}
 	}

@@ -49,7 +49,8 @@ func ReadFile(name string) (content []byte, err error) {
 	if content, ok := pipes.content[name]; ok {
 		return content, nil
 	}
-	if content, err = read(name); err != nil {
+	content, err = read(name)
+	if err != nil {
 		return nil, err
 	}
 	if pipes.content == nil {

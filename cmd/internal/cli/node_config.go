@@ -70,7 +70,8 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 	if dir := values["tls"]; dir != "" {
 		flags["ca"], flags["cert"] = certs.FilesIn(dir).CA, certs.FilesIn(dir).Cert
 	}
-	if flags["token-file"] = values["admin-token-file"]; OnCommandLine(fs, "login") && fs.Lookup("login").Annotations[KeepsNodeCredentials] == nil {
+	flags["token-file"] = values["admin-token-file"]
+	if OnCommandLine(fs, "login") && fs.Lookup("login").Annotations[KeepsNodeCredentials] == nil {
 		flags["token-file"], flags["cert"] = "", ""
 	}
 	explicit := OnCommandLine(fs, "config")

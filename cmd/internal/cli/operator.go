@@ -49,7 +49,8 @@ func (o *OperatorFlags) Authenticate() (err error) {
 	}
 	o.authenticated = true
 	c := adminapi.Credentials{Login: o.Login}
-	if c.Token, err = ReadSecret("token-file", o.tokenFile); err == nil && c.Token == "" {
+	c.Token, err = ReadSecret("token-file", o.tokenFile)
+	if err == nil && c.Token == "" {
 		c.Password, err = o.Passcode()
 	}
 	if err != nil {

@@ -53,7 +53,8 @@ func configure(cmd *cobra.Command) (context string, err error) {
 	} else if file != nil {
 		return "", file.apply(cmd.Flags())
 	}
-	if context, err = selectContext(cmd); context == "" {
+	context, err = selectContext(cmd)
+	if context == "" {
 		if err == nil {
 			isolateDemo(cmd)
 		}

@@ -69,7 +69,8 @@ func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]ad
 	lists, failed := make([][]adminapi.AuditEntry, len(d.Nodes)), make([]error, len(d.Nodes))
 	var wg sync.WaitGroup
 	for i, n := range d.Nodes {
-		if failed[i] = n.Err; n.Err == nil {
+		failed[i] = n.Err
+		if n.Err == nil {
 			wg.Go(func() {
 				lists[i], failed[i] = (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes}).Audit(ctx)
 			})

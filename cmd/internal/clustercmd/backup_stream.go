@@ -58,7 +58,8 @@ func openOutputStream(cmd *cobra.Command, name, what string) (to io.Writer, err 
 	case errors.Is(statErr, fs.ErrNotExist):
 		return nil, nil
 	case isWritableStream(name):
-		if to, err = interruptible(cmd.Context(), func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) }); err != nil {
+		to, err = interruptible(cmd.Context(), func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) })
+		if err != nil {
 			return nil, err
 		}
 	case statErr != nil:

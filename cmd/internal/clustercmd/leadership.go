@@ -37,7 +37,8 @@ is elected. Without --force, it fails if no quorum could elect a new leader.`,
 			if err != nil {
 				return err
 			}
-			if admin.Force = force.set; !force.set {
+			admin.Force = force.set
+			if !force.set {
 				if err := availabilityOf(d).CheckTransfer(); err != nil {
 					return err
 				}

@@ -122,7 +122,8 @@ func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
 	}
 	before := slices.Sorted(maps.Keys(d.Snapshot.Cluster.Members))
 	after := slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, ch.join))))
-	if after = slices.DeleteFunc(after, func(id string) bool { return slices.Contains(ch.leave, id) }); len(after) == 0 {
+	after = slices.DeleteFunc(after, func(id string) bool { return slices.Contains(ch.leave, id) })
+	if len(after) == 0 {
 		return cli.Effect{}, errors.New("a cluster needs at least one member")
 	}
 	effect := cli.Effectf("This changes the members from %s to %s. A quorum will be %d of %d.",
@@ -162,7 +163,8 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 // "" if it is complete.
 func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 	if ch.target == nil {
-		if ch.target, err = ch.request(ctx); errors.Is(err, adminapi.ErrRetryLater) {
+		ch.target, err = ch.request(ctx)
+		if errors.Is(err, adminapi.ErrRetryLater) {
 			return ch.withOutage(ctx, "for a leader that has a quorum and no other membership change in progress"), nil
 		} else if err != nil {
 			return "", err
@@ -173,7 +175,8 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 	if err != nil || !snap.Connected || snap.Cluster == nil {
 		return "for ZooKeeper, or for a node that is connected to it", nil
 	}
-	if waiting, err = changeProgress(snap, ch.target); waiting == waitingForQuorums {
+	waiting, err = changeProgress(snap, ch.target)
+	if waiting == waitingForQuorums {
 		waiting = ch.withOutage(ctx, waiting)
 	}
 	if err != nil && time.Since(ch.accepted) < propagationDelay {
@@ -200,7 +203,8 @@ const waitingForQuorums = "for quorums of both the old and the new members"
 
 // withOutage appends the names of the missing members to a progress message.
 func (ch *memberChange) withOutage(ctx context.Context, waiting string) string {
-	if ch.outage = ch.DescribeOutage(ctx); ch.outage == "" {
+	ch.outage = ch.DescribeOutage(ctx)
+	if ch.outage == "" {
 		return waiting
 	}
 	return waiting + "; " + ch.outage

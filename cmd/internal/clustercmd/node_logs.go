@@ -60,7 +60,8 @@ func followLog(cmd *cobra.Command, admin *adminapi.Client, lines []adminapi.LogL
 	asJSON := cli.BeginJSONStream(cmd)
 	return cli.Repeat(cmd, pollInterval, func() (err error) {
 		for _, line := range lines {
-			if cursor.Last = line; asJSON {
+			cursor.Last = line
+			if asJSON {
 				err = cli.PrintJSONLine(cmd, line)
 			} else {
 				err = printLogLines(cmd.OutOrStdout(), []adminapi.LogLine{line})
@@ -69,7 +70,8 @@ func followLog(cmd *cobra.Command, admin *adminapi.Client, lines []adminapi.LogL
 				return err
 			}
 		}
-		if lines, err = cursor.Next(cmd.Context(), admin); err != nil {
+		lines, err = cursor.Next(cmd.Context(), admin)
+		if err != nil {
 			return cli.Exit(cli.ExitUnreachable, err)
 		}
 		return nil

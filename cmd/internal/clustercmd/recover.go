@@ -76,7 +76,8 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 		return err
 	}
 	if prompted { // nodes may have started or stopped during the prompt
-		if p, err = previewRecovery(ctx, o.Target); err != nil {
+		p, err = previewRecovery(ctx, o.Target)
+		if err != nil {
 			return err
 		}
 		if !slices.Equal(p.report.Logs, report.Logs) {
@@ -95,7 +96,8 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 // addresses in --endpoints remain trusted with credentials.
 func switchToZooKeeper(ctx context.Context, at *cli.Target) error {
 	endpoints := at.Endpoints
-	if at.Endpoints = nil; len(endpoints) == 0 {
+	at.Endpoints = nil
+	if len(endpoints) == 0 {
 		return nil
 	}
 	snap, err := cli.ReadTree(ctx, *at)
@@ -131,7 +133,8 @@ func previewRecovery(ctx context.Context, at cli.Target) (p recoveryPreview, err
 	err = cli.Exit(cli.ExitUnreachable, errors.New("no node is running: start the nodes first"))
 	for _, address := range d.RespondingAddresses() {
 		p.node = &adminapi.Client{Address: address, HTTP: at.Nodes}
-		switch p.report, err = p.node.PreviewRecovery(ctx, adminapi.RecoveryRequest{Nodes: p.nodes}); {
+		p.report, err = p.node.PreviewRecovery(ctx, adminapi.RecoveryRequest{Nodes: p.nodes})
+		switch {
 		case errors.Is(err, adminapi.ErrRetryLater):
 			err = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w: restore ZooKeeper first", err))
 		case !errors.Is(err, adminapi.ErrCredentialsWithheld):
@@ -164,7 +167,8 @@ func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error)
 				return d, n.Err
 			case n.Member.Eid == "" && n.Err != nil: // the node that plans the recovery checks for missing nodes
 			case !answers && id != "":
-				if pending = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err); time.Since(began) > settleTimeout {
+				pending = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err)
+				if time.Since(began) > settleTimeout {
 					return d, pending
 				}
 			case n.Err == nil && !n.Status.Storage.Surveyed:

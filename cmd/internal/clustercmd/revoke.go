@@ -97,7 +97,8 @@ func parseRevocation(args []string, serial, file string) (r adminapi.Revoke, err
 	}
 	switch {
 	case serial != "":
-		if r.Serial, err = revocation.ParseSerial(serial); err != nil {
+		r.Serial, err = revocation.ParseSerial(serial)
+		if err != nil {
 			return r, cli.UsageError("--serial: %w", err)
 		}
 	case file != "":
@@ -106,7 +107,8 @@ func parseRevocation(args []string, serial, file string) (r adminapi.Revoke, err
 		r, err = readRevocation(certs.FilesIn(filepath.Join(args...)).Cert)
 		r.Serial, r.Expires = "", time.Time{}
 	case strings.Contains(args[0], "/"):
-		if r.Kind, r.Name, _ = strings.Cut(args[0], "/"); r.Kind != revocation.Node && r.Kind != revocation.User {
+		r.Kind, r.Name, _ = strings.Cut(args[0], "/")
+		if r.Kind != revocation.Node && r.Kind != revocation.User {
 			return r, cli.UsageError("invalid name %q: use NAME, user/NAME or node/NAME, or pass a certificate with --file", args[0])
 		}
 	default:

@@ -64,7 +64,8 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 			if err := cli.Printf(cmd, result, "skipped the batch at position %d; a quorum has stored this decision\n", position); err != nil {
 				return err
 			}
-			if st, err = admin.Status(cmd.Context()); err == nil && st.Halt != nil { // the node cannot apply a later batch either
+			st, err = admin.Status(cmd.Context())
+			if err == nil && st.Halt != nil { // the node cannot apply a later batch either
 				err = errors.New(st.Node + " " + st.Halt.String())
 			}
 			return err

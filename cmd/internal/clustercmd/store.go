@@ -234,7 +234,8 @@ func printRepair(cmd *cobra.Command, cfg store.Config, result map[string]any, in
 		return err
 	}
 	text := "No loss is known. Start the node, and check it with baton status."
-	if result["incomplete"] = incomplete; incomplete {
+	result["incomplete"] = incomplete
+	if incomplete {
 		text = "Later messages are missing. Start the node, and then accept the loss with: baton cluster recover"
 	}
 	if len(names) > 0 {

@@ -94,7 +94,8 @@ func (r *passwordRotation) load(ctx context.Context) error {
 		if err != nil {
 			return cli.UsageError("%s: %w", file, err)
 		}
-		if contents = append(contents, p); len(p) > len(r.passwords) {
+		contents = append(contents, p)
+		if len(p) > len(r.passwords) {
 			r.passwords = p
 		}
 	}

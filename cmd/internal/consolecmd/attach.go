@@ -173,7 +173,8 @@ func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint,
 		f.useServedState(d)
 		return nodes, nil
 	}
-	if f.watchesZooKeeper = true; errors.Is(cmp.Or(d.ZooKeeperErr, err), cli.ErrZooKeeperUnreachable) {
+	f.watchesZooKeeper = true
+	if errors.Is(cmp.Or(d.ZooKeeperErr, err), cli.ErrZooKeeperUnreachable) {
 		return nodes, nil // the console reports the outage and waits for ZooKeeper
 	}
 	all, err := findClusters(ctx, f.Target)
@@ -255,7 +256,8 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	}
 	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: name, CLI: command,
 		ZKServers: f.PlaintextServers(), Nodes: nodes}
-	if source.Tree = f.served; f.watchesZooKeeper {
+	source.Tree = f.served
+	if f.watchesZooKeeper {
 		tree, err := watchTree(f.Target, logger)
 		if err != nil {
 			return err

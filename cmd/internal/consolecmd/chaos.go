@@ -40,7 +40,8 @@ the verbs and the current targets.
 			"  baton chaos power-loss n2 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if base == 0 {
-				if base, err = findDemoPort(cmd.Context(), at, cmd.Flags().Changed("zk-path")); err != nil {
+				base, err = findDemoPort(cmd.Context(), at, cmd.Flags().Changed("zk-path"))
+				if err != nil {
 					return err
 				}
 			}

@@ -51,7 +51,8 @@ func findClusters(ctx context.Context, p cli.Target) ([]foundCluster, error) {
 	budget := maxSearchZnodes
 	var walk func(at string, depth int) error
 	walk = func(at string, depth int) error {
-		if budget--; budget < 0 {
+		budget--
+		if budget < 0 {
 			return nil
 		}
 		children, _, err := s.Children(ctx, at)

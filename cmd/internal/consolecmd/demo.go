@@ -231,13 +231,15 @@ func (f *demoFlags) prepareLesson() (l lesson.Lesson, err error) {
 	if f.lesson == "" {
 		return l, nil
 	}
-	if l, err = lesson.Find(f.lesson); err != nil {
+	l, err = lesson.Find(f.lesson)
+	if err != nil {
 		return l, cli.UsageError("%w", err)
 	}
 	if l.Name == "zookeeper" && len(f.cluster.ZooKeeper) > 0 {
 		return l, cli.UsageError("the lesson zookeeper stops ZooKeeper: omit --zk, so that the demo starts its own server")
 	}
-	if l.Seed = f.seed; l.Seed != 0 && l.RandomSteps == nil {
+	l.Seed = f.seed
+	if l.Seed != 0 && l.RandomSteps == nil {
 		return l, cli.UsageError("the lesson %s makes no random choices: omit --seed", l.Name)
 	}
 	runner.Prepare(l, &f.cluster, &f.load)
@@ -383,7 +385,8 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 			src.AddEvent("", browserExampleHint(c))
 			notices.Post(tui.Notice{Text: browserExampleHint(c)})
 		}
-		if rec, err = f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, warn); err == nil {
+		rec, err = f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, warn)
+		if err == nil {
 			stopControl := serveControl(c, src, logger, warn)
 			cfg := tui.Config{Source: withRecording(src, rec), Cluster: "demo", Launched: true, CLI: demoCLISettings(c), Theme: theme, NoMouse: f.console.noMouse,
 				Queues: src, Lesson: course, Notices: notices, Logger: logger}

@@ -62,7 +62,8 @@ purge, move and retry accepts.`,
 
 func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi.Browse, filter deadletter.Filter, count int, show func(io.Writer, adminapi.Message) error) error {
 	for shown := 0; count == 0 || shown < count; {
-		if b.Limit = 200; count > 0 {
+		b.Limit = 200
+		if count > 0 {
 			b.Limit = min(b.Limit, count-shown)
 		}
 		page, err := deadletter.Browse(cmd.Context(), admin, queue, b, filter)
@@ -78,7 +79,8 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi
 			}
 		}
 		shown += len(page.Messages)
-		if b.After = page.Next; b.After == "" {
+		b.After = page.Next
+		if b.After == "" {
 			return nil
 		}
 		if count > 0 && shown >= count {

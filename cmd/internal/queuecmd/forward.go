@@ -62,7 +62,8 @@ func forwardCommand() *cobra.Command {
 			}); !ok {
 				return err
 			}
-			if to.timeout = from.timeout; to.CA == "" {
+			to.timeout = from.timeout
+			if to.CA == "" {
 				to.CA, to.Cert = from.CA, cmp.Or(to.Cert, from.Cert)
 			}
 			for _, uri := range uris {
@@ -73,7 +74,8 @@ func forwardCommand() *cobra.Command {
 				defer broker.Close()
 				target.Clients = append(target.Clients, broker)
 			}
-			if source.Client, err = from.dial(cmd); err != nil {
+			source.Client, err = from.dial(cmd)
+			if err != nil {
 				return err
 			}
 			defer source.Client.Close()
@@ -109,7 +111,8 @@ func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, overlap 
 	targets := make([]client.Config, len(uris))
 	for i, uri := range uris {
 		var err error
-		if targets[i], err = client.ParseURI(uri); err != nil {
+		targets[i], err = client.ParseURI(uri)
+		if err != nil {
 			return cli.UsageError("--to: %w", err)
 		}
 	}

@@ -159,7 +159,8 @@ func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
 	e.Addresses, e.Config.Login, e.Config.Passcode = uri.Addresses, cmp.Or(e.login, uri.Login), uri.Passcode
 	e.Config.LoginHint = loginHint(flag + "-")
 	if e.passcodeFile != "" {
-		if e.Config.Passcode, err = cli.ReadSecret(flag+"-passcode-file", e.passcodeFile); err != nil {
+		e.Config.Passcode, err = cli.ReadSecret(flag+"-passcode-file", e.passcodeFile)
+		if err != nil {
 			return err
 		}
 	}
@@ -168,7 +169,8 @@ func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
 		if err != nil {
 			return err
 		}
-		if e.Config.TLS = (&tls.Config{}); k != nil {
+		e.Config.TLS = (&tls.Config{})
+		if k != nil {
 			e.Config.TLS = cli.OmitUnacceptedCert(k.ClientConfig())
 		}
 	}

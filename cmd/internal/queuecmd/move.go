@@ -27,7 +27,8 @@ func moveCommand() *cobra.Command {
 	c.Flags().StringVar(&m.To, "to", "", "target `queue` (required)")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if m.To = queueName(m.To); m.To == "" {
+		m.To = queueName(m.To)
+		if m.To == "" {
 			return cli.UsageError("--to is missing: specify the target queue, or use baton queue retry for dead letters")
 		}
 		return run(cmd, args)
@@ -55,7 +56,8 @@ func newMoveCommand(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 		var groups []*deadletter.Group // the operation moves exactly the messages that the user confirms
 		if filter != (deadletter.Filter{}) {
 			var err error
-			if groups, err = selectGroups(cmd.Context(), admin, r.Queue, m.To, filter); err != nil {
+			groups, err = selectGroups(cmd.Context(), admin, r.Queue, m.To, filter)
+			if err != nil {
 				return err
 			}
 		}

@@ -30,7 +30,8 @@ those named with --message. Unacknowledged messages are kept.`,
 			if !ok {
 				return err
 			}
-			if r.Progress, err = purge(cmd, admin, r.Queue, refs); err != nil {
+			r.Progress, err = purge(cmd, admin, r.Queue, refs)
+			if err != nil {
 				return err
 			}
 			return r.print(cmd, "purged")
@@ -79,13 +80,15 @@ declares cannot be deleted.`,
 				return err
 			}
 			// Delete the schedules first, so that they cannot refill the queue.
-			if r.SchedulesDeleted, err = admin.RemoveSchedules(cmd.Context(), filter); err != nil {
+			r.SchedulesDeleted, err = admin.RemoveSchedules(cmd.Context(), filter)
+			if err != nil {
 				return err
 			}
 			if r.SchedulesDeleted > 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s deleted\n", textfmt.Count(r.SchedulesDeleted, "scheduled message"))
 			}
-			if r.Progress, err = purge(cmd, admin, r.Queue, nil); err != nil {
+			r.Progress, err = purge(cmd, admin, r.Queue, nil)
+			if err != nil {
 				return err
 			}
 			err = admin.DeleteQueue(cmd.Context(), r.Queue)

@@ -80,7 +80,8 @@ queue info shows all values of one queue.`,
 // nonexistent queues. It discovers the leader if none is cached.
 func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []scheduledQueue, others int, err error) {
 	if l.leaderClient == nil {
-		if l.leaderClient, err = l.Leader(ctx); err != nil {
+		l.leaderClient, err = l.Leader(ctx)
+		if err != nil {
 			return nil, 0, err
 		}
 	}

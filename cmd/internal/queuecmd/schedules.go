@@ -54,7 +54,8 @@ not use up its repeat count.`,
 			list, more, err := fetchSchedules(cmd.Context(), admin, l, count)
 			if errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
 				l.Body = 0
-				if list, more, err = fetchSchedules(cmd.Context(), admin, l, count); err == nil && len(list) > 0 {
+				list, more, err = fetchSchedules(cmd.Context(), admin, l, count)
+				if err == nil && len(list) > 0 {
 					fmt.Fprintln(cmd.ErrOrStderr(), "message bodies are omitted because they need the operate role")
 				}
 			}
@@ -101,7 +102,8 @@ func printWaiting(w io.Writer, list []adminapi.Schedule) {
 // Zero means no limit.
 func fetchSchedules(ctx context.Context, admin *adminapi.Client, l adminapi.ListSchedules, count int) (list []adminapi.Schedule, more bool, err error) {
 	for {
-		if l.Limit = adminapi.BrowseLimitMax; count > 0 {
+		l.Limit = adminapi.BrowseLimitMax
+		if count > 0 {
 			l.Limit = min(l.Limit, count-len(list))
 		}
 		page, err := admin.Schedules(ctx, l)
@@ -215,7 +217,8 @@ func withSchedules(queues []adminapi.Queue, list []adminapi.Schedule) (out []sch
 		for to := range strings.SplitSeq(s.Destination, ",") {
 			if i, ok := at[to]; ok {
 				known = true
-				if out[i].Scheduled++; out[i].ScheduledNext == 0 {
+				out[i].Scheduled++
+				if out[i].ScheduledNext == 0 {
 					out[i].ScheduledNext = s.Next
 				}
 			}

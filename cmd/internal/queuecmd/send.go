@@ -118,7 +118,8 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 			}
 		}
 	}
-	if f.uri = strings.Join(all, ","); f.uri == "" {
+	f.uri = strings.Join(all, ",")
+	if f.uri == "" {
 		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node of the cluster at %s is reachable: see baton status", f.Path))
 	}
 	if secure {
@@ -183,7 +184,8 @@ func loginHint(prefix string) string {
 
 // parseDestination adds the /queue/ prefix to a bare queue name.
 func parseDestination(s string) string {
-	if s = escape.ParseName(s); strings.HasPrefix(s, "/") {
+	s = escape.ParseName(s)
+	if strings.HasPrefix(s, "/") {
 		return s
 	}
 	return "/queue/" + s

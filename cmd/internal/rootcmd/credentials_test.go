@@ -248,7 +248,8 @@ func attachListsQueue(t *testing.T, flags string) bool {
 		for !strings.Contains(output.String(), idleQueue) && !deniedPattern.MatchString(output.String()) {
 			chunk := make([]byte, 4096)
 			n, err := control.Read(chunk)
-			if output.Write(chunk[:n]); err != nil {
+			output.Write(chunk[:n])
+			if err != nil {
 				break
 			}
 		}

@@ -97,10 +97,12 @@ func (l *logWriter) writeLoop() {
 func (l *logWriter) takeBatch() (p []byte, reported uint64, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if p = l.mu.waiting; len(p) == 0 {
+	p = l.mu.waiting
+	if len(p) == 0 {
 		return nil, 0, l.mu.closed
 	}
-	if reported = l.mu.unreported; reported > 0 {
+	reported = l.mu.unreported
+	if reported > 0 {
 		p = append(p, l.dropNotice(reported)...)
 		l.mu.unreported = 0
 	}

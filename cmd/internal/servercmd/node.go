@@ -133,10 +133,12 @@ func (s *nodeSettings) config() (cfg node.Config, err error) {
 	s.limits.applyDefaults(s.cfg.Like)
 	cfg = s.cfg
 	cfg.ZK, cfg.ZKPath, cfg.ZKTLS, cfg.Version = s.zk.Servers, s.zk.Path, s.zk.ZKTLSDir, cli.Version()
-	if cfg.Token, err = cli.ReadSecret("repl-token-file", s.replTokenFile); err != nil {
+	cfg.Token, err = cli.ReadSecret("repl-token-file", s.replTokenFile)
+	if err != nil {
 		return cfg, err
 	}
-	if cfg.AdminToken, err = cli.ReadSecret("admin-token-file", s.adminTokenFile); err != nil {
+	cfg.AdminToken, err = cli.ReadSecret("admin-token-file", s.adminTokenFile)
+	if err != nil {
 		return cfg, err
 	}
 	cfg.ReadZKPassword = func() (string, error) { return cli.ReadSecret("zk-password-file", s.zk.ZKPasswordFile) }

@@ -122,7 +122,8 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 		note += fmt.Sprintf("%s now listens on and advertises %s: copy its %s too. To add a name without moving a node, use --san.\n", id, address, cli.SettingsName)
 	}
 	note += missingRootNote(a, dir)
-	if _, hosts, _ = readCertificateIdentity(own); len(hosts) > 0 {
+	_, hosts, _ = readCertificateIdentity(own)
+	if len(hosts) > 0 {
 		note += "The certificate is valid for " + strings.Join(hosts, ", ") + ".\n"
 	}
 	ends := time.Now().Add(life)

@@ -159,7 +159,8 @@ func isHost(address string) bool {
 
 // resolveSettings validates the flags and combines them with the configuration of --from.
 func (p *clusterPlan) resolveSettings(flags *pflag.FlagSet) (err error) {
-	if p.members, err = p.parseMembers(); err != nil {
+	p.members, err = p.parseMembers()
+	if err != nil {
 		return err
 	}
 	if flags.Changed("from") {
@@ -226,7 +227,8 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 	if p.from != "" {
 		result["notes"] = append([]string{}, p.notes...)
 	}
-	if result["context"] = contextDir; contextErr != nil {
+	result["context"] = contextDir
+	if contextErr != nil {
 		result["context"], result["context_error"] = nil, contextErr.Error()
 	}
 	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, contextDir, contextErr) })
@@ -287,7 +289,8 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority) error {
 func (p *clusterPlan) initialUsers() (text []byte, err error) {
 	imported := new(auth.Users)
 	if p.base.users != nil {
-		if imported, err = auth.Parse(p.base.users); err != nil {
+		imported, err = auth.Parse(p.base.users)
+		if err != nil {
 			return nil, err
 		}
 	}

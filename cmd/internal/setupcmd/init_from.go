@@ -46,10 +46,12 @@ func readBaseConfig(dir string) (b baseConfig, err error) {
 	if err != nil {
 		return b, err
 	}
-	if b.text, err = os.ReadFile(b.path); err != nil {
+	b.text, err = os.ReadFile(b.path)
+	if err != nil {
 		return b, err
 	}
-	if b.settings, err = readSettings(b.path); err != nil {
+	b.settings, err = readSettings(b.path)
+	if err != nil {
 		return b, err
 	}
 	for _, id := range listener.All() {
@@ -98,7 +100,8 @@ func checkImportDir(dir string) error {
 // applyBase reads the directory of --from. Imported settings supply the values of unset flags.
 // It records a note for each imported setting that the cluster overrides.
 func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
-	if p.base, err = readBaseConfig(p.from); err != nil {
+	p.base, err = readBaseConfig(p.from)
+	if err != nil {
 		return cli.UsageError("--from: %w", err)
 	}
 	settings := p.base.settings

@@ -70,7 +70,8 @@ func canonicalHost(host string) string {
 // mergeNames returns the canonical form of all names in order, without duplicates and empty names.
 func mergeNames(lists ...[]string) (names []string) {
 	for _, name := range slices.Concat(lists...) {
-		if name = canonicalHost(name); name != "" && !slices.Contains(names, name) {
+		name = canonicalHost(name)
+		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

@@ -58,7 +58,8 @@ func userAddCommand(file *string) *cobra.Command {
 			"  baton user add ann --role operate --own-passcode\n" +
 			"  baton user add anonymous --anonymous --addresses 10.0.0.0/8 --send orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if e.Name = args[0]; auth.CheckName(e.Name) != nil {
+			e.Name = args[0]
+			if auth.CheckName(e.Name) != nil {
 				return cli.UsageError("%w", auth.CheckName(e.Name))
 			}
 			if other := findClusterUsersFile(*file); other != "" && !cmd.Flags().Changed("users") {
@@ -232,7 +233,8 @@ func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(te
 		if err != nil {
 			return err
 		}
-		if hash, err = auth.HashPassword(chosen); err != nil {
+		hash, err = auth.HashPassword(chosen)
+		if err != nil {
 			return cli.UsageError("%w", err)
 		}
 	}

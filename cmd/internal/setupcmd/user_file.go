@@ -25,7 +25,8 @@ func updateUsersFile(path string, change func([]byte) ([]byte, error)) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cannot read the users file: %w", err)
 	}
-	if text, err = change(text); err != nil {
+	text, err = change(text)
+	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	if err := writeUsers(path, text); err != nil {

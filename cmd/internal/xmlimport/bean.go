@@ -149,7 +149,8 @@ func (n *node) beans() (list []*node) {
 		b.attribute("class").markUsed()
 	}
 	if n.role == roleProperty {
-		if n.container = true; len(list) == 0 && (n.valueNode() != nil || n.attribute("ref") != nil || n.child(Element, "ref") != nil) {
+		n.container = true
+		if len(list) == 0 && (n.valueNode() != nil || n.attribute("ref") != nil || n.child(Element, "ref") != nil) {
 			n.unsupported(noSuchBean)
 		}
 	}

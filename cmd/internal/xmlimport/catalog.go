@@ -132,7 +132,8 @@ func (w *catalogWalk) visit(n *node, isCovered bool) {
 	if !isCovered && n.status == "" && n.kind != "" && n.role != roleNamespace && n.role != roleSyntax && !n.container {
 		n.applyCatalog()
 	}
-	if isCovered = isCovered || n.coversAll; isCovered && n.target != nil {
+	isCovered = isCovered || n.coversAll
+	if isCovered && n.target != nil {
 		w.covered = append(w.covered, n.target)
 	} else {
 		w.visitPending(n.target, false)

@@ -29,7 +29,8 @@ func (c *converter) convertConnectionLimit(list []connector) {
 	}
 	for i, p := range options {
 		if p != nil && p.isUsable() {
-			if c.setKey(p, "max-connections", sum); len(list) > 1 {
+			c.setKey(p, "max-connections", sum)
+			if len(list) > 1 {
 				p.convert("max-connections: %d, which all ports share. It is the sum for all connectors, in which one without a limit counts as %d.", sum, unlimitedConnections)
 			}
 		}

@@ -254,7 +254,8 @@ func (c *converter) splitURI(uri *node) (address string, ok bool) {
 	}
 	if e := uri.valueNode().expansion; e != nil {
 		scheme, _, _ := strings.Cut(address, ":")
-		if _, e.err = c.placeholders.expand(scheme); e.err == nil && findScheme(scheme).Status == Converted {
+		_, e.err = c.placeholders.expand(scheme)
+		if e.err == nil && findScheme(scheme).Status == Converted {
 			_, e.err = c.placeholders.expand(address)
 		}
 	}
@@ -287,7 +288,8 @@ func (c *converter) parseConnector(bean, uri *node) (t connector, ok bool) {
 		if !t.isSecure() {
 			t.ignoreOptions("needClientAuth", "wantClientAuth", "enabledProtocols", "enabledCipherSuites", "namedGroups", "verifyHostName")
 		}
-		if t.ports = t.listPorts(); t.ports != nil {
+		t.ports = t.listPorts()
+		if t.ports != nil {
 			return t, true
 		}
 		bean.unsupported("The connector accepts neither OpenWire nor STOMP.")
@@ -307,7 +309,8 @@ func (t connector) listPorts() (ports []string) {
 			ports = append(ports, port)
 		}
 	}
-	if p.accept(); len(ports) < len(protocols) {
+	p.accept()
+	if len(ports) < len(protocols) {
 		p.unsupported("Baton supports only OpenWire and STOMP. Move the other clients to one of these protocols.")
 	}
 	return ports
@@ -323,7 +326,8 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 	// Keep the port of the connector that is likely to have the most clients.
 	rank := func(t connector) (n int) {
 		for _, worse := range []bool{t.isLocal(), t.ports[0] != port, t.isWebSocket(), t.isSecure()} {
-			if n *= 2; worse {
+			n *= 2
+			if worse {
 				n++
 			}
 		}

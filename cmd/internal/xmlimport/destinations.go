@@ -30,7 +30,8 @@ func parseDestinations(text string, kind destination.Kind) (list []destination.D
 		for strings.HasSuffix("."+d.Name, ".>.>") {
 			d.Name = strings.TrimSuffix(d.Name, ".>")
 		}
-		if d.Pattern, err = destination.CheckName(d.Name); err != nil {
+		d.Pattern, err = destination.CheckName(d.Name)
+		if err != nil {
 			return nil, err
 		}
 		if !slices.Contains(list, d) {

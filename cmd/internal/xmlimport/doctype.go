@@ -35,13 +35,15 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 			if !ok {
 				text = html.UnescapeString(reference)
 			}
-			if size += len(text); size > expansionMax || text == reference {
+			size += len(text)
+			if size > expansionMax || text == reference {
 				complete = false
 				return ""
 			}
 			return text
 		})
-		if size += len(value) * strings.Count(document, "&"+name+";"); size > expansionMax {
+		size += len(value) * strings.Count(document, "&"+name+";")
+		if size > expansionMax {
 			return nil, errExpansion
 		}
 		if _, defined := entities[name]; complete && !defined {

@@ -37,7 +37,8 @@ func FuzzImport(f *testing.F) {
 		document, err := parseXML(testPath, []byte(text))
 		require.NoError(t, err)
 		for n := range document.all() {
-			if parsed[n.kind]++; n.kind == Attribute {
+			parsed[n.kind]++
+			if n.kind == Attribute {
 				require.Contains(t, lines[n.line-1], n.qualifiedName())
 			}
 		}

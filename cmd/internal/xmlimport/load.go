@@ -89,7 +89,8 @@ func (c *converter) loadImport(b *node) error {
 		b.unsupported("At most %d files are imported. Merge some of them.", documentsMax)
 	default:
 		b.property("resource").accept()
-		if b.convert("The settings of %s were imported too.", path); isWebServer {
+		b.convert("The settings of %s were imported too.", path)
+		if isWebServer {
 			b.differs(noWebServer)
 		}
 		c.imports[path] = b
@@ -115,7 +116,8 @@ func (c *converter) readResource(location, from string) (path string, data []byt
 		candidates = slices.Insert(candidates, 0, filepath.Join(dir, location))
 	}
 	for _, path = range candidates {
-		if data, err = c.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
+		data, err = c.ReadFile(path)
+		if !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
 	}

@@ -36,7 +36,8 @@ func (s *loginScanner) advance() {
 		start := len(s.next) + at[0]
 		s.line += strings.Count(s.text[:start], "\n")
 		s.text = s.text[start:]
-		if s.next = s.text[:at[1]-at[0]]; !strings.HasPrefix(s.next, "//") && !strings.HasPrefix(s.next, "/*") {
+		s.next = s.text[:at[1]-at[0]]
+		if !strings.HasPrefix(s.next, "//") && !strings.HasPrefix(s.next, "/*") {
 			return
 		}
 	}
@@ -93,7 +94,8 @@ func parseLoginConfig(path string, data []byte) (*node, error) {
 		domain := addSetting(document, "the name of a login configuration")
 		for s.expect("{"); s.err == nil && !s.accept("}"); {
 			module := addSetting(domain, `a login module or "}"`)
-			if module.value = strings.ToLower(s.next); !slices.Contains(controlFlags, module.value) {
+			module.value = strings.ToLower(s.next)
+			if !slices.Contains(controlFlags, module.value) {
 				s.fail("required, requisite, sufficient or optional")
 			}
 			for s.advance(); s.err == nil && !s.accept(";"); {

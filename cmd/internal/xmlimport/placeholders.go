@@ -75,7 +75,8 @@ func (c *converter) definePlaceholders() error {
 	p.sources = []propertySource{mapSource(values)}
 	p.environment = func(name string) (value string, ok bool) {
 		if c.LookupEnv != nil {
-			if value, ok = c.LookupEnv(name); ok {
+			value, ok = c.LookupEnv(name)
+			if ok {
 				p.fromEnvironment = append(p.fromEnvironment, name)
 			}
 		}
@@ -186,7 +187,8 @@ func (c *converter) loadLocations(p *node, encoding properties.Encoding, values 
 			read = append(read, path)
 		}
 	}
-	if p.notNeeded("No file could be read, and no imported value has a placeholder."); len(read) > 0 {
+	p.notNeeded("No file could be read, and no imported value has a placeholder.")
+	if len(read) > 0 {
 		p.convert("Placeholders were read from %s.", strings.Join(read, ", "))
 	}
 	return nil
@@ -196,7 +198,8 @@ func (c *converter) loadLocations(p *node, encoding properties.Encoding, values 
 func loadInlineProperties(p *node, values map[string]string) {
 	if text := p.valueNode(); text != nil {
 		inline, err := parseProperties("The text", []byte(text.value), properties.UTF8)
-		if maps.Copy(values, inline); err != nil {
+		maps.Copy(values, inline)
+		if err != nil {
 			p.unsupported("%v.", err)
 		}
 	}
@@ -250,7 +253,8 @@ func (c *converter) checkPlaceholders() error {
 			if !n.isUsed || n.expansion == nil {
 				continue
 			}
-			if found = true; n.expansion.err != nil {
+			found = true
+			if n.expansion.err != nil {
 				errs = append(errs, n.errorf("%v", n.expansion.err))
 			}
 			for _, name := range n.expansion.fromEnvironment {
@@ -312,7 +316,8 @@ func (p *placeholders) expandNested(text string, active []string) (string, error
 		if len(p.unresolved) > known && (out.Len() > 0 || before != "" || rest[end+1:] != "") {
 			p.embedded = true
 		}
-		if p.size += len(value); p.size > expandedMax {
+		p.size += len(value)
+		if p.size > expandedMax {
 			err = cmp.Or(err, errTooComplex)
 		}
 		if err != nil {
@@ -327,7 +332,8 @@ var errTooComplex = errors.New("the placeholders are nested too deeply or expand
 
 // resolve returns the value of one placeholder, given the text between its braces.
 func (p *placeholders) resolve(content string, active []string) (string, error) {
-	if p.count++; p.count > expansionsMax || len(active) > nestingMax {
+	p.count++
+	if p.count > expansionsMax || len(active) > nestingMax {
 		return "", errTooComplex
 	}
 	name, otherwise, hasDefault := cutDefault(content)

@@ -97,12 +97,14 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 		c.warn(initial, "ActiveMQ redelivers a message at once the first time. Baton starts with the second delay, %s, so each redelivery is later.", formatDuration(delay))
 	}
 	if backoff.boolOr(false) && multiplier > 1 {
-		if longest = max(longest, ceiling.millisOr(0)); ceiling.millisOr(0) == 0 {
+		longest = max(longest, ceiling.millisOr(0))
+		if ceiling.millisOr(0) == 0 {
 			longest = noLimit
 		}
 	} else {
 		ignore("Has no effect without exponential backoff.", factor, ceiling)
-		if multiplier = 1; longest > delay { // the second delay reaches max-delay
+		multiplier = 1
+		if longest > delay { // the second delay reaches max-delay
 			multiplier = min(math.Ceil(float64(longest)/float64(delay)), multiplierMax)
 		} else if longest < delay {
 			c.warn(b, "Baton never shortens the redelivery delay, so every redelivery waits for %s.", formatDuration(delay))

@@ -123,7 +123,8 @@ func (c *converter) convertPolicies() []rule {
 	rules = overlay(rules, c.parseRedeliveryPlugin())
 	rules = overlay(rules, c.parseTimeStampingPlugin(rules))
 	rules = overlay(rules, c.parseDiscardingPlugin())
-	if rules = removeRedundant(rules); len(rules) > 0 {
+	rules = removeRedundant(rules)
+	if len(rules) > 0 {
 		c.output.config.set("destinations", rules)
 	}
 	return rules
@@ -334,7 +335,8 @@ func (c *converter) convertSendTimeout(b *node, settings *mapping, subscribersBl
 // it. A policyEntry inherits each of the two properties from the systemUsage.
 func (c *converter) findSendTimeout(b *node) (p *node, timeout time.Duration) {
 	find := func(name string) *node { return cmp.Or(b.property(name), c.systemUsage().property(name)) }
-	if p = find("sendFailIfNoSpace"); p.boolOr(false) {
+	p = find("sendFailIfNoSpace")
+	if p.boolOr(false) {
 		return p, time.Millisecond // Baton's 0 means no limit
 	}
 	p = find("sendFailIfNoSpaceAfterTimeout")

@@ -84,7 +84,8 @@ func (c *converter) convertRoutes() []importedRoute {
 		interceptors.convert("default-virtual-topics: false. As in ActiveMQ, this element disables the default virtual topic unless it defines that topic.")
 		c.output.config.set("default-virtual-topics", false)
 	}
-	if routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), withDefault); len(routes) > 0 {
+	routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), withDefault)
+	if len(routes) > 0 {
 		c.output.config.set("routes", routes)
 	}
 	return routes
@@ -141,7 +142,8 @@ func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
 	name := b.property("name")
 	switch b.beanType() {
 	case "virtualTopic":
-		if r, sources = c.parseVirtualTopic(b), name.destinations(destination.Topic); name == nil {
+		r, sources = c.parseVirtualTopic(b), name.destinations(destination.Topic)
+		if name == nil {
 			sources = []destination.Destination{{Kind: destination.Topic, Pattern: true, Name: ">"}}
 		}
 	case "compositeQueue":
@@ -158,7 +160,8 @@ func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
 	b.convert("routes: from %s to %s", formatDestinations(sources), formatTargets(r.To))
 	for _, source := range sources {
 		r.From, r.bean = source.String(), b
-		if routes = append(routes, r); r.isDefault() {
+		routes = append(routes, r)
+		if r.isDefault() {
 			b.convert("This is Baton's default virtual topic.")
 		}
 	}
@@ -199,7 +202,8 @@ func (c *converter) parseComposite(b *node) (r importedRoute) {
 		r.To, complete = append(r.To, list...), complete && len(list) > 0
 	}
 	forwardOnly := b.property("forwardOnly")
-	if r.ForwardOnly = forwardOnly.boolOr(true) && forwardOnly.isUsable(); r.ForwardOnly && !complete {
+	r.ForwardOnly = forwardOnly.boolOr(true) && forwardOnly.isUsable()
+	if r.ForwardOnly && !complete {
 		r.ForwardOnly = false
 		c.warn(b, "A part of this route is unsupported. The source destination therefore keeps a copy of each message, although ActiveMQ only forwards it.")
 	}

@@ -75,7 +75,8 @@ func (c *converter) removeHiddenRules(rules []rule) (kept []rule) {
 			kept = append(kept, r)
 			continue
 		}
-		switch winners[r.entry] = kept[i].entry.line; {
+		winners[r.entry] = kept[i].entry.line
+		switch {
 		case kept[i].entry == r.entry:
 		case kept[i].name == r.name:
 			c.warn(r.entry, "The entry on line %d has the same destination. ActiveMQ applies either of them, and Baton applies the first. Merge the entries if you need both.", winners[r.entry])
@@ -126,7 +127,8 @@ func sortBySpecificity(rules []rule) (sorted []rule) {
 			if added[j] || !overlaps(rules[j].match, rules[i].match) || !precedes(rules[j], rules[i]) {
 				continue
 			}
-			if visit(j); !added[j] { // j waits for i, so only their overlap can come first
+			visit(j)
+			if !added[j] { // j waits for i, so only their overlap can come first
 				sorted = appendOverlap(sorted, rules, rules[i].match, []int{i, j})
 			}
 		}
@@ -155,7 +157,8 @@ func appendOverlap(sorted, rules []rule, part destination.Destination, path []in
 			sorted = appendOverlap(sorted, rules, part, append(path, j))
 		}
 	}
-	if r.match = part; findCovering(sorted, part) < 0 {
+	r.match = part
+	if findCovering(sorted, part) < 0 {
 		sorted = append(sorted, r)
 	}
 	return sorted

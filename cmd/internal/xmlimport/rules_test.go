@@ -50,7 +50,8 @@ func choose(patterns []string, name string) (index int, ok bool) {
 	wins := map[int]bool{}
 	for _, a := range matching {
 		n := len(slices.DeleteFunc(slices.Clone(matching), func(b rule) bool { return !precedes(a, b) }))
-		if wins[n] = true; n == len(matching)-1 {
+		wins[n] = true
+		if n == len(matching)-1 {
 			index = slices.Index(patterns, a.name)
 		}
 	}

@@ -214,7 +214,8 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 // splitGroups splits a comma-separated list of group names.
 func splitGroups(list string) (groups []string) {
 	for group := range strings.SplitSeq(list, ",") {
-		if group = strings.TrimSpace(group); group != "" {
+		group = strings.TrimSpace(group)
+		if group != "" {
 			groups = append(groups, group)
 		}
 	}

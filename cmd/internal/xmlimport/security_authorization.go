@@ -119,7 +119,8 @@ func (c *converter) entryPatterns(entry *node) []destination.Destination {
 		entry.unsupported("The entry has no usable queue or topic, and grants nothing. Correct it.")
 		return nil
 	}
-	if list = slices.DeleteFunc(list, advisory.IsTopic); len(list) == 0 {
+	list = slices.DeleteFunc(list, advisory.IsTopic)
+	if len(list) == 0 {
 		p.accept()
 		entry.notNeeded("Advisory topics need no permission. Each user gets the advisories of the destinations that it may use.")
 	}

@@ -267,7 +267,8 @@ func simulateLogin(modules []loginModule, credentials *node) (groups []string, o
 		default:
 			continue
 		}
-		if ok = true; m.flag == "sufficient" {
+		ok = true
+		if m.flag == "sufficient" {
 			break
 		}
 	}

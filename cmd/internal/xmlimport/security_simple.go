@@ -129,7 +129,8 @@ func (n *node) argument(name string, position int) *node {
 			continue
 		}
 		key := cmp.Or(arg.attribute("index").rawText(), arg.attribute("name").rawText(), strconv.Itoa(count))
-		if count++; key == name || key == strconv.Itoa(position) {
+		count++
+		if key == name || key == strconv.Itoa(position) {
 			return arg
 		}
 	}

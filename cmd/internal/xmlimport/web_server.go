@@ -49,7 +49,8 @@ func (c *converter) reportWebServer() {
 		}
 	}
 	for file, owner := range owners {
-		if owner.differs(noWebServer); paths[file] != nil {
+		owner.differs(noWebServer)
+		if paths[file] != nil {
 			owner.differs("%s Baton does not serve %s either.", noWebServer, strings.Join(paths[file], ", "))
 		}
 	}

@@ -41,7 +41,8 @@ func decodeText(data []byte) (string, error) {
 		enc = unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
 	case declared != nil && !strings.HasPrefix(strings.ToLower(string(declared[1])), "utf"):
 		var err error
-		if enc, err = htmlindex.Get(string(declared[1])); err != nil {
+		enc, err = htmlindex.Get(string(declared[1]))
+		if err != nil {
 			return "", fmt.Errorf("unknown encoding %q: convert the file to UTF-8", declared[1])
 		}
 	}
@@ -136,7 +137,8 @@ func (p *xmlParser) openElement(t xml.StartElement, source string, line int) err
 	if p.depth == 0 && p.document.root() != nil {
 		return errors.New("the file has a second root element")
 	}
-	if p.depth++; p.depth > depthMax {
+	p.depth++
+	if p.depth > depthMax {
 		return fmt.Errorf("elements are nested more than %d levels deep", depthMax)
 	}
 	if len(t.Attr) > attributesMax {

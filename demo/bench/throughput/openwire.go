@@ -28,7 +28,8 @@ func connectOpenWire(ctx context.Context, at client.Config) (_ brokerConn, err e
 	}
 	ctx, cancel := context.WithTimeout(ctx, at.Timeout)
 	defer cancel()
-	if l.Client, err = openwireclient.DialAny(ctx, at.Addresses, cfg); err != nil {
+	l.Client, err = openwireclient.DialAny(ctx, at.Addresses, cfg)
+	if err != nil {
 		return nil, err
 	}
 	if err := l.Request(ctx, &openwire.ProducerInfo{ProducerID: l.ProducerID(1)}); err != nil {

@@ -72,7 +72,8 @@ func parseOptions(query url.Values, config map[string]json.RawMessage) (o option
 	}
 	o.ignoreErrors = slices.Contains([]string{"true", "yes", "on", "1"}, get("ignoreErrors", "false"))
 	o.canonical = strings.EqualFold(get("canonicalNaming", "true"), "true")
-	if o.maxDepth, err = strconv.Atoi(get("maxDepth", "0")); err != nil {
+	o.maxDepth, err = strconv.Atoi(get("maxDepth", "0"))
+	if err != nil {
 		return o, jolokiaError(http.StatusBadRequest, "java.lang.NumberFormatException", "For input string: %q", get("maxDepth", ""))
 	}
 	return o, nil
@@ -186,7 +187,8 @@ func parsePath(path string) (request, error) {
 		if len(parts) == 0 {
 			return q, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid arguments in pathinfo /%s: the MBean name is missing", q.Type)
 		}
-		if q.MBean = parts[0]; len(parts) > 1 && q.Type == "read" {
+		q.MBean = parts[0]
+		if len(parts) > 1 && q.Type == "read" {
 			q.Attribute, q.Path = splitAttributes(parts[1]), joinPath(parts[2:])
 		}
 	}

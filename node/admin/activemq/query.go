@@ -214,7 +214,8 @@ func (v *view) readAll(found []*mbean, asked string, q *request) (any, error) {
 					some[name] = value
 				}
 			}
-			if all = some; len(all) == 0 {
+			all = some
+			if len(all) == 0 {
 				continue
 			}
 		}

@@ -107,7 +107,8 @@ func (s *stream) runWrite() {
 			}
 		}
 		var err error
-		if f, err = s.appendLine(f, line); err != nil {
+		f, err = s.appendLine(f, line)
+		if err != nil {
 			s.log.Warn("cannot write the audit log file", "error", err)
 		}
 	}
@@ -125,7 +126,8 @@ func (s *stream) appendLine(f *os.File, line []byte) (*os.File, error) {
 	}
 	if f == nil {
 		var err error
-		if f, err = os.OpenFile(s.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
+		f, err = os.OpenFile(s.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+		if err != nil {
 			return nil, err
 		}
 	}

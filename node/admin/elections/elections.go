@@ -136,7 +136,8 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 		r.running[s.Node], r.offers[s.Node] = s, newestUsableLog(s.Storage)
 		clusterID = cmp.Or(clusterID, s.ClusterID)
 	}
-	if r.next, r.chosen, err = election.Force(r.view, r.offers, cmp.Or(clusterID, rand.Text()), rand.Text()); err != nil {
+	r.next, r.chosen, err = election.Force(r.view, r.offers, cmp.Or(clusterID, rand.Text()), rand.Text())
+	if err != nil {
 		return nil, err
 	}
 	if progress.ClusterID == r.next.ID || clusterID == "" {

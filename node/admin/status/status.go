@@ -99,7 +99,8 @@ func (c *Collector) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 			u.Memory = x
 		}
 	}
-	if u.Store.Limit = c.cfg.StoreLimit; u.Store.Limit == 0 {
+	u.Store.Limit = c.cfg.StoreLimit
+	if u.Store.Limit == 0 {
 		u.Store = adminapi.Utilization{Used: int64(s.Process.StoreBytes), Limit: int64(s.Process.StoreBytes + s.Process.DiskFree)}
 		return u
 	}

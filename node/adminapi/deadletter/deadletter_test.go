@@ -76,7 +76,8 @@ func (q queue) Browse(_ context.Context, _ string, b adminapi.Browse) (p adminap
 	}
 	p.Messages = slices.Clone(q[from:min(from+b.Limit, len(q))])
 	for i := range p.Messages {
-		if p.Messages[i].Ref = fmt.Sprint("4-", from+i+1); b.Body < 0 {
+		p.Messages[i].Ref = fmt.Sprint("4-", from+i+1)
+		if b.Body < 0 {
 			p.Messages[i].Text = ""
 		}
 	}
@@ -118,7 +119,8 @@ func TestSummarizeBrowseAndMoveOneGroup(t *testing.T) {
 			require.Equal(t, "body", m.Text)
 			browsed = append(browsed, m.Ref)
 		}
-		if b.After = page.Next; b.After == "" {
+		b.After = page.Next
+		if b.After == "" {
 			break
 		}
 	}

@@ -66,7 +66,8 @@ func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Gr
 		for i := range page.Messages {
 			m := &page.Messages[i]
 			if l := Describe(m); l != lastLetter {
-				if lastLetter, last = l, nil; !f.matches(l) {
+				lastLetter, last = l, nil
+				if !f.matches(l) {
 					continue
 				}
 				parts := splitReason(l.Reason)
@@ -75,7 +76,8 @@ func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Gr
 				if byKey[key] == nil && len(byKey) >= GroupsMax {
 					key, id, l, parts = OtherGroup, OtherGroup, Letter{Kind: Unknown}, []string{"other origins and reasons"}
 				}
-				if last = byKey[key]; last == nil {
+				last = byKey[key]
+				if last == nil {
 					last = &Group{ID: id, Letter: l, Cause: m.Header(HeaderCause), parts: parts}
 					byKey[key], groups = last, append(groups, last)
 				}
@@ -85,7 +87,8 @@ func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Gr
 				last.addMessage(m)
 			}
 		}
-		if b.After = page.Next; b.After == "" {
+		b.After = page.Next
+		if b.After == "" {
 			break
 		}
 	}
@@ -166,7 +169,8 @@ func Browse(ctx context.Context, from Browser, queue string, b adminapi.Browse, 
 					return result, nil
 				}
 				n = 1 + slices.IndexFunc(list, func(m adminapi.Message) bool { return m.Ref == run.Next })
-				if scan.After = run.Next; n == 0 {
+				scan.After = run.Next
+				if n == 0 {
 					page.Next = run.Next
 					break
 				}
@@ -175,7 +179,8 @@ func Browse(ctx context.Context, from Browser, queue string, b adminapi.Browse, 
 			}
 			list = list[n:]
 		}
-		if scan.After = page.Next; scan.After == "" {
+		scan.After = page.Next
+		if scan.After == "" {
 			return result, nil
 		}
 	}
@@ -202,7 +207,8 @@ func Move(groups []*Group, move func(refs []string) (adminapi.Progress, error), 
 		if kept := uint64(len(batch)) - min(p.Done, uint64(len(batch))); kept > 0 {
 			total.Kept, total.Why = total.Kept+kept, cmp.Or(p.Why, "some messages are no longer in the queue")
 		}
-		if total.Finished = total.Done+total.Kept == total.Total; report != nil {
+		total.Finished = total.Done+total.Kept == total.Total
+		if report != nil {
 			report(total)
 		}
 	}

@@ -137,7 +137,8 @@ func (h *ClientHistory) Annotate(runs []Run) []Run {
 		if impact == nil || !r.Served() {
 			continue
 		}
-		if listed += len(impact.Clients); listed > listedMax && len(impact.Clients) > 0 {
+		listed += len(impact.Clients)
+		if listed > listedMax && len(impact.Clients) > 0 {
 			totals := *impact
 			totals.Clients, impact = []ClientImpact{}, &totals
 		}
@@ -173,7 +174,8 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 	if len(tracked) == 0 || !outdated && maps.EqualFunc(faults, h.faults, time.Time.Equal) {
 		return
 	}
-	if h.changed, h.computedAt, h.faults = false, newest.until, faults; h.impacts == nil {
+	h.changed, h.computedAt, h.faults = false, newest.until, faults
+	if h.impacts == nil {
 		h.impacts = map[uint64]*Impact{}
 	}
 	for i, matches := range matchClients(tracked, h.terms) {

@@ -35,7 +35,8 @@ func (b *backlog) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom,
 		*b = backlog{base: q.Depth, peak: q.Depth}
 	}
 	if q.Depth > b.peak && q.Depth >= b.base+minBacklogMessages {
-		if b.peak = q.Depth; b.peaks.count == 0 {
+		b.peak = q.Depth
+		if b.peaks.count == 0 {
 			b.enqueued, b.acked = q.Enqueued, q.Acked
 			b.consumed = q.Consumed
 		}

@@ -202,7 +202,8 @@ func (f *finder) checkZooKeeper() {
 	var lost []*adminapi.Status
 	connected := false
 	for s := range f.statuses {
-		if connected = connected || s.ZooKeeper.Connected; hasLostZooKeeper(s) {
+		connected = connected || s.ZooKeeper.Connected
+		if hasLostZooKeeper(s) {
 			lost = append(lost, s)
 		}
 	}
@@ -307,7 +308,8 @@ func (f *finder) checkPasswordRotation() {
 			nodes = append(nodes, s.Node)
 		}
 	}
-	if slices.Sort(nodes); len(nodes) > 0 {
+	slices.Sort(nodes)
+	if len(nodes) > 0 {
 		f.add(Problem{Kind: Configuration, Object: OnZooKeeper, Command: command("cluster rotate-zk-password", "DIR") + " --finish",
 			Action: "Finish the rotation. DIR is the directory that baton cluster init created."},
 			unknownAge, "password rotation in progress", ": the old password is still loaded on "+strings.Join(nodes, ", "))

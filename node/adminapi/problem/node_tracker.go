@@ -89,7 +89,8 @@ func (t *NodeTracker) observeSyncs(now time.Time, syncs Syncs) bool {
 			slow.first = now
 		}
 		slow.last, slow.mean = now, (syncs.Total-before.Total)/time.Duration(syncs.Count-before.Count)
-		if slow.samples++; slow.mean < slowSync {
+		slow.samples++
+		if slow.mean < slowSync {
 			slow.samples = 0
 		}
 	}

@@ -362,7 +362,8 @@ func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	p.Severity, p.Count = cmp.Or(p.Severity, Warning), max(p.Count, 1)
 	p.Label = cmp.Or(p.Label, escape.Name(p.Name), string(p.Object))
 	p.Cause, p.Action = escape.Text(state+detail), escape.Text(p.Action)
-	if f.list = append(f.list, p); p.Degrades {
+	f.list = append(f.list, p)
+	if p.Degrades {
 		f.explain(p.reason)
 	}
 }

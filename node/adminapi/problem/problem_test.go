@@ -55,7 +55,8 @@ func (c *cluster) loseSync(i int, f adminapi.Follower) {
 // It returns the problems at the end.
 func (c *cluster) run(seconds int, step func(second int)) []problem.Problem {
 	for second := 0; second <= seconds; second++ {
-		if c.now = c.now.Add(time.Second); step != nil {
+		c.now = c.now.Add(time.Second)
+		if step != nil {
 			step(second)
 		}
 		c.workload.Losses, c.workload.Clients = c.losses.Recent(c.now), c.clients.Symptoms(c.now)
@@ -193,7 +194,8 @@ func TestIncidents(t *testing.T) {
 			c.setQueue(adminapi.Queue{Name: "q", Depth: uint64(1 + second), Consumers: 1, Waiting: "no match"})
 		}, "WARN no-consumers q | not consumed for 40s: 41 messages, growing by 1.0/s; no match | baton queue info q"},
 		"full queue without consumers": {func(c *cluster, second int) {
-			if c.setQueue(adminapi.Queue{Name: "q", Depth: uint64(min(second, 20))}); second >= 20 {
+			c.setQueue(adminapi.Queue{Name: "q", Depth: uint64(min(second, 20))})
+			if second >= 20 {
 				c.workload.Queues[0].Full = "20 messages (limit 20)"
 			}
 		}, "WARN queue-full q | full for 20s: 20 messages (limit 20); no consumers | baton queue info q"},
@@ -307,17 +309,20 @@ func TestHealthyLoadRaisesNoProblem(t *testing.T) {
 			c.setQueue(adminapi.Queue{Name: "d", Subscription: "s", Depth: s % 200})
 		},
 		"backpressure during bursts": func(c *cluster, s uint64) {
-			if c.setQueue(adminapi.Queue{Name: "q", Consumers: 1, Depth: 5, Acked: s}); s%60 < 25 {
+			c.setQueue(adminapi.Queue{Name: "q", Consumers: 1, Depth: 5, Acked: s})
+			if s%60 < 25 {
 				c.workload.Queues[0].Full = "5 messages (limit 5)"
 			}
 		},
 		"occasional slow fsync": func(c *cluster, s uint64) {
-			if c.syncs.Count++; s%10 < 5 {
+			c.syncs.Count++
+			if s%10 < 5 {
 				c.syncs.Total += time.Second
 			}
 		},
 		"brief lag": func(c *cluster, s uint64) {
-			if c.n1 = newCluster().n1; s%10 < 4 {
+			c.n1 = newCluster().n1
+			if s%10 < 4 {
 				c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateLagging})
 			}
 		},

@@ -99,7 +99,8 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 		f.addDataLost(adminapi.NodeReport{Node: id})
 		return ""
 	}
-	if why = f.describeReplica(n, link); why == "" {
+	why = f.describeReplica(n, link)
+	if why == "" {
 		return ""
 	}
 	p := Problem{Kind: RedundancyLost, Object: OnNode, Name: id, Degrades: true, Command: logsCommand(id)}
@@ -257,7 +258,8 @@ func (f *finder) checkPaths() {
 		var from []string
 		path, recent := byTarget[id][0], true
 		for _, p := range byTarget[id] {
-			if from, recent = append(from, p.From), recent && p.Recent; p.Error != "" {
+			from, recent = append(from, p.From), recent && p.Recent
+			if p.Error != "" {
 				path = p
 			}
 		}

@@ -161,7 +161,8 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		detail = " (" + x.Detail + "): " + describeFlow(x)
 		p.Action, p.Command = "Speed up the subscriber, or use a durable subscription.", command("client list")
 	case OldTransaction:
-		if p.Label = "xa:" + x.Name; len(x.Name) > 12 {
+		p.Label = "xa:" + x.Name
+		if len(x.Name) > 12 {
 			p.Label = "xa:..." + x.Name[len(x.Name)-10:]
 		}
 		state, detail = "transaction prepared", ": "+textfmt.Count(x.Messages, "message")+" waiting for commit or rollback"

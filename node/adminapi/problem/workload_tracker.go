@@ -115,7 +115,8 @@ func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition 
 		c = &condition{since: t.now, value: value}
 		t.conditions[conditionKey{kind, name}] = c
 	}
-	if c.round = t.round; value > c.value {
+	c.round = t.round
+	if value > c.value {
 		if t.now.Sub(c.lastChange) > growthQuietPeriod {
 			c.firstChange, c.firstValue = t.now, value
 		}
@@ -127,7 +128,8 @@ func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition 
 
 // Observe takes a periodic sample and returns the current symptoms.
 func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
-	if t.now, t.round = now, t.round+1; t.conditions == nil {
+	t.now, t.round = now, t.round+1
+	if t.conditions == nil {
 		t.conditions = map[conditionKey]*condition{}
 	}
 	out := Findings{affected: map[objectKey]Kind{}}
@@ -144,7 +146,8 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		all = t.appendQueueSymptoms(all, &w.Queues[i], targets[w.Queues[i].Name])
 	}
 	for _, x := range w.Blocking {
-		if x.Since = t.hold(TopicBlocked, x.Name+"\x00"+x.Remote, 0).since; now.Sub(x.Since) >= gracePeriod {
+		x.Since = t.hold(TopicBlocked, x.Name+"\x00"+x.Remote, 0).since
+		if now.Sub(x.Since) >= gracePeriod {
 			all = append(all, x)
 		}
 	}
@@ -316,7 +319,8 @@ func limitSymptoms(all []adminapi.Symptom) (kept []adminapi.Symptom, omitted map
 	slices.SortFunc(all, func(a, b adminapi.Symptom) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name)) })
 	count, omitted := map[string]int{}, map[string]int{}
 	for _, x := range all {
-		if count[x.Kind]++; count[x.Kind] <= maxPerKind {
+		count[x.Kind]++
+		if count[x.Kind] <= maxPerKind {
 			kept = append(kept, x)
 		} else {
 			omitted[x.Kind]++

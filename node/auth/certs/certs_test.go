@@ -165,7 +165,8 @@ func exchangeMessages(t *testing.T, p *certs.Port, c *tls.Config) (server *certs
 	nc, err := secure.Accept()
 	require.NoError(t, err)
 	defer nc.Close()
-	if _, serverErr = io.ReadFull(nc, make([]byte, 6)); serverErr == nil {
+	_, serverErr = io.ReadFull(nc, make([]byte, 6))
+	if serverErr == nil {
 		_, serverErr = nc.Write([]byte("hello"))
 	}
 	nc.Close()

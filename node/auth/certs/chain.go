@@ -169,7 +169,8 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 		if err != nil && (leafErr == nil || now.After(issuer.NotAfter)) {
 			return fmt.Errorf("depends on the %s CA certificate %q, which %w", caPosition(issuer), subjectOf(issuer), err)
 		}
-		if c = issuer; slices.Contains(s.anchors, c) {
+		c = issuer
+		if slices.Contains(s.anchors, c) {
 			break
 		}
 	}

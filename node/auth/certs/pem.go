@@ -190,19 +190,23 @@ func (f file) explainContents(wantKey bool) error {
 	case bytes.Contains(decoded, []byte(pemBegin)):
 		return f.formatError("base64-encoded, like a value in a Kubernetes Secret", ext, "(umask 077 && base64 -d < IN > OUT)")
 	case isDER && strings.Contains(head, oidPKCS7):
-		if found = "a PKCS#7 bundle"; !wantKey {
+		found = "a PKCS#7 bundle"
+		if !wantKey {
 			return f.formatError(found+" in DER format", ext, "openssl pkcs7 -inform DER -print_certs -in IN -out OUT")
 		}
 	case certErr == nil:
-		if found = "a certificate"; !wantKey {
+		found = "a certificate"
+		if !wantKey {
 			return f.formatError(found+" in DER format", ext, "openssl x509 -inform DER -in IN -out OUT")
 		}
 	case keyErr == nil:
-		if found = "a private key"; wantKey {
+		found = "a private key"
+		if wantKey {
 			return f.formatError(found+" in DER format", ext, "openssl pkey -inform DER -in IN -out OUT")
 		}
 	case isDER && (strings.Contains(head, oidPKCS5) || strings.Contains(head, oidPKCS12PBE)):
-		if found = "an encrypted private key"; wantKey {
+		found = "an encrypted private key"
+		if wantKey {
 			return f.formatError(found+" in DER format", ext, "openssl pkcs8 -inform DER -in IN -out OUT")
 		}
 	case requestErr == nil, f.findBlock("CERTIFICATE REQUEST") != nil:

@@ -45,7 +45,8 @@ func (k *Keys) Reload() (changed bool, err error) {
 		return false, err
 	}
 	h := k.current.Load()
-	if changed = h == nil || h.contents != t; changed {
+	changed = h == nil || h.contents != t
+	if changed {
 		h, err = parseBundle(t, k.node, k.now())
 	}
 	if err == nil && k.files.Key != "" && k.files.Key != k.files.CA {

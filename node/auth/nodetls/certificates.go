@@ -64,7 +64,8 @@ func Open(cfg Config) (c *Certificates, err error) {
 	if cfg.Dir == "" {
 		return c, nil
 	}
-	if c.keys, err = certs.Open(certs.FilesIn(cfg.Dir), cfg.Node, nil); err != nil {
+	c.keys, err = certs.Open(certs.FilesIn(cfg.Dir), cfg.Node, nil)
+	if err != nil {
 		return nil, fmt.Errorf("--tls: %w", err)
 	}
 	if cfg.ZKDir != "" && cfg.ZKDir != cfg.Dir {
@@ -223,7 +224,8 @@ func (t plaintextFallback) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if r.GetBody != nil { // the first attempt closed the body
 		r = r.Clone(r.Context())
-		if r.Body, err = r.GetBody(); err != nil {
+		r.Body, err = r.GetBody()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -78,7 +78,8 @@ var serialPattern = regexp.MustCompile(`^[0-9A-F]{1,64}$`)
 // the formats that OpenSSL prints.
 func ParseSerial(text string) (string, error) {
 	s := strings.TrimPrefix(strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(text)), "SERIAL="), "0X")
-	if s = strings.ReplaceAll(s, ":", ""); !serialPattern.MatchString(s) {
+	s = strings.ReplaceAll(s, ":", "")
+	if !serialPattern.MatchString(s) {
 		return "", fmt.Errorf("invalid serial number %.80q: use the hexadecimal number that \"openssl x509 -noout -serial\" prints", text)
 	}
 	return cmp.Or(strings.TrimLeft(s, "0"), "0"), nil

@@ -30,10 +30,12 @@ func (v *Revoker) Revocations() []revocation.Entry { return v.list.Load().Entrie
 // Revoke implements [admin.Revoker]. Without ZooKeeper, it revokes on this node only and reports
 // the other members as pending.
 func (v *Revoker) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (result adminapi.Revoked, err error) {
-	if result.Entry, err = v.completeEntry(r); err != nil {
+	result.Entry, err = v.completeEntry(r)
+	if err != nil {
 		return result, err
 	}
-	if result.InUse, err = v.checkQuorum(result.Entry); err != nil && !force {
+	result.InUse, err = v.checkQuorum(result.Entry)
+	if err != nil && !force {
 		return result, err
 	}
 	l, err := v.list.Load().Add(result.Entry)
@@ -78,7 +80,8 @@ func (v *Revoker) completeEntry(r adminapi.Revoke) (e revocation.Entry, err erro
 	}
 	if r.Serial != "" {
 		e.Expires = r.Expires
-		if e.Serial, err = revocation.ParseSerial(r.Serial); err != nil || e.Name == "" && e.Kind == "" {
+		e.Serial, err = revocation.ParseSerial(r.Serial)
+		if err != nil || e.Name == "" && e.Kind == "" {
 			return e, err
 		}
 	}

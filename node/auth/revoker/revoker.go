@@ -245,7 +245,8 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 		if sameList(merged, stored.Prune(now)) {
 			return nil
 		}
-		if data, err = merged.Encode(); err == nil {
+		data, err = merged.Encode()
+		if err == nil {
 			err = v.cfg.Group.WriteRevocations(ctx, data, version)
 		}
 		if err != nil && !errors.Is(err, zkclient.ErrVersion) && !errors.Is(err, zkclient.ErrNodeExists) {

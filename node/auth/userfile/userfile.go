@@ -26,7 +26,8 @@ func Open(path string, ring *events.Ring, log *slog.Logger) (f *File, err error)
 	if path == "" {
 		return f, nil
 	}
-	if f.auth, err = auth.Open(path, log); err != nil {
+	f.auth, err = auth.Open(path, log)
+	if err != nil {
 		return nil, fmt.Errorf("--users: %w", err)
 	}
 	return f, nil

@@ -88,7 +88,8 @@ func (z *Reloader) check(ctx context.Context) {
 	}
 	s.Users = z.cfg.Client.Passwords().Users()
 	_, err := z.cfg.Group.RootACL(ctx)
-	if s.Denied = errors.Is(err, zkclient.ErrAuth); s.Denied {
+	s.Denied = errors.Is(err, zkclient.ErrAuth)
+	if s.Denied {
 		s.Problem = DeniedReason
 	}
 	if err == nil {
@@ -96,7 +97,8 @@ func (z *Reloader) check(ctx context.Context) {
 	}
 	if z.cfg.Leads() && err == nil {
 		granted, err := z.cfg.Group.RestrictACLs(ctx)
-		if s.ACL = granted.Users(); err != nil && !errors.Is(err, zkclient.ErrDisconnected) && !errors.Is(err, zkclient.ErrSessionExpired) {
+		s.ACL = granted.Users()
+		if err != nil && !errors.Is(err, zkclient.ErrDisconnected) && !errors.Is(err, zkclient.ErrSessionExpired) {
 			s.Problem = "cannot restrict the ZooKeeper ACLs: " + err.Error()
 		}
 	}

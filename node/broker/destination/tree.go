@@ -72,7 +72,8 @@ func (t *Tree[V]) addChild(parent *node[V], label string) *node[V] {
 func (t *Tree[V]) Remove(name string, v V) bool {
 	n := &t.root
 	for level := range strings.SplitSeq(name, ".") {
-		if n = n.children[level]; n == nil {
+		n = n.children[level]
+		if n == nil {
 			return false
 		}
 	}

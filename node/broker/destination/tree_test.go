@@ -79,7 +79,8 @@ func TestTreeIterationStopsEarly(t *testing.T) {
 	for _, pattern := range []string{"a.*.b", ">", "a.>"} {
 		n := 0
 		for range tree.Matching(pattern) {
-			if n++; n == 3 {
+			n++
+			if n == 3 {
 				break
 			}
 		}
@@ -87,7 +88,8 @@ func TestTreeIterationStopsEarly(t *testing.T) {
 	}
 	n := 0
 	for range tree.PatternsMatching("y.x.b") {
-		if n++; n == 3 {
+		n++
+		if n == 3 {
 			break
 		}
 	}

@@ -30,7 +30,8 @@ func decodeBody(body []byte, e Envelope, bodyMax int) (_ []byte, err error) {
 		return decompressBytes(body, bodyMax)
 	case e.Kind == TextMessage:
 		if e.Compressed {
-			if body, err = decompress(body, lengthSize+bodyMax); err != nil {
+			body, err = decompress(body, lengthSize+bodyMax)
+			if err != nil {
 				return nil, err
 			}
 		}

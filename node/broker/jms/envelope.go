@@ -119,7 +119,8 @@ func EnvelopeOf(headers []record.HeaderField) Envelope {
 	}
 	if text[1]&flagExtra != 0 {
 		var err error
-		if b.Extra, b.Properties, err = primitive.CutMap(b.Properties); err != nil {
+		b.Extra, b.Properties, err = primitive.CutMap(b.Properties)
+		if err != nil {
 			return Envelope{}
 		}
 	}

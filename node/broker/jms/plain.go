@@ -69,7 +69,8 @@ func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 		out.Headers = setHeader(out.Headers, HeaderTransformation, o.Transformation)
 	}
 	body, form, err := convertShared(m.Body, e, o)
-	if out.Body = body; err != nil {
+	out.Body = body
+	if err != nil {
 		out.Body, form = m.Body, Unreadable
 		out.Headers = setHeader(out.Headers, HeaderTransformationError, err.Error())
 	}

@@ -48,7 +48,8 @@ func (t *Table) Groups(queue string) (groups []Group) {
 			continue
 		}
 		if topic, ok := target.parseTopic(queue); ok {
-			if topic, ok = commonPattern(target.rule.from.Name, topic); ok {
+			topic, ok = commonPattern(target.rule.from.Name, topic)
+			if ok {
 				groups = append(groups, Group{Target: target, Queue: queue, Topic: topic})
 			}
 		}

@@ -57,10 +57,12 @@ func parseField(text string, first, last int, names []string) (bits uint64, err 
 		lo, hi := first, last
 		if span != "*" {
 			a, b, ranged := strings.Cut(span, "-")
-			if lo, err = parseValue(a, first, last, names); err != nil {
+			lo, err = parseValue(a, first, last, names)
+			if err != nil {
 				return 0, err
 			}
-			if hi = lo; ranged {
+			hi = lo
+			if ranged {
 				hi, err = parseValue(b, first, last, names)
 			} else if stepped {
 				hi = last
@@ -74,7 +76,8 @@ func parseField(text string, first, last int, names []string) (bits uint64, err 
 		}
 		by := 1
 		if stepped {
-			if by, err = strconv.Atoi(step); err != nil || by < 1 || by > last {
+			by, err = strconv.Atoi(step)
+			if err != nil || by < 1 || by > last {
 				return 0, fmt.Errorf("the step %q is not a number from 1 to %d", step, last)
 			}
 		}

@@ -140,7 +140,8 @@ func (p *Plan) Fire(due, now time.Time) Next {
 	}
 	n := Next{Send: true}
 	add := func(next Plan, at time.Time) {
-		if next.Sent = true; at.UnixMilli() > now.UnixMilli() {
+		next.Sent = true
+		if at.UnixMilli() > now.UnixMilli() {
 			n.Plans = append(n.Plans, Occurrence{next, at})
 		}
 	}

@@ -45,7 +45,8 @@ func (f field) keyOf(v Value) (Key, bool) {
 	if b := v.toBool(); b.kind == boolean {
 		return Key(b.n), true
 	}
-	switch v = v.toNumber(); {
+	v = v.toNumber()
+	switch {
 	case v.kind == whole:
 		return hashKey(v.n), true
 	case v.kind == null || math.IsNaN(v.f):

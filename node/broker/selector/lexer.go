@@ -50,7 +50,8 @@ func (p *parser) failAt(at int, format string, args ...any) {
 // failLimit is like failAt for a selector that exceeds TextMax, DepthMax or RegexBytesMax.
 func (p *parser) failLimit(at int, format string, args ...any) {
 	first := p.err == nil
-	if p.failAt(at, format, args...); first {
+	p.failAt(at, format, args...)
+	if first {
 		p.err = &limit.Error{Setting: limit.Fixed, Err: p.err}
 	}
 }

@@ -138,7 +138,8 @@ func (p *parser) expectToken(c class, word string) {
 
 // parseNested calls parse one nesting level deeper. It fails beyond DepthMax.
 func (p *parser) parseNested(parse func() typedExpr) typedExpr {
-	if p.depth++; p.depth > DepthMax {
+	p.depth++
+	if p.depth > DepthMax {
 		p.failLimit(p.next.at, "the expression is nested more than %d levels deep", DepthMax)
 	}
 	defer func() { p.depth-- }()
@@ -173,7 +174,8 @@ func (p *parser) parseLogical(word string, operand func() typedExpr, decisive bo
 	terms := conditionTerms(first)
 	for p.acceptKeyword(word) {
 		e := operand()
-		if all = append(all, p.asCondition(e)); decisive {
+		all = append(all, p.asCondition(e))
+		if decisive {
 			terms = unionTerms(terms, conditionTerms(e))
 		} else {
 			terms = append(terms, conditionTerms(e)...)

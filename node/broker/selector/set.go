@@ -55,7 +55,8 @@ func (s *Set[V]) Remove(v V, sel *Selector) {
 		return
 	}
 	for _, k := range f.Keys {
-		if g.byKey[k] = slices.DeleteFunc(g.byKey[k], is); len(g.byKey[k]) == 0 {
+		g.byKey[k] = slices.DeleteFunc(g.byKey[k], is)
+		if len(g.byKey[k]) == 0 {
 			delete(g.byKey, k)
 		}
 	}

@@ -337,7 +337,8 @@ func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 // backlogFrame returns the backlog report that the shovel extension sends to a queue browser.
 func (s *Server) backlogFrame(subscription, queue string) *stomp.Frame {
 	f := newFrame(stomp.CmdMessage, "subscription", subscription)
-	if f.Body = []byte("[]"); len(s.queues[queue]) > 0 {
+	f.Body = []byte("[]")
+	if len(s.queues[queue]) > 0 {
 		f.Body = fmt.Appendf(nil, `[{"place":%q,"messages":%d}]`, queue, len(s.queues[queue]))
 	}
 	return f
@@ -418,7 +419,8 @@ func (s *Server) dispatchQueue(queue string) {
 		}
 		id := "m-" + strconv.FormatUint(e.Seq, 10)
 		f := newFrame(stomp.CmdMessage, "destination", queue, "message-id", id, "subscription", sub.id, "ack", id)
-		if e.tries++; e.tries > 1 {
+		e.tries++
+		if e.tries > 1 {
 			f.Set("redelivered", "true")
 		}
 		for k, v := range e.Headers {

@@ -271,7 +271,8 @@ func (c *Client) runRead() {
 	var err error
 	for err == nil {
 		var cmd openwire.Command
-		if cmd, err = c.dec.Next(); err == nil {
+		cmd, err = c.dec.Next()
+		if err == nil {
 			err = c.handleCommand(cmd)
 		}
 	}

@@ -54,7 +54,8 @@ type catalog struct {
 func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error) {
 	selected := in.source.Queues
 	if slices.ContainsFunc(selected, destination.IsPattern) {
-		if c, err = in.listByStatistics(ctx); !c.complete && (err == nil || errors.Is(err, openwireclient.ErrRefused)) {
+		c, err = in.listByStatistics(ctx)
+		if !c.complete && (err == nil || errors.Is(err, openwireclient.ErrRefused)) {
 			c, err = in.listByAdvisories(ctx)
 		}
 	}
@@ -119,7 +120,8 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 		}
 		err := in.runQuery(ctx, query{from: topicNamed(topic), synchronous: true, visit: func(d *openwire.MessageDispatch) bool {
 			const added = 0
-			if enabled = true; d.Message != nil && names != nil {
+			enabled = true
+			if d.Message != nil && names != nil {
 				if info, ok := d.Message.DataStructure.(*openwire.DestinationInfo); ok && info.OperationType == added {
 					*names = append(*names, info.Destination.PhysicalName)
 				}
@@ -162,7 +164,8 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 		return backlog, err
 	}
 	if c.probes != nil {
-		if c.unsubscribed, err = in.findUnsubscribedTopics(ctx, c.topics); err != nil {
+		c.unsubscribed, err = in.findUnsubscribedTopics(ctx, c.topics)
+		if err != nil {
 			return backlog, err
 		}
 	}

@@ -43,7 +43,8 @@ type sourceConn struct {
 
 func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	c := &sourceConn{deliveries: make(chan *openwire.MessageDispatch), closing: make(chan struct{}), refused: make(firstError, 1)}
-	if c.Client, err = s.dial(ctx, c.handleDelivery); err != nil {
+	c.Client, err = s.dial(ctx, c.handleDelivery)
+	if err != nil {
 		return err
 	}
 	s.conn, c.since = c, time.Now()
@@ -103,7 +104,8 @@ func (s *OpenWireSource) Receive(ctx context.Context, wait time.Duration) (batch
 
 // handleFailure closes the connection after err. It returns nil if the source should reconnect.
 func (s *OpenWireSource) handleFailure(ctx context.Context, err error) error {
-	if s.failures++; s.conn != nil && time.Since(s.conn.since) > stableConnection {
+	s.failures++
+	if s.conn != nil && time.Since(s.conn.since) > stableConnection {
 		s.failures = 1
 	}
 	s.Close()

@@ -30,7 +30,8 @@ func (t *OpenWireTarget) Connect(ctx context.Context) (err error) {
 	if t.client != nil {
 		return nil
 	}
-	if t.client, err = t.dial(ctx, nil); err != nil {
+	t.client, err = t.dial(ctx, nil)
+	if err != nil {
 		return err
 	}
 	err = t.withDeadline(ctx, t.client, func(ctx context.Context) error {

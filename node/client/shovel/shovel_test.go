@@ -55,7 +55,8 @@ func newModel(t *testing.T, seed uint64) *model {
 
 // step marks a point at which the process can crash.
 func (m *model) step() {
-	if m.steps++; m.steps == m.crashAt {
+	m.steps++
+	if m.steps == m.crashAt {
 		panic(errCrash)
 	}
 }
@@ -115,7 +116,8 @@ func (m *model) Store(_ context.Context, copies []Copy[modelCopy]) (confirmed in
 		if !m.deduplicates || !m.keys[c.Key] {
 			m.stored[c.Message.serial]++
 		}
-		if m.keys[c.Key] = true; err == nil {
+		m.keys[c.Key] = true
+		if err == nil {
 			confirmed++
 		}
 	}
@@ -193,7 +195,8 @@ func TestCountLimitsTransferredMessages(t *testing.T) {
 type failingWriter struct{ accepts int }
 
 func (w *failingWriter) Write(b []byte) (int, error) {
-	if w.accepts--; w.accepts < 0 {
+	w.accepts--
+	if w.accepts < 0 {
 		return 0, errors.New("no space left")
 	}
 	return len(b), nil

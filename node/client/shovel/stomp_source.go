@@ -122,7 +122,8 @@ func (s *STOMPSource) warn(text string) {
 func (s *STOMPSource) openSubscription(ctx context.Context) (err error) {
 	var peer client.Peer
 	if hasTopic(s.Destination) {
-		if peer, err = s.Client.Peer(ctx); err != nil {
+		peer, err = s.Client.Peer(ctx)
+		if err != nil {
 			return err
 		}
 		if !peer.Shovel {
@@ -133,7 +134,8 @@ func (s *STOMPSource) openSubscription(ctx context.Context) (err error) {
 	if s.MaxPrefetch > 0 {
 		prefetch = min(prefetch, s.MaxPrefetch)
 	}
-	if s.sub, err = s.subscribe(ctx, s.Destination, client.AckIndividual, prefetch); err == nil {
+	s.sub, err = s.subscribe(ctx, s.Destination, client.AckIndividual, prefetch)
+	if err == nil {
 		s.topicConnection = peer.Connection
 	}
 	return err
@@ -302,7 +304,8 @@ func (s *STOMPSource) browseQueue(ctx context.Context, q destination.Destination
 			case m.Peer().Shovel:
 				return parseBacklog(m.Body)
 			}
-			if count++; count == browseLimit {
+			count++
+			if count == browseLimit {
 				return browsedBacklog(q.Name, count), nil
 			}
 		case <-afterOrNever(s.Timeout):

@@ -75,7 +75,8 @@ func (x *Admission) Admit(ctx context.Context, work record.Work, appendBatch fun
 	}
 	if !l.enter(work) {
 		err := x.awaitRoom(ctx, l)
-		if l.passTurn(work, err == nil); err != nil {
+		l.passTurn(work, err == nil)
+		if err != nil {
 			return err
 		}
 	}
@@ -93,7 +94,8 @@ func (l *lane) enter(work record.Work) (admitted bool) {
 	l.mu.Lock()
 	if !l.busy {
 		defer l.mu.Unlock()
-		if l.busy = l.isFull(); !l.busy {
+		l.busy = l.isFull()
+		if !l.busy {
 			l.appending += work
 		}
 		return !l.busy
@@ -115,7 +117,8 @@ func (l *lane) passTurn(work record.Work, admitted bool) {
 	if admitted {
 		l.appending += work
 	}
-	if l.busy = len(l.waiting) > 0; l.busy {
+	l.busy = len(l.waiting) > 0
+	if l.busy {
 		l.clock += 1 + work/record.Work(1+len(l.waiting))
 		close(l.waiting[0].ready)
 		l.waiting = l.waiting[1:]

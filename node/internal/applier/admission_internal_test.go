@@ -45,7 +45,8 @@ func (l *slowLeader) propose(n int, work record.Work) {
 				l.admitted = append(l.admitted, work)
 				return record.Position(len(l.admitted))
 			})
-			if l.mu.Lock(); err != nil {
+			l.mu.Lock()
+			if err != nil {
 				l.errs = append(l.errs, err)
 			}
 			l.mu.Unlock()

@@ -205,7 +205,8 @@ func (a *Applier) Run(ctx context.Context) error {
 			}
 		}
 		var err error
-		if behind, err = a.applyCommitted(); err != nil {
+		behind, err = a.applyCommitted()
+		if err != nil {
 			return err
 		}
 	}

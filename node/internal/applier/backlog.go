@@ -55,7 +55,8 @@ func (a *Applier) Backlogged() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	b := &a.mu.received
-	if b.removeApplied(applied); b.total < followerWork || a.mu.halt != nil || a.mu.err != nil {
+	b.removeApplied(applied)
+	if b.total < followerWork || a.mu.halt != nil || a.mu.err != nil {
 		return false
 	}
 	sleep.Wake(a.hurry)

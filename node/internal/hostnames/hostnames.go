@@ -139,7 +139,8 @@ func (m *nameMonitor) update(name string, s nameState, r resolver.Result) nameSt
 		s.since = time.Now()
 	}
 	previous := s.addrs
-	if s.addrs = ""; len(r.Addrs) > 0 {
+	s.addrs = ""
+	if len(r.Addrs) > 0 {
 		s.addrs = fmt.Sprint(slices.SortedFunc(slices.Values(r.Addrs), netip.Addr.Compare))
 	}
 	switch {

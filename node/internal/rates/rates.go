@@ -50,7 +50,8 @@ type Tracker struct {
 func (t *Tracker) Record(s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.samples = append(t.samples, s); len(t.samples) == 1 {
+	t.samples = append(t.samples, s)
+	if len(t.samples) == 1 {
 		t.applyQueueChanges(s)
 	}
 	for len(t.samples) > 1 && s.At.Sub(t.samples[1].At) >= Window {

@@ -57,7 +57,8 @@ func (t *PathTracker) Observe(s *adminapi.Status, probes map[string]Probes) (bro
 	case !t.verified && len(broken) > 0:
 		reason = broken[0].String()
 	}
-	if t.verified = reason == ""; !listed {
+	t.verified = reason == ""
+	if !listed {
 		return nil, reason
 	}
 	return broken, reason

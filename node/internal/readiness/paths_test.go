@@ -28,7 +28,8 @@ func newPathSimulation() *pathSimulation {
 func (p *pathSimulation) run(seconds int, hears, reaches bool) (result string) {
 	for range seconds {
 		now := p.status.Now.Add(time.Second)
-		if p.status.Now = now; hears {
+		p.status.Now = now
+		if hears {
 			p.n3.Heard = now
 		}
 		if reaches {

@@ -34,7 +34,8 @@ func escapeExcept(s, keep string) string {
 		}
 		var r rune
 		r, size = utf8.DecodeRuneInString(s[i:])
-		if marks++; !isMark(r) {
+		marks++
+		if !isMark(r) {
 			marks = 0
 		}
 		invalid := r == utf8.RuneError && size == 1

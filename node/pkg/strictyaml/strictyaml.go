@@ -184,7 +184,8 @@ func Set[T any](dst *T, s Scalar, parse func(string) (T, error)) (err error) {
 	if s.Line == 0 {
 		return nil
 	}
-	if *dst, err = parse(s.Text); err != nil {
+	*dst, err = parse(s.Text)
+	if err != nil {
 		return Errorf(s.Line, "%w", err)
 	}
 	return nil

@@ -24,7 +24,8 @@ type clientIDLease struct {
 func (i *clientIDTable) tryAcquire(id string, c *clientIDLease) (holder *clientIDLease) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if holder = i.holders[id]; holder != nil {
+	holder = i.holders[id]
+	if holder != nil {
 		return holder
 	}
 	if i.holders == nil {

@@ -51,7 +51,8 @@ func (c *Conn) readWithHeartbeats(p []byte) (n int, err error) {
 	last := c.ReadTimeout / 8
 	first := max(time.Until(c.HeartbeatsStart), 0) + c.ReadTimeout - last
 	for _, timeout := range [...]time.Duration{first, last} {
-		if n, err = c.readWithin(p, timeout); n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+		n, err = c.readWithin(p, timeout)
+		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
 		}
 	}

@@ -300,7 +300,8 @@ func (o *outbox) nextPart() (part []byte, begins, last bool) {
 	o.partEnd = min(o.writeOffset+partMax, len(o.writing.bytes))
 	if body := o.nextDetachedBody(); body != nil {
 		o.partEnd = min(o.partEnd, body.At)
-		if o.writingBody = body.At == o.writeOffset; o.writingBody {
+		o.writingBody = body.At == o.writeOffset
+		if o.writingBody {
 			return body.Bytes[:min(len(body.Bytes), partMax)], false, false
 		}
 	}
@@ -338,7 +339,8 @@ func (o *outbox) markWritten(n int) {
 	o.mu.Lock()
 	if o.writingBody {
 		x := &o.writing.messages[o.writtenMessages]
-		if x.body.Bytes = x.body.Bytes[n:]; len(x.body.Bytes) == 0 {
+		x.body.Bytes = x.body.Bytes[n:]
+		if len(x.body.Bytes) == 0 {
 			x.body.Bytes = nil // release the message
 			o.budget.releaseBody(&x.retained)
 		}

@@ -50,7 +50,8 @@ func (b *outputBudget) retainBody(body []byte, pending int) bodyKey {
 		b.bodies = map[bodyKey]bodyUse{}
 	}
 	use := b.bodies[key]
-	if use.deliveries++; use.deliveries == 1 {
+	use.deliveries++
+	if use.deliveries == 1 {
 		use.charged = min(int64(len(body)), chargedBytes(pending))
 		b.used.Add(use.charged)
 	}
@@ -66,7 +67,8 @@ func (b *outputBudget) releaseBody(key *bodyKey) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	use := b.bodies[*key]
-	if use.deliveries--; use.deliveries > 0 {
+	use.deliveries--
+	if use.deliveries > 0 {
 		b.bodies[*key] = use
 	} else {
 		delete(b.bodies, *key)
@@ -134,7 +136,8 @@ func (b *outputBudget) adjustUsage(from, to int64) {
 func (b *outputBudget) wakeWaiters() {
 	for used := b.used.Load(); len(b.waiters) > 0; b.waiters = b.waiters[1:] {
 		o := b.waiters[0]
-		if used += o.needed; used > max(b.max, o.needed) {
+		used += o.needed
+		if used > max(b.max, o.needed) {
 			return
 		}
 		o.needed = 0
@@ -159,7 +162,8 @@ func (b *outputBudget) recycleBuffer(buf []byte) []byte {
 	if cap(buf) <= unchargedOutput {
 		return buf
 	}
-	if buf = buf[:0]; cap(buf) <= spareMax {
+	buf = buf[:0]
+	if cap(buf) <= spareMax {
 		b.spares.Put(&buf)
 	}
 	return nil

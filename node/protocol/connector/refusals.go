@@ -64,7 +64,8 @@ func (s *Server) describeLargestClient() string {
 		if info := c.info.Load(); info != nil { // each connection has its own client ID
 			client.Name, client.User = info.name, info.login
 		}
-		if counts[client]++; counts[client] > counts[largest] {
+		counts[client]++
+		if counts[client] > counts[largest] {
 			largest = client
 		}
 	}
@@ -87,7 +88,8 @@ var invalidRequests = []error{destination.ErrInvalid, selector.ErrInvalid, sched
 func (c *Conn) recordRefusal(op problem.Operation, client problem.Client, err error) {
 	r := problem.Refusal{Operation: op, Client: client, Reason: "invalid request"}
 	if exceeded, ok := errors.AsType[*limit.Error](err); ok {
-		if r.Setting, r.Reason = exceeded.Setting, exceeded.Err.Error(); r.Setting == limit.Fixed {
+		r.Setting, r.Reason = exceeded.Setting, exceeded.Err.Error()
+		if r.Setting == limit.Fixed {
 			r.Setting, r.Reason = "", exceeded.Error()
 		}
 	} else if denial, ok := errors.AsType[*auth.Denial](err); ok {

@@ -260,7 +260,8 @@ func (s *Server) removeConn(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.conns, c)
-	if s.mu.addresses[c.Host]--; s.mu.addresses[c.Host] == 0 {
+	s.mu.addresses[c.Host]--
+	if s.mu.addresses[c.Host] == 0 {
 		delete(s.mu.addresses, c.Host)
 	}
 }

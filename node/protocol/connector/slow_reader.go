@@ -49,7 +49,8 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 	}
 	c.socket.SetWriteDeadline(time.Now().Add(min(slowInterval, cmp.Or(c.s.cfg.WriteTimeout, slowInterval))))
 	n, err = c.socket.Write(b)
-	if p.bytes += n; p.bytes >= partMax {
+	p.bytes += n
+	if p.bytes >= partMax {
 		*p = writeProgress{since: time.Now()}
 	}
 	if err == nil {
@@ -82,7 +83,8 @@ type fullWriter struct {
 func (s fullWriter) Write(b []byte) (n int, err error) {
 	for n < len(b) {
 		m, err := s.c.writeSome(b[n:])
-		if n += m; err != nil {
+		n += m
+		if err != nil {
 			return n, err
 		}
 	}

@@ -22,7 +22,8 @@ func readTCPState(nc net.Conn) (p TCPState, known bool) {
 	}
 	err = raw.Control(func(fd uintptr) {
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		if known = err == nil; known {
+		known = err == nil
+		if known {
 			p.Idle = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
 			p.Closed = info.State == tcpCloseWait
 			p.Pending = info.Unacked > 0 || info.Notsent_bytes > 0

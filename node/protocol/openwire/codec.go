@@ -246,7 +246,8 @@ func (c *codec) variantHeader(t *Type, first, last Type) bool {
 	if b == nil {
 		return false
 	}
-	if *t = Type(b[0]); *t < first || *t > last {
+	*t = Type(b[0])
+	if *t < first || *t > last {
 		c.Fail("a field has type %d, expected type %d", *t, first)
 		return false
 	}
@@ -262,7 +263,8 @@ func (c *codec) visitAny(v *Structure) {
 		return
 	}
 	if !c.writing {
-		if *v = newStructure(t); *v == nil {
+		*v = newStructure(t)
+		if *v == nil {
 			c.Fail("a field has the unexpected type %d", t)
 			return
 		}

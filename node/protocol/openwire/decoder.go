@@ -192,7 +192,8 @@ func (d *Decoder) skipOversized() error {
 	for d.skip > 0 {
 		n := min(d.skip, d.end-d.begin)
 		d.begin += n
-		if d.skip -= n; d.skip > 0 {
+		d.skip -= n
+		if d.skip > 0 {
 			if err := d.fillBuffer(1); err == io.EOF {
 				return io.ErrUnexpectedEOF
 			} else if err != nil {
@@ -230,7 +231,8 @@ func (d *Decoder) fillBuffer(n int) error {
 		if err != nil {
 			return err
 		}
-		if empty++; empty == 100 {
+		empty++
+		if empty == 100 {
 			return io.ErrNoProgress
 		}
 	}

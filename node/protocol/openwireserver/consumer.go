@@ -84,7 +84,8 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 		o.Pending = int(x.MaximumPendingMessageLimit)
 	}
 	if x.Selector != "" {
-		if o.Selector, err = panics.Parse(selector.Parse, x.Selector); err != nil {
+		o.Selector, err = panics.Parse(selector.Parse, x.Selector)
+		if err != nil {
 			return err
 		}
 	}
@@ -92,7 +93,8 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 		// ActiveMQ also applies noLocal to queues. A message ID starts with the producer's connection ID.
 		o.NoLocal, o.Selector = false, o.Selector.Excluding("JMSMessageID", x.ConsumerID.ConnectionID+":")
 	}
-	if co.sub, err = c.Session.Subscribe(o); err != nil {
+	co.sub, err = c.Session.Subscribe(o)
+	if err != nil {
 		return err
 	}
 	c.RecordSubscription(&o, x.OptimizedAcknowledge)
@@ -224,7 +226,8 @@ func (co *consumer) updateCredit() {
 // extendPrefetch adds n, which may be negative, to the consumer's prefetch extension. A pull
 // consumer, whose prefetch is 0, gets no extension.
 func (co *consumer) extendPrefetch(n int) {
-	if n = max(n, -co.extended); n < 0 || n > 0 && co.prefetch > 0 {
+	n = max(n, -co.extended)
+	if n < 0 || n > 0 && co.prefetch > 0 {
 		co.credit.Lock()
 		defer co.credit.Unlock()
 		co.extended += n

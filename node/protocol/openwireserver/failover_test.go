@@ -96,7 +96,8 @@ func TestReplayWithoutAckRollsBack(t *testing.T) {
 			c := dial(t, address, asReconnect(dial(t, address, nil)))
 			c.consume(queue("in"), func(info *openwire.ConsumerInfo) { info.ConsumerID.SessionID = x.session })
 			m := c.message(queue("out"), "made of it")
-			if m.TransactionID = branch; !x.xa {
+			m.TransactionID = branch
+			if !x.xa {
 				m.TransactionID = openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: c.id}
 			}
 			c.write(&openwire.TransactionInfo{TransactionID: m.TransactionID})

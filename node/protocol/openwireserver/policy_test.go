@@ -58,7 +58,8 @@ func TestJMSPrefetchReplacesOnlyTheClientDefault(t *testing.T) {
 			c := dialWithRules(t, "[{match: /queue/a, jms-prefetch: 1}, {match: /topic/a, jms-prefetch: 1}, {match: /queue/b, prefetch: 1}]")
 			co := c.consume(test.from, test.change)
 			c.send(test.from, "1", "2")
-			if co.want("1"); !test.limited {
+			co.want("1")
+			if !test.limited {
 				co.want("2")
 				return
 			}

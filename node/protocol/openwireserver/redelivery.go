@@ -215,7 +215,8 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 	flag := d.Redelivered || alias && !transacted
 	// OpenWire has no redelivered flag, only a counter.
 	padded := flag && d.Redeliveries == 0 && !r.noRetries
-	if m.RedeliveryCounter = int32(d.Redeliveries); padded {
+	m.RedeliveryCounter = int32(d.Redeliveries)
+	if padded {
 		m.RedeliveryCounter = 1
 		r.padded.add(d.Tag, co.conn.Session.Memory)
 	}

@@ -39,7 +39,8 @@ func parseDestination(d openwire.Destination) ([]destination.Destination, error)
 func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) (err error) {
 	var to []destination.Destination
 	if x.Destination.Kind != 0 {
-		if to, err = c.parseDestinations(x.Destination); err == nil {
+		to, err = c.parseDestinations(x.Destination)
+		if err == nil {
 			err = c.Session.JMS.MaySend(to)
 		}
 		if err != nil {
@@ -214,7 +215,8 @@ func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedul
 			return m, plan, err
 		}
 	}
-	if plan, err = convert.ExtractSchedule(x, c.usesModifiedUTF8()); err != nil {
+	plan, err = convert.ExtractSchedule(x, c.usesModifiedUTF8())
+	if err != nil {
 		return m, plan, err
 	}
 	m, err = convert.Store(x, c.headers[:0])

@@ -218,7 +218,8 @@ func (d *Decoder) readHeaders() error {
 		if len(line) == 0 || d.lenient && len(line) == 1 && line[0] <= ' ' {
 			break
 		}
-		if total += len(line) + 1; total > d.limits.HeaderBytes {
+		total += len(line) + 1
+		if total > d.limits.HeaderBytes {
 			return tooLargeError("--max-header-size", "total header size in bytes", d.limits.HeaderBytes)
 		}
 		if len(d.spans) == d.limits.Headers {
@@ -256,11 +257,13 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 	}
 	s := headerSpan{name: len(d.head)}
 	var err error
-	if d.head, err = appendUnescaped(d.head, v, name, d.lenient); err != nil {
+	d.head, err = appendUnescaped(d.head, v, name, d.lenient)
+	if err != nil {
 		return err
 	}
 	s.value = len(d.head)
-	if d.head, err = appendUnescaped(d.head, v, value, d.lenient); err != nil {
+	d.head, err = appendUnescaped(d.head, v, value, d.lenient)
+	if err != nil {
 		return err
 	}
 	s.end = len(d.head)
@@ -408,7 +411,8 @@ func (d *Decoder) readUnsizedBody() error {
 }
 
 func (d *Decoder) countBytes(n int) error {
-	if d.used += n; d.used > d.limits.Frame {
+	d.used += n
+	if d.used > d.limits.Frame {
 		return tooLargeError(limit.Fixed, "frame size in bytes", d.limits.Frame)
 	}
 	return nil

@@ -77,7 +77,8 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 							io.WriteString(c.Socket, "\x00")
 							c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
 							f, err := c.Decoder.Next()
-							if stored = err == nil && f.Command == "RECEIPT"; !stored {
+							stored = err == nil && f.Command == "RECEIPT"
+							if !stored {
 								if sized || err == nil && !strings.Contains(f.Get("message"), "using all of --body-memory") {
 									t.Errorf("client %d: %v %v", i, f, err)
 									return

@@ -137,7 +137,8 @@ func (t *deliveryTable) prune(key deliveryKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.size -= len(checked) - len(kept)
-	if kept = append(kept, t.byKey[key][len(checked):]...); len(kept) > 0 {
+	kept = append(kept, t.byKey[key][len(checked):]...)
+	if len(kept) > 0 {
 		t.byKey[key] = kept
 	} else {
 		delete(t.byKey, key)

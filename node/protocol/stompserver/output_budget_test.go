@@ -54,7 +54,8 @@ func (c *client) consumeAll(t *testing.T, queue string, n int) {
 		for answered := false; !answered; { // the receipt arrives among further messages
 			f, err := c.Read(patience)
 			require.NoError(t, err)
-			if answered = f.Command == "RECEIPT"; !answered {
+			answered = f.Command == "RECEIPT"
+			if !answered {
 				c.Pending = append(c.Pending, f)
 			}
 		}

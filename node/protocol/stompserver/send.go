@@ -200,7 +200,8 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 		}
 	}
 	if kind, ok := f.Lookup("amq-msg-type"); ok {
-		if sized = strings.EqualFold(kind, "bytes"); !sized && !strings.EqualFold(kind, "text") {
+		sized = strings.EqualFold(kind, "bytes")
+		if !sized && !strings.EqualFold(kind, "text") {
 			return m, newRefusal("amq-msg-type must be text or bytes")
 		}
 	}
@@ -233,7 +234,8 @@ func (c *conn) parseDeliveryHeader(m *record.Message, h *stomp.Header) error {
 	case "expires":
 		return parseBounded(h, &m.Deadline, 0, math.MaxInt64)
 	case DedupHeader:
-		if m.DedupID = h.Value; h.Value == "" || len(h.Value) > dedupMax {
+		m.DedupID = h.Value
+		if h.Value == "" || len(h.Value) > dedupMax {
 			return newRefusal("%s is %d bytes long, but must be 1 to %d bytes", h.Name, len(h.Value), dedupMax)
 		}
 	case schedule.HeaderDelay:

@@ -35,13 +35,15 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	o.Data, co.durable, co.browser = &co.Consumer, o.Durable, o.Browse
 	o.DataBytes = len(id) + cap(co.prefix)
 	co.relay = o.Relay
-	if co.plain.Transformation, err = requestedTransformation(f, o.From); err != nil {
+	co.plain.Transformation, err = requestedTransformation(f, o.From)
+	if err != nil {
 		return err
 	}
 	if co.version != stomp.V12 && o.Mode != broker.Auto && !o.Browse {
 		co.deliveries = &c.deliveries
 	}
-	if co.sub, err = c.Session.Subscribe(o); err != nil {
+	co.sub, err = c.Session.Subscribe(o)
+	if err != nil {
 		return err
 	}
 	c.RecordSubscription(&o, false)
@@ -124,7 +126,8 @@ func (c *conn) confirmFrame(f *stomp.Frame) error {
 func durableName(f *stomp.Frame) (string, error) {
 	for _, header := range []string{"activemq.subscriptionName", "durable-subscription-name"} {
 		if name, ok := f.Lookup(header); ok {
-			if name = strings.TrimSpace(name); name == "" {
+			name = strings.TrimSpace(name)
+			if name == "" {
 				return "", newRefusal("the %s header is empty", header)
 			}
 			return name, nil
@@ -180,7 +183,8 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 	}
 	var co *consumer
 	if id := f.Get("subscription"); id != "" || c.stompVersion() == stomp.V11 {
-		if co = c.byID[id]; co == nil {
+		co = c.byID[id]
+		if co == nil {
 			return newRefusal("this connection has no subscription with this ID")
 		}
 		if co.deliveries == nil { // a browser ignores the frame, and ack mode auto rejects it
@@ -307,7 +311,8 @@ func (c *conn) parseSubscribeOption(o *broker.SubscribeOptions, name, value stri
 	case "activemq.prefetchSize":
 		o.Prefetch, err = parseIntHeader(name, value, 1, math.MaxInt32)
 	case "activemq.maximumPendingMessageLimit":
-		if o.Pending, err = parseIntHeader(name, value, -1, math.MaxInt32); o.Pending == 0 {
+		o.Pending, err = parseIntHeader(name, value, -1, math.MaxInt32)
+		if o.Pending == 0 {
 			o.Pending = -1 // 0 is ActiveMQ's default, and sets no limit
 		}
 	case "activemq.noLocal", "no-local":
@@ -319,7 +324,8 @@ func (c *conn) parseSubscribeOption(o *broker.SubscribeOptions, name, value stri
 	case "activemq.priority":
 		o.Priority, err = parseIntHeader(name, value, math.MinInt8, math.MaxInt8)
 	case "browser", "activemq.browser":
-		if o.Browse, err = parseBoolHeader(name, value); o.Browse && c.stompVersion() == stomp.V10 {
+		o.Browse, err = parseBoolHeader(name, value)
+		if o.Browse && c.stompVersion() == stomp.V10 {
 			err = newRefusal("queue browsing requires STOMP 1.1 or later")
 		}
 	}

@@ -27,7 +27,8 @@ type Conn struct {
 func (c *Conn) Read(p []byte) (n int, err error) {
 	for n == 0 && len(p) > 0 {
 		if c.message == nil {
-			if _, c.message, err = c.ws.Reader(context.Background()); err != nil {
+			_, c.message, err = c.ws.Reader(context.Background())
+			if err != nil {
 				return 0, c.classifyError()
 			}
 		}
@@ -77,7 +78,8 @@ func (t *transport) Read(p []byte) (n int, err error) {
 	if t.err != nil {
 		return 0, t.err
 	}
-	if n, err = t.r.Read(p); n > 0 {
+	n, err = t.r.Read(p)
+	if n > 0 {
 		return n, nil // the next read reports the error again
 	}
 	t.err = err

@@ -29,7 +29,8 @@ type origin struct{ scheme, host, port string }
 func ParseOrigins(patterns []string) (Origins, error) {
 	var list Origins
 	for _, text := range patterns {
-		if text = strings.TrimSpace(text); text == "*" {
+		text = strings.TrimSpace(text)
+		if text == "*" {
 			list.all = true
 			continue
 		}

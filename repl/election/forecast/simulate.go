@@ -368,7 +368,8 @@ func (n *node) ClearLoss(then func(bool)) {
 }
 
 func (n *node) Quarantine(_ string, newDisk bool) bool {
-	if n.LastEpoch, n.End = 0, 0; newDisk {
+	n.LastEpoch, n.End = 0, 0
+	if newDisk {
 		n.Incarnation += "+"
 	}
 	return true

@@ -103,7 +103,8 @@ func (g *Group) Expire(outstanding int) {
 
 func (g *Group) reset() {
 	g.count, g.bytes = 0, 0
-	if g.groups++; g.groups == period {
+	g.groups++
+	if g.groups == period {
 		g.groups, g.peak, g.lastPeak = 0, 0, g.peak
 	}
 }

@@ -66,7 +66,8 @@ func TestFailedWaitsBackOff(t *testing.T) {
 	for n := 1; n <= 64; n++ {
 		g, expired := new(groupcommit.Group), 0
 		for range 1000 {
-			if burst(g, n, 100); g.Len() > 0 {
+			burst(g, n, 100)
+			if g.Len() > 0 {
 				g.Expire(g.Len())
 				expired++
 			}

@@ -54,7 +54,8 @@ func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time)
 		return
 	}
 	t.points = append(t.points[max(0, len(t.points)-history):], t.latest)
-	if t.throttled++; !t.throttle {
+	t.throttled++
+	if !t.throttle {
 		t.throttled = 0
 	}
 	switch copied, grown := t.latest.ratesSince(last); {

@@ -168,7 +168,8 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 // timeout.
 func (c *Conn) finishHandshake(r *idleReader, o Options) error {
 	c.frames.SetAuthenticated()
-	if r.timeout = o.AdaptiveTimeout; r.timeout == nil && o.Idle > 0 {
+	r.timeout = o.AdaptiveTimeout
+	if r.timeout == nil && o.Idle > 0 {
 		r.timeout = &suspicion.AdaptiveTimeout{Min: o.Idle, Max: o.Idle}
 	}
 	if err := c.nc.SetDeadline(time.Time{}); err != nil {

@@ -139,7 +139,8 @@ func (x *explorer) membershipSteps(s *state, n int8, out func(step, *state, stri
 		if a.kind != election.ChangeMembership && a.kind != election.StartElection || a.epoch > x.cfg.Epochs {
 			return
 		}
-		if t.membership = a.membership; a.kind == election.StartElection {
+		t.membership = a.membership
+		if a.kind == election.StartElection {
 			t.ballots++
 			t.epoch, t.sealing, t.member, t.ballot, t.fresh = a.epoch, true, [nodes]published{}, t.ballots, true
 		}
@@ -148,7 +149,8 @@ func (x *explorer) membershipSteps(s *state, n int8, out func(step, *state, stri
 		}
 		out(step{k, n, int8(a.membership.now), int8(a.membership.old)}, &t, "")
 	}
-	if q.leads = nd.lead > 0 && nd.lead == s.epoch && !s.sealing && nd.membership.now != 0 && nd.membership.version <= s.membership.version; !q.leads {
+	q.leads = nd.lead > 0 && nd.lead == s.epoch && !s.sealing && nd.membership.now != 0 && nd.membership.version <= s.membership.version
+	if !q.leads {
 		write(stepRestoreMembership)
 		return
 	}

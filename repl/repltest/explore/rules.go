@@ -240,7 +240,8 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	}
 	members := election.Membership{Replicas: nodes}
 	if by.now != 0 {
-		if members = r.memberships[by]; members.Replicas == 0 {
+		members = r.memberships[by]
+		if members.Replicas == 0 {
 			members = by.toElection()
 			r.memberships[by] = members
 		}

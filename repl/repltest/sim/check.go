@@ -292,7 +292,8 @@ func (c *checker) onZooKeeperChange(t tree) {
 	}
 	disks := 0
 	for id, inc := range t.cluster.Members {
-		if c.s.counted[id] = inc; inc != "" {
+		c.s.counted[id] = inc
+		if inc != "" {
 			disks++
 		}
 	}

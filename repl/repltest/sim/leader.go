@@ -169,7 +169,8 @@ func (l *leadership) setMembership(r election.Membership) {
 		delete(l.peers, id)
 		return true
 	})
-	if l.membership, l.membershipEnd = r, math.MaxInt64; !l.ended {
+	l.membership, l.membershipEnd = r, math.MaxInt64
+	if !l.ended {
 		l.membershipEnd = l.appendEntry(asLogged(r))
 		l.p.n.startFlush()
 		l.sendEntries()
@@ -203,7 +204,8 @@ func (l *leadership) followers() election.Followers {
 				Received: pe.Prog.Received(),
 				Flushed:  pe.Prog.Flushed(),
 			})
-			if f.Flushed += pe.Prog.Flushed(); pe.Prog.Flushed() >= l.p.n.disk.end() {
+			f.Flushed += pe.Prog.Flushed()
+			if pe.Prog.Flushed() >= l.p.n.disk.end() {
 				f.Complete++
 			}
 			if pe.InSync() {
@@ -402,7 +404,8 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 		pe.session = c
 		pe.Prog.Lost()
 		v = diverge.Decide(d.divergeLog(), m.log, l.epoch)
-		if whole = (m.forceSnapshot || v.Kind == diverge.Snapshot) && !l.donor; !whole && (v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot) {
+		whole = (m.forceSnapshot || v.Kind == diverge.Snapshot) && !l.donor
+		if !whole && (v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot) {
 			s.tracef("%s: refuses the log of %s: %s", l.p.n.id, node, v.Reason)
 			refuse = refusedDiverged
 			pe.session = nil

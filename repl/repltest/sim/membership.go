@@ -29,7 +29,8 @@ func (s *Sim) changeMembership() {
 		if _, is := l.proc.role.Self.Voters[n.id]; is && place >= size {
 			leave = append(leave, n.id)
 		} else if !is && place < size {
-			if join = append(join, n.id); n.proc == nil && n.disk.sealed == 0 {
+			join = append(join, n.id)
+			if n.proc == nil && n.disk.sealed == 0 {
 				n.replicas = max(size, s.cfg.Replicas)
 				n.start()
 			}

@@ -63,7 +63,8 @@ func (s *Sim) forceRecovery() {
 	offers, logs, clusterID := map[string]election.Offer{}, map[string][]entry{}, s.newID()
 	for _, m := range v.Members {
 		if n := s.byID[m.Node]; n.proc.role.last.Kind != election.Refuse {
-			if offers[n.id], logs[n.id] = n.recoveryOffer(); n.disk.cluster != "" {
+			offers[n.id], logs[n.id] = n.recoveryOffer()
+			if n.disk.cluster != "" {
 				clusterID = n.disk.cluster
 			}
 		}

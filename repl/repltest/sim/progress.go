@@ -87,10 +87,12 @@ type progressCheck struct {
 // the progress record has been read on its connection.
 func (r *role) checkedView() election.View {
 	v, c := r.snapshot, &r.progress
-	if v.Progress = c.evidence; !r.p.n.s.swarm.progress || !v.Connected || c.done && c.reads == v.Reads && c.exists == v.Exists {
+	v.Progress = c.evidence
+	if !r.p.n.s.swarm.progress || !v.Connected || c.done && c.reads == v.Reads && c.exists == v.Exists {
 		return v
 	}
-	if v.Connected = false; c.reading {
+	v.Connected = false
+	if c.reading {
 		return v
 	}
 	c.reading = true

@@ -57,7 +57,8 @@ func (n *node) openStore() {
 	if d.sealing != 0 && s.chance(1, 2) {
 		d.sealed = max(d.sealed, d.sealing)
 	}
-	if d.sealing = 0; d.metaLost {
+	d.sealing = 0
+	if d.metaLost {
 		d.sealed, d.cluster, d.loss = 0, "", record.Loss{}
 	}
 	base := min(d.entriesUpTo(d.start), d.mark.written) // first entry of the last segment
@@ -74,7 +75,8 @@ func (n *node) openStore() {
 	}
 	if d.metaLost {
 		loss := d.loss
-		if n.newIncarnation(); refused {
+		n.newIncarnation()
+		if refused {
 			d.loss = loss
 		} else if len(d.log) > 0 {
 			d.sealed, d.cluster = d.lastEpoch(), d.log[len(d.log)-1].cluster
@@ -114,7 +116,8 @@ func (n *node) truncateInvalidTail(valid int) bool {
 		if committed {
 			loss.Known = record.LogEnd{Epoch: from.Epoch, Position: commit}
 		}
-		if d.addLoss(loss); committed && complete {
+		d.addLoss(loss)
+		if committed && complete {
 			return false
 		}
 		if corrupt {

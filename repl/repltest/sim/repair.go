@@ -30,7 +30,8 @@ func (r *role) Quarantine(why string, newDisk bool) bool {
 	n.s.tracef("%s: quarantines its log: %s", n.id, why)
 	n.s.check.onQuarantine(n, why, newDisk)
 	end := d.endOf(len(d.log))
-	if d.addLoss(record.Loss{Known: end, Possible: end}); newDisk {
+	d.addLoss(record.Loss{Known: end, Possible: end})
+	if newDisk {
 		n.newIncarnation()
 	}
 	d.moveLogAside()

@@ -159,7 +159,8 @@ func (r *role) SetClusterID(cluster string) bool {
 
 func (r *role) Lead(e record.Epoch, membership election.Membership) (err error) {
 	r.closeLink()
-	if r.lead, err = startLeadership(r.p, e, membership); err == nil {
+	r.lead, err = startLeadership(r.p, e, membership)
+	if err == nil {
 		r.lead.donor = r.Self.Donor
 	}
 	return err
@@ -211,7 +212,8 @@ func (r *role) Publish(d election.Decision) {
 		n.s.tracef("%s: %s epoch %d suspect %d: %s", n.id, d.Kind, max(d.Epoch, d.Cluster.Epoch), d.Suspect, d.Reason)
 	}
 	r.last = d
-	if r.joined = r.joined || r.View.Connected || !n.s.swarm.progress; !r.joined {
+	r.joined = r.joined || r.View.Connected || !n.s.swarm.progress
+	if !r.joined {
 		return
 	}
 	n.s.check.onPublish(n)

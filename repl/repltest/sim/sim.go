@@ -88,7 +88,8 @@ func (s *Sim) randomizeConfig() {
 	}
 	w.blackout = s.chance(1, 8)
 	w.loseLarge = s.chance(2, 5)
-	if s.cfg.Storage = s.chance(1, 4) && s.cfg.Bug == BugNone || s.cfg.Storage; s.cfg.Storage {
+	s.cfg.Storage = s.chance(1, 4) && s.cfg.Bug == BugNone || s.cfg.Storage
+	if s.cfg.Storage {
 		for _, f := range []*bool{&w.damage, &w.damageTails, &w.loseSegment, &w.loseMeta, &w.rollBack, &w.longOutage, &w.forceEarly} {
 			*f = s.chance(1, 2)
 		}

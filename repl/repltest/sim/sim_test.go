@@ -51,7 +51,8 @@ func reproduceCommand(r sim.Result) string {
 func TestSim(t *testing.T) {
 	if n := *seedFlag; n != 0 {
 		cfg := sim.Config{Seed: n, Changes: *changesFlag, Storage: *storageFlag, Bug: sim.Bug(*bugFlag), Trace: func(line string) { fmt.Println(line) }}
-		if cfg.Blackouts = *blackoutsFlag != ""; cfg.Blackouts {
+		cfg.Blackouts = *blackoutsFlag != ""
+		if cfg.Blackouts {
 			var err error
 			cfg.Policy, err = quorum.Parse(*blackoutsFlag)
 			require.NoError(t, err)

@@ -29,7 +29,8 @@ func (s *Sim) corruptEntry(n *node) { s.flipBit(n, n.disk.flushed) }
 // flipBit corrupts one of the last few flushed entries.
 func (s *Sim) flipBit(n *node, last int) {
 	d := n.disk
-	if last = min(last, d.flushed-d.entriesUpTo(d.start)); last <= 0 || !s.mayCorrupt(n) {
+	last = min(last, d.flushed-d.entriesUpTo(d.start))
+	if last <= 0 || !s.mayCorrupt(n) {
 		return
 	}
 	e := &d.log[d.flushed-1-s.rng.IntN(last)]

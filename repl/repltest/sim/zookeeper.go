@@ -56,7 +56,8 @@ func newZooKeeper(s *Sim) *zookeeper {
 
 // updateTree publishes a new version of the tree and triggers all watches.
 func (z *zookeeper) updateTree(f func(t *tree)) {
-	if z.past = append(z.past, z.tree); len(z.past) > pastKept {
+	z.past = append(z.past, z.tree)
+	if len(z.past) > pastKept {
 		z.past = slices.Delete(z.past, 0, len(z.past)-pastKept)
 	}
 	t := z.tree

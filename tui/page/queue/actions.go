@@ -45,7 +45,8 @@ func (p *Page) startChange(change func(context.Context, page.Queues) (string, er
 		text, err := change(ctx, queues)
 		return resultMsg(func() tea.Cmd {
 			cmd := p.ctx.Status.Report(text, err)
-			if p.counting = nil; p.showGroups { // a pending count is outdated
+			p.counting = nil
+			if p.showGroups { // a pending count is outdated
 				cmd = tea.Batch(cmd, p.countGroups())
 			} else if p.name != "" {
 				cmd = tea.Batch(cmd, p.loadMessages(true))

@@ -134,7 +134,8 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 func (p *Page) openLink(l page.Link) tea.Cmd {
 	p.browser = browser{}
 	if l.Item == "" && (l.View == "dlq" || l.View == "dead-letter") {
-		if l.Item = findDeadLetterQueue(p.ctx.Snap); l.Item == "" {
+		l.Item = findDeadLetterQueue(p.ctx.Snap)
+		if l.Item == "" {
 			return p.ctx.Status.Info("no dead-letter queue found: open it from the list if it has a custom name")
 		}
 	}
@@ -319,7 +320,8 @@ func (p *Page) applyResult(msg browseMsg) {
 		return // the user has opened another queue or group
 	}
 	p.loading, p.waiting, p.loadedAt, p.err, p.schedules = false, false, p.ctx.Live.At, "", msg.schedules
-	if p.selectors = msg.selectors; msg.err != nil {
+	p.selectors = msg.selectors
+	if msg.err != nil {
 		p.err = component.Clean(msg.err.Error())
 		return
 	}

@@ -110,7 +110,8 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 		l.filter, l.cursor = component.NewPattern(string(msg)), page.Cursor{}
 		l.Select("")
 	case page.FindMsg:
-		if l.refreshRows(ctx.Snap); len(l.rows.shown) == 0 {
+		l.refreshRows(ctx.Snap)
+		if len(l.rows.shown) == 0 {
 			return ctx.Status.Info("no matching queues")
 		}
 		l.selectRow(ctx.Snap, page.Cycle(l.cursorRow(ctx.Snap), int(msg), len(l.rows.shown)))

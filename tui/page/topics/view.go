@@ -24,7 +24,8 @@ func (m *model) View() string {
 	if text := m.placeholder(); text != "" {
 		return page.JoinLines(box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h))
 	}
-	if box.Right = component.Grouped(uint64(len(m.rows))); m.err != nil {
+	box.Right = component.Grouped(uint64(len(m.rows)))
+	if m.err != nil {
 		box.Right = t.Paint(style.Warn, "stale: "+component.Cut(component.Clean(m.err.Error()), max(8, w-40), t.Glyphs.Ellipsis))
 	}
 	age := m.reload.AgeNote(t, m.ctx.Live.At)

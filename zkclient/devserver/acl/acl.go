@@ -129,7 +129,8 @@ func parseIP(expression string) (netip.Prefix, bool) {
 	}
 	bits := 32
 	if ranged {
-		if bits, err = strconv.Atoi(bitsText); err != nil || bits < 0 || bits > 32 {
+		bits, err = strconv.Atoi(bitsText)
+		if err != nil || bits < 0 || bits > 32 {
 			return netip.Prefix{}, false
 		}
 	}

@@ -64,7 +64,8 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 // nextVersion skips -1 when the counter wraps, since -1 means "any version" in
 // a request.
 func nextVersion(v int32) int32 {
-	if v++; v == -1 {
+	v++
+	if v == -1 {
 		return 0
 	}
 	return v

@@ -116,7 +116,8 @@ func addToSet[K, V comparable](sets map[K]map[V]struct{}, k K, v V) {
 }
 
 func removeFromSet[K, V comparable](sets map[K]map[V]struct{}, k K, v V) {
-	if delete(sets[k], v); len(sets[k]) == 0 {
+	delete(sets[k], v)
+	if len(sets[k]) == 0 {
 		delete(sets, k)
 	}
 }

@@ -200,7 +200,8 @@ func (mv *Mover) isSplittingCopies(dead []deadMessage) bool {
 	}
 	x := slices.MaxFunc(dead, func(x, y deadMessage) int { return cmp.Compare(x.Size, y.Size) })
 	previous := cmp.Or(mv.lastShared, x.d)
-	if mv.lastShared = nil; x.Size < queue.LargeMessage {
+	mv.lastShared = nil
+	if x.Size < queue.LargeMessage {
 		return false
 	}
 	found, _ := mv.term.Store().Index().Scan(destination.Level(x.d.name, x.Priority), x.Sequence, 1) // an error only prevents the delay

@@ -173,7 +173,8 @@ func (mv *Mover) endRemoval(x *deadMessage, o proposal.Outcome) {
 	}
 	log := mv.log
 	if x.discarded {
-		if x.d.discarded.Add(1); x.Expired() {
+		x.d.discarded.Add(1)
+		if x.Expired() {
 			return // the counter of expired messages is sufficient
 		}
 		log = mv.cfg.DropLog

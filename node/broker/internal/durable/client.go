@@ -92,7 +92,8 @@ func (c *Client) Subscribe(o Options) (Hold, error) {
 	}
 	compiled := o.Selector
 	if compiled != nil && compiled.String() != want.Selector {
-		if compiled, err = selector.Parse(want.Selector); err != nil {
+		compiled, err = selector.Parse(want.Selector)
+		if err != nil {
 			c.table.release(id)
 			return Hold{}, err
 		}

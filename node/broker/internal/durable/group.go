@@ -80,7 +80,8 @@ func (ds *Table) AddMember(m *Member, group string) {
 func (ds *Table) RemoveMember(m *Member) {
 	for _, name := range m.groups {
 		ds.mu.Lock()
-		if ds.members[name]--; ds.members[name] == 0 {
+		ds.members[name]--
+		if ds.members[name] == 0 {
 			delete(ds.members, name)
 		}
 		if d := ds.byID[key{name: name}]; d != nil {
@@ -106,7 +107,8 @@ func (c *Client) RegisterSelectors(m *Member, from []destination.Destination, s 
 			m.selectors = nil
 			return err
 		}
-		if m.selectors = append(m.selectors, x); written == nil {
+		m.selectors = append(m.selectors, x)
+		if written == nil {
 			continue
 		}
 		t.writes.Add(x)

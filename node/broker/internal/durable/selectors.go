@@ -116,7 +116,8 @@ func (t *selectorTable) add(
 	defer t.mu.Unlock()
 	var x *consumerSelector
 	if list := t.inherited[key]; len(list) > 0 {
-		if x, t.inherited[key] = list[0], list[1:]; x.id != "" {
+		x, t.inherited[key] = list[0], list[1:]
+		if x.id != "" {
 			return x, nil, nil
 		}
 	} else {

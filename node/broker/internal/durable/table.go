@@ -275,7 +275,8 @@ func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, c
 	if change != nil {
 		change.passSelector(d)
 	}
-	if old = ds.byID[id]; old != nil {
+	old = ds.byID[id]
+	if old != nil {
 		ds.unindexSubscription(old)
 		old.compiled.memory.Release()
 		delete(ds.byID, id)

@@ -156,7 +156,8 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 	}
 	m := old.Message
 	if to == "" {
-		if to = a.router.OriginalQueue(&m); to == "" || to == w.name {
+		to = a.router.OriginalQueue(&m)
+		if to == "" || to == w.name {
 			w.skipMessage("some messages have no original queue; specify a target queue")
 			return nil
 		}
@@ -179,7 +180,8 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 	message.UnmarkUnrouted(&m, destination.QueueNamed(to))
 	if i := message.HeaderIndex(m.Headers, jms.HeaderDestination); i >= 0 { // a message from a durable subscription becomes a queue message
 		topic := m.Headers[i].Value
-		if m.Headers = message.WithoutHeader(m.Headers, jms.HeaderDestination); message.HeaderIndex(m.Headers, failure.HeaderOrigin) < 0 {
+		m.Headers = message.WithoutHeader(m.Headers, jms.HeaderDestination)
+		if message.HeaderIndex(m.Headers, failure.HeaderOrigin) < 0 {
 			m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: topic})
 		}
 	}

@@ -49,7 +49,8 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	}
 	after := messageRef{priority: 9}
 	if o.After != "" {
-		if after, err = parseRef(o.After); err != nil {
+		after, err = parseRef(o.After)
+		if err != nil {
 			return page, err
 		}
 	}

@@ -23,11 +23,13 @@ type Producers struct {
 func (t *Producers) Add(to []destination.Destination, delta int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.total += delta; t.byDestination == nil {
+	t.total += delta
+	if t.byDestination == nil {
 		t.byDestination = map[destination.Destination]int{}
 	}
 	for _, d := range to {
-		if t.byDestination[d] += delta; t.byDestination[d] == 0 {
+		t.byDestination[d] += delta
+		if t.byDestination[d] == 0 {
 			delete(t.byDestination, d)
 		}
 	}
@@ -67,7 +69,8 @@ func (a *Admin) Details() adminapi.Details {
 		}
 		var used adminapi.Utilization
 		sub.View(func(q *queue.Queue) {
-			if used = measureMemory(q); s.First {
+			used = measureMemory(q)
+			if s.First {
 				consumers.addQueue(q, &s)
 			}
 		})

@@ -48,7 +48,8 @@ func (a *Admin) RemoveUnique(queues []string, match func(queue string, m *record
 	for _, name := range queues {
 		levels, _ := store.Levels(name) // the queue may never have had a message
 		for _, l := range levels {
-			if found, err = appendMatches(store, found, name, l, match); err != nil {
+			found, err = appendMatches(store, found, name, l, match)
+			if err != nil {
 				return err
 			}
 		}

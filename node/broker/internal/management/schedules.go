@@ -71,7 +71,8 @@ func parsePageToken(text string) (d index.Due, err error) {
 		return d, fmt.Errorf("%q is %w", text, ErrPage)
 	}
 	for i := range n {
-		if n[i], err = strconv.ParseUint(parts[i], 10, 63); err != nil {
+		n[i], err = strconv.ParseUint(parts[i], 10, 63)
+		if err != nil {
 			return d, fmt.Errorf("%q is %w", text, ErrPage)
 		}
 	}

@@ -48,7 +48,8 @@ func (s *StallDetector) observe(now time.Time, settled uint64, unacked int, olde
 			s.timeout = min(2*s.stalled, maxStallTimeout)
 		}
 	}
-	if s.stalled = min(now.Sub(s.progress), now.Sub(oldest)); unacked == 0 {
+	s.stalled = min(now.Sub(s.progress), now.Sub(oldest))
+	if unacked == 0 {
 		s.stalled = 0
 	}
 	if s.stalled < max(stallTimeout, s.timeout) || settled == 0 && s.stalled < firstStallTimeout {
@@ -76,7 +77,8 @@ func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
 		var list []stalledConsumer
 		unacked := false
 		d.View(func(q *queue.Queue) { list, unacked = findStalled(q, now, left) })
-		if anyUnacked = anyUnacked || unacked; len(list) == 0 {
+		anyUnacked = anyUnacked || unacked
+		if len(list) == 0 {
 			continue
 		}
 		for _, c := range list {

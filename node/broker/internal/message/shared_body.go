@@ -46,7 +46,8 @@ func (g *CopyGroup) ownBytesWith(headers []record.HeaderField) int {
 
 // Add adds a copy that the group accepts. The group retains only the first copy's message.
 func (g *CopyGroup) Add(queue string, m *record.Message) {
-	if g.ownBytes = g.ownBytesWith(m.Headers); len(g.refs) == 0 {
+	g.ownBytes = g.ownBytesWith(m.Headers)
+	if len(g.refs) == 0 {
 		g.body = *m
 	}
 	own, unshared := splitShared(m.Headers, g.body.Headers)
@@ -69,7 +70,8 @@ func splitShared(x, y []record.HeaderField) (_, _ []record.HeaderField) {
 // record. The hint is the expected batch size in bytes.
 func (g *CopyGroup) Flush(p *proposal.Proposal, hint int) {
 	body, refs, size := g.body, g.refs, len(g.body.Body)+1024+g.ownBytes
-	if *g = (CopyGroup{}); len(refs) == 0 {
+	*g = (CopyGroup{})
+	if len(refs) == 0 {
 		return
 	}
 	for i := range refs {

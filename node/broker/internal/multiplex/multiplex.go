@@ -105,7 +105,8 @@ func (n *Mux[S]) Resume() {
 	if !n.started {
 		n.started, list = true, slices.Collect(maps.Values(n.parts))
 	}
-	if n.stalled = nil; n.prefetch.Load() > 0 { // with a prefetch of 0, all queues resume at once
+	n.stalled = nil
+	if n.prefetch.Load() > 0 { // with a prefetch of 0, all queues resume at once
 		list, n.waiting = nil, append(n.waiting, list...)
 	}
 	n.mu.Unlock()
@@ -119,7 +120,8 @@ func (n *Mux[S]) Resume() {
 // rollback. The caller holds a queue's lock, so the consumers of other queues are woken
 // asynchronously.
 func (n *Mux[S]) ReduceInFlight(less int) {
-	if n.inFlight.Add(int64(-less)); less > 0 {
+	n.inFlight.Add(int64(-less))
+	if less > 0 {
 		n.Wake()
 		return
 	}
@@ -155,7 +157,8 @@ func (n *Mux[S]) RequestPull() {
 	n.pulling.Store(true)
 	n.mu.Lock()
 	list := n.served
-	if n.served = nil; !n.pulled {
+	n.served = nil
+	if !n.pulled {
 		n.pulled, list = true, slices.Collect(maps.Values(n.parts))
 	}
 	n.mu.Unlock()
@@ -281,7 +284,8 @@ func (n *Mux[S]) Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error) 
 	if err != nil {
 		return sets, err
 	}
-	if sets, err = named.part.Settle(sets, queue.Ref{Tag: named.tag}, how); err != nil {
+	sets, err = named.part.Settle(sets, queue.Ref{Tag: named.tag}, how)
+	if err != nil {
 		return sets, err
 	}
 	if n.cumulative {
@@ -304,7 +308,8 @@ func (n *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
 	parts := map[Part[S]]queue.Ref{}
 	for _, s := range n.order[from:to] {
 		r, is := parts[s.part]
-		if r.Tag, r.UpTo = s.tag, true; !is {
+		r.Tag, r.UpTo = s.tag, true
+		if !is {
 			r.From = s.tag
 		}
 		parts[s.part] = r
@@ -381,7 +386,8 @@ func (n *Mux[S]) pruneDeliveries(named delivery[S], how queue.Settlement) {
 	from := to - len(rest)
 	copy(n.order[from:], rest)
 	clear(n.order[:from])
-	if n.order = n.order[from:]; to > 0 {
+	n.order = n.order[from:]
+	if to > 0 {
 		n.tidyAt = 2*len(n.order) + 64
 	}
 	if !how.Requeue { // a nack of a range leaves earlier deliveries unacknowledged
@@ -399,7 +405,8 @@ func (n *Mux[S]) Add(q *queue.Queue, p Part[S], attach func()) {
 	n.parts[q] = p
 	started, pulled := n.started, n.pulled
 	n.mu.Unlock()
-	if attach(); pulled {
+	attach()
+	if pulled {
 		p.RequestPull()
 	}
 	if started {
@@ -420,7 +427,8 @@ func (n *Mux[S]) Close(upTo uint64) map[Part[S]]uint64 {
 	seen, _ := n.searchTag(min(upTo, math.MaxUint64-1) + 1)
 	tags, last := lastTags(n.order[:seen]), map[Part[S]]uint64{}
 	for _, p := range n.parts {
-		if last[p] = tags[p]; upTo == queue.All {
+		last[p] = tags[p]
+		if upTo == queue.All {
 			last[p] = queue.All // n.order may lack messages that a rollback restored
 		}
 	}

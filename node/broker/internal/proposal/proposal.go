@@ -166,7 +166,8 @@ func (p *Proposal) RollBackTo(s record.Savepoint) {
 	if p.batch == nil {
 		return
 	}
-	if p.batch.RollbackTo(s); p.batch.Count() == 0 {
+	p.batch.RollbackTo(s)
+	if p.batch.Count() == 0 {
 		p.batch = nil
 	}
 }
@@ -221,7 +222,8 @@ func (p *Proposal) End(o Outcome) {
 	if p.ended {
 		panic("broker: a proposal has ended twice")
 	}
-	if p.ended = true; p.first != nil {
+	p.ended = true
+	if p.first != nil {
 		p.first.End(o)
 	}
 	for _, h := range p.resources {

@@ -247,14 +247,16 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 }
 
 func (c *Consumer) reduceInFlight(n int) {
-	if c.inFlight -= n; n != 0 {
+	c.inFlight -= n
+	if n != 0 {
 		c.Credit.Settled(c, n)
 	}
 	n = 0
 	for n < len(c.unsettled) && c.unsettled[n].m == nil {
 		n++
 	}
-	if c.unsettled = c.unsettled[n:]; len(c.unsettled) == 0 {
+	c.unsettled = c.unsettled[n:]
+	if len(c.unsettled) == 0 {
 		c.unsettled = nil
 	}
 	if len(c.unsettled) > 2*(c.inFlight+c.held)+64 {

@@ -66,13 +66,15 @@ func (q *Queue) Next(now int64, w *Work) {
 		return
 	}
 	q.yieldTurns = max(q.yieldTurns-1, 0)
-	if q.selectorFirst = !q.selectorFirst; q.selectorFirst { // consumers with and without selectors take turns
+	q.selectorFirst = !q.selectorFirst
+	if q.selectorFirst { // consumers with and without selectors take turns
 		if c := q.nextSelective(false); c != nil {
 			w.SelectorScan = q.beginSelectorScan(c)
 			return
 		}
 	}
-	if q.assignMessages(now, w); !w.Idle() {
+	q.assignMessages(now, w)
+	if !w.Idle() {
 		return
 	}
 	if c := q.nextSelective(true); c != nil {
@@ -104,7 +106,8 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			if len(w.Deliveries) > 0 {
 				return false
 			}
-			if w.Scan = q.nextScan(l, now); w.Scan.Limit > 0 {
+			w.Scan = q.nextScan(l, now)
+			if w.Scan.Limit > 0 {
 				return false
 			}
 			passed, end = 0, l.assignableEnd()
@@ -140,7 +143,8 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			continue
 		}
 		if c == nil {
-			if c = q.nextConsumer(m.Size); c == nil {
+			c = q.nextConsumer(m.Size)
+			if c == nil {
 				return false
 			}
 		}
@@ -217,7 +221,8 @@ func (q *Queue) pendingReads(l *level, i int) []Read {
 	}
 	var list []Read
 	for size := 0; i < len(l.waiting) && l.waiting[i].content == nil && !q.isBlocked(l.waiting[i]) && len(list) < max(min(credit, stepMax), 1); i++ {
-		if size += l.waiting[i].Size; len(list) > 0 && !q.cacheHasSpace(size) {
+		size += l.waiting[i].Size
+		if len(list) > 0 && !q.cacheHasSpace(size) {
 			break
 		}
 		list = append(list, newRead(l.waiting[i]))

@@ -90,7 +90,8 @@ func (s *spans) add(x span) {
 func (s *spans) advance(priority uint8, next record.Sequence) {
 	for i := range *s {
 		if x := &(*s)[i]; x.priority == priority {
-			if x.first = max(x.first, next); x.first > x.last {
+			x.first = max(x.first, next)
+			if x.first > x.last {
 				*s = slices.Delete(*s, i, i+1)
 			}
 			return
@@ -105,7 +106,8 @@ func (q *Queue) ownerOf(m *Message) *Consumer {
 		return nil
 	}
 	if m.group == nil || m.group.owner == nil {
-		if m.group = q.groups.byID[m.groupID]; m.group == nil {
+		m.group = q.groups.byID[m.groupID]
+		if m.group == nil {
 			return nil
 		}
 	}
@@ -124,7 +126,8 @@ func (q *Queue) assignGroup(m *Message, c *Consumer) (first bool) {
 	if m.groupID == (groupID{}) || c.IgnoreGroups {
 		return false
 	}
-	if first = q.ownerOf(m) == nil; first {
+	first = q.ownerOf(m) == nil
+	if first {
 		m.group = q.addGroup(m.groupID, c)
 	}
 	g := m.group
@@ -182,7 +185,8 @@ func (q *Queue) settleGroup(m *Message) {
 	}
 	g := m.group
 	m.counted = false
-	if g.unacked--; g.unacked > 0 || g.owner == nil {
+	g.unacked--
+	if g.unacked > 0 || g.owner == nil {
 		return
 	}
 	if g.owner == q.placeholder {
@@ -241,7 +245,8 @@ func (q *Queue) releaseGroup(g *group) (skipped spans) {
 	g.owner.groups.Remove(g.owned)
 	g.owner, g.owned = nil, nil
 	t := &q.groups
-	if delete(t.byID, g.id); len(t.byID) < t.peak/4 { // copy the map, because maps never shrink
+	delete(t.byID, g.id)
+	if len(t.byID) < t.peak/4 { // copy the map, because maps never shrink
 		t.byID, t.peak = maps.Collect(maps.All(t.byID)), len(t.byID)
 	}
 	return g.skipped

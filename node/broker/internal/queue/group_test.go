@@ -232,7 +232,8 @@ func (m *groupModel) mayForget(group string) bool { return m.forgets && len(m.un
 func (m *groupModel) delivered(d queue.Delivery) {
 	c, group := d.Consumer.Data.(*client), groupName(d.Content)
 	require.Nil(m.w.t, m.with[d.Content.ID])
-	if m.with[d.Content.ID] = c; group == "" {
+	m.with[d.Content.ID] = c
+	if group == "" {
 		return
 	}
 	if owner := m.owners[group]; owner == nil || !m.mayForget(group) {
@@ -248,7 +249,8 @@ func (m *groupModel) delivered(d queue.Delivery) {
 		m.unacked[group] = nil
 	}
 	m.unacked[group] = append(m.unacked[group], d.Content.ID)
-	if m.owners[group] = c; d.Content.Headers[0] == closing {
+	m.owners[group] = c
+	if d.Content.Headers[0] == closing {
 		delete(m.owners, group)
 	}
 }
@@ -323,7 +325,8 @@ func TestGroupsMatchModel(t *testing.T) {
 			m := &groupModel{rng: rand.New(rand.NewPCG(seed, uint64(run))), owners: map[string]*client{}, with: map[string]*client{},
 				unacked: map[string][]string{}}
 			m.w = newHarness(t, func(c *queue.Config) {
-				if c.Window, m.forgets = 1+m.rng.IntN(20), run%2 == 1; m.forgets {
+				c.Window, m.forgets = 1+m.rng.IntN(20), run%2 == 1
+				if m.forgets {
 					c.GroupBudget = &queue.GroupBudget{Max: 2}
 				}
 			})

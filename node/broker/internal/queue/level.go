@@ -169,7 +169,8 @@ func (l *level) addTracked(m *Message) {
 // removeTracked removes m from l.notWaiting. It frees the map when it is empty, because maps never
 // shrink.
 func (l *level) removeTracked(m *Message) {
-	if delete(l.notWaiting, m.Sequence); len(l.notWaiting) == 0 {
+	delete(l.notWaiting, m.Sequence)
+	if len(l.notWaiting) == 0 {
 		l.notWaiting = nil
 	}
 }

@@ -80,7 +80,8 @@ func (q *Queue) nextScan(l *level, now int64) Scan {
 // beginBatch records the range of a lookahead scan. It returns the entries in that range, which
 // excludes the messages that Enqueued has not reported yet.
 func (a *lookahead) beginBatch(s Scan, found []Entry) []Entry {
-	if a.from, a.to = s.From, s.last+1; len(found) == s.Limit {
+	a.from, a.to = s.From, s.last+1
+	if len(found) == s.Limit {
 		a.to = min(a.to, found[len(found)-1].Sequence+1)
 	}
 	return slices.DeleteFunc(found, func(e Entry) bool { return e.Sequence >= a.to })
@@ -119,7 +120,8 @@ func (a *lookahead) advance(windowEnd, end record.Sequence) {
 		if a.from > max(x.first, windowEnd) {
 			continue
 		}
-		if x.first = max(x.first, end); x.first > x.last {
+		x.first = max(x.first, end)
+		if x.first > x.last {
 			delete(a.skipped, c)
 		} else {
 			a.skipped[c] = x

@@ -95,7 +95,8 @@ func (p *postings) find(keys []shortKey, from record.Sequence, limit int, skip m
 	// A long IN list needs many searches. Testing the next few postings is often enough.
 	tests, exhausted := len(keys), true
 	for v := range p.bySeq.from(offset << keyBits) {
-		if offset = v >> keyBits; tests == 0 || len(found) == limit {
+		offset = v >> keyBits
+		if tests == 0 || len(found) == limit {
 			exhausted = false
 			break
 		}

@@ -160,7 +160,8 @@ func (x *selectorIndex) postingsOf(l *level) *postings {
 func (q *Queue) addSelective(c *Consumer) {
 	q.selective = append(q.selective, c)
 	x, keys := q.joinIndex(c)
-	if c.cursor.costly = x == nil; x == nil {
+	c.cursor.costly = x == nil
+	if x == nil {
 		q.unindexed.list = append(q.unindexed.list, c)
 	} else {
 		x.consumers.list = append(x.consumers.list, c)
@@ -215,11 +216,13 @@ func (q *Queue) removeSelective(c *Consumer, now time.Time) {
 	x.keyBytes -= c.chargedKeyBytes()
 	q.cfg.IndexBudget.Release(c.chargedKeyBytes())
 	for _, k := range c.cursor.keys {
-		if x.byKey[k].remove(c); len(x.byKey[k].list) == 0 {
+		x.byKey[k].remove(c)
+		if len(x.byKey[k].list) == 0 {
 			delete(x.byKey, k)
 		}
 	}
-	if x.expires = now.Add(IndexRetention); len(x.consumers.list) == 0 && q.Empty() {
+	x.expires = now.Add(IndexRetention)
+	if len(x.consumers.list) == 0 && q.Empty() {
 		q.dropIndex(x) // the caller may be about to drop the queue
 	}
 }
@@ -289,7 +292,8 @@ func (q *Queue) FindIndexed(f *selector.Filter, priority uint8, from record.Sequ
 		return nil, from
 	}
 	p := x.postingsOf(l)
-	if found = p.find(shortenAll(f.Keys), from, limit, nil); len(found) == limit {
+	found = p.find(shortenAll(f.Keys), from, limit, nil)
+	if len(found) == limit {
 		return found, found[limit-1] + 1
 	}
 	return found, max(from, p.next)
@@ -317,7 +321,8 @@ func (q *Queue) IndexStats() (s IndexStats) {
 		count := &s.Indexed
 		s.Bytes += x.shape.Size() + x.keyBytes
 		for l, p := range x.levels {
-			if s.Bytes += p.bytes(); p.next <= l.last && !p.canExtend(q.cfg.IndexBudget, l.last) {
+			s.Bytes += p.bytes()
+			if p.next <= l.last && !p.canExtend(q.cfg.IndexBudget, l.last) {
 				count = &s.Limited
 			}
 		}

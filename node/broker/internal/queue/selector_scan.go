@@ -246,7 +246,8 @@ func (k *SelectorScan) listRequeued(v *levelCursor, limit int) {
 func (k *SelectorScan) listIndexed(p *postings, from record.Sequence, limit int) {
 	l := k.level
 	found := p.find(k.Consumer.cursor.keys, from, limit, l.notWaiting)
-	if k.next = p.next; len(found) == limit {
+	k.next = p.next
+	if len(found) == limit {
 		k.next = found[limit-1] + 1
 	}
 	for _, s := range found {
@@ -272,7 +273,8 @@ func (k *SelectorScan) listRange(from record.Sequence) {
 		if k.Shape != nil {
 			rest = l.mergeNotWaiting(slices.Clone(rest), from)
 		}
-		if k.next = l.next; len(rest) > selectorScanMax {
+		k.next = l.next
+		if len(rest) > selectorScanMax {
 			k.next, rest = rest[selectorScanMax].Sequence, rest[:selectorScanMax]
 		}
 		for _, m := range rest {

@@ -256,7 +256,8 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 			continue
 		}
 		if q.cfg.Memory != nil && m.payload == nil { // the message was freed at delivery or by Discard
-			if m.state = gone; why == Refused {
+			m.state = gone
+			if why == Refused {
 				q.dropMessage(m, Cause{Text: rejected})
 			}
 			continue
@@ -289,7 +290,8 @@ func (q *Queue) rejectionCause(m *Message, why Reason, poison string) string {
 // addFailure adds the failed delivery that dead-lettered the message. It does not change the text
 // of a poison acknowledgement, because JMS applications expect their own exception there.
 func (c *Cause) addFailure(why Reason, from *Consumer, poison bool) {
-	if c.Brief = describeFailure(why, from, poison); from != nil {
+	c.Brief = describeFailure(why, from, poison)
+	if from != nil {
 		c.Client = from.Name
 	}
 	switch {
@@ -411,7 +413,8 @@ func (q *Queue) markCountDirty(m *Message) {
 func (q *Queue) TakeDead(n int) []Dead {
 	n = min(n, len(q.dead))
 	list := slices.Clone(q.dead[:n])
-	if q.dead = q.dead[n:]; len(q.dead) == 0 {
+	q.dead = q.dead[n:]
+	if len(q.dead) == 0 {
 		q.dead = nil
 	}
 	return list

@@ -55,7 +55,8 @@ func (s *sortedSet) insert(v uint64) {
 	}
 	if c := s.chunks[j]; len(c) == chunkMax {
 		s.insertChunk(j+1, c[chunkMax/2:])
-		if s.chunks[j] = c[:chunkMax/2]; i > chunkMax/2 {
+		s.chunks[j] = c[:chunkMax/2]
+		if i > chunkMax/2 {
 			j, i = j+1, i-chunkMax/2
 		}
 	}
@@ -69,10 +70,12 @@ func (s *sortedSet) insert(v uint64) {
 func (s *sortedSet) remove(v uint64) {
 	j, i := s.search(v)
 	c := slices.Delete(s.chunks[j], i, i+1)
-	switch s.chunks[j] = c; {
+	s.chunks[j] = c
+	switch {
 	case len(c) == 0:
 		s.bytes -= 8*cap(c) + chunkOverhead
-		if s.chunks = slices.Delete(s.chunks, j, j+1); len(s.chunks) < cap(s.chunks)/2-1 {
+		s.chunks = slices.Delete(s.chunks, j, j+1)
+		if len(s.chunks) < cap(s.chunks)/2-1 {
 			s.chunks = slices.Clone(s.chunks)
 		}
 	case len(c) <= cap(c)/4:

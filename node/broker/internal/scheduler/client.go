@@ -47,7 +47,8 @@ func (c *Client) Remove(ctx context.Context, pick Filter) (removed int, err erro
 	if c.user.Permissions != nil {
 		filter.by = c.user
 	}
-	if removed, err = c.scheduler.removeScheduled(ctx, filter); removed > 0 {
+	removed, err = c.scheduler.removeScheduled(ctx, filter)
+	if removed > 0 {
 		c.session.Audit("unschedule", pick.ID, new(uint64(removed)))
 	}
 	return removed, err
@@ -87,7 +88,8 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 		return c.browseSchedule(replyTo, pick)
 	case "REMOVE":
 		id, _ := header(schedule.HeaderJob)
-		if pick = (Filter{ID: id}); id == "" {
+		pick = (Filter{ID: id})
+		if id == "" {
 			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message", schedule.ErrPlan, action, schedule.HeaderJob)
 		}
 	case "REMOVEALL":
@@ -114,7 +116,8 @@ func parseTimeRange(header func(string) (string, bool)) (p Filter, err error) {
 		{"AMQ_SCHEDULER_" + schedulerFrom, &p.From}, {"AMQ_SCHEDULER_" + schedulerUntil, &p.Until},
 	} {
 		if text, ok := header(x.name); ok {
-			if *x.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64); err != nil || *x.to < 1 {
+			*x.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+			if err != nil || *x.to < 1 {
 				return p, fmt.Errorf("%w: %s must be a positive number", schedule.ErrPlan, x.name)
 			}
 		}

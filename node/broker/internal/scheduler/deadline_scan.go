@@ -116,7 +116,8 @@ func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
 func (s *deadlineScan) processAllDue(processNext func() (more, leading bool, err error)) (wait time.Duration, leading bool) {
 	var err error
 	for more := true; more; {
-		if more, leading, err = processNext(); !leading {
+		more, leading, err = processNext()
+		if !leading {
 			return 0, false
 		}
 	}

@@ -75,7 +75,8 @@ func splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField
 		return p, m.Headers, errors.New("the message has no schedule")
 	}
 	headers = m.Headers[1:]
-	if p, err = schedule.Decode(m.Headers[0].Value); err != nil {
+	p, err = schedule.Decode(m.Headers[0].Value)
+	if err != nil {
 		return schedule.Plan{}, headers, err
 	}
 	return p, headers, nil
@@ -187,7 +188,8 @@ func (sc *Scheduler) readDue(d index.Due, now time.Time) *dueMessage {
 // ID.
 func (f *dueMessage) outgoingMessage(t *term.Term) record.Message {
 	m := *f.job
-	if m.Headers = []record.HeaderField{{Name: schedule.HeaderJob, Value: m.ID}}; f.err == nil {
+	m.Headers = []record.HeaderField{{Name: schedule.HeaderJob, Value: m.ID}}
+	if f.err == nil {
 		m.Headers = append(m.Headers, f.headers...)
 	}
 	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, record.CheckedDedupID(m.DedupID)

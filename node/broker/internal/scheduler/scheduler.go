@@ -156,7 +156,8 @@ func (sc *Scheduler) NoteExpiry(level string, seq record.Sequence, deadline int6
 	listed := false
 	if deadline <= sc.term.Now().UnixMilli() {
 		sc.overdue.Lock()
-		if listed = len(sc.overdue.list) < OverdueMax; listed {
+		listed = len(sc.overdue.list) < OverdueMax
+		if listed {
 			sc.overdue.list = append(sc.overdue.list, messageKey{level, seq})
 		}
 		sc.overdue.Unlock()
@@ -200,7 +201,8 @@ func (sc *Scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err err
 		if before := (index.Due{Body: e.BodyPosition(), Entry: index.Entry{Deadline: e.Deadline}}); before.Body != 0 && !listed[before] {
 			listed[before] = true
 			copies, err := ix.DueBefore(e.Deadline, before, 1, sc.expiries.match)
-			if list = append(list, copies...); err != nil {
+			list = append(list, copies...)
+			if err != nil {
 				return list, err
 			}
 		}

@@ -31,7 +31,8 @@ func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, 
 		}
 		gone := false
 		if e.Queue != destination.Level(name, r.Priority) { // the read-ahead failed or the record has moved
-			if e, gone, err = st.readMessage(name, &r); err != nil {
+			e, gone, err = st.readMessage(name, &r)
+			if err != nil {
 				return err
 			}
 		}

@@ -178,7 +178,8 @@ func (st *Reader) Scan(name string, from, to record.Sequence, page int) iter.Seq
 				return
 			}
 			for _, e := range list {
-				if from = e.Sequence + 1; from > to || !yield(e, nil) {
+				from = e.Sequence + 1
+				if from > to || !yield(e, nil) {
 					return
 				}
 			}

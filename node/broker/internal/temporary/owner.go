@@ -70,7 +70,8 @@ func (o *Owner) Create(d destination.Destination) (err error) {
 	}
 	var c *claim
 	if o.user.Login != "" {
-		if c, err = o.table.claims.acquire(o.ctx, d.Name, o.user.Login); err != nil {
+		c, err = o.table.claims.acquire(o.ctx, d.Name, o.user.Login)
+		if err != nil {
 			return cmp.Or(o.ctx.Err(), err)
 		}
 	}
@@ -89,7 +90,8 @@ func (o *Owner) Resolve(d destination.Destination) (_ destination.Destination, e
 	}
 	t := o.aliases[d]
 	if t == nil {
-		if t, err = o.add(d, "ID-"+o.table.term.IDPrefix()+rand.Text(), nil); err != nil {
+		t, err = o.add(d, "ID-"+o.table.term.IDPrefix()+rand.Text(), nil)
+		if err != nil {
 			return d, err
 		}
 	}

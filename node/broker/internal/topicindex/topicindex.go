@@ -41,7 +41,8 @@ func (t *Table[V]) Remove(pattern string, v V, s *selector.Selector) {
 		t.selectors.Add(-1)
 	}
 	if set := t.byPattern[pattern]; set != nil {
-		if set.Remove(v, s); set.Empty() {
+		set.Remove(v, s)
+		if set.Empty() {
 			delete(t.byPattern, pattern)
 			t.tree.Remove(pattern, set)
 		}

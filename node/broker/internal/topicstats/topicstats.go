@@ -119,7 +119,8 @@ func (s *Table) CountersFor(topic string, limit int) *Counters {
 func (s *Table) addTopic(topic string, limit int) (c *Counters, added bool, evicted []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c = s.byName[topic]; c != nil {
+	c = s.byName[topic]
+	if c != nil {
 		return c, false, nil
 	}
 	if now := s.now(); len(s.byName) >= limit && !now.Before(s.nextSweep) {

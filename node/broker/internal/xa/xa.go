@@ -268,7 +268,8 @@ func recordsOf(batch []byte) func(yield func(any, error) bool) {
 			case record.TypeEnqueue:
 				body, err = record.ParseEnqueue(r.Body)
 			case record.TypeSharedBody:
-				if shared, err = record.DecodeSharedBody(r); err == nil {
+				shared, err = record.DecodeSharedBody(r)
+				if err == nil {
 					continue
 				}
 			case record.TypeReference:

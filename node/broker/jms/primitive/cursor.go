@@ -41,7 +41,8 @@ func (c *Cursor) Next(n int) []byte {
 
 // Enter starts a nested value. Beyond 8 levels it records an error and returns false.
 func (c *Cursor) Enter() bool {
-	if c.depth++; c.depth > depthMax {
+	c.depth++
+	if c.depth > depthMax {
 		c.Fail("structures are nested more than %d levels deep", depthMax)
 		return false
 	}

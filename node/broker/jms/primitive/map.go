@@ -169,7 +169,8 @@ func (c *decoder) readUint(n int) (x uint64) {
 }
 
 func (c *decoder) readValue() any {
-	if c.values++; c.values > valuesMax {
+	c.values++
+	if c.values > valuesMax {
 		c.Fail("the data contains more than %d values", valuesMax)
 	}
 	switch code := c.readUint(1); code {

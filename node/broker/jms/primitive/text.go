@@ -43,7 +43,8 @@ func decodeUnit(b []byte) (r rune, size int) {
 	if len(b) > 1 && b[0] == 0xc0 && b[1] == 0x80 {
 		return 0, 2
 	}
-	if r = decodeSurrogate(b); r != 0 {
+	r = decodeSurrogate(b)
+	if r != 0 {
 		return r, 3
 	}
 	return utf8.DecodeRune(b)
@@ -55,7 +56,8 @@ func Runes(s string) iter.Seq[rune] {
 	return func(yield func(rune) bool) {
 		for b := []byte(s); len(b) > 0; {
 			r, n := decodeUnit(b)
-			if b = b[n:]; !yield(r) {
+			b = b[n:]
+			if !yield(r) {
 				return
 			}
 		}

@@ -29,7 +29,8 @@ type budget int
 
 // add counts one element at a depth, starting at 1.
 func (b *budget) add(depth int) error {
-	if *b++; *b > elementsMax || depth > depthMax {
+	*b++
+	if *b > elementsMax || depth > depthMax {
 		return fmt.Errorf("the document has more than %d elements or %d levels", elementsMax, depthMax)
 	}
 	return nil
@@ -107,7 +108,8 @@ func (e element) toValue() (any, error) {
 		list := make([]any, len(e.children))
 		for i, child := range e.children {
 			var err error
-			if list[i], err = child.toValue(); err != nil {
+			list[i], err = child.toValue()
+			if err != nil {
 				return nil, err
 			}
 		}

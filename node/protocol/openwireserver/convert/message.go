@@ -64,7 +64,8 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 		case jms.HeaderGroupSequence:
 			out.GroupSequence = jms.ParseGroupSequence(h.Value)
 		case jms.HeaderReplyTo:
-			if out.ReplyTo = wireDestination(jms.ParseReplyTo(h.Value)); out.ReplyTo.Kind == 0 {
+			out.ReplyTo = wireDestination(jms.ParseReplyTo(h.Value))
+			if out.ReplyTo.Kind == 0 {
 				more = append(more, primitive.Entry{Name: h.Name, Value: h.Value})
 			}
 		default:

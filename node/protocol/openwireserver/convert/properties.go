@@ -55,7 +55,8 @@ func ExtractSchedule(m *openwire.Message, modified bool) (plan schedule.Plan, er
 			plan.Cron = strings.TrimSpace(jms.FormatValue(e.Value))
 		case to != nil:
 			plan.Timed = plan.Timed || e.Name != schedule.HeaderRepeat
-			if *to, err = strconv.ParseInt(jms.FormatValue(e.Value), 10, 64); err != nil {
+			*to, err = strconv.ParseInt(jms.FormatValue(e.Value), 10, 64)
+			if err != nil {
 				return plan, fmt.Errorf("%w: %s must be a number", schedule.ErrPlan, e.Name)
 			}
 		default:

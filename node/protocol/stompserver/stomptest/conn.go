@@ -34,7 +34,8 @@ func Dial(addresses []string, headers ...string) (*Conn, error) {
 	err := errors.New("no addresses")
 	for _, address := range addresses {
 		var nc net.Conn
-		if nc, err = net.DialTimeout("tcp", address, 10*time.Second); err != nil {
+		nc, err = net.DialTimeout("tcp", address, 10*time.Second)
+		if err != nil {
 			continue
 		}
 		c := NewConn(nc)

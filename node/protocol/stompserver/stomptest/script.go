@@ -230,7 +230,8 @@ func (s *script) matchFrame(f *stomp.Frame, want string) error {
 	}
 	before := maps.Clone(s.values)
 	maps.Copy(s.values, found)
-	if body = s.expandVariables(controlChars.Replace(body)); hasBody && body != string(f.Body) {
+	body = s.expandVariables(controlChars.Replace(body))
+	if hasBody && body != string(f.Body) {
 		s.values = before
 		return fmt.Errorf("want the body %q", body)
 	}
