@@ -166,7 +166,8 @@ func injectPlan(ctx context.Context, cfg Config, c *cluster.Cluster, began time.
 			break
 		}
 		started++
-		earlier, done := undoable, make(chan struct{})
+		earlier := undoable
+		done := make(chan struct{})
 		if f.Verb().Undo != "" {
 			undoable = append(undoable, done)
 		}

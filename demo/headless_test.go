@@ -60,7 +60,11 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 	for _, p := range f.Phases {
 		require.NotNil(t, p.AtMS, p.Name)
 	}
-	detected, sealed, elected, promoted, receipt := *f.Phases[0].AtMS, *f.Phases[1].AtMS, *f.Phases[2].AtMS, *f.Phases[3].AtMS, *f.Phases[4].AtMS
+	detected := *f.Phases[0].AtMS
+	sealed := *f.Phases[1].AtMS
+	elected := *f.Phases[2].AtMS
+	promoted := *f.Phases[3].AtMS
+	receipt := *f.Phases[4].AtMS
 	require.LessOrEqual(t, detected, sealed)
 	require.LessOrEqual(t, elected, promoted)
 	require.LessOrEqual(t, promoted, receipt)
@@ -122,7 +126,8 @@ func TestHeadlessFailsOnDivergedLogs(t *testing.T) {
 func TestHeadlessFailsWithoutLeader(t *testing.T) {
 	batontest.Long(t, "runs a load for seconds")
 	cfg := headlessConfig(t, 600*time.Millisecond, "kill-all@300ms", "")
-	cfg.DrainTimeout, cfg.HealthTimeout = 300*time.Millisecond, 200*time.Millisecond
+	cfg.DrainTimeout = 300 * time.Millisecond
+	cfg.HealthTimeout = 200 * time.Millisecond
 	r := runOnCluster(t, cfg)
 	require.ErrorIs(t, r.Err(), runreport.ErrFailed)
 	require.False(t, r.Healthy)

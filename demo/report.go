@@ -20,7 +20,10 @@ func addMessageCounts(r *runreport.Report, l *load.Load) {
 	s, rates := l.Summary(), l.Rates()
 	r.Messages = &runreport.Messages{Sent: s.Sent, Receipted: s.Receipted, Received: s.Received, Lost: s.Outstanding,
 		Duplicates: s.Duplicates, OutOfOrder: s.OutOfOrder, InDoubt: s.InDoubt, Resent: s.Resent}
-	r.Refused, r.Acked, r.Recovered, r.Redelivered = s.Refused, s.Acked, s.Recovered, s.Redelivered
+	r.Refused = s.Refused
+	r.Acked = s.Acked
+	r.Recovered = s.Recovered
+	r.Redelivered = s.Redelivered
 	r.Phantom, r.Corrupt = s.Phantom, s.Corrupt
 	r.LongestGapMS, r.SendP50MS, r.SendP99MS = textfmt.Millis(rates.GapMax), textfmt.Millis(rates.SendP50), textfmt.Millis(rates.SendP99)
 	for _, k := range l.Missing(missingMax) {

@@ -146,12 +146,15 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.Group, c.Sync, c.ZKPath = cmp.Or(c.Group, "baton"), cmp.Or(c.Sync, "quorum_disk"), cmp.Or(c.ZKPath, DefaultZKPath)
+	c.Group = cmp.Or(c.Group, "baton")
+	c.Sync = cmp.Or(c.Sync, "quorum_disk")
+	c.ZKPath = cmp.Or(c.ZKPath, DefaultZKPath)
 	c.BrokerName = cmp.Or(c.BrokerName, DefaultBrokerName)
 	for _, id := range listener.All() {
 		c.Listen[id] = cmp.Or(c.Listen[id], id.Default())
 	}
-	c.Replicas, c.Weight = cmp.Or(c.Replicas, 3), cmp.Or(c.Weight, 1)
+	c.Replicas = cmp.Or(c.Replicas, 3)
+	c.Weight = cmp.Or(c.Weight, 1)
 	c.SessionTimeout = cmp.Or(max(c.SessionTimeout, 0), DefaultSessionTimeout)
 	c.minElectionTimeout = cmp.Or(max(c.ElectionTimeout, 0), defaultMinElectionTimeout)
 	c.ElectionTimeout = cmp.Or(max(c.ElectionTimeout, 0), DefaultElectionTimeout)

@@ -58,7 +58,8 @@ var wordBoundary = regexp.MustCompile(`([a-z]|JMS)([A-Z])`)
 // that differs from its default.
 func describeChangedFields(prefix string, v, defaults reflect.Value) (pairs []string) {
 	for field, value := range v.Fields() {
-		name, usual := prefix+strings.ToLower(wordBoundary.ReplaceAllString(field.Name, "$1-$2")), defaults.FieldByIndex(field.Index)
+		name := prefix + strings.ToLower(wordBoundary.ReplaceAllString(field.Name, "$1-$2"))
+		usual := defaults.FieldByIndex(field.Index)
 		if value.Kind() == reflect.Struct {
 			pairs = append(pairs, describeChangedFields(name+".", value, usual)...)
 		} else if !value.Equal(usual) {

@@ -37,7 +37,8 @@ func TestDifferentSettingsHaveBothValues(t *testing.T) {
 
 func TestLongListsAreComparedByDigest(t *testing.T) {
 	origins := slices.Repeat([]string{"https://a.test"}, 10_000)
-	a, b := Config{WebSocketOrigins: origins}.sharedSettings(), Config{WebSocketOrigins: append(origins[1:], "b")}.sharedSettings()
+	a := Config{WebSocketOrigins: origins}.sharedSettings()
+	b := Config{WebSocketOrigins: append(origins[1:], "b")}.sharedSettings()
 	require.Less(t, len(a), maxListBytes)
 	require.Equal(t, []string{"websocket-origins"}, differentSettings(a, b))
 }

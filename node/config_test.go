@@ -64,7 +64,9 @@ func TestConfigValidation(t *testing.T) {
 	}
 	t.Run("reports all errors at once", func(t *testing.T) {
 		cfg := good()
-		cfg.ID, cfg.DataDir, cfg.Sync = "", "", "tape"
+		cfg.ID = ""
+		cfg.DataDir = ""
+		cfg.Sync = "tape"
 		_, err := node.Start(cfg)
 		require.ErrorIs(t, err, node.ErrConfig)
 		for _, flag := range []string{"--id", "--data-dir", "--sync"} {

@@ -122,7 +122,9 @@ func (l *leadership) reportExpiredSubscription(x broker.ExpiredSubscription) {
 // readTotals returns the counters of this leadership, including those of its closed brokers.
 func (l *leadership) readTotals() status.Totals {
 	l.mu.Lock()
-	b, s, t := l.mu.broker, l.mu.server, l.mu.earlier
+	b := l.mu.broker
+	s := l.mu.server
+	t := l.mu.earlier
 	l.mu.Unlock()
 	if b != nil {
 		stats := b.Stats()

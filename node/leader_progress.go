@@ -42,7 +42,8 @@ func (l *leadership) runProgress() {
 
 // flushedEnds returns the flushed log end of the leader and of each known follower.
 func (l *leadership) flushedEnds() election.Progress {
-	log, followers := l.n.store.Log(), l.leader.Status().Followers
+	log := l.n.store.Log()
+	followers := l.leader.Status().Followers
 	p := election.Progress{l.n.cfg.ID: {Incarnation: l.n.store.Meta().Incarnation, End: log.FlushedEnd()}}
 	boundaries := log.EpochBoundaries()
 	for _, f := range followers {

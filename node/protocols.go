@@ -12,7 +12,8 @@ import (
 
 // newProtocol returns the server of a client listener's wire protocol.
 func (l *leadership) newProtocol(id listener.ID) connector.Protocol {
-	cfg, brokerID := &l.n.cfg, l.n.brokerID()
+	cfg := &l.n.cfg
+	brokerID := l.n.brokerID()
 	switch id {
 	case listener.STOMP:
 		return stompserver.New(stompserver.Config{Limits: cfg.Limits.frameLimits(), HeartBeatGrace: cfg.Limits.HeartBeatGrace,

@@ -87,7 +87,8 @@ var errNotProbeable = errors.New("the process is not reachable from this host")
 func (r *role) probeDuplicate(m group.Member) {
 	n, ctx := r.n, r.ctx
 	n.wg.Go(func() {
-		id, err := adminapi.Identity{}, error(syscall.ECONNREFUSED)
+		id := adminapi.Identity{}
+		err := error(syscall.ECONNREFUSED)
 		away := m.Data.Machine != "" && m.Data.Machine != n.host.Machine
 		switch {
 		case away && host.IsLoopback(m.Data.Admin):

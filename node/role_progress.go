@@ -27,7 +27,8 @@ type progressKey struct {
 // has been read. Until then, the loop keeps its previous view. A view from an earlier connection is
 // marked as disconnected.
 func (r *role) passViewToLoop() {
-	v, c := znode.ViewOf(r.snap), &r.progress
+	v := znode.ViewOf(r.snap)
+	c := &r.progress
 	key := progressKey{reads: v.Reads, exists: v.Exists}
 	if c.key.reads == key.reads {
 		key.newest = c.key.newest

@@ -24,12 +24,15 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 	s := roleStatus{role: r.roleName(), eid: r.snap.Self, sizeMismatch: r.sizeMismatch, epoch: uint64(r.View.Cluster.Epoch)}
 	switch s.role {
 	case adminapi.RoleLeader:
-		s.leader, s.epoch, s.state = r.Self.Node, uint64(r.Self.Leading), adminapi.StatePromoting
+		s.leader = r.Self.Node
+		s.epoch = uint64(r.Self.Leading)
+		s.state = adminapi.StatePromoting
 		if r.leadership.isServing() {
 			s.state = adminapi.StateServing
 		}
 	case adminapi.RoleFollower, adminapi.RoleLearner:
-		s.leader, s.epoch = r.View.Cluster.Leader, uint64(r.Self.Following)
+		s.leader = r.View.Cluster.Leader
+		s.epoch = uint64(r.Self.Following)
 	default:
 		s.state, s.reason = adminapi.StateWaiting, d.Reason
 		if d.Kind == election.Elect || d.Kind == election.BecomeLeader { // these reasons are labels, not sentences
@@ -76,7 +79,9 @@ func (r *role) isStarting(s roleStatus) bool {
 }
 
 func startingStatus(s roleStatus, why string) roleStatus {
-	s.role, s.state, s.reason = adminapi.RoleStarting, adminapi.StateWaiting, why
+	s.role = adminapi.RoleStarting
+	s.state = adminapi.StateWaiting
+	s.reason = why
 	return s
 }
 

@@ -19,7 +19,10 @@ import (
 // Write implements [election.ZooKeeper]. The write runs in the background, and the callback runs in
 // the role loop.
 func (r *role) Write(s election.Step, then func(error)) {
-	n, ctx, version, reads := r.n, r.ctx, r.View.Version, r.View.Reads
+	n := r.n
+	ctx := r.ctx
+	version := r.View.Version
+	reads := r.View.Reads
 	switch {
 	case s.Kind == election.PromoteLearner:
 		ctx = r.leadership.ctx
@@ -55,7 +58,8 @@ func (r *role) Write(s election.Step, then func(error)) {
 }
 
 func (r *role) reportWrite(s election.Step) {
-	epoch, add := uint64(s.Cluster.Epoch), r.n.events.Add
+	epoch := uint64(s.Cluster.Epoch)
+	add := r.n.events.Add
 	switch s.Kind {
 	case election.CreateCluster:
 		add(adminapi.KindFormed, epoch, s.Reason, "cluster", s.Cluster.ID).Info("cluster state created in ZooKeeper", "reason", s.Reason)

@@ -14,7 +14,9 @@ import (
 func TestStalledCatchUpIsReportedAndResumes(t *testing.T) {
 	checkGoroutines(t)
 	var skew atomic.Int64
-	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
+	a := newNode(t, "n1")
+	b := newNode(t, "n2")
+	c := newNode(t, "n3")
 	a.lead(1, []*node{b, c}, func(cfg *repl.LeaderConfig) {
 		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(skew.Load())) }
 	})

@@ -158,7 +158,8 @@ func TestStaleLeaderCommitsNothing(t *testing.T) {
 
 func TestFollowerOfOlderEpochIsFenced(t *testing.T) {
 	checkGoroutines(t)
-	a, b := newNode(t, "n1"), newNode(t, "n2")
+	a := newNode(t, "n1")
+	b := newNode(t, "n2")
 	a.lead(7, []*node{b})
 	b.follow(a, 6)
 	b.journal.wait(t, "fenced 7")
@@ -174,7 +175,8 @@ func TestFollowerOfOlderEpochIsFenced(t *testing.T) {
 // seals its own epoch. That fences the link and is not a log failure.
 func TestConcurrentHigherSealFencesFollower(t *testing.T) {
 	checkGoroutines(t)
-	a, b := newNode(t, "n1"), newNode(t, "n2")
+	a := newNode(t, "n1")
+	b := newNode(t, "n2")
 	a.lead(2, []*node{b})
 	b.follow(a, 2, func(c *repl.FollowerConfig) {
 		seal := c.Seal
@@ -190,7 +192,9 @@ func TestConcurrentHigherSealFencesFollower(t *testing.T) {
 
 func TestSecondSessionCountsOnce(t *testing.T) {
 	checkGoroutines(t)
-	a, b, twin := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n2")
+	a := newNode(t, "n1")
+	b := newNode(t, "n2")
+	twin := newNode(t, "n2")
 	c := newNode(t, "n3")
 	a.lead(1, []*node{b, c, newNode(t, "n4"), newNode(t, "n5")}, func(cfg *repl.LeaderConfig) { cfg.Membership.Replicas = 5 })
 	b.follow(a, 1)
@@ -211,7 +215,9 @@ func TestSecondSessionCountsOnce(t *testing.T) {
 
 func TestLearnerVotesOnlyAfterPromotion(t *testing.T) {
 	checkGoroutines(t)
-	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
+	a := newNode(t, "n1")
+	b := newNode(t, "n2")
+	c := newNode(t, "n3")
 	b.id.Incarnation = "replaced-disk"
 	a.lead(1, []*node{c}, func(cfg *repl.LeaderConfig) { cfg.Membership.Members["n2"] = "n2-a" })
 	b.follow(a, 1)
@@ -247,7 +253,10 @@ func TestLearnerVotesOnlyAfterPromotion(t *testing.T) {
 		require.NoError(t, result(t, out))
 	})
 	t.Run("the replaced incarnation does not vote during the promotion", func(t *testing.T) {
-		x, y, old, wiped := newNode(t, "n1"), newNode(t, "n3"), newNode(t, "n2"), newNode(t, "n2")
+		x := newNode(t, "n1")
+		y := newNode(t, "n3")
+		old := newNode(t, "n2")
+		wiped := newNode(t, "n2")
 		wiped.id.Incarnation = "n2-b"
 		x.lead(1, []*node{old, y})
 		y.follow(x, 1)
@@ -303,12 +312,14 @@ func TestRefusals(t *testing.T) {
 		})
 	}
 	t.Run("wrong node at the address", func(t *testing.T) {
-		n, other := newNode(t, "n2"), newNode(t, "n3")
+		n := newNode(t, "n2")
+		other := newNode(t, "n3")
 		n.follow(other, 1, func(c *repl.FollowerConfig) { c.Leader = "n1" })
 		n.journal.wait(t, "refused wrong node: node n2 tried to connect to node n1 but reached node n3")
 	})
 	t.Run("the follower connects once its peer becomes the leader", func(t *testing.T) {
-		n, other := newNode(t, "n2"), newNode(t, "n1")
+		n := newNode(t, "n2")
+		other := newNode(t, "n1")
 		require.NoError(t, other.Seal(1))
 		n.follow(other, 1)
 		n.journal.wait(t, "refused not leader: node n1 is not the leader; it has sealed epoch 1")
@@ -316,14 +327,16 @@ func TestRefusals(t *testing.T) {
 		n.journal.wait(t, "in sync")
 	})
 	t.Run("nodes without a token can connect", func(t *testing.T) {
-		n, other := newNode(t, "n2"), newNode(t, "n1")
+		n := newNode(t, "n2")
+		other := newNode(t, "n1")
 		n.id.Token, other.id.Token = nil, []byte{}
 		other.lead(1, []*node{n})
 		n.follow(other, 1)
 		n.journal.wait(t, "in sync")
 	})
 	t.Run("the follower needs records that the leader has deleted", func(t *testing.T) {
-		n, other := newNode(t, "n2"), newNode(t, "n1")
+		n := newNode(t, "n2")
+		other := newNode(t, "n1")
 		other.lead(1, []*node{n})
 		other.propose("x")
 		other.log.Trim(other.log.Positions().Append)
@@ -344,7 +357,8 @@ func fill(t *testing.T, n *node, epoch record.Epoch, messages int) {
 func TestFollowerRefusesToTruncateCommittedRecords(t *testing.T) {
 	checkGoroutines(t)
 	scene := func(t *testing.T, change func(*repl.FollowerConfig)) *node {
-		a, b := newNode(t, "n1"), newNode(t, "n2")
+		a := newNode(t, "n1")
+		b := newNode(t, "n2")
 		fill(t, b, 1, 3)
 		a.lead(2, []*node{b})
 		b.follow(a, 2, func(c *repl.FollowerConfig) { c.Commit = b.log.Positions().Append }, change)
@@ -392,7 +406,8 @@ func TestFollowerLogFailure(t *testing.T) {
 		})
 	}
 	t.Run("sealing the epoch fails", func(t *testing.T) {
-		a, b := newNode(t, "n1"), newNode(t, "n2")
+		a := newNode(t, "n1")
+		b := newNode(t, "n2")
 		a.lead(1, []*node{b})
 		b.follow(a, 1, func(c *repl.FollowerConfig) {
 			c.Seal = func(record.Epoch) error { return errors.New("read-only file system") }
@@ -501,16 +516,22 @@ func TestHungFollowerDoesNotBlockCommits(t *testing.T) {
 // open the leader's window.
 func TestWriteAcksOpenWindowWhileFlushHangs(t *testing.T) {
 	checkGoroutines(t)
-	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
+	a := newNode(t, "n1")
+	b := newNode(t, "n2")
+	c := newNode(t, "n3")
 	a.server.Close()
 	a.deadAfter = time.Minute
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	a.serve(ln)
 	a.lead(1, []*node{b, c}, func(cfg *repl.LeaderConfig) {
-		cfg.Progress.Window, cfg.HeartbeatInterval = 1<<20, time.Hour
+		cfg.Progress.Window = 1 << 20
+		cfg.HeartbeatInterval = time.Hour
 	})
-	silent := func(cfg *repl.FollowerConfig) { cfg.DeadAfter, cfg.HeartbeatInterval = time.Minute, time.Hour }
+	silent := func(cfg *repl.FollowerConfig) {
+		cfg.DeadAfter = time.Minute
+		cfg.HeartbeatInterval = time.Hour
+	}
 	b.follow(a, 1, silent)
 	<-a.leader.Ready()
 	body := strings.Repeat("x", 64<<10)
@@ -528,7 +549,10 @@ func TestWriteAcksOpenWindowWhileFlushHangs(t *testing.T) {
 func TestLeaderCommitsFlushThatPrecedesCommitLoop(t *testing.T) {
 	checkGoroutines(t)
 	a := newNode(t, "n1")
-	a.lead(1, nil, func(cfg *repl.LeaderConfig) { cfg.Membership.Replicas, cfg.HeartbeatInterval = 1, time.Hour })
+	a.lead(1, nil, func(cfg *repl.LeaderConfig) {
+		cfg.Membership.Replicas = 1
+		cfg.HeartbeatInterval = time.Hour
+	})
 	eventually(t, func() bool { return a.leader.Status().Ready }, "the first record is committed")
 }
 

@@ -180,7 +180,9 @@ func StartFollower(cfg FollowerConfig) (*Follower, error) {
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	now := time.Now()
 	f.mu.status = FollowerLink{Leader: cfg.Leader, Address: cfg.Address, Epoch: cfg.Epoch, Since: now}
-	f.mu.heard, f.mu.caughtUp, f.mu.markAt = now, now, now
+	f.mu.heard = now
+	f.mu.caughtUp = now
+	f.mu.markAt = now
 	f.mu.commit = cfg.Commit
 	go f.runLink()
 	return f, nil
@@ -195,11 +197,13 @@ func (f *Follower) Stop() {
 }
 
 func (f *Follower) Status() FollowerLink {
-	written, now := f.cfg.Log.Positions().Written, time.Now()
+	written := f.cfg.Log.Positions().Written
+	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := f.mu.status
-	s.LastHeard, s.LeaderCommit = now.Sub(f.mu.heard), f.mu.commit
+	s.LastHeard = now.Sub(f.mu.heard)
+	s.LeaderCommit = f.mu.commit
 	if t := f.mu.incoming; t != nil {
 		s.Snapshot = &SnapshotProgress{Start: t.Start, End: t.End, At: t.at}
 	}
@@ -249,7 +253,8 @@ func (f *Follower) recordContact(leaderEnd, own record.Position) {
 func (f *Follower) recordHeartbeat(sent time.Time, followers []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.status.HeartbeatSent, f.mu.status.Followers = sent, followers
+	f.mu.status.HeartbeatSent = sent
+	f.mu.status.Followers = followers
 }
 
 func (f *Follower) setLink(up bool, err error) {
@@ -258,7 +263,9 @@ func (f *Follower) setLink(up bool, err error) {
 	if s := &f.mu.status; s.Connected != up {
 		s.Connected, s.Since = up, time.Now()
 	}
-	f.mu.status.InSync, f.mu.status.HeartbeatSent, f.mu.status.Followers = false, time.Time{}, nil
+	f.mu.status.InSync = false
+	f.mu.status.HeartbeatSent = time.Time{}
+	f.mu.status.Followers = nil
 	f.mu.status.Err = err
 }
 

@@ -31,7 +31,9 @@ func (l *link) sendAcks() error {
 	late.Stop()
 	defer late.Stop()
 	var sent record.Positions
-	check, due, armed := false, true, false
+	check := false
+	due := true
+	armed := false
 	for {
 		if sealed := f.cfg.Sealed(); sealed > f.cfg.Epoch {
 			l.fail(fencedBy(sealed, "this node has sealed epoch %d", sealed))

@@ -139,7 +139,10 @@ func (l *link) alignLog(a wire.Position, p record.Positions) error {
 	if p.Append != a.At {
 		panic(fmt.Sprintf("repl: log ends at %d after it was cut at %d", p.Append, a.At))
 	}
-	l.end, l.epoch, l.target, l.ackWrites = p.Append, p.Epoch, a.LeaderEnd, a.AckWrites
+	l.end = p.Append
+	l.epoch = p.Epoch
+	l.target = a.LeaderEnd
+	l.ackWrites = a.AckWrites
 	f.setLink(true, nil)
 	f.recordContact(a.LeaderEnd, l.end)
 	f.cfg.Logger.Debug("following", keyPosition, a.At, "leader_end", a.LeaderEnd)

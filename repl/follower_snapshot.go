@@ -87,7 +87,8 @@ func (l *link) canDeleteLogForSnapshot(start record.Position, err error) bool {
 // keepAlive sends heartbeat acks, so that the leader does not time out while a partial snapshot is
 // reread from disk. The returned function stops the acks and waits for the last write.
 func (l *link) keepAlive() (end func()) {
-	stop, ended := make(chan struct{}), make(chan struct{})
+	stop := make(chan struct{})
+	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		beat := time.NewTicker(l.f.cfg.HeartbeatInterval)
@@ -194,7 +195,9 @@ func (t *snapshotReceiver) runWant(done chan<- struct{}) {
 
 func (t *snapshotReceiver) sendWant() error {
 	t.mu.Lock()
-	want, echo, pinged := t.mu.want, t.mu.echo, t.mu.pinged
+	want := t.mu.want
+	echo := t.mu.echo
+	pinged := t.mu.pinged
 	t.mu.pinged = false
 	t.mu.Unlock()
 	if pinged {

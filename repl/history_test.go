@@ -80,7 +80,9 @@ func (h *history) elect(epoch record.Epoch) {
 		p := n.log.Positions()
 		require.Equal(h.t, p.Append, p.Flush)
 		if best < 0 || p.Epoch > bestEpoch || p.Epoch == bestEpoch && p.Flush > bestEnd {
-			best, bestEpoch, bestEnd = i, p.Epoch, p.Flush
+			best = i
+			bestEpoch = p.Epoch
+			bestEnd = p.Flush
 		}
 	}
 	h.now = h.nodes[best]

@@ -127,7 +127,8 @@ func (s *session) sendAppend() (more bool, err error) {
 	l := s.l
 	written := l.cfg.Log.Positions().Written
 	l.mu.Lock()
-	next, room := s.pe.prog.Next(), s.pe.prog.FreeWindow()
+	next := s.pe.prog.Next()
+	room := s.pe.prog.FreeWindow()
 	action := s.nextPacedAction(int(next - s.pe.prog.Match()))
 	manySmall := l.mu.waiting.len() > 2 && l.mu.outstanding < smallBytes
 	s.blocked = room == 0 || action == pace.Drain

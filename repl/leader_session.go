@@ -208,7 +208,9 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 		return err
 	}
 	pe := s.pe
-	pe.remote, pe.applied, pe.base = s.conn.Remote(), 0, &answer.At
+	pe.remote = s.conn.Remote()
+	pe.applied = 0
+	pe.base = &answer.At
 	pe.Attached(p.Incarnation, answer.At, answer.LeaderEnd, l.cfg.Now())
 	pe.state = progress.Probing
 	voter := pe.IsVoter()
@@ -282,7 +284,8 @@ func (s *session) readFrames() error {
 // session has replaced this one.
 func (s *session) handleAck(a wire.Ack) error {
 	l := s.l
-	now, end := l.cfg.Now(), l.cfg.Log.Positions().Append
+	now := l.cfg.Now()
+	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()
 	if s.pe.session != s {
 		l.mu.Unlock()

@@ -82,7 +82,9 @@ func (l *Leader) discardAcks(s *session, p transport.Peer) error {
 		return errReplaced
 	}
 	pe := s.pe
-	pe.remote, pe.applied, pe.base = s.conn.Remote(), 0, nil
+	pe.remote = s.conn.Remote()
+	pe.applied = 0
+	pe.base = nil
 	pe.ResetForSnapshot(p.Incarnation, l.cfg.Now())
 	pe.state = progress.Probing
 	return nil
@@ -92,7 +94,9 @@ func (l *Leader) endSnapshot(s *session) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if g := s.outgoing; s.pe.outgoing == g {
-		s.pe.outgoing, s.pe.base, s.pe.snapshotFrom = nil, new(g.at), new(g.from)
+		s.pe.outgoing = nil
+		s.pe.base = new(g.at)
+		s.pe.snapshotFrom = new(g.from)
 	}
 }
 

@@ -52,7 +52,8 @@ type FollowerStatus struct {
 }
 
 func (l *Leader) Status() LeaderStatus {
-	end, now := l.cfg.Log.Positions().Append, l.cfg.Now()
+	end := l.cfg.Log.Positions().Append
+	now := l.cfg.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	q := l.mu.quorum
@@ -87,7 +88,9 @@ func (l *Leader) Status() LeaderStatus {
 				Throttling: l.mu.throttling && pe.isThrottling(now)}
 		}
 		if g := pe.outgoing; g != nil {
-			f.State, f.Connected, f.Remote = progress.CatchingUp, true, pe.remote
+			f.State = progress.CatchingUp
+			f.Connected = true
+			f.Remote = pe.remote
 			f.Received, f.Snapshot = g.at, true
 			f.Arrived = g.at
 		}

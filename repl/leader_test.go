@@ -219,9 +219,11 @@ func TestNewLeaderReportsMissingQuorum(t *testing.T) {
 func TestOutstandingBytesAreLimited(t *testing.T) {
 	a := newNode(t, "n1")
 	a.lead(1, nil, func(c *repl.LeaderConfig) {
-		c.QuorumTimeout, c.OutstandingBytes = 150*time.Millisecond, 2000
+		c.QuorumTimeout = 150 * time.Millisecond
+		c.OutstandingBytes = 2000
 	})
-	small, large := a.propose(string(make([]byte, 1000))), a.propose(string(make([]byte, 1500)))
+	small := a.propose(string(make([]byte, 1000)))
+	large := a.propose(string(make([]byte, 1500)))
 	require.ErrorIs(t, result(t, small), repl.ErrNoQuorum)
 	// The second proposal waited for admission. It either timed out there, or
 	// was appended and timed out without a quorum.
@@ -528,7 +530,8 @@ func TestSlowFollowerReceivesLargerBatches(t *testing.T) {
 	}, "its ack has come")
 	c.log.HoldFlush(true)
 
-	began, before := time.Now(), late.appends.Load()
+	began := time.Now()
+	before := late.appends.Load()
 	for range 500 {
 		a.mustCommit("x")
 	}

@@ -145,7 +145,8 @@ func appendBatches(t *testing.T, l repl.Log, epoch record.Epoch, n, size int) (e
 		b := record.NewBatch(size + 64)
 		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q",
 			Message: record.Message{ID: fmt.Sprint(i), Body: make([]byte, size)}}.AppendTo)
-		at, length := l.Positions().Append, b.Len()
+		at := l.Positions().Append
+		length := b.Len()
 		var err error
 		end, err = l.Append(epoch, 0, b)
 		require.NoError(t, err)

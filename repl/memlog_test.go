@@ -165,7 +165,8 @@ func (l *memLog) TruncateTo(to record.Position) error {
 		return fmt.Errorf("%w: truncate to %d", errGap, to)
 	}
 	l.mu.buf = l.mu.buf[:to:to]
-	l.mu.written, l.mu.flush = min(l.mu.written, to), min(l.mu.flush, to)
+	l.mu.written = min(l.mu.written, to)
+	l.mu.flush = min(l.mu.flush, to)
 	for n := len(l.mu.boundaries); n > 0 && l.mu.boundaries[n-1].Start >= to; n-- {
 		l.mu.boundaries = l.mu.boundaries[:n-1]
 	}

@@ -193,7 +193,8 @@ func TestSnapshotSurvivesSlowResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const deadAfter = time.Second
 		network := newMemoryNetwork()
-		a, c := newNodeAt(t, "n1", network, deadAfter), newNodeAt(t, "n3", newMemoryNetwork(), deadAfter)
+		a := newNodeAt(t, "n1", network, deadAfter)
+		c := newNodeAt(t, "n3", newMemoryNetwork(), deadAfter)
 		a.lead(1, nil, sends(a), func(cfg *repl.LeaderConfig) { cfg.Membership.Replicas = 1 })
 		a.mustCommit("trimmed")
 		a.log.Trim(a.log.Positions().Append)
@@ -316,7 +317,8 @@ func TestSnapshotTransferAborts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			checkGoroutines(t)
 			a, _, c := trimmed(t)
-			begun, once := make(chan struct{}), sync.Once{}
+			begun := make(chan struct{})
+			once := sync.Once{}
 			gate := make(chan struct{})
 			tk := &sink{write: func(n int) error {
 				once.Do(func() { close(begun) })

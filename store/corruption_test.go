@@ -104,7 +104,8 @@ func TestBitFlipWithoutMarkFileIsRecordedAsLoss(t *testing.T) {
 		disk := killed.Clone()
 		flipBit(t, disk, p)
 		s := openStore(t, memberConfig(disk))
-		loss, cut := s.Meta().Loss, s.Recovered().Log
+		loss := s.Meta().Loss
+		cut := s.Recovered().Log
 		require.True(t, endOf(at[2]).Before(loss.Possible), "byte %d: the loss %v covers the last batch", p, loss)
 		if p < at[2] { // a later batch states that this one was committed
 			require.Equal(t, at[2], loss.Known.Position, "byte %d", p)
@@ -206,7 +207,8 @@ func TestTornWriteIsNotRecordedAsDefiniteLoss(t *testing.T) {
 	for seed := range uint64(200 / batontest.Stride(4)) {
 		mem := vfstest.NewMem()
 		var hold atomic.Bool
-		stopped, release := make(chan struct{}, 1), make(chan struct{})
+		stopped := make(chan struct{}, 1)
+		release := make(chan struct{})
 		s := openStore(t, memberConfig(vfs.NewHook(mem, func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync && strings.Contains(op.Name, ".log") && hold.CompareAndSwap(true, false) {
 				stopped <- struct{}{}
@@ -238,7 +240,8 @@ func TestTornWriteIsNotRecordedAsDefiniteLoss(t *testing.T) {
 
 func TestLostSegmentIsRecordedAsLoss(t *testing.T) {
 	killed, at := killedStore(t, 200, 1000)
-	paths, end := segmentPaths(t, killed, "/data/log"), endOf(at[200])
+	paths := segmentPaths(t, killed, "/data/log")
+	end := endOf(at[200])
 	require.Len(t, paths, 4)
 	unknown := endOf(record.UnknownPosition)
 	for name, c := range map[string]struct {
@@ -315,7 +318,8 @@ func TestMetaOlderThanTheLogCountsAsLost(t *testing.T) {
 	stale, err := vfs.ReadFile(disk, "/data/META", 1000)
 	require.NoError(t, err)
 	require.NoError(t, s.Seal(3))
-	end, before := appendText(t, s, 30), s.Meta()
+	end := appendText(t, s, 30)
+	before := s.Meta()
 	require.NoError(t, errors.Join(s.Close(), vfs.WriteFile(disk, "/data/META", stale)))
 
 	s = openStore(t, memberConfig(disk))
@@ -355,7 +359,8 @@ func TestRepairQuarantinesInvalidTail(t *testing.T) {
 
 func TestSalvageOfTrimmedLog(t *testing.T) {
 	s := trimmedStore(t)
-	want, end := dump(t, s), s.Log().Positions().Append
+	want := dump(t, s)
+	end := s.Log().Positions().Append
 	_, err := s.Quarantine(true)
 	require.NoError(t, err)
 	require.Empty(t, s.Index().Queues())
@@ -390,7 +395,8 @@ func TestCrashDuringQuarantine(t *testing.T) {
 			crashed := <-crashes
 			for _, d := range []*vfstest.Mem{crashed.Clone().Kill(), crashed.Crash(uint64(i))} {
 				s := openStore(t, memberConfig(d))
-				m, where := s.Meta(), fmt.Sprintf("call %d, mark file: %v", i, marked)
+				m := s.Meta()
+				where := fmt.Sprintf("call %d, mark file: %v", i, marked)
 				require.Equal(t, incarnation, m.Incarnation, where)
 				require.Equal(t, endOf(at[5]), m.Loss.Possible, where)
 				require.NoError(t, s.Close())
@@ -403,7 +409,9 @@ func TestVerifyFilesOfAnOpenStore(t *testing.T) {
 	const dir, startCopy = "/trimmed", "/trimmed/log/" + wal.StartCopyFile
 	disk := vfstest.NewMem()
 	s := trimmedStoreOn(t, disk)
-	start, base, segment := wal.StartPath(dir), wal.BasePath(dir, s.Log().Positions().Start), segmentPaths(t, disk, dir+"/log")[0]
+	start := wal.StartPath(dir)
+	base := wal.BasePath(dir, s.Log().Positions().Start)
+	segment := segmentPaths(t, disk, dir+"/log")[0]
 	readFile := func(path string) []byte {
 		b, err := vfs.ReadFile(disk, path, 1<<20)
 		require.NoError(t, err)

@@ -88,7 +88,8 @@ func runScript(s *store.Store, m *model) error {
 		apply,
 		func() error { return group(2) },
 		func() error {
-			m.truncating, m.truncateTo = true, m.batches[len(m.batches)-5].at
+			m.truncating = true
+			m.truncateTo = m.batches[len(m.batches)-5].at
 			err := s.Truncate(m.truncateTo)
 			if err == nil {
 				m.truncating = false

@@ -53,7 +53,8 @@ func (m *model) cutTo(p record.Position) {
 	for len(m.batches) > 0 && m.end() > p {
 		m.batches = m.batches[:len(m.batches)-1]
 	}
-	m.flushed, m.commit = min(m.flushed, p), min(m.commit, p)
+	m.flushed = min(m.flushed, p)
+	m.commit = min(m.commit, p)
 }
 
 // TestRandomCrashes runs a random workload until a simulated crash at a random disk call. It then

@@ -103,7 +103,8 @@ func TestFailedIndexReadMakesApplyRebuild(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk, reports := vfstest.NewFaults(vfstest.NewMem()), 0
+			disk := vfstest.NewFaults(vfstest.NewMem())
+			reports := 0
 			cfg := store.Config{Dir: "/data", FS: disk, OnIndexCorruption: func(error) { reports++ }}
 			s := openStore(t, cfg)
 			end := fill(t, s, 1, 6000)[6000]

@@ -92,7 +92,8 @@ func (s *Store) repairStart() (LogStart, error) {
 		s.cfg.Logger.Warn("restoring START and its base file from their copy", "dir", s.logPath())
 		err = start.files.Write(s.cfg.FS, s.logPath(), start.Trim.Base)
 	} else {
-		path, want := filepath.Join(s.logPath(), wal.StartCopyFile), record.AppendChecksum(start.files.Encode())
+		path := filepath.Join(s.logPath(), wal.StartCopyFile)
+		want := record.AppendChecksum(start.files.Encode())
 		if has, _ := vfs.ReadFile(s.cfg.FS, path, startLimit+baseLimit); !bytes.Equal(has, want) {
 			err = vfs.WriteFile(s.cfg.FS, path, want)
 		}

@@ -38,7 +38,10 @@ type Meta struct {
 }
 
 // resetIncarnation assigns a new incarnation, which disowns all earlier acknowledgements.
-func (m *Meta) resetIncarnation() { m.Incarnation, m.Loss = newIncarnation(), record.Loss{} }
+func (m *Meta) resetIncarnation() {
+	m.Incarnation = newIncarnation()
+	m.Loss = record.Loss{}
+}
 
 type metaEnvelope struct {
 	Version int             `json:"version"`

@@ -39,7 +39,8 @@ func (s *Store) ClearLoss() error {
 func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 	corrupt := &wal.CorruptionError{File: segment, Position: t.From.Position, Found: "no valid batch", Hint: wal.HintRepair,
 		Expected: fmt.Sprintf("valid batches up to the committed position %d", t.Commit)}
-	loss, committed := record.Loss{Possible: t.Reach}, s.cfg.DurableCommits && t.Commit > t.From.Position
+	loss := record.Loss{Possible: t.Reach}
+	committed := s.cfg.DurableCommits && t.Commit > t.From.Position
 	if committed {
 		if !s.cfg.Quarantine {
 			return corrupt

@@ -35,7 +35,8 @@ const lostAndFound = "lost+found"
 // An invalid backup leaves the directory empty. Open refuses a directory in which Restore was
 // interrupted. Errors come from [snapshot.ReadBackup], [Open] and ctx.
 func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Meta, error) {
-	fsys, dir := cfg.withDefaults().FS, cfg.Dir
+	fsys := cfg.withDefaults().FS
+	dir := cfg.Dir
 	list, _ := fsys.List(dir) // Open creates the directory or reports the error
 	if slices.ContainsFunc(list, func(e vfs.Info) bool { return e.Name != lostAndFound }) {
 		return Meta{}, fmt.Errorf("%s is not empty; restore into a new or empty directory", dir)

@@ -99,7 +99,8 @@ func TestRestoreToAVolume(t *testing.T) {
 	var backup bytes.Buffer
 	_, err := makeSnapshot(t, trimmedStore(t)).WriteTo(&backup)
 	require.NoError(t, err)
-	volume, link := t.TempDir(), filepath.Join(t.TempDir(), "data")
+	volume := t.TempDir()
+	link := filepath.Join(t.TempDir(), "data")
 	require.NoError(t, os.Mkdir(filepath.Join(volume, "lost+found"), 0o700))
 	require.NoError(t, os.Symlink(volume, link))
 	cfg := store.Config{Dir: link + "/", SegmentSize: segmentSize}

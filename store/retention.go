@@ -41,7 +41,8 @@ func (s *Store) mainLogConfig() wal.Config {
 	cfg := s.cfg.walConfig()
 	cfg.Start, cfg.Flushed = s.start.Base, s.start.Applied
 	cfg.StartHeld = true // until startLogAllocation
-	cfg.MarkFile, cfg.BeforeSuspectCut = filepath.Join(s.cfg.Dir, MarkFile), s.recordSuspectTail
+	cfg.MarkFile = filepath.Join(s.cfg.Dir, MarkFile)
+	cfg.BeforeSuspectCut = s.recordSuspectTail
 	return cfg
 }
 
@@ -166,7 +167,8 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 // writeStart durably writes START. Trimming must work on a full disk. After a failure, writeStart
 // therefore deletes the obsolete base files and retries with the META reserve.
 func (s *Store) writeStart(old record.Position) error {
-	path, data := wal.StartPath(s.cfg.Dir), s.start.Encode()
+	path := wal.StartPath(s.cfg.Dir)
+	data := s.start.Encode()
 	err := vfs.WriteFile(s.cfg.FS, path, data)
 	if err == nil {
 		return nil

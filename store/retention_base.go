@@ -27,7 +27,8 @@ func (s *Store) writeBase(ix *index.Index, at record.Position) {
 	s.lastBase = at
 	ix.StartSegment()
 	s.growReserve()
-	data, path := ix.Base().Encode(), wal.BasePath(s.cfg.Dir, at)
+	data := ix.Base().Encode()
+	path := wal.BasePath(s.cfg.Dir, at)
 	if has, err := vfs.ReadFile(s.cfg.FS, path, baseLimit); err != nil || !bytes.Equal(has, data) {
 		if err := s.withReserve(s.sealReserveBytes(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) }); err != nil {
 			s.cfg.Logger.Warn("cannot save the index checkpoint; old segments are kept until the next one is saved", "position", at, "error", err)

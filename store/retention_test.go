@@ -335,7 +335,9 @@ func TestCompactionMovesOldLiveMessage(t *testing.T) {
 		applyAll()
 	}
 	add(func(b *record.Batch) { enqueue(b, "stuck", "stuck-1", nil) })
-	most, mostLog, seq := int64(0), int64(0), record.Sequence(0)
+	most := int64(0)
+	mostLog := int64(0)
+	seq := record.Sequence(0)
 	for int64(s.Log().Positions().Append) < through {
 		add(func(b *record.Batch) {
 			acks := record.Ack{Queue: "q"}

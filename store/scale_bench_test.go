@@ -34,7 +34,8 @@ func (s *timing) add(o timing) { s.cpu, s.wall = s.cpu+o.cpu, s.wall+o.wall }
 // measure times a function. It counts the CPU time of the whole process, to include background
 // compactions.
 func measure(do func()) timing {
-	cpu, began := processorTime(syscall.RUSAGE_SELF), time.Now()
+	cpu := processorTime(syscall.RUSAGE_SELF)
+	began := time.Now()
 	do()
 	return timing{processorTime(syscall.RUSAGE_SELF) - cpu, time.Since(began)}
 }
@@ -45,7 +46,8 @@ func measureRead(do func()) timing {
 	const thread = 1 // RUSAGE_THREAD, which package syscall lacks
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	cpu, began := processorTime(thread), time.Now()
+	cpu := processorTime(thread)
+	began := time.Now()
 	do()
 	return timing{processorTime(thread) - cpu, time.Since(began)}
 }

@@ -242,7 +242,9 @@ func (l *skipLog) addRandomBatch(t *testing.T, rng *rand.Rand) {
 // learn of Skip records early or late. All nodes must end with the same index.
 func TestSkipConvergesOnAllNodes(t *testing.T) {
 	seed := batontest.Seed(t)
-	decided, copies, freed := 0, 0, record.Position(0)
+	decided := 0
+	copies := 0
+	freed := record.Position(0)
 	runs := uint64(10)
 	if !batontest.LongEnabled() {
 		runs = 3
@@ -254,7 +256,8 @@ func TestSkipConvergesOnAllNodes(t *testing.T) {
 		turn := func(i int, did bool) {
 			if !did {
 				nodes[i].s.Close()
-				nodes[i], copies = copyOf(t, l.s), copies+1
+				nodes[i] = copyOf(t, l.s)
+				copies++
 			}
 		}
 		for range 300 {

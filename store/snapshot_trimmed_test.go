@@ -68,7 +68,8 @@ func TestInstallTrimmedLog(t *testing.T) {
 
 // Consumers may empty the log during a transfer. The transfer must not retain what it has sent.
 func TestSnapshotContinuesAfterItsStartIsTrimmed(t *testing.T) {
-	ctx, k := context.Background(), newRetentionDriver(t, batontest.Seed(t), 0)
+	ctx := context.Background()
+	k := newRetentionDriver(t, batontest.Seed(t), 0)
 	from := openStore(t, crashConfig(vfstest.NewMem()))
 	require.NoError(t, from.SetIdentity("c1", "n1"))
 	for seq := range record.Sequence(400) {
@@ -78,7 +79,8 @@ func TestSnapshotContinuesAfterItsStartIsTrimmed(t *testing.T) {
 	end := from.Log().Positions().Append
 	require.NoError(t, from.Log().WaitFlushed(ctx, end))
 	require.NoError(t, from.Apply(end, nil))
-	want, snap := logBytes(t, from), makeSnapshot(t, from)
+	want := logBytes(t, from)
+	snap := makeSnapshot(t, from)
 
 	var got []byte
 	for len(got) < len(want) {

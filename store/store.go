@@ -302,7 +302,8 @@ func (s *Store) rebuildMeta() error {
 	start, _, _ := s.LastEpochStart()
 	return s.updateMeta(func(m *Meta) {
 		m.resetIncarnation()
-		m.ClusterID, m.Sealed = cmp.Or(m.ClusterID, start.ClusterID), s.recovered.Log.Epoch
+		m.ClusterID = cmp.Or(m.ClusterID, start.ClusterID)
+		m.Sealed = s.recovered.Log.Epoch
 	})
 }
 

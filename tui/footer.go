@@ -93,7 +93,8 @@ func clickButton(ctx *page.Context, buttons []button, x int) tea.Cmd {
 // keys of the current screen.
 func (m *Model) footerButtons() (hints []button) {
 	t, space := m.ctx.Theme, m.w
-	local, global := m.router.localKeys(), m.activeKeys(nil)
+	local := m.router.localKeys()
+	global := m.activeKeys(nil)
 	for i, b := range slices.Concat(global[:2], local, global[2:]) {
 		if !b.InFooter || m.ctx.DisabledReason(b) != "" {
 			continue

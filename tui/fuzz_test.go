@@ -82,7 +82,8 @@ func (q hostileQueues) Browse(ctx context.Context, queue string, b adminapi.Brow
 	p, err := new(pagetest.Queues).Browse(ctx, queue, b)
 	for i := range p.Messages {
 		m := &p.Messages[i]
-		m.ID, m.Text = q.text, q.text[:min(len(q.text), max(b.Body, 0))]
+		m.ID = q.text
+		m.Text = q.text[:min(len(q.text), max(b.Body, 0))]
 		m.Headers = append(slices.Repeat([]adminapi.Header{{Name: "a", Value: "b"}}, 5000*(i%2)), adminapi.Header{Name: q.text, Value: q.text},
 			adminapi.Header{Name: "original-destination", Value: q.text}, adminapi.Header{Name: "dlqDeliveryFailureCause", Value: q.text})
 	}

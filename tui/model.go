@@ -179,7 +179,8 @@ func (m *Model) handleInput(msg tea.KeyMsg) tea.Cmd {
 // handleKey routes a key press to the filter bar, the top dialog, the current screen's bindings or the
 // global bindings, in that order.
 func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
-	key, top := msg.String(), m.ctx.Dialogs.Top()
+	key := msg.String()
+	top := m.ctx.Dialogs.Top()
 	m.clicked = false
 	if m.ctx.Status.IsError {
 		m.ctx.Status.Clear()

@@ -297,7 +297,8 @@ func TestOverviewShowsStatusWarnings(t *testing.T) {
 
 // An undo step from before a lesson could repair the lesson's hidden fault.
 func TestLessonClearsUndoHistory(t *testing.T) {
-	src, s := &fakeSource{}, tuitest.Healthy()
+	src := &fakeSource{}
+	s := tuitest.Healthy()
 	m := startModel(Config{Source: src, Theme: plain(), Launched: true}, s, 80, 24)
 	settle(t, m, ":", "hold-consumers", "enter")
 	next := *s

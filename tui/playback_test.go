@@ -17,7 +17,8 @@ import (
 
 // modelAfterFailover returns a console that received snapshots before and after n1 was killed.
 func modelAfterFailover(t *testing.T, th style.Theme) *Model {
-	before, after := tuitest.Healthy(), tuitest.TwoFailovers()
+	before := tuitest.Healthy()
+	after := tuitest.TwoFailovers()
 	r := after.Failovers[1]
 	before.At = r.Fault.Add(-200 * time.Millisecond)
 	before.Failovers = after.Failovers[:1]
@@ -38,7 +39,8 @@ func TestReplayDescribesEachFailoverPhase(t *testing.T) {
 	press(m, "3", "A")
 	require.True(t, m.playback.Replaying())
 	at := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	seen, sentence := "", regexp.MustCompile(`^ ▸ (.*?\.)  `)
+	seen := ""
+	sentence := regexp.MustCompile(`^ ▸ (.*?\.)  `)
 	for range 400 {
 		at = at.Add(40 * time.Millisecond)
 		m.Update(playback.FrameMsg{At: at, Generation: 1})
@@ -69,9 +71,12 @@ Sends are confirmed again. No confirmed message was lost.`, seen)
 }
 
 func TestReplayRequestedDuringFailoverStartsAfterIt(t *testing.T) {
-	running, done := tuitest.TwoFailovers(), tuitest.TwoFailovers()
+	running := tuitest.TwoFailovers()
+	done := tuitest.TwoFailovers()
 	r := &running.Failovers[1]
-	running.At, r.Promoted, r.FirstReceipt = r.Elected, time.Time{}, time.Time{}
+	running.At = r.Elected
+	r.Promoted = time.Time{}
+	r.FirstReceipt = time.Time{}
 	running.Derive()
 	done.Derive()
 	m := startModel(Config{Launched: true, Theme: plain()}, running, 80, 24, "A")
@@ -88,7 +93,9 @@ func TestReplayAfterHistoryEviction(t *testing.T) {
 		s := *begin
 		s.At = r.Fault.Add(time.Duration(i-2) * 250 * time.Millisecond)
 		if s.At.Before(r.FirstReceipt) {
-			s.Failovers, s.Events, s.EventsTotal = s.Failovers[:1], s.Events[:1], 1
+			s.Failovers = s.Failovers[:1]
+			s.Events = s.Events[:1]
+			s.EventsTotal = 1
 		}
 		m.Update(snapshotMsg{&s, time.Time{}})
 	}
@@ -126,9 +133,11 @@ func TestReplayOfFailoverBeforeStartup(t *testing.T) {
 }
 
 func TestViewerFollowsThePresentersReplay(t *testing.T) {
-	trainer, hub := modelAfterFailover(t, plain()), NewHub(&fakeSource{})
+	trainer := modelAfterFailover(t, plain())
+	hub := NewHub(&fakeSource{})
 	trainer.cfg.Source = hub
-	source, viewer := hub.Viewer(), startModel(Config{ReadOnly: true, Theme: plain()}, tuitest.Healthy(), 140, 40, "3")
+	source := hub.Viewer()
+	viewer := startModel(Config{ReadOnly: true, Theme: plain()}, tuitest.Healthy(), 140, 40, "3")
 	hub.mu.viewers[source] = struct{}{}
 	trainerPresses := func(key string) {
 		press(trainer, key)

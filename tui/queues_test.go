@@ -97,7 +97,8 @@ func mutatingCalls(queues *pagetest.Queues) []string {
 }
 
 func TestMarkedMessageActions(t *testing.T) {
-	queues, dir := &pagetest.Queues{}, t.TempDir()
+	queues := &pagetest.Queues{}
+	dir := t.TempDir()
 	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true, ExportDir: dir}, tuitest.MustState("healthy"), 140, 40)
 	settle(t, m, "shift+tab", "down", "down", "down", "enter", " ", "down", " ")
 	require.Contains(t, m.View(), "2 marked")

@@ -96,7 +96,9 @@ func TestRegisteredBindingsAreCompleteAndUnique(t *testing.T) {
 		names[s.Name] = true
 	}
 	forEachView(t, Config{Launched: true}, tuitest.MustState("lesson"), func(name string, m *Model) {
-		faults, attached, global := keymap.Map{}, m.router.collectKeys(keymap.Menu), m.activeKeys(nil)
+		faults := keymap.Map{}
+		attached := m.router.collectKeys(keymap.Menu)
+		global := m.activeKeys(nil)
 		for _, v := range data.Verbs() {
 			faults = append(faults, keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Help: v.Help, Run: m.Init})
 		}
@@ -190,10 +192,14 @@ func TestASCIIThemeDrawsOnlyASCII(t *testing.T) {
 
 func TestCountsOfOneAreSingular(t *testing.T) {
 	snap := tuitest.MustState("healthy")
-	snap.Logs, snap.Events, snap.Failovers = nil, snap.Events[:1], nil
+	snap.Logs = nil
+	snap.Events = snap.Events[:1]
+	snap.Failovers = nil
 	snap.Quorum.Replicas = 1
-	snap.Nodes[0].Status.Clients.Connections, snap.Nodes[0].Status.Clients.Subscriptions = 1, 1
-	snap.QueueByName("orders").Depth, snap.QueueByName("orders").Pending = 1, 1
+	snap.Nodes[0].Status.Clients.Connections = 1
+	snap.Nodes[0].Status.Clients.Subscriptions = 1
+	snap.QueueByName("orders").Depth = 1
+	snap.QueueByName("orders").Pending = 1
 	for _, keys := range [][]string{{"2"}, {"4"}, {"enter"}, {"x", "k"}, {":", "orders", "enter", "P"}} {
 		cfg := configFor(plain(), snap)
 		cfg.Queues = &pagetest.Queues{}

@@ -24,7 +24,8 @@ func withSymptoms(symptoms ...adminapi.Symptom) *data.Snapshot {
 		x.Since = leader.Now.Add(-2 * time.Minute)
 		leader.History.Symptoms = append(leader.History.Symptoms, x)
 		if q := s.QueueByName(x.Name); q != nil {
-			q.Symptom, q.Paused = x.Kind, x.Kind == string(problem.QueuePaused)
+			q.Symptom = x.Kind
+			q.Paused = x.Kind == string(problem.QueuePaused)
 		}
 	}
 	s.Derive()
@@ -51,7 +52,8 @@ func TestEnterOpensCauseAndNextAction(t *testing.T) {
 		{tuitest.MustState("zk-down"), "CRIT zookeeper unreachable", "election", "Start or reconnect ZooKeeper"},
 	} {
 		cfg := configFor(plain(), c.snap)
-		cfg.Queues, cfg.CLI.Flags = &pagetest.Queues{}, "--cluster prod"
+		cfg.Queues = &pagetest.Queues{}
+		cfg.CLI.Flags = "--cluster prod"
 		m := startModelWith(screens, cfg, c.snap, 80, 24)
 		require.Contains(t, m.View(), c.cause)
 		require.NotContains(t, m.View(), "HEALTHY")
@@ -67,7 +69,8 @@ func TestEnterOpensCauseAndNextAction(t *testing.T) {
 func TestProblemCommandSelectsTheDemo(t *testing.T) {
 	clip := &clipboard{}
 	cfg := Config{Theme: plain(), Queues: &pagetest.Queues{}, Clipboard: clip}
-	cfg.CLI.Flags, cfg.CLI.DemoFlags = "--base-port 7000", "--zk h:7000"
+	cfg.CLI.Flags = "--base-port 7000"
+	cfg.CLI.DemoFlags = "--zk h:7000"
 	settle(t, startModelWith(screens, cfg, withSymptoms(pausedQueue), 80, 24), "enter", "Y")
 	require.Equal(t, "baton queue resume payments --zk h:7000", clip.text(t))
 }

@@ -27,7 +27,8 @@ type frameCounter struct {
 func (c *frameCounter) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.bytes, c.maxRows = c.bytes+len(b), max(c.maxRows, strings.Count(string(b), "\n")+1)
+	c.bytes += len(b)
+	c.maxRows = max(c.maxRows, strings.Count(string(b), "\n")+1)
 	return len(b), nil
 }
 

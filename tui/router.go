@@ -43,7 +43,11 @@ func newRouter(ctx *page.Context, screens []page.Screen) *router {
 
 func (r *router) currentPage() page.Page { return r.pages[r.current] }
 
-func (r *router) setCurrent(i int) { r.current, r.ctx.Screen, r.problem = i, r.screens[i].Name, nil }
+func (r *router) setCurrent(i int) {
+	r.current = i
+	r.ctx.Screen = r.screens[i].Name
+	r.problem = nil
+}
 
 // currentState returns the state of the current page, or the zero State before the first snapshot.
 func (r *router) currentState() page.State {

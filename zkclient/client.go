@@ -78,7 +78,9 @@ func (c *Client) Close() error {
 func (c *Client) Session(ctx context.Context) (*Session, error) {
 	for {
 		c.mu.Lock()
-		s, st, changed := c.mu.session, c.mu.state, c.mu.changed
+		s := c.mu.session
+		st := c.mu.state
+		changed := c.mu.changed
 		c.mu.Unlock()
 		if c.ctx.Err() != nil {
 			return nil, ErrClosed

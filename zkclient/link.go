@@ -198,7 +198,8 @@ func (l *link) readFrame() error {
 	if _, err := io.ReadFull(l.Conn, l.frame[4:]); err != nil {
 		return fmt.Errorf("read from %s: %w", l.address, err)
 	}
-	xid, code := int32(binary.BigEndian.Uint32(l.frame[4:])), int32(binary.BigEndian.Uint32(l.frame[16:]))
+	xid := int32(binary.BigEndian.Uint32(l.frame[4:]))
+	code := int32(binary.BigEndian.Uint32(l.frame[16:]))
 	if code == codeAuthRequired {
 		l.s.client.authRequired.Store(true)
 		return fmt.Errorf("read from %s: %w", l.address, ErrAuthRequired)
@@ -310,7 +311,9 @@ func (s *Session) recordHandshake(h handshake, address string) error {
 	s.client.mu.Lock()
 	id := s.state.id
 	if id == 0 || id == h.id {
-		s.state.id, s.state.timeout, s.state.server = h.id, h.timeout, address
+		s.state.id = h.id
+		s.state.timeout = h.timeout
+		s.state.server = address
 	}
 	s.client.mu.Unlock()
 	if id != 0 && id != h.id {

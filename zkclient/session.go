@@ -70,7 +70,8 @@ func (c *Client) openSession() (*Session, error) {
 	}
 	s.Ops = Ops{pick: func(context.Context) (*Session, error) { return s, nil }, passwords: c.Passwords}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.state.up, s.state.down = make(chan struct{}), make(chan struct{})
+	s.state.up = make(chan struct{})
+	s.state.down = make(chan struct{})
 	close(s.state.down)
 	s.state.since = time.Now()
 	c.mu.Lock()
@@ -135,7 +136,9 @@ func (s *Session) markAttached() {
 	if s.state.attached || s.state.cause != nil {
 		return
 	}
-	s.state.attached, s.state.since, s.state.refusedAt = true, time.Now(), time.Time{}
+	s.state.attached = true
+	s.state.since = time.Now()
+	s.state.refusedAt = time.Time{}
 	close(s.state.up)
 	s.state.down = make(chan struct{})
 	c.mu.failures = nil
@@ -144,7 +147,9 @@ func (s *Session) markAttached() {
 		st.Sessions++
 	}
 	st.Connected, st.Err = true, nil
-	st.SessionID, st.SessionTimeout, st.Server = s.state.id, s.state.timeout, s.state.server
+	st.SessionID = s.state.id
+	st.SessionTimeout = s.state.timeout
+	st.Server = s.state.server
 	c.changeLocked(st)
 }
 
@@ -160,12 +165,15 @@ func (s *Session) markDetached() {
 func (s *Session) detachLocked() {
 	c := s.client
 	c.selector.recordUptime(time.Since(s.state.since))
-	s.state.attached, s.state.since = false, time.Now()
+	s.state.attached = false
+	s.state.since = time.Now()
 	s.state.up = make(chan struct{})
 	close(s.state.down)
 	if c.mu.session == s {
 		st := c.mu.state
-		st.Connected, st.Server, st.Err = false, "", s.state.broken
+		st.Connected = false
+		st.Server = ""
+		st.Err = s.state.broken
 		c.changeLocked(st)
 	}
 }

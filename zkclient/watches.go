@@ -41,7 +41,8 @@ func (w *watches) observeRequest(frame []byte) {
 	if len(frame) < 16 {
 		return
 	}
-	xid, op := int32(binary.BigEndian.Uint32(frame[4:])), binary.BigEndian.Uint32(frame[8:])
+	xid := int32(binary.BigEndian.Uint32(frame[4:]))
+	op := binary.BigEndian.Uint32(frame[8:])
 	if op != opExists && op != opGetData && op != opGetChildren2 {
 		return
 	}

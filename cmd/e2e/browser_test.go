@@ -53,7 +53,9 @@ func startBrowser(t *testing.T, flags ...string) *browser {
 	log, err := os.Create(filepath.Join(dir, "stderr"))
 	require.NoError(t, err)
 	defer log.Close()
-	cmd.ExtraFiles, cmd.Stderr, cmd.SysProcAttr = []*os.File{input, output}, log, &syscall.SysProcAttr{Setpgid: true}
+	cmd.ExtraFiles = []*os.File{input, output}
+	cmd.Stderr = log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		kill := func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
@@ -112,7 +114,10 @@ func (b *browser) counter(id string) int {
 func TestBrowserExampleSurvivesFailover(t *testing.T) {
 	batontest.Long(t, "starts Chromium and a cluster")
 	page := startBrowser(t)
-	c := launch(t, func(cfg *cluster.Config) { cfg.BrowserExample, cfg.ClientProxies = docs.BrowserExample, true })
+	c := launch(t, func(cfg *cluster.Config) {
+		cfg.BrowserExample = docs.BrowserExample
+		cfg.ClientProxies = true
+	})
 	page.call("Page.navigate", map[string]any{"url": c.BrowserExampleURL()})
 	await(t, "the page receives messages", func() bool { return page.counter("received") >= 3 })
 

@@ -100,7 +100,9 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 		if !hasLeaderStatus(s) || len(s.Queues) == 0 {
 			return false
 		}
-		sum, q, clients := d.load.Summary(), s.Queues[0], s.LeaderNode().Status.Clients
+		sum := d.load.Summary()
+		q := s.Queues[0]
+		clients := s.LeaderNode().Status.Clients
 		return q.Depth == sum.Outstanding && q.Enqueued == sum.Receipted && q.Acked == sum.Received && q.InRate == 0 && q.OutRate == 0 &&
 			q.Consumers == 1 && q.Pending == 100 && q.OldestMS > 0 && clients.Connections == 3 && clients.Subscriptions == 1 &&
 			s.Ledger.Lost == 0 && s.Quorum.Have == 3

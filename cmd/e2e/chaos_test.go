@@ -26,7 +26,8 @@ import (
 // confirmed message may be lost.
 func TestChaosRunsEveryVerb(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
-	base, dir := strconv.Itoa(clustertest.FreeBase(t)), t.TempDir()
+	base := strconv.Itoa(clustertest.FreeBase(t))
+	dir := t.TempDir()
 	file := filepath.Join(dir, "run.recording")
 	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "-o", "json", "--for", "10m", "--base-port", base, "--record", file, "--data-dir", memoryDir(t),
 		"--fault", "cut-clients:n1@9m") // this fault makes the demo start the client proxies

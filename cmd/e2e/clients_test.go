@@ -177,7 +177,8 @@ func (e example) start(t *testing.T, c *cluster.Cluster, cmd *exec.Cmd) (o *exam
 	require.NoError(t, cmd.Start())
 
 	o = &exampleOutput{bodies: map[string]int{}}
-	lines, done := make(chan string), make(chan struct{})
+	lines := make(chan string)
+	done := make(chan struct{})
 	go eachLine(out, lines)
 	go func() {
 		defer close(done)
@@ -235,7 +236,8 @@ func (e example) produce(t *testing.T, c *cluster.Cluster) (bodies []string) {
 
 	// The input stays ahead of the producer, so that the kill interrupts a send.
 	const ahead = 50
-	stop, stopped := make(chan struct{}), make(chan struct{})
+	stop := make(chan struct{})
+	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
 		defer stdin.Close()
@@ -335,7 +337,8 @@ func TestSpringBoot(t *testing.T) {
 	batontest.Long(t, "kills leaders of an application")
 	t.Parallel()
 	const kills = 3
-	e, c := springBootExample(t), launch(t, nil)
+	e := springBootExample(t)
+	c := launch(t, nil)
 	mode := func(transacted string) []string {
 		return []string{"SPRING_JMS_LISTENER_SESSION_ACKNOWLEDGEMODE=auto", "SPRING_JMS_LISTENER_SESSION_TRANSACTED=" + transacted}
 	}

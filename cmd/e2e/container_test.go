@@ -21,7 +21,8 @@ import (
 func TestCommandsInContainer(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	host := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250)) // a random loopback address, so that the default ports are free
-	dir, data := initCluster(t, host), t.TempDir()
+	dir := initCluster(t, host)
+	data := t.TempDir()
 	config := filepath.Join(dir, "n1", "baton.yaml")
 	password := baton(t, "", "user", "passwd", "app", "--users", filepath.Join(dir, "users.yaml")).stdout
 	start(t, "node", "run", "--config", config, "--data-dir", data)

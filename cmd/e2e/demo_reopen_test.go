@@ -22,7 +22,8 @@ import (
 // epochs must keep increasing.
 func TestDemoReopensDataDirectory(t *testing.T) {
 	batontest.Long(t, "launches clusters")
-	dir, base := t.TempDir(), clustertest.FreeBase(t)
+	dir := t.TempDir()
+	base := clustertest.FreeBase(t)
 	zk := "127.0.0.1:" + strconv.Itoa(base)
 	uri := fmt.Sprintf("127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", base+3, base+13, base+23)
 	healthy := func() status {

@@ -195,10 +195,13 @@ func TestComposeHealthCheck(t *testing.T) {
 
 // startAPIServer starts etcd and kube-apiserver, and returns a function that runs kubectl.
 func startAPIServer(t *testing.T) func(stdin string, args ...string) (string, error) {
-	dir, host := t.TempDir(), randomLoopback(t)
+	dir := t.TempDir()
+	host := randomLoopback(t)
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(t, err)
-	keyFile, tokenFile, token := filepath.Join(dir, "key"), filepath.Join(dir, "tokens"), rand.Text()
+	keyFile := filepath.Join(dir, "key")
+	tokenFile := filepath.Join(dir, "tokens")
+	token := rand.Text()
 	require.NoError(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
 	require.NoError(t, os.WriteFile(tokenFile, []byte(token+",admin,admin,system:masters\n"), 0o600))
 	etcd := "http://" + host + ":2379"

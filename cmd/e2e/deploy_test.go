@@ -108,7 +108,8 @@ func checkHAProxy(t *testing.T, dir, address string) {
 	requireProgram(t, "haproxy")
 	o := baton(t, "", "deploy", "haproxy")
 	require.Zero(t, o.code, o.stderr)
-	path, openwire := filepath.Join(t.TempDir(), "haproxy.cfg"), listener.OpenWire.Derive(address)
+	path := filepath.Join(t.TempDir(), "haproxy.cfg")
+	openwire := listener.OpenWire.Derive(address)
 	text := strings.NewReplacer("/etc/haproxy/baton-ca.crt", filepath.Join(dir, "ca.crt"), "bind :61613", "bind "+address,
 		"bind :61616", "bind "+openwire).Replace(o.stdout)
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

@@ -13,7 +13,8 @@ import (
 func TestEndpointsReplaceZooKeeper(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	c := launch(t, nil)
-	leader, admin := leaderOf(t, c), c.AdminAddresses()
+	leader := leaderOf(t, c)
+	admin := c.AdminAddresses()
 	follower := map[bool]string{true: "n2", false: "n1"}[leader == "n1"]
 	noZooKeeper := []string{"BATON_ZK=127.0.0.1:1"}
 	run := func(endpoints string, args ...string) outcome {

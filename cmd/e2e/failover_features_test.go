@@ -242,7 +242,9 @@ func consumeGroups(t *testing.T, conns []*stomptest.Conn, most int, enough func(
 // the confirmed progress of each group.
 func checkGroupOwners(t *testing.T, all []groupDelivery, from map[string]int) map[string]int {
 	t.Helper()
-	owner, next, sure := map[string]int{}, map[string]int{}, map[string]int{}
+	owner := map[string]int{}
+	next := map[string]int{}
+	sure := map[string]int{}
 	for _, d := range all {
 		if _, ok := owner[d.group]; !ok {
 			owner[d.group], next[d.group] = d.consumer, from[d.group]
@@ -274,7 +276,8 @@ func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 		require.NoError(t, p.Write("SEND", fmt.Sprint(i), "destination:/queue/alone", "transaction:t"))
 	}
 	require.NoError(t, p.Request("COMMIT", "", "transaction:t"))
-	first, second := connect(t, c), connect(t, c)
+	first := connect(t, c)
+	second := connect(t, c)
 	consume(t, first, "/queue/alone", "activemq.exclusive:true")
 	consume(t, second, "/queue/alone", "activemq.exclusive:true")
 	ackOf(t, first, nextMessage(t, first)) // messages 1 and 2 are unacknowledged when the leader dies
@@ -302,7 +305,8 @@ func TestMessageGroupsAndExclusiveConsumersAfterFailover(t *testing.T) {
 		}
 	})
 	t.Run("exclusive consumer", func(t *testing.T) {
-		third, fourth := connect(t, c), connect(t, c)
+		third := connect(t, c)
+		fourth := connect(t, c)
 		consume(t, third, "/queue/alone", "activemq.exclusive:true")
 		consume(t, fourth, "/queue/alone", "activemq.exclusive:true")
 		for _, want := range []string{"1", "2"} {

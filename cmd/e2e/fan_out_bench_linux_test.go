@@ -183,11 +183,13 @@ func (l *wideLoad) measure(producers []func() error) {
 	for b.Loop() {
 		p.sendNext()
 	}
-	rate, measured := float64(l.confirmed.Load())/b.Elapsed().Seconds(), len(p.sent)
+	rate := float64(l.confirmed.Load()) / b.Elapsed().Seconds()
+	measured := len(p.sent)
 	p.sendUntil("the unrelated queue delivers its messages", func() bool { return p.delivered() >= measured })
 
 	leader := leaderOf(b, l.c)
-	peak, killed := memoryKiB(b, pidOf(b, l.c, leader), "VmHWM"), time.Now()
+	peak := memoryKiB(b, pidOf(b, l.c, leader), "VmHWM")
+	killed := time.Now()
 	require.NoError(b, l.c.Do(l.ctx, "kill", leader))
 	first := len(p.sent) // the first message that the killed leader cannot have received
 	p.sendUntil("the unrelated queue delivers after the kill", func() bool { return p.delivered() > first })

@@ -43,7 +43,9 @@ func fill(t *testing.T, s *clienttest.Server, queue string, n int) {
 func TestForward(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	t.Run("a message is acknowledged after all targets confirm it", func(t *testing.T) {
-		from, a, b := brokerForTest(t), brokerForTest(t), brokerForTest(t)
+		from := brokerForTest(t)
+		a := brokerForTest(t)
+		b := brokerForTest(t)
 		fill(t, from, "/queue/q", 200)
 		b.Mute(true) // the broker stores messages, but responds to no frame, including CONNECT
 		p := start(t, "queue", "forward", "q", "--uri", from.Addr(), "--to", a.Addr(), "--to", "stomp://"+b.Addr(), "--to-queue", "r", "--count", "200")
@@ -68,7 +70,8 @@ func TestForward(t *testing.T) {
 		require.NotContains(t, o.stdout, "expires")
 	})
 	t.Run("a redelivered message is stored once", func(t *testing.T) {
-		from, to := brokerForTest(t), brokerForTest(t)
+		from := brokerForTest(t)
+		to := brokerForTest(t)
 		fill(t, from, "/queue/q", 50)
 		once := []string{"queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--count", "50"}
 		p := start(t, once...)
@@ -79,7 +82,8 @@ func TestForward(t *testing.T) {
 		require.Equal(t, 50, to.Depth("/queue/q"))
 	})
 	t.Run("a rejected message stays at the source", func(t *testing.T) {
-		from, to := brokerForTest(t), brokerForTest(t)
+		from := brokerForTest(t)
+		to := brokerForTest(t)
 		fill(t, from, "/queue/q", 3)
 		to.Refuse("no room for you")
 		o := baton(t, "", "queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--idle", "1s")
@@ -89,7 +93,8 @@ func TestForward(t *testing.T) {
 		require.Equal(t, 3, from.Depth("/queue/q"))
 	})
 	t.Run("ends after --idle or ctrl+c", func(t *testing.T) {
-		from, to := brokerForTest(t), brokerForTest(t)
+		from := brokerForTest(t)
+		to := brokerForTest(t)
 		fill(t, from, "/queue/q", 10)
 		o := baton(t, "", "queue", "forward", "q", "--uri", from.Addr(), "--to", to.Addr(), "--idle", "2s")
 		require.Equal(t, outcome{stderr: "10 forwarded from /queue/q to /queue/q on 1 broker\n"}, o)
@@ -128,7 +133,8 @@ func TestSendAndForwardSurviveFailover(t *testing.T) {
 	}
 	run := func(in string, args ...string) (wait func()) {
 		cmd := exec.Command(os.Getenv(builtAs), args...)
-		cmd.Env, cmd.Stdin = cleanEnv(), strings.NewReader(in)
+		cmd.Env = cleanEnv()
+		cmd.Stdin = strings.NewReader(in)
 		var said bytes.Buffer
 		cmd.Stderr = &said
 		require.NoError(t, cmd.Start())

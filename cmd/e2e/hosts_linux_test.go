@@ -291,7 +291,8 @@ func (h *hosts) produceAt(at []string, login, passcode, ca string, rate int) *pr
 	require.NoError(h.t, err)
 	cmd.Stderr = os.Stderr
 	c := &producer{process: startCommand(h.t, cmd), in: in, ended: make(chan struct{})}
-	c.mu.got, c.mu.last = map[string]int{}, time.Now()
+	c.mu.got = map[string]int{}
+	c.mu.last = time.Now()
 	go func() {
 		defer close(c.ended)
 		for line := range c.lines {

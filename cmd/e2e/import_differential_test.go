@@ -26,10 +26,12 @@ func TestImportedClusterBehavesLikeActiveMQ(t *testing.T) {
 	if err := activemq.CheckInstallation(activeMQHome); err != nil {
 		missing(t, "%v", err)
 	}
-	testdata, conf := filepath.Join("testdata", "import"), t.TempDir()
+	testdata := filepath.Join("testdata", "import")
+	conf := t.TempDir()
 	require.NoError(t, os.CopyFS(conf, os.DirFS(testdata)))
 	port := clustertest.FreeBase(t)
-	openwire, stomp := fmt.Sprintf("127.0.0.1:%d", port), fmt.Sprintf("127.0.0.1:%d", port+1)
+	openwire := fmt.Sprintf("127.0.0.1:%d", port)
+	stomp := fmt.Sprintf("127.0.0.1:%d", port+1)
 	properties := fmt.Sprintf("openwire.address=%s\nstomp.address=%s\napp.password=pw\n", openwire, stomp)
 	require.NoError(t, os.WriteFile(filepath.Join(conf, "broker.properties"), []byte(properties), 0o600))
 	xml := filepath.Join(conf, "activemq.xml")

@@ -23,9 +23,12 @@ import (
 // directory, and with a binary that is replaced.
 func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
-	dir, base := filepath.Join(t.TempDir(), "Ann's [work] files"), strconv.Itoa(clustertest.FreeBase(t))
+	dir := filepath.Join(t.TempDir(), "Ann's [work] files")
+	base := strconv.Itoa(clustertest.FreeBase(t))
 	require.NoError(t, os.Mkdir(dir, 0o700))
-	binary, recording, missing := filepath.Join(dir, "baton"), filepath.Join(dir, "a b.recording"), filepath.Join(dir, "missing")
+	binary := filepath.Join(dir, "baton")
+	recording := filepath.Join(dir, "a b.recording")
+	missing := filepath.Join(dir, "missing")
 	require.NoError(t, exec.Command("cp", os.Getenv(builtAs), binary).Run())
 	credentials := []string{"XDG_STATE_HOME=", "HOME=" + binary, "TMPDIR=" + dir, "http_proxy=http://127.0.0.1:1", "BATON_ZK_PATH=/prod", "BATON_LOGIN=ops"}
 	for _, name := range []string{"TOKEN_FILE", "CA", "ZK_TLS", "ZK_PASSWORD_FILE", "USERS", "DATA_DIR"} {
@@ -35,7 +38,8 @@ func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 
 	demo := exec.Command(binary, "demo", "--headless", "--for", "10m", "--rate", "10", "--base-port", base, "--record", recording)
 	var stderr strings.Builder
-	demo.Env, demo.Stderr = append(append(cleanEnv(), env...), "BATON_CONFIG="+missing), &stderr
+	demo.Env = append(append(cleanEnv(), env...), "BATON_CONFIG="+missing)
+	demo.Stderr = &stderr
 	require.NoError(t, demo.Start())
 	t.Cleanup(func() { _ = demo.Process.Kill() })
 	eventually := func(env []string, line string) {
@@ -91,7 +95,8 @@ func TestConsoleReportsAFailedStart(t *testing.T) {
 // --rate raises its disk budget.
 func TestDemoLimitsItsDiskUsage(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
-	dir, base := t.TempDir(), strconv.Itoa(clustertest.FreeBase(t))
+	dir := t.TempDir()
+	base := strconv.Itoa(clustertest.FreeBase(t))
 	demo := start(t, "demo", "--headless", "--for", "10m", "--base-port", base, "--data-dir", dir, "--queues", "orders", "--body-size", "256KiB", "--rate", "1")
 	run := func(line string, done func(outcome) bool) {
 		t.Helper()

@@ -28,7 +28,9 @@ import (
 // BATON_PAUSE_MAX=100ms fails the test for a longer gap.
 func TestClusterLifecycleUnderLoad(t *testing.T) {
 	batontest.Long(t, "restarts nodes a dozen times")
-	l, this, earlier := newLifecycle(t), os.Getenv(builtAs), os.Getenv("BATON_EARLIER")
+	l := newLifecycle(t)
+	this := os.Getenv(builtAs)
+	earlier := os.Getenv("BATON_EARLIER")
 	if earlier == "" {
 		t.Log("skipping the upgrade steps: BATON_EARLIER is not set")
 		l.begin(this)
@@ -131,7 +133,8 @@ func (l *lifecycle) begin(program string) {
 	cfg := load.Config{Rate: 2000, Producers: 32, Queues: []string{"a", "b"}, OnReceipt: func(_, _ time.Time) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.mu.pause, l.mu.last = max(l.mu.pause, time.Since(l.mu.last)), time.Now()
+		l.mu.pause = max(l.mu.pause, time.Since(l.mu.last))
+		l.mu.last = time.Now()
 	}}
 	for i := 1; i <= 8; i++ {
 		cfg.Addresses = append(cfg.Addresses, l.address(fmt.Sprint("n", i), "61613"))
@@ -226,10 +229,12 @@ func (l *lifecycle) step(name string, do func()) {
 		return pause
 	}
 	longest()
-	began, from := time.Now(), l.load.Summary().Receipted
+	began := time.Now()
+	from := l.load.Summary().Receipted
 	do()
 	l.awaitConfirmations()
-	took, pause := time.Since(began).Seconds(), longest()
+	took := time.Since(began).Seconds()
+	pause := longest()
 	l.t.Logf("%-33s %4.1f s, %4.0f messages a second, longest pause %3d ms", name, took, float64(l.load.Summary().Receipted-from)/took, pause.Milliseconds())
 	if v := os.Getenv("BATON_PAUSE_MAX"); v != "" {
 		limit, err := time.ParseDuration(v)

@@ -117,7 +117,8 @@ func TestConcurrentLargeBodiesUseBoundedMemory(t *testing.T) {
 		cfg.NodeArgs = []string{"--max-body", "100MiB", "--body-memory", "256MiB"}
 	})
 	leader := leaderOf(t, c)
-	address, pid := stompOf(t, c, leader), pidOf(t, c, leader)
+	address := stompOf(t, c, leader)
+	pid := pidOf(t, c, leader)
 	require.Zero(t, baton(t, "", "send", "large", "--uri", uri(c), "--body", "before").code)
 	before := residentKiB(t, pid)
 
@@ -162,7 +163,8 @@ func TestClientsCannotExhaustFileDescriptors(t *testing.T) {
 	c := launch(t, func(cfg *cluster.Config) {
 		limited := filepath.Join(t.TempDir(), "limited")
 		require.NoError(t, os.WriteFile(limited, fmt.Appendf(nil, "#!/bin/sh\nulimit -n %d\nexec %q \"$@\"\n", limit, cfg.Binary), 0o700))
-		cfg.Binary, cfg.NodeArgs = limited, []string{"--segment-size", "1048576"}
+		cfg.Binary = limited
+		cfg.NodeArgs = []string{"--segment-size", "1048576"}
 	})
 	leader := leaderOf(t, c)
 	address := stompOf(t, c, leader)

@@ -29,7 +29,9 @@ var fencedBlock = regexp.MustCompile("(?ms)^( *)```(\\w*)\n(.*?)^ *```$")
 func codeBlocks(markdown string) []codeBlock {
 	var blocks []codeBlock
 	for _, match := range fencedBlock.FindAllStringSubmatch(markdown, -1) {
-		indentation, language, text := match[1], match[2], match[3]
+		indentation := match[1]
+		language := match[2]
+		text := match[3]
 		text = strings.ReplaceAll("\n"+text, "\n"+indentation, "\n")
 		blocks = append(blocks, codeBlock{language: language, text: strings.TrimSpace(text)})
 	}

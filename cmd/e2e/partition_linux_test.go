@@ -130,7 +130,8 @@ func (h *hosts) awaitStatus(host int, what string) string {
 func (h *hosts) checkErrorMessages(nodes map[int]*process, passcode string) {
 	h.t.Helper()
 	l := h.awaitSeparateLeaders()
-	id, ca := fmt.Sprint("n", l), filepath.Join(h.dir, "prod", "ca.crt")
+	id := fmt.Sprint("n", l)
+	ca := filepath.Join(h.dir, "prod", "ca.crt")
 	says := func(what, passcode, ca string) {
 		h.t.Helper()
 		var out []byte

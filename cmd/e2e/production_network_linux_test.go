@@ -82,7 +82,8 @@ func TestCompareFailoverWithNames(t *testing.T) {
 				elections[i], outages[i] = n.measureFailover()
 			}
 			n.requireNoLoss()
-			election, outage = slices.Sorted(slices.Values(elections[:]))[rounds/2], slices.Sorted(slices.Values(outages[:]))[rounds/2]
+			election = slices.Sorted(slices.Values(elections[:]))[rounds/2]
+			outage = slices.Sorted(slices.Values(outages[:]))[rounds/2]
 		}))
 		t.Logf("%s: median time to a new leader %v, median client outage %v", name, election, outage)
 		return election, outage
@@ -118,12 +119,14 @@ func newProductionNetwork(t *testing.T, useNames bool) *productionNetwork {
 	n.startZooKeepers()
 	var nodes, zooKeepers, records []string
 	for i := 1; i <= 3; i++ {
-		node, zooKeeper := n.address(i), n.address(i)
+		node := n.address(i)
+		zooKeeper := n.address(i)
 		if useNames {
 			node, zooKeeper = fmt.Sprintf("mq%d.baton.test", i), fmt.Sprintf("zk%d.baton.test", i)
 			records = append(records, node+"="+n.address(i), zooKeeper+"="+n.address(i))
 		}
-		nodes, zooKeepers = append(nodes, fmt.Sprintf("n%d=%s", i, node)), append(zooKeepers, zooKeeper)
+		nodes = append(nodes, fmt.Sprintf("n%d=%s", i, node))
+		zooKeepers = append(zooKeepers, zooKeeper)
 	}
 	n.startNameServers(records)
 

@@ -35,7 +35,8 @@ func TestAttachedKillAndRollingRestart(t *testing.T) {
 	require.NoError(t, err)
 	nodeKeys, err := certs.Open(certs.FilesIn(filepath.Join(dir, "n1")), "", nil)
 	require.NoError(t, err)
-	cfg, admins := load.Config{Rate: 500, TLS: clientKeys.NodeClientConfig("")}, map[string]*adminapi.Client{}
+	cfg := load.Config{Rate: 500, TLS: clientKeys.NodeClientConfig("")}
+	admins := map[string]*adminapi.Client{}
 	for _, id := range []string{"n1", "n2", "n3"} {
 		start(t, "node", "run", "--config", filepath.Join("prod", id, "baton.yaml"), "--data-dir", filepath.Join(memoryDir(t), id), "--election-timeout", silence.String())
 		cfg.Addresses = append(cfg.Addresses, net+id[1:]+":61613")
@@ -99,7 +100,8 @@ func TestAttachedKillAndRollingRestart(t *testing.T) {
 func TestNodeRestartsItself(t *testing.T) {
 	batontest.Long(t, "restarts a node several times")
 	t.Chdir(t.TempDir())
-	address, stomp := batontest.ReserveAddress(t), batontest.ReserveAddress(t)
+	address := batontest.ReserveAddress(t)
+	stomp := batontest.ReserveAddress(t)
 	config := fmt.Sprintf("id: n1\ndata-dir: data\nreplicas: 1\nzk: %s\nlisten-admin: %s\nlisten-repl: %s\nlisten-openwire: none\n", zooKeeper(t), address, batontest.ReserveAddress(t))
 	write := func(name, text string) { require.NoError(t, os.WriteFile(name, []byte(text), 0o700)) }
 	write("baton.yaml", config+"listen-stomp: "+stomp)

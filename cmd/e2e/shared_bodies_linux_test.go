@@ -78,7 +78,9 @@ func receiveLarge(conn *stomptest.Conn, size int64, checksum uint32) error {
 	if err := conn.Socket.SetReadDeadline(time.Now().Add(4 * patience)); err != nil {
 		return err
 	}
-	in, ack, head := bufio.NewReader(conn.Socket), "", ""
+	in := bufio.NewReader(conn.Socket)
+	ack := ""
+	head := ""
 	for !strings.HasSuffix(head, "\n\n") {
 		line, err := in.ReadString('\n')
 		head += line
@@ -138,7 +140,8 @@ func TestLargeMessageToManySubscriptions(t *testing.T) {
 		require.NoError(t, conn.Request("DISCONNECT", ""))
 	}
 
-	body, before := randomText(size), logEnd(t, c)
+	body := randomText(size)
+	before := logEnd(t, c)
 	require.NoError(t, connect(t, c).Request("SEND", body, "destination:/topic/t"))
 	written := logEnd(t, c) - before
 	t.Logf("the message takes %d bytes of log", written)
@@ -151,7 +154,8 @@ func TestLargeMessageToManySubscriptions(t *testing.T) {
 	checkMemory()
 	failOver(t, c)
 
-	results, checksum := make(chan error, subscriptions), crc32.ChecksumIEEE([]byte(body))
+	results := make(chan error, subscriptions)
+	checksum := crc32.ChecksumIEEE([]byte(body))
 	for _, conn := range subscribeAll() {
 		go func() { results <- receiveLarge(conn, size, checksum) }()
 	}
@@ -244,7 +248,8 @@ func TestSharedBodiesSurviveSnapshotRebuildAndRestore(t *testing.T) {
 		check(followers[i])
 	}
 
-	file, dir := filepath.Join(t.TempDir(), "shared.backup"), t.TempDir()
+	file := filepath.Join(t.TempDir(), "shared.backup")
+	dir := t.TempDir()
 	succeeds(t, "backup", "create", file, "--zk", c.ZooKeeper()[0], "--zk-path", c.ZKPath())
 	// A finished snapshot transfer retains no log, on the current leader or on a former one.
 	require.NoError(t, c.Do(t.Context(), "wipe", followers[0]))

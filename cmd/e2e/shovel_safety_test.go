@@ -47,7 +47,8 @@ func TestForwardToTopicNeedsASubscriber(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from, to := startBroker(t), startBroker(t)
+			from := startBroker(t)
+			to := startBroker(t)
 			from.send(t, "/queue/q", 3)
 			if c.subscription != nil {
 				subscriber := dialSTOMP(t, client.Config{Addresses: []string{to.stomp}, ClientID: "c"})
@@ -119,7 +120,8 @@ func TestReceiveFromTopicReportsOrAvoidsDrops(t *testing.T) {
 func TestForwardFromTopicDoesNotReportRefusedMessageAsRetained(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	t.Parallel()
-	from, to := startBroker(t), startBroker(t)
+	from := startBroker(t)
+	to := startBroker(t)
 	p := startTopicShovel(t, from, "queue", "forward", "/topic/t", "--uri", from.stomp, "--to", to.stomp)
 	require.Error(t, p.Wait())
 	require.Contains(t, p.stderr.String(), "which is lost")
@@ -235,7 +237,8 @@ func TestForwardReportsAnUnreachableTargetWhileIdle(t *testing.T) {
 func TestMigrateExplainsWhyNothingMoved(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	t.Parallel()
-	from, to := startBroker(t), startBroker(t)
+	from := startBroker(t)
+	to := startBroker(t)
 	for _, name := range []string{"/topic/t", "q,/topic/t", "topic://t", "/temp-queue/x", "q,"} {
 		baton(t, "", shovelCommands["migrate"](name, from, to)...).refused(t, exitUsage, "specify a queue or a queue pattern")
 	}

@@ -118,7 +118,8 @@ func TestShovelKeepsIdenticalMessagesOnRoundTrips(t *testing.T) {
 	for name, command := range shovelCommands {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from, to := startBroker(t), startBroker(t)
+			from := startBroker(t)
+			to := startBroker(t)
 			from.fillWithTwins(t, "q", 20)
 			want := from.contents(t, "q")
 			for range 4 {
@@ -136,7 +137,10 @@ func TestShovelKeepsIdenticalMessagesOnRoundTrips(t *testing.T) {
 func TestForwardMergesCopiesFromTwoClusters(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	t.Parallel()
-	source, a, b, sink := startBroker(t), startBroker(t), startBroker(t), startBroker(t)
+	source := startBroker(t)
+	a := startBroker(t)
+	b := startBroker(t)
+	sink := startBroker(t)
 	source.fillWithTwins(t, "q", 1)
 	succeeds(t, append(shovelCommands["forward"]("q", source, a), "--to", b.stomp)...)
 	succeeds(t, shovelCommands["forward"]("q", a, sink)...)
@@ -148,10 +152,12 @@ func TestForwardMergesCopiesFromTwoClusters(t *testing.T) {
 	defer c.Close()
 	require.NoError(t, c.Request(within(t), &openwire.ConsumerInfo{ConsumerID: c.ConsumerID(1), PrefetchSize: 4, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"}}))
 	require.Equal(t, 4, sink.log.Depth("q"))
-	texts, producers := map[string]bool{}, map[openwire.ProducerID]bool{}
+	texts := map[string]bool{}
+	producers := map[openwire.ProducerID]bool{}
 	for range 4 {
 		id := <-ids
-		texts[id.String()], producers[id.ProducerID] = true, true
+		texts[id.String()] = true
+		producers[id.ProducerID] = true
 	}
 	require.Len(t, texts, 1, "applications see one ID")
 	require.Len(t, producers, 4, "a Java client does not take the copies for duplicates")
@@ -181,7 +187,8 @@ func TestShovelPreservesMetadata(t *testing.T) {
 	for name, command := range shovelCommands {
 		t.Run(name+" of a dead letter", func(t *testing.T) {
 			t.Parallel()
-			from, to := startBroker(t, maxRedeliveries(0)), startBroker(t)
+			from := startBroker(t, maxRedeliveries(0))
+			to := startBroker(t)
 			c := from.dial(t)
 			_, err := c.Send(within(t), "/queue/orders", "", []byte("x"), nil)
 			require.NoError(t, err)
@@ -197,7 +204,8 @@ func TestShovelPreservesMetadata(t *testing.T) {
 		})
 		t.Run(name+" of a redelivered message with a count of 0", func(t *testing.T) {
 			t.Parallel()
-			from, to := startBroker(t), startBroker(t)
+			from := startBroker(t)
+			to := startBroker(t)
 			c := from.dial(t)
 			_, err := c.Send(within(t), "/queue/old", "", []byte("x"), nil)
 			require.NoError(t, err)
@@ -215,7 +223,8 @@ func TestShovelPreservesMetadata(t *testing.T) {
 		for limit, wantCount := range map[int]string{6: "2", 0: ""} { // the target does not dead-letter the message on arrival
 			t.Run(fmt.Sprintf("%s of a redelivered message to a limit of %d", name, limit), func(t *testing.T) {
 				t.Parallel()
-				from, to := startBroker(t), startBroker(t, maxRedeliveries(limit))
+				from := startBroker(t)
+				to := startBroker(t, maxRedeliveries(limit))
 				c := from.dial(t)
 				_, err := c.Send(within(t), "/queue/q", "", []byte("x"), nil)
 				require.NoError(t, err)
@@ -233,7 +242,8 @@ func TestShovelPreservesMetadata(t *testing.T) {
 func TestShovelReportsMessagesLeftBehind(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	t.Parallel()
-	from, to := startBroker(t), startBroker(t)
+	from := startBroker(t)
+	to := startBroker(t)
 	c := dialSTOMP(t, client.Config{Addresses: []string{from.stomp}, ClientID: "billing"})
 	held := make(chan *client.Message, 10)
 	_, err := c.Subscribe(within(t), "/topic/news", client.AckIndividual, 1, func(*client.Message) {}, client.WithHeader("activemq.subscriptionName", "all"))
@@ -272,7 +282,8 @@ func TestShovelReportsMessagesLeftBehind(t *testing.T) {
 func TestSTOMPCommandsDoNotConsumeObjectMessages(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	t.Parallel()
-	from, to := startBroker(t), startBroker(t)
+	from := startBroker(t)
+	to := startBroker(t)
 	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: from.openwire})
 	require.NoError(t, err)
 	defer c.Close()
@@ -343,7 +354,9 @@ func TestReceiveIntoAClosedPipe(t *testing.T) {
 	require.NoError(t, r.Close())
 	var stderr strings.Builder
 	cmd := exec.Command(os.Getenv(builtAs), "receive", "q", "--uri", b.stomp, "--idle", "1s")
-	cmd.Env, cmd.Stdout, cmd.Stderr = cleanEnv(), w, &stderr
+	cmd.Env = cleanEnv()
+	cmd.Stdout = w
+	cmd.Stderr = &stderr
 	require.Error(t, cmd.Run())
 	require.Equal(t, 1, cmd.ProcessState.ExitCode())
 	require.Contains(t, stderr.String(), "stays in the queue")
@@ -455,7 +468,8 @@ func TestShovelSurvivesAFaultAtEachStep(t *testing.T) {
 				t.Parallel()
 				for step, faulted := 0, true; faulted && !t.Failed(); step++ {
 					t.Run(fmt.Sprint("step ", step), func(t *testing.T) {
-						from, to := startBroker(t), startBroker(t)
+						from := startBroker(t)
+						to := startBroker(t)
 						from.fillWithTwins(t, "q", 2)
 						want := from.contents(t, "q")
 						proxy := &faultProxy{crash: crash, remaining: step}

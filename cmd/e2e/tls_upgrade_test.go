@@ -33,11 +33,13 @@ func TestRollingRestartEnablesTLS(t *testing.T) {
 		require.Zero(t, o.code, o.stderr)
 		return strings.TrimSpace(o.stdout)
 	}
-	passcode, secret := user("loader", "--send", "orders", "--receive", "orders"), filepath.Join(t.TempDir(), "passcode")
+	passcode := user("loader", "--send", "orders", "--receive", "orders")
+	secret := filepath.Join(t.TempDir(), "passcode")
 	require.NoError(t, os.WriteFile(secret, []byte(user("ann", "--role", "view")), 0o600))
 	withoutTLS := []string{"--zk", zk, "--login", "ann", "--passcode-file", secret}
 
-	data, nodes := t.TempDir(), map[int]*process{}
+	data := t.TempDir()
+	nodes := map[int]*process{}
 	run := func(i int, more ...string) {
 		id := fmt.Sprint("n", i)
 		if p := nodes[i]; p != nil {

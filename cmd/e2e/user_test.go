@@ -14,7 +14,8 @@ import (
 
 func TestUserCommands(t *testing.T) {
 	dir := t.TempDir()
-	file, secret := filepath.Join(dir, "users.yaml"), func(name, text string) string {
+	file := filepath.Join(dir, "users.yaml")
+	secret := func(name, text string) string {
 		path := filepath.Join(dir, name)
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		return path

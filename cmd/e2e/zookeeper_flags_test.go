@@ -60,7 +60,8 @@ func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(text), mode))
 		return path
 	}
-	file, other := secret("zk.secret", "ann:sesame\n", 0o440), secret("other", "ann:guess", 0o600)
+	file := secret("zk.secret", "ann:sesame\n", 0o440)
+	other := secret("other", "ann:guess", 0o600)
 	args, stomp, admin := singleNodeArgs(t, zk)
 	start(t, append(args, "--zk-password-file", file)...)
 	require.Zero(t, baton(t, "", "send", "q", "--uri", stomp, "--body", "waits for the node").code)

@@ -280,12 +280,14 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 			b.r.During = m.rateSince(b.l)
 			b.r.Bytes = f.Flushed - from
 			b.r.Rate = float64(b.r.Bytes) / b.r.Seconds
-			b.r.ToBefore, b.r.ToAway = b.r.During/b.r.Before, b.r.During/b.r.Away
+			b.r.ToBefore = b.r.During / b.r.Before
+			b.r.ToAway = b.r.During / b.r.Away
 			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s", toMB(b.r.Rate), b.r.During))
 			return nil
 		case f.CatchUp != nil && !seen:
 			seen, b.r.StartMS = true, textfmt.Millis(time.Since(m.at))
-			m, from = b.newRateCheckpoint(), f.CatchUp.From
+			m = b.newRateCheckpoint()
+			from = f.CatchUp.From
 			b.r.Behind = end - from
 		case f.CatchUp != nil:
 			b.r.Samples++
@@ -312,7 +314,9 @@ func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
 		b.r.Problems = append(b.r.Problems, err.Error())
 	}
 	s := b.l.Summary()
-	b.r.Sent, b.r.Receipted, b.r.Lost = s.Sent, s.Receipted, s.Outstanding
+	b.r.Sent = s.Sent
+	b.r.Receipted = s.Receipted
+	b.r.Lost = s.Outstanding
 	err = b.c.WaitLogsEqual(ctx)
 	b.r.ChainsEqual = err == nil
 	if !b.r.ChainsEqual {

@@ -167,7 +167,9 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 		r.Problems = append(r.Problems, err.Error())
 	}
 	s := l.Summary()
-	r.Sent, r.Receipted, r.Lost = s.Sent, s.Receipted, s.Outstanding
+	r.Sent = s.Sent
+	r.Receipted = s.Receipted
+	r.Lost = s.Outstanding
 	return r, nil
 }
 

@@ -17,7 +17,8 @@ import (
 
 // actions returns the implementation of every [fault.Verb], by name.
 func actions() map[string]action {
-	slow, narrow := func(p *tcpproxy.Proxy) { p.Delay(fault.DelayAmount) }, func(p *tcpproxy.Proxy) { p.Throttle(fault.ThrottleAmount) }
+	slow := func(p *tcpproxy.Proxy) { p.Delay(fault.DelayAmount) }
+	narrow := func(p *tcpproxy.Proxy) { p.Throttle(fault.ThrottleAmount) }
 	silent := func(p *tcpproxy.Proxy) { p.Partition(tcpproxy.PartitionSilent) }
 	return map[string]action{
 		"kill":             onProcess((*supervisor.Process).Kill),

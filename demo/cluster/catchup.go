@@ -106,7 +106,8 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 
 // runLimit adjusts the limit of a node until it ends. It returns the reason if the limit ends early.
 func (c *Cluster) runLimit(m *member, pid int) (why string) {
-	end, begun := time.Now().Add(connectTimeout), false
+	end := time.Now().Add(connectTimeout)
+	begun := false
 	for sleep.For(c.ctx, limitEvery) && time.Now().Before(end) {
 		if p := m.proc.Status(); p.PID != pid || !p.State.Alive() {
 			return ""
@@ -124,7 +125,8 @@ func (c *Cluster) runLimit(m *member, pid int) (why string) {
 			return ""
 		case f.CatchUp != nil:
 			if !begun {
-				end, begun = time.Now().Add(catchUpTime), true
+				end = time.Now().Add(catchUpTime)
+				begun = true
 				c.log.add(adminapi.Event{At: time.Now(), Node: m.name, Kind: KindLimit,
 					Text: fmt.Sprintf("the demo limits the link of %s for about 6 s to show its catch-up (turn off: :%s)", m.name, fault.CatchUpLimit)})
 			}

@@ -377,7 +377,8 @@ func (c *Cluster) startMember(m *member) error {
 // StartLoad starts producers and consumers that run until the cluster is closed. It overwrites
 // cfg.Addresses and cfg.OnReceipt.
 func (c *Cluster) StartLoad(cfg load.Config) (*load.Load, error) {
-	cfg.Addresses, cfg.OnReceipt = c.ClientAddresses(), c.tracker.Receipt
+	cfg.Addresses = c.ClientAddresses()
+	cfg.OnReceipt = c.tracker.Receipt
 	l, err := load.Start(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("start the load: %w", err)

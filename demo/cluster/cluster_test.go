@@ -384,11 +384,17 @@ func TestEvaluateHealth(t *testing.T) {
 		problem string
 		down    []string
 	}{
-		"all nodes are healthy":                     {func([]pair) {}, "", nil},
-		"follower killed by an injected fault":      {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Requested: true} }, "", []string{"n3"}},
+		"all nodes are healthy": {func([]pair) {}, "", nil},
+		"follower killed by an injected fault": {func(n []pair) {
+			n[2].p.State = "exited"
+			n[2].p.Exit = &supervisor.Exit{Requested: true}
+		}, "", []string{"n3"}},
 		"follower paused by an injected fault":      {func(n []pair) { n[1].p.State = "paused" }, "", []string{"n2"}},
 		"follower partitioned by an injected fault": {func(n []pair) { n[1].p.Partitioned, n[1].s.Status.State = true, "probing" }, "", []string{"n2"}},
-		"follower exited unexpectedly":              {func(n []pair) { n[2].p.State, n[2].p.Exit = "exited", &supervisor.Exit{Code: 2} }, "n3 is down: it exited unexpectedly (exit 2)", nil},
+		"follower exited unexpectedly": {func(n []pair) {
+			n[2].p.State = "exited"
+			n[2].p.Exit = &supervisor.Exit{Code: 2}
+		}, "n3 is down: it exited unexpectedly (exit 2)", nil},
 		"follower is unreachable": {func(n []pair) { n[1].s.Err = os.ErrDeadlineExceeded },
 			"n2 not reachable from this host; in sync according to the leader; error: i/o timeout", nil},
 		"status predates the node restart":   {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 is starting", nil},
@@ -396,16 +402,24 @@ func TestEvaluateHealth(t *testing.T) {
 		"new leader is waiting for a quorum": {func(n []pair) { n[0].s.Status.State = "promoting" }, "n1 was elected and is waiting for a quorum of followers", nil},
 		"leader has no quorum": {func(n []pair) { n[0].s.Status.Quorum = adminapi.Quorum{Missing: []string{"n2"}} },
 			"leader n1 has no quorum (0 of 0 replicas in sync, 0 required); sends are blocked", nil},
-		"follower is catching up":     {func(n []pair) { n[1].s.Status.State = "catching up" }, "n2 is catching up", nil},
-		"node is a learner":           {func(n []pair) { n[1].s.Status.Role, n[1].s.Status.Reason = "learner", "new disk" }, "n2 is learner: new disk", nil},
+		"follower is catching up": {func(n []pair) { n[1].s.Status.State = "catching up" }, "n2 is catching up", nil},
+		"node is a learner": {func(n []pair) {
+			n[1].s.Status.Role = "learner"
+			n[1].s.Status.Reason = "new disk"
+		}, "n2 is learner: new disk", nil},
 		"follower is in an old epoch": {func(n []pair) { n[1].s.Status.Epoch = 2 }, "n2 follows n1 in epoch 2 instead of n1 in epoch 3", nil},
 		"leader reports a lagging follower": {func(n []pair) { n[0].s.Status.Followers = []adminapi.Follower{{Node: "n3", State: "lagging"}} },
 			"n3 is lagging according to leader n1", nil},
 		"stale leader is reported": {func(n []pair) {
-			n[1].s.Status.Role, n[1].s.Status.State, n[1].s.Status.Epoch = "leader", "serving", 4
+			n[1].s.Status.Role = "leader"
+			n[1].s.Status.State = "serving"
+			n[1].s.Status.Epoch = 4
 		}, "n1 is a stale leader of epoch 3; n3 follows n1 in epoch 3 instead of n2 in epoch 4", nil},
-		"follower has a full disk":           {func(n []pair) { n[1].s.Status.DiskFault = adminapi.DiskFull }, "the disk of n2 is full", nil},
-		"full disk has been healed":          {func(n []pair) { n[1].p.DiskFreed, n[1].s.Status.DiskFault = true, adminapi.DiskFull }, "", nil},
+		"follower has a full disk": {func(n []pair) { n[1].s.Status.DiskFault = adminapi.DiskFull }, "the disk of n2 is full", nil},
+		"full disk has been healed": {func(n []pair) {
+			n[1].p.DiskFreed = true
+			n[1].s.Status.DiskFault = adminapi.DiskFull
+		}, "", nil},
 		"ZooKeeper disconnection is ignored": {func(n []pair) { n[0].s.Status.ZooKeeper.Connected = false }, "", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -414,7 +428,8 @@ func TestEvaluateHealth(t *testing.T) {
 			var procs []cluster.Process
 			var statuses []cluster.NodeStatus
 			for _, p := range n {
-				procs, statuses = append(procs, p.p), append(statuses, p.s)
+				procs = append(procs, p.p)
+				statuses = append(statuses, p.s)
 			}
 			h := cluster.EvaluateHealth(procs, statuses)
 			require.Equal(t, c.problem, h.Problem)

@@ -16,7 +16,10 @@ func TestOnlyAbandonedTemporaryDirectoriesAreRemoved(t *testing.T) {
 		require.NoError(t, err)
 		return d
 	}
-	running, killed, reopened, foreign := open(""), open(""), open(""), open("")
+	running := open("")
+	killed := open("")
+	reopened := open("")
+	foreign := open("")
 	named := open(filepath.Join(tmp, tempPrefix+"named"))
 	copied := filepath.Join(tmp, tempPrefix+"copy")
 	require.NoError(t, os.CopyFS(copied, os.DirFS(killed.path)))

@@ -56,7 +56,9 @@ func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 		c.Nodes = append(c.Nodes, r)
 	}
 	found := problem.Find(c)
-	h.OK, h.Condition, h.Problem = found.Condition == problem.Healthy, found.Condition, found.Reason
+	h.OK = found.Condition == problem.Healthy
+	h.Condition = found.Condition
+	h.Problem = found.Reason
 	if found.Condition.Serves() && found.Leader != nil {
 		h.Leader, h.Epoch = found.Leader.Node, found.Leader.Epoch
 	}

@@ -17,7 +17,8 @@ import (
 // replacementName returns the ID of the node that can replace the given node, or "". Only the last
 // node can be replaced. In a cluster of three nodes, n4 replaces n3, and n3 later replaces n4.
 func (c *Cluster) replacementName(name string) string {
-	last, spare := fmt.Sprintf("n%d", c.cfg.Nodes), fmt.Sprintf("n%d", c.cfg.Nodes+1)
+	last := fmt.Sprintf("n%d", c.cfg.Nodes)
+	spare := fmt.Sprintf("n%d", c.cfg.Nodes+1)
 	return map[string]string{last: spare, spare: last}[name]
 }
 

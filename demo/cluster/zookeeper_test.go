@@ -95,7 +95,8 @@ func TestEnsembleReportsTakenPort(t *testing.T) {
 }
 
 func TestZooKeeperFaultValidation(t *testing.T) {
-	three, external := cluster.Config{Ensemble: 3}, cluster.Config{ZooKeeper: []string{"h:1"}}
+	three := cluster.Config{Ensemble: 3}
+	external := cluster.Config{ZooKeeper: []string{"h:1"}}
 	for _, c := range []struct {
 		fault string
 		cfg   cluster.Config

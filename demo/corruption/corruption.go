@@ -122,7 +122,8 @@ var (
 // AddStrayFiles creates one unrelated file and one unrelated directory in log/.
 // A node must ignore both.
 func AddStrayFiles(dir string, rng *rand.Rand) (Damage, error) {
-	file, subdir := strayFiles[rng.IntN(len(strayFiles))], strayDirs[rng.IntN(len(strayDirs))]
+	file := strayFiles[rng.IntN(len(strayFiles))]
+	subdir := strayDirs[rng.IntN(len(strayDirs))]
 	if err := os.Mkdir(filepath.Join(dir, logDir, subdir), 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return Damage{}, err
 	}

@@ -98,7 +98,9 @@ func (d *FS) reloadFaults(file string, logger *slog.Logger) Faults {
 		f = Faults{}
 	}
 	f.SyncDelayMS = max(0, min(f.SyncDelayMS, MaxSyncDelay.Milliseconds()))
-	full, hangs, delay := d.full.Swap(f.Full), d.hangs.Swap(f.Hangs), d.delay.Swap(f.SyncDelayMS)
+	full := d.full.Swap(f.Full)
+	hangs := d.hangs.Swap(f.Hangs)
+	delay := d.delay.Swap(f.SyncDelayMS)
 	if full != f.Full {
 		d.freed.Store(0)
 	}

@@ -262,7 +262,8 @@ func (f *powerLossFile) Sync() error {
 	defer v.syncing.Unlock()
 	f.l.gate.RLock()
 	v.mu.Lock()
-	v.syncingPages, v.savedPages = v.savedPages, map[int64][]byte{}
+	v.syncingPages = v.savedPages
+	v.savedPages = map[int64][]byte{}
 	v.syncingSize, v.inSync = v.size, true
 	v.mu.Unlock()
 	f.l.gate.RUnlock()

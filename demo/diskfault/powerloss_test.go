@@ -27,7 +27,9 @@ func TestPowerOffRevertsUnsyncedWrites(t *testing.T) {
 		vfstest.Write(t, f, 0, "old content, there before the drill began")
 		require.NoError(t, f.Close())
 		l := NewPowerLossFS(inner)
-		name, data, durable := "/old", []byte(vfstest.Content(t, inner, "/old")), []byte(vfstest.Content(t, inner, "/old"))
+		name := "/old"
+		data := []byte(vfstest.Content(t, inner, "/old"))
+		durable := []byte(vfstest.Content(t, inner, "/old"))
 		for range 1 + r.IntN(40) {
 			f, err := l.Open(name)
 			require.NoError(t, err)
@@ -45,7 +47,8 @@ func TestPowerOffRevertsUnsyncedWrites(t *testing.T) {
 				require.NoError(t, l.Rename(name, next))
 				name = next
 			default:
-				off, p := r.IntN(15_000), make([]byte, 1+r.IntN(6000))
+				off := r.IntN(15_000)
+				p := make([]byte, 1+r.IntN(6000))
 				for i := range p {
 					p[i] = byte('a' + r.IntN(26))
 				}
@@ -104,7 +107,9 @@ func TestPowerOffDuringASync(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inner := vfstest.NewMem()
-			held, entered, release := false, make(chan struct{}), make(chan struct{})
+			held := false
+			entered := make(chan struct{})
+			release := make(chan struct{})
 			l := NewPowerLossFS(vfs.NewHook(inner, func(op vfs.Op) error {
 				if op.Kind != vfs.OpSync || !held {
 					return nil

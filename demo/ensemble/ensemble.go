@@ -232,9 +232,11 @@ func (e *Ensemble) runProbe(s *Server) {
 		st := s.Process.Status()
 		switch st.State {
 		case supervisor.StateStarting:
-			mode, every = fourletter.QueryMode(e.ctx, s.Address), probeStarting
+			mode = fourletter.QueryMode(e.ctx, s.Address)
+			every = probeStarting
 		case supervisor.StateRunning:
-			mode, every = fourletter.QueryMode(e.ctx, s.Address), probeRunning
+			mode = fourletter.QueryMode(e.ctx, s.Address)
+			every = probeRunning
 		}
 		if mode.Serves() {
 			s.Process.MarkReady() // mark the process as ready before callers can see its mode

@@ -239,7 +239,8 @@ func (ch *checker) placesOf(m *Message) []place {
 // storeInterval returns the period in which the broker may have stored the message. The period is
 // unbounded for an in-doubt message.
 func (m *Message) storeInterval() (first, last time.Duration) {
-	first, last = m.Sends[0].Began, m.Sends[len(m.Sends)-1].Ended
+	first = m.Sends[0].Began
+	last = m.Sends[len(m.Sends)-1].Ended
 	if t := m.Transaction; t != nil {
 		first, last = t.Began, t.Ended
 	}

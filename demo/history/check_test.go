@@ -242,7 +242,8 @@ func TestCheckSubscriptions(t *testing.T) {
 func TestCheckStaleLeaderAckOfSubscriber(t *testing.T) {
 	for durable, want := range map[bool]map[string]int{false: {}, true: {history.TwoLeaders: 1}} {
 		m := sent(10, history.Done, from("s", delivery(20, "x", 1, ack(21, history.Done))))
-		m.To, m.Deliveries[0].Settled[0].Connection = []string{topic}, 1
+		m.To = []string{topic}
+		m.Deliveries[0].Settled[0].Connection = 1
 		h := history.History{
 			Connections:   []history.Connection{{Epoch: 1, Opened: ms(1)}, {Epoch: 2, Opened: ms(15)}},
 			Subscriptions: []*history.Subscription{{Name: "s", Topic: topic, Made: op(2, history.Done), Durable: durable}},

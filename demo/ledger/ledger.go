@@ -270,7 +270,8 @@ func (l *Ledger) Received(k Key, d Delivery) {
 		return
 	}
 	e.bits |= received
-	e.idHash, e.conn = id, uint16(d.Connection)
+	e.idHash = id
+	e.conn = uint16(d.Connection)
 	l.sum.Received++
 	l.recordFirstDelivery(p, e, k.Seq)
 }

@@ -34,7 +34,8 @@ func replayHistory(t *testing.T, l *ledger.Ledger, history string) ledger.Summar
 				case '~':
 					d.Corrupt, marks = true, marks[1:]
 				case '/':
-					d.Connection, marks = int(marks[1]-'0'), marks[2:]
+					d.Connection = int(marks[1] - '0')
+					marks = marks[2:]
 				case '=':
 					d.MessageID, marks = marks[1:2], marks[2:]
 				}

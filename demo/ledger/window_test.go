@@ -42,7 +42,12 @@ func TestLedgerClassifiesMessagesOutsideWindow(t *testing.T) {
 	p := l.AddProducer(true)
 	at := ledger.Delivery{MessageID: "m", Connection: 1}
 	again := ledger.Delivery{MessageID: "m", Connection: 2, Redelivered: true}
-	over, lost, late, doubt, unacked, waiting := l.Sent(p), l.Sent(p), l.Sent(p), l.Sent(p), l.Sent(p), l.Sent(p)
+	over := l.Sent(p)
+	lost := l.Sent(p)
+	late := l.Sent(p)
+	doubt := l.Sent(p)
+	unacked := l.Sent(p)
+	waiting := l.Sent(p)
 	for _, k := range []ledger.Key{over, lost, late, unacked} {
 		l.Receipted(k)
 	}
@@ -79,7 +84,8 @@ func TestLedgerClassifiesMessagesOutsideWindow(t *testing.T) {
 }
 
 func TestOverdueCountsOnlyOvertakenMessages(t *testing.T) {
-	l, now := &ledger.Ledger{}, time.Unix(1700000000, 0)
+	l := &ledger.Ledger{}
+	now := time.Unix(1700000000, 0)
 	p := l.AddProducer(false)
 	missing := l.Sent(p)
 	l.Receipted(missing)
@@ -94,8 +100,10 @@ func TestOverdueCountsOnlyOvertakenMessages(t *testing.T) {
 }
 
 func TestOverdueIgnoresAPausedQueue(t *testing.T) {
-	l, now := &ledger.Ledger{}, time.Unix(1700000000, 0)
-	paused, other := l.AddProducer(true), l.AddProducer(true)
+	l := &ledger.Ledger{}
+	now := time.Unix(1700000000, 0)
+	paused := l.AddProducer(true)
+	other := l.AddProducer(true)
 	l.Receipted(l.Sent(paused))
 	require.Zero(t, l.Overdue(now))
 	completeMessages(l, other, 5000)

@@ -82,12 +82,15 @@ func (c *onCall) finish(answer int) *lesson.View {
 }
 
 func TestOnCallRevealsFaultOnlyAfterRepair(t *testing.T) {
-	answers, texts, positions := map[string]string{}, map[string]bool{}, map[int]bool{}
+	answers := map[string]string{}
+	texts := map[string]bool{}
+	positions := map[int]bool{}
 	for seed := uint64(1); seed <= 60; seed++ {
 		c := startOnCall(t, seed)
 		require.Equal(t, c.env.did, startOnCall(t, seed).env.did, "a seed repeats its fault")
 		before := c.View()
-		before.Begun, before.Steps = time.Time{}, before.Steps[:before.Step+1]
+		before.Begun = time.Time{}
+		before.Steps = before.Steps[:before.Step+1]
 		text, err := json.Marshal(before)
 		require.NoError(t, err)
 		texts[string(text)] = true
@@ -98,7 +101,8 @@ func TestOnCallRevealsFaultOnlyAfterRepair(t *testing.T) {
 		if known, ok := answers[c.hidden.Name]; ok {
 			require.Equal(t, known, graded.Choices[graded.Right], "the correct answer follows the fault")
 		}
-		answers[c.hidden.Name], positions[graded.Right] = graded.Choices[graded.Right], true
+		answers[c.hidden.Name] = graded.Choices[graded.Right]
+		positions[graded.Right] = true
 	}
 	require.Len(t, texts, 1, "until the repair, the view is the same for every fault")
 	require.Len(t, answers, 6)
@@ -136,7 +140,8 @@ func playOnCallWithExitedNode(t *testing.T) {
 		s.Poll(t.Context())
 		switch action := strings.Join(w.did, ""); {
 		case action == lesson.HiddenPrefix+"fill-disk n2":
-			w.facts.AllInSync, w.facts.Problems = false, []problem.Problem{{Kind: problem.RedundancyLost, Name: "n2"}}
+			w.facts.AllInSync = false
+			w.facts.Problems = []problem.Problem{{Kind: problem.RedundancyLost, Name: "n2"}}
 			w.facts.Nodes[1] = lesson.Node{ID: "n2", Exited: true}
 		case strings.HasPrefix(action, lesson.AttemptPrefix):
 			w.facts.Exercise.Wrong = append(w.facts.Exercise.Wrong, action)

@@ -101,7 +101,9 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 	}
 	if !m.opened {
 		m.opened = true
-		m.seen.AtStart, m.seen.AtAction, m.seen.Acted = facts, facts, false
+		m.seen.AtStart = facts
+		m.seen.AtAction = facts
+		m.seen.Acted = false
 	}
 	v.Do = ""
 	if s.canAct(step) {

@@ -35,7 +35,8 @@ func (l *Load) Drain(ctx context.Context) error {
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	last, quiet := l.ledger.Summary(), time.Now()
+	last := l.ledger.Summary()
+	quiet := time.Now()
 	for {
 		select {
 		case <-ctx.Done():

@@ -87,7 +87,8 @@ func TestLoadDeliversEveryMessage(t *testing.T) {
 
 func TestFailoverLosesNothing(t *testing.T) {
 	journal := &bytes.Buffer{}
-	first, second := listen(t, "127.0.0.1:0"), batontest.ReserveAddress(t)
+	first := listen(t, "127.0.0.1:0")
+	second := batontest.ReserveAddress(t)
 	a := serve(t, first, journal, false)
 	l := start(t, load.Config{Addresses: []string{a.Addr(), second}, Rate: 1000})
 	waitReceived(t, l, 200)
@@ -107,7 +108,8 @@ func TestFailoverLosesNothing(t *testing.T) {
 // A producer resends an in-doubt message, and the broker stores it once.
 func TestResentMessageIsDeduplicated(t *testing.T) {
 	journal := &bytes.Buffer{}
-	first, second := listen(t, "127.0.0.1:0"), batontest.ReserveAddress(t)
+	first := listen(t, "127.0.0.1:0")
+	second := batontest.ReserveAddress(t)
 	a := serve(t, first, journal, false)
 	l := start(t, load.Config{Addresses: []string{a.Addr(), second}, Rate: 1000})
 	waitReceived(t, l, 20)
@@ -127,7 +129,8 @@ func TestResentMessageIsDeduplicated(t *testing.T) {
 
 // The ledger must detect a broker that loses confirmed messages.
 func TestLoadDetectsMessageLoss(t *testing.T) {
-	first, second := listen(t, "127.0.0.1:0"), batontest.ReserveAddress(t)
+	first := listen(t, "127.0.0.1:0")
+	second := batontest.ReserveAddress(t)
 	a := serve(t, first, nil, false)
 	l := start(t, load.Config{Addresses: []string{a.Addr(), second}, Rate: 1000, Prefetch: 1})
 	waitReceived(t, l, 50)

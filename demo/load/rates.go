@@ -57,7 +57,8 @@ func (l *Load) runSample() {
 		s := l.ledger.Summary()
 		l.mu.Lock()
 		i := l.stats.n % samples
-		l.stats.at[i], l.stats.receipts[i] = time.Now(), s.Receipted
+		l.stats.at[i] = time.Now()
+		l.stats.receipts[i] = s.Receipted
 		l.stats.n++
 		l.mu.Unlock()
 	}

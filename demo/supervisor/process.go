@@ -174,7 +174,8 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	if len(oldLines) > 0 {
 		lastOldLine = oldLines[len(oldLines)-1].Seq
 	}
-	out, errOut := &lineWriter{ring: p.log}, &lineWriter{ring: p.log}
+	out := &lineWriter{ring: p.log}
+	errOut := &lineWriter{ring: p.log}
 	cmd.Stdout, cmd.Stderr = out, errOut
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -190,7 +191,11 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 		started <- err
 		return
 	}
-	p.updateStatus(func(s *Status) { s.State, s.PID, s.Generation = StateStarting, cmd.Process.Pid, s.Generation+1 })
+	p.updateStatus(func(s *Status) {
+		s.State = StateStarting
+		s.PID = cmd.Process.Pid
+		s.Generation++
+	})
 	started <- nil
 
 	err = cmd.Wait()
@@ -210,7 +215,11 @@ func (p *Process) recordExit(e Exit, lastOldLine uint64) {
 		lines, _ := p.Logs(lastOldLine)
 		e.Message = errorMessage(lines)
 	}
-	p.updateStatus(func(s *Status) { s.State, s.PID, s.Exit = StateExited, 0, &e })
+	p.updateStatus(func(s *Status) {
+		s.State = StateExited
+		s.PID = 0
+		s.Exit = &e
+	})
 	if e.Requested {
 		p.cfg.Logger.Info("process exited", "process", p.cfg.Name, "status", e.String())
 	} else {
@@ -271,7 +280,8 @@ func (p *Process) setStateIfAlive(from State, to State) {
 		p.mu.Unlock()
 		return
 	}
-	p.status.State, p.status.Since = to, time.Now()
+	p.status.State = to
+	p.status.Since = time.Now()
 	s := p.status
 	p.mu.Unlock()
 	if p.cfg.OnEvent != nil {

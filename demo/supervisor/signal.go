@@ -33,7 +33,8 @@ func (p *Process) ExpectExit(within time.Duration, cause func() error) error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
 	p.mu.Lock()
-	alive, exited := p.status.State.Alive(), p.exited
+	alive := p.status.State.Alive()
+	exited := p.exited
 	p.exitRequested = p.exitRequested || alive
 	p.mu.Unlock()
 	if !alive {
@@ -152,7 +153,8 @@ func (p *Process) Close() error {
 	p.mu.Lock()
 	was := p.closed
 	p.closed = true
-	alive, exited := p.status.State.Alive(), p.exited
+	alive := p.status.State.Alive()
+	exited := p.exited
 	p.mu.Unlock()
 	if was {
 		return nil

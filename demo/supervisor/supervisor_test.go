@@ -233,7 +233,11 @@ func TestProcessLifecycle(t *testing.T) {
 func TestLogsAreBounded(t *testing.T) {
 	dir := t.TempDir()
 	p, _ := start(t, "noisy", func(c *supervisor.Config) {
-		c.LogDir, c.LogLines, c.LogRate, c.LogFileMax, c.LogLineMax = dir, 50, 10_000, 20_000, 200
+		c.LogDir = dir
+		c.LogLines = 50
+		c.LogRate = 10_000
+		c.LogFileMax = 20_000
+		c.LogLineMax = 200
 	})
 	require.Eventually(t, func() bool { return p.Status().State == supervisor.StateExited }, waitTimeout, time.Millisecond)
 	lines, dropped := p.Logs(0)

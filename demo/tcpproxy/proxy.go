@@ -232,7 +232,8 @@ func (p *Proxy) startConn(c net.Conn) {
 func (p *Proxy) waitUnblocked(ctx context.Context, ways ...direction) bool {
 	for {
 		p.mu.Lock()
-		blocked, changed := p.partitioned && slices.ContainsFunc(ways, p.mode.blocks), p.partitionChanged
+		blocked := p.partitioned && slices.ContainsFunc(ways, p.mode.blocks)
+		changed := p.partitionChanged
 		p.mu.Unlock()
 		if !blocked {
 			return ctx.Err() == nil

@@ -113,7 +113,9 @@ func (b *faultBudget) record(name, node string, damage []corruption.Damage) {
 		d = &damagedNode{}
 		b.damaged[node] = d
 	}
-	d.faults, d.damage, d.cleanAt = append(d.faults, name), append(d.damage, damage...), time.Time{}
+	d.faults = append(d.faults, name)
+	d.damage = append(d.damage, damage...)
+	d.cleanAt = time.Time{}
 }
 
 // update returns the nodes that have been repaired, given the current healthy replicas.

@@ -85,7 +85,8 @@ func (p *planner) advance(from, to time.Duration) {
 // addTransientFault adds a random fault and the action that undoes it. One third of these faults
 // are still active when the next fault starts.
 func (p *planner) addTransientFault() {
-	m, node := transientFaults[p.rng.IntN(len(transientFaults))], ""
+	m := transientFaults[p.rng.IntN(len(transientFaults))]
+	node := ""
 	if m.targetsNode {
 		node = fault.LeaderNode
 		if n := p.rng.IntN(2 * p.nodes); n < p.nodes {

@@ -43,7 +43,8 @@ func (p *planner) addStaleQuorum() {
 	nodes := p.shuffledNodes()
 	minority := p.nodes - quorum.Size(p.nodes)
 	stale, current := nodes[:minority], nodes[minority:]
-	victim, fault := current[0], p.pickOne(offlineFaults...)
+	victim := current[0]
+	fault := p.pickOne(offlineFaults...)
 	p.addPrerequisites(fault, victim)
 	absence := p.pickOne("stop", "kill", "power-loss", "cut")
 	for _, node := range stale {
@@ -75,7 +76,8 @@ func (p *planner) addStaleQuorum() {
 
 // addOfflineFault takes one node down, corrupts its files, and restarts it.
 func (p *planner) addOfflineFault() {
-	node, fault := p.randomNode(), p.pickOne(offlineFaults...)
+	node := p.randomNode()
+	fault := p.pickOne(offlineFaults...)
 	p.addPrerequisites(fault, node)
 	switch crash := p.pickOne("kill", "power-loss", "stop", "blackout"); crash {
 	case "blackout":
@@ -91,7 +93,8 @@ func (p *planner) addOfflineFault() {
 // addOnlineFault flips a bit in the log of a running node. If the bit is in a segment header, it
 // also restarts the node, because headers are read only at startup.
 func (p *planner) addOnlineFault() {
-	node, fault := p.randomNode(), p.pickOne(onlineFaults...)
+	node := p.randomNode()
+	fault := p.pickOne(onlineFaults...)
 	p.addFault(fault, node)
 	if fault == "flip-header" {
 		p.advance(0, 2*time.Second)

@@ -91,7 +91,8 @@ func (p *producer) randomDraft() draft {
 	case n < 42:
 		d.m.To = queues
 	case n < 47:
-		d.m.To, d.dedup = []string{p.randomQueue(), topic}, false
+		d.m.To = []string{p.randomQueue(), topic}
+		d.dedup = false
 	case n < 57:
 		if p.rng.IntN(2) == 0 {
 			d.m.To = []string{backlogQueue}
@@ -260,7 +261,8 @@ func (t *transaction) finish(commit bool) history.Outcome {
 		t.t.Ended = t.w.rec.now()
 		return history.Refused
 	}
-	t.t.Began, t.t.Outcome = t.w.rec.now(), history.InDoubt
+	t.t.Began = t.w.rec.now()
+	t.t.Outcome = history.InDoubt
 	outcome, err := t.c.request(stomp.CmdCommit, nil, t.id)
 	if outcome == history.Refused { // count equal refusals of different transactions together
 		err = errors.New(strings.ReplaceAll(err.Error(), t.id.Value, "ID"))

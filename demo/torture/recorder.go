@@ -32,7 +32,8 @@ type recorder struct {
 
 func newRecorder(round int) *recorder {
 	r := &recorder{round: round, began: time.Now()}
-	r.h.Losses, r.h.Redeliveries = map[string]int{}, map[string]int{}
+	r.h.Losses = map[string]int{}
+	r.h.Redeliveries = map[string]int{}
 	for _, q := range queues {
 		r.h.Redeliveries[q] = redeliveriesMax
 	}
@@ -155,6 +156,7 @@ func (r *recorder) addSubscribeAttempt(s *history.Subscription, attempt history.
 	case s.Made.Ended == 0:
 		s.Made = attempt
 	default:
-		s.Made.Ended, s.Made.Outcome = attempt.Ended, attempt.Outcome
+		s.Made.Ended = attempt.Ended
+		s.Made.Outcome = attempt.Outcome
 	}
 }

@@ -135,7 +135,8 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err != nil {
 		return r, err
 	}
-	began, scanner := time.Now(), &logScanner{}
+	began := time.Now()
+	scanner := &logScanner{}
 	for r.Rounds == 0 || time.Since(began) < cfg.For && ctx.Err() == nil && r.Err() == nil {
 		one := round{cfg: cfg, c: c, number: r.Rounds + 1, seed: cfg.Seed + uint64(r.Rounds), report: &r, scanner: scanner, budget: newFaultBudget(cfg.Cluster.Nodes)}
 		one.run(ctx)
@@ -245,7 +246,8 @@ func (r *round) drainQueues() {
 		if quiet <= quietTime {
 			continue // counting the missing copies would delay the consumers
 		}
-		missing, left := r.w.rec.missingCopies(), r.describeBacklog(ctx)
+		missing := r.w.rec.missingCopies()
+		left := r.describeBacklog(ctx)
 		switch {
 		case missing == 0 && left == "":
 			return

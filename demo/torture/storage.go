@@ -44,7 +44,8 @@ func (r *round) scanLog(ctx context.Context) {
 		return
 	}
 	status, err := r.c.Status(ctx, r.c.AdminAddresses()[leader])
-	s, commit := r.scanner, record.Position(status.Positions.Commit)
+	s := r.scanner
+	commit := record.Position(status.Positions.Commit)
 	if err != nil || commit <= s.next {
 		return
 	}

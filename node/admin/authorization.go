@@ -170,7 +170,8 @@ func (s *Server) checkRole(w http.ResponseWriter, r *http.Request, need auth.Rol
 // checkBypass reports whether the caller may store messages in a queue without routing them. If not,
 // it writes the error response. Only the callers in the users file have permissions for destinations.
 func (s *Server) checkBypass(w http.ResponseWriter, r *http.Request, queue string) bool {
-	u, to := callerOf(r).user, destination.Destination{Kind: destination.Queue, Name: queue}
+	u := callerOf(r).user
+	to := destination.Destination{Kind: destination.Queue, Name: queue}
 	if u == nil || !s.cfg.Routes.Matches(to) {
 		return true
 	}

@@ -125,7 +125,8 @@ func startWithUsers(t *testing.T) testServer {
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	changes := audit.Open(t.TempDir(), "n1", logger)
 	t.Cleanup(changes.Close)
-	tr, ring := &http.Transport{}, events.New("n1", 16, nil)
+	tr := &http.Transport{}
+	ring := events.New("n1", 16, nil)
 	ring.Add("a", 1, "for who streams events")
 	operator := &fakeOperator{}
 	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Reporter: &fakeNode{shutdown: make(chan struct{})}, Controller: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Elections: fakeElections{}, Events: ring,

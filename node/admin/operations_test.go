@@ -36,7 +36,11 @@ type fakeOperator struct {
 }
 
 func (f *fakeOperator) Browse(_ context.Context, queue string, o adminapi.Browse) (adminapi.Page, error) {
-	f.queue, f.after, f.limit, f.body, f.search = queue, o.After, o.Limit, o.Body, o
+	f.queue = queue
+	f.after = o.After
+	f.limit = o.Limit
+	f.body = o.Body
+	f.search = o
 	return adminapi.Page{Messages: []adminapi.Message{{Ref: "4-1", Text: "hello"}}, Next: "4-1"}, f.err
 }
 
@@ -262,7 +266,8 @@ func TestProgress(t *testing.T) {
 	f.err = errors.New("it broke")
 	_, err = c.Purge(t.Context(), "q", nil)
 	require.ErrorContains(t, err, "stopped after 3 messages: it broke")
-	f.progress, f.err = nil, &admin.StatusError{Status: http.StatusNotFound, Code: "no_queue", Err: f.err}
+	f.progress = nil
+	f.err = &admin.StatusError{Status: http.StatusNotFound, Code: "no_queue", Err: f.err}
 	_, err = c.Purge(t.Context(), "q", nil)
 	require.ErrorContains(t, err, "node at "+c.Address+": it broke", "an error before any progress is an ordinary error response")
 }

@@ -65,7 +65,8 @@ const eventFlushTimeout = 100 * time.Millisecond
 
 // flushEvents waits until every event stream has sent the events that exist now.
 func (s *Server) flushEvents() {
-	last, deadline := s.cfg.Events.Last(), time.Now().Add(eventFlushTimeout)
+	last := s.cfg.Events.Last()
+	deadline := time.Now().Add(eventFlushTimeout)
 	s.streams.Range(func(sent, _ any) bool {
 		for sent.(*atomic.Uint64).Load() < last && time.Now().Before(deadline) {
 			time.Sleep(100 * time.Microsecond)

@@ -36,7 +36,8 @@ func TestKillFollowsTheResponseAndTheAuditEntry(t *testing.T) {
 	require.NoError(t, err)
 	log := audit.Open(filepath.Join(t.TempDir(), "audit"), "n1", nil)
 	defer log.Close()
-	audited, ended := make(chan []adminapi.AuditEntry, 1), make(chan struct{})
+	audited := make(chan []adminapi.AuditEntry, 1)
+	ended := make(chan struct{})
 	r := &fakeRestarter{kill: func(time.Duration) {
 		audited <- log.List()
 		<-ended // the handler of a real kill never returns
@@ -50,7 +51,8 @@ func TestKillFollowsTheResponseAndTheAuditEntry(t *testing.T) {
 	require.Empty(t, log.List(), "a dry run is not audited")
 	require.ErrorContains(t, c.Kill(t.Context(), 31*time.Second), "from 0s to 30s")
 	require.ErrorContains(t, c.Kill(t.Context(), -time.Second), "from 0s to 30s")
-	r.err, c.Force = errors.New("bad file"), true
+	r.err = errors.New("bad file")
+	c.Force = true
 	require.ErrorContains(t, c.Kill(t.Context(), 0), "bad file")
 	require.ErrorContains(t, c.Restart(t.Context()), "bad file")
 	require.Empty(t, audited)

@@ -146,7 +146,9 @@ func TestReady(t *testing.T) {
 	}
 	require.Equal(t, http.StatusServiceUnavailable, get("/readyz"))
 	require.Equal(t, http.StatusServiceUnavailable, get("/leaderz"))
-	f.status.Role, f.status.State, f.status.Ready = adminapi.RoleLeader, adminapi.StateServing, true
+	f.status.Role = adminapi.RoleLeader
+	f.status.State = adminapi.StateServing
+	f.status.Ready = true
 	require.Equal(t, http.StatusOK, get("/readyz"))
 	require.Equal(t, http.StatusOK, get("/leaderz"))
 	f.status = adminapi.Status{Role: adminapi.RoleFollower, Link: &adminapi.Link{Connected: true}}

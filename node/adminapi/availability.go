@@ -81,7 +81,8 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 	if leader == nil {
 		members.Nodes = slices.AppendSeq(members.Nodes, maps.Keys(a.Unavailable))
 	} else {
-		a.Leader, members = leader.Node, Membership{append([]string{leader.Node}, leader.Quorum.Missing...), leader.Quorum.Replicas}
+		a.Leader = leader.Node
+		members = Membership{append([]string{leader.Node}, leader.Quorum.Missing...), leader.Quorum.Replicas}
 		for _, f := range leader.Followers {
 			if f.Voter {
 				members.Nodes = append(members.Nodes, f.Node)

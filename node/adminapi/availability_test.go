@@ -72,7 +72,8 @@ func TestQuorumRules(t *testing.T) {
 		{"Ldd", "remove n2", ""},
 		{"Lzf", "remove n1", "n2 cannot reach ZooKeeper"},
 	} {
-		a, words := availability(x.nodes), strings.Fields(x.command)
+		a := availability(x.nodes)
+		words := strings.Fields(x.command)
 		err := map[string]func() error{
 			"stop":     func() error { return a.CheckStop(words[1]) },
 			"roll":     a.CheckRollingRestart,

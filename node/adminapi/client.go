@@ -158,7 +158,9 @@ const statusTimeout = 5 * time.Second
 // on the channel `again` triggers an immediate reconnection. Before each reconnection it checks
 // whether the node has restarted, because a restart resets the sequence numbers.
 func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-chan struct{}, fn func(Event)) {
-	after, of, wait := uint64(0), Status{}, retry
+	after := uint64(0)
+	of := Status{}
+	wait := retry
 	for ctx.Err() == nil {
 		call, cancel := context.WithTimeout(ctx, statusTimeout)
 		st, err := c.Status(call)

@@ -68,7 +68,8 @@ func DiffSettings(a, b string) (list []SettingDiff) {
 		}
 		d := SettingDiff{name, firstMissing(x[name], y[name]), firstMissing(y[name], x[name])}
 		if d.A == d.B { // the lists have the same entries in a different order
-			d.A, d.B = strings.Join(x[name], ", "), strings.Join(y[name], ", ")
+			d.A = strings.Join(x[name], ", ")
+			d.B = strings.Join(y[name], ", ")
 		}
 		list = append(list, d)
 	}

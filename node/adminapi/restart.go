@@ -133,7 +133,8 @@ func (c Cluster) RestartAll(ctx context.Context) (restarted []string, err error)
 		if err := c.restartChecked(ctx, id, fmt.Sprintf(" (%d of %d)", len(restarted)+1, total)); err != nil {
 			return restarted, fmt.Errorf("%w; the rolling restart stopped after %d of %d nodes", err, len(restarted), total)
 		}
-		restarted, remaining = append(restarted, id), slices.Delete(remaining, next, next+1)
+		restarted = append(restarted, id)
+		remaining = slices.Delete(remaining, next, next+1)
 	}
 	return restarted, nil
 }
@@ -152,7 +153,8 @@ func (c Cluster) restartChecked(ctx context.Context, id, step string) error {
 		return err
 	}
 	c.report(id, "restarting "+id+step)
-	deadline, returned := time.Now().Add(c.ReturnTimeout), false
+	deadline := time.Now().Add(c.ReturnTimeout)
+	returned := false
 	for {
 		started, pending := checkReturn(c.reports(ctx), id, old.StartedAt)
 		switch {

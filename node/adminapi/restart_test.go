@@ -29,16 +29,20 @@ func newFakeCluster(fault map[string]string) (*fakeCluster, Cluster) {
 func (f *fakeCluster) status(id string) Status {
 	s := Status{Node: id, Role: RoleFollower, Ready: true, Quorum: Quorum{Replicas: 3}, ZooKeeper: ZooKeeper{Connected: true}}
 	if at, ok := f.restartedAt[id]; ok && time.Since(at) > time.Second && f.fault[id] != "stays" {
-		s.StartedAt, s.Ready, s.NotReadyReason = at, time.Since(at) > 2*time.Second && f.fault[id] != "behind", "catching up"
+		s.StartedAt = at
+		s.Ready = time.Since(at) > 2*time.Second && f.fault[id] != "behind"
+		s.NotReadyReason = "catching up"
 	}
 	if _, moved := f.restartedAt["n1"]; id == "n1" && !moved || id == "n2" && moved {
-		s.Role, s.Followers = RoleLeader, []Follower{{Node: "n1", Voter: true}, {Node: "n2", Voter: true}, {Node: "n3", Voter: true}}
+		s.Role = RoleLeader
+		s.Followers = []Follower{{Node: "n1", Voter: true}, {Node: "n2", Voter: true}, {Node: "n3", Voter: true}}
 	}
 	return s
 }
 
 func (f *fakeCluster) RoundTrip(r *http.Request) (*http.Response, error) {
-	id, w := r.URL.Hostname(), httptest.NewRecorder()
+	id := r.URL.Hostname()
+	w := httptest.NewRecorder()
 	_, restarted := f.restartedAt[id]
 	switch {
 	case restarted && f.fault[id] == "gone", r.Method == http.MethodPost && f.fault[id] == "unreachable":
@@ -53,7 +57,8 @@ func (f *fakeCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 				return nil, errors.New("restarted while " + other + " was not in sync")
 			}
 		}
-		f.restartedAt[id], f.order = time.Now(), append(f.order, id)
+		f.restartedAt[id] = time.Now()
+		f.order = append(f.order, id)
 	}
 	return w.Result(), nil
 }

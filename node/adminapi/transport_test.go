@@ -74,7 +74,8 @@ func TestCredentialsGoOnlyToAllowedAddresses(t *testing.T) {
 		"Bearer s3cret":          {Token: "s3cret"},
 		"Basic YW5uOnNlY3JldA==": {Login: "ann", Password: "secret"},
 	} {
-		s, cfg := newRecordingServer(t, httptest.NewServer), adminapi.HTTPConfig{Credentials: credentials}
+		s := newRecordingServer(t, httptest.NewServer)
+		cfg := adminapi.HTTPConfig{Credentials: credentials}
 		_, port, _ := net.SplitHostPort(s.loopback)
 		require.NoError(t, newClient(s.loopback, cfg).Shutdown(t.Context()))
 		require.NoError(t, newClient("localhost:"+port, cfg).Shutdown(t.Context()))

@@ -183,11 +183,13 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 	if err != nil {
 		return err
 	}
-	begin, delay := time.Now(), time.Duration(0)
+	begin := time.Now()
+	delay := time.Duration(0)
 	switch {
 	case g.verifyCached(u, c):
 	case users.maxRounds > 0:
-		err, delay = g.verifySlow(ctx, users, u, c), slowFailureDelay
+		err = g.verifySlow(ctx, users, u, c)
+		delay = slowFailureDelay
 	default:
 		err = ErrRefused
 	}

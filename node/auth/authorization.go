@@ -125,7 +125,8 @@ func (u *User) closestRule(verb string, d destination.Destination) string {
 
 // commonLevels returns the number of leading dot-separated levels that two names share.
 func commonLevels(a, b string) (n int) {
-	x, y := strings.Split(a, "."), strings.Split(b, ".")
+	x := strings.Split(a, ".")
+	y := strings.Split(b, ".")
 	for n < min(len(x), len(y)) && x[n] == y[n] {
 		n++
 	}

@@ -88,7 +88,8 @@ func (g *Authenticator) verifySlow(ctx context.Context, users *Users, u *User, c
 func (u *Users) verifyPBKDF2(x *User, passcode string) (matches bool) {
 	done := 0
 	if x.hasChosenPasscode() {
-		matches, done = x.passcode.verify(passcode), x.passcode.rounds
+		matches = x.passcode.verify(passcode)
+		done = x.passcode.rounds
 	}
 	if done < u.maxRounds {
 		deriveKey(passcode, dummyUser.passcode.salt, u.maxRounds-done)

@@ -103,7 +103,8 @@ func detachComments(n *yaml.Node) string {
 // SetPasscode replaces a user's passcode hash and returns the new file content, or [ErrNoUser].
 // Comments are kept. Other users that share the old hash through a YAML alias are unaffected.
 func SetPasscode(text []byte, name, hash string) ([]byte, error) {
-	key, value := &yaml.Node{Kind: yaml.ScalarNode, Value: "passcode"}, &yaml.Node{Kind: yaml.ScalarNode, Value: hash}
+	key := &yaml.Node{Kind: yaml.ScalarNode, Value: "passcode"}
+	value := &yaml.Node{Kind: yaml.ScalarNode, Value: hash}
 	out, err := editUser(text, name, func(_, list *yaml.Node, i int) error {
 		if i < 0 {
 			return fmt.Errorf("%w: %s", ErrNoUser, name)
@@ -126,7 +127,8 @@ func SetPasscode(text []byte, name, hash string) ([]byte, error) {
 	// Other users inherit from this entry through YAML merge keys. Leave the entry unchanged, and
 	// wrap it in a mapping that overrides the passcode.
 	return editUser(text, name, func(_, list *yaml.Node, i int) error {
-		item, merge := list.Content[i], &yaml.Node{Kind: yaml.ScalarNode, Value: "<<"}
+		item := list.Content[i]
+		merge := &yaml.Node{Kind: yaml.ScalarNode, Value: "<<"}
 		list.Content[i] = &yaml.Node{Kind: yaml.MappingNode, HeadComment: item.HeadComment, Content: []*yaml.Node{key, value, merge, item}}
 		item.HeadComment, value.LineComment = "", ""
 		return nil
@@ -152,7 +154,8 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 		return nil, err
 	}
 	doc, _ := strictyaml.Parse(text) // Parse has already validated the text
-	top, isNamed := doc.Content[0], func(u *User) bool { return u.Name == name }
+	top := doc.Content[0]
+	isNamed := func(u *User) bool { return u.Name == name }
 	k := keyIndex(top, "users")
 	if k < 0 || top.Content[k+1].Kind == yaml.AliasNode {
 		return nil, errors.New("line 1: the key \"users\" is missing")

@@ -78,7 +78,10 @@ func TestEditsKeepOtherUsersAndComments(t *testing.T) {
 
 		out, err = auth.SetPasscode(text, u.Name, newHash)
 		want := *changed.Find("x")
-		want.Name, want.Role, want.Send, want.Receive = u.Name, u.Role, u.Send, u.Receive
+		want.Name = u.Name
+		want.Role = u.Role
+		want.Send = u.Send
+		want.Receive = u.Receive
 		require.Equal(t, &want, check(out, err, u.Name, ""))
 	}
 }

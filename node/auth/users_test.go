@@ -147,7 +147,8 @@ func TestBypassPermission(t *testing.T) {
 		require.NoError(t, err)
 		return users.Find("u")
 	}
-	with, without := parse("bypass: [/queue/orders.>]"), parse("role: admin, send: [/queue/>], receive: [/queue/>]")
+	with := parse("bypass: [/queue/orders.>]")
+	without := parse("role: admin, send: [/queue/>], receive: [/queue/>]")
 	orders := destination.Destination{Kind: destination.Queue, Name: "orders.eu"}
 	require.NoError(t, with.MayBypass(orders))
 	require.Error(t, with.MaySend(orders))

@@ -31,7 +31,9 @@ type advisoryFeed struct {
 // overlapping patterns cause no duplicates. It rejects a topic that would never get a message. Errors:
 // ErrDestination, ErrFull.
 func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err error) {
-	b, kinds, f := s.b, advisory.Kinds(o.From...), &advisoryFeed{session: s, options: o}
+	b := s.b
+	kinds := advisory.Kinds(o.From...)
+	f := &advisoryFeed{session: s, options: o}
 	f.watcher, err = s.viewer.NewWatcher(kinds, f.addPage)
 	if err != nil {
 		return queueBinding{}, err

@@ -71,7 +71,8 @@ func TestAdvisoriesListAndFollowDestinations(t *testing.T) {
 		require.ElementsMatch(t, []string{"+/queue/billing", "+/topic/prices"}, watcher.takeAdvisories(t))
 
 		for _, name := range []string{"/queue/idle", "/topic/idle"} {
-			first, second := c.subscribeTo(t, name, 1), c.subscribeTo(t, name, 1)
+			first := c.subscribeTo(t, name, 1)
+			second := c.subscribeTo(t, name, 1)
 			c.sess.Unsubscribe(first)
 			require.Equal(t, []string{"+" + name}, watcher.takeAdvisories(t))
 			c.sess.Unsubscribe(second)
@@ -99,7 +100,8 @@ func TestAdvisoriesAreNeverDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const queues = 3000
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 2), func(c *broker.Config) { c.MemoryBytes = 16 << 10 })
-		watcher, producer := attach(t, b), attach(t, b)
+		watcher := attach(t, b)
+		producer := attach(t, b)
 		var want []string
 		create := func(n int) {
 			for range n {
@@ -195,7 +197,9 @@ func TestAdvisoriesFollowPermissions(t *testing.T) {
 func TestAdvisoriesInCompositesAndSelectors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
-		mixed, selective, everything := attach(t, b), attach(t, b), attach(t, b)
+		mixed := attach(t, b)
+		selective := attach(t, b)
+		everything := attach(t, b)
 		mixed.subscribeTo(t, "/topic/ActiveMQ.Advisory.Topic,/topic/news", 1)
 		everything.subscribeTo(t, "/topic/>", 10)
 		onlyQueues, err := selector.Parse("JMSDestination = 'topic://ActiveMQ.Advisory.Queue'")
@@ -247,7 +251,8 @@ func TestProducerKeepsQueueInExistence(t *testing.T) {
 		watcher.subscribeTo(t, allAdvisories, 10)
 		q := destinations(t, "/queue/q,/queue/wild.>")
 
-		first, second := b.AddProducer(q), b.AddProducer(q)
+		first := b.AddProducer(q)
+		second := b.AddProducer(q)
 		first()
 		require.Equal(t, []string{"+/queue/q"}, watcher.takeAdvisories(t))
 		require.Equal(t, []string{"q"}, queueNames(b))
@@ -335,7 +340,8 @@ func TestAdvisoriesDuringConcurrentChanges(t *testing.T) {
 		watcher.subscribeTo(t, allAdvisories, 10)
 		var wg sync.WaitGroup
 		for i := range uint64(4) {
-			c, random := attach(t, b), rand.New(rand.NewPCG(seed, i))
+			c := attach(t, b)
+			random := rand.New(rand.NewPCG(seed, i))
 			wg.Go(func() {
 				for range 200 {
 					name := fmt.Sprint("d", random.IntN(8))

@@ -16,7 +16,10 @@ type Identity struct{ s *Session }
 // authentication is disabled, pass an empty login and nil permissions, which allow every operation.
 func (id Identity) SetUser(login, address string, r Permissions) {
 	s := id.s
-	s.user.Login, s.address, s.user.Permissions, s.bypassAudited = login, address, r, false
+	s.user.Login = login
+	s.address = address
+	s.user.Permissions = r
+	s.bypassAudited = false
 	s.viewer.SetUser(login, r)
 }
 

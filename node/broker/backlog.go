@@ -148,7 +148,8 @@ func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
 			}
 			at, known := index[sub.backlog]
 			if !known {
-				at, index[sub.backlog] = len(list), len(list)
+				at = len(list)
+				index[sub.backlog] = len(list)
 				list = append(list, backlogClaim{Demand: queue.Demand{Limit: limit.Messages}, sub: sub, timeout: p.slow.Timeout})
 			}
 			c := &list[at]

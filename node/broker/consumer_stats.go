@@ -27,7 +27,8 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 			v.Selector = selector.Condition(sub.options.Selector.String())
 		}
 		v.Destination = destination.Join(sub.options.From)
-		views, data = append(views, v), append(data, sub.Data)
+		views = append(views, v)
+		data = append(data, sub.Data)
 	}
 	return views, data
 }

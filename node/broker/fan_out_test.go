@@ -47,7 +47,8 @@ func TestSendIsDeduplicatedOnce(t *testing.T) {
 		total := 0
 		for leader := range 2 { // the second leader gets the resends, with another priority
 			b := log.Broker(t, route)
-			c, m := attach(t, b), record.Message{DedupID: "order-1", Priority: uint8(leader)}
+			c := attach(t, b)
+			m := record.Message{DedupID: "order-1", Priority: uint8(leader)}
 			for to, n := range copies {
 				require.NoError(t, c.sess.Send(destinations(t, to), m, "", ""))
 				require.NoError(t, c.sess.Drain())
@@ -115,7 +116,8 @@ func TestSendWithTooManyCopiesIsRefused(t *testing.T) {
 func TestBatchOfFanOutSendsIsShort(t *testing.T) {
 	log := brokertest.NewLog()
 	addDurablesTo(t, log, "t", 500)
-	c, before := attach(t, log.Broker(t)), log.Proposed()
+	c := attach(t, log.Broker(t))
+	before := log.Proposed()
 	for range 20 {
 		require.NoError(t, c.sess.Send(destinations(t, "/topic/t"), record.Message{Priority: 4}, "", ""))
 	}
@@ -125,7 +127,8 @@ func TestBatchOfFanOutSendsIsShort(t *testing.T) {
 // A wide send that waits for the log is encoded, so only a few may wait at a time.
 func TestFewWideSendsAreEncodedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, topic := brokertest.NewLog(), strings.Repeat("t", 500)
+		log := brokertest.NewLog()
+		topic := strings.Repeat("t", 500)
 		addDurablesTo(t, log, topic, 200)
 		slow := &waitingProposer{log, make(chan struct{}, 100), make(chan struct{})}
 		b := log.Broker(t, func(c *broker.Config) { c.Proposer = slow })
@@ -164,7 +167,8 @@ func TestHeadersAreNotCopiedForEachReference(t *testing.T) {
 	log := brokertest.NewLog()
 	addDurablesTo(t, log, "VirtualTopic.v", subscriptions)
 	appendRecord(t, log, record.TypeSubscribe, record.Subscribe{Name: "Consumer.g.VirtualTopic.v", Destination: "VirtualTopic.v"}.AppendTo)
-	c, m := attach(t, log.Broker(t)), record.Message{Priority: 4}
+	c := attach(t, log.Broker(t))
+	m := record.Message{Priority: 4}
 	for i := range headers {
 		m.Headers = append(m.Headers, record.HeaderField{Name: fmt.Sprint("h", i), Value: "v"})
 	}
@@ -254,7 +258,8 @@ func TestDeadLettersOfWideFanOutShareOneBody(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log := brokertest.NewLog()
 				addDurablesTo(t, log, "t", x.subscriptions)
-				c, m := attach(t, log.Broker(t, with(func(p *policy.Policy) { p.DeadLetter.Expired = true }))), sharedMessage()
+				c := attach(t, log.Broker(t, with(func(p *policy.Policy) { p.DeadLetter.Expired = true })))
+				m := sharedMessage()
 				c.sendSized(t, "/topic/t", 1) // creates the queues
 				m.Deadline = time.Now().Add(x.ttl).UnixMilli()
 				for range x.messages {
@@ -287,7 +292,8 @@ func TestDeliveryStartsAfterApply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t)
-		c, batch := attach(t, b), record.NewBatch(0)
+		c := attach(t, b)
+		batch := record.NewBatch(0)
 		c.subscribe(t, "q", broker.Individual, 10)
 		synctest.Wait()
 		for range 3 {
@@ -321,7 +327,8 @@ func TestCopiesThatConsumersSkipShareOneDeadLetterBody(t *testing.T) {
 		defer resume()
 		b := log.Broker(t, with(func(p *policy.Policy) { p.DeadLetter.Expired = true }),
 			func(c *broker.Config) { c.Index = func() broker.Index { return slow } })
-		c, to := attach(t, b), destinations(t, "/queue/0,/queue/1,/queue/2,/queue/3,/queue/4")
+		c := attach(t, b)
+		to := destinations(t, "/queue/0,/queue/1,/queue/2,/queue/3,/queue/4")
 		m := record.Message{Priority: 4, Body: append(make([]byte, 2000), sharedBody...), Deadline: time.Now().Add(time.Second).UnixMilli()}
 		for range messages {
 			require.NoError(t, c.sess.Send(to, m, "", ""))

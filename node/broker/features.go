@@ -27,7 +27,9 @@ import (
 
 // createFeatures creates the features in the order of their dependencies.
 func (b *Broker) createFeatures() {
-	cfg, queues, router := &b.cfg, queueAdapter{b}, routerAdapter{b}
+	cfg := &b.cfg
+	queues := queueAdapter{b}
+	router := routerAdapter{b}
 	b.directory = directory.New(cfg.Watchers)
 	b.topicStats = topicstats.NewTable(cfg.Now, b.directory)
 	b.temporaries = temporary.NewTable(b.term, b.directory, b.openTemporary, cfg.Temporaries)
@@ -80,7 +82,11 @@ func (b *Broker) closeFeatures() {
 // attachFeatures gives a new session its part of each feature.
 func (s *Session) attachFeatures() {
 	b := s.b
-	s.Identity, s.XA, s.JMS, s.Shovel, s.Advisories = Identity{s}, XA{s}, JMS{s}, Shovel{s}, Advisories{s}
+	s.Identity = Identity{s}
+	s.XA = XA{s}
+	s.JMS = JMS{s}
+	s.Shovel = Shovel{s}
+	s.Advisories = Advisories{s}
 	s.viewer = b.directory.NewViewer()
 	s.Temporaries = b.temporaries.NewOwner(s.ctx, &s.user, s.Memory)
 	s.Durables = b.durables.NewClient(s.ctx, &s.user, sessionAdapter{s})
@@ -154,7 +160,8 @@ func (a queueAdapter) HasUnsettled(name string) (unsettled bool) {
 }
 
 func (a queueAdapter) Activity(name string) (exists, inUse bool) {
-	d, inUse := a.b.queues.find(name), a.HasWildcardConsumer(name)
+	d := a.b.queues.find(name)
+	inUse = a.HasWildcardConsumer(name)
 	if d != nil {
 		levels, _ := a.b.store.Levels(name) // the only error is ErrNoQueue
 		d.View(func(*queue.Queue) { inUse = inUse || d.isActive(levels) })
@@ -200,7 +207,8 @@ func (d *storedQueue) StoredBytes() int64 {
 func (d *storedQueue) Status() management.QueueStatus {
 	s := management.QueueStatus{DeadLetterQueue: d.deadLetters, Dead: d.dead.Totals()}
 	d.flow.Lock()
-	s.BlockedProducers, s.RefusedAt = len(d.flow.waiting), d.flow.refusedAt
+	s.BlockedProducers = len(d.flow.waiting)
+	s.RefusedAt = d.flow.refusedAt
 	if s.BlockedProducers > 0 {
 		s.BlockedBy = d.flow.why
 	}

@@ -46,11 +46,14 @@ func (t *transaction) mergeReservations(more []reservation) {
 			if t.reservationIndex == nil {
 				t.reservationIndex = map[string]int{}
 			}
-			t.reservationIndex[x.d.name], t.reservations = len(t.reservations), append(t.reservations, x)
+			t.reservationIndex[x.d.name] = len(t.reservations)
+			t.reservations = append(t.reservations, x)
 			continue
 		}
 		all := &t.reservations[i]
-		all.messages, all.bytes, all.each = all.messages+x.messages, all.bytes+x.bytes, append(all.each, x.each...)
+		all.messages += x.messages
+		all.bytes += x.bytes
+		all.each = append(all.each, x.each...)
 	}
 }
 

@@ -58,7 +58,9 @@ func TestFullQueueBlocksProducers(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log := brokertest.NewLog()
 				b := log.Broker(t, limited(limits))
-				p, other, c := attach(t, b), attach(t, b), attach(t, b)
+				p := attach(t, b)
+				other := attach(t, b)
+				c := attach(t, b)
 				for i := range 20 {
 					p.send(t, "q", fmt.Sprintf("m%02d", i))
 				}
@@ -465,7 +467,9 @@ func TestBlockedSendFollowsUnflushedSends(t *testing.T) {
 func TestSlowConsumersDoNotBlockOthers(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
-	lazy, deaf, busy := attach(t, b), attach(t, b), attach(t, b)
+	lazy := attach(t, b)
+	deaf := attach(t, b)
+	busy := attach(t, b)
 	deaf.room = 1
 	lazy.subscribe(t, "q", broker.Individual, 5)
 	deaf.subscribe(t, "q", broker.Individual, 1000)

@@ -61,7 +61,8 @@ func TestQueuesShareTheLimitOnIdleGroups(t *testing.T) {
 
 func TestGroupKeepsItsOrderIfTheOwnerDisconnectsInATransaction(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
-	owner, next := attach(t, b), attach(t, b)
+	owner := attach(t, b)
+	next := attach(t, b)
 	sub := owner.subscribe(t, "q", broker.Individual, 10)
 	for range 2000 { // the session needs some time to end these subscriptions
 		owner.subscribe(t, "other", broker.Individual, 1)

@@ -41,7 +41,9 @@ func keepIdleGroups(c *broker.Config) {
 func TestInactiveGroupsAreRemovedInActiveMQMode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		group := func(name string) string { return "Consumer." + name + ".VirtualTopic." + name }
-		log, rules, declared := brokertest.NewLog(), withRules(t, inactiveRule), withDeclared(t, "/queue/"+group("declared"))
+		log := brokertest.NewLog()
+		rules := withRules(t, inactiveRule)
+		declared := withDeclared(t, "/queue/"+group("declared"))
 		b := log.Broker(t, rules, declared)
 		groups := func() (names []string) {
 			for _, s := range b.Admin().DurableSubscriptions() {
@@ -107,7 +109,8 @@ func TestOnlyInactiveQueuesAreRemoved(t *testing.T) {
 
 func TestUseAndFailoverRestartInactiveTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, rules := brokertest.NewLog(), withRules(t, inactiveRule)
+		log := brokertest.NewLog()
+		rules := withRules(t, inactiveRule)
 		b := log.Broker(t, rules)
 		c := attach(t, b)
 		for _, use := range []func(){
@@ -243,7 +246,8 @@ func raceWithRemoval(t *testing.T, b *broker.Broker, queue string, rng *rand.Ran
 		if rng.IntN(3) == 0 {
 			sub = c.subscribe(t, queue, broker.Individual, 1)
 		}
-		want, got := make([]string, 1+rng.IntN(3)), []string{}
+		want := make([]string, 1+rng.IntN(3))
+		got := []string{}
 		for i := range want {
 			want[i] = fmt.Sprint(round, "-", i)
 			c.publishAs(t, queue, uint8(3+rng.IntN(3)), want[i])
@@ -267,7 +271,8 @@ func TestEnqueueToDroppedQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, withRules(t, `{match: /queue/q, limits: {messages: 10}}`))
 	dropAndResume := broker.StallEnqueue(b, "q")
-	batch, applied := record.NewBatch(256), make(chan broker.Outcome)
+	batch := record.NewBatch(256)
+	applied := make(chan broker.Outcome)
 	batch.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{ID: "1", Priority: 4, Body: []byte("kept")}}.AppendTo)
 	go log.Propose(batch, func(o broker.Outcome) { applied <- o })
 	stacks := make([]byte, 1<<20)

@@ -110,7 +110,8 @@ func TestStalledConsumerWarningsAreRateLimited(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, log.configure)
 		defer b.Close()
 		for i := range 12 {
-			c, queue := attach(t, b), fmt.Sprint("q", i)
+			c := attach(t, b)
+			queue := fmt.Sprint("q", i)
 			c.subscribe(t, queue, broker.Individual, 1)
 			c.publish(t, queue, 1, 1)
 		}

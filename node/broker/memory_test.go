@@ -45,7 +45,8 @@ func TestOneLargeMessageFitsInMemory(t *testing.T) {
 			t.Run(fmt.Sprintf("destination %s, %d bytes", from, size), func(t *testing.T) {
 				b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.MemoryBytes = memoryBytes })
 				for i := range 10 {
-					hoarder, name := attach(t, b), fmt.Sprint("/topic/of.", i)
+					hoarder := attach(t, b)
+					name := fmt.Sprint("/topic/of.", i)
 					hoarder.subscribeTo(t, name, 1)
 					for range 200 {
 						hoarder.sendSized(t, name, 1000)

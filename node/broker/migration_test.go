@@ -75,7 +75,8 @@ func TestRetryDoesNotBypassRoutes(t *testing.T) {
 	const dlq = "ActiveMQ.DLQ"
 	forwardAs := func(p broker.Permissions) func(*testing.T, *broker.Broker) {
 		return func(t *testing.T, b *broker.Broker) {
-			c, m := attach(t, b), coloredMessage("red")
+			c := attach(t, b)
+			m := coloredMessage("red")
 			c.sess.Identity.SetUser("shop", "", p)
 			require.NoError(t, c.sess.Shovel.RestoreHistory(queueNamed(dlq), &m, broker.History{OriginalDestination: "/queue/in"}))
 			require.NoError(t, c.sess.Send(queueNamed(dlq), m, "", ""))
@@ -131,7 +132,8 @@ func TestForwardToOriginalQueueRemovesUnroutedMark(t *testing.T) {
 // A redelivery count above the limit of a route's target would dead-letter the copy undelivered.
 func TestRestoredRedeliveryCountRespectsRouteTargets(t *testing.T) {
 	b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]"), withRules(t, `{match: /queue/in, redelivery: {max: -1}}`, `{match: /queue/audit, redelivery: {max: 2}}`))
-	c, m := attach(t, b), coloredMessage("red")
+	c := attach(t, b)
+	m := coloredMessage("red")
 	require.NoError(t, c.sess.Shovel.RestoreHistory(queueNamed("in"), &m, broker.History{Redeliveries: 1000}))
 	require.EqualValues(t, 2, m.Redeliveries)
 }
@@ -140,7 +142,8 @@ func TestRestoredRedeliveryCountRespectsRouteTargets(t *testing.T) {
 func TestRetryOfMigratedDeadLetterRemovesExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/q, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`))
-		c, to := attach(t, b), queueNamed("DLQ.q")
+		c := attach(t, b)
+		to := queueNamed("DLQ.q")
 		c.sess.Shovel.EnableMigration()
 		m := record.Message{Priority: 4, Deadline: time.Now().Add(time.Hour).UnixMilli()}
 		require.NoError(t, c.sess.Shovel.RestoreHistory(to, &m, broker.History{OriginalDestination: "/queue/q"}))

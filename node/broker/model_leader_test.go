@@ -37,7 +37,9 @@ const (
 // shrinkSizes sets the broker's sizes. It keeps Config.InFlight, because the test relies on a
 // session to report each outcome as soon as the proposal ends.
 func shrinkSizes(c *broker.Config) {
-	c.Window, c.AckWindow, c.IdleGroups = 8, 4, modelGroupLimit
+	c.Window = 8
+	c.AckWindow = 4
+	c.IdleGroups = modelGroupLimit
 	c.CacheBytes, c.CacheQueue = 4000, 1500
 	c.BatchBytes, c.BatchRecords = 8000, 20
 	c.TransactionBytes = 20 * broker.CopyBytes

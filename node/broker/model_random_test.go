@@ -264,7 +264,8 @@ func (r *modelRun) applyAnswer(a modelAnswer) {
 		var queues []*modelQueue
 		for _, x := range s.copies {
 			require.LessOrEqual(r.t, c.lastStored[x.queue], order, "a later send of %s has overtaken %v", c.name, x)
-			c.lastStored[x.queue], queues = order, append(queues, x.queue)
+			c.lastStored[x.queue] = order
+			queues = append(queues, x.queue)
 		}
 		r.logf("    receipt %s: #%d is stored in %v", a.receipt, s.number, queues)
 	}
@@ -272,7 +273,8 @@ func (r *modelRun) applyAnswer(a modelAnswer) {
 
 func (r *modelRun) checkDelivery(d modelDelivery) {
 	k := d.Subscription.Data.(*modelConsumer)
-	q, s := k.queues[0], describeCopy(d.Message)
+	q := k.queues[0]
+	s := describeCopy(d.Message)
 	if name, ok := strings.CutPrefix(d.Destination, "/queue/"); ok {
 		q = r.model.queueNamed(name)
 	}
@@ -366,7 +368,8 @@ func (r *modelRun) expireIDsAndCompact() {
 
 // failOver replaces the broker. The next leader has a random prefix of the uncommitted batches.
 func (r *modelRun) failOver() {
-	kept, restart := r.rng.IntN(r.leader.countPending()+1), pick(r.rng, "keeps its store open", "reopens its store", "rebuilds its index")
+	kept := r.rng.IntN(r.leader.countPending() + 1)
+	restart := pick(r.rng, "keeps its store open", "reopens its store", "rebuilds its index")
 	r.logf("failover: the next leader has %d of %d uncommitted batches, and %s", kept, r.leader.countPending(), restart)
 	r.leader.broker.Close()
 	for _, c := range r.clients {
@@ -437,7 +440,9 @@ func (r *modelRun) sendBurst(c *modelClient) {
 	first := r.newSend(c)
 	for range pick(r.rng, 10, 10, 20, 20, 40, modelBurst) {
 		s := r.newSend(c)
-		s.to, s.priority, s.deadline = first.to, first.priority, first.deadline
+		s.to = first.to
+		s.priority = first.priority
+		s.deadline = first.deadline
 		s.id = ""
 		if first.id != "" {
 			s.id = fmt.Sprint("id", len(r.sends)+1)
@@ -455,10 +460,12 @@ func (r *modelRun) send(c *modelClient, s modelSend) {
 	m.Body = fmt.Appendf(nil, "%-*d", pick(r.rng, 1, 300), s.number) // only large bodies are shared
 	text := fmt.Sprintf("#%d to %s: user %q, ID %q, %s, priority %d", s.number, s.to, s.user, s.id, s.color, s.priority)
 	if s.group != "" {
-		m.Headers, text = append(m.Headers, record.HeaderField{Name: "JMSXGroupID", Value: s.group}), text+", group "+s.group
+		m.Headers = append(m.Headers, record.HeaderField{Name: "JMSXGroupID", Value: s.group})
+		text = text + ", group " + s.group
 	}
 	if s.closesGroup {
-		m.Headers, text = append(m.Headers, record.HeaderField{Name: "JMSXGroupSeq", Value: "-1"}), text+" (last)"
+		m.Headers = append(m.Headers, record.HeaderField{Name: "JMSXGroupSeq", Value: "-1"})
+		text += " (last)"
 	}
 	if s.deadline != 0 {
 		text += ", expires at " + time.UnixMilli(s.deadline).UTC().Format(modelTimeFormat)
@@ -472,7 +479,8 @@ func (r *modelRun) send(c *modelClient, s modelSend) {
 func (r *modelRun) addWork(c *modelClient, w modelWork, what string) (tx, receipt string) {
 	if c.tx != nil {
 		r.logf("%s %s, in its transaction", c.name, what)
-		c.tx.sends, c.tx.acks = append(c.tx.sends, w.sends...), append(c.tx.acks, w.acks...)
+		c.tx.sends = append(c.tx.sends, w.sends...)
+		c.tx.acks = append(c.tx.acks, w.acks...)
 		return "tx", ""
 	}
 	receipt = r.expect(&w)
@@ -506,7 +514,8 @@ func (r *modelRun) settle(c *modelClient) {
 	if k.mode == broker.Individual {
 		from = to - 1
 	}
-	list, ref := slices.Clone(k.inFlight[from:to]), broker.Ref{Tag: k.inFlight[to-1].tag}
+	list := slices.Clone(k.inFlight[from:to])
+	ref := broker.Ref{Tag: k.inFlight[to-1].tag}
 	k.inFlight = slices.Delete(k.inFlight, from, to)
 	switch n := r.rng.IntN(10); {
 	case k.mode == broker.Auto:
@@ -567,7 +576,8 @@ func (r *modelRun) rollBack(c *modelClient) {
 
 // subscribe starts a consumer of queues or of a durable subscription.
 func (r *modelRun) subscribe(c *modelClient) {
-	from, durable := modelFilter{destination: pick(r.rng, r.sources...)}, ""
+	from := modelFilter{destination: pick(r.rng, r.sources...)}
+	durable := ""
 	if r.oneIn(2) {
 		from.selector = pick(r.rng, slices.Sorted(maps.Keys(modelSelectors))...)
 	}
@@ -609,7 +619,8 @@ func (r *modelRun) startConsumer(c *modelClient, from modelFilter, durable strin
 			k.queues = append(k.queues, r.model.queueNamed(strings.TrimPrefix(d, "/queue/")))
 		}
 	}
-	c.consumer, r.model.consumers = k, append(r.model.consumers, k)
+	c.consumer = k
+	r.model.consumers = append(r.model.consumers, k)
 	c.session.Start(c.sub)
 	c.sub.Resume()
 	r.endStep()

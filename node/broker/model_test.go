@@ -236,12 +236,17 @@ func (m *model) remove(c *modelCopy) {
 	c.queue.copies = slices.DeleteFunc(c.queue.copies, func(x *modelCopy) bool { return x == c })
 }
 
-func (m *model) requeue(c *modelCopy) { c.state, c.consumer, c.since = copyWaiting, nil, m.step }
+func (m *model) requeue(c *modelCopy) {
+	c.state = copyWaiting
+	c.consumer = nil
+	c.since = m.step
+}
 
 // restore returns a copy to its consumer after a rollback.
 func (m *model) restore(c *modelCopy) {
 	k := c.consumer
-	c.state, k.inFlight = copyInFlight, append(k.inFlight, c)
+	c.state = copyInFlight
+	k.inFlight = append(k.inFlight, c)
 	slices.SortFunc(k.inFlight, func(x, y *modelCopy) int { return int(x.tag) - int(y.tag) })
 }
 
@@ -300,7 +305,8 @@ func (m *model) checkQueue(q *modelQueue, stored []storedCopy, now int64) {
 				continue
 			}
 			if i := slices.IndexFunc(extra, c.isStoredAs); i >= 0 {
-				extra, c.since = slices.Delete(extra, i, i+1), min(c.since, m.step)
+				extra = slices.Delete(extra, i, i+1)
+				c.since = min(c.since, m.step)
 			} else {
 				m.explainRemoval(c, now)
 			}
@@ -389,7 +395,10 @@ func (m *model) checkDelivery(k *modelConsumer, q *modelQueue, s storedCopy, tag
 		m.fatalf("%v exceeds the prefetch limit of %s", c, k.name)
 	}
 	m.checkOrder(k, q, i, now)
-	c.state, c.consumer, c.tag, k.inFlight = copyInFlight, k, tag, append(k.inFlight, c)
+	c.state = copyInFlight
+	c.consumer = k
+	c.tag = tag
+	k.inFlight = append(k.inFlight, c)
 	if c.group == "" {
 		return
 	}

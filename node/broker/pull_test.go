@@ -32,7 +32,9 @@ func TestPull(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t)
-			p, c, other := attach(t, b), attach(t, b), attach(t, b)
+			p := attach(t, b)
+			c := attach(t, b)
+			other := attach(t, b)
 			sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: from, Mode: broker.Individual})
 			require.NoError(t, err)
 			c.sess.Start(sub)
@@ -71,7 +73,9 @@ func TestSetPrefetch(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t)
-			p, c, other := attach(t, b), attach(t, b), attach(t, b)
+			p := attach(t, b)
+			c := attach(t, b)
+			other := attach(t, b)
 			p.publish(t, "a", 1, 6)
 			require.NoError(t, p.sess.Drain())
 			sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: from, Mode: broker.Individual})

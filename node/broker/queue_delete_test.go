@@ -201,7 +201,8 @@ func TestClientDeletionKeepsDeclaredAndPreparedState(t *testing.T) {
 func TestTopicWithDurableSubscriptionCannotBeDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t)
-		c, topic := attach(t, b), []destination.Destination{{Kind: destination.Topic, Name: "t"}}
+		c := attach(t, b)
+		topic := []destination.Destination{{Kind: destination.Topic, Name: "t"}}
 		c.sess.Identity.SetClientID("c")
 		c.sess.Unsubscribe(c.listen(t, broker.SubscribeOptions{From: topic, Durable: "d"}))
 		c.post(t, "/topic/t", "x", "")

@@ -169,7 +169,9 @@ func TestDeadLetterQueuePolicy(t *testing.T) {
 	for name, want := range map[string]int{"mine": 1, "": 0} {
 		log := brokertest.NewLog()
 		b := log.Broker(t, with(func(p *policy.Policy) {
-			p.Redelivery.Max, p.DeadLetter.Queue, p.DeadLetter.Discard = 0, name, name == ""
+			p.Redelivery.Max = 0
+			p.DeadLetter.Queue = name
+			p.DeadLetter.Discard = name == ""
 		}))
 		c := attach(t, b)
 		sub := c.subscribe(t, "q", broker.Individual, 1)

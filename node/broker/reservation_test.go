@@ -34,7 +34,8 @@ const reservationLimit = 3 // messages in each queue and backlog
 
 func reservationConfig(c *broker.Config) {
 	with(func(p *policy.Policy) {
-		p.Limits, p.Redelivery.Delay = policy.Limits{Messages: reservationLimit, Wait: time.Minute}, 0
+		p.Limits = policy.Limits{Messages: reservationLimit, Wait: time.Minute}
+		p.Redelivery.Delay = 0
 		p.SlowSubscriber = policy.SlowSubscriber{Action: policy.Block, Messages: reservationLimit, Timeout: time.Minute}
 	})(c)
 	c.TransactionBytes, c.WaitingBytes = 64<<10, 16<<10

@@ -88,7 +88,10 @@ func (r *router) reset() {
 	r.fields = message.ReuseHeaders(r.fields)
 	r.message = record.Enqueue{}
 	r.targets, r.reservations, r.orderKeys = truncate(r.targets), truncate(r.reservations), truncate(r.orderKeys)
-	r.wait, r.copyBytes, r.counted, r.now = 0, 0, 0, time.Time{}
+	r.wait = 0
+	r.copyBytes = 0
+	r.counted = 0
+	r.now = time.Time{}
 }
 
 // truncate empties a slice for reuse. It frees a large slice, because every connection has a router.
@@ -240,7 +243,8 @@ func (b *Broker) policyFor(d destination.Destination) *policy.Policy {
 func (b *Broker) Prefetch(from []destination.Destination) (stomp, jms int) {
 	for _, d := range from {
 		p := b.policyFor(d)
-		stomp, jms = cmp.Or(stomp, p.Prefetch), cmp.Or(jms, p.JMSPrefetch)
+		stomp = cmp.Or(stomp, p.Prefetch)
+		jms = cmp.Or(jms, p.JMSPrefetch)
 	}
 	return stomp, jms
 }

@@ -68,7 +68,8 @@ const splitRoute = `from: /queue/in, forward-only: true, to: [/queue/a, /topic/v
 const groupRoute = "from: /topic/vt.>, to: ['/queue/P.*.{name}']"
 
 func TestEveryWayToSendIsRouted(t *testing.T) {
-	in, m := queueNamed("in"), coloredMessage("red")
+	in := queueNamed("in")
+	m := coloredMessage("red")
 	for name, send := range map[string]func(*testing.T, *broker.Broker, *broker.Session){
 		"send": func(t *testing.T, _ *broker.Broker, s *broker.Session) { require.NoError(t, s.Send(in, m, "", "")) },
 		"non-persistent": func(t *testing.T, _ *broker.Broker, s *broker.Session) {
@@ -111,7 +112,8 @@ func TestEveryWayToSendIsRouted(t *testing.T) {
 				batontest.AdvanceClock(2 * time.Second)
 				origins, ids := map[any]string{}, map[string]bool{}
 				for _, d := range c.next(t, 4) {
-					origins[d.Subscription.Data], ids[d.Message.ID] = originalDestination(d.Message), true
+					origins[d.Subscription.Data] = originalDestination(d.Message)
+					ids[d.Message.ID] = true
 				}
 				require.Equal(t, map[any]string{"a": "/queue/in", "red": "/queue/in", "/topic/vt.b": "/queue/in", "P.g.vt.b": "/topic/vt.b"}, origins)
 				require.Len(t, ids, 1)
@@ -123,7 +125,8 @@ func TestEveryWayToSendIsRouted(t *testing.T) {
 
 func TestRoutedCopiesShareOneBatchAndAreDeduplicated(t *testing.T) {
 	log := brokertest.NewLog()
-	p, m := attach(t, log.Broker(t, withRoutes(t, splitRoute))), coloredMessage("red")
+	p := attach(t, log.Broker(t, withRoutes(t, splitRoute)))
+	m := coloredMessage("red")
 	m.DedupID = "once"
 	for i := 1; i <= 2; i++ {
 		require.NoError(t, p.sess.Send(queueNamed("in"), m, "", ""))
@@ -247,7 +250,8 @@ func TestSelectorAwareGroupFollowsItsConsumers(t *testing.T) {
 
 func TestSelectorAwareGroupKeepsMessagesAfterFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, routes := brokertest.NewLog(), withRoutes(t, selectorAwareRoute)
+		log := brokertest.NewLog()
+		routes := withRoutes(t, selectorAwareRoute)
 		c := attach(t, log.Broker(t, routes))
 		for _, color := range []string{"red", "blue", "blue"} {
 			c.consumeWhere(t, awareQueue, "color = '"+color+"'")
@@ -319,7 +323,8 @@ func TestSelectorAwareConsumerCanDrainAFullDisk(t *testing.T) {
 func TestCopiesFromDifferentSourcesAreNotDuplicates(t *testing.T) {
 	log := brokertest.NewLog()
 	routes := withRoutes(t, "from: /queue/in.*, to: [/queue/all, /topic/VirtualTopic.all], forward-only: true")
-	c, m := attach(t, log.Broker(t, routes)), coloredMessage("red")
+	c := attach(t, log.Broker(t, routes))
+	m := coloredMessage("red")
 	c.sess.Unsubscribe(c.consumeWhere(t, "Consumer.g.VirtualTopic.all", ""))
 	m.DedupID = "order-1"
 	for range 2 { // the second leader gets the resends
@@ -339,7 +344,8 @@ func TestCopiesFromDifferentSourcesAreNotDuplicates(t *testing.T) {
 
 func TestDefaultVirtualTopicAppliesQueueSizeLimit(t *testing.T) {
 	const group = "Consumer.g.VirtualTopic.a"
-	c, m := attach(t, brokertest.NewLog().Broker(t, withRules(t, "{match: /queue/>, limits: {message-size: 10}}"))), coloredMessage("red")
+	c := attach(t, brokertest.NewLog().Broker(t, withRules(t, "{match: /queue/>, limits: {message-size: 10}}")))
+	m := coloredMessage("red")
 	c.consumeWhere(t, group, "")
 	require.ErrorIs(t, c.sess.Send(queueNamed(group), m, "", ""), broker.ErrMessageSize)
 	require.ErrorIs(t, c.sess.Send(destinations(t, "/topic/VirtualTopic.a"), m, "", ""), broker.ErrMessageSize)
@@ -374,7 +380,8 @@ func TestRetriedCopyReturnsToItsTarget(t *testing.T) {
 
 func TestEveryOccurrenceOfRecurringMessageIsRouted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, m := brokertest.NewLog(), coloredMessage("red")
+		log := brokertest.NewLog()
+		m := coloredMessage("red")
 		p := attach(t, log.Broker(t, withRoutes(t, splitRoute), withRules(t, "{match: /queue/>, inactive-timeout: 1s}")))
 		m.DedupID = "job"
 		require.NoError(t, p.sess.Schedules.Send(queueNamed("in"), m, schedule.Plan{Delay: 5000, Period: 5000, Repeat: 2}, "", ""))

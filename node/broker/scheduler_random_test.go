@@ -28,7 +28,8 @@ import (
 // deadlines arrive during deliveries. Some are removed just as they become due, and must then have
 // been sent already or never be sent.
 func TestRandomDeadlines(t *testing.T) {
-	seed, runs := batontest.Seed(t), 10/batontest.Stride(5)
+	seed := batontest.Seed(t)
+	runs := 10 / batontest.Stride(5)
 	for i := range runs {
 		seed := seed + uint64(i)
 		if !t.Run(fmt.Sprintf("BATON_SEED=%d", seed), func(t *testing.T) {
@@ -74,7 +75,11 @@ func (r *dueRun) now() time.Time { return time.Now().Add(time.Duration(r.ahead.L
 
 func (r *dueRun) lead() {
 	r.slow.begin()
-	r.b = r.log.Broker(r.t, func(c *broker.Config) { c.Proposer, c.Now, c.CatchUp = &r.slow, r.now, r.slow.catchUp })
+	r.b = r.log.Broker(r.t, func(c *broker.Config) {
+		c.Proposer = &r.slow
+		c.Now = r.now
+		c.CatchUp = r.slow.catchUp
+	})
 }
 
 const (
@@ -128,7 +133,8 @@ func (r *dueRun) outcome(c *consumer) error {
 }
 
 func (r *dueRun) job(c *consumer) {
-	name, now := strconv.Itoa(len(r.jobs)), r.now().UnixMilli()
+	name := strconv.Itoa(len(r.jobs))
+	now := r.now().UnixMilli()
 	first := 1 + r.rng.Int64N([]int64{20, 2000, 600_000}[r.rng.IntN(3)])
 	j := dueJob{times: 1, due: now + first}
 	j.expires = r.rng.IntN(4) == 0
@@ -166,7 +172,8 @@ func (r *dueRun) remove() {
 		j.err = errDoubt
 		return
 	}
-	j.times, j.removed = r.sent(x.Text), true
+	j.times = r.sent(x.Text)
+	j.removed = true
 }
 
 // errDoubt marks a job whose removal is in doubt.
@@ -274,14 +281,16 @@ func (l *slowLog) append(b *record.Batch, done func(error)) error {
 }
 
 func (l *slowLog) begin() {
-	l.over, l.stop = false, make(chan struct{})
+	l.over = false
+	l.stop = make(chan struct{})
 	l.done.Go(l.runCommit)
 }
 
 func (l *slowLog) runCommit() {
 	for {
 		l.mu.Lock()
-		idle, pause := len(l.open)+len(l.ready) == 0, time.Duration(l.rng.IntN(8))*time.Millisecond
+		idle := len(l.open)+len(l.ready) == 0
+		pause := time.Duration(l.rng.IntN(8)) * time.Millisecond
 		if l.run.faulty.Load() && l.rng.IntN(60) == 0 {
 			pause = 12 * time.Second // simulates stalled followers
 		}
@@ -308,7 +317,8 @@ func (l *slowLog) step() {
 	var doubtful, committed []func(error)
 	for i := range l.open {
 		if x := &l.open[i]; x.tell != nil && time.Since(x.at) > 5*time.Second {
-			doubtful, x.tell = append(doubtful, x.tell), nil
+			doubtful = append(doubtful, x.tell)
+			x.tell = nil
 		}
 	}
 	n := len(l.open)

@@ -269,8 +269,10 @@ func TestScheduleToTemporaryDestination(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			log := brokertest.NewLog()
 			b := log.Broker(t)
-			c, to := attach(t, b), destinations(t, alias)
-			m, plan := record.Message{Priority: 4, Body: []byte("x")}, schedule.Plan{Period: time.Minute.Milliseconds(), Repeat: schedule.Forever}
+			c := attach(t, b)
+			to := destinations(t, alias)
+			m := record.Message{Priority: 4, Body: []byte("x")}
+			plan := schedule.Plan{Period: time.Minute.Milliseconds(), Repeat: schedule.Forever}
 			c.subscribeTo(t, alias, 10)
 			require.NoError(t, c.sess.Schedules.Send(to, m, plan, "", ""))
 			require.NoError(t, c.sess.Drain())

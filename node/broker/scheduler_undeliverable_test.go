@@ -136,7 +136,8 @@ func TestScheduleRejectsUndeliverableMessage(t *testing.T) {
 		require.NoError(t, err)
 		return c.sess.Schedules.Send(list, record.Message{Body: make([]byte, size)}, p, "", "")
 	}
-	once, often := schedule.Plan{Delay: 1e6}, schedule.Plan{Period: 1e6, Repeat: 1}
+	once := schedule.Plan{Delay: 1e6}
+	often := schedule.Plan{Period: 1e6, Repeat: 1}
 	require.ErrorIs(t, later("/queue/a", 61<<20, once), broker.ErrMessageSize)
 	require.NoError(t, later("/queue/a,/queue/b,/queue/c", 40<<20, once))
 	require.ErrorIs(t, later("/queue/a", 55<<20, often), broker.ErrMessageSize)
@@ -157,7 +158,8 @@ func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
 			log := brokertest.NewLog()
 			b := log.Broker(t, func(c *broker.Config) { c.TransactionBytes = transactionMax })
 			c := attach(t, b)
-			to, n := queueNamed(strings.Repeat("q", destination.NameMax)), 0
+			to := queueNamed(strings.Repeat("q", destination.NameMax))
+			n := 0
 			c.publishAs(t, to[0].Name, m.Priority, "a new queue would need a reservation for each message")
 			log.Hold()
 			require.NoError(t, c.sess.Begin("t", ""))

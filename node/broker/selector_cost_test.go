@@ -62,7 +62,8 @@ func TestExpensiveSelectorSelectsExactlyItsMessages(t *testing.T) {
 	for name, o := range selectorSubscriptions() {
 		t.Run(name, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t)
-			c, sender := selectorClient(t, b), attach(t, b)
+			c := selectorClient(t, b)
+			sender := attach(t, b)
 			c.subscribeSelecting(t, o, "REGEX('a{0,20}b', p)")
 			for i, value := range []string{long, long + "b", "b", long, "a", long + "b"} {
 				sender.sendProperty(t, o.From, fmt.Sprint(i), value)

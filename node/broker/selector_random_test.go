@@ -28,7 +28,9 @@ func TestRandomConsumerOptions(t *testing.T) {
 		t.Run("fault injection="+strconv.FormatBool(faulty), func(t *testing.T) {
 			r := &consumerRun{t: t, log: brokertest.NewLog(), holder: map[string]*consumer{}, held: map[string]int{}}
 			r.b = r.log.Broker(t, func(c *broker.Config) {
-				c.Window, c.CacheQueue, c.AckWindow = 16, 2000, 8
+				c.Window = 16
+				c.CacheQueue = 2000
+				c.AckWindow = 8
 				c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = -1, 0 })
 			})
 			r.run(seed, faulty)

@@ -196,7 +196,8 @@ func (s *Session) Flush() error {
 		return nil
 	}
 	p, ops := s.current, s.ops
-	s.current, s.ops = newBatch(), make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
+	s.current = newBatch()
+	s.ops = make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
 	p.appendAcks()
 	if p.HasRecords() {
 		s.hint = min(p.EnsureBatch(0).Len(), s.b.cfg.BatchBytes)

@@ -176,7 +176,9 @@ func (t *transaction) ReleaseBatch() {
 	for _, x := range t.reservations {
 		kept += len(x.each) * CopyBytes
 	}
-	t.reservations, t.reservationIndex, t.orderKeys = nil, nil, nil
+	t.reservations = nil
+	t.reservationIndex = nil
+	t.orderKeys = nil
 	t.addUsage(kept - t.memory)
 	t.memory = kept
 }

@@ -136,11 +136,15 @@ func TestLargeFanOut(t *testing.T) {
 func TestReferencesAreIndependent(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
-	p, x, y := attach(t, b), attach(t, b), attach(t, b)
-	subX, subY := x.subscribe(t, "x", broker.Individual, 1), y.subscribe(t, "y", broker.Individual, 1)
+	p := attach(t, b)
+	x := attach(t, b)
+	y := attach(t, b)
+	subX := x.subscribe(t, "x", broker.Individual, 1)
+	subY := y.subscribe(t, "y", broker.Individual, 1)
 	require.NoError(t, p.sess.Send(destinations(t, "/queue/x,/queue/y,/queue/purged,/queue/kept"), sharedMessage(), "", ""))
 	require.NoError(t, p.sess.Flush())
-	dx, dy := x.next(t, 1)[0], y.next(t, 1)[0]
+	dx := x.next(t, 1)[0]
+	dy := y.next(t, 1)[0]
 	require.Same(t, &dx.Message.Body[0], &dy.Message.Body[0])
 
 	_, err := b.Admin().Remove(t.Context(), "purged", nil, nil)

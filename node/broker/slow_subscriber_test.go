@@ -111,7 +111,10 @@ func TestActiveMQCompatibilityDropsNoTopicMessages(t *testing.T) {
 		like, err := policy.Like("activemq")
 		require.NoError(t, err)
 		const memory, n = 16 << 20, 20000
-		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Policies, c.MemoryBytes = policy.Table{}.WithFallback(like), memory })
+		b := brokertest.NewLog().Broker(t, func(c *broker.Config) {
+			c.Policies = policy.Table{}.WithFallback(like)
+			c.MemoryBytes = memory
+		})
 		p, c := attach(t, b), attach(t, b)
 		c.subscribeTo(t, "/topic/t", 10)
 		to := destinations(t, "/topic/t")
@@ -134,7 +137,9 @@ func TestActiveMQCompatibilityDropsNoTopicMessages(t *testing.T) {
 func TestBlockedProducerResumesWhenSubscriberLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 2))
-		p, slow, fast := attach(t, b), attach(t, b), attach(t, b)
+		p := attach(t, b)
+		slow := attach(t, b)
+		fast := attach(t, b)
 		slow.subscribeTo(t, "/topic/t", 1)
 		fast.subscribeTo(t, "/topic/t", 100)
 		for _, body := range sequence(20) {
@@ -191,7 +196,9 @@ func TestSenderWithQueueConsumerIsBlockedNotRejected(t *testing.T) {
 func TestBlockedTransactionIsNotStarved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 3))
-		large, small, c := attach(t, b), attach(t, b), attach(t, b)
+		large := attach(t, b)
+		small := attach(t, b)
+		c := attach(t, b)
 		c.subscribeTo(t, "/topic/t", 1)
 		small.post(t, "/topic/t", "a", "")
 		small.post(t, "/topic/t", "b", "")
@@ -254,7 +261,8 @@ func TestScheduledMessagesWaitForSlowSubscriber(t *testing.T) {
 
 func TestWildcardSubscriberFollowsEachTopicsPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		keep, drop := policy.Default(), policy.Default()
+		keep := policy.Default()
+		drop := policy.Default()
 		keep.SlowSubscriber, drop.SlowSubscriber.Messages = policy.SlowSubscriber{Action: policy.Block, Messages: 3}, 3
 		b := brokertest.NewLog().Broker(t, func(c *broker.Config) {
 			c.Policies = policy.Table{{Match: destinations(t, "/topic/keep")[0], Policy: keep}}.WithFallback(drop)
@@ -290,7 +298,9 @@ func TestSubscriberLimitAppliesOnlyToDropOldest(t *testing.T) {
 func TestDisconnectPolicyLeavesNoGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Disconnect, 3))
-		p, slow, fast := attach(t, b), attach(t, b), attach(t, b)
+		p := attach(t, b)
+		slow := attach(t, b)
+		fast := attach(t, b)
 		slow.subscribeTo(t, "/topic/t", 2)
 		fast.subscribeTo(t, "/topic/t", 100)
 		for i, body := range sequence(10) {
@@ -350,7 +360,8 @@ func TestBlockPolicyUnderRandomLoad(t *testing.T) {
 			p.SlowSubscriber = policy.SlowSubscriber{Action: policy.Block, Messages: 3}
 		}))
 		producers := []*consumer{attach(t, b), attach(t, b), attach(t, b)}
-		subscribers, topics := map[string]*consumer{}, []string{"/topic/a", "/topic/b", "/topic/>"}
+		subscribers := map[string]*consumer{}
+		topics := []string{"/topic/a", "/topic/b", "/topic/>"}
 		for _, from := range topics {
 			subscribers[from] = attach(t, b)
 			subscribers[from].subscribeTo(t, from, 1+rng.IntN(3))

@@ -95,7 +95,8 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 		d.b.wildcards.tasks.Add(d.attachWildcards)
 	}
 	if d.needsDispatch() {
-		d.running, d.b.awakened = true, append(d.b.awakened, d.dispatcher)
+		d.running = true
+		d.b.awakened = append(d.b.awakened, d.dispatcher)
 	}
 	d.afterChange()
 	return true

@@ -156,7 +156,8 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 // bindSources returns one source for each destination of a subscription. All regular topics share
 // one source, and so do all advisory topics.
 func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err error) {
-	firstTopic, firstAdvisory := slices.IndexFunc(o.From, isRegularTopic), slices.IndexFunc(o.From, advisory.IsTopic)
+	firstTopic := slices.IndexFunc(o.From, isRegularTopic)
+	firstAdvisory := slices.IndexFunc(o.From, advisory.IsTopic)
 	for i, d := range o.From {
 		if isRegularTopic(d) && i != firstTopic || advisory.IsTopic(d) && i != firstAdvisory {
 			continue

@@ -175,7 +175,8 @@ func TestWrittenMessageOfWildcardConsumerIsNotRequeued(t *testing.T) {
 	c.sendColors(t, "q.a", "red")
 	tag := c.next(t, 1)[0].Tag
 
-	unlock, returned := broker.LockQueue(b, "q.a"), make(chan bool, 2)
+	unlock := broker.LockQueue(b, "q.a")
+	returned := make(chan bool, 2)
 	for range 2 {
 		go func() { sub.Written(tag); returned <- true }()
 	}

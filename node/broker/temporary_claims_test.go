@@ -82,7 +82,8 @@ func TestTemporaryClaimsCommitConcurrently(t *testing.T) {
 
 func TestOwnerDeletesSharedTemporaryQueueBeforeConsumerStarts(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
-	owner, other := b.NewSession(silentClient{}), b.NewSession(silentClient{})
+	owner := b.NewSession(silentClient{})
+	other := b.NewSession(silentClient{})
 	d := destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:shop:1"}
 	require.NoError(t, owner.Temporaries.Create(d))
 	sub, err := other.Subscribe(broker.SubscribeOptions{From: []destination.Destination{d}, SharedTemporaries: true})

@@ -60,7 +60,8 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 	}
 	r.selection = topicindex.Select(stored, cmp.Or(original, each.topic), &r.b.evaluations)
 	r.b.durables.EachQueue(sender, d.Name, &r.selection, func(queue string, verdict selector.Verdict) {
-		each.queue, each.unfiltered = queue, verdict == selector.Undecided
+		each.queue = queue
+		each.unfiltered = verdict == selector.Undecided
 		r.targets = append(r.targets, each)
 	})
 	r.selection = topicindex.Selection{}

@@ -31,7 +31,9 @@ func topicNamed(t *testing.T, b *broker.Broker, name string) adminapi.Topic {
 func TestTopicStatistics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.DropOldest, 2))
-		producer, slow, durable := attach(t, b), attach(t, b), attach(t, b)
+		producer := attach(t, b)
+		slow := attach(t, b)
+		durable := attach(t, b)
 		slow.sess.Identity.SetClientID("ticker")
 		slow.subscribeTo(t, "/topic/prices.>", 1)
 		durable.sess.Identity.SetClientID("archive")

@@ -281,7 +281,8 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 // too large. They are counted at the commit, because subscribers may arrive until then. The size of a
 // message covers its first copy.
 func (t *transaction) checkSubscriberCopies() error {
-	size, maxSize := int64(t.memory), t.b.cfg.TransactionBytes
+	size := int64(t.memory)
+	maxSize := t.b.cfg.TransactionBytes
 	if size+int64(len(t.published))*t.b.subscriptions.Load()*CopyBytes <= maxSize {
 		return nil
 	}
@@ -341,7 +342,8 @@ func AlreadyReported(err error) bool {
 // sendInTransaction adds the routed message to a transaction and charges its encoded size.
 func (s *Session) sendInTransaction(name string, m record.Message) error {
 	return s.open.withTransaction(name, func(t *transaction) error {
-		before, resources := t.Size(), s.router.staged.Resources()
+		before := t.Size()
+		resources := s.router.staged.Resources()
 		t.orderKeys = append(t.orderKeys, s.router.listOrderKeys()...)
 		if err := s.router.addTo(t.messageBatch, m, 0); before > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
 			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)", s.b.cfg.TransactionBytes)
@@ -426,7 +428,11 @@ func (t *transaction) markFailed(why error, o Outcome) {
 	t.End(o)
 	t.refused = shortenReason(why)
 	t.memory = 0
-	t.heldAcks, t.nacks, t.reservations, t.reservationIndex, t.orderKeys = nil, nil, nil, nil, nil
+	t.heldAcks = nil
+	t.nacks = nil
+	t.reservations = nil
+	t.reservationIndex = nil
+	t.orderKeys = nil
 	t.participants = slices.Clone(t.participants[:min(len(t.participants), failedParticipantsMax)])
 	t.messageBatch = newBatch()
 	t.Attach(proposal.ResourceFunc(t.releaseHeld))

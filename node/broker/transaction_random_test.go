@@ -82,17 +82,22 @@ func (r *transfers) finished() bool { return r.sent == transferMessages && r.dep
 // progress.
 func (r *transfers) lead(seed, epoch uint64) {
 	b := r.log.Broker(r.t, func(c *broker.Config) {
-		c.Window, c.CacheQueue, c.AckWindow, c.TransactionTimeout = 16, 3000, 8, 20*time.Millisecond
+		c.Window = 16
+		c.CacheQueue = 3000
+		c.AckWindow = 8
+		c.TransactionTimeout = 20 * time.Millisecond
 		c.Policies = brokertest.Policies(func(p *policy.Policy) {
 			p.Redelivery = policy.Redelivery{Max: 4, Delay: time.Millisecond, Multiplier: 2, MaxDelay: 5 * time.Millisecond, Nack: policy.NackRedeliver}
 			p.Limits = policy.Limits{Wait: time.Minute}
 		})
-		c.Policies[0].Match.Name, c.Policies[0].Match.Pattern = "in", false
+		c.Policies[0].Match.Name = "in"
+		c.Policies[0].Match.Pattern = false
 		c.Policies[0].Policy.Limits.Messages = 40
 	})
 	r.log.Hold()
 	enough := min(r.sent+150, transferMessages)
-	stop, sending := make(chan struct{}), make(chan struct{})
+	stop := make(chan struct{})
+	sending := make(chan struct{})
 	var all sync.WaitGroup
 	all.Go(func() { r.runCommitter(rand.New(rand.NewPCG(seed, epoch)), stop) })
 	all.Go(func() {

@@ -17,7 +17,9 @@ func TestWildcardConsumersOfLaterQueuesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit, queues = 100, 40
 		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Consumers = limit })
-		modest, greedy, producer := attach(t, b), attach(t, b), attach(t, b)
+		modest := attach(t, b)
+		greedy := attach(t, b)
+		producer := attach(t, b)
 		modest.listen(t, broker.SubscribeOptions{From: pattern("jobs.>"), Mode: broker.Individual, Prefetch: queues})
 		for range 20 {
 			greedy.listen(t, broker.SubscribeOptions{From: pattern("jobs.>"), Mode: broker.Individual})

@@ -55,7 +55,8 @@ func TestWildcardQueueKeepsTheOrderAcrossTopicsAndFailovers(t *testing.T) {
 	} {
 		t.Run(queue, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				log, routes := brokertest.NewLog(), withRoutes(t, groupRoute)
+				log := brokertest.NewLog()
+				routes := withRoutes(t, groupRoute)
 				require.Empty(t, peek(t, log.Broker(t, routes), queue))
 				var want []string
 				for range 2 {
@@ -75,7 +76,9 @@ func TestMessageGroupHasOneConsumerAcrossTopics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const queue = "Consumer.A.VirtualTopic.*"
 		b := brokertest.NewLog().Broker(t)
-		p, first, second := attach(t, b), attach(t, b), attach(t, b)
+		p := attach(t, b)
+		first := attach(t, b)
+		second := attach(t, b)
 		first.consumeWhere(t, queue, "")
 		second.consumeWhere(t, queue, "")
 		for _, x := range []string{"1a", "2b", "1b", "2a"} { // the group and the topic
@@ -127,7 +130,8 @@ func TestSelectorAwareWildcardQueueUsesOnlyItsOwnConsumers(t *testing.T) {
 func TestWildcardQueueIsAnOrdinaryQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const queue, dlq = "Consumer.A.VirtualTopic.>", "DLQ.Consumer.A.VirtualTopic.>"
-		log, ctx := brokertest.NewLog(), t.Context()
+		log := brokertest.NewLog()
+		ctx := t.Context()
 		b := log.Broker(t, withRules(t, "{match: /queue/>, inactive-timeout: 1s, dead-letter: {queue: 'DLQ.{name}'}}"))
 		c, admin := attach(t, b), b.Admin()
 		sub := c.consumeWhere(t, queue, "")
@@ -205,7 +209,10 @@ func TestSelectorSeesTheOriginalDestination(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRoutes(t, selectorAwareRoute))
 		wanted, err := selector.Parse(topicB)
 		require.NoError(t, err)
-		p, plain, aware, durable := attach(t, b), attach(t, b), attach(t, b), attach(t, b)
+		p := attach(t, b)
+		plain := attach(t, b)
+		aware := attach(t, b)
+		durable := attach(t, b)
 		plain.consumeWhere(t, "Consumer.A.VirtualTopic.>", topicB)
 		aware.consumeWhere(t, "P.g.vt.>", topicB)
 		durable.sess.Identity.SetClientID("c")

@@ -197,7 +197,9 @@ func (c *Client) awaitSession(ctx context.Context) (*session, error) {
 	}
 	for {
 		c.mu.Lock()
-		s, ended, changed := c.current, c.stopErr, c.changed
+		s := c.current
+		ended := c.stopErr
+		changed := c.changed
 		c.mu.Unlock()
 		switch {
 		case errors.Is(ended, ErrClosed) || isPermanent(ended):

@@ -320,7 +320,8 @@ func TestBrokerRejections(t *testing.T) {
 
 func TestSubscriptionSurvivesFailover(t *testing.T) {
 	var journal bytes.Buffer
-	first, second := listen(t, "127.0.0.1:0"), freeAddr(t)
+	first := listen(t, "127.0.0.1:0")
+	second := freeAddr(t)
 	a, err := clienttest.New(clienttest.Config{Listener: first, Journal: &journal}, nil)
 	require.NoError(t, err)
 	c := connect(t, client.Config{Addresses: []string{a.Addr(), second}})
@@ -529,7 +530,8 @@ func FuzzParseURI(f *testing.F) {
 }
 
 func TestLocalhostPasswordIsSentOnlyToLoopback(t *testing.T) {
-	local, remote := serve(t, "127.0.0.1:0", nil), serve(t, "127.0.0.1:0", nil)
+	local := serve(t, "127.0.0.1:0", nil)
+	remote := serve(t, "127.0.0.1:0", nil)
 	_, port, _ := net.SplitHostPort(local.Addr())
 	// This dialer acts like a resolver that maps localhost to another machine.
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {

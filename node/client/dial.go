@@ -79,7 +79,8 @@ func (c *Client) dialAny(ctx context.Context, addresses []string, tries int, fat
 // first attempt, within the configured bounds. A new leader is thus found quickly, and a long
 // outage causes few attempts.
 func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, fatal bool) (*session, error) {
-	began, timeout := time.Now(), c.cfg.ConnectTimeout
+	began := time.Now()
+	timeout := c.cfg.ConnectTimeout
 	if c.cfg.Secure {
 		timeout = secureTimeout
 	}

@@ -46,7 +46,8 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 	for {
 		err := t.startSend(ctx, m)
 		if err == nil {
-			t.inFlight, t.bytes = append(t.inFlight, m), t.bytes+len(body)
+			t.inFlight = append(t.inFlight, m)
+			t.bytes += len(body)
 			return t.awaitReceipts(ctx, t.window-1)
 		}
 		if !errors.Is(err, ErrStale) {
@@ -84,7 +85,8 @@ func (t *Stream) awaitReceipts(ctx context.Context, n int) error {
 			n, t.s = 0, nil
 			_, err = t.c.resendInDoubt(ctx, err, m.to, m.contentType, m.body, m.headers)
 		}
-		t.inFlight, t.bytes = t.inFlight[1:], t.bytes-len(m.body)
+		t.inFlight = t.inFlight[1:]
+		t.bytes -= len(m.body)
 		if err != nil {
 			return t.drainAfterFailure(ctx, m, err)
 		}
@@ -114,7 +116,9 @@ func (t *Stream) drainAfterFailure(ctx context.Context, m *streamMessage, err er
 			doubt++
 		}
 	}
-	t.inFlight, t.bytes, t.s = nil, 0, nil
+	t.inFlight = nil
+	t.bytes = 0
+	t.s = nil
 	err = fmt.Errorf("sending message %d to %s failed: %w", t.sent+1, m.to, err)
 	if stored+doubt > 0 {
 		err = fmt.Errorf("%w (later messages: %d stored, %d in doubt)", err, stored, doubt)

@@ -56,7 +56,8 @@ func parseURI(s string) (Config, error) {
 		if after != "" && after[0] != '?' {
 			return Config{}, fmt.Errorf("%w: unexpected text %q after failover:(...)", ErrURI, after)
 		}
-		list, options = inner, strings.TrimPrefix(after, "?")
+		list = inner
+		options = strings.TrimPrefix(after, "?")
 	} else if failover || strings.Contains(list, "://") {
 		list, options, _ = strings.Cut(list, "?")
 	}
@@ -77,7 +78,8 @@ func parseURI(s string) (Config, error) {
 
 func (c *Config) addAddress(s string) error {
 	// An address without a scheme uses the scheme of the previous address.
-	address, secure := s, !strings.Contains(s, "://") && c.Secure
+	address := s
+	secure := !strings.Contains(s, "://") && c.Secure
 	if rest, ok := cutScheme(s, "tcp://"); ok {
 		s = "stomp://" + rest
 	}

@@ -7,10 +7,14 @@ import (
 )
 
 func TestRowsAreCompleteAndDistinct(t *testing.T) {
-	names, ports, offsets := map[string]bool{"": true}, map[int]bool{0: true}, map[int]bool{0: true}
+	names := map[string]bool{"": true}
+	ports := map[int]bool{0: true}
+	offsets := map[int]bool{0: true}
 	for id, s := range table {
 		require.False(t, names[s.Name] || ports[s.Port] || offsets[s.DemoOffset], "row %d", id)
-		names[s.Name], ports[s.Port], offsets[s.DemoOffset] = true, true, true
+		names[s.Name] = true
+		ports[s.Port] = true
+		offsets[s.DemoOffset] = true
 		require.Equal(t, s.Client && ID(id) != STOMP, s.Optional, "every client listener but STOMP is optional: %s", s.Name)
 	}
 }

@@ -106,7 +106,8 @@ func TestCertificateAuthentication(t *testing.T) {
 		_, err = cl.Send(ctx, queue, "", []byte("hello"), nil)
 		return err
 	}
-	ann, ben := certstest.Keys(t, a, certs.User, "ann"), certstest.Keys(t, a, certs.User, "ben")
+	ann := certstest.Keys(t, a, certs.User, "ann")
+	ben := certstest.Keys(t, a, certs.User, "ben")
 	require.NoError(t, send(ann, "/queue/orders"))
 	require.ErrorContains(t, send(ann, "/queue/other"), "ann may not send to /queue/other")
 	require.ErrorContains(t, send(ben, "/queue/orders"), "authentication failed (wrong user name or password)")

@@ -204,10 +204,12 @@ func TestClientPortInUse(t *testing.T) {
 			}
 			return ""
 		})
-		began, sealed := time.Now(), len(c.Events("n1", adminapi.KindSealed))
+		began := time.Now()
+		sealed := len(c.Events("n1", adminapi.KindSealed))
 		taken.Close()
 		c.Leader()
-		took, more := time.Since(began), len(c.Events("n1", adminapi.KindSealed))-sealed
+		took := time.Since(began)
+		more := len(c.Events("n1", adminapi.KindSealed)) - sealed
 		require.LessOrEqual(t, float64(more), took.Seconds()*10+2, "elections in %v: epochs must not race", took)
 		c.Traffic("orders").Send(1)
 	})

@@ -169,5 +169,7 @@ func TestCorruptLogIsQuarantinedAtStart(t *testing.T) {
 
 // scrubQuickly configures small segments and a scrubber that finds corruption within milliseconds.
 func scrubQuickly(cfg *node.Config) {
-	cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubInterval = 16<<10, 1<<30, 10*time.Millisecond
+	cfg.SegmentSize = 16 << 10
+	cfg.ScrubRate = 1 << 30
+	cfg.ScrubInterval = 10 * time.Millisecond
 }

@@ -36,7 +36,8 @@ func TestUnappliedWorkIsBounded(t *testing.T) {
 	const subscriptions, referenceBytes = 500, 30
 	for role, mostCopies := range map[string]uint64{"leader": 100_000, "follower": 250_000} {
 		t.Run(role, func(t *testing.T) {
-			disks, messages := &stallableDisks{}, int(mostCopies+200_000)/subscriptions
+			disks := &stallableDisks{}
+			messages := int(mostCopies+200_000) / subscriptions
 			c := nodetest.Start(t, nodetest.Config{Edit: disks.edit})
 			slow := c.Healthy()
 			if role == "follower" {
@@ -45,7 +46,8 @@ func TestUnappliedWorkIsBounded(t *testing.T) {
 			addSubscriptions(t, c, subscriptions)
 			release := disks.stall(slow, indexWrites)
 			defer release()
-			conn, sent := dialLeader(t, c), make(chan error, 1)
+			conn := dialLeader(t, c)
+			sent := make(chan error, 1)
 			go func() {
 				var err error
 				for i := 0; i < messages && err == nil; i++ {

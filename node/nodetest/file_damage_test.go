@@ -121,7 +121,8 @@ type damageFixture struct {
 func (f *damageFixture) edit(cfg *node.Config) {
 	scrubQuickly(cfg)
 	cfg.TLS, cfg.Plain = f.certs[cfg.ID], listener.Names() // only a node with TLS has a revocation list
-	cfg.RetentionInterval, cfg.ScrubInterval = time.Hour, 50*time.Millisecond
+	cfg.RetentionInterval = time.Hour
+	cfg.ScrubInterval = 50 * time.Millisecond
 	cfg.ElectionTimeout = time.Second // an additional election is harmless here
 }
 
@@ -253,7 +254,8 @@ func verifyDir(dir string) (found []string) {
 }
 
 func (f *damageFixture) checkDamage(t *testing.T, kind fileKind, damage, victims int) {
-	c, want := f.newCluster(t), kind.outcomes[damage]
+	c := f.newCluster(t)
+	want := kind.outcomes[damage]
 	if victims < f.nodes {
 		want = automatic
 	}
@@ -294,7 +296,8 @@ func (f *damageFixture) checkDamage(t *testing.T, kind fileKind, damage, victims
 func (f *damageFixture) checkLeftovers(t *testing.T) {
 	c := f.newCluster(t)
 	for _, id := range c.IDs() {
-		old, dir := os.DirFS(filepath.Join(f.copies[0], id)), c.NodeConfig(id).DataDir
+		old := os.DirFS(filepath.Join(f.copies[0], id))
+		dir := c.NodeConfig(id).DataDir
 		require.NoError(t, fs.WalkDir(old, ".", func(path string, _ fs.DirEntry, err error) error {
 			if _, absent := os.Stat(filepath.Join(dir, path)); err != nil || absent == nil {
 				return err

@@ -164,7 +164,8 @@ func (c *Cluster) NodeConfig(id string) node.Config {
 		OnEvent: func(e adminapi.Event) { c.log.recordEvent(id, e) },
 	}
 	if m.repl != "" {
-		cfg.Listen[listener.Repl], cfg.ReplVia = m.repl, map[string]string{}
+		cfg.Listen[listener.Repl] = m.repl
+		cfg.ReplVia = map[string]string{}
 		for pair, p := range c.links {
 			if pair[0] == id {
 				cfg.ReplVia[pair[1]] = p.Addr()

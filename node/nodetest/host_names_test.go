@@ -70,12 +70,14 @@ func withHostName(label, address string) string {
 func TestFailoverWithoutDNS(t *testing.T) {
 	c := nodetest.New(t, nodetest.Config{Links: true, Edit: func(cfg *node.Config) {
 		testDNS.known.Store(cfg.ID, true)
-		cfg.ZK, cfg.ReplVia = []string{withHostName("zk", cfg.ZK[0])}, nil
+		cfg.ZK = []string{withHostName("zk", cfg.ZK[0])}
+		cfg.ReplVia = nil
 		cfg.Advertise[listener.Repl] = withHostName(cfg.ID, cfg.Listen[listener.Repl])
 	}})
 	c.StartNodes("n1", "n2", "n3")
 	testDNS.known.Store("zk", true)
-	leader, traffic := c.Healthy(), c.Traffic("orders")
+	leader := c.Healthy()
+	traffic := c.Traffic("orders")
 	traffic.Send(3)
 	testDNS.down.Store(true)
 	defer testDNS.down.Store(false)

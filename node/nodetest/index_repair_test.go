@@ -49,7 +49,8 @@ func TestIndexReadErrorStartsRebuild(t *testing.T) {
 			c := nodetest.Start(t, nodetest.Config{Nodes: tc.nodes, Edit: func(cfg *node.Config) {
 				cfg.FS = disks[cfg.ID]
 				if tc.scrubber {
-					cfg.ScrubRate, cfg.ScrubInterval = 1<<30, 10*time.Millisecond
+					cfg.ScrubRate = 1 << 30
+					cfg.ScrubInterval = 10 * time.Millisecond
 				}
 			}})
 			orders := c.Traffic("orders")

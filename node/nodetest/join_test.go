@@ -32,7 +32,8 @@ func TestFullClusterRestart(t *testing.T) {
 func TestIndexIsDerivedFromTheLog(t *testing.T) {
 	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{})
-	orders, done := c.Traffic("orders"), c.Traffic("done")
+	orders := c.Traffic("orders")
+	done := c.Traffic("done")
 	orders.Send(100)
 	done.Send(30)
 	done.Drain()
@@ -83,7 +84,8 @@ func TestWipedFollowerRejoinsAsLearner(t *testing.T) {
 	leader := c.Healthy()
 	orders := c.Traffic("orders")
 	orders.Send(100)
-	wiped, other := c.Followers(leader)[0], c.Followers(leader)[1]
+	wiped := c.Followers(leader)[0]
+	other := c.Followers(leader)[1]
 	old := c.Status(wiped).Incarnation
 
 	c.Stop(wiped)

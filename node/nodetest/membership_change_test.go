@@ -74,7 +74,9 @@ func awaitMembers(c *nodetest.Cluster, ids ...string) {
 // The leader that accepted the change stops before the new node starts.
 func TestNewLeaderCompletesMembershipChange(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
-	orders, first, with := c.Traffic("orders"), c.Healthy(), c.Add()
+	orders := c.Traffic("orders")
+	first := c.Healthy()
+	with := c.Add()
 	c.ChangeMembers([]string{with}, []string{first})
 	c.Stop(first)
 	orders.Send(10)
@@ -87,7 +89,8 @@ func TestNewLeaderCompletesMembershipChange(t *testing.T) {
 // restart with their original configuration.
 func TestRemovedMembersDoNotServeAfterZooKeeperDataLoss(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
-	orders, stays := c.Traffic("orders"), c.Healthy()
+	orders := c.Traffic("orders")
+	stays := c.Healthy()
 	left := c.Followers(stays)
 	c.ChangeMembers(nil, left)
 	awaitMembers(c, stays)

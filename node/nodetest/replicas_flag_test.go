@@ -28,7 +28,8 @@ func TestHigherReplicasNeedsMemberAdd(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cl := nodetest.New(t, nodetest.Config{Nodes: c.to})
-			old, fresh := cl.IDs()[:c.from], cl.IDs()[c.from:]
+			old := cl.IDs()[:c.from]
+			fresh := cl.IDs()[c.from:]
 			for _, id := range old {
 				cfg := cl.NodeConfig(id)
 				cfg.Replicas = c.from

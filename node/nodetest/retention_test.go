@@ -180,7 +180,10 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 
 // withoutConsumers copies from leader the figures that a follower cannot know.
 func withoutConsumers(follower, leader adminapi.Queue) adminapi.Queue {
-	leader.Depth, leader.Bytes, leader.Enqueued, leader.Acked = follower.Depth, follower.Bytes, follower.Enqueued, follower.Acked
+	leader.Depth = follower.Depth
+	leader.Bytes = follower.Bytes
+	leader.Enqueued = follower.Enqueued
+	leader.Acked = follower.Acked
 	return leader
 }
 
@@ -219,7 +222,8 @@ func TestFollowerDeletesObsoleteLogForSnapshot(t *testing.T) {
 		fastRetention(cfg)
 		cfg.RetainBytes = segment
 		if cfg.ID == "n3" {
-			cfg.FS, cfg.Weight = vfstest.NewDisk(vfs.OS{}, 40*segment), -1
+			cfg.FS = vfstest.NewDisk(vfs.OS{}, 40*segment)
+			cfg.Weight = -1
 		}
 	}})
 	require.NotEqual(t, "n3", c.Healthy())

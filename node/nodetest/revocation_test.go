@@ -48,7 +48,8 @@ func TestCertificateRevocation(t *testing.T) {
 		n, _ := conn.Read(b)
 		return conn, string(b[:n])
 	}
-	root, ann := certstest.Keys(t, a, certs.User, "root"), certstest.Keys(t, a, certs.User, "ann")
+	root := certstest.Keys(t, a, certs.User, "root")
+	ann := certstest.Keys(t, a, certs.User, "ann")
 
 	// A revocation closes open connections, and reaches a node that was down.
 	conn, reply := connect(ann)

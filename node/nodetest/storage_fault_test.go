@@ -49,8 +49,11 @@ func TestRolledBackDiskDoesNotVote(t *testing.T) {
 			t.Parallel()
 			c := nodetest.Start(t, nodetest.Config{VolatileZooKeeper: true})
 			leader := c.Healthy()
-			victim, stale := c.Followers(leader)[0], c.Followers(leader)[1]
-			orders, dir, copied := c.Traffic("orders"), c.NodeConfig(victim).DataDir, t.TempDir()
+			victim := c.Followers(leader)[0]
+			stale := c.Followers(leader)[1]
+			orders := c.Traffic("orders")
+			dir := c.NodeConfig(victim).DataDir
+			copied := t.TempDir()
 			orders.Send(20)
 			c.Stop(victim)
 			require.NoError(t, os.CopyFS(copied, os.DirFS(dir)))
@@ -86,7 +89,8 @@ func TestIntactLogRepairsTwoCorruptLogs(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 	leader := c.Healthy()
-	second, intact := c.Followers(leader)[0], c.Followers(leader)[1]
+	second := c.Followers(leader)[0]
+	intact := c.Followers(leader)[1]
 	orders := c.Traffic("orders")
 	orders.Send(300)
 	c.Converged()
@@ -123,7 +127,8 @@ func TestStaleNodeIsNotElectedWhileOtherLogsAreCorrupt(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
 	leader := c.Healthy()
-	victim, stale := c.Followers(leader)[0], c.Followers(leader)[1]
+	victim := c.Followers(leader)[0]
+	stale := c.Followers(leader)[1]
 	orders := c.Traffic("orders")
 	c.Stop(stale)
 	orders.Send(300)
@@ -243,7 +248,8 @@ func TestNewestRecordsAreCopiedFromCorruptLog(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 	leader := c.Healthy()
-	second, intact := c.Followers(leader)[0], c.Followers(leader)[1]
+	second := c.Followers(leader)[0]
+	intact := c.Followers(leader)[1]
 	orders := c.Traffic("orders")
 	orders.Send(300)
 	c.Converged()

@@ -20,7 +20,8 @@ import (
 
 // issueNodeCertificates creates the certificate directories of three nodes.
 func issueNodeCertificates(t *testing.T) (*certs.Authority, map[string]string) {
-	a, dirs := certstest.Authority(t, "prod", time.Now()), map[string]string{}
+	a := certstest.Authority(t, "prod", time.Now())
+	dirs := map[string]string{}
 	for _, id := range []string{"n1", "n2", "n3"} {
 		dirs[id] = certstest.TempDir(t, a, certs.Node, id, time.Now(), certs.Lifetime)
 	}

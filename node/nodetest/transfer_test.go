@@ -24,7 +24,8 @@ func TestTransferRetriesAfterVersionConflict(t *testing.T) {
 	defer conn.Close()
 	const path = "/baton/cluster"
 	for range 5 {
-		started, done := make(chan struct{}), make(chan struct{})
+		started := make(chan struct{})
+		done := make(chan struct{})
 		go func() {
 			defer close(done)
 			for i := range 100 {

@@ -37,7 +37,8 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if s.LinkUp {
 		return wait("waiting for the leader to restore the cluster state in ZooKeeper")
 	}
-	size, nodes := s.clusterSize(Cluster{}), v.nodes()
+	size := s.clusterSize(Cluster{})
+	nodes := v.nodes()
 	var top record.Epoch
 	for _, m := range nodes {
 		top = max(top, m.LastEpoch)
@@ -101,7 +102,8 @@ func (s Self) bootstrapCluster(size clusterSize, sealed, top record.Epoch) Clust
 	if size.created == fromLog {
 		return c.WithMembership(s.LoggedMembership)
 	}
-	c.Replicas, c.Members = s.Replicas, maps.Clone(s.LoggedMembership.Members)
+	c.Replicas = s.Replicas
+	c.Members = maps.Clone(s.LoggedMembership.Members)
 	if size.state == sizeFlagTooLow {
 		c.Epoch += standaloneEpochGap
 	}

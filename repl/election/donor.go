@@ -46,7 +46,9 @@ func (l *Loop) tryBecomeDonor() bool {
 // endDonation makes a donor resign when its followers have its whole log, or
 // have stopped making progress. It reports whether it did.
 func (l *Loop) endDonation() bool {
-	s, d, now := &l.Self, &l.donation, l.host.Now()
+	s := &l.Self
+	d := &l.donation
+	now := l.host.Now()
 	if !s.Donor || s.Leading == 0 {
 		return false
 	}

@@ -74,7 +74,10 @@ func New(cfg Config) *Elector {
 // Decide returns the node's next step. The caller must call it again when the view or the node's
 // state changes, and after Decision.Wake.
 func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
-	e.now, e.wake, e.suspect, e.suspectReason = now, 0, 0, ""
+	e.now = now
+	e.wake = 0
+	e.suspect = 0
+	e.suspectReason = ""
 	step := e.nextStep(v, s)
 	for name, c := range e.since { // reset the timers that this decision did not use
 		if !c.touched {
@@ -120,7 +123,10 @@ func (e *Elector) nextStep(v View, s Self) Step {
 // a ZooKeeper rollback.
 func (e *Elector) observeBallot(v View) {
 	if v.Reads != e.reads || !e.hasView {
-		e.hasView, e.reads, e.initialBallot, e.observedBallot = true, v.Reads, v.Cluster.Ballot, ""
+		e.hasView = true
+		e.reads = v.Reads
+		e.initialBallot = v.Cluster.Ballot
+		e.observedBallot = ""
 	} else if v.Cluster.Ballot != e.initialBallot {
 		e.observedBallot = v.Cluster.Ballot
 	}
@@ -146,7 +152,10 @@ func (e *Elector) stepLeader(v View, s Self) Step {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper has the newer epoch %d", c.Epoch)}
 	}
 	w := c.WithMembership(s.leaderMembership())
-	w.Epoch, w.Phase, w.Leader, w.Prefer = s.Leading, PhaseElected, s.Node, ""
+	w.Epoch = s.Leading
+	w.Phase = PhaseElected
+	w.Leader = s.Node
+	w.Prefer = ""
 	return Step{Kind: Elect, Cluster: w,
 		Reason: fmt.Sprintf("ZooKeeper was rolled back to epoch %d, but %s is still the leader of epoch %d", c.Epoch, s.Node, s.Leading)}
 }
@@ -227,7 +236,9 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 		return wait("waiting for %s to elect the leader", sealed[0].Node)
 	}
 	w := c.clone()
-	w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
+	w.Phase = PhaseElected
+	w.Leader = win.Node
+	w.Prefer = ""
 	if c.isJoint() {
 		w.MembershipVersion = c.nextMembershipVersion() // outrank any membership logged by an earlier leader
 	}
@@ -341,6 +352,9 @@ func (e *Elector) startElection(v View, s Self, order []Member, why string) Step
 func NextElection(c Cluster, top record.Epoch, prefer, ballot string) Cluster {
 	w := c.clone()
 	w.Ballot = ballot
-	w.Epoch, w.Phase, w.Leader, w.Prefer = max(top, c.Epoch)+1, PhaseSealing, "", prefer
+	w.Epoch = max(top, c.Epoch) + 1
+	w.Phase = PhaseSealing
+	w.Leader = ""
+	w.Prefer = prefer
 	return w
 }

@@ -32,7 +32,10 @@ func self(node string, change ...func(*election.Self)) election.Self {
 	s := election.Self{Node: node, Incarnation: "i" + node[1:], ClusterID: "c", Replicas: 3, LastEpoch: 5, Sealed: 5,
 		Following: 5, FollowingAt: "n1:1", LinkUp: true}
 	if node == "n1" {
-		s.Following, s.FollowingAt, s.LinkUp, s.Leading = 0, "", false, 5
+		s.Following = 0
+		s.FollowingAt = ""
+		s.LinkUp = false
+		s.Leading = 5
 	}
 	for _, f := range change {
 		f(&s)
@@ -54,11 +57,16 @@ func withDeadLink(s *election.Self) { s.LinkUp, s.LinkDead = false, 5 }
 
 func sealing(sealed ...string) func(*election.View) {
 	return func(v *election.View) {
-		v.Cluster.Epoch, v.Cluster.Phase, v.Cluster.Leader, v.Cluster.Ballot = 6, election.PhaseSealing, "", "b6"
+		v.Cluster.Epoch = 6
+		v.Cluster.Phase = election.PhaseSealing
+		v.Cluster.Leader = ""
+		v.Cluster.Ballot = "b6"
 		for _, n := range sealed {
 			for i := range v.Members {
 				if v.Members[i].Node == n {
-					v.Members[i].Sealed, v.Members[i].Position, v.Members[i].Ballot = 6, 100, "b6"
+					v.Members[i].Sealed = 6
+					v.Members[i].Position = 100
+					v.Members[i].Ballot = "b6"
 				}
 			}
 		}
@@ -120,32 +128,65 @@ func TestDecide(t *testing.T) {
 				v.Members = append(v.Members, m)
 			}), kind: election.Wait, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })},
 		{name: "a transfer's target wins a tie", kind: election.Elect,
-			view:  threeMemberView(sealing("n1", "n2", "n3"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
-			self:  self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }),
+			view: threeMemberView(sealing("n1", "n2", "n3"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
+			self: self("n1", func(s *election.Self) {
+				s.Leading = 0
+				s.Sealed = 6
+				s.SealedHere = 6
+			}),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n3", d.Cluster.Leader) }},
 		{name: "a transfer waits for its target to seal", kind: election.Wait,
-			view:  threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
-			self:  self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }),
+			view: threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
+			self: self("n1", func(s *election.Self) {
+				s.Leading = 0
+				s.Sealed = 6
+				s.SealedHere = 6
+			}),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
 		{name: "a transfer does not wait for a stopped target", kind: election.Elect,
 			view: threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3"; v.Members = v.Members[:2] }),
-			self: self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })},
+			self: self("n1", func(s *election.Self) {
+				s.Leading = 0
+				s.Sealed = 6
+				s.SealedHere = 6
+			})},
 		{name: "the election waits for a running voter with a newer log epoch", kind: election.Wait,
 			view:  threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[0].LastEpoch = 7 }),
 			self:  self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
 		{name: "the elected node becomes the leader", kind: election.BecomeLeader, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
-			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
+				v.Cluster.Phase = election.PhaseElected
+				v.Cluster.Leader = "n2"
+			})},
 		{name: "an elected node does not lead after a restart", kind: election.Wait, suspect: 6, self: self("n2", func(s *election.Self) { s.Sealed, s.Following = 6, 0; s.LinkUp = false }),
-			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" }),
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
+				v.Cluster.Phase = election.PhaseElected
+				v.Cluster.Leader = "n2"
+			}),
 			check: func(t *testing.T, d election.Decision) {
 				require.Contains(t, d.Reason, "n2 stepped down or was restarted")
 			}},
-		{name: "a follower waits for the new leader's address", kind: election.Wait, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),
-			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
-		{name: "a follower connects once the new leader publishes its address", kind: election.Follow, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),
+		{name: "a follower waits for the new leader's address", kind: election.Wait, self: self("n3", func(s *election.Self) {
+			s.Sealed = 6
+			s.SealedHere = 6
+			s.LinkUp = false
+			s.Following = 0
+		}),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
-				v.Cluster.Phase, v.Cluster.Leader, v.Members[1].Address = election.PhaseElected, "n2", "n2:1"
+				v.Cluster.Phase = election.PhaseElected
+				v.Cluster.Leader = "n2"
+			})},
+		{name: "a follower connects once the new leader publishes its address", kind: election.Follow, self: self("n3", func(s *election.Self) {
+			s.Sealed = 6
+			s.SealedHere = 6
+			s.LinkUp = false
+			s.Following = 0
+		}),
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
+				v.Cluster.Phase = election.PhaseElected
+				v.Cluster.Leader = "n2"
+				v.Members[1].Address = "n2:1"
 			}),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n2:1", d.Address) }},
 		{name: "a non-member is refused", view: threeMemberView(), self: self("n4"), kind: election.Refuse},
@@ -211,7 +252,12 @@ func TestDecide(t *testing.T) {
 				for i := range v.Members {
 					v.Members[i].Incarnation, v.Members[i].Address = "new", ""
 				}
-			}), self: self("n2", func(s *election.Self) { s.Incarnation, s.Following, s.LinkUp, s.LinkDead = "new", 0, false, 5 }), suspect: 5,
+			}), self: self("n2", func(s *election.Self) {
+				s.Incarnation = "new"
+				s.Following = 0
+				s.LinkUp = false
+				s.LinkDead = 5
+			}), suspect: 5,
 			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "baton cluster recover") }},
 	}
 	for _, c := range cases {
@@ -233,7 +279,11 @@ func TestJointElectionNeedsBothQuorums(t *testing.T) {
 	n2 := self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
 	require.Equal(t, election.Wait, connectedElector().Decide(t0, grown, n2).Kind, "without the one that holds the data")
 	grown = threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Outgoing = old })
-	d := connectedElector().Decide(t0, grown, self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }))
+	d := connectedElector().Decide(t0, grown, self("n1", func(s *election.Self) {
+		s.Leading = 0
+		s.Sealed = 6
+		s.SealedHere = 6
+	}))
 	require.Equal(t, election.Elect, d.Kind)
 }
 
@@ -247,7 +297,11 @@ func wipedView(change ...func(*election.View)) election.View {
 }
 
 // withoutLeader makes the node follow no leader.
-func withoutLeader(s *election.Self) { s.Following, s.FollowingAt, s.LinkUp = 0, "", false }
+func withoutLeader(s *election.Self) {
+	s.Following = 0
+	s.FollowingAt = ""
+	s.LinkUp = false
+}
 
 func TestBootstrapWithoutDataWaitsForAllNodes(t *testing.T) {
 	e := election.New(election.Config{})
@@ -265,9 +319,14 @@ func TestBootstrapWithoutDataWaitsForAllNodes(t *testing.T) {
 func TestEpochIsNotDecidedTwiceAfterRollback(t *testing.T) {
 	seen := func(node string, change ...func(*election.Self)) (*election.Elector, election.Self) {
 		e := election.New(election.Config{})
-		s := self(node, append([]func(*election.Self){func(s *election.Self) { s.Sealed, s.SealedHere, s.Leading = 6, 6, 0 }, withoutLeader}, change...)...)
+		s := self(node, append([]func(*election.Self){func(s *election.Self) {
+			s.Sealed = 6
+			s.SealedHere = 6
+			s.Leading = 0
+		}, withoutLeader}, change...)...)
 		e.Decide(t0, threeMemberView(sealing("n2", "n3"), func(v *election.View) {
-			v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n3"
+			v.Cluster.Phase = election.PhaseElected
+			v.Cluster.Leader = "n3"
 		}), s)
 		return e, s
 	}
@@ -280,7 +339,8 @@ func TestEpochIsNotDecidedTwiceAfterRollback(t *testing.T) {
 	t.Run("another leader was elected for the same epoch", func(t *testing.T) {
 		e, s := seen("n1")
 		d := e.Decide(t0, threeMemberView(sealing("n2", "n3"), func(v *election.View) {
-			v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2"
+			v.Cluster.Phase = election.PhaseElected
+			v.Cluster.Leader = "n2"
 		}), s)
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
 	})
@@ -333,7 +393,10 @@ func TestUnobservedElectionIsNotDecided(t *testing.T) {
 		require.Contains(t, d.Reason, "was already started once")
 	})
 	t.Run("a node that sealed another ballot does not lead", func(t *testing.T) {
-		v := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })
+		v := threeMemberView(sealing("n2", "n3"), func(v *election.View) {
+			v.Cluster.Phase = election.PhaseElected
+			v.Cluster.Leader = "n2"
+		})
 		require.Equal(t, election.BecomeLeader, connectedElector().Decide(t0, v, s).Kind)
 		other := s
 		other.SealedFor = "older"
@@ -344,7 +407,11 @@ func TestUnobservedElectionIsNotDecided(t *testing.T) {
 // A node that missed the election still seals the epoch, which distinguishes it from a new node
 // after a ZooKeeper wipe. Found by seed 1977836693752750.
 func TestLateNodeSealsCurrentEpoch(t *testing.T) {
-	fresh := self("n3", withoutLeader, func(s *election.Self) { s.Incarnation, s.LastEpoch, s.Sealed = "new", 0, 0 })
+	fresh := self("n3", withoutLeader, func(s *election.Self) {
+		s.Incarnation = "new"
+		s.LastEpoch = 0
+		s.Sealed = 0
+	})
 	d := election.New(election.Config{}).Decide(t0, threeMemberView(), fresh)
 	require.Equal(t, election.SealLate, d.Kind)
 	require.Equal(t, record.Epoch(5), d.Epoch)
@@ -445,7 +512,11 @@ func TestStandaloneNodeIgnoresLargerMembership(t *testing.T) {
 
 func TestElectionReportsDecidingRule(t *testing.T) {
 	v := threeMemberView(sealing("n1", "n2", "n3"), func(v *election.View) { v.Members[2].Weight = 9 })
-	s := self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })
+	s := self("n1", func(s *election.Self) {
+		s.Leading = 0
+		s.Sealed = 6
+		s.SealedHere = 6
+	})
 	d := connectedElector().Decide(t0, v, s)
 	require.Equal(t, election.Elect, d.Kind)
 	require.Equal(t, []any{"n3", record.Epoch(6), election.RuleWeight}, []any{d.Cluster.Leader, d.Cluster.Epoch, d.Rule})

@@ -207,14 +207,17 @@ var ErrTooFewNodes = errors.New("a quorum of the members must be running; start 
 // Force registers exactly one quorum of disks, including the chosen disk, so the election requires
 // that disk. The other members become learners until they have caught up.
 func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster, chosen string, err error) {
-	c, nodes, top := v.Cluster.clone(), v.nodes(), highestSealed(v, Self{})
+	c = v.Cluster.clone()
+	nodes := v.nodes()
+	top := highestSealed(v, Self{})
 	for _, o := range offers {
 		top = max(top, o.End.Epoch) // a disk without a META file reports no sealed epoch
 	}
 	if !v.Exists {
 		c.ID = clusterID
 		for _, m := range nodes {
-			c.Members[m.Node], c.Replicas = "", max(c.Replicas, m.Replicas, len(nodes))
+			c.Members[m.Node] = ""
+			c.Replicas = max(c.Replicas, m.Replicas, len(nodes))
 		}
 	}
 	// After a ZooKeeper wipe, an absent member may have a higher epoch and a newer membership.

@@ -10,7 +10,10 @@ import (
 )
 
 func newDisk(i int) func(*election.View) {
-	return func(v *election.View) { v.Members[i].Incarnation, v.Members[i].Address = "new"+v.Members[i].Node, "" }
+	return func(v *election.View) {
+		v.Members[i].Incarnation = "new" + v.Members[i].Node
+		v.Members[i].Address = ""
+	}
 }
 
 func withoutFirst(v *election.View) { v.Members = v.Members[1:] }
@@ -72,7 +75,8 @@ func TestForceUsesEpochAboveAllLogs(t *testing.T) {
 func TestForceDuringMembershipChangeKeepsTheNewestLog(t *testing.T) {
 	v := threeMemberView(func(v *election.View) {
 		v.Cluster.Outgoing = election.Configuration{Replicas: 3, Members: v.Cluster.Members}
-		v.Cluster.Members, v.Cluster.MembershipVersion = map[string]string{"n2": "i2", "n3": "i3", "n4": "i4"}, 7
+		v.Cluster.Members = map[string]string{"n2": "i2", "n3": "i3", "n4": "i4"}
+		v.Cluster.MembershipVersion = 7
 	})
 	c, chosen, err := election.Force(v, map[string]election.Offer{"n1": {End: end5(90)}}, "", "b")
 	require.NoError(t, err)

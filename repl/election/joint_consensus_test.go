@@ -23,7 +23,8 @@ func TestJointConsensusStepOrder(t *testing.T) {
 	p := servingLeader(withTarget)
 	turn := func() []string { p.loop.Advance(); return p.drain() }
 	require.Empty(t, turn(), "n4 has not caught up")
-	p.followers.Learners, p.followers.InSync = map[string]string{"n4": "i4"}, nil
+	p.followers.Learners = map[string]string{"n4": "i4"}
+	p.followers.InSync = nil
 	require.Empty(t, turn(), "the old members lack their quorum")
 	p.followers.InSync = []string{"n2"}
 	require.Equal(t, []string{"write change"}, turn())
@@ -53,7 +54,8 @@ func TestChangeMembershipValidatesRequests(t *testing.T) {
 		{name: "removing all members is rejected", leave: "n1 n2 n3", refused: "would result in 0 members"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p, written := servingLeader(withTarget), "nothing"
+			p := servingLeader(withTarget)
+			written := "nothing"
 			err := election.ErrChangeUnavailable
 			p.loop.ChangeMembership(strings.Fields(c.join), strings.Fields(c.leave), func(_ []string, e error) { err = e })
 			if c.refused != "" {
@@ -75,7 +77,8 @@ func TestChangeMembershipValidatesRequests(t *testing.T) {
 func TestNoCandidacyUnderOutdatedMembership(t *testing.T) {
 	p := startLoop(threeMemberView(sealing()), self("n2"))
 	p.loop.Advance()
-	p.sealed, p.history = 6, election.Membership{Replicas: 1, Members: map[string]string{"n1": "i1"}, Version: 1}
+	p.sealed = 6
+	p.history = election.Membership{Replicas: 1, Members: map[string]string{"n1": "i1"}, Version: 1}
 	p.later(true)
 	p.later(true)
 	p.drain()

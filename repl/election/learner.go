@@ -9,7 +9,8 @@ import (
 // log, in that order. The ZooKeeper write fails if a newer epoch has started. If the promotion is
 // not possible now, the call has no effect and the leader retries later.
 func (l *Loop) PromoteLearner(node, incarnation string) {
-	epoch, c := l.Self.Leading, l.View.Cluster.clone()
+	epoch := l.Self.Leading
+	c := l.View.Cluster.clone()
 	if _, is := c.Members[node]; !is || !l.Self.isLeaderOf(c) || c.isJoint() || c.MembershipVersion != l.Self.MembershipVersion {
 		return
 	}
@@ -34,7 +35,8 @@ func (l *Loop) syncMembership() {
 	if !s.isLeaderOf(c) || c.MembershipVersion < s.MembershipVersion {
 		return
 	}
-	before, differs := s.leaderMembership().AllNodes(), !slices.Equal(c.Target, s.Target)
+	before := s.leaderMembership().AllNodes()
+	differs := !slices.Equal(c.Target, s.Target)
 	s.Target = c.Target
 	if c.MembershipVersion > s.MembershipVersion {
 		s.setLeaderMembership(c.Membership())

@@ -267,7 +267,9 @@ func (l *Loop) becomeCandidate(s Step, c Cluster) {
 		l.Self.Sealed, l.Self.LinkDead = s.Epoch, 0
 		l.reloadLogState()
 		if (l.Self.Ineligible == "" || l.Self.isWitness()) && !l.Self.HasNewerMembership(c) {
-			l.Self.SealedHere, l.Self.SealedFor, l.Self.SealedEnd = s.Epoch, s.Ballot, end
+			l.Self.SealedHere = s.Epoch
+			l.Self.SealedFor = s.Ballot
+			l.Self.SealedEnd = end
 		}
 	})
 }
@@ -323,7 +325,10 @@ func (l *Loop) startFollowing(s Step) {
 	if l.ensureClusterID() {
 		l.clearCandidacy()
 		l.Self.Donor = false
-		l.Self.Following, l.Self.FollowingAt, l.Self.LinkUp, l.Self.LinkDead = s.Epoch, s.Address, false, 0
+		l.Self.Following = s.Epoch
+		l.Self.FollowingAt = s.Address
+		l.Self.LinkUp = false
+		l.Self.LinkDead = 0
 		l.changed = l.host.Follow(s)
 	}
 }
@@ -362,7 +367,10 @@ func (l *Loop) stopFollowing() {
 		return
 	}
 	l.host.StopFollowing()
-	l.Self.Following, l.Self.FollowingAt, l.Self.LinkUp, l.inSync = 0, "", false, false
+	l.Self.Following = 0
+	l.Self.FollowingAt = ""
+	l.Self.LinkUp = false
+	l.inSync = false
 	l.Self.Sealed = l.host.SealedEpoch() // the follower may have sealed the leader's epoch
 	l.reloadLogState()
 }

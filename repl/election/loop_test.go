@@ -192,7 +192,8 @@ func sealedFollower(s election.Self) *fakeHost {
 func elected(leader string) func(*election.View) {
 	return func(v *election.View) {
 		sealing("n2", "n3")(v)
-		v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, leader
+		v.Cluster.Phase = election.PhaseElected
+		v.Cluster.Leader = leader
 		v.Members[0].Address, v.Members[2].Address = "", "n3:1"
 	}
 }

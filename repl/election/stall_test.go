@@ -56,7 +56,11 @@ func TestStalledNodeSitsOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := connectedElector()
-			s := self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })
+			s := self("n1", func(s *election.Self) {
+				s.Leading = 0
+				s.Sealed = 6
+				s.SealedHere = 6
+			})
 			d := e.Decide(t0, c.view, s)
 			require.Equal(t, c.after, d.Wake)
 			d = e.Decide(t0.Add(d.Wake), c.view, s)

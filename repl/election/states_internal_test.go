@@ -61,9 +61,15 @@ func TestAdmission(t *testing.T) {
 		{"outgoing member", func(_ *View, c *Cluster, _ *Self) { c.Members, c.Outgoing.Members = disks("bcd"), disks("abc") }, admitted},
 		{"logged change", func(_ *View, _ *Cluster, s *Self) { s.LoggedMembership.Version = 7 }, hasNewerMembership},
 		{"leader with a logged change", func(_ *View, _ *Cluster, s *Self) {
-			s.Leading, s.MembershipVersion, s.LoggedMembership.Version = 4, 7, 7
+			s.Leading = 4
+			s.MembershipVersion = 7
+			s.LoggedMembership.Version = 7
 		}, admitted},
-		{"leader of another cluster", func(_ *View, _ *Cluster, s *Self) { s.Leading, s.MembershipVersion, s.ClusterID = 4, 7, "other" }, refusedCluster},
+		{"leader of another cluster", func(_ *View, _ *Cluster, s *Self) {
+			s.Leading = 4
+			s.MembershipVersion = 7
+			s.ClusterID = "other"
+		}, refusedCluster},
 		{"new node", func(_ *View, c *Cluster, _ *Self) { unlisted(c) }, mayRegister},
 		{"new node with a higher flag", func(_ *View, c *Cluster, s *Self) { unlisted(c); s.Replicas = 5 }, refusedFlagTooHigh},
 		{"new node in a full cluster", func(_ *View, c *Cluster, _ *Self) { c.Members = disks("bcd") }, refusedNoSlot},
@@ -107,7 +113,8 @@ func TestExactlyOneConditionApplies(t *testing.T) {
 		v := View{Members: []Member{{Node: "a", Incarnation: []string{"disk-a", "other"}[choose(2)]}}}
 		v.Cluster = Cluster{ID: "c", Replicas: 1 + choose(3), Members: members[choose(len(members))], Epoch: record.Epoch(choose(2)),
 			MembershipVersion: uint64(choose(2)), Target: []string{"a"}[:choose(2)], Outgoing: Configuration{Members: members[choose(2)]}}
-		sizes, admissions := s.sizeConditions(v.Cluster), s.admissionConditions(v)
+		sizes := s.sizeConditions(v.Cluster)
+		admissions := s.admissionConditions(v)
 		if count(sizes[:]) != 1 || count(admissions[:]) != 1 {
 			t.Fatalf("size states %v and admissions %v apply to %+v with %+v", sizes, admissions, s, v)
 		}

@@ -142,6 +142,10 @@ func (l *Loop) resignDamaged() {
 // clearDamage makes the node eligible again after its log was replaced.
 func (l *Loop) clearDamage() {
 	if s := &l.Self; s.Damaged != "" {
-		s.Damaged, s.DamagedAt, s.Donor, s.Ineligible, s.LastCommit = "", 0, false, "", record.LogEnd{}
+		s.Damaged = ""
+		s.DamagedAt = 0
+		s.Donor = false
+		s.Ineligible = ""
+		s.LastCommit = record.LogEnd{}
 	}
 }

@@ -12,7 +12,11 @@ import (
 // beginForced starts n2, whose log ends at position 100 of epoch 5, in a forced recovery.
 func beginForced(f election.Forced, loss record.Loss) *fakeHost {
 	p := startLoop(threeMemberView(sealing(), func(v *election.View) { v.Cluster.Epoch, v.Cluster.Forced = f.Epoch, f }),
-		self("n2", func(s *election.Self) { s.Following, s.LinkUp, s.Loss = 0, false, loss }))
+		self("n2", func(s *election.Self) {
+			s.Following = 0
+			s.LinkUp = false
+			s.Loss = loss
+		}))
 	p.loop.Advance()
 	return p
 }

@@ -59,7 +59,11 @@ func (c Cluster) Membership() Membership {
 }
 
 func (c Cluster) WithMembership(r Membership) Cluster {
-	c.Replicas, c.Members, c.Outgoing, c.MembershipVersion, c.Target = r.Replicas, r.Members, r.Outgoing, r.Version, r.Target
+	c.Replicas = r.Replicas
+	c.Members = r.Members
+	c.Outgoing = r.Outgoing
+	c.MembershipVersion = r.Version
+	c.Target = r.Target
 	return c.clone()
 }
 
@@ -175,7 +179,9 @@ func (v *View) ApplyWrite(st Step, version int32, reads uint64) {
 	switch {
 	case v.Reads != reads:
 	case st.Kind == CreateCluster && !v.Exists:
-		v.Version, v.Exists, v.Cluster = 0, true, st.Cluster
+		v.Version = 0
+		v.Exists = true
+		v.Cluster = st.Cluster
 	case st.Kind != CreateCluster && v.Exists && v.Version == version:
 		v.Version, v.Cluster = version+1, st.Cluster
 	}
@@ -225,7 +231,11 @@ func (s Self) leaderMembership() Membership {
 }
 
 func (s *Self) setLeaderMembership(r Membership) {
-	s.Size, s.Voters, s.Outgoing, s.MembershipVersion, s.Target = r.Replicas, r.Members, r.Outgoing, r.Version, r.Target
+	s.Size = r.Replicas
+	s.Voters = r.Members
+	s.Outgoing = r.Outgoing
+	s.MembershipVersion = r.Version
+	s.Target = r.Target
 }
 
 // HasNewerMembership reports whether the node's log has a newer membership than the cluster znode.

@@ -55,8 +55,13 @@ func TestElectionWithLostData(t *testing.T) {
 		{"possible data loss on one node and known loss on another", [3]voter{{100, 0, 150}, {-1, 150, 150}, {position: 100}}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			v, e := sealedBy(c.voters), connectedElector()
-			s := self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })
+			v := sealedBy(c.voters)
+			e := connectedElector()
+			s := self("n1", func(s *election.Self) {
+				s.Leading = 0
+				s.Sealed = 6
+				s.SealedHere = 6
+			})
 			d := e.Decide(t0, v, s)
 			require.Equal(t, c.leader, d.Cluster.Leader, d.Reason)
 			require.Equal(t, c.leader == "", election.Diagnose(v).Forcible)
@@ -130,7 +135,8 @@ func TestElectionWithPossibleLossIncludesLearners(t *testing.T) {
 
 // A learner that restarts after sealing publishes its log end only in the next election.
 func TestElectionIsRepeatedForRestartedLearner(t *testing.T) {
-	v, e := sealedBy([3]voter{{position: -1}, {position: 100}, {-1, 100, 200}}), connectedElector()
+	v := sealedBy([3]voter{{position: -1}, {position: 100}, {-1, 100, 200}})
+	e := connectedElector()
 	v.Cluster.Members["n1"], v.Members[0].Ballot = "", ""
 	s := self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
 	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind)

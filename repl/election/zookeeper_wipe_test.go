@@ -14,10 +14,14 @@ import (
 func TestEmptyNodesDoNotBootstrapWhileANodeIsCorrupt(t *testing.T) {
 	v := threeMemberView(func(v *election.View) { v.Exists, v.Cluster = false, election.Cluster{} })
 	for i := range v.Members {
-		v.Members[i].LastEpoch, v.Members[i].Sealed, v.Members[i].Address = 0, 0, ""
+		v.Members[i].LastEpoch = 0
+		v.Members[i].Sealed = 0
+		v.Members[i].Address = ""
 	}
 	lost := record.LogEnd{Epoch: 5, Position: 100}
-	v.Members[0].Sealed, v.Members[0].Sequence, v.Members[0].Loss = 5, 20, record.Loss{Possible: lost}
+	v.Members[0].Sealed = 5
+	v.Members[0].Sequence = 20
+	v.Members[0].Loss = record.Loss{Possible: lost}
 	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n2", Incarnation: "i2", Replicas: 3})
 	require.Equal(t, election.Wait, d.Kind)
 	require.True(t, d.NeedsOperator)
@@ -27,7 +31,11 @@ func TestEmptyNodesDoNotBootstrapWhileANodeIsCorrupt(t *testing.T) {
 // The learner n3 sealed epoch 9 before ZooKeeper was wiped. It cannot follow epoch 5.
 func TestLearnerWithHigherSealStartsElection(t *testing.T) {
 	v := threeMemberView(func(v *election.View) { v.Cluster.Members["n3"], v.Members[2].Sealed = "", 9 })
-	s := self("n3", func(s *election.Self) { s.Sealed, s.Following, s.LinkUp = 9, 0, false })
+	s := self("n3", func(s *election.Self) {
+		s.Sealed = 9
+		s.Following = 0
+		s.LinkUp = false
+	})
 	e := election.New(election.Config{})
 	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind, "the voters go first")
 	d := e.Decide(t0.Add(2*time.Second), v, s)

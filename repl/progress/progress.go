@@ -100,7 +100,9 @@ func New(cfg Config, now time.Time) Follower {
 // Attached starts a session that replicates from the given position. It discards earlier acks.
 func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
 	f.attached, f.state = true, Probing
-	f.next, f.received, f.flushed = next, 0, 0
+	f.next = next
+	f.received = 0
+	f.flushed = 0
 	f.arrived = 0
 	f.largeEnd = 0
 	f.from, f.target = next, leaderEnd
@@ -179,7 +181,8 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	if f.Match() >= f.mark {
 		f.mark, f.markAt = leaderEnd, now
 	}
-	lag, age := f.LagBytes(leaderEnd), now.Sub(f.caughtUp)
+	lag := f.LagBytes(leaderEnd)
+	age := now.Sub(f.caughtUp)
 	near := lag <= f.cfg.InSyncBytes || lag <= f.cfg.LagBytes && age <= f.cfg.LagTime/2
 	switch f.state {
 	case CatchingUp, Lagging:

@@ -11,9 +11,11 @@ import (
 
 func TestQueueDelayIgnoresClockOffsetAndDrift(t *testing.T) {
 	var q progress.QueueDelay
-	now, sent := time.Unix(1e9, 0), 7*time.Hour
+	now := time.Unix(1e9, 0)
+	sent := 7 * time.Hour
 	for range 10000 { // the sender's clock is 0.1% slower
-		now, sent = now.Add(time.Second), sent+999*time.Millisecond
+		now = now.Add(time.Second)
+		sent += 999 * time.Millisecond
 		require.Zero(t, q.Observe(sent, now))
 	}
 	require.InDelta(t, 5, q.Observe(sent, now.Add(5*time.Second)).Seconds(), 0.1)

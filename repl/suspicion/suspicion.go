@@ -46,7 +46,10 @@ func New(deadAfter time.Duration, now time.Time) *Suspicion {
 }
 
 func (s *Suspicion) LinkUp(now time.Time) {
-	s.attached, s.declared, s.failures, s.heard = true, false, 0, now
+	s.attached = true
+	s.declared = false
+	s.failures = 0
+	s.heard = now
 	s.backoff = min(s.backoff, backoffMin)
 }
 

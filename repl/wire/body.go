@@ -373,7 +373,8 @@ func (d *decoder) readHeartbeat() Heartbeat {
 }
 
 func (d *decoder) readPositionBody() Position {
-	verdict, flags := d.readUint(1), d.readUint(1)
+	verdict := d.readUint(1)
+	flags := d.readUint(1)
 	if d.err == nil && (verdict < 1 || verdict > 2 || flags&^flagAckWrites != 0) {
 		d.err = fmt.Errorf("%w: unknown verdict %d or flags %#x", ErrBody, verdict, flags)
 	}

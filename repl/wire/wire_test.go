@@ -224,7 +224,8 @@ func FuzzReader(f *testing.F) {
 		f.Add(wire.AppendFrame(nil, 1, b))
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
-		one, two := wire.NewReader(bytes.NewReader(in)), wire.NewReader(iotest.OneByteReader(bytes.NewReader(in)))
+		one := wire.NewReader(bytes.NewReader(in))
+		two := wire.NewReader(iotest.OneByteReader(bytes.NewReader(in)))
 		for {
 			a, errA := one.Next()
 			b, errB := two.Next()

@@ -96,7 +96,11 @@ func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) 
 	c := &changeSet{ix: ix, scratchLists: ix.lists, created: map[string]*queue{}, idPositions: map[string]record.Position{},
 		kv: *newBatch(0), spans: map[int]*span{}, sink: sink}
 	ix.mu.RLock()
-	c.state, c.start, c.forgotten, c.skips, c.paused = ix.mu.state, ix.mu.start, ix.mu.forgotten, ix.mu.skips, ix.mu.paused
+	c.state = ix.mu.state
+	c.start = ix.mu.start
+	c.forgotten = ix.mu.forgotten
+	c.skips = ix.mu.skips
+	c.paused = ix.mu.paused
 	ix.mu.RUnlock()
 	defer c.releaseDrafts()
 	rest = raw
@@ -170,7 +174,8 @@ type messageEvent struct {
 
 func (c *changeSet) addMessageEvent(r record.Record, seq record.Sequence) {
 	if c.sink != nil {
-		c.events, c.messages = append(c.events, nil), append(c.messages, messageEvent{r, seq})
+		c.events = append(c.events, nil)
+		c.messages = append(c.messages, messageEvent{r, seq})
 	}
 }
 
@@ -227,7 +232,8 @@ func clearForReuse[T any](list []T) []T {
 }
 
 func (c *changeSet) applyBatch(h record.Header, b []byte) error {
-	c.time, c.body.Position = h.Time.UnixMilli(), 0
+	c.time = h.Time.UnixMilli()
+	c.body.Position = 0
 	if !containsBatch(c.skips, record.SkipOf(h)) {
 		if err := c.applyRecords(h, b); err != nil {
 			return err
@@ -398,7 +404,9 @@ func (c *changeSet) publish() {
 	ix := c.ix
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	ix.mu.state, ix.mu.start, ix.mu.paused = c.state, c.start, c.paused
+	ix.mu.state = c.state
+	ix.mu.start = c.start
+	ix.mu.paused = c.paused
 	for i, s := range c.spans {
 		ix.mu.spans[i] = *s
 		ix.changed.spans[s.start] = struct{}{}

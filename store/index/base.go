@@ -322,7 +322,10 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 	ix.written, ix.synced = b.Position, b.Position
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	ix.mu.state, ix.mu.start, ix.mu.skips, ix.mu.paused = s, start, b.Skips, b.Paused
+	ix.mu.state = s
+	ix.mu.start = start
+	ix.mu.skips = b.Skips
+	ix.mu.paused = b.Paused
 	ix.mu.registrations = registrations
 	for _, q := range queues {
 		ix.addQueue(&queue{QueueInfo: *q})

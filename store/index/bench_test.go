@@ -33,7 +33,8 @@ func BenchmarkShallowQueue(b *testing.B) {
 					b.StopTimer()
 					require.NoError(b, err)
 				}
-				next, head := record.Sequence(1), record.Sequence(1)
+				next := record.Sequence(1)
+				head := record.Sequence(1)
 				b.StopTimer()
 				for n := 0; n < b.N; n += size {
 					apply(func(batch *record.Batch) {

@@ -60,7 +60,8 @@ func (s *slotSet) get(offset int) slot {
 
 func (s *slotSet) set(offset int, p slot) {
 	if offset < s.shared {
-		s.list, s.shared = slices.Clone(s.list), 0
+		s.list = slices.Clone(s.list)
+		s.shared = 0
 	}
 	for len(s.list) <= offset {
 		s.list = append(s.list, slot{})
@@ -123,7 +124,8 @@ func (p slot) end() record.Position { return p.at + record.Position(p.size) }
 // decode parses an encoded block into s, reusing its memory.
 func (s *slotSet) decode(value []byte) error {
 	d := fieldReader{b: value}
-	present, special := d.nextWord(), d.nextWord()
+	present := d.nextWord()
+	special := d.nextWord()
 	s.present, s.list = 0, s.list[:0]
 	if d.err == nil && (present == 0 || special&^present != 0) {
 		return fmt.Errorf("%w: invalid block bitmaps %#x and %#x", ErrCorrupt, present, special)
@@ -137,7 +139,8 @@ func (s *slotSet) decode(value []byte) error {
 		if special&(1<<offset) != 0 {
 			p.deadline = int64(d.nextUvarint())
 			both := d.nextUvarint()
-			p.bodyDistance, p.redeliveries = uint32(both>>32), uint32(both)
+			p.bodyDistance = uint32(both >> 32)
+			p.redeliveries = uint32(both)
 		}
 		if d.err == nil && (size <= 0 || size > math.MaxUint32 || p.bodyDistance > record.MaxBatchSize) {
 			return fmt.Errorf("%w: invalid block entry (%d bytes, body distance %d)", ErrCorrupt, size, p.bodyDistance)

@@ -81,7 +81,8 @@ func (c *blockCache) drop(b *block) {
 // editBlock returns a modifiable copy of a block, and creates the copy if necessary.
 func (c *changeSet) editBlock(b *block) *slotSet {
 	if !b.edited {
-		b.edited, b.draft = true, slotSet{b.present, b.list, len(b.list)}
+		b.edited = true
+		b.draft = slotSet{b.present, b.list, len(b.list)}
 		c.editedBlocks = append(c.editedBlocks, b)
 	}
 	return &b.draft

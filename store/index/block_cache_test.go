@@ -23,7 +23,8 @@ func TestUncachedBlocksMatchCachedBlocks(t *testing.T) {
 
 	var l logBuilder
 	disk := vfstest.NewMem()
-	warm, cold := open(t, vfstest.NewMem()), open(t, disk)
+	warm := open(t, vfstest.NewMem())
+	cold := open(t, disk)
 	var told, same recordingSink
 	feed := func(raw []byte) {
 		require.NoError(t, warm.Apply(raw, &told))
@@ -80,7 +81,8 @@ func TestUncachedBlocksMatchCachedBlocks(t *testing.T) {
 // Drafts share memory with published blocks, so a failed batch must not modify that memory.
 func TestFailedBatchLeavesIndexUnchanged(t *testing.T) {
 	var l logBuilder
-	ix, spared := open(t, vfstest.NewMem()), open(t, vfstest.NewMem())
+	ix := open(t, vfstest.NewMem())
+	spared := open(t, vfstest.NewMem())
 	feed := func(fill func(*record.Batch)) {
 		raw := l.add(1, fill)
 		require.NoError(t, ix.Apply(raw, nil))

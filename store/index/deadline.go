@@ -105,7 +105,8 @@ func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue s
 		if !ok || e.Deadline != k.deadline {
 			continue // the message was acknowledged or moved after the cursor was created
 		}
-		out, last = append(out, Due{Queue: name, QueueID: k.queue, Body: k.body, Entry: e}), k
+		out = append(out, Due{Queue: name, QueueID: k.queue, Body: k.body, Entry: e})
+		last = k
 	}
 	if err := it.Error(); err != nil {
 		return out, fmt.Errorf("scan deadlines: %w", err)

@@ -53,21 +53,26 @@ func (ix *Index) NextDedupStep(w DedupWindow, limit int) (step DedupStep, err er
 	}
 	since, bytes := w.Since.UnixMilli(), 0
 	err = ix.idsFrom(0, func(r dedupEntry) bool {
-		newer, far := s.sends.minus(r.sends), s.applied-r.at > w.Bytes
+		newer := s.sends.minus(r.sends)
+		far := s.applied-r.at > w.Bytes
 		switch {
 		case r.at >= s.applied: // the ID was applied after s was read
 			return false
 		case r.time < since:
 		case newer.ids >= w.Count:
-			step.Early, step.Sent = ByCount, time.UnixMilli(r.time)
+			step.Early = ByCount
+			step.Sent = time.UnixMilli(r.time)
 		case far && newer.bytes >= uint64(w.Bytes/2):
-			step.Early, step.Sent = ByBytes, time.UnixMilli(r.time)
+			step.Early = ByBytes
+			step.Sent = time.UnixMilli(r.time)
 		case far:
 			step.Moves = append(step.Moves, record.MoveID{ID: r.id, Time: r.time, IDs: newer.ids, Bytes: newer.bytes})
 		default:
 			return false
 		}
-		step.Below, limit, bytes = r.at+1, limit-1, bytes+len(r.id)
+		step.Below = r.at + 1
+		limit--
+		bytes += len(r.id)
 		return limit > 0 && bytes < dedupStepBytes
 	})
 	return step, err

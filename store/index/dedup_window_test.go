@@ -25,7 +25,9 @@ func TestDedupWindowIgnoresFanOut(t *testing.T) {
 		index.ByCount: {index.DedupWindow{Count: 50, Bytes: 32 << 10}, 10, 50},
 		index.ByBytes: {index.DedupWindow{Count: 1000, Bytes: 32 << 10}, 450, 32},
 	} {
-		ix, moves, early := open(t, vfstest.NewMem()), 0, index.DedupLimit(0)
+		ix := open(t, vfstest.NewMem())
+		moves := 0
+		early := index.DedupLimit(0)
 		x.window.Since = time.UnixMilli(0)
 		var log logBuilder
 		send := func(id, copies int) {
@@ -47,7 +49,8 @@ func TestDedupWindowIgnoresFanOut(t *testing.T) {
 					b.Add(record.TypeMoveID, m.AppendTo)
 				}
 			}), nil))
-			moves, early = moves+len(step.Moves), max(early, step.Early)
+			moves += len(step.Moves)
+			early = max(early, step.Early)
 			oldest, _, err := ix.OldestDedupID()
 			require.NoError(t, err)
 			require.LessOrEqual(t, before, oldest+x.window.Bytes)

@@ -287,7 +287,9 @@ func classifyError(err error) error {
 
 func (ix *Index) loadState() error {
 	m := &ix.mu
-	m.queues, m.names, m.subs = map[string]*queue{}, map[uint64]string{}, map[subscriptionID]Subscription{}
+	m.queues = map[string]*queue{}
+	m.names = map[uint64]string{}
+	m.subs = map[subscriptionID]Subscription{}
 	m.registrations = map[string]record.Record{}
 	value, err := ix.mu.db.Get(stateKey, nil)
 	if errors.Is(err, leveldb.ErrNotFound) {

@@ -180,7 +180,8 @@ func TestApplyStopsAtUnknownRecord(t *testing.T) {
 			ix := open(t, vfstest.NewMem())
 			require.NoError(t, ix.Apply(good, nil))
 			l.add(1, func(b *record.Batch) { put(b, "q", "also good") })
-			also, want := l.end, open(t, vfstest.NewMem())
+			also := l.end
+			want := open(t, vfstest.NewMem())
 			require.NoError(t, want.Apply(l.raw, nil))
 			l.add(1, fill)
 			l.add(1, func(b *record.Batch) { put(b, "q", "behind") })
@@ -330,7 +331,8 @@ func TestCorruptionIsDetected(t *testing.T) {
 
 func TestOlderHashSamplesAreSparse(t *testing.T) {
 	var l logBuilder
-	a, b := open(t, vfstest.NewMem()), open(t, vfstest.NewMem())
+	a := open(t, vfstest.NewMem())
+	b := open(t, vfstest.NewMem())
 	for range 400 {
 		l.add(1, func(b *record.Batch) { put(b, "q", string(make([]byte, 50_000))) })
 	}

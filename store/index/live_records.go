@@ -223,8 +223,11 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	case record.TypeReference, record.TypeMoveReference:
 		var m record.MoveReference
 		m, err = f.body.DecodeReference(r)
-		e, l.Sequence = f.body.View(&m.Reference), m.Sequence
-		l.Body, l.Reference, l.Size = f.body, m.Reference, l.Size+f.body.Size
+		e = f.body.View(&m.Reference)
+		l.Sequence = m.Sequence
+		l.Body = f.body
+		l.Reference = m.Reference
+		l.Size += f.body.Size
 	case record.TypeSharedBody:
 		var body record.SharedBody
 		body, err = record.DecodeSharedBody(r)

@@ -459,7 +459,8 @@ func (w *logGenerator) fanOut(b *record.Batch, m record.Message) {
 	for i := range w.rng.IntN(6) {
 		r := record.Reference{Queue: w.queueName(), Deadline: w.rng.Int64N(3), Redeliveries: w.rng.Uint32N(2)}
 		e := record.Enqueue{Queue: r.Queue, Message: m}
-		e.Message.Deadline, e.Message.Redeliveries = r.Deadline, r.Redeliveries
+		e.Message.Deadline = r.Deadline
+		e.Message.Redeliveries = r.Redeliveries
 		if i == 0 {
 			duplicate = w.retainID(m.DedupID, body.at)
 		}
@@ -525,7 +526,9 @@ func TestIndexMatchesModel(t *testing.T) {
 		mem := vfstest.NewMem()
 		ix := open(t, mem)
 		bases := []index.Base{}
-		start, written, rebuilt := record.Position(0), record.Position(0), 0
+		start := record.Position(0)
+		written := record.Position(0)
+		rebuilt := 0
 		for step := range 1500 {
 			where := fmt.Sprintf("seed %d run %d step %d", seed, run, step)
 			var told recordingSink
@@ -599,7 +602,10 @@ func TestIndexMatchesModel(t *testing.T) {
 			rebuilt++
 			if rng.IntN(2) == 0 {
 				require.NoError(t, ix.Close())
-				ix, mem, start, written = again, other, base.Position, base.Position
+				ix = again
+				mem = other
+				start = base.Position
+				written = base.Position
 				bases = slices.DeleteFunc(bases, func(b index.Base) bool { return b.Position < start })
 				require.NoError(t, ix.ForgetBelow(start))
 			}

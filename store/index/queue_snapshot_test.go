@@ -19,7 +19,8 @@ func TestQueueSnapshotIgnoresLaterChanges(t *testing.T) {
 			put(b, name, "x")
 		}
 	})
-	want, snapshot := ix.Queues(), ix.SnapshotQueues()
+	want := ix.Queues()
+	snapshot := ix.SnapshotQueues()
 	defer snapshot.Release()
 	apply(func(b *record.Batch) {
 		for _, name := range names[2:] {

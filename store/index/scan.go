@@ -77,7 +77,8 @@ func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Ent
 			return nil, fmt.Errorf("scan queue %q: %w", queue, err)
 		}
 		for len(runs) > 0 && runs[0].number < id.number {
-			out, runs = append(out, runs[0].entries...), runs[1:]
+			out = append(out, runs[0].entries...)
+			runs = runs[1:]
 		}
 		// An unwritten block overrides the stored version.
 		if len(runs) == 0 || runs[0].number != id.number {
@@ -102,14 +103,17 @@ func (ix *Index) Dump() (string, error) {
 	ix.mu.RUnlock()
 	fmt.Fprintf(&b, "applied %d epoch %d chain %016x queue ids %d deleted %d floor %d ids %d\n",
 		s.applied, s.epoch, s.chain, s.queues, s.deleted, s.floor, s.ids)
-	counted, timed := ix.emptySpanTotals(), uint64(0)
+	counted := ix.emptySpanTotals()
+	timed := uint64(0)
 	if e, epoch, ok := ix.LastEpochStart(); ok {
 		fmt.Fprintf(&b, "epoch-start %d %x\n", epoch, e.AppendTo(nil))
 	}
 	for _, q := range ix.Queues() {
 		fmt.Fprintf(&b, "queue %q id %d next %d depth %d bytes %d enqueued %d acked %d duplicates %d\n",
 			q.Name, q.ID, q.Next, q.Depth, q.Bytes, q.Enqueued, q.Acked, q.Duplicates)
-		from, n, bytes := record.Sequence(0), uint64(0), uint64(0)
+		from := record.Sequence(0)
+		n := uint64(0)
+		bytes := uint64(0)
 		for {
 			entries, err := ix.Scan(q.Name, from, 1000)
 			if err != nil {
@@ -127,7 +131,9 @@ func (ix *Index) Dump() (string, error) {
 				if err := ix.checkDeadline(q.ID, e); err != nil {
 					return "", err
 				}
-				n, bytes, from = n+1, bytes+uint64(e.Size), e.Sequence+1
+				n++
+				bytes += uint64(e.Size)
+				from = e.Sequence + 1
 				counted.add(e)
 			}
 		}
@@ -159,13 +165,17 @@ func (ix *Index) Dump() (string, error) {
 // dumpIDs writes the deduplication IDs in position order, and verifies that each can also be looked
 // up by value.
 func (ix *Index) dumpIDs(b *strings.Builder, s state) error {
-	n, want, bad := uint64(0), s.ids, error(nil)
+	n := uint64(0)
+	want := s.ids
+	bad := error(nil)
 	err := ix.idsFrom(0, func(r dedupEntry) bool {
 		newer := s.sends.minus(r.sends)
 		fmt.Fprintf(b, "id %q at %d time %d newer ids %d bytes %d\n", r.id, r.at, r.time, newer.ids, newer.bytes)
 		n++
 		ix.mu.RLock()
-		at, db, err := ix.mu.newIDs.at[r.id], ix.mu.db, error(nil)
+		at := ix.mu.newIDs.at[r.id]
+		db := ix.mu.db
+		err := error(nil)
 		ix.mu.RUnlock()
 		if at != r.at {
 			at, err = writtenID(db, idKey(r.id))

@@ -28,7 +28,8 @@ func bodyKey(at record.Position) []byte {
 
 func decodeBodyUsage(value []byte) (bodyUsage, error) {
 	d := fieldReader{b: value}
-	references, size := d.nextUvarint(), d.nextUvarint()
+	references := d.nextUvarint()
+	size := d.nextUvarint()
 	if d.err == nil && (references == 0 || references > math.MaxUint32 || size > record.MaxBatchSize) {
 		return bodyUsage{}, fmt.Errorf("%w: invalid shared body (%d references, %d bytes)", ErrCorrupt, references, size)
 	}

@@ -54,7 +54,8 @@ func TestApplyDecodesSharedBodyOnce(t *testing.T) {
 			b.AddReference(record.Reference{Queue: fmt.Sprint("q", i), Headers: []record.HeaderField{{Name: "destination", Value: "t"}}})
 		}
 	})
-	ix, sink := open(t, vfstest.NewMem()), &bodySink{bodies: map[*byte]int{}}
+	ix := open(t, vfstest.NewMem())
+	sink := &bodySink{bodies: map[*byte]int{}}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	require.NoError(t, ix.Apply(l.raw, sink))

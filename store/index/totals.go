@@ -35,9 +35,11 @@ func (t *queueTotals) update(q *queue) {
 	if q.ID != 0 {
 		now = Counters{q.Enqueued, q.Acked}
 	}
-	t.sum, q.tally.summed = t.sum.plus(now).minus(q.tally.summed), now
+	t.sum = t.sum.plus(now).minus(q.tally.summed)
+	q.tally.summed = now
 	if t.tracking && !q.tally.listed {
-		q.tally.listed, t.changed = true, append(t.changed, q)
+		q.tally.listed = true
+		t.changed = append(t.changed, q)
 	}
 }
 

@@ -106,12 +106,14 @@ func (ix *Index) markWritten() {
 	for _, q := range ix.changed.queues {
 		q.unwritten = false
 	}
-	ix.blocks.busy, ix.blocks.kept = len(ix.mu.unwritten), 0
+	ix.blocks.busy = len(ix.mu.unwritten)
+	ix.blocks.kept = 0
 	ix.unwritten = 0
 	ix.mu.unwritten = make(map[uint64][]*block, ix.blocks.busy)
 	ix.mu.pending = newPendingWrites()
 	ix.mu.bodies = map[record.Position]bodyUsage{}
 	ix.mu.newIDs = unwrittenIDs{at: map[string]record.Position{}}
-	ix.changed.queues, ix.changed.spans = make(map[string]*queue, ix.blocks.busy), map[record.Position]struct{}{}
+	ix.changed.queues = make(map[string]*queue, ix.blocks.busy)
+	ix.changed.spans = map[record.Position]struct{}{}
 	ix.changed.ids = nil
 }

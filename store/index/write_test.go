@@ -52,7 +52,8 @@ func TestConcurrentScanSeesNoGaps(t *testing.T) {
 	ix := open(t, vfstest.NewMem())
 	var l logBuilder
 	require.NoError(t, ix.Apply(l.add(1, func(b *record.Batch) { put(b, "q", "1") }), nil))
-	done, stop := make(chan error, 1), make(chan struct{})
+	done := make(chan error, 1)
+	stop := make(chan struct{})
 	go func() {
 		for seen := 0; ; seen++ {
 			entries, err := ix.Scan("q", 0, 1000)

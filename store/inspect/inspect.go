@@ -112,7 +112,9 @@ func (w *Walker) Walk() error {
 		sealed, err := w.scanSegment(bases, i)
 		if errors.Is(err, fs.ErrNotExist) {
 			if again, _ := w.listSegments(); len(again) > 0 && again[0] > bases[i] { // a running node trimmed the segment meanwhile
-				bases, i, w.Segments = again, -1, 0
+				bases = again
+				i = -1
+				w.Segments = 0
 				continue
 			}
 		}
@@ -192,7 +194,8 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 // scanSegment verifies the i-th segment. It returns true for a last segment that is marked as
 // sealed.
 func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err error) {
-	base, last := bases[i], i == len(bases)-1
+	base := bases[i]
+	last := i == len(bases)-1
 	path := filepath.Join(w.Dir, "log", fmt.Sprintf("%016x.log", uint64(base)))
 	f, err := os.Open(path)
 	if err != nil {
@@ -212,7 +215,9 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 		s.addFinding(Finding{path, base, fmt.Sprintf("a segment header with base position %d", base), err.Error(), hintFor(err)})
 	}
 	if i == 0 {
-		w.Start, w.End, w.Boundaries = base, base, head.Boundaries
+		w.Start = base
+		w.End = base
+		w.Boundaries = head.Boundaries
 	} else if w.End != base {
 		w.reportFinding(Finding{path, w.End, fmt.Sprintf("a segment that starts at position %d", w.End), fmt.Sprintf("one that starts at %d", base), hintRepair})
 		w.End = base
@@ -262,7 +267,8 @@ func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
 		return nil, nil
 	}
 	if off < s.off || off+n > s.off+int64(len(s.buf)) {
-		s.buf, s.off = make([]byte, min(max(n, readSize), s.size-off)), off
+		s.buf = make([]byte, min(max(n, readSize), s.size-off))
+		s.off = off
 		m, err := s.f.ReadAt(s.buf, off)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, fmt.Errorf("read %s: %w", s.path, err)

@@ -55,7 +55,8 @@ func (w *Walker) CheckBodies(h record.Header, batch []byte) error {
 		}
 		f := Finding{filepath.Join(w.Dir, "log"), l.Position, "a valid record", l.Type + ": " + l.Error, hintVersion}
 		if l.dangling {
-			f.Expected, f.Hint = "a reference to a shared body in the same batch", hintSkip
+			f.Expected = "a reference to a shared body in the same batch"
+			f.Hint = hintSkip
 		}
 		w.reportFinding(f)
 	}

@@ -37,7 +37,8 @@ const indexAttempts = 3
 // checkIndex reports a corrupt index. An error counts only if the files of the index did not change
 // during the check.
 func (w *Walker) checkIndex() {
-	fsys, dir := vfs.ReadOnlyOS{}, filepath.Join(w.Dir, "index")
+	fsys := vfs.ReadOnlyOS{}
+	dir := filepath.Join(w.Dir, "index")
 	for range indexAttempts {
 		before, _ := fsys.List(dir)
 		err := index.VerifyDir(fsys, dir)

@@ -28,7 +28,8 @@ func (s *SharedBodies) AddBatch(batch []byte) (found bool) {
 		case record.TypeReference:
 			s.Written, s.References = s.Written+bodies, s.References+1
 		case record.TypeMoveReference:
-			s.Moved, s.MovedReferences = s.Moved+bodies, s.MovedReferences+1
+			s.Moved += bodies
+			s.MovedReferences++
 		}
 	}
 	return found

@@ -91,7 +91,11 @@ func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip
 	if err := w.Walk(); err != nil {
 		return s, false, err
 	}
-	s.Segments, s.Start, s.End, s.TornBytes, s.Epochs = w.Segments, w.Start, w.End, w.TornBytes, w.Boundaries
+	s.Segments = w.Segments
+	s.Start = w.Start
+	s.End = w.End
+	s.TornBytes = w.TornBytes
+	s.Epochs = w.Boundaries
 	count.fillStats(&s)
 	if count.err != nil {
 		s.Uncounted = count.err.Error()

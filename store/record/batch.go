@@ -143,7 +143,11 @@ func (b *Batch) Savepoint() Savepoint {
 // RollbackTo removes the records added since a savepoint of this batch. The zero Savepoint empties
 // the batch.
 func (b *Batch) RollbackTo(s Savepoint) {
-	b.buf, b.count, b.hasNonUrgent, b.requiredType, b.err = b.buf[:max(s.size, min(HeaderSize, len(b.buf)))], s.count, s.hasNonUrgent, s.requiredType, s.err
+	b.buf = b.buf[:max(s.size, min(HeaderSize, len(b.buf)))]
+	b.count = s.count
+	b.hasNonUrgent = s.hasNonUrgent
+	b.requiredType = s.requiredType
+	b.err = s.err
 	b.work, b.shared = s.work, s.shared
 }
 
@@ -211,7 +215,8 @@ func ParseHeader(b []byte) (Header, error) {
 	if m := binary.LittleEndian.Uint32(b); m != batchMagic {
 		return Header{}, fmt.Errorf("%w: magic number is %#x, expected %#x", ErrCorrupt, m, uint32(batchMagic))
 	}
-	want, got := binary.LittleEndian.Uint32(b[52:]), crc32.Checksum(b[:52], castagnoli)
+	want := binary.LittleEndian.Uint32(b[52:])
+	got := crc32.Checksum(b[:52], castagnoli)
 	if want != got {
 		return Header{}, fmt.Errorf("%w: header checksum is %#x, expected %#x", ErrCorrupt, got, want)
 	}

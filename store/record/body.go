@@ -63,7 +63,8 @@ func (d *decoder) readEpochStart() (EpochStart, error) {
 }
 
 func (d *decoder) readMembers() (replicas int, members map[string]string) {
-	replicas, members = int(d.readUvarint(1<<10)), map[string]string{}
+	replicas = int(d.readUvarint(1 << 10))
+	members = map[string]string{}
 	for n := d.readUvarint(1 << 10); n > 0 && d.err == nil; n-- {
 		k := d.readString()
 		members[k] = d.readString()

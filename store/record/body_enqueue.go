@@ -138,7 +138,8 @@ func (d *decoder) readHeaders() []HeaderField {
 	if n == 0 || d.err != nil || d.validateOnly || d.skim {
 		return nil
 	}
-	all, at := string(from[:len(from)-len(d.b)]), 0
+	all := string(from[:len(from)-len(d.b)])
+	at := 0
 	next := func() string {
 		size, k := binary.Uvarint(from[at:])
 		at += k + int(size)

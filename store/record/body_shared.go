@@ -163,7 +163,8 @@ type SharedBody struct {
 // The header list of the result is valid only until the next call.
 func (s *SharedBody) View(r *Reference) Enqueue {
 	e, shared := Enqueue{r.Queue, s.Message}, s.Message.Headers
-	e.Message.Deadline, e.Message.Redeliveries = r.Deadline, r.Redeliveries
+	e.Message.Deadline = r.Deadline
+	e.Message.Redeliveries = r.Redeliveries
 	if len(r.Headers) == 0 {
 		return e
 	}

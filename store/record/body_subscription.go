@@ -52,7 +52,8 @@ func (d *decoder) readSubscribe() (Subscribe, error) {
 	if flags&^(flagNoLocal|flagOwner|flagSelectorAware) != 0 && d.err == nil {
 		d.fail(fmt.Errorf("%w: unknown subscription flags %#x", ErrVersion, flags))
 	}
-	s.NoLocal, s.SelectorAware = flags&flagNoLocal != 0, flags&flagSelectorAware != 0
+	s.NoLocal = flags&flagNoLocal != 0
+	s.SelectorAware = flags&flagSelectorAware != 0
 	s.Destination, s.Selector = d.readString(), d.readString()
 	if flags&flagOwner != 0 {
 		s.Owner = d.readString()

@@ -112,7 +112,9 @@ func TestEncodings(t *testing.T) {
 	plain := record.Enqueue{Queue: "q", Message: record.Message{ID: "i", Timestamp: 5, Priority: 4, Transient: true,
 		Headers: []record.HeaderField{{Name: "a", Value: "b"}}, Body: []byte("x")}}
 	full := plain
-	full.Message.Deadline, full.Message.DedupID, full.Message.Redeliveries = 6, "d", 7
+	full.Message.Deadline = 6
+	full.Message.DedupID = "d"
+	full.Message.Redeliveries = 7
 	bodies := sampleBodies()
 	for want, v := range map[string]appender{
 		"0171" + "0169" + "01" + "04" + "05" + "01" + "0161" + "0162" + "78":                        plain,

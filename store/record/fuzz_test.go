@@ -24,7 +24,9 @@ func samples() map[string][]byte {
 	}}
 	a := record.Ack{Queue: "orders", Sequences: []record.Sequence{1, 2, 300}}
 	full := e
-	full.Message.Deadline, full.Message.DedupID, full.Message.Redeliveries = 1700000001000, "p1-7", 3
+	full.Message.Deadline = 1700000001000
+	full.Message.DedupID = "p1-7"
+	full.Message.Redeliveries = 3
 	s := record.EpochStart{ClusterID: "c", Leader: "n1", Replicas: 3, Members: map[string]string{"n1": "a", "n2": "b"}}
 	return map[string][]byte{
 		"enqueue":                 sealed(func(b *record.Batch) { b.Add(record.TypeEnqueue, e.AppendTo) }),

@@ -91,7 +91,8 @@ func Decode(b []byte) (Manifest, error) {
 	bad := func(format string, args ...any) (Manifest, error) {
 		return Manifest{}, fmt.Errorf("%w: %s", ErrManifest, fmt.Sprintf(format, args...))
 	}
-	u32, u64 := binary.LittleEndian.Uint32, binary.LittleEndian.Uint64
+	u32 := binary.LittleEndian.Uint32
+	u64 := binary.LittleEndian.Uint64
 	switch {
 	case len(b) < fixedSize+4:
 		return bad("truncated after %d bytes", len(b))
@@ -107,7 +108,8 @@ func Decode(b []byte) (Manifest, error) {
 	if want, got := u32(b[len(b)-4:]), crc32.Checksum(b[:len(b)-4], castagnoli); want != got {
 		return bad("checksum is %#x, expected %#x", got, want)
 	}
-	idLen, n := int(u32(b[104:])), int(u32(b[108:]))
+	idLen := int(u32(b[104:]))
+	n := int(u32(b[108:]))
 	if idLen > maxClusterID || n > MaxBoundaries || fixedSize+idLen+16*n+4 != len(b) {
 		return bad("a cluster ID of %d bytes and %d epochs do not match the size of %d bytes", idLen, n, len(b))
 	}

@@ -82,7 +82,10 @@ func TestManifestKeepsTheNewestEpochs(t *testing.T) {
 func FuzzManifest(f *testing.F) {
 	f.Add(manifest().Encode())
 	small := manifest()
-	small.Start, small.StartChain, small.TrimSize, small.ClusterID = 0, 0, 0, ""
+	small.Start = 0
+	small.StartChain = 0
+	small.TrimSize = 0
+	small.ClusterID = ""
 	f.Add(small.Encode())
 	f.Add([]byte("BTNSNAP\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {

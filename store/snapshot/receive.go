@@ -68,7 +68,8 @@ func (r *Receiver) openIncoming() (err error) {
 	if err := r.reuseTrimFiles(); err != nil {
 		return err
 	}
-	r.end, r.chain = r.log.Positions().Start, r.m.StartChain
+	r.end = r.log.Positions().Start
+	r.chain = r.m.StartChain
 	for end := r.log.Positions().Append; r.end < end; {
 		b, err := r.log.Read(r.end, scanChunk)
 		if err != nil {

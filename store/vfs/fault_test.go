@@ -69,7 +69,8 @@ func TestFaults(t *testing.T) {
 		require.Equal(t, "abcdef", vfstest.Content(t, fsys, "/x"), "only that read")
 	})
 	t.Run("delayed call", func(t *testing.T) {
-		entered, gate := make(chan struct{}), make(chan struct{})
+		entered := make(chan struct{})
+		gate := make(chan struct{})
 		_, f := begin(t, vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpSync }, Before: func(vfs.Op) {
 			close(entered)
 			<-gate

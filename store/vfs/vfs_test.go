@@ -31,8 +31,11 @@ func TestFreeSpaceIsKnown(t *testing.T) {
 }
 
 func TestCrashKeepsSyncedData(t *testing.T) {
-	old, changed := strings.Repeat("o", 4*vfstest.SectorSize), strings.Repeat("n", 4*vfstest.SectorSize)
-	sectors, names, sizes := map[string]bool{}, map[string]bool{}, map[int]bool{}
+	old := strings.Repeat("o", 4*vfstest.SectorSize)
+	changed := strings.Repeat("n", 4*vfstest.SectorSize)
+	sectors := map[string]bool{}
+	names := map[string]bool{}
+	sizes := map[int]bool{}
 	for seed := range uint64(300) {
 		mem := vfstest.NewMem()
 		require.NoError(t, mem.Mkdir("/d"))

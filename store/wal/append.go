@@ -57,7 +57,9 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	if err != nil {
 		return 0, fmt.Errorf("append replicated batches: %w", err)
 	}
-	owned, sizes, u := append(reuse.Get(len(b)), b...), sizesOf(headers), replicated
+	owned := append(reuse.Get(len(b)), b...)
+	sizes := sizesOf(headers)
+	u := replicated
 	if onlyUrgent(owned) {
 		u = urgent
 	}

@@ -202,7 +202,8 @@ func (g *rawGroups) runWrite(b *testing.B, stop <-chan struct{}) {
 		}
 		g.mu.Lock()
 		buf, done := g.buf, g.done
-		g.buf, g.done = spare[:0], make(chan struct{})
+		g.buf = spare[:0]
+		g.done = make(chan struct{})
 		g.mu.Unlock()
 		if len(buf) > 0 {
 			g.file.write(b, buf)
@@ -248,14 +249,17 @@ func BenchmarkAppend(b *testing.B) {
 			b.ResetTimer()
 			for int(batches) < b.N {
 				n, g, d := appendFor(b, l, writers, turn)
-				batches, groups, took = batches+n, groups+g, took+d
+				batches += n
+				groups += g
+				took += d
 				rate := float64(n) / d.Seconds()
 				rawN, rawTook := rawFor(b, raw, writers, turn)
 				rawRate := float64(rawN) / rawTook.Seconds()
 				size := max(1, int(n)/max(1, int(g)))
 				diskRate := float64(size) / raw.run(b, size*one, turn).Seconds()
 				rawRates = append(rawRates, rawRate)
-				toRaw, toDisk = append(toRaw, 100*rate/rawRate), append(toDisk, 100*rate/diskRate)
+				toRaw = append(toRaw, 100*rate/rawRate)
+				toDisk = append(toDisk, 100*rate/diskRate)
 			}
 			b.ReportMetric(float64(took.Nanoseconds())/float64(batches), "ns/op")
 			b.ReportMetric(float64(batches)/took.Seconds(), "batches/s")

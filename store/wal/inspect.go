@@ -43,7 +43,8 @@ func ReadSegmentInfo(r io.ReaderAt) (SegmentInfo, error) {
 // header block. It reports corruption as a *CorruptionError.
 func (l *Log) VerifyHeaders() error {
 	l.mu.Lock()
-	segments, v := l.mu.segments, segmentView{generation: l.mu.generation}
+	segments := l.mu.segments
+	v := segmentView{generation: l.mu.generation}
 	l.mu.Unlock()
 	for _, s := range segments {
 		if _, err := readHeader(l.cfg, &segment{base: s.base, path: s.path}); err != nil {

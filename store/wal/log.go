@@ -87,7 +87,8 @@ func Open(cfg Config) (*Log, Recovery, error) {
 		l.files.close()
 		return nil, Recovery{}, err
 	}
-	l.mu.segments, l.mu.boundaries = found.segments, found.boundaries
+	l.mu.segments = found.segments
+	l.mu.boundaries = found.boundaries
 	l.mu.commit = found.report.Commit
 	end := found.report.Append
 	l.mu.pos = record.Positions{
@@ -254,7 +255,9 @@ func (l *Log) Close() error {
 	l.wg.Wait()
 
 	l.mu.Lock()
-	err, active, flushed := l.mu.err, l.mu.segments[len(l.mu.segments)-1], l.mu.pos.Flush
+	err := l.mu.err
+	active := l.mu.segments[len(l.mu.segments)-1]
+	flushed := l.mu.pos.Flush
 	l.notifySubscribers()
 	l.mu.Unlock()
 	if err == nil && flushed > active.base {

@@ -113,7 +113,8 @@ func (l *Log) runAllocJob(job *allocJob) error {
 			job.n = 0
 			return fmt.Errorf("preallocate the next segment: %w", err)
 		}
-		job.s, job.f = &segment{path: job.create, file: &fileHandle{File: f, path: job.create}}, f
+		job.s = &segment{path: job.create, file: &fileHandle{File: f, path: job.create}}
+		job.f = f
 	}
 	n, err := vfs.Allocate(job.f, job.off, job.n)
 	job.n = n

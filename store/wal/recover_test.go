@@ -292,7 +292,8 @@ func TestRecoveryReports(t *testing.T) {
 		for e := record.Epoch(1); e < 400; e++ {
 			fill(t, l, e, 1, 200)
 		}
-		want, end := l.EpochBoundaries(), l.Positions().Append
+		want := l.EpochBoundaries()
+		end := l.Positions().Append
 		require.Len(t, want, 399)
 		require.NoError(t, l.Close())
 		l, r := open(t, mem)

@@ -113,7 +113,8 @@ func TestReadsOfTrimmedSegments(t *testing.T) {
 		at, id := add()
 		ids[at] = id
 	}
-	stop, done := make(chan struct{}), make(chan struct{})
+	stop := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for {

@@ -95,7 +95,8 @@ func createSegment(cfg Config, files *fileCache, h segmentHeader) (*segment, err
 	err := vfs.WriteFileFunc(cfg.FS, s.path, func(f vfs.File) error {
 		b := make([]byte, headerBlock+min(allocChunk, cfg.SegmentSize))
 		copy(b, h.encode())
-		s.allocated, s.padded = int64(len(b)), int64(len(b))
+		s.allocated = int64(len(b))
+		s.padded = int64(len(b))
 		_, err := f.WriteAt(b, 0)
 		return err
 	})

@@ -50,7 +50,10 @@ func (l *Log) rollSegment(old *segment, base record.Position) error {
 	defer l.mu.Unlock()
 	if err == nil {
 		old.file = nil
-		next.base, next.path, next.header, next.slot = base, path, h, markA
+		next.base = base
+		next.path = path
+		next.header = h
+		next.slot = markA
 		next.file = l.files.addReference(path, next.file.File)
 		l.mu.space.spares = l.mu.space.spares[1:]
 		l.mu.space.tail.file--

@@ -131,7 +131,8 @@ func (s *scanner) walkBatches(end record.LogEnd, visit func(record.Header, []byt
 // examineTail examines the bytes after the valid batches. In a recycled file, stale bytes of the
 // previous segment are not part of the tail.
 func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
-	t, off := Tail{From: from, Reach: from}, s.offset(from.Position)
+	t := Tail{From: from, Reach: from}
+	off := s.offset(from.Position)
 	var firstEnd record.Position // end of the first invalid batch; 0 if no such batch is found
 	for next := off; ; {
 		h, found, err := s.findHeader(next)
@@ -147,7 +148,8 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 				firstEnd = h.End()
 			}
 		}
-		t.Reach, t.Commit = t.Reach.Max(record.LogEnd{Epoch: h.Epoch, Position: h.End()}), max(t.Commit, min(h.Commit, h.Position))
+		t.Reach = t.Reach.Max(record.LogEnd{Epoch: h.Epoch, Position: h.End()})
+		t.Commit = max(t.Commit, min(h.Commit, h.Position))
 		next = s.offset(h.End())
 		t.Bytes = min(next, s.size) - off
 	}
@@ -157,7 +159,8 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 			return t, err
 		}
 		if record.IsCorruptHeader(b, from.Position) {
-			firstEnd, t.Bytes = from.Position+record.HeaderSize, record.HeaderSize
+			firstEnd = from.Position + record.HeaderSize
+			t.Bytes = record.HeaderSize
 			t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: firstEnd}
 		}
 	}
@@ -172,7 +175,8 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 		t.Truncated, err = s.endsInsideBatch(s.offset(t.Reach.Position))
 	}
 	if t.Truncated {
-		t.Bytes, t.Reach = s.size-off, record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
+		t.Bytes = s.size - off
+		t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
 	}
 	return t, err
 }
@@ -255,7 +259,8 @@ func (s *scanner) nonZeroLength(off int64) (int64, error) {
 // saveTail copies a tail to DIR/diverged and returns the path of the copy. If the disk is full, it
 // returns "" and no error, so that the node can still start.
 func saveTail(cfg Config, s *scanner, t Tail) (string, error) {
-	dir, from := filepath.Join(cfg.Dir, divergedDir), t.From.Position
+	dir := filepath.Join(cfg.Dir, divergedDir)
+	from := t.From.Position
 	path := filepath.Join(dir, fmt.Sprintf("torn-%016x-%016x%s", uint64(from), uint64(from)+uint64(t.Bytes), segmentExt))
 	err := vfs.MkdirAll(cfg.FS, dir)
 	if err == nil {

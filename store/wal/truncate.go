@@ -104,7 +104,9 @@ func (l *Log) truncateLog(to record.Position) (record.Position, error) {
 // truncatePositions updates the in-memory state after a truncation. The caller holds l.mu.
 func (l *Log) truncatePositions(to record.Position) {
 	pos := &l.mu.pos
-	pos.Append, pos.Written, pos.Flush = to, to, min(pos.Flush, to)
+	pos.Append = to
+	pos.Written = to
+	pos.Flush = min(pos.Flush, to)
 	for n := len(l.mu.boundaries); n > 0 && l.mu.boundaries[n-1].Start >= to; n-- {
 		l.mu.boundaries = l.mu.boundaries[: n-1 : n-1]
 	}

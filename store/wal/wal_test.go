@@ -241,7 +241,8 @@ func TestGroupCommit(t *testing.T) {
 	mem := vfstest.NewMem()
 	var syncs, writes atomic.Int64
 	var armed atomic.Bool
-	gate, blocked := make(chan struct{}), make(chan struct{}, n)
+	gate := make(chan struct{})
+	blocked := make(chan struct{}, n)
 	hook := vfs.NewHook(mem, func(op vfs.Op) error {
 		if !armed.Load() || filepath.Ext(op.Name) != ".log" {
 			return nil

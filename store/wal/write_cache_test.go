@@ -61,7 +61,8 @@ func TestCachedReadsMatchFileReads(t *testing.T) {
 		require.NoError(t, l.WaitFlushed(t.Context(), end))
 
 		i := max(0, len(at)-2-rng.IntN(20))
-		r, limit := &readers[rng.IntN(len(readers))], 1<<rng.IntN(20)
+		r := &readers[rng.IntN(len(readers))]
+		limit := 1 << rng.IntN(20)
 		require.True(t, bytes.Equal(r.want, r.got), "memory was used again under a reader")
 		file, fileErr := l.Read(at[i], limit)
 		r.got, err = l.ReadInto(&r.buf, at[i], limit)

@@ -81,7 +81,9 @@ func (m *Menu) OpenBinding(node string) keymap.Binding {
 	return keymap.Binding{Keys: []string{OpenKey}, Label: "actions", Help: "open the menu of faults and other actions", InFooter: true,
 		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(live != nil && len(live.Targets()) > 0, "no nodes discovered yet")),
 		Run: func() tea.Cmd {
-			m.target, m.second, m.selected = cmp.Or(node, m.target), false, ""
+			m.target = cmp.Or(node, m.target)
+			m.second = false
+			m.selected = ""
 			if targets := live.Targets(); !slices.Contains(targets, m.target) {
 				m.target = targets[0]
 			}
@@ -204,9 +206,14 @@ func (m *Menu) Offers(action string) bool {
 func (m *Menu) Restarting() bool { return m.restarting != request{} }
 
 func (m *Menu) startAction(v data.Verb, target string) tea.Cmd {
-	r, cluster, action, timeout := request{v.Name, target}, m.cluster, v.Request(m.killDelay), actionTimeout
+	r := request{v.Name, target}
+	cluster := m.cluster
+	action := v.Request(m.killDelay)
+	timeout := actionTimeout
 	if !m.ctx.Launched && (v.Name == "restart" || v.Name == data.ActionRollingRestart) {
-		m.restarting, m.progressAt, timeout = r, m.ctx.Live.At, restartTimeout*time.Duration(len(m.ctx.Live.Nodes))
+		m.restarting = r
+		m.progressAt = m.ctx.Live.At
+		timeout = restartTimeout * time.Duration(len(m.ctx.Live.Nodes))
 	}
 	m.ctx.Dialogs.Clear()
 	return tea.Batch(m.ctx.Status.Info(r.String()+m.ctx.Theme.Glyphs.Ellipsis), m.ctx.Async(timeout, func(ctx context.Context) tea.Msg {

@@ -49,7 +49,8 @@ func (m *Menu) NextUndo() string {
 
 // recordAction updates the undo history after an action. Recording an action twice is harmless.
 func (m *Menu) recordAction(v data.Verb, target string) {
-	done, undo := request{v.Name, target}, request{v.Undo, target}
+	done := request{v.Name, target}
+	undo := request{v.Undo, target}
 	m.undo = slices.DeleteFunc(m.undo, func(s undoStep) bool { return s.request == done || s.request == undo })
 	if ok, _ := m.cluster.Can(v.Undo); ok && v.Undo != "" {
 		m.undo = append(m.undo, undoStep{undo, m.ctx.Live.At})

@@ -135,7 +135,8 @@ func targetsLine(t style.Theme, s *data.Snapshot, target string, w int) string {
 func targetLabel(t style.Theme, s *data.Snapshot, id string, selected bool) string {
 	glyph, role := t.Glyphs.Leader, style.Dim
 	state := ""
-	n, p := s.NodeByID(id), s.ProcessByName(id)
+	n := s.NodeByID(id)
+	p := s.ProcessByName(id)
 	switch {
 	case n != nil:
 		glyph, role = page.StateStyle(t, n.State)

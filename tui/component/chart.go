@@ -89,7 +89,8 @@ func Resample(values []float64, w int) []float64 {
 	}
 	out := make([]float64, w)
 	for i := range out {
-		a, b := i*len(values)/w, (i+1)*len(values)/w
+		a := i * len(values) / w
+		b := (i + 1) * len(values) / w
 		out[i] = maxKnown(values[a:b])
 	}
 	return out
@@ -136,7 +137,8 @@ func Trend(values []float64) int {
 	if n < 8 {
 		return 0
 	}
-	old, now := mean(recent[:n/2]), mean(recent[n/2:])
+	old := mean(recent[:n/2])
+	now := mean(recent[n/2:])
 	band := 0.1 * math.Max(old, now)
 	switch {
 	case math.IsNaN(old), math.IsNaN(now), math.Abs(now-old) <= band:

@@ -115,9 +115,11 @@ func TestBar(t *testing.T) {
 }
 
 func TestTrend(t *testing.T) {
-	up, down := make([]float64, 24), make([]float64, 24)
+	up := make([]float64, 24)
+	down := make([]float64, 24)
 	for i := range up {
-		up[i], down[i] = float64(i), float64(24-i)
+		up[i] = float64(i)
+		down[i] = float64(24 - i)
 	}
 	require.Equal(t, 1, component.Trend(up))
 	require.Equal(t, -1, component.Trend(down))

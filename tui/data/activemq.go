@@ -13,8 +13,11 @@ import (
 // deriveActiveMQ computes the leader and the health of an ActiveMQ cluster. The leader is the
 // member that publishes an address.
 func (s *Snapshot) deriveActiveMQ() {
-	s.Leader, s.Epoch, s.QueuesStale = "", 0, true
-	s.Quorum, s.QuorumKnown = adminapi.Quorum{Have: len(s.Tree.Members), OK: true}, false
+	s.Leader = ""
+	s.Epoch = 0
+	s.QueuesStale = true
+	s.Quorum = adminapi.Quorum{Have: len(s.Tree.Members), OK: true}
+	s.QuorumKnown = false
 	for i := range s.Tree.Members {
 		if m := &s.Tree.Members[i]; m.Address != "" {
 			s.Leader = m.Node

@@ -30,7 +30,9 @@ type remote struct {
 func AttachedVerbs(killDelay time.Duration) []Verb {
 	like := func(name, help, note string, r remote) Verb {
 		v, _ := fault.FindVerb(name)
-		v.Help, v.Note, v.Undo = help, note, ""
+		v.Help = help
+		v.Note = note
+		v.Undo = ""
 		return Verb{Verb: v, remote: &r}
 	}
 	const checked = "The node checks its configuration first, and keeps running if it would not start."

@@ -15,13 +15,15 @@ import (
 
 func TestClientsArePolledOnlyAfterChanges(t *testing.T) {
 	status := adminapi.Status{Role: adminapi.RoleLeader, State: adminapi.StateServing}
-	requests, replies := make(chan string, 1), make(chan any, 1)
+	requests := make(chan string, 1)
+	replies := make(chan any, 1)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		requests <- r.URL.RequestURI()
 		_ = json.NewEncoder(w).Encode(<-replies)
 	}))
 	defer node.Close()
-	now, endpoint := time.Unix(1e9, 0), Endpoint{Admin: strings.TrimPrefix(node.URL, "http://")}
+	now := time.Unix(1e9, 0)
+	endpoint := Endpoint{Admin: strings.TrimPrefix(node.URL, "http://")}
 	source, err := New(Config{Nodes: []Endpoint{endpoint}, Timeout: time.Minute, Now: func() time.Time { return now }})
 	require.NoError(t, err)
 	p := newPoller(source, endpoint)
@@ -39,7 +41,9 @@ func TestClientsArePolledOnlyAfterChanges(t *testing.T) {
 		{"new epoch", 0, 2, 11, 0, "/v1/clients/changes?after=0"},
 		{"no client service", 0, 3, 0, 0, ""},
 	} {
-		now, status.Epoch, status.Clients.Revision = now.Add(step.after), step.epoch, step.revision
+		now = now.Add(step.after)
+		status.Epoch = step.epoch
+		status.Clients.Revision = step.revision
 		replies <- adminapi.ConnectionChanges{Epoch: step.epoch, Revision: step.revision, Connections: make([]adminapi.Connection, step.clients)}
 		p.pollClients(t.Context(), status)
 		select {

@@ -42,7 +42,8 @@ func (s *Snapshot) Derive() {
 	s.Health = s.labelHealth(h, leader)
 	s.Problems = s.visibleProblems(h.Problems)
 	if s.InIncident() {
-		s.Problems, s.DegradedReason = symptomOf(h), "the exercise hides the reason"
+		s.Problems = symptomOf(h)
+		s.DegradedReason = "the exercise hides the reason"
 	}
 	s.explainDrills()
 }
@@ -66,7 +67,9 @@ func (s *Snapshot) applyPeerReports(h problem.Health) {
 func (s *Snapshot) linkNodeData() {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		n.Process, n.Member, n.Follower = s.ProcessByName(n.ID), nil, nil
+		n.Process = s.ProcessByName(n.ID)
+		n.Member = nil
+		n.Follower = nil
 		n.Drill = s.drillOf(n)
 		for j := range s.Tree.Members { // if a node has two znodes, the newest wins
 			if s.Tree.Members[j].Node == n.ID {
@@ -249,7 +252,9 @@ func (s *Snapshot) deriveQuorum() {
 // labelHealth selects the label for the condition of the cluster. It adds only what the console itself
 // knows: whether its data is current, and whether a failover is in progress.
 func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
-	answered, fresh, responding := 0, 0, 0
+	answered := 0
+	fresh := 0
+	responding := 0
 	for i := range s.Nodes {
 		if s.Nodes[i].isResponding() {
 			responding++

@@ -114,7 +114,8 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 		f.Recovery = s.describeRecovery(r.recoveries, action, target)
 		f.Outcome = "no leader can be elected: "
 		if l := s.LeaderNode(); l != nil && l.ID != target && l.State.Leads() {
-			f.Outcome, f.startsWithID = l.ID+" remains leader but cannot commit: ", true
+			f.Outcome = l.ID + " remains leader but cannot commit: "
+			f.startsWithID = true
 		}
 		f.Outcome += cmp.Or(s.describeUnavailable(sit, target), out[0].OperatorAction, describeVoterCount(sit))
 		return
@@ -122,7 +123,8 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 	for _, o := range out {
 		f.Candidates = append(f.Candidates, o.Leader)
 	}
-	first, all := f.Candidates[0], strings.Join(f.Candidates, " or ")
+	first := f.Candidates[0]
+	all := strings.Join(f.Candidates, " or ")
 	f.startsWithID = true
 	switch {
 	case out[0].Rule == "":

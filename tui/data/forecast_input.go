@@ -84,7 +84,10 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.isRunning(), ZooKeeperUnreachable: s.isDisconnectedFromZooKeeper(n), Halted: st.Halt != nil}
 	for _, m := range v.Members {
 		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper sequence numbers start at 0, the simulator's at 1
-			f.Sequence, f.Weight, f.LastEpoch, f.Loss = m.Sequence+1, m.Weight, max(m.LastEpoch, 0), m.Loss
+			f.Sequence = m.Sequence + 1
+			f.Weight = m.Weight
+			f.LastEpoch = max(m.LastEpoch, 0)
+			f.Loss = m.Loss
 		}
 	}
 	f.Damaged = st.Storage.Corruption != "" && f.Replicas > 1
@@ -158,7 +161,8 @@ func (s *Snapshot) isDisconnectedFromZooKeeper(n *Node) bool {
 
 // situationAfter returns the simulator input for the state after an action on the given target.
 func (s *Snapshot) situationAfter(action, target string) forecast.Situation {
-	sit, effect := s.situation(), effectOf(action)
+	sit := s.situation()
+	effect := effectOf(action)
 	switch {
 	case action == ActionCutZooKeeper, action == ActionCut:
 		for i := range sit.Nodes {

@@ -31,7 +31,8 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 // measured failovers, or a fixed estimate if there are none.
 func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	if stalls := s.measuredStalls(action); len(stalls) > 0 {
-		f.Stall, f.Runs = failover.Median(stalls), len(stalls)
+		f.Stall = failover.Median(stalls)
+		f.Runs = len(stalls)
 		runs := textfmt.Count(f.Runs, "run")
 		f.StallText = fmt.Sprintf("producers typically wait %s (%s)", textfmt.Duration(f.Stall), runs)
 		return

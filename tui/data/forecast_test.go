@@ -196,7 +196,8 @@ func snapshotOf(c *sim.Scenario, busy bool) *data.Snapshot {
 		if busy {
 			n.ByteRate = 1000
 		}
-		s.Nodes, s.Processes = append(s.Nodes, n), append(s.Processes, p)
+		s.Nodes = append(s.Nodes, n)
+		s.Processes = append(s.Processes, p)
 	}
 	for _, way := range c.Partitions() {
 		kind := data.LinkReplication
@@ -217,7 +218,10 @@ func statusOf(a sim.NodeState, registered string, epoch uint64) adminapi.Status 
 		Quorum: adminapi.Quorum{Replicas: self.Replicas, Size: quorum.Size(self.Replicas)}}
 	switch {
 	case self.Leading != 0:
-		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleLeader, adminapi.StateServing, uint64(self.Leading), a.ID
+		st.Role = adminapi.RoleLeader
+		st.State = adminapi.StateServing
+		st.Epoch = uint64(self.Leading)
+		st.Leader = a.ID
 		st.Quorum.Have = 1 + len(a.InSync)
 		st.Quorum.OK = st.Quorum.Have >= st.Quorum.Size
 		if !st.Quorum.OK {
@@ -229,7 +233,9 @@ func statusOf(a sim.NodeState, registered string, epoch uint64) adminapi.Status 
 	case a.Decision.Kind.String() == "refuse":
 		st.Role = adminapi.RoleRefused
 	case self.Following != 0 && self.LinkDead == 0:
-		st.Role, st.State, st.Epoch = adminapi.RoleFollower, adminapi.StateInSync, uint64(self.Following)
+		st.Role = adminapi.RoleFollower
+		st.State = adminapi.StateInSync
+		st.Epoch = uint64(self.Following)
 		if self.LinkUp && registered != self.Incarnation {
 			st.Role = adminapi.RoleLearner
 		}

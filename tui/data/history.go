@@ -65,11 +65,13 @@ type eventLog struct {
 func (l *eventLog) add(e adminapi.Event) {
 	l.total++
 	if len(l.events) >= 2*l.limit { // trim rarely, because trimming copies the slice
-		l.events, l.shared = slices.Clone(l.list()), 0
+		l.events = slices.Clone(l.list())
+		l.shared = 0
 	}
 	at := sort.Search(len(l.events), func(i int) bool { return l.events[i].At.After(e.At) })
 	if at < l.shared {
-		l.events, l.shared = slices.Clone(l.events), 0
+		l.events = slices.Clone(l.events)
+		l.shared = 0
 	}
 	l.events = slices.Insert(l.events, at, e)
 }
@@ -99,7 +101,8 @@ func (l *failoverLog) add(e adminapi.Event) {
 
 func (l *failoverLog) list() []failover.Run {
 	if l.computedAt != l.events.total {
-		l.runs, l.computedAt = failover.FromEvents(l.events.list()), l.events.total
+		l.runs = failover.FromEvents(l.events.list())
+		l.computedAt = l.events.total
 	}
 	return l.runs
 }
@@ -188,7 +191,10 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 			delete(l.history, name)
 		}
 	}
-	l.rows, l.source, l.epoch, l.at = rows, st.Node, epoch, now
+	l.rows = rows
+	l.source = st.Node
+	l.epoch = epoch
+	l.at = now
 }
 
 func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) QueueRow {
@@ -200,7 +206,8 @@ func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) 
 		p.trend.push(float64(q.Depth))
 	}
 	row := QueueRow{Queue: q, InRate: -1, OutRate: -1, Trend: p.trend.list()}
-	first, last := p.samples[0], p.samples[len(p.samples)-1]
+	first := p.samples[0]
+	last := p.samples[len(p.samples)-1]
 	dt := last.at.Sub(first.at).Seconds()
 	if dt > 0 && last.enqueued >= first.enqueued && last.consumed >= first.consumed {
 		row.InRate = float64(last.enqueued-first.enqueued) / dt

@@ -79,7 +79,8 @@ func (s *Source) collectLogs() {
 	var dropped uint64
 	for _, p := range s.cfg.Local.Processes() {
 		s.mu.Lock()
-		after, lost := s.mu.logs.seen[p.Name], s.mu.logs.dropped[p.Name]
+		after := s.mu.logs.seen[p.Name]
+		lost := s.mu.logs.dropped[p.Name]
 		s.mu.Unlock()
 		lines, gone := s.cfg.Local.ProcessLogs(p.Name, after)
 		dropped += gone - min(gone, lost)
@@ -89,7 +90,8 @@ func (s *Source) collectLogs() {
 			parseLog(&lines[i])
 		}
 		s.mu.Lock()
-		s.mu.logs.seen[p.Name], s.mu.logs.dropped[p.Name] = after, gone
+		s.mu.logs.seen[p.Name] = after
+		s.mu.logs.dropped[p.Name] = gone
 		s.mu.Unlock()
 		fresh = append(fresh, lines...)
 	}

@@ -69,7 +69,8 @@ func (d *simulatedRun) event(at time.Time) {
 func (d *simulatedRun) status(id string, i int) adminapi.Status {
 	st := adminapi.Status{Node: id, Role: adminapi.RoleFollower, State: adminapi.StateInSync, Epoch: 1, PID: 1 + i, Now: d.now}
 	if i == 0 {
-		st.Role, st.State = adminapi.RoleLeader, adminapi.StateServing
+		st.Role = adminapi.RoleLeader
+		st.State = adminapi.StateServing
 	}
 	st.Chain = adminapi.Chain{Position: uint64(d.step), Hash: fmt.Sprint(d.step)}
 	for c := range 256 { // a real node reports this many hashes

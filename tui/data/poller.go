@@ -143,7 +143,10 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	}
 	p.updateRates(now)
 	st.Sends.ConfirmMS = p.confirm.Latency(now, st.Sends.ConfirmMS)
-	p.status, p.seenAt, p.err, p.failure = st, now, "", ""
+	p.status = st
+	p.seenAt = now
+	p.err = ""
+	p.failure = ""
 	p.expired = nil
 	if st.Node != "" {
 		p.id = st.Node
@@ -185,7 +188,8 @@ func (p *poller) counterRate(of func(sample) float64) float64 {
 	if len(p.samples) < 2 {
 		return -1
 	}
-	first, last := p.samples[0], p.samples[len(p.samples)-1]
+	first := p.samples[0]
+	last := p.samples[len(p.samples)-1]
 	dt := last.at.Sub(first.at).Seconds()
 	d := of(last) - of(first)
 	if dt <= 0 || d < 0 {

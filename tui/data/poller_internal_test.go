@@ -85,7 +85,9 @@ func recordAt(p *poller, now time.Time, st adminapi.Status) {
 func TestLagOfAFailedLeaderGrowsFromItsCommitPosition(t *testing.T) {
 	src, err := New(Config{Nodes: []Endpoint{{Admin: "a"}}})
 	require.NoError(t, err)
-	old, next, now := newPoller(src, Endpoint{ID: "n1"}), newPoller(src, Endpoint{ID: "n2"}), time.Unix(1700000000, 0)
+	old := newPoller(src, Endpoint{ID: "n1"})
+	next := newPoller(src, Endpoint{ID: "n2"})
+	now := time.Unix(1700000000, 0)
 	src.mu.pollers["a"], src.mu.pollers["b"] = old, next
 	leader := adminapi.Status{Role: adminapi.RoleLeader, State: adminapi.StateServing, Epoch: 2,
 		Positions: adminapi.Positions{Append: 9500}, Followers: []adminapi.Follower{{Node: "n1"}}}
@@ -115,7 +117,8 @@ func TestLagOfAFailedLeaderGrowsFromItsCommitPosition(t *testing.T) {
 func TestRatesIgnoreTheRecordsThatANewLeaderApplies(t *testing.T) {
 	src, err := New(Config{Nodes: []Endpoint{{Admin: "a"}}})
 	require.NoError(t, err)
-	p, now := newPoller(src, Endpoint{ID: "n1"}), time.Unix(1700000000, 0)
+	p := newPoller(src, Endpoint{ID: "n1"})
+	now := time.Unix(1700000000, 0)
 	for _, step := range []struct {
 		role, state string
 		enqueued    uint64

@@ -67,7 +67,8 @@ func symptomOf(h problem.Health) []problem.Problem {
 		Action: "The exercise hides the cause. Find it on the other screens, and repair it with one action."}
 	switch {
 	case !h.Condition.Serves():
-		p.Severity, p.Cause = problem.Critical, "sends are not confirmed"
+		p.Severity = problem.Critical
+		p.Cause = "sends are not confirmed"
 	case h.Condition == problem.Degraded:
 		p.Cause = "degraded; another failure may cause an outage"
 	case slices.ContainsFunc(h.Problems, func(x problem.Problem) bool { return x.Object == problem.OnQueue }):
@@ -125,7 +126,8 @@ func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
 		r.Error = n.Process.Error
 	}
 	if n.Member != nil {
-		r.Trouble, r.DiskFault = n.Member.Trouble, n.Member.DiskFault
+		r.Trouble = n.Member.Trouble
+		r.DiskFault = n.Member.DiskFault
 	}
 	if n.isResponding() {
 		st := convertSymptomNames(n.Status, escape.ParseName)

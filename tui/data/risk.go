@@ -43,7 +43,8 @@ func (s *Snapshot) canVote(n *Node) bool {
 
 // VotersAfter returns the number of nodes that can vote after an action is applied to target.
 func (s *Snapshot) VotersAfter(action, target string) int {
-	have, stays := 0, !effectOf(action).TakesDown()
+	have := 0
+	stays := !effectOf(action).TakesDown()
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if s.canVote(n) && (n.ID != target || stays) {

@@ -49,10 +49,14 @@ func TestChecklist(t *testing.T) {
 	require.Contains(t, waits(tuitest.ZooKeeperDown()), "zookeeper: connect to 127.0.0.1:61610: connection refused")
 
 	s := tuitest.Failover() // no leader is elected yet, and only one node has sealed
-	s.Tree.Phase, s.Tree.Leader, s.Tree.Members[1].Sealed = "sealing", "", 7
+	s.Tree.Phase = "sealing"
+	s.Tree.Leader = ""
+	s.Tree.Members[1].Sealed = 7
 	require.Equal(t, "sealed: 1 node sealed epoch 8, 2 required; waiting for n1, n3", waits(s))
 	s = tuitest.Failover() // the leader is down and one follower suspects it
-	s.Tree.Epoch, s.Tree.Phase, s.Tree.Leader = 7, "elected", "n1"
+	s.Tree.Epoch = 7
+	s.Tree.Phase = "elected"
+	s.Tree.Leader = "n1"
 	for i := range s.Tree.Members {
 		s.Tree.Members[i].Sealed = 7
 	}
@@ -70,7 +74,10 @@ func TestChecklist(t *testing.T) {
 func TestNonMemberDoesNotAffectHealth(t *testing.T) {
 	s := tuitest.Healthy()
 	n := s.Nodes[2]
-	n.ID, n.Status.Node, n.Status.Role, n.Status.Reason = "n4", "n4", adminapi.RoleRefused, "n4 is a stranger: the cluster has its 3 members (n1, n2, n3)"
+	n.ID = "n4"
+	n.Status.Node = "n4"
+	n.Status.Role = adminapi.RoleRefused
+	n.Status.Reason = "n4 is a stranger: the cluster has its 3 members (n1, n2, n3)"
 	s.Nodes = append(s.Nodes, n)
 	derived(s)
 	require.Equal(t, data.HealthHealthy, s.Health)
@@ -132,7 +139,8 @@ func TestForecastReportsIneligibleNode(t *testing.T) {
 // Every menu verb has a command line and can be used in a fault plan.
 func TestVerbsHaveCommandsAndFaultPlans(t *testing.T) {
 	seen := map[string]bool{}
-	demo, attached := data.CLI{Flags: "--base-port 7000"}, data.CLI{Flags: "--zk h:1"}
+	demo := data.CLI{Flags: "--base-port 7000"}
+	attached := data.CLI{Flags: "--zk h:1"}
 	for _, v := range data.Verbs() {
 		require.False(t, seen[v.Key], "key %s is taken", v.Key)
 		seen[v.Key] = true

@@ -159,7 +159,8 @@ func New(cfg Config) (*Source, error) {
 	s.mu.pollers = map[string]*poller{}
 	s.mu.clients.LoadPrefix = load.ClientNamePrefix // an attached cluster can also be a demo
 	s.mu.events.limit = s.cfg.EventsMax
-	s.mu.logs.seen, s.mu.logs.dropped = map[string]uint64{}, map[string]uint64{}
+	s.mu.logs.seen = map[string]uint64{}
+	s.mu.logs.dropped = map[string]uint64{}
 	for _, a := range s.cfg.ZKServers {
 		s.mu.servers = append(s.mu.servers, ZKServer{Address: component.Clean(a)})
 	}

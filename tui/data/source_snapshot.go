@@ -39,11 +39,17 @@ func (s *Source) collectState(snap *Snapshot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.seq++
-	snap.At, snap.Seq, snap.Servers = now, s.mu.seq, s.mu.servers
-	snap.Queues, snap.QueuesFrom, snap.QueuesAt = s.mu.queues.rows, s.mu.queues.source, s.mu.queues.at
+	snap.At = now
+	snap.Seq = s.mu.seq
+	snap.Servers = s.mu.servers
+	snap.Queues = s.mu.queues.rows
+	snap.QueuesFrom = s.mu.queues.source
+	snap.QueuesAt = s.mu.queues.at
 	snap.QueuesInterval = s.mu.queues.interval
-	snap.Events, snap.EventsTotal = s.mu.events.list(), s.mu.events.total
-	snap.Logs, snap.LogsTotal = s.mu.logs.list(), s.mu.logs.total
+	snap.Events = s.mu.events.list()
+	snap.EventsTotal = s.mu.events.total
+	snap.Logs = s.mu.logs.list()
+	snap.LogsTotal = s.mu.logs.total
 	if !snap.Launched {
 		snap.Failovers = s.mu.runs.list()
 	}
@@ -120,7 +126,8 @@ func (s *Snapshot) applyCatchUpLimits() {
 		leader.Status.Followers = slices.Clone(leader.Status.Followers) // earlier snapshots share the slice
 		if f := leader.Status.FollowerByID(l.From); f != nil && f.CatchUp != nil {
 			c := *f.CatchUp
-			c.ETASecs, c.Stalled = max(0, l.CatchUpEnd.Sub(s.At).Seconds()), false
+			c.ETASecs = max(0, l.CatchUpEnd.Sub(s.At).Seconds())
+			c.Stalled = false
 			f.CatchUp = &c
 		}
 	}
@@ -180,7 +187,8 @@ func treeFromStatuses(nodes []Node, now time.Time) Tree {
 		if n.Fresh != Fresh || z.Path == "" {
 			continue
 		}
-		t.Path, t.SessionMS = z.Path, max(t.SessionMS, z.TimeoutMS)
+		t.Path = z.Path
+		t.SessionMS = max(t.SessionMS, z.TimeoutMS)
 		t.Replicas = max(t.Replicas, n.Status.Quorum.Replicas)
 		if n.Status.Epoch > t.Epoch {
 			t.Epoch, t.Leader = n.Status.Epoch, n.Status.Leader

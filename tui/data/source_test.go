@@ -48,7 +48,9 @@ func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 	stop := make(chan struct{})
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
-		st, hang, deny := n.status, n.hang, n.deny
+		st := n.status
+		hang := n.hang
+		deny := n.deny
 		n.mu.Unlock()
 		if deny {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -131,7 +133,10 @@ func (n *fakeNode) emit(kind, text string, epoch uint64) {
 
 // watch runs a Source and returns a function that waits for a matching snapshot.
 func watch(t *testing.T, cfg data.Config) (*data.Source, func(what string, ok func(*data.Snapshot) bool) *data.Snapshot) {
-	cfg.Refresh, cfg.Timeout, cfg.StaleAfter, cfg.UnknownAfter = 10*time.Millisecond, 100*time.Millisecond, 80*time.Millisecond, 400*time.Millisecond
+	cfg.Refresh = 10 * time.Millisecond
+	cfg.Timeout = 100 * time.Millisecond
+	cfg.StaleAfter = 80 * time.Millisecond
+	cfg.UnknownAfter = 400 * time.Millisecond
 	src, err := data.New(cfg)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -304,7 +309,9 @@ func TestStaleLeaderIsNotReportedAsLeader(t *testing.T) {
 	_, wait := watch(t, cfg)
 	wait("fresh", allFresh)
 	ns[1].set(func(n *fakeNode) {
-		n.status.Role, n.status.State, n.status.Epoch = adminapi.RoleLeader, adminapi.StateServing, 8
+		n.status.Role = adminapi.RoleLeader
+		n.status.State = adminapi.StateServing
+		n.status.Epoch = 8
 		n.queues = []adminapi.Queue{{Name: "new"}}
 	})
 	s := wait("n2 leads and its queues are shown", func(s *data.Snapshot) bool {
@@ -335,7 +342,8 @@ func TestEventStreamReconnectsWithoutLossOrDuplicates(t *testing.T) {
 }
 
 func TestEventsAreMergedByTimeAndBounded(t *testing.T) {
-	a, b := newNode(t, "n1", adminapi.RoleLeader, 1), newNode(t, "n2", adminapi.RoleFollower, 1)
+	a := newNode(t, "n1", adminapi.RoleLeader, 1)
+	b := newNode(t, "n2", adminapi.RoleFollower, 1)
 	for i := range 40 {
 		for _, n := range []*fakeNode{a, b} {
 			n.emit(adminapi.KindInSync, strconv.Itoa(i), 1)

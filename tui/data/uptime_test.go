@@ -65,7 +65,8 @@ func (c *churnCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	case "/v1/status":
 		st := adminapi.Status{Node: node, Role: adminapi.RoleFollower, Epoch: 1, Now: time.Now(), StartedAt: c.started}
 		if node == "n1" {
-			st.Role, st.Quorum = adminapi.RoleLeader, adminapi.Quorum{Replicas: 2, OK: true, Missing: []string{c.follower}}
+			st.Role = adminapi.RoleLeader
+			st.Quorum = adminapi.Quorum{Replicas: 2, OK: true, Missing: []string{c.follower}}
 		}
 		answer = st
 	case "/v1/events":
@@ -88,7 +89,8 @@ func (c *churnCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		answer = lines
 		if c.denyLog {
-			code, answer = http.StatusUnauthorized, adminapi.Error{Code: "wrong_token"}
+			code = http.StatusUnauthorized
+			answer = adminapi.Error{Code: "wrong_token"}
 		}
 	default:
 		code = http.StatusNotFound
@@ -137,7 +139,10 @@ func TestLogOfRestartedNodeIsComplete(t *testing.T) {
 	attachToChurn(t, true, func(t *testing.T, c *churnCluster, src *data.Source) {
 		var want, got []string
 		for _, log := range []string{"a b", "c d e f", "g h i", "j"} {
-			c.change(func() { c.log, c.started = strings.Fields(log), time.Now() })
+			c.change(func() {
+				c.log = strings.Fields(log)
+				c.started = time.Now()
+			})
 			want = append(want, strings.Fields(log)...)
 			batontest.AdvanceClock(5 * time.Second)
 		}
@@ -166,7 +171,8 @@ func TestChurnDoesNotGrowMemory(t *testing.T) {
 			for range d / (20 * time.Second) {
 				node++
 				c.change(func() {
-					c.follower, c.started = fmt.Sprint("n", node), time.Now()
+					c.follower = fmt.Sprint("n", node)
+					c.started = time.Now()
 					c.log = slices.Repeat([]string{fmt.Sprintf("%050d", node)}, 100)
 				})
 				src.AddEvent("", fmt.Sprintf("%05000d", node))

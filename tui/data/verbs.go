@@ -97,7 +97,8 @@ func (v Verb) applicableToState(s *Snapshot, target string) (bool, string) {
 	if v.Scope == ScopeCluster {
 		return v.applicableToCluster(s)
 	}
-	n, p := s.NodeByID(target), s.ProcessByName(target)
+	n := s.NodeByID(target)
+	p := s.ProcessByName(target)
 	if n == nil && v.Scope == fault.ScopeNode {
 		return false, "the target must be a broker node"
 	}

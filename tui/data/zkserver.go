@@ -58,7 +58,8 @@ func QueryZKServer(ctx context.Context, address string, timeout time.Duration) (
 	if err != nil {
 		return ZKServer{}, fmt.Errorf("cannot query ZooKeeper server %s: %w", address, err)
 	}
-	out.Address, out.Took = address, time.Since(begun)
+	out.Address = address
+	out.Took = time.Since(begun)
 	return out, nil
 }
 

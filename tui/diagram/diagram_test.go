@@ -148,7 +148,10 @@ func TestDivergentTailIsMarkedAndCutOff(t *testing.T) {
 
 	st := &s.Nodes[0].Status
 	end := st.Positions.Append
-	st.Role, st.State, st.Epoch, st.Positions.Append = adminapi.RoleFollower, adminapi.StateCatchingUp, 8, end-900
+	st.Role = adminapi.RoleFollower
+	st.State = adminapi.StateCatchingUp
+	st.Epoch = 8
+	st.Positions.Append = end - 900
 	s.Events = append(s.Events, adminapi.Event{At: s.At, Node: "n1", Kind: adminapi.KindTruncated,
 		Fields: map[string]string{"from": fmt.Sprint(end - 900), "to": fmt.Sprint(end)}})
 	require.Contains(t, logOfNode(picture(s), 0), "x", "the tail stays visible for a moment")
@@ -221,7 +224,8 @@ func TestEveryStateFitsAtEverySize(t *testing.T) {
 			continue
 		}
 		for range 40 {
-			f, h := frameOf(state.Snap, 40+rng.IntN(200)), rng.IntN(45)
+			f := frameOf(state.Snap, 40+rng.IntN(200))
+			h := rng.IntN(45)
 			f.Theme = style.New(style.Level(rng.IntN(3)), false, rng.IntN(2) == 0)
 			rows := Render(f, h, Focus{})
 			require.Len(t, rows, h)
@@ -246,7 +250,8 @@ func TestLongerLogHasMoreCells(t *testing.T) {
 			if rng.IntN(2) == 0 {
 				end = all.commit - min(all.commit, size())
 			}
-			all.nodes, all.oldest = append(all.nodes, nodeLog{known: true, end: end}), min(all.oldest, end)
+			all.nodes = append(all.nodes, nodeLog{known: true, end: end})
+			all.oldest = min(all.oldest, end)
 		}
 		cells := 7 + rng.IntN(30)
 		s := newScale(all, cells)

@@ -43,7 +43,8 @@ func (i *Input) View(t style.Theme) string {
 	at := min(i.model.Position(), len(r))
 	under, rest := " ", ""
 	if at < len(r) {
-		under, rest = string(r[at]), string(r[at+1:])
+		under = string(r[at])
+		rest = string(r[at+1:])
 	}
 	return string(r[:at]) + t.Paint(style.Badge, under) + rest
 }

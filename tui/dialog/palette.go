@@ -46,7 +46,8 @@ const (
 
 // rankMatch returns how well a query matches the entry. The words are the query's lowercase fields.
 func (e *Entry) rankMatch(query string, words []string) int {
-	name, phrase := strings.ToLower(e.Name), strings.Join(words, " ")
+	name := strings.ToLower(e.Name)
+	phrase := strings.Join(words, " ")
 	anyName := func(f func(string) bool) bool { return f(name) || slices.ContainsFunc(e.Aliases, f) }
 	switch e.Kind {
 	case ViewEntry:
@@ -127,7 +128,9 @@ func (p *Palette) updateMatches() {
 			disabled[rank] = append(disabled[rank], e)
 		}
 	}
-	p.matches, p.cursor, p.refused = nil, -1, nil
+	p.matches = nil
+	p.cursor = -1
+	p.refused = nil
 	for rank := range noMatch {
 		p.matches = append(p.matches, enabled[rank]...)
 		switch {
@@ -171,7 +174,9 @@ func (p *Palette) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 
 // View implements [Dialog].
 func (p *Palette) View(a Area) []string {
-	t, w, h := a.Theme, a.Inner(), min(maxPaletteHeight, a.LowerRows())
+	t := a.Theme
+	w := a.Inner()
+	h := min(maxPaletteHeight, a.LowerRows())
 	all := p.matches
 	lines := []string{t.Paint(style.Focus, ":") + p.input.View(t), ""}
 	rows := h - 4
@@ -182,7 +187,8 @@ func (p *Palette) View(a Area) []string {
 		if e.Kind == ObjectEntry {
 			name = component.Fill(component.CutMiddle(e.Name, w-5-len(e.Help), t.Glyphs.Ellipsis), 26)
 		}
-		mark, text := "  ", name+"  "+t.Paint(style.Dim, e.Help)
+		mark := "  "
+		text := name + "  " + t.Paint(style.Dim, e.Help)
 		if i == p.cursor {
 			mark, text = t.Paint(style.Focus, t.Glyphs.Cursor+" "), t.Paint(style.Strong, name)+"  "+e.Help
 		}

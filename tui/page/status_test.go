@@ -10,7 +10,8 @@ import (
 func TestStatusExpiresOnlyByItsOwnTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Status
-		older, newer := s.Info("older"), s.Info("newer")
+		older := s.Info("older")
+		newer := s.Info("newer")
 		s.Update(older())
 		require.Equal(t, "newer", s.Text)
 		s.Update(newer())

@@ -37,7 +37,8 @@ func TestHistoryIsBounded(t *testing.T) {
 				s.Queues = queues
 				s.Events, s.EventsTotal = shared, 5000
 				if c.own {
-					s.Events, s.EventsTotal = slices.Clone(shared), uint64(5000+i)
+					s.Events = slices.Clone(shared)
+					s.EventsTotal = uint64(5000 + i)
 				}
 				h.addSnapshot(&s)
 			}

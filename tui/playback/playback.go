@@ -67,7 +67,9 @@ func New(ctx *page.Context, nav Navigator, player *recording.Player) *Controller
 
 // Receive stores a new live snapshot and the local time of its arrival.
 func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
-	c.ctx.Live, c.receivedAt, c.now = s, at, s.At
+	c.ctx.Live = s
+	c.receivedAt = at
+	c.now = s.At
 	c.history.addSnapshot(s)
 	if frame := c.following.early; frame != nil {
 		return c.Follow(frame)
@@ -103,7 +105,10 @@ func (c *Controller) Update(msg tea.Msg) tea.Cmd {
 // and runs the stopwatch during a failover.
 func (c *Controller) showSnapshot(frozen *data.Snapshot) tea.Cmd {
 	live := c.ctx.Live
-	c.frozen, c.ctx.Snap, c.ctx.Now, c.ctx.Hints.Replay = frozen, live, c.now, ""
+	c.frozen = frozen
+	c.ctx.Snap = live
+	c.ctx.Now = c.now
+	c.ctx.Hints.Replay = ""
 	if frozen != nil {
 		c.ctx.Snap, c.ctx.Now = frozen, frozen.At
 	}

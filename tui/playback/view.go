@@ -57,11 +57,14 @@ func formatSpeed(speed float64) string {
 // Caption returns a footer line that describes the current phase of a replayed failover. It returns
 // "" outside a replay.
 func (c *Controller) Caption() string {
-	s, t, steps := c.ctx.Snap, c.ctx.Theme, c.ctx.Replay
+	s := c.ctx.Snap
+	t := c.ctx.Theme
+	steps := c.ctx.Replay
 	if len(steps) == 0 {
 		return ""
 	}
-	text, since := steps[len(steps)-1].Text, ""
+	text := steps[len(steps)-1].Text
+	since := ""
 	if len(steps) > 1 {
 		since = "+" + textfmt.Duration(s.At.Sub(s.LastFailover().Fault))
 	}
@@ -90,7 +93,9 @@ func explainReplay(s *data.Snapshot) []page.ReplayStep {
 	case !current:
 		return nil
 	}
-	old, next, epoch := r.LeaderBefore, r.LeaderAfter, max(r.Epoch, r.EpochBefore+1)
+	old := r.LeaderBefore
+	next := r.LeaderAfter
+	epoch := max(r.Epoch, r.EpochBefore+1)
 	steps := serving(old, r.EpochBefore)
 	add := func(at time.Time, text string) {
 		if !at.IsZero() {

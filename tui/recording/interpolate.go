@@ -19,7 +19,8 @@ import (
 func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s := *before
 	s.At = at
-	s.Nodes, s.Tree.Members = slices.Clone(before.Nodes), slices.Clone(before.Tree.Members)
+	s.Nodes = slices.Clone(before.Nodes)
+	s.Tree.Members = slices.Clone(before.Tree.Members)
 	s.Processes = processesAt(before, after, at)
 	s.Failovers = runsAt(after.Failovers, at)
 	n := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(at.Add(clockSlack)) })
@@ -118,17 +119,28 @@ func ReconstructBefore(now *data.Snapshot, r failover.Run) *data.Snapshot {
 	}
 	s := *now
 	s.At = r.Fault.Add(-ReplayMargin / 2)
-	s.Nodes, s.Processes, s.Tree.Members = slices.Clone(now.Nodes), slices.Clone(now.Processes), slices.Clone(now.Tree.Members)
+	s.Nodes = slices.Clone(now.Nodes)
+	s.Processes = slices.Clone(now.Processes)
+	s.Tree.Members = slices.Clone(now.Tree.Members)
 	s.Tree.Error = ""
 	for i := range s.Processes {
-		s.Processes[i].State, s.Processes[i].Since = data.ProcessRunning, s.At
+		s.Processes[i].State = data.ProcessRunning
+		s.Processes[i].Since = s.At
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		n.Fresh, n.SeenAt, n.Failure, n.Error = data.Fresh, s.At, "", ""
+		n.Fresh = data.Fresh
+		n.SeenAt = s.At
+		n.Failure = ""
+		n.Error = ""
 		st := &n.Status
-		st.Node, st.Epoch, st.Sealed, st.Quorum = n.ID, r.EpochBefore, r.EpochBefore, s.Quorum
-		st.Role, st.State, st.ZooKeeper.Connected = adminapi.RoleFollower, adminapi.StateInSync, true
+		st.Node = n.ID
+		st.Epoch = r.EpochBefore
+		st.Sealed = r.EpochBefore
+		st.Quorum = s.Quorum
+		st.Role = adminapi.RoleFollower
+		st.State = adminapi.StateInSync
+		st.ZooKeeper.Connected = true
 	}
 	return Interpolate(&s, now, s.At)
 }

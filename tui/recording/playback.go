@@ -133,7 +133,10 @@ func (f *Playback) Seek(t time.Duration) {
 }
 
 func (f *Playback) pauseAt(frame int) {
-	f.frame, f.offset, f.playing, f.segments = max(0, min(frame, f.lastFrame())), 0, false, nil
+	f.frame = max(0, min(frame, f.lastFrame()))
+	f.offset = 0
+	f.playing = false
+	f.segments = nil
 }
 
 // Toggle pauses or resumes playback. At the last frame it restarts from the beginning.
@@ -169,7 +172,8 @@ func (f *Playback) Skip(d time.Duration) { f.Seek(f.now() + d) }
 // SetSpeed sets the speed, clamped to the range from [MinSpeed] to [MaxSpeed]. It ends a failover
 // replay.
 func (f *Playback) SetSpeed(speed float64) {
-	f.speed, f.segments = max(MinSpeed, min(speed, MaxSpeed)), nil
+	f.speed = max(MinSpeed, min(speed, MaxSpeed))
+	f.segments = nil
 }
 
 // StepSpeed selects the next faster preset speed, or the next slower preset if step is negative.
@@ -191,7 +195,9 @@ func (f *Playback) StepSpeed(step int) {
 func (f *Playback) ReplayFailover(r failover.Run) {
 	fault := r.Fault.Sub(f.frames.Start())
 	begin, all := replaySegments(r, fault)
-	f.segments, f.playing, f.replayed = all, true, &r
+	f.segments = all
+	f.playing = true
+	f.replayed = &r
 	f.Seek(begin)
 }
 

@@ -31,7 +31,9 @@ func failedOver() (fakeFrames, failover.Run) {
 	for i := range before.Nodes {
 		before.Nodes[i].SeenAt = before.At
 	}
-	before.Failovers, before.Events, before.EventsTotal = after.Failovers[:1], nil, 0
+	before.Failovers = after.Failovers[:1]
+	before.Events = nil
+	before.EventsTotal = 0
 	after.Events, after.EventsTotal = nil, 0
 	tell := func(at time.Time, node, kind string, epoch uint64, fields map[string]string) {
 		after.EventsTotal++

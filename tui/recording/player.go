@@ -27,8 +27,10 @@ type Player struct {
 // NewPlayer returns a Player that starts at the first frame of r.
 func NewPlayer(r *Recording) *Player {
 	p := &Player{rec: r, wake: make(chan struct{}, 1)}
-	p.mu.playback, p.mu.since = NewPlayback(r), time.Now()
-	p.mu.playback.file, p.mu.playback.truncated = component.Clean(filepath.Base(r.Path)), r.Truncated
+	p.mu.playback = NewPlayback(r)
+	p.mu.since = time.Now()
+	p.mu.playback.file = component.Clean(filepath.Base(r.Path))
+	p.mu.playback.truncated = r.Truncated
 	return p
 }
 

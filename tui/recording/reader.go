@@ -179,7 +179,8 @@ func (l *loader) addFrame(line []byte) error {
 	l.processed += int64(len(line) + cost)
 	l.frames = append(l.frames, frame{t: f.T, key: f.Key, block: l.block, line: l.count,
 		events: l.skipped.events + len(l.events), logs: l.skipped.logs + len(l.logs)})
-	l.lines, l.count = append(append(l.lines, line...), '\n'), l.count+1
+	l.lines = append(append(l.lines, line...), '\n')
+	l.count++
 	if max(len(l.lines), l.block.cost) >= blockBytes {
 		l.endBlock()
 	}
@@ -207,7 +208,9 @@ func (l *loader) endBlock() {
 	l.block.compressed = bytes.Clone(b.Bytes())
 	l.block.cost += b.Len()
 	l.used += l.block.cost
-	l.block, l.lines, l.count = &block{}, l.lines[:0], 0
+	l.block = &block{}
+	l.lines = l.lines[:0]
+	l.count = 0
 }
 
 // skipOldest removes the frames before the first key frame that is not in the oldest block. It
@@ -225,7 +228,9 @@ func (l *loader) skipOldest() bool {
 	last := l.frames[n-1]
 	l.frames = dropFirst(l.frames, n)
 	l.events, l.logs = dropFirst(l.events, last.events-l.skipped.events), dropFirst(l.logs, last.logs-l.skipped.logs)
-	l.skipped.events, l.skipped.logs, l.Header.Rotated = last.events, last.logs, true
+	l.skipped.events = last.events
+	l.skipped.logs = last.logs
+	l.Header.Rotated = true
 	return true
 }
 
@@ -265,7 +270,10 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 		for !r.frames[from].key {
 			from--
 		}
-		r.at, r.parts, r.series, r.sampledAt = from-1, map[string]part{}, nil, time.Time{}
+		r.at = from - 1
+		r.parts = map[string]part{}
+		r.series = nil
+		r.sampledAt = time.Time{}
 	}
 	var s *data.Snapshot
 	for s == nil || r.at < i {
@@ -314,7 +322,8 @@ func (r *Recording) applyFrame(i int, parts map[string]part) (queuesChanged bool
 		if err != nil {
 			return false, err
 		}
-		r.unpacked.block, r.unpacked.lines = f.block, bytes.Split(lines, []byte{'\n'})
+		r.unpacked.block = f.block
+		r.unpacked.lines = bytes.Split(lines, []byte{'\n'})
 	}
 	var line struct{ Parts map[string]json.RawMessage }
 	if err := json.Unmarshal(r.unpacked.lines[f.line], &line); err != nil {
@@ -385,7 +394,8 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 		s.Queues = slices.Clone(r.queues)
 	}
 	if ahead == 0 {
-		events, logs := f.events-r.skipped.events, f.logs-r.skipped.logs
+		events := f.events - r.skipped.events
+		logs := f.logs - r.skipped.logs
 		s.Events = slices.Clone(r.events[max(0, events-eventsMax):events])
 		slices.SortStableFunc(s.Events, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
 		s.Logs = r.logs[max(0, logs-5000):logs]

@@ -201,10 +201,12 @@ func TestRotationDoesNotReplaceAnotherFile(t *testing.T) {
 }
 
 func TestHugeQueueListDoesNotStopRecording(t *testing.T) {
-	path, s := filepath.Join(t.TempDir(), "run.baton"), tuitest.Healthy()
+	path := filepath.Join(t.TempDir(), "run.baton")
+	s := tuitest.Healthy()
 	s.Queues = make([]data.QueueRow, 17_000)
 	for i := range s.Queues {
-		s.Queues[i].Name, s.Queues[i].Depth = fmt.Sprintf("%01000d", i), uint64(i)
+		s.Queues[i].Name = fmt.Sprintf("%01000d", i)
+		s.Queues[i].Depth = uint64(i)
 	}
 	write(t, path, []*data.Snapshot{s})
 	r, err := recording.Read(path)
@@ -291,7 +293,8 @@ func FuzzRead(f *testing.F) {
 }
 
 func TestRecordingKeepsClientImpact(t *testing.T) {
-	path, snaps := filepath.Join(t.TempDir(), "run.baton"), sampleSnapshots(6)
+	path := filepath.Join(t.TempDir(), "run.baton")
+	snaps := sampleSnapshots(6)
 	want := tuitest.ClientImpact().Failovers
 	snaps[4].Failovers, snaps[5].Failovers = want, want
 	write(t, path, snaps)

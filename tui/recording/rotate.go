@@ -136,6 +136,8 @@ func (f *rotatingFile) rotate() error {
 		kept[i] += shift
 	}
 	old := f.file
-	f.file, f.size, f.segments = file, next.size, kept
+	f.file = file
+	f.size = next.size
+	f.segments = kept
 	return old.Close()
 }

@@ -68,7 +68,8 @@ func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 // applyFault stops the old leader's process at the time of the fault. The supervisor reports a
 // killed or paused process slightly later.
 func (t *timeline) applyFault() {
-	now, later := t.s.ProcessByName(t.run.LeaderBefore), t.after.ProcessByName(t.run.LeaderBefore)
+	now := t.s.ProcessByName(t.run.LeaderBefore)
+	later := t.after.ProcessByName(t.run.LeaderBefore)
 	if t.begun && !t.run.Planned && now != nil && now.Since.Before(t.run.Fault) && later.Stopped() {
 		*now = *later
 		now.Since = t.run.Fault
@@ -178,7 +179,8 @@ func (t *timeline) boundStages() {
 	}
 	for i, p := range t.nodes {
 		if i < count {
-			p.stage, p.eventAt = max(p.stage, least), t.s.At
+			p.stage = max(p.stage, least)
+			p.eventAt = t.s.At
 		} else if least >= stageSealed && p.ID != r.LeaderBefore {
 			p.stage = max(p.stage, stageElecting) // the node can no longer follow the old leader
 		}
@@ -191,10 +193,14 @@ func (t *timeline) boundStages() {
 // setTree sets the election state in ZooKeeper.
 func (t *timeline) setTree() {
 	tree, r := &t.s.Tree, &t.run
-	tree.Epoch, tree.Phase, tree.Leader = r.EpochBefore, "elected", r.LeaderBefore
+	tree.Epoch = r.EpochBefore
+	tree.Phase = "elected"
+	tree.Leader = r.LeaderBefore
 	for _, p := range t.nodes {
 		if p.sealed > tree.Epoch {
-			tree.Epoch, tree.Phase, tree.Leader = p.sealed, "sealing", ""
+			tree.Epoch = p.sealed
+			tree.Phase = "sealing"
+			tree.Leader = ""
 		}
 		for i := range tree.Members {
 			if m := &tree.Members[i]; m.Node == p.ID {
@@ -228,7 +234,8 @@ func (t *timeline) setReachability(p *participant) {
 	case oldLeader && !t.begun, p.stage > stageOldEpoch && t.s.At.Sub(p.eventAt) < recentEvent:
 		p.Fresh = data.Fresh
 	case oldLeader && t.s.ProcessByName(p.ID) == nil && !t.run.Planned && (later.Fresh != data.Fresh || !later.SeenAt.After(t.run.Fault)):
-		p.Fresh, p.Error = data.Unknown, cmp.Or(later.Error, "no response")
+		p.Fresh = data.Unknown
+		p.Error = cmp.Or(later.Error, "no response")
 	case p.Fresh == data.Stale && p.Failure == adminapi.NodePortClosed:
 		p.Fresh = data.Unknown
 	case p.Fresh == data.Stale:
@@ -243,7 +250,10 @@ func (t *timeline) setStatus(p *participant) {
 		return
 	}
 	polled := p.polled
-	st.Role, st.State, st.Reason, st.Followers = adminapi.RoleElecting, adminapi.StateWaiting, "", nil
+	st.Role = adminapi.RoleElecting
+	st.State = adminapi.StateWaiting
+	st.Reason = ""
+	st.Followers = nil
 	st.Epoch, st.Leader, st.Sealed, st.Link = r.EpochBefore, "", p.sealed, &adminapi.Link{Leader: r.LeaderBefore}
 	switch process := t.s.ProcessByName(p.ID); {
 	case p.ID == r.LeaderAfter && r.Served():
@@ -255,7 +265,9 @@ func (t *timeline) setStatus(p *participant) {
 	case p.stage == stageOldEpoch:
 		setFollower(st, &polled, r.LeaderBefore, r.EpochBefore, !isBehind(&polled, r.EpochBefore))
 	case p.stage == stageLinkLost:
-		st.Role, st.State, st.Leader = adminapi.RoleFollower, adminapi.StateProbing, r.LeaderBefore
+		st.Role = adminapi.RoleFollower
+		st.State = adminapi.StateProbing
+		st.Leader = r.LeaderBefore
 	case p.stage > stageSealed && p.ID != r.LeaderAfter:
 		setFollower(st, &polled, r.LeaderAfter, p.sealed, p.stage == stageInSync && r.Served())
 	case p.stage >= stageSealed:
@@ -286,7 +298,8 @@ func (t *timeline) setLogs() {
 	if !hasEpochAfter(st, t.run.EpochBefore) { // the leader has committed a first record of unknown size
 		st.Epochs = append(slices.Clip(st.Epochs), adminapi.EpochStart{Epoch: st.Epoch, Start: st.Positions.Append})
 		st.Positions.Append++
-		st.Positions.Flush, st.Positions.Commit = st.Positions.Append, st.Positions.Append
+		st.Positions.Flush = st.Positions.Append
+		st.Positions.Commit = st.Positions.Append
 	}
 }
 
@@ -298,7 +311,9 @@ func hasEpochAfter(st *adminapi.Status, epoch uint64) bool {
 // endLogAt makes the log of a node end at a position, without the epochs after the given one.
 func endLogAt(st *adminapi.Status, end, epoch uint64) {
 	st.Epochs = slices.DeleteFunc(slices.Clone(st.Epochs), func(e adminapi.EpochStart) bool { return e.Epoch > epoch })
-	st.Positions.Append, st.Positions.Flush, st.Positions.Commit = end, end, min(st.Positions.Commit, end)
+	st.Positions.Append = end
+	st.Positions.Flush = end
+	st.Positions.Commit = min(st.Positions.Commit, end)
 }
 
 // bystanderRoles are the roles of nodes that take no part in an election.
@@ -310,16 +325,25 @@ func (t *timeline) setLeader(p *participant, epoch uint64, confirms bool) {
 	if later := t.after.NodeByID(p.ID); later != nil && later.Status.Role == adminapi.RoleLeader && later.Status.Epoch == epoch && st.Clients.Connections == 0 && confirms {
 		st.Clients = later.Status.Clients
 	}
-	st.Role, st.State, st.Epoch, st.Leader, st.Link = adminapi.RoleLeader, adminapi.StateServing, epoch, p.ID, nil
+	st.Role = adminapi.RoleLeader
+	st.State = adminapi.StateServing
+	st.Epoch = epoch
+	st.Leader = p.ID
+	st.Link = nil
 	if !confirms {
-		p.InRate, p.OutRate, p.ByteRate = 0, 0, 0
+		p.InRate = 0
+		p.OutRate = 0
+		p.ByteRate = 0
 	}
 }
 
 // setFollower makes a node a connected follower. If the node is not in sync, it keeps the state
 // that was polled in the same epoch.
 func setFollower(st, polled *adminapi.Status, leader string, epoch uint64, inSync bool) {
-	st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleFollower, adminapi.StateProbing, epoch, leader
+	st.Role = adminapi.RoleFollower
+	st.State = adminapi.StateProbing
+	st.Epoch = epoch
+	st.Leader = leader
 	st.Link = &adminapi.Link{Leader: leader, Connected: true}
 	if inSync {
 		st.State = adminapi.StateInSync
@@ -349,7 +373,8 @@ func (t *timeline) setFollowers(leader *participant) {
 			link := adminapi.Follower{Node: n.ID, State: f.State, Voter: true, Connected: true, RTTMillis: t.roundTrip(leader.ID, n.ID),
 				Received: f.Positions.Append, Flushed: f.Positions.Flush, Next: f.Positions.Append}
 			if f.State == adminapi.StateInSync { // otherwise Derive measures the lag from the commit position
-				link.LagBytes, link.LagSeconds = new(st.Positions.Append-f.Positions.Append), new(float64)
+				link.LagBytes = new(st.Positions.Append - f.Positions.Append)
+				link.LagSeconds = new(float64)
 			}
 			st.Followers = append(st.Followers, link)
 		}
@@ -376,7 +401,10 @@ func alignWithLeader(f *adminapi.Status, leader *participant) {
 			end = min(r.Received, st.Positions.Append)
 		}
 	}
-	f.Epochs, f.Positions.Append, f.Positions.Flush, f.Positions.Commit = st.Epochs, end, end, min(end, st.Positions.Commit)
+	f.Epochs = st.Epochs
+	f.Positions.Append = end
+	f.Positions.Flush = end
+	f.Positions.Commit = min(end, st.Positions.Commit)
 }
 
 // roundTrip returns the acknowledgement time in milliseconds that a leader reports for a follower

@@ -150,13 +150,20 @@ func (m *simulation) poll(i int, at time.Time) data.Node {
 			n.Failure = adminapi.NodePortClosed
 		}
 	case i == 0:
-		st.State, st.Quorum.Have, st.Quorum.OK = adminapi.StateNoQuorum, 1, false
+		st.State = adminapi.StateNoQuorum
+		st.Quorum.Have = 1
+		st.Quorum.OK = false
 	case at.Before(r.Detected):
 		st.Link.Connected = false
 	case at.Before(r.Elected):
-		st.Role, st.State, st.Reason = adminapi.RoleElecting, adminapi.StateSealed, "waiting for n2 to elect the leader"
+		st.Role = adminapi.RoleElecting
+		st.State = adminapi.StateSealed
+		st.Reason = "waiting for n2 to elect the leader"
 	case at.Before(r.Promoted) && i == 1:
-		st.Role, st.State, st.Epoch, st.Quorum.Have = adminapi.RoleLeader, adminapi.StatePromoting, 8, 1
+		st.Role = adminapi.RoleLeader
+		st.State = adminapi.StatePromoting
+		st.Epoch = 8
+		st.Quorum.Have = 1
 	default:
 		n = tuitest.FailedOver().Nodes[i]
 	}
@@ -175,10 +182,14 @@ func (m *simulation) snapshot(at time.Time) *data.Snapshot {
 		s.Tree = tuitest.FailedOver().Tree
 	}
 	if stopped := m.run.Fault.Add(20 * time.Millisecond); at.After(stopped) && m.fault != data.ProcessRunning {
-		s.Processes[0].State, s.Processes[0].Since = m.fault, stopped
+		s.Processes[0].State = m.fault
+		s.Processes[0].Since = stopped
 	}
 	if m.attached {
-		s.Launched, s.Processes, s.Links, s.Ledger = false, nil, nil, data.Ledger{}
+		s.Launched = false
+		s.Processes = nil
+		s.Links = nil
+		s.Ledger = data.Ledger{}
 	}
 	for i, e := range m.events {
 		if m.arrivals[i].Before(at) {

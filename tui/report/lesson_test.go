@@ -15,7 +15,11 @@ import (
 func TestLessonHandout(t *testing.T) {
 	s := tuitest.Lesson()
 	step := &s.Lesson.Steps[1]
-	step.Guess, step.Right, step.Did, step.Explain, step.Tally = 0, 1, "kill n1", "Nobody waits for the session.", []int{3, 11, 6}
+	step.Guess = 0
+	step.Right = 1
+	step.Did = "kill n1"
+	step.Explain = "Nobody waits for the session."
+	step.Tally = []int{3, 11, 6}
 	s.Lesson.Earlier = []data.Lesson{{Name: "transfer", Title: "A planned transfer", Step: 0, Steps: []data.LessonStep{{Title: "Hand over", Right: -1, Guess: -1}}}}
 	s.Derive()
 	r := report.New(s, s.Events, s.At)

@@ -243,8 +243,14 @@ func (s *Server) consoleConfig(user User, disconnect func(error)) (tui.Config, f
 		return s.cfg.Seats.Join(user, disconnect)
 	}
 	cfg, viewer := s.cfg.Console, s.cfg.Hub.Viewer()
-	cfg.Source, cfg.ReadOnly, cfg.Launched, cfg.ExportDir = viewer, true, false, ""
-	cfg.Lesson, cfg.Player, cfg.Queues, cfg.Notices = nil, nil, nil, nil
+	cfg.Source = viewer
+	cfg.ReadOnly = true
+	cfg.Launched = false
+	cfg.ExportDir = ""
+	cfg.Lesson = nil
+	cfg.Player = nil
+	cfg.Queues = nil
+	cfg.Notices = nil
 	if s.cfg.Course != nil {
 		voter := s.cfg.Course.Voter(user.ID(), user.Name)
 		cfg.Lesson, viewer.FilterLesson = voter, voter.FilterView

@@ -48,7 +48,8 @@ func (a *fakeSource) Can(string) (bool, string) { return true, "" }
 
 func start(t *testing.T) (*serve.Server, *fakeSource, string) {
 	t.Helper()
-	src, key := &fakeSource{}, filepath.Join(t.TempDir(), "ssh", "host_key")
+	src := &fakeSource{}
+	key := filepath.Join(t.TempDir(), "ssh", "host_key")
 	hub := tui.NewHub(src)
 	s, err := serve.Start(serve.Config{Listen: "127.0.0.1:0", KeyFile: key, Hub: hub, Console: tui.Config{Cluster: "demo"}, ViewersMax: 3})
 	require.NoError(t, err)
@@ -129,7 +130,8 @@ func TestViewersHaveIndependentReadOnlyScreens(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), st.Mode().Perm())
 
-	small, large := view(t, s.Addr(), 80, 24), view(t, s.Addr(), 140, 40)
+	small := view(t, s.Addr(), 80, 24)
+	large := view(t, s.Addr(), 140, 40)
 	small.waitFor("HEALTHY")
 	large.waitFor("zookeeper")
 	require.Equal(t, 2, s.Viewers())
@@ -163,7 +165,8 @@ func TestViewersHaveIndependentReadOnlyScreens(t *testing.T) {
 func TestServerRestoresTerminals(t *testing.T) {
 	t.Parallel()
 	s, _, _ := start(t)
-	first, second := view(t, s.Addr(), 80, 24), view(t, s.Addr(), 140, 40)
+	first := view(t, s.Addr(), 80, 24)
+	second := view(t, s.Addr(), 140, 40)
 	first.waitFor("HEALTHY")
 	second.waitFor("HEALTHY")
 	first.press("q")

@@ -26,7 +26,10 @@ func (d *drawing) drawLines(x, y float64, cells []cell, colour string, faint boo
 }
 
 func (d *drawing) strokePath(s string, x, y float64) string {
-	mx, my, r, b := x+d.cw/2, y+d.ch/2, x+d.cw, y+d.ch
+	mx := x + d.cw/2
+	my := y + d.ch/2
+	r := x + d.cw
+	b := y + d.ch
 	if s[0] == 'c' {
 		ex, ey := r, b
 		if s[1] == 'l' {

@@ -36,14 +36,16 @@ func SVG(screen string, o Options) []byte {
 	o.Size = cmp.Or(o.Size, 14)
 	rows := parseScreen(strings.TrimRight(strings.ToValidUTF8(screen, "?"), "\n"))
 	d := drawing{o: o, pal: defaultColours(o.Light), cw: o.Size * cellWidthRatio, ch: o.Size * lineHeightRatio, top: margin}
-	cols, lines := o.Cols, max(o.Rows, len(rows))
+	cols := o.Cols
+	lines := max(o.Rows, len(rows))
 	for _, r := range rows {
 		cols = max(cols, rowWidth(r))
 	}
 	if o.Title != "" {
 		d.top = titleBarHeight
 	}
-	w, h := float64(cols)*d.cw+2*margin, float64(lines)*d.ch+d.top+margin
+	w := float64(cols)*d.cw + 2*margin
+	h := float64(lines)*d.ch + d.top + margin
 	fmt.Fprintf(&d.out, `<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%.0f" viewBox="0 0 %.0f %.0f" `+
 		`font-family="'JetBrains Mono','DejaVu Sans Mono',Menlo,Consolas,monospace" font-size="%g">`+"\n", w, h, w, h, o.Size)
 	fmt.Fprintf(&d.out, `<rect width="100%%" height="100%%" rx="8" fill="%s"/>`+"\n", d.pal.back)
@@ -102,11 +104,14 @@ func isGraphic(s string) bool {
 
 func (d *drawing) drawRun(x, y, w int, cells []cell) {
 	s := cells[0].style
-	fore, back := cmp.Or(s.fore, d.pal.fore), s.back
+	fore := cmp.Or(s.fore, d.pal.fore)
+	back := s.back
 	if s.reverse {
 		fore, back = cmp.Or(back, d.pal.back), fore
 	}
-	px, py, pw := margin+float64(x)*d.cw, d.top+float64(y)*d.ch, float64(w)*d.cw
+	px := margin + float64(x)*d.cw
+	py := d.top + float64(y)*d.ch
+	pw := float64(w) * d.cw
 	if back != "" {
 		fmt.Fprintf(&d.out, `<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s"/>`, px, py, pw+.3, d.ch+.3, back)
 	}

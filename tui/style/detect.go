@@ -20,7 +20,8 @@ type Options struct {
 // Detect chooses a theme from the options and the environment. It does not query the terminal,
 // because a terminal that does not respond would delay startup by seconds.
 func Detect(o Options, env func(string) string) (Theme, error) {
-	level, ascii := Colour, o.ASCII || !utf8Locale(env)
+	level := Colour
+	ascii := o.ASCII || !utf8Locale(env)
 	if env("NO_COLOR") != "" {
 		level = Mono
 	}

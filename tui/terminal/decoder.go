@@ -112,7 +112,11 @@ func (d *decoder) expire() []tea.Msg {
 	return d.out
 }
 
-func (d *decoder) enter(s state) { d.state, d.pending, d.tail = s, d.pending[:0], d.tail[:0] }
+func (d *decoder) enter(s state) {
+	d.state = s
+	d.pending = d.pending[:0]
+	d.tail = d.tail[:0]
+}
 
 func (d *decoder) emit(msg tea.Msg) {
 	d.out = append(d.out, msg)
@@ -282,7 +286,8 @@ func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 		d.floodAt = d.now
 	}
 	if n := min(len(typed), maxPaste-d.floodSize); flood && n > 0 {
-		out, d.floodSize = append(out, tea.KeyMsg{Type: tea.KeyRunes, Runes: typed[:n], Paste: true}), d.floodSize+n
+		out = append(out, tea.KeyMsg{Type: tea.KeyRunes, Runes: typed[:n], Paste: true})
+		d.floodSize += n
 	}
 	events, interrupts := 0, 0
 	for _, msg := range msgs {

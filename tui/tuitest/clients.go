@@ -11,7 +11,9 @@ func ClientImpact() *data.Snapshot {
 	count := func(accuracy failover.Accuracy, n uint64) failover.Count {
 		return failover.Count{Accuracy: accuracy, Value: &n}
 	}
-	none, tasks, orders := failover.Count{Accuracy: failover.NotApplicable}, []string{"/queue/tasks"}, []string{"/queue/orders"}
+	none := failover.Count{Accuracy: failover.NotApplicable}
+	tasks := []string{"/queue/tasks"}
+	orders := []string{"/queue/orders"}
 	s.Failovers[1].Clients = &failover.Impact{Connected: 5, Returned: 4, SlowestMS: 1240, Clients: []failover.ClientImpact{
 		{Protocol: "STOMP", Address: "127.0.0.1:40112", SendsTo: tasks, Risks: []string{"unconfirmed-sends", "no-heartbeats"}, Uncertain: true, Resent: none, Redelivered: none},
 		{Protocol: "STOMP", Address: "127.0.0.1:40110", SendsTo: tasks, Risks: []string{"no-dedup-id"}, Uncertain: true, Returned: true, ReconnectMS: new(1240.0),

@@ -21,15 +21,20 @@ func CatchingUp() *data.Snapshot {
 	s.Chains.Replicas = 2
 	n := &s.Nodes[2]
 	n.CPU, n.Status.StartedAt, n.Status.PID = 9, at.Add(-9*time.Second), 4790
-	n.Status.State, n.Status.Positions.Append = adminapi.StateCatchingUp, position-146_233
+	n.Status.State = adminapi.StateCatchingUp
+	n.Status.Positions.Append = position - 146_233
 	s.Processes[2].PID = 4790
 	n.Lag = constantSeries(150, math.NaN())
 	for i := range 90 {
 		n.Lag = append(n.Lag, 1_048_210*math.Exp(-float64(i)/45))
 	}
 	f := followerStatus(s, 0, "n3")
-	f.State, f.LagBytes, f.LagSeconds = adminapi.StateCatchingUp, new(uint64(146_233)), new(6.2)
-	f.Flushed, f.Received, f.Next = position-146_233, position-140_000, position-120_000
+	f.State = adminapi.StateCatchingUp
+	f.LagBytes = new(uint64(146_233))
+	f.LagSeconds = new(6.2)
+	f.Flushed = position - 146_233
+	f.Received = position - 140_000
+	f.Next = position - 120_000
 	f.CatchUp = &adminapi.CatchUp{From: 0, To: position, Done: position - 146_233, Rate: 41 << 20, ETASecs: 3}
 	s.Nodes[0].Status.Quorum.Have = 2
 	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
@@ -47,7 +52,9 @@ func CatchingUp() *data.Snapshot {
 func killLeader(s *data.Snapshot, ago time.Duration) {
 	n := &s.Nodes[0]
 	n.Fresh, n.SeenAt, n.Error, n.Failure = data.Stale, at.Add(-ago), "connection refused", adminapi.NodePortClosed
-	n.CPU, n.InRate, n.OutRate = -1, -1, -1
+	n.CPU = -1
+	n.InRate = -1
+	n.OutRate = -1
 	s.Processes[0].State, s.Processes[0].Since, s.Processes[0].Exit = data.ProcessExited, at.Add(-ago), "killed (SIGKILL)"
 	s.Tree.Members = s.Tree.Members[1:]
 	n.Lag = nil
@@ -60,11 +67,17 @@ func Failover() *data.Snapshot {
 	killLeader(s, 71*ms)
 	for i := 1; i < 3; i++ {
 		n := &s.Nodes[i]
-		n.Status.Role, n.Status.State, n.Status.Sealed, n.Status.Link.Connected = adminapi.RoleElecting, adminapi.StateSealed, 8, false
+		n.Status.Role = adminapi.RoleElecting
+		n.Status.State = adminapi.StateSealed
+		n.Status.Sealed = 8
+		n.Status.Link.Connected = false
 		s.Tree.Members[i-1].Sealed = 8
 	}
-	s.Tree.Epoch, s.Tree.Phase, s.Tree.Leader = 8, "elected", "n2"
-	s.InRate, s.OutRate = append(s.InRate, 0, 0), append(s.OutRate, 0, 0)
+	s.Tree.Epoch = 8
+	s.Tree.Phase = "elected"
+	s.Tree.Leader = "n2"
+	s.InRate = append(s.InRate, 0, 0)
+	s.OutRate = append(s.OutRate, 0, 0)
 	s.Ledger.InDoubt = 3
 	s.QueuesAt = at.Add(-171 * ms)
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 71*ms, "kill", "n1", 12*ms, 24*ms, 33*ms)}
@@ -84,7 +97,9 @@ func FailedOver() *data.Snapshot {
 	s.Tree = newTree(8, "elected", "n2", 3)
 	s.Tree.Members = s.Tree.Members[1:]
 	for i := 1; i < 3; i++ {
-		s.Nodes[i].Status.Epoch, s.Nodes[i].Status.Leader, s.Nodes[i].Status.Sealed = 8, "n2", 8
+		s.Nodes[i].Status.Epoch = 8
+		s.Nodes[i].Status.Leader = "n2"
+		s.Nodes[i].Status.Sealed = 8
 	}
 	s.Nodes[2].Status.Link.Leader = "n2"
 	makeLeader(s, 1, 8)
@@ -105,9 +120,12 @@ func FailedOver() *data.Snapshot {
 func startEpoch(s *data.Snapshot, leader int, epoch, size uint64) {
 	end := position + size
 	for i := range s.Nodes {
-		st, f := &s.Nodes[i].Status, followerStatus(s, leader, s.Nodes[i].ID)
+		st := &s.Nodes[i].Status
+		f := followerStatus(s, leader, s.Nodes[i].ID)
 		if f != nil {
-			f.Received, f.Flushed, f.Next = end, end, end
+			f.Received = end
+			f.Flushed = end
+			f.Next = end
 		}
 		if f != nil || i == leader {
 			st.Epochs = append(st.Epochs, adminapi.EpochStart{Epoch: epoch, Start: position})
@@ -123,8 +141,11 @@ func Partitioned() *data.Snapshot {
 	old := Healthy()
 	s.Nodes[0], s.Processes[0] = old.Nodes[0], old.Processes[0]
 	st := &s.Nodes[0].Status
-	st.State, st.Followers, st.ZooKeeper.Connected = adminapi.StateNoQuorum, nil, false
-	st.Positions.Append, st.Positions.Flush = position+900, position+900
+	st.State = adminapi.StateNoQuorum
+	st.Followers = nil
+	st.ZooKeeper.Connected = false
+	st.Positions.Append = position + 900
+	st.Positions.Flush = position + 900
 	s.Nodes[0].InRate, s.Nodes[0].OutRate = 0, 0
 	return s
 }
@@ -134,7 +155,9 @@ func OneNode() *data.Snapshot {
 	s := Healthy()
 	s.Nodes, s.Processes, s.Links, s.Tree = s.Nodes[:1], []data.Process{s.Processes[0], s.Processes[3]}, nil, newTree(7, "elected", "n1", 1)
 	s.Nodes[0].Status.Quorum = adminapi.Quorum{Replicas: 1, Size: 1}
-	s.Events, s.EventsTotal, s.Chains.Replicas = s.Events[:4], 4, 1
+	s.Events = s.Events[:4]
+	s.EventsTotal = 4
+	s.Chains.Replicas = 1
 	makeLeader(s, 0, 7)
 	return s
 }
@@ -151,8 +174,11 @@ func NoQuorum() *data.Snapshot {
 	s.Tree.Members = s.Tree.Members[:1]
 	makeLeader(s, 0, 7)
 	l := &s.Nodes[0]
-	l.Status.State, l.InRate, l.OutRate = adminapi.StateNoQuorum, 0, 0
-	l.Status.Counters.NoQuorumMS, l.Status.Quorum.Missing = 4200, []string{"n2", "n3"}
+	l.Status.State = adminapi.StateNoQuorum
+	l.InRate = 0
+	l.OutRate = 0
+	l.Status.Counters.NoQuorumMS = 4200
+	l.Status.Quorum.Missing = []string{"n2", "n3"}
 	s.InRate = append(waveSeries(220, 1250, 90), constantSeries(17, 0)...)
 	s.Ledger.InDoubt, s.Ledger.Rate = 12, 0
 	addEvents(s, "-4.2s n2 console.action kill n2", "-4.1s n3 console.action kill n3",
@@ -163,7 +189,8 @@ func NoQuorum() *data.Snapshot {
 // ZooKeeperDown returns a cluster that serves clients while ZooKeeper is down.
 func ZooKeeperDown() *data.Snapshot {
 	s := Healthy()
-	s.Tree.At, s.Tree.Error = at.Add(-6500*ms), "connect to 127.0.0.1:61610: connection refused"
+	s.Tree.At = at.Add(-6500 * ms)
+	s.Tree.Error = "connect to 127.0.0.1:61610: connection refused"
 	for i := range s.Nodes {
 		s.Nodes[i].Status.ZooKeeper.Connected = false
 	}
@@ -179,9 +206,12 @@ func Paused() *data.Snapshot {
 	n.Fresh, n.SeenAt, n.CPU, n.Error = data.Unknown, at.Add(-3600*ms), -1, "timed out"
 	s.Processes[2].State, s.Processes[2].Since = data.ProcessPaused, at.Add(-3600*ms)
 	f := followerStatus(s, 0, "n3")
-	f.State, f.LagBytes, f.LagSeconds = adminapi.StateLagging, new(uint64(1_120_000)), new(3.6)
+	f.State = adminapi.StateLagging
+	f.LagBytes = new(uint64(1_120_000))
+	f.LagSeconds = new(3.6)
 	n.Lag = append(constantSeries(226, 0), 50e3, 130e3, 210e3, 290e3, 370e3, 450e3, 530e3, 610e3, 690e3, 770e3, 850e3, 930e3, 1010e3, 1120e3)
-	s.Nodes[0].Status.Quorum.Have, s.Nodes[0].Status.Quorum.Missing = 2, []string{"n3"}
+	s.Nodes[0].Status.Quorum.Have = 2
+	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
 	addEvents(s, "-3.6s n3 console.action pause n3", "-2.6s n1 repl.follower_lost follower n3 disconnected")
 	return s
 }
@@ -201,7 +231,10 @@ func StaleLeader() *data.Snapshot {
 // generator.
 func Attached() *data.Snapshot {
 	s := Healthy()
-	s.Launched, s.Processes, s.Ledger, s.Cluster = false, nil, data.Ledger{}, "prod-eu"
+	s.Launched = false
+	s.Processes = nil
+	s.Ledger = data.Ledger{}
+	s.Cluster = "prod-eu"
 	return s
 }
 
@@ -240,17 +273,27 @@ func Unsanitized() *data.Snapshot {
 	s.Cluster = evil
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		n.Status.Reason, n.Error, n.Status.Sync, n.Status.Addresses[listener.STOMP] = evil, evil, evil, evil
+		n.Status.Reason = evil
+		n.Error = evil
+		n.Status.Sync = evil
+		n.Status.Addresses[listener.STOMP] = evil
 		n.Status.Role, n.Status.State = adminapi.RoleElecting, evil
 	}
-	s.Nodes[1].ID, s.Processes[2].Exit, s.Processes[2].State = evil, evil, data.ProcessExited
-	s.Tree.Path, s.Tree.Error, s.Tree.Members[0].Node, s.Tree.Members[1].Session = evil, evil, evil, evil
+	s.Nodes[1].ID = evil
+	s.Processes[2].Exit = evil
+	s.Processes[2].State = data.ProcessExited
+	s.Tree.Path = evil
+	s.Tree.Error = evil
+	s.Tree.Members[0].Node = evil
+	s.Tree.Members[1].Session = evil
 	for i := range s.Queues {
 		s.Queues[i].Name = fmt.Sprint(i, evil)
 		s.Queues[i].Depth, s.Queues[i].InRate = math.MaxUint64, math.Inf(1)
 	}
 	for i := range s.Events {
-		s.Events[i].Text, s.Events[i].Node, s.Events[i].Kind = evil, evil, evil
+		s.Events[i].Text = evil
+		s.Events[i].Node = evil
+		s.Events[i].Kind = evil
 	}
 	s.Failovers = []failover.Run{newFailover(1, time.Second, "kill", evil, 0, 0)}
 	return s
@@ -262,14 +305,16 @@ func Ensemble() *data.Snapshot {
 	s.Processes = s.Processes[:3]
 	s.Servers = nil
 	for i, mode := range []string{"follower", "", "leader"} {
-		name, address := fmt.Sprintf("zookeeper%d", i+1), fmt.Sprintf("127.0.0.1:%d", 61610+10*i)
+		name := fmt.Sprintf("zookeeper%d", i+1)
+		address := fmt.Sprintf("127.0.0.1:%d", 61610+10*i)
 		p := data.Process{Name: name, Kind: data.KindZooKeeper, State: data.ProcessRunning, PID: 4700 + i, Since: at.Add(-843 * time.Second), Mode: mode}
 		server := data.ZKServer{Address: address, At: at.Add(-time.Second), Mode: mode, Version: "3.8.0", Connections: 2 + i, NodeCount: 11, Zxid: "0x10000002f", LatencyMS: 0.2, Took: 600 * time.Microsecond}
 		if mode == "" {
 			p.State, p.PID, p.Exit, p.Since = data.ProcessExited, 0, "signal killed", at.Add(-7*time.Second)
 			server = data.ZKServer{Address: address, At: at.Add(-9 * time.Second), Error: "dial tcp " + address + ": connect: connection refused"}
 		}
-		s.Processes, s.Servers = append(s.Processes, p), append(s.Servers, server)
+		s.Processes = append(s.Processes, p)
+		s.Servers = append(s.Servers, server)
 		seen := adminapi.ZooKeeperServer{Address: address, Serving: mode != "", Since: p.Since}
 		for n := range s.Nodes {
 			z := &s.Nodes[n].Status.ZooKeeper
@@ -283,7 +328,8 @@ func Ensemble() *data.Snapshot {
 			continue
 		}
 		for i := range 3 {
-			l.To, l.Connections = fmt.Sprintf("zookeeper%d", i+1), 0
+			l.To = fmt.Sprintf("zookeeper%d", i+1)
+			l.Connections = 0
 			if i == 2 {
 				l.Connections = 1
 			}

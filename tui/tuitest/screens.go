@@ -115,7 +115,11 @@ func LessonStepPassed() *data.Snapshot {
 	asked := Lesson()
 	s.Lesson, s.SSH = asked.Lesson, asked.SSH
 	step := &s.Lesson.Steps[1]
-	step.Do, step.Ready, step.Guess, step.Right, step.Tally = "", true, 1, 1, []int{3, 11, 6}
+	step.Do = ""
+	step.Ready = true
+	step.Guess = 1
+	step.Right = 1
+	step.Tally = []int{3, 11, 6}
 	step.Explain = "n2 became the leader, and producers waited 93 ms. The operating system closed the old leader's connections immediately. The followers could not reconnect, so they started an election without waiting for the ZooKeeper session to expire."
 	for i := range step.Checks {
 		step.Checks[i].OK = true
@@ -127,7 +131,9 @@ func LessonStepPassed() *data.Snapshot {
 func FaultyLinks() *data.Snapshot {
 	s := CatchingUp()
 	s.Links = healthyLinks(3)
-	s.Links[0].Delay, s.Links[1].Cut, s.Links[4].Rate = fault.DelayAmount, true, fault.ThrottleAmount
+	s.Links[0].Delay = fault.DelayAmount
+	s.Links[1].Cut = true
+	s.Links[4].Rate = fault.ThrottleAmount
 	return s
 }
 

@@ -99,8 +99,15 @@ func newFollower(i, replicas int) data.Node {
 // makeLeader makes a node the leader of an epoch and fills in its list of followers.
 func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 	l := &s.Nodes[which]
-	l.Status.Role, l.Status.State, l.Status.Leader, l.Status.Epoch, l.Status.Link = adminapi.RoleLeader, adminapi.StateServing, l.ID, epoch, nil
-	l.CPU, l.InRate, l.OutRate, l.Producers = 8, 1250, 1180, 5
+	l.Status.Role = adminapi.RoleLeader
+	l.Status.State = adminapi.StateServing
+	l.Status.Leader = l.ID
+	l.Status.Epoch = epoch
+	l.Status.Link = nil
+	l.CPU = 8
+	l.InRate = 1250
+	l.OutRate = 1180
+	l.Producers = 5
 	l.Status.Clients = adminapi.Clients{Connections: 12, Subscriptions: 7}
 	l.Status.Counters = adminapi.Counters{Enqueued: 418_203, Acked: 417_990, CommitP50: 1.1, CommitP99: 4}
 	l.Status.Sends = adminapi.Sends{ConfirmMS: 1.3}
@@ -162,7 +169,10 @@ func sampleQueues() []data.QueueRow {
 func addEvents(s *data.Snapshot, lines ...string) {
 	for _, l := range lines {
 		words := strings.SplitN(l, " ", 4)
-		ago, node, kind, text := words[0], words[1], words[2], words[3]
+		ago := words[0]
+		node := words[1]
+		kind := words[2]
+		text := words[3]
 		d, err := time.ParseDuration(ago)
 		if err != nil {
 			panic(err)

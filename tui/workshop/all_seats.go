@@ -83,7 +83,9 @@ func forecastSeat(ctx context.Context, c *Cluster, fault control.Request) seatFo
 	o := outcome{health: s.Health, warnings: len(response.Forecast)}
 	if s.NodeByID(response.Target) != nil {
 		f := s.Forecast(response.Verb, response.Target)
-		o.onLeader, o.remaining, o.unavailable = response.Target == s.Leader, f.Remaining, f.Unavailable
+		o.onLeader = response.Target == s.Leader
+		o.remaining = f.Remaining
+		o.unavailable = f.Unavailable
 	}
 	return seatForecast{o, strings.Join(response.Forecast, " ")}
 }
@@ -100,7 +102,8 @@ func (r *Room) Forecast(ctx context.Context, fault control.Request) []string {
 	for i, f := range forEach(all, func(o *occupant) seatForecast { return forecastSeat(ctx, o.cluster, fault) }) {
 		at := slices.IndexFunc(groups, func(g group) bool { return g.outcome == f.outcome })
 		if at < 0 {
-			at, groups = len(groups), append(groups, group{seatForecast: f})
+			at = len(groups)
+			groups = append(groups, group{seatForecast: f})
 		}
 		groups[at].seats = append(groups[at].seats, strconv.Itoa(all[i].seat.Number))
 	}

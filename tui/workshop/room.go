@@ -165,7 +165,8 @@ func (r *Room) findOccupant(user serve.User) (*occupant, error) {
 // occupyFreeSeat gives the user the first free seat. The caller must hold r.assignMu.
 func (r *Room) occupyFreeSeat(user serve.User) (*occupant, error) {
 	r.mu.Lock()
-	free, total := slices.Index(r.seats, nil), len(r.seats)
+	free := slices.Index(r.seats, nil)
+	total := len(r.seats)
 	r.mu.Unlock()
 	if free < 0 {
 		return nil, fmt.Errorf("all %d seats are taken; ask the trainer to add or free a seat, and log in again", total)

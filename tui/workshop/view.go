@@ -18,7 +18,8 @@ func (m *Model) View() string {
 	title := " " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", countTaken(seats), len(seats))
 	lines := []string{component.FitSpread(m.w, [2]string{title, m.cfg.Budget(len(seats)) + " "}, [2]string{title, ""})}
 	if a := m.cfg.SSHInfo; a != nil {
-		join, key := " "+t.Paint(style.Accent, a.Command), t.Paint(style.Dim, " host key "+a.Fingerprint)
+		join := " " + t.Paint(style.Accent, a.Command)
+		key := t.Paint(style.Dim, " host key "+a.Fingerprint)
 		if component.Width(join)+component.Width(key) < m.w { // the host key fingerprint fits on the same line
 			join, key = join+" "+key, ""
 		}
@@ -74,7 +75,9 @@ const maxTableWidth = 116
 
 // seatCells returns the table row of a seat.
 func (m *Model) seatCells(s Seat) []string {
-	t, number, login := m.cfg.Theme, fmt.Sprint(s.Number), s.Login
+	t := m.cfg.Theme
+	number := fmt.Sprint(s.Number)
+	login := s.Login
 	switch {
 	case login == "":
 		return []string{number, t.Paint(style.Dim, "free")}
@@ -129,7 +132,8 @@ func lessonCells(t style.Theme, l *data.Lesson) (progress, answers, score string
 	total := l.Score()
 	for _, earlier := range l.Earlier {
 		s := earlier.Score()
-		total.Right, total.Asked = total.Right+s.Right, total.Asked+s.Asked
+		total.Right += s.Right
+		total.Asked += s.Asked
 	}
 	return progress, strings.Join(marks, " "), fmt.Sprintf("%d/%d", total.Right, total.Asked)
 }

@@ -111,7 +111,8 @@ func (m *Model) setSize(w, h int) {
 }
 
 func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
-	key, top := msg.String(), m.dialogs.Top()
+	key := msg.String()
+	top := m.dialogs.Top()
 	m.status.Clear()
 	switch {
 	case key == "ctrl+c" && top == m.quitDialog:

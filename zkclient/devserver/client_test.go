@@ -24,7 +24,8 @@ func start(t testing.TB, cfg devserver.Config) *devserver.Server {
 		cfg.Listen = "127.0.0.1:0"
 	}
 	if cfg.TickTime == 0 && cfg.MinSessionTimeout == 0 && cfg.MaxSessionTimeout == 0 { // requested session timeout
-		cfg.MinSessionTimeout, cfg.MaxSessionTimeout = 100*time.Millisecond, time.Minute
+		cfg.MinSessionTimeout = 100 * time.Millisecond
+		cfg.MaxSessionTimeout = time.Minute
 	}
 	s, err := devserver.Start(cfg)
 	require.NoError(t, err)
@@ -95,7 +96,9 @@ func (c *client) attach(r wire.ConnectRequest) error {
 		return err
 	}
 	response, err := zktest.DecodeConnectResponse(packet)
-	c.session, c.password, c.timeout = response.SessionID, response.Password, response.TimeoutMillis
+	c.session = response.SessionID
+	c.password = response.Password
+	c.timeout = response.TimeoutMillis
 	return err
 }
 
@@ -123,7 +126,8 @@ func (c *client) call(op wire.Op, fill func(*wire.Encoder)) (zxid int64, code wi
 		}
 		d := wire.NewDecoder(packet)
 		xid := d.Int32()
-		zxid, code := d.Int64(), wire.Code(d.Int32())
+		zxid := d.Int64()
+		code := wire.Code(d.Int32())
 		if xid != wire.XidNotification {
 			require.Equal(c.t, c.xid, xid)
 			return zxid, code, d, nil

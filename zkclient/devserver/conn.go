@@ -89,7 +89,9 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 		packet, err := wire.ReadFrame(in)
 		var length *wire.FrameLengthError
 		if errors.As(err, &length) && kind == taskConnect && atEndOfLine(in) {
-			kind, packet, err = taskFourLetter, length.Prefix[:], nil
+			kind = taskFourLetter
+			packet = length.Prefix[:]
+			err = nil
 		}
 		if err != nil {
 			return

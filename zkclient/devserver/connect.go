@@ -93,7 +93,8 @@ func (p *processor) endSession(s *session.Session) {
 // handleAuth adds an authenticated identity to a connection.
 func (p *processor) handleAuth(c *conn, d *wire.Decoder) wire.Code {
 	d.Int32()
-	scheme, credentials := d.String(), d.Buffer()
+	scheme := d.String()
+	credentials := d.Buffer()
 	if d.Err() != nil {
 		return wire.MarshallingError
 	}

@@ -66,7 +66,8 @@ func (db *database) loadEntries(now time.Time) error {
 	all := db.disk.NewIterator(nil, nil)
 	defer all.Release()
 	for all.Next() { // key order puts each znode before its children
-		key, d := all.Key(), wire.NewDecoder(bytes.Clone(all.Value()))
+		key := all.Key()
+		d := wire.NewDecoder(bytes.Clone(all.Value()))
 		var err error
 		switch key[0] {
 		case keyCounts:

@@ -111,7 +111,8 @@ func write(c *client, round int, results chan<- change) {
 	defer close(results)
 	for i := 0; ; i++ {
 		name := fmt.Sprintf("/r%d-%d", round, i)
-		op, fill := wire.OpCreate, create(name, []byte(name), 0)
+		op := wire.OpCreate
+		fill := create(name, []byte(name), 0)
 		if i%5 == 4 { // a transaction
 			op, fill = wire.OpMulti, func(e *wire.Encoder) {
 				e.MultiHeader(wire.MultiHeader{Op: wire.OpCreate, Err: -1})

@@ -116,7 +116,8 @@ func TestConnectionWithoutHandshakeIsClosed(t *testing.T) {
 
 func TestSlowEventReaderIsDisconnected(t *testing.T) {
 	s := start(t, devserver.Config{MaxQueuedBytes: 2 << 20, WriteTimeout: time.Minute})
-	slow, other := connect(t, s.Addr(), time.Minute), connect(t, s.Addr(), time.Minute)
+	slow := connect(t, s.Addr(), time.Minute)
+	other := connect(t, s.Addr(), time.Minute)
 	require.NoError(t, slow.net.(*net.TCPConn).SetReadBuffer(4096))
 	gone := slices.Repeat([]string{"/" + strings.Repeat("n", 20000)}, 40) // there is an event for each, which names it
 	for range 30 {
@@ -221,7 +222,8 @@ func TestExpiryIsExact(t *testing.T) {
 	s := start(t, devserver.Config{})
 	t.Run("idle server", func(t *testing.T) { testExpiry(t, s) })
 	t.Run("busy server", func(t *testing.T) {
-		busy, done := connect(t, s.Addr(), time.Minute), make(chan struct{})
+		busy := connect(t, s.Addr(), time.Minute)
+		done := make(chan struct{})
 		go func() {
 			defer close(done)
 			for {

@@ -20,7 +20,9 @@ func (p *processor) tooManyWatches(c *conn) bool {
 // the changes after the client's last zxid.
 func (p *processor) setWatches(c *conn, d *wire.Decoder) wire.Code {
 	seen := d.Int64()
-	data, exist, children := d.Strings(), d.Strings(), d.Strings()
+	data := d.Strings()
+	exist := d.Strings()
+	children := d.Strings()
 	if d.Err() != nil {
 		return wire.MarshallingError
 	}

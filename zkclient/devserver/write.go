@@ -165,7 +165,8 @@ func (p *processor) checkDelete(c *conn, r wire.Change) wire.Code {
 		return wire.BadArguments
 	}
 	parentPath, _ := tree.Split(r.Path)
-	parent, n := p.db.tree.Get(parentPath), p.db.tree.Get(r.Path)
+	parent := p.db.tree.Get(parentPath)
+	n := p.db.tree.Get(r.Path)
 	switch {
 	case parent == nil:
 		return wire.NoNode

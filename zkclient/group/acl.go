@@ -34,7 +34,8 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, root := g.cfg.Client.Passwords(), g.cfg.Path
+	own := g.cfg.Client.Passwords()
+	root := g.cfg.Path
 	before, _, err := s.GetACL(ctx, root)
 	current := before
 	if err == nil && own.NamedIn(before) == nil && len(own) > 1 {

@@ -154,7 +154,8 @@ type Configuration struct {
 
 // Clone returns a deep copy of c.
 func (c ClusterData) Clone() ClusterData {
-	c.Members, c.Target = maps.Clone(c.Members), slices.Clone(c.Target)
+	c.Members = maps.Clone(c.Members)
+	c.Target = slices.Clone(c.Target)
 	if c.Outgoing != nil {
 		c.Outgoing = &Configuration{Replicas: c.Outgoing.Replicas, Members: maps.Clone(c.Outgoing.Members)}
 	}

@@ -16,7 +16,8 @@ const endpointsName = "endpoints"
 // PublishEndpoints writes the admin addresses of the current members to the endpoints znode. Any
 // member may call it. It does nothing until this process has a member znode.
 func (g *Group) PublishEndpoints(ctx context.Context) error {
-	snap, addresses := g.Snapshot(), map[string]string{}
+	snap := g.Snapshot()
+	addresses := map[string]string{}
 	if !snap.Connected || snap.Self == "" {
 		return nil
 	}
@@ -29,7 +30,8 @@ func (g *Group) PublishEndpoints(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c, path := g.cfg.Client, g.cfg.childPath(endpointsName)
+	c := g.cfg.Client
+	path := g.cfg.childPath(endpointsName)
 	switch old, _, err := c.Get(ctx, path); {
 	case errors.Is(err, zkclient.ErrNoNode):
 		if _, err := c.Create(ctx, path, data, zkclient.Persistent); err != nil {

@@ -232,7 +232,10 @@ func testLatency(t *testing.T, addr string) {
 	e.until(a, "both", holds(data("a", 0), data("b", 0)))
 	var took, plain []time.Duration
 	for i := range int64(41) {
-		from, to, name, other := a, b, "a", data("b", i)
+		from := a
+		to := b
+		name := "a"
+		other := data("b", i)
 		start := time.Now()
 		_, _, err := e.admin.Get(e.within(), e.path)
 		require.NoError(t, err)
@@ -272,7 +275,8 @@ func testExpiry(t *testing.T, addr string) {
 	t.Parallel()
 	e := newEnv(t, addr)
 	p := e.proxy()
-	a, b := e.groupFor(p.Addr(), brief), e.group(addr)
+	a := e.groupFor(p.Addr(), brief)
+	b := e.group(addr)
 	a.Join(data("a", 1))
 	b.Join(data("b", 1))
 	s := e.until(b, "both", holds(data("a", 1), data("b", 1)))
@@ -361,7 +365,8 @@ func testPublishOffline(t *testing.T, addr string) {
 	t.Parallel()
 	e := newEnv(t, addr)
 	p := e.proxy()
-	a, b := e.groupFor(p.Addr(), brief), e.group(addr)
+	a := e.groupFor(p.Addr(), brief)
+	b := e.group(addr)
 	a.Join(data("a", 1))
 	b.Join(data("b", 1))
 	s := e.until(b, "both", holds(data("a", 1), data("b", 1)))
@@ -392,7 +397,8 @@ func testPublishOffline(t *testing.T, addr string) {
 func testLeftover(t *testing.T, addr string) {
 	e := newEnv(t, addr)
 	p := e.proxy()
-	killed, b := e.group(p.Addr()), e.group(addr)
+	killed := e.group(p.Addr())
+	b := e.group(addr)
 	killed.Join(data("a", 1))
 	b.Join(data("b", 1))
 	s := e.until(b, "both", holds(data("a", 1), data("b", 1)))
@@ -410,7 +416,9 @@ func testLeftover(t *testing.T, addr string) {
 // other's znode once, because it looks stale.
 func testDuplicateIdentity(t *testing.T, addr string) {
 	e := newEnv(t, addr)
-	a, twin, b := e.group(addr), e.group(addr), e.group(addr)
+	a := e.group(addr)
+	twin := e.group(addr)
+	b := e.group(addr)
 	a.Join(data("a", 1))
 	e.until(b, "a", holds(data("a", 1)))
 	twin.Join(data("a", 2))

@@ -215,7 +215,9 @@ func (k *keeper) findZnodes(member MemberData) error {
 				extra = append(extra, n.name)
 				continue
 			}
-			own, k.data, k.version = n.name, n.data, n.stat.Version
+			own = n.name
+			k.data = n.data
+			k.version = n.stat.Version
 		case same && n.stat.EphemeralOwner != 0 && member.Node != "" && (k.past[n.stat.EphemeralOwner] || !k.created):
 			k.staleZnodes = append(k.staleZnodes, staleZnode{n.name, n.stat.Version})
 		}
@@ -277,7 +279,10 @@ func (k *keeper) createZnode(data []byte) error {
 		return err
 	}
 	k.created = true
-	k.name, k.data, k.version, k.createUncertain = path[strings.LastIndexByte(path, '/')+1:], data, 0, false
+	k.name = path[strings.LastIndexByte(path, '/')+1:]
+	k.data = data
+	k.version = 0
+	k.createUncertain = false
 	k.g.log.Debug("registered in ZooKeeper", "znode", path)
 	k.warnIfWorldWritable()
 	return nil

@@ -51,7 +51,8 @@ func (s Snapshot) Member(eid string) (Member, bool) {
 }
 
 func (s Snapshot) clone() Snapshot {
-	s.Members, s.OtherMembers = slices.Clone(s.Members), slices.Clone(s.OtherMembers)
+	s.Members = slices.Clone(s.Members)
+	s.OtherMembers = slices.Clone(s.OtherMembers)
 	if s.Cluster != nil {
 		c := s.Cluster.Clone()
 		s.Cluster = &c

@@ -356,13 +356,17 @@ func (t *tracker) setMember(name string, v *memberView, m *Member, malformed err
 		}
 		malformed = nil // the view is complete without this member
 	}
-	v.read, v.member, v.incompatible = true, m, incompatible
+	v.read = true
+	v.member = m
+	v.incompatible = incompatible
 	t.setDecodeError(t.o.cfg.childPath(name), malformed)
 }
 
 // setCluster stores the result of reading the cluster znode. It runs in the main goroutine.
 func (t *tracker) setCluster(c *ClusterData, version int32, malformed error) {
-	t.clusterRead, t.cluster, t.clusterVersion = true, c, version
+	t.clusterRead = true
+	t.cluster = c
+	t.clusterVersion = version
 	t.setDecodeError(t.o.cfg.childPath(clusterName), malformed)
 }
 

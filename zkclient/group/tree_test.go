@@ -146,7 +146,8 @@ func testLostCluster(t *testing.T, addr string) {
 func testWiped(t *testing.T, addr, wiped string) {
 	e := newEnv(t, addr)
 	p := e.proxy()
-	a, b := e.group(p.Addr()), e.group(p.Addr())
+	a := e.group(p.Addr())
+	b := e.group(p.Addr())
 	a.Join(data("a", 1))
 	b.Join(data("b", 1))
 	require.NoError(t, a.CreateCluster(e.within(), clusterOf(1, "a")))

@@ -125,14 +125,16 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 	addrs = c.withPreferred(host, addrs)
 	attempts, cancel := context.WithCancel(ctx)
 	defer cancel()
-	returned, results := make(chan struct{}), make(chan dialResult)
+	returned := make(chan struct{})
+	results := make(chan dialResult)
 	defer close(returned)
 	tried := map[netip.Addr]bool{}
 	var next <-chan time.Time
 	for pending, due := 0, true; ; {
 		if i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return !tried[a] }); i >= 0 && due && ctx.Err() == nil {
 			to := net.JoinHostPort(addrs[i].String(), port)
-			tried[addrs[i]], next = true, time.After(attemptDelay)
+			tried[addrs[i]] = true
+			next = time.After(attemptDelay)
 			pending++
 			go func() {
 				conn, err := connect(attempts, to)

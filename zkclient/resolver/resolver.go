@@ -225,5 +225,6 @@ func (e *entry) updateAddrs(addrs []netip.Addr) {
 	if len(missing) == 0 || time.Since(e.complete) > notFoundRetention {
 		missing, e.complete = nil, e.checked
 	}
-	e.Addrs, e.resolved = slices.Concat(addrs, missing), e.checked
+	e.Addrs = slices.Concat(addrs, missing)
+	e.resolved = e.checked
 }

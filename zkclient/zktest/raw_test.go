@@ -54,7 +54,8 @@ func (r *raw) connect(request wire.ConnectRequest) {
 	}
 	response, err := zktest.DecodeConnectResponse(packet)
 	require.NoError(r.x.t, err)
-	r.session, r.password = response.SessionID, response.Password
+	r.session = response.SessionID
+	r.password = response.Password
 	if r.session != 0 {
 		r.x.t.Cleanup(r.end)
 	}
@@ -124,7 +125,9 @@ func (r *raw) until(what string, xid int32, show func(*wire.Decoder) string) {
 			continue
 		}
 		d := wire.NewDecoder(packet)
-		got, zxid, code := d.Int32(), d.Int64(), d.Int32()
+		got := d.Int32()
+		zxid := d.Int64()
+		code := d.Int32()
 		record := ""
 		if code == 0 && show != nil && d.Len() > 0 {
 			record = " " + show(d)
@@ -165,7 +168,9 @@ func (r *raw) event() {
 
 func (r *raw) notification(packet []byte) bool {
 	d := wire.NewDecoder(packet)
-	xid, zxid, code := d.Int32(), d.Int64(), d.Int32()
+	xid := d.Int32()
+	zxid := d.Int64()
+	code := d.Int32()
 	if xid != wire.XidNotification {
 		return false
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 func scriptWatchOnce(x *transcript) {
-	c, other := x.connect(30*time.Second), x.connect(30*time.Second)
+	c := x.connect(30 * time.Second)
+	other := x.connect(30 * time.Second)
 	anyone := zk.WorldACL(zk.PermAll)
 	_, err := c.Create("/watch_once", nil, 0, anyone)
 	require.NoError(x.t, err)

@@ -83,7 +83,8 @@ func TestReferenceIsCurrent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var page strings.Builder
 			require.NoError(t, pages.ExecuteTemplate(&page, name, data))
-			path, want := "reference/"+name+".md", page.String()+generatedNotice
+			path := "reference/" + name + ".md"
+			want := page.String() + generatedNotice
 			if *update {
 				require.NoError(t, os.WriteFile(path, []byte(want), 0o644))
 			}
@@ -146,7 +147,8 @@ func extractFlagGroups(t *testing.T, commands []command) []flagGroup {
 	for i := range groups {
 		g := &groups[i]
 		source := commands[slices.IndexFunc(commands, func(c command) bool { return c.Path == g.source })]
-		names, rows := strings.Fields(g.flags), []string{}
+		names := strings.Fields(g.flags)
+		rows := []string{}
 		for _, name := range names {
 			row := regexp.MustCompile(`(?m)^ {6}` + name + `( .*[^\\\n])?\n( {30}.*\n)*`).FindString(source.Help)
 			require.NotEmpty(t, row, "the help of %s lacks %s", g.source, name)
@@ -258,7 +260,8 @@ func settingSections(run *cobra.Command) (list []section) {
 		title := strings.TrimSuffix(cli.SectionOf(f), " flags") + " settings"
 		i := slices.IndexFunc(list, func(s section) bool { return s.Title == title })
 		if i < 0 {
-			i, list = len(list), append(list, section{Title: title})
+			i = len(list)
+			list = append(list, section{Title: title})
 		}
 		list[i].Settings = append(list[i].Settings, describeSetting(f))
 	})
@@ -308,7 +311,8 @@ func describeMetrics(t *testing.T) (list []metric) {
 		for _, label := range regexp.MustCompile(`(\w+)="`).FindAllStringSubmatch(m[4], -1) {
 			d.Labels = append(d.Labels, label[1])
 		}
-		list, names = append(list, d), append(names, d.Name)
+		list = append(list, d)
+		names = append(names, d.Name)
 	}
 	for _, m := range regexp.MustCompile(`newDesc\("(\w+)"`).FindAllStringSubmatch(readSource(t, "node/admin/metrics"), -1) {
 		declared = append(declared, "baton_"+m[1])

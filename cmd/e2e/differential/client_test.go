@@ -134,7 +134,8 @@ func (c *stompClient) do(op string, args fields, w wait) (result, error) {
 	case "nack":
 		return c.settle(stomp.CmdNack, args["index"], w), nil
 	case "begin":
-		c.inTx, c.beforeBegin = true, slices.Clone(c.unsettled)
+		c.inTx = true
+		c.beforeBegin = slices.Clone(c.unsettled)
 		return c.request(stomp.CmdBegin, c.inTransaction(args), w), nil
 	case "commit":
 		defer func() { c.inTx = false }()

@@ -207,7 +207,8 @@ func startBrokers(t *testing.T, s setup, binary, agent string) (activeMQ, baton 
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 
-	dir, port := t.TempDir(), clustertest.FreeBase(t)
+	dir := t.TempDir()
+	port := clustertest.FreeBase(t)
 	activeMQ = broker{stomp: fmt.Sprint("127.0.0.1:", port), openwire: fmt.Sprint("127.0.0.1:", port+1), agent: agent}
 	properties := fmt.Sprintf("openwire.address=%s\nstomp.address=%s\n", activeMQ.openwire, activeMQ.stomp)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "broker.properties"), []byte(properties), 0o600))

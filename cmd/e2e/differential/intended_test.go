@@ -93,7 +93,8 @@ var intended = map[string]func(d difference) bool{
 		return d.steps[d.step].client == "browser" && d.is("redelivered", "property JMSXDeliveryCount", "property JMSXGroupFirstForConsumer")
 	},
 	"redelivery-order": func(d difference) bool {
-		activeMQ, baton := strings.Fields(d.activeMQ), strings.Fields(d.baton)
+		activeMQ := strings.Fields(d.activeMQ)
+		baton := strings.Fields(d.baton)
 		return d.is("messages") && d.count("subscribe") > 1 && len(activeMQ) == len(baton) && slices.IsSorted(baton) && d.baton < d.activeMQ
 	},
 	"non-persistent-order": func(d difference) bool {
@@ -268,7 +269,8 @@ func (d difference) wasRolledBack(send step) bool {
 // differsOnlyIn reports whether the lists of messages differ, and the first message that only one broker
 // delivered satisfies a condition.
 func (d difference) differsOnlyIn(condition func(send step) bool) bool {
-	activeMQ, baton := strings.Fields(d.activeMQ), strings.Fields(d.baton)
+	activeMQ := strings.Fields(d.activeMQ)
+	baton := strings.Fields(d.baton)
 	all := slices.Sorted(slices.Values(slices.Concat(activeMQ, baton)))
 	i := slices.IndexFunc(all, func(label string) bool { return slices.Contains(activeMQ, label) != slices.Contains(baton, label) })
 	return d.is("messages") && i >= 0 && condition(d.sendOf(all[i]))

@@ -320,7 +320,8 @@ func (g *generator) subscribe(c *connection) {
 	if !c.connected {
 		g.connect(c)
 	}
-	args, options := fields{"destination": g.destination(c, c.source.name)}, g.consumerOptions(c)
+	args := fields{"destination": g.destination(c, c.source.name)}
+	options := g.consumerOptions(c)
 	if c.selector != "" {
 		args["selector"] = c.spell(c.selector)
 	}
@@ -441,7 +442,8 @@ func (g *generator) finish() {
 	}
 	drain := func(s source, selector string) {
 		c := &connection{name: "drain", protocol: pick(g, overJMS, overSTOMP), source: s}
-		connect, subscribe := fields{"accept-version": "1.2"}, fields{"id": "s", "destination": g.destination(c, s.name)}
+		connect := fields{"accept-version": "1.2"}
+		subscribe := fields{"id": "s", "destination": g.destination(c, s.name)}
 		if s.durable {
 			connect["client-id"], subscribe["name"], subscribe["activemq.subscriptionName"] = scope, scope, scope
 		}

@@ -28,7 +28,8 @@ var runs atomic.Int64
 // with a different outcome or number of messages, because later steps depend on these. A program with an
 // audit continues without the reference instead.
 func (b broker) run(steps []step, reference []result, quiet time.Duration) (results []result, err error) {
-	name, began := fmt.Sprint("run", runs.Add(1), "x"), time.Now()
+	name := fmt.Sprint("run", runs.Add(1), "x")
+	began := time.Now()
 	clients, sent := map[string]client{}, map[string]fields{}
 	var seen []fields // the messages of the last step with the argument "remember", before normalization
 	var member *member

@@ -51,7 +51,9 @@ duration of each failover phase.`,
 				if err != nil {
 					return err
 				}
-				cfg.Load.Login, cfg.Load.Passcode, cfg.Load.TLS = login.Login, login.Passcode, login.TLS
+				cfg.Load.Login = login.Login
+				cfg.Load.Passcode = login.Passcode
+				cfg.Load.TLS = login.TLS
 			}
 			cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
 			r, err := bench.Failover(cmd.Context(), cfg)

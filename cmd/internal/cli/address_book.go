@@ -69,7 +69,8 @@ func (p *Target) CacheAddresses(snap group.Snapshot) {
 	if file == "" || !snap.Connected || snap.Cluster == nil {
 		return
 	}
-	old, b := readAddressBook(file, p.Path), AddressBook{Path: p.Path, ClusterID: snap.Cluster.ClusterID, Admin: map[string]string{}}
+	old := readAddressBook(file, p.Path)
+	b := AddressBook{Path: p.Path, ClusterID: snap.Cluster.ClusterID, Admin: map[string]string{}}
 	for id, address := range old.Admin {
 		if _, member := snap.Cluster.Members[id]; member && old.ClusterID == b.ClusterID {
 			b.Admin[id] = address

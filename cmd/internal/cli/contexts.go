@@ -93,7 +93,8 @@ var credentialFlags = []string{"ca", "cert", "token-file", "login", "passcode-fi
 // defaultContext returns the current context, or else the only saved context. If none is current
 // and a demo is running too, it returns an error instead of guessing.
 func defaultContext(cmd *cobra.Command) (string, error) {
-	current, all := CurrentContext(), KnownClusters()
+	current := CurrentContext()
+	all := KnownClusters()
 	if current == "" && len(all) != 1 {
 		return "", nil
 	}

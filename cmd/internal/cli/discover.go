@@ -109,7 +109,8 @@ func (d *Cluster) readElectionState(ctx context.Context, at Target, book *Addres
 		return nil
 	}
 	snap, published, err := readZooKeeperUntilOutage(ctx, at, *book)
-	unreachable, known := errors.Is(err, ErrZooKeeperUnreachable), len(book.addresses(at.Endpoints)) > 0
+	unreachable := errors.Is(err, ErrZooKeeperUnreachable)
+	known := len(book.addresses(at.Endpoints)) > 0
 	switch {
 	case err == nil:
 		d.Snapshot, d.FromZooKeeper = snap, true

@@ -11,7 +11,8 @@ const sectionAnnotation = "baton-section"
 
 // FlagSection groups the flags that the callback adds under a heading in the help.
 func FlagSection(c *cobra.Command, title string, add func()) {
-	fs, before := c.Flags(), map[string]bool{}
+	fs := c.Flags()
+	before := map[string]bool{}
 	fs.VisitAll(func(f *pflag.Flag) { before[f.Name] = true })
 	add()
 	fs.VisitAll(func(f *pflag.Flag) {

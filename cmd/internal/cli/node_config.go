@@ -126,7 +126,8 @@ func dialAddress(listen string) string {
 // settingsDir returns the directory of --config or of the selected context. It returns "" if neither
 // selects the cluster.
 func settingsDir(fs *pflag.FlagSet) string {
-	file, context := fs.Lookup("config").Value.String(), fs.Lookup(ClusterFlag).Value.String()
+	file := fs.Lookup("config").Value.String()
+	context := fs.Lookup(ClusterFlag).Value.String()
 	switch dir, err := ClustersDir(); {
 	case OnCommandLine(fs, "zk"):
 	case file != "":

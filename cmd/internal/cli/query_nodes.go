@@ -39,7 +39,8 @@ func (d *Cluster) queryNodes(ctx context.Context, at Target, book AddressBook) e
 	}
 	if i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Err == nil }); i >= 0 {
 		s := d.Nodes[i].Status
-		book.ClusterID, book.Path = cmp.Or(s.ClusterID, book.ClusterID), s.ZooKeeper.Path
+		book.ClusterID = cmp.Or(s.ClusterID, book.ClusterID)
+		book.Path = s.ZooKeeper.Path
 	}
 	d.identifyEndpoints()
 	leader := d.linkedLeader()
@@ -166,11 +167,17 @@ func (n *Node) query(ctx context.Context, at Target, book AddressBook) {
 	// An endpoint may be any node. The book has no path if all endpoints have denied access.
 	if m.Node != m.Admin && book.Path != "" {
 		if err := book.checkNode(m.Node, s); err != nil {
-			n.Status, n.Err, m.Clients = adminapi.Status{}, err, ""
+			n.Status = adminapi.Status{}
+			n.Err = err
+			m.Clients = ""
 			return
 		}
 	}
-	n.Member.Eid, m.Node, m.Incarnation, m.State, m.Clients = s.ZooKeeper.Eid, s.Node, s.Incarnation, s.Role, s.Addresses[listener.STOMP]
+	n.Member.Eid = s.ZooKeeper.Eid
+	m.Node = s.Node
+	m.Incarnation = s.Incarnation
+	m.State = s.Role
+	m.Clients = s.Addresses[listener.STOMP]
 	if s.Role == adminapi.RoleLeader {
 		m.Address = s.Addresses[listener.Repl]
 	}

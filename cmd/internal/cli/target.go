@@ -129,7 +129,8 @@ func AddClusterFlags(c *cobra.Command, p *Target) {
 	AddZKFlags(c, p)
 	p.TLSFlags.AddFlags(c)
 	addClusterFlag(c)
-	p.command, p.fallbackNotice = c, new(sync.Once)
+	p.command = c
+	p.fallbackNotice = new(sync.Once)
 	c.Flags().Var(&p.config, "config", "configuration `file` of a node on this host; supplies the cluster's address and the node's credentials")
 	c.Flags().Var((*endpointList)(&p.Endpoints), "endpoints", "admin `addresses` of nodes as host:port,...; used instead of ZooKeeper")
 }
@@ -244,7 +245,9 @@ func (f zkFlag) Set(s string) (err error) {
 		f.cfg.ZooKeeper, f.cfg.ZKRoot, err = zkclient.ParseServers(s)
 		return err
 	}
-	f.cfg.ZooKeeper, f.cfg.ZKRoot, f.cfg.Ensemble = nil, "", 3
+	f.cfg.ZooKeeper = nil
+	f.cfg.ZKRoot = ""
+	f.cfg.Ensemble = 3
 	if !counted {
 		return nil
 	}

@@ -39,7 +39,8 @@ func watchInterval(cmd *cobra.Command) time.Duration {
 // Repeat calls step at each interval until it fails or the user interrupts the command. An
 // interruption is not an error. Each call has the full --timeout.
 func Repeat(cmd *cobra.Command, interval time.Duration, step func() error) error {
-	ctx, tick := withoutTimeout(cmd), time.NewTicker(interval)
+	ctx := withoutTimeout(cmd)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		restartTimeout(cmd)
@@ -65,7 +66,8 @@ type frame struct {
 // output replaces the previous screen and is cut to the screen height. Only usage errors are
 // returned. Other errors are displayed, so that a watch continues through a failover.
 func drawFrame(cmd *cobra.Command, run func() error) error {
-	out, errOut := cmd.OutOrStdout(), cmd.ErrOrStderr()
+	out := cmd.OutOrStdout()
+	errOut := cmd.ErrOrStderr()
 	f := &frame{screen: out}
 	cmd.SetOut(f)
 	defer cmd.SetOut(out)

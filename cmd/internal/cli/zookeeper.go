@@ -70,7 +70,8 @@ func zkUnreachableError(tried string) error {
 func probeServers(ctx context.Context, servers []string, stopAtFirst bool) (description string, allRefused bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results, refused := make([]string, len(servers)), make([]bool, len(servers))
+	results := make([]string, len(servers))
+	refused := make([]bool, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
 		wg.Go(func() {

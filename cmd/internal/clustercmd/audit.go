@@ -66,7 +66,8 @@ func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]ad
 	}
 	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
 	defer cancel()
-	lists, failed := make([][]adminapi.AuditEntry, len(d.Nodes)), make([]error, len(d.Nodes))
+	lists := make([][]adminapi.AuditEntry, len(d.Nodes))
+	failed := make([]error, len(d.Nodes))
 	var wg sync.WaitGroup
 	for i, n := range d.Nodes {
 		failed[i] = n.Err

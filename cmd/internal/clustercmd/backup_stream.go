@@ -115,7 +115,8 @@ func (r interruptibleReader) Read(b []byte) (int, error) {
 
 // readBackup calls `read` with the content of a backup file, a FIFO or standard input.
 func readBackup(cmd *cobra.Command, name string, read func(io.Reader) error) error {
-	ctx, from := cmd.Context(), cmd.InOrStdin()
+	ctx := cmd.Context()
+	from := cmd.InOrStdin()
 	if !cli.NamesStream(name, from) {
 		if err := cli.CheckInputFile(name); err != nil {
 			return err

@@ -134,7 +134,9 @@ func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
 
 // run requests the change and waits until it is complete. It reports progress on standard error.
 func (ch *memberChange) run(cmd *cobra.Command) error {
-	ctx, reported, diagnosed := cmd.Context(), "for the leader", false
+	ctx := cmd.Context()
+	reported := "for the leader"
+	diagnosed := false
 	for {
 		ch.outage = ""
 		waiting, err := ch.step(ctx)
@@ -315,13 +317,19 @@ func listMembers(d cli.Cluster) (list []member) {
 			m.Membership = "leaving"
 		}
 		n, listed := d.Node(id)
-		m.StompAddress, m.AdminAddress = n.Member.Data.Clients, n.Member.Data.Admin
+		m.StompAddress = n.Member.Data.Clients
+		m.AdminAddress = n.Member.Data.Admin
 		if listed && n.Err == nil {
-			m.Reachable, m.Role, m.State, m.Version = true, n.Status.Role, n.Status.State, n.Status.Version
+			m.Reachable = true
+			m.Role = n.Status.Role
+			m.State = n.Status.State
+			m.Version = n.Status.Version
 		}
 		for _, f := range leader.Status.Followers {
 			if !listed && f.Node == id && f.Connected { // use the leader's view of a node that is not in --endpoints
-				m.Reachable, m.Role, m.State = true, adminapi.RoleFollower, f.State
+				m.Reachable = true
+				m.Role = adminapi.RoleFollower
+				m.State = f.State
 			}
 		}
 		list = append(list, m)

@@ -48,7 +48,8 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 				return err
 			}
 			send := func(ctx context.Context, dryRun bool) (adminapi.Revoked, error) {
-				req.DryRun, req.RevokedAt = dryRun, time.Now()
+				req.DryRun = dryRun
+				req.RevokedAt = time.Now()
 				return revokeOnNodes(ctx, o.Target, d, req, force.set)
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
@@ -146,13 +147,16 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 		}
 		r, err := (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes, Force: force}).Revoke(ctx, req)
 		if err != nil {
-			failure, unconfirmed = err, append(unconfirmed, id)
+			failure = err
+			unconfirmed = append(unconfirmed, id)
 			continue
 		}
 		if req.DryRun {
 			return r, nil
 		}
-		result, enforced, unconfirmed = r, append(enforced, r.Enforced...), append(unconfirmed, r.Pending...)
+		result = r
+		enforced = append(enforced, r.Enforced...)
+		unconfirmed = append(unconfirmed, r.Pending...)
 	}
 	if len(enforced) == 0 {
 		return result, explainNoResponse(d, failure)
@@ -202,7 +206,9 @@ until the time of the revocation.`,
 				if err = n.Err; err == nil {
 					list.Entries, err = (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: o.Nodes}).Revocations(cmd.Context())
 				}
-				all, failure, answered = all.Merge(list), cmp.Or(err, failure), answered || err == nil
+				all = all.Merge(list)
+				failure = cmp.Or(err, failure)
+				answered = answered || err == nil
 			}
 			if !answered {
 				return explainNoResponse(d, failure)

@@ -136,7 +136,8 @@ func assessCluster(d cli.Cluster) clusterStatus {
 	if !d.WithoutZooKeeper {
 		c.Outage = d.Diagnose()
 		if z := d.Snapshot.Cluster; z != nil {
-			c.Members, c.Epoch = slices.Sorted(maps.Keys(z.Members)), z.Epoch
+			c.Members = slices.Sorted(maps.Keys(z.Members))
+			c.Epoch = z.Epoch
 		}
 	}
 	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster}
@@ -179,7 +180,8 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 		} else {
 			row.Status, r.Status = &n.Status, &n.Status
 		}
-		rows, reports = append(rows, row), append(reports, r)
+		rows = append(rows, row)
+		reports = append(reports, r)
 	}
 	for _, id := range slices.Concat(members, disconnectedMembers(d)) {
 		if !slices.ContainsFunc(rows, func(row nodeStatus) bool { return row.Node == id }) {

@@ -12,7 +12,9 @@ import (
 )
 
 func TestStatusPrintsProblemsWithConnectionFlags(t *testing.T) {
-	root, status, disconnect := &cobra.Command{Use: "baton"}, StatusCommand(), &cobra.Command{Use: "disconnect"}
+	root := &cobra.Command{Use: "baton"}
+	status := StatusCommand()
+	disconnect := &cobra.Command{Use: "disconnect"}
 	new(cli.OperatorFlags).AddFlags(disconnect)
 	root.AddCommand(status, disconnect)
 	require.NoError(t, status.ParseFlags([]string{"--token-file", "my token", "-o", "text", "--watch"}))

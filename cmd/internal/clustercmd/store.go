@@ -58,7 +58,8 @@ func storeVerifyCommand() *cobra.Command {
 		Long:    "Check the metadata, the index and every segment, batch and record of a data\ndirectory. Every reference must have its shared message body. Each finding says\nwhat to do.\n\n" + inspectHelp,
 		Example: "  baton store verify /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, list := &findings{out: cmd.OutOrStdout()}, []inspect.Finding{}
+			f := &findings{out: cmd.OutOrStdout()}
+			list := []inspect.Finding{}
 			w := inspect.Walker{Dir: args[0], Finding: f.add}
 			if cli.WantsJSON(cmd) {
 				w.Finding = func(x inspect.Finding) { f.n, list = f.n+1, append(list, x) }

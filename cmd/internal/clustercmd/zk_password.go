@@ -135,7 +135,8 @@ func (r *passwordRotation) start(cmd *cobra.Command) error {
 // finish removes the old password from the files. If they have only one password, it verifies that
 // the rotation is complete.
 func (r *passwordRotation) finish(cmd *cobra.Command) error {
-	user, final := r.passwords.Users()[0], len(r.passwords) == 1
+	user := r.passwords.Users()[0]
+	final := len(r.passwords) == 1
 	if r.exposed || final && !strings.HasPrefix(user, "baton-") {
 		return fmt.Errorf("the files contain no new password that only members have: run %s %s first", rotateZKPassword, r.dir)
 	}

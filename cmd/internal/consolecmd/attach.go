@@ -249,7 +249,8 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
-	command, name := data.CLI{Flags: f.Args()}, f.clusterName()
+	command := data.CLI{Flags: f.Args()}
+	name := f.clusterName()
 	clients, err := f.MessagingTLS()
 	if err != nil {
 		return err
@@ -264,7 +265,8 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 		}
 		defer tree.close()
 		go tree.runWatch(ctx)
-		source.Tree, source.TreeChanged = tree.readTree, tree.changed
+		source.Tree = tree.readTree
+		source.TreeChanged = tree.changed
 	}
 	src, err := data.New(source)
 	if err != nil {

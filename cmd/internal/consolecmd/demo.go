@@ -195,7 +195,8 @@ func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 	if _, err := quorum.Parse(f.cluster.Sync); err != nil {
 		return cli.UsageError("--sync: %w", err)
 	}
-	f.cluster.Policies, f.cluster.BrowserExample = fault.DemoPolicies, docs.BrowserExample
+	f.cluster.Policies = fault.DemoPolicies
+	f.cluster.BrowserExample = docs.BrowserExample
 	f.cluster.LogFileMax = demoLogFileMax
 	if !fs.Changed("store-limit") {
 		f.storeLimit = storeLimitFor(f.load)

@@ -40,7 +40,9 @@ func (f *recordFlags) openRecording(h recording.Header, warn func(error)) (*reco
 	if f.path == "off" {
 		return nil, nil
 	}
-	h.Product, h.Command, h.At = cli.Version(), strings.Join(os.Args, " "), time.Now()
+	h.Product = cli.Version()
+	h.Command = strings.Join(os.Args, " ")
+	h.At = time.Now()
 	cfg := recording.Config{Path: f.path, Header: h, OnEnd: func(err error) {
 		if errno, ok := errors.AsType[syscall.Errno](err); ok { // the path would push the cause off the console's footer
 			err = errno

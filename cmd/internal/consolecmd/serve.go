@@ -58,7 +58,9 @@ func (f *serveFlags) startServer(cfg serve.Config) (*serve.Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot store the SSH host key: %w", err)
 	}
-	cfg.Listen, cfg.AuthorizedKeys, cfg.KeyFile = f.listen, f.keys, filepath.Join(dir, "ssh_host_ed25519")
+	cfg.Listen = f.listen
+	cfg.AuthorizedKeys = f.keys
+	cfg.KeyFile = filepath.Join(dir, "ssh_host_ed25519")
 	s, err := serve.Start(cfg)
 	if err != nil {
 		return nil, cli.UsageError("--serve: %w", err)

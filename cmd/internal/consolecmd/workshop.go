@@ -98,7 +98,9 @@ func (f *workshopFlags) checkBudget(seats int, free int64, cpus int) (string, er
 	if seats < 1 || seats > maxSeats {
 		return "", cli.UsageError("--seats is %d: it must be between 1 and %d", seats, maxSeats)
 	}
-	need, limit, of := int64(seats)*seatMemory, f.memory, "--memory"
+	need := int64(seats) * seatMemory
+	limit := f.memory
+	of := "--memory"
 	if limit == 0 {
 		limit, of = free/4*3, "three quarters of the free memory"
 	}
@@ -134,7 +136,8 @@ func freeMemory() int64 {
 }
 
 func (f *workshopFlags) run(cmd *cobra.Command) error {
-	free, cpus := freeMemory(), runtime.GOMAXPROCS(0)
+	free := freeMemory()
+	cpus := runtime.GOMAXPROCS(0)
 	checkSeats := func(seats int) error { _, err := f.checkBudget(seats, free, cpus); return err }
 	budget := func(seats int) string { text, _ := f.checkBudget(seats, free, cpus); return text }
 	theme, err := f.console.theme()
@@ -160,7 +163,8 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	out, at := cmd.OutOrStdout(), s.SSHInfo()
+	out := cmd.OutOrStdout()
+	at := s.SSHInfo()
 	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget(f.seats), at.Command, at.Fingerprint)
 	if cli.IsTerminal(os.Stdout) && cli.IsTerminal(os.Stdin) {
 		err = workshop.Run(cmd.Context(), workshop.Config{Room: room, SSHInfo: at, Budget: budget, Theme: theme, NoMouse: f.console.noMouse})
@@ -255,7 +259,8 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config, sea
 	if err != nil {
 		return nil, err
 	}
-	logger, began := slog.New(slog.DiscardHandler), time.Now()
+	logger := slog.New(slog.DiscardHandler)
+	began := time.Now()
 	traffic := f.seatLoad()
 	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
 	src, closeTree, err := LocalSource(ctx, seat.Title(), c, local.NewCluster(c, demoCLISettings(c)), course.View, logger)

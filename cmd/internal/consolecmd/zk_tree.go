@@ -66,7 +66,10 @@ func (t *treeWatch) runWatch(ctx context.Context) {
 func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 	tree := data.Tree{View: znode.ViewOf(s), At: time.Now(), Path: path, Server: server, SessionMS: sessionMS}
 	if c := s.Cluster; c != nil {
-		tree.Replicas, tree.Epoch, tree.Phase, tree.Leader = c.Replicas, c.Epoch, c.Phase, c.Leader
+		tree.Replicas = c.Replicas
+		tree.Epoch = c.Epoch
+		tree.Phase = c.Phase
+		tree.Leader = c.Leader
 		tree.Registered = slices.Collect(maps.Keys(c.Members))
 	}
 	tree.Foreign = s.Cluster == nil && len(s.Members) > 0
@@ -103,7 +106,8 @@ func servedTree(at cli.Target, addresses []string) data.TreeReader {
 
 // readTree implements data.TreeReader. It uses cached state and sends no request to ZooKeeper.
 func (t *treeWatch) readTree(context.Context) (data.Tree, error) {
-	s, st := t.group.Snapshot(), t.zk.State()
+	s := t.group.Snapshot()
+	st := t.zk.State()
 	tree := treeOf(s, t.at.Path, st.Server, int(st.SessionTimeout.Milliseconds()))
 	switch {
 	case st.Err != nil:

@@ -36,7 +36,8 @@ The command ends after --count messages, when no message arrives for --idle, or 
 cases, it reports any messages that remain in the queue and exits with 1 if there are any.`
 
 func forwardCommand() *cobra.Command {
-	from, to := clientFlags{shovel: true}, clientFlags{shovel: true}
+	from := clientFlags{shovel: true}
+	to := clientFlags{shovel: true}
 	var uris []string
 	var toQueue string
 	opts := shovel.Options{CheckOnCancel: true}
@@ -64,7 +65,8 @@ func forwardCommand() *cobra.Command {
 			}
 			to.timeout = from.timeout
 			if to.CA == "" {
-				to.CA, to.Cert = from.CA, cmp.Or(to.Cert, from.Cert)
+				to.CA = from.CA
+				to.Cert = cmp.Or(to.Cert, from.Cert)
 			}
 			for _, uri := range uris {
 				broker, err := to.dialTo("to", uri)

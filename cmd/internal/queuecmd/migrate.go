@@ -156,7 +156,9 @@ func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
 	if err != nil {
 		return cli.UsageError("--%s: %w", flag, err)
 	}
-	e.Addresses, e.Config.Login, e.Config.Passcode = uri.Addresses, cmp.Or(e.login, uri.Login), uri.Passcode
+	e.Addresses = uri.Addresses
+	e.Config.Login = cmp.Or(e.login, uri.Login)
+	e.Config.Passcode = uri.Passcode
 	e.Config.LoginHint = loginHint(flag + "-")
 	if e.passcodeFile != "" {
 		e.Config.Passcode, err = cli.ReadSecret(flag+"-passcode-file", e.passcodeFile)

@@ -91,7 +91,8 @@ func (q queueInfo) print(w io.Writer) error {
 		state = "paused"
 	}
 	selectors, indexes := describeSelectors(q.Selectors)
-	texts, headers := adminapi.ConsumerSelectors(q.Clients), ""
+	texts := adminapi.ConsumerSelectors(q.Clients)
+	headers := ""
 	if q.First != nil {
 		headers = q.First.DescribeHeaders(texts)
 	}

@@ -110,7 +110,8 @@ func fetchSchedules(ctx context.Context, admin *adminapi.Client, l adminapi.List
 		if err != nil {
 			return nil, false, err
 		}
-		list, l.After = append(list, page.Schedules...), page.Next
+		list = append(list, page.Schedules...)
+		l.After = page.Next
 		if l.After == "" || len(list) == count {
 			return list, l.After != "", nil
 		}

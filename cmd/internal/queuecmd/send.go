@@ -168,7 +168,9 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 			return slices.DeleteFunc(cli.ClientAddresses(snap), cfg.Exposes)
 		}
 	}
-	cfg.Resend, cfg.Shovel, cfg.OnRetry = f.resend, f.shovel, f.onRetry
+	cfg.Resend = f.resend
+	cfg.Shovel = f.shovel
+	cfg.OnRetry = f.onRetry
 	cfg.Login, cfg.LoginHint = cmp.Or(f.Login, cfg.Login), loginHint("")
 	if flag == "to" {
 		cfg.LoginHint = loginHint("to-")

@@ -61,7 +61,8 @@ To unsubscribe consumer queues from a virtual topic, pass "-" as CLIENT and the
 name of the queues as NAME. These queues keep their messages.`,
 		Example: "  baton subscription delete billing invoices",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			client, name := escape.ParseName(args[0]), escape.ParseName(args[1])
+			client := escape.ParseName(args[0])
+			name := escape.ParseName(args[1])
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) { return describeUnsubscribe(cmd.Context(), admin, client, name) }); !ok {
 				return err
 			}

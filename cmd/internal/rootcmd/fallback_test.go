@@ -93,7 +93,8 @@ func TestCachedAddressOfAnotherClusterIsRefused(t *testing.T) {
 // The address 0.0.0.0 reaches this machine, but it is not a loopback address.
 func TestCachedAddressGetsNoCredentials(t *testing.T) {
 	isolate(t)
-	leader, token := startFakeLeader(t, "ours"), filepath.Join(t.TempDir(), "token")
+	leader := startFakeLeader(t, "ours")
+	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret"), 0o600))
 	cacheAddress(deadZooKeeper, "ours", strings.Replace(leader.address, "127.0.0.1", "0.0.0.0", 1))
 	expect(t, "queue pause orders --zk "+deadZooKeeper+" --token-file "+token, cli.ExitFailure, "credentials were not sent")
@@ -102,7 +103,8 @@ func TestCachedAddressGetsNoCredentials(t *testing.T) {
 
 func TestNodeConfigSelectsTheClusterAndTheToken(t *testing.T) {
 	isolate(t)
-	leader, dir := startFakeLeader(t, "ours"), t.TempDir()
+	leader := startFakeLeader(t, "ours")
+	dir := t.TempDir()
 	file := filepath.Join(dir, "node.yaml")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "admin"), []byte("s3cret"), 0o600))
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "id: n1\nzk: %s\nlisten-admin: %q\nadmin-token-file: admin\ntoken-file: replication\ndestinations:\n  - match: /queue/a\n",

@@ -36,7 +36,8 @@ func findTarget(root *cobra.Command, args []string) (*cobra.Command, []string) {
 		if next == nil {
 			break
 		}
-		cmd, args = next, slices.Concat(args[:i], args[i+1:])
+		cmd = next
+		args = slices.Concat(args[:i], args[i+1:])
 	}
 	return cmd, args
 }
@@ -105,7 +106,8 @@ func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, n int) {
 		f = find((*pflag.FlagSet).Lookup, arg)
 	case strings.HasPrefix(arg, "-"): // short flags can be combined, as in -wo json
 		for i := 1; i < len(arg) && arg[i] != '=' && (i == 1 || f != nil && f.NoOptDefVal != ""); i++ {
-			f, inline = find((*pflag.FlagSet).ShorthandLookup, arg[i:i+1]), i+1 < len(arg)
+			f = find((*pflag.FlagSet).ShorthandLookup, arg[i:i+1])
+			inline = i+1 < len(arg)
 		}
 	}
 	if f != nil && f.NoOptDefVal == "" && !inline && len(args) > 1 {

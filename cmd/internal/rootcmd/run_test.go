@@ -183,7 +183,8 @@ func TestForwardToAClusterWithAnotherCA(t *testing.T) {
 		})
 		return "queue forward q --idle 10ms --cluster a --uri " + source + " --to stomp+ssl://" + target
 	}
-	optional, required := forward(tls.VerifyClientCertIfGiven), forward(tls.RequireAndVerifyClientCert)
+	optional := forward(tls.VerifyClientCertIfGiven)
+	required := forward(tls.RequireAndVerifyClientCert)
 	own, err := os.ReadFile("a/ca.crt")
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile("both.crt", append(own, ca...), 0o600))

@@ -131,7 +131,8 @@ func isTypo(typed, name string) bool {
 		typed, name = typed[1:], name[1:]
 	}
 	for typed != "" && name != "" && typed[len(typed)-1] == name[len(name)-1] {
-		typed, name = typed[:len(typed)-1], name[:len(name)-1]
+		typed = typed[:len(typed)-1]
+		name = name[:len(name)-1]
 	}
 	swapped := len(typed) == 2 && len(name) == 2 && typed[0] == name[1] && typed[1] == name[0]
 	return swapped || len(typed) <= 1 && len(name) <= 1

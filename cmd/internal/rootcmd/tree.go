@@ -133,7 +133,9 @@ func addCompletion(root *cobra.Command) {
 	root.SetCompletionCommandGroupID(root.Groups()[len(root.Groups())-1].ID)
 	root.InitDefaultCompletionCmd()
 	c := findCommand(root, "completion")
-	c.Short, c.Long, c.Args = "Print a shell completion script", "", nil
+	c.Short = "Print a shell completion script"
+	c.Long = ""
+	c.Args = nil
 	for shell, destination := range map[string]string{
 		"bash":       " >/etc/bash_completion.d/baton",
 		"zsh":        ` >"${fpath[1]}/_baton"`,
@@ -141,7 +143,9 @@ func addCompletion(root *cobra.Command) {
 		"powershell": " | Out-String | Invoke-Expression",
 	} {
 		sub := findCommand(c, shell)
-		sub.Short, sub.Long, sub.Args = "Print the completion script for "+shell, "", nil
+		sub.Short = "Print the completion script for " + shell
+		sub.Long = ""
+		sub.Args = nil
 		sub.Example = "  baton completion " + shell + destination
 	}
 }

@@ -9,7 +9,8 @@ import (
 )
 
 func TestSyncDirFollowsSecretUpdates(t *testing.T) {
-	source, target := t.TempDir(), t.TempDir()
+	source := t.TempDir()
+	target := t.TempDir()
 	_, err := syncDir(source, target)
 	require.ErrorContains(t, err, "no files")
 	for _, files := range []map[string]string{{"tls.key": "1", "old": "x"}, {"tls.key": "2", "new": "y"}} {

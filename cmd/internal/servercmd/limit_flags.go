@@ -21,7 +21,8 @@ type limitFlags struct {
 // addLimitFlags adds the resource limit flags to fs, and binds them to l.
 func addLimitFlags(fs *pflag.FlagSet, l *node.Limits) limitFlags {
 	*l = node.DefaultLimits().Within(memoryLimit("/"))
-	f, like := newLimitFlags(l), newLimitFlags(new(*l))
+	f := newLimitFlags(l)
+	like := newLimitFlags(new(*l))
 	like.applyDefaults("activemq")
 	f.VisitAll(func(x *pflag.Flag) {
 		if value := like.Lookup(x.Name).Value.String(); value != x.DefValue {
@@ -35,7 +36,8 @@ func addLimitFlags(fs *pflag.FlagSet, l *node.Limits) limitFlags {
 // applyDefaults gives the defaults of a compatibility mode to the limits that the user has not set.
 func (f limitFlags) applyDefaults(mode string) {
 	if mode != "" {
-		standard, like := newLimitFlags(new(node.DefaultLimits())), newLimitFlags(new(node.Limits{}.Like(mode)))
+		standard := newLimitFlags(new(node.DefaultLimits()))
+		like := newLimitFlags(new(node.Limits{}.Like(mode)))
 		f.VisitAll(func(x *pflag.Flag) {
 			if !x.Changed && like.Lookup(x.Name).DefValue != standard.Lookup(x.Name).DefValue {
 				_ = x.Value.Set("0") // valid for every limit
@@ -60,7 +62,9 @@ func (f limitFlags) describeChanges() (text string) {
 
 // newLimitFlags returns flags that are bound to l. The current values of l are their defaults.
 func newLimitFlags(l *node.Limits) limitFlags {
-	f, s, b := pflag.NewFlagSet("limits", pflag.ContinueOnError), &l.Server, &l.Broker
+	f := pflag.NewFlagSet("limits", pflag.ContinueOnError)
+	s := &l.Server
+	b := &l.Broker
 	f.SortFlags = false
 	size := func(p *int64, name, usage string) { f.Var(bytesize.Flag(p, *p), name, usage) }
 	f.IntVar(&s.MaxConnections, "max-connections", s.MaxConnections, "maximum number of client connections")

@@ -94,7 +94,10 @@ func (p *process) Check(ctx context.Context) error {
 	}
 	var stdout, stderr bytes.Buffer
 	check := exec.CommandContext(ctx, p.program, slices.Concat([]string{"config", "check", "--output=json"}, p.flags)...)
-	check.Stdin, check.Stdout, check.Stderr, check.WaitDelay = os.Stdin, &stdout, &stderr, time.Second
+	check.Stdin = os.Stdin
+	check.Stdout = &stdout
+	check.Stderr = &stderr
+	check.WaitDelay = time.Second
 	err := check.Run()
 	var result checkResult
 	switch parsed := json.Unmarshal(stdout.Bytes(), &result) == nil; {

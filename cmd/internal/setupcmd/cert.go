@@ -78,7 +78,8 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	if err != nil {
 		return err
 	}
-	kind, address := h.kind, strings.Trim(strings.Join(names.address, ""), "[]")
+	kind := h.kind
+	address := strings.Trim(strings.Join(names.address, ""), "[]")
 	fresh := kind == ""
 	switch {
 	case len(names.address) == 0:
@@ -128,7 +129,8 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	}
 	ends := time.Now().Add(life)
 	if ends.After(a.Expiry()) {
-		ends, note = a.Expiry(), "The validity is shorter than --valid-for, because the CA expires on that date.\n"+note
+		ends = a.Expiry()
+		note = "The validity is shorter than --valid-for, because the CA expires on that date.\n" + note
 	}
 	result := map[string]any{"directory": own, "kind": kind, "name": id, "sans": append([]string{}, hosts...), "expires": ends.UTC().Truncate(time.Second), "note": strings.TrimSpace(note)}
 	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s", kind, id, own, ends.Format(time.DateOnly), note)

@@ -85,7 +85,9 @@ func (p *configImport) run(cmd *cobra.Command) error {
 	if p.out == "" {
 		return cli.UsageError("--out is empty: name the output directory")
 	}
-	p.options.ReadFile, p.options.LookupEnv, p.options.Properties = p.readInput, os.LookupEnv, map[string]string{}
+	p.options.ReadFile = p.readInput
+	p.options.LookupEnv = os.LookupEnv
+	p.options.Properties = map[string]string{}
 	for _, definition := range p.definitions {
 		name, value, ok := strings.Cut(definition, "=")
 		if !ok || name == "" {

@@ -89,7 +89,9 @@ func contextUseCommand() *cobra.Command {
 ` + contextHelp,
 		Example: "  baton context use prod\n  baton context use --none",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name, text, known := "", "the current context is cleared", cli.KnownClusters()
+			name := ""
+			text := "the current context is cleared"
+			known := cli.KnownClusters()
 			if none == (len(args) == 1) {
 				return cli.UsageError("specify either a NAME from baton context list, or --none")
 			}

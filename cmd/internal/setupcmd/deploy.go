@@ -392,7 +392,8 @@ func (d *deployment) readClusterDir() error {
 		}
 		if len(d.Nodes) == 0 {
 			d.Ports, d.ZooKeeper = readPorts(settings), deployedServers(servers)
-			d.Secure, d.ZooKeeperTLS = settings["tls"] != "", settings["zk-tls"] != ""
+			d.Secure = settings["tls"] != ""
+			d.ZooKeeperTLS = settings["zk-tls"] != ""
 		}
 		d.Nodes = append(d.Nodes, deployedNode{settings["id"], publishedAddresses(settings), filepath.Dir(f), settings})
 	}

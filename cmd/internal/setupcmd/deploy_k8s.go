@@ -156,7 +156,8 @@ func nodesFlag(namespace string, n int) string {
 func (d *deployment) useExample() {
 	k := &d.Kubernetes
 	k.Namespace = cmp.Or(k.Namespace, "default")
-	hosts, servers := serviceHosts("baton", k.Namespace, 3), serviceHosts("zookeeper", k.Namespace, 3)
+	hosts := serviceHosts("baton", k.Namespace, 3)
+	servers := serviceHosts("zookeeper", k.Namespace, 3)
 	k.Example = nodesFlag(k.Namespace, 3) + " \\\n#     --zk " + strings.Join(servers, ",")
 	k.ZooKeeperPods = podNames("zookeeper", 3)
 	for i, name := range podNames("baton", 3) {
@@ -212,7 +213,8 @@ func (d *deployment) checkPodSettings(n deployedNode, host string) error {
 		return fmt.Errorf("zk differs from that of %s: use the same value for all nodes", first.ID)
 	}
 	for _, id := range listener.All() {
-		listen, want := n.settings[id.ListenKey()], net.JoinHostPort(host, d.Ports[id])
+		listen := n.settings[id.ListenKey()]
+		want := net.JoinHostPort(host, d.Ports[id])
 		switch listenHost := hostOf(cmp.Or(listen, id.Default())); {
 		case d.Ports[id] == "":
 		case listenHost != "" && !net.ParseIP(listenHost).IsUnspecified():

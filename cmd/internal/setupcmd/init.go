@@ -421,7 +421,8 @@ func (p *clusterPlan) printStartCommands(out io.Writer) {
 
 // printClientSettings prints the addresses and the credentials for applications.
 func (p *clusterPlan) printClientSettings(out io.Writer) {
-	ca, stomp := filepath.Join(p.name, "ca.crt"), net.JoinHostPort(p.members[0].address, p.ports[listener.STOMP])
+	ca := filepath.Join(p.name, "ca.crt")
+	stomp := net.JoinHostPort(p.members[0].address, p.ports[listener.STOMP])
 	if p.base.allowsPlaintext(listener.STOMP) {
 		fmt.Fprintf(out, "\nSTOMP clients connect to stomp://%s and the other nodes.\n", stomp)
 	} else {

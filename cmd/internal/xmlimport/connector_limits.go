@@ -25,7 +25,8 @@ func (c *converter) convertConnectionLimit(list []connector) {
 		if n <= 0 || n >= math.MaxInt32 {
 			n = unlimitedConnections
 		}
-		sum, options = min(sum+n, math.MaxInt32), append(options, p)
+		sum = min(sum+n, math.MaxInt32)
+		options = append(options, p)
 	}
 	for i, p := range options {
 		if p != nil && p.isUsable() {

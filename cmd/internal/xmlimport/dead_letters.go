@@ -37,7 +37,9 @@ func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.K
 	} else {
 		b.convert("%s", explanation)
 	}
-	expired, nonPersistent, expiration := b.property("processExpired"), b.property("processNonPersistent"), b.property("expiration")
+	expired := b.property("processExpired")
+	nonPersistent := b.property("processNonPersistent")
+	expiration := b.property("expiration")
 	setRuleKey(expired, &section, "dead-letter.", "expired", expired.boolOr(true))
 	setRuleKey(nonPersistent, &section, "dead-letter.", "non-persistent", nonPersistent.boolOr(false))
 	if d := expiration.millisOr(0); d > 0 {
@@ -51,14 +53,21 @@ func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.K
 func (c *converter) parseIndividualQueue(b *node, kind destination.Kind) string {
 	queue := []*node{b.property("queuePrefix"), b.property("queueSuffix"), b.property("useQueueForQueueMessages")}
 	topic := []*node{b.property("topicPrefix"), b.property("topicSuffix"), b.property("useQueueForTopicMessages"), b.property("destinationPerDurableSubscriber")}
-	own, other, defaultPrefix, source := queue, topic, "ActiveMQ.DLQ.Queue.", "{name}"
+	own := queue
+	other := topic
+	defaultPrefix := "ActiveMQ.DLQ.Queue."
+	source := "{name}"
 	if kind == destination.Topic {
-		own, other, defaultPrefix = topic, queue, "ActiveMQ.DLQ.Topic."
+		own = topic
+		other = queue
+		defaultPrefix = "ActiveMQ.DLQ.Topic."
 		if b.property("destinationPerDurableSubscriber").boolOr(false) {
 			source += ".{subscription}"
 		}
 	}
-	prefix, suffix, useQueue := own[0], own[1], own[2]
+	prefix := own[0]
+	suffix := own[1]
+	useQueue := own[2]
 	template := prefix.textOr(defaultPrefix) + source + suffix.textOr("")
 	if !useQueue.boolOr(true) {
 		useQueue.unsupported("Baton never sends dead letters to a topic. They go to the queue %s, so consume them from there.", template)

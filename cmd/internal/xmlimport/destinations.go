@@ -25,7 +25,8 @@ func parseDestinations(text string, kind destination.Kind) (list []destination.D
 		case qualified && (prefix == "temp-queue" || prefix == "temp-topic"):
 			return nil, errors.New("temporary destinations cannot be configured")
 		case qualified && (prefix == "queue" || prefix == "topic"):
-			d.Kind, d.Name = destinationKinds[prefix], strings.TrimSpace(rest)
+			d.Kind = destinationKinds[prefix]
+			d.Name = strings.TrimSpace(rest)
 		}
 		for strings.HasSuffix("."+d.Name, ".>.>") {
 			d.Name = strings.TrimSuffix(d.Name, ".>")
@@ -90,7 +91,8 @@ func (n *node) destinationsOfBean() []destination.Destination {
 // selectedDestinations returns the destinations in the queue, topic or destination property of a
 // bean, and that property.
 func (c *converter) selectedDestinations(b *node) ([]destination.Destination, *node) {
-	queue, topic := b.property("queue"), b.property("topic")
+	queue := b.property("queue")
+	topic := b.property("topic")
 	switch {
 	case topic != nil && queue != nil: // Spring sets attributes in alphabetical order
 		queue.notNeeded("ActiveMQ ignores queue if the element also has topic.")

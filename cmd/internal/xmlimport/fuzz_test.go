@@ -29,7 +29,8 @@ func FuzzImport(f *testing.F) {
 		loadOutput(t, result)
 		decoded, err := decodeText([]byte(text))
 		require.NoError(t, err)
-		lines, parsed := strings.Split(decoded, "\n"), map[Kind]int{}
+		lines := strings.Split(decoded, "\n")
+		parsed := map[Kind]int{}
 		for _, item := range result.Report.Items {
 			require.Contains(t, []Status{Converted, NotNeeded, Unsupported}, item.Status, "%+v", item)
 			require.NotEmpty(t, item.Explanation, "%+v", item)
@@ -51,7 +52,8 @@ func FuzzImport(f *testing.F) {
 // countNodes counts the elements and attributes of a document without the importer's parser.
 func countNodes(t *testing.T, text string) (elements, attributes int) {
 	d := xml.NewDecoder(strings.NewReader(text))
-	d.Strict, d.CharsetReader = false, func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
+	d.Strict = false
+	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
 	for {
 		token, err := d.RawToken()
 		if err == io.EOF {
@@ -59,7 +61,8 @@ func countNodes(t *testing.T, text string) (elements, attributes int) {
 		}
 		require.NoError(t, err)
 		if start, ok := token.(xml.StartElement); ok {
-			elements, attributes = elements+1, attributes+len(start.Attr)
+			elements++
+			attributes += len(start.Attr)
 		}
 	}
 }

@@ -53,7 +53,10 @@ func loadOutput(t testing.TB, result *Result) batonnode.Config {
 	cfg, err := servercmd.ReadConfigFile(filepath.Join(dir, ConfigName))
 	require.NoError(t, err, "%s", result.Files[0].Content)
 	checked := cfg
-	checked.ID, checked.DataDir, checked.ZK, checked.Plain = "n1", dir, append(cfg.ZK, "zk:2181"), []string{portOpenwire, portStomp}
+	checked.ID = "n1"
+	checked.DataDir = dir
+	checked.ZK = append(cfg.ZK, "zk:2181")
+	checked.Plain = []string{portOpenwire, portStomp}
 	require.NoError(t, batonnode.CheckConfig(checked), "%s", result.Files[0].Content)
 	return cfg
 }
@@ -63,7 +66,8 @@ func flowConfig(t *testing.T, result *Result) string {
 	var document yaml.Node
 	require.NoError(t, yaml.Unmarshal(result.Files[0].Content, &document))
 	root := document.Content[0]
-	root.Style, root.Content = yaml.FlowStyle, root.Content[2:len(root.Content)-2]
+	root.Style = yaml.FlowStyle
+	root.Content = root.Content[2 : len(root.Content)-2]
 	text, err := yaml.Marshal(root)
 	require.NoError(t, err)
 	return strings.NewReplacer("'", "", `"`, "").Replace(string(text[1 : len(text)-2]))

@@ -84,7 +84,8 @@ func (s *loginScanner) readWord(expected string) string {
 // The result is a document of domains, which contain modules, which contain options. The value of a
 // module is its control flag in lower case.
 func parseLoginConfig(path string, data []byte) (*node, error) {
-	document, s := &node{file: path}, &loginScanner{text: string(data), line: 1}
+	document := &node{file: path}
+	s := &loginScanner{text: string(data), line: 1}
 	addSetting := func(parent *node, expected string) *node {
 		n := parent.add(&node{kind: Setting, line: s.line})
 		n.name = s.readWord(expected)

@@ -126,7 +126,8 @@ func isPlaceholderConfigurer(b *node) bool { return configurerType.MatchString(b
 func (c *converter) loadConfigurer(b *node) error {
 	b.accept()
 	inline, files := map[string]string{}, map[string]string{}
-	encoding, declared := properties.ISO_8859_1, b.property("fileEncoding", "file-encoding")
+	encoding := properties.ISO_8859_1
+	declared := b.property("fileEncoding", "file-encoding")
 	if strings.EqualFold(declared.textOr(""), "UTF-8") {
 		encoding = properties.UTF8
 		declared.convert("The properties files were read as UTF-8.")
@@ -239,7 +240,8 @@ func (p *placeholders) expandNode(n *node) {
 		err = errPlaceholderInSecret
 	}
 	if value != n.value || err != nil {
-		n.value, n.expansion = value, &expansion{err, p.fromEnvironment}
+		n.value = value
+		n.expansion = &expansion{err, p.fromEnvironment}
 	}
 }
 

@@ -18,7 +18,8 @@ func placeholderOptions(configurers, name string) Options {
 		"conf/first.properties", "# comment\nfile = first\nall: first\nlatin=caf\xe9\nlong=a\\\n  b\nindirect=${file}\nloop=${back}\nback=x${loop}\npassword=secret\n"+doubling.String()+"double30=",
 		"conf/second.properties", "all=second",
 		"extra.properties", "extra=file\nset=file")
-	o.PropertyFiles, o.Properties = []string{"extra.properties"}, map[string]string{"set": "flag", "key": "file"}
+	o.PropertyFiles = []string{"extra.properties"}
+	o.Properties = map[string]string{"set": "flag", "key": "file"}
 	o.LookupEnv = mapSource(map[string]string{"all": "environment", "ONLY": "environment"})
 	return o
 }

@@ -84,9 +84,15 @@ func (c *converter) parseRedeliveryPlugin() []rule {
 // initialRedeliveryDelay. Each further delay is either redeliveryDelay or a multiple of the last.
 func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 	const multiplierMax, noLimit = 1000, 365 * 24 * time.Hour
-	count, initial, further := b.property("maximumRedeliveries"), b.property("initialRedeliveryDelay"), b.property("redeliveryDelay")
-	backoff, factor, ceiling := b.property("useExponentialBackOff"), b.property("backOffMultiplier"), b.property("maximumRedeliveryDelay")
-	limit, delay, longest := min(max(count.intOr(6), -1), math.MaxInt32), initial.millisOr(time.Second), further.millisOr(time.Second)
+	count := b.property("maximumRedeliveries")
+	initial := b.property("initialRedeliveryDelay")
+	further := b.property("redeliveryDelay")
+	backoff := b.property("useExponentialBackOff")
+	factor := b.property("backOffMultiplier")
+	ceiling := b.property("maximumRedeliveryDelay")
+	limit := min(max(count.intOr(6), -1), math.MaxInt32)
+	delay := initial.millisOr(time.Second)
+	longest := further.millisOr(time.Second)
 	multiplier, err := strconv.ParseFloat(factor.textOr("5"), 64)
 	if err != nil || math.IsNaN(multiplier) || multiplier > multiplierMax {
 		factor.unsupported("Baton needs a number of at most %d. Correct it.", multiplierMax)
@@ -132,7 +138,9 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 		return nil
 	}
 	c.warn(b, "Baton does not replace the timestamp of a message, and computes no new expiry from it. Synchronize the clocks of the producers and the nodes.")
-	override, ceiling, futureOnly := b.property("zeroExpirationOverride"), b.property("ttlCeiling"), b.property("futureOnly")
+	override := b.property("zeroExpirationOverride")
+	ceiling := b.property("ttlCeiling")
+	futureOnly := b.property("futureOnly")
 	var expiry mapping
 	if d := override.millisOr(0); d > 0 {
 		setRuleKey(override, &expiry, "expiry.", "default", formatDuration(d))
@@ -209,7 +217,8 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 	if i := slices.Index(plugins, c.lastPlugin("redeliveryPlugin")); i >= 0 && i < slices.Index(plugins, b) {
 		c.warn(b, "This plugin follows redeliveryPlugin, so ActiveMQ discards a message without redelivering it. Baton redelivers it first. Remove the redelivery settings if that is unwanted.")
 	}
-	all, only := b.property("dropAll"), b.property("dropOnly")
+	all := b.property("dropAll")
+	only := b.property("dropOnly")
 	var names []string
 	if all.boolOr(true) && all.isUsable() {
 		names = []string{">"}

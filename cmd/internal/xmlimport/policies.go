@@ -230,7 +230,8 @@ func (c *converter) convertPrefetch(b *node, kind destination.Kind, settings *ma
 }
 
 func (c *converter) convertInactivity(b *node, kind destination.Kind, settings *mapping) {
-	enabled, period := b.property("gcInactiveDestinations"), c.broker.property("schedulePeriodForDestinationPurge")
+	enabled := b.property("gcInactiveDestinations")
+	period := c.broker.property("schedulePeriodForDestinationPurge")
 	timeout := b.property("inactiveTimeoutBeforeGC", "inactiveTimoutBeforeGC")
 	switch d := timeout.millisOr(time.Minute); {
 	case !enabled.boolOr(false):
@@ -306,7 +307,8 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 // convertSendTimeout converts sendFailIfNoSpace and sendFailIfNoSpaceAfterTimeout. b is a policyEntry or
 // the systemUsage. subscribersBlock is true for topics whose slow subscribers block producers.
 func (c *converter) convertSendTimeout(b *node, settings *mapping, subscribersBlock bool) {
-	immediate, delayed := b.property("sendFailIfNoSpace"), b.property("sendFailIfNoSpaceAfterTimeout")
+	immediate := b.property("sendFailIfNoSpace")
+	delayed := b.property("sendFailIfNoSpaceAfterTimeout")
 	defer ignore("This value does not change how long a send waits.", immediate, delayed)
 	_, inherited := c.findSendTimeout(c.systemUsage())
 	p, timeout := c.findSendTimeout(b)

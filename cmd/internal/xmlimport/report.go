@@ -137,7 +137,8 @@ func (c *converter) report() Report {
 // addToReport adds n and its descendants. inherited is the explanation of the nearest ancestor that
 // has one.
 func (c *converter) addToReport(r *Report, n *node, inherited string) {
-	item, warnings := n.item(), c.warnings[n]
+	item := n.item()
+	warnings := c.warnings[n]
 	switch {
 	case n.status == Unsupported:
 		item.Explanation = c.explainUnsupported(n)
@@ -180,7 +181,8 @@ func mergeWarnings(list []Warning) []Warning {
 		if _, seen := others[k]; seen {
 			others[k] = append(others[k], fmt.Sprintf("%s on line %d", w.Setting, w.Line))
 		} else {
-			merged, others[k] = append(merged, w), nil
+			merged = append(merged, w)
+			others[k] = nil
 		}
 	}
 	for i, w := range merged {

@@ -62,7 +62,8 @@ func (r importedRoute) isDefault() bool {
 
 // convertRoutes converts the virtual destinations, and returns their routes.
 func (c *converter) convertRoutes() []importedRoute {
-	interceptors, enabled := c.broker.property("destinationInterceptors"), c.broker.property("useVirtualTopics")
+	interceptors := c.broker.property("destinationInterceptors")
+	enabled := c.broker.property("useVirtualTopics")
 	var routes []importedRoute
 	for _, interceptor := range interceptors.beans() {
 		if interceptor.beanType() != "virtualDestinationInterceptor" {
@@ -181,7 +182,9 @@ func formatTargets(targets []any) string {
 }
 
 func (c *converter) parseVirtualTopic(b *node) importedRoute {
-	prefix, postfix, aware := b.property("prefix"), b.property("postfix"), b.property("selectorAware")
+	prefix := b.property("prefix")
+	postfix := b.property("postfix")
+	aware := b.property("selectorAware")
 	target := "/queue/" + prefix.textOr("Consumer.*.") + "{name}" + postfix.textOr("")
 	r := importedRoute{To: []any{target}, SelectorAware: aware.boolOr(false)}
 	if !strings.Contains(target, "*") {
@@ -199,7 +202,8 @@ func (c *converter) parseComposite(b *node) (r importedRoute) {
 	complete := !b.property("sendWhenNotMatched").boolOr(false)
 	for _, target := range b.property("forwardTo").beans() {
 		list := c.parseTarget(target)
-		r.To, complete = append(r.To, list...), complete && len(list) > 0
+		r.To = append(r.To, list...)
+		complete = complete && len(list) > 0
 	}
 	forwardOnly := b.property("forwardOnly")
 	r.ForwardOnly = forwardOnly.boolOr(true) && forwardOnly.isUsable()
@@ -213,7 +217,8 @@ func (c *converter) parseComposite(b *node) (r importedRoute) {
 
 // parseTarget returns the items of "to" for one bean in forwardTo, or nil if it is unsupported.
 func (c *converter) parseTarget(b *node) (targets []any) {
-	list, condition := b.destinationsOfBean(), ""
+	list := b.destinationsOfBean()
+	condition := ""
 	if b.beanType() == "filteredDestination" {
 		p := b.property("selector")
 		list, _ = c.selectedDestinations(b)

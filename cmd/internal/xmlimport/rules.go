@@ -116,7 +116,8 @@ func reportTemporaryEntry(entry, flag *node, settings func(*node, destination.Ki
 // overlap. Otherwise it keeps the order of the file. If the pairs form a cycle, it adds rules for
 // the overlapping parts.
 func sortBySpecificity(rules []rule) (sorted []rule) {
-	visited, added := make([]bool, len(rules)), make([]bool, len(rules))
+	visited := make([]bool, len(rules))
+	added := make([]bool, len(rules))
 	var visit func(i int)
 	visit = func(i int) {
 		if visited[i] {
@@ -132,7 +133,8 @@ func sortBySpecificity(rules []rule) (sorted []rule) {
 				sorted = appendOverlap(sorted, rules, rules[i].match, []int{i, j})
 			}
 		}
-		sorted, added[i] = append(sorted, rules[i]), true
+		sorted = append(sorted, rules[i])
+		added[i] = true
 	}
 	for i := range rules {
 		visit(i)
@@ -187,7 +189,8 @@ func precedes(a, b rule) bool {
 // itself be a pattern or a list. In contrast to [destination.Matches], a wildcard in the name can
 // match a literal in the pattern.
 func filterMatches(pattern, name string) bool {
-	want, have := strings.Split(pattern, "."), strings.Split(name, ".")
+	want := strings.Split(pattern, ".")
+	have := strings.Split(name, ".")
 	if want[len(want)-1] != ">" {
 		return slices.EqualFunc(want, have, func(w, h string) bool { return w == "*" || w == h })
 	}
@@ -200,20 +203,29 @@ func intersect(a, b destination.Destination) (both destination.Destination, ok b
 	if a.Kind != b.Kind {
 		return both, false
 	}
-	x, y := strings.Split(a.Name, "."), strings.Split(b.Name, ".")
+	x := strings.Split(a.Name, ".")
+	y := strings.Split(b.Name, ".")
 	var segments []string
 	for len(x) > 0 || len(y) > 0 {
 		switch {
 		case len(x) > 0 && x[0] == ">":
-			segments, x, y = append(segments, y...), nil, nil
+			segments = append(segments, y...)
+			x = nil
+			y = nil
 		case len(y) > 0 && y[0] == ">":
-			segments, x, y = append(segments, x...), nil, nil
+			segments = append(segments, x...)
+			x = nil
+			y = nil
 		case len(x) == 0 || len(y) == 0 || x[0] != y[0] && x[0] != "*" && y[0] != "*":
 			return both, false
 		case x[0] == "*":
-			segments, x, y = append(segments, y[0]), x[1:], y[1:]
+			segments = append(segments, y[0])
+			x = x[1:]
+			y = y[1:]
 		default:
-			segments, x, y = append(segments, x[0]), x[1:], y[1:]
+			segments = append(segments, x[0])
+			x = x[1:]
+			y = y[1:]
 		}
 	}
 	both = destination.Destination{Kind: a.Kind, Name: strings.Join(segments, ".")}

@@ -72,7 +72,8 @@ func TestRulesMatchRecordedChoices(t *testing.T) {
 		{"c,a.b a.>", "a.b", "a.>"},
 		{"b,> *.*.>", "a.a", "*.*.>"},
 	} {
-		entries, text := strings.Fields(c.entries), ""
+		entries := strings.Fields(c.entries)
+		text := ""
 		for i, name := range entries {
 			text += fmt.Sprintf(`<policyEntry queue="%s" queuePrefetch="%d"/>`, name, i+1)
 		}
@@ -85,11 +86,14 @@ func TestRulesMatchRecordedChoices(t *testing.T) {
 // the redelivery policy that ActiveMQ looks up independently.
 func TestRulesSelectActiveMQsEntries(t *testing.T) {
 	seed := batontest.Seed(t)
-	r, names, checked := rand.New(rand.NewPCG(seed, 0)), allNames(), 0
+	r := rand.New(rand.NewPCG(seed, 0))
+	names := allNames()
+	checked := 0
 	base, err := policy.Like("activemq")
 	require.NoError(t, err)
 	for range 200 {
-		policies, redeliveries := randomPatterns(r), randomPatterns(r)
+		policies := randomPatterns(r)
+		redeliveries := randomPatterns(r)
 		var entries, redelivery string
 		for i, p := range policies {
 			entries += fmt.Sprintf(`<policyEntry queue="%s" queuePrefetch="%d"/>`, p, i+1)

@@ -181,9 +181,13 @@ var propertyLine = regexp.MustCompile(`(?s)[ \t\f]*(?:[#!][^\r\n]*|(?:\\\r\n|\\.
 
 // parsePropertyEntries is like parseProperties, but returns a document with a node for each entry.
 func parsePropertyEntries(path string, data []byte) (*node, error) {
-	document, text, line, end := &node{file: path}, string(data), 1, 0
+	document := &node{file: path}
+	text := string(data)
+	line := 1
+	end := 0
 	for _, at := range propertyLine.FindAllStringIndex(text, -1) {
-		line, end = line+strings.Count(text[end:at[0]], "\n"), at[0]
+		line += strings.Count(text[end:at[0]], "\n")
+		end = at[0]
 		entry := strings.ReplaceAll(text[at[0]:at[1]], "\r\n", "\n") + "\n"
 		values, err := parseProperties(path, []byte(entry), properties.ISO_8859_1)
 		if err != nil {

@@ -26,11 +26,14 @@ func (c *converter) convertSimpleAuthentication(plugin *node) (accounts []*accou
 			a.source.notNeeded("A later user has the same name.")
 			continue
 		}
-		names[a.name], accounts = true, append(accounts, a)
+		names[a.name] = true
+		accounts = append(accounts, a)
 	}
 	slices.Reverse(accounts)
 
-	allowed, name, group := plugin.property("anonymousAccessAllowed"), plugin.property("anonymousUser"), plugin.property("anonymousGroup")
+	allowed := plugin.property("anonymousAccessAllowed")
+	name := plugin.property("anonymousUser")
+	group := plugin.property("anonymousGroup")
 	if !allowed.boolOr(false) {
 		allowed.convert("There is no anonymous user.")
 		name.notNeeded("Anonymous access is off.")
@@ -48,7 +51,9 @@ func (c *converter) convertSimpleAuthentication(plugin *node) (accounts []*accou
 }
 
 func convertAuthenticationUser(user *node) *account {
-	name, password, groups := user.argument("username", 0), user.argument("password", 1), user.argument("groups", 2)
+	name := user.argument("username", 0)
+	password := user.argument("password", 1)
+	groups := user.argument("groups", 2)
 	a := &account{source: user, name: name.textOr(""), groups: splitGroups(groups.textOr(""))}
 	a.password = readPassword(cmp.Or(password, user), password.valueNode())
 	user.convert("Becomes a user without an operator role. The password is stored as a hash.")

@@ -183,7 +183,8 @@ func TestAdminEntriesBecomeDeletePermissions(t *testing.T) {
 }
 
 func TestUnsupportedSecurityFailsClosed(t *testing.T) {
-	ann, noPermissions := simplePlugin("", userAnn), []string{"ann(pw-1) [] []"}
+	ann := simplePlugin("", userAnn)
+	noPermissions := []string{"ann(pw-1) [] []"}
 	everything := authorizationPlugin(`<authorizationEntry queue=">" read="*" write="*" admin="*"/>`, "")
 	for _, c := range []securityCase{
 		{name: "certificates", plugins: `<jaasCertificateAuthenticationPlugin configuration="c"/>`, report: "baton cert issue"},
@@ -283,7 +284,8 @@ func jaasFiles(modules string) map[string]string {
 }
 
 func TestJAAS(t *testing.T) {
-	required, sufficient := fmt.Sprintf(propertiesModule, "required"), fmt.Sprintf(propertiesModule, "Sufficient")
+	required := fmt.Sprintf(propertiesModule, "required")
+	sufficient := fmt.Sprintf(propertiesModule, "Sufficient")
 	const (
 		ann, ben = "ann(pw-1) [/queue/a] [/queue/a]", "ben(pw-é:\\) [] [/queue/a]"
 		ldap     = jaasPackage + `LDAPLoginModule %s connectionPassword="pw-1";`

@@ -56,7 +56,8 @@ func (c *converter) convertHeartbeatGrace(list []connector) {
 		if n, err := strconv.ParseFloat(p.textOr("1"), 64); err != nil || math.IsNaN(n) || n > highest {
 			p.unsupported("Baton needs a number up to %d. Set heartbeat-grace in %s.", highest, ConfigName)
 		} else if p != nil {
-			largest, options = max(largest, n), append(options, p)
+			largest = max(largest, n)
+			options = append(options, p)
 		}
 	}
 	for _, p := range options {
@@ -97,7 +98,9 @@ func (t connector) describeTimeoutDifference(p *node) string {
 			consequences = append(consequences, consequence)
 		}
 	}
-	openwire, stomp, value := t.serves(portOpenwire), t.serves(portStomp), strings.TrimSpace(p.value)
+	openwire := t.serves(portOpenwire)
+	stomp := t.serves(portStomp)
+	value := strings.TrimSpace(p.value)
 	isDefault := value == strconv.FormatInt(defaultTimeout.Milliseconds(), 10)
 	switch p.name {
 	case "wireFormat.maxInactivityDuration", "wireFormat.default.maxInactivityDuration":

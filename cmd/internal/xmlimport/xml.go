@@ -154,7 +154,8 @@ func (p *xmlParser) openElement(t xml.StartElement, source string, line int) err
 	seen, offset := map[string]bool{}, 0
 	for i, a := range t.Attr {
 		from, to := positions[i][2], positions[i][3]
-		line, offset = line+strings.Count(source[offset:from], "\n"), from
+		line += strings.Count(source[offset:from], "\n")
+		offset = from
 		if !strings.ContainsAny(source[max(from-1, 0):from], " \t\n") {
 			return fmt.Errorf("<%s> needs a space before the attribute %s", p.current.qualifiedName(), source[from:to])
 		}

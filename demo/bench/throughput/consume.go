@@ -55,7 +55,8 @@ func measureConsume(ctx context.Context, cfg Config, t Target, w Workload, queue
 	defer cancel()
 	result := newRecorder()
 	var n atomic.Int64
-	done, failed := make(chan struct{}), make(chan struct{}, 1)
+	done := make(chan struct{})
+	failed := make(chan struct{}, 1)
 	cpu, err := cpuTime(t.PIDs)
 	if err != nil {
 		return Sample{}, err

@@ -60,7 +60,8 @@ func (l *openWireConn) consume(ctx context.Context, queue string, prefetch int, 
 }
 
 func (l *openWireConn) acknowledge(d *openwire.MessageDispatch) {
-	done, began := l.acked.Load(), time.Now()
+	done := l.acked.Load()
+	began := time.Now()
 	if done == nil || d.Message == nil {
 		return
 	}

@@ -353,19 +353,27 @@ func (n *node) status() adminapi.Status {
 	if hasDefect("diverge") && n.id == "n3" {
 		h.Write([]byte("x"))
 	}
-	s.Positions.Append, s.Positions.Commit, s.Positions.Applied = uint64(len(b)), uint64(len(b)), uint64(len(b))
+	s.Positions.Append = uint64(len(b))
+	s.Positions.Commit = uint64(len(b))
+	s.Positions.Applied = uint64(len(b))
 	s.Chain = adminapi.Chain{Position: uint64(len(b)), Hash: fmt.Sprintf("%016x", h.Sum64())}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
 	case n.server != nil:
-		s.Role, s.State, s.Leader, s.Epoch = adminapi.RoleLeader, adminapi.StateServing, n.id, n.epoch
+		s.Role = adminapi.RoleLeader
+		s.State = adminapi.StateServing
+		s.Leader = n.id
+		s.Epoch = n.epoch
 	case leader == "" || leader == n.id:
-		s.Role, s.State = adminapi.RoleElecting, adminapi.StateWaiting
+		s.Role = adminapi.RoleElecting
+		s.State = adminapi.StateWaiting
 	case n.linkUp.Load():
-		s.Role, s.State = adminapi.RoleFollower, adminapi.StateInSync
+		s.Role = adminapi.RoleFollower
+		s.State = adminapi.StateInSync
 	default:
-		s.Role, s.State = adminapi.RoleFollower, adminapi.StateProbing
+		s.Role = adminapi.RoleFollower
+		s.State = adminapi.StateProbing
 	}
 	return s
 }

@@ -100,7 +100,8 @@ func (c *Course) Voter(id, name string) *Voter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, known := c.mu.names[id]; !known {
-		unique, taken := name, slices.Collect(maps.Values(c.mu.names))
+		unique := name
+		taken := slices.Collect(maps.Values(c.mu.names))
 		for n := 2; slices.Contains(taken, unique); n++ {
 			unique = name + "#" + strconv.Itoa(n)
 		}

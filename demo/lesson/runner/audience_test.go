@@ -27,7 +27,9 @@ func TestAudienceVotesAreHiddenUntilReveal(t *testing.T) {
 	c := NewCourse(t.Context(), CourseConfig{})
 	c.mu.now = &lessonRun{Session: lesson.NewSession(l, w, false), stop: func() {}, polls: make([]poll, 1)}
 	look := func() { c.mu.now.Poll(t.Context()) }
-	anna, bert, cleo := c.Voter("1", "anna"), c.Voter("2", "bert"), c.Voter("3", "cleo")
+	anna := c.Voter("1", "anna")
+	bert := c.Voter("2", "bert")
+	cleo := c.Voter("3", "cleo")
 	look()
 	anna.Guess(0)
 	c.Voter("1", "other name").Guess(1) // the same person in another session

@@ -61,7 +61,8 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 	for _, p := range w.cluster.Processes() {
 		f.ZKDown = f.ZKDown || p.Kind == cluster.KindOfZooKeeper && p.State != supervisor.StateRunning
 	}
-	nodes, statuses := w.cluster.Nodes(), w.cluster.Statuses()
+	nodes := w.cluster.Nodes()
+	statuses := w.cluster.Statuses()
 	for i, p := range nodes {
 		s := statuses[i]
 		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Status: s.Status}
@@ -71,7 +72,8 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 	}
 	h := cluster.EvaluateHealth(nodes, statuses)
 	f.Leader, f.Epoch = h.Leader, h.Epoch
-	f.Healthy, f.AllInSync = h.OK, h.OK && len(h.ExpectedDown) == 0
+	f.Healthy = h.OK
+	f.AllInSync = h.OK && len(h.ExpectedDown) == 0
 	if l := w.cluster.Load(); l != nil {
 		f.Messages, f.Nacks, f.IdleClients = l.Summary(), l.Nacks(), l.IdleClients()
 	}

@@ -140,7 +140,8 @@ func TestListAndVersion(t *testing.T) {
 }
 
 func TestRequestCostIsBounded(t *testing.T) {
-	s, many := source(), make([]adminapi.Queue, 10_000)
+	s := source()
+	many := make([]adminapi.Queue, 10_000)
 	for i := range many {
 		many[i].Name = "q"
 	}

@@ -68,10 +68,14 @@ func consumerAttributes(c *adminapi.ConsumerDetails, destinationName string) map
 func brokerAttributes(st adminapi.Status, x *snapshot) map[string]any {
 	var depth, bytes, enqueued, acked uint64
 	for _, q := range x.queues {
-		depth, bytes, enqueued, acked = depth+q.Depth, bytes+q.Bytes, enqueued+q.Enqueued, acked+q.Acked
+		depth += q.Depth
+		bytes += q.Bytes
+		enqueued += q.Enqueued
+		acked += q.Acked
 	}
 	for _, t := range x.topics {
-		enqueued, acked = enqueued+t.Details.Published, acked+t.Acked
+		enqueued += t.Details.Published
+		acked += t.Acked
 	}
 	store := st.Usage.Store
 	return map[string]any{

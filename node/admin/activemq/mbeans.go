@@ -90,7 +90,8 @@ func memoryUsage(bytes uint64) map[string]any {
 func (b *mbeanBuilder) addMBean(class string, attributes func() map[string]any, keys ...string) *mbean {
 	o := &mbean{objectName{domain: domain, keys: map[string]string{}}, domain + ".broker.jmx." + class, attributes}
 	for pair := range slices.Chunk(append([]string{"type", "Broker", brokerKey, b.broker}, keys...), 2) {
-		o.name.keys[pair[0]], o.name.order = encodeNamePart(pair[1]), append(o.name.order, pair[0])
+		o.name.keys[pair[0]] = encodeNamePart(pair[1])
+		o.name.order = append(o.name.order, pair[0])
 	}
 	b.all = append(b.all, o)
 	return o
@@ -120,9 +121,13 @@ func (b *mbeanBuilder) addDurable(d *durableRow) {
 // addConsumer adds the MBean of a non-durable subscription. A subscription to both queues and topics
 // is named after its queues.
 func (b *mbeanBuilder) addConsumer(c *adminapi.ConsumerDetails) {
-	kind, class, name := "Queue", "SubscriptionView", strings.Join(c.Queues, ",")
+	kind := "Queue"
+	class := "SubscriptionView"
+	name := strings.Join(c.Queues, ",")
 	if name == "" {
-		kind, class, name = "Topic", "TopicSubscriptionView", strings.Join(c.Topics, ",")
+		kind = "Topic"
+		class = "TopicSubscriptionView"
+		name = strings.Join(c.Topics, ",")
 	}
 	o := b.addMBean(class, func() map[string]any { return consumerAttributes(c, name) },
 		"destinationType", kind, "destinationName", name, "endpoint", "Consumer", "clientId", c.Client, "consumerId", strconv.FormatUint(c.ID, 10))

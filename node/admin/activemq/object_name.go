@@ -32,7 +32,8 @@ func parseName(text string) (objectName, error) {
 			//lint:ignore ST1005 The text matches Jolokia.
 			return n, fmt.Errorf("Invalid object name. Invalid key property %q", part)
 		}
-		n.keys[key], n.order = value, append(n.order, key)
+		n.keys[key] = value
+		n.order = append(n.order, key)
 	}
 	return n, nil
 }

@@ -80,12 +80,14 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 		if len(c.Topics) == 1 && len(c.Queues) == 0 && topics[c.Topics[0]] != nil {
 			t := topics[c.Topics[0]]
 			unacked := min(uint64(c.Unacked), t.Acked)
-			t.Pending, t.Acked = t.Pending+int(unacked), t.Acked-unacked
+			t.Pending += int(unacked)
+			t.Acked -= unacked
 		}
 	}
 	for _, d := range x.durables {
 		subscribed.Add(d.Destination, struct{}{})
-		t, c := findOrAdd(d.Destination), d.Counters
+		t := findOrAdd(d.Destination)
+		c := d.Counters
 		t.Enqueued = max(t.Enqueued, c.Enqueued) // the stored counter includes earlier leadership terms
 		t.Bytes = max(t.Bytes, c.Bytes)
 		t.Acked += c.Acked

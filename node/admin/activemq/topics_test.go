@@ -59,7 +59,8 @@ func readClients(t *testing.T, s activemq.Source, attribute string) (clients []s
 }
 
 func TestTopicsWithoutDurableSubscriptions(t *testing.T) {
-	s, topic := busySource(), brokerMBean+",destinationType=Topic,destinationName="
+	s := busySource()
+	topic := brokerMBean + ",destinationType=Topic,destinationName="
 	require.Equal(t, map[string]int{"ConsumerCount": 2, "EnqueueCount": 7, "DispatchCount": 10, "InFlightCount": 2, "DequeueCount": 8, "QueueSize": 0},
 		readValue[map[string]int](t, s, "/read/"+topic+"prices.eur/ConsumerCount,EnqueueCount,DispatchCount,InFlightCount,DequeueCount,QueueSize"))
 	require.Equal(t, 1, readValue[int](t, s, "/read/"+topic+"unheard/ProducerCount"))
@@ -79,7 +80,8 @@ func TestTopicsWithoutDurableSubscriptions(t *testing.T) {
 }
 
 func TestQueueAndBrokerDetails(t *testing.T) {
-	s, queue := busySource(), brokerMBean+",destinationType=Queue,destinationName=orders"
+	s := busySource()
+	queue := brokerMBean + ",destinationType=Queue,destinationName=orders"
 	require.Equal(t, map[string]float64{"AverageEnqueueTime": 7.5, "MinEnqueueTime": 5, "MaxEnqueueTime": 10, "ProducerCount": 2, "MemoryPercentUsage": 30},
 		readValue[map[string]float64](t, s, "/read/"+queue+"/AverageEnqueueTime,MinEnqueueTime,MaxEnqueueTime,ProducerCount,MemoryPercentUsage"))
 	require.Equal(t, []string{"127.0.0.1:5"}, readClients(t, s, queue+"/Subscriptions"))
@@ -97,7 +99,8 @@ func TestPatternsFindTheConfiguredBrokerName(t *testing.T) {
 }
 
 func TestDeadLetterQueueAttribute(t *testing.T) {
-	s, queue := busySource(), "/read/"+brokerMBean+",destinationType=Queue,destinationName="
+	s := busySource()
+	queue := "/read/" + brokerMBean + ",destinationType=Queue,destinationName="
 	s.Queues = func() []adminapi.Queue {
 		return []adminapi.Queue{{Name: "q"}, {Name: "q.failed", DeadLetterQueue: true}}
 	}

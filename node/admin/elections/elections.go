@@ -205,7 +205,8 @@ func (r *recovery) report() adminapi.Recovery {
 		status, runs := r.running[id]
 		if !runs {
 			logs = append(logs, adminapi.RecoveryLog{Node: id, Log: "?", State: "down", IntactUpTo: "?", HadReached: describeRecorded(r.progress[id].End)})
-			newest, down = newest.Max(r.progress[id].End), append(down, id)
+			newest = newest.Max(r.progress[id].End)
+			down = append(down, id)
 			continue
 		}
 		s := status.Storage

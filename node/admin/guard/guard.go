@@ -81,7 +81,8 @@ func (g *Guard) CheckChange(join, leave []string) error {
 	}
 	err := a.CheckChange(join, leave)
 	if err == nil {
-		g.target, g.targetAt = a.MembersAfter(join, leave), time.Now()
+		g.target = a.MembersAfter(join, leave)
+		g.targetAt = time.Now()
 	}
 	return err
 }

@@ -56,7 +56,9 @@ func (c *Collector) sampleWorkload(ctx context.Context) {
 		b, server, err := c.cfg.Roles.Service()
 		if last := c.history.workload.Load(); last != nil && last.broker != b {
 			c.history.workload.Store(nil)
-			tracker, cache, queues = problem.WorkloadTracker{}, queueCache{}, 0
+			tracker = problem.WorkloadTracker{}
+			cache = queueCache{}
+			queues = 0
 		}
 		if err != nil {
 			continue

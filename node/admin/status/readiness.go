@@ -42,7 +42,8 @@ func (m *readinessMonitor) takeSample() {
 		if link := f.Status(); link.Connected && link.InSync {
 			applied, _ := m.cfg.Store.Applied()
 			s.Connected, s.Local = link.Since, min(applied, m.cfg.Store.Log().Positions().Flush)
-			s.LeaderCommit, s.LeaderTime = link.LeaderCommit, link.HeartbeatSent
+			s.LeaderCommit = link.LeaderCommit
+			s.LeaderTime = link.HeartbeatSent
 		}
 	}
 	m.tracker.Slack = readinessInterval + m.cfg.Heartbeat

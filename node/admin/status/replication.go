@@ -24,7 +24,8 @@ func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
 		s.Counters.NoQuorumMS = s.Now.Sub(st.Quorum.LostSince).Milliseconds()
 	}
 	if s.State == adminapi.StateServing && !st.Quorum.OK {
-		s.State, s.Reason = adminapi.StateNoQuorum, "too few followers are in sync; sends are blocked"
+		s.State = adminapi.StateNoQuorum
+		s.Reason = "too few followers are in sync; sends are blocked"
 	}
 	s.ShortDedupWindow = l.ShortDedupWindow
 	for _, f := range st.Followers {

@@ -41,7 +41,9 @@ func (c *Collector) basicStatus(r Role) adminapi.Status {
 	if fault != "" && (r.Leadership == nil || r.Reason == "") {
 		r.Reason = reason // a disk problem takes precedence over other reasons
 	}
-	meta, size, users := cfg.Store.Meta(), parts.ClusterSize(), parts.Users()
+	meta := cfg.Store.Meta()
+	size := parts.ClusterSize()
+	users := parts.Users()
 	s := adminapi.Status{
 		Node: cfg.Node, ClusterID: meta.ClusterID, Incarnation: meta.Incarnation, Version: cfg.Version,
 		PID: os.Getpid(), StartedAt: cfg.Started, Now: time.Now(),
@@ -70,7 +72,8 @@ func (c *Collector) basicStatus(r Role) adminapi.Status {
 		s.Positions.Append = uint64(log.Append)
 	case r.Follower != nil:
 		describeLink(&s, r.Follower)
-		s.Link.Stomp, s.Link.Admin = r.LeaderAt[listener.STOMP], r.LeaderAt[listener.Admin]
+		s.Link.Stomp = r.LeaderAt[listener.STOMP]
+		s.Link.Admin = r.LeaderAt[listener.Admin]
 	}
 	discountLostData(&s, cfg.Snapshot())
 	s.Usage = c.computeUsage(&s)
@@ -151,7 +154,11 @@ func (c *Collector) ZooKeeper(eid string) adminapi.ZooKeeper {
 func (c *Collector) addCounters(s *adminapi.Status, t Totals) {
 	w := c.cfg.Store.Log().Metrics()
 	out := &s.Counters
-	out.Batches, out.Flushes, out.Delivered, out.Receipts, out.Commits = w.Batches, w.Flushes, t.Delivered, t.Receipts, t.Commits
+	out.Batches = w.Batches
+	out.Flushes = w.Flushes
+	out.Delivered = t.Delivered
+	out.Receipts = t.Receipts
+	out.Commits = t.Commits
 	out.Consumed = t.Consumed
 	stored := c.cfg.Store.Index().Totals()
 	out.Enqueued, out.Acked = stored.Enqueued, stored.Acked

@@ -74,12 +74,16 @@ func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Gr
 				key := groupKey(l.Origin, parts)
 				id := groupID(key)
 				if byKey[key] == nil && len(byKey) >= GroupsMax {
-					key, id, l, parts = OtherGroup, OtherGroup, Letter{Kind: Unknown}, []string{"other origins and reasons"}
+					key = OtherGroup
+					id = OtherGroup
+					l = Letter{Kind: Unknown}
+					parts = []string{"other origins and reasons"}
 				}
 				last = byKey[key]
 				if last == nil {
 					last = &Group{ID: id, Letter: l, Cause: m.Header(HeaderCause), parts: parts}
-					byKey[key], groups = last, append(groups, last)
+					byKey[key] = last
+					groups = append(groups, last)
 				}
 				last.maskDifferences(parts)
 			}
@@ -143,7 +147,8 @@ func Browse(ctx context.Context, from Browser, queue string, b adminapi.Browse, 
 		return from.Browse(ctx, queue, b)
 	}
 	var result adminapi.Page
-	limit, scan := cmp.Or(b.Limit, adminapi.BrowseLimit), b
+	limit := cmp.Or(b.Limit, adminapi.BrowseLimit)
+	scan := b
 	scan.Limit, scan.Body = adminapi.BrowseLimitMax, -1
 	matches := func(m adminapi.Message) bool { return f.matches(Describe(&m)) }
 	for {
@@ -205,7 +210,8 @@ func Move(groups []*Group, move func(refs []string) (adminapi.Progress, error), 
 			return total, fmt.Errorf("interrupted after at least %d of %d messages; no message is lost, so repeat the operation for the rest: %w", total.Done, total.Total, err)
 		}
 		if kept := uint64(len(batch)) - min(p.Done, uint64(len(batch))); kept > 0 {
-			total.Kept, total.Why = total.Kept+kept, cmp.Or(p.Why, "some messages are no longer in the queue")
+			total.Kept += kept
+			total.Why = cmp.Or(p.Why, "some messages are no longer in the queue")
 		}
 		total.Finished = total.Done+total.Kept == total.Total
 		if report != nil {

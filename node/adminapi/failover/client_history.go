@@ -45,7 +45,8 @@ func (t *term) applyChanges(changes adminapi.ConnectionChanges) bool {
 	listed := make(map[connKey]bool, len(changes.Connections))
 	for _, c := range changes.Connections {
 		key := connKey{c.ID, c.Since.UnixNano()}
-		t.conns[key], listed[key] = newClient(c), true
+		t.conns[key] = newClient(c)
+		listed[key] = true
 	}
 	if !changes.Complete && len(listed) == 0 {
 		return false
@@ -166,7 +167,8 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 			final := *impact
 			final.Final, h.impacts[r.EpochBefore] = true, &final
 		case known:
-			tracked, faults[r.EpochBefore] = append(tracked, r), r.Fault
+			tracked = append(tracked, r)
+			faults[r.EpochBefore] = r.Fault
 		}
 	}
 	delay := time.Duration(len(newest.conns)/matchedPerSecond) * time.Second
@@ -174,7 +176,9 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 	if len(tracked) == 0 || !outdated && maps.EqualFunc(faults, h.faults, time.Time.Equal) {
 		return
 	}
-	h.changed, h.computedAt, h.faults = false, newest.until, faults
+	h.changed = false
+	h.computedAt = newest.until
+	h.faults = faults
 	if h.impacts == nil {
 		h.impacts = map[uint64]*Impact{}
 	}

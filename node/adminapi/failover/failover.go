@@ -172,7 +172,10 @@ func (t *Tracker) Fault(at time.Time, action, cause, node string) {
 	t.cachedRuns = nil
 	if r := t.lastRun(); r != nil && r.FalseAlarm() && node == t.leader {
 		r.Action, r.Cause = action, cause
-		r.Fault, r.Detected, r.Alarm, r.Planned = at, time.Time{}, false, false
+		r.Fault = at
+		r.Detected = time.Time{}
+		r.Alarm = false
+		r.Planned = false
 		return
 	}
 	if r := t.lastRun(); r != nil && !r.Served() && !r.FalseAlarm() {
@@ -303,7 +306,9 @@ func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, action, cause st
 	stale := r.FalseAlarm() && (r.Action == action || e.At.Sub(r.Fault) > alarmMax)
 	unexplained := !r.Compound && (r.Action == ActionSuspected || r.Action == ActionElection)
 	if unexplained || stale {
-		r.Action, r.Cause, r.Fault = action, cause, e.At
+		r.Action = action
+		r.Cause = cause
+		r.Fault = e.At
 	}
 	return r
 }
@@ -340,7 +345,11 @@ func (t *Tracker) observePhase(e adminapi.Event) {
 	}
 	if r != nil && e.Epoch > r.EpochBefore && e.Epoch >= r.Epoch {
 		if e.Epoch > r.Epoch { // a later election supersedes a failed one
-			r.Epoch, r.Sealed, r.Elected, r.Promoted, r.LeaderAfter = e.Epoch, time.Time{}, time.Time{}, time.Time{}, ""
+			r.Epoch = e.Epoch
+			r.Sealed = time.Time{}
+			r.Elected = time.Time{}
+			r.Promoted = time.Time{}
+			r.LeaderAfter = ""
 		}
 		r.setPhase(e)
 	}

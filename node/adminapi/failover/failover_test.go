@@ -234,7 +234,8 @@ func TestTransferHasNoSuspicion(t *testing.T) {
 // A transfer event may arrive in any order. The run is not a suspicion, although the followers lose
 // their links. It ends when the next leader serves.
 func TestTransferKnownOnlyFromEvents(t *testing.T) {
-	hands, lost := ev(0, "n1", adminapi.KindTransfer, 1, "to", "n2"), ev(9, "n3", adminapi.KindSuspected, 1)
+	hands := ev(0, "n1", adminapi.KindTransfer, 1, "to", "n2")
+	lost := ev(9, "n3", adminapi.KindSuspected, 1)
 	rest := []adminapi.Event{ev(10, "n2", adminapi.KindQuorumSealed, 2), ev(12, "n2", adminapi.KindElected, 2, "leader", "n2"), ev(15, "n2", adminapi.KindServing, 2)}
 	for i := range len(rest) + 1 {
 		tr := serving()

@@ -66,9 +66,11 @@ func mergeReconnects(conns []*client) (merged []*client) {
 	replaceable := map[string][]int{} // indexes into merged, by identity
 	for _, c := range conns {
 		key := c.identity
-		list, at := replaceable[key], len(merged)
+		list := replaceable[key]
+		at := len(merged)
 		if i := slices.IndexFunc(list[:min(len(list), candidatesMax)], func(i int) bool { return c.stableID != "" || !merged[i].Closed.After(c.Since) }); i >= 0 {
-			at, list = list[i], slices.Delete(list, i, i+1)
+			at = list[i]
+			list = slices.Delete(list, i, i+1)
 			merged[at] = merged[at].continuedBy(c)
 		} else {
 			merged = append(merged, c)
@@ -165,7 +167,9 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 			key := pass.key(m.before)
 			list := free[key]
 			if at := slices.IndexFunc(list[:min(len(list), candidatesMax)], func(i int) bool { return pass.accepts(m.before, arrivals[i]) }); at >= 0 {
-				m.after, m.epoch, arrivals[list[at]] = arrivals[list[at]], epoch, nil
+				m.after = arrivals[list[at]]
+				m.epoch = epoch
+				arrivals[list[at]] = nil
 				copy(list[1:], list[:at])
 				free[key] = list[1:]
 			}

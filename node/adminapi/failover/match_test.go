@@ -31,14 +31,21 @@ func connection(since float64, words string) adminapi.Connection {
 		var number float64
 		fmt.Sscan(value, &number)
 		map[string]func(){
-			"id":          func() { c.ClientID = value },
-			"name":        func() { c.Name = value },
-			"login":       func() { c.Login = value },
-			"host":        func() { c.Address = value + ":1" },
-			"closed":      func() { c.Closed = second(number) },
-			"to":          func() { a.SendsTo, c.Sent = append(a.SendsTo, "/queue/"+value), 1 },
-			"from":        func() { a.ReceivesFrom = append(a.ReceivesFrom, "/queue/"+value) },
-			"jms":         func() { c.Protocol, c.ClientID, a.ConnectionID = "OpenWire 12", "ID:client-"+value, "ID:"+value },
+			"id":     func() { c.ClientID = value },
+			"name":   func() { c.Name = value },
+			"login":  func() { c.Login = value },
+			"host":   func() { c.Address = value + ":1" },
+			"closed": func() { c.Closed = second(number) },
+			"to": func() {
+				a.SendsTo = append(a.SendsTo, "/queue/"+value)
+				c.Sent = 1
+			},
+			"from": func() { a.ReceivesFrom = append(a.ReceivesFrom, "/queue/"+value) },
+			"jms": func() {
+				c.Protocol = "OpenWire 12"
+				c.ClientID = "ID:client-" + value
+				a.ConnectionID = "ID:" + value
+			},
 			"failover":    func() { a.FailoverTransport = true },
 			"noheartbeat": func() { a.BrokerHeartbeatMS = 0 },
 			"nodedup":     func() { a.WithoutDedupID = 1 },

@@ -46,7 +46,8 @@ func (b *backlog) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom,
 		return x, false
 	}
 	seconds := now.Sub(b.peaks.first).Seconds()
-	in, removed := float64(q.Enqueued-b.enqueued)/seconds, float64(q.Acked-b.acked)/seconds
+	in := float64(q.Enqueued-b.enqueued) / seconds
+	removed := float64(q.Acked-b.acked) / seconds
 	// The rule for queues without consumers applies unless clients poll the queue.
 	if q.Consumers == 0 && removed == 0 || (in-removed)*seconds <= removed*minBacklogWork.Seconds() {
 		return x, false

@@ -55,7 +55,8 @@ func TestGrowingBacklogIsReported(t *testing.T) {
 		"batches":              {bursts(1000, 1, 30), steady(20), 200},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, q := newCluster(), &adminapi.Queue{Name: "q", Consumers: 1}
+			c := newCluster()
+			q := &adminapi.Queue{Name: "q", Consumers: 1}
 			require.Positive(t, c.runQueue(q, test.within, test.in, test.out))
 			require.Equal(t, problem.BacklogGrowing, c.run(0, nil)[0].Kind)
 		})
@@ -63,7 +64,8 @@ func TestGrowingBacklogIsReported(t *testing.T) {
 }
 
 func TestShrinkingBacklogIsNoProblem(t *testing.T) {
-	c, q := newCluster(), &adminapi.Queue{Name: "q", Consumers: 1}
+	c := newCluster()
+	q := &adminapi.Queue{Name: "q", Consumers: 1}
 	c.runQueue(q, 100, steady(26), steady(5))
 	require.Equal(t, "WARN backlog-growing q | backlog growing for 1m21s: 1722 messages, growing by 21/s (26/s in, 4.9/s out, 1 consumer) | baton queue info q",
 		describe(c.run(0, nil)))
@@ -98,7 +100,8 @@ func TestBurstyLoadRaisesNoProblem(t *testing.T) {
 		for range 20 {
 			var arrivals []uint64 // the consumer can process each burst before the next one ends
 			for len(arrivals) < 600 {
-				seconds, n := 1+r.IntN(40), 100+r.IntN(900)
+				seconds := 1 + r.IntN(40)
+				n := 100 + r.IntN(900)
 				for second := range seconds*n/100 + r.IntN(20) {
 					arrivals = append(arrivals, bursts(uint64(n), seconds, 1<<20)(second))
 				}

@@ -123,7 +123,9 @@ func (g *clientGroup) addEvent(now time.Time, c Client, reason string) {
 		g.clients = append(g.clients[:i], clientCount{Client: c})
 	}
 	x := &g.clients[i]
-	x.count, x.last, x.reason = x.count+1, now, reason
+	x.count++
+	x.last = now
+	x.reason = reason
 	slices.SortStableFunc(g.clients, func(a, b clientCount) int { return cmp.Compare(b.count, a.count) })
 }
 
@@ -177,7 +179,8 @@ func (l *ClientLog) Symptoms(now time.Time) (list []adminapi.Symptom) {
 		rate := g.sampleRate(now)
 		if g.continues(now) && (cause.operation == Connections || g.count >= minRefusals && g.span() >= minRefusalSpan) {
 			x := g.describe(ClientsRefused, rate)
-			x.Operation, x.Setting = string(cause.operation), cause.setting
+			x.Operation = string(cause.operation)
+			x.Setting = cause.setting
 			list = append(list, x)
 		}
 	}

@@ -36,7 +36,8 @@ func TestRefusalsOfManyClientsAreOneProblem(t *testing.T) {
 	refuse := func(second int) {
 		c.clients.AddRefusal(c.now, wrongPassword(problem.Client{Host: fmt.Sprint("10.0.0.", second)}))
 	}
-	before, after := c.run(10, refuse), c.run(30, func(second int) { refuse(100 + second) })
+	before := c.run(10, refuse)
+	after := c.run(30, func(second int) { refuse(100 + second) })
 	require.Len(t, after, 1)
 	require.NotEqual(t, before[0].Name, after[0].Name)
 	require.True(t, before[0].Same(after[0]))

@@ -32,7 +32,8 @@ var refusalActions = map[string]string{
 
 // addRefusals reports refused operations. They degrade the cluster, because a client is not served.
 func (f *finder) addRefusals(x adminapi.Symptom, age time.Duration) {
-	state, why := x.Operation+" refused", x.Detail+prefixed("; see ", x.Setting)
+	state := x.Operation + " refused"
+	why := x.Detail + prefixed("; see ", x.Setting)
 	p := Problem{Kind: ClientsRefused, Object: OnClient, Name: x.Name, Label: cmp.Or(escape.Name(x.Name), "clients"), Setting: x.Setting,
 		Degrades: true, Command: logsCommand(f.leader.Node), id: x.Operation + " " + x.Setting,
 		Action: cmp.Or(refusalActions[x.Setting], "Change the client, or raise "+x.Setting+"."),

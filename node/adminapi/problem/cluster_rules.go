@@ -130,17 +130,21 @@ func (f *finder) addNoLeader() {
 	}
 	slices.Sort(down)
 	var cause string
-	p.reason, f.unavailable = f.explainNoLeader(), Leaderless
+	p.reason = f.explainNoLeader()
+	f.unavailable = Leaderless
 	switch required := quorum.Size(replicas); {
 	case len(down) > replicas-required:
-		p.Kind, p.Command, p.Action = QuorumLost, "", "Start or reconnect "+cmp.Or(strings.Join(down, " or "), "the nodes")+"."
+		p.Kind = QuorumLost
+		p.Command = ""
+		p.Action = "Start or reconnect " + cmp.Or(strings.Join(down, " or "), "the nodes") + "."
 		cause = fmt.Sprintf("%d of %d nodes reachable, %d required", reachable, replicas, required)
 	case f.Outage.Cause != "":
 		p.Kind, cause = QuorumLost, f.Outage.Cause
 	case f.leader != nil:
 		cause, f.unavailable = p.reason, Promoting
 	case reachable > 0 && len(disconnected) == reachable:
-		cause, p.Action = "an election requires ZooKeeper", "Restore ZooKeeper."
+		cause = "an election requires ZooKeeper"
+		p.Action = "Restore ZooKeeper."
 	case len(down)+len(disconnected) > replicas-required:
 		p.Kind, cause = QuorumLost, fmt.Sprintf("%d of %d nodes can vote, %d required", reachable-len(disconnected), replicas, required)
 	default:
@@ -221,7 +225,8 @@ func (f *finder) checkZooKeeper() {
 		if age < 0 && len(lost) > 0 { // all nodes started during the outage
 			age = f.age(ZooKeeperLost, lost[0].Node)
 		}
-		p.Severity, p.Action = Critical, "Start or reconnect ZooKeeper"+servers+". Do not restart the leader until then."
+		p.Severity = Critical
+		p.Action = "Start or reconnect ZooKeeper" + servers + ". Do not restart the leader until then."
 		p.reason = "ZooKeeper is unreachable; failover is unavailable"
 		why := f.ZooKeeperError
 		for _, s := range lost {
@@ -241,7 +246,8 @@ func (f *finder) checkZooKeeper() {
 			prefixed("; ", f.ZooKeeperError))
 	}
 	for _, s := range lost {
-		effect, reason := "; it cannot vote", s.Node+" cannot vote: no ZooKeeper session"
+		effect := "; it cannot vote"
+		reason := s.Node + " cannot vote: no ZooKeeper session"
 		if s == f.leader && f.serves() {
 			effect = "; it serves clients but cannot transfer leadership"
 			reason = "leader " + s.Node + " has no ZooKeeper session" + effect
@@ -285,7 +291,8 @@ func (f *finder) checkElections() {
 	ages, node := map[uint64]time.Duration{}, ""
 	for s := range f.statuses {
 		for _, e := range s.History.Elections {
-			ages[e.Epoch], node = max(ages[e.Epoch], s.Now.Sub(e.At)), s.Node
+			ages[e.Epoch] = max(ages[e.Epoch], s.Now.Sub(e.At))
+			node = s.Node
 		}
 	}
 	maps.DeleteFunc(ages, func(epoch uint64, age time.Duration) bool {

@@ -152,7 +152,9 @@ func TestOneEntryPerCause(t *testing.T) {
 		"a full disk does not hide a stopped process": {
 			change: func(c *cluster, n reports) {
 				disconnect(c)
-				n[1].Status, n[1].Unreachable, n[1].DiskFault = nil, adminapi.NodeDown, adminapi.DiskFull
+				n[1].Status = nil
+				n[1].Unreachable = adminapi.NodeDown
+				n[1].DiskFault = adminapi.DiskFull
 			},
 			entries: []string{"CRIT disk-full n2", "WARN redundancy-lost n2"},
 		},
@@ -168,7 +170,9 @@ func TestOneEntryPerCause(t *testing.T) {
 		"unresponsive disk": {
 			change: func(c *cluster, n reports) {
 				disconnect(c)
-				n[1].Status, n[1].Unreachable, n[1].DiskFault = nil, adminapi.NodeSlow, adminapi.DiskUnresponsive
+				n[1].Status = nil
+				n[1].Unreachable = adminapi.NodeSlow
+				n[1].DiskFault = adminapi.DiskUnresponsive
 			},
 			entries: []string{"CRIT disk-slow n2"},
 		},

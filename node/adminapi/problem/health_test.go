@@ -31,12 +31,15 @@ func TestClusterHealthAssessment(t *testing.T) {
 			}
 		}, problem.Degraded, "ZooKeeper is unreachable; failover is unavailable"},
 		"one node is down and another has lost ZooKeeper": {func(n []adminapi.NodeReport) {
-			n[0].Status.Quorum.Have, n[1].Status.ZooKeeper.Connected = 2, false
+			n[0].Status.Quorum.Have = 2
+			n[1].Status.ZooKeeper.Connected = false
 			n[2].Status, n[2].Unreachable = nil, "down"
 		}, problem.Degraded, "2 of 3 replicas are in sync: n3 is down; n2 cannot vote: no ZooKeeper session"},
 		"node is down on purpose": {func(n []adminapi.NodeReport) { n[0].Status.Quorum.Have, n[2].ExpectedDown = 2, true }, problem.Healthy, ""},
 		"non-member node": {func(n []adminapi.NodeReport) {
-			n[2].Node, n[2].Status.Role, n[2].Status.State = "n4", adminapi.RoleRefused, adminapi.StateWaiting
+			n[2].Node = "n4"
+			n[2].Status.Role = adminapi.RoleRefused
+			n[2].Status.State = adminapi.StateWaiting
 		}, problem.Healthy, ""},
 		"members have never started": {func(n []adminapi.NodeReport) { n[0].Status.Quorum.Replicas = 5 }, problem.Degraded, "3 of 5 replicas are in sync"},
 		"leader is being promoted":   {func(n []adminapi.NodeReport) { n[0].Status.State = adminapi.StatePromoting }, problem.Promoting, "n1 was elected and is waiting for a quorum of followers"},
@@ -49,10 +52,13 @@ func TestClusterHealthAssessment(t *testing.T) {
 		"leader is down": {func(n []adminapi.NodeReport) { n[0].Status, n[0].Unreachable = nil, "down" }, problem.Leaderless,
 			"no reachable node is the leader; n1 is down"},
 		"leader is out of file descriptors": {func(n []adminapi.NodeReport) {
-			n[0].Status, n[0].Error, n[0].Trouble = nil, "EOF", "n1 is out of file descriptors"
+			n[0].Status = nil
+			n[0].Error = "EOF"
+			n[0].Trouble = "n1 is out of file descriptors"
 		}, problem.Leaderless, "no reachable node is the leader; n1 is unreachable: n1 is out of file descriptors"},
 		"leader has suspended its service": {func(n []adminapi.NodeReport) {
-			n[0].Status.State, n[0].Status.Reason = adminapi.StateNoQuorum, "isolated"
+			n[0].Status.State = adminapi.StateNoQuorum
+			n[0].Status.Reason = "isolated"
 		},
 			problem.Inquorate, "leader n1 has no quorum (isolated); sends are blocked"},
 		"followers have left the leader's epoch": {func(n []adminapi.NodeReport) {
@@ -68,7 +74,9 @@ func TestClusterHealthAssessment(t *testing.T) {
 			problem.Degraded, "the disk of n2 is full"},
 		"text is not a disk fault": {func(n []adminapi.NodeReport) { n[1].Status.Reason = "the disk of n2 is full" }, problem.Healthy, ""},
 		"non-member has a full disk": {func(n []adminapi.NodeReport) {
-			n[2].Node, n[2].Status.Role, n[2].Status.DiskFault = "n4", adminapi.RoleRefused, adminapi.DiskFull
+			n[2].Node = "n4"
+			n[2].Status.Role = adminapi.RoleRefused
+			n[2].Status.DiskFault = adminapi.DiskFull
 		}, problem.Healthy, ""},
 		"two nodes claim leadership": {func(n []adminapi.NodeReport) {
 			n[1].Status.Role, n[1].Status.State, n[1].Status.Leader, n[1].Status.Epoch, n[2].Status.Leader, n[2].Status.Epoch = adminapi.RoleLeader, serves, "n2", 4, "n2", 4

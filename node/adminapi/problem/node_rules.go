@@ -42,7 +42,8 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 		p.explains = replicationEffects
 		why := h.Error
 		if h.Newer {
-			p.Action, p.Command = "Upgrade "+s.Node+". Do not skip the batch, because it may hold confirmed messages.", ""
+			p.Action = "Upgrade " + s.Node + ". Do not skip the batch, because it may hold confirmed messages."
+			p.Command = ""
 			why = "a newer version wrote it"
 		}
 		if !f.serves() { // otherwise checkReplicas gives the reason
@@ -70,12 +71,18 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 		f.addDataLost(n)
 		return
 	case fault == adminapi.DiskFull:
-		space.Kind, space.Severity, space.Degrades, space.reason = DiskFull, Critical, true, "the disk of "+n.Node+" is full"
+		space.Kind = DiskFull
+		space.Severity = Critical
+		space.Degrades = true
+		space.reason = "the disk of " + n.Node + " is full"
 		space.explains = diskEffects
 		f.addNode(space, n.Node, "disk full", "; the node cannot store messages")
 		return
 	case fault == adminapi.DiskUnresponsive:
-		slow.Severity, slow.Degrades, slow.Command, slow.reason = Critical, true, "", "the disk of "+n.Node+" is unresponsive"
+		slow.Severity = Critical
+		slow.Degrades = true
+		slow.Command = ""
+		slow.reason = "the disk of " + n.Node + " is unresponsive"
 		if n.DiskFault == fault {
 			slow.reason = cmp.Or(n.Trouble, slow.reason) // names the blocked call
 		}
@@ -107,10 +114,14 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 		f.addNode(space, s.Node, "disk nearly full", fmt.Sprintf(": %d%% used, %s free", disk.Percent(), formatBytes(p.DiskFree)))
 	case hasLimit && limit.Percent() >= fillingPercent && s == f.leader:
 		space.Action = "Drain the largest queues, or raise --store-limit."
-		state, detail := "store nearly full", fmt.Sprintf(": %d%% of the %s limit used", limit.Percent(), formatBytes(uint64(limit.Limit)))
+		state := "store nearly full"
+		detail := fmt.Sprintf(": %d%% of the %s limit used", limit.Percent(), formatBytes(uint64(limit.Limit)))
 		if limit.Used >= limit.Limit {
-			space.Severity, state, detail = Critical, "store full", detail+"; producers are blocked"
-			space.Degrades, space.reason = true, "the store has reached --store-limit; producers are blocked"
+			space.Severity = Critical
+			state = "store full"
+			detail += "; producers are blocked"
+			space.Degrades = true
+			space.reason = "the store has reached --store-limit; producers are blocked"
 		}
 		f.addNode(space, s.Node, state, detail)
 	}
@@ -189,7 +200,8 @@ func (f *finder) checkCorruption(s *adminapi.Status) {
 		p := Problem{Kind: CorruptIndex, Degrades: true, Action: "Wait for the rebuild, which loses no message. Check the disk.",
 			reason: s.Node + " is rebuilding its corrupt index"}
 		if s == f.leader {
-			p.Severity, p.reason = Critical, "leader "+s.Node+" serves no clients while it rebuilds its corrupt index"
+			p.Severity = Critical
+			p.reason = "leader " + s.Node + " serves no clients while it rebuilds its corrupt index"
 		}
 		p.explains = replicationEffects
 		f.addNode(p, s.Node, "rebuilding the index", ": "+why)
@@ -220,10 +232,12 @@ func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 	case a == nil:
 	case a.Denied:
 		p.explains = passwordEffects
-		p.Action, p.reason = "Copy the ZooKeeper password file from a healthy node. No restart is needed.", s.Node+" "+a.Problem
+		p.Action = "Copy the ZooKeeper password file from a healthy node. No restart is needed."
+		p.reason = s.Node + " " + a.Problem
 		f.addNode(p, s.Node, "", s.Node+" is denied access to ZooKeeper and cannot vote: its password is wrong or was rotated")
 	case a.Problem != "":
-		p.Action, p.reason = "Correct the error. Do not restart the node before then.", s.Node+" "+a.Problem
+		p.Action = "Correct the error. Do not restart the node before then."
+		p.reason = s.Node + " " + a.Problem
 		f.addNode(p, s.Node, "", p.reason)
 	}
 }
@@ -231,7 +245,8 @@ func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	s, l := n.Status, f.leader
 	add := func(p Problem, text string) {
-		p.Kind, p.reason = cmp.Or(p.Kind, Configuration), text
+		p.Kind = cmp.Or(p.Kind, Configuration)
+		p.reason = text
 		f.addNode(p, s.Node, "", text)
 	}
 	if m := s.SizeMismatch; m != nil {

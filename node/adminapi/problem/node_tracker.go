@@ -88,7 +88,8 @@ func (t *NodeTracker) observeSyncs(now time.Time, syncs Syncs) bool {
 		if slow.samples == 0 {
 			slow.first = now
 		}
-		slow.last, slow.mean = now, (syncs.Total-before.Total)/time.Duration(syncs.Count-before.Count)
+		slow.last = now
+		slow.mean = (syncs.Total - before.Total) / time.Duration(syncs.Count-before.Count)
 		slow.samples++
 		if slow.mean < slowSync {
 			slow.samples = 0

@@ -352,14 +352,16 @@ func (f *finder) sorted() []Problem {
 // order. Without a state, the duration follows the detail. The age is negative if it is unknown.
 func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	if age >= 0 {
-		p.Since, p.Seconds = f.Now.Add(-age), int64(age/time.Second)
+		p.Since = f.Now.Add(-age)
+		p.Seconds = int64(age / time.Second)
 		if state != "" {
 			state += " for " + textfmt.CoarseDuration(age)
 		} else {
 			detail += " (reported for " + textfmt.CoarseDuration(age) + ")"
 		}
 	}
-	p.Severity, p.Count = cmp.Or(p.Severity, Warning), max(p.Count, 1)
+	p.Severity = cmp.Or(p.Severity, Warning)
+	p.Count = max(p.Count, 1)
 	p.Label = cmp.Or(p.Label, escape.Name(p.Name), string(p.Object))
 	p.Cause, p.Action = escape.Text(state+detail), escape.Text(p.Action)
 	f.list = append(f.list, p)

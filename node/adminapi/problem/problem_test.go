@@ -38,7 +38,11 @@ func newCluster() *cluster {
 			Link: &adminapi.Link{Connected: true}, Quorum: adminapi.Quorum{Replicas: 3, Size: 2}, ZooKeeper: adminapi.ZooKeeper{Connected: true, Servers: []string{"zk:2181"}}}
 	}
 	c := &cluster{now: start, n1: node("n1"), n2: node("n2"), n3: node("n3"), input: problem.Cluster{Members: []string{"n1", "n2", "n3"}}}
-	c.n1.Role, c.n1.State, c.n1.Link, c.n1.Quorum.Have, c.n1.Quorum.OK = adminapi.RoleLeader, adminapi.StateServing, nil, 3, true
+	c.n1.Role = adminapi.RoleLeader
+	c.n1.State = adminapi.StateServing
+	c.n1.Link = nil
+	c.n1.Quorum.Have = 3
+	c.n1.Quorum.OK = true
 	c.n1.Followers = []adminapi.Follower{{Node: "n2", Connected: true, State: adminapi.StateInSync}, {Node: "n3", Connected: true, State: adminapi.StateInSync}}
 	return c
 }
@@ -47,7 +51,9 @@ func newCluster() *cluster {
 func (c *cluster) loseSync(i int, f adminapi.Follower) {
 	q := &c.n1.Quorum
 	f.Node = c.n1.Followers[i].Node
-	c.n1.Followers[i], q.Missing, q.Have = f, append(q.Missing, f.Node), q.Have-1
+	c.n1.Followers[i] = f
+	q.Missing = append(q.Missing, f.Node)
+	q.Have--
 	q.OK = q.Have >= q.Size
 }
 
@@ -68,7 +74,8 @@ func (c *cluster) run(seconds int, step func(second int)) []problem.Problem {
 				continue
 			}
 			s.Now = c.now.Add(time.Hour) // durations must not depend on the caller's clock
-			h, syncs := adminapi.History{Elections: c.elections[i].Recent}, problem.Syncs{}
+			h := adminapi.History{Elections: c.elections[i].Recent}
+			syncs := problem.Syncs{}
 			if s == c.n1 {
 				syncs, h.Omitted = c.syncs, c.findings.Omitted
 				for _, x := range c.findings.Symptoms {
@@ -131,7 +138,12 @@ func TestIncidents(t *testing.T) {
 			c.loseSync(1, adminapi.Follower{})
 		}), "CRIT quorum-lost cluster | no quorum for 40s: 1 of 3 replicas in sync, 2 required; sends are blocked | baton member list\n" +
 			"WARN redundancy-lost n2 | down for 40s | baton member list\nWARN redundancy-lost n3 | down for 40s | baton member list"},
-		"one node left": {once(func(c *cluster) { c.n1, c.n2, c.n3.Role, c.n3.Link = nil, nil, adminapi.RoleElecting, nil }),
+		"one node left": {once(func(c *cluster) {
+			c.n1 = nil
+			c.n2 = nil
+			c.n3.Role = adminapi.RoleElecting
+			c.n3.Link = nil
+		}),
 			"CRIT quorum-lost cluster | no quorum for 40s: 1 of 3 nodes reachable, 2 required | baton member list\n" +
 				"WARN redundancy-lost n1 | down for 40s | baton member list\nWARN redundancy-lost n2 | down for 40s | baton member list"},
 		"unreachable follower": {once(func(c *cluster) {
@@ -160,7 +172,8 @@ func TestIncidents(t *testing.T) {
 		"full store": {once(func(c *cluster) { c.n1.Usage.Store = adminapi.Utilization{Used: 10 << 20, Limit: 10 << 20} }),
 			"CRIT disk-filling n1 | store full for 40s: 100% of the 10 MiB limit used; producers are blocked | baton queue list --sort bytes --top 10"},
 		"slow disk": {func(c *cluster, _ int) {
-			c.syncs.Count, c.syncs.Total = c.syncs.Count+4, c.syncs.Total+800*time.Millisecond
+			c.syncs.Count += 4
+			c.syncs.Total += 800 * time.Millisecond
 		},
 			"WARN disk-slow n1 | disk slow for 40s: fsync takes 200 ms | baton trace"},
 		"quarantined log": {once(func(c *cluster) { c.n2.Storage = adminapi.Storage{Logs: []adminapi.LogCopy{{Name: "damaged-1"}}} }),
@@ -275,7 +288,10 @@ func TestIncidents(t *testing.T) {
 			if list[0].Kind == problem.RepeatedElections {
 				wait = 300
 			}
-			c.n1, c.n2, c.n3, c.workload = fresh.n1, fresh.n2, fresh.n3, problem.Workload{}
+			c.n1 = fresh.n1
+			c.n2 = fresh.n2
+			c.n3 = fresh.n3
+			c.workload = problem.Workload{}
 			require.Empty(t, describe(c.run(wait, nil)))
 		})
 	}

@@ -213,7 +213,8 @@ func publishedTrouble(n *adminapi.NodeReport) string {
 
 func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	p.recent = age < lagGrace
-	p.Kind, p.Action = FollowerLagging, "Check the disk of "+p.Name+" and its network link to the leader."
+	p.Kind = FollowerLagging
+	p.Action = "Check the disk of " + p.Name + " and its network link to the leader."
 	state, detail := "lagging", ": its position is unknown"
 	if link.LagBytes != nil {
 		detail = ": " + formatBytes(*link.LagBytes) + " behind"
@@ -258,7 +259,8 @@ func (f *finder) checkPaths() {
 		var from []string
 		path, recent := byTarget[id][0], true
 		for _, p := range byTarget[id] {
-			from, recent = append(from, p.From), recent && p.Recent
+			from = append(from, p.From)
+			recent = recent && p.Recent
 			if p.Error != "" {
 				path = p
 			}

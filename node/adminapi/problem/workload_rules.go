@@ -125,12 +125,16 @@ func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 		detail = ": " + x.Detail + ", " + formatRate(x.Rate)
 		p.Action = "Add consumers, speed them up, or check their selectors. Or give the messages a longer time to live."
 	case QueuePaused:
-		detail, p.Action = ": "+textfmt.Count(x.Messages, "message")+" waiting", "Resume delivery if the pause is no longer needed."
+		detail = ": " + textfmt.Count(x.Messages, "message") + " waiting"
+		p.Action = "Resume delivery if the pause is no longer needed."
 		p.Command = command("queue resume", x.Name)
 	case NoConsumers:
-		detail, p.Action = fmt.Sprintf(": %s, growing by %s", textfmt.Count(x.Messages, "message"), formatRate(x.Rate)), "Start a consumer, or stop the producers."
+		detail = fmt.Sprintf(": %s, growing by %s", textfmt.Count(x.Messages, "message"), formatRate(x.Rate))
+		p.Action = "Start a consumer, or stop the producers."
 		if x.Detail != "" {
-			state, detail, p.Action = "not consumed", detail+"; "+x.Detail, "Check the consumers and their selectors."
+			state = "not consumed"
+			detail = detail + "; " + x.Detail
+			p.Action = "Check the consumers and their selectors."
 		}
 	case BacklogGrowing:
 		detail = fmt.Sprintf(": %s, growing by %s (%s, %s)", textfmt.Count(x.Messages, "message"), formatRate(x.Rate), x.Detail, textfmt.Count(x.Others, "consumer"))

@@ -135,7 +135,8 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 	out := Findings{affected: map[objectKey]Kind{}}
 	expiring := t.observeExpiry(w.Queues)
 	losses := t.reportedLosses(w.Losses)
-	all, targets := slices.Concat(summarizeLosses(losses), w.Stalled, w.Clients), map[string]bool{}
+	all := slices.Concat(summarizeLosses(losses), w.Stalled, w.Clients)
+	targets := map[string]bool{}
 	for _, l := range losses {
 		out.mark(workloadKinds[l.Kind].object, l.Name, l.Kind)
 	}
@@ -209,11 +210,13 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 	}
 	// Consumers that receive nothing, for example because of their selectors, count as absent.
 	if idle := q.Consumers == 0 || q.Pending == 0 && q.Waiting != ""; idle && q.Depth > 0 && !q.Paused && q.Full == "" {
-		c, limit := t.hold(NoConsumers, q.Name, q.Depth), gracePeriod
+		c := t.hold(NoConsumers, q.Name, q.Depth)
+		limit := gracePeriod
 		if q.Acked != c.acked { // a consumer came and went between two samples
 			*c = condition{since: t.now, round: t.round, value: q.Depth, deadLetters: c.deadLetters}
 		}
-		c.acked, c.deadLetters = q.Acked, c.deadLetters || receivesDeadLetters
+		c.acked = q.Acked
+		c.deadLetters = c.deadLetters || receivesDeadLetters
 		if q.Subscription != "" {
 			limit = durableGracePeriod
 		}
@@ -299,7 +302,9 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 	for _, l := range losses {
 		if i, ok := byTarget[l.Target]; ok {
 			x := &list[i]
-			x.Messages, x.Rate, x.Others = x.Messages+l.Messages, x.Rate+l.Rate, x.Others+1
+			x.Messages += l.Messages
+			x.Rate += l.Rate
+			x.Others++
 			if l.Since.Before(x.Since) {
 				x.Since = l.Since
 			}

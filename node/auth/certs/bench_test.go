@@ -13,7 +13,8 @@ import (
 // repeats after a failover.
 func BenchmarkHandshake(b *testing.B) {
 	a := certstest.Authority(b, "prod", start)
-	n1, ann := certstest.Keys(b, a, certs.Node, "n1"), certstest.Keys(b, a, certs.User, "ann")
+	n1 := certstest.Keys(b, a, certs.Node, "n1")
+	ann := certstest.Keys(b, a, certs.User, "ann")
 	nobody, err := certs.Open(certs.Files{CA: certs.FilesIn(certstest.TempDir(b, a, certs.User, "x", start, certs.Lifetime)).CA}, "", nil)
 	if err != nil {
 		b.Fatal(err)

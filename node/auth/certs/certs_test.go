@@ -59,7 +59,8 @@ func reissueWithUsage(a *certs.Authority, usage ...x509.ExtKeyUsage) func(*testi
 
 // TestOpenRejectsInvalidFiles checks that each error names the file and the remedy.
 func TestOpenRejectsInvalidFiles(t *testing.T) {
-	prod, other := newAuthority(t, "prod"), newAuthority(t, "other")
+	prod := newAuthority(t, "prod")
+	other := newAuthority(t, "other")
 	take := func(file, from string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) {
 			b, err := os.ReadFile(filepath.Join(from, file))

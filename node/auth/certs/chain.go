@@ -109,7 +109,8 @@ func (s trustStore) findChain(own []*x509.Certificate, now time.Time) (best []*x
 	}
 	var extend func(chain []*x509.Certificate)
 	extend = func(chain []*x509.Certificate) {
-		last, complete := chain[len(chain)-1], true
+		last := chain[len(chain)-1]
+		complete := true
 		for _, c := range candidates {
 			if !isRoot(last) && len(chain) < maxChainLength && bytes.Equal(last.RawIssuer, c.RawSubject) && !slices.ContainsFunc(chain, c.Equal) && last.CheckSignatureFrom(c) == nil {
 				complete = false

@@ -66,9 +66,16 @@ func writeFiles(t *testing.T, cert, key, ca string) certs.Files {
 }
 
 func TestChainInUse(t *testing.T) {
-	r, old, i, n := newParty(t, "root"), newParty(t, "old"), newParty(t, "issuing"), newParty(t, "n1")
-	root, inter, leaf := r.sign(t, r, 3000), r.sign(t, i, 1000), i.sign(t, n, 365, asNode)
-	briefRoot, briefInter, briefOld := r.sign(t, r, 2), r.sign(t, i, 2), old.sign(t, old, 2)
+	r := newParty(t, "root")
+	old := newParty(t, "old")
+	i := newParty(t, "issuing")
+	n := newParty(t, "n1")
+	root := r.sign(t, r, 3000)
+	inter := r.sign(t, i, 1000)
+	leaf := i.sign(t, n, 365, asNode)
+	briefRoot := r.sign(t, r, 2)
+	briefInter := r.sign(t, i, 2)
+	briefOld := old.sign(t, old, 2)
 	const ownLeaf = "leaf CN=n1 in tls.crt"
 	for _, c := range []struct{ name, cert, ca, expiring, err string }{
 		{"leaf", leaf + inter, root, ownLeaf, ""},
@@ -115,8 +122,10 @@ func TestChainInUse(t *testing.T) {
 }
 
 func TestIntermediateAuthority(t *testing.T) {
-	r, i := newParty(t, "root"), newParty(t, "issuing")
-	root, inter := r.sign(t, r, 3000), r.sign(t, i, 100, func(c *x509.Certificate) { c.PermittedDNSDomains = []string{"corp.test"} })
+	r := newParty(t, "root")
+	i := newParty(t, "issuing")
+	root := r.sign(t, r, 3000)
+	inter := r.sign(t, i, 100, func(c *x509.Certificate) { c.PermittedDNSDomains = []string{"corp.test"} })
 	openAuthority := func(ca string, owner party) (*certs.Authority, error) {
 		f := writeFiles(t, "", owner.keyPEM(t), ca)
 		return certs.OpenAuthority("prod", f.CA, f.Key, start)

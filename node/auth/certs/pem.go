@@ -164,9 +164,13 @@ const (
 // explainContents returns the error for a file that has no PEM private key, if wantKey is true, or
 // no PEM certificate.
 func (f file) explainContents(wantKey bool) error {
-	want, ext, extract := "certificate", ".pem", "-nokeys"
+	want := "certificate"
+	ext := ".pem"
+	extract := "-nokeys"
 	if wantKey {
-		want, ext, extract = "private key", ".key", "-nocerts -nodes"
+		want = "private key"
+		ext = ".key"
+		extract = "-nocerts -nodes"
 	}
 	head := f.text[:min(len(f.text), 32)]
 	isDER := strings.HasPrefix(head, "\x30")
@@ -242,12 +246,15 @@ func (f file) checkSyntax() error {
 // original. If the file's extension denotes another format, the output gets the extension ext.
 // Otherwise the output replaces the file. more lists further placeholders and their values.
 func (f file) formatError(is, ext, command string, more ...string) error {
-	in, out := escape.ShellQuote(f.path), escape.ShellQuote(f.path+".new")
-	action, replace := "convert it with", fmt.Sprintf(" && mv %[1]s %[1]s.orig && mv %[2]s %[1]s", in, out)
+	in := escape.ShellQuote(f.path)
+	out := escape.ShellQuote(f.path + ".new")
+	action := "convert it with"
+	replace := fmt.Sprintf(" && mv %[1]s %[1]s.orig && mv %[2]s %[1]s", in, out)
 	if old := filepath.Ext(f.path); slices.Contains(keystoreExtensions, old) || old == ".p7b" || old == ".der" {
 		base := strings.TrimSuffix(f.path, old)
 		out = escape.ShellQuote(base + ext)
-		action, replace = "use "+out+" instead, after you create it with", ""
+		action = "use " + out + " instead, after you create it with"
+		replace = ""
 	}
 	return fmt.Errorf("%s is %s; %s: %s%s", f.path, is, action, strings.NewReplacer(append(more, "IN", in, "OUT", out)...).Replace(command), replace)
 }

@@ -17,8 +17,12 @@ import (
 // TestUnusableFiles creates each kind of unusable file with the usual tools. It checks the reason in
 // the error, runs the suggested commands, and checks that the files then load.
 func TestUnusableFiles(t *testing.T) {
-	r, i, n := newParty(t, "root"), newParty(t, "issuing"), newParty(t, "n1")
-	root, inter, leaf := r.sign(t, r, 3000), r.sign(t, i, 1000), i.sign(t, n, 365, asNode)
+	r := newParty(t, "root")
+	i := newParty(t, "issuing")
+	n := newParty(t, "n1")
+	root := r.sign(t, r, 3000)
+	inter := r.sign(t, i, 1000)
+	leaf := i.sign(t, n, 365, asNode)
 	const (
 		pkcs12 = "openssl pkcs12 -export -in tls.crt -inkey tls.key -passout pass:secret -out p12"
 		pkcs7  = "openssl crl2pkcs7 -nocrl -certfile tls.crt -out p7"

@@ -107,7 +107,8 @@ func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
 // parseKeyPair parses a certificate chain and the private key of its first certificate. If the key
 // matches no certificate, it returns the chain with the error.
 func parseKeyPair(cert, key file) ([]*x509.Certificate, *tls.Certificate, error) {
-	certPath, keyPath := escape.ShellQuote(cert.path), escape.ShellQuote(key.path)
+	certPath := escape.ShellQuote(cert.path)
+	keyPath := escape.ShellQuote(key.path)
 	if cert.findBlock(pemCertificate) == nil && cert.findBlock(pemPrivateKey) != nil && key.findBlock(pemCertificate) != nil {
 		return nil, nil, fmt.Errorf("%s contains the private key and %s contains the certificate, so the files are swapped; run: mv %[3]s %[3]s.new && mv %[4]s %[3]s && mv %[3]s.new %[4]s", cert.path, key.path, certPath, keyPath)
 	}
@@ -154,7 +155,9 @@ func checkNodeName(path string, leaf *x509.Certificate, node string) error {
 
 // checkCertificate checks the chain and the key usage of the presented certificate.
 func (h *bundle) checkCertificate(chain []*x509.Certificate, node string, now time.Time) error {
-	path, leaf, renew := h.contents.cert.path, chain[0], renewalAdvice(chain[0])
+	path := h.contents.cert.path
+	leaf := chain[0]
+	renew := renewalAdvice(chain[0])
 	err := checkValidity(leaf, Leaf, now)
 	if h.roots != nil {
 		err = h.verifyChain(chain, now, x509.ExtKeyUsageAny)
@@ -174,9 +177,11 @@ func (h *bundle) checkCertificate(chain []*x509.Certificate, node string, now ti
 	}
 	// A node needs both usages at startup. Otherwise a missing usage would go unnoticed until the
 	// node's role changes.
-	rule, usages := "clientAuth", []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	rule := "clientAuth"
+	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	if node != "" {
-		rule, usages = "both serverAuth and clientAuth, because a node is both a TLS server and a TLS client", append(usages, x509.ExtKeyUsageServerAuth)
+		rule = "both serverAuth and clientAuth, because a node is both a TLS server and a TLS client"
+		usages = append(usages, x509.ExtKeyUsageServerAuth)
 	}
 	for _, usage := range usages {
 		if h.roots != nil && h.verifyChain(chain, now, usage) != nil {

@@ -245,7 +245,10 @@ func (c *Certificates) Describe(revoked string) adminapi.Security {
 	if c.zkKeys != nil && c.zkKeys.Expiry().At.Before(e.At) {
 		e = c.zkKeys.Expiry()
 	}
-	s.File, s.Subject, s.Position, s.Expires = e.File, e.Subject, e.Position, e.At
+	s.File = e.File
+	s.Subject = e.Subject
+	s.Position = e.Position
+	s.Expires = e.At
 	s.TLS = true
 	name, _ := c.keys.Name()
 	trust := c.keys.Trust()

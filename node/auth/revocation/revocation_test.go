@@ -52,7 +52,9 @@ func TestMergeConverges(t *testing.T) {
 		return l
 	}
 	for range 200 {
-		a, b, c := random(), random(), random()
+		a := random()
+		b := random()
+		c := random()
 		merged := a.Merge(b).Merge(c)
 		require.Equal(t, merged.Digest(), c.Merge(b.Merge(a)).Merge(b).Digest())
 		for _, e := range append(a.Entries, b.Entries...) {
@@ -63,7 +65,8 @@ func TestMergeConverges(t *testing.T) {
 
 func TestWithMembership(t *testing.T) {
 	l := List{}.WithMembership(Membership{"c", 5, 0, []string{"n1", "n2"}}, t0)
-	n2, onlyN1 := Certificate{Node, "n2", "1", t0}, []string{"n1"}
+	n2 := Certificate{Node, "n2", "1", t0}
+	onlyN1 := []string{"n1"}
 	for name, m := range map[string]Membership{"outdated": {"c", 4, 0, onlyN1}, "same version": {"c", 5, 0, onlyN1},
 		"forced recovery": {"c", 6, 9, onlyN1}, "other cluster": {"d", 6, 0, onlyN1}} {
 		assert.NoError(t, l.WithMembership(m, t0).Check(n2), name)

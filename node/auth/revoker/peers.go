@@ -20,7 +20,8 @@ const peerPollInterval = time.Second
 
 // rememberPeers stores the admin addresses of the other members for pollPeers.
 func (v *Revoker) rememberPeers(snap group.Snapshot, members []string) {
-	old, peers := *v.peers.Load(), map[string]string{}
+	old := *v.peers.Load()
+	peers := map[string]string{}
 	maps.Copy(peers, old)
 	for _, p := range znode.PeersOf(snap, v.cfg.Node) {
 		peers[p.Node] = p.Admin

@@ -124,7 +124,9 @@ func (v *Revoker) resolveKind(name string) (string, error) {
 // checkQuorum returns the running nodes whose certificate e revokes. It also returns an error if
 // the other running members would be too few for a quorum.
 func (v *Revoker) checkQuorum(e revocation.Entry) (inUse []string, err error) {
-	snap, l, remaining := v.cfg.Group.Snapshot(), v.list.Load(), map[string]bool{}
+	snap := v.cfg.Group.Snapshot()
+	l := v.list.Load()
+	remaining := map[string]bool{}
 	for _, m := range snap.Members {
 		c := revocation.Certificate{Kind: revocation.Node, Name: m.Data.Node, Serial: m.Data.Serial}
 		if e.Covers(c) {
@@ -146,7 +148,8 @@ func (v *Revoker) checkQuorum(e revocation.Entry) (inUse []string, err error) {
 // sortByConfirmation groups the members by whether they enforce this node's list.
 func (v *Revoker) sortByConfirmation(snap group.Snapshot) (enforced, pending, offline []string) {
 	l := v.list.Load()
-	digest, ids := l.Digest(), slices.Concat(l.Membership.Nodes, []string{v.cfg.Node})
+	digest := l.Digest()
+	ids := slices.Concat(l.Membership.Nodes, []string{v.cfg.Node})
 	if snap.Cluster != nil {
 		ids = append(ids, snap.Cluster.Target...)
 	}

@@ -19,7 +19,8 @@ import (
 
 func TestDamageDoesNotAlterTheRevocationFile(t *testing.T) {
 	cfg := Config{Keys: new(certs.Keys), FS: vfs.OS{}, Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
-	saved, peers := New(cfg), map[string]string{"n2": "10.0.0.2:61611"}
+	saved := New(cfg)
+	peers := map[string]string{"n2": "10.0.0.2:61611"}
 	saved.peers.Store(&peers)
 	require.NoError(t, saved.save())
 	intact, err := os.ReadFile(saved.filePath())

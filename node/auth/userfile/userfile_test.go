@@ -12,7 +12,8 @@ import (
 )
 
 func TestInvalidFileKeepsThePreviousUsers(t *testing.T) {
-	path, ring := filepath.Join(t.TempDir(), "users.yaml"), events.New("n1", 8, nil)
+	path := filepath.Join(t.TempDir(), "users.yaml")
+	ring := events.New("n1", 8, nil)
 	require.NoError(t, os.WriteFile(path, []byte("users: [{name: guest, anonymous: true}]"), 0o600))
 	f, err := Open(path, ring, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)

@@ -80,7 +80,8 @@ const classPrefix = "ActiveMQ"
 // Message returns the advisory message for e, with the given message ID.
 func (e Event) Message(id string, from Origin) *record.Message {
 	var b body
-	b.Info.Destination.Class, b.Info.Destination.Name = classPrefix+kindNames[e.Destination.Kind], e.Destination.Name
+	b.Info.Destination.Class = classPrefix + kindNames[e.Destination.Kind]
+	b.Info.Destination.Name = e.Destination.Name
 	if e.Removed {
 		b.Info.OperationType = 1
 	}

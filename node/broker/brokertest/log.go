@@ -194,7 +194,10 @@ func (l *Log) Reads() int {
 func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	l.mu.Lock()
 	l.proposed++
-	fault, held, lags, told := l.fault, l.held && b.Err() == nil, l.delayApply, l.delayedErr
+	fault := l.fault
+	held := l.held && b.Err() == nil
+	lags := l.delayApply
+	told := l.delayedErr
 	if held {
 		l.waiting = append(l.waiting, heldProposal{b, done})
 	}

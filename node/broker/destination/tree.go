@@ -64,7 +64,8 @@ func (t *Tree[V]) addChild(parent *node[V], label string) *node[V] {
 	key := labelKey{parent.depth + 1, label}
 	peers := t.byLabel[key]
 	n := &node[V]{labelKey: key, parent: parent, index: len(peers)}
-	parent.children[label], t.byLabel[key] = n, append(peers, n)
+	parent.children[label] = n
+	t.byLabel[key] = append(peers, n)
 	return n
 }
 
@@ -158,7 +159,9 @@ func (s *search[V]) fewerCandidates(n *node[V]) (candidates []*node[V], ok bool)
 	fewest := len(n.children)
 	for i := n.depth; i < len(s.levels); i++ {
 		if s.levels[i] != "*" && len(s.labeled[i]) < fewest {
-			candidates, fewest, ok = s.labeled[i], len(s.labeled[i]), true
+			candidates = s.labeled[i]
+			fewest = len(s.labeled[i])
+			ok = true
 		}
 	}
 	return candidates, ok

@@ -50,7 +50,8 @@ func TestTreesAgreeWithMatches(t *testing.T) {
 				allPatterns = slices.Delete(allPatterns, i, i+1)
 			}
 		}
-		n, p := path("", "a", "b", "c", ""), path(">", "a", "b", "*")
+		n := path("", "a", "b", "c", "")
+		p := path(">", "a", "b", "*")
 		require.Equal(t, filter(allNames, func(n string) bool { return destination.Matches(p, n) }), slices.Sorted(names.Matching(p)), p)
 		require.Equal(t, filter(allPatterns, func(p string) bool { return destination.Matches(p, n) }), slices.Sorted(patterns.PatternsMatching(n)), n)
 	}

@@ -82,7 +82,9 @@ func Parse(text []byte, base Policy) (Table, error) {
 
 // checkEffect returns an error for a setting that would have no effect in the rule.
 func (y *ruleYAML) checkEffect(r *Rule) error {
-	slow, slowLine, topic := r.Policy.SlowSubscriber, y.SlowSubscriber.Line, r.Match.Kind == destination.Topic
+	slow := r.Policy.SlowSubscriber
+	slowLine := y.SlowSubscriber.Line
+	topic := r.Match.Kind == destination.Topic
 	switch {
 	case slowLine > 0 && !topic:
 		return strictyaml.Errorf(slowLine, "slow-subscriber applies to topics, but the rule matches %s: use limits for queues", r.Match)

@@ -36,12 +36,14 @@ func checkCycles(rules []*rule) error {
 	s := &cycleSearch{rules: rules, acyclic: map[destination.Destination]bool{}}
 	for _, r := range rules {
 		segments := strings.Split(r.from.Name, ".")
-		s.sources, s.width = append(s.sources, segments), max(s.width, len(segments)+1)
+		s.sources = append(s.sources, segments)
+		s.width = max(s.width, len(segments)+1)
 	}
 	for i, r := range rules {
 		name, open := s.sources[i], false
 		if last := len(name) - 1; name[last] == ">" {
-			name, open = slices.Clone(name[:last]), true
+			name = slices.Clone(name[:last])
+			open = true
 		}
 		for {
 			if err := s.visit(r.from.Kind, name); err != nil {

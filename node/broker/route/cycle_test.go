@@ -26,7 +26,8 @@ func randomRoute(r *rand.Rand) modelRoute {
 	}
 	kinds := []destination.Kind{destination.Queue, destination.Topic}
 	m := modelRoute{destination.Destination{Kind: kinds[r.IntN(2)]}, destination.Destination{Kind: kinds[r.IntN(2)]}}
-	from, to := pick("a", "b", "ab", "*"), pick("a", "b", "ab")
+	from := pick("a", "b", "ab", "*")
+	to := pick("a", "b", "ab")
 	if r.IntN(2) == 0 {
 		from = append(from[1:], ">")
 	}
@@ -63,7 +64,8 @@ func findLoop(routes []modelRoute, path ...destination.Destination) []destinatio
 
 func TestAcceptedRandomRoutesTerminate(t *testing.T) {
 	seed := batontest.Seed(t)
-	r, names := rand.New(rand.NewPCG(seed, 0)), []string{"a", "b", "ab"}
+	r := rand.New(rand.NewPCG(seed, 0))
+	names := []string{"a", "b", "ab"}
 	for i := 0; strings.Count(names[i], ".") < 3; i++ {
 		names = append(names, names[i]+".a", names[i]+".b", names[i]+".ab")
 	}

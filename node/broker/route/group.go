@@ -122,7 +122,8 @@ func overlaps(a, b string) bool {
 // commonPattern returns the pattern for the names that match both a and b. ok is false if there are
 // no such names.
 func commonPattern(a, b string) (pattern string, ok bool) {
-	x, y := strings.Split(a, "."), strings.Split(b, ".")
+	x := strings.Split(a, ".")
+	y := strings.Split(b, ".")
 	for i := 0; ; i++ {
 		switch {
 		case i < len(x) && x[i] == ">":

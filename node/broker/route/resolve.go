@@ -72,7 +72,8 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 
 func (r *Resolver) addHop(h Hop) {
 	if !r.reached[h.To] {
-		r.reached[h.To], r.hops = true, append(r.hops, h)
+		r.reached[h.To] = true
+		r.hops = append(r.hops, h)
 	}
 }
 

@@ -175,7 +175,8 @@ func (c Cron) firstMatch(t time.Time) (_ time.Time, ok bool) {
 }
 
 func (c Cron) matchesDay(t time.Time) bool {
-	day, weekday := c.day>>t.Day()&1 == 1, c.weekday>>t.Weekday()&1 == 1
+	day := c.day>>t.Day()&1 == 1
+	weekday := c.weekday>>t.Weekday()&1 == 1
 	if c.eitherDay {
 		return day || weekday
 	}

@@ -155,7 +155,9 @@ func (p *Plan) Fire(due, now time.Time) Next {
 		}
 		if p.Repeat != 0 {
 			series := *p
-			series.Cron, series.Zone, n.Send = "", "", false
+			series.Cron = ""
+			series.Zone = ""
+			n.Send = false
 			series.Skipped = 0
 			add(series, now.Add(ms(p.initialDelay())))
 		}

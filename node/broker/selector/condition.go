@@ -112,7 +112,9 @@ func (p *parser) parseBetween(left typedExpr) expression {
 	p.expectToken(classKeyword, "AND")
 	high := p.parseSum()
 	p.requireNumeric(left, low, high)
-	x, a, b := left.expression, low.expression, high.expression
+	x := left.expression
+	a := low.expression
+	b := high.expression
 	return joinConditions(false,
 		func(m *evaluation) Value { return m.compare(x(m), a(m), comparators[">="], false) },
 		func(m *evaluation) Value { return m.compare(x(m), b(m), comparators["<="], false) },

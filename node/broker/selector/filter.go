@@ -196,7 +196,8 @@ func newFilter(terms []term) *Filter {
 	product := 1
 	for _, t := range terms {
 		if product*len(t.keys) <= max(combinationsMax, len(terms[0].keys)) && len(kept) < fieldsMax {
-			kept, product = append(kept, t), product*len(t.keys)
+			kept = append(kept, t)
+			product *= len(t.keys)
 		}
 	}
 	if len(kept) == 0 {

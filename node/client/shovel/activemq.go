@@ -259,7 +259,8 @@ func (in *inspector) countQueue(ctx context.Context, queue string) (count int, e
 // countScheduled counts the messages that are scheduled for the selected queues, or for any
 // destination if all queues are selected.
 func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlog, err error) {
-	counts, all := map[string]uint64{}, slices.Contains(in.source.Queues, ">")
+	counts := map[string]uint64{}
+	all := slices.Contains(in.source.Queues, ">")
 	err = in.queryManagement(ctx, schedulerTopic, primitive.Map{{Name: "AMQ_SCHEDULER_ACTION", Value: "BROWSE"}}, func(m *openwire.Message) {
 		to := m.OriginalDestination
 		if all || to.Kind == openwire.ActiveMQQueue && slices.ContainsFunc(strings.Split(to.PhysicalName, ","), in.source.selectsQueue) {

@@ -80,7 +80,8 @@ func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string
 	for _, topic := range slices.DeleteFunc(slices.Clone(topics), destination.IsPattern) {
 		// Subscribe briefly. The advisory for this consumer counts all subscribers of the topic,
 		// including offline durable subscribers.
-		id, count := in.client.ConsumerID(in.nextID()), int32(0)
+		id := in.client.ConsumerID(in.nextID())
+		count := int32(0)
 		err := in.runQuery(ctx, query{from: topicNamed(consumerAdvisories + topic), synchronous: true,
 			requests: []openwire.Command{&openwire.ConsumerInfo{ConsumerID: id, Destination: topicNamed(topic), PrefetchSize: 1}, &openwire.RemoveInfo{ObjectID: &id}},
 			visit: func(d *openwire.MessageDispatch) bool {

@@ -62,7 +62,9 @@ type query struct {
 // runQuery creates the temporary consumer q, passes its deliveries to q.visit, and removes the
 // consumer. It does not call q.visit after it has returned.
 func (in *inspector) runQuery(ctx context.Context, q query) error {
-	id, done, finished := in.client.ConsumerID(in.nextID()), make(chan struct{}), false
+	id := in.client.ConsumerID(in.nextID())
+	done := make(chan struct{})
+	finished := false
 	in.setHandler(id, func(d *openwire.MessageDispatch) {
 		if !finished && q.visit(d) {
 			finished = true
@@ -100,7 +102,8 @@ func (in *inspector) runQuery(ctx context.Context, q query) error {
 // to its own reply queue and reads up to that marker. A broker that does not support the topic
 // sends no replies.
 func (in *inspector) queryManagement(ctx context.Context, topic string, properties primitive.Map, visit func(*openwire.Message)) error {
-	c, producer := in.client, in.client.ProducerID(in.nextID())
+	c := in.client
+	producer := in.client.ProducerID(in.nextID())
 	// Replies are never acknowledged, so each request needs a new queue.
 	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: producer.String()}
 	// The response is ignored, because the query fails if the broker refuses the reply queue.
@@ -111,7 +114,8 @@ func (in *inspector) queryManagement(ctx context.Context, topic string, properti
 		return &openwire.Message{Kind: openwire.ActiveMQMessage, Destination: to, ProducerID: producer, Priority: 4,
 			MessageID: openwire.MessageID{ProducerID: producer, ProducerSequenceID: sequence}}
 	}
-	request, end := message(1, topicNamed(topic)), message(2, replyTo)
+	request := message(1, topicNamed(topic))
+	end := message(2, replyTo)
 	request.ReplyTo, request.Properties = replyTo, primitive.AppendMap(nil, properties, false)
 	return in.runQuery(ctx, query{from: replyTo, requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, end},
 		visit: func(d *openwire.MessageDispatch) bool {

@@ -67,7 +67,8 @@ func (c *sourceConn) handleDelivery(d *openwire.MessageDispatch) {
 	if d.Message == nil {
 		return
 	}
-	d.Message.Content, d.Message.Properties = bytes.Clone(d.Message.Content), bytes.Clone(d.Message.Properties)
+	d.Message.Content = bytes.Clone(d.Message.Content)
+	d.Message.Properties = bytes.Clone(d.Message.Properties)
 	select {
 	case c.deliveries <- d:
 	case <-c.closing:

@@ -70,7 +70,8 @@ func (t *OpenWireTarget) Store(ctx context.Context, copies []OpenWireCopy) (int,
 
 func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy) error {
 	t.lastTransaction++
-	c, refused := t.client, make(firstError, 1)
+	c := t.client
+	refused := make(firstError, 1)
 	id := openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: c.ID(), Value: t.lastTransaction}
 	operation := func(op int8) *openwire.TransactionInfo {
 		return &openwire.TransactionInfo{ConnectionID: c.ID(), TransactionID: id, Operation: op}
@@ -101,7 +102,10 @@ func (t *OpenWireTarget) outgoingMessage(x OpenWireCopy, tx openwire.Transaction
 	m.MessageID = openwire.ShovelMessageID(x.Key, m.MessageID.String())
 	m.Destination, m.ProducerID, m.TransactionID = queueNamed(x.Queue), t.client.ProducerID(1), tx
 	m.RedeliveryCounter = max(m.RedeliveryCounter, x.Message.RedeliveryCounter)
-	m.OriginalTransactionID, m.TargetConsumerID, m.Cluster, m.GroupFirstForConsumer = openwire.TransactionID{}, openwire.ConsumerID{}, nil, false
+	m.OriginalTransactionID = openwire.TransactionID{}
+	m.TargetConsumerID = openwire.ConsumerID{}
+	m.Cluster = nil
+	m.GroupFirstForConsumer = false
 	var info openwire.ShovelInfo
 	if t.client.Shovel() {
 		info = m.ShovelInfo()

@@ -61,13 +61,17 @@ func (m *model) step() {
 	}
 }
 
-func (m *model) disconnect() { m.ready, m.unacked = slices.Concat(m.unacked, m.ready), nil }
+func (m *model) disconnect() {
+	m.ready = slices.Concat(m.unacked, m.ready)
+	m.unacked = nil
+}
 
 func (m *model) Receive(context.Context, time.Duration) (batch []Copy[modelCopy], err error) {
 	m.step()
 	for n := 1 + m.rng.IntN(6); n > 0 && len(m.ready) > 0; n-- {
 		c, copyID := m.ready[0], ""
-		m.ready, m.unacked = m.ready[1:], append(m.unacked, c)
+		m.ready = m.ready[1:]
+		m.unacked = append(m.unacked, c)
 		if m.identifies {
 			copyID = fmt.Sprint(c.serial)
 		}

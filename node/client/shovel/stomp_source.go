@@ -227,7 +227,8 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 			case errors.Is(err, client.ErrInDoubt):
 				doubt, s.ackError = ErrAckInDoubt, err
 			case errors.Is(err, client.ErrStale): // ErrStale does not include the reason why the connection ended
-				doubt, s.ackError = ErrAckInDoubt, cmp.Or(s.ackError, err)
+				doubt = ErrAckInDoubt
+				s.ackError = cmp.Or(s.ackError, err)
 			default:
 				return fmt.Errorf("the message was transferred, but also remains in the source queue: %w", err)
 			}

@@ -25,7 +25,8 @@ type STOMPTarget struct {
 
 // Store implements [Target].
 func (t *STOMPTarget) Store(ctx context.Context, copies []STOMPCopy) (int, error) {
-	counts, errs := make([]int, len(t.Clients)), make([]error, len(t.Clients))
+	counts := make([]int, len(t.Clients))
+	errs := make([]error, len(t.Clients))
 	var wg sync.WaitGroup
 	for i, c := range t.Clients {
 		wg.Go(func() { counts[i], errs[i] = t.sendCopies(ctx, c, copies) })

@@ -131,7 +131,8 @@ func (x *Admission) awaitRoom(ctx context.Context, l *lane) error {
 		applied, _ := x.applier.store.Applied()
 		l.mu.Lock()
 		l.appended.removeApplied(applied)
-		full, oldest := l.isFull(), record.Position(0)
+		full := l.isFull()
+		oldest := record.Position(0)
 		if len(l.appended.ranges) > 0 {
 			oldest = l.appended.ranges[0].end
 		}
@@ -153,7 +154,8 @@ func (x *Admission) awaitRoom(ctx context.Context, l *lane) error {
 // wait for one position share the timeout, so that they fail together.
 func (x *Admission) awaitApplied(ctx context.Context, l *lane, position record.Position) error {
 	if position != l.awaited {
-		l.awaited, l.since = position, time.Now()
+		l.awaited = position
+		l.since = time.Now()
 	}
 	left := x.timeout - time.Since(l.since)
 	if left <= 0 {

@@ -145,7 +145,8 @@ func (a *Applier) Truncate(to record.Position) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
 	a.mu.Lock()
-	a.mu.target, a.mu.received = min(a.mu.target, to), backlog{}
+	a.mu.target = min(a.mu.target, to)
+	a.mu.received = backlog{}
 	a.mu.Unlock()
 	return a.store.Truncate(to)
 }
@@ -164,7 +165,9 @@ func (a *Applier) ReplaceLog(end record.Position, f func() error) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
 	a.mu.Lock()
-	a.mu.target, a.mu.received, a.mu.err = min(a.mu.target, end), backlog{}, nil
+	a.mu.target = min(a.mu.target, end)
+	a.mu.received = backlog{}
+	a.mu.err = nil
 	a.mu.Unlock()
 	defer a.Wake()
 	return f()
@@ -246,7 +249,9 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 	}
 	a.mu.Lock()
 	was := a.mu.halt
-	a.mu.err, a.mu.halt, a.mu.started = err, halt, time.Time{}
+	a.mu.err = err
+	a.mu.halt = halt
+	a.mu.started = time.Time{}
 	if a.mu.moved != nil {
 		close(a.mu.moved)
 		a.mu.moved = nil

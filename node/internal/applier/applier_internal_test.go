@@ -38,7 +38,8 @@ func (m *fakeStore) Applied() (record.Position, uint64) {
 func (m *fakeStore) Truncate(to record.Position) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.end, m.applied = min(m.end, to), min(m.applied, to)
+	m.end = min(m.end, to)
+	m.applied = min(m.applied, to)
 	return nil
 }
 

@@ -24,7 +24,8 @@ func (b *backlog) add(end record.Position, work record.Work) {
 	b.total += work
 	if n := len(b.ranges); n > 0 && b.ranges[n-1].work+work <= rangeWork {
 		last := &b.ranges[n-1]
-		last.end, last.work = max(last.end, end), last.work+work
+		last.end = max(last.end, end)
+		last.work += work
 		return
 	}
 	b.ranges = append(b.ranges, workRange{end, work})

@@ -23,7 +23,8 @@ func TestMovesAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := record.NewBatch(16)
 		b.Add(record.TypeForget, record.Forget{Below: 1}.AppendTo)
-		c, began := Compactor{Propose: func(*record.Batch) error { return nil }}, time.Now()
+		c := Compactor{Propose: func(*record.Batch) error { return nil }}
+		began := time.Now()
 		require.NoError(t, c.proposeMoves(t.Context(), b))
 		require.Equal(t, time.Duration(b.Len())*time.Second/moveRate, time.Since(began))
 	})

@@ -50,7 +50,8 @@ func (e *Expirer) Expire(ctx context.Context) error {
 			return err
 		}
 		window := index.DedupWindow{Count: uint64(cfg.Count), Bytes: record.Position(cfg.Bytes), Since: time.Now().Add(-cfg.Window)}
-		ix, step := cfg.Index(), index.DedupStep{}
+		ix := cfg.Index()
+		step := index.DedupStep{}
 		err := ix.Read(func() (err error) {
 			step, err = ix.NextDedupStep(window, batchIDs)
 			return err

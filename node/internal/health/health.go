@@ -129,7 +129,9 @@ func (j *Evaluator) Evaluate(now time.Time, s Observation) Verdict {
 	v := Verdict{Stalled: max(j.stalled.duration-j.allowance, 0), Full: j.isFull}
 	if !s.Leads {
 		j.commitWait = streak{}
-		j.quorumLostAt, j.commit, j.flushed = time.Time{}, progress{}, map[string]progress{}
+		j.quorumLostAt = time.Time{}
+		j.commit = progress{}
+		j.flushed = map[string]progress{}
 		return v
 	}
 	j.trackPositions(s, passed)

@@ -116,7 +116,8 @@ func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 	if l == nil {
 		return s
 	}
-	snap, fit := m.cfg.Group.Snapshot(), map[string]bool{}
+	snap := m.cfg.Group.Snapshot()
+	fit := map[string]bool{}
 	if snap.Connected && snap.Cluster != nil {
 		s.Superseded = snap.Cluster.Epoch > uint64(l.Epoch())
 		for _, member := range snap.Members {

@@ -57,7 +57,9 @@ func (s *Inspector) Run(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		s.mu.Lock()
-		damaged, changes, known := s.damage != "", s.changes, s.logs
+		damaged := s.damage != ""
+		changes := s.changes
+		known := s.logs
 		if !s.current {
 			known = nil
 		}
@@ -98,7 +100,8 @@ func inspectLogs(ctx context.Context, cfg store.Config, names []string, known []
 
 // Describe summarizes the current and quarantined logs for Status.Storage.
 func (s *Inspector) Describe() adminapi.Storage {
-	p, loss := s.store.Log().Positions(), s.store.Meta().Loss
+	p := s.store.Log().Positions()
+	loss := s.store.Meta().Loss
 	indexCorruption := ""
 	if err := s.store.Index().Corruption(); err != nil {
 		indexCorruption = err.Error()

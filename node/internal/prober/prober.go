@@ -69,7 +69,8 @@ func (p *Prober) Heard(node string) {
 
 // Results returns an entry for each other node that ZooKeeper lists, by node ID.
 func (p *Prober) Results() map[string]readiness.Probes {
-	targets, results := p.listTargets(), map[string]readiness.Probes{}
+	targets := p.listTargets()
+	results := map[string]readiness.Probes{}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for node, t := range targets {
@@ -112,7 +113,8 @@ func (p *Prober) Run(ctx context.Context) {
 	defer loops.Wait()
 	running := map[target]context.CancelFunc{}
 	for ctx.Err() == nil {
-		targets, joined := p.listTargets(), p.cfg.Joined()
+		targets := p.listTargets()
+		joined := p.cfg.Joined()
 		for t, cancel := range running {
 			if targets[t.node] != t || !joined {
 				cancel()

@@ -103,7 +103,8 @@ func (r *Record) Merge(p election.Progress) (merged election.Progress, changed b
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	merged = r.known.Merge(p)
-	changed, r.known = !maps.Equal(merged, r.known), merged
+	changed = !maps.Equal(merged, r.known)
+	r.known = merged
 	return merged, changed
 }
 
@@ -120,7 +121,8 @@ func (r *Record) Sync(ctx context.Context) (election.Progress, error) {
 		if err != nil && r.warnings.Allow(err.Error()) {
 			r.cfg.Logger.Warn("cannot read the progress record: a rollback of the data directory may go undetected", "error", err)
 		}
-		id, snap := r.cfg.ClusterID(), r.cfg.Group.Snapshot()
+		id := r.cfg.ClusterID()
+		snap := r.cfg.Group.Snapshot()
 		if id == "" {
 			return znode.ProgressOf(stored), nil // the data directory may have been rolled back to before the node first joined
 		}

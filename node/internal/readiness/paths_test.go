@@ -54,7 +54,8 @@ func TestFollowerBecomesReadyWhenAllPathsWork(t *testing.T) {
 	p := newPathSimulation()
 	require.Equal(t, notReachable, p.run(60, false, true), "waiting does not help")
 	require.Equal(t, allPathsWork, p.run(1, true, true))
-	p.status.Link.Since, p.status.Link.Followers = p.status.Now, nil
+	p.status.Link.Since = p.status.Now
+	p.status.Link.Followers = nil
 	require.Contains(t, p.run(1, true, true), "heartbeat", "the connected followers are unknown")
 }
 
@@ -92,7 +93,8 @@ func TestZooKeeperOutageKeepsTheResult(t *testing.T) {
 
 func TestLeaderReportsPathsButStaysReady(t *testing.T) {
 	p := newPathSimulation()
-	p.status.Link, p.status.Followers = nil, []adminapi.Follower{{Node: "n3", Connected: true}}
+	p.status.Link = nil
+	p.status.Followers = []adminapi.Follower{{Node: "n3", Connected: true}}
 	require.Equal(t, allPathsWork, p.run(1, false, false))
 	require.Equal(t, "2 broken: ", p.run(5, false, false))
 }

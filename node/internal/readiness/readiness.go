@@ -58,7 +58,10 @@ func (t *Tracker) Observe(now time.Time, s Sample) {
 		t.zooKeeper = now
 	}
 	if !s.Connected.Equal(t.connected) {
-		t.connected, t.pending, t.reached, t.caughtUp = s.Connected, nil, time.Time{}, false
+		t.connected = s.Connected
+		t.pending = nil
+		t.reached = time.Time{}
+		t.caughtUp = false
 	}
 	if s.Connected.IsZero() {
 		return

@@ -85,7 +85,9 @@ func TestOverloadedFollowerBecomesUnready(t *testing.T) {
 		s := Sample{Connected: start, LeaderTime: start, ZooKeeper: true}
 		for tracker.Observe(start, s); tracker.Check(followerStatus(s.LeaderTime), false) == ""; tracker.Observe(s.LeaderTime, s) {
 			require.Less(t, s.LeaderTime.Sub(start), c.within, c.name)
-			s.LeaderTime, s.LeaderCommit, s.Local = s.LeaderTime.Add(tick), s.LeaderCommit+c.commits, s.Local+c.flushes
+			s.LeaderTime = s.LeaderTime.Add(tick)
+			s.LeaderCommit += c.commits
+			s.Local += c.flushes
 		}
 		require.Greater(t, s.LeaderTime.Sub(start), readyLag, c.name)
 	}
@@ -95,7 +97,8 @@ func TestStalledFollowerUsesBoundedMemory(t *testing.T) {
 	var tracker Tracker
 	s := Sample{Connected: start, LeaderTime: start}
 	for range 100_000 { // each status request adds a sample
-		s.LeaderTime, s.LeaderCommit = s.LeaderTime.Add(time.Millisecond), s.LeaderCommit+1
+		s.LeaderTime = s.LeaderTime.Add(time.Millisecond)
+		s.LeaderCommit++
 		tracker.Observe(s.LeaderTime, s)
 		require.Less(t, len(tracker.pending), 100)
 	}
@@ -108,10 +111,15 @@ func TestCheckNamesReason(t *testing.T) {
 	require.Contains(t, caughtUp.Check(followerStatus(start), true), "disk")
 	for want, edit := range map[string]func(*adminapi.Status){
 		"shutting down": func(s *adminapi.Status) {
-			s.Role, s.State, s.Stopping = adminapi.RoleLeader, adminapi.StateServing, true
+			s.Role = adminapi.RoleLeader
+			s.State = adminapi.StateServing
+			s.Stopping = true
 		},
-		"halted":      func(s *adminapi.Status) { s.Halt = &adminapi.Halt{} },
-		"no quorum":   func(s *adminapi.Status) { s.Role, s.State = adminapi.RoleLeader, adminapi.StateNoQuorum },
+		"halted": func(s *adminapi.Status) { s.Halt = &adminapi.Halt{} },
+		"no quorum": func(s *adminapi.Status) {
+			s.Role = adminapi.RoleLeader
+			s.State = adminapi.StateNoQuorum
+		},
 		"learner":     func(s *adminapi.Status) { s.Role = adminapi.RoleLearner },
 		"not allowed": func(s *adminapi.Status) { s.Role = adminapi.RoleRefused },
 		"no leader":   func(s *adminapi.Status) { s.Role = adminapi.RoleElecting },

@@ -149,7 +149,8 @@ func (t *Trimmer) reportTrim(did store.TrimResult, err error) {
 // cancelSlowSnapshots limits the obsolete log that snapshots keep on disk. Otherwise a slow transfer
 // could fill the leader's disk. A transfer that stays ahead of the consumers is not canceled.
 func (t *Trimmer) cancelSlowSnapshots(free record.Position) {
-	start, limit := t.cfg.Store.Log().Positions().Start, subtractClamped(free, 2*(t.cfg.RetainBytes+t.cfg.SegmentSize))
+	start := t.cfg.Store.Log().Positions().Start
+	limit := subtractClamped(free, 2*(t.cfg.RetainBytes+t.cfg.SegmentSize))
 	if start >= limit {
 		return
 	}

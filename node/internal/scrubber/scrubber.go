@@ -56,7 +56,8 @@ func (s Scrubber) verifyStore(ctx context.Context, log *wal.Log) error {
 	if err != nil && !errors.Is(err, index.ErrCorrupt) { // the store reports and rebuilds a corrupt index
 		return err
 	}
-	at, end := log.Positions().Start, log.Positions().Flush
+	at := log.Positions().Start
+	end := log.Positions().Flush
 	for at < end {
 		began := time.Now()
 		b, err := log.Read(at, scrubChunk)

@@ -25,7 +25,8 @@ func TestWriteFileIsPrivate(t *testing.T) {
 
 func TestFailedWriteChangesNothing(t *testing.T) {
 	dir := t.TempDir()
-	path, failure := filepath.Join(dir, "file"), errors.New("failure")
+	path := filepath.Join(dir, "file")
+	failure := errors.New("failure")
 	require.NoError(t, atomicfile.WriteFile(path, []byte("old")))
 	require.ErrorIs(t, atomicfile.Write(path, func(f *os.File) error {
 		_, err := f.WriteString("new")

@@ -42,7 +42,8 @@ func escapeExcept(s, keep string) string {
 		if !invalid && marks <= maxMarks && (!IsUnsafe(r) || strings.ContainsRune(keep, r)) {
 			continue
 		}
-		b, copied = append(b, s[copied:i]...), i+size
+		b = append(b, s[copied:i]...)
+		copied = i + size
 		switch short := strings.IndexRune("\t\n\r", r); {
 		case short >= 0:
 			b = append(b, '\\', "tnr"[short])

@@ -81,7 +81,9 @@ func replaceCauses(message string, causes ...error) string {
 		if i < 0 {
 			continue
 		}
-		before, plain, after := message[:i], plainMessage(cause), message[i+len(cause.Error()):]
+		before := message[:i]
+		plain := plainMessage(cause)
+		after := message[i+len(cause.Error()):]
 		if plain == timedOut && strings.Contains(before, timedOut) && strings.HasSuffix(before, ": ") {
 			before, plain = strings.TrimSuffix(before, ": "), "" // the wrapping error already names the cause
 		}

@@ -213,7 +213,8 @@ func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, er
 		after = 0
 	}
 	s.mu.Lock()
-	conns, stopped := slices.Collect(maps.Keys(s.mu.conns)), s.mu.closed
+	conns := slices.Collect(maps.Keys(s.mu.conns))
+	stopped := s.mu.closed
 	s.mu.Unlock()
 	conns = slices.DeleteFunc(conns, func(c *Conn) bool { return c.activity.revision <= after })
 	for _, c := range l.closed {

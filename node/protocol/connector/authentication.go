@@ -61,7 +61,8 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 // authenticate verifies the client's password or certificate, and sets the permissions of the
 // session.
 func (c *Conn) authenticate(req auth.Credentials) error {
-	users, remote := c.s.cfg.Users, c.nc.RemoteAddr().String()
+	users := c.s.cfg.Users
+	remote := c.nc.RemoteAddr().String()
 	if users == nil {
 		c.Session.Identity.SetUser("", remote, nil)
 		return nil

@@ -140,7 +140,8 @@ func (in *bodyReader) Reserve(n, held int) error {
 		return nil
 	}
 	// An OpenWire frame with a body of the maximum size can need more than the whole budget.
-	need, timeout := min(BodyCopies*int64(n), in.s.bodies.max-in.reservedBytes), bodyMemoryTimeout
+	need := min(BodyCopies*int64(n), in.s.bodies.max-in.reservedBytes)
+	timeout := bodyMemoryTimeout
 	if in.s.cfg.UnlimitedBodyWait {
 		timeout = math.MaxInt64
 	} else if held > 0 {

@@ -83,10 +83,14 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, 30*time.Second)
 	c.HolderTimeout = cmp.Or(c.HolderTimeout, 2*time.Second)
-	c.MaxConnections, c.MaxSubscriptions = cmp.Or(c.MaxConnections, 10000), cmp.Or(c.MaxSubscriptions, 1000)
-	c.MaxProperties, c.MaxPropertiesSize = cmp.Or(c.MaxProperties, 1000), cmp.Or(c.MaxPropertiesSize, 1<<20)
-	c.MaxOutput, c.BodyMax = cmp.Or(c.MaxOutput, 1<<20), cmp.Or(c.BodyMax, 16<<20)
-	c.BodyMemory, c.OutputMemory = cmp.Or(c.BodyMemory, 256<<20), cmp.Or(c.OutputMemory, 256<<20)
+	c.MaxConnections = cmp.Or(c.MaxConnections, 10000)
+	c.MaxSubscriptions = cmp.Or(c.MaxSubscriptions, 1000)
+	c.MaxProperties = cmp.Or(c.MaxProperties, 1000)
+	c.MaxPropertiesSize = cmp.Or(c.MaxPropertiesSize, 1<<20)
+	c.MaxOutput = cmp.Or(c.MaxOutput, 1<<20)
+	c.BodyMax = cmp.Or(c.BodyMax, 16<<20)
+	c.BodyMemory = cmp.Or(c.BodyMemory, 256<<20)
+	c.OutputMemory = cmp.Or(c.OutputMemory, 256<<20)
 	c.ServerName = cmp.Or(c.ServerName, "baton")
 	if c.TCPState == nil {
 		c.TCPState = readTCPState

@@ -243,7 +243,9 @@ func (s *frameBuffer) removeMessages(c *Consumer, offset int, budget *outputBudg
 			budget.releaseBody(&x.retained)
 			continue
 		}
-		x.from, x.to, x.body.At = x.from-removed, x.to-removed, x.body.At-removed
+		x.from -= removed
+		x.to -= removed
+		x.body.At -= removed
 		kept = append(kept, x)
 	}
 	if removed > 0 {
@@ -326,7 +328,10 @@ func (o *outbox) swapBuffers() {
 		reuse.Put(spare.bytes)
 		spare = frameBuffer{}
 	}
-	o.writing, o.queued, o.writeOffset, o.writtenMessages = o.queued, spare, 0, 0
+	o.writing = o.queued
+	o.queued = spare
+	o.writeOffset = 0
+	o.writtenMessages = 0
 	if len(o.writing.bytes) == 0 {
 		o.writing.bytes, o.queued.bytes = o.budget.recycleBuffer(o.writing.bytes), o.budget.recycleBuffer(o.queued.bytes)
 		o.writing.messages, o.queued.messages = nil, nil

@@ -100,7 +100,8 @@ func (b *outputBudget) tryReserve(o *outbox, from, to int64) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	ceiling, idle := b.max/2, from == 0 && o.detachedBytes() == 0
+	ceiling := b.max / 2
+	idle := from == 0 && o.detachedBytes() == 0
 	switch {
 	case idle:
 		ceiling = max(b.max, to) // an unused budget admits a message of any size

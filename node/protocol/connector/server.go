@@ -231,7 +231,8 @@ func (s *Server) rejectConn(l *Listener, nc net.Conn, reason string) {
 func rejectAfterHandshake(l *Listener, nc net.Conn, reason string) {
 	defer nc.Close()
 	nc.SetDeadline(time.Now().Add(time.Second))
-	stream, response := nc, l.RejectionFrame(reason)
+	stream := nc
+	response := l.RejectionFrame(reason)
 	if l.Port != nil {
 		stream = l.Port.Conn(nc)
 	}

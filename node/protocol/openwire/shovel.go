@@ -24,7 +24,9 @@ type ShovelInfo struct {
 
 // SetShovelInfo adds info to m. The zero value removes it.
 func (m *Message) SetShovelInfo(info ShovelInfo) {
-	m.BrokerPath, m.ReceivedByBridge, m.Droppable = nil, info.Inherited, info.Padded
+	m.BrokerPath = nil
+	m.ReceivedByBridge = info.Inherited
+	m.Droppable = info.Padded
 	if info.CopyID != "" {
 		m.BrokerPath = []Structure{&BrokerID{Value: info.CopyID}}
 	}

@@ -30,7 +30,11 @@ func TestAuthorization(t *testing.T) {
 	require.NoError(t, err)
 	log := brokertest.NewLog()
 	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) { c.Users = gate })
-	root := dial(t, address, func(x *openwire.ConnectionInfo) { x.UserName, x.Password, x.ClientID = "root", passcode, "shared" })
+	root := dial(t, address, func(x *openwire.ConnectionInfo) {
+		x.UserName = "root"
+		x.Password = passcode
+		x.ClientID = "shared"
+	})
 	temporary := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: root.id.Value + ":1"}
 	announce := func(d openwire.Destination, operation int8) *openwire.DestinationInfo {
 		return &openwire.DestinationInfo{Destination: d, OperationType: operation}
@@ -39,7 +43,10 @@ func TestAuthorization(t *testing.T) {
 	root.consume(temporary, nil)
 	root.consume(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).closeConsumer(0)
 	c := dial(t, address, func(x *openwire.ConnectionInfo) { // IDs are scoped to the user
-		x.UserName, x.Password, x.ClientID, x.ConnectionID = "u", passcode, "shared", root.id
+		x.UserName = "u"
+		x.Password = passcode
+		x.ClientID = "shared"
+		x.ConnectionID = root.id
 	})
 
 	tx := openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: 1, ConnectionID: c.id}

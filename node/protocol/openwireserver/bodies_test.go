@@ -213,7 +213,8 @@ func TestUnreadableBodiesAreMarked(t *testing.T) {
 // A text that leaves over STOMP and returns, as with "baton queue forward", keeps its encoding.
 func TestTextSurvivesSTOMP(t *testing.T) {
 	s := serveBoth(t, 0)
-	co, producer := dial(t, s.openwire, nil).consume(queue("q"), nil), s.dialSTOMP()
+	co := dial(t, s.openwire, nil).consume(queue("q"), nil)
+	producer := s.dialSTOMP()
 	for _, b := range javaBodies(t) {
 		if b.kind != openwire.ActiveMQTextMessage || b.compressed || len(b.content) == 0 {
 			continue

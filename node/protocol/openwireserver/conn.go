@@ -177,7 +177,8 @@ type Protocol struct {
 
 // New returns the protocol for a [connector.Listener].
 func New(c Config) *Protocol {
-	c.BrokerID, c.Version = cmp.Or(c.BrokerID, "baton"), cmp.Or(c.Version, "1")
+	c.BrokerID = cmp.Or(c.BrokerID, "baton")
+	c.Version = cmp.Or(c.Version, "1")
 	return &Protocol{cfg: c, seed: maphash.MakeSeed()}
 }
 

@@ -86,7 +86,9 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 		c.Session.Shovel.RequireReceiver()
 		c.Session.Shovel.EnableMigration() // the client is "baton queue migrate"
 	}
-	x.Password, x.ClientIP, x.BrokerPath = "", "", nil
+	x.Password = ""
+	x.ClientIP = ""
+	x.BrokerPath = nil
 	c.client, c.connected = x, time.Now()
 	if x.FailoverReconnect {
 		c.replay = replayTracker{

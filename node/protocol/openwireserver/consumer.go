@@ -121,7 +121,8 @@ const (
 // the client's default. A consumer with optimizeAcknowledge keeps its prefetch, because it sizes its
 // acknowledgement batches by that value and would stall with a smaller one.
 func (c *conn) choosePrefetch(x *openwire.ConsumerInfo, from []destination.Destination) int {
-	requested, clientDefault := max(int(x.PrefetchSize), 0), defaultQueuePrefetch
+	requested := max(int(x.PrefetchSize), 0)
+	clientDefault := defaultQueuePrefetch
 	if slices.ContainsFunc(from, destination.Destination.IsTopic) {
 		clientDefault = defaultTopicPrefetch
 	}

@@ -29,10 +29,13 @@ func (co *consumer) wantAdvisory(d openwire.Destination, operation int8) {
 
 func TestRequestAndReply(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
-	asks, answers := dial(t, address, nil), dial(t, address, nil)
-	reply, second := temporary(asks, 1), temporary(asks, 2)
+	asks := dial(t, address, nil)
+	answers := dial(t, address, nil)
+	reply := temporary(asks, 1)
+	second := temporary(asks, 2)
 	asks.mustRequest(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: reply})
-	news, requests := answers.listen(), answers.consume(queue("requests"), nil)
+	news := answers.listen()
+	requests := answers.consume(queue("requests"), nil)
 	news.wantAdvisory(reply, 0)
 
 	asks.mustRequest(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: second})
@@ -57,9 +60,12 @@ func TestDurableSubscriptions(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	named := func(x *openwire.ConnectionInfo) { x.ClientID = "me" }
 	selective := func(x *openwire.ConsumerInfo) {
-		x.SubscriptionName, x.Selector, x.NoLocal = "d", "JMSPriority = 4", true
+		x.SubscriptionName = "d"
+		x.Selector = "JMSPriority = 4"
+		x.NoLocal = true
 	}
-	c, p := dial(t, address, named), dial(t, address, nil)
+	c := dial(t, address, named)
+	p := dial(t, address, nil)
 	co := c.consume(topic("t"), selective)
 	c.wantException("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
 	co.closeConsumer(0)
@@ -108,7 +114,8 @@ func TestCompositesAndPatterns(t *testing.T) {
 func TestMultipleAdvisoryConsumers(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
-	own, queues := c.listen(), c.consume(topic("ActiveMQ.Advisory.TempQueue"), nil)
+	own := c.listen()
+	queues := c.consume(topic("ActiveMQ.Advisory.TempQueue"), nil)
 	c.consume(topic("ActiveMQ.Advisory.TempTopic"), nil)
 	c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 1)})
 	own.wantAdvisory(temporary(c, 1), 0)

@@ -13,7 +13,10 @@ import (
 // asReconnect makes a ConnectionInfo look like that of a reconnected failover client.
 func asReconnect(c *client) func(*openwire.ConnectionInfo) {
 	return func(x *openwire.ConnectionInfo) {
-		x.ConnectionID, x.ClientID, x.FaultTolerant, x.FailoverReconnect = c.id, c.id.Value+"-client", true, true
+		x.ConnectionID = c.id
+		x.ClientID = c.id.Value + "-client"
+		x.FaultTolerant = true
+		x.FailoverReconnect = true
 	}
 }
 
@@ -21,7 +24,8 @@ func TestResentMessagesAreDeduplicated(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
 	c := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
-	m, transient := c.message(queue("q"), "1"), c.message(queue("q"), "2")
+	m := c.message(queue("q"), "1")
+	transient := c.message(queue("q"), "2")
 	transient.Persistent = false
 	for range 2 {
 		c.mustRequest(m)

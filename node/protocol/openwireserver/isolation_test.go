@@ -67,7 +67,11 @@ func (c *tenants) failOver(users *auth.Authenticator) {
 func (c *tenants) login(user, id string) *client {
 	c.t.Helper()
 	return dial(c.t, c.address, func(x *openwire.ConnectionInfo) {
-		x.UserName, x.Password, x.ConnectionID.Value, x.ClientID, x.FaultTolerant = user, c.passcode, id, id, true
+		x.UserName = user
+		x.Password = c.passcode
+		x.ConnectionID.Value = id
+		x.ClientID = id
+		x.FaultTolerant = true
 	})
 }
 
@@ -145,8 +149,10 @@ func TestSendingToTemporaryRequiresReceivePermission(t *testing.T) {
 // A user without receive permissions can answer a message from its own temporary queue.
 func TestReceiverOfReplyMayAnswerIt(t *testing.T) {
 	c := newTenants(t)
-	shop, service := c.login("shop", "ID:shop"), c.login("service", "ID:service")
-	replies, answers := shop.createTemporary(), service.createTemporary()
+	shop := c.login("shop", "ID:shop")
+	service := c.login("service", "ID:service")
+	replies := shop.createTemporary()
+	answers := service.createTemporary()
 	advisories := shop.listen()
 	advisories.wantAdvisory(replies, 0)
 	shop.wantException("SecurityException", shop.message(answers, "too early"))
@@ -258,7 +264,10 @@ func TestLateAckKeepsMessageOfAnotherUser(t *testing.T) {
 	c.login("shop", "ID:same").send(queue("orders"), "shop")
 
 	reconnected := dial(t, c.address, func(x *openwire.ConnectionInfo) {
-		x.UserName, x.Password, x.FaultTolerant, x.FailoverReconnect = "service", c.passcode, true, true
+		x.UserName = "service"
+		x.Password = c.passcode
+		x.FaultTolerant = true
+		x.FailoverReconnect = true
 	})
 	reconnected.consume(queue("orders"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 }).ack(standard, slow, slow, nil)
 	require.Equal(t, 1, c.log.Depth("orders"))

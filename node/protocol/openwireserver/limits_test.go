@@ -21,10 +21,14 @@ import (
 // dialWithLimits starts a server in the current synctest bubble. It returns a connected client
 // and the broker's log output.
 func dialWithLimits(t *testing.T, server connector.Limits, limits broker.Limits) (*client, *logBuffer) {
-	l, logs, log := &pipeListener{make(chan net.Conn), make(chan struct{})}, &logBuffer{}, brokertest.NewLog()
+	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
+	logs := &logBuffer{}
+	log := brokertest.NewLog()
 	serve(t, log, func(c *connector.Config, x *connector.Listener) {
 		x.Listener.Close()
-		x.Listener, c.Limits, c.BodyMax = l, server, 1<<20
+		x.Listener = l
+		c.Limits = server
+		c.BodyMax = 1 << 20
 		c.Broker = log.Broker(t, func(c *broker.Config) { c.Limits, c.Logger = limits, slog.New(slog.NewTextHandler(logs, nil)) })
 	})
 	own, other := net.Pipe()

@@ -114,8 +114,11 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 			for _, rolledBack := range []int{0, 3, 29} {
 				t.Run(fmt.Sprint(x.name, "/", from, "/", rolledBack), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
-						f, texts := newFailoverClient(t), numbers(64)
-						to, source, subscription := queue("q"), queue("q"), ""
+						f := newFailoverClient(t)
+						texts := numbers(64)
+						to := queue("q")
+						source := queue("q")
+						subscription := ""
 						switch from {
 						case "composite":
 							source = queue("q,other")

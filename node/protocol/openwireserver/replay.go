@@ -55,7 +55,8 @@ var errAckLost = errors.New("the transaction's acknowledgements may have been lo
 // trackReplay records a command of a reconnected client. Call it before handling the command. An
 // error ends the connection.
 func (c *conn) trackReplay(cmd openwire.Command) error {
-	r, number := &c.replay, cmd.Base().CommandID
+	r := &c.replay
+	number := cmd.Base().CommandID
 	if r.remaining == 0 && len(r.open) == 0 {
 		r.numbers = nil
 		return c.keepOrDisconnect(&r.memory, 0)
@@ -81,7 +82,9 @@ func (c *conn) trackReplay(cmd openwire.Command) error {
 
 func (c *conn) trackReplayedTransaction(x *openwire.TransactionInfo) {
 	r, id := &c.replay, x.TransactionID
-	t, name, xa := r.open[id], transactionName(id), id.Kind == openwire.XATransactionID
+	t := r.open[id]
+	name := transactionName(id)
+	xa := id.Kind == openwire.XATransactionID
 	switch {
 	case t == nil && x.Operation == txBegin && r.remaining > 0 && len(name) <= idMax:
 		// Any session can take part in an XA transaction.

@@ -84,7 +84,8 @@ func TestRefusals(t *testing.T) {
 	temp := func(kind openwire.Type, name string) openwire.Destination {
 		return openwire.Destination{Kind: kind, PhysicalName: name}
 	}
-	other, long := dial(t, address, nil), strings.Repeat("x", 60_000)
+	other := dial(t, address, nil)
+	long := strings.Repeat("x", 60_000)
 	for name, x := range map[string]struct {
 		class string
 		cmd   openwire.Command
@@ -229,7 +230,9 @@ func TestAuthentication(t *testing.T) {
 	// Knowing a connection ID does not give access to the connection.
 	thief := dial(t, address, func(x *openwire.ConnectionInfo) {
 		as("v")(x)
-		x.ConnectionID, x.ClientID, x.FailoverReconnect = c.id, c.id.Value+"-client", true
+		x.ConnectionID = c.id
+		x.ClientID = c.id.Value + "-client"
+		x.FailoverReconnect = true
 	})
 	thief.wantException("InvalidDestinationException", &openwire.DestinationInfo{Destination: temporary})
 	thief.wantException("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: temporary})
@@ -265,7 +268,8 @@ func TestPoisonCauseCannotForgeLogLines(t *testing.T) {
 func TestUserIDCannotBeForged(t *testing.T) {
 	cluster := newTenants(t)
 	c := cluster.login("shop", "ID:shop")
-	m, rest := c.message(queue("orders"), "1"), primitive.Entry{Name: "n", Value: int32(1)}
+	m := c.message(queue("orders"), "1")
+	rest := primitive.Entry{Name: "n", Value: int32(1)}
 	m.UserID, m.Properties = "root", primitive.AppendMap(nil, primitive.Map{{Name: "JMSXUserID", Value: "root"}, rest}, false)
 	c.mustRequest(m)
 	got := cluster.login("service", "ID:service").consume(queue("orders"), nil).want("1")[0].Message
@@ -282,7 +286,9 @@ func TestBodiesAreOpaque(t *testing.T) {
 		openwire.ActiveMQObjectMessage: "\xac\xed\x00\x05sr\xff\xff", openwire.ActiveMQBytesMessage: "\x7f\xff\xff\xff\x78\x9c",
 	} {
 		m := c.message(queue("q"), "")
-		m.Kind, m.Content, m.Compressed = kind, []byte(body), kind == openwire.ActiveMQBytesMessage
+		m.Kind = kind
+		m.Content = []byte(body)
+		m.Compressed = kind == openwire.ActiveMQBytesMessage
 		c.mustRequest(m)
 		got := co.dispatched().Message
 		require.Equal(t, []any{kind, body, m.Compressed}, []any{got.Kind, string(got.Content), got.Compressed})

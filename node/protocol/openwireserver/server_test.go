@@ -24,7 +24,8 @@ const (
 func TestSendAndReceive(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
-	p, c := dial(t, address, nil), dial(t, address, nil)
+	p := dial(t, address, nil)
+	c := dial(t, address, nil)
 	p.send(queue("a"), "1", "2", "3", "4", "5")
 	require.Equal(t, 5, log.Depth("a"), "answered when it is stored")
 
@@ -53,7 +54,8 @@ func TestSendAndReceive(t *testing.T) {
 // A connection pool logs out and logs in as another client on the same socket.
 func TestPooledConnectionLogsInAgain(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
-	c, other := dial(t, address, nil), dial(t, address, nil)
+	c := dial(t, address, nil)
+	other := dial(t, address, nil)
 	news := other.listen()
 	c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 1)})
 	news.wantAdvisory(temporary(c, 1), 0)

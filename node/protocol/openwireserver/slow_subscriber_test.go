@@ -27,7 +27,8 @@ func serveWithSlowPolicy(t *testing.T, slow policy.SlowSubscriber) (*broker.Brok
 // unacknowledged messages must not fill the backlog before that.
 func TestDeliveredTopicMessagesDoNotBlockProducers(t *testing.T) {
 	b, address := serveWithSlowPolicy(t, policy.SlowSubscriber{Action: policy.Block, Timeout: time.Second})
-	c, p := dial(t, address, nil), dial(t, address, nil)
+	c := dial(t, address, nil)
+	p := dial(t, address, nil)
 	co := c.consume(topic("t"), nil)
 	text := strings.Repeat("x", 10_000)
 	var all []*openwire.MessageDispatch
@@ -43,7 +44,8 @@ func TestDeliveredTopicMessagesDoNotBlockProducers(t *testing.T) {
 
 func TestTimedOutTopicSendThrows(t *testing.T) {
 	_, address := serveWithSlowPolicy(t, policy.SlowSubscriber{Action: policy.Block, Messages: 1, Timeout: time.Millisecond})
-	c, p := dial(t, address, nil), dial(t, address, nil)
+	c := dial(t, address, nil)
+	p := dial(t, address, nil)
 	c.consume(topic("t"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 1 })
 	p.send(topic("t"), "0", "1")
 	p.wantException("ResourceAllocationException", p.message(topic("t"), "2"))

@@ -37,7 +37,8 @@ func TestTransactionAcrossFailover(t *testing.T) {
 			c.send(queue("in"), "0", "1", "3")
 			co := c.consume(from, nil)
 			got := co.want("0", "1", "3")
-			first, last := staleCopy(got[0], 1), staleCopy(got[2], 3)
+			first := staleCopy(got[0], 1)
+			last := staleCopy(got[2], 3)
 
 			tx := begin(c, 1)
 			m := c.message(queue("out"), "result")
@@ -189,7 +190,8 @@ func TestLateAckWithDuplicateMessageIDs(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
 			c := dial(t, address, nil)
-			first, second := c.message(queue(x.to[0]), "first"), c.message(queue(x.to[1]), "second")
+			first := c.message(queue(x.to[0]), "first")
+			second := c.message(queue(x.to[1]), "second")
 			first.MessageID.TextView, second.MessageID.TextView = "ID:order", "ID:order"
 			if x.sameID {
 				second.MessageID = first.MessageID

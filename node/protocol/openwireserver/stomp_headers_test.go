@@ -55,7 +55,8 @@ func TestJMSValuesCannotBreakSTOMPFrames(t *testing.T) {
 			for _, line := range strings.Split(head, "\n")[1:] {
 				name, value, _ := strings.Cut(line, ":")
 				if version == "1.0" {
-					name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+					name = strings.TrimSpace(name)
+					value = strings.TrimSpace(value)
 				}
 				headers[name] = value
 			}

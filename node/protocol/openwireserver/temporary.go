@@ -71,7 +71,10 @@ const unreadAdvisoriesMax = 10_000
 // to a temporary destination that was not announced, so the owner's request must not overtake the
 // advisory for its reply address.
 func (c *conn) addTemporaryTracker(x *openwire.ConsumerInfo, from []destination.Destination) error {
-	id, number, origin, modified := x.ConsumerID, c.tagOffset, c.Config().Broker.Origin(), c.usesModifiedUTF8()
+	id := x.ConsumerID
+	number := c.tagOffset
+	origin := c.Config().Broker.Origin()
+	modified := c.usesModifiedUTF8()
 	var listed atomic.Bool // the existing destinations were announced
 	unread := 0
 	stop, err := c.Session.Advisories.Watch(advisory.Kinds(from...), func(e advisory.Event) {

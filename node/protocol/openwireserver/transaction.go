@@ -52,7 +52,8 @@ func (c *conn) withBeginError(err error) error {
 }
 
 func (c *conn) handleTransaction(x *openwire.TransactionInfo) error {
-	id, name := x.TransactionID, transactionName(x.TransactionID)
+	id := x.TransactionID
+	name := transactionName(x.TransactionID)
 	if err := checkID("transaction", name); err != nil {
 		return err
 	}

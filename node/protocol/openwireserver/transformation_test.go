@@ -29,7 +29,8 @@ func TestSubscriptionTransformsMessages(t *testing.T) {
 	text := body{kind: openwire.ActiveMQTextMessage, content: content("x")}
 	object := body{kind: openwire.ActiveMQObjectMessage, content: []byte("\xac\xed\x00\x05t\x00\x01x")}
 	s := serveBoth(t, 0)
-	producer, consumer := dial(t, s.openwire, nil), s.dialSTOMP()
+	producer := dial(t, s.openwire, nil)
+	consumer := s.dialSTOMP()
 	for i, c := range []struct {
 		sent                    body
 		requested, header, body string
@@ -53,7 +54,8 @@ func TestSubscriptionTransformsMessages(t *testing.T) {
 
 func TestSendTransformsMessages(t *testing.T) {
 	s := serveBoth(t, 0)
-	c, co := s.dialSTOMP(), dial(t, s.openwire, nil).consume(queue("jms"), nil)
+	c := s.dialSTOMP()
+	co := dial(t, s.openwire, nil).consume(queue("jms"), nil)
 	for name, text := range map[string]string{"jms-map-json": mapJSON, "jms-map-xml": mapXML} {
 		require.NoError(t, c.Request(stomp.CmdSend, text, "destination:/queue/jms,/queue/"+name, "transformation:"+name, "persistent:true", "a:b"))
 		m := co.dispatched().Message

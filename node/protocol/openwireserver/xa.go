@@ -62,7 +62,8 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 		c.writeReceipt(receipt)
 		return nil
 	}
-	open, prepared := c.Session.JMS.IsOpen(name), c.Session.XA.IsPrepared(name)
+	open := c.Session.JMS.IsOpen(name)
+	prepared := c.Session.XA.IsPrepared(name)
 	switch x.Operation {
 	case txRecover:
 		list := []openwire.Structure{}

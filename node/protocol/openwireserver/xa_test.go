@@ -86,7 +86,8 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
-			a, b := dial(t, address, nil), dial(t, address, nil)
+			a := dial(t, address, nil)
+			b := dial(t, address, nil)
 			for _, ender := range []*client{a, b, dial(t, address, nil)} {
 				b.send(queue("in"), "order")
 				co := b.consume(queue("in"), nil)
@@ -105,7 +106,8 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 	}
 	t.Run("a refused branch prevents the commit", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
-		a, b := dial(t, address, nil), dial(t, address, nil)
+		a := dial(t, address, nil)
+		b := dial(t, address, nil)
 		for n := range int64(1000) {
 			begin(b, n)
 		}
@@ -117,7 +119,8 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 	})
 	t.Run("replayed branches are rolled back at the limit", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
-		c, old := dial(t, address, asReconnect(dial(t, address, nil))), branch
+		c := dial(t, address, asReconnect(dial(t, address, nil)))
+		old := branch
 		for old.FormatID = 1; old.FormatID < 1500; old.FormatID++ {
 			c.mustRequest(&openwire.TransactionInfo{TransactionID: old})
 			c.mustRequest(&openwire.TransactionInfo{TransactionID: old, Operation: end})
@@ -129,7 +132,8 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 	})
 	t.Run("the transaction ends with the connection that began it", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
-		a, b := dial(t, address, nil), dial(t, address, nil)
+		a := dial(t, address, nil)
+		b := dial(t, address, nil)
 		a.sendInXA(queue("out"), "of a")
 		b.sendInXA(queue("out"), "of b")
 		a.mustRequest(&openwire.RemoveInfo{ObjectID: &a.id})

@@ -253,7 +253,8 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 		return malformedError("a header has no name")
 	}
 	if d.version == V10 && v == V10 {
-		name, value = bytes.TrimSpace(name), bytes.TrimSpace(value)
+		name = bytes.TrimSpace(name)
+		value = bytes.TrimSpace(value)
 	}
 	s := headerSpan{name: len(d.head)}
 	var err error

@@ -159,7 +159,8 @@ func (e *endless) Read(p []byte) (int, error) {
 	e.head = e.head[n:]
 	for n < len(p) && len(e.body) > 0 {
 		took := copy(p[n:], e.body[e.at:])
-		n, e.at = n+took, (e.at+took)%len(e.body)
+		n += took
+		e.at = (e.at + took) % len(e.body)
 	}
 	e.given += n
 	return n, nil

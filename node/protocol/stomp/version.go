@@ -38,7 +38,8 @@ func Negotiate(accept string) (Version, error) {
 	for name := range strings.SplitSeq(accept, ",") {
 		for v, known := range versionNames {
 			if strings.TrimSpace(name) == known {
-				best, found = max(best, Version(v)), true
+				best = max(best, Version(v))
+				found = true
 			}
 		}
 	}

@@ -16,7 +16,8 @@ func TestAdvisoryFrame(t *testing.T) {
 	_, address := startServer(t, log, func(c *config) {
 		c.Broker = log.Broker(t, func(c *broker.Config) { c.Origin = advisory.Origin{Name: "amq", ID: "id", URL: "stomp://n1:61613"} })
 	})
-	c, p := dial(t, address, "1.2"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	c.listen("1", "/topic/ActiveMQ.Advisory.Queue")
 	p.post(`/queue/or/d"ers`, "x")
 	f := c.wantBodies(`{"DestinationInfo":{"commandId":0,"responseRequired":false,` +

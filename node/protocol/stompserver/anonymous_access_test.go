@@ -45,7 +45,8 @@ func openRequest(requester, responder *client) string {
 
 func TestDelayedReplyWithoutLogins(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog(), withoutLogins(t))
-	requester, responder := dial(t, address, "1.2"), dial(t, address, "1.2")
+	requester := dial(t, address, "1.2")
+	responder := dial(t, address, "1.2")
 	responder.post(openRequest(requester, responder), "reply", "AMQ_SCHEDULED_DELAY:1")
 	requester.wantBodies("reply")
 }
@@ -78,7 +79,8 @@ func TestDelayedReplyRequiresFullAccess(t *testing.T) {
 
 func TestReplyAddressIsNotCheckedWithoutLogins(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog(), withoutLogins(t), withLikeActiveMQ(true))
-	requester, responder := dial(t, address, "1.2"), dial(t, address, "1.2")
+	requester := dial(t, address, "1.2")
+	responder := dial(t, address, "1.2")
 	responder.listen("1", "/queue/requests")
 	for _, replyTo := range []string{"queue://replies", "a,,b", "a.>.b"} {
 		requester.post("/queue/requests", "request", "reply-to:"+replyTo)
@@ -89,7 +91,8 @@ func TestReplyAddressIsNotCheckedWithoutLogins(t *testing.T) {
 func TestTemporaryQueueOfAnotherConnection(t *testing.T) {
 	t.Run("without logins", func(t *testing.T) {
 		_, address := startServer(t, brokertest.NewLog(), withoutLogins(t), withLikeActiveMQ(true))
-		owner, other := dial(t, address, "1.2"), dial(t, address, "1.2")
+		owner := dial(t, address, "1.2")
+		other := dial(t, address, "1.2")
 		other.listen("requests", "/queue/requests")
 		owner.post("/queue/requests", "request", "reply-to:/temp-queue/replies")
 		replyTo := other.wantBodies("request")[0].Get("reply-to")
@@ -105,7 +108,8 @@ func TestTemporaryQueueOfAnotherConnection(t *testing.T) {
 	t.Run("with logins", func(t *testing.T) {
 		u := newUsers(t, auth.Entry{Name: "root", Send: allDestinations, Receive: allDestinations})
 		_, address := startServer(t, brokertest.NewLog(), u.serve, withLikeActiveMQ(true))
-		owner, other := dial(t, address, "1.2", u.login("root")...), dial(t, address, "1.2", u.login("root")...)
+		owner := dial(t, address, "1.2", u.login("root")...)
+		other := dial(t, address, "1.2", u.login("root")...)
 		other.frame("SUBSCRIBE", "id:1", "destination:"+openRequest(owner, other))
 		other.wantError("only the connection that created")
 	})

@@ -171,7 +171,8 @@ func TestAuthorization(t *testing.T) {
 
 // Client operations other than sending and receiving are audited once each.
 func TestAudit(t *testing.T) {
-	all, topic := []string{"/queue/>", "/topic/>"}, "/topic/ActiveMQ.Scheduler.Management"
+	all := []string{"/queue/>", "/topic/>"}
+	topic := "/topic/ActiveMQ.Scheduler.Management"
 	u := newUsers(t, auth.Entry{Name: "u", Send: all, Receive: all})
 	log := brokertest.NewLog()
 	var changes []string
@@ -222,7 +223,8 @@ func TestShovelExtensionAuthorization(t *testing.T) {
 	u := newUsers(t, auth.Entry{Name: "root", Send: all}, auth.Entry{Name: "u", Send: []string{"/queue/DLQ", "/queue/orders"}, Receive: []string{"/queue/>"}})
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, u.serve)
-	root, c := dial(t, address, "1.2", u.login("root")...), dial(t, address, "1.2", u.login("u", "baton-shovel:true")...)
+	root := dial(t, address, "1.2", u.login("root")...)
+	c := dial(t, address, "1.2", u.login("u", "baton-shovel:true")...)
 	c.frame("SEND", "destination:/queue/DLQ", "original-destination:/queue/secret", "receipt:r")
 	require.Contains(t, c.want("ERROR").Get("message"), "cannot keep the original destination")
 	c.frame("SEND", "destination:/queue/DLQ", "original-destination:/queue/orders", "receipt:r")
@@ -237,12 +239,14 @@ func TestShovelExtensionAuthorization(t *testing.T) {
 // A user sees only the scheduled messages that it may receive. It cannot delete one that also goes
 // to other users.
 func TestScheduleAuthorization(t *testing.T) {
-	all, topic := []string{"/queue/>", "/topic/>"}, "/topic/ActiveMQ.Scheduler.Management"
+	all := []string{"/queue/>", "/topic/>"}
+	topic := "/topic/ActiveMQ.Scheduler.Management"
 	u := newUsers(t, auth.Entry{Name: "root", Send: all, Receive: all}, auth.Entry{Name: "u", Send: []string{topic}, Receive: []string{"/queue/mine", "/topic/read"}},
 		auth.Entry{Name: "nobody", Receive: all})
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, u.serve)
-	root, c := dial(t, address, "1.2", u.login("root")...), dial(t, address, "1.2", u.login("u")...)
+	root := dial(t, address, "1.2", u.login("root")...)
+	c := dial(t, address, "1.2", u.login("u")...)
 	for _, to := range []string{"/queue/mine", "/queue/secret", "/queue/mine,/queue/secret", "/topic/mine", "/topic/read"} {
 		root.frame("SEND", "destination:"+to, "AMQ_SCHEDULED_DELAY:3600000", "receipt:s")
 		root.wantReceipt("s")
@@ -394,7 +398,9 @@ func TestUsersAreIsolated(t *testing.T) {
 		c.connect("1.2", u.login(name)...)
 		return c
 	}
-	shop, rival, service := login("shop"), login("rival"), login("service")
+	shop := login("shop")
+	rival := login("rival")
+	service := login("service")
 	shop.frame("SUBSCRIBE", "id:r", "destination:/temp-queue/r", "receipt:r")
 	shop.wantReceipt("r")
 	rival.send("orders", "rival", "baton-dedup-id:1", "receipt:r")

@@ -65,7 +65,9 @@ func TestAutoAckDoesNotRedeliverWrittenMessages(t *testing.T) {
 					l.pipeListener = c.Listener.(*pipeListener)
 					c.Listener = l
 				})
-				p, c, next := l.dial(t), l.dial(t), l.dial(t)
+				p := l.dial(t)
+				c := l.dial(t)
+				next := l.dial(t)
 				for _, x := range []*client{p, c, next} {
 					x.connect("1.2")
 				}
@@ -97,7 +99,9 @@ func TestUnsubscribeRequeuesBufferedMessages(t *testing.T) {
 		t.Run(fmt.Sprint(mode, size), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := servePipes(t)
-				p, c, next := l.dial(t), l.dial(t), l.dial(t)
+				p := l.dial(t)
+				c := l.dial(t)
+				next := l.dial(t)
 				for _, x := range []*client{p, c, next} {
 					x.connect("1.2")
 				}

@@ -85,7 +85,8 @@ func TestBrowseLongQueue(t *testing.T) {
 		p.raw("SEND\ndestination:/queue/q\n\n" + body + "\x00")
 	}
 	p.leave()
-	c, gone := dial(t, address, "1.2"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2")
+	gone := dial(t, address, "1.2")
 	c.listen("b", "/queue/q", "browser:true")
 	gone.listen("b", "/queue/q", "browser:true")
 	gone.want("MESSAGE")

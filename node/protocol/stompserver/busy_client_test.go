@@ -96,7 +96,8 @@ func TestBusyConsumerCanSendAndAcknowledge(t *testing.T) {
 
 func TestHeartbeatsAreCheckedWhileOutputIsBlocked(t *testing.T) {
 	onEachTransport(t, func(t *testing.T, s *connector.Server, connect func(...string) *client) {
-		c, other := connect("heart-beat:1000,1000"), connect()
+		c := connect("heart-beat:1000,1000")
+		other := connect()
 		body := other.publishLarge("q", 1)
 		c.frame("SUBSCRIBE", "id:1", "destination:/queue/q", "ack:client")
 		for range 100 {
@@ -280,7 +281,11 @@ func TestUnreadReceiptsOfAllClientsAreBounded(t *testing.T) {
 func TestClientThatDoesNotReadReleasesBodyMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 100 << 10
-		s, l := serveOnPipes(t, func(c *config) { c.MaxOutput, c.Limits.Body, c.BodyMemory = 16, size, 2*size })
+		s, l := serveOnPipes(t, func(c *config) {
+			c.MaxOutput = 16
+			c.Limits.Body = size
+			c.BodyMemory = 2 * size
+		})
 		stalled, other := l.dial(t), l.dial(t)
 		stalled.connect("1.2")
 		other.connect("1.2")

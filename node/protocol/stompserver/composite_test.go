@@ -42,7 +42,8 @@ func TestCompositeSubscribe(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
-			c, p := dial(t, address, "1.2"), dial(t, address, "1.2")
+			c := dial(t, address, "1.2")
+			p := dial(t, address, "1.2")
 			p.publish("a", "a0")
 			c.listen("1", "/queue/a,/topic/t,/queue/b,/temp-queue/x", "ack:"+mode)
 			c.wantFrom("/queue/a", "a0")

@@ -152,7 +152,9 @@ func TestConnectTimeout(t *testing.T) {
 func TestWriteTimeoutDisconnectsSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := servePipes(t, func(c *config) { c.WriteTimeout = 30 * time.Second })
-		slow, other, p := l.dial(t), l.dial(t), l.dial(t)
+		slow := l.dial(t)
+		other := l.dial(t)
+		p := l.dial(t)
 		slow.connect("1.2")
 		other.connect("1.2")
 		p.connect("1.2")
@@ -241,7 +243,9 @@ func TestUnauthenticatedConnectionsAreEvicted(t *testing.T) {
 	for name, limits := range map[string]connector.Limits{"node limit": {MaxConnections: 5}, "address limit": {MaxConnectionsPerAddress: 5}} {
 		t.Run(name, func(t *testing.T) {
 			_, address := startServer(t, brokertest.NewLog(), func(c *config) {
-				c.MaxConnections, c.MaxConnectionsPerAddress, c.ConnectTimeout = limits.MaxConnections, limits.MaxConnectionsPerAddress, time.Hour
+				c.MaxConnections = limits.MaxConnections
+				c.MaxConnectionsPerAddress = limits.MaxConnectionsPerAddress
+				c.ConnectTimeout = time.Hour
 			})
 			member := dial(t, address, "1.2")
 			for range 10 {

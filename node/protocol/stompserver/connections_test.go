@@ -59,7 +59,8 @@ func TestConnectionsReportUnacknowledgedMessages(t *testing.T) {
 func TestOperatorDisconnectsAndBlocksClient(t *testing.T) {
 	log := brokertest.NewLog()
 	s, address := startServer(t, log)
-	holder, p := dial(t, address, "1.2", "client-id:holder"), dial(t, address, "1.2")
+	holder := dial(t, address, "1.2", "client-id:holder")
+	p := dial(t, address, "1.2")
 	holder.subscribe("q", "client-individual")
 	p.publish("q", "1", "2")
 	holder.wantBodies("1", "2")

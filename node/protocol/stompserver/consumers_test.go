@@ -24,7 +24,10 @@ func smallWindow(t *testing.T, log *brokertest.Log) func(*config) {
 func TestExclusiveConsumer(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	plain, first, second, p := dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2")
+	plain := dial(t, address, "1.2")
+	first := dial(t, address, "1.2")
+	second := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	plain.subscribe("q", "client-individual")
 	p.publish("q", "0")
 	kept := plain.wantBodies("0")[0]
@@ -49,7 +52,10 @@ func TestExclusiveConsumer(t *testing.T) {
 func TestConsumerPriority(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	low, high, high2, p := dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2")
+	low := dial(t, address, "1.2")
+	high := dial(t, address, "1.2")
+	high2 := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	low.subscribe("q", "client-individual", "activemq.priority:-1")
 	high.subscribe("q", "client-individual", "activemq.priority:7", "activemq.prefetchSize:1")
 	high2.subscribe("q", "client-individual", "activemq.priority:7", "activemq.prefetchSize:2")
@@ -70,7 +76,9 @@ func TestConsumerPriority(t *testing.T) {
 func TestMessageGroups(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	a, b, p := dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2")
+	a := dial(t, address, "1.2")
+	b := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	a.subscribe("q", "client-individual", "activemq.prefetchSize:2")
 	b.subscribe("q", "client-individual", "activemq.prefetchSize:10")
 	a.wantSilence() // both subscriptions are now active
@@ -201,7 +209,9 @@ func TestSelectorOnQueue(t *testing.T) {
 func TestOverlappingSelectorsShareQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, smallWindow(t, log))
-	even, third, p := dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2")
+	even := dial(t, address, "1.2")
+	third := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	even.listen("1", "/queue/*,/temp-queue/x", "selector:n % 2 = 0")
 	third.subscribe("q", "auto", "selector:n % 3 = 0 AND n % 2 <> 0")
 	for i := range 120 {

@@ -20,7 +20,8 @@ func TestAckByIDRemovesOnlyTheNamedMessage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
-			producer, c := dial(t, address, "1.2", stomp.HeaderShovel+":true"), dial(t, address, x.version)
+			producer := dial(t, address, "1.2", stomp.HeaderShovel+":true")
+			c := dial(t, address, x.version)
 			if x.firstQueue != "q" {
 				c.subscribe(x.firstQueue, "client-individual")
 			}

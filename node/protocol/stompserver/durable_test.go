@@ -31,7 +31,8 @@ func TestDurableSubscription(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
-			c, p := dial(t, address, version, "client-id:me"), dial(t, address, "1.2")
+			c := dial(t, address, version, "client-id:me")
+			p := dial(t, address, "1.2")
 			p.post("/topic/a.b", "too early")
 			c.subscribeDurable("/topic/a.>")
 			p.post("/topic/a.b", "1")
@@ -70,7 +71,8 @@ func TestDurableSubscription(t *testing.T) {
 func TestDurableSubscriptionHasOneConsumer(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	a, p := dial(t, address, "1.2", "client-id:me"), dial(t, address, "1.2")
+	a := dial(t, address, "1.2", "client-id:me")
+	p := dial(t, address, "1.2")
 	other := dial(t, address, "1.2", "client-id:other")
 	a.subscribeDurable("/topic/t")
 	other.subscribeDurable("/topic/t")
@@ -161,7 +163,8 @@ func TestCompositeDurableSubscription(t *testing.T) {
 func TestDurableRefusals(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	c, nobody := dial(t, address, "1.2", "client-id:me"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2", "client-id:me")
+	nobody := dial(t, address, "1.2")
 	for _, x := range []struct {
 		c            *client
 		headers, why string
@@ -190,7 +193,8 @@ func TestDurableRefusals(t *testing.T) {
 func TestDurableInTransaction(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	c, p := dial(t, address, "1.2", "client-id:me"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2", "client-id:me")
+	p := dial(t, address, "1.2")
 	c.subscribeDurable("/topic/t", "ack:client")
 	p.frame("BEGIN", "transaction:x")
 	p.raw("SEND\ndestination:/topic/t,/queue/q\ntransaction:x\n\n1\x00")
@@ -261,7 +265,8 @@ func TestDurableSubscriptionDeadLetters(t *testing.T) {
 			b.Policies = policy.Table{{Match: destination.Destination{Kind: destination.Topic, Name: "t"}, Policy: p}}
 		})
 	})
-	c, p := dial(t, address, "1.2", "client-id:me"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2", "client-id:me")
+	p := dial(t, address, "1.2")
 	c.subscribeDurable("/topic/t", "ack:client-individual")
 	p.post("/topic/t", "1")
 	c.frame("NACK", "id:"+c.wantBodies("1")[0].Get("ack"))
@@ -278,7 +283,9 @@ func TestVirtualTopic(t *testing.T) {
 	_, address := startServer(t, log)
 	p := dial(t, address, "1.2")
 	p.post("/topic/VirtualTopic.Orders", "before")
-	a1, a2, b := dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2")
+	a1 := dial(t, address, "1.2")
+	a2 := dial(t, address, "1.2")
+	b := dial(t, address, "1.2")
 	a1.listen("1", "/queue/Consumer.A.VirtualTopic.Orders")
 	a2.listen("1", "/queue/Consumer.A.VirtualTopic.Orders")
 	b.listen("1", "/queue/Consumer.B.VirtualTopic.Orders,/topic/VirtualTopic.>")
@@ -308,7 +315,8 @@ func TestVirtualTopic(t *testing.T) {
 func TestVirtualTopicWildcards(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	c, p := dial(t, address, "1.2"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	c.listen("1", "/queue/Consumer.A.VirtualTopic.x.>")
 	p.post("/topic/VirtualTopic.x.first", "0")
 	f := c.wantBodies("0")[0]

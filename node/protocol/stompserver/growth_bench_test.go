@@ -75,7 +75,8 @@ func BenchmarkGrowthFanOut(b *testing.B) {
 			require.NoError(b, c.Request(stomp.CmdSubscribe, "", "destination:/topic/t", "id:1", "activemq.subscriptionName:s"))
 			require.NoError(b, c.Request(stomp.CmdDisconnect, ""))
 		}
-		before, body := len(p.log.Raw()), strings.Repeat("x", 16<<10)
+		before := len(p.log.Raw())
+		body := strings.Repeat("x", 16<<10)
 		for b.Loop() {
 			p.request(stomp.CmdSend, body, "destination:/topic/t")
 		}

@@ -21,7 +21,8 @@ const (
 // serveBudget runs a server with a small output budget.
 func serveBudget(t *testing.T) (*connector.Server, *pipeListener) {
 	return serveOnPipes(t, func(cfg *config) {
-		cfg.OutputMemory, cfg.Limits.Body = budgetMemory, budgetMessage
+		cfg.OutputMemory = budgetMemory
+		cfg.Limits.Body = budgetMessage
 	})
 }
 
@@ -180,7 +181,8 @@ func TestPendingOutputSharesLargeBody(t *testing.T) {
 			c.wantReceipt("r")
 			all = append(all, c)
 		}
-		p, body := l.dial(t), strings.Repeat("0123456789", 100_000)
+		p := l.dial(t)
+		body := strings.Repeat("0123456789", 100_000)
 		p.connect("1.2")
 		before := heap()
 		p.raw("SEND\ndestination:/topic/t\nreceipt:r\n\n" + body + "\x00")

@@ -232,7 +232,8 @@ func TestPrefetch(t *testing.T) {
 func TestRoundRobin(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	a, b := dial(t, address, "1.2"), dial(t, address, "1.2")
+	a := dial(t, address, "1.2")
+	b := dial(t, address, "1.2")
 	a.subscribe("q", "client")
 	b.subscribe("q", "client")
 	a.wantSilence() // both subscriptions are now active
@@ -326,7 +327,8 @@ func TestLeadershipEnds(t *testing.T) {
 	t.Run("server closes", func(t *testing.T) {
 		log := brokertest.NewLog()
 		s, address := startServer(t, log)
-		c, idle := dial(t, address, "1.2"), dial(t, address, "1.2")
+		c := dial(t, address, "1.2")
+		idle := dial(t, address, "1.2")
 		log.Hold()
 		c.send("q", "1", "receipt:r1")
 		eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })

@@ -37,7 +37,8 @@ import (
 // node then applies the log and must reach the same index, also after a restart.
 func TestRandomFramesKeepReplicasConsistent(t *testing.T) {
 	t.Parallel()
-	seed, runs := batontest.Seed(t), 5/batontest.Stride(5)
+	seed := batontest.Seed(t)
+	runs := 5 / batontest.Stride(5)
 	frames, records := 0, 0
 	for i := range runs {
 		seed := seed + uint64(i)
@@ -172,7 +173,8 @@ func (x *randomRun) policies() policy.Table {
 		p.DeadLetter.Discard, p.DeadLetter.NonPersistent = x.rng.IntN(4) == 0, x.rng.IntN(2) == 0
 		p.Expiry.Default, p.Expiry.Max = pickOne[time.Duration](x.rng, 0, 1, math.MaxInt64), pickOne(x.rng, 0, 0, time.Second, math.MaxInt64)
 		p.Limits.MessageSize = pickOne[int64](x.rng, 0, 0, 10)
-		p.Limits.Messages, p.Limits.Wait = pickOne[int64](x.rng, 0, 0, 5), time.Second
+		p.Limits.Messages = pickOne[int64](x.rng, 0, 0, 5)
+		p.Limits.Wait = time.Second
 	})
 }
 
@@ -378,7 +380,8 @@ func (x *randomRun) follow(t *testing.T) (records int) {
 			for range record.Records(raw[0]) {
 				records++
 			}
-			chunk, raw = append(chunk, raw[0]...), raw[1:]
+			chunk = append(chunk, raw[0]...)
+			raw = raw[1:]
 		}
 		end, err := s.Log().AppendRaw(chunk)
 		require.NoError(t, err)

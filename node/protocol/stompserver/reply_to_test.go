@@ -59,7 +59,8 @@ func TestReplyAddressIsAuthorizedInEverySpelling(t *testing.T) {
 // An alias that reached the responder would name one of the responder's own temporary destinations.
 func TestEveryAliasInReplyAddressIsResolved(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
-	requester, responder := dial(t, address, "1.2"), dial(t, address, "1.2")
+	requester := dial(t, address, "1.2")
+	responder := dial(t, address, "1.2")
 	responder.listen("1", "/queue/requests")
 	for _, replyTo := range []string{"/temp-queue/r,/queue/copy", "/temp-queue/r,", "/temp-topic/r?a=b"} {
 		requester.post("/queue/requests", "request", "reply-to:"+replyTo)

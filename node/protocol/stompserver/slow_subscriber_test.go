@@ -21,7 +21,8 @@ func startWithSlowPolicy(t *testing.T, slow policy.SlowSubscriber) (address stri
 
 func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	address := startWithSlowPolicy(t, policy.SlowSubscriber{Action: policy.Disconnect, Messages: 2})
-	slow, p := dial(t, address, "1.2"), dial(t, address, "1.2")
+	slow := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	slow.listen("1", "/topic/t", "ack:client-individual", "activemq.prefetchSize:1")
 	p.post("/topic/t", "0")
 	slow.wantBodies("0")
@@ -34,7 +35,8 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 
 func TestTimedOutTopicSendGetsNoReceipt(t *testing.T) {
 	address := startWithSlowPolicy(t, policy.SlowSubscriber{Action: policy.Block, Messages: 1, Timeout: time.Millisecond})
-	slow, p := dial(t, address, "1.2"), dial(t, address, "1.2")
+	slow := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	slow.listen("1", "/topic/t", "ack:client-individual", "activemq.prefetchSize:1")
 	p.post("/topic/t", "0")
 	p.post("/topic/t", "1")

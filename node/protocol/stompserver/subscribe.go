@@ -32,7 +32,9 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	}
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)
-	o.Data, co.durable, co.browser = &co.Consumer, o.Durable, o.Browse
+	o.Data = &co.Consumer
+	co.durable = o.Durable
+	co.browser = o.Browse
 	o.DataBytes = len(id) + cap(co.prefix)
 	co.relay = o.Relay
 	co.plain.Transformation, err = requestedTransformation(f, o.From)
@@ -263,7 +265,10 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		return o, err
 	}
 	onTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
-	o.From, o.Durable, o.Pending, o.Prefetch = slices.Clone(from), durable, -1, c.cfg.Prefetch
+	o.From = slices.Clone(from)
+	o.Durable = durable
+	o.Pending = -1
+	o.Prefetch = c.cfg.Prefetch
 	o.SharedTemporaries = c.likeActiveMQ
 	if onTopics && durable == "" {
 		o.Prefetch = topicPrefetch

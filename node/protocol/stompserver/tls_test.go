@@ -25,7 +25,8 @@ import (
 // enableTLS enables TLS on a server's port and returns the client configuration.
 func enableTLS(t *testing.T, plain bool) (func(*config), *tls.Config) {
 	a := certstest.Authority(t, "prod", time.Now())
-	n1, ann := certstest.Keys(t, a, certs.Node, "n1"), certstest.Keys(t, a, certs.User, "ann")
+	n1 := certstest.Keys(t, a, certs.Node, "n1")
+	ann := certstest.Keys(t, a, certs.User, "ann")
 	return func(c *config) {
 		c.Port = &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert), Plain: plain, Hint: []byte("ERROR\nmessage:this port speaks TLS\n\n\x00")}
 	}, ann.NodeClientConfig("n1")
@@ -75,7 +76,8 @@ func TestTLS(t *testing.T) {
 func TestTLSAndPlaintextOnOnePort(t *testing.T) {
 	port, dialer := enableTLS(t, true)
 	_, address := startServer(t, brokertest.NewLog(), port)
-	a, b := dial(t, address, "1.2"), dialTLS(t, address, dialer)
+	a := dial(t, address, "1.2")
+	b := dialTLS(t, address, dialer)
 	b.connect("1.2")
 	a.publish("q", "plain")
 	b.frame("SUBSCRIBE", "destination:/queue/q", "id:1")

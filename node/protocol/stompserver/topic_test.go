@@ -45,7 +45,9 @@ func (c *client) wantFrom(destination, body string) {
 func TestTopic(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	a, b, p := dial(t, address, "1.2"), dial(t, address, "1.1"), dial(t, address, "1.2")
+	a := dial(t, address, "1.2")
+	b := dial(t, address, "1.1")
+	p := dial(t, address, "1.2")
 	p.post("/topic/news", "nobody listens")
 	a.listen("1", "/topic/news")
 	a.listen("2", "/topic/>")
@@ -78,7 +80,8 @@ func (c *client) wantEach(want ...string) {
 
 func TestTopicFilters(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
-	c, p := dial(t, address, "1.2"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	c.listen("local", "/topic/t", "activemq.noLocal:true")
 	c.listen("big", "/topic/t", "selector:size > 10 AND color = 'red'")
 	c.post("/topic/t", "own", "size:5")
@@ -148,7 +151,8 @@ func (c *client) wantBothReceipt(receipt string, bodies ...string) (frames map[s
 func TestTopicInTransaction(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
-	c, p := dial(t, address, "1.2"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	c.listen("1", "/topic/t", "ack:client")
 	p.frame("BEGIN", "transaction:x")
 	p.send("q", "in the log", "transaction:x")
@@ -184,7 +188,9 @@ func TestSlowSubscriber(t *testing.T) {
 	log := brokertest.NewLog()
 	var b *broker.Broker
 	_, address := startServer(t, log, func(c *config) { b = c.Broker })
-	slow, quick, p := dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2")
+	slow := dial(t, address, "1.2")
+	quick := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	slow.listen("1", "/topic/t", "ack:client-individual", "activemq.prefetchSize:1", "activemq.maximumPendingMessageLimit:3")
 	quick.listen("1", "/topic/t")
 	first := ""
@@ -210,7 +216,9 @@ func TestTemporaryQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	var b *broker.Broker
 	_, address := startServer(t, log, func(c *config) { b = c.Broker })
-	asker, server, thief := dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2")
+	asker := dial(t, address, "1.2")
+	server := dial(t, address, "1.2")
+	thief := dial(t, address, "1.2")
 	server.listen("work", "/queue/work")
 	asker.listen("answers", "/temp-queue/mine", "ack:client-individual")
 	asker.post("/queue/work", "question", "reply-to:/temp-queue/mine", "correlation-id:7")
@@ -284,7 +292,8 @@ func TestTemporaryQueueIsBounded(t *testing.T) {
 
 func TestTemporaryTopic(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
-	c, p := dial(t, address, "1.2"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2")
+	p := dial(t, address, "1.2")
 	p.listen("q", "/queue/q")
 	c.listen("1", "/temp-topic/x")
 	c.listen("2", "/temp-topic/x", "selector:n > 1")

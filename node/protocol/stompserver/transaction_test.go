@@ -20,7 +20,9 @@ func startSmall(t *testing.T, log *brokertest.Log) string {
 	_, address := startServer(t, log, func(c *config) {
 		c.Broker.Close()
 		c.Broker = log.Broker(t, func(b *broker.Config) {
-			b.Transactions, b.TransactionBytes, b.TransactionMemory = 2, 4000, 10000
+			b.Transactions = 2
+			b.TransactionBytes = 4000
+			b.TransactionMemory = 10000
 		})
 	})
 	return address
@@ -30,7 +32,8 @@ func TestTransactionIsOneBatch(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	dial(t, address, "1.2").publish("in", "a", "b", "c")
-	c, other := dial(t, address, "1.2"), dial(t, address, "1.2")
+	c := dial(t, address, "1.2")
+	other := dial(t, address, "1.2")
 	c.subscribe("in", "client-individual")
 	got := c.wantBodies("a", "b", "c")
 	before := log.Proposed()

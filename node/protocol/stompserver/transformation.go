@@ -47,7 +47,8 @@ func (c *consumer) plainMessage(d *broker.Delivery) (*record.Message, jms.Form) 
 	switch {
 	case form != jms.Opaque:
 	case c.plain.Transformation == "" || len(m.Body) == 0:
-		m.Body, m.Headers = nil, slices.DeleteFunc(m.Headers, isContentLength)
+		m.Body = nil
+		m.Headers = slices.DeleteFunc(m.Headers, isContentLength)
 	default:
 		m.Headers = append(m.Headers, headerField{Name: jms.HeaderTransformationError, Value: "the body is a serialized Java object, which the broker does not convert"})
 	}

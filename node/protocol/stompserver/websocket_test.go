@@ -71,7 +71,8 @@ func TestWebSocketHandshake(t *testing.T) {
 
 func TestWebSocketSendsOneFramePerMessage(t *testing.T) {
 	s, address := startServer(t, brokertest.NewLog(), enableWebSocket)
-	tcp, c := dial(t, address, "1.2"), upgrade(dialRaw(t, address))
+	tcp := dial(t, address, "1.2")
+	c := upgrade(dialRaw(t, address))
 	c.connect("1.2")
 	list := s.Connections("")
 	require.Equal(t, []string{"STOMP 1.2", "STOMP 1.2 over WebSocket"}, []string{list[0].Protocol, list[1].Protocol})
@@ -172,7 +173,8 @@ func TestWebSocketClose(t *testing.T) {
 
 func TestWebSocketAuthentication(t *testing.T) {
 	prod := certstest.Authority(t, "prod", time.Now())
-	n1, ann := certstest.Keys(t, prod, certs.Node, "n1"), certstest.Keys(t, prod, certs.User, "ann")
+	n1 := certstest.Keys(t, prod, certs.Node, "n1")
+	ann := certstest.Keys(t, prod, certs.User, "ann")
 	u := newUsers(t, auth.Entry{Name: "ann", Send: []string{"/queue/q"}}, auth.Entry{Name: "bob"})
 	_, address := startServer(t, brokertest.NewLog(), u.serve, enableWebSocket, func(c *config) {
 		c.Port = &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert), Cluster: "prod"}

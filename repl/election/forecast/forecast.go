@@ -179,7 +179,10 @@ func (s Situation) withRemedies(done []Remedy) Situation {
 			if r.Heal {
 				n.ZooKeeperUnreachable = false
 			} else { // a restarted process has no role yet
-				n.Down, n.Leading, n.Following, n.Sequence = false, 0, 0, 0
+				n.Down = false
+				n.Leading = 0
+				n.Following = 0
+				n.Sequence = 0
 			}
 		})
 		if !r.Heal {

@@ -40,7 +40,10 @@ func TestHaltedLeaderTransfersLeadership(t *testing.T) {
 
 func TestLeaderOfNewerEpochWins(t *testing.T) {
 	s := healthyCluster(func(n []forecast.Node) {
-		n[0].ZooKeeperUnreachable, n[0].Leading, n[0].LastEpoch, n[0].End = true, 3, 3, 500
+		n[0].ZooKeeperUnreachable = true
+		n[0].Leading = 3
+		n[0].LastEpoch = 3
+		n[0].End = 500
 		n[1].Leading, n[1].Following = 4, 0
 	})
 	s.Cluster.Leader = "n2"

@@ -113,13 +113,17 @@ func (n *node) startLoop() {
 	}
 	if n.Leading != 0 {
 		voters := maps.Clone(c.Members)
-		self.Leading, self.Voters, self.MembershipVersion = n.Leading, voters, c.MembershipVersion
+		self.Leading = n.Leading
+		self.Voters = voters
+		self.MembershipVersion = c.MembershipVersion
 		n.leads = &leadership{epoch: n.Leading, start: n.End, voters: maps.Clone(voters), commit: n.End}
 	}
 	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.w.newBallot}, n, self)
 	if l := n.w.findNode(func(m *node) bool { return m.Leading == n.Following }); l != nil && n.Following != 0 {
 		n.link = &link{to: l.ID, epoch: n.Following, up: true}
-		n.loop.Self.Following, n.loop.Self.FollowingAt, n.loop.Self.LinkUp = n.Following, l.ID, true
+		n.loop.Self.Following = n.Following
+		n.loop.Self.FollowingAt = l.ID
+		n.loop.Self.LinkUp = true
 	}
 	if n.Damaged {
 		n.loop.Self.Damaged = "its log is corrupt"
@@ -223,7 +227,8 @@ func (n *node) copyLogFrom(leader *node) {
 	}
 	l.bad, l.dead = time.Time{}, false
 	if !l.up {
-		l.up, n.Sealed = true, max(n.Sealed, l.epoch)
+		l.up = true
+		n.Sealed = max(n.Sealed, l.epoch)
 		n.loop.LinkIsUp()
 		n.w.markChanged()
 	}

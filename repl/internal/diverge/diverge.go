@@ -69,7 +69,8 @@ func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 // commonPrefix returns the end of the logs' common prefix and their last common epoch, or 0 if
 // there is none. If the logs have incompatible histories, it returns the reason.
 func commonPrefix(leader, follower Log) (at record.Position, last record.Epoch, refuse string) {
-	i, j := len(leader.Boundaries)-1, len(follower.Boundaries)-1
+	i := len(leader.Boundaries) - 1
+	j := len(follower.Boundaries) - 1
 	for i >= 0 && j >= 0 {
 		l, f := leader.Boundaries[i], follower.Boundaries[j]
 		switch {

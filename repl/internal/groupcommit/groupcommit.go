@@ -41,7 +41,10 @@ type backoff struct {
 	next int // attempts to skip after the next failure
 }
 
-func (b *backoff) recordFailure() { b.skip, b.next = b.next, min(2*b.next+minSiblings, maxBackoff) }
+func (b *backoff) recordFailure() {
+	b.skip = b.next
+	b.next = min(2*b.next+minSiblings, maxBackoff)
+}
 
 func (b *backoff) recordSuccess() { b.next = b.next * 7 / 8 }
 

@@ -135,7 +135,8 @@ func (p *Pacer) startRound(now time.Time) {
 // endPause reports whether producers have had their share of the round, or the pause has reached
 // maxPause. If so, it adds the pause to the baseline.
 func (p *Pacer) endPause(now time.Time) bool {
-	pause, round := now.Sub(p.paused), now.Sub(p.began).Seconds()
+	pause := now.Sub(p.paused)
+	round := now.Sub(p.began).Seconds()
 	if pause < minPause || p.remeasure && pause < halfLife {
 		return false
 	}

@@ -63,7 +63,9 @@ func (c *cluster) run(d time.Duration) (share float64) {
 // step advances the time and reports whether a follower is behind.
 func (c *cluster) step() (behind bool) {
 	c.elapsed += step
-	now, rate, throttle := time.Unix(0, 0).Add(c.elapsed), c.alone, false
+	now := time.Unix(0, 0).Add(c.elapsed)
+	rate := c.alone
+	throttle := false
 	for _, f := range c.followers {
 		if f.inSyncAfter != 0 {
 			continue
@@ -215,7 +217,9 @@ func TestEstimateAccountsForLogGrowth(t *testing.T) {
 func TestCopyResumesAfterLongStallAndLoadIncrease(t *testing.T) {
 	c := newCluster(0.1*mb, 0.1*mb, 0) // for example, the follower's disk is full
 	c.run(5 * time.Minute)
-	c.alone, c.beside, c.followers[0].link = 20*mb, 20*mb, 250*mb
+	c.alone = 20 * mb
+	c.beside = 20 * mb
+	c.followers[0].link = 250 * mb
 	c.run(15 * time.Second)
 	require.NotZero(t, c.followers[0].inSyncAfter)
 }

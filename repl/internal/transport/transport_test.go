@@ -299,7 +299,8 @@ func TestHandshakeIsBounded(t *testing.T) {
 	t.Run("a slow peer", func(t *testing.T) {
 		client, server := tcp(t)
 		hello := wire.AppendFrame(nil, 1, wire.Hello{})
-		stop, stopped := make(chan struct{}), make(chan struct{})
+		stop := make(chan struct{})
+		stopped := make(chan struct{})
 		go func() {
 			defer close(stopped)
 			tick := time.NewTicker(10 * time.Millisecond)

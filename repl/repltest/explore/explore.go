@@ -65,7 +65,8 @@ func Run(cfg Config) (Result, error) {
 	x := &explorer{cfg: cfg, rules: newRules(cfg.Bug)}
 	level, numbers := []state{{}}, []uint32{0}
 	if cfg.Changes > 0 {
-		level, numbers = make([]state, nodes), make([]uint32, nodes)
+		level = make([]state, nodes)
+		numbers = make([]uint32, nodes)
 		for i := range level {
 			level[i].membership.now = 2<<i - 1
 		}
@@ -73,7 +74,8 @@ func Run(cfg Config) (Result, error) {
 	for i := range level {
 		x.seen.add(level[i].canonicalHash())
 	}
-	x.from, x.by = append(x.from, 0), append(x.by, step{})
+	x.from = append(x.from, 0)
+	x.by = append(x.by, step{})
 	var res Result
 	for len(level) > 0 && res.Violation == "" {
 		var after []state
@@ -83,9 +85,11 @@ func Run(cfg Config) (Result, error) {
 				if res.Violation != "" || !x.seen.add(t.canonicalHash()) {
 					return
 				}
-				x.from, x.by = append(x.from, numbers[i]), append(x.by, a)
+				x.from = append(x.from, numbers[i])
+				x.by = append(x.by, a)
 				number := uint32(len(x.from) - 1)
-				after, afterNumbers = append(after, *t), append(afterNumbers, number)
+				after = append(after, *t)
+				afterNumbers = append(afterNumbers, number)
 				if bad != "" {
 					res.Violation, res.Trace = bad, x.traceTo(number)
 				}
@@ -98,7 +102,8 @@ func Run(cfg Config) (Result, error) {
 		level, numbers = after, afterNumbers
 		res.Depth++
 	}
-	res.States, res.Complete = len(x.from), true
+	res.States = len(x.from)
+	res.Complete = true
 	return res, nil
 }
 

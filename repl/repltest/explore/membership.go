@@ -97,7 +97,11 @@ func (r *rules) decideMembership(q membershipInput) membershipOutput {
 	self := election.Self{Node: nodeID(int(q.n)), Incarnation: incarnationName(0), Replicas: c.Replicas, Sealed: record.Epoch(q.sealed), LoggedMembership: q.history.toElection()}
 	if q.leads {
 		c.Phase, c.Leader = election.PhaseElected, self.Node
-		self.Leading, self.Ready, self.Voters, self.Outgoing, self.MembershipVersion = c.Epoch, true, c.Members, c.Outgoing, c.MembershipVersion
+		self.Leading = c.Epoch
+		self.Ready = true
+		self.Voters = c.Members
+		self.Outgoing = c.Outgoing
+		self.MembershipVersion = c.MembershipVersion
 		self.Followers = election.Followers{MembershipCommitted: q.agreed, Learners: q.wanted.configuration().Members}
 		for n := range int8(nodes) {
 			if q.wanted.has(n) {
@@ -142,7 +146,11 @@ func (x *explorer) membershipSteps(s *state, n int8, out func(step, *state, stri
 		t.membership = a.membership
 		if a.kind == election.StartElection {
 			t.ballots++
-			t.epoch, t.sealing, t.member, t.ballot, t.fresh = a.epoch, true, [nodes]published{}, t.ballots, true
+			t.epoch = a.epoch
+			t.sealing = true
+			t.member = [nodes]published{}
+			t.ballot = t.ballots
+			t.fresh = true
 		}
 		if k == stepEnterJoint {
 			t.changes++

@@ -129,7 +129,8 @@ func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 		return election.Decision{}
 	}
 	e := record.Epoch(b.epoch)
-	el, at := election.New(election.Config{}), time.Unix(1, 0)
+	el := election.New(election.Config{})
+	at := time.Unix(1, 0)
 	self := election.Self{Node: nodeID(first), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: incarnationName(b.registry[first]),
 		Sealed: e, SealedHere: e, SealedFor: "now"}
 	before := v

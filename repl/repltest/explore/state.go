@@ -91,8 +91,12 @@ func (n *node) appendEntry(epoch int8) {
 
 // clearLeaderState resets the fields that are set only while the node leads.
 func (n *node) clearLeaderState() {
-	n.lead, n.commit, n.membership = 0, 0, membership{}
-	n.voters, n.acked, n.ackedBy = [nodes]int8{}, [nodes]int8{}, [nodes]int8{}
+	n.lead = 0
+	n.commit = 0
+	n.membership = membership{}
+	n.voters = [nodes]int8{}
+	n.acked = [nodes]int8{}
+	n.ackedBy = [nodes]int8{}
 }
 
 func (s *state) hasCommitted(n int8) bool {
@@ -159,7 +163,8 @@ func (x *explorer) normalizeLeader(s *state, n int8) {
 	if nd.lead < s.epoch && !s.saved && x.rules.commitPosition(s, n, nd.n) <= nd.commit && !x.mayReceiveAck(s, n) {
 		lead := nd.lead
 		nd.clearLeaderState()
-		nd.lead, nd.voters = lead, [nodes]int8{absent, absent, absent}
+		nd.lead = lead
+		nd.voters = [nodes]int8{absent, absent, absent}
 		return
 	}
 	for f := range int8(nodes) {
@@ -189,10 +194,15 @@ var permutations = [...][nodes]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, 
 func (s *state) permuteNodes(order [nodes]int8) state {
 	t := *s
 	for i, to := range order {
-		t.node[to], t.member[to], t.registry[to] = s.node[i], s.member[i], s.registry[i]
-		t.copied.member[to], t.copied.registry[to] = s.copied.member[i], s.copied.registry[i]
+		t.node[to] = s.node[i]
+		t.member[to] = s.member[i]
+		t.registry[to] = s.registry[i]
+		t.copied.member[to] = s.copied.member[i]
+		t.copied.registry[to] = s.copied.registry[i]
 		for j, at := range order {
-			t.node[to].voters[at], t.node[to].acked[at], t.node[to].ackedBy[at] = s.node[i].voters[j], s.node[i].acked[j], s.node[i].ackedBy[j]
+			t.node[to].voters[at] = s.node[i].voters[j]
+			t.node[to].acked[at] = s.node[i].acked[j]
+			t.node[to].ackedBy[at] = s.node[i].ackedBy[j]
 		}
 	}
 	if s.membership.now == 0 {

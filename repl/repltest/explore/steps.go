@@ -102,10 +102,17 @@ func (x *explorer) sealSteps(s *state, n int8, out func(step, *state, string)) {
 		x.forEachLogEnd(s, n, func(t *state, end int8) {
 			if kind == stepStartElection {
 				t.ballots++
-				t.epoch, t.sealing, t.member, t.ballot, t.fresh = max(t.epoch, t.node[n].sealed)+1, true, [nodes]published{}, t.ballots, true
+				t.epoch = max(t.epoch, t.node[n].sealed) + 1
+				t.sealing = true
+				t.member = [nodes]published{}
+				t.ballot = t.ballots
+				t.fresh = true
 			}
 			c := &t.node[n]
-			c.sealed, c.vote, c.ballot, c.flushed = t.epoch, true, t.ballot, c.n
+			c.sealed = t.epoch
+			c.vote = true
+			c.ballot = t.ballot
+			c.flushed = c.n
 			c.clearLeaderState()
 			m := published{t.epoch, t.ballot, c.lastEpoch(), c.n, c.disk}
 			if x.cfg.Bug == BugMemoryPosition {

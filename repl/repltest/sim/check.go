@@ -142,7 +142,11 @@ func (c *checker) historyOf(e record.Epoch) (h record.Epoch) {
 	return h
 }
 
-func (c *checker) discardCommitsFrom(i int) { c.log, c.ends, c.in = c.log[:i], c.ends[:i], c.in[:i] }
+func (c *checker) discardCommitsFrom(i int) {
+	c.log = c.log[:i]
+	c.ends = c.ends[:i]
+	c.in = c.in[:i]
+}
 
 // onCorruption records the entries that a disk has lost beyond its known durable position. If a
 // quorum of disks loses a committed entry in this way, the loss is indistinguishable from torn
@@ -225,7 +229,9 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 			c.s.failf("%s commits (%d, %d), but a different entry was committed there", p.n.id, entry.epoch, entry.end)
 			return
 		case i >= len(c.log):
-			c.log, c.ends, c.in = append(c.log, entry.chain), append(c.ends, entry.end), append(c.in, e)
+			c.log = append(c.log, entry.chain)
+			c.ends = append(c.ends, entry.end)
+			c.in = append(c.in, e)
 		}
 	}
 	// A leader of a later epoch may already exist. It must also have the newly committed entries.

@@ -93,7 +93,8 @@ func (d *disk) appendEntry(e entry) entry {
 	if n := len(d.log); n > 0 {
 		prev = d.log[n-1].chain
 	}
-	e.chain, e.damaged = chainOf(prev, e), false
+	e.chain = chainOf(prev, e)
+	e.damaged = false
 	d.log = append(d.log, e)
 	return e
 }
@@ -121,7 +122,9 @@ func (n *node) startFlush() {
 		return
 	}
 	n.flushing = true
-	to, boot, cuts := len(n.disk.log), n.boot, n.cuts
+	to := len(n.disk.log)
+	boot := n.boot
+	cuts := n.cuts
 	n.s.after(n.flushTime(), func() {
 		if n.boot != boot {
 			return

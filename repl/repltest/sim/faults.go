@@ -294,7 +294,9 @@ func (s *Sim) clearFaults() {
 	s.zk.downUntil = 0
 	for i, n := range s.nodes {
 		clear(s.cuts[i])
-		n.slowUntil, n.portInUseUntil, n.zkCut = 0, 0, 0
+		n.slowUntil = 0
+		n.portInUseUntil = 0
+		n.zkCut = 0
 		n.losesLargeUntil = 0
 		if n.proc != nil {
 			s.resumeProcess(n.proc)

@@ -224,7 +224,9 @@ func (f *link) handlePosition(m message) {
 		f.p.n.s.tracef("%s: truncates its log from %d to %d for %s of epoch %d", f.p.n.id, d.end(), m.at, f.leader, f.epoch)
 		f.p.truncateTo(m.at)
 	}
-	f.up, f.began, f.heard = true, f.p.n.s.now, f.p.n.s.now
+	f.up = true
+	f.began = f.p.n.s.now
+	f.heard = f.p.n.s.now
 	f.suspicion.LinkUp(f.p.n.clock())
 	f.post(func(r *role) { r.LinkIsUp() })
 	f.syncAt = m.leaderEnd

@@ -156,7 +156,8 @@ func (p *process) dial(to string, up func(*conn), failed func()) {
 		case q == nil:
 			s.after(s.randomDelay(s.swarm.delay), func() { p.dispatch(failed) }) // the connection is refused
 		default:
-			a, b := &conn{s: s, owner: p, from: n.i, heard: s.now}, &conn{s: s, owner: q, from: target.i, heard: s.now}
+			a := &conn{s: s, owner: p, from: n.i, heard: s.now}
+			b := &conn{s: s, owner: q, from: target.i, heard: s.now}
 			a.peer, b.peer = b, a
 			a.recv, a.gone = func(message) {}, func() {}
 			b.recv, b.gone = a.recv, a.gone

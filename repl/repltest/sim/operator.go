@@ -60,7 +60,9 @@ func (s *Sim) forceEarly() {
 // forceRecovery simulates the operator's forced recovery command.
 func (s *Sim) forceRecovery() {
 	v, _ := s.operatorView()
-	offers, logs, clusterID := map[string]election.Offer{}, map[string][]entry{}, s.newID()
+	offers := map[string]election.Offer{}
+	logs := map[string][]entry{}
+	clusterID := s.newID()
 	for _, m := range v.Members {
 		if n := s.byID[m.Node]; n.proc.role.last.Kind != election.Refuse {
 			offers[n.id], logs[n.id] = n.recoveryOffer()
@@ -84,7 +86,8 @@ func (s *Sim) forceRecovery() {
 	s.after(s.randomDelay(s.swarm.zkDelay), func() {
 		if life == s.zk.life && (v.Exists && s.zk.setCluster(c, v.Version) || !v.Exists && s.zk.createCluster(c)) {
 			s.tracef("OPERATOR forces epoch %d from %s, %+v, members %v: %s", c.Epoch, chosen, c.Forced, c.Members, election.Diagnose(v))
-			s.check.forced, s.check.forcedEpochs = plan, append(s.check.forcedEpochs, c.Epoch)
+			s.check.forced = plan
+			s.check.forcedEpochs = append(s.check.forcedEpochs, c.Epoch)
 		}
 	})
 }

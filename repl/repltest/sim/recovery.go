@@ -59,7 +59,9 @@ func (n *node) openStore() {
 	}
 	d.sealing = 0
 	if d.metaLost {
-		d.sealed, d.cluster, d.loss = 0, "", record.Loss{}
+		d.sealed = 0
+		d.cluster = ""
+		d.loss = record.Loss{}
 	}
 	base := min(d.entriesUpTo(d.start), d.mark.written) // first entry of the last segment
 	if !d.isIntact() {
@@ -79,13 +81,15 @@ func (n *node) openStore() {
 		if refused {
 			d.loss = loss
 		} else if len(d.log) > 0 {
-			d.sealed, d.cluster = d.lastEpoch(), d.log[len(d.log)-1].cluster
+			d.sealed = d.lastEpoch()
+			d.cluster = d.log[len(d.log)-1].cluster
 		}
 	}
 	if s.cfg.Bug == BugLossForgotten {
 		d.loss = record.Loss{}
 	}
-	d.metaLost, d.flushed = false, len(d.log)
+	d.metaLost = false
+	d.flushed = len(d.log)
 	d.mark.reset(len(d.log))
 }
 
@@ -105,14 +109,16 @@ func (n *node) maxLostLogEnd(valid int) record.LogEnd {
 // false and removes nothing.
 func (n *node) truncateInvalidTail(valid int) bool {
 	s, d := n.s, n.disk
-	from, commit := d.endOf(valid), record.Position(0)
+	from := d.endOf(valid)
+	commit := record.Position(0)
 	for _, e := range d.log[valid:] {
 		commit = max(commit, e.commit)
 	}
 	corrupt := !d.log[valid].torn
 	complete := corrupt || s.chance(1, 2) // a torn batch can look complete
 	if complete || commit > from.Position {
-		loss, committed := record.Loss{Possible: n.maxLostLogEnd(valid)}, s.cfg.Policy.Durable() && commit > from.Position
+		loss := record.Loss{Possible: n.maxLostLogEnd(valid)}
+		committed := s.cfg.Policy.Durable() && commit > from.Position
 		if committed {
 			loss.Known = record.LogEnd{Epoch: from.Epoch, Position: commit}
 		}
@@ -165,7 +171,11 @@ func (d *disk) addLoss(l record.Loss) {
 	d.loss = d.loss.Merge(l)
 }
 
-func (d *disk) clearLoss() { d.loss, d.unproven, d.headerLost = record.Loss{}, nil, false }
+func (d *disk) clearLoss() {
+	d.loss = record.Loss{}
+	d.unproven = nil
+	d.headerLost = false
+}
 
 // intactLogPrefix is the intact prefix of a corrupt or quarantined log.
 type intactLogPrefix struct {

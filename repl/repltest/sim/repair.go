@@ -55,7 +55,8 @@ func (r *role) Salvage() bool {
 func (p *process) logReplaced(commit record.Position) {
 	p.n.cuts++
 	p.logs++
-	p.applied, p.target = 0, min(p.target, commit)
+	p.applied = 0
+	p.target = min(p.target, commit)
 }
 
 // onCorruptEntry handles a read of a corrupt entry. Like a real node, a leader first lets its

@@ -154,7 +154,11 @@ func (c *Scenario) Nodes() (out []NodeState) {
 	for _, n := range c.s.nodes {
 		a := NodeState{ID: n.id, End: n.disk.end()}
 		if p := n.proc; p != nil {
-			a.Up, a.Paused, a.Self, a.Decision, a.Connected = true, p.paused, p.role.Self, p.role.last, p.zk.view.Connected
+			a.Up = true
+			a.Paused = p.paused
+			a.Self = p.role.Self
+			a.Decision = p.role.last
+			a.Connected = p.zk.view.Connected
 			if p.role.lead != nil {
 				a.InSync = p.role.lead.followers().InSync
 			}

@@ -66,7 +66,8 @@ func Run(cfg Config) Result {
 // randomizeConfig chooses the unset configuration fields and the faults from the seed.
 func (s *Sim) randomizeConfig() {
 	pick := func(list ...int) int { return list[s.rng.IntN(len(list))] }
-	replicas, faulty := pick(1, 3, 3, 3, 3, 3, 3, 5, 5, 7), time.Duration(pick(8, 15, 15, 30))*time.Second
+	replicas := pick(1, 3, 3, 3, 3, 3, 3, 5, 5, 7)
+	faulty := time.Duration(pick(8, 15, 15, 30)) * time.Second
 	policy := quorum.Default
 	if s.chance(1, 6) {
 		policy = []quorum.Policy{quorum.QuorumMem, quorum.LocalDisk, quorum.RemoteMem, quorum.RemoteDisk,
@@ -118,7 +119,9 @@ func (s *Sim) randomizeConfig() {
 // swarmForBug returns faults that expose the injected bug quickly, with frequent leader changes and
 // uncommitted tails. It disables rollback detection, which would mask some bugs.
 func (s *Sim) swarmForBug(w swarm) swarm {
-	s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty = 3, quorum.QuorumDisk, 30*time.Second
+	s.cfg.Replicas = 3
+	s.cfg.Policy = quorum.QuorumDisk
+	s.cfg.Faulty = 30 * time.Second
 	h := swarm{window: w.window, kill: w.kill, power: w.power, pause: w.pause, wipe: w.wipe, cut: true, oneway: w.oneway, breakLinks: w.breakLinks,
 		transfer: w.transfer, slowDisk: w.slowDisk, zkCut: w.zkCut, every: min(w.every, 500*time.Millisecond), delay: w.delay,
 		zkDelay: min(w.zkDelay, 20*time.Millisecond), flush: w.flush, produce: 30 * time.Millisecond, faultDuration: time.Second, weights: w.weights}
@@ -126,16 +129,38 @@ func (s *Sim) swarmForBug(w swarm) swarm {
 	case BugAckTwice:
 		s.cfg.Replicas = 5 // with three replicas, one ack already completes the quorum
 	case BugOneQuorum, BugEarlyLeaveJoint, BugIgnoreLoggedMembership:
-		s.cfg.Changes, h.wipe, h.kill, h.zkCut, h.zkRollback = true, false, true, true, s.cfg.Bug == BugIgnoreLoggedMembership
+		s.cfg.Changes = true
+		h.wipe = false
+		h.kill = true
+		h.zkCut = true
+		h.zkRollback = s.cfg.Bug == BugIgnoreLoggedMembership
 	case BugLossForgotten:
-		s.cfg.Storage, h.wipe, h.damageTails, h.loseSegment = true, false, true, true
+		s.cfg.Storage = true
+		h.wipe = false
+		h.damageTails = true
+		h.loseSegment = true
 	case BugRollbackIgnored:
-		s.cfg.Storage, h.wipe, h.rollBack, h.kill, h.progress = true, false, true, true, true
+		s.cfg.Storage = true
+		h.wipe = false
+		h.rollBack = true
+		h.kill = true
+		h.progress = true
 	case BugStaleSeals: // make members miss election results
-		h.zkRollback, h.zkCut, h.pause, h.zkDelay = true, true, true, 50*time.Millisecond
+		h.zkRollback = true
+		h.zkCut = true
+		h.pause = true
+		h.zkDelay = 50 * time.Millisecond
 	case BugCommitOld: // create long tails that take several rounds to replicate
-		h.kill, h.wipe, h.power, h.faultDuration, h.delay, h.produce = true, false, false, 500*time.Millisecond, 20*time.Millisecond, 20*time.Millisecond
-		h.every, h.breakLinks, h.oneway, h.window = 200*time.Millisecond, true, true, 80
+		h.kill = true
+		h.wipe = false
+		h.power = false
+		h.faultDuration = 500 * time.Millisecond
+		h.delay = 20 * time.Millisecond
+		h.produce = 20 * time.Millisecond
+		h.every = 200 * time.Millisecond
+		h.breakLinks = true
+		h.oneway = true
+		h.window = 80
 	}
 	return h
 }
@@ -175,7 +200,8 @@ func (s *Sim) addNodes(count int) {
 	for i := range count {
 		n := &node{s: s, i: i, id: fmt.Sprintf("n%d", i+1), replicas: s.cfg.Replicas, speed: 1}
 		n.newDisk()
-		s.nodes, s.byID[n.id] = append(s.nodes, n), n
+		s.nodes = append(s.nodes, n)
+		s.byID[n.id] = n
 		s.cuts = append(s.cuts, make([]time.Duration, count))
 	}
 }
@@ -203,7 +229,10 @@ func (s *Sim) awaitRecovery() string {
 	s.tracef("faults are over")
 	s.faultsEnded = true
 	s.clearFaults()
-	began, acked, forces, outageFrom := s.now, 0, 0, s.now
+	began := s.now
+	acked := 0
+	forces := 0
+	outageFrom := s.now
 	for s.violation == "" {
 		s.runUntil(s.now + 100*time.Millisecond)
 		if s.cfg.Storage && s.chance(1, 5) {

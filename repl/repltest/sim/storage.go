@@ -138,7 +138,9 @@ func (s *Sim) rollBack(n *node) {
 // clone returns a crash-consistent copy of the data directory.
 func (d *disk) clone() *disk {
 	c := *d
-	c.log, c.unproven, c.sealing = slices.Clone(d.log), slices.Clone(d.unproven), 0
+	c.log = slices.Clone(d.log)
+	c.unproven = slices.Clone(d.unproven)
+	c.sealing = 0
 	return &c
 }
 
@@ -176,6 +178,7 @@ func (s *Sim) mayLoseZooKeeperData() bool {
 
 func (n *node) newIncarnation() {
 	d := n.disk
-	d.incarnation, d.rolledBack = n.nextIncarnation(), 0
+	d.incarnation = n.nextIncarnation()
+	d.rolledBack = 0
 	d.clearLoss()
 }

@@ -89,7 +89,11 @@ func (z *zookeeper) createCluster(c election.Cluster) bool {
 	if z.tree.exists {
 		return false
 	}
-	z.updateTree(func(t *tree) { t.cluster, t.version, t.exists = c, 0, true })
+	z.updateTree(func(t *tree) {
+		t.cluster = c
+		t.version = 0
+		t.exists = true
+	})
 	return true
 }
 

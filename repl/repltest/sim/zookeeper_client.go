@@ -68,7 +68,9 @@ func (c *client) connect() {
 			}
 			c.session = c.z.openSession(c)
 			c.joined, c.written = false, election.Member{}
-			c.zxid, c.members, c.gone = -1, map[uint64]znode{}, map[uint64]int64{}
+			c.zxid = -1
+			c.members = map[uint64]znode{}
+			c.gone = map[uint64]int64{}
 		}
 		c.session.cut = false
 		c.life = c.z.life
@@ -184,7 +186,9 @@ func (c *client) readCluster(t tree) bool {
 	}
 	news := t.exists != c.view.Exists || t.version != c.view.Version
 	c.zxid = t.zxid
-	c.view.Exists, c.view.Version, c.view.Cluster = t.exists, t.version, t.cluster
+	c.view.Exists = t.exists
+	c.view.Version = t.version
+	c.view.Cluster = t.cluster
 	if !t.exists {
 		c.view.Version, c.view.Cluster = -1, election.Cluster{}
 	}
@@ -228,7 +232,9 @@ func (c *client) syncMember() {
 	}
 	s := c.p.n.s
 	c.busy = true
-	try, id, life := c.tries, c.session.id, c.life
+	try := c.tries
+	id := c.session.id
+	life := c.life
 	s.after(c.delay(), func() { // the request stays in flight even if the process is paused
 		if c.p.dead && s.chance(1, 2) {
 			return

@@ -129,7 +129,8 @@ func (n *node) crashedData(f crashModel) []byte {
 	if f.rng == nil {
 		return slices.Clone(n.synced)
 	}
-	lo, hi := min(len(n.synced), len(n.data)), max(len(n.synced), len(n.data))
+	lo := min(len(n.synced), len(n.data))
+	hi := max(len(n.synced), len(n.data))
 	size := lo
 	switch f.rng.IntN(3) {
 	case 0:
@@ -357,7 +358,8 @@ func (m *Mem) SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	n.syncedNames, n.changes = maps.Clone(n.names), nil
+	n.syncedNames = maps.Clone(n.names)
+	n.changes = nil
 	return nil
 }
 

@@ -113,7 +113,9 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case listMsg:
 		if msg.queue == m.queue {
 			m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
-			m.loaded, m.all, m.err = true, msg.list, msg.err
+			m.loaded = true
+			m.all = msg.list
+			m.err = msg.err
 			m.steadyList()
 			m.updateRows()
 			return m, m.selectWanted()
@@ -246,7 +248,8 @@ func (m *model) hasSelection() bool { return m.cursor.At != page.NoRow && m.curs
 
 // updateRows applies the filter and keeps the cursor on the same client.
 func (m *model) updateRows() {
-	id, filter := m.selectedClient().ID, component.NewPattern(m.filter)
+	id := m.selectedClient().ID
+	filter := component.NewPattern(m.filter)
 	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(c adminapi.Connection) bool {
 		return m.view == consumerView && c.Subscriptions == 0 || m.view == producerView && c.Sent == 0 || !slices.ContainsFunc(searchFields(c), filter.Match)
 	})

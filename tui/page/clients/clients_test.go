@@ -12,7 +12,8 @@ import (
 )
 
 func start(t *testing.T, w, h int) (*pagetest.Driver, *pagetest.Queues) {
-	d, queues := pagetest.New(t, Screen, "healthy", w, h), &pagetest.Queues{}
+	d := pagetest.New(t, Screen, "healthy", w, h)
+	queues := &pagetest.Queues{}
 	d.Context.Queues = queues
 	return d.Send(page.SnapshotMsg{}), queues
 }

@@ -13,7 +13,9 @@ import (
 
 // View implements [tea.Model].
 func (m *model) View() string {
-	t, w, h := m.ctx.Theme, m.ctx.W, m.ctx.H
+	t := m.ctx.Theme
+	w := m.ctx.W
+	h := m.ctx.H
 	box := component.Box{Title: t.Paint(style.Strong, "clients"), Focus: true}
 	if m.view == consumerView || m.view == producerView {
 		box.Title = t.Paint(style.Strong, m.view+"s")

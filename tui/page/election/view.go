@@ -45,7 +45,9 @@ func (p *Page) render(f page.Frame) []string {
 		return append(v.renderMembers(all, f.W, members), v.renderChecklist(v.checklistLines(f.W), f.W, f.H-members)...)
 	}
 	members = min(members, f.H*2/5)
-	rest, decision, events := f.H-members, 9, 0
+	rest := f.H - members
+	decision := 9
+	events := 0
 	if f.H >= 30 || f.Snap.Tree.Foreign {
 		decision = 13
 	}
@@ -89,9 +91,11 @@ const minStateWidth = 22
 
 func (v view) renderMembers(all []row, w, h int) []string {
 	tr := v.s.Tree
-	phase, placeholder := cmp.Or(tr.Phase, "no election yet"), "no members are registered"
+	phase := cmp.Or(tr.Phase, "no election yet")
+	placeholder := "no members are registered"
 	if tr.Derived || tr.Error != "" {
-		phase, placeholder = cmp.Or(tr.Phase, "phase unknown"), "the members are unknown without a connection to ZooKeeper"
+		phase = cmp.Or(tr.Phase, "phase unknown")
+		placeholder = "the members are unknown without a connection to ZooKeeper"
 	}
 	title := v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tr.Epoch, phase))
 	if tr.Foreign {
@@ -160,7 +164,8 @@ func (v view) memberRow(r row) []string {
 		text := n.StateText()
 		switch {
 		case r.member == nil && n.State != data.StateStaleLeader: // the node is running without a ZooKeeper session
-			text, role = n.State.Label()+" no session", style.Warn
+			text = n.State.Label() + " no session"
+			role = style.Warn
 		case n.ID == v.s.Tree.Leader && !n.State.Leads() && n.State != data.StateElected:
 			text += " " + v.t.Glyphs.Vote + " elected"
 		}
@@ -421,7 +426,8 @@ func (v view) renderServers(w, h int) []string {
 		},
 		Cursor: -1,
 	}
-	host, title := "", v.paintTitle("zookeeper servers")
+	host := ""
+	title := v.paintTitle("zookeeper servers")
 	if w < 60 { // omit the common host name, so that the ports stay visible
 		host = sharedHost(v.s.Servers)
 	}

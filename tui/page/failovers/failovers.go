@@ -59,7 +59,8 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.MoveMsg:
 		p.moveCursor(msg)
 	case page.OpenMsg:
-		p.showClients, p.client = msg.View == impactView, page.Cursor{}
+		p.showClients = msg.View == impactView
+		p.client = page.Cursor{}
 	case page.CloseMsg:
 		p.showClients = false
 	}
@@ -74,7 +75,9 @@ func (p *Page) State() page.State {
 	state := page.State{Title: "failovers", Explanation: Explanation, Selection: p.selectedReport}
 	switch r, ok := p.selectedFailover(p.ctx.Snap); {
 	case ok && p.showClients:
-		state.Title, state.Explanation, state.InDetail = "client impact", impactExplanation, true
+		state.Title = "client impact"
+		state.Explanation = impactExplanation
+		state.InDetail = true
 	case r.Clients != nil:
 		state.Link = page.Link{Screen: screenName, View: impactView, Label: "clients"}
 	}

@@ -48,7 +48,8 @@ const clientPaneHeight = 14
 // of failovers and the load clients, and shows the message counts in one line.
 func (v view) renderWithClients() []string {
 	const borderAndHeader = 3
-	out, clients := v.renderPhases(v.W, 9), v.r.Clients.Clients
+	out := v.renderPhases(v.W, 9)
+	clients := v.r.Clients.Clients
 	if v.H >= 30 {
 		out = append(out, v.renderClientPane(v.W, min(len(clients)+borderAndHeader, v.H-len(out)-14))...)
 		return append(out, v.renderBelowPhases(v.H-len(out))...)
@@ -150,11 +151,15 @@ func (v view) renderPhases(w, h int) []string {
 func (v view) waterfallRows(w int) []string {
 	const name, took, since = 16, 12, 11
 	bar := max(4, w-name-took-since-3)
-	total, running := v.chartMillis(), v.r.Running()
+	total := v.chartMillis()
+	running := v.r.Running()
 	var lines []string
 	before := 0.0
 	for i, p := range v.rep.Phases {
-		at, length, mark, fill := before, "", v.t.Glyphs.OK, v.t.Glyphs.Block
+		at := before
+		length := ""
+		mark := v.t.Glyphs.OK
+		fill := v.t.Glyphs.Block
 		stamp := ""
 		switch {
 		case p.AtMS != nil:

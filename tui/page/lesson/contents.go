@@ -57,7 +57,9 @@ func (p *Page) visibleRows(f page.Frame, n int) int {
 // renderContents draws the table of contents and the description of the selected lesson.
 func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	t, all := f.Theme, catalogOf(l)
-	at, passed, title := p.selectedRow(all), 0, 0
+	at := p.selectedRow(all)
+	passed := 0
+	title := 0
 	for _, e := range all {
 		title = max(title, component.Width(e.Title))
 		if e.Passed {
@@ -70,7 +72,8 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	whole := f.W >= title+60 // the row is wide enough for the whole description
 	for i := from; i < min(len(all), from+show); i++ {
 		e := all[i]
-		mark, role := t.Paint(style.Dim, t.Glyphs.Pending), style.Text
+		mark := t.Paint(style.Dim, t.Glyphs.Pending)
+		role := style.Text
 		if e.Passed {
 			mark = t.Paint(style.Good, t.Glyphs.OK)
 		}

@@ -56,7 +56,8 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case page.MoveMsg:
 		if l := p.ctx.Snap.Lesson; p.showsContents(l) {
-			p.cursor.At, p.cursorMoved = p.selectedRow(catalogOf(l)), true
+			p.cursor.At = p.selectedRow(catalogOf(l))
+			p.cursorMoved = true
 			p.cursor.Move(msg, len(catalogOf(l)), max(1, p.ctx.H-4))
 		}
 	case page.ClickMsg:
@@ -89,7 +90,8 @@ func (p *Page) reportExercise() tea.Cmd {
 		return nil
 	}
 	incident, wrong := p.incident, p.wrongActions
-	p.incident, p.wrongActions = l.Incident, len(l.WrongActions)
+	p.incident = l.Incident
+	p.wrongActions = len(l.WrongActions)
 	switch {
 	case incident && len(l.WrongActions) > wrong:
 		return p.ctx.Status.Error(describeWrongActions(l))
@@ -138,7 +140,9 @@ func (p *Page) toggleContents() tea.Cmd {
 // advanceLesson handles the enter key. It starts the selected lesson, performs the action of the
 // current step, or continues with the next step.
 func (p *Page) advanceLesson() tea.Cmd {
-	l, lessons, status := p.ctx.Live.Lesson, p.ctx.Lessons, &p.ctx.Status
+	l := p.ctx.Live.Lesson
+	lessons := p.ctx.Lessons
+	status := &p.ctx.Status
 	if name := p.lessonToStart(p.ctx.Live); name != "" {
 		start := func(ctx context.Context) tea.Msg {
 			return doneMsg{started: true, err: lessons.Start(ctx, name)}

@@ -41,7 +41,8 @@ func (f *fakeRunner) Act(context.Context) error                  { return f.reco
 func (f *fakeRunner) Start(_ context.Context, name string) error { return f.record("start " + name) }
 
 func TestKeysControlLesson(t *testing.T) {
-	d, fake := pagetest.New(t, Screen, "lesson", 80, 24), &fakeRunner{}
+	d := pagetest.New(t, Screen, "lesson", 80, 24)
+	fake := &fakeRunner{}
 	d.Context.Lessons = fake
 	l := d.Context.Live.Lesson
 	d.Send("enter")
@@ -63,7 +64,8 @@ func TestKeysControlLesson(t *testing.T) {
 func TestWrongActionIsReportedAndFailsTheExercise(t *testing.T) {
 	d := pagetest.New(t, Screen, "lesson", 80, 24)
 	l := d.Context.Live.Lesson
-	l.Incident, l.Steps[l.Step] = true, data.LessonStep{Repair: true}
+	l.Incident = true
+	l.Steps[l.Step] = data.LessonStep{Repair: true}
 	d.Send(page.SnapshotMsg{})
 	l.WrongActions = []string{"heal n3", "restart n2"}
 	d.Send(page.SnapshotMsg{})
@@ -71,7 +73,8 @@ func TestWrongActionIsReportedAndFailsTheExercise(t *testing.T) {
 	require.Equal(t, verdict, d.Context.Status.Text)
 	require.Contains(t, d.View(), verdict)
 
-	l.Steps[l.Step].Ready, l.Step = true, len(l.Steps)
+	l.Steps[l.Step].Ready = true
+	l.Step = len(l.Steps)
 	require.Contains(t, d.View(), "not passed")
 	require.NotContains(t, d.View(), "All checks passed")
 }
@@ -79,7 +82,8 @@ func TestWrongActionIsReportedAndFailsTheExercise(t *testing.T) {
 func TestSummaryOmitsTheInitialLeader(t *testing.T) {
 	d := pagetest.New(t, Screen, "lesson", 80, 24)
 	l := d.Context.Live.Lesson
-	l.Steps[1].Explain, l.Step = "n2 became the leader.", len(l.Steps)
+	l.Steps[1].Explain = "n2 became the leader."
+	l.Step = len(l.Steps)
 	require.Contains(t, d.View(), "n2 became the leader.")
 	require.NotContains(t, d.View(), "n1 is the leader")
 }
@@ -97,7 +101,11 @@ func TestEveryStepFitsBelowTheDiagram(t *testing.T) {
 				func() { s.Do = "kill n1" },
 				func() { s.Guess = 0 },
 				func() { s.Do, s.Acted = "", true },
-				func() { s.Ready, s.Right, s.Explain = true, len(s.Choices)-1, strings.Repeat("four rows ", 30) },
+				func() {
+					s.Ready = true
+					s.Right = len(s.Choices) - 1
+					s.Explain = strings.Repeat("four rows ", 30)
+				},
 			} {
 				advance()
 				for _, hint := range []bool{false, true} {
@@ -133,6 +141,8 @@ func TestOnlyTroubleIsYellowOrRed(t *testing.T) {
 	assert.NotRegexp(t, yellowOrRed, strings.Join(p.renderContents(frame, nil), "\n"))
 
 	s := &l.Steps[l.Step]
-	s.Ready, s.Guess, s.Right = true, 0, 1
+	s.Ready = true
+	s.Guess = 0
+	s.Right = 1
 	assert.Regexp(t, yellowOrRed, step(), "a wrong answer")
 }

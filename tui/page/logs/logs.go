@@ -57,9 +57,12 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.MoveMsg:
 		p.moveCursor(msg, p.ctx.Frame)
 	case page.OpenMsg:
-		p.logSource, p.showDetails, p.paused = msg.Item, msg.Details, false
+		p.logSource = msg.Item
+		p.showDetails = msg.Details
+		p.paused = false
 	case page.FilterMsg:
-		p.filter, p.showContext = component.NewPattern(string(msg)), false
+		p.filter = component.NewPattern(string(msg))
+		p.showContext = false
 	case page.FindMsg:
 		if !p.findMatch(int(msg), p.ctx.Frame) {
 			return p, p.ctx.Status.Info("no matches; press esc to clear the search")
@@ -175,7 +178,9 @@ func (p *Page) scrollBy(step int, f page.Frame) {
 }
 
 func (p *Page) pauseAt(l line, s *data.Snapshot, wasPaused bool) {
-	p.paused, p.pausedAt, p.pausedSeq = true, l.at, l.seq
+	p.paused = true
+	p.pausedAt = l.at
+	p.pausedSeq = l.seq
 	if !wasPaused {
 		p.totalAtPause = s.LogsTotal + s.EventsTotal
 	}

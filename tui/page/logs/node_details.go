@@ -47,7 +47,9 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 	if n.SeenAt.IsZero() {
 		return [][2]string{{"admin", n.Admin + " (no response yet)"}}
 	}
-	p, pr, z := st.Positions, st.Process, st.ZooKeeper
+	p := st.Positions
+	pr := st.Process
+	z := st.ZooKeeper
 	session := fmt.Sprintf("session %s, timeout %s, server %s, znode %s", z.SessionID, textfmt.Duration(time.Duration(z.TimeoutMS)*time.Millisecond), z.Server, z.Eid)
 	if !z.Connected {
 		session = "not connected"

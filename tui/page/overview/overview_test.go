@@ -151,7 +151,9 @@ func TestHintLeadsThroughTheTour(t *testing.T) {
 	show := func(s *data.Snapshot, undo string) string {
 		s.Failovers = s.Failovers[max(0, len(s.Failovers)-1):]
 		s.Derive()
-		d.Context.Snap, d.Context.Live, d.Context.Hints.Undo = s, s, undo
+		d.Context.Snap = s
+		d.Context.Live = s
+		d.Context.Hints.Undo = undo
 		return d.Send(page.SnapshotMsg{}).View()
 	}
 	require.Contains(t, d.View(), "x  then  k  then  y  to kill the leader")

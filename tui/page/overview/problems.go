@@ -55,7 +55,8 @@ func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []pro
 	if len(list) == 0 || h < 1 {
 		return nil
 	}
-	cursor, labelWidth := l.cursorIn(list), 0
+	cursor := l.cursorIn(list)
+	labelWidth := 0
 	for i := range list {
 		labelWidth = max(labelWidth, min(component.Width(list[i].Label), w/4))
 	}

@@ -80,7 +80,9 @@ func phaseRow(f page.Frame, r *failover.Run) string {
 	t := f.Theme
 	var timed, plain []string
 	for i, p := range r.Phases() {
-		mark, role, at := t.Glyphs.Pending, style.Dim, ""
+		mark := t.Glyphs.Pending
+		role := style.Dim
+		at := ""
 		if p.At >= 0 {
 			mark, role, at = t.Glyphs.OK, style.Dim, " +"+textfmt.Duration(p.At)
 		} else if i == r.Running() {

@@ -30,10 +30,13 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 			Timestamp: adminapi.UnixMilli(at.Add(time.Duration(i) * time.Second).UnixMilli()), Persistent: true, Pending: i == 1, Redeliveries: uint32(i), Text: body, BodySize: len(body),
 			Headers: []adminapi.Header{{Name: "content-type", Value: "application/json"}}}
 		if body == "" {
-			m.Body, m.BodySize, m.Truncated = []byte{0, 1, 2, 0xff, 0x1b}, 401, true
+			m.Body = []byte{0, 1, 2, 0xff, 0x1b}
+			m.BodySize = 401
+			m.Truncated = true
 		}
 		if queue == "DLQ" { // one page of dead letters
-			p.Next, m.Headers = "", append(m.Headers, adminapi.Header{Name: deadletter.HeaderOrigin, Value: "/queue/payments"},
+			p.Next = ""
+			m.Headers = append(m.Headers, adminapi.Header{Name: deadletter.HeaderOrigin, Value: "/queue/payments"},
 				adminapi.Header{Name: deadletter.HeaderCause, Value: "redelivery limit (6) exceeded; last failure: NACK from pay-1"},
 				adminapi.Header{Name: deadletter.HeaderKind, Value: string(deadletter.RedeliveryLimit)},
 				adminapi.Header{Name: deadletter.HeaderReason, Value: "redelivery limit (6): NACK from pay-1"})

@@ -92,7 +92,8 @@ func (p *Page) promptMove() tea.Cmd {
 			if rest, all := strings.CutPrefix(text, "*"); all {
 				move, text = adminapi.Move{All: true}, rest
 			}
-			move.To, p.marked = strings.TrimSpace(text), nil
+			move.To = strings.TrimSpace(text)
+			p.marked = nil
 			start := func() tea.Cmd {
 				return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 					progress, err := q.MoveMessages(ctx, name, move)

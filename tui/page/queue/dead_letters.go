@@ -92,7 +92,9 @@ func (p *Page) openGroups() tea.Cmd {
 		p.linkedOrigin = ""
 	}
 	p.fromList = p.fromList || p.group == nil
-	p.showGroups, p.group, p.marked = true, nil, nil
+	p.showGroups = true
+	p.group = nil
+	p.marked = nil
 	p.selectWantedGroup()
 	return p.countGroups()
 }
@@ -102,7 +104,11 @@ func (p *Page) browseGroup(g *deadletter.Group) tea.Cmd {
 	if g != nil && g.ID == deadletter.OtherGroup {
 		return p.ctx.Status.Info("this row combines many groups; press o to list all messages")
 	}
-	p.showGroups, p.group, p.search, p.result, p.letters = false, g, "", adminapi.Page{}, nil
+	p.showGroups = false
+	p.group = g
+	p.search = ""
+	p.result = adminapi.Page{}
+	p.letters = nil
 	return p.loadPage([]string{""})
 }
 
@@ -126,7 +132,9 @@ func (p *Page) countGroups() tea.Cmd {
 	if p.counting != nil {
 		return nil
 	}
-	request, queues, name := new(int), p.ctx.Queues, p.name
+	request := new(int)
+	queues := p.ctx.Queues
+	name := p.name
 	if q := p.ctx.Live.QueueByName(name); q != nil {
 		p.counters = countersOf(q)
 	}
@@ -147,12 +155,16 @@ func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
 	if g := p.selectedGroup(); g != nil && p.wanted == (deadletter.Filter{}) {
 		p.wanted.Group = g.ID
 	}
-	p.groups, p.counting, p.countedAt, p.countErr = groups, nil, p.ctx.Live.At, ""
+	p.groups = groups
+	p.counting = nil
+	p.countedAt = p.ctx.Live.At
+	p.countErr = ""
 	if err != nil {
 		p.countErr, p.counters = component.Clean(err.Error()), counters{} // the next snapshot repeats the count
 	}
 	p.selectWantedGroup()
-	p.wanted, p.groupCursor.At = deadletter.Filter{}, max(0, min(p.groupCursor.At, len(groups)-1))
+	p.wanted = deadletter.Filter{}
+	p.groupCursor.At = max(0, min(p.groupCursor.At, len(groups)-1))
 	if p.linkedOrigin != "" && len(groups) > 0 && groups[p.groupCursor.At].Origin != p.linkedOrigin {
 		p.groupCursor.At = slices.IndexFunc(groups, func(g *deadletter.Group) bool { return g.Origin == p.linkedOrigin })
 	}
@@ -173,7 +185,10 @@ func (p *Page) confirmRetry() tea.Cmd {
 		fmt.Sprintf("The messages move from %s to %s. Other groups are not affected.", name, origin),
 		"Fix the cause first, or the messages are dead-lettered again."}
 	return p.ctx.Confirm("retry "+textfmt.Count(g.Count, "dead letter")+" from "+origin, text, name, func() tea.Cmd {
-		p.showGroups, p.group, p.groups, p.countedAt = true, nil, nil, time.Time{}
+		p.showGroups = true
+		p.group = nil
+		p.groups = nil
+		p.countedAt = time.Time{}
 		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 			progress, err := deadletter.Move([]*deadletter.Group{g}, func(refs []string) (adminapi.Progress, error) {
 				return q.MoveMessages(ctx, name, adminapi.Move{Refs: refs})
@@ -236,7 +251,8 @@ func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []st
 		label := v.t.Paint(style.Dim, field[0])
 		for _, wrapped := range textfmt.Wrap(component.Clean(component.Prefix(field[1], shownCauseMax)), max(8, w-8)) {
 			for _, line := range component.Break(wrapped, max(8, w-8)) {
-				lines, label = append(lines, label+line), "        "
+				lines = append(lines, label+line)
+				label = "        "
 			}
 		}
 	}

@@ -33,7 +33,8 @@ func (s *storedQueue) Browse(_ context.Context, _ string, b adminapi.Browse) (p 
 		m := s.messages[i]
 		m.Ref, m.ID, m.Sequence, m.BodySize, m.Persistent = fmt.Sprint("4-", i+1), fmt.Sprint("n1-1-", i+1), uint64(i+1), len(m.Text), true
 		m.Text, m.Truncated = m.Text[:max(0, min(b.Body, len(m.Text)))], b.Body < len(m.Text)
-		p.Messages, p.Next = append(p.Messages, m), m.Ref
+		p.Messages = append(p.Messages, m)
+		p.Next = m.Ref
 		if i == len(s.messages)-1 {
 			p.Next = ""
 		}

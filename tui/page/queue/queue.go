@@ -278,11 +278,15 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	} else {
 		request.Text = p.search
 	}
-	queues, name, group := p.ctx.Queues, p.name, p.group
+	queues := p.ctx.Queues
+	name := p.name
+	group := p.group
 	var filter deadletter.Filter
 	timeout := requestTimeout
 	if group != nil { // the limit ends the scan at the last message of a small group
-		filter.Group, request.Limit, timeout = group.ID, min(request.Limit, group.Count), scanTimeout
+		filter.Group = group.ID
+		request.Limit = min(request.Limit, group.Count)
+		timeout = scanTimeout
 	}
 	return p.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
 		result, err := deadletter.Browse(ctx, queues, name, request, filter)
@@ -319,7 +323,11 @@ func (p *Page) applyResult(msg browseMsg) {
 	if msg.queue != p.name || msg.group != p.group {
 		return // the user has opened another queue or group
 	}
-	p.loading, p.waiting, p.loadedAt, p.err, p.schedules = false, false, p.ctx.Live.At, "", msg.schedules
+	p.loading = false
+	p.waiting = false
+	p.loadedAt = p.ctx.Live.At
+	p.err = ""
+	p.schedules = msg.schedules
 	p.selectors = msg.selectors
 	if msg.err != nil {
 		p.err = component.Clean(msg.err.Error())

@@ -57,7 +57,8 @@ func TestSchedulesWithViewRole(t *testing.T) {
 }
 
 func TestVisibleQueueReloadsWhenStale(t *testing.T) {
-	d, queues := pagetest.New(t, Screen, "healthy", 80, 24), &pagetest.Queues{}
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	queues := &pagetest.Queues{}
 	ctx := d.Context
 	ctx.Queues = queues
 	d.Send(page.OpenMsg{Item: "orders"})
@@ -78,6 +79,7 @@ func TestSelectorIsShownAboveFirstMessage(t *testing.T) {
 	d := pagetest.New(t, Screen, "healthy", 80, 24)
 	d.Context.Queues = &pagetest.Queues{}
 	q := d.Context.Live.QueueByName("orders")
-	q.Waiting, q.Selectors = "no match", &adminapi.QueueSelectors{}
+	q.Waiting = "no match"
+	q.Selectors = &adminapi.QueueSelectors{}
 	require.Regexp(t, `selector +region = 'eu' .*\n.*first message content-type: application/json`, d.Send(page.OpenMsg{Item: "orders"}).View())
 }

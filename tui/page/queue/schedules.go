@@ -46,7 +46,10 @@ func (d *schedulesDialog) loadSchedules() tea.Cmd {
 		}
 		return func() tea.Cmd {
 			d.bodiesDenied = l.Body == 0 && err == nil
-			d.loading, d.page, d.err, d.cursor.At = false, result, err, max(0, min(d.cursor.At, len(result.Schedules)-1))
+			d.loading = false
+			d.page = result
+			d.err = err
+			d.cursor.At = max(0, min(d.cursor.At, len(result.Schedules)-1))
 			return nil
 		}
 	})

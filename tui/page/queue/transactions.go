@@ -48,7 +48,9 @@ func (d *transactionsDialog) loadTransactions(selected string) tea.Cmd {
 	return d.owner.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		list, err := q.Transactions(ctx)
 		return func() tea.Cmd {
-			d.loading, d.list, d.err = false, list, err
+			d.loading = false
+			d.list = list
+			d.err = err
 			if selected != "" {
 				d.cursor.At = slices.IndexFunc(list, func(x adminapi.Transaction) bool { return x.ID == selected })
 			}
@@ -80,9 +82,13 @@ func (d *transactionsDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd 
 }
 
 func (d *transactionsDialog) confirmResolve(x adminapi.Transaction, commit bool) tea.Cmd {
-	verb, done, effect := "roll back", "rolled back", "This discards %s and redelivers %s."
+	verb := "roll back"
+	done := "rolled back"
+	effect := "This discards %s and redelivers %s."
 	if commit {
-		verb, done, effect = "commit", "committed", "This delivers %s and removes %s."
+		verb = "commit"
+		done = "committed"
+		effect = "This delivers %s and removes %s."
 	}
 	text := []string{fmt.Sprintf(effect, textfmt.Count(x.Sends, "sent message"), textfmt.Count(x.Acks, "acknowledged message")),
 		"The decision is permanent. It must match the decision of the transaction manager."}

@@ -107,7 +107,8 @@ func (l *List) Move(move page.MoveMsg, s *data.Snapshot, visible int) {
 func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 	switch msg := msg.(type) {
 	case page.FilterMsg:
-		l.filter, l.cursor = component.NewPattern(string(msg)), page.Cursor{}
+		l.filter = component.NewPattern(string(msg))
+		l.cursor = page.Cursor{}
 		l.Select("")
 	case page.FindMsg:
 		l.refreshRows(ctx.Snap)
@@ -119,7 +120,8 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 		if msg.Reverse {
 			l.reversed = !l.reversed
 		} else {
-			l.order, l.reversed = nextSortColumn(l.order), false
+			l.order = nextSortColumn(l.order)
+			l.reversed = false
 		}
 		return ctx.Status.Info("sorted by " + l.Order())
 	}
@@ -175,7 +177,9 @@ func (l *List) refreshRows(s *data.Snapshot) {
 		before = r.shown
 	}
 	r.of, r.all, r.order, r.reversed, r.filter = of, len(s.Queues), l.order, l.reversed, l.Filter()
-	r.shown, r.longest, r.longestStatus = make([]row, 0, len(s.Queues)), 0, 0
+	r.shown = make([]row, 0, len(s.Queues))
+	r.longest = 0
+	r.longestStatus = 0
 	key := l.order.key
 	for i := range s.Queues {
 		if before != nil {

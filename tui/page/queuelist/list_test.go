@@ -31,7 +31,8 @@ func frame(s *data.Snapshot, w, h int) page.Frame {
 }
 
 func TestLongNamesStayDistinct(t *testing.T) {
-	l, s := queuelist.New(), longNamedQueues()
+	l := queuelist.New()
+	s := longNamedQueues()
 	for _, w := range []int{80, 140, 320} {
 		lines := l.Render(frame(s, w, 30), w, 30, queuelist.Options{Title: "queues", Focus: true})
 		require.Len(t, lines, 30)
@@ -49,7 +50,8 @@ func TestLongNamesStayDistinct(t *testing.T) {
 }
 
 func TestEveryColumnSortsBothWays(t *testing.T) {
-	l, s := queuelist.New(), longNamedQueues()
+	l := queuelist.New()
+	s := longNamedQueues()
 	f := frame(s, 80, 20)
 	ctx := &page.Context{Frame: f}
 	first := func() int {
@@ -84,7 +86,8 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 }
 
 func TestFindHighlightsAndWraps(t *testing.T) {
-	l, s := queuelist.New(), longNamedQueues()
+	l := queuelist.New()
+	s := longNamedQueues()
 	f := frame(s, 80, 20)
 	ctx := &page.Context{Frame: f}
 	l.Update(ctx, page.FilterMsg("TENANT-000000123"))

@@ -84,7 +84,8 @@ type Options struct {
 func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	t, s := f.Theme, f.Snap
 	l.refreshRows(s)
-	at, n := l.cursorRow(s), len(l.rows.shown)
+	at := l.cursorRow(s)
+	n := len(l.rows.shown)
 	box := component.Box{Title: l.titleText(f, opts.Title, n), Focus: opts.Focus}
 	const borders = 11 // cells of the top border around the title and the texts, including the focus marker
 	for i := len(opts.Right) - 1; i >= 0 && component.Width(box.Title+strings.Join(opts.Right[i:], "  "))+borders <= w; i-- {
@@ -93,7 +94,9 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	tb, shown := l.newTable(t, box.Inner(w))
 	seen := max(0, h-3)
 	from := component.Scroll(at, seen, n)
-	tb.Cursor, tb.Focus, tb.Dim = at-from, opts.Focus, s.QueuesStale
+	tb.Cursor = at - from
+	tb.Focus = opts.Focus
+	tb.Dim = s.QueuesStale
 	widths := tb.Widths(box.Inner(w))
 	for _, r := range l.rows.shown[from:min(n, from+seen)] {
 		tb.Rows = append(tb.Rows, l.rowCells(t, s, &s.Queues[r.at], shown, widths))

@@ -65,7 +65,8 @@ func (m *model) Init() tea.Cmd { return nil }
 func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case page.OpenMsg:
-		m.wanted, m.filter = strings.TrimPrefix(msg.Item, "/topic/"), ""
+		m.wanted = strings.TrimPrefix(msg.Item, "/topic/")
+		m.filter = ""
 		m.linked = msg.Item != "" || msg.Problem != nil
 		m.updateRows()
 		return m, m.loadTopics()
@@ -141,7 +142,8 @@ func (m *model) steadyList() {
 
 // updateRows applies the filter and keeps the cursor on the same topic.
 func (m *model) updateRows() {
-	name, filter := m.selectedTopic().Name, component.NewPattern(m.filter)
+	name := m.selectedTopic().Name
+	filter := component.NewPattern(m.filter)
 	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(t adminapi.Topic) bool { return !filter.Match(escape.Name(t.Name)) })
 	if m.linked {
 		name = escape.ParseName(m.wanted)

@@ -16,7 +16,9 @@ import (
 
 // View implements [tea.Model].
 func (m *model) View() string {
-	t, w, h := m.ctx.Theme, m.ctx.W, m.ctx.H
+	t := m.ctx.Theme
+	w := m.ctx.W
+	h := m.ctx.H
 	box := component.Box{Title: t.Paint(style.Strong, "topics"), Focus: true}
 	if m.filter != "" {
 		box.Title += t.Paint(style.Accent, "  /"+m.filter)
@@ -58,7 +60,8 @@ func (m *model) placeholder() string {
 
 // renderTable draws the header and the visible rows in w by h cells.
 func (m *model) renderTable(w, h int) []string {
-	t, first := m.ctx.Theme, component.Scroll(m.cursor.At, h-1, len(m.rows))
+	t := m.ctx.Theme
+	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
 	number := func(title string) component.Column {
 		return component.Column{Title: title, Width: max(5, len(title)), Right: true}
 	}

@@ -52,7 +52,10 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 		n.Data, n.Version, n.Mzxid, n.Mtime = c.Data, nextVersion(n.Version), zxid, now
 		return func() {
 			t.dataBytes += int64(len(old.Data) - len(n.Data))
-			n.Data, n.Version, n.Mzxid, n.Mtime = old.Data, old.Version, old.Mzxid, old.Mtime
+			n.Data = old.Data
+			n.Version = old.Version
+			n.Mzxid = old.Mzxid
+			n.Mtime = old.Mtime
 		}, nil
 	case SetACL:
 		n.ACL, n.Aversion = c.ACL, nextVersion(n.Aversion)

@@ -53,7 +53,8 @@ func randomChange(r *rand.Rand) tree.Change {
 // empty tree or restored from a snapshot, must give the same tree.
 func TestUndoAndReplay(t *testing.T) {
 	r := seed(t)
-	subject, replayed := tree.New(), tree.New()
+	subject := tree.New()
+	replayed := tree.New()
 	applied := 0
 	for zxid := int64(1); zxid < 400; zxid++ {
 		before := picture(subject)
@@ -66,7 +67,8 @@ func TestUndoAndReplay(t *testing.T) {
 				require.ErrorIs(t, err, tree.ErrInapplicable)
 				continue
 			}
-			undo, made = append(undo, u), append(made, c)
+			undo = append(undo, u)
+			made = append(made, c)
 		}
 		if r.IntN(2) == 0 {
 			for i := len(undo) - 1; i >= 0; i-- {

@@ -26,7 +26,8 @@ func (x *told) drain() []string {
 }
 
 func TestDeletedNotifiesEachWatcherOnce(t *testing.T) {
-	table, heard := watch.New[string](), told{}
+	table := watch.New[string]()
+	heard := told{}
 	table.AddData("/a/b", "both")
 	table.AddChild("/a/b", "both")
 	table.AddChild("/a/b", "child")
@@ -38,7 +39,8 @@ func TestDeletedNotifiesEachWatcherOnce(t *testing.T) {
 }
 
 func TestDropWatcherRemovesAllWatches(t *testing.T) {
-	table, heard := watch.New[string](), told{}
+	table := watch.New[string]()
+	heard := told{}
 	for _, w := range []string{"gone", "stays"} {
 		table.AddData("/a", w)
 		table.AddChild("/b", w)

@@ -42,7 +42,9 @@ type Filter struct {
 func (f *Filter) DropReply(opcode uint32) <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.opcode, f.conn, f.dropped = opcode, nil, make(chan struct{})
+	f.opcode = opcode
+	f.conn = nil
+	f.dropped = make(chan struct{})
 	return f.dropped
 }
 
@@ -91,7 +93,8 @@ func (c *conn) Write(p []byte) (int, error) {
 		if c.handshake {
 			c.filter.observeRequest(c, frame)
 		}
-		c.requests, c.handshake = c.requests[len(frame):], true
+		c.requests = c.requests[len(frame):]
+		c.handshake = true
 	}
 }
 

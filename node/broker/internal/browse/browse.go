@@ -196,7 +196,8 @@ func (w *Browser) listCandidates(name string, l storage.Level) iter.Seq2[index.E
 	return func(yield func(index.Entry, error) bool) {
 		store, from := w.term.Store(), l.Head
 		for f := w.selector.Filter(); f != nil && from < l.Next; {
-			seqs, next := []record.Sequence(nil), from
+			seqs := []record.Sequence(nil)
+			next := from
 			w.client.ViewQueue(name, func(q *queue.Queue) { seqs, next = q.FindIndexed(f, l.Priority, from, browsePage) })
 			if next == from {
 				break

@@ -22,7 +22,8 @@ func (c client) Deliver(_ string, m *record.Message, _ index.Entry, _ uint64) { 
 
 func TestBrowserWaitsForAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, c := brokertest.NewLog(), make(client, 3)
+		log := brokertest.NewLog()
+		c := make(client, 3)
 		w := browse.New(log.Term(t), c, nil, 1)
 		log.Enqueue("q", record.Message{ID: "a"})
 		log.Enqueue("q", record.Message{ID: "b"})

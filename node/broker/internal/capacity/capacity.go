@@ -69,9 +69,11 @@ func Check(queue string, limits *policy.Limits, used, more Usage) (why string, e
 	case used.Messages == 0: // an empty queue admits any size, or an oversized send could never succeed
 		return "", nil
 	case limits.Messages > 0 && used.Messages+more.Messages > limits.Messages:
-		why, setting = fmt.Sprintf("queue %q is full (%d messages, limit %d)", destination.Label(queue), used.Messages, limits.Messages), "limits.messages"
+		why = fmt.Sprintf("queue %q is full (%d messages, limit %d)", destination.Label(queue), used.Messages, limits.Messages)
+		setting = "limits.messages"
 	case limits.Bytes > 0 && used.Bytes+more.Bytes > limits.Bytes:
-		why, setting = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", destination.Label(queue), used.Bytes, limits.Bytes), "limits.bytes"
+		why = fmt.Sprintf("queue %q is full (%d bytes, limit %d)", destination.Label(queue), used.Bytes, limits.Bytes)
+		setting = "limits.bytes"
 	default:
 		return "", nil
 	}

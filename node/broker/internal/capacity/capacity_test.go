@@ -20,7 +20,8 @@ func TestLedgerCountsReusedIDs(t *testing.T) {
 }
 
 func TestOnlyEmptyQueueAdmitsOversizedSend(t *testing.T) {
-	limits, large := &policy.Limits{Bytes: 10}, capacity.Usage{Messages: 1, Bytes: 11}
+	limits := &policy.Limits{Bytes: 10}
+	large := capacity.Usage{Messages: 1, Bytes: 11}
 	_, err := capacity.Check("q", limits, capacity.Usage{}, large)
 	require.NoError(t, err)
 	_, err = capacity.Check("q", limits, capacity.Usage{Messages: 1}, large)

@@ -46,12 +46,14 @@ func (q queues) AddNew(p *proposal.Proposal, copies *message.CopyGroup) error {
 }
 
 func TestExpiredMessageMovesInOneBatch(t *testing.T) {
-	log, p := brokertest.NewLog(), policy.Default()
+	log := brokertest.NewLog()
+	p := policy.Default()
 	tm := log.Term(t)
 	log.Enqueue("q", record.Message{ID: "m", Priority: destination.PriorityNormal, Deadline: 1})
 	q := queue.New(queue.Config{Name: "q", Policy: &p, Window: 16, Cache: &queue.Budget{}, IndexBudget: &queue.Budget{}, SkipBudget: &queue.Budget{}, GroupBudget: &queue.GroupBudget{}})
 	q.Load(destination.PriorityNormal, 1, 2, false)
-	source, lost := deadletter.NewSource(storedQueue{q}, "q", &p), ""
+	source := deadletter.NewSource(storedQueue{q}, "q", &p)
+	lost := ""
 	mv := deadletter.NewMover(tm, deadletter.Config{OnLoss: func(_, target string, _ queue.Cause) { lost = target }}, queues{source})
 	defer mv.Close()
 	due, err := log.DueBefore(2, index.Due{}, 1, func(string) bool { return true })

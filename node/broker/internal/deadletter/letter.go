@@ -18,7 +18,10 @@ import (
 // dead letter is always persistent. The policy must be resolved.
 func Build(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause queue.Cause, now time.Time) record.Message {
 	dead := *m
-	dead.Deadline, dead.Redeliveries, dead.DedupID, dead.Transient = 0, 0, "", false
+	dead.Deadline = 0
+	dead.Redeliveries = 0
+	dead.DedupID = ""
+	dead.Transient = false
 	if p.TTL > 0 {
 		dead.Deadline = now.Add(p.TTL).UnixMilli()
 	}

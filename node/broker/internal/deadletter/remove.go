@@ -55,7 +55,8 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 			continue
 		}
 		group.Add(letter.Queue, &letter.Message)
-		sources, names = append(sources, x), names+len(x.d.name)+len(letter.Queue)
+		sources = append(sources, x)
+		names = names + len(x.d.name) + len(letter.Queue)
 	}
 	if len(sources) > 0 {
 		mv.addDeadLetters(p, &group, sources)
@@ -70,7 +71,8 @@ func sortByPosition(dead []deadMessage) []*deadMessage {
 		d  *Source
 		at record.Position
 	}
-	turns, byQueue := make([]turn, len(dead)), map[*Source][]*deadMessage{}
+	turns := make([]turn, len(dead))
+	byQueue := map[*Source][]*deadMessage{}
 	for i := range dead {
 		x := &dead[i]
 		x.d.queue.View(func(*queue.Queue) { turns[i] = turn{x.d, x.Message.Position} })
@@ -115,12 +117,15 @@ func (mv *Mover) readDead(x *deadMessage, now time.Time) (letter record.Enqueue,
 // resolveDeadLetter returns the original destination and the dead-letter policy of a message in the
 // queue. A dead letter that leaves an individual dead-letter queue keeps its original destination.
 func (mv *Mover) resolveDeadLetter(d *Source, m *record.Message) (from string, p policy.DeadLetter) {
-	from, source, subscription := destination.QueueNamed(d.name).String(), d.name, ""
+	from = destination.QueueNamed(d.name).String()
+	source := d.name
+	subscription := ""
 	if h := m.Headers; len(h) > 0 && h[0].Name == jms.HeaderDestination {
 		from = h[0].Value // for a durable subscription, the original destination is the topic
 	}
 	if client, name, _, ok := destination.SplitDurable(d.name); ok {
-		source, subscription = strings.TrimPrefix(from, destination.TopicPrefix), client+":"+name
+		source = strings.TrimPrefix(from, destination.TopicPrefix)
+		subscription = client + ":" + name
 	}
 	if i := message.HeaderIndex(m.Headers, failure.HeaderOrigin); i >= 0 && mv.cfg.Policies.IsIndividualDeadLetterQueue(d.name) {
 		from = m.Headers[i].Value

@@ -21,7 +21,9 @@ func drain(w *directory.Watcher) (events []string) {
 var queues = []destination.Kind{destination.Queue}
 
 func TestWatcherGetsExistingDestinationsAndThenChanges(t *testing.T) {
-	dir, a, b := directory.New(1), destination.QueueNamed("a"), destination.QueueNamed("b")
+	dir := directory.New(1)
+	a := destination.QueueNamed("a")
+	b := destination.QueueNamed("b")
 	dir.AddReference(a, nil)
 	var got []string
 	var w *directory.Watcher
@@ -41,7 +43,8 @@ func TestWatcherGetsExistingDestinationsAndThenChanges(t *testing.T) {
 }
 
 func TestOverflowIsReportedOnce(t *testing.T) {
-	dir, a := directory.New(1), destination.QueueNamed("a")
+	dir := directory.New(1)
+	a := destination.QueueNamed("a")
 	w, err := dir.NewViewer().NewWatcher(queues, func() {})
 	require.NoError(t, err)
 	w.Start()

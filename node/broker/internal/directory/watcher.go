@@ -247,7 +247,9 @@ func (c *cursor) hasOverflowed() bool { return c.h.lost.Load() > c.passed() }
 func (c *cursor) next(current *identity) (advisory.Event, bool) {
 	for c.previous != nil || c.identity != current {
 		if c.previous == nil {
-			c.previous, c.identity, c.repeated = c.identity, current, 0
+			c.previous = c.identity
+			c.identity = current
+			c.repeated = 0
 		}
 		if e := c.nextNewlyVisible(); e != nil {
 			return advisory.Event{Destination: e.Destination}, true

@@ -201,7 +201,9 @@ func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector)
 	id := key{want.ClientID, want.Name}
 	for {
 		c.table.mu.RLock()
-		d, change, n := c.table.byID[id], c.table.changes[id], c.table.weight
+		d := c.table.byID[id]
+		change := c.table.changes[id]
+		n := c.table.weight
 		c.table.mu.RUnlock()
 		if d != nil && change != nil { // the change may remove d
 			if err := c.awaitChange(change.done); err != nil {

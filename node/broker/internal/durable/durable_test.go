@@ -45,7 +45,8 @@ func (c *core) Commit(p *proposal.Proposal) error {
 }
 
 func TestSubscriptionLifecycle(t *testing.T) {
-	c, dir := &core{log: brokertest.NewLog()}, directory.New(1)
+	c := &core{log: brokertest.NewLog()}
+	dir := directory.New(1)
 	tm := c.log.Term(t)
 	c.table = durable.Load(tm, durable.Config{Routes: route.Default(), Max: 1, SelectorMemory: selectormemory.New(1 << 20)}, c, dir, idle.NewRemover(tm, nil, nil))
 	client := c.table.NewClient(t.Context(), &access.Identity{ClientID: "client"}, c)

@@ -132,7 +132,8 @@ func (c *Client) KeepSelectors() { c.keepSelectors = true }
 func (c *Client) ReleaseSelectors(members ...*Member) {
 	var list []*consumerSelector
 	for _, m := range members {
-		list, m.selectors = append(list, m.selectors...), nil
+		list = append(list, m.selectors...)
+		m.selectors = nil
 	}
 	if len(list) == 0 || c.keepSelectors {
 		return

@@ -55,7 +55,8 @@ func (ds *Table) deleteQueue(queue string) bool {
 				ds.term.Fail(fmt.Errorf("cannot purge queue %q: %w", destination.Label(name), err))
 				return true // the next leader retries the purge
 			}
-			p, size := &proposal.Proposal{}, 64+len(name)+6*len(found)
+			p := &proposal.Proposal{}
+			size := 64 + len(name) + 6*len(found)
 			if len(found) == 0 {
 				p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: name}.AppendTo, size)
 			} else {

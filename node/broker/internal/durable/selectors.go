@@ -138,7 +138,8 @@ func (t *selectorTable) add(
 func (t *selectorTable) release(list []*consumerSelector) (written []<-chan proposal.Outcome) {
 	t.mu.Lock()
 	for _, x := range list {
-		x.released, x.written = true, make(chan proposal.Outcome, 1)
+		x.released = true
+		x.written = make(chan proposal.Outcome, 1)
 		written = append(written, x.written)
 	}
 	t.mu.Unlock()
@@ -181,7 +182,8 @@ func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal.Pro
 	p = &proposal.Proposal{}
 	for _, x := range list {
 		if x.written != nil {
-			waiting, x.written = append(waiting, x.written), nil
+			waiting = append(waiting, x.written)
+			x.written = nil
 		}
 		if x.released {
 			removed = append(removed, x)

@@ -37,7 +37,8 @@ func (q *emptyQueue) DropIfUnused() {
 func TestUsePostponesRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tm := brokertest.NewLog().Term(t)
-		r, q := idle.NewRemover(tm, nil, noQueues{}), &emptyQueue{dropped: make(chan time.Time, 1)}
+		r := idle.NewRemover(tm, nil, noQueues{})
+		q := &emptyQueue{dropped: make(chan time.Time, 1)}
 		tm.Go(r.Run)
 		require.Nil(t, r.NewQueueTimer(q, "q", &policy.Policy{}))
 		q.timer.Store(r.NewQueueTimer(q, "q", &policy.Policy{IdleTimeout: time.Minute}))

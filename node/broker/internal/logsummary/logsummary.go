@@ -44,7 +44,8 @@ func (l *Summary) Add(key, reason string) {
 	switch {
 	case i >= 0:
 	case len(l.pending) < summaryLinesMax:
-		i, l.pending = len(l.pending), append(l.pending, eventCount{key: key})
+		i = len(l.pending)
+		l.pending = append(l.pending, eventCount{key: key})
 	case len(l.pending) == summaryLinesMax:
 		l.pending = append(l.pending, eventCount{key: "(other " + l.field + "s)"})
 		fallthrough

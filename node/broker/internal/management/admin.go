@@ -191,7 +191,9 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 	}
 	// Reset the redelivery count, so that the message gets all delivery attempts of the target
 	// queue.
-	m.Deadline, m.Redeliveries, m.DedupID = a.router.Deadline(to, &m), 0, ""
+	m.Deadline = a.router.Deadline(to, &m)
+	m.Redeliveries = 0
+	m.DedupID = ""
 	w.addMove(removed, to, m)
 	return nil
 }

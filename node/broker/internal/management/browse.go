@@ -61,7 +61,9 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 		return page, err
 	}
 	defer want.memory.Release()
-	shown, looked, read := 0, 0, 0
+	shown := 0
+	looked := 0
+	read := 0
 	deadline := a.term.Now().Add(pageTime)
 	for _, l := range levels {
 		if l.Priority > after.priority {
@@ -86,7 +88,8 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 					page.Next = after.String()
 					return page, nil
 				}
-				from, after = e.Sequence+1, messageRef{l.Priority, e.Sequence}
+				from = e.Sequence + 1
+				after = messageRef{l.Priority, e.Sequence}
 				m, ok, err := a.browseOne(name, l, e, o.Body, want)
 				if err != nil {
 					return page, err

@@ -121,7 +121,8 @@ func (rows consumerRows) addQueue(q *queue.Queue, subscriber *SubscriberStatus) 
 		}
 		row := rows[sub.ID]
 		unacked, _ := c.Unsettled()
-		row.Delivered, row.Unacked = row.Delivered+c.Delivered(), row.Unacked+unacked
+		row.Delivered += c.Delivered()
+		row.Unacked += unacked
 		if subscriber != nil {
 			row.Backlog += max(q.InMemoryCount()-unacked, 0)
 			row.Dropped += subscriber.Dropped

@@ -76,7 +76,8 @@ func (m *Monitor) addLoss(x problem.Loss) {
 // Workload returns a sample for the problem list. The caller adds the queues from [Admin.Snapshot].
 // Call it periodically, because it also removes outdated records.
 func (a *Admin) Workload() problem.Workload {
-	m, now := a.features.Monitor, a.term.Now()
+	m := a.features.Monitor
+	now := a.term.Now()
 	w := problem.Workload{Prepared: a.Prepared()}
 	if list := m.stalled.Load(); list != nil {
 		w.Stalled = *list

@@ -29,7 +29,8 @@ func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi
 		d      Queue
 		paused bool
 	}
-	levels, paused := ix.UnsortedQueues(), ix.Paused()
+	levels := ix.UnsortedQueues()
+	paused := ix.Paused()
 	sources := make([]source, 0, len(levels)+len(paused)+len(loaded))
 	for i := range levels {
 		if name, _ := destination.SplitLevel(levels[i].Name); destination.Consumable(name) {
@@ -50,7 +51,8 @@ func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi
 		row.ClientID, row.Subscription, _ = destination.ParseLabel(row.Name)
 		var d Queue
 		for ; len(sources) > 0 && sources[0].name == row.Name; sources = sources[1:] {
-			row.Paused, d = row.Paused || sources[0].paused, cmp.Or(d, sources[0].d)
+			row.Paused = row.Paused || sources[0].paused
+			d = cmp.Or(d, sources[0].d)
 			if l := sources[0].level; l != nil {
 				row.Depth += l.Depth
 				row.Bytes += l.Bytes
@@ -75,7 +77,10 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 	loaded := slices.DeleteFunc(a.queues.Loaded(), func(d Queue) bool { return a.features.Durables.IsAbandoned(d.Name()) })
 	return buildQueueRows(a.term.Store().Index(), loaded, func(d Queue, row *adminapi.Queue) {
 		s := d.Status()
-		row.Pending, row.Consumers, row.Delayed, row.Waiting = s.InFlight, s.Consumers, s.Deferred, s.Waiting
+		row.Pending = s.InFlight
+		row.Consumers = s.Consumers
+		row.Delayed = s.Deferred
+		row.Waiting = s.Waiting
 		row.WaitingDeadLetters = s.Parked
 		if s.Stopped {
 			row.Waiting = "delivery stopped: cannot read the index or the write-ahead log"
@@ -83,9 +88,13 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 		if x := s.Selectors; len(x.Properties)+x.Scanning+x.Limited > 0 {
 			row.Selectors = (*adminapi.QueueSelectors)(&x)
 		}
-		row.Redelivered, row.Expired, row.DeadLettered, row.Discarded = s.Redelivered, s.Dead.Expired, s.Dead.DeadLettered, s.Dead.Discarded
+		row.Redelivered = s.Redelivered
+		row.Expired = s.Dead.Expired
+		row.DeadLettered = s.Dead.DeadLettered
+		row.Discarded = s.Dead.Discarded
 		row.Consumed = s.Consumed
-		row.BlockedProducers, row.Blocked = s.BlockedProducers, s.BlockedBy
+		row.BlockedProducers = s.BlockedProducers
+		row.Blocked = s.BlockedBy
 		row.Full, row.DeadLetterQueue, row.Declared = describeFull(&d.Policy().Limits, &s, row), s.DeadLetterQueue, a.queues.IsDeclared(d.Name())
 		if s.Oldest > 0 && row.Depth > 0 {
 			row.OldestMS = max(now-s.Oldest, 0)
@@ -99,7 +108,8 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 // describeFull returns the value of adminapi.Queue.Full. A queue is full if it has reached a limit,
 // or if it has not shrunk since it refused a send.
 func describeFull(limits *policy.Limits, s *QueueStatus, row *adminapi.Queue) string {
-	depth, bytes := int64(row.Depth), int64(row.Bytes)
+	depth := int64(row.Depth)
+	bytes := int64(row.Bytes)
 	refuses := s.BlockedProducers > 0 || s.RefusedAt > 0 && depth >= s.RefusedAt
 	switch {
 	case limits.Messages > 0 && (depth >= limits.Messages || refuses && limits.Bytes == 0):

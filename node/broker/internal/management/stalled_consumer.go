@@ -43,7 +43,9 @@ type StallDetector struct {
 // observe samples a consumer. It returns how long the consumer has been stalled, or 0.
 func (s *StallDetector) observe(now time.Time, settled uint64, unacked int, oldest time.Time) time.Duration {
 	if settled != s.settled {
-		s.settled, s.progress, s.timeout = settled, now, 0
+		s.settled = settled
+		s.progress = now
+		s.timeout = 0
 		if s.stalled >= stallTimeout-StallCheckInterval {
 			s.timeout = min(2*s.stalled, maxStallTimeout)
 		}
@@ -109,7 +111,8 @@ func findStalled(q *queue.Queue, now time.Time, maxWarnings int) (list []stalled
 		}
 		warn := maxWarnings > 0 && now.Sub(p.StallDetector().warned) >= stallLogInterval
 		if warn {
-			p.StallDetector().warned, maxWarnings = now, maxWarnings-1
+			p.StallDetector().warned = now
+			maxWarnings--
 		}
 		list = append(list, stalledConsumer{p.Describe(), unacked, stalled, warn})
 	}

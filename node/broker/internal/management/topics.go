@@ -52,7 +52,10 @@ func (a *Admin) Topics() []adminapi.Topic {
 	}
 	for _, c := range a.features.TopicStats.Totals() {
 		row := rows.findOrAdd(c.Name)
-		row.Published, row.Delivered, row.Dropped, row.LastDrop = c.Published, c.Delivered, c.Dropped, c.LastDrop
+		row.Published = c.Published
+		row.Delivered = c.Delivered
+		row.Dropped = c.Dropped
+		row.LastDrop = c.LastDrop
 	}
 	for _, sub := range a.topics.Subscribers() {
 		s := sub.Status()
@@ -79,7 +82,9 @@ func (a *Admin) Topics() []adminapi.Topic {
 		row := *rows[name]
 		if !row.Wildcard && name != adminapi.TemporaryTopics && name != adminapi.OtherTopics {
 			for w := range wildcards.PatternsMatching(name) {
-				row.Subscribers, row.Durable, row.Backlog = row.Subscribers+w.Subscribers, row.Durable+w.Durable, row.Backlog+w.Backlog
+				row.Subscribers += w.Subscribers
+				row.Durable += w.Durable
+				row.Backlog += w.Backlog
 			}
 		}
 		slices.SortStableFunc(row.Subscriptions, func(x, y adminapi.TopicSubscription) int {

@@ -11,7 +11,8 @@ import (
 )
 
 func TestCopiesShareOneBody(t *testing.T) {
-	m, p := record.Message{ID: "m", Body: make([]byte, 1<<16)}, &proposal.Proposal{}
+	m := record.Message{ID: "m", Body: make([]byte, 1<<16)}
+	p := &proposal.Proposal{}
 	var g message.CopyGroup
 	g.Add("a", &m)
 	require.True(t, g.Accepts(&m))

@@ -103,7 +103,8 @@ func (n *Mux[S]) Resume() {
 	n.mu.Lock()
 	list := n.stalled
 	if !n.started {
-		n.started, list = true, slices.Collect(maps.Values(n.parts))
+		n.started = true
+		list = slices.Collect(maps.Values(n.parts))
 	}
 	n.stalled = nil
 	if n.prefetch.Load() > 0 { // with a prefetch of 0, all queues resume at once
@@ -159,7 +160,8 @@ func (n *Mux[S]) RequestPull() {
 	list := n.served
 	n.served = nil
 	if !n.pulled {
-		n.pulled, list = true, slices.Collect(maps.Values(n.parts))
+		n.pulled = true
+		list = slices.Collect(maps.Values(n.parts))
 	}
 	n.mu.Unlock()
 	for _, p := range list {
@@ -425,14 +427,19 @@ func (n *Mux[S]) Close(upTo uint64) map[Part[S]]uint64 {
 	n.closed = true
 	n.inFlight.Add(math.MaxInt32) // stop deliveries from the remaining queues
 	seen, _ := n.searchTag(min(upTo, math.MaxUint64-1) + 1)
-	tags, last := lastTags(n.order[:seen]), map[Part[S]]uint64{}
+	tags := lastTags(n.order[:seen])
+	last := map[Part[S]]uint64{}
 	for _, p := range n.parts {
 		last[p] = tags[p]
 		if upTo == queue.All {
 			last[p] = queue.All // n.order may lack messages that a rollback restored
 		}
 	}
-	n.parts, n.waiting, n.stalled, n.served, n.order = nil, nil, nil, nil, nil
+	n.parts = nil
+	n.waiting = nil
+	n.stalled = nil
+	n.served = nil
+	n.order = nil
 	return last
 }
 

@@ -20,7 +20,9 @@ func (p *part) AckWritten(tag uint64) { p.acked = tag }
 func TestPartsSharePrefetchAndTags(t *testing.T) {
 	var prefetch atomic.Int64
 	prefetch.Store(3)
-	n, a, b := multiplex.New[any](nil, &prefetch, false, func(int) bool { return true }), &part{}, &part{}
+	n := multiplex.New[any](nil, &prefetch, false, func(int) bool { return true })
+	a := &part{}
+	b := &part{}
 	var tags []uint64
 	for i, p := range []*part{a, b, a} {
 		require.True(t, n.Reserve(p, 1, false))

@@ -283,7 +283,11 @@ func (c *Consumer) removeDelivery(m *Message) {
 func (c *Consumer) addDelivery(m *Message, now int64) {
 	c.pulling = c.pulling && c.inFlight < c.Prefetch
 	c.lastTag++
-	m.state, m.consumer, m.tag, m.since, m.inBatch = inFlight, c, c.lastTag, now, false
+	m.state = inFlight
+	m.consumer = c
+	m.tag = c.lastTag
+	m.since = now
+	m.inBatch = false
 	m.level.addTracked(m)
 	c.unsettled = append(c.unsettled, slot{c.lastTag, m})
 	c.inFlight++

@@ -40,7 +40,8 @@ func (w *harness) ackLatest(c *client) []string {
 func TestGroupsOfDifferentTenantsDoNotBlockEachOther(t *testing.T) {
 	const groups = 1000
 	w := newHarness(t, func(c *queue.Config) { c.IndexBudget = &queue.Budget{Max: 1 << 20} })
-	a, b := w.selectText("tenant = 'a'", groups), w.selectText("tenant + 0 = 2", groups)
+	a := w.selectText("tenant = 'a'", groups)
+	b := w.selectText("tenant + 0 = 2", groups)
 	for i := range groups {
 		w.enqueue(4, withHeaders("tenant", "a", "JMSXGroupID", fmt.Sprint("a-", i)))
 		w.enqueue(4, withHeaders("tenant", "2", "JMSXGroupID", fmt.Sprint("b-", i)))
@@ -230,7 +231,8 @@ func groupName(m *record.Message) string {
 func (m *groupModel) mayForget(group string) bool { return m.forgets && len(m.unacked[group]) == 0 }
 
 func (m *groupModel) delivered(d queue.Delivery) {
-	c, group := d.Consumer.Data.(*client), groupName(d.Content)
+	c := d.Consumer.Data.(*client)
+	group := groupName(d.Content)
 	require.Nil(m.w.t, m.with[d.Content.ID])
 	m.with[d.Content.ID] = c
 	if group == "" {
@@ -292,7 +294,8 @@ func (m *groupModel) step() {
 		c := m.clients[max(rng.IntN(len(m.clients)), rng.IntN(len(m.clients)))]
 		if i := slices.IndexFunc(c.got, func(d queue.Delivery) bool { return c.Has(d.Tag) }); i >= 0 {
 			require.NoError(w.t, w.settle(c, c.got[i].Tag))
-			id, group := c.got[i].Content.ID, groupName(c.got[i].Content)
+			id := c.got[i].Content.ID
+			group := groupName(c.got[i].Content)
 			m.unacked[group] = slices.DeleteFunc(m.unacked[group], func(x string) bool { return x == id })
 			c.got = c.got[i+1:]
 		}
@@ -325,7 +328,8 @@ func TestGroupsMatchModel(t *testing.T) {
 			m := &groupModel{rng: rand.New(rand.NewPCG(seed, uint64(run))), owners: map[string]*client{}, with: map[string]*client{},
 				unacked: map[string][]string{}}
 			m.w = newHarness(t, func(c *queue.Config) {
-				c.Window, m.forgets = 1+m.rng.IntN(20), run%2 == 1
+				c.Window = 1 + m.rng.IntN(20)
+				m.forgets = run%2 == 1
 				if m.forgets {
 					c.GroupBudget = &queue.GroupBudget{Max: 2}
 				}

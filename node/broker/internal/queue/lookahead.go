@@ -90,7 +90,8 @@ func (a *lookahead) beginBatch(s Scan, found []Entry) []Entry {
 // endBatch drops the batch from memory. It advances the lookahead past the messages at the start of
 // the batch whose groups have owners.
 func (q *Queue) endBatch(l *level) {
-	a, window := l.ahead, l.countDeliverable()
+	a := l.ahead
+	window := l.countDeliverable()
 	rest, end := l.waiting[window:], a.to
 	if i := slices.IndexFunc(rest, func(m *Message) bool { return m.inBatch && q.ownerOf(m) == nil }); i >= 0 {
 		end = min(end, rest[i].Sequence)
@@ -107,7 +108,9 @@ func (q *Queue) endBatch(l *level) {
 		m.state = gone
 		return true
 	})
-	l.waiting, a.from, a.to = l.waiting[:window+len(rest)], 0, 0
+	l.waiting = l.waiting[:window+len(rest)]
+	a.from = 0
+	a.to = 0
 }
 
 // advance moves the positions that are in the batch to end. A position before windowEnd counts as
@@ -145,6 +148,7 @@ func (a *lookahead) skip(m *Message) {
 // nil.
 func (a *lookahead) rewind(s record.Sequence) {
 	if a != nil {
-		a.next, a.to = min(a.next, s), min(a.to, s)
+		a.next = min(a.next, s)
+		a.to = min(a.to, s)
 	}
 }

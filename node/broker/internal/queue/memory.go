@@ -154,7 +154,9 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	l.last++
 	l.next = l.last + 1
 	x := newMessage(l, Entry{Sequence: l.last, Size: p.Size, Timestamp: m.Timestamp, Deadline: m.Deadline})
-	x.content, x.payload, x.droppable = m, p, limit.Action == policy.DropOldest
+	x.content = m
+	x.payload = p
+	x.droppable = limit.Action == policy.DropOldest
 	x.unfiltered = limit.Unfiltered
 	l.waiting = append(l.waiting, x)
 	q.used += p.Size

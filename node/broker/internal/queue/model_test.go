@@ -238,7 +238,8 @@ func TestQueueMatchesModel(t *testing.T) {
 		name := fmt.Sprintf("history %d", run)
 		m := &model{rng: rand.New(rand.NewPCG(seed+uint64(run), 0)), with: map[string]*client{}, acked: map[string]bool{}, later: map[string]bool{}, strict: run%2 == 0}
 		m.w = newHarness(t, func(c *queue.Config) {
-			c.Window, c.IndexBudget = 1+m.rng.IntN(20), &queue.Budget{Max: 1 << (12 + run%3)}
+			c.Window = 1 + m.rng.IntN(20)
+			c.IndexBudget = &queue.Budget{Max: 1 << (12 + run%3)}
 		})
 		m.w.policy.Redelivery.Max = -1
 		m.w.policy.Redelivery.Delay = time.Duration(m.rng.IntN(2)) * time.Second

@@ -78,7 +78,8 @@ func (p *postings) keyOf(s record.Sequence) (shortKey, bool) {
 
 func (p *postings) remove(b *Budget, s record.Sequence) {
 	if key, ok := p.keyOf(s); ok {
-		before, offset := p.bytes(), uint64(s-p.base)
+		before := p.bytes()
+		offset := uint64(s - p.base)
 		p.byKey.remove(uint64(key)<<offsetBits | offset)
 		p.bySeq.remove(offset<<keyBits | uint64(key))
 		b.used.Add(p.bytes() - before)

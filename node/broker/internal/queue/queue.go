@@ -95,7 +95,8 @@ func New(cfg Config) *Queue {
 func (q *Queue) Load(priority uint8, first, next record.Sequence, empty bool) {
 	l := q.ensureLevel(priority, max(next, 1))
 	if !empty {
-		l.next, l.inherited = max(first, 1), l.last
+		l.next = max(first, 1)
+		l.inherited = l.last
 	}
 }
 
@@ -149,7 +150,8 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	l.waiting = append(l.waiting, m)
 	if soon {
 		own := *content
-		own.Body, own.Headers = q.cfg.CloneBody(own.Body), slices.Clone(own.Headers)
+		own.Body = q.cfg.CloneBody(own.Body)
+		own.Headers = slices.Clone(own.Headers)
 		q.cacheContent(m, &own)
 	}
 }

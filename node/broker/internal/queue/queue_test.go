@@ -66,7 +66,9 @@ func TestConsumerAssignment(t *testing.T) {
 			return []*client{a, b}
 		}, [][]string{{"4-3", "4-4"}, {"4-1", "4-2"}}},
 		{"each consumer priority has its own round-robin order", func(w *harness) []*client {
-			a, b, c := w.consumer(10), w.consumer(10), w.consumer(1, func(o *queue.Options) { o.Priority = 5 })
+			a := w.consumer(10)
+			b := w.consumer(10)
+			c := w.consumer(1, func(o *queue.Options) { o.Priority = 5 })
 			w.fill(4, 5)
 			return []*client{a, b, c}
 		}, [][]string{{"4-2", "4-4"}, {"4-3", "4-5"}, {"4-1"}}},

@@ -205,7 +205,8 @@ func (q *Queue) removeSelective(c *Consumer, now time.Time) {
 	is := func(x *Consumer) bool { return x == c }
 	q.selective = slices.DeleteFunc(q.selective, is)
 	if c.cursor.listed {
-		q.cheap, q.costly = slices.DeleteFunc(q.cheap, is), slices.DeleteFunc(q.costly, is)
+		q.cheap = slices.DeleteFunc(q.cheap, is)
+		q.costly = slices.DeleteFunc(q.costly, is)
 	}
 	x := c.cursor.index
 	if x == nil {
@@ -287,7 +288,8 @@ func (q *Queue) unindexMessage(l *level, s record.Sequence) {
 // messages may match, including unacknowledged messages. No other message before next matches. If
 // next equals from, the index does not cover that position and the caller must scan.
 func (q *Queue) FindIndexed(f *selector.Filter, priority uint8, from record.Sequence, limit int) (found []record.Sequence, next record.Sequence) {
-	l, x := q.findLevel(priority), q.findIndex(f.Shape)
+	l := q.findLevel(priority)
+	x := q.findIndex(f.Shape)
 	if l == nil || x == nil {
 		return nil, from
 	}

@@ -275,7 +275,8 @@ func (k *SelectorScan) listRange(from record.Sequence) {
 		}
 		k.next = l.next
 		if len(rest) > selectorScanMax {
-			k.next, rest = rest[selectorScanMax].Sequence, rest[:selectorScanMax]
+			k.next = rest[selectorScanMax].Sequence
+			rest = rest[:selectorScanMax]
 		}
 		for _, m := range rest {
 			k.List = append(k.List, newCandidate(m))

@@ -300,7 +300,9 @@ func (c *Cause) addFailure(why Reason, from *Consumer, poison bool) {
 		c.Text += "; last failure: " + c.Brief
 		c.Summary += ": " + c.Brief
 	default:
-		c.Kind, c.Text, c.Summary = failure.Nack, c.Text+": "+c.Brief, c.Brief
+		c.Kind = failure.Nack
+		c.Text = c.Text + ": " + c.Brief
+		c.Summary = c.Brief
 	}
 }
 

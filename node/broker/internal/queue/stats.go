@@ -156,5 +156,7 @@ func (w *Waits) Add(ms int64) {
 	if w.Count == 0 || ms < w.Min {
 		w.Min = ms
 	}
-	w.Count, w.Sum, w.Max = w.Count+1, w.Sum+ms, max(w.Max, ms)
+	w.Count++
+	w.Sum += ms
+	w.Max = max(w.Max, ms)
 }

@@ -143,7 +143,10 @@ func (c *Client) browseSchedule(replyTo string, pick Filter) error {
 			return false
 		}
 		m := *x.Message
-		m.Transient, m.Deadline, m.DedupID, m.ID = true, 0, "", ""
+		m.Transient = true
+		m.Deadline = 0
+		m.DedupID = ""
+		m.ID = ""
 		m.Headers = advisoryHeaders(x)
 		for _, h := range x.Message.Headers {
 			if h.Name != jms.HeaderType && h.Name != jms.HeaderPersistent { // the copy is a non-persistent advisory

@@ -62,7 +62,9 @@ func (s *deadlineScan) noteDeadline(deadline int64) {
 func (s *deadlineScan) takeEarliest() (deadline int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	deadline, s.earliest, s.latest = s.earliest, 0, math.MaxInt64
+	deadline = s.earliest
+	s.earliest = 0
+	s.latest = math.MaxInt64
 	return deadline
 }
 

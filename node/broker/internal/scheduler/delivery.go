@@ -263,7 +263,8 @@ func (sc *Scheduler) appendDelivery(batch Batch, f *dueMessage, w Waiter) error 
 // destination is deleted. If nothing can be stored, the message stays in the schedule. appendDeadLetter
 // returns ErrFull if the message recurs and the store is full.
 func (sc *Scheduler) appendDeadLetter(batch Batch, f *dueMessage, w Waiter, cause error) error {
-	dead, policy := f.outgoingMessage(sc.term), policy.Default().DeadLetter
+	dead := f.outgoingMessage(sc.term)
+	policy := policy.Default().DeadLetter
 	to, _ := destination.Append(nil, f.plan.To)
 	if len(to) > 0 {
 		policy = sc.queues.Policy(to[0]).DeadLetter.Resolve(to[0].Name, "")

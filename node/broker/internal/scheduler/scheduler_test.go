@@ -49,7 +49,9 @@ func (b batch) Send([]destination.Destination, *record.Message, bool, scheduler.
 
 func TestMessagesAreHandledAtTheirDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log, c, start := brokertest.NewLog(), core{make(chan time.Time, 9), make(chan time.Time, 9)}, time.Now()
+		log := brokertest.NewLog()
+		c := core{make(chan time.Time, 9), make(chan time.Time, 9)}
+		start := time.Now()
 		sc := scheduler.New(log.Term(t), c, nil, c, "UTC")
 		for id, delay := range map[string]int64{"kept": 5000, "removed": 3000} {
 			m := record.Message{ID: id}

@@ -42,9 +42,11 @@ func TestClaimOutlivesConnectionAndTerm(t *testing.T) {
 
 func TestCreationWaitsUntilRemovalIsAnnounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir, resume := directory.New(1), make(chan struct{})
+		dir := directory.New(1)
+		resume := make(chan struct{})
 		table := temporary.NewTable(brokertest.NewLog().Term(t), dir, func(destination.Destination) temporary.Contents { return contents{func() { <-resume }} }, 1)
-		first, created := table.NewOwner(t.Context(), &access.Identity{}, newAccount()), make(chan error, 1)
+		first := table.NewOwner(t.Context(), &access.Identity{}, newAccount())
+		created := make(chan error, 1)
 		require.NoError(t, first.Create(reply))
 		go first.DeleteAll()
 		synctest.Wait()

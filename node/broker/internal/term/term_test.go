@@ -13,7 +13,8 @@ import (
 
 func TestCloseEndsWaitsAndGoroutines(t *testing.T) {
 	log := brokertest.NewLog()
-	tm, p := log.Term(t), &proposal.Proposal{}
+	tm := log.Term(t)
+	p := &proposal.Proposal{}
 	log.Hold()
 	p.Add(record.TypePause, record.Pause{Queue: "q"}.AppendTo, 64)
 	var o proposal.Outcome

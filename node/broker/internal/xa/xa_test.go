@@ -35,14 +35,16 @@ func (queues) Reserve(*proposal.Proposal, string, *record.Message) {}
 var branch = xa.Branch{Login: "ann", Name: "x"}
 
 func TestPreparedTransactionIsCommittedInNextTerm(t *testing.T) {
-	log, p := brokertest.NewLog(), &proposal.Proposal{}
+	log := brokertest.NewLog()
+	p := &proposal.Proposal{}
 	table := xa.NewTable(log.Term(t), queues{}, 1)
 	require.NoError(t, table.Prepare(p, branch, &transaction{}))
 	p.Submit(log)
 	require.ErrorContains(t, table.Prepare(&proposal.Proposal{}, xa.Branch{Name: "y"}, &transaction{}), "maximum of 1")
 	require.Zero(t, log.Depth("q"))
 
-	table, p = xa.NewTable(log.Term(t), queues{}, 1), &proposal.Proposal{}
+	table = xa.NewTable(log.Term(t), queues{}, 1)
+	p = &proposal.Proposal{}
 	require.NoError(t, table.Recover())
 	found, err := table.Resolve("x@ann")
 	require.NoError(t, err)
@@ -54,7 +56,9 @@ func TestPreparedTransactionIsCommittedInNextTerm(t *testing.T) {
 }
 
 func TestRefusedPrepareRollsBack(t *testing.T) {
-	table, p, x := xa.NewTable(brokertest.NewLog().Term(t), queues{}, 1), &proposal.Proposal{}, &transaction{}
+	table := xa.NewTable(brokertest.NewLog().Term(t), queues{}, 1)
+	p := &proposal.Proposal{}
+	x := &transaction{}
 	require.NoError(t, table.Prepare(p, branch, x))
 	p.End(proposal.Outcome{End: proposal.Refused})
 	require.Equal(t, []proposal.End{proposal.Refused}, x.ends)

@@ -33,7 +33,8 @@ func (e element) appendJSON(b []byte) []byte {
 	separator := byte('{')
 	for _, name := range names {
 		b = append(primitive.AppendJSONString(append(b, separator), name), ':')
-		b, separator = appendGroup(b, groups[name]), ','
+		b = appendGroup(b, groups[name])
+		separator = ','
 	}
 	return append(b, '}')
 }
@@ -45,7 +46,8 @@ func appendGroup(b []byte, group []element) []byte {
 	}
 	separator := byte('[')
 	for _, e := range group {
-		b, separator = e.appendJSON(append(b, separator)), ','
+		b = e.appendJSON(append(b, separator))
+		separator = ','
 	}
 	return append(b, ']')
 }
@@ -109,7 +111,8 @@ func (p *jsonParser) appendElements(list []element, name string, depth int, inAr
 		_, _ = p.Token()
 		return list, err
 	}
-	e, err := element{name: name}, p.add(depth)
+	e := element{name: name}
+	err = p.add(depth)
 	if token == json.Delim('{') {
 		for err == nil && p.More() {
 			member, _ := p.Token()

@@ -151,7 +151,8 @@ func writeField(out *bytes.Buffer, f field, all []structure) {
 			continue
 		}
 		if len(of.kinds) > 1 {
-			first, last := of.kinds[0].number, of.kinds[len(of.kinds)-1].number
+			first := of.kinds[0].number
+			last := of.kinds[len(of.kinds)-1].number
 			fmt.Fprintf(out, "c.visitVariant(&s.%s, &s.%s.Kind, %s, %s)\n", name, name, first, last)
 		} else {
 			fmt.Fprintf(out, "c.visitObject(&s.%s, s.%s != %s{})\n", name, name, of.name)

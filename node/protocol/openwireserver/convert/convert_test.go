@@ -56,7 +56,9 @@ func TestMessagesRoundTrip(t *testing.T) {
 		got := convert.OpenWire(&read.Message, true)
 
 		want := *m
-		want.BaseCommand, want.Destination, want.TransactionID = openwire.BaseCommand{}, openwire.Destination{}, openwire.TransactionID{}
+		want.BaseCommand = openwire.BaseCommand{}
+		want.Destination = openwire.Destination{}
+		want.TransactionID = openwire.TransactionID{}
 		if len(want.Content) == 0 {
 			want.Content = nil
 		}

@@ -124,9 +124,11 @@ func (s State) Next(e Event) (next State, allowed bool) {
 	case EndPause:
 		next.flusher, allowed = idle, s.flusher == paused
 	case Cork:
-		next.cork, allowed = s.corkAs(corked), true
+		next.cork = s.corkAs(corked)
+		allowed = true
 	case CorkAfterWrite:
-		next.cork, allowed = s.corkAs(corking), true
+		next.cork = s.corkAs(corking)
+		allowed = true
 	case Uncork:
 		next.cork, allowed = uncorked, true
 	}
