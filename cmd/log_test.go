@@ -14,9 +14,16 @@ import (
 
 // logMessageIndex gives the position of the message among the arguments of each slog method.
 var logMessageIndex = map[string]int{
-	"Debug": 0, "Info": 0, "Warn": 0, "Error": 0,
-	"DebugContext": 1, "InfoContext": 1, "WarnContext": 1, "ErrorContext": 1,
-	"Log": 2, "LogAttrs": 2,
+	"Debug":        0,
+	"Info":         0,
+	"Warn":         0,
+	"Error":        0,
+	"DebugContext": 1,
+	"InfoContext":  1,
+	"WarnContext":  1,
+	"ErrorContext": 1,
+	"Log":          2,
+	"LogAttrs":     2,
 }
 
 // isUserNotice reports whether a method that is named like a slog method shows text to the user

@@ -68,8 +68,14 @@ var parseTree = sync.OnceValues(func() (files []file, err error) {
 			return err
 		}
 		name := strings.TrimPrefix(filepath.ToSlash(p), "../")
-		files = append(files, file{dir: path.Dir(name), name: name, test: strings.HasSuffix(name, "_test.go"),
-			lines: strings.Count(string(src), "\n"), text: string(src), ast: f})
+		files = append(files, file{
+			dir:   path.Dir(name),
+			name:  name,
+			test:  strings.HasSuffix(name, "_test.go"),
+			lines: strings.Count(string(src), "\n"),
+			text:  string(src),
+			ast:   f,
+		})
 		return nil
 	})
 	return files, err
@@ -107,7 +113,14 @@ func TestEveryPackageHasOneComment(t *testing.T) {
 }
 
 // pure lists the packages that hold safety rules. They use no clock, goroutine, file or socket.
-var pure = []string{"store/record", "store/wal/internal/logstate", "repl/quorum", "repl/progress", "repl/election", "repl/election/forecast", "node/protocol/stomp", "node/protocol/openwire", "node/broker/destination", "node/broker/jms", "node/broker/jms/primitive", "node/broker/jms/xstream", "node/protocol/openwireserver/convert", "node/protocol/openwireserver/deliverymode", "node/broker/selector", "demo/history"}
+var pure = []string{
+	"store/record", "store/wal/internal/logstate", "repl/quorum", "repl/progress",
+	"repl/election", "repl/election/forecast", "node/protocol/stomp",
+	"node/protocol/openwire", "node/broker/destination", "node/broker/jms",
+	"node/broker/jms/primitive", "node/broker/jms/xstream",
+	"node/protocol/openwireserver/convert", "node/protocol/openwireserver/deliverymode",
+	"node/broker/selector", "demo/history",
+}
 
 func TestDeterministicPackagesDoNoIO(t *testing.T) {
 	_, files := load(t)

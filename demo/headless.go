@@ -141,7 +141,8 @@ func watchStoreLimit(ctx context.Context, statuses func() []cluster.NodeStatus, 
 	for sleep.For(ctx, 250*time.Millisecond) {
 		for _, n := range statuses() {
 			if store := n.Status.Usage.Store; store.Limit > 0 && store.Used >= store.Limit {
-				progress(fmt.Sprintf("the store is full (%s); producers are blocked until consumers catch up (see --store-limit)", humanize.IBytes(uint64(store.Limit))))
+				progress(fmt.Sprintf("the store is full (%s); producers are blocked until consumers catch up (see --store-limit)",
+					humanize.IBytes(uint64(store.Limit))))
 				return
 			}
 		}

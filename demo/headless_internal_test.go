@@ -15,7 +15,10 @@ func TestFullStoreIsReportedOnce(t *testing.T) {
 		store := &nodes[1].Status.Usage.Store
 		store.Limit = 12 << 20
 		var lines []string
-		watchStoreLimit(t.Context(), func() []cluster.NodeStatus { store.Used += 4 << 20; return nodes }, func(s string) { lines = append(lines, s) })
+		watchStoreLimit(t.Context(), func() []cluster.NodeStatus {
+			store.Used += 4 << 20
+			return nodes
+		}, func(s string) { lines = append(lines, s) })
 		require.Equal(t, store.Limit, store.Used)
 		require.Len(t, lines, 1)
 		require.Contains(t, lines[0], "the store is full (12 MiB)")

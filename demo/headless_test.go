@@ -30,8 +30,16 @@ func headlessConfig(t *testing.T, d time.Duration, faults, quirks string) demo.C
 	f, err := fault.ParsePlan(faults)
 	require.NoError(t, err)
 	return demo.Config{
-		Cluster: cluster.Config{Binary: os.Args[0], Env: []string{clustertest.Env + "=on," + quirks}, BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second},
-		Load:    load.Config{Rate: 400}, For: d, Faults: f, Progress: func(s string) { t.Log(s) },
+		Cluster: cluster.Config{
+			Binary:      os.Args[0],
+			Env:         []string{clustertest.Env + "=on," + quirks},
+			BasePort:    clustertest.FreeBase(t),
+			StopTimeout: 2 * time.Second,
+		},
+		Load:     load.Config{Rate: 400},
+		For:      d,
+		Faults:   f,
+		Progress: func(s string) { t.Log(s) },
 	}
 }
 
@@ -78,7 +86,10 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 	require.NoError(t, err)
 	var fields map[string]json.RawMessage
 	require.NoError(t, json.Unmarshal(b, &fields))
-	for _, name := range []string{"sent", "receipted", "received", "lost", "duplicates", "out_of_order", "elapsed_ms", "failovers", "nodes"} {
+	for _, name := range []string{
+		"sent", "receipted", "received", "lost", "duplicates", "out_of_order", "elapsed_ms",
+		"failovers", "nodes",
+	} {
 		require.Contains(t, fields, name)
 	}
 	var fs []map[string]any
@@ -152,8 +163,12 @@ func TestHeadlessReportsAfterInterrupt(t *testing.T) {
 
 func TestHeadlessConfigValidation(t *testing.T) {
 	for name, change := range map[string]func(*demo.Config){
-		"fault scheduled after the end of the run": func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "heal", At: time.Hour}} },
-		"fault targets an unknown node":            func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "kill", Node: "n7"}} },
+		"fault scheduled after the end of the run": func(c *demo.Config) {
+			c.Faults = []fault.Fault{{Name: "heal", At: time.Hour}}
+		},
+		"fault targets an unknown node": func(c *demo.Config) {
+			c.Faults = []fault.Fault{{Name: "kill", Node: "n7"}}
+		},
 		"fault targets an external ZooKeeper": func(c *demo.Config) {
 			c.Cluster.ZooKeeper = []string{"h:2181"}
 			c.Faults = []fault.Fault{{Name: "stop-zookeeper"}}

@@ -18,8 +18,16 @@ const missingMax = 20
 // addMessageCounts adds the counts and latencies of a drained load, and its violations.
 func addMessageCounts(r *runreport.Report, l *load.Load) {
 	s, rates := l.Summary(), l.Rates()
-	r.Messages = &runreport.Messages{Sent: s.Sent, Receipted: s.Receipted, Received: s.Received, Lost: s.Outstanding,
-		Duplicates: s.Duplicates, OutOfOrder: s.OutOfOrder, InDoubt: s.InDoubt, Resent: s.Resent}
+	r.Messages = &runreport.Messages{
+		Sent:       s.Sent,
+		Receipted:  s.Receipted,
+		Received:   s.Received,
+		Lost:       s.Outstanding,
+		Duplicates: s.Duplicates,
+		OutOfOrder: s.OutOfOrder,
+		InDoubt:    s.InDoubt,
+		Resent:     s.Resent,
+	}
 	r.Refused = s.Refused
 	r.Acked = s.Acked
 	r.Recovered = s.Recovered
@@ -56,8 +64,15 @@ func addClusterResults(r *runreport.Report, c *cluster.Cluster) {
 		if p.Partitioned {
 			state = append(state, "isolated")
 		}
-		r.Nodes = append(r.Nodes, runreport.Node{ID: p.Name, State: strings.Join(slices.DeleteFunc(state, func(s string) bool { return s == "" }), ", "),
-			ExpectedDown: p.ExpectedDown(), Epoch: s.Epoch, Append: s.Positions.Append, Commit: s.Positions.Commit,
-			ChainPosition: s.Chain.Position, ChainHash: s.Chain.Hash})
+		r.Nodes = append(r.Nodes, runreport.Node{
+			ID:            p.Name,
+			State:         strings.Join(slices.DeleteFunc(state, func(s string) bool { return s == "" }), ", "),
+			ExpectedDown:  p.ExpectedDown(),
+			Epoch:         s.Epoch,
+			Append:        s.Positions.Append,
+			Commit:        s.Positions.Commit,
+			ChainPosition: s.Chain.Position,
+			ChainHash:     s.Chain.Hash,
+		})
 	}
 }

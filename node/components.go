@@ -35,8 +35,16 @@ import (
 
 // openCredentials reads the certificates and the users file. Errors match [ErrConfig].
 func openCredentials(cfg Config, ring *events.Ring) (*nodetls.Certificates, *userfile.File, error) {
-	certificates, tlsErr := nodetls.Open(nodetls.Config{Node: cfg.ID, Dir: cfg.TLS, ZKDir: cfg.ZKTLS, Plain: cfg.Plain,
-		HasUsers: cfg.Users != "", WebSocket: cfg.WebSocket, Events: ring, Logger: cfg.Logger})
+	certificates, tlsErr := nodetls.Open(nodetls.Config{
+		Node:      cfg.ID,
+		Dir:       cfg.TLS,
+		ZKDir:     cfg.ZKTLS,
+		Plain:     cfg.Plain,
+		HasUsers:  cfg.Users != "",
+		WebSocket: cfg.WebSocket,
+		Events:    ring,
+		Logger:    cfg.Logger,
+	})
 	users, usersErr := userfile.Open(cfg.Users, ring, cfg.Logger)
 	if err := errors.Join(tlsErr, usersErr); err != nil {
 		return nil, nil, configError{err}
@@ -46,16 +54,34 @@ func openCredentials(cfg Config, ring *events.Ring) (*nodetls.Certificates, *use
 
 func (n *Node) newRevoker() *revoker.Revoker {
 	return revoker.New(revoker.Config{
-		Node: n.cfg.ID, Keys: n.certs.Keys(), Users: n.users.Authenticator(), PeerHTTP: n.certs.PeerHTTP(), Started: n.started,
-		FS: n.disk, Dir: n.cfg.DataDir, Group: n.group, Timeout: n.cfg.SessionTimeout, ClusterID: n.clusterID,
-		CloseRejected: n.closeRejected, OnDigest: n.mail.wake, Events: n.events, Logger: n.cfg.Logger,
+		Node:          n.cfg.ID,
+		Keys:          n.certs.Keys(),
+		Users:         n.users.Authenticator(),
+		PeerHTTP:      n.certs.PeerHTTP(),
+		Started:       n.started,
+		FS:            n.disk,
+		Dir:           n.cfg.DataDir,
+		Group:         n.group,
+		Timeout:       n.cfg.SessionTimeout,
+		ClusterID:     n.clusterID,
+		CloseRejected: n.closeRejected,
+		OnDigest:      n.mail.wake,
+		Events:        n.events,
+		Logger:        n.cfg.Logger,
 	})
 }
 
 func (n *Node) newZKPassword() *zkpassword.Reloader {
 	return zkpassword.New(zkpassword.Config{
-		Node: n.cfg.ID, Read: n.cfg.ReadZKPassword, Client: n.zk, Group: n.group, Path: n.cfg.ZKPath,
-		Interval: reloadInterval, Timeout: n.cfg.SessionTimeout, Leads: n.state.Leads, Events: n.events,
+		Node:     n.cfg.ID,
+		Read:     n.cfg.ReadZKPassword,
+		Client:   n.zk,
+		Group:    n.group,
+		Path:     n.cfg.ZKPath,
+		Interval: reloadInterval,
+		Timeout:  n.cfg.SessionTimeout,
+		Leads:    n.state.Leads,
+		Events:   n.events,
 	})
 }
 
@@ -73,20 +99,40 @@ func (n *Node) newHaltTracker() *halt.Tracker {
 	if n.cfg.ZKPath != DefaultZKPath {
 		command += " --zk-path " + n.cfg.ZKPath
 	}
-	return halt.New(halt.Config{Node: n.cfg.ID, Store: n.store, SkipCommand: command, OnChange: n.handleHalt, Events: n.events})
+	return halt.New(halt.Config{
+		Node:        n.cfg.ID,
+		Store:       n.store,
+		SkipCommand: command,
+		OnChange:    n.handleHalt,
+		Events:      n.events,
+	})
 }
 
 func (n *Node) newTrimmer() *retention.Trimmer {
 	return retention.New(retention.Config{
-		Store: n.store, Snapshots: n.snapshots, Interval: n.cfg.RetentionInterval, SegmentSize: n.cfg.SegmentSize,
-		RetainBytes: n.cfg.RetainBytes, MinFollowerPosition: n.minFollowerPosition, Logger: n.cfg.Logger,
+		Store:               n.store,
+		Snapshots:           n.snapshots,
+		Interval:            n.cfg.RetentionInterval,
+		SegmentSize:         n.cfg.SegmentSize,
+		RetainBytes:         n.cfg.RetainBytes,
+		MinFollowerPosition: n.minFollowerPosition,
+		Logger:              n.cfg.Logger,
 	})
 }
 
 func (n *Node) newHealthMonitor() *healthmonitor.Monitor {
 	return healthmonitor.New(healthmonitor.Config{
-		Node: n.cfg.ID, ElectionTimeout: n.cfg.ElectionTimeout, Store: n.store, Disk: n.disk, Files: n.fdLimit, Group: n.group,
-		ClusterSize: n.clusterSize, Leader: n.state.activeLeader, Transfer: n.transfer, OnChange: n.mail.wake, Logger: n.cfg.Logger,
+		Node:            n.cfg.ID,
+		ElectionTimeout: n.cfg.ElectionTimeout,
+		Store:           n.store,
+		Disk:            n.disk,
+		Files:           n.fdLimit,
+		Group:           n.group,
+		ClusterSize:     n.clusterSize,
+		Leader:          n.state.activeLeader,
+		Transfer:        n.transfer,
+		OnChange:        n.mail.wake,
+		Logger:          n.cfg.Logger,
 	})
 }
 
@@ -95,20 +141,31 @@ func (n *Node) hostNamesConfig() hostnames.Config {
 	peerFacing := []string{cfg.Advertise[listener.Repl], cfg.Advertise[listener.Admin]}
 	return hostnames.Config{
 		Addresses: slices.Concat(cfg.ZK, listen[:], peerFacing, slices.Collect(maps.Values(cfg.ReplVia))),
-		Bound:     map[string]string{listen[listener.Repl]: n.bound[listener.Repl], listen[listener.Admin]: n.bound[listener.Admin]},
-		Snapshot:  n.group.Snapshot, Fail: n.fail, Logger: cfg.Logger,
+		Bound: map[string]string{
+			listen[listener.Repl]:  n.bound[listener.Repl],
+			listen[listener.Admin]: n.bound[listener.Admin],
+		},
+		Snapshot: n.group.Snapshot,
+		Fail:     n.fail,
+		Logger:   cfg.Logger,
 	}
 }
 
 func (n *Node) newProber() *prober.Prober {
 	return prober.New(prober.Config{
-		Node: n.cfg.ID, Identity: n.replIdentity, Snapshot: n.group.Snapshot, Via: n.cfg.ReplVia, ElectionTimeout: n.cfg.ElectionTimeout,
+		Node:            n.cfg.ID,
+		Identity:        n.replIdentity,
+		Snapshot:        n.group.Snapshot,
+		Via:             n.cfg.ReplVia,
+		ElectionTimeout: n.cfg.ElectionTimeout,
 		Joined: func() bool {
 			role := n.state.currentView().status.role
 			return n.clusterID() != "" && role != adminapi.RoleStarting && role != adminapi.RoleRefused
 		},
 		Dial: func(node string, secure bool) func(context.Context, string) (net.Conn, error) {
-			return n.certs.DialPeer(node, secure, func(_ net.Conn, c revocation.Certificate) error { return n.revocations.CheckPeer(c) })
+			return n.certs.DialPeer(node, secure, func(_ net.Conn, c revocation.Certificate) error {
+				return n.revocations.CheckPeer(c)
+			})
 		},
 	})
 }
@@ -116,22 +173,46 @@ func (n *Node) newProber() *prober.Prober {
 func (n *Node) newStatusCollector() *status.Collector {
 	cfg, limits := &n.cfg, &n.cfg.Limits
 	return status.New(status.Config{
-		Node: cfg.ID, Version: cfg.Version, Started: n.started, Addresses: n.published, Sync: n.policy.String(), Settings: cfg.sharedSettings(),
-		ZKServers: cfg.ZK, ZKPath: cfg.ZKPath, DataDir: cfg.DataDir, Heartbeat: cfg.ElectionTimeout / 10, StoreLimit: cfg.StoreLimit,
+		Node:        cfg.ID,
+		Version:     cfg.Version,
+		Started:     n.started,
+		Addresses:   n.published,
+		Sync:        n.policy.String(),
+		Settings:    cfg.sharedSettings(),
+		ZKServers:   cfg.ZK,
+		ZKPath:      cfg.ZKPath,
+		DataDir:     cfg.DataDir,
+		Heartbeat:   cfg.ElectionTimeout / 10,
+		StoreLimit:  cfg.StoreLimit,
 		ProbeLimit:  n.prober.Limit(),
 		HasAgeAlarm: slices.ContainsFunc(cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm.Oldest > 0 }),
 		MemoryLimits: adminapi.ClientMemory{
-			Bodies: limits.Server.BodyMemory, Outputs: limits.Server.OutputMemory, Transactions: limits.Broker.TransactionMemory,
-			Topics: limits.Broker.MemoryBytes, Proposals: limits.Broker.ProposalBytes, Waiting: limits.Broker.WaitingBytes,
-			Connections: limits.Broker.ConnectionBytes,
+			Bodies:       limits.Server.BodyMemory,
+			Outputs:      limits.Server.OutputMemory,
+			Transactions: limits.Broker.TransactionMemory,
+			Topics:       limits.Broker.MemoryBytes,
+			Proposals:    limits.Broker.ProposalBytes,
+			Waiting:      limits.Broker.WaitingBytes,
+			Connections:  limits.Broker.ConnectionBytes,
 		},
-		Store: n.store, Applier: n.applier, ZooKeeper: n.zk, Snapshot: n.group.Snapshot, Roles: &n.state,
+		Store:     n.store,
+		Applier:   n.applier,
+		ZooKeeper: n.zk,
+		Snapshot:  n.group.Snapshot,
+		Roles:     &n.state,
 		Parts: status.Parts{
-			Security: func() adminapi.Security { return n.certs.Describe(n.revocations.OwnProblem()) },
-			Users:    n.users.Describe, ZKAuth: n.zkAuth.Describe, Storage: n.logs.Describe, Halt: n.halt.Current, Probes: n.prober.Results,
-			DiskProblem: n.health.DiskProblem, ClusterSize: n.clusterSize, Stopping: n.stop.isRequested, LogDropped: cfg.LogDropped,
-			ZKEnsemble: n.zkServers.Servers,
-			Faults:     n.faults.Recent,
+			Security:    func() adminapi.Security { return n.certs.Describe(n.revocations.OwnProblem()) },
+			Users:       n.users.Describe,
+			ZKAuth:      n.zkAuth.Describe,
+			Storage:     n.logs.Describe,
+			Halt:        n.halt.Current,
+			Probes:      n.prober.Results,
+			DiskProblem: n.health.DiskProblem,
+			ClusterSize: n.clusterSize,
+			Stopping:    n.stop.isRequested,
+			LogDropped:  cfg.LogDropped,
+			ZKEnsemble:  n.zkServers.Servers,
+			Faults:      n.faults.Recent,
 		},
 	})
 }
@@ -145,15 +226,44 @@ func (n *Node) startAdmin(ln net.Listener) *admin.Server {
 		n.audit.Close()
 	}
 	return admin.Start(admin.Config{
-		Listener: n.certs.WrapListener(listener.Admin, n.fdLimit.AdminListener(ln), n.revocations),
-		Reporter: n.status, Metrics: metrics.Handler(n.status), Controller: n, Guard: n.guard, Revoker: n.revocations,
-		Operator: operator.New(operator.Config{Service: n.state.leaderService, Annotate: n.status.AnnotateConnections, Backup: n.snapshots.Backup, Skip: n.skipBatch}),
-		Elections: elections.Elections{Node: cfg.ID, Group: n.group, Timeout: cfg.SessionTimeout, ZooKeeper: n.status.ZooKeeper,
-			Sealed: n.sealedEpoch, Announce: n.markRequested},
-		Restarter: restarter{id: cfg.ID, process: cfg.Process, stop: n.stop, events: n.events, beforeKill: beforeKill},
-		Settings:  cfg.describe(), Process: n.process, BrokerName: cfg.BrokerName, Routes: cfg.routeTable(),
-		Token: cfg.AdminToken, Users: n.users.Authenticator(), Claimed: n.reportIDClaim,
-		Events: n.events, Log: cfg.Log, Audit: n.audit, Logger: cfg.Logger,
+		Listener:   n.certs.WrapListener(listener.Admin, n.fdLimit.AdminListener(ln), n.revocations),
+		Reporter:   n.status,
+		Metrics:    metrics.Handler(n.status),
+		Controller: n,
+		Guard:      n.guard,
+		Revoker:    n.revocations,
+		Operator: operator.New(operator.Config{
+			Service:  n.state.leaderService,
+			Annotate: n.status.AnnotateConnections,
+			Backup:   n.snapshots.Backup,
+			Skip:     n.skipBatch,
+		}),
+		Elections: elections.Elections{
+			Node:      cfg.ID,
+			Group:     n.group,
+			Timeout:   cfg.SessionTimeout,
+			ZooKeeper: n.status.ZooKeeper,
+			Sealed:    n.sealedEpoch,
+			Announce:  n.markRequested,
+		},
+		Restarter: restarter{
+			id:         cfg.ID,
+			process:    cfg.Process,
+			stop:       n.stop,
+			events:     n.events,
+			beforeKill: beforeKill,
+		},
+		Settings:       cfg.describe(),
+		Process:        n.process,
+		BrokerName:     cfg.BrokerName,
+		Routes:         cfg.routeTable(),
+		Token:          cfg.AdminToken,
+		Users:          n.users.Authenticator(),
+		Claimed:        n.reportIDClaim,
+		Events:         n.events,
+		Log:            cfg.Log,
+		Audit:          n.audit,
+		Logger:         cfg.Logger,
 		Advertised:     n.published[listener.Admin],
 		ForgetFaults:   n.faults.Forget,
 		MaxConnections: n.fdLimit.AdminConnections(cfg.Limits.Server.MaxConnections),

@@ -239,13 +239,19 @@ func (c Config) Validate() error {
 	for _, x := range []struct {
 		flag  string
 		value int64
-	}{{"retain-bytes", c.RetainBytes}, {"scrub-rate", c.ScrubRate}, {"store-limit", c.StoreLimit}, {"compact-bytes", c.CompactBytes}} {
+	}{
+		{"retain-bytes", c.RetainBytes},
+		{"scrub-rate", c.ScrubRate},
+		{"store-limit", c.StoreLimit},
+		{"compact-bytes", c.CompactBytes},
+	} {
 		if x.value < 0 {
 			bad("invalid --%s %d: the value must not be negative", x.flag, x.value)
 		}
 	}
 	if c.DedupWindow < 0 || c.DedupCount < 0 || c.DedupBytes < 0 {
-		bad("--dedup-window (%s), --dedup-count (%d) and --dedup-bytes (%d) must not be negative", c.DedupWindow, c.DedupCount, c.DedupBytes)
+		bad("--dedup-window (%s), --dedup-count (%d) and --dedup-bytes (%d) must not be negative",
+			c.DedupWindow, c.DedupCount, c.DedupBytes)
 	}
 	errs = append(errs, c.Limits.validate()...)
 	if _, err := c.webSocketOrigins(); err != nil {

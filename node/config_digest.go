@@ -37,14 +37,30 @@ func (c Config) sharedSettings() string {
 		timeout = l.Broker.TransactionTimeout
 	}
 	for name, value := range map[string]any{
-		"sync": c.Sync, "cron-time-zone": cmp.Or(c.CronTimeZone, "UTC"), "websocket": c.WebSocket,
-		"max-body": size(l.Body), "max-header-line": size(l.HeaderLine), "max-headers": l.Headers, "max-header-size": size(l.HeaderSize),
-		"max-properties": l.Server.MaxProperties, "max-properties-size": size(l.Server.MaxPropertiesSize), "max-subscriptions": l.Server.MaxSubscriptions,
-		"max-transactions": l.Broker.Transactions, "max-transaction-size": size(l.Broker.TransactionBytes), "transaction-timeout": timeout,
-		"max-prepared-transactions": l.Broker.Prepared, "max-temporary-destinations": l.Broker.Temporaries, "max-durable-subscriptions": l.Broker.Durables,
-		"max-queues":    l.Broker.Queues,
-		"max-consumers": l.Broker.Consumers, "max-prefetch": l.Broker.PrefetchMax, "max-advisory-consumers": l.Broker.Watchers,
-		"store-limit": size(c.StoreLimit), "dedup-window": c.DedupWindow, "dedup-count": c.DedupCount, "heartbeat-grace": l.HeartBeatGrace,
+		"sync":                       c.Sync,
+		"cron-time-zone":             cmp.Or(c.CronTimeZone, "UTC"),
+		"websocket":                  c.WebSocket,
+		"max-body":                   size(l.Body),
+		"max-header-line":            size(l.HeaderLine),
+		"max-headers":                l.Headers,
+		"max-header-size":            size(l.HeaderSize),
+		"max-properties":             l.Server.MaxProperties,
+		"max-properties-size":        size(l.Server.MaxPropertiesSize),
+		"max-subscriptions":          l.Server.MaxSubscriptions,
+		"max-transactions":           l.Broker.Transactions,
+		"max-transaction-size":       size(l.Broker.TransactionBytes),
+		"transaction-timeout":        timeout,
+		"max-prepared-transactions":  l.Broker.Prepared,
+		"max-temporary-destinations": l.Broker.Temporaries,
+		"max-durable-subscriptions":  l.Broker.Durables,
+		"max-queues":                 l.Broker.Queues,
+		"max-consumers":              l.Broker.Consumers,
+		"max-prefetch":               l.Broker.PrefetchMax,
+		"max-advisory-consumers":     l.Broker.Watchers,
+		"store-limit":                size(c.StoreLimit),
+		"dedup-window":               c.DedupWindow,
+		"dedup-count":                c.DedupCount,
+		"heartbeat-grace":            l.HeartBeatGrace,
 	} {
 		values.Set(name, fmt.Sprint(value))
 	}

@@ -53,7 +53,10 @@ func TestDifferentSlowSubscriberPoliciesAreReported(t *testing.T) {
 	settings := func(action policy.Action) string {
 		p := policy.Default()
 		p.SlowSubscriber.Action = action
-		return Config{Policies: policy.Table{{Match: destination.Destination{Kind: destination.Topic, Name: "t"}, Policy: p}}}.sharedSettings()
+		return Config{Policies: policy.Table{{
+			Match:  destination.Destination{Kind: destination.Topic, Name: "t"},
+			Policy: p,
+		}}}.sharedSettings()
 	}
 	require.Equal(t, []string{"destinations"}, differentSettings(settings(policy.Block), settings(policy.Disconnect)))
 }
@@ -69,7 +72,12 @@ func TestSettingsCoverPoliciesButNotLineNumbers(t *testing.T) {
 	plain := settings("declare: [/queue/a, /topic/b]\ndestinations: [{match: /queue/a}]")
 	require.Equal(t, plain, settings("\n\ndestinations: [{match: /queue/a}]\ndeclare: [/topic/b, /queue/a]"))
 	require.Equal(t, []string{"declare"}, differentSettings(plain, settings("destinations: [{match: /queue/a}]")))
-	for _, setting := range []string{"inactive-timeout: 1m", "dead-letter: {expiry: 1m}", "jms-prefetch: 1", "redelivery: {poison-ack: redeliver}"} {
+	for _, setting := range []string{
+		"inactive-timeout: 1m",
+		"dead-letter: {expiry: 1m}",
+		"jms-prefetch: 1",
+		"redelivery: {poison-ack: redeliver}",
+	} {
 		require.Contains(t, differentSettings(plain, settings("destinations: [{match: /queue/a, "+setting+"}]")), "destinations")
 	}
 }
@@ -83,8 +91,12 @@ func TestSettingsCoverRoutes(t *testing.T) {
 	require.Equal(t, Config{}.sharedSettings(), settings("default-virtual-topics: true"))
 	const one = "routes: [{from: /queue/a, to: [/queue/b]}]"
 	require.Equal(t, settings(one), settings("\n\n"+one))
-	for _, other := range []string{"", one + "\ndefault-virtual-topics: false", "routes: [{from: /queue/a, to: [/queue/b], forward-only: true}]",
-		"routes: [{from: /queue/a, to: [{destination: /queue/b, selector: x = 1}]}]"} {
+	for _, other := range []string{
+		"",
+		one + "\ndefault-virtual-topics: false",
+		"routes: [{from: /queue/a, to: [/queue/b], forward-only: true}]",
+		"routes: [{from: /queue/a, to: [{destination: /queue/b, selector: x = 1}]}]",
+	} {
 		require.Equal(t, []string{"routes"}, differentSettings(settings(one), settings(other)), other)
 	}
 }

@@ -89,7 +89,12 @@ func (l Limits) withDefaults() Limits {
 
 // frameLimits returns the limits for the STOMP decoder.
 func (l *Limits) frameLimits() stomp.Limits {
-	return stomp.Limits{Body: int(l.Body), HeaderLine: int(l.HeaderLine), HeaderBytes: int(l.HeaderSize), Headers: l.Headers}
+	return stomp.Limits{
+		Body:        int(l.Body),
+		HeaderLine:  int(l.HeaderLine),
+		HeaderBytes: int(l.HeaderSize),
+		Headers:     l.Headers,
+	}
 }
 
 func (l Limits) validate() (errs []error) {

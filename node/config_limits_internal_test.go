@@ -16,16 +16,22 @@ func TestLimitsAreChecked(t *testing.T) {
 	require.Empty(t, DefaultLimits().validate())
 	type server = connector.Limits
 	for want, l := range map[string]Limits{
-		"--max-body is 209715200, but the log format allows at most 104857600": {Body: 200 << 20, Server: server{BodyMemory: 1 << 30, OutputMemory: 1 << 30}},
-		"--body-memory is 1048576, but must be at least":                       {Server: server{BodyMemory: 1 << 20}},
-		"--output-memory is 1048576, but must be at least":                     {Server: server{OutputMemory: 1 << 20}},
-		"--max-headers is 1001, but the log format allows at most 1000":        {Headers: 1001},
-		"--heartbeat-grace is 1, but must be from 2 to 1000":                   {HeartBeatGrace: 1},
-		"--max-connections must not be negative":                               {Server: server{MaxConnections: -1}},
-		"--connect-timeout must not be negative: specify a duration":           {Server: server{ConnectTimeout: -1}},
-		"--transaction-memory is 1024, but must be at least":                   {Broker: broker.Limits{TransactionMemory: 1024}},
-		"--max-transaction-size is 1073741824, but":                            {Broker: broker.Limits{TransactionBytes: 1 << 30, TransactionMemory: 1 << 30}},
-		"--max-header-line is 1048576, but the log format allows at most":      {HeaderLine: 1 << 20},
+		"--max-body is 209715200, but the log format allows at most 104857600": {
+			Body:   200 << 20,
+			Server: server{BodyMemory: 1 << 30, OutputMemory: 1 << 30},
+		},
+		"--body-memory is 1048576, but must be at least":                {Server: server{BodyMemory: 1 << 20}},
+		"--output-memory is 1048576, but must be at least":              {Server: server{OutputMemory: 1 << 20}},
+		"--max-headers is 1001, but the log format allows at most 1000": {Headers: 1001},
+		"--heartbeat-grace is 1, but must be from 2 to 1000":            {HeartBeatGrace: 1},
+		"--max-connections must not be negative":                        {Server: server{MaxConnections: -1}},
+		"--connect-timeout must not be negative: specify a duration":    {Server: server{ConnectTimeout: -1}},
+		"--transaction-memory is 1024, but must be at least":            {Broker: broker.Limits{TransactionMemory: 1024}},
+		"--max-transaction-size is 1073741824, but": {Broker: broker.Limits{
+			TransactionBytes:  1 << 30,
+			TransactionMemory: 1 << 30,
+		}},
+		"--max-header-line is 1048576, but the log format allows at most": {HeaderLine: 1 << 20},
 	} {
 		errs := l.validate()
 		require.Len(t, errs, 1, want)

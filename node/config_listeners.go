@@ -37,7 +37,9 @@ func (c Config) withholds(id listener.ID) bool {
 }
 
 // allowsPlaintext reports whether --plain names a listener.
-func (c Config) allowsPlaintext(id listener.ID) bool { return slices.Contains(c.Plain, id.String()) }
+func (c Config) allowsPlaintext(id listener.ID) bool {
+	return slices.Contains(c.Plain, id.String())
+}
 
 // listenAddresses returns the result of listenAddress for all listeners.
 func (c Config) listenAddresses() (all listener.Addresses) {
@@ -126,7 +128,8 @@ func (c Config) webSocketOrigins() (*stompws.Origins, error) {
 func (c Config) listenOn(id listener.ID) (net.Listener, error) {
 	ln, err := resolver.Listen(context.Background(), c.Listen[id])
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s (--%s): %w; choose another address or stop the process that uses it", c.Listen[id], id.ListenKey(), err)
+		return nil, fmt.Errorf("cannot listen on %s (--%s): %w; choose another address or stop the process that uses it",
+			c.Listen[id], id.ListenKey(), err)
 	}
 	return ln, nil
 }

@@ -13,7 +13,13 @@ import (
 func TestPlainOpenWireNeedsUsers(t *testing.T) {
 	names := listener.Names()
 	for set := range 1 << len(names) {
-		cfg := Config{ID: "n1", DataDir: "data", ZK: []string{"zk:2181"}, TLS: "tls", Listen: listener.Addresses{listener.STOMP: "10.0.0.1:61613"}}.withDefaults()
+		cfg := Config{
+			ID:      "n1",
+			DataDir: "data",
+			ZK:      []string{"zk:2181"},
+			TLS:     "tls",
+			Listen:  listener.Addresses{listener.STOMP: "10.0.0.1:61613"},
+		}.withDefaults()
 		for i, port := range names {
 			if set>>i&1 == 1 {
 				cfg.Plain = append(cfg.Plain, port)
@@ -21,7 +27,8 @@ func TestPlainOpenWireNeedsUsers(t *testing.T) {
 		}
 		openwire := slices.Contains(cfg.Plain, "openwire")
 		if openwire {
-			require.ErrorContains(t, cfg.Validate(), "--listen-openwire 10.0.0.1:61616 accepts plaintext connections from the network without authentication")
+			require.ErrorContains(t, cfg.Validate(),
+				"--listen-openwire 10.0.0.1:61616 accepts plaintext connections from the network without authentication")
 		}
 
 		cfg.TLS, cfg.Users = "", "users.yaml"

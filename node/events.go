@@ -81,7 +81,8 @@ func (n *Node) logQuorumRestored(epoch uint64) {
 func (n *Node) reportIDClaim(by string) {
 	if n.repeats.Allow("claim " + by) {
 		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()),
-			fmt.Sprintf("rejected another process (admin address %s) that tried to join as %s; give it a unique --id and --data-dir", by, n.cfg.ID), "peer", n.cfg.ID).
+			fmt.Sprintf("rejected another process (admin address %s) that tried to join as %s; give it a unique --id and --data-dir",
+				by, n.cfg.ID), "peer", n.cfg.ID).
 			Warn("another process tried to join with this node's ID; give it a unique --id and --data-dir", "remote", by)
 	}
 }

@@ -64,13 +64,24 @@ type leadership struct {
 func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	n := r.n
 	ctx, cancel := context.WithCancel(r.ctx)
-	l := &leadership{n: n, epoch: epoch, ctx: ctx, cancel: cancel, resumed: make(chan struct{}, 1), viaTransfer: r.transferEpoch == epoch}
+	l := &leadership{
+		n:           n,
+		epoch:       epoch,
+		ctx:         ctx,
+		cancel:      cancel,
+		resumed:     make(chan struct{}, 1),
+		viaTransfer: r.transferEpoch == epoch,
+	}
 	var source repl.SnapshotSource = n.snapshots
 	if r.Self.Donor {
 		source = nil // offer no snapshots, because they would include the corrupt part of the log
 	}
 	leader, err := repl.StartLeader(repl.LeaderConfig{
-		Identity: n.replIdentity(), Epoch: epoch, Log: n.replLog(), Membership: membership, Policy: n.policy,
+		Identity:          n.replIdentity(),
+		Epoch:             epoch,
+		Log:               n.replLog(),
+		Membership:        membership,
+		Policy:            n.policy,
 		Commit:            n.knownCommit(),
 		Snapshots:         source,
 		HeartbeatInterval: n.cfg.ElectionTimeout / 10,
@@ -84,8 +95,15 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 		return err
 	}
 	l.leader, l.admission = leader, n.applier.NewAdmission(n.cfg.QuorumTimeout, l.isServing)
-	l.dedup = dedup.New(dedup.Config{Window: n.cfg.DedupWindow, Count: n.cfg.DedupCount, Bytes: n.cfg.DedupBytes,
-		Required: n.cfg.ResendTime(), Index: n.store.Index, AwaitApplied: l.awaitApplied, Propose: l.proposeAndWait})
+	l.dedup = dedup.New(dedup.Config{
+		Window:       n.cfg.DedupWindow,
+		Count:        n.cfg.DedupCount,
+		Bytes:        n.cfg.DedupBytes,
+		Required:     n.cfg.ResendTime(),
+		Index:        n.store.Index,
+		AwaitApplied: l.awaitApplied,
+		Propose:      l.proposeAndWait,
+	})
 	r.leadership = l
 	n.server.SetLeader(leader)
 	n.state.setLeadership(l)
@@ -104,13 +122,27 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 // startMaintenance starts the background tasks of a leader that serves clients.
 func (l *leadership) startMaintenance() {
 	n := l.n
-	compactor := compaction.Compactor{Store: n.store, CompactBytes: n.cfg.CompactBytes, AwaitApplied: l.awaitApplied, Propose: l.proposeAndWait,
-		OnCompacted: n.trimmer.RequestTrim, Logger: n.cfg.Logger}
+	compactor := compaction.Compactor{
+		Store:        n.store,
+		CompactBytes: n.cfg.CompactBytes,
+		AwaitApplied: l.awaitApplied,
+		Propose:      l.proposeAndWait,
+		OnCompacted:  n.trimmer.RequestTrim,
+		Logger:       n.cfg.Logger,
+	}
 	l.wg.Go(func() { l.runPeriodically("log compaction", compactor.Compact) })
 	l.wg.Go(func() { l.runPeriodically("deduplication ID expiry", l.dedup.Expire) })
 	if n.cfg.ZKTLS == "" { // ZooKeeper's TLS port does not answer four-letter commands
-		placer := placement.Placer{ZooKeeper: n.cfg.ZK, Machine: n.host.Machine, ViaTransfer: l.viaTransfer, Snapshot: n.group.Snapshot,
-			IsServing: l.isServing, InSync: func() []string { return l.followerSummary().InSync }, Transfer: n.transfer, Logger: n.cfg.Logger}
+		placer := placement.Placer{
+			ZooKeeper:   n.cfg.ZK,
+			Machine:     n.host.Machine,
+			ViaTransfer: l.viaTransfer,
+			Snapshot:    n.group.Snapshot,
+			IsServing:   l.isServing,
+			InSync:      func() []string { return l.followerSummary().InSync },
+			Transfer:    n.transfer,
+			Logger:      n.cfg.Logger,
+		}
 		placer.AfterStall = l.afterStall.Load
 		l.wg.Go(func() { placer.Run(l.ctx) })
 	}
@@ -204,7 +236,9 @@ func (l *leadership) closeService() {
 func (l *leadership) brokerConfig(name string) broker.Config {
 	n := l.n
 	return broker.Config{
-		Proposer: l, Index: func() broker.Index { return n.store.Index() }, Messages: n.store,
+		Proposer:              l,
+		Index:                 func() broker.Index { return n.store.Index() },
+		Messages:              n.store,
 		IDPrefix:              name + "-",
 		Policies:              n.cfg.destinationPolicies(),
 		StoreBytes:            n.cfg.StoreLimit,
@@ -218,8 +252,12 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 		ClusterID:             n.store.Meta().ClusterID,
 		CatchUp:               func() { _ = l.awaitApplied() }, // awaitApplied fails only if the leadership is ending
 		OnFailure:             l.handleReadError,
-		Origin:                advisory.Origin{Name: n.cfg.BrokerName, ID: n.brokerID(), URL: "stomp://" + n.published[listener.STOMP]},
-		OnChange:              func(c adminapi.AuditEntry) { n.audit.AddClient(c) },
+		Origin: advisory.Origin{
+			Name: n.cfg.BrokerName,
+			ID:   n.brokerID(),
+			URL:  "stomp://" + n.published[listener.STOMP],
+		},
+		OnChange: func(c adminapi.AuditEntry) { n.audit.AddClient(c) },
 	}
 }
 
@@ -243,8 +281,13 @@ func (l *leadership) openService() (*connector.Server, error) {
 	b.SubscribeDeclared(l.ctx)
 	epoch := uint64(l.epoch)
 	sc := connector.Config{
-		Broker: b, Limits: n.cfg.Limits.Server, BodyMax: n.cfg.Limits.Body,
-		Users: n.users.Authenticator(), Admit: n.fdLimit.AdmitClient, Logger: n.cfg.Logger, ServerName: "baton-" + name,
+		Broker:            b,
+		Limits:            n.cfg.Limits.Server,
+		BodyMax:           n.cfg.Limits.Body,
+		Users:             n.users.Authenticator(),
+		Admit:             n.fdLimit.AdmitClient,
+		Logger:            n.cfg.Logger,
+		ServerName:        "baton-" + name,
 		UnlimitedBodyWait: n.cfg.Like == "activemq",
 		OnFirstReceipt: func() {
 			n.events.Add(adminapi.KindFirstReceipt, epoch, "first send confirmed", "leader", n.cfg.ID).Info("first send confirmed")
@@ -266,7 +309,8 @@ func (l *leadership) openService() (*connector.Server, error) {
 		return s, nil
 	}
 	n.logQuorumRestored(epoch)
-	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s is accepting connections on %s in epoch %d", n.cfg.ID, n.cfg.Listen[listener.STOMP], l.epoch), "leader", n.cfg.ID).
+	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s is accepting connections on %s in epoch %d",
+		n.cfg.ID, n.cfg.Listen[listener.STOMP], l.epoch), "leader", n.cfg.ID).
 		Info("accepting client connections", "listen_stomp", n.cfg.Listen[listener.STOMP])
 	l.postToLoop(func(r *role) {}) // wakes the role loop to update the status
 	return s, nil
@@ -352,13 +396,15 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 			n.logQuorumRestored(epoch)
 		},
 		SnapshotStarted: func(e repl.SnapshotEvent) {
-			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("sending a snapshot (%s) to %s, starting at position %d: %s", e, e.Node, e.Resumed, e.Reason),
+			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("sending a snapshot (%s) to %s, starting at position %d: %s",
+				e, e.Node, e.Resumed, e.Reason),
 				"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)).Info("sending snapshot", "reason", e.Reason)
 		},
 		SnapshotFinished: func(e repl.SnapshotEvent, err error) {
 			fields := []string{"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)}
 			if err != nil {
-				n.events.Add(adminapi.KindSnapshotFinished, epoch, fmt.Sprintf("snapshot transfer to %s failed and will be retried: %v", e.Node, textfmt.PlainError(err)), fields...).
+				n.events.Add(adminapi.KindSnapshotFinished, epoch, fmt.Sprintf("snapshot transfer to %s failed and will be retried: %v",
+					e.Node, textfmt.PlainError(err)), fields...).
 					Warn("snapshot transfer failed", "error", err)
 				return
 			}
@@ -379,7 +425,10 @@ func (l *leadership) reportFollowerLost(node string, err error) {
 	if st.Transferring || l.leader.Err() != nil {
 		return
 	}
-	log.Warn("follower disconnected", "in_sync", 1+len(l.followerSummary().InSync), "required", 1+l.n.policy.Followers(st.Quorum.Replicas), "error", err)
+	log.Warn("follower disconnected",
+		"in_sync", 1+len(l.followerSummary().InSync),
+		"required", 1+l.n.policy.Followers(st.Quorum.Replicas),
+		"error", err)
 }
 
 // SetMembership implements [election.Leader].

@@ -112,11 +112,18 @@ func (l *leadership) awaitApplied() error {
 // reportExpiredSubscription writes an event, a log line and an audit entry for a durable
 // subscription that its offline timeout removed.
 func (l *leadership) reportExpiredSubscription(x broker.ExpiredSubscription) {
-	text := fmt.Sprintf("durable subscription %q of client %q removed after %s offline; messages discarded: %d", x.Name, x.ClientID, x.Timeout, x.Messages)
+	text := fmt.Sprintf("durable subscription %q of client %q removed after %s offline; messages discarded: %d",
+		x.Name, x.ClientID, x.Timeout, x.Messages)
 	l.n.events.Add(adminapi.KindSubscriptionExpired, uint64(l.epoch), text,
 		"client", x.ClientID, "subscription", x.Name, "topic", x.Topic, "messages", strconv.FormatUint(x.Messages, 10)).
 		Warn("offline durable subscription removed", "offline_timeout", x.Timeout)
-	l.n.audit.AddClient(adminapi.AuditEntry{User: "(offline-timeout)", Verb: "unsubscribe", What: x.ClientID + " " + x.Name, Messages: &x.Messages, Outcome: adminapi.OutcomeDone})
+	l.n.audit.AddClient(adminapi.AuditEntry{
+		User:     "(offline-timeout)",
+		Verb:     "unsubscribe",
+		What:     x.ClientID + " " + x.Name,
+		Messages: &x.Messages,
+		Outcome:  adminapi.OutcomeDone,
+	})
 }
 
 // readTotals returns the counters of this leadership, including those of its closed brokers.

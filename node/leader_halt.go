@@ -63,10 +63,15 @@ func (n *Node) skipBatch(ctx context.Context, s adminapi.Skip) error {
 			errNotHalted, s.Position, s.Epoch, s.Checksum, n.cfg.ID, h.Position, h.Epoch, h.Checksum))
 	}
 	if to, ok := l.findFollowerPastHaltedBatch(h); ok {
-		return refuse(fmt.Errorf("%w: %s has applied the batch and will become the leader; upgrade the other nodes to its version", errNotHalted, to))
+		return refuse(fmt.Errorf("%w: %s has applied the batch and will become the leader; upgrade the other nodes to its version",
+			errNotHalted, to))
 	}
 	batch := record.NewBatch(32)
-	batch.Add(record.TypeSkip, record.Skip{Position: record.Position(s.Position), Epoch: record.Epoch(s.Epoch), BodyCRC: s.Checksum}.AppendTo)
+	batch.Add(record.TypeSkip, record.Skip{
+		Position: record.Position(s.Position),
+		Epoch:    record.Epoch(s.Epoch),
+		BodyCRC:  s.Checksum,
+	}.AppendTo)
 	err := l.proposeAndWait(batch)
 	if errors.Is(err, repl.ErrNoQuorum) {
 		return &admin.StatusError{Status: http.StatusServiceUnavailable, Code: "no_quorum", Err: err}

@@ -136,9 +136,19 @@ func Start(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), fdLimit: fdlimit.Current(),
-		events: events.New(cfg.ID, maxEvents, cfg.Logger), failed: make(chan error, 1), stop: &stopRequest{requested: make(chan struct{})},
-		replaced: make(chan struct{}, 1), reload: make(chan struct{}, 1)}
+	n := &Node{
+		cfg:      cfg,
+		policy:   policy,
+		process:  rand.Text(),
+		started:  time.Now(),
+		mail:     newMailbox(),
+		fdLimit:  fdlimit.Current(),
+		events:   events.New(cfg.ID, maxEvents, cfg.Logger),
+		failed:   make(chan error, 1),
+		stop:     &stopRequest{requested: make(chan struct{})},
+		replaced: make(chan struct{}, 1),
+		reload:   make(chan struct{}, 1),
+	}
 	for _, warning := range cfg.Warnings() {
 		cfg.Logger.Warn("suspicious destination rule or route", "warning", warning)
 	}
@@ -187,19 +197,40 @@ func (n *Node) openComponents() (err error) {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
 	servers := cfg.dialedZKServers()
-	n.zk, err = zkclient.Connect(zkclient.Config{Servers: servers, First: host.LocalServer(servers), SessionTimeout: cfg.SessionTimeout, Password: cfg.ZKPassword, Dial: dialZK, Logger: cfg.Logger})
+	n.zk, err = zkclient.Connect(zkclient.Config{
+		Servers:        servers,
+		First:          host.LocalServer(servers),
+		SessionTimeout: cfg.SessionTimeout,
+		Password:       cfg.ZKPassword,
+		Dial:           dialZK,
+		Logger:         cfg.Logger,
+	})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
 	n.group = group.New(group.Config{Client: n.zk, Path: cfg.ZKPath, GroupID: cfg.Group, Logger: cfg.Logger})
-	n.progress = progressrecord.Load(progressrecord.Config{File: progress, Group: n.group, Timeout: cfg.SessionTimeout, ClusterID: n.clusterID, Logger: cfg.Logger})
+	n.progress = progressrecord.Load(progressrecord.Config{
+		File:      progress,
+		Group:     n.group,
+		Timeout:   cfg.SessionTimeout,
+		ClusterID: n.clusterID,
+		Logger:    cfg.Logger,
+	})
 	n.revocations, n.zkAuth, n.health = n.newRevoker(), n.newZKPassword(), n.newHealthMonitor()
 	n.prober = n.newProber()
 	n.zkServers = n.newZKMonitor()
 	n.status = n.newStatusCollector()
 	n.guard = guard.New(n.status.Status, n.group.Snapshot)
-	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.WrapListener(listener.Repl, replLn, n.revocations), VerifyPeer: nodetls.VerifyPeer, Identity: n.replIdentity,
-		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Probed: n.prober.Heard, Logger: cfg.Logger})
+	n.server, err = repl.NewServer(repl.ServerConfig{
+		Listener:   n.certs.WrapListener(listener.Repl, replLn, n.revocations),
+		VerifyPeer: nodetls.VerifyPeer,
+		Identity:   n.replIdentity,
+		Sealed:     n.sealedEpoch,
+		DeadAfter:  cfg.ElectionTimeout,
+		Refused:    n.reportRefusedPeer,
+		Probed:     n.prober.Heard,
+		Logger:     cfg.Logger,
+	})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
@@ -238,8 +269,16 @@ func (n *Node) openPorts() (replLn, adminLn net.Listener, err error) {
 // a corrupt log is quarantined, because a leader can replace it.
 func (n *Node) openStore(hasPeers bool) (err error) {
 	cfg := &n.cfg
-	n.store, err = store.Open(store.Config{Dir: cfg.DataDir, FS: n.disk, SegmentSize: cfg.SegmentSize, FlushInterval: n.flushInterval(),
-		Quarantine: hasPeers, DurableCommits: n.durableCommits(hasPeers), OnIndexCorruption: n.handleIndexCorruption, Logger: cfg.Logger})
+	n.store, err = store.Open(store.Config{
+		Dir:               cfg.DataDir,
+		FS:                n.disk,
+		SegmentSize:       cfg.SegmentSize,
+		FlushInterval:     n.flushInterval(),
+		Quarantine:        hasPeers,
+		DurableCommits:    n.durableCommits(hasPeers),
+		OnIndexCorruption: n.handleIndexCorruption,
+		Logger:            cfg.Logger,
+	})
 	if err != nil {
 		return err
 	}
@@ -267,7 +306,13 @@ func (n *Node) Run(ctx context.Context) error {
 	// transfer at shutdown.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubInterval, Logger: n.cfg.Logger, OnCorruption: n.handleScrubError}
+	scrub := scrubber.Scrubber{
+		Store:        n.store,
+		Rate:         n.cfg.ScrubRate,
+		Interval:     n.cfg.ScrubInterval,
+		Logger:       n.cfg.Logger,
+		OnCorruption: n.handleScrubError,
+	}
 	var loops sync.WaitGroup
 	loops.Go(func() { n.runApplier(ctx) })
 	loops.Go(func() { n.trimmer.Run(ctx) })

@@ -16,8 +16,13 @@ func (l *leadership) newProtocol(id listener.ID) connector.Protocol {
 	brokerID := l.n.brokerID()
 	switch id {
 	case listener.STOMP:
-		return stompserver.New(stompserver.Config{Limits: cfg.Limits.frameLimits(), HeartBeatGrace: cfg.Limits.HeartBeatGrace,
-			BrokerID: brokerID, Epoch: uint64(l.epoch), LikeActiveMQ: cfg.Like == "activemq"})
+		return stompserver.New(stompserver.Config{
+			Limits:         cfg.Limits.frameLimits(),
+			HeartBeatGrace: cfg.Limits.HeartBeatGrace,
+			BrokerID:       brokerID,
+			Epoch:          uint64(l.epoch),
+			LikeActiveMQ:   cfg.Like == "activemq",
+		})
 	case listener.OpenWire:
 		return openwireserver.New(openwireserver.Config{BrokerID: brokerID, Version: cfg.Version})
 	}
@@ -43,10 +48,17 @@ func (l *leadership) openClientPorts() (ports []*connector.Listener, err error) 
 			return nil, err
 		}
 		if err != nil {
-			cfg.Logger.Warn("protocol disabled because its default port is unavailable", "protocol", id.Spec().Title, "advice", "set --"+id.ListenKey(), "error", err)
+			cfg.Logger.Warn("protocol disabled because its default port is unavailable",
+				"protocol", id.Spec().Title,
+				"advice", "set --"+id.ListenKey(),
+				"error", err)
 			continue
 		}
-		port := &connector.Listener{Listener: ln, Protocol: l.newProtocol(id), Port: l.n.certs.PortConfig(id, l.n.revocations)}
+		port := &connector.Listener{
+			Listener: ln,
+			Protocol: l.newProtocol(id),
+			Port:     l.n.certs.PortConfig(id, l.n.revocations),
+		}
 		if id.Spec().WebSocket {
 			port.WebSocket = origins
 		}
@@ -63,4 +75,6 @@ func closeClientPorts(ports []*connector.Listener) {
 
 // brokerID returns the broker ID that is sent to clients. It identifies the cluster and does not
 // change on failover.
-func (n *Node) brokerID() string { return fmt.Sprintf("%s-%s", n.cfg.Group, n.store.Meta().ClusterID) }
+func (n *Node) brokerID() string {
+	return fmt.Sprintf("%s-%s", n.cfg.Group, n.store.Meta().ClusterID)
+}

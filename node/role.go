@@ -54,9 +54,19 @@ type role struct {
 func (n *Node) runRole(ctx context.Context) {
 	r := &role{n: n, ctx: ctx, began: time.Now()}
 	meta := n.store.Meta()
-	r.leaderTimeout = suspicion.AdaptiveTimeout{Min: n.cfg.minElectionTimeout, Max: n.cfg.ElectionTimeout, Heartbeat: n.cfg.ElectionTimeout / 10}
+	r.leaderTimeout = suspicion.AdaptiveTimeout{
+		Min:       n.cfg.minElectionTimeout,
+		Max:       n.cfg.ElectionTimeout,
+		Heartbeat: n.cfg.ElectionTimeout / 10,
+	}
 	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, NewID: rand.Text}, r,
-		election.Self{Node: n.cfg.ID, Incarnation: meta.Incarnation, ClusterID: meta.ClusterID, Replicas: n.cfg.Replicas, Sealed: meta.Sealed})
+		election.Self{
+			Node:        n.cfg.ID,
+			Incarnation: meta.Incarnation,
+			ClusterID:   meta.ClusterID,
+			Replicas:    n.cfg.Replicas,
+			Sealed:      meta.Sealed,
+		})
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -195,7 +205,8 @@ func (r *role) Flush(end record.Position, then func(ok bool)) {
 	then(err == nil)
 	switch {
 	case err == nil:
-		r.n.events.Add(adminapi.KindSealed, epoch, fmt.Sprintf("sealed epoch %d; the log ends at position %d of epoch %d", epoch, end, r.Self.LastEpoch),
+		r.n.events.Add(adminapi.KindSealed, epoch, fmt.Sprintf("sealed epoch %d; the log ends at position %d of epoch %d",
+			epoch, end, r.Self.LastEpoch),
 			"position", fmt.Sprint(end), "last_epoch", fmt.Sprint(r.Self.LastEpoch)).Info("epoch sealed")
 	case r.ctx.Err() == nil:
 		r.n.fail(fmt.Errorf("cannot flush the log before sealing epoch %d: %w", epoch, err))

@@ -27,16 +27,28 @@ func (r *role) Follow(s election.Step) bool {
 		Info("following leader", "remote", address)
 	r.followGen++
 	f, err := repl.StartFollower(repl.FollowerConfig{
-		Identity: r.n.replIdentity(), Leader: s.Leader, Address: address, Epoch: s.Epoch,
-		Log: r.n.replLog(), Policy: r.n.policy, Commit: r.n.knownCommit(),
-		Applied:    func() record.Position { p, _ := r.n.store.Applied(); return p },
-		Backlogged: r.n.applier.Backlogged,
-		Snapshots:  r.n.snapshots, ForceSnapshot: r.Self.Damaged != "",
-		Seal: r.n.store.Seal, Sealed: r.n.sealedEpoch,
-		DeadAfter: r.n.cfg.ElectionTimeout, HeartbeatInterval: r.n.cfg.ElectionTimeout / 10, AdaptiveTimeout: &r.leaderTimeout,
-		Dial:     r.n.certs.DialPeer(s.Leader, secure, r.n.revocations.CheckLeader),
-		Listener: r.followerListener(s),
-		Logger:   r.n.cfg.Logger,
+		Identity: r.n.replIdentity(),
+		Leader:   s.Leader,
+		Address:  address,
+		Epoch:    s.Epoch,
+		Log:      r.n.replLog(),
+		Policy:   r.n.policy,
+		Commit:   r.n.knownCommit(),
+		Applied: func() record.Position {
+			p, _ := r.n.store.Applied()
+			return p
+		},
+		Backlogged:        r.n.applier.Backlogged,
+		Snapshots:         r.n.snapshots,
+		ForceSnapshot:     r.Self.Damaged != "",
+		Seal:              r.n.store.Seal,
+		Sealed:            r.n.sealedEpoch,
+		DeadAfter:         r.n.cfg.ElectionTimeout,
+		HeartbeatInterval: r.n.cfg.ElectionTimeout / 10,
+		AdaptiveTimeout:   &r.leaderTimeout,
+		Dial:              r.n.certs.DialPeer(s.Leader, secure, r.n.revocations.CheckLeader),
+		Listener:          r.followerListener(s),
+		Logger:            r.n.cfg.Logger,
 	})
 	if err != nil {
 		r.n.fail(fmt.Errorf("cannot follow %s: %w", s.Leader, err))
@@ -89,7 +101,8 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 			post(func(r *role) { r.LinkIsUp() })
 		},
 		LinkLost: func(err error) {
-			n.events.Add(adminapi.KindLinkLost, epoch, fmt.Sprintf("lost the connection to leader %s: %v", s.Leader, textfmt.PlainError(err)), "leader", s.Leader).
+			n.events.Add(adminapi.KindLinkLost, epoch, fmt.Sprintf("lost the connection to leader %s: %v",
+				s.Leader, textfmt.PlainError(err)), "leader", s.Leader).
 				Warn("disconnected from leader", "error", err)
 			n.recordLostLink(epoch)
 			post(func(r *role) { r.LinkIsLost() })
@@ -109,7 +122,8 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 			post(func(r *role) { r.LinkIsInSync() })
 		},
 		SnapshotStarted: func(e repl.SnapshotEvent) {
-			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("receiving a snapshot (%s) from %s, starting at position %d", e, s.Leader, e.Resumed),
+			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("receiving a snapshot (%s) from %s, starting at position %d",
+				e, s.Leader, e.Resumed),
 				"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End), "at", fmt.Sprint(e.Resumed)).Info("receiving snapshot")
 		},
 		SnapshotReceived: func(e repl.SnapshotEvent) {
@@ -118,7 +132,8 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 		},
 		NoSpaceForSnapshot: func(e repl.SnapshotEvent) { post(func(r *role) { r.clearLogForSnapshot(s, e) }) },
 		Fenced: func(higher record.Epoch) {
-			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("leader %s of epoch %d was fenced by the newer epoch %d", s.Leader, s.Epoch, higher)).
+			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("leader %s of epoch %d was fenced by the newer epoch %d",
+				s.Leader, s.Epoch, higher)).
 				Info("stale leader fenced", "leader", s.Leader, "stale_epoch", s.Epoch)
 			post(func(r *role) { r.LinkIsDead() })
 		},

@@ -41,17 +41,33 @@ func TestFindDuplicateNodeID(t *testing.T) {
 		want    uint64
 		none    bool
 	}{
-		"no members":                           {none: true},
-		"only other node IDs":                  {members: []group.Member{member(0, "n2", "p", "follower")}, none: true},
-		"own znode is ignored":                 {members: []group.Member{member(0, "n1", "own", "follower")}, none: true},
-		"duplicate with sequence number 0":     {members: []group.Member{member(0, "n1", "p", "follower")}},
-		"newest of two duplicates is returned": {members: []group.Member{member(0, "n1", "p", ""), member(3, "n1", "q", ""), member(4, "n2", "r", "")}, want: 3},
-		"refused duplicate is ignored":         {members: []group.Member{member(0, "n1", "p", adminapi.RoleRefused)}, none: true},
-		"older duplicate is ignored":           {from: 4, members: []group.Member{member(3, "n1", "p", "")}, none: true},
-		"duplicate at the minimum sequence":    {from: 4, members: []group.Member{member(4, "n1", "p", "")}, want: 4},
+		"no members":          {none: true},
+		"only other node IDs": {members: []group.Member{member(0, "n2", "p", "follower")}, none: true},
+		"own znode is ignored": {
+			members: []group.Member{member(0, "n1", "own", "follower")},
+			none:    true,
+		},
+		"duplicate with sequence number 0": {members: []group.Member{member(0, "n1", "p", "follower")}},
+		"newest of two duplicates is returned": {
+			members: []group.Member{member(0, "n1", "p", ""), member(3, "n1", "q", ""), member(4, "n2", "r", "")},
+			want:    3,
+		},
+		"refused duplicate is ignored": {
+			members: []group.Member{member(0, "n1", "p", adminapi.RoleRefused)},
+			none:    true,
+		},
+		"older duplicate is ignored": {
+			from:    4,
+			members: []group.Member{member(3, "n1", "p", "")},
+			none:    true,
+		},
+		"duplicate at the minimum sequence": {from: 4, members: []group.Member{member(4, "n1", "p", "")}, want: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := &role{n: &Node{cfg: Config{ID: "n1"}, process: "own"}, snap: group.Snapshot{Connected: true, Members: c.members}}
+			r := &role{
+				n:    &Node{cfg: Config{ID: "n1"}, process: "own"},
+				snap: group.Snapshot{Connected: true, Members: c.members},
+			}
 			m, ok := r.findDuplicate(c.from)
 			require.Equal(t, !c.none, ok)
 			require.Equal(t, c.want, m.Sequence)
@@ -75,14 +91,33 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 		"peer without machine ID":      {"127.0.0.1:1", on("", "127.0.0.1:2"), "", false},
 		"both addresses are routable":  {"10.0.0.1:1", on("there", "10.0.0.2:1"), "", false},
 		"both use a localhost tunnel":  {"localhost:1", on("there", "localhost:2"), "", false},
-		"own address is loopback":      {"127.0.0.1:1", on("there", "10.0.0.2:1"), "--listen-admin to an address of this host, such as 10.0.0.1:1, or set --advertise-admin", true},
-		"peer address is loopback":     {"10.0.0.1:1", on("there", "127.0.0.1:1"), "restart n2 with --listen-admin", false},
-		"both addresses are loopback":  {"[::1]:1", on("there", "127.0.0.1:1"), "n2 runs on another host and cannot reach n1 at [::1]:1", true},
+		"own address is loopback": {
+			"127.0.0.1:1",
+			on("there", "10.0.0.2:1"),
+			"--listen-admin to an address of this host, such as 10.0.0.1:1, or set --advertise-admin",
+			true,
+		},
+		"peer address is loopback": {"10.0.0.1:1", on("there", "127.0.0.1:1"), "restart n2 with --listen-admin", false},
+		"both addresses are loopback": {
+			"[::1]:1",
+			on("there", "127.0.0.1:1"),
+			"n2 runs on another host and cannot reach n1 at [::1]:1",
+			true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := &Node{cfg: Config{ID: "n1", SessionTimeout: time.Nanosecond}, host: host.Identity{Machine: "here", IP: "10.0.0.1"}, published: listener.Addresses{listener.Admin: c.admin, listener.Repl: "10.0.0.1:9"},
-				events: events.New("n1", 8, nil), failed: make(chan error, 1)}
-			r := &role{Loop: &election.Loop{}, n: n, snap: group.Snapshot{Connected: true, Members: []group.Member{c.member}}}
+			n := &Node{
+				cfg:       Config{ID: "n1", SessionTimeout: time.Nanosecond},
+				host:      host.Identity{Machine: "here", IP: "10.0.0.1"},
+				published: listener.Addresses{listener.Admin: c.admin, listener.Repl: "10.0.0.1:9"},
+				events:    events.New("n1", 8, nil),
+				failed:    make(chan error, 1),
+			}
+			r := &role{
+				Loop: &election.Loop{},
+				n:    n,
+				snap: group.Snapshot{Connected: true, Members: []group.Member{c.member}},
+			}
 			why, ok := r.checkAddresses()
 			require.Contains(t, why, c.says)
 			require.Equal(t, c.says == "", ok)
@@ -96,7 +131,11 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 // of rejoining as the newer one.
 func TestProcessStopsWhenDuplicateJoins(t *testing.T) {
 	member := func(sequence uint64, process string) group.Member {
-		return group.Member{Eid: strconv.FormatUint(sequence, 10), Sequence: sequence, Data: group.MemberData{Node: "n1", Process: process}}
+		return group.Member{
+			Eid:      strconv.FormatUint(sequence, 10),
+			Sequence: sequence,
+			Data:     group.MemberData{Node: "n1", Process: process},
+		}
 	}
 	begin := func() *role {
 		r := &role{n: &Node{cfg: Config{ID: "n1"}, process: "first", failed: make(chan error, 1)}}

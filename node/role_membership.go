@@ -36,7 +36,10 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	var wanted []string
 	done := make(chan error, 1)
 	l.postToLoop(func(r *role) {
-		r.ChangeMembership(join, leave, func(w []string, err error) { wanted = w; done <- err })
+		r.ChangeMembership(join, leave, func(w []string, err error) {
+			wanted = w
+			done <- err
+		})
 	})
 	select {
 	case err := <-done:

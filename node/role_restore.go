@@ -35,7 +35,13 @@ func (r *role) transferToRestored() {
 		if d.Restored == (group.LogEnd{}) || !r.n.logIsUnused() {
 			continue
 		}
-		restored := election.Member{Node: d.Node, Incarnation: d.Incarnation, Sequence: m.Sequence, Replicas: d.Replicas, Sealed: record.Epoch(d.Sealed)}
+		restored := election.Member{
+			Node:        d.Node,
+			Incarnation: d.Incarnation,
+			Sequence:    m.Sequence,
+			Replicas:    d.Replicas,
+			Sealed:      record.Epoch(d.Sealed),
+		}
 		next, ok := election.Restore(r.View, restored, znode.LogEndOf(d.Restored), rand.Text())
 		if !ok {
 			continue

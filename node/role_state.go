@@ -124,11 +124,27 @@ func (s *roleState) currentView() roleView {
 func (s *roleState) Role() status.Role {
 	v := s.currentView()
 	rs := v.status
-	r := status.Role{Role: rs.role, State: rs.state, Reason: rs.reason, Leader: rs.leader, Epoch: rs.epoch, Eid: rs.eid, SizeMismatch: rs.sizeMismatch,
-		Elections: v.elections.Recent, Totals: v.totals, Follower: v.follower, LeaderAt: v.leaderAt}
+	r := status.Role{
+		Role:         rs.role,
+		State:        rs.state,
+		Reason:       rs.reason,
+		Leader:       rs.leader,
+		Epoch:        rs.epoch,
+		Eid:          rs.eid,
+		SizeMismatch: rs.sizeMismatch,
+		Elections:    v.elections.Recent,
+		Totals:       v.totals,
+		Follower:     v.follower,
+		LeaderAt:     v.leaderAt,
+	}
 	if l := v.leadership; l != nil {
 		b, server := l.currentService()
-		r.Leadership = &status.Leadership{Replication: l.leader, Broker: b, Clients: server, ShortDedupWindow: l.dedup.DescribeShortWindow(time.Now())}
+		r.Leadership = &status.Leadership{
+			Replication:      l.leader,
+			Broker:           b,
+			Clients:          server,
+			ShortDedupWindow: l.dedup.DescribeShortWindow(time.Now()),
+		}
 		r.Totals = r.Totals.Plus(l.readTotals())
 	}
 	return r
@@ -149,7 +165,12 @@ func (s *roleState) leaderService() (operator.Service, error) {
 	l, leader := s.currentLeadership()
 	if l != nil {
 		if b, server := l.currentService(); b != nil {
-			return operator.Service{Epoch: uint64(l.epoch), Broker: b, Clients: server, AwaitApplied: l.awaitApplied}, nil
+			return operator.Service{
+				Epoch:        uint64(l.epoch),
+				Broker:       b,
+				Clients:      server,
+				AwaitApplied: l.awaitApplied,
+			}, nil
 		}
 	}
 	return operator.Service{}, admin.NotLeader(leader)

@@ -21,7 +21,12 @@ type roleStatus struct {
 
 // statusAfter returns the role status that results from an election decision.
 func (r *role) statusAfter(d election.Decision) roleStatus {
-	s := roleStatus{role: r.roleName(), eid: r.snap.Self, sizeMismatch: r.sizeMismatch, epoch: uint64(r.View.Cluster.Epoch)}
+	s := roleStatus{
+		role:         r.roleName(),
+		eid:          r.snap.Self,
+		sizeMismatch: r.sizeMismatch,
+		epoch:        uint64(r.View.Cluster.Epoch),
+	}
 	switch s.role {
 	case adminapi.RoleLeader:
 		s.leader = r.Self.Node
@@ -56,7 +61,12 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 
 // waitingStatus returns the status of a node that is neither leader nor follower.
 func (r *role) waitingStatus(why string) roleStatus {
-	s := roleStatus{role: adminapi.RoleElecting, state: adminapi.StateWaiting, reason: why, epoch: uint64(r.View.Cluster.Epoch)}
+	s := roleStatus{
+		role:   adminapi.RoleElecting,
+		state:  adminapi.StateWaiting,
+		reason: why,
+		epoch:  uint64(r.View.Cluster.Epoch),
+	}
 	if r.claim.reason != "" || r.addressProblem.reported != "" {
 		s.role = adminapi.RoleRefused
 	}

@@ -73,7 +73,8 @@ func (r *role) reportWrite(s election.Step) {
 		add(adminapi.KindSealing, epoch, fmt.Sprintf("started the election for epoch %d: %s", epoch, s.Reason)).Info("election started", "reason", s.Reason)
 	case election.Elect:
 		r.electedEid = cmp.Or(r.newestZnodeOf(s.Cluster.Leader).Eid, r.electedEid)
-		add(adminapi.KindElected, epoch, fmt.Sprintf("%s elected leader for epoch %d: %s", s.Cluster.Leader, epoch, s.Rule.Explain()), "leader", s.Cluster.Leader, "rule", string(s.Rule))
+		add(adminapi.KindElected, epoch, fmt.Sprintf("%s elected leader for epoch %d: %s",
+			s.Cluster.Leader, epoch, s.Rule.Explain()), "leader", s.Cluster.Leader, "rule", string(s.Rule))
 		r.n.cfg.Logger.Info("leader elected", "epoch", epoch, "leader", s.Cluster.Leader, "reason", string(s.Rule))
 	}
 }

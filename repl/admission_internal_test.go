@@ -14,7 +14,10 @@ import (
 // Each reading of its clock advances the clock by one second.
 func newThrottlingLeader(t *testing.T) (*Leader, *time.Time) {
 	now := time.Unix(1, 0)
-	l := &Leader{cfg: LeaderConfig{Now: func() time.Time { now = now.Add(time.Second); return now }}}
+	l := &Leader{cfg: LeaderConfig{Now: func() time.Time {
+		now = now.Add(time.Second)
+		return now
+	}}}
 	l.mu.throttling = true
 	var s pace.Stream
 	require.Equal(t, pace.Send, l.mu.pacer.Next(&s, 0, true, now))

@@ -104,8 +104,13 @@ func newNodeWithTimeout(t testing.TB, name string, deadAfter time.Duration) *nod
 
 func newNodeAt(t testing.TB, name string, ln net.Listener, deadAfter time.Duration) *node {
 	t.Helper()
-	n := &node{t: t, log: newMemLog(), journal: &journal{}, deadAfter: deadAfter,
-		id: repl.Identity{ClusterID: "c1", Node: name, Incarnation: name + "-a", Token: []byte("secret")}}
+	n := &node{
+		t:         t,
+		log:       newMemLog(),
+		journal:   &journal{},
+		deadAfter: deadAfter,
+		id:        repl.Identity{ClusterID: "c1", Node: name, Incarnation: name + "-a", Token: []byte("secret")},
+	}
 	n.serve(ln)
 	t.Cleanup(n.shutdown)
 	return n
@@ -113,11 +118,15 @@ func newNodeAt(t testing.TB, name string, ln net.Listener, deadAfter time.Durati
 
 func (n *node) serve(ln net.Listener) {
 	var err error
-	n.server, err = repl.NewServer(repl.ServerConfig{Identity: func() repl.Identity { return n.id },
-		Sealed: n.Sealed, Listener: ln, DeadAfter: cmp.Or(n.deadAfter, silence),
+	n.server, err = repl.NewServer(repl.ServerConfig{
+		Identity:  func() repl.Identity { return n.id },
+		Sealed:    n.Sealed,
+		Listener:  ln,
+		DeadAfter: cmp.Or(n.deadAfter, silence),
 		Refused: func(r repl.Refusal) {
 			n.journal.add("peer %s refused %s: %s", r.Node, r.Code, r.Text)
-		}})
+		},
+	})
 	require.NoError(n.t, err)
 }
 
@@ -152,8 +161,13 @@ func (n *node) lead(epoch record.Epoch, voters []*node, change ...func(*repl.Lea
 	n.t.Helper()
 	require.NoError(n.t, n.Seal(epoch))
 	j := n.journal
-	cfg := repl.LeaderConfig{Identity: n.id, Epoch: epoch, Log: n.log, Policy: quorum.QuorumDisk,
-		Membership: quorum.Membership{Replicas: 3, Members: map[string]string{n.id.Node: n.id.Incarnation}}, HeartbeatInterval: 20 * time.Millisecond,
+	cfg := repl.LeaderConfig{
+		Identity:          n.id,
+		Epoch:             epoch,
+		Log:               n.log,
+		Policy:            quorum.QuorumDisk,
+		Membership:        quorum.Membership{Replicas: 3, Members: map[string]string{n.id.Node: n.id.Incarnation}},
+		HeartbeatInterval: 20 * time.Millisecond,
 		Listener: repl.LeaderListener{
 			FollowerAttached: func(a repl.FollowerAttached) {
 				j.add("attached %s voter=%v truncated=%v from=%d", a.Node, a.Voter, a.Truncated, a.From)
@@ -166,7 +180,8 @@ func (n *node) lead(epoch record.Epoch, voters []*node, change ...func(*repl.Lea
 			QuorumLost:      func(m []string) { j.add("quorum lost %v", m) },
 			QuorumRestored:  func() { j.add("quorum back") },
 			LogFailed:       func(err error) { j.add("log failed: %v", err) },
-		}}
+		},
+	}
 	for _, v := range voters {
 		cfg.Membership.Members[v.id.Node] = v.id.Incarnation
 	}
@@ -185,8 +200,16 @@ func (n *node) follow(l *node, epoch record.Epoch, change ...func(*repl.Follower
 		n.follower.Stop()
 	}
 	j := n.journal
-	cfg := repl.FollowerConfig{Identity: n.id, Leader: l.id.Node, Address: l.server.Addr().String(), Epoch: epoch,
-		Log: n.log, Seal: n.Seal, Sealed: n.Sealed, HeartbeatInterval: 20 * time.Millisecond, DeadAfter: silence,
+	cfg := repl.FollowerConfig{
+		Identity:          n.id,
+		Leader:            l.id.Node,
+		Address:           l.server.Addr().String(),
+		Epoch:             epoch,
+		Log:               n.log,
+		Seal:              n.Seal,
+		Sealed:            n.Sealed,
+		HeartbeatInterval: 20 * time.Millisecond,
+		DeadAfter:         silence,
 		// Tell the leader which data has arrived, even if the follower has not acknowledged it.
 		Applied: func() record.Position { return n.log.Positions().Append },
 		Listener: repl.FollowerListener{
@@ -199,7 +222,8 @@ func (n *node) follow(l *node, epoch record.Epoch, change ...func(*repl.Follower
 			Fenced:     func(e record.Epoch) { j.add("fenced %d", e) },
 			Refused:    func(c wire.Code, text string) { j.add("refused %s: %s", c, text) },
 			LogFailed:  func(err error) { j.add("log failed: %v", err) },
-		}}
+		},
+	}
 	for _, c := range change {
 		c(&cfg)
 	}

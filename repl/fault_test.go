@@ -196,7 +196,9 @@ func TestSecondSessionCountsOnce(t *testing.T) {
 	b := newNode(t, "n2")
 	twin := newNode(t, "n2")
 	c := newNode(t, "n3")
-	a.lead(1, []*node{b, c, newNode(t, "n4"), newNode(t, "n5")}, func(cfg *repl.LeaderConfig) { cfg.Membership.Replicas = 5 })
+	a.lead(1, []*node{b, c, newNode(t, "n4"), newNode(t, "n5")}, func(cfg *repl.LeaderConfig) {
+		cfg.Membership.Replicas = 5
+	})
 	b.follow(a, 1)
 	b.journal.wait(t, "in sync")
 	twin.follow(a, 1)
@@ -293,9 +295,14 @@ func TestRefusals(t *testing.T) {
 		change  func(*node)
 		refused string
 	}{
-		"stranger":                {func(n *node) { n.id.Node = "n9" }, "refused stranger: node n9 is not a member"},
-		"different cluster ID":    {func(n *node) { n.id.ClusterID = "c2" }, "refused other cluster: node n2 belongs to cluster \"c2\", but node n1 belongs to cluster \"c1\""},
-		"different token":         {func(n *node) { n.id.Token = []byte("other") }, "refused wrong token: nodes n2 and n1"},
+		"stranger": {func(n *node) { n.id.Node = "n9" }, "refused stranger: node n9 is not a member"},
+		"different cluster ID": {
+			func(n *node) { n.id.ClusterID = "c2" },
+			"refused other cluster: node n2 belongs to cluster \"c2\", but node n1 belongs to cluster \"c1\"",
+		},
+		"different token": {func(n *node) {
+			n.id.Token = []byte("other")
+		}, "refused wrong token: nodes n2 and n1"},
 		"no token":                {func(n *node) { n.id.Token = nil }, "refused wrong token: nodes n2 and n1"},
 		"invalid log description": {func(n *node) { fill(t, n, 1, 3) }, "refused diverged: the follower has epoch 1"},
 	} {

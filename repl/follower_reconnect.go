@@ -134,8 +134,13 @@ func (f *Follower) followOnce(s *failureDetector) (up time.Duration, err error) 
 		return 0, fmt.Errorf("cannot connect to leader %s at %s: %w", f.cfg.Leader, f.cfg.Address, err)
 	}
 	stopHandshake := context.AfterFunc(f.ctx, func() { nc.Close() })
-	conn, peer, err := transport.Connect(nc, transport.Options{Identity: f.cfg.Identity,
-		Epoch: max(sealed, f.cfg.Epoch), Handshake: f.cfg.DeadAfter, Idle: f.cfg.DeadAfter, AdaptiveTimeout: f.cfg.AdaptiveTimeout}, f.cfg.Leader)
+	conn, peer, err := transport.Connect(nc, transport.Options{
+		Identity:        f.cfg.Identity,
+		Epoch:           max(sealed, f.cfg.Epoch),
+		Handshake:       f.cfg.DeadAfter,
+		Idle:            f.cfg.DeadAfter,
+		AdaptiveTimeout: f.cfg.AdaptiveTimeout,
+	}, f.cfg.Leader)
 	if err != nil {
 		stopHandshake()
 		return 0, err

@@ -111,7 +111,12 @@ func (l *link) attach(peer transport.Peer) error {
 // alignLog truncates the log to the leader's position if necessary, and marks the link as up.
 func (l *link) alignLog(a wire.Position, p record.Positions) error {
 	f := l.f
-	v, why := accept.CheckPosition(a.At, a.Truncate, accept.Log{Start: p.Start, End: p.Append, Commit: f.localCommit(), Durable: f.cfg.Policy.Durable()})
+	v, why := accept.CheckPosition(a.At, a.Truncate, accept.Log{
+		Start:   p.Start,
+		End:     p.Append,
+		Commit:  f.localCommit(),
+		Durable: f.cfg.Policy.Durable(),
+	})
 	switch v {
 	case accept.ProtocolError:
 		return newRefusal(wire.CodeProtocol, f.cfg.Epoch, "%s", why)
@@ -336,6 +341,10 @@ func (l *link) failure() error {
 }
 
 func (l *link) fencedRefusal(sealed record.Epoch) wire.Refuse {
-	return wire.Refuse{Code: wire.CodeFenced, Epoch: sealed, Text: fmt.Sprintf("node %s has sealed epoch %d, so epoch %d has ended",
-		l.f.cfg.Identity.Node, sealed, l.f.cfg.Epoch)}
+	return wire.Refuse{
+		Code:  wire.CodeFenced,
+		Epoch: sealed,
+		Text: fmt.Sprintf("node %s has sealed epoch %d, so epoch %d has ended",
+			l.f.cfg.Identity.Node, sealed, l.f.cfg.Epoch),
+	}
 }

@@ -53,7 +53,13 @@ func (l *link) receiveSnapshot(b wire.Snapshot) error {
 		return r
 	}
 	defer snapshot.Close()
-	t := &snapshotReceiver{f: f, l: l, snapshot: snapshot, stop: make(chan struct{}), wake: make(chan struct{}, 1)}
+	t := &snapshotReceiver{
+		f:        f,
+		l:        l,
+		snapshot: snapshot,
+		stop:     make(chan struct{}),
+		wake:     make(chan struct{}, 1),
+	}
 	t.mu.want, event.Resumed, _ = snapshot.Want()
 	event.Resumed = max(event.Resumed, b.Start)
 	f.setSnapshot(&snapshotTransfer{event, event.Resumed})

@@ -16,7 +16,10 @@ func TestGroupCommitAlwaysWritesDelayedProposals(t *testing.T) {
 			for range n {
 				a.propose("m")
 			}
-			written := func() bool { p := a.log.Positions(); return p.Written == p.Append }
+			written := func() bool {
+				p := a.log.Positions()
+				return p.Written == p.Append
+			}
 			if stops {
 				a.leader.Stop(nil)
 				require.True(t, written())

@@ -187,8 +187,14 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot append the first record of the epoch: %w: %w", ErrLog, err)
 	}
-	l := &Leader{cfg: cfg, epochEnd: end, started: cfg.Now(),
-		kick: make(chan struct{}, 1), ready: make(chan struct{}), changed: make(chan struct{}, 1)}
+	l := &Leader{
+		cfg:      cfg,
+		epochEnd: end,
+		started:  cfg.Now(),
+		kick:     make(chan struct{}, 1),
+		ready:    make(chan struct{}),
+		changed:  make(chan struct{}, 1),
+	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.commit.Store(uint64(cfg.Commit))
 	l.mu.membership, l.mu.membershipEnd = cfg.Membership, end
@@ -268,6 +274,9 @@ func (l *Leader) notLeaderRefusal() wire.Refuse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e := max(l.cfg.Epoch, l.mu.fencedBy)
-	return wire.Refuse{Code: wire.CodeNotLeader, Epoch: e,
-		Text: fmt.Sprintf("node %s is no longer the leader of epoch %d", l.cfg.Identity.Node, l.cfg.Epoch)}
+	return wire.Refuse{
+		Code:  wire.CodeNotLeader,
+		Epoch: e,
+		Text:  fmt.Sprintf("node %s is no longer the leader of epoch %d", l.cfg.Identity.Node, l.cfg.Epoch),
+	}
 }

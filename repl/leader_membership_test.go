@@ -31,8 +31,12 @@ func TestSetMembershipIsNotCommittedUntilItsRecordIsAppended(t *testing.T) {
 	agreed := func() bool { return a.leader.Status().MembershipCommitted }
 	eventually(t, agreed, "the initial membership is agreed")
 	old := map[string]string{"n1": a.id.Incarnation, "n2": b.id.Incarnation, "n3": c.id.Incarnation}
-	joint := quorum.Membership{Replicas: 1, Members: map[string]string{"n1": a.id.Incarnation}, Version: 1,
-		Outgoing: quorum.Configuration{Replicas: 3, Members: old}}
+	joint := quorum.Membership{
+		Replicas: 1,
+		Members:  map[string]string{"n1": a.id.Incarnation},
+		Version:  1,
+		Outgoing: quorum.Configuration{Replicas: 3, Members: old},
+	}
 
 	log.full.Store(true)
 	require.ErrorIs(t, a.leader.SetMembership(nil, joint), repl.ErrFull)

@@ -61,7 +61,12 @@ func (l *Leader) addPeer(node string) *peer {
 
 // commitRule returns the current commit rule. The caller must hold mu.
 func (l *Leader) commitRule() tally.Rule {
-	return tally.Rule{Policy: l.cfg.Policy, Membership: l.mu.membership, Leader: l.cfg.Identity.Node, EpochEnd: l.epochEnd}
+	return tally.Rule{
+		Policy:     l.cfg.Policy,
+		Membership: l.mu.membership,
+		Leader:     l.cfg.Identity.Node,
+		EpochEnd:   l.epochEnd,
+	}
 }
 
 // updatePeer updates a follower's state and checks whether a learner has caught up. The caller must

@@ -105,8 +105,12 @@ func (s *session) onHeartbeatTick() error {
 func (s *session) sendHeartbeat() error {
 	l := s.l
 	commit := l.Commit()
-	err := s.conn.Send(l.cfg.Epoch, wire.Heartbeat{Commit: commit, LeaderEnd: l.cfg.Log.Positions().Append,
-		Time: int64(l.cfg.Now().Sub(l.started)), Followers: l.connectedFollowers()})
+	err := s.conn.Send(l.cfg.Epoch, wire.Heartbeat{
+		Commit:    commit,
+		LeaderEnd: l.cfg.Log.Positions().Append,
+		Time:      int64(l.cfg.Now().Sub(l.started)),
+		Followers: l.connectedFollowers(),
+	})
 	if err != nil {
 		return fmt.Errorf("send heartbeat: %w", err)
 	}

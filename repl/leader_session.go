@@ -76,8 +76,15 @@ type session struct {
 // serveFollower runs a session until the connection closes or leadership ends. It returns a
 // *transport.RefusedError if the leader refused the follower, and nil otherwise.
 func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.Attach) error {
-	s := &session{l: l, node: p.Node, conn: conn, kick: make(chan struct{}, 1), needed: make(chan struct{}, 1),
-		stop: make(chan struct{}), done: make(chan struct{})}
+	s := &session{
+		l:      l,
+		node:   p.Node,
+		conn:   conn,
+		kick:   make(chan struct{}, 1),
+		needed: make(chan struct{}, 1),
+		stop:   make(chan struct{}),
+		done:   make(chan struct{}),
+	}
 	defer close(s.done)
 	defer conn.Close()
 	log := l.cfg.Logger.With(keyFollower, p.Node, keyEpoch, l.cfg.Epoch, keyRemote, conn.Remote())
@@ -142,8 +149,12 @@ func (l *Leader) registerSession(s *session, p transport.Peer) (refusal *wire.Re
 	}
 	l.mu.Unlock()
 	if !known {
-		return &wire.Refuse{Code: wire.CodeNotMember, Epoch: l.cfg.Epoch, Text: fmt.Sprintf(
-			"node %s is not a member of cluster %q; add it with baton member add, or check its --id and --zk-path", p.Node, l.cfg.Identity.ClusterID)}, nil
+		return &wire.Refuse{
+			Code:  wire.CodeNotMember,
+			Epoch: l.cfg.Epoch,
+			Text: fmt.Sprintf(
+				"node %s is not a member of cluster %q; add it with baton member add, or check its --id and --zk-path", p.Node, l.cfg.Identity.ClusterID),
+		}, nil
 	}
 	if ended {
 		r := l.notLeaderRefusal()
@@ -188,8 +199,13 @@ func (l *Leader) answerAttach(a wire.Attach) (answer wire.Position, snapshotReas
 		diverge.Log{Start: a.Start, End: a.End, Boundaries: a.Boundaries}, l.cfg.Epoch)
 	switch v.Kind {
 	case diverge.Continue, diverge.Truncate:
-		return wire.Position{Truncate: v.Kind == diverge.Truncate, AckWrites: l.cfg.Policy.Mem(),
-			At: v.At, LeaderEnd: p.Append, Commit: l.Commit()}, "", nil
+		return wire.Position{
+			Truncate:  v.Kind == diverge.Truncate,
+			AckWrites: l.cfg.Policy.Mem(),
+			At:        v.At,
+			LeaderEnd: p.Append,
+			Commit:    l.Commit(),
+		}, "", nil
 	case diverge.Snapshot:
 		if l.cfg.Snapshots != nil {
 			return answer, v.Reason, nil
@@ -216,8 +232,14 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 	voter := pe.IsVoter()
 	l.mu.Unlock()
 	if f := l.cfg.Listener.FollowerAttached; f != nil {
-		f(FollowerAttached{Node: p.Node, Incarnation: p.Incarnation, Remote: s.conn.Remote(),
-			Voter: voter, From: answer.At, Truncated: answer.Truncate})
+		f(FollowerAttached{
+			Node:        p.Node,
+			Incarnation: p.Incarnation,
+			Remote:      s.conn.Remote(),
+			Voter:       voter,
+			From:        answer.At,
+			Truncated:   answer.Truncate,
+		})
 	}
 	if f := l.cfg.Listener.CatchUp; f != nil && answer.LeaderEnd > max(answer.At, l.epochEnd) {
 		f(p.Node, answer.At, answer.LeaderEnd)

@@ -36,19 +36,35 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 	defer cancel()
 	snapshot, err := l.cfg.Snapshots.Snapshot(ctx)
 	if err != nil {
-		s.conn.Refuse(l.cfg.Epoch, wire.Refuse{Code: wire.CodeSnapshot, Epoch: l.cfg.Epoch, Text: fmt.Sprintf("%s, but the leader cannot create a snapshot: %v", why, err)})
+		s.conn.Refuse(l.cfg.Epoch, wire.Refuse{
+			Code:  wire.CodeSnapshot,
+			Epoch: l.cfg.Epoch,
+			Text:  fmt.Sprintf("%s, but the leader cannot create a snapshot: %v", why, err),
+		})
 		return fmt.Errorf("cannot create a snapshot: %w", err)
 	}
 	defer snapshot.Release()
 	start, end, manifest := snapshot.Describe()
-	g := &snapshotSender{snapshot: snapshot, began: l.cfg.Now(), from: start,
-		snapshotTransfer: snapshotTransfer{SnapshotEvent{Node: p.Node, Start: start, End: end, Resumed: start, Reason: why}, start}}
+	g := &snapshotSender{
+		snapshot: snapshot,
+		began:    l.cfg.Now(),
+		from:     start,
+		snapshotTransfer: snapshotTransfer{
+			SnapshotEvent{Node: p.Node, Start: start, End: end, Resumed: start, Reason: why},
+			start,
+		},
+	}
 	l.mu.Lock()
 	s.outgoing, s.pe.outgoing = g, g
 	l.mu.Unlock()
 	defer l.endSnapshot(s)
-	if err := s.conn.Send(l.cfg.Epoch, wire.Snapshot{LeaderEnd: l.cfg.Log.Positions().Append, Commit: l.Commit(),
-		Start: start, End: end, Manifest: manifest}); err != nil {
+	if err := s.conn.Send(l.cfg.Epoch, wire.Snapshot{
+		LeaderEnd: l.cfg.Log.Positions().Append,
+		Commit:    l.Commit(),
+		Start:     start,
+		End:       end,
+		Manifest:  manifest,
+	}); err != nil {
 		return fmt.Errorf("send snapshot: %w", err)
 	}
 	log.Debug("snapshot offered", "reason", why, "start", start, "end", end)
@@ -117,7 +133,8 @@ func (s *session) handleWant(w wire.Want) error {
 	}
 	if wantLess(g.next, w) {
 		s.l.mu.Unlock()
-		return fmt.Errorf("the follower requested part %d at offset %d, but the leader has sent part %d up to offset %d", w.Part, w.At, g.next.Part, g.next.At)
+		return fmt.Errorf("the follower requested part %d at offset %d, but the leader has sent part %d up to offset %d",
+			w.Part, w.At, g.next.Part, g.next.At)
 	}
 	g.flight.acknowledge(w)
 	if w.At > g.at && w.At <= g.End {

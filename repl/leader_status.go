@@ -57,10 +57,19 @@ func (l *Leader) Status() LeaderStatus {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	q := l.mu.quorum
-	s := LeaderStatus{Epoch: l.cfg.Epoch, Commit: l.Commit(),
-		Quorum: QuorumStatus{Replicas: l.mu.membership.Replicas, Size: quorum.Size(l.mu.membership.Replicas),
-			Have: q.have, OK: q.ok, Missing: slices.Clone(q.missing)},
-		Outstanding: l.mu.outstanding, Transferring: l.mu.transferring}
+	s := LeaderStatus{
+		Epoch:  l.cfg.Epoch,
+		Commit: l.Commit(),
+		Quorum: QuorumStatus{
+			Replicas: l.mu.membership.Replicas,
+			Size:     quorum.Size(l.mu.membership.Replicas),
+			Have:     q.have,
+			OK:       q.ok,
+			Missing:  slices.Clone(q.missing),
+		},
+		Outstanding:  l.mu.outstanding,
+		Transferring: l.mu.transferring,
+	}
 	s.Ready = s.Commit >= l.epochEnd
 	s.MembershipCommitted = l.commitRule().FlushedByQuorum(l.mu.self, l.voterAcks(), l.mu.membershipEnd)
 	if !q.ok {
@@ -68,9 +77,18 @@ func (l *Leader) Status() LeaderStatus {
 	}
 	s.CommitP50, s.CommitP99 = l.mu.latency.percentiles()
 	for node, pe := range l.mu.peers {
-		f := FollowerStatus{Node: node, Incarnation: pe.Incarnation, State: pe.prog.State(),
-			Voter: pe.IsVoter(), Connected: pe.session != nil && pe.prog.IsAttached(),
-			Received: pe.prog.Received(), Flushed: pe.prog.Flushed(), Applied: pe.applied, Next: pe.prog.Next(), RTT: pe.rtt}
+		f := FollowerStatus{
+			Node:        node,
+			Incarnation: pe.Incarnation,
+			State:       pe.prog.State(),
+			Voter:       pe.IsVoter(),
+			Connected:   pe.session != nil && pe.prog.IsAttached(),
+			Received:    pe.prog.Received(),
+			Flushed:     pe.prog.Flushed(),
+			Applied:     pe.applied,
+			Next:        pe.prog.Next(),
+			RTT:         pe.rtt,
+		}
 		f.LagBytes, f.LagKnown = pe.lag(end)
 		if f.LagBytes > 0 {
 			f.Lag = pe.prog.LagTime(end, now)
@@ -84,8 +102,13 @@ func (l *Leader) Status() LeaderStatus {
 			f.Remote = pe.remote
 		}
 		if from, done, ok := pe.catchUpRange(); ok {
-			f.CatchUp = &CatchUp{From: from, To: max(end, done), Done: done, Estimate: pe.trend.Estimate(),
-				Throttling: l.mu.throttling && pe.isThrottling(now)}
+			f.CatchUp = &CatchUp{
+				From:       from,
+				To:         max(end, done),
+				Done:       done,
+				Estimate:   pe.trend.Estimate(),
+				Throttling: l.mu.throttling && pe.isThrottling(now),
+			}
 		}
 		if g := pe.outgoing; g != nil {
 			f.State = progress.CatchingUp

@@ -28,7 +28,9 @@ func TestThreeNodesReplicate(t *testing.T) {
 	sameLogs(t, a, b, c)
 	require.Equal(t, a.log.Positions().Append, a.leader.Commit())
 	for _, f := range []*node{b, c} {
-		eventually(t, func() bool { return f.follower.Status().LeaderCommit == a.leader.Commit() }, "follower knows the commit position")
+		eventually(t, func() bool {
+			return f.follower.Status().LeaderCommit == a.leader.Commit()
+		}, "follower knows the commit position")
 		s := f.follower.Status()
 		require.True(t, s.Connected)
 		require.True(t, s.InSync)
@@ -63,16 +65,24 @@ func TestEpochStartRecordNamesTheVoters(t *testing.T) {
 		require.Equal(t, record.TypeEpochStart, r.Type)
 		e, err := record.ParseEpochStart(r.Body)
 		require.NoError(t, err)
-		require.Equal(t, record.EpochStart{ClusterID: "c1", Leader: "n1", Replicas: 3,
-			Members: map[string]string{"n1": "n1-a", "n2": "n2-a", "n3": "n3-a"}}, e)
+		require.Equal(t, record.EpochStart{
+			ClusterID: "c1",
+			Leader:    "n1",
+			Replicas:  3,
+			Members:   map[string]string{"n1": "n1-a", "n2": "n2-a", "n3": "n3-a"},
+		}, e)
 	}
 }
 
 func TestStartLeaderRejectsUsedEpoch(t *testing.T) {
 	a, _, _ := startThreeNodes(t)
 	a.leader.Stop(nil)
-	_, err := repl.StartLeader(repl.LeaderConfig{Identity: a.id, Epoch: 1, Log: a.log,
-		Membership: quorum.Membership{Replicas: 1, Members: map[string]string{"n1": "n1-a"}}})
+	_, err := repl.StartLeader(repl.LeaderConfig{
+		Identity:   a.id,
+		Epoch:      1,
+		Log:        a.log,
+		Membership: quorum.Membership{Replicas: 1, Members: map[string]string{"n1": "n1-a"}},
+	})
 	require.ErrorIs(t, err, repl.ErrConfig)
 }
 
@@ -485,8 +495,12 @@ func TestTransfer(t *testing.T) {
 
 func TestLeaderConfig(t *testing.T) {
 	good := func() repl.LeaderConfig {
-		return repl.LeaderConfig{Identity: repl.Identity{Node: "n1"}, Epoch: 1, Log: newNode(t, "x").log,
-			Membership: quorum.Membership{Replicas: 1, Members: map[string]string{"n1": ""}}}
+		return repl.LeaderConfig{
+			Identity:   repl.Identity{Node: "n1"},
+			Epoch:      1,
+			Log:        newNode(t, "x").log,
+			Membership: quorum.Membership{Replicas: 1, Members: map[string]string{"n1": ""}},
+		}
 	}
 	require.NoError(t, good().Validate())
 	for name, spoil := range map[string]func(*repl.LeaderConfig){
@@ -526,7 +540,9 @@ func TestSlowFollowerReceivesLargerBatches(t *testing.T) {
 	a.mustCommit("without it")
 	c.log.HoldFlush(false)
 	eventually(t, func() bool {
-		return !slices.ContainsFunc(a.leader.Status().Followers, func(f repl.FollowerStatus) bool { return f.Flushed < a.leader.Commit() })
+		return !slices.ContainsFunc(a.leader.Status().Followers, func(f repl.FollowerStatus) bool {
+			return f.Flushed < a.leader.Commit()
+		})
 	}, "its ack has come")
 	c.log.HoldFlush(true)
 

@@ -74,7 +74,10 @@ func checkLogContract(t *testing.T, open func(t *testing.T) repl.Log) {
 		a, b := open(t), open(t)
 		awaitFlushed(t, a, appendBatches(t, a, 1, 2, 50))
 		all := bytes.Clone(mustRead(t, a, 0, 1<<20))
-		for name, bad := range map[string][]byte{"damaged": append(bytes.Clone(all[:len(all)-1]), ^all[len(all)-1]), "cut short": all[:len(all)-1]} {
+		for name, bad := range map[string][]byte{
+			"damaged":   append(bytes.Clone(all[:len(all)-1]), ^all[len(all)-1]),
+			"cut short": all[:len(all)-1],
+		} {
 			_, err := b.AppendRaw(bad)
 			require.True(t, record.IsDecodeError(err), "%s: %v", name, err)
 			require.Zero(t, b.Positions().Append, name)

@@ -96,7 +96,8 @@ func (l *memLog) AppendRaw(b []byte) (record.Position, error) {
 			return 0, err
 		}
 		if h.Position != l.end() || h.Epoch < l.mu.epoch {
-			return 0, fmt.Errorf("%w: batch of epoch %d at %d, log ends at %d in epoch %d", errGap, h.Epoch, h.Position, l.end(), l.mu.epoch)
+			return 0, fmt.Errorf("%w: batch of epoch %d at %d, log ends at %d in epoch %d",
+				errGap, h.Epoch, h.Position, l.end(), l.mu.epoch)
 		}
 		l.appendBatch(h.Epoch, append([]byte(nil), b[:h.Length]...))
 		b = b[h.Length:]
@@ -142,7 +143,13 @@ func (l *memLog) Positions() record.Positions {
 }
 
 func (l *memLog) positionsLocked() record.Positions {
-	return record.Positions{Start: l.mu.start, Append: l.end(), Written: l.mu.written, Flush: l.mu.flush, Epoch: l.mu.epoch}
+	return record.Positions{
+		Start:   l.mu.start,
+		Append:  l.end(),
+		Written: l.mu.written,
+		Flush:   l.mu.flush,
+		Epoch:   l.mu.epoch,
+	}
 }
 
 func (l *memLog) EpochBoundaries() []record.EpochBoundary {

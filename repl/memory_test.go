@@ -30,7 +30,10 @@ func (m *memoryNetwork) Accept() (net.Conn, error) {
 	}
 }
 
-func (m *memoryNetwork) Close() error   { m.close(); return nil }
+func (m *memoryNetwork) Close() error {
+	m.close()
+	return nil
+}
 func (m *memoryNetwork) Addr() net.Addr { return &net.TCPAddr{} }
 
 // dial implements FollowerConfig.Dial.

@@ -29,7 +29,11 @@ func TestProtocolViolationsEndSession(t *testing.T) {
 		body    wire.Body
 		refused string
 	}{
-		"a batch after a gap":       {1, wire.Append{Batches: batch(1, 100)}, "refused protocol error: received a batch for position 100, but the log ends at position 0"},
+		"a batch after a gap": {
+			1,
+			wire.Append{Batches: batch(1, 100)},
+			"refused protocol error: received a batch for position 100, but the log ends at position 0",
+		},
 		"a batch of a newer epoch":  {1, wire.Append{Batches: batch(2, 0)}, "refused protocol error: received a batch of epoch 2"},
 		"a damaged batch":           {1, wire.Append{Batches: damaged}, "refused protocol error: invalid batch at position 0"},
 		"a truncated batch":         {1, wire.Append{Batches: batch(1, 0)[:60]}, "refused protocol error: invalid batch at position 0"},
@@ -51,7 +55,8 @@ func TestProtocolViolationsEndSession(t *testing.T) {
 		})
 	}
 	for name, answer := range map[string]wire.Position{
-		"a position past the log end": {At: 1}, "a truncation past the log end": {Truncate: true, At: 5000},
+		"a position past the log end":   {At: 1},
+		"a truncation past the log end": {Truncate: true, At: 5000},
 	} {
 		t.Run("leader answers "+name, func(t *testing.T) {
 			b := newNode(t, "n2")
@@ -109,10 +114,15 @@ func TestAppendDoesNotAdvanceHeartbeatTime(t *testing.T) {
 	defer conn.Close()
 	b.journal.wait(t, "link up")
 	require.NoError(t, conn.Send(1, wire.Heartbeat{}))
-	require.Eventually(t, func() bool { return !b.follower.Status().HeartbeatSent.IsZero() }, deadline, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return !b.follower.Status().HeartbeatSent.IsZero()
+	}, deadline, time.Millisecond)
 	sent := b.follower.Status().HeartbeatSent
 	m := message("x")
-	require.NoError(t, conn.Send(1, wire.Append{Commit: 1, Batches: m.Seal(1, 0, 0, time.Unix(0, 0), m.BodyChecksum())}))
+	require.NoError(t, conn.Send(1, wire.Append{
+		Commit:  1,
+		Batches: m.Seal(1, 0, 0, time.Unix(0, 0), m.BodyChecksum()),
+	}))
 	require.Eventually(t, func() bool { return b.follower.Status().LeaderCommit == 1 }, deadline, time.Millisecond)
 	require.Equal(t, sent, b.follower.Status().HeartbeatSent)
 }
@@ -182,8 +192,14 @@ func newFakeLeader(t *testing.T, follower *node, epoch record.Epoch) *fakeLeader
 	})
 	id := follower.id
 	id.Node = "n1"
-	return &fakeLeader{t: t, id: id, ln: ln, epoch: epoch, server: follower.server,
-		at: func(c *repl.FollowerConfig) { c.Address = ln.Addr().String() }}
+	return &fakeLeader{
+		t:      t,
+		id:     id,
+		ln:     ln,
+		epoch:  epoch,
+		server: follower.server,
+		at:     func(c *repl.FollowerConfig) { c.Address = ln.Addr().String() },
+	}
 }
 
 // accept serves one session up to the Position frame, and then reads until the session ends.

@@ -18,9 +18,10 @@ func TestOnlyAMemberReportsAProbeFromAnotherCluster(t *testing.T) {
 		require.NoError(t, err)
 		var refusals atomic.Int32
 		server, err := repl.NewServer(repl.ServerConfig{
-			Listener: ln, HandshakeTimeout: time.Minute,
-			Identity: func() repl.Identity { return repl.Identity{ClusterID: clusterID, Node: "n2"} },
-			Refused:  func(repl.Refusal) { refusals.Add(1) },
+			Listener:         ln,
+			HandshakeTimeout: time.Minute,
+			Identity:         func() repl.Identity { return repl.Identity{ClusterID: clusterID, Node: "n2"} },
+			Refused:          func(repl.Refusal) { refusals.Add(1) },
 		})
 		require.NoError(t, err)
 		conn, err := net.Dial("tcp", ln.Addr().String())

@@ -216,8 +216,11 @@ func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 	l := s.currentLeader()
 	if l == nil {
 		e := s.cfg.Sealed()
-		r := conn.Refuse(e, wire.Refuse{Code: wire.CodeNotLeader, Epoch: e,
-			Text: fmt.Sprintf("node %s is not the leader; it has sealed epoch %d", s.cfg.Identity().Node, e)})
+		r := conn.Refuse(e, wire.Refuse{
+			Code:  wire.CodeNotLeader,
+			Epoch: e,
+			Text:  fmt.Sprintf("node %s is not the leader; it has sealed epoch %d", s.cfg.Identity().Node, e),
+		})
 		s.cfg.Logger.Debug("follower rejected", keyRemote, remote, keyFollower, peer.Node, keyError, r)
 		return
 	}
@@ -232,7 +235,14 @@ func (s *Server) reportRefusal(node string, remote net.Addr, authenticated bool,
 	if r.Code == wire.CodeCluster && s.cfg.Identity().ClusterID == "" {
 		return // a peer has probed this node before it stored the cluster ID
 	}
-	s.cfg.Refused(Refusal{Node: node, Remote: remote.String(), Code: r.Code, Text: r.Text, ByPeer: r.ByPeer, Authenticated: authenticated})
+	s.cfg.Refused(Refusal{
+		Node:          node,
+		Remote:        remote.String(),
+		Code:          r.Code,
+		Text:          r.Text,
+		ByPeer:        r.ByPeer,
+		Authenticated: authenticated,
+	})
 }
 
 // handshake authenticates the peer and reads its request, which is a wire.Attach or a wire.Probe. The
@@ -242,8 +252,13 @@ func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.B
 	if l := s.currentLeader(); l != nil {
 		epoch = l.cfg.Epoch
 	}
-	conn, peer, err := transport.Accept(nc, transport.Options{Identity: s.cfg.Identity(), Epoch: epoch,
-		Handshake: s.cfg.HandshakeTimeout, Idle: s.cfg.DeadAfter, VerifyPeer: s.cfg.VerifyPeer})
+	conn, peer, err := transport.Accept(nc, transport.Options{
+		Identity:   s.cfg.Identity(),
+		Epoch:      epoch,
+		Handshake:  s.cfg.HandshakeTimeout,
+		Idle:       s.cfg.DeadAfter,
+		VerifyPeer: s.cfg.VerifyPeer,
+	})
 	if err != nil {
 		return nil, peer, nil, err
 	}

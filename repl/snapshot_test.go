@@ -125,15 +125,21 @@ func whole(c *repl.FollowerConfig) { c.ForceSnapshot = true }
 
 // snapshotEvents records the snapshot callbacks in the journal.
 func (n *node) snapshotEvents(c *repl.FollowerConfig) {
-	c.Listener.SnapshotStarted = func(e repl.SnapshotEvent) { n.journal.add("snapshot started from %d at %d", e.Start, e.Resumed) }
+	c.Listener.SnapshotStarted = func(e repl.SnapshotEvent) {
+		n.journal.add("snapshot started from %d at %d", e.Start, e.Resumed)
+	}
 	c.Listener.SnapshotReceived = func(e repl.SnapshotEvent) { n.journal.add("snapshot received up to %d", e.End) }
 }
 
 func sends(n *node) func(*repl.LeaderConfig) {
 	return func(c *repl.LeaderConfig) {
 		c.Snapshots = source{n.log}
-		c.Listener.SnapshotStarted = func(e repl.SnapshotEvent) { n.journal.add("sending %s from %d: %s", e.Node, e.Resumed, e.Reason) }
-		c.Listener.SnapshotFinished = func(e repl.SnapshotEvent, err error) { n.journal.add("gave %s: %v", e.Node, err) }
+		c.Listener.SnapshotStarted = func(e repl.SnapshotEvent) {
+			n.journal.add("sending %s from %d: %s", e.Node, e.Resumed, e.Reason)
+		}
+		c.Listener.SnapshotFinished = func(e repl.SnapshotEvent, err error) {
+			n.journal.add("gave %s: %v", e.Node, err)
+		}
 	}
 }
 
@@ -232,7 +238,10 @@ func TestSnapshotDiscardsEarlierAcks(t *testing.T) {
 	gate := make(chan struct{})
 	open := sync.OnceFunc(func() { close(gate) })
 	t.Cleanup(open)
-	tk := &sink{write: func(int) error { <-gate; return nil }}
+	tk := &sink{write: func(int) error {
+		<-gate
+		return nil
+	}}
 	c.follow(a, 2, receives(tk, whole, c.snapshotEvents))
 	a.journal.wait(t, "sending n3 from 0: the follower's log is corrupt")
 	a.log.HoldFlush(false)
@@ -310,9 +319,12 @@ func TestSnapshotShowsInStatusAndDoesNotBlockCommits(t *testing.T) {
 
 func TestSnapshotTransferAborts(t *testing.T) {
 	for name, end := range map[string]func(a, c *node){
-		"the follower is stopped":   func(a, c *node) { c.follower.Stop() },
-		"the leader is stopped":     func(a, c *node) { a.leader.Stop(nil) },
-		"a higher epoch was sealed": func(a, c *node) { require.NoError(c.t, c.Seal(2)); <-c.follower.Done() },
+		"the follower is stopped": func(a, c *node) { c.follower.Stop() },
+		"the leader is stopped":   func(a, c *node) { a.leader.Stop(nil) },
+		"a higher epoch was sealed": func(a, c *node) {
+			require.NoError(c.t, c.Seal(2))
+			<-c.follower.Done()
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			checkGoroutines(t)

@@ -254,7 +254,10 @@ func (s *Store) Truncate(to record.Position) error {
 	}
 	s.halt = haltState{}
 	if applied, _ := ix.Applied(); applied > to || ix.SkippedUpTo() > to {
-		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", "log truncated below the applied position", "position", to, "applied", applied)
+		s.cfg.Logger.Warn("rebuilding the index from the log",
+			"reason", "log truncated below the applied position",
+			"position", to,
+			"applied", applied)
 		if err := s.rebuildIndex(0); err != nil {
 			return err
 		}

@@ -54,16 +54,19 @@ func TestAbandonInterruptsApplyOnFullDisk(t *testing.T) {
 	mem := vfstest.NewMem()
 	var full atomic.Bool
 	waits := make(chan struct{}, 1)
-	s := openStore(t, store.Config{Dir: "/data", FS: vfs.NewHook(mem, func(op vfs.Op) error {
-		if !full.Load() || op.Kind != vfs.OpWrite && op.Kind != vfs.OpCreate {
-			return nil
-		}
-		select {
-		case waits <- struct{}{}:
-		default:
-		}
-		return vfs.ErrFull
-	})})
+	s := openStore(t, store.Config{
+		Dir: "/data",
+		FS: vfs.NewHook(mem, func(op vfs.Op) error {
+			if !full.Load() || op.Kind != vfs.OpWrite && op.Kind != vfs.OpCreate {
+				return nil
+			}
+			select {
+			case waits <- struct{}{}:
+			default:
+			}
+			return vfs.ErrFull
+		}),
+	})
 	at := []record.Position{0}
 	for i := range 60 { // the index buffers many messages before it writes
 		b := record.NewBatch(1 << 16)

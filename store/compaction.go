@@ -75,7 +75,11 @@ func (m *moveBuilder) addPending() error {
 	m.pending = refs[:0]
 	if len(refs) == 1 {
 		r := &refs[0]
-		return m.addMove(record.Move{Sequence: r.Sequence, From: r.From, Enqueue: r.Reference.Resolve(&m.body.Message)}, m.size)
+		return m.addMove(record.Move{
+			Sequence: r.Sequence,
+			From:     r.From,
+			Enqueue:  r.Reference.Resolve(&m.body.Message),
+		}, m.size)
 	}
 	for len(refs) > 0 {
 		if err := m.makeRoom(1+len(refs), m.size); err != nil {

@@ -74,7 +74,10 @@ func flipBit(t *testing.T, disk vfs.FS, at record.Position) {
 			path, base = p, b
 		}
 	}
-	editFile(t, disk, path, func(b []byte) []byte { b[wal.SegmentHeaderSize+at-base] ^= 1 << (at % 8); return b })
+	editFile(t, disk, path, func(b []byte) []byte {
+		b[wal.SegmentHeaderSize+at-base] ^= 1 << (at % 8)
+		return b
+	})
 }
 
 func endOf(p record.Position) record.LogEnd { return record.LogEnd{Epoch: 3, Position: p} }
@@ -148,7 +151,10 @@ func TestCorruptionAboveStaleMarkIsRecordedAsLoss(t *testing.T) {
 	killed := mem.Kill()
 	require.NoError(t, vfs.WriteFile(killed, "/data/"+store.MarkFile, stale))
 	path := segmentPaths(t, killed, "/data/log")[0]
-	editFile(t, killed, path, func(b []byte) []byte { clear(b[3072:wal.SegmentHeaderSize]); return b }) // its flush marks lag too
+	editFile(t, killed, path, func(b []byte) []byte {
+		clear(b[3072:wal.SegmentHeaderSize])
+		return b // its flush marks lag too
+	})
 	requireLoss := func(disk *vfstest.Mem, what string, p record.Position) {
 		s := openStore(t, memberConfig(disk))
 		require.True(t, endOf(last).Before(s.Meta().Loss.Possible), "%s at %d", what, p)
@@ -251,7 +257,9 @@ func TestLostSegmentIsRecordedAsLoss(t *testing.T) {
 		"first segment missing":  {func(d vfs.FS) error { return d.Remove(paths[0]) }, record.Loss{Known: end, Possible: end}},
 		"middle segment missing": {func(d vfs.FS) error { return d.Remove(paths[1]) }, record.Loss{Known: end, Possible: end}},
 		"last segment missing":   {func(d vfs.FS) error { return d.Remove(paths[3]) }, record.Loss{Known: end, Possible: unknown}},
-		"last segment and mark file missing": {func(d vfs.FS) error { return errors.Join(d.Remove(paths[3]), d.Remove("/data/"+store.MarkFile)) },
+		"last segment and mark file missing": {func(d vfs.FS) error {
+			return errors.Join(d.Remove(paths[3]), d.Remove("/data/"+store.MarkFile))
+		},
 			record.Loss{Known: unknown, Possible: unknown}},
 		"last batch missing": {func(d vfs.FS) error {
 			editFile(t, d, paths[3], func(b []byte) []byte { return b[:bytes.LastIndex(b, []byte("BTN1"))] })
@@ -293,7 +301,12 @@ func TestUnusableMetaIsRebuiltWithNewIncarnation(t *testing.T) {
 	for name, harm := range map[string]func(vfs.FS){
 		"missing META": func(d vfs.FS) { require.NoError(t, d.Remove("/data/META")) },
 		"empty META":   func(d vfs.FS) { editFile(t, d, "/data/META", func([]byte) []byte { return nil }) },
-		"corrupt META": func(d vfs.FS) { editFile(t, d, "/data/META", func(b []byte) []byte { b[70] ^= 3; return b }) },
+		"corrupt META": func(d vfs.FS) {
+			editFile(t, d, "/data/META", func(b []byte) []byte {
+				b[70] ^= 3
+				return b
+			})
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := intact.Clone()
@@ -334,7 +347,10 @@ func TestSalvageKeepsTheIntactPrefix(t *testing.T) {
 	for _, p := range []record.Position{at[20] + 9, at[90] + 500, at[150] + 100, at[150] + 200} { // only the last two share a batch
 		flipBit(t, disk, p)
 	}
-	editFile(t, disk, segmentPaths(t, disk, "/data/log")[0], func(b []byte) []byte { b[0] ^= 3; return b })
+	editFile(t, disk, segmentPaths(t, disk, "/data/log")[0], func(b []byte) []byte {
+		b[0] ^= 3
+		return b
+	})
 	s := openStore(t, memberConfig(disk))
 	c, err := s.Salvage(t.Context())
 	require.NoError(t, err)

@@ -48,12 +48,18 @@ func TestApplyWaitsForDiskSpace(t *testing.T) {
 		return strings.Contains(op.Name, "/index/") && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpCreate) ||
 			strings.Contains(op.Name, "probe") && op.Kind == vfs.OpWrite
 	}
-	faults.Set(vfstest.Rule{Match: inIndex, Times: -1, Err: vfs.ErrFull, Short: 10, Before: func(vfs.Op) {
-		select {
-		case full <- struct{}{}:
-		default:
-		}
-	}})
+	faults.Set(vfstest.Rule{
+		Match: inIndex,
+		Times: -1,
+		Err:   vfs.ErrFull,
+		Short: 10,
+		Before: func(vfs.Op) {
+			select {
+			case full <- struct{}{}:
+			default:
+			}
+		},
+	})
 	done := make(chan error, 1)
 	go func() { done <- s.Apply(at[60], nil) }()
 	for range 3 { // the failed write and two probes for space
@@ -76,12 +82,17 @@ func TestApplyWaitsForDiskSpace(t *testing.T) {
 		for len(full) > 0 {
 			<-full
 		}
-		faults.Set(vfstest.Rule{Match: inIndex, Times: -1, Err: vfs.ErrFull, Before: func(vfs.Op) {
-			select {
-			case full <- struct{}{}:
-			default:
-			}
-		}})
+		faults.Set(vfstest.Rule{
+			Match: inIndex,
+			Times: -1,
+			Err:   vfs.ErrFull,
+			Before: func(vfs.Op) {
+				select {
+				case full <- struct{}{}:
+				default:
+				}
+			},
+		})
 		go func() { done <- s.Apply(more[40], nil) }()
 		<-full
 		s.Close() // Close fails too, because the disk is still full

@@ -60,7 +60,10 @@ func TestDamagedIndexFileNeverChangesTheContent(t *testing.T) {
 	for path, b := range indexFiles(t, disks[2]) {
 		for at := 0; at < len(b); at += batontest.Stride(23) {
 			disk := disks[2].Clone()
-			editFile(t, disk, path, func(b []byte) []byte { b[at] ^= 1 << (at % 8); return b })
+			editFile(t, disk, path, func(b []byte) []byte {
+				b[at] ^= 1 << (at % 8)
+				return b
+			})
 			requireIndex(t, disk, want, "%s with a flipped bit in byte %d", path, at)
 			disk = disks[2].Clone()
 			editFile(t, disk, path, func(b []byte) []byte { return b[:at] })
@@ -75,7 +78,10 @@ func TestGapBetweenIndexJournalsIsDetected(t *testing.T) {
 	for name, c := range map[string]struct {
 		journalOf int
 		want      error
-	}{"the next journal": {1, nil}, "a later journal": {2, index.ErrCorrupt}} {
+	}{
+		"the next journal": {1, nil},
+		"a later journal":  {2, index.ErrCorrupt},
+	} {
 		disk := disks[0].Clone()
 		for path, b := range indexFiles(t, disks[c.journalOf]) {
 			if strings.HasSuffix(path, ".log") {
@@ -96,7 +102,10 @@ func TestGapBetweenIndexJournalsIsDetected(t *testing.T) {
 
 func TestFailedIndexReadMakesApplyRebuild(t *testing.T) {
 	for name, read := range map[string]func(*store.Store) error{
-		"scan":   func(s *store.Store) error { _, err := s.Index().Scan("q1", 1000, 10); return err },
+		"scan": func(s *store.Store) error {
+			_, err := s.Index().Scan("q1", 1000, 10)
+			return err
+		},
 		"verify": func(s *store.Store) error { return s.Index().Verify(func(int) bool { return true }) },
 		"compaction": func(s *store.Store) error {
 			return s.BuildMoves(store.Segment{To: s.Log().Positions().Append}, func(*record.Batch) error { return nil })
@@ -113,7 +122,10 @@ func TestFailedIndexReadMakesApplyRebuild(t *testing.T) {
 			require.NoError(t, s.Close())
 
 			s = openStore(t, cfg)
-			disk.Set(vfstest.Rule{Err: syscall.EIO, Match: func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".ldb") }})
+			disk.Set(vfstest.Rule{
+				Err:   syscall.EIO,
+				Match: func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".ldb") },
+			})
 			require.ErrorIs(t, read(s), index.ErrCorrupt)
 			require.Error(t, s.Index().Corruption())
 			require.NoError(t, s.Apply(end, nil))

@@ -43,8 +43,13 @@ func ReadLogStart(fsys vfs.FS, dir string) (LogStart, error) {
 }
 
 func staleStartError(dir string, start record.Position) error {
-	return &wal.CorruptionError{File: filepath.Join(dir, wal.StartFile), Position: start,
-		Expected: "a START file for this position", Found: "an older file or none", Hint: wal.HintRepair}
+	return &wal.CorruptionError{
+		File:     filepath.Join(dir, wal.StartFile),
+		Position: start,
+		Expected: "a START file for this position",
+		Found:    "an older file or none",
+		Hint:     wal.HintRepair,
+	}
 }
 
 func readStartFiles(fsys vfs.FS, dir string) (start LogStart, err error) {
@@ -58,7 +63,13 @@ func readStartFiles(fsys vfs.FS, dir string) (start LogStart, err error) {
 	}
 	start.Trim, err = index.DecodeTrim(start.files.Start)
 	if err != nil {
-		return LogStart{}, &wal.CorruptionError{File: path, Expected: "a valid START file", Found: err.Error(), Hint: wal.HintRepair, Err: err}
+		return LogStart{}, &wal.CorruptionError{
+			File:     path,
+			Expected: "a valid START file",
+			Found:    err.Error(),
+			Hint:     wal.HintRepair,
+			Err:      err,
+		}
 	}
 	start.Base, start.files.Base, err = readBaseFile(fsys, dir, start.Trim.Base)
 	return start, err

@@ -17,14 +17,17 @@ func TestMetaFileOperationOrder(t *testing.T) {
 	var mu sync.Mutex
 	var calls []string
 	mem := vfstest.NewMem()
-	s := openStore(t, store.Config{Dir: "/data", FS: vfs.NewHook(mem, func(op vfs.Op) error {
-		if op.Mutates() && (strings.Contains(op.Name, "META") || op.Name == "/data") {
-			mu.Lock()
-			defer mu.Unlock()
-			calls = append(calls, string(op.Kind)+" "+op.Name)
-		}
-		return nil
-	})})
+	s := openStore(t, store.Config{
+		Dir: "/data",
+		FS: vfs.NewHook(mem, func(op vfs.Op) error {
+			if op.Mutates() && (strings.Contains(op.Name, "META") || op.Name == "/data") {
+				mu.Lock()
+				defer mu.Unlock()
+				calls = append(calls, string(op.Kind)+" "+op.Name)
+			}
+			return nil
+		}),
+	})
 	mu.Lock()
 	calls = nil
 	mu.Unlock()

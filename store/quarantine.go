@@ -37,8 +37,13 @@ func (s *Store) ClearLoss() error {
 // It returns an error to prevent the removal in two cases: committed data would be lost and no peer
 // has a copy, or a committed batch was fully written and is now corrupt.
 func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
-	corrupt := &wal.CorruptionError{File: segment, Position: t.From.Position, Found: "no valid batch", Hint: wal.HintRepair,
-		Expected: fmt.Sprintf("valid batches up to the committed position %d", t.Commit)}
+	corrupt := &wal.CorruptionError{
+		File:     segment,
+		Position: t.From.Position,
+		Found:    "no valid batch",
+		Hint:     wal.HintRepair,
+		Expected: fmt.Sprintf("valid batches up to the committed position %d", t.Commit),
+	}
 	loss := record.Loss{Possible: t.Reach}
 	committed := s.cfg.DurableCommits && t.Commit > t.From.Position
 	if committed {

@@ -115,7 +115,12 @@ func (s *Store) restoreBackup(ctx context.Context, node string, backup io.Reader
 // only by the header of a later batch.
 func (s *Store) appendRestoredEpoch(ctx context.Context, epoch record.Epoch) error {
 	m := s.Meta()
-	start := record.EpochStart{ClusterID: m.ClusterID, Leader: m.Node, Replicas: 1, Members: map[string]string{m.Node: m.Incarnation}}
+	start := record.EpochStart{
+		ClusterID: m.ClusterID,
+		Leader:    m.Node,
+		Replicas:  1,
+		Members:   map[string]string{m.Node: m.Incarnation},
+	}
 	end := s.log.Positions().Append
 	for range 2 {
 		b := &record.Batch{}

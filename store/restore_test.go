@@ -17,7 +17,9 @@ import (
 )
 
 func verifyBackup(b []byte) error {
-	return snapshot.ReadBackup(bytes.NewReader(b), func(m snapshot.Manifest) (snapshot.ChunkWriter, error) { return snapshot.NewVerifier(m), nil })
+	return snapshot.ReadBackup(bytes.NewReader(b), func(m snapshot.Manifest) (snapshot.ChunkWriter, error) {
+		return snapshot.NewVerifier(m), nil
+	})
 }
 
 // trimmedStore returns a store whose log has been trimmed.

@@ -31,7 +31,9 @@ func (s *Store) writeBase(ix *index.Index, at record.Position) {
 	path := wal.BasePath(s.cfg.Dir, at)
 	if has, err := vfs.ReadFile(s.cfg.FS, path, baseLimit); err != nil || !bytes.Equal(has, data) {
 		if err := s.withReserve(s.sealReserveBytes(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) }); err != nil {
-			s.cfg.Logger.Warn("cannot save the index checkpoint; old segments are kept until the next one is saved", "position", at, "error", err)
+			s.cfg.Logger.Warn("cannot save the index checkpoint; old segments are kept until the next one is saved",
+				"position", at,
+				"error", err)
 			return
 		}
 	}
@@ -64,8 +66,14 @@ func readBaseFile(fsys vfs.FS, dir string, at record.Position) (index.Base, []by
 		err = fmt.Errorf("%w: it belongs to position %d", index.ErrBase, b.Position)
 	}
 	if err != nil {
-		return b, nil, &wal.CorruptionError{File: path, Position: at, Expected: "a valid base file for the start of the log",
-			Found: err.Error(), Hint: wal.HintRepair, Err: err}
+		return b, nil, &wal.CorruptionError{
+			File:     path,
+			Position: at,
+			Expected: "a valid base file for the start of the log",
+			Found:    err.Error(),
+			Hint:     wal.HintRepair,
+			Err:      err,
+		}
 	}
 	return b, data, nil
 }

@@ -65,7 +65,12 @@ type queueContents struct {
 }
 
 func (h *history) at(p record.Position) queueContents {
-	c := queueContents{live: map[string]map[record.Sequence]queuedMessage{}, next: map[string]record.Sequence{}, ids: map[string]record.Position{}, floor: 1}
+	c := queueContents{
+		live:  map[string]map[record.Sequence]queuedMessage{},
+		next:  map[string]record.Sequence{},
+		ids:   map[string]record.Position{},
+		floor: 1,
+	}
 	for _, o := range h.ops {
 		if o.end > p {
 			break
@@ -176,7 +181,12 @@ func (k *retentionDriver) add(s *store.Store, ops []op, moves []record.Move) err
 }
 
 func sharedMessage(id string) record.Message {
-	return record.Message{ID: id, Timestamp: 1, Headers: []record.HeaderField{{Name: "id", Value: id}}, Body: bytes.Repeat([]byte(id), 30)}
+	return record.Message{
+		ID:        id,
+		Timestamp: 1,
+		Headers:   []record.HeaderField{{Name: "id", Value: id}},
+		Body:      bytes.Repeat([]byte(id), 30),
+	}
 }
 
 // fanOut returns references to one shared body.
@@ -250,11 +260,18 @@ func (k *retentionDriver) encode(b *record.Batch, o *op) {
 	switch {
 	case o.shared:
 		o.message = fmt.Sprint("shared-", k.messages)
-		b.AddReference(record.Reference{Queue: o.queue, Deadline: k.rng.Int64N(3), Headers: []record.HeaderField{{Name: "to", Value: o.queue}}})
+		b.AddReference(record.Reference{
+			Queue:    o.queue,
+			Deadline: k.rng.Int64N(3),
+			Headers:  []record.HeaderField{{Name: "to", Value: o.queue}},
+		})
 	case o.seq > 0:
 		k.messages++
 		o.message = fmt.Sprintf("%s-%d", o.queue, k.messages)
-		e := record.Enqueue{Queue: o.queue, Message: record.Message{ID: o.message, Timestamp: 1, DedupID: o.id, Body: make([]byte, k.rng.IntN(500))}}
+		e := record.Enqueue{
+			Queue:   o.queue,
+			Message: record.Message{ID: o.message, Timestamp: 1, DedupID: o.id, Body: make([]byte, k.rng.IntN(500))},
+		}
 		if k.rng.IntN(3) == 0 {
 			e.Message.Deadline = 1 + k.rng.Int64N(100)
 		}
@@ -295,7 +312,10 @@ func (k *retentionDriver) randomOps() (ops []op) {
 			ops = append(ops, fanOut(id, []string{"q0", "q1", "q2", "q3", name}[k.rng.IntN(4):]...)...)
 			continue
 		case n == 18:
-			o.counts = []record.Redelivered{{Sequence: recent(), Count: k.rng.Uint32N(9)}, {Sequence: recent(), Count: 1}}
+			o.counts = []record.Redelivered{
+				{Sequence: recent(), Count: k.rng.Uint32N(9)},
+				{Sequence: recent(), Count: 1},
+			}
 		case n == 19:
 			o.deletes = true
 		default:

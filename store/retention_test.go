@@ -92,9 +92,16 @@ func TestRetentionCrashPoints(t *testing.T) {
 			4:  fanOut("", "q0", "q3", "q4", "q5"),
 			8:  fanOut("s", "q3", "q4"),
 			20: slices.Concat(fanOut("s", "q4", "q6"), fanOut("t", "q5", "q6"), []op{{queue: "q3", acks: []record.Sequence{2}}}), // "s" is a duplicate
-			24: {{queue: "q4", counts: []record.Redelivered{{Sequence: 1, Count: 2}}}, {queue: "q5", acks: []record.Sequence{1}}},
+			24: {
+				{queue: "q4", counts: []record.Redelivered{{Sequence: 1, Count: 2}}},
+				{queue: "q5", acks: []record.Sequence{1}},
+			},
 			12: {{queue: "q2", seq: 1, id: "a"}, {queue: "q2", seq: 1, id: "b"}, {queue: "q0", deletes: true}},
-			38: {{queue: "q2", acks: []record.Sequence{1, 2}}, {queue: "q2", deletes: true}, {queue: "q2", seq: 1, id: "b"}},
+			38: {
+				{queue: "q2", acks: []record.Sequence{1, 2}},
+				{queue: "q2", deletes: true},
+				{queue: "q2", seq: 1, id: "b"},
+			},
 			44: {{queue: "q2", seq: 1, id: "c"}, {queue: "q2", seq: 1, id: "a"}},
 		} {
 			step := steps[at]
@@ -121,8 +128,12 @@ func TestRetentionCrashPoints(t *testing.T) {
 		moveAll := func() error {
 			// Acknowledge a message, one of three references, and both references to another body
 			// before their moves.
-			return k.compact(s, store.Segment{To: noTrimLimit}, []op{{queue: "q1", acks: []record.Sequence{25}},
-				{queue: "q3", acks: []record.Sequence{1}}, {queue: "q5", acks: []record.Sequence{2}}, {queue: "q6", acks: []record.Sequence{1}}})
+			return k.compact(s, store.Segment{To: noTrimLimit}, []op{
+				{queue: "q1", acks: []record.Sequence{25}},
+				{queue: "q3", acks: []record.Sequence{1}},
+				{queue: "q5", acks: []record.Sequence{2}},
+				{queue: "q6", acks: []record.Sequence{1}},
+			})
 		}
 		forget := func() error {
 			return k.add(s, []op{{below: s.Log().Positions().Append - 700}}, nil)
@@ -274,7 +285,9 @@ func TestTrimRetainsNeededSegments(t *testing.T) {
 			return vfs.WriteFile(mem, wal.BasePath("/node/data", did.To), []byte("BTNBASE1 nonsense"))
 		},
 		"missing START": func(mem *vfstest.Mem) error { return mem.Remove(wal.StartPath("/node/data")) },
-		"corrupt START": func(mem *vfstest.Mem) error { return vfs.WriteFile(mem, wal.StartPath("/node/data"), []byte("x")) },
+		"corrupt START": func(mem *vfstest.Mem) error {
+			return vfs.WriteFile(mem, wal.StartPath("/node/data"), []byte("x"))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := mem.Kill()

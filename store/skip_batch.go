@@ -96,9 +96,13 @@ func containsSkip(batch []byte, skip record.Skip) bool {
 // has decided to skip. It returns the new index, at the same applied position.
 func (s *Store) rebuildWithoutBatch(ix *index.Index, late index.Skipped) (*index.Index, error) {
 	if start := s.log.Positions().Start; late.Position < start {
-		return ix, &wal.CorruptionError{File: filepath.Join(s.cfg.Dir, logDir), Position: late.Position,
+		return ix, &wal.CorruptionError{
+			File:     filepath.Join(s.cfg.Dir, logDir),
+			Position: late.Position,
 			Expected: "the skipped batch, which is required to rebuild the index",
-			Found:    fmt.Sprintf("a log that starts after that batch, at position %d", start), Hint: wal.HintRepair}
+			Found:    fmt.Sprintf("a log that starts after that batch, at position %d", start),
+			Hint:     wal.HintRepair,
+		}
 	}
 	if there, err := s.hasBatch(late.Skip); err != nil {
 		return ix, err

@@ -91,7 +91,10 @@ func (l *skipLog) expectedDump(t *testing.T) string {
 }
 
 func newSkipLog(t *testing.T, segment int64) *skipLog {
-	l := &skipLog{s: openStore(t, store.Config{Dir: "/d", FS: vfstest.NewMem(), SegmentSize: segment}), readable: map[record.Position]bool{}}
+	l := &skipLog{
+		s:        openStore(t, store.Config{Dir: "/d", FS: vfstest.NewMem(), SegmentSize: segment}),
+		readable: map[record.Position]bool{},
+	}
 	require.NoError(t, l.s.SetIdentity("c1", "n1"))
 	return l
 }

@@ -24,7 +24,14 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	if err == nil && start.Trim.Base != p.Start {
 		err = fmt.Errorf("START names position %d", start.Trim.Base)
 	}
-	m := snapshot.Manifest{ClusterID: s.Meta().ClusterID, Start: p.Start, End: p.Append, Epoch: p.Epoch, Check: check, Chain: chain}
+	m := snapshot.Manifest{
+		ClusterID: s.Meta().ClusterID,
+		Start:     p.Start,
+		End:       p.Append,
+		Epoch:     p.Epoch,
+		Check:     check,
+		Chain:     chain,
+	}
 	for _, b := range log.EpochBoundaries() {
 		if b.Start < p.Append && b.Epoch <= p.Epoch {
 			m.Boundaries = append(m.Boundaries, b)

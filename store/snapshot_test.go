@@ -199,7 +199,9 @@ func TestReceiveRejectsInvalidSnapshots(t *testing.T) {
 	bad[70] ^= 1
 	for name, write := range map[string]func() error{
 		"a flipped bit": func() error { return r.Write(snapshot.PartLog, 0, bad, sum) },
-		"flipped bit with a matching chunk checksum": func() error { return r.Write(snapshot.PartLog, 0, bad, sha256.Sum256(bad)) },
+		"flipped bit with a matching chunk checksum": func() error {
+			return r.Write(snapshot.PartLog, 0, bad, sha256.Sum256(bad))
+		},
 		"wrong position":      func() error { return r.Write(snapshot.PartLog, record.Position(len(b)), b, sum) },
 		"wrong snapshot part": func() error { return r.Write(snapshot.PartTrim, 0, b, sum) },
 		"truncated batch":     func() error { return r.Write(snapshot.PartLog, 0, b[:100], sha256.Sum256(b[:100])) },

@@ -94,8 +94,12 @@ func (c Config) Validate() error {
 
 func (c Config) walConfig() wal.Config {
 	return wal.Config{
-		Dir: c.Dir, FS: c.FS, SegmentSize: c.SegmentSize, FlushInterval: c.FlushInterval,
-		Logger: c.Logger, Now: c.Now,
+		Dir:           c.Dir,
+		FS:            c.FS,
+		SegmentSize:   c.SegmentSize,
+		FlushInterval: c.FlushInterval,
+		Logger:        c.Logger,
+		Now:           c.Now,
 	}
 }
 
@@ -282,7 +286,10 @@ func (s *Store) openMeta() error {
 		return nil
 	}
 	if !found || s.recovered.LogLost {
-		return s.updateMeta(func(m *Meta) { m.resetIncarnation(); m.HasLog = false })
+		return s.updateMeta(func(m *Meta) {
+			m.resetIncarnation()
+			m.HasLog = false
+		})
 	}
 	// Sync the directory, because a killed process may have renamed META without syncing.
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
@@ -293,12 +300,15 @@ func (s *Store) openMeta() error {
 func (s *Store) rebuildMeta() error {
 	// A member seals an epoch before it appends a batch of that epoch.
 	if m, epoch := s.Meta(), s.recovered.Log.Epoch; m.Node != "" && m.Sealed < epoch {
-		s.recovered.MetaLost = fmt.Sprintf("%s is stale: it has sealed epoch %d, but the log has reached epoch %d", filepath.Join(s.cfg.Dir, metaFile), m.Sealed, epoch)
+		s.recovered.MetaLost = fmt.Sprintf("%s is stale: it has sealed epoch %d, but the log has reached epoch %d",
+			filepath.Join(s.cfg.Dir, metaFile), m.Sealed, epoch)
 	}
 	if s.recovered.MetaLost == "" {
 		return nil
 	}
-	s.cfg.Logger.Error("META file unusable; the node keeps its log and rejoins as a new disk", "dir", s.cfg.Dir, "error", s.recovered.MetaLost)
+	s.cfg.Logger.Error("META file unusable; the node keeps its log and rejoins as a new disk",
+		"dir", s.cfg.Dir,
+		"error", s.recovered.MetaLost)
 	start, _, _ := s.LastEpochStart()
 	return s.updateMeta(func(m *Meta) {
 		m.resetIncarnation()

@@ -22,7 +22,10 @@ import (
 )
 
 func enqueue(b *record.Batch, queue, id string, body []byte) {
-	e := record.Enqueue{Queue: queue, Message: record.Message{ID: id, Timestamp: 1700000000000, Priority: 4, Body: body}}
+	e := record.Enqueue{
+		Queue:   queue,
+		Message: record.Message{ID: id, Timestamp: 1700000000000, Priority: 4, Body: body},
+	}
 	b.Add(record.TypeEnqueue, e.AppendTo)
 }
 
@@ -292,13 +295,19 @@ func TestCorruptIndexIsReplacedAtomically(t *testing.T) {
 	require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
 	replayed := 0
 	faults.Set(
-		vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".ldb") }, Flip: true},
-		vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.Contains(op.Name, "/log/") }, Times: -1,
+		vfstest.Rule{
+			Match: func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".ldb") },
+			Flip:  true,
+		},
+		vfstest.Rule{
+			Match: func(op vfs.Op) bool { return op.Kind == vfs.OpRead && strings.Contains(op.Name, "/log/") },
+			Times: -1,
 			Before: func(vfs.Op) {
 				replayed++
 				applied, _ := s.Applied()
 				require.GreaterOrEqual(t, applied, before, "read while the index is made anew")
-			}},
+			},
+		},
 	)
 	require.NoError(t, s.Apply(end, nil))
 	require.Greater(t, replayed, 1, "the index was not damaged")

@@ -40,7 +40,9 @@ func TestDirectoryOfAnotherVersionIsRefusedUnchanged(t *testing.T) {
 			return os.WriteFile(filepath.Join(dir, name), change(b), 0o600)
 		}
 	}
-	otherMeta := edit("META", func(b []byte) []byte { return []byte(strings.Replace(string(b), `"version":4`, `"version":1`, 1)) })
+	otherMeta := edit("META", func(b []byte) []byte {
+		return []byte(strings.Replace(string(b), `"version":4`, `"version":1`, 1))
+	})
 	corruptMeta := edit("META", func(b []byte) []byte { return b[:20] })
 	otherLog := edit(segment, func(b []byte) []byte {
 		binary.LittleEndian.PutUint32(b[8:], 1)
@@ -76,7 +78,10 @@ func TestDirectoryOfAnotherVersionIsRefusedUnchanged(t *testing.T) {
 			require.ErrorContains(t, err, "use the version of Baton that wrote")
 			_, err = store.Repair(t.Context(), cfg)
 			require.ErrorIs(t, err, store.ErrVersion)
-			w := inspect.Walker{Dir: cfg.Dir, Finding: func(f inspect.Finding) { t.Errorf("reported as corruption: %v", f) }}
+			w := inspect.Walker{
+				Dir:     cfg.Dir,
+				Finding: func(f inspect.Finding) { t.Errorf("reported as corruption: %v", f) },
+			}
 			require.ErrorIs(t, w.Walk(), store.ErrVersion)
 			require.Equal(t, before, readTree(t, cfg.Dir))
 		})

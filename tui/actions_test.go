@@ -63,7 +63,8 @@ func TestAttachedConsoleOffersOnlyWhatItCanRun(t *testing.T) {
 		for _, verb := range []string{"kill", "stop", "restart", "transfer", "start", "wipe", "pause"} {
 			m.ctx.Dialogs.Clear()
 			press(m, ":", verb+" n1")
-			require.Equal(t, slices.Contains(c.n1, verb), regexp.MustCompile(`[▸ ] `+verb+` n1   .* \S  `).MatchString(m.View()), "%s: %s\n%s", name, verb, m.View())
+			require.Equal(t, slices.Contains(c.n1, verb),
+				regexp.MustCompile(`[▸ ] `+verb+` n1   .* \S  `).MatchString(m.View()), "%s: %s\n%s", name, verb, m.View())
 		}
 		m.ctx.Dialogs.Clear()
 		for key, verb := range map[string]string{"K": "kill", "A": "kill", "R": "restart", "p": "pause"} {
@@ -96,7 +97,11 @@ func TestActionKeySelectsItsRow(t *testing.T) {
 func TestRollingRestartShowsProgress(t *testing.T) {
 	m := startModel(Config{Theme: plain()}, attachedAs("admin"), 80, 24, "x", "A", "prod-eu", "enter") // the action never ends
 	s := attachedAs("admin")
-	s.Events = append(s.Events, adminapi.Event{At: s.At.Add(time.Second), Kind: data.KindProgress, Text: "restarting n2 (1 of 3)"})
+	s.Events = append(s.Events, adminapi.Event{
+		At:   s.At.Add(time.Second),
+		Kind: data.KindProgress,
+		Text: "restarting n2 (1 of 3)",
+	})
 	m.Update(snapshotMsg{snap: s})
 	require.Contains(t, m.renderFooter(), "restarting n2 (1 of 3)")
 	press(m, "x")

@@ -30,8 +30,16 @@ func manyQueues(n int) *data.Snapshot {
 	s.Queues = make([]data.QueueRow, 0, 5000)
 	s.At = s.At.Add(time.Duration(n) * 250 * time.Millisecond)
 	for i := range 5000 {
-		s.Queues = append(s.Queues, data.QueueRow{Queue: adminapi.Queue{Name: longName + strconv.Itoa(100_000+i), Depth: uint64((i*7919 + n) % 5000), Consumers: i % 5},
-			InRate: float64(i % 300), OutRate: float64((i + n) % 300), Trend: []float64{1, 2, 3, float64(n % 9)}})
+		s.Queues = append(s.Queues, data.QueueRow{
+			Queue: adminapi.Queue{
+				Name:      longName + strconv.Itoa(100_000+i),
+				Depth:     uint64((i*7919 + n) % 5000),
+				Consumers: i % 5,
+			},
+			InRate:  float64(i % 300),
+			OutRate: float64((i + n) % 300),
+			Trend:   []float64{1, 2, 3, float64(n % 9)},
+		})
 	}
 	s.Ledger.Sent += uint64(n * 75)
 	s.Derive()
@@ -45,7 +53,10 @@ func BenchmarkFrame(b *testing.B) {
 	for _, size := range [][2]int{{80, 24}, {140, 40}} {
 		for _, s := range screens {
 			b.Run(fmt.Sprintf("%s-%dx%d", s.Name, size[0], size[1]), func(b *testing.B) {
-				m := startModelWith(screens, Config{Launched: true, Theme: style.New(style.Colour, false, false)}, snaps[0], size[0], size[1])
+				m := startModelWith(screens, Config{
+					Launched: true,
+					Theme:    style.New(style.Colour, false, false),
+				}, snaps[0], size[0], size[1])
 				m.ctx.Show(s.Name)
 				n, before := 0, cpuTime()
 				for ; b.Loop(); n++ {
@@ -89,7 +100,11 @@ func BenchmarkConsoleSecond(b *testing.B) {
 	require.NoError(b, pty.Setsize(control, &pty.Winsize{Rows: 40, Cols: 140}))
 	screenFile, err := os.OpenFile(tty.Name(), os.O_RDWR, 0)
 	require.NoError(b, err)
-	defer func() { control.Close(); tty.Close(); screenFile.Close() }()
+	defer func() {
+		control.Close()
+		tty.Close()
+		screenFile.Close()
+	}()
 	var written atomic.Int64
 	go func() { // ends when the pty is closed
 		_, _ = io.Copy(byteCounter{&written}, control)
@@ -97,7 +112,13 @@ func BenchmarkConsoleSecond(b *testing.B) {
 	ctx, cancel := context.WithCancel(b.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Run(ctx, Config{Source: &changingSource{}, In: tty, Out: screenFile, Launched: true, Theme: style.New(style.Colour, false, false)})
+		ended <- Run(ctx, Config{
+			Source:   &changingSource{},
+			In:       tty,
+			Out:      screenFile,
+			Launched: true,
+			Theme:    style.New(style.Colour, false, false),
+		})
 	}()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -117,7 +138,10 @@ func BenchmarkConsoleSecond(b *testing.B) {
 
 type byteCounter struct{ n *atomic.Int64 }
 
-func (c byteCounter) Write(b []byte) (int, error) { c.n.Add(int64(len(b))); return len(b), nil }
+func (c byteCounter) Write(b []byte) (int, error) {
+	c.n.Add(int64(len(b)))
+	return len(b), nil
+}
 
 // cpuTime returns the CPU time that this process has used.
 func cpuTime() time.Duration {

@@ -119,7 +119,12 @@ func tabButtons(r *router) (tabs []button) {
 	for _, form := range []struct {
 		gap           string
 		short, digits bool
-	}{{gap: " "}, {}, {short: true}, {digits: true}} {
+	}{
+		{gap: " "},
+		{},
+		{short: true},
+		{digits: true},
+	} {
 		tabs = tabs[:0]
 		for i, b := range keys {
 			name := b.Label

@@ -85,7 +85,10 @@ func (q hostileQueues) Browse(ctx context.Context, queue string, b adminapi.Brow
 		m.ID = q.text
 		m.Text = q.text[:min(len(q.text), max(b.Body, 0))]
 		m.Headers = append(slices.Repeat([]adminapi.Header{{Name: "a", Value: "b"}}, 5000*(i%2)), adminapi.Header{Name: q.text, Value: q.text},
-			adminapi.Header{Name: "original-destination", Value: q.text}, adminapi.Header{Name: "dlqDeliveryFailureCause", Value: q.text})
+			adminapi.Header{Name: "original-destination", Value: q.text}, adminapi.Header{
+				Name:  "dlqDeliveryFailureCause",
+				Value: q.text,
+			})
 	}
 	return p, err
 }
@@ -136,7 +139,10 @@ func fuzzView(t *testing.T, r *rand.Rand, text string, link page.Link) {
 	snap := state.Snap
 	injector{r, data.Sanitized(text)}.inject(reflect.ValueOf(snap))
 	snap.Derive()
-	cfg := Config{Theme: style.New(style.Level(r.IntN(3)), false, r.IntN(4) == 0), Queues: hostileQueues{&pagetest.Queues{}, text, r.Uint64()}}
+	cfg := Config{
+		Theme:  style.New(style.Level(r.IntN(3)), false, r.IntN(4) == 0),
+		Queues: hostileQueues{&pagetest.Queues{}, text, r.Uint64()},
+	}
 	m := startModelWith(screens, cfg, snap, 80, 24)
 	if open := m.ctx.Open(link); open != nil {
 		deliver(t, m, tea.BatchMsg{open})
@@ -155,7 +161,12 @@ func fuzzView(t *testing.T, r *rand.Rand, text string, link page.Link) {
 		case 0, 1:
 			msg = tea.WindowSizeMsg{Width: sizes[r.IntN(len(sizes))], Height: sizes[r.IntN(len(sizes))]}
 		case 2:
-			msg = tea.MouseMsg{X: r.IntN(m.w), Y: r.IntN(m.h), Button: tea.MouseButton(r.IntN(6)), Action: tea.MouseActionPress}
+			msg = tea.MouseMsg{
+				X:      r.IntN(m.w),
+				Y:      r.IntN(m.h),
+				Button: tea.MouseButton(r.IntN(6)),
+				Action: tea.MouseActionPress,
+			}
 		case 3:
 			msg = tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(text), Paste: true}
 		default:

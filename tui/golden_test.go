@@ -21,22 +21,38 @@ type stubPage struct{ name string }
 
 func (p stubPage) Init() tea.Cmd                       { return nil }
 func (p stubPage) Update(tea.Msg) (tea.Model, tea.Cmd) { return p, nil }
-func (p stubPage) View() string                        { return " body of the " + p.name + " screen" }
+func (p stubPage) View() string {
+	return " body of the " + p.name + " screen"
+}
 
 func (p stubPage) KeyMap() keymap.Map {
 	return keymap.Map{{Keys: []string{"v"}, Label: "view", Help: "a key of this screen", InFooter: true, Run: p.Init}}
 }
 
 func (p stubPage) State() page.State {
-	return page.State{Title: p.name, Node: "n1", Link: page.NodeLink("n1"), Sortable: true, Filterable: true,
-		Explanation: dialog.Explanation{Title: p.name, Text: "A screen for tests.", Terms: []string{"epoch", "in doubt"}}}
+	return page.State{
+		Title:      p.name,
+		Node:       "n1",
+		Link:       page.NodeLink("n1"),
+		Sortable:   true,
+		Filterable: true,
+		Explanation: dialog.Explanation{
+			Title: p.name,
+			Text:  "A screen for tests.",
+			Terms: []string{"epoch", "in doubt"},
+		},
+	}
 }
 
 // TestGoldenHeaderFooterAndDialogs checks everything that the root model draws around a screen.
 func TestGoldenHeaderFooterAndDialogs(t *testing.T) {
 	var stubs []page.Screen
 	for _, name := range []string{"first", "second"} {
-		stubs = append(stubs, page.Screen{Name: name, Help: "the " + name + " screen", New: func(*page.Context) page.Page { return stubPage{name} }})
+		stubs = append(stubs, page.Screen{
+			Name: name,
+			Help: "the " + name + " screen",
+			New:  func(*page.Context) page.Page { return stubPage{name} },
+		})
 	}
 	for _, w := range []int{46, 80, 140} {
 		var bars strings.Builder

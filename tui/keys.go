@@ -25,8 +25,20 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 	state := m.router.currentState()
 	return slices.Concat(
 		keymap.Map{
-			{Keys: []string{"?"}, Label: "help", Help: "show or hide this help", InFooter: true, Run: m.openHelp},
-			{Keys: []string{"q"}, Label: "quit", Help: "quit (a demo asks for confirmation)", InFooter: true, Run: m.requestQuit},
+			{
+				Keys:     []string{"?"},
+				Label:    "help",
+				Help:     "show or hide this help",
+				InFooter: true,
+				Run:      m.openHelp,
+			},
+			{
+				Keys:     []string{"q"},
+				Label:    "quit",
+				Help:     "quit (a demo asks for confirmation)",
+				InFooter: true,
+				Run:      m.requestQuit,
+			},
 		}.WithTopic("general"),
 		m.navigationKeys(state).WithTopic("navigation"),
 		m.router.problemKeys().WithTopic("navigation"),
@@ -38,22 +50,48 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 		m.router.collectKeys(keymap.Global),
 		m.movementKeys().WithTopic("cursor"),
 		keymap.Map{
-			{Keys: []string{"ctrl+l"}, Label: "redraw", Help: "redraw the screen", Run: func() tea.Cmd { return tea.ClearScreen }},
-			{Keys: []string{"ctrl+z"}, Label: "suspend", Help: "suspend the console; nodes keep running", Run: m.suspendToShell},
+			{
+				Keys:  []string{"ctrl+l"},
+				Label: "redraw",
+				Help:  "redraw the screen",
+				Run:   func() tea.Cmd { return tea.ClearScreen },
+			},
+			{
+				Keys:  []string{"ctrl+z"},
+				Label: "suspend",
+				Help:  "suspend the console; nodes keep running",
+				Run:   m.suspendToShell,
+			},
 		}.WithTopic("general"),
 	)
 }
 
 func (m *Model) navigationKeys(state page.State) keymap.Map {
 	return keymap.Map{
-		{Keys: []string{"enter", "d"}, Label: "open", Help: "open the selected problem, node, queue or pane",
-			InFooter: true, FooterLabel: component.Cut(state.Link.Label, 24, m.ctx.Theme.Glyphs.Ellipsis),
-			Disabled: keymap.Unless(state.Link.Screen != "", "nothing is selected; press tab or click an item"),
-			Run:      func() tea.Cmd { return m.ctx.Open(state.Link) }},
+		{
+			Keys:        []string{"enter", "d"},
+			Label:       "open",
+			Help:        "open the selected problem, node, queue or pane",
+			InFooter:    true,
+			FooterLabel: component.Cut(state.Link.Label, 24, m.ctx.Theme.Glyphs.Ellipsis),
+			Disabled:    keymap.Unless(state.Link.Screen != "", "nothing is selected; press tab or click an item"),
+			Run:         func() tea.Cmd { return m.ctx.Open(state.Link) },
+		},
 		m.menu.OpenBinding(state.Node),
-		{Keys: []string{"i"}, Label: "explain", Help: "explain the selected pane and its terms", InFooter: true, Run: m.openExplanation},
-		{Keys: []string{"l"}, Label: "logs", Help: "show the logs of the selected node", Disabled: m.ctx.NoSnapshotReason(),
-			Run: func() tea.Cmd { return m.ctx.Open(page.Link{Screen: page.LogsScreen, Item: state.Node}) }},
+		{
+			Keys:     []string{"i"},
+			Label:    "explain",
+			Help:     "explain the selected pane and its terms",
+			InFooter: true,
+			Run:      m.openExplanation,
+		},
+		{
+			Keys:     []string{"l"},
+			Label:    "logs",
+			Help:     "show the logs of the selected node",
+			Disabled: m.ctx.NoSnapshotReason(),
+			Run:      func() tea.Cmd { return m.ctx.Open(page.Link{Screen: page.LogsScreen, Item: state.Node}) },
+		},
 		{Keys: []string{"esc"}, Label: "back", Help: "go back, clear the filter or end playback", Run: m.goBack},
 	}
 }
@@ -70,16 +108,53 @@ func (m *Model) searchKeys(state page.State) keymap.Map {
 		return m.sendAction(step)
 	}
 	return keymap.Map{
-		{Keys: []string{filterKey}, Label: "filter", Help: "filter by text or regular expression", InFooter: true, Disabled: noFilter, Run: func() tea.Cmd {
-			m.filter = newFilterBar(m.ctx.Screen, state.Filter)
-			return nil
-		}},
-		{Keys: []string{"n"}, Label: "next match", Help: "go to the next match", Disabled: noFilter, Run: find(1)},
-		{Keys: []string{"N"}, Label: "previous match", Help: "go to the previous match", Disabled: noFilter, Run: find(-1)},
-		{Keys: []string{sortKey}, Label: "sort", Help: "sort queues by the next column", InFooter: true, Disabled: noSort, Run: m.sendAction(page.SortMsg{})},
-		{Keys: []string{"S"}, Label: "reverse", Help: "reverse the sort order", Disabled: noSort, Run: m.sendAction(page.SortMsg{Reverse: true})},
-		{Keys: []string{paletteKey}, Label: "command", Help: "open a view, queue or node, or run an action", InFooter: true,
-			Run: func() tea.Cmd { return m.ctx.OpenDialog(dialog.NewPalette(m.paletteEntries, m.ctx.Run)) }},
+		{
+			Keys:     []string{filterKey},
+			Label:    "filter",
+			Help:     "filter by text or regular expression",
+			InFooter: true,
+			Disabled: noFilter,
+			Run: func() tea.Cmd {
+				m.filter = newFilterBar(m.ctx.Screen, state.Filter)
+				return nil
+			},
+		},
+		{
+			Keys:     []string{"n"},
+			Label:    "next match",
+			Help:     "go to the next match",
+			Disabled: noFilter,
+			Run:      find(1),
+		},
+		{
+			Keys:     []string{"N"},
+			Label:    "previous match",
+			Help:     "go to the previous match",
+			Disabled: noFilter,
+			Run:      find(-1),
+		},
+		{
+			Keys:     []string{sortKey},
+			Label:    "sort",
+			Help:     "sort queues by the next column",
+			InFooter: true,
+			Disabled: noSort,
+			Run:      m.sendAction(page.SortMsg{}),
+		},
+		{
+			Keys:     []string{"S"},
+			Label:    "reverse",
+			Help:     "reverse the sort order",
+			Disabled: noSort,
+			Run:      m.sendAction(page.SortMsg{Reverse: true}),
+		},
+		{
+			Keys:     []string{paletteKey},
+			Label:    "command",
+			Help:     "open a view, queue or node, or run an action",
+			InFooter: true,
+			Run:      func() tea.Cmd { return m.ctx.OpenDialog(dialog.NewPalette(m.paletteEntries, m.ctx.Run)) },
+		},
 	}
 }
 
@@ -87,16 +162,41 @@ func (m *Model) exportKeys(state page.State) keymap.Map {
 	noExport := m.ctx.ExportDisabled()
 	return keymap.Map{
 		m.menu.UndoBinding(),
-		{Keys: []string{"E"}, Label: "export", Help: "save a report of this session", InFooter: true, Disabled: noExport, Run: m.saveReport},
-		{Keys: []string{"y"}, Label: "copy", Help: "copy the selected name, message or line", Disabled: m.ctx.NoSnapshotReason(),
-			Run: func() tea.Cmd { return copySelection(m.ctx, state) }},
-		{Keys: []string{"ctrl+s"}, Label: "screenshot", Help: "save this screen as SVG and text", Disabled: noExport, Run: m.saveScreenshot},
+		{
+			Keys:     []string{"E"},
+			Label:    "export",
+			Help:     "save a report of this session",
+			InFooter: true,
+			Disabled: noExport,
+			Run:      m.saveReport,
+		},
+		{
+			Keys:     []string{"y"},
+			Label:    "copy",
+			Help:     "copy the selected name, message or line",
+			Disabled: m.ctx.NoSnapshotReason(),
+			Run:      func() tea.Cmd { return copySelection(m.ctx, state) },
+		},
+		{
+			Keys:     []string{"ctrl+s"},
+			Label:    "screenshot",
+			Help:     "save this screen as SVG and text",
+			Disabled: noExport,
+			Run:      m.saveScreenshot,
+		},
 	}
 }
 
 func (m *Model) movementKeys() keymap.Map {
 	move := func(msg page.MoveMsg, label, help string, keys ...string) keymap.Binding {
-		return keymap.Binding{Keys: keys, Label: label, Help: help, InFooter: msg == page.NextPane, Disabled: m.ctx.NoSnapshotReason(), Run: m.sendAction(msg)}
+		return keymap.Binding{
+			Keys:     keys,
+			Label:    label,
+			Help:     help,
+			InFooter: msg == page.NextPane,
+			Disabled: m.ctx.NoSnapshotReason(),
+			Run:      m.sendAction(msg),
+		}
 	}
 	return keymap.Map{
 		move(page.NextPane, "next pane", "focus the next pane", "tab"),
@@ -119,7 +219,10 @@ func (m *Model) sendAction(msg tea.Msg) func() tea.Cmd {
 }
 
 func (m *Model) openHelp() tea.Cmd {
-	return m.ctx.OpenDialog(&dialog.Help{Topics: m.ctx.Offered(m.activeKeys(m.router.localKeys())).Topics(), Forward: m.handleKey})
+	return m.ctx.OpenDialog(&dialog.Help{
+		Topics:  m.ctx.Offered(m.activeKeys(m.router.localKeys())).Topics(),
+		Forward: m.handleKey,
+	})
 }
 
 func (m *Model) openExplanation() tea.Cmd {
@@ -160,10 +263,18 @@ var actionKeyHints = map[string]struct{ action, hint string }{
 
 // alternativeKeyHints maps keys that are common in other programs to the equivalent in this console.
 var alternativeKeyHints = map[string]string{
-	"e": "press E to export a report, or 6 to manage queues",
-	"r": "the screen refreshes automatically", "ctrl+r": "the screen refreshes automatically", "f5": "the screen refreshes automatically",
-	"f": "press / to filter, or 4 for logs", "ctrl+f": "press / to filter", "f1": "press ? for help", "f10": "press q to quit", "ctrl+w": "press q to quit",
-	"backspace": "press esc to go back", "o": "press enter to open the selected item", "w": "press 6 for the full-width queue list",
+	"e":         "press E to export a report, or 6 to manage queues",
+	"r":         "the screen refreshes automatically",
+	"ctrl+r":    "the screen refreshes automatically",
+	"f5":        "the screen refreshes automatically",
+	"f":         "press / to filter, or 4 for logs",
+	"ctrl+f":    "press / to filter",
+	"f1":        "press ? for help",
+	"f10":       "press q to quit",
+	"ctrl+w":    "press q to quit",
+	"backspace": "press esc to go back",
+	"o":         "press enter to open the selected item",
+	"w":         "press 6 for the full-width queue list",
 }
 
 // unboundKeyHint returns the status message for a key that has no binding.

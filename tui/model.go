@@ -62,14 +62,24 @@ const defaultReadOnlyReason = "this console is read-only; restart it with --allo
 func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 	cfg = cfg.withDefaults()
 	ctx := &page.Context{
-		Frame: page.Frame{Theme: cfg.Theme},
-		Base:  base, Queues: cfg.Queues, Lessons: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
+		Frame:        page.Frame{Theme: cfg.Theme},
+		Base:         base,
+		Queues:       cfg.Queues,
+		Lessons:      cfg.Lesson,
+		Launched:     cfg.Launched,
+		ExportDir:    cfg.ExportDir,
+		Clipboard:    cfg.Clipboard,
 		CommandFlags: cmp.Or(cfg.CLI.DemoFlags, cfg.CLI.Flags),
 	}
 	r := newRouter(ctx, screens)
 	m := &Model{
-		cfg: cfg, ctx: ctx, router: r, playback: playback.New(ctx, r, cfg.Player), suspension: &suspension{}, mouse: !cfg.NoMouse,
-		menu: actionmenu.New(ctx, cfg.Source, cfg.CLI, func() keymap.Map { return r.collectKeys(keymap.Menu) }),
+		cfg:        cfg,
+		ctx:        ctx,
+		router:     r,
+		playback:   playback.New(ctx, r, cfg.Player),
+		suspension: &suspension{},
+		mouse:      !cfg.NoMouse,
+		menu:       actionmenu.New(ctx, cfg.Source, cfg.CLI, func() keymap.Map { return r.collectKeys(keymap.Menu) }),
 	}
 	ctx.OffersAction = m.menu.Offers
 	m.updateAccess(&data.Snapshot{})
@@ -258,7 +268,11 @@ func (m *Model) requestQuit() tea.Cmd {
 }
 
 func (m *Model) confirmQuit(title, text string) tea.Cmd {
-	m.quitDialog = &dialog.Confirm{Question: dialog.Ask(title, text), Verb: "quit", OnAccept: func() tea.Cmd { return tea.Quit }}
+	m.quitDialog = &dialog.Confirm{
+		Question: dialog.Ask(title, text),
+		Verb:     "quit",
+		OnAccept: func() tea.Cmd { return tea.Quit },
+	}
 	return m.ctx.OpenDialog(m.quitDialog)
 }
 

@@ -33,8 +33,16 @@ func (m *Model) paletteEntries(query string) []dialog.Entry {
 
 // linkEntry returns a palette entry that follows a link.
 func linkEntry(ctx *page.Context, kind dialog.EntryKind, name, help string, l page.Link) dialog.Entry {
-	return dialog.Entry{Kind: kind, Name: name,
-		Binding: keymap.Binding{Label: name, Help: help, Disabled: ctx.NoSnapshotReason(), Run: func() tea.Cmd { return ctx.Open(l) }}}
+	return dialog.Entry{
+		Kind: kind,
+		Name: name,
+		Binding: keymap.Binding{
+			Label:    name,
+			Help:     help,
+			Disabled: ctx.NoSnapshotReason(),
+			Run:      func() tea.Cmd { return ctx.Open(l) },
+		},
+	}
 }
 
 // viewEntries returns an entry for each screen and each of its nouns. For a query of the form
@@ -59,7 +67,9 @@ func viewEntries(r *router, query string) []dialog.Entry {
 				e.Aliases = []string{strings.ReplaceAll(noun, "-", " "), strings.ReplaceAll(noun, "-", "")}
 				nouns = append(nouns, e)
 			}
-			isPhrase := slices.ContainsFunc(s.Nouns, func(n string) bool { return strings.HasPrefix(n+"s", strings.ToLower(first+"-"+item)) })
+			isPhrase := slices.ContainsFunc(s.Nouns, func(n string) bool {
+				return strings.HasPrefix(n+"s", strings.ToLower(first+"-"+item))
+			})
 			link.Item = item
 			if item != "" && !isPhrase && dialog.IsNoun(strings.ToLower(first), noun) {
 				nouns = append(nouns, linkEntry(r.ctx, dialog.ObjectEntry, query, s.Name+" screen", link))

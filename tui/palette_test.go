@@ -95,7 +95,10 @@ func TestResolveTransaction(t *testing.T) {
 }
 
 func TestReadOnlyConsoleOffersNoChanges(t *testing.T) {
-	hints := []string{"d disconnect", "Z pause", "M move", "D delete", "P purge", "x actions", "c commit", "undo", "menu of faults", "delete all", "press x"}
+	hints := []string{
+		"d disconnect", "Z pause", "M move", "D delete", "P purge", "x actions", "c commit",
+		"undo", "menu of faults", "delete all", "press x",
+	}
 	forEachView(t, Config{ReadOnly: true, Theme: plain()}, tuitest.MustState("attached"), func(name string, m *Model) {
 		for _, keys := range [][]string{nil, {"K"}, {"?"}, {"T"}, {":", "xa", "enter"}, {":", "un"}} {
 			m.ctx.Dialogs.Clear()

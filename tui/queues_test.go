@@ -44,7 +44,12 @@ func TestQueueScreen(t *testing.T) {
 				changes = append(changes, d)
 			}
 		}
-		require.Equal(t, []string{"publish orders hi", `move orders [4-1047006] all=false to=""`, `move orders [] all=true to="x"`, "purge orders"}, changes)
+		require.Equal(t, []string{
+			"publish orders hi",
+			`move orders [4-1047006] all=false to=""`,
+			`move orders [] all=true to="x"`,
+			"purge orders",
+		}, changes)
 		require.Contains(t, m.View(), "purged 1203 of 1204 messages, 1 kept: some messages are delivered")
 	})
 	t.Run("a read-only console only browses", func(t *testing.T) {
@@ -93,13 +98,20 @@ func TestQueueScreen(t *testing.T) {
 
 // mutatingCalls returns the recorded calls except reads.
 func mutatingCalls(queues *pagetest.Queues) []string {
-	return slices.DeleteFunc(slices.Clone(queues.Calls), func(s string) bool { return strings.HasPrefix(s, "browse ") || strings.HasPrefix(s, "clients ") })
+	return slices.DeleteFunc(slices.Clone(queues.Calls), func(s string) bool {
+		return strings.HasPrefix(s, "browse ") || strings.HasPrefix(s, "clients ")
+	})
 }
 
 func TestMarkedMessageActions(t *testing.T) {
 	queues := &pagetest.Queues{}
 	dir := t.TempDir()
-	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true, ExportDir: dir}, tuitest.MustState("healthy"), 140, 40)
+	m := startModel(Config{
+		Queues:    queues,
+		Theme:     plain(),
+		Launched:  true,
+		ExportDir: dir,
+	}, tuitest.MustState("healthy"), 140, 40)
 	settle(t, m, "shift+tab", "down", "down", "down", "enter", " ", "down", " ")
 	require.Contains(t, m.View(), "2 marked")
 	settle(t, m, "w")

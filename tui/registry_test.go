@@ -28,13 +28,19 @@ type counterPage struct {
 
 type incrementMsg struct{}
 
-var counterScreen = page.Screen{Name: "counter", Help: "counts key presses", New: func(ctx *page.Context) page.Page { return &counterPage{ctx: ctx} }}
+var counterScreen = page.Screen{
+	Name: "counter",
+	Help: "counts key presses",
+	New:  func(ctx *page.Context) page.Page { return &counterPage{ctx: ctx} },
+}
 
 func increment() tea.Msg { return incrementMsg{} }
 
 func (p *counterPage) Init() tea.Cmd     { return increment }
 func (p *counterPage) State() page.State { return page.State{Title: "counter"} }
-func (p *counterPage) View() string      { return fmt.Sprintf("%s counted %d", p.ctx.Snap.Cluster, p.count) }
+func (p *counterPage) View() string {
+	return fmt.Sprintf("%s counted %d", p.ctx.Snap.Cluster, p.count)
+}
 
 func (p *counterPage) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	if _, ok := msg.(incrementMsg); ok {
@@ -44,7 +50,14 @@ func (p *counterPage) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 }
 
 func (p *counterPage) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"+"}, Label: "increment", Help: "add one to the counter", InFooter: true, Mutates: true, Run: func() tea.Cmd { return increment }}}
+	return keymap.Map{{
+		Keys:     []string{"+"},
+		Label:    "increment",
+		Help:     "add one to the counter",
+		InFooter: true,
+		Mutates:  true,
+		Run:      func() tea.Cmd { return increment },
+	}}
 }
 
 func TestAddedScreenGetsKeysCommandsAndHelp(t *testing.T) {

@@ -51,7 +51,11 @@ func (r *router) renderRemedy(h int) []string {
 			Render(t, []string{"The problem is no longer reported. Press esc to go back."}, ctx.W, 3)
 	}
 	role := page.SeverityRole(p.Severity)
-	box := component.Box{Title: t.Paint(role, p.Severity.Label()) + " " + t.Paint(style.Strong, label), Alarm: role, Pad: true}
+	box := component.Box{
+		Title: t.Paint(role, p.Severity.Label()) + " " + t.Paint(style.Strong, label),
+		Alarm: role,
+		Pad:   true,
+	}
 	var lines []string
 	if title := box.Title + " " + p.Cause; component.Width(title) <= w-2 {
 		box.Title = title
@@ -82,11 +86,20 @@ const copyCommandKey = "Y"
 
 // problemKeys returns the global bindings for the problem list and for the open problem.
 func (r *router) problemKeys() keymap.Map {
-	keys := keymap.Map{{Keys: []string{"!"}, Label: "show problems", Help: "go to the problem list", Disabled: r.ctx.NoSnapshotReason(),
-		Run: func() tea.Cmd { return r.openLink(page.Link{Screen: r.screens[homeScreen].Name, View: "problem"}) }}}
+	keys := keymap.Map{{
+		Keys:     []string{"!"},
+		Label:    "show problems",
+		Help:     "go to the problem list",
+		Disabled: r.ctx.NoSnapshotReason(),
+		Run:      func() tea.Cmd { return r.openLink(page.Link{Screen: r.screens[homeScreen].Name, View: "problem"}) },
+	}}
 	if p := r.openProblem(); p != nil && p.Command != "" {
-		keys = append(keys, keymap.Binding{Keys: []string{copyCommandKey}, Label: "copy command", Help: "copy the command for the problem",
-			Run: func() tea.Cmd { return r.ctx.Copy("the command", r.ctx.ProblemCommand(p)) }})
+		keys = append(keys, keymap.Binding{
+			Keys:  []string{copyCommandKey},
+			Label: "copy command",
+			Help:  "copy the command for the problem",
+			Run:   func() tea.Cmd { return r.ctx.Copy("the command", r.ctx.ProblemCommand(p)) },
+		})
 	}
 	return keys
 }

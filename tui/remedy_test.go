@@ -33,9 +33,22 @@ func withSymptoms(symptoms ...adminapi.Symptom) *data.Snapshot {
 }
 
 var (
-	stalledConsumer = adminapi.Symptom{Kind: string(problem.ConsumerStalled), Name: "orders", Client: "billing-7", Messages: 20, Prefetch: 20}
-	deadLetters     = adminapi.Symptom{Kind: string(problem.DeadLettering), Name: "DLQ", Origin: "payments", Detail: "NACK by pay-1", Messages: 276, Rate: 2.3}
-	pausedQueue     = adminapi.Symptom{Kind: string(problem.QueuePaused), Name: "payments", Messages: 88}
+	stalledConsumer = adminapi.Symptom{
+		Kind:     string(problem.ConsumerStalled),
+		Name:     "orders",
+		Client:   "billing-7",
+		Messages: 20,
+		Prefetch: 20,
+	}
+	deadLetters = adminapi.Symptom{
+		Kind:     string(problem.DeadLettering),
+		Name:     "DLQ",
+		Origin:   "payments",
+		Detail:   "NACK by pay-1",
+		Messages: 276,
+		Rate:     2.3,
+	}
+	pausedQueue = adminapi.Symptom{Kind: string(problem.QueuePaused), Name: "payments", Messages: 88}
 )
 
 func TestEnterOpensCauseAndNextAction(t *testing.T) {
@@ -43,10 +56,20 @@ func TestEnterOpensCauseAndNextAction(t *testing.T) {
 		snap                  *data.Snapshot
 		cause, screen, remedy string
 	}{
-		{withSymptoms(stalledConsumer), "orders stalled for 2m00s: billing-7", "clients", "$ baton client disconnect billing-7 --cluster prod"},
+		{
+			withSymptoms(stalledConsumer),
+			"orders stalled for 2m00s: billing-7",
+			"clients",
+			"$ baton client disconnect billing-7 --cluster prod",
+		},
 		{withSymptoms(deadLetters), "from payments (NACK by pay-1)", "queue", "Inspect the dead letters."},
 		{withSymptoms(pausedQueue), "payments paused", "queue", "$ baton queue resume payments --cluster prod"},
-		{withSymptoms(adminapi.Symptom{Kind: string(problem.OldTransaction), Name: "1:bb:02"}), "transaction prepared", "queue", "prepared transactions"},
+		{
+			withSymptoms(adminapi.Symptom{Kind: string(problem.OldTransaction), Name: "1:bb:02"}),
+			"transaction prepared",
+			"queue",
+			"prepared transactions",
+		},
 		{tuitest.MustState("paused"), "n3 paused", "logs", "Start or reconnect n3."},
 		{tuitest.MustState("no-quorum"), "CRIT cluster no quorum", "election", "Start or reconnect n2 or n3."},
 		{tuitest.MustState("zk-down"), "CRIT zookeeper unreachable", "election", "Start or reconnect ZooKeeper"},
@@ -77,7 +100,8 @@ func TestProblemCommandSelectsTheDemo(t *testing.T) {
 
 func TestRemedyPaneFollowsTheProblem(t *testing.T) {
 	queues, clip := &pagetest.Queues{}, &clipboard{}
-	m := startModelWith(screens, Config{Theme: plain(), Queues: queues, Clipboard: clip}, withSymptoms(stalledConsumer, pausedQueue), 80, 24)
+	m := startModelWith(screens, Config{Theme: plain(), Queues: queues, Clipboard: clip},
+		withSymptoms(stalledConsumer, pausedQueue), 80, 24)
 	require.Regexp(t, `DEPTH.* STATUS[^$]*orders .* STALLED`, m.View())
 	settle(t, m, "down")
 	m.Update(snapshotMsg{snap: withSymptoms(stalledConsumer, deadLetters, pausedQueue)})
@@ -124,7 +148,12 @@ func TestStaleLeaderIsNotDrawnAsTheLeader(t *testing.T) {
 func TestFirstScreenWhenNoNodeResponds(t *testing.T) {
 	snap := tuitest.MustState("attached")
 	for i, n := range snap.Nodes {
-		snap.Nodes[i] = data.Node{ID: n.ID, Admin: n.Admin, Error: "x509: unknown authority", Failure: adminapi.NodeUntrusted}
+		snap.Nodes[i] = data.Node{
+			ID:      n.ID,
+			Admin:   n.Admin,
+			Error:   "x509: unknown authority",
+			Failure: adminapi.NodeUntrusted,
+		}
 	}
 	snap.Derive()
 	require.Len(t, snap.Problems, 1)

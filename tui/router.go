@@ -164,13 +164,17 @@ func (r *router) collectKeys(scope keymap.Scope) (keys keymap.Map) {
 func (r *router) screenKeys() keymap.Map {
 	keys := make(keymap.Map, len(r.screens))
 	for i, s := range r.screens {
-		keys[i] = keymap.Binding{Label: s.Name, Help: s.Help, Run: func() (cmd tea.Cmd) {
-			if i == r.current && r.currentState().InDetail {
-				cmd = r.sendToCurrent(page.CloseMsg{})
-			}
-			r.showScreen(s.Name)
-			return cmd
-		}}
+		keys[i] = keymap.Binding{
+			Label: s.Name,
+			Help:  s.Help,
+			Run: func() (cmd tea.Cmd) {
+				if i == r.current && r.currentState().InDetail {
+					cmd = r.sendToCurrent(page.CloseMsg{})
+				}
+				r.showScreen(s.Name)
+				return cmd
+			},
+		}
 		if i < 9 {
 			keys[i].Keys = []string{strconv.Itoa(i + 1)}
 		}

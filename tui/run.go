@@ -260,7 +260,10 @@ func (c *console) reportError(err error) {
 // waitForGoroutines waits for the background goroutines, for at most Config.Grace.
 func (c *console) waitForGoroutines() {
 	done := make(chan struct{})
-	go func() { c.wg.Wait(); close(done) }()
+	go func() {
+		c.wg.Wait()
+		close(done)
+	}()
 	select {
 	case <-done:
 	case <-time.After(c.cfg.Grace):

@@ -92,16 +92,24 @@ func TestRunRestoresTerminal(t *testing.T) {
 		code int
 		make func(*oneShotSource)
 	}{
-		{name: "the user quits", end: func(t *testing.T, tm *testTerminal, _ func()) {
-			_, err := tm.control.WriteString("q")
-			require.NoError(t, err)
-		}},
+		{
+			name: "the user quits",
+			end: func(t *testing.T, tm *testTerminal, _ func()) {
+				_, err := tm.control.WriteString("q")
+				require.NoError(t, err)
+			},
+		},
 		{name: "the context is canceled", end: func(_ *testing.T, _ *testTerminal, cancel func()) { cancel() }},
 		{name: "SIGTERM", end: signalSelf(syscall.SIGTERM), want: &SignalError{syscall.SIGTERM}, code: 143},
 		{name: "SIGHUP", end: signalSelf(syscall.SIGHUP), want: &SignalError{syscall.SIGHUP}, code: 129},
 		{name: "SIGINT", end: signalSelf(syscall.SIGINT), want: &SignalError{syscall.SIGINT}, code: 130},
-		{name: "the source panics", make: func(s *oneShotSource) { s.panics = true }, want: ErrCrashed, code: 1,
-			end: func(*testing.T, *testTerminal, func()) {}},
+		{
+			name: "the source panics",
+			make: func(s *oneShotSource) { s.panics = true },
+			want: ErrCrashed,
+			code: 1,
+			end:  func(*testing.T, *testTerminal, func()) {},
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -116,7 +124,12 @@ func TestRunRestoresTerminal(t *testing.T) {
 			defer cancel()
 			ended := make(chan error, 1)
 			go func() {
-				ended <- Run(ctx, Config{Source: src, In: tm.tty, Out: tm.screen, Theme: style.New(style.Colour, false, false)})
+				ended <- Run(ctx, Config{
+					Source: src,
+					In:     tm.tty,
+					Out:    tm.screen,
+					Theme:  style.New(style.Colour, false, false),
+				})
 			}()
 			<-src.started
 			if !src.panics {
@@ -139,7 +152,9 @@ func TestRunRestoresTerminal(t *testing.T) {
 			after.Lflag &^= unix.PENDIN // macOS sets this status bit when canonical mode returns
 			require.Equal(t, before, after, "the terminal's modes are back")
 			if !src.panics { // the panic may precede the switch to the alternate screen
-				require.Eventually(t, func() bool { return tm.received("\x1b[?1049l") && tm.received("\x1b[?25h") }, waitLimit, time.Millisecond, "screen and cursor are back")
+				require.Eventually(t, func() bool {
+					return tm.received("\x1b[?1049l") && tm.received("\x1b[?25h")
+				}, waitLimit, time.Millisecond, "screen and cursor are back")
 			}
 		})
 	}
@@ -155,7 +170,13 @@ func TestRunReturnsOnStalledTerminal(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Run(ctx, Config{Source: src, In: tm.tty, Out: tm.screen, Grace: 200 * time.Millisecond, Theme: style.New(style.Colour, false, false)})
+		ended <- Run(ctx, Config{
+			Source: src,
+			In:     tm.tty,
+			Out:    tm.screen,
+			Grace:  200 * time.Millisecond,
+			Theme:  style.New(style.Colour, false, false),
+		})
 	}()
 	require.Eventually(t, func() bool { return src.count() > 100 }, waitLimit, time.Millisecond)
 	cancel()
@@ -176,7 +197,11 @@ type floodSource struct {
 	n  int
 }
 
-func (f *floodSource) count() int { f.mu.Lock(); defer f.mu.Unlock(); return f.n }
+func (f *floodSource) count() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.n
+}
 
 func (f *floodSource) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	tick := time.NewTicker(2 * time.Millisecond)

@@ -119,7 +119,13 @@ func TestRandomInput(t *testing.T) {
 	r := rand.New(rand.NewPCG(batontest.Seed(t), 1))
 	states := tuitest.States()
 	src, queues := &fakeSource{}, &pagetest.Queues{}
-	m := startModelWith(screens, Config{Source: src, Queues: queues, ReadOnly: true, Launched: true, Theme: plain()}, states[0].Snap, 80, 24)
+	m := startModelWith(screens, Config{
+		Source:   src,
+		Queues:   queues,
+		ReadOnly: true,
+		Launched: true,
+		Theme:    plain(),
+	}, states[0].Snap, 80, 24)
 	for i := range 1000 {
 		switch r.IntN(6) {
 		case 0:
@@ -127,7 +133,12 @@ func TestRandomInput(t *testing.T) {
 		case 1:
 			m.Update(tea.WindowSizeMsg{Width: 1 + r.IntN(180), Height: 1 + r.IntN(50)})
 		case 2:
-			deliver(t, m, tea.MouseMsg{X: r.IntN(200), Y: r.IntN(60), Button: tea.MouseButton(r.IntN(6)), Action: tea.MouseActionPress})
+			deliver(t, m, tea.MouseMsg{
+				X:      r.IntN(200),
+				Y:      r.IntN(60),
+				Button: tea.MouseButton(r.IntN(6)),
+				Action: tea.MouseActionPress,
+			})
 		default:
 			keys := []string{"esc", "enter", "y", "n", "é", "ctrl+c", "backspace", "日"}
 			for _, b := range m.activeKeys(m.router.localKeys()) {

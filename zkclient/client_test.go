@@ -167,13 +167,32 @@ func testErrors(t *testing.T, addr string) {
 		call func() error
 		want error
 	}{
-		{"create an existing znode", func() error { _, err := c.Create(ctx, r+"/x", nil, 0); return err }, zkclient.ErrNodeExists},
-		{"create without parent", func() error { _, err := c.Create(ctx, r+"/no/x", nil, 0); return err }, zkclient.ErrNoNode},
-		{"read a missing znode", func() error { _, _, err := c.Get(ctx, r+"/no"); return err }, zkclient.ErrNoNode},
-		{"write with the wrong version", func() error { _, err := c.Set(ctx, r+"/x", nil, 7); return err }, zkclient.ErrVersion},
+		{"create an existing znode", func() error {
+			_, err := c.Create(ctx, r+"/x", nil, 0)
+			return err
+		}, zkclient.ErrNodeExists},
+		{"create without parent", func() error {
+			_, err := c.Create(ctx, r+"/no/x", nil, 0)
+			return err
+		}, zkclient.ErrNoNode},
+		{"read a missing znode", func() error {
+			_, _, err := c.Get(ctx, r+"/no")
+			return err
+		}, zkclient.ErrNoNode},
+		{"write with the wrong version", func() error {
+			_, err := c.Set(ctx, r+"/x", nil, 7)
+			return err
+		}, zkclient.ErrVersion},
 		{"delete with the wrong version", func() error { return c.Delete(ctx, r+"/x/y", 7) }, zkclient.ErrVersion},
 		{"delete with children", func() error { return c.Delete(ctx, r+"/x", 0) }, zkclient.ErrNotEmpty},
-		{"data too large", func() error { _, err := c.Set(ctx, r+"/x", make([]byte, zkclient.DataMax+1), 0); return err }, zkclient.ErrTooLarge},
+		{
+			"data too large",
+			func() error {
+				_, err := c.Set(ctx, r+"/x", make([]byte, zkclient.DataMax+1), 0)
+				return err
+			},
+			zkclient.ErrTooLarge,
+		},
 	} {
 		err := row.call()
 		require.ErrorIs(t, err, row.want, row.name)
@@ -289,11 +308,17 @@ func testExpiry(t *testing.T, addr string) {
 	const writes = 40 // more than go-zookeeper's queue holds
 	errs := make(chan error, writes)
 	for range writes {
-		go func() { _, err := first.Set(ctx, r, []byte("old leader"), zkclient.AnyVersion); errs <- err }()
+		go func() {
+			_, err := first.Set(ctx, r, []byte("old leader"), zkclient.AnyVersion)
+			errs <- err
+		}()
 	}
 	require.Eventually(t, func() bool { return !c.State().Connected }, waitMax, poll)
 	queued := make(chan error, 1)
-	go func() { _, err := first.Set(ctx, r, []byte("old leader"), zkclient.AnyVersion); queued <- err }()
+	go func() {
+		_, err := first.Set(ctx, r, []byte("old leader"), zkclient.AnyVersion)
+		queued <- err
+	}()
 	require.Eventually(t, func() bool {
 		exists, _, err := other.Exists(ctx, node)
 		return err == nil && !exists
@@ -334,7 +359,10 @@ func testVerify(t *testing.T, addr string) {
 	current.Partition(tcpproxy.PartitionSilent)
 	began := time.Now()
 	c.Verify(within(t, 50*time.Millisecond))
-	require.Eventually(t, func() bool { s := c.State(); return s.Connected && s.Server != st.Server }, waitMax, poll)
+	require.Eventually(t, func() bool {
+		s := c.State()
+		return s.Connected && s.Server != st.Server
+	}, waitMax, poll)
 	require.Less(t, time.Since(began), 20*time.Second, "sooner than by itself")
 	require.Equal(t, st.SessionID, c.State().SessionID)
 }
@@ -446,7 +474,10 @@ func testClose(t *testing.T, addr string) {
 	_, err := clients[0].Create(ctx, r+"/e", nil, zkclient.Ephemeral)
 	require.NoError(t, err)
 	pending := make(chan error, 1)
-	go func() { _, _, err := clients[3].Get(ctx, r); pending <- err }()
+	go func() {
+		_, _, err := clients[3].Get(ctx, r)
+		pending <- err
+	}()
 	for _, c := range clients {
 		start := time.Now()
 		require.NoError(t, c.Close())
@@ -521,7 +552,11 @@ func TestRolledBackServer(t *testing.T) {
 	require.NoError(t, server.Process.Start())
 	require.NoError(t, e.WaitReady(ctx))
 
-	c := connect(t, zkclient.Config{Servers: e.Addresses(), SessionTimeout: 30 * time.Second, RefusedLimit: 500 * time.Millisecond})
+	c := connect(t, zkclient.Config{
+		Servers:        e.Addresses(),
+		SessionTimeout: 30 * time.Second,
+		RefusedLimit:   500 * time.Millisecond,
+	})
 	_, err = c.Create(ctx, "/lost", nil, zkclient.Persistent)
 	require.NoError(t, err)
 	s, err := c.Session(ctx)

@@ -77,7 +77,8 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.SessionTimeout < sessionTimeoutMin || c.SessionTimeout > sessionTimeoutMax {
-		return fmt.Errorf("ZooKeeper session timeout %v is out of range: it must be between %v and %v", c.SessionTimeout, sessionTimeoutMin, sessionTimeoutMax)
+		return fmt.Errorf("ZooKeeper session timeout %v is out of range: it must be between %v and %v",
+			c.SessionTimeout, sessionTimeoutMin, sessionTimeoutMax)
 	}
 	if _, err := ParsePasswords(c.Password); err != nil {
 		return err

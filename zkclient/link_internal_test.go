@@ -48,7 +48,10 @@ func pipe(t *testing.T) (*link, net.Conn) {
 	s := &Session{client: c, done: make(chan struct{}), cancel: func() {}}
 	s.state.since = time.Now()
 	near, far := net.Pipe()
-	t.Cleanup(func() { near.Close(); far.Close() })
+	t.Cleanup(func() {
+		near.Close()
+		far.Close()
+	})
 	return &link{Conn: socketLike{near}, s: s, address: "s:1"}, far
 }
 
@@ -80,7 +83,11 @@ func TestLinkPassesFrames(t *testing.T) {
 	stream = append(stream, replyOf(-2, 0)...)
 	stream = append(stream, replyOf(2, 0, make([]byte, 2*frameKeep)...)...)
 	stream = append(stream, replyOf(3, -101)...)
-	for name, size := range map[string]int{"full reads": len(stream), "partial reads": (len(stream) + 1) / 2, "one-byte reads": 1} {
+	for name, size := range map[string]int{
+		"full reads":     len(stream),
+		"partial reads":  (len(stream) + 1) / 2,
+		"one-byte reads": 1,
+	} {
 		t.Run(name, func(t *testing.T) {
 			l, far := pipe(t)
 			go feed(far, stream, size)
@@ -123,12 +130,16 @@ func TestLinkRejectsInvalidFrames(t *testing.T) {
 		"handshake reply too short":                    {append([]byte{0, 0, 0, 8}, make([]byte, 8)...), ErrProtocol},
 		"no session timeout":                           {answerOf(0, 0x77), ErrProtocol},
 		"negative timeout":                             {answerOf(-5, 0x77), ErrProtocol},
-		"password too long":                            {func() []byte { b := answerOf(4000, 1); b[23] = 99; return b }(), ErrProtocol},
-		"frame too short":                              {append(good[:len(good):len(good)], 0, 0, 0, 15), ErrProtocol},
-		"frame too long":                               {append(good[:len(good):len(good)], long...), ErrProtocol},
-		"negative frame length":                        {append(good[:len(good):len(good)], 255, 255, 255, 255), ErrProtocol},
-		"credentials refused":                          {append(good[:len(good):len(good)], replyOf(-4, -115)...), ErrAuth},
-		"truncated frame":                              {append(good[:len(good):len(good)], replyOf(1, 0)[:9]...), io.ErrUnexpectedEOF},
+		"password too long": {func() []byte {
+			b := answerOf(4000, 1)
+			b[23] = 99
+			return b
+		}(), ErrProtocol},
+		"frame too short":       {append(good[:len(good):len(good)], 0, 0, 0, 15), ErrProtocol},
+		"frame too long":        {append(good[:len(good):len(good)], long...), ErrProtocol},
+		"negative frame length": {append(good[:len(good):len(good)], 255, 255, 255, 255), ErrProtocol},
+		"credentials refused":   {append(good[:len(good):len(good)], replyOf(-4, -115)...), ErrAuth},
+		"truncated frame":       {append(good[:len(good):len(good)], replyOf(1, 0)[:9]...), io.ErrUnexpectedEOF},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l, far := pipe(t)
@@ -150,7 +161,11 @@ func TestLinkRejectsUnexpectedSession(t *testing.T) {
 }
 
 func TestLinkHandshakeTimesOut(t *testing.T) {
-	for name, sent := range map[string][]byte{"server sends nothing": nil, "server sends only the length prefix": {0, 0, 0, 36}, "server sends a partial reply": answerOf(4000, 1)[:20]} {
+	for name, sent := range map[string][]byte{
+		"server sends nothing":                nil,
+		"server sends only the length prefix": {0, 0, 0, 36},
+		"server sends a partial reply":        answerOf(4000, 1)[:20],
+	} {
 		t.Run(name, func(t *testing.T) {
 			l, far := pipe(t)
 			l.s.client.cfg.SessionTimeout = 3 * handshakeFloor

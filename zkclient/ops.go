@@ -173,7 +173,9 @@ func (o Ops) Delete(ctx context.Context, path string, version int32) error {
 // its children.
 func (o Ops) WorldWritable(ctx context.Context, path string) (bool, error) {
 	acl, _, err := o.GetACL(ctx, path)
-	return slices.ContainsFunc(acl, func(a zk.ACL) bool { return a.Scheme == "world" && a.Perms&^zk.PermRead != 0 }), err
+	return slices.ContainsFunc(acl, func(a zk.ACL) bool {
+		return a.Scheme == "world" && a.Perms&^zk.PermRead != 0
+	}), err
 }
 
 // GetACL returns the ACL and the metadata of a znode.

@@ -54,9 +54,18 @@ func (p Passwords) Users() (users []string) {
 // digestAlgorithms lists the common values of the server setting
 // DigestAuthenticationProvider.digestAlg. The default is SHA-1.
 var digestAlgorithms = []func([]byte) []byte{
-	func(b []byte) []byte { sum := sha1.Sum(b); return sum[:] },
-	func(b []byte) []byte { sum := sha256.Sum256(b); return sum[:] },
-	func(b []byte) []byte { sum := sha3.Sum256(b); return sum[:] },
+	func(b []byte) []byte {
+		sum := sha1.Sum(b)
+		return sum[:]
+	},
+	func(b []byte) []byte {
+		sum := sha256.Sum256(b)
+		return sum[:]
+	},
+	func(b []byte) []byte {
+		sum := sha3.Sum256(b)
+		return sum[:]
+	},
 }
 
 // NamedIn returns the passwords that have an entry in acl.

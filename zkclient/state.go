@@ -112,7 +112,10 @@ func (l *stateLogger) logChange(now time.Time, s State) {
 		l.outage = false
 		l.log.Info("ZooKeeper connection restored", "server", s.Server, "session", formatSessionID(s.SessionID))
 	case s.Connected && (s.SessionID != l.last.SessionID || s.Server != l.last.Server):
-		l.log.Debug("connected to ZooKeeper", "server", s.Server, "session", formatSessionID(s.SessionID), "session_timeout", s.SessionTimeout)
+		l.log.Debug("connected to ZooKeeper",
+			"server", s.Server,
+			"session", formatSessionID(s.SessionID),
+			"session_timeout", s.SessionTimeout)
 	}
 	l.last = s
 }

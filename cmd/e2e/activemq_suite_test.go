@@ -18,7 +18,8 @@ import (
 
 var (
 	suiteBroker  = flag.String("suite", "", "run ActiveMQ's own tests with this broker: baton or activemq")
-	suiteClasses = flag.String("suite-classes", filepath.Join("testdata", "jms", "suite", "classes.txt"), "file that names them, below org.apache.activemq")
+	suiteClasses = flag.String("suite-classes", filepath.Join("testdata", "jms", "suite", "classes.txt"),
+		"file that names them, below org.apache.activemq")
 )
 
 // suitePatience limits the run time of one test class, because some tests never end.

@@ -78,7 +78,12 @@ func startBrowser(t *testing.T, flags ...string) *browser {
 // call sends a DevTools command and returns its result. Each message on the pipes ends with a NUL.
 func (b *browser) call(method string, params map[string]any) map[string]any {
 	b.lastID++
-	command, err := json.Marshal(map[string]any{"id": b.lastID, "sessionId": b.session, "method": method, "params": params})
+	command, err := json.Marshal(map[string]any{
+		"id":        b.lastID,
+		"sessionId": b.session,
+		"method":    method,
+		"params":    params,
+	})
 	require.NoError(b.t, err)
 	_, err = b.commands.Write(append(command, 0))
 	require.NoError(b.t, err)
@@ -134,7 +139,9 @@ func TestBrowserExampleSurvivesFailover(t *testing.T) {
 
 	page.evaluate("document.getElementById('pause').click()")
 	sent = page.counter("sent")
-	await(t, "every message is confirmed and received", func() bool { return page.counter("confirmed") == sent && page.counter("received") == sent })
+	await(t, "every message is confirmed and received", func() bool {
+		return page.counter("confirmed") == sent && page.counter("received") == sent
+	})
 	queue := page.evaluate("queue.replace('/queue/', '')")
 	await(t, "every message is acknowledged", func() bool { return depthNow(c, queue) == 0 })
 }
@@ -145,7 +152,8 @@ func TestBrowserLogsInOverTLS(t *testing.T) {
 	page := startBrowser(t, "--ignore-certificate-errors")
 	dir := initCluster(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
 	users := filepath.Join(dir, "users.yaml")
-	added := baton(t, "a long password\n", "user", "add", "web", "--users", users, "--own-passcode", "--send", "browser.>", "--receive", "browser.>")
+	added := baton(t, "a long password\n", "user", "add", "web", "--users", users, "--own-passcode", "--send", "browser.>",
+		"--receive", "browser.>")
 	require.Zero(t, added.code, added.stderr)
 	operator, err := certs.Open(certs.FilesIn(filepath.Join(dir, "operator")), "", nil)
 	require.NoError(t, err)

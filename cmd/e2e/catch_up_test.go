@@ -39,7 +39,10 @@ func launchWatchedDemo(t *testing.T) watchedDemo {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- src.Run(ctx, func(*data.Snapshot) {}) }()
-	t.Cleanup(func() { cancel(); <-ended })
+	t.Cleanup(func() {
+		cancel()
+		<-ended
+	})
 	return watchedDemo{src, t, c, l}
 }
 
@@ -51,7 +54,10 @@ func (d watchedDemo) do(action, node string) {
 // until returns the first snapshot that satisfies a condition.
 func (d watchedDemo) until(what string, ok func(*data.Snapshot) bool) (s *data.Snapshot) {
 	d.t.Helper()
-	await(d.t, what, func() bool { s = d.Snapshot(); return ok(s) })
+	await(d.t, what, func() bool {
+		s = d.Snapshot()
+		return ok(s)
+	})
 	return s
 }
 
@@ -94,7 +100,9 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 	}
 
 	d.do("hold-consumers", "")
-	d.until("the prefetch buffer is full", func(s *data.Snapshot) bool { return len(s.Queues) > 0 && s.Queues[0].Depth > 200 })
+	d.until("the prefetch buffer is full", func(s *data.Snapshot) bool {
+		return len(s.Queues) > 0 && s.Queues[0].Depth > 200
+	})
 	d.load.SetRate(0)
 	d.until("the figures agree with the load generator", func(s *data.Snapshot) bool {
 		if !hasLeaderStatus(s) || len(s.Queues) == 0 {

@@ -54,7 +54,10 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	do := func(command, says string) { // retries, because the previous fault may still be in progress
 		t.Helper()
 		var o outcome
-		require.Eventually(t, func() bool { o = chaos(command); return o.code == 0 }, 2*patience, 50*time.Millisecond, command)
+		require.Eventually(t, func() bool {
+			o = chaos(command)
+			return o.code == 0
+		}, 2*patience, 50*time.Millisecond, command)
 		require.Contains(t, o.stdout, says)
 	}
 	for _, v := range data.Verbs() {
@@ -113,7 +116,10 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 	}
 	until := func(t *testing.T, what string, words string, fits func(o outcome) bool) (o outcome) {
 		t.Helper()
-		require.Eventually(t, func() bool { o = chaos(words); return fits(o) }, patience, 100*time.Millisecond, "%s: %s", what, &o)
+		require.Eventually(t, func() bool {
+			o = chaos(words)
+			return fits(o)
+		}, patience, 100*time.Millisecond, "%s: %s", what, &o)
 		return o
 	}
 	state := func(o outcome) (s struct{ Health, Leader string }) {
@@ -146,19 +152,30 @@ func TestChaosForecastsMatchOutcomes(t *testing.T) {
 					target = regexp.MustCompile(`(?m)^` + verb + ` (n\d): done`).FindStringSubmatch(o.stdout)[1]
 				}
 			}
-			o := until(t, "forecast", "--dry-run kill leader", func(o outcome) bool { return o.code == 0 && regexp.MustCompile(c.says).MatchString(o.stdout) })
+			o := until(t, "forecast", "--dry-run kill leader", func(o outcome) bool {
+				return o.code == 0 && regexp.MustCompile(c.says).MatchString(o.stdout)
+			})
 			leader := regexp.MustCompile(`kill (n\d): not executed`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos("kill "+leader).code)
 			if !strings.Contains(o.stdout, "No leader can be elected") {
-				s := state(until(t, "a new leader is elected", "-o json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))
+				s := state(until(t, "a new leader is elected", "-o json", func(o outcome) bool {
+					s := state(o)
+					return s.Leader != "" && s.Leader != leader
+				}))
 				require.Contains(t, o.stdout, s.Leader)
 				require.Zero(t, chaos("start "+leader).code)
 				return
 			}
-			until(t, "the cluster has no leader", "-o json", func(o outcome) bool { s := state(o); return s.Health == "NO QUORUM" || s.Health == "NO LEADER" })
+			until(t, "the cluster has no leader", "-o json", func(o outcome) bool {
+				s := state(o)
+				return s.Health == "NO QUORUM" || s.Health == "NO LEADER"
+			})
 			way := regexp.MustCompile(`To recover, (\w+ n\d)`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos(way).code, way)
-			until(t, "a leader is elected after "+way, "-o json", func(o outcome) bool { s := state(o); return s.Health == "DEGRADED" || s.Health == "HEALTHY" })
+			until(t, "a leader is elected after "+way, "-o json", func(o outcome) bool {
+				s := state(o)
+				return s.Health == "DEGRADED" || s.Health == "HEALTHY"
+			})
 			require.Zero(t, chaos("heal").code)
 			chaos("start-all") // the recovery step may already have started the only stopped node
 		})
@@ -186,7 +203,9 @@ func TestOnlyUnrequestedElectionsAreAProblem(t *testing.T) {
 		return s
 	}
 	chaos := func(verb, node string) {
-		require.Eventually(t, func() bool { return baton(t, "", "chaos", "--base-port", port, verb, node).code == 0 }, patience, 50*time.Millisecond, verb)
+		require.Eventually(t, func() bool {
+			return baton(t, "", "chaos", "--base-port", port, verb, node).code == 0
+		}, patience, 50*time.Millisecond, verb)
 	}
 	failOverThreeTimes := func(kill func(leader adminapi.Status)) {
 		for range 3 {
@@ -201,7 +220,9 @@ func TestOnlyUnrequestedElectionsAreAProblem(t *testing.T) {
 		}
 	}
 	isReported := func(s status) bool {
-		return slices.ContainsFunc(s.Problems, func(p problem.Problem) bool { return p.Kind == problem.RepeatedElections })
+		return slices.ContainsFunc(s.Problems, func(p problem.Problem) bool {
+			return p.Kind == problem.RepeatedElections
+		})
 	}
 	failOverThreeTimes(func(l adminapi.Status) { chaos("kill", l.Node) })
 	await("injected kills are no problem", func(s status) bool { return s.Health == "healthy" && !isReported(s) })

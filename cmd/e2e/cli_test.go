@@ -75,7 +75,10 @@ func TestInvalidUsageIsRejected(t *testing.T) {
 		{"status --zk 127.0.0.1:1/a,127.0.0.1:2/a", `for "--zk" flag: path "/a,127.0.0.1:2/a" contains a comma`},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --sync tape", "tape"},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --replicas many", `invalid argument "many" for "--replicas"`},
-		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --repl-token-file " + open, "is accessible to other users (mode 0644): run chmod 600"},
+		{
+			"node run --id n1 --data-dir d --zk 127.0.0.1:1 --repl-token-file " + open,
+			"is accessible to other users (mode 0644): run chmod 600",
+		},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --log-level loud", `--log-level is "loud": use debug, info, warn or error`},
 		{"node run --id n1 --data-dir d --zk 127.0.0.1:1 --listen-repl 0.0.0.0:1", "create certificates with baton cluster init"},
 		{"dev zookeeper --ensemble 3", "--ensemble needs --data-dir"},
@@ -163,9 +166,15 @@ func TestConfigFile(t *testing.T) {
 		"multiple YAML documents":    {"id: n1\n---\nreplicas: 5\n", "line 2: the file must contain only one YAML document"},
 		"a size with a comma":        {"store-limit: 1,5GB\n", "commas are not allowed"},
 		"duplicate destinations key": {"destinations: []\ndestinations: []\n", `line 2: duplicate key "destinations"`},
-		"invalid value in a policy":  {"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n", `line 4: invalid duration "soon"`},
-		"routing cycle":              {"id: n1\nroutes:\n  - {from: /queue/a.>, to: [/queue/a.b]}\n", "line 3: routing cycle: /queue/a.> -> /queue/a.b (line 3)"},
-		"nested value for a flag":    {"id: {a: {b: c}}\n", "line 1: expected a single value"},
+		"invalid value in a policy": {
+			"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n",
+			`line 4: invalid duration "soon"`,
+		},
+		"routing cycle": {
+			"id: n1\nroutes:\n  - {from: /queue/a.>, to: [/queue/a.b]}\n",
+			"line 3: routing cycle: /queue/a.> -> /queue/a.b (line 3)",
+		},
+		"nested value for a flag": {"id: {a: {b: c}}\n", "line 1: expected a single value"},
 	} {
 		t.Run(name, func(t *testing.T) { run(t, c.text, nil).refused(t, exitUsage, c.says) })
 	}
@@ -236,10 +245,12 @@ func TestCommandsReportUnreachableCluster(t *testing.T) {
 	}
 	for _, args := range []string{"status", "cluster transfer-leader", "node stop n1"} {
 		t.Run(args+" without a cluster", func(t *testing.T) {
-			baton(t, "", append(strings.Fields(args), "--zk", zk, "--zk-path", "/nothing")...).refused(t, 3, "there is no cluster at /nothing on "+zk+": start the nodes")
+			baton(t, "", append(strings.Fields(args), "--zk", zk, "--zk-path", "/nothing")...).refused(t, 3,
+				"there is no cluster at /nothing on "+zk+": start the nodes")
 		})
 	}
-	baton(t, "", "send", "orders", "--body", "x", "--zk", zk, "--uri", "127.0.0.1:1").refused(t, exitUsage, "--uri and --zk cannot be used together")
+	baton(t, "", "send", "orders", "--body", "x", "--zk", zk, "--uri", "127.0.0.1:1").refused(t, exitUsage,
+		"--uri and --zk cannot be used together")
 	for _, args := range []string{"send orders --body x", "receive orders"} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel()
@@ -324,7 +335,10 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		o = run(t, "", "queue", "list", "-o", "json")
 		require.NotContains(t, o.stdout, `"a/b"`)
 		require.Regexp(t, `"name": "c",\s+"depth": 2,`, o.stdout)
-		require.Equal(t, outcome{code: 1, stdout: "0 moved, 2 remaining: some messages have no original queue; specify a target queue\n"},
+		require.Equal(t, outcome{
+			code:   1,
+			stdout: "0 moved, 2 remaining: some messages have no original queue; specify a target queue\n",
+		},
 			run(t, "", "queue", "retry", "c", "--yes"))
 		require.Equal(t, outcome{stdout: "2 purged\n"}, run(t, "", "queue", "purge", "c", "--yes"))
 	})
@@ -372,7 +386,8 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		me := connect(t, c, "client-id:me")
 		consume(t, me, "/topic/news.>", "activemq.subscriptionName:all the news", "selector:n > 0")
 		require.Regexp(t, `(?m)^"me" +"all the news" +/topic/news\.> +0 +1 +"n > 0"$`, run(t, "", "subscription", "list").stdout)
-		run(t, "", "subscription", "delete", "me", "all the news", "--yes").refused(t, 1, `subscription "all the news" of client "me" has an active consumer`)
+		run(t, "", "subscription", "delete", "me", "all the news", "--yes").refused(t, 1,
+			`subscription "all the news" of client "me" has an active consumer`)
 		require.NoError(t, me.Request("UNSUBSCRIBE", "", "id:/topic/news.>"))
 		require.Zero(t, baton(t, "x\ny\n", append([]string{"send", "/topic/news.today", "--header", "n=1"}, broker...)...).code)
 		var s adminapi.Subscription
@@ -386,14 +401,18 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		run(t, "", "subscription", "delete", "me", "all the news").refused(t, exitUsage, "--yes")
 		run(t, "", "subscription", "delete", "me", "others", "--yes").refused(t, 1, `no such durable subscription: "others" of client "me"`)
 		run(t, "", "subscription", "delete", "me").refused(t, exitUsage, "NAME is missing")
-		require.Equal(t, outcome{stdout: `subscription "all the news" of client "me" deleted` + "\n"}, run(t, "", "subscription", "delete", "me", "all the news", "--yes"))
+		require.Equal(t, outcome{stdout: `subscription "all the news" of client "me" deleted` + "\n"},
+			run(t, "", "subscription", "delete", "me", "all the news", "--yes"))
 		require.Equal(t, "[]\n", run(t, "", "subscription", "list", "-o", "json").stdout)
 		await(t, "the subscription's messages are deleted", func() bool { return depthNow(c, s.Queue) == 0 })
 	})
 	t.Run("status of a healthy cluster", func(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(within(t)))
 		var o outcome
-		await(t, "status is healthy", func() bool { o = run(t, "", "status"); return o.code == 0 })
+		await(t, "status is healthy", func() bool {
+			o = run(t, "", "status")
+			return o.code == 0
+		})
 		require.True(t, strings.HasPrefix(o.stdout, "healthy\n"), o.stdout)
 		for _, name := range c.NodeNames() {
 			require.Contains(t, o.stdout, name+" ")

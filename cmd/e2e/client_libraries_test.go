@@ -165,8 +165,13 @@ func activeMQ(t *testing.T) (stomp, openwire string) {
 	stomp, openwire = fmt.Sprintf("127.0.0.1:%d", base), fmt.Sprintf("127.0.0.1:%d", base+1)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
-	b, err := activemq.Start(ctx, activemq.Config{Home: activeMQHome, Dir: t.TempDir(), STOMP: stomp, OpenWire: openwire,
-		JVMArgs: activeMQJVM})
+	b, err := activemq.Start(ctx, activemq.Config{
+		Home:     activeMQHome,
+		Dir:      t.TempDir(),
+		STOMP:    stomp,
+		OpenWire: openwire,
+		JVMArgs:  activeMQJVM,
+	})
 	require.NoError(t, err)
 	t.Cleanup(b.Close)
 	return stomp, openwire

@@ -98,9 +98,12 @@ func pyPIExample(t *testing.T) example {
 
 func nodeExample(t *testing.T) example {
 	requireStompit(t)
-	return example{env: []string{"NODE_PATH=" + os.Getenv(stompitAt)}, command: func(role string) *exec.Cmd {
-		return exec.Command("node", examplePath(t, "nodejs/"+role+"r.js"))
-	}}
+	return example{
+		env: []string{"NODE_PATH=" + os.Getenv(stompitAt)},
+		command: func(role string) *exec.Cmd {
+			return exec.Command("node", examplePath(t, "nodejs/"+role+"r.js"))
+		},
+	}
 }
 
 func goExample(t *testing.T) example {
@@ -118,9 +121,12 @@ func jmsExample(t *testing.T) example {
 func springBootExample(t *testing.T) example {
 	java := javac(t, examplePath(t, "spring-boot/src/main/java/example"), "spring-boot")
 	properties := examplePath(t, "spring-boot/src/main/resources/application.properties")
-	return example{openWire: true, command: func(role string) *exec.Cmd {
-		return java("example.Application", "--spring.config.location="+properties, "--spring.profiles.active="+role)
-	}}
+	return example{
+		openWire: true,
+		command: func(role string) *exec.Cmd {
+			return java("example.Application", "--spring.config.location="+properties, "--spring.profiles.active="+role)
+		},
+	}
 }
 
 // exampleOutput collects the output of an example.

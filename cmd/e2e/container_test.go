@@ -27,13 +27,22 @@ func TestCommandsInContainer(t *testing.T) {
 	password := baton(t, "", "user", "passwd", "app", "--users", filepath.Join(dir, "users.yaml")).stdout
 	start(t, "node", "run", "--config", config, "--data-dir", data)
 	exec := func(t *testing.T, stdin, line string) outcome {
-		env := []string{"BATON_CONFIG=" + config, "BATON_TIMEOUT=1m", "HOME=", "XDG_CONFIG_HOME=", "TMPDIR=" + filepath.Join(dir, "missing")}
+		env := []string{
+			"BATON_CONFIG=" + config,
+			"BATON_TIMEOUT=1m",
+			"HOME=",
+			"XDG_CONFIG_HOME=",
+			"TMPDIR=" + filepath.Join(dir, "missing"),
+		}
 		return batonWith(t, env, stdin, strings.Fields(line)...)
 	}
 	// succeed waits until the command reaches the node, which can miss the time limit of discovery on
 	// a busy machine.
 	succeed := func(t *testing.T, stdin, line string) (o outcome) {
-		require.Eventually(t, func() bool { o = exec(t, stdin, line); return o.code != 3 && o.code != 2 }, patience, 50*time.Millisecond)
+		require.Eventually(t, func() bool {
+			o = exec(t, stdin, line)
+			return o.code != 3 && o.code != 2
+		}, patience, 50*time.Millisecond)
 		require.Zero(t, o.code, o.stderr)
 		return o
 	}
@@ -53,7 +62,8 @@ func TestCommandsInContainer(t *testing.T) {
 		succeed(t, string(ca), "queue list --ca /dev/stdin")
 	})
 	t.Run("no login", func(t *testing.T) {
-		require.Contains(t, exec(t, "", "send test --body hello").stderr, "(no user name was given); to log in, pass --login and --passcode-file")
+		require.Contains(t, exec(t, "", "send test --body hello").stderr,
+			"(no user name was given); to log in, pass --login and --passcode-file")
 	})
 	t.Run("support bundle", func(t *testing.T) {
 		o := succeed(t, "", "support-bundle -")

@@ -42,7 +42,13 @@ func TestCommandConventions(t *testing.T) {
 		}
 	})
 	t.Run("unknown node", func(t *testing.T) {
-		for _, line := range []string{"node stop n9 -y", "node logs n9", "member remove n9 -y", "member replace n9 --with n4 -y", "cluster transfer-leader --to n9"} {
+		for _, line := range []string{
+			"node stop n9 -y",
+			"node logs n9",
+			"member remove n9 -y",
+			"member replace n9 --with n4 -y",
+			"cluster transfer-leader --to n9",
+		} {
 			run(line).refused(t, 1, `unknown node "n9" (known nodes: n1, n2, n3)`)
 		}
 	})

@@ -120,7 +120,10 @@ func depthNow(c *cluster.Cluster, queue string) int {
 // depthOf is like depthNow, but waits until a leader responds.
 func depthOf(t *testing.T, c *cluster.Cluster, queue string) (depth int) {
 	t.Helper()
-	await(t, "the leader responds", func() bool { depth = depthNow(c, queue); return depth >= 0 })
+	await(t, "the leader responds", func() bool {
+		depth = depthNow(c, queue)
+		return depth >= 0
+	})
 	return depth
 }
 

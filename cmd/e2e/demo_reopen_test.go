@@ -47,7 +47,8 @@ func TestDemoReopensDataDirectory(t *testing.T) {
 			}
 			return true
 		})
-		cmd := exec.Command(os.Getenv(builtAs), "demo", "--headless", "--rate", "0", "--for", "10m", "--data-dir", dir, "--base-port", strconv.Itoa(base))
+		cmd := exec.Command(os.Getenv(builtAs), "demo", "--headless", "--rate", "0", "--for", "10m", "--data-dir", dir,
+			"--base-port", strconv.Itoa(base))
 		cmd.Env = cleanEnv()
 		require.NoError(t, cmd.Start())
 		t.Cleanup(func() {

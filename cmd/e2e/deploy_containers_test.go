@@ -116,7 +116,8 @@ func TestKubernetesManifestsWereValidated(t *testing.T) {
 	_, all := deployObjects(t, validatedKubernetes...)
 	accepted, err := os.ReadFile(acceptedManifests)
 	require.NoError(t, err)
-	require.Equal(t, string(accepted), formatManifests(all), "run TestKubernetesAcceptsManifests, which updates the file; see CONTRIBUTING.md")
+	require.Equal(t, string(accepted), formatManifests(all),
+		"run TestKubernetesAcceptsManifests, which updates the file; see CONTRIBUTING.md")
 }
 
 func TestKubernetesManifestsProtectQuorumAndKeys(t *testing.T) {
@@ -129,7 +130,8 @@ func TestKubernetesManifestsProtectQuorumAndKeys(t *testing.T) {
 			require.Empty(t, lookup[string](all["Service/"+pod], "spec.clusterIP"))
 			require.True(t, lookup[bool](all["Service/"+pod], "spec.publishNotReadyAddresses"))
 		}
-		require.NotEmpty(t, lookup[[]any](set, "spec.template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution"))
+		require.NotEmpty(t, lookup[[]any](set,
+			"spec.template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution"))
 		require.NotEmpty(t, lookup[[]any](all["NetworkPolicy/"+name], "spec.ingress"))
 		require.NotEmpty(t, lookup[object](lookup[[]any](set, "spec.template.spec.containers")[0], "startupProbe"))
 		require.Equal(t, 1, lookup[int](all["PodDisruptionBudget/"+name], "spec.maxUnavailable"))
@@ -202,16 +204,23 @@ func startAPIServer(t *testing.T) func(stdin string, args ...string) (string, er
 	keyFile := filepath.Join(dir, "key")
 	tokenFile := filepath.Join(dir, "tokens")
 	token := rand.Text()
-	require.NoError(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
+	require.NoError(t, os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{
+		Type:  "RSA PRIVATE KEY",
+		Bytes: x509.MarshalPKCS1PrivateKey(key),
+	}), 0o600))
 	require.NoError(t, os.WriteFile(tokenFile, []byte(token+",admin,admin,system:masters\n"), 0o600))
 	etcd := "http://" + host + ":2379"
-	startCommand(t, exec.Command("etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd, "--advertise-client-urls", etcd, "--listen-peer-urls", "http://"+host+":2380"))
+	startCommand(t, exec.Command("etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd,
+		"--advertise-client-urls", etcd, "--listen-peer-urls", "http://"+host+":2380"))
 	startCommand(t, exec.Command("kube-apiserver", "--etcd-servers", etcd, "--bind-address", host, "--advertise-address", "192.0.2.1", "--cert-dir", dir,
 		"--token-auth-file", tokenFile, "--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile,
 		"--service-account-issuer", "test", "--service-cluster-ip-range", "10.96.0.0/24", "--disable-admission-plugins", "ServiceAccount"))
 	kubectl := func(stdin string, args ...string) (string, error) {
-		cmd := exec.Command("kubectl", append([]string{"--kubeconfig", os.DevNull, "--cache-dir", dir, "--server", "https://" + host + ":6443",
-			"--insecure-skip-tls-verify", "--token", token, "--namespace", "baton", "--warnings-as-errors"}, args...)...)
+		cmd := exec.Command("kubectl", append([]string{
+			"--kubeconfig", os.DevNull, "--cache-dir", dir, "--server", "https://" + host + ":6443",
+			"--insecure-skip-tls-verify", "--token", token, "--namespace", "baton",
+			"--warnings-as-errors",
+		}, args...)...)
 		cmd.Stdin = strings.NewReader(stdin)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
@@ -242,8 +251,16 @@ func TestKubernetesAcceptsManifests(t *testing.T) {
 
 	for _, name := range []string{"baton", "zookeeper"} { // the API server validates a pod more fully than a template
 		spec := lookup[object](all["StatefulSet/"+name], "spec.template.spec")
-		spec["volumes"] = append(lookup[[]any](spec, "volumes"), object{"name": "data", "persistentVolumeClaim": object{"claimName": "data"}})
-		pod, err := json.Marshal(object{"apiVersion": "v1", "kind": "Pod", "metadata": object{"name": name}, "spec": spec})
+		spec["volumes"] = append(lookup[[]any](spec, "volumes"), object{
+			"name":                  "data",
+			"persistentVolumeClaim": object{"claimName": "data"},
+		})
+		pod, err := json.Marshal(object{
+			"apiVersion": "v1",
+			"kind":       "Pod",
+			"metadata":   object{"name": name},
+			"spec":       spec,
+		})
 		require.NoError(t, err)
 		out, _ = apply(strings.ReplaceAll(string(pod), `"runAsNonRoot":true`, `"runAsNonRoot":false`))
 		require.Contains(t, out, "violates PodSecurity", "admission is enforced")

@@ -70,7 +70,8 @@ func TestDeployGeneratesValidFiles(t *testing.T) {
 	t.Run("haproxy", func(t *testing.T) {
 		text, path := print(t, "haproxy")
 		require.Contains(t, text, "server n2 10.0.0.2:61613 check port 61611")
-		require.NoError(t, os.WriteFile(path, []byte(strings.ReplaceAll(text, "/etc/haproxy/baton-ca.crt", filepath.Join(dir, "prod", "ca.crt"))), 0o600))
+		require.NoError(t, os.WriteFile(path,
+			[]byte(strings.ReplaceAll(text, "/etc/haproxy/baton-ca.crt", filepath.Join(dir, "prod", "ca.crt"))), 0o600))
 		check(t, "haproxy", "-c", "-f", path)
 	})
 	t.Run("alerts", func(t *testing.T) {
@@ -115,7 +116,8 @@ func checkHAProxy(t *testing.T, dir, address string) {
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	startCommand(t, exec.Command("haproxy", "-db", "-f", path))
 	for _, to := range []string{"n2", "n3"} {
-		require.Contains(t, []int{0, 1}, baton(t, "", "cluster", "transfer-leader", "--to", to).code, "the target may already be the leader")
+		require.Contains(t, []int{0, 1}, baton(t, "", "cluster", "transfer-leader", "--to", to).code,
+			"the target may already be the leader")
 		for _, address := range []string{address, openwire} {
 			await(t, "clients of "+address+" reach "+to, func() bool {
 				c, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})

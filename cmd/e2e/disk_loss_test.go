@@ -27,7 +27,10 @@ func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 	o := baton(t, "before", "send", "orders", "--uri", uri(c))
 	require.Zero(t, o.code, o.stderr)
 	healthy := func() status {
-		await(t, "status is healthy", func() bool { o = run("status", "-o", "json"); return o.code == 0 })
+		await(t, "status is healthy", func() bool {
+			o = run("status", "-o", "json")
+			return o.code == 0
+		})
 		return statusJSON(t, o, 0)
 	}
 	before := healthy()
@@ -59,7 +62,8 @@ func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 
 func TestBenchCatchUp(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
-	o := batonWithin(t, 3*patience, nil, "", "bench", "catchup", "--bytes", "32MiB", "--measure", "1s", "-o", "json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	o := batonWithin(t, 3*patience, nil, "", "bench", "catchup", "--bytes", "32MiB", "--measure", "1s", "-o", "json",
+		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var r bench.CatchUpReport
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &r))

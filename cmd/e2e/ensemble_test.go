@@ -40,7 +40,9 @@ func TestDemoOnARealEnsemble(t *testing.T) {
 	for _, f := range r.Faults {
 		require.Empty(t, f.Error, f.Name)
 	}
-	i := slices.IndexFunc(r.Faults[1:], func(f struct{ Name, Node, Error string }) bool { return f.Name == "kill-zookeeper" })
+	i := slices.IndexFunc(r.Faults[1:], func(f struct{ Name, Node, Error string }) bool {
+		return f.Name == "kill-zookeeper"
+	})
 	require.True(t, strings.HasPrefix(r.Faults[1+i].Node, "zookeeper"), "the leader is named: %v", r.Faults)
 }
 

@@ -563,7 +563,11 @@ var openWireExhaustions = []exhaustion{
 		repeat: func(x *target, i int) error {
 			c := x.openWire(i / perConnection)
 			topics := composite(i, 60, func(j int) string { return padded("app.", j, 1000) })
-			return c.request(&openwire.ProducerInfo{ProducerID: c.producerID(i), Destination: topicNamed(topics), WindowSize: 1})
+			return c.request(&openwire.ProducerInfo{
+				ProducerID:  c.producerID(i),
+				Destination: topicNamed(topics),
+				WindowSize:  1,
+			})
 		},
 	},
 	{

@@ -61,7 +61,11 @@ func ackOf(t *testing.T, conn *stomptest.Conn, f *stomp.Frame) {
 // consume subscribes with individual acknowledgement.
 func consume(t *testing.T, conn *stomptest.Conn, destination string, headers ...string) {
 	t.Helper()
-	require.NoError(t, conn.Request("SUBSCRIBE", "", append([]string{"id:" + destination, "destination:" + destination, "ack:client-individual"}, headers...)...))
+	require.NoError(t, conn.Request("SUBSCRIBE", "", append([]string{
+		"id:" + destination,
+		"destination:" + destination,
+		"ack:client-individual",
+	}, headers...)...))
 }
 
 // An offline durable subscriber receives each published message once and in order, despite leader
@@ -384,12 +388,14 @@ func TestReplyToTemporaryQueueFailsAfterFailover(t *testing.T) {
 	consume(t, answers, "/queue/questions")
 	f := nextMessage(t, answers)
 	require.Equal(t, "question", string(f.Body))
-	require.ErrorContains(t, answers.Request("SEND", "answer", "destination:"+f.Get("reply-to")), "the temporary destination does not exist; the connection that created it may have closed")
+	require.ErrorContains(t, answers.Request("SEND", "answer", "destination:"+f.Get("reply-to")),
+		"the temporary destination does not exist; the connection that created it may have closed")
 	ackOf(t, answers, f)
 
 	asks = connect(t, c)
 	consume(t, asks, "/temp-queue/mine")
-	require.NoError(t, asks.Request("SEND", "question again", "destination:/queue/questions", "reply-to:/temp-queue/mine", "baton-dedup-id:q2"))
+	require.NoError(t, asks.Request("SEND", "question again", "destination:/queue/questions", "reply-to:/temp-queue/mine",
+		"baton-dedup-id:q2"))
 	again := nextMessage(t, answers)
 	require.NotEqual(t, f.Get("reply-to"), again.Get("reply-to"))
 	require.NoError(t, answers.Request("SEND", "answer", "destination:"+again.Get("reply-to")))

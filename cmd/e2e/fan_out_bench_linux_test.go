@@ -47,7 +47,9 @@ func BenchmarkWideFanOut(b *testing.B) {
 		run("single", func(l *wideLoad) []func() error { return l.streamProducers(1, 1) })
 		run("pipelined", func(l *wideLoad) []func() error { return l.streamProducers(4, 64) })
 		run("tx100", func(l *wideLoad) []func() error { return l.transactionProducers(100) })
-		run("largest-tx", func(l *wideLoad) []func() error { return l.transactionProducers(l.findLargestTransaction()) })
+		run("largest-tx", func(l *wideLoad) []func() error {
+			return l.transactionProducers(l.findLargestTransaction())
+		})
 	}
 }
 
@@ -70,7 +72,8 @@ func newWideLoad(b *testing.B, subscriptions int) *wideLoad {
 	defer conn.Close()
 	for i := range subscriptions {
 		id := strconv.Itoa(i)
-		require.NoError(b, conn.Request(l.ctx, frameOf(stomp.CmdSubscribe, nil, "id", id, "destination", wideTopic, "ack", "client", "activemq.subscriptionName", id)))
+		require.NoError(b, conn.Request(l.ctx,
+			frameOf(stomp.CmdSubscribe, nil, "id", id, "destination", wideTopic, "ack", "client", "activemq.subscriptionName", id)))
 	}
 	require.NoError(b, conn.Request(l.ctx, frameOf(stomp.CmdDisconnect, nil)))
 	return l
@@ -86,8 +89,14 @@ func frameOf(command string, body []byte, pairs ...string) *stomp.Frame {
 }
 
 func (l *wideLoad) clientConfig(clientID string) client.Config {
-	return client.Config{Addresses: l.c.StompAddresses(), ClientID: clientID, HeartBeat: -1,
-		MaxReconnectDelay: probeInterval, Timeout: patience, ReceiptTimeout: patience}
+	return client.Config{
+		Addresses:         l.c.StompAddresses(),
+		ClientID:          clientID,
+		HeartBeat:         -1,
+		MaxReconnectDelay: probeInterval,
+		Timeout:           patience,
+		ReceiptTimeout:    patience,
+	}
 }
 
 func (l *wideLoad) dial() *client.Client { return dialSTOMP(l.b, l.clientConfig("")) }

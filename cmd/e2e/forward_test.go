@@ -35,7 +35,11 @@ func fill(t *testing.T, s *clienttest.Server, queue string, n int) {
 	require.NoError(t, err)
 	defer c.Close()
 	for i := range n {
-		_, err := c.Send(within(t), queue, "text/x", fmt.Append(nil, i), map[string]string{"color": "r:e\\d", "expires": "0", "timestamp": "7"})
+		_, err := c.Send(within(t), queue, "text/x", fmt.Append(nil, i), map[string]string{
+			"color":     "r:e\\d",
+			"expires":   "0",
+			"timestamp": "7",
+		})
 		require.NoError(t, err)
 	}
 }
@@ -48,12 +52,17 @@ func TestForward(t *testing.T) {
 		b := brokerForTest(t)
 		fill(t, from, "/queue/q", 200)
 		b.Mute(true) // the broker stores messages, but responds to no frame, including CONNECT
-		p := start(t, "queue", "forward", "q", "--uri", from.Addr(), "--to", a.Addr(), "--to", "stomp://"+b.Addr(), "--to-queue", "r", "--count", "200")
+		p := start(t, "queue", "forward", "q", "--uri", from.Addr(), "--to", a.Addr(), "--to", "stomp://"+b.Addr(),
+			"--to-queue", "r", "--count", "200")
 		b.Mute(false)
 		await(t, "the first is stored", func() bool { return b.Stats().Enqueued > 0 })
 		b.Mute(true)
-		await(t, "the window is full or all messages have arrived", func() bool { return a.Stats().Enqueued > b.Stats().Enqueued/2 })
-		await(t, "all messages are stored or acknowledged", func() bool { return from.Stats().Acked+from.Depth("/queue/q") == 200 })
+		await(t, "the window is full or all messages have arrived", func() bool {
+			return a.Stats().Enqueued > b.Stats().Enqueued/2
+		})
+		await(t, "all messages are stored or acknowledged", func() bool {
+			return from.Stats().Acked+from.Depth("/queue/q") == 200
+		})
 		require.LessOrEqual(t, from.Stats().Acked, b.Stats().Enqueued)
 		b.Mute(false) // unmute first, or the client would wait for the response to CONNECT
 		b.ResetConnections()

@@ -90,9 +90,11 @@ func newHosts(t *testing.T) *hosts {
 	h.run(h.in(switchHost, "sh", "-ec", "ip link add br0 type bridge; ip link set br0 up; nft add table bridge f; nft 'add chain bridge f cut { type filter hook forward priority 0; }'"))
 	for i := range 1 + serverHosts {
 		h.run(exec.Command("ip", "netns", "add", fmt.Sprint(h.name, i)))
-		h.run(h.in(switchHost, "sh", "-ec", fmt.Sprintf("ip link add p%d type veth peer name eth0 netns %s%d; ip link set p%d master br0 up", i, h.name, i, i)))
+		h.run(h.in(switchHost, "sh", "-ec",
+			fmt.Sprintf("ip link add p%d type veth peer name eth0 netns %s%d; ip link set p%d master br0 up", i, h.name, i, i)))
 		h.run(h.in(i, "sh", "-ec", "ip link set lo up; ip link set eth0 up; ip addr add "+h.address(i)+"/24 dev eth0"))
-		require.NoError(t, errors.Join(os.MkdirAll(filepath.Join(h.machine(i), "etc"), 0o700), os.MkdirAll(filepath.Join(h.machine(i), "var/lib"), 0o700)))
+		require.NoError(t, errors.Join(os.MkdirAll(filepath.Join(h.machine(i), "etc"), 0o700),
+			os.MkdirAll(filepath.Join(h.machine(i), "var/lib"), 0o700)))
 	}
 	return h
 }
@@ -195,7 +197,8 @@ func (h *hosts) setUp() (passcode string) {
 	h.t.Helper()
 	bin := filepath.Join(h.dir, "bin")
 	scp := fmt.Sprintf("#!/bin/sh\n# -r FROM USER@HOST:TO\nto=${3#*@}\ncp -r \"$2\" \"%s/${to%%%%:*}${to#*:}\"\n", h.dir)
-	require.NoError(h.t, errors.Join(os.Mkdir(bin, 0o700), os.Symlink(os.Getenv(builtAs), filepath.Join(bin, "baton")), os.WriteFile(filepath.Join(bin, "scp"), []byte(scp), 0o700)))
+	require.NoError(h.t, errors.Join(os.Mkdir(bin, 0o700), os.Symlink(os.Getenv(builtAs), filepath.Join(bin, "baton")),
+		os.WriteFile(filepath.Join(bin, "scp"), []byte(scp), 0o700)))
 	h.t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	h.t.Setenv("XDG_CONFIG_HOME", filepath.Join(h.dir, "config"))
 	out := h.typed(installBlock(h.t, "baton cluster init "))

@@ -36,7 +36,9 @@ func TestAttachedConsoleReportsClientImpact(t *testing.T) {
 	running.Go(func() { _ = source.Run(ctx, func(*data.Snapshot) {}) })
 	await(t, "the console has the leader's events and lists", func() bool {
 		s := source.Snapshot() // the clients are polled before the queues
-		return !s.QueuesAt.IsZero() && slices.ContainsFunc(s.Events, func(e adminapi.Event) bool { return e.Kind == adminapi.KindServing })
+		return !s.QueuesAt.IsZero() && slices.ContainsFunc(s.Events, func(e adminapi.Event) bool {
+			return e.Kind == adminapi.KindServing
+		})
 	})
 
 	require.NoError(t, c.Do(within(t), "kill", leader))

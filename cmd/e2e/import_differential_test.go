@@ -47,7 +47,13 @@ func TestImportedClusterBehavesLikeActiveMQ(t *testing.T) {
 		t.Parallel()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 		defer cancel()
-		b, err := activemq.Start(ctx, activemq.Config{Home: activeMQHome, Dir: conf, File: xml, STOMP: stomp, JVMArgs: activeMQJVM})
+		b, err := activemq.Start(ctx, activemq.Config{
+			Home:    activeMQHome,
+			Dir:     conf,
+			File:    xml,
+			STOMP:   stomp,
+			JVMArgs: activeMQJVM,
+		})
 		require.NoError(t, err)
 		t.Cleanup(b.Close)
 		observe(t, []string{openwire}, nil)
@@ -60,7 +66,10 @@ func TestImportedClusterBehavesLikeActiveMQ(t *testing.T) {
 			addresses = append(addresses, fmt.Sprintf("%s:%d", host, port))
 		}
 		kills := 0
-		observe(t, addresses, func() { killLeader(); kills++ })
+		observe(t, addresses, func() {
+			killLeader()
+			kills++
+		})
 		require.Equal(t, 1, kills, "the program must request one leader kill")
 	})
 }
@@ -85,7 +94,8 @@ func startImportedCluster(t *testing.T, xml string) (hosts []string, killLeader 
 
 	nodes := map[string]*process{}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, "prod", id, "baton.yaml"), "--election-timeout", silence.String())
+		nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, "prod", id, "baton.yaml"), "--election-timeout",
+			silence.String())
 	}
 	awaitLeader := func() string {
 		await(t, "the cluster is healthy", func() bool {

@@ -107,11 +107,13 @@ func TestSupportBundleHasNoSecrets(t *testing.T) {
 		return file
 	}
 	token := secretFile("token", "PLANTED-admin-token-0123456789")
-	at := startSingleNode(t, "--admin-token-file", token, "--repl-token-file", secretFile("repl", "PLANTED-repl-token-0123456789"), "--log-level", "debug")
+	at := startSingleNode(t, "--admin-token-file", token, "--repl-token-file",
+		secretFile("repl", "PLANTED-repl-token-0123456789"), "--log-level", "debug")
 	run := func(args ...string) outcome { return baton(t, "", slices.Concat(args, at)...) }
 	require.Zero(t, run("send", "orders", "--body", "PLANTED body", "--header", "card=PLANTED").code)
 	require.NotZero(t, run("send", "orders", "--body", "x", "--header", "AMQ_SCHEDULED_CRON=PLANTED").code)
-	require.NotZero(t, run("queue", "browse", "orders", "--selector", "card = 'PLANTED'", "--token-file", secretFile("wrong", "PLANTED-wrong")).code)
+	require.NotZero(t, run("queue", "browse", "orders", "--selector", "card = 'PLANTED'", "--token-file",
+		secretFile("wrong", "PLANTED-wrong")).code)
 	_, stomp, _ := strings.Cut(run("member", "list", "-o", "json").stdout, `"stomp_address": "`)
 	stomp, _, _ = strings.Cut(stomp, `"`)
 	consumer := dialRaw(t, stomp)

@@ -67,7 +67,14 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	out, err := exec.Command("javac", args...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return func(main string, args ...string) *exec.Cmd {
-		return exec.Command("java", append([]string{briefJVM, "-XX:+UseSerialGC", "-Xmx512m", "-cp", made + string(filepath.ListSeparator) + classpath, main}, args...)...)
+		return exec.Command("java", append([]string{
+			briefJVM,
+			"-XX:+UseSerialGC",
+			"-Xmx512m",
+			"-cp",
+			made + string(filepath.ListSeparator) + classpath,
+			main,
+		}, args...)...)
 	}
 }
 

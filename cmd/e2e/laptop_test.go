@@ -30,11 +30,24 @@ func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 	recording := filepath.Join(dir, "a b.recording")
 	missing := filepath.Join(dir, "missing")
 	require.NoError(t, exec.Command("cp", os.Getenv(builtAs), binary).Run())
-	credentials := []string{"XDG_STATE_HOME=", "HOME=" + binary, "TMPDIR=" + dir, "http_proxy=http://127.0.0.1:1", "BATON_ZK_PATH=/prod", "BATON_LOGIN=ops"}
+	credentials := []string{
+		"XDG_STATE_HOME=",
+		"HOME=" + binary,
+		"TMPDIR=" + dir,
+		"http_proxy=http://127.0.0.1:1",
+		"BATON_ZK_PATH=/prod",
+		"BATON_LOGIN=ops",
+	}
 	for _, name := range []string{"TOKEN_FILE", "CA", "ZK_TLS", "ZK_PASSWORD_FILE", "USERS", "DATA_DIR"} {
 		credentials = append(credentials, "BATON_"+name+"="+missing)
 	}
-	env := append([]string{"BATON_ZK=127.0.0.1:1", "BATON_URI=127.0.0.1:1", "BATON_SYNC=none", "BATON_NODES=a,b", "BATON_ADVERTISE_REPL=127.0.0.1:1"}, credentials...)
+	env := append([]string{
+		"BATON_ZK=127.0.0.1:1",
+		"BATON_URI=127.0.0.1:1",
+		"BATON_SYNC=none",
+		"BATON_NODES=a,b",
+		"BATON_ADVERTISE_REPL=127.0.0.1:1",
+	}, credentials...)
 
 	demo := exec.Command(binary, "demo", "--headless", "--for", "10m", "--rate", "10", "--base-port", base, "--record", recording)
 	var stderr strings.Builder
@@ -45,7 +58,10 @@ func TestDemoIsIndependentOfItsEnvironment(t *testing.T) {
 	eventually := func(env []string, line string) {
 		t.Helper()
 		var o outcome
-		require.Eventually(t, func() bool { o = batonWith(t, env, "", strings.Fields(line)...); return o.code == 0 }, patience, 100*time.Millisecond, "%s: %s", line, &o)
+		require.Eventually(t, func() bool {
+			o = batonWith(t, env, "", strings.Fields(line)...)
+			return o.code == 0
+		}, patience, 100*time.Millisecond, "%s: %s", line, &o)
 	}
 	eventually(credentials, "status")
 	selectDemo := "--zk 127.0.0.1:" + base + " --zk-path /baton/demo"
@@ -84,7 +100,9 @@ func TestConsoleReportsAFailedStart(t *testing.T) {
 		taken := takenPort(t)
 		console := onTerminal(t, t.TempDir(), exec.Command("sh", "-c", c.script+`; echo "exit code $?."`,
 			os.Getenv(builtAs), strconv.Itoa(clustertest.FreeBase(t)), taken[strings.LastIndex(taken, ":")+1:]))
-		require.Eventually(t, func() bool { return strings.Contains(console.text(), "exit code ") }, patience, 10*time.Millisecond, c.script)
+		require.Eventually(t, func() bool {
+			return strings.Contains(console.text(), "exit code ")
+		}, patience, 10*time.Millisecond, c.script)
 		require.Contains(t, console.text(), c.want)
 		require.Contains(t, console.text(), "exit code "+strconv.Itoa(c.code)+".")
 	}
@@ -97,11 +115,15 @@ func TestDemoLimitsItsDiskUsage(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	dir := t.TempDir()
 	base := strconv.Itoa(clustertest.FreeBase(t))
-	demo := start(t, "demo", "--headless", "--for", "10m", "--base-port", base, "--data-dir", dir, "--queues", "orders", "--body-size", "256KiB", "--rate", "1")
+	demo := start(t, "demo", "--headless", "--for", "10m", "--base-port", base, "--data-dir", dir, "--queues", "orders",
+		"--body-size", "256KiB", "--rate", "1")
 	run := func(line string, done func(outcome) bool) {
 		t.Helper()
 		var o outcome
-		require.Eventually(t, func() bool { o = baton(t, "", strings.Fields(line)...); return o.code == 0 && done(o) }, 4*patience, 200*time.Millisecond, "%s: %s", line, &o)
+		require.Eventually(t, func() bool {
+			o = baton(t, "", strings.Fields(line)...)
+			return o.code == 0 && done(o)
+		}, 4*patience, 200*time.Millisecond, "%s: %s", line, &o)
 	}
 	waitForCount := func(key string, least int) {
 		t.Helper()

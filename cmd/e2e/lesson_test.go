@@ -192,7 +192,8 @@ func TestLessonsHeadless(t *testing.T) {
 	}
 	t.Run("invalid usage", func(t *testing.T) {
 		baton(t, "", "lesson", "start", "nonsense", "--headless").refused(t, exitUsage, "nonsense", "failover")
-		baton(t, "", "lesson", "start", "failover", "--headless", "--fault", "kill-leader@1s").refused(t, exitUsage, "unknown flag: --fault")
+		baton(t, "", "lesson", "start", "failover", "--headless", "--fault", "kill-leader@1s").refused(t, exitUsage,
+			"unknown flag: --fault")
 		baton(t, "", "lesson", "start", "failover", "--headless", "--seed", "1").refused(t, exitUsage, "omit --seed")
 	})
 }
@@ -232,7 +233,10 @@ func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 // With quorum_disk, confirmed messages survive a power loss of one node or of all nodes.
 func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 	batontest.Long(t, "launches two clusters")
-	for name, faults := range map[string]string{"one node loses power": "power-loss:n2@1s,start:n2@4s", "all nodes lose power": "blackout@1s,restart@4s"} {
+	for name, faults := range map[string]string{
+		"one node loses power": "power-loss:n2@1s,start:n2@4s",
+		"all nodes lose power": "blackout@1s,restart@4s",
+	} {
 		t.Run(name, func(t *testing.T) {
 			o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "5s", "--election-timeout", silence.String(), "--fault", faults,
 				"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))

@@ -72,7 +72,8 @@ func TestSecureClusterAddsMembers(t *testing.T) {
 	l := newLifecycle(t)
 	dir := initClusterAt(t, l.zk, l.net+"1")
 	run := func(id string) {
-		l.nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(l.dir, id), "--election-timeout", silence.String())
+		l.nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir",
+			filepath.Join(l.dir, id), "--election-timeout", silence.String())
 	}
 	works := func(args ...string) string {
 		o := baton(t, "", args...)
@@ -113,7 +114,13 @@ type lifecycle struct {
 }
 
 func newLifecycle(t *testing.T) *lifecycle {
-	l := &lifecycle{t: t, net: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), zk: zooKeeper(t), dir: t.TempDir(), nodes: map[string]*process{}}
+	l := &lifecycle{
+		t:     t,
+		net:   fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)),
+		zk:    zooKeeper(t),
+		dir:   t.TempDir(),
+		nodes: map[string]*process{},
+	}
 	t.Log("addresses:", l.net)
 	t.Cleanup(func() {
 		if log, _ := os.ReadFile(filepath.Join(l.dir, "log")); t.Failed() {
@@ -130,12 +137,17 @@ func (l *lifecycle) begin(program string) {
 		l.start(id, program)
 	}
 	l.leaderLast()
-	cfg := load.Config{Rate: 2000, Producers: 32, Queues: []string{"a", "b"}, OnReceipt: func(_, _ time.Time) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.mu.pause = max(l.mu.pause, time.Since(l.mu.last))
-		l.mu.last = time.Now()
-	}}
+	cfg := load.Config{
+		Rate:      2000,
+		Producers: 32,
+		Queues:    []string{"a", "b"},
+		OnReceipt: func(_, _ time.Time) {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.mu.pause = max(l.mu.pause, time.Since(l.mu.last))
+			l.mu.last = time.Now()
+		},
+	}
 	for i := 1; i <= 8; i++ {
 		cfg.Addresses = append(cfg.Addresses, l.address(fmt.Sprint("n", i), "61613"))
 	}
@@ -235,7 +247,8 @@ func (l *lifecycle) step(name string, do func()) {
 	l.awaitConfirmations()
 	took := time.Since(began).Seconds()
 	pause := longest()
-	l.t.Logf("%-33s %4.1f s, %4.0f messages a second, longest pause %3d ms", name, took, float64(l.load.Summary().Receipted-from)/took, pause.Milliseconds())
+	l.t.Logf("%-33s %4.1f s, %4.0f messages a second, longest pause %3d ms",
+		name, took, float64(l.load.Summary().Receipted-from)/took, pause.Milliseconds())
 	if v := os.Getenv("BATON_PAUSE_MAX"); v != "" {
 		limit, err := time.ParseDuration(v)
 		require.NoError(l.t, err)

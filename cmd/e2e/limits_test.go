@@ -26,14 +26,16 @@ func TestLimitsAreConfigurable(t *testing.T) {
 	a, b := connect(t, c), connect(t, c)
 	consume(t, a, "/queue/1")
 	consume(t, a, "/queue/2")
-	require.ErrorContains(t, a.Request("SUBSCRIBE", "", "id:3", "destination:/queue/3"), "too many subscriptions on this connection (limit 2)")
+	require.ErrorContains(t, a.Request("SUBSCRIBE", "", "id:3", "destination:/queue/3"),
+		"too many subscriptions on this connection (limit 2)")
 	require.NoError(t, a.Request("BEGIN", "", "transaction:t"))
 	require.ErrorContains(t, a.Request("BEGIN", "", "transaction:u"), "the maximum of 1 open transactions")
 	kib := strings.Repeat("x", 1024)
 	require.NoError(t, a.Request("SEND", kib, "destination:/queue/1", "transaction:t"))
 	require.ErrorContains(t, a.Request("SEND", kib, "destination:/queue/1", "transaction:t"), "bytes, limit 2048)")
 	require.NoError(t, b.Request("SEND", kib, "destination:/queue/3"))
-	require.ErrorContains(t, b.Request("SEND", kib+"x", "destination:/queue/3"), "frame exceeds a limit (the maximum body size in bytes is 1024); the limit is set by --max-body")
+	require.ErrorContains(t, b.Request("SEND", kib+"x", "destination:/queue/3"),
+		"frame exceeds a limit (the maximum body size in bytes is 1024); the limit is set by --max-body")
 	await(t, "no more than three are served", func() bool { // the connection with the oversized frame may still be closing
 		conn, err := stomptest.Dial([]string{stompOf(t, c, leaderOf(t, c))})
 		if err == nil {
@@ -52,7 +54,8 @@ func TestLimitsAreConfigurable(t *testing.T) {
 	} {
 		bad := filepath.Join(t.TempDir(), "bad.yaml")
 		require.NoError(t, os.WriteFile(bad, []byte(content), 0o600))
-		baton(t, "", "node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1", "--config", bad).refused(t, exitUsage, want)
+		baton(t, "", "node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1", "--config",
+			bad).refused(t, exitUsage, want)
 	}
 	require.Regexp(t, `--max-transaction-size bytes\s+maximum size of one transaction;\s+\w+\s+with\s+--like\s+activemq\s+\(default\s+64MiB\)`, baton(t, "", "node", "run", "--help").stdout)
 }

@@ -155,8 +155,13 @@ func memoryDir(t testing.TB) string {
 // launch starts a cluster of processes on unused ports.
 func launch(t testing.TB, edit func(*cluster.Config)) *cluster.Cluster {
 	t.Helper()
-	cfg := cluster.Config{Binary: os.Getenv(builtAs), BasePort: clustertest.FreeBase(t), DataDir: t.TempDir(),
-		ElectionTimeout: silence, StartTimeout: patience}
+	cfg := cluster.Config{
+		Binary:          os.Getenv(builtAs),
+		BasePort:        clustertest.FreeBase(t),
+		DataDir:         t.TempDir(),
+		ElectionTimeout: silence,
+		StartTimeout:    patience,
+	}
 	if edit != nil {
 		edit(&cfg)
 	}

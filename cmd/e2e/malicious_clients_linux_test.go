@@ -129,7 +129,8 @@ func TestConcurrentLargeBodiesUseBoundedMemory(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(func() { nc.Close() })
 		require.NoError(t, nc.SetDeadline(time.Now().Add(4*patience)))
-		_, err = fmt.Fprintf(nc, "CONNECT\naccept-version:1.2\nhost:x\n\n\x00SEND\ndestination:/queue/large\ncontent-length:%d\n\n", claimed)
+		_, err = fmt.Fprintf(nc, "CONNECT\naccept-version:1.2\nhost:x\n\n\x00SEND\ndestination:/queue/large\ncontent-length:%d\n\n",
+			claimed)
 		require.NoError(t, err)
 		go func() {
 			for sent := 0; sent < each; sent += len(part) {

@@ -27,17 +27,34 @@ func openwireForTest(t *testing.T) (*brokertest.Log, string) {
 // testMessage returns the i-th test message. The messages cover each type and each field that a
 // migration must preserve.
 func testMessage(i int, id openwire.MessageID) *openwire.Message {
-	properties := primitive.Map{{Name: "int", Value: int32(i)}, {Name: "double", Value: 1.5}, {Name: "text", Value: "ä 😀"}, {Name: "yes", Value: true}}
+	properties := primitive.Map{
+		{Name: "int", Value: int32(i)},
+		{Name: "double", Value: 1.5},
+		{Name: "text", Value: "ä 😀"},
+		{Name: "yes", Value: true},
+	}
 	text := fmt.Sprint(i)
-	return &openwire.Message{Kind: openwire.ActiveMQMessage + openwire.Type(i%6), Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: fmt.Sprintf("q.%d", i%2)},
-		MessageID: id, ProducerID: id.ProducerID, Persistent: true, Priority: 4, Timestamp: 1000 + int64(i), CorrelationID: &text, JmsType: &text, Properties: primitive.AppendMap(nil, properties, false),
-		ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "answers"}, Content: []byte{0, 0, 0, 1, byte(i)}}
+	return &openwire.Message{
+		Kind:          openwire.ActiveMQMessage + openwire.Type(i%6),
+		Destination:   openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: fmt.Sprintf("q.%d", i%2)},
+		MessageID:     id,
+		ProducerID:    id.ProducerID,
+		Persistent:    true,
+		Priority:      4,
+		Timestamp:     1000 + int64(i),
+		CorrelationID: &text,
+		JmsType:       &text,
+		Properties:    primitive.AppendMap(nil, properties, false),
+		ReplyTo:       openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "answers"},
+		Content:       []byte{0, 0, 0, 1, byte(i)},
+	}
 }
 
 // seen formats the application-visible fields of a message. It omits the redelivered flag, which
 // ActiveMQ sets on the messages that a killed migration had received.
 func seen(m *openwire.Message) string {
-	return fmt.Sprint(m.MessageID, m.Kind, m.Destination, m.Persistent, m.Priority, m.Timestamp, *m.CorrelationID, *m.JmsType, m.ReplyTo, m.Properties, m.Content)
+	return fmt.Sprint(m.MessageID, m.Kind, m.Destination, m.Persistent, m.Priority, m.Timestamp, *m.CorrelationID,
+		*m.JmsType, m.ReplyTo, m.Properties, m.Content)
 }
 
 // moveThereAndBack fills a broker, migrates the messages to Baton and back, and compares them with
@@ -50,9 +67,12 @@ func moveThereAndBack(t *testing.T, there string) {
 		ack  *openwire.MessageAck
 	}
 	dispatched := make(chan arrival, messages+1)
-	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: there, Deliver: func(d *openwire.MessageDispatch) {
-		dispatched <- arrival{seen(d.Message), openwireclient.AckOf(d)}
-	}})
+	c, err := openwireclient.Dial(within(t), openwireclient.Config{
+		Address: there,
+		Deliver: func(d *openwire.MessageDispatch) {
+			dispatched <- arrival{seen(d.Message), openwireclient.AckOf(d)}
+		},
+	})
 	require.NoError(t, err)
 	defer c.Close()
 	require.NoError(t, c.Request(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(1)}))
@@ -72,13 +92,18 @@ func moveThereAndBack(t *testing.T, there string) {
 	require.NoError(t, killed.Process.Kill())
 	_ = killed.Wait()
 
-	require.Equal(t, 0, baton(t, "", "queue", "migrate", "q.0", "q.1", "--from", "tcp://"+there, "--to", "tcp://"+here, "--idle", "1s").code)
+	require.Equal(t, 0,
+		baton(t, "", "queue", "migrate", "q.0", "q.1", "--from", "tcp://"+there, "--to", "tcp://"+here, "--idle", "1s").code)
 	require.Equal(t, messages, stored())
 	out := baton(t, "", "queue", "migrate", "q.>", "--from", "tcp://"+here, "--to", "tcp://"+there, "--idle", "1s")
 	require.Equal(t, fmt.Sprintf("q.0    %[1]d\nq.1    %[1]d\nmoved  %[2]d\n", messages/2, messages), out.stdout, out.stderr)
 	require.Zero(t, stored())
 
-	require.NoError(t, c.SendAsync(&openwire.ConsumerInfo{ConsumerID: c.ConsumerID(1), PrefetchSize: messages + 1, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: ">"}}, nil))
+	require.NoError(t, c.SendAsync(&openwire.ConsumerInfo{
+		ConsumerID:   c.ConsumerID(1),
+		PrefetchSize: messages + 1,
+		Destination:  openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: ">"},
+	}, nil))
 	got := map[string]int{}
 	for range messages {
 		select {
@@ -130,10 +155,16 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 	_, err = c.Subscribe(within(t), "/queue/held", client.AckIndividual, 1, func(*client.Message) {})
 	require.NoError(t, err)
 	durable := dialSTOMP(t, client.Config{Addresses: []string{stomp}, ClientID: "app"})
-	_, err = durable.Subscribe(within(t), "/topic/news", client.AckIndividual, 1, func(*client.Message) {}, client.WithHeader("activemq.subscriptionName", "d"))
+	_, err = durable.Subscribe(within(t), "/topic/news", client.AckIndividual, 1, func(*client.Message) {},
+		client.WithHeader("activemq.subscriptionName", "d"))
 	require.NoError(t, err)
 	durable.Close()
-	for destination, headers := range map[string]map[string]string{"/topic/VirtualTopic.orders.new": nil, "/topic/plain": nil, "/queue/held": nil, "/queue/later": {"AMQ_SCHEDULED_DELAY": "3600000"}} {
+	for destination, headers := range map[string]map[string]string{
+		"/topic/VirtualTopic.orders.new": nil,
+		"/topic/plain":                   nil,
+		"/queue/held":                    nil,
+		"/queue/later":                   {"AMQ_SCHEDULED_DELAY": "3600000"},
+	} {
 		_, err := c.Send(within(t), destination, "", []byte("x"), headers)
 		require.NoError(t, err)
 	}
@@ -147,7 +178,12 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 	require.NoError(t, err)
 	o = migrate(there, here.openwire)
 	require.Equal(t, 1, o.code)
-	for _, want := range []string{"1 in queue held", "1 in the schedule for queue://later", "durable subscriptions to news (", "for the topics news, plain."} {
+	for _, want := range []string{
+		"1 in queue held",
+		"1 in the schedule for queue://later",
+		"durable subscriptions to news (",
+		"for the topics news, plain.",
+	} {
 		require.Contains(t, o.stderr, want)
 	}
 	require.Equal(t, 2, here.log.Depth(wildcard), "a migration of all queues finds the wildcard queue")

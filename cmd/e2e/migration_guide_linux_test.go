@@ -93,8 +93,13 @@ func (s *guideShell) startActiveMQ() {
 	require.NoError(s.t, os.WriteFile(file, fmt.Appendf(nil, guideBrokerXML, s.network+"1", conf), 0o600))
 	ctx, cancel := context.WithTimeout(s.t.Context(), 3*patience)
 	defer cancel()
-	b, err := activemq.Start(ctx, activemq.Config{Home: home, Dir: conf, STOMP: s.network + "1:61613", File: file,
-		JVMArgs: []string{briefJVM, "-XX:+UseSerialGC", "-Xmx256m"}})
+	b, err := activemq.Start(ctx, activemq.Config{
+		Home:    home,
+		Dir:     conf,
+		STOMP:   s.network + "1:61613",
+		File:    file,
+		JVMArgs: []string{briefJVM, "-XX:+UseSerialGC", "-Xmx256m"},
+	})
 	require.NoError(s.t, err)
 	s.t.Cleanup(b.Close)
 }
@@ -158,7 +163,8 @@ func TestMigrationGuide(t *testing.T) {
 		return err == nil
 	})
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "activemq.password"), []byte("admin\n"), 0o644))
-	require.Equal(t, "DLQ.orders  3\nP.g.vt.a    10\nP.w.vt.>    10\naudit       10\norders      7\nmoved       40\n", s.mustRun("chmod 600 "))
+	require.Equal(t, "DLQ.orders  3\nP.g.vt.a    10\nP.w.vt.>    10\naudit       10\norders      7\nmoved       40\n",
+		s.mustRun("chmod 600 "))
 	requireDepths(t, map[string]uint64{"DLQ.orders": 3, "P.g.vt.a": 10, "P.w.vt.>": 10, "audit": 10, "orders": 7})
 	require.Equal(t, "moved  0\n", s.mustRun(`baton queue migrate --from "$OLD"`))
 	s.mustRun("baton queue dead-letters ")

@@ -38,7 +38,8 @@ func TestNginxFollowsTheLeader(t *testing.T) {
 	for _, n := range []string{"1", "2", "3"} {
 		issued := baton(t, "", "cert", "issue", dir, "n"+n, "--san", "mq.example.com")
 		require.Zero(t, issued.code, issued.stderr)
-		nodes[network+n+":61613"] = start(t, "node", "run", "--config", filepath.Join(dir, "n"+n, "baton.yaml"), "--data-dir", memoryDir(t), "--websocket")
+		nodes[network+n+":61613"] = start(t, "node", "run", "--config", filepath.Join(dir, "n"+n, "baton.yaml"),
+			"--data-dir", memoryDir(t), "--websocket")
 	}
 	proxy := network + "9:8443"
 	startNginx(t, strings.NewReplacer("10.0.0.", network, "listen 443", "listen "+proxy, "/etc/nginx/baton-ca.crt", filepath.Join(dir, "ca.crt"),
@@ -78,7 +79,8 @@ func startNginx(t *testing.T, config string) {
 		config += kind + "_temp_path " + dir + ";\n"
 	}
 	path := filepath.Join(dir, "nginx.conf")
-	require.NoError(t, os.WriteFile(path, []byte("daemon off; master_process off; pid nginx.pid; events {}\nhttp {\naccess_log off;\n"+config+"}\n"), 0o600))
+	require.NoError(t, os.WriteFile(path,
+		[]byte("daemon off; master_process off; pid nginx.pid; events {}\nhttp {\naccess_log off;\n"+config+"}\n"), 0o600))
 	args := []string{"-p", dir, "-c", path, "-e", "stderr"}
 	check(t, "nginx", append(args, "-t")...)
 	startCommand(t, exec.Command("nginx", args...))
@@ -96,7 +98,8 @@ func connectWebSocket(address string) error {
 		return err
 	}
 	defer c.CloseNow()
-	if err := c.Write(ctx, websocket.MessageText, []byte("CONNECT\naccept-version:1.2\nlogin:web\npasscode:a long password\n\n\x00")); err != nil {
+	if err := c.Write(ctx, websocket.MessageText,
+		[]byte("CONNECT\naccept-version:1.2\nlogin:web\npasscode:a long password\n\n\x00")); err != nil {
 		return err
 	}
 	_, reply, err := c.Read(ctx)

@@ -81,7 +81,10 @@ func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 			host = leader
 		}
 		var since time.Time
-		lacked := c.outage(h.t, backWithin, func() { h.cut(host, from, to); since = time.Now() })
+		lacked := c.outage(h.t, backWithin, func() {
+			h.cut(host, from, to)
+			since = time.Now()
+		})
 		h.heal()
 		if host != leader {
 			h.t.Logf("host %d was %s, host %d leads", host, what, leader)
@@ -157,7 +160,8 @@ func (h *hosts) checkErrorMessages(nodes map[int]*process, passcode string) {
 	renew("720h")
 	says("CONNECTED", passcode, ca)
 
-	out, err := h.on(l%3+1, "baton", "node", "run", "--config", "/etc/baton/baton.yaml", "--id", id, "--data-dir", "/var/lib/x").CombinedOutput()
+	out, err := h.on(l%3+1, "baton", "node", "run", "--config", "/etc/baton/baton.yaml", "--id", id, "--data-dir",
+		"/var/lib/x").CombinedOutput()
 	require.Error(h.t, err)
 	require.Contains(h.t, string(out), fmt.Sprintf("is for node n%d, but this is node %s", l%3+1, id))
 }
@@ -173,11 +177,13 @@ func (h *hosts) checkRejectedNodes() {
 	out, err := h.in(0, "baton", "node", "run", "--id", "n4", "--data-dir", filepath.Join(h.dir, "n4"), "--zk", h.address(1),
 		"--zk-password-file", filepath.Join(h.dir, "prod", "n1", "zk.secret"), "--zk-session-timeout", "1s").CombinedOutput()
 	require.Error(h.t, err)
-	require.Contains(h.t, string(out), "cannot reach n4 at 127.0.0.1:61611; set --listen-admin to an address of this host, such as "+h.address(0)+":61611")
+	require.Contains(h.t, string(out),
+		"cannot reach n4 at 127.0.0.1:61611; set --listen-admin to an address of this host, such as "+h.address(0)+":61611")
 
 	h.run(exec.Command("cp", "-r", filepath.Join(h.machine(3), "etc"), filepath.Join(h.machine(3), "var"), h.machine(0)))
 	for _, address := range []string{h.address(0), "127.0.0.1"} {
-		copied := h.on(0, append(slices.Clone(h.nodeCommand), "--listen-stomp", address+":61613", "--listen-repl", address+":61619", "--listen-admin", address+":61611")...)
+		copied := h.on(0, append(slices.Clone(h.nodeCommand), "--listen-stomp", address+":61613", "--listen-repl",
+			address+":61619", "--listen-admin", address+":61611")...)
 		said, err := copied.StderrPipe()
 		require.NoError(h.t, err)
 		p := startCommand(h.t, copied)

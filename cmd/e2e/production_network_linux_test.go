@@ -158,7 +158,8 @@ func (n *productionNetwork) startNameServers(records []string) {
 	config := fmt.Sprintf("options timeout:%.0f\n", nameServerTimeout.Seconds())
 	for i, address := range []string{"10.0.0.53", "10.0.0.54"} {
 		n.run(n.in(0, "ip", "addr", "add", address+"/24", "dev", "eth0"))
-		server := n.start(0, "nameserver-"+address, append([]string{python, filepath.Join("testdata", "nameserver.py"), address}, records...)...)
+		server := n.start(0, "nameserver-"+address,
+			append([]string{python, filepath.Join("testdata", "nameserver.py"), address}, records...)...)
 		require.Equal(n.t, "ready", server.line(n.t))
 		if i == 0 {
 			n.firstNameServer = server
@@ -278,8 +279,11 @@ func (n *productionNetwork) awaitReady(host int) {
 
 // probe reports whether a health check of a node succeeds.
 func (n *productionNetwork) probe(host int, path string) bool {
-	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true,
-		DialTLSContext: func(_ context.Context, _, address string) (net.Conn, error) { return n.dialTLS(address) }}}
+	client := http.Client{
+		Timeout: patience,
+		Transport: &http.Transport{DisableKeepAlives: true,
+			DialTLSContext: func(_ context.Context, _, address string) (net.Conn, error) { return n.dialTLS(address) }},
+	}
 	resp, err := client.Get("https://" + n.address(host) + ":61611" + path)
 	if err != nil {
 		return false
@@ -334,8 +338,18 @@ type companyCA struct {
 func newCompanyCA(t *testing.T, name string, parent *companyCA) *companyCA {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	ca := &companyCA{key: key, parent: parent, cert: &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
-		KeyUsage: x509.KeyUsageCertSign, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(10, 0, 0)}}
+	ca := &companyCA{
+		key:    key,
+		parent: parent,
+		cert: &x509.Certificate{
+			Subject:               pkix.Name{CommonName: name},
+			IsCA:                  true,
+			BasicConstraintsValid: true,
+			KeyUsage:              x509.KeyUsageCertSign,
+			NotBefore:             time.Now().Add(-time.Hour),
+			NotAfter:              time.Now().AddDate(10, 0, 0),
+		},
+	}
 	if parent == nil {
 		ca.parent = ca
 	}

@@ -39,12 +39,15 @@ func TestReadmeConsoleWalkthrough(t *testing.T) {
 		"rejoined as a follower",
 	}
 	require.Len(t, keys, len(brings))
-	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t), "--election-timeout", silence.String())
+	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--data-dir", memoryDir(t),
+		"--election-timeout", silence.String())
 	c.until("to kill the leader")
 	for i, key := range keys {
 		from := len(c.text())
 		c.typed(strings.ReplaceAll(key, "esc", "\x1b"))
-		if !assert.Eventually(t, func() bool { return regexp.MustCompile(brings[i]).MatchString(c.text()[from:]) }, patience, 100*time.Millisecond) {
+		if !assert.Eventually(t, func() bool {
+			return regexp.MustCompile(brings[i]).MatchString(c.text()[from:])
+		}, patience, 100*time.Millisecond) {
 			t.Fatalf("%s does not bring %s; last:\n%s", key, brings[i], tail(c.text()))
 		}
 	}

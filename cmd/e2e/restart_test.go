@@ -38,9 +38,13 @@ func TestAttachedKillAndRollingRestart(t *testing.T) {
 	cfg := load.Config{Rate: 500, TLS: clientKeys.NodeClientConfig("")}
 	admins := map[string]*adminapi.Client{}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		start(t, "node", "run", "--config", filepath.Join("prod", id, "baton.yaml"), "--data-dir", filepath.Join(memoryDir(t), id), "--election-timeout", silence.String())
+		start(t, "node", "run", "--config", filepath.Join("prod", id, "baton.yaml"), "--data-dir",
+			filepath.Join(memoryDir(t), id), "--election-timeout", silence.String())
 		cfg.Addresses = append(cfg.Addresses, net+id[1:]+":61613")
-		admins[id] = &adminapi.Client{Address: net + id[1:] + ":61611", HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nodeKeys.NodeClientConfig("")})}
+		admins[id] = &adminapi.Client{
+			Address: net + id[1:] + ":61611",
+			HTTP:    adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nodeKeys.NodeClientConfig("")}),
+		}
 	}
 	settle := func() (leader string, all map[string]adminapi.Status) {
 		all = map[string]adminapi.Status{}
@@ -102,7 +106,8 @@ func TestNodeRestartsItself(t *testing.T) {
 	t.Chdir(t.TempDir())
 	address := batontest.ReserveAddress(t)
 	stomp := batontest.ReserveAddress(t)
-	config := fmt.Sprintf("id: n1\ndata-dir: data\nreplicas: 1\nzk: %s\nlisten-admin: %s\nlisten-repl: %s\nlisten-openwire: none\n", zooKeeper(t), address, batontest.ReserveAddress(t))
+	config := fmt.Sprintf("id: n1\ndata-dir: data\nreplicas: 1\nzk: %s\nlisten-admin: %s\nlisten-repl: %s\nlisten-openwire: none\n",
+		zooKeeper(t), address, batontest.ReserveAddress(t))
 	write := func(name, text string) { require.NoError(t, os.WriteFile(name, []byte(text), 0o700)) }
 	write("baton.yaml", config+"listen-stomp: "+stomp)
 	require.NoError(t, os.Symlink(os.Getenv(builtAs), "baton"))

@@ -34,7 +34,8 @@ func TestSchedulesAndExpirySurviveFailovers(t *testing.T) {
 	require.NoError(t, conn.Request("COMMIT", "", "transaction:t"))
 	require.NoError(t, conn.Request("SEND", "tick", "destination:/queue/stopped", "AMQ_SCHEDULED_PERIOD:20", "AMQ_SCHEDULED_REPEAT:-1"))
 	await(t, "the schedule has fired several times", func() bool { return depthNow(c, "stopped") > 2 })
-	_, err = (&adminapi.Client{Address: c.AdminAddresses()[leaderOf(t, c)]}).RemoveSchedules(t.Context(), adminapi.ScheduleFilter{Queue: "stopped"})
+	_, err = (&adminapi.Client{Address: c.AdminAddresses()[leaderOf(t, c)]}).RemoveSchedules(t.Context(),
+		adminapi.ScheduleFilter{Queue: "stopped"})
 	require.NoError(t, err)
 	stopped := depthOf(t, c, "stopped")
 	for round := range 3 {

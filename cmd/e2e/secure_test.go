@@ -48,9 +48,12 @@ func TestSecureCluster(t *testing.T) {
 	dir := initCluster(t, net+"1", net+"2", net+"3")
 	nodes := map[string]*process{}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(t.TempDir(), id), "--election-timeout", silence.String())
+		nodes[id] = start(t, "node", "run", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir",
+			filepath.Join(t.TempDir(), id), "--election-timeout", silence.String())
 	}
-	require.Eventually(t, func() bool { return baton(t, "", "status").code == 0 }, patience, 100*time.Millisecond, "the only context is selected by default")
+	require.Eventually(t, func() bool {
+		return baton(t, "", "status").code == 0
+	}, patience, 100*time.Millisecond, "the only context is selected by default")
 	require.Zero(t, baton(t, "", "send", "orders", "--cluster", "prod", "--body", "hello", "--count", "3").code)
 	require.Equal(t, "hello\nhello\nhello\n", baton(t, "", "receive", "orders", "--count", "3").stdout)
 	trace := baton(t, "", "trace")
@@ -65,9 +68,15 @@ func TestSecureCluster(t *testing.T) {
 			args []string
 			says string
 		}{
-			{[]string{"--uri", strings.ReplaceAll(all, "stomp+ssl", "stomp")}, "this port requires TLS; connect with stomp+ssl://"},
+			{
+				[]string{"--uri", strings.ReplaceAll(all, "stomp+ssl", "stomp")},
+				"this port requires TLS; connect with stomp+ssl://",
+			},
 			{[]string{"--uri", all}, "signed by unknown authority"},
-			{[]string{"--uri", all, "--ca", ca}, "authentication failed (no user name was given); to log in, pass --login and --passcode-file"},
+			{
+				[]string{"--uri", all, "--ca", ca},
+				"authentication failed (no user name was given); to log in, pass --login and --passcode-file",
+			},
 		} {
 			o := baton(t, "", append([]string{"send", "orders", "--body", "x"}, c.args...)...)
 			require.NotZero(t, o.code)
@@ -106,11 +115,13 @@ func TestClusterInitRejectsInvalidInput(t *testing.T) {
 	require.Contains(t, string(settings), `listen-admin: "0.0.0.0:61611"`)
 	require.Contains(t, string(settings), `advertise-admin: "db.example.org:61611"`)
 
-	baton(t, "", "cluster", "init", "prod", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage, "prod already exists, and nothing was changed")
+	baton(t, "", "cluster", "init", "prod", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, exitUsage,
+		"prod already exists, and nothing was changed")
 	baton(t, "", "cluster", "init", "test", "--zk", "z1").refused(t, exitUsage, "--nodes is missing")
 	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1").refused(t, exitUsage, "--zk is missing")
 	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1:80", "--zk", "z1").refused(t, exitUsage, "is not id=address")
-	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1,n1=10.0.0.2", "--zk", "z1").refused(t, exitUsage, "the node ID n1 is repeated")
+	baton(t, "", "cluster", "init", "test", "--nodes", "n1=10.0.0.1,n1=10.0.0.2", "--zk", "z1").refused(t, exitUsage,
+		"the node ID n1 is repeated")
 	for nodes, says := range map[string]string{
 		"n1=0.0.0.0":    "is not id=address",
 		"n1=a b":        "is not id=address",

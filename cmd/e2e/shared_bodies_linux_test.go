@@ -49,7 +49,9 @@ func deleteLogSoFar(t *testing.T, c *cluster.Cluster) {
 	_, err := leaderAPI(t, c).Purge(t.Context(), "filler", func(adminapi.Progress) {})
 	require.NoError(t, err)
 	await(t, "every node has deleted the old segments", func() bool {
-		return !slices.ContainsFunc(c.Poll(t.Context()), func(s cluster.NodeStatus) bool { return s.Status.Positions.Start < end })
+		return !slices.ContainsFunc(c.Poll(t.Context()), func(s cluster.NodeStatus) bool {
+			return s.Status.Positions.Start < end
+		})
 	})
 }
 
@@ -130,7 +132,8 @@ func TestLargeMessageToManySubscriptions(t *testing.T) {
 			conns = append(conns, conn)
 		}
 		for _, conn := range conns {
-			require.NoError(t, conn.Write("SUBSCRIBE", "", append(headers, "id:s", "destination:/topic/t", "ack:client-individual", "activemq.subscriptionName:s")...))
+			require.NoError(t, conn.Write("SUBSCRIBE", "",
+				append(headers, "id:s", "destination:/topic/t", "ack:client-individual", "activemq.subscriptionName:s")...))
 		}
 		return conns
 	}
@@ -149,7 +152,10 @@ func TestLargeMessageToManySubscriptions(t *testing.T) {
 
 	deleteLogSoFar(t, c)
 	for _, node := range c.NodeNames() {
-		require.Equal(t, inspect.SharedBodies{Moved: 1, MovedReferences: subscriptions}, countSharedBodies(t, c.NodeDir(node)), node)
+		require.Equal(t, inspect.SharedBodies{
+			Moved:           1,
+			MovedReferences: subscriptions,
+		}, countSharedBodies(t, c.NodeDir(node)), node)
 	}
 	checkMemory()
 	failOver(t, c)
@@ -177,7 +183,11 @@ const fanOutTargets = "/topic/VirtualTopic.t,/queue/q"
 // subscribeToFanOut connects a durable subscriber, a virtual topic consumer and a queue consumer.
 func subscribeToFanOut(t *testing.T, addresses []string) (conns []*stomptest.Conn) {
 	t.Helper()
-	for i, from := range [][]string{{"/topic/VirtualTopic.t", "activemq.subscriptionName:s"}, {"/queue/Consumer.g.VirtualTopic.t"}, {"/queue/q"}} {
+	for i, from := range [][]string{
+		{"/topic/VirtualTopic.t", "activemq.subscriptionName:s"},
+		{"/queue/Consumer.g.VirtualTopic.t"},
+		{"/queue/q"},
+	} {
 		var conn *stomptest.Conn
 		await(t, "the leader accepts the client", func() bool {
 			var err error
@@ -237,7 +247,12 @@ func TestSharedBodiesSurviveSnapshotRebuildAndRestore(t *testing.T) {
 		require.Zero(t, baton(t, "", "store", "verify", c.NodeDir(node)).code)
 		stats := decodeJSON[inspect.Stats](t, baton(t, "", "store", "stats", "-o", "json", c.NodeDir(node)))
 		// The second message has one reference left, so compaction moves it as a plain record.
-		require.Equal(t, inspect.SharedBodies{Written: 5, References: 15, Moved: 3, MovedReferences: 8}, stats.SharedBodies)
+		require.Equal(t, inspect.SharedBodies{
+			Written:         5,
+			References:      15,
+			Moved:           3,
+			MovedReferences: 8,
+		}, stats.SharedBodies)
 	}
 	leader := leaderOf(t, c)
 	followers := slices.DeleteFunc(c.NodeNames(), func(node string) bool { return node == leader })

@@ -42,8 +42,12 @@ func TestForwardToTopicNeedsASubscriber(t *testing.T) {
 		"no subscriber":           {nil, "/topic/t", 3},
 		"selector does not match": {[]client.Option{client.WithHeader("selector", "color = 'red'")}, "/topic/t", 3},
 		"connected subscriber":    {[]client.Option{}, "/topic/t", 0},
-		"durable subscription":    {[]client.Option{client.WithHeader("activemq.subscriptionName", "s")}, "/topic/t", 0},
-		"topic and queue":         {nil, "/topic/t,/queue/r", 0},
+		"durable subscription": {
+			[]client.Option{client.WithHeader("activemq.subscriptionName", "s")},
+			"/topic/t",
+			0,
+		},
+		"topic and queue": {nil, "/topic/t,/queue/r", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -96,7 +100,9 @@ func TestReceiveFromTopicReportsOrAvoidsDrops(t *testing.T) {
 		t.Run(string(action), func(t *testing.T) {
 			t.Parallel()
 			b := startBroker(t, func(c *broker.Config) {
-				c.Policies = brokertest.Policies(func(p *policy.Policy) { p.SlowSubscriber = policy.SlowSubscriber{Action: action, Messages: 2} })
+				c.Policies = brokertest.Policies(func(p *policy.Policy) {
+					p.SlowSubscriber = policy.SlowSubscriber{Action: action, Messages: 2}
+				})
 			})
 			p := startTopicShovel(t, b, "receive", "/topic/t", "--uri", b.stomp, "--idle", "2s")
 			producer := b.dial(t)
@@ -132,7 +138,10 @@ func TestTopicSourceReportsADiscardedBacklog(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	t.Parallel()
 	b := startBroker(t)
-	source := &shovel.STOMPSource{Client: dialSTOMP(t, client.Config{Addresses: []string{b.stomp}, Shovel: true}), Destination: "/topic/t"}
+	source := &shovel.STOMPSource{
+		Client:      dialSTOMP(t, client.Config{Addresses: []string{b.stomp}, Shovel: true}),
+		Destination: "/topic/t",
+	}
 	_, err := source.Receive(within(t), 1) // subscribes
 	require.NoError(t, err)
 	b.send(t, "/topic/t", 1)
@@ -153,7 +162,12 @@ func startAckRejectingBroker(t *testing.T, rejections int) string {
 	var acks atomic.Int64
 	serve := func(c net.Conn) {
 		defer c.Close()
-		for frames := stomp.NewDecoder(c, stomp.Limits{HeaderLine: 1024, Headers: 64, HeaderBytes: 4096, Body: 1024}); ; {
+		for frames := stomp.NewDecoder(c, stomp.Limits{
+			HeaderLine:  1024,
+			Headers:     64,
+			HeaderBytes: 4096,
+			Body:        1024,
+		}); ; {
 			f, err := frames.Next()
 			switch {
 			case err != nil:
@@ -202,8 +216,14 @@ func TestShovelRefusesLoops(t *testing.T) {
 	forward := func(from, to string) []string {
 		return append(shovelCommands["forward"](from, b, alias), "--to-queue", to, "--count", "10")
 	}
-	for from, to := range map[string]string{"o.a": "/queue/o.a", "o.>": "o.all", "x,o.*": "y,o.b", "/topic/t.>": "/topic/t.x",
-		"Consumer.A.VirtualTopic.t": "/topic/VirtualTopic.t", "Consumer.>": "/topic/VirtualTopic.t"} {
+	for from, to := range map[string]string{
+		"o.a":                       "/queue/o.a",
+		"o.>":                       "o.all",
+		"x,o.*":                     "y,o.b",
+		"/topic/t.>":                "/topic/t.x",
+		"Consumer.A.VirtualTopic.t": "/topic/VirtualTopic.t",
+		"Consumer.>":                "/topic/VirtualTopic.t",
+	} {
 		baton(t, "", forward(from, to)...).refused(t, exitUsage, "is the source broker")
 	}
 	baton(t, "", shovelCommands["migrate"]("empty", b, alias)...).refused(t, exitUsage, "the same broker")

@@ -147,10 +147,17 @@ func TestForwardMergesCopiesFromTwoClusters(t *testing.T) {
 	succeeds(t, shovelCommands["forward"]("q", b, sink)...)
 
 	ids := make(chan openwire.MessageID, 4)
-	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: sink.openwire, Deliver: func(d *openwire.MessageDispatch) { ids <- d.Message.MessageID }})
+	c, err := openwireclient.Dial(within(t), openwireclient.Config{
+		Address: sink.openwire,
+		Deliver: func(d *openwire.MessageDispatch) { ids <- d.Message.MessageID },
+	})
 	require.NoError(t, err)
 	defer c.Close()
-	require.NoError(t, c.Request(within(t), &openwire.ConsumerInfo{ConsumerID: c.ConsumerID(1), PrefetchSize: 4, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"}}))
+	require.NoError(t, c.Request(within(t), &openwire.ConsumerInfo{
+		ConsumerID:   c.ConsumerID(1),
+		PrefetchSize: 4,
+		Destination:  openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"},
+	}))
 	require.Equal(t, 4, sink.log.Depth("q"))
 	texts := map[string]bool{}
 	producers := map[openwire.ProducerID]bool{}
@@ -246,12 +253,18 @@ func TestShovelReportsMessagesLeftBehind(t *testing.T) {
 	to := startBroker(t)
 	c := dialSTOMP(t, client.Config{Addresses: []string{from.stomp}, ClientID: "billing"})
 	held := make(chan *client.Message, 10)
-	_, err := c.Subscribe(within(t), "/topic/news", client.AckIndividual, 1, func(*client.Message) {}, client.WithHeader("activemq.subscriptionName", "all"))
+	_, err := c.Subscribe(within(t), "/topic/news", client.AckIndividual, 1, func(*client.Message) {},
+		client.WithHeader("activemq.subscriptionName", "all"))
 	require.NoError(t, err)
 	_, err = c.Subscribe(within(t), "/queue/held", client.AckIndividual, 1, func(m *client.Message) { held <- m })
 	require.NoError(t, err)
-	for destination, headers := range map[string]map[string]string{"/queue/free": nil, "/queue/held": nil, "/queue/paused": nil, "/topic/news": nil,
-		"/queue/later": {"AMQ_SCHEDULED_DELAY": "3600000"}} {
+	for destination, headers := range map[string]map[string]string{
+		"/queue/free":   nil,
+		"/queue/held":   nil,
+		"/queue/paused": nil,
+		"/topic/news":   nil,
+		"/queue/later":  {"AMQ_SCHEDULED_DELAY": "3600000"},
+	} {
 		_, err := c.Send(within(t), destination, "", []byte("x"), headers)
 		require.NoError(t, err)
 	}
@@ -288,8 +301,14 @@ func TestSTOMPCommandsDoNotConsumeObjectMessages(t *testing.T) {
 	require.NoError(t, err)
 	defer c.Close()
 	for i, kind := range []openwire.Type{openwire.ActiveMQTextMessage, openwire.ActiveMQObjectMessage} {
-		require.NoError(t, c.Request(within(t), &openwire.Message{Kind: kind, Persistent: true, Priority: 4, Content: []byte{0, 0, 0, 1, 'x'},
-			MessageID: openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: int64(i)}, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"}}))
+		require.NoError(t, c.Request(within(t), &openwire.Message{
+			Kind:        kind,
+			Persistent:  true,
+			Priority:    4,
+			Content:     []byte{0, 0, 0, 1, 'x'},
+			MessageID:   openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: int64(i)},
+			Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"},
+		}))
 	}
 	for _, args := range [][]string{shovelCommands["forward"]("q", from, to), {"receive", "q", "--uri", from.stomp, "--idle", "300ms"}} {
 		o := baton(t, "", args...)
@@ -297,7 +316,8 @@ func TestSTOMPCommandsDoNotConsumeObjectMessages(t *testing.T) {
 		require.Contains(t, o.stderr, `use "baton queue migrate"`)
 		require.Equal(t, 1, from.log.Depth("q"))
 	}
-	require.NotContains(t, succeeds(t, "receive", "q", "--uri", to.stomp, "--count", "1", "-o", "json").stdout, "content-length", "text stays text")
+	require.NotContains(t, succeeds(t, "receive", "q", "--uri", to.stomp, "--count", "1", "-o", "json").stdout,
+		"content-length", "text stays text")
 }
 
 func TestSTOMPCommandsDoNotConsumeMapMessagesOfActiveMQ(t *testing.T) {
@@ -305,15 +325,25 @@ func TestSTOMPCommandsDoNotConsumeMapMessagesOfActiveMQ(t *testing.T) {
 	t.Parallel()
 	from, address := activeMQ(t)
 	to := startBroker(t)
-	_, err := dialSTOMP(t, client.Config{Addresses: []string{from}}).Send(within(t), "/queue/q", "", nil, map[string]string{"amq-msg-type": "text"})
+	_, err := dialSTOMP(t, client.Config{Addresses: []string{from}}).Send(within(t), "/queue/q", "", nil,
+		map[string]string{"amq-msg-type": "text"})
 	require.NoError(t, err)
 	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: address})
 	require.NoError(t, err)
 	defer c.Close()
 	require.NoError(t, c.Request(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(1)}))
-	require.NoError(t, c.Request(within(t), &openwire.Message{Kind: openwire.ActiveMQMapMessage, Priority: 4, Content: []byte{0, 0, 0, 1, 0, 1, 'k', 0}, ProducerID: c.ProducerID(1),
-		MessageID: openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: 1}, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"}}))
-	for _, args := range [][]string{{"queue", "forward", "q", "--uri", from, "--to", to.stomp, "--count", "2"}, {"receive", "q", "--uri", from, "--count", "1"}} {
+	require.NoError(t, c.Request(within(t), &openwire.Message{
+		Kind:        openwire.ActiveMQMapMessage,
+		Priority:    4,
+		Content:     []byte{0, 0, 0, 1, 0, 1, 'k', 0},
+		ProducerID:  c.ProducerID(1),
+		MessageID:   openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: 1},
+		Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"},
+	}))
+	for _, args := range [][]string{
+		{"queue", "forward", "q", "--uri", from, "--to", to.stomp, "--count", "2"},
+		{"receive", "q", "--uri", from, "--count", "1"},
+	} {
 		o := baton(t, "", args...)
 		require.Equal(t, 1, o.code)
 		require.Contains(t, o.stderr, `use "baton queue migrate"`)
@@ -331,16 +361,22 @@ func TestForwardWithoutShovelExtension(t *testing.T) {
 	defer plain.Close()
 	b := startBroker(t)
 	b.fillWithTwins(t, "q", 1)
-	require.Contains(t, succeeds(t, "queue", "forward", "q", "--uri", b.stomp, "--to", plain.Addr(), "--count", "2").stderr, "assigns new message IDs")
+	require.Contains(t, succeeds(t, "queue", "forward", "q", "--uri", b.stomp, "--to", plain.Addr(), "--count", "2").stderr,
+		"assigns new message IDs")
 
 	c := dialSTOMP(t, client.Config{Addresses: []string{plain.Addr()}})
 	for range 2 { // this broker passes on both headers
-		_, err := c.Send(within(t), "/queue/q", "", nil, map[string]string{"message-id": "same", "baton-copy-id": "forged"})
+		_, err := c.Send(within(t), "/queue/q", "", nil, map[string]string{
+			"message-id":    "same",
+			"baton-copy-id": "forged",
+		})
 		require.NoError(t, err)
 	}
-	require.Contains(t, succeeds(t, "queue", "forward", "q", "--uri", plain.Addr(), "--to", b.stomp, "--idle", "300ms").stderr, "does not report whether messages are left")
+	require.Contains(t, succeeds(t, "queue", "forward", "q", "--uri", plain.Addr(), "--to", b.stomp, "--idle",
+		"300ms").stderr, "does not report whether messages are left")
 	require.Equal(t, 4, b.log.Depth("q"))
-	require.Equal(t, 2, strings.Count(succeeds(t, "receive", "q", "--uri", b.stomp, "--count", "4", "-o", "json").stdout, `"original-message-id":"ID:test-`))
+	require.Equal(t, 2, strings.Count(succeeds(t, "receive", "q", "--uri", b.stomp, "--count", "4", "-o", "json").stdout,
+		`"original-message-id":"ID:test-`))
 }
 
 func TestReceiveIntoAClosedPipe(t *testing.T) {
@@ -442,17 +478,30 @@ var shovelEngines = map[string]func(ctx context.Context, from, to *testBroker, v
 	"STOMP": func(ctx context.Context, from, to *testBroker, via func(string) string) (shovel.Result, error) {
 		var clients [2]*client.Client
 		for i, b := range []*testBroker{from, to} {
-			clients[i], _ = client.New(client.Config{Addresses: []string{via(b.stomp)}, Shovel: true, Timeout: patience}) // the configuration is valid
+			clients[i], _ = client.New(client.Config{
+				Addresses: []string{via(b.stomp)},
+				Shovel:    true,
+				Timeout:   patience,
+			}) // the configuration is valid
 			defer clients[i].Close()
 		}
 		source := &shovel.STOMPSource{Client: clients[0], Destination: "/queue/q", Relay: true}
 		defer source.Close()
-		return shovel.Run(ctx, source, &shovel.STOMPTarget{Clients: clients[1:], Destination: "/queue/q"}, shovel.Options{Idle: 20 * time.Millisecond})
+		return shovel.Run(ctx, source, &shovel.STOMPTarget{
+			Clients:     clients[1:],
+			Destination: "/queue/q",
+		}, shovel.Options{Idle: 20 * time.Millisecond})
 	},
 	"OpenWire": func(ctx context.Context, from, to *testBroker, via func(string) string) (shovel.Result, error) {
-		source := &shovel.OpenWireSource{Endpoint: shovel.Endpoint{Addresses: []string{via(from.openwire)}, Timeout: patience}, Queues: []string{"q"}}
+		source := &shovel.OpenWireSource{
+			Endpoint: shovel.Endpoint{Addresses: []string{via(from.openwire)}, Timeout: patience},
+			Queues:   []string{"q"},
+		}
 		defer source.Close()
-		target := &shovel.OpenWireTarget{Endpoint: shovel.Endpoint{Addresses: []string{via(to.openwire)}, Timeout: patience}}
+		target := &shovel.OpenWireTarget{Endpoint: shovel.Endpoint{
+			Addresses: []string{via(to.openwire)},
+			Timeout:   patience,
+		}}
 		defer target.Close()
 		return shovel.Run(ctx, source, target, shovel.Options{Idle: 20 * time.Millisecond})
 	},
@@ -483,7 +532,9 @@ func TestShovelSurvivesAFaultAtEachStep(t *testing.T) {
 							_, err := engine(t.Context(), from, to, func(a string) string { return addresses[a] })
 							done <- err
 						}()
-						await(t, "the run has ended or crashed", func() bool { return len(done) > 0 || crash && proxy.faulted() })
+						await(t, "the run has ended or crashed", func() bool {
+							return len(done) > 0 || crash && proxy.faulted()
+						})
 						faulted = proxy.faulted()
 						if crash && faulted {
 							_, err := engine(within(t), from, to, func(a string) string { return a })

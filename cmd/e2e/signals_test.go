@@ -32,7 +32,8 @@ func singleNodeArgs(t *testing.T, zk string) (args []string, stomp, admin string
 func TestIgnoredSIGHUPStaysIgnored(t *testing.T) {
 	batontest.Long(t, "starts servers")
 	nohup := func(args ...string) *process {
-		return startCommand(t, exec.Command("/bin/sh", append([]string{"-c", `trap "" HUP; exec "$0" "$@"`, os.Getenv(builtAs)}, args...)...))
+		return startCommand(t, exec.Command("/bin/sh",
+			append([]string{"-c", `trap "" HUP; exec "$0" "$@"`, os.Getenv(builtAs)}, args...)...))
 	}
 	zk := nohup("dev", "zookeeper", "--listen", "127.0.0.1:0")
 	args, stomp, _ := singleNodeArgs(t, strings.TrimPrefix(zk.line(t), "listening on "))

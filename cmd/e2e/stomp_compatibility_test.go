@@ -43,7 +43,8 @@ func TestActiveMQCompatibilitySetting(t *testing.T) {
 	stomptest.Run(t, stomptest.BatonLikeActiveMQ, stompOf(t, c, leaderOf(t, c)), stomptest.Compatibility)
 
 	node := []string{"node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1"}
-	baton(t, "", append(node, "--like", "rabbitmq")...).refused(t, exitUsage, `--like: unknown compatibility mode "rabbitmq": the only supported value is activemq`)
+	baton(t, "", append(node, "--like", "rabbitmq")...).refused(t, exitUsage,
+		`--like: unknown compatibility mode "rabbitmq": the only supported value is activemq`)
 	require.NoError(t, os.WriteFile(file, []byte("destinations: []\nlike: kafka\n"), 0o600))
 	baton(t, "", append(node, "--config", file)...).refused(t, exitUsage, `like: unknown compatibility mode "kafka"`)
 }

@@ -46,14 +46,21 @@ func TestRollingRestartEnablesTLS(t *testing.T) {
 			require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
 			require.NoError(t, p.cmd.Wait())
 		}
-		args := []string{"node", "run", "--id", id, "--data-dir", filepath.Join(data, id), "--zk", zk, "--users", filepath.Join(dir, "users.yaml"),
-			"--listen-stomp", fmt.Sprint(net, i, ":61613"), "--listen-repl", fmt.Sprint(net, i, ":61619"), "--listen-admin", fmt.Sprint(net, i, ":61611")}
+		args := []string{
+			"node", "run", "--id", id, "--data-dir", filepath.Join(data, id), "--zk", zk, "--users",
+			filepath.Join(dir, "users.yaml"),
+			"--listen-stomp", fmt.Sprint(net, i, ":61613"), "--listen-repl",
+			fmt.Sprint(net, i, ":61619"), "--listen-admin", fmt.Sprint(net, i, ":61611"),
+		}
 		nodes[i] = start(t, append(args, more...)...)
 	}
 	healthy := func(at ...string) {
 		t.Helper()
 		var o outcome
-		require.Eventually(t, func() bool { o = baton(t, "", append([]string{"status"}, at...)...); return o.code == 0 }, patience, 50*time.Millisecond, "%v", &o)
+		require.Eventually(t, func() bool {
+			o = baton(t, "", append([]string{"status"}, at...)...)
+			return o.code == 0
+		}, patience, 50*time.Millisecond, "%v", &o)
 	}
 	for i := 1; i <= 3; i++ {
 		run(i)
@@ -65,7 +72,13 @@ func TestRollingRestartEnablesTLS(t *testing.T) {
 	require.NoError(t, err)
 	sent := 0
 	load := func(secure bool) (stop func()) {
-		cfg := client.Config{Login: "loader", Passcode: passcode, Resend: true, Secure: secure, TLS: anybody.NodeClientConfig("")}
+		cfg := client.Config{
+			Login:    "loader",
+			Passcode: passcode,
+			Resend:   true,
+			Secure:   secure,
+			TLS:      anybody.NodeClientConfig(""),
+		}
 		for i := 1; i <= 3; i++ {
 			cfg.Addresses = append(cfg.Addresses, fmt.Sprint(net, i, ":61613"))
 		}
@@ -81,7 +94,11 @@ func TestRollingRestartEnablesTLS(t *testing.T) {
 				}
 			}
 		})
-		return func() { cancel(); sender.Wait(); _ = c.Close() }
+		return func() {
+			cancel()
+			sender.Wait()
+			_ = c.Close()
+		}
 	}
 	stop := load(false)
 	for i := 1; i <= 3; i++ {

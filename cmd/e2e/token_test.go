@@ -141,6 +141,7 @@ func TestTokenGoesToARemoteAddressOnlyWithEndpoints(t *testing.T) {
 	require.Zero(t, o.code, o.stderr)
 
 	run(viaZooKeeper, "cluster", "recover", "--endpoints", remote).refused(t, 1, "recovery is not needed")
-	run(viaZooKeeper, "cluster", "recover", "--endpoints", "127.0.0.1:1").refused(t, exitUsage, "--endpoints does not match any node of the cluster")
+	run(viaZooKeeper, "cluster", "recover", "--endpoints", "127.0.0.1:1").refused(t, exitUsage,
+		"--endpoints does not match any node of the cluster")
 	run(nil, "cluster", "recover", "--endpoints", remote).refused(t, 1, "recovery is not needed")
 }

@@ -90,11 +90,15 @@ func TestTransactionsAreAtomicAcrossFailovers(t *testing.T) {
 	}
 	for range 3 {
 		before := commits.Load()
-		await(t, "transactions are committed", func() bool { return commits.Load() > before+100 || depthNow(c, "from") == 0 })
+		await(t, "transactions are committed", func() bool {
+			return commits.Load() > before+100 || depthNow(c, "from") == 0
+		})
 		leader := leaderOf(t, c)
 		require.NoError(t, c.Do(t.Context(), "kill", leader))
 		before = commits.Load()
-		await(t, "transactions are committed by the next leader", func() bool { return commits.Load() > before+100 || depthNow(c, "from") == 0 })
+		await(t, "transactions are committed by the next leader", func() bool {
+			return commits.Load() > before+100 || depthNow(c, "from") == 0
+		})
 		require.NoError(t, c.Start(leader))
 		require.NoError(t, c.WaitHealthy(within(t)))
 	}

@@ -35,7 +35,8 @@ func TestUserCommands(t *testing.T) {
 	user("", "add", "x", "--send", "/queues/a").refused(t, exitUsage, "--send /queues/a")
 	user("too short\n", "add", "ann", "--own-passcode").refused(t, exitUsage, "minimum 12")
 	require.Zero(t, user("a passcode of my own\n", "add", "ann", "--role", "operate", "--own-passcode").code)
-	require.Regexp(t, `clerk +none +/queue/orders /topic/audit +/queue/answers\.\* +- +-\nann +operate +- +- +- +-\n`, user("", "list").stdout)
+	require.Regexp(t, `clerk +none +/queue/orders /topic/audit +/queue/answers\.\* +- +-\nann +operate +- +- +- +-\n`,
+		user("", "list").stdout)
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.NotContains(t, string(text), passcode)
@@ -65,7 +66,8 @@ func TestUserCommands(t *testing.T) {
 	require.Equal(t, 1, o.code)
 	require.Contains(t, o.stderr, "clerk may not send to /queue/other")
 	baton(t, "", append([]string{"queue", "browse", "orders"}, as("clerk", passcode)...)...).refused(t, 1, "clerk has the role none")
-	require.Contains(t, baton(t, "", append([]string{"queue", "browse", "orders"}, as("ann", "a passcode of my own")...)...).stdout, "\tx\n")
+	require.Contains(t, baton(t, "",
+		append([]string{"queue", "browse", "orders"}, as("ann", "a passcode of my own")...)...).stdout, "\tx\n")
 
 	require.Zero(t, user("", "passwd", "clerk").code)
 	require.Zero(t, user("", "remove", "ann").code)

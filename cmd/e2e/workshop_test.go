@@ -42,7 +42,11 @@ func (p *participant) text() string {
 
 // logIn opens a console over SSH.
 func logIn(address, user string) (*participant, *gossh.Client, error) {
-	c, err := gossh.Dial("tcp", address, &gossh.ClientConfig{User: user, HostKeyCallback: gossh.InsecureIgnoreHostKey(), Timeout: patience})
+	c, err := gossh.Dial("tcp", address, &gossh.ClientConfig{
+		User:            user,
+		HostKeyCallback: gossh.InsecureIgnoreHostKey(),
+		Timeout:         patience,
+	})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -47,7 +47,8 @@ func TestZooKeeperChrootAppliesToAllCommands(t *testing.T) {
 	}
 	o := batonWith(t, []string{"BATON_ZK=" + zk + "/brokers", "BATON_ZK_PATH=/east/orders"}, "", "status")
 	require.Zero(t, o.code, o.stderr)
-	baton(t, "", "status", "--zk", "127.0.0.1:1,127.0.0.1:3").refused(t, 3, "ZooKeeper is unreachable (127.0.0.1:1: connection refused; 127.0.0.1:3: connection refused")
+	baton(t, "", "status", "--zk", "127.0.0.1:1,127.0.0.1:3").refused(t, 3,
+		"ZooKeeper is unreachable (127.0.0.1:1: connection refused; 127.0.0.1:3: connection refused")
 	baton(t, "", "status", "--zk", zk+"/brokers").refused(t, 3, "there is no cluster at /brokers/baton on "+zk)
 }
 
@@ -70,7 +71,8 @@ func TestZooKeeperPasswordFileAppliesToAllCommands(t *testing.T) {
 	require.Zero(t, o.code, o.stderr)
 	o = baton(t, "", "status", "--zk", zk)
 	o.refused(t, exitUsage, "/baton in ZooKeeper requires authentication: pass the nodes' password file with --zk-password-file")
-	baton(t, "", "status", "--zk", zk, "--zk-password-file", other).refused(t, exitUsage, "denies access to the credentials in --zk-password-file "+other)
+	baton(t, "", "status", "--zk", zk, "--zk-password-file", other).refused(t, exitUsage,
+		"denies access to the credentials in --zk-password-file "+other)
 	for _, command := range []string{"status", "queue list", "client list", "cluster transfer-leader", "trace", "schedule list"} {
 		o := batonWith(t, []string{"BATON_ZK=" + zk, "BATON_ZK_PASSWORD_FILE=" + file}, "", strings.Fields(command)...)
 		require.NotContains(t, o.stderr, "ZooKeeper", command)

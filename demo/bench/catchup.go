@@ -122,8 +122,10 @@ func (r CatchUpReport) Err() error {
 func (r CatchUpReport) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s was %.0f MB behind and received %.0f MB in %.1f s (%.0f MB/s)\n", r.Follower, toMB(float64(r.Behind)), toMB(float64(r.Bytes)), r.Seconds, toMB(r.Rate))
-	fmt.Fprintf(&b, "confirmed sends per second: %.0f before, %.0f with the follower down, %.0f during catch-up, %.0f after\n", r.Before, r.Away, r.During, r.After)
-	fmt.Fprintf(&b, "send rate during catch-up: %.0f %% of the initial rate, %.0f %% of the rate with the follower down\n", 100*r.ToBefore, 100*r.ToAway)
+	fmt.Fprintf(&b, "confirmed sends per second: %.0f before, %.0f with the follower down, %.0f during catch-up, %.0f after\n",
+		r.Before, r.Away, r.During, r.After)
+	fmt.Fprintf(&b, "send rate during catch-up: %.0f %% of the initial rate, %.0f %% of the rate with the follower down\n",
+		100*r.ToBefore, 100*r.ToAway)
 	fmt.Fprintf(&b, "sent %d, confirmed %d, lost %d\n", r.Sent, r.Receipted, r.Lost)
 	return b.String()
 }

@@ -37,7 +37,12 @@ type FailoverConfig struct {
 const maxIdleClients = 9000
 
 // undoFault maps each fault that causes a failover to the action that undoes it.
-var undoFault = map[string]string{"kill-leader": "restart", "pause-leader": "resume", "cut-leader": "heal", "transfer": ""}
+var undoFault = map[string]string{
+	"kill-leader":  "restart",
+	"pause-leader": "resume",
+	"cut-leader":   "heal",
+	"transfer":     "",
+}
 
 func (c FailoverConfig) withDefaults() FailoverConfig {
 	c.Cluster.FullSync = true
@@ -56,7 +61,8 @@ func (c FailoverConfig) withDefaults() FailoverConfig {
 func (c FailoverConfig) Validate() error {
 	c = c.withDefaults()
 	if _, ok := undoFault[c.Fault]; !ok {
-		return fmt.Errorf("%w: %q is not supported by the failover benchmark; use kill-leader, pause-leader, cut-leader or transfer", fault.ErrInvalid, c.Fault)
+		return fmt.Errorf("%w: %q is not supported by the failover benchmark; use kill-leader, pause-leader, cut-leader or transfer",
+			fault.ErrInvalid, c.Fault)
 	}
 	if c.Runs < 1 || c.Runs > 10000 {
 		return fmt.Errorf("invalid number of runs %d: must be between 1 and 10000", c.Runs)
@@ -133,8 +139,17 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 	if err != nil {
 		return r, err
 	}
-	others, err := connectIdleClients(ctx, client.Config{Name: "bystander", Resend: true, Addresses: c.ClientAddresses(), Login: cfg.Load.Login, Passcode: cfg.Load.Passcode,
-		Secure: cfg.Load.TLS != nil, TLS: cfg.Load.TLS, HeartBeat: 10 * time.Second, ProbeAfter: 2 * time.Second}, cfg.Clients)
+	others, err := connectIdleClients(ctx, client.Config{
+		Name:       "bystander",
+		Resend:     true,
+		Addresses:  c.ClientAddresses(),
+		Login:      cfg.Load.Login,
+		Passcode:   cfg.Load.Passcode,
+		Secure:     cfg.Load.TLS != nil,
+		TLS:        cfg.Load.TLS,
+		HeartBeat:  10 * time.Second,
+		ProbeAfter: 2 * time.Second,
+	}, cfg.Clients)
 	defer others.closeAll()
 	if err != nil {
 		return r, err

@@ -22,8 +22,19 @@ func TestMain(m *testing.M) {
 }
 
 func TestFailoverReportsPhases(t *testing.T) {
-	fake := cluster.Config{Binary: os.Args[0], Env: []string{clustertest.Env + "=on"}, BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second}
-	cfg := bench.FailoverConfig{Cluster: fake, Load: load.Config{Rate: 400}, Runs: 2, Clients: 100, Progress: func(s string) { t.Log(s) }}
+	fake := cluster.Config{
+		Binary:      os.Args[0],
+		Env:         []string{clustertest.Env + "=on"},
+		BasePort:    clustertest.FreeBase(t),
+		StopTimeout: 2 * time.Second,
+	}
+	cfg := bench.FailoverConfig{
+		Cluster:  fake,
+		Load:     load.Config{Rate: 400},
+		Runs:     2,
+		Clients:  100,
+		Progress: func(s string) { t.Log(s) },
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	r, err := bench.Failover(ctx, cfg)

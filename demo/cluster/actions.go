@@ -54,13 +54,29 @@ func actions() map[string]action {
 			l.PauseConsumers(false)
 			return nil
 		}),
-		"hold-consumers":      onLoad(func(_ context.Context, l *load.Load) error { l.PauseConsumers(true); return nil }),
-		"slow-consumers":      onLoad(func(_ context.Context, l *load.Load) error { l.SetConsumerDelay(fault.ConsumerDelay); return nil }),
-		"double-rate":         onLoad(func(_ context.Context, l *load.Load) error { l.SetRate(2 * l.Rate()); return nil }),
-		"poison":              onLoad(func(ctx context.Context, l *load.Load) error { return l.SendPoison(ctx) }),
-		"normal-load":         onLoad(func(_ context.Context, l *load.Load) error { l.Reset(); return nil }),
-		"fill-queue":          onLoad(func(_ context.Context, l *load.Load) error { return l.AddProducer(fault.SmallQueue) }),
-		"drain-queue":         onLoad(func(_ context.Context, l *load.Load) error { return l.AddConsumer(fault.SmallQueue) }),
+		"hold-consumers": onLoad(func(_ context.Context, l *load.Load) error {
+			l.PauseConsumers(true)
+			return nil
+		}),
+		"slow-consumers": onLoad(func(_ context.Context, l *load.Load) error {
+			l.SetConsumerDelay(fault.ConsumerDelay)
+			return nil
+		}),
+		"double-rate": onLoad(func(_ context.Context, l *load.Load) error {
+			l.SetRate(2 * l.Rate())
+			return nil
+		}),
+		"poison": onLoad(func(ctx context.Context, l *load.Load) error { return l.SendPoison(ctx) }),
+		"normal-load": onLoad(func(_ context.Context, l *load.Load) error {
+			l.Reset()
+			return nil
+		}),
+		"fill-queue": onLoad(func(_ context.Context, l *load.Load) error {
+			return l.AddProducer(fault.SmallQueue)
+		}),
+		"drain-queue": onLoad(func(_ context.Context, l *load.Load) error {
+			return l.AddConsumer(fault.SmallQueue)
+		}),
 		"kill-all":            killAll,
 		"flip-log":            onFiles(corruption.FlipLog),
 		"flip-tail":           onFiles(corruption.FlipTail),
@@ -121,7 +137,13 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	} else if v.Repairs() {
 		c.tracker.Repair(now)
 	}
-	c.log.add(adminapi.Event{At: now, Node: target, Kind: KindFault, Text: text, Fields: map[string]string{FieldVerb: v.Name}})
+	c.log.add(adminapi.Event{
+		At:     now,
+		Node:   target,
+		Kind:   KindFault,
+		Text:   text,
+		Fields: map[string]string{FieldVerb: v.Name},
+	})
 }
 
 // affectsLeader reports whether a fault targets the leader, or the disks of all nodes.

@@ -13,7 +13,9 @@ import (
 const localOrigins = "http://localhost:*,http://127.0.0.1:*,http://[::1]:*,https://localhost:*,https://127.0.0.1:*,https://[::1]:*"
 
 // BrowserExampleURL returns the address at which the cluster serves Config.BrowserExample.
-func (c *Cluster) BrowserExampleURL() string { return "http://" + c.reservation.Addr().String() + "/" }
+func (c *Cluster) BrowserExampleURL() string {
+	return "http://" + c.reservation.Addr().String() + "/"
+}
 
 // serveBrowserExample serves Config.BrowserExample on the reserved port until the cluster is closed.
 // It passes the addresses of the nodes to the page in the query parameter "nodes".

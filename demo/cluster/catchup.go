@@ -127,8 +127,13 @@ func (c *Cluster) runLimit(m *member, pid int) (why string) {
 			if !begun {
 				end = time.Now().Add(catchUpTime)
 				begun = true
-				c.log.add(adminapi.Event{At: time.Now(), Node: m.name, Kind: KindLimit,
-					Text: fmt.Sprintf("the demo limits the link of %s for about 6 s to show its catch-up (turn off: :%s)", m.name, fault.CatchUpLimit)})
+				c.log.add(adminapi.Event{
+					At:   time.Now(),
+					Node: m.name,
+					Kind: KindLimit,
+					Text: fmt.Sprintf("the demo limits the link of %s for about 6 s to show its catch-up (turn off: :%s)",
+						m.name, fault.CatchUpLimit),
+				})
 			}
 			c.setLimit(m, catchUpRate(float64(f.CatchUp.To-f.CatchUp.Done), f.CatchUp.Growth, time.Until(end)), end)
 		}
@@ -145,7 +150,12 @@ func catchUpRate(lag, growth float64, left time.Duration) float64 {
 
 // reportFullSpeed records why the limit of a node does not apply, or has ended early.
 func (c *Cluster) reportFullSpeed(m *member, why string) {
-	c.log.add(adminapi.Event{At: time.Now(), Node: m.name, Kind: KindNoLimit, Text: m.name + " catches up at full speed: " + why})
+	c.log.add(adminapi.Event{
+		At:   time.Now(),
+		Node: m.name,
+		Kind: KindNoLimit,
+		Text: m.name + " catches up at full speed: " + why,
+	})
 }
 
 // setLimit sets the bandwidth from every possible leader to a node, and the planned end of the limit.

@@ -221,14 +221,22 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		return nil
 	}
 	for i, server := range zk {
-		p, err := tcpproxy.New(tcpproxy.Config{Name: fmt.Sprintf("%s->zookeeper%d", m.name, i+1), Target: server, Logger: c.cfg.Logger})
+		p, err := tcpproxy.New(tcpproxy.Config{
+			Name:   fmt.Sprintf("%s->zookeeper%d", m.name, i+1),
+			Target: server,
+			Logger: c.cfg.Logger,
+		})
 		if err != nil {
 			return err
 		}
 		m.zk = append(m.zk, p)
 	}
 	if c.cfg.ClientProxies {
-		p, err := tcpproxy.New(tcpproxy.Config{Name: "clients->" + m.name, Target: m.addresses[listener.STOMP], Logger: c.cfg.Logger})
+		p, err := tcpproxy.New(tcpproxy.Config{
+			Name:   "clients->" + m.name,
+			Target: m.addresses[listener.STOMP],
+			Logger: c.cfg.Logger,
+		})
 		if err != nil {
 			return err
 		}
@@ -238,7 +246,11 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		if to == m {
 			continue
 		}
-		p, err := tcpproxy.New(tcpproxy.Config{Name: m.name + "->" + to.name, Target: to.addresses[listener.Repl], Logger: c.cfg.Logger})
+		p, err := tcpproxy.New(tcpproxy.Config{
+			Name:   m.name + "->" + to.name,
+			Target: to.addresses[listener.Repl],
+			Logger: c.cfg.Logger,
+		})
 		if err != nil {
 			return err
 		}
@@ -299,9 +311,15 @@ func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor
 		env = append(env, tempEnv+"="+c.dir.path)
 	}
 	return supervisor.New(supervisor.Config{
-		Name: name, Path: c.cfg.Binary, Args: args, Env: env, LogDir: c.dir.path, LogFileMax: c.cfg.LogFileMax,
-		StopTimeout: c.cfg.StopTimeout, Logger: c.cfg.Logger,
-		OnEvent: func(e supervisor.Event) { c.handleProcessEvent(m, e) },
+		Name:        name,
+		Path:        c.cfg.Binary,
+		Args:        args,
+		Env:         env,
+		LogDir:      c.dir.path,
+		LogFileMax:  c.cfg.LogFileMax,
+		StopTimeout: c.cfg.StopTimeout,
+		Logger:      c.cfg.Logger,
+		OnEvent:     func(e supervisor.Event) { c.handleProcessEvent(m, e) },
 	})
 }
 

@@ -43,8 +43,11 @@ func testContext(t *testing.T) context.Context {
 
 func config(t *testing.T, quirks string) cluster.Config {
 	return cluster.Config{
-		Binary: os.Args[0], Env: []string{clustertest.Env + "=on," + quirks},
-		BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second, StartTimeout: waitTimeout,
+		Binary:       os.Args[0],
+		Env:          []string{clustertest.Env + "=on," + quirks},
+		BasePort:     clustertest.FreeBase(t),
+		StopTimeout:  2 * time.Second,
+		StartTimeout: waitTimeout,
 	}
 }
 
@@ -143,15 +146,23 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 	require.Equal(t, cluster.KindOfZooKeeper, c.Processes()[0].Kind)
 	require.Len(t, c.StompAddresses(), 3)
 	require.Len(t, c.Links(), 6+3)
-	require.Eventually(t, func() bool { l, _ := c.Tracker().Leader(); return l == first }, waitTimeout, time.Millisecond)
+	require.Eventually(t, func() bool {
+		l, _ := c.Tracker().Leader()
+		return l == first
+	}, waitTimeout, time.Millisecond)
 
 	t.Run("the leader is killed and restarted", func(t *testing.T) {
 		require.Equal(t, first, inject(t, c, "kill-leader"))
 		require.NoError(t, c.WaitHealthy(testContext(t)), "the killed node is not held against it")
 		second := leader(t, c)
 		require.NotEqual(t, first, second)
-		require.Eventually(t, func() bool { return slices.Equal([]string{first}, c.Health(testContext(t)).ExpectedDown) }, waitTimeout, 10*time.Millisecond)
-		require.Eventually(t, func() bool { r := c.Tracker().Runs(); return len(r) == 1 && !r[0].Promoted.IsZero() }, waitTimeout, time.Millisecond)
+		require.Eventually(t, func() bool {
+			return slices.Equal([]string{first}, c.Health(testContext(t)).ExpectedDown)
+		}, waitTimeout, 10*time.Millisecond)
+		require.Eventually(t, func() bool {
+			r := c.Tracker().Runs()
+			return len(r) == 1 && !r[0].Promoted.IsZero()
+		}, waitTimeout, time.Millisecond)
 		r := c.Tracker().Runs()[0]
 		require.Equal(t, []any{"kill " + first, first, second}, []any{r.Cause, r.LeaderBefore, r.LeaderAfter})
 		require.False(t, r.Detected.Before(r.Fault))
@@ -160,7 +171,9 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(testContext(t)))
 		require.Equal(t, 2, process(c, first).Generation)
 		require.Empty(t, c.Health(testContext(t)).ExpectedDown)
-		require.Eventually(t, func() bool { return countEvents(c, first, adminapi.KindStarted) == 2 }, waitTimeout, time.Millisecond, "its second life's events, from sequence 1")
+		require.Eventually(t, func() bool {
+			return countEvents(c, first, adminapi.KindStarted) == 2
+		}, waitTimeout, time.Millisecond, "its second life's events, from sequence 1")
 	})
 	t.Run("a follower is paused and resumed", func(t *testing.T) {
 		var follower string
@@ -207,7 +220,10 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 	t.Run("leadership is transferred", func(t *testing.T) {
 		before := leader(t, c)
 		inject(t, c, "transfer")
-		require.Eventually(t, func() bool { l, err := c.Leader(testContext(t)); return err == nil && l != before }, waitTimeout, time.Millisecond)
+		require.Eventually(t, func() bool {
+			l, err := c.Leader(testContext(t))
+			return err == nil && l != before
+		}, waitTimeout, time.Millisecond)
 		require.NoError(t, c.WaitHealthy(testContext(t)))
 	})
 	t.Run("zookeeper is stopped and started", func(t *testing.T) {
@@ -271,7 +287,9 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 	t.Run("an unexpected exit makes the cluster unhealthy", func(t *testing.T) {
 		p := process(c, "n1")
 		require.NoError(t, syscall.Kill(p.PID, syscall.SIGKILL)) // bypass the cluster, so that the exit is unexpected
-		require.Eventually(t, func() bool { return process(c, "n1").State == supervisor.StateExited }, waitTimeout, time.Millisecond)
+		require.Eventually(t, func() bool {
+			return process(c, "n1").State == supervisor.StateExited
+		}, waitTimeout, time.Millisecond)
 		require.Contains(t, c.Health(testContext(t)).Problem, "n1 is down: it exited unexpectedly (signal killed)")
 	})
 }
@@ -343,7 +361,11 @@ func TestLaunchReportsStartupErrors(t *testing.T) {
 		require.ErrorContains(t, err, "start zookeeper: ")
 	})
 	for name, cfg := range map[string]cluster.Config{
-		"node count above the limit": {Nodes: 10}, "node count below zero": {Nodes: -1}, "base port": {BasePort: 65500}, "ZooKeeper address": {ZooKeeper: []string{"x"}}, "ZooKeeper path": {ZKPath: "a/"},
+		"node count above the limit": {Nodes: 10},
+		"node count below zero":      {Nodes: -1},
+		"base port":                  {BasePort: 65500},
+		"ZooKeeper address":          {ZooKeeper: []string{"x"}},
+		"ZooKeeper path":             {ZKPath: "a/"},
 	} {
 		t.Run("invalid "+name, func(t *testing.T) {
 			_, err := cluster.Launch(testContext(t), cfg)
@@ -376,7 +398,10 @@ func TestEvaluateHealth(t *testing.T) {
 	node := func(name, role, state string) pair {
 		st := adminapi.Status{Node: name, PID: 7, Role: role, State: state, Leader: "n1", Epoch: 3}
 		st.Quorum.OK, st.ZooKeeper.Connected = true, true
-		return pair{cluster.Process{Kind: cluster.KindOfNode, Status: supervisor.Status{Name: name, State: supervisor.StateRunning, PID: 7}},
+		return pair{cluster.Process{
+			Kind:   cluster.KindOfNode,
+			Status: supervisor.Status{Name: name, State: supervisor.StateRunning, PID: 7},
+		},
 			cluster.NodeStatus{Node: name, Status: st}}
 	}
 	for name, c := range map[string]struct {
@@ -389,17 +414,29 @@ func TestEvaluateHealth(t *testing.T) {
 			n[2].p.State = "exited"
 			n[2].p.Exit = &supervisor.Exit{Requested: true}
 		}, "", []string{"n3"}},
-		"follower paused by an injected fault":      {func(n []pair) { n[1].p.State = "paused" }, "", []string{"n2"}},
-		"follower partitioned by an injected fault": {func(n []pair) { n[1].p.Partitioned, n[1].s.Status.State = true, "probing" }, "", []string{"n2"}},
+		"follower paused by an injected fault": {func(n []pair) { n[1].p.State = "paused" }, "", []string{"n2"}},
+		"follower partitioned by an injected fault": {
+			func(n []pair) { n[1].p.Partitioned, n[1].s.Status.State = true, "probing" },
+			"",
+			[]string{"n2"},
+		},
 		"follower exited unexpectedly": {func(n []pair) {
 			n[2].p.State = "exited"
 			n[2].p.Exit = &supervisor.Exit{Code: 2}
 		}, "n3 is down: it exited unexpectedly (exit 2)", nil},
 		"follower is unreachable": {func(n []pair) { n[1].s.Err = os.ErrDeadlineExceeded },
 			"n2 not reachable from this host; in sync according to the leader; error: i/o timeout", nil},
-		"status predates the node restart":   {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 is starting", nil},
-		"leader is paused":                   {func(n []pair) { n[0].p.State = "paused" }, "no reachable node is the leader", []string{"n1"}},
-		"new leader is waiting for a quorum": {func(n []pair) { n[0].s.Status.State = "promoting" }, "n1 was elected and is waiting for a quorum of followers", nil},
+		"status predates the node restart": {func(n []pair) { n[1].s.Status.PID = 6 }, "n2 is starting", nil},
+		"leader is paused": {
+			func(n []pair) { n[0].p.State = "paused" },
+			"no reachable node is the leader",
+			[]string{"n1"},
+		},
+		"new leader is waiting for a quorum": {
+			func(n []pair) { n[0].s.Status.State = "promoting" },
+			"n1 was elected and is waiting for a quorum of followers",
+			nil,
+		},
 		"leader has no quorum": {func(n []pair) { n[0].s.Status.Quorum = adminapi.Quorum{Missing: []string{"n2"}} },
 			"leader n1 has no quorum (0 of 0 replicas in sync, 0 required); sends are blocked", nil},
 		"follower is catching up": {func(n []pair) { n[1].s.Status.State = "catching up" }, "n2 is catching up", nil},
@@ -407,15 +444,24 @@ func TestEvaluateHealth(t *testing.T) {
 			n[1].s.Status.Role = "learner"
 			n[1].s.Status.Reason = "new disk"
 		}, "n2 is learner: new disk", nil},
-		"follower is in an old epoch": {func(n []pair) { n[1].s.Status.Epoch = 2 }, "n2 follows n1 in epoch 2 instead of n1 in epoch 3", nil},
-		"leader reports a lagging follower": {func(n []pair) { n[0].s.Status.Followers = []adminapi.Follower{{Node: "n3", State: "lagging"}} },
-			"n3 is lagging according to leader n1", nil},
+		"follower is in an old epoch": {
+			func(n []pair) { n[1].s.Status.Epoch = 2 },
+			"n2 follows n1 in epoch 2 instead of n1 in epoch 3",
+			nil,
+		},
+		"leader reports a lagging follower": {
+			func(n []pair) { n[0].s.Status.Followers = []adminapi.Follower{{Node: "n3", State: "lagging"}} },
+			"n3 is lagging according to leader n1",
+			nil,
+		},
 		"stale leader is reported": {func(n []pair) {
 			n[1].s.Status.Role = "leader"
 			n[1].s.Status.State = "serving"
 			n[1].s.Status.Epoch = 4
 		}, "n1 is a stale leader of epoch 3; n3 follows n1 in epoch 3 instead of n2 in epoch 4", nil},
-		"follower has a full disk": {func(n []pair) { n[1].s.Status.DiskFault = adminapi.DiskFull }, "the disk of n2 is full", nil},
+		"follower has a full disk": {func(n []pair) {
+			n[1].s.Status.DiskFault = adminapi.DiskFull
+		}, "the disk of n2 is full", nil},
 		"full disk has been healed": {func(n []pair) {
 			n[1].p.DiskFreed = true
 			n[1].s.Status.DiskFault = adminapi.DiskFull

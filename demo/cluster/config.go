@@ -145,7 +145,10 @@ func (c Config) requiredPorts(base int) []ensemble.Port {
 	slices.SortFunc(ids, func(a, b listener.ID) int { return a.Spec().DemoOffset - b.Spec().DemoOffset })
 	for i := range c.Nodes {
 		for _, id := range ids {
-			out = append(out, ensemble.Port{Number: nodePort(base, i, id), Use: fmt.Sprintf("%s port of n%d", id.Spec().Title, i+1)})
+			out = append(out, ensemble.Port{
+				Number: nodePort(base, i, id),
+				Use:    fmt.Sprintf("%s port of n%d", id.Spec().Title, i+1),
+			})
 		}
 	}
 	return out
@@ -169,7 +172,8 @@ func (c Config) reservePorts() (base int, claim net.Listener, err error) {
 			return base, claim, nil
 		case first == nil:
 			claim.Close()
-			return 0, nil, fmt.Errorf("%w: %d (%s); another cluster may be running; choose other ports with --base-port %d", ErrPortTaken, taken.Number, taken.Use, base)
+			return 0, nil, fmt.Errorf("%w: %d (%s); another cluster may be running; choose other ports with --base-port %d",
+				ErrPortTaken, taken.Number, taken.Use, base)
 		case taken == nil:
 			taken = first
 		}

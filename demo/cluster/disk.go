@@ -21,7 +21,9 @@ import (
 // ErrNoDiskFaults is returned for a disk fault if Config.Direct disables disk fault injection.
 var ErrNoDiskFaults = errors.New("disk fault injection is not enabled for this cluster")
 
-func (c *Cluster) diskFaultFile(name string) string { return filepath.Join(c.dir.path, name+".drill") }
+func (c *Cluster) diskFaultFile(name string) string {
+	return filepath.Join(c.dir.path, name+".drill")
+}
 
 // onDisk returns an action that changes the disk faults of the target node, or of all nodes if the
 // target is empty.
@@ -105,7 +107,9 @@ func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error
 	c.recordFault(v, name, text, node)
 	now := time.Now().Format(time.RFC3339Nano)
 	return forEachParallel(targets, func(m *member) error {
-		return m.proc.ExpectExit(powerLossTimeout, func() error { return c.setDiskFaults(m, func(d *diskfault.Faults) { d.PowerLoss = now }) })
+		return m.proc.ExpectExit(powerLossTimeout, func() error {
+			return c.setDiskFaults(m, func(d *diskfault.Faults) { d.PowerLoss = now })
+		})
 	})
 }
 

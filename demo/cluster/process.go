@@ -49,7 +49,12 @@ func (c *Cluster) Nodes() []Process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.members() {
-		out = append(out, Process{Status: m.proc.Status(), Kind: KindOfNode, Partitioned: c.cut[m.name], DiskFreed: m.diskFreed.Load()})
+		out = append(out, Process{
+			Status:      m.proc.Status(),
+			Kind:        KindOfNode,
+			Partitioned: c.cut[m.name],
+			DiskFreed:   m.diskFreed.Load(),
+		})
 	}
 	return out
 }

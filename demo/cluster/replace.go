@@ -25,7 +25,10 @@ func (c *Cluster) replacementName(name string) string {
 // nodeName returns the ID of the node with index i. If an earlier run in the same data directory
 // replaced that node, it returns the ID of the replacement.
 func (c *Cluster) nodeName(i int) string {
-	exists := func(name string) bool { _, err := os.Stat(c.NodeDir(name)); return err == nil }
+	exists := func(name string) bool {
+		_, err := os.Stat(c.NodeDir(name))
+		return err == nil
+	}
 	name := fmt.Sprintf("n%d", i+1)
 	if other := c.replacementName(name); other != "" && !exists(name) && exists(other) {
 		return other
@@ -48,8 +51,14 @@ func (c *Cluster) ProvisionReplacement() error {
 	if old.proc.Status().State.Alive() {
 		return fmt.Errorf("%s: %w; kill it before you replace it", old.name, supervisor.ErrRunning)
 	}
-	m := &member{name: c.replacementName(old.name), addresses: old.addresses,
-		api: old.api, zk: old.zk, clients: old.clients, changed: make(chan struct{}, 1)}
+	m := &member{
+		name:      c.replacementName(old.name),
+		addresses: old.addresses,
+		api:       old.api,
+		zk:        old.zk,
+		clients:   old.clients,
+		changed:   make(chan struct{}, 1),
+	}
 	m.last.Node = m.name
 	rename := func(name string) string {
 		if name == old.name {
@@ -57,7 +66,10 @@ func (c *Cluster) ProvisionReplacement() error {
 		}
 		return name
 	}
-	after := &topology{members: append(slices.Clone(before.members[:c.cfg.Nodes-1]), m), links: map[link]*tcpproxy.Proxy{}}
+	after := &topology{
+		members: append(slices.Clone(before.members[:c.cfg.Nodes-1]), m),
+		links:   map[link]*tcpproxy.Proxy{},
+	}
 	for l, p := range before.links {
 		after.links[link{rename(l.from), rename(l.to)}] = p
 	}

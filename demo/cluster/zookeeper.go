@@ -38,8 +38,12 @@ func (c *Cluster) openZooKeeper() (zooKeeper, error) {
 		return zooKeeper{addresses: c.cfg.ZooKeeper}, nil
 	case c.cfg.Ensemble > 0:
 		e, err := ensemble.Open(ensemble.Config{
-			Servers: c.cfg.Ensemble, Dir: c.dir.path, BasePort: c.cfg.BasePort, StopTimeout: c.cfg.StopTimeout, Logger: c.cfg.Logger,
-			OnEvent: func(e supervisor.Event) { c.handleProcessEvent(nil, e) },
+			Servers:     c.cfg.Ensemble,
+			Dir:         c.dir.path,
+			BasePort:    c.cfg.BasePort,
+			StopTimeout: c.cfg.StopTimeout,
+			Logger:      c.cfg.Logger,
+			OnEvent:     func(e supervisor.Event) { c.handleProcessEvent(nil, e) },
 		})
 		if err != nil {
 			return zooKeeper{}, err

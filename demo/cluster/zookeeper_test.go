@@ -30,7 +30,9 @@ func modes(c *cluster.Cluster) map[string]int {
 // wantModes waits for the expected modes, because the mode of a slow server is briefly unknown.
 func wantModes(t *testing.T, c *cluster.Cluster, want map[string]int) {
 	t.Helper()
-	require.Eventually(t, func() bool { return maps.Equal(want, modes(c)) }, waitTimeout, 10*time.Millisecond, "want %v", want)
+	require.Eventually(t, func() bool {
+		return maps.Equal(want, modes(c))
+	}, waitTimeout, 10*time.Millisecond, "want %v", want)
 }
 
 // The faults target a single server, the leader of the ensemble, and all servers.
@@ -41,7 +43,11 @@ func TestEnsembleFaults(t *testing.T) {
 	cfg.Ensemble, cfg.DataDir = 3, t.TempDir()
 	c := launch(t, cfg)
 	require.Len(t, c.Processes(), 6)
-	require.Equal(t, []string{"zookeeper1", "zookeeper2", "zookeeper3"}, []string{c.Processes()[0].Name, c.Processes()[1].Name, c.Processes()[2].Name})
+	require.Equal(t, []string{"zookeeper1", "zookeeper2", "zookeeper3"}, []string{
+		c.Processes()[0].Name,
+		c.Processes()[1].Name,
+		c.Processes()[2].Name,
+	})
 	wantModes(t, c, map[string]int{"leader": 1, "follower": 2})
 	require.Len(t, c.ZooKeeper(), 3)
 	require.Len(t, c.Links(), 6+3*3, "each node has its own way to each server")
@@ -71,7 +77,9 @@ func TestEnsembleFaults(t *testing.T) {
 	inject(t, c, "resume-zookeeper")
 	inject(t, c, "kill-zookeeper")
 	inject(t, c, "start-zookeeper:1")
-	require.Eventually(t, func() bool { return process(c, "zookeeper1").Mode == "no quorum" }, waitTimeout, 10*time.Millisecond,
+	require.Eventually(t, func() bool {
+		return process(c, "zookeeper1").Mode == "no quorum"
+	}, waitTimeout, 10*time.Millisecond,
 		"one of three was not waited for, for it cannot serve")
 	inject(t, c, "start-zookeeper")
 	wantModes(t, c, map[string]int{"leader": 1, "follower": 2})
@@ -127,5 +135,6 @@ func TestZooKeeperFaultValidation(t *testing.T) {
 		}
 	}
 	require.ErrorIs(t, cluster.Config{Ensemble: 2}.Validate(), ensemble.ErrConfig)
-	require.ErrorContains(t, cluster.Config{Ensemble: 3, ZooKeeper: []string{"h:1"}}.Validate(), "cannot be combined with external ZooKeeper servers")
+	require.ErrorContains(t, cluster.Config{Ensemble: 3, ZooKeeper: []string{"h:1"}}.Validate(),
+		"cannot be combined with external ZooKeeper servers")
 }

@@ -58,8 +58,12 @@ func Listen(path string, h Handler, at ZKLocation, logger *slog.Logger) (*Server
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/do", s.handleDo)
 	mux.HandleFunc("GET /v1/state", s.handleState)
-	s.http = http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second,
-		BaseContext: func(net.Listener) context.Context { return s.ctx }}
+	s.http = http.Server{
+		Handler:           mux,
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       10 * time.Second,
+		BaseContext:       func(net.Listener) context.Context { return s.ctx },
+	}
 	s.wg.Go(func() { s.runServe(ln, logger) })
 	return s, nil
 }

@@ -30,7 +30,10 @@ func listen(t *testing.T, f control.Handler) (*control.Server, control.Client) {
 	t.Helper()
 	t.Chdir(t.TempDir()) // an absolute path could exceed the length limit of socket paths
 	path := filepath.Join("run", "demo.sock")
-	s, err := control.Listen(path, f, control.ZKLocation{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}, slog.New(slog.NewTextHandler(io.Discard, nil)))
+	s, err := control.Listen(path, f, control.ZKLocation{
+		ZooKeeper: []string{"127.0.0.1:1"},
+		Path:      "/demo",
+	}, slog.New(slog.NewTextHandler(io.Discard, nil)))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return s, control.Client{Path: path}

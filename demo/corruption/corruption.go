@@ -107,10 +107,13 @@ func FlipMeta(dir string, rng *rand.Rand) (Damage, error) {
 // RemoveFlushed removes FLUSHED, the file that records the flushed log position.
 func RemoveFlushed(dir string, _ *rand.Rand) (Damage, error) {
 	path := filepath.Join(dir, store.MarkFile)
-	return Damage{Text: "removed " + store.MarkFile, present: func() bool {
-		_, err := os.Stat(path)
-		return err != nil
-	}}, os.Remove(path)
+	return Damage{
+		Text: "removed " + store.MarkFile,
+		present: func() bool {
+			_, err := os.Stat(path)
+			return err != nil
+		},
+	}, os.Remove(path)
 }
 
 // Typical names of stray files and directories that editors, operators and the OS create.

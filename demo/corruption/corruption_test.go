@@ -38,8 +38,12 @@ func appendBatches(t *testing.T, dir string, n int) {
 func walk(t *testing.T, dir string) (batches, findings int) {
 	t.Helper()
 	w := inspect.Walker{
-		Dir: dir, Finding: func(inspect.Finding) { findings++ },
-		Batch: func(record.Header, []byte) error { batches++; return nil },
+		Dir:     dir,
+		Finding: func(inspect.Finding) { findings++ },
+		Batch: func(record.Header, []byte) error {
+			batches++
+			return nil
+		},
 	}
 	require.NoError(t, w.Walk())
 	w.CheckRepairable()
@@ -55,10 +59,14 @@ func TestFaultsCorruptTheStore(t *testing.T) {
 		inject corruption.Func
 		flip   bool
 	}{
-		"bit flip in the log": {corruption.FlipLog, true}, "bit flip in the log tail": {corruption.FlipTail, true},
-		"bit flip in a segment header": {corruption.FlipHeader, true}, "bit flip in the META file": {corruption.FlipMeta, true},
-		"newest segment removed": {inject: corruption.RemoveNewestSegment}, "oldest segment removed": {inject: corruption.RemoveOldestSegment},
-		"middle segment removed": {inject: corruption.RemoveMiddleSegment}, "segment truncated": {inject: corruption.TruncateSegment},
+		"bit flip in the log":          {corruption.FlipLog, true},
+		"bit flip in the log tail":     {corruption.FlipTail, true},
+		"bit flip in a segment header": {corruption.FlipHeader, true},
+		"bit flip in the META file":    {corruption.FlipMeta, true},
+		"newest segment removed":       {inject: corruption.RemoveNewestSegment},
+		"oldest segment removed":       {inject: corruption.RemoveOldestSegment},
+		"middle segment removed":       {inject: corruption.RemoveMiddleSegment},
+		"segment truncated":            {inject: corruption.TruncateSegment},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "n1")

@@ -97,7 +97,9 @@ func FlipLog(dir string, rng *rand.Rand) (Damage, error) {
 		return Damage{}, err
 	}
 	rng.Shuffle(len(segments), func(i, j int) { segments[i], segments[j] = segments[j], segments[i] })
-	return flipBatch(segments, rng, func(batches []byteRange, rng *rand.Rand) byteRange { return batches[rng.IntN(len(batches))] })
+	return flipBatch(segments, rng, func(batches []byteRange, rng *rand.Rand) byteRange {
+		return batches[rng.IntN(len(batches))]
+	})
 }
 
 // FlipTail flips one bit in one of the last batches of the log, where damage

@@ -60,7 +60,8 @@ func TestPowerOffRevertsUnsyncedWrites(t *testing.T) {
 			require.True(t, string(data) == vfstest.Content(t, l, name), "reads see what was written")
 		}
 		require.NoError(t, l.PowerOff())
-		require.True(t, string(durable) == vfstest.Content(t, inner, name), "%d bytes, want %d", len(vfstest.Content(t, inner, name)), len(durable))
+		require.True(t, string(durable) == vfstest.Content(t, inner, name), "%d bytes, want %d",
+			len(vfstest.Content(t, inner, name)), len(durable))
 	}
 }
 

@@ -57,7 +57,8 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 	switch {
 	case c.Servers < 1 || c.Servers > serversMax || c.Servers%2 == 0:
-		return fmt.Errorf("%w: %d servers requested; use 1, 3, 5 or %d, because an even number adds no fault tolerance", ErrConfig, c.Servers, serversMax)
+		return fmt.Errorf("%w: %d servers requested; use 1, 3, 5 or %d, because an even number adds no fault tolerance",
+			ErrConfig, c.Servers, serversMax)
 	case c.Dir == "":
 		return fmt.Errorf("%w: a directory is required", ErrConfig)
 	case c.BasePort < 1 || c.BasePort+portStep*c.Servers > 65535:
@@ -110,7 +111,8 @@ func PortsOf(base, servers int) []Port {
 // exit or silently fail to form a quorum.
 func (c Config) checkPorts() error {
 	if p, err := FirstPortInUse(PortsOf(c.BasePort, c.Servers)); p != nil {
-		return fmt.Errorf("%w: %d (%s); stop the process that listens on it or choose another base port: %w", ErrPortTaken, p.Number, p.Use, err)
+		return fmt.Errorf("%w: %d (%s); stop the process that listens on it or choose another base port: %w",
+			ErrPortTaken, p.Number, p.Use, err)
 	}
 	return nil
 }
@@ -138,7 +140,8 @@ func (c Config) checkDir() error {
 		}
 	}
 	if known != 0 && known != c.Servers {
-		return fmt.Errorf("%w: %s was created for %d ZooKeeper servers, not %d; choose another directory", ErrConfig, c.Dir, known, c.Servers)
+		return fmt.Errorf("%w: %s was created for %d ZooKeeper servers, not %d; choose another directory",
+			ErrConfig, c.Dir, known, c.Servers)
 	}
 	return nil
 }

@@ -99,11 +99,19 @@ func (e *Ensemble) openServer(number int) (*Server, error) {
 	if err := e.cfg.writeServerFiles(number); err != nil {
 		return nil, err
 	}
-	s := &Server{Number: number, Name: serverName(number), wake: make(chan struct{}, 1),
-		Address: loopbackAddr(PortsAt(e.cfg.BasePort, number).Client)}
+	s := &Server{
+		Number:  number,
+		Name:    serverName(number),
+		wake:    make(chan struct{}, 1),
+		Address: loopbackAddr(PortsAt(e.cfg.BasePort, number).Client),
+	}
 	p, err := supervisor.New(supervisor.Config{
-		Name: s.Name, Path: e.cfg.Installation.Java, Args: e.cfg.javaArgs(number), LogDir: e.cfg.Dir,
-		StopTimeout: e.cfg.StopTimeout, Logger: e.cfg.Logger,
+		Name:        s.Name,
+		Path:        e.cfg.Installation.Java,
+		Args:        e.cfg.javaArgs(number),
+		LogDir:      e.cfg.Dir,
+		StopTimeout: e.cfg.StopTimeout,
+		Logger:      e.cfg.Logger,
 		OnEvent: func(ev supervisor.Event) {
 			sleep.Wake(s.wake)
 			if e.cfg.OnEvent != nil {

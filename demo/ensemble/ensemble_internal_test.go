@@ -27,7 +27,10 @@ func TestFindReportsMissingFiles(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, loggingJar), nil, 0o600))
 	found, err := findInstallation(dir, dir)
 	require.NoError(t, err)
-	require.Equal(t, Installation{Java: java, ClassPath: []string{filepath.Join(dir, zookeeperJar), filepath.Join(dir, loggingJar)}}, found)
+	require.Equal(t, Installation{
+		Java:      java,
+		ClassPath: []string{filepath.Join(dir, zookeeperJar), filepath.Join(dir, loggingJar)},
+	}, found)
 }
 
 // The ports of an ensemble do not collide with those of demo nodes at the same base.

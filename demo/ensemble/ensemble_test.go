@@ -182,7 +182,11 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		err = open(t, ensemble.Config{Dir: t.TempDir(), BasePort: base})
 		require.ErrorIs(t, err, ensemble.ErrPortTaken)
 		require.ErrorContains(t, err, fmt.Sprintf("%d (election port of ZooKeeper server 2)", election))
-		require.NoError(t, open(t, ensemble.Config{Servers: 1, Dir: t.TempDir(), BasePort: base}), "one server has no such port")
+		require.NoError(t, open(t, ensemble.Config{
+			Servers:  1,
+			Dir:      t.TempDir(),
+			BasePort: base,
+		}), "one server has no such port")
 	})
 	t.Run("directory was created for a different number of servers", func(t *testing.T) {
 		dir := t.TempDir()
@@ -193,8 +197,12 @@ func TestOpenRejectsInvalidSetup(t *testing.T) {
 		require.ErrorContains(t, err, dir+" was created for 1 ZooKeeper servers, not 3")
 	})
 	t.Run("the error quotes the log of a crashed server", func(t *testing.T) {
-		e, err := ensemble.Open(ensemble.Config{Servers: 1, Dir: t.TempDir(), BasePort: base,
-			Installation: ensemble.Installation{Java: script(t, "echo no memory; exit 3")}})
+		e, err := ensemble.Open(ensemble.Config{
+			Servers:      1,
+			Dir:          t.TempDir(),
+			BasePort:     base,
+			Installation: ensemble.Installation{Java: script(t, "echo no memory; exit 3")},
+		})
 		require.NoError(t, err)
 		defer e.Close()
 		require.NoError(t, e.Start())

@@ -27,8 +27,11 @@ const (
 
 // shorthands lists the fault names that imply their target, such as kill-leader.
 var shorthands = []struct{ name, verb, node string }{
-	{"kill-leader", "kill", LeaderNode}, {"kill-follower", "kill", FollowerNode}, {"pause-leader", "pause", LeaderNode},
-	{"cut-leader", "cut", LeaderNode}, {"restart", "start-all", ""},
+	{"kill-leader", "kill", LeaderNode},
+	{"kill-follower", "kill", FollowerNode},
+	{"pause-leader", "pause", LeaderNode},
+	{"cut-leader", "cut", LeaderNode},
+	{"restart", "start-all", ""},
 }
 
 // FaultNames returns the names of the faults that need no target.

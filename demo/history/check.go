@@ -92,10 +92,19 @@ type checker struct {
 
 // Check returns the counts of the history and its violations, ordered by message number.
 func (h *History) Check() (Counts, []Violation) {
-	ch := &checker{h: h, doubts: map[*Message]*evidence{}, commits: map[*Transaction]*evidence{}, firstMessage: map[*Transaction]*Message{},
-		transactions: map[*Transaction]bool{}, stories: map[*Message]string{}}
+	ch := &checker{
+		h:            h,
+		doubts:       map[*Message]*evidence{},
+		commits:      map[*Transaction]*evidence{},
+		firstMessage: map[*Transaction]*Message{},
+		transactions: map[*Transaction]bool{},
+		stories:      map[*Message]string{},
+	}
 	for _, d := range h.Unknown {
-		ch.violations = append(ch.violations, Violation{Kind: Phantom, Text: "unknown message (never sent): " + d.describe() + " at " + formatTime(d.At)})
+		ch.violations = append(ch.violations, Violation{
+			Kind: Phantom,
+			Text: "unknown message (never sent): " + d.describe() + " at " + formatTime(d.At),
+		})
 	}
 	for _, m := range h.Messages {
 		ch.checkMessage(m)
@@ -118,7 +127,12 @@ func (ch *checker) addViolation(kind string, m *Message, format string, args ...
 	if ch.stories[m] == "" {
 		ch.stories[m] = m.Text()
 	}
-	ch.violations = append(ch.violations, Violation{Kind: kind, Message: m.Number, Text: fmt.Sprintf(format, args...), Story: ch.stories[m]})
+	ch.violations = append(ch.violations, Violation{
+		Kind:    kind,
+		Message: m.Number,
+		Text:    fmt.Sprintf(format, args...),
+		Story:   ch.stories[m],
+	})
 }
 
 // checkAtomicity reports a violation if an in-doubt operation took effect only in part.
@@ -321,7 +335,9 @@ func (s *Settlement) effectiveOutcome() Outcome {
 // given time. The evidence is a client connection to a leader of a later epoch.
 func (ch *checker) isStaleLeader(connection int, when time.Duration) bool {
 	epoch := ch.epochOf(connection)
-	return epoch > 0 && slices.ContainsFunc(ch.h.Connections, func(c Connection) bool { return c.Epoch > epoch && c.Opened < when })
+	return epoch > 0 && slices.ContainsFunc(ch.h.Connections, func(c Connection) bool {
+		return c.Epoch > epoch && c.Opened < when
+	})
 }
 
 // epochOf returns the epoch of the leader that accepted a connection, or 0 if it is unknown.
@@ -341,7 +357,9 @@ func (ch *checker) checkFencing(m *Message, o Operation) {
 
 // checkDeliveries checks the deliveries of one copy of a message, which must be sorted by time.
 func (ch *checker) checkDeliveries(m *Message, k copyKey, chain []*Delivery) {
-	inMemory := slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool { return s.Name == k.place && !s.Durable })
+	inMemory := slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool {
+		return s.Name == k.place && !s.Durable
+	})
 	for _, d := range chain {
 		for _, s := range d.Settled {
 			if !s.Nack && !inMemory { // a stale leader may confirm an operation that is not replicated
@@ -433,7 +451,9 @@ func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) 
 // checkOrder checks the delivery order of a queue that has one producer and one consumer.
 func (ch *checker) checkOrder(place string) {
 	latest, before := time.Duration(0), 0
-	for _, m := range slices.SortedFunc(slices.Values(ch.h.Messages), func(a, b *Message) int { return cmp.Compare(a.Number, b.Number) }) {
+	for _, m := range slices.SortedFunc(slices.Values(ch.h.Messages), func(a, b *Message) int {
+		return cmp.Compare(a.Number, b.Number)
+	}) {
 		if !slices.Contains(m.To, place) || m.outcome() != Done {
 			continue
 		}

@@ -26,12 +26,25 @@ func op(at int, o history.Outcome) history.Operation {
 
 // sent returns a message that was sent at the given time and has the given deliveries.
 func sent(at int, o history.Outcome, came ...*history.Delivery) *history.Message {
-	return &history.Message{Number: at, To: []string{queue}, Times: 1, Sends: []history.Operation{op(at, o)}, Deliveries: came}
+	return &history.Message{
+		Number:     at,
+		To:         []string{queue},
+		Times:      1,
+		Sends:      []history.Operation{op(at, o)},
+		Deliveries: came,
+	}
 }
 
 // delivery returns a delivery of the copy with the given broker ID.
 func delivery(at int, id string, connection int, settled ...*history.Settlement) *history.Delivery {
-	return &history.Delivery{At: ms(at), Place: queue, ID: id, Connection: connection, Redelivered: at >= 30, Settled: settled}
+	return &history.Delivery{
+		At:          ms(at),
+		Place:       queue,
+		ID:          id,
+		Connection:  connection,
+		Redelivered: at >= 30,
+		Settled:     settled,
+	}
 }
 
 func ack(at int, o history.Outcome) *history.Settlement {
@@ -117,28 +130,78 @@ func TestCheckFindsViolations(t *testing.T) {
 		history []*history.Message
 		want    []string
 	}{
-		"confirmed message is delivered":            {[]*history.Message{sent(10, done, good())}, nil},
-		"confirmed message is lost":                 {[]*history.Message{sent(10, done)}, is(history.Lost)},
-		"in-doubt message is not delivered":         {[]*history.Message{sent(10, doubt)}, nil},
-		"in-doubt message is delivered":             {[]*history.Message{sent(10, doubt, good())}, nil},
-		"in-doubt send is retried and confirmed":    {[]*history.Message{edit(sent(10, doubt, good()), func(m *history.Message) { m.Sends = append(m.Sends, op(15, done)) })}, nil},
-		"rejected message is not delivered":         {[]*history.Message{sent(10, refused)}, nil},
-		"rejected message is delivered":             {[]*history.Message{sent(10, refused, good())}, is(history.NotRefused)},
-		"message is stored twice":                   {[]*history.Message{sent(10, done, good(), delivery(22, "y", 1, ack(23, done)))}, is(history.Twice)},
-		"message is delivered from the wrong queue": {[]*history.Message{sent(10, done, good(), from(other, delivery(22, "x", 1, ack(23, done))))}, is(history.Phantom)},
-		"message body is corrupt":                   {[]*history.Message{sent(10, done, edit(good(), func(d *history.Delivery) { d.Corrupt = true }))}, is(history.Corrupted)},
+		"confirmed message is delivered":    {[]*history.Message{sent(10, done, good())}, nil},
+		"confirmed message is lost":         {[]*history.Message{sent(10, done)}, is(history.Lost)},
+		"in-doubt message is not delivered": {[]*history.Message{sent(10, doubt)}, nil},
+		"in-doubt message is delivered":     {[]*history.Message{sent(10, doubt, good())}, nil},
+		"in-doubt send is retried and confirmed": {
+			[]*history.Message{edit(sent(10, doubt, good()), func(m *history.Message) {
+				m.Sends = append(m.Sends, op(15, done))
+			})},
+			nil,
+		},
+		"rejected message is not delivered": {[]*history.Message{sent(10, refused)}, nil},
+		"rejected message is delivered": {
+			[]*history.Message{sent(10, refused, good())},
+			is(history.NotRefused),
+		},
+		"message is stored twice": {
+			[]*history.Message{sent(10, done, good(), delivery(22, "y", 1, ack(23, done)))},
+			is(history.Twice),
+		},
+		"message is delivered from the wrong queue": {
+			[]*history.Message{sent(10, done, good(), from(other, delivery(22, "x", 1, ack(23, done))))},
+			is(history.Phantom),
+		},
+		"message body is corrupt": {
+			[]*history.Message{sent(10, done, edit(good(), func(d *history.Delivery) { d.Corrupt = true }))},
+			is(history.Corrupted),
+		},
 
-		"redelivery after a consumer disconnects":                     {[]*history.Message{sent(10, done, delivery(20, "x", 1), delivery(30, "x", 2, ack(31, done)))}, nil},
-		"redelivery after an unconfirmed ACK":                         {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, doubt)), delivery(30, "x", 2, ack(31, done)))}, nil},
-		"no redelivery after an unconfirmed ACK":                      {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, doubt)))}, nil},
-		"missing redelivery after a consumer disconnects":             {[]*history.Message{sent(10, done, delivery(20, "x", 1))}, is(history.Lost)},
-		"missing redelivery after a NACK":                             {[]*history.Message{sent(10, done, delivery(20, "x", 1, nack(21)))}, is(history.Lost)},
-		"missing redelivery after a rejected ACK":                     {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, refused)))}, is(history.Lost)},
-		"redelivery after a confirmed ACK":                            {[]*history.Message{sent(10, done, good(), delivery(30, "x", 2, ack(31, done)))}, is(history.AfterAck)},
-		"concurrent delivery to two consumers":                        {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(25, done)), delivery(21, "x", 2, ack(24, refused)))}, is(history.AfterAck, history.Lost)},
-		"disconnecting consumer reads a message after its redelivery": {[]*history.Message{sent(10, done, good(), edit(delivery(21, "x", 2), func(d *history.Delivery) { d.Left = true }))}, nil},
-		"message reaches only a disconnecting consumer":               {[]*history.Message{sent(10, done, edit(delivery(21, "x", 2), func(d *history.Delivery) { d.Left = true }))}, is(history.Lost)},
-		"redelivery lacks the redelivered flag":                       {[]*history.Message{sent(10, done, delivery(20, "x", 1, nack(21)), delivery(22, "x", 1, ack(23, done)))}, is(history.Unmarked)},
+		"redelivery after a consumer disconnects": {
+			[]*history.Message{sent(10, done, delivery(20, "x", 1), delivery(30, "x", 2, ack(31, done)))},
+			nil,
+		},
+		"redelivery after an unconfirmed ACK": {
+			[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, doubt)), delivery(30, "x", 2, ack(31, done)))},
+			nil,
+		},
+		"no redelivery after an unconfirmed ACK": {
+			[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, doubt)))},
+			nil,
+		},
+		"missing redelivery after a consumer disconnects": {
+			[]*history.Message{sent(10, done, delivery(20, "x", 1))},
+			is(history.Lost),
+		},
+		"missing redelivery after a NACK": {
+			[]*history.Message{sent(10, done, delivery(20, "x", 1, nack(21)))},
+			is(history.Lost),
+		},
+		"missing redelivery after a rejected ACK": {
+			[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, refused)))},
+			is(history.Lost),
+		},
+		"redelivery after a confirmed ACK": {
+			[]*history.Message{sent(10, done, good(), delivery(30, "x", 2, ack(31, done)))},
+			is(history.AfterAck),
+		},
+		"concurrent delivery to two consumers": {
+			[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(25, done)), delivery(21, "x", 2, ack(24, refused)))},
+			is(history.AfterAck, history.Lost),
+		},
+		"disconnecting consumer reads a message after its redelivery": {
+			[]*history.Message{sent(10, done, good(), edit(delivery(21, "x", 2), func(d *history.Delivery) { d.Left = true }))},
+			nil,
+		},
+		"message reaches only a disconnecting consumer": {
+			[]*history.Message{sent(10, done, edit(delivery(21, "x", 2), func(d *history.Delivery) { d.Left = true }))},
+			is(history.Lost),
+		},
+		"redelivery lacks the redelivered flag": {
+			[]*history.Message{sent(10, done, delivery(20, "x", 1, nack(21)), delivery(22, "x", 1, ack(23, done)))},
+			is(history.Unmarked),
+		},
 
 		"committed transaction is delivered":                    {pair(done, true, true), nil},
 		"committed transaction loses a message":                 {pair(done, true, false), is(history.Lost)},
@@ -159,29 +222,67 @@ func TestCheckFindsViolations(t *testing.T) {
 		"send to two queues reaches only one":                   {[]*history.Message{toBoth(done, good())}, is(history.Lost)},
 		"in-doubt send to two queues reaches only one":          {[]*history.Message{toBoth(doubt, good())}, is(history.Torn)},
 
-		"scheduled messages arrive on time":                   {[]*history.Message{schedule(done, 111, 180, 230)}, nil},
-		"scheduled messages arrive late":                      {[]*history.Message{schedule(done, 500, 510, 520)}, nil},
-		"schedule delivers too few messages":                  {[]*history.Message{schedule(done, 111, 180)}, is(history.Lost)},
-		"schedule delivers too many messages":                 {[]*history.Message{schedule(done, 111, 180, 230, 280)}, is(history.Twice)},
-		"schedule delivers no messages":                       {[]*history.Message{schedule(done)}, is(history.Lost)},
-		"scheduled message arrives early":                     {[]*history.Message{schedule(done, 50, 180, 230)}, is(history.TooEarly)},
-		"scheduled message repeats before its period elapses": {[]*history.Message{schedule(done, 111, 112, 230)}, is(history.TooEarly)},
-		"in-doubt schedule delivers no messages":              {[]*history.Message{schedule(doubt)}, nil},
-		"in-doubt schedule delivers only some messages":       {[]*history.Message{schedule(doubt, 111)}, is(history.Lost)},
+		"scheduled messages arrive on time":  {[]*history.Message{schedule(done, 111, 180, 230)}, nil},
+		"scheduled messages arrive late":     {[]*history.Message{schedule(done, 500, 510, 520)}, nil},
+		"schedule delivers too few messages": {[]*history.Message{schedule(done, 111, 180)}, is(history.Lost)},
+		"schedule delivers too many messages": {
+			[]*history.Message{schedule(done, 111, 180, 230, 280)},
+			is(history.Twice),
+		},
+		"schedule delivers no messages": {[]*history.Message{schedule(done)}, is(history.Lost)},
+		"scheduled message arrives early": {
+			[]*history.Message{schedule(done, 50, 180, 230)},
+			is(history.TooEarly),
+		},
+		"scheduled message repeats before its period elapses": {
+			[]*history.Message{schedule(done, 111, 112, 230)},
+			is(history.TooEarly),
+		},
+		"in-doubt schedule delivers no messages":        {[]*history.Message{schedule(doubt)}, nil},
+		"in-doubt schedule delivers only some messages": {[]*history.Message{schedule(doubt, 111)}, is(history.Lost)},
 
-		"message is dead-lettered at the redelivery limit": {[]*history.Message{sent(10, done, append(refusals(3), dead(delivery(35, "x", 9, ack(36, done)), 3, false))...)}, nil},
-		"message never reaches the dead-letter queue":      {[]*history.Message{sent(10, done, refusals(3)...)}, is(history.Lost)},
-		"dead letter has the wrong delivery count": {[]*history.Message{sent(10, done, append(refusals(3), dead(delivery(35, "x", 9, ack(36, done)), 2, false))...)},
+		"message is dead-lettered at the redelivery limit": {
+			[]*history.Message{sent(10, done, append(refusals(3), dead(delivery(35, "x", 9, ack(36, done)), 3, false))...)},
+			nil,
+		},
+		"message never reaches the dead-letter queue": {[]*history.Message{sent(10, done, refusals(3)...)}, is(history.Lost)},
+		"dead letter has the wrong delivery count": {[]*history.Message{sent(10, done,
+			append(refusals(3), dead(delivery(35, "x", 9, ack(36, done)), 2, false))...)},
 			is(history.DeadLetter)},
-		"message is dead-lettered before the redelivery limit": {[]*history.Message{sent(10, done, append(refusals(1), dead(delivery(35, "x", 9, ack(36, done)), 3, false))...)}, is(history.DeadLetter)},
-		"message is redelivered beyond the limit":              {[]*history.Message{sent(10, done, append(refusals(5), dead(delivery(35, "x", 9, ack(36, done)), 3, false))...)}, is(history.DeadLetter)},
-		"dead letter is redelivered from its original queue":   {[]*history.Message{sent(10, done, append(refusals(3), dead(delivery(35, "x", 9), 3, false), delivery(40, "x", 10, ack(41, done)))...)}, is(history.DeadLetter)},
-		"expired message is dead-lettered":                     {[]*history.Message{expiring(dead(delivery(120, "x", 1, ack(121, done)), 0, true))}, nil},
-		"message expires too early":                            {[]*history.Message{expiring(dead(delivery(50, "x", 1, ack(51, done)), 0, true))}, is(history.DeadLetter)},
-		"message is delivered long after it expired":           {[]*history.Message{expiring(delivery(60_000, "x", 1, ack(60_001, done)))}, is(history.TooLate)},
+		"message is dead-lettered before the redelivery limit": {
+			[]*history.Message{sent(10, done, append(refusals(1), dead(delivery(35, "x", 9, ack(36, done)), 3, false))...)},
+			is(history.DeadLetter),
+		},
+		"message is redelivered beyond the limit": {
+			[]*history.Message{sent(10, done, append(refusals(5), dead(delivery(35, "x", 9, ack(36, done)), 3, false))...)},
+			is(history.DeadLetter),
+		},
+		"dead letter is redelivered from its original queue": {
+			[]*history.Message{sent(10, done,
+				append(refusals(3), dead(delivery(35, "x", 9), 3, false), delivery(40, "x", 10, ack(41, done)))...)},
+			is(history.DeadLetter),
+		},
+		"expired message is dead-lettered": {
+			[]*history.Message{expiring(dead(delivery(120, "x", 1, ack(121, done)), 0, true))},
+			nil,
+		},
+		"message expires too early": {
+			[]*history.Message{expiring(dead(delivery(50, "x", 1, ack(51, done)), 0, true))},
+			is(history.DeadLetter),
+		},
+		"message is delivered long after it expired": {
+			[]*history.Message{expiring(delivery(60_000, "x", 1, ack(60_001, done)))},
+			is(history.TooLate),
+		},
 
-		"messages are delivered in order": {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, done))), sent(11, done, delivery(22, "y", 1, ack(23, done)))}, nil},
-		"messages are delivered out of order": {[]*history.Message{sent(10, done, delivery(22, "x", 1, ack(23, done))), sent(11, done, delivery(20, "y", 1, ack(21, done)))},
+		"messages are delivered in order": {
+			[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, done))), sent(11, done, delivery(22, "y", 1, ack(23, done)))},
+			nil,
+		},
+		"messages are delivered out of order": {[]*history.Message{
+			sent(10, done, delivery(22, "x", 1, ack(23, done))),
+			sent(11, done, delivery(20, "y", 1, ack(21, done))),
+		},
 			is(history.OutOfOrder)},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -222,9 +323,23 @@ func TestCheckSubscriptions(t *testing.T) {
 		"subscription created during the send may receive the message":     {made(10, history.Done), true, nil},
 		"subscription created during the send may miss the message":        {made(10, history.Done), false, nil},
 		"subscription created after the send must not receive the message": {made(15, history.Done), true, []string{history.Phantom}},
-		"non-durable subscription may miss the message":                    {&history.Subscription{Name: "s", Topic: topic, Made: op(5, history.Done)}, false, nil},
-		"unconfirmed subscription may miss the message":                    {made(5, history.InDoubt), false, nil},
-		"removed subscription may miss the message":                        {&history.Subscription{Name: "s", Topic: topic, Made: op(5, history.Done), Removed: op(15, history.Done), Durable: true}, false, nil},
+		"non-durable subscription may miss the message": {
+			&history.Subscription{Name: "s", Topic: topic, Made: op(5, history.Done)},
+			false,
+			nil,
+		},
+		"unconfirmed subscription may miss the message": {made(5, history.InDoubt), false, nil},
+		"removed subscription may miss the message": {
+			&history.Subscription{
+				Name:    "s",
+				Topic:   topic,
+				Made:    op(5, history.Done),
+				Removed: op(15, history.Done),
+				Durable: true,
+			},
+			false,
+			nil,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := edit(sent(10, history.Done), func(m *history.Message) { m.To = []string{topic} })
@@ -245,9 +360,14 @@ func TestCheckStaleLeaderAckOfSubscriber(t *testing.T) {
 		m.To = []string{topic}
 		m.Deliveries[0].Settled[0].Connection = 1
 		h := history.History{
-			Connections:   []history.Connection{{Epoch: 1, Opened: ms(1)}, {Epoch: 2, Opened: ms(15)}},
-			Subscriptions: []*history.Subscription{{Name: "s", Topic: topic, Made: op(2, history.Done), Durable: durable}},
-			Messages:      []*history.Message{m},
+			Connections: []history.Connection{{Epoch: 1, Opened: ms(1)}, {Epoch: 2, Opened: ms(15)}},
+			Subscriptions: []*history.Subscription{{
+				Name:    "s",
+				Topic:   topic,
+				Made:    op(2, history.Done),
+				Durable: durable,
+			}},
+			Messages: []*history.Message{m},
 		}
 		_, got := h.Check()
 		require.Equal(t, want, kinds(got), "durable: %t", durable)
@@ -264,9 +384,15 @@ func TestCheckStaleLeader(t *testing.T) {
 		last *history.Delivery
 		want map[string]int
 	}{
-		"stale leader may redeliver an acknowledged message":    {delivery(40, "x", 1), map[string]int{}},
-		"stale leader must not confirm an ACK":                  {delivery(40, "x", 1, by(1, ack(41, history.Done))), map[string]int{history.TwoLeaders: 1}},
-		"new leader must not redeliver an acknowledged message": {delivery(40, "x", 2, by(2, ack(41, history.Done))), map[string]int{history.AfterAck: 1}},
+		"stale leader may redeliver an acknowledged message": {delivery(40, "x", 1), map[string]int{}},
+		"stale leader must not confirm an ACK": {
+			delivery(40, "x", 1, by(1, ack(41, history.Done))),
+			map[string]int{history.TwoLeaders: 1},
+		},
+		"new leader must not redeliver an acknowledged message": {
+			delivery(40, "x", 2, by(2, ack(41, history.Done))),
+			map[string]int{history.AfterAck: 1},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := history.History{
@@ -281,7 +407,11 @@ func TestCheckStaleLeader(t *testing.T) {
 
 // In auto-acknowledge mode, messages in flight may be lost with the connection.
 func TestCheckAutoAcknowledge(t *testing.T) {
-	h := history.History{Messages: []*history.Message{sent(10, history.Done)}, Auto: map[string]bool{queue: true}, Losses: map[string]int{}}
+	h := history.History{
+		Messages: []*history.Message{sent(10, history.Done)},
+		Auto:     map[string]bool{queue: true},
+		Losses:   map[string]int{},
+	}
 	_, got := h.Check()
 	require.Equal(t, map[string]int{history.Lost: 1}, kinds(got))
 	h.Losses[queue]++
@@ -289,7 +419,11 @@ func TestCheckAutoAcknowledge(t *testing.T) {
 	require.Empty(t, got)
 
 	// Only a later leader may redeliver an auto-acknowledged message.
-	h.Connections = []history.Connection{{Epoch: 1, Opened: ms(1)}, {Epoch: 1, Opened: ms(2)}, {Epoch: 2, Opened: ms(25)}}
+	h.Connections = []history.Connection{
+		{Epoch: 1, Opened: ms(1)},
+		{Epoch: 1, Opened: ms(2)},
+		{Epoch: 2, Opened: ms(25)},
+	}
 	settled := ack(21, history.Done)
 	settled.Auto = true
 	h.Messages = []*history.Message{sent(10, history.Done, delivery(20, "x", 1, settled), delivery(30, "x", 3, ack(31, history.Done)))}
@@ -307,12 +441,21 @@ func TestCheckReportsDeliveryOfUnsentMessage(t *testing.T) {
 }
 
 func TestMissingCountsConfirmedCopies(t *testing.T) {
-	h := history.History{Messages: []*history.Message{sent(10, history.Done), sent(11, history.InDoubt), sent(12, history.Done, delivery(20, "x", 1))}}
+	h := history.History{Messages: []*history.Message{
+		sent(10, history.Done),
+		sent(11, history.InDoubt),
+		sent(12, history.Done, delivery(20, "x", 1)),
+	}}
 	require.Equal(t, 1, h.Missing())
 }
 
 func TestOutageIsLongestConfirmationGap(t *testing.T) {
-	h := history.History{Messages: []*history.Message{sent(70, history.Done), sent(10, history.Done), sent(30, history.InDoubt), sent(40, history.Refused)}}
+	h := history.History{Messages: []*history.Message{
+		sent(70, history.Done),
+		sent(10, history.Done),
+		sent(30, history.InDoubt),
+		sent(40, history.Refused),
+	}}
 	require.Equal(t, ms(60), h.Outage())
 }
 

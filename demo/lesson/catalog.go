@@ -7,8 +7,13 @@ import (
 
 // Catalog returns all lessons in the recommended order.
 func Catalog() []Lesson {
-	return []Lesson{failoverLesson(), transferLesson(), catchUpLesson(), fencingLesson(), noQuorumLesson(), zooKeeperOutageLesson(), divergentTailLesson(), wipedDiskLesson(), syncLocalLesson(), syncQuorumLesson(), powerMemLesson(), powerDiskLesson(),
-		deadLetterLesson(), slowConsumerLesson(), fullQueueLesson(), corruptionLesson(), replaceNodeLesson(), onCallLesson()}
+	return []Lesson{
+		failoverLesson(), transferLesson(), catchUpLesson(), fencingLesson(), noQuorumLesson(),
+		zooKeeperOutageLesson(), divergentTailLesson(), wipedDiskLesson(), syncLocalLesson(),
+		syncQuorumLesson(), powerMemLesson(), powerDiskLesson(),
+		deadLetterLesson(), slowConsumerLesson(), fullQueueLesson(), corruptionLesson(),
+		replaceNodeLesson(), onCallLesson(),
+	}
 }
 
 // Find returns the lesson with the given name, or [ErrUnknown].

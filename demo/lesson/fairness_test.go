@@ -113,7 +113,11 @@ func TestFailoverDelaysTheWinnersOfATie(t *testing.T) {
 func TestIntroductionSurvivesLateStatus(t *testing.T) {
 	l, err := lesson.Find("failover")
 	require.NoError(t, err)
-	env := &fakeEnvironment{facts: lesson.State{Leader: "n1", AllInSync: true, Messages: ledger.Summary{Receipted: 100}}}
+	env := &fakeEnvironment{facts: lesson.State{
+		Leader:    "n1",
+		AllInSync: true,
+		Messages:  ledger.Summary{Receipted: 100},
+	}}
 	s := lesson.NewSession(l, env, false)
 	s.Poll(t.Context())
 	env.facts.Leader = ""

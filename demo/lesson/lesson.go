@@ -206,7 +206,9 @@ func lastSeq(f State) uint64 {
 // HasEvent reports whether [Observation.NewEvents] includes an event of the given kind from node.
 // An empty node matches any node.
 func (s *Observation) HasEvent(kind, node string) bool {
-	return slices.ContainsFunc(s.NewEvents(), func(e adminapi.Event) bool { return e.Kind == kind && (node == "" || e.Node == node) })
+	return slices.ContainsFunc(s.NewEvents(), func(e adminapi.Event) bool {
+		return e.Kind == kind && (node == "" || e.Node == node)
+	})
 }
 
 // LastFailover returns the latest failover that started after the action, and reports whether

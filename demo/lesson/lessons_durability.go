@@ -9,16 +9,25 @@ import (
 )
 
 func divergentTailLesson() Lesson {
-	return Lesson{Name: "divergent", Title: "Log divergence", About: "Isolate the leader and see what happens to its unreplicated writes",
+	return Lesson{
+		Name:  "divergent",
+		Title: "Log divergence",
+		About: "Isolate the leader and see what happens to its unreplicated writes",
 		Steps: func() []Step {
 			return []Step{
 				introStep("The leader appends each message to its own log and then replicates it. If a network partition isolates the leader, its log can contain records that no other node has."),
 				{
 					Title:    "Isolate the leader",
 					Story:    "A network partition separates the leader from the followers and from ZooKeeper. The leader's clients stay connected and keep sending.",
-					Question: "What happens to sends to the isolated leader?", Choices: []string{"they are confirmed, because the leader has them on disk", "they are not confirmed, because one node is not a quorum", "the leader rejects them immediately"},
+					Question: "What happens to sends to the isolated leader?",
+					Choices: []string{
+						"they are confirmed, because the leader has them on disk",
+						"they are not confirmed, because one node is not a quorum",
+						"the leader rejects them immediately",
+					},
 					Answer: 1,
-					Verb:   VerbIsolateAndSend, Target: rememberLeader,
+					Verb:   VerbIsolateAndSend,
+					Target: rememberLeader,
 					Checks: []Check{
 						leaderChanged(),
 						{"producers have reconnected to the new leader", func(s *Observation) bool {
@@ -38,11 +47,20 @@ func divergentTailLesson() Lesson {
 				{
 					Title:    "Heal the partition",
 					Story:    "The old leader learns about the newer epoch and becomes a follower. The end of its log conflicts with the new leader's log.",
-					Question: "What happens to the conflicting records?", Choices: []string{"they are merged into the new leader's log", "they are saved to a file and removed from the log", "they block the node until an operator wipes its disk"},
+					Question: "What happens to the conflicting records?",
+					Choices: []string{
+						"they are merged into the new leader's log",
+						"they are saved to a file and removed from the log",
+						"they block the node until an operator wipes its disk",
+					},
 					Answer: 1,
-					Verb:   "heal", Target: rememberedLeader,
+					Verb:   "heal",
+					Target: rememberedLeader,
 					Checks: []Check{
-						{"the old leader has truncated its log", func(s *Observation) bool { return s.HasEvent(adminapi.KindTruncated, s.Notes["leader"]) }},
+						{
+							"the old leader has truncated its log",
+							func(s *Observation) bool { return s.HasEvent(adminapi.KindTruncated, s.Notes["leader"]) },
+						},
 						allInSync(),
 					},
 					Forbidden: []Check{duplicateSeen()},
@@ -52,21 +70,31 @@ func divergentTailLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 func wipedDiskLesson() Lesson {
-	return Lesson{Name: "wiped-disk", Title: "Disk replacement", About: "Wipe a follower's disk and see when the node may vote again",
+	return Lesson{
+		Name:  "wiped-disk",
+		Title: "Disk replacement",
+		About: "Wipe a follower's disk and see when the node may vote again",
 		Steps: func() []Step {
 			return []Step{
 				introStep("After a disk replacement, a node has its old name but an empty log. The messages that the node had acknowledged to the leader are gone from its disk."),
 				{
 					Title:    "Wipe a follower",
 					Story:    "A follower is killed and restarts with an empty data directory.",
-					Question: "Can the node vote immediately?", Choices: []string{"yes, because it has the same name", "no, it must copy the log first", "no, it can never vote again"},
+					Question: "Can the node vote immediately?",
+					Choices: []string{
+						"yes, because it has the same name",
+						"no, it must copy the log first",
+						"no, it can never vote again",
+					},
 					Answer: 1,
 					Hint:   "Could an empty node help to elect a leader with an incomplete log?",
-					Verb:   "wipe", Target: func(s *Observation) string {
+					Verb:   "wipe",
+					Target: func(s *Observation) string {
 						id := rememberFollower(s)
 						s.Notes["incarnation"] = s.Now.Node(id).Status.Incarnation
 						return id
@@ -79,7 +107,10 @@ func wipedDiskLesson() Lesson {
 						{"the node joined as a non-voting learner", func(s *Observation) bool {
 							return s.Acted && (s.Now.Node(s.Notes["follower"]).Status.Role == adminapi.RoleLearner || incarnationRegistered(s))
 						}},
-						{"the node copied the log and became a voter", func(s *Observation) bool { return s.Acted && s.Now.AllInSync && incarnationRegistered(s) }},
+						{
+							"the node copied the log and became a voter",
+							func(s *Observation) bool { return s.Acted && s.Now.AllInSync && incarnationRegistered(s) },
+						},
 						sendsConfirmed("sends are still confirmed"),
 					},
 					Forbidden: []Check{duplicateSeen()},
@@ -92,7 +123,8 @@ func wipedDiskLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 // incarnationRegistered reports whether the leader has registered the new disk ID (incarnation) of
@@ -107,23 +139,29 @@ func incarnationRegistered(s *Observation) bool {
 // backlogStep pauses the consumers, so that the queues hold messages that a fault could lose.
 func backlogStep() Step {
 	return Step{
-		Title:  "Build a backlog",
-		Story:  "The consumers are paused, so that messages stay in the queues. A failure can lose only messages that are still queued.",
-		Verb:   holdConsumers,
-		Checks: []Check{{"the queues have a backlog", func(s *Observation) bool { return s.Acted && s.Now.Messages.Outstanding > 30 }}},
+		Title: "Build a backlog",
+		Story: "The consumers are paused, so that messages stay in the queues. A failure can lose only messages that are still queued.",
+		Verb:  holdConsumers,
+		Checks: []Check{{"the queues have a backlog", func(s *Observation) bool {
+			return s.Acted && s.Now.Messages.Outstanding > 30
+		}}},
 	}
 }
 
 // policyLesson returns a lesson for a cluster with the given sync policy. It prepends an
 // introduction and a step that fills the queues.
 func policyLesson(name, policy, title, about, promise string, steps func() []Step) Lesson {
-	return Lesson{Name: name, Title: title, About: about,
-		Sync: policy,
+	return Lesson{
+		Name:  name,
+		Title: title,
+		About: about,
+		Sync:  policy,
 		Steps: func() []Step {
 			first := introStep("This cluster uses the sync policy " + policy + ". " + promise)
 			first.Explain = func(s *Observation) string { return s.Now.Leader + " is the leader. " + promise }
 			return append([]Step{first, backlogStep()}, steps()...)
-		}}
+		},
+	}
 }
 
 func syncLocalLesson() Lesson {
@@ -145,9 +183,11 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 			{
 				Title:    "Isolate the leader",
 				Story:    "A network partition separates the leader from the followers and from ZooKeeper. The leader's clients stay connected for a while. The followers elect a new leader, which lacks the old leader's latest messages.",
-				Question: "Will confirmed messages be lost?", Choices: []string{"no", "yes, the messages that only the isolated leader has"},
-				Answer: choiceIndex(loses),
-				Verb:   VerbIsolateAndSend, Target: rememberLeader,
+				Question: "Will confirmed messages be lost?",
+				Choices:  []string{"no", "yes, the messages that only the isolated leader has"},
+				Answer:   choiceIndex(loses),
+				Verb:     VerbIsolateAndSend,
+				Target:   rememberLeader,
 				Checks: []Check{leaderChanged(), {"the old leader kept appending to its log", func(s *Observation) bool {
 					n := s.Now.Node(s.Notes["leader"])
 					return s.Acted && n.Status.Positions.Append > s.AtAction.Node(n.ID).Status.Positions.Append
@@ -157,9 +197,10 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 				},
 			},
 			{
-				Title: "Heal the partition",
-				Story: "The old leader rejoins as a follower. It removes the records that the new leader does not have.",
-				Verb:  "heal", Target: rememberedLeader,
+				Title:  "Heal the partition",
+				Story:  "The old leader rejoins as a follower. It removes the records that the new leader does not have.",
+				Verb:   "heal",
+				Target: rememberedLeader,
 				Checks: []Check{allInSync(), sendsConfirmed("the new leader confirms sends")},
 			},
 			countLossStep(loses),
@@ -175,8 +216,9 @@ func countLossStep(loses bool) Step {
 		text = "some confirmed messages never arrive"
 	}
 	return Step{
-		Title: "Count the lost messages", Story: "The producers stop and the consumers drain the queues. Any confirmed message that does not arrive is lost.",
-		Verb: stopProducers,
+		Title: "Count the lost messages",
+		Story: "The producers stop and the consumers drain the queues. Any confirmed message that does not arrive is lost.",
+		Verb:  stopProducers,
 		Checks: []Check{{text, func(s *Observation) bool {
 			m := s.Now.Messages
 			queued := loses && (s.Now.Leader == "" || totalDepth(&s.Now) > 0) // a queued message is late, not lost

@@ -25,9 +25,10 @@ func failoverLesson() Lesson {
 				delayFollowersStep(),
 				killLeaderStep(),
 				{
-					Title: "Restart the old leader",
-					Story: "The old leader restarts with its existing log. The cluster is now in a newer epoch, so the node rejoins as a follower.",
-					Verb:  "start", Target: rememberedLeader,
+					Title:     "Restart the old leader",
+					Story:     "The old leader restarts with its existing log. The cluster is now in a newer epoch, so the node rejoins as a follower.",
+					Verb:      "start",
+					Target:    rememberedLeader,
 					Checks:    []Check{allInSync(), isFollower("the old leader is a follower", "leader")},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
@@ -139,18 +140,29 @@ func describeWinner(s *Observation) string {
 }
 
 func transferLesson() Lesson {
-	return Lesson{Name: "transfer", Title: "Leadership transfer", About: "Transfer leadership on request and compare the outage with a crash",
+	return Lesson{
+		Name:  "transfer",
+		Title: "Leadership transfer",
+		About: "Transfer leadership on request and compare the outage with a crash",
 		Steps: func() []Step {
 			return []Step{
 				introStep("Before you stop the leader for maintenance, you can transfer leadership to a follower. The leader starts an election as soon as that follower has the whole log."),
 				{
 					Title:    "Transfer leadership",
 					Story:    "Leadership moves to a follower that is in sync. Unlike a crash, a transfer needs no failure detection.",
-					Question: "What will producers notice?", Choices: []string{"nothing; their connections stay open", "a short pause and a reconnect", "some messages are lost"},
-					Answer: 1,
-					Verb:   "transfer", Target: func(s *Observation) string { rememberLeader(s); return rememberFollower(s) },
+					Question: "What will producers notice?",
+					Choices:  []string{"nothing; their connections stay open", "a short pause and a reconnect", "some messages are lost"},
+					Answer:   1,
+					Verb:     "transfer",
+					Target: func(s *Observation) string {
+						rememberLeader(s)
+						return rememberFollower(s)
+					},
 					Checks: []Check{
-						{"the chosen follower is the leader", func(s *Observation) bool { return s.Acted && s.Now.Leader == s.Notes["follower"] }},
+						{
+							"the chosen follower is the leader",
+							func(s *Observation) bool { return s.Acted && s.Now.Leader == s.Notes["follower"] },
+						},
 						failoverComplete(),
 						isFollower("the old leader became a follower without restarting", "leader"),
 					},
@@ -161,22 +173,30 @@ func transferLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 func catchUpLesson() Lesson {
-	return Lesson{Name: "catch-up", Title: "Follower catch-up", About: "Stop a follower, restart it, and watch it catch up",
+	return Lesson{
+		Name:  "catch-up",
+		Title: "Follower catch-up",
+		About: "Stop a follower, restart it, and watch it catch up",
 		Steps: func() []Step {
 			return []Step{
 				introStep("A stopped follower misses new log records. The cluster stays available, because the leader and the other follower still form a quorum."),
 				{
 					Title:    "Stop a follower",
 					Story:    "One follower shuts down cleanly. Producers keep sending, so the leader's log grows.",
-					Question: "What will producers notice?", Choices: []string{"nothing", "sends block until the follower restarts", "sends block during a failover"},
-					Answer: 0,
-					Verb:   "stop", Target: rememberFollower,
+					Question: "What will producers notice?",
+					Choices:  []string{"nothing", "sends block until the follower restarts", "sends block during a failover"},
+					Answer:   0,
+					Verb:     "stop",
+					Target:   rememberFollower,
 					Checks: []Check{
-						{"the follower is down", func(s *Observation) bool { return s.Acted && !s.Now.Node(s.Notes["follower"]).Up }},
+						{"the follower is down", func(s *Observation) bool {
+							return s.Acted && !s.Now.Node(s.Notes["follower"]).Up
+						}},
 						sendsConfirmed("sends are still confirmed"),
 						{"the log has grown by 256 KiB", func(s *Observation) bool {
 							return s.Acted && s.Now.Node(s.Now.Leader).Status.Positions.Commit > s.AtAction.Node(s.AtAction.Leader).Status.Positions.Commit+256<<10
@@ -189,9 +209,10 @@ func catchUpLesson() Lesson {
 					},
 				},
 				{
-					Title: "Restart the follower",
-					Story: "The follower restarts and reports where its log ends. The leader sends it the missing records while producers keep sending. The console's demo limits that link for about 6 s, so that you can watch.",
-					Verb:  "start", Target: rememberedFollower,
+					Title:  "Restart the follower",
+					Story:  "The follower restarts and reports where its log ends. The leader sends it the missing records while producers keep sending. The console's demo limits that link for about 6 s, so that you can watch.",
+					Verb:   "start",
+					Target: rememberedFollower,
 					Checks: []Check{
 						isFollower("the node is a follower again", "follower"),
 						allInSync(),
@@ -205,7 +226,8 @@ func catchUpLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 // describeCrashDetection explains the outage after the leader was killed. A follower never suspects a

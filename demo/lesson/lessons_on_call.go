@@ -42,7 +42,12 @@ const onCallChoices = 4
 const symptomTime = 2 * time.Second
 
 func onCallLesson() Lesson {
-	return Lesson{Name: "on-call", Title: "On-call exercise", About: "Find a hidden random fault from its symptoms, and repair it", RandomSteps: onCallSteps}
+	return Lesson{
+		Name:        "on-call",
+		Title:       "On-call exercise",
+		About:       "Find a hidden random fault from its symptoms, and repair it",
+		RandomSteps: onCallSteps,
+	}
 }
 
 // onCallSteps returns the steps for the incident that the seed selects. No text that is visible
@@ -77,7 +82,8 @@ func (in incident) injectStep(follower int) Step {
 	return Step{
 		Title: "Start the incident",
 		Story: "The lesson injects one random fault and does not tell you which. The problem list shows only the symptom. Some symptoms take a minute to appear.",
-		Verb:  HiddenPrefix + in.verb, Label: "inject a hidden fault",
+		Verb:  HiddenPrefix + in.verb,
+		Label: "inject a hidden fault",
 		Target: func(s *Observation) string {
 			if f := s.Now.Followers(); in.onNode && len(f) > 0 {
 				s.Notes["target"], s.Notes["other"] = f[follower%len(f)], f[(follower+1)%len(f)]
@@ -96,7 +102,8 @@ func (in incident) injectStep(follower int) Step {
 
 func (in incident) repairStep() Step {
 	return Step{
-		Title: "Find and repair the fault", Repair: true,
+		Title:  "Find and repair the fault",
+		Repair: true,
 		Story: "Find the cause on the other screens. Then repair it with one action, from the menu (x) or the command palette (:). " +
 			"Every wrong action counts, and you must name the cause afterwards.",
 		Hint: "On screen 3, press enter on a node to see its details. Screen 6 shows the queues. " +
@@ -114,9 +121,14 @@ func (in incident) repairStep() Step {
 // remedyStep applies the correct remedy in place of the learner.
 func (in incident) remedyStep() Step {
 	return Step{
-		Title: "Apply the remedy", Story: "This action removes the cause.",
-		Verb: in.remedy, Target: incidentTarget, Label: "apply the remedy " + in.remedy,
-		Checks: []Check{{"the action counts as the repair", func(s *Observation) bool { return s.Now.Exercise.Repaired }}},
+		Title:  "Apply the remedy",
+		Story:  "This action removes the cause.",
+		Verb:   in.remedy,
+		Target: incidentTarget,
+		Label:  "apply the remedy " + in.remedy,
+		Checks: []Check{{"the action counts as the repair", func(s *Observation) bool {
+			return s.Now.Exercise.Repaired
+		}}},
 	}
 }
 
@@ -132,8 +144,9 @@ func (in incident) wrongRemedySteps() (steps []Step) {
 	for i, action := range wrong {
 		verb, node, _ := strings.Cut(action, " ")
 		steps = append(steps, Step{
-			Title: "Try a wrong remedy", Story: "This action does not remove the cause.",
-			Verb: AttemptPrefix + verb,
+			Title: "Try a wrong remedy",
+			Story: "This action does not remove the cause.",
+			Verb:  AttemptPrefix + verb,
 			Target: func(s *Observation) string {
 				if node != "" && !in.onNode {
 					return rememberFollower(s)
@@ -144,7 +157,9 @@ func (in incident) wrongRemedySteps() (steps []Step) {
 				{"the action counts as wrong", func(s *Observation) bool { return len(s.Now.Exercise.Wrong) == i+1 }},
 				{"the incident continues", func(s *Observation) bool {
 					// A restart can change the kind of a node's problem.
-					continues := in.isReported(s) || in.onNode && slices.ContainsFunc(s.Now.Problems, func(p problem.Problem) bool { return p.Name == incidentTarget(s) })
+					continues := in.isReported(s) || in.onNode && slices.ContainsFunc(s.Now.Problems, func(p problem.Problem) bool {
+						return p.Name == incidentTarget(s)
+					})
 					return unchangedFor(s, "incident", fmt.Sprint(i), symptomTime, !continues || len(s.Now.Exercise.Wrong) <= i)
 				}},
 			},
@@ -169,10 +184,12 @@ func (in incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 	return Step{
 		Title:    "Report the cause",
 		Story:    "The incident report needs the root cause.",
-		Question: "What was wrong?", Choices: causes,
-		Answer: slices.Index(causes, in.cause),
-		Verb:   VerbObserve, Label: "submit the report",
-		Checks: []Check{{"the report is submitted", func(s *Observation) bool { return s.Acted }}},
+		Question: "What was wrong?",
+		Choices:  causes,
+		Answer:   slices.Index(causes, in.cause),
+		Verb:     VerbObserve,
+		Label:    "submit the report",
+		Checks:   []Check{{"the report is submitted", func(s *Observation) bool { return s.Acted }}},
 		Explain: func(s *Observation) string {
 			return fmt.Sprintf("The hidden fault was %q. %s To repeat this incident, run \"baton lesson start on-call --seed %d\".",
 				strings.TrimSpace(in.verb+" "+incidentTarget(s)), in.evidence, seed)

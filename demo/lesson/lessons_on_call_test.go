@@ -31,8 +31,14 @@ func startOnCall(t *testing.T, seed uint64) *onCall {
 	l, err := lesson.Find("on-call")
 	require.NoError(t, err)
 	l.Seed = seed
-	w := &fakeEnvironment{facts: lesson.State{At: time.Now().Add(time.Minute), Leader: "n1", Healthy: true, AllInSync: true, Messages: ledger.Summary{Receipted: 100},
-		Nodes: []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}, {ID: "n3", Up: true}}}}
+	w := &fakeEnvironment{facts: lesson.State{
+		At:        time.Now().Add(time.Minute),
+		Leader:    "n1",
+		Healthy:   true,
+		AllInSync: true,
+		Messages:  ledger.Summary{Receipted: 100},
+		Nodes:     []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}, {ID: "n3", Up: true}},
+	}}
 	c := &onCall{Session: lesson.NewSession(l, w, false), t: t, env: w}
 	c.next()
 	require.NoError(t, c.Act(t.Context()))
@@ -122,18 +128,28 @@ func TestOnCallPassesOnlyWithoutMistakes(t *testing.T) {
 	require.False(t, v.Passed())
 	require.Equal(t, []string{"restart n1"}, v.WrongActions)
 	require.Equal(t, lesson.Score{Right: 1, Asked: 2}, v.Score())
-	require.False(t, slices.ContainsFunc(c.env.did, func(action string) bool { return strings.HasPrefix(action, c.hidden.Undo) }))
+	require.False(t, slices.ContainsFunc(c.env.did, func(action string) bool {
+		return strings.HasPrefix(action, c.hidden.Undo)
+	}))
 }
 
 // A node with a full disk exits if it restarts or votes. It stays down after the disk is repaired.
-func TestAutomaticOnCallStartsExitedNode(t *testing.T) { synctest.Test(t, playOnCallWithExitedNode) }
+func TestAutomaticOnCallStartsExitedNode(t *testing.T) {
+	synctest.Test(t, playOnCallWithExitedNode)
+}
 
 func playOnCallWithExitedNode(t *testing.T) {
 	l, err := lesson.Find("on-call")
 	require.NoError(t, err)
 	l.Seed = 1
-	w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1", Healthy: true, AllInSync: true, Messages: ledger.Summary{Receipted: 100},
-		Nodes: []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}}}}
+	w := &fakeEnvironment{facts: lesson.State{
+		At:        time.Now(),
+		Leader:    "n1",
+		Healthy:   true,
+		AllInSync: true,
+		Messages:  ledger.Summary{Receipted: 100},
+		Nodes:     []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}},
+	}}
 	s := lesson.NewSession(l, w, true)
 	for ; !s.Finished(); batontest.AdvanceClock(time.Second) {
 		w.did, w.facts.At = nil, time.Now()

@@ -9,17 +9,22 @@ import (
 )
 
 func corruptionLesson() Lesson {
-	return Lesson{Name: "corruption", Title: "Disk corruption", About: "Flip one bit in a follower's log and watch the cluster repair it",
+	return Lesson{
+		Name:  "corruption",
+		Title: "Disk corruption",
+		About: "Flip one bit in a follower's log and watch the cluster repair it",
 		Steps: func() []Step {
 			return []Step{
 				introStep("A disk can return wrong data without reporting an error. Every batch of log records therefore has a checksum, which a node verifies whenever it reads the batch."),
 				{
-					Title:    "Corrupt a follower's log",
-					Story:    "One bit changes in a log file of a follower, as it can on a failing disk. The node keeps running.",
-					Question: "What will clients notice?", Choices: []string{"nothing", "a consumer receives a corrupt message", "sends block until the log is repaired"},
-					Answer: 0,
-					Hint:   "Which node delivers messages to consumers? How many intact copies remain?",
-					Verb:   "flip-log", Target: rememberFollower,
+					Title:     "Corrupt a follower's log",
+					Story:     "One bit changes in a log file of a follower, as it can on a failing disk. The node keeps running.",
+					Question:  "What will clients notice?",
+					Choices:   []string{"nothing", "a consumer receives a corrupt message", "sends block until the log is repaired"},
+					Answer:    0,
+					Hint:      "Which node delivers messages to consumers? How many intact copies remain?",
+					Verb:      "flip-log",
+					Target:    rememberFollower,
 					Checks:    []Check{sendsConfirmed("sends are still confirmed")},
 					Forbidden: []Check{corruptMessageSeen()},
 					Explain: func(*Observation) string {
@@ -28,9 +33,10 @@ func corruptionLesson() Lesson {
 				},
 				repairLogStep(),
 				{
-					Title: "Delete the quarantined log",
-					Story: "Baton never deletes a quarantined log, because it could hold the only copy of a message. The cluster is in sync again, so this log is no longer needed. In production, also check the disk for hardware errors.",
-					Verb:  VerbDeleteQuarantine, Target: rememberedFollower,
+					Title:  "Delete the quarantined log",
+					Story:  "Baton never deletes a quarantined log, because it could hold the only copy of a message. The cluster is in sync again, so this log is no longer needed. In production, also check the disk for hardware errors.",
+					Verb:   VerbDeleteQuarantine,
+					Target: rememberedFollower,
 					Checks: []Check{{"the problem list no longer reports a quarantined log", func(s *Observation) bool {
 						return s.Now.Node(s.Notes["follower"]).Responding && s.Now.Problem(problem.QuarantinedLog, s.Notes["follower"]) == nil
 					}}},
@@ -40,12 +46,15 @@ func corruptionLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 // corruptMessageSeen detects the delivery of a corrupt message. It is meant for Step.Forbidden.
 func corruptMessageSeen() Check {
-	return Check{"a consumer received a corrupt message", func(s *Observation) bool { return s.Now.Messages.Corrupt > 0 }}
+	return Check{"a consumer received a corrupt message", func(s *Observation) bool {
+		return s.Now.Messages.Corrupt > 0
+	}}
 }
 
 // repairLogStep restarts the corrupt follower. Its checks also pass if a periodic scan has already
@@ -57,11 +66,19 @@ func repairLogStep() Step {
 	return Step{
 		Title:    "Detect and repair",
 		Story:    "A node scans its log when it starts, and then at most once a minute. The follower restarts, so that you do not have to wait for the next scan.",
-		Question: "What does the node do when a checksum is wrong?", Choices: []string{"it skips the corrupt batch", "it stops until an operator restores a backup", "it quarantines its log and copies the leader's log"},
+		Question: "What does the node do when a checksum is wrong?",
+		Choices: []string{
+			"it skips the corrupt batch",
+			"it stops until an operator restores a backup",
+			"it quarantines its log and copies the leader's log",
+		},
 		Answer: 2,
-		Verb:   "restart", Target: rememberedFollower,
+		Verb:   "restart",
+		Target: rememberedFollower,
 		Checks: []Check{
-			{"the problem list reports the corruption", func(s *Observation) bool { return s.Acted && quarantined(s) != nil }},
+			{"the problem list reports the corruption", func(s *Observation) bool {
+				return s.Acted && quarantined(s) != nil
+			}},
 			{"all three nodes are in sync, and their log hashes are equal", func(s *Observation) bool {
 				return s.Acted && quarantined(s) != nil && s.Now.AllInSync && logsEqual(&s.Now)
 			}},
@@ -87,23 +104,36 @@ func logsEqual(f *State) bool {
 }
 
 func replaceNodeLesson() Lesson {
-	return Lesson{Name: "replace-node", Title: "Replacing a lost node", About: "Lose a host permanently and replace it with baton member replace",
+	return Lesson{
+		Name:  "replace-node",
+		Title: "Replacing a lost node",
+		About: "Lose a host permanently and replace it with baton member replace",
 		Steps: func() []Step {
 			return []Step{
 				introStep("The members of a cluster are the nodes that count toward its quorum. The member list changes only when an operator changes it. \"baton member list\" shows the list."),
-				loseHostStep(), provisionStep(), replaceMemberStep(), verifyStep(),
+				loseHostStep(),
+				provisionStep(),
+				replaceMemberStep(),
+				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 func loseHostStep() Step {
 	return Step{
 		Title:    "Lose a host",
 		Story:    "One host fails permanently, together with its disk. The other two nodes still form a quorum.",
-		Question: "What does the cluster do with the lost member?", Choices: []string{"it removes the member after a timeout", "it keeps the member and waits for it", "it stops until the member is replaced"},
+		Question: "What does the cluster do with the lost member?",
+		Choices: []string{
+			"it removes the member after a timeout",
+			"it keeps the member and waits for it",
+			"it stops until the member is replaced",
+		},
 		Answer: 1,
 		Hint:   "Can the other nodes distinguish a destroyed host from a network partition?",
-		Verb:   "kill", Target: func(s *Observation) string {
+		Verb:   "kill",
+		Target: func(s *Observation) string {
 			s.Notes["lost"], s.Notes["new"] = s.Now.Replaceable, s.Now.Replacement
 			return s.Notes["lost"]
 		},
@@ -124,9 +154,11 @@ func provisionStep() Step {
 	return Step{
 		Title:    "Start a new node",
 		Story:    "A new node starts with a new ID and an empty data directory. It takes over the address of the lost host, so the clients need no new configuration.",
-		Question: "Does the new node restore the redundancy?", Choices: []string{"yes, as soon as it has connected", "no, it is not a member yet"},
-		Answer: 1,
-		Verb:   VerbProvision, Target: func(s *Observation) string { return s.Notes["new"] },
+		Question: "Does the new node restore the redundancy?",
+		Choices:  []string{"yes, as soon as it has connected", "no, it is not a member yet"},
+		Answer:   1,
+		Verb:     VerbProvision,
+		Target:   func(s *Observation) string { return s.Notes["new"] },
 		Checks: []Check{{"the new node is running and has connected to ZooKeeper", func(s *Observation) bool {
 			n := s.Now.Node(s.Notes["new"])
 			return n.Responding && n.Status.ZooKeeper.Connected && n.Status.Role != adminapi.RoleStarting && s.Now.Node(s.Now.Leader).Status.Quorum.Have == 2
@@ -141,9 +173,11 @@ func replaceMemberStep() Step {
 	return Step{
 		Title:    "Replace the member",
 		Story:    "One command adds the new node and removes the lost member. Producers keep sending during the change.",
-		Question: "When does the new node start to count toward the quorum?", Choices: []string{"as soon as the command is issued", "after it has copied the log", "after all nodes have restarted"},
-		Answer: 1,
-		Verb:   VerbReplaceMember, Target: func(s *Observation) string { return s.Notes["lost"] + " --with " + s.Notes["new"] },
+		Question: "When does the new node start to count toward the quorum?",
+		Choices:  []string{"as soon as the command is issued", "after it has copied the log", "after all nodes have restarted"},
+		Answer:   1,
+		Verb:     VerbReplaceMember,
+		Target:   func(s *Observation) string { return s.Notes["lost"] + " --with " + s.Notes["new"] },
 		Checks: []Check{
 			{"the new node is a member, and the lost node is not", func(s *Observation) bool {
 				l := s.Now.Node(s.Now.Leader).Status

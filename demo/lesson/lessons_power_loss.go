@@ -30,10 +30,11 @@ func powerLesson(name, policy, title, about string, loses bool) Lesson {
 			{
 				Title:    "Power off all nodes",
 				Story:    "All three hosts lose power at the same time. Unlike a process crash, a power loss also discards writes that the operating system has not yet synced to disk.",
-				Question: "Will confirmed messages be lost?", Choices: []string{"no", "yes, the messages that were not yet on any disk"},
-				Answer: choiceIndex(loses),
-				Hint:   "Replication protects against the loss of one host. Where is each copy stored when the send is confirmed?",
-				Verb:   powerOff,
+				Question: "Will confirmed messages be lost?",
+				Choices:  []string{"no", "yes, the messages that were not yet on any disk"},
+				Answer:   choiceIndex(loses),
+				Hint:     "Replication protects against the loss of one host. Where is each copy stored when the send is confirmed?",
+				Verb:     powerOff,
 				Checks: []Check{{"all three nodes are down", func(s *Observation) bool {
 					return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return n.Up })
 				}}},
@@ -52,9 +53,10 @@ func slowDisksStep(loses bool) Step {
 	return Step{
 		Title:    "Slow down the disks",
 		Story:    "Every disk sync (fsync) now takes 200 ms longer, as it can on a busy disk.",
-		Question: "Will producers notice?", Choices: []string{"no, confirmations do not wait for the disks", "yes, every confirmation waits for the disks"},
-		Answer: choiceIndex(!loses),
-		Verb:   slowAll,
+		Question: "Will producers notice?",
+		Choices:  []string{"no, confirmations do not wait for the disks", "yes, every confirmation waits for the disks"},
+		Answer:   choiceIndex(!loses),
+		Verb:     slowAll,
 		Checks: []Check{
 			{"the disks have been slow for 2 s", func(s *Observation) bool { return s.Elapsed() > 2*time.Second }},
 			sendsConfirmed("sends are confirmed while every disk is slow"),
@@ -84,9 +86,10 @@ func powerOnStep(loses bool) Step {
 		Title: "Restore the power",
 		Story: "The nodes restart, and their disks run at normal speed again. Each node recovers its " +
 			"log, and the first quorum elects a leader.",
-		Verb: VerbPowerOn, Leaderless: true,
-		Checks:    []Check{back, sendsConfirmed("sends are confirmed again")},
-		Forbidden: forbidden,
+		Verb:       VerbPowerOn,
+		Leaderless: true,
+		Checks:     []Check{back, sendsConfirmed("sends are confirmed again")},
+		Forbidden:  forbidden,
 		Explain: func(s *Observation) string {
 			if n := stoppedNode(s); n != "" {
 				return fmt.Sprintf("%s is the leader. %s started after the election and has committed records that the leader lacks. That node stopped to avoid discarding the records. An operator can recover the messages from its log and then wipe the node.", s.Now.Leader, n)

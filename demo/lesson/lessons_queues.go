@@ -12,20 +12,34 @@ import (
 const deadLetters = "DLQ"
 
 func deadLetterLesson() Lesson {
-	return Lesson{Name: "dead-letter", Title: "Redelivery and dead letters", About: "Follow a poison message through redelivery to the dead-letter queue",
+	return Lesson{
+		Name:  "dead-letter",
+		Title: "Redelivery and dead letters",
+		About: "Follow a poison message through redelivery to the dead-letter queue",
 		Steps: func() []Step {
 			return []Step{
 				introStep("A consumer acknowledges each message that it has processed (ACK) and rejects each message that it cannot process (NACK). If a consumer disconnects, its unacknowledged messages are redelivered."),
 				{
 					Title:    "Send a poison message",
 					Story:    "A producer sends a poison message, which the consumer rejects on every delivery. The consumer processes all other messages normally.",
-					Question: "What happens to the poison message?", Choices: []string{"it blocks the queue until an operator removes it", "it is redelivered several times and then dead-lettered", "it is dropped after the first rejection"},
+					Question: "What happens to the poison message?",
+					Choices: []string{
+						"it blocks the queue until an operator removes it",
+						"it is redelivered several times and then dead-lettered",
+						"it is dropped after the first rejection",
+					},
 					Answer: 1,
 					Hint:   "A consumer can fail for a temporary reason (a database outage) or a permanent one (a bug).",
 					Verb:   poison,
 					Checks: []Check{
-						{"the consumer rejected the message", func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks }},
-						{"the message was redelivered and rejected again", func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks+1 }},
+						{
+							"the consumer rejected the message",
+							func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks },
+						},
+						{
+							"the message was redelivered and rejected again",
+							func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks+1 },
+						},
 						sendsConfirmed("other sends are still confirmed"),
 						{"the message is in the dead-letter queue", func(s *Observation) bool {
 							return s.Acted && s.Now.Queue(deadLetters).Depth > s.AtAction.Queue(deadLetters).Depth
@@ -40,9 +54,11 @@ func deadLetterLesson() Lesson {
 				{
 					Title:    "Kill the leader during redelivery",
 					Story:    "A second poison message is sent. After two deliveries, the leader is killed. The new leader also has the message, because it was replicated to a quorum.",
-					Question: "How will the new leader count the deliveries?", Choices: []string{"it starts again from zero", "it continues from the old leader's count"},
-					Answer: 1,
-					Verb:   VerbPoisonAndKill, Target: rememberLeader,
+					Question: "How will the new leader count the deliveries?",
+					Choices:  []string{"it starts again from zero", "it continues from the old leader's count"},
+					Answer:   1,
+					Verb:     VerbPoisonAndKill,
+					Target:   rememberLeader,
 					Checks: []Check{
 						leaderChanged(),
 						{"the second message is in the dead-letter queue", func(s *Observation) bool {
@@ -54,10 +70,17 @@ func deadLetterLesson() Lesson {
 						return fmt.Sprintf("The message was rejected %d times in total, before and after the failover. The redelivery count is stored in the replicated log, so it survives a failover.", s.Now.Nacks-s.AtAction.Nacks)
 					},
 				},
-				{Title: "Restart the old leader", Story: "The old leader restarts and rejoins as a follower.", Verb: "start", Target: rememberedLeader, Checks: []Check{allInSync()}},
+				{
+					Title:  "Restart the old leader",
+					Story:  "The old leader restarts and rejoins as a follower.",
+					Verb:   "start",
+					Target: rememberedLeader,
+					Checks: []Check{allInSync()},
+				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 // totalDepth returns the number of messages in all queues except the dead-letter queue.
@@ -83,7 +106,10 @@ func oldestMessageAge(f *State) time.Duration {
 }
 
 func slowConsumerLesson() Lesson {
-	return Lesson{Name: "slow-consumer", Title: "Slow consumers", About: "Slow down the consumers and watch the queues absorb the backlog",
+	return Lesson{
+		Name:  "slow-consumer",
+		Title: "Slow consumers",
+		About: "Slow down the consumers and watch the queues absorb the backlog",
 		// A backlog needs producers that are faster than the slow consumers. With one unconfirmed
 		// send each, they are not faster if a disk sync takes 100 ms.
 		SendWindow: 8,
@@ -93,13 +119,21 @@ func slowConsumerLesson() Lesson {
 				{
 					Title:    "Slow down the consumers",
 					Story:    "Each consumer now needs 50 ms per message, so it can process only 20 messages per second. The producers send much faster than that.",
-					Question: "What will producers notice?", Choices: []string{"nothing", "they are slowed to the speed of the consumers", "their oldest messages are dropped"},
-					Answer: 0,
-					Verb:   slowConsumers,
+					Question: "What will producers notice?",
+					Choices:  []string{"nothing", "they are slowed to the speed of the consumers", "their oldest messages are dropped"},
+					Answer:   0,
+					Verb:     slowConsumers,
 					Checks: []Check{
-						{"the backlog exceeds 500 messages", func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) > 500 }},
+						{"the backlog exceeds 500 messages", func(s *Observation) bool {
+							return s.Acted && totalDepth(&s.Now) > 500
+						}},
 						sendsConfirmed("sends are still confirmed"),
-						{"consumers still receive messages, oldest first", func(s *Observation) bool { return s.Acted && s.Now.Messages.Received > s.AtAction.Messages.Received }},
+						{
+							"consumers still receive messages, oldest first",
+							func(s *Observation) bool {
+								return s.Acted && s.Now.Messages.Received > s.AtAction.Messages.Received
+							},
+						},
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
@@ -107,10 +141,13 @@ func slowConsumerLesson() Lesson {
 					},
 				},
 				{
-					Title:     "Drain the backlog",
-					Story:     "The consumers return to their normal speed. Adding consumers would also help, because the consumers of a queue share its messages.",
-					Verb:      normalLoad,
-					Checks:    []Check{{"the queues are almost empty", func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) < 100 }}},
+					Title: "Drain the backlog",
+					Story: "The consumers return to their normal speed. Adding consumers would also help, because the consumers of a queue share its messages.",
+					Verb:  normalLoad,
+					Checks: []Check{{
+						"the queues are almost empty",
+						func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) < 100 },
+					}},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
 						return fmt.Sprintf("The consumers processed %d messages in %.1f s. The producers did not have to send anything again.", s.Now.Messages.Received-s.AtAction.Messages.Received, s.Elapsed().Seconds())
@@ -118,27 +155,47 @@ func slowConsumerLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 func fullQueueLesson() Lesson {
 	small := func(f *State) adminapi.Queue { return f.Queue(fault.SmallQueue) }
-	return Lesson{Name: "full-queue", Title: "Backpressure", About: "Fill a queue to its limit and see that only its own producer is blocked", Policies: fault.DemoPolicies,
+	return Lesson{
+		Name:     "full-queue",
+		Title:    "Backpressure",
+		About:    "Fill a queue to its limit and see that only its own producer is blocked",
+		Policies: fault.DemoPolicies,
 		Steps: func() []Step {
 			return []Step{
 				introStep(fmt.Sprintf("A queue without consumers could fill the disk of every node. A queue limit prevents this. In this lesson, the queue %q is limited to %d messages.", fault.SmallQueue, fault.SmallQueueMax)),
 				{
 					Title:    "Fill the queue",
 					Story:    "An additional producer sends to the limited queue, which has no consumer.",
-					Question: fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1), Choices: []string{"it replaces the oldest message", "its producer blocks until the queue has space", "it is stored, and the broker logs a warning"},
+					Question: fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1),
+					Choices: []string{
+						"it replaces the oldest message",
+						"its producer blocks until the queue has space",
+						"it is stored, and the broker logs a warning",
+					},
 					Answer: 1,
 					Verb:   fillQueue,
 					Checks: []Check{
-						{fmt.Sprintf("the queue contains %d messages", fault.SmallQueueMax), func(s *Observation) bool { return s.Acted && small(&s.Now).Depth == fault.SmallQueueMax }},
-						{"the producer is blocked", func(s *Observation) bool { return s.Acted && small(&s.Now).BlockedProducers > 0 }},
+						{
+							fmt.Sprintf("the queue contains %d messages", fault.SmallQueueMax),
+							func(s *Observation) bool { return s.Acted && small(&s.Now).Depth == fault.SmallQueueMax },
+						},
+						{"the producer is blocked", func(s *Observation) bool {
+							return s.Acted && small(&s.Now).BlockedProducers > 0
+						}},
 						sendsConfirmed("sends to other queues are still confirmed"),
 					},
-					Forbidden: []Check{duplicateSeen(), {"the queue exceeded its limit", func(s *Observation) bool { return small(&s.Now).Depth > fault.SmallQueueMax }}},
+					Forbidden: []Check{
+						duplicateSeen(),
+						{"the queue exceeded its limit", func(s *Observation) bool {
+							return small(&s.Now).Depth > fault.SmallQueueMax
+						}},
+					},
 					Explain: func(s *Observation) string {
 						return "The broker reports: " + small(&s.Now).Blocked + ". Blocking the producer is called backpressure or flow control. If the queue stays full for longer than the policy allows, the send fails."
 					},
@@ -148,7 +205,12 @@ func fullQueueLesson() Lesson {
 					Story: "A consumer starts to receive from the full queue, which frees space.",
 					Verb:  drainQueue,
 					Checks: []Check{
-						{"the producer is sending again", func(s *Observation) bool { return s.Acted && small(&s.Now).Enqueued > small(&s.AtAction).Enqueued+20 }},
+						{
+							"the producer is sending again",
+							func(s *Observation) bool {
+								return s.Acted && small(&s.Now).Enqueued > small(&s.AtAction).Enqueued+20
+							},
+						},
 						{"no producer is blocked", func(s *Observation) bool {
 							return s.Acted && small(&s.Now).BlockedProducers == 0 && small(&s.Now).Depth < fault.SmallQueueMax
 						}},
@@ -160,5 +222,6 @@ func fullQueueLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }

@@ -9,7 +9,10 @@ import (
 )
 
 func fencingLesson() Lesson {
-	return Lesson{Name: "fencing", Title: "Fencing and heartbeats", About: "Pause the leader and see why clients need heartbeats and nodes need epochs",
+	return Lesson{
+		Name:  "fencing",
+		Title: "Fencing and heartbeats",
+		About: "Pause the leader and see why clients need heartbeats and nodes need epochs",
 		Steps: func() []Step {
 			return []Step{
 				introStep("A leader can freeze without crashing, for example when its virtual machine is paused. When it resumes, it still acts as the leader. Fencing stops this stale leader from causing a split brain."),
@@ -23,8 +26,9 @@ func fencingLesson() Lesson {
 						"after the election timeout",
 						"never, because the connections are still open",
 					},
-					Answer: 1,
-					Verb:   "pause", Target: rememberLeader,
+					Answer:    1,
+					Verb:      "pause",
+					Target:    rememberLeader,
 					Checks:    []Check{leaderChanged(), failoverComplete()},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
@@ -35,11 +39,17 @@ func fencingLesson() Lesson {
 				{
 					Title:    "Resume the old leader",
 					Story:    "The old leader resumes. For a moment, two nodes act as the leader.",
-					Question: "What can the old leader still do?", Choices: []string{"confirm sends until ZooKeeper notifies it", "nothing; it cannot reach a quorum and steps down", "take leadership back, because it was elected first"},
+					Question: "What can the old leader still do?",
+					Choices: []string{
+						"confirm sends until ZooKeeper notifies it",
+						"nothing; it cannot reach a quorum and steps down",
+						"take leadership back, because it was elected first",
+					},
 					Answer: 1,
 					Hint: "Every replicated record carries the leader's epoch. During the election, the " +
 						"followers promised to reject records from older epochs. This promise is called a seal.",
-					Verb: "resume", Target: rememberedLeader,
+					Verb:   "resume",
+					Target: rememberedLeader,
 					Checks: []Check{
 						{"the old leader is a follower", func(s *Observation) bool {
 							n := s.Now.Node(s.Notes["leader"])
@@ -47,7 +57,10 @@ func fencingLesson() Lesson {
 						}},
 						allInSync(),
 						sendsConfirmed("sends are still confirmed"),
-						{"the client without heartbeats has finally reconnected", func(s *Observation) bool { return s.Acted && isOnLeader(s, ClientWithoutHeartbeats) }},
+						{
+							"the client without heartbeats has finally reconnected",
+							func(s *Observation) bool { return s.Acted && isOnLeader(s, ClientWithoutHeartbeats) },
+						},
 					},
 					Forbidden: []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
@@ -59,7 +72,8 @@ func fencingLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 // isOnLeader reports whether the named idle client is connected to the current leader.
@@ -71,7 +85,8 @@ func connectIdleClientsStep() Step {
 	return Step{
 		Title: "Connect two clients",
 		Story: "Two more clients connect and wait, like consumers of an empty queue. Both know the addresses of all nodes. One client requests a heartbeat every second. The other client uses no heartbeats, which is the default of many STOMP libraries.",
-		Verb:  VerbConnectIdle, Label: "connect both clients",
+		Verb:  VerbConnectIdle,
+		Label: "connect both clients",
 		Checks: []Check{{"both clients are connected to the leader", func(s *Observation) bool {
 			return isOnLeader(s, ClientWithHeartbeats) && isOnLeader(s, ClientWithoutHeartbeats)
 		}}},
@@ -91,10 +106,12 @@ func compareIdleClientsStep() Step {
 	return Step{
 		Title:    "Check the two clients",
 		Story:    "The cluster has a new leader. The old leader is still frozen, so it has not closed any connection.",
-		Question: "Which of the two clients has moved to the new leader?", Choices: []string{"both, because both know all addresses", "only the client with heartbeats", "neither"},
-		Answer: 1,
-		Hint:   "How can a client distinguish a frozen broker from a broker that has no messages to deliver?",
-		Verb:   VerbObserve, Label: "check where the clients are connected",
+		Question: "Which of the two clients has moved to the new leader?",
+		Choices:  []string{"both, because both know all addresses", "only the client with heartbeats", "neither"},
+		Answer:   1,
+		Hint:     "How can a client distinguish a frozen broker from a broker that has no messages to deliver?",
+		Verb:     VerbObserve,
+		Label:    "check where the clients are connected",
 		Checks: []Check{
 			{"both clients have had at least 3 s to react", func(s *Observation) bool {
 				return s.Acted && pausedFor(s) > hangTime && isOnLeader(s, ClientWithHeartbeats) && s.Now.IdleClients[ClientWithoutHeartbeats] == s.Notes["leader"]
@@ -109,21 +126,37 @@ func compareIdleClientsStep() Step {
 }
 
 func noQuorumLesson() Lesson {
-	return Lesson{Name: "no-quorum", Title: "Quorum loss", About: "Kill both followers and see why the leader stops confirming sends",
+	return Lesson{
+		Name:  "no-quorum",
+		Title: "Quorum loss",
+		About: "Kill both followers and see why the leader stops confirming sends",
 		Steps: func() []Step {
 			return []Step{
 				introStep("A cluster of three nodes tolerates the failure of one node. This lesson shows what the leader does when both followers fail."),
 				{
-					Title: "Kill the first follower", Story: "One follower is killed. The remaining two nodes still form a quorum.",
-					Verb: "kill", Target: rememberFollower,
-					Checks: []Check{{"the follower is down", func(s *Observation) bool { return s.Acted && !s.Now.Node(s.Notes["follower"]).Up }}, sendsConfirmed("sends are still confirmed")},
+					Title:  "Kill the first follower",
+					Story:  "One follower is killed. The remaining two nodes still form a quorum.",
+					Verb:   "kill",
+					Target: rememberFollower,
+					Checks: []Check{
+						{"the follower is down", func(s *Observation) bool {
+							return s.Acted && !s.Now.Node(s.Notes["follower"]).Up
+						}},
+						sendsConfirmed("sends are still confirmed"),
+					},
 				},
 				{
 					Title:    "Kill the second follower",
 					Story:    "The second follower is killed too. The leader is still running, and its clients are still connected.",
-					Question: "What will producers notice?", Choices: []string{"nothing; the leader continues alone", "their sends block and eventually fail", "they are redirected to another node"},
+					Question: "What will producers notice?",
+					Choices: []string{
+						"nothing; the leader continues alone",
+						"their sends block and eventually fail",
+						"they are redirected to another node",
+					},
 					Answer: 1,
-					Verb:   "kill", Target: rememberFollower,
+					Verb:   "kill",
+					Target: rememberFollower,
 					Checks: []Check{
 						{"the leader reports that it has no quorum", func(s *Observation) bool {
 							return s.Acted && slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
@@ -139,34 +172,44 @@ func noQuorumLesson() Lesson {
 					},
 				},
 				{
-					Title: "Restart the followers", Story: "Both followers restart. The quorum is restored as soon as one of them has caught up.",
-					Verb: "start-all", Leaderless: true,
-					Checks:    []Check{sendsConfirmed("sends are confirmed again"), allInSync()},
-					Forbidden: []Check{duplicateSeen()},
+					Title:      "Restart the followers",
+					Story:      "Both followers restart. The quorum is restored as soon as one of them has caught up.",
+					Verb:       "start-all",
+					Leaderless: true,
+					Checks:     []Check{sendsConfirmed("sends are confirmed again"), allInSync()},
+					Forbidden:  []Check{duplicateSeen()},
 					Explain: func(s *Observation) string {
 						return fmt.Sprintf("The cluster recovered within %.1f s, without any manual repair.", s.Elapsed().Seconds())
 					},
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }
 
 func zooKeeperOutageLesson() Lesson {
-	return Lesson{Name: "zookeeper", Title: "ZooKeeper outage", About: "Stop ZooKeeper and see that the cluster keeps working but cannot fail over", OwnZooKeeper: true,
+	return Lesson{
+		Name:         "zookeeper",
+		Title:        "ZooKeeper outage",
+		About:        "Stop ZooKeeper and see that the cluster keeps working but cannot fail over",
+		OwnZooKeeper: true,
 		Steps: func() []Step {
 			return []Step{
 				introStep("The nodes use ZooKeeper to elect a leader. Messages are replicated directly between the nodes and never pass through ZooKeeper."),
 				{
 					Title:    "Stop ZooKeeper",
 					Story:    "ZooKeeper is stopped, and every node loses its connection to it.",
-					Question: "What will producers notice?", Choices: []string{"nothing", "a failover", "sends block until ZooKeeper restarts"},
-					Answer: 0,
-					Verb:   "stop-zookeeper",
+					Question: "What will producers notice?",
+					Choices:  []string{"nothing", "a failover", "sends block until ZooKeeper restarts"},
+					Answer:   0,
+					Verb:     "stop-zookeeper",
 					Checks: []Check{
 						{"ZooKeeper is down", func(s *Observation) bool { return s.Acted && s.Now.ZKDown }},
 						{"every node has lost its ZooKeeper connection", func(s *Observation) bool {
-							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || n.Status.ZooKeeper.Connected })
+							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
+								return !n.Responding || n.Status.ZooKeeper.Connected
+							})
 						}},
 						{"sends are still confirmed after 5 s (longer than the session timeout)", func(s *Observation) bool {
 							confirmed := s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20
@@ -178,13 +221,17 @@ func zooKeeperOutageLesson() Lesson {
 					},
 				},
 				{
-					Title: "Restart ZooKeeper", Story: "ZooKeeper restarts, and the nodes reconnect to it.",
-					Question: "Which node will be the leader?", Choices: []string{"the first node to reconnect", "the same node, in the same epoch", "the node with the longest log"},
-					Answer: 1,
-					Verb:   "start-zookeeper",
+					Title:    "Restart ZooKeeper",
+					Story:    "ZooKeeper restarts, and the nodes reconnect to it.",
+					Question: "Which node will be the leader?",
+					Choices:  []string{"the first node to reconnect", "the same node, in the same epoch", "the node with the longest log"},
+					Answer:   1,
+					Verb:     "start-zookeeper",
 					Checks: []Check{
 						{"every node is connected to ZooKeeper again", func(s *Observation) bool {
-							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return !n.Responding || !n.Status.ZooKeeper.Connected })
+							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
+								return !n.Responding || !n.Status.ZooKeeper.Connected
+							})
 						}},
 						{"all three nodes are in sync 2 s later", func(s *Observation) bool {
 							return s.Elapsed() > 2*time.Second && s.Now.AllInSync
@@ -198,5 +245,6 @@ func zooKeeperOutageLesson() Lesson {
 				},
 				verifyStep(),
 			}
-		}}
+		},
+	}
 }

@@ -45,7 +45,16 @@ func NewSession(l Lesson, w Environment, auto bool) *Session {
 	s.mu.view = View{Name: l.Name, Title: l.Title, Begun: time.Now()}
 	s.mu.seen.Notes = map[string]string{}
 	for _, st := range s.mu.steps {
-		v := StepView{Title: st.Title, Story: st.Story, Ask: st.Question, Choices: st.Choices, Right: -1, Guess: -1, Hint: st.Hint, Repair: st.Repair}
+		v := StepView{
+			Title:   st.Title,
+			Story:   st.Story,
+			Ask:     st.Question,
+			Choices: st.Choices,
+			Right:   -1,
+			Guess:   -1,
+			Hint:    st.Hint,
+			Repair:  st.Repair,
+		}
 		for _, c := range st.Checks {
 			v.Checks = append(v.Checks, CheckView{Text: c.Text})
 		}

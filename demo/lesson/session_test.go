@@ -27,18 +27,43 @@ func (s *fakeEnvironment) Do(_ context.Context, verb, target string) error {
 
 // twoStepLesson waits for a leader, and then kills it and waits for its successor.
 func twoStepLesson() lesson.Lesson {
-	return lesson.Lesson{Name: "two", Steps: func() []lesson.Step {
-		return []lesson.Step{
-			{Title: "look", Checks: []lesson.Check{{Text: "somebody leads", Holds: func(s *lesson.Observation) bool { return s.Now.Leader != "" }}}},
-			{
-				Title: "kill", Question: "what then?", Choices: []string{"nothing", "another"}, Answer: 1,
-				Verb: "kill", Target: func(s *lesson.Observation) string { return s.AtStart.Leader },
-				Checks:    []lesson.Check{{Text: "n1 is gone", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "" }}, {Text: "another leads", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "n2" }}},
-				Forbidden: []lesson.Check{{Text: "something was lost", Holds: func(s *lesson.Observation) bool { return s.Now.Messages.Outstanding > 0 }}},
-				Explain:   func(*lesson.Observation) string { return "so it is" },
-			},
-		}
-	}}
+	return lesson.Lesson{
+		Name: "two",
+		Steps: func() []lesson.Step {
+			return []lesson.Step{
+				{
+					Title: "look",
+					Checks: []lesson.Check{{
+						Text:  "somebody leads",
+						Holds: func(s *lesson.Observation) bool { return s.Now.Leader != "" },
+					}},
+				},
+				{
+					Title:    "kill",
+					Question: "what then?",
+					Choices:  []string{"nothing", "another"},
+					Answer:   1,
+					Verb:     "kill",
+					Target:   func(s *lesson.Observation) string { return s.AtStart.Leader },
+					Checks: []lesson.Check{
+						{
+							Text:  "n1 is gone",
+							Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "" },
+						},
+						{
+							Text:  "another leads",
+							Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "n2" },
+						},
+					},
+					Forbidden: []lesson.Check{{
+						Text:  "something was lost",
+						Holds: func(s *lesson.Observation) bool { return s.Now.Messages.Outstanding > 0 },
+					}},
+					Explain: func(*lesson.Observation) string { return "so it is" },
+				},
+			}
+		},
+	}
 }
 
 func TestSessionAdvancesThroughSteps(t *testing.T) {
@@ -86,12 +111,17 @@ func TestSessionReportsFailures(t *testing.T) {
 		then func(*fakeEnvironment)
 		says string
 	}{
-		"a forbidden condition becomes true": {func(w *fakeEnvironment) { w.facts.Messages = ledger.Summary{Outstanding: 1} }, "something was lost"},
+		"a forbidden condition becomes true": {
+			func(w *fakeEnvironment) { w.facts.Messages = ledger.Summary{Outstanding: 1} },
+			"something was lost",
+		},
 		"a check times out": {
 			func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * lesson.StepTimeout) },
 			"timed out waiting for this check: n1 is gone",
 		},
-		"the action returns an error": {func(w *fakeEnvironment) { w.err = errors.New("no such process") }, "no such process"},
+		"the action returns an error": {func(w *fakeEnvironment) {
+			w.err = errors.New("no such process")
+		}, "no such process"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1"}}
@@ -141,8 +171,11 @@ func TestCatalogLessonsAreComplete(t *testing.T) {
 
 func TestMeasuredTimeExcludesReadingTime(t *testing.T) {
 	w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1"}}
-	step := lesson.Step{Verb: "start", Checks: []lesson.Check{{Holds: func(s *lesson.Observation) bool { return s.Acted }}},
-		Explain: func(s *lesson.Observation) string { return s.Elapsed().Round(time.Hour).String() }}
+	step := lesson.Step{
+		Verb:    "start",
+		Checks:  []lesson.Check{{Holds: func(s *lesson.Observation) bool { return s.Acted }}},
+		Explain: func(s *lesson.Observation) string { return s.Elapsed().Round(time.Hour).String() },
+	}
 	s := lesson.NewSession(lesson.Lesson{Steps: func() []lesson.Step { return []lesson.Step{step, step} }}, w, false)
 	for i := range 2 {
 		s.Poll(t.Context())
@@ -160,8 +193,14 @@ func TestMeasuredTimeExcludesReadingTime(t *testing.T) {
 func reachAction(t *testing.T, name string, auto bool) (*lesson.Session, *fakeEnvironment) {
 	l, err := lesson.Find(name)
 	require.NoError(t, err)
-	w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1", Epoch: 1, AllInSync: true, Messages: ledger.Summary{Receipted: 100},
-		Nodes: []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}, {ID: "n3", Up: true}}}}
+	w := &fakeEnvironment{facts: lesson.State{
+		At:        time.Now(),
+		Leader:    "n1",
+		Epoch:     1,
+		AllInSync: true,
+		Messages:  ledger.Summary{Receipted: 100},
+		Nodes:     []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}, {ID: "n3", Up: true}},
+	}}
 	s := lesson.NewSession(l, w, auto)
 	s.Poll(t.Context())
 	s.Next()
@@ -207,7 +246,13 @@ func TestAutomaticSessionFailsWithoutLeader(t *testing.T) {
 }
 
 func TestElectionBeforeActionDoesNotFailStep(t *testing.T) {
-	for name, action := range map[string]string{"catch-up": "stop n1", "wiped-disk": "wipe n1", "transfer": "transfer n1", "no-quorum": "kill n1", "zookeeper": "stop-zookeeper "} {
+	for name, action := range map[string]string{
+		"catch-up":   "stop n1",
+		"wiped-disk": "wipe n1",
+		"transfer":   "transfer n1",
+		"no-quorum":  "kill n1",
+		"zookeeper":  "stop-zookeeper ",
+	} {
 		s, w := reachAction(t, name, false)
 		s.Poll(t.Context())
 		w.facts.Leader, w.facts.Epoch = "n2", 2 // the learner is still reading

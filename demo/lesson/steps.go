@@ -84,16 +84,31 @@ const (
 // describeVerb returns the text that the lesson screen shows for an action.
 func describeVerb(verb string) string {
 	text := map[string]string{
-		stopProducers: "stop the producers", holdConsumers: "pause the consumers", slowConsumers: "slow down the consumers", normalLoad: "restore the normal consumer speed",
-		"cut": "isolate", VerbIsolateAndSend: "isolate", "heal": "reconnect", "transfer": "transfer leadership to", poison: "send a poison message", VerbPoisonAndKill: "send a poison message, then kill",
-		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
-		slowAll: "slow down every disk", blackout: "power off all nodes", VerbPowerOn: "restore the disks and start all nodes",
+		stopProducers:           "stop the producers",
+		holdConsumers:           "pause the consumers",
+		slowConsumers:           "slow down the consumers",
+		normalLoad:              "restore the normal consumer speed",
+		"cut":                   "isolate",
+		VerbIsolateAndSend:      "isolate",
+		"heal":                  "reconnect",
+		"transfer":              "transfer leadership to",
+		poison:                  "send a poison message",
+		VerbPoisonAndKill:       "send a poison message, then kill",
+		fillQueue:               "send to the queue " + fault.SmallQueue,
+		drainQueue:              "consume from the queue " + fault.SmallQueue,
+		slowAll:                 "slow down every disk",
+		blackout:                "power off all nodes",
+		VerbPowerOn:             "restore the disks and start all nodes",
 		VerbDelayFollowers:      "delay replication to",
 		VerbKillWithUnequalLogs: "kill",
 		VerbBlackoutDuringSync:  "power off all nodes",
-		VerbDeleteQuarantine:    "delete the quarantined log of", "flip-log": "flip one bit in the log of",
-		VerbProvision: "start the new node", VerbReplaceMember: "run: baton member replace",
-		"start-all": "start all stopped nodes", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
+		VerbDeleteQuarantine:    "delete the quarantined log of",
+		"flip-log":              "flip one bit in the log of",
+		VerbProvision:           "start the new node",
+		VerbReplaceMember:       "run: baton member replace",
+		"start-all":             "start all stopped nodes",
+		"stop-zookeeper":        "stop ZooKeeper",
+		"start-zookeeper":       "start ZooKeeper",
 	}[verb]
 	return cmp.Or(text, verb)
 }
@@ -101,7 +116,8 @@ func describeVerb(verb string) string {
 // introStep returns the first step of a lesson, which waits for a healthy cluster under load.
 func introStep(story string) Step {
 	return Step{
-		Title: "The cluster and its quorum", Story: story,
+		Title: "The cluster and its quorum",
+		Story: story,
 		Checks: []Check{
 			{"the cluster has a leader, and all followers are in sync", func(s *Observation) bool {
 				return s.Now.AllInSync && s.Now.Leader != ""
@@ -131,7 +147,8 @@ func verifyStep() Step {
 		Checks:    []Check{nothingLost(&m), {"the cluster is healthy", isHealthy}},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(*Observation) string {
-			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %s Confirmed messages lost: %d.", m.Sent, m.Receipted, m.Received, describeResends(m), m.Outstanding)
+			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %s Confirmed messages lost: %d.",
+				m.Sent, m.Receipted, m.Received, describeResends(m), m.Outstanding)
 		},
 	}
 }
@@ -141,7 +158,8 @@ func describeResends(m ledger.Summary) string {
 	if m.Resent+m.InDoubt == 0 {
 		return "No message had to be resent."
 	}
-	return fmt.Sprintf("Messages resent because their connection closed before the confirmation: %d. Sends still in doubt: %d.", m.Resent, m.InDoubt)
+	return fmt.Sprintf("Messages resent because their connection closed before the confirmation: %d. Sends still in doubt: %d.",
+		m.Resent, m.InDoubt)
 }
 
 // rememberLeader returns the current leader, and saves its ID for the checks and for later steps.

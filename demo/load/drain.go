@@ -40,7 +40,8 @@ func (l *Load) Drain(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("cannot drain the queues: %d confirmed messages were not received: %w", l.ledger.Summary().Outstanding, ctx.Err())
+			return fmt.Errorf("cannot drain the queues: %d confirmed messages were not received: %w",
+				l.ledger.Summary().Outstanding, ctx.Err())
 		case now := <-tick.C:
 			s := l.ledger.Summary()
 			if s != last {

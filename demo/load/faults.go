@@ -69,7 +69,15 @@ func (l *Load) AddConsumer(queue string) error {
 // AddIdleClient connects a client that sends nothing. Like most client libraries, it reconnects only
 // if its connection closes or its heartbeats time out. It runs until the load is closed.
 func (l *Load) AddIdleClient(name string, heartbeats bool) error {
-	cfg := client.Config{Name: name, Addresses: l.cfg.Addresses, Login: l.cfg.Login, Passcode: l.cfg.Passcode, Secure: l.cfg.TLS != nil, TLS: l.cfg.TLS, Logger: l.cfg.Logger}
+	cfg := client.Config{
+		Name:      name,
+		Addresses: l.cfg.Addresses,
+		Login:     l.cfg.Login,
+		Passcode:  l.cfg.Passcode,
+		Secure:    l.cfg.TLS != nil,
+		TLS:       l.cfg.TLS,
+		Logger:    l.cfg.Logger,
+	}
 	if !heartbeats {
 		cfg.HeartBeat = -1
 	}

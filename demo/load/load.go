@@ -66,7 +66,11 @@ func Start(cfg Config) (*Load, error) {
 	l.sendCtx, l.stopSending = context.WithCancel(l.ctx)
 	l.SetRate(cfg.Rate)
 	if queues := len(l.cfg.Queues); cfg.PauseLastQueue {
-		l.pauser = &pauser{began: time.Now(), share: float64(l.cfg.Producers/queues) / float64(l.cfg.Producers), bodySize: l.cfg.BodySize}
+		l.pauser = &pauser{
+			began:    time.Now(),
+			share:    float64(l.cfg.Producers/queues) / float64(l.cfg.Producers),
+			bodySize: l.cfg.BodySize,
+		}
 	}
 	perQueue := make([]int, len(l.cfg.Queues))
 	for i := range l.cfg.Consumers {
@@ -94,8 +98,15 @@ const ClientNamePrefix = "demo "
 
 func (l *Load) newClient(name string, resend bool, idleProbe time.Duration) (*client.Client, error) {
 	c, err := client.New(client.Config{
-		Name: ClientNamePrefix + name, Addresses: l.cfg.Addresses, Login: l.cfg.Login, Passcode: l.cfg.Passcode, Secure: l.cfg.TLS != nil, TLS: l.cfg.TLS,
-		Resend: resend, IdleProbe: idleProbe, Logger: l.cfg.Logger,
+		Name:      ClientNamePrefix + name,
+		Addresses: l.cfg.Addresses,
+		Login:     l.cfg.Login,
+		Passcode:  l.cfg.Passcode,
+		Secure:    l.cfg.TLS != nil,
+		TLS:       l.cfg.TLS,
+		Resend:    resend,
+		IdleProbe: idleProbe,
+		Logger:    l.cfg.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start load: %w", err)
@@ -165,8 +176,10 @@ func (l *Load) handleMessage(number int, m *client.Message) {
 		k = ledger.Key{Producer: -1} // the message has no valid key; the ledger counts it as never sent
 	}
 	l.ledger.Received(k, ledger.Delivery{
-		MessageID: m.ID, Connection: m.Connection*l.cfg.Consumers + number,
-		Redelivered: m.Redelivered, Corrupt: err == nil && !bodyMatches(m.Body, k, l.cfg.BodySize),
+		MessageID:   m.ID,
+		Connection:  m.Connection*l.cfg.Consumers + number,
+		Redelivered: m.Redelivered,
+		Corrupt:     err == nil && !bodyMatches(m.Body, k, l.cfg.BodySize),
 	})
 	// If the ACK fails, the broker redelivers the message and the ledger checks that delivery.
 	_ = m.AckAsync(func(err error) {

@@ -56,14 +56,19 @@ func timeoutContext(t *testing.T, d time.Duration) context.Context {
 
 func waitReceived(t *testing.T, l *load.Load, n uint64) {
 	t.Helper()
-	require.Eventually(t, func() bool { return l.Summary().Received >= n }, waitTimeout, 5*time.Millisecond, "%+v", l.Summary())
+	require.Eventually(t, func() bool {
+		return l.Summary().Received >= n
+	}, waitTimeout, 5*time.Millisecond, "%+v", l.Summary())
 }
 
 func TestLoadDeliversEveryMessage(t *testing.T) {
 	s := serve(t, listen(t, "127.0.0.1:0"), nil, false)
 	var receipts atomic.Int64
 	l := start(t, load.Config{
-		Addresses: []string{s.Addr()}, Rate: 2000, Queues: []string{"a", "b"}, Consumers: 3,
+		Addresses: []string{s.Addr()},
+		Rate:      2000,
+		Queues:    []string{"a", "b"},
+		Consumers: 3,
 		OnReceipt: func(connected, at time.Time) {
 			if at.After(connected) {
 				receipts.Add(1)
@@ -78,7 +83,9 @@ func TestLoadDeliversEveryMessage(t *testing.T) {
 	require.Equal(t, sum.Sent, sum.Receipted)
 	require.Equal(t, sum.Sent, sum.Received)
 	require.Equal(t, int64(sum.Receipted), receipts.Load())
-	require.Eventually(t, func() bool { return s.Depth("/queue/a")+s.Depth("/queue/b") == 0 }, waitTimeout, time.Millisecond, "acked")
+	require.Eventually(t, func() bool {
+		return s.Depth("/queue/a")+s.Depth("/queue/b") == 0
+	}, waitTimeout, time.Millisecond, "acked")
 	r := l.Rates()
 	require.Greater(t, r.SendP50, time.Duration(0))
 	require.GreaterOrEqual(t, r.SendP99, r.SendP50)
@@ -102,7 +109,9 @@ func TestFailoverLosesNothing(t *testing.T) {
 	require.Zero(t, sum.InDoubt, "what was in doubt was sent again")
 	require.LessOrEqual(t, sum.Resent, uint64(4), "one per producer at most")
 	require.Equal(t, sum.Receipted, sum.Received)
-	require.Eventually(t, func() bool { return b.Depth("/queue/demo.orders") == 0 }, waitTimeout, time.Millisecond, "acked")
+	require.Eventually(t, func() bool {
+		return b.Depth("/queue/demo.orders") == 0
+	}, waitTimeout, time.Millisecond, "acked")
 }
 
 // A producer resends an in-doubt message, and the broker stores it once.

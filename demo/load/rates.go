@@ -70,7 +70,9 @@ func (l *Load) Rates() Rates {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	percentile := func(q float64) time.Duration { return time.Duration(l.latency.ValueAtQuantile(q)) * time.Microsecond }
+	percentile := func(q float64) time.Duration {
+		return time.Duration(l.latency.ValueAtQuantile(q)) * time.Microsecond
+	}
 	g := &l.stats
 	r := Rates{SendP50: percentile(50), SendP99: percentile(99), GapMax: g.gapMax}
 	if g.n > 0 {

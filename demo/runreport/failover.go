@@ -10,8 +10,18 @@ import (
 // NewFailover converts a measured failover. It leaves out what only the events of the run show: the
 // election, the explanations and RedundantMS.
 func NewFailover(run failover.Run) Failover {
-	f := Failover{ID: run.ID, Cause: run.Cause, At: run.Fault, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter,
-		EpochBefore: run.EpochBefore, Epoch: run.Epoch, Outcome: Outcome(run), WaitedForOperator: run.WaitedForOperator(), Clients: run.Clients}
+	f := Failover{
+		ID:                run.ID,
+		Cause:             run.Cause,
+		At:                run.Fault,
+		LeaderBefore:      run.LeaderBefore,
+		LeaderAfter:       run.LeaderAfter,
+		EpochBefore:       run.EpochBefore,
+		Epoch:             run.Epoch,
+		Outcome:           Outcome(run),
+		WaitedForOperator: run.WaitedForOperator(),
+		Clients:           run.Clients,
+	}
 	if run.Served() {
 		f.TotalMS = new(textfmt.Millis(run.Outage()))
 	}

@@ -32,8 +32,12 @@ const rateBurstSeconds = 4
 
 func newLogRing(lines, lineMax int, rate float64, fileMax int64) *logRing {
 	return &logRing{
-		lineMax: lineMax, fileMax: fileMax, rate: rate, now: time.Now,
-		lines: make([]adminapi.LogLine, 0, lines), tokens: rate * rateBurstSeconds,
+		lineMax: lineMax,
+		fileMax: fileMax,
+		rate:    rate,
+		now:     time.Now,
+		lines:   make([]adminapi.LogLine, 0, lines),
+		tokens:  rate * rateBurstSeconds,
 	}
 }
 

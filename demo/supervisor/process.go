@@ -187,7 +187,9 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	err = cmd.Start()
 	r.Close()
 	if err != nil {
-		p.updateStatus(func(s *Status) { s.State, s.Exit = StateExited, &Exit{Code: -1, At: time.Now(), Err: err.Error()} })
+		p.updateStatus(func(s *Status) {
+			s.State, s.Exit = StateExited, &Exit{Code: -1, At: time.Now(), Err: err.Error()}
+		})
 		started <- err
 		return
 	}

@@ -36,7 +36,11 @@ func child(role string) int {
 	signal.Notify(term, syscall.SIGTERM)
 	switch role {
 	case "parent": // starts a child that only watches its pipe, then waits to be killed
-		p, err := supervisor.New(supervisor.Config{Name: "grandchild", Path: os.Args[0], Env: []string{"BATON_TEST_CHILD=watch"}})
+		p, err := supervisor.New(supervisor.Config{
+			Name: "grandchild",
+			Path: os.Args[0],
+			Env:  []string{"BATON_TEST_CHILD=watch"},
+		})
 		if err == nil {
 			err = p.Start()
 		}
@@ -112,8 +116,12 @@ func start(t *testing.T, role string, change func(*supervisor.Config)) (*supervi
 	t.Helper()
 	r := &recorder{}
 	cfg := supervisor.Config{
-		Name: role, Path: os.Args[0], Env: []string{"BATON_TEST_CHILD=" + role},
-		LogDir: t.TempDir(), OnEvent: r.add, StopTimeout: waitTimeout,
+		Name:        role,
+		Path:        os.Args[0],
+		Env:         []string{"BATON_TEST_CHILD=" + role},
+		LogDir:      t.TempDir(),
+		OnEvent:     r.add,
+		StopTimeout: waitTimeout,
 	}
 	if change != nil {
 		change(&cfg)
@@ -136,7 +144,9 @@ func text(p *supervisor.Process) string {
 
 func waitForOutput(t *testing.T, p *supervisor.Process, want string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return strings.Contains(text(p), want) }, waitTimeout, 2*time.Millisecond, "log: %s", text(p))
+	require.Eventually(t, func() bool {
+		return strings.Contains(text(p), want)
+	}, waitTimeout, 2*time.Millisecond, "log: %s", text(p))
 }
 
 // requireReaped fails if a process exists, even as a zombie.
@@ -204,7 +214,9 @@ func TestProcessLifecycle(t *testing.T) {
 	})
 	t.Run("unexpected exit is reported", func(t *testing.T) {
 		p, r := start(t, "fail", nil)
-		require.Eventually(t, func() bool { return p.Status().State == supervisor.StateExited }, waitTimeout, time.Millisecond)
+		require.Eventually(t, func() bool {
+			return p.Status().State == supervisor.StateExited
+		}, waitTimeout, time.Millisecond)
 		require.Equal(t, 3, p.Status().Exit.Code)
 		require.False(t, p.Status().Exit.Requested)
 		waitForOutput(t, p, "cannot go on")
@@ -239,7 +251,9 @@ func TestLogsAreBounded(t *testing.T) {
 		c.LogFileMax = 20_000
 		c.LogLineMax = 200
 	})
-	require.Eventually(t, func() bool { return p.Status().State == supervisor.StateExited }, waitTimeout, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return p.Status().State == supervisor.StateExited
+	}, waitTimeout, time.Millisecond)
 	lines, dropped := p.Logs(0)
 	require.Len(t, lines, 50)
 	require.Greater(t, dropped, uint64(10_000), "2 MB at once against a burst of 40 kB")

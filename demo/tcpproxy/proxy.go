@@ -117,8 +117,13 @@ func (p *Proxy) State() State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return State{
-		Name: p.cfg.Name, Partitioned: p.partitioned,
-		Delay: p.delay, Rate: p.rate, ReplyRate: p.replyRate, Connections: len(p.conns), Bytes: p.forwarded,
+		Name:        p.cfg.Name,
+		Partitioned: p.partitioned,
+		Delay:       p.delay,
+		Rate:        p.rate,
+		ReplyRate:   p.replyRate,
+		Connections: len(p.conns),
+		Bytes:       p.forwarded,
 	}
 }
 

@@ -28,7 +28,10 @@ func startEchoServer(t *testing.T) net.Listener {
 			if err != nil {
 				return
 			}
-			go func() { io.Copy(c, c); c.Close() }()
+			go func() {
+				io.Copy(c, c)
+				c.Close()
+			}()
 		}
 	}()
 	return ln

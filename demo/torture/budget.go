@@ -64,7 +64,11 @@ type replica struct {
 }
 
 func newFaultBudget(nodes int) *faultBudget {
-	return &faultBudget{limit: nodes - quorum.Size(nodes), damaged: map[string]*damagedNode{}, copies: map[string]*dirCopy{}}
+	return &faultBudget{
+		limit:   nodes - quorum.Size(nodes),
+		damaged: map[string]*damagedNode{},
+		copies:  map[string]*dirCopy{},
+	}
 }
 
 // isDamaging reports whether the named fault can destroy data that was synced to disk.
@@ -188,12 +192,20 @@ func healthyReplicas(procs []cluster.Process, statuses []cluster.NodeStatus, rea
 		return nil
 	}
 	recorded := leader.Status.ZooKeeper.Connected && reachesZooKeeper(leader.Node)
-	replicas := map[string]replica{leader.Node: {at: leader.At, flushed: leader.Status.Positions.Flush, recorded: recorded}}
+	replicas := map[string]replica{leader.Node: {
+		at:       leader.At,
+		flushed:  leader.Status.Positions.Flush,
+		recorded: recorded,
+	}}
 	for _, f := range leader.Status.Followers {
 		own := current[f.Node]
 		if f.Voter && f.Connected && f.State == adminapi.StateInSync &&
 			own.Status.Role == adminapi.RoleFollower && own.Status.State == adminapi.StateInSync && own.Status.Epoch == leader.Status.Epoch {
-			replicas[f.Node] = replica{at: slices.MinFunc([]time.Time{own.At, leader.At}, time.Time.Compare), flushed: f.Flushed, recorded: recorded}
+			replicas[f.Node] = replica{
+				at:       slices.MinFunc([]time.Time{own.At, leader.At}, time.Time.Compare),
+				flushed:  f.Flushed,
+				recorded: recorded,
+			}
 		}
 	}
 	return replicas

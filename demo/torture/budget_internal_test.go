@@ -60,10 +60,20 @@ func TestRollbackNeedsRecordedProgress(t *testing.T) {
 		replica func(second int) replica
 		allowed bool
 	}{
-		"allowed after replication progress":               {func(n int) replica { return replica{flushed: uint64(n), recorded: true} }, true},
-		"refused without replication progress":             {func(int) replica { return replica{flushed: 7, recorded: true} }, false},
-		"refused while ZooKeeper is unavailable":           {func(n int) replica { return replica{flushed: uint64(n)} }, false},
-		"refused if replication is repeatedly interrupted": {func(n int) replica { return replica{flushed: uint64(n), recorded: n%3 != 0} }, false},
+		"allowed after replication progress": {
+			func(n int) replica { return replica{flushed: uint64(n), recorded: true} },
+			true,
+		},
+		"refused without replication progress": {func(int) replica {
+			return replica{flushed: 7, recorded: true}
+		}, false},
+		"refused while ZooKeeper is unavailable": {func(n int) replica {
+			return replica{flushed: uint64(n)}
+		}, false},
+		"refused if replication is repeatedly interrupted": {
+			func(n int) replica { return replica{flushed: uint64(n), recorded: n%3 != 0} },
+			false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newFaultBudget(3)

@@ -29,8 +29,14 @@ type header = stomp.Header
 
 // dial connects to the current leader, and retries until ctx is cancelled. clientID may be empty.
 func (w *workers) dial(ctx context.Context, clientID string) (*conn, error) {
-	c, err := client.Connect(ctx, client.Config{Addresses: w.addresses, ClientID: clientID, HeartBeat: -1, ReceiptTimeout: receiptTimeout,
-		InitialReconnectDelay: dialEvery, MaxReconnectDelay: dialEvery})
+	c, err := client.Connect(ctx, client.Config{
+		Addresses:             w.addresses,
+		ClientID:              clientID,
+		HeartBeat:             -1,
+		ReceiptTimeout:        receiptTimeout,
+		InitialReconnectDelay: dialEvery,
+		MaxReconnectDelay:     dialEvery,
+	})
 	if err != nil {
 		return nil, err
 	}

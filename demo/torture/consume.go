@@ -126,8 +126,12 @@ func (c *consumer) runConnection(dialCtx, life context.Context, draining bool) {
 
 func (c *consumer) subscribe(cn *conn, mode string, draining bool) bool {
 	prefetch := 1 + c.rng.IntN(prefetchMax)
-	headers := []header{{Name: "id", Value: "s"}, {Name: "destination", Value: c.from}, {Name: "ack", Value: mode},
-		{Name: "activemq.prefetchSize", Value: strconv.Itoa(prefetch)}}
+	headers := []header{
+		{Name: "id", Value: "s"},
+		{Name: "destination", Value: c.from},
+		{Name: "ack", Value: mode},
+		{Name: "activemq.prefetchSize", Value: strconv.Itoa(prefetch)},
+	}
 	if c.clientID != "" {
 		headers = append(headers, header{Name: "activemq.subscriptionName", Value: c.clientID})
 	}

@@ -109,7 +109,8 @@ func (r *round) recoverCluster(ctx context.Context) {
 	}
 	elapsed := time.Since(began).Round(time.Millisecond)
 	if err != nil {
-		r.addProblem("the cluster has not recovered %v after all faults were removed: %v; unrepaired storage faults: %s", elapsed, err, r.budget)
+		r.addProblem("the cluster has not recovered %v after all faults were removed: %v; unrepaired storage faults: %s",
+			elapsed, err, r.budget)
 		return
 	}
 	r.logf("all faults removed; the cluster was healthy after %v", elapsed)

@@ -27,7 +27,10 @@ func TestPlanIsDeterministicAndValid(t *testing.T) {
 			seen[f.Name] = true
 		}
 	}
-	for _, name := range []string{"kill-leader", "kill-all", "pause", "cut-in", "cut-out", "wipe", "blackout", "stop-zookeeper", "fill-disk"} {
+	for _, name := range []string{
+		"kill-leader", "kill-all", "pause", "cut-in", "cut-out", "wipe", "blackout",
+		"stop-zookeeper", "fill-disk",
+	} {
 		require.True(t, seen[name], name)
 	}
 	for _, v := range fault.StorageVerbs() {
@@ -38,7 +41,8 @@ func TestPlanIsDeterministicAndValid(t *testing.T) {
 func TestPlanWithoutStorageFaults(t *testing.T) {
 	for seed := range uint64(50) {
 		for _, f := range torture.Plan(rand.New(rand.NewPCG(seed, 0)), time.Minute, 3, false) {
-			require.False(t, slices.ContainsFunc(fault.StorageVerbs(), func(v fault.Verb) bool { return v.Name == f.Name }), "seed %d: %s", seed, f)
+			require.False(t, slices.ContainsFunc(fault.StorageVerbs(), func(v fault.Verb) bool { return v.Name == f.Name }),
+				"seed %d: %s", seed, f)
 		}
 	}
 }

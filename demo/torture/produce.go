@@ -112,7 +112,12 @@ func (p *producer) randomQueue() string { return queues[p.rng.IntN(len(queues))]
 // addFanOut addresses the message to several destinations, of which at least one has no consumer
 // until the drain.
 func (p *producer) addFanOut(d *draft) {
-	d.m.To = [][]string{{fanOutTopic}, {virtualTopic}, {p.randomQueue(), backlogQueue}, {fanOutTopic, virtualTopic, p.randomQueue()}}[p.rng.IntN(4)]
+	d.m.To = [][]string{
+		{fanOutTopic},
+		{virtualTopic},
+		{p.randomQueue(), backlogQueue},
+		{fanOutTopic, virtualTopic, p.randomQueue()},
+	}[p.rng.IntN(4)]
 	if p.rng.IntN(5) == 0 {
 		p.addExpiry(d)
 	}
@@ -121,7 +126,10 @@ func (p *producer) addFanOut(d *draft) {
 // addExpiry makes the message expire within a few seconds.
 func (p *producer) addExpiry(d *draft) {
 	d.m.Expires = p.w.rec.now() + time.Duration(50+p.rng.IntN(3000))*time.Millisecond
-	d.headers = append(d.headers, header{Name: "expires", Value: strconv.FormatInt(p.w.rec.began.Add(d.m.Expires).UnixMilli(), 10)})
+	d.headers = append(d.headers, header{
+		Name:  "expires",
+		Value: strconv.FormatInt(p.w.rec.began.Add(d.m.Expires).UnixMilli(), 10),
+	})
 }
 
 // addSchedule adds headers that delay the delivery by up to a few seconds. The delays are random,
@@ -147,7 +155,15 @@ func (p *producer) addSchedule(d *draft) {
 func (p *producer) addExtremeHeaders(d *draft) {
 	d.m.About = "extreme numbers"
 	end := func() string {
-		return []string{"0", "1", "-1", "2147483648", strconv.Itoa(math.MaxInt64 - 1), strconv.Itoa(math.MaxInt64), "9223372036854775808"}[p.rng.IntN(7)]
+		return []string{
+			"0",
+			"1",
+			"-1",
+			"2147483648",
+			strconv.Itoa(math.MaxInt64 - 1),
+			strconv.Itoa(math.MaxInt64),
+			"9223372036854775808",
+		}[p.rng.IntN(7)]
 	}
 	if p.rng.IntN(2) == 0 {
 		d.headers = append(d.headers, header{Name: "timestamp", Value: end()})
@@ -176,7 +192,10 @@ func (p *producer) addPayload(d *draft) {
 	}
 	switch p.rng.IntN(20) {
 	case 0:
-		d.headers = append(d.headers, header{Name: "odd: name\n", Value: "\\:\r\n" + strings.Repeat("é", p.rng.IntN(500))})
+		d.headers = append(d.headers, header{
+			Name:  "odd: name\n",
+			Value: "\\:\r\n" + strings.Repeat("é", p.rng.IntN(500)),
+		})
 	case 1:
 		d.headers = append(d.headers, header{Name: "priority", Value: strconv.Itoa(p.rng.IntN(10))})
 	}
@@ -237,7 +256,12 @@ type transaction struct {
 
 // beginTransaction opens a transaction. The history treats it as aborted until COMMIT is sent.
 func (w *workers) beginTransaction(c *conn) *transaction {
-	t := &transaction{w: w, c: c, t: &history.Transaction{}, id: header{Name: "transaction", Value: fmt.Sprintf("t%d", w.rec.now())}}
+	t := &transaction{
+		w:  w,
+		c:  c,
+		t:  &history.Transaction{},
+		id: header{Name: "transaction", Value: fmt.Sprintf("t%d", w.rec.now())},
+	}
 	t.t.Operation = w.rec.beginOperation(c)
 	t.t.Outcome = history.Refused
 	c.sendAsync(stomp.CmdBegin, nil, t.id) // the COMMIT request reports any failure

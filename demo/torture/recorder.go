@@ -94,7 +94,14 @@ func (r *recorder) addSubscription(s *history.Subscription) {
 
 // addDelivery records a MESSAGE frame that was received from a queue or subscription.
 func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.Delivery {
-	d := &history.Delivery{At: r.now(), Place: place, ID: f.Get("message-id"), Connection: c.number, Redelivered: f.Get("redelivered") == "true", Left: c.disconnecting.Load()}
+	d := &history.Delivery{
+		At:          r.now(),
+		Place:       place,
+		ID:          f.Get("message-id"),
+		Connection:  c.number,
+		Redelivered: f.Get("redelivered") == "true",
+		Left:        c.disconnecting.Load(),
+	}
 	d.Corrupt = f.Get(sumHeader) != strconv.FormatUint(uint64(crc32.ChecksumIEEE(f.Body)), 16)
 	if subscription, expired := strings.CutPrefix(place, expiredPrefix); expired || place == deadLetters {
 		d.Place = f.Get("original-destination")
@@ -105,7 +112,10 @@ func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.D
 		if err != nil {
 			count = -1
 		}
-		d.Dead = &history.DeadLetterInfo{Expired: deadletter.Kind(f.Get(deadletter.HeaderKind)) == deadletter.Expired, Count: count}
+		d.Dead = &history.DeadLetterInfo{
+			Expired: deadletter.Kind(f.Get(deadletter.HeaderKind)) == deadletter.Expired,
+			Count:   count,
+		}
 	}
 	round, number, _ := strings.Cut(f.Get(numberHeader), "-")
 	n, err := strconv.Atoi(number)

@@ -127,9 +127,13 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	//     that needs more log than this limit.
 	//   - Frequent scrubbing finds a flipped bit within the round.
 	//   - The deduplication window is longer than any retry, but holds few IDs. See dedupBudget.
-	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", strconv.Itoa(segmentSize), "--compact-bytes", strconv.Itoa(2 * segmentSize),
-		"--retain-bytes", "67108864", "--dedup-count", strconv.Itoa(dedupCount(cfg.Rate)), "--scrub-rate", "67108864", "--scrub-pause", "5s",
-		"--dedup-window", (2 * recoveryTimeout).String(), "--dedup-bytes", "1073741824"}, cfg.Cluster.NodeArgs...)
+	cfg.Cluster.NodeArgs = append([]string{
+		"--config", file, "--segment-size", strconv.Itoa(segmentSize), "--compact-bytes",
+		strconv.Itoa(2 * segmentSize),
+		"--retain-bytes", "67108864", "--dedup-count", strconv.Itoa(dedupCount(cfg.Rate)),
+		"--scrub-rate", "67108864", "--scrub-pause", "5s",
+		"--dedup-window", (2 * recoveryTimeout).String(), "--dedup-bytes", "1073741824",
+	}, cfg.Cluster.NodeArgs...)
 	cfg.Progress("starting the cluster")
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {
@@ -138,7 +142,15 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	began := time.Now()
 	scanner := &logScanner{}
 	for r.Rounds == 0 || time.Since(began) < cfg.For && ctx.Err() == nil && r.Err() == nil {
-		one := round{cfg: cfg, c: c, number: r.Rounds + 1, seed: cfg.Seed + uint64(r.Rounds), report: &r, scanner: scanner, budget: newFaultBudget(cfg.Cluster.Nodes)}
+		one := round{
+			cfg:     cfg,
+			c:       c,
+			number:  r.Rounds + 1,
+			seed:    cfg.Seed + uint64(r.Rounds),
+			report:  &r,
+			scanner: scanner,
+			budget:  newFaultBudget(cfg.Cluster.Nodes),
+		}
 		one.run(ctx)
 		r.Rounds++
 	}
@@ -178,7 +190,13 @@ func (r *round) run(ctx context.Context) {
 	r.c.SeedStorageFaults(r.seed)
 	r.began = time.Now()
 	r.logf("round %d, seed %d", r.number, r.seed)
-	r.w = &workers{rec: newRecorder(r.number), addresses: r.c.StompAddresses(), rng: rng, dedup: newDedupBudget(dedupCount(r.cfg.Rate)), refusals: map[string]int{}}
+	r.w = &workers{
+		rec:       newRecorder(r.number),
+		addresses: r.c.StompAddresses(),
+		rng:       rng,
+		dedup:     newDedupBudget(dedupCount(r.cfg.Rate)),
+		refusals:  map[string]int{},
+	}
 	load, stopLoad := context.WithTimeout(ctx, r.cfg.Round)
 	defer stopLoad()
 	// A started round is always drained and checked, even if ctx is cancelled.

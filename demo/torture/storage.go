@@ -63,7 +63,8 @@ func (r *round) scanLog(ctx context.Context) {
 				s.releaseEnd = h.End()
 			}
 			if l.Error != "" {
-				s.invalid = append(s.invalid, fmt.Sprintf("%s committed an invalid %s record at position %d: %s", leader, l.Type, l.Position, l.Error))
+				s.invalid = append(s.invalid, fmt.Sprintf("%s committed an invalid %s record at position %d: %s",
+					leader, l.Type, l.Position, l.Error))
 			}
 		}
 		return nil
@@ -96,7 +97,10 @@ func (r *round) forceCompaction(ctx context.Context, before inspect.SharedBodies
 // reference has its body.
 func (r *round) verifyLogs() {
 	for _, node := range r.c.NodeNames() {
-		w := inspect.Walker{Dir: r.c.NodeDir(node), Finding: func(f inspect.Finding) { r.addProblem("the log of %s is corrupt: %v", node, f) }}
+		w := inspect.Walker{
+			Dir:     r.c.NodeDir(node),
+			Finding: func(f inspect.Finding) { r.addProblem("the log of %s is corrupt: %v", node, f) },
+		}
 		w.Batch = w.CheckBodies
 		if err := w.Walk(); err != nil {
 			r.addProblem("cannot verify the log of %s: %v", node, err)
@@ -123,12 +127,15 @@ func (r *round) checkSpaceFreed() {
 		statuses := r.c.Poll(ctx)
 		r.scanLog(ctx)
 		end = max(end, r.scanner.releaseEnd)
-		i := slices.IndexFunc(statuses, func(s cluster.NodeStatus) bool { return s.Status.Positions.Start < uint64(end) })
+		i := slices.IndexFunc(statuses, func(s cluster.NodeStatus) bool {
+			return s.Status.Positions.Start < uint64(end)
+		})
 		if i < 0 {
 			r.logf("every node has deleted its log up to position %d", end)
 			return
 		}
-		problem = fmt.Sprintf("the log of %s starts at position %d, but no message below position %d is left", statuses[i].Node, statuses[i].Status.Positions.Start, end)
+		problem = fmt.Sprintf("the log of %s starts at position %d, but no message below position %d is left",
+			statuses[i].Node, statuses[i].Status.Positions.Start, end)
 	}
 	r.addProblem("the disk space was not freed within %v: %s", recoveryTimeout, problem)
 }

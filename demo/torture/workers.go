@@ -93,7 +93,9 @@ func (w *workers) endRequest(op *history.Operation, outcome history.Outcome, err
 }
 
 // newRand returns a random generator for use by one goroutine.
-func (w *workers) newRand() *rand.Rand { return rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())) }
+func (w *workers) newRand() *rand.Rand {
+	return rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64()))
+}
 
 // start starts the producers and consumers, at the given rate in messages per second. It adds the
 // given number of subscriptions to fanOutTopic. The first context stops new sends, and the second
@@ -101,7 +103,11 @@ func (w *workers) newRand() *rand.Rand { return rand.New(rand.NewPCG(w.rng.Uint6
 func (w *workers) start(load, hard context.Context, rate float64, subscriptions int) {
 	for _, q := range queues {
 		for range 1 + w.rng.IntN(2) {
-			w.startConsumer(load, &consumer{from: q, nackPercent: []int{0, 20, 70}[w.rng.IntN(3)], forwardPercent: w.rng.IntN(10)})
+			w.startConsumer(load, &consumer{
+				from:           q,
+				nackPercent:    []int{0, 20, 70}[w.rng.IntN(3)],
+				forwardPercent: w.rng.IntN(10),
+			})
 		}
 	}
 	w.startConsumer(load, &consumer{from: orderedQueue})

@@ -115,8 +115,15 @@ const (
 // if the trace fails.
 func Run(ctx context.Context, cfg Config) (Trace, error) {
 	t := Trace{Queue: fmt.Sprintf("baton.trace.%d", time.Now().UnixNano())}
-	broker := client.Config{Name: "trace", Addresses: cfg.Stomp, Secure: cfg.TLS != nil, TLS: cfg.TLS, Login: cfg.Login, Passcode: cfg.Passcode,
-		LoginHint: "to log in, pass --login and --passcode-file"}
+	broker := client.Config{
+		Name:      "trace",
+		Addresses: cfg.Stomp,
+		Secure:    cfg.TLS != nil,
+		TLS:       cfg.TLS,
+		Login:     cfg.Login,
+		Passcode:  cfg.Passcode,
+		LoginHint: "to log in, pass --login and --passcode-file",
+	}
 	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
 		return t, fmt.Errorf("refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca", cfg.Stomp[i])
 	}

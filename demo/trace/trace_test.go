@@ -35,12 +35,29 @@ func TestTraceMergesNodeTimestamps(t *testing.T) {
 	tr := Trace{Begun: begun, Steps: []Step{{What: "sent"}}}
 	tr.addStep(stageConfirmed, at(5))
 	tr.addNodeSteps([]nodeTimes{
-		{node: "n1", RecordTimes: adminapi.RecordTimes{Leads: true, Written: at(1), Flushed: at(3), Committed: at(4), Applied: at(4)}},
-		{node: "n2", RecordTimes: adminapi.RecordTimes{Written: at(2), Flushed: at(4), Committed: at(4), Applied: at(6)}},
+		{
+			node: "n1",
+			RecordTimes: adminapi.RecordTimes{
+				Leads:     true,
+				Written:   at(1),
+				Flushed:   at(3),
+				Committed: at(4),
+				Applied:   at(4),
+			},
+		},
+		{
+			node:        "n2",
+			RecordTimes: adminapi.RecordTimes{Written: at(2), Flushed: at(4), Committed: at(4), Applied: at(6)},
+		},
 		{node: "n3"},
 	})
-	require.Equal(t, []string{"sent 0s", "n1 written to the log 1ms", "n2 written to the log 2ms", "n1 synced to disk 3ms", "n2 synced to disk 4ms", "n1 committed by a quorum 4ms", "n1 applied to the index 4ms",
-		"confirmed to the producer 5ms", "n2 applied to the index 6ms", "n3 written to the log -1ns", "n3 synced to disk -1ns", "n3 applied to the index -1ns"}, stepTexts(tr))
+	require.Equal(t, []string{
+		"sent 0s", "n1 written to the log 1ms", "n2 written to the log 2ms",
+		"n1 synced to disk 3ms", "n2 synced to disk 4ms", "n1 committed by a quorum 4ms",
+		"n1 applied to the index 4ms",
+		"confirmed to the producer 5ms", "n2 applied to the index 6ms",
+		"n3 written to the log -1ns", "n3 synced to disk -1ns", "n3 applied to the index -1ns",
+	}, stepTexts(tr))
 	require.Contains(t, tr.Text(), "not observed")
 }
 
@@ -55,10 +72,25 @@ func TestTraceCorrectsClockOffset(t *testing.T) {
 	tr := Trace{Begun: begun}
 	tr.addNodeSteps([]nodeTimes{
 		{node: "n1", RecordTimes: adminapi.RecordTimes{Leads: true, Flushed: at(3), Committed: at(4)}},
-		{node: "n2", offset: time.Hour, within: time.Millisecond, RecordTimes: adminapi.RecordTimes{Flushed: at(5).Add(time.Hour)}},
-		{node: "n3", offset: time.Hour, within: time.Millisecond, RecordTimes: adminapi.RecordTimes{Flushed: at(6).Add(time.Hour)}},
+		{
+			node:        "n2",
+			offset:      time.Hour,
+			within:      time.Millisecond,
+			RecordTimes: adminapi.RecordTimes{Flushed: at(5).Add(time.Hour)},
+		},
+		{
+			node:        "n3",
+			offset:      time.Hour,
+			within:      time.Millisecond,
+			RecordTimes: adminapi.RecordTimes{Flushed: at(6).Add(time.Hour)},
+		},
 	})
-	require.Equal(t, []string{"n1 synced to disk 3ms", "n2 synced to disk 5ms", "n1 committed by a quorum 4ms", "n3 synced to disk 6ms"}, stepTexts(tr)[:4])
+	require.Equal(t, []string{
+		"n1 synced to disk 3ms",
+		"n2 synced to disk 5ms",
+		"n1 committed by a quorum 4ms",
+		"n3 synced to disk 6ms",
+	}, stepTexts(tr)[:4])
 	require.Contains(t, tr.Text(), "+5.0 ms ±1.0")
 }
 
@@ -79,7 +111,14 @@ func TestRunWaitsForSlowFollower(t *testing.T) {
 			case r.URL.Path == "/v1/passage" && id == "n2" && (broker.Stats().Acked == 0 || asked.Add(1) < 20):
 				_ = json.NewEncoder(w).Encode(adminapi.RecordTimes{Now: now})
 			case r.URL.Path == "/v1/passage":
-				_ = json.NewEncoder(w).Encode(adminapi.RecordTimes{Now: now, Leads: id == "n1", Written: now, Flushed: now, Committed: now, Applied: now})
+				_ = json.NewEncoder(w).Encode(adminapi.RecordTimes{
+					Now:       now,
+					Leads:     id == "n1",
+					Written:   now,
+					Flushed:   now,
+					Committed: now,
+					Applied:   now,
+				})
 			case r.Method == http.MethodDelete && id == "n1" && deleted.Add(1) > 2: // simulate a leader that notices the unsubscribe late
 				w.WriteHeader(http.StatusNoContent)
 			case strings.HasSuffix(r.URL.Path, "/messages") && broker.Stats().Enqueued > 0:
@@ -106,11 +145,16 @@ func TestRunSendsNothingWithoutPermission(t *testing.T) {
 	broker, err := clienttest.New(clienttest.Config{Listener: ln}, nil)
 	require.NoError(t, err)
 	t.Cleanup(broker.Close)
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+	}))
 	t.Cleanup(s.Close)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	_, err = Run(ctx, Config{Stomp: []string{broker.Addr()}, Nodes: map[string]*adminapi.Client{"n1": {Address: s.Listener.Addr().String()}}})
+	_, err = Run(ctx, Config{
+		Stomp: []string{broker.Addr()},
+		Nodes: map[string]*adminapi.Client{"n1": {Address: s.Listener.Addr().String()}},
+	})
 	require.ErrorIs(t, err, adminapi.ErrDenied)
 	require.Zero(t, broker.Stats().Enqueued)
 }
@@ -118,6 +162,10 @@ func TestRunSendsNothingWithoutPermission(t *testing.T) {
 func TestRunRefusesPlaintextPasswordToRemoteHost(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // prevent any connection attempt
-	_, err := Run(ctx, Config{Stomp: []string{"localhost:1", "[::1]:1", "192.0.2.1:1"}, Login: "ann", Passcode: "secret"})
+	_, err := Run(ctx, Config{
+		Stomp:    []string{"localhost:1", "[::1]:1", "192.0.2.1:1"},
+		Login:    "ann",
+		Passcode: "secret",
+	})
 	require.ErrorContains(t, err, `refusing to send the password to the unverified address "192.0.2.1:1"`)
 }

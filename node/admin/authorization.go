@@ -156,7 +156,8 @@ func (s *Server) checkRole(w http.ResponseWriter, r *http.Request, need auth.Rol
 	case who.role >= need:
 		return true
 	case who.user != nil:
-		writeError(w, http.StatusForbidden, "role", fmt.Sprintf("user %s has the role %s, but this operation requires the role %s", who.name, who.role, need))
+		writeError(w, http.StatusForbidden, "role", fmt.Sprintf("user %s has the role %s, but this operation requires the role %s",
+			who.name, who.role, need))
 	case s.cfg.Users == nil && tls:
 		writeError(w, http.StatusUnauthorized, "no_certificate", "authentication required; pass a client certificate with --cert, or the admin token with --token-file")
 	case s.cfg.Users == nil:

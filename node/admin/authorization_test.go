@@ -25,7 +25,9 @@ import (
 
 // needs is the minimum role for each route. Add every new route here.
 var needs = map[string]auth.Role{
-	"GET /v1/election": auth.View, "POST /v1/recovery/preview": auth.View, "POST /v1/recovery": auth.Admin,
+	"GET /v1/election":                         auth.View,
+	"POST /v1/recovery/preview":                auth.View,
+	"POST /v1/recovery":                        auth.Admin,
 	"GET /healthz":                             auth.NoRole,
 	"GET /readyz":                              auth.NoRole,
 	"GET /leaderz":                             auth.NoRole,
@@ -107,7 +109,12 @@ type testServer struct {
 
 func startWithUsers(t *testing.T) testServer {
 	passcode, kept := auth.NewPasscode()
-	text, err := auth.Add(nil, auth.Entry{Name: "mover", Passcode: kept, Role: "operate", Bypass: []string{"/queue/routed"}})
+	text, err := auth.Add(nil, auth.Entry{
+		Name:     "mover",
+		Passcode: kept,
+		Role:     "operate",
+		Bypass:   []string{"/queue/routed"},
+	})
 	require.NoError(t, err)
 	routes, err := route.Parse([]byte("routes: [{from: /queue/routed, to: [/queue/audit]}]"))
 	require.NoError(t, err)
@@ -129,9 +136,23 @@ func startWithUsers(t *testing.T) testServer {
 	ring := events.New("n1", 16, nil)
 	ring.Add("a", 1, "for who streams events")
 	operator := &fakeOperator{}
-	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Reporter: &fakeNode{shutdown: make(chan struct{})}, Controller: &fakeNode{shutdown: make(chan struct{})}, Operator: operator, Elections: fakeElections{}, Events: ring,
+	s := admin.Start(admin.Config{
+		Listener:     ln,
+		Revoker:      fakeRevoker{},
+		Restarter:    &fakeRestarter{},
+		Reporter:     &fakeNode{shutdown: make(chan struct{})},
+		Controller:   &fakeNode{shutdown: make(chan struct{})},
+		Operator:     operator,
+		Elections:    fakeElections{},
+		Events:       ring,
 		ForgetFaults: func(time.Time) {},
-		Users:        users, Routes: routes, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
+		Users:        users,
+		Routes:       routes,
+		Audit:        changes,
+		Token:        "s3cret",
+		Metrics:      http.NotFoundHandler(),
+		Logger:       logger,
+	})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	t.Cleanup(tr.CloseIdleConnections)
 	return testServer{ln.Addr().String(), passcode, log, changes, &http.Client{Transport: tr}, operator}
@@ -162,11 +183,20 @@ func TestRoles(t *testing.T) {
 			no   int
 		}{
 			{"nobody", auth.NoRole, func(*http.Request) {}, http.StatusUnauthorized},
-			{"a wrong passcode", auth.NoRole, func(r *http.Request) { r.SetBasicAuth("admin", "wrong") }, http.StatusUnauthorized},
-			{"a wrong token", auth.NoRole, func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+p.passcode) }, http.StatusUnauthorized},
+			{"a wrong passcode", auth.NoRole, func(r *http.Request) {
+				r.SetBasicAuth("admin", "wrong")
+			}, http.StatusUnauthorized},
+			{
+				"a wrong token",
+				auth.NoRole,
+				func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+p.passcode) },
+				http.StatusUnauthorized,
+			},
 			{"none", auth.NoRole, func(r *http.Request) { r.SetBasicAuth("none", p.passcode) }, http.StatusForbidden},
 			{"view", auth.View, func(r *http.Request) { r.SetBasicAuth("view", p.passcode) }, http.StatusForbidden},
-			{"operate", auth.Operate, func(r *http.Request) { r.SetBasicAuth("operate", p.passcode) }, http.StatusForbidden},
+			{"operate", auth.Operate, func(r *http.Request) {
+				r.SetBasicAuth("operate", p.passcode)
+			}, http.StatusForbidden},
 			{"admin", auth.Admin, func(r *http.Request) { r.SetBasicAuth("admin", p.passcode) }, 0},
 		} {
 			got := p.requestStatus(t, pattern, c.as)
@@ -174,13 +204,23 @@ func TestRoles(t *testing.T) {
 				require.Equal(t, c.no, got, "%s as %s", pattern, c.name)
 				continue
 			}
-			require.NotContains(t, []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusMethodNotAllowed}, got, "%s as %s", pattern, c.name)
+			require.NotContains(t, []int{
+				http.StatusUnauthorized,
+				http.StatusForbidden,
+				http.StatusMethodNotAllowed,
+			}, got, "%s as %s", pattern, c.name)
 		}
 	}
 	p := startWithUsers(t)
-	require.Equal(t, http.StatusOK, p.requestStatus(t, "POST /v1/shutdown", func(r *http.Request) { r.Header.Set("Authorization", "Bearer s3cret") }))
-	require.Equal(t, http.StatusForbidden, p.requestStatus(t, "GET /v1/schedules?body=1", func(r *http.Request) { r.SetBasicAuth("view", p.passcode) }), "bodies")
-	require.Equal(t, http.StatusOK, p.requestStatus(t, "GET /v1/schedules?body=1", func(r *http.Request) { r.SetBasicAuth("operate", p.passcode) }))
+	require.Equal(t, http.StatusOK, p.requestStatus(t, "POST /v1/shutdown", func(r *http.Request) {
+		r.Header.Set("Authorization", "Bearer s3cret")
+	}))
+	require.Equal(t, http.StatusForbidden, p.requestStatus(t, "GET /v1/schedules?body=1", func(r *http.Request) {
+		r.SetBasicAuth("view", p.passcode)
+	}), "bodies")
+	require.Equal(t, http.StatusOK, p.requestStatus(t, "GET /v1/schedules?body=1", func(r *http.Request) {
+		r.SetBasicAuth("operate", p.passcode)
+	}))
 }
 
 // The audit log has an entry for each change and each denied request.
@@ -190,10 +230,22 @@ func TestAudit(t *testing.T) {
 		return func(r *http.Request) { r.SetBasicAuth(name, p.passcode) }
 	}
 	for _, c := range []struct{ ask, as, want string }{
-		{"POST /v1/queues/orders/purge", "operate", `msg=audit operation=purge user=operate remote=127.0.0.1:\d+ target=orders messages=\d+ outcome=done`},
-		{"POST /v1/queues/orders/purge", "view", `msg=audit operation=purge user=view .* outcome="user view has the role view, but this operation requires the role operate"`},
+		{
+			"POST /v1/queues/orders/purge",
+			"operate",
+			`msg=audit operation=purge user=operate remote=127.0.0.1:\d+ target=orders messages=\d+ outcome=done`,
+		},
+		{
+			"POST /v1/queues/orders/purge",
+			"view",
+			`msg=audit operation=purge user=view .* outcome="user view has the role view, but this operation requires the role operate"`,
+		},
 		{"POST /v1/transfer?to=n2", "operate", `msg=audit operation=transfer user=operate .* target="to=n2" outcome=done`},
-		{"POST /v1/shutdown", "nobody", `msg=audit operation=shutdown user=anonymous .* outcome="authentication failed \(wrong user name or password\)"`},
+		{
+			"POST /v1/shutdown",
+			"nobody",
+			`msg=audit operation=shutdown user=anonymous .* outcome="authentication failed \(wrong user name or password\)"`,
+		},
 		{"GET /v1/status", "view", ""},
 	} {
 		before := len(p.log.lines())
@@ -202,7 +254,9 @@ func TestAudit(t *testing.T) {
 			require.Len(t, p.log.lines(), before, c.ask)
 			continue
 		}
-		require.Eventually(t, func() bool { return len(p.log.lines()) == before+1 }, time.Minute, time.Millisecond, "one line for %s", c.ask)
+		require.Eventually(t, func() bool {
+			return len(p.log.lines()) == before+1
+		}, time.Minute, time.Millisecond, "one line for %s", c.ask)
 		require.Regexp(t, c.want, p.log.lines()[before-1])
 	}
 	require.NotContains(t, strings.Join(p.log.lines(), ""), p.passcode)
@@ -218,8 +272,12 @@ func TestDeniedRequestsDoNotFloodTheAuditLog(t *testing.T) {
 	for range 40 { // more than are logged
 		p.requestStatus(t, "POST /v1/shutdown", func(*http.Request) {})
 	}
-	p.requestStatus(t, "POST /v1/queues/orders/purge?"+strings.Repeat("x", 5000), func(r *http.Request) { r.SetBasicAuth("none", p.passcode) })
-	require.Eventually(t, func() bool { return len(p.audit.List()) == 1 }, time.Minute, time.Millisecond, "strangers hide no user")
+	p.requestStatus(t, "POST /v1/queues/orders/purge?"+strings.Repeat("x", 5000), func(r *http.Request) {
+		r.SetBasicAuth("none", p.passcode)
+	})
+	require.Eventually(t, func() bool {
+		return len(p.audit.List()) == 1
+	}, time.Minute, time.Millisecond, "strangers hide no user")
 	require.Regexp(t, `^orders x{121}\.\.\.$`, p.audit.List()[0].What)
 }
 
@@ -227,7 +285,9 @@ func TestDeniedRequestsDoNotFloodTheAuditLog(t *testing.T) {
 func TestDeniedLogPollsAreNotAudited(t *testing.T) {
 	p := startWithUsers(t)
 	require.Equal(t, http.StatusUnauthorized, p.requestStatus(t, "GET /v1/log", func(*http.Request) {}))
-	require.Equal(t, http.StatusForbidden, p.requestStatus(t, "GET /v1/log", func(r *http.Request) { r.SetBasicAuth("view", p.passcode) }))
+	require.Equal(t, http.StatusForbidden, p.requestStatus(t, "GET /v1/log", func(r *http.Request) {
+		r.SetBasicAuth("view", p.passcode)
+	}))
 	p.requestStatus(t, "GET /v1/log", func(r *http.Request) { r.Header.Set("Authorization", "Bearer wrong") })
 	audited := func() int { return strings.Count(strings.Join(p.log.lines(), ""), "operation=log") }
 	require.Eventually(t, func() bool { return audited() > 0 }, time.Minute, time.Millisecond)
@@ -238,7 +298,10 @@ func TestDeniedLogPollsAreNotAudited(t *testing.T) {
 func TestPublishScopesDedupIDToUser(t *testing.T) {
 	s := startWithUsers(t)
 	for _, user := range []string{"operate", "admin"} {
-		c := adminapi.Client{Address: s.address, HTTP: newHTTPClient(t, adminapi.Credentials{Login: user, Password: s.passcode})}
+		c := adminapi.Client{
+			Address: s.address,
+			HTTP:    newHTTPClient(t, adminapi.Credentials{Login: user, Password: s.passcode}),
+		}
 		_, err := c.Publish(t.Context(), "q", adminapi.Publish{Text: "x", DedupID: "1"})
 		require.NoError(t, err)
 		require.Equal(t, record.ScopeDedupID("1", user, "/queue/q"), s.operator.published.DedupID)
@@ -257,7 +320,8 @@ func TestMoveToRoutedQueueNeedsBypassPermission(t *testing.T) {
 		{"operate", "", http.StatusOK},
 		{"mover", "routed", http.StatusOK},
 	} {
-		response, err := s.http.Post("http://"+x.user+":"+s.passcode+"@"+s.address+"/v1/queues/q/move", "", strings.NewReader(`{"all": true, "to": "`+x.to+`"}`))
+		response, err := s.http.Post("http://"+x.user+":"+s.passcode+"@"+s.address+"/v1/queues/q/move", "",
+			strings.NewReader(`{"all": true, "to": "`+x.to+`"}`))
 		require.NoError(t, err)
 		response.Body.Close()
 		require.Equal(t, x.want, response.StatusCode, "%s to %q", x.user, x.to)

@@ -37,18 +37,21 @@ func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() erro
 		"ResolveTransaction": func() error {
 			return errors.Join(c.ResolveTransaction(ctx, "1:2", true), c.ResolveTransaction(ctx, "1:2", false))
 		},
-		"DeleteQueue":     func() error { return c.DeleteQueue(ctx, q) },
-		"Disconnect":      func() error { return c.Disconnect(ctx, 1, 0) },
-		"Identity":        func() error { return errorOf(c.Identity(ctx)) },
-		"Log":             func() error { return errorOf(c.Log(ctx, 0)) },
-		"MarkRequested":   func() error { return c.MarkRequested(ctx, 1) },
-		"MoveMessages":    func() error { return errorOf(c.MoveMessages(ctx, q, adminapi.Move{All: true}, nil)) },
-		"RecordTimes":     func() error { return errorOf(c.RecordTimes(ctx, 7)) },
-		"PauseQueue":      func() error { return errors.Join(c.PauseQueue(ctx, q, true), c.PauseQueue(ctx, q, false)) },
-		"Publish":         func() error { return errorOf(c.Publish(ctx, q, adminapi.Publish{Text: "x"})) },
-		"Purge":           func() error { return errorOf(c.Purge(ctx, q, nil)) },
-		"Queues":          func() error { return errorOf(c.Queues(ctx)) },
-		"Ready":           func() error { _, _, err := c.Ready(ctx); return err },
+		"DeleteQueue":   func() error { return c.DeleteQueue(ctx, q) },
+		"Disconnect":    func() error { return c.Disconnect(ctx, 1, 0) },
+		"Identity":      func() error { return errorOf(c.Identity(ctx)) },
+		"Log":           func() error { return errorOf(c.Log(ctx, 0)) },
+		"MarkRequested": func() error { return c.MarkRequested(ctx, 1) },
+		"MoveMessages":  func() error { return errorOf(c.MoveMessages(ctx, q, adminapi.Move{All: true}, nil)) },
+		"RecordTimes":   func() error { return errorOf(c.RecordTimes(ctx, 7)) },
+		"PauseQueue":    func() error { return errors.Join(c.PauseQueue(ctx, q, true), c.PauseQueue(ctx, q, false)) },
+		"Publish":       func() error { return errorOf(c.Publish(ctx, q, adminapi.Publish{Text: "x"})) },
+		"Purge":         func() error { return errorOf(c.Purge(ctx, q, nil)) },
+		"Queues":        func() error { return errorOf(c.Queues(ctx)) },
+		"Ready": func() error {
+			_, _, err := c.Ready(ctx)
+			return err
+		},
 		"Remove":          func() error { return errorOf(c.Remove(ctx, q, []string{"4-1"}, nil)) },
 		"RemoveSchedules": func() error { return errorOf(c.RemoveSchedules(ctx, adminapi.ScheduleFilter{Queue: q})) },
 		"ReserveStop":     func() error { return c.ReserveStop(ctx, "n2") },
@@ -101,7 +104,10 @@ func TestEveryClientMethodWithEveryCredential(t *testing.T) {
 		},
 		"login": func(t *testing.T) *adminapi.Client {
 			s := startWithUsers(t)
-			return &adminapi.Client{Address: s.address, HTTP: newHTTPClient(t, adminapi.Credentials{Login: "admin", Password: s.passcode})}
+			return &adminapi.Client{
+				Address: s.address,
+				HTTP:    newHTTPClient(t, adminapi.Credentials{Login: "admin", Password: s.passcode}),
+			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -120,7 +126,12 @@ func TestEveryClientMethodWithEveryCredential(t *testing.T) {
 // Some proxies send an empty body in chunked encoding. Any other body must name the messages.
 func TestPurgeWithAChunkedBody(t *testing.T) {
 	c, _ := start(t, &fakeNode{}, "")
-	for body, want := range map[string]int{"": http.StatusOK, " ": http.StatusBadRequest, "{}": http.StatusBadRequest, `{"refs":["4-1"]}`: http.StatusOK} {
+	for body, want := range map[string]int{
+		"":                 http.StatusOK,
+		" ":                http.StatusBadRequest,
+		"{}":               http.StatusBadRequest,
+		`{"refs":["4-1"]}`: http.StatusOK,
+	} {
 		resp, err := c.HTTP.Post("http://"+c.Address+"/v1/queues/q/purge", "application/json", io.MultiReader(strings.NewReader(body)))
 		require.NoError(t, err)
 		require.NoError(t, resp.Body.Close())

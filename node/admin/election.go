@@ -80,7 +80,8 @@ func (s *Server) recoveryHandler(apply bool) http.HandlerFunc {
 		case err != nil:
 			writeError(w, http.StatusConflict, "recovery_refused", err.Error())
 		default:
-			auditDetail(w, fmt.Sprintf("from the log of %s, up to position %d of epoch %d", result.Source, result.End.Position, result.End.Epoch))
+			auditDetail(w, fmt.Sprintf("from the log of %s, up to position %d of epoch %d",
+				result.Source, result.End.Position, result.End.Epoch))
 			writeJSON(w, result)
 		}
 	}

@@ -131,8 +131,13 @@ func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "%v", err)
 		return
 	}
-	page, err := s.cfg.Operator.Browse(r.Context(), pathName(r, "queue"), adminapi.Browse{After: r.URL.Query().Get("after"), Limit: limit, Body: body,
-		Selector: r.URL.Query().Get("selector"), Text: r.URL.Query().Get("text")})
+	page, err := s.cfg.Operator.Browse(r.Context(), pathName(r, "queue"), adminapi.Browse{
+		After:    r.URL.Query().Get("after"),
+		Limit:    limit,
+		Body:     body,
+		Selector: r.URL.Query().Get("selector"),
+		Text:     r.URL.Query().Get("text"),
+	})
 	writeResult(w, page, err)
 }
 
@@ -176,7 +181,10 @@ func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
 		user = u.Name
 	}
 	queue := pathName(r, "queue")
-	m.DedupID = record.ScopeDedupID(m.DedupID, user, destination.Destination{Kind: destination.Queue, Name: queue}.String())
+	m.DedupID = record.ScopeDedupID(m.DedupID, user, destination.Destination{
+		Kind: destination.Queue,
+		Name: queue,
+	}.String())
 	id, err := s.cfg.Operator.Publish(r.Context(), queue, m)
 	if err == nil {
 		auditCount(w, 1)

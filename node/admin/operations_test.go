@@ -202,13 +202,22 @@ func TestMessages(t *testing.T) {
 	_, err = c.Browse(ctx, "q", adminapi.Browse{After: "4-7", Limit: 3, Body: -1})
 	require.NoError(t, err)
 	require.Equal(t, []any{"4-7", 3, 0}, []any{f.after, f.limit, f.body})
-	for _, b := range []adminapi.Browse{{Limit: adminapi.BrowseLimitMax + 1}, {Limit: -1}, {Body: adminapi.BrowseBodyMax + 1}} {
+	for _, b := range []adminapi.Browse{
+		{Limit: adminapi.BrowseLimitMax + 1},
+		{Limit: -1},
+		{Body: adminapi.BrowseBodyMax + 1},
+	} {
 		_, err = c.Browse(ctx, "q", b)
 		require.ErrorContains(t, err, "expected a number from 0 to")
 	}
 
 	seven := uint8(7)
-	want := adminapi.Publish{Text: "body", Priority: &seven, DedupID: "d", Headers: []adminapi.Header{{Name: "a", Value: "b"}}}
+	want := adminapi.Publish{
+		Text:     "body",
+		Priority: &seven,
+		DedupID:  "d",
+		Headers:  []adminapi.Header{{Name: "a", Value: "b"}},
+	}
 	id, err := c.Publish(ctx, "q", want)
 	require.NoError(t, err)
 	require.Equal(t, "ID-1", id)
@@ -238,8 +247,12 @@ func TestMessages(t *testing.T) {
 func TestQueueNamesAreEscaped(t *testing.T) {
 	f := &fakeOperator{}
 	c, _ := startWith(t, &fakeNode{}, f, "")
-	for _, name := range []string{"q", "a/b", "/", "a//b/", ".", "..", "../..", "a%2Fb", "%", "a b", "a+b", "a?b=c", "a#b", "ä€", "a\x00b", "\x02c\x00n\x007",
-		"messages", "a;b", "a&b", `a\b`, "*", "{queue}", "~", "~/", "~a", "~~", strings.Repeat("x", 1024)} {
+	for _, name := range []string{
+		"q", "a/b", "/", "a//b/", ".", "..", "../..", "a%2Fb", "%", "a b", "a+b", "a?b=c", "a#b",
+		"ä€", "a\x00b", "\x02c\x00n\x007",
+		"messages", "a;b", "a&b", `a\b`, "*", "{queue}", "~", "~/", "~a", "~~",
+		strings.Repeat("x", 1024),
+	} {
 		_, err := c.Browse(t.Context(), name, adminapi.Browse{})
 		require.NoError(t, err, "%q", name)
 		require.Equal(t, name, f.queue)

@@ -24,8 +24,14 @@ func TestPanicInReadOnlyRequestFailsOnlyThatRequest(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	log := &lockedLog{}
-	s := admin.Start(admin.Config{Listener: ln, Reporter: &panicking{}, Controller: &panicking{}, Operator: &fakeOperator{}, Metrics: http.NotFoundHandler(),
-		Logger: slog.New(slog.NewTextHandler(log, nil))})
+	s := admin.Start(admin.Config{
+		Listener:   ln,
+		Reporter:   &panicking{},
+		Controller: &panicking{},
+		Operator:   &fakeOperator{},
+		Metrics:    http.NotFoundHandler(),
+		Logger:     slog.New(slog.NewTextHandler(log, nil)),
+	})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	c := &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}
 

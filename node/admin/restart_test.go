@@ -42,7 +42,16 @@ func TestKillFollowsTheResponseAndTheAuditEntry(t *testing.T) {
 		audited <- log.List()
 		<-ended // the handler of a real kill never returns
 	}}
-	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: r, Reporter: &fakeNode{}, Controller: &fakeNode{}, Events: events.New("n1", 1, nil), Audit: log, Metrics: http.NotFoundHandler()})
+	s := admin.Start(admin.Config{
+		Listener:   ln,
+		Revoker:    fakeRevoker{},
+		Restarter:  r,
+		Reporter:   &fakeNode{},
+		Controller: &fakeNode{},
+		Events:     events.New("n1", 1, nil),
+		Audit:      log,
+		Metrics:    http.NotFoundHandler(),
+	})
 	defer s.Close()
 	defer close(ended)
 	c := &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}

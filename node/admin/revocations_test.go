@@ -21,7 +21,10 @@ import (
 // A node that has just started reads the revocation list while a request waits for its certificate
 // check. The client must get the reason, and not a closed connection.
 func TestRevocationDuringAuthenticationIsExplained(t *testing.T) {
-	for name, staleResult := range map[string]bool{"the check uses the new list": false, "the check has used the old list": true} {
+	for name, staleResult := range map[string]bool{
+		"the check uses the new list":     false,
+		"the check has used the old list": true,
+	} {
 		t.Run(name, func(t *testing.T) {
 			var server atomic.Pointer[admin.Server]
 			var revoked atomic.Bool
@@ -35,11 +38,23 @@ func TestRevocationDuringAuthenticationIsExplained(t *testing.T) {
 				return errors.New("the certificate was revoked")
 			}
 			authority := certstest.Authority(t, "prod", time.Now())
-			port := &certs.Port{TLS: certstest.Keys(t, authority, certs.Node, "n1").ServerConfig(certs.OptionalCert), Cluster: "prod", Check: check}
+			port := &certs.Port{
+				TLS:     certstest.Keys(t, authority, certs.Node, "n1").ServerConfig(certs.OptionalCert),
+				Cluster: "prod",
+				Check:   check,
+			}
 			ln, err := net.Listen("tcp", "127.0.0.1:0")
 			require.NoError(t, err)
-			server.Store(admin.Start(admin.Config{Listener: port.Listen(ln), Revoker: fakeRevoker{}, Reporter: &fakeNode{}, Controller: &fakeNode{}, Operator: &fakeOperator{},
-				Elections: fakeElections{}, Events: events.New("n1", 16, nil), Metrics: http.NotFoundHandler()}))
+			server.Store(admin.Start(admin.Config{
+				Listener:   port.Listen(ln),
+				Revoker:    fakeRevoker{},
+				Reporter:   &fakeNode{},
+				Controller: &fakeNode{},
+				Operator:   &fakeOperator{},
+				Elections:  fakeElections{},
+				Events:     events.New("n1", 16, nil),
+				Metrics:    http.NotFoundHandler(),
+			}))
 			t.Cleanup(func() { require.NoError(t, server.Load().Close()) })
 
 			client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: certstest.Keys(t, authority, certs.User, "ann").NodeClientConfig("")})

@@ -66,7 +66,9 @@ func (s *Server) routes() []route {
 		{"jolokia", "POST /api/jolokia/{path...}", auth.View, monitoring.wrap(watch.Jolokia)},
 
 		{"audit", "GET /v1/audit", auth.Operate, inOwnLane(s.handleAudit)},
-		{"config", "GET /v1/config", auth.Operate, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, s.cfg.Settings) }},
+		{"config", "GET /v1/config", auth.Operate, func(w http.ResponseWriter, _ *http.Request) {
+			writeJSON(w, s.cfg.Settings)
+		}},
 		{"log", logRoute, auth.Operate, inOwnLane(s.handleLog)},
 		{"browse", "GET /v1/queues/{queue}/messages", auth.Operate, inOwnLane(s.handleBrowse)},
 		{"publish", "POST /v1/queues/{queue}/messages", auth.Operate, s.handlePublish},

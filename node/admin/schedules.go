@@ -23,7 +23,12 @@ func (s *Server) handleSchedules(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	q := r.URL.Query()
-	page, err := s.cfg.Operator.Schedules(adminapi.ListSchedules{Queue: q.Get("queue"), After: q.Get("after"), Limit: limit, Body: body})
+	page, err := s.cfg.Operator.Schedules(adminapi.ListSchedules{
+		Queue: q.Get("queue"),
+		After: q.Get("after"),
+		Limit: limit,
+		Body:  body,
+	})
 	page.Schedules = nonNil(page.Schedules)
 	writeResult(w, page, err)
 }
@@ -36,7 +41,13 @@ func (s *Server) handleRemoveSchedules(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "%v", err)
 		return
 	}
-	p := adminapi.ScheduleFilter{ID: q.Get("id"), Queue: q.Get("queue"), From: from, Until: until, All: q.Get("all") == "true"}
+	p := adminapi.ScheduleFilter{
+		ID:    q.Get("id"),
+		Queue: q.Get("queue"),
+		From:  from,
+		Until: until,
+		All:   q.Get("all") == "true",
+	}
 	if !p.Valid() {
 		badRequest(w, "select scheduled messages either with all=true or with the filters id, queue, from and until")
 		return

@@ -152,7 +152,11 @@ func (s *Server) handlePanics(rt route, next http.HandlerFunc) http.HandlerFunc 
 			case rt.changesState():
 				panics.Exit(r.Method+" "+r.URL.Path, p)
 			default:
-				s.cfg.Logger.Error("admin request panicked", "method", r.Method, "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
+				s.cfg.Logger.Error("admin request panicked",
+					"method", r.Method,
+					"path", r.URL.Path,
+					"panic", p,
+					"stack", string(debug.Stack()))
 			}
 			panic(http.ErrAbortHandler)
 		}()
@@ -198,8 +202,16 @@ func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 // duplicate node ID.
 func (s *Server) handleIdentity(w http.ResponseWriter, _ *http.Request) {
 	st := s.cfg.Reporter.Status()
-	writeJSON(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process,
-		ClusterID: st.ClusterID, ZKPath: st.ZooKeeper.Path, Stomp: st.Addresses[listener.STOMP], Peers: st.Peers})
+	writeJSON(w, adminapi.Identity{
+		Node:        st.Node,
+		Incarnation: st.Incarnation,
+		PID:         st.PID,
+		Process:     s.cfg.Process,
+		ClusterID:   st.ClusterID,
+		ZKPath:      st.ZooKeeper.Path,
+		Stomp:       st.Addresses[listener.STOMP],
+		Peers:       st.Peers,
+	})
 }
 
 // handleClaim reports that another process has tried to join with this node's ID.

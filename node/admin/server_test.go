@@ -24,11 +24,14 @@ type fakeNode struct {
 	shutdown chan struct{}
 }
 
-func (f *fakeNode) Status() adminapi.Status                     { return f.status }
-func (f *fakeNode) Topics() ([]adminapi.Topic, error)           { return nil, nil }
-func (f *fakeNode) Details() adminapi.Details                   { return adminapi.Details{} }
-func (f *fakeNode) Queues() []adminapi.Queue                    { return nil }
-func (f *fakeNode) Transfer(_ context.Context, to string) error { f.to = to; return f.err }
+func (f *fakeNode) Status() adminapi.Status           { return f.status }
+func (f *fakeNode) Topics() ([]adminapi.Topic, error) { return nil, nil }
+func (f *fakeNode) Details() adminapi.Details         { return adminapi.Details{} }
+func (f *fakeNode) Queues() []adminapi.Queue          { return nil }
+func (f *fakeNode) Transfer(_ context.Context, to string) error {
+	f.to = to
+	return f.err
+}
 func (f *fakeNode) ChangeMembers(_ context.Context, join, _ []string) ([]string, error) {
 	return join, f.err
 }
@@ -55,8 +58,20 @@ func startWith(t *testing.T, f interface {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ring := events.New("n1", 16, nil)
-	s := admin.Start(admin.Config{Listener: ln, Revoker: fakeRevoker{}, Restarter: &fakeRestarter{}, Reporter: f, Controller: f, Operator: o, Elections: fakeElections{}, Events: ring, Token: token, Metrics: http.NotFoundHandler(),
-		Advertised: "n1.example:61611", ForgetFaults: func(time.Time) {}})
+	s := admin.Start(admin.Config{
+		Listener:     ln,
+		Revoker:      fakeRevoker{},
+		Restarter:    &fakeRestarter{},
+		Reporter:     f,
+		Controller:   f,
+		Operator:     o,
+		Elections:    fakeElections{},
+		Events:       ring,
+		Token:        token,
+		Metrics:      http.NotFoundHandler(),
+		Advertised:   "n1.example:61611",
+		ForgetFaults: func(time.Time) {},
+	})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}, ring
 }
@@ -169,8 +184,14 @@ func TestInvalidEventCursorIsRejected(t *testing.T) {
 func TestUnauthenticatedClaimChangesNothing(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := admin.Start(admin.Config{Listener: ln, Reporter: &fakeNode{}, Controller: &fakeNode{}, Token: "s3cret", Metrics: http.NotFoundHandler(),
-		Claimed: func(string) { t.Error("the claim was reported") }})
+	s := admin.Start(admin.Config{
+		Listener:   ln,
+		Reporter:   &fakeNode{},
+		Controller: &fakeNode{},
+		Token:      "s3cret",
+		Metrics:    http.NotFoundHandler(),
+		Claimed:    func(string) { t.Error("the claim was reported") },
+	})
 	defer s.Close()
 	c := &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}
 	resp, err := c.HTTP.Get("http://" + c.Address + "/v1/identity?claimed-by=x:1")

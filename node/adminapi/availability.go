@@ -120,7 +120,8 @@ func (a Availability) lacksQuorum(m Membership, except string, electing bool) (c
 		}
 	}
 	required := quorum.Size(m.Size)
-	return cmp.Or(strings.Join(list, ", "), fmt.Sprintf("%d of %d members would remain, %d required", available, m.Size, required)), available < required
+	return cmp.Or(strings.Join(list, ", "), fmt.Sprintf("%d of %d members would remain, %d required",
+		available, m.Size, required)), available < required
 }
 
 // CheckStop returns a [QuorumRiskError] if the cluster cannot serve clients without the node.
@@ -190,7 +191,8 @@ func (a Availability) CheckChange(join, leave []string) error {
 	a.Unavailable = maps.Clone(a.Unavailable)
 	maps.DeleteFunc(a.Unavailable, func(id, _ string) bool { return slices.Contains(join, id) })
 	if causes, lacks := a.lacksQuorum(after, "", slices.Contains(leave, a.Leader)); lacks && removes && !lost && after.Size > 0 {
-		return QuorumRiskError(fmt.Sprintf("refusing to remove %s: the remaining members would have no quorum (%s)", strings.Join(leave, ", "), causes))
+		return QuorumRiskError(fmt.Sprintf("refusing to remove %s: the remaining members would have no quorum (%s)",
+			strings.Join(leave, ", "), causes))
 	}
 	return nil
 }

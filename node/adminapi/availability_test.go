@@ -15,7 +15,12 @@ func availability(letters string) Availability {
 	var reports []NodeReport
 	for i, letter := range letters {
 		id := "n" + string(rune('1'+i))
-		s := &Status{Role: RoleFollower, Quorum: Quorum{Replicas: len(letters)}, Stopping: letter == 's', ZooKeeper: ZooKeeper{Connected: letter != 'z'}}
+		s := &Status{
+			Role:      RoleFollower,
+			Quorum:    Quorum{Replicas: len(letters)},
+			Stopping:  letter == 's',
+			ZooKeeper: ZooKeeper{Connected: letter != 'z'},
+		}
 		switch letter {
 		case 'L':
 			s, leader.Node = leader, id

@@ -23,23 +23,38 @@ var riskRules = []struct {
 	{Risk{"unconfirmed-sends", "A failover can lose sent messages unnoticed.", "Add a receipt header to SEND or COMMIT, and wait for it."},
 		"Send persistent messages without jms.useAsyncSend.",
 		func(_ Connection, a Activity) bool { return a.Unconfirmed > 0 }},
-	{Risk{"auto-ack", "A consumer crash loses unprocessed messages.", "Use ack:client-individual, and ACK after processing."}, "",
-		func(_ Connection, a Activity) bool { return a.AutoAck }},
-	{Risk{"no-failover", "The client library will not reconnect.", "Use failover:(tcp://HOST1:PORT,...) with all nodes."}, "",
-		func(c Connection, a Activity) bool { return c.IsOpenWire() && !a.FailoverTransport }},
+	{
+		Risk{"auto-ack", "A consumer crash loses unprocessed messages.", "Use ack:client-individual, and ACK after processing."},
+		"",
+		func(_ Connection, a Activity) bool { return a.AutoAck },
+	},
+	{
+		Risk{"no-failover", "The client library will not reconnect.", "Use failover:(tcp://HOST1:PORT,...) with all nodes."},
+		"",
+		func(c Connection, a Activity) bool { return c.IsOpenWire() && !a.FailoverTransport },
+	},
 	{Risk{"no-heartbeats", "The client cannot detect a frozen leader.", "Set heart-beat:2000,2000 in CONNECT."},
 		"Set wireFormat.maxInactivityDuration=5000.",
 		func(_ Connection, a Activity) bool { return a.BrokerHeartbeatMS == 0 }},
-	{Risk{"one-way-heartbeats", "A frozen consumer keeps its messages.", "Set heart-beat:2000,2000 in CONNECT."}, "",
+	{
+		Risk{"one-way-heartbeats", "A frozen consumer keeps its messages.", "Set heart-beat:2000,2000 in CONNECT."},
+		"",
 		func(_ Connection, a Activity) bool {
 			return a.BrokerHeartbeatMS > 0 && !a.ClientHeartbeats && len(a.ReceivesFrom) > 0
-		}},
-	{Risk{"no-dedup-id", "A resend after a failover can be stored twice.", "Set a unique baton-dedup-id header on each message."}, "",
+		},
+	},
+	{
+		Risk{"no-dedup-id", "A resend after a failover can be stored twice.", "Set a unique baton-dedup-id header on each message."},
+		"",
 		func(c Connection, a Activity) bool {
 			return !c.IsOpenWire() && a.WithoutDedupID > 0 && slices.ContainsFunc(a.SendsTo, isQueue)
-		}},
-	{Risk{"optimized-ack", "A failover redelivers processed messages.", "Remove jms.optimizeAcknowledge=true."}, "",
-		func(_ Connection, a Activity) bool { return a.OptimizedAck }},
+		},
+	},
+	{
+		Risk{"optimized-ack", "A failover redelivers processed messages.", "Remove jms.optimizeAcknowledge=true."},
+		"",
+		func(_ Connection, a Activity) bool { return a.OptimizedAck },
+	},
 }
 
 // RiskCodes returns the codes of the client's risky settings, with the most serious first.

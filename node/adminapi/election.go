@@ -28,7 +28,13 @@ type ElectionState struct {
 
 // Snapshot returns the state in the form that a ZooKeeper observer provides.
 func (e ElectionState) Snapshot() group.Snapshot {
-	return group.Snapshot{Connected: e.Connected, Cluster: e.Cluster, ClusterVersion: e.Version, Members: e.Members, Incompatible: e.Incompatible}
+	return group.Snapshot{
+		Connected:      e.Connected,
+		Cluster:        e.Cluster,
+		ClusterVersion: e.Version,
+		Members:        e.Members,
+		Incompatible:   e.Incompatible,
+	}
 }
 
 // Election returns the node's copy of the election state.

@@ -216,7 +216,8 @@ func (c Cluster) reserveStop(ctx context.Context, id string) error {
 		return nil
 	}
 	if _, lost := errors.AsType[*UnreachableError](err); lost {
-		return QuorumRiskError(fmt.Sprintf("refusing to stop %s: the leader %s does not respond, so the quorum cannot be checked", id, a.Leader))
+		return QuorumRiskError(fmt.Sprintf("refusing to stop %s: the leader %s does not respond, so the quorum cannot be checked",
+			id, a.Leader))
 	}
 	return err
 }

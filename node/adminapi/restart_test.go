@@ -21,13 +21,23 @@ type fakeCluster struct {
 
 func newFakeCluster(fault map[string]string) (*fakeCluster, Cluster) {
 	f := &fakeCluster{restartedAt: map[string]time.Time{}, fault: fault}
-	return f, Cluster{Nodes: map[string]string{"n1": "n1:1", "n2": "n2:1", "n3": "n3:1"}, HTTP: &http.Client{Transport: f}, ReturnTimeout: time.Minute}
+	return f, Cluster{
+		Nodes:         map[string]string{"n1": "n1:1", "n2": "n2:1", "n3": "n3:1"},
+		HTTP:          &http.Client{Transport: f},
+		ReturnTimeout: time.Minute,
+	}
 }
 
 // status returns the status of a node. After a restart request, the old process responds for one
 // second, and the new process catches up for another second.
 func (f *fakeCluster) status(id string) Status {
-	s := Status{Node: id, Role: RoleFollower, Ready: true, Quorum: Quorum{Replicas: 3}, ZooKeeper: ZooKeeper{Connected: true}}
+	s := Status{
+		Node:      id,
+		Role:      RoleFollower,
+		Ready:     true,
+		Quorum:    Quorum{Replicas: 3},
+		ZooKeeper: ZooKeeper{Connected: true},
+	}
 	if at, ok := f.restartedAt[id]; ok && time.Since(at) > time.Second && f.fault[id] != "stays" {
 		s.StartedAt = at
 		s.Ready = time.Since(at) > 2*time.Second && f.fault[id] != "behind"

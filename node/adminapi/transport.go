@@ -63,7 +63,11 @@ func NewHTTPClient(cfg HTTPConfig) *http.Client {
 		return dial(ctx, network, address)
 	}
 	return &http.Client{
-		Transport:     &authTransport{cfg, &http.Transport{DialContext: limited, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}},
+		Transport: &authTransport{cfg, &http.Transport{
+			DialContext:         limited,
+			MaxIdleConnsPerHost: 4,
+			IdleConnTimeout:     time.Minute,
+		}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
@@ -78,7 +82,9 @@ func (c HTTPConfig) MaySendCredentials(address string) bool {
 	if c.TLS != nil && (!c.TLS.InsecureSkipVerify || c.TLS.VerifyConnection != nil) {
 		return true
 	}
-	return host.IsLocal(address) || slices.ContainsFunc(c.Endpoints, func(e string) bool { return strings.EqualFold(e, address) })
+	return host.IsLocal(address) || slices.ContainsFunc(c.Endpoints, func(e string) bool {
+		return strings.EqualFold(e, address)
+	})
 }
 
 // authTransport adds credentials to requests for trusted addresses.

@@ -16,11 +16,24 @@ import (
 func TestMaySendCredentials(t *testing.T) {
 	plain := adminapi.HTTPConfig{Endpoints: []string{"10.0.0.1:1", "Named.example:1"}}
 	for address, want := range map[string]bool{
-		"127.0.0.1:1": true, "127.9.9.9:1": true, "[::1]:1": true, "localhost:1": true,
-		"10.0.0.1:1": true, "named.example:1": true,
-		"10.0.0.1:2": false, "10.0.0.2:1": false, "0.0.0.0:1": false, ":1": false, "": false, "node.example:1": false,
-		"localhost.example:1": false, "a.localhost:1": false, "localhost.:1": false,
-		"127.0.0.1.example:1": false, "127.1:1": false, "2130706433:1": false,
+		"127.0.0.1:1":         true,
+		"127.9.9.9:1":         true,
+		"[::1]:1":             true,
+		"localhost:1":         true,
+		"10.0.0.1:1":          true,
+		"named.example:1":     true,
+		"10.0.0.1:2":          false,
+		"10.0.0.2:1":          false,
+		"0.0.0.0:1":           false,
+		":1":                  false,
+		"":                    false,
+		"node.example:1":      false,
+		"localhost.example:1": false,
+		"a.localhost:1":       false,
+		"localhost.:1":        false,
+		"127.0.0.1.example:1": false,
+		"127.1:1":             false,
+		"2130706433:1":        false,
 	} {
 		require.Equal(t, want, plain.MaySendCredentials(address), address)
 	}
@@ -100,7 +113,10 @@ func TestCredentialsGoOnlyToAllowedAddresses(t *testing.T) {
 
 func TestCredentialsGoOverVerifiedTLS(t *testing.T) {
 	s := newRecordingServer(t, httptest.NewTLSServer)
-	cfg := adminapi.HTTPConfig{Credentials: adminapi.Credentials{Token: "s3cret"}, TLS: &tls.Config{ServerName: "example.com"}}
+	cfg := adminapi.HTTPConfig{
+		Credentials: adminapi.Credentials{Token: "s3cret"},
+		TLS:         &tls.Config{ServerName: "example.com"},
+	}
 	require.ErrorContains(t, newClient(s.remote, cfg).Shutdown(t.Context()), "certificate")
 	cfg.TLS.RootCAs = s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
 	require.NoError(t, newClient(s.remote, cfg).Shutdown(t.Context()))

@@ -95,7 +95,11 @@ func (u *Users) AnonymousAccess() *adminapi.AnonymousAccess {
 	if u.anonymous == nil {
 		return nil
 	}
-	return &adminapi.AnonymousAccess{User: u.anonymous.Name, AcceptAnyLogin: u.anonymous.AcceptAnyLogin, Addresses: u.anonymous.Addresses}
+	return &adminapi.AnonymousAccess{
+		User:           u.anonymous.Name,
+		AcceptAnyLogin: u.anonymous.AcceptAnyLogin,
+		Addresses:      u.anonymous.Addresses,
+	}
 }
 
 // ParseAddressRange parses an IP address or a range in CIDR notation. It converts an IPv4-mapped
@@ -126,9 +130,11 @@ func (u *User) checkAnonymous() error {
 	case u.Anonymous && u.passcode != passcodeHash{}:
 		return fmt.Errorf("user %s is anonymous and cannot have a passcode; add another user for clients with a password", u.Name)
 	case u.Anonymous && len(u.Bypass) > 0:
-		return fmt.Errorf("user %s is anonymous and cannot have the permission bypass; give it to a user with a password or a certificate", u.Name)
+		return fmt.Errorf("user %s is anonymous and cannot have the permission bypass; give it to a user with a password or a certificate",
+			u.Name)
 	case !u.Anonymous && (u.AcceptAnyLogin || u.Addresses != nil):
-		return fmt.Errorf("accept-any-login and addresses apply only to the anonymous user, but user %s does not have \"anonymous: true\"", u.Name)
+		return fmt.Errorf("accept-any-login and addresses apply only to the anonymous user, but user %s does not have \"anonymous: true\"",
+			u.Name)
 	case u.Addresses != nil && len(u.Addresses) == 0:
 		return fmt.Errorf("user %s has an empty list of addresses; list a range, or remove the key to allow all addresses", u.Name)
 	}

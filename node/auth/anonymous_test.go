@@ -56,14 +56,33 @@ func TestAnonymousLogin(t *testing.T) {
 
 func TestAnonymousAddressRanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := open(t, auth.Entry{Name: "guest", Anonymous: true, AcceptAnyLogin: true,
-			Addresses: []string{"10.1.2.3/16", "192.0.2.7", "fe80::/10", "::1", "::ffff:172.16.0.0/108"}})
+		g := open(t, auth.Entry{
+			Name:           "guest",
+			Anonymous:      true,
+			AcceptAnyLogin: true,
+			Addresses:      []string{"10.1.2.3/16", "192.0.2.7", "fe80::/10", "::1", "::ffff:172.16.0.0/108"},
+		})
 		for address, want := range map[string]string{
-			"10.1.255.1": "guest", "::ffff:10.1.0.1": "guest", "192.0.2.7": "guest", "fe80::1%eth0": "guest", "::1": "guest", "172.31.0.1": "guest",
-			"10.2.0.1": "", "::ffff:10.2.0.1": "", "192.0.2.8": "", "fd00::1": "", "127.0.0.1": "", "172.32.0.1": "", "": "",
+			"10.1.255.1":      "guest",
+			"::ffff:10.1.0.1": "guest",
+			"192.0.2.7":       "guest",
+			"fe80::1%eth0":    "guest",
+			"::1":             "guest",
+			"172.31.0.1":      "guest",
+			"10.2.0.1":        "",
+			"::ffff:10.2.0.1": "",
+			"192.0.2.8":       "",
+			"fd00::1":         "",
+			"127.0.0.1":       "",
+			"172.32.0.1":      "",
+			"":                "",
 		} {
 			require.Equal(t, want, loginName(t, g, auth.Credentials{Address: address}), address)
-			require.Equal(t, want, loginName(t, g, auth.Credentials{Address: address, Login: "admin", Passcode: "admin"}), address)
+			require.Equal(t, want, loginName(t, g, auth.Credentials{
+				Address:  address,
+				Login:    "admin",
+				Passcode: "admin",
+			}), address)
 		}
 	})
 }
@@ -95,14 +114,22 @@ func TestAcceptAnyLoginThrottlesOnlyNewGuesses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hash, err := auth.HashPassword("correct horse battery")
 		require.NoError(t, err)
-		g := open(t, auth.Entry{Name: "ann", Passcode: hash}, auth.Entry{Name: "guest", Anonymous: true, AcceptAnyLogin: true})
+		g := open(t, auth.Entry{Name: "ann", Passcode: hash}, auth.Entry{
+			Name:           "guest",
+			Anonymous:      true,
+			AcceptAnyLogin: true,
+		})
 		connect100 := func(credentials func(i int) (login, passcode string)) time.Duration {
 			begin := time.Now()
 			var clients sync.WaitGroup
 			for i := range 100 {
 				clients.Go(func() {
 					login, passcode := credentials(i)
-					require.Equal(t, "guest", loginName(t, g, auth.Credentials{Login: login, Passcode: passcode, Address: "10.0.0.1"}))
+					require.Equal(t, "guest", loginName(t, g, auth.Credentials{
+						Login:    login,
+						Passcode: passcode,
+						Address:  "10.0.0.1",
+					}))
 				})
 			}
 			clients.Wait()
@@ -114,13 +141,22 @@ func TestAcceptAnyLoginThrottlesOnlyNewGuesses(t *testing.T) {
 		require.LessOrEqual(t, connect100(placeholder), time.Second, "only the first client is delayed")
 		require.Zero(t, connect100(placeholder))
 		require.Greater(t, connect100(func(i int) (string, string) { return "ann", fmt.Sprint(i) }), 90*time.Second)
-		require.Equal(t, "ann", loginName(t, g, auth.Credentials{Login: "ann", Passcode: "correct horse battery", Address: "10.0.0.1"}))
+		require.Equal(t, "ann", loginName(t, g, auth.Credentials{
+			Login:    "ann",
+			Passcode: "correct horse battery",
+			Address:  "10.0.0.1",
+		}))
 	})
 }
 
 func TestReloadAffectsOnlyExcludedAnonymousClients(t *testing.T) {
 	const before = "{name: a, anonymous: true, accept-any-login: true, send: [/queue/q]}"
-	clients := []auth.Credentials{{Address: "10.0.0.1"}, {Address: "192.0.2.1"}, {Address: "10.0.0.1", Login: "admin"}, {Certified: "b"}}
+	clients := []auth.Credentials{
+		{Address: "10.0.0.1"},
+		{Address: "192.0.2.1"},
+		{Address: "10.0.0.1", Login: "admin"},
+		{Certified: "b"},
+	}
 	for after, want := range map[string][]bool{
 		"{name: b}, {name: a, anonymous: true, accept-any-login: true, send: [/queue/>]}":                          {true, true, true, true},
 		"{name: b}, {name: a, anonymous: true, accept-any-login: true, send: [/queue/q], addresses: [10.0.0.0/8]}": {true, false, true, true},

@@ -90,7 +90,12 @@ type Authenticator struct {
 // Open returns an Authenticator for a users file. log may be nil. Errors include the file name and,
 // if known, the line number.
 func Open(path string, log *slog.Logger) (*Authenticator, error) {
-	g := &Authenticator{path: path, log: cmp.Or(log, slog.New(slog.DiscardHandler)), cacheKey: rand.Text(), hashes: newHashScheduler()}
+	g := &Authenticator{
+		path:     path,
+		log:      cmp.Or(log, slog.New(slog.DiscardHandler)),
+		cacheKey: rand.Text(),
+		hashes:   newHashScheduler(),
+	}
 	g.cache.of = map[string]string{}
 	u, err := Load(path)
 	if err != nil {

@@ -95,7 +95,11 @@ func TestPasswordVerificationIsCached(t *testing.T) {
 	own := fastPBKDF2Hash(t, "correct horse battery")
 	g := open(t, auth.Entry{Name: "own", Passcode: own})
 	login := func() {
-		_, err := g.Login(t.Context(), auth.Credentials{Login: "own", Passcode: "correct horse battery", Address: "10.0.0.1"})
+		_, err := g.Login(t.Context(), auth.Credentials{
+			Login:    "own",
+			Passcode: "correct horse battery",
+			Address:  "10.0.0.1",
+		})
 		require.NoError(t, err)
 	}
 	begin := time.Now()
@@ -200,7 +204,16 @@ func TestReload(t *testing.T) {
 		now  auth.Entry
 		stay bool
 	}{
-		{auth.Entry{Name: "a", Passcode: kept, Send: []string{"/queue/>"}, Receive: []string{"/queue/b"}, Role: "view"}, true},
+		{
+			auth.Entry{
+				Name:     "a",
+				Passcode: kept,
+				Send:     []string{"/queue/>"},
+				Receive:  []string{"/queue/b"},
+				Role:     "view",
+			},
+			true,
+		},
 		{auth.Entry{Name: "a", Passcode: kept, Send: []string{"/queue/a.*"}}, false},
 		{auth.Entry{Name: "a", Passcode: kept}, false},
 		{auth.Entry{Name: "a", Passcode: other, Send: []string{"/queue/a.>"}}, false},

@@ -47,11 +47,15 @@ func (u *User) MayReceive(from destination.Destination) error {
 
 // MayDelete returns a [*Denial] unless the user may delete a destination over a messaging connection.
 // No role and no other permission implies this one.
-func (u *User) MayDelete(d destination.Destination) error { return u.checkPermission(verbDelete, d) }
+func (u *User) MayDelete(d destination.Destination) error {
+	return u.checkPermission(verbDelete, d)
+}
 
 // MayBypass returns a [*Denial] unless the user may store a message in a destination without
 // applying its routes and its expiry policy. No role and no other permission implies this one.
-func (u *User) MayBypass(to destination.Destination) error { return u.checkPermission(verbBypass, to) }
+func (u *User) MayBypass(to destination.Destination) error {
+	return u.checkPermission(verbBypass, to)
+}
 
 // MayReply returns a [*Denial] unless the user may send to a temporary destination of another user.
 // Any receive permission is enough. A request can reach any destination, because services forward

@@ -44,7 +44,10 @@ func (h *hashScheduler) acquireSlot(ctx context.Context, name throttleKey) (rele
 		h.retrySlots.release()
 		return nil, err
 	}
-	return func() { h.slots.release(); h.retrySlots.release() }, nil
+	return func() {
+		h.slots.release()
+		h.retrySlots.release()
+	}, nil
 }
 
 // verifySlow verifies the passcodes of c with PBKDF2, and caches a match. u is nil for an unknown

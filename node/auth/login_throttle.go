@@ -27,7 +27,9 @@ type throttleKey uint64
 
 var throttleSeed = maphash.MakeSeed()
 
-func keyOf[T comparable](v T) throttleKey { return throttleKey(maphash.Comparable(throttleSeed, v)) }
+func keyOf[T comparable](v T) throttleKey {
+	return throttleKey(maphash.Comparable(throttleSeed, v))
+}
 
 // networkOf returns the address under which a client's failed logins are counted. IPv6 addresses
 // are grouped by /64 prefix, because one host can use many of them.
@@ -132,5 +134,8 @@ func (m *keyedMutex) lock(ctx context.Context, key throttleKey) (unlock func(), 
 		dereference()
 		return nil, err
 	}
-	return func() { l.release(); dereference() }, nil
+	return func() {
+		l.release()
+		dereference()
+	}, nil
 }

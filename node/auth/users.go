@@ -143,7 +143,8 @@ func Parse(text []byte) (*Users, error) {
 		case u.byName[x.Name] != nil:
 			return nil, strictyaml.Errorf(item.Line, "duplicate user %s", x.Name)
 		case x.Anonymous && u.anonymous != nil:
-			return nil, strictyaml.Errorf(item.Line, "users %s and %s are both anonymous; only one user can be anonymous", u.anonymous.Name, x.Name)
+			return nil, strictyaml.Errorf(item.Line, "users %s and %s are both anonymous; only one user can be anonymous",
+				u.anonymous.Name, x.Name)
 		case x.Anonymous:
 			u.anonymous = x
 		}

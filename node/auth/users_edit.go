@@ -129,7 +129,11 @@ func SetPasscode(text []byte, name, hash string) ([]byte, error) {
 	return editUser(text, name, func(_, list *yaml.Node, i int) error {
 		item := list.Content[i]
 		merge := &yaml.Node{Kind: yaml.ScalarNode, Value: "<<"}
-		list.Content[i] = &yaml.Node{Kind: yaml.MappingNode, HeadComment: item.HeadComment, Content: []*yaml.Node{key, value, merge, item}}
+		list.Content[i] = &yaml.Node{
+			Kind:        yaml.MappingNode,
+			HeadComment: item.HeadComment,
+			Content:     []*yaml.Node{key, value, merge, item},
+		}
 		item.HeadComment, value.LineComment = "", ""
 		return nil
 	})

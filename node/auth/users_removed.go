@@ -91,7 +91,8 @@ func (u *Users) Knows(name string) bool { return u.Find(name) != nil || !u.remov
 // name. The error text is safe to send to the client.
 func (u *Users) CheckCertificate(c revocation.Certificate) error {
 	if at, ok := u.removed[c.Name]; ok && u.Find(c.Name) != nil && !c.Issued.After(at) {
-		return fmt.Errorf("the certificate was revoked at %s, when user %s was removed; issue a new one with baton cert issue", at.UTC().Format(time.RFC3339), c.Name)
+		return fmt.Errorf("the certificate was revoked at %s, when user %s was removed; issue a new one with baton cert issue",
+			at.UTC().Format(time.RFC3339), c.Name)
 	}
 	return nil
 }

@@ -14,7 +14,11 @@ import (
 func TestRemovalSurvivesLossOfComments(t *testing.T) {
 	removedAt := time.Date(2026, 1, 31, 12, 0, 0, 5, time.UTC)
 	for _, name := range []string{"ann", "null", "007"} {
-		for _, file := range []string{"users: [] # kept\n", "removed:\nusers: [] # kept\n", "users: []\nremoved:\n  bob: 2020-01-01T00:00:00Z # kept\n"} {
+		for _, file := range []string{
+			"users: [] # kept\n",
+			"removed:\nusers: [] # kept\n",
+			"users: []\nremoved:\n  bob: 2020-01-01T00:00:00Z # kept\n",
+		} {
 			text := []byte(file)
 			var err error
 			for _, at := range []time.Time{removedAt.Add(-time.Hour), removedAt, removedAt.Add(-time.Minute)} {

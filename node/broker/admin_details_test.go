@@ -22,7 +22,10 @@ func TestDetailsMeasureWaitsAndSubscriptions(t *testing.T) {
 		c.sess.Identity.SetClientID("app")
 		c.subscribeTo(t, "/topic/t", 1)
 		for range 3 {
-			require.NoError(t, c.sess.Send(destinations(t, "/queue/q,/topic/t"), record.Message{Priority: 4, Timestamp: time.Now().UnixMilli()}, "", ""))
+			require.NoError(t, c.sess.Send(destinations(t, "/queue/q,/topic/t"), record.Message{
+				Priority:  4,
+				Timestamp: time.Now().UnixMilli(),
+			}, "", ""))
 			require.NoError(t, c.sess.Flush())
 			batontest.AdvanceClock(time.Second)
 		}

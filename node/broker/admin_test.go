@@ -139,7 +139,13 @@ func TestPurge(t *testing.T) {
 		told = append(told, p)
 	})
 	require.NoError(t, err)
-	require.Equal(t, adminapi.Progress{Done: n - 3, Kept: 3, Total: n, Finished: true, Why: "some messages are delivered but unacknowledged"}, p)
+	require.Equal(t, adminapi.Progress{
+		Done:     n - 3,
+		Kept:     3,
+		Total:    n,
+		Finished: true,
+		Why:      "some messages are delivered but unacknowledged",
+	}, p)
 	require.NotEmpty(t, told)
 	left := browse(t, b, "q", 10)
 	require.Len(t, left, 4)
@@ -181,14 +187,26 @@ func TestMove(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	dead := func(origin, body string) record.Message {
-		m := record.Message{Priority: 4, Body: []byte(body), DedupID: body, Headers: []record.HeaderField{{Name: "color", Value: "red"}}}
+		m := record.Message{
+			Priority: 4,
+			Body:     []byte(body),
+			DedupID:  body,
+			Headers:  []record.HeaderField{{Name: "color", Value: "red"}},
+		}
 		if origin != "" {
 			m.Headers = append(m.Headers, record.HeaderField{Name: broker.HeaderOriginalDestination, Value: origin},
 				record.HeaderField{Name: broker.HeaderDeadLetterCause, Value: "why"})
 		}
 		return m
 	}
-	for _, m := range []record.Message{dead("/queue/a", "1"), dead("/queue/b", "2"), dead("/queue/a", "3"), dead("", "4"), dead("/topic/x", "5"), dead("/queue/DLQ", "6")} {
+	for _, m := range []record.Message{
+		dead("/queue/a", "1"),
+		dead("/queue/b", "2"),
+		dead("/queue/a", "3"),
+		dead("", "4"),
+		dead("/topic/x", "5"),
+		dead("/queue/DLQ", "6"),
+	} {
 		_, err := b.Admin().Publish(context.Background(), "DLQ", m)
 		require.NoError(t, err)
 	}
@@ -212,7 +230,11 @@ func TestMove(t *testing.T) {
 	require.Equal(t, []string{"1", "3", "4", "5", "6"}, texts(browse(t, b, "a", 10)))
 
 	// Deduplication does not drop a moved message whose ID was also sent to the target queue.
-	_, err = b.Admin().Publish(context.Background(), "b", record.Message{Priority: 4, Body: []byte("1"), DedupID: record.ScopeDedupID("1", "", "/queue/b")})
+	_, err = b.Admin().Publish(context.Background(), "b", record.Message{
+		Priority: 4,
+		Body:     []byte("1"),
+		DedupID:  record.ScopeDedupID("1", "", "/queue/b"),
+	})
 	require.NoError(t, err)
 	p, err = b.Admin().Move(context.Background(), "a", "b", []string{"4-1"}, nil)
 	require.NoError(t, err)
@@ -229,7 +251,10 @@ func TestMovePreservesMetadata(t *testing.T) {
 	b := log.Broker(t, func(c *broker.Config) {
 		c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max = 0 }) // any count would dead-letter the message
 	})
-	headers := []record.HeaderField{{Name: broker.HeaderOriginalDestination, Value: "/queue/orders"}, {Name: broker.HeaderDeadLetterCause, Value: "why"}}
+	headers := []record.HeaderField{
+		{Name: broker.HeaderOriginalDestination, Value: "/queue/orders"},
+		{Name: broker.HeaderDeadLetterCause, Value: "why"},
+	}
 	var ids []string
 	for range 2 {
 		id, err := b.Admin().Publish(t.Context(), "failed", record.Message{Priority: 4, Headers: headers})
@@ -305,30 +330,53 @@ func TestRemoveDurable(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	batch := record.NewBatch(100)
-	batch.Add(record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: "s", Destination: "t.>", Selector: "a = 1", NoLocal: true}.AppendTo)
+	batch.Add(record.TypeSubscribe, record.Subscribe{
+		ClientID:    "c",
+		Name:        "s",
+		Destination: "t.>",
+		Selector:    "a = 1",
+		NoLocal:     true,
+	}.AppendTo)
 	batch.Add(record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: "used", Destination: "t.>"}.AppendTo)
 	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
 	list := b.Admin().DurableSubscriptions()
 	require.Len(t, list, 2)
 	const name = "durable:c:s"
 	queue := broker.StoredName(b, name)
-	require.Equal(t, adminapi.Subscription{ClientID: "c", Name: "s", Destination: "/topic/t.>", Selector: "a = 1", NoLocal: true, Queue: name}, list[0])
+	require.Equal(t, adminapi.Subscription{
+		ClientID:    "c",
+		Name:        "s",
+		Destination: "/topic/t.>",
+		Selector:    "a = 1",
+		NoLocal:     true,
+		Queue:       name,
+	}, list[0])
 	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "x"), broker.ErrNoSubscription)
 
 	batch = record.NewBatch(100)
 	for range 3 {
-		batch.Add(record.TypeEnqueue, record.Enqueue{Queue: queue, Message: record.Message{ID: "m", Priority: 4}}.AppendTo)
+		batch.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   queue,
+			Message: record.Message{ID: "m", Priority: 4},
+		}.AppendTo)
 	}
 	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
 	require.EqualValues(t, 3, b.Admin().DurableSubscriptions()[0].Depth)
 	require.Len(t, browse(t, b, name, 10), 3, "it can be browsed")
 	require.NoError(t, b.Admin().RemoveDurable(context.Background(), "c", "s"))
 	require.Len(t, b.Admin().DurableSubscriptions(), 1)
-	eventually(t, "its queue goes", func() bool { _, ok := log.Queue(queue); return !ok })
+	eventually(t, "its queue goes", func() bool {
+		_, ok := log.Queue(queue)
+		return !ok
+	})
 
 	c := attach(t, b)
 	c.sess.Identity.SetClientID("c")
-	sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: []destination.Destination{{Kind: destination.Topic, Name: "t.>", Pattern: true}}, Durable: "used", Prefetch: 1})
+	sub, err := c.sess.Subscribe(broker.SubscribeOptions{
+		From:     []destination.Destination{{Kind: destination.Topic, Name: "t.>", Pattern: true}},
+		Durable:  "used",
+		Prefetch: 1,
+	})
 	require.NoError(t, err)
 	c.sess.Start(sub)
 	require.Equal(t, 1, b.Admin().DurableSubscriptions()[0].Consumers, "its client is there, though nothing was ever published")

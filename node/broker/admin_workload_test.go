@@ -55,14 +55,25 @@ func TestWorkloadReportsDeadLettersWithoutClientText(t *testing.T) {
 		c.publish(t, "q", 1, 1)
 		require.NoError(t, c.sess.JMS.Reject(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "invalid card number 4111", ""))
 		synctest.Wait()
-		require.Equal(t, []problem.Loss{{Kind: problem.DeadLettering, Name: "q", Target: "DLQ", Reason: "poison ACK from pay-1", Since: time.Now(), Messages: 1, Rate: 1}},
+		require.Equal(t, []problem.Loss{{
+			Kind:     problem.DeadLettering,
+			Name:     "q",
+			Target:   "DLQ",
+			Reason:   "poison ACK from pay-1",
+			Since:    time.Now(),
+			Messages: 1,
+			Rate:     1,
+		}},
 			b.Admin().Workload().Losses)
 	})
 }
 
 // The name of a temporary topic lets any client publish to it, so the problem list must omit it.
 func TestWorkloadReportsBlockingSubscriber(t *testing.T) {
-	for topic, want := range map[string]string{"/topic/prices": "prices", "/temp-topic/replies": adminapi.TemporaryTopics} {
+	for topic, want := range map[string]string{
+		"/topic/prices":       "prices",
+		"/temp-topic/replies": adminapi.TemporaryTopics,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 1))
 			c := attach(t, b)

@@ -77,7 +77,10 @@ func (f *advisoryFeed) addPage() {
 	b := f.b
 	if f.watcher.TakeOverflow() {
 		b.slow.evicted.Add(1)
-		b.cfg.Logger.Warn("slow subscriber disconnected", "subscription", destination.Join(f.options.From), "client", f.session.user.ClientID, "remote", f.session.address)
+		b.cfg.Logger.Warn("slow subscriber disconnected",
+			"subscription", destination.Join(f.options.From),
+			"client", f.session.user.ClientID,
+			"remote", f.session.address)
 		f.session.client.Evict("slow subscriber: too many advisories are unread; subscribe again to receive the current destinations")
 	}
 	f.Update(func(q *queue.Queue) {

@@ -55,7 +55,11 @@ func TestAdvisoriesListAndFollowDestinations(t *testing.T) {
 		log := brokertest.NewLog()
 		old := attach(t, log.Broker(t))
 		old.sess.Identity.SetClientID("archive")
-		old.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/news"), Durable: "all", Mode: broker.Individual})
+		old.listen(t, broker.SubscribeOptions{
+			From:    destinations(t, "/topic/news"),
+			Durable: "all",
+			Mode:    broker.Individual,
+		})
 		old.post(t, "/topic/news", "x", "")
 		old.publishAs(t, "orders", 4, "x")
 		old.publishAs(t, "orders", 9, "x")
@@ -160,10 +164,12 @@ func checkPrefix(d destination.Destination, prefix string) error {
 	return nil
 }
 
-func (p prefixPermissions) MaySend(d destination.Destination) error { return checkPrefix(d, p.send) }
-func (p prefixPermissions) MayReply(destination.Destination) error  { return nil }
-func (p prefixPermissions) HasFullAccess() bool                     { return false }
-func (p prefixPermissions) Isolated() bool                          { return true }
+func (p prefixPermissions) MaySend(d destination.Destination) error {
+	return checkPrefix(d, p.send)
+}
+func (p prefixPermissions) MayReply(destination.Destination) error { return nil }
+func (p prefixPermissions) HasFullAccess() bool                    { return false }
+func (p prefixPermissions) Isolated() bool                         { return true }
 func (p prefixPermissions) MayDelete(d destination.Destination) error {
 	return checkPrefix(d, p.receive)
 }
@@ -204,7 +210,12 @@ func TestAdvisoriesInCompositesAndSelectors(t *testing.T) {
 		everything.subscribeTo(t, "/topic/>", 10)
 		onlyQueues, err := selector.Parse("JMSDestination = 'topic://ActiveMQ.Advisory.Queue'")
 		require.NoError(t, err)
-		selective.listen(t, broker.SubscribeOptions{From: destinations(t, allAdvisories), Mode: broker.Individual, Prefetch: 1, Selector: onlyQueues})
+		selective.listen(t, broker.SubscribeOptions{
+			From:     destinations(t, allAdvisories),
+			Mode:     broker.Individual,
+			Prefetch: 1,
+			Selector: onlyQueues,
+		})
 
 		mixed.post(t, "/topic/news,/queue/q", "hello", "")
 		require.ElementsMatch(t, []string{"+/topic/news", "message hello"}, mixed.takeAdvisories(t))
@@ -217,7 +228,8 @@ func TestAdvisoriesCannotBeForgedOrStored(t *testing.T) {
 	c := attach(t, brokertest.NewLog().Broker(t))
 	to := destinations(t, "/queue/q,/topic/ActiveMQ.Advisory.Queue")
 	require.ErrorIs(t, c.sess.Send(to, record.Message{}, "", ""), broker.ErrDestination)
-	require.ErrorIs(t, c.sess.Schedules.Send(to, record.Message{}, schedule.Plan{Delay: time.Hour.Milliseconds()}, "", ""), broker.ErrDestination)
+	require.ErrorIs(t, c.sess.Schedules.Send(to, record.Message{}, schedule.Plan{Delay: time.Hour.Milliseconds()}, "", ""),
+		broker.ErrDestination)
 	c.sess.Identity.SetClientID("c")
 	_, err := c.sess.Subscribe(broker.SubscribeOptions{From: to[1:], Durable: "d"})
 	require.ErrorIs(t, err, broker.ErrDestination)

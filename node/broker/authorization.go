@@ -39,7 +39,14 @@ func (s *Session) auditOutcome(verb, what string, messages *uint64, err error) {
 	if err != nil {
 		outcome = err.Error()
 	}
-	s.b.cfg.OnChange(adminapi.AuditEntry{User: cmp.Or(s.user.Login, adminapi.AnonymousUser), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: outcome})
+	s.b.cfg.OnChange(adminapi.AuditEntry{
+		User:     cmp.Or(s.user.Login, adminapi.AnonymousUser),
+		Remote:   s.address,
+		Verb:     verb,
+		What:     what,
+		Messages: messages,
+		Outcome:  outcome,
+	})
 }
 
 // authorizeBypass returns an error unless the client may bypass the routes and the expiry policy of a

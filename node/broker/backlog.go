@@ -122,7 +122,8 @@ type backlogFullError struct {
 func (e *backlogFullError) Error() string { return e.Unwrap().Error() }
 
 func (e *backlogFullError) Unwrap() error {
-	return limit.Errorf("slow-subscriber.messages and --topic-memory", "%w: the backlog of a subscriber of %s is full", ErrFull, e.subscription)
+	return limit.Errorf("slow-subscriber.messages and --topic-memory", "%w: the backlog of a subscriber of %s is full",
+		ErrFull, e.subscription)
 }
 
 // A backlogClaim is the capacity that one send or transaction needs in one subscriber's backlog.
@@ -150,7 +151,11 @@ func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
 			if !known {
 				at = len(list)
 				index[sub.backlog] = len(list)
-				list = append(list, backlogClaim{Demand: queue.Demand{Limit: limit.Messages}, sub: sub, timeout: p.slow.Timeout})
+				list = append(list, backlogClaim{
+					Demand:  queue.Demand{Limit: limit.Messages},
+					sub:     sub,
+					timeout: p.slow.Timeout,
+				})
 			}
 			c := &list[at]
 			c.Messages, c.Bytes, c.Limit = c.Messages+1, c.Bytes+p.Size, min(c.Limit, limit.Messages)
@@ -174,7 +179,10 @@ func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 		for _, granted := range list[:i] {
 			granted.sub.Update(func(q *queue.Queue) { q.Unreserve(granted.Messages, granted.Bytes) })
 		}
-		return &backlogFullError{subscription: destination.TopicPrefix + topicstats.ListedName(c.sub.topic), timeout: c.timeout}
+		return &backlogFullError{
+			subscription: destination.TopicPrefix + topicstats.ListedName(c.sub.topic),
+			timeout:      c.timeout,
+		}
 	}
 	w.StopWaiting()
 	for _, c := range list {
@@ -275,7 +283,9 @@ func (w *waiter) ShouldRetry() bool {
 
 // findWaiter returns the position of w in d.waiters. The caller holds d.mu.
 func (d *backlog) findWaiter(w *waiter) (int, bool) {
-	return slices.BinarySearchFunc(d.waiters, w.ticket, func(x queuedWaiter, ticket uint64) int { return cmp.Compare(x.ticket, ticket) })
+	return slices.BinarySearchFunc(d.waiters, w.ticket, func(x queuedWaiter, ticket uint64) int {
+		return cmp.Compare(x.ticket, ticket)
+	})
 }
 
 // isFirstWaiter reports whether no waiter is ahead of w. The caller holds d.mu.

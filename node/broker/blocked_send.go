@@ -335,7 +335,10 @@ func (p *blockedSends) runRetries() {
 // time of the next retry, or zero if no send is waiting.
 func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 	waiting := map[string]struct{}{} // destinations of sends that remain blocked
-	stays := func(key string) bool { _, ok := waiting[key]; return ok }
+	stays := func(key string) bool {
+		_, ok := waiting[key]
+		return ok
+	}
 	for _, x := range items {
 		dead := p.s.ctx.Err() != nil || x.canceled.Load()
 		if !dead && slices.ContainsFunc(x.orderKeys, stays) {

@@ -109,9 +109,18 @@ func New(cfg Config) (*Broker, error) {
 	}
 	b := &Broker{cfg: cfg.WithDefaults(), defaultPolicy: policy.Default(), dispatched: make(chan struct{}, 1)}
 	b.store = storage.NewReader(cfg.Index, cfg.Messages, b.cfg.CatchUp)
-	b.term = term.New(term.Config{Proposer: cfg.Proposer, Store: b.store, IDPrefix: cfg.IDPrefix, OnFailure: b.cfg.OnFailure, Now: b.cfg.Now, Logger: b.cfg.Logger})
+	b.term = term.New(term.Config{
+		Proposer:  cfg.Proposer,
+		Store:     b.store,
+		IDPrefix:  cfg.IDPrefix,
+		OnFailure: b.cfg.OnFailure,
+		Now:       b.cfg.Now,
+		Logger:    b.cfg.Logger,
+	})
 	b.dropLog = logsummary.New("destination", func(fields ...any) { b.cfg.Logger.Warn("messages dropped", fields...) })
-	b.limitLog = logsummary.New("setting", func(fields ...any) { b.cfg.Logger.Warn("client exceeded a limit", fields...) })
+	b.limitLog = logsummary.New("setting", func(fields ...any) {
+		b.cfg.Logger.Warn("client exceeded a limit", fields...)
+	})
 	b.selectorMemory = selectormemory.New(b.cfg.SelectorBytes)
 	b.selectorThrottle = newSelectorThrottle()
 	b.queueCount = newQueueCount(b)
@@ -185,17 +194,21 @@ type Stats struct {
 func (b *Broker) Stats() Stats {
 	proposed, blocked := b.proposals.Usage()
 	return Stats{
-		ProposalBytes: proposed, BlockedProposals: blocked, TransactionBytes: b.inTransaction.Load(), StoreFull: b.storeLimit.Full(),
-		WaitingBytes:  b.waiting.Load(),
-		Delivered:     b.delivered.Load(),
-		Consumed:      b.consumed.Load(),
-		Subscriptions: int(b.subscriptions.Load()),
-		CachedBytes:   b.cached.Used(),
-		MemoryBytes:   b.inMemory.Used(),
-		Dropped:       b.dropped.Load(),
-		Unrouted:      b.unrouted.Load(),
+		ProposalBytes:    proposed,
+		BlockedProposals: blocked,
+		TransactionBytes: b.inTransaction.Load(),
+		StoreFull:        b.storeLimit.Full(),
+		WaitingBytes:     b.waiting.Load(),
+		Delivered:        b.delivered.Load(),
+		Consumed:         b.consumed.Load(),
+		Subscriptions:    int(b.subscriptions.Load()),
+		CachedBytes:      b.cached.Used(),
+		MemoryBytes:      b.inMemory.Used(),
+		Dropped:          b.dropped.Load(),
+		Unrouted:         b.unrouted.Load(),
 
-		SelectorBytes: b.selectorMemory.Used(), SelectorEvaluations: b.evaluations.Load(),
+		SelectorBytes:       b.selectorMemory.Used(),
+		SelectorEvaluations: b.evaluations.Load(),
 
 		ConnectionBytes: b.connections.Used(),
 

@@ -124,7 +124,11 @@ func (c *consumer) subscribe(t testing.TB, queue string, mode broker.Mode, prefe
 func (c *consumer) publish(t testing.TB, queue string, from, to int) {
 	t.Helper()
 	for i := from; i <= to; i++ {
-		require.NoError(t, c.sess.Send(queueNamed(queue), record.Message{Priority: 4, Timestamp: 1, Body: []byte(strconv.Itoa(i))}, "", ""))
+		require.NoError(t, c.sess.Send(queueNamed(queue), record.Message{
+			Priority:  4,
+			Timestamp: 1,
+			Body:      []byte(strconv.Itoa(i)),
+		}, "", ""))
 	}
 	require.NoError(t, c.sess.Flush())
 }
@@ -223,7 +227,11 @@ func TestStalledConsumerIsResumed(t *testing.T) {
 	sub := c.subscribe(t, "q", broker.Individual, 100)
 	attach(t, b).publish(t, "q", 1, 5)
 	c.next(t, 1)
-	eventually(t, "stall", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.stalled) == 1 })
+	eventually(t, "stall", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return len(c.stalled) == 1
+	})
 	require.Zero(t, c.count())
 	c.mu.Lock()
 	c.room = -1
@@ -335,7 +343,10 @@ func TestAutoAcks(t *testing.T) {
 	require.Equal(t, before+1, log.Proposed())
 	log.Fail(1, broker.ErrNoQuorum)
 	log.Release()
-	eventually(t, "all acks", func() bool { log.Release(); return log.Depth("q") == 0 })
+	eventually(t, "all acks", func() bool {
+		log.Release()
+		return log.Depth("q") == 0
+	})
 	require.LessOrEqual(t, log.Proposed(), before+4)
 	require.Zero(t, c.count(), "nothing was delivered twice")
 }
@@ -365,10 +376,21 @@ func TestConfig(t *testing.T) {
 	_, err := broker.New(broker.Config{})
 	require.Error(t, err)
 	for _, prefix := range []string{"ID:x", "a b", "a\n"} {
-		_, err = broker.New(broker.Config{Proposer: &emptyStore{}, Index: noIndex, Messages: &emptyStore{}, IDPrefix: prefix})
+		_, err = broker.New(broker.Config{
+			Proposer: &emptyStore{},
+			Index:    noIndex,
+			Messages: &emptyStore{},
+			IDPrefix: prefix,
+		})
 		require.Error(t, err, prefix)
 	}
-	_, err = broker.New(broker.Config{Proposer: &emptyStore{}, Index: noIndex, Messages: &emptyStore{}, IDPrefix: "x", Window: -1})
+	_, err = broker.New(broker.Config{
+		Proposer: &emptyStore{},
+		Index:    noIndex,
+		Messages: &emptyStore{},
+		IDPrefix: "x",
+		Window:   -1,
+	})
 	require.Error(t, err)
 }
 

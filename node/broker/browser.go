@@ -124,7 +124,14 @@ func (c browseClient) ViewQueue(name string, f func(*queue.Queue)) {
 }
 
 func (c browseClient) Deliver(name string, m *record.Message, e Entry, tag uint64) {
-	d := Delivery{Subscription: c.sub, Message: m, End: m == nil, Tag: tag, Redeliveries: int(e.Redeliveries), Reserved: e.Size}
+	d := Delivery{
+		Subscription: c.sub,
+		Message:      m,
+		End:          m == nil,
+		Tag:          tag,
+		Redeliveries: int(e.Redeliveries),
+		Reserved:     e.Size,
+	}
 	if m != nil {
 		redelivered, _ := message.RedeliveryFlags(m)
 		d.Redelivered = e.Redeliveries > 0 || redelivered

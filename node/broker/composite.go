@@ -23,7 +23,9 @@ type composite struct {
 
 func newComposite(sub *Subscription, from []compositeSource) *composite {
 	n := &composite{sub: sub, from: from}
-	n.Mux = multiplex.New[[]*ackSet](sub.b.term, &sub.prefetch, sub.mode == Cumulative, func(size int) bool { return sub.client.Reserve(sub, size) })
+	n.Mux = multiplex.New[[]*ackSet](sub.b.term, &sub.prefetch, sub.mode == Cumulative, func(size int) bool {
+		return sub.client.Reserve(sub, size)
+	})
 	for _, x := range from {
 		if x.Kind == destination.Queue && x.Pattern {
 			n.patterns = append(n.patterns, sub.session.newQueuePattern(x.Destination))

@@ -19,7 +19,13 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 		if !is {
 			continue
 		}
-		v := adminapi.Consumer{Ack: sub.mode.String(), Prefetch: int(sub.prefetch.Load()), Unacked: h.count, Delivered: h.delivered, Browser: sub.options.Browse}
+		v := adminapi.Consumer{
+			Ack:       sub.mode.String(),
+			Prefetch:  int(sub.prefetch.Load()),
+			Unacked:   h.count,
+			Delivered: h.delivered,
+			Browser:   sub.options.Browse,
+		}
 		if h.count > 0 {
 			v.UnackedMS = max(sub.b.cfg.Now().UnixMilli()-h.since, 0)
 		}

@@ -78,11 +78,27 @@ func TestDeadLetterExpiry(t *testing.T) {
 		first  string
 		remain map[string]uint64
 	}{
-		"deleted by the same rule":  {[]string{individual}, "DLQ.q", map[string]uint64{}},
-		"moves to the shared queue": {[]string{`{match: /queue/q, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`}, "DLQ.q", map[string]uint64{"ActiveMQ.DLQ": 1}},
-		"moves to a named queue":    {[]string{`{match: /queue/DLQ.>, dead-letter: {queue: old, expiry: 9h}}`, individual}, "DLQ.q", map[string]uint64{"old": 1}},
-		"deleted by a rule":         {[]string{`{match: /queue/DLQ.>, dead-letter: {expired: false}}`, individual}, "DLQ.q", map[string]uint64{}},
-		"deleted in a shared queue": {[]string{`{match: /queue/>, dead-letter: {expiry: 1h}}`}, "ActiveMQ.DLQ", map[string]uint64{}},
+		"deleted by the same rule": {[]string{individual}, "DLQ.q", map[string]uint64{}},
+		"moves to the shared queue": {
+			[]string{`{match: /queue/q, dead-letter: {queue: "DLQ.{name}", expiry: 1h}}`},
+			"DLQ.q",
+			map[string]uint64{"ActiveMQ.DLQ": 1},
+		},
+		"moves to a named queue": {
+			[]string{`{match: /queue/DLQ.>, dead-letter: {queue: old, expiry: 9h}}`, individual},
+			"DLQ.q",
+			map[string]uint64{"old": 1},
+		},
+		"deleted by a rule": {
+			[]string{`{match: /queue/DLQ.>, dead-letter: {expired: false}}`, individual},
+			"DLQ.q",
+			map[string]uint64{},
+		},
+		"deleted in a shared queue": {
+			[]string{`{match: /queue/>, dead-letter: {expiry: 1h}}`},
+			"ActiveMQ.DLQ",
+			map[string]uint64{},
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, withRules(t, c.rules...))
@@ -135,12 +151,20 @@ func TestOverlongDeadLetterQueueNameKeepsMessage(t *testing.T) {
 }
 
 func TestDeadLetterQueueOfDurableSubscription(t *testing.T) {
-	for template, want := range map[string]string{"DLQ.{name}": "DLQ.t.eu", "DLQ.{name}.{subscription}": "DLQ.t.eu.app:s"} {
+	for template, want := range map[string]string{
+		"DLQ.{name}":                "DLQ.t.eu",
+		"DLQ.{name}.{subscription}": "DLQ.t.eu.app:s",
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, withRules(t, `{match: /topic/t.>, dead-letter: {queue: "`+template+`"}}`))
 			c := attach(t, b)
 			c.sess.Identity.SetClientID("app")
-			c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t.*"), Durable: "s", Mode: broker.Individual, Prefetch: 1})
+			c.listen(t, broker.SubscribeOptions{
+				From:     destinations(t, "/topic/t.*"),
+				Durable:  "s",
+				Mode:     broker.Individual,
+				Prefetch: 1,
+			})
 			c.post(t, "/topic/t.eu", "poison", "")
 			c.rejectNext(t)
 			require.Equal(t, map[string]uint64{want: 1}, depths(b))

@@ -59,7 +59,13 @@ func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory
 		SkipBudget:  &b.skipped,
 		Policy:      &d.policy,
 		DeadLetters: name == p.DeadLetter.Queue,
-		GroupBudget: &b.groups, Window: b.cfg.Window, CloneBody: b.cloner.Clone, Cache: &b.cached, CacheMax: b.cfg.CacheQueue, Memory: memory})
+		GroupBudget: &b.groups,
+		Window:      b.cfg.Window,
+		CloneBody:   b.cloner.Clone,
+		Cache:       &b.cached,
+		CacheMax:    b.cfg.CacheQueue,
+		Memory:      memory,
+	})
 	return d
 }
 

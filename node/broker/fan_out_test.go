@@ -40,10 +40,21 @@ func TestSendIsDeduplicatedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		addDurablesTo(t, log, "orders.>", 3)
-		appendRecord(t, log, record.TypeSubscribe, record.Subscribe{Name: "Consumer.g.VirtualTopic.v", Destination: "VirtualTopic.v"}.AppendTo)
+		appendRecord(t, log, record.TypeSubscribe, record.Subscribe{
+			Name:        "Consumer.g.VirtualTopic.v",
+			Destination: "VirtualTopic.v",
+		}.AppendTo)
 		route := withRoutes(t, "from: /queue/in, to: [/topic/orders.a, /topic/orders.b], forward-only: true")
-		copies := map[string]int{"/topic/orders.created": 3, "/topic/orders.paid": 3, "/topic/VirtualTopic.v": 1, "/queue/Consumer.g.VirtualTopic.v": 1,
-			"/queue/in": 6, "/queue/a,/queue/b": 2, "/queue/a": 1, "/topic/orders.a,/topic/orders.b": 6}
+		copies := map[string]int{
+			"/topic/orders.created":            3,
+			"/topic/orders.paid":               3,
+			"/topic/VirtualTopic.v":            1,
+			"/queue/Consumer.g.VirtualTopic.v": 1,
+			"/queue/in":                        6,
+			"/queue/a,/queue/b":                2,
+			"/queue/a":                         1,
+			"/topic/orders.a,/topic/orders.b":  6,
+		}
 		total := 0
 		for leader := range 2 { // the second leader gets the resends, with another priority
 			b := log.Broker(t, route)
@@ -69,7 +80,9 @@ func TestSendIsDeduplicatedOnce(t *testing.T) {
 func TestTransactionLimitCountsCopies(t *testing.T) {
 	const subscribers = 100
 	for name, subscribe := range map[string]func(*testing.T, *brokertest.Log, *broker.Broker){
-		"durable": func(t *testing.T, log *brokertest.Log, _ *broker.Broker) { addDurablesTo(t, log, "t", subscribers) },
+		"durable": func(t *testing.T, log *brokertest.Log, _ *broker.Broker) {
+			addDurablesTo(t, log, "t", subscribers)
+		},
 		"non-durable": func(t *testing.T, _ *brokertest.Log, b *broker.Broker) {
 			for range subscribers {
 				attach(t, b).subscribeTo(t, "/topic/t", 1)
@@ -166,7 +179,10 @@ func TestHeadersAreNotCopiedForEachReference(t *testing.T) {
 	const subscriptions, headers = 1000, 900
 	log := brokertest.NewLog()
 	addDurablesTo(t, log, "VirtualTopic.v", subscriptions)
-	appendRecord(t, log, record.TypeSubscribe, record.Subscribe{Name: "Consumer.g.VirtualTopic.v", Destination: "VirtualTopic.v"}.AppendTo)
+	appendRecord(t, log, record.TypeSubscribe, record.Subscribe{
+		Name:        "Consumer.g.VirtualTopic.v",
+		Destination: "VirtualTopic.v",
+	}.AppendTo)
 	c := attach(t, log.Broker(t))
 	m := record.Message{Priority: 4}
 	for i := range headers {
@@ -329,7 +345,11 @@ func TestCopiesThatConsumersSkipShareOneDeadLetterBody(t *testing.T) {
 			func(c *broker.Config) { c.Index = func() broker.Index { return slow } })
 		c := attach(t, b)
 		to := destinations(t, "/queue/0,/queue/1,/queue/2,/queue/3,/queue/4")
-		m := record.Message{Priority: 4, Body: append(make([]byte, 2000), sharedBody...), Deadline: time.Now().Add(time.Second).UnixMilli()}
+		m := record.Message{
+			Priority: 4,
+			Body:     append(make([]byte, 2000), sharedBody...),
+			Deadline: time.Now().Add(time.Second).UnixMilli(),
+		}
 		for range messages {
 			require.NoError(t, c.sess.Send(to, m, "", ""))
 		}

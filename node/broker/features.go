@@ -224,8 +224,17 @@ func (d *storedQueue) Status() management.QueueStatus {
 // Describe implements management.Consumer.
 func (p *queueConsumer) Describe() management.Subscription {
 	c, o := p.sub, p.sub.options
-	return management.Subscription{ID: c.number, ClientName: c.clientName, Address: c.clientAddress, User: c.user,
-		From: o.From, Selector: o.Selector, Prefetch: int(c.prefetch.Load()), Exclusive: o.Exclusive, NoLocal: o.NoLocal}
+	return management.Subscription{
+		ID:         c.number,
+		ClientName: c.clientName,
+		Address:    c.clientAddress,
+		User:       c.user,
+		From:       o.From,
+		Selector:   o.Selector,
+		Prefetch:   int(c.prefetch.Load()),
+		Exclusive:  o.Exclusive,
+		NoLocal:    o.NoLocal,
+	}
 }
 
 // StallDetector implements management.Consumer.
@@ -265,8 +274,15 @@ func (a topicAdapter) Subscribers() (list []management.Subscriber) {
 func (t *topicSubscriber) Status() management.SubscriberStatus {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := management.SubscriberStatus{Topic: t.topic, First: t == t.subscriber, Client: t.client, Address: t.session.address,
-		Selector: t.options.Selector, Backlog: t.queue.InMemoryCount(), Dropped: t.dropped}
+	s := management.SubscriberStatus{
+		Topic:    t.topic,
+		First:    t == t.subscriber,
+		Client:   t.client,
+		Address:  t.session.address,
+		Selector: t.options.Selector,
+		Backlog:  t.queue.InMemoryCount(),
+		Dropped:  t.dropped,
+	}
 	if t.state != closed {
 		s.Blocked = len(t.waiters)
 	}
@@ -277,12 +293,22 @@ func (t *topicSubscriber) Status() management.SubscriberStatus {
 // scheduler and management, and the Queues of the packages deadletter, scheduler and xa.
 type routerAdapter struct{ b *Broker }
 
-func (a routerAdapter) CheckQueue(name string) error                    { return a.b.checkQueue(name) }
-func (a routerAdapter) OriginalQueue(m *record.Message) string          { return a.b.originalQueue(m) }
+func (a routerAdapter) CheckQueue(name string) error {
+	return a.b.checkQueue(name)
+}
+func (a routerAdapter) OriginalQueue(m *record.Message) string {
+	return a.b.originalQueue(m)
+}
 func (a routerAdapter) Policy(d destination.Destination) *policy.Policy { return a.b.policyFor(d) }
-func (a routerAdapter) Level(name string, priority uint8) string        { return a.b.levelFor(name, priority) }
-func (a routerAdapter) NewTransaction() xa.Transaction                  { return a.b.newRecovered() }
-func (a routerAdapter) NewWaiter(wake chan struct{}) scheduler.Waiter   { return a.b.newWaiter(wake) }
+func (a routerAdapter) Level(name string, priority uint8) string {
+	return a.b.levelFor(name, priority)
+}
+func (a routerAdapter) NewTransaction() xa.Transaction {
+	return a.b.newRecovered()
+}
+func (a routerAdapter) NewWaiter(wake chan struct{}) scheduler.Waiter {
+	return a.b.newWaiter(wake)
+}
 
 func (a routerAdapter) Reserve(p *proposal.Proposal, name string, m *record.Message) {
 	for _, x := range a.b.appendReservation(nil, name, m.ID, message.RecordSize(m)) {

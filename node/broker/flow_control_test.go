@@ -52,7 +52,8 @@ func row(b *broker.Broker, name string) (found adminapi.Queue) {
 // A full queue blocks its producers, which resume in order. Other queues are not affected.
 func TestFullQueueBlocksProducers(t *testing.T) {
 	for name, limits := range map[string]policy.Limits{
-		"message limit": {Messages: 5, Wait: time.Minute}, "byte limit": {Bytes: 300, Wait: time.Minute},
+		"message limit": {Messages: 5, Wait: time.Minute},
+		"byte limit":    {Bytes: 300, Wait: time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

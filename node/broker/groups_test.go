@@ -16,7 +16,11 @@ import (
 )
 
 func (c *consumer) sendToGroup(t *testing.T, to []destination.Destination, group, body string) {
-	m := record.Message{Priority: 4, Body: []byte(body), Headers: []record.HeaderField{{Name: "JMSXGroupID", Value: group}}}
+	m := record.Message{
+		Priority: 4,
+		Body:     []byte(body),
+		Headers:  []record.HeaderField{{Name: "JMSXGroupID", Value: group}},
+	}
 	require.NoError(t, c.sess.Send(to, m, "", ""))
 	require.NoError(t, c.sess.Drain())
 }

@@ -81,7 +81,10 @@ func TestWildcardPullSkipsIdleQueues(t *testing.T) {
 	p, c := attach(t, b), attach(t, b)
 	p.subscribe(t, "idle", broker.Individual, 1)
 	p.publish(t, "busy", 1, 4)
-	sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: []destination.Destination{{Kind: destination.Queue, Name: "*", Pattern: true}}, Mode: broker.Individual})
+	sub, err := c.sess.Subscribe(broker.SubscribeOptions{
+		From: []destination.Destination{{Kind: destination.Queue, Name: "*", Pattern: true}},
+		Mode: broker.Individual,
+	})
 	require.NoError(t, err)
 	c.sess.Start(sub)
 	sub.Resume()
@@ -111,7 +114,11 @@ func TestMessagesThatArriveExpiredDoNotRewindTheScan(t *testing.T) {
 		const burst = scheduler.OverdueMax + 10 // the scan finds the messages that exceed the list
 		require.NoError(t, c.sess.Begin("tx", ""))
 		for range burst {
-			require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4, Timestamp: 1, Deadline: counter.deadline}, "tx", ""))
+			require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{
+				Priority:  4,
+				Timestamp: 1,
+				Deadline:  counter.deadline,
+			}, "tx", ""))
 		}
 		require.NoError(t, c.sess.Commit("tx", ""))
 		require.NoError(t, c.sess.Drain())

@@ -43,7 +43,12 @@ func (x *offlineTest) startLeader() {
 func (x *offlineTest) connect() *consumer {
 	c := attach(x, x.b)
 	c.sess.Identity.SetClientID("app")
-	c.listen(x, broker.SubscribeOptions{From: destinations(x, "/topic/t"), Durable: "s", Mode: broker.Individual, Prefetch: 1})
+	c.listen(x, broker.SubscribeOptions{
+		From:     destinations(x, "/topic/t"),
+		Durable:  "s",
+		Mode:     broker.Individual,
+		Prefetch: 1,
+	})
 	return c
 }
 
@@ -58,7 +63,13 @@ func TestOfflineSubscriptionIsRemovedAndReported(t *testing.T) {
 	runOfflineTest(t, func(x *offlineTest) {
 		x.requireSubscriptionsAfter(time.Hour-time.Second, 1)
 		x.requireSubscriptionsAfter(time.Second, 0)
-		require.Equal(x, broker.ExpiredSubscription{ClientID: "app", Name: "s", Topic: "/topic/t", Timeout: time.Hour, Messages: 2}, <-x.expired)
+		require.Equal(x, broker.ExpiredSubscription{
+			ClientID: "app",
+			Name:     "s",
+			Topic:    "/topic/t",
+			Timeout:  time.Hour,
+			Messages: 2,
+		}, <-x.expired)
 		require.Empty(x, x.log.Queues())
 	})
 }
@@ -133,7 +144,10 @@ func TestOfflineTimeoutMustCoverWildcardSubscription(t *testing.T) {
 		c := attach(t, b)
 		c.sess.Identity.SetClientID("app")
 		for _, topic := range []string{"t.*", "t.>"} {
-			c.sess.Unsubscribe(c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/"+topic), Durable: topic}))
+			c.sess.Unsubscribe(c.listen(t, broker.SubscribeOptions{
+				From:    destinations(t, "/topic/"+topic),
+				Durable: topic,
+			}))
 		}
 		batontest.AdvanceClock(2 * time.Hour)
 		left := b.Admin().DurableSubscriptions()

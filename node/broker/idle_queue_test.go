@@ -121,7 +121,10 @@ func TestUseAndFailoverRestartInactiveTimeout(t *testing.T) {
 				_, err := b.Admin().Remove(t.Context(), "q", nil, nil)
 				require.NoError(t, err)
 			},
-			func() { b.Close(); b = log.Broker(t, rules) },
+			func() {
+				b.Close()
+				b = log.Broker(t, rules)
+			},
 		} {
 			use()
 			batontest.AdvanceClock(59 * time.Second)
@@ -211,7 +214,10 @@ func TestSendsRaceWithRemoval(t *testing.T) {
 			clients.Go(func() { raceWithRemoval(t, b, name, rand.New(rand.NewPCG(seed, uint64(i)))) })
 		}
 		done := make(chan struct{})
-		go func() { clients.Wait(); close(done) }()
+		go func() {
+			clients.Wait()
+			close(done)
+		}()
 		for rng, running := rand.New(rand.NewPCG(seed, 99)), true; running; {
 			select {
 			case <-done:
@@ -273,7 +279,10 @@ func TestEnqueueToDroppedQueue(t *testing.T) {
 	dropAndResume := broker.StallEnqueue(b, "q")
 	batch := record.NewBatch(256)
 	applied := make(chan broker.Outcome)
-	batch.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{ID: "1", Priority: 4, Body: []byte("kept")}}.AppendTo)
+	batch.Add(record.TypeEnqueue, record.Enqueue{
+		Queue:   "q",
+		Message: record.Message{ID: "1", Priority: 4, Body: []byte("kept")},
+	}.AppendTo)
 	go log.Propose(batch, func(o broker.Outcome) { applied <- o })
 	stacks := make([]byte, 1<<20)
 	require.Eventually(t, func() bool {

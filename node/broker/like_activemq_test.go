@@ -93,7 +93,12 @@ func TestBrowserStartsAConsumerGroup(t *testing.T) {
 
 func TestDurableSubscriptionWithGeneratedClientID(t *testing.T) {
 	subscribe := func(t *testing.T, c *consumer) *broker.Subscription {
-		o := broker.SubscribeOptions{From: destinations(t, "/topic/t"), Durable: "n", Mode: broker.Individual, Prefetch: 1}
+		o := broker.SubscribeOptions{
+			From:     destinations(t, "/topic/t"),
+			Durable:  "n",
+			Mode:     broker.Individual,
+			Prefetch: 1,
+		}
 		return c.listen(t, o)
 	}
 	start := func(t *testing.T) (*brokertest.Log, *broker.Broker, *consumer) {

@@ -30,7 +30,9 @@ func (w *warningLog) Write(p []byte) (int, error) {
 	return w.text.Write(p)
 }
 
-func (w *warningLog) configure(c *broker.Config) { c.Logger = slog.New(slog.NewTextHandler(w, nil)) }
+func (w *warningLog) configure(c *broker.Config) {
+	c.Logger = slog.New(slog.NewTextHandler(w, nil))
+}
 
 // after advances the time by d and returns the new warnings, without time and level.
 func (w *warningLog) after(d time.Duration) (lines []string) {

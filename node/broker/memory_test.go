@@ -126,7 +126,9 @@ func TestTemporaryQueueDropsNothing(t *testing.T) {
 func TestDroppedMessagesAreLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said bytes.Buffer
-		b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) { p.SlowSubscriber.Messages = 5 }), func(c *broker.Config) {
+		b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) {
+			p.SlowSubscriber.Messages = 5
+		}), func(c *broker.Config) {
 			c.Logger = slog.New(slog.NewTextHandler(&said, nil))
 		})
 		c := attach(t, b)

@@ -39,7 +39,8 @@ func (mayBypassAll) MayBypass(destination.Destination) error { return nil }
 // bypass routes and policies.
 func TestMigrationNeedsBypassPermission(t *testing.T) {
 	log := brokertest.NewLog()
-	c := attach(t, log.Broker(t, withRoutes(t, "from: /queue/routed, to: [/queue/audit]"), withRules(t, `{match: /queue/expiring, expiry: {max: 1m}}`)))
+	c := attach(t, log.Broker(t, withRoutes(t, "from: /queue/routed, to: [/queue/audit]"),
+		withRules(t, `{match: /queue/expiring, expiry: {max: 1m}}`)))
 	c.sess.Identity.SetUser("shop", "", prefixPermissions{})
 	c.sess.Shovel.EnableMigration()
 	for _, to := range []string{"routed", "expiring", "plain,routed", "/topic/VirtualTopic.a"} {
@@ -91,7 +92,10 @@ func TestRetryDoesNotBypassRoutes(t *testing.T) {
 		"forwarded with the permission":    {forwardAs(mayBypassAll{}), true},
 		"forwarded without the permission": {forwardAs(prefixPermissions{}), false},
 		"published by an operator": {func(t *testing.T, b *broker.Broker) {
-			m := record.Message{Priority: 4, Headers: []record.HeaderField{{Name: broker.HeaderOriginalDestination, Value: "/queue/in"}}}
+			m := record.Message{
+				Priority: 4,
+				Headers:  []record.HeaderField{{Name: broker.HeaderOriginalDestination, Value: "/queue/in"}},
+			}
 			_, err := b.Admin().Publish(t.Context(), dlq, m)
 			require.NoError(t, err)
 		}, false},
@@ -104,7 +108,8 @@ func TestRetryDoesNotBypassRoutes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]"), withRules(t, `{match: /queue/audit, limits: {message-size: 1}}`))
+				b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]"),
+					withRules(t, `{match: /queue/audit, limits: {message-size: 1}}`))
 				x.addDeadLetter(t, b)
 				p, err := b.Admin().Move(t.Context(), dlq, "", nil, nil)
 				require.NoError(t, err)
@@ -131,7 +136,8 @@ func TestForwardToOriginalQueueRemovesUnroutedMark(t *testing.T) {
 
 // A redelivery count above the limit of a route's target would dead-letter the copy undelivered.
 func TestRestoredRedeliveryCountRespectsRouteTargets(t *testing.T) {
-	b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]"), withRules(t, `{match: /queue/in, redelivery: {max: -1}}`, `{match: /queue/audit, redelivery: {max: 2}}`))
+	b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/in, to: [/queue/audit]"),
+		withRules(t, `{match: /queue/in, redelivery: {max: -1}}`, `{match: /queue/audit, redelivery: {max: 2}}`))
 	c := attach(t, b)
 	m := coloredMessage("red")
 	require.NoError(t, c.sess.Shovel.RestoreHistory(queueNamed("in"), &m, broker.History{Redeliveries: 1000}))

@@ -99,8 +99,13 @@ func (l *modelLeader) reopenStore(rebuild bool) {
 func (l *modelLeader) startBroker() {
 	l.epoch++
 	c := broker.Config{
-		Proposer: l, Index: func() broker.Index { return l.store.Index() }, Messages: l.store, IDPrefix: fmt.Sprintf("%d-", l.epoch),
-		Policies:  brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = modelRedeliveries, 0 }),
+		Proposer: l,
+		Index:    func() broker.Index { return l.store.Index() },
+		Messages: l.store,
+		IDPrefix: fmt.Sprintf("%d-", l.epoch),
+		Policies: brokertest.Policies(func(p *policy.Policy) {
+			p.Redelivery.Max, p.Redelivery.Delay = modelRedeliveries, 0
+		}),
 		OnFailure: func(err error) { l.t.Errorf("the broker cannot read the store: %v", err) },
 	}
 	var routes []string
@@ -113,7 +118,8 @@ func (l *modelLeader) startBroker() {
 				to = append(to, fmt.Sprintf("{destination: %s, selector: %q}", target.destination, target.selector))
 			}
 		}
-		routes = append(routes, fmt.Sprintf("from: %s, to: [%s], forward-only: %t", from, strings.Join(to, ", "), modelRoutes[from].forwardOnly))
+		routes = append(routes,
+			fmt.Sprintf("from: %s, to: [%s], forward-only: %t", from, strings.Join(to, ", "), modelRoutes[from].forwardOnly))
 	}
 	withRoutes(l.t, routes...)(&c)
 	shrinkSizes(&c)
@@ -171,7 +177,10 @@ func (l *modelLeader) isApplied() bool {
 
 // expireIDs appends the record that reduces the deduplication IDs to modelDedupCount.
 func (l *modelLeader) expireIDs() {
-	step, err := l.store.Index().NextDedupStep(index.DedupWindow{Count: modelDedupCount, Bytes: math.MaxInt64}, math.MaxInt)
+	step, err := l.store.Index().NextDedupStep(index.DedupWindow{
+		Count: modelDedupCount,
+		Bytes: math.MaxInt64,
+	}, math.MaxInt)
 	require.NoError(l.t, err)
 	if step.Below > 0 {
 		b := record.NewBatch(16)

@@ -53,8 +53,10 @@ var (
 		"/queue/q.a,/queue/q.b", "/queue/q.a,/queue/copy", "/topic/t.1,/topic/t.2,/queue/q.b",
 	}
 	modelSources = []string{
-		"/queue/q.a", "/queue/q.a", "/queue/q.b", "/queue/q.*", "/queue/copy,/queue/q.a", "/queue/DLQ",
-		"/queue/Consumer.A.VirtualTopic.v", "/queue/Consumer.B.VirtualTopic.v", "/queue/Consumer.C.VirtualTopic.*", "/queue/Consumer.C.VirtualTopic.>",
+		"/queue/q.a", "/queue/q.a", "/queue/q.b", "/queue/q.*", "/queue/copy,/queue/q.a",
+		"/queue/DLQ",
+		"/queue/Consumer.A.VirtualTopic.v", "/queue/Consumer.B.VirtualTopic.v",
+		"/queue/Consumer.C.VirtualTopic.*", "/queue/Consumer.C.VirtualTopic.>",
 	}
 	modelTopics = []string{"/topic/t.1", "/topic/t.2", "/topic/t.*", "/topic/t.*", "/topic/both", modelVirtualTopic}
 )
@@ -136,7 +138,13 @@ func (c *modelClient) Answer(ops []broker.Op, o broker.Outcome) {
 }
 
 func newModelRun(t *testing.T, rng *rand.Rand) *modelRun {
-	r := &modelRun{t: t, rng: rng, leader: newModelLeader(t), receipts: map[string]*modelWork{}, groups: pick(rng, 2, 6, 1000)}
+	r := &modelRun{
+		t:        t,
+		rng:      rng,
+		leader:   newModelLeader(t),
+		receipts: map[string]*modelWork{},
+		groups:   pick(rng, 2, 6, 1000),
+	}
 	r.model = &model{fatalf: t.Fatalf, queues: map[string]*modelQueue{}, optionalDeadLetters: map[int][]*modelCopy{}}
 	for range 5 {
 		r.destinations, r.sources = append(r.destinations, pick(rng, modelDestinations...)), append(r.sources, pick(rng, modelSources...))
@@ -456,7 +464,12 @@ func (r *modelRun) send(c *modelClient, s modelSend) {
 	r.sends = append(r.sends, &s)
 	r.model.joinConsumerGroups(s.to)
 	r.model.route(&s)
-	m := record.Message{Priority: s.priority, Deadline: s.deadline, DedupID: s.id, Headers: []record.HeaderField{{Name: "color", Value: s.color}}}
+	m := record.Message{
+		Priority: s.priority,
+		Deadline: s.deadline,
+		DedupID:  s.id,
+		Headers:  []record.HeaderField{{Name: "color", Value: s.color}},
+	}
 	m.Body = fmt.Appendf(nil, "%-*d", pick(r.rng, 1, 300), s.number) // only large bodies are shared
 	text := fmt.Sprintf("#%d to %s: user %q, ID %q, %s, priority %d", s.number, s.to, s.user, s.id, s.color, s.priority)
 	if s.group != "" {
@@ -587,14 +600,25 @@ func (r *modelRun) subscribe(c *modelClient) {
 			from = r.model.queues[name].subscription
 		}
 	}
-	r.startConsumer(c, from, durable, pick(r.rng, broker.Individual, broker.Individual, broker.Cumulative, broker.Auto), pick(r.rng, 1, 3, 10, modelBurst))
+	r.startConsumer(c, from, durable, pick(r.rng, broker.Individual, broker.Individual, broker.Cumulative, broker.Auto),
+		pick(r.rng, 1, 3, 10, modelBurst))
 }
 
 func (r *modelRun) startConsumer(c *modelClient, from modelFilter, durable string, mode broker.Mode, prefetch int) {
 	r.logf("%s subscribes to %s: selector %q, durable name %q, %s acks, prefetch %d", c.name, from.destination, from.selector, durable,
-		map[broker.Mode]string{broker.Auto: "automatic", broker.Cumulative: "cumulative", broker.Individual: "individual"}[mode], prefetch)
+		map[broker.Mode]string{
+			broker.Auto:       "automatic",
+			broker.Cumulative: "cumulative",
+			broker.Individual: "individual",
+		}[mode], prefetch)
 	k := &modelConsumer{name: c.name, mode: mode, prefetch: prefetch}
-	o := broker.SubscribeOptions{From: destinations(r.t, from.destination), Durable: durable, Mode: mode, Prefetch: prefetch, Data: k}
+	o := broker.SubscribeOptions{
+		From:     destinations(r.t, from.destination),
+		Durable:  durable,
+		Mode:     mode,
+		Prefetch: prefetch,
+		Data:     k,
+	}
 	var err error
 	if from.selector != "" {
 		o.Selector, err = selector.Parse(from.selector)

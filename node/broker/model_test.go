@@ -34,10 +34,16 @@ type modelFilter struct {
 }
 
 var modelRoutes = map[string]modelRoute{
-	"/queue/copy":   {to: []modelFilter{{"/queue/q.a", ""}, {"/queue/q.b", "color = 'red'"}}},
-	"/queue/sort":   {to: []modelFilter{{"/queue/q.a", "color = 'red'"}, {"/topic/t.1", "color = 'blue'"}}, forwardOnly: true},
-	"/topic/both":   {to: []modelFilter{{"/topic/t.1", ""}, {"/topic/t.2", ""}}},
-	"/topic/nested": {to: []modelFilter{{"/topic/both", ""}, {"/topic/t.2", ""}, {modelVirtualTopic, ""}}, forwardOnly: true},
+	"/queue/copy": {to: []modelFilter{{"/queue/q.a", ""}, {"/queue/q.b", "color = 'red'"}}},
+	"/queue/sort": {
+		to:          []modelFilter{{"/queue/q.a", "color = 'red'"}, {"/topic/t.1", "color = 'blue'"}},
+		forwardOnly: true,
+	},
+	"/topic/both": {to: []modelFilter{{"/topic/t.1", ""}, {"/topic/t.2", ""}}},
+	"/topic/nested": {
+		to:          []modelFilter{{"/topic/both", ""}, {"/topic/t.2", ""}, {modelVirtualTopic, ""}},
+		forwardOnly: true,
+	},
 }
 
 // modelSelectors lists the colors that each selector matches. The broker can index the selectors
@@ -320,7 +326,9 @@ func (m *model) checkQueue(q *modelQueue, stored []storedCopy, now int64) {
 		m.addDeadLetter(optional[0])
 		m.optionalDeadLetters[s.number] = optional[1:]
 	}
-	want := slices.SortedStableFunc(slices.Values(q.copies), func(x, y *modelCopy) int { return int(y.priority) - int(x.priority) })
+	want := slices.SortedStableFunc(slices.Values(q.copies), func(x, y *modelCopy) int {
+		return int(y.priority) - int(x.priority)
+	})
 	if q.name != modelDLQ && !slices.EqualFunc(want, stored, (*modelCopy).isStoredAs) {
 		m.fatalf("%v has the order %v, want %v", q, stored, want)
 	}

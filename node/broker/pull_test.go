@@ -69,7 +69,8 @@ func TestPull(t *testing.T) {
 
 func TestSetPrefetch(t *testing.T) {
 	for what, from := range map[string][]destination.Destination{
-		"one queue": queueNamed("a"), "wildcard subscription": {{Kind: destination.Queue, Name: "*", Pattern: true}},
+		"one queue":             queueNamed("a"),
+		"wildcard subscription": {{Kind: destination.Queue, Name: "*", Pattern: true}},
 	} {
 		t.Run(what, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t)
@@ -99,7 +100,8 @@ func TestSetPrefetch(t *testing.T) {
 // Messages that the application never saw do not count as redelivered.
 func TestUnsubscribeAt(t *testing.T) {
 	for what, from := range map[string][]destination.Destination{
-		"one queue": queueNamed("a"), "wildcard subscription": {{Kind: destination.Queue, Name: "*", Pattern: true}},
+		"one queue":             queueNamed("a"),
+		"wildcard subscription": {{Kind: destination.Queue, Name: "*", Pattern: true}},
 	} {
 		t.Run(what, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t)

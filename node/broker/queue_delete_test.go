@@ -27,7 +27,11 @@ func runGroupTest(t *testing.T, test func(*testing.T, *brokertest.Log, *broker.B
 func TestQueueDeletionKeepsGroupOfStartingConsumer(t *testing.T) {
 	runGroupTest(t, func(t *testing.T, _ *brokertest.Log, b *broker.Broker) {
 		c := attach(t, b)
-		sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: queueNamed(groupQueue), Mode: broker.Individual, Prefetch: 1})
+		sub, err := c.sess.Subscribe(broker.SubscribeOptions{
+			From:     queueNamed(groupQueue),
+			Mode:     broker.Individual,
+			Prefetch: 1,
+		})
 		require.NoError(t, err)
 		require.NoError(t, b.Admin().DeleteQueue(t.Context(), groupQueue))
 		synctest.Wait()
@@ -135,7 +139,9 @@ func TestDeletedGroupCollectsNothing(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			log := brokertest.NewLog()
 			var audit []adminapi.AuditEntry
-			b := log.Broker(t, func(c *broker.Config) { c.OnChange = func(e adminapi.AuditEntry) { audit = append(audit, e) } })
+			b := log.Broker(t, func(c *broker.Config) {
+				c.OnChange = func(e adminapi.AuditEntry) { audit = append(audit, e) }
+			})
 			c := attach(t, b)
 			sub := c.subscribe(t, groupQueue, broker.Individual, 0)
 			for range backlog {
@@ -146,7 +152,13 @@ func TestDeletedGroupCollectsNothing(t *testing.T) {
 			for range 2 {
 				require.NoError(t, c.sess.JMS.DeleteDestination(queueNamed(groupQueue)))
 			}
-			require.Equal(t, []adminapi.AuditEntry{{User: adminapi.AnonymousUser, Verb: "delete queue", What: groupQueue, Messages: &backlog, Outcome: adminapi.OutcomeDone}}, audit)
+			require.Equal(t, []adminapi.AuditEntry{{
+				User:     adminapi.AnonymousUser,
+				Verb:     "delete queue",
+				What:     groupQueue,
+				Messages: &backlog,
+				Outcome:  adminapi.OutcomeDone,
+			}}, audit)
 
 			c.post(t, "/topic/VirtualTopic.x", "before the failover", "")
 			b.Close()

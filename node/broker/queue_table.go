@@ -35,7 +35,13 @@ type queueTable struct {
 }
 
 func newQueueTable(b *Broker) *queueTable {
-	t := &queueTable{b: b, declared: map[string]bool{}, byName: map[string]*storedQueue{}, stored: b.store.Index().SnapshotQueues(), loaded: map[string]bool{}}
+	t := &queueTable{
+		b:        b,
+		declared: map[string]bool{},
+		byName:   map[string]*storedQueue{},
+		stored:   b.store.Index().SnapshotQueues(),
+		loaded:   map[string]bool{},
+	}
 	for _, d := range b.cfg.Declared {
 		if d.Kind == destination.Queue {
 			t.declared[d.Name] = true

@@ -34,7 +34,13 @@ func TestRedeliveryWithBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, with(func(p *policy.Policy) {
-			p.Redelivery = policy.Redelivery{Max: 3, Delay: time.Second, Multiplier: 3, MaxDelay: 4 * time.Second, Nack: policy.NackRedeliver}
+			p.Redelivery = policy.Redelivery{
+				Max:        3,
+				Delay:      time.Second,
+				Multiplier: 3,
+				MaxDelay:   4 * time.Second,
+				Nack:       policy.NackRedeliver,
+			}
 		}))
 		c := attach(t, b)
 		sub := c.subscribe(t, "q", broker.Individual, 1)

@@ -179,7 +179,8 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 			require.ErrorIs(r, r.send(r.to, "", 1), broker.ErrClosed)
 		},
 		"log rejects a scheduled delivery": func(r *reservationTest) {
-			require.NoError(r, r.producer.sess.Schedules.Send(destinations(r, "/topic/t,/queue/q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
+			require.NoError(r, r.producer.sess.Schedules.Send(destinations(r, "/topic/t,/queue/q"),
+				record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(r, r.producer.sess.Drain())
 			r.log.FailProposals(broker.ErrBusy)
 			batontest.AdvanceClock(10500 * time.Millisecond)
@@ -322,7 +323,10 @@ func TestFailedCommitOfRecoveredTransactionReleasesReservations(t *testing.T) {
 	body.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{ID: "m"}}.AppendTo)
 	body.Add(record.TypePause, record.Pause{Queue: "q"}.AppendTo) // invalid in a transaction
 	batch := &record.Batch{}
-	batch.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: record.Message{ID: "tx", Body: body.Seal(0, 0, 0, time.Now(), body.BodyChecksum())}}.AppendTo)
+	batch.Add(record.TypeEnqueue, record.Enqueue{
+		Queue:   destination.Prepared,
+		Message: record.Message{ID: "tx", Body: body.Seal(0, 0, 0, time.Now(), body.BodyChecksum())},
+	}.AppendTo)
 	log.Propose(batch, func(broker.Outcome) {})
 
 	b := log.Broker(t, reservationConfig)

@@ -200,7 +200,8 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 
 func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Message) error {
 	if maxSize := p.Limits.MessageSize; maxSize > 0 && int64(len(m.Body)) > maxSize {
-		return limit.Errorf("limits.message-size", "%w (the body has %d bytes; the limit for %s is %d)", ErrMessageSize, len(m.Body), d, maxSize)
+		return limit.Errorf("limits.message-size", "%w (the body has %d bytes; the limit for %s is %d)",
+			ErrMessageSize, len(m.Body), d, maxSize)
 	}
 	return nil
 }

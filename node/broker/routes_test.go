@@ -42,7 +42,12 @@ func (c *consumer) consumeWhere(t *testing.T, from, condition string) *broker.Su
 }
 
 func coloredMessage(color string) record.Message {
-	return record.Message{Priority: 4, Timestamp: 1, Body: sharedBody, Headers: []record.HeaderField{{Name: "color", Value: color}}}
+	return record.Message{
+		Priority:  4,
+		Timestamp: 1,
+		Body:      sharedBody,
+		Headers:   []record.HeaderField{{Name: "color", Value: color}},
+	}
 }
 
 func (c *consumer) sendColors(t *testing.T, to string, colors ...string) {
@@ -115,7 +120,12 @@ func TestEveryWayToSendIsRouted(t *testing.T) {
 					origins[d.Subscription.Data] = originalDestination(d.Message)
 					ids[d.Message.ID] = true
 				}
-				require.Equal(t, map[any]string{"a": "/queue/in", "red": "/queue/in", "/topic/vt.b": "/queue/in", "P.g.vt.b": "/topic/vt.b"}, origins)
+				require.Equal(t, map[any]string{
+					"a":           "/queue/in",
+					"red":         "/queue/in",
+					"/topic/vt.b": "/queue/in",
+					"P.g.vt.b":    "/topic/vt.b",
+				}, origins)
 				require.Len(t, ids, 1)
 				require.Zero(t, c.count())
 			})
@@ -138,7 +148,8 @@ func TestRoutedCopiesShareOneBatchAndAreDeduplicated(t *testing.T) {
 func TestLimitsOfOneTargetApplyToTheWholeSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		b := log.Broker(t, withRoutes(t, splitRoute), withRules(t, "{match: /queue/red, limits: {messages: 1}}", "{match: /queue/blue, limits: {message-size: 10}}"))
+		b := log.Broker(t, withRoutes(t, splitRoute),
+			withRules(t, "{match: /queue/red, limits: {messages: 1}}", "{match: /queue/blue, limits: {message-size: 10}}"))
 		p, c := attach(t, b), attach(t, b)
 		require.ErrorIs(t, p.sess.Send(queueNamed("in"), coloredMessage("blue"), "", ""), broker.ErrMessageSize)
 		p.sendColors(t, "in", "red", "red")

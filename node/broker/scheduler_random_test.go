@@ -119,7 +119,11 @@ func (r *dueRun) run() {
 
 // send returns the outcome of the send.
 func (r *dueRun) send(c *consumer, body string, p schedule.Plan, queue string) error {
-	require.NoError(r.t, c.sess.Schedules.Send(queueNamed(queue), record.Message{Priority: 4, Timestamp: r.now().UnixMilli(), Body: []byte(body)}, p, "", "r"))
+	require.NoError(r.t, c.sess.Schedules.Send(queueNamed(queue), record.Message{
+		Priority:  4,
+		Timestamp: r.now().UnixMilli(),
+		Body:      []byte(body),
+	}, p, "", "r"))
 	return r.outcome(c)
 }
 

@@ -124,7 +124,11 @@ func TestExpiryPolicy(t *testing.T) {
 
 func (c *consumer) scheduleMessage(t testing.TB, queue, body string, p schedule.Plan) {
 	t.Helper()
-	require.NoError(t, c.sess.Schedules.Send(queueNamed(queue), record.Message{Priority: 4, Timestamp: time.Now().UnixMilli(), Body: []byte(body)}, p, "", ""))
+	require.NoError(t, c.sess.Schedules.Send(queueNamed(queue), record.Message{
+		Priority:  4,
+		Timestamp: time.Now().UnixMilli(),
+		Body:      []byte(body),
+	}, p, "", ""))
 	require.NoError(t, c.sess.Flush())
 }
 
@@ -169,7 +173,14 @@ func TestSchedule(t *testing.T) {
 			b.Close()
 		}
 		s := time.Second
-		require.Equal(t, []sent{{"once", 5 * s}, {"thrice", 10 * s}, {"thrice", 30 * s}, {"thrice", 50 * s}, {"cron", 60 * s}, {"cron", 120 * s}}, got)
+		require.Equal(t, []sent{
+			{"once", 5 * s},
+			{"thrice", 10 * s},
+			{"thrice", 30 * s},
+			{"thrice", 50 * s},
+			{"cron", 60 * s},
+			{"cron", 120 * s},
+		}, got)
 		require.Zero(t, log.Depth("q"))
 		require.Equal(t, 1, log.Depth("\x03schedule"), "the cron goes on")
 	})
@@ -300,11 +311,17 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		c := attach(t, b)
 		to, err := destination.Append(nil, "/topic/t,/queue/a,/queue/b")
 		require.NoError(t, err)
-		sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: to[:1], Mode: broker.Auto, Prefetch: 10, Pending: -1})
+		sub, err := c.sess.Subscribe(broker.SubscribeOptions{
+			From:     to[:1],
+			Mode:     broker.Auto,
+			Prefetch: 10,
+			Pending:  -1,
+		})
 		require.NoError(t, err)
 		c.sess.Start(sub)
 		sub.Resume()
-		require.NoError(t, c.sess.Schedules.Send(to, record.Message{Priority: 6, Body: []byte("x")}, schedule.Plan{Period: 1000, Repeat: 1}, "", ""))
+		require.NoError(t, c.sess.Schedules.Send(to, record.Message{Priority: 6, Body: []byte("x")},
+			schedule.Plan{Period: 1000, Repeat: 1}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		synctest.Wait()
 		require.Zero(t, c.count())
@@ -336,7 +353,8 @@ func TestScheduleFiresOnceDuringConcurrentApply(t *testing.T) {
 			batontest.AdvanceClock(time.Second)
 			synctest.Wait()
 			for i := range 3 { // each message is due earlier than the previous one
-				b.Enqueued(destination.Schedule, 99, 0, 0, &record.Enqueue{Message: record.Message{Deadline: time.Now().UnixMilli() - int64(i)}})
+				b.Enqueued(destination.Schedule, 99, 0, 0,
+					&record.Enqueue{Message: record.Message{Deadline: time.Now().UnixMilli() - int64(i)}})
 				synctest.Wait()
 			}
 			log.CatchUp()

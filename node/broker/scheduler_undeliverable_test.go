@@ -69,22 +69,58 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 		dead   int
 		stays  int // in the schedule
 	}{
-		"message size limit was lowered": {to: "/queue/small,/queue/q", body: make([]byte, 2000), cause: "the limit for /queue/small is 1000", dead: 3, stays: 1},
-		"missing schedule header": {cause: "no schedule", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
-			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: record.Message{ID: "x", Deadline: 1, Priority: 4}}.AppendTo)
-		}},
-		"malformed schedule header": {cause: "cannot decode the schedule", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
-			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: []record.HeaderField{{Name: "\x03plan", Value: "{"}}}
-			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
-		}},
-		"malformed destination": {cause: "invalid destination", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
-			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: plan(schedule.Plan{To: "/nowhere"})}
-			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
-		}},
-		"delivery and next occurrence exceed the batch size": {cause: "too large", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
-			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: plan(schedule.Plan{To: "/queue/q", Period: 1000, Repeat: 3}), Body: make([]byte, 70<<20)}
-			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
-		}},
+		"message size limit was lowered": {
+			to:    "/queue/small,/queue/q",
+			body:  make([]byte, 2000),
+			cause: "the limit for /queue/small is 1000",
+			dead:  3,
+			stays: 1,
+		},
+		"missing schedule header": {
+			cause: "no schedule",
+			dead:  1,
+			before: func(t *testing.T, log *brokertest.Log) {
+				appendRecord(t, log, record.TypeEnqueue, record.Enqueue{
+					Queue:   destination.Schedule,
+					Message: record.Message{ID: "x", Deadline: 1, Priority: 4},
+				}.AppendTo)
+			},
+		},
+		"malformed schedule header": {
+			cause: "cannot decode the schedule",
+			dead:  1,
+			before: func(t *testing.T, log *brokertest.Log) {
+				m := record.Message{
+					ID:       "x",
+					Deadline: 1,
+					Priority: 4,
+					Headers:  []record.HeaderField{{Name: "\x03plan", Value: "{"}},
+				}
+				appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
+			},
+		},
+		"malformed destination": {
+			cause: "invalid destination",
+			dead:  1,
+			before: func(t *testing.T, log *brokertest.Log) {
+				m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: plan(schedule.Plan{To: "/nowhere"})}
+				appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
+			},
+		},
+		"delivery and next occurrence exceed the batch size": {
+			cause: "too large",
+			dead:  1,
+			before: func(t *testing.T, log *brokertest.Log) {
+				m := record.Message{
+					ID:       "x",
+					Deadline: 1,
+					Priority: 4,
+					Headers:  plan(schedule.Plan{To: "/queue/q", Period: 1000, Repeat: 3}),
+					Body:     make([]byte, 70<<20),
+				}
+				appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -105,7 +141,10 @@ func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 				b = log.Broker(t, failOnFailure(t), func(c *broker.Config) {
 					p := policy.Default()
 					p.Limits.MessageSize = 1000
-					c.Policies = policy.Table{{Match: destination.Destination{Kind: destination.Queue, Name: "small"}, Policy: p}}
+					c.Policies = policy.Table{{
+						Match:  destination.Destination{Kind: destination.Queue, Name: "small"},
+						Policy: p,
+					}}
 				})
 				batontest.AdvanceClock(15*time.Second + time.Millisecond)
 				require.Equal(t, 1, log.Depth("other"))
@@ -190,7 +229,13 @@ func TestLargestMessageFitsAllDestinations(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, failOnFailure(t))
 	c := attach(t, b)
-	m := record.Message{ID: "x", Priority: 4, Deadline: 1, DedupID: strings.Repeat("d", 256), Body: make([]byte, broker.BodyMax)}
+	m := record.Message{
+		ID:       "x",
+		Priority: 4,
+		Deadline: 1,
+		DedupID:  strings.Repeat("d", 256),
+		Body:     make([]byte, broker.BodyMax),
+	}
 	for i := range broker.HeadersMax {
 		m.Headers = append(m.Headers, record.HeaderField{Name: fmt.Sprint(i), Value: strings.Repeat("v", 1000)})
 	}

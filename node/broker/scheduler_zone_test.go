@@ -45,13 +45,17 @@ func requireDaily(t *testing.T, log *brokertest.Log, zone, utc string, leaders .
 }
 
 func TestCronZoneDoesNotDependOnTheLeader(t *testing.T) {
-	for configured, want := range map[string][2]string{"": {"UTC", "03:00"}, "Asia/Kolkata": {"Asia/Kolkata", "21:30"}} {
+	for configured, want := range map[string][2]string{
+		"":             {"UTC", "03:00"},
+		"Asia/Kolkata": {"Asia/Kolkata", "21:30"},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			log := brokertest.NewLog()
 			b := log.Broker(t, leaderIn(t, "Asia/Tokyo", configured))
 			attach(t, b).scheduleMessage(t, "q", "daily", schedule.Plan{Cron: "0 3 * * *"})
 			b.Close()
-			requireDaily(t, log, want[0], want[1], leaderIn(t, "America/New_York", ""), leaderIn(t, "UTC", "Europe/Berlin"), leaderIn(t, "Asia/Tokyo", ""))
+			requireDaily(t, log, want[0], want[1], leaderIn(t, "America/New_York", ""), leaderIn(t, "UTC", "Europe/Berlin"),
+				leaderIn(t, "Asia/Tokyo", ""))
 		})
 	}
 }

@@ -26,7 +26,13 @@ func (c *consumer) subscribeSelecting(t *testing.T, o broker.SubscribeOptions, t
 
 func (c *consumer) sendReplies(t *testing.T, to []destination.Destination, from, n int) {
 	for i := from; i < from+n; i++ {
-		m := record.Message{Priority: 4, Headers: []record.HeaderField{{Name: "type", Value: "reply"}, {Name: "correlation-id", Value: fmt.Sprint("c", i)}}}
+		m := record.Message{
+			Priority: 4,
+			Headers: []record.HeaderField{
+				{Name: "type", Value: "reply"},
+				{Name: "correlation-id", Value: fmt.Sprint("c", i)},
+			},
+		}
 		require.NoError(t, c.sess.Send(to, m, "", ""))
 	}
 	require.NoError(t, c.sess.Drain())
@@ -44,7 +50,10 @@ func TestReplyConsumersDoNotRescanBacklog(t *testing.T) {
 	fetch := func(i int, browse bool) {
 		c := attach(t, b)
 		c.subscribeSelecting(t, broker.SubscribeOptions{From: queueNamed("q"), Browse: browse}, replySelector(i))
-		require.Contains(t, c.next(t, 1)[0].Message.Headers, record.HeaderField{Name: "correlation-id", Value: fmt.Sprint("c", i)})
+		require.Contains(t, c.next(t, 1)[0].Message.Headers, record.HeaderField{
+			Name:  "correlation-id",
+			Value: fmt.Sprint("c", i),
+		})
 		c.sess.Close(false)
 	}
 	fetch(1999, false)
@@ -59,7 +68,11 @@ func TestReplyConsumersDoNotRescanBacklog(t *testing.T) {
 
 func TestMessageIsEvaluatedOnlyForItsConsumers(t *testing.T) {
 	topic := []destination.Destination{{Kind: destination.Topic, Name: "t"}}
-	for name, o := range map[string]broker.SubscribeOptions{"queue": {From: queueNamed("q")}, "topic": {From: topic}, "durable": {From: topic, Durable: "d"}} {
+	for name, o := range map[string]broker.SubscribeOptions{
+		"queue":   {From: queueNamed("q")},
+		"topic":   {From: topic},
+		"durable": {From: topic, Durable: "d"},
+	} {
 		b := brokertest.NewLog().Broker(t)
 		c := attach(t, b)
 		c.sess.Identity.SetClientID("client")

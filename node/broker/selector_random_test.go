@@ -31,7 +31,9 @@ func TestRandomConsumerOptions(t *testing.T) {
 				c.Window = 16
 				c.CacheQueue = 2000
 				c.AckWindow = 8
-				c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = -1, 0 })
+				c.Policies = brokertest.Policies(func(p *policy.Policy) {
+					p.Redelivery.Max, p.Redelivery.Delay = -1, 0
+				})
 			})
 			r.run(seed, faulty)
 		})
@@ -102,7 +104,11 @@ func (r *consumerRun) produce(rng *rand.Rand) {
 	p := attach(r.t, r.b)
 	for i := range kindsMessages {
 		q := kindsQueues[rng.IntN(len(kindsQueues))]
-		m := record.Message{Priority: 4, Body: []byte(strconv.Itoa(i)), Headers: []record.HeaderField{{Name: "n", Value: strconv.Itoa(i)}}}
+		m := record.Message{
+			Priority: 4,
+			Body:     []byte(strconv.Itoa(i)),
+			Headers:  []record.HeaderField{{Name: "n", Value: strconv.Itoa(i)}},
+		}
 		if rng.IntN(10) == 0 {
 			m.Priority = uint8(rng.IntN(10))
 		}
@@ -129,8 +135,10 @@ func (r *consumerRun) consume(rng *rand.Rand, faulty bool) {
 		}
 		c := attach(r.t, r.b)
 		o := broker.SubscribeOptions{
-			Mode: []broker.Mode{broker.Individual, broker.Cumulative}[rng.IntN(2)], Prefetch: 1 + rng.IntN(20),
-			Priority: rng.IntN(3), Exclusive: faulty && rng.IntN(8) == 0, // an exclusive consumer takes over all groups
+			Mode:      []broker.Mode{broker.Individual, broker.Cumulative}[rng.IntN(2)],
+			Prefetch:  1 + rng.IntN(20),
+			Priority:  rng.IntN(3),
+			Exclusive: faulty && rng.IntN(8) == 0, // an exclusive consumer takes over all groups
 			From: [][]destination.Destination{
 				queueNamed("b"), queueNamed("a.1"),
 				{{Kind: destination.Queue, Pattern: true, Name: "a.*"}},

@@ -44,7 +44,9 @@ func (j JMS) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
 
 // UnsubscribeAt is like Unsubscribe, but takes the tag of the last delivery that the application
 // saw. Messages up to that tag count as redelivered. Later ones are treated as never delivered.
-func (j JMS) UnsubscribeAt(sub *Subscription, last uint64) { j.s.unsubscribe(sub, queue.Seen, last) }
+func (j JMS) UnsubscribeAt(sub *Subscription, last uint64) {
+	j.s.unsubscribe(sub, queue.Seen, last)
+}
 
 // SetProcess identifies the client's process. Its connections notice each other's rollbacks of XA
 // transactions. The ID 0 means that the process is unknown.
@@ -120,5 +122,7 @@ func (j JMS) DeleteDestination(to []destination.Destination) error {
 	if err := s.Drain(); err != nil {
 		return err
 	}
-	return s.b.admin.DeleteDestination(to[0], func(purged uint64, err error) { s.auditOutcome("delete queue", to[0].Name, &purged, err) })
+	return s.b.admin.DeleteDestination(to[0], func(purged uint64, err error) {
+		s.auditOutcome("delete queue", to[0].Name, &purged, err)
+	})
 }

@@ -56,7 +56,8 @@ func (s *Session) resolveScheduled(to []destination.Destination) ([]destination.
 		return nil, fmt.Errorf("%w: scheduling a message for a temporary destination requires permission "+
 			"to send to and receive from /queue/> and /topic/>; use a queue", ErrDestination)
 	case len(to) > 1:
-		return nil, fmt.Errorf("%w: the composite destination of a scheduled message cannot have a temporary part; send a separate message", ErrDestination)
+		return nil, fmt.Errorf("%w: the composite destination of a scheduled message cannot have a temporary part; send a separate message",
+			ErrDestination)
 	}
 	d, err := s.Temporaries.Resolve(to[0])
 	if err == nil {

@@ -25,14 +25,18 @@ func TestAcksAndNacksInRandomOrder(t *testing.T) {
 	composite, err := destination.Append(nil, "/queue/x.a,/queue/x.b")
 	require.NoError(t, err)
 	for name, from := range map[string][]destination.Destination{
-		"one queue": queueNamed("x.a"), "several queues": composite, "wildcard subscription": pattern("x.*"),
+		"one queue":             queueNamed("x.a"),
+		"several queues":        composite,
+		"wildcard subscription": pattern("x.*"),
 	} {
 		for _, mode := range []broker.Mode{broker.Cumulative, broker.Individual} {
 			t.Run(fmt.Sprintf("%s, ack mode=%d", name, mode), func(t *testing.T) {
 				for i := range uint64(40 / batontest.Stride(5)) {
 					synctest.Test(t, func(t *testing.T) {
 						s := &settler{t: t, rng: rand.New(rand.NewPCG(seed, i)), log: brokertest.NewLog(), mode: mode}
-						b := s.log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Delay, p.Redelivery.Max = 0, -1 }))
+						b := s.log.Broker(t, with(func(p *policy.Policy) {
+							p.Redelivery.Delay, p.Redelivery.Max = 0, -1
+						}))
 						s.c = attach(t, b)
 						s.sub = s.c.listen(t, broker.SubscribeOptions{From: from, Mode: mode, Prefetch: 30})
 						for range 150 {

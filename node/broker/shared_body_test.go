@@ -23,7 +23,12 @@ import (
 var sharedBody = bytes.Repeat([]byte("shared body "), 100)
 
 func sharedMessage() record.Message {
-	return record.Message{Priority: 4, Timestamp: 1, Body: sharedBody, Headers: []record.HeaderField{{Name: "mine", Value: "yes"}}}
+	return record.Message{
+		Priority:  4,
+		Timestamp: 1,
+		Body:      sharedBody,
+		Headers:   []record.HeaderField{{Name: "mine", Value: "yes"}},
+	}
 }
 
 // storedBodies returns how often the log contains sharedBody.
@@ -33,7 +38,11 @@ func storedBodies(log *brokertest.Log) int {
 
 func addDurables(t *testing.T, log *brokertest.Log, n int) {
 	for i := range n {
-		appendRecord(t, log, record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: fmt.Sprint(i), Destination: "t"}.AppendTo)
+		appendRecord(t, log, record.TypeSubscribe, record.Subscribe{
+			ClientID:    "c",
+			Name:        fmt.Sprint(i),
+			Destination: "t",
+		}.AppendTo)
 	}
 }
 
@@ -75,7 +84,10 @@ func TestFanOutStoresOneBody(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log := brokertest.NewLog()
 				addDurables(t, log, 2)
-				appendRecord(t, log, record.TypeSubscribe, record.Subscribe{Name: "Consumer.g.VirtualTopic.v", Destination: "VirtualTopic.v"}.AppendTo)
+				appendRecord(t, log, record.TypeSubscribe, record.Subscribe{
+					Name:        "Consumer.g.VirtualTopic.v",
+					Destination: "VirtualTopic.v",
+				}.AppendTo)
 				b := log.Broker(t)
 				r := &run{consumer: attach(t, b)}
 				r.failOver = func() {
@@ -120,7 +132,12 @@ func TestLargeFanOut(t *testing.T) {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(calls.Add(1)) * time.Second) }
 		c.TransactionBytes, c.StoreBytes = 2<<20, 4<<20
 	}))
-	m := record.Message{ID: "ID:" + strings.Repeat("h", 200), DedupID: strings.Repeat("d", 200), Priority: 4, Body: make([]byte, 1<<20)}
+	m := record.Message{
+		ID:       "ID:" + strings.Repeat("h", 200),
+		DedupID:  strings.Repeat("d", 200),
+		Priority: 4,
+		Body:     make([]byte, 1<<20),
+	}
 	require.NoError(t, c.sess.Begin("tx", ""))
 	require.NoError(t, c.sess.Send(destinations(t, "/topic/t"), m, "tx", ""))
 	require.NoError(t, c.sess.Commit("tx", ""))

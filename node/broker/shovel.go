@@ -143,6 +143,10 @@ func (w *browser) deliverBacklog() bool {
 		return false
 	}
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
-	m := &record.Message{ID: w.sub.b.term.NextID(nil), Body: body, Headers: []record.HeaderField{{Name: jms.HeaderLength}}}
+	m := &record.Message{
+		ID:      w.sub.b.term.NextID(nil),
+		Body:    body,
+		Headers: []record.HeaderField{{Name: jms.HeaderLength}},
+	}
 	return w.Deliver("", m, Entry{Size: message.MemorySize(m)})
 }

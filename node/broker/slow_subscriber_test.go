@@ -281,11 +281,20 @@ func TestWildcardSubscriberFollowsEachTopicsPolicy(t *testing.T) {
 }
 
 func TestSubscriberLimitAppliesOnlyToDropOldest(t *testing.T) {
-	for action, want := range map[policy.Action][]string{policy.DropOldest: {"0", "8", "9"}, policy.Block: sequence(10), policy.Disconnect: sequence(10)} {
+	for action, want := range map[policy.Action][]string{
+		policy.DropOldest: {"0", "8", "9"},
+		policy.Block:      sequence(10),
+		policy.Disconnect: sequence(10),
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := brokertest.NewLog().Broker(t, slowPolicy(action, 20))
 			p, c := attach(t, b), attach(t, b)
-			c.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t"), Mode: broker.Individual, Prefetch: 1, Pending: 2})
+			c.listen(t, broker.SubscribeOptions{
+				From:     destinations(t, "/topic/t"),
+				Mode:     broker.Individual,
+				Prefetch: 1,
+				Pending:  2,
+			})
 			for _, body := range sequence(10) {
 				p.post(t, "/topic/t", body, "")
 				synctest.Wait()
@@ -319,7 +328,9 @@ func TestDisconnectPolicyLeavesNoGap(t *testing.T) {
 func TestTopicMemoryIsBoundedUnderEveryPolicy(t *testing.T) {
 	for _, action := range []policy.Action{policy.DropOldest, policy.Block, policy.Disconnect} {
 		synctest.Test(t, func(t *testing.T) {
-			b := brokertest.NewLog().Broker(t, slowPolicy(action, 0), func(c *broker.Config) { c.MemoryBytes = memoryBytes })
+			b := brokertest.NewLog().Broker(t, slowPolicy(action, 0), func(c *broker.Config) {
+				c.MemoryBytes = memoryBytes
+			})
 			p := attach(t, b)
 			for i := range 100 {
 				name := fmt.Sprint("/topic/", i)

@@ -85,7 +85,14 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 		d.b.queueCount.SetStored(d.name, priority, true)
 	}
 	m := &e.Message
-	entry := queue.Entry{Sequence: seq, Position: at, Size: size, Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}
+	entry := queue.Entry{
+		Sequence:     seq,
+		Position:     at,
+		Size:         size,
+		Timestamp:    m.Timestamp,
+		Deadline:     m.Deadline,
+		Redeliveries: m.Redeliveries,
+	}
 	d.queue.Enqueued(priority, entry, m)
 	if d.deletion == abandoned {
 		d.b.durables.SchedulePurge(d.name)

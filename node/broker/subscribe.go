@@ -91,10 +91,16 @@ func (s *Session) newSubscription(o SubscribeOptions) (*Subscription, error) {
 		return nil, err
 	}
 	sub := &Subscription{
-		Data: o.Data, b: s.b, client: s.client, session: s,
-		mode: o.Mode, options: &o,
-		clientName: fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName)), clientAddress: s.address,
-		user: s.user.Login, number: s.b.lastSubscription.Add(1),
+		Data:          o.Data,
+		b:             s.b,
+		client:        s.client,
+		session:       s,
+		mode:          o.Mode,
+		options:       &o,
+		clientName:    fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName)),
+		clientAddress: s.address,
+		user:          s.user.Login,
+		number:        s.b.lastSubscription.Add(1),
 	}
 	sub.prefetch.Store(int64(min(o.Prefetch, s.b.cfg.PrefetchMax)))
 	if err := s.openSource(sub); err != nil {
@@ -109,7 +115,12 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 	o := sub.options
 	sub.openSelector()
 	if o.Durable != "" && !o.Browse {
-		held, err := s.Durables.Subscribe(durable.Options{Name: o.Durable, Topics: o.From, Selector: o.Selector, NoLocal: o.NoLocal})
+		held, err := s.Durables.Subscribe(durable.Options{
+			Name:     o.Durable,
+			Topics:   o.From,
+			Selector: o.Selector,
+			NoLocal:  o.NoLocal,
+		})
 		if err != nil {
 			return err
 		}

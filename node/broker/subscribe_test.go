@@ -109,7 +109,11 @@ func TestSelectorOnDeepQueue(t *testing.T) {
 	small := func(c *broker.Config) { c.Window, c.CacheQueue = 64, 10_000 }
 	p := attach(t, log.Broker(t))
 	for i := range depth {
-		m := record.Message{Priority: 4, Body: []byte(strconv.Itoa(i)), Headers: []record.HeaderField{{Name: "n", Value: strconv.Itoa(i)}}}
+		m := record.Message{
+			Priority: 4,
+			Body:     []byte(strconv.Itoa(i)),
+			Headers:  []record.HeaderField{{Name: "n", Value: strconv.Itoa(i)}},
+		}
 		require.NoError(t, p.sess.Send(queueNamed("q"), m, "", ""))
 	}
 	require.NoError(t, p.sess.Flush())
@@ -118,7 +122,12 @@ func TestSelectorOnDeepQueue(t *testing.T) {
 	want, err := selector.Parse("n % 5000 = 4999")
 	require.NoError(t, err)
 	reads := log.Reads()
-	sub := c.listen(t, broker.SubscribeOptions{From: queueNamed("q"), Mode: broker.Individual, Prefetch: 2, Selector: want})
+	sub := c.listen(t, broker.SubscribeOptions{
+		From:     queueNamed("q"),
+		Mode:     broker.Individual,
+		Prefetch: 2,
+		Selector: want,
+	})
 	for i := 4999; i < depth; i += 5000 {
 		d := c.next(t, 1)[0]
 		require.Equal(t, strconv.Itoa(i), string(d.Message.Body))
@@ -153,7 +162,12 @@ func TestSelectorMatchesLargeMessages(t *testing.T) {
 		want, err := selector.Parse(fmt.Sprint("n >= ", first))
 		require.NoError(t, err)
 		c := attach(t, b)
-		c.listen(t, broker.SubscribeOptions{From: queueNamed("q"), Mode: broker.Individual, Prefetch: 100, Selector: want})
+		c.listen(t, broker.SubscribeOptions{
+			From:     queueNamed("q"),
+			Mode:     broker.Individual,
+			Prefetch: 100,
+			Selector: want,
+		})
 		seen := map[string]bool{}
 		for _, d := range c.next(t, count-first) {
 			seen[strings.Fields(string(d.Message.Body[:8]))[0]] = true
@@ -178,7 +192,10 @@ func TestWrittenMessageOfWildcardConsumerIsNotRequeued(t *testing.T) {
 	unlock := broker.LockQueue(b, "q.a")
 	returned := make(chan bool, 2)
 	for range 2 {
-		go func() { sub.Written(tag); returned <- true }()
+		go func() {
+			sub.Written(tag)
+			returned <- true
+		}()
 	}
 	for range 1000 {
 		runtime.Gosched()

@@ -166,14 +166,23 @@ type queueConsumer struct {
 func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *queueConsumer {
 	o := sub.options
 	p := &queueConsumer{sub: sub, of: of, binding: where}
-	p.c = queue.Consumer{Data: p, Options: queue.Options{Name: cmp.Or(sub.clientName, sub.clientAddress), Credit: p, SharedPrefetch: of != nil,
-		Prefetch: int(sub.prefetch.Load()), AckWindow: sub.b.cfg.AckWindow, IgnoreGroups: !where.filters,
-		Cumulative:   sub.mode == Cumulative,
-		Priority:     o.Priority,
-		Exclusive:    o.Exclusive,
-		Selective:    o.Selector != nil && where.filters,
-		Filter:       o.Selector.Filter(),
-		ChargeFilter: of != nil}}
+	p.c = queue.Consumer{
+		Data: p,
+		Options: queue.Options{
+			Name:           cmp.Or(sub.clientName, sub.clientAddress),
+			Credit:         p,
+			SharedPrefetch: of != nil,
+			Prefetch:       int(sub.prefetch.Load()),
+			AckWindow:      sub.b.cfg.AckWindow,
+			IgnoreGroups:   !where.filters,
+			Cumulative:     sub.mode == Cumulative,
+			Priority:       o.Priority,
+			Exclusive:      o.Exclusive,
+			Selective:      o.Selector != nil && where.filters,
+			Filter:         o.Selector.Filter(),
+			ChargeFilter:   of != nil,
+		},
+	}
 	return p
 }
 
@@ -308,9 +317,20 @@ func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
 	redelivered, inherited := message.RedeliveryFlags(x.Content)
-	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag, Advisory: p.d.role.onDelivery(x),
-		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size,
-		Redelivery: &p.d.policy.Redelivery}
+	d := Delivery{
+		Subscription: p.sub,
+		Message:      x.Content,
+		Position:     x.Position,
+		Destination:  p.origin,
+		Tag:          x.Tag,
+		Advisory:     p.d.role.onDelivery(x),
+		First:        x.First,
+		Redelivered:  x.Redelivered || redelivered,
+		Inherited:    x.Inherited || inherited,
+		Redeliveries: int(x.Redeliveries),
+		Reserved:     x.Size,
+		Redelivery:   &p.d.policy.Redelivery,
+	}
 	if p.of != nil {
 		p.of.Deliver(p, d.Tag, d.Message.ID, func(tag uint64) {
 			d.Tag = tag

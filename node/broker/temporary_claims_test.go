@@ -26,7 +26,10 @@ func TestTemporaryClaimsAreBoundedPerUser(t *testing.T) {
 	create := func(user, connection string) (*broker.Session, error) {
 		s := b.NewSession(silentClient{})
 		s.Identity.SetUser(user, "", nil)
-		return s, s.Temporaries.Create(destination.Destination{Kind: destination.RemoteTempQueue, Name: connection + ":1"})
+		return s, s.Temporaries.Create(destination.Destination{
+			Kind: destination.RemoteTempQueue,
+			Name: connection + ":1",
+		})
 	}
 	use := func(user, connection string) error {
 		s, err := create(user, connection)
@@ -71,7 +74,10 @@ func TestTemporaryClaimsCommitConcurrently(t *testing.T) {
 		s := b.NewSession(silentClient{})
 		s.Identity.SetUser(user, "", nil)
 		go func() {
-			results <- s.Temporaries.Create(destination.Destination{Kind: destination.RemoteTempQueue, Name: user + ":1"})
+			results <- s.Temporaries.Create(destination.Destination{
+				Kind: destination.RemoteTempQueue,
+				Name: user + ":1",
+			})
 		}()
 	}
 	require.Eventually(t, func() bool { return log.Waiting() == 2 }, 10*time.Second, time.Millisecond)

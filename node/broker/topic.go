@@ -164,7 +164,14 @@ func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
 	join := func(first *topicSubscriber) {
 		subscribers = []*topicSubscriber{first}
 		for i := 1; i < len(from); i++ {
-			subscribers = append(subscribers, &topicSubscriber{backlog: first.backlog, session: s, options: o, topic: from[i], client: first.client, earlier: from[:i]})
+			subscribers = append(subscribers, &topicSubscriber{
+				backlog: first.backlog,
+				session: s,
+				options: o,
+				topic:   from[i],
+				client:  first.client,
+				earlier: from[:i],
+			})
 		}
 		for _, x := range subscribers {
 			t.subscribers.Add(x.topic.Name, x, o.Selector)
@@ -185,7 +192,13 @@ func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
 func (s *Session) newTopicBinding(queueName string, topic destination.Destination, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) queueBinding {
 	q := &backlog{}
 	q.dispatcher = s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic.Name), o.ClientRedelivers, q)
-	x := &topicSubscriber{backlog: q, session: s, options: o, topic: topic, client: fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName, s.address, "a subscriber"))}
+	x := &topicSubscriber{
+		backlog: q,
+		session: s,
+		options: o,
+		topic:   topic,
+		client:  fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName, s.address, "a subscriber")),
+	}
 	q.subscriber = x
 	return queueBinding{
 		open: func() *dispatcher {

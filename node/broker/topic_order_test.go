@@ -18,7 +18,12 @@ func TestSubscriberOfSeveralTopicsKeepsTheOrder(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := brokertest.NewLog().Broker(t)
 				c, p := attach(t, b), attach(t, b)
-				sub := c.listen(t, broker.SubscribeOptions{From: destinations(t, from), Mode: broker.Individual, Prefetch: 1, Pending: -1})
+				sub := c.listen(t, broker.SubscribeOptions{
+					From:     destinations(t, from),
+					Mode:     broker.Individual,
+					Prefetch: 1,
+					Pending:  -1,
+				})
 				want := sequence(30)
 				for i, body := range want {
 					p.sendBody(t, fmt.Sprint("/topic/t.", i/4%3), body)

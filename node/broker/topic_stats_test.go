@@ -37,7 +37,12 @@ func TestTopicStatistics(t *testing.T) {
 		slow.sess.Identity.SetClientID("ticker")
 		slow.subscribeTo(t, "/topic/prices.>", 1)
 		durable.sess.Identity.SetClientID("archive")
-		durable.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/prices.eur"), Durable: "all", Mode: broker.Individual, Prefetch: 100})
+		durable.listen(t, broker.SubscribeOptions{
+			From:     destinations(t, "/topic/prices.eur"),
+			Durable:  "all",
+			Mode:     broker.Individual,
+			Prefetch: 100,
+		})
 		for _, body := range sequence(10) {
 			producer.post(t, "/topic/prices.eur", body, "")
 			synctest.Wait()
@@ -48,11 +53,33 @@ func TestTopicStatistics(t *testing.T) {
 		slow.subscribeTo(t, "/temp-topic/replies", 1)
 		slow.post(t, "/temp-topic/replies", "x", "")
 
-		require.Equal(t, adminapi.Topic{Name: "prices.eur", Subscribers: 2, Durable: 1, Backlog: 13, Published: 10, Delivered: 11, Dropped: 7,
-			LastDrop:      &adminapi.TopicDrop{At: time.Now(), Subscriber: "ticker", Reason: "the subscriber's backlog is full"},
-			Subscriptions: []adminapi.TopicSubscription{{Client: "archive", Durable: "all", Connected: true, Backlog: 10}}}, topicNamed(t, b, "prices.eur"))
-		require.Equal(t, adminapi.Topic{Name: "prices.>", Wildcard: true, Subscribers: 1, Backlog: 3,
-			Subscriptions: []adminapi.TopicSubscription{{Client: "ticker", Connected: true, Backlog: 3, Dropped: 7}}}, topicNamed(t, b, "prices.>"))
+		require.Equal(t, adminapi.Topic{
+			Name:        "prices.eur",
+			Subscribers: 2,
+			Durable:     1,
+			Backlog:     13,
+			Published:   10,
+			Delivered:   11,
+			Dropped:     7,
+			LastDrop: &adminapi.TopicDrop{
+				At:         time.Now(),
+				Subscriber: "ticker",
+				Reason:     "the subscriber's backlog is full",
+			},
+			Subscriptions: []adminapi.TopicSubscription{{
+				Client:    "archive",
+				Durable:   "all",
+				Connected: true,
+				Backlog:   10,
+			}},
+		}, topicNamed(t, b, "prices.eur"))
+		require.Equal(t, adminapi.Topic{
+			Name:          "prices.>",
+			Wildcard:      true,
+			Subscribers:   1,
+			Backlog:       3,
+			Subscriptions: []adminapi.TopicSubscription{{Client: "ticker", Connected: true, Backlog: 3, Dropped: 7}},
+		}, topicNamed(t, b, "prices.>"))
 		require.Equal(t, adminapi.Topic{Name: "unheard", Published: 1}, topicNamed(t, b, "unheard"))
 		temporary := topicNamed(t, b, adminapi.TemporaryTopics)
 		require.Equal(t, []uint64{1, 1, 1}, []uint64{uint64(temporary.Subscribers), temporary.Published, temporary.Delivered})
@@ -67,7 +94,8 @@ func TestTopicStatisticsIgnoreInvalidNames(t *testing.T) {
 		c := attach(t, b)
 		c.subscribeTo(t, "/queue/q", 10)
 		for _, name := range []string{"", strings.Repeat("x", 10_000), adminapi.OtherTopics} {
-			_, err := b.Admin().Publish(t.Context(), "q", record.Message{Headers: []record.HeaderField{{Name: "destination", Value: "/topic/" + name}}})
+			_, err := b.Admin().Publish(t.Context(), "q",
+				record.Message{Headers: []record.HeaderField{{Name: "destination", Value: "/topic/" + name}}})
 			require.NoError(t, err)
 		}
 		require.EqualValues(t, 3, topicNamed(t, b, adminapi.OtherTopics).Delivered)

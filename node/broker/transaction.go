@@ -156,7 +156,8 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 		return fmt.Errorf("%w: %q is already open", ErrTransaction, name)
 	case len(o.byName) >= o.s.b.cfg.Transactions:
 		o.beginRefused = true
-		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions", ErrTransaction, len(o.byName))
+		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions",
+			ErrTransaction, len(o.byName))
 	}
 	t := newTransaction(o.s.b, o.memory)
 	t.overhead = transactionBytes + len(name)
@@ -468,7 +469,8 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 		notify = len(t.heldAcks)+len(t.nacks) > 0
 		cfg.Logger.Warn("transaction timed out and was rolled back", "transaction", t.branch.Name[:min(len(t.branch.Name), logsummary.ReasonMax)],
 			"user", t.branch.Login, "setting", "--transaction-timeout", "timeout", cfg.TransactionTimeout)
-		t.markFailed(limit.Errorf("--transaction-timeout", "the transaction timed out after %s", cfg.TransactionTimeout), proposal.Abandoned)
+		t.markFailed(limit.Errorf("--transaction-timeout", "the transaction timed out after %s",
+			cfg.TransactionTimeout), proposal.Abandoned)
 		t.timer.Reset(expiryGrace)
 	}
 	if notify && o.s.onExpiry != nil {

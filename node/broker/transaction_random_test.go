@@ -87,7 +87,13 @@ func (r *transfers) lead(seed, epoch uint64) {
 		c.AckWindow = 8
 		c.TransactionTimeout = 20 * time.Millisecond
 		c.Policies = brokertest.Policies(func(p *policy.Policy) {
-			p.Redelivery = policy.Redelivery{Max: 4, Delay: time.Millisecond, Multiplier: 2, MaxDelay: 5 * time.Millisecond, Nack: policy.NackRedeliver}
+			p.Redelivery = policy.Redelivery{
+				Max:        4,
+				Delay:      time.Millisecond,
+				Multiplier: 2,
+				MaxDelay:   5 * time.Millisecond,
+				Nack:       policy.NackRedeliver,
+			}
 			p.Limits = policy.Limits{Wait: time.Minute}
 		})
 		c.Policies[0].Match.Name = "in"

@@ -12,14 +12,17 @@ import (
 
 // With the largest --max-transaction-size, the log's limits are reached before the setting is.
 func TestOversizedTransactionErrorsNameTheTransaction(t *testing.T) {
-	s := attach(t, brokertest.NewLog().Broker(t, func(c *broker.Config) { c.TransactionBytes = broker.TransactionMax })).sess
+	s := attach(t, brokertest.NewLog().Broker(t, func(c *broker.Config) {
+		c.TransactionBytes = broker.TransactionMax
+	})).sess
 	m := record.Message{Body: make([]byte, 51<<20)}
 	for _, name := range []string{"xa", "local"} {
 		require.NoError(t, s.XA.Join(name, ""))
 		require.NoError(t, s.Send(queueNamed("q"), m, name, ""))
 		require.NoError(t, s.Send(queueNamed("q"), m, name, ""))
 	}
-	require.ErrorContains(t, s.Send(queueNamed("q"), m, "local", ""), "the transaction is too large (limit 134152192 bytes); the limit is set by --max-transaction-size")
+	require.ErrorContains(t, s.Send(queueNamed("q"), m, "local", ""),
+		"the transaction is too large (limit 134152192 bytes); the limit is set by --max-transaction-size")
 	_, err := s.XA.Prepare("xa", "")
 	require.ErrorContains(t, err, "the XA transaction is too large to prepare")
 }

@@ -88,7 +88,12 @@ func TestFirstMessageOfQueueFollowsWildcardPriorities(t *testing.T) {
 	for range 200 {
 		low.listen(t, broker.SubscribeOptions{From: pattern(">"), Mode: broker.Individual, Prefetch: queues})
 	}
-	high.listen(t, broker.SubscribeOptions{From: pattern("jobs.*"), Mode: broker.Individual, Prefetch: queues, Priority: 1})
+	high.listen(t, broker.SubscribeOptions{
+		From:     pattern("jobs.*"),
+		Mode:     broker.Individual,
+		Prefetch: queues,
+		Priority: 1,
+	})
 	for i := range queues {
 		low.publish(t, fmt.Sprint("jobs.", i), i, i)
 	}

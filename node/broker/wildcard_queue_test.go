@@ -24,7 +24,12 @@ import (
 // sendBody sends a message and waits for the commit.
 func (c *consumer) sendBody(t *testing.T, to, body string, headers ...record.HeaderField) {
 	t.Helper()
-	require.NoError(t, c.sess.Send(destinations(t, to), record.Message{Priority: 4, Timestamp: 1, Body: []byte(body), Headers: headers}, "", ""))
+	require.NoError(t, c.sess.Send(destinations(t, to), record.Message{
+		Priority:  4,
+		Timestamp: 1,
+		Body:      []byte(body),
+		Headers:   headers,
+	}, "", ""))
 	require.NoError(t, c.sess.Drain())
 }
 
@@ -50,8 +55,12 @@ func peek(t *testing.T, b *broker.Broker, from string) []string {
 
 func TestWildcardQueueKeepsTheOrderAcrossTopicsAndFailovers(t *testing.T) {
 	for queue, topic := range map[string]string{
-		"Consumer.A.VirtualTopic.order.>": "VirtualTopic.order.", "Consumer.A.VirtualTopic.order.*": "VirtualTopic.order.",
-		"Consumer.*.VirtualTopic.*": "VirtualTopic.", "Consumer.A.>": "VirtualTopic.", "Consumer.>": "VirtualTopic.", "P.g.vt.>": "vt.",
+		"Consumer.A.VirtualTopic.order.>": "VirtualTopic.order.",
+		"Consumer.A.VirtualTopic.order.*": "VirtualTopic.order.",
+		"Consumer.*.VirtualTopic.*":       "VirtualTopic.",
+		"Consumer.A.>":                    "VirtualTopic.",
+		"Consumer.>":                      "VirtualTopic.",
+		"P.g.vt.>":                        "vt.",
 	} {
 		t.Run(queue, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -85,7 +94,8 @@ func TestMessageGroupHasOneConsumerAcrossTopics(t *testing.T) {
 			p.sendBody(t, "/topic/VirtualTopic."+x[1:], x[:1], record.HeaderField{Name: "JMSXGroupID", Value: x[:1]})
 			synctest.Wait()
 		}
-		require.ElementsMatch(t, [][]string{{"1@" + queue, "1@" + queue}, {"2@" + queue, "2@" + queue}}, [][]string{first.takeAll(t), second.takeAll(t)})
+		require.ElementsMatch(t, [][]string{{"1@" + queue, "1@" + queue}, {"2@" + queue, "2@" + queue}},
+			[][]string{first.takeAll(t), second.takeAll(t)})
 	})
 }
 
@@ -110,7 +120,8 @@ func TestOverlappingPatternsHaveTheirOwnQueues(t *testing.T) {
 
 		// Unlike in ActiveMQ, a pattern without a queue of its own receives from the wildcard queues that it covers.
 		require.Len(t, peek(t, b, ">"), 4)
-		require.ElementsMatch(t, []string{"1@P.g.vt.*", "1@P.g.vt.x"}, peek(t, b, "*.g.vt.*"), "the permission for this pattern excludes vt.x.y")
+		require.ElementsMatch(t, []string{"1@P.g.vt.*", "1@P.g.vt.x"}, peek(t, b, "*.g.vt.*"),
+			"the permission for this pattern excludes vt.x.y")
 		early := attach(t, b)
 		early.consumeWhere(t, "*.h.vt.*", "")
 		p.sendBody(t, "P.h.vt.>", "3")
@@ -216,8 +227,18 @@ func TestSelectorSeesTheOriginalDestination(t *testing.T) {
 		plain.consumeWhere(t, "Consumer.A.VirtualTopic.>", topicB)
 		aware.consumeWhere(t, "P.g.vt.>", topicB)
 		durable.sess.Identity.SetClientID("c")
-		durable.listen(t, broker.SubscribeOptions{From: destinations(t, "/topic/t.>"), Durable: "d", Selector: wanted, Mode: broker.Individual, Prefetch: 10})
-		for prefix, c := range map[string]*consumer{"/topic/VirtualTopic.": plain, "/topic/vt.": aware, "/topic/t.": durable} {
+		durable.listen(t, broker.SubscribeOptions{
+			From:     destinations(t, "/topic/t.>"),
+			Durable:  "d",
+			Selector: wanted,
+			Mode:     broker.Individual,
+			Prefetch: 10,
+		})
+		for prefix, c := range map[string]*consumer{
+			"/topic/VirtualTopic.": plain,
+			"/topic/vt.":           aware,
+			"/topic/t.":            durable,
+		} {
 			p.sendBody(t, prefix+"a", "a")
 			p.sendBody(t, prefix+"b", "b")
 			assert.Equal(t, []string{"b"}, c.drain(t), prefix)

@@ -153,8 +153,14 @@ func TestRecoveryOfMalformedPreparedTransaction(t *testing.T) {
 	attach(t, b).publish(t, "in", 1, 1)
 	for id, body := range map[string]string{"garbage": "\x42TN1 no batch", "empty": "", "twice": "x"} {
 		batch := &record.Batch{}
-		batch.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: record.Message{ID: id, Body: []byte(body)}}.AppendTo)
-		batch.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: record.Message{ID: "twice", Body: []byte(body)}}.AppendTo)
+		batch.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   destination.Prepared,
+			Message: record.Message{ID: id, Body: []byte(body)},
+		}.AppendTo)
+		batch.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   destination.Prepared,
+			Message: record.Message{ID: "twice", Body: []byte(body)},
+		}.AppendTo)
 		log.Propose(batch, func(broker.Outcome) {})
 	}
 	b.Close()

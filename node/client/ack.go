@@ -25,7 +25,9 @@ func (m *Message) ackAndWait(ctx context.Context, command string) error {
 // nil, [ErrRefused] or [ErrInDoubt]. It runs on a goroutine of the connection and must not block.
 // If AckAsync returns an error, the callback is not called.
 func (m *Message) AckAsync(done func(error)) error {
-	_, err := m.s.sendWithReceipt(m.sub.ctx, m.ackFrame(stomp.CmdAck), func(err error) { done(m.ackError(stomp.CmdAck, err)) })
+	_, err := m.s.sendWithReceipt(m.sub.ctx, m.ackFrame(stomp.CmdAck), func(err error) {
+		done(m.ackError(stomp.CmdAck, err))
+	})
 	return m.ackError(stomp.CmdAck, err)
 }
 

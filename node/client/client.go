@@ -43,7 +43,12 @@ func New(cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg.withDefaults(), name: rand.Text(), changed: make(chan struct{}), subs: map[string]*Subscription{}}
+	c := &Client{
+		cfg:     cfg.withDefaults(),
+		name:    rand.Text(),
+		changed: make(chan struct{}),
+		subs:    map[string]*Subscription{},
+	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wg.Go(c.runSessions)
 	return c, nil
@@ -88,7 +93,14 @@ func (c *Client) Peer(ctx context.Context) (Peer, error) {
 }
 
 func (s *session) describePeer() Peer {
-	return Peer{Address: s.address, Remote: s.remote, BrokerID: s.brokerID, Software: s.software, Shovel: s.shovel, Connection: s.num}
+	return Peer{
+		Address:    s.address,
+		Remote:     s.remote,
+		BrokerID:   s.brokerID,
+		Software:   s.software,
+		Shovel:     s.shovel,
+		Connection: s.num,
+	}
 }
 
 // Server returns the address of the current connection, or "" while the client is disconnected.

@@ -61,7 +61,10 @@ func TestFindsTheLeader(t *testing.T) {
 	dead := freeAddr(t)
 	began := time.Now()
 	// Waiting for the unresponsive address would exceed the test's timeout.
-	c := connect(t, client.Config{Addresses: []string{silent.Addr().String(), dead, s.Addr()}, ConnectTimeout: 10 * patience})
+	c := connect(t, client.Config{
+		Addresses:      []string{silent.Addr().String(), dead, s.Addr()},
+		ConnectTimeout: 10 * patience,
+	})
 	r, err := c.Send(within(t), "/queue/a", "text/plain", []byte("hi"), map[string]string{"k": "v:1"})
 	require.NoError(t, err)
 	require.Equal(t, s.Addr(), r.Server)
@@ -198,7 +201,11 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	t.Run("another node accepts connections", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
 		second := freeAddr(t)
-		c := connect(t, client.Config{Addresses: []string{a.Addr(), second}, ProbeAfter: 30 * time.Millisecond, HeartBeat: -1})
+		c := connect(t, client.Config{
+			Addresses:  []string{a.Addr(), second},
+			ProbeAfter: 30 * time.Millisecond,
+			HeartBeat:  -1,
+		})
 		require.NoError(t, c.Wait(within(t)))
 		a.Mute(true)
 		b := serve(t, second, nil)
@@ -221,7 +228,9 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 		c := connect(t, client.Config{Addresses: []string{a.Addr()}, HeartBeat: 60 * time.Millisecond})
 		require.NoError(t, c.Wait(within(t)))
 		a.Mute(true)
-		require.Eventually(t, func() bool { return c.Server() == "" || c.Connections() > 1 }, patience, time.Millisecond)
+		require.Eventually(t, func() bool {
+			return c.Server() == "" || c.Connections() > 1
+		}, patience, time.Millisecond)
 	})
 	t.Run("connection is kept if no other leader exists", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
@@ -238,10 +247,16 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	t.Run("idle client detects a new leader", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
 		second := freeAddr(t)
-		c := connect(t, client.Config{Addresses: []string{a.Addr(), second}, IdleProbe: 50 * time.Millisecond, ProbeAfter: 20 * time.Millisecond})
+		c := connect(t, client.Config{
+			Addresses:  []string{a.Addr(), second},
+			IdleProbe:  50 * time.Millisecond,
+			ProbeAfter: 20 * time.Millisecond,
+		})
 		require.NoError(t, c.Wait(within(t)))
 		b := serve(t, second, nil) // a still sends heartbeats, like a partitioned leader
-		require.Eventually(t, func() bool { return b.Stats().Connects > 0 && c.Server() == b.Addr() || c.Connections() > 1 }, patience, time.Millisecond)
+		require.Eventually(t, func() bool {
+			return b.Stats().Connects > 0 && c.Server() == b.Addr() || c.Connections() > 1
+		}, patience, time.Millisecond)
 	})
 	t.Run("idle client makes one attempt per probe", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
@@ -268,7 +283,11 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	t.Run("idle client does not return to a stale leader", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", func(c *clienttest.Config) { c.Epoch = 2 })
 		second := freeAddr(t)
-		c := connect(t, client.Config{Addresses: []string{a.Addr(), second}, IdleProbe: 50 * time.Millisecond, ProbeAfter: 20 * time.Millisecond})
+		c := connect(t, client.Config{
+			Addresses:  []string{a.Addr(), second},
+			IdleProbe:  50 * time.Millisecond,
+			ProbeAfter: 20 * time.Millisecond,
+		})
 		require.NoError(t, c.Wait(within(t)))
 		stale := serve(t, second, func(c *clienttest.Config) { c.Epoch = 1 }) // a paused leader has resumed
 		require.Eventually(t, func() bool { return stale.Stats().Connects >= 3 }, patience, time.Millisecond)
@@ -364,7 +383,15 @@ func TestSubscriptionSurvivesFailover(t *testing.T) {
 	require.ErrorIs(t, stale.AckAsync(nil), client.ErrStale)
 	require.Zero(t, b.Depth("/queue/a"))
 	mu.Lock()
-	require.Equal(t, []got{{"0", false, 1}, {"1", false, 1}, {"2", false, 1}, {"3", false, 1}, {"4", false, 1}, {"5", false, 1}, {"1", false, 2}}, all)
+	require.Equal(t, []got{
+		{"0", false, 1},
+		{"1", false, 1},
+		{"2", false, 1},
+		{"3", false, 1},
+		{"4", false, 1},
+		{"5", false, 1},
+		{"1", false, 2},
+	}, all)
 	mu.Unlock()
 	require.NoError(t, sub.Close())
 	<-sub.Done()
@@ -380,7 +407,8 @@ func TestSubscribeWaitsForAServer(t *testing.T) {
 	got := make(chan string, 1)
 	done := make(chan error, 1)
 	go func() {
-		_, err := c.Subscribe(within(t), "/queue/a", client.AckAuto, 1, func(m *client.Message) { got <- string(m.Body) }, client.WithHeader("selector", "a = 1"))
+		_, err := c.Subscribe(within(t), "/queue/a", client.AckAuto, 1, func(m *client.Message) { got <- string(m.Body) },
+			client.WithHeader("selector", "a = 1"))
 		done <- err
 	}()
 	serve(t, addr, nil)
@@ -405,7 +433,9 @@ func TestCloseLeaksNoGoroutines(t *testing.T) {
 		_, err = c.Subscribe(within(t), "/queue/a", client.AckAuto, 1, nil)
 		require.ErrorIs(t, err, client.ErrClosed)
 	}
-	require.Eventually(t, func() bool { return runtime.NumGoroutine() <= before+1 }, patience, 5*time.Millisecond, "%s", goroutineStacks())
+	require.Eventually(t, func() bool {
+		return runtime.NumGoroutine() <= before+1
+	}, patience, 5*time.Millisecond, "%s", goroutineStacks())
 }
 
 func goroutineStacks() string {
@@ -474,9 +504,19 @@ func TestParseURI(t *testing.T) {
 		{"failover://(stomp://a:1)", client.Config{Addresses: []string{"a:1"}}},
 		{"FAILOVER:stomp://a:1,stomp://b:2?randomize=false", client.Config{Addresses: []string{"a:1", "b:2"}}},
 		{"failover:(stomp://a:1)?initialReconnectDelay=5&maxReconnectDelay=100&maxReconnectAttempts=3&timeout=-1&randomize=true",
-			client.Config{Addresses: []string{"a:1"}, InitialReconnectDelay: 5 * time.Millisecond, MaxReconnectDelay: 100 * time.Millisecond, MaxReconnectAttempts: 3}},
+			client.Config{
+				Addresses:             []string{"a:1"},
+				InitialReconnectDelay: 5 * time.Millisecond,
+				MaxReconnectDelay:     100 * time.Millisecond,
+				MaxReconnectAttempts:  3,
+			}},
 		{"failover:(stomp+ssl://a:1,stomp+ssl://b:2)", client.Config{Addresses: []string{"a:1", "b:2"}, Secure: true}},
-		{"SSL://me:pw@a:1,b:2", client.Config{Addresses: []string{"a:1", "b:2"}, Secure: true, Login: "me", Passcode: "pw"}},
+		{"SSL://me:pw@a:1,b:2", client.Config{
+			Addresses: []string{"a:1", "b:2"},
+			Secure:    true,
+			Login:     "me",
+			Passcode:  "pw",
+		}},
 		{"failover:(a:1)?maxReconnectAttempts=-1", client.Config{Addresses: []string{"a:1"}}},
 	}
 	for _, c := range good {
@@ -488,9 +528,12 @@ func TestParseURI(t *testing.T) {
 		})
 	}
 	for _, in := range []string{
-		"", "a", "a:", ":1", "a:0", "a:70000", "a:x", "failover:", "failover:()", "failover:(stomp://a:1", "failover:(stomp://a:1)x",
-		"ws://a:1", "stomp://a:1/path", "failover:(stomp://a:1?x=y)", "failover:(stomp://a:1)?jms.prefetch=1", "failover:(a:1)?timeout=soon",
-		"failover:(a:1)?timeout=-2", "failover:(a:1)?maxReconnectAttempts=0", "failover:(a:1)?randomize=maybe", "a:1,,b:2", "a b:1",
+		"", "a", "a:", ":1", "a:0", "a:70000", "a:x", "failover:", "failover:()",
+		"failover:(stomp://a:1", "failover:(stomp://a:1)x",
+		"ws://a:1", "stomp://a:1/path", "failover:(stomp://a:1?x=y)",
+		"failover:(stomp://a:1)?jms.prefetch=1", "failover:(a:1)?timeout=soon",
+		"failover:(a:1)?timeout=-2", "failover:(a:1)?maxReconnectAttempts=0",
+		"failover:(a:1)?randomize=maybe", "a:1,,b:2", "a b:1",
 		"stomp+ssl://a:1,stomp://b:2", "a:1,stomp+ssl://b:2",
 		strings.Repeat("a:1,", 70) + "a:1",
 	} {
@@ -540,7 +583,12 @@ func TestLocalhostPasswordIsSentOnlyToLoopback(t *testing.T) {
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	c := connect(t, client.Config{Addresses: []string{"localhost:" + port}, Login: "ann", Passcode: "secret", Dial: dial})
+	c := connect(t, client.Config{
+		Addresses: []string{"localhost:" + port},
+		Login:     "ann",
+		Passcode:  "secret",
+		Dial:      dial,
+	})
 	peer, err := c.Peer(within(t))
 	require.NoError(t, err)
 	require.Equal(t, local.Addr(), peer.Remote)

@@ -194,7 +194,9 @@ func (c *Client) handshakeTLS(ctx context.Context, raw net.Conn, address string)
 }
 
 // isPermanent reports whether a retry would fail with the same error.
-func isPermanent(err error) bool { return errors.Is(err, ErrRefused) || errors.Is(err, ErrUntrusted) }
+func isPermanent(err error) bool {
+	return errors.Is(err, ErrRefused) || errors.Is(err, ErrUntrusted)
+}
 
 // remoteError is the Op of a net.OpError that carries a TLS alert from the peer.
 const remoteError = "remote error"
@@ -204,12 +206,20 @@ const remoteError = "remote error"
 func (c *Client) connectFrame(address string) []byte {
 	host, _, _ := net.SplitHostPort(address)
 	beat := max(0, c.cfg.HeartBeat)
-	f := &stomp.Frame{Command: stomp.CmdConnect, Headers: []stomp.Header{
-		{Name: "accept-version", Value: "1.1,1.2"}, {Name: "host", Value: host},
-		{Name: "heart-beat", Value: stomp.HeartBeat{Offer: beat, Want: beat}.String()},
-	}}
-	for _, h := range []stomp.Header{{Name: "login", Value: c.cfg.Login}, {Name: "passcode", Value: c.cfg.Passcode}, {Name: "client-id", Value: c.cfg.ClientID},
-		{Name: "client-name", Value: c.cfg.Name}} {
+	f := &stomp.Frame{
+		Command: stomp.CmdConnect,
+		Headers: []stomp.Header{
+			{Name: "accept-version", Value: "1.1,1.2"},
+			{Name: "host", Value: host},
+			{Name: "heart-beat", Value: stomp.HeartBeat{Offer: beat, Want: beat}.String()},
+		},
+	}
+	for _, h := range []stomp.Header{
+		{Name: "login", Value: c.cfg.Login},
+		{Name: "passcode", Value: c.cfg.Passcode},
+		{Name: "client-id", Value: c.cfg.ClientID},
+		{Name: "client-name", Value: c.cfg.Name},
+	} {
 		if h.Value != "" {
 			f.Headers = append(f.Headers, h)
 		}

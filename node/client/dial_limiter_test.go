@@ -41,7 +41,11 @@ func TestConcurrentDialsAreLimited(t *testing.T) {
 		const many = 1000
 		var clients []*client.Client
 		for range many {
-			c, err := client.New(client.Config{Addresses: []string{"leader:1", "follower:1"}, HeartBeat: -1, Dial: dial})
+			c, err := client.New(client.Config{
+				Addresses: []string{"leader:1", "follower:1"},
+				HeartBeat: -1,
+				Dial:      dial,
+			})
 			require.NoError(t, err)
 			clients = append(clients, c)
 		}

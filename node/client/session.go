@@ -63,8 +63,15 @@ type session struct {
 
 func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address string, connected *stomp.Frame) *session {
 	s := &session{
-		c: c, conn: conn, frames: frames, address: address, at: time.Now(), software: connected.Get("server"),
-		out: make(chan *stomp.Frame, outMax), done: make(chan struct{}), pending: map[string]pendingReceipt{},
+		c:        c,
+		conn:     conn,
+		frames:   frames,
+		address:  address,
+		at:       time.Now(),
+		software: connected.Get("server"),
+		out:      make(chan *stomp.Frame, outMax),
+		done:     make(chan struct{}),
+		pending:  map[string]pendingReceipt{},
 	}
 	s.shovel = connected.Get(stomp.HeaderShovel) == "true"
 	s.brokerID = connected.Get(stomp.HeaderBrokerID)

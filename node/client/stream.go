@@ -42,7 +42,13 @@ func (t *Stream) Sent() int { return t.sent }
 // identifies that message and the outcome of the later ones. After an error, no message is in
 // flight.
 func (t *Stream) Send(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) error {
-	m := &streamMessage{to: destination, contentType: contentType, body: body, headers: t.c.withDedupID(headers), receipt: make(chan error, 1)}
+	m := &streamMessage{
+		to:          destination,
+		contentType: contentType,
+		body:        body,
+		headers:     t.c.withDedupID(headers),
+		receipt:     make(chan error, 1),
+	}
 	for {
 		err := t.startSend(ctx, m)
 		if err == nil {

@@ -83,9 +83,15 @@ func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode
 	}
 	prefetch = min(prefetch, prefetchMax)
 	sub := &Subscription{
-		c: c, id: "sub-" + c.nextID(), dest: destination, mode: mode, handler: handler,
+		c:       c,
+		id:      "sub-" + c.nextID(),
+		dest:    destination,
+		mode:    mode,
+		handler: handler,
 		headers: map[string]string{"activemq.prefetchSize": strconv.Itoa(prefetch)},
-		queue:   make(chan *Message, prefetch), done: make(chan struct{}), first: make(chan error, 1),
+		queue:   make(chan *Message, prefetch),
+		done:    make(chan struct{}),
+		first:   make(chan error, 1),
 	}
 	for _, o := range opts {
 		o(sub)
@@ -152,9 +158,14 @@ func (sub *Subscription) subscribeOn(s *session) {
 	}
 	sub.on = s
 	sub.mu.Unlock()
-	f := &stomp.Frame{Command: stomp.CmdSubscribe, Headers: []stomp.Header{
-		{Name: "id", Value: sub.id}, {Name: "destination", Value: sub.dest}, {Name: "ack", Value: string(sub.mode)},
-	}}
+	f := &stomp.Frame{
+		Command: stomp.CmdSubscribe,
+		Headers: []stomp.Header{
+			{Name: "id", Value: sub.id},
+			{Name: "destination", Value: sub.dest},
+			{Name: "ack", Value: string(sub.mode)},
+		},
+	}
 	for k, v := range sub.headers {
 		f.Set(k, v)
 	}
@@ -183,8 +194,13 @@ func (c *Client) deliverMessage(s *session, f *stomp.Frame) {
 		return
 	}
 	m := &Message{
-		Frame: *f.Clone(), ID: f.Get("message-id"), Destination: f.Get("destination"),
-		Redelivered: f.Get("redelivered") == "true", Connection: s.num, sub: sub, s: s,
+		Frame:       *f.Clone(),
+		ID:          f.Get("message-id"),
+		Destination: f.Get("destination"),
+		Redelivered: f.Get("redelivered") == "true",
+		Connection:  s.num,
+		sub:         sub,
+		s:           s,
 	}
 	select {
 	case sub.first <- nil: // treat a message as confirmation, because go-stomp's server sends no receipt
@@ -236,7 +252,10 @@ func (sub *Subscription) Close() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
-	err := last.enqueueFrame(ctx, &stomp.Frame{Command: stomp.CmdUnsubscribe, Headers: []stomp.Header{{Name: "id", Value: sub.id}}})
+	err := last.enqueueFrame(ctx, &stomp.Frame{
+		Command: stomp.CmdUnsubscribe,
+		Headers: []stomp.Header{{Name: "id", Value: sub.id}},
+	})
 	if errors.Is(err, ErrStale) {
 		return nil // the subscription has already ended with its connection
 	}

@@ -43,15 +43,42 @@ type Spec struct {
 }
 
 var table = [count]Spec{
-	STOMP: {Name: "stomp", Title: "STOMP", Port: 61613, DemoOffset: 3, Client: true, Advertised: true, WebSocket: true,
+	STOMP: {
+		Name:        "stomp",
+		Title:       "STOMP",
+		Port:        61613,
+		DemoOffset:  3,
+		Client:      true,
+		Advertised:  true,
+		WebSocket:   true,
 		Usage:       "`address` for STOMP clients; open only on the leader",
-		TLSRequired: "ERROR\nmessage:this port requires TLS; connect with stomp+ssl://\n\n\x00"},
-	OpenWire: {Name: "openwire", Title: "OpenWire", Port: 61616, DemoOffset: 6, Client: true, Optional: true,
-		Usage: "`address` for OpenWire clients, or none; open only on the leader (default: three ports above --listen-stomp, if that port is free)"},
-	Repl: {Name: "repl", Title: "replication", Port: 61619, DemoOffset: 9, Advertised: true,
-		Usage: "`address` for replication to followers"},
-	Admin: {Name: "admin", Title: "admin", Port: 61611, DemoOffset: 1, Advertised: true,
-		Usage: "`address` for the admin API and metrics"},
+		TLSRequired: "ERROR\nmessage:this port requires TLS; connect with stomp+ssl://\n\n\x00",
+	},
+	OpenWire: {
+		Name:       "openwire",
+		Title:      "OpenWire",
+		Port:       61616,
+		DemoOffset: 6,
+		Client:     true,
+		Optional:   true,
+		Usage:      "`address` for OpenWire clients, or none; open only on the leader (default: three ports above --listen-stomp, if that port is free)",
+	},
+	Repl: {
+		Name:       "repl",
+		Title:      "replication",
+		Port:       61619,
+		DemoOffset: 9,
+		Advertised: true,
+		Usage:      "`address` for replication to followers",
+	},
+	Admin: {
+		Name:       "admin",
+		Title:      "admin",
+		Port:       61611,
+		DemoOffset: 1,
+		Advertised: true,
+		Usage:      "`address` for the admin API and metrics",
+	},
 }
 
 // All returns the IDs of all listeners, in table order.

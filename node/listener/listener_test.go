@@ -20,7 +20,13 @@ func TestRowsAreCompleteAndDistinct(t *testing.T) {
 }
 
 func TestDeriveKeepsTheDistanceFromSTOMP(t *testing.T) {
-	for stomp, want := range map[string]string{"h:61613": "h:61616", "[::1]:1": "[::1]:4", "h:0": "", "h:65533": "", "h": ""} {
+	for stomp, want := range map[string]string{
+		"h:61613": "h:61616",
+		"[::1]:1": "[::1]:4",
+		"h:0":     "",
+		"h:65533": "",
+		"h":       "",
+	} {
 		require.Equal(t, want, OpenWire.Derive(stomp), stomp)
 	}
 }

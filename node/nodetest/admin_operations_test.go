@@ -49,8 +49,16 @@ func TestAdminOperationsSurviveFailover(t *testing.T) {
 	require.Equal(t, map[string]uint64{"in/all": 305}, depths(t, cl), "each second one was a duplicate")
 	page, err := cl.Browse(ctx, "in/all", adminapi.Browse{Limit: 12})
 	require.NoError(t, err)
-	require.Equal(t, []string{"590", "599", "0", "2"}, []string{page.Messages[0].Text, page.Messages[9].Text, page.Messages[10].Text, page.Messages[11].Text})
-	p, err := cl.MoveMessages(ctx, "in/all", adminapi.Move{To: "out", Refs: []string{page.Messages[0].Ref, page.Messages[11].Ref}}, nil)
+	require.Equal(t, []string{"590", "599", "0", "2"}, []string{
+		page.Messages[0].Text,
+		page.Messages[9].Text,
+		page.Messages[10].Text,
+		page.Messages[11].Text,
+	})
+	p, err := cl.MoveMessages(ctx, "in/all", adminapi.Move{
+		To:   "out",
+		Refs: []string{page.Messages[0].Ref, page.Messages[11].Ref},
+	}, nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 2, p.Done)
 	require.ErrorContains(t, cl.DeleteQueue(ctx, "in/all"), "purge it first")
@@ -109,7 +117,10 @@ func TestPublishDoesNotStoreDestinationHeader(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Nodes: 1})
 	cl := adminOf(c, c.Healthy())
-	_, err := cl.Publish(t.Context(), "a", adminapi.Publish{Text: "x", Headers: []adminapi.Header{{Name: "destination", Value: "/queue/orders"}}})
+	_, err := cl.Publish(t.Context(), "a", adminapi.Publish{
+		Text:    "x",
+		Headers: []adminapi.Header{{Name: "destination", Value: "/queue/orders"}},
+	})
 	require.NoError(t, err)
 	_, err = cl.MoveMessages(t.Context(), "a", adminapi.Move{To: "b", All: true}, nil)
 	require.NoError(t, err)

@@ -83,7 +83,9 @@ func TestPasswordAuthentication(t *testing.T) {
 	c.Reload(leader)
 	_, err = b.Await("RECEIPT")
 	require.ErrorContains(t, err, "reconnect to continue")
-	require.Eventually(t, func() bool { return c.Status(leader).Users.Problem == "" }, nodetest.WaitTimeout, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return c.Status(leader).Users.Problem == ""
+	}, nodetest.WaitTimeout, time.Millisecond)
 }
 
 // A user certificate replaces the password, on the client ports and on the admin port.
@@ -93,12 +95,20 @@ func TestCertificateAuthentication(t *testing.T) {
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "users.yaml")
 	require.NoError(t, os.WriteFile(path, text, 0o600))
-	c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: func(cfg *node.Config) { cfg.TLS, cfg.Users = dirs[cfg.ID], path }})
+	c := nodetest.Start(t, nodetest.Config{
+		Nodes: 1,
+		Edit:  func(cfg *node.Config) { cfg.TLS, cfg.Users = dirs[cfg.ID], path },
+	})
 	leader := c.Healthy()
 	ctx, cancel := context.WithTimeout(t.Context(), nodetest.WaitTimeout)
 	defer cancel()
 	send := func(as *certs.Keys, queue string) error {
-		cl, err := client.Dial(ctx, client.Config{Addresses: []string{c.Stomp(leader)}, Secure: true, TLS: as.NodeClientConfig(""), MaxReconnectAttempts: 1})
+		cl, err := client.Dial(ctx, client.Config{
+			Addresses:            []string{c.Stomp(leader)},
+			Secure:               true,
+			TLS:                  as.NodeClientConfig(""),
+			MaxReconnectAttempts: 1,
+		})
 		if err != nil {
 			return err
 		}
@@ -119,7 +129,10 @@ func TestCertificateAuthentication(t *testing.T) {
 	require.ErrorContains(t, send(n1, "/queue/orders"), "authentication failed (no user name was given)", "a node is no client")
 
 	ask := func(as *certs.Keys) *adminapi.Client {
-		return &adminapi.Client{Address: c.Status(leader).Addresses[listener.Admin], HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: as.NodeClientConfig(leader)})}
+		return &adminapi.Client{
+			Address: c.Status(leader).Addresses[listener.Admin],
+			HTTP:    adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: as.NodeClientConfig(leader)}),
+		}
 	}
 	_, err = ask(ann).Queues(ctx)
 	require.NoError(t, err)

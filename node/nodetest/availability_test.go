@@ -65,7 +65,10 @@ func TestSendFailsWithoutQuorum(t *testing.T) {
 
 func TestZooKeeperOutage(t *testing.T) {
 	skipUnlessLong(t)
-	for name, volatile := range map[string]bool{"ZooKeeper restarts with its data": false, "ZooKeeper restarts without its data": true} {
+	for name, volatile := range map[string]bool{
+		"ZooKeeper restarts with its data":    false,
+		"ZooKeeper restarts without its data": true,
+	} {
 		t.Run(name, func(t *testing.T) {
 			c := nodetest.Start(t, nodetest.Config{VolatileZooKeeper: volatile})
 			leader := c.Healthy()
@@ -190,7 +193,10 @@ func TestClientPortInUse(t *testing.T) {
 		c.Traffic("orders").Send(1)
 	})
 	t.Run("single node retries", func(t *testing.T) {
-		c := nodetest.New(t, nodetest.Config{Nodes: 1, Edit: func(cfg *node.Config) { cfg.ElectionTimeout = 400 * time.Millisecond }})
+		c := nodetest.New(t, nodetest.Config{
+			Nodes: 1,
+			Edit:  func(cfg *node.Config) { cfg.ElectionTimeout = 400 * time.Millisecond },
+		})
 		c.StopZooKeeper()
 		c.StartNodes("n1")
 		taken, err := net.Listen("tcp", c.Stomp("n1"))

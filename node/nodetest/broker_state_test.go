@@ -29,7 +29,11 @@ func dialLeader(t *testing.T, c *nodetest.Cluster) *stomptest.Conn {
 
 func subscribe(t *testing.T, conn *stomptest.Conn, queue string, headers ...string) {
 	t.Helper()
-	require.NoError(t, conn.Request("SUBSCRIBE", "", append([]string{"id:" + queue, "destination:/queue/" + queue, "ack:client-individual"}, headers...)...))
+	require.NoError(t, conn.Request("SUBSCRIBE", "", append([]string{
+		"id:" + queue,
+		"destination:/queue/" + queue,
+		"ack:client-individual",
+	}, headers...)...))
 }
 
 func message(t *testing.T, conn *stomptest.Conn) *stomp.Frame {
@@ -40,7 +44,9 @@ func message(t *testing.T, conn *stomptest.Conn) *stomp.Frame {
 	return f
 }
 
-func unixMilli(d time.Duration) string { return strconv.FormatInt(time.Now().Add(d).UnixMilli(), 10) }
+func unixMilli(d time.Duration) string {
+	return strconv.FormatInt(time.Now().Add(d).UnixMilli(), 10)
+}
 
 // Redelivery counts, scheduled messages, deduplication IDs and dead letters are in the log, so they
 // survive a failover.

@@ -83,6 +83,8 @@ func TestStoppedNodesLeakNothing(t *testing.T) {
 		c.Stop(leader)
 		orders.ExactlyOnce()
 	})
-	require.Eventually(t, func() bool { return runtime.NumGoroutine() <= before }, nodetest.WaitTimeout, time.Millisecond,
+	require.Eventually(t, func() bool {
+		return runtime.NumGoroutine() <= before
+	}, nodetest.WaitTimeout, time.Millisecond,
 		"goroutines: %d before", before)
 }

@@ -82,10 +82,14 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 			corruptOldestSegment(t, c.NodeConfig(id).DataDir)
 			found := c.AwaitEvent(id, adminapi.KindCorruption, nil)
 			require.Contains(t, found.Text, "requesting a snapshot from the leader")
-			c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed a snapshot from") })
+			c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool {
+				return contains(e.Text, "installed a snapshot from")
+			})
 			c.Converged()
 			if id == leader {
-				c.AwaitEvent(id, adminapi.KindResigned, func(e nodetest.Event) bool { return contains(e.Text, "its log is corrupt") })
+				c.AwaitEvent(id, adminapi.KindResigned, func(e nodetest.Event) bool {
+					return contains(e.Text, "its log is corrupt")
+				})
 			}
 			require.Equal(t, incarnation, c.Status(id).Incarnation)
 			orders.Send(20)
@@ -117,7 +121,9 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 		corruptOldestSegment(t, c.NodeConfig(id).DataDir)
 		// Three messages precede the corruption. The leader can resign before it commits their ACKs.
 		orders.AtLeastOnce(3)
-		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed a snapshot from") })
+		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool {
+			return contains(e.Text, "installed a snapshot from")
+		})
 	})
 	t.Run("no intact copy exists", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: smallSegments})

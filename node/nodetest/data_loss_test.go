@@ -80,7 +80,9 @@ func TestDeletedLogIsRepairedFromTheLeader(t *testing.T) {
 				require.NoError(t, os.RemoveAll(filepath.Join(c.NodeConfig(id).DataDir, "log")))
 			}
 			for _, id := range ids {
-				c.AwaitEvent(id, adminapi.KindSnapshotStarted, func(e nodetest.Event) bool { return e.Fields["leader"] != "" })
+				c.AwaitEvent(id, adminapi.KindSnapshotStarted, func(e nodetest.Event) bool {
+					return e.Fields["leader"] != ""
+				})
 			}
 			c.Until("no problem remains", func() string {
 				h := findHealth(c)

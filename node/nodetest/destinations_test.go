@@ -174,7 +174,9 @@ func TestSelectorAwareGroupSurvivesSuspension(t *testing.T) {
 		followers := c.Followers(leader)
 		c.StopZooKeeper()
 		c.Stop(followers...)
-		c.AwaitEvent(leader, adminapi.KindNoQuorum, func(e nodetest.Event) bool { return contains(e.Text, "is isolated") })
+		c.AwaitEvent(leader, adminapi.KindNoQuorum, func(e nodetest.Event) bool {
+			return contains(e.Text, "is isolated")
+		})
 		c.StartZooKeeper()
 		c.StartNodes(followers...)
 	})

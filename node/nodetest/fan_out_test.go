@@ -20,7 +20,8 @@ import (
 func addSubscriptions(t *testing.T, c *nodetest.Cluster, n int) {
 	conn := dialAs(t, c, "app")
 	for i := range n {
-		require.NoError(t, conn.Request("SUBSCRIBE", "", "destination:/topic/t", fmt.Sprint("id:", i), fmt.Sprint("activemq.subscriptionName:", i)))
+		require.NoError(t, conn.Request("SUBSCRIBE", "", "destination:/topic/t", fmt.Sprint("id:", i),
+			fmt.Sprint("activemq.subscriptionName:", i)))
 	}
 	require.NoError(t, conn.Request("DISCONNECT", ""))
 }

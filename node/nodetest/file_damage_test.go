@@ -58,15 +58,41 @@ type fileKind struct {
 // fileKinds must agree with the table "Damaged files" in the manual.
 var fileKinds = []fileKind{
 	{name: "META", pattern: "META", verified: true, outcomes: [4]outcome{automatic, operator, operator, operator}},
-	{name: "version in META", pattern: "META", offset: len(`{"version":`), verified: true, outcomes: [4]outcome{automatic, operator, operator, operator}},
+	{
+		name:     "version in META",
+		pattern:  "META",
+		offset:   len(`{"version":`),
+		verified: true,
+		outcomes: [4]outcome{automatic, operator, operator, operator},
+	},
 	{name: "FLUSHED", pattern: "FLUSHED", verified: true},
 	{name: "START", pattern: "log/START", verified: true},
 	{name: "copy of START", pattern: "log/START.copy", verified: true},
 	{name: "first base file", pattern: "log/*.base", verified: true},
 	{name: "last base file", pattern: "log/*.base", nth: -1, verified: true},
-	{name: "segment header", pattern: "log/*.log", nth: -1, offset: 17, verified: true, outcomes: [4]outcome{automatic, prefix, prefix, prefix}},
-	{name: "active segment", pattern: "log/*.log", nth: -1, offset: wal.SegmentHeaderSize + 100, verified: true, outcomes: [4]outcome{operator, prefix, prefix, prefix}},
-	{name: "sealed segment", pattern: "log/*.log", nth: -2, verified: true, outcomes: [4]outcome{operator, prefix, prefix, prefix}},
+	{
+		name:     "segment header",
+		pattern:  "log/*.log",
+		nth:      -1,
+		offset:   17,
+		verified: true,
+		outcomes: [4]outcome{automatic, prefix, prefix, prefix},
+	},
+	{
+		name:     "active segment",
+		pattern:  "log/*.log",
+		nth:      -1,
+		offset:   wal.SegmentHeaderSize + 100,
+		verified: true,
+		outcomes: [4]outcome{operator, prefix, prefix, prefix},
+	},
+	{
+		name:     "sealed segment",
+		pattern:  "log/*.log",
+		nth:      -2,
+		verified: true,
+		outcomes: [4]outcome{operator, prefix, prefix, prefix},
+	},
 	{name: "spare segment", pattern: "log/*.tmp"},
 	{name: "index table", pattern: "index/*.ldb", nth: -1, verified: true},
 	{name: "index journal", pattern: "index/*.log", verified: true},
@@ -141,12 +167,15 @@ func newDamageFixture(t *testing.T, nodes int) *damageFixture {
 	f := &damageFixture{nodes: nodes}
 	_, f.certs = issueNodeCertificates(t)
 	trims := func() bool { return len(f.copies) < 2 }
-	c := nodetest.New(t, nodetest.Config{Nodes: nodes, Edit: func(cfg *node.Config) {
-		f.edit(cfg)
-		if trims() {
-			fastRetention(cfg)
-		}
-	}})
+	c := nodetest.New(t, nodetest.Config{
+		Nodes: nodes,
+		Edit: func(cfg *node.Config) {
+			f.edit(cfg)
+			if trims() {
+				fastRetention(cfg)
+			}
+		},
+	})
 	orders := c.Traffic("orders").Padded(3000)
 	for range 4 {
 		c.StartNodes(c.IDs()...)
@@ -183,7 +212,10 @@ func newDamageFixture(t *testing.T, nodes int) *damageFixture {
 func requireKnownFiles(t *testing.T, dir string) {
 	t.Helper()
 	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
-		matches := func(k fileKind) bool { ok, _ := filepath.Match(k.pattern, path); return ok }
+		matches := func(k fileKind) bool {
+			ok, _ := filepath.Match(k.pattern, path)
+			return ok
+		}
 		if err == nil && !d.IsDir() && !slices.ContainsFunc(fileKinds, matches) {
 			t.Errorf("%s has no answer to damage: add it to fileKinds and to the manual", path)
 		}
@@ -281,7 +313,9 @@ func (f *damageFixture) checkDamage(t *testing.T, kind fileKind, damage, victims
 		awaitOrders(t, c, ordersPerRun, func() {})
 	}
 	for _, id := range c.IDs() {
-		c.Until(id+" has repaired its files", func() string { return strings.Join(verifyDir(c.NodeConfig(id).DataDir), "\n") })
+		c.Until(id+" has repaired its files", func() string {
+			return strings.Join(verifyDir(c.NodeConfig(id).DataDir), "\n")
+		})
 	}
 	stopConverged(c)
 	for _, id := range c.IDs() {
@@ -318,7 +352,14 @@ func forceRecovery(t *testing.T, c *nodetest.Cluster) string {
 	var r adminapi.RecoveryRequest
 	for _, id := range c.IDs() {
 		s := c.Status(id)
-		r.Nodes = append(r.Nodes, adminapi.RecoveryNode{Node: id, ClusterID: s.ClusterID, Incarnation: s.Incarnation, Role: s.Role, Epoch: s.Epoch, Storage: &s.Storage})
+		r.Nodes = append(r.Nodes, adminapi.RecoveryNode{
+			Node:        id,
+			ClusterID:   s.ClusterID,
+			Incarnation: s.Incarnation,
+			Role:        s.Role,
+			Epoch:       s.Epoch,
+			Storage:     &s.Storage,
+		})
 	}
 	preview, err := adminOf(c, "n1").PreviewRecovery(t.Context(), r)
 	if err == nil {

@@ -28,9 +28,12 @@ func TestFailedFsyncStopsNode(t *testing.T) {
 	orders := c.Traffic("orders")
 	stop := orders.Produce(4)
 	orders.AwaitReceipts(100)
-	disks[leader].Set(vfstest.Rule{Err: syscall.EIO, Match: func(op vfs.Op) bool {
-		return op.Kind == vfs.OpSync && strings.Contains(op.Name, "/log/")
-	}})
+	disks[leader].Set(vfstest.Rule{
+		Err: syscall.EIO,
+		Match: func(op vfs.Op) bool {
+			return op.Kind == vfs.OpSync && strings.Contains(op.Name, "/log/")
+		},
+	})
 	err := c.Ended(leader)
 	require.ErrorIs(t, err, syscall.EIO)
 	require.ErrorContains(t, err, "sync ")

@@ -18,7 +18,10 @@ import (
 func malformedBatch() *record.Batch {
 	b := record.NewBatch(100)
 	b.Add(record.TypeAck, record.Ack{Queue: "orders", Sequences: []record.Sequence{1}}.AppendTo)
-	b.Add(record.TypeEnqueue, record.Enqueue{Queue: "late", Message: record.Message{ID: "ID-never", Deadline: -9223372036854773809}}.AppendTo)
+	b.Add(record.TypeEnqueue, record.Enqueue{
+		Queue:   "late",
+		Message: record.Message{ID: "ID-never", Deadline: -9223372036854773809},
+	}.AppendTo)
 	return b
 }
 
@@ -92,7 +95,11 @@ func TestLeadershipMovesToNodeThatCanApply(t *testing.T) {
 	s, err := store.Open(store.Config{Dir: c.NodeConfig(able).DataDir})
 	require.NoError(t, err)
 	h := leader.Halt.Skip()
-	s.Index().Skip(index.Skipped{Skip: record.Skip{Position: record.Position(h.Position), Epoch: record.Epoch(h.Epoch), BodyCRC: h.Checksum}})
+	s.Index().Skip(index.Skipped{Skip: record.Skip{
+		Position: record.Position(h.Position),
+		Epoch:    record.Epoch(h.Epoch),
+		BodyCRC:  h.Checksum,
+	}})
 	require.NoError(t, s.Close())
 	c.StartNodes(able)
 	c.Until("who can apply the log serves", func() string {
@@ -135,7 +142,9 @@ func TestSkipUnappliableBatch(t *testing.T) {
 	require.NoError(t, adminOf(c, leader.Node).Skip(ctx, h.Skip()))
 
 	c.Healthy()
-	require.Eventually(t, func() bool { return c.Status(leader.Node).Halt == nil }, nodetest.WaitTimeout, time.Millisecond, "another may be past it first")
+	require.Eventually(t, func() bool {
+		return c.Status(leader.Node).Halt == nil
+	}, nodetest.WaitTimeout, time.Millisecond, "another may be past it first")
 	require.ErrorContains(t, adminOf(c, c.Leader()).Skip(ctx, h.Skip()), "is not halted")
 	orders.Send(10)
 	same := func() {

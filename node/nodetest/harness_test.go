@@ -69,7 +69,14 @@ func New(t testing.TB, cfg Config) *Cluster {
 	if cfg.Nodes == 0 {
 		cfg.Nodes = 3
 	}
-	c := &Cluster{t: t, cfg: cfg, dir: t.TempDir(), log: &recorder{}, nodes: map[string]*member{}, basePort: batontest.ReservePorts(t, portsMax)}
+	c := &Cluster{
+		t:        t,
+		cfg:      cfg,
+		dir:      t.TempDir(),
+		log:      &recorder{},
+		nodes:    map[string]*member{},
+		basePort: batontest.ReservePorts(t, portsMax),
+	}
 	t.Cleanup(c.close)
 	if len(cfg.ZooKeeper) == 0 {
 		c.zkAt = loopbackAddress(c.allocatePort())
@@ -134,7 +141,11 @@ func Start(t testing.TB, cfg Config) *Cluster {
 // StartZooKeeper starts the embedded server. Its address stays the same across restarts.
 func (c *Cluster) StartZooKeeper() {
 	c.t.Helper()
-	cfg := devserver.Config{Listen: c.zkAt, MinSessionTimeout: zktest.MinSessionTimeout, MaxSessionTimeout: zktest.MaxSessionTimeout}
+	cfg := devserver.Config{
+		Listen:            c.zkAt,
+		MinSessionTimeout: zktest.MinSessionTimeout,
+		MaxSessionTimeout: zktest.MaxSessionTimeout,
+	}
 	if !c.cfg.VolatileZooKeeper {
 		cfg.DataDir = filepath.Join(c.dir, "zookeeper")
 	}
@@ -158,10 +169,19 @@ func (c *Cluster) StopZooKeeper() {
 func (c *Cluster) NodeConfig(id string) node.Config {
 	m := c.lookupMember(id)
 	cfg := node.Config{
-		ID: id, DataDir: m.dir, Replicas: c.cfg.Nodes, ZK: c.cfg.ZooKeeper,
-		Listen:          listener.Addresses{listener.STOMP: m.stomp, listener.OpenWire: listener.None, listener.Repl: "127.0.0.1:0", listener.Admin: "127.0.0.1:0"},
-		ElectionTimeout: ElectionTimeout, Logger: slog.New(nodeHandler{rec: c.log, node: id}),
-		OnEvent: func(e adminapi.Event) { c.log.recordEvent(id, e) },
+		ID:       id,
+		DataDir:  m.dir,
+		Replicas: c.cfg.Nodes,
+		ZK:       c.cfg.ZooKeeper,
+		Listen: listener.Addresses{
+			listener.STOMP:    m.stomp,
+			listener.OpenWire: listener.None,
+			listener.Repl:     "127.0.0.1:0",
+			listener.Admin:    "127.0.0.1:0",
+		},
+		ElectionTimeout: ElectionTimeout,
+		Logger:          slog.New(nodeHandler{rec: c.log, node: id}),
+		OnEvent:         func(e adminapi.Event) { c.log.recordEvent(id, e) },
 	}
 	if m.repl != "" {
 		cfg.Listen[listener.Repl] = m.repl

@@ -28,14 +28,17 @@ var testDNS struct {
 }
 
 func init() {
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		if testDNS.down.Load() {
-			return nil, errors.New("the name server is down")
-		}
-		client, server := net.Pipe()
-		go answerDNSQuery(server)
-		return client, nil
-	}}
+	net.DefaultResolver = &net.Resolver{
+		PreferGo: true,
+		Dial: func(context.Context, string, string) (net.Conn, error) {
+			if testDNS.down.Load() {
+				return nil, errors.New("the name server is down")
+			}
+			client, server := net.Pipe()
+			go answerDNSQuery(server)
+			return client, nil
+		},
+	}
 }
 
 // answerDNSQuery answers one query in the TCP format of RFC 1035.
@@ -68,12 +71,15 @@ func withHostName(label, address string) string {
 // The nodes start before ZooKeeper's name exists. Failover then works without a name server,
 // although no node has dialed the new leader before.
 func TestFailoverWithoutDNS(t *testing.T) {
-	c := nodetest.New(t, nodetest.Config{Links: true, Edit: func(cfg *node.Config) {
-		testDNS.known.Store(cfg.ID, true)
-		cfg.ZK = []string{withHostName("zk", cfg.ZK[0])}
-		cfg.ReplVia = nil
-		cfg.Advertise[listener.Repl] = withHostName(cfg.ID, cfg.Listen[listener.Repl])
-	}})
+	c := nodetest.New(t, nodetest.Config{
+		Links: true,
+		Edit: func(cfg *node.Config) {
+			testDNS.known.Store(cfg.ID, true)
+			cfg.ZK = []string{withHostName("zk", cfg.ZK[0])}
+			cfg.ReplVia = nil
+			cfg.Advertise[listener.Repl] = withHostName(cfg.ID, cfg.Listen[listener.Repl])
+		},
+	})
 	c.StartNodes("n1", "n2", "n3")
 	testDNS.known.Store("zk", true)
 	leader := c.Healthy()
@@ -99,12 +105,19 @@ func (f onWrite) Write(b []byte) (int, error) {
 func TestWaitForNames(t *testing.T) {
 	// wait calls onWarning when the node logs that it waits for a name.
 	wait := func(ctx context.Context, listen string, onWarning func()) error {
-		return node.WaitForNames(ctx, node.Config{ID: "n1", DataDir: t.TempDir(), ZK: []string{"127.0.0.1:1"}, Listen: listener.Addresses{listener.Repl: listen}, Plain: []string{"repl"},
-			Token: "0123456789abcdef0123456789abcdef", Logger: slog.New(slog.NewTextHandler(onWrite(func(line string) {
+		return node.WaitForNames(ctx, node.Config{
+			ID:      "n1",
+			DataDir: t.TempDir(),
+			ZK:      []string{"127.0.0.1:1"},
+			Listen:  listener.Addresses{listener.Repl: listen},
+			Plain:   []string{"repl"},
+			Token:   "0123456789abcdef0123456789abcdef",
+			Logger: slog.New(slog.NewTextHandler(onWrite(func(line string) {
 				if strings.Contains(line, "waiting for host name to resolve") {
 					onWarning()
 				}
-			}), nil))})
+			}), nil)),
+		})
 	}
 	require.NoError(t, wait(t.Context(), "late.test:1", func() { testDNS.known.Store("late", true) }))
 	ctx, stop := context.WithCancel(t.Context())

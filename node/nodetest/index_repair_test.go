@@ -46,13 +46,16 @@ func TestIndexReadErrorStartsRebuild(t *testing.T) {
 			for _, id := range []string{"n1", "n2", "n3"} {
 				disks[id] = vfstest.NewFaults(vfs.OS{})
 			}
-			c := nodetest.Start(t, nodetest.Config{Nodes: tc.nodes, Edit: func(cfg *node.Config) {
-				cfg.FS = disks[cfg.ID]
-				if tc.scrubber {
-					cfg.ScrubRate = 1 << 30
-					cfg.ScrubInterval = 10 * time.Millisecond
-				}
-			}})
+			c := nodetest.Start(t, nodetest.Config{
+				Nodes: tc.nodes,
+				Edit: func(cfg *node.Config) {
+					cfg.FS = disks[cfg.ID]
+					if tc.scrubber {
+						cfg.ScrubRate = 1 << 30
+						cfg.ScrubInterval = 10 * time.Millisecond
+					}
+				},
+			})
 			orders := c.Traffic("orders")
 			stop := orders.Produce(32)
 			orders.AwaitReceipts(4000) // enough for several blocks of a table

@@ -46,7 +46,9 @@ func TestIndexIsDerivedFromTheLog(t *testing.T) {
 	c.StartNodes(c.IDs()...)
 	c.Converged()
 	for _, id := range c.IDs() {
-		c.AwaitEvent(id, adminapi.KindRecovered, func(e nodetest.Event) bool { return contains(e.Text, "the index was rebuilt") })
+		c.AwaitEvent(id, adminapi.KindRecovered, func(e nodetest.Event) bool {
+			return contains(e.Text, "the index was rebuilt")
+		})
 		require.EqualValues(t, 100, c.Queue(id, "orders").Depth, id)
 		require.EqualValues(t, 30, c.Queue(id, "done").Enqueued, id)
 		require.EqualValues(t, 0, c.Queue(id, "done").Depth, "%s: what was acknowledged stays so", id)
@@ -94,7 +96,9 @@ func TestWipedFollowerRejoinsAsLearner(t *testing.T) {
 	require.Equal(t, leader, c.Healthy())
 	fresh := c.Status(wiped).Incarnation
 	require.NotEqual(t, old, fresh)
-	registered := c.AwaitEvent(leader, adminapi.KindRegistered, func(e nodetest.Event) bool { return e.Fields["incarnation"] == fresh })
+	registered := c.AwaitEvent(leader, adminapi.KindRegistered, func(e nodetest.Event) bool {
+		return e.Fields["incarnation"] == fresh
+	})
 	require.Equal(t, wiped, registered.Fields["member"])
 	c.Converged()
 	require.EqualValues(t, 100, c.Queue(wiped, "orders").Depth)
@@ -198,7 +202,9 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 		require.Empty(t, c.Events(id, adminapi.KindLinkLost), "the twin took its link")
 		c.Stop(id)
 		c.Traffic("without").Send(20)
-		require.Never(t, func() bool { return c.Status(twin).Role != adminapi.RoleRefused }, time.Second, 20*time.Millisecond, "it would vote with an old log")
+		require.Never(t, func() bool {
+			return c.Status(twin).Role != adminapi.RoleRefused
+		}, time.Second, 20*time.Millisecond, "it would vote with an old log")
 		c.StartAs(id, c.NodeConfig(id))
 		c.Stop(twin)
 		require.Equal(t, leader, c.Healthy())

@@ -156,7 +156,12 @@ func TestPartitionsHealInAnyOrder(t *testing.T) {
 			}
 		}
 	}
-	modes := []tcpproxy.PartitionMode{tcpproxy.PartitionSilent, tcpproxy.PartitionReset, tcpproxy.PartitionToTarget, tcpproxy.PartitionToDialler}
+	modes := []tcpproxy.PartitionMode{
+		tcpproxy.PartitionSilent,
+		tcpproxy.PartitionReset,
+		tcpproxy.PartitionToTarget,
+		tcpproxy.PartitionToDialler,
+	}
 	for range 3 {
 		rng.Shuffle(len(pairs), func(i, j int) { pairs[i], pairs[j] = pairs[j], pairs[i] })
 		for _, p := range pairs {

@@ -24,11 +24,14 @@ destinations:
 	require.NoError(t, err)
 	declared, err := policy.ParseDeclared(file)
 	require.NoError(t, err)
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Policies, cfg.Declared = rules, declared }})
+	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+		cfg.Policies, cfg.Declared = rules, declared
+	}})
 
 	conn := dialAs(t, c, "app")
 	send(t, conn, "/topic/VirtualTopic.x", "collected")
-	require.NoError(t, conn.Request("SUBSCRIBE", "", "id:t", "destination:/topic/t", "activemq.subscriptionName:s", "ack:client-individual"))
+	require.NoError(t, conn.Request("SUBSCRIBE", "", "id:t", "destination:/topic/t", "activemq.subscriptionName:s",
+		"ack:client-individual"))
 	subscribe(t, conn, "session")
 	send(t, conn, "/queue/session", "consumed")
 	receiveBodies(t, conn, 1)
@@ -36,7 +39,9 @@ destinations:
 	c.Stop(c.Leader())
 
 	leader := c.Leader()
-	c.AwaitEvent(leader, adminapi.KindSubscriptionExpired, func(e nodetest.Event) bool { return e.Fields["messages"] == "1" })
+	c.AwaitEvent(leader, adminapi.KindSubscriptionExpired, func(e nodetest.Event) bool {
+		return e.Fields["messages"] == "1"
+	})
 	admin := adminOf(c, leader)
 	c.Until("only the declared queues remain", func() string {
 		if len(depths(t, admin)) != 2 {

@@ -45,7 +45,9 @@ func TestFollowerIsReadyOnlyAfterCatchUp(t *testing.T) {
 // A restarted node advertises an address at which another member responds, as with a stale DNS record.
 func TestFollowerIsReadyOnlyIfPeersReachIt(t *testing.T) {
 	advertise := map[string]string{}
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Advertise[listener.Repl] = advertise[cfg.ID] }})
+	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+		cfg.Advertise[listener.Repl] = advertise[cfg.ID]
+	}})
 	awaitReady := func(id string) {
 		c.Until(id+" is ready", func() string { return c.Status(id).NotReadyReason })
 	}

@@ -52,7 +52,10 @@ func TestHigherReplicasNeedsMemberAdd(t *testing.T) {
 			}
 			cl.Until("the member names the command", func() string {
 				s := cl.Status("n1")
-				text := problem.Find(problem.Cluster{Now: s.Now, Nodes: []adminapi.NodeReport{{Node: s.Node, Status: &s}}}).Reason
+				text := problem.Find(problem.Cluster{
+					Now:   s.Now,
+					Nodes: []adminapi.NodeReport{{Node: s.Node, Status: &s}},
+				}).Reason
 				if !strings.HasSuffix(text, "baton member add "+strings.Join(fresh, " ")) {
 					return fmt.Sprintf("it reports %q", text)
 				}

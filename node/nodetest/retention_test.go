@@ -53,7 +53,9 @@ func fillAndConsume(t *testing.T, c *nodetest.Cluster, queue string, bytes int64
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
 	defer cancel()
-	_, err := cl.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, 0, func(m *client.Message) { _ = m.AckAsync(func(error) {}) })
+	_, err := cl.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, 0, func(m *client.Message) {
+		_ = m.AckAsync(func(error) {})
+	})
 	require.NoError(t, err)
 	fillLog(t, c, queue, bytes)
 	leader := c.Leader()

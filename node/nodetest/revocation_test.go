@@ -30,7 +30,10 @@ func TestCertificateRevocation(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*nodetest.WaitTimeout)
 	defer cancel()
 	api := func(k *certs.Keys, id string) *adminapi.Client {
-		return &adminapi.Client{Address: c.Status(id).Addresses[listener.Admin], HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: k.NodeClientConfig("")})}
+		return &adminapi.Client{
+			Address: c.Status(id).Addresses[listener.Admin],
+			HTTP:    adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: k.NodeClientConfig("")}),
+		}
 	}
 	requireRevoked := func(k *certs.Keys) {
 		for _, id := range c.Running() {
@@ -90,7 +93,10 @@ func TestCertificateRevocation(t *testing.T) {
 
 	// A removed node can join again only with a new certificate.
 	c.ChangeMembers(nil, []string{other})
-	require.Eventually(t, func() bool { _, err := api(otherCert, c.Leader()).Status(ctx); return err != nil }, nodetest.WaitTimeout, 10*time.Millisecond)
+	require.Eventually(t, func() bool {
+		_, err := api(otherCert, c.Leader()).Status(ctx)
+		return err != nil
+	}, nodetest.WaitTimeout, 10*time.Millisecond)
 	c.Stop(other)
 	c.Wipe(other)
 	dirs[other] = certstest.TempDir(t, a, certs.Node, other, time.Now(), certs.Lifetime)

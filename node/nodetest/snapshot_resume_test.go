@@ -18,10 +18,13 @@ import (
 func TestSnapshotTransferResumes(t *testing.T) {
 	skipUnlessLong(t)
 	const size = 100 * segment // of the snapshot, and a little more
-	c := nodetest.Start(t, nodetest.Config{Links: true, Edit: func(cfg *node.Config) {
-		fastRetention(cfg)
-		cfg.RetainBytes, cfg.CompactBytes = 60*segment, 1<<30
-	}})
+	c := nodetest.Start(t, nodetest.Config{
+		Links: true,
+		Edit: func(cfg *node.Config) {
+			fastRetention(cfg)
+			cfg.RetainBytes, cfg.CompactBytes = 60*segment, 1<<30
+		},
+	})
 	leader := c.Healthy()
 	away := c.Followers(leader)[0]
 	c.Stop(away)
@@ -47,7 +50,9 @@ func TestSnapshotTransferResumes(t *testing.T) {
 		return fmt.Sprintf("%d bytes are", done)
 	})
 	link.Partition(tcpproxy.PartitionReset)
-	c.AwaitEvent(leader, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "will be retried") })
+	c.AwaitEvent(leader, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool {
+		return contains(e.Text, "will be retried")
+	})
 	c.Stop(away)
 	fillAndConsume(t, c, "kept", segment) // now all of it could go but 60 segments
 	fillAndConsume(t, c, "q", 8*segment)

@@ -69,7 +69,11 @@ func anything(vfs.Op) bool   { return true }         // like an unreachable file
 // another node serves. Its status reports the stall. It rejoins when the disk recovers.
 func TestLeaderWithStalledDiskResigns(t *testing.T) {
 	skipUnlessLong(t)
-	for name, keeps := range map[string]func(vfs.Op) bool{"fsync hangs": syncs, "all writes hang": changes, "all disk operations hang": anything} {
+	for name, keeps := range map[string]func(vfs.Op) bool{
+		"fsync hangs":              syncs,
+		"all writes hang":          changes,
+		"all disk operations hang": anything,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout
 			var d stallableDisks
@@ -110,7 +114,11 @@ func awaitClientPortClosed(c *nodetest.Cluster, id string) {
 // reports the stall.
 func TestStalledLeaderDoesNotResignWithoutHealthyQuorum(t *testing.T) {
 	skipUnlessLong(t)
-	for name, keeps := range map[string]func(vfs.Op) bool{"fsync hangs": syncs, "all writes hang": changes, "all disk operations hang": anything} {
+	for name, keeps := range map[string]func(vfs.Op) bool{
+		"fsync hangs":              syncs,
+		"all writes hang":          changes,
+		"all disk operations hang": anything,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // every step waits for a timeout
 			var d stallableDisks

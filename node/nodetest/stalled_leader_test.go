@@ -76,7 +76,9 @@ func TestStuckLeaderIsReportedAndReplaced(t *testing.T) {
 	awaitNewLeader(c, old)
 	orders.AwaitReceipts(50)
 	release()
-	c.AwaitEvent(old, adminapi.KindResigned, func(e nodetest.Event) bool { return contains(e.Text, "has made no progress") })
+	c.AwaitEvent(old, adminapi.KindResigned, func(e nodetest.Event) bool {
+		return contains(e.Text, "has made no progress")
+	})
 	stop()
 	c.Converged()
 	orders.ExactlyOnce()

@@ -44,7 +44,10 @@ func awaitRecorded(c *nodetest.Cluster, holder, id string) {
 
 func TestRolledBackDiskDoesNotVote(t *testing.T) {
 	skipUnlessLong(t)
-	for name, wipeZooKeeper := range map[string]bool{"ZooKeeper has the progress record": false, "only a peer has the progress record": true} {
+	for name, wipeZooKeeper := range map[string]bool{
+		"ZooKeeper has the progress record":   false,
+		"only a peer has the progress record": true,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := nodetest.Start(t, nodetest.Config{VolatileZooKeeper: true})
@@ -97,7 +100,9 @@ func TestIntactLogRepairsTwoCorruptLogs(t *testing.T) {
 	corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
 	corruptOldestSegment(t, c.NodeConfig(second).DataDir)
 	for _, id := range []string{leader, second} {
-		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed a snapshot from "+intact) })
+		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool {
+			return contains(e.Text, "installed a snapshot from "+intact)
+		})
 	}
 	require.Equal(t, intact, c.Healthy())
 	orders.ExactlyOnce()
@@ -167,7 +172,10 @@ func TestSuspectTailsOnAllNodesRecoverAutomatically(t *testing.T) {
 		log, err := store.SurveyLog(t.Context(), store.Config{Dir: dir}, store.CurrentLog)
 		require.NoError(t, err)
 		b := record.NewBatch(100)
-		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "orders", Message: record.Message{ID: "x", Body: []byte("never confirmed")}}.AppendTo)
+		b.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   "orders",
+			Message: record.Message{ID: "x", Body: []byte("never confirmed")},
+		}.AppendTo)
 		torn := b.Seal(log.End.Epoch, log.End.Position, 0, time.Now(), b.BodyChecksum())
 		copy(torn[len(torn)-9:], "garbled!!")
 		f, err := os.OpenFile(filepath.Join(dir, "log", "0000000000000000.log"), os.O_WRONLY, 0)
@@ -191,7 +199,10 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 	defer source.Close()
 	require.NoError(t, source.SetIdentity("old", "n1"))
 	b := record.NewBatch(100)
-	b.Add(record.TypeEnqueue, record.Enqueue{Queue: "orders", Message: record.Message{ID: "x", Body: []byte("kept")}}.AppendTo)
+	b.Add(record.TypeEnqueue, record.Enqueue{
+		Queue:   "orders",
+		Message: record.Message{ID: "x", Body: []byte("kept")},
+	}.AppendTo)
 	_, err = source.Log().Append(1, 0, b)
 	require.NoError(t, err)
 	snap, err := source.Snapshot(t.Context())
@@ -207,8 +218,10 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 		c.StartNodes("n1")
 	}
 	for name, await := range map[string]func(*nodetest.Cluster){
-		"before the empty nodes form a cluster": func(c *nodetest.Cluster) { awaitReason(c, "n2", "2 of 3 nodes are running and none has data") },
-		"after the empty nodes form a cluster":  func(c *nodetest.Cluster) { c.Healthy() },
+		"before the empty nodes form a cluster": func(c *nodetest.Cluster) {
+			awaitReason(c, "n2", "2 of 3 nodes are running and none has data")
+		},
+		"after the empty nodes form a cluster": func(c *nodetest.Cluster) { c.Healthy() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

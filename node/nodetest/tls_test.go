@@ -63,7 +63,12 @@ func TestClusterWithTLS(t *testing.T) {
 
 	t.Run("clients need a certificate", func(t *testing.T) {
 		with := func(k *certs.Keys) error {
-			cl, err := client.Dial(ctx, client.Config{Addresses: []string{c.Stomp(leader)}, Secure: true, TLS: k.NodeClientConfig(""), MaxReconnectAttempts: 1})
+			cl, err := client.Dial(ctx, client.Config{
+				Addresses:            []string{c.Stomp(leader)},
+				Secure:               true,
+				TLS:                  k.NodeClientConfig(""),
+				MaxReconnectAttempts: 1,
+			})
 			if err == nil {
 				_, err = cl.Send(ctx, "/queue/q", "", []byte("hello"), nil)
 				cl.Close()
@@ -77,13 +82,19 @@ func TestClusterWithTLS(t *testing.T) {
 		at := c.Status(leader).Addresses[listener.Admin]
 		_, err := (&adminapi.Client{Address: at}).Status(ctx)
 		require.ErrorContains(t, err, "this port requires TLS")
-		_, err = (&adminapi.Client{Address: at, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.NodeClientConfig("")})}).Status(ctx)
+		_, err = (&adminapi.Client{
+			Address: at,
+			HTTP:    adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.NodeClientConfig("")}),
+		}).Status(ctx)
 		require.ErrorContains(t, err, "pass a client certificate with --cert")
 		r, err := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.NodeClientConfig("")}).Get("http://" + at + "/readyz")
 		require.NoError(t, err)
 		defer r.Body.Close()
 		require.Equal(t, 200, r.StatusCode)
-		st, err := (&adminapi.Client{Address: at, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: ann.NodeClientConfig(leader)})}).Status(ctx)
+		st, err := (&adminapi.Client{
+			Address: at,
+			HTTP:    adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: ann.NodeClientConfig(leader)}),
+		}).Status(ctx)
 		require.NoError(t, err)
 		require.True(t, st.Security.TLS)
 		require.WithinDuration(t, time.Now().Add(certs.Lifetime), st.Security.Expires, time.Hour)
@@ -100,7 +111,9 @@ func TestClusterWithTLS(t *testing.T) {
 
 		cfg.TLS = ""
 		c.StartAs(follower, cfg)
-		told := c.AwaitEvent(follower, adminapi.KindRefused, func(e nodetest.Event) bool { return strings.Contains(e.Text, "TLS") })
+		told := c.AwaitEvent(follower, adminapi.KindRefused, func(e nodetest.Event) bool {
+			return strings.Contains(e.Text, "TLS")
+		})
 		require.Contains(t, told.Text, "requires TLS for replication; start this node with --tls")
 		c.Stop(follower)
 		c.StartNodes(follower)

@@ -12,7 +12,11 @@ import (
 // A leader writes only record types that all running members can decode.
 func TestMemberTooOldForRecordType(t *testing.T) {
 	const next = record.NewestType + 1
-	s := group.Snapshot{Cluster: &group.ClusterData{Members: map[string]group.Registration{"n1": {Incarnation: "a"}, "n2": {Incarnation: "b"}, "away": {Incarnation: "c"}}}}
+	s := group.Snapshot{Cluster: &group.ClusterData{Members: map[string]group.Registration{
+		"n1":   {Incarnation: "a"},
+		"n2":   {Incarnation: "b"},
+		"away": {Incarnation: "c"},
+	}}}
 	is := func(node, incarnation string, format record.Type) group.Member {
 		return group.Member{Data: group.MemberData{Node: node, Incarnation: incarnation, Format: int(format)}}
 	}

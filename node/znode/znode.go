@@ -25,11 +25,26 @@ func ViewOf(s group.Snapshot) election.View {
 		v.Connected = false // the cluster znode is malformed; wait instead of bootstrapping a new cluster
 	}
 	if s.Cluster != nil {
-		v.Cluster = election.Cluster{ID: s.Cluster.ClusterID, Replicas: s.Cluster.Replicas, Members: map[string]string{},
-			Epoch: record.Epoch(s.Cluster.Epoch), Phase: election.Phase(s.Cluster.Phase), Leader: s.Cluster.Leader, Prefer: s.Cluster.Prefer, Ballot: s.Cluster.Ballot, Restored: s.Cluster.Restored,
-			MembershipVersion: s.Cluster.MembershipVersion, Target: s.Cluster.Target}
+		v.Cluster = election.Cluster{
+			ID:                s.Cluster.ClusterID,
+			Replicas:          s.Cluster.Replicas,
+			Members:           map[string]string{},
+			Epoch:             record.Epoch(s.Cluster.Epoch),
+			Phase:             election.Phase(s.Cluster.Phase),
+			Leader:            s.Cluster.Leader,
+			Prefer:            s.Cluster.Prefer,
+			Ballot:            s.Cluster.Ballot,
+			Restored:          s.Cluster.Restored,
+			MembershipVersion: s.Cluster.MembershipVersion,
+			Target:            s.Cluster.Target,
+		}
 		f := s.Cluster.Forced
-		v.Cluster.Forced = election.Forced{Epoch: record.Epoch(f.Epoch), Incarnation: f.Incarnation, End: LogEndOf(f.End), Salvage: f.Salvage}
+		v.Cluster.Forced = election.Forced{
+			Epoch:       record.Epoch(f.Epoch),
+			Incarnation: f.Incarnation,
+			End:         LogEndOf(f.End),
+			Salvage:     f.Salvage,
+		}
 		for node, m := range s.Cluster.Members {
 			v.Cluster.Members[node] = m.Incarnation
 		}
@@ -48,10 +63,19 @@ func ViewOf(s group.Snapshot) election.View {
 		if d.State == adminapi.RoleRefused {
 			continue // a refused process must not hide an active one with the same ID
 		}
-		e := election.Member{Node: d.Node, Incarnation: d.Incarnation, Sequence: m.Sequence,
-			LastEpoch: record.Epoch(d.Epoch), Position: d.Position, Sealed: record.Epoch(d.Sealed), Ballot: d.Ballot,
-			Suspect: record.Epoch(d.Suspect), Weight: d.Weight, Replicas: d.Replicas,
-			Loss: record.Loss{Known: LogEndOf(d.Loss.Known), Possible: LogEndOf(d.Loss.Possible)}}
+		e := election.Member{
+			Node:        d.Node,
+			Incarnation: d.Incarnation,
+			Sequence:    m.Sequence,
+			LastEpoch:   record.Epoch(d.Epoch),
+			Position:    d.Position,
+			Sealed:      record.Epoch(d.Sealed),
+			Ballot:      d.Ballot,
+			Suspect:     record.Epoch(d.Suspect),
+			Weight:      d.Weight,
+			Replicas:    d.Replicas,
+			Loss:        record.Loss{Known: LogEndOf(d.Loss.Known), Possible: LogEndOf(d.Loss.Possible)},
+		}
 		e.Unhealthy = d.Trouble != ""
 		e.Confirmed = record.Epoch(d.Confirmed)
 		e.Stall = election.Stall{Epoch: record.Epoch(d.Stall.Epoch), Count: d.Stall.Count}
@@ -73,10 +97,25 @@ func LogEndData(e record.LogEnd) group.LogEnd {
 
 // ClusterData converts a cluster to the form in which ZooKeeper stores it.
 func ClusterData(c election.Cluster) group.ClusterData {
-	d := group.ClusterData{ClusterID: c.ID, Replicas: c.Replicas, Members: map[string]group.Registration{},
-		Epoch: uint64(c.Epoch), Phase: string(c.Phase), Leader: c.Leader, Prefer: c.Prefer, Ballot: c.Ballot, Restored: c.Restored,
-		MembershipVersion: c.MembershipVersion, Target: c.Target,
-		Forced: group.Forced{Epoch: uint64(c.Forced.Epoch), Incarnation: c.Forced.Incarnation, End: LogEndData(c.Forced.End), Salvage: c.Forced.Salvage}}
+	d := group.ClusterData{
+		ClusterID:         c.ID,
+		Replicas:          c.Replicas,
+		Members:           map[string]group.Registration{},
+		Epoch:             uint64(c.Epoch),
+		Phase:             string(c.Phase),
+		Leader:            c.Leader,
+		Prefer:            c.Prefer,
+		Ballot:            c.Ballot,
+		Restored:          c.Restored,
+		MembershipVersion: c.MembershipVersion,
+		Target:            c.Target,
+		Forced: group.Forced{
+			Epoch:       uint64(c.Forced.Epoch),
+			Incarnation: c.Forced.Incarnation,
+			End:         LogEndData(c.Forced.End),
+			Salvage:     c.Forced.Salvage,
+		},
+	}
 	for node, inc := range c.Members {
 		d.Members[node] = group.Registration{Incarnation: inc}
 	}

@@ -58,7 +58,9 @@ func (s Self) admissionConditions(v View) [admissionCount]bool {
 	// Before the first epoch, a new disk can safely replace the registered disk. Later, the new
 	// disk is admitted as a learner.
 	replacesDisk := listed && registeredDisk != s.Incarnation && c.Epoch == 0
-	diskInUse := slices.ContainsFunc(v.Members, func(m Member) bool { return m.Node == s.Node && m.Incarnation == registeredDisk })
+	diskInUse := slices.ContainsFunc(v.Members, func(m Member) bool {
+		return m.Node == s.Node && m.Incarnation == registeredDisk
+	})
 	freeSlot := len(c.Members) < c.Replicas
 	flagTooHigh := s.Replicas > c.Replicas
 

@@ -18,13 +18,23 @@ func recreateAsLeader(v View, s Self) Step {
 	if top := highestSealed(v, s); top > s.Leading {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
 	}
-	c := Cluster{ID: s.ClusterID, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Restored: true}.WithMembership(s.leaderMembership())
+	c := Cluster{
+		ID:       s.ClusterID,
+		Epoch:    s.Leading,
+		Phase:    PhaseElected,
+		Leader:   s.Node,
+		Restored: true,
+	}.WithMembership(s.leaderMembership())
 	v.Cluster = c
 	if !c.quorumOfIDs(v.nodes()) {
 		return wait("waiting to restore the cluster state in ZooKeeper: %s; start the other members, with empty data directories if their disks are lost",
 			v.tooFewNodes().Cause)
 	}
-	return Step{Kind: CreateCluster, Reason: "ZooKeeper lost its data; the leader restored the cluster state", Cluster: c}
+	return Step{
+		Kind:    CreateCluster,
+		Reason:  "ZooKeeper lost its data; the leader restored the cluster state",
+		Cluster: c,
+	}
 }
 
 // stepBootstrap returns the next step when the cluster znode does not exist, because the cluster is
@@ -65,7 +75,11 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if !e.isMyTurn("form", fmt.Sprint(top), newest, s) {
 		return wait("waiting for %s to bootstrap the cluster", newest[0].Node)
 	}
-	return Step{Kind: CreateCluster, Cluster: s.bootstrapCluster(size, highestSealed(v, s), top), Reason: s.Node + " bootstrapped the cluster"}
+	return Step{
+		Kind:    CreateCluster,
+		Cluster: s.bootstrapCluster(size, highestSealed(v, s), top),
+		Reason:  s.Node + " bootstrapped the cluster",
+	}
 }
 
 // bootstrapMembers returns the running nodes that count towards the quorum for a bootstrap, and the
@@ -81,7 +95,9 @@ func (s Self) bootstrapMembers(size clusterSize, nodes []Member) (counted []Memb
 // checkBootstrapLog reports whether this node's log suffices to create the cluster znode. `top` is
 // the newest log epoch of the running nodes. The cases are mutually exclusive.
 func (e *Elector) checkBootstrapLog(v View, s Self, top record.Epoch) (Step, bool) {
-	hadData := len(v.Progress) > 0 || slices.ContainsFunc(v.nodes(), func(m Member) bool { return m.Loss != record.Loss{} })
+	hadData := len(v.Progress) > 0 || slices.ContainsFunc(v.nodes(), func(m Member) bool {
+		return m.Loss != record.Loss{}
+	})
 	allLogsLost := top == 0 && hadData
 	lacksMembers := len(s.LoggedMembership.Members) == 0 && (top > 0 || e.sawMembershipChange)
 	switch {

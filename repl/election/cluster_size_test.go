@@ -13,8 +13,19 @@ var onlyN1 = map[string]string{"n1": "i1"}
 
 // singleMemberView is a cluster whose only member is n1. The given nodes run with --replicas 3.
 func singleMemberView(running ...string) election.View {
-	v := election.View{Connected: true, Exists: true, Version: 3, Cluster: election.Cluster{
-		ID: "c", Replicas: 1, Members: onlyN1, Epoch: 5, Phase: election.PhaseElected, Leader: "n1"}}
+	v := election.View{
+		Connected: true,
+		Exists:    true,
+		Version:   3,
+		Cluster: election.Cluster{
+			ID:       "c",
+			Replicas: 1,
+			Members:  onlyN1,
+			Epoch:    5,
+			Phase:    election.PhaseElected,
+			Leader:   "n1",
+		},
+	}
 	for i, n := range running {
 		m := election.Member{Node: n, Incarnation: "i" + n[1:], Replicas: 3, Sequence: uint64(i), Position: -1}
 		if n == "n1" {
@@ -27,8 +38,15 @@ func singleMemberView(running ...string) election.View {
 
 // restartedN1 is n1 after a restart with --replicas 3. Its log names the given members.
 func restartedN1(members map[string]string) election.Self {
-	return election.Self{Node: "n1", Incarnation: "i1", ClusterID: "c", Replicas: 3, LastEpoch: 5, Sealed: 5,
-		LoggedMembership: election.Membership{Replicas: len(members), Members: members}}
+	return election.Self{
+		Node:             "n1",
+		Incarnation:      "i1",
+		ClusterID:        "c",
+		Replicas:         3,
+		LastEpoch:        5,
+		Sealed:           5,
+		LoggedMembership: election.Membership{Replicas: len(members), Members: members},
+	}
 }
 
 // decideAfterGrace returns the decision after all grace periods have passed.

@@ -156,8 +156,11 @@ func (e *Elector) stepLeader(v View, s Self) Step {
 	w.Phase = PhaseElected
 	w.Leader = s.Node
 	w.Prefer = ""
-	return Step{Kind: Elect, Cluster: w,
-		Reason: fmt.Sprintf("ZooKeeper was rolled back to epoch %d, but %s is still the leader of epoch %d", c.Epoch, s.Node, s.Leading)}
+	return Step{
+		Kind:    Elect,
+		Cluster: w,
+		Reason:  fmt.Sprintf("ZooKeeper was rolled back to epoch %d, but %s is still the leader of epoch %d", c.Epoch, s.Node, s.Leading),
+	}
 }
 
 // stepSealing returns the next step while an election is in progress.
@@ -168,13 +171,15 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d is already sealed", top))
 	}
 	if e.decided.epoch >= c.Epoch {
-		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d already has the leader %s", e.decided.epoch, e.decided.leader))
+		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d already has the leader %s",
+			e.decided.epoch, e.decided.leader))
 	}
 	if s.Sealed < c.Epoch {
 		return Step{Kind: Seal, Epoch: c.Epoch, Ballot: c.Ballot}
 	}
 	if s.SealedHere == c.Epoch && s.SealedFor != c.Ballot {
-		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: the election for epoch %d was already started once", c.Epoch))
+		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: the election for epoch %d was already started once",
+			c.Epoch))
 	}
 	sealed := sealedFor(voters, c)
 	need := quorum.Size(c.Replicas)
@@ -228,7 +233,8 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 	}
 	if e.observedBallot == "" || e.observedBallot != c.Ballot {
 		if !e.heldFor("unwatched", timerKey(v), e.cfg.ElectionTimeout) {
-			return wait("waiting for another member to choose the leader of epoch %d, because this node missed the start of the election", c.Epoch)
+			return wait("waiting for another member to choose the leader of epoch %d, because this node missed the start of the election",
+				c.Epoch)
 		}
 		return e.startElection(v, s, voters, fmt.Sprintf("all available members missed the start of the election for epoch %d", c.Epoch))
 	}
@@ -242,7 +248,12 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 	if c.isJoint() {
 		w.MembershipVersion = c.nextMembershipVersion() // outrank any membership logged by an earlier leader
 	}
-	return Step{Kind: Elect, Cluster: w, Rule: rule, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule.Explain())}
+	return Step{
+		Kind:    Elect,
+		Cluster: w,
+		Rule:    rule,
+		Reason:  fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule.Explain()),
+	}
 }
 
 // stepElected returns the next step when the epoch has a leader, or the cluster was just created.
@@ -269,7 +280,8 @@ func (e *Elector) stepElected(v View, s Self) Step {
 		return e.startElection(v, s, voters, "a quorum of members is running")
 	}
 	if e.contradictsDecision(c) {
-		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d already has the leader %s", e.decided.epoch, e.decided.leader))
+		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d already has the leader %s",
+			e.decided.epoch, e.decided.leader))
 	}
 	if c.Leader == s.Node && s.SealedHere == c.Epoch && s.SealedFor == c.Ballot && s.ineligibleReason() == "" && s.isVoter(c) {
 		return Step{Kind: BecomeLeader, Epoch: c.Epoch, Reason: "elected"}
@@ -279,7 +291,8 @@ func (e *Elector) stepElected(v View, s Self) Step {
 		e.suspect, e.suspectReason = c.Epoch, why
 		suspects := suspectingVoters(voters, s, c.Epoch)
 		if len(suspects) >= quorum.Size(c.Replicas) && !e.backsOff(v, s) {
-			return e.startElection(v, s, suspects, fmt.Sprintf("%d of %d members cannot reach %s (%s)", len(suspects), c.Replicas, c.Leader, why))
+			return e.startElection(v, s, suspects, fmt.Sprintf("%d of %d members cannot reach %s (%s)",
+				len(suspects), c.Replicas, c.Leader, why))
 		}
 	}
 	return e.stepFollower(v, s, why)
@@ -304,7 +317,8 @@ func (e *Elector) stepFollower(v View, s Self, why string) Step {
 	case s.Following != 0 && s.Following < c.Epoch:
 		return Step{Kind: Unfollow, Reason: fmt.Sprintf("epoch %d has ended", s.Following)}
 	case why != "":
-		return wait("leader %s is unavailable (%s); waiting for a quorum of members to confirm the failure%s", c.Leader, why, recoveryAdvice(v))
+		return wait("leader %s is unavailable (%s); waiting for a quorum of members to confirm the failure%s",
+			c.Leader, why, recoveryAdvice(v))
 	case s.Following == c.Epoch:
 		return wait("following %s", c.Leader)
 	}

@@ -14,12 +14,30 @@ var t0 = time.Unix(1000, 0)
 
 // threeMemberView returns a view of three registered members that follow n1 in epoch 5.
 func threeMemberView(change ...func(*election.View)) election.View {
-	v := election.View{Connected: true, Exists: true, Version: 7, Cluster: election.Cluster{
-		ID: "c", Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"},
-		Epoch: 5, Phase: election.PhaseElected, Leader: "n1"}}
+	v := election.View{
+		Connected: true,
+		Exists:    true,
+		Version:   7,
+		Cluster: election.Cluster{
+			ID:       "c",
+			Replicas: 3,
+			Members:  map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"},
+			Epoch:    5,
+			Phase:    election.PhaseElected,
+			Leader:   "n1",
+		},
+	}
 	for i, n := range []string{"n1", "n2", "n3"} {
-		v.Members = append(v.Members, election.Member{Node: n, Incarnation: "i" + n[1:], Replicas: 3, Sequence: uint64(10 + i),
-			LastEpoch: 5, Position: -1, Sealed: 5, Weight: 1})
+		v.Members = append(v.Members, election.Member{
+			Node:        n,
+			Incarnation: "i" + n[1:],
+			Replicas:    3,
+			Sequence:    uint64(10 + i),
+			LastEpoch:   5,
+			Position:    -1,
+			Sealed:      5,
+			Weight:      1,
+		})
 	}
 	v.Members[0].Address = "n1:1"
 	for _, f := range change {
@@ -29,8 +47,17 @@ func threeMemberView(change ...func(*election.View)) election.View {
 }
 
 func self(node string, change ...func(*election.Self)) election.Self {
-	s := election.Self{Node: node, Incarnation: "i" + node[1:], ClusterID: "c", Replicas: 3, LastEpoch: 5, Sealed: 5,
-		Following: 5, FollowingAt: "n1:1", LinkUp: true}
+	s := election.Self{
+		Node:        node,
+		Incarnation: "i" + node[1:],
+		ClusterID:   "c",
+		Replicas:    3,
+		LastEpoch:   5,
+		Sealed:      5,
+		Following:   5,
+		FollowingAt: "n1:1",
+		LinkUp:      true,
+	}
 	if node == "n1" {
 		s.Following = 0
 		s.FollowingAt = ""
@@ -84,181 +111,360 @@ func TestDecide(t *testing.T) {
 	}{
 		{name: "a healthy follower waits", view: threeMemberView(), self: self("n2"), kind: election.Wait},
 		{name: "a healthy leader waits", view: threeMemberView(), self: self("n1"), kind: election.Wait},
-		{name: "the leader keeps leading while ZooKeeper is unreachable", view: threeMemberView(func(v *election.View) { v.Connected = false }), self: self("n1"), kind: election.Wait},
-		{name: "one suspecting follower does not start an election", view: threeMemberView(), self: self("n2", withDeadLink), kind: election.Wait, suspect: 5},
-		{name: "the first node in join order starts the election when a quorum suspects the leader",
-			view: threeMemberView(func(v *election.View) { v.Members[2].Suspect = 5 }), self: self("n2", withDeadLink), kind: election.StartElection, suspect: 5,
+		{
+			name: "the leader keeps leading while ZooKeeper is unreachable",
+			view: threeMemberView(func(v *election.View) { v.Connected = false }),
+			self: self("n1"),
+			kind: election.Wait,
+		},
+		{
+			name:    "one suspecting follower does not start an election",
+			view:    threeMemberView(),
+			self:    self("n2", withDeadLink),
+			kind:    election.Wait,
+			suspect: 5,
+		},
+		{
+			name:    "the first node in join order starts the election when a quorum suspects the leader",
+			view:    threeMemberView(func(v *election.View) { v.Members[2].Suspect = 5 }),
+			self:    self("n2", withDeadLink),
+			kind:    election.StartElection,
+			suspect: 5,
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, record.Epoch(6), d.Cluster.Epoch)
 				require.Equal(t, election.PhaseSealing, d.Cluster.Phase)
 				require.Empty(t, d.Cluster.Leader)
-			}},
-		{name: "the second node in join order does not start the election immediately",
-			view: threeMemberView(func(v *election.View) { v.Members[1].Suspect = 5 }), self: self("n3", withDeadLink), kind: election.Wait, suspect: 5,
-			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
-		{name: "a connected follower ignores the expiry of the leader's ZooKeeper session",
-			view: threeMemberView(func(v *election.View) { v.Members = v.Members[1:] }), self: self("n2"), kind: election.Wait},
-		{name: "a disconnected follower suspects a leader without a ZooKeeper session",
-			view: threeMemberView(func(v *election.View) { v.Members = v.Members[1:] }), kind: election.Wait, suspect: 5,
-			self: self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false })},
-		{name: "a restarted leader suspects itself",
-			view: threeMemberView(), self: self("n1", func(s *election.Self) { s.Leading = 0 }), kind: election.Wait, suspect: 5},
-		{name: "a leader steps down for a higher epoch", view: threeMemberView(sealing()), self: self("n1"), kind: election.StepDown},
-		{name: "a connected follower seals a new epoch", view: threeMemberView(sealing()), self: self("n2"), kind: election.Seal},
-		{name: "one seal does not elect a leader", view: threeMemberView(sealing("n2")), kind: election.Wait,
-			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })},
-		{name: "two seals elect the newest log",
-			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Position = 101 }), kind: election.Elect,
+			},
+		},
+		{
+			name:    "the second node in join order does not start the election immediately",
+			view:    threeMemberView(func(v *election.View) { v.Members[1].Suspect = 5 }),
+			self:    self("n3", withDeadLink),
+			kind:    election.Wait,
+			suspect: 5,
+			check:   func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) },
+		},
+		{
+			name: "a connected follower ignores the expiry of the leader's ZooKeeper session",
+			view: threeMemberView(func(v *election.View) { v.Members = v.Members[1:] }),
+			self: self("n2"),
+			kind: election.Wait,
+		},
+		{
+			name:    "a disconnected follower suspects a leader without a ZooKeeper session",
+			view:    threeMemberView(func(v *election.View) { v.Members = v.Members[1:] }),
+			kind:    election.Wait,
+			suspect: 5,
+			self:    self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false }),
+		},
+		{
+			name:    "a restarted leader suspects itself",
+			view:    threeMemberView(),
+			self:    self("n1", func(s *election.Self) { s.Leading = 0 }),
+			kind:    election.Wait,
+			suspect: 5,
+		},
+		{
+			name: "a leader steps down for a higher epoch",
+			view: threeMemberView(sealing()),
+			self: self("n1"),
+			kind: election.StepDown,
+		},
+		{
+			name: "a connected follower seals a new epoch",
+			view: threeMemberView(sealing()),
+			self: self("n2"),
+			kind: election.Seal,
+		},
+		{
+			name: "one seal does not elect a leader",
+			view: threeMemberView(sealing("n2")),
+			kind: election.Wait,
+			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
+		},
+		{
+			name: "two seals elect the newest log",
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Position = 101 }),
+			kind: election.Elect,
 			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, "n3", d.Cluster.Leader)
 				require.Equal(t, election.RuleLongestLog, d.Rule)
-			}},
-		{name: "a newer epoch beats a longer log",
-			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[1].Position = 9999; v.Members[1].LastEpoch = 4 }), kind: election.Elect,
+			},
+		},
+		{
+			name: "a newer epoch beats a longer log",
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
+				v.Members[1].Position = 9999
+				v.Members[1].LastEpoch = 4
+			}),
+			kind:  election.Elect,
 			self:  self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
-			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n3", d.Cluster.Leader) }},
-		{name: "a wiped disk does not vote",
-			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Incarnation = "new" }), kind: election.Wait,
-			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })},
-		{name: "duplicate member znodes count as one vote",
+			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n3", d.Cluster.Leader) },
+		},
+		{
+			name: "a wiped disk does not vote",
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Incarnation = "new" }),
+			kind: election.Wait,
+			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
+		},
+		{
+			name: "duplicate member znodes count as one vote",
 			view: threeMemberView(sealing("n2"), func(v *election.View) {
 				m := v.Members[1]
 				m.Sequence = 40
 				v.Members = append(v.Members, m)
-			}), kind: election.Wait, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })},
-		{name: "a transfer's target wins a tie", kind: election.Elect,
+			}),
+			kind: election.Wait,
+			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
+		},
+		{
+			name: "a transfer's target wins a tie",
+			kind: election.Elect,
 			view: threeMemberView(sealing("n1", "n2", "n3"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
 			self: self("n1", func(s *election.Self) {
 				s.Leading = 0
 				s.Sealed = 6
 				s.SealedHere = 6
 			}),
-			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n3", d.Cluster.Leader) }},
-		{name: "a transfer waits for its target to seal", kind: election.Wait,
+			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n3", d.Cluster.Leader) },
+		},
+		{
+			name: "a transfer waits for its target to seal",
+			kind: election.Wait,
 			view: threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
 			self: self("n1", func(s *election.Self) {
 				s.Leading = 0
 				s.Sealed = 6
 				s.SealedHere = 6
 			}),
-			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
-		{name: "a transfer does not wait for a stopped target", kind: election.Elect,
-			view: threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3"; v.Members = v.Members[:2] }),
+			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) },
+		},
+		{
+			name: "a transfer does not wait for a stopped target",
+			kind: election.Elect,
+			view: threeMemberView(sealing("n1", "n2"), func(v *election.View) {
+				v.Cluster.Prefer = "n3"
+				v.Members = v.Members[:2]
+			}),
 			self: self("n1", func(s *election.Self) {
 				s.Leading = 0
 				s.Sealed = 6
 				s.SealedHere = 6
-			})},
-		{name: "the election waits for a running voter with a newer log epoch", kind: election.Wait,
+			}),
+		},
+		{
+			name:  "the election waits for a running voter with a newer log epoch",
+			kind:  election.Wait,
 			view:  threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[0].LastEpoch = 7 }),
 			self:  self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
-			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
-		{name: "the elected node becomes the leader", kind: election.BecomeLeader, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
+			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) },
+		},
+		{
+			name: "the elected node becomes the leader",
+			kind: election.BecomeLeader,
+			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
 				v.Cluster.Phase = election.PhaseElected
 				v.Cluster.Leader = "n2"
-			})},
-		{name: "an elected node does not lead after a restart", kind: election.Wait, suspect: 6, self: self("n2", func(s *election.Self) { s.Sealed, s.Following = 6, 0; s.LinkUp = false }),
+			}),
+		},
+		{
+			name:    "an elected node does not lead after a restart",
+			kind:    election.Wait,
+			suspect: 6,
+			self: self("n2", func(s *election.Self) {
+				s.Sealed, s.Following = 6, 0
+				s.LinkUp = false
+			}),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
 				v.Cluster.Phase = election.PhaseElected
 				v.Cluster.Leader = "n2"
 			}),
 			check: func(t *testing.T, d election.Decision) {
 				require.Contains(t, d.Reason, "n2 stepped down or was restarted")
-			}},
-		{name: "a follower waits for the new leader's address", kind: election.Wait, self: self("n3", func(s *election.Self) {
-			s.Sealed = 6
-			s.SealedHere = 6
-			s.LinkUp = false
-			s.Following = 0
-		}),
+			},
+		},
+		{
+			name: "a follower waits for the new leader's address",
+			kind: election.Wait,
+			self: self("n3", func(s *election.Self) {
+				s.Sealed = 6
+				s.SealedHere = 6
+				s.LinkUp = false
+				s.Following = 0
+			}),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
 				v.Cluster.Phase = election.PhaseElected
 				v.Cluster.Leader = "n2"
-			})},
-		{name: "a follower connects once the new leader publishes its address", kind: election.Follow, self: self("n3", func(s *election.Self) {
-			s.Sealed = 6
-			s.SealedHere = 6
-			s.LinkUp = false
-			s.Following = 0
-		}),
+			}),
+		},
+		{
+			name: "a follower connects once the new leader publishes its address",
+			kind: election.Follow,
+			self: self("n3", func(s *election.Self) {
+				s.Sealed = 6
+				s.SealedHere = 6
+				s.LinkUp = false
+				s.Following = 0
+			}),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
 				v.Cluster.Phase = election.PhaseElected
 				v.Cluster.Leader = "n2"
 				v.Members[1].Address = "n2:1"
 			}),
-			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n2:1", d.Address) }},
+			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n2:1", d.Address) },
+		},
 		{name: "a non-member is refused", view: threeMemberView(), self: self("n4"), kind: election.Refuse},
-		{name: "a data directory of another cluster is refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.ClusterID = "x" }), kind: election.Refuse},
-		{name: "a replica count below the cluster size is refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.Replicas = 1 }), kind: election.Refuse},
-		{name: "after a ZooKeeper wipe the leader recreates the cluster znode",
-			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Cluster = election.Cluster{} }), kind: election.CreateCluster,
+		{
+			name: "a data directory of another cluster is refused",
+			view: threeMemberView(),
+			self: self("n2", func(s *election.Self) { s.ClusterID = "x" }),
+			kind: election.Refuse,
+		},
+		{
+			name: "a replica count below the cluster size is refused",
+			view: threeMemberView(),
+			self: self("n2", func(s *election.Self) { s.Replicas = 1 }),
+			kind: election.Refuse,
+		},
+		{
+			name: "after a ZooKeeper wipe the leader recreates the cluster znode",
+			view: threeMemberView(func(v *election.View) {
+				v.Exists = false
+				v.Cluster = election.Cluster{}
+			}),
+			kind: election.CreateCluster,
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2"} }),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, record.Epoch(5), d.Cluster.Epoch)
 				require.Equal(t, "n1", d.Cluster.Leader)
 				require.Len(t, d.Cluster.Members, 2)
-			}},
-		{name: "after a ZooKeeper wipe a non-member does not count toward the leader's quorum", kind: election.Wait,
-			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Members = v.Members[:2]; v.Members[1].Node = "n4" }),
-			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"} })},
-		{name: "after a ZooKeeper wipe a stale leader steps down", kind: election.StepDown,
-			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Members[2].Sealed = 6 }),
-			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"} })},
-		{name: "after a ZooKeeper wipe a connected follower waits",
-			view: threeMemberView(func(v *election.View) { v.Exists = false }), self: self("n2"), kind: election.Wait},
-		{name: "after a ZooKeeper wipe a node restores the membership from its log", kind: election.CreateCluster, view: wipedView(),
+			},
+		},
+		{
+			name: "after a ZooKeeper wipe a non-member does not count toward the leader's quorum",
+			kind: election.Wait,
+			view: threeMemberView(func(v *election.View) {
+				v.Exists = false
+				v.Members = v.Members[:2]
+				v.Members[1].Node = "n4"
+			}),
+			self: self("n1", func(s *election.Self) {
+				s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}
+			}),
+		},
+		{
+			name: "after a ZooKeeper wipe a stale leader steps down",
+			kind: election.StepDown,
+			view: threeMemberView(func(v *election.View) {
+				v.Exists = false
+				v.Members[2].Sealed = 6
+			}),
+			self: self("n1", func(s *election.Self) {
+				s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}
+			}),
+		},
+		{
+			name: "after a ZooKeeper wipe a connected follower waits",
+			view: threeMemberView(func(v *election.View) { v.Exists = false }),
+			self: self("n2"),
+			kind: election.Wait,
+		},
+		{
+			name: "after a ZooKeeper wipe a node restores the membership from its log",
+			kind: election.CreateCluster,
+			view: wipedView(),
 			self: self("n2", withoutLeader, func(s *election.Self) {
-				s.LoggedMembership = election.Membership{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}}
+				s.LoggedMembership = election.Membership{
+					Replicas: 3,
+					Members:  map[string]string{"n1": "i1", "n2": "i2", "n3": "old"},
+				}
 			}),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}, d.Cluster.Members)
 				require.Equal(t, record.Epoch(5), d.Cluster.Epoch)
-			}},
-		{name: "after a ZooKeeper wipe a node without a logged membership waits", kind: election.Wait,
-			view: wipedView(), self: self("n2", withoutLeader)},
-		{name: "empty nodes wait for all members before bootstrapping", kind: election.Wait,
+			},
+		},
+		{
+			name: "after a ZooKeeper wipe a node without a logged membership waits",
+			kind: election.Wait,
+			view: wipedView(),
+			self: self("n2", withoutLeader),
+		},
+		{
+			name: "empty nodes wait for all members before bootstrapping",
+			kind: election.Wait,
 			view: wipedView(func(v *election.View) {
 				v.Members = v.Members[:2]
 				v.Members[0].LastEpoch, v.Members[1].LastEpoch = 0, 0
 			}),
-			self:  self("n2", withoutLeader, func(s *election.Self) { s.LastEpoch = 0 }),
-			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "2 of 3 nodes are running") }},
-		{name: "empty nodes bootstrap when all members are running", kind: election.CreateCluster,
+			self: self("n2", withoutLeader, func(s *election.Self) { s.LastEpoch = 0 }),
+			check: func(t *testing.T, d election.Decision) {
+				require.Contains(t, d.Reason, "2 of 3 nodes are running")
+			},
+		},
+		{
+			name: "empty nodes bootstrap when all members are running",
+			kind: election.CreateCluster,
 			view: wipedView(func(v *election.View) {
 				for i := range v.Members {
 					v.Members[i].LastEpoch = 0
 				}
-			}), self: self("n2", withoutLeader, func(s *election.Self) { s.LastEpoch = 0 }),
+			}),
+			self: self("n2", withoutLeader, func(s *election.Self) { s.LastEpoch = 0 }),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, map[string]string{"n2": "i2"}, d.Cluster.Members)
-			}},
-		{name: "a new disk joins a restored cluster as a learner", kind: election.Register,
-			view: threeMemberView(func(v *election.View) { delete(v.Cluster.Members, "n3"); v.Cluster.Restored = true }), self: self("n3"),
+			},
+		},
+		{
+			name: "a new disk joins a restored cluster as a learner",
+			kind: election.Register,
+			view: threeMemberView(func(v *election.View) {
+				delete(v.Cluster.Members, "n3")
+				v.Cluster.Restored = true
+			}),
+			self: self("n3"),
 			check: func(t *testing.T, d election.Decision) {
 				inc, ok := d.Cluster.Members["n3"]
 				require.True(t, ok)
 				require.Empty(t, inc)
-			}},
-		{name: "a new disk votes immediately if the quorum needs it", kind: election.Register,
-			view: threeMemberView(func(v *election.View) { delete(v.Cluster.Members, "n3"); delete(v.Cluster.Members, "n2") }), self: self("n3"),
-			check: func(t *testing.T, d election.Decision) { require.Equal(t, "i3", d.Cluster.Members["n3"]) }},
-		{name: "after a ZooKeeper rollback the leader restores its epoch", kind: election.Elect, self: self("n1"),
+			},
+		},
+		{
+			name: "a new disk votes immediately if the quorum needs it",
+			kind: election.Register,
+			view: threeMemberView(func(v *election.View) {
+				delete(v.Cluster.Members, "n3")
+				delete(v.Cluster.Members, "n2")
+			}),
+			self:  self("n3"),
+			check: func(t *testing.T, d election.Decision) { require.Equal(t, "i3", d.Cluster.Members["n3"]) },
+		},
+		{
+			name:  "after a ZooKeeper rollback the leader restores its epoch",
+			kind:  election.Elect,
+			self:  self("n1"),
 			view:  threeMemberView(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 3, "n2" }),
-			check: func(t *testing.T, d election.Decision) { require.Equal(t, record.Epoch(5), d.Cluster.Epoch) }},
-		{name: "the wait reason gives recovery advice when all disks are new", kind: election.Wait,
+			check: func(t *testing.T, d election.Decision) { require.Equal(t, record.Epoch(5), d.Cluster.Epoch) },
+		},
+		{
+			name: "the wait reason gives recovery advice when all disks are new",
+			kind: election.Wait,
 			view: threeMemberView(func(v *election.View) {
 				for i := range v.Members {
 					v.Members[i].Incarnation, v.Members[i].Address = "new", ""
 				}
-			}), self: self("n2", func(s *election.Self) {
+			}),
+			self: self("n2", func(s *election.Self) {
 				s.Incarnation = "new"
 				s.Following = 0
 				s.LinkUp = false
 				s.LinkDead = 5
-			}), suspect: 5,
-			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "baton cluster recover") }},
+			}),
+			suspect: 5,
+			check:   func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "baton cluster recover") },
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -429,9 +635,18 @@ func TestCanPromoteLearner(t *testing.T) {
 func TestFirstStart(t *testing.T) {
 	e := election.New(election.Config{})
 	s := election.Self{Node: "n1", Incarnation: "i1", Replicas: 3}
-	v := election.View{Connected: true, Members: []election.Member{{Node: "n1", Incarnation: "i1", Replicas: 3, Position: -1}}}
+	v := election.View{
+		Connected: true,
+		Members:   []election.Member{{Node: "n1", Incarnation: "i1", Replicas: 3, Position: -1}},
+	}
 	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind, "alone it does not begin")
-	v.Members = append(v.Members, election.Member{Node: "n2", Incarnation: "i2", Replicas: 3, Sequence: 1, Position: -1})
+	v.Members = append(v.Members, election.Member{
+		Node:        "n2",
+		Incarnation: "i2",
+		Replicas:    3,
+		Sequence:    1,
+		Position:    -1,
+	})
 	d := e.Decide(t0, v, s)
 	require.Equal(t, election.Wait, d.Kind)
 	require.Equal(t, 5*time.Second, d.Wake, "the third node may hold a restored backup")
@@ -468,7 +683,10 @@ func TestLeaderWithoutAddressIsSuspected(t *testing.T) {
 
 func TestElectionWithoutCandidatesIsRateLimited(t *testing.T) {
 	e := election.New(election.Config{ElectionTimeout: time.Second})
-	v := threeMemberView(sealing("n2"), func(v *election.View) { v.Members = v.Members[1:]; v.Members[1].Sealed = 6 })
+	v := threeMemberView(sealing("n2"), func(v *election.View) {
+		v.Members = v.Members[1:]
+		v.Members[1].Sealed = 6
+	})
 	s := self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
 	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind, "not one election after the other")
 	require.Equal(t, election.Wait, e.Decide(t0.Add(240*time.Millisecond), v, s).Kind)
@@ -492,7 +710,9 @@ func TestStuckElectionStartsNextEpoch(t *testing.T) {
 // Ineligible nodes stay ineligible in the next epoch, so retries must be delayed.
 func TestFailedElectionIsRetriedAfterDelay(t *testing.T) {
 	e := election.New(election.Config{ElectionTimeout: time.Second})
-	v := threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Members[0].Position, v.Members[1].Position = -1, -1 })
+	v := threeMemberView(sealing("n1", "n2"), func(v *election.View) {
+		v.Members[0].Position, v.Members[1].Position = -1, -1
+	})
 	s := self("n1", func(s *election.Self) { s.Leading, s.Sealed = 0, 6 })
 	d := e.Decide(t0, v, s)
 	require.Equal(t, election.Wait, d.Kind)
@@ -501,9 +721,22 @@ func TestFailedElectionIsRetriedAfterDelay(t *testing.T) {
 }
 
 func TestStandaloneNodeIgnoresLargerMembership(t *testing.T) {
-	v := election.View{Connected: true, Members: []election.Member{{Node: "n3", Incarnation: "i3", Replicas: 1, LastEpoch: 5, Position: -1}}}
-	s := election.Self{Node: "n3", Incarnation: "i3", ClusterID: "c", Replicas: 1, LastEpoch: 5, Sealed: 5,
-		LoggedMembership: election.Membership{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}}}
+	v := election.View{
+		Connected: true,
+		Members:   []election.Member{{Node: "n3", Incarnation: "i3", Replicas: 1, LastEpoch: 5, Position: -1}},
+	}
+	s := election.Self{
+		Node:        "n3",
+		Incarnation: "i3",
+		ClusterID:   "c",
+		Replicas:    1,
+		LastEpoch:   5,
+		Sealed:      5,
+		LoggedMembership: election.Membership{
+			Replicas: 3,
+			Members:  map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"},
+		},
+	}
 	d := election.New(election.Config{}).Decide(t0, v, s)
 	require.Equal(t, election.CreateCluster, d.Kind)
 	require.Equal(t, map[string]string{"n3": "i3"}, d.Cluster.Members)

@@ -131,7 +131,10 @@ func (c Cluster) allMembersIn(nodes []Member) bool {
 }
 
 func filterMembers(conf Configuration, nodes []Member) []Member {
-	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { _, is := conf.Members[m.Node]; return !is })
+	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool {
+		_, is := conf.Members[m.Node]
+		return !is
+	})
 }
 
 // shortConfiguration returns the configuration that lacks a quorum of running members, and the IDs of
@@ -141,7 +144,10 @@ func (v View) shortConfiguration() (conf Configuration, down []string) {
 	if len(filterMembers(conf, v.nodes())) >= quorum.Size(conf.Replicas) {
 		conf = v.Cluster.Outgoing
 	}
-	return conf, slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool { _, runs := v.findMember(id); return runs })
+	return conf, slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool {
+		_, runs := v.findMember(id)
+		return runs
+	})
 }
 
 func (v View) tooFewNodes() Outage {
@@ -231,7 +237,11 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	slices.SortStableFunc(nodes, func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) })
 	conf, wanted := c.forcedConfiguration(nodes, offers)
 	nodes = filterMembers(conf, nodes)
-	w := NextElection(c.WithMembership(Membership{Replicas: conf.Replicas, Version: c.MembershipVersion, Target: wanted}), top, "", ballot)
+	w := NextElection(c.WithMembership(Membership{
+		Replicas: conf.Replicas,
+		Version:  c.MembershipVersion,
+		Target:   wanted,
+	}), top, "", ballot)
 	for id := range conf.Members {
 		w.Members[id] = ""
 	}

@@ -13,7 +13,10 @@ func TestForceKeepsNewestLogOfLearner(t *testing.T) {
 	v := threeMemberView(withTarget, func(v *election.View) {
 		v.Members = append(v.Members[1:], election.Member{Node: "n4", Incarnation: "i4", Sequence: 20, Sealed: 5})
 	})
-	offers := map[string]election.Offer{"n3": {End: record.LogEnd{Epoch: 5, Position: 50}}, "n4": {End: record.LogEnd{Epoch: 5, Position: 90}}}
+	offers := map[string]election.Offer{
+		"n3": {End: record.LogEnd{Epoch: 5, Position: 50}},
+		"n4": {End: record.LogEnd{Epoch: 5, Position: 90}},
+	}
 	c, chosen, err := election.Force(v, offers, "", "b")
 	require.NoError(t, err)
 	require.Equal(t, "n4", chosen)

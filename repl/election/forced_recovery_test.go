@@ -28,7 +28,12 @@ func TestDiagnose(t *testing.T) {
 		{"healthy", threeMemberView(), "", false},
 		{"one new disk", threeMemberView(newDisk(2)), "", false},
 		{"one node down", threeMemberView(withoutFirst), "", false},
-		{"two nodes down", threeMemberView(withoutFirst, withoutFirst), "1 of 3 members are running, 2 required; start or reconnect n1 or n2", false},
+		{
+			"two nodes down",
+			threeMemberView(withoutFirst, withoutFirst),
+			"1 of 3 members are running, 2 required; start or reconnect n1 or n2",
+			false,
+		},
 		{"both followers have new disks", threeMemberView(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
 		{"one node down and one new disk", threeMemberView(newDisk(2), withoutFirst), "start n1, which may have the data, or", true},
 	} {
@@ -94,14 +99,24 @@ func TestNodesApplyForcedRecoveryBeforeSealing(t *testing.T) {
 		want   []string
 	}{
 		{"the chosen node keeps its intact log", election.Forced{Incarnation: "i2", End: end5(100)}, []string{clear, seal}},
-		{"the chosen node salvages its quarantined log", election.Forced{Incarnation: "i2", End: end5(200), Salvage: true}, []string{quarantine, "salvage", clear, seal}},
+		{
+			"the chosen node salvages its quarantined log",
+			election.Forced{Incarnation: "i2", End: end5(200), Salvage: true},
+			[]string{quarantine, "salvage", clear, seal},
+		},
 		{"a prefix of the chosen log is kept", election.Forced{Incarnation: "i3", End: end5(100)}, []string{clear, seal}},
-		{"a log longer than the chosen log is quarantined", election.Forced{Incarnation: "i3", End: end5(99)}, []string{quarantine, clear, seal}},
+		{
+			"a log longer than the chosen log is quarantined",
+			election.Forced{Incarnation: "i3", End: end5(99)},
+			[]string{quarantine, clear, seal},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.forced.Epoch = 6
 			p := startLoop(threeMemberView(sealing(), func(v *election.View) { v.Cluster.Forced = c.forced }),
-				self("n2", func(s *election.Self) { s.Following, s.LinkUp, s.Loss = 0, false, record.Loss{Possible: end5(300)} }))
+				self("n2", func(s *election.Self) {
+					s.Following, s.LinkUp, s.Loss = 0, false, record.Loss{Possible: end5(300)}
+				}))
 			p.loop.Advance()
 			require.Equal(t, c.want, p.drain())
 		})

@@ -38,7 +38,11 @@ func (l *Loop) ChangeMembership(join, leave []string, then func(wanted []string,
 		then(wanted, nil)
 		return
 	}
-	l.host.Write(Step{Kind: ChangeMembership, Cluster: c, Reason: "membership change started; the new members will be " + strings.Join(wanted, ", ")}, func(err error) {
+	l.host.Write(Step{
+		Kind:    ChangeMembership,
+		Cluster: c,
+		Reason:  "membership change started; the new members will be " + strings.Join(wanted, ", "),
+	}, func(err error) {
 		if err != nil {
 			err = fmt.Errorf("%w (%w)", ErrChangeUnavailable, err)
 		}
@@ -68,7 +72,8 @@ func (c Cluster) membersAfter(join, leave []string) ([]string, error) {
 	case len(all) == 0 || len(all) > MaxReplicas:
 		return nil, fmt.Errorf("the change would result in %d members, but a cluster must have 1 to %d", len(all), MaxReplicas)
 	case len(c.Members) < c.Replicas:
-		return nil, fmt.Errorf("only %d of %d members have joined (%s); start the remaining nodes first", len(c.Members), c.Replicas, joinIDs(c.Members))
+		return nil, fmt.Errorf("only %d of %d members have joined (%s); start the remaining nodes first",
+			len(c.Members), c.Replicas, joinIDs(c.Members))
 	}
 	return all, nil
 }
@@ -105,9 +110,15 @@ func enterJoint(c Cluster, s Self) Step {
 		w.Members[node] = disk
 	}
 	if !w.hasQuorum(ready) {
-		return wait("membership change: waiting for a quorum of both the old members (%s) and the new members (%s) to be in sync", joinIDs(c.Members), joinIDs(w.Members))
+		return wait("membership change: waiting for a quorum of both the old members (%s) and the new members (%s) to be in sync",
+			joinIDs(c.Members), joinIDs(w.Members))
 	}
-	return Step{Kind: ChangeMembership, Cluster: w, Reason: fmt.Sprintf("joint consensus started between the old members (%s) and the new members (%s)", joinIDs(c.Members), joinIDs(w.Members))}
+	return Step{
+		Kind:    ChangeMembership,
+		Cluster: w,
+		Reason: fmt.Sprintf("joint consensus started between the old members (%s) and the new members (%s)",
+			joinIDs(c.Members), joinIDs(w.Members)),
+	}
 }
 
 // leaveJoint ends joint consensus once a quorum of both the old and the new members has flushed the
@@ -115,7 +126,8 @@ func enterJoint(c Cluster, s Self) Step {
 func (e *Elector) leaveJoint(c Cluster, s Self) Step {
 	if !s.Followers.MembershipCommitted {
 		e.wake = e.cfg.ElectionTimeout / 100
-		return wait("membership change: waiting for a quorum of both the old members (%s) and the new members (%s) to commit it", joinIDs(c.Outgoing.Members), joinIDs(c.Members))
+		return wait("membership change: waiting for a quorum of both the old members (%s) and the new members (%s) to commit it",
+			joinIDs(c.Outgoing.Members), joinIDs(c.Members))
 	}
 	w := c.clone()
 	w.Outgoing, w.Target, w.MembershipVersion = Configuration{}, nil, c.nextMembershipVersion()
@@ -133,6 +145,9 @@ func (e *Elector) restoreMembership(v View, s Self) Step {
 		return wait("waiting for the leader to restore the cluster state in ZooKeeper")
 	}
 	top := max(highestSealed(v, s), e.decided.epoch)
-	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster.WithMembership(s.LoggedMembership), top, "", e.cfg.NewID()),
-		Reason: "ZooKeeper was rolled back; restored the members " + joinIDs(s.LoggedMembership.Members)}
+	return Step{
+		Kind:    StartElection,
+		Cluster: NextElection(v.Cluster.WithMembership(s.LoggedMembership), top, "", e.cfg.NewID()),
+		Reason:  "ZooKeeper was rolled back; restored the members " + joinIDs(s.LoggedMembership.Members),
+	}
 }

@@ -21,7 +21,10 @@ func withTarget(v *election.View) { v.Cluster.Target = []string{"n1", "n2", "n4"
 
 func TestJointConsensusStepOrder(t *testing.T) {
 	p := servingLeader(withTarget)
-	turn := func() []string { p.loop.Advance(); return p.drain() }
+	turn := func() []string {
+		p.loop.Advance()
+		return p.drain()
+	}
 	require.Empty(t, turn(), "n4 has not caught up")
 	p.followers.Learners = map[string]string{"n4": "i4"}
 	p.followers.InSync = nil

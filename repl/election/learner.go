@@ -19,7 +19,12 @@ func (l *Loop) PromoteLearner(node, incarnation string) {
 		return
 	}
 	c.Members[node] = incarnation
-	l.host.Write(Step{Kind: PromoteLearner, Member: node, Cluster: c, Reason: node + " has caught up and was promoted to voter"}, func(err error) {
+	l.host.Write(Step{
+		Kind:    PromoteLearner,
+		Member:  node,
+		Cluster: c,
+		Reason:  node + " has caught up and was promoted to voter",
+	}, func(err error) {
 		if err == nil && l.Self.Leading == epoch && l.Self.MembershipVersion == c.MembershipVersion {
 			l.Self.Voters[node] = incarnation
 			l.applyMembership(map[string]string{node: incarnation})
@@ -49,7 +54,10 @@ func (l *Loop) syncMembership() {
 	}
 	if differs || l.unlogged {
 		changed := s.leaderMembership().AllNodes()
-		maps.DeleteFunc(changed, func(node, now string) bool { was, known := before[node]; return known && was == now })
+		maps.DeleteFunc(changed, func(node, now string) bool {
+			was, known := before[node]
+			return known && was == now
+		})
 		l.applyMembership(changed)
 	}
 }

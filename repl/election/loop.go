@@ -130,7 +130,13 @@ type Loop struct {
 // NewLoop returns the election loop for a node. It reads the initial log state from the host.
 func NewLoop(cfg Config, parts Host, self Self) *Loop {
 	cfg = cfg.withDefaults()
-	l := &Loop{Self: self, host: parts, elector: New(cfg), timeout: cfg.ElectionTimeout, newID: cfg.NewID}
+	l := &Loop{
+		Self:    self,
+		host:    parts,
+		elector: New(cfg),
+		timeout: cfg.ElectionTimeout,
+		newID:   cfg.NewID,
+	}
 	l.reloadLogState()
 	return l
 }

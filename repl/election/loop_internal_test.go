@@ -15,14 +15,21 @@ func TestNextWakeHonorsTimers(t *testing.T) {
 		wake time.Duration
 		want time.Duration
 	}{
-		"no timer is pending":                    {want: time.Second},
-		"the elector's timer is pending":         {wake: 30 * time.Millisecond, want: 30 * time.Millisecond},
-		"a ZooKeeper write retry is pending":     {l: Loop{retryAt: soon}, want: 20 * time.Millisecond},
-		"an expired retry delay is ignored":      {l: Loop{retryAt: now.Add(-time.Second)}, want: time.Second},
-		"the ineligibility timer is pending":     {l: Loop{ineligibleUntil: soon}, want: 20 * time.Millisecond},
-		"a leader checks its progress":           {l: Loop{Self: Self{Leading: 1}, timeout: time.Second}, want: 500 * time.Millisecond},
-		"the earliest of several timers is used": {l: Loop{retryAt: soon, ineligibleUntil: now.Add(time.Minute)}, wake: 30 * time.Millisecond, want: 20 * time.Millisecond},
-		"a long elector timer is capped":         {wake: time.Minute, want: time.Second},
+		"no timer is pending":                {want: time.Second},
+		"the elector's timer is pending":     {wake: 30 * time.Millisecond, want: 30 * time.Millisecond},
+		"a ZooKeeper write retry is pending": {l: Loop{retryAt: soon}, want: 20 * time.Millisecond},
+		"an expired retry delay is ignored":  {l: Loop{retryAt: now.Add(-time.Second)}, want: time.Second},
+		"the ineligibility timer is pending": {l: Loop{ineligibleUntil: soon}, want: 20 * time.Millisecond},
+		"a leader checks its progress": {
+			l:    Loop{Self: Self{Leading: 1}, timeout: time.Second},
+			want: 500 * time.Millisecond,
+		},
+		"the earliest of several timers is used": {
+			l:    Loop{retryAt: soon, ineligibleUntil: now.Add(time.Minute)},
+			wake: 30 * time.Millisecond,
+			want: 20 * time.Millisecond,
+		},
+		"a long elector timer is capped": {wake: time.Minute, want: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, c.want+time.Millisecond, c.l.nextWake(now, c.wake)) })
 	}

@@ -93,8 +93,14 @@ func (p *fakeHost) SetMembership(changed map[string]string, r election.Membershi
 	p.note("count %v of %v", changed, r.AllNodes())
 	return true
 }
-func (p *fakeHost) Follow(s election.Step) bool { p.note("follow %s", s.Leader); return true }
-func (p *fakeHost) StopFollowing()              { p.note("stop following"); p.end += 20 }
+func (p *fakeHost) Follow(s election.Step) bool {
+	p.note("follow %s", s.Leader)
+	return true
+}
+func (p *fakeHost) StopFollowing() {
+	p.note("stop following")
+	p.end += 20
+}
 func (p *fakeHost) Write(s election.Step, then func(error)) {
 	p.note("write %s", s.Kind)
 	p.wrote, p.step = then, s
@@ -147,9 +153,18 @@ func TestPromoteLearner(t *testing.T) {
 		want   []string
 	}{
 		"written": {want: []string{"write enlist", "count map[n3:new] of map[n1:i1 n2:i2 n3:new]"}},
-		"the ZooKeeper write has a version conflict": {err: election.ErrVersionConflict, want: []string{"write enlist"}},
-		"the node no longer leads":                   {before: func(p *fakeHost) { p.loop.StepDown("") }, want: []string{"write enlist", "stop leading"}},
-		"no quorum would remain":                     {before: func(p *fakeHost) { p.followers.InSync = []string{"n3"} }, want: nil},
+		"the ZooKeeper write has a version conflict": {
+			err:  election.ErrVersionConflict,
+			want: []string{"write enlist"},
+		},
+		"the node no longer leads": {
+			before: func(p *fakeHost) { p.loop.StepDown("") },
+			want:   []string{"write enlist", "stop leading"},
+		},
+		"no quorum would remain": {
+			before: func(p *fakeHost) { p.followers.InSync = []string{"n3"} },
+			want:   nil,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := startLoop(threeMemberView(), self("n1", voters))
@@ -171,8 +186,13 @@ func TestPromoteLearner(t *testing.T) {
 
 func TestCountVotersIgnoresDuplicateZnodes(t *testing.T) {
 	v := election.View{Cluster: election.Cluster{Members: map[string]string{"n1": "a", "n2": "b", "n3": "c"}},
-		Members: []election.Member{{Node: "n1", Incarnation: "a"}, {Node: "n2", Incarnation: "b"}, {Node: "n2", Incarnation: "b", Sequence: 1},
-			{Node: "n3", Incarnation: "wiped"}, {Node: "n4", Incarnation: "d"}}}
+		Members: []election.Member{
+			{Node: "n1", Incarnation: "a"},
+			{Node: "n2", Incarnation: "b"},
+			{Node: "n2", Incarnation: "b", Sequence: 1},
+			{Node: "n3", Incarnation: "wiped"},
+			{Node: "n4", Incarnation: "d"},
+		}}
 	require.Equal(t, 2, v.CountVoters(""))
 	require.Equal(t, 1, v.CountVoters("n1"))
 	require.Equal(t, 1, v.CountVoters("n2"))
@@ -205,10 +225,17 @@ func TestCandidacyEndsOnRoleChange(t *testing.T) {
 		noPort error
 		did    string
 	}{
-		"the node starts following":       {view: threeMemberView(elected("n3")), did: "follow n3"},
-		"the node starts leading":         {view: threeMemberView(elected("n2")), did: "lead 6"},
-		"the node fails to start leading": {view: threeMemberView(elected("n2")), noPort: errors.New("the port is taken"), did: "resign: n2 cannot lead: the port is taken"},
-		"the node seals a newer epoch":    {view: threeMemberView(elected("n3"), func(v *election.View) { v.Cluster.Epoch = 7 }), did: "seal 7"},
+		"the node starts following": {view: threeMemberView(elected("n3")), did: "follow n3"},
+		"the node starts leading":   {view: threeMemberView(elected("n2")), did: "lead 6"},
+		"the node fails to start leading": {
+			view:   threeMemberView(elected("n2")),
+			noPort: errors.New("the port is taken"),
+			did:    "resign: n2 cannot lead: the port is taken",
+		},
+		"the node seals a newer epoch": {
+			view: threeMemberView(elected("n3"), func(v *election.View) { v.Cluster.Epoch = 7 }),
+			did:  "seal 7",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := sealedFollower(self("n2"))
@@ -262,7 +289,10 @@ func TestInstallSnapshot(t *testing.T) {
 	p := startLoop(threeMemberView(), self("n2"))
 	p.loop.MarkCorrupt("bytes", 0)
 	p.sealed = 6
-	require.False(t, p.loop.InstallSnapshot(5, func() bool { t.Error("installed"); return true }))
+	require.False(t, p.loop.InstallSnapshot(5, func() bool {
+		t.Error("installed")
+		return true
+	}))
 	require.NotEmpty(t, p.loop.Self.Damaged)
 	require.True(t, p.loop.InstallSnapshot(6, func() bool { return true }))
 	require.Empty(t, p.loop.Self.Damaged+p.loop.Self.Ineligible, "a candidate like any other")
@@ -276,10 +306,23 @@ func TestFirstRegistrationVotesImmediately(t *testing.T) {
 		known map[string]string
 		want  []string
 	}{
-		"new": {view: threeMemberView(), known: map[string]string{"n1": "i1", "n3": "i3"}, want: []string{"count map[n2:i2] of map[n1:i1 n2:i2 n3:i3]"}},
-		"a previously registered node must catch up before voting": {view: threeMemberView(), known: map[string]string{"n1": "i1", "n2": "", "n3": "i3"}},
-		"the node registered in another epoch":                     {view: threeMemberView(func(v *election.View) { v.Cluster.Epoch = 6 }), known: map[string]string{"n1": "i1"}},
-		"another node leads the same epoch":                        {view: threeMemberView(func(v *election.View) { v.Cluster.Leader = "n2" }), known: map[string]string{"n1": "i1"}},
+		"new": {
+			view:  threeMemberView(),
+			known: map[string]string{"n1": "i1", "n3": "i3"},
+			want:  []string{"count map[n2:i2] of map[n1:i1 n2:i2 n3:i3]"},
+		},
+		"a previously registered node must catch up before voting": {
+			view:  threeMemberView(),
+			known: map[string]string{"n1": "i1", "n2": "", "n3": "i3"},
+		},
+		"the node registered in another epoch": {
+			view:  threeMemberView(func(v *election.View) { v.Cluster.Epoch = 6 }),
+			known: map[string]string{"n1": "i1"},
+		},
+		"another node leads the same epoch": {
+			view:  threeMemberView(func(v *election.View) { v.Cluster.Leader = "n2" }),
+			known: map[string]string{"n1": "i1"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.want, startLoop(c.view, self("n1", func(s *election.Self) { s.Voters = c.known })).drain())

@@ -14,7 +14,10 @@ import (
 func TestRollbackDetection(t *testing.T) {
 	flushed := func(disk string, epoch record.Epoch, position record.Position) func(*election.View) {
 		return func(v *election.View) {
-			v.Progress = election.Progress{"n2": {Incarnation: disk, End: record.LogEnd{Epoch: epoch, Position: position}}}
+			v.Progress = election.Progress{"n2": {
+				Incarnation: disk,
+				End:         record.LogEnd{Epoch: epoch, Position: position},
+			}}
 		}
 	}
 	for _, c := range []struct {
@@ -31,9 +34,26 @@ func TestRollbackDetection(t *testing.T) {
 		{"a known data loss explains the shorter log", threeMemberView(flushed("i2", 5, 200)), 200, false},
 		{"the recorded flush exceeds the known data loss", threeMemberView(flushed("i2", 5, 201)), 200, true},
 		{"the member znode has a higher sealed epoch", threeMemberView(func(v *election.View) { v.Members[1].Sealed = 6 }), 0, true},
-		{"ZooKeeper names the node as leader of a newer epoch", threeMemberView(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 6, "n2" }), 0, true},
-		{"a forced recovery supersedes the recorded flush", threeMemberView(flushed("i2", 5, 200), func(v *election.View) { v.Cluster.Forced.Epoch, v.Cluster.Forced.End = 6, end5(100) }), 0, false},
-		{"the ZooKeeper path belongs to another cluster", threeMemberView(flushed("i2", 6, 50), func(v *election.View) { v.Cluster.ID = "other" }), 0, false},
+		{
+			"ZooKeeper names the node as leader of a newer epoch",
+			threeMemberView(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 6, "n2" }),
+			0,
+			true,
+		},
+		{
+			"a forced recovery supersedes the recorded flush",
+			threeMemberView(flushed("i2", 5, 200), func(v *election.View) {
+				v.Cluster.Forced.Epoch, v.Cluster.Forced.End = 6, end5(100)
+			}),
+			0,
+			false,
+		},
+		{
+			"the ZooKeeper path belongs to another cluster",
+			threeMemberView(flushed("i2", 6, 50), func(v *election.View) { v.Cluster.ID = "other" }),
+			0,
+			false,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := startLoop(c.view, self("n2", func(s *election.Self) {
@@ -56,15 +76,25 @@ func TestRollbackIsDetectedAfterLaterSeal(t *testing.T) {
 	p := startLoop(threeMemberView(), self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false }))
 	p.loop.Advance()
 	p.sealed, p.loop.Self.Sealed = 6, 6
-	p.loop.SetView(threeMemberView(func(v *election.View) { v.Progress = election.Progress{"n2": {Incarnation: "i2", End: end5(900)}} }))
+	p.loop.SetView(threeMemberView(func(v *election.View) {
+		v.Progress = election.Progress{"n2": {Incarnation: "i2", End: end5(900)}}
+	}))
 	p.loop.Advance()
 	require.Contains(t, p.drain(), "quarantine, new disk: true")
 }
 
 func TestClusterThatHadDataIsNotBootstrappedAgain(t *testing.T) {
-	v := election.View{Connected: true, Members: []election.Member{{Node: "n1", Incarnation: "new", Replicas: 1, Sealed: 5, Position: -1}},
-		Progress: election.Progress{"n1": {Incarnation: "old", End: end5(900)}}}
-	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n1", Incarnation: "new", Replicas: 1, Sealed: 5})
+	v := election.View{
+		Connected: true,
+		Members:   []election.Member{{Node: "n1", Incarnation: "new", Replicas: 1, Sealed: 5, Position: -1}},
+		Progress:  election.Progress{"n1": {Incarnation: "old", End: end5(900)}},
+	}
+	d := election.New(election.Config{}).Decide(t0, v, election.Self{
+		Node:        "n1",
+		Incarnation: "new",
+		Replicas:    1,
+		Sealed:      5,
+	})
 	require.Equal(t, election.Wait, d.Kind)
 	require.Contains(t, d.Reason, "baton cluster recover --yes")
 }

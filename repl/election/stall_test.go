@@ -82,15 +82,36 @@ func TestStalledLeaderStartsAnElection(t *testing.T) {
 		"the followers are connected":          {threeMemberView(), true, connected, 4 * time.Second},
 		"no follower connects to a new leader": {threeMemberView(), false, nil, 4 * time.Second},
 		"the followers may have died just now": {threeMemberView(), true, nil, 32 * time.Second},
-		"a follower waits for its index":       {threeMemberView(), true, []stall.Follower{{Node: "n2"}, {Node: "n3", Backlogged: true}}, 0},
-		"a follower reports a fault":           {threeMemberView(func(v *election.View) { v.Members[2].Unhealthy = true }), true, connected, 0},
-		"ZooKeeper is unreachable":             {threeMemberView(func(v *election.View) { v.Connected = false }), true, connected, 0},
-		"two leaders have stalled before":      {threeMemberView(func(v *election.View) { v.Members[2].Stall = election.Stall{Epoch: 4, Count: 2} }), true, connected, 8 * time.Second},
+		"a follower waits for its index": {
+			threeMemberView(),
+			true,
+			[]stall.Follower{{Node: "n2"}, {Node: "n3", Backlogged: true}},
+			0,
+		},
+		"a follower reports a fault": {
+			threeMemberView(func(v *election.View) { v.Members[2].Unhealthy = true }),
+			true,
+			connected,
+			0,
+		},
+		"ZooKeeper is unreachable": {threeMemberView(func(v *election.View) { v.Connected = false }), true, connected, 0},
+		"two leaders have stalled before": {
+			threeMemberView(func(v *election.View) { v.Members[2].Stall = election.Stall{Epoch: 4, Count: 2} }),
+			true,
+			connected,
+			8 * time.Second,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := startLoop(c.view, self("n1", voters))
 			p.followers.Ready = c.ready
-			p.followers.Progress = stall.Observation{Commit: 50, Flush: 100, Append: 100, Required: 1, Followers: c.followers}
+			p.followers.Progress = stall.Observation{
+				Commit:    50,
+				Flush:     100,
+				Append:    100,
+				Required:  1,
+				Followers: c.followers,
+			}
 			for p.loop.Advance(); len(p.did) == 0 && p.now.Before(t0.Add(time.Minute)); p.loop.Advance() {
 				p.now = p.now.Add(time.Second)
 			}

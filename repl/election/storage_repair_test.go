@@ -11,7 +11,9 @@ import (
 
 // beginForced starts n2, whose log ends at position 100 of epoch 5, in a forced recovery.
 func beginForced(f election.Forced, loss record.Loss) *fakeHost {
-	p := startLoop(threeMemberView(sealing(), func(v *election.View) { v.Cluster.Epoch, v.Cluster.Forced = f.Epoch, f }),
+	p := startLoop(threeMemberView(sealing(), func(v *election.View) {
+		v.Cluster.Epoch, v.Cluster.Forced = f.Epoch, f
+	}),
 		self("n2", func(s *election.Self) {
 			s.Following = 0
 			s.LinkUp = false
@@ -30,6 +32,10 @@ func TestChosenLogKeepsLossIfShorterThanOffered(t *testing.T) {
 
 // n2 has missed an earlier forced recovery, which discarded a part of epoch 5.
 func TestForcedRecoveryQuarantinesLogOfEarlierEpoch(t *testing.T) {
-	p := beginForced(election.Forced{Epoch: 7, Incarnation: "i3", End: record.LogEnd{Epoch: 6, Position: 500}}, record.Loss{})
+	p := beginForced(election.Forced{
+		Epoch:       7,
+		Incarnation: "i3",
+		End:         record.LogEnd{Epoch: 6, Position: 500},
+	}, record.Loss{})
 	require.Equal(t, []string{"quarantine, new disk: false", "clear loss", "seal 7"}, p.drain())
 }

@@ -55,7 +55,13 @@ type Membership = quorum.Membership
 
 // Membership returns the cluster's membership, with a copy of the Members map.
 func (c Cluster) Membership() Membership {
-	return Membership{Replicas: c.Replicas, Members: maps.Clone(c.Members), Outgoing: c.Outgoing, Version: c.MembershipVersion, Target: c.Target}
+	return Membership{
+		Replicas: c.Replicas,
+		Members:  maps.Clone(c.Members),
+		Outgoing: c.Outgoing,
+		Version:  c.MembershipVersion,
+		Target:   c.Target,
+	}
 }
 
 func (c Cluster) WithMembership(r Membership) Cluster {
@@ -227,7 +233,13 @@ type Self struct {
 }
 
 func (s Self) leaderMembership() Membership {
-	return Membership{Replicas: cmp.Or(s.Size, s.Replicas), Members: maps.Clone(s.Voters), Outgoing: s.Outgoing, Version: s.MembershipVersion, Target: s.Target}
+	return Membership{
+		Replicas: cmp.Or(s.Size, s.Replicas),
+		Members:  maps.Clone(s.Voters),
+		Outgoing: s.Outgoing,
+		Version:  s.MembershipVersion,
+		Target:   s.Target,
+	}
 }
 
 func (s *Self) setLeaderMembership(r Membership) {

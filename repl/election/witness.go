@@ -10,7 +10,9 @@ func (s Self) logEnd() record.LogEnd { return record.LogEnd{Epoch: s.LastEpoch, 
 
 // isWitness reports whether the node's log is known to lack data. Such a node is a witness: it
 // votes with the former end of its log and cannot be elected.
-func (s Self) isWitness() bool { return s.Damaged != "" && !s.Donor || s.logEnd().Before(s.Loss.Known) }
+func (s Self) isWitness() bool {
+	return s.Damaged != "" && !s.Donor || s.logEnd().Before(s.Loss.Known)
+}
 
 // PublishedLoss returns the data loss that this node reports in its member znode.
 func (s Self) PublishedLoss() record.Loss {
@@ -28,7 +30,9 @@ func (m Member) logEnd() record.LogEnd {
 	return record.LogEnd{Epoch: m.LastEpoch, Position: record.Position(m.Position)}
 }
 
-func (m Member) isWitness() bool { return m.Position < 0 && m.Ballot != "" && m.Loss != record.Loss{} }
+func (m Member) isWitness() bool {
+	return m.Position < 0 && m.Ballot != "" && m.Loss != record.Loss{}
+}
 
 // knownEnd returns the highest end that the log of a sealed node is known to have reached.
 func (m Member) knownEnd() record.LogEnd {
@@ -52,7 +56,9 @@ func (v View) pickWinner(sealed []Member) (win Member, rule Rule, ok bool) {
 		return win, "", false
 	}
 	win, rule = bestCandidate(able, c.Prefer)
-	covered := slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool { return win.logEnd().Before(m.Loss.Possible) })
+	covered := slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool {
+		return win.logEnd().Before(m.Loss.Possible)
+	})
 	if c.hasQuorum(covered) {
 		return win, rule, true
 	}

@@ -76,7 +76,9 @@ func TestElectionWithLostData(t *testing.T) {
 }
 
 func TestCorruptLeaderPublishesCommitAsLoss(t *testing.T) {
-	p := startLoop(threeMemberView(), self("n1", func(s *election.Self) { s.Voters = threeMemberView().Cluster.Members }))
+	p := startLoop(threeMemberView(), self("n1", func(s *election.Self) {
+		s.Voters = threeMemberView().Cluster.Members
+	}))
 	p.followers.Ready, p.commit = true, 80
 	p.loop.Advance()
 	p.loop.MarkCorrupt("checksum", 0)
@@ -89,7 +91,9 @@ func TestCorruptLeaderPublishesCommitAsLoss(t *testing.T) {
 }
 
 func TestLossIsClearedOnlyAfterCatchingUp(t *testing.T) {
-	p := startLoop(threeMemberView(), self("n2", func(s *election.Self) { s.Loss = record.Loss{Known: end5(500), Possible: end5(500)} }))
+	p := startLoop(threeMemberView(), self("n2", func(s *election.Self) {
+		s.Loss = record.Loss{Known: end5(500), Possible: end5(500)}
+	}))
 	p.loop.Advance()
 	require.Empty(t, p.drain())
 	p.loop.LinkIsInSync()
@@ -109,7 +113,11 @@ func TestElectionWithPossibleLossIncludesLearners(t *testing.T) {
 		voters [3]voter
 		says   string // part of the wait reason; "" if n2 must be elected
 	}{
-		{"the learner has lost newer records", [3]voter{{-1, 200, 200}, intact, damaged}, "the log of n1 is corrupt (it previously ended at position 200"},
+		{
+			"the learner has lost newer records",
+			[3]voter{{-1, 200, 200}, intact, damaged},
+			"the log of n1 is corrupt (it previously ended at position 200",
+		},
 		{"the learner has newer records", [3]voter{{position: 200}, intact, damaged}, "the log of learner n1 ends at position 200"},
 		{"the learner is stopped", [3]voter{{}, intact, damaged}, "start n1, which may have the data"},
 		{"the learner has no newer records", [3]voter{intact, intact, damaged}, ""},

@@ -132,7 +132,8 @@ func (f *Follower) Acked(received, flushed, leaderEnd record.Position, now time.
 	case flushed > received || received > f.next:
 		return false, fmt.Errorf("%w: the positions are inconsistent (received %d, flushed %d, sent %d)", ErrAck, received, flushed, f.next)
 	case received < f.received || flushed < f.flushed:
-		return false, fmt.Errorf("%w: a position decreased (received %d, previously %d; flushed %d, previously %d)", ErrAck, received, f.received, flushed, f.flushed)
+		return false, fmt.Errorf("%w: a position decreased (received %d, previously %d; flushed %d, previously %d)",
+			ErrAck, received, f.received, flushed, f.flushed)
 	}
 	moved = received != f.received || flushed != f.flushed
 	f.received, f.flushed = received, flushed

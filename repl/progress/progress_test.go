@@ -174,8 +174,10 @@ func TestSessions(t *testing.T) {
 	})
 	t.Run("invalid acks are rejected", func(t *testing.T) {
 		for name, bad := range map[string][2]record.Position{
-			"beyond the sent data": {51, 40}, "a flushed position above the received position": {40, 41},
-			"received decreases": {39, 20}, "flushed goes back": {45, 19},
+			"beyond the sent data":                           {51, 40},
+			"a flushed position above the received position": {40, 41},
+			"received decreases":                             {39, 20},
+			"flushed goes back":                              {45, 19},
 		} {
 			f := follower(0, 50)
 			f.Sent(50)

@@ -28,13 +28,25 @@ type Membership struct {
 
 // MembershipOf returns the membership stored in an epoch-start record.
 func MembershipOf(e record.EpochStart) Membership {
-	return Membership{Replicas: e.Replicas, Members: e.Members, Version: e.Changed, Outgoing: Configuration{e.OldReplicas, e.OldMembers}}
+	return Membership{
+		Replicas: e.Replicas,
+		Members:  e.Members,
+		Version:  e.Changed,
+		Outgoing: Configuration{e.OldReplicas, e.OldMembers},
+	}
 }
 
 // Record returns the epoch-start record that stores the membership. Target is not stored.
 func (r Membership) Record(clusterID, leader string) record.EpochStart {
-	return record.EpochStart{ClusterID: clusterID, Leader: leader, Replicas: r.Replicas, Members: maps.Clone(r.Members),
-		Changed: r.Version, OldReplicas: r.Outgoing.Replicas, OldMembers: maps.Clone(r.Outgoing.Members)}
+	return record.EpochStart{
+		ClusterID:   clusterID,
+		Leader:      leader,
+		Replicas:    r.Replicas,
+		Members:     maps.Clone(r.Members),
+		Changed:     r.Version,
+		OldReplicas: r.Outgoing.Replicas,
+		OldMembers:  maps.Clone(r.Outgoing.Members),
+	}
 }
 
 // AllNodes returns every node that the leader replicates to, with its voting incarnation. The

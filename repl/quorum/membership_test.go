@@ -32,7 +32,11 @@ func TestMembershipCommitInJointConsensus(t *testing.T) {
 		{"leader is removed, to two nodes", "abc", "bc"},
 		{"leader is new", "bcd", "abc"},
 	} {
-		membership := quorum.Membership{Replicas: len(x.next), Members: members(x.next), Outgoing: quorum.Configuration{Replicas: len(x.old), Members: members(x.old)}}
+		membership := quorum.Membership{
+			Replicas: len(x.next),
+			Members:  members(x.next),
+			Outgoing: quorum.Configuration{Replicas: len(x.old), Members: members(x.old)},
+		}
 		for subset := range 1 << 4 {
 			flushed := "a"
 			var acks []quorum.Ack

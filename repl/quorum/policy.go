@@ -30,9 +30,12 @@ var names = []struct {
 	policy Policy
 	name   string
 }{
-	{LocalMem, "local_mem"}, {LocalDisk, "local_disk"},
-	{RemoteMem, "remote_mem"}, {RemoteDisk, "remote_disk"},
-	{QuorumMem, "quorum_mem"}, {QuorumDisk, "quorum_disk"},
+	{LocalMem, "local_mem"},
+	{LocalDisk, "local_disk"},
+	{RemoteMem, "remote_mem"},
+	{RemoteDisk, "remote_disk"},
+	{QuorumMem, "quorum_mem"},
+	{QuorumDisk, "quorum_disk"},
 }
 
 // Parse parses a comma-separated list such as "local_disk,remote_mem". Spaces around a name are

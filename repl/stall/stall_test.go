@@ -54,7 +54,9 @@ func TestObserve(t *testing.T) {
 		"another follower catches up": {func(o *stall.Observation, second record.Position) {
 			o.Followers[1].Received = 1 + second
 		}, 20 * time.Second},
-		"the leader writes 48 MiB": {func(o *stall.Observation, _ record.Position) { o.Append = o.Flush + 48<<20 }, 8 * time.Second},
+		"the leader writes 48 MiB": {func(o *stall.Observation, _ record.Position) {
+			o.Append = o.Flush + 48<<20
+		}, 8 * time.Second},
 		"a follower receives 48 MiB": {func(o *stall.Observation, _ record.Position) {
 			o.Followers[0].Sent = 1000 + 48<<20
 		}, 8 * time.Second},

@@ -213,7 +213,11 @@ func (f Frame) Parse() (Body, error) {
 	case TypeWelcome:
 		body = Welcome{MAC: d.readMAC()}
 	case TypeRefuse:
-		body = Refuse{Code: Code(d.readUint(2)), Epoch: record.Epoch(d.readUint(8)), Text: replaceUnprintable(d.readString())}
+		body = Refuse{
+			Code:  Code(d.readUint(2)),
+			Epoch: record.Epoch(d.readUint(8)),
+			Text:  replaceUnprintable(d.readString()),
+		}
 	case TypeAttach:
 		body = d.readAttach()
 	case TypePosition:
@@ -340,7 +344,10 @@ func (d *decoder) readAttach() Attach {
 		return a
 	}
 	for range n {
-		a.Boundaries = append(a.Boundaries, record.EpochBoundary{Epoch: record.Epoch(d.readUint(8)), Start: d.readPosition()})
+		a.Boundaries = append(a.Boundaries, record.EpochBoundary{
+			Epoch: record.Epoch(d.readUint(8)),
+			Start: d.readPosition(),
+		})
 	}
 	flags := d.readUint(1)
 	if flags&^flagForceSnapshot != 0 && d.err == nil {
@@ -378,6 +385,11 @@ func (d *decoder) readPositionBody() Position {
 	if d.err == nil && (verdict < 1 || verdict > 2 || flags&^flagAckWrites != 0) {
 		d.err = fmt.Errorf("%w: unknown verdict %d or flags %#x", ErrBody, verdict, flags)
 	}
-	return Position{Truncate: verdict == 2, AckWrites: flags&flagAckWrites != 0,
-		At: d.readPosition(), LeaderEnd: d.readPosition(), Commit: d.readPosition()}
+	return Position{
+		Truncate:  verdict == 2,
+		AckWrites: flags&flagAckWrites != 0,
+		At:        d.readPosition(),
+		LeaderEnd: d.readPosition(),
+		Commit:    d.readPosition(),
+	}
 }

@@ -50,8 +50,10 @@ func encodeAll() (stream []byte) {
 
 func TestFramesRoundTripWithPartialReads(t *testing.T) {
 	for name, split := range map[string]func(io.Reader) io.Reader{
-		"whole": func(r io.Reader) io.Reader { return r }, "halved": iotest.HalfReader,
-		"byte by byte": iotest.OneByteReader, "data with EOF": iotest.DataErrReader,
+		"whole":         func(r io.Reader) io.Reader { return r },
+		"halved":        iotest.HalfReader,
+		"byte by byte":  iotest.OneByteReader,
+		"data with EOF": iotest.DataErrReader,
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := wire.NewReader(split(bytes.NewReader(encodeAll())))
@@ -117,7 +119,12 @@ func TestHeaderChecks(t *testing.T) {
 		return err
 	}
 	t.Run("a version error takes precedence", func(t *testing.T) {
-		err := frame(func(b []byte) { b[5] = 9; b[6] = 1; b[17] ^= 1; binary.LittleEndian.PutUint32(b, 1<<31) })
+		err := frame(func(b []byte) {
+			b[5] = 9
+			b[6] = 1
+			b[17] ^= 1
+			binary.LittleEndian.PutUint32(b, 1<<31)
+		})
 		var v *wire.VersionError
 		require.ErrorAs(t, err, &v)
 		require.EqualValues(t, 9, v.Theirs)

@@ -93,8 +93,15 @@ func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
 // applyChangeSet applies batches from the start of raw as one atomic change. It stops after it has
 // changed maxEdited index blocks, and returns the remaining batches.
 func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) {
-	c := &changeSet{ix: ix, scratchLists: ix.lists, created: map[string]*queue{}, idPositions: map[string]record.Position{},
-		kv: *newBatch(0), spans: map[int]*span{}, sink: sink}
+	c := &changeSet{
+		ix:           ix,
+		scratchLists: ix.lists,
+		created:      map[string]*queue{},
+		idPositions:  map[string]record.Position{},
+		kv:           *newBatch(0),
+		spans:        map[int]*span{},
+		sink:         sink,
+	}
 	ix.mu.RLock()
 	c.state = ix.mu.state
 	c.start = ix.mu.start
@@ -219,7 +226,13 @@ func (c *changeSet) releaseDrafts() {
 	for _, b := range c.editedBlocks {
 		b.edited, b.draft = false, slotSet{}
 	}
-	c.ix.lists = scratchLists{clearForReuse(c.editedQueues), clearForReuse(c.editedBlocks), clearForReuse(c.points), clearForReuse(c.events), clearForReuse(c.messages)}
+	c.ix.lists = scratchLists{
+		clearForReuse(c.editedQueues),
+		clearForReuse(c.editedBlocks),
+		clearForReuse(c.points),
+		clearForReuse(c.events),
+		clearForReuse(c.messages),
+	}
 }
 
 // clearForReuse empties a slice for reuse. It returns nil if the slice is too large to keep.
@@ -364,8 +377,13 @@ func (c *changeSet) applyAck(r record.Record) error {
 }
 
 func entryOf(r record.Record, m *record.Message) Entry {
-	return Entry{Position: r.Position, Size: r.Size(),
-		Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}
+	return Entry{
+		Position:     r.Position,
+		Size:         r.Size(),
+		Timestamp:    m.Timestamp,
+		Deadline:     m.Deadline,
+		Redeliveries: m.Redeliveries,
+	}
 }
 
 // putEntry stores an entry in its block and counts its record as live.

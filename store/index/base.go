@@ -77,8 +77,14 @@ var trimKey = []byte("mtrim")
 func (ix *Index) Base() Base {
 	ix.mu.RLock()
 	s := ix.mu.state
-	b := Base{Position: s.applied, Epoch: s.epoch, Chain: s.chain, IDs: s.queues, Floor: s.floor,
-		Queues: make([]BaseQueue, 0, len(ix.mu.queues))}
+	b := Base{
+		Position: s.applied,
+		Epoch:    s.epoch,
+		Chain:    s.chain,
+		IDs:      s.queues,
+		Floor:    s.floor,
+		Queues:   make([]BaseQueue, 0, len(ix.mu.queues)),
+	}
 	for _, q := range ix.mu.queues {
 		b.Queues = append(b.Queues, BaseQueue{q.Name, q.ID, q.Next, q.Enqueued, q.Duplicates})
 	}
@@ -149,7 +155,12 @@ func DecodeBase(data []byte) (Base, error) {
 		return Base{}, err
 	}
 	d := fieldReader{b: body}
-	b := Base{Position: record.Position(d.nextUvarint()), Epoch: record.Epoch(d.nextUvarint()), Chain: d.nextUvarint(), StartEpoch: record.Epoch(d.nextUvarint())}
+	b := Base{
+		Position:   record.Position(d.nextUvarint()),
+		Epoch:      record.Epoch(d.nextUvarint()),
+		Chain:      d.nextUvarint(),
+		StartEpoch: record.Epoch(d.nextUvarint()),
+	}
 	if start := d.nextBytes(d.nextUvarint()); b.StartEpoch != 0 && d.err == nil {
 		b.Start, err = record.ParseEpochStart(start)
 		if err != nil {
@@ -166,7 +177,11 @@ func DecodeBase(data []byte) (Base, error) {
 		return b, err
 	}
 	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
-		s := record.Skip{Position: record.Position(d.nextUvarint()), Epoch: record.Epoch(d.nextUvarint()), BodyCRC: uint32(d.nextUvarint())}
+		s := record.Skip{
+			Position: record.Position(d.nextUvarint()),
+			Epoch:    record.Epoch(d.nextUvarint()),
+			BodyCRC:  uint32(d.nextUvarint()),
+		}
 		b.Skips = append(b.Skips, Skipped{s, record.Position(d.nextUvarint())})
 	}
 	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
@@ -196,10 +211,16 @@ func (b *Base) decodeQueues(d *fieldReader) error {
 	b.Queues = make([]BaseQueue, 0, n)
 	last := uint64(0)
 	for range n {
-		q := BaseQueue{ID: d.nextUvarint(), Next: record.Sequence(d.nextUvarint()), Enqueued: d.nextUvarint(), Duplicates: d.nextUvarint()}
+		q := BaseQueue{
+			ID:         d.nextUvarint(),
+			Next:       record.Sequence(d.nextUvarint()),
+			Enqueued:   d.nextUvarint(),
+			Duplicates: d.nextUvarint(),
+		}
 		q.Name = string(d.nextBytes(d.nextUvarint()))
 		if d.err == nil && (q.ID <= last || q.ID > b.IDs || q.Next == 0) {
-			return fmt.Errorf("%w: invalid entry for queue %q (ID %d, highest ID %d, previous ID %d, next sequence %d)", ErrBase, q.Name, q.ID, b.IDs, last, q.Next)
+			return fmt.Errorf("%w: invalid entry for queue %q (ID %d, highest ID %d, previous ID %d, next sequence %d)",
+				ErrBase, q.Name, q.ID, b.IDs, last, q.Next)
 		}
 		last = q.ID
 		b.Queues = append(b.Queues, q)
@@ -283,13 +304,27 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 	if at, _ := ix.Applied(); at != 0 || b.Position != t.Base {
 		panic(fmt.Sprintf("cannot initialize the index at position %d (log start %d, applied position %d)", b.Position, t.Base, at))
 	}
-	s := state{applied: b.Position, epoch: b.Epoch, chain: b.Chain, queues: b.IDs, deleted: b.IDs - uint64(len(b.Queues)), floor: b.Floor}
+	s := state{
+		applied: b.Position,
+		epoch:   b.Epoch,
+		chain:   b.Chain,
+		queues:  b.IDs,
+		deleted: b.IDs - uint64(len(b.Queues)),
+		floor:   b.Floor,
+	}
 	queues := make([]*QueueInfo, 0, len(b.Queues))
 	var kv leveldb.Batch
 	for _, q := range b.Queues {
 		// Count all trimmed messages as acknowledged. A later move record restores its message.
-		info := &QueueInfo{Name: q.Name, ID: q.ID, Next: q.Next, Head: q.Next, Enqueued: q.Enqueued, Acked: q.Enqueued,
-			Duplicates: q.Duplicates}
+		info := &QueueInfo{
+			Name:       q.Name,
+			ID:         q.ID,
+			Next:       q.Next,
+			Head:       q.Next,
+			Enqueued:   q.Enqueued,
+			Acked:      q.Enqueued,
+			Duplicates: q.Duplicates,
+		}
 		queues = append(queues, info)
 		kv.Put(queueKey(q.Name), info.encode())
 	}

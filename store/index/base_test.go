@@ -13,17 +13,41 @@ import (
 
 func sampleBase() index.Base {
 	return index.Base{
-		Position: 1 << 33, Epoch: 7, Chain: 0xfedcba9876543210, StartEpoch: 6,
-		Start: record.EpochStart{ClusterID: "c", Leader: "n1", Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2"}},
-		IDs:   9, Floor: 1 << 20,
+		Position:   1 << 33,
+		Epoch:      7,
+		Chain:      0xfedcba9876543210,
+		StartEpoch: 6,
+		Start: record.EpochStart{
+			ClusterID: "c",
+			Leader:    "n1",
+			Replicas:  3,
+			Members:   map[string]string{"n1": "i1", "n2": "i2"},
+		},
+		IDs:   9,
+		Floor: 1 << 20,
 		Queues: []index.BaseQueue{
-			{Name: "orders", ID: 1, Next: 1 << 40, Enqueued: 1<<40 - 1, Duplicates: 7}, {Name: "", ID: 2, Next: 1}, {Name: "ä/ö", ID: 8, Next: 9, Enqueued: 8},
+			{Name: "orders", ID: 1, Next: 1 << 40, Enqueued: 1<<40 - 1, Duplicates: 7},
+			{Name: "", ID: 2, Next: 1},
+			{Name: "ä/ö", ID: 8, Next: 9, Enqueued: 8},
 		},
 		Subscriptions: []index.Subscription{
-			{Subscribe: record.Subscribe{ClientID: "c1", Name: "prices", Destination: "stocks.>", Selector: "a > 1", NoLocal: true}, Position: 1 << 33},
+			{
+				Subscribe: record.Subscribe{
+					ClientID:    "c1",
+					Name:        "prices",
+					Destination: "stocks.>",
+					Selector:    "a > 1",
+					NoLocal:     true,
+				},
+				Position: 1 << 33,
+			},
 			{Subscribe: record.Subscribe{ClientID: "c1", Destination: "stocks"}, Position: 5},
 		},
-		Registrations: []record.Record{{Type: record.TypeClaim, Position: 7, Body: record.Claim{Connection: "ID:1", Owner: "u"}.AppendTo(nil)}},
+		Registrations: []record.Record{{
+			Type:     record.TypeClaim,
+			Position: 7,
+			Body:     record.Claim{Connection: "ID:1", Owner: "u"}.AppendTo(nil),
+		}},
 	}
 }
 
@@ -39,14 +63,20 @@ func TestBaseEncoding(t *testing.T) {
 		got, err := index.DecodeBase(b)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
-		requireRejectsCorruption(t, b, func(b []byte) error { _, err := index.DecodeBase(b); return err })
+		requireRejectsCorruption(t, b, func(b []byte) error {
+			_, err := index.DecodeBase(b)
+			return err
+		})
 	}
 	for _, want := range []index.Trim{sampleTrim(), {}} {
 		b := want.Encode()
 		got, err := index.DecodeTrim(b)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
-		requireRejectsCorruption(t, b, func(b []byte) error { _, err := index.DecodeTrim(b); return err })
+		requireRejectsCorruption(t, b, func(b []byte) error {
+			_, err := index.DecodeTrim(b)
+			return err
+		})
 	}
 }
 

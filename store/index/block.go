@@ -37,11 +37,26 @@ type slot struct {
 }
 
 func (e Entry) toSlot() slot {
-	return slot{at: e.Position, timestamp: e.Timestamp, deadline: e.Deadline, size: uint32(e.Size), redeliveries: e.Redeliveries, bodyDistance: e.BodyDistance}
+	return slot{
+		at:           e.Position,
+		timestamp:    e.Timestamp,
+		deadline:     e.Deadline,
+		size:         uint32(e.Size),
+		redeliveries: e.Redeliveries,
+		bodyDistance: e.BodyDistance,
+	}
 }
 
 func (p slot) toEntry(seq record.Sequence) Entry {
-	return Entry{Sequence: seq, Position: p.at, Size: int(p.size), Timestamp: p.timestamp, Deadline: p.deadline, Redeliveries: p.redeliveries, BodyDistance: p.bodyDistance}
+	return Entry{
+		Sequence:     seq,
+		Position:     p.at,
+		Size:         int(p.size),
+		Timestamp:    p.timestamp,
+		Deadline:     p.deadline,
+		Redeliveries: p.redeliveries,
+		BodyDistance: p.bodyDistance,
+	}
 }
 
 // slotSet holds the entries of one block.

@@ -58,7 +58,10 @@ func TestUncachedBlocksMatchCachedBlocks(t *testing.T) {
 					seq := next[q] + record.Sequence(rng.IntN(20))
 					switch rng.IntN(40) {
 					case 0:
-						b.Add(record.TypeRedeliver, record.Redeliver{Queue: q, Messages: []record.Redelivered{{Sequence: seq, Count: 3}}}.AppendTo)
+						b.Add(record.TypeRedeliver, record.Redeliver{
+							Queue:    q,
+							Messages: []record.Redelivered{{Sequence: seq, Count: 3}},
+						}.AppendTo)
 					case 1:
 						if from, ok := at[q][seq]; ok {
 							delete(at[q], seq)

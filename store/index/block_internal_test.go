@@ -16,7 +16,11 @@ func randomSlots(rng *rand.Rand) *slotSet {
 		if rng.IntN(3) == 0 {
 			continue
 		}
-		p := slot{at: record.Position(rng.Uint64() >> rng.IntN(64)), size: 1 + rng.Uint32()>>1>>rng.IntN(31), timestamp: int64(rng.Uint64())}
+		p := slot{
+			at:        record.Position(rng.Uint64() >> rng.IntN(64)),
+			size:      1 + rng.Uint32()>>1>>rng.IntN(31),
+			timestamp: int64(rng.Uint64()),
+		}
 		if rng.IntN(5) == 0 {
 			p.deadline, p.redeliveries = rng.Int64(), rng.Uint32N(3)
 		}

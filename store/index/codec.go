@@ -34,8 +34,15 @@ func (q *QueueInfo) encode() []byte {
 func decodeQueue(name string, value []byte) (*QueueInfo, error) {
 	d := fieldReader{b: value}
 	q := &QueueInfo{
-		Name: name, ID: d.nextUvarint(), Next: record.Sequence(d.nextUvarint()), Head: record.Sequence(d.nextUvarint()),
-		Depth: d.nextUvarint(), Bytes: d.nextUvarint(), Enqueued: d.nextUvarint(), Acked: d.nextUvarint(), Duplicates: d.nextUvarint(),
+		Name:       name,
+		ID:         d.nextUvarint(),
+		Next:       record.Sequence(d.nextUvarint()),
+		Head:       record.Sequence(d.nextUvarint()),
+		Depth:      d.nextUvarint(),
+		Bytes:      d.nextUvarint(),
+		Enqueued:   d.nextUvarint(),
+		Acked:      d.nextUvarint(),
+		Duplicates: d.nextUvarint(),
 	}
 	return q, d.finishValue("queue")
 }
@@ -54,9 +61,17 @@ func decodeState(value []byte) (state, error) {
 	if d.err == nil && f != stateFormat {
 		return state{}, fmt.Errorf("%w: unsupported format %d (supported: %d)", ErrCorrupt, f, stateFormat)
 	}
-	s := state{applied: record.Position(d.nextUvarint()), epoch: record.Epoch(d.nextUvarint()), chain: d.nextUvarint(),
-		queues: d.nextUvarint(), deleted: d.nextUvarint(), floor: record.Sequence(d.nextUvarint()), ids: d.nextUvarint(), ignored: d.nextUvarint(),
-		sends: sendCounters{d.nextUvarint(), d.nextUvarint()}}
+	s := state{
+		applied: record.Position(d.nextUvarint()),
+		epoch:   record.Epoch(d.nextUvarint()),
+		chain:   d.nextUvarint(),
+		queues:  d.nextUvarint(),
+		deleted: d.nextUvarint(),
+		floor:   record.Sequence(d.nextUvarint()),
+		ids:     d.nextUvarint(),
+		ignored: d.nextUvarint(),
+		sends:   sendCounters{d.nextUvarint(), d.nextUvarint()},
+	}
 	return s, d.finishValue("state")
 }
 

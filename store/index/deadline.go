@@ -129,7 +129,8 @@ func (ix *Index) checkDeadline(queue uint64, e Entry) error {
 		return nil
 	}
 	if _, ok, err := ix.getValue(deadlineKeyOf(queue, e).appendTo(nil)); !ok {
-		return fmt.Errorf("%w: message %d of queue ID %d is not indexed by its deadline %d: %w", ErrCorrupt, e.Sequence, queue, e.Deadline, err)
+		return fmt.Errorf("%w: message %d of queue ID %d is not indexed by its deadline %d: %w",
+			ErrCorrupt, e.Sequence, queue, e.Deadline, err)
 	}
 	return nil
 }

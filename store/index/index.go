@@ -311,7 +311,14 @@ func (ix *Index) loadState() error {
 	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
 		return classifyError(err)
 	}
-	for _, load := range []func() error{ix.loadTrim, ix.loadSubscriptions, ix.loadRegistrations, ix.loadSpans, ix.loadSkips, ix.loadPaused} {
+	for _, load := range []func() error{
+		ix.loadTrim,
+		ix.loadSubscriptions,
+		ix.loadRegistrations,
+		ix.loadSpans,
+		ix.loadSkips,
+		ix.loadPaused,
+	} {
 		if err := load(); err != nil {
 			return err
 		}

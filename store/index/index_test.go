@@ -33,7 +33,10 @@ func (l *logBuilder) add(epoch record.Epoch, fill func(b *record.Batch)) []byte 
 
 func put(b *record.Batch, queue string, bodies ...string) {
 	for _, body := range bodies {
-		e := record.Enqueue{Queue: queue, Message: record.Message{ID: body, Timestamp: int64(len(body)), Body: []byte(body)}}
+		e := record.Enqueue{
+			Queue:   queue,
+			Message: record.Message{ID: body, Timestamp: int64(len(body)), Body: []byte(body)},
+		}
 		b.Add(record.TypeEnqueue, e.AppendTo)
 	}
 }
@@ -99,11 +102,27 @@ func (s *recordingSink) Unsubscribed(clientID, name string) {
 func TestApply(t *testing.T) {
 	var l logBuilder
 	l.add(1, func(b *record.Batch) {
-		b.Add(record.TypeEpochStart, record.EpochStart{ClusterID: "c", Leader: "n1", Replicas: 3, Members: map[string]string{"n1": "i1"}}.AppendTo)
+		b.Add(record.TypeEpochStart, record.EpochStart{
+			ClusterID: "c",
+			Leader:    "n1",
+			Replicas:  3,
+			Members:   map[string]string{"n1": "i1"},
+		}.AppendTo)
 	})
-	l.add(1, func(b *record.Batch) { put(b, "a", "one", "two"); put(b, "b", "three"); ack(b, "a", 1) })
-	l.add(1, func(b *record.Batch) { put(b, "a", "four"); ack(b, "a", 2, 2, 9); ack(b, "none", 1) })
-	l.add(2, func(b *record.Batch) { ack(b, "a", 1, 3); put(b, "a", "five") })
+	l.add(1, func(b *record.Batch) {
+		put(b, "a", "one", "two")
+		put(b, "b", "three")
+		ack(b, "a", 1)
+	})
+	l.add(1, func(b *record.Batch) {
+		put(b, "a", "four")
+		ack(b, "a", 2, 2, 9)
+		ack(b, "none", 1)
+	})
+	l.add(2, func(b *record.Batch) {
+		ack(b, "a", 1, 3)
+		put(b, "a", "five")
+	})
 
 	mem := vfstest.NewMem()
 	ix := open(t, mem)
@@ -170,9 +189,14 @@ func TestApply(t *testing.T) {
 
 func TestApplyStopsAtUnknownRecord(t *testing.T) {
 	for name, fill := range map[string]func(b *record.Batch){
-		"unknown record type":                 func(b *record.Batch) { b.Add(99, func(b []byte) []byte { return b }) },
-		"invalid record body":                 func(b *record.Batch) { b.Add(record.TypeAck, func(b []byte) []byte { return append(b, 0xff) }) },
-		"invalid record after a valid record": func(b *record.Batch) { put(b, "q", "x"); b.Add(record.TypeEnqueue, func(b []byte) []byte { return b }) },
+		"unknown record type": func(b *record.Batch) { b.Add(99, func(b []byte) []byte { return b }) },
+		"invalid record body": func(b *record.Batch) {
+			b.Add(record.TypeAck, func(b []byte) []byte { return append(b, 0xff) })
+		},
+		"invalid record after a valid record": func(b *record.Batch) {
+			put(b, "q", "x")
+			b.Add(record.TypeEnqueue, func(b []byte) []byte { return b })
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var l logBuilder
@@ -344,7 +368,9 @@ func TestOlderHashSamplesAreSparse(t *testing.T) {
 	}
 	points := a.Points()
 	require.LessOrEqual(t, len(points), 256)
-	require.True(t, slices.IsSortedFunc(points, func(x, y index.Point) int { return int(x.Position) - int(y.Position) }))
+	require.True(t, slices.IsSortedFunc(points, func(x, y index.Point) int {
+		return int(x.Position) - int(y.Position)
+	}))
 	common := 0
 	for _, p := range b.Points() {
 		if slices.Contains(points, p) {

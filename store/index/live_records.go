@@ -169,7 +169,12 @@ type LiveFinder struct {
 
 // NewLiveFinder returns a LiveFinder for the log from b.Position onwards.
 func (ix *Index) NewLiveFinder(b Base) *LiveFinder {
-	f := &LiveFinder{ix: ix, next: make(map[string]record.Sequence, len(b.Queues)), floor: max(1, b.Floor), body: new(record.SharedBody)}
+	f := &LiveFinder{
+		ix:    ix,
+		next:  make(map[string]record.Sequence, len(b.Queues)),
+		floor: max(1, b.Floor),
+		body:  new(record.SharedBody),
+	}
 	for _, q := range b.Queues {
 		f.next[q.Name] = q.Next
 	}

@@ -29,7 +29,10 @@ func TestLiveRecordCountsSurviveRestart(t *testing.T) {
 
 	ix.StartSegment()
 	third := l.end
-	apply(func(b *record.Batch) { ack(b, "q", 2); put(b, "q", "three") })
+	apply(func(b *record.Batch) {
+		ack(b, "q", 2)
+		put(b, "q", "three")
+	})
 	require.NoError(t, ix.ForgetBelow(third))
 	dump(t, ix) // dump also verifies the span counters
 	oldest, _ = ix.OldestLive()

@@ -52,7 +52,13 @@ type modelBody struct {
 }
 
 func newModel() *model {
-	return &model{queues: map[string]*modelQueue{}, ids: map[string]record.Position{}, subs: map[[2]string]index.Subscription{}, paused: map[string]bool{}, floor: 1}
+	return &model{
+		queues: map[string]*modelQueue{},
+		ids:    map[string]record.Position{},
+		subs:   map[[2]string]index.Subscription{},
+		paused: map[string]bool{},
+		floor:  1,
+	}
 }
 
 // retainID reports whether an ID is known, and otherwise adds it.
@@ -200,8 +206,14 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 		for _, seq := range slices.Sorted(maps.Keys(q.messages)) {
 			msg := q.messages[seq]
 			bytes += msg.size
-			e := index.Entry{Sequence: seq, Position: msg.at, Size: msg.size, Timestamp: msg.e.Message.Timestamp,
-				Deadline: msg.e.Message.Deadline, Redeliveries: msg.count}
+			e := index.Entry{
+				Sequence:     seq,
+				Position:     msg.at,
+				Size:         msg.size,
+				Timestamp:    msg.e.Message.Timestamp,
+				Deadline:     msg.e.Message.Deadline,
+				Redeliveries: msg.count,
+			}
 			liveBytes += msg.size
 			if bodies[msg.body] {
 				liveBytes -= msg.body.size
@@ -217,8 +229,16 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 			}
 		}
 		info.Head = 0 // the head is only a hint
-		require.Equal(t, index.QueueInfo{Name: name, ID: q.id, Next: q.next, Depth: uint64(len(want)), Bytes: uint64(bytes),
-			Enqueued: q.enqueued, Acked: q.acked, Duplicates: q.doubles}, info, where)
+		require.Equal(t, index.QueueInfo{
+			Name:       name,
+			ID:         q.id,
+			Next:       q.next,
+			Depth:      uint64(len(want)),
+			Bytes:      uint64(bytes),
+			Enqueued:   q.enqueued,
+			Acked:      q.acked,
+			Duplicates: q.doubles,
+		}, info, where)
 		got, err := ix.Scan(name, 0, 1<<20)
 		require.NoError(t, err)
 		require.Equal(t, want, append([]index.Entry{}, got...), "%s: %s", where, name)
@@ -250,7 +270,8 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 func (m *model) compareDue(t *testing.T, ix *index.Index, due []index.Due, where string) {
 	t.Helper()
 	slices.SortFunc(due, func(a, b index.Due) int {
-		return cmp.Or(cmp.Compare(a.Deadline, b.Deadline), cmp.Compare(a.Body-1, b.Body-1), cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.Sequence, b.Sequence))
+		return cmp.Or(cmp.Compare(a.Deadline, b.Deadline), cmp.Compare(a.Body-1, b.Body-1),
+			cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.Sequence, b.Sequence))
 	})
 	anyQueue := func(string) bool { return true }
 	var got []index.Due
@@ -349,7 +370,10 @@ func (w *logGenerator) record(b *record.Batch) {
 	queue := w.queueName()
 	switch n := w.rng.IntN(100); {
 	case n < 45:
-		e := record.Enqueue{Queue: queue, Message: record.Message{ID: "i", Timestamp: int64(n), Body: make([]byte, w.rng.IntN(30))}}
+		e := record.Enqueue{
+			Queue:   queue,
+			Message: record.Message{ID: "i", Timestamp: int64(n), Body: make([]byte, w.rng.IntN(30))},
+		}
 		if w.rng.IntN(2) == 0 {
 			e.Message.Deadline = 1 + w.rng.Int64N(40)
 		}
@@ -360,7 +384,9 @@ func (w *logGenerator) record(b *record.Batch) {
 			e.Message.Redeliveries = w.rng.Uint32N(3)
 		}
 		if n < 35 {
-			w.enqueue(w.addMessage(b, e, modelBody{}, func() { b.Add(record.TypeEnqueue, e.AppendTo) }), w.retainID(e.Message.DedupID, at))
+			w.enqueue(w.addMessage(b, e, modelBody{}, func() {
+				b.Add(record.TypeEnqueue, e.AppendTo)
+			}), w.retainID(e.Message.DedupID, at))
 		} else {
 			w.fanOut(b, e.Message)
 		}
@@ -389,7 +415,12 @@ func (w *logGenerator) record(b *record.Batch) {
 		b.Add(record.TypeGroupSelector, s.AppendTo)
 		w.groupSelector(s)
 	case n < 91:
-		s := record.Subscribe{ClientID: fmt.Sprint("c", w.rng.IntN(3)), Name: fmt.Sprint("s", w.rng.IntN(2)), Destination: queue, NoLocal: n%2 == 0}
+		s := record.Subscribe{
+			ClientID:    fmt.Sprint("c", w.rng.IntN(3)),
+			Name:        fmt.Sprint("s", w.rng.IntN(2)),
+			Destination: queue,
+			NoLocal:     n%2 == 0,
+		}
 		b.Add(record.TypeSubscribe, s.AppendTo)
 		w.subscribe(at, s)
 	case n < 94:
@@ -405,7 +436,12 @@ func (w *logGenerator) record(b *record.Batch) {
 		b.Add(record.TypeForget, f.AppendTo)
 		w.forget(f.Below)
 		for range w.rng.IntN(3) {
-			m := record.MoveID{ID: fmt.Sprint("id", w.rng.IntN(12)), Time: int64(n), IDs: w.rng.Uint64N(1000), Bytes: w.rng.Uint64N(1 << 20)}
+			m := record.MoveID{
+				ID:    fmt.Sprint("id", w.rng.IntN(12)),
+				Time:  int64(n),
+				IDs:   w.rng.Uint64N(1000),
+				Bytes: w.rng.Uint64N(1 << 20),
+			}
 			w.retainID(m.ID, w.end+record.Position(b.Len()))
 			b.Add(record.TypeMoveID, m.AppendTo)
 		}

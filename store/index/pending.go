@@ -95,7 +95,11 @@ func (ix *Index) newCursor(start, limit []byte) *cursor {
 		return &cursor{err: err}
 	}
 	keys := &util.Range{Start: start, Limit: limit}
-	return &cursor{snap: snap, mem: p.NewIterator(keys), db: snap.NewIterator(keys, &opt.ReadOptions{DontFillCache: true})}
+	return &cursor{
+		snap: snap,
+		mem:  p.NewIterator(keys),
+		db:   snap.NewIterator(keys, &opt.ReadOptions{DontFillCache: true}),
+	}
 }
 
 func prefixEnd(prefix byte) []byte { return []byte{prefix + 1} }

@@ -29,7 +29,11 @@ func TestQueueSnapshotIgnoresLaterChanges(t *testing.T) {
 		}
 	})
 	for range 2 {
-		apply(func(b *record.Batch) { put(b, "changed", "y"); put(b, "recreated", "y"); put(b, "new", "y") })
+		apply(func(b *record.Batch) {
+			put(b, "changed", "y")
+			put(b, "recreated", "y")
+			put(b, "new", "y")
+		})
 	}
 	for _, q := range want {
 		got, ok := snapshot.Queue(q.Name)

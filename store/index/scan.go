@@ -138,7 +138,8 @@ func (ix *Index) Dump() (string, error) {
 			}
 		}
 		if n != q.Depth || bytes != q.Bytes {
-			return "", fmt.Errorf("%w: queue %q has %d messages and %d bytes, expected %d and %d", ErrCorrupt, q.Name, n, bytes, q.Depth, q.Bytes)
+			return "", fmt.Errorf("%w: queue %q has %d messages and %d bytes, expected %d and %d",
+				ErrCorrupt, q.Name, n, bytes, q.Depth, q.Bytes)
 		}
 	}
 	if err := counted.compare(ix); err != nil {
@@ -254,7 +255,8 @@ func (r spanTotals) compare(ix *Index) error {
 	for at, n := range r.references {
 		i := spanOf(r.spans, at)
 		if i < 0 || bodies[at].references != n {
-			return fmt.Errorf("%w: the shared body at position %d has %d live references, expected %d", ErrCorrupt, at, n, bodies[at].references)
+			return fmt.Errorf("%w: the shared body at position %d has %d live references, expected %d",
+				ErrCorrupt, at, n, bodies[at].references)
 		}
 		r.spans[i].bytes -= uint64(n-1) * uint64(bodies[at].size) // add counted the body once per reference
 	}

@@ -65,8 +65,15 @@ func (c *changeSet) applyReference(r record.Record) error {
 		return err
 	}
 	ref, body := &m.Reference, &c.body
-	entry := Entry{Sequence: m.Sequence, Position: r.Position, Size: r.Size() + body.Size, Timestamp: body.Message.Timestamp,
-		Deadline: ref.Deadline, Redeliveries: ref.Redeliveries, BodyDistance: ref.Distance}
+	entry := Entry{
+		Sequence:     m.Sequence,
+		Position:     r.Position,
+		Size:         r.Size() + body.Size,
+		Timestamp:    body.Message.Timestamp,
+		Deadline:     ref.Deadline,
+		Redeliveries: ref.Redeliveries,
+		BodyDistance: ref.Distance,
+	}
 	if r.Type == record.TypeMoveReference {
 		return c.moveMessage(ref.Queue, m.From, entry)
 	}

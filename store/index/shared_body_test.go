@@ -49,9 +49,15 @@ func TestApplyDecodesSharedBodyOnce(t *testing.T) {
 	const references, size = 1000, 1 << 20
 	var l logBuilder
 	l.add(1, func(b *record.Batch) {
-		b.AddSharedBody(record.Message{Headers: []record.HeaderField{{Name: "a", Value: string(make([]byte, 60<<10))}}, Body: make([]byte, size)})
+		b.AddSharedBody(record.Message{
+			Headers: []record.HeaderField{{Name: "a", Value: string(make([]byte, 60<<10))}},
+			Body:    make([]byte, size),
+		})
 		for i := range references {
-			b.AddReference(record.Reference{Queue: fmt.Sprint("q", i), Headers: []record.HeaderField{{Name: "destination", Value: "t"}}})
+			b.AddReference(record.Reference{
+				Queue:   fmt.Sprint("q", i),
+				Headers: []record.HeaderField{{Name: "destination", Value: "t"}},
+			})
 		}
 	})
 	ix := open(t, vfstest.NewMem())

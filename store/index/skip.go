@@ -73,8 +73,11 @@ func (ix *Index) loadSkips() error {
 		if len(key) != 21 {
 			return fmt.Errorf("%w: invalid skipped-batch key of %d bytes", ErrCorrupt, len(key))
 		}
-		s.Skip = record.Skip{Position: record.Position(binary.BigEndian.Uint64(key[1:])),
-			Epoch: record.Epoch(binary.BigEndian.Uint64(key[9:])), BodyCRC: binary.BigEndian.Uint32(key[17:])}
+		s.Skip = record.Skip{
+			Position: record.Position(binary.BigEndian.Uint64(key[1:])),
+			Epoch:    record.Epoch(binary.BigEndian.Uint64(key[9:])),
+			BodyCRC:  binary.BigEndian.Uint32(key[17:]),
+		}
 		ix.mu.skips = append(ix.mu.skips, s)
 		return nil
 	})
@@ -90,7 +93,9 @@ func (ix *Index) SkippedUpTo() (end record.Position) {
 }
 
 // IsSkipped reports whether the batch with header h is skipped.
-func (ix *Index) IsSkipped(h record.Header) bool { return containsBatch(ix.Skips(), record.SkipOf(h)) }
+func (ix *Index) IsSkipped(h record.Header) bool {
+	return containsBatch(ix.Skips(), record.SkipOf(h))
+}
 
 func containsBatch(skips []Skipped, batch record.Skip) bool {
 	return slices.ContainsFunc(skips, func(s Skipped) bool { return s.Skip == batch })

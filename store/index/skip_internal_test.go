@@ -19,7 +19,10 @@ func TestPanicLeavesIndexUnchanged(t *testing.T) {
 	b := record.NewBatch(100)
 	for _, queue := range []string{"a", "b"} {
 		b.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: queue}.AppendTo)
-		b.Add(record.TypeEnqueue, record.Enqueue{Queue: queue, Message: record.Message{ID: "1", DedupID: queue, Deadline: 5}}.AppendTo)
+		b.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   queue,
+			Message: record.Message{ID: "1", DedupID: queue, Deadline: 5},
+		}.AppendTo)
 	}
 	raw := b.Seal(1, 0, 0, time.UnixMicro(1), b.BodyChecksum())
 	before, err := ix.Dump()

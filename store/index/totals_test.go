@@ -52,9 +52,16 @@ func TestQueueChangesOmitIdleQueues(t *testing.T) {
 	take(100, true)
 	take(0, false)
 	apply(func(b *record.Batch) { put(b, "q0", "x") })
-	apply(func(b *record.Batch) { put(b, "q0", "x"); deleteQueue(b, "q1") })
+	apply(func(b *record.Batch) {
+		put(b, "q0", "x")
+		deleteQueue(b, "q1")
+	})
 	take(2, false)
-	apply(func(b *record.Batch) { deleteQueue(b, "q2"); deleteQueue(b, "q3"); put(b, "q3", "x", "y") })
+	apply(func(b *record.Batch) {
+		deleteQueue(b, "q2")
+		deleteQueue(b, "q3")
+		put(b, "q3", "x", "y")
+	})
 	apply(func(b *record.Batch) { put(b, "q2", "x", "y", "z") })
 	take(3, false)
 }

@@ -105,9 +105,18 @@ func TestReopen(t *testing.T) {
 		apply(func(b *record.Batch) { put(b, "q", fmt.Sprint(i)) })
 	}
 	require.NoError(t, ix.Write())
-	apply(func(b *record.Batch) { ack(b, "q", 1, 2, 70, 300); put(b, "q", "more"); put(b, "other", "more") })
+	apply(func(b *record.Batch) {
+		ack(b, "q", 1, 2, 70, 300)
+		put(b, "q", "more")
+		put(b, "other", "more")
+	})
 	want := dump(t, ix)
-	faults.Set(vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpWrite }, Times: -1, Err: vfs.ErrFull, Short: 10})
+	faults.Set(vfstest.Rule{
+		Match: func(op vfs.Op) bool { return op.Kind == vfs.OpWrite },
+		Times: -1,
+		Err:   vfs.ErrFull,
+		Short: 10,
+	})
 	require.ErrorIs(t, ix.Write(), vfs.ErrFull)
 	require.ErrorIs(t, ix.Write(), vfs.ErrFull, "it does not try again by itself")
 	require.Equal(t, want, dump(t, ix), "what is there can be read")
@@ -115,7 +124,10 @@ func TestReopen(t *testing.T) {
 	faults.Set()
 	require.NoError(t, ix.Reopen())
 	require.Equal(t, want, dump(t, ix))
-	apply(func(b *record.Batch) { ack(b, "q", 301); put(b, "q", "again") })
+	apply(func(b *record.Batch) {
+		ack(b, "q", 301)
+		put(b, "q", "again")
+	})
 	want = dump(t, ix)
 	require.NoError(t, ix.Close())
 	again, err := index.Open(mem, "/index")
@@ -130,7 +142,10 @@ func TestReopenAfterFailedSync(t *testing.T) {
 	mem := vfstest.NewMem()
 	faults := vfstest.NewFaults(mem)
 	ix := open(t, faults)
-	faults.Set(vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".log") }, Err: vfs.ErrFull})
+	faults.Set(vfstest.Rule{
+		Match: func(op vfs.Op) bool { return op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".log") },
+		Err:   vfs.ErrFull,
+	})
 	var l logBuilder
 	body := strings.Repeat("x", 60<<10)
 	failed := record.Sequence(0)

@@ -137,7 +137,13 @@ func (w *Walker) Walk() error {
 	w.checkStart()
 	w.checkMark()
 	if record.FlushedEnd(w.End, w.Boundaries).Before(w.meta.Loss.Known) {
-		w.reportFinding(Finding{filepath.Join(w.Dir, "META"), w.End, "a log that reaches " + w.meta.Loss.Known.String(), "a log that was shortened by a storage fault", hintRepair})
+		w.reportFinding(Finding{
+			filepath.Join(w.Dir, "META"),
+			w.End,
+			"a log that reaches " + w.meta.Loss.Known.String(),
+			"a log that was shortened by a storage fault",
+			hintRepair,
+		})
 	}
 	return nil
 }
@@ -219,7 +225,13 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 		w.End = base
 		w.Boundaries = head.Boundaries
 	} else if w.End != base {
-		w.reportFinding(Finding{path, w.End, fmt.Sprintf("a segment that starts at position %d", w.End), fmt.Sprintf("one that starts at %d", base), hintRepair})
+		w.reportFinding(Finding{
+			path,
+			w.End,
+			fmt.Sprintf("a segment that starts at position %d", w.End),
+			fmt.Sprintf("one that starts at %d", base),
+			hintRepair,
+		})
 		w.End = base
 	}
 	s.head = head
@@ -259,7 +271,9 @@ type segmentScan struct {
 	off     int64
 }
 
-func (s *segmentScan) offset(p record.Position) int64 { return wal.SegmentHeaderSize + int64(p-s.base) }
+func (s *segmentScan) offset(p record.Position) int64 {
+	return wal.SegmentHeaderSize + int64(p-s.base)
+}
 
 func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
 	n = min(n, s.size-off)
@@ -344,11 +358,23 @@ func (s *segmentScan) scanBatches() error {
 		s.at = next
 	}
 	if !s.last && s.at != s.flushed {
-		s.addFinding(Finding{s.path, s.at, fmt.Sprintf("batches up to position %d, where the next segment starts", s.flushed), "the end of the file", hintRepair})
+		s.addFinding(Finding{
+			s.path,
+			s.at,
+			fmt.Sprintf("batches up to position %d, where the next segment starts", s.flushed),
+			"the end of the file",
+			hintRepair,
+		})
 		s.at = s.flushed
 	}
 	if s.last && s.at < s.flushed {
-		s.addFinding(Finding{s.path, s.at, fmt.Sprintf("batches up to the flushed position %d", s.flushed), "the end of the file", hintRepair})
+		s.addFinding(Finding{
+			s.path,
+			s.at,
+			fmt.Sprintf("batches up to the flushed position %d", s.flushed),
+			"the end of the file",
+			hintRepair,
+		})
 	}
 	return nil
 }
@@ -359,7 +385,13 @@ func (s *segmentScan) visitBatch(h record.Header, b []byte) error {
 	case n == 0 || s.w.Boundaries[n-1].Epoch < h.Epoch:
 		s.w.Boundaries = append(s.w.Boundaries, record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
 	case s.w.Boundaries[n-1].Epoch > h.Epoch:
-		s.addFinding(Finding{s.path, h.Position, fmt.Sprintf("epoch %d or later", s.w.Boundaries[n-1].Epoch), fmt.Sprintf("epoch %d", h.Epoch), hintRepair})
+		s.addFinding(Finding{
+			s.path,
+			h.Position,
+			fmt.Sprintf("epoch %d or later", s.w.Boundaries[n-1].Epoch),
+			fmt.Sprintf("epoch %d", h.Epoch),
+			hintRepair,
+		})
 	}
 	if s.w.Batch == nil || !s.w.Range.overlapsBatch(h) {
 		return nil

@@ -27,10 +27,16 @@ func sampleDirectory(t *testing.T) (string, *store.Store) {
 	require.NoError(t, s.SetIdentity("c1", "n1"))
 	for i := range 60 {
 		b := record.NewBatch(300)
-		e := record.Enqueue{Queue: fmt.Sprintf("q%d", i%2), Message: record.Message{ID: fmt.Sprint(i), Body: make([]byte, 200)}}
+		e := record.Enqueue{
+			Queue:   fmt.Sprintf("q%d", i%2),
+			Message: record.Message{ID: fmt.Sprint(i), Body: make([]byte, 200)},
+		}
 		b.Add(record.TypeEnqueue, e.AppendTo)
 		if i >= 40 {
-			b.Add(record.TypeAck, record.Ack{Queue: "q0", Sequences: []record.Sequence{record.Sequence(i - 39)}}.AppendTo)
+			b.Add(record.TypeAck, record.Ack{
+				Queue:     "q0",
+				Sequences: []record.Sequence{record.Sequence(i - 39)},
+			}.AppendTo)
 		}
 		_, err := s.Log().Append(record.Epoch(1+i/30), 0, b)
 		require.NoError(t, err)
@@ -136,7 +142,8 @@ func TestTrimmedDirectory(t *testing.T) {
 	require.NoError(t, os.Remove(wal.StartPath(dir)))
 	_, found = verify(t, dir)
 	require.Len(t, found, 1)
-	require.Contains(t, found[0], fmt.Sprintf("expected a segment that contains this position, found a log that starts at position %d", st.Start))
+	require.Contains(t, found[0],
+		fmt.Sprintf("expected a segment that contains this position, found a log that starts at position %d", st.Start))
 }
 
 func TestDirectoryIsNotModified(t *testing.T) {
@@ -184,23 +191,37 @@ func TestCorruptDirectories(t *testing.T) {
 		damage func(t *testing.T, dir string)
 		want   []string // substrings of one finding
 	}{
-		"a flipped byte in a sealed segment": {func(t *testing.T, dir string) { overwrite(t, segments(t, dir)[1], 5000, 0xff, 0xfe) },
+		"a flipped byte in a sealed segment": {func(t *testing.T, dir string) {
+			overwrite(t, segments(t, dir)[1], 5000, 0xff, 0xfe)
+		},
 			[]string{".log", "expected a valid batch", "checksum", "the next valid batch is at", "from the leader"}},
-		"a flipped byte below the flush mark": {func(t *testing.T, dir string) { n := segments(t, dir); overwrite(t, n[len(n)-1], 4096+80, 0xff, 0xfe) },
+		"a flipped byte below the flush mark": {func(t *testing.T, dir string) {
+			n := segments(t, dir)
+			overwrite(t, n[len(n)-1], 4096+80, 0xff, 0xfe)
+		},
 			[]string{"expected a valid batch"}},
 		"missing segment header": {func(t *testing.T, dir string) { overwrite(t, segments(t, dir)[1], 0, 'X') },
 			[]string{"segment header with base position", `magic number "XTNSEG1`}},
 		"a missing segment": {func(t *testing.T, dir string) { require.NoError(t, os.Remove(segments(t, dir)[1])) },
 			[]string{"batches up to", "where the next segment starts", "end of the file"}},
-		"a missing last segment": {func(t *testing.T, dir string) { n := segments(t, dir); require.NoError(t, os.Remove(n[len(n)-1])) },
+		"a missing last segment": {func(t *testing.T, dir string) {
+			n := segments(t, dir)
+			require.NoError(t, os.Remove(n[len(n)-1]))
+		},
 			[]string{"the next segment", "no such file"}},
-		"truncated segment": {func(t *testing.T, dir string) { require.NoError(t, os.Truncate(segments(t, dir)[1], 6000)) },
+		"truncated segment": {func(t *testing.T, dir string) {
+			require.NoError(t, os.Truncate(segments(t, dir)[1], 6000))
+		},
 			[]string{"position"}},
 		"corrupt META file": {func(t *testing.T, dir string) { overwrite(t, filepath.Join(dir, "META"), 20, '#') },
 			[]string{"META", "a valid META file"}},
-		"missing META file": {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "META"))) },
+		"missing META file": {func(t *testing.T, dir string) {
+			require.NoError(t, os.Remove(filepath.Join(dir, "META")))
+		},
 			[]string{"META", "no such file"}},
-		"missing log directory": {func(t *testing.T, dir string) { require.NoError(t, os.RemoveAll(filepath.Join(dir, "log"))) },
+		"missing log directory": {func(t *testing.T, dir string) {
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, "log")))
+		},
 			[]string{"no such directory"}},
 		"an empty log": {func(t *testing.T, dir string) {
 			for _, n := range segments(t, dir) {
@@ -280,7 +301,10 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	t.Cleanup(func() { s.Close() })
 	b := record.NewBatch(300)
 	enqueue := func(queue, id string) {
-		b.Add(record.TypeEnqueue, record.Enqueue{Queue: queue, Message: record.Message{ID: "m", DedupID: id, Deadline: 5}}.AppendTo)
+		b.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   queue,
+			Message: record.Message{ID: "m", DedupID: id, Deadline: 5},
+		}.AppendTo)
 	}
 	b.Add(record.TypeEpochStart, record.EpochStart{Leader: "n1"}.AppendTo)
 	enqueue("q", "a")
@@ -290,8 +314,15 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	b.Add(record.TypeForget, record.Forget{Below: first}.AppendTo)
 	enqueue("q", "a")
 	enqueue("gone", "")
-	b.Add(record.TypeRedeliver, record.Redeliver{Queue: "q", Messages: []record.Redelivered{{Sequence: 2, Count: 4}}}.AppendTo)
-	b.Add(record.TypeMove, record.Move{Sequence: 2, From: first, Enqueue: record.Enqueue{Queue: "q", Message: record.Message{ID: "m", Redeliveries: 4}}}.AppendTo)
+	b.Add(record.TypeRedeliver, record.Redeliver{
+		Queue:    "q",
+		Messages: []record.Redelivered{{Sequence: 2, Count: 4}},
+	}.AppendTo)
+	b.Add(record.TypeMove, record.Move{
+		Sequence: 2,
+		From:     first,
+		Enqueue:  record.Enqueue{Queue: "q", Message: record.Message{ID: "m", Redeliveries: 4}},
+	}.AppendTo)
 	b.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: "q"}.AppendTo)
 	b.Add(record.TypeAck, record.Ack{Queue: "gone", Sequences: []record.Sequence{1}}.AppendTo)
 	b.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: "gone"}.AppendTo)
@@ -336,8 +367,11 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	require.Equal(t, "t.>", st.Subscriptions[0].Destination)
 	var out bytes.Buffer
 	require.NoError(t, inspect.Dump(dir, inspect.DumpOptions{}, &out, nil))
-	for _, want := range []string{"dedup-id=\"a\"", "deadline=5", "below=", "redeliveries=4", "sequence=2 from=", "delete-queue", `destination="t.>"`,
-		"unsubscribe", `client="c" name="r"`, "paused=true", "unknown record type"} {
+	for _, want := range []string{
+		"dedup-id=\"a\"", "deadline=5", "below=", "redeliveries=4", "sequence=2 from=",
+		"delete-queue", `destination="t.>"`,
+		"unsubscribe", `client="c" name="r"`, "paused=true", "unknown record type",
+	} {
 		require.Contains(t, out.String(), want)
 	}
 }
@@ -368,7 +402,10 @@ func TestRecycledSegmentIsNotReported(t *testing.T) {
 	recycled := false
 	for i := 1; i < 2000 && !recycled; i++ {
 		b := record.NewBatch(300)
-		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{ID: fmt.Sprint(i), Body: make([]byte, 200)}}.AppendTo)
+		b.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   "q",
+			Message: record.Message{ID: fmt.Sprint(i), Body: make([]byte, 200)},
+		}.AppendTo)
 		b.Add(record.TypeAck, record.Ack{Queue: "q", Sequences: []record.Sequence{record.Sequence(i)}}.AppendTo)
 		end, err := s.Log().Append(1, end(s), b)
 		require.NoError(t, err)
@@ -408,7 +445,10 @@ func TestWalkToleratesConcurrentTrim(t *testing.T) {
 	var end record.Position
 	for i := range 40 {
 		b := record.NewBatch(0)
-		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{Body: make([]byte, 1<<20)}}.AppendTo)
+		b.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   "q",
+			Message: record.Message{Body: make([]byte, 1<<20)},
+		}.AppendTo)
 		b.Add(record.TypeAck, record.Ack{Queue: "q", Sequences: []record.Sequence{record.Sequence(i + 1)}}.AppendTo)
 		end, err = s.Log().Append(1, 0, b)
 		require.NoError(t, err)
@@ -417,12 +457,16 @@ func TestWalkToleratesConcurrentTrim(t *testing.T) {
 	err = s.Apply(end, nil)
 	require.NoError(t, err)
 	third := s.Log().Bases()[2] // the first two segments may become spares
-	w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { t.Error(f) }, Batch: func(h record.Header, _ []byte) (err error) {
-		if h.Position == third {
-			_, err = s.Trim(t.Context(), end)
-		}
-		return err
-	}}
+	w := inspect.Walker{
+		Dir:     dir,
+		Finding: func(f inspect.Finding) { t.Error(f) },
+		Batch: func(h record.Header, _ []byte) (err error) {
+			if h.Position == third {
+				_, err = s.Trim(t.Context(), end)
+			}
+			return err
+		},
+	}
 	require.NoError(t, w.Walk())
 	require.Equal(t, []record.Position{s.Log().Bases()[0], end}, []record.Position{w.Start, w.End})
 	require.Greater(t, w.Start, third)

@@ -15,7 +15,13 @@ func describeBatch(h record.Header, batch []byte) iter.Seq[Line] {
 	return func(yield func(Line) bool) {
 		var shared record.SharedBody
 		for r := range record.Records(batch) {
-			l := Line{Position: r.Position, Epoch: h.Epoch, Time: h.Time, Type: r.Type.String(), Size: r.Size()}
+			l := Line{
+				Position: r.Position,
+				Epoch:    h.Epoch,
+				Time:     h.Time,
+				Type:     r.Type.String(),
+				Size:     r.Size(),
+			}
 			if err := l.describeBody(r, &shared); err != nil {
 				l.Error = err.Error()
 			}
@@ -81,18 +87,21 @@ func (w *Walker) isSkipped(h record.Header) (bool, error) {
 // contains it.
 func findSkips(dir string) (map[record.Skip]record.Position, error) {
 	skips := map[record.Skip]record.Position{}
-	w := Walker{Dir: dir, Batch: func(h record.Header, batch []byte) error {
-		for r := range record.Records(batch) {
-			if r.Type != record.TypeSkip {
-				continue
+	w := Walker{
+		Dir: dir,
+		Batch: func(h record.Header, batch []byte) error {
+			for r := range record.Records(batch) {
+				if r.Type != record.TypeSkip {
+					continue
+				}
+				s, err := record.ParseSkip(r.Body)
+				if _, known := skips[s]; err == nil && !known && s.Position < h.Position {
+					skips[s] = h.End()
+				}
 			}
-			s, err := record.ParseSkip(r.Body)
-			if _, known := skips[s]; err == nil && !known && s.Position < h.Position {
-				skips[s] = h.End()
-			}
-		}
-		return nil
-	}}
+			return nil
+		},
+	}
 	return skips, w.Walk()
 }
 

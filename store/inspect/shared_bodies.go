@@ -36,5 +36,6 @@ func (s *SharedBodies) AddBatch(batch []byte) (found bool) {
 }
 
 func (s SharedBodies) String() string {
-	return fmt.Sprintf("%d written with %d references, %d moved by compaction with %d references", s.Written, s.References, s.Moved, s.MovedReferences)
+	return fmt.Sprintf("%d written with %d references, %d moved by compaction with %d references",
+		s.Written, s.References, s.Moved, s.MovedReferences)
 }

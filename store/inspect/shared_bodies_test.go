@@ -33,7 +33,11 @@ func TestSharedBodies(t *testing.T) {
 	lines := inspect.Lines(written, raw, 3)
 	moved := appendBatch(t, s, func(b *record.Batch) {
 		b.AddSharedBody(m)
-		b.AddMoveReference(record.MoveReference{Sequence: 1, From: lines[1].Position, Reference: record.Reference{Queue: "a", Deadline: 7}})
+		b.AddMoveReference(record.MoveReference{
+			Sequence:  1,
+			From:      lines[1].Position,
+			Reference: record.Reference{Queue: "a", Deadline: 7},
+		})
 	})
 	require.Empty(t, checkBodies(t, dir))
 
@@ -44,11 +48,15 @@ func TestSharedBodies(t *testing.T) {
 
 	// The range excludes the first shared body, but its references are still resolved.
 	var out bytes.Buffer
-	require.NoError(t, inspect.Dump(dir, inspect.DumpOptions{Queue: "a", Range: inspect.Range{From: lines[1].Position}}, &out, nil))
+	require.NoError(t, inspect.Dump(dir, inspect.DumpOptions{
+		Queue: "a",
+		Range: inspect.Range{From: lines[1].Position},
+	}, &out, nil))
 	dump := strings.Split(strings.TrimSpace(out.String()), "\n")
 	require.Len(t, dump, 2)
 	require.Contains(t, dump[0], fmt.Sprintf("\"a\"\tm1\tshared-body=%d deadline=7", lines[0].Position))
-	require.Contains(t, dump[1], fmt.Sprintf("\"a\"\tm1\tshared-body=%d sequence=1 from=%d", moved.Position+record.HeaderSize, lines[1].Position))
+	require.Contains(t, dump[1],
+		fmt.Sprintf("\"a\"\tm1\tshared-body=%d sequence=1 from=%d", moved.Position+record.HeaderSize, lines[1].Position))
 	require.True(t, strings.HasSuffix(lines[0].String(), " bytes\tm1"), lines[0].String())
 }
 
@@ -80,7 +88,12 @@ func TestSkipEarlierReadsTheSameBatches(t *testing.T) {
 	dir, s := sampleDirectory(t)
 	for _, from := range s.Log().Bases() {
 		next := from
-		w := inspect.Walker{Dir: dir, Range: inspect.Range{From: from}, SkipEarlier: true, Finding: func(f inspect.Finding) { t.Error(f) }}
+		w := inspect.Walker{
+			Dir:         dir,
+			Range:       inspect.Range{From: from},
+			SkipEarlier: true,
+			Finding:     func(f inspect.Finding) { t.Error(f) },
+		}
 		w.Batch = func(h record.Header, _ []byte) error {
 			require.Equal(t, next, h.Position)
 			next = h.End()

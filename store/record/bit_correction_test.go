@@ -12,7 +12,10 @@ import (
 
 func TestCorrectionRevertsOneBitAndRejectsTwo(t *testing.T) {
 	b := record.NewBatch(100)
-	b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{ID: "1", Body: []byte("body")}}.AppendTo)
+	b.Add(record.TypeEnqueue, record.Enqueue{
+		Queue:   "q",
+		Message: record.Message{ID: "1", Body: []byte("body")},
+	}.AppendTo)
 	want := b.Seal(3, 1000, 900, time.Unix(1, 0), b.BodyChecksum())
 	flip := func(bits ...int) []byte {
 		out := bytes.Clone(want)

@@ -10,10 +10,21 @@ import (
 )
 
 func sampleMove() record.Move {
-	return record.Move{Sequence: 7, From: 1 << 40, Enqueue: record.Enqueue{Queue: "orders", Message: record.Message{
-		ID: "ID-n1-1-9", Timestamp: 1700000000000, Priority: 4, Transient: true,
-		Headers: []record.HeaderField{{Name: "a", Value: "b"}}, Body: []byte("body"),
-	}}}
+	return record.Move{
+		Sequence: 7,
+		From:     1 << 40,
+		Enqueue: record.Enqueue{
+			Queue: "orders",
+			Message: record.Message{
+				ID:        "ID-n1-1-9",
+				Timestamp: 1700000000000,
+				Priority:  4,
+				Transient: true,
+				Headers:   []record.HeaderField{{Name: "a", Value: "b"}},
+				Body:      []byte("body"),
+			},
+		},
+	}
 }
 
 func TestMove(t *testing.T) {

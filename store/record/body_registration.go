@@ -35,7 +35,9 @@ func (s GroupSelector) AppendTo(b []byte) []byte {
 }
 
 // ParseGroupSelector decodes a body of TypeGroupSelector.
-func ParseGroupSelector(b []byte) (GroupSelector, error) { return (&decoder{b: b}).readGroupSelector() }
+func ParseGroupSelector(b []byte) (GroupSelector, error) {
+	return (&decoder{b: b}).readGroupSelector()
+}
 
 func (d *decoder) readGroupSelector() (GroupSelector, error) {
 	s := GroupSelector{ID: d.readString(), Queue: d.readString(), Selector: d.readString(), Released: d.readFlag()}

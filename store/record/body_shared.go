@@ -180,7 +180,8 @@ func (s *SharedBody) View(r *Reference) Enqueue {
 // DecodeSharedBody decodes a record that must be of TypeSharedBody. The message body aliases r.
 func DecodeSharedBody(r Record) (SharedBody, error) {
 	if r.Type != TypeSharedBody {
-		return SharedBody{}, fmt.Errorf("%w: the record at position %d has type %s, expected %s", ErrCorrupt, r.Position, r.Type, TypeSharedBody)
+		return SharedBody{}, fmt.Errorf("%w: the record at position %d has type %s, expected %s",
+			ErrCorrupt, r.Position, r.Type, TypeSharedBody)
 	}
 	m, err := ParseSharedBody(r.Body)
 	if err != nil {

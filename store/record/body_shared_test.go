@@ -11,12 +11,26 @@ import (
 )
 
 func sampleReference() record.Reference {
-	return record.Reference{Distance: 40, Queue: "q", Deadline: 6, Redeliveries: 7, Headers: []record.HeaderField{{Name: "a", Value: "b"}}}
+	return record.Reference{
+		Distance:     40,
+		Queue:        "q",
+		Deadline:     6,
+		Redeliveries: 7,
+		Headers:      []record.HeaderField{{Name: "a", Value: "b"}},
+	}
 }
 
 func TestReferenceResolvesAfterCopy(t *testing.T) {
-	m := record.Message{ID: "i", Timestamp: 5, Priority: 9, Transient: true, DedupID: "shared", Deadline: 1,
-		Headers: []record.HeaderField{{Name: "c", Value: "d"}}, Body: []byte("x")}
+	m := record.Message{
+		ID:        "i",
+		Timestamp: 5,
+		Priority:  9,
+		Transient: true,
+		DedupID:   "shared",
+		Deadline:  1,
+		Headers:   []record.HeaderField{{Name: "c", Value: "d"}},
+		Body:      []byte("x"),
+	}
 	first := sealed(func(b *record.Batch) {
 		b.AddSharedBody(m)
 		b.AddReference(record.Reference{Queue: "plain"})
@@ -34,7 +48,9 @@ func TestReferenceResolvesAfterCopy(t *testing.T) {
 	for r := range record.Records(copied) {
 		records[r.Position] = r
 		if r.Type.IsReference() {
-			e, err := record.ResolveMessage(r, func(at record.Position) (record.SharedBody, error) { return record.DecodeSharedBody(records[at]) })
+			e, err := record.ResolveMessage(r, func(at record.Position) (record.SharedBody, error) {
+				return record.DecodeSharedBody(records[at])
+			})
 			require.NoError(t, err)
 			got = append(got, e)
 		}
@@ -49,7 +65,11 @@ func TestReferenceResolvesAfterCopy(t *testing.T) {
 func TestViewEqualsResolve(t *testing.T) {
 	body := record.SharedBody{Message: record.Message{ID: "i", Headers: []record.HeaderField{{Name: "c", Value: "d"}}}}
 	for _, n := range []int{1, 0, 2, 5, 1} {
-		r := record.Reference{Queue: "q", Deadline: int64(n), Headers: slices.Repeat([]record.HeaderField{{Name: fmt.Sprint(n)}}, n)}
+		r := record.Reference{
+			Queue:    "q",
+			Deadline: int64(n),
+			Headers:  slices.Repeat([]record.HeaderField{{Name: fmt.Sprint(n)}}, n),
+		}
 		require.Equal(t, r.Resolve(&body.Message), body.View(&r))
 	}
 }
@@ -104,7 +124,9 @@ func TestBatchRejectsInvalidReferences(t *testing.T) {
 			b.AddSharedBody(body)
 			b.Add(record.TypeReference, raw(append(record.Reference{Queue: "q", Distance: size}.AppendTo(nil), 'x')))
 		},
-		"body with a queue": func(b *record.Batch) { b.Add(record.TypeSharedBody, record.Enqueue{Queue: "q"}.AppendTo) },
+		"body with a queue": func(b *record.Batch) {
+			b.Add(record.TypeSharedBody, record.Enqueue{Queue: "q"}.AppendTo)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var b record.Batch

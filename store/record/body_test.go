@@ -66,9 +66,18 @@ func parse(typ record.Type, b []byte) (v appender, again []byte, err error) {
 // sampleBodies returns one body of each type that has no variable-length trailer.
 func sampleBodies() map[record.Type]appender {
 	return map[record.Type]appender{
-		record.TypeRedeliver:   record.Redeliver{Queue: "orders", Messages: []record.Redelivered{{Sequence: 7, Count: 1}, {Sequence: 300, Count: 1<<32 - 1}}},
+		record.TypeRedeliver: record.Redeliver{
+			Queue:    "orders",
+			Messages: []record.Redelivered{{Sequence: 7, Count: 1}, {Sequence: 300, Count: 1<<32 - 1}},
+		},
 		record.TypeDeleteQueue: record.DeleteQueue{Queue: "orders"},
-		record.TypeSubscribe:   record.Subscribe{ClientID: "c1", Name: "prices", Destination: "stocks.>", Selector: "price > 10", NoLocal: true},
+		record.TypeSubscribe: record.Subscribe{
+			ClientID:    "c1",
+			Name:        "prices",
+			Destination: "stocks.>",
+			Selector:    "price > 10",
+			NoLocal:     true,
+		},
 		record.TypeUnsubscribe: record.Unsubscribe{ClientID: "c1", Name: "prices"},
 		record.TypeForget:      record.Forget{Below: 1 << 40},
 		record.TypeSkip:        record.Skip{Position: 300, Epoch: 7, BodyCRC: 1<<32 - 1},
@@ -109,8 +118,17 @@ func TestBodies(t *testing.T) {
 
 // TestEncodings pins the byte format, so that existing logs stay readable.
 func TestEncodings(t *testing.T) {
-	plain := record.Enqueue{Queue: "q", Message: record.Message{ID: "i", Timestamp: 5, Priority: 4, Transient: true,
-		Headers: []record.HeaderField{{Name: "a", Value: "b"}}, Body: []byte("x")}}
+	plain := record.Enqueue{
+		Queue: "q",
+		Message: record.Message{
+			ID:        "i",
+			Timestamp: 5,
+			Priority:  4,
+			Transient: true,
+			Headers:   []record.HeaderField{{Name: "a", Value: "b"}},
+			Body:      []byte("x"),
+		},
+	}
 	full := plain
 	full.Message.Deadline = 6
 	full.Message.DedupID = "d"
@@ -126,12 +144,20 @@ func TestEncodings(t *testing.T) {
 		"808080808020":               bodies[record.TypeForget],
 		"ac02" + "07" + "ffffffff0f": bodies[record.TypeSkip],
 		"28" + "0171" + "00" + "0a" + "0000" + "06" + "07" + "01" + "0161" + "0162": sampleReference(),
-		"09" + "ac02" + "28" + "0171" + "00" + "00" + "0000" + "00":                 record.MoveReference{Sequence: 9, From: 300, Reference: record.Reference{Distance: 40, Queue: "q"}},
-		"0164" + "05" + "06" + "07":                                                 bodies[record.TypeMoveID],
-		"066f7264657273" + "01":                                                     bodies[record.TypePause],
-		"0163" + "0175" + "00":                                                      bodies[record.TypeClaim],
-		"0169" + "0171" + "0173" + "01":                                             bodies[record.TypeGroupSelector],
-		"00" + "0171" + "04" + "0174" + "00":                                        record.Subscribe{Name: "q", Destination: "t", SelectorAware: true},
+		"09" + "ac02" + "28" + "0171" + "00" + "00" + "0000" + "00": record.MoveReference{
+			Sequence:  9,
+			From:      300,
+			Reference: record.Reference{Distance: 40, Queue: "q"},
+		},
+		"0164" + "05" + "06" + "07":     bodies[record.TypeMoveID],
+		"066f7264657273" + "01":         bodies[record.TypePause],
+		"0163" + "0175" + "00":          bodies[record.TypeClaim],
+		"0169" + "0171" + "0173" + "01": bodies[record.TypeGroupSelector],
+		"00" + "0171" + "04" + "0174" + "00": record.Subscribe{
+			Name:          "q",
+			Destination:   "t",
+			SelectorAware: true,
+		},
 	} {
 		require.Equal(t, want, hex.EncodeToString(v.AppendTo(nil)), "%#v", v)
 	}

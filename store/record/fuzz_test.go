@@ -18,10 +18,17 @@ func sealed(fill func(b *record.Batch)) []byte {
 }
 
 func samples() map[string][]byte {
-	e := record.Enqueue{Queue: "orders", Message: record.Message{
-		ID: "ID-n1-3-1", Timestamp: 1700000000000, Priority: 4, Transient: true,
-		Headers: []record.HeaderField{{Name: "content-type", Value: "text/plain"}}, Body: []byte("hello"),
-	}}
+	e := record.Enqueue{
+		Queue: "orders",
+		Message: record.Message{
+			ID:        "ID-n1-3-1",
+			Timestamp: 1700000000000,
+			Priority:  4,
+			Transient: true,
+			Headers:   []record.HeaderField{{Name: "content-type", Value: "text/plain"}},
+			Body:      []byte("hello"),
+		},
+	}
 	a := record.Ack{Queue: "orders", Sequences: []record.Sequence{1, 2, 300}}
 	full := e
 	full.Message.Deadline = 1700000001000

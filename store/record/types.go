@@ -62,11 +62,23 @@ func (t Type) Urgent() bool {
 }
 
 var typeNames = map[Type]string{
-	TypeEpochStart: "epoch-start", TypeEnqueue: "enqueue", TypeAck: "ack", TypeMove: "move",
-	TypeRedeliver: "redeliver", TypeDeleteQueue: "delete-queue", TypeSubscribe: "subscribe",
-	TypeUnsubscribe: "unsubscribe", TypeForget: "forget", TypeSkip: "skip", TypePause: "pause",
-	TypeSharedBody: "shared-body", TypeReference: "reference", TypeMoveReference: "move-reference",
-	TypeClaim: "claim", TypeGroupSelector: "group-selector", TypeMoveID: "move-id",
+	TypeEpochStart:    "epoch-start",
+	TypeEnqueue:       "enqueue",
+	TypeAck:           "ack",
+	TypeMove:          "move",
+	TypeRedeliver:     "redeliver",
+	TypeDeleteQueue:   "delete-queue",
+	TypeSubscribe:     "subscribe",
+	TypeUnsubscribe:   "unsubscribe",
+	TypeForget:        "forget",
+	TypeSkip:          "skip",
+	TypePause:         "pause",
+	TypeSharedBody:    "shared-body",
+	TypeReference:     "reference",
+	TypeMoveReference: "move-reference",
+	TypeClaim:         "claim",
+	TypeGroupSelector: "group-selector",
+	TypeMoveID:        "move-id",
 }
 
 func (t Type) String() string {

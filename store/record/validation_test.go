@@ -31,11 +31,16 @@ func TestBatchRejectsUndecodableRecords(t *testing.T) {
 		"a negative deadline": {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Deadline = -1 })},
 		"negative timestamp":  {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Timestamp = -1 })},
 		"ID too long":         {record.TypeEnqueue, enqueue(func(m *record.Message) { m.DedupID = long })},
-		"header too long":     {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Headers = []record.HeaderField{{Name: "a", Value: long}} })},
+		"header too long": {
+			record.TypeEnqueue,
+			enqueue(func(m *record.Message) { m.Headers = []record.HeaderField{{Name: "a", Value: long}} }),
+		},
 		"too many headers": {record.TypeEnqueue, enqueue(func(m *record.Message) {
 			m.Headers = make([]record.HeaderField, record.MaxHeaders+1)
 		})},
-		"batch too large": {record.TypeEnqueue, enqueue(func(m *record.Message) { m.Body = make([]byte, record.MaxBatchSize) })},
+		"batch too large": {record.TypeEnqueue, enqueue(func(m *record.Message) {
+			m.Body = make([]byte, record.MaxBatchSize)
+		})},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, b := range []*record.Batch{{}, record.NewBatch(64)} {
@@ -64,8 +69,16 @@ func TestBatchRejectsUndecodableRecords(t *testing.T) {
 
 // Validation runs for every message, so it must not allocate.
 func TestValidationDoesNotAllocate(t *testing.T) {
-	e := record.Enqueue{Queue: "orders", Message: record.Message{ID: "ID-n1-1-9", DedupID: "d", Timestamp: 1,
-		Headers: []record.HeaderField{{Name: "a", Value: "b"}, {Name: "c", Value: "d"}}, Body: make([]byte, 100)}}
+	e := record.Enqueue{
+		Queue: "orders",
+		Message: record.Message{
+			ID:        "ID-n1-1-9",
+			DedupID:   "d",
+			Timestamp: 1,
+			Headers:   []record.HeaderField{{Name: "a", Value: "b"}, {Name: "c", Value: "d"}},
+			Body:      make([]byte, 100),
+		},
+	}
 	encode := e.AppendTo
 	b := record.NewBatch(1 << 10)
 	require.Zero(t, testing.AllocsPerRun(100, func() {
@@ -85,7 +98,11 @@ func FuzzValidation(f *testing.F) {
 	f.Add(uint8(record.TypeMove), sampleMove().AppendTo(nil))
 	f.Add(uint8(record.TypeEnqueue), sampleMove().Enqueue.AppendTo(nil))
 	f.Add(uint8(record.TypeAck), record.Ack{Queue: "q", Sequences: []record.Sequence{1, 1 << 62}}.AppendTo(nil))
-	f.Add(uint8(record.TypeEpochStart), record.EpochStart{Leader: "n", Replicas: 3, Members: map[string]string{"n": "i"}}.AppendTo(nil))
+	f.Add(uint8(record.TypeEpochStart), record.EpochStart{
+		Leader:   "n",
+		Replicas: 3,
+		Members:  map[string]string{"n": "i"},
+	}.AppendTo(nil))
 	f.Fuzz(func(t *testing.T, typ uint8, body []byte) {
 		_, _, err := parse(record.Type(typ), body)
 		var b record.Batch

@@ -104,7 +104,10 @@ func (c *Verifier) checkReferences(h record.Header, batch []byte) {
 			shared, _ = record.DecodeSharedBody(r) // the references to an invalid body fail
 		case r.Type.IsReference():
 			if _, err := shared.DecodeReference(r); err != nil {
-				c.dangling = append(c.dangling, danglingReference{record.SkipOf(h), fmt.Errorf("%w at position %d: %w", ErrReference, r.Position, err)})
+				c.dangling = append(c.dangling, danglingReference{
+					record.SkipOf(h),
+					fmt.Errorf("%w at position %d: %w", ErrReference, r.Position, err),
+				})
 				return
 			}
 		case r.Type == record.TypeSkip:

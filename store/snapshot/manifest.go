@@ -71,7 +71,15 @@ func (m Manifest) Encode() []byte {
 	b = append(b, magic...)
 	b = binary.LittleEndian.AppendUint32(b, version)
 	b = binary.LittleEndian.AppendUint32(b, uint32(cap(b)))
-	for _, v := range []uint64{uint64(m.Start), uint64(m.End), uint64(m.Epoch), m.StartChain, uint64(m.Check), m.Chain, uint64(m.TrimSize)} {
+	for _, v := range []uint64{
+		uint64(m.Start),
+		uint64(m.End),
+		uint64(m.Epoch),
+		m.StartChain,
+		uint64(m.Check),
+		m.Chain,
+		uint64(m.TrimSize),
+	} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
 	b = append(b, m.TrimSum[:]...)
@@ -114,12 +122,21 @@ func Decode(b []byte) (Manifest, error) {
 		return bad("a cluster ID of %d bytes and %d epochs do not match the size of %d bytes", idLen, n, len(b))
 	}
 	m := Manifest{
-		Start: record.Position(u64(b[16:])), End: record.Position(u64(b[24:])), Epoch: record.Epoch(u64(b[32:])),
-		StartChain: u64(b[40:]), Check: record.Position(u64(b[48:])), Chain: u64(b[56:]), TrimSize: int64(u64(b[64:])),
-		TrimSum: [sha256.Size]byte(b[72:104]), ClusterID: string(b[fixedSize : fixedSize+idLen]),
+		Start:      record.Position(u64(b[16:])),
+		End:        record.Position(u64(b[24:])),
+		Epoch:      record.Epoch(u64(b[32:])),
+		StartChain: u64(b[40:]),
+		Check:      record.Position(u64(b[48:])),
+		Chain:      u64(b[56:]),
+		TrimSize:   int64(u64(b[64:])),
+		TrimSum:    [sha256.Size]byte(b[72:104]),
+		ClusterID:  string(b[fixedSize : fixedSize+idLen]),
 	}
 	for at := fixedSize + idLen; at < len(b)-4; at += 16 {
-		m.Boundaries = append(m.Boundaries, record.EpochBoundary{Epoch: record.Epoch(u64(b[at:])), Start: record.Position(u64(b[at+8:]))})
+		m.Boundaries = append(m.Boundaries, record.EpochBoundary{
+			Epoch: record.Epoch(u64(b[at:])),
+			Start: record.Position(u64(b[at+8:])),
+		})
 	}
 	if why := m.findInconsistency(); why != "" {
 		return bad("%s", why)

@@ -11,8 +11,15 @@ import (
 
 func manifest() snapshot.Manifest {
 	return snapshot.Manifest{
-		ClusterID: "c1", Start: 4096, End: 90000, Epoch: 5, StartChain: 7, Check: 80000, Chain: 8,
-		TrimSize: 33, TrimSum: [32]byte{1, 31: 2},
+		ClusterID:  "c1",
+		Start:      4096,
+		End:        90000,
+		Epoch:      5,
+		StartChain: 7,
+		Check:      80000,
+		Chain:      8,
+		TrimSize:   33,
+		TrimSum:    [32]byte{1, 31: 2},
 		Boundaries: []record.EpochBoundary{{Epoch: 1, Start: 0}, {Epoch: 5, Start: 5000}},
 	}
 }

@@ -47,7 +47,8 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 			return fmt.Errorf("%w: %w", ErrChunk, err)
 		}
 		if h.End() > p.m.End || h.Epoch > p.m.Epoch {
-			return fmt.Errorf("%w: a batch of epoch %d ends at position %d, but the snapshot ends at %d in epoch %d", ErrChunk, h.Epoch, h.End(), p.m.End, p.m.Epoch)
+			return fmt.Errorf("%w: a batch of epoch %d ends at position %d, but the snapshot ends at %d in epoch %d",
+				ErrChunk, h.Epoch, h.End(), p.m.End, p.m.Epoch)
 		}
 		at += int(h.Length)
 	}

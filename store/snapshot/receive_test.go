@@ -17,7 +17,13 @@ import (
 // transferred.
 func TestReceiveTrimmedLog(t *testing.T) {
 	before := []record.EpochBoundary{{Epoch: 2, Start: 0}, {Epoch: 3, Start: 70000}}
-	log, _, err := wal.Open(wal.Config{Dir: "/sender", FS: vfstest.NewMem(), Start: 100000, Boundaries: before, SegmentSize: 4096})
+	log, _, err := wal.Open(wal.Config{
+		Dir:         "/sender",
+		FS:          vfstest.NewMem(),
+		Start:       100000,
+		Boundaries:  before,
+		SegmentSize: 4096,
+	})
 	require.NoError(t, err)
 	defer log.Close()
 	chain := uint64(77)
@@ -36,7 +42,16 @@ func TestReceiveTrimmedLog(t *testing.T) {
 		chain, at = record.Chain(chain, b), at+record.Position(len(b))
 	}
 	trimFiles := snapshot.TrimFiles{Start: []byte("why it begins there"), Base: make([]byte, 5000)}
-	m := snapshot.Manifest{ClusterID: "c", Start: p.Start, End: p.Append, Epoch: 3, StartChain: 77, Check: p.Append, Chain: chain, Boundaries: before}
+	m := snapshot.Manifest{
+		ClusterID:  "c",
+		Start:      p.Start,
+		End:        p.Append,
+		Epoch:      3,
+		StartChain: 77,
+		Check:      p.Append,
+		Chain:      chain,
+		Boundaries: before,
+	}
 	snap, err := snapshot.New(m, log, trimFiles, noPin{})
 	require.NoError(t, err)
 

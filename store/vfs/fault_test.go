@@ -61,7 +61,11 @@ func TestFaults(t *testing.T) {
 		require.Equal(t, "aBcdef", vfstest.Content(t, fsys, "/x"))
 	})
 	t.Run("bit flipped in a read", func(t *testing.T) {
-		fsys, f := begin(t, vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpRead }, Flip: true, Bit: 5})
+		fsys, f := begin(t, vfstest.Rule{
+			Match: func(op vfs.Op) bool { return op.Kind == vfs.OpRead },
+			Flip:  true,
+			Bit:   5,
+		})
 		b := make([]byte, 2)
 		_, err := f.ReadAt(b, 0)
 		require.NoError(t, err)
@@ -71,10 +75,13 @@ func TestFaults(t *testing.T) {
 	t.Run("delayed call", func(t *testing.T) {
 		entered := make(chan struct{})
 		gate := make(chan struct{})
-		_, f := begin(t, vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpSync }, Before: func(vfs.Op) {
-			close(entered)
-			<-gate
-		}})
+		_, f := begin(t, vfstest.Rule{
+			Match: func(op vfs.Op) bool { return op.Kind == vfs.OpSync },
+			Before: func(vfs.Op) {
+				close(entered)
+				<-gate
+			},
+		})
 		done := make(chan error)
 		go func() { done <- f.Sync() }()
 		<-entered

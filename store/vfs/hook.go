@@ -50,12 +50,15 @@ var _ FS = (*Hook)(nil)
 // error, the call fails with that error. The callback may block, and must be safe for concurrent
 // use.
 func NewHook(fsys FS, before func(Op) error) *Hook {
-	return &Hook{fs: fsys, around: func(op Op, do func() error) error {
-		if err := before(op); err != nil {
-			return err
-		}
-		return do()
-	}}
+	return &Hook{
+		fs: fsys,
+		around: func(op Op, do func() error) error {
+			if err := before(op); err != nil {
+				return err
+			}
+			return do()
+		},
+	}
 }
 
 // Intercept returns a Hook that wraps each call to fsys in a callback. The callback performs the
@@ -101,7 +104,9 @@ func (h *Hook) SyncDir(dir string) error {
 func (h *Hook) List(dir string) ([]Info, error) { return hookedCall(h, OpList, dir, h.fs.List) }
 func (h *Hook) Stat(name string) (Info, error)  { return hookedCall(h, OpStat, name, h.fs.Stat) }
 
-func (h *Hook) Lock(name string) (io.Closer, error) { return hookedCall(h, OpLock, name, h.fs.Lock) }
+func (h *Hook) Lock(name string) (io.Closer, error) {
+	return hookedCall(h, OpLock, name, h.fs.Lock)
+}
 
 func hookedCall[T any](h *Hook, kind Kind, name string, do func(string) (T, error)) (answer T, err error) {
 	err = h.around(Op{Kind: kind, Name: name}, func() (err error) {

@@ -15,8 +15,11 @@ import (
 // TestFileSystems runs the same contract tests on every FS.
 func TestFileSystems(t *testing.T) {
 	for name, fsys := range map[string]vfs.FS{
-		"real file system": vfs.OS{}, "in-memory file system": vfstest.NewMem(), "Hook wrapper": vfs.NewHook(vfstest.NewMem(), func(vfs.Op) error { return nil }),
-		"Faults wrapper": vfstest.NewFaults(vfstest.NewMem()), "Disk wrapper": vfstest.NewDisk(vfstest.NewMem(), 1<<20),
+		"real file system":      vfs.OS{},
+		"in-memory file system": vfstest.NewMem(),
+		"Hook wrapper":          vfs.NewHook(vfstest.NewMem(), func(vfs.Op) error { return nil }),
+		"Faults wrapper":        vfstest.NewFaults(vfstest.NewMem()),
+		"Disk wrapper":          vfstest.NewDisk(vfstest.NewMem(), 1<<20),
 		"Watch wrapper":         vfs.NewWatch(vfstest.NewMem()),
 		"temporary file system": vfs.TemporaryOS{},
 	} {

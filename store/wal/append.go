@@ -86,7 +86,8 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 		return 0, err
 	}
 	if l.mu.pos.Append != headers[0].Position {
-		return 0, fmt.Errorf("%w: the batch starts at position %d, but the log was truncated to %d", ErrGap, headers[0].Position, l.mu.pos.Append)
+		return 0, fmt.Errorf("%w: the batch starts at position %d, but the log was truncated to %d",
+			ErrGap, headers[0].Position, l.mu.pos.Append)
 	}
 	for _, h := range headers {
 		l.advanceAppend(h.Epoch, h.Position, h.Commit, int64(h.Length))

@@ -51,7 +51,10 @@ func (d *Damaged) scanSegment(i int, f func(*scanner) error) error {
 // the mark file is missing too, both bounds are unknown.
 func (d *Damaged) Loss() (record.Loss, error) {
 	known, err := readMarkFile(d.cfg)
-	loss := record.Loss{Known: known, Possible: record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}}
+	loss := record.Loss{
+		Known:    known,
+		Possible: record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition},
+	}
 	if err != nil || len(d.segments) == 0 {
 		return loss, err
 	}
@@ -69,7 +72,10 @@ func (d *Damaged) Loss() (record.Loss, error) {
 		}
 		return err
 	})
-	loss.Known = known.Max(record.LogEnd{Epoch: tail.From.Epoch, Position: max(tail.From.Position, m.Position, d.cfg.Flushed)})
+	loss.Known = known.Max(record.LogEnd{
+		Epoch:    tail.From.Epoch,
+		Position: max(tail.From.Position, m.Position, d.cfg.Flushed),
+	})
 	if !m.Sealed && tail.Reach.Epoch != 0 && !tail.Reach.Before(loss.Known) {
 		loss.Possible = tail.Reach
 		if tail.Reach.Epoch == record.UnknownEpoch {
@@ -90,7 +96,9 @@ func (d *Damaged) Boundaries() ([]record.EpochBoundary, error) {
 			continue
 		}
 		if _, ok, err := d.loadHeader(i); ok || err != nil {
-			return slices.DeleteFunc(slices.Clone(s.header.Boundaries), func(b record.EpochBoundary) bool { return b.Start >= d.cfg.Start }), err
+			return slices.DeleteFunc(slices.Clone(s.header.Boundaries), func(b record.EpochBoundary) bool {
+				return b.Start >= d.cfg.Start
+			}), err
 		}
 	}
 	return nil, nil

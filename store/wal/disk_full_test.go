@@ -136,9 +136,15 @@ func TestDiskFullAfterRestart(t *testing.T) {
 // its accepted batches and repeat a short write.
 func TestWriteRetriesWhenOverwriteNeedsSpace(t *testing.T) {
 	for name, match := range map[string]func(vfs.Op) bool{
-		"batch write fails":          func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && op.Offset > 0 && op.Length%776 == 0 },
-		"segment rename fails":       func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, ".log") },
-		"segment header write fails": func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && op.Offset == 0 && op.Length == 4096 },
+		"batch write fails": func(op vfs.Op) bool {
+			return op.Kind == vfs.OpWrite && op.Offset > 0 && op.Length%776 == 0
+		},
+		"segment rename fails": func(op vfs.Op) bool {
+			return op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, ".log")
+		},
+		"segment header write fails": func(op vfs.Op) bool {
+			return op.Kind == vfs.OpWrite && op.Offset == 0 && op.Length == 4096
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfstest.NewMem()
@@ -174,9 +180,12 @@ func TestSyncFailureOnFullDiskIsPermanent(t *testing.T) {
 			faults := vfstest.NewFaults(vfstest.NewMem())
 			l, _ := open(t, faults)
 			fill(t, l, 1, 1, 700)
-			faults.Set(vfstest.Rule{Match: func(op vfs.Op) bool {
-				return op.Kind == vfs.OpSync && filepath.Ext(op.Name) == ext
-			}, Err: vfs.ErrFull})
+			faults.Set(vfstest.Rule{
+				Match: func(op vfs.Op) bool {
+					return op.Kind == vfs.OpSync && filepath.Ext(op.Name) == ext
+				},
+				Err: vfs.ErrFull,
+			})
 			var err error
 			for err == nil {
 				var end record.Position
@@ -257,7 +266,10 @@ func TestHoldSpaceWaitsForAllocation(t *testing.T) {
 		}
 		synctest.Wait()
 		var held atomic.Bool
-		go func() { l.HoldSpace(true); held.Store(true) }()
+		go func() {
+			l.HoldSpace(true)
+			held.Store(true)
+		}()
 		synctest.Wait()
 		require.False(t, held.Load(), "zeros are being written")
 		close(gate)

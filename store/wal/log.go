@@ -73,7 +73,9 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	}
 	cfg = cfg.withDefaults()
 	l := &Log{
-		cfg: cfg, files: newFileCache(cfg.FS), closing: make(chan struct{}),
+		cfg:     cfg,
+		files:   newFileCache(cfg.FS),
+		closing: make(chan struct{}),
 		reserve: min(cfg.ReserveBytes, cfg.SegmentSize/4),
 	}
 	l.flusherWake, l.writerWake = sync.NewCond(&l.mu), sync.NewCond(&l.mu)
@@ -92,11 +94,19 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	l.mu.commit = found.report.Commit
 	end := found.report.Append
 	l.mu.pos = record.Positions{
-		Start: found.segments[0].base, Append: end, Written: end, Flush: end, Epoch: lastEpoch(found.boundaries),
+		Start:   found.segments[0].base,
+		Append:  end,
+		Written: end,
+		Flush:   end,
+		Epoch:   lastEpoch(found.boundaries),
 	}
 	l.mu.told = l.mu.pos
 	if r := found.report; r.TornBytes > 0 {
-		cfg.Logger.Warn("incomplete write removed from the end of the log", "file", r.TornFile, "position", r.Append, "bytes", r.TornBytes, "copy", r.TornCopy)
+		cfg.Logger.Warn("incomplete write removed from the end of the log",
+			"file", r.TornFile,
+			"position", r.Append,
+			"bytes", r.TornBytes,
+			"copy", r.TornCopy)
 	}
 	l.mu.space.tail = fileOffset{0, l.mu.segments[len(l.mu.segments)-1].offset(end)}
 	l.mu.space.held = cfg.StartHeld

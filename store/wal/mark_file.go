@@ -36,7 +36,10 @@ func ParseMarkFile(b []byte) record.LogEnd {
 	if _, ok := record.CorrectChecksummed(b[:markFileSize]); !ok || string(b[:8]) != markFileMagic {
 		return record.LogEnd{}
 	}
-	return record.LogEnd{Epoch: record.Epoch(binary.LittleEndian.Uint64(b[8:])), Position: record.Position(binary.LittleEndian.Uint64(b[16:]))}
+	return record.LogEnd{
+		Epoch:    record.Epoch(binary.LittleEndian.Uint64(b[8:])),
+		Position: record.Position(binary.LittleEndian.Uint64(b[16:])),
+	}
 }
 
 // readMarkFile returns the flushed end that Config.MarkFile records, or the

@@ -41,7 +41,13 @@ func (l *Log) VerifyPresence() error {
 			found = "a truncated file"
 		}
 		if found != "" && !l.changedSince(view) {
-			return &CorruptionError{File: s.path, Position: s.base, Expected: "a segment", Found: found, Hint: HintRepair}
+			return &CorruptionError{
+				File:     s.path,
+				Position: s.base,
+				Expected: "a segment",
+				Found:    found,
+				Hint:     HintRepair,
+			}
 		}
 	}
 	return nil

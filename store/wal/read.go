@@ -66,7 +66,12 @@ func (l *Log) viewAt(at record.Position) (segmentView, error) {
 		return segmentView{end: at}, nil
 	}
 	i := segmentOf(l.mu.segments, at)
-	return segmentView{path: l.mu.segments[i].path, base: l.mu.segments[i].base, end: l.segmentEnd(i), generation: l.mu.generation}, nil
+	return segmentView{
+		path:       l.mu.segments[i].path,
+		base:       l.mu.segments[i].base,
+		end:        l.segmentEnd(i),
+		generation: l.mu.generation,
+	}, nil
 }
 
 // segmentEnd returns the end of the written data in segment i. The caller holds l.mu.
@@ -151,8 +156,11 @@ func readFull(f io.ReaderAt, v segmentView, b []byte, at record.Position) error 
 	}
 	if errors.Is(err, io.EOF) {
 		return &CorruptionError{
-			File: v.path, Position: at + record.Position(n), Expected: fmt.Sprintf("%d more bytes", len(b)-n),
-			Found: "the end of the file", Hint: HintRepair,
+			File:     v.path,
+			Position: at + record.Position(n),
+			Expected: fmt.Sprintf("%d more bytes", len(b)-n),
+			Found:    "the end of the file",
+			Hint:     HintRepair,
 		}
 	}
 	return fmt.Errorf("read %s at offset %d: %w", v.path, v.offset(at), err)
@@ -161,7 +169,14 @@ func readFull(f io.ReaderAt, v segmentView, b []byte, at record.Position) error 
 // openError describes a failure to open a segment. A missing file is corruption.
 func openError(path string, base record.Position, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return &CorruptionError{File: path, Position: base, Expected: "a segment", Found: "no such file", Hint: HintRepair, Err: err}
+		return &CorruptionError{
+			File:     path,
+			Position: base,
+			Expected: "a segment",
+			Found:    "no such file",
+			Hint:     HintRepair,
+			Err:      err,
+		}
 	}
 	return fmt.Errorf("open segment: %w", err)
 }
@@ -175,7 +190,12 @@ func corruptBatchError(v segmentView, at record.Position, h record.Header, cause
 		hint = HintVersion
 	}
 	return &CorruptionError{
-		File: v.path, Position: at, Expected: "a valid batch", Found: cause.Error(), Hint: hint, Err: cause,
+		File:     v.path,
+		Position: at,
+		Expected: "a valid batch",
+		Found:    cause.Error(),
+		Hint:     hint,
+		Err:      cause,
 	}
 }
 

@@ -148,8 +148,11 @@ func listSegments(cfg Config, dir string) (segments []*segment, sizes []int64, o
 func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, error) {
 	if first := segments[0]; first.base != cfg.Start {
 		return flushMark{}, &CorruptionError{
-			File: segmentPath(cfg, cfg.Start), Position: cfg.Start, Expected: "a segment that contains this position",
-			Found: fmt.Sprintf("%s as the oldest segment", filepath.Base(first.path)), Hint: HintRepair,
+			File:     segmentPath(cfg, cfg.Start),
+			Position: cfg.Start,
+			Expected: "a segment that contains this position",
+			Found:    fmt.Sprintf("%s as the oldest segment", filepath.Base(first.path)),
+			Hint:     HintRepair,
 		}
 	}
 	var last flushMark
@@ -165,16 +168,21 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 		before := segments[i-1]
 		if end := before.base + record.Position(sizes[i-1]-headerBlock); end != s.base {
 			return flushMark{}, &CorruptionError{
-				File: before.path, Position: min(end, s.base),
+				File:     before.path,
+				Position: min(end, s.base),
 				Expected: fmt.Sprintf("%d bytes up to the next segment %s", int64(s.base-before.base)+headerBlock, filepath.Base(s.path)),
-				Found:    fmt.Sprintf("%d bytes (the file is corrupt or a segment is missing)", sizes[i-1]), Hint: HintRepair,
+				Found:    fmt.Sprintf("%d bytes (the file is corrupt or a segment is missing)", sizes[i-1]),
+				Hint:     HintRepair,
 			}
 		}
 	}
 	if last.Sealed {
 		return flushMark{}, &CorruptionError{
-			File: segmentPath(cfg, last.Position), Position: last.Position, Expected: "the next segment",
-			Found: "no such file", Hint: HintRepair,
+			File:     segmentPath(cfg, last.Position),
+			Position: last.Position,
+			Expected: "the next segment",
+			Found:    "no such file",
+			Hint:     HintRepair,
 		}
 	}
 	return last, nil
@@ -200,8 +208,12 @@ func readHeader(cfg Config, s *segment) (flushMark, error) {
 	}
 	if err != nil {
 		return flushMark{}, &CorruptionError{
-			File: s.path, Position: s.base, Expected: fmt.Sprintf("a segment header with base position %d", s.base),
-			Found: err.Error(), Hint: HintRepair, Err: err,
+			File:     s.path,
+			Position: s.base,
+			Expected: fmt.Sprintf("a segment header with base position %d", s.base),
+			Found:    err.Error(),
+			Hint:     HintRepair,
+			Err:      err,
 		}
 	}
 	s.header = h
@@ -216,7 +228,10 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 		return err
 	}
 	scan := &scanner{f: s.file, size: size, base: s.base}
-	end, bad := scan.walkBatches(record.LogEnd{Epoch: lastEpoch(r.boundaries), Position: s.base}, func(h record.Header, _ []byte) error {
+	end, bad := scan.walkBatches(record.LogEnd{
+		Epoch:    lastEpoch(r.boundaries),
+		Position: s.base,
+	}, func(h record.Header, _ []byte) error {
 		r.addBoundary(record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
 		r.report.Commit = max(r.report.Commit, h.Commit)
 		return nil
@@ -227,11 +242,16 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 	case !errors.Is(bad, errNoBatch):
 		return fmt.Errorf("scan %s: %w", s.path, bad)
 	case errors.Is(bad, record.ErrVersion):
-		return fmt.Errorf("%w: %w", ErrVersion, corruptBatchError(segmentView{path: s.path, base: s.base}, end.Position, record.Header{}, bad))
+		return fmt.Errorf("%w: %w",
+			ErrVersion, corruptBatchError(segmentView{path: s.path, base: s.base}, end.Position, record.Header{}, bad))
 	case end.Before(marked):
 		return &CorruptionError{
-			File: s.path, Position: end.Position, Expected: fmt.Sprintf("valid batches up to the flushed position %d", marked.Position),
-			Found: bad.Error(), Hint: HintRepair, Err: bad,
+			File:     s.path,
+			Position: end.Position,
+			Expected: fmt.Sprintf("valid batches up to the flushed position %d", marked.Position),
+			Found:    bad.Error(),
+			Hint:     HintRepair,
+			Err:      bad,
 		}
 	}
 	tail, err := scan.examineTail(end, s.header.Recycled)

@@ -264,8 +264,14 @@ func TestRecovery(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, b, int(at[2]))
 		for _, read := range []func() error{
-			func() error { _, err := l.Read(at[2], 1<<20); return err },
-			func() error { _, err := l.ReadRecord(at[2] + record.HeaderSize); return err },
+			func() error {
+				_, err := l.Read(at[2], 1<<20)
+				return err
+			},
+			func() error {
+				_, err := l.ReadRecord(at[2] + record.HeaderSize)
+				return err
+			},
 		} {
 			var damaged *wal.CorruptionError
 			require.ErrorAs(t, read(), &damaged)

@@ -125,7 +125,9 @@ type fileHandle struct {
 	dropped bool
 }
 
-func newFileCache(fs vfs.FS) *fileCache { return &fileCache{fs: fs, files: map[string]*fileHandle{}} }
+func newFileCache(fs vfs.FS) *fileCache {
+	return &fileCache{fs: fs, files: map[string]*fileHandle{}}
+}
 
 // acquire returns a reference to a file, and opens the file if it is not cached. The caller must
 // release the reference.

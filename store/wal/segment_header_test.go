@@ -13,7 +13,10 @@ import (
 func TestHeader(t *testing.T) {
 	h := segmentHeader{Base: 10_000, Commit: 9_000}
 	for i := range 300 {
-		h.Boundaries = append(h.Boundaries, record.EpochBoundary{Epoch: record.Epoch(i + 1), Start: record.Position(10 * i)})
+		h.Boundaries = append(h.Boundaries, record.EpochBoundary{
+			Epoch: record.Epoch(i + 1),
+			Start: record.Position(10 * i),
+		})
 	}
 	b := h.encode()
 	require.Len(t, b, headerBlock)
@@ -55,7 +58,11 @@ func TestMarks(t *testing.T) {
 
 func FuzzDecodeHeader(f *testing.F) {
 	f.Add(segmentHeader{}.encode())
-	f.Add(segmentHeader{Base: 9, Commit: 3, Boundaries: []record.EpochBoundary{{Epoch: 1}, {Epoch: 4, Start: 8}}}.encode())
+	f.Add(segmentHeader{
+		Base:       9,
+		Commit:     3,
+		Boundaries: []record.EpochBoundary{{Epoch: 1}, {Epoch: 4, Start: 8}},
+	}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= headerCRC+4 { // fix the checksum, so that the input reaches the other checks
 			binary.LittleEndian.PutUint32(b[headerCRC:], crc32.Checksum(b[:headerCRC], castagnoli))

@@ -179,7 +179,9 @@ func (l *Log) setFull(full bool) {
 	}
 	l.mu.space.full = full
 	if full {
-		l.cfg.Logger.Warn("disk full; the log rejects new messages but accepts acknowledgements", "dir", l.cfg.Dir, "reserve_bytes", l.reserve)
+		l.cfg.Logger.Warn("disk full; the log rejects new messages but accepts acknowledgements",
+			"dir", l.cfg.Dir,
+			"reserve_bytes", l.reserve)
 	} else {
 		l.cfg.Logger.Info("disk space available again", "dir", l.cfg.Dir)
 	}

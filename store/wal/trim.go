@@ -146,7 +146,13 @@ func (l *Log) recycleSegment(name string) error {
 	if err == nil && size > whole { // the file held a batch larger than the segment size
 		size, err = whole, f.Truncate(whole)
 	}
-	s := &segment{path: name, file: &fileHandle{File: f, path: name}, allocated: size, padded: size, recycled: true}
+	s := &segment{
+		path:      name,
+		file:      &fileHandle{File: f, path: name},
+		allocated: size,
+		padded:    size,
+		recycled:  true,
+	}
 	l.mu.Lock()
 	gone := err != nil || l.checkUsable() != nil || size < headerBlock
 	if !gone {

@@ -141,20 +141,27 @@ func TestTrimFreesSpaceGradually(t *testing.T) {
 	mem := vfstest.NewMem()
 	var trims atomic.Bool
 	var freed []int64 // bytes freed by each call
-	l, _, err := wal.Open(wal.Config{Dir: "/data", SegmentSize: 6 * mib, FS: vfs.NewHook(mem, func(op vfs.Op) error {
-		if trims.Load() && (op.Kind == vfs.OpTruncate || op.Kind == vfs.OpRemove) {
-			require.True(t, vfs.IsTemp(op.Name), "a crash leaves no short segment")
-			if info, err := mem.Stat(op.Name); err == nil && info.Size > op.Length {
-				freed = append(freed, info.Size-op.Length)
+	l, _, err := wal.Open(wal.Config{
+		Dir:         "/data",
+		SegmentSize: 6 * mib,
+		FS: vfs.NewHook(mem, func(op vfs.Op) error {
+			if trims.Load() && (op.Kind == vfs.OpTruncate || op.Kind == vfs.OpRemove) {
+				require.True(t, vfs.IsTemp(op.Name), "a crash leaves no short segment")
+				if info, err := mem.Stat(op.Name); err == nil && info.Size > op.Length {
+					freed = append(freed, info.Size-op.Length)
+				}
 			}
-		}
-		return nil
-	})})
+			return nil
+		}),
+	})
 	require.NoError(t, err)
 	defer l.Close()
 	for range 5 {
 		b := record.NewBatch(0)
-		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{Body: make([]byte, 5*mib)}}.AppendTo)
+		b.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   "q",
+			Message: record.Message{Body: make([]byte, 5*mib)},
+		}.AppendTo)
 		end, err := l.Append(1, 0, b)
 		require.NoError(t, err)
 		require.NoError(t, l.WaitFlushed(t.Context(), end))

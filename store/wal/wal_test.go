@@ -136,7 +136,12 @@ func TestAppendAndRead(t *testing.T) {
 			}
 		}
 		require.Equal(t, 3, reads, "one for each segment")
-		for name, third := range map[string]record.Position{"descending position": want[0], "duplicate position": want[2], "no record": at[3], "beyond the end": end + 1} {
+		for name, third := range map[string]record.Position{
+			"descending position": want[0],
+			"duplicate position":  want[2],
+			"no record":           at[3],
+			"beyond the end":      end + 1,
+		} {
 			list, err := l.ReadRecords([]record.Position{want[1], want[2], third, want[4]})
 			require.NoError(t, err, name)
 			require.Len(t, list, 2, name)
@@ -204,7 +209,10 @@ func TestAppendRaw(t *testing.T) {
 	require.Equal(t, end, got)
 	clear(both) // the log must have copied the data
 	require.NoError(t, l.WaitFlushed(context.Background(), end))
-	require.Equal(t, []record.EpochBoundary{{Epoch: 2}, {Epoch: 4, Start: record.Position(len(one))}}, l.EpochBoundaries())
+	require.Equal(t, []record.EpochBoundary{
+		{Epoch: 2},
+		{Epoch: 4, Start: record.Position(len(one))},
+	}, l.EpochBoundaries())
 	require.Len(t, readAll(t, l, 0), int(end))
 
 	refused(sealedBatch(3, end, "c", 10), wal.ErrEpoch)

@@ -71,14 +71,24 @@ type doneMsg struct {
 
 // New returns a closed menu. On an attached cluster, screenRows supplies additional menu rows.
 func New(ctx *page.Context, cluster Cluster, cli data.CLI, screenRows func() keymap.Map) *Menu {
-	return &Menu{ctx: ctx, cluster: cluster, cli: cli, screenRows: screenRows, killDelay: adminapi.DefaultKillDelay}
+	return &Menu{
+		ctx:        ctx,
+		cluster:    cluster,
+		cli:        cli,
+		screenRows: screenRows,
+		killDelay:  adminapi.DefaultKillDelay,
+	}
 }
 
 // OpenBinding returns the binding that opens the menu. If a node ID is given, it becomes the
 // target.
 func (m *Menu) OpenBinding(node string) keymap.Binding {
 	live := m.ctx.Live
-	return keymap.Binding{Keys: []string{OpenKey}, Label: "actions", Help: "open the menu of faults and other actions", InFooter: true,
+	return keymap.Binding{
+		Keys:     []string{OpenKey},
+		Label:    "actions",
+		Help:     "open the menu of faults and other actions",
+		InFooter: true,
 		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(live != nil && len(live.Targets()) > 0, "no nodes discovered yet")),
 		Run: func() tea.Cmd {
 			m.target = cmp.Or(node, m.target)
@@ -88,7 +98,8 @@ func (m *Menu) OpenBinding(node string) keymap.Binding {
 				m.target = targets[0]
 			}
 			return m.ctx.OpenDialog(m)
-		}}
+		},
+	}
 }
 
 // PaletteEntries returns a command palette entry for every action and target.
@@ -118,14 +129,21 @@ func (m *Menu) PaletteEntries() []dialog.Entry {
 // confirmation if the fault is disruptive.
 func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
 	r := request{v.Name, v.EffectiveTarget(target)}
-	return keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Help: v.Help, Topic: v.Group.String(), Mutates: true, Disabled: m.disabledReason(v, target),
+	return keymap.Binding{
+		Keys:     []string{v.Key},
+		Label:    v.Name,
+		Help:     v.Help,
+		Topic:    v.Group.String(),
+		Mutates:  true,
+		Disabled: m.disabledReason(v, target),
 		Run: func() tea.Cmd {
 			m.target = target
 			if !v.Confirm {
 				return m.startAction(v, r.target)
 			}
 			return m.confirm(v, target)
-		}}
+		},
+	}
 }
 
 // confirm opens the confirmation of an action. Its forecast follows the live cluster. The action is refused
@@ -198,7 +216,9 @@ func (m *Menu) disabledReason(v data.Verb, target string) string {
 func (m *Menu) Offers(action string) bool {
 	live := m.ctx.Live
 	return live != nil && m.ctx.ReadOnly == "" && slices.ContainsFunc(m.verbs(), func(v data.Verb) bool {
-		return v.Name == action && slices.ContainsFunc(live.Nodes, func(n data.Node) bool { return m.disabledReason(v, n.ID) == "" })
+		return v.Name == action && slices.ContainsFunc(live.Nodes, func(n data.Node) bool {
+			return m.disabledReason(v, n.ID) == ""
+		})
 	})
 }
 

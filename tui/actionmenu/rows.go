@@ -78,11 +78,15 @@ func (m *Menu) moreRow() row {
 	if !m.ctx.Launched {
 		help = "actions on queues and clients"
 	}
-	return row{Binding: keymap.Binding{Keys: []string{moreKey}, Label: "more actions", Help: help,
+	return row{Binding: keymap.Binding{
+		Keys:  []string{moreKey},
+		Label: "more actions",
+		Help:  help,
 		Run: func() tea.Cmd {
 			m.second, m.selected = !m.second, ""
 			return nil
-		}}}
+		},
+	}}
 }
 
 // cursorIn returns the index of the selected row, or 0 if that row is not listed.
@@ -111,7 +115,11 @@ func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 		// The key of an action works on both levels. The key of an unavailable action shows the reason.
 		rows := m.allRows()
 		for _, v := range data.Verbs() {
-			rows = append(rows, row{Binding: keymap.Binding{Keys: []string{v.Key}, Label: v.Name, Disabled: data.DemoOnly}})
+			rows = append(rows, row{Binding: keymap.Binding{
+				Keys:     []string{v.Key},
+				Label:    v.Name,
+				Disabled: data.DemoOnly,
+			}})
 		}
 		if i := slices.IndexFunc(rows, func(r row) bool { return r.Key() == k }); i >= 0 {
 			m.selected = k // the menu returns to this row if the user cancels

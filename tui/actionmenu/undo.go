@@ -23,7 +23,11 @@ const effectDelay = 2 * time.Second
 
 // UndoBinding returns the binding that reverses the newest action that is still in effect.
 func (m *Menu) UndoBinding() keymap.Binding {
-	return keymap.Binding{Keys: []string{undoKey}, Label: "undo", Help: "undo the last action; repeat for earlier ones", Mutates: true,
+	return keymap.Binding{
+		Keys:     []string{undoKey},
+		Label:    "undo",
+		Help:     "undo the last action; repeat for earlier ones",
+		Mutates:  true,
 		Disabled: keymap.Unless(len(m.undo) > 0, "nothing to undo"),
 		Run: func() tea.Cmd {
 			n := len(m.undo) - 1
@@ -34,7 +38,8 @@ func (m *Menu) UndoBinding() keymap.Binding {
 			m.undo = m.undo[:n]
 			v, _ := data.VerbByName(r.action)
 			return m.startAction(v, r.target)
-		}}
+		},
+	}
 }
 
 // NextUndo describes the action that the undo key would run, such as "start n1". It returns "" if

@@ -16,14 +16,38 @@ import (
 var theme = style.New(style.Plain, false, false)
 
 func TestNumbers(t *testing.T) {
-	for n, want := range map[uint64]string{0: "0", 999: "999", 1000: "1 000", 1048210: "1 048 210", math.MaxUint64: "18 446 744 073 709 551 615"} {
+	for n, want := range map[uint64]string{
+		0:              "0",
+		999:            "999",
+		1000:           "1 000",
+		1048210:        "1 048 210",
+		math.MaxUint64: "18 446 744 073 709 551 615",
+	} {
 		require.Equal(t, want, component.Grouped(n))
 	}
-	for v, want := range map[float64]string{0: "0", 0.25: "0.2", 2.5: "2.5", 12: "12", 999.4: "999", 999.6: "1.0k", 1250: "1.2k", 90211: "90k", 3.4e6: "3.4M", 1e30: "huge", -1: "–"} {
+	for v, want := range map[float64]string{
+		0:     "0",
+		0.25:  "0.2",
+		2.5:   "2.5",
+		12:    "12",
+		999.4: "999",
+		999.6: "1.0k",
+		1250:  "1.2k",
+		90211: "90k",
+		3.4e6: "3.4M",
+		1e30:  "huge",
+		-1:    "–",
+	} {
 		require.Equal(t, want, component.Short(v), v)
 		require.LessOrEqual(t, component.Width(component.Short(v)), 5)
 	}
-	for v, want := range map[float64]string{0: "0 B", 1023: "1023 B", 6349: "6.2 KiB", 18 << 20: "18 MiB", 1 << 62: "4.0 EiB"} {
+	for v, want := range map[float64]string{
+		0:        "0 B",
+		1023:     "1023 B",
+		6349:     "6.2 KiB",
+		18 << 20: "18 MiB",
+		1 << 62:  "4.0 EiB",
+	} {
 		require.Equal(t, want, component.Bytes(v))
 	}
 }
@@ -42,8 +66,13 @@ func TestWidths(t *testing.T) {
 
 func TestClean(t *testing.T) {
 	cases := map[string]string{
-		"plain": "plain", "日本語": "日本語", "a\tb\nc": "a b c", "\x1b[2Jx\x1b]0;t\x07y": `\x1b[2Jx\x1b]0;t\x07y`,
-		"a\u202eb\u200fc\ufeff": `a\u202eb\u200fc\ufeff`, "👩\u200d💻": "👩\u200d💻", "bad\xffutf": `bad\xffutf`,
+		"plain":                 "plain",
+		"日本語":                   "日本語",
+		"a\tb\nc":               "a b c",
+		"\x1b[2Jx\x1b]0;t\x07y": `\x1b[2Jx\x1b]0;t\x07y`,
+		"a\u202eb\u200fc\ufeff": `a\u202eb\u200fc\ufeff`,
+		"👩\u200d💻":              "👩\u200d💻",
+		"bad\xffutf":            `bad\xffutf`,
 	}
 	for in, want := range cases {
 		require.Equal(t, want, component.Clean(in), "%q", in)
@@ -92,7 +121,10 @@ func TestSpark(t *testing.T) {
 	require.Equal(t, "▁▁▁", component.Spark(theme, []float64{1000, 0, 0, 0}, 3)[3:]+"▁", "a spike that has left does not set the scale")
 	require.Equal(t, "▆▁", component.Spark(theme, []float64{0, 90, 0, 0}, 2), "merging keeps the spike")
 	for _, w := range []int{-1, 0, 1} {
-		require.NotPanics(t, func() { component.Spark(theme, nil, w); component.Chart(theme, nil, w, 3, 0) })
+		require.NotPanics(t, func() {
+			component.Spark(theme, nil, w)
+			component.Chart(theme, nil, w, 3, 0)
+		})
 	}
 	require.Equal(t, []string{" █", "▁█"}, trimTop(component.Chart(theme, []float64{0, 10}, 2, 2, 0)))
 	require.Len(t, component.Chart(theme, []float64{1, 2, 3}, 10, 4, 0), 4)
@@ -128,7 +160,12 @@ func TestTrend(t *testing.T) {
 }
 
 func TestBoxHasRequestedSize(t *testing.T) {
-	box := component.Box{Title: "a title that is longer than most boxes", Right: "right", Footer: "some footer", Focus: true}
+	box := component.Box{
+		Title:  "a title that is longer than most boxes",
+		Right:  "right",
+		Footer: "some footer",
+		Focus:  true,
+	}
 	for w := 4; w < 70; w++ {
 		for h := 2; h < 6; h++ {
 			for _, pad := range []bool{false, true} {
@@ -144,7 +181,16 @@ func TestBoxHasRequestedSize(t *testing.T) {
 }
 
 func TestTableKeepsTheNameColumn(t *testing.T) {
-	tb := component.Table{Columns: []component.Column{{Title: "NAME"}, {Title: "A", Width: 8, Right: true}, {Title: "B", Width: 8, Right: true}}, Rows: [][]string{{"queue", "1", "2"}}, Cursor: 0, Focus: true}
+	tb := component.Table{
+		Columns: []component.Column{
+			{Title: "NAME"},
+			{Title: "A", Width: 8, Right: true},
+			{Title: "B", Width: 8, Right: true},
+		},
+		Rows:   [][]string{{"queue", "1", "2"}},
+		Cursor: 0,
+		Focus:  true,
+	}
 	require.Equal(t, []string{"  NAME              A         B", "▸ queue             1         2"}, tb.Render(theme, 32, 5))
 	require.Equal(t, "  NAME             A", tb.Render(theme, 21, 5)[0], "the last column goes first")
 	for w := range 40 {
@@ -179,7 +225,8 @@ func TestCutMiddle(t *testing.T) {
 		require.Equal(t, c.want, got)
 	}
 	th := style.New(style.Mono, false, false)
-	require.Equal(t, "a "+th.Paint(style.Match, "Bc")+" d "+th.Paint(style.Match, "bC"), component.NewPattern("BC").Highlight(th, "a Bc d bC"))
+	require.Equal(t, "a "+th.Paint(style.Match, "Bc")+" d "+th.Paint(style.Match, "bC"),
+		component.NewPattern("BC").Highlight(th, "a Bc d bC"))
 	require.Equal(t, "abc", component.Pattern{}.Highlight(th, "abc"))
 }
 

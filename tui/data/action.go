@@ -60,8 +60,13 @@ func DescribeAction(action, target string) string {
 // the action has no single target.
 func NewActionEvent(at time.Time, node, description string) adminapi.Event {
 	description = component.Clean(description)
-	return adminapi.Event{At: at, Node: component.Clean(node), Kind: KindConsole, Text: "you: " + description,
-		Fields: map[string]string{FieldAction: description}}
+	return adminapi.Event{
+		At:     at,
+		Node:   component.Clean(node),
+		Kind:   KindConsole,
+		Text:   "you: " + description,
+		Fields: map[string]string{FieldAction: description},
+	}
 }
 
 // ShortText returns the text of an event. For an action of the user, it returns only the description.
@@ -95,9 +100,14 @@ func (s *Source) doRemote(ctx context.Context, v Verb, node string) error {
 	e := NewActionEvent(s.cfg.Now(), node, DescribeAction(v.Name, node))
 	e.Fields[FieldCommand] = command
 	s.appendEvent(e)
-	c := adminapi.Cluster{Nodes: map[string]string{}, HTTP: s.cfg.HTTP, ReturnTimeout: adminapi.DefaultReturnTimeout, Progress: func(node, text string) {
-		s.appendEvent(Sanitized(adminapi.Event{At: s.cfg.Now(), Node: node, Kind: KindProgress, Text: text}))
-	}}
+	c := adminapi.Cluster{
+		Nodes:         map[string]string{},
+		HTTP:          s.cfg.HTTP,
+		ReturnTimeout: adminapi.DefaultReturnTimeout,
+		Progress: func(node, text string) {
+			s.appendEvent(Sanitized(adminapi.Event{At: s.cfg.Now(), Node: node, Kind: KindProgress, Text: text}))
+		},
+	}
 	for i := range snap.Nodes {
 		c.Nodes[snap.Nodes[i].ID] = snap.Nodes[i].Admin
 	}

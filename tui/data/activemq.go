@@ -51,7 +51,10 @@ func (s *Snapshot) electedActiveMQNode() string {
 
 // checklistActiveMQ returns the election checklist of an ActiveMQ cluster.
 func (s *Snapshot) checklistActiveMQ() []Check {
-	out := []Check{s.checkZooKeeper(), {"members", CheckDone, fmt.Sprintf("%d in ZooKeeper; ActiveMQ does not publish the cluster size", len(s.Tree.Members))}}
+	out := []Check{
+		s.checkZooKeeper(),
+		{"members", CheckDone, fmt.Sprintf("%d in ZooKeeper; ActiveMQ does not publish the cluster size", len(s.Tree.Members))},
+	}
 	if len(s.Tree.Members) == 0 {
 		return out
 	}

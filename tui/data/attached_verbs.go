@@ -48,15 +48,27 @@ func AttachedVerbs(killDelay time.Duration) []Verb {
 				func(ctx context.Context, c adminapi.Cluster, _, target string) error { return c.Stop(ctx, target) }}),
 		like("restart", "shut down cleanly, then start again", checked,
 			remote{"admin", "baton node restart TARGET",
-				func(ctx context.Context, c adminapi.Cluster, _, target string) error { return c.Restart(ctx, target) }}),
-		{Verb: fault.Verb{Name: ActionRollingRestart, Key: "A", Help: "restart all nodes, one at a time", Scope: ScopeCluster, Confirm: true,
-			Note: "The rolling restart waits for each node, and stops if a node does not return or catch up."},
+				func(ctx context.Context, c adminapi.Cluster, _, target string) error {
+					return c.Restart(ctx, target)
+				}}),
+		{Verb: fault.Verb{
+			Name:    ActionRollingRestart,
+			Key:     "A",
+			Help:    "restart all nodes, one at a time",
+			Scope:   ScopeCluster,
+			Confirm: true,
+			Note:    "The rolling restart waits for each node, and stops if a node does not return or catch up.",
+		},
 			remote: &remote{"admin", "baton cluster restart",
 				func(ctx context.Context, c adminapi.Cluster, _, _ string) error {
 					_, err := c.RestartAll(ctx)
 					return err
 				}}},
-		like("transfer", "transfer leadership without losing messages", "", remote{"operate", "baton cluster transfer-leader --to TARGET", transfer}),
+		like("transfer", "transfer leadership without losing messages", "", remote{
+			"operate",
+			"baton cluster transfer-leader --to TARGET",
+			transfer,
+		}),
 	}
 }
 

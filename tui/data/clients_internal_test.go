@@ -44,7 +44,11 @@ func TestClientsArePolledOnlyAfterChanges(t *testing.T) {
 		now = now.Add(step.after)
 		status.Epoch = step.epoch
 		status.Clients.Revision = step.revision
-		replies <- adminapi.ConnectionChanges{Epoch: step.epoch, Revision: step.revision, Connections: make([]adminapi.Connection, step.clients)}
+		replies <- adminapi.ConnectionChanges{
+			Epoch:       step.epoch,
+			Revision:    step.revision,
+			Connections: make([]adminapi.Connection, step.clients),
+		}
 		p.pollClients(t.Context(), status)
 		select {
 		case got := <-requests:

@@ -28,10 +28,18 @@ func TestDemoIsNotHealthyWhileItsClientsCannotReachTheLeader(t *testing.T) {
 
 func TestHealth(t *testing.T) {
 	want := map[string]data.Health{
-		"healthy": data.HealthHealthy, "catching-up": data.HealthDegraded, "failover": data.HealthFailover,
-		"failed-over": data.HealthDegraded, "no-quorum": data.HealthNoQuorum, "zk-down": data.HealthZKDown,
-		"paused": data.HealthDegraded, "stale": data.HealthUnreachable, "attached": data.HealthHealthy,
-		"starting": data.HealthStarting, "empty": data.HealthUnknown, "five-nodes": data.HealthHealthy,
+		"healthy":     data.HealthHealthy,
+		"catching-up": data.HealthDegraded,
+		"failover":    data.HealthFailover,
+		"failed-over": data.HealthDegraded,
+		"no-quorum":   data.HealthNoQuorum,
+		"zk-down":     data.HealthZKDown,
+		"paused":      data.HealthDegraded,
+		"stale":       data.HealthUnreachable,
+		"attached":    data.HealthHealthy,
+		"starting":    data.HealthStarting,
+		"empty":       data.HealthUnknown,
+		"five-nodes":  data.HealthHealthy,
 	}
 	for _, st := range tuitest.States() {
 		if h, ok := want[st.Name]; ok {
@@ -69,9 +77,15 @@ func TestWarning(t *testing.T) {
 	}
 	kill, _ := data.VerbByName(data.ActionKill)
 	ensemble := tuitest.MustState("healthy")
-	ensemble.Processes = slices.DeleteFunc(ensemble.Processes, func(p data.Process) bool { return p.Kind == data.KindZooKeeper })
+	ensemble.Processes = slices.DeleteFunc(ensemble.Processes, func(p data.Process) bool {
+		return p.Kind == data.KindZooKeeper
+	})
 	for _, name := range []string{"zookeeper1", "zookeeper2", "zookeeper3"} {
-		ensemble.Processes = append(ensemble.Processes, data.Process{Name: name, Kind: data.KindZooKeeper, State: data.ProcessRunning})
+		ensemble.Processes = append(ensemble.Processes, data.Process{
+			Name:  name,
+			Kind:  data.KindZooKeeper,
+			State: data.ProcessRunning,
+		})
 	}
 	require.Contains(t, kill.Warning(ensemble, "zookeeper1")[0], "2 of 3 ZooKeeper servers remain", "the other two go on")
 	ensemble.Processes[len(ensemble.Processes)-1].State = data.ProcessExited

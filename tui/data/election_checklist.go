@@ -58,7 +58,14 @@ func (s *Snapshot) Checklist() []Check {
 		return append(s.checklistServing(l), Check{"sends", CheckWaiting, l.Status.Reason})
 	}
 	size := max(1, s.Quorum.Size)
-	checks := []Check{s.checkZooKeeper(), s.checkMembers(size), s.checkSuspicion(size), s.checkSealed(size), s.checkElected(), s.checkPromoted()}
+	checks := []Check{
+		s.checkZooKeeper(),
+		s.checkMembers(size),
+		s.checkSuspicion(size),
+		s.checkSealed(size),
+		s.checkElected(),
+		s.checkPromoted(),
+	}
 	waiting := false
 	for i := range checks {
 		switch {
@@ -143,7 +150,12 @@ func (s *Snapshot) checklistNoQuorum(l *Node) []Check {
 	return []Check{
 		s.checkZooKeeper(),
 		{"elected", CheckDone, fmt.Sprintf("%s leads epoch %d", l.ID, l.Status.Epoch)},
-		{"quorum", CheckWaiting, fmt.Sprintf("%d of %d nodes in sync, %d required; waiting for %s", s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size, joinNames(s.Quorum.Missing))},
+		{
+			"quorum",
+			CheckWaiting,
+			fmt.Sprintf("%d of %d nodes in sync, %d required; waiting for %s",
+				s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size, joinNames(s.Quorum.Missing)),
+		},
 		{"sends", CheckLater, "producers block, then get an error after the quorum timeout"},
 	}
 }
@@ -220,7 +232,8 @@ func (s *Snapshot) checkSuspicion(size int) Check {
 		return Check{"suspicion", CheckDone, "the old leader is suspected"}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Suspect >= s.Tree.Epoch })
-	return quorumCheck("suspicion", fmt.Sprintf("the leader of epoch %d is suspected by %s, %d required", s.Tree.Epoch, textfmt.Count(n, "node"), size), n >= size, missing)
+	return quorumCheck("suspicion", fmt.Sprintf("the leader of epoch %d is suspected by %s, %d required",
+		s.Tree.Epoch, textfmt.Count(n, "node"), size), n >= size, missing)
 }
 
 // hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
@@ -233,7 +246,9 @@ func (s *Snapshot) hasNewLeader() bool {
 			return false
 		}
 	}
-	return s.Tree.Leader != "" && slices.ContainsFunc(s.Tree.Members, func(m Member) bool { return m.Sealed >= s.Tree.Epoch })
+	return s.Tree.Leader != "" && slices.ContainsFunc(s.Tree.Members, func(m Member) bool {
+		return m.Sealed >= s.Tree.Epoch
+	})
 }
 
 func (s *Snapshot) checkSealed(size int) Check {

@@ -32,7 +32,12 @@ type Forecast struct {
 
 // Forecast predicts the result of applying an action to a target.
 func (s *Snapshot) Forecast(action, target string) Forecast {
-	f := Forecast{Remaining: s.VotersAfter(action, target), QuorumSize: s.Quorum.Size, Replicas: s.Quorum.Replicas, Stall: -1}
+	f := Forecast{
+		Remaining:  s.VotersAfter(action, target),
+		QuorumSize: s.Quorum.Size,
+		Replicas:   s.Quorum.Replicas,
+		Stall:      -1,
+	}
 	effect := effectOf(action)
 	f.QuorumText = fmt.Sprintf("%d of %d nodes remain", f.Remaining, f.Replicas)
 	switch {
@@ -133,9 +138,11 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 		f.Outcome = first + " becomes leader because " + out[0].Rule.Explain()
 	case sit.Busy:
 		f.startsWithID = false
-		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)", all, first, describeTieBreak(out[0].Rule))
+		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)",
+			all, first, describeTieBreak(out[0].Rule))
 	default:
-		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first", all, first, describeTieBreak(out[0].Rule))
+		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first",
+			all, first, describeTieBreak(out[0].Rule))
 	}
 }
 
@@ -147,7 +154,8 @@ func describeVoterCount(sit forecast.Situation) string {
 			running++
 		}
 	}
-	return fmt.Sprintf("too few eligible nodes (%d of %d running, %d required)", running, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
+	return fmt.Sprintf("too few eligible nodes (%d of %d running, %d required)",
+		running, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
 }
 
 func describeTieBreak(rule election.Rule) string {
@@ -166,7 +174,9 @@ func (s *Snapshot) describeUnavailable(sit forecast.Situation, target string) st
 	}
 	alone := map[string]bool{} // nodes that are isolated from all other nodes
 	for _, n := range sit.Nodes {
-		alone[n.ID] = len(sit.Nodes) > 2 && !slices.ContainsFunc(sit.Nodes, func(m forecast.Node) bool { return m.ID != n.ID && !sit.Partitioned(n.ID, m.ID) })
+		alone[n.ID] = len(sit.Nodes) > 2 && !slices.ContainsFunc(sit.Nodes, func(m forecast.Node) bool {
+			return m.ID != n.ID && !sit.Partitioned(n.ID, m.ID)
+		})
 	}
 	for i, n := range sit.Nodes {
 		inc, voter := sit.Cluster.Members[n.ID]

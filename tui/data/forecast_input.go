@@ -80,8 +80,17 @@ func normalizePositions(nodes []forecast.Node) {
 func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast.Node {
 	st := &n.Status
 	replicas := max(0, cmp.Or(st.Quorum.Replicas, v.Cluster.Replicas)) // a recording can contain any number
-	f := forecast.Node{ID: n.ID, Incarnation: st.Incarnation, Replicas: replicas, LastEpoch: record.Epoch(st.Epoch),
-		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.isRunning(), ZooKeeperUnreachable: s.isDisconnectedFromZooKeeper(n), Halted: st.Halt != nil}
+	f := forecast.Node{
+		ID:                   n.ID,
+		Incarnation:          st.Incarnation,
+		Replicas:             replicas,
+		LastEpoch:            record.Epoch(st.Epoch),
+		End:                  record.Position(min(st.Positions.Flush, st.Positions.Append)),
+		Sealed:               record.Epoch(st.Sealed),
+		Down:                 !n.State.isRunning(),
+		ZooKeeperUnreachable: s.isDisconnectedFromZooKeeper(n),
+		Halted:               st.Halt != nil,
+	}
 	for _, m := range v.Members {
 		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper sequence numbers start at 0, the simulator's at 1
 			f.Sequence = m.Sequence + 1
@@ -128,8 +137,17 @@ func (s *Snapshot) electionView() election.View {
 	if t.View.Exists {
 		return t.View
 	}
-	v := election.View{Exists: t.Epoch > 0, Cluster: election.Cluster{ID: "-", Replicas: cmp.Or(t.Replicas, s.Quorum.Replicas, len(s.Nodes)),
-		Members: map[string]string{}, Epoch: record.Epoch(t.Epoch), Phase: election.Phase(cmp.Or(t.Phase, string(election.PhaseElected))), Leader: t.Leader}}
+	v := election.View{
+		Exists: t.Epoch > 0,
+		Cluster: election.Cluster{
+			ID:       "-",
+			Replicas: cmp.Or(t.Replicas, s.Quorum.Replicas, len(s.Nodes)),
+			Members:  map[string]string{},
+			Epoch:    record.Epoch(t.Epoch),
+			Phase:    election.Phase(cmp.Or(t.Phase, string(election.PhaseElected))),
+			Leader:   t.Leader,
+		},
+	}
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; len(t.Registered) == 0 || slices.Contains(t.Registered, n.ID) {
 			v.Cluster.Members[n.ID] = cmp.Or(n.Status.Incarnation, "-")
@@ -140,8 +158,17 @@ func (s *Snapshot) electionView() election.View {
 		if err != nil {
 			continue
 		}
-		v.Members = append(v.Members, election.Member{Node: m.Node, Incarnation: v.Cluster.Members[m.Node], Sequence: q, LastEpoch: record.Epoch(m.Epoch),
-			Position: m.Position, Sealed: record.Epoch(m.Sealed), Suspect: record.Epoch(m.Suspect), Weight: m.Weight, Address: m.Address})
+		v.Members = append(v.Members, election.Member{
+			Node:        m.Node,
+			Incarnation: v.Cluster.Members[m.Node],
+			Sequence:    q,
+			LastEpoch:   record.Epoch(m.Epoch),
+			Position:    m.Position,
+			Sealed:      record.Epoch(m.Sealed),
+			Suspect:     record.Epoch(m.Suspect),
+			Weight:      m.Weight,
+			Address:     m.Address,
+		})
 	}
 	return v
 }

@@ -41,12 +41,20 @@ var situations = []struct {
 	{3, "zookeeper-down, 8s, kill n1", "no leader can be elected: ZooKeeper is unreachable; start ZooKeeper"},
 	{3, "zookeeper-down, 8s, kill n2", "n1 remains leader"},
 	{3, "zookeeper-down, 8s, kill n1, 8s", "no leader can be elected: ZooKeeper is unreachable, n1 is down; start ZooKeeper"},
-	{3, "zookeeper-down, kill n3, 8s, kill n1", "no leader can be elected: ZooKeeper is unreachable, n3 is down; start ZooKeeper and n1, or start ZooKeeper and n3"},
+	{
+		3,
+		"zookeeper-down, kill n3, 8s, kill n1",
+		"no leader can be elected: ZooKeeper is unreachable, n3 is down; start ZooKeeper and n1, or start ZooKeeper and n3",
+	},
 	{3, "cut-zookeeper n2, 8s, kill n1", "no leader can be elected: n2 cannot reach ZooKeeper; start n1 or heal n2"},
 	{3, "cut-zookeeper n2, 8s, kill n3", "n1 remains leader"},
 	{3, "cut-zookeeper n1, 8s, kill n2", "n1 remains leader"},
 	{3, "cut-zookeeper n1, 8s, kill n1", "n2 becomes leader because the logs are equal and it joined first"},
-	{3, "cut-zookeeper n2, cut-zookeeper n3, 8s, kill n1", "no leader can be elected: n2 cannot reach ZooKeeper, n3 cannot reach ZooKeeper; start n1 and heal n2, or start n1 and heal n3, or heal n2 and n3"},
+	{
+		3,
+		"cut-zookeeper n2, cut-zookeeper n3, 8s, kill n1",
+		"no leader can be elected: n2 cannot reach ZooKeeper, n3 cannot reach ZooKeeper; start n1 and heal n2, or start n1 and heal n3, or heal n2 and n3",
+	},
 	{3, "pause n2, 8s, kill n1", "no leader can be elected: n2 is paused; start n1 or resume n2"},
 	{3, "pause n1, 8s, kill n2", "no leader can be elected: n1 is paused; resume n1 or start n2"},
 	{3, "pause n1, 8s, continue n1, 3s, kill n2", "n3 becomes leader because the logs are equal and it joined first"},
@@ -56,8 +64,16 @@ var situations = []struct {
 	{3, "cut n1 n2, 8s, kill n3", "n1 remains leader but cannot commit: n1 and n2 cannot reach each other; heal n1 or heal n2 or start n3"},
 	{3, "cut n1 n2, 8s, kill n1", "n2 becomes leader because the logs are equal and it joined first"},
 	{3, "cut n2 n3, 8s, kill n1", "no leader can be elected: n2 and n3 cannot reach each other; start n1 or heal n2 or heal n3"},
-	{3, "deaf n2 n1, 8s, kill n3", "n1 remains leader but cannot commit: n1 and n2 cannot reach each other; heal n1 or heal n2 or start n3"},
-	{3, "deaf n1 n2, 8s, kill n3", "n1 remains leader but cannot commit: n1 and n2 cannot reach each other; heal n1 or heal n2 or start n3"},
+	{
+		3,
+		"deaf n2 n1, 8s, kill n3",
+		"n1 remains leader but cannot commit: n1 and n2 cannot reach each other; heal n1 or heal n2 or start n3",
+	},
+	{
+		3,
+		"deaf n1 n2, 8s, kill n3",
+		"n1 remains leader but cannot commit: n1 and n2 cannot reach each other; heal n1 or heal n2 or start n3",
+	},
 	{3, "deaf n2 n3, 8s, kill n1", "no leader can be elected: n2 and n3 cannot reach each other; start n1 or heal n2 or heal n3"},
 	{3, "kill n1, 8s, start n1, 3s, kill n2", "n3 becomes leader because the logs are equal and it joined first"},
 	{3, "kill n1, 8s, kill n2, 8s", "no leader can be elected: n1 is down, n2 is down; start n1 or start n2"},
@@ -68,11 +84,19 @@ var situations = []struct {
 	{5, "kill n1", "n2 or n3 becomes leader. The logs are equal, so n2 (joined first) wins unless the other nodes form a quorum first"},
 	{5, "kill n2, 8s, kill n1", "n3 becomes leader because the logs are equal and it joined first"},
 	{5, "busy, 1s, kill n1", "the node with the longest log becomes leader (n2 or n3 or n4 or n5). Tie-break: n2 (joined first)"},
-	{7, "kill n1", "n2 or n3 or n4 becomes leader. The logs are equal, so n2 (joined first) wins unless the other nodes form a quorum first"},
+	{
+		7,
+		"kill n1",
+		"n2 or n3 or n4 becomes leader. The logs are equal, so n2 (joined first) wins unless the other nodes form a quorum first",
+	},
 	{5, "kill n2, kill n3, 8s, kill n1", "no leader can be elected: n2 is down, n3 is down; start n1 or start n2 or start n3"},
 	{5, "cut n1, 8s, cut n2, 8s, kill n3", "no leader can be elected: n1 is isolated, n2 is isolated; heal n1 or heal n2 or start n3"},
 	{5, "pause n4, pause n5, 8s, cut n1", "no leader can be elected: n4 is paused, n5 is paused; heal n1 or resume n4 or resume n5"},
-	{5, "pause n4, cut n5, kill n3, 8s", "n1 remains leader but cannot commit: n3 is down, n4 is paused, n5 is isolated; start n3 or resume n4 or heal n5"},
+	{
+		5,
+		"pause n4, cut n5, kill n3, 8s",
+		"n1 remains leader but cannot commit: n3 is down, n4 is paused, n5 is isolated; start n3 or resume n4 or heal n5",
+	},
 	{1, "kill n1", "no leader can be elected: too few eligible nodes (0 of 1 running, 1 required); start n1"},
 }
 
@@ -125,7 +149,10 @@ func TestForecastsMatchSimulatedCluster(t *testing.T) {
 func parseRecovery(text string) (out [][]string) {
 	if verb, rest, ok := strings.Cut(text, " any 2 of "); ok {
 		names := strings.Split(rest, ", ")
-		return [][]string{{verb + " " + names[0], verb + " " + names[1]}, {verb + " " + names[1], verb + " " + names[2]}}
+		return [][]string{
+			{verb + " " + names[0], verb + " " + names[1]},
+			{verb + " " + names[1], verb + " " + names[2]},
+		}
 	}
 	for _, way := range strings.Split(strings.ReplaceAll(text, ", or ", " or "), " or ") {
 		verb := ""
@@ -171,8 +198,19 @@ func runScript(replicas int, script string) (*sim.Scenario, string) {
 func snapshotOf(c *sim.Scenario, busy bool) *data.Snapshot {
 	now := time.Unix(1000, 0)
 	v := c.ZooKeeper()
-	s := &data.Snapshot{At: now, Launched: true, Tree: data.Tree{At: now, Path: "/b", View: v, Replicas: v.Cluster.Replicas, Epoch: uint64(v.Cluster.Epoch),
-		Phase: string(v.Cluster.Phase), Leader: v.Cluster.Leader}}
+	s := &data.Snapshot{
+		At:       now,
+		Launched: true,
+		Tree: data.Tree{
+			At:       now,
+			Path:     "/b",
+			View:     v,
+			Replicas: v.Cluster.Replicas,
+			Epoch:    uint64(v.Cluster.Epoch),
+			Phase:    string(v.Cluster.Phase),
+			Leader:   v.Cluster.Leader,
+		},
+	}
 	if !v.Connected {
 		s.Tree.Error = "ZooKeeper does not answer"
 	}
@@ -181,12 +219,26 @@ func snapshotOf(c *sim.Scenario, busy bool) *data.Snapshot {
 	}
 	slices.Sort(s.Tree.Registered)
 	for _, m := range v.Members {
-		s.Tree.Members = append(s.Tree.Members, data.Member{Node: m.Node, Epoch: uint64(m.LastEpoch), Position: m.Position, Sealed: uint64(m.Sealed),
-			Suspect: uint64(m.Suspect), Weight: m.Weight, Address: m.Address})
+		s.Tree.Members = append(s.Tree.Members, data.Member{
+			Node:     m.Node,
+			Epoch:    uint64(m.LastEpoch),
+			Position: m.Position,
+			Sealed:   uint64(m.Sealed),
+			Suspect:  uint64(m.Suspect),
+			Weight:   m.Weight,
+			Address:  m.Address,
+		})
 	}
 	for _, a := range c.Nodes() {
 		p := data.Process{Name: a.ID, Kind: "node", State: data.ProcessRunning}
-		n := data.Node{ID: a.ID, Admin: a.ID + ":1", Fresh: data.Fresh, SeenAt: now, ByteRate: -1, Status: statusOf(a, v.Cluster.Members[a.ID], uint64(v.Cluster.Epoch))}
+		n := data.Node{
+			ID:       a.ID,
+			Admin:    a.ID + ":1",
+			Fresh:    data.Fresh,
+			SeenAt:   now,
+			ByteRate: -1,
+			Status:   statusOf(a, v.Cluster.Members[a.ID], uint64(v.Cluster.Epoch)),
+		}
 		switch {
 		case !a.Up:
 			p.State, n.Fresh = data.ProcessExited, data.Unknown
@@ -213,9 +265,18 @@ func snapshotOf(c *sim.Scenario, busy bool) *data.Snapshot {
 // statusOf returns the status that a simulated node would report.
 func statusOf(a sim.NodeState, registered string, epoch uint64) adminapi.Status {
 	self, end := a.Self, uint64(a.End)
-	st := adminapi.Status{Node: a.ID, Incarnation: self.Incarnation, Role: adminapi.RoleElecting, State: adminapi.StateWaiting, Epoch: epoch, Sealed: uint64(self.Sealed),
-		Sync: "quorum_disk", Positions: adminapi.Positions{Append: end, Flush: end, Commit: end}, ZooKeeper: adminapi.ZooKeeper{Path: "/b", Connected: a.Connected},
-		Quorum: adminapi.Quorum{Replicas: self.Replicas, Size: quorum.Size(self.Replicas)}}
+	st := adminapi.Status{
+		Node:        a.ID,
+		Incarnation: self.Incarnation,
+		Role:        adminapi.RoleElecting,
+		State:       adminapi.StateWaiting,
+		Epoch:       epoch,
+		Sealed:      uint64(self.Sealed),
+		Sync:        "quorum_disk",
+		Positions:   adminapi.Positions{Append: end, Flush: end, Commit: end},
+		ZooKeeper:   adminapi.ZooKeeper{Path: "/b", Connected: a.Connected},
+		Quorum:      adminapi.Quorum{Replicas: self.Replicas, Size: quorum.Size(self.Replicas)},
+	}
 	switch {
 	case self.Leading != 0:
 		st.Role = adminapi.RoleLeader
@@ -228,7 +289,12 @@ func statusOf(a sim.NodeState, registered string, epoch uint64) adminapi.Status 
 			st.State = adminapi.StateNoQuorum
 		}
 		for _, id := range a.InSync {
-			st.Followers = append(st.Followers, adminapi.Follower{Node: id, State: adminapi.StateInSync, Voter: true, Connected: true})
+			st.Followers = append(st.Followers, adminapi.Follower{
+				Node:      id,
+				State:     adminapi.StateInSync,
+				Voter:     true,
+				Connected: true,
+			})
 		}
 	case a.Decision.Kind.String() == "refuse":
 		st.Role = adminapi.RoleRefused
@@ -249,7 +315,12 @@ func BenchmarkForecast(b *testing.B) {
 		name     string
 		replicas int
 		script   string
-	}{{"three healthy nodes", 3, "busy, 1s"}, {"isolated leader", 3, "cut n1, 8s"}, {"seven healthy nodes", 7, "busy, 1s"}, {"five of seven nodes down", 7, "kill n1, kill n2, kill n3, kill n4, kill n5, 8s"}} {
+	}{
+		{"three healthy nodes", 3, "busy, 1s"},
+		{"isolated leader", 3, "cut n1, 8s"},
+		{"seven healthy nodes", 7, "busy, 1s"},
+		{"five of seven nodes down", 7, "kill n1, kill n2, kill n3, kill n4, kill n5, 8s"},
+	} {
 		scenario, _ := runScript(c.replicas, c.script)
 		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {

@@ -25,7 +25,10 @@ type simulatedRun struct {
 
 func newSimulatedRun(t *testing.T) *simulatedRun {
 	d := &simulatedRun{now: time.Unix(1_700_000_000, 0)}
-	cfg := Config{Now: func() time.Time { return d.now }, Tree: func(context.Context) (Tree, error) { return Tree{}, nil }}
+	cfg := Config{
+		Now:  func() time.Time { return d.now },
+		Tree: func(context.Context) (Tree, error) { return Tree{}, nil },
+	}
 	s, err := New(cfg)
 	require.NoError(t, err)
 	d.source = s
@@ -47,7 +50,10 @@ func (d *simulatedRun) advance(steps int) {
 		for i, p := range d.peers {
 			p.recordStatus(d.status(p.id, i))
 		}
-		d.source.recordQueues(adminapi.Status{Node: "n1", Epoch: 1, Now: d.now}, []adminapi.Queue{{Name: "orders", Depth: uint64(d.step)}, {Name: "payments"}}, 0)
+		d.source.recordQueues(adminapi.Status{Node: "n1", Epoch: 1, Now: d.now}, []adminapi.Queue{
+			{Name: "orders", Depth: uint64(d.step)},
+			{Name: "payments"},
+		}, 0)
 		if d.step%20 == 0 { // every five seconds, add one current and one late event
 			d.event(d.now)
 			d.event(d.now.Add(-3 * time.Second))
@@ -63,11 +69,24 @@ func (d *simulatedRun) advance(steps int) {
 }
 
 func (d *simulatedRun) event(at time.Time) {
-	d.source.recordEvent(adminapi.Event{Seq: uint64(d.step), At: at, Node: "n1", Kind: "test", Text: fmt.Sprint("event ", d.step)})
+	d.source.recordEvent(adminapi.Event{
+		Seq:  uint64(d.step),
+		At:   at,
+		Node: "n1",
+		Kind: "test",
+		Text: fmt.Sprint("event ", d.step),
+	})
 }
 
 func (d *simulatedRun) status(id string, i int) adminapi.Status {
-	st := adminapi.Status{Node: id, Role: adminapi.RoleFollower, State: adminapi.StateInSync, Epoch: 1, PID: 1 + i, Now: d.now}
+	st := adminapi.Status{
+		Node:  id,
+		Role:  adminapi.RoleFollower,
+		State: adminapi.StateInSync,
+		Epoch: 1,
+		PID:   1 + i,
+		Now:   d.now,
+	}
 	if i == 0 {
 		st.Role = adminapi.RoleLeader
 		st.State = adminapi.StateServing
@@ -122,7 +141,12 @@ func TestSnapshotIsImmutable(t *testing.T) {
 	for range 1500 {
 		d.advance(1)
 		s := d.held[len(d.held)-1]
-		all = append(all, copied{s, append([]float64(nil), s.Nodes[1].Lag...), append([]float64(nil), s.Queues[0].Trend...), append([]adminapi.Event(nil), s.Events...)})
+		all = append(all, copied{
+			s,
+			append([]float64(nil), s.Nodes[1].Lag...),
+			append([]float64(nil), s.Queues[0].Trend...),
+			append([]adminapi.Event(nil), s.Events...),
+		})
 		if len(all) > 200 {
 			all = all[1:]
 		}

@@ -53,9 +53,12 @@ type sample struct {
 func newPoller(s *Source, e Endpoint) *poller {
 	id := cmp.Or(e.ID, e.Admin)
 	return &poller{
-		source: s, id: component.Clean(id), reconnect: make(chan struct{}, 1), addedAt: s.cfg.Now(),
-		client: adminapi.Client{Address: e.Admin, HTTP: s.cfg.HTTP},
-		leads:  make(chan struct{}, 1),
+		source:    s,
+		id:        component.Clean(id),
+		reconnect: make(chan struct{}, 1),
+		addedAt:   s.cfg.Now(),
+		client:    adminapi.Client{Address: e.Admin, HTTP: s.cfg.HTTP},
+		leads:     make(chan struct{}, 1),
 	}
 }
 
@@ -135,8 +138,11 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	}
 	p.recordCommit(&st, now)
 	p.samples = append(p.samples, sample{
-		at: st.Now, cpu: st.Process.CPUSeconds, enqueued: st.Counters.Enqueued,
-		consumed: st.Counters.Consumed, appended: st.Positions.Append,
+		at:       st.Now,
+		cpu:      st.Process.CPUSeconds,
+		enqueued: st.Counters.Enqueued,
+		consumed: st.Counters.Consumed,
+		appended: st.Positions.Append,
 	})
 	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
 		p.samples = p.samples[1:]

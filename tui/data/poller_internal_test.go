@@ -55,10 +55,24 @@ func TestSnapshotAlignsLeaderPosition(t *testing.T) {
 // events.
 func TestSourceReconstructsEarlierFailovers(t *testing.T) {
 	event := func(ms int64, node, kind string, epoch uint64) adminapi.Event {
-		return adminapi.Event{At: time.UnixMilli(ms), Node: node, Kind: kind, Epoch: epoch, Fields: map[string]string{"to": "n1", "leader": "n1"}}
+		return adminapi.Event{
+			At:     time.UnixMilli(ms),
+			Node:   node,
+			Kind:   kind,
+			Epoch:  epoch,
+			Fields: map[string]string{"to": "n1", "leader": "n1"},
+		}
 	}
-	n2 := []adminapi.Event{event(1030, "n2", adminapi.KindInSync, 2), event(60_000, "n2", adminapi.KindSuspected, 2), event(60_010, "n2", adminapi.KindServing, 3)}
-	n3 := []adminapi.Event{event(1, "n3", adminapi.KindServing, 1), event(1000, "n3", adminapi.KindTransfer, 1), event(1031, "n3", adminapi.KindInSync, 2)}
+	n2 := []adminapi.Event{
+		event(1030, "n2", adminapi.KindInSync, 2),
+		event(60_000, "n2", adminapi.KindSuspected, 2),
+		event(60_010, "n2", adminapi.KindServing, 3),
+	}
+	n3 := []adminapi.Event{
+		event(1, "n3", adminapi.KindServing, 1),
+		event(1000, "n3", adminapi.KindTransfer, 1),
+		event(1031, "n3", adminapi.KindInSync, 2),
+	}
 	for _, told := range [][]adminapi.Event{slices.Concat(n2, n3), slices.Concat(n3, n2)} {
 		d := newSimulatedRun(t)
 		d.peers[1].recordStatus(adminapi.Status{Epoch: 3})
@@ -89,8 +103,13 @@ func TestLagOfAFailedLeaderGrowsFromItsCommitPosition(t *testing.T) {
 	next := newPoller(src, Endpoint{ID: "n2"})
 	now := time.Unix(1700000000, 0)
 	src.mu.pollers["a"], src.mu.pollers["b"] = old, next
-	leader := adminapi.Status{Role: adminapi.RoleLeader, State: adminapi.StateServing, Epoch: 2,
-		Positions: adminapi.Positions{Append: 9500}, Followers: []adminapi.Follower{{Node: "n1"}}}
+	leader := adminapi.Status{
+		Role:      adminapi.RoleLeader,
+		State:     adminapi.StateServing,
+		Epoch:     2,
+		Positions: adminapi.Positions{Append: 9500},
+		Followers: []adminapi.Follower{{Node: "n1"}},
+	}
 	lag := func() (bytes, seconds float64) {
 		recordAt(next, now, leader)
 		n := src.Snapshot().NodeByID("n1")
@@ -99,8 +118,12 @@ func TestLagOfAFailedLeaderGrowsFromItsCommitPosition(t *testing.T) {
 	bytes, seconds := lag()
 	require.True(t, math.IsNaN(bytes) && math.IsNaN(seconds), "the console has never seen n1")
 
-	recordAt(old, now, adminapi.Status{Role: adminapi.RoleLeader, State: adminapi.StateServing, Epoch: 1,
-		Positions: adminapi.Positions{Commit: 9000, Append: 9900}})
+	recordAt(old, now, adminapi.Status{
+		Role:      adminapi.RoleLeader,
+		State:     adminapi.StateServing,
+		Epoch:     1,
+		Positions: adminapi.Positions{Commit: 9000, Append: 9900},
+	})
 	now = now.Add(10 * time.Second)
 	bytes, seconds = lag()
 	require.Equal(t, []float64{500, 10}, []float64{bytes, seconds}, "the divergent tail does not count")
@@ -131,7 +154,13 @@ func TestRatesIgnoreTheRecordsThatANewLeaderApplies(t *testing.T) {
 		{adminapi.RoleLeader, adminapi.StateServing, 90_075, 300},
 	} {
 		now = now.Add(250 * time.Millisecond)
-		st := adminapi.Status{Node: "n1", Role: step.role, State: step.state, Epoch: 1, Counters: adminapi.Counters{Enqueued: step.enqueued}}
+		st := adminapi.Status{
+			Node:     "n1",
+			Role:     step.role,
+			State:    step.state,
+			Epoch:    1,
+			Counters: adminapi.Counters{Enqueued: step.enqueued},
+		}
 		recordAt(p, now, st)
 		require.Equal(t, step.rate, p.nodeState(now).InRate, "%+v", step)
 		if step.role == adminapi.RoleLeader {

@@ -13,8 +13,13 @@ import (
 
 // healthInput returns the input of [problem.Find].
 func (s *Snapshot) healthInput() problem.Cluster {
-	c := problem.Cluster{Now: s.At, Members: s.Tree.Registered, Epoch: s.Epoch, ZooKeeperUnreachable: s.hasZooKeeperError(),
-		LastSeen: map[string]time.Time{}}
+	c := problem.Cluster{
+		Now:                  s.At,
+		Members:              s.Tree.Registered,
+		Epoch:                s.Epoch,
+		ZooKeeperUnreachable: s.hasZooKeeperError(),
+		LastSeen:             map[string]time.Time{},
+	}
 	if c.ZooKeeperUnreachable {
 		c.ZooKeeperError = s.Tree.Error
 	}
@@ -54,7 +59,9 @@ func (s *Snapshot) visibleProblems(list []problem.Problem) []problem.Problem {
 }
 
 // awaitsFirstResponse reports whether the first request to the node is still pending.
-func (n Node) awaitsFirstResponse() bool { return n.Fresh == Never && n.Admin != "" && n.Error == "" }
+func (n Node) awaitsFirstResponse() bool {
+	return n.Fresh == Never && n.Admin != "" && n.Error == ""
+}
 
 // InIncident reports whether a learner is looking for a hidden fault. Screens then show what the nodes
 // report, but must not suggest a remedy.
@@ -63,8 +70,13 @@ func (s *Snapshot) InIncident() bool { return s.Lesson != nil && s.Lesson.Incide
 // symptomOf returns the problem list for a learner who must find the cause. It has at most one entry,
 // which names neither the cause nor the affected node.
 func symptomOf(h problem.Health) []problem.Problem {
-	p := problem.Problem{Severity: problem.Warning, Object: problem.OnCluster, Label: "cluster", Count: 1,
-		Action: "The exercise hides the cause. Find it on the other screens, and repair it with one action."}
+	p := problem.Problem{
+		Severity: problem.Warning,
+		Object:   problem.OnCluster,
+		Label:    "cluster",
+		Count:    1,
+		Action:   "The exercise hides the cause. Find it on the other screens, and repair it with one action.",
+	}
 	switch {
 	case !h.Condition.Serves():
 		p.Severity = problem.Critical

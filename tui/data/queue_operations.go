@@ -69,7 +69,11 @@ func FetchMessage(ctx context.Context, from deadletter.Browser, queue, ref strin
 	if err != nil || sequence == 0 {
 		return m, false, fmt.Errorf("invalid message reference %q", ref)
 	}
-	p, err := from.Browse(ctx, queue, adminapi.Browse{After: fmt.Sprintf("%s-%d", priority, sequence-1), Limit: 1, Body: adminapi.BrowseWholeBody})
+	p, err := from.Browse(ctx, queue, adminapi.Browse{
+		After: fmt.Sprintf("%s-%d", priority, sequence-1),
+		Limit: 1,
+		Body:  adminapi.BrowseWholeBody,
+	})
 	if err != nil || len(p.Messages) == 0 || p.Messages[0].Ref != ref {
 		return m, false, err
 	}
@@ -188,7 +192,12 @@ func (s *Source) logResult(err error, text string) {
 // Trace sends a test message through a dedicated queue and reports the timing of each stage.
 func (s *Source) Trace(ctx context.Context) (trace.Trace, error) {
 	snap := s.Snapshot()
-	cfg := trace.Config{TLS: s.cfg.TLS, Login: s.cfg.Login, Passcode: s.cfg.Passcode, Nodes: map[string]*adminapi.Client{}}
+	cfg := trace.Config{
+		TLS:      s.cfg.TLS,
+		Login:    s.cfg.Login,
+		Passcode: s.cfg.Passcode,
+		Nodes:    map[string]*adminapi.Client{},
+	}
 	for i := range snap.Nodes {
 		n := &snap.Nodes[i]
 		if n.Fresh == Fresh {

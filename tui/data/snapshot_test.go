@@ -15,7 +15,10 @@ import (
 	"baton/tui/tuitest"
 )
 
-func derived(s *data.Snapshot) *data.Snapshot { s.Derive(); return s }
+func derived(s *data.Snapshot) *data.Snapshot {
+	s.Derive()
+	return s
+}
 
 // A halted leader means that no leader serves. A halted follower degrades the cluster.
 func TestHealthWithHaltedNode(t *testing.T) {
@@ -177,7 +180,13 @@ func TestVerbsHaveCommandsAndFaultPlans(t *testing.T) {
 func TestLoadVerbsIgnoreNodeState(t *testing.T) {
 	s := derived(tuitest.Healthy())
 	s.Nodes[1].State = data.StatePaused
-	v := data.Verb{Verb: fault.Verb{Name: "faster", Scope: data.ScopeCluster, Needs: fault.NeedsNothing, Confirm: true, Note: "Twice as much is sent."}}
+	v := data.Verb{Verb: fault.Verb{
+		Name:    "faster",
+		Scope:   data.ScopeCluster,
+		Needs:   fault.NeedsNothing,
+		Confirm: true,
+		Note:    "Twice as much is sent.",
+	}}
 	ok, why := v.Applicable(s, data.TargetAll)
 	require.True(t, ok, why)
 	require.Equal(t, []string{"Twice as much is sent."}, v.Warning(s, data.TargetAll))
@@ -231,7 +240,15 @@ func TestQueryZKServer(t *testing.T) {
 	}
 	s, err := answer("Zookeeper version: 3.8.0-1, built on x\nLatency min/avg/max: 0/0.35/9\nReceived: 6\nConnections: 4\nOutstanding: 1\nZxid: 0x100000002\nMode: follower\x1b[2J\nNode count: 12\n")
 	require.NoError(t, err)
-	require.Equal(t, []any{`follower\x1b[2J`, "3.8.0-1", 4, 12, 0.35, 1, "0x100000002"}, []any{s.Mode, s.Version, s.Connections, s.NodeCount, s.LatencyMS, s.Outstanding, s.Zxid})
+	require.Equal(t, []any{`follower\x1b[2J`, "3.8.0-1", 4, 12, 0.35, 1, "0x100000002"}, []any{
+		s.Mode,
+		s.Version,
+		s.Connections,
+		s.NodeCount,
+		s.LatencyMS,
+		s.Outstanding,
+		s.Zxid,
+	})
 	_, err = answer("This ZooKeeper instance is not currently serving requests\n")
 	require.ErrorContains(t, err, "no quorum")
 	_, err = answer("")

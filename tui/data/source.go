@@ -351,5 +351,10 @@ func (s *Source) hasConfiguredRoute(id string) bool {
 
 // AddEvent adds an event that originates in the console to the event list.
 func (s *Source) AddEvent(node, text string) {
-	s.appendEvent(adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: KindConsole, Text: component.Clean(text)})
+	s.appendEvent(adminapi.Event{
+		At:   s.cfg.Now(),
+		Node: component.Clean(node),
+		Kind: KindConsole,
+		Text: component.Clean(text),
+	})
 }

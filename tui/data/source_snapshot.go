@@ -78,9 +78,20 @@ func (s *Source) collectState(snap *Snapshot) {
 func (p *poller) nodeState(now time.Time) Node {
 	cfg := p.source.cfg
 	n := Node{
-		ID: p.id, Admin: p.client.Address, SeenAt: p.seenAt, Error: p.err, Failure: p.failure, Latency: p.latency,
-		Expired: p.expired,
-		Status:  p.status, CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1, Lag: p.lag.list(), LastCommit: p.commit,
+		ID:         p.id,
+		Admin:      p.client.Address,
+		SeenAt:     p.seenAt,
+		Error:      p.err,
+		Failure:    p.failure,
+		Latency:    p.latency,
+		Expired:    p.expired,
+		Status:     p.status,
+		CPU:        -1,
+		InRate:     -1,
+		OutRate:    -1,
+		ByteRate:   -1,
+		Lag:        p.lag.list(),
+		LastCommit: p.commit,
 	}
 	refused := p.failure == adminapi.NodePortClosed
 	switch age := p.overdue(now); {
@@ -196,8 +207,13 @@ func treeFromStatuses(nodes []Node, now time.Time) Tree {
 		if z.Connected {
 			t.Server = z.Server
 			t.Members = append(t.Members, Member{
-				Eid: z.Eid, Node: n.ID, Session: z.SessionID, Position: int64(n.Status.Positions.Flush), // cannot overflow, because log positions stay below 2^63
-				Sealed: n.Status.Sealed, State: n.Status.State, Admin: n.Admin,
+				Eid:      z.Eid,
+				Node:     n.ID,
+				Session:  z.SessionID,
+				Position: int64(n.Status.Positions.Flush), // cannot overflow, because log positions stay below 2^63
+				Sealed:   n.Status.Sealed,
+				State:    n.Status.State,
+				Admin:    n.Admin,
 			})
 		}
 	}

@@ -38,8 +38,15 @@ type fakeNode struct {
 
 func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 	n := &fakeNode{status: adminapi.Status{
-		Node: id, Leader: "n1", Role: role, State: adminapi.StateServing, Epoch: epoch, PID: 1, StartedAt: time.Unix(1, 0),
-		Quorum: adminapi.Quorum{Replicas: 3, Size: 2, Have: 3, OK: true}, ZooKeeper: adminapi.ZooKeeper{Path: "/b", Connected: true, Eid: "0000000001"},
+		Node:      id,
+		Leader:    "n1",
+		Role:      role,
+		State:     adminapi.StateServing,
+		Epoch:     epoch,
+		PID:       1,
+		StartedAt: time.Unix(1, 0),
+		Quorum:    adminapi.Quorum{Replicas: 3, Size: 2, Have: 3, OK: true},
+		ZooKeeper: adminapi.ZooKeeper{Path: "/b", Connected: true, Eid: "0000000001"},
 	}}
 	if role == adminapi.RoleFollower {
 		n.status.State = adminapi.StateInSync
@@ -113,7 +120,11 @@ func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 		n.posts = append(n.posts, r.URL.String())
 	})
 	n.Server = httptest.NewServer(mux)
-	t.Cleanup(func() { close(stop); n.CloseClientConnections(); n.Close() })
+	t.Cleanup(func() {
+		close(stop)
+		n.CloseClientConnections()
+		n.Close()
+	})
 	return n
 }
 
@@ -127,7 +138,14 @@ func (n *fakeNode) address() string { return strings.TrimPrefix(n.URL, "http://"
 
 func (n *fakeNode) emit(kind, text string, epoch uint64) {
 	n.set(func(n *fakeNode) {
-		n.events = append(n.events, adminapi.Event{Seq: uint64(len(n.events) + 1), At: time.Now(), Node: n.status.Node, Kind: kind, Epoch: epoch, Text: text})
+		n.events = append(n.events, adminapi.Event{
+			Seq:   uint64(len(n.events) + 1),
+			At:    time.Now(),
+			Node:  n.status.Node,
+			Kind:  kind,
+			Epoch: epoch,
+			Text:  text,
+		})
 	})
 }
 
@@ -187,7 +205,10 @@ func threeNodes(t *testing.T) (ns [3]*fakeNode, cfg data.Config) {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{Admin: ns[i].address()})
 	}
 	ns[0].set(func(n *fakeNode) {
-		n.status.Followers = []adminapi.Follower{{Node: "n2", State: "in sync", Voter: true}, {Node: "n3", State: "in sync", Voter: true, LagBytes: new(uint64(9)), LagSeconds: new(0.1)}}
+		n.status.Followers = []adminapi.Follower{
+			{Node: "n2", State: "in sync", Voter: true},
+			{Node: "n3", State: "in sync", Voter: true, LagBytes: new(uint64(9)), LagSeconds: new(0.1)},
+		}
 		n.queues = []adminapi.Queue{{Name: "evil\x1b[2J\u202e", Depth: 4}}
 	})
 	return ns, cfg
@@ -365,7 +386,13 @@ func TestZooKeeperDiscoveryAndOutage(t *testing.T) {
 	_, wait := watch(t, data.Config{Tree: func(context.Context) (data.Tree, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		return data.Tree{Path: "/b", Epoch: 7, Replicas: 3, Registered: []string{"n1", "n9"}, Members: []data.Member{{Node: "n1", Eid: "0000000001", Admin: n.address()}}}, broken
+		return data.Tree{
+			Path:       "/b",
+			Epoch:      7,
+			Replicas:   3,
+			Registered: []string{"n1", "n9"},
+			Members:    []data.Member{{Node: "n1", Eid: "0000000001", Admin: n.address()}},
+		}, broken
 	}})
 	wait("n1 found in the tree; n9 is registered, but not there", func(s *data.Snapshot) bool {
 		n9 := s.NodeByID("n9")
@@ -435,7 +462,9 @@ func TestLocalCluster(t *testing.T) {
 	l.added = make(chan struct{})
 	cfg.Local = l
 	src, wait := watch(t, cfg)
-	s := wait("paused", func(s *data.Snapshot) bool { return allFresh(s) && s.NodeByID("n3").State == data.StatePaused })
+	s := wait("paused", func(s *data.Snapshot) bool {
+		return allFresh(s) && s.NodeByID("n3").State == data.StatePaused
+	})
 	require.True(t, s.Launched)
 	require.EqualValues(t, 5, s.Ledger.Sent)
 	require.Equal(t, 3, s.Failovers[0].ID)
@@ -466,7 +495,11 @@ func TestAttachedActionsUseAdminAPI(t *testing.T) {
 }
 
 func TestConfigValidation(t *testing.T) {
-	for _, cfg := range []data.Config{{}, {Nodes: []data.Endpoint{{ID: "n1"}}}, {Nodes: []data.Endpoint{{Admin: "a"}}, Refresh: -1}} {
+	for _, cfg := range []data.Config{
+		{},
+		{Nodes: []data.Endpoint{{ID: "n1"}}},
+		{Nodes: []data.Endpoint{{Admin: "a"}}, Refresh: -1},
+	} {
 		_, err := data.New(cfg)
 		require.ErrorIs(t, err, data.ErrConfig)
 	}

@@ -39,16 +39,39 @@ const (
 )
 
 var stateLabels = map[State]string{
-	StateUnknown: "NO ANSWER", StateDown: "DOWN", StatePaused: "PAUSED", StateStarting: "STARTING",
-	StateLeader: "LEADER", StatePromoting: "PROMOTING", StateNoQuorum: "LEADER", StateHalted: "LEADER", StateStaleLeader: "LEADER", StateInSync: "FOLLOWER",
-	StateCatchingUp: "FOLLOWER", StateProbing: "FOLLOWER", StateLagging: "FOLLOWER", StateLearner: "LEARNER",
-	StateStalled: "LEADER", StateSealed: "SEALED", StateElecting: "ELECTING", StateWaiting: "WAITING", StateElected: "ELECTED",
-	StateRefused: "REFUSED", StateFailed: "FAILED", StateStopping: "STOPPING", StateRejected: "REJECTED",
+	StateUnknown:     "NO ANSWER",
+	StateDown:        "DOWN",
+	StatePaused:      "PAUSED",
+	StateStarting:    "STARTING",
+	StateLeader:      "LEADER",
+	StatePromoting:   "PROMOTING",
+	StateNoQuorum:    "LEADER",
+	StateHalted:      "LEADER",
+	StateStaleLeader: "LEADER",
+	StateInSync:      "FOLLOWER",
+	StateCatchingUp:  "FOLLOWER",
+	StateProbing:     "FOLLOWER",
+	StateLagging:     "FOLLOWER",
+	StateLearner:     "LEARNER",
+	StateStalled:     "LEADER",
+	StateSealed:      "SEALED",
+	StateElecting:    "ELECTING",
+	StateWaiting:     "WAITING",
+	StateElected:     "ELECTED",
+	StateRefused:     "REFUSED",
+	StateFailed:      "FAILED",
+	StateStopping:    "STOPPING",
+	StateRejected:    "REJECTED",
 }
 
 var stateDetails = map[State]string{
-	StateNoQuorum: "no quorum", StateHalted: "halted", StateInSync: "in sync", StateCatchingUp: "catching up",
-	StateProbing: "probing", StateLagging: "lagging", StateStalled: "stalled",
+	StateNoQuorum:   "no quorum",
+	StateHalted:     "halted",
+	StateInSync:     "in sync",
+	StateCatchingUp: "catching up",
+	StateProbing:    "probing",
+	StateLagging:    "lagging",
+	StateStalled:    "stalled",
 }
 
 // Label returns the role or state in upper case, such as "FOLLOWER".
@@ -124,9 +147,17 @@ const (
 )
 
 var healthLabels = map[Health]string{
-	HealthUnknown: "CONNECTING", HealthHealthy: "HEALTHY", HealthDegraded: "DEGRADED", HealthZKDown: "ZK DOWN",
-	HealthElecting: "ELECTING", HealthFailover: "FAILOVER", HealthNoQuorum: "NO QUORUM", HealthNoLeader: "NO LEADER",
-	HealthUnreachable: "NO ANSWER", HealthStarting: "STARTING", HealthStalled: "STALLED",
+	HealthUnknown:      "CONNECTING",
+	HealthHealthy:      "HEALTHY",
+	HealthDegraded:     "DEGRADED",
+	HealthZKDown:       "ZK DOWN",
+	HealthElecting:     "ELECTING",
+	HealthFailover:     "FAILOVER",
+	HealthNoQuorum:     "NO QUORUM",
+	HealthNoLeader:     "NO LEADER",
+	HealthUnreachable:  "NO ANSWER",
+	HealthStarting:     "STARTING",
+	HealthStalled:      "STALLED",
 	HealthUndetermined: "UNKNOWN",
 }
 

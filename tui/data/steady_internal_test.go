@@ -33,7 +33,13 @@ func TestQueueFiguresAreStillUnderSteadyTraffic(t *testing.T) {
 	for i := range 40 { // 150 messages a second, of which up to two are in the queue
 		sent += 75
 		depth := r.Uint64N(3)
-		row := poll(adminapi.Queue{Enqueued: sent, Consumed: sent - depth, Depth: depth, Pending: int(depth), Bytes: 300 * depth})
+		row := poll(adminapi.Queue{
+			Enqueued: sent,
+			Consumed: sent - depth,
+			Depth:    depth,
+			Pending:  int(depth),
+			Bytes:    300 * depth,
+		})
 		got := figures{row.Depth, row.Bytes, row.Pending, row.InRate, row.OutRate}
 		if i > 4 && got != last {
 			changes++

@@ -103,7 +103,12 @@ func (c *churnCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 func attachToChurn(t *testing.T, withZooKeeper bool, test func(*testing.T, *churnCluster, *data.Source)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &churnCluster{follower: "n2", followerUp: true, started: time.Now()}
-		cfg := data.Config{Nodes: []data.Endpoint{{Admin: "n1"}, {Admin: "n2"}}, HTTP: &http.Client{Transport: c}, Refresh: 2 * time.Second, EventsMax: 50}
+		cfg := data.Config{
+			Nodes:     []data.Endpoint{{Admin: "n1"}, {Admin: "n2"}},
+			HTTP:      &http.Client{Transport: c},
+			Refresh:   2 * time.Second,
+			EventsMax: 50,
+		}
 		if withZooKeeper {
 			cfg.Tree = c.tree
 		}

@@ -93,7 +93,8 @@ func (c *caption) addObstacle() {
 	case l.Fresh != data.Fresh:
 		c.add(style.Warn, "The leader "+l.ID+" does not respond to this console.")
 	case l.State == data.StateNoQuorum:
-		c.add(style.Bad, fmt.Sprintf("%s cannot confirm sends: %d of %d nodes are in sync, and a quorum is %d.", l.ID, s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size))
+		c.add(style.Bad, fmt.Sprintf("%s cannot confirm sends: %d of %d nodes are in sync, and a quorum is %d.",
+			l.ID, s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size))
 	case l.State == data.StateStalled, l.State == data.StateHalted:
 		c.add(style.Bad, l.ID+": "+l.Status.Reason)
 	case s.ZooKeeperUnobserved():
@@ -218,7 +219,8 @@ func (c *caption) addNormalOperation() {
 	case q.Replicas == 1:
 		c.add(style.Text, l.ID+" is the only node. It confirms a send when it has stored the message.")
 	case l.Status.Sync == "quorum_disk":
-		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send when %d of the %d nodes have stored the message.", l.ID, q.Size, q.Replicas))
+		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send when %d of the %d nodes have stored the message.",
+			l.ID, q.Size, q.Replicas))
 	default:
 		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send according to the sync mode %s.", l.ID, l.Status.Sync))
 	}

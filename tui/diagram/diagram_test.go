@@ -115,8 +115,13 @@ func TestLongestLogWinsByOneByte(t *testing.T) {
 	s := tuitest.Failover()
 	s.Tree.Members[0].Position++
 	for i, m := range s.Tree.Members {
-		s.Events = append(s.Events, adminapi.Event{At: s.At, Node: m.Node, Kind: adminapi.KindSealed, Epoch: 8,
-			Fields: map[string]string{"position": fmt.Sprint(m.Position), "last_epoch": "7"}})
+		s.Events = append(s.Events, adminapi.Event{
+			At:     s.At,
+			Node:   m.Node,
+			Kind:   adminapi.KindSealed,
+			Epoch:  8,
+			Fields: map[string]string{"position": fmt.Sprint(m.Position), "last_epoch": "7"},
+		})
 		require.Equal(t, s.Nodes[i+1].ID, m.Node)
 	}
 	rows := picture(s)
@@ -152,8 +157,12 @@ func TestDivergentTailIsMarkedAndCutOff(t *testing.T) {
 	st.State = adminapi.StateCatchingUp
 	st.Epoch = 8
 	st.Positions.Append = end - 900
-	s.Events = append(s.Events, adminapi.Event{At: s.At, Node: "n1", Kind: adminapi.KindTruncated,
-		Fields: map[string]string{"from": fmt.Sprint(end - 900), "to": fmt.Sprint(end)}})
+	s.Events = append(s.Events, adminapi.Event{
+		At:     s.At,
+		Node:   "n1",
+		Kind:   adminapi.KindTruncated,
+		Fields: map[string]string{"from": fmt.Sprint(end - 900), "to": fmt.Sprint(end)},
+	})
 	require.Contains(t, logOfNode(picture(s), 0), "x", "the tail stays visible for a moment")
 	s.At = s.At.Add(cutDuration + time.Second)
 	require.NotContains(t, logOfNode(picture(s), 0), "x")
@@ -176,8 +185,13 @@ func TestLogGrowsBackDuringCatchUp(t *testing.T) {
 
 func TestShortCatchUpIsExplainedOnlyAfterRestart(t *testing.T) {
 	s := tuitest.FailedOver()
-	s.Events = append(s.Events, adminapi.Event{At: s.At, Node: "n2", Epoch: 8, Kind: adminapi.KindCatchUp,
-		Fields: map[string]string{"follower": "n3", "from": "100", "to": "1000"}})
+	s.Events = append(s.Events, adminapi.Event{
+		At:     s.At,
+		Node:   "n2",
+		Epoch:  8,
+		Kind:   adminapi.KindCatchUp,
+		Fields: map[string]string{"follower": "n3", "from": "100", "to": "1000"},
+	})
 	require.NotContains(t, captionOf(s), "rejoined", "n3 only connected to the new leader")
 	s.Nodes[2].Status.StartedAt = s.At
 	require.Contains(t, captionOf(s), "n3 rejoined as a follower, copied the 900 B")
@@ -257,7 +271,10 @@ func TestLongerLogHasMoreCells(t *testing.T) {
 		s := newScale(all, cells)
 		require.Len(t, s.starts, cells)
 		require.True(t, slices.IsSorted(s.starts))
-		length := func(end uint64) int { n, _ := slices.BinarySearch(s.starts, end); return n }
+		length := func(end uint64) int {
+			n, _ := slices.BinarySearch(s.starts, end)
+			return n
+		}
 		require.Equal(t, s.commit, length(all.commit), "%+v", all)
 		for _, a := range all.nodes {
 			for _, b := range all.nodes {

@@ -163,7 +163,10 @@ func (p *Palette) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 		}
 		if len(p.matches) == 0 {
 			s.Pop()
-			return p.run(keymap.Binding{Label: p.input.Text(), Disabled: "no view, queue, node or action has this name"})
+			return p.run(keymap.Binding{
+				Label:    p.input.Text(),
+				Disabled: "no view, queue, node or action has this name",
+			})
 		}
 	default:
 		p.input.HandleKey(key)

@@ -61,7 +61,15 @@ func (b Binding) Key() string {
 	return KeyName(b.Keys[0])
 }
 
-var keyNames = map[string]string{" ": "space", "up": "↑", "down": "↓", "left": "←", "right": "→", "shift+tab": "S-tab", "pgdown": "pgdn"}
+var keyNames = map[string]string{
+	" ":         "space",
+	"up":        "↑",
+	"down":      "↓",
+	"left":      "←",
+	"right":     "→",
+	"shift+tab": "S-tab",
+	"pgdown":    "pgdn",
+}
 
 // KeyName returns the display name of a key, such as "↑" for "up".
 func KeyName(key string) string { return cmp.Or(keyNames[key], key) }

@@ -33,7 +33,14 @@ func NewCluster(c *cluster.Cluster, cli data.CLI) *Cluster {
 func (l *Cluster) Processes() []data.Process {
 	var out []data.Process
 	for _, p := range l.c.Processes() {
-		d := data.Process{Name: p.Name, Kind: p.Kind, State: string(p.State), PID: p.PID, Since: p.Since, Mode: p.Mode}
+		d := data.Process{
+			Name:  p.Name,
+			Kind:  p.Kind,
+			State: string(p.State),
+			PID:   p.PID,
+			Since: p.Since,
+			Mode:  p.Mode,
+		}
 		if p.State == supervisor.StateIdle {
 			d.State = data.ProcessStarting
 		}
@@ -70,8 +77,19 @@ func (l *Cluster) Ledger() data.Ledger {
 		return data.Ledger{}
 	}
 	s, r := ld.Summary(), ld.Rates()
-	return data.Ledger{OK: true, Sent: s.Sent, Receipted: s.Receipted, Received: s.Received, Lost: ld.Overdue(),
-		Duplicates: s.Duplicates, OutOfOrder: s.OutOfOrder, InDoubt: s.InDoubt, Resent: s.Resent, Rate: r.Sent, PausedQueue: ld.PausedQueue()}
+	return data.Ledger{
+		OK:          true,
+		Sent:        s.Sent,
+		Receipted:   s.Receipted,
+		Received:    s.Received,
+		Lost:        ld.Overdue(),
+		Duplicates:  s.Duplicates,
+		OutOfOrder:  s.OutOfOrder,
+		InDoubt:     s.InDoubt,
+		Resent:      s.Resent,
+		Rate:        r.Sent,
+		PausedQueue: ld.PausedQueue(),
+	}
 }
 
 // Failovers implements data.Local.
@@ -106,7 +124,11 @@ func (l *Cluster) EventAdded() <-chan struct{} { return l.c.EventAdded() }
 
 // consoleEvent converts a fault event to the form that the console displays and records.
 func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
-	f := fault.Fault{Name: e.Fields[cluster.FieldVerb], Node: e.Node, At: max(0, e.At.Sub(l.startedAt)).Round(100 * time.Millisecond)}
+	f := fault.Fault{
+		Name: e.Fields[cluster.FieldVerb],
+		Node: e.Node,
+		At:   max(0, e.At.Sub(l.startedAt)).Round(100 * time.Millisecond),
+	}
 	out := data.NewActionEvent(e.At, e.Node, e.Text)
 	out.Seq, out.Fields[data.FieldVerb], out.Fields[data.FieldPlan] = e.Seq, f.Name, "--fault "+f.String()
 	if v, ok := data.VerbByName(f.Name); ok && (v.Scope == fault.ScopeCluster || f.Node != "") {
@@ -127,7 +149,16 @@ func (l *Cluster) Links() []data.Link {
 		case strings.HasPrefix(to, cluster.ZooKeeperName):
 			kind = data.LinkZooKeeper
 		}
-		link := data.Link{Kind: kind, From: from, To: to, Cut: p.Partitioned, Delay: p.Delay, Rate: p.Rate, Connections: p.Connections, Bytes: p.Bytes}
+		link := data.Link{
+			Kind:        kind,
+			From:        from,
+			To:          to,
+			Cut:         p.Partitioned,
+			Delay:       p.Delay,
+			Rate:        p.Rate,
+			Connections: p.Connections,
+			Bytes:       p.Bytes,
+		}
 		if p.ReplyRate > 0 && p.Connections > 0 && !link.Faulty() {
 			link.Rate, link.CatchUp, link.CatchUpEnd = p.ReplyRate, true, l.c.CatchUpEnd(from)
 		}

@@ -59,7 +59,8 @@ func (c Controller) Do(ctx context.Context, req control.Request) (control.Respon
 func resolveRequest(src Source, r control.Request) (data.Verb, string, *data.Snapshot, error) {
 	v, ok := data.VerbByName(r.Verb)
 	if !ok {
-		return v, "", nil, fmt.Errorf("%w: unknown fault %q (available: %s)", control.ErrInvalidRequest, r.Verb, strings.Join(verbNames(), ", "))
+		return v, "", nil, fmt.Errorf("%w: unknown fault %q (available: %s)",
+			control.ErrInvalidRequest, r.Verb, strings.Join(verbNames(), ", "))
 	}
 	if ok, why := src.Can(v.Name); !ok {
 		return v, "", nil, fmt.Errorf("%w: %s: %s", control.ErrNotApplicable, v.Name, why)
@@ -88,7 +89,8 @@ func resolveTarget(s *data.Snapshot, v data.Verb, name string) (string, error) {
 		if v.Name == data.ActionHeal { // heal without a target applies to all nodes
 			return "", nil
 		}
-		return "", fmt.Errorf("%w: %s requires a target (available: leader, follower, %s)", control.ErrInvalidRequest, v.Name, strings.Join(s.Targets(), ", "))
+		return "", fmt.Errorf("%w: %s requires a target (available: leader, follower, %s)",
+			control.ErrInvalidRequest, v.Name, strings.Join(s.Targets(), ", "))
 	case "leader":
 		if s.Leader == "" {
 			return "", fmt.Errorf("%w: the cluster has no leader", control.ErrNotApplicable)
@@ -103,7 +105,8 @@ func resolveTarget(s *data.Snapshot, v data.Verb, name string) (string, error) {
 		return "", fmt.Errorf("%w: the cluster has no follower", control.ErrNotApplicable)
 	}
 	if targets := s.Targets(); !slices.Contains(targets, name) {
-		return "", fmt.Errorf("%w: unknown target %q (available: leader, follower, %s)", control.ErrInvalidRequest, name, strings.Join(targets, ", "))
+		return "", fmt.Errorf("%w: unknown target %q (available: leader, follower, %s)",
+			control.ErrInvalidRequest, name, strings.Join(targets, ", "))
 	}
 	return name, nil
 }

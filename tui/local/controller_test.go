@@ -45,7 +45,10 @@ func listen(t *testing.T, f *fakeSource) control.Client {
 	t.Helper()
 	t.Chdir(t.TempDir()) // an absolute path could exceed the length limit of socket paths
 	path := filepath.Join("run", "demo.sock")
-	s, err := control.Listen(path, local.Controller{Source: f}, control.ZKLocation{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}, slog.New(slog.NewTextHandler(io.Discard, nil)))
+	s, err := control.Listen(path, local.Controller{Source: f}, control.ZKLocation{
+		ZooKeeper: []string{"127.0.0.1:1"},
+		Path:      "/demo",
+	}, slog.New(slog.NewTextHandler(io.Discard, nil)))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return control.Client{Path: path}
@@ -90,7 +93,13 @@ func TestControllerResolvesVerbsAndTargets(t *testing.T) {
 	}
 	s, err := c.State(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, control.State{Cluster: "demo", Health: "HEALTHY", Leader: "n1", Targets: []string{"n1", "n2", "n3", "zookeeper"}, ZKLocation: control.ZKLocation{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}}, s)
+	require.Equal(t, control.State{
+		Cluster:    "demo",
+		Health:     "HEALTHY",
+		Leader:     "n1",
+		Targets:    []string{"n1", "n2", "n3", "zookeeper"},
+		ZKLocation: control.ZKLocation{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"},
+	}, s)
 }
 
 func TestControllerDryRunAppliesNothing(t *testing.T) {

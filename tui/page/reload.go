@@ -44,7 +44,9 @@ type Reload struct {
 func (r *Reload) Pending() bool { return r.pending }
 
 // Due reports whether the screen should request the list again.
-func (r *Reload) Due(now time.Time) bool { return !r.pending && now.Sub(r.requestedAt) >= r.interval }
+func (r *Reload) Due(now time.Time) bool {
+	return !r.pending && now.Sub(r.requestedAt) >= r.interval
+}
 
 // Begin records the start of a request.
 func (r *Reload) Begin(now time.Time) {
@@ -65,7 +67,9 @@ func (r *Reload) End(now time.Time, minimum time.Duration, err error) {
 }
 
 // Overdue reports whether the list should have been replaced by now.
-func (r *Reload) Overdue(now time.Time) bool { return data.IsOverdue(now.Sub(r.loadedAt), r.interval) }
+func (r *Reload) Overdue(now time.Time) bool {
+	return data.IsOverdue(now.Sub(r.loadedAt), r.interval)
+}
 
 // AgeNote returns the [AgeNote] of the list.
 func (r *Reload) AgeNote(t style.Theme, now time.Time) string {

@@ -85,7 +85,9 @@ func LagRole(n *data.Node) style.Role {
 
 // HasNormalLag reports whether a follower is in sync and less than a second behind. Screens do not show
 // such a lag exactly, because it changes with every write.
-func HasNormalLag(n *data.Node) bool { return n.State == data.StateInSync && LagRole(n) == style.Text }
+func HasNormalLag(n *data.Node) bool {
+	return n.State == data.StateInSync && LagRole(n) == style.Text
+}
 
 // LagTrend returns an arrow that shows whether the lag is rising or falling. A lag below the
 // warning threshold is always shown as flat.

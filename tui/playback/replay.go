@@ -57,7 +57,9 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 	case live.Playback != nil:
 		return status.Info("only the presenter can replay this recording")
 	default:
-		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool { return !recording.InReplayWindow(r, e.At) })
+		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool {
+			return !recording.InReplayWindow(r, e.At)
+		})
 		if len(seen) < 2 || seen[0].At.After(r.Fault) {
 			// The console started after the fault. Reconstruct the earlier state from the nodes' events.
 			before := recording.ReconstructBefore(live, *r)

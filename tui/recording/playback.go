@@ -49,7 +49,9 @@ const (
 )
 
 // NewPlayback returns a Playback that plays from the first frame at real-time speed.
-func NewPlayback(frames Frames) *Playback { return &Playback{frames: frames, speed: 1, playing: true} }
+func NewPlayback(frames Frames) *Playback {
+	return &Playback{frames: frames, speed: 1, playing: true}
+}
 
 func (f *Playback) lastFrame() int { return f.frames.Len() - 1 }
 
@@ -250,9 +252,24 @@ type position struct {
 
 func (f *Playback) currentPosition() position {
 	speed, _ := f.currentSpeed()
-	return position{frame: f.frame, at: f.frames.Start().Add(f.now()), interpolate: f.shouldInterpolate(), lookahead: f.lookaheadFrame(), replayed: f.replayed,
-		status: data.PlaybackStatus{File: f.file, At: f.now(), Length: f.frames.Time(f.lastFrame()), Frame: f.frame, Frames: f.frames.Len(),
-			Playing: f.playing, Speed: speed, Truncated: f.truncated, Failover: f.inReplay()}}
+	return position{
+		frame:       f.frame,
+		at:          f.frames.Start().Add(f.now()),
+		interpolate: f.shouldInterpolate(),
+		lookahead:   f.lookaheadFrame(),
+		replayed:    f.replayed,
+		status: data.PlaybackStatus{
+			File:      f.file,
+			At:        f.now(),
+			Length:    f.frames.Time(f.lastFrame()),
+			Frame:     f.frame,
+			Frames:    f.frames.Len(),
+			Playing:   f.playing,
+			Speed:     speed,
+			Truncated: f.truncated,
+			Failover:  f.inReplay(),
+		},
+	}
 }
 
 // Current returns the snapshot at the playback position, with its Playback field set.
@@ -306,7 +323,9 @@ func withFailover(s *data.Snapshot, r *failover.Run) *data.Snapshot {
 		return s
 	}
 	out := *s
-	out.Failovers = slices.DeleteFunc(slices.Clone(s.Failovers), func(o failover.Run) bool { return o.EpochBefore == r.EpochBefore })
+	out.Failovers = slices.DeleteFunc(slices.Clone(s.Failovers), func(o failover.Run) bool {
+		return o.EpochBefore == r.EpochBefore
+	})
 	at := sort.Search(len(out.Failovers), func(i int) bool { return out.Failovers[i].EpochBefore > r.EpochBefore })
 	out.Failovers = slices.Insert(out.Failovers, at, *r)
 	return &out

@@ -37,7 +37,14 @@ func failedOver() (fakeFrames, failover.Run) {
 	after.Events, after.EventsTotal = nil, 0
 	tell := func(at time.Time, node, kind string, epoch uint64, fields map[string]string) {
 		after.EventsTotal++
-		after.Events = append(after.Events, adminapi.Event{Seq: after.EventsTotal, At: at, Node: node, Kind: kind, Epoch: epoch, Fields: fields})
+		after.Events = append(after.Events, adminapi.Event{
+			Seq:    after.EventsTotal,
+			At:     at,
+			Node:   node,
+			Kind:   kind,
+			Epoch:  epoch,
+			Fields: fields,
+		})
 	}
 	tell(r.Fault, "n1", data.KindConsole, 0, nil)
 	tell(r.Detected, "n2", adminapi.KindSuspected, 7, nil)

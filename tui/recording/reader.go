@@ -177,8 +177,14 @@ func (l *loader) addFrame(line []byte) error {
 	}
 	l.block.cost += cost
 	l.processed += int64(len(line) + cost)
-	l.frames = append(l.frames, frame{t: f.T, key: f.Key, block: l.block, line: l.count,
-		events: l.skipped.events + len(l.events), logs: l.skipped.logs + len(l.logs)})
+	l.frames = append(l.frames, frame{
+		t:      f.T,
+		key:    f.Key,
+		block:  l.block,
+		line:   l.count,
+		events: l.skipped.events + len(l.events),
+		logs:   l.skipped.logs + len(l.logs),
+	})
 	l.lines = append(append(l.lines, line...), '\n')
 	l.count++
 	if max(len(l.lines), l.block.cost) >= blockBytes {
@@ -357,8 +363,17 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	f := r.frames[r.at]
 	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}
 	var c counts
-	for name, to := range map[string]any{"counts": &c, "tree": &s.Tree, "ledger": &s.Ledger, "processes": &s.Processes,
-		"failovers": &s.Failovers, "servers": &s.Servers, "links": &s.Links, "lesson": &s.Lesson, "chains": &s.Chains} {
+	for name, to := range map[string]any{
+		"counts":    &c,
+		"tree":      &s.Tree,
+		"ledger":    &s.Ledger,
+		"processes": &s.Processes,
+		"failovers": &s.Failovers,
+		"servers":   &s.Servers,
+		"links":     &s.Links,
+		"lesson":    &s.Lesson,
+		"chains":    &s.Chains,
+	} {
 		if p, ok := r.parts[name]; ok && (ahead == 0 || name != "failovers") {
 			if err := json.Unmarshal(p.raw, to); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)

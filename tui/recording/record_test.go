@@ -32,7 +32,13 @@ func sampleSnapshots(n int) []*data.Snapshot {
 		s.Ledger.Sent = uint64(1000 + i)
 		s.Logs, s.LogsTotal = nil, uint64(i+1)
 		for j := max(0, i-5); j <= i; j++ {
-			s.Logs = append(s.Logs, data.LogLine{Seq: uint64(j + 1), At: s.At, Source: "n1", Level: data.LevelInfo, Text: "line"})
+			s.Logs = append(s.Logs, data.LogLine{
+				Seq:    uint64(j + 1),
+				At:     s.At,
+				Source: "n1",
+				Level:  data.LevelInfo,
+				Text:   "line",
+			})
 		}
 		s.Derive()
 		out = append(out, s)
@@ -42,7 +48,11 @@ func sampleSnapshots(n int) []*data.Snapshot {
 
 func write(t *testing.T, path string, snaps []*data.Snapshot) {
 	t.Helper()
-	w, err := recording.Create(recording.Config{Path: path, Backlog: len(snaps), Header: recording.Header{Cluster: "demo", At: snaps[0].At, Launched: true}})
+	w, err := recording.Create(recording.Config{
+		Path:    path,
+		Backlog: len(snaps),
+		Header:  recording.Header{Cluster: "demo", At: snaps[0].At, Launched: true},
+	})
 	require.NoError(t, err)
 	src := recording.Tee{Source: fakeSource(snaps), To: w}
 	require.NoError(t, src.Run(t.Context(), func(*data.Snapshot) {}))
@@ -148,7 +158,12 @@ func TestRotationKeepsNewestFrames(t *testing.T) {
 		const limit, frames = 128 << 10, 600
 		dir := t.TempDir()
 		path := filepath.Join(dir, "run.baton")
-		w, err := recording.Create(recording.Config{Path: path, BytesMax: limit, Header: recording.Header{At: tuitest.At()}, OnEnd: func(err error) { t.Error(err) }})
+		w, err := recording.Create(recording.Config{
+			Path:     path,
+			BytesMax: limit,
+			Header:   recording.Header{At: tuitest.At()},
+			OnEnd:    func(err error) { t.Error(err) },
+		})
 		require.NoError(t, err)
 		for i, s := range sampleSnapshots(frames) {
 			w.Record(s)
@@ -183,7 +198,11 @@ func TestRotationKeepsNewestFrames(t *testing.T) {
 func TestRotationDoesNotReplaceAnotherFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "run.baton")
-		w, err := recording.Create(recording.Config{Path: path, BytesMax: 16 << 10, Header: recording.Header{At: tuitest.At()}})
+		w, err := recording.Create(recording.Config{
+			Path:     path,
+			BytesMax: 16 << 10,
+			Header:   recording.Header{At: tuitest.At()},
+		})
 		require.NoError(t, err)
 		require.NoError(t, os.Rename(path, path+".saved"))
 		require.NoError(t, os.WriteFile(path, []byte("another session"), 0o600))
@@ -252,7 +271,9 @@ func TestPlayer(t *testing.T) {
 		p.Control(func(f *recording.Playback) { f.StepSpeed(1) })
 	}
 	p.Control((*recording.Playback).Toggle)
-	wait("plays to the end and holds", func(s data.PlaybackStatus) bool { return s.Frame == 99 && !s.Playing && s.Speed == 30 })
+	wait("plays to the end and holds", func(s data.PlaybackStatus) bool {
+		return s.Frame == 99 && !s.Playing && s.Speed == 30
+	})
 	p.Control((*recording.Playback).Toggle)
 	wait("begins anew", func(s data.PlaybackStatus) bool { return s.Frame < 99 && s.Playing })
 	ok, why := p.Can(data.ActionKill)

@@ -370,8 +370,16 @@ func (t *timeline) setFollowers(leader *participant) {
 			alignWithLeader(f, leader)
 		}
 		if follows {
-			link := adminapi.Follower{Node: n.ID, State: f.State, Voter: true, Connected: true, RTTMillis: t.roundTrip(leader.ID, n.ID),
-				Received: f.Positions.Append, Flushed: f.Positions.Flush, Next: f.Positions.Append}
+			link := adminapi.Follower{
+				Node:      n.ID,
+				State:     f.State,
+				Voter:     true,
+				Connected: true,
+				RTTMillis: t.roundTrip(leader.ID, n.ID),
+				Received:  f.Positions.Append,
+				Flushed:   f.Positions.Flush,
+				Next:      f.Positions.Append,
+			}
 			if f.State == adminapi.StateInSync { // otherwise Derive measures the lag from the commit position
 				link.LagBytes = new(st.Positions.Append - f.Positions.Append)
 				link.LagSeconds = new(float64)

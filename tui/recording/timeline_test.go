@@ -110,9 +110,22 @@ func (m *simulation) delay(limit time.Duration) time.Duration {
 }
 
 func newSimulation(rng *rand.Rand) *simulation {
-	m := &simulation{rng: rng, attached: rng.IntN(3) == 0, fault: []string{data.ProcessExited, data.ProcessPaused, data.ProcessRunning}[rng.IntN(3)]}
+	m := &simulation{
+		rng:      rng,
+		attached: rng.IntN(3) == 0,
+		fault:    []string{data.ProcessExited, data.ProcessPaused, data.ProcessRunning}[rng.IntN(3)],
+	}
 	r := &m.run
-	*r = failover.Run{ID: 1, Cause: "fault n1", Fault: tuitest.At(), LeaderBefore: "n1", LeaderAfter: "n2", EpochBefore: 7, Epoch: 8, Heard: true}
+	*r = failover.Run{
+		ID:           1,
+		Cause:        "fault n1",
+		Fault:        tuitest.At(),
+		LeaderBefore: "n1",
+		LeaderAfter:  "n2",
+		EpochBefore:  7,
+		Epoch:        8,
+		Heard:        true,
+	}
 	at := r.Fault
 	for _, phase := range []*time.Time{&r.Detected, &r.Sealed, &r.Elected, &r.Promoted, &r.FirstReceipt} {
 		at = at.Add(time.Millisecond + m.delay(time.Second))

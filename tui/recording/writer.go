@@ -76,8 +76,14 @@ func Create(cfg Config) (*Writer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the recording: %w", err)
 	}
-	w := &Writer{cfg: cfg, file: f, inbox: make(chan *data.Snapshot, cfg.Backlog), done: make(chan struct{}),
-		last: map[string][]byte{}, events: map[eventKey]struct{}{}}
+	w := &Writer{
+		cfg:    cfg,
+		file:   f,
+		inbox:  make(chan *data.Snapshot, cfg.Backlog),
+		done:   make(chan struct{}),
+		last:   map[string][]byte{},
+		events: map[eventKey]struct{}{},
+	}
 	go w.runWrite()
 	return w, nil
 }
@@ -193,12 +199,21 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		}
 		w.frames = 0 // a segment starts with a key frame
 	}
-	f := frameLine{T: s.At.Sub(w.cfg.Header.At).Nanoseconds(), Key: w.frames%keyFrameInterval == 0, Parts: map[string]json.RawMessage{}}
+	f := frameLine{
+		T:     s.At.Sub(w.cfg.Header.At).Nanoseconds(),
+		Key:   w.frames%keyFrameInterval == 0,
+		Parts: map[string]json.RawMessage{},
+	}
 	w.frames++
 	now := map[string]any{
-		"tree": s.Tree, "ledger": s.Ledger, "processes": s.Processes, "servers": s.Servers,
-		"links": s.Links, "lesson": s.Lesson, "chains": s.Chains,
-		"counts": counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched, s.LogSpan, s.QueuesInterval},
+		"tree":      s.Tree,
+		"ledger":    s.Ledger,
+		"processes": s.Processes,
+		"servers":   s.Servers,
+		"links":     s.Links,
+		"lesson":    s.Lesson,
+		"chains":    s.Chains,
+		"counts":    counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched, s.LogSpan, s.QueuesInterval},
 	}
 	for i := range s.Nodes {
 		now["node/"+s.Nodes[i].ID] = nodePart{Node: s.Nodes[i]}

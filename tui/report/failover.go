@@ -74,14 +74,16 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runrep
 		for _, b := range f.Candidates {
 			positions = append(positions, b.Node+" at "+b.Position)
 		}
-		return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.", run.Epoch, strings.Join(positions, ", "))
+		return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.",
+			run.Epoch, strings.Join(positions, ", "))
 	case 2:
 		if f.Rule == "" {
 			return electionRuleText
 		}
 		return fmt.Sprintf("%s won because %s. The result was stored in ZooKeeper.", after, f.Rule.Explain())
 	case 3:
-		return fmt.Sprintf("%s committed the first record of epoch %d and started to accept clients.", after, max(run.Epoch, run.EpochBefore+1))
+		return fmt.Sprintf("%s committed the first record of epoch %d and started to accept clients.",
+			after, max(run.Epoch, run.EpochBefore+1))
 	}
 	if !run.Heard {
 		return fmt.Sprintf("The first send was confirmed %s after %s was ready. The producer may have been idle during that time.",

@@ -27,7 +27,11 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 	}
 	if len(out) > 0 {
 		for _, s := range l.Scores {
-			out[len(out)-1].Scores = append(out[len(out)-1].Scores, runreport.Score{Name: s.Name, Right: s.Right, Asked: s.Asked})
+			out[len(out)-1].Scores = append(out[len(out)-1].Scores, runreport.Score{
+				Name:  s.Name,
+				Right: s.Right,
+				Asked: s.Asked,
+			})
 		}
 	}
 	return out
@@ -40,8 +44,18 @@ func stepOf(s data.LessonStep) runreport.LessonStep {
 		}
 		return s.Choices[i]
 	}
-	out := runreport.LessonStep{Title: s.Title, Story: s.Story, Question: s.Ask, Choices: s.Choices, Guess: choice(s.Guess), Answer: choice(s.Right),
-		Audience: s.Tally, Did: s.Did, Showed: []string{}, Explanation: s.Explain}
+	out := runreport.LessonStep{
+		Title:       s.Title,
+		Story:       s.Story,
+		Question:    s.Ask,
+		Choices:     s.Choices,
+		Guess:       choice(s.Guess),
+		Answer:      choice(s.Right),
+		Audience:    s.Tally,
+		Did:         s.Did,
+		Showed:      []string{},
+		Explanation: s.Explain,
+	}
 	for _, c := range s.Checks {
 		if c.OK {
 			out.Showed = append(out.Showed, c.Text)

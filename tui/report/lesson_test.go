@@ -20,15 +20,26 @@ func TestLessonHandout(t *testing.T) {
 	step.Did = "kill n1"
 	step.Explain = "Nobody waits for the session."
 	step.Tally = []int{3, 11, 6}
-	s.Lesson.Earlier = []data.Lesson{{Name: "transfer", Title: "A planned transfer", Step: 0, Steps: []data.LessonStep{{Title: "Hand over", Right: -1, Guess: -1}}}}
+	s.Lesson.Earlier = []data.Lesson{{
+		Name:  "transfer",
+		Title: "A planned transfer",
+		Step:  0,
+		Steps: []data.LessonStep{{Title: "Hand over", Right: -1, Guess: -1}},
+	}}
 	s.Derive()
 	r := report.New(s, s.Events, s.At)
 	require.Len(t, r.Lessons, 2)
 	require.Equal(t, "A planned transfer", r.Lessons[0].Title)
 	require.Len(t, r.Lessons[1].Steps, 2, "the third was not reached")
 	for _, text := range []string{r.Text(), r.Markdown()} {
-		for _, want := range []string{"How long will producers wait?", "at most a few tenths of a second (audience: 11)", "Predicted: not at all. Result: at most a few tenths of a second.",
-			"kill n1", "the cluster is healthy", "Nobody waits for the session."} {
+		for _, want := range []string{
+			"How long will producers wait?",
+			"at most a few tenths of a second (audience: 11)",
+			"Predicted: not at all. Result: at most a few tenths of a second.",
+			"kill n1",
+			"the cluster is healthy",
+			"Nobody waits for the session.",
+		} {
 			require.Contains(t, text, want)
 		}
 		require.NotContains(t, text, "the new leader has confirmed a send", "that check has not passed")

@@ -22,11 +22,28 @@ import (
 
 // New builds a report from the start time, the events and the last snapshot of a run.
 func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Report {
-	r := runreport.Report{Cluster: s.Cluster, From: from, To: s.At, Health: strings.ToLower(s.Health.Label()), Lessons: lessonsOf(s.Lesson),
-		Failovers: []runreport.Failover{}, Compared: []runreport.ActionStats{}, Actions: []runreport.Action{}, Nodes: []runreport.Node{}}
+	r := runreport.Report{
+		Cluster:   s.Cluster,
+		From:      from,
+		To:        s.At,
+		Health:    strings.ToLower(s.Health.Label()),
+		Lessons:   lessonsOf(s.Lesson),
+		Failovers: []runreport.Failover{},
+		Compared:  []runreport.ActionStats{},
+		Actions:   []runreport.Action{},
+		Nodes:     []runreport.Node{},
+	}
 	if l := s.Ledger; l.OK {
-		r.Messages = &runreport.Messages{Sent: l.Sent, Receipted: l.Receipted, Received: l.Received, Lost: l.Lost,
-			Duplicates: l.Duplicates, OutOfOrder: l.OutOfOrder, InDoubt: l.InDoubt, Resent: l.Resent}
+		r.Messages = &runreport.Messages{
+			Sent:       l.Sent,
+			Receipted:  l.Receipted,
+			Received:   l.Received,
+			Lost:       l.Lost,
+			Duplicates: l.Duplicates,
+			OutOfOrder: l.OutOfOrder,
+			InDoubt:    l.InDoubt,
+			Resent:     l.Resent,
+		}
 		if l.Lost > 0 {
 			r.Problems = append(r.Problems, english.Plural(int(l.Lost), "confirmed message was lost", "confirmed messages were lost"))
 		}
@@ -48,7 +65,12 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 	r.Compared = Compare(s.Failovers)
 	for _, e := range events {
 		if e.Kind == data.KindConsole {
-			r.Actions = append(r.Actions, runreport.Action{At: e.At, Text: data.ShortText(e), Command: e.Fields[data.FieldCommand], Plan: e.Fields[data.FieldPlan]})
+			r.Actions = append(r.Actions, runreport.Action{
+				At:      e.At,
+				Text:    data.ShortText(e),
+				Command: e.Fields[data.FieldCommand],
+				Plan:    e.Fields[data.FieldPlan],
+			})
 		}
 	}
 	for i := range s.Nodes {
@@ -57,8 +79,15 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 		if d := n.Detail(); d != "" {
 			state += ", " + d
 		}
-		r.Nodes = append(r.Nodes, runreport.Node{ID: n.ID, State: strings.ToLower(state), Epoch: n.Status.Epoch,
-			Append: n.Status.Positions.Append, Commit: n.Status.Positions.Commit, ChainPosition: n.Status.Chain.Position, ChainHash: n.Status.Chain.Hash})
+		r.Nodes = append(r.Nodes, runreport.Node{
+			ID:            n.ID,
+			State:         strings.ToLower(state),
+			Epoch:         n.Status.Epoch,
+			Append:        n.Status.Positions.Append,
+			Commit:        n.Status.Positions.Commit,
+			ChainPosition: n.Status.Chain.Position,
+			ChainHash:     n.Status.Chain.Hash,
+		})
 	}
 	return r
 }
@@ -83,8 +112,13 @@ func Compare(runs []failover.Run) []runreport.ActionStats {
 	out := []runreport.ActionStats{}
 	for verb, d := range byVerb {
 		slices.Sort(d)
-		out = append(out, runreport.ActionStats{Action: verb, Runs: len(d),
-			BestMS: textfmt.Millis(d[0]), MedianMS: textfmt.Millis(failover.Median(d)), WorstMS: textfmt.Millis(d[len(d)-1])})
+		out = append(out, runreport.ActionStats{
+			Action:   verb,
+			Runs:     len(d),
+			BestMS:   textfmt.Millis(d[0]),
+			MedianMS: textfmt.Millis(failover.Median(d)),
+			WorstMS:  textfmt.Millis(d[len(d)-1]),
+		})
 	}
 	slices.SortFunc(out, func(a, b runreport.ActionStats) int {
 		return cmp.Or(cmp.Compare(b.Runs, a.Runs), cmp.Compare(a.Action, b.Action))

@@ -31,11 +31,25 @@ func TestReportDescribesFailover(t *testing.T) {
 		sum += *p.TookMS
 	}
 	require.InDelta(t, *f.TotalMS, sum, 0.5, "the phases are the whole")
-	require.Equal(t, []runreport.Ballot{{Node: "n2", Position: "1048210", LastEpoch: "7", Won: true}, {Node: "n3", Position: "1048208", LastEpoch: "7"}}, f.Candidates)
+	require.Equal(t, []runreport.Ballot{
+		{Node: "n2", Position: "1048210", LastEpoch: "7", Won: true},
+		{Node: "n3", Position: "1048208", LastEpoch: "7"},
+	}, f.Candidates)
 	require.Contains(t, f.Phases[0].Why, "n2 detected the failure first")
 	require.Contains(t, f.Phases[1].Why, "n2 at 1048210")
-	require.Equal(t, []runreport.Action{{At: s.Events[1].At, Text: "kill n1", Command: "baton chaos kill n1", Plan: "--fault kill:n1@14m0s"}}, r.Actions)
-	require.Equal(t, runreport.ActionStats{Action: "kill", Runs: 2, BestMS: 93, MedianMS: 94.5, WorstMS: 96}, r.Compared[0])
+	require.Equal(t, []runreport.Action{{
+		At:      s.Events[1].At,
+		Text:    "kill n1",
+		Command: "baton chaos kill n1",
+		Plan:    "--fault kill:n1@14m0s",
+	}}, r.Actions)
+	require.Equal(t, runreport.ActionStats{
+		Action:   "kill",
+		Runs:     2,
+		BestMS:   93,
+		MedianMS: 94.5,
+		WorstMS:  96,
+	}, r.Compared[0])
 	require.Empty(t, r.Problems)
 
 	text, md := r.Text(), r.Markdown()
@@ -54,13 +68,24 @@ func TestReportDescribesFailover(t *testing.T) {
 func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
 	s := tuitest.TwoFailovers()
 	s.Ledger.Lost, s.Ledger.Duplicates = 2, 1
-	s.Failovers = append(s.Failovers, failover.Run{ID: 3, Action: "pause", Cause: "pause n2", Fault: s.At.Add(-60e9), LeaderBefore: "n2", EpochBefore: 8},
+	s.Failovers = append(s.Failovers, failover.Run{
+		ID:           3,
+		Action:       "pause",
+		Cause:        "pause n2",
+		Fault:        s.At.Add(-60e9),
+		LeaderBefore: "n2",
+		EpochBefore:  8,
+	},
 		failover.Run{ID: 4, Cause: "suspected", Fault: s.At.Add(-50e9), Alarm: true})
 	s.Derive()
 	r := report.New(s, s.Events, s.At)
 	require.Len(t, r.Failovers, 3, "a false alarm is no failover")
 	require.Nil(t, r.Failovers[2].TotalMS)
-	require.Equal(t, []string{"2 confirmed messages were lost", "1 message was delivered twice", "no send was confirmed after failover 3 (pause n2)"}, r.Problems)
+	require.Equal(t, []string{
+		"2 confirmed messages were lost",
+		"1 message was delivered twice",
+		"no send was confirmed after failover 3 (pause n2)",
+	}, r.Problems)
 	require.Contains(t, r.Text(), "! 2 confirmed messages were lost")
 }
 

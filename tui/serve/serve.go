@@ -142,7 +142,10 @@ func (s *Server) Close() error {
 	s.cancel()
 	err := s.ln.Close()
 	left := make(chan struct{})
-	go func() { s.sessions.Wait(); close(left) }()
+	go func() {
+		s.sessions.Wait()
+		close(left)
+	}()
 	select {
 	case <-left:
 	case <-time.After(closeTimeout):

@@ -51,7 +51,13 @@ func start(t *testing.T) (*serve.Server, *fakeSource, string) {
 	src := &fakeSource{}
 	key := filepath.Join(t.TempDir(), "ssh", "host_key")
 	hub := tui.NewHub(src)
-	s, err := serve.Start(serve.Config{Listen: "127.0.0.1:0", KeyFile: key, Hub: hub, Console: tui.Config{Cluster: "demo"}, ViewersMax: 3})
+	s, err := serve.Start(serve.Config{
+		Listen:     "127.0.0.1:0",
+		KeyFile:    key,
+		Hub:        hub,
+		Console:    tui.Config{Cluster: "demo"},
+		ViewersMax: 3,
+	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -88,12 +94,18 @@ func (v *viewer) text() string {
 
 func (v *viewer) waitFor(text string) {
 	v.t.Helper()
-	require.Eventually(v.t, func() bool { return strings.Contains(v.text(), text) }, waitTimeout, 10*time.Millisecond, "never drawn: %q", text)
+	require.Eventually(v.t, func() bool {
+		return strings.Contains(v.text(), text)
+	}, waitTimeout, 10*time.Millisecond, "never drawn: %q", text)
 }
 
 func connect(t *testing.T, addr string) *gossh.Client {
 	t.Helper()
-	c, err := gossh.Dial("tcp", addr, &gossh.ClientConfig{User: "guest", HostKeyCallback: gossh.InsecureIgnoreHostKey(), Timeout: waitTimeout})
+	c, err := gossh.Dial("tcp", addr, &gossh.ClientConfig{
+		User:            "guest",
+		HostKeyCallback: gossh.InsecureIgnoreHostKey(),
+		Timeout:         waitTimeout,
+	})
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
@@ -224,14 +236,28 @@ func TestHostKeyIsReusedAndMustBePrivate(t *testing.T) {
 
 func TestConfigValidation(t *testing.T) {
 	for _, listen := range []string{"", "2222", "0.0.0.0:2222", ":2222", "example.org:22"} {
-		require.ErrorIs(t, serve.Config{Listen: listen, KeyFile: "k", Hub: tui.NewHub(&fakeSource{})}.Validate(), serve.ErrConfig, listen)
+		require.ErrorIs(t, serve.Config{
+			Listen:  listen,
+			KeyFile: "k",
+			Hub:     tui.NewHub(&fakeSource{}),
+		}.Validate(), serve.ErrConfig, listen)
 	}
-	require.NoError(t, serve.Config{Listen: "0.0.0.0:2222", KeyFile: "k", AuthorizedKeys: "f", Hub: tui.NewHub(&fakeSource{})}.Validate())
+	require.NoError(t, serve.Config{
+		Listen:         "0.0.0.0:2222",
+		KeyFile:        "k",
+		AuthorizedKeys: "f",
+		Hub:            tui.NewHub(&fakeSource{}),
+	}.Validate())
 }
 
 func TestKeepAliveClosesAnUnresponsiveConnection(t *testing.T) {
 	t.Parallel()
-	s, err := serve.Start(serve.Config{Listen: "127.0.0.1:0", KeyFile: filepath.Join(t.TempDir(), "key"), Hub: tui.NewHub(&fakeSource{}), KeepAlive: 20 * time.Millisecond})
+	s, err := serve.Start(serve.Config{
+		Listen:    "127.0.0.1:0",
+		KeyFile:   filepath.Join(t.TempDir(), "key"),
+		Hub:       tui.NewHub(&fakeSource{}),
+		KeepAlive: 20 * time.Millisecond,
+	})
 	require.NoError(t, err)
 	defer s.Close()
 	tcp, err := net.Dial("tcp", s.Addr())

@@ -7,7 +7,14 @@ import "fmt"
 // and the prefix c means a rounded corner.
 func strokeCode(s string) string {
 	return map[string]string{
-		"─": "lr", "│": "ud", "╭": "crd", "╮": "cld", "╰": "cru", "╯": "clu", "├": "udr", "┤": "udl",
+		"─": "lr",
+		"│": "ud",
+		"╭": "crd",
+		"╮": "cld",
+		"╰": "cru",
+		"╯": "clu",
+		"├": "udr",
+		"┤": "udl",
 		"═": "LR",
 	}[s]
 }

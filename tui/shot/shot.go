@@ -35,7 +35,13 @@ const (
 func SVG(screen string, o Options) []byte {
 	o.Size = cmp.Or(o.Size, 14)
 	rows := parseScreen(strings.TrimRight(strings.ToValidUTF8(screen, "?"), "\n"))
-	d := drawing{o: o, pal: defaultColours(o.Light), cw: o.Size * cellWidthRatio, ch: o.Size * lineHeightRatio, top: margin}
+	d := drawing{
+		o:   o,
+		pal: defaultColours(o.Light),
+		cw:  o.Size * cellWidthRatio,
+		ch:  o.Size * lineHeightRatio,
+		top: margin,
+	}
 	cols := o.Cols
 	lines := max(o.Rows, len(rows))
 	for _, r := range rows {

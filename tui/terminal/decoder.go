@@ -229,18 +229,45 @@ func (d *decoder) stepSequence(b byte) {
 
 // keys maps control sequences, without ESC [ or ESC O, to keys. Other sequences are discarded.
 var keys = map[string]tea.KeyType{
-	"A": tea.KeyUp, "B": tea.KeyDown, "C": tea.KeyRight, "D": tea.KeyLeft, "Z": tea.KeyShiftTab,
-	"1;2A": tea.KeyShiftUp, "1;2B": tea.KeyShiftDown, "1;2C": tea.KeyShiftRight, "1;2D": tea.KeyShiftLeft,
-	"1;5A": tea.KeyCtrlUp, "1;5B": tea.KeyCtrlDown, "1;5C": tea.KeyCtrlRight, "1;5D": tea.KeyCtrlLeft,
-	"H": tea.KeyHome, "1~": tea.KeyHome, "7~": tea.KeyHome, "F": tea.KeyEnd, "4~": tea.KeyEnd, "8~": tea.KeyEnd,
-	"2~": tea.KeyInsert, "3~": tea.KeyDelete, "5~": tea.KeyPgUp, "6~": tea.KeyPgDown,
-	"P": tea.KeyF1, "11~": tea.KeyF1, "[A": tea.KeyF1, "15~": tea.KeyF5, "[E": tea.KeyF5, "21~": tea.KeyF10,
+	"A":    tea.KeyUp,
+	"B":    tea.KeyDown,
+	"C":    tea.KeyRight,
+	"D":    tea.KeyLeft,
+	"Z":    tea.KeyShiftTab,
+	"1;2A": tea.KeyShiftUp,
+	"1;2B": tea.KeyShiftDown,
+	"1;2C": tea.KeyShiftRight,
+	"1;2D": tea.KeyShiftLeft,
+	"1;5A": tea.KeyCtrlUp,
+	"1;5B": tea.KeyCtrlDown,
+	"1;5C": tea.KeyCtrlRight,
+	"1;5D": tea.KeyCtrlLeft,
+	"H":    tea.KeyHome,
+	"1~":   tea.KeyHome,
+	"7~":   tea.KeyHome,
+	"F":    tea.KeyEnd,
+	"4~":   tea.KeyEnd,
+	"8~":   tea.KeyEnd,
+	"2~":   tea.KeyInsert,
+	"3~":   tea.KeyDelete,
+	"5~":   tea.KeyPgUp,
+	"6~":   tea.KeyPgDown,
+	"P":    tea.KeyF1,
+	"11~":  tea.KeyF1,
+	"[A":   tea.KeyF1,
+	"15~":  tea.KeyF5,
+	"[E":   tea.KeyF5,
+	"21~":  tea.KeyF10,
 }
 
 // mouseButtons maps the button codes of mouse reports to buttons. Other codes, such as those for
 // motion, are discarded.
 var mouseButtons = map[int]tea.MouseButton{
-	0: tea.MouseButtonLeft, 1: tea.MouseButtonMiddle, 2: tea.MouseButtonRight, 64: tea.MouseButtonWheelUp, 65: tea.MouseButtonWheelDown,
+	0:  tea.MouseButtonLeft,
+	1:  tea.MouseButtonMiddle,
+	2:  tea.MouseButtonRight,
+	64: tea.MouseButtonWheelUp,
+	65: tea.MouseButtonWheelDown,
 }
 
 // emitMouse reports a button press. The coordinates start at 1.

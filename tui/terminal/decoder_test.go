@@ -40,15 +40,19 @@ func (c *chunks) Read(b []byte) (int, error) {
 func decodeAll(t *testing.T, input ...any) (names []string) {
 	synctest.Test(t, func(*testing.T) {
 		in := chunks(slices.Clone(input))
-		r := &reader{in: &in, buffer: make([]byte, 4096), send: func(batch tea.Msg) {
-			for _, msg := range batch.(inputMsg) {
-				if key, ok := msg.(tea.KeyMsg); ok && key.Paste {
-					names = append(names, fmt.Sprint("paste ", len(key.Runes)))
-				} else {
-					names = append(names, fmt.Sprint(msg))
+		r := &reader{
+			in:     &in,
+			buffer: make([]byte, 4096),
+			send: func(batch tea.Msg) {
+				for _, msg := range batch.(inputMsg) {
+					if key, ok := msg.(tea.KeyMsg); ok && key.Paste {
+						names = append(names, fmt.Sprint("paste ", len(key.Runes)))
+					} else {
+						names = append(names, fmt.Sprint(msg))
+					}
 				}
-			}
-		}}
+			},
+		}
 		for _, err := r.Read(nil); err == nil; _, err = r.Read(nil) {
 		}
 	})
@@ -68,10 +72,18 @@ func TestSequencesCanBeSplitAtAnyByte(t *testing.T) {
 func TestKeysOfCommonTerminals(t *testing.T) {
 	// Each sequence follows an ESC. The encodings are those of xterm, tmux, rxvt and the Linux console.
 	for name, sequences := range map[string][]string{
-		"up": {"[A", "OA"}, "left": {"[D", "OD"}, "home": {"[H", "OH", "[1~", "[7~"}, "end": {"[F", "OF", "[4~", "[8~"},
-		"pgup": {"[5~"}, "pgdown": {"[6~"}, "delete": {"[3~"}, "shift+tab": {"[Z", "\t"},
-		"f1": {"OP", "[11~", "[[A"}, "f5": {"[15~", "[[E"}, "f10": {"[21~"},
-		"": {"OQ", "[[B", "[24~", "[1;3A", "[1;2P", "[a", "Oa", "[7^", "[7@", "[3$", "[7$", "[23$", "[?1$y", "[4;2$y"}, // ignored
+		"up":        {"[A", "OA"},
+		"left":      {"[D", "OD"},
+		"home":      {"[H", "OH", "[1~", "[7~"},
+		"end":       {"[F", "OF", "[4~", "[8~"},
+		"pgup":      {"[5~"},
+		"pgdown":    {"[6~"},
+		"delete":    {"[3~"},
+		"shift+tab": {"[Z", "\t"},
+		"f1":        {"OP", "[11~", "[[A"},
+		"f5":        {"[15~", "[[E"},
+		"f10":       {"[21~"},
+		"":          {"OQ", "[[B", "[24~", "[1;3A", "[1;2P", "[a", "Oa", "[7^", "[7@", "[3$", "[7$", "[23$", "[?1$y", "[4;2$y"}, // ignored
 	} {
 		for _, sequence := range sequences {
 			require.Equal(t, append(strings.Fields(name), "x"), decodeAll(t, "\x1b"+sequence, time.Second, "x"), "%q", sequence)
@@ -97,7 +109,10 @@ func TestEscapeKey(t *testing.T) {
 
 func TestUnterminatedInputDoesNotBlockKeys(t *testing.T) {
 	long := strings.Repeat("1;", 1<<16)
-	for _, input := range []string{"\x1b[", "\x1b[<64;", "\x1b[" + long, "\x1bO", "\x1b[M", "\x1b]0;xky" + long, "\x1bPxky", "\x1b[200~xky" + long, "\xe6\x97"} {
+	for _, input := range []string{
+		"\x1b[", "\x1b[<64;", "\x1b[" + long, "\x1bO", "\x1b[M", "\x1b]0;xky" + long, "\x1bPxky",
+		"\x1b[200~xky" + long, "\xe6\x97",
+	} {
 		require.Equal(t, []string{"ctrl+c"}, decodeAll(t, input+"\x03"), "%.20q", input)
 		require.Equal(t, []string{"ctrl+c", "y"}, decodeAll(t, input, time.Second, "\x03", time.Second, "y"), "%.20q", input)
 		require.Equal(t, []string{"q"}, decodeAll(t, input, 2*abandonTimeout, "q"), "%.20q", input)
@@ -106,7 +121,8 @@ func TestUnterminatedInputDoesNotBlockKeys(t *testing.T) {
 
 func TestLongInputIsLimited(t *testing.T) {
 	require.Equal(t, []string{fmt.Sprint("paste ", maxPaste), "q"}, decodeAll(t, "\x1b[200~"+strings.Repeat("xky", maxPaste)+pasteEnd+"q"))
-	require.Equal(t, []string{"paste 300", "paste 3", "ctrl+c", "q"}, decodeAll(t, strings.Repeat("xky\r", 100), "xky\x03", time.Second, "q"))
+	require.Equal(t, []string{"paste 300", "paste 3", "ctrl+c", "q"},
+		decodeAll(t, strings.Repeat("xky\r", 100), "xky\x03", time.Second, "q"))
 	require.Equal(t, append(slices.Repeat([]string{"wheel up"}, maxReadEvents), "ctrl+c"), decodeAll(t, strings.Repeat(wheel, 300)+"\x03"))
 }
 

@@ -35,10 +35,20 @@ func CatchingUp() *data.Snapshot {
 	f.Flushed = position - 146_233
 	f.Received = position - 140_000
 	f.Next = position - 120_000
-	f.CatchUp = &adminapi.CatchUp{From: 0, To: position, Done: position - 146_233, Rate: 41 << 20, ETASecs: 3}
+	f.CatchUp = &adminapi.CatchUp{
+		From:    0,
+		To:      position,
+		Done:    position - 146_233,
+		Rate:    41 << 20,
+		ETASecs: 3,
+	}
 	s.Nodes[0].Status.Quorum.Have = 2
 	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
-	s.Nodes[0].Status.History = adminapi.History{Symptoms: []adminapi.Symptom{{Kind: string(problem.RedundancyLost), Name: "n3", Since: at.Add(-8 * time.Second)}}}
+	s.Nodes[0].Status.History = adminapi.History{Symptoms: []adminapi.Symptom{{
+		Kind:  string(problem.RedundancyLost),
+		Name:  "n3",
+		Since: at.Add(-8 * time.Second),
+	}}}
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
 	addEvents(s,
 		"-9s n3 console.action start n3",
@@ -80,7 +90,10 @@ func Failover() *data.Snapshot {
 	s.OutRate = append(s.OutRate, 0, 0)
 	s.Ledger.InDoubt = 3
 	s.QueuesAt = at.Add(-171 * ms)
-	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 71*ms, "kill", "n1", 12*ms, 24*ms, 33*ms)}
+	s.Failovers = []failover.Run{
+		newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms),
+		newFailover(2, 71*ms, "kill", "n1", 12*ms, 24*ms, 33*ms),
+	}
 	addEvents(s,
 		"-71ms n1 console.action kill n1",
 		"-59ms n2 election.suspected suspects leader n1: the replication connection failed",
@@ -105,7 +118,10 @@ func FailedOver() *data.Snapshot {
 	makeLeader(s, 1, 8)
 	startEpoch(s, 1, 8, 120_000)
 	s.Ledger.InDoubt = 3
-	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 2*time.Second, "kill", "n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms)}
+	s.Failovers = []failover.Run{
+		newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms),
+		newFailover(2, 2*time.Second, "kill", "n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms),
+	}
 	addEvents(s,
 		"-2s n1 console.action kill n1",
 		"-1.988s n2 election.suspected suspects leader n1: the replication connection failed",
@@ -242,8 +258,21 @@ func Attached() *data.Snapshot {
 func Starting() *data.Snapshot {
 	s := &data.Snapshot{At: at, Cluster: "demo", Launched: true}
 	for i := 1; i <= 3; i++ {
-		s.Nodes = append(s.Nodes, data.Node{ID: nodeID(i), Admin: "127.0.0.1:1", CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1})
-		s.Processes = append(s.Processes, data.Process{Name: nodeID(i), Kind: "node", State: data.ProcessStarting, PID: 4710 + i, Since: at.Add(-200 * ms)})
+		s.Nodes = append(s.Nodes, data.Node{
+			ID:       nodeID(i),
+			Admin:    "127.0.0.1:1",
+			CPU:      -1,
+			InRate:   -1,
+			OutRate:  -1,
+			ByteRate: -1,
+		})
+		s.Processes = append(s.Processes, data.Process{
+			Name:  nodeID(i),
+			Kind:  "node",
+			State: data.ProcessStarting,
+			PID:   4710 + i,
+			Since: at.Add(-200 * ms),
+		})
 	}
 	return s
 }
@@ -257,7 +286,12 @@ func FiveNodes() *data.Snapshot {
 	s.Tree = newTree(7, "elected", "n1", 5)
 	for i := 4; i <= 5; i++ {
 		s.Nodes = append(s.Nodes, newFollower(i, 5))
-		s.Processes = append(s.Processes, data.Process{Name: nodeID(i), Kind: "node", State: data.ProcessRunning, PID: 4710 + i})
+		s.Processes = append(s.Processes, data.Process{
+			Name:  nodeID(i),
+			Kind:  "node",
+			State: data.ProcessRunning,
+			PID:   4710 + i,
+		})
 	}
 	for i := range s.Nodes {
 		s.Nodes[i].Status.Quorum = adminapi.Quorum{Replicas: 5, Size: 3}
@@ -307,11 +341,32 @@ func Ensemble() *data.Snapshot {
 	for i, mode := range []string{"follower", "", "leader"} {
 		name := fmt.Sprintf("zookeeper%d", i+1)
 		address := fmt.Sprintf("127.0.0.1:%d", 61610+10*i)
-		p := data.Process{Name: name, Kind: data.KindZooKeeper, State: data.ProcessRunning, PID: 4700 + i, Since: at.Add(-843 * time.Second), Mode: mode}
-		server := data.ZKServer{Address: address, At: at.Add(-time.Second), Mode: mode, Version: "3.8.0", Connections: 2 + i, NodeCount: 11, Zxid: "0x10000002f", LatencyMS: 0.2, Took: 600 * time.Microsecond}
+		p := data.Process{
+			Name:  name,
+			Kind:  data.KindZooKeeper,
+			State: data.ProcessRunning,
+			PID:   4700 + i,
+			Since: at.Add(-843 * time.Second),
+			Mode:  mode,
+		}
+		server := data.ZKServer{
+			Address:     address,
+			At:          at.Add(-time.Second),
+			Mode:        mode,
+			Version:     "3.8.0",
+			Connections: 2 + i,
+			NodeCount:   11,
+			Zxid:        "0x10000002f",
+			LatencyMS:   0.2,
+			Took:        600 * time.Microsecond,
+		}
 		if mode == "" {
 			p.State, p.PID, p.Exit, p.Since = data.ProcessExited, 0, "signal killed", at.Add(-7*time.Second)
-			server = data.ZKServer{Address: address, At: at.Add(-9 * time.Second), Error: "dial tcp " + address + ": connect: connection refused"}
+			server = data.ZKServer{
+				Address: address,
+				At:      at.Add(-9 * time.Second),
+				Error:   "dial tcp " + address + ": connect: connection refused",
+			}
 		}
 		s.Processes = append(s.Processes, p)
 		s.Servers = append(s.Servers, server)

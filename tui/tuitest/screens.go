@@ -13,8 +13,17 @@ import (
 
 // standaloneServer returns a single healthy ZooKeeper server.
 func standaloneServer() []data.ZKServer {
-	return []data.ZKServer{{Address: "127.0.0.1:61610", At: at.Add(-time.Second), Mode: "standalone", Version: "3.8.0", Connections: 4, NodeCount: 9,
-		Zxid: "0x2f", LatencyMS: 0.2, Took: 600 * time.Microsecond}}
+	return []data.ZKServer{{
+		Address:     "127.0.0.1:61610",
+		At:          at.Add(-time.Second),
+		Mode:        "standalone",
+		Version:     "3.8.0",
+		Connections: 4,
+		NodeCount:   9,
+		Zxid:        "0x2f",
+		LatencyMS:   0.2,
+		Took:        600 * time.Microsecond,
+	}}
 }
 
 // healthyLinks returns the network links of n nodes, without faults.
@@ -23,7 +32,13 @@ func healthyLinks(n int) []data.Link {
 	for from := 1; from <= n; from++ {
 		for to := 1; to <= n; to++ {
 			if from != to {
-				out = append(out, data.Link{Kind: data.LinkReplication, From: nodeID(from), To: nodeID(to), Connections: 1, Bytes: 1 << 20})
+				out = append(out, data.Link{
+					Kind:        data.LinkReplication,
+					From:        nodeID(from),
+					To:          nodeID(to),
+					Connections: 1,
+					Bytes:       1 << 20,
+				})
 			}
 		}
 		out = append(out, data.Link{Kind: data.LinkZooKeeper, From: nodeID(from), To: "zookeeper1", Connections: 1},
@@ -36,13 +51,26 @@ func healthyLinks(n int) []data.Link {
 func addElection(s *data.Snapshot, ago time.Duration, epoch uint64, leader string, rule election.Rule, nodes ...string) {
 	for i, n := range nodes {
 		s.EventsTotal++
-		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(-ago), Node: n, Kind: adminapi.KindSealed, Epoch: epoch,
+		s.Events = append(s.Events, adminapi.Event{
+			Seq:    s.EventsTotal,
+			At:     s.At.Add(-ago),
+			Node:   n,
+			Kind:   adminapi.KindSealed,
+			Epoch:  epoch,
 			Text:   fmt.Sprintf("sealed epoch %d; the log ends at position %d of epoch %d", epoch, position-2*i, epoch-1),
-			Fields: map[string]string{"position": fmt.Sprint(position - 2*i), "last_epoch": fmt.Sprint(epoch - 1)}})
+			Fields: map[string]string{"position": fmt.Sprint(position - 2*i), "last_epoch": fmt.Sprint(epoch - 1)},
+		})
 	}
 	s.EventsTotal++
-	s.Events = append(s.Events, adminapi.Event{Seq: s.EventsTotal, At: s.At.Add(-ago + 9*ms), Node: nodes[0], Kind: adminapi.KindElected, Epoch: epoch,
-		Text: fmt.Sprintf("%s elected leader for epoch %d: %s", leader, epoch, rule.Explain()), Fields: map[string]string{"leader": leader, "rule": string(rule)}})
+	s.Events = append(s.Events, adminapi.Event{
+		Seq:    s.EventsTotal,
+		At:     s.At.Add(-ago + 9*ms),
+		Node:   nodes[0],
+		Kind:   adminapi.KindElected,
+		Epoch:  epoch,
+		Text:   fmt.Sprintf("%s elected leader for epoch %d: %s", leader, epoch, rule.Explain()),
+		Fields: map[string]string{"leader": leader, "rule": string(rule)},
+	})
 }
 
 // addLogs appends the log lines and assigns their sequence numbers.
@@ -64,15 +92,62 @@ func TwoFailovers() *data.Snapshot {
 	s.Events, s.EventsTotal = nil, 0
 	at0 := 2 * time.Second
 	s.Events = append(s.Events,
-		adminapi.Event{Seq: 1, At: at.Add(-14 * time.Minute), Node: "n1", Kind: adminapi.KindServing, Epoch: 7, Text: "n1 is accepting connections on 127.0.0.1:61613 in epoch 7"},
-		adminapi.Event{Seq: 2, At: at.Add(-at0), Node: "n1", Kind: data.KindConsole, Text: "you: kill n1", Fields: map[string]string{data.FieldAction: "kill n1", data.FieldVerb: "kill", data.FieldCommand: "baton chaos kill n1", data.FieldPlan: "--fault kill:n1@14m0s"}},
-		adminapi.Event{Seq: 3, At: at.Add(-at0 + 12*ms), Node: "n2", Kind: adminapi.KindSuspected, Epoch: 7, Text: "suspects leader n1: the replication connection failed"})
+		adminapi.Event{
+			Seq:   1,
+			At:    at.Add(-14 * time.Minute),
+			Node:  "n1",
+			Kind:  adminapi.KindServing,
+			Epoch: 7,
+			Text:  "n1 is accepting connections on 127.0.0.1:61613 in epoch 7",
+		},
+		adminapi.Event{
+			Seq:  2,
+			At:   at.Add(-at0),
+			Node: "n1",
+			Kind: data.KindConsole,
+			Text: "you: kill n1",
+			Fields: map[string]string{
+				data.FieldAction:  "kill n1",
+				data.FieldVerb:    "kill",
+				data.FieldCommand: "baton chaos kill n1",
+				data.FieldPlan:    "--fault kill:n1@14m0s",
+			},
+		},
+		adminapi.Event{
+			Seq:   3,
+			At:    at.Add(-at0 + 12*ms),
+			Node:  "n2",
+			Kind:  adminapi.KindSuspected,
+			Epoch: 7,
+			Text:  "suspects leader n1: the replication connection failed",
+		})
 	s.EventsTotal = 3
 	addElection(s, at0-24*ms, 8, "n2", election.RuleLongestLog, "n2", "n3")
 	s.Events = append(s.Events,
-		adminapi.Event{Seq: 7, At: at.Add(-at0 + 66*ms), Node: "n2", Kind: adminapi.KindServing, Epoch: 8, Text: "n2 is accepting connections on 127.0.0.1:61623 in epoch 8"},
-		adminapi.Event{Seq: 8, At: at.Add(-at0 + 71*ms), Node: "n3", Kind: adminapi.KindInSync, Epoch: 8, Text: "in sync with leader n2"},
-		adminapi.Event{Seq: 9, At: at.Add(-at0 + 93*ms), Node: "n2", Kind: adminapi.KindFirstReceipt, Epoch: 8, Text: "first send confirmed"})
+		adminapi.Event{
+			Seq:   7,
+			At:    at.Add(-at0 + 66*ms),
+			Node:  "n2",
+			Kind:  adminapi.KindServing,
+			Epoch: 8,
+			Text:  "n2 is accepting connections on 127.0.0.1:61623 in epoch 8",
+		},
+		adminapi.Event{
+			Seq:   8,
+			At:    at.Add(-at0 + 71*ms),
+			Node:  "n3",
+			Kind:  adminapi.KindInSync,
+			Epoch: 8,
+			Text:  "in sync with leader n2",
+		},
+		adminapi.Event{
+			Seq:   9,
+			At:    at.Add(-at0 + 93*ms),
+			Node:  "n2",
+			Kind:  adminapi.KindFirstReceipt,
+			Epoch: 8,
+			Text:  "first send confirmed",
+		})
 	s.EventsTotal = 9
 	addLogs(s,
 		logLine(20*time.Second, "n1", data.LevelInfo, "joined election group  eid=0000000020"),
@@ -90,14 +165,34 @@ func TwoFailovers() *data.Snapshot {
 // Lesson returns a healthy cluster with a lesson that is waiting for the user's prediction.
 func Lesson() *data.Snapshot {
 	s := Healthy()
-	s.Lesson = &data.Lesson{Name: "failover", Title: "Leader failure", Step: 1, Steps: []data.LessonStep{
-		{Title: "The cluster and its quorum", Explain: "n1 is the leader in epoch 7. The quorum is 2 of 3 nodes.", Guess: -1},
-		{Title: "Kill the leader", Story: "The leader is killed with SIGKILL, so it cannot shut down cleanly. Its ZooKeeper session stays open until it expires several seconds later.",
-			Ask: "How long will producers wait?", Choices: []string{"not at all", "at most a few tenths of a second", "until the ZooKeeper session expires (4 s)"}, Right: -1, Guess: -1,
-			Do: "kill n1", Hint: "Each follower has a TCP connection to the leader. What happens to the connections of a killed process?",
-			Checks: []data.LessonCheck{{Text: "the cluster is healthy", OK: true}, {Text: "another node is the leader, in a newer epoch"}, {Text: "the new leader has confirmed a send"}}},
-		{Title: "Check for lost messages", Guess: -1},
-	}}
+	s.Lesson = &data.Lesson{
+		Name:  "failover",
+		Title: "Leader failure",
+		Step:  1,
+		Steps: []data.LessonStep{
+			{
+				Title:   "The cluster and its quorum",
+				Explain: "n1 is the leader in epoch 7. The quorum is 2 of 3 nodes.",
+				Guess:   -1,
+			},
+			{
+				Title:   "Kill the leader",
+				Story:   "The leader is killed with SIGKILL, so it cannot shut down cleanly. Its ZooKeeper session stays open until it expires several seconds later.",
+				Ask:     "How long will producers wait?",
+				Choices: []string{"not at all", "at most a few tenths of a second", "until the ZooKeeper session expires (4 s)"},
+				Right:   -1,
+				Guess:   -1,
+				Do:      "kill n1",
+				Hint:    "Each follower has a TCP connection to the leader. What happens to the connections of a killed process?",
+				Checks: []data.LessonCheck{
+					{Text: "the cluster is healthy", OK: true},
+					{Text: "another node is the leader, in a newer epoch"},
+					{Text: "the new leader has confirmed a send"},
+				},
+			},
+			{Title: "Check for lost messages", Guess: -1},
+		},
+	}
 	for i, l := range lesson.Catalog() {
 		e := lesson.CatalogEntry{Name: l.Name, Title: l.Title, About: l.About, Passed: i < 3}
 		if l.Sync != "" {
@@ -105,7 +200,11 @@ func Lesson() *data.Snapshot {
 		}
 		s.Lesson.Book = append(s.Lesson.Book, e)
 	}
-	s.SSH = &data.SSHInfo{Command: "ssh -p 2222 10.0.0.7", Fingerprint: "SHA256:flYuXaclV78WypFgGShZLbhIZYqohr71w+IPSAll12E", Viewers: 20}
+	s.SSH = &data.SSHInfo{
+		Command:     "ssh -p 2222 10.0.0.7",
+		Fingerprint: "SHA256:flYuXaclV78WypFgGShZLbhIZYqohr71w+IPSAll12E",
+		Viewers:     20,
+	}
 	return s
 }
 
@@ -140,15 +239,40 @@ func FaultyLinks() *data.Snapshot {
 // Replayed returns a frame of a paused recording.
 func Replayed() *data.Snapshot {
 	s := TwoFailovers()
-	s.Playback = &data.PlaybackStatus{File: "run.baton", At: 12 * time.Second, Length: 95 * time.Second, Frame: 48, Frames: 380, Speed: 1}
+	s.Playback = &data.PlaybackStatus{
+		File:   "run.baton",
+		At:     12 * time.Second,
+		Length: 95 * time.Second,
+		Frame:  48,
+		Frames: 380,
+		Speed:  1,
+	}
 	return s
 }
 
 // ActiveMQ returns the ZooKeeper tree of an ActiveMQ store whose second member is the master.
 func ActiveMQ() *data.Snapshot {
-	s := &data.Snapshot{At: at, Seq: 1, Cluster: "/activemq/leveldb-stores", Tree: data.Tree{At: at, Path: "/activemq/leveldb-stores", Server: "127.0.0.1:2181", SessionMS: 2000, Foreign: true}}
+	s := &data.Snapshot{
+		At:      at,
+		Seq:     1,
+		Cluster: "/activemq/leveldb-stores",
+		Tree: data.Tree{
+			At:        at,
+			Path:      "/activemq/leveldb-stores",
+			Server:    "127.0.0.1:2181",
+			SessionMS: 2000,
+			Foreign:   true,
+		},
+	}
 	for i, addr := range []string{"", "tcp://10.0.0.2:61619", ""} {
-		m := data.Member{Eid: fmt.Sprintf("%010d", 4+i), Node: fmt.Sprintf("broker-%d", 4+i), Session: fmt.Sprintf("1b%d", i), Position: -1, Weight: 1, Address: addr}
+		m := data.Member{
+			Eid:      fmt.Sprintf("%010d", 4+i),
+			Node:     fmt.Sprintf("broker-%d", 4+i),
+			Session:  fmt.Sprintf("1b%d", i),
+			Position: -1,
+			Weight:   1,
+			Address:  addr,
+		}
 		if i == 0 {
 			m.Elected = "0000000005"
 		}

@@ -34,10 +34,29 @@ func States() []State {
 		name string
 		make func() *data.Snapshot
 	}{
-		{"healthy", Healthy}, {"catching-up", CatchingUp}, {"failover", Failover}, {"failed-over", FailedOver},
-		{"no-quorum", NoQuorum}, {"zk-down", ZooKeeperDown}, {"paused", Paused}, {"partitioned", Partitioned}, {"stale", StaleLeader},
-		{"attached", Attached}, {"starting", Starting}, {"empty", Empty}, {"one-node", OneNode}, {"five-nodes", FiveNodes}, {"unsanitized", Unsanitized},
-		{"two-failovers", TwoFailovers}, {"client-impact", ClientImpact}, {"lesson", Lesson}, {"lesson-step-passed", LessonStepPassed}, {"faulty-links", FaultyLinks}, {"replayed", Replayed}, {"activemq", ActiveMQ}, {"ensemble", Ensemble},
+		{"healthy", Healthy},
+		{"catching-up", CatchingUp},
+		{"failover", Failover},
+		{"failed-over", FailedOver},
+		{"no-quorum", NoQuorum},
+		{"zk-down", ZooKeeperDown},
+		{"paused", Paused},
+		{"partitioned", Partitioned},
+		{"stale", StaleLeader},
+		{"attached", Attached},
+		{"starting", Starting},
+		{"empty", Empty},
+		{"one-node", OneNode},
+		{"five-nodes", FiveNodes},
+		{"unsanitized", Unsanitized},
+		{"two-failovers", TwoFailovers},
+		{"client-impact", ClientImpact},
+		{"lesson", Lesson},
+		{"lesson-step-passed", LessonStepPassed},
+		{"faulty-links", FaultyLinks},
+		{"replayed", Replayed},
+		{"activemq", ActiveMQ},
+		{"ensemble", Ensemble},
 	} {
 		snap := s.make()
 		snap.Derive()
@@ -51,18 +70,45 @@ const position = 1_048_210
 // Healthy returns three nodes that are in sync, with n1 as the leader.
 func Healthy() *data.Snapshot {
 	s := &data.Snapshot{
-		At: at, Seq: 1, Cluster: "demo", Launched: true, LogSpan: 600_000,
-		QueuesFrom: "n1", QueuesAt: at.Add(-100 * time.Millisecond), Queues: sampleQueues(),
-		InRate: waveSeries(240, 1250, 90), OutRate: waveSeries(240, 1180, 60),
-		Ledger:  data.Ledger{OK: true, Sent: 418_204, Receipted: 418_203, Received: 417_990, Rate: 1250},
+		At:         at,
+		Seq:        1,
+		Cluster:    "demo",
+		Launched:   true,
+		LogSpan:    600_000,
+		QueuesFrom: "n1",
+		QueuesAt:   at.Add(-100 * time.Millisecond),
+		Queues:     sampleQueues(),
+		InRate:     waveSeries(240, 1250, 90),
+		OutRate:    waveSeries(240, 1180, 60),
+		Ledger: data.Ledger{
+			OK:        true,
+			Sent:      418_204,
+			Receipted: 418_203,
+			Received:  417_990,
+			Rate:      1250,
+		},
 		Tree:    newTree(7, "elected", "n1", 3),
-		Servers: standaloneServer(), Links: healthyLinks(3), Chains: data.Chains{Replicas: 3, Position: 1_048_210},
+		Servers: standaloneServer(),
+		Links:   healthyLinks(3),
+		Chains:  data.Chains{Replicas: 3, Position: 1_048_210},
 	}
 	for i := 1; i <= 3; i++ {
 		s.Nodes = append(s.Nodes, newFollower(i, 3))
-		s.Processes = append(s.Processes, data.Process{Name: nodeID(i), Kind: "node", State: data.ProcessRunning, PID: 4710 + i, Since: at.Add(-842 * time.Second)})
+		s.Processes = append(s.Processes, data.Process{
+			Name:  nodeID(i),
+			Kind:  "node",
+			State: data.ProcessRunning,
+			PID:   4710 + i,
+			Since: at.Add(-842 * time.Second),
+		})
 	}
-	s.Processes = append(s.Processes, data.Process{Name: "zookeeper", Kind: data.KindZooKeeper, State: data.ProcessRunning, PID: 4700, Since: at.Add(-843 * time.Second)})
+	s.Processes = append(s.Processes, data.Process{
+		Name:  "zookeeper",
+		Kind:  data.KindZooKeeper,
+		State: data.ProcessRunning,
+		PID:   4700,
+		Since: at.Add(-843 * time.Second),
+	})
 	makeLeader(s, 0, 7)
 	addEvents(s,
 		"-19s n1 zk.connected connected to ZooKeeper",
@@ -80,18 +126,53 @@ func nodeID(i int) string { return fmt.Sprintf("n%d", i) }
 func newFollower(i, replicas int) data.Node {
 	base := 61610 + 10*(i-1)
 	return data.Node{
-		ID: nodeID(i), Admin: fmt.Sprintf("127.0.0.1:%d", base+1), Fresh: data.Fresh, SeenAt: at.Add(-80 * time.Millisecond),
-		CPU: 3, InRate: -1, OutRate: -1, ByteRate: 310_000, Lag: constantSeries(240, 0),
+		ID:       nodeID(i),
+		Admin:    fmt.Sprintf("127.0.0.1:%d", base+1),
+		Fresh:    data.Fresh,
+		SeenAt:   at.Add(-80 * time.Millisecond),
+		CPU:      3,
+		InRate:   -1,
+		OutRate:  -1,
+		ByteRate: 310_000,
+		Lag:      constantSeries(240, 0),
 		Status: adminapi.Status{
-			Node: nodeID(i), ClusterID: "c0ffee", Version: "1.0.0", PID: 4710 + i, StartedAt: at.Add(-842 * time.Second), Now: at,
-			Role: adminapi.RoleFollower, State: adminapi.StateInSync, Leader: "n1", Epoch: 7, Sealed: 7,
+			Node:      nodeID(i),
+			ClusterID: "c0ffee",
+			Version:   "1.0.0",
+			PID:       4710 + i,
+			StartedAt: at.Add(-842 * time.Second),
+			Now:       at,
+			Role:      adminapi.RoleFollower,
+			State:     adminapi.StateInSync,
+			Leader:    "n1",
+			Epoch:     7,
+			Sealed:    7,
 			Epochs:    []adminapi.EpochStart{{Epoch: 6, Start: 0}, {Epoch: 7, Start: 700_000}},
-			Addresses: adminapi.Addresses{listener.STOMP: fmt.Sprintf("127.0.0.1:%d", base+3), listener.Repl: fmt.Sprintf("127.0.0.1:%d", base+9), listener.Admin: fmt.Sprintf("127.0.0.1:%d", base+1)},
+			Addresses: adminapi.Addresses{
+				listener.STOMP: fmt.Sprintf("127.0.0.1:%d", base+3),
+				listener.Repl:  fmt.Sprintf("127.0.0.1:%d", base+9),
+				listener.Admin: fmt.Sprintf("127.0.0.1:%d", base+1),
+			},
 			Positions: adminapi.Positions{Applied: position, Commit: position, Flush: position, Append: position},
-			Sync:      "quorum_disk", Quorum: adminapi.Quorum{Replicas: replicas, Size: quorum.Size(replicas)},
+			Sync:      "quorum_disk",
+			Quorum:    adminapi.Quorum{Replicas: replicas, Size: quorum.Size(replicas)},
 			Link:      &adminapi.Link{Leader: "n1", Address: "127.0.0.1:61619", Connected: true, LastHeardMS: 40},
-			ZooKeeper: adminapi.ZooKeeper{Path: "/baton/demo", Connected: true, Server: "127.0.0.1:61610", SessionID: fmt.Sprintf("0x1%x", 0xa+i), TimeoutMS: 4000, Eid: fmt.Sprintf("%010d", 20+i)},
-			Process:   adminapi.Process{CPUSeconds: 31, RSSBytes: 48 << 20, Goroutines: 64, StoreBytes: 212 << 20, DiskFree: 98 << 30, DiskTotal: 100 << 30},
+			ZooKeeper: adminapi.ZooKeeper{
+				Path:      "/baton/demo",
+				Connected: true,
+				Server:    "127.0.0.1:61610",
+				SessionID: fmt.Sprintf("0x1%x", 0xa+i),
+				TimeoutMS: 4000,
+				Eid:       fmt.Sprintf("%010d", 20+i),
+			},
+			Process: adminapi.Process{
+				CPUSeconds: 31,
+				RSSBytes:   48 << 20,
+				Goroutines: 64,
+				StoreBytes: 212 << 20,
+				DiskFree:   98 << 30,
+				DiskTotal:  100 << 30,
+			},
 		},
 	}
 }
@@ -118,8 +199,16 @@ func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; i != which && n.Fresh == data.Fresh && n.Status.Role == adminapi.RoleFollower {
 			l.Status.Followers = append(l.Status.Followers, adminapi.Follower{
-				LagBytes: new(uint64), LagSeconds: new(float64),
-				Node: n.ID, State: adminapi.StateInSync, Voter: true, Connected: true, Received: position, Flushed: position, Next: position, RTTMillis: 0.4,
+				LagBytes:   new(uint64),
+				LagSeconds: new(float64),
+				Node:       n.ID,
+				State:      adminapi.StateInSync,
+				Voter:      true,
+				Connected:  true,
+				Received:   position,
+				Flushed:    position,
+				Next:       position,
+				RTTMillis:  0.4,
 			})
 			q.Have++
 		}
@@ -140,12 +229,27 @@ func followerStatus(s *data.Snapshot, leader int, node string) *adminapi.Followe
 }
 
 func newTree(epoch uint64, phase, leader string, n int) data.Tree {
-	t := data.Tree{At: at.Add(-60 * time.Millisecond), Path: "/baton/demo", Server: "127.0.0.1:61610", SessionMS: 4000, Replicas: n, Epoch: epoch, Phase: phase, Leader: leader}
+	t := data.Tree{
+		At:        at.Add(-60 * time.Millisecond),
+		Path:      "/baton/demo",
+		Server:    "127.0.0.1:61610",
+		SessionMS: 4000,
+		Replicas:  n,
+		Epoch:     epoch,
+		Phase:     phase,
+		Leader:    leader,
+	}
 	for i := 1; i <= n; i++ {
 		t.Registered = append(t.Registered, nodeID(i))
 		t.Members = append(t.Members, data.Member{
-			Eid: fmt.Sprintf("%010d", 20+i), Node: nodeID(i), Session: fmt.Sprintf("0x1%x", 0xa+i), Position: position, Epoch: epoch, Weight: 1, Sealed: epoch,
-			Admin: fmt.Sprintf("127.0.0.1:%d", 61610+10*(i-1)+1),
+			Eid:      fmt.Sprintf("%010d", 20+i),
+			Node:     nodeID(i),
+			Session:  fmt.Sprintf("0x1%x", 0xa+i),
+			Position: position,
+			Epoch:    epoch,
+			Weight:   1,
+			Sealed:   epoch,
+			Admin:    fmt.Sprintf("127.0.0.1:%d", 61610+10*(i-1)+1),
 		})
 	}
 	return t
@@ -153,7 +257,19 @@ func newTree(epoch uint64, phase, leader string, n int) data.Tree {
 
 func sampleQueues() []data.QueueRow {
 	row := func(name string, depth uint64, in, out float64, consumers int, oldest int64, trend ...float64) data.QueueRow {
-		return data.QueueRow{Queue: adminapi.Queue{Name: name, Depth: depth, Consumers: consumers, Pending: consumers * 8, OldestMS: oldest, Bytes: depth * 300}, InRate: in, OutRate: out, Trend: trend}
+		return data.QueueRow{
+			Queue: adminapi.Queue{
+				Name:      name,
+				Depth:     depth,
+				Consumers: consumers,
+				Pending:   consumers * 8,
+				OldestMS:  oldest,
+				Bytes:     depth * 300,
+			},
+			InRate:  in,
+			OutRate: out,
+			Trend:   trend,
+		}
 	}
 	return []data.QueueRow{
 		row("DLQ", 3, 0, 0, 0, 14_520_000, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3),
@@ -200,7 +316,14 @@ func waveSeries(n int, mean, swing float64) []float64 {
 // newFailover returns a failover from n1 to n2. The ago argument is the age of the fault, and each
 // phase is an offset from the fault.
 func newFailover(id int, ago time.Duration, action, target string, phases ...time.Duration) failover.Run {
-	r := failover.Run{ID: id, Action: action, Cause: action + " " + target, Fault: at.Add(-ago), LeaderBefore: "n1", EpochBefore: 7}
+	r := failover.Run{
+		ID:           id,
+		Action:       action,
+		Cause:        action + " " + target,
+		Fault:        at.Add(-ago),
+		LeaderBefore: "n1",
+		EpochBefore:  7,
+	}
 	for i, to := range []*time.Time{&r.Detected, &r.Sealed, &r.Elected, &r.Promoted, &r.FirstReceipt} {
 		if i < len(phases) {
 			*to = r.Fault.Add(phases[i])

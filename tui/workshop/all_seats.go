@@ -29,7 +29,10 @@ func (r *Room) InjectFault(ctx context.Context, fault control.Request) (string, 
 // StartLesson starts a lesson on every cluster concurrently, and shows it on the participants'
 // consoles. The result is as for [Room.InjectFault].
 func (r *Room) StartLesson(ctx context.Context, name string) (string, error) {
-	notice := tui.Notice{Text: "the trainer started the lesson " + name, Link: page.Link{Screen: page.LessonScreen, Item: name}}
+	notice := tui.Notice{
+		Text: "the trainer started the lesson " + name,
+		Link: page.Link{Screen: page.LessonScreen, Item: name},
+	}
 	return r.applyToAll("lesson "+name, notice, func(c *Cluster) error { return c.Lessons.Start(ctx, name) })
 }
 

@@ -117,7 +117,16 @@ func (r *Room) Join(user serve.User, disconnect func(cause error)) (cfg tui.Conf
 		s.notices.Post(tui.Notice{Text: o.seat.Problem, IsError: true})
 	}
 	c := o.cluster
-	cfg = tui.Config{Source: o.hub.Console(), Cluster: o.seat.Title(), Launched: true, KeepRunning: true, CLI: c.CLI, Queues: c.Queues, Lesson: c.Lessons, Notices: s.notices}
+	cfg = tui.Config{
+		Source:      o.hub.Console(),
+		Cluster:     o.seat.Title(),
+		Launched:    true,
+		KeepRunning: true,
+		CLI:         c.CLI,
+		Queues:      c.Queues,
+		Lesson:      c.Lessons,
+		Notices:     s.notices,
+	}
 	return cfg, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -307,8 +316,16 @@ func (r *Room) WatchConfig(s Seat) (tui.Config, error) {
 	}
 	notices := tui.NewNotices()
 	notices.Post(tui.Notice{Text: "watching " + s.Title() + "; press q to return to the seats"})
-	return tui.Config{Source: o.hub.Viewer(), Cluster: s.Title(), Launched: true, KeepRunning: true, CLI: o.cluster.CLI, Notices: notices,
-		ReadOnly: true, ReadOnlyReason: "you are watching this seat; press q to return to the seats"}, nil
+	return tui.Config{
+		Source:         o.hub.Viewer(),
+		Cluster:        s.Title(),
+		Launched:       true,
+		KeepRunning:    true,
+		CLI:            o.cluster.CLI,
+		Notices:        notices,
+		ReadOnly:       true,
+		ReadOnlyReason: "you are watching this seat; press q to return to the seats",
+	}, nil
 }
 
 // Close stops all clusters concurrently and waits for them. It returns the final state of every

@@ -66,9 +66,20 @@ func (m *Model) footerLine() (line string) {
 
 // columns are the columns of the seat table. A narrow terminal omits the last ones. At 80 cells, the
 // table ends with LOST.
-var columns = []component.Column{{Title: "#", Width: 2}, {Title: "LOGIN"}, {Title: "HEALTH", Width: 9}, {Title: "LESSON", Width: 17},
-	{Title: "ANSWERS", Width: 11}, {Title: "SCORE", Width: 5}, {Title: "LOST", Width: 4}, {Title: "FAILOVERS", Width: 9},
-	{Title: "LAST", Width: 8}, {Title: "LEADER", Width: 6}, {Title: "EPOCH", Width: 5}, {Title: "PORTS", Width: 5}}
+var columns = []component.Column{
+	{Title: "#", Width: 2},
+	{Title: "LOGIN"},
+	{Title: "HEALTH", Width: 9},
+	{Title: "LESSON", Width: 17},
+	{Title: "ANSWERS", Width: 11},
+	{Title: "SCORE", Width: 5},
+	{Title: "LOST", Width: 4},
+	{Title: "FAILOVERS", Width: 9},
+	{Title: "LAST", Width: 8},
+	{Title: "LEADER", Width: 6},
+	{Title: "EPOCH", Width: 5},
+	{Title: "PORTS", Width: 5},
+}
 
 // maxTableWidth limits the width of the flexible column LOGIN.
 const maxTableWidth = 116
@@ -150,7 +161,10 @@ func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 		a := answer{"?", s.Ask}
 		switch n := len(l.WrongActions); {
 		case s.Repair && n > 0:
-			a = answer{fmt.Sprintf("fix+%d", n), textfmt.Count(n, "wrong action") + ": " + component.Clean(strings.Join(l.WrongActions, ", "))}
+			a = answer{
+				fmt.Sprintf("fix+%d", n),
+				textfmt.Count(n, "wrong action") + ": " + component.Clean(strings.Join(l.WrongActions, ", ")),
+			}
 		case s.Repair:
 			a = answer{"fix", "no wrong action"}
 		case s.Ask == "":

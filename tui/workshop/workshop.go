@@ -145,18 +145,58 @@ func (m *Model) keyMap() keymap.Map {
 	isFree := keymap.Unless(seat.Login != "", fmt.Sprintf("seat %d is free", seat.Number))
 	noneTaken := keymap.Unless(countTaken(seats) > 0, "no participant has logged in yet")
 	return slices.Concat(keymap.Map{
-		{Keys: []string{"?"}, Label: "help", Help: "show or hide this help", Run: func() tea.Cmd {
-			return m.openDialog(&dialog.Help{Topics: m.keyMap().Topics(), Forward: m.handleKey})
-		}},
-		{Keys: []string{"q"}, Label: "quit", Help: "stop all clusters and quit", Run: func() tea.Cmd { return m.openDialog(m.quitDialog) }},
+		{
+			Keys:  []string{"?"},
+			Label: "help",
+			Help:  "show or hide this help",
+			Run: func() tea.Cmd {
+				return m.openDialog(&dialog.Help{Topics: m.keyMap().Topics(), Forward: m.handleKey})
+			},
+		},
+		{
+			Keys:  []string{"q"},
+			Label: "quit",
+			Help:  "stop all clusters and quit",
+			Run:   func() tea.Cmd { return m.openDialog(m.quitDialog) },
+		},
 	}.WithTopic("general"), keymap.Map{
-		{Keys: []string{"enter"}, Label: "watch", Help: "watch the seat in a read-only console; q returns", Disabled: isFree, Run: func() tea.Cmd { return m.watchSeat(seat) }},
-		{Keys: []string{"f"}, Label: "free", Help: "disconnect the participant and free the seat", Disabled: isFree, Run: func() tea.Cmd { return m.confirmFree(seat) }},
-		{Keys: []string{"r"}, Label: "reset", Help: "give the participant a new cluster", Disabled: isFree, Run: func() tea.Cmd { return m.confirmReset(seat) }},
+		{
+			Keys:     []string{"enter"},
+			Label:    "watch",
+			Help:     "watch the seat in a read-only console; q returns",
+			Disabled: isFree,
+			Run:      func() tea.Cmd { return m.watchSeat(seat) },
+		},
+		{
+			Keys:     []string{"f"},
+			Label:    "free",
+			Help:     "disconnect the participant and free the seat",
+			Disabled: isFree,
+			Run:      func() tea.Cmd { return m.confirmFree(seat) },
+		},
+		{
+			Keys:     []string{"r"},
+			Label:    "reset",
+			Help:     "give the participant a new cluster",
+			Disabled: isFree,
+			Run:      func() tea.Cmd { return m.confirmReset(seat) },
+		},
 	}.WithTopic("selected seat"), keymap.Map{
 		{Keys: []string{"a", "+"}, Label: "add seat", Help: "add a free seat", Run: m.addSeat},
-		{Keys: []string{"l"}, Label: "lesson", Help: "start a lesson for everyone", Disabled: noneTaken, Run: func() tea.Cmd { return m.openLessonMenu(seats) }},
-		{Keys: []string{"x"}, Label: "fault", Help: "inject a fault into all clusters", Disabled: noneTaken, Run: m.openFaultMenu},
+		{
+			Keys:     []string{"l"},
+			Label:    "lesson",
+			Help:     "start a lesson for everyone",
+			Disabled: noneTaken,
+			Run:      func() tea.Cmd { return m.openLessonMenu(seats) },
+		},
+		{
+			Keys:     []string{"x"},
+			Label:    "fault",
+			Help:     "inject a fault into all clusters",
+			Disabled: noneTaken,
+			Run:      m.openFaultMenu,
+		},
 	}.WithTopic("all seats"))
 }
 
@@ -176,14 +216,17 @@ func (m *Model) openDialog(d dialog.Dialog) tea.Cmd {
 
 // confirm asks for confirmation. It then runs the action in the background and shows its result.
 func (m *Model) confirm(question func() dialog.Question, action func(context.Context) (string, error)) tea.Cmd {
-	return m.openDialog(&dialog.Confirm{Question: question, OnAccept: func() tea.Cmd {
-		return tea.Batch(m.status.Info(question().Title+m.cfg.Theme.Glyphs.Ellipsis), func() tea.Msg {
-			ctx, cancel := context.WithTimeout(m.ctx, actionTimeout)
-			defer cancel()
-			text, err := action(ctx)
-			return resultMsg{text, err}
-		})
-	}})
+	return m.openDialog(&dialog.Confirm{
+		Question: question,
+		OnAccept: func() tea.Cmd {
+			return tea.Batch(m.status.Info(question().Title+m.cfg.Theme.Glyphs.Ellipsis), func() tea.Msg {
+				ctx, cancel := context.WithTimeout(m.ctx, actionTimeout)
+				defer cancel()
+				text, err := action(ctx)
+				return resultMsg{text, err}
+			})
+		},
+	})
 }
 
 func (m *Model) addSeat() tea.Cmd {
@@ -192,14 +235,20 @@ func (m *Model) addSeat() tea.Cmd {
 }
 
 func (m *Model) confirmFree(s Seat) tea.Cmd {
-	text := []string{s.Login + " is disconnected, and the cluster is deleted with its messages.", "The next participant who logs in gets the seat."}
+	text := []string{
+		s.Login + " is disconnected, and the cluster is deleted with its messages.",
+		"The next participant who logs in gets the seat.",
+	}
 	return m.confirm(dialog.Ask("free "+s.Title(), text...), func(context.Context) (string, error) {
 		return fmt.Sprintf("seat %d is free", s.Number), m.cfg.Room.FreeSeat(s)
 	})
 }
 
 func (m *Model) confirmReset(s Seat) tea.Cmd {
-	text := []string{"The cluster is deleted with its messages and its lesson progress.", s.Login + " keeps the seat and gets a new cluster."}
+	text := []string{
+		"The cluster is deleted with its messages and its lesson progress.",
+		s.Login + " keeps the seat and gets a new cluster.",
+	}
 	return m.confirm(dialog.Ask("reset "+s.Title(), text...), func(context.Context) (string, error) {
 		return fmt.Sprintf("seat %d has a new cluster", s.Number), m.cfg.Room.ResetSeat(s)
 	})
@@ -242,9 +291,14 @@ func (m *Model) openLessonMenu(seats []Seat) tea.Cmd {
 		if e.Why != "" {
 			return m.status.Error(e.Why)
 		}
-		text := []string{"Every cluster is restored to a healthy state, and lessons in progress end.", "Every participant's console shows the lesson: " + e.Title + "."}
+		text := []string{
+			"Every cluster is restored to a healthy state, and lessons in progress end.",
+			"Every participant's console shows the lesson: " + e.Title + ".",
+		}
 		question := dialog.Ask("start the lesson "+e.Name+" on all seats", text...)
-		return m.confirm(question, func(ctx context.Context) (string, error) { return m.cfg.Room.StartLesson(ctx, e.Name) })
+		return m.confirm(question, func(ctx context.Context) (string, error) {
+			return m.cfg.Room.StartLesson(ctx, e.Name)
+		})
 	}
 	return m.openDialog(d)
 }
@@ -264,7 +318,9 @@ func (m *Model) openFaultMenu() tea.Cmd {
 			text := m.fitForecast(m.cfg.Room.Forecast(m.ctx, fault))
 			return dialog.Question{Title: faultName(fault) + " on all seats", Text: text}
 		}
-		return m.confirm(question, func(ctx context.Context) (string, error) { return m.cfg.Room.InjectFault(ctx, fault) })
+		return m.confirm(question, func(ctx context.Context) (string, error) {
+			return m.cfg.Room.InjectFault(ctx, fault)
+		})
 	}
 	return m.openDialog(d)
 }

@@ -52,33 +52,53 @@ func (c fakeCluster) Start(_ context.Context, name string) error { return c.reco
 
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t}
-	f.room = workshop.NewRoom(workshop.RoomConfig{Seats: 2, Open: f.openCluster, CheckSeats: func(n int) error {
-		if n > 3 {
-			return errors.New("not enough memory")
-		}
-		return nil
-	}})
+	f.room = workshop.NewRoom(workshop.RoomConfig{
+		Seats: 2,
+		Open:  f.openCluster,
+		CheckSeats: func(n int) error {
+			if n > 3 {
+				return errors.New("not enough memory")
+			}
+			return nil
+		},
+	})
 	t.Cleanup(func() { f.room.Close() })
-	f.screen = workshop.New(t.Context(), workshop.Config{Room: f.room, Theme: style.New(style.Plain, false, false),
-		SSHInfo: &data.SSHInfo{Command: "ssh -p 2222 NAME@10.0.0.1"}, Budget: func(n int) string { return fmt.Sprint(n, " seats") }})
+	f.screen = workshop.New(t.Context(), workshop.Config{
+		Room:    f.room,
+		Theme:   style.New(style.Plain, false, false),
+		SSHInfo: &data.SSHInfo{Command: "ssh -p 2222 NAME@10.0.0.1"},
+		Budget:  func(n int) string { return fmt.Sprint(n, " seats") },
+	})
 	f.screen.Update(tea.WindowSizeMsg{Width: 140, Height: 40})
 	return f
 }
 
 func (f *fixture) openCluster(_ context.Context, seat workshop.Seat, warn func(error)) (*workshop.Cluster, error) {
-	c := fakeCluster{snap: tuitest.TwoFailovers(), record: func(action string) error {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.calls = append(f.calls, seat.Login+" "+action)
-		return nil
+	c := fakeCluster{
+		snap: tuitest.TwoFailovers(),
+		record: func(action string) error {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.calls = append(f.calls, seat.Login+" "+action)
+			return nil
+		},
+	}
+	c.snap.Lesson = &lesson.View{Book: []lesson.CatalogEntry{
+		{Name: "zookeeper", Why: "needs its own ZooKeeper"},
+		{Name: "failover"},
 	}}
-	c.snap.Lesson = &lesson.View{Book: []lesson.CatalogEntry{{Name: "zookeeper", Why: "needs its own ZooKeeper"}, {Name: "failover"}}}
 	c.snap.Derive()
 	if seat.Login == "dora" {
 		warn(errors.New("the disk is full"))
 	}
-	return &workshop.Cluster{Source: c, Lessons: c, BasePort: 61710, Start: func() error { return nil },
-		Handout: func() string { return "handout of " + seat.Login }, Close: func() error { return c.record("close") }}, c.record("open")
+	return &workshop.Cluster{
+		Source:   c,
+		Lessons:  c,
+		BasePort: 61710,
+		Start:    func() error { return nil },
+		Handout:  func() string { return "handout of " + seat.Login },
+		Close:    func() error { return c.record("close") },
+	}, c.record("open")
 }
 
 // console is a participant's open console. cause is set when the room disconnects it.
@@ -95,7 +115,9 @@ func (f *fixture) join(name string) *console {
 	c.Config, c.leave, err = f.room.Join(serve.User{Login: name, Name: name}, func(cause error) { c.cause = cause })
 	require.NoError(f.t, err)
 	require.Eventually(f.t, func() bool {
-		return !slices.ContainsFunc(f.room.Seats(), func(s workshop.Seat) bool { return s.Login != "" && s.Snapshot == nil })
+		return !slices.ContainsFunc(f.room.Seats(), func(s workshop.Seat) bool {
+			return s.Login != "" && s.Snapshot == nil
+		})
 	}, time.Minute, time.Millisecond)
 	return c
 }
@@ -163,7 +185,14 @@ func TestTrainerAddsResetsAndFreesSeats(t *testing.T) {
 	dora := f.join("dora")
 	require.Equal(t, "the disk is full", (<-dora.Notices).Text)
 	bob.leave()
-	for _, want := range []string{"3 of 3 seats taken", "ssh -p 2222 NAME@10.0.0.1", "bob (left)", "seat 3: the disk is full", "93 ms", "61710"} {
+	for _, want := range []string{
+		"3 of 3 seats taken",
+		"ssh -p 2222 NAME@10.0.0.1",
+		"bob (left)",
+		"seat 3: the disk is full",
+		"93 ms",
+		"61710",
+	} {
 		require.Contains(t, f.press("end"), want)
 	}
 
@@ -227,12 +256,26 @@ func TestTableShowsAnswersAndScores(t *testing.T) {
 	f.join("ann")
 	f.join("bob")
 	question := func(guess, right int) lesson.StepView {
-		return lesson.StepView{Ask: "What happens?", Choices: []string{"nothing", "a failover"}, Guess: guess, Right: right}
+		return lesson.StepView{
+			Ask:     "What happens?",
+			Choices: []string{"nothing", "a failover"},
+			Guess:   guess,
+			Right:   right,
+		}
 	}
 	seats := f.room.Seats()
-	*seats[0].Snapshot.Lesson = lesson.View{Name: "fencing", Step: 3, Steps: []lesson.StepView{question(1, 1), question(0, 1), question(0, -1), question(-1, -1), question(-1, -1)},
-		Earlier: []lesson.View{{Steps: []lesson.StepView{question(0, 0)}}}}
-	*seats[1].Snapshot.Lesson = lesson.View{Name: "on-call", Step: 2, Steps: []lesson.StepView{{Repair: true, Ready: true}, question(1, 1)}, WrongActions: []string{"restart n2", "heal n3"}}
+	*seats[0].Snapshot.Lesson = lesson.View{
+		Name:    "fencing",
+		Step:    3,
+		Steps:   []lesson.StepView{question(1, 1), question(0, 1), question(0, -1), question(-1, -1), question(-1, -1)},
+		Earlier: []lesson.View{{Steps: []lesson.StepView{question(0, 0)}}},
+	}
+	*seats[1].Snapshot.Lesson = lesson.View{
+		Name:         "on-call",
+		Step:         2,
+		Steps:        []lesson.StepView{{Repair: true, Ready: true}, question(1, 1)},
+		WrongActions: []string{"restart n2", "heal n3"},
+	}
 	frame := f.press()
 	require.Regexp(t, `ann +degraded +fencing 4/5 +b✓ a✗ a \? +2/3 +0 `, frame)
 	require.Regexp(t, `bob +degraded +on-call ✗ +fix\+2✗ b✓ +1/2 `, frame)

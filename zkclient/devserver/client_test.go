@@ -74,7 +74,10 @@ func dial(t testing.TB, addr string) *client {
 func connect(t testing.TB, addr string, timeout time.Duration) *client {
 	t.Helper()
 	c := dial(t, addr)
-	require.NoError(t, c.attach(wire.ConnectRequest{TimeoutMillis: int32(timeout.Milliseconds()), Password: make([]byte, 16)}))
+	require.NoError(t, c.attach(wire.ConnectRequest{
+		TimeoutMillis: int32(timeout.Milliseconds()),
+		Password:      make([]byte, 16),
+	}))
 	require.NotZero(t, c.session)
 	return c
 }
@@ -83,7 +86,11 @@ func connect(t testing.TB, addr string, timeout time.Duration) *client {
 func reattach(t testing.TB, addr string, old *client) *client {
 	t.Helper()
 	c := dial(t, addr)
-	require.NoError(t, c.attach(wire.ConnectRequest{TimeoutMillis: old.timeout, SessionID: old.session, Password: old.password}))
+	require.NoError(t, c.attach(wire.ConnectRequest{
+		TimeoutMillis: old.timeout,
+		SessionID:     old.session,
+		Password:      old.password,
+	}))
 	return c
 }
 

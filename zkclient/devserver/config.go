@@ -65,7 +65,8 @@ func (c Config) Validate() error {
 	case c.TickTime < time.Millisecond:
 		return fmt.Errorf("%w: tick time %v must be at least 1ms", ErrConfig, c.TickTime)
 	case c.MinSessionTimeout < 10*time.Millisecond || c.MinSessionTimeout > c.MaxSessionTimeout:
-		return fmt.Errorf("%w: minimum session timeout %v must be between 10ms and the maximum (%v)", ErrConfig, c.MinSessionTimeout, c.MaxSessionTimeout)
+		return fmt.Errorf("%w: minimum session timeout %v must be between 10ms and the maximum (%v)",
+			ErrConfig, c.MinSessionTimeout, c.MaxSessionTimeout)
 	case c.MaxSessionTimeout > 24*time.Hour:
 		return fmt.Errorf("%w: maximum session timeout %v must be at most 24h", ErrConfig, c.MaxSessionTimeout)
 	case c.MaxConnections < 1:

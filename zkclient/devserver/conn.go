@@ -50,8 +50,12 @@ type outFrame struct {
 
 func newConn(cfg Config, nc net.Conn) *conn {
 	c := &conn{
-		cfg: cfg, net: nc, remote: nc.RemoteAddr().String(),
-		slots: make(chan struct{}, requestsInFlight), done: make(chan struct{}), wake: make(chan struct{}, 1),
+		cfg:    cfg,
+		net:    nc,
+		remote: nc.RemoteAddr().String(),
+		slots:  make(chan struct{}, requestsInFlight),
+		done:   make(chan struct{}),
+		wake:   make(chan struct{}, 1),
 	}
 	host, _, err := net.SplitHostPort(c.remote)
 	if err != nil {

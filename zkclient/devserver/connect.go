@@ -40,7 +40,10 @@ func (p *processor) handleConnect(c *conn, t task) {
 	}
 	s := p.db.sessions.Get(r.SessionID)
 	if s == nil || !s.CheckPassword(r.Password) {
-		p.queueReply(c, t, wire.ConnectResponse{Password: make([]byte, wire.PasswordLen), HasReadOnly: r.HasReadOnly}.Encode())
+		p.queueReply(c, t, wire.ConnectResponse{
+			Password:    make([]byte, wire.PasswordLen),
+			HasReadOnly: r.HasReadOnly,
+		}.Encode())
 		p.queueClose(c)
 		return
 	}
@@ -73,7 +76,10 @@ func (p *processor) attachSession(c *conn, t task, r wire.ConnectRequest, s *ses
 	c.session.Store(s)
 	p.attached[s.ID] = c
 	p.queueReply(c, t, wire.ConnectResponse{
-		TimeoutMillis: int32(s.Timeout.Milliseconds()), SessionID: s.ID, Password: s.Password, HasReadOnly: r.HasReadOnly,
+		TimeoutMillis: int32(s.Timeout.Milliseconds()),
+		SessionID:     s.ID,
+		Password:      s.Password,
+		HasReadOnly:   r.HasReadOnly,
 	}.Encode())
 }
 

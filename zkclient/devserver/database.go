@@ -74,9 +74,17 @@ func (db *database) loadEntries(now time.Time) error {
 			db.zxid, db.nextSession = d.Int64(), d.Int64()
 		case keyNode:
 			err = db.tree.Restore(string(key[1:]), &tree.Node{
-				Data: d.Buffer(), ACL: d.ACLs(), Owner: d.Int64(),
-				Czxid: d.Int64(), Mzxid: d.Int64(), Pzxid: d.Int64(), Ctime: d.Int64(), Mtime: d.Int64(),
-				Version: d.Int32(), Aversion: d.Int32(), Creates: d.Int32(),
+				Data:     d.Buffer(),
+				ACL:      d.ACLs(),
+				Owner:    d.Int64(),
+				Czxid:    d.Int64(),
+				Mzxid:    d.Int64(),
+				Pzxid:    d.Int64(),
+				Ctime:    d.Int64(),
+				Mtime:    d.Int64(),
+				Version:  d.Int32(),
+				Aversion: d.Int32(),
+				Creates:  d.Int32(),
 			})
 		case keySession:
 			db.sessions.Add(d.Int64(), d.Buffer(), time.Duration(d.Int64())*time.Millisecond, now)

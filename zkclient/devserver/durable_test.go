@@ -61,7 +61,11 @@ func TestPowerLoss(t *testing.T) {
 		e.Int32(1) // of what it wrote last
 	}), "the owner is told that its newest data is gone")
 	stranger := dial(t, s.Addr())
-	require.NoError(t, stranger.attach(wire.ConnectRequest{TimeoutMillis: 1000, SessionID: later.session, Password: later.password}))
+	require.NoError(t, stranger.attach(wire.ConnectRequest{
+		TimeoutMillis: 1000,
+		SessionID:     later.session,
+		Password:      later.password,
+	}))
 	require.Zero(t, stranger.session, "a session that had created nothing has expired")
 }
 

@@ -66,9 +66,14 @@ type processor struct {
 
 func newProcessor(cfg Config, now time.Time) (*processor, error) {
 	p := &processor{
-		cfg: cfg, tasks: make(chan task, tasksWaiting), started: now, now: now,
-		db: newDatabase(now), watches: watch.New[*conn](),
-		attached: map[int64]*conn{}, conns: map[*conn]struct{}{},
+		cfg:      cfg,
+		tasks:    make(chan task, tasksWaiting),
+		started:  now,
+		now:      now,
+		db:       newDatabase(now),
+		watches:  watch.New[*conn](),
+		attached: map[int64]*conn{},
+		conns:    map[*conn]struct{}{},
 	}
 	if cfg.DataDir == "" {
 		p.db.beginEpoch(now)

@@ -207,7 +207,11 @@ func TestStateSurvivesCleanRestart(t *testing.T) {
 	_, body := c.must(wire.OpCreate, create("/a/s-", nil, wire.ModePersistentSequential))
 	require.Equal(t, "/a/s-0000000005", body.String(), "the sequence goes on")
 	stranger := dial(t, s.Addr())
-	require.NoError(t, stranger.attach(wire.ConnectRequest{TimeoutMillis: 5000, SessionID: gone.session, Password: gone.password}))
+	require.NoError(t, stranger.attach(wire.ConnectRequest{
+		TimeoutMillis: 5000,
+		SessionID:     gone.session,
+		Password:      gone.password,
+	}))
 	require.Zero(t, stranger.session, "a closed session stays closed")
 	fresh := connect(t, s.Addr(), time.Second)
 	require.Greater(t, fresh.session, c.session)
@@ -234,7 +238,11 @@ func TestRestartResetsSessionDeadlines(t *testing.T) {
 	require.GreaterOrEqual(t, time.Since(begin), timeout)
 	require.Equal(t, wire.XidNotification, wire.NewDecoder(packet).Int32())
 	stranger := dial(t, s.Addr())
-	require.NoError(t, stranger.attach(wire.ConnectRequest{TimeoutMillis: int32(timeout.Milliseconds()), SessionID: c.session, Password: c.password}))
+	require.NoError(t, stranger.attach(wire.ConnectRequest{
+		TimeoutMillis: int32(timeout.Milliseconds()),
+		SessionID:     c.session,
+		Password:      c.password,
+	}))
 	require.Zero(t, stranger.session)
 }
 
@@ -248,7 +256,12 @@ func TestInMemoryRestartExpiresSessions(t *testing.T) {
 		require.NoError(t, s.Close())
 		s = start(t, devserver.Config{})
 		old := dial(t, s.Addr())
-		require.NoError(t, old.attach(wire.ConnectRequest{LastZxidSeen: zxid, TimeoutMillis: 1000, SessionID: c.session, Password: c.password}))
+		require.NoError(t, old.attach(wire.ConnectRequest{
+			LastZxidSeen:  zxid,
+			TimeoutMillis: 1000,
+			SessionID:     c.session,
+			Password:      c.password,
+		}))
 		require.Zero(t, old.session)
 		require.Zero(t, old.timeout)
 		old.ended()

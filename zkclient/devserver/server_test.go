@@ -61,7 +61,9 @@ func TestCloseStopsAllGoroutines(t *testing.T) {
 	for _, c := range clients {
 		c.ended()
 	}
-	require.Eventually(t, func() bool { return runtime.NumGoroutine() <= before+1 }, patience, time.Millisecond, "goroutines end")
+	require.Eventually(t, func() bool {
+		return runtime.NumGoroutine() <= before+1
+	}, patience, time.Millisecond, "goroutines end")
 	select {
 	case <-s.Done():
 	default:
@@ -82,7 +84,9 @@ func TestMntrStatistics(t *testing.T) {
 	require.Equal(t, []int64{5, 1, 1, 2, 1, 4}, []int64{f["znode_count"], f["ephemerals_count"], f["global_sessions"],
 		f["num_alive_connections"], f["watch_count"], f["packets_received"]}, "who asks is counted, too")
 	c.net.Close()
-	require.Eventually(t, func() bool { return figures(t, s)["stale_sessions_expired"] == 1 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return figures(t, s)["stale_sessions_expired"] == 1
+	}, patience, time.Millisecond)
 	require.Eventually(t, func() bool {
 		f := figures(t, s)
 		return f["ephemerals_count"]+f["global_sessions"]+f["watch_count"] == 0 && f["num_alive_connections"] == 1
@@ -160,7 +164,10 @@ func TestLargeReplies(t *testing.T) {
 
 // TestSessionTimeouts checks that the granted timeout is always between 2 and 20 ticks.
 func TestSessionTimeouts(t *testing.T) {
-	for tick, granted := range map[time.Duration][3]int32{2 * time.Second: {4000, 10_000, 40_000}, 100 * time.Millisecond: {200, 2000, 2000}} {
+	for tick, granted := range map[time.Duration][3]int32{
+		2 * time.Second:        {4000, 10_000, 40_000},
+		100 * time.Millisecond: {200, 2000, 2000},
+	} {
 		s := start(t, devserver.Config{TickTime: tick})
 		for i, asked := range []time.Duration{time.Millisecond, 10 * time.Second, time.Hour} {
 			require.Equal(t, granted[i], connect(t, s.Addr(), asked).timeout, "%v of ticks of %v", asked, tick)
@@ -179,7 +186,9 @@ func TestSlowReplyReaderIsDisconnected(t *testing.T) {
 			break
 		}
 	}
-	require.Eventually(t, func() bool { return figures(t, s)["num_alive_connections"] == 2 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return figures(t, s)["num_alive_connections"] == 2
+	}, patience, time.Millisecond)
 	require.Less(t, figures(t, s)["packets_received"], int64(200), "requests are not read while answers wait")
 }
 

@@ -62,11 +62,13 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if l.reads != reads {
-		return fmt.Errorf("write %s: %w: the client reconnected after the cluster state was read", g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
+		return fmt.Errorf("write %s: %w: the client reconnected after the cluster state was read",
+			g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
 	}
 	select {
 	case <-l.detached:
-		return fmt.Errorf("write %s: %w: the connection was lost after the cluster state was read", g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
+		return fmt.Errorf("write %s: %w: the connection was lost after the cluster state was read",
+			g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
 	default:
 	}
 	go func() { // cancel the request if this connection is lost

@@ -11,7 +11,19 @@ import (
 )
 
 func TestMemberJSON(t *testing.T) {
-	d := group.MemberData{ID: "c", Position: 42, Weight: 1, Node: "n1", Incarnation: "x", Epoch: 3, Sealed: 4, Suspect: 3, State: "follower", Clients: "h:1", Admin: "h:2"}
+	d := group.MemberData{
+		ID:          "c",
+		Position:    42,
+		Weight:      1,
+		Node:        "n1",
+		Incarnation: "x",
+		Epoch:       3,
+		Sealed:      4,
+		Suspect:     3,
+		State:       "follower",
+		Clients:     "h:1",
+		Admin:       "h:2",
+	}
 	b, err := json.Marshal(d)
 	require.NoError(t, err)
 	require.Equal(t, `{"id":"c","container":null,"address":null,"position":42,"weight":1,"elected":null,`+

@@ -106,7 +106,11 @@ func newEnv(t *testing.T, addr string) *env {
 func (e *env) client(addr string) *zkclient.Client { return e.clientFor(addr, sessionT) }
 
 func (e *env) clientFor(addr string, session time.Duration) *zkclient.Client {
-	c, err := zkclient.Connect(zkclient.Config{Servers: []string{addr}, SessionTimeout: session, RefusedLimit: 500 * time.Millisecond})
+	c, err := zkclient.Connect(zkclient.Config{
+		Servers:        []string{addr},
+		SessionTimeout: session,
+		RefusedLimit:   500 * time.Millisecond,
+	})
 	require.NoError(e, err)
 	e.Cleanup(func() { c.Close() })
 	return c
@@ -183,7 +187,10 @@ func holds(want ...group.MemberData) func(group.Snapshot) bool {
 func (e *env) nodes() []string {
 	names, _, err := e.admin.Children(e.within(), e.path)
 	require.NoError(e, err)
-	return slices.DeleteFunc(names, func(n string) bool { _, _, ok := group.ParseName(n); return !ok })
+	return slices.DeleteFunc(names, func(n string) bool {
+		_, _, ok := group.ParseName(n)
+		return !ok
+	})
 }
 
 func testMembers(t *testing.T, addr string) {
@@ -252,7 +259,8 @@ func testLatency(t *testing.T, addr string) {
 	slices.Sort(took)
 	slices.Sort(plain)
 	middle := len(took) / 2
-	t.Logf("publish to the other's update: min %v median %v max %v; a read and a write: median %v", took[0], took[middle], took[len(took)-1], plain[middle])
+	t.Logf("publish to the other's update: min %v median %v max %v; a read and a write: median %v",
+		took[0], took[middle], took[len(took)-1], plain[middle])
 	require.Less(t, took[middle], 25*plain[middle]+20*time.Millisecond)
 }
 
@@ -289,7 +297,9 @@ func testExpiry(t *testing.T, addr string) {
 	s = e.until(b, "a is back", holds(data("a", 1), data("b", 1)))
 	require.Greater(t, s.Members[1].Sequence, old.Sequence)
 	require.NotEqual(t, old.Session, s.Members[1].Session)
-	s = e.until(a, "a sees itself", func(s group.Snapshot) bool { return s.Connected && s.Self != "" && s.Self != old.Eid })
+	s = e.until(a, "a sees itself", func(s group.Snapshot) bool {
+		return s.Connected && s.Self != "" && s.Self != old.Eid
+	})
 	require.Len(t, s.Members, 2)
 	require.Len(t, e.nodes(), 2)
 }
@@ -303,7 +313,9 @@ func testLostCreate(t *testing.T, addr string) {
 		lost := e.filter.DropReply(faultproxy.OpCreate)
 		a.Join(data("a", round))
 		<-lost
-		s := e.until(a, "a sees itself", func(s group.Snapshot) bool { return s.Self != "" && holds(data("a", round))(s) })
+		s := e.until(a, "a sees itself", func(s group.Snapshot) bool {
+			return s.Self != "" && holds(data("a", round))(s)
+		})
 		require.Len(t, s.Members, 1)
 		e.until(b, "a", holds(data("a", round)))
 		require.Len(t, e.nodes(), 1)

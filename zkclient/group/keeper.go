@@ -240,7 +240,10 @@ type nodeRead struct {
 
 // readAll reads the named member znodes in parallel. It omits znodes that were deleted meanwhile.
 func (k *keeper) readAll(names []string) ([]nodeRead, error) {
-	names = slices.DeleteFunc(names, func(n string) bool { _, _, ok := ParseName(n); return !ok })
+	names = slices.DeleteFunc(names, func(n string) bool {
+		_, _, ok := ParseName(n)
+		return !ok
+	})
 	names = names[:min(len(names), membersMax)]
 	nodes := make([]nodeRead, len(names))
 	var wg sync.WaitGroup

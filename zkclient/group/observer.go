@@ -32,7 +32,9 @@ func (c Config) withDefaults() Config {
 }
 
 // childPath returns the full path of a znode in the group.
-func (c Config) childPath(name string) string { return strings.TrimSuffix(c.Path, "/") + "/" + name }
+func (c Config) childPath(name string) string {
+	return strings.TrimSuffix(c.Path, "/") + "/" + name
+}
 
 // Validate returns an error if the client or the path is missing.
 func (c Config) Validate() error {
@@ -79,7 +81,9 @@ func newObserver(cfg Config, changed func()) *Observer {
 	}
 	cfg = cfg.withDefaults()
 	o := &Observer{
-		cfg: cfg, log: cfg.Logger, changed: changed,
+		cfg:         cfg,
+		log:         cfg.Logger,
+		changed:     changed,
 		updates:     make(chan Snapshot, 1),
 		selfChanged: make(chan struct{}, 1),
 	}

@@ -53,9 +53,14 @@ type memberView struct {
 
 func newTracker(o *Observer, s *zkclient.Session, reads uint64) *tracker {
 	t := &tracker{
-		o: o, s: s, reads: reads, updates: make(chan func()),
-		members: make(map[string]*memberView), clusterVersion: -1,
-		unread: make(map[string]error), malformed: make(map[string]error),
+		o:              o,
+		s:              s,
+		reads:          reads,
+		updates:        make(chan func()),
+		members:        make(map[string]*memberView),
+		clusterVersion: -1,
+		unread:         make(map[string]error),
+		malformed:      make(map[string]error),
 	}
 	t.ctx, t.cancel = context.WithCancel(o.ctx)
 	return t
@@ -119,7 +124,13 @@ func (t *tracker) publishView() {
 		}
 		t.complete = true
 	}
-	s := Snapshot{Connected: true, Reads: t.reads, Cluster: t.cluster, ClusterVersion: t.clusterVersion, Err: t.firstError()}
+	s := Snapshot{
+		Connected:      true,
+		Reads:          t.reads,
+		Cluster:        t.cluster,
+		ClusterVersion: t.clusterVersion,
+		Err:            t.firstError(),
+	}
 	for _, v := range t.members {
 		switch {
 		case v.incompatible:
@@ -274,7 +285,13 @@ func (t *tracker) runMember(ctx context.Context, name string, v *memberView) {
 			return nil, err
 		}
 		d, err := DecodeMember(data)
-		m := &Member{Eid: eid, Sequence: sequence, Data: d, Session: stat.EphemeralOwner, Version: stat.Version}
+		m := &Member{
+			Eid:      eid,
+			Sequence: sequence,
+			Data:     d,
+			Session:  stat.EphemeralOwner,
+			Version:  stat.Version,
+		}
 		if err != nil {
 			m, err = nil, fmt.Errorf("read %s: %w", path, err)
 		}

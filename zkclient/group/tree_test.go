@@ -18,8 +18,11 @@ import (
 
 func clusterOf(epoch uint64, leader string) group.ClusterData {
 	c := group.ClusterData{
-		ClusterID: "k", Replicas: 3, Epoch: epoch, Phase: group.PhaseSealing,
-		Members: map[string]group.Registration{"n1": {Incarnation: "i1"}},
+		ClusterID: "k",
+		Replicas:  3,
+		Epoch:     epoch,
+		Phase:     group.PhaseSealing,
+		Members:   map[string]group.Registration{"n1": {Incarnation: "i1"}},
 	}
 	if leader != "" {
 		c.Phase, c.Leader = group.PhaseElected, leader
@@ -138,8 +141,11 @@ func testLostCluster(t *testing.T, addr string) {
 	require.ErrorIs(t, a.WriteClusterNow(ctx, clusterOf(60, ""), 5, s.Reads), zkclient.ErrDisconnected)
 	<-lost
 	e.until(b, "executed all the same", hasCluster(clusterOf(60, "")))
-	require.ErrorIs(t, a.WriteClusterNow(ctx, clusterOf(61, ""), 6, s.Reads), zkclient.ErrDisconnected, "the view was of an earlier connection")
-	s = e.until(a, "connected again", func(now group.Snapshot) bool { return now.Connected && now.Reads > s.Reads && now.ClusterVersion == 6 })
+	require.ErrorIs(t, a.WriteClusterNow(ctx, clusterOf(61, ""), 6, s.Reads), zkclient.ErrDisconnected,
+		"the view was of an earlier connection")
+	s = e.until(a, "connected again", func(now group.Snapshot) bool {
+		return now.Connected && now.Reads > s.Reads && now.ClusterVersion == 6
+	})
 	require.NoError(t, a.WriteClusterNow(ctx, clusterOf(62, ""), 6, s.Reads))
 }
 
@@ -213,7 +219,13 @@ func testForeign(t *testing.T, addr string) {
 	t.Cleanup(func() { o.Close() })
 	s := e.until(o, "members", func(s group.Snapshot) bool { return s.Connected })
 	require.Len(t, s.Members, 2)
-	require.Equal(t, group.MemberData{ID: "localhost", Address: "tcp://192.168.101.69:46019", Position: -1, Weight: 1, Elected: "0000000000"}, s.Members[0].Data)
+	require.Equal(t, group.MemberData{
+		ID:       "localhost",
+		Address:  "tcp://192.168.101.69:46019",
+		Position: -1,
+		Weight:   1,
+		Elected:  "0000000000",
+	}, s.Members[0].Data)
 	require.Equal(t, group.MemberData{ID: "localhost", Position: -1, Weight: 1}, s.Members[1].Data)
 	require.ErrorIs(t, s.Err, group.ErrMalformed)
 	require.NoError(t, e.admin.Delete(ctx, e.path+"/00000000002", zkclient.AnyVersion))
@@ -229,9 +241,12 @@ func testForeign(t *testing.T, addr string) {
 	require.NoError(t, err)
 	s = e.until(o, "malformed cluster node", func(s group.Snapshot) bool { return s.Err != nil })
 	require.Nil(t, s.Cluster)
-	_, err = e.admin.Set(ctx, e.path+"/cluster", []byte(`{"version":3,"clusterId":"x","state":{"cluster_id":"x","future":[1]}}`), zkclient.AnyVersion)
+	_, err = e.admin.Set(ctx, e.path+"/cluster",
+		[]byte(`{"version":3,"clusterId":"x","state":{"cluster_id":"x","future":[1]}}`), zkclient.AnyVersion)
 	require.NoError(t, err)
-	e.until(o, "cluster node", func(s group.Snapshot) bool { return s.Err == nil && s.Cluster != nil && s.Cluster.ClusterID == "x" })
+	e.until(o, "cluster node", func(s group.Snapshot) bool {
+		return s.Err == nil && s.Cluster != nil && s.Cluster.ClusterID == "x"
+	})
 }
 
 func testOtherGroupID(t *testing.T, addr string) {

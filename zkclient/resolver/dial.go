@@ -81,7 +81,9 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 // listenOnFirstLocal implements [Listen]. If no address is local, it returns the first error.
 func listenOnFirstLocal(addrs []netip.Addr, port string) (net.Listener, error) {
 	var first error
-	for _, ip := range slices.SortedStableFunc(slices.Values(addrs), func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() }) {
+	for _, ip := range slices.SortedStableFunc(slices.Values(addrs), func(a, b netip.Addr) int {
+		return a.BitLen() - b.BitLen()
+	}) {
 		ln, err := net.Listen("tcp", net.JoinHostPort(ip.String(), port))
 		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			return ln, err

@@ -100,7 +100,9 @@ type entry struct {
 	timer     *time.Timer   // starts the next background lookup
 }
 
-func newCache(resolve lookupFunc) *cache { return &cache{resolve: resolve, names: map[string]*entry{}} }
+func newCache(resolve lookupFunc) *cache {
+	return &cache{resolve: resolve, names: map[string]*entry{}}
+}
 
 // get returns the cached state of host, and starts a lookup if that state is older than maxAge. The
 // channel is closed when the running lookup ends. It is nil if no lookup is running.
@@ -139,7 +141,13 @@ func (c *cache) lookup(ctx context.Context, host string) ([]netip.Addr, <-chan s
 		select {
 		case <-running:
 		case <-ctx.Done():
-			return nil, nil, &net.DNSError{Err: ErrNoResponse.Error(), Name: host, UnwrapErr: ctx.Err(), IsTimeout: true, IsTemporary: true}
+			return nil, nil, &net.DNSError{
+				Err:         ErrNoResponse.Error(),
+				Name:        host,
+				UnwrapErr:   ctx.Err(),
+				IsTimeout:   true,
+				IsTemporary: true,
+			}
 		}
 	}
 }

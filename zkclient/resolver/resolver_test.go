@@ -221,7 +221,9 @@ func TestHedgedLookup(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			addrs, err := lookupHedged(t.Context(), "mq", servers[0].lookup, func() []lookupFunc { return []lookupFunc{servers[0].lookup, servers[1].lookup} })
+			addrs, err := lookupHedged(t.Context(), "mq", servers[0].lookup, func() []lookupFunc {
+				return []lookupFunc{servers[0].lookup, servers[1].lookup}
+			})
 			require.Equal(t, want, fmt.Sprintf("%v %v after %v", addrs, err, time.Since(began)))
 		})
 	}
@@ -310,11 +312,14 @@ func answerOnlyA(conn net.Conn, dropped *atomic.Int32) {
 
 func TestLookupSucceedsIfAAAAQueriesAreDropped(t *testing.T) {
 	var dropped atomic.Int32
-	system := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		client, server := net.Pipe()
-		go answerOnlyA(server, &dropped)
-		return client, nil
-	}}
+	system := &net.Resolver{
+		PreferGo: true,
+		Dial: func(context.Context, string, string) (net.Conn, error) {
+			client, server := net.Pipe()
+			go answerOnlyA(server, &dropped)
+			return client, nil
+		},
+	}
 	timesOut := new(fakeDNS).set(lookupTimeout, errTimeout)
 	ctx, cancel := context.WithTimeout(t.Context(), lookupTimeout)
 	defer cancel()

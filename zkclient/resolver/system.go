@@ -32,9 +32,12 @@ func lookupSystem(ctx context.Context, host string) ([]netip.Addr, error) {
 // resolver. The IPv4 lookup succeeds behind a firewall that drops AAAA queries (RFC 4074).
 func newHedges(system *net.Resolver, servers []string) (hedges []lookupFunc) {
 	for _, server := range servers {
-		hedges = append(hedges, lookupWith(&net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, server)
-		}}, "ip"))
+		hedges = append(hedges, lookupWith(&net.Resolver{
+			PreferGo: true,
+			Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+				return new(net.Dialer).DialContext(ctx, network, server)
+			},
+		}, "ip"))
 	}
 	return append(hedges, func(ctx context.Context, host string) ([]netip.Addr, error) {
 		select {

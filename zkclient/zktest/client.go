@@ -30,8 +30,16 @@ func DecodeConnectResponse(packet []byte) (wire.ConnectResponse, error) {
 // DecodeStat decodes the metadata of a znode.
 func DecodeStat(d *wire.Decoder) wire.Stat {
 	return wire.Stat{
-		Czxid: d.Int64(), Mzxid: d.Int64(), Ctime: d.Int64(), Mtime: d.Int64(),
-		Version: d.Int32(), Cversion: d.Int32(), Aversion: d.Int32(),
-		EphemeralOwner: d.Int64(), DataLength: d.Int32(), NumChildren: d.Int32(), Pzxid: d.Int64(),
+		Czxid:          d.Int64(),
+		Mzxid:          d.Int64(),
+		Ctime:          d.Int64(),
+		Mtime:          d.Int64(),
+		Version:        d.Int32(),
+		Cversion:       d.Int32(),
+		Aversion:       d.Int32(),
+		EphemeralOwner: d.Int64(),
+		DataLength:     d.Int32(),
+		NumChildren:    d.Int32(),
+		Pzxid:          d.Int64(),
 	}
 }

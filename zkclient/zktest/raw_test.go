@@ -73,7 +73,11 @@ func (r *raw) end() {
 	defer nc.Close()
 	require.NoError(r.x.t, nc.SetDeadline(time.Now().Add(patience)))
 	again := &raw{x: &transcript{t: r.x.t, addr: r.x.addr}, net: nc}
-	again.sendRaw(wire.Frame(zktest.EncodeConnect(wire.ConnectRequest{TimeoutMillis: 30000, SessionID: r.session, Password: r.password})))
+	again.sendRaw(wire.Frame(zktest.EncodeConnect(wire.ConnectRequest{
+		TimeoutMillis: 30000,
+		SessionID:     r.session,
+		Password:      r.password,
+	})))
 	again.sendAs(1, wire.OpCloseSession, nil)
 	io.Copy(io.Discard, nc)
 }
@@ -132,7 +136,8 @@ func (r *raw) until(what string, xid int32, show func(*wire.Decoder) string) {
 		if code == 0 && show != nil && d.Len() > 0 {
 			record = " " + show(d)
 		}
-		r.x.logf("%s: %s: xid=%s zxid=%s err=%d%s rest=%d%s", r.name, what, r.xidName(got, xid), r.x.zxid(zxid), code, record, d.Len(), failure(d))
+		r.x.logf("%s: %s: xid=%s zxid=%s err=%d%s rest=%d%s",
+			r.name, what, r.xidName(got, xid), r.x.zxid(zxid), code, record, d.Len(), failure(d))
 		if got == xid {
 			return
 		}

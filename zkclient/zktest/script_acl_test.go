@@ -107,7 +107,8 @@ func scriptACLRaw(x *transcript) {
 	other := x.open("user")
 	other.sendAs(wire.XidAuth, wire.OpAuth, auth("digest", "user:password"))
 	other.until("auth", wire.XidAuth, nil)
-	other.do("create for auth", wire.OpCreate, createACL("/acl_raw/auth", "", 0, []wire.ACL{rule(31, "auth", "ignored"), rule(1, "world", "anyone")}), nil)
+	other.do("create for auth", wire.OpCreate,
+		createACL("/acl_raw/auth", "", 0, []wire.ACL{rule(31, "auth", "ignored"), rule(1, "world", "anyone")}), nil)
 	showRules := func(d *wire.Decoder) string {
 		var b strings.Builder
 		for _, rule := range d.ACLs() {

@@ -27,7 +27,12 @@ func scriptEphemeralClose(x *transcript) {
 	watcher.do("gone", wire.OpExists, pathWatch("/ephemeral_close/a", false), x.showStat)
 	watcher.do("parent", wire.OpExists, pathWatch("/ephemeral_close", false), x.showStat)
 	back := x.dial("back")
-	back.connect(wire.ConnectRequest{TimeoutMillis: 30000, SessionID: holder.session, Password: holder.password, HasReadOnly: true})
+	back.connect(wire.ConnectRequest{
+		TimeoutMillis: 30000,
+		SessionID:     holder.session,
+		Password:      holder.password,
+		HasReadOnly:   true,
+	})
 	back.ended()
 
 	// Closing a connection does not end its session.
@@ -36,7 +41,12 @@ func scriptEphemeralClose(x *transcript) {
 	watcher.do("watch", wire.OpExists, pathWatch("/ephemeral_close/b", true), x.showStat)
 	holder.net.Close()
 	again := x.dial("again")
-	again.connect(wire.ConnectRequest{TimeoutMillis: 30000, SessionID: holder.session, Password: holder.password, HasReadOnly: true})
+	again.connect(wire.ConnectRequest{
+		TimeoutMillis: 30000,
+		SessionID:     holder.session,
+		Password:      holder.password,
+		HasReadOnly:   true,
+	})
 	again.do("still mine", wire.OpExists, pathWatch("/ephemeral_close/b", false), x.showStat)
 	again.do("delete by hand", wire.OpDelete, pathVersion("/ephemeral_close/b", 0), nil)
 	watcher.event()
@@ -115,7 +125,12 @@ func scriptSession(x *transcript) {
 	ahead := x.dial("ahead")
 	ahead.connect(wire.ConnectRequest{LastZxidSeen: 1<<63 - 1, TimeoutMillis: 7000, Password: zero})
 	ahead = x.dial("ahead, with a session")
-	ahead.connect(wire.ConnectRequest{LastZxidSeen: 1<<63 - 1, TimeoutMillis: 7000, SessionID: a.session, Password: a.password})
+	ahead.connect(wire.ConnectRequest{
+		LastZxidSeen:  1<<63 - 1,
+		TimeoutMillis: 7000,
+		SessionID:     a.session,
+		Password:      a.password,
+	})
 }
 
 func scriptSessionClient(x *transcript) {

@@ -63,9 +63,12 @@ func scriptCreateRaw(x *transcript) {
 		r.do("bad mode", wire.OpCreate, create("/create_raw/bad", "", mode), x.showPath)
 	}
 	for _, path := range []string{
-		"", "/", "x", "create_raw/x", "/create_raw/", "//create_raw", "/create_raw//x", "/create_raw/.", "/create_raw/../x",
-		"/create_raw/a\x00b", "/create_raw/a\x01b", "/create_raw/a\x7fb", "/create_raw/a\u0085b", "/create_raw/\ue000", "/create_raw/\ufffd",
-		"/create_raw/é", "/create_raw/a b", "/create_raw/…", "/create_raw/😀", "/create_raw/...", "/zookeeper/mine", "/zookeeper", "/create_raw/two",
+		"", "/", "x", "create_raw/x", "/create_raw/", "//create_raw", "/create_raw//x",
+		"/create_raw/.", "/create_raw/../x",
+		"/create_raw/a\x00b", "/create_raw/a\x01b", "/create_raw/a\x7fb", "/create_raw/a\u0085b",
+		"/create_raw/\ue000", "/create_raw/\ufffd",
+		"/create_raw/é", "/create_raw/a b", "/create_raw/…", "/create_raw/😀",
+		"/create_raw/...", "/zookeeper/mine", "/zookeeper", "/create_raw/two",
 	} {
 		r.do("path "+strings.ReplaceAll(path, "\x00", "NUL"), wire.OpCreate, create(path, "", 0), x.showPath)
 	}
@@ -100,7 +103,11 @@ func scriptSequence(x *transcript) {
 	x.logf("set: %s", result(err))
 	next("after a set of the parent")
 	_, err = c.Multi(&zk.CreateRequest{Path: "/sequence/m", Acl: anyone, Flags: zk.FlagSequence},
-		&zk.CreateRequest{Path: "/sequence/m", Acl: anyone, Flags: zk.FlagSequence}, &zk.CheckVersionRequest{Path: "/sequence/none", Version: 0})
+		&zk.CreateRequest{
+			Path:  "/sequence/m",
+			Acl:   anyone,
+			Flags: zk.FlagSequence,
+		}, &zk.CheckVersionRequest{Path: "/sequence/none", Version: 0})
 	x.logf("failing multi: %s", result(err))
 	next("after a failing multi")
 }

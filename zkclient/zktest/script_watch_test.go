@@ -126,7 +126,8 @@ func scriptWatchRestore(x *transcript) {
 		return paths
 	}
 	xid := int32(-8)
-	r.sendAs(xid, wire.OpSetWatches, setWatches(seen, p("changed", "same", "deleted"), p("appeared", "never"), p("children", "quiet", "lost")))
+	r.sendAs(xid, wire.OpSetWatches,
+		setWatches(seen, p("changed", "same", "deleted"), p("appeared", "never"), p("children", "quiet", "lost")))
 	r.until("set watches", xid, nil)
 	r.do("set same", wire.OpSetData, setData("/watch_restore/same", "1", -1), nil)
 	r.do("set changed", wire.OpSetData, setData("/watch_restore/changed", "2", -1), nil)

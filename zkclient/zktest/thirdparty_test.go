@@ -29,7 +29,9 @@ type foreign struct {
 
 var foreigners = []foreign{
 	{"zkCli.sh", "zookeeper", zkCli, tidyCli},
-	{"kazoo", "python3-kazoo", kazoo, func(output string) []string { return strings.Split(shapeForeign(output), "\n") }},
+	{"kazoo", "python3-kazoo", kazoo, func(output string) []string {
+		return strings.Split(shapeForeign(output), "\n")
+	}},
 }
 
 // TestThirdPartyClientsMatchRealZooKeeper runs each client against the real server

@@ -79,8 +79,17 @@ func (x *transcript) zkStat(s *zk.Stat) string {
 		return "no stat"
 	}
 	return x.stat(wire.Stat{
-		Czxid: s.Czxid, Mzxid: s.Mzxid, Ctime: s.Ctime, Mtime: s.Mtime, Version: s.Version, Cversion: s.Cversion,
-		Aversion: s.Aversion, EphemeralOwner: s.EphemeralOwner, DataLength: s.DataLength, NumChildren: s.NumChildren, Pzxid: s.Pzxid,
+		Czxid:          s.Czxid,
+		Mzxid:          s.Mzxid,
+		Ctime:          s.Ctime,
+		Mtime:          s.Mtime,
+		Version:        s.Version,
+		Cversion:       s.Cversion,
+		Aversion:       s.Aversion,
+		EphemeralOwner: s.EphemeralOwner,
+		DataLength:     s.DataLength,
+		NumChildren:    s.NumChildren,
+		Pzxid:          s.Pzxid,
 	})
 }
 

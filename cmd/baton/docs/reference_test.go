@@ -47,22 +47,43 @@ func TestReferenceIsCurrent(t *testing.T) {
 	run, _, err := root.Find([]string{"node", "run"})
 	require.NoError(t, err)
 	data := map[string]any{
-		"Commands": commands, "FlagGroups": groups, "ExitCodes": cli.ExitCodes, "JSON": cli.JSONConvention,
-		"Sections": settingSections(run), "PolicyExample": policyExample(t, run), "Policy": policy.Default(),
-		"Metrics": describeMetrics(t), "Routes": describeRoutes(t), "Import": describeImport(),
+		"Commands":      commands,
+		"FlagGroups":    groups,
+		"ExitCodes":     cli.ExitCodes,
+		"JSON":          cli.JSONConvention,
+		"Sections":      settingSections(run),
+		"PolicyExample": policyExample(t, run),
+		"Policy":        policy.Default(),
+		"Metrics":       describeMetrics(t),
+		"Routes":        describeRoutes(t),
+		"Import":        describeImport(),
 		"Max": map[string]int64{
-			"Body": broker.BodyMax, "Headers": broker.HeadersMax, "Transaction": broker.TransactionMax,
-			"Copies": broker.CopiesMax, "CopyBytes": broker.CopyBytesMax, "CopyCharge": broker.CopyBytes,
-			"Name": destination.NameMax, "Parts": destination.PartsMax, "Identity": destination.IdentityMax,
-			"Selector": selector.TextMax, "SelectorDepth": selector.DepthMax, "Members": election.MaxReplicas,
-			"SelectorRegex": selector.RegexBytesMax,
-			"Series":        metrics.QueuesMax, "Publish": adminapi.PublishMax, "Move": adminapi.MoveMax,
-			"AdminConnections": admin.ConnectionsMax, "AdminMemory": admin.BufferMemory,
-			"Page": adminapi.BrowseLimitMax, "PageBody": adminapi.BrowseBodyMax, "IdleGroups": broker.IdleGroupsMax,
+			"Body":             broker.BodyMax,
+			"Headers":          broker.HeadersMax,
+			"Transaction":      broker.TransactionMax,
+			"Copies":           broker.CopiesMax,
+			"CopyBytes":        broker.CopyBytesMax,
+			"CopyCharge":       broker.CopyBytes,
+			"Name":             destination.NameMax,
+			"Parts":            destination.PartsMax,
+			"Identity":         destination.IdentityMax,
+			"Selector":         selector.TextMax,
+			"SelectorDepth":    selector.DepthMax,
+			"Members":          election.MaxReplicas,
+			"SelectorRegex":    selector.RegexBytesMax,
+			"Series":           metrics.QueuesMax,
+			"Publish":          adminapi.PublishMax,
+			"Move":             adminapi.MoveMax,
+			"AdminConnections": admin.ConnectionsMax,
+			"AdminMemory":      admin.BufferMemory,
+			"Page":             adminapi.BrowseLimitMax,
+			"PageBody":         adminapi.BrowseBodyMax,
+			"IdleGroups":       broker.IdleGroupsMax,
 		},
 	}
 	pages, err := template.New("").Option("missingkey=error").Funcs(template.FuncMap{
-		"size": bytesize.Format, "wrap": wrap,
+		"size":    bytesize.Format,
+		"wrap":    wrap,
 		"anchor":  strings.NewReplacer(" ", "-").Replace,
 		"setting": func(name string) setting { return describeSetting(run.Flags().Lookup(name)) },
 		"listeners": func() (list []setting) {
@@ -135,7 +156,11 @@ type flagGroup struct {
 // A command keeps its own rows unless it has all flags of the group with the same descriptions.
 func extractFlagGroups(t *testing.T, commands []command) []flagGroup {
 	groups := []flagGroup{
-		{Title: "Connection flags", source: "baton", flags: "--cluster --config --endpoints --zk --zk-path --zk-tls --zk-password-file --ca --cert"},
+		{
+			Title:  "Connection flags",
+			source: "baton",
+			flags:  "--cluster --config --endpoints --zk --zk-path --zk-tls --zk-password-file --ca --cert",
+		},
 		{Title: "Credential flags", source: "baton", flags: "--token-file --login --passcode-file"},
 		{Title: "Display flags", source: "baton demo", flags: "--theme --color --ascii --no-mouse"},
 		{Title: "Audience flags", source: "baton demo", flags: "--serve --serve-keys"},
@@ -158,7 +183,9 @@ func extractFlagGroups(t *testing.T, commands []command) []flagGroup {
 		for j := range commands {
 			c := &commands[j]
 			switch {
-			case g.source == "baton" && c.Depth > 0 && every(names, func(name string) bool { return slices.Contains(c.Global, name) }):
+			case g.source == "baton" && c.Depth > 0 && every(names, func(name string) bool {
+				return slices.Contains(c.Global, name)
+			}):
 				c.Global = slices.DeleteFunc(c.Global, func(name string) bool { return slices.Contains(names, name) })
 			case every(rows, func(row string) bool { return strings.Contains(c.Help, row) }):
 				for _, row := range rows {
@@ -214,9 +241,12 @@ func describeCommands(t *testing.T, c *cobra.Command) []command {
 func resetMemoryDefaults(flags *pflag.FlagSet) {
 	l := node.DefaultLimits()
 	for name, size := range map[string]int64{
-		"body-memory": l.Server.BodyMemory, "output-memory": l.Server.OutputMemory,
-		"transaction-memory": l.Broker.TransactionMemory, "topic-memory": l.Broker.MemoryBytes,
-		"proposal-memory": l.Broker.ProposalBytes, "waiting-memory": l.Broker.WaitingBytes,
+		"body-memory":          l.Server.BodyMemory,
+		"output-memory":        l.Server.OutputMemory,
+		"transaction-memory":   l.Broker.TransactionMemory,
+		"topic-memory":         l.Broker.MemoryBytes,
+		"proposal-memory":      l.Broker.ProposalBytes,
+		"waiting-memory":       l.Broker.WaitingBytes,
 		"selector-memory":      l.Broker.SelectorBytes,
 		"connection-memory":    l.Broker.ConnectionBytes,
 		"max-transaction-size": l.Broker.TransactionBytes,
@@ -226,7 +256,10 @@ func resetMemoryDefaults(flags *pflag.FlagSet) {
 		}
 	}
 	like := node.Limits{}.Like("activemq")
-	for name, size := range map[string]int64{"max-body": like.Body, "max-transaction-size": like.Broker.TransactionBytes} {
+	for name, size := range map[string]int64{
+		"max-body":             like.Body,
+		"max-transaction-size": like.Broker.TransactionBytes,
+	} {
 		if f := flags.Lookup(name); f != nil {
 			usage, _, _ := strings.Cut(f.Usage, "; ")
 			f.Usage = usage + "; " + bytesize.Format(size) + " with --like activemq"
@@ -290,7 +323,11 @@ func (sampleNode) Topics() ([]adminapi.Topic, error) {
 	return []adminapi.Topic{{Name: "prices"}}, nil
 }
 func (sampleNode) Queues() []adminapi.Queue {
-	return []adminapi.Queue{{Name: "orders", Selectors: &adminapi.QueueSelectors{}, Alarms: []adminapi.Alarm{{Kind: "messages"}}}}
+	return []adminapi.Queue{{
+		Name:      "orders",
+		Selectors: &adminapi.QueueSelectors{},
+		Alarms:    []adminapi.Alarm{{Kind: "messages"}},
+	}}
 }
 
 type metric struct {

@@ -50,8 +50,13 @@ func dialJMS(agent, broker string) (client, error) {
 }
 
 func (c *jmsClient) do(op string, args fields, w wait) (r result, err error) {
-	request := url.Values{"op": {op}, "uri": {c.uri}, "expect": {fmt.Sprint(w.expect)},
-		"patience": {fmt.Sprint(w.patience.Milliseconds())}, "quiet": {fmt.Sprint(w.quiet.Milliseconds())}}
+	request := url.Values{
+		"op":       {op},
+		"uri":      {c.uri},
+		"expect":   {fmt.Sprint(w.expect)},
+		"patience": {fmt.Sprint(w.patience.Milliseconds())},
+		"quiet":    {fmt.Sprint(w.quiet.Milliseconds())},
+	}
 	for name, value := range args {
 		request.Set(name, value)
 	}

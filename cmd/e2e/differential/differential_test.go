@@ -218,12 +218,21 @@ func startBrokers(t *testing.T, s setup, binary, agent string) (activeMQ, baton 
 	require.NoError(t, source.Execute(&expanded, s))
 	xml := filepath.Join(dir, "activemq.xml")
 	require.NoError(t, os.WriteFile(xml, expanded.Bytes(), 0o600))
-	reference, err := activemq.Start(ctx, activemq.Config{Home: activeMQHome, Dir: dir, File: xml, STOMP: activeMQ.stomp,
-		JVMArgs: append(slices.Clone(smallJVM), "-Xmx2g", "-Dactivemq.classpath="+xstreamJar)})
+	reference, err := activemq.Start(ctx, activemq.Config{
+		Home:    activeMQHome,
+		Dir:     dir,
+		File:    xml,
+		STOMP:   activeMQ.stomp,
+		JVMArgs: append(slices.Clone(smallJVM), "-Xmx2g", "-Dactivemq.classpath="+xstreamJar),
+	})
 	require.NoError(t, err)
 	t.Cleanup(reference.Close)
 
-	baton = broker{stomp: fmt.Sprint("127.0.0.1:", port+2), openwire: fmt.Sprint("127.0.0.1:", port+3), agent: activeMQ.agent}
+	baton = broker{
+		stomp:    fmt.Sprint("127.0.0.1:", port+2),
+		openwire: fmt.Sprint("127.0.0.1:", port+3),
+		agent:    activeMQ.agent,
+	}
 	startNode(t, binary, xml, baton)
 	if s.StoreLimit > 0 {
 		// ActiveMQ has no time limit that a longer period could reach.

@@ -53,14 +53,18 @@ var intended = map[string]func(d difference) bool{
 			return s.op == "subscribe" && (s.durable() || s.anyOrder) || s.op == "ack" && s.protocol == overJMS && s.args["index"] != ""
 		})
 		if d.is("messages") { // with the flag, a JMS client that allows no redelivery rejects the message
-			return unreliable && len(d.baton) < len(d.activeMQ) && d.hasStep(func(s step) bool { return s.args["maximumRedeliveries"] == "0" }) &&
+			return unreliable && len(d.baton) < len(d.activeMQ) && d.hasStep(func(s step) bool {
+				return s.args["maximumRedeliveries"] == "0"
+			}) &&
 				d.differsOnlyIn(func(send step) bool { return d.wasReceived(labelOf(send.args)) })
 		}
 		return d.is("redelivered", "property JMSXDeliveryCount") && unreliable && d.wasReceived(labelOf(d.message)) &&
 			d.baton != absent && (d.baton == "true" || d.baton != "false" && d.baton > d.activeMQ)
 	},
 	"stomp-delivery-count": func(d difference) bool {
-		stompAcks := d.hasStep(func(s step) bool { return s.op == "subscribe" && strings.HasPrefix(s.args["ack"], "client") })
+		stompAcks := d.hasStep(func(s step) bool {
+			return s.op == "subscribe" && strings.HasPrefix(s.args["ack"], "client")
+		})
 		if d.is("messages") { // the higher count makes ActiveMQ's JMS client reject a message
 			return stompAcks && d.hasStep(func(s step) bool { return s.args["maximumRedeliveries"] != "" }) &&
 				d.differsOnlyIn(func(send step) bool { return d.wasReceived(labelOf(send.args)) })
@@ -90,7 +94,8 @@ var intended = map[string]func(d difference) bool{
 		})
 	},
 	"browser-redelivery": func(d difference) bool {
-		return d.steps[d.step].client == "browser" && d.is("redelivered", "property JMSXDeliveryCount", "property JMSXGroupFirstForConsumer")
+		return d.steps[d.step].client == "browser" && d.is("redelivered", "property JMSXDeliveryCount",
+			"property JMSXGroupFirstForConsumer")
 	},
 	"redelivery-order": func(d difference) bool {
 		activeMQ := strings.Fields(d.activeMQ)
@@ -99,7 +104,9 @@ var intended = map[string]func(d difference) bool{
 	},
 	"non-persistent-order": func(d difference) bool {
 		sends := func(persistent bool) bool {
-			return d.hasStep(func(s step) bool { return s.op == "send" && (s.args["persistent"] == "true") == persistent })
+			return d.hasStep(func(s step) bool {
+				return s.op == "send" && (s.args["persistent"] == "true") == persistent
+			})
 		}
 		return d.is("property JMSXGroupFirstForConsumer") && sends(true) && sends(false)
 	},
@@ -272,7 +279,9 @@ func (d difference) differsOnlyIn(condition func(send step) bool) bool {
 	activeMQ := strings.Fields(d.activeMQ)
 	baton := strings.Fields(d.baton)
 	all := slices.Sorted(slices.Values(slices.Concat(activeMQ, baton)))
-	i := slices.IndexFunc(all, func(label string) bool { return slices.Contains(activeMQ, label) != slices.Contains(baton, label) })
+	i := slices.IndexFunc(all, func(label string) bool {
+		return slices.Contains(activeMQ, label) != slices.Contains(baton, label)
+	})
 	return d.is("messages") && i >= 0 && condition(d.sendOf(all[i]))
 }
 

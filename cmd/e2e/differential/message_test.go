@@ -70,14 +70,19 @@ func (c *connection) setProperty(args fields, javaType, name, value string) {
 // headers returns the arguments that both protocols have. The property "label" identifies the message.
 func (g *generator) headers(c *connection) fields {
 	g.sent++
-	args := fields{"destination": g.destination(c, pick(g, g.targets...)), "persistent": g.persistence, "label": fmt.Sprintf("m%02d", g.sent)}
+	args := fields{
+		"destination": g.destination(c, pick(g, g.targets...)),
+		"persistent":  g.persistence,
+		"label":       fmt.Sprintf("m%02d", g.sent),
+	}
 	if g.persistence == "mixed" {
 		args["persistent"] = pick(g, "true", "false")
 	}
 	g.maybe(30, args, "priority", "0", "4", "5", "9")
 	g.maybe(25, args, "correlation-id", "c-1", "ID:host-1:2", "größe")
 	g.maybe(25, args, "type", "order", "a b")
-	g.maybe(25, args, "reply-to", g.destination(c, "queue://replies"), g.destination(c, "topic://replies"), g.destination(c, "temp-queue://r"))
+	g.maybe(25, args, "reply-to", g.destination(c, "queue://replies"), g.destination(c, "topic://replies"),
+		g.destination(c, "temp-queue://r"))
 	g.maybe(60, args, "color", "red", "green", "")
 	g.maybe(60, args, "n", "0", "1", "2", "3")
 	g.maybe(30, args, "flag", "true", "false")
@@ -123,8 +128,15 @@ func (g *generator) completeJMS(args fields) {
 	g.maybe(95, args, "body", base64.StdEncoding.EncodeToString([]byte(body)))
 	g.maybe(15, args, "ttl", "3600000")
 	g.maybe(5, args, "no-timestamp", "true")
-	types := fields{"label": "String", "color": "String", "note": "String", "JMSXGroupID": "String", "JMSXGroupSeq": "Integer",
-		"flag": pick(g, "Boolean", "Boolean", "String"), "n": pick(g, "Integer", "Integer", "Long", "Short", "Byte", "Float", "Double", "String")}
+	types := fields{
+		"label":        "String",
+		"color":        "String",
+		"note":         "String",
+		"JMSXGroupID":  "String",
+		"JMSXGroupSeq": "Integer",
+		"flag":         pick(g, "Boolean", "Boolean", "String"),
+		"n":            pick(g, "Integer", "Integer", "Long", "Short", "Byte", "Float", "Double", "String"),
+	}
 	for name, javaType := range types {
 		if value, ok := args[name]; ok {
 			delete(args, name)
@@ -179,7 +191,10 @@ func (g *generator) sendInvalid(c *connection) {
 		step{op: "send", args: fields{"destination": target, "amq-msg-type": "unknown"}},
 		step{op: "subscribe", args: fields{"id": "x", "destination": target, "selector": "color = "}},
 		step{op: "subscribe", args: fields{"id": "x"}},
-		step{op: "subscribe", args: fields{"id": "x", "destination": "/queue/SCOPE.other", "activemq.subscriptionName": "x"}},
+		step{
+			op:   "subscribe",
+			args: fields{"id": "x", "destination": "/queue/SCOPE.other", "activemq.subscriptionName": "x"},
+		},
 		step{op: "unsubscribe", args: fields{"id": "unknown"}},
 		step{op: "commit", args: fields{}},
 	)

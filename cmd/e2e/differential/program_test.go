@@ -80,13 +80,38 @@ var topologies = []topology{
 	{"consumer priority", []string{queueA}, []source{{name: queueA, rank: "priority"}, {name: queueA}}, []string{queueA}},
 	{"topic", []string{topicA}, []source{{name: topicA}, {name: topicA, durable: true}}, []string{topicA}},
 	{"wildcard queue", []string{queueA, queueB}, []source{{name: "queue://SCOPE.>", anyOrder: true}}, []string{queueA, queueB}},
-	{"wildcard queue", []string{queueA, queueB}, []source{{name: "queue://SCOPE.*"}, {name: "queue://SCOPE.*.c"}}, []string{queueA, queueB}},
+	{
+		"wildcard queue",
+		[]string{queueA, queueB},
+		[]source{{name: "queue://SCOPE.*"}, {name: "queue://SCOPE.*.c"}},
+		[]string{queueA, queueB},
+	},
 	{"wildcard topic", []string{topicA, topicB}, []source{{name: "topic://SCOPE.*"}, {name: "topic://SCOPE.>"}}, nil},
-	{"wildcard topic", []string{topicA, topicB}, []source{{name: "topic://SCOPE.>", durable: true, anyOrder: true}}, []string{topicA, topicB}},
-	{"composite send", []string{queueA + "," + topicA, queueA + "," + queueB}, []source{{name: queueA}, {name: topicA}}, []string{queueA, queueB}},
+	{
+		"wildcard topic",
+		[]string{topicA, topicB},
+		[]source{{name: "topic://SCOPE.>", durable: true, anyOrder: true}},
+		[]string{topicA, topicB},
+	},
+	{
+		"composite send",
+		[]string{queueA + "," + topicA, queueA + "," + queueB},
+		[]source{{name: queueA}, {name: topicA}},
+		[]string{queueA, queueB},
+	},
 	{"composite consumer", []string{queueA, queueB}, []source{{name: queueA + "," + queueB, anyOrder: true}}, []string{queueA, queueB}},
-	{"virtual topic", []string{virtualA, virtualA, groupA}, []source{{name: groupA}, {name: groupB}, {name: virtualA}}, []string{groupA, groupB}},
-	{"wildcard virtual topic", []string{virtualA, virtualB}, []source{{name: groupPattern}, {name: groupA}}, []string{groupPattern, groupA}},
+	{
+		"virtual topic",
+		[]string{virtualA, virtualA, groupA},
+		[]source{{name: groupA}, {name: groupB}, {name: virtualA}},
+		[]string{groupA, groupB},
+	},
+	{
+		"wildcard virtual topic",
+		[]string{virtualA, virtualB},
+		[]source{{name: groupPattern}, {name: groupA}},
+		[]string{groupPattern, groupA},
+	},
 }
 
 // A connection is the generator's view of one client.

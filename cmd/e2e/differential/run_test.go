@@ -194,7 +194,9 @@ func (d difference) String() string {
 
 // indexOf returns the index of the step that sent the message with a label, or -1.
 func (d difference) indexOf(label string) int {
-	return slices.IndexFunc(d.steps, func(s step) bool { return s.op == "send" && label != "" && labelOf(s.args) == label })
+	return slices.IndexFunc(d.steps, func(s step) bool {
+		return s.op == "send" && label != "" && labelOf(s.args) == label
+	})
 }
 
 // sendOf returns the step that sent the message with a label, or the zero step.
@@ -225,9 +227,23 @@ func compare(steps []step, activeMQ, baton []result) (found []difference) {
 	for i, b := range baton {
 		a := activeMQ[i]
 		if a.outcome != b.outcome {
-			return append(found, difference{step: i, steps: steps, earlier: baton[:i], field: "outcome", activeMQ: a.outcome, baton: b.outcome})
+			return append(found, difference{
+				step:     i,
+				steps:    steps,
+				earlier:  baton[:i],
+				field:    "outcome",
+				activeMQ: a.outcome,
+				baton:    b.outcome,
+			})
 		} else if labels(a) != labels(b) || len(a.messages) != len(b.messages) {
-			return append(found, difference{step: i, steps: steps, earlier: baton[:i], field: "messages", activeMQ: labels(a), baton: labels(b)})
+			return append(found, difference{
+				step:     i,
+				steps:    steps,
+				earlier:  baton[:i],
+				field:    "messages",
+				activeMQ: labels(a),
+				baton:    labels(b),
+			})
 		}
 		for j, want := range a.messages {
 			d := difference{step: i, steps: steps, earlier: baton[:i], message: want}

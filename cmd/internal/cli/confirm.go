@@ -44,7 +44,9 @@ type Effect struct {
 }
 
 // Effectf returns an Effect with a formatted text.
-func Effectf(format string, args ...any) Effect { return Effect{Text: fmt.Sprintf(format, args...)} }
+func Effectf(format string, args ...any) Effect {
+	return Effect{Text: fmt.Sprintf(format, args...)}
+}
 
 // WithMessageCount returns a copy of the effect with the number of affected messages set.
 func (e Effect) WithMessageCount(messages uint64) Effect {

@@ -105,9 +105,11 @@ func defaultContext(cmd *cobra.Command) (string, error) {
 	case len(demos) == 0, usesEndpoints(cmd.Flags()):
 		return current, nil
 	case current == "":
-		return "", UsageError("a demo is running and a context exists: select one with --cluster %s, or %s", all[0], strings.Join(demos, ", or "))
+		return "", UsageError("a demo is running and a context exists: select one with --cluster %s, or %s",
+			all[0], strings.Join(demos, ", or "))
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the current context %q; select the running demo with %s\n", current, strings.Join(demos, ", or "))
+	fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the current context %q; select the running demo with %s\n",
+		current, strings.Join(demos, ", or "))
 	return current, nil
 }
 

@@ -22,7 +22,8 @@ func findDemo(cmd *cobra.Command) (at control.ZKLocation, err error) {
 	contexts := "--cluster " + strings.Join(KnownClusters(), ", or --cluster ")
 	switch hasContexts := len(KnownClusters()) > 0; {
 	case len(demos) > 1:
-		return at, UsageError("no cluster is selected, and %d demos are running: select one with %s", len(demos), strings.Join(flags, ", or "))
+		return at, UsageError("no cluster is selected, and %d demos are running: select one with %s",
+			len(demos), strings.Join(flags, ", or "))
 	case len(demos) == 0 && hasContexts:
 		return at, UsageError("no cluster is selected: use %s, or set a default with baton context use", contexts)
 	case len(demos) == 0:
@@ -98,7 +99,9 @@ func isolateDemo(cmd *cobra.Command) {
 		return
 	}
 	zk, _ := fs.Lookup("zk").Value.(zkServersFlag)
-	named := slices.ContainsFunc(demos, func(d RunningDemo) bool { return slices.Equal(d.ZooKeeper, zk.Servers) && d.Path == zk.Path })
+	named := slices.ContainsFunc(demos, func(d RunningDemo) bool {
+		return slices.Equal(d.ZooKeeper, zk.Servers) && d.Path == zk.Path
+	})
 	switch selected := slices.Contains(selectorFlags, fromEnv[0]); {
 	case OnCommandLine(fs, "zk") && !named:
 	case OnCommandLine(fs, "zk") || !selected:
@@ -106,6 +109,7 @@ func isolateDemo(cmd *cobra.Command) {
 			_ = fs.Lookup(name).Value.Set("") // checkEndpoints has cleared --endpoints, and the other flags are strings
 		}
 	case !named:
-		fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the cluster in %s; select the running demo with %s\n", EnvName(fromEnv[0]), strings.Join(flags, ", or "))
+		fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the cluster in %s; select the running demo with %s\n",
+			EnvName(fromEnv[0]), strings.Join(flags, ", or "))
 	}
 }

@@ -118,7 +118,8 @@ func (d *Cluster) readElectionState(ctx context.Context, at Target, book *Addres
 		book.Admin, book.ClusterID = published, ""
 		readFromNodes()
 	case unreachable && !known:
-		return fmt.Errorf("%w; to reach the nodes without ZooKeeper, use --endpoints HOST:PORT,... or, on a node's host, --config FILE", err)
+		return fmt.Errorf("%w; to reach the nodes without ZooKeeper, use --endpoints HOST:PORT,... or, on a node's host, --config FILE",
+			err)
 	case unreachable && ctx.Err() == nil:
 		d.ZooKeeperErr = err
 		if !at.PrefersNodes() { // the nodes may still be connected to ZooKeeper

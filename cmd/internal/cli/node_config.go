@@ -23,9 +23,12 @@ type nodeConfigFlag struct {
 	localNode map[string]string // admin address of the configured node, by its ID
 }
 
-func (c *nodeConfigFlag) String() string     { return c.path }
-func (c *nodeConfigFlag) Type() string       { return "file" }
-func (c *nodeConfigFlag) Set(s string) error { c.path = s; return nil }
+func (c *nodeConfigFlag) String() string { return c.path }
+func (c *nodeConfigFlag) Type() string   { return "file" }
+func (c *nodeConfigFlag) Set(s string) error {
+	c.path = s
+	return nil
+}
 
 // selectedNodeConfig returns the value of --config if it selects the cluster, or else nil. Any other
 // way to select a cluster overrides BATON_CONFIG.

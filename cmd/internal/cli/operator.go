@@ -79,7 +79,8 @@ func (i *LoginFlags) AddFlags(c *cobra.Command) {
 // error, because nodes reject it even with a client certificate.
 func (i *LoginFlags) Passcode() (string, error) {
 	if i.Login != "" && i.PasscodeFile == "" {
-		return "", UsageError("--login %s needs a password: add --passcode-file, or omit --login to authenticate with a certificate", i.Login)
+		return "", UsageError("--login %s needs a password: add --passcode-file, or omit --login to authenticate with a certificate",
+			i.Login)
 	}
 	return ReadSecret("passcode-file", i.PasscodeFile)
 }

@@ -160,7 +160,12 @@ func (n *Node) query(ctx context.Context, at Target, book AddressBook) {
 			return
 		}
 		n.Status.Peers = id.Peers
-		s = adminapi.Status{Node: id.Node, ClusterID: id.ClusterID, ZooKeeper: adminapi.ZooKeeper{Path: id.ZKPath}, Addresses: adminapi.Addresses{listener.STOMP: id.Stomp}}
+		s = adminapi.Status{
+			Node:      id.Node,
+			ClusterID: id.ClusterID,
+			ZooKeeper: adminapi.ZooKeeper{Path: id.ZKPath},
+			Addresses: adminapi.Addresses{listener.STOMP: id.Stomp},
+		}
 	case n.Err != nil:
 		return
 	}
@@ -337,8 +342,14 @@ func (d Cluster) deriveSnapshot() (snap group.Snapshot) {
 
 // clusterRecordOf derives the members, the epoch and the leader from the leader's status.
 func clusterRecordOf(leader adminapi.Status) *group.ClusterData {
-	c := &group.ClusterData{ClusterID: leader.ClusterID, Replicas: leader.Quorum.Replicas, Epoch: leader.Epoch,
-		Phase: group.PhaseElected, Leader: leader.Node, Members: map[string]group.Registration{leader.Node: {Incarnation: leader.Incarnation}}}
+	c := &group.ClusterData{
+		ClusterID: leader.ClusterID,
+		Replicas:  leader.Quorum.Replicas,
+		Epoch:     leader.Epoch,
+		Phase:     group.PhaseElected,
+		Leader:    leader.Node,
+		Members:   map[string]group.Registration{leader.Node: {Incarnation: leader.Incarnation}},
+	}
 	for _, id := range leader.Quorum.Missing {
 		c.Members[id] = group.Registration{}
 	}

@@ -72,7 +72,10 @@ const CommandLineOnly = "baton-command-line-only"
 
 // localClusterEnv lists the flags that [IgnoreClusterEnv] still reads from the environment. None of
 // them selects or configures another cluster.
-var localClusterEnv = []string{"theme", "color", "ascii", "no-mouse", "output", "record", "record-dir", "serve", "serve-keys", "base-port", "headless", "fault", "seats", "seed", "timeout"}
+var localClusterEnv = []string{
+	"theme", "color", "ascii", "no-mouse", "output", "record", "record-dir", "serve",
+	"serve-keys", "base-port", "headless", "fault", "seats", "seed", "timeout",
+}
 
 // IgnoreClusterEnv makes a command that starts a local cluster ignore the environment variables that
 // may be meant for another cluster, such as BATON_DATA_DIR and BATON_SYNC. Call it after all flags
@@ -149,13 +152,19 @@ type ConfigFile struct {
 	Sections map[string]func(file []byte) error
 }
 
-func (c *ConfigFile) String() string     { return c.path }
-func (c *ConfigFile) Type() string       { return "file" }
-func (c *ConfigFile) Set(s string) error { c.path = s; return nil }
+func (c *ConfigFile) String() string { return c.path }
+func (c *ConfigFile) Type() string   { return "file" }
+func (c *ConfigFile) Set(s string) error {
+	c.path = s
+	return nil
+}
 
 // relativePathFlags lists the flags whose relative paths are resolved against the directory of the
 // configuration file.
-var relativePathFlags = []string{"tls", "zk-tls", "ca", "cert", "users", "zk-password-file", "token-file", "repl-token-file", "admin-token-file", "passcode-file"}
+var relativePathFlags = []string{
+	"tls", "zk-tls", "ca", "cert", "users", "zk-password-file", "token-file",
+	"repl-token-file", "admin-token-file", "passcode-file",
+}
 
 // load reads the file and applies its settings to the flags that are not already set.
 func (c *ConfigFile) load(fs *pflag.FlagSet, given map[string]bool) error {

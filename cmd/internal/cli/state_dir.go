@@ -17,7 +17,10 @@ import (
 // $XDG_STATE_HOME/baton, or ~/.local/state/baton by default. If that directory is not writable, it
 // is a private directory in /tmp or $TMPDIR.
 func StateDir() (dir string, err error) {
-	err = UseStateDir(func(candidate string) error { dir = candidate; return nil })
+	err = UseStateDir(func(candidate string) error {
+		dir = candidate
+		return nil
+	})
 	return dir, err
 }
 

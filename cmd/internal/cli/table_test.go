@@ -22,7 +22,8 @@ func TestTable(t *testing.T) {
 	}
 	all := write(0)
 	require.Contains(t, all[2], long+"10  12345  0     waits", "nothing is cut where nobody counts cells")
-	require.Equal(t, component.Width(all[1][:strings.Index(all[1], "1")]), strings.Index(all[0], "DEPTH"), "a Chinese letter fills two cells")
+	require.Equal(t, component.Width(all[1][:strings.Index(all[1], "1")]), strings.Index(all[0], "DEPTH"),
+		"a Chinese letter fills two cells")
 	narrow := write(38)
 	require.NotContains(t, narrow[0], "DEAD", "zeros tell nothing")
 	require.Regexp(t, `^ap-.*….*tenant-0010  12345  waits$`, narrow[2])

@@ -59,7 +59,13 @@ func VersionCommand() *cobra.Command {
 				return Printf(cmd, map[string]string{"image_name": ImageName()}, "%s\n", ImageName())
 			}
 			b := readBuildInfo()
-			result := map[string]string{"version": b.version, "commit": b.commit, "go_version": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH}
+			result := map[string]string{
+				"version":    b.version,
+				"commit":     b.commit,
+				"go_version": runtime.Version(),
+				"os":         runtime.GOOS,
+				"arch":       runtime.GOARCH,
+			}
 			return Printf(cmd, result, "baton %s\ncommit %s\n%s %s/%s\n", b.version, b.commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 		},
 	}

@@ -157,7 +157,8 @@ func readZooKeeper(ctx context.Context, at Target) (snap group.Snapshot, publish
 }
 
 func noClusterError(at Target) error {
-	return Exit(ExitUnreachable, fmt.Errorf("there is no cluster at %s on %s: start the nodes, or check --zk-path", at.Path, strings.Join(at.Servers, ",")))
+	return Exit(ExitUnreachable, fmt.Errorf("there is no cluster at %s on %s: start the nodes, or check --zk-path",
+		at.Path, strings.Join(at.Servers, ",")))
 }
 
 // ZKAuthError returns the usage error for missing or wrong ZooKeeper credentials.
@@ -165,5 +166,6 @@ func ZKAuthError(at Target) error {
 	if at.ZKPasswordFile == "" {
 		return UsageError("%s in ZooKeeper requires authentication: pass the nodes' password file with --zk-password-file", at.Path)
 	}
-	return UsageError("%s in ZooKeeper denies access to the credentials in --zk-password-file %s: use the same file as the nodes", at.Path, at.ZKPasswordFile)
+	return UsageError("%s in ZooKeeper denies access to the credentials in --zk-password-file %s: use the same file as the nodes",
+		at.Path, at.ZKPasswordFile)
 }

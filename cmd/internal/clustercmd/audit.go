@@ -104,5 +104,6 @@ func auditRow(c adminapi.AuditEntry) string {
 	if c.Messages != nil {
 		messages = strconv.FormatUint(*c.Messages, 10)
 	}
-	return cli.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s", c.At.Local().Format(time.DateTime), c.Node, c.User, c.Remote, c.Verb, c.What, messages, c.Outcome)
+	return cli.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s",
+		c.At.Local().Format(time.DateTime), c.Node, c.User, c.Remote, c.Verb, c.What, messages, c.Outcome)
 }

@@ -117,7 +117,14 @@ func verifyFile(cmd *cobra.Command, name string) (m snapshot.Manifest, err error
 
 // printBackup prints the summary of a backup. `stream` describes the file name "-".
 func printBackup(cmd *cobra.Command, name, stream string, m snapshot.Manifest) error {
-	result := map[string]any{"file": name, "verified": true, "cluster_id": m.ClusterID, "position": m.End, "epoch": m.Epoch, "log_bytes": m.End - m.Start}
+	result := map[string]any{
+		"file":       name,
+		"verified":   true,
+		"cluster_id": m.ClusterID,
+		"position":   m.End,
+		"epoch":      m.Epoch,
+		"log_bytes":  m.End - m.Start,
+	}
 	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n", describeFile(name, stream), m.ClusterID, m.End, m.Epoch, m.End-m.Start)
 }
 
@@ -151,7 +158,8 @@ Nodes of the old cluster cannot join the new one.`,
 			if cli.DryRun(cmd) {
 				_, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 					m, err := verifyFile(cmd, args[0])
-					return cli.Effectf("This restores %d bytes of log to %s as node %s. The directory must be empty.", m.End-m.Start, dir, id), err
+					return cli.Effectf("This restores %d bytes of log to %s as node %s. The directory must be empty.",
+						m.End-m.Start, dir, id), err
 				})
 				return err
 			}

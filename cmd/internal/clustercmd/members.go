@@ -118,7 +118,8 @@ type memberChange struct {
 
 func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
 	if d.Snapshot.Cluster == nil {
-		return cli.Effect{}, cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s", cmp.Or(d.Outage(), "see baton status")))
+		return cli.Effect{}, cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s",
+			cmp.Or(d.Outage(), "see baton status")))
 	}
 	before := slices.Sorted(maps.Keys(d.Snapshot.Cluster.Members))
 	after := slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, ch.join))))
@@ -142,7 +143,11 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 		waiting, err := ch.step(ctx)
 		switch n := len(ch.target); {
 		case err == nil && waiting == "":
-			return cli.Printf(cmd, map[string]any{"members": ch.target, "quorum": quorum.Size(n), "rotate_zk_password": ch.advice != ""},
+			return cli.Printf(cmd, map[string]any{
+				"members":            ch.target,
+				"quorum":             quorum.Size(n),
+				"rotate_zk_password": ch.advice != "",
+			},
 				"membership changed: the members are %s; a quorum is %d of %d\n%s", strings.Join(ch.target, ", "), quorum.Size(n), n, ch.advice)
 		case ctx.Err() != nil:
 		case err != nil:
@@ -240,7 +245,8 @@ func changeProgress(snap group.Snapshot, wanted []string) (waiting string, err e
 	case done && c.Outgoing == nil:
 		return "", nil
 	case !done && !slices.Equal(c.Target, wanted):
-		return "", fmt.Errorf("the change was canceled, or ZooKeeper lost it: the members are %s; run the command again to retry", strings.Join(members, ", "))
+		return "", fmt.Errorf("the change was canceled, or ZooKeeper lost it: the members are %s; run the command again to retry",
+			strings.Join(members, ", "))
 	}
 	var all []string
 	for _, id := range wanted {
@@ -283,7 +289,8 @@ membership change, a node is shown as joining or leaving.`,
 				return err
 			}
 			if d.Snapshot.Cluster == nil {
-				return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s", cmp.Or(d.Outage(), "the cluster has no record in ZooKeeper")))
+				return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s",
+					cmp.Or(d.Outage(), "the cluster has no record in ZooKeeper")))
 			}
 			return cli.PrintTable(cmd, listMembers(d), "NODE\tMEMBERSHIP\tROLE\tSTATE\tSTOMP\tADMIN\tVERSION", memberRow)
 		},

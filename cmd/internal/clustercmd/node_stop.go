@@ -53,7 +53,8 @@ func (f *stopFlags) confirm(cmd *cobra.Command, id, cause, outcome string) (c ad
 			}
 		}
 		n, _ := d.Node(id)
-		return cli.Effectf("This %ss %s (%s).%s %s%s", cause, id, n.Status.Role, describeQuorumWithout(d, id), outcome, describeCluster(&f.Target, d)), nil
+		return cli.Effectf("This %ss %s (%s).%s %s%s",
+			cause, id, n.Status.Role, describeQuorumWithout(d, id), outcome, describeCluster(&f.Target, d)), nil
 	})
 	c = clusterOf(cmd, &f.OperatorFlags, d)
 	c.Force = f.force.set
@@ -62,8 +63,11 @@ func (f *stopFlags) confirm(cmd *cobra.Command, id, cause, outcome string) (c ad
 
 // clusterOf returns the discovered nodes. Progress messages go to standard error.
 func clusterOf(cmd *cobra.Command, o *cli.OperatorFlags, d cli.Cluster) adminapi.Cluster {
-	c := adminapi.Cluster{Nodes: map[string]string{}, HTTP: o.Nodes,
-		Progress: func(_, text string) { fmt.Fprintln(cmd.ErrOrStderr(), escape.Lines(text)) }}
+	c := adminapi.Cluster{
+		Nodes:    map[string]string{},
+		HTTP:     o.Nodes,
+		Progress: func(_, text string) { fmt.Fprintln(cmd.ErrOrStderr(), escape.Lines(text)) },
+	}
 	for _, id := range d.NodeIDs() {
 		if n, listed := d.Node(id); listed {
 			c.Nodes[id] = n.Member.Data.Admin
@@ -153,10 +157,15 @@ leadership, sync its files or close its ZooKeeper session. It starts again after
 			if err := c.Kill(cmd.Context(), id, delay); err != nil {
 				return err
 			}
-			return cli.Printf(cmd, map[string]any{"node": id, "killed": true, "delay_ms": delay.Milliseconds()}, "node %q was killed and starts again in %v\n", id, delay)
+			return cli.Printf(cmd, map[string]any{
+				"node":     id,
+				"killed":   true,
+				"delay_ms": delay.Milliseconds(),
+			}, "node %q was killed and starts again in %v\n", id, delay)
 		},
 	}
-	c.Flags().DurationVar(&delay, "delay", adminapi.DefaultKillDelay, fmt.Sprintf("time for which the node stays down; at most %v", adminapi.MaxKillDelay))
+	c.Flags().DurationVar(&delay, "delay", adminapi.DefaultKillDelay, fmt.Sprintf("time for which the node stays down; at most %v",
+		adminapi.MaxKillDelay))
 	return f.addFlags(c)
 }
 

@@ -71,7 +71,10 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 	}
 	if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 		prompted = true
-		return cli.Effect{Text: "This discards all data that is not in the log of " + report.Source + ".", Details: report}, nil
+		return cli.Effect{
+			Text:    "This discards all data that is not in the log of " + report.Source + ".",
+			Details: report,
+		}, nil
 	}); !ok {
 		return err
 	}
@@ -126,8 +129,15 @@ func previewRecovery(ctx context.Context, at cli.Target) (p recoveryPreview, err
 	}
 	for _, n := range d.Nodes {
 		if s := n.Status; n.Err == nil {
-			p.nodes = append(p.nodes, adminapi.RecoveryNode{Node: s.Node, ClusterID: s.ClusterID, Incarnation: s.Incarnation,
-				Version: s.Version, Role: s.Role, Epoch: s.Epoch, Storage: &s.Storage})
+			p.nodes = append(p.nodes, adminapi.RecoveryNode{
+				Node:        s.Node,
+				ClusterID:   s.ClusterID,
+				Incarnation: s.Incarnation,
+				Version:     s.Version,
+				Role:        s.Role,
+				Epoch:       s.Epoch,
+				Storage:     &s.Storage,
+			})
 		}
 	}
 	err = cli.Exit(cli.ExitUnreachable, errors.New("no node is running: start the nodes first"))
@@ -161,7 +171,9 @@ func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error)
 		var pending error
 		for _, n := range d.Nodes {
 			id := n.Member.Data.Node
-			answers := slices.ContainsFunc(d.Nodes, func(o cli.Node) bool { return o.Err == nil && o.Status.Node == id })
+			answers := slices.ContainsFunc(d.Nodes, func(o cli.Node) bool {
+				return o.Err == nil && o.Status.Node == id
+			})
 			switch {
 			case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
 				return d, n.Err
@@ -208,7 +220,11 @@ func describeEnd(e record.LogEnd) string {
 
 // apply starts the recovery, waits for a leader to serve, and returns the leader's status.
 func (p recoveryPreview) apply(ctx context.Context, at cli.Target) (adminapi.Status, error) {
-	started, err := p.node.Recover(ctx, adminapi.RecoveryRequest{Nodes: p.nodes, Source: p.report.Source, Version: p.report.Version})
+	started, err := p.node.Recover(ctx, adminapi.RecoveryRequest{
+		Nodes:   p.nodes,
+		Source:  p.report.Source,
+		Version: p.report.Version,
+	})
 	if errors.Is(err, adminapi.ErrDenied) {
 		return adminapi.Status{}, err
 	}

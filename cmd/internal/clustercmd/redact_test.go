@@ -39,12 +39,18 @@ func TestRedactLogLine(t *testing.T) {
 
 func TestRedactStatusAndEvents(t *testing.T) {
 	status := adminapi.Status{
-		History: adminapi.History{Symptoms: []adminapi.Symptom{{Kind: string(problem.DeadLettering), Detail: "SECRET"}, {Kind: string(problem.DiskSlow), Detail: "KEPT"}}},
-		Halt:    &adminapi.Halt{Contents: []adminapi.HaltRecord{{Detail: "selector=SECRET"}}},
-		Users:   &adminapi.Users{Problem: "line 3: SECRET"},
+		History: adminapi.History{Symptoms: []adminapi.Symptom{
+			{Kind: string(problem.DeadLettering), Detail: "SECRET"},
+			{Kind: string(problem.DiskSlow), Detail: "KEPT"},
+		}},
+		Halt:  &adminapi.Halt{Contents: []adminapi.HaltRecord{{Detail: "selector=SECRET"}}},
+		Users: &adminapi.Users{Problem: "line 3: SECRET"},
 	}
 	redactStatus(&status)
-	text, err := json.Marshal([]any{status, redactEvent(adminapi.Event{Kind: adminapi.KindUsers, Text: "cannot reload the users file: SECRET"})})
+	text, err := json.Marshal([]any{
+		status,
+		redactEvent(adminapi.Event{Kind: adminapi.KindUsers, Text: "cannot reload the users file: SECRET"}),
+	})
 	assert.NoError(t, err)
 	assert.NotContains(t, string(text), "SECRET")
 	assert.Contains(t, string(text), "KEPT")

@@ -54,7 +54,8 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				r, err := send(cmd.Context(), true)
-				return cli.Effectf("This permanently revokes %s and closes the affected connections.%s", r.Entry, describeInUse(r, " ")), err
+				return cli.Effectf("This permanently revokes %s and closes the affected connections.%s",
+					r.Entry, describeInUse(r, " ")), err
 			}); !ok {
 				return err
 			}
@@ -130,7 +131,10 @@ func readRevocation(file string) (r adminapi.Revoke, err error) {
 	}
 	name, _ := certs.NameOf(leaf)
 	c := certs.Describe(leaf)
-	return adminapi.Revoke{Cluster: name.Cluster, Entry: revocation.Entry{Kind: c.Kind, Name: c.Name, Serial: c.Serial, Expires: leaf.NotAfter}}, nil
+	return adminapi.Revoke{
+		Cluster: name.Cluster,
+		Entry:   revocation.Entry{Kind: c.Kind, Name: c.Name, Serial: c.Serial, Expires: leaf.NotAfter},
+	}, nil
 }
 
 // revokeOnNodes sends a revocation to one node, which distributes it through ZooKeeper. It then
@@ -163,7 +167,9 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 	}
 	without := func(ids, omit []string) []string {
 		slices.Sort(ids)
-		return append([]string{}, slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return slices.Contains(omit, id) })...)
+		return append([]string{}, slices.DeleteFunc(slices.Compact(ids), func(id string) bool {
+			return slices.Contains(omit, id)
+		})...)
 	}
 	result.Enforced, result.Pending = without(enforced, nil), without(unconfirmed, enforced)
 	result.Offline, result.InUse = without(result.Offline, enforced), without(result.InUse, nil)

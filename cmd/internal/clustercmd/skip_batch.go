@@ -47,13 +47,15 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 				}
 			}
 			if chosen && position != st.Halt.Position {
-				return fmt.Errorf("no batch was skipped: --position is %d, but %s is halted at position %d", position, st.Node, st.Halt.Position)
+				return fmt.Errorf("no batch was skipped: --position is %d, but %s is halted at position %d",
+					position, st.Node, st.Halt.Position)
 			}
 			if !chosen || cli.DryRun(cmd) {
 				return cli.Printf(cmd, result, "\nNothing was changed. To skip this batch and lose its records, run: %s\n", st.Halt.Command)
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				return cli.Effectf("This permanently discards %s at position %d on all nodes.", textfmt.Count(st.Halt.Records, "record"), position), nil
+				return cli.Effectf("This permanently discards %s at position %d on all nodes.",
+					textfmt.Count(st.Halt.Records, "record"), position), nil
 			}); !ok {
 				return err
 			}

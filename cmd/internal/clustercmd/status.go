@@ -75,7 +75,13 @@ reports the cluster as degraded.`,
 				err = nil // the problem list has the cause and the remedy
 			}
 			if err != nil && !errors.Is(err, adminapi.ErrDenied) { // the problem list reports a denial
-				unknown := clusterStatus{Health: "unknown", Reason: err.Error(), Error: err.Error(), Nodes: []nodeStatus{}, Problems: []problem.Problem{}}
+				unknown := clusterStatus{
+					Health:   "unknown",
+					Reason:   err.Error(),
+					Error:    err.Error(),
+					Nodes:    []nodeStatus{},
+					Problems: []problem.Problem{},
+				}
 				return errors.Join(err, cli.Printf(cmd, unknown, ""))
 			}
 			d.RefreshAfterTimeout(cmd.Context(), o.Target)
@@ -171,7 +177,12 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 			continue // a killed process's znode remains until its session expires
 		}
 		row := nodeStatus{Node: m.Node, Eid: n.Member.Eid}
-		r := adminapi.NodeReport{Node: m.Node, Trouble: m.Trouble, DiskFault: adminapi.DiskFault(m.DiskFault), ClockOffset: n.ClockOffset}
+		r := adminapi.NodeReport{
+			Node:        m.Node,
+			Trouble:     m.Trouble,
+			DiskFault:   adminapi.DiskFault(m.DiskFault),
+			ClockOffset: n.ClockOffset,
+		}
 		r.Latency = n.Latency
 		if n.Err != nil {
 			r.Unreachable, r.Error = adminapi.AbsenceOf(n.Err), n.Err.Error()

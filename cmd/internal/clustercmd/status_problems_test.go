@@ -18,11 +18,35 @@ func TestStatusPrintsProblemsWithConnectionFlags(t *testing.T) {
 	new(cli.OperatorFlags).AddFlags(disconnect)
 	root.AddCommand(status, disconnect)
 	require.NoError(t, status.ParseFlags([]string{"--token-file", "my token", "-o", "text", "--watch"}))
-	s := clusterStatus{Health: "healthy", Problems: []problem.Problem{
-		{Severity: problem.Critical, Label: "n1", Count: 1, Cause: "late", Action: "Check NTP.", Command: "timedatectl status"},
-		{Severity: problem.Warning, Label: "orders", Count: 1, Cause: "stalled", Action: "Disconnect.", Command: "baton disconnect c"},
-		{Severity: problem.Warning, Label: "q", Count: 1, Cause: "stalled", Action: "Disconnect.", Command: "baton disconnect -- -c"},
-	}}
+	s := clusterStatus{
+		Health: "healthy",
+		Problems: []problem.Problem{
+			{
+				Severity: problem.Critical,
+				Label:    "n1",
+				Count:    1,
+				Cause:    "late",
+				Action:   "Check NTP.",
+				Command:  "timedatectl status",
+			},
+			{
+				Severity: problem.Warning,
+				Label:    "orders",
+				Count:    1,
+				Cause:    "stalled",
+				Action:   "Disconnect.",
+				Command:  "baton disconnect c",
+			},
+			{
+				Severity: problem.Warning,
+				Label:    "q",
+				Count:    1,
+				Cause:    "stalled",
+				Action:   "Disconnect.",
+				Command:  "baton disconnect -- -c",
+			},
+		},
+	}
 	addConnectionFlags(status, s.Problems)
 	var out strings.Builder
 	require.NoError(t, s.print(&out))

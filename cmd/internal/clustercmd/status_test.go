@@ -27,7 +27,10 @@ func TestStatusShowsMixedVersions(t *testing.T) {
 // The status reports anonymous access even if only a follower has loaded the anonymous user.
 func TestStatusShowsAnonymousAccess(t *testing.T) {
 	leader, follower := &adminapi.Users{}, &adminapi.Users{}
-	nodes := []cli.Node{{Status: adminapi.Status{Node: "n1", Users: leader}}, {Status: adminapi.Status{Node: "n2", Users: follower}}}
+	nodes := []cli.Node{
+		{Status: adminapi.Status{Node: "n1", Users: leader}},
+		{Status: adminapi.Status{Node: "n2", Users: follower}},
+	}
 	nodes[0].Member.Data.Node, nodes[1].Member.Data.Node = "n1", "n2"
 	printStatus := func() string {
 		var out strings.Builder
@@ -62,8 +65,15 @@ func TestStatusHeadlineOfLeaderWithoutQuorum(t *testing.T) {
 
 func TestStatusNamesZooKeeperOutageOnceWithoutLeader(t *testing.T) {
 	for _, reason := range []string{"ZooKeeper is unreachable", "ZooKeeper is unreachable; failover is not possible until it returns"} {
-		n1 := cli.Node{Member: group.Member{Data: group.MemberData{Node: "n1"}}, Status: adminapi.Status{Node: "n1", Role: adminapi.RoleElecting, Reason: reason}}
-		s := assessCluster(cli.Cluster{Nodes: []cli.Node{n1}, WithoutZooKeeper: true, ZooKeeperErr: cli.ErrZooKeeperUnreachable})
+		n1 := cli.Node{
+			Member: group.Member{Data: group.MemberData{Node: "n1"}},
+			Status: adminapi.Status{Node: "n1", Role: adminapi.RoleElecting, Reason: reason},
+		}
+		s := assessCluster(cli.Cluster{
+			Nodes:            []cli.Node{n1},
+			WithoutZooKeeper: true,
+			ZooKeeperErr:     cli.ErrZooKeeperUnreachable,
+		})
 		require.Equal(t, 1, strings.Count(s.Reason, "ZooKeeper is unreachable"), s.Reason)
 	}
 }
@@ -72,12 +82,27 @@ func TestStatusNamesZooKeeperOutageOnceWithoutLeader(t *testing.T) {
 func TestStatusIgnoresRevokedCertificateOfRemovedNode(t *testing.T) {
 	node := func(s adminapi.Status) cli.Node {
 		s.ZooKeeper.Connected = true
-		return cli.Node{Member: group.Member{Data: group.MemberData{Node: s.Node, Trouble: s.Security.Problem}}, Status: s}
+		return cli.Node{
+			Member: group.Member{Data: group.MemberData{Node: s.Node, Trouble: s.Security.Problem}},
+			Status: s,
+		}
 	}
-	s := assessCluster(cli.Cluster{Snapshot: group.Snapshot{Cluster: &group.ClusterData{Members: map[string]group.Registration{"n1": {}}}}, Nodes: []cli.Node{
-		node(adminapi.Status{Node: "n1", Role: adminapi.RoleLeader, State: adminapi.StateServing, Quorum: adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true}}),
-		node(adminapi.Status{Node: "n2", Role: adminapi.RoleRefused, Security: adminapi.Security{Problem: "the certificate was revoked"}}),
-	}})
+	s := assessCluster(cli.Cluster{
+		Snapshot: group.Snapshot{Cluster: &group.ClusterData{Members: map[string]group.Registration{"n1": {}}}},
+		Nodes: []cli.Node{
+			node(adminapi.Status{
+				Node:   "n1",
+				Role:   adminapi.RoleLeader,
+				State:  adminapi.StateServing,
+				Quorum: adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true},
+			}),
+			node(adminapi.Status{
+				Node:     "n2",
+				Role:     adminapi.RoleRefused,
+				Security: adminapi.Security{Problem: "the certificate was revoked"},
+			}),
+		},
+	})
 	require.Equal(t, "healthy", s.Health, s.Reason)
 	require.Contains(t, s.Problems[0].Action, "n2 is not a member")
 }

@@ -71,12 +71,21 @@ func storeVerifyCommand() *cobra.Command {
 			w.CheckRepairable()
 			text, notes := "", verifyNotes(&w)
 			if f.n == 0 {
-				text = fmt.Sprintf("no corruption found: %d segments, positions %d to %d, %d epochs\n", w.Segments, w.Start, w.End, len(w.Boundaries))
+				text = fmt.Sprintf("no corruption found: %d segments, positions %d to %d, %d epochs\n",
+					w.Segments, w.Start, w.End, len(w.Boundaries))
 			}
 			for _, note := range notes {
 				text += "note: " + note + "\n"
 			}
-			result := map[string]any{"ok": f.n == 0, "findings": list, "notes": notes, "segments": w.Segments, "start": w.Start, "end": w.End, "epochs": len(w.Boundaries)}
+			result := map[string]any{
+				"ok":       f.n == 0,
+				"findings": list,
+				"notes":    notes,
+				"segments": w.Segments,
+				"start":    w.Start,
+				"end":      w.End,
+				"epochs":   len(w.Boundaries),
+			}
 			return f.exitError(cli.Printf(cmd, result, "%s", text))
 		},
 	})
@@ -99,7 +108,8 @@ func verifyNotes(w *inspect.Walker) []string {
 		notes = append(notes, "the index was not checked, because the running node kept changing it; the node checks it in the background")
 	}
 	if w.TornBytes > 0 {
-		notes = append(notes, fmt.Sprintf("%d bytes of an incomplete write follow position %d; the node removes them when it starts", w.TornBytes, w.End))
+		notes = append(notes, fmt.Sprintf("%d bytes of an incomplete write follow position %d; the node removes them when it starts",
+			w.TornBytes, w.End))
 	}
 	return notes
 }
@@ -138,8 +148,10 @@ func describeStoredQueue(stored string) string {
 }
 
 func printStats(w io.Writer, s inspect.Stats) {
-	fmt.Fprintf(w, "node %s of cluster %s, incarnation %s, sealed epoch %d\n", s.Meta.Node, s.Meta.ClusterID, s.Meta.Incarnation, s.Meta.Sealed)
-	fmt.Fprintf(w, "%d bytes on disk, %d segments, positions %d to %d, index present: %v\n", s.DiskBytes, s.Segments, s.Start, s.End, s.HasIndex)
+	fmt.Fprintf(w, "node %s of cluster %s, incarnation %s, sealed epoch %d\n",
+		s.Meta.Node, s.Meta.ClusterID, s.Meta.Incarnation, s.Meta.Sealed)
+	fmt.Fprintf(w, "%d bytes on disk, %d segments, positions %d to %d, index present: %v\n",
+		s.DiskBytes, s.Segments, s.Start, s.End, s.HasIndex)
 	for _, e := range s.Epochs {
 		fmt.Fprintf(w, "epoch %d starts at position %d\n", e.Epoch, e.Start)
 	}
@@ -148,7 +160,8 @@ func printStats(w io.Writer, s inspect.Stats) {
 		fmt.Fprintf(w, "shared bodies: %v\n", s.SharedBodies)
 	}
 	for _, q := range s.Queues {
-		fmt.Fprintf(w, "queue %q: %d enqueued, %d acknowledged, %d remaining, %d duplicates rejected\n", q.Name, q.Enqueued, q.Acked, q.Depth, q.Duplicates)
+		fmt.Fprintf(w, "queue %q: %d enqueued, %d acknowledged, %d remaining, %d duplicates rejected\n",
+			q.Name, q.Enqueued, q.Acked, q.Depth, q.Duplicates)
 	}
 	for _, s := range s.Subscriptions {
 		fmt.Fprintf(w, "durable subscription %q of client %q to %q\n", s.Name, s.ClientID, s.Destination)
@@ -205,14 +218,18 @@ In a cluster of several nodes, the leader repairs a corrupt follower automatical
 				return f.exitError(err)
 			}
 			if f.n == 0 {
-				return fmt.Errorf("the log in %s is not corrupt; nothing was changed; the node repairs its other files when it starts", cfg.Dir)
+				return fmt.Errorf("the log in %s is not corrupt; nothing was changed; the node repairs its other files when it starts",
+					cfg.Dir)
 			}
 			result := map[string]any{"intact_up_to": apiLogEnd(c.Usable), "had_reached": apiLogEnd(c.End)}
 			if !cli.WantsJSON(cmd) {
 				fmt.Fprintf(cmd.OutOrStdout(), "Intact up to:   %s.\nLast known end: %s.\n", describeEnd(c.Usable), describeEnd(c.End))
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				return cli.Effect{Text: "This quarantines the log in " + cfg.Dir + " and replaces it with its intact part.", Details: result}, nil
+				return cli.Effect{
+					Text:    "This quarantines the log in " + cfg.Dir + " and replaces it with its intact part.",
+					Details: result,
+				}, nil
 			}); !ok {
 				return err
 			}

@@ -51,7 +51,11 @@ func SupportBundleCommand() *cobra.Command {
 		Example: "  baton support-bundle\n  baton support-bundle incident.tar.gz --config /etc/baton/baton.yaml\n" +
 			"  kubectl exec baton-0 -- baton support-bundle - >incident.tar.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b := &bundle{at: time.Now().UTC().Truncate(time.Second), files: map[string][]byte{}, missing: []missingItem{}}
+			b := &bundle{
+				at:      time.Now().UTC().Truncate(time.Second),
+				files:   map[string][]byte{},
+				missing: []missingItem{},
+			}
 			file := b.directory() + ".tar.gz"
 			if len(args) > 0 {
 				file = args[0]
@@ -175,7 +179,11 @@ func (b *bundle) collectZooKeeper(ctx context.Context, at cli.Target, d cli.Clus
 		b.add("zookeeper", nil, cmp.Or(d.ZooKeeperErr, errors.New("the election state is not available at the node addresses")))
 		return
 	}
-	b.addJSON("zookeeper/znodes.json", map[string]any{"path": at.Path, "cluster": d.Snapshot.Cluster, "members": d.Snapshot.Members}, nil)
+	b.addJSON("zookeeper/znodes.json", map[string]any{
+		"path":    at.Path,
+		"cluster": d.Snapshot.Cluster,
+		"members": d.Snapshot.Members,
+	}, nil)
 	for _, server := range at.PlaintextServers() {
 		stats, err := fourletter.Send(ctx, server, "srvr", time.Second)
 		b.add("zookeeper/"+strings.ReplaceAll(server, ":", "_")+".txt", []byte(stats), err)
@@ -234,7 +242,12 @@ func recentEvents(ctx context.Context, node *adminapi.Client) (list []adminapi.E
 // addManifest adds manifest.json and returns its content. Call it after the collection has ended.
 func (b *bundle) addManifest() manifest {
 	slices.SortFunc(b.missing, func(x, y missingItem) int { return strings.Compare(x.Item, y.Item) })
-	m := manifest{CreatedAt: b.at, Version: cli.Version(), Collected: slices.Sorted(maps.Keys(b.files)), Missing: b.missing}
+	m := manifest{
+		CreatedAt: b.at,
+		Version:   cli.Version(),
+		Collected: slices.Sorted(maps.Keys(b.files)),
+		Missing:   b.missing,
+	}
 	b.addJSON("manifest.json", m, nil)
 	return m
 }

@@ -100,7 +100,8 @@ func (r *passwordRotation) load(ctx context.Context) error {
 		}
 	}
 	if len(r.passwords) == 0 {
-		return cli.UsageError("%s contains no %s of a member: specify the directory that baton cluster init created", r.dir, cli.ZKSecretName)
+		return cli.UsageError("%s contains no %s of a member: specify the directory that baton cluster init created",
+			r.dir, cli.ZKSecretName)
 	}
 	for i, p := range contents {
 		if len(p) > 0 && !slices.Contains(r.passwords, p[0]) {
@@ -151,7 +152,8 @@ func (r *passwordRotation) finish(cmd *cobra.Command) error {
 	down := r.unreachableMembers()
 	text := fmt.Sprintf("Step 3 of 3: the rotation is complete. Only the password of the ZooKeeper user %s has access.\n", user)
 	if len(down) > 0 {
-		text += fmt.Sprintf("Not checked: %s. An unreachable node needs the new %s to rejoin.\n", strings.Join(down, ", "), cli.ZKSecretName)
+		text += fmt.Sprintf("Not checked: %s. An unreachable node needs the new %s to rejoin.\n",
+			strings.Join(down, ", "), cli.ZKSecretName)
 	}
 	return cli.Printf(cmd, map[string]any{"state": "complete", "user": user, "unreachable": down}, "%s", text)
 }
@@ -164,7 +166,8 @@ func (r *passwordRotation) waitingFor(user string, only bool) string {
 	leader, _ := r.cluster.Leader()
 	switch a := authOf(leader); {
 	case len(behind) > 0:
-		return fmt.Sprintf("for %s to load the new %s (copy it from %s)", strings.Join(behind, ", "), cli.ZKSecretName, filepath.Join(r.dir, behind[0]))
+		return fmt.Sprintf("for %s to load the new %s (copy it from %s)",
+			strings.Join(behind, ", "), cli.ZKSecretName, filepath.Join(r.dir, behind[0]))
 	case !has(a.ACL) && a.Problem != "":
 		return "for " + leader.Status.Node + ", which " + a.Problem
 	case !has(a.ACL):
@@ -200,7 +203,13 @@ func (r *passwordRotation) writeFiles(cmd *cobra.Command, state, summary string)
 	if len(down) > 0 {
 		text += fmt.Sprintf("Unreachable: %s. Such a node needs the new file to rejoin.\n", strings.Join(down, ", "))
 	}
-	result := map[string]any{"state": state, "user": r.passwords.Users()[0], "files": r.files, "deleted": append([]string{}, r.obsolete...), "unreachable": down}
+	result := map[string]any{
+		"state":       state,
+		"user":        r.passwords.Users()[0],
+		"files":       r.files,
+		"deleted":     append([]string{}, r.obsolete...),
+		"unreachable": down,
+	}
 	return cli.Printf(cmd, result, "%s\nCopy each file to its node:\n\n  %s\n\nThen run:\n\n  %s %s --finish\n", text, strings.Join(r.files, "\n  "), rotateZKPassword, r.dir)
 }
 

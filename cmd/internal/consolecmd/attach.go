@@ -255,8 +255,16 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	if err != nil {
 		return err
 	}
-	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: name, CLI: command,
-		ZKServers: f.PlaintextServers(), Nodes: nodes}
+	source := data.Config{
+		HTTP:      f.Nodes,
+		TLS:       clients,
+		Login:     f.Login,
+		Passcode:  passcode,
+		Cluster:   name,
+		CLI:       command,
+		ZKServers: f.PlaintextServers(),
+		Nodes:     nodes,
+	}
 	source.Tree = f.served
 	if f.watchesZooKeeper {
 		tree, err := watchTree(f.Target, logger)
@@ -278,6 +286,16 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 		return err
 	}
 	defer finishRecording(rec, true, cmd.ErrOrStderr())
-	cfg := tui.Config{Source: withRecording(src, rec), Cluster: name, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, Queues: src, Notices: notices, Logger: logger}
+	cfg := tui.Config{
+		Source:   withRecording(src, rec),
+		Cluster:  name,
+		CLI:      command,
+		ReadOnly: !f.actions,
+		Theme:    theme,
+		NoMouse:  f.console.noMouse,
+		Queues:   src,
+		Notices:  notices,
+		Logger:   logger,
+	}
 	return f.serve.runConsole(ctx, cmd, cfg, nil)
 }

@@ -175,7 +175,10 @@ func chaosFlags(base int) string {
 func serveControl(c *cluster.Cluster, src local.Source, logger *slog.Logger, warn func(error)) (stop func()) {
 	var s *control.Server
 	err := cli.UseStateDir(func(dir string) (err error) {
-		s, err = control.Listen(cli.ControlSocket(dir, c.BasePort()), local.Controller{Source: src}, control.ZKLocation{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}, logger)
+		s, err = control.Listen(cli.ControlSocket(dir, c.BasePort()), local.Controller{Source: src}, control.ZKLocation{
+			ZooKeeper: c.ZooKeeper(),
+			Path:      c.ZKPath(),
+		}, logger)
 		return err
 	})
 	if err != nil {

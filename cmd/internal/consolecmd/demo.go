@@ -218,7 +218,8 @@ func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 // warnPortChange prints a notice if the demo had to use a different base port.
 func (f *demoFlags) warnPortChange(w io.Writer, c *cluster.Cluster) {
 	if base := c.BasePort(); base != f.cluster.BasePort {
-		fmt.Fprintf(w, "the ports from %d are in use; this demo starts at port %d (use --base-port %d with baton chaos)\n", f.cluster.BasePort, base, base)
+		fmt.Fprintf(w, "the ports from %d are in use; this demo starts at port %d (use --base-port %d with baton chaos)\n",
+			f.cluster.BasePort, base, base)
 	}
 }
 
@@ -254,7 +255,9 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 	if err != nil {
 		return cli.UsageError("--fault: %w", err)
 	}
-	f.cluster.ClientProxies = slices.ContainsFunc(faults, func(x fault.Fault) bool { return fault.NeedsClientProxy(x.Name) })
+	f.cluster.ClientProxies = slices.ContainsFunc(faults, func(x fault.Fault) bool {
+		return fault.NeedsClientProxy(x.Name)
+	})
 	cfg := demo.Config{Cluster: f.cluster, Load: f.load, Faults: faults, For: f.duration}
 	if err := cfg.Validate(); err != nil {
 		return cli.Exit(cli.ExitUsage, err)
@@ -389,8 +392,18 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		rec, err = f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, warn)
 		if err == nil {
 			stopControl := serveControl(c, src, logger, warn)
-			cfg := tui.Config{Source: withRecording(src, rec), Cluster: "demo", Launched: true, CLI: demoCLISettings(c), Theme: theme, NoMouse: f.console.noMouse,
-				Queues: src, Lesson: course, Notices: notices, Logger: logger}
+			cfg := tui.Config{
+				Source:   withRecording(src, rec),
+				Cluster:  "demo",
+				Launched: true,
+				CLI:      demoCLISettings(c),
+				Theme:    theme,
+				NoMouse:  f.console.noMouse,
+				Queues:   src,
+				Lesson:   course,
+				Notices:  notices,
+				Logger:   logger,
+			}
 			err = f.serve.runConsole(ctx, cmd, cfg, course)
 			stopControl()
 		}
@@ -455,7 +468,8 @@ func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster) {
 		}
 	}
 	if f.cluster.DataDir != "" {
-		fmt.Fprintf(w, "data kept in %s; open it again with: baton demo --data-dir %s\n", f.cluster.DataDir, escape.ShellQuote(f.cluster.DataDir))
+		fmt.Fprintf(w, "data kept in %s; open it again with: baton demo --data-dir %s\n",
+			f.cluster.DataDir, escape.ShellQuote(f.cluster.DataDir))
 	}
 }
 
@@ -476,7 +490,15 @@ func LocalSource(ctx context.Context, name string, c *cluster.Cluster, local dat
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg := data.Config{Cluster: name, Local: local, Tree: tree.readTree, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view, OnQueueAction: c.RecordQueueAction}
+	cfg := data.Config{
+		Cluster:       name,
+		Local:         local,
+		Tree:          tree.readTree,
+		TreeChanged:   tree.changed,
+		ZKServers:     c.ZooKeeper(),
+		Lesson:        view,
+		OnQueueAction: c.RecordQueueAction,
+	}
 	for _, name := range c.NodeNames() {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: name, Admin: c.AdminAddresses()[name]})
 	}

@@ -37,10 +37,14 @@ func TestStorageSettingsFitTheWorkload(t *testing.T) {
 		workload load.Config
 		seconds  float64 // time that a failover and the resend can take
 	}{
-		"default":       {workload: load.Config{Rate: 300, Producers: 4, BodySize: 256}, seconds: 20},
-		"high rate":     {workload: load.Config{Rate: 15_000, Producers: 16, BodySize: 256}, seconds: 20},
-		"large bodies":  {workload: load.Config{Rate: 5, Producers: 4, BodySize: 8 << 20}, seconds: 20},
-		"long timeouts": {cluster.Config{ZKSessionTimeout: time.Minute}, load.Config{Rate: 30, Producers: 4, BodySize: 32 << 10}, 70},
+		"default":      {workload: load.Config{Rate: 300, Producers: 4, BodySize: 256}, seconds: 20},
+		"high rate":    {workload: load.Config{Rate: 15_000, Producers: 16, BodySize: 256}, seconds: 20},
+		"large bodies": {workload: load.Config{Rate: 5, Producers: 4, BodySize: 8 << 20}, seconds: 20},
+		"long timeouts": {
+			cluster.Config{ZKSessionTimeout: time.Minute},
+			load.Config{Rate: 30, Producers: 4, BodySize: 32 << 10},
+			70,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := test.workload

@@ -43,12 +43,16 @@ func (f *recordFlags) openRecording(h recording.Header, warn func(error)) (*reco
 	h.Product = cli.Version()
 	h.Command = strings.Join(os.Args, " ")
 	h.At = time.Now()
-	cfg := recording.Config{Path: f.path, Header: h, OnEnd: func(err error) {
-		if errno, ok := errors.AsType[syscall.Errno](err); ok { // the path would push the cause off the console's footer
-			err = errno
-		}
-		warn(fmt.Errorf("the recording has stopped: %w", err))
-	}}
+	cfg := recording.Config{
+		Path:   f.path,
+		Header: h,
+		OnEnd: func(err error) {
+			if errno, ok := errors.AsType[syscall.Errno](err); ok { // the path would push the cause off the console's footer
+				err = errno
+			}
+			warn(fmt.Errorf("the recording has stopped: %w", err))
+		},
+	}
 	if h.Launched {
 		cfg.BytesMax = demoRecordingMax
 	}
@@ -88,7 +92,8 @@ func finishRecording(w *recording.Writer, began bool, to io.Writer) {
 	case err != nil:
 		fmt.Fprintln(to, "baton:", err)
 	default:
-		fmt.Fprintf(to, "recording saved; view it with:\n  baton recording report %s\n  baton recording play %[1]s\n", escape.ShellQuote(w.Path()))
+		fmt.Fprintf(to, "recording saved; view it with:\n  baton recording report %s\n  baton recording play %[1]s\n",
+			escape.ShellQuote(w.Path()))
 	}
 }
 
@@ -136,7 +141,8 @@ and baton attach record every session and print the file name when they end.`,
 			"  baton recording play run.recording --at 30s --speed 0.1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if speed < recording.MinSpeed || speed > recording.MaxSpeed {
-				return cli.UsageError("--speed is %g: it must be between %g and %g (1 is real time)", speed, recording.MinSpeed, float64(recording.MaxSpeed))
+				return cli.UsageError("--speed is %g: it must be between %g and %g (1 is real time)",
+					speed, recording.MinSpeed, float64(recording.MaxSpeed))
 			}
 			if err := viewers.validate(); err != nil {
 				return err
@@ -154,8 +160,16 @@ and baton attach record every session and print the file name when they end.`,
 				f.Seek(at)
 				f.SetSpeed(speed)
 			})
-			cfg := tui.Config{Source: player, Player: player, Cluster: r.Header.Cluster, Theme: theme, NoMouse: f.noMouse, Logger: slog.New(slog.DiscardHandler),
-				ReadOnly: true, ReadOnlyReason: "this is a recording, so actions are not available"}
+			cfg := tui.Config{
+				Source:         player,
+				Player:         player,
+				Cluster:        r.Header.Cluster,
+				Theme:          theme,
+				NoMouse:        f.noMouse,
+				Logger:         slog.New(slog.DiscardHandler),
+				ReadOnly:       true,
+				ReadOnlyReason: "this is a recording, so actions are not available",
+			}
 			return viewers.runConsole(context.WithoutCancel(cmd.Context()), cmd, cfg, nil)
 		},
 	}

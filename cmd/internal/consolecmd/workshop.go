@@ -105,7 +105,8 @@ func (f *workshopFlags) checkBudget(seats int, free int64, cpus int) (string, er
 		limit, of = free/4*3, "three quarters of the free memory"
 	}
 	if limit > 0 && need > limit {
-		return "", cli.UsageError("%d seats need %s of memory, but %s is %s: use at most --seats %d", seats, mebibytes(need), of, mebibytes(limit), limit/seatMemory)
+		return "", cli.UsageError("%d seats need %s of memory, but %s is %s: use at most --seats %d",
+			seats, mebibytes(need), of, mebibytes(limit), limit/seatMemory)
 	}
 	if busy := float64(seats) * seatCPU; busy > float64(cpus) {
 		return "", cli.UsageError("%d seats use %.1f CPUs when idle, but this machine has %d: use at most --seats %d",
@@ -138,8 +139,14 @@ func freeMemory() int64 {
 func (f *workshopFlags) run(cmd *cobra.Command) error {
 	free := freeMemory()
 	cpus := runtime.GOMAXPROCS(0)
-	checkSeats := func(seats int) error { _, err := f.checkBudget(seats, free, cpus); return err }
-	budget := func(seats int) string { text, _ := f.checkBudget(seats, free, cpus); return text }
+	checkSeats := func(seats int) error {
+		_, err := f.checkBudget(seats, free, cpus)
+		return err
+	}
+	budget := func(seats int) string {
+		text, _ := f.checkBudget(seats, free, cpus)
+		return text
+	}
 	theme, err := f.console.theme()
 	if err := cmp.Or(checkSeats(f.seats), err, f.serve.validate()); err != nil {
 		return err
@@ -154,11 +161,14 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	}
 	defer zk.Close()
 	opened := 0 // a new cluster must not find the znodes of the seat's previous one
-	room := workshop.NewRoom(workshop.RoomConfig{Seats: f.seats, CheckSeats: checkSeats,
+	room := workshop.NewRoom(workshop.RoomConfig{
+		Seats:      f.seats,
+		CheckSeats: checkSeats,
 		Open: func(ctx context.Context, seat workshop.Seat, warn func(error)) (*workshop.Cluster, error) {
 			opened++
 			return f.openCluster(ctx, seatConfig(opened, zk.Addr(), f.seatLoad()), seat, warn)
-		}})
+		},
+	})
 	s, err := f.serve.startServer(serve.Config{Seats: room, ViewersMax: 3 * maxSeats})
 	if err != nil {
 		return err
@@ -167,7 +177,13 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	at := s.SSHInfo()
 	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget(f.seats), at.Command, at.Fingerprint)
 	if cli.IsTerminal(os.Stdout) && cli.IsTerminal(os.Stdin) {
-		err = workshop.Run(cmd.Context(), workshop.Config{Room: room, SSHInfo: at, Budget: budget, Theme: theme, NoMouse: f.console.noMouse})
+		err = workshop.Run(cmd.Context(), workshop.Config{
+			Room:    room,
+			SSHInfo: at,
+			Budget:  budget,
+			Theme:   theme,
+			NoMouse: f.console.noMouse,
+		})
 	} else {
 		<-cmd.Context().Done()
 	}
@@ -212,7 +228,8 @@ func (f *workshopFlags) seatFileBase(seat workshop.Seat) string {
 func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 	for _, s := range seats {
 		if s.Snapshot != nil {
-			fmt.Fprintf(w, "seat %d  %s: %s, epoch %d, lost %d\n", s.Number, s.Login, textfmt.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch, s.Snapshot.Ledger.Lost)
+			fmt.Fprintf(w, "seat %d  %s: %s, epoch %d, lost %d\n",
+				s.Number, s.Login, textfmt.Count(len(s.Snapshot.Failovers), "failover"), s.Snapshot.Epoch, s.Snapshot.Ledger.Lost)
 		}
 		if s.Problem != "" {
 			fmt.Fprintf(w, "seat %d  %s: %s\n", s.Number, s.Login, s.Problem)
@@ -224,10 +241,16 @@ func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 // long timeouts tolerate a busy machine. A killed leader is still detected immediately.
 func seatConfig(n int, zk string, workload load.Config) cluster.Config {
 	cfg := cluster.Config{
-		ZooKeeper: []string{zk}, ZKPath: "/workshop/cluster-" + strconv.Itoa(n), NextPorts: true,
-		Env:             []string{"GOMEMLIMIT=" + strconv.Itoa(nodeMemory), "GOGC=50", "GOMAXPROCS=2"},
-		ElectionTimeout: seatElectionTimeout, ZKSessionTimeout: 5 * seatElectionTimeout, ClientProxies: true, Policies: fault.DemoPolicies,
-		LogFileMax: demoLogFileMax, StartTimeout: seatStartTimeout,
+		ZooKeeper:        []string{zk},
+		ZKPath:           "/workshop/cluster-" + strconv.Itoa(n),
+		NextPorts:        true,
+		Env:              []string{"GOMEMLIMIT=" + strconv.Itoa(nodeMemory), "GOGC=50", "GOMAXPROCS=2"},
+		ElectionTimeout:  seatElectionTimeout,
+		ZKSessionTimeout: 5 * seatElectionTimeout,
+		ClientProxies:    true,
+		Policies:         fault.DemoPolicies,
+		LogFileMax:       demoLogFileMax,
+		StartTimeout:     seatStartTimeout,
 	}
 	cfg.NodeArgs = storageArgs(cfg, workload, defaultStoreLimit)
 	return cfg
@@ -278,9 +301,13 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config, sea
 	}
 	stopControl := serveControl(c, src, logger, warn)
 	return &workshop.Cluster{
-		Source: seatSource{withRecording(src, rec), src}, Queues: src, Lessons: course, CLI: demoCLISettings(c), BasePort: c.BasePort(),
-		Start:   func() error { return startCluster(ctx, c, traffic) },
-		Handout: handout,
+		Source:   seatSource{withRecording(src, rec), src},
+		Queues:   src,
+		Lessons:  course,
+		CLI:      demoCLISettings(c),
+		BasePort: c.BasePort(),
+		Start:    func() error { return startCluster(ctx, c, traffic) },
+		Handout:  handout,
 		Close: func() error {
 			stopControl()
 			errs := []error{atomicfile.WriteFile(base+".md", []byte(handout()))}

@@ -39,8 +39,12 @@ func watchTree(at cli.Target, logger *slog.Logger) (*treeWatch, error) {
 	if err != nil {
 		return nil, cli.UsageError("%w", err)
 	}
-	return &treeWatch{at: at, zk: zk, changed: make(chan struct{}, 1),
-		group: group.Observe(group.Config{Client: zk, Path: at.Path, Logger: logger})}, nil
+	return &treeWatch{
+		at:      at,
+		zk:      zk,
+		changed: make(chan struct{}, 1),
+		group:   group.Observe(group.Config{Client: zk, Path: at.Path, Logger: logger}),
+	}, nil
 }
 
 func (t *treeWatch) close() {
@@ -64,7 +68,13 @@ func (t *treeWatch) runWatch(ctx context.Context) {
 
 // treeOf converts a ZooKeeper snapshot for the console.
 func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
-	tree := data.Tree{View: znode.ViewOf(s), At: time.Now(), Path: path, Server: server, SessionMS: sessionMS}
+	tree := data.Tree{
+		View:      znode.ViewOf(s),
+		At:        time.Now(),
+		Path:      path,
+		Server:    server,
+		SessionMS: sessionMS,
+	}
 	if c := s.Cluster; c != nil {
 		tree.Replicas = c.Replicas
 		tree.Epoch = c.Epoch
@@ -79,10 +89,23 @@ func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 		if d.Node == "" { // ActiveMQ members have only a sequence number
 			d.Node = cmp.Or(d.Container, "broker") + "-" + cmp.Or(strings.TrimLeft(m.Eid, "0"), "0")
 		}
-		tree.Members = append(tree.Members, data.Member{Eid: m.Eid, Node: d.Node, Session: fmt.Sprintf("%x", uint64(m.Session)),
-			Position: d.Position, Epoch: d.Epoch, Weight: d.Weight, Sealed: d.Sealed, Suspect: d.Suspect, Trouble: d.Trouble, DiskFault: adminapi.DiskFault(d.DiskFault),
-			Elected: d.Elected,
-			State:   d.State, Address: d.Address, Clients: d.Clients, Admin: d.Admin})
+		tree.Members = append(tree.Members, data.Member{
+			Eid:       m.Eid,
+			Node:      d.Node,
+			Session:   fmt.Sprintf("%x", uint64(m.Session)),
+			Position:  d.Position,
+			Epoch:     d.Epoch,
+			Weight:    d.Weight,
+			Sealed:    d.Sealed,
+			Suspect:   d.Suspect,
+			Trouble:   d.Trouble,
+			DiskFault: adminapi.DiskFault(d.DiskFault),
+			Elected:   d.Elected,
+			State:     d.State,
+			Address:   d.Address,
+			Clients:   d.Clients,
+			Admin:     d.Admin,
+		})
 	}
 	return tree
 }

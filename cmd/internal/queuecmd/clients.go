@@ -148,14 +148,20 @@ A failover ends the block.`,
 				name = fmt.Sprintf("client %q (%s)", conn.DisplayName(), name)
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				return cli.Effectf("This disconnects %s and redelivers %s.", name, textfmt.Count(conn.Unacked, "unacknowledged message")).WithMessageCount(uint64(conn.Unacked)), nil
+				return cli.Effectf("This disconnects %s and redelivers %s.",
+					name, textfmt.Count(conn.Unacked, "unacknowledged message")).WithMessageCount(uint64(conn.Unacked)), nil
 			}); !ok {
 				return err
 			}
 			if err := admin.Disconnect(cmd.Context(), conn.ID, block); err != nil {
 				return err
 			}
-			result := map[string]any{"id": conn.ID, "client_id": conn.ClientID, "address": conn.Address, "disconnected": true}
+			result := map[string]any{
+				"id":           conn.ID,
+				"client_id":    conn.ClientID,
+				"address":      conn.Address,
+				"disconnected": true,
+			}
 			return cli.Printf(cmd, result, "%s disconnected\n", name)
 		},
 	}
@@ -170,7 +176,11 @@ A failover ends the block.`,
 // match must be unique.
 func findConnection(list []adminapi.Connection, name string) (adminapi.Connection, error) {
 	number := func(c adminapi.Connection) string { return strconv.FormatUint(c.ID, 10) }
-	for _, key := range []func(adminapi.Connection) string{number, func(c adminapi.Connection) string { return c.ClientID }, adminapi.Connection.DisplayName} {
+	for _, key := range []func(adminapi.Connection) string{
+		number,
+		func(c adminapi.Connection) string { return c.ClientID },
+		adminapi.Connection.DisplayName,
+	} {
 		var found adminapi.Connection
 		var numbers []string
 		for _, c := range list {

@@ -122,7 +122,8 @@ func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string,
 	case len(groups) == 0:
 		return nil, noMatchError(queue)
 	case f.Group != "" && len(groups) > 1:
-		return nil, fmt.Errorf("%d groups in %q have the ID %s; add --origin, or select the group in the console", len(groups), queue, f.Group)
+		return nil, fmt.Errorf("%d groups in %q have the ID %s; add --origin, or select the group in the console",
+			len(groups), queue, f.Group)
 	case to == "" && !slices.ContainsFunc(groups, func(g *deadletter.Group) bool { return g.CanRetry(queue) }):
 		return nil, fmt.Errorf("cannot retry these messages, because they did not come from another queue; use baton queue move with --to")
 	}

@@ -49,8 +49,17 @@ func forwardCommand() *cobra.Command {
 			"  baton queue forward DLQ --to-queue orders --idle 1s --to 'failover:(stomp://a:61613,stomp://b:61613)'",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			cli.IgnoreSIGPIPE()
-			source := &shovel.STOMPSource{Destination: parseDestination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout, Warn: newWarningPrinter(cmd)}
-			target := &shovel.STOMPTarget{Destination: parseDestination(cmp.Or(toQueue, args[0])), Warn: newWarningPrinter(cmd)}
+			source := &shovel.STOMPSource{
+				Destination: parseDestination(args[0]),
+				Relay:       true,
+				MaxPrefetch: opts.Count,
+				Timeout:     from.timeout,
+				Warn:        newWarningPrinter(cmd),
+			}
+			target := &shovel.STOMPTarget{
+				Destination: parseDestination(cmp.Or(toQueue, args[0])),
+				Warn:        newWarningPrinter(cmd),
+			}
 			if err := checkLimits(opts); err != nil {
 				return err
 			}
@@ -59,7 +68,8 @@ func forwardCommand() *cobra.Command {
 				return err
 			}
 			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				return cli.Effectf("This removes messages from %s at %s and sends them to %s at %s.", source.Destination, hostsOf(from.uri), target.Destination, hostsOf(uris...)), nil
+				return cli.Effectf("This removes messages from %s at %s and sends them to %s at %s.",
+					source.Destination, hostsOf(from.uri), target.Destination, hostsOf(uris...)), nil
 			}); !ok {
 				return err
 			}
@@ -86,9 +96,15 @@ func forwardCommand() *cobra.Command {
 				return clientError(err)
 			}
 			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
-			summary := map[string]any{"forwarded": result.Stored, "source": source.Destination, "target": target.Destination, "left": remainingBacklog(result)}
+			summary := map[string]any{
+				"forwarded": result.Stored,
+				"source":    source.Destination,
+				"target":    target.Destination,
+				"left":      remainingBacklog(result),
+			}
 			return printSummary(cmd, summary, errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss()),
-				fmt.Sprintf("%d forwarded from %s to %s on %s", result.Stored, source.Destination, target.Destination, textfmt.Count(len(uris), "broker")))
+				fmt.Sprintf("%d forwarded from %s to %s on %s",
+					result.Stored, source.Destination, target.Destination, textfmt.Count(len(uris), "broker")))
 		},
 	}
 	from.addFlags(c)

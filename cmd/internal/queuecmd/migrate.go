@@ -186,7 +186,8 @@ func migrateQueues(args []string) (queues []string, err error) {
 			name = strings.TrimSpace(name)
 			parsed, _ := destination.Append(nil, name) // ActiveMQ accepts more names than Baton
 			if queueName(name) == "" || strings.HasPrefix(name, "topic://") || len(parsed) == 1 && parsed[0].Kind != destination.Queue {
-				return nil, cli.UsageError("cannot migrate %q: specify a queue or a queue pattern, or use baton queue forward for a topic", name)
+				return nil, cli.UsageError("cannot migrate %q: specify a queue or a queue pattern, or use baton queue forward for a topic",
+					name)
 			}
 			queues = append(queues, queueName(name))
 		}
@@ -219,7 +220,11 @@ func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
 	}
 	queues := map[string]int{}
 	maps.Copy(queues, result.ByQueue)
-	return printSummary(cmd, map[string]any{"moved": result.Stored, "queues": queues, "left": remainingBacklog(result)}, err, "")
+	return printSummary(cmd, map[string]any{
+		"moved":  result.Stored,
+		"queues": queues,
+		"left":   remainingBacklog(result),
+	}, err, "")
 }
 
 // printMoved prints the number of moved messages for each queue, and the total.

@@ -7,7 +7,13 @@ import (
 )
 
 func TestQueueArgument(t *testing.T) {
-	for name, want := range map[string]string{"DLQ": "DLQ", "-dead": "/queue/-dead", "a b": "'a b'", "it's": `'it'\''s'`, "a\x1b": `'a\x1b'`} {
+	for name, want := range map[string]string{
+		"DLQ":   "DLQ",
+		"-dead": "/queue/-dead",
+		"a b":   "'a b'",
+		"it's":  `'it'\''s'`,
+		"a\x1b": `'a\x1b'`,
+	} {
 		require.Equal(t, want, queueArgument(name))
 	}
 }

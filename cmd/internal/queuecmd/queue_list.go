@@ -101,7 +101,9 @@ func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []sch
 // filterAndSort applies --match, --sort and --top to list.
 func (l *queueList) filterAndSort(list []scheduledQueue) []scheduledQueue {
 	want := strings.ToLower(l.match)
-	list = slices.DeleteFunc(list, func(q scheduledQueue) bool { return !strings.Contains(strings.ToLower(q.Label()), want) })
+	list = slices.DeleteFunc(list, func(q scheduledQueue) bool {
+		return !strings.Contains(strings.ToLower(q.Label()), want)
+	})
 	name, reverse := strings.CutPrefix(l.sort, "-")
 	key := queueOrders[name]
 	slices.SortStableFunc(list, func(a, b scheduledQueue) int {
@@ -125,7 +127,8 @@ func (l *queueList) print(cmd *cobra.Command) error {
 		return err
 	}
 	if others > 0 && l.match == "" && !cli.WantsJSON(cmd) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s for topics or for queues that do not exist yet (see: baton schedule list)\n", textfmt.Count(others, "scheduled message"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s for topics or for queues that do not exist yet (see: baton schedule list)\n",
+			textfmt.Count(others, "scheduled message"))
 	}
 	return cli.PrintList(cmd, list, func(out io.Writer, list []scheduledQueue) error {
 		width, _ := cli.TerminalSize(out)

@@ -11,8 +11,22 @@ import (
 )
 
 func TestQueueListWithStatusFits80Columns(t *testing.T) {
-	list, _ := withSchedules([]adminapi.Queue{{Name: strings.Repeat("payments.", 9), Depth: 12345678, Bytes: 1 << 40, InRate: 20000, OutRate: 1, Consumers: 1, Pending: 20,
-		OldestMS: 1e9, Redelivered: 1, Expired: 1, DeadLettered: 1, Duplicates: 1, Waiting: "prefetch limit reached", Symptom: "dead-lettering"}}, nil)
+	list, _ := withSchedules([]adminapi.Queue{{
+		Name:         strings.Repeat("payments.", 9),
+		Depth:        12345678,
+		Bytes:        1 << 40,
+		InRate:       20000,
+		OutRate:      1,
+		Consumers:    1,
+		Pending:      20,
+		OldestMS:     1e9,
+		Redelivered:  1,
+		Expired:      1,
+		DeadLettered: 1,
+		Duplicates:   1,
+		Waiting:      "prefetch limit reached",
+		Symptom:      "dead-lettering",
+	}}, nil)
 	var out strings.Builder
 	require.NoError(t, printQueues(&out, 80, list))
 	require.Regexp(t, `UNACKED +STATUS\n.* 20 +DEAD-LETTERING\n`, out.String())

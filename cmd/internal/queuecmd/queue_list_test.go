@@ -14,7 +14,11 @@ import (
 func TestQueueListFiltersAndSorts(t *testing.T) {
 	var all []scheduledQueue
 	for i, name := range []string{"Orders", "payments", "orders.eu", "audit"} {
-		all = append(all, scheduledQueue{Queue: adminapi.Queue{Name: name, Depth: uint64(10 * i), OldestMS: int64(100 - i)}})
+		all = append(all, scheduledQueue{Queue: adminapi.Queue{
+			Name:     name,
+			Depth:    uint64(10 * i),
+			OldestMS: int64(100 - i),
+		}})
 	}
 	for _, c := range []struct {
 		list queueList
@@ -36,7 +40,12 @@ func TestQueueListFiltersAndSorts(t *testing.T) {
 
 func TestBrowsePrintsBodiesVerbatim(t *testing.T) {
 	var out bytes.Buffer
-	require.NoError(t, printMessage(&out, adminapi.Message{Ref: "4-1", ID: "n1-1", Timestamp: adminapi.UnixMilli(time.Unix(0, 0).UnixMilli()),
-		Text: "{\"order\": \"東京\"}\n\x1b[2J\u202e", Headers: []adminapi.Header{{Name: "type", Value: "a\tb"}}}))
+	require.NoError(t, printMessage(&out, adminapi.Message{
+		Ref:       "4-1",
+		ID:        "n1-1",
+		Timestamp: adminapi.UnixMilli(time.Unix(0, 0).UnixMilli()),
+		Text:      "{\"order\": \"東京\"}\n\x1b[2J\u202e",
+		Headers:   []adminapi.Header{{Name: "type", Value: "a\tb"}},
+	}))
 	require.Contains(t, out.String(), "\ttype: a\\tb\n\t{\"order\": \"東京\"}\n\t\\x1b[2J\\u202e\n")
 }

@@ -60,7 +60,13 @@ reports them and exits with 1.`,
 				return err
 			}
 			defer broker.Close()
-			source := &shovel.STOMPSource{Client: broker, Destination: parseDestination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout, Warn: newWarningPrinter(cmd)}
+			source := &shovel.STOMPSource{
+				Client:      broker,
+				Destination: parseDestination(args[0]),
+				MaxPrefetch: opts.Count,
+				Timeout:     f.timeout,
+				Warn:        newWarningPrinter(cmd),
+			}
 			defer source.Close()
 			target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
 			if cli.BeginJSONStream(cmd) {
@@ -85,7 +91,12 @@ func formatEscapedBody(m *client.Message) ([]byte, error) {
 }
 
 func formatJSON(m *client.Message) ([]byte, error) {
-	line := receivedMessage{ID: m.ID, Destination: m.Destination, Redelivered: m.Redelivered, Headers: map[string]string{}}
+	line := receivedMessage{
+		ID:          m.ID,
+		Destination: m.Destination,
+		Redelivered: m.Redelivered,
+		Headers:     map[string]string{},
+	}
 	for _, h := range m.Headers {
 		if _, dup := line.Headers[h.Name]; !dup {
 			line.Headers[h.Name] = h.Value

@@ -243,7 +243,8 @@ func SendCommand() *cobra.Command {
 				newWarningPrinter(cmd)("--count has no effect without --body")
 			}
 			if flag := cli.StdinFlag(cmd); flag != "" && !cmd.Flags().Changed("body") {
-				return cli.UsageError("--%s reads standard input, so the messages cannot come from there: specify the message with --body", flag)
+				return cli.UsageError("--%s reads standard input, so the messages cannot come from there: specify the message with --body",
+					flag)
 			}
 			if headers == nil {
 				headers = map[string]string{}
@@ -257,7 +258,13 @@ func SendCommand() *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			s := sender{stream: c.NewStream(window), to: parseDestination(args[0]), contentType: contentType, headers: headers, timeout: f.timeout}
+			s := sender{
+				stream:      c.NewStream(window),
+				to:          parseDestination(args[0]),
+				contentType: contentType,
+				headers:     headers,
+				timeout:     f.timeout,
+			}
 			if cmd.Flags().Changed("body") {
 				err = s.sendCopies(cmd.Context(), body, count)
 			} else {
@@ -321,7 +328,9 @@ func (s *sender) withinTimeout(ctx context.Context, f func(context.Context) erro
 }
 
 func (s *sender) send(ctx context.Context, body []byte) error {
-	return s.withinTimeout(ctx, func(ctx context.Context) error { return s.stream.Send(ctx, s.to, s.contentType, body, s.headers) })
+	return s.withinTimeout(ctx, func(ctx context.Context) error {
+		return s.stream.Send(ctx, s.to, s.contentType, body, s.headers)
+	})
 }
 
 // explainStall returns the likely reason why a send was not confirmed.

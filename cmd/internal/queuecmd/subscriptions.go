@@ -69,7 +69,11 @@ name of the queues as NAME. These queues keep their messages.`,
 			if err := admin.Unsubscribe(cmd.Context(), client, name); err != nil {
 				return err
 			}
-			return cli.Printf(cmd, map[string]any{"client_id": client, "name": name, "deleted": true}, "subscription %q of client %q deleted\n", name, client)
+			return cli.Printf(cmd, map[string]any{
+				"client_id": client,
+				"name":      name,
+				"deleted":   true,
+			}, "subscription %q of client %q deleted\n", name, client)
 		}),
 	}
 	cli.AddConfirmFlags(c)
@@ -86,7 +90,8 @@ func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, client, na
 		switch {
 		case s.Name != name:
 		case s.ClientID == client:
-			return cli.Effectf("This permanently deletes the subscription %q of client %q with %s.", name, client, textfmt.Count(s.Depth, "message")).WithMessageCount(s.Depth), nil
+			return cli.Effectf("This permanently deletes the subscription %q of client %q with %s.",
+				name, client, textfmt.Count(s.Depth, "message")).WithMessageCount(s.Depth), nil
 		case s.ClientID == "" && client == "-":
 			return cli.Effectf("This stops virtual topics from copying messages to the queues %q.", name), nil
 		}

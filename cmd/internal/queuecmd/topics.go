@@ -33,7 +33,9 @@ each topic also lists its subscriptions.`,
 			if err != nil {
 				return err
 			}
-			return cli.PrintList(cmd, list, func(w io.Writer, list []adminapi.Topic) error { return printTopics(w, list, time.Now()) })
+			return cli.PrintList(cmd, list, func(w io.Writer, list []adminapi.Topic) error {
+				return printTopics(w, list, time.Now())
+			})
 		}),
 	}
 	cli.AddWatchFlag(c)
@@ -55,9 +57,11 @@ func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
 			fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t-\t-\t-\t-\t-", name, x.Subscribers, x.Durable))
 			continue
 		}
-		fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t%d\t%d\t%.0f\t%.0f\t%d", name, x.Subscribers, x.Durable, x.Published, x.Delivered, x.InRate, x.OutRate, x.Dropped))
+		fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t%d\t%d\t%.0f\t%.0f\t%d",
+			name, x.Subscribers, x.Durable, x.Published, x.Delivered, x.InRate, x.OutRate, x.Dropped))
 		if d := x.LastDrop; d != nil {
-			text := fmt.Sprintf("%s: last drop %s ago, for %s: %s", name, textfmt.Age(now, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)
+			text := fmt.Sprintf("%s: last drop %s ago, for %s: %s",
+				name, textfmt.Age(now, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)
 			notes = append(notes, textfmt.Wrap(escape.Text(text), outputWidth(w))...)
 		}
 	}

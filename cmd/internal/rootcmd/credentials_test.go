@@ -35,27 +35,53 @@ var adminCommands = map[string]struct {
 	args string
 	role auth.Role
 }{
-	"status": {"", auth.View}, "queue list": {"", auth.View}, "queue info": {"q", auth.View}, "topic list": {"", auth.View},
-	"subscription list": {"", auth.View}, "schedule list": {"", auth.View}, "transaction list": {"", auth.View},
-	"client list": {"", auth.View}, "member list": {"", auth.View}, "cert revocations": {"", auth.View},
-	"node ready": {"n1", auth.View}, "cluster rotate-zk-password": {"prod", auth.View}, // the rotation writes only local files
-	"cluster rotate-ca": {"prod --step 4 --timeout 1s", auth.View},
+	"status":                     {"", auth.View},
+	"queue list":                 {"", auth.View},
+	"queue info":                 {"q", auth.View},
+	"topic list":                 {"", auth.View},
+	"subscription list":          {"", auth.View},
+	"schedule list":              {"", auth.View},
+	"transaction list":           {"", auth.View},
+	"client list":                {"", auth.View},
+	"member list":                {"", auth.View},
+	"cert revocations":           {"", auth.View},
+	"node ready":                 {"n1", auth.View},
+	"cluster rotate-zk-password": {"prod", auth.View}, // the rotation writes only local files
+	"cluster rotate-ca":          {"prod --step 4 --timeout 1s", auth.View},
 
-	"queue browse": {"q", auth.Operate}, "queue dead-letters": {"q", auth.Operate}, "queue pause": {"q", auth.Operate},
-	"queue resume": {"q", auth.Operate}, "queue purge": {"q", auth.Operate}, "queue move": {"q --to r", auth.Operate},
-	"queue retry": {"q", auth.Operate}, "schedule delete": {"x", auth.Operate},
-	"transaction commit": {"1:2", auth.Operate}, "transaction rollback": {"1:2", auth.Operate},
-	"cluster transfer-leader": {"--force", auth.Operate}, "node logs": {"n1", auth.Operate}, "audit list": {"--match revoke.none", auth.Operate},
-	"client disconnect": {"target", auth.Operate}, "support-bundle": {"out", auth.Operate},
+	"queue browse":            {"q", auth.Operate},
+	"queue dead-letters":      {"q", auth.Operate},
+	"queue pause":             {"q", auth.Operate},
+	"queue resume":            {"q", auth.Operate},
+	"queue purge":             {"q", auth.Operate},
+	"queue move":              {"q --to r", auth.Operate},
+	"queue retry":             {"q", auth.Operate},
+	"schedule delete":         {"x", auth.Operate},
+	"transaction commit":      {"1:2", auth.Operate},
+	"transaction rollback":    {"1:2", auth.Operate},
+	"cluster transfer-leader": {"--force", auth.Operate},
+	"node logs":               {"n1", auth.Operate},
+	"audit list":              {"--match revoke.none", auth.Operate},
+	"client disconnect":       {"target", auth.Operate},
+	"support-bundle":          {"out", auth.Operate},
 
-	"queue delete": {"q", auth.Admin}, "subscription delete": {"c s", auth.Admin}, "backup create": {"out", auth.Admin},
-	"member add": {"n1", auth.Admin}, "member remove": {"n1 --force", auth.Admin}, "member replace": {"n1 --with n1 --force", auth.Admin},
-	"cert revoke": {"--serial 1", auth.Admin}, "node stop": {"n1 --force", auth.Admin}, "trace": {"", auth.Admin},
-	"node restart": {"n1", auth.Admin}, "node kill": {"n1", auth.Admin}, "cluster restart": {"", auth.Admin}, // a node inside a test refuses these
+	"queue delete":        {"q", auth.Admin},
+	"subscription delete": {"c s", auth.Admin},
+	"backup create":       {"out", auth.Admin},
+	"member add":          {"n1", auth.Admin},
+	"member remove":       {"n1 --force", auth.Admin},
+	"member replace":      {"n1 --with n1 --force", auth.Admin},
+	"cert revoke":         {"--serial 1", auth.Admin},
+	"node stop":           {"n1 --force", auth.Admin},
+	"trace":               {"", auth.Admin},
+	"node restart":        {"n1", auth.Admin},
+	"node kill":           {"n1", auth.Admin},
+	"cluster restart":     {"", auth.Admin}, // a node inside a test refuses these
 
 	// On an idle, healthy cluster, these commands stop after they have read the status. The route table
 	// covers their other requests.
-	"cluster recover": {"", auth.View}, "cluster skip-batch": {"", auth.View},
+	"cluster recover":    {"", auth.View},
+	"cluster skip-batch": {"", auth.View},
 }
 
 // consoleCommands need a terminal. The test runs attach, and the route table covers the actions of
@@ -114,7 +140,11 @@ func TestCredentialsAndRoles(t *testing.T) {
 		require.NoError(t, os.Rename("prod/"+name, "revoked-"+name))
 		must("cert issue prod " + name)
 		credentials = append(credentials,
-			credential{name: "password " + name, Credentials: adminapi.Credentials{Login: name, Password: password}, role: role},
+			credential{
+				name:        "password " + name,
+				Credentials: adminapi.Credentials{Login: name, Password: password},
+				role:        role,
+			},
 			credential{name: "certificate " + name, certDir: "prod/" + name, role: role},
 			credential{name: "revoked certificate " + name, certDir: "revoked-" + name})
 	}
@@ -128,16 +158,39 @@ func TestCredentialsAndRoles(t *testing.T) {
 	connection := " --yes --ca prod/ca.crt --endpoints " + address
 	asAdmin := connection + " --token-file token"
 	start := func(id, admin string) (stopped chan struct{}) {
-		n, err := node.Start(node.Config{ID: id, DataDir: "data-" + id, Replicas: 2, ZK: []string{zk.Addr()}, TLS: "prod/" + id, Users: "prod/users.yaml",
-			AdminToken: "s3cret", Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: batontest.ReserveAddress(t), listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
+		n, err := node.Start(node.Config{
+			ID:         id,
+			DataDir:    "data-" + id,
+			Replicas:   2,
+			ZK:         []string{zk.Addr()},
+			TLS:        "prod/" + id,
+			Users:      "prod/users.yaml",
+			AdminToken: "s3cret",
+			Listen: listener.Addresses{
+				listener.Admin:    admin,
+				listener.STOMP:    batontest.ReserveAddress(t),
+				listener.Repl:     "127.0.0.1:0",
+				listener.OpenWire: listener.None,
+			},
+			Logger: slog.New(slog.DiscardHandler),
+		})
 		require.NoError(t, err)
 		stopped = make(chan struct{})
-		go func() { defer close(stopped); _ = n.Run(context.Background()) }()
-		t.Cleanup(func() { n.Shutdown(); <-stopped })
+		go func() {
+			defer close(stopped)
+			_ = n.Run(context.Background())
+		}()
+		t.Cleanup(func() {
+			n.Shutdown()
+			<-stopped
+		})
 		return stopped
 	}
 	await := func(line string) {
-		require.Eventually(t, func() bool { code, _ := run(t, line+asAdmin); return code == 0 }, time.Minute, 10*time.Millisecond, line)
+		require.Eventually(t, func() bool {
+			code, _ := run(t, line+asAdmin)
+			return code == 0
+		}, time.Minute, 10*time.Millisecond, line)
 	}
 	stopped := start("n1", address)
 	restart := func() {
@@ -156,7 +209,10 @@ func TestCredentialsAndRoles(t *testing.T) {
 
 	memberKeys, err := certs.Open(certs.FilesIn("prod/n1"), "", nil)
 	require.NoError(t, err)
-	publisher := &adminapi.Client{Address: address, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: memberKeys.NodeClientConfig("")})}
+	publisher := &adminapi.Client{
+		Address: address,
+		HTTP:    adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: memberKeys.NodeClientConfig("")}),
+	}
 	clientKeys, err := certs.Open(certs.FilesIn("prod/view"), "", nil)
 	require.NoError(t, err)
 	var target net.Conn
@@ -166,7 +222,10 @@ func TestCredentialsAndRoles(t *testing.T) {
 		if target != nil {
 			target.Close()
 		}
-		require.Eventually(t, func() bool { list, err := publisher.Connections(t.Context(), ""); return err == nil && len(list) == 0 }, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool {
+			list, err := publisher.Connections(t.Context(), "")
+			return err == nil && len(list) == 0
+		}, time.Minute, time.Millisecond)
 		target, err = tls.Dial("tcp", status.Addresses[listener.STOMP], clientKeys.NodeClientConfig(""))
 		require.NoError(t, err)
 		fmt.Fprint(target, "CONNECT\naccept-version:1.2\nhost:x\nclient-id:target\n\n\x00")
@@ -209,10 +268,14 @@ func TestCredentialsAndRoles(t *testing.T) {
 		assert.Equal(t, c.role >= auth.View, attachListsQueue(t, strings.Replace(flags, " --yes", "", 1)), "attach with %s", c.name)
 		keys, err := certs.Open(files, "", nil)
 		require.NoError(t, err)
-		client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: keys.NodeClientConfig(""), Credentials: c.Credentials})
+		client := adminapi.NewHTTPClient(adminapi.HTTPConfig{
+			TLS:         keys.NodeClientConfig(""),
+			Credentials: c.Credentials,
+		})
 		for _, route := range routes {
 			need, _ := auth.ParseRole(route[3])
-			req, err := http.NewRequest(route[1], "http://"+address+regexp.MustCompile(`\{.*?\}`).ReplaceAllString(route[2], "7")+"?after=x", nil)
+			req, err := http.NewRequest(route[1],
+				"http://"+address+regexp.MustCompile(`\{.*?\}`).ReplaceAllString(route[2], "7")+"?after=x", nil)
 			require.NoError(t, err)
 			resp, err := client.Do(req)
 			require.NoError(t, err, route[0])

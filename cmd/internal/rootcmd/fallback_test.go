@@ -36,9 +36,16 @@ func startFakeLeader(t *testing.T, clusterID string) *fakeLeader {
 		case "/v1/election":
 			body = adminapi.ElectionState{Node: "n1", Cluster: &group.ClusterData{ClusterID: clusterID}}
 		case "/v1/status":
-			body = adminapi.Status{Node: "n1", ClusterID: clusterID, Role: adminapi.RoleLeader, State: adminapi.StateServing, Leader: "n1",
-				Quorum: adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true}, ZooKeeper: adminapi.ZooKeeper{Path: "/baton"},
-				Storage: adminapi.Storage{Surveyed: true}}
+			body = adminapi.Status{
+				Node:      "n1",
+				ClusterID: clusterID,
+				Role:      adminapi.RoleLeader,
+				State:     adminapi.StateServing,
+				Leader:    "n1",
+				Quorum:    adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true},
+				ZooKeeper: adminapi.ZooKeeper{Path: "/baton"},
+				Storage:   adminapi.Storage{Surveyed: true},
+			}
 		}
 		require.NoError(t, json.NewEncoder(w).Encode(body))
 	}))
@@ -49,8 +56,11 @@ func startFakeLeader(t *testing.T, clusterID string) *fakeLeader {
 
 func cacheAddress(zk, clusterID, address string) {
 	at := cli.Target{Servers: []string{zk}, Path: "/baton"}
-	at.CacheAddresses(group.Snapshot{Connected: true, Cluster: &group.ClusterData{ClusterID: clusterID},
-		Members: []group.Member{{Data: group.MemberData{Node: "n1", Admin: address}}}})
+	at.CacheAddresses(group.Snapshot{
+		Connected: true,
+		Cluster:   &group.ClusterData{ClusterID: clusterID},
+		Members:   []group.Member{{Data: group.MemberData{Node: "n1", Admin: address}}},
+	})
 }
 
 func TestCommandsUseCachedAddressesWithoutZooKeeper(t *testing.T) {
@@ -128,8 +138,13 @@ func TestInitWritesTheNodeAddresses(t *testing.T) {
 
 func TestMissingInputFileIsAUsageError(t *testing.T) {
 	isolate(t)
-	for _, command := range []string{"backup verify none", "backup restore none --data-dir d", "store verify none", "recording report none",
-		"user list --users none", "user remove a --users none --yes", "user remove a --users none --dry-run", "user passwd a --users none", "config check none"} {
+	for _, command := range []string{
+		"backup verify none", "backup restore none --data-dir d", "store verify none",
+		"recording report none",
+		"user list --users none", "user remove a --users none --yes",
+		"user remove a --users none --dry-run", "user passwd a --users none",
+		"config check none",
+	} {
 		expect(t, command, cli.ExitUsage, "none")
 	}
 }
@@ -143,13 +158,18 @@ func TestContextDiscoversNodesWithoutZooKeeper(t *testing.T) {
 			http.NotFound(w, r)
 			return
 		}
-		require.NoError(t, json.NewEncoder(w).Encode(adminapi.ElectionState{Node: "n2", Connected: true, Cluster: &group.ClusterData{ClusterID: "ours"},
-			Members: []group.Member{{Data: group.MemberData{Node: "n1", Admin: leader.address}}}}))
+		require.NoError(t, json.NewEncoder(w).Encode(adminapi.ElectionState{
+			Node:      "n2",
+			Connected: true,
+			Cluster:   &group.ClusterData{ClusterID: "ours"},
+			Members:   []group.Member{{Data: group.MemberData{Node: "n1", Admin: leader.address}}},
+		}))
 	}))
 	dir, err := cli.ClustersDir()
 	require.NoError(t, err)
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "prod"), 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "prod", cli.SettingsName), fmt.Appendf(nil, "endpoints: 127.0.0.1:1,%s\n", follower.Listener.Addr()), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "prod", cli.SettingsName),
+		fmt.Appendf(nil, "endpoints: 127.0.0.1:1,%s\n", follower.Listener.Addr()), 0o600))
 	expect(t, "queue list --cluster prod", cli.ExitOK, "orders")
 	follower.Close()
 	expect(t, "queue list --cluster prod", cli.ExitOK, "orders") // the leader's address is cached
@@ -170,7 +190,12 @@ func TestEndpointsDiscoverPeerWithEmptyDisk(t *testing.T) {
 		return server.Listener.Addr().String()
 	}
 	empty := serve(adminapi.Status{Node: "n2", Role: adminapi.RoleElecting})
-	survivor := serve(adminapi.Status{Node: "n1", ClusterID: "ours", Role: adminapi.RoleElecting, Peers: []adminapi.Peer{{Node: "n2", Admin: empty}}})
+	survivor := serve(adminapi.Status{
+		Node:      "n1",
+		ClusterID: "ours",
+		Role:      adminapi.RoleElecting,
+		Peers:     []adminapi.Peer{{Node: "n2", Admin: empty}},
+	})
 	_, output := run(t, "status --endpoints "+survivor)
 	require.Regexp(t, `n2 +electing`, output)
 }
@@ -179,11 +204,22 @@ func TestEndpointsDiscoverPeerWithEmptyDisk(t *testing.T) {
 func TestNodesSupplyTheElectionState(t *testing.T) {
 	isolate(t)
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var body any = adminapi.Status{Node: "n1", ClusterID: "ours", Role: adminapi.RoleLeader, ZooKeeper: adminapi.ZooKeeper{Connected: true}}
+		var body any = adminapi.Status{
+			Node:      "n1",
+			ClusterID: "ours",
+			Role:      adminapi.RoleLeader,
+			ZooKeeper: adminapi.ZooKeeper{Connected: true},
+		}
 		if r.URL.Path == "/v1/election" {
-			body = adminapi.ElectionState{Node: "n1", Connected: true,
-				Cluster: &group.ClusterData{ClusterID: "ours", Members: map[string]group.Registration{"n1": {}, "n2": {}}},
-				Members: []group.Member{{Eid: "1", Data: group.MemberData{Node: "n1", Admin: r.Host}}}}
+			body = adminapi.ElectionState{
+				Node:      "n1",
+				Connected: true,
+				Cluster: &group.ClusterData{
+					ClusterID: "ours",
+					Members:   map[string]group.Registration{"n1": {}, "n2": {}},
+				},
+				Members: []group.Member{{Eid: "1", Data: group.MemberData{Node: "n1", Admin: r.Host}}},
+			}
 		}
 		require.NoError(t, json.NewEncoder(w).Encode(body))
 	}))

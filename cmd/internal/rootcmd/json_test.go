@@ -29,11 +29,29 @@ func TestCommandsAndHTTPAPIHaveTheSameJSON(t *testing.T) {
 	t.Cleanup(func() { zk.Close() })
 	admin := batontest.ReserveAddress(t)
 	stomp := batontest.ReserveAddress(t)
-	n, err := node.Start(node.Config{ID: "n1", DataDir: "data", Replicas: 1, ZK: []string{zk.Addr()}, Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: stomp, listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
+	n, err := node.Start(node.Config{
+		ID:       "n1",
+		DataDir:  "data",
+		Replicas: 1,
+		ZK:       []string{zk.Addr()},
+		Listen: listener.Addresses{
+			listener.Admin:    admin,
+			listener.STOMP:    stomp,
+			listener.Repl:     "127.0.0.1:0",
+			listener.OpenWire: listener.None,
+		},
+		Logger: slog.New(slog.DiscardHandler),
+	})
 	require.NoError(t, err)
 	stopped := make(chan struct{})
-	go func() { defer close(stopped); _ = n.Run(context.Background()) }()
-	t.Cleanup(func() { n.Shutdown(); <-stopped })
+	go func() {
+		defer close(stopped)
+		_ = n.Run(context.Background())
+	}()
+	t.Cleanup(func() {
+		n.Shutdown()
+		<-stopped
+	})
 
 	decode := func(text string) (v any) {
 		require.NoError(t, json.Unmarshal([]byte(text), &v), text)
@@ -63,7 +81,9 @@ func TestCommandsAndHTTPAPIHaveTheSameJSON(t *testing.T) {
 	require.NoError(t, err)
 	defer consumer.Close()
 	fmt.Fprint(consumer, "CONNECT\naccept-version:1.2\nhost:x\n\n\x00SUBSCRIBE\nid:1\ndestination:/queue/q\nack:client\n\n\x00")
-	require.Eventually(t, func() bool { return field(first(get("/v1/queues")), "unacknowledged") == 1.0 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return field(first(get("/v1/queues")), "unacknowledged") == 1.0
+	}, time.Minute, time.Millisecond)
 
 	message := first(field(get("/v1/queues/q/messages"), "messages"))
 	assert.Equal(t, message, first(command("queue browse q")))

@@ -24,12 +24,31 @@ func TestMemberAddReportsRevokedCertificate(t *testing.T) {
 	t.Cleanup(func() { zk.Close() })
 	start := func(id string) (admin string) {
 		admin = batontest.ReserveAddress(t)
-		n, err := node.Start(node.Config{ID: id, DataDir: "data-" + id, Replicas: 1, ZK: []string{zk.Addr()}, TLS: "prod/" + id, AdminToken: "s3cret",
-			Listen: listener.Addresses{listener.Admin: admin, listener.STOMP: batontest.ReserveAddress(t), listener.Repl: "127.0.0.1:0", listener.OpenWire: listener.None}, Logger: slog.New(slog.DiscardHandler)})
+		n, err := node.Start(node.Config{
+			ID:         id,
+			DataDir:    "data-" + id,
+			Replicas:   1,
+			ZK:         []string{zk.Addr()},
+			TLS:        "prod/" + id,
+			AdminToken: "s3cret",
+			Listen: listener.Addresses{
+				listener.Admin:    admin,
+				listener.STOMP:    batontest.ReserveAddress(t),
+				listener.Repl:     "127.0.0.1:0",
+				listener.OpenWire: listener.None,
+			},
+			Logger: slog.New(slog.DiscardHandler),
+		})
 		require.NoError(t, err)
 		stopped := make(chan struct{})
-		go func() { defer close(stopped); _ = n.Run(context.Background()) }()
-		t.Cleanup(func() { n.Shutdown(); <-stopped })
+		go func() {
+			defer close(stopped)
+			_ = n.Run(context.Background())
+		}()
+		t.Cleanup(func() {
+			n.Shutdown()
+			<-stopped
+		})
 		return admin
 	}
 	await := func(line string) {

@@ -18,7 +18,9 @@ func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	case cmd.HasSubCommands() && len(words) > 0: // drop the flags, so that the error is about the unknown command
 		args = append(words[:1], filterFlags(cmd, args, isOutputFlag)...)
 	case cmd.HasSubCommands() && cmd.HasParent(), cmd.Name() == "help", wantsHelp(cmd, args):
-		args = append(filterFlags(cmd, args, func(f *pflag.Flag) bool { return f == nil || cmd.Flags().Lookup(f.Name) != nil }), words...)
+		args = append(filterFlags(cmd, args, func(f *pflag.Flag) bool {
+			return f == nil || cmd.Flags().Lookup(f.Name) != nil
+		}), words...)
 	}
 	return cmd, append(strings.Fields(pathOf(cmd)), args...)
 }

@@ -179,7 +179,11 @@ func TestForwardToAClusterWithAnotherCA(t *testing.T) {
 	source := serve(func(ln net.Listener) net.Listener { return ln })
 	forward := func(auth tls.ClientAuthType) string {
 		target := serve(func(ln net.Listener) net.Listener {
-			return tls.NewListener(ln, &tls.Config{Certificates: []tls.Certificate{cert}, ClientCAs: trusted, ClientAuth: auth})
+			return tls.NewListener(ln, &tls.Config{
+				Certificates: []tls.Certificate{cert},
+				ClientCAs:    trusted,
+				ClientAuth:   auth,
+			})
 		})
 		return "queue forward q --idle 10ms --cluster a --uri " + source + " --to stomp+ssl://" + target
 	}

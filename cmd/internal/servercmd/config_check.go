@@ -67,8 +67,15 @@ defaults because of a setting, --like or little memory. The JSON output lists al
 			for _, w := range warnings {
 				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, w)
 			}
-			result := checkResult{Valid: true, Node: cfg.ID, DataDir: cfg.DataDir, Listen: listenAddresses(cfg), Warnings: warnings,
-				Limits: flagValues(s.limits.FlagSet), Anonymous: findAnonymousAccess(cfg.Users)}
+			result := checkResult{
+				Valid:     true,
+				Node:      cfg.ID,
+				DataDir:   cfg.DataDir,
+				Listen:    listenAddresses(cfg),
+				Warnings:  warnings,
+				Limits:    flagValues(s.limits.FlagSet),
+				Anonymous: findAnonymousAccess(cfg.Users),
+			}
 			notice := ""
 			if result.Anonymous != nil {
 				notice = result.Anonymous.String() + "\n"

@@ -24,12 +24,15 @@ func (l *logFlags) newLogger(w io.Writer, also ...io.Writer) (*slog.Logger, *log
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {
 		return nil, nil, cli.UsageError("--log-level is %q: use debug, info, warn or error", l.level)
 	}
-	options := &slog.HandlerOptions{Level: level, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-		if a.Value.Kind() == slog.KindDuration { // JSON would print nanoseconds without a unit
-			a.Value = slog.StringValue(a.Value.Duration().String())
-		}
-		return a
-	}}
+	options := &slog.HandlerOptions{
+		Level: level,
+		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+			if a.Value.Kind() == slog.KindDuration { // JSON would print nanoseconds without a unit
+				a.Value = slog.StringValue(a.Value.Duration().String())
+			}
+			return a
+		},
+	}
 	handler := func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, options) }
 	switch l.format {
 	case "text":

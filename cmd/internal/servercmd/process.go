@@ -52,7 +52,13 @@ type process struct {
 }
 
 func newProcess(cfg node.Config, flags []string) *process {
-	return &process{program: programPath(), flags: flags, cfg: cfg, checking: make(chan struct{}, 1), killed: make(chan time.Duration, 1)}
+	return &process{
+		program:  programPath(),
+		flags:    flags,
+		cfg:      cfg,
+		checking: make(chan struct{}, 1),
+		killed:   make(chan time.Duration, 1),
+	}
 }
 
 // programPath returns the path under which the program was started. It keeps symbolic links, because
@@ -89,7 +95,8 @@ func (p *process) Check(ctx context.Context) error {
 	}
 	for _, flag := range []string{"config", "users", "repl-token-file", "admin-token-file", "zk-password-file"} {
 		if st, err := os.Stat(p.cfg.Flags[flag]); err == nil && !st.Mode().IsRegular() {
-			return fmt.Errorf("--%s %s is not a regular file, so it cannot be read again; restart the node on its host", flag, p.cfg.Flags[flag])
+			return fmt.Errorf("--%s %s is not a regular file, so it cannot be read again; restart the node on its host",
+				flag, p.cfg.Flags[flag])
 		}
 	}
 	var stdout, stderr bytes.Buffer

@@ -110,7 +110,9 @@ func OpenCARotation(dir string) (*CARotation, error) {
 func (r *CARotation) Signer() *x509.Certificate {
 	i := slices.IndexFunc(r.New, func(ca *x509.Certificate) bool {
 		own := certs.CASet{ca}
-		return !slices.ContainsFunc(r.New.Without(own), func(c *x509.Certificate) bool { return own.Signed(certs.CASet{c}) })
+		return !slices.ContainsFunc(r.New.Without(own), func(c *x509.Certificate) bool {
+			return own.Signed(certs.CASet{c})
+		})
 	})
 	return r.New[max(i, 0)]
 }
@@ -273,7 +275,9 @@ func (r *CARotation) whyOmit(h certified, members []string, users *auth.Users, r
 
 // endsWithCA reports whether the expiry of the old CA has limited the validity of a certificate.
 func (r *CARotation) endsWithCA(h certified) bool {
-	return slices.ContainsFunc(r.Old, func(ca *x509.Certificate) bool { return !ca.NotAfter.After(h.chain[0].NotAfter) })
+	return slices.ContainsFunc(r.Old, func(ca *x509.Certificate) bool {
+		return !ca.NotAfter.After(h.chain[0].NotAfter)
+	})
 }
 
 // RemoveOld is the step [RemoveOldCA].
@@ -297,7 +301,9 @@ func (r *CARotation) Finish(verified bool) error {
 
 // HasNode reports whether the cluster directory has a certificate for the node id.
 func (r *CARotation) HasNode(id string) bool {
-	return slices.ContainsFunc(r.holders, func(h certified) bool { return h.name.Kind == certs.Node && h.name.ID == id })
+	return slices.ContainsFunc(r.holders, func(h certified) bool {
+		return h.name.Kind == certs.Node && h.name.ID == id
+	})
 }
 
 // ZooKeeperServers returns the host:port addresses of the ZooKeeper servers, or nil if the nodes do not
@@ -342,7 +348,9 @@ func (r *CARotation) UpdateContexts() (names []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(r.holders, func(h certified) bool { return h.name == context.name && r.New.Signed(h.chain) })
+		i := slices.IndexFunc(r.holders, func(h certified) bool {
+			return h.name == context.name && r.New.Signed(h.chain)
+		})
 		if i >= 0 && !r.New.Signed(context.chain) {
 			err = copyFiles(r.holders[i].dir, context.dir, "tls.key", "tls.crt")
 		}
@@ -373,11 +381,13 @@ func (r *CARotation) OldContexts() (list []OldContext) {
 	for _, c := range r.listContexts() {
 		trusted, _ := certs.ReadCertificates(certs.FilesIn(c.dir).CA) // an unreadable file trusts nothing
 		context := OldContext{
-			Name:            filepath.Base(c.dir),
-			Identity:        c.name,
-			SharesZooKeeper: slices.ContainsFunc(readTLSServers(c.dir), func(s string) bool { return slices.Contains(own, s) }),
-			TrustsNew:       slices.ContainsFunc(trusted, r.New.Contains),
-			UsesNew:         r.New.Signed(c.chain),
+			Name:     filepath.Base(c.dir),
+			Identity: c.name,
+			SharesZooKeeper: slices.ContainsFunc(readTLSServers(c.dir), func(s string) bool {
+				return slices.Contains(own, s)
+			}),
+			TrustsNew: slices.ContainsFunc(trusted, r.New.Contains),
+			UsesNew:   r.New.Signed(c.chain),
 		}
 		if !context.UsesNew || slices.ContainsFunc(trusted, r.Old.Contains) {
 			list = append(list, context)

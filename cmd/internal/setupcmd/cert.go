@@ -120,7 +120,8 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 		return err
 	}
 	if address != "" && !fresh {
-		note += fmt.Sprintf("%s now listens on and advertises %s: copy its %s too. To add a name without moving a node, use --san.\n", id, address, cli.SettingsName)
+		note += fmt.Sprintf("%s now listens on and advertises %s: copy its %s too. To add a name without moving a node, use --san.\n",
+			id, address, cli.SettingsName)
 	}
 	note += missingRootNote(a, dir)
 	_, hosts, _ = readCertificateIdentity(own)
@@ -132,7 +133,14 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 		ends = a.Expiry()
 		note = "The validity is shorter than --valid-for, because the CA expires on that date.\n" + note
 	}
-	result := map[string]any{"directory": own, "kind": kind, "name": id, "sans": append([]string{}, hosts...), "expires": ends.UTC().Truncate(time.Second), "note": strings.TrimSpace(note)}
+	result := map[string]any{
+		"directory": own,
+		"kind":      kind,
+		"name":      id,
+		"sans":      append([]string{}, hosts...),
+		"expires":   ends.UTC().Truncate(time.Second),
+		"note":      strings.TrimSpace(note),
+	}
 	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s", kind, id, own, ends.Format(time.DateOnly), note)
 }
 
@@ -149,7 +157,8 @@ func writeUserSettings(dir, name string) (note string, err error) {
 		return fmt.Sprintf("Nodes reject this certificate until you add the user: baton user add %s --users %s\n"+
 			"To create a node instead, remove %s and run the command again with --address.\n", name, file, filepath.Join(dir, name)), nil
 	case u.Anonymous:
-		return fmt.Sprintf("Nodes reject this certificate, because %s is the anonymous user. Anonymous clients need only ca.crt.\n", name), nil
+		return fmt.Sprintf("Nodes reject this certificate, because %s is the anonymous user. Anonymous clients need only ca.crt.\n",
+			name), nil
 	case u.Role == auth.NoRole:
 		return "", nil
 	}
@@ -185,7 +194,8 @@ func writeNodeSettings(dir, id string) error {
 			return errors.Join(copyNodeFile(other, own, id), restoreZKPassword(dir, id), copyFiles(dir, own, usersName), copyAddressBook(dir, id))
 		}
 	}
-	return fmt.Errorf("the certificate is in %s, but %s contains no other node configuration: copy %s, %s and %s from a running node", own, dir, cli.SettingsName, zkSecretName, usersName)
+	return fmt.Errorf("the certificate is in %s, but %s contains no other node configuration: copy %s, %s and %s from a running node",
+		own, dir, cli.SettingsName, zkSecretName, usersName)
 }
 
 // copyNodeFile copies a node's configuration file and its token files to the directory of the node id.

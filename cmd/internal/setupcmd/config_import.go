@@ -106,8 +106,13 @@ func (p *configImport) run(cmd *cobra.Command) error {
 	r := result.Report
 	unsupported := r.Count(xmlimport.Unsupported)
 	err = cli.Print(cmd, importResult{
-		Unsupported: unsupported, Warnings: r.Warnings, Items: r.Items,
-		Converted: r.Count(xmlimport.Converted), NotNeeded: r.Count(xmlimport.NotNeeded), Directory: p.out, Files: paths,
+		Unsupported: unsupported,
+		Warnings:    r.Warnings,
+		Items:       r.Items,
+		Converted:   r.Count(xmlimport.Converted),
+		NotNeeded:   r.Count(xmlimport.NotNeeded),
+		Directory:   p.out,
+		Files:       paths,
 	}, func(w io.Writer) error { return p.printSummary(w, result, paths) })
 	if err == nil && unsupported > 0 && !p.allowUnsupported {
 		return errors.New("some settings are unsupported, and the written configuration omits them; --allow-unsupported accepts this")
@@ -185,7 +190,8 @@ func (p *configImport) printSummary(w io.Writer, result *xmlimport.Result, paths
 		fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(warning.File, warning.Line), warning.Setting, indentParagraph(warning.Text))
 		heading = ""
 	}
-	_, err := fmt.Fprintf(w, "\nWrote:\n  %s\n\nRead the report, and then create the cluster:\n  %s\n", strings.Join(paths, "\n  "), p.nextCommand(result))
+	_, err := fmt.Fprintf(w, "\nWrote:\n  %s\n\nRead the report, and then create the cluster:\n  %s\n",
+		strings.Join(paths, "\n  "), p.nextCommand(result))
 	return err
 }
 

@@ -99,22 +99,31 @@ output, stop that node and delete its directory.`
 
 // DeployCommand returns the command "deploy" with a subcommand for each kind of file.
 func DeployCommand() *cobra.Command {
-	c := &cobra.Command{Use: "deploy", Short: "Print files for systemd, containers, HAProxy and monitoring", Long: deployLong}
+	c := &cobra.Command{
+		Use:   "deploy",
+		Short: "Print files for systemd, containers, HAProxy and monitoring",
+		Long:  deployLong,
+	}
 	for _, k := range deployKinds {
 		var at cli.Target
 		d := deployment{Version: cli.Version(), Ports: readPorts(nil), Pace: fourletter.RecommendedConfig()}
-		sub := &cobra.Command{Use: k.name, Short: k.short, Example: "  baton deploy " + k.name + " >" + k.file, RunE: func(cmd *cobra.Command, _ []string) error {
-			d.Name = cmp.Or(cmd.Flag(cli.ClusterFlag).Value.String(), "baton")
-			if err := k.prepare(&d, cmd, at); err != nil {
+		sub := &cobra.Command{
+			Use:     k.name,
+			Short:   k.short,
+			Example: "  baton deploy " + k.name + " >" + k.file,
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				d.Name = cmp.Or(cmd.Flag(cli.ClusterFlag).Value.String(), "baton")
+				if err := k.prepare(&d, cmd, at); err != nil {
+					return err
+				}
+				text, err := d.renderFile(k.name)
+				if err != nil {
+					return err
+				}
+				_, err = cmd.OutOrStdout().Write(text)
 				return err
-			}
-			text, err := d.renderFile(k.name)
-			if err != nil {
-				return err
-			}
-			_, err = cmd.OutOrStdout().Write(text)
-			return err
-		}}
+			},
+		}
 		if k.name == "k8s" || k.name == "compose" {
 			sub.Flags().StringVar(&d.Image, "image", "", "`name` of the Baton image (default: the output of baton version --image-name)")
 		}
@@ -202,7 +211,8 @@ func (d *deployment) loadWithZooKeeper(cmd *cobra.Command, at cli.Target) error 
 func (d *deployment) checkZooKeeperPorts() error {
 	for _, s := range d.ZooKeeper {
 		if first := d.ZooKeeper[0]; s.Port != first.Port {
-			return cli.UsageError("the ZooKeeper servers have the client ports %s and %s, but share one configuration: use one port in zk", first.Port, s.Port)
+			return cli.UsageError("the ZooKeeper servers have the client ports %s and %s, but share one configuration: use one port in zk",
+				first.Port, s.Port)
 		}
 	}
 	return nil
@@ -213,7 +223,11 @@ func (d *deployment) renderFile(kind string) ([]byte, error) {
 		return json.MarshalIndent(grafanaDashboard(d.Version), "", "  ")
 	}
 	name := kind + ".tmpl"
-	t, err := template.New(name).Delims("<%", "%>").Funcs(template.FuncMap{"host": hostOf, "port": portOf, "isName": isName}).ParseFS(deployFiles, "deploy/"+name)
+	t, err := template.New(name).Delims("<%", "%>").Funcs(template.FuncMap{
+		"host":   hostOf,
+		"port":   portOf,
+		"isName": isName,
+	}).ParseFS(deployFiles, "deploy/"+name)
 	if err != nil {
 		return nil, err
 	}
@@ -277,7 +291,9 @@ func (d *deployment) ZooKeeperDir() string {
 
 // HasZooKeeperNames reports whether any ZooKeeper server is given by a host name.
 func (d *deployment) HasZooKeeperNames() bool {
-	return slices.ContainsFunc(d.ZooKeeper, func(s deployedServer) bool { return isName(net.JoinHostPort(s.Host, s.Port)) })
+	return slices.ContainsFunc(d.ZooKeeper, func(s deployedServer) bool {
+		return isName(net.JoinHostPort(s.Host, s.Port))
+	})
 }
 
 // isName reports whether a host:port address has a host name instead of an IP address.
@@ -384,7 +400,8 @@ func (d *deployment) readClusterDir() error {
 			continue
 		}
 		if i := slices.IndexFunc(d.Nodes, func(n deployedNode) bool { return n.ID == settings["id"] }); i >= 0 {
-			return cli.UsageError("%s and %s both contain the node %s: move the copy out of %s", d.Nodes[i].dir, filepath.Dir(f), settings["id"], d.Name)
+			return cli.UsageError("%s and %s both contain the node %s: move the copy out of %s",
+				d.Nodes[i].dir, filepath.Dir(f), settings["id"], d.Name)
 		}
 		servers, _, err := zkclient.ParseServers(settings["zk"])
 		if err != nil {
@@ -452,11 +469,22 @@ func grafanaDashboard(version string) map[string]any {
 		var targets []any
 		for j, q := range p.queries {
 			expr := strings.ReplaceAll(q[0], "@", `cluster="$cluster"`)
-			targets = append(targets, map[string]any{"refId": string(rune('A' + j)), "datasource": source, "expr": expr, "legendFormat": q[1]})
+			targets = append(targets, map[string]any{
+				"refId":        string(rune('A' + j)),
+				"datasource":   source,
+				"expr":         expr,
+				"legendFormat": q[1],
+			})
 		}
-		all = append(all, map[string]any{"id": i + 1, "type": "timeseries", "title": p.title, "datasource": source, "targets": targets,
+		all = append(all, map[string]any{
+			"id":          i + 1,
+			"type":        "timeseries",
+			"title":       p.title,
+			"datasource":  source,
+			"targets":     targets,
 			"gridPos":     map[string]int{"h": 8, "w": 12, "x": 12 * (i % 2), "y": 8 * (i / 2)},
-			"fieldConfig": map[string]any{"defaults": map[string]any{"unit": p.unit, "min": 0}, "overrides": []any{}}})
+			"fieldConfig": map[string]any{"defaults": map[string]any{"unit": p.unit, "min": 0}, "overrides": []any{}},
+		})
 	}
 	variables := []any{
 		map[string]any{"name": "source", "label": "Prometheus", "type": "datasource", "query": "prometheus"},
@@ -469,7 +497,15 @@ func grafanaDashboard(version string) map[string]any {
 			"refresh":    2, // when the time range changes
 		},
 	}
-	return map[string]any{"uid": "baton", "title": "Baton", "description": "Generated by Baton " + version, "tags": []string{"baton"}, "schemaVersion": 39, "refresh": "5s",
-		"time": map[string]string{"from": "now-1h", "to": "now"}, "panels": all,
-		"templating": map[string]any{"list": variables}}
+	return map[string]any{
+		"uid":           "baton",
+		"title":         "Baton",
+		"description":   "Generated by Baton " + version,
+		"tags":          []string{"baton"},
+		"schemaVersion": 39,
+		"refresh":       "5s",
+		"time":          map[string]string{"from": "now-1h", "to": "now"},
+		"panels":        all,
+		"templating":    map[string]any{"list": variables},
+	}
 }

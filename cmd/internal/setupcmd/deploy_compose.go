@@ -32,7 +32,9 @@ func (d *deployment) prepareCompose(cmd *cobra.Command, at cli.Target) error {
 	}
 	for i, n := range d.Nodes {
 		address := n.Addresses[listener.Repl] // unlike a client address, this one is never a load balancer
-		same := slices.IndexFunc(d.Nodes[:i], func(other deployedNode) bool { return other.Addresses[listener.Repl] == address })
+		same := slices.IndexFunc(d.Nodes[:i], func(other deployedNode) bool {
+			return other.Addresses[listener.Repl] == address
+		})
 		if same >= 0 && isHost(hostOf(address)) {
 			return cli.UsageError("%s and %s both use %s, but the containers share the network of their host: give each node its own address or its own ports", d.Nodes[same].ID, n.ID, address)
 		}

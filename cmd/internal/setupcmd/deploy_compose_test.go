@@ -78,9 +78,15 @@ func TestComposeFollowsNodeDirectory(t *testing.T) {
 	const path = "prod/first/baton.yaml"
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
-	for file, mounted := range map[string]bool{"/etc/baton/users.yaml": true, "a/users.yaml": true, "../users.yaml": false, "/srv/users.yaml": false} {
+	for file, mounted := range map[string]bool{
+		"/etc/baton/users.yaml": true,
+		"a/users.yaml":          true,
+		"../users.yaml":         false,
+		"/srv/users.yaml":       false,
+	} {
 		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(string(text), "users.yaml", file, 1)), 0o600))
-		require.Equal(t, mounted, !strings.Contains(mustRun(t, DeployCommand(), "compose --cluster prod"), "warning: n1 has users: "+file), file)
+		require.Equal(t, mounted,
+			!strings.Contains(mustRun(t, DeployCommand(), "compose --cluster prod"), "warning: n1 has users: "+file), file)
 	}
 
 	require.NoError(t, os.CopyFS("prod/first.old", os.DirFS("prod/first")))

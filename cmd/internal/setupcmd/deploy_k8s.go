@@ -106,7 +106,8 @@ func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), "note: no cluster is selected, so the manifests are for the new cluster that their first lines create")
 	}
 	if len(k.ZooKeeperPods) == 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "note: the manifests do not include ZooKeeper, because the nodes use the external servers %s\n", d.Nodes[0].settings["zk"])
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: the manifests do not include ZooKeeper, because the nodes use the external servers %s\n",
+			d.Nodes[0].settings["zk"])
 	}
 	d.printPodWarnings(cmd.ErrOrStderr())
 	return nil
@@ -206,9 +207,11 @@ func (d *deployment) checkPodSettings(n deployedNode, host string) error {
 	case n.settings["tls"] == "":
 		return fmt.Errorf("TLS is off, but the probes of the pods use it: set %q, and use the key plain for clients without TLS", "tls: .")
 	case filepath.Clean(n.settings["data-dir"]) != defaultDataDir:
-		return fmt.Errorf("data-dir is %q, but the pods mount their volume at %s: set data-dir to that path", n.settings["data-dir"], defaultDataDir)
+		return fmt.Errorf("data-dir is %q, but the pods mount their volume at %s: set data-dir to that path",
+			n.settings["data-dir"], defaultDataDir)
 	case !maps.Equal(readPorts(n.settings), d.Ports):
-		return fmt.Errorf("the ports differ from those of %s, but all pods have the same ports: use the same listen keys for all nodes", first.ID)
+		return fmt.Errorf("the ports differ from those of %s, but all pods have the same ports: use the same listen keys for all nodes",
+			first.ID)
 	case n.settings["zk"] != first.settings["zk"]:
 		return fmt.Errorf("zk differs from that of %s: use the same value for all nodes", first.ID)
 	}
@@ -227,7 +230,8 @@ func (d *deployment) checkPodSettings(n deployedNode, host string) error {
 		path := n.settings[key]
 		info, err := os.Stat(filepath.Join(n.dir, path))
 		if filepath.Clean(path) != "." && (err != nil || info.IsDir() || filepath.Dir(path) != ".") {
-			return fmt.Errorf("%s is %q, but a pod gets only the files directly in %s: copy the files there, and use a relative path", key, path, n.dir)
+			return fmt.Errorf("%s is %q, but a pod gets only the files directly in %s: copy the files there, and use a relative path",
+				key, path, n.dir)
 		}
 	}
 	return nil

@@ -50,13 +50,35 @@ func TestKubernetesManifestsFollowCluster(t *testing.T) {
 		want        []string
 		unwanted    string // regular expression
 	}{
-		"five nodes and external ZooKeeper": {init: threePods + ",baton-3=baton-3.mq.svc,baton-4=baton-4.mq.svc --zk zk1:2281,zk2:2281 --zk-tls",
-			want: []string{"replicas: 5", "pod-name: baton-4}", "/secrets/baton-4", "secretName: baton-4", "external servers zk1:2281,zk2:2281"}, unwanted: "zookeeper"},
-		"one node with another ID": {init: " --nodes n1=baton-0.mq.svc.cluster.local --zk zookeeper-0.mq.svc:2999 --port-offset 1",
-			want: []string{"generic baton-0 --from-file prod/n1", `"server.1=zookeeper-0.mq.svc:2888:3888;2999"`, "port: 61612"}, unwanted: `baton-1|2181|61613|replicas: [^1]|ServiceMonitor|storageClass`},
-		"flags": {init: threePods + threeZooKeepers, flags: " --namespace mq --image r.test:5000/a/baton:v1 --storage 1.5Ti --storage-class fast --service-monitor",
-			want: []string{"image: r.test:5000/a/baton:v1\n", `{storage: 1.5Ti}}, storageClassName: "fast"}`, `{storage: 2Gi}}, storageClassName: "fast"}`,
-				"kind: ServiceMonitor", `"${1}.mq.svc:61611"`, `baton-client/mq: "true"`}, unwanted: `image: baton|10Gi|\nmetadata: \{name: [\w-]+(\}|, labels)`},
+		"five nodes and external ZooKeeper": {
+			init: threePods + ",baton-3=baton-3.mq.svc,baton-4=baton-4.mq.svc --zk zk1:2281,zk2:2281 --zk-tls",
+			want: []string{
+				"replicas: 5",
+				"pod-name: baton-4}",
+				"/secrets/baton-4",
+				"secretName: baton-4",
+				"external servers zk1:2281,zk2:2281",
+			},
+			unwanted: "zookeeper",
+		},
+		"one node with another ID": {
+			init:     " --nodes n1=baton-0.mq.svc.cluster.local --zk zookeeper-0.mq.svc:2999 --port-offset 1",
+			want:     []string{"generic baton-0 --from-file prod/n1", `"server.1=zookeeper-0.mq.svc:2888:3888;2999"`, "port: 61612"},
+			unwanted: `baton-1|2181|61613|replicas: [^1]|ServiceMonitor|storageClass`,
+		},
+		"flags": {
+			init:  threePods + threeZooKeepers,
+			flags: " --namespace mq --image r.test:5000/a/baton:v1 --storage 1.5Ti --storage-class fast --service-monitor",
+			want: []string{
+				"image: r.test:5000/a/baton:v1\n",
+				`{storage: 1.5Ti}}, storageClassName: "fast"}`,
+				`{storage: 2Gi}}, storageClassName: "fast"}`,
+				"kind: ServiceMonitor",
+				`"${1}.mq.svc:61611"`,
+				`baton-client/mq: "true"`,
+			},
+			unwanted: `image: baton|10Gi|\nmetadata: \{name: [\w-]+(\}|, labels)`,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			enterTempDir(t)
@@ -127,7 +149,8 @@ func TestKubernetesWarnings(t *testing.T) {
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(path, append(text, "store-limit: 100GiB\n"...), 0o600))
-	require.Contains(t, mustRun(t, DeployCommand(), "k8s --cluster prod"), "warning: baton-1 has store-limit: 100GiB, but its volume has 10Gi")
+	require.Contains(t, mustRun(t, DeployCommand(), "k8s --cluster prod"),
+		"warning: baton-1 has store-limit: 100GiB, but its volume has 10Gi")
 	require.NotContains(t, mustRun(t, DeployCommand(), "k8s --cluster prod --storage 1Ti"), "warning")
 }
 

@@ -24,9 +24,15 @@ func TestDeployedNodes(t *testing.T) {
 	snap.Members = append(snap.Members, at("n1", "a:1"))
 	all, err := deployedNodes(snap)
 	require.NoError(t, err)
-	require.Equal(t, []deployedNode{{ID: "n1", Addresses: listener.Addresses{listener.Admin: "a:1"}}, {ID: "n2", Addresses: listener.Addresses{listener.Admin: "b:1"}}}, all)
+	require.Equal(t, []deployedNode{
+		{ID: "n1", Addresses: listener.Addresses{listener.Admin: "a:1"}},
+		{ID: "n2", Addresses: listener.Addresses{listener.Admin: "b:1"}},
+	}, all)
 
-	all, err = deployedNodes(group.Snapshot{Members: []group.Member{{Data: group.MemberData{Node: "n1", Protocols: map[string]string{"openwire": "mq1:7002"}}}}})
+	all, err = deployedNodes(group.Snapshot{Members: []group.Member{{Data: group.MemberData{
+		Node:      "n1",
+		Protocols: map[string]string{"openwire": "mq1:7002"},
+	}}}})
 	require.NoError(t, err)
 	require.Equal(t, "mq1:7002", all[0].Addresses[listener.OpenWire])
 }
@@ -66,7 +72,14 @@ func TestAlertsLinkToTroubleshooting(t *testing.T) {
 // A generated file must not keep the address that a host name has at startup.
 func TestFilesFollowHostNames(t *testing.T) {
 	for host, isName := range map[string]bool{"mq1.example.com": true, "10.0.0.1": false} {
-		d := deployment{Nodes: []deployedNode{{ID: "n1", Addresses: listener.Addresses{listener.STOMP: host + ":61613", listener.OpenWire: host + ":61616", listener.Admin: host + ":61611"}}},
+		d := deployment{Nodes: []deployedNode{{
+			ID: "n1",
+			Addresses: listener.Addresses{
+				listener.STOMP:    host + ":61613",
+				listener.OpenWire: host + ":61616",
+				listener.Admin:    host + ":61611",
+			},
+		}},
 			ZooKeeper: []deployedServer{{"zk1", 1, host, "2181"}}}
 		for kind, parts := range map[string][]string{
 			"haproxy":   {"\nresolvers dns\n", "port 61611 resolvers dns", "track baton/n1 resolvers dns", "track baton/n1-startup backup"},

@@ -301,7 +301,13 @@ func (p *clusterPlan) initialUsers() (text []byte, err error) {
 		p.notef("The imported user %s is unchanged. The operator's certificate belongs to the new user %s.", operatorName, p.operator)
 	}
 	all := []string{"/queue/>", "/topic/>"}
-	text, err = auth.Add(p.base.users, auth.Entry{Name: p.operator, Role: auth.Admin.String(), Send: all, Receive: all, Bypass: all})
+	text, err = auth.Add(p.base.users, auth.Entry{
+		Name:    p.operator,
+		Role:    auth.Admin.String(),
+		Send:    all,
+		Receive: all,
+		Bypass:  all,
+	})
 	if err != nil || imported.Find(firstUser) != nil {
 		return text, err
 	}
@@ -320,8 +326,16 @@ func (p *clusterPlan) writeNodeFile(dir string, m member) error {
 	if p.sharesMachine() {
 		dataDir = filepath.Join(dataDir, m.id)
 	}
-	for _, x := range [][2]string{{"id", m.id}, {"replicas", strconv.Itoa(len(p.members))}, {"data-dir", dataDir},
-		{"zk", p.zk}, {"zk-path", p.zkPath}, {"zk-password-file", zkSecretName}, {"tls", "."}, {"users", usersName}} {
+	for _, x := range [][2]string{
+		{"id", m.id},
+		{"replicas", strconv.Itoa(len(p.members))},
+		{"data-dir", dataDir},
+		{"zk", p.zk},
+		{"zk-path", p.zkPath},
+		{"zk-password-file", zkSecretName},
+		{"tls", "."},
+		{"users", usersName},
+	} {
 		f.set(x[0], x[1], 0)
 	}
 	for key := range p.base.secrets {
@@ -363,7 +377,8 @@ func (p *clusterPlan) zkHosts() (hosts []string) {
 
 // printSteps prints how to start the cluster, and whether its context was saved.
 func (p *clusterPlan) printSteps(out io.Writer, contextDir string, err error) error {
-	fmt.Fprintf(out, "Created the cluster directory %s. Keep %s secret: it signs the certificates of nodes and users.\n", p.name, filepath.Join(p.name, authorityKey))
+	fmt.Fprintf(out, "Created the cluster directory %s. Keep %s secret: it signs the certificates of nodes and users.\n",
+		p.name, filepath.Join(p.name, authorityKey))
 	if p.from != "" {
 		fmt.Fprintf(out, "\nEvery node has the settings and users of %s.\n", p.from)
 		for _, note := range p.notes {
@@ -373,7 +388,8 @@ func (p *clusterPlan) printSteps(out io.Writer, contextDir string, err error) er
 	p.printStartCommands(out)
 	p.printClientSettings(out)
 	if err != nil {
-		fmt.Fprintf(out, "\nThe context could not be saved: %v\nTo create it manually, copy %s to %s\n", err, filepath.Join(p.name, operatorName), contextDir)
+		fmt.Fprintf(out, "\nThe context could not be saved: %v\nTo create it manually, copy %s to %s\n",
+			err, filepath.Join(p.name, operatorName), contextDir)
 		return nil
 	}
 	status := "baton status --cluster " + p.name
@@ -415,7 +431,8 @@ func (p *clusterPlan) printStartCommands(out io.Writer) {
 		if strings.Contains(host, ":") {
 			host = "[" + host + "]"
 		}
-		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # on that host: baton node run --config /etc/baton/%s\n", filepath.Join(p.name, m.id), host, cli.SettingsName)
+		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # on that host: baton node run --config /etc/baton/%s\n",
+			filepath.Join(p.name, m.id), host, cli.SettingsName)
 	}
 }
 
@@ -435,7 +452,8 @@ func (p *clusterPlan) printClientSettings(out io.Writer) {
 	default:
 		fmt.Fprintf(out, "Existing clients keep their logins. New clients can log in as the user %s with this password, which is shown only once:\n\n  %s\n\n", firstUser, p.passcode)
 	}
-	fmt.Fprintf(out, "To add a user, run baton user add NAME --users %s, and copy that file to all nodes.\n", filepath.Join(p.name, usersName))
+	fmt.Fprintf(out, "To add a user, run baton user add NAME --users %s, and copy that file to all nodes.\n",
+		filepath.Join(p.name, usersName))
 	if p.ports[listener.OpenWire] == "" {
 		fmt.Fprint(out, "\nOpenWire is disabled. JMS clients and baton queue migrate need the key listen-openwire on every node.\n")
 		return

@@ -24,7 +24,11 @@ import (
 )
 
 // secretFiles maps each key that names a secret to the name of that file in a node's directory.
-var secretFiles = map[string]string{"zk-password-file": zkSecretName, "repl-token-file": "repl.secret", "admin-token-file": "admin.secret"}
+var secretFiles = map[string]string{
+	"zk-password-file": zkSecretName,
+	"repl-token-file":  "repl.secret",
+	"admin-token-file": "admin.secret",
+}
 
 // baseConfig is the configuration in the directory of --from, which every node starts from. The zero
 // value is an empty configuration.
@@ -59,7 +63,11 @@ func readBaseConfig(dir string) (b baseConfig, err error) {
 			return b, fmt.Errorf("%s: invalid listen-%s %q: expected host:port", b.path, id, address)
 		}
 	}
-	for key, secret := range map[string]string{"zk-password-file": cfg.ZKPassword, "repl-token-file": cfg.Token, "admin-token-file": cfg.AdminToken} {
+	for key, secret := range map[string]string{
+		"zk-password-file": cfg.ZKPassword,
+		"repl-token-file":  cfg.Token,
+		"admin-token-file": cfg.AdminToken,
+	} {
 		if secret != "" {
 			b.secrets[key] = []byte(secret + "\n")
 		}
@@ -115,7 +123,11 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 	for _, x := range []struct {
 		key   string
 		value *string
-	}{{"zk", &p.zk}, {"zk-path", &p.zkPath}, {"data-dir", &p.dataDir}} {
+	}{
+		{"zk", &p.zk},
+		{"zk-path", &p.zkPath},
+		{"data-dir", &p.dataDir},
+	} {
 		switch imported := settings[x.key]; {
 		case imported == "":
 		case !flags.Changed(x.key):
@@ -125,8 +137,12 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 		}
 	}
 	for _, x := range []struct{ key, reason string }{
-		{"id", "--nodes"}, {"advertise-stomp", "--nodes"}, {"advertise-repl", "--nodes"}, {"advertise-admin", "--nodes"},
-		{"tls", "The certificate of each node"}, {"zk-tls", "--zk-tls"},
+		{"id", "--nodes"},
+		{"advertise-stomp", "--nodes"},
+		{"advertise-repl", "--nodes"},
+		{"advertise-admin", "--nodes"},
+		{"tls", "The certificate of each node"},
+		{"zk-tls", "--zk-tls"},
 	} {
 		if value := settings[x.key]; value != "" {
 			p.notef("%s overrides %q.", x.reason, x.key+": "+value)

@@ -45,7 +45,11 @@ func writeImport(t *testing.T, settings string, users ...string) {
 		text, err = auth.Add(text, auth.Entry{Name: name, Passcode: hash, Send: []string{"/queue/orders"}})
 		require.NoError(t, err)
 	}
-	for name, content := range map[string]string{"baton.yaml": settings, "users.yaml": string(text), "token": "a shared secret\n"} {
+	for name, content := range map[string]string{
+		"baton.yaml": settings,
+		"users.yaml": string(text),
+		"token":      "a shared secret\n",
+	} {
 		require.NoError(t, writePrivateFile("imported", name, []byte(content)))
 	}
 }
@@ -75,7 +79,15 @@ func TestInitFromKeepsImportedSettings(t *testing.T) {
 
 	for id, host := range map[string]string{"n1": "10.0.0.1", "n2": "10.0.0.2", "n4": "0.0.0.0"} {
 		got := readValidConfig(t, id)
-		require.Equal(t, []any{want.ZK, want.Sync, want.Like, want.Plain, want.Limits, want.Policies.Lookup(destination.Queue, "billing"), want.Token},
+		require.Equal(t, []any{
+			want.ZK,
+			want.Sync,
+			want.Like,
+			want.Plain,
+			want.Limits,
+			want.Policies.Lookup(destination.Queue, "billing"),
+			want.Token,
+		},
 			[]any{got.ZK, got.Sync, got.Like, got.Plain, got.Limits, got.Policies.Lookup(destination.Queue, "billing"), got.Token})
 		require.Equal(t, []string{host + ":7001", host + ":7002"}, []string{got.Listen[listener.STOMP], got.Listen[listener.OpenWire]})
 		text, err := os.ReadFile("prod/" + id + "/baton.yaml")
@@ -90,7 +102,11 @@ func TestInitFromKeepsImportedSettings(t *testing.T) {
 	mustRun(t, InitCommand(), "pods --from imported"+threePods)
 	for line, parts := range map[string][]string{
 		"haproxy --cluster prod": {"bind :7001", "bind :7002", "server n1 10.0.0.1:7001", "server n1 10.0.0.1:7002"},
-		"k8s --cluster pods":     {"{name: stomp, port: 7001}", "{name: openwire, containerPort: 7002}", "[{port: 7001}, {port: 7002}, {port: 61611}]"},
+		"k8s --cluster pods": {
+			"{name: stomp, port: 7001}",
+			"{name: openwire, containerPort: 7002}",
+			"[{port: 7001}, {port: 7002}, {port: 61611}]",
+		},
 	} {
 		out := mustRun(t, DeployCommand(), line)
 		require.NotRegexp(t, "61613|61616", out)
@@ -133,16 +149,22 @@ func TestInitFromWarnsOfAnonymousAccess(t *testing.T) {
 func TestInitFromOnOneMachine(t *testing.T) {
 	enterTempDir(t)
 	writeImport(t, importedSettings+"id: old\n")
-	out := mustRun(t, InitCommand(), "prod --from imported --nodes n1=127.0.0.1,n2=127.0.0.2,n3=127.0.0.3 --zk 127.0.0.1 --data-dir data --port-offset 1000")
-	for _, note := range []string{`--zk 127.0.0.1 overrides "zk: zk1:2181,zk2:2181"`, `--nodes overrides "id: old"`,
-		`--nodes overrides the host in "listen-stomp: 0.0.0.0:7001"`, `--port-offset 1000 overrides the port in "listen-openwire: 0.0.0.0:7002"`} {
+	out := mustRun(t, InitCommand(),
+		"prod --from imported --nodes n1=127.0.0.1,n2=127.0.0.2,n3=127.0.0.3 --zk 127.0.0.1 --data-dir data --port-offset 1000")
+	for _, note := range []string{
+		`--zk 127.0.0.1 overrides "zk: zk1:2181,zk2:2181"`,
+		`--nodes overrides "id: old"`,
+		`--nodes overrides the host in "listen-stomp: 0.0.0.0:7001"`,
+		`--port-offset 1000 overrides the port in "listen-openwire: 0.0.0.0:7002"`,
+	} {
 		require.Contains(t, out, note)
 	}
 	mustRun(t, CertIssueCommand(), "prod n4 --address 127.0.0.4")
 	for i := 1; i <= 4; i++ {
 		cfg := readValidConfig(t, fmt.Sprint("n", i))
 		require.Equal(t, fmt.Sprintf("[127.0.0.1:2181] data/n%[1]d 127.0.0.%[1]d:8001 127.0.0.%[1]d:8002 127.0.0.%[1]d:62619 127.0.0.%[1]d:62611\n", i),
-			fmt.Sprintln(cfg.ZK, cfg.DataDir, cfg.Listen[listener.STOMP], cfg.Listen[listener.OpenWire], cfg.Listen[listener.Repl], cfg.Listen[listener.Admin]))
+			fmt.Sprintln(cfg.ZK, cfg.DataDir, cfg.Listen[listener.STOMP], cfg.Listen[listener.OpenWire],
+				cfg.Listen[listener.Repl], cfg.Listen[listener.Admin]))
 	}
 
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -190,7 +190,8 @@ func (c nameChanges) apply(dir, id string, h holder) ([]string, error) {
 		case slices.Contains(required, name):
 			return nil, cli.UsageError("cannot remove %s, because it is an address of %s: to move a node, use --address", name, id)
 		case !slices.Contains(h.extra, name):
-			return nil, cli.UsageError("cannot remove %s, because the certificate of %s does not have that name; its extra names are: %s", name, id, cmp.Or(strings.Join(h.extra, ", "), "none"))
+			return nil, cli.UsageError("cannot remove %s, because the certificate of %s does not have that name; its extra names are: %s",
+				name, id, cmp.Or(strings.Join(h.extra, ", "), "none"))
 		}
 	}
 	return mergeNames(required, withoutNames(h.extra, c.remove), c.add), nil

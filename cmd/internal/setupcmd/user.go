@@ -73,7 +73,12 @@ func userAddCommand(file *string) *cobra.Command {
 					return cli.UsageError("--role: %w", err)
 				}
 			}
-			for flag, list := range map[string][]string{"send": e.Send, "receive": e.Receive, "delete": e.Delete, "bypass": e.Bypass} {
+			for flag, list := range map[string][]string{
+				"send":    e.Send,
+				"receive": e.Receive,
+				"delete":  e.Delete,
+				"bypass":  e.Bypass,
+			} {
 				for i, d := range list {
 					parsed, err := destination.Append(nil, d)
 					if err != nil {
@@ -163,7 +168,9 @@ func userPasswdCommand(file *string) *cobra.Command {
 			if err := checkUsersFile(*file); err != nil {
 				return err
 			}
-			return changeUsers(cmd, *file, args[0], own, func(text []byte, hash string) ([]byte, error) { return auth.SetPasscode(text, args[0], hash) })
+			return changeUsers(cmd, *file, args[0], own, func(text []byte, hash string) ([]byte, error) {
+				return auth.SetPasscode(text, args[0], hash)
+			})
 		},
 	}
 	addOwnPasscodeFlag(c, &own)

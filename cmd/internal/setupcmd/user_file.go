@@ -113,7 +113,8 @@ func writeUsers(path string, text []byte) error {
 		return errors.Join(err, copyPermissions(next, path))
 	})
 	if errors.Is(err, syscall.EROFS) {
-		return fmt.Errorf("cannot write %s: %w; change the users file in the directory from baton cluster init, and deploy it to the nodes", path, syscall.EROFS)
+		return fmt.Errorf("cannot write %s: %w; change the users file in the directory from baton cluster init, and deploy it to the nodes",
+			path, syscall.EROFS)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write the users file: %w", err)

@@ -36,8 +36,14 @@ var lifecycleAttributes = strings.Fields("id class init-method destroy-method de
 
 // syntaxAttributes lists the attributes that belong to the notation of Spring's own elements.
 var syntaxAttributes = map[string]string{
-	"bean": "name", "property": "name value ref", "constructor-arg": "name value ref index type",
-	"value": "type", "ref": "bean local", "prop": "key", "list": "value-type list-class", "set": "value-type set-class",
+	"bean":            "name",
+	"property":        "name value ref",
+	"constructor-arg": "name value ref index type",
+	"value":           "type",
+	"ref":             "bean local",
+	"prop":            "key",
+	"list":            "value-type list-class",
+	"set":             "value-type set-class",
 }
 
 // assignRoles sets the roles of the descendants of n, whose own role is already set.
@@ -85,14 +91,27 @@ func (n *node) isCollection() bool {
 
 // classTypes maps the Java classes whose XBean element name differs from the class name.
 var classTypes = map[string]string{
-	"BrokerService": "broker", "ActiveMQQueue": "queue", "ActiveMQTopic": "topic",
-	"KahaDBPersistenceAdapter": "kahaDB", "MultiKahaDBPersistenceAdapter": "mKahaDB", "FilteredKahaDBPersistenceAdapter": "filteredKahaDB",
-	"JDBCPersistenceAdapter": "jdbcPersistenceAdapter", "ElectingLevelDBStore": "replicatedLevelDB", "LevelDBPersistenceAdapter": "levelDB",
-	"DiscardingDeadLetterStrategy": "discarding", "SpringSslContext": "sslContext", "DefaultAuthorizationMap": "authorizationMap",
-	"DiscoveryNetworkConnector":          "networkConnector",
-	"VMPendingQueueMessageStoragePolicy": "vmQueueCursor", "VMPendingSubscriberMessageStoragePolicy": "vmCursor", "VMPendingDurableSubscriberMessageStoragePolicy": "vmDurableCursor",
-	"FilePendingQueueMessageStoragePolicy": "fileQueueCursor", "FilePendingSubscriberMessageStoragePolicy": "fileCursor", "FilePendingDurableSubscriberMessageStoragePolicy": "fileDurableSubscriberCursor",
-	"StorePendingQueueMessageStoragePolicy": "storeCursor", "StorePendingDurableSubscriberMessageStoragePolicy": "storeDurableSubscriberCursor",
+	"BrokerService":                                     "broker",
+	"ActiveMQQueue":                                     "queue",
+	"ActiveMQTopic":                                     "topic",
+	"KahaDBPersistenceAdapter":                          "kahaDB",
+	"MultiKahaDBPersistenceAdapter":                     "mKahaDB",
+	"FilteredKahaDBPersistenceAdapter":                  "filteredKahaDB",
+	"JDBCPersistenceAdapter":                            "jdbcPersistenceAdapter",
+	"ElectingLevelDBStore":                              "replicatedLevelDB",
+	"LevelDBPersistenceAdapter":                         "levelDB",
+	"DiscardingDeadLetterStrategy":                      "discarding",
+	"SpringSslContext":                                  "sslContext",
+	"DefaultAuthorizationMap":                           "authorizationMap",
+	"DiscoveryNetworkConnector":                         "networkConnector",
+	"VMPendingQueueMessageStoragePolicy":                "vmQueueCursor",
+	"VMPendingSubscriberMessageStoragePolicy":           "vmCursor",
+	"VMPendingDurableSubscriberMessageStoragePolicy":    "vmDurableCursor",
+	"FilePendingQueueMessageStoragePolicy":              "fileQueueCursor",
+	"FilePendingSubscriberMessageStoragePolicy":         "fileCursor",
+	"FilePendingDurableSubscriberMessageStoragePolicy":  "fileDurableSubscriberCursor",
+	"StorePendingQueueMessageStoragePolicy":             "storeCursor",
+	"StorePendingDurableSubscriberMessageStoragePolicy": "storeDurableSubscriberCursor",
 }
 
 // beanType returns the XBean element name of a bean, such as "policyEntry". For a class that is not

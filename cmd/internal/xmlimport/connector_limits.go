@@ -75,7 +75,8 @@ func (c *converter) convertFrameLimit(list []connector) {
 				size = min(size, positiveOr(body, broker.BodyMax)) // ActiveMQ's default is also 100 MiB
 			}
 			if p := cmp.Or(body, frame); size > broker.BodyMax {
-				p.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.", bytesize.Format(broker.BodyMax))
+				p.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.",
+					bytesize.Format(broker.BodyMax))
 			}
 			size = min(size, broker.BodyMax)
 			largest, sizes[frame], sizes[body] = max(largest, size), size, size
@@ -89,7 +90,8 @@ func (c *converter) convertFrameLimit(list []connector) {
 		case largest < broker.BodyMax:
 			c.setKey(p, "max-body", bytesize.Format(largest))
 		default: // an explicit max-body of this size would prevent the start of a node with little memory
-			p.convert("With like: activemq, max-body defaults to %s, or less on a node with little memory.", bytesize.Format(broker.BodyMax))
+			p.convert("With like: activemq, max-body defaults to %s, or less on a node with little memory.",
+				bytesize.Format(broker.BodyMax))
 		}
 	}
 	for _, t := range list {

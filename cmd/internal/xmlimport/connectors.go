@@ -31,8 +31,13 @@ var defaultPorts = func() map[string]int {
 
 // transports maps the supported URI schemes, without "+nio" and "+ssl", to Baton's ports.
 var transports = map[string]string{
-	"tcp": portOpenwire, "nio": portOpenwire, "ssl": portOpenwire, "auto": portOpenwire,
-	"stomp": portStomp, "ws": portStomp, "wss": portStomp,
+	"tcp":   portOpenwire,
+	"nio":   portOpenwire,
+	"ssl":   portOpenwire,
+	"auto":  portOpenwire,
+	"stomp": portStomp,
+	"ws":    portStomp,
+	"wss":   portStomp,
 }
 
 // wireFormats holds the names by which the options of an auto connector select a protocol.
@@ -135,8 +140,12 @@ func (t connector) transport() string {
 	return strings.TrimSuffix(strings.TrimSuffix(t.scheme, "+ssl"), "+nio")
 }
 func (t connector) isWebSocket() bool { return strings.HasPrefix(t.scheme, "ws") }
-func (t connector) isSecure() bool    { return strings.HasSuffix(t.scheme, "ssl") || t.scheme == "wss" }
-func (t connector) isLocal() bool     { return t.host == "localhost" || net.ParseIP(t.host).IsLoopback() }
+func (t connector) isSecure() bool {
+	return strings.HasSuffix(t.scheme, "ssl") || t.scheme == "wss"
+}
+func (t connector) isLocal() bool {
+	return t.host == "localhost" || net.ParseIP(t.host).IsLoopback()
+}
 
 func (t connector) requiresCertificate() bool {
 	return t.isSecure() && strings.EqualFold(t.option("needClientAuth").rawText(), "true")
@@ -368,7 +377,8 @@ func (c *converter) reportConnector(t connector, port, address string, number in
 	case t.number != number && t.isWebSocket():
 		c.warn(t.bean, "Baton serves WebSocket on its STOMP port. Clients of port %d must use port %d.", t.number, number)
 	case t.number != number:
-		c.warn(t.bean, "Baton has a single %s port, which must differ from its other ports. Clients of port %d must use port %d.", protocol, t.number, number)
+		c.warn(t.bean, "Baton has a single %s port, which must differ from its other ports. Clients of port %d must use port %d.",
+			protocol, t.number, number)
 	}
 	settings := "listen-" + port + ": " + address
 	if t.isWebSocket() {

@@ -52,7 +52,12 @@ func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.K
 // parseIndividualQueue returns the template for the names of individual dead-letter queues.
 func (c *converter) parseIndividualQueue(b *node, kind destination.Kind) string {
 	queue := []*node{b.property("queuePrefix"), b.property("queueSuffix"), b.property("useQueueForQueueMessages")}
-	topic := []*node{b.property("topicPrefix"), b.property("topicSuffix"), b.property("useQueueForTopicMessages"), b.property("destinationPerDurableSubscriber")}
+	topic := []*node{
+		b.property("topicPrefix"),
+		b.property("topicSuffix"),
+		b.property("useQueueForTopicMessages"),
+		b.property("destinationPerDurableSubscriber"),
+	}
 	own := queue
 	other := topic
 	defaultPrefix := "ActiveMQ.DLQ.Queue."

@@ -90,7 +90,12 @@ func Import(o Options) (*Result, error) {
 		return nil, err
 	}
 	replicas, _ := c.output.config.get("replicas").(int64)
-	return &Result{Files: files, Report: report, Replicas: int(replicas), HasZooKeeper: c.output.config.get("zk") != nil}, nil
+	return &Result{
+		Files:        files,
+		Report:       report,
+		Replicas:     int(replicas),
+		HasZooKeeper: c.output.config.get("zk") != nil,
+	}, nil
 }
 
 func (n *node) isBroker() bool { return n.beanType() == "broker" || n.name == "brokerService" }

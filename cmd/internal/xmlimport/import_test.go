@@ -27,12 +27,15 @@ func testOptions(text string, files ...string) Options {
 	for pair := range slices.Chunk(files, 2) {
 		all[pair[0]] = pair[1]
 	}
-	return Options{Path: testPath, ReadFile: func(path string) ([]byte, error) {
-		if text, ok := all[path]; ok {
-			return []byte(text), nil
-		}
-		return nil, fs.ErrNotExist
-	}}
+	return Options{
+		Path: testPath,
+		ReadFile: func(path string) ([]byte, error) {
+			if text, ok := all[path]; ok {
+				return []byte(text), nil
+			}
+			return nil, fs.ErrNotExist
+		},
+	}
 }
 
 // mustImport imports a file, and checks that a node accepts the output.
@@ -141,14 +144,31 @@ func TestWebServerIsOneWarning(t *testing.T) {
 	for _, c := range []struct{ resource, file, content, mentions, unsupported string }{
 		{resource: "jetty.xml", mentions: "The file was not read"},
 		{resource: "${elsewhere}/jetty.xml", mentions: "The file was not read"},
-		{resource: "jetty.xml", file: "jetty.xml", content: webServerBeans, mentions: "does not serve /fileserver either"},
+		{
+			resource: "jetty.xml",
+			file:     "jetty.xml",
+			content:  webServerBeans,
+			mentions: "does not serve /fileserver either",
+		},
 		{resource: "console.xml", file: "console.xml", content: webServerBeans},
-		{resource: "jetty-spring.xml", file: "jetty-spring.xml", content: `<bean class="org.apache.activemq.spring.jetty.JettyServerBean"/>`},
-		{resource: "jetty.xml", file: "jetty.xml", content: webServerBeans + `<camelContext/><bean class="com.example.Job"/>`, unsupported: "<camelContext>, <bean Job>"},
+		{
+			resource: "jetty-spring.xml",
+			file:     "jetty-spring.xml",
+			content:  `<bean class="org.apache.activemq.spring.jetty.JettyServerBean"/>`,
+		},
+		{
+			resource:    "jetty.xml",
+			file:        "jetty.xml",
+			content:     webServerBeans + `<camelContext/><bean class="com.example.Job"/>`,
+			unsupported: "<camelContext>, <bean Job>",
+		},
 	} {
-		result, _ := mustImport(t, testOptions(`<beans><broker/><import resource="`+c.resource+`"/></beans>`, "conf/"+c.file, "<beans>"+c.content+"</beans>"))
+		result, _ := mustImport(t, testOptions(`<beans><broker/><import resource="`+c.resource+`"/></beans>`,
+			"conf/"+c.file, "<beans>"+c.content+"</beans>"))
 		require.Equal(t, c.unsupported, listUnsupported(result.Report))
-		found := slices.DeleteFunc(result.Report.Warnings, func(w Warning) bool { return !strings.Contains(w.Text, "REST API") })
+		found := slices.DeleteFunc(result.Report.Warnings, func(w Warning) bool {
+			return !strings.Contains(w.Text, "REST API")
+		})
 		require.Len(t, found, 1)
 		require.Equal(t, `<import resource="`+c.resource+`">`, found[0].Setting)
 		require.Contains(t, found[0].Text, c.mentions)

@@ -124,14 +124,18 @@ func (n *node) errorf(format string, args ...any) error {
 }
 
 // convert reports the node as converted. Its properties and nested beans need their own status.
-func (n *node) convert(format string, args ...any) { n.setStatus(Converted, false, format, args...) }
+func (n *node) convert(format string, args ...any) {
+	n.setStatus(Converted, false, format, args...)
+}
 
 // accept is like convert for a node that the report omits, because its parent or its content
 // describes the result.
 func (n *node) accept() { n.convert("") }
 
 // notNeeded reports the node, and all descendants without a status, as not needed.
-func (n *node) notNeeded(format string, args ...any) { n.setStatus(NotNeeded, true, format, args...) }
+func (n *node) notNeeded(format string, args ...any) {
+	n.setStatus(NotNeeded, true, format, args...)
+}
 
 // differs reports the node, and all descendants without a status, as one warning. The explanation must
 // state the consequence for clients or operators.

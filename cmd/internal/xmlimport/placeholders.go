@@ -84,8 +84,11 @@ func (c *converter) definePlaceholders() error {
 	}
 	conf := filepath.Dir(c.Path)
 	p.builtIn = map[string]string{
-		"activemq.conf": conf, "activemq.base": filepath.Join(conf, ".."), "activemq.home": filepath.Join(conf, ".."),
-		"activemq.data": filepath.Join(conf, "..", "data"), "java.io.tmpdir": "/tmp",
+		"activemq.conf":  conf,
+		"activemq.base":  filepath.Join(conf, ".."),
+		"activemq.home":  filepath.Join(conf, ".."),
+		"activemq.data":  filepath.Join(conf, "..", "data"),
+		"java.io.tmpdir": "/tmp",
 	}
 	return nil
 }

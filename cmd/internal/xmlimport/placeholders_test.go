@@ -41,7 +41,11 @@ func TestPlaceholders(t *testing.T) {
 		{configurer(`<property name="localOverride" value="true"/>`), "${all}", "inline"},
 		{configurer(`<property name="systemPropertiesModeName" value="SYSTEM_PROPERTIES_MODE_OVERRIDE"/>`), "${all}", "environment"},
 		{configurer(`<property name="systemPropertiesMode" value="2"/>`), "${all}", "environment"},
-		{`<c:property-placeholder xmlns:c="urn:c" location="classpath:first.properties, missing" ignore-unresolvable="true"/>`, "${all}.${file}", "environment.first"},
+		{
+			`<c:property-placeholder xmlns:c="urn:c" location="classpath:first.properties, missing" ignore-unresolvable="true"/>`,
+			"${all}.${file}",
+			"environment.first",
+		},
 	} {
 		result, _ := mustImport(t, placeholderOptions(c.configurers, c.name))
 		require.Equal(t, "declare: [/queue/"+c.want+"]", flowConfig(t, result))
@@ -90,13 +94,19 @@ func TestPlaceholderErrorsDoNotQuotePasswords(t *testing.T) {
 
 func TestUnusedPlaceholdersNeedNoValue(t *testing.T) {
 	for _, c := range []struct{ beans, attributes, content, unsupported string }{
-		{beans: `<bean id="db" class="org.apache.commons.dbcp2.BasicDataSource"><property name="password" value="a${x}"/></bean>`,
-			attributes: `dataDirectory="${x}" useJmx="${x}"`, content: `<persistenceAdapter><jdbcPersistenceAdapter dataSource="#db"/></persistenceAdapter>`},
+		{
+			beans:      `<bean id="db" class="org.apache.commons.dbcp2.BasicDataSource"><property name="password" value="a${x}"/></bean>`,
+			attributes: `dataDirectory="${x}" useJmx="${x}"`,
+			content:    `<persistenceAdapter><jdbcPersistenceAdapter dataSource="#db"/></persistenceAdapter>`,
+		},
 		{beans: `<property-placeholder location="${x}/db.properties"><properties><props><prop key="a">${x}</prop></props></properties></property-placeholder>`},
 		{content: replicatedStore(`hostname="${x}" bind="tcp://${x}:0"`) + `<sslContext><sslContext keyStorePassword="${x}"/></sslContext>`},
 		{content: transportConnectors("tcp://h:1?backlog=${x}&amp;maximumConnections=1")},
 		{content: transportConnectors("amqp://h:${x}?maximumConnections=${x}"), unsupported: "<transportConnector>"},
-		{content: `<networkConnectors><networkConnector uri="static:(${x})"/></networkConnectors>`, unsupported: "<networkConnector>"},
+		{
+			content:     `<networkConnectors><networkConnector uri="static:(${x})"/></networkConnectors>`,
+			unsupported: "<networkConnector>",
+		},
 		{beans: `<broker brokerName="${x}"/>`, unsupported: "<broker>"},
 	} {
 		result, _ := mustImport(t, testOptions("<beans><broker "+c.attributes+">"+c.content+"</broker>"+c.beans+"</beans>"))

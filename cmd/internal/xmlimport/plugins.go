@@ -125,8 +125,12 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 		}
 	}
 	return mapping{{"redelivery", mapping{
-		{"nack", "redeliver"}, {"poison-ack", "redeliver"},
-		{"max", limit}, {"delay", formatDuration(delay)}, {"multiplier", multiplier}, {"max-delay", formatDuration(longest)},
+		{"nack", "redeliver"},
+		{"poison-ack", "redeliver"},
+		{"max", limit},
+		{"delay", formatDuration(delay)},
+		{"multiplier", multiplier},
+		{"max-delay", formatDuration(longest)},
 	}}}
 }
 

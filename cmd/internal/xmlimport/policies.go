@@ -217,7 +217,8 @@ func (c *converter) convertPrefetch(b *node, kind destination.Kind, settings *ma
 	p := b.property(name)
 	n := min(p.intOr(0), math.MaxInt32)
 	if n < 1 {
-		p.unsupported("Baton needs a prefetch of at least 1. For a prefetch of 0, add jms.prefetchPolicy.%s=0 to the URI of JMS clients.", name)
+		p.unsupported("Baton needs a prefetch of at least 1. For a prefetch of 0, add jms.prefetchPolicy.%s=0 to the URI of JMS clients.",
+			name)
 	}
 	setRuleKey(p, settings, "", "prefetch", n)
 	setRuleKey(p, settings, "", "jms-prefetch", n)

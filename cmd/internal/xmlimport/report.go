@@ -116,7 +116,12 @@ func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:
 
 var (
 	statusOrder = []Status{Unsupported, Warned, Converted, NotNeeded}
-	headings    = map[Status]string{Unsupported: "Unsupported", Warned: "Warnings", Converted: "Converted", NotNeeded: "Not needed"}
+	headings    = map[Status]string{
+		Unsupported: "Unsupported",
+		Warned:      "Warnings",
+		Converted:   "Converted",
+		NotNeeded:   "Not needed",
+	}
 )
 
 // report lists the nodes that have an explanation.
@@ -195,7 +200,14 @@ func mergeWarnings(list []Warning) []Warning {
 
 // item returns the position, name and status of a node.
 func (n *node) item() Item {
-	item := Item{File: n.file, Line: n.line, Kind: n.kind, Element: n.elementLabel(), Status: n.status, Explanation: n.explanation}
+	item := Item{
+		File:        n.file,
+		Line:        n.line,
+		Kind:        n.kind,
+		Element:     n.elementLabel(),
+		Status:      n.status,
+		Explanation: n.explanation,
+	}
 	if n.kind == Attribute || n.kind == Option {
 		item.Name = n.qualifiedName()
 	}

@@ -26,9 +26,15 @@ func TestReportStartsWithProblems(t *testing.T) {
 func TestReportCountsEachProblemOnce(t *testing.T) {
 	for name, c := range map[string]struct{ content, cause string }{
 		"element and attribute": {transportConnectors("tcp://h:#{1+1}"), "Spring expression"},
-		"element and content":   {`<networkConnectors><networkConnector uri="a" duplex="true"><excludedDestinations/></networkConnector></networkConnectors>`, "networks of brokers"},
-		"element and warning":   {`<plugins><bean class="com.example.Gate"/></plugins>`, "anonymous access is off"},
-		"plugin and map":        {`<plugins>` + simplePlugin("", userBen) + `<authorizationPlugin><map><cachedLDAPAuthorizationMap/></map></authorizationPlugin></plugins>`, "from LDAP"},
+		"element and content": {
+			`<networkConnectors><networkConnector uri="a" duplex="true"><excludedDestinations/></networkConnector></networkConnectors>`,
+			"networks of brokers",
+		},
+		"element and warning": {`<plugins><bean class="com.example.Gate"/></plugins>`, "anonymous access is off"},
+		"plugin and map": {
+			`<plugins>` + simplePlugin("", userBen) + `<authorizationPlugin><map><cachedLDAPAuthorizationMap/></map></authorizationPlugin></plugins>`,
+			"from LDAP",
+		},
 	} {
 		result, _ := mustImport(t, testOptions("<broker>"+c.content+"</broker>"))
 		require.Equal(t, 1, result.Report.Count(Unsupported), name)

@@ -97,7 +97,10 @@ func (c *converter) convertRoutes() []importedRoute {
 func (c *converter) reportIneffectiveRoutes(routes []importedRoute, rules []rule) {
 	deadLetterQueues := listDeadLetterTemplates(rules)
 	for _, r := range routes {
-		_ = checkSection(mapping{{"default-virtual-topics", false}, {"routes", []importedRoute{r}}}, func(text []byte) error {
+		_ = checkSection(mapping{
+			{"default-virtual-topics", false},
+			{"routes", []importedRoute{r}},
+		}, func(text []byte) error {
 			table, err := route.Parse(text)
 			if err != nil {
 				return err // keepValidRoutes has accepted the route

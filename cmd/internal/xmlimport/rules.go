@@ -81,7 +81,8 @@ func (c *converter) removeHiddenRules(rules []rule) (kept []rule) {
 		case kept[i].name == r.name:
 			c.warn(r.entry, "The entry on line %d has the same destination. ActiveMQ applies either of them, and Baton applies the first. Merge the entries if you need both.", winners[r.entry])
 		default:
-			c.warn(r.entry, "As in ActiveMQ, this entry never applies to %s, because the entry on line %d takes precedence.", r.match, winners[r.entry])
+			c.warn(r.entry, "As in ActiveMQ, this entry never applies to %s, because the entry on line %d takes precedence.",
+				r.match, winners[r.entry])
 		}
 	}
 	for _, r := range kept {
@@ -195,7 +196,9 @@ func filterMatches(pattern, name string) bool {
 		return slices.EqualFunc(want, have, func(w, h string) bool { return w == "*" || w == h })
 	}
 	want = want[:len(want)-1]
-	return len(have) >= len(want) && slices.EqualFunc(want, have[:len(want)], func(w, h string) bool { return w == "*" || h == "*" || w == h })
+	return len(have) >= len(want) && slices.EqualFunc(want, have[:len(want)], func(w, h string) bool {
+		return w == "*" || h == "*" || w == h
+	})
 }
 
 // intersect returns the pattern for the destinations that match both a and b, if there are any.
@@ -244,7 +247,9 @@ func overlaps(a, b destination.Destination) bool {
 
 // findCovering returns the index of the first rule that matches everything that d matches, or -1.
 func findCovering(rules []rule, d destination.Destination) int {
-	return slices.IndexFunc(rules, func(r rule) bool { return r.match.Kind == d.Kind && destination.Matches(r.match.Name, d.Name) })
+	return slices.IndexFunc(rules, func(r rule) bool {
+		return r.match.Kind == d.Kind && destination.Matches(r.match.Name, d.Name)
+	})
 }
 
 // overlay combines two independent lists of rules into one. A destination gets the settings of its

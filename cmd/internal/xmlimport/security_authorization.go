@@ -19,7 +19,10 @@ type accessRule struct {
 	unrestricted       bool     // the rule applies to every account
 }
 
-var allDestinations = []destination.Destination{{Kind: destination.Queue, Name: ">"}, {Kind: destination.Topic, Name: ">"}}
+var allDestinations = []destination.Destination{
+	{Kind: destination.Queue, Name: ">"},
+	{Kind: destination.Topic, Name: ">"},
+}
 
 // convertAuthorization returns the rules of the broker's authorization plugins.
 func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (rules []accessRule) {
@@ -35,7 +38,8 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 		for _, b := range plugin.argument("map", 0).beans() {
 			b.applyCatalog()
 		}
-		plugin.unsupported("Only an <authorizationMap> can be converted, so no user has any permission. Grant permissions in %s.", UsersName)
+		plugin.unsupported("Only an <authorizationMap> can be converted, so no user has any permission. Grant permissions in %s.",
+			UsersName)
 		return nil
 	}
 	if plugin.status == Unsupported {

@@ -51,7 +51,8 @@ func (c *converter) convertJAAS(plugin *node) []*account {
 	plugin.property("configuration").accept()
 	plugin.property("discoverLoginConfig").notNeeded("Baton does not use JAAS.")
 	if plugin.beanType() == "jaasDualAuthenticationPlugin" {
-		cmp.Or(plugin.property("sslConfiguration"), plugin).unsupported("Only the users of connections without TLS were imported. %s", certificateAdvice)
+		cmp.Or(plugin.property("sslConfiguration"), plugin).unsupported("Only the users of connections without TLS were imported. %s",
+			certificateAdvice)
 	}
 	return accounts
 }
@@ -135,7 +136,11 @@ func (c *converter) convertLoginModule(n *node) loginModule {
 		m.group = invertGroups(c.loadLoginFile(n, filepath.Join(dir, option(jaasPackage+"properties.group", "group"))))
 	case n.name == jaasPackage+"GuestLoginModule":
 		n.convert("Becomes the anonymous user, if the control flags let clients reach this module.")
-		m.guest = &account{source: n, name: option(jaasPackage+"guest.user", "guest"), groups: []string{option(jaasPackage+"guest.group", "guests")}}
+		m.guest = &account{
+			source: n,
+			name:   option(jaasPackage+"guest.user", "guest"),
+			groups: []string{option(jaasPackage+"guest.group", "guests")},
+		}
 		m.credentialsInvalidate = strings.EqualFold(option("credentialsInvalidate", ""), "true")
 	case strings.Contains(strings.ToUpper(n.name), "LDAP"):
 		n.unsupported("Baton cannot authenticate against LDAP, so these users were not imported. Create them with baton user add.")
@@ -173,7 +178,9 @@ func (c *converter) loadLoginFile(module *node, location string) []*node {
 		last[entry.name].notNeeded("A later entry has the same name.")
 		last[entry.name] = entry
 	}
-	return slices.DeleteFunc(slices.Clone(document.children), func(entry *node) bool { return last[entry.name] != entry })
+	return slices.DeleteFunc(slices.Clone(document.children), func(entry *node) bool {
+		return last[entry.name] != entry
+	})
 }
 
 // propertyLine matches a comment or a logical line of a properties file.
@@ -233,7 +240,13 @@ func passwordAccounts(modules []loginModule) (accounts []*account) {
 			default:
 				passwords[user.name] = user.value
 				user.convert("Becomes the user %s, without an operator role. The password is stored as a hash.", user.name)
-				accounts = append(accounts, &account{source: user, name: user.name, password: checkPassword(user, user.value), groups: groups, matchesAnyGroup: true})
+				accounts = append(accounts, &account{
+					source:          user,
+					name:            user.name,
+					password:        checkPassword(user, user.value),
+					groups:          groups,
+					matchesAnyGroup: true,
+				})
 			}
 		}
 	}
@@ -248,7 +261,13 @@ func guestAccount(modules []loginModule) *account {
 	}
 	guest := modules[slices.IndexFunc(modules, func(m loginModule) bool { return m.guest != nil })].guest
 	groupsAfterFailure, acceptsFailure := simulateLogin(modules, &node{})
-	return &account{source: guest.source, name: guest.name, groups: groups, anonymous: true, acceptAnyLogin: acceptsFailure && slices.Equal(groups, groupsAfterFailure)}
+	return &account{
+		source:         guest.source,
+		name:           guest.name,
+		groups:         groups,
+		anonymous:      true,
+		acceptAnyLogin: acceptsFailure && slices.Equal(groups, groupsAfterFailure),
+	}
 }
 
 // simulateLogin applies the JAAS control flags to a login, and returns the resulting groups. The

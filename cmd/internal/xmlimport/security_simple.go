@@ -86,7 +86,12 @@ func convertUserMaps(passwords, groups *node) (accounts []*account) {
 	for _, entry := range mapEntries(passwords, "Becomes users without an operator role. The passwords are stored as hashes.") {
 		name := entry.attribute("key").rawText()
 		value := cmp.Or(entry.attribute("value"), entry.child(Element, "value").child(Text, ""), entry.child(Text, ""))
-		accounts = append(accounts, &account{source: entry, name: name, password: readPassword(entry, value), groups: groupsOf[name]})
+		accounts = append(accounts, &account{
+			source:   entry,
+			name:     name,
+			password: readPassword(entry, value),
+			groups:   groupsOf[name],
+		})
 	}
 	return accounts
 }

@@ -193,7 +193,9 @@ func (c *converter) convertUsage() {
 	}
 }
 
-func (c *converter) systemUsage() *node { return c.broker.property("systemUsage").bean("systemUsage") }
+func (c *converter) systemUsage() *node {
+	return c.broker.property("systemUsage").bean("systemUsage")
+}
 
 var sizeSyntax = regexp.MustCompile(`^(\d+)\s*([kmg]?)b?$`)
 

@@ -176,7 +176,11 @@ func TestVerdictsOfElements(t *testing.T) {
 		{pendingLimit, "<constantPendingMessageLimitStrategy>", Warned},
 		{policy(topic, "dispatchPolicy", "<strictOrderDispatchPolicy/>"), "<strictOrderDispatchPolicy>", Warned},
 		{policy(queue, "dispatchPolicy", "<priorityDispatchPolicy/>"), "<dispatchPolicy>", NotNeeded},
-		{policy(topic, "subscriptionRecoveryPolicy", "<lastImageSubscriptionRecoveryPolicy/>"), "<lastImageSubscriptionRecoveryPolicy>", Unsupported},
+		{
+			policy(topic, "subscriptionRecoveryPolicy", "<lastImageSubscriptionRecoveryPolicy/>"),
+			"<lastImageSubscriptionRecoveryPolicy>",
+			Unsupported,
+		},
 		{policy(queue, "subscriptionRecoveryPolicy", "<lastImageSubscriptionRecoveryPolicy/>"), "<subscriptionRecoveryPolicy>", NotNeeded},
 		{policy(queue, "pendingQueuePolicy", "<vmQueueCursor/>"), "<vmQueueCursor>", Warned},
 		{policy(queue, "messageGroupMapFactory", `<bean class="com.example.StickyMessageGroupMapFactory"/>`), "Factory>", Unsupported},

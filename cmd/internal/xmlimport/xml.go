@@ -76,7 +76,13 @@ func parseXML(file string, data []byte) (*node, error) {
 	if err != nil {
 		return nil, document.errorf("%v", err)
 	}
-	p := xmlParser{decoder: xml.NewDecoder(strings.NewReader(text)), text: text, document: document, current: document, texts: map[*node]*pendingText{}}
+	p := xmlParser{
+		decoder:  xml.NewDecoder(strings.NewReader(text)),
+		text:     text,
+		document: document,
+		current:  document,
+		texts:    map[*node]*pendingText{},
+	}
 	p.decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // already decoded
 	for err == nil {
 		err = p.readToken()

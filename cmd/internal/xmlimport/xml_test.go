@@ -20,7 +20,15 @@ func TestLineNumbers(t *testing.T) {
 		for _, item := range result.Report.Items {
 			got = append(got, fmt.Sprint(item.Line, " ", item.Label()))
 		}
-		require.Equal(t, []string{"4 <a:broker> one", "5 <a:broker> two", "8 <a:broker> three", "10 <a:broker> text", "10 <b>", "10 <c>", "3 <a:broker>"}, got)
+		require.Equal(t, []string{
+			"4 <a:broker> one",
+			"5 <a:broker> two",
+			"8 <a:broker> three",
+			"10 <a:broker> text",
+			"10 <b>",
+			"10 <c>",
+			"3 <a:broker>",
+		}, got)
 	}
 }
 

@@ -43,9 +43,14 @@ func (l *openWireConn) send(_ context.Context, queue string, body []byte, done f
 	l.sent++
 	p := l.ProducerID(1)
 	return l.SendAsync(&openwire.Message{
-		Kind: openwire.ActiveMQBytesMessage, ProducerID: p, MessageID: openwire.MessageID{ProducerID: p, ProducerSequenceID: l.sent},
+		Kind:        openwire.ActiveMQBytesMessage,
+		ProducerID:  p,
+		MessageID:   openwire.MessageID{ProducerID: p, ProducerSequenceID: l.sent},
 		Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue},
-		Persistent:  true, Priority: 4, Timestamp: time.Now().UnixMilli(), Content: body,
+		Persistent:  true,
+		Priority:    4,
+		Timestamp:   time.Now().UnixMilli(),
+		Content:     body,
 	}, done)
 }
 
@@ -55,8 +60,12 @@ func (l *openWireConn) consume(ctx context.Context, queue string, prefetch int, 
 		<-l.Done()
 		done(0, l.Err())
 	}()
-	return l.Request(ctx, &openwire.ConsumerInfo{ConsumerID: l.ConsumerID(1), PrefetchSize: int32(prefetch), DispatchAsync: true,
-		Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue}})
+	return l.Request(ctx, &openwire.ConsumerInfo{
+		ConsumerID:    l.ConsumerID(1),
+		PrefetchSize:  int32(prefetch),
+		DispatchAsync: true,
+		Destination:   openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue},
+	})
 }
 
 func (l *openWireConn) acknowledge(d *openwire.MessageDispatch) {

@@ -72,7 +72,14 @@ func newProducer(ctx context.Context, t Target, queues []string, body []byte, wi
 	if err != nil {
 		return nil, err
 	}
-	return &producer{c: c, queues: queues, body: body, window: make(chan struct{}, window), onReceipt: on, onError: fail}, nil
+	return &producer{
+		c:         c,
+		queues:    queues,
+		body:      body,
+		window:    make(chan struct{}, window),
+		onReceipt: on,
+		onError:   fail,
+	}, nil
 }
 
 // run sends until ctx is cancelled or the message limit is reached; 0 means no limit. It then waits

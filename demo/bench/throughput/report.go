@@ -54,7 +54,13 @@ func (s Series) medianSample() Sample {
 	}
 	sorted := s.sortedSamples()
 	a, b := sorted[(n-1)/2], sorted[n/2]
-	return Sample{Rate: (a.Rate + b.Rate) / 2, P50: (a.P50 + b.P50) / 2, P99: (a.P99 + b.P99) / 2, P999: (a.P999 + b.P999) / 2, PerMsg: (a.PerMsg + b.PerMsg) / 2}
+	return Sample{
+		Rate:   (a.Rate + b.Rate) / 2,
+		P50:    (a.P50 + b.P50) / 2,
+		P99:    (a.P99 + b.P99) / 2,
+		P999:   (a.P999 + b.P999) / 2,
+		PerMsg: (a.PerMsg + b.PerMsg) / 2,
+	}
 }
 
 // maxLatency returns the highest latency of all rounds.
@@ -136,8 +142,14 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		_, m, _ := s.Rate()
 		out := series{Name: s.Name, Median: m}
 		for _, x := range s.Samples {
-			out.Rounds = append(out.Rounds, sample{x.Rate, x.P50.Microseconds(), x.P99.Microseconds(), x.P999.Microseconds(), x.Max.Microseconds(),
-				float64(x.PerMsg) / float64(time.Microsecond)})
+			out.Rounds = append(out.Rounds, sample{
+				x.Rate,
+				x.P50.Microseconds(),
+				x.P99.Microseconds(),
+				x.P999.Microseconds(),
+				x.Max.Microseconds(),
+				float64(x.PerMsg) / float64(time.Microsecond),
+			})
 		}
 		return out
 	}

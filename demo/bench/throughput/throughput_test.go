@@ -44,7 +44,9 @@ func TestRunMeasuresWorkloads(t *testing.T) {
 	uri := startBroker(t)
 	cfg := throughput.Config{
 		Targets: []throughput.Target{{Name: "a", URI: uri, PIDs: []int{os.Getpid()}}, {Name: "b", URI: uri}},
-		For:     100 * time.Millisecond, Rounds: 1, Backlog: 50,
+		For:     100 * time.Millisecond,
+		Rounds:  1,
+		Backlog: 50,
 	}
 	cfg.Workloads = []string{"publish-sync-1", "publish-4x64", "consume-4", "both-sync-16-4"}
 	r, err := throughput.Run(t.Context(), cfg)
@@ -81,7 +83,9 @@ func TestRunFailsOnUnreachableBroker(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	_, err := throughput.Run(ctx, throughput.Config{
-		Targets: []throughput.Target{{Name: "gone", URI: addr}}, Workloads: []string{"consume-1"}, Rounds: 1,
+		Targets:   []throughput.Target{{Name: "gone", URI: addr}},
+		Workloads: []string{"consume-1"},
+		Rounds:    1,
 	})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }

@@ -65,7 +65,9 @@ func Main(args []string) int {
 	return 0
 }
 
-func hasDefect(name string) bool { return slices.Contains(strings.Split(os.Getenv(Env), ","), name) }
+func hasDefect(name string) bool {
+	return slices.Contains(strings.Split(os.Getenv(Env), ","), name)
+}
 
 func notifySIGTERM() <-chan os.Signal {
 	ch := make(chan os.Signal, 1)
@@ -85,7 +87,10 @@ func serveEcho(addr string) error {
 			if err != nil {
 				return
 			}
-			go func() { io.Copy(c, c); c.Close() }()
+			go func() {
+				io.Copy(c, c)
+				c.Close()
+			}()
 		}
 	}()
 	return nil
@@ -229,7 +234,13 @@ func (n *node) addEvent(kind string, epoch uint64, fields map[string]string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.events = append(n.events, adminapi.Event{
-		Seq: uint64(len(n.events) + 1), At: time.Now(), Node: n.id, Kind: kind, Epoch: epoch, Text: n.id + " " + kind, Fields: fields,
+		Seq:    uint64(len(n.events) + 1),
+		At:     time.Now(),
+		Node:   n.id,
+		Kind:   kind,
+		Epoch:  epoch,
+		Text:   n.id + " " + kind,
+		Fields: fields,
 	})
 }
 
@@ -342,7 +353,12 @@ func (n *node) serveAsLeader() error {
 func (n *node) status() adminapi.Status {
 	epoch, leader := n.currentLeader()
 	s := adminapi.Status{
-		Node: n.id, PID: os.Getpid(), StartedAt: n.started, Now: time.Now(), Leader: leader, Epoch: epoch,
+		Node:      n.id,
+		PID:       os.Getpid(),
+		StartedAt: n.started,
+		Now:       time.Now(),
+		Leader:    leader,
+		Epoch:     epoch,
 		Addresses: adminapi.Addresses(n.addresses),
 		Quorum:    adminapi.Quorum{Replicas: n.replicas, Size: quorum.Size(n.replicas), Have: n.replicas, OK: true},
 		ZooKeeper: adminapi.ZooKeeper{Connected: n.zkUp.Load()},
@@ -380,7 +396,9 @@ func (n *node) status() adminapi.Status {
 
 func (n *node) adminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(n.status()) })
+	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
+		json.NewEncoder(w).Encode(n.status())
+	})
 	mux.HandleFunc("POST /v1/transfer", func(w http.ResponseWriter, r *http.Request) {
 		n.mu.Lock()
 		leads := n.server != nil

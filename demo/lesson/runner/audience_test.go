@@ -20,10 +20,22 @@ func (s *fixedEnvironment) Do(context.Context, string, string) error { return ni
 // observed behaviour determines the scores.
 func TestAudienceVotesAreHiddenUntilReveal(t *testing.T) {
 	w := &fixedEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1"}}
-	l := lesson.Lesson{Name: "one", Steps: func() []lesson.Step {
-		return []lesson.Step{{Title: "kill", Question: "what then?", Choices: []string{"nothing", "another"}, Verb: "kill", Answer: 1,
-			Checks: []lesson.Check{{Text: "another leads", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "n2" }}}}}
-	}}
+	l := lesson.Lesson{
+		Name: "one",
+		Steps: func() []lesson.Step {
+			return []lesson.Step{{
+				Title:    "kill",
+				Question: "what then?",
+				Choices:  []string{"nothing", "another"},
+				Verb:     "kill",
+				Answer:   1,
+				Checks: []lesson.Check{{
+					Text:  "another leads",
+					Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "n2" },
+				}},
+			}}
+		},
+	}
 	c := NewCourse(t.Context(), CourseConfig{})
 	c.mu.now = &lessonRun{Session: lesson.NewSession(l, w, false), stop: func() {}, polls: make([]poll, 1)}
 	look := func() { c.mu.now.Poll(t.Context()) }

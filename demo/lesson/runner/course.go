@@ -60,7 +60,13 @@ func NewCourse(ctx context.Context, cfg CourseConfig) *Course {
 func (c *Course) catalogLocked() []lesson.CatalogEntry {
 	var out []lesson.CatalogEntry
 	for _, l := range lesson.Catalog() {
-		out = append(out, lesson.CatalogEntry{Name: l.Name, Title: l.Title, About: l.About, Passed: slices.Contains(c.mu.passed, l.Name), Why: unsupportedReason(l, c.cfg.Cluster)})
+		out = append(out, lesson.CatalogEntry{
+			Name:   l.Name,
+			Title:  l.Title,
+			About:  l.About,
+			Passed: slices.Contains(c.mu.passed, l.Name),
+			Why:    unsupportedReason(l, c.cfg.Cluster),
+		})
 	}
 	return out
 }
@@ -87,7 +93,10 @@ func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 // cluster.
 func (c *Course) Begin(l lesson.Lesson) {
 	ctx, cancel := context.WithCancel(c.ctx)
-	n := &lessonRun{Session: lesson.NewSession(l, &liveCluster{cluster: c.cfg.Running, watched: true}, false), stop: cancel}
+	n := &lessonRun{
+		Session: lesson.NewSession(l, &liveCluster{cluster: c.cfg.Running, watched: true}, false),
+		stop:    cancel,
+	}
 	n.polls = make([]poll, len(n.View().Steps))
 	c.mu.Lock()
 	if c.mu.now != nil {

@@ -30,7 +30,12 @@ func TestPlayOnAFakeCluster(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
 		o, err := runner.Play(ctx, l, runner.Config{
-			Cluster:  cluster.Config{Binary: os.Args[0], Env: []string{clustertest.Env + "=on," + quirks}, BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second},
+			Cluster: cluster.Config{
+				Binary:      os.Args[0],
+				Env:         []string{clustertest.Env + "=on," + quirks},
+				BasePort:    clustertest.FreeBase(t),
+				StopTimeout: 2 * time.Second,
+			},
 			Load:     load.Config{Rate: 300},
 			Progress: func(s string) { t.Log(s) },
 		})

@@ -56,7 +56,12 @@ const freshFor = 400 * time.Millisecond
 
 // State implements [lesson.Environment]. It uses the cached node statuses.
 func (w *liveCluster) State(ctx context.Context) lesson.State {
-	f := lesson.State{At: time.Now(), Runs: w.cluster.Tracker().Runs(), CLIFlags: w.cluster.CLIFlags(), Exercise: *w.cluster.Exercise()}
+	f := lesson.State{
+		At:       time.Now(),
+		Runs:     w.cluster.Tracker().Runs(),
+		CLIFlags: w.cluster.CLIFlags(),
+		Exercise: *w.cluster.Exercise(),
+	}
 	f.Events = w.recentEvents()
 	for _, p := range w.cluster.Processes() {
 		f.ZKDown = f.ZKDown || p.Kind == cluster.KindOfZooKeeper && p.State != supervisor.StateRunning

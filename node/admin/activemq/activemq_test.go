@@ -31,11 +31,23 @@ func source() activemq.Source {
 		BrokerName: "localhost",
 		Details:    func() adminapi.Details { return adminapi.Details{} },
 		Status: func() adminapi.Status {
-			return adminapi.Status{Version: "1", Role: adminapi.RoleLeader, StartedAt: now, Now: now.Add(time.Minute), Usage: adminapi.Usage{Store: adminapi.Utilization{Used: 1, Limit: 4}}}
+			return adminapi.Status{
+				Version:   "1",
+				Role:      adminapi.RoleLeader,
+				StartedAt: now,
+				Now:       now.Add(time.Minute),
+				Usage:     adminapi.Usage{Store: adminapi.Utilization{Used: 1, Limit: 4}},
+			}
 		},
 		Queues: func() []adminapi.Queue { return queues },
 		Subscriptions: func() ([]adminapi.Subscription, error) {
-			return []adminapi.Subscription{{ClientID: "cid", Name: "dur", Destination: "/topic/news", Selector: "a = 'b'", Depth: 4}}, nil
+			return []adminapi.Subscription{{
+				ClientID:    "cid",
+				Name:        "dur",
+				Destination: "/topic/news",
+				Selector:    "a = 'b'",
+				Depth:       4,
+			}}, nil
 		},
 	}
 }
@@ -48,7 +60,12 @@ func sendRequest(t *testing.T, s activemq.Source, method, path, body string) str
 	w := httptest.NewRecorder()
 	at, err := url.Parse("/api/jolokia" + strings.ReplaceAll(path, " ", "%20"))
 	require.NoError(t, err)
-	mux.ServeHTTP(w, &http.Request{Method: method, URL: at, Body: httptest.NewRequest(method, "/", strings.NewReader(body)).Body, Host: "x"})
+	mux.ServeHTTP(w, &http.Request{
+		Method: method,
+		URL:    at,
+		Body:   httptest.NewRequest(method, "/", strings.NewReader(body)).Body,
+		Host:   "x",
+	})
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	return regexp.MustCompile(`,"timestamp":\d+`).ReplaceAllString(w.Body.String(), "")
 }
@@ -76,9 +93,19 @@ func TestResponsesMatchActiveMQ(t *testing.T) {
 
 func TestBrokerMBeanAttributes(t *testing.T) {
 	var got struct{ Value map[string]any }
-	require.NoError(t, json.Unmarshal([]byte(sendRequest(t, source(), "GET", "/read/org.apache.activemq:type=Broker,brokerName=amq1", "")), &got))
-	for name, want := range map[string]any{"BrokerName": "amq1", "TotalMessageCount": 5.0, "TotalEnqueueCount": 5.0, "StorePercentUsage": 25.0, "MemoryPercentUsage": 0.0, "TempPercentUsage": 0.0,
-		"UptimeMillis": 60000.0, "Slave": false, "BrokerVersion": "1"} {
+	require.NoError(t, json.Unmarshal([]byte(sendRequest(t, source(), "GET",
+		"/read/org.apache.activemq:type=Broker,brokerName=amq1", "")), &got))
+	for name, want := range map[string]any{
+		"BrokerName":         "amq1",
+		"TotalMessageCount":  5.0,
+		"TotalEnqueueCount":  5.0,
+		"StorePercentUsage":  25.0,
+		"MemoryPercentUsage": 0.0,
+		"TempPercentUsage":   0.0,
+		"UptimeMillis":       60000.0,
+		"Slave":              false,
+		"BrokerVersion":      "1",
+	} {
 		require.Equal(t, want, got.Value[name], name)
 	}
 	require.Len(t, got.Value["Queues"], 2)
@@ -94,15 +121,19 @@ func TestTopicMBeanListsSubscribers(t *testing.T) {
 			Subscriptions names
 		}
 	}
-	require.NoError(t, json.Unmarshal([]byte(sendRequest(t, source(), "GET", "/read/org.apache.activemq:type=Broker,brokerName=b,destinationType=Topic,destinationName=news", "")), &topic))
+	require.NoError(t, json.Unmarshal([]byte(sendRequest(t, source(), "GET",
+		"/read/org.apache.activemq:type=Broker,brokerName=b,destinationType=Topic,destinationName=news", "")), &topic))
 	require.Equal(t, 5, topic.Value.EnqueueCount)
 	const subscription = "org.apache.activemq:brokerName=b,clientId=cid,consumerId=Durable(cid_dur),destinationName=news,destinationType=Topic,endpoint=Consumer,type=Broker"
 	require.Equal(t, names{{subscription}}, topic.Value.Subscriptions)
 	got := sendRequest(t, source(), "GET", "/read/"+subscription+"/Active,PendingQueueSize,ClientId", "")
 	require.Contains(t, got, `"value":{"Active":false,"ClientId":"cid","PendingQueueSize":4}`)
-	require.Contains(t, sendRequest(t, source(), "GET", "/read/org.apache.activemq:type=Broker,brokerName=b/InactiveDurableTopicSubscribers", ""), subscription)
-	every := sendRequest(t, source(), "GET", "/search/org.apache.activemq:brokerName=*,destinationName=*,destinationType=Topic,type=Broker", "")
-	require.Contains(t, every, `"value":["org.apache.activemq:brokerName=localhost,destinationName=news,destinationType=Topic,type=Broker"]`)
+	require.Contains(t, sendRequest(t, source(), "GET",
+		"/read/org.apache.activemq:type=Broker,brokerName=b/InactiveDurableTopicSubscribers", ""), subscription)
+	every := sendRequest(t, source(), "GET",
+		"/search/org.apache.activemq:brokerName=*,destinationName=*,destinationType=Topic,type=Broker", "")
+	require.Contains(t, every,
+		`"value":["org.apache.activemq:brokerName=localhost,destinationName=news,destinationType=Topic,type=Broker"]`)
 }
 
 func TestWriteRequestsAreRejected(t *testing.T) {
@@ -124,8 +155,16 @@ func TestRequestForms(t *testing.T) {
 		{"", `{"type":"list","config":{"maxDepth":"deep"}}`, `"status":400`},
 		{"?ignoreErrors=true", `{"type":"read",` + orders + `,"attribute":["Nope"]}`, `"status":200`},
 		{"?ignoreErrors=true", `{"type":"read",` + orders + `,"attribute":["Nope"],"config":{"ignoreErrors":false}}`, `"status":404`},
-		{"", `{"type":"read","mbean":"java.lang:*","attribute":"HeapMemoryUsage","path":"*/*/max"}`, `"value":{"java.lang:type=Memory":{"HeapMemoryUsage":-1}}`},
-		{"", `{"type":"list","path":"org.apache.activemq/type=Broker,brokerName=localhost,destinationType=Queue,destinationName=a<b&_c_ d!/e/attr/QueueSize"}`, `"type":"long"`},
+		{
+			"",
+			`{"type":"read","mbean":"java.lang:*","attribute":"HeapMemoryUsage","path":"*/*/max"}`,
+			`"value":{"java.lang:type=Memory":{"HeapMemoryUsage":-1}}`,
+		},
+		{
+			"",
+			`{"type":"list","path":"org.apache.activemq/type=Broker,brokerName=localhost,destinationType=Queue,destinationName=a<b&_c_ d!/e/attr/QueueSize"}`,
+			`"type":"long"`,
+		},
 	} {
 		require.Contains(t, sendRequest(t, source(), "POST", "/"+c.query, c.body), c.want, c.body)
 	}
@@ -133,7 +172,8 @@ func TestRequestForms(t *testing.T) {
 
 func TestListAndVersion(t *testing.T) {
 	require.Contains(t, sendRequest(t, source(), "GET", "", ""), `"protocol":"7.2"`)
-	require.JSONEq(t, `{"request":{"type":"list"},"value":{"java.lang":"1","org.apache.activemq":"1"},"status":200}`, sendRequest(t, source(), "GET", "/list?maxDepth=1", ""))
+	require.JSONEq(t, `{"request":{"type":"list"},"value":{"java.lang":"1","org.apache.activemq":"1"},"status":200}`,
+		sendRequest(t, source(), "GET", "/list?maxDepth=1", ""))
 	got := sendRequest(t, source(), "POST", "/", `{"type":"list","path":"org.apache.activemq/brokerName=localhost,destinationName=orders,destinationType=Queue,type=Broker/attr/QueueSize"}`)
 	require.Contains(t, got, `{"desc":"","rw":false,"type":"long"}`)
 	require.Contains(t, sendRequest(t, source(), "GET", "/list/nowhere", ""), `"status":404`)
@@ -150,7 +190,10 @@ func TestRequestCostIsBounded(t *testing.T) {
 	require.NotContains(t, sendRequest(t, s, "POST", "/", one), "the request is too large")
 	require.Contains(t, sendRequest(t, s, "POST", "/", "["+strings.Repeat(one+",", 50)+one+"]"), "the request is too large")
 	require.Contains(t, sendRequest(t, s, "POST", "/", strings.Repeat(" ", 2<<20)), `"status":400`)
-	for _, body := range []string{"", "{", "[{}]x", "null", `[null]`, `{"attribute":3}`, `{"type":"read","mbean":":"}`, `{"type":"read","mbean":"a:b"}`, `{"type":"read"}`, `{}{}`, `{},{}`} {
+	for _, body := range []string{
+		"", "{", "[{}]x", "null", `[null]`, `{"attribute":3}`, `{"type":"read","mbean":":"}`,
+		`{"type":"read","mbean":"a:b"}`, `{"type":"read"}`, `{}{}`, `{},{}`,
+	} {
 		require.Contains(t, sendRequest(t, s, "POST", "/", body), `"status":400`, body)
 	}
 }

@@ -25,13 +25,28 @@ func destinationAttributes(d *destinationRow) map[string]any {
 	waits, memory := d.Details.Waits, d.Details.Memory
 	size := cmp.Or(averageSize(d.Bytes, d.Depth), d.Details.AverageSize) // a topic has no depth
 	return map[string]any{
-		"Name": d.Name, "QueueSize": d.Depth, "ConsumerCount": d.Consumers, "ProducerCount": d.Details.Producers, "Paused": d.Paused,
-		"EnqueueCount": d.Enqueued, "DequeueCount": d.Acked, "DispatchCount": dispatchCount(d.Queue), "InFlightCount": d.Pending, "ExpiredCount": d.Expired,
-		"AverageEnqueueTime": waits.Average(), "MinEnqueueTime": waits.Min, "MaxEnqueueTime": waits.Max,
-		"MemoryPercentUsage": memory.Percent(), "MemoryUsageByteCount": memory.Used, "MemoryLimit": memory.Limit,
-		"BlockedSends": d.BlockedProducers, "StoreMessageSize": d.Bytes, "AverageMessageSize": size, "DuplicateFromStoreCount": d.Duplicates,
-		"DLQ":          d.DeadLetterQueue,
-		"ForwardCount": 0, // Baton has no network of brokers
+		"Name":                    d.Name,
+		"QueueSize":               d.Depth,
+		"ConsumerCount":           d.Consumers,
+		"ProducerCount":           d.Details.Producers,
+		"Paused":                  d.Paused,
+		"EnqueueCount":            d.Enqueued,
+		"DequeueCount":            d.Acked,
+		"DispatchCount":           dispatchCount(d.Queue),
+		"InFlightCount":           d.Pending,
+		"ExpiredCount":            d.Expired,
+		"AverageEnqueueTime":      waits.Average(),
+		"MinEnqueueTime":          waits.Min,
+		"MaxEnqueueTime":          waits.Max,
+		"MemoryPercentUsage":      memory.Percent(),
+		"MemoryUsageByteCount":    memory.Used,
+		"MemoryLimit":             memory.Limit,
+		"BlockedSends":            d.BlockedProducers,
+		"StoreMessageSize":        d.Bytes,
+		"AverageMessageSize":      size,
+		"DuplicateFromStoreCount": d.Duplicates,
+		"DLQ":                     d.DeadLetterQueue,
+		"ForwardCount":            0, // Baton has no network of brokers
 	}
 }
 
@@ -46,10 +61,22 @@ func selectorAttribute(selector string) any {
 func durableAttributes(d *durableRow) map[string]any {
 	c := d.Counters
 	return map[string]any{
-		"ClientId": d.ClientID, "SubscriptionName": d.Name, "DestinationName": d.Destination, "Selector": selectorAttribute(d.Selector), "NoLocal": d.NoLocal,
-		"Active": d.Consumers > 0, "Durable": true, "DestinationTopic": true, "DestinationQueue": false, "DestinationTemporary": false,
-		"PendingQueueSize": d.Undelivered(), "MessageCountAwaitingAcknowledge": c.Pending, "DispatchedQueueSize": c.Pending,
-		"DispatchedCounter": dispatchCount(c), "EnqueueCounter": c.Enqueued, "DequeueCounter": c.Acked,
+		"ClientId":                        d.ClientID,
+		"SubscriptionName":                d.Name,
+		"DestinationName":                 d.Destination,
+		"Selector":                        selectorAttribute(d.Selector),
+		"NoLocal":                         d.NoLocal,
+		"Active":                          d.Consumers > 0,
+		"Durable":                         true,
+		"DestinationTopic":                true,
+		"DestinationQueue":                false,
+		"DestinationTemporary":            false,
+		"PendingQueueSize":                d.Undelivered(),
+		"MessageCountAwaitingAcknowledge": c.Pending,
+		"DispatchedQueueSize":             c.Pending,
+		"DispatchedCounter":               dispatchCount(c),
+		"EnqueueCounter":                  c.Enqueued,
+		"DequeueCounter":                  c.Acked,
 	}
 }
 
@@ -57,11 +84,26 @@ func durableAttributes(d *durableRow) map[string]any {
 // dequeued when the consumer has acknowledged or returned it.
 func consumerAttributes(c *adminapi.ConsumerDetails, destinationName string) map[string]any {
 	return map[string]any{
-		"ClientId": c.Client, "UserName": c.User, "SubscriptionId": c.ID, "DestinationName": destinationName, "Selector": selectorAttribute(c.Selector),
-		"NoLocal": c.NoLocal, "Exclusive": c.Exclusive, "PrefetchSize": c.Prefetch,
-		"Active": true, "Durable": false, "DestinationTopic": len(c.Queues) == 0, "DestinationQueue": len(c.Queues) > 0, "DestinationTemporary": false,
-		"PendingQueueSize": c.Backlog, "MessageCountAwaitingAcknowledge": c.Unacked, "DispatchedQueueSize": c.Unacked, "DiscardedCount": c.Dropped,
-		"DispatchedCounter": c.Delivered, "EnqueueCounter": c.Delivered + uint64(c.Backlog) + c.Dropped, "DequeueCounter": c.Delivered - uint64(c.Unacked),
+		"ClientId":                        c.Client,
+		"UserName":                        c.User,
+		"SubscriptionId":                  c.ID,
+		"DestinationName":                 destinationName,
+		"Selector":                        selectorAttribute(c.Selector),
+		"NoLocal":                         c.NoLocal,
+		"Exclusive":                       c.Exclusive,
+		"PrefetchSize":                    c.Prefetch,
+		"Active":                          true,
+		"Durable":                         false,
+		"DestinationTopic":                len(c.Queues) == 0,
+		"DestinationQueue":                len(c.Queues) > 0,
+		"DestinationTemporary":            false,
+		"PendingQueueSize":                c.Backlog,
+		"MessageCountAwaitingAcknowledge": c.Unacked,
+		"DispatchedQueueSize":             c.Unacked,
+		"DiscardedCount":                  c.Dropped,
+		"DispatchedCounter":               c.Delivered,
+		"EnqueueCounter":                  c.Delivered + uint64(c.Backlog) + c.Dropped,
+		"DequeueCounter":                  c.Delivered - uint64(c.Unacked),
 	}
 }
 
@@ -79,15 +121,31 @@ func brokerAttributes(st adminapi.Status, x *snapshot) map[string]any {
 	}
 	store := st.Usage.Store
 	return map[string]any{
-		"BrokerId": st.ClusterID, "BrokerVersion": st.Version, "Slave": st.Role != adminapi.RoleLeader, "Persistent": true, "StatisticsEnabled": true,
-		"Uptime": fmt.Sprint(uptime(st).Round(time.Second)), "UptimeMillis": uptime(st).Milliseconds(),
-		"MemoryPercentUsage": st.Usage.Memory.Percent(), "MemoryLimit": st.Usage.Memory.Limit,
-		"StorePercentUsage": store.Percent(), "StoreLimit": store.Limit,
-		"JobSchedulerStorePercentUsage": store.Percent(), "JobSchedulerStoreLimit": store.Limit, // scheduled messages share the store
-		"TempPercentUsage": 0, "TempLimit": 0, // Baton has no temporary store
-		"TotalMessageCount": depth, "TotalEnqueueCount": enqueued, "TotalDequeueCount": acked, "AverageMessageSize": averageSize(bytes, depth),
-		"TotalConsumerCount": st.Clients.Subscriptions, "TotalProducerCount": x.details.Producers, "TotalQueuesCount": len(x.queues), "TotalTopicsCount": len(x.topics),
-		"CurrentConnectionsCount": st.Clients.Connections, "TotalConnectionsCount": x.details.Connections,
-		"TransportConnectors": map[string]any{"stomp": "stomp://" + st.Addresses[listener.STOMP]},
+		"BrokerId":                      st.ClusterID,
+		"BrokerVersion":                 st.Version,
+		"Slave":                         st.Role != adminapi.RoleLeader,
+		"Persistent":                    true,
+		"StatisticsEnabled":             true,
+		"Uptime":                        fmt.Sprint(uptime(st).Round(time.Second)),
+		"UptimeMillis":                  uptime(st).Milliseconds(),
+		"MemoryPercentUsage":            st.Usage.Memory.Percent(),
+		"MemoryLimit":                   st.Usage.Memory.Limit,
+		"StorePercentUsage":             store.Percent(),
+		"StoreLimit":                    store.Limit,
+		"JobSchedulerStorePercentUsage": store.Percent(),
+		"JobSchedulerStoreLimit":        store.Limit, // scheduled messages share the store
+		"TempPercentUsage":              0,
+		"TempLimit":                     0, // Baton has no temporary store
+		"TotalMessageCount":             depth,
+		"TotalEnqueueCount":             enqueued,
+		"TotalDequeueCount":             acked,
+		"AverageMessageSize":            averageSize(bytes, depth),
+		"TotalConsumerCount":            st.Clients.Subscriptions,
+		"TotalProducerCount":            x.details.Producers,
+		"TotalQueuesCount":              len(x.queues),
+		"TotalTopicsCount":              len(x.topics),
+		"CurrentConnectionsCount":       st.Clients.Connections,
+		"TotalConnectionsCount":         x.details.Connections,
+		"TransportConnectors":           map[string]any{"stomp": "stomp://" + st.Addresses[listener.STOMP]},
 	}
 }

@@ -43,9 +43,22 @@ type mbeanBuilder struct {
 // buildMBeans returns all MBeans of the node, using the given broker name.
 func (s Source) buildMBeans(broker string) []*mbean {
 	st, x := s.Status(), s.takeSnapshot()
-	b := &mbeanBuilder{broker: broker, all: runtimeMBeans(st), subscriptions: map[string]*destination.Tree[*mbean]{"Queue": {}, "Topic": {}},
-		lists: map[string][]*mbean{"Queues": nil, "Topics": nil, "QueueSubscribers": nil, "TopicSubscribers": nil, "DurableTopicSubscribers": nil, "InactiveDurableTopicSubscribers": nil}}
-	b.addMBean("HealthView", func() map[string]any { return map[string]any{"CurrentStatus": cmp.Or(st.Reason, "Good")} }, "service", "Health")
+	b := &mbeanBuilder{
+		broker:        broker,
+		all:           runtimeMBeans(st),
+		subscriptions: map[string]*destination.Tree[*mbean]{"Queue": {}, "Topic": {}},
+		lists: map[string][]*mbean{
+			"Queues":                          nil,
+			"Topics":                          nil,
+			"QueueSubscribers":                nil,
+			"TopicSubscribers":                nil,
+			"DurableTopicSubscribers":         nil,
+			"InactiveDurableTopicSubscribers": nil,
+		},
+	}
+	b.addMBean("HealthView", func() map[string]any {
+		return map[string]any{"CurrentStatus": cmp.Or(st.Reason, "Good")}
+	}, "service", "Health")
 	for i := range x.queues {
 		b.addDestination("Queue", &x.queues[i])
 	}
@@ -71,13 +84,25 @@ func (s Source) buildMBeans(broker string) []*mbean {
 
 func runtimeMBeans(st adminapi.Status) []*mbean {
 	return []*mbean{
-		{objectName{domain: "java.lang", keys: map[string]string{"type": "Memory"}}, "sun.management.MemoryImpl", func() map[string]any {
-			// The whole resident set is reported as the Java heap.
-			return map[string]any{"HeapMemoryUsage": memoryUsage(st.Process.RSSBytes), "NonHeapMemoryUsage": memoryUsage(0), "ObjectPendingFinalizationCount": 0}
-		}},
-		{objectName{domain: "java.lang", keys: map[string]string{"type": "Runtime"}}, "sun.management.RuntimeImpl", func() map[string]any {
-			return map[string]any{"Uptime": uptime(st).Milliseconds(), "StartTime": st.StartedAt.UnixMilli()}
-		}},
+		{
+			objectName{domain: "java.lang", keys: map[string]string{"type": "Memory"}},
+			"sun.management.MemoryImpl",
+			func() map[string]any {
+				// The whole resident set is reported as the Java heap.
+				return map[string]any{
+					"HeapMemoryUsage":                memoryUsage(st.Process.RSSBytes),
+					"NonHeapMemoryUsage":             memoryUsage(0),
+					"ObjectPendingFinalizationCount": 0,
+				}
+			},
+		},
+		{
+			objectName{domain: "java.lang", keys: map[string]string{"type": "Runtime"}},
+			"sun.management.RuntimeImpl",
+			func() map[string]any {
+				return map[string]any{"Uptime": uptime(st).Milliseconds(), "StartTime": st.StartedAt.UnixMilli()}
+			},
+		},
 	}
 }
 

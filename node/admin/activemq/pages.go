@@ -9,7 +9,10 @@ import (
 
 // pages holds the XML templates. They keep ActiveMQ's line breaks, because some scripts parse the
 // pages line by line.
-var pages = template.Must(template.New("queues").Funcs(template.FuncMap{"xml": escapeXML, "dispatched": dispatchCount}).Parse(`<queues>
+var pages = template.Must(template.New("queues").Funcs(template.FuncMap{
+	"xml":        escapeXML,
+	"dispatched": dispatchCount,
+}).Parse(`<queues>
 {{range .}}
 <queue name="{{xml .Name}}">
 {{template "stats" .}}

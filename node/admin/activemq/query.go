@@ -115,8 +115,12 @@ func (v *view) findMBeans(n objectName) ([]*mbean, error) {
 func (v *view) executeRequest(q *request) (any, error) {
 	switch q.Type {
 	case "version":
-		return map[string]any{"agent": v.source.Status().Version, "protocol": "7.2", "config": map[string]any{},
-			"info": map[string]any{"product": "baton", "vendor": "baton", "version": v.source.Status().Version}}, nil
+		return map[string]any{
+			"agent":    v.source.Status().Version,
+			"protocol": "7.2",
+			"config":   map[string]any{},
+			"info":     map[string]any{"product": "baton", "vendor": "baton", "version": v.source.Status().Version},
+		}, nil
 	case "list":
 		return v.listMBeans(q)
 	case "read", "search":
@@ -300,7 +304,12 @@ func (v *view) listMBeans(q *request) (any, error) {
 			of = map[string]any{}
 			all[o.name.domain] = of
 		}
-		of[o.name.keyProperties()] = map[string]any{"attr": attributes, "op": map[string]any{}, "class": o.class, "desc": ""}
+		of[o.name.keyProperties()] = map[string]any{
+			"attr":  attributes,
+			"op":    map[string]any{},
+			"class": o.class,
+			"desc":  "",
+		}
 	}
 	steps := splitPath(q.Path)
 	if len(steps) > 1 { // the key properties may have any order

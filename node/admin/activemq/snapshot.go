@@ -29,7 +29,9 @@ type durableRow struct {
 }
 
 // Undelivered returns the number of messages that are not in flight.
-func (d durableRow) Undelivered() uint64 { return d.Depth - min(uint64(d.Counters.Pending), d.Depth) }
+func (d durableRow) Undelivered() uint64 {
+	return d.Depth - min(uint64(d.Counters.Pending), d.Depth)
+}
 
 func (s Source) takeSnapshot() *snapshot {
 	x := &snapshot{details: s.Details()}
@@ -51,7 +53,9 @@ func (s Source) takeSnapshot() *snapshot {
 			x.durables = append(x.durables, durableRow{d, counters[[2]string{d.ClientID, d.Name}]})
 		}
 	}
-	slices.SortStableFunc(x.durables, func(a, b durableRow) int { return strings.Compare(a.Destination, b.Destination) })
+	slices.SortStableFunc(x.durables, func(a, b durableRow) int {
+		return strings.Compare(a.Destination, b.Destination)
+	})
 	x.topics = x.aggregateTopics()
 	return x
 }
@@ -64,7 +68,16 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 	findOrAdd := func(name string) *destinationRow {
 		if topics[name] == nil {
 			d := x.details.Topics[name]
-			topics[name] = &destinationRow{adminapi.Queue{Name: name, Enqueued: d.Published, Acked: d.Delivered, Expired: d.Expired, BlockedProducers: d.Blocked}, d}
+			topics[name] = &destinationRow{
+				adminapi.Queue{
+					Name:             name,
+					Enqueued:         d.Published,
+					Acked:            d.Delivered,
+					Expired:          d.Expired,
+					BlockedProducers: d.Blocked,
+				},
+				d,
+			}
 		}
 		return topics[name]
 	}

@@ -21,11 +21,20 @@ func busySource() activemq.Source {
 	}
 	s.Details = func() adminapi.Details {
 		return adminapi.Details{
-			Producers: 3, Connections: 9,
+			Producers:   3,
+			Connections: 9,
 			Queues: map[string]adminapi.DestinationDetails{
-				"orders": {Producers: 2, Waits: adminapi.Waits{Count: 2, Sum: 15, Min: 5, Max: 10}, Memory: adminapi.Utilization{Used: 30, Limit: 100}},
+				"orders": {
+					Producers: 2,
+					Waits:     adminapi.Waits{Count: 2, Sum: 15, Min: 5, Max: 10},
+					Memory:    adminapi.Utilization{Used: 30, Limit: 100},
+				},
 			},
-			Topics: map[string]adminapi.DestinationDetails{"prices.eur": {Published: 7, Delivered: 10}, "unheard": {Producers: 1}, "VirtualTopic.x": {}},
+			Topics: map[string]adminapi.DestinationDetails{
+				"prices.eur":     {Published: 7, Delivered: 10},
+				"unheard":        {Producers: 1},
+				"VirtualTopic.x": {},
+			},
 			Consumers: []adminapi.ConsumerDetails{
 				{ID: 1, Client: "app", Topics: []string{"prices.eur"}, Delivered: 3, Unacked: 2, Backlog: 4},
 				{ID: 2, Client: "ticker", Topics: []string{"prices.>"}, Delivered: 7},
@@ -61,12 +70,25 @@ func readClients(t *testing.T, s activemq.Source, attribute string) (clients []s
 func TestTopicsWithoutDurableSubscriptions(t *testing.T) {
 	s := busySource()
 	topic := brokerMBean + ",destinationType=Topic,destinationName="
-	require.Equal(t, map[string]int{"ConsumerCount": 2, "EnqueueCount": 7, "DispatchCount": 10, "InFlightCount": 2, "DequeueCount": 8, "QueueSize": 0},
-		readValue[map[string]int](t, s, "/read/"+topic+"prices.eur/ConsumerCount,EnqueueCount,DispatchCount,InFlightCount,DequeueCount,QueueSize"))
+	require.Equal(t, map[string]int{
+		"ConsumerCount": 2,
+		"EnqueueCount":  7,
+		"DispatchCount": 10,
+		"InFlightCount": 2,
+		"DequeueCount":  8,
+		"QueueSize":     0,
+	},
+		readValue[map[string]int](t, s,
+			"/read/"+topic+"prices.eur/ConsumerCount,EnqueueCount,DispatchCount,InFlightCount,DequeueCount,QueueSize"))
 	require.Equal(t, 1, readValue[int](t, s, "/read/"+topic+"unheard/ProducerCount"))
 	require.ElementsMatch(t, []string{"app", "ticker"}, readClients(t, s, topic+"prices.eur/Subscriptions"))
 	require.Equal(t, []string{"app", "ticker"}, readClients(t, s, brokerMBean+"/TopicSubscribers"))
-	require.Equal(t, map[string]int{"PendingQueueSize": 4, "DispatchedQueueSize": 2, "EnqueueCounter": 7, "DequeueCounter": 1},
+	require.Equal(t, map[string]int{
+		"PendingQueueSize":    4,
+		"DispatchedQueueSize": 2,
+		"EnqueueCounter":      7,
+		"DequeueCounter":      1,
+	},
 		readValue[map[string]int](t, s, "/read/"+topic+"prices.eur,endpoint=Consumer,clientId=app,consumerId=1/PendingQueueSize,DispatchedQueueSize,EnqueueCounter,DequeueCounter"))
 
 	require.Contains(t, page(s.TopicPage), `<topic name="prices.eur">
@@ -82,8 +104,15 @@ func TestTopicsWithoutDurableSubscriptions(t *testing.T) {
 func TestQueueAndBrokerDetails(t *testing.T) {
 	s := busySource()
 	queue := brokerMBean + ",destinationType=Queue,destinationName=orders"
-	require.Equal(t, map[string]float64{"AverageEnqueueTime": 7.5, "MinEnqueueTime": 5, "MaxEnqueueTime": 10, "ProducerCount": 2, "MemoryPercentUsage": 30},
-		readValue[map[string]float64](t, s, "/read/"+queue+"/AverageEnqueueTime,MinEnqueueTime,MaxEnqueueTime,ProducerCount,MemoryPercentUsage"))
+	require.Equal(t, map[string]float64{
+		"AverageEnqueueTime": 7.5,
+		"MinEnqueueTime":     5,
+		"MaxEnqueueTime":     10,
+		"ProducerCount":      2,
+		"MemoryPercentUsage": 30,
+	},
+		readValue[map[string]float64](t, s,
+			"/read/"+queue+"/AverageEnqueueTime,MinEnqueueTime,MaxEnqueueTime,ProducerCount,MemoryPercentUsage"))
 	require.Equal(t, []string{"127.0.0.1:5"}, readClients(t, s, queue+"/Subscriptions"))
 	require.Equal(t, []string{"127.0.0.1:5"}, readClients(t, s, brokerMBean+"/QueueSubscribers"))
 	require.Equal(t, map[string]int{"TotalProducerCount": 3, "TotalConnectionsCount": 9, "TotalEnqueueCount": 12},
@@ -93,7 +122,8 @@ func TestQueueAndBrokerDetails(t *testing.T) {
 func TestPatternsFindTheConfiguredBrokerName(t *testing.T) {
 	s := busySource()
 	for _, pattern := range []string{"*", "am*"} {
-		require.Equal(t, []string{"org.apache.activemq:brokerName=amq,type=Broker"}, readValue[[]string](t, s, "/search/org.apache.activemq:type=Broker,brokerName="+pattern))
+		require.Equal(t, []string{"org.apache.activemq:brokerName=amq,type=Broker"},
+			readValue[[]string](t, s, "/search/org.apache.activemq:type=Broker,brokerName="+pattern))
 	}
 	require.Equal(t, "localhost", readValue[string](t, s, "/read/org.apache.activemq:type=Broker,brokerName=localhost/BrokerName"))
 }
@@ -114,10 +144,12 @@ func TestWildcardOfNonDurableSubscriberIsNotATopic(t *testing.T) {
 }
 
 func TestMissingSelectorIsNull(t *testing.T) {
-	require.Nil(t, readValue[any](t, busySource(), "/read/"+brokerMBean+",destinationType=Queue,destinationName=orders,endpoint=Consumer,clientId=127.0.0.1_5,consumerId=3/Selector"))
+	require.Nil(t, readValue[any](t, busySource(),
+		"/read/"+brokerMBean+",destinationType=Queue,destinationName=orders,endpoint=Consumer,clientId=127.0.0.1_5,consumerId=3/Selector"))
 }
 
 // Telegraf's example for ActiveMQ reads these attributes in one request.
 func TestMemoryAttributesOfTelegraf(t *testing.T) {
-	require.Len(t, readValue[map[string]any](t, source(), "/read/java.lang:type=Memory/HeapMemoryUsage,NonHeapMemoryUsage,ObjectPendingFinalizationCount"), 3)
+	require.Len(t, readValue[map[string]any](t, source(),
+		"/read/java.lang:type=Memory/HeapMemoryUsage,NonHeapMemoryUsage,ObjectPendingFinalizationCount"), 3)
 }

@@ -21,7 +21,14 @@ func TestAuditLogSurvivesRestart(t *testing.T) {
 	l := audit.Open(dir, "n1", slog.New(slog.NewTextHandler(&log, nil)))
 	require.Empty(t, l.List())
 	n := uint64(7)
-	l.AddOperator(adminapi.AuditEntry{User: "ann", Remote: "10.0.0.9:5", Verb: "purge", What: "orders", Messages: &n, Outcome: adminapi.OutcomeDone})
+	l.AddOperator(adminapi.AuditEntry{
+		User:     "ann",
+		Remote:   "10.0.0.9:5",
+		Verb:     "purge",
+		What:     "orders",
+		Messages: &n,
+		Outcome:  adminapi.OutcomeDone,
+	})
 	l.LogOnly(adminapi.AuditEntry{User: "anonymous", Verb: "purge", Outcome: "no"}, "more", 1)
 	require.Contains(t, log.String(), `msg=audit operation=purge user=ann remote=10.0.0.9:5 target=orders messages=7 outcome=done`)
 	require.Contains(t, log.String(), `user=anonymous remote="" target="" outcome=no more=1`)

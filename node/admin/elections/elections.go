@@ -56,8 +56,15 @@ func (e Elections) MarkRequested(epoch uint64) error {
 // State returns the node's copy of the znodes.
 func (e Elections) State() adminapi.ElectionState {
 	snap := e.Group.Snapshot()
-	return adminapi.ElectionState{Node: e.Node, Connected: znode.ViewOf(snap).Connected, ZooKeeper: e.ZooKeeper(snap.Self),
-		Cluster: snap.Cluster, Version: snap.ClusterVersion, Members: append([]group.Member{}, snap.Members...), Incompatible: snap.Incompatible}
+	return adminapi.ElectionState{
+		Node:         e.Node,
+		Connected:    znode.ViewOf(snap).Connected,
+		ZooKeeper:    e.ZooKeeper(snap.Self),
+		Cluster:      snap.Cluster,
+		Version:      snap.ClusterVersion,
+		Members:      append([]group.Member{}, snap.Members...),
+		Incompatible: snap.Incompatible,
+	}
 }
 
 // Recover plans a forced recovery. If `apply` is true and the plan matches the confirmed preview, it
@@ -131,7 +138,8 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 		case !s.Storage.Surveyed:
 			return nil, fmt.Errorf("%s is still reading its logs: try again later", s.Node)
 		case s.ClusterID != "" && clusterID != "" && s.ClusterID != clusterID:
-			return nil, fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop the nodes of the wrong cluster", clusterID, s.ClusterID)
+			return nil, fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop the nodes of the wrong cluster",
+				clusterID, s.ClusterID)
 		}
 		r.running[s.Node], r.offers[s.Node] = s, newestUsableLog(s.Storage)
 		clusterID = cmp.Or(clusterID, s.ClusterID)
@@ -198,13 +206,25 @@ func (r *recovery) report() adminapi.Recovery {
 	var newest record.LogEnd // highest known end of any log
 	var down []string
 	row := func(id, name, state, intact string, end record.LogEnd) {
-		logs = append(logs, adminapi.RecoveryLog{Node: id, Log: name, State: state, IntactUpTo: intact, HadReached: describeRecoveryEnd(end)})
+		logs = append(logs, adminapi.RecoveryLog{
+			Node:       id,
+			Log:        name,
+			State:      state,
+			IntactUpTo: intact,
+			HadReached: describeRecoveryEnd(end),
+		})
 		newest = newest.Max(end)
 	}
 	for _, id := range r.memberIDs() {
 		status, runs := r.running[id]
 		if !runs {
-			logs = append(logs, adminapi.RecoveryLog{Node: id, Log: "?", State: "down", IntactUpTo: "?", HadReached: describeRecorded(r.progress[id].End)})
+			logs = append(logs, adminapi.RecoveryLog{
+				Node:       id,
+				Log:        "?",
+				State:      "down",
+				IntactUpTo: "?",
+				HadReached: describeRecorded(r.progress[id].End),
+			})
 			newest = newest.Max(r.progress[id].End)
 			down = append(down, id)
 			continue
@@ -222,7 +242,13 @@ func (r *recovery) report() adminapi.Recovery {
 		}
 	}
 	end := r.offers[r.chosen].End
-	return adminapi.Recovery{Logs: logs, Source: r.chosen, Version: r.view.Version, End: recoveryLogEnd(end), Loss: r.describeLoss(end, newest, down)}
+	return adminapi.Recovery{
+		Logs:    logs,
+		Source:  r.chosen,
+		Version: r.view.Version,
+		End:     recoveryLogEnd(end),
+		Loss:    r.describeLoss(end, newest, down),
+	}
 }
 
 func recoveryLogEnd(e record.LogEnd) adminapi.LogEnd {

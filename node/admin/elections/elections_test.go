@@ -11,12 +11,28 @@ import (
 
 // Node n1 has the only log. The disks of n2 and n3 were replaced.
 func TestRecoveryRefusesIncompleteOrStaleRequest(t *testing.T) {
-	snap := group.Snapshot{Connected: true, ClusterVersion: 7, Cluster: &group.ClusterData{ClusterID: "c", Replicas: 3, Epoch: 1,
-		Members: map[string]group.Registration{"n1": {Incarnation: "n1"}, "n2": {Incarnation: "lost"}, "n3": {Incarnation: "lost"}}}}
+	snap := group.Snapshot{
+		Connected:      true,
+		ClusterVersion: 7,
+		Cluster: &group.ClusterData{
+			ClusterID: "c",
+			Replicas:  3,
+			Epoch:     1,
+			Members: map[string]group.Registration{
+				"n1": {Incarnation: "n1"},
+				"n2": {Incarnation: "lost"},
+				"n3": {Incarnation: "lost"},
+			},
+		},
+	}
 	var nodes []adminapi.RecoveryNode
 	for _, id := range []string{"n1", "n2", "n3"} {
 		snap.Members = append(snap.Members, group.Member{Eid: id, Data: group.MemberData{Node: id, Incarnation: id}})
-		nodes = append(nodes, adminapi.RecoveryNode{Node: id, Incarnation: id, Storage: &adminapi.Storage{Surveyed: true}})
+		nodes = append(nodes, adminapi.RecoveryNode{
+			Node:        id,
+			Incarnation: id,
+			Storage:     &adminapi.Storage{Surveyed: true},
+		})
 	}
 	nodes[0].Storage.End = adminapi.LogEnd{Epoch: 1, Position: 100}
 

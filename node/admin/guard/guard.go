@@ -103,9 +103,15 @@ func (g *Guard) availability(status adminapi.Status) (adminapi.Availability, boo
 	a := adminapi.AvailabilityOf([]adminapi.NodeReport{{Node: status.Node, Status: &status}})
 	snap := g.snapshot()
 	if c := snap.Cluster; c != nil {
-		a.Memberships = []adminapi.Membership{{Nodes: slices.Sorted(maps.Keys(c.Members)), Size: c.Replicas}, {Nodes: c.Target, Size: len(c.Target)}}
+		a.Memberships = []adminapi.Membership{
+			{Nodes: slices.Sorted(maps.Keys(c.Members)), Size: c.Replicas},
+			{Nodes: c.Target, Size: len(c.Target)},
+		}
 		if old := c.Outgoing; old != nil {
-			a.Memberships = append(a.Memberships, adminapi.Membership{Nodes: slices.Sorted(maps.Keys(old.Members)), Size: old.Replicas})
+			a.Memberships = append(a.Memberships, adminapi.Membership{
+				Nodes: slices.Sorted(maps.Keys(old.Members)),
+				Size:  old.Replicas,
+			})
 		}
 	}
 	if time.Since(g.targetAt) < changeReservationTime {

@@ -106,8 +106,14 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(noQuorum, float64(s.Counters.NoQuorumMS)/1000)
 	gauge(epoch, float64(s.Epoch))
 	gauge(sealed, float64(s.Sealed))
-	for kind, p := range map[string]uint64{"start": s.Positions.Start, "checkpoint": s.Positions.Checkpoint,
-		"applied": s.Positions.Applied, "commit": s.Positions.Commit, "flush": s.Positions.Flush, "append": s.Positions.Append} {
+	for kind, p := range map[string]uint64{
+		"start":      s.Positions.Start,
+		"checkpoint": s.Positions.Checkpoint,
+		"applied":    s.Positions.Applied,
+		"commit":     s.Positions.Commit,
+		"flush":      s.Positions.Flush,
+		"append":     s.Positions.Append,
+	} {
 		gauge(position, float64(p), kind)
 	}
 	for _, f := range s.Followers {
@@ -129,11 +135,22 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	for use, v := range memoryByUse(m) {
 		gauge(clientBytes, float64(v), use)
 	}
-	for event, v := range map[string]uint64{"enqueued": s.Counters.Enqueued, "acked": s.Counters.Acked, "consumed": s.Counters.Consumed,
-		"delivered": s.Counters.Delivered, "receipts": s.Counters.Receipts, "dropped": s.Clients.Dropped, "unrouted": s.Clients.Unrouted} {
+	for event, v := range map[string]uint64{
+		"enqueued":  s.Counters.Enqueued,
+		"acked":     s.Counters.Acked,
+		"consumed":  s.Counters.Consumed,
+		"delivered": s.Counters.Delivered,
+		"receipts":  s.Counters.Receipts,
+		"dropped":   s.Clients.Dropped,
+		"unrouted":  s.Clients.Unrouted,
+	} {
 		count(counter, v, event)
 	}
-	for event, v := range map[string]uint64{"batch": s.Counters.Batches, "flush": s.Counters.Flushes, "commit": s.Counters.Commits} {
+	for event, v := range map[string]uint64{
+		"batch":  s.Counters.Batches,
+		"flush":  s.Counters.Flushes,
+		"commit": s.Counters.Commits,
+	} {
 		count(commits, v, event)
 	}
 	if s.Counters.CommitP99 > 0 {

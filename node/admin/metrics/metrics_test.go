@@ -14,11 +14,22 @@ import (
 type source struct{}
 
 func (source) Status() adminapi.Status {
-	return adminapi.Status{Role: adminapi.RoleLeader, State: adminapi.StateServing, Epoch: 7,
-		Quorum:    adminapi.Quorum{OK: true},
-		Users:     &adminapi.Users{Refused: 9, Problem: "line 1"},
-		Clients:   adminapi.Clients{Refused: 5, Dropped: 8, Memory: adminapi.ClientMemory{Bodies: 1, Transactions: 2, Outputs: 7, Topics: 3, Proposals: 4, Waiting: 6}},
-		Followers: []adminapi.Follower{{Node: "n2", State: adminapi.StateInSync, LagBytes: new(uint64(12)), LagSeconds: new(0.5)}, {Node: "n3"}}}
+	return adminapi.Status{
+		Role:   adminapi.RoleLeader,
+		State:  adminapi.StateServing,
+		Epoch:  7,
+		Quorum: adminapi.Quorum{OK: true},
+		Users:  &adminapi.Users{Refused: 9, Problem: "line 1"},
+		Clients: adminapi.Clients{
+			Refused: 5,
+			Dropped: 8,
+			Memory:  adminapi.ClientMemory{Bodies: 1, Transactions: 2, Outputs: 7, Topics: 3, Proposals: 4, Waiting: 6},
+		},
+		Followers: []adminapi.Follower{
+			{Node: "n2", State: adminapi.StateInSync, LagBytes: new(uint64(12)), LagSeconds: new(0.5)},
+			{Node: "n3"},
+		},
+	}
 }
 
 func (source) Topics() ([]adminapi.Topic, error) { return nil, nil }
@@ -37,14 +48,22 @@ func TestScrape(t *testing.T) {
 		`baton_queue_depth{queue="odd \"name\""} 3`,
 		`baton_queue_oldest_seconds{queue="odd \"name\""} 1.5`,
 		"baton_client_connections_refused_total 5", `baton_messages_total{event="dropped"} 8`,
-		`baton_client_memory_bytes{use="bodies"} 1`, `baton_client_memory_bytes{use="transactions"} 2`, `baton_client_memory_bytes{use="topics"} 3`,
-		`baton_client_memory_bytes{use="outputs"} 7`, `baton_client_memory_bytes{use="proposals"} 4`, `baton_client_memory_bytes{use="waiting"} 6`,
+		`baton_client_memory_bytes{use="bodies"} 1`,
+		`baton_client_memory_bytes{use="transactions"} 2`,
+		`baton_client_memory_bytes{use="topics"} 3`,
+		`baton_client_memory_bytes{use="outputs"} 7`,
+		`baton_client_memory_bytes{use="proposals"} 4`,
+		`baton_client_memory_bytes{use="waiting"} 6`,
 		"baton_logins_refused_total 9", "baton_users_file_refused 1",
 		"go_goroutines",
 	} {
 		require.Contains(t, rec.Body.String(), line)
 	}
-	for _, unknown := range []string{`baton_follower_lag_bytes{follower="n3"}`, `baton_follower_lag_seconds{follower="n3"}`, "baton_commit_seconds"} {
+	for _, unknown := range []string{
+		`baton_follower_lag_bytes{follower="n3"}`,
+		`baton_follower_lag_seconds{follower="n3"}`,
+		"baton_commit_seconds",
+	} {
 		require.NotContains(t, rec.Body.String(), unknown)
 	}
 }

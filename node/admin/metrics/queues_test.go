@@ -30,16 +30,35 @@ func scrape(t *testing.T, h http.Handler) string {
 
 func TestQueueMetrics(t *testing.T) {
 	src := &queues{list: []adminapi.Queue{
-		{Name: "q", Depth: 1, Bytes: 2, Pending: 3, Consumers: 4, Enqueued: 5, Acked: 6, OldestMS: 7000, Duplicates: 8, Redelivered: 9,
-			Expired: 10, DeadLettered: 11, Discarded: 12, Delayed: 13, Waiting: "why"},
+		{
+			Name:         "q",
+			Depth:        1,
+			Bytes:        2,
+			Pending:      3,
+			Consumers:    4,
+			Enqueued:     5,
+			Acked:        6,
+			OldestMS:     7000,
+			Duplicates:   8,
+			Redelivered:  9,
+			Expired:      10,
+			DeadLettered: 11,
+			Discarded:    12,
+			Delayed:      13,
+			Waiting:      "why",
+		},
 		{Name: "durable:c:n", ClientID: "c", Subscription: "n", Depth: 20, Blocked: "why"},
 	}}
 	text := scrape(t, metrics.Handler(src))
 	for _, line := range []string{
-		`depth{queue="q"} 1`, `bytes{queue="q"} 2`, `pending{queue="q"} 3`, `consumers{queue="q"} 4`, `enqueued_total{queue="q"} 5`, `acked_total{queue="q"} 6`,
-		`oldest_seconds{queue="q"} 7`, `duplicates_total{queue="q"} 8`, `redelivered_total{queue="q"} 9`, `expired_total{queue="q"} 10`,
-		`dead_lettered_total{queue="q"} 11`, `discarded_total{queue="q"} 12`, `delayed{queue="q"} 13`, `waiting{queue="q"} 1`, `blocked{queue="q"} 0`,
-		`depth{queue="durable:c:n"} 20`, `waiting{queue="durable:c:n"} 0`, `blocked{queue="durable:c:n"} 1`,
+		`depth{queue="q"} 1`, `bytes{queue="q"} 2`, `pending{queue="q"} 3`,
+		`consumers{queue="q"} 4`, `enqueued_total{queue="q"} 5`, `acked_total{queue="q"} 6`,
+		`oldest_seconds{queue="q"} 7`, `duplicates_total{queue="q"} 8`,
+		`redelivered_total{queue="q"} 9`, `expired_total{queue="q"} 10`,
+		`dead_lettered_total{queue="q"} 11`, `discarded_total{queue="q"} 12`,
+		`delayed{queue="q"} 13`, `waiting{queue="q"} 1`, `blocked{queue="q"} 0`,
+		`depth{queue="durable:c:n"} 20`, `waiting{queue="durable:c:n"} 0`,
+		`blocked{queue="durable:c:n"} 1`,
 	} {
 		require.Contains(t, text, "baton_queue_"+line)
 	}

@@ -103,7 +103,13 @@ func (o Operator) Browse(_ context.Context, queue string, p adminapi.Browse) (ad
 }
 
 func (o Operator) Publish(ctx context.Context, queue string, p adminapi.Publish) (string, error) {
-	m := record.Message{Priority: destination.PriorityNormal, Transient: p.Transient, Deadline: max(int64(p.Expires), 0), DedupID: p.DedupID, Body: p.Body}
+	m := record.Message{
+		Priority:  destination.PriorityNormal,
+		Transient: p.Transient,
+		Deadline:  max(int64(p.Expires), 0),
+		DedupID:   p.DedupID,
+		Body:      p.Body,
+	}
 	if p.Priority != nil {
 		m.Priority = min(*p.Priority, 9)
 	}
@@ -128,11 +134,15 @@ func storedHeaders(headers []adminapi.Header) (list []record.HeaderField) {
 }
 
 func (o Operator) Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error) {
-	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Remove(ctx, queue, refs, report) })
+	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) {
+		return a.Remove(ctx, queue, refs, report)
+	})
 }
 
 func (o Operator) Move(ctx context.Context, queue string, m adminapi.Move, report func(adminapi.Progress)) (adminapi.Progress, error) {
-	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Move(ctx, queue, m.To, m.Refs, report) })
+	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) {
+		return a.Move(ctx, queue, m.To, m.Refs, report)
+	})
 }
 
 func (o Operator) DeleteQueue(ctx context.Context, queue string) error {
@@ -196,7 +206,9 @@ func (o Operator) Disconnect(id uint64, keepOut time.Duration) error {
 }
 
 func (o Operator) Subscriptions() ([]adminapi.Subscription, error) {
-	return callBroker(o, false, func(a *broker.Admin) ([]adminapi.Subscription, error) { return a.DurableSubscriptions(), nil })
+	return callBroker(o, false, func(a *broker.Admin) ([]adminapi.Subscription, error) {
+		return a.DurableSubscriptions(), nil
+	})
 }
 
 func (o Operator) Unsubscribe(ctx context.Context, clientID, name string) error {

@@ -26,7 +26,9 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 }
 
 func TestKnownErrorsGetAStatus(t *testing.T) {
-	o := New(Config{Skip: func(context.Context, adminapi.Skip) error { return fmt.Errorf("skip: %w", znode.ErrOlderMember) }})
+	o := New(Config{Skip: func(context.Context, adminapi.Skip) error {
+		return fmt.Errorf("skip: %w", znode.ErrOlderMember)
+	}})
 	e, ok := errors.AsType[*admin.StatusError](o.Skip(t.Context(), adminapi.Skip{}))
 	require.True(t, ok)
 	require.Equal(t, []any{http.StatusConflict, "older_member"}, []any{e.Status, e.Code})

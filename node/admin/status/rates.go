@@ -20,7 +20,9 @@ func (c *Collector) sampleRates(ctx context.Context) {
 			sample.Connections = server.MessageCounts()
 			sample.Consumed = b.Admin().TakeConsumed()
 			sample.Topics = map[string]rates.Counts{}
-			b.Admin().TopicCounters(func(name string, in, out uint64) { sample.Topics[name] = rates.Counts{In: in, Out: out} })
+			b.Admin().TopicCounters(func(name string, in, out uint64) {
+				sample.Topics[name] = rates.Counts{In: in, Out: out}
+			})
 		}
 		c.rates.Record(sample)
 		if !sleep.UntilTick(ctx, rates.Interval) {

@@ -17,8 +17,13 @@ func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
 	st := l.Replication.Status()
 	s.Positions.Commit = uint64(st.Commit)
 	s.Positions.LeaderCommit = uint64(st.Commit)
-	s.Quorum = adminapi.Quorum{Replicas: st.Quorum.Replicas, Size: st.Quorum.Size, Have: st.Quorum.Have,
-		OK: st.Quorum.OK, Missing: st.Quorum.Missing}
+	s.Quorum = adminapi.Quorum{
+		Replicas: st.Quorum.Replicas,
+		Size:     st.Quorum.Size,
+		Have:     st.Quorum.Have,
+		OK:       st.Quorum.OK,
+		Missing:  st.Quorum.Missing,
+	}
 	s.Counters.CommitP50, s.Counters.CommitP99 = textfmt.Millis(st.CommitP50), textfmt.Millis(st.CommitP99)
 	if !st.Quorum.LostSince.IsZero() {
 		s.Counters.NoQuorumMS = s.Now.Sub(st.Quorum.LostSince).Milliseconds()
@@ -74,8 +79,17 @@ func discountLostData(s *adminapi.Status, snap group.Snapshot) {
 }
 
 func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
-	return adminapi.Clients{Connections: s.Connections, Revision: s.Revision, Subscriptions: b.Subscriptions, Refused: s.Refused, Dropped: b.Dropped, Unrouted: b.Unrouted,
-		BlockedBySubscribers: b.BlockedBySubscribers, EvictedSubscribers: b.EvictedSubscribers, SelectorEvaluations: b.SelectorEvaluations, Memory: adminapi.ClientMemory{
+	return adminapi.Clients{
+		Connections:          s.Connections,
+		Revision:             s.Revision,
+		Subscriptions:        b.Subscriptions,
+		Refused:              s.Refused,
+		Dropped:              b.Dropped,
+		Unrouted:             b.Unrouted,
+		BlockedBySubscribers: b.BlockedBySubscribers,
+		EvictedSubscribers:   b.EvictedSubscribers,
+		SelectorEvaluations:  b.SelectorEvaluations,
+		Memory: adminapi.ClientMemory{
 			Connections:  b.ConnectionBytes,
 			Bodies:       s.BodyBytes,
 			Transactions: b.TransactionBytes,
@@ -84,18 +98,36 @@ func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
 			Proposals:    b.ProposalBytes,
 			Waiting:      b.WaitingBytes,
 			Selectors:    b.SelectorBytes,
-		}}
+		},
+	}
 }
 
 func followerStatus(f repl.FollowerStatus) adminapi.Follower {
-	out := adminapi.Follower{Node: f.Node, State: f.State.String(), Voter: f.Voter, Connected: f.Connected, Remote: f.Remote,
-		Received: uint64(f.Received), Flushed: uint64(f.Flushed), Next: uint64(f.Next), RTTMillis: textfmt.Millis(f.RTT)}
+	out := adminapi.Follower{
+		Node:      f.Node,
+		State:     f.State.String(),
+		Voter:     f.Voter,
+		Connected: f.Connected,
+		Remote:    f.Remote,
+		Received:  uint64(f.Received),
+		Flushed:   uint64(f.Flushed),
+		Next:      uint64(f.Next),
+		RTTMillis: textfmt.Millis(f.RTT),
+	}
 	if f.LagKnown {
 		out.LagBytes, out.LagSeconds = new(f.LagBytes), new(f.Lag.Seconds())
 	}
 	if c := f.CatchUp; c != nil {
-		out.CatchUp = &adminapi.CatchUp{From: uint64(c.From), To: uint64(c.To), Done: uint64(c.Done), Rate: c.Rate, ETASecs: c.ETA.Seconds(),
-			Growth: c.Growth, Stalled: c.Stalled, Throttling: c.Throttling}
+		out.CatchUp = &adminapi.CatchUp{
+			From:       uint64(c.From),
+			To:         uint64(c.To),
+			Done:       uint64(c.Done),
+			Rate:       c.Rate,
+			ETASecs:    c.ETA.Seconds(),
+			Growth:     c.Growth,
+			Stalled:    c.Stalled,
+			Throttling: c.Throttling,
+		}
 	}
 	return out
 }
@@ -103,8 +135,14 @@ func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 // describeLink adds the state of a follower's replication link to the status.
 func describeLink(s *adminapi.Status, f *repl.Follower) {
 	st := f.Status()
-	s.Link = &adminapi.Link{Leader: st.Leader, Address: st.Address, Connected: st.Connected, Since: st.Since,
-		LastHeardMS: st.LastHeard.Milliseconds(), Followers: st.Followers}
+	s.Link = &adminapi.Link{
+		Leader:      st.Leader,
+		Address:     st.Address,
+		Connected:   st.Connected,
+		Since:       st.Since,
+		LastHeardMS: st.LastHeard.Milliseconds(),
+		Followers:   st.Followers,
+	}
 	if st.Err != nil {
 		s.Link.Error = textfmt.PlainError(st.Err).Error()
 		s.Link.WrongToken = repl.IsWrongToken(st.Err)

@@ -45,13 +45,26 @@ func (c *Collector) basicStatus(r Role) adminapi.Status {
 	size := parts.ClusterSize()
 	users := parts.Users()
 	s := adminapi.Status{
-		Node: cfg.Node, ClusterID: meta.ClusterID, Incarnation: meta.Incarnation, Version: cfg.Version,
-		PID: os.Getpid(), StartedAt: cfg.Started, Now: time.Now(),
-		Role: r.Role, State: r.State, Reason: r.Reason, DiskFault: fault, Leader: r.Leader, Epoch: r.Epoch, Sealed: uint64(meta.Sealed),
-		Addresses: adminapi.Addresses(cfg.Addresses),
-		Sync:      cfg.Sync, Settings: cfg.Settings + "&users=" + url.QueryEscape(summarizeUsers(users)),
-		Quorum:    adminapi.Quorum{Replicas: size, Size: quorum.Size(size)},
-		ZooKeeper: c.ZooKeeper(r.Eid), Security: parts.Security(),
+		Node:        cfg.Node,
+		ClusterID:   meta.ClusterID,
+		Incarnation: meta.Incarnation,
+		Version:     cfg.Version,
+		PID:         os.Getpid(),
+		StartedAt:   cfg.Started,
+		Now:         time.Now(),
+		Role:        r.Role,
+		State:       r.State,
+		Reason:      r.Reason,
+		DiskFault:   fault,
+		Leader:      r.Leader,
+		Epoch:       r.Epoch,
+		Sealed:      uint64(meta.Sealed),
+		Addresses:   adminapi.Addresses(cfg.Addresses),
+		Sync:        cfg.Sync,
+		Settings:    cfg.Settings + "&users=" + url.QueryEscape(summarizeUsers(users)),
+		Quorum:      adminapi.Quorum{Replicas: size, Size: quorum.Size(size)},
+		ZooKeeper:   c.ZooKeeper(r.Eid),
+		Security:    parts.Security(),
 	}
 	s.Users, s.Storage, s.SizeMismatch = users, parts.Storage(), r.SizeMismatch
 	s.Process, s.ApplyLagMS = c.sampler.latestSample(), cfg.Applier.Lag().Milliseconds()
@@ -94,8 +107,12 @@ func summarizeUsers(u *adminapi.Users) string {
 func (c *Collector) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 	l, m := c.cfg.MemoryLimits, s.Clients.Memory
 	for _, x := range []adminapi.Utilization{
-		{Used: m.Bodies, Limit: l.Bodies}, {Used: m.Outputs, Limit: l.Outputs}, {Used: m.Transactions, Limit: l.Transactions},
-		{Used: m.Topics, Limit: l.Topics}, {Used: m.Proposals, Limit: l.Proposals}, {Used: m.Waiting, Limit: l.Waiting},
+		{Used: m.Bodies, Limit: l.Bodies},
+		{Used: m.Outputs, Limit: l.Outputs},
+		{Used: m.Transactions, Limit: l.Transactions},
+		{Used: m.Topics, Limit: l.Topics},
+		{Used: m.Proposals, Limit: l.Proposals},
+		{Used: m.Waiting, Limit: l.Waiting},
 		{Used: m.Connections, Limit: l.Connections},
 	} {
 		if u.Memory.Limit == 0 || float64(x.Used)/float64(x.Limit) > float64(u.Memory.Used)/float64(u.Memory.Limit) {
@@ -104,7 +121,10 @@ func (c *Collector) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 	}
 	u.Store.Limit = c.cfg.StoreLimit
 	if u.Store.Limit == 0 {
-		u.Store = adminapi.Utilization{Used: int64(s.Process.StoreBytes), Limit: int64(s.Process.StoreBytes + s.Process.DiskFree)}
+		u.Store = adminapi.Utilization{
+			Used:  int64(s.Process.StoreBytes),
+			Limit: int64(s.Process.StoreBytes + s.Process.DiskFree),
+		}
 		return u
 	}
 	u.Store.Used = int64(c.cfg.Store.Index().TotalLiveBytes())
@@ -125,24 +145,42 @@ func (c *Collector) RecordTimes(position uint64) adminapi.RecordTimes {
 func (c *Collector) addPositions(s *adminapi.Status) {
 	p := c.cfg.Store.Log().Positions()
 	applied, chain := c.cfg.Store.Applied()
-	s.Positions = adminapi.Positions{Start: uint64(p.Start), Checkpoint: min(uint64(c.cfg.Store.Checkpoint()), uint64(applied)), Applied: uint64(applied), Commit: uint64(applied),
-		Flush: uint64(p.Flush), Append: uint64(p.Append)}
+	s.Positions = adminapi.Positions{
+		Start:      uint64(p.Start),
+		Checkpoint: min(uint64(c.cfg.Store.Checkpoint()), uint64(applied)),
+		Applied:    uint64(applied),
+		Commit:     uint64(applied),
+		Flush:      uint64(p.Flush),
+		Append:     uint64(p.Append),
+	}
 	boundaries := c.cfg.Store.Log().EpochBoundaries()
 	for _, b := range boundaries[max(0, len(boundaries)-adminapi.EpochsMax):] {
 		s.Epochs = append(s.Epochs, adminapi.EpochStart{Epoch: uint64(b.Epoch), Start: uint64(b.Start)})
 	}
 	s.Chain = adminapi.Chain{Position: uint64(applied), Hash: fmt.Sprintf("%016x", chain)}
 	for _, point := range c.cfg.Store.Index().Points() {
-		s.Chain.Recent = append(s.Chain.Recent, adminapi.ChainPoint{Position: uint64(point.Position), Hash: fmt.Sprintf("%016x", point.Chain)})
+		s.Chain.Recent = append(s.Chain.Recent, adminapi.ChainPoint{
+			Position: uint64(point.Position),
+			Hash:     fmt.Sprintf("%016x", point.Chain),
+		})
 	}
 }
 
 // ZooKeeper describes the node's ZooKeeper session. `eid` is the name of its member znode.
 func (c *Collector) ZooKeeper(eid string) adminapi.ZooKeeper {
 	st := c.cfg.ZooKeeper.State()
-	z := adminapi.ZooKeeper{Servers: c.cfg.ZKServers, Path: c.cfg.ZKPath, Connected: st.Connected, Server: st.Server,
-		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: eid, Expiries: int(st.Expiries),
-		Auth: c.cfg.Parts.ZKAuth(), Ensemble: c.cfg.Parts.ZKEnsemble()}
+	z := adminapi.ZooKeeper{
+		Servers:   c.cfg.ZKServers,
+		Path:      c.cfg.ZKPath,
+		Connected: st.Connected,
+		Server:    st.Server,
+		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)),
+		TimeoutMS: int(st.SessionTimeout.Milliseconds()),
+		Eid:       eid,
+		Expiries:  int(st.Expiries),
+		Auth:      c.cfg.Parts.ZKAuth(),
+		Ensemble:  c.cfg.Parts.ZKEnsemble(),
+	}
 	if st.Err != nil {
 		z.Error = textfmt.PlainError(st.Err).Error()
 		z.TLSFailed = errors.Is(st.Err, zkclient.ErrTLS)

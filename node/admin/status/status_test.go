@@ -36,13 +36,27 @@ func TestStatusCombinesTheRoleAndTheParts(t *testing.T) {
 	s, err := store.Open(store.Config{Dir: t.TempDir()})
 	require.NoError(t, err)
 	defer s.Close()
-	c := New(Config{Node: "n1", Store: s, Applier: applier.New(s, nil), ZooKeeper: idleRoles{}, Roles: idleRoles{}, Snapshot: zero[group.Snapshot],
-		Parts: Parts{Security: zero[adminapi.Security], ZKAuth: zero[*adminapi.ZooKeeperAuth], Storage: zero[adminapi.Storage], Halt: zero[*adminapi.Halt],
-			Stopping: zero[bool], Probes: zero[map[string]readiness.Probes], ClusterSize: func() int { return 5 },
+	c := New(Config{
+		Node:      "n1",
+		Store:     s,
+		Applier:   applier.New(s, nil),
+		ZooKeeper: idleRoles{},
+		Roles:     idleRoles{},
+		Snapshot:  zero[group.Snapshot],
+		Parts: Parts{
+			Security:    zero[adminapi.Security],
+			ZKAuth:      zero[*adminapi.ZooKeeperAuth],
+			Storage:     zero[adminapi.Storage],
+			Halt:        zero[*adminapi.Halt],
+			Stopping:    zero[bool],
+			Probes:      zero[map[string]readiness.Probes],
+			ClusterSize: func() int { return 5 },
 			ZKEnsemble:  zero[[]adminapi.ZooKeeperServer],
 			Faults:      func() (crashes, linkBreaks []adminapi.Fault) { return nil, nil },
 			Users:       func() *adminapi.Users { return &adminapi.Users{Count: 2, Digest: "d"} },
-			DiskProblem: func() (adminapi.DiskFault, string) { return adminapi.DiskFull, "full" }}})
+			DiskProblem: func() (adminapi.DiskFault, string) { return adminapi.DiskFull, "full" },
+		},
+	})
 	got := c.Status()
 	require.Equal(t, "full", got.Reason, "a disk problem takes precedence")
 	require.Equal(t, "&users=2+users+with+digest+d", got.Settings)

@@ -15,9 +15,12 @@ import (
 
 // letter returns a dead letter whose headers have the given values.
 func letter(origin string, kind deadletter.Kind, reason, cause, client string) adminapi.Message {
-	return adminapi.Message{Text: "body", Headers: []adminapi.Header{{Name: deadletter.HeaderOrigin, Value: origin},
-		{Name: deadletter.HeaderKind, Value: string(kind)}, {Name: deadletter.HeaderReason, Value: reason},
-		{Name: deadletter.HeaderCause, Value: cause}, {Name: deadletter.HeaderClient, Value: client}}}
+	return adminapi.Message{
+		Text: "body",
+		Headers: []adminapi.Header{{Name: deadletter.HeaderOrigin, Value: origin},
+			{Name: deadletter.HeaderKind, Value: string(kind)}, {Name: deadletter.HeaderReason, Value: reason},
+			{Name: deadletter.HeaderCause, Value: cause}, {Name: deadletter.HeaderClient, Value: client}},
+	}
 }
 
 func TestDescribe(t *testing.T) {
@@ -29,10 +32,24 @@ func TestDescribe(t *testing.T) {
 		reason                 string
 	}{
 		{deadletter.Nack, "NACK from pay-1", "any text", "pay-1", deadletter.Nack, "NACK from pay-1"},
-		{deadletter.RedeliveryLimit, "redelivery limit (3): pay-1 disconnected", "any text", "pay-1", deadletter.RedeliveryLimit, "redelivery limit (3): pay-1 disconnected"},
+		{
+			deadletter.RedeliveryLimit,
+			"redelivery limit (3): pay-1 disconnected",
+			"any text",
+			"pay-1",
+			deadletter.RedeliveryLimit,
+			"redelivery limit (3): pay-1 disconnected",
+		},
 		{deadletter.Expired, "expired", "any text", "", deadletter.Expired, "expired"},
 		{deadletter.Schedule, "", "any text", "", deadletter.Schedule, "any text"},
-		{deadletter.Poison, "", jms + "java.io.IOException: disk\n full", "app", deadletter.Poison, "poison ACK from app: client redelivery limit: java.io.IOException: disk full"},
+		{
+			deadletter.Poison,
+			"",
+			jms + "java.io.IOException: disk\n full",
+			"app",
+			deadletter.Poison,
+			"poison ACK from app: client redelivery limit: java.io.IOException: disk full",
+		},
 		{deadletter.Poison, "", "the message expired", "app", deadletter.Poison, "poison ACK from app: the message expired"},
 		{"", "", jms + "null", "", deadletter.Poison, "poison ACK: client redelivery limit"}, // migrated from ActiveMQ
 		{"", "", "", "", deadletter.Unknown, "no failure cause"},
@@ -88,7 +105,10 @@ func (q queue) Browse(_ context.Context, _ string, b adminapi.Browse) (p adminap
 }
 
 func TestGroupsWithTheSameIDStaySeparate(t *testing.T) {
-	q := queue{letter("/queue/q19675", deadletter.Expired, "expired", "", ""), letter("/queue/q53970", deadletter.Expired, "expired", "", "")}
+	q := queue{
+		letter("/queue/q19675", deadletter.Expired, "expired", "", ""),
+		letter("/queue/q53970", deadletter.Expired, "expired", "", ""),
+	}
 	id := deadletter.Describe(&q[0]).GroupID()
 	require.Equal(t, id, deadletter.Describe(&q[1]).GroupID())
 	groups, err := deadletter.Summarize(t.Context(), q, "DLQ", deadletter.Filter{Group: id})
@@ -100,7 +120,8 @@ func TestSummarizeBrowseAndMoveOneGroup(t *testing.T) {
 	var q queue
 	for i := range 7000 {
 		if i%1000 < 900 {
-			q = append(q, letter("/queue/payments", deadletter.Nack, "NACK from pay-1", "rejected by the consumer: NACK from pay-1", "pay-1"))
+			q = append(q,
+				letter("/queue/payments", deadletter.Nack, "NACK from pay-1", "rejected by the consumer: NACK from pay-1", "pay-1"))
 		} else {
 			q = append(q, letter("/queue/orders", deadletter.Poison, "", fmt.Sprintf("order %d has status 404", i), "shop"))
 		}
@@ -109,7 +130,8 @@ func TestSummarizeBrowseAndMoveOneGroup(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, groups, 2)
 	require.Equal(t, []any{"payments", 6300, "NACK from pay-1"}, []any{groups[0].Origin, groups[0].Count, groups[0].Reason})
-	require.Equal(t, []any{"orders", 700, "poison ACK from shop: order # has status 404"}, []any{groups[1].Origin, groups[1].Count, groups[1].Reason})
+	require.Equal(t, []any{"orders", 700, "poison ACK from shop: order # has status 404"},
+		[]any{groups[1].Origin, groups[1].Count, groups[1].Reason})
 
 	var browsed []string
 	for b := (adminapi.Browse{Limit: 170}); ; {
@@ -135,6 +157,11 @@ func TestSummarizeBrowseAndMoveOneGroup(t *testing.T) {
 		return adminapi.Progress{Done: uint64(len(refs) - 1)}, nil
 	}, nil)
 	require.ErrorContains(t, err, "at least 5255 of 6300")
-	require.Equal(t, adminapi.Progress{Done: 5255, Kept: 1, Total: 6300, Why: "some messages are no longer in the queue"}, progress)
+	require.Equal(t, adminapi.Progress{
+		Done:  5255,
+		Kept:  1,
+		Total: 6300,
+		Why:   "some messages are no longer in the queue",
+	}, progress)
 	require.Equal(t, groups[0].Refs()[:5000], moved)
 }

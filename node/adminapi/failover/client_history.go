@@ -121,7 +121,9 @@ func (h *ClientHistory) Producers(epoch uint64) int {
 }
 
 func (h *ClientHistory) findTerm(epoch uint64) (int, bool) {
-	return slices.BinarySearchFunc(h.terms, epoch, func(t *term, epoch uint64) int { return cmp.Compare(t.epoch, epoch) })
+	return slices.BinarySearchFunc(h.terms, epoch, func(t *term, epoch uint64) int {
+		return cmp.Compare(t.epoch, epoch)
+	})
 }
 
 // Annotate returns a copy of runs with Run.Clients set wherever the client lists of the old leader

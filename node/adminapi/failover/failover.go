@@ -287,7 +287,14 @@ func (t *Tracker) beginRun(at time.Time, action, cause string) *Run {
 		t.runs = slices.Clone(t.runs[len(t.runs)-runsMax+1:])
 	}
 	t.begun++
-	t.runs = append(t.runs, Run{ID: t.begun, Action: action, Cause: cause, Fault: at, LeaderBefore: t.leader, EpochBefore: t.epoch})
+	t.runs = append(t.runs, Run{
+		ID:           t.begun,
+		Action:       action,
+		Cause:        cause,
+		Fault:        at,
+		LeaderBefore: t.leader,
+		EpochBefore:  t.epoch,
+	})
 	return t.lastRun()
 }
 

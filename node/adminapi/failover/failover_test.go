@@ -81,7 +81,14 @@ func TestFailoverAfterKill(t *testing.T) {
 	r := runs[0]
 	require.True(t, r.Done())
 	require.Equal(t, []int{3, 20, 25, 40, 49}, millis(r))
-	require.Equal(t, []any{1, "kill n1", "n1", "n2", uint64(1), uint64(2)}, []any{r.ID, r.Cause, r.LeaderBefore, r.LeaderAfter, r.EpochBefore, r.Epoch})
+	require.Equal(t, []any{1, "kill n1", "n1", "n2", uint64(1), uint64(2)}, []any{
+		r.ID,
+		r.Cause,
+		r.LeaderBefore,
+		r.LeaderAfter,
+		r.EpochBefore,
+		r.Epoch,
+	})
 }
 
 func TestFollowerFaultIsNotAFailover(t *testing.T) {
@@ -92,7 +99,13 @@ func TestFollowerFaultIsNotAFailover(t *testing.T) {
 
 func TestEventsOfNodesInAnyOrder(t *testing.T) {
 	// Each node's own events stay in order; n3's may come at any time.
-	n2 := []adminapi.Event{failoverEvents(0)[0], failoverEvents(0)[2], failoverEvents(0)[3], failoverEvents(0)[4], ev(49, "n2", adminapi.KindFirstReceipt, 2)}
+	n2 := []adminapi.Event{
+		failoverEvents(0)[0],
+		failoverEvents(0)[2],
+		failoverEvents(0)[3],
+		failoverEvents(0)[4],
+		ev(49, "n2", adminapi.KindFirstReceipt, 2),
+	}
 	n3 := []adminapi.Event{ev(2, "n3", adminapi.KindSuspected, 1), ev(60, "n3", adminapi.KindFollowing, 2, "leader", "n2")}
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -119,8 +132,14 @@ func TestFailoverFromSurvivorEventsOnly(t *testing.T) {
 	following := func(node string) adminapi.Event {
 		return ev(-900, node, adminapi.KindFollowing, 1, "leader", "n1")
 	}
-	n2 := []adminapi.Event{following("n2"), ev(3, "n2", adminapi.KindSuspected, 1), ev(20, "n2", adminapi.KindQuorumSealed, 2),
-		ev(25, "n2", adminapi.KindElected, 2, "leader", "n2"), ev(40, "n2", adminapi.KindServing, 2), ev(49, "n2", adminapi.KindFirstReceipt, 2)}
+	n2 := []adminapi.Event{
+		following("n2"),
+		ev(3, "n2", adminapi.KindSuspected, 1),
+		ev(20, "n2", adminapi.KindQuorumSealed, 2),
+		ev(25, "n2", adminapi.KindElected, 2, "leader", "n2"),
+		ev(40, "n2", adminapi.KindServing, 2),
+		ev(49, "n2", adminapi.KindFirstReceipt, 2),
+	}
 	n3 := []adminapi.Event{following("n3"), ev(2, "n3", adminapi.KindSuspected, 1), ev(60, "n3", adminapi.KindFollowing, 2, "leader", "n2")}
 	for _, events := range [][]adminapi.Event{append(slices.Clone(n2), n3...), append(slices.Clone(n3), n2...)} {
 		var tr failover.Tracker
@@ -129,7 +148,13 @@ func TestFailoverFromSurvivorEventsOnly(t *testing.T) {
 		}
 		runs := tr.Runs()
 		require.Len(t, runs, 1)
-		require.Equal(t, []any{"n1", "n2", uint64(1), uint64(2), true}, []any{runs[0].LeaderBefore, runs[0].LeaderAfter, runs[0].EpochBefore, runs[0].Epoch, runs[0].Done()})
+		require.Equal(t, []any{"n1", "n2", uint64(1), uint64(2), true}, []any{
+			runs[0].LeaderBefore,
+			runs[0].LeaderAfter,
+			runs[0].EpochBefore,
+			runs[0].Epoch,
+			runs[0].Done(),
+		})
 	}
 }
 
@@ -236,7 +261,11 @@ func TestTransferHasNoSuspicion(t *testing.T) {
 func TestTransferKnownOnlyFromEvents(t *testing.T) {
 	hands := ev(0, "n1", adminapi.KindTransfer, 1, "to", "n2")
 	lost := ev(9, "n3", adminapi.KindSuspected, 1)
-	rest := []adminapi.Event{ev(10, "n2", adminapi.KindQuorumSealed, 2), ev(12, "n2", adminapi.KindElected, 2, "leader", "n2"), ev(15, "n2", adminapi.KindServing, 2)}
+	rest := []adminapi.Event{
+		ev(10, "n2", adminapi.KindQuorumSealed, 2),
+		ev(12, "n2", adminapi.KindElected, 2, "leader", "n2"),
+		ev(15, "n2", adminapi.KindServing, 2),
+	}
 	for i := range len(rest) + 1 {
 		tr := serving()
 		for j, e := range append(rest, adminapi.Event{}) {
@@ -278,7 +307,13 @@ func TestRunsAreBounded(t *testing.T) {
 	at := time.Unix(1_700_000_000, 0)
 	lead := func(epoch uint64) {
 		for _, kind := range []string{adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt} {
-			tr.Observe(adminapi.Event{Kind: kind, Node: "n1", Epoch: epoch, At: at, Fields: map[string]string{"leader": "n1"}})
+			tr.Observe(adminapi.Event{
+				Kind:   kind,
+				Node:   "n1",
+				Epoch:  epoch,
+				At:     at,
+				Fields: map[string]string{"leader": "n1"},
+			})
 		}
 	}
 	lead(1)
@@ -349,7 +384,12 @@ func TestAnnouncedKillIsTheCause(t *testing.T) {
 	at := time.Unix(100, 0)
 	runs := failover.FromEvents([]adminapi.Event{
 		{At: at, Node: "n1", Kind: adminapi.KindServing, Epoch: 1},
-		{At: at.Add(time.Second), Node: "n1", Kind: adminapi.KindStopping, Fields: map[string]string{"reason": adminapi.CauseKill}},
+		{
+			At:     at.Add(time.Second),
+			Node:   "n1",
+			Kind:   adminapi.KindStopping,
+			Fields: map[string]string{"reason": adminapi.CauseKill},
+		},
 		{At: at.Add(2 * time.Second), Node: "n2", Kind: adminapi.KindSuspected, Epoch: 1},
 		{At: at.Add(3 * time.Second), Node: "n2", Kind: adminapi.KindServing, Epoch: 2},
 	})

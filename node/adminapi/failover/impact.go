@@ -136,7 +136,8 @@ const staleListAge = 2 * time.Second
 // Caveats returns one sentence for each way in which the list of clients is incomplete.
 func (i *Impact) Caveats() (notes []string) {
 	if i.ListAgeMS > textfmt.Millis(staleListAge) {
-		notes = append(notes, fmt.Sprintf("The client list was %s old at the fault, so later changes are missing.", textfmt.DurationMillis(i.ListAgeMS)))
+		notes = append(notes, fmt.Sprintf("The client list was %s old at the fault, so later changes are missing.",
+			textfmt.DurationMillis(i.ListAgeMS)))
 	}
 	if n := i.Connected - len(i.Clients); n > 0 {
 		notes = append(notes, fmt.Sprintf("%d of the %d clients are counted but not listed.", n, i.Connected))

@@ -150,7 +150,10 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 		accepts func(before, after *client) bool
 	}{
 		{func(c *client) string { return c.identity }, func(_, _ *client) bool { return true }},
-		{func(c *client) string { return cmp.Or(c.stableID, c.origin) }, func(a, b *client) bool { return isSimilar(a, b) && sharesDestination(a, b) }},
+		{
+			func(c *client) string { return cmp.Or(c.stableID, c.origin) },
+			func(a, b *client) bool { return isSimilar(a, b) && sharesDestination(a, b) },
+		},
 		{func(c *client) string { return cmp.Or(c.stableID, c.origin) }, isSimilar},
 	} {
 		free := map[string][]int{}
@@ -199,7 +202,9 @@ func sharesDestination(a, b *client) bool {
 // overlaps reports whether two lists of destinations may have a common element. It returns true if
 // both lists have the maximum length, because they may be truncated.
 func overlaps(a, b []string) bool {
-	return min(len(a), len(b)) >= adminapi.DestinationsMax || slices.ContainsFunc(a, func(d string) bool { return slices.Contains(b, d) })
+	return min(len(a), len(b)) >= adminapi.DestinationsMax || slices.ContainsFunc(a, func(d string) bool {
+		return slices.Contains(b, d)
+	})
 }
 
 // clientsMax is the maximum length of Impact.Clients.
@@ -254,8 +259,17 @@ func compareBools(a, b bool) int {
 // describeClient returns the impact on a client that has not returned.
 func describeClient(c *client) ClientImpact {
 	protocol, _, _ := strings.Cut(c.Protocol, " ")
-	out := ClientImpact{Name: c.DisplayName(), Protocol: protocol, Address: c.Address, SendsTo: c.Activity.SendsTo, ReceivesFrom: c.Activity.ReceivesFrom,
-		Risks: c.RiskCodes(), Uncertain: c.stableID == "", Resent: Count{Accuracy: NotApplicable}, Redelivered: Count{Accuracy: NotApplicable}}
+	out := ClientImpact{
+		Name:         c.DisplayName(),
+		Protocol:     protocol,
+		Address:      c.Address,
+		SendsTo:      c.Activity.SendsTo,
+		ReceivesFrom: c.Activity.ReceivesFrom,
+		Risks:        c.RiskCodes(),
+		Uncertain:    c.stableID == "",
+		Resent:       Count{Accuracy: NotApplicable},
+		Redelivered:  Count{Accuracy: NotApplicable},
+	}
 	if c.hasGeneratedID() {
 		out.Name = c.Login
 	}

@@ -23,7 +23,12 @@ var lastConnection uint64
 // connection builds a STOMP connection that opened at the given second. Each word sets a property.
 func connection(since float64, words string) adminapi.Connection {
 	lastConnection++
-	c := adminapi.Connection{ID: lastConnection, Address: fmt.Sprint("host:", lastConnection), Protocol: "STOMP 1.2", Since: second(since)}
+	c := adminapi.Connection{
+		ID:       lastConnection,
+		Address:  fmt.Sprint("host:", lastConnection),
+		Protocol: "STOMP 1.2",
+		Since:    second(since),
+	}
 	a := &c.Activity
 	a.BrokerHeartbeatMS, a.ClientHeartbeats = 2000, true
 	for word := range strings.FieldsSeq(words) {
@@ -65,7 +70,11 @@ func failoverAfter(epoch uint64) failover.Run {
 func replayTerms(h *failover.ClientHistory, terms ...[]adminapi.Connection) (runs []failover.Run) {
 	for i, list := range terms {
 		epoch := uint64(i + 1)
-		h.Observe(second(100*float64(epoch)), adminapi.ConnectionChanges{Epoch: epoch, Complete: true, Connections: list})
+		h.Observe(second(100*float64(epoch)), adminapi.ConnectionChanges{
+			Epoch:       epoch,
+			Complete:    true,
+			Connections: list,
+		})
 		if i > 0 {
 			runs = append(runs, failoverAfter(epoch-1))
 		}
@@ -76,7 +85,8 @@ func replayTerms(h *failover.ClientHistory, terms ...[]adminapi.Connection) (run
 
 func impactRows(r failover.Run) (rows []string) {
 	for _, c := range r.Clients.Clients {
-		rows = append(rows, fmt.Sprintf("%s|%s|%s|%s|%s", strings.TrimSuffix(c.Label(), " host"), c.Destinations(), c.Reconnect(), c.Resent, c.Redelivered))
+		rows = append(rows,
+			fmt.Sprintf("%s|%s|%s|%s|%s", strings.TrimSuffix(c.Label(), " host"), c.Destinations(), c.Reconnect(), c.Resent, c.Redelivered))
 	}
 	return rows
 }
@@ -89,10 +99,16 @@ func TestMatchClients(t *testing.T) {
 		want  [][]string
 	}{
 		"a client ID matches from any host, but only for the same login": {
-			[]list{{c(1, "id=a to=q"), c(2, "id=b login=x from=q")}, {c(101, "id=a host=other to=q duplicates=2"), c(101, "id=b login=y from=q")}},
+			[]list{
+				{c(1, "id=a to=q"), c(2, "id=b login=x from=q")},
+				{c(101, "id=a host=other to=q duplicates=2"), c(101, "id=b login=y from=q")},
+			},
 			[][]string{{"b|from q|not returned|-|-", "a|to q|1.00 s|at least 2|-"}}},
 		"a failover transport matches only its own IDs": {
-			[]list{{c(1, "jms=1 failover from=q"), c(2, "jms=2 failover from=q")}, {c(100.1, "jms=3 failover from=q"), c(100.2, "jms=2 failover from=q inherited=7")}},
+			[]list{
+				{c(1, "jms=1 failover from=q"), c(2, "jms=2 failover from=q")},
+				{c(100.1, "jms=3 failover from=q"), c(100.2, "jms=2 failover from=q inherited=7")},
+			},
 			[][]string{{"OpenWire|from q|not returned|-|-", "OpenWire|from q|200 ms|-|up to 7"}}},
 		"a JMS application that connects again by itself is an uncertain match": {
 			[]list{{c(1, "jms=1 from=q")}, {c(103, "jms=2 from=q")}},
@@ -104,13 +120,30 @@ func TestMatchClients(t *testing.T) {
 			[]list{{c(1, "from=q"), c(2, "from=q"), c(3, "from=q")}, {c(101, "from=q"), c(102, "from=q")}},
 			[][]string{{"STOMP|from q|not returned ?|-|-", "STOMP|from q|2.00 s ?|-|0", "STOMP|from q|1.00 s ?|-|0"}}},
 		"one client that connects twice does not count as two": {
-			[]list{{c(1, "from=q"), c(2, "from=q")}, {c(101, "from=q closed=102 inherited=1"), c(103, "from=q inherited=2")}},
+			[]list{
+				{c(1, "from=q"), c(2, "from=q")},
+				{c(101, "from=q closed=102 inherited=1"), c(103, "from=q inherited=2")},
+			},
 			[][]string{{"STOMP|from q|not returned ?|-|-", "STOMP|from q|1.00 s ?|-|up to 3"}}},
 		"new clients do not stand in for a missing one": {
-			[]list{{c(1, "to=q")}, {c(101, "to=other"), c(101, "from=q"), c(101, "to=q host=other"), c(101, "to=q login=x"), c(101, "to=q noheartbeat"), c(101, "to=q id=a"), c(101, "closed=102")}},
+			[]list{
+				{c(1, "to=q")},
+				{
+					c(101, "to=other"),
+					c(101, "from=q"),
+					c(101, "to=q host=other"),
+					c(101, "to=q login=x"),
+					c(101, "to=q noheartbeat"),
+					c(101, "to=q id=a"),
+					c(101, "closed=102"),
+				},
+			},
 			[][]string{{"STOMP|to q|not returned ?|-|-"}}},
 		"a client that left before the fault is not listed, but one that left after it is": {
-			[]list{{c(1, "id=early closed=99.9"), c(1, "id=late closed=100.5"), c(100.2, "id=visitor closed=100.3")}, {c(101, "id=early")}},
+			[]list{
+				{c(1, "id=early closed=99.9"), c(1, "id=late closed=100.5"), c(100.2, "id=visitor closed=100.3")},
+				{c(101, "id=early")},
+			},
 			[][]string{{"late|-|not returned|-|-"}}},
 		"a client that retried the isolated leader is listed once": {
 			[]list{{c(1, "to=q closed=100.5"), c(100.6, "to=q")}, {c(102, "to=q")}},
@@ -120,7 +153,10 @@ func TestMatchClients(t *testing.T) {
 			[][]string{{"STOMP|to c|3.00 s ?|none seen|-", "STOMP|-|2.00 s ?|-|-", "STOMP|to a +1|1.00 s ?|none seen|-"}}},
 		"a client that survives two failovers does not stand in for an identical one": {
 			[]list{{c(1, "from=q"), c(2, "from=q")}, {c(101, "from=q")}, {c(202, "from=q")}},
-			[][]string{{"STOMP|from q|not returned ?|-|-", "STOMP|from q|1.00 s ?|-|0"}, {"STOMP|from q|2.00 s ?|-|0"}}},
+			[][]string{
+				{"STOMP|from q|not returned ?|-|-", "STOMP|from q|1.00 s ?|-|0"},
+				{"STOMP|from q|2.00 s ?|-|0"},
+			}},
 		"a client that misses one leader returns to the next": {
 			[]list{{c(1, "id=slow")}, {c(150, "id=new")}, {c(201, "id=slow")}},
 			[][]string{{"slow|-|1m41|-|-"}, {"new|-|not returned|-|-"}}},
@@ -141,7 +177,11 @@ func TestMatchClients(t *testing.T) {
 func TestImpactNeedsTheListsOfBothLeaders(t *testing.T) {
 	var h failover.ClientHistory
 	runs := []failover.Run{failoverAfter(1), failoverAfter(2)}
-	h.Observe(second(190), adminapi.ConnectionChanges{Epoch: 2, Complete: true, Connections: []adminapi.Connection{connection(101, "id=a"), connection(101, "id=b")}})
+	h.Observe(second(190), adminapi.ConnectionChanges{
+		Epoch:       2,
+		Complete:    true,
+		Connections: []adminapi.Connection{connection(101, "id=a"), connection(101, "id=b")},
+	})
 	require.Equal(t, runs, h.Annotate(runs))
 
 	h.Observe(second(195), adminapi.ConnectionChanges{Epoch: 2, Complete: true})
@@ -159,7 +199,10 @@ func TestImpactIsFinalAfterTheReturnWindow(t *testing.T) {
 		at    float64
 		words string
 	}{{600, "id=a"}, {800, "id=b"}} {
-		h.Observe(second(x.at), adminapi.ConnectionChanges{Epoch: 2, Connections: []adminapi.Connection{connection(x.at, x.words)}})
+		h.Observe(second(x.at), adminapi.ConnectionChanges{
+			Epoch:       2,
+			Connections: []adminapi.Connection{connection(x.at, x.words)},
+		})
 		runs = h.Annotate(runs)
 	}
 	require.True(t, runs[0].Clients.Final)

@@ -53,6 +53,13 @@ func (b *backlog) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom,
 		return x, false
 	}
 	consumed := float64(q.Consumed-b.consumed) / seconds
-	return adminapi.Symptom{Kind: string(BacklogGrowing), Name: q.Name, Since: b.peaks.first, Messages: q.Depth, Rate: in - removed,
-		Others: q.Consumers, Detail: fmt.Sprintf("%s in, %s out", formatRate(in), formatRate(consumed))}, true
+	return adminapi.Symptom{
+		Kind:     string(BacklogGrowing),
+		Name:     q.Name,
+		Since:    b.peaks.first,
+		Messages: q.Depth,
+		Rate:     in - removed,
+		Others:   q.Consumers,
+		Detail:   fmt.Sprintf("%s in, %s out", formatRate(in), formatRate(consumed)),
+	}, true
 }

@@ -131,7 +131,9 @@ func (g *clientGroup) addEvent(now time.Time, c Client, reason string) {
 
 // describe returns the group's symptom. It names the clients with the most events.
 func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
-	g.clients = slices.DeleteFunc(g.clients, func(x clientCount) bool { return g.last.Sub(x.last) > max(minQuietPeriod, 2*g.longestGap) })
+	g.clients = slices.DeleteFunc(g.clients, func(x clientCount) bool {
+		return g.last.Sub(x.last) > max(minQuietPeriod, 2*g.longestGap)
+	})
 	var names []string
 	for i, x := range g.clients {
 		if i == maxNamedClients || i > 0 && x.count == 1 {
@@ -141,7 +143,14 @@ func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
 		names = append(names, x.String())
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return strings.TrimSpace(name) == "" })
-	x := adminapi.Symptom{Kind: string(kind), Name: g.clients[0].label(), Since: g.first, Messages: g.count, Rate: rate, Detail: g.clients[0].reason}
+	x := adminapi.Symptom{
+		Kind:     string(kind),
+		Name:     g.clients[0].label(),
+		Since:    g.first,
+		Messages: g.count,
+		Rate:     rate,
+		Detail:   g.clients[0].reason,
+	}
 	if len(names) > 0 {
 		x.Client = joinList(names)
 	}

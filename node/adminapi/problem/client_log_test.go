@@ -15,7 +15,12 @@ import (
 var billing = problem.Client{Name: "billing-7", User: "app", Host: "10.0.0.7"}
 
 func wrongPassword(client problem.Client) problem.Refusal {
-	return problem.Refusal{Operation: problem.Logins, Setting: problem.SettingUsers, Reason: "wrong password", Client: client}
+	return problem.Refusal{
+		Operation: problem.Logins,
+		Setting:   problem.SettingUsers,
+		Reason:    "wrong password",
+		Client:    client,
+	}
 }
 
 func TestRefusalsDegradeTheClusterUntilTheyEnd(t *testing.T) {

@@ -34,10 +34,18 @@ var refusalActions = map[string]string{
 func (f *finder) addRefusals(x adminapi.Symptom, age time.Duration) {
 	state := x.Operation + " refused"
 	why := x.Detail + prefixed("; see ", x.Setting)
-	p := Problem{Kind: ClientsRefused, Object: OnClient, Name: x.Name, Label: cmp.Or(escape.Name(x.Name), "clients"), Setting: x.Setting,
-		Degrades: true, Command: logsCommand(f.leader.Node), id: x.Operation + " " + x.Setting,
-		Action: cmp.Or(refusalActions[x.Setting], "Change the client, or raise "+x.Setting+"."),
-		reason: x.Operation + prefixed(" from ", x.Client) + " are refused" + prefixed(" because of ", x.Setting)}
+	p := Problem{
+		Kind:     ClientsRefused,
+		Object:   OnClient,
+		Name:     x.Name,
+		Label:    cmp.Or(escape.Name(x.Name), "clients"),
+		Setting:  x.Setting,
+		Degrades: true,
+		Command:  logsCommand(f.leader.Node),
+		id:       x.Operation + " " + x.Setting,
+		Action:   cmp.Or(refusalActions[x.Setting], "Change the client, or raise "+x.Setting+"."),
+		reason:   x.Operation + prefixed(" from ", x.Client) + " are refused" + prefixed(" because of ", x.Setting),
+	}
 	if x.Setting == SettingClientTrust { // the leader's certificate may be unusable
 		p.nodes = []string{f.leader.Node}
 	}
@@ -49,8 +57,14 @@ func (f *finder) addRefusals(x adminapi.Symptom, age time.Duration) {
 }
 
 func (f *finder) addChurn(x adminapi.Symptom, age time.Duration) {
-	p := Problem{Kind: ConnectionChurn, Object: OnClient, Name: x.Name, id: x.Host, Command: command("client list") + " --watch",
-		Action: "Make the client keep its connection, for example with a connection pool. If it reconnects after errors, read its log."}
+	p := Problem{
+		Kind:    ConnectionChurn,
+		Object:  OnClient,
+		Name:    x.Name,
+		id:      x.Host,
+		Command: command("client list") + " --watch",
+		Action:  "Make the client keep its connection, for example with a connection pool. If it reconnects after errors, read its log.",
+	}
 	f.add(p, age, "connection churn", fmt.Sprintf(": reconnects at %s from %s; %s lasted less than %s",
 		formatRate(x.Rate), x.Client, textfmt.Count(x.Messages, "connection"), textfmt.CoarseDuration(shortConnection)))
 }

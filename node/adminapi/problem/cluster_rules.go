@@ -28,8 +28,15 @@ func (f *finder) checkCluster() {
 	}
 	if f.ZooKeeperUnreachable && len(f.Nodes) == 0 { // the state of the nodes is unknown
 		f.unavailable = Undetermined
-		f.add(Problem{Kind: ZooKeeperLost, Severity: Critical, Object: OnZooKeeper, Degrades: true, Command: command("status"), reason: "ZooKeeper is unreachable",
-			Action: "Restore ZooKeeper, or correct its address. To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host."},
+		f.add(Problem{
+			Kind:     ZooKeeperLost,
+			Severity: Critical,
+			Object:   OnZooKeeper,
+			Degrades: true,
+			Command:  command("status"),
+			reason:   "ZooKeeper is unreachable",
+			Action:   "Restore ZooKeeper, or correct its address. To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host.",
+		},
 			unknownAge, "unreachable", "; the node addresses are unknown, but the cluster may still serve clients"+
 				prefixed("; ", f.ZooKeeperError))
 		return
@@ -92,8 +99,11 @@ func (f *finder) addNoQuorum(l *adminapi.Status) {
 	if q.OK {
 		cause = cmp.Or(l.Reason, l.State)
 	}
-	p := Problem{Kind: QuorumLost, Action: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
-		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", l.Node, cause)}
+	p := Problem{
+		Kind:   QuorumLost,
+		Action: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
+		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", l.Node, cause),
+	}
 	const networkFaults = " for a firewall, packet loss or a wrong MTU."
 	unreached, absent := f.splitMissingFollowers()
 	switch {
@@ -302,9 +312,14 @@ func (f *finder) checkElections() {
 		return
 	}
 	recent := slices.Sorted(maps.Values(ages))
-	f.add(Problem{Kind: RepeatedElections, Object: OnCluster, Command: logsCommand(node),
-		Action: "Look for crashes, a stalled disk, an overloaded host or packet loss."},
-		recent[len(recent)-1], "repeated elections", fmt.Sprintf(": %d leader changes, the last %s ago", len(recent), textfmt.CoarseDuration(recent[0])))
+	f.add(Problem{
+		Kind:    RepeatedElections,
+		Object:  OnCluster,
+		Command: logsCommand(node),
+		Action:  "Look for crashes, a stalled disk, an overloaded host or packet loss.",
+	},
+		recent[len(recent)-1], "repeated elections", fmt.Sprintf(": %d leader changes, the last %s ago",
+			len(recent), textfmt.CoarseDuration(recent[0])))
 }
 
 // checkPasswordRotation reports the nodes that have more than one ZooKeeper password.
@@ -317,8 +332,12 @@ func (f *finder) checkPasswordRotation() {
 	}
 	slices.Sort(nodes)
 	if len(nodes) > 0 {
-		f.add(Problem{Kind: Configuration, Object: OnZooKeeper, Command: command("cluster rotate-zk-password", "DIR") + " --finish",
-			Action: "Finish the rotation. DIR is the directory that baton cluster init created."},
+		f.add(Problem{
+			Kind:    Configuration,
+			Object:  OnZooKeeper,
+			Command: command("cluster rotate-zk-password", "DIR") + " --finish",
+			Action:  "Finish the rotation. DIR is the directory that baton cluster init created.",
+		},
 			unknownAge, "password rotation in progress", ": the old password is still loaded on "+strings.Join(nodes, ", "))
 	}
 }

@@ -105,7 +105,12 @@ func TestOneEntryPerCause(t *testing.T) {
 		"revoked certificate": {
 			change: func(c *cluster, _ reports) {
 				disconnect(c)
-				c.n2.Security = adminapi.Security{TLS: true, Expires: start.Add(1e4 * time.Hour), Problem: "revoked", Revoked: true}
+				c.n2.Security = adminapi.Security{
+					TLS:     true,
+					Expires: start.Add(1e4 * time.Hour),
+					Problem: "revoked",
+					Revoked: true,
+				}
 			},
 			entries: []string{"CRIT certificate-expiry n2"},
 			action:  "baton cert issue DIR n2",
@@ -113,7 +118,11 @@ func TestOneEntryPerCause(t *testing.T) {
 		"a failed reload does not explain a broken path": {
 			change: func(c *cluster, _ reports) {
 				c.n1.BrokenPaths = []adminapi.BrokenPath{{From: "n1", To: "n2"}}
-				c.n2.Security = adminapi.Security{TLS: true, Expires: start.Add(1e4 * time.Hour), Problem: "no such file"}
+				c.n2.Security = adminapi.Security{
+					TLS:     true,
+					Expires: start.Add(1e4 * time.Hour),
+					Problem: "no such file",
+				}
 			},
 			entries: []string{"WARN peer-unreachable n2", "WARN certificate-expiry n2"},
 		},

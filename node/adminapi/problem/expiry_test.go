@@ -26,7 +26,12 @@ func (q *expiringQueue) advance(c *cluster, expired, consumed uint64) {
 	}
 	c.workload.Queues = append(c.workload.Queues, adminapi.Queue{Name: "DLQ", Depth: q.Expired})
 	for range expired {
-		c.losses.Add(c.now, problem.Loss{Kind: problem.MessagesExpiring, Name: q.Name, Target: "DLQ", Reason: "expired"})
+		c.losses.Add(c.now, problem.Loss{
+			Kind:   problem.MessagesExpiring,
+			Name:   q.Name,
+			Target: "DLQ",
+			Reason: "expired",
+		})
 	}
 }
 

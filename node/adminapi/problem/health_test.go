@@ -19,7 +19,9 @@ func TestClusterHealthAssessment(t *testing.T) {
 		reason string
 	}{
 		"healthy cluster": {func([]adminapi.NodeReport) {}, problem.Healthy, ""},
-		"the leader has lost ZooKeeper": {func(n []adminapi.NodeReport) { n[0].Status.ZooKeeper.Connected = false }, problem.Degraded,
+		"the leader has lost ZooKeeper": {func(n []adminapi.NodeReport) {
+			n[0].Status.ZooKeeper.Connected = false
+		}, problem.Degraded,
 			"leader n1 has no ZooKeeper session; it serves clients but cannot transfer leadership"},
 		"two nodes have lost ZooKeeper": {func(n []adminapi.NodeReport) {
 			n[0].Status.ZooKeeper.Connected, n[2].Status.ZooKeeper.Connected = false, false
@@ -35,21 +37,38 @@ func TestClusterHealthAssessment(t *testing.T) {
 			n[1].Status.ZooKeeper.Connected = false
 			n[2].Status, n[2].Unreachable = nil, "down"
 		}, problem.Degraded, "2 of 3 replicas are in sync: n3 is down; n2 cannot vote: no ZooKeeper session"},
-		"node is down on purpose": {func(n []adminapi.NodeReport) { n[0].Status.Quorum.Have, n[2].ExpectedDown = 2, true }, problem.Healthy, ""},
+		"node is down on purpose": {
+			func(n []adminapi.NodeReport) { n[0].Status.Quorum.Have, n[2].ExpectedDown = 2, true },
+			problem.Healthy,
+			"",
+		},
 		"non-member node": {func(n []adminapi.NodeReport) {
 			n[2].Node = "n4"
 			n[2].Status.Role = adminapi.RoleRefused
 			n[2].Status.State = adminapi.StateWaiting
 		}, problem.Healthy, ""},
-		"members have never started": {func(n []adminapi.NodeReport) { n[0].Status.Quorum.Replicas = 5 }, problem.Degraded, "3 of 5 replicas are in sync"},
-		"leader is being promoted":   {func(n []adminapi.NodeReport) { n[0].Status.State = adminapi.StatePromoting }, problem.Promoting, "n1 was elected and is waiting for a quorum of followers"},
-		"leader has no quorum": {func(n []adminapi.NodeReport) { n[0].Status.Quorum = adminapi.Quorum{Replicas: 3, Size: 2, Have: 1} }, problem.Inquorate,
-			"leader n1 has no quorum (1 of 3 replicas in sync, 2 required); sends are blocked"},
+		"members have never started": {
+			func(n []adminapi.NodeReport) { n[0].Status.Quorum.Replicas = 5 },
+			problem.Degraded,
+			"3 of 5 replicas are in sync",
+		},
+		"leader is being promoted": {
+			func(n []adminapi.NodeReport) { n[0].Status.State = adminapi.StatePromoting },
+			problem.Promoting,
+			"n1 was elected and is waiting for a quorum of followers",
+		},
+		"leader has no quorum": {
+			func(n []adminapi.NodeReport) { n[0].Status.Quorum = adminapi.Quorum{Replicas: 3, Size: 2, Have: 1} },
+			problem.Inquorate,
+			"leader n1 has no quorum (1 of 3 replicas in sync, 2 required); sends are blocked",
+		},
 		"follower is halted": {func(n []adminapi.NodeReport) {
 			n[1].Status.Halt = &adminapi.Halt{Position: 7, Epoch: 2, Error: "type-99"}
 		}, problem.Degraded,
 			"n2 " + (&adminapi.Halt{Position: 7, Epoch: 2, Error: "type-99"}).String()},
-		"leader is down": {func(n []adminapi.NodeReport) { n[0].Status, n[0].Unreachable = nil, "down" }, problem.Leaderless,
+		"leader is down": {func(n []adminapi.NodeReport) {
+			n[0].Status, n[0].Unreachable = nil, "down"
+		}, problem.Leaderless,
 			"no reachable node is the leader; n1 is down"},
 		"leader is out of file descriptors": {func(n []adminapi.NodeReport) {
 			n[0].Status = nil
@@ -68,11 +87,18 @@ func TestClusterHealthAssessment(t *testing.T) {
 			n[0].Status, n[0].Unreachable, n[1].Status.ZooKeeper.Connected = nil, "down", false
 		},
 			problem.Inquorate, "no reachable node is the leader; n1 is down; n2 cannot vote: no ZooKeeper session"},
-		"store is full": {func(n []adminapi.NodeReport) { n[0].Status.Usage.Store = adminapi.Utilization{Used: 10, Limit: 10} },
+		"store is full": {func(n []adminapi.NodeReport) {
+			n[0].Status.Usage.Store = adminapi.Utilization{Used: 10, Limit: 10}
+		},
 			problem.Degraded, "the store has reached --store-limit; producers are blocked"},
-		"disk fault is published only in ZooKeeper": {func(n []adminapi.NodeReport) { n[1].DiskFault, n[1].Trouble = adminapi.DiskFull, "any text" },
-			problem.Degraded, "the disk of n2 is full"},
-		"text is not a disk fault": {func(n []adminapi.NodeReport) { n[1].Status.Reason = "the disk of n2 is full" }, problem.Healthy, ""},
+		"disk fault is published only in ZooKeeper": {
+			func(n []adminapi.NodeReport) { n[1].DiskFault, n[1].Trouble = adminapi.DiskFull, "any text" },
+			problem.Degraded,
+			"the disk of n2 is full",
+		},
+		"text is not a disk fault": {func(n []adminapi.NodeReport) {
+			n[1].Status.Reason = "the disk of n2 is full"
+		}, problem.Healthy, ""},
 		"non-member has a full disk": {func(n []adminapi.NodeReport) {
 			n[2].Node = "n4"
 			n[2].Status.Role = adminapi.RoleRefused
@@ -85,8 +111,15 @@ func TestClusterHealthAssessment(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var n []adminapi.NodeReport
 			for _, id := range []string{"n1", "n2", "n3"} {
-				s := adminapi.Status{Node: id, Role: adminapi.RoleFollower, State: adminapi.StateInSync, Leader: "n1", Epoch: 3,
-					Quorum: adminapi.Quorum{Replicas: 3, Size: 2, Have: 3, OK: true}, ZooKeeper: adminapi.ZooKeeper{Connected: true}}
+				s := adminapi.Status{
+					Node:      id,
+					Role:      adminapi.RoleFollower,
+					State:     adminapi.StateInSync,
+					Leader:    "n1",
+					Epoch:     3,
+					Quorum:    adminapi.Quorum{Replicas: 3, Size: 2, Have: 3, OK: true},
+					ZooKeeper: adminapi.ZooKeeper{Connected: true},
+				}
 				if id == "n1" {
 					s.Role, s.State = adminapi.RoleLeader, serves
 				}
@@ -124,7 +157,14 @@ func TestShortLagDegradesWithoutBeingListed(t *testing.T) {
 func TestLeaderWithStalledIndexIsNotHealthy(t *testing.T) {
 	c := newCluster()
 	find := func() problem.Health {
-		return problem.Find(problem.Cluster{Now: start, Nodes: []adminapi.NodeReport{{Node: "n1", Status: c.n1}, {Node: "n2", Status: c.n2}, {Node: "n3", Status: c.n3}}})
+		return problem.Find(problem.Cluster{
+			Now: start,
+			Nodes: []adminapi.NodeReport{
+				{Node: "n1", Status: c.n1},
+				{Node: "n2", Status: c.n2},
+				{Node: "n3", Status: c.n3},
+			},
+		})
 	}
 	c.n1.ApplyLagMS, c.n2.ApplyLagMS = 1000, 60_000
 	require.Equal(t, problem.Healthy, find().Condition)

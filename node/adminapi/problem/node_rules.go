@@ -38,7 +38,12 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 		return
 	}
 	if h := s.Halt; h != nil {
-		p := Problem{Kind: Halted, Degrades: true, Action: "Inspect the batch, and skip it if necessary.", Command: h.Command}
+		p := Problem{
+			Kind:     Halted,
+			Degrades: true,
+			Action:   "Inspect the batch, and skip it if necessary.",
+			Command:  h.Command,
+		}
 		p.explains = replicationEffects
 		why := h.Error
 		if h.Newer {
@@ -64,8 +69,16 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	if n.Status != nil {
 		fault = cmp.Or(n.Status.DiskFault, fault)
 	}
-	space := Problem{Kind: DiskFilling, Command: command("queue list --sort bytes --top 10"), Action: "Enlarge the volume, or drain the largest queues."}
-	slow := Problem{Kind: DiskSlow, Command: command("trace"), Action: "Check the disk of " + n.Node + " and other processes that use it."}
+	space := Problem{
+		Kind:    DiskFilling,
+		Command: command("queue list --sort bytes --top 10"),
+		Action:  "Enlarge the volume, or drain the largest queues.",
+	}
+	slow := Problem{
+		Kind:    DiskSlow,
+		Command: command("trace"),
+		Action:  "Check the disk of " + n.Node + " and other processes that use it.",
+	}
 	switch {
 	case fault == adminapi.DiskDataLost:
 		f.addDataLost(n)
@@ -90,7 +103,12 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 		f.addNode(slow, n.Node, "disk unresponsive", "; the node cannot store messages")
 		return
 	case n.Trouble != "" && n.Status != nil && n.Status.Halt == nil && n.Status.Security.Problem == "": // other rules report a halt and a certificate
-		f.addNode(Problem{Kind: Configuration, Degrades: true, Action: "Find the reason in the logs of " + n.Node + ".", reason: n.Node + ": " + n.Trouble}, n.Node, "unable to lead", ": "+n.Trouble)
+		f.addNode(Problem{
+			Kind:     Configuration,
+			Degrades: true,
+			Action:   "Find the reason in the logs of " + n.Node + ".",
+			reason:   n.Node + ": " + n.Trouble,
+		}, n.Node, "unable to lead", ": "+n.Trouble)
 	}
 	s := n.Status
 	if s == nil {
@@ -161,9 +179,14 @@ func (f *finder) addDataLost(n adminapi.NodeReport) {
 // checkApplyLag reports a leader whose committed messages do not reach the index, and therefore no consumer.
 func (f *finder) checkApplyLag(s *adminapi.Status) {
 	if lag := time.Duration(s.ApplyLagMS) * time.Millisecond; s == f.leader && s.Halt == nil && lag >= maxApplyLag {
-		p := Problem{Kind: ApplyLagging, Severity: Critical, Degrades: true, Command: logsCommand(s.Node),
-			Action: "Check the CPU and the disk of " + s.Node + ". Producers wait until the index has caught up.",
-			reason: "leader " + s.Node + " has not applied committed records for " + textfmt.CoarseDuration(lag) + "; delivery is delayed"}
+		p := Problem{
+			Kind:     ApplyLagging,
+			Severity: Critical,
+			Degrades: true,
+			Command:  logsCommand(s.Node),
+			Action:   "Check the CPU and the disk of " + s.Node + ". Producers wait until the index has caught up.",
+			reason:   "leader " + s.Node + " has not applied committed records for " + textfmt.CoarseDuration(lag) + "; delivery is delayed",
+		}
 		p.Object, p.Name = OnNode, s.Node
 		f.add(p, lag, "index behind the log", "; confirmed messages are not delivered yet")
 	}
@@ -188,7 +211,11 @@ func (f *finder) checkDedupWindow(s *adminapi.Status) {
 
 func (f *finder) checkCorruption(s *adminapi.Status) {
 	if why := s.Storage.Corruption; why != "" && s.DiskFault != adminapi.DiskDataLost {
-		p := Problem{Kind: CorruptLog, Degrades: s.Role == adminapi.RoleLeader, Action: "Check the disk. The node copies the log from a leader."}
+		p := Problem{
+			Kind:     CorruptLog,
+			Degrades: s.Role == adminapi.RoleLeader,
+			Action:   "Check the disk. The node copies the log from a leader.",
+		}
 		if p.Degrades {
 			p.Severity, p.Action, p.Command = Critical, "Transfer leadership, so that the node can copy an intact log.", command("cluster transfer-leader")
 			p.reason = s.Node + " is the leader and has a corrupt log: " + why
@@ -197,8 +224,12 @@ func (f *finder) checkCorruption(s *adminapi.Status) {
 		f.addNode(p, s.Node, "corrupt log", ": "+why)
 	}
 	if why := s.Storage.IndexCorruption; why != "" {
-		p := Problem{Kind: CorruptIndex, Degrades: true, Action: "Wait for the rebuild, which loses no message. Check the disk.",
-			reason: s.Node + " is rebuilding its corrupt index"}
+		p := Problem{
+			Kind:     CorruptIndex,
+			Degrades: true,
+			Action:   "Wait for the rebuild, which loses no message. Check the disk.",
+			reason:   s.Node + " is rebuilding its corrupt index",
+		}
 		if s == f.leader {
 			p.Severity = Critical
 			p.reason = "leader " + s.Node + " serves no clients while it rebuilds its corrupt index"
@@ -250,7 +281,11 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 		f.addNode(p, s.Node, "", text)
 	}
 	if m := s.SizeMismatch; m != nil {
-		add(Problem{Degrades: m.Degraded, Action: "Add members, or correct --replicas.", Command: command("member list")}, m.Advice)
+		add(Problem{
+			Degrades: m.Degraded,
+			Action:   "Add members, or correct --replicas.",
+			Command:  command("member list"),
+		}, m.Advice)
 	}
 	if u := s.Users; u != nil && u.Problem != "" {
 		add(Problem{Degrades: true, Action: "Correct the users file. Do not restart the node before then."},
@@ -271,12 +306,20 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 		return
 	}
 	if diffs := adminapi.DiffSettings(s.Settings, l.Settings); len(diffs) > 0 {
-		add(Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."}, describeDiffs(s.Node, l.Node, diffs))
+		add(Problem{
+			Degrades: true,
+			Action:   "Give all nodes the same configuration and users file.",
+		}, describeDiffs(s.Node, l.Node, diffs))
 	}
 	for _, leader := range f.Nodes {
 		off := (n.ClockOffset - leader.ClockOffset).Abs()
 		if leader.Status == l && off > maxClockSkew+max(n.Latency, leader.Latency) {
-			add(Problem{Kind: ClockSkew, Degrades: true, Command: "timedatectl status", Action: "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock."},
+			add(Problem{
+				Kind:     ClockSkew,
+				Degrades: true,
+				Command:  "timedatectl status",
+				Action:   "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock.",
+			},
 				fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, off.Round(time.Second)))
 		}
 	}

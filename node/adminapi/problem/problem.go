@@ -279,7 +279,9 @@ type finder struct {
 
 func newFinder(c Cluster) *finder {
 	f := &finder{Cluster: c}
-	f.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n adminapi.NodeReport) bool { return n.Status == nil && f.isNonMember(n) })
+	f.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n adminapi.NodeReport) bool {
+		return n.Status == nil && f.isNonMember(n)
+	})
 	for s := range f.members {
 		f.Epoch = max(f.Epoch, s.Epoch)
 	}
@@ -301,7 +303,11 @@ func (f *finder) findLeader() *adminapi.Status {
 // isNonMember reports whether a node is neither one of the members nor a leader, follower or
 // learner. It returns false if the members are unknown.
 func (f *finder) isNonMember(n adminapi.NodeReport) bool {
-	replicates := n.Status != nil && slices.Contains([]string{adminapi.RoleLeader, adminapi.RoleFollower, adminapi.RoleLearner}, n.Status.Role)
+	replicates := n.Status != nil && slices.Contains([]string{
+		adminapi.RoleLeader,
+		adminapi.RoleFollower,
+		adminapi.RoleLearner,
+	}, n.Status.Role)
 	return len(f.Members) > 0 && !slices.Contains(f.Members, n.Node) && !replicates
 }
 

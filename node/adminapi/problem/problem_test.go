@@ -34,16 +34,34 @@ type cluster struct {
 
 func newCluster() *cluster {
 	node := func(id string) *adminapi.Status {
-		return &adminapi.Status{Node: id, Role: adminapi.RoleFollower, State: adminapi.StateInSync, Leader: "n1", Epoch: 3, StartedAt: start.Add(-time.Hour),
-			Link: &adminapi.Link{Connected: true}, Quorum: adminapi.Quorum{Replicas: 3, Size: 2}, ZooKeeper: adminapi.ZooKeeper{Connected: true, Servers: []string{"zk:2181"}}}
+		return &adminapi.Status{
+			Node:      id,
+			Role:      adminapi.RoleFollower,
+			State:     adminapi.StateInSync,
+			Leader:    "n1",
+			Epoch:     3,
+			StartedAt: start.Add(-time.Hour),
+			Link:      &adminapi.Link{Connected: true},
+			Quorum:    adminapi.Quorum{Replicas: 3, Size: 2},
+			ZooKeeper: adminapi.ZooKeeper{Connected: true, Servers: []string{"zk:2181"}},
+		}
 	}
-	c := &cluster{now: start, n1: node("n1"), n2: node("n2"), n3: node("n3"), input: problem.Cluster{Members: []string{"n1", "n2", "n3"}}}
+	c := &cluster{
+		now:   start,
+		n1:    node("n1"),
+		n2:    node("n2"),
+		n3:    node("n3"),
+		input: problem.Cluster{Members: []string{"n1", "n2", "n3"}},
+	}
 	c.n1.Role = adminapi.RoleLeader
 	c.n1.State = adminapi.StateServing
 	c.n1.Link = nil
 	c.n1.Quorum.Have = 3
 	c.n1.Quorum.OK = true
-	c.n1.Followers = []adminapi.Follower{{Node: "n2", Connected: true, State: adminapi.StateInSync}, {Node: "n3", Connected: true, State: adminapi.StateInSync}}
+	c.n1.Followers = []adminapi.Follower{
+		{Node: "n2", Connected: true, State: adminapi.StateInSync},
+		{Node: "n3", Connected: true, State: adminapi.StateInSync},
+	}
 	return c
 }
 
@@ -69,7 +87,11 @@ func (c *cluster) run(seconds int, step func(second int)) []problem.Problem {
 		c.findings = c.workloadTracker.Observe(c.now, c.workload)
 		c.input.Now, c.input.Nodes = c.now, nil
 		for i, s := range []*adminapi.Status{c.n1, c.n2, c.n3} {
-			c.input.Nodes = append(c.input.Nodes, adminapi.NodeReport{Node: fmt.Sprint("n", i+1), Status: s, Unreachable: "down"})
+			c.input.Nodes = append(c.input.Nodes, adminapi.NodeReport{
+				Node:        fmt.Sprint("n", i+1),
+				Status:      s,
+				Unreachable: "down",
+			})
 			if s == nil {
 				continue
 			}
@@ -113,25 +135,68 @@ func TestIncidents(t *testing.T) {
 		step func(c *cluster, second int)
 		want string
 	}{
-		"follower down": {once(func(c *cluster) { c.n2 = nil; c.loseSync(0, adminapi.Follower{}) }),
+		"follower down": {once(func(c *cluster) {
+			c.n2 = nil
+			c.loseSync(0, adminapi.Follower{})
+		}),
 			"WARN redundancy-lost n2 | down for 40s; one more failure loses quorum | baton member list"},
 		"follower lagging": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateLagging, LagBytes: new(uint64(3 << 20))})
+			c.loseSync(0, adminapi.Follower{
+				Connected: true,
+				State:     adminapi.StateLagging,
+				LagBytes:  new(uint64(3 << 20)),
+			})
 		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind; one more failure loses quorum | baton node logs --tail 50 n2"},
-		"follower catching up": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: new(uint64(3 << 20)), CatchUp: &adminapi.CatchUp{ETASecs: 11.5}})
-		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind, catching up, about 12s left; one more failure loses quorum | baton status --watch"},
-		"follower on a slow link": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: new(uint64(3 << 20)), Flushed: 9, Received: 10, Next: 90,
-				CatchUp: &adminapi.CatchUp{Stalled: true, Rate: 1 << 20, Growth: 2 << 20}})
-		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind and cannot catch up: it copies 1.0 MiB/s while the log grows by 2.0 MiB/s (slow link or disk); one more failure loses quorum | baton node logs --tail 50 n2"},
-		"follower with a slow disk": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: new(uint64(3 << 20)), Flushed: 9, Received: 80, Next: 90,
-				CatchUp: &adminapi.CatchUp{Stalled: true, Rate: 1 << 20, Growth: 2 << 20}})
-		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind and cannot catch up: it copies 1.0 MiB/s while the log grows by 2.0 MiB/s (slow disk); one more failure loses quorum | baton node logs --tail 50 n2"},
-		"follower that accepts no data": {once(func(c *cluster) {
-			c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateCatchingUp, LagBytes: new(uint64(3 << 20)), CatchUp: &adminapi.CatchUp{Stalled: true}})
-		}), "WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind and cannot catch up: it accepts no data; one more failure loses quorum | baton node logs --tail 50 n2"},
+		"follower catching up": {
+			once(func(c *cluster) {
+				c.loseSync(0, adminapi.Follower{
+					Connected: true,
+					State:     adminapi.StateCatchingUp,
+					LagBytes:  new(uint64(3 << 20)),
+					CatchUp:   &adminapi.CatchUp{ETASecs: 11.5},
+				})
+			}),
+			"WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind, catching up, about 12s left; one more failure loses quorum | baton status --watch",
+		},
+		"follower on a slow link": {
+			once(func(c *cluster) {
+				c.loseSync(0, adminapi.Follower{
+					Connected: true,
+					State:     adminapi.StateCatchingUp,
+					LagBytes:  new(uint64(3 << 20)),
+					Flushed:   9,
+					Received:  10,
+					Next:      90,
+					CatchUp:   &adminapi.CatchUp{Stalled: true, Rate: 1 << 20, Growth: 2 << 20},
+				})
+			}),
+			"WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind and cannot catch up: it copies 1.0 MiB/s while the log grows by 2.0 MiB/s (slow link or disk); one more failure loses quorum | baton node logs --tail 50 n2",
+		},
+		"follower with a slow disk": {
+			once(func(c *cluster) {
+				c.loseSync(0, adminapi.Follower{
+					Connected: true,
+					State:     adminapi.StateCatchingUp,
+					LagBytes:  new(uint64(3 << 20)),
+					Flushed:   9,
+					Received:  80,
+					Next:      90,
+					CatchUp:   &adminapi.CatchUp{Stalled: true, Rate: 1 << 20, Growth: 2 << 20},
+				})
+			}),
+			"WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind and cannot catch up: it copies 1.0 MiB/s while the log grows by 2.0 MiB/s (slow disk); one more failure loses quorum | baton node logs --tail 50 n2",
+		},
+		"follower that accepts no data": {
+			once(func(c *cluster) {
+				c.loseSync(0, adminapi.Follower{
+					Connected: true,
+					State:     adminapi.StateCatchingUp,
+					LagBytes:  new(uint64(3 << 20)),
+					CatchUp:   &adminapi.CatchUp{Stalled: true},
+				})
+			}),
+			"WARN follower-lagging n2 | lagging for 40s: 3.0 MiB behind and cannot catch up: it accepts no data; one more failure loses quorum | baton node logs --tail 50 n2",
+		},
 		"leader without quorum": {once(func(c *cluster) {
 			c.n2, c.n3 = nil, nil
 			c.loseSync(0, adminapi.Follower{})
@@ -147,8 +212,16 @@ func TestIncidents(t *testing.T) {
 			"CRIT quorum-lost cluster | no quorum for 40s: 1 of 3 nodes reachable, 2 required | baton member list\n" +
 				"WARN redundancy-lost n1 | down for 40s | baton member list\nWARN redundancy-lost n2 | down for 40s | baton member list"},
 		"unreachable follower": {once(func(c *cluster) {
-			c.n1.BrokenPaths = []adminapi.BrokenPath{{From: "n1", To: "n3", Address: "mq3:1", Error: "connection refused"}}
-			c.n3.BrokenPaths = []adminapi.BrokenPath{{From: "n2", To: "n3", Address: "mq3:1"}, {From: "n1", To: "n3", Address: "mq3:1"}}
+			c.n1.BrokenPaths = []adminapi.BrokenPath{{
+				From:    "n1",
+				To:      "n3",
+				Address: "mq3:1",
+				Error:   "connection refused",
+			}}
+			c.n3.BrokenPaths = []adminapi.BrokenPath{
+				{From: "n2", To: "n3", Address: "mq3:1"},
+				{From: "n1", To: "n3", Address: "mq3:1"},
+			}
 		}), "WARN peer-unreachable n3 | n1 and n2 cannot reach n3 at mq3:1: connection refused (reported for 40s) | baton status --watch"},
 		"ZooKeeper down": {once(func(c *cluster) {
 			c.n1.ZooKeeper.Connected, c.n2.ZooKeeper.Connected, c.n3.ZooKeeper.Connected = false, false, false
@@ -162,26 +235,49 @@ func TestIncidents(t *testing.T) {
 			"one more failure loses quorum | baton node logs --tail 50 n2"},
 		"full disk": {once(func(c *cluster) { c.n3.DiskFault = adminapi.DiskFull }),
 			"CRIT disk-full n3 | disk full for 40s; the node cannot store messages | baton queue list --sort bytes --top 10"},
-		"filling disk": {once(func(c *cluster) { c.n3.Process = adminapi.Process{DiskTotal: 10 << 30, DiskFree: 1 << 30} }),
+		"filling disk": {once(func(c *cluster) {
+			c.n3.Process = adminapi.Process{DiskTotal: 10 << 30, DiskFree: 1 << 30}
+		}),
 			"WARN disk-filling n3 | disk nearly full for 40s: 90% used, 1.0 GiB free | baton queue list --sort bytes --top 10"},
-		"short deduplication window": {once(func(c *cluster) {
-			c.n1.ShortDedupWindow = &adminapi.ShortDedupWindow{KeptMS: 4000, RequiredMS: 20_000, Limit: "dedup-bytes"}
-		}), "WARN dedup-window-short cluster | deduplication window shortened to 4s by --dedup-bytes; a failover and the resend can take 20s | baton help guarantees"},
-		"filling store": {once(func(c *cluster) { c.n1.Usage.Store = adminapi.Utilization{Used: 9 << 20, Limit: 10 << 20} }),
+		"short deduplication window": {
+			once(func(c *cluster) {
+				c.n1.ShortDedupWindow = &adminapi.ShortDedupWindow{
+					KeptMS:     4000,
+					RequiredMS: 20_000,
+					Limit:      "dedup-bytes",
+				}
+			}),
+			"WARN dedup-window-short cluster | deduplication window shortened to 4s by --dedup-bytes; a failover and the resend can take 20s | baton help guarantees",
+		},
+		"filling store": {once(func(c *cluster) {
+			c.n1.Usage.Store = adminapi.Utilization{Used: 9 << 20, Limit: 10 << 20}
+		}),
 			"WARN disk-filling n1 | store nearly full for 40s: 90% of the 10 MiB limit used | baton queue list --sort bytes --top 10"},
-		"full store": {once(func(c *cluster) { c.n1.Usage.Store = adminapi.Utilization{Used: 10 << 20, Limit: 10 << 20} }),
+		"full store": {once(func(c *cluster) {
+			c.n1.Usage.Store = adminapi.Utilization{Used: 10 << 20, Limit: 10 << 20}
+		}),
 			"CRIT disk-filling n1 | store full for 40s: 100% of the 10 MiB limit used; producers are blocked | baton queue list --sort bytes --top 10"},
 		"slow disk": {func(c *cluster, _ int) {
 			c.syncs.Count += 4
 			c.syncs.Total += 800 * time.Millisecond
 		},
 			"WARN disk-slow n1 | disk slow for 40s: fsync takes 200 ms | baton trace"},
-		"quarantined log": {once(func(c *cluster) { c.n2.Storage = adminapi.Storage{Logs: []adminapi.LogCopy{{Name: "damaged-1"}}} }),
+		"quarantined log": {once(func(c *cluster) {
+			c.n2.Storage = adminapi.Storage{Logs: []adminapi.LogCopy{{Name: "damaged-1"}}}
+		}),
 			"WARN quarantined-log n2 | quarantined log: damaged-1 in the data directory (reported for 40s) | baton node logs --tail 50 n2"},
-		"expiring certificate": {once(func(c *cluster) { c.n2.Security = adminapi.Security{TLS: true, Expires: start.Add(240 * time.Hour)} }),
+		"expiring certificate": {once(func(c *cluster) {
+			c.n2.Security = adminapi.Security{TLS: true, Expires: start.Add(240 * time.Hour)}
+		}),
 			"WARN certificate-expiry n2 | the certificate of n2 expires in 10 days (reported for 40s) | baton cert issue DIR n2"},
 		"expiring intermediate CA": {once(func(c *cluster) {
-			c.n2.Security = adminapi.Security{TLS: true, Expires: start.Add(240 * time.Hour), File: "tls.crt", Subject: "CN=Issuing", Position: "intermediate"}
+			c.n2.Security = adminapi.Security{
+				TLS:      true,
+				Expires:  start.Add(240 * time.Hour),
+				File:     "tls.crt",
+				Subject:  "CN=Issuing",
+				Position: "intermediate",
+			}
 		}),
 			`WARN certificate-expiry n2 | the intermediate CA certificate "CN=Issuing" of n2 expires in 10 days: tls.crt (reported for 40s) | baton help security`},
 		"different settings": {once(func(c *cluster) { c.n1.Settings, c.n3.Settings = "users=1", "users=2" }),
@@ -191,17 +287,32 @@ func TestIncidents(t *testing.T) {
 		}),
 			`WARN configuration n3 | n3 and n1 have different settings: routes is "d e" on n3 and "a b" on n1; sync is local_mem on n3 and quorum_disk on n1; ` +
 				"users is unset on n3 and x on n1 | baton node logs --tail 50 n3"},
-		"elections that no single node has seen": {func(c *cluster, second int) {
-			for i := range c.elections {
-				if epoch := second / 10; epoch == 0 || epoch <= 3 && epoch != i+1 && second%10 == 0 {
-					c.elections[i].Observe(c.now.Add(time.Hour), uint64(1+epoch))
+		"elections that no single node has seen": {
+			func(c *cluster, second int) {
+				for i := range c.elections {
+					if epoch := second / 10; epoch == 0 || epoch <= 3 && epoch != i+1 && second%10 == 0 {
+						c.elections[i].Observe(c.now.Add(time.Hour), uint64(1+epoch))
+					}
 				}
-			}
-		}, "WARN repeated-elections cluster | repeated elections for 30s: 3 leader changes, the last 10s ago | baton node logs --tail 50 n3"},
-		"stalled consumer": {once(func(c *cluster) {
-			c.workload.Stalled = []adminapi.Symptom{{Kind: "consumer-stalled", Name: "orders", Since: c.now, Client: "billing-7", Messages: 20, Prefetch: 20}}
-		}), "WARN consumer-stalled orders | stalled for 40s: billing-7 has 20 unacknowledged messages (prefetch 20) | baton client disconnect billing-7"},
-		"growing queue without consumers": {func(c *cluster, second int) { c.setQueue(adminapi.Queue{Name: "q", Depth: uint64(2 + 2*second)}) },
+			},
+			"WARN repeated-elections cluster | repeated elections for 30s: 3 leader changes, the last 10s ago | baton node logs --tail 50 n3",
+		},
+		"stalled consumer": {
+			once(func(c *cluster) {
+				c.workload.Stalled = []adminapi.Symptom{{
+					Kind:     "consumer-stalled",
+					Name:     "orders",
+					Since:    c.now,
+					Client:   "billing-7",
+					Messages: 20,
+					Prefetch: 20,
+				}}
+			}),
+			"WARN consumer-stalled orders | stalled for 40s: billing-7 has 20 unacknowledged messages (prefetch 20) | baton client disconnect billing-7",
+		},
+		"growing queue without consumers": {func(c *cluster, second int) {
+			c.setQueue(adminapi.Queue{Name: "q", Depth: uint64(2 + 2*second)})
+		},
 			"WARN no-consumers q | no consumers for 40s: 82 messages, growing by 2.0/s | baton queue info q"},
 		"selector that matches nothing": {func(c *cluster, second int) {
 			c.setQueue(adminapi.Queue{Name: "q", Depth: uint64(1 + second), Consumers: 1, Waiting: "no match"})
@@ -212,23 +323,47 @@ func TestIncidents(t *testing.T) {
 				c.workload.Queues[0].Full = "20 messages (limit 20)"
 			}
 		}, "WARN queue-full q | full for 20s: 20 messages (limit 20); no consumers | baton queue info q"},
-		"paused queue with a hostile name": {once(func(c *cluster) { c.setQueue(adminapi.Queue{Name: "-a'; rm\x1b", Paused: true, Depth: 1}) }),
+		"paused queue with a hostile name": {once(func(c *cluster) {
+			c.setQueue(adminapi.Queue{Name: "-a'; rm\x1b", Paused: true, Depth: 1})
+		}),
 			`WARN queue-paused -a'; rm\x1b | paused for 40s: 1 message waiting | baton queue resume -- '-a'\''; rm\x1b'`},
 		"full queue": {once(func(c *cluster) {
-			c.setQueue(adminapi.Queue{Name: "q", Depth: 2, Consumers: 1, Full: "2 messages (limit 2)", BlockedProducers: 1})
+			c.setQueue(adminapi.Queue{
+				Name:             "q",
+				Depth:            2,
+				Consumers:        1,
+				Full:             "2 messages (limit 2)",
+				BlockedProducers: 1,
+			})
 		}),
 			"WARN queue-full q | full for 40s: 2 messages (limit 2); 1 producer blocked | baton queue info q"},
 		"alarm": {once(func(c *cluster) {
 			c.setQueue(adminapi.Queue{Name: "q", Alarms: []adminapi.Alarm{{Text: "has 2 messages"}}})
 		}),
 			"WARN queue-alarm q | alarm for 40s: has 2 messages | baton queue info q"},
-		"dead letters": {func(c *cluster, second int) {
-			c.setQueue(adminapi.Queue{Name: "DLQ", Depth: uint64(1 + second)})
-			c.losses.Add(c.now, problem.Loss{Kind: problem.DeadLettering, Name: "payments", Target: "DLQ", Reason: "NACK from pay-1"})
-		}, "WARN dead-lettering DLQ | dead letters from payments (NACK from pay-1) for 40s: 41 messages, 1.0/s | baton queue dead-letters DLQ"},
-		"dead letters of a removed subscription": {func(c *cluster, _ int) {
-			c.losses.Add(c.now, problem.Loss{Kind: problem.DeadLettering, Name: "durable:app:s", Target: "DLQ", Reason: "expired"})
-		}, "WARN dead-lettering DLQ | dead letters from durable:app:s (expired) for 40s: 41 messages, 1.0/s | baton queue dead-letters DLQ"},
+		"dead letters": {
+			func(c *cluster, second int) {
+				c.setQueue(adminapi.Queue{Name: "DLQ", Depth: uint64(1 + second)})
+				c.losses.Add(c.now, problem.Loss{
+					Kind:   problem.DeadLettering,
+					Name:   "payments",
+					Target: "DLQ",
+					Reason: "NACK from pay-1",
+				})
+			},
+			"WARN dead-lettering DLQ | dead letters from payments (NACK from pay-1) for 40s: 41 messages, 1.0/s | baton queue dead-letters DLQ",
+		},
+		"dead letters of a removed subscription": {
+			func(c *cluster, _ int) {
+				c.losses.Add(c.now, problem.Loss{
+					Kind:   problem.DeadLettering,
+					Name:   "durable:app:s",
+					Target: "DLQ",
+					Reason: "expired",
+				})
+			},
+			"WARN dead-lettering DLQ | dead letters from durable:app:s (expired) for 40s: 41 messages, 1.0/s | baton queue dead-letters DLQ",
+		},
 		"discarded messages of a removed subscription": {func(c *cluster, _ int) {
 			c.losses.Add(c.now, problem.Loss{Kind: problem.DeadLettering, Name: "durable:app:s", Reason: "rejected"})
 		}, "WARN dead-lettering durable:app:s | discarding messages (rejected) for 40s: 41 messages, 1.0/s | baton client list"},
@@ -236,7 +371,12 @@ func TestIncidents(t *testing.T) {
 			c.losses.Add(c.now, problem.Loss{Kind: problem.TopicDropping, Name: "prices", Reason: "ui is too slow"})
 		}, "WARN topic-dropping prices | dropping messages for 40s (ui is too slow): 41 messages, 1.0/s | baton client list"},
 		"blocking subscriber without a unique name": {once(func(c *cluster) {
-			c.workload.Blocking = []adminapi.Symptom{{Kind: "topic-blocked", Name: "prices", Client: "ui", Connection: 17}}
+			c.workload.Blocking = []adminapi.Symptom{{
+				Kind:       "topic-blocked",
+				Name:       "prices",
+				Client:     "ui",
+				Connection: 17,
+			}}
 		}), "WARN topic-blocked prices | producers blocked for 40s: the backlog of subscriber ui is full | baton client disconnect 17"},
 		"waiting schedules": {once(func(c *cluster) {
 			c.workload.Waiting = []adminapi.Symptom{
@@ -253,19 +393,37 @@ func TestIncidents(t *testing.T) {
 			c.setQueue(adminapi.Queue{Name: "durable:app:s", Depth: 2, Full: "2 messages (limit 2)"})
 		}),
 			"WARN queue-full durable:app:s | full for 40s: 2 messages (limit 2); no consumers | baton queue info durable:app:s"},
-		"connection limit": {func(c *cluster, _ int) {
-			c.clients.AddRefusal(c.now, problem.Refusal{Operation: problem.Connections, Setting: "--max-connections", Reason: "too many connections", Client: problem.Client{Host: "10.0.0.7"}})
-		}, "CRIT clients-refused 10.0.0.7 | connections refused for 40s: 1.0/s from 10.0.0.7; too many connections; see --max-connections | baton client list"},
-		"failed logins with a hostile name": {func(c *cluster, _ int) {
-			c.clients.AddRefusal(c.now, wrongPassword(problem.Client{User: "a\x1b[2J", Host: "10.0.0.7"}))
-		}, `WARN clients-refused a\x1b[2J | logins refused for 40s: 1.0/s from user a\x1b[2J at 10.0.0.7; wrong password; see --users | baton node logs --tail 50 n1`},
-		"connection churn": {func(c *cluster, _ int) {
-			for range 13 {
-				c.clients.AddClose(c.now, billing, time.Millisecond)
-			}
-		}, "WARN connection-churn billing-7 | connection churn for 40s: reconnects at 13/s from billing-7 (user app) at 10.0.0.7; 533 connections lasted less than 10s | baton client list --watch"},
+		"connection limit": {
+			func(c *cluster, _ int) {
+				c.clients.AddRefusal(c.now, problem.Refusal{
+					Operation: problem.Connections,
+					Setting:   "--max-connections",
+					Reason:    "too many connections",
+					Client:    problem.Client{Host: "10.0.0.7"},
+				})
+			},
+			"CRIT clients-refused 10.0.0.7 | connections refused for 40s: 1.0/s from 10.0.0.7; too many connections; see --max-connections | baton client list",
+		},
+		"failed logins with a hostile name": {
+			func(c *cluster, _ int) {
+				c.clients.AddRefusal(c.now, wrongPassword(problem.Client{User: "a\x1b[2J", Host: "10.0.0.7"}))
+			},
+			`WARN clients-refused a\x1b[2J | logins refused for 40s: 1.0/s from user a\x1b[2J at 10.0.0.7; wrong password; see --users | baton node logs --tail 50 n1`,
+		},
+		"connection churn": {
+			func(c *cluster, _ int) {
+				for range 13 {
+					c.clients.AddClose(c.now, billing, time.Millisecond)
+				}
+			},
+			"WARN connection-churn billing-7 | connection churn for 40s: reconnects at 13/s from billing-7 (user app) at 10.0.0.7; 533 connections lasted less than 10s | baton client list --watch",
+		},
 		"old transaction": {once(func(c *cluster) {
-			c.workload.Prepared = []adminapi.Transaction{{ID: "1:2:3", Prepared: adminapi.UnixMilli(c.now.UnixMilli()), Sends: 2}}
+			c.workload.Prepared = []adminapi.Transaction{{
+				ID:       "1:2:3",
+				Prepared: adminapi.UnixMilli(c.now.UnixMilli()),
+				Sends:    2,
+			}}
 		}),
 			"WARN old-transaction xa:1:2:3 | transaction prepared for 40s: 2 messages waiting for commit or rollback | baton transaction list"},
 	} {
@@ -314,9 +472,13 @@ func TestHealthyLoadRaisesNoProblem(t *testing.T) {
 				c.clients.AddClose(c.now, billing, time.Minute)
 			}
 		},
-		"one burst":       func(c *cluster, s uint64) { c.setQueue(adminapi.Queue{Name: "q", Depth: 100 * min(s, 5)}) },
-		"polling client":  func(c *cluster, s uint64) { c.setQueue(adminapi.Queue{Name: "q", Depth: 1 + s%20, Acked: s / 20 * 20}) },
-		"large busy disk": func(c *cluster, _ uint64) { c.n1.Process = adminapi.Process{DiskTotal: 500 << 30, DiskFree: 20 << 30} },
+		"one burst": func(c *cluster, s uint64) { c.setQueue(adminapi.Queue{Name: "q", Depth: 100 * min(s, 5)}) },
+		"polling client": func(c *cluster, s uint64) {
+			c.setQueue(adminapi.Queue{Name: "q", Depth: 1 + s%20, Acked: s / 20 * 20})
+		},
+		"large busy disk": func(c *cluster, _ uint64) {
+			c.n1.Process = adminapi.Process{DiskTotal: 500 << 30, DiskFree: 20 << 30}
+		},
 		"small store on a busy disk": func(c *cluster, _ uint64) {
 			c.n1.Process = adminapi.Process{DiskTotal: 250 << 30, DiskFree: 2 << 30, StoreBytes: 60 << 20}
 			c.n1.Usage.Store.Limit = 12 << 20
@@ -371,7 +533,11 @@ func TestOutageGivesRecoveryAdvice(t *testing.T) {
 	for _, s := range []*adminapi.Status{c.n1, c.n2, c.n3} {
 		s.Role, s.Link = adminapi.RoleElecting, nil
 	}
-	c.input.Outage = election.Outage{Cause: "n1 and n2 cannot vote", Remedy: "force a recovery; see the manual", Forcible: true}
+	c.input.Outage = election.Outage{
+		Cause:    "n1 and n2 cannot vote",
+		Remedy:   "force a recovery; see the manual",
+		Forcible: true,
+	}
 	list := c.run(5, nil)
 	require.Equal(t, "CRIT quorum-lost cluster | no quorum for 5s: n1 and n2 cannot vote | baton cluster recover --dry-run", describe(list))
 	require.Equal(t, "Force a recovery; see the manual.", list[0].Action)

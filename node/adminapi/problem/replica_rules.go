@@ -57,7 +57,13 @@ func (f *finder) checkReplicas() {
 	if q := l.Quorum; q.Have+excused < q.Replicas {
 		reason = fmt.Sprintf("%d of %d replicas are in sync", q.Have, q.Replicas) + prefixed(": ", reason)
 		if len(unsynced) == 0 && !f.anyLostData() {
-			f.add(Problem{Kind: RedundancyLost, Object: OnCluster, Degrades: true, Action: "Start the remaining nodes.", Command: command("member list")},
+			f.add(Problem{
+				Kind:     RedundancyLost,
+				Object:   OnCluster,
+				Degrades: true,
+				Action:   "Start the remaining nodes.",
+				Command:  command("member list"),
+			},
 				f.age(RedundancyLost, ""), fmt.Sprintf("only %d of %d replicas in sync", q.Have, q.Replicas), f.describeMargin())
 		}
 	}
@@ -103,7 +109,13 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 	if why == "" {
 		return ""
 	}
-	p := Problem{Kind: RedundancyLost, Object: OnNode, Name: id, Degrades: true, Command: logsCommand(id)}
+	p := Problem{
+		Kind:     RedundancyLost,
+		Object:   OnNode,
+		Name:     id,
+		Degrades: true,
+		Command:  logsCommand(id),
+	}
 	age := f.age(RedundancyLost, id)
 	switch {
 	case publishedTrouble(n) != "":
@@ -267,9 +279,15 @@ func (f *finder) checkPaths() {
 		}
 		from = slices.Compact(slices.Sorted(slices.Values(from)))
 		path.From = joinList(from)
-		f.addNode(Problem{Kind: PeerUnreachable, Degrades: true, Command: command("status --watch"), reason: path.String(), recent: recent,
-			nodes:  from,
-			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. Otherwise check its advertised address and the network."},
+		f.addNode(Problem{
+			Kind:     PeerUnreachable,
+			Degrades: true,
+			Command:  command("status --watch"),
+			reason:   path.String(),
+			recent:   recent,
+			nodes:    from,
+			Action:   "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. Otherwise check its advertised address and the network.",
+		},
 			id, "", path.String()+prefixed(": ", path.Error))
 	}
 }

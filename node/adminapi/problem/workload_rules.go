@@ -87,16 +87,30 @@ func (f *finder) checkWorkload(l *adminapi.Status) {
 	}
 	for _, kind := range Kinds {
 		if n, w := history.Omitted[string(kind)], workloadKinds[kind]; n > 0 && w.object != "" {
-			f.add(Problem{Kind: kind, Object: w.object, Label: string(w.object) + "s", Count: n, Degrades: kind == QueueAlarm,
-				reason: fmt.Sprintf("%d more queues have alarms; see baton queue list", n),
-				Action: "List all of them.", Command: command(string(w.object) + " list")}, unknownAge, fmt.Sprintf("%d more: %s", n, w.state), "")
+			f.add(Problem{
+				Kind:     kind,
+				Object:   w.object,
+				Label:    string(w.object) + "s",
+				Count:    n,
+				Degrades: kind == QueueAlarm,
+				reason:   fmt.Sprintf("%d more queues have alarms; see baton queue list", n),
+				Action:   "List all of them.",
+				Command:  command(string(w.object) + " list"),
+			}, unknownAge, fmt.Sprintf("%d more: %s", n, w.state), "")
 		}
 	}
 }
 
 func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
 	w := workloadKinds[Kind(x.Kind)]
-	p := Problem{Kind: Kind(x.Kind), Object: w.object, Name: x.Name, Client: x.Client, Origin: x.Origin, Command: command("queue info", x.Name)}
+	p := Problem{
+		Kind:    Kind(x.Kind),
+		Object:  w.object,
+		Name:    x.Name,
+		Client:  x.Client,
+		Origin:  x.Origin,
+		Command: command("queue info", x.Name),
+	}
 	p.Remote = x.Remote
 	if x.Connection != 0 {
 		p.Client = fmt.Sprint(x.Connection)

@@ -156,7 +156,12 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 	all = t.appendWaitingDeadLetters(all, w.Queues, &out)
 	for _, tx := range w.Prepared {
 		if since := tx.Prepared.Time(); now.Sub(since) >= gracePeriod {
-			all = append(all, adminapi.Symptom{Kind: string(OldTransaction), Name: tx.ID, Since: since, Messages: uint64(tx.Sends + tx.Acks)})
+			all = append(all, adminapi.Symptom{
+				Kind:     string(OldTransaction),
+				Name:     tx.ID,
+				Since:    since,
+				Messages: uint64(tx.Sends + tx.Acks),
+			})
 		}
 	}
 	for _, x := range all {
@@ -187,7 +192,14 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 
 func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *adminapi.Queue, receivesDeadLetters bool) []adminapi.Symptom {
 	add := func(kind Kind, c *condition, rate float64, detail string) {
-		list = append(list, adminapi.Symptom{Kind: string(kind), Name: q.Name, Since: c.since, Messages: q.Depth, Rate: rate, Detail: detail})
+		list = append(list, adminapi.Symptom{
+			Kind:     string(kind),
+			Name:     q.Name,
+			Since:    c.since,
+			Messages: q.Depth,
+			Rate:     rate,
+			Detail:   detail,
+		})
 	}
 	if q.Paused {
 		add(QueuePaused, t.hold(QueuePaused, q.Name, 0), 0, "")
@@ -310,7 +322,14 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 			}
 			continue
 		}
-		x := adminapi.Symptom{Kind: string(l.Kind), Name: l.Name, Since: l.Since, Messages: l.Messages, Rate: l.Rate, Detail: l.Reason}
+		x := adminapi.Symptom{
+			Kind:     string(l.Kind),
+			Name:     l.Name,
+			Since:    l.Since,
+			Messages: l.Messages,
+			Rate:     l.Rate,
+			Detail:   l.Reason,
+		}
 		if l.Target != "" {
 			x.Name, x.Origin, byTarget[l.Target] = l.Target, l.Name, len(list)
 		}
@@ -321,7 +340,9 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 
 // limitSymptoms keeps the oldest symptoms of each kind, and counts the others.
 func limitSymptoms(all []adminapi.Symptom) (kept []adminapi.Symptom, omitted map[string]int) {
-	slices.SortFunc(all, func(a, b adminapi.Symptom) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(all, func(a, b adminapi.Symptom) int {
+		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name))
+	})
 	count, omitted := map[string]int{}, map[string]int{}
 	for _, x := range all {
 		count[x.Kind]++

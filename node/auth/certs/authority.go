@@ -50,9 +50,14 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	// The serial number gives the old and the new CA of a rotation different subjects.
 	subject := pkix.Name{CommonName: "baton " + cluster, SerialNumber: rand.Text()[:8]}
 	t := &x509.Certificate{
-		Subject: subject, URIs: []*url.URL{{Scheme: scheme, Host: cluster}},
-		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(AuthorityLifetime),
-		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		Subject:               subject,
+		URIs:                  []*url.URL{{Scheme: scheme, Host: cluster}},
+		NotBefore:             now.Add(-clockSkew),
+		NotAfter:              now.Add(AuthorityLifetime),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		MaxPathLenZero:        true,
+		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	cert, err := signCertificate(t, t, key.Public(), key)
 	if err != nil {
@@ -95,7 +100,8 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 	}
 	for _, c := range a.chain {
 		if err := checkValidity(c, caPosition(c), now); err != nil {
-			return nil, fmt.Errorf("the %s CA certificate %q in %s %w; replace it with a valid certificate", caPosition(c), subjectOf(c), certPath, err)
+			return nil, fmt.Errorf("the %s CA certificate %q in %s %w; replace it with a valid certificate",
+				caPosition(c), subjectOf(c), certPath, err)
 		}
 	}
 	if cluster == "" && len(own.URIs) == 1 && own.URIs[0].Scheme == scheme {
@@ -141,9 +147,16 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 		return nil, nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
 	t := &x509.Certificate{
-		Subject: pkix.Name{CommonName: id, SerialNumber: issuedPrefix + now.UTC().Format(time.RFC3339Nano)}, URIs: []*url.URL{name.uri()},
-		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life),
-		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Subject: pkix.Name{
+			CommonName:   id,
+			SerialNumber: issuedPrefix + now.UTC().Format(time.RFC3339Nano),
+		},
+		URIs:                  []*url.URL{name.uri()},
+		NotBefore:             now.Add(-clockSkew),
+		NotAfter:              now.Add(life),
+		BasicConstraintsValid: true,
+		KeyUsage:              x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	if t.NotAfter.After(a.Expiry()) {
 		t.NotAfter = a.Expiry()
@@ -167,7 +180,8 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 		top := newTrustStore(a.trust.path, chain[len(chain)-1:])
 		for _, usage := range t.ExtKeyUsage {
 			if err := top.verifyChain(chain, now, usage); err != nil {
-				return nil, nil, fmt.Errorf("the CA in %s cannot issue this certificate: for %v, the certificate %w", a.trust.path, usage, err)
+				return nil, nil, fmt.Errorf("the CA in %s cannot issue this certificate: for %v, the certificate %w",
+					a.trust.path, usage, err)
 			}
 		}
 	}

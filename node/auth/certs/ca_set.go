@@ -36,7 +36,9 @@ func (s CASet) Contains(c *x509.Certificate) bool {
 }
 
 // Without returns the CAs of s that other lacks.
-func (s CASet) Without(other CASet) CASet { return slices.DeleteFunc(slices.Clone(s), other.Contains) }
+func (s CASet) Without(other CASet) CASet {
+	return slices.DeleteFunc(slices.Clone(s), other.Contains)
+}
 
 // With returns s, followed by the CAs of other that s lacks.
 func (s CASet) With(other CASet) CASet { return slices.Concat(s, other.Without(s)) }

@@ -90,21 +90,75 @@ func TestOpenRejectsInvalidFiles(t *testing.T) {
 		{"valid files", nil, "n1", 0, ""},
 		{"group-readable key is accepted", mode(0o440), "n1", 0, ""},
 		{"world-readable key", mode(0o444), "n1", 0, "run: chmod o= "},
-		{"certificate of another node", nil, "n2", 0, "is for node n1, but this is node n2; use the files of n2, or issue new ones with: baton cert issue prod n2"},
-		{"user certificate on a node", take("tls.crt", issueCertDir(t, prod, certs.User, "ann", certs.Lifetime)), "n1", 0, "is for user ann, but this is node n1"},
-		{"key does not match the certificate", take("tls.key", issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime)), "n1", 0, "tls.key does not match the certificate "},
-		{"CA of another cluster", take("ca.crt", issueCertDir(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod"; either the CA is wrong, or that intermediate CA is missing from the certificate file; copy the certificate and the CA certificate from the same directory`},
-		{"expired certificate", nil, "n1", certs.Lifetime + time.Second, "expired on 28 February 2031, 12:00:00 UTC; issue a new certificate with: baton cert issue prod n1"},
+		{
+			"certificate of another node",
+			nil,
+			"n2",
+			0,
+			"is for node n1, but this is node n2; use the files of n2, or issue new ones with: baton cert issue prod n2",
+		},
+		{
+			"user certificate on a node",
+			take("tls.crt", issueCertDir(t, prod, certs.User, "ann", certs.Lifetime)),
+			"n1",
+			0,
+			"is for user ann, but this is node n1",
+		},
+		{
+			"key does not match the certificate",
+			take("tls.key", issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime)),
+			"n1",
+			0,
+			"tls.key does not match the certificate ",
+		},
+		{
+			"CA of another cluster",
+			take("ca.crt", issueCertDir(t, other, certs.Node, "n1", certs.Lifetime)),
+			"n1",
+			0,
+			`but by "baton prod"; either the CA is wrong, or that intermediate CA is missing from the certificate file; copy the certificate and the CA certificate from the same directory`,
+		},
+		{
+			"expired certificate",
+			nil,
+			"n1",
+			certs.Lifetime + time.Second,
+			"expired on 28 February 2031, 12:00:00 UTC; issue a new certificate with: baton cert issue prod n1",
+		},
 		{"expired CA", nil, "n1", certs.AuthorityLifetime + time.Second, "the CA certificate expired on"},
 		{"expired CA next to a valid CA is ignored", put("ca.crt", string(ended)+string(current)), "n1", 0, ""},
 		{"certificate is not valid yet", nil, "n1", -24 * time.Hour, "check this host's clock"},
-		{"node certificate without clientAuth", reissueWithUsage(prod, x509.ExtKeyUsageServerAuth), "n1", 0, "must allow both serverAuth and clientAuth"},
-		{"node certificate without serverAuth", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "n1", 0, "must allow both serverAuth and clientAuth"},
+		{
+			"node certificate without clientAuth",
+			reissueWithUsage(prod, x509.ExtKeyUsageServerAuth),
+			"n1",
+			0,
+			"must allow both serverAuth and clientAuth",
+		},
+		{
+			"node certificate without serverAuth",
+			reissueWithUsage(prod, x509.ExtKeyUsageClientAuth),
+			"n1",
+			0,
+			"must allow both serverAuth and clientAuth",
+		},
 		{"client needs only clientAuth", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "", 0, ""},
 		{"unrestricted key usage is accepted", reissueWithUsage(prod), "n1", 0, ""},
 		{"no certificate in the file", put("tls.crt", "hello"), "n1", 0, "no PEM certificate found"},
-		{"truncated CA file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "ca.crt contains a truncated or damaged PEM block"},
-		{"missing key file", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) }, "n1", 0, "no such file or directory; a TLS directory must contain"},
+		{
+			"truncated CA file",
+			put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"),
+			"n1",
+			0,
+			"ca.crt contains a truncated or damaged PEM block",
+		},
+		{
+			"missing key file",
+			func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) },
+			"n1",
+			0,
+			"no such file or directory; a TLS directory must contain",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := issueCertDir(t, prod, certs.Node, "n1", certs.Lifetime)
@@ -194,16 +248,75 @@ func TestPeerVerification(t *testing.T) {
 	}{
 		{"node to node", n1, certs.RequireNodeCert, n2.NodeClientConfig("n1"), "", ""},
 		{"unexpected server node ID", n1, certs.RequireNodeCert, n2.NodeClientConfig("n3"), "is node n1, expected node n3", "certificate"},
-		{"user is rejected on a node-only port", n1, certs.RequireNodeCert, ann.NodeClientConfig("n1"), "bad certificate", "is for user ann, but this port accepts only nodes"},
+		{
+			"user is rejected on a node-only port",
+			n1,
+			certs.RequireNodeCert,
+			ann.NodeClientConfig("n1"),
+			"bad certificate",
+			"is for user ann, but this port accepts only nodes",
+		},
 		{"user is accepted when a cluster certificate is required", n1, certs.RequireClusterCert, ann.NodeClientConfig(""), "", ""},
-		{"anonymous client is rejected when a certificate is required", n1, certs.RequireClusterCert, nobody.NodeClientConfig(""), "bad certificate", "sent no certificate"},
+		{
+			"anonymous client is rejected when a certificate is required",
+			n1,
+			certs.RequireClusterCert,
+			nobody.NodeClientConfig(""),
+			"bad certificate",
+			"sent no certificate",
+		},
 		{"anonymous client is accepted when a certificate is optional", n1, certs.OptionalCert, nobody.NodeClientConfig(""), "", ""},
-		{"client certificate from another CA", n1, certs.OptionalCert, &tls.Config{InsecureSkipVerify: true, GetClientCertificate: strange.NodeClientConfig("").GetClientCertificate}, "bad certificate", "was not signed by the CA in"},
-		{"server certificate from another CA", strange, certs.OptionalCert, n1.NodeClientConfig(""), "was not signed by the CA in", "certificate"},
-		{"server presents a user certificate", ann, certs.OptionalCert, n1.NodeClientConfig(""), "the server's certificate is invalid", "certificate"},
-		{"expired client certificate", late, certs.RequireNodeCert, brief.NodeClientConfig("n1"), "bad certificate", "the client's certificate expired on 1 March 2026, 12:00:20 UTC"},
-		{"expired server certificate", brief, certs.OptionalCert, late.NodeClientConfig(""), "the server's certificate expired on 1 March 2026, 12:00:20 UTC", "certificate"},
-		{"TLS 1.1", n1, certs.OptionalCert, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS11, MaxVersion: tls.VersionTLS11}, "protocol version", "unsupported versions"},
+		{
+			"client certificate from another CA",
+			n1,
+			certs.OptionalCert,
+			&tls.Config{
+				InsecureSkipVerify:   true,
+				GetClientCertificate: strange.NodeClientConfig("").GetClientCertificate,
+			},
+			"bad certificate",
+			"was not signed by the CA in",
+		},
+		{
+			"server certificate from another CA",
+			strange,
+			certs.OptionalCert,
+			n1.NodeClientConfig(""),
+			"was not signed by the CA in",
+			"certificate",
+		},
+		{
+			"server presents a user certificate",
+			ann,
+			certs.OptionalCert,
+			n1.NodeClientConfig(""),
+			"the server's certificate is invalid",
+			"certificate",
+		},
+		{
+			"expired client certificate",
+			late,
+			certs.RequireNodeCert,
+			brief.NodeClientConfig("n1"),
+			"bad certificate",
+			"the client's certificate expired on 1 March 2026, 12:00:20 UTC",
+		},
+		{
+			"expired server certificate",
+			brief,
+			certs.OptionalCert,
+			late.NodeClientConfig(""),
+			"the server's certificate expired on 1 March 2026, 12:00:20 UTC",
+			"certificate",
+		},
+		{
+			"TLS 1.1",
+			n1,
+			certs.OptionalCert,
+			&tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS11, MaxVersion: tls.VersionTLS11},
+			"protocol version",
+			"unsupported versions",
+		},
 		{"client verifies only the host name", n1, certs.OptionalCert, nobody.ClientConfig(), "", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -242,7 +355,10 @@ func TestPortAcceptsTLSAndPlaintext(t *testing.T) {
 	t.Run("plaintext client gets an error message", func(t *testing.T) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		secure := (&certs.Port{TLS: n1.ServerConfig(certs.RequireNodeCert), Hint: []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nTLS")}).Listen(ln)
+		secure := (&certs.Port{
+			TLS:  n1.ServerConfig(certs.RequireNodeCert),
+			Hint: []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nTLS"),
+		}).Listen(ln)
 		defer secure.Close()
 		go func() {
 			if nc, err := secure.Accept(); err == nil {

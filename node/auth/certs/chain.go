@@ -89,7 +89,9 @@ func (s trustStore) findChain(own []*x509.Certificate, now time.Time) (best []*x
 	}
 	rank := func(chain []*x509.Certificate) int {
 		switch {
-		case !slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return slices.ContainsFunc(s.anchors, c.Equal) }):
+		case !slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
+			return slices.ContainsFunc(s.anchors, c.Equal)
+		}):
 			return 0
 		case slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return now.Before(c.NotBefore) }):
 			return 1
@@ -148,7 +150,12 @@ func (e missingIssuerError) Error() string {
 // verifyChain verifies a certificate chain, leaf first. It does not check names. The error text is
 // a predicate whose subject is the leaf certificate.
 func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage x509.ExtKeyUsage) error {
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: s.roots, Intermediates: newPool(chain[1:]), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}})
+	_, err := chain[0].Verify(x509.VerifyOptions{
+		Roots:         s.roots,
+		Intermediates: newPool(chain[1:]),
+		CurrentTime:   now,
+		KeyUsages:     []x509.ExtKeyUsage{usage},
+	})
 	if err == nil {
 		return nil
 	}
@@ -230,7 +237,9 @@ func verifyBrokerHost(c *x509.Certificate, host string) error {
 	label, domain, _ := strings.Cut(host, ".")
 	usable := *c
 	if strings.Contains(label, "_") || !strings.Contains(domain, ".") {
-		usable.DNSNames = slices.DeleteFunc(slices.Clone(c.DNSNames), func(name string) bool { return strings.HasPrefix(name, "*") })
+		usable.DNSNames = slices.DeleteFunc(slices.Clone(c.DNSNames), func(name string) bool {
+			return strings.HasPrefix(name, "*")
+		})
 	}
 	switch {
 	case usable.VerifyHostname(host) == nil:

@@ -44,11 +44,18 @@ func (p party) keyPEM(t *testing.T) string {
 
 // sign returns a PEM CA certificate for subject that expires the given number of days after start.
 func (p party) sign(t *testing.T, subject party, days time.Duration, changes ...func(*x509.Certificate)) string {
-	c := &x509.Certificate{Subject: pkix.Name{CommonName: subject.name}, NotBefore: start.Add(-10 * day), NotAfter: start.Add(days * day), IsCA: true, BasicConstraintsValid: true}
+	c := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: subject.name},
+		NotBefore:             start.Add(-10 * day),
+		NotAfter:              start.Add(days * day),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+	}
 	for _, change := range changes {
 		change(c)
 	}
-	der, err := x509.CreateCertificate(rand.Reader, c, &x509.Certificate{Subject: pkix.Name{CommonName: p.name}}, subject.key.Public(), p.key)
+	der, err := x509.CreateCertificate(rand.Reader, c, &x509.Certificate{Subject: pkix.Name{CommonName: p.name}},
+		subject.key.Public(), p.key)
 	require.NoError(t, err)
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
@@ -86,21 +93,62 @@ func TestChainInUse(t *testing.T) {
 		{"root above a trusted intermediate", leaf, inter + briefRoot, "root CN=root in ca.crt", ""},
 		{"root only in tls.crt", leaf + inter + briefRoot, inter, "root CN=root in tls.crt", ""},
 		{"unused CAs", leaf + inter + briefOld, briefOld + root, ownLeaf, ""},
-		{"unused CA with the same name", leaf + inter, func() string { x := newParty(t, "root"); return x.sign(t, x, 2) }() + root, ownLeaf, ""},
+		{
+			"unused CA with the same name",
+			leaf + inter,
+			func() string {
+				x := newParty(t, "root")
+				return x.sign(t, x, 2)
+			}() + root,
+			ownLeaf,
+			"",
+		},
 		{"renewed root", leaf + inter + briefRoot, briefRoot + root, ownLeaf, ""},
 		{"renewed root is not trusted yet", leaf + inter + root, briefRoot + inter, "root CN=root in ca.crt", ""},
 		{"renewed intermediate", leaf + briefInter + inter, root, ownLeaf, ""},
 		{"renewed intermediate is not presented", leaf + briefInter, root + inter, "intermediate CN=issuing in tls.crt", ""},
 		{"unneeded cross-certificate", leaf + inter + old.sign(t, r, 2), briefOld + root, ownLeaf, ""},
 		{"needed cross-certificate", leaf + inter + old.sign(t, r, 2), old.sign(t, old, 3000), "intermediate CN=root in tls.crt", ""},
-		{"cross-certificate from an untrusted root", leaf + briefInter + old.sign(t, i, 1000), root, "intermediate CN=issuing in tls.crt", ""},
+		{
+			"cross-certificate from an untrusted root",
+			leaf + briefInter + old.sign(t, i, 1000),
+			root,
+			"intermediate CN=issuing in tls.crt",
+			"",
+		},
 		{"byte order marks", "\ufeff" + leaf + "\ufeff" + inter, "\ufeff" + root, ownLeaf, ""},
 		{"missing intermediate", leaf, root, "", `by "issuing"; either the CA is wrong, or that intermediate CA is missing`},
-		{"expired intermediate", leaf + r.sign(t, i, -1), root, "", `intermediate CA certificate "CN=issuing", which expired on 28 February`},
+		{
+			"expired intermediate",
+			leaf + r.sign(t, i, -1),
+			root,
+			"",
+			`intermediate CA certificate "CN=issuing", which expired on 28 February`,
+		},
 		{"leaf expired with its issuer", i.sign(t, n, -1, asNode) + r.sign(t, i, -1), root, "", `"CN=issuing", which expired`},
-		{"expired root next to an unused one", leaf + inter, r.sign(t, r, -1) + briefOld, "", `root CA certificate "CN=root", which expired`},
-		{"future intermediate", leaf + r.sign(t, i, 9, func(c *x509.Certificate) { c.NotBefore = start.Add(day) }), root, "", `"CN=issuing", which is not valid until`},
-		{"intermediate for servers only", leaf + r.sign(t, i, 9, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), root, "", "(EKU) of its CA lacks clientAuth"},
+		{
+			"expired root next to an unused one",
+			leaf + inter,
+			r.sign(t, r, -1) + briefOld,
+			"",
+			`root CA certificate "CN=root", which expired`,
+		},
+		{
+			"future intermediate",
+			leaf + r.sign(t, i, 9, func(c *x509.Certificate) { c.NotBefore = start.Add(day) }),
+			root,
+			"",
+			`"CN=issuing", which is not valid until`,
+		},
+		{
+			"intermediate for servers only",
+			leaf + r.sign(t, i, 9, func(c *x509.Certificate) {
+				c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+			}),
+			root,
+			"",
+			"(EKU) of its CA lacks clientAuth",
+		},
 		{"truncated intermediate", leaf + inter[:200], root, "", "tls.crt contains a truncated or damaged PEM block"},
 		{"missing URI", i.sign(t, n, 9) + inter, root, "", "subjectAltName=URI:baton://CLUSTER/node/n1"},
 	} {
@@ -196,7 +244,9 @@ func TestMessagingClientsVerifyTheHostOfANode(t *testing.T) {
 	require.NoError(t, err)
 	k := certstest.Keys(t, a, certs.User, "ann")
 	for host, want := range map[string]string{
-		"n1.baton": "", "N1.baton.ns.svc": "", "10.0.0.1": "",
+		"n1.baton":           "",
+		"N1.baton.ns.svc":    "",
+		"10.0.0.1":           "",
 		"n1.baton.other.svc": `valid for "n1.baton, *.mq, *.baton.ns.svc, 10.0.0.1", not for n1.baton.other.svc`,
 		"10.0.0.2":           "baton cert issue prod n1 --san 10.0.0.2",
 		"n1.baton.":          "omit the trailing dot",

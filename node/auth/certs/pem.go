@@ -94,7 +94,8 @@ func (f file) parseCertificates() (list []*x509.Certificate, err error) {
 			if bytes.Contains(block.Bytes[:min(len(block.Bytes), 32)], []byte(oidPKCS7)) { // Microsoft CAs use this label for PKCS#7
 				return nil, f.formatError("a PKCS#7 bundle", ".pem", "openssl pkcs7 -print_certs -in IN -out OUT")
 			}
-			return nil, fmt.Errorf("%s: cannot parse certificate %d: %w; request a new certificate from its issuer", f.path, len(list)+1, err)
+			return nil, fmt.Errorf("%s: cannot parse certificate %d: %w; request a new certificate from its issuer",
+				f.path, len(list)+1, err)
 		}
 		list = append(list, c)
 	}
@@ -222,7 +223,8 @@ func (f file) explainContents(wantKey bool) error {
 	case len(f.blocks()) > 0:
 		found = fmt.Sprintf("a PEM block of type %q", f.blocks()[0].Type)
 	default:
-		return fmt.Errorf("%s: no PEM %s found; the file must contain a line that starts with %s", f.path, want, strings.TrimSpace(pemBegin))
+		return fmt.Errorf("%s: no PEM %s found; the file must contain a line that starts with %s",
+			f.path, want, strings.TrimSpace(pemBegin))
 	}
 	return fmt.Errorf("%s contains %s, but no %s; replace it with the %[3]s file", f.path, found, want)
 }

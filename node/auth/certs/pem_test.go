@@ -35,15 +35,35 @@ func TestUnusableFiles(t *testing.T) {
 		name, damage, reason string
 		convertible          bool
 	}{
-		{"encrypted PKCS#8 key", "openssl pkey -in tls.key -aes256 -passout pass:secret -out k && mv k tls.key", "encrypted private key", true},
-		{"encrypted traditional key", "openssl ec -in tls.key -aes256 -passout pass:secret -out k && mv k tls.key", "encrypted private key", true},
-		{"encrypted DER key", "openssl pkcs8 -topk8 -in tls.key -outform DER -passout pass:secret -out k && mv k tls.key", "encrypted private key in DER", true},
+		{
+			"encrypted PKCS#8 key",
+			"openssl pkey -in tls.key -aes256 -passout pass:secret -out k && mv k tls.key",
+			"encrypted private key",
+			true,
+		},
+		{
+			"encrypted traditional key",
+			"openssl ec -in tls.key -aes256 -passout pass:secret -out k && mv k tls.key",
+			"encrypted private key",
+			true,
+		},
+		{
+			"encrypted DER key",
+			"openssl pkcs8 -topk8 -in tls.key -outform DER -passout pass:secret -out k && mv k tls.key",
+			"encrypted private key in DER",
+			true,
+		},
 		{"DER key", "openssl pkey -in tls.key -outform DER -out k && mv k tls.key", "private key in DER", true},
 		{"DER CA", "openssl x509 -in ca.crt -outform DER -out c && mv c ca.crt", "certificate in DER", true},
 		{"PKCS#12", pkcs12 + " && cp p12 tls.crt && cp p12 tls.key", "PKCS#12", true},
 		{"PKCS#12 without a key file", pkcs12 + " && mv p12 tls.p12 && rm tls.key", "PKCS#12", true},
 		{"legacy PKCS#12", pkcs12 + " -legacy && cp p12 tls.crt", "PKCS#12", true},
-		{"JKS", pkcs12 + " && rm tls.key && keytool -importkeystore -srckeystore p12 -srcstorepass secret -destkeystore tls.key -deststoretype JKS -deststorepass secret", "Java keystore", true},
+		{
+			"JKS",
+			pkcs12 + " && rm tls.key && keytool -importkeystore -srckeystore p12 -srcstorepass secret -destkeystore tls.key -deststoretype JKS -deststorepass secret",
+			"Java keystore",
+			true,
+		},
 		{"PKCS#7", pkcs7 + " && mv p7 tls.crt", "PKCS#7", true},
 		{"PKCS#7 labeled as a certificate", pkcs7 + " && sed s/PKCS7/CERTIFICATE/ p7 > tls.crt", "PKCS#7", true},
 		{"DER PKCS#7", pkcs7 + " -outform DER && mv p7 tls.crt", "PKCS#7", true},
@@ -73,7 +93,13 @@ func TestUnusableFiles(t *testing.T) {
 			}
 			dir := filepath.Join(t.TempDir(), "with space")
 			require.NoError(t, os.Mkdir(dir, 0o700))
-			for name, text := range map[string]string{"tls.crt": leaf + inter, "tls.key": n.keyPEM(t), "ca.crt": root, "leaf": leaf, "inter": inter} {
+			for name, text := range map[string]string{
+				"tls.crt": leaf + inter,
+				"tls.key": n.keyPEM(t),
+				"ca.crt":  root,
+				"leaf":    leaf,
+				"inter":   inter,
+			} {
 				require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 			}
 			run := func(line string) {

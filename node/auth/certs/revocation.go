@@ -19,7 +19,12 @@ const issuedPrefix = "issued "
 // cannot escape a revocation.
 func Describe(c *x509.Certificate) revocation.Certificate {
 	name, _ := NameOf(c)
-	d := revocation.Certificate{Kind: string(name.Kind), Name: name.ID, Serial: fmt.Sprintf("%X", c.SerialNumber), Issued: c.NotBefore}
+	d := revocation.Certificate{
+		Kind:   string(name.Kind),
+		Name:   name.ID,
+		Serial: fmt.Sprintf("%X", c.SerialNumber),
+		Issued: c.NotBefore,
+	}
 	if text, ok := strings.CutPrefix(c.Subject.SerialNumber, issuedPrefix); ok {
 		if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
 			d.Issued = at
@@ -44,7 +49,9 @@ func ParseLeaf(path string, data []byte) (*x509.Certificate, error) {
 }
 
 // Describe describes the certificate in use, which must exist.
-func (k *Keys) Describe() revocation.Certificate { return Describe(k.current.Load().certificate.Leaf) }
+func (k *Keys) Describe() revocation.Certificate {
+	return Describe(k.current.Load().certificate.Leaf)
+}
 
 // CheckCertificate applies [Port.Check] to the client certificate. It returns nil if the client has
 // presented none, or if the handshake has not finished. It may be called from any goroutine.

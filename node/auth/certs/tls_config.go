@@ -23,7 +23,11 @@ type Keys struct {
 // FilesIn returns the paths of tls.crt, tls.key and ca.crt in dir. These are the file names of a
 // Kubernetes TLS Secret.
 func FilesIn(dir string) Files {
-	return Files{Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key"), CA: filepath.Join(dir, "ca.crt")}
+	return Files{
+		Cert: filepath.Join(dir, "tls.crt"),
+		Key:  filepath.Join(dir, "tls.key"),
+		CA:   filepath.Join(dir, "ca.crt"),
+	}
 }
 
 // Open loads and validates certificate files. node is the ID of the node that uses them, or "" for
@@ -83,7 +87,12 @@ const (
 // baseConfig returns the TLS settings shared by clients and servers. Session tickets are disabled,
 // because clients reconnect to a different node after a failover.
 func (k *Keys) baseConfig() *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true, Time: k.now}
+	return &tls.Config{
+		MinVersion:                  tls.VersionTLS12,
+		SessionTicketsDisabled:      true,
+		DynamicRecordSizingDisabled: true,
+		Time:                        k.now,
+	}
 }
 
 // ServerConfig returns the TLS configuration for a listening port of a node.
@@ -125,7 +134,9 @@ func (k *Keys) verifyClient(h *bundle, s tls.ConnectionState, ask ClientAuth) er
 // NodeClientConfig returns a client configuration that accepts only nodes of the cluster, at any
 // address. If id is not empty, it accepts only that node. It is for replication and the admin API.
 func (k *Keys) NodeClientConfig(id string) *tls.Config {
-	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error { return h.verifyNode(s.PeerCertificates[0], id) })
+	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error {
+		return h.verifyNode(s.PeerCertificates[0], id)
+	})
 }
 
 // verifyNode checks that a server certificate belongs to a node of the cluster. If id is not empty, it

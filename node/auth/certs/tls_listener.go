@@ -185,7 +185,12 @@ func (e *HandshakeError) Unwrap() error { return e.Err }
 
 // isDisconnect reports whether a connection has closed, failed or timed out.
 func isDisconnect(err error) bool {
-	return errors.As(err, new(*os.SyscallError)) || slices.ContainsFunc([]error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded},
+	return errors.As(err, new(*os.SyscallError)) || slices.ContainsFunc([]error{
+		io.EOF,
+		io.ErrUnexpectedEOF,
+		net.ErrClosed,
+		os.ErrDeadlineExceeded,
+	},
 		func(end error) bool { return errors.Is(err, end) })
 }
 

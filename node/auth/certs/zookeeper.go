@@ -41,7 +41,9 @@ type ServerHello struct {
 // Accepts reports whether the server names a CA of s as an issuer of client certificates.
 func (h ServerHello) Accepts(s CASet) bool {
 	return slices.ContainsFunc(s, func(c *x509.Certificate) bool {
-		return slices.ContainsFunc(h.acceptableCAs, func(subject []byte) bool { return bytes.Equal(subject, c.RawSubject) })
+		return slices.ContainsFunc(h.acceptableCAs, func(subject []byte) bool {
+			return bytes.Equal(subject, c.RawSubject)
+		})
 	})
 }
 

@@ -38,7 +38,9 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-func (c Config) allowsPlaintext(id listener.ID) bool { return slices.Contains(c.Plain, id.String()) }
+func (c Config) allowsPlaintext(id listener.ID) bool {
+	return slices.Contains(c.Plain, id.String())
+}
 
 // Revocations decides whether a certificate that the cluster's CA has signed is still accepted.
 type Revocations interface {
@@ -149,9 +151,17 @@ func (c *Certificates) PortConfig(id listener.ID, r Revocations) *certs.Port {
 	if id.Spec().WebSocket && ask == certs.OptionalCert {
 		omitCertificateRequestForBrowsers(server)
 	}
-	return &certs.Port{TLS: server, Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(id), Hint: hint, Check: check, HTTPHint: httpHint, Refused: func(remote net.Addr, why error) {
-		c.cfg.Logger.Info("TLS connection rejected", "port", id.String(), "remote", remote, "error", why)
-	}}
+	return &certs.Port{
+		TLS:      server,
+		Cluster:  own.Cluster,
+		Plain:    c.cfg.allowsPlaintext(id),
+		Hint:     hint,
+		Check:    check,
+		HTTPHint: httpHint,
+		Refused: func(remote net.Addr, why error) {
+			c.cfg.Logger.Info("TLS connection rejected", "port", id.String(), "remote", remote, "error", why)
+		},
+	}
 }
 
 // WrapListener adds TLS to a listener, if TLS is enabled.

@@ -27,7 +27,8 @@ func TestPlainAffectsOnlyNamedPorts(t *testing.T) {
 		}
 		c := &Certificates{cfg: cfg, keys: keys}
 		for _, port := range listener.All() {
-			require.Equal(t, slices.Contains(cfg.Plain, port.String()), c.PortConfig(port, acceptAll{}).Plain, "%s with --plain %v", port, cfg.Plain)
+			require.Equal(t, slices.Contains(cfg.Plain, port.String()), c.PortConfig(port, acceptAll{}).Plain,
+				"%s with --plain %v", port, cfg.Plain)
 		}
 		require.Equal(t, cfg.Plain, c.Describe("").Plain)
 	}
@@ -54,7 +55,11 @@ func TestPlainAdminReachesAllPeers(t *testing.T) {
 
 func TestExpiryCoversZooKeeperCertificate(t *testing.T) {
 	a := certstest.Authority(t, "prod", time.Now())
-	cfg := Config{Node: "n1", Dir: certstest.TempDir(t, a, certs.Node, "n1", time.Now(), certs.Lifetime), ZKDir: certstest.TempDir(t, a, certs.User, "zk", time.Now(), time.Hour)}
+	cfg := Config{
+		Node:  "n1",
+		Dir:   certstest.TempDir(t, a, certs.Node, "n1", time.Now(), certs.Lifetime),
+		ZKDir: certstest.TempDir(t, a, certs.User, "zk", time.Now(), time.Hour),
+	}
 	c, err := Open(cfg)
 	require.NoError(t, err)
 	require.Equal(t, certs.FilesIn(cfg.ZKDir).Cert, c.Describe("").File)

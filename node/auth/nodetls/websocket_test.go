@@ -13,7 +13,10 @@ func TestOnlyBrowsersGetNoCertificateRequest(t *testing.T) {
 	}}
 	omitCertificateRequestForBrowsers(server)
 	clientAuth := func(protocol string, suite uint16) tls.ClientAuthType {
-		c, err := server.GetConfigForClient(&tls.ClientHelloInfo{SupportedProtos: []string{protocol}, CipherSuites: []uint16{suite}})
+		c, err := server.GetConfigForClient(&tls.ClientHelloInfo{
+			SupportedProtos: []string{protocol},
+			CipherSuites:    []uint16{suite},
+		})
 		require.NoError(t, err)
 		return c.ClientAuth
 	}

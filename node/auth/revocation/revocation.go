@@ -108,7 +108,8 @@ func (l List) Check(c Certificate) error {
 		}
 		at := e.RevokedAt.UTC().Format(time.RFC3339)
 		if e.Removed {
-			return fmt.Errorf("the certificate was revoked at %s, when node %s was removed; issue a new one with baton cert issue", at, e.Name)
+			return fmt.Errorf("the certificate was revoked at %s, when node %s was removed; issue a new one with baton cert issue",
+				at, e.Name)
 		}
 		return fmt.Errorf("the certificate was revoked at %s; issue a new one with baton cert issue", at)
 	}

@@ -16,7 +16,11 @@ import (
 var t0 = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
 
 func TestCheck(t *testing.T) {
-	l := List{Entries: []Entry{{Kind: User, Name: "ann", RevokedAt: t0}, {Serial: "A1", RevokedAt: t0}, {Kind: User, Name: "bob", Serial: "B2", RevokedAt: t0}}}
+	l := List{Entries: []Entry{
+		{Kind: User, Name: "ann", RevokedAt: t0},
+		{Serial: "A1", RevokedAt: t0},
+		{Kind: User, Name: "bob", Serial: "B2", RevokedAt: t0},
+	}}
 	later := t0.Add(time.Nanosecond)
 	for c, revoked := range map[Certificate]bool{
 		{User, "ann", "1", t0}:     true,
@@ -33,8 +37,18 @@ func TestCheck(t *testing.T) {
 }
 
 func TestParseSerial(t *testing.T) {
-	for text, want := range map[string]string{"0a1f": "A1F", "serial=0A1F\n": "A1F", "00:0a:1f": "A1F", "0xa1f": "A1F", "00": "0",
-		"": "", "0x": "", "-1": "", "g": "", strings.Repeat("1", 65): ""} {
+	for text, want := range map[string]string{
+		"0a1f":                  "A1F",
+		"serial=0A1F\n":         "A1F",
+		"00:0a:1f":              "A1F",
+		"0xa1f":                 "A1F",
+		"00":                    "0",
+		"":                      "",
+		"0x":                    "",
+		"-1":                    "",
+		"g":                     "",
+		strings.Repeat("1", 65): "",
+	} {
 		got, err := ParseSerial(text)
 		assert.Equal(t, want, got, text)
 		assert.Equal(t, want == "", err != nil, text)
@@ -47,7 +61,12 @@ func TestMergeConverges(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	random := func() (l List) {
 		for range r.IntN(6) {
-			l.Entries = append(l.Entries, Entry{Kind: User, Name: fmt.Sprint(r.IntN(3)), Serial: []string{"", "1", "2"}[r.IntN(3)], RevokedAt: t0.Add(time.Duration(r.IntN(4)))})
+			l.Entries = append(l.Entries, Entry{
+				Kind:      User,
+				Name:      fmt.Sprint(r.IntN(3)),
+				Serial:    []string{"", "1", "2"}[r.IntN(3)],
+				RevokedAt: t0.Add(time.Duration(r.IntN(4))),
+			})
 		}
 		return l
 	}
@@ -67,8 +86,12 @@ func TestWithMembership(t *testing.T) {
 	l := List{}.WithMembership(Membership{"c", 5, 0, []string{"n1", "n2"}}, t0)
 	n2 := Certificate{Node, "n2", "1", t0}
 	onlyN1 := []string{"n1"}
-	for name, m := range map[string]Membership{"outdated": {"c", 4, 0, onlyN1}, "same version": {"c", 5, 0, onlyN1},
-		"forced recovery": {"c", 6, 9, onlyN1}, "other cluster": {"d", 6, 0, onlyN1}} {
+	for name, m := range map[string]Membership{
+		"outdated":        {"c", 4, 0, onlyN1},
+		"same version":    {"c", 5, 0, onlyN1},
+		"forced recovery": {"c", 6, 9, onlyN1},
+		"other cluster":   {"d", 6, 0, onlyN1},
+	} {
 		assert.NoError(t, l.WithMembership(m, t0).Check(n2), name)
 	}
 	readded := l.WithMembership(Membership{"c", 6, 0, onlyN1}, t0).WithMembership(Membership{"c", 7, 0, []string{"n1", "n2"}}, t0.Add(time.Hour))

@@ -69,7 +69,8 @@ func (v *Revoker) completeEntry(r adminapi.Revoke) (e revocation.Entry, err erro
 		return e, fmt.Errorf("node %s does not use TLS, so it accepts no certificates", v.cfg.Node)
 	}
 	if own, _ := v.cfg.Keys.Name(); r.Cluster != "" && r.Cluster != own.Cluster {
-		return e, fmt.Errorf("the certificate belongs to cluster %q, but this is cluster %q; select the cluster with --cluster", r.Cluster, own.Cluster)
+		return e, fmt.Errorf("the certificate belongs to cluster %q, but this is cluster %q; select the cluster with --cluster",
+			r.Cluster, own.Cluster)
 	}
 	// Certificates carry the time of the operator's clock, so the later of the two clocks applies.
 	e = revocation.Entry{Kind: r.Kind, Name: r.Name, RevokedAt: time.Now().UTC()}

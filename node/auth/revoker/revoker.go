@@ -267,7 +267,12 @@ func membershipOf(c *group.ClusterData) revocation.Membership {
 		nodes = slices.AppendSeq(nodes, maps.Keys(c.Outgoing.Members))
 	}
 	slices.Sort(nodes)
-	return revocation.Membership{ClusterID: c.ClusterID, Version: c.MembershipVersion, ForcedEpoch: c.Forced.Epoch, Nodes: slices.Compact(nodes)}
+	return revocation.Membership{
+		ClusterID:   c.ClusterID,
+		Version:     c.MembershipVersion,
+		ForcedEpoch: c.Forced.Epoch,
+		Nodes:       slices.Compact(nodes),
+	}
 }
 
 // apply merges a list into the enforced one, closes the affected connections, and returns the result.

@@ -36,8 +36,11 @@ func TestDamageDoesNotAlterTheRevocationFile(t *testing.T) {
 
 func TestRevocationClosesTheConnectionToTheLeader(t *testing.T) {
 	var calls []string
-	v := New(Config{Events: events.New("n1", 8, nil),
-		CloseRejected: func() { calls = append(calls, "close") }, OnDigest: func() { calls = append(calls, "publish") }})
+	v := New(Config{
+		Events:        events.New("n1", 8, nil),
+		CloseRejected: func() { calls = append(calls, "close") },
+		OnDigest:      func() { calls = append(calls, "publish") },
+	})
 	conn, _ := net.Pipe()
 	leader := revocation.Certificate{Kind: revocation.Node, Name: "n2"}
 	require.NoError(t, v.CheckLeader(conn, leader))

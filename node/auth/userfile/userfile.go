@@ -61,6 +61,11 @@ func (f *File) Describe() *adminapi.Users {
 		return nil
 	}
 	u := f.auth.Users()
-	return &adminapi.Users{Digest: u.Digest, Count: len(u.List), Refused: f.auth.RefusedLogins(), Problem: f.reloadErr.Get(),
-		Anonymous: u.AnonymousAccess()}
+	return &adminapi.Users{
+		Digest:    u.Digest,
+		Count:     len(u.List),
+		Refused:   f.auth.RefusedLogins(),
+		Problem:   f.reloadErr.Get(),
+		Anonymous: u.AnonymousAccess(),
+	}
 }

@@ -27,8 +27,14 @@ func TestReloadNeverGivesUpAccess(t *testing.T) {
 	old, err := zkclient.ParsePasswords("old:secret")
 	require.NoError(t, err)
 	file, zk := "new:secret", &fakeZooKeeper{passwords: old}
-	z := New(Config{Read: func() (string, error) { return file, nil }, Client: zk, Group: zk, Timeout: time.Minute,
-		Leads: func() bool { return false }, Events: events.New("n1", 8, nil)})
+	z := New(Config{
+		Read:    func() (string, error) { return file, nil },
+		Client:  zk,
+		Group:   zk,
+		Timeout: time.Minute,
+		Leads:   func() bool { return false },
+		Events:  events.New("n1", 8, nil),
+	})
 	z.check(t.Context())
 	require.Equal(t, []string{"old"}, z.Describe().Users)
 	require.Contains(t, z.Describe().Problem, "keep the previous password")

@@ -19,8 +19,10 @@ const (
 
 // kindNames holds ActiveMQ's name for each kind of destination that has advisories.
 var kindNames = map[destination.Kind]string{
-	destination.Queue: "Queue", destination.Topic: "Topic",
-	destination.RemoteTempQueue: "TempQueue", destination.RemoteTempTopic: "TempTopic",
+	destination.Queue:           "Queue",
+	destination.Topic:           "Topic",
+	destination.RemoteTempQueue: "TempQueue",
+	destination.RemoteTempTopic: "TempTopic",
 }
 
 // IsTopic reports whether d is an advisory topic, or a pattern that starts with [Prefix]. A broader
@@ -56,7 +58,11 @@ type Origin struct{ Name, ID, URL string }
 
 // Headers returns the message properties that describe o.
 func (o Origin) Headers() []record.HeaderField {
-	return []record.HeaderField{{Name: "originBrokerName", Value: o.Name}, {Name: "originBrokerId", Value: o.ID}, {Name: "originBrokerURL", Value: o.URL}}
+	return []record.HeaderField{
+		{Name: "originBrokerName", Value: o.Name},
+		{Name: "originBrokerId", Value: o.ID},
+		{Name: "originBrokerURL", Value: o.URL},
+	}
 }
 
 // body is the JSON form of OpenWire's DestinationInfo command.
@@ -86,10 +92,19 @@ func (e Event) Message(id string, from Origin) *record.Message {
 		b.Info.OperationType = 1
 	}
 	text, _ := json.Marshal(b) // strings and numbers always marshal
-	return &record.Message{ID: id, Transient: true, Body: text, Headers: append([]record.HeaderField{
-		{Name: jms.HeaderDestination, Value: destination.Destination{Kind: destination.Topic, Name: e.Topic()}.String()},
-		{Name: jms.HeaderType, Value: Type}, {Name: jms.HeaderTransformation, Value: "jms-advisory-json"},
-	}, from.Headers()...)}
+	return &record.Message{
+		ID:        id,
+		Transient: true,
+		Body:      text,
+		Headers: append([]record.HeaderField{
+			{
+				Name:  jms.HeaderDestination,
+				Value: destination.Destination{Kind: destination.Topic, Name: e.Topic()}.String(),
+			},
+			{Name: jms.HeaderType, Value: Type},
+			{Name: jms.HeaderTransformation, Value: "jms-advisory-json"},
+		}, from.Headers()...),
+	}
 }
 
 // EventOf reverses [Event.Message]. The result is undefined for any other message.

@@ -453,8 +453,14 @@ func (l *Log) readRecord(at record.Position) (record.Enqueue, error) {
 // Term returns a leadership term that uses this log, for the tests of a single feature. The term and the
 // log are closed when the test ends.
 func (l *Log) Term(t testing.TB) *term.Term {
-	tm := term.New(term.Config{Proposer: l, Store: storage.NewReader(func() storage.Index { return l }, l, func() {}), IDPrefix: "test-",
-		OnFailure: func(err error) { t.Error(err) }, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+	tm := term.New(term.Config{
+		Proposer:  l,
+		Store:     storage.NewReader(func() storage.Index { return l }, l, func() {}),
+		IDPrefix:  "test-",
+		OnFailure: func(err error) { t.Error(err) },
+		Now:       time.Now,
+		Logger:    slog.New(slog.DiscardHandler),
+	})
 	l.mu.Lock()
 	l.brokers++
 	l.mu.Unlock()

@@ -26,8 +26,12 @@ const (
 
 // prefixes holds the STOMP prefix of each Kind.
 var prefixes = [...]string{
-	Queue: "/queue/", Topic: "/topic/", TempQueue: "/temp-queue/", TempTopic: "/temp-topic/",
-	RemoteTempQueue: "/remote-temp-queue/", RemoteTempTopic: "/remote-temp-topic/",
+	Queue:           "/queue/",
+	Topic:           "/topic/",
+	TempQueue:       "/temp-queue/",
+	TempTopic:       "/temp-topic/",
+	RemoteTempQueue: "/remote-temp-queue/",
+	RemoteTempTopic: "/remote-temp-topic/",
 }
 
 // Limits on destinations.

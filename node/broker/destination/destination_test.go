@@ -13,22 +13,29 @@ import (
 func TestAppend(t *testing.T) {
 	type D = destination.Destination
 	for text, want := range map[string][]D{
-		"/queue/a":                      {{Kind: destination.Queue, Name: "a"}},
-		" /queue/a ":                    {{Kind: destination.Queue, Name: "a"}},
-		"/queue/a/b c":                  {{Kind: destination.Queue, Name: "a/b c"}},
-		"/queue//":                      {{Kind: destination.Queue, Name: "/"}},
-		"/queue/ä.*x":                   {{Kind: destination.Queue, Name: "ä.*x"}},
-		"/queue/a.*":                    {{Kind: destination.Queue, Name: "a.*", Pattern: true}},
-		"/topic/*":                      {{Kind: destination.Topic, Name: "*", Pattern: true}},
-		"/topic/*.b.>":                  {{Kind: destination.Topic, Name: "*.b.>", Pattern: true}},
-		"/topic/a.*.>.>.>":              {{Kind: destination.Topic, Name: "a.*.>", Pattern: true}},
-		"/topic/>":                      {{Kind: destination.Topic, Name: ">", Pattern: true}},
-		"/queue/>a":                     {{Kind: destination.Queue, Name: ">a"}},
-		"/queue/a,/topic/b , /queue/c":  {{Kind: destination.Queue, Name: "a"}, {Kind: destination.Topic, Name: "b"}, {Kind: destination.Queue, Name: "c"}},
-		"/queue/a,/queue/a,/topic/a":    {{Kind: destination.Queue, Name: "a"}, {Kind: destination.Topic, Name: "a"}},
-		"a":                             {{Kind: destination.Queue, Name: "a"}},
-		"queue/a":                       {{Kind: destination.Queue, Name: "queue/a"}},
-		"/topic/a,b.>":                  {{Kind: destination.Topic, Name: "a"}, {Kind: destination.Queue, Name: "b.>", Pattern: true}},
+		"/queue/a":         {{Kind: destination.Queue, Name: "a"}},
+		" /queue/a ":       {{Kind: destination.Queue, Name: "a"}},
+		"/queue/a/b c":     {{Kind: destination.Queue, Name: "a/b c"}},
+		"/queue//":         {{Kind: destination.Queue, Name: "/"}},
+		"/queue/ä.*x":      {{Kind: destination.Queue, Name: "ä.*x"}},
+		"/queue/a.*":       {{Kind: destination.Queue, Name: "a.*", Pattern: true}},
+		"/topic/*":         {{Kind: destination.Topic, Name: "*", Pattern: true}},
+		"/topic/*.b.>":     {{Kind: destination.Topic, Name: "*.b.>", Pattern: true}},
+		"/topic/a.*.>.>.>": {{Kind: destination.Topic, Name: "a.*.>", Pattern: true}},
+		"/topic/>":         {{Kind: destination.Topic, Name: ">", Pattern: true}},
+		"/queue/>a":        {{Kind: destination.Queue, Name: ">a"}},
+		"/queue/a,/topic/b , /queue/c": {
+			{Kind: destination.Queue, Name: "a"},
+			{Kind: destination.Topic, Name: "b"},
+			{Kind: destination.Queue, Name: "c"},
+		},
+		"/queue/a,/queue/a,/topic/a": {{Kind: destination.Queue, Name: "a"}, {Kind: destination.Topic, Name: "a"}},
+		"a":                          {{Kind: destination.Queue, Name: "a"}},
+		"queue/a":                    {{Kind: destination.Queue, Name: "queue/a"}},
+		"/topic/a,b.>": {
+			{Kind: destination.Topic, Name: "a"},
+			{Kind: destination.Queue, Name: "b.>", Pattern: true},
+		},
 		"/temp-queue/x":                 {{Kind: destination.TempQueue, Name: "x"}},
 		"/temp-topic/x":                 {{Kind: destination.TempTopic, Name: "x"}},
 		"/remote-temp-queue/ID:x-1:2:3": {{Kind: destination.RemoteTempQueue, Name: "ID:x-1:2:3"}},
@@ -186,7 +193,9 @@ func TestMatchesPatterns(t *testing.T) {
 
 func TestLabel(t *testing.T) {
 	for name, want := range map[string]string{
-		"q": "q", destination.Level("q", 9): "q", destination.Schedule: "(schedule)",
+		"q":                       "q",
+		destination.Level("q", 9): "q",
+		destination.Schedule:      "(schedule)",
 		destination.Level(destination.Durable("app", "s", 7), 9): "durable:app:s",
 	} {
 		require.Equal(t, want, destination.Label(name))

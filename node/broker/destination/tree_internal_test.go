@@ -16,9 +16,19 @@ func TestSearchSkipsUnrelatedNames(t *testing.T) {
 	for _, name := range names {
 		tree.Add(name, name)
 	}
-	for pattern, matches := range map[string]int{"app.*.out": 1, "*.*.out": 1, "*.q7.>": 3, "*.refunds": 0, "tenant7.*.in": 0, "app.q7.*": 2} {
+	for pattern, matches := range map[string]int{
+		"app.*.out":    1,
+		"*.*.out":      1,
+		"*.q7.>":       3,
+		"*.refunds":    0,
+		"tenant7.*.in": 0,
+		"app.q7.*":     2,
+	} {
 		found := 0
-		s := tree.newSearch(pattern, func(string) bool { found++; return true })
+		s := tree.newSearch(pattern, func(string) bool {
+			found++
+			return true
+		})
 		s.visit(&tree.root)
 		require.Equal(t, matches, found, pattern)
 		require.Less(t, s.visited, 10, pattern)

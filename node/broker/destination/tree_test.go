@@ -52,8 +52,12 @@ func TestTreesAgreeWithMatches(t *testing.T) {
 		}
 		n := path("", "a", "b", "c", "")
 		p := path(">", "a", "b", "*")
-		require.Equal(t, filter(allNames, func(n string) bool { return destination.Matches(p, n) }), slices.Sorted(names.Matching(p)), p)
-		require.Equal(t, filter(allPatterns, func(p string) bool { return destination.Matches(p, n) }), slices.Sorted(patterns.PatternsMatching(n)), n)
+		require.Equal(t, filter(allNames, func(n string) bool {
+			return destination.Matches(p, n)
+		}), slices.Sorted(names.Matching(p)), p)
+		require.Equal(t, filter(allPatterns, func(p string) bool {
+			return destination.Matches(p, n)
+		}), slices.Sorted(patterns.PatternsMatching(n)), n)
 	}
 	require.Equal(t, len(allNames), names.Len())
 	require.Equal(t, len(allPatterns), patterns.Len())

@@ -11,8 +11,16 @@ import (
 )
 
 func TestEnvelopeStoredFormat(t *testing.T) {
-	e := jms.Envelope{Kind: jms.TextMessage, Compressed: true, Extra: primitive.Map{{Name: "url", Value: "u"}}, Properties: []byte{0, 0, 0, 0}}
-	stored := []record.HeaderField{{Name: "baton-openwire", Value: "\x1c\x03\x00\x00\x00\x01\x00\x03url\x09\x00\x01u\x00\x00\x00\x00"}}
+	e := jms.Envelope{
+		Kind:       jms.TextMessage,
+		Compressed: true,
+		Extra:      primitive.Map{{Name: "url", Value: "u"}},
+		Properties: []byte{0, 0, 0, 0},
+	}
+	stored := []record.HeaderField{{
+		Name:  "baton-openwire",
+		Value: "\x1c\x03\x00\x00\x00\x01\x00\x03url\x09\x00\x01u\x00\x00\x00\x00",
+	}}
 	require.Equal(t, stored, e.AppendHeaders(nil))
 	require.Equal(t, e, jms.EnvelopeOf(stored))
 }

@@ -95,7 +95,10 @@ func PlainHeaders(m *record.Message) []record.HeaderField {
 	properties, _ := primitive.ParseMap(EnvelopeOf(m.Headers).Properties)
 	for _, e := range properties {
 		if !slices.Contains(reservedHeaders, e.Name) && !hasHeader(headers[:fields], e.Name) {
-			headers = append(headers, record.HeaderField{Name: validText(e.Name), Value: validText(FormatValue(e.Value))})
+			headers = append(headers, record.HeaderField{
+				Name:  validText(e.Name),
+				Value: validText(FormatValue(e.Value)),
+			})
 		}
 	}
 	return headers

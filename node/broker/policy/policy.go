@@ -105,7 +105,10 @@ type ActiveAlarm struct {
 // its number of consumers.
 func (a Alarm) Evaluate(messages uint64, oldest time.Duration, consumers int) (list []ActiveAlarm) {
 	if a.Messages > 0 && messages > uint64(a.Messages) {
-		list = append(list, ActiveAlarm{Kind: "messages", Text: fmt.Sprintf("has %d messages (alarm threshold %d)", messages, a.Messages)})
+		list = append(list, ActiveAlarm{
+			Kind: "messages",
+			Text: fmt.Sprintf("has %d messages (alarm threshold %d)", messages, a.Messages),
+		})
 	}
 	if a.Oldest > 0 && messages > 0 && oldest > a.Oldest {
 		list = append(list, ActiveAlarm{Kind: "oldest", Text: fmt.Sprintf("has messages older than %s", a.Oldest)})
@@ -120,7 +123,13 @@ func (a Alarm) Evaluate(messages uint64, oldest time.Duration, consumers int) (l
 // defaults, except that a NACK redelivers the message instead of dead-lettering it.
 func Default() Policy {
 	return Policy{
-		Redelivery: Redelivery{Max: 6, Delay: time.Second, Multiplier: 1, MaxDelay: time.Minute, Nack: NackRedeliver},
+		Redelivery: Redelivery{
+			Max:        6,
+			Delay:      time.Second,
+			Multiplier: 1,
+			MaxDelay:   time.Minute,
+			Nack:       NackRedeliver,
+		},
 		DeadLetter: DeadLetter{Queue: "DLQ", Expired: true},
 		Limits:     Limits{Wait: 30 * time.Second},
 

@@ -29,12 +29,19 @@ func TestPackageDocExampleParses(t *testing.T) {
 	table, err := parse(t, text.String())
 	require.NoError(t, err)
 	require.Equal(t, policy.Policy{
-		Redelivery: policy.Redelivery{Max: 6, Delay: time.Second, Multiplier: 2, MaxDelay: time.Minute, Nack: policy.NackRedeliver},
-		DeadLetter: policy.DeadLetter{Queue: "DLQ.orders", Expired: true},
-		Expiry:     policy.Expiry{Default: 24 * time.Hour, Max: 48 * time.Hour},
-		Limits:     policy.Limits{Messages: 1000000, Bytes: 10 << 30, MessageSize: 1 << 20, Wait: 30 * time.Second},
-		Alarm:      policy.Alarm{Messages: 10000, Oldest: 5 * time.Minute, NoConsumer: true},
-		Prefetch:   100, JMSPrefetch: 100,
+		Redelivery: policy.Redelivery{
+			Max:        6,
+			Delay:      time.Second,
+			Multiplier: 2,
+			MaxDelay:   time.Minute,
+			Nack:       policy.NackRedeliver,
+		},
+		DeadLetter:  policy.DeadLetter{Queue: "DLQ.orders", Expired: true},
+		Expiry:      policy.Expiry{Default: 24 * time.Hour, Max: 48 * time.Hour},
+		Limits:      policy.Limits{Messages: 1000000, Bytes: 10 << 30, MessageSize: 1 << 20, Wait: 30 * time.Second},
+		Alarm:       policy.Alarm{Messages: 10000, Oldest: 5 * time.Minute, NoConsumer: true},
+		Prefetch:    100,
+		JMSPrefetch: 100,
 
 		SlowSubscriber: policy.Default().SlowSubscriber,
 	}, table.Lookup(destination.Queue, "orders.eu"))
@@ -112,7 +119,11 @@ destinations:
 	for name, want := range map[string]struct {
 		queue    string
 		messages int64
-	}{"a": {"orders.failed", 10}, "b": {"orders.failed", 7}, "c": {"n1", 10}} {
+	}{
+		"a": {"orders.failed", 10},
+		"b": {"orders.failed", 7},
+		"c": {"n1", 10},
+	} {
 		p := table.Lookup(destination.Queue, name)
 		require.Equal(t, want.queue, p.DeadLetter.Queue, name)
 		require.Equal(t, policy.Limits{Messages: want.messages, Bytes: 500e6, Wait: 30 * time.Second}, p.Limits, name)
@@ -134,7 +145,14 @@ func TestInvalidSlowSubscriberPolicy(t *testing.T) {
 
 func TestRedeliveryDelay(t *testing.T) {
 	r := policy.Redelivery{Max: 3, Delay: time.Second, Multiplier: 2, MaxDelay: 5 * time.Second}
-	for n, want := range []time.Duration{0: time.Second, 1: time.Second, 2: 2 * time.Second, 3: 4 * time.Second, 4: 5 * time.Second, 5: 5 * time.Second} {
+	for n, want := range []time.Duration{
+		0: time.Second,
+		1: time.Second,
+		2: 2 * time.Second,
+		3: 4 * time.Second,
+		4: 5 * time.Second,
+		5: 5 * time.Second,
+	} {
 		require.Equal(t, want, r.DelayOf(uint32(n)), n)
 	}
 	require.Equal(t, 5*time.Second, r.DelayOf(1<<32-1))

@@ -139,7 +139,10 @@ func cycleError(path []*Target) error {
 			first = i
 		}
 	}
-	return strictyaml.LineError{Line: cycle[first].rule.line, Err: CycleError{targets: slices.Concat(cycle[first:], cycle[:first])}}
+	return strictyaml.LineError{
+		Line: cycle[first].rule.line,
+		Err:  CycleError{targets: slices.Concat(cycle[first:], cycle[:first])},
+	}
 }
 
 // CycleError means that the routes would forward a message forever.
@@ -153,5 +156,6 @@ func (e CycleError) Error() string {
 	for _, t := range e.targets {
 		hops = append(hops, fmt.Sprintf("%s -> %s%s", t.rule.from, t.template, t.rule.location(e.OmitLines)))
 	}
-	return fmt.Sprintf("routing cycle: %s: a message would be forwarded forever; remove a target or narrow a source", strings.Join(hops, ", "))
+	return fmt.Sprintf("routing cycle: %s: a message would be forwarded forever; remove a target or narrow a source",
+		strings.Join(hops, ", "))
 }

@@ -97,6 +97,7 @@ func TestFanOutIsBounded(t *testing.T) {
 		doubling = append(doubling, fmt.Sprintf("from: /queue/%d.>, to: ['/queue/%d.a.{name}', '/queue/%[2]d.b.{name}']", i, i+1))
 	}
 	table := parse(t, doubling...)
-	_, err := new(route.Resolver).Resolve(table, []destination.Destination{{Kind: destination.Queue, Name: "0.x"}}, environment{table: table})
+	_, err := new(route.Resolver).Resolve(table, []destination.Destination{{Kind: destination.Queue, Name: "0.x"}},
+		environment{table: table})
 	require.ErrorContains(t, err, "more than 100000 destinations")
 }

@@ -129,7 +129,8 @@ func parseDestination(text string) (destination.Destination, error) {
 
 func parseSource(text string) (destination.Destination, error) {
 	if strings.Contains(text, placeholder) {
-		return destination.Destination{}, fmt.Errorf("invalid source %q: only a target can contain %s; use the wildcards * and >", text, placeholder)
+		return destination.Destination{}, fmt.Errorf("invalid source %q: only a target can contain %s; use the wildcards * and >",
+			text, placeholder)
 	}
 	return parseDestination(text)
 }

@@ -63,7 +63,8 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 			deliver, forwarded = r.applyRules(t, d, env)
 		}
 		if len(r.hops) > hopsMax {
-			return nil, fmt.Errorf("%w: the routes would copy the message from %s to more than %d destinations; remove chained routes", destination.ErrInvalid, to[0], hopsMax)
+			return nil, fmt.Errorf("%w: the routes would copy the message from %s to more than %d destinations; remove chained routes",
+				destination.ErrInvalid, to[0], hopsMax)
 		}
 		r.hops[i].Deliver, r.hops[i].Forwarded = deliver, forwarded
 	}

@@ -77,7 +77,10 @@ func newTable(rules []*rule) *Table {
 // defaultRule is ActiveMQ's default virtual topic.
 var defaultRule = func() *rule {
 	r := &rule{from: destination.Destination{Kind: destination.Topic, Pattern: true, Name: "VirtualTopic.>"}}
-	t := &Target{rule: r, template: destination.Destination{Kind: destination.Queue, Pattern: true, Name: "Consumer.*." + placeholder}}
+	t := &Target{
+		rule:     r,
+		template: destination.Destination{Kind: destination.Queue, Pattern: true, Name: "Consumer.*." + placeholder},
+	}
 	t.compileGroup()
 	r.targets = []*Target{t}
 	return r

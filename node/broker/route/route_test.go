@@ -40,10 +40,17 @@ routes:
 default-virtual-topics: false
 `))
 	require.NoError(t, err)
-	require.Equal(t, []string{`/queue/in -> /queue/a, /topic/b if "amount > 100" (forward-only)`, "/topic/vt.> -> /queue/P.*.{name} (selector-aware)"}, table.Describe())
+	require.Equal(t, []string{
+		`/queue/in -> /queue/a, /topic/b if "amount > 100" (forward-only)`,
+		"/topic/vt.> -> /queue/P.*.{name} (selector-aware)",
+	}, table.Describe())
 	require.Empty(t, table.Warnings())
 
-	for text, want := range map[string]bool{"id: n1": true, "routes: []\ndefault-virtual-topics: true": true, "default-virtual-topics: false": false} {
+	for text, want := range map[string]bool{
+		"id: n1": true,
+		"routes: []\ndefault-virtual-topics: true": true,
+		"default-virtual-topics: false":            false,
+	} {
 		table, err := route.Parse([]byte(text))
 		require.NoError(t, err)
 		require.Equal(t, want, slices.Equal(table.Describe(), route.Default().Describe()), text)
@@ -86,7 +93,10 @@ func TestCyclesAreRejected(t *testing.T) {
 	for want, routes := range map[string][]string{
 		"line 2: routing cycle: /queue/a -> /queue/a (line 2):": {"from: /queue/a, to: [/queue/b, /queue/a]"},
 		"line 3: routing cycle: /queue/a -> /topic/b (line 3), /topic/b -> /queue/a (line 4):": {
-			"from: /queue/in, to: [/topic/b]", "from: /queue/a, to: [/topic/b]", "from: /topic/b, to: [{destination: /queue/a, selector: x = 1}]"},
+			"from: /queue/in, to: [/topic/b]",
+			"from: /queue/a, to: [/topic/b]",
+			"from: /topic/b, to: [{destination: /queue/a, selector: x = 1}]",
+		},
 		"/queue/a.> -> /queue/a.audit (line 2):":     {"from: /queue/a.>, to: [/queue/a.audit]"},
 		"/queue/> -> /queue/copy.{name} (line 2):":   {"from: /queue/>, to: ['/queue/copy.{name}']"},
 		"/queue/a.> -> /queue/{name}.copy (line 2):": {"from: /queue/a.>, to: ['/queue/{name}.copy']"},
@@ -168,16 +178,28 @@ func TestGroups(t *testing.T) {
 		require.Len(t, groups, 1, queue)
 		require.Equal(t, []string{queue, topic}, []string{groups[0].Queue, groups[0].Topic})
 	}
-	for _, queue := range []string{"Consumer.A", "Consumer.A.Orders", "Consumer.A.B.VirtualTopic.X", "X.Consumer.A.VirtualTopic.X", ">", "*.A.VirtualTopic.X",
-		"P.a.vt.x.end", "P.a.b.vt.x", "Q.a.vt.x.y", "Q.a.other.>", "S_*", "S_>", "S_*.>", "R.*", "R.>", "R.a.b"} {
+	for _, queue := range []string{
+		"Consumer.A", "Consumer.A.Orders", "Consumer.A.B.VirtualTopic.X",
+		"X.Consumer.A.VirtualTopic.X", ">", "*.A.VirtualTopic.X",
+		"P.a.vt.x.end", "P.a.b.vt.x", "Q.a.vt.x.y", "Q.a.other.>", "S_*", "S_>", "S_*.>", "R.*",
+		"R.>", "R.a.b",
+	} {
 		require.Empty(t, table.Groups(queue), queue)
 	}
 }
 
 func TestUsesSelectorOf(t *testing.T) {
 	table := parse(t, "from: /topic/sa.>, to: ['/queue/S.*.{name}'], selector-aware: true")
-	for name, want := range map[string]bool{"S.g.sa.x": true, "S.g.sa.>": true, "S.*.sa.x": true, ">": true,
-		"S.g.other": false, "other.>": false, "/topic/S.g.sa.x": false, "Consumer.g.VirtualTopic.x": false} {
+	for name, want := range map[string]bool{
+		"S.g.sa.x":                  true,
+		"S.g.sa.>":                  true,
+		"S.*.sa.x":                  true,
+		">":                         true,
+		"S.g.other":                 false,
+		"other.>":                   false,
+		"/topic/S.g.sa.x":           false,
+		"Consumer.g.VirtualTopic.x": false,
+	} {
 		d, err := destination.Parse(name)
 		require.NoError(t, err)
 		require.Equal(t, want, table.UsesSelectorOf(d[0]), name)

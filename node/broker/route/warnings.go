@@ -43,18 +43,22 @@ func (t *Table) findWarnings(omitLines bool, deadLetterQueues []string) (warning
 			warn(r.line, "the route from %s can never match, because the messages of system topics are not routed", r.from)
 		}
 		if i := slices.IndexFunc(deadLetterQueues, r.namesQueue); i >= 0 {
-			warn(r.line, "the route from %s never matches the dead letters in %s, because dead letters are not routed", r.from, deadLetterQueues[i])
+			warn(r.line, "the route from %s never matches the dead letters in %s, because dead letters are not routed",
+				r.from, deadLetterQueues[i])
 		}
 		if i := slices.IndexFunc(t.rules, func(o *rule) bool { return !o.forwardOnly && o.covers(r) }); r.forwardOnly && i >= 0 {
-			warn(r.line, "forward-only has no effect, because the route from %s%s also matches and is not forward-only", t.rules[i].from, t.rules[i].location(omitLines))
+			warn(r.line, "forward-only has no effect, because the route from %s%s also matches and is not forward-only",
+				t.rules[i].from, t.rules[i].location(omitLines))
 		}
 		for _, target := range r.targets {
 			if target.template.Kind == destination.Topic && destination.Matches(advisoryTopics, target.template.Name) {
-				warn(target.line, "the target %s is an advisory topic, and advisory consumers do not receive routed messages", target.template)
+				warn(target.line, "the target %s is an advisory topic, and advisory consumers do not receive routed messages",
+					target.template)
 			} else if neverMatches(target.selector) {
 				warn(target.line, "the target %s can never match, because its selector is never true", target.template)
 			} else if o := t.findCovering(target); o != nil {
-				warn(target.line, "the target %s has no effect, because the route from %s%s already sends every message there", target.template, o.from, o.location(omitLines))
+				warn(target.line, "the target %s has no effect, because the route from %s%s already sends every message there",
+					target.template, o.from, o.location(omitLines))
 			}
 		}
 	}

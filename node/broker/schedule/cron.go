@@ -27,7 +27,8 @@ var (
 func ParseCron(text string) (Cron, error) {
 	f := strings.Fields(text)
 	if len(f) != 5 {
-		return Cron{}, fmt.Errorf("%w: %s has %d fields, but requires 5: minute, hour, day of month, month, day of week", ErrPlan, HeaderCron, len(f))
+		return Cron{}, fmt.Errorf("%w: %s has %d fields, but requires 5: minute, hour, day of month, month, day of week",
+			ErrPlan, HeaderCron, len(f))
 	}
 	var c Cron
 	for i, field := range []struct {
@@ -36,8 +37,11 @@ func ParseCron(text string) (Cron, error) {
 		names    []string
 		to       *uint64
 	}{
-		{"minute", 0, 59, nil, &c.minute}, {"hour", 0, 23, nil, &c.hour}, {"day of month", 1, 31, nil, &c.day},
-		{"month", 1, 12, monthNames, &c.month}, {"day of week", 0, 7, dayNames, &c.weekday},
+		{"minute", 0, 59, nil, &c.minute},
+		{"hour", 0, 23, nil, &c.hour},
+		{"day of month", 1, 31, nil, &c.day},
+		{"month", 1, 12, monthNames, &c.month},
+		{"day of week", 0, 7, dayNames, &c.weekday},
 	} {
 		bits, err := parseField(f[i], field.min, field.max, field.names)
 		if err != nil {

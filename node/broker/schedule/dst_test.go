@@ -21,11 +21,19 @@ func TestCronAcrossOffsetChanges(t *testing.T) {
 		zone, cron string
 		times      []string // the first time is the start of the search
 	}{
-		{"America/New_York", "* * * * *", []string{"2026-11-01 01:58 -0400", "2026-11-01 01:59 -0400", "2026-11-01 01:00 -0500", "2026-11-01 01:01 -0500"}},
+		{
+			"America/New_York",
+			"* * * * *",
+			[]string{"2026-11-01 01:58 -0400", "2026-11-01 01:59 -0400", "2026-11-01 01:00 -0500", "2026-11-01 01:01 -0500"},
+		},
 		{"America/New_York", "30 1 * * *", []string{"2026-11-01 00:00 -0400", "2026-11-01 01:30 -0400", "2026-11-02 01:30 -0500"}},
 		{"America/New_York", "30 1 * * *", []string{"2026-11-01 01:10 -0500", "2026-11-02 01:30 -0500"}},
 		{"America/New_York", "30 2 * * *", []string{"2026-03-07 02:30 -0500", "2026-03-08 03:00 -0400", "2026-03-09 02:30 -0400"}},
-		{"Europe/Berlin", "0 * * * *", []string{"2026-10-25 01:00 +0200", "2026-10-25 02:00 +0200", "2026-10-25 02:00 +0100", "2026-10-25 03:00 +0100"}},
+		{
+			"Europe/Berlin",
+			"0 * * * *",
+			[]string{"2026-10-25 01:00 +0200", "2026-10-25 02:00 +0200", "2026-10-25 02:00 +0100", "2026-10-25 03:00 +0100"},
+		},
 		{"Europe/Berlin", "30 * * * *", []string{"2026-03-29 01:30 +0100", "2026-03-29 03:30 +0200"}},
 		{"Australia/Lord_Howe", "45 1 * * *", []string{"2026-04-05 01:00 +1100", "2026-04-05 01:45 +1100", "2026-04-06 01:45 +1030"}},
 		{"Australia/Lord_Howe", "15 2 * * *", []string{"2026-10-04 01:00 +1030", "2026-10-04 02:30 +1100", "2026-10-05 02:15 +1100"}},
@@ -49,8 +57,16 @@ func TestCronAcrossOffsetChanges(t *testing.T) {
 // and remembers the latest time of day that it has seen.
 func TestCronAgainstAModel(t *testing.T) {
 	for name, year := range map[string]int{
-		"America/New_York": 2026, "Europe/Berlin": 2040, "Australia/Lord_Howe": 2026, "America/Sao_Paulo": 2018, "America/Havana": 2026,
-		"America/Santiago": 2026, "Asia/Beirut": 2026, "Antarctica/Troll": 2026, "Pacific/Chatham": 2026, "Pacific/Apia": 2011,
+		"America/New_York":    2026,
+		"Europe/Berlin":       2040,
+		"Australia/Lord_Howe": 2026,
+		"America/Sao_Paulo":   2018,
+		"America/Havana":      2026,
+		"America/Santiago":    2026,
+		"Asia/Beirut":         2026,
+		"Antarctica/Troll":    2026,
+		"Pacific/Chatham":     2026,
+		"Pacific/Apia":        2011,
 	} {
 		for change := time.Date(year, 1, 2, 0, 0, 0, 0, zone(t, name)); change.Year() == year && change.YearDay() < 366; {
 			_, change = change.ZoneBounds()
@@ -63,8 +79,12 @@ func TestCronAgainstAModel(t *testing.T) {
 				{"*/20 0-2 * * *", false, func(w time.Time) bool { return w.Minute()%20 == 0 && w.Hour() <= 2 }},
 				{"15 0-23 * * *", false, func(w time.Time) bool { return w.Minute() == 15 }},
 				{"0 0 * * *", true, func(w time.Time) bool { return w.Minute() == 0 && w.Hour() == 0 }},
-				{"0,45 23,0-3 * * *", true, func(w time.Time) bool { return w.Minute()%45 == 0 && (w.Hour()+1)%24 <= 4 }},
-				{"15 2 * * SUN", true, func(w time.Time) bool { return w.Minute() == 15 && w.Hour() == 2 && w.Weekday() == time.Sunday }},
+				{"0,45 23,0-3 * * *", true, func(w time.Time) bool {
+					return w.Minute()%45 == 0 && (w.Hour()+1)%24 <= 4
+				}},
+				{"15 2 * * SUN", true, func(w time.Time) bool {
+					return w.Minute() == 15 && w.Hour() == 2 && w.Weekday() == time.Sunday
+				}},
 			} {
 				compareWithModel(t, x.cron, x.fixed, x.matches, change.Add(-5*time.Hour), change.Add(26*time.Hour))
 			}

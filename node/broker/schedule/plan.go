@@ -49,9 +49,11 @@ func (p *Plan) Check() error {
 	case p.Delay < 0 || p.Delay > timeMax:
 		return fmt.Errorf("%w: %s is %d, but must be a number of milliseconds from 0 to %d", ErrPlan, HeaderDelay, p.Delay, int64(timeMax))
 	case p.Period < 0 || p.Period > timeMax:
-		return fmt.Errorf("%w: %s is %d, but must be a number of milliseconds from 0 to %d", ErrPlan, HeaderPeriod, p.Period, int64(timeMax))
+		return fmt.Errorf("%w: %s is %d, but must be a number of milliseconds from 0 to %d",
+			ErrPlan, HeaderPeriod, p.Period, int64(timeMax))
 	case p.Repeat < Forever || p.Repeat > 1<<31-1:
-		return fmt.Errorf("%w: %s is %d, but must be -1 (repeat forever) or a number from 0 to %d", ErrPlan, HeaderRepeat, p.Repeat, 1<<31-1)
+		return fmt.Errorf("%w: %s is %d, but must be -1 (repeat forever) or a number from 0 to %d",
+			ErrPlan, HeaderRepeat, p.Repeat, 1<<31-1)
 	case p.Cron != "":
 		_, err := ParseCron(p.Cron)
 		return err

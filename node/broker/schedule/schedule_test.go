@@ -72,7 +72,15 @@ func TestInvalidCronIsRejected(t *testing.T) {
 
 // The next time is later and matches, across all offset changes of a zone.
 func TestCronInZones(t *testing.T) {
-	for _, zone := range []string{"UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "Africa/Cairo", "America/Sao_Paulo", "Asia/Beirut"} {
+	for _, zone := range []string{
+		"UTC",
+		"Europe/Berlin",
+		"America/New_York",
+		"Australia/Lord_Howe",
+		"Africa/Cairo",
+		"America/Sao_Paulo",
+		"Asia/Beirut",
+	} {
 		loc, err := time.LoadLocation(zone)
 		if err != nil {
 			t.Logf("no %s here", zone)
@@ -148,15 +156,39 @@ func TestPlans(t *testing.T) {
 		until time.Duration
 		want  []int64
 	}{
-		"delay":                            {schedule.Plan{Delay: minute}, time.Hour, []int64{minute}},
-		"delay and repeat":                 {schedule.Plan{Delay: 30000, Period: 10000, Repeat: 3}, time.Hour, []int64{30000, 40000, 50000, 60000}},
-		"repeat without a period":          {schedule.Plan{Delay: 30000, Repeat: 2}, time.Hour, []int64{30000, 30001, 30002}},
-		"cron and repeat without a period": {schedule.Plan{Cron: "* * * * *", Repeat: 1}, time.Minute, []int64{50001, 50002}},
-		"period only":                      {schedule.Plan{Period: 5000}, time.Hour, []int64{5000}},
-		"period and repeat":                {schedule.Plan{Period: 5000, Repeat: 1}, time.Hour, []int64{5000, 10000}},
-		"unlimited repeat":                 {schedule.Plan{Period: 5000, Repeat: schedule.Forever}, 21 * time.Second, []int64{5000, 10000, 15000, 20000}},
-		"cron":                             {schedule.Plan{Cron: "* * * * *"}, 3 * time.Minute, []int64{50000, 110000, 170000}},
-		"cron and delay":                   {schedule.Plan{Cron: "* * * * *", Delay: 1000}, 2 * time.Minute, []int64{51000, 110000}},
+		"delay": {schedule.Plan{Delay: minute}, time.Hour, []int64{minute}},
+		"delay and repeat": {
+			schedule.Plan{Delay: 30000, Period: 10000, Repeat: 3},
+			time.Hour,
+			[]int64{30000, 40000, 50000, 60000},
+		},
+		"repeat without a period": {
+			schedule.Plan{Delay: 30000, Repeat: 2},
+			time.Hour,
+			[]int64{30000, 30001, 30002},
+		},
+		"cron and repeat without a period": {
+			schedule.Plan{Cron: "* * * * *", Repeat: 1},
+			time.Minute,
+			[]int64{50001, 50002},
+		},
+		"period only":       {schedule.Plan{Period: 5000}, time.Hour, []int64{5000}},
+		"period and repeat": {schedule.Plan{Period: 5000, Repeat: 1}, time.Hour, []int64{5000, 10000}},
+		"unlimited repeat": {
+			schedule.Plan{Period: 5000, Repeat: schedule.Forever},
+			21 * time.Second,
+			[]int64{5000, 10000, 15000, 20000},
+		},
+		"cron": {
+			schedule.Plan{Cron: "* * * * *"},
+			3 * time.Minute,
+			[]int64{50000, 110000, 170000},
+		},
+		"cron and delay": {
+			schedule.Plan{Cron: "* * * * *", Delay: 1000},
+			2 * time.Minute,
+			[]int64{51000, 110000},
+		},
 		"cron and repeat": {schedule.Plan{Cron: "0 * * * *", Delay: 1000, Period: 1000, Repeat: 2}, 2 * time.Hour,
 			[]int64{3591000, 3592000, 3593000, 7191000, 7192000, 7193000}},
 	} {

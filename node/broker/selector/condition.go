@@ -61,9 +61,14 @@ func (p *parser) parseComparison(left typedExpr) typedExpr {
 	}
 	unequal := op == "<>"
 	a, b := left.expression, right.expression
-	return typedExpr{kind: boolean, at: left.at, terms: terms, expression: func(m *evaluation) Value {
-		return m.compare(a(m), b(m), accepts, unequal)
-	}}
+	return typedExpr{
+		kind:  boolean,
+		at:    left.at,
+		terms: terms,
+		expression: func(m *evaluation) Value {
+			return m.compare(a(m), b(m), accepts, unequal)
+		},
+	}
 }
 
 // rejectConcatenation fails if a sum is compared with a string that is no number. The
@@ -101,9 +106,13 @@ func (p *parser) parseIsNull(left typedExpr) typedExpr {
 	p.expectToken(classKeyword, "NULL")
 	p.requireIdentifier(left, "IS")
 	f := left.expression
-	return typedExpr{kind: boolean, at: left.at, expression: func(m *evaluation) Value {
-		return Bool((f(m).kind == null) != not)
-	}}
+	return typedExpr{
+		kind: boolean,
+		at:   left.at,
+		expression: func(m *evaluation) Value {
+			return Bool((f(m).kind == null) != not)
+		},
+	}
 }
 
 func (p *parser) parseBetween(left typedExpr) expression {

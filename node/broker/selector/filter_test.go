@@ -21,15 +21,30 @@ func passesFilter(f *Filter, p Properties) bool {
 
 // A filter never excludes a match, for any combination of types.
 func TestFilterIncludesEveryMatch(t *testing.T) {
-	values := []Value{Null, Bool(true), Bool(false), Float(1), Float(1.5), Float(math.Copysign(0, -1)), Float(math.NaN()), Float(1 << 53), Int(1<<53 + 1), Int(1 << 53), Int(0), Int(1), Int(-1)}
-	for _, s := range []string{"", "x", "1", "1.0", " 1", "01", "-1", "1.5", "-0.0", "TRUE", "true", "false", "9007199254740993", "9007199254740992.0"} {
+	values := []Value{
+		Null, Bool(true), Bool(false), Float(1), Float(1.5), Float(math.Copysign(0, -1)),
+		Float(math.NaN()), Float(1 << 53), Int(1<<53 + 1), Int(1 << 53), Int(0), Int(1), Int(-1),
+	}
+	for _, s := range []string{
+		"", "x", "1", "1.0", " 1", "01", "-1", "1.5", "-0.0", "TRUE", "true", "false",
+		"9007199254740993", "9007199254740992.0",
+	} {
 		values = append(values, String(s))
 	}
 	for _, v := range values {
 		values = append(values, Typed(v))
 	}
-	texts := []string{"a", "a IN ('1', 'x', 'true')", "a = 1 OR a = 1.5", "a = 1 AND a = '1.0'", "(a = 'x' AND b = 1) OR (b = 1 AND a = '1')"}
-	for _, c := range []string{"'x'", "''", "'1'", "'1.0'", "'true'", "1", "1.0", "-1", "0", "1.5", "2 - 1", "TRUE", "FALSE", "9007199254740993"} {
+	texts := []string{
+		"a",
+		"a IN ('1', 'x', 'true')",
+		"a = 1 OR a = 1.5",
+		"a = 1 AND a = '1.0'",
+		"(a = 'x' AND b = 1) OR (b = 1 AND a = '1')",
+	}
+	for _, c := range []string{
+		"'x'", "''", "'1'", "'1.0'", "'true'", "1", "1.0", "-1", "0", "1.5", "2 - 1", "TRUE",
+		"FALSE", "9007199254740993",
+	} {
 		texts = append(texts, "a = "+c, c+" = a", "b > 0 AND (a = "+c+" AND b = 1)")
 	}
 	for _, text := range texts {
@@ -52,7 +67,11 @@ func TestFilterIncludesEveryMatch(t *testing.T) {
 }
 
 func TestSelectorsWithoutFilter(t *testing.T) {
-	for _, text := range []string{"a <> 1", "NOT a = 1", "a NOT IN ('x')", "a = b", "a = 1 OR b = 1", "a = 1 OR a > 5", "a + 1 = 2", "(a = 1) = FALSE", "1 = 1", "a = 1 / 0", "a = 1e20", "JMSRedelivered", "JMSXDeliveryCount = 2"} {
+	for _, text := range []string{
+		"a <> 1", "NOT a = 1", "a NOT IN ('x')", "a = b", "a = 1 OR b = 1", "a = 1 OR a > 5",
+		"a + 1 = 2", "(a = 1) = FALSE", "1 = 1", "a = 1 / 0", "a = 1e20", "JMSRedelivered",
+		"JMSXDeliveryCount = 2",
+	} {
 		s, err := Parse(text)
 		require.NoError(t, err)
 		require.Nil(t, s.Filter(), text)

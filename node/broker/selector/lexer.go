@@ -34,8 +34,17 @@ const (
 )
 
 var keywords = map[string]bool{
-	"AND": true, "OR": true, "NOT": true, "BETWEEN": true, "IN": true, "LIKE": true, "ESCAPE": true,
-	"IS": true, "NULL": true, "TRUE": true, "FALSE": true,
+	"AND":     true,
+	"OR":      true,
+	"NOT":     true,
+	"BETWEEN": true,
+	"IN":      true,
+	"LIKE":    true,
+	"ESCAPE":  true,
+	"IS":      true,
+	"NULL":    true,
+	"TRUE":    true,
+	"FALSE":   true,
 }
 
 // failAt records ErrInvalid for a byte offset, unless an error is already recorded. It discards the

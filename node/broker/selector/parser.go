@@ -265,12 +265,17 @@ func (p *parser) parseUnary() typedExpr {
 	e := p.parseNested(p.parseUnary)
 	p.requireNumeric(e)
 	f := e.expression
-	return typedExpr{kind: floating, at: at, constant: e.constant, expression: func(m *evaluation) Value {
-		if minus {
-			return m.arithmetic('-', Int(0), f(m))
-		}
-		return m.number(f(m))
-	}}
+	return typedExpr{
+		kind:     floating,
+		at:       at,
+		constant: e.constant,
+		expression: func(m *evaluation) Value {
+			if minus {
+				return m.arithmetic('-', Int(0), f(m))
+			}
+			return m.number(f(m))
+		},
+	}
 }
 
 func constantExpr(v Value) expression { return func(*evaluation) Value { return v } }
@@ -287,7 +292,11 @@ func (p *parser) parsePrimary() typedExpr {
 	switch {
 	case t.class == classIdentifier:
 		name, convert := t.word, p.convert
-		return typedExpr{expression: func(m *evaluation) Value { return m.property(name, convert) }, name: name, at: t.at}
+		return typedExpr{
+			expression: func(m *evaluation) Value { return m.property(name, convert) },
+			name:       name,
+			at:         t.at,
+		}
 	case t.class == classString:
 		return typedExpr{expression: constantExpr(String(t.word)), kind: text, at: t.at, constant: true}
 	case t.class == classNumber:

@@ -15,12 +15,23 @@ type message map[string]selector.Value
 func (m message) Property(name string) selector.Value { return m[name] }
 
 var sample = message{
-	"color": selector.String("red"), "weight": selector.String("2500"), "price": selector.String("9.5"),
-	"big": selector.String("TRUE"), "small": selector.String("false"), "word": selector.String("12 or so"),
-	"minus": selector.String("-3"), "blank": selector.String(""), "pct": selector.String("50%_off\\"),
-	"a-b": selector.String("x"), "größe": selector.String("Füße"), "q\"q": selector.String("1"), "inf": selector.String("Inf"),
-	"JMSPriority": selector.Int(7), "JMSRedelivered": selector.Bool(true), "f": selector.Float(2.5),
-	"min": selector.Int(-1 << 63),
+	"color":          selector.String("red"),
+	"weight":         selector.String("2500"),
+	"price":          selector.String("9.5"),
+	"big":            selector.String("TRUE"),
+	"small":          selector.String("false"),
+	"word":           selector.String("12 or so"),
+	"minus":          selector.String("-3"),
+	"blank":          selector.String(""),
+	"pct":            selector.String("50%_off\\"),
+	"a-b":            selector.String("x"),
+	"größe":          selector.String("Füße"),
+	"q\"q":           selector.String("1"),
+	"inf":            selector.String("Inf"),
+	"JMSPriority":    selector.Int(7),
+	"JMSRedelivered": selector.Bool(true),
+	"f":              selector.Float(2.5),
+	"min":            selector.Int(-1 << 63),
 }
 
 func TestMatches(t *testing.T) {
@@ -29,7 +40,10 @@ func TestMatches(t *testing.T) {
 	}{
 		{"color = 'red'|color <> 'blue'|'red' = color", "color = 'RED'|color <> 'red'|Color = 'red'"},
 		// A string is converted to the type of the other operand.
-		{"weight = 2500|weight > 2499|weight >= 2500|weight < 2500.5|weight = 2.5e3|weight <> 7", "weight = 2499|weight > 2500|weight = 2500.5"},
+		{
+			"weight = 2500|weight > 2499|weight >= 2500|weight < 2500.5|weight = 2.5e3|weight <> 7",
+			"weight = 2499|weight > 2500|weight = 2500.5",
+		},
 		{"price > 9|price = 9.5|price BETWEEN 9 AND 10", "price > 10|price BETWEEN 10 AND 9"},
 		{"big = TRUE|small = false|big|NOT small|big AND NOT small|NOT color", "small|big = FALSE|color|color = TRUE"},
 		{"minus < 0|minus = -3|minus = - 3|-minus = 3|+minus = -3", "minus > 0"},
@@ -40,7 +54,10 @@ func TestMatches(t *testing.T) {
 		{"nothing IS NULL|color IS NOT NULL|nothing IS NULL AND color = 'red'", "color IS NULL|nothing IS NOT NULL"},
 		{"big OR nothing = 1|nothing = 1 OR big|NOT (small AND nothing = 1)",
 			"nothing = 1|nothing <> 1|NOT (nothing = 1)|nothing|NOT nothing|big AND nothing = 1|small OR nothing = 1|nothing > 1"},
-		{"", "nothing LIKE '%'|nothing NOT LIKE 'a'|nothing IN ('a')|nothing NOT IN ('a')|nothing BETWEEN 1 AND 2|nothing NOT BETWEEN 1 AND 2|nothing + 1 > 0"},
+		{
+			"",
+			"nothing LIKE '%'|nothing NOT LIKE 'a'|nothing IN ('a')|nothing NOT IN ('a')|nothing BETWEEN 1 AND 2|nothing NOT BETWEEN 1 AND 2|nothing + 1 > 0",
+		},
 		{"color = 'blue' OR weight > 1 AND big", "(color = 'blue' OR weight > 1) AND small|color = 'blue' AND big OR small"},
 		{"NOT color = 'blue'|NOT NOT color = 'red'", "NOT color = 'red'"},
 		// Arithmetic.
@@ -57,15 +74,27 @@ func TestMatches(t *testing.T) {
 		// LIKE and IN.
 		{"color LIKE 'r%'|color LIKE '%'|color LIKE '_e_'|color LIKE '%e%'|color LIKE 'red%%'|color NOT LIKE 'R%'|größe LIKE 'F__e'",
 			"color LIKE 'r'|color LIKE '__'|color LIKE 'red_'|color NOT LIKE 'red'|color LIKE ''|JMSPriority LIKE '7'"},
-		{"pct LIKE '50!%%' ESCAPE '!'|pct LIKE '%!_off_' ESCAPE '!'|pct NOT LIKE '%~\\' ESCAPE '~'|blank LIKE ''", "color LIKE 'r!%' ESCAPE '!'|pct LIKE '50!__off%' ESCAPE '!'"},
-		{"color IN ('red')|color IN ('a','red', 'b')|color NOT IN ('a')|weight IN ('2500')", "color IN ('a')|color NOT IN ('red')|JMSPriority IN ('7')"},
+		{
+			"pct LIKE '50!%%' ESCAPE '!'|pct LIKE '%!_off_' ESCAPE '!'|pct NOT LIKE '%~\\' ESCAPE '~'|blank LIKE ''",
+			"color LIKE 'r!%' ESCAPE '!'|pct LIKE '50!__off%' ESCAPE '!'",
+		},
+		{
+			"color IN ('red')|color IN ('a','red', 'b')|color NOT IN ('a')|weight IN ('2500')",
+			"color IN ('a')|color NOT IN ('red')|JMSPriority IN ('7')",
+		},
 		{"weight BETWEEN 2500 AND 2500|weight NOT BETWEEN 1 AND 2|weight BETWEEN 1 + 1 AND 5000 AND big", "weight NOT BETWEEN 1 AND 5000"},
 		// ActiveMQ's extensions and deviations from JMS.
 		{"pct LIKE '%f\\' ESCAPE '\\'|color NOT LIKE '!red' ESCAPE '!'|pct LIKE '5%\\\\' ESCAPE '\\'", "JMSPriority NOT IN ('7')"},
 		{"big -- AND small\n|/* a */ big /* AND small */|--1 = 1|word <> '/*'", "big AND -- x\r small"},
-		{"REGEX('e', color)|REGEX('^\\d{4}$', weight)|NOT REGEX('', nothing)|REGEX('7', JMSPriority)|REGEX('(?i)RED', color) AND big", "REGEX('^e', color)|REGEX('', nothing)"},
+		{
+			"REGEX('e', color)|REGEX('^\\d{4}$', weight)|NOT REGEX('', nothing)|REGEX('7', JMSPriority)|REGEX('(?i)RED', color) AND big",
+			"REGEX('^e', color)|REGEX('', nothing)",
+		},
 		// Typed properties.
-		{"JMSPriority = 7|JMSPriority > 4 AND JMSRedelivered|JMSRedelivered = TRUE|JMSRedelivered = 'true'|JMSPriority = '7'", "JMSPriority = 'seven'|JMSRedelivered = 1|JMSPriority = TRUE"},
+		{
+			"JMSPriority = 7|JMSPriority > 4 AND JMSRedelivered|JMSRedelivered = TRUE|JMSRedelivered = 'true'|JMSPriority = '7'",
+			"JMSPriority = 'seven'|JMSRedelivered = 1|JMSPriority = TRUE",
+		},
 		{"TRUE|NOT FALSE|TRUE = TRUE|(((big)))|(color = 'red') = TRUE|1 <> 'a'|TRUE <> 1", "FALSE|1 = 'a'|(color = 'red') <> TRUE"},
 	} {
 		for want, list := range map[bool]string{true: c.yes, false: c.no} {

@@ -89,7 +89,13 @@ type Stats struct{ Enqueued, Duplicates, Delivered, Acked, Connects int }
 // New starts a server, which the caller must close. If journal is not nil, the server first
 // restores its state from it.
 func New(cfg Config, journal io.Reader) (*Server, error) {
-	s := &Server{cfg: cfg, queues: map[string][]*entry{}, bySeq: map[uint64]*entry{}, known: map[string]bool{}, conns: map[*conn]bool{}}
+	s := &Server{
+		cfg:    cfg,
+		queues: map[string][]*entry{},
+		bySeq:  map[uint64]*entry{},
+		known:  map[string]bool{},
+		conns:  map[*conn]bool{},
+	}
 	if journal != nil {
 		sc := bufio.NewScanner(journal)
 		sc.Buffer(nil, 16<<20)
@@ -178,7 +184,13 @@ func (s *Server) runAccept() {
 		if err != nil {
 			return
 		}
-		c := &conn{s: s, net: nc, subs: map[string]*subscription{}, out: make(chan *stomp.Frame, 4096), closed: make(chan struct{})}
+		c := &conn{
+			s:      s,
+			net:    nc,
+			subs:   map[string]*subscription{},
+			out:    make(chan *stomp.Frame, 4096),
+			closed: make(chan struct{}),
+		}
 		s.mu.Lock()
 		if s.closed {
 			s.mu.Unlock()
@@ -317,7 +329,13 @@ func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 			break
 		}
 		n, _ := strconv.Atoi(f.Get("activemq.prefetchSize"))
-		c.subs[f.Get("id")] = &subscription{c: c, id: f.Get("id"), dest: dest, auto: f.Get("ack") == "auto", prefetch: max(1, n)}
+		c.subs[f.Get("id")] = &subscription{
+			c:        c,
+			id:       f.Get("id"),
+			dest:     dest,
+			auto:     f.Get("ack") == "auto",
+			prefetch: max(1, n),
+		}
 	case stomp.CmdUnsubscribe:
 		delete(c.subs, f.Get("id"))
 	case stomp.CmdAck:

@@ -85,8 +85,15 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		}
 		nc = secure
 	}
-	c := &Client{cfg: cfg, id: openwire.ConnectionID{Value: "ID:baton-" + rand.Text() + ":1"}, nc: nc, dec: openwire.NewDecoder(nc),
-		done: make(chan struct{}), announced: make(chan struct{}), waiting: map[int32]func(error){}}
+	c := &Client{
+		cfg:       cfg,
+		id:        openwire.ConnectionID{Value: "ID:baton-" + rand.Text() + ":1"},
+		nc:        nc,
+		dec:       openwire.NewDecoder(nc),
+		done:      make(chan struct{}),
+		announced: make(chan struct{}),
+		waiting:   map[int32]func(error){},
+	}
 	c.dec.Limit(frameMax)
 	defer context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })()
 	if err := c.negotiateWireFormat(); err != nil {
@@ -94,7 +101,13 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, fmt.Errorf("OpenWire handshake with %s failed: %w", cfg.Address, errors.Join(err, ctx.Err()))
 	}
 	go c.runRead()
-	err = c.Request(ctx, &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: c.id.Value, UserName: cfg.Login, Password: cfg.Passcode, FaultTolerant: true})
+	err = c.Request(ctx, &openwire.ConnectionInfo{
+		ConnectionID:  c.id,
+		ClientID:      c.id.Value,
+		UserName:      cfg.Login,
+		Password:      cfg.Passcode,
+		FaultTolerant: true,
+	})
 	if errors.Is(err, ErrRefused) && cfg.Login == "" && cfg.LoginHint != "" {
 		err = fmt.Errorf("%w; %s", err, cfg.LoginHint)
 	}
@@ -142,17 +155,31 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 func AckOf(d *openwire.MessageDispatch) *openwire.MessageAck {
 	const individual = 4
 	id := d.Message.MessageID
-	return &openwire.MessageAck{Destination: d.Destination, ConsumerID: d.ConsumerID, AckType: individual, MessageCount: 1, FirstMessageID: id, LastMessageID: id}
+	return &openwire.MessageAck{
+		Destination:    d.Destination,
+		ConsumerID:     d.ConsumerID,
+		AckType:        individual,
+		MessageCount:   1,
+		FirstMessageID: id,
+		LastMessageID:  id,
+	}
 }
 
 // negotiateWireFormat exchanges WireFormatInfo commands. It disables the inactivity monitor, so
 // only TCP keep-alive detects a dead peer.
 func (c *Client) negotiateWireFormat() error {
-	properties := primitive.Map{{Name: "TcpNoDelayEnabled", Value: true}, {Name: "MaxInactivityDuration", Value: int64(0)}, {Name: "ProviderName", Value: "baton"}}
+	properties := primitive.Map{
+		{Name: "TcpNoDelayEnabled", Value: true},
+		{Name: "MaxInactivityDuration", Value: int64(0)},
+		{Name: "ProviderName", Value: "baton"},
+	}
 	if c.cfg.Shovel {
 		properties = append(properties, primitive.Entry{Name: openwire.ShovelProperty, Value: true})
 	}
-	hello := &openwire.WireFormatInfo{Version: openwire.VersionMax, Properties: primitive.AppendMap(nil, properties, true)}
+	hello := &openwire.WireFormatInfo{
+		Version:    openwire.VersionMax,
+		Properties: primitive.AppendMap(nil, properties, true),
+	}
 	if _, err := c.nc.Write(openwire.Append(nil, hello)); err != nil {
 		return err
 	}

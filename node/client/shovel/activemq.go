@@ -114,20 +114,28 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 // subscriber receives one advisory for each existing destination.
 func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error) {
 	enabled := false // an advisory for this connection shows that advisories are enabled
-	for topic, names := range map[string]*[]string{connectionAdvisories: nil, queueAdvisories: &c.queues, topicAdvisories: &c.topics} {
+	for topic, names := range map[string]*[]string{
+		connectionAdvisories: nil,
+		queueAdvisories:      &c.queues,
+		topicAdvisories:      &c.topics,
+	} {
 		if topic == connectionAdvisories && in.client.Baton() { // Baton rejects the subscription
 			continue
 		}
-		err := in.runQuery(ctx, query{from: topicNamed(topic), synchronous: true, visit: func(d *openwire.MessageDispatch) bool {
-			const added = 0
-			enabled = true
-			if d.Message != nil && names != nil {
-				if info, ok := d.Message.DataStructure.(*openwire.DestinationInfo); ok && info.OperationType == added {
-					*names = append(*names, info.Destination.PhysicalName)
+		err := in.runQuery(ctx, query{
+			from:        topicNamed(topic),
+			synchronous: true,
+			visit: func(d *openwire.MessageDispatch) bool {
+				const added = 0
+				enabled = true
+				if d.Message != nil && names != nil {
+					if info, ok := d.Message.DataStructure.(*openwire.DestinationInfo); ok && info.OperationType == added {
+						*names = append(*names, info.Destination.PhysicalName)
+					}
 				}
-			}
-			return false
-		}})
+				return false
+			},
+		})
 		if errors.Is(err, openwireclient.ErrRefused) {
 			return c, fmt.Errorf("%w (%w)", errNoQueueList, err)
 		}
@@ -203,10 +211,15 @@ func (b *Backlog) addRefusedSchedule(selected []string, refusal error) {
 // migrate, but whose backlog ActiveMQ does not report.
 func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog) {
 	all := slices.Contains(selected, ">")
-	subscribed := slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool { return slices.Contains(c.unsubscribed, topic) })
+	subscribed := slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool {
+		return slices.Contains(c.unsubscribed, topic)
+	})
 	if len(subscribed) > 0 && all {
-		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarizeNames(subscribed), Unknown: true,
-			Reason: "ActiveMQ does not report their backlog; let the subscribers consume it"})
+		left = append(left, adminapi.Backlog{
+			Place:   "durable subscriptions to " + summarizeNames(subscribed),
+			Unknown: true,
+			Reason:  "ActiveMQ does not report their backlog; let the subscribers consume it",
+		})
 	}
 	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool {
 		if probe := c.probes[topic]; probe.refused || len(probe.queues) > 0 {
@@ -217,8 +230,11 @@ func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog)
 		return !isDefault && !(all && slices.ContainsFunc(c.queues, isConsumerQueue))
 	})
 	if !c.complete && len(virtual) > 0 && slices.ContainsFunc(selected, coversConsumerGroups) {
-		left = append(left, adminapi.Backlog{Place: "queues of wildcard consumers of " + summarizeNames(virtual), Unknown: true,
-			Reason: "ActiveMQ lists all of them only after a restart or with its statisticsBrokerPlugin; you can also pass the exact pattern of each consumer, such as 'Consumer.A.VirtualTopic.>'"})
+		left = append(left, adminapi.Backlog{
+			Place:   "queues of wildcard consumers of " + summarizeNames(virtual),
+			Unknown: true,
+			Reason:  "ActiveMQ lists all of them only after a restart or with its statisticsBrokerPlugin; you can also pass the exact pattern of each consumer, such as 'Consumer.A.VirtualTopic.>'",
+		})
 	}
 	return left
 }
@@ -243,16 +259,20 @@ func summarizeNames(names []string) string {
 // countQueue counts the messages of a queue, up to browseLimit.
 func (in *inspector) countQueue(ctx context.Context, queue string) (count int, err error) {
 	seen := 0
-	err = in.runQuery(ctx, query{from: queueNamed(queue), browse: true, visit: func(d *openwire.MessageDispatch) bool {
-		if d.Message == nil {
-			return true
-		}
-		if d.Destination.PhysicalName == queue && !isProbe(d.Message) { // the name of a wildcard queue also matches other queues
-			count++
-		}
-		seen++
-		return seen == browseLimit
-	}})
+	err = in.runQuery(ctx, query{
+		from:   queueNamed(queue),
+		browse: true,
+		visit: func(d *openwire.MessageDispatch) bool {
+			if d.Message == nil {
+				return true
+			}
+			if d.Destination.PhysicalName == queue && !isProbe(d.Message) { // the name of a wildcard queue also matches other queues
+				count++
+			}
+			seen++
+			return seen == browseLimit
+		},
+	})
 	return count, err
 }
 
@@ -268,7 +288,11 @@ func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlo
 		}
 	})
 	for _, to := range slices.Sorted(maps.Keys(counts)) {
-		left = append(left, adminapi.Backlog{Place: "the schedule for " + to, Messages: counts[to], Reason: "not due yet"})
+		left = append(left, adminapi.Backlog{
+			Place:    "the schedule for " + to,
+			Messages: counts[to],
+			Reason:   "not due yet",
+		})
 	}
 	return left, err
 }

@@ -9,8 +9,13 @@ import (
 )
 
 func TestTargetQueue(t *testing.T) {
-	for from, want := range map[string]string{"orders": "orders", "P.g.vt.>": "P.g.vt.>", "DLQ.P.g.vt.>": "DLQ.P.g.vt.>",
-		"P.g.vt.*.DLQ": "P.g.vt.*.DLQ", "P.g.vt.*.>.DLQ": "P.g.vt._._.DLQ"} {
+	for from, want := range map[string]string{
+		"orders":         "orders",
+		"P.g.vt.>":       "P.g.vt.>",
+		"DLQ.P.g.vt.>":   "DLQ.P.g.vt.>",
+		"P.g.vt.*.DLQ":   "P.g.vt.*.DLQ",
+		"P.g.vt.*.>.DLQ": "P.g.vt._._.DLQ",
+	} {
 		require.Equal(t, want, targetQueue(from))
 	}
 }
@@ -33,7 +38,15 @@ func TestUncountableBacklogs(t *testing.T) {
 		{catalog{topics: []string{"new"}, queues: []string{"orders.new"}}, "orders.>", 0},
 		{catalog{topics: []string{"news"}, unsubscribed: []string{"news"}}, ">", 0},
 		{catalog{topics: virtual, unsubscribed: virtual}, ">", 1},
-		{catalog{topics: virtual, unsubscribed: virtual, probes: map[string]probeResult{virtual[0]: {queues: []string{"Consumer.A.VirtualTopic.>"}}}}, ">", 0},
+		{
+			catalog{
+				topics:       virtual,
+				unsubscribed: virtual,
+				probes:       map[string]probeResult{virtual[0]: {queues: []string{"Consumer.A.VirtualTopic.>"}}},
+			},
+			">",
+			0,
+		},
 		{catalog{topics: []string{"vt.a"}, probes: map[string]probeResult{"vt.a": {refused: true}}}, ">", 2},
 	} {
 		require.Len(t, uncountableBacklogs(x.catalog, []string{x.selected}), x.places, x)

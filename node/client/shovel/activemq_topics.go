@@ -60,10 +60,18 @@ func (in *inspector) probeTopics(ctx context.Context, c *catalog) error {
 func (in *inspector) sendProbe(ctx context.Context, topic string) (queues []string, err error) {
 	producer := in.client.ProducerID(in.nextID())
 	// The probe has no timestamp, so the timeStampingBrokerPlugin does not change its expiry.
-	probe := &openwire.Message{Kind: openwire.ActiveMQMessage, Destination: topicNamed(topic), ProducerID: producer,
-		MessageID: openwire.MessageID{ProducerID: producer, ProducerSequenceID: 1}, JmsType: new(probeType), Expiration: 1}
-	err = in.runQuery(ctx, query{from: topicNamed(expiryAdvisories), synchronous: true,
-		requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, probe},
+	probe := &openwire.Message{
+		Kind:        openwire.ActiveMQMessage,
+		Destination: topicNamed(topic),
+		ProducerID:  producer,
+		MessageID:   openwire.MessageID{ProducerID: producer, ProducerSequenceID: 1},
+		JmsType:     new(probeType),
+		Expiration:  1,
+	}
+	err = in.runQuery(ctx, query{
+		from:        topicNamed(expiryAdvisories),
+		synchronous: true,
+		requests:    []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, probe},
 		visit: func(d *openwire.MessageDispatch) bool {
 			if d.Message != nil {
 				if m, ok := d.Message.DataStructure.(*openwire.Message); ok && m.MessageID.ProducerID == producer {
@@ -71,7 +79,8 @@ func (in *inspector) sendProbe(ctx context.Context, topic string) (queues []stri
 				}
 			}
 			return false
-		}})
+		},
+	})
 	return queues, err
 }
 
@@ -82,8 +91,13 @@ func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string
 		// including offline durable subscribers.
 		id := in.client.ConsumerID(in.nextID())
 		count := int32(0)
-		err := in.runQuery(ctx, query{from: topicNamed(consumerAdvisories + topic), synchronous: true,
-			requests: []openwire.Command{&openwire.ConsumerInfo{ConsumerID: id, Destination: topicNamed(topic), PrefetchSize: 1}, &openwire.RemoveInfo{ObjectID: &id}},
+		err := in.runQuery(ctx, query{
+			from:        topicNamed(consumerAdvisories + topic),
+			synchronous: true,
+			requests: []openwire.Command{
+				&openwire.ConsumerInfo{ConsumerID: id, Destination: topicNamed(topic), PrefetchSize: 1},
+				&openwire.RemoveInfo{ObjectID: &id},
+			},
 			visit: func(d *openwire.MessageDispatch) bool {
 				if d.Message != nil {
 					properties, _ := primitive.ParseMap(d.Message.Properties)
@@ -91,7 +105,8 @@ func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string
 					count = max(count, n)
 				}
 				return false
-			}})
+			},
+		})
 		if err != nil && !errors.Is(err, openwireclient.ErrRefused) {
 			return nil, err
 		}

@@ -111,18 +111,26 @@ func (in *inspector) queryManagement(ctx context.Context, topic string, properti
 		return err
 	}
 	message := func(sequence int64, to openwire.Destination) *openwire.Message {
-		return &openwire.Message{Kind: openwire.ActiveMQMessage, Destination: to, ProducerID: producer, Priority: 4,
-			MessageID: openwire.MessageID{ProducerID: producer, ProducerSequenceID: sequence}}
+		return &openwire.Message{
+			Kind:        openwire.ActiveMQMessage,
+			Destination: to,
+			ProducerID:  producer,
+			Priority:    4,
+			MessageID:   openwire.MessageID{ProducerID: producer, ProducerSequenceID: sequence},
+		}
 	}
 	request := message(1, topicNamed(topic))
 	end := message(2, replyTo)
 	request.ReplyTo, request.Properties = replyTo, primitive.AppendMap(nil, properties, false)
-	return in.runQuery(ctx, query{from: replyTo, requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, end},
+	return in.runQuery(ctx, query{
+		from:     replyTo,
+		requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, end},
 		visit: func(d *openwire.MessageDispatch) bool {
 			if d.Message == nil || d.Message.MessageID.String() == end.MessageID.String() {
 				return true
 			}
 			visit(d.Message)
 			return false
-		}})
+		},
+	})
 }

@@ -21,7 +21,9 @@ func Reaches(to, from string) bool {
 	targets, _ := destination.Append(nil, to) // ignore the error; the broker will reject an invalid destination
 	sources, _ := destination.Append(nil, from)
 	return to == from || slices.ContainsFunc(targets, func(target destination.Destination) bool {
-		return slices.ContainsFunc(sources, func(source destination.Destination) bool { return canReach(target, source) })
+		return slices.ContainsFunc(sources, func(source destination.Destination) bool {
+			return canReach(target, source)
+		})
 	})
 }
 

@@ -40,12 +40,16 @@ func (s *OpenWireSource) inspectBacklog(ctx context.Context) (Backlog, error) {
 func (in *inspector) batonBacklog(ctx context.Context) (backlog Backlog, err error) {
 	for _, queue := range in.source.Queues {
 		var body []byte
-		err := in.runQuery(ctx, query{from: queueNamed(queue), browse: true, visit: func(d *openwire.MessageDispatch) bool {
-			if d.Message != nil {
-				body = slices.Clone(d.Message.Content)
-			}
-			return true
-		}})
+		err := in.runQuery(ctx, query{
+			from:   queueNamed(queue),
+			browse: true,
+			visit: func(d *openwire.MessageDispatch) bool {
+				if d.Message != nil {
+					body = slices.Clone(d.Message.Content)
+				}
+				return true
+			},
+		})
 		if err != nil {
 			return backlog, err
 		}

@@ -42,7 +42,11 @@ type sourceConn struct {
 }
 
 func (s *OpenWireSource) connect(ctx context.Context) (err error) {
-	c := &sourceConn{deliveries: make(chan *openwire.MessageDispatch), closing: make(chan struct{}), refused: make(firstError, 1)}
+	c := &sourceConn{
+		deliveries: make(chan *openwire.MessageDispatch),
+		closing:    make(chan struct{}),
+		refused:    make(firstError, 1),
+	}
 	c.Client, err = s.dial(ctx, c.handleDelivery)
 	if err != nil {
 		return err
@@ -54,8 +58,12 @@ func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	}
 	slices.Sort(queues)
 	for i, queue := range slices.Compact(queues) {
-		err := c.SendAsync(&openwire.ConsumerInfo{ConsumerID: c.ConsumerID(int64(i + 1)), PrefetchSize: 2 * openwireBatch, DispatchAsync: true,
-			Destination: queueNamed(queue)}, c.refused.recordAs("consume from "+queue))
+		err := c.SendAsync(&openwire.ConsumerInfo{
+			ConsumerID:    c.ConsumerID(int64(i + 1)),
+			PrefetchSize:  2 * openwireBatch,
+			DispatchAsync: true,
+			Destination:   queueNamed(queue),
+		}, c.refused.recordAs("consume from "+queue))
 		if err != nil {
 			return err
 		}

@@ -114,7 +114,9 @@ type shovel[M any] struct {
 	ackInDoubt bool       // at least one acknowledgement may have been lost
 }
 
-func (s *shovel[M]) countReached() bool { return s.opts.Count > 0 && s.result.Stored >= s.opts.Count }
+func (s *shovel[M]) countReached() bool {
+	return s.opts.Count > 0 && s.result.Stored >= s.opts.Count
+}
 
 func (s *shovel[M]) run(ctx context.Context) error {
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))

@@ -45,8 +45,16 @@ var (
 
 func newModel(t *testing.T, seed uint64) *model {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	m := &model{t: t, rng: rng, identifies: rng.IntN(4) > 0, deduplicates: rng.IntN(4) > 0, targetFails: rng.IntN(2) == 0,
-		held: rng.IntN(2), stored: map[int]int{}, keys: map[string]bool{}}
+	m := &model{
+		t:            t,
+		rng:          rng,
+		identifies:   rng.IntN(4) > 0,
+		deduplicates: rng.IntN(4) > 0,
+		targetFails:  rng.IntN(2) == 0,
+		held:         rng.IntN(2),
+		stored:       map[int]int{},
+		keys:         map[string]bool{},
+	}
 	for serial := range 1 + rng.IntN(20) {
 		m.ready = append(m.ready, modelCopy{serial, fmt.Sprint("ID-", rng.IntN(3))})
 	}
@@ -207,7 +215,10 @@ func (w *failingWriter) Write(b []byte) (int, error) {
 }
 
 func TestWriterTargetConfirmsOnlyWrittenCopies(t *testing.T) {
-	target := WriterTarget[string]{Out: &failingWriter{2}, Format: func(s string) ([]byte, error) { return []byte(s), nil }}
+	target := WriterTarget[string]{
+		Out:    &failingWriter{2},
+		Format: func(s string) ([]byte, error) { return []byte(s), nil },
+	}
 	n, err := target.Store(t.Context(), make([]Copy[string], 5))
 	require.Equal(t, 2, n)
 	require.ErrorContains(t, err, "no space left")

@@ -177,7 +177,8 @@ func stompCopy(m *client.Message) STOMPCopy {
 		copyID, c.SentWith = m.Get(stomp.HeaderCopyID), m.Get(client.DedupHeader)
 	}
 	if reason := missingBody(m); reason != "" {
-		c.Err = fmt.Errorf("message %s of %s %s: %s; use \"baton queue migrate\" or \"baton queue move\"", m.ID, m.Destination, c.describeFate(), reason)
+		c.Err = fmt.Errorf("message %s of %s %s: %s; use \"baton queue migrate\" or \"baton queue move\"",
+			m.ID, m.Destination, c.describeFate(), reason)
 	}
 	c.Key = batonKey(copyID, m.ID)
 	return c

@@ -101,7 +101,9 @@ func (l *lane) enter(work record.Work) (admitted bool) {
 		return !l.busy
 	}
 	t := &turn{l.clock + work, make(chan struct{})}
-	i, _ := slices.BinarySearchFunc(l.waiting, t.finish+1, func(t *turn, finish record.Work) int { return cmp.Compare(t.finish, finish) })
+	i, _ := slices.BinarySearchFunc(l.waiting, t.finish+1, func(t *turn, finish record.Work) int {
+		return cmp.Compare(t.finish, finish)
+	})
 	l.waiting = slices.Insert(l.waiting, i, t)
 	l.mu.Unlock()
 	<-t.ready

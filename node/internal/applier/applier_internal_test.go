@@ -165,7 +165,9 @@ func TestBuildSinkPausesApplying(t *testing.T) {
 		return noSink{}, nil
 	}))
 	require.NoError(t, a.Wait(ctx, 100))
-	require.ErrorIs(t, a.BuildSink(func() (index.Sink, error) { return nil, errors.ErrUnsupported }), errors.ErrUnsupported)
+	require.ErrorIs(t, a.BuildSink(func() (index.Sink, error) {
+		return nil, errors.ErrUnsupported
+	}), errors.ErrUnsupported)
 	require.Equal(t, noSink{}, a.mu.sink)
 	cancel()
 	require.NoError(t, <-ended)

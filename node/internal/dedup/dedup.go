@@ -49,7 +49,11 @@ func (e *Expirer) Expire(ctx context.Context) error {
 		if err := cfg.AwaitApplied(); err != nil {
 			return err
 		}
-		window := index.DedupWindow{Count: uint64(cfg.Count), Bytes: record.Position(cfg.Bytes), Since: time.Now().Add(-cfg.Window)}
+		window := index.DedupWindow{
+			Count: uint64(cfg.Count),
+			Bytes: record.Position(cfg.Bytes),
+			Since: time.Now().Add(-cfg.Window),
+		}
 		ix := cfg.Index()
 		step := index.DedupStep{}
 		err := ix.Read(func() (err error) {
@@ -76,7 +80,11 @@ func (e *Expirer) proposeStep(step index.DedupStep) error {
 	}
 	err := e.cfg.Propose(b)
 	if n := len(step.Moves); n > 0 && errors.Is(err, repl.ErrFull) {
-		return e.proposeStep(index.DedupStep{Below: step.Below, Early: index.ByBytes, Sent: time.UnixMilli(step.Moves[n-1].Time)})
+		return e.proposeStep(index.DedupStep{
+			Below: step.Below,
+			Early: index.ByBytes,
+			Sent:  time.UnixMilli(step.Moves[n-1].Time),
+		})
 	}
 	now := time.Now()
 	kept := now.Sub(step.Sent)

@@ -13,10 +13,14 @@ import (
 
 func TestFullDiskExpiresTheIDsThatCannotBeMoved(t *testing.T) {
 	results := []error{repl.ErrFull, nil}
-	e := New(Config{Window: time.Hour, Required: time.Minute, Propose: func(*record.Batch) (err error) {
-		err, results = results[0], results[1:]
-		return err
-	}})
+	e := New(Config{
+		Window:   time.Hour,
+		Required: time.Minute,
+		Propose: func(*record.Batch) (err error) {
+			err, results = results[0], results[1:]
+			return err
+		},
+	})
 	now := time.Now()
 	require.Nil(t, e.DescribeShortWindow(now))
 	require.NoError(t, e.proposeStep(index.DedupStep{Below: 1, Moves: []record.MoveID{{Time: now.UnixMilli()}}}))

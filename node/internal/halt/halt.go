@@ -47,7 +47,8 @@ func (t *Tracker) Current() *adminapi.Halt { return t.current.Load() }
 func (t *Tracker) Update(e *store.HaltError) {
 	if e == nil {
 		was := t.current.Swap(nil)
-		t.cfg.Events.Add(adminapi.KindHaltCleared, was.Epoch, fmt.Sprintf("%s resumed applying the log after the batch at position %d", t.cfg.Node, was.Position),
+		t.cfg.Events.Add(adminapi.KindHaltCleared, was.Epoch, fmt.Sprintf("%s resumed applying the log after the batch at position %d",
+			t.cfg.Node, was.Position),
 			"position", fmt.Sprint(was.Position)).Info("node resumed applying the log")
 		t.cfg.OnChange("")
 		return
@@ -66,15 +67,30 @@ func (t *Tracker) Update(e *store.HaltError) {
 
 // describeBatch describes a batch that cannot be applied, for display to an operator.
 func (t *Tracker) describeBatch(e *store.HaltError) *adminapi.Halt {
-	h := &adminapi.Halt{Position: uint64(e.Header.Position), Epoch: uint64(e.Header.Epoch), Checksum: e.Header.BodyCRC,
-		Bytes: int(e.Header.Length), Records: int(e.Header.Count), At: e.Header.Time, Newer: errors.Is(e.Err, record.ErrVersion), Error: e.Err.Error(),
-		Command: fmt.Sprintf("%s --position %d", t.cfg.SkipCommand, e.Header.Position)}
+	h := &adminapi.Halt{
+		Position: uint64(e.Header.Position),
+		Epoch:    uint64(e.Header.Epoch),
+		Checksum: e.Header.BodyCRC,
+		Bytes:    int(e.Header.Length),
+		Records:  int(e.Header.Count),
+		At:       e.Header.Time,
+		Newer:    errors.Is(e.Err, record.ErrVersion),
+		Error:    e.Err.Error(),
+		Command:  fmt.Sprintf("%s --position %d", t.cfg.SkipCommand, e.Header.Position),
+	}
 	raw, err := t.cfg.Store.Log().Read(e.Header.Position, 1)
 	if err != nil || len(raw) == 0 {
 		return h // the log was truncated or replaced; the applier reports the batch again if it remains
 	}
 	for _, l := range inspect.Lines(e.Header, raw, maxHaltRecords) {
-		h.Contents = append(h.Contents, adminapi.HaltRecord{Type: l.Type, Queue: destination.Label(l.Queue), ID: l.ID, Bytes: l.Size, Detail: l.Detail, Error: l.Error})
+		h.Contents = append(h.Contents, adminapi.HaltRecord{
+			Type:   l.Type,
+			Queue:  destination.Label(l.Queue),
+			ID:     l.ID,
+			Bytes:  l.Size,
+			Detail: l.Detail,
+			Error:  l.Error,
+		})
 	}
 	return h
 }

@@ -15,7 +15,13 @@ func TestHaltAndResume(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 	var why string
-	tracker := New(Config{Node: "n1", Store: s, SkipCommand: "skip", OnChange: func(w string) { why = w }, Events: events.New("n1", 8, nil)})
+	tracker := New(Config{
+		Node:        "n1",
+		Store:       s,
+		SkipCommand: "skip",
+		OnChange:    func(w string) { why = w },
+		Events:      events.New("n1", 8, nil),
+	})
 
 	e := &store.HaltError{Err: record.ErrVersion}
 	e.Header.Position = 7

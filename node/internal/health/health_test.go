@@ -45,7 +45,13 @@ func always(s health.Observation) func(time.Duration) health.Observation {
 
 // leading returns the observation of a leader with two caught-up followers.
 func leading() health.Observation {
-	return health.Observation{Leads: true, Quorum: 2, Commit: 100, Append: 100, Peers: []health.Peer{attached("n2", 100, 100), attached("n3", 100, 100)}}
+	return health.Observation{
+		Leads:  true,
+		Quorum: 2,
+		Commit: 100,
+		Append: 100,
+		Peers:  []health.Peer{attached("n2", 100, 100), attached("n3", 100, 100)},
+	}
 }
 
 func attached(node string, sent, flushed record.Position) health.Peer {

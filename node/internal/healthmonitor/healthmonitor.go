@@ -128,7 +128,13 @@ func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 	s.Quorum = quorum.Size(m.cfg.ClusterSize())
 	s.Confirmed = time.Unix(0, m.zkConfirmedAt.Load())
 	for _, f := range l.Replication().Status().Followers {
-		s.Peers = append(s.Peers, health.Peer{Node: f.Node, Healthy: fit[f.Node], Attached: f.Voter && f.Connected, Sent: f.Next, Flushed: f.Flushed})
+		s.Peers = append(s.Peers, health.Peer{
+			Node:     f.Node,
+			Healthy:  fit[f.Node],
+			Attached: f.Voter && f.Connected,
+			Sent:     f.Next,
+			Flushed:  f.Flushed,
+		})
 	}
 	return s
 }
@@ -137,7 +143,10 @@ func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 func (m *Monitor) describeVerdict(v health.Verdict, call vfs.Call) diskProblem {
 	switch {
 	case v.Stalled >= m.cfg.ElectionTimeout:
-		return diskProblem{adminapi.DiskUnresponsive, fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.cfg.Node, call.Kind, call.Name)}
+		return diskProblem{
+			adminapi.DiskUnresponsive,
+			fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.cfg.Node, call.Kind, call.Name),
+		}
 	case m.lost != nil:
 		return diskProblem{adminapi.DiskDataLost, m.cfg.Node + " has lost its data: " + describeLoss(m.lost)}
 	case v.Full && !m.refusedForLoss:

@@ -88,7 +88,8 @@ func checkListenAddress(name, local string, addrs []netip.Addr) error {
 	if err != nil || len(addrs) == 0 || slices.Contains(addrs, bound.Addr()) || host.HasAddress(bound.Addr()) {
 		return nil
 	}
-	return fmt.Errorf("the address of %s changed from %s to %s; restart the node, or listen on 0.0.0.0 and advertise the name", name, bound.Addr(), addrs[0])
+	return fmt.Errorf("the address of %s changed from %s to %s; restart the node, or listen on 0.0.0.0 and advertise the name",
+		name, bound.Addr(), addrs[0])
 }
 
 // PrefetchMember resolves the names of a member that has just started. Its addresses may have

@@ -108,8 +108,14 @@ func (s *Inspector) Describe() adminapi.Storage {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return adminapi.Storage{End: apiLogEnd(record.LogEnd{Epoch: p.Epoch, Position: p.Append}), LostEnd: apiLogEnd(loss.Possible),
-		Corruption: s.damage, IndexCorruption: indexCorruption, Surveyed: s.current, Logs: s.logs}
+	return adminapi.Storage{
+		End:             apiLogEnd(record.LogEnd{Epoch: p.Epoch, Position: p.Append}),
+		LostEnd:         apiLogEnd(loss.Possible),
+		Corruption:      s.damage,
+		IndexCorruption: indexCorruption,
+		Surveyed:        s.current,
+		Logs:            s.logs,
+	}
 }
 
 func apiLogEnd(e record.LogEnd) adminapi.LogEnd {

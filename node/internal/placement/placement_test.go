@@ -11,8 +11,13 @@ import (
 func TestTargetIsHealthyInSyncAndOnAnotherMachine(t *testing.T) {
 	p := Placer{Machine: "here", InSync: func() []string { return []string{"same", "unknown", "full", "good"} }}
 	var snap group.Snapshot
-	for _, d := range []group.MemberData{{Node: "same", Machine: "here"}, {Node: "unknown"}, {Node: "full", Machine: "there", Trouble: "disk full"},
-		{Node: "lagging", Machine: "there"}, {Node: "good", Machine: "there"}} {
+	for _, d := range []group.MemberData{
+		{Node: "same", Machine: "here"},
+		{Node: "unknown"},
+		{Node: "full", Machine: "there", Trouble: "disk full"},
+		{Node: "lagging", Machine: "there"},
+		{Node: "good", Machine: "there"},
+	} {
 		require.Empty(t, p.followerOnOtherMachine(snap))
 		snap.Members = append(snap.Members, group.Member{Data: d})
 	}

@@ -53,7 +53,12 @@ type Prober struct {
 
 // New returns a Prober. It sends no probes until Run is called.
 func New(cfg Config) *Prober {
-	return &Prober{cfg: cfg, timeout: max(cfg.ElectionTimeout, time.Second), wake: make(chan struct{}, 1), results: map[string]readiness.Probes{}}
+	return &Prober{
+		cfg:     cfg,
+		timeout: max(cfg.ElectionTimeout, time.Second),
+		wake:    make(chan struct{}, 1),
+		results: map[string]readiness.Probes{},
+	}
 }
 
 // Limit returns the value for [readiness.PathTracker.Limit]. It is 4 s with the default election timeout.

@@ -63,7 +63,10 @@ func TestQueueTotalsFollowDeletionsAndResets(t *testing.T) {
 func TestConnectionRatesIgnoreAReusedID(t *testing.T) {
 	var r Tracker
 	r.Record(Sample{At: second(10), Connections: map[uint64]Counts{1: {50, 1000}, 2: {50, 0}}})
-	list := []adminapi.Connection{{ID: 1, Since: second(0), Sent: 100, Delivered: 1000}, {ID: 2, Since: second(11), Sent: 100}}
+	list := []adminapi.Connection{
+		{ID: 1, Since: second(0), Sent: 100, Delivered: 1000},
+		{ID: 2, Since: second(11), Sent: 100},
+	}
 	r.FillConnections(list, second(15))
 	require.Equal(t, []float64{10, 0, 20}, []float64{list[0].InRate, list[0].OutRate, list[1].InRate})
 }

@@ -79,10 +79,21 @@ func (t *PathTracker) findBroken(s *adminapi.Status, probes map[string]Probes) (
 			continue // the peer has just connected, and verifies these paths before it becomes ready
 		}
 		if s.Now.Sub(p.Heard) > t.Limit {
-			broken = append(broken, adminapi.BrokenPath{From: id, To: s.Node, Address: s.Addresses[listener.Repl], Recent: recent})
+			broken = append(broken, adminapi.BrokenPath{
+				From:    id,
+				To:      s.Node,
+				Address: s.Addresses[listener.Repl],
+				Recent:  recent,
+			})
 		}
 		if s.Now.Sub(p.Reached) > t.Limit {
-			broken = append(broken, adminapi.BrokenPath{From: s.Node, To: id, Address: p.Address, Error: p.Error, Recent: recent})
+			broken = append(broken, adminapi.BrokenPath{
+				From:    s.Node,
+				To:      id,
+				Address: p.Address,
+				Error:   p.Error,
+				Recent:  recent,
+			})
 		}
 	}
 	return broken

@@ -19,9 +19,17 @@ type pathSimulation struct {
 }
 
 func newPathSimulation() *pathSimulation {
-	return &pathSimulation{tracker: PathTracker{Limit: 4 * time.Second}, n3: Probes{Address: "mq3:1"}, status: adminapi.Status{
-		Node: "n2", Now: start, Addresses: adminapi.Addresses{listener.Repl: "mq2:1"}, ZooKeeper: adminapi.ZooKeeper{Connected: true, Eid: "1"},
-		Link: &adminapi.Link{Leader: "n1", Connected: true, Since: start, Followers: []string{"n2", "n3"}}}}
+	return &pathSimulation{
+		tracker: PathTracker{Limit: 4 * time.Second},
+		n3:      Probes{Address: "mq3:1"},
+		status: adminapi.Status{
+			Node:      "n2",
+			Now:       start,
+			Addresses: adminapi.Addresses{listener.Repl: "mq2:1"},
+			ZooKeeper: adminapi.ZooKeeper{Connected: true, Eid: "1"},
+			Link:      &adminapi.Link{Leader: "n1", Connected: true, Since: start, Followers: []string{"n2", "n3"}},
+		},
+	}
 }
 
 // run simulates some seconds in which n2 hears n3 or reaches it. It describes the last result.

@@ -34,7 +34,13 @@ func (s *simulation) run(lag time.Duration) (ready bool, changes int) {
 	for range 100 {
 		s.now = s.now.Add(tick)
 		sent := s.now.Add(-s.transit)
-		s.Observe(s.now, Sample{Connected: s.connected, LeaderCommit: commitAt(sent), LeaderTime: sent, Local: commitAt(sent.Add(-lag)), ZooKeeper: !s.noZooKeeper})
+		s.Observe(s.now, Sample{
+			Connected:    s.connected,
+			LeaderCommit: commitAt(sent),
+			LeaderTime:   sent,
+			Local:        commitAt(sent.Add(-lag)),
+			ZooKeeper:    !s.noZooKeeper,
+		})
 		if is := s.Check(followerStatus(s.now), false) == ""; is != ready {
 			ready = is
 			changes++
@@ -130,5 +136,8 @@ func TestCheckNamesReason(t *testing.T) {
 		edit(s)
 		require.Contains(t, caughtUp.Check(s, false), want)
 	}
-	require.Empty(t, new(Tracker).Check(&adminapi.Status{Role: adminapi.RoleLeader, State: adminapi.StateServing}, false), "a leader serves without ZooKeeper")
+	require.Empty(t, new(Tracker).Check(&adminapi.Status{
+		Role:  adminapi.RoleLeader,
+		State: adminapi.StateServing,
+	}, false), "a leader serves without ZooKeeper")
 }

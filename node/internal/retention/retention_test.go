@@ -19,7 +19,11 @@ func TestRetainFrom(t *testing.T) {
 		"a leader keeps at most RetainBytes":   {true, 0, 1000, 900},
 		"a leader keeps what a queue needs":    {true, 2000, 1000, 1000},
 	} {
-		trimmer := New(Config{SegmentSize: 10, RetainBytes: 100, MinFollowerPosition: func() (record.Position, bool) { return c.need, c.leading }})
+		trimmer := New(Config{
+			SegmentSize:         10,
+			RetainBytes:         100,
+			MinFollowerPosition: func() (record.Position, bool) { return c.need, c.leading },
+		})
 		require.Equal(t, c.want, trimmer.retainFrom(c.free), name)
 	}
 }

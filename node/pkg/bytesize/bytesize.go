@@ -66,8 +66,14 @@ var units = []struct {
 	name string
 	size int64
 }{
-	{"TiB", humanize.TiByte}, {"TB", humanize.TByte}, {"GiB", humanize.GiByte}, {"GB", humanize.GByte},
-	{"MiB", humanize.MiByte}, {"MB", humanize.MByte}, {"KiB", humanize.KiByte}, {"kB", humanize.KByte},
+	{"TiB", humanize.TiByte},
+	{"TB", humanize.TByte},
+	{"GiB", humanize.GiByte},
+	{"GB", humanize.GByte},
+	{"MiB", humanize.MiByte},
+	{"MB", humanize.MByte},
+	{"KiB", humanize.KiByte},
+	{"kB", humanize.KByte},
 }
 
 // Value is a pflag.Value that stores a size in an integer variable.

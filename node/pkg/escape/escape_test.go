@@ -21,7 +21,10 @@ var escaped = map[string]string{
 	"e" + strings.Repeat("\u0301", 32): "e" + strings.Repeat("\u0301", 30) + `\u0301\u0301`,
 }
 
-var unchanged = []string{"", "orders", "日本語", "👩\u200d💻", "می\u200cخواهم", "क्\u200dष", "❤\ufe0f", "e\u0301", "שלום", "\ufffd", `CORP\tom`, `a\x41\u0041\`}
+var unchanged = []string{
+	"", "orders", "日本語", "👩\u200d💻", "می\u200cخواهم", "क्\u200dष",
+	"❤\ufe0f", "e\u0301", "שלום", "\ufffd", `CORP\tom`, `a\x41\u0041\`,
+}
 
 func TestText(t *testing.T) {
 	for in, want := range escaped {
@@ -46,7 +49,9 @@ func FuzzEscape(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		for _, out := range []string{escape.Text(s), escape.Name(s)} {
 			require.True(t, utf8.ValidString(out))
-			require.False(t, strings.ContainsFunc(out, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }), "%q", out)
+			require.False(t, strings.ContainsFunc(out, func(r rune) bool {
+				return unicode.In(r, unicode.Cc, unicode.Bidi_Control)
+			}), "%q", out)
 			require.Equal(t, out, escape.Text(out))
 		}
 		require.Equal(t, s, escape.ParseName(escape.Name(s)))

@@ -55,7 +55,8 @@ func checkPlaceholderQuotes(text []byte) error {
 		return nil
 	}
 	start, end := matches[i][0], matches[i][1]
-	return Errorf(1+bytes.Count(text[:start], []byte("\n")), "YAML reads the braces of %s as a mapping: put the whole value in quotes", text[start:end])
+	return Errorf(1+bytes.Count(text[:start], []byte("\n")), "YAML reads the braces of %s as a mapping: put the whole value in quotes",
+		text[start:end])
 }
 
 func parseDocument(text []byte) (*yaml.Node, error) {

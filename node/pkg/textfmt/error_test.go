@@ -37,8 +37,14 @@ func TestPlainError(t *testing.T) {
 		{failed("read", os.ErrDeadlineExceeded), "timed out"},
 		{fmt.Errorf("timed out waiting for n2: %w", failed("read", os.ErrDeadlineExceeded)), "timed out waiting for n2"},
 		{failed("write", os.NewSyscallError("write", syscall.EPIPE)), "connection closed"},
-		{failed("dial", &net.DNSError{Name: "mq2", Err: "no such host", Server: "10.0.0.1:53", IsNotFound: true}), "DNS lookup of mq2: no such host"},
-		{failed("dial", &net.DNSError{Name: "mq2", Err: "read udp: i/o timeout", IsTimeout: true}), "DNS lookup of mq2: no answer from a name server"},
+		{
+			failed("dial", &net.DNSError{Name: "mq2", Err: "no such host", Server: "10.0.0.1:53", IsNotFound: true}),
+			"DNS lookup of mq2: no such host",
+		},
+		{
+			failed("dial", &net.DNSError{Name: "mq2", Err: "read udp: i/o timeout", IsTimeout: true}),
+			"DNS lookup of mq2: no answer from a name server",
+		},
 		{fmt.Errorf("browse GEOFF: %w", io.EOF), "browse GEOFF: connection closed"},
 		{fmt.Errorf("n1: %w; n2: %w", refused, refused), "n1: connection refused; n2: connection refused"},
 		{fmt.Errorf("purge: %w", textfmt.PlainError(refused)), "purge: connection refused"},

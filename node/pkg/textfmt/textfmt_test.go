@@ -13,7 +13,15 @@ import (
 )
 
 func TestDurations(t *testing.T) {
-	for d, want := range map[time.Duration]string{-1: "–", 1400 * time.Microsecond: "1.4 ms", 96 * time.Millisecond: "96 ms", 2140 * time.Millisecond: "2.14 s", 187 * time.Second: "3m07", 8040 * time.Second: "2h14", 900 * time.Hour: "37d"} {
+	for d, want := range map[time.Duration]string{
+		-1:                      "–",
+		1400 * time.Microsecond: "1.4 ms",
+		96 * time.Millisecond:   "96 ms",
+		2140 * time.Millisecond: "2.14 s",
+		187 * time.Second:       "3m07",
+		8040 * time.Second:      "2h14",
+		900 * time.Hour:         "37d",
+	} {
 		require.Equal(t, want, textfmt.Duration(d))
 	}
 	require.Equal(t, "–", textfmt.Seconds(math.NaN()))

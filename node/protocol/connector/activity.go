@@ -91,7 +91,9 @@ func (c *Conn) RecordUnconfirmed(n uint64) {
 func (c *Conn) RecordSubscription(o *broker.SubscribeOptions, optimizedAck bool) {
 	a := &c.activity
 	a.receivesFrom.addAll(o.From)
-	stored := o.Durable != "" || slices.ContainsFunc(o.From, func(d destination.Destination) bool { return d.Kind == destination.Queue })
+	stored := o.Durable != "" || slices.ContainsFunc(o.From, func(d destination.Destination) bool {
+		return d.Kind == destination.Queue
+	})
 	if stored && !o.Browse {
 		a.autoAck.CompareAndSwap(false, o.Mode == broker.Auto)
 		a.optimizedAck.CompareAndSwap(false, optimizedAck)
@@ -119,15 +121,30 @@ func (c *Conn) changeCount() uint64 {
 // describeActivity describes the connection without its consumers and their statistics.
 func (c *Conn) describeActivity(info *clientInfo) adminapi.Connection {
 	a := &c.activity
-	return adminapi.Connection{ID: c.number, Address: c.nc.RemoteAddr().String(), ClientID: info.clientID, Login: info.login, Name: info.name,
-		Protocol: c.describeProtocol(), Since: c.since, Sent: c.sent.Load(),
+	return adminapi.Connection{
+		ID:       c.number,
+		Address:  c.nc.RemoteAddr().String(),
+		ClientID: info.clientID,
+		Login:    info.login,
+		Name:     info.name,
+		Protocol: c.describeProtocol(),
+		Since:    c.since,
+		Sent:     c.sent.Load(),
 		Activity: adminapi.Activity{
-			ConnectionID: info.connectionID, FailoverTransport: info.failoverTransport,
-			BrokerHeartbeatMS: time.Duration(c.HeartbeatInterval.Load()).Milliseconds(), ClientHeartbeats: info.sendsHeartbeats,
-			SendsTo: a.sendsTo.sortedNames(), ReceivesFrom: a.receivesFrom.sortedNames(), AutoAck: a.autoAck.Load(), OptimizedAck: a.optimizedAck.Load(),
-			Unconfirmed: a.unconfirmed.Load(), WithoutDedupID: a.withoutDedupID.Load(),
-			Deduplicated: c.Session.Deduplicated(), PossiblyRedelivered: c.inherited.Load(),
-		}}
+			ConnectionID:        info.connectionID,
+			FailoverTransport:   info.failoverTransport,
+			BrokerHeartbeatMS:   time.Duration(c.HeartbeatInterval.Load()).Milliseconds(),
+			ClientHeartbeats:    info.sendsHeartbeats,
+			SendsTo:             a.sendsTo.sortedNames(),
+			ReceivesFrom:        a.receivesFrom.sortedNames(),
+			AutoAck:             a.autoAck.Load(),
+			OptimizedAck:        a.optimizedAck.Load(),
+			Unconfirmed:         a.unconfirmed.Load(),
+			WithoutDedupID:      a.withoutDedupID.Load(),
+			Deduplicated:        c.Session.Deduplicated(),
+			PossiblyRedelivered: c.inherited.Load(),
+		},
+	}
 }
 
 // identifierMax is the length in bytes at which client-supplied identifiers are cut in a change.
@@ -208,7 +225,11 @@ func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, er
 	l := &s.changes
 	l.mu.Lock()
 	s.scanChanges()
-	out := adminapi.ConnectionChanges{Revision: l.revision, Complete: after < l.oldest || after > l.revision, Connections: []adminapi.Connection{}}
+	out := adminapi.ConnectionChanges{
+		Revision:    l.revision,
+		Complete:    after < l.oldest || after > l.revision,
+		Connections: []adminapi.Connection{},
+	}
 	if out.Complete {
 		after = 0
 	}

@@ -38,8 +38,15 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 	if err := c.authenticate(auth.Credentials{Login: req.Login, Passcode: req.Passcode, UnescapedPasscode: req.UnescapedPasscode, Address: c.Host}); err != nil {
 		return err
 	}
-	p := &clientInfo{clientID: req.ID, login: req.Login, name: req.Name, host: c.Host,
-		connectionID: req.ConnectionID, failoverTransport: req.FailoverTransport, sendsHeartbeats: req.SendsHeartbeats}
+	p := &clientInfo{
+		clientID:          req.ID,
+		login:             req.Login,
+		name:              req.Name,
+		host:              c.Host,
+		connectionID:      req.ConnectionID,
+		failoverTransport: req.FailoverTransport,
+		sendsHeartbeats:   req.SendsHeartbeats,
+	}
 	if u := c.user.Load(); u != nil {
 		p.login = u.Name
 	}
@@ -111,7 +118,9 @@ func (c *Conn) certificateUser() string {
 // permissions checks access against the connection's current user, which a reload can replace.
 type permissions struct{ c *Conn }
 
-func (r permissions) MaySend(to destination.Destination) error { return r.c.user.Load().MaySend(to) }
+func (r permissions) MaySend(to destination.Destination) error {
+	return r.c.user.Load().MaySend(to)
+}
 
 func (r permissions) MayReceive(from destination.Destination) error {
 	return r.c.user.Load().MayReceive(from)
@@ -121,9 +130,13 @@ func (r permissions) MayBypass(to destination.Destination) error {
 	return r.c.user.Load().MayBypass(to)
 }
 
-func (r permissions) MayDelete(d destination.Destination) error { return r.c.user.Load().MayDelete(d) }
+func (r permissions) MayDelete(d destination.Destination) error {
+	return r.c.user.Load().MayDelete(d)
+}
 
-func (r permissions) MayReply(to destination.Destination) error { return r.c.user.Load().MayReply(to) }
+func (r permissions) MayReply(to destination.Destination) error {
+	return r.c.user.Load().MayReply(to)
+}
 
 func (r permissions) HasFullAccess() bool { return r.c.user.Load().HasFullAccess() }
 

@@ -111,10 +111,12 @@ func (c Config) Validate() error {
 		return fmt.Errorf("the maximum body size is %d bytes, but must not exceed %d", c.BodyMax, broker.BodyMax)
 	}
 	if d := c.WithDefaults(); d.BodyMemory < BodyCopies*d.BodyMax {
-		return fmt.Errorf("the body memory is %d bytes, but must be at least %d (%d times the maximum body size)", d.BodyMemory, BodyCopies*d.BodyMax, BodyCopies)
+		return fmt.Errorf("the body memory is %d bytes, but must be at least %d (%d times the maximum body size)",
+			d.BodyMemory, BodyCopies*d.BodyMax, BodyCopies)
 	}
 	if d := c.WithDefaults(); d.OutputMemory < OutputBodies*d.BodyMax {
-		return fmt.Errorf("the output memory is %d bytes, but must be at least %d (%d times the maximum body size)", d.OutputMemory, OutputBodies*d.BodyMax, OutputBodies)
+		return fmt.Errorf("the output memory is %d bytes, but must be at least %d (%d times the maximum body size)",
+			d.OutputMemory, OutputBodies*d.BodyMax, OutputBodies)
 	}
 	for _, group := range []any{c, c.Limits} {
 		for f, v := range reflect.ValueOf(group).Fields() {

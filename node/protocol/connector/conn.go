@@ -85,8 +85,16 @@ type Conn struct {
 
 func newConn(s *Server, from *Listener, nc net.Conn, host string) *Conn {
 	c := &Conn{
-		s: s, listener: from, number: s.lastConn.Add(1), since: time.Now(), socket: nc, nc: nc, Host: host, outbox: newOutbox(s.cfg.MaxOutput, &s.outputs),
-		socketClosed: make(chan struct{}), writerDone: make(chan struct{}),
+		s:            s,
+		listener:     from,
+		number:       s.lastConn.Add(1),
+		since:        time.Now(),
+		socket:       nc,
+		nc:           nc,
+		Host:         host,
+		outbox:       newOutbox(s.cfg.MaxOutput, &s.outputs),
+		socketClosed: make(chan struct{}),
+		writerDone:   make(chan struct{}),
 	}
 	c.body.Conn = c
 	limitUnsent(nc)

@@ -92,7 +92,11 @@ func (s *Server) Disconnect(number uint64, blockFor time.Duration) error {
 	}
 	info := *c.info.Load()
 	s.bans.add(&info, time.Now().Add(blockFor))
-	s.cfg.Logger.Info("client disconnected by an operator", "remote", c.nc.RemoteAddr(), "client", info.clientID, "login", info.login, "blocked_for", blockFor)
+	s.cfg.Logger.Info("client disconnected by an operator",
+		"remote", c.nc.RemoteAddr(),
+		"client", info.clientID,
+		"login", info.login,
+		"blocked_for", blockFor)
 	c.Evict("disconnected by an operator")
 	return nil
 }

@@ -33,7 +33,9 @@ func (c *Conn) watchHost() *time.Timer {
 		switch peer, known := c.s.cfg.TCPState(c.socket); {
 		case !known:
 		case peer.Idle >= unreachableTimeout && peer.Unanswered >= unreachableAttempts:
-			c.s.cfg.Logger.Info("client disconnected because its host is unreachable", "remote", c.Host, "silent_for", peer.Idle.Round(time.Second))
+			c.s.cfg.Logger.Info("client disconnected because its host is unreachable",
+				"remote", c.Host,
+				"silent_for", peer.Idle.Round(time.Second))
 			c.CloseSocket()
 		default:
 			timer.Reset(max(unreachableTimeout-peer.Idle, slowInterval))

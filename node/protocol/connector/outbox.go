@@ -199,7 +199,14 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	if d.Inherited {
 		o.inherited.Add(1)
 	}
-	o.queued.messages = append(o.queued.messages, messageSpan{d.Subscription, d.Tag, from, len(o.queued.bytes), body, o.budget.retainBody(body.Bytes, o.unwrittenBytes())})
+	o.queued.messages = append(o.queued.messages, messageSpan{
+		d.Subscription,
+		d.Tag,
+		from,
+		len(o.queued.bytes),
+		body,
+		o.budget.retainBody(body.Bytes, o.unwrittenBytes()),
+	})
 	o.updateBudget()
 	o.mu.Unlock()
 	o.wakeWriter()

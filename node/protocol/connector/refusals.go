@@ -81,7 +81,14 @@ func (p *clientInfo) identity() problem.Client {
 
 // invalidRequests lists the errors whose text becomes the reason of a refusal. The text of an error
 // that wraps them can quote a message, which the view role must not see.
-var invalidRequests = []error{destination.ErrInvalid, selector.ErrInvalid, schedule.ErrPlan, broker.ErrMessageSize, broker.ErrDestination, broker.ErrTransaction}
+var invalidRequests = []error{
+	destination.ErrInvalid,
+	selector.ErrInvalid,
+	schedule.ErrPlan,
+	broker.ErrMessageSize,
+	broker.ErrDestination,
+	broker.ErrTransaction,
+}
 
 // recordRefusal records an error response for the problem list. It ignores errors that a failover
 // or the state of the cluster can cause, and late replies to a client that has left.
@@ -126,13 +133,23 @@ func (c *Conn) recordFailedLogin(req LoginRequest, err error) {
 		return
 	}
 	client := problem.Client{Name: cmp.Or(req.ID, req.Name), User: cmp.Or(req.Login, c.certificateUser()), Host: c.Host}
-	c.s.clientLog.addRefusal(problem.Refusal{Operation: problem.Logins, Setting: setting, Reason: err.Error(), Client: client})
+	c.s.clientLog.addRefusal(problem.Refusal{
+		Operation: problem.Logins,
+		Setting:   setting,
+		Reason:    err.Error(),
+		Client:    client,
+	})
 }
 
 // RecordFailedHandshake records that the server and a client cannot agree on how to communicate. The
 // setting is a constant of package problem, or empty.
 func (c *Conn) RecordFailedHandshake(setting, reason string) {
-	c.s.clientLog.addRefusal(problem.Refusal{Operation: problem.Handshakes, Setting: setting, Reason: reason, Client: problem.Client{Host: c.Host}})
+	c.s.clientLog.addRefusal(problem.Refusal{
+		Operation: problem.Handshakes,
+		Setting:   setting,
+		Reason:    reason,
+		Client:    problem.Client{Host: c.Host},
+	})
 }
 
 // clientGreeting matches the first bytes of a STOMP, OpenWire or WebSocket client. It does not match

@@ -93,10 +93,16 @@ func (s *Server) Stats() Stats {
 	s.mu.Unlock()
 	used, waiting := s.bodies.currentUsage()
 	return Stats{
-		OutputBytes: s.outputs.used.Load(), OutputWaiting: s.outputs.waiterCount(),
-		BodyBytes: used, BodyWaiting: waiting,
-		Connections: n, Revision: s.currentRevision(), Receipts: s.receipts.Load(), Errors: s.errorsSent.Load(),
-		Refused: s.refused.Load(), Panics: s.panics.Load(),
+		OutputBytes:   s.outputs.used.Load(),
+		OutputWaiting: s.outputs.waiterCount(),
+		BodyBytes:     used,
+		BodyWaiting:   waiting,
+		Connections:   n,
+		Revision:      s.currentRevision(),
+		Receipts:      s.receipts.Load(),
+		Errors:        s.errorsSent.Load(),
+		Refused:       s.refused.Load(),
+		Panics:        s.panics.Load(),
 	}
 }
 
@@ -129,7 +135,11 @@ func (s *Server) runAccept(l *Listener) error {
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 		s.cfg.Logger.Warn("cannot accept client connection", "error", err, "retry_in", pause)
 		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
-			s.clientLog.addRefusal(problem.Refusal{Operation: problem.Connections, Setting: "ulimit -n", Reason: "the node is out of file descriptors"})
+			s.clientLog.addRefusal(problem.Refusal{
+				Operation: problem.Connections,
+				Setting:   "ulimit -n",
+				Reason:    "the node is out of file descriptors",
+			})
 		}
 		if !sleep.For(s.ctx, pause) {
 			return ErrClosed
@@ -152,7 +162,8 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	var exceeded error
 	if s.cfg.MaxConnectionsPerAddress > 0 && s.mu.addresses[host] >= s.cfg.MaxConnectionsPerAddress {
 		if !s.evictUnauthenticated(host) {
-			exceeded = limit.Errorf("--max-connections-per-address", "too many connections from this address (limit %d)", s.cfg.MaxConnectionsPerAddress)
+			exceeded = limit.Errorf("--max-connections-per-address", "too many connections from this address (limit %d)",
+				s.cfg.MaxConnectionsPerAddress)
 		}
 	} else if len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated("") {
 		exceeded = limit.Errorf("--max-connections", "too many connections (limit %d)", s.cfg.MaxConnections)

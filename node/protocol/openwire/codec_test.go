@@ -78,12 +78,21 @@ func TestMessageFields(t *testing.T) {
 		require.Equal(t, openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "types"}, m.Destination)
 		require.Equal(t, openwire.MessageID{ProducerID: producer, ProducerSequenceID: 1}, m.MessageID)
 		require.Equal(t, []any{"g1", int32(5), "corr", "ty"}, []any{*m.GroupID, m.GroupSequence, *m.CorrelationID, *m.JmsType})
-		require.Equal(t, []any{true, int64(1797521537828), int8(6), int64(1797521477828)}, []any{m.Persistent, m.Expiration, m.Priority, m.Timestamp})
+		require.Equal(t, []any{true, int64(1797521537828), int8(6), int64(1797521477828)},
+			[]any{m.Persistent, m.Expiration, m.Priority, m.Timestamp})
 		require.Equal(t, "a\x00ä€😀", primitive.ParseText(m.Content[4:]))
 		properties, err := primitive.ParseMap(m.Properties)
 		require.NoError(t, err)
 		require.Equal(t, primitive.Map{
-			{Name: "b", Value: true}, {Name: "s", Value: "ä€😀"}, {Name: "d", Value: 1.5}, {Name: "nul", Value: nil}, {Name: "sh", Value: int16(4)}, {Name: "f", Value: float32(2.5)}, {Name: "by", Value: int8(3)}, {Name: "i", Value: int32(7)}, {Name: "l", Value: int64(8)},
+			{Name: "b", Value: true},
+			{Name: "s", Value: "ä€😀"},
+			{Name: "d", Value: 1.5},
+			{Name: "nul", Value: nil},
+			{Name: "sh", Value: int16(4)},
+			{Name: "f", Value: float32(2.5)},
+			{Name: "by", Value: int8(3)},
+			{Name: "i", Value: int32(7)},
+			{Name: "l", Value: int64(8)},
 		}, properties)
 		require.Equal(t, m.Properties, primitive.AppendMap(nil, properties, true))
 		return
@@ -98,7 +107,9 @@ func TestDecoderHandlesSplitReads(t *testing.T) {
 		stream = append(append(stream, 0, 0, 0, 1, 0), f.frame...) // a null command before each
 	}
 	for name, r := range map[string]io.Reader{
-		"single read": bytes.NewReader(stream), "half reads": iotest.HalfReader(bytes.NewReader(stream)), "one-byte reads": iotest.OneByteReader(bytes.NewReader(stream)),
+		"single read":            bytes.NewReader(stream),
+		"half reads":             iotest.HalfReader(bytes.NewReader(stream)),
+		"one-byte reads":         iotest.OneByteReader(bytes.NewReader(stream)),
 		"data returned with EOF": iotest.DataErrReader(bytes.NewReader(stream)),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -168,7 +168,14 @@ func (d *Decoder) rejectOversized(n int, noMemory error) error {
 		return err
 	}
 	b := d.buf[d.begin+sizeLength:]
-	e := &TooLargeError{Type: Type(b[0]), CommandID: int32(binary.BigEndian.Uint32(b[1:])), ResponseRequired: b[5] != 0, Size: n, Limit: d.limit, NoMemory: noMemory}
+	e := &TooLargeError{
+		Type:             Type(b[0]),
+		CommandID:        int32(binary.BigEndian.Uint32(b[1:])),
+		ResponseRequired: b[5] != 0,
+		Size:             n,
+		Limit:            d.limit,
+		NoMemory:         noMemory,
+	}
 	if m, is := newStructure(e.Type).(*Message); is && d.limit > bufferMax {
 		start := min(sizeLength+n, bufferMax)
 		if err := d.fillBuffer(start); err != nil {

@@ -67,5 +67,8 @@ func ParseMessageID(text string) (MessageID, bool) {
 	if rest == "" {
 		return MessageID{TextView: text}, false
 	}
-	return MessageID{ProducerID: ProducerID{ConnectionID: rest, SessionID: numbers[0], Value: numbers[1]}, ProducerSequenceID: numbers[2]}, true
+	return MessageID{
+		ProducerID:         ProducerID{ConnectionID: rest, SessionID: numbers[0], Value: numbers[1]},
+		ProducerSequenceID: numbers[2],
+	}, true
 }

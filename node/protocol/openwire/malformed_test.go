@@ -50,7 +50,10 @@ func TestMalformedFramesAreRejected(t *testing.T) {
 
 // An exception's class name is plain text and is never instantiated.
 func TestExceptionsAreText(t *testing.T) {
-	evil := openwire.Throwable{Class: "org.springframework.context.support.ClassPathXmlApplicationContext", Message: "http://evil/x.xml"}
+	evil := openwire.Throwable{
+		Class:   "org.springframework.context.support.ClassPathXmlApplicationContext",
+		Message: "http://evil/x.xml",
+	}
 	cmd, err := openwire.Decode(openwire.Append(nil, &openwire.ExceptionResponse{Exception: evil})[4:])
 	require.NoError(t, err)
 	require.Equal(t, evil, cmd.(*openwire.ExceptionResponse).Exception)
@@ -77,7 +80,11 @@ func TestDeclaredSizeIsNotAllocated(t *testing.T) {
 }
 
 func TestOversizedFrameIsSkipped(t *testing.T) {
-	large := openwire.Append(nil, &openwire.Message{BaseCommand: openwire.BaseCommand{CommandID: 77, ResponseRequired: true}, Kind: openwire.ActiveMQBytesMessage, Content: make([]byte, 300_000)})
+	large := openwire.Append(nil, &openwire.Message{
+		BaseCommand: openwire.BaseCommand{CommandID: 77, ResponseRequired: true},
+		Kind:        openwire.ActiveMQBytesMessage,
+		Content:     make([]byte, 300_000),
+	})
 	next := openwire.Append(nil, &openwire.ShutdownInfo{BaseCommand: openwire.BaseCommand{CommandID: 78}})
 	stream := append(append([]byte(nil), large...), next...)
 	for _, r := range []io.Reader{bytes.NewReader(stream), iotest.OneByteReader(bytes.NewReader(stream))} {
@@ -85,7 +92,13 @@ func TestOversizedFrameIsSkipped(t *testing.T) {
 		_, err := d.Next()
 		var no *openwire.TooLargeError
 		require.ErrorAs(t, err, &no)
-		require.Equal(t, &openwire.TooLargeError{Type: openwire.ActiveMQBytesMessage, CommandID: 77, ResponseRequired: true, Size: len(large) - 4, Limit: openwire.NegotiationMax}, no)
+		require.Equal(t, &openwire.TooLargeError{
+			Type:             openwire.ActiveMQBytesMessage,
+			CommandID:        77,
+			ResponseRequired: true,
+			Size:             len(large) - 4,
+			Limit:            openwire.NegotiationMax,
+		}, no)
 		cmd, err := d.Next()
 		require.NoError(t, err)
 		require.EqualValues(t, 78, cmd.Base().CommandID)
@@ -113,7 +126,10 @@ func (p *fixedLimiter) MayBuffer() bool { return true }
 func (p *fixedLimiter) Release(n int) { p.left += n }
 
 func TestLargeFramesReserveMemory(t *testing.T) {
-	frame := openwire.Append(nil, &openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: bytes.Repeat([]byte("x"), 100_000)})
+	frame := openwire.Append(nil, &openwire.Message{
+		Kind:    openwire.ActiveMQBytesMessage,
+		Content: bytes.Repeat([]byte("x"), 100_000),
+	})
 	d := openwire.NewDecoder(bytes.NewReader(append(append([]byte(nil), frame...), frame...)))
 	p := &fixedLimiter{150_000}
 	d.Limit(1 << 20)

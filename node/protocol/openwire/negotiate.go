@@ -27,20 +27,23 @@ const (
 // enable it, so every client uses loose encoding, no cache and no stack traces. The name and
 // version identify the server software. The extra entries are added to the properties.
 func ServerWireFormat(name, version string, extra ...primitive.Entry) *WireFormatInfo {
-	return &WireFormatInfo{Version: VersionMax, Properties: primitive.AppendMap(nil, append(primitive.Map{
-		{Name: "TightEncodingEnabled", Value: false},
-		{Name: "CacheEnabled", Value: false},
-		{Name: "SizePrefixDisabled", Value: false},
-		{Name: "StackTraceEnabled", Value: false},
-		{Name: "TcpNoDelayEnabled", Value: true}, // without this option, clients enable Nagle's algorithm
-		{Name: "CacheSize", Value: int32(0)},
-		{Name: "MaxInactivityDuration", Value: inactivity.Milliseconds()},
-		// The Java client uses this misspelled name.
-		{Name: "MaxInactivityDurationInitalDelay", Value: inactivityDelay.Milliseconds()},
-		{Name: "MaxInactivityDurationInitialDelay", Value: inactivityDelay.Milliseconds()},
-		{Name: "ProviderName", Value: name},
-		{Name: "ProviderVersion", Value: version},
-	}, extra...), true)}
+	return &WireFormatInfo{
+		Version: VersionMax,
+		Properties: primitive.AppendMap(nil, append(primitive.Map{
+			{Name: "TightEncodingEnabled", Value: false},
+			{Name: "CacheEnabled", Value: false},
+			{Name: "SizePrefixDisabled", Value: false},
+			{Name: "StackTraceEnabled", Value: false},
+			{Name: "TcpNoDelayEnabled", Value: true}, // without this option, clients enable Nagle's algorithm
+			{Name: "CacheSize", Value: int32(0)},
+			{Name: "MaxInactivityDuration", Value: inactivity.Milliseconds()},
+			// The Java client uses this misspelled name.
+			{Name: "MaxInactivityDurationInitalDelay", Value: inactivityDelay.Milliseconds()},
+			{Name: "MaxInactivityDurationInitialDelay", Value: inactivityDelay.Milliseconds()},
+			{Name: "ProviderName", Value: name},
+			{Name: "ProviderVersion", Value: version},
+		}, extra...), true),
+	}
 }
 
 // WireFormat is the result of the wire format negotiation.
@@ -64,7 +67,8 @@ type WireFormat struct {
 func Negotiate(client *WireFormatInfo) (WireFormat, error) {
 	a := WireFormat{Version: int(min(client.Version, VersionMax))}
 	if a.Version < VersionMin {
-		return a, fmt.Errorf("%w %d: version %d or later is required; use a client from ActiveMQ 5.9 or later", ErrVersion, client.Version, VersionMin)
+		return a, fmt.Errorf("%w %d: version %d or later is required; use a client from ActiveMQ 5.9 or later",
+			ErrVersion, client.Version, VersionMin)
 	}
 	m, err := primitive.ParseMap(client.Properties)
 	if err != nil {

@@ -11,7 +11,11 @@ const ShovelKeyPrefix = "forward-"
 // JMSMessageID. The producer ID and sequence number are derived from the deduplication key, so
 // brokers and Java clients do not mistake copies with the same originalID for duplicates.
 func ShovelMessageID(key, originalID string) MessageID {
-	return MessageID{TextView: originalID, ProducerID: ProducerID{ConnectionID: "ID:" + key, SessionID: 1, Value: 1}, ProducerSequenceID: 1}
+	return MessageID{
+		TextView:           originalID,
+		ProducerID:         ProducerID{ConnectionID: "ID:" + key, SessionID: 1, Value: 1},
+		ProducerSequenceID: 1,
+	}
 }
 
 // ShovelInfo is the data that the shovel extension adds to a message. It is carried in OpenWire's

@@ -48,9 +48,29 @@ func TestNegotiate(t *testing.T) {
 		info *openwire.WireFormatInfo
 		want openwire.WireFormat
 	}{
-		{client(12, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(90000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "5.17.2"}}), openwire.WireFormat{Version: 12, Inactivity: 30 * time.Second}},
-		{client(13, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(500)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "6.3.3"}}), openwire.WireFormat{Version: 12, Inactivity: 500 * time.Millisecond, Jakarta: true}},
-		{client(12, primitive.Map{{Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "10.0"}}), openwire.WireFormat{Version: 12, Jakarta: true}},
+		{
+			client(12, primitive.Map{
+				{Name: "MaxInactivityDuration", Value: int64(90000)},
+				{Name: "ProviderName", Value: "ActiveMQ"},
+				{Name: "ProviderVersion", Value: "5.17.2"},
+			}),
+			openwire.WireFormat{Version: 12, Inactivity: 30 * time.Second},
+		},
+		{
+			client(13, primitive.Map{
+				{Name: "MaxInactivityDuration", Value: int64(500)},
+				{Name: "ProviderName", Value: "ActiveMQ"},
+				{Name: "ProviderVersion", Value: "6.3.3"},
+			}),
+			openwire.WireFormat{Version: 12, Inactivity: 500 * time.Millisecond, Jakarta: true},
+		},
+		{
+			client(12, primitive.Map{
+				{Name: "ProviderName", Value: "ActiveMQ"},
+				{Name: "ProviderVersion", Value: "10.0"},
+			}),
+			openwire.WireFormat{Version: 12, Jakarta: true},
+		},
 		{client(10, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(-1)}}), openwire.WireFormat{Version: 10}},
 		{&openwire.WireFormatInfo{Version: 11}, openwire.WireFormat{Version: 11}},
 	} {
@@ -73,7 +93,12 @@ func TestNegotiate(t *testing.T) {
 	answer, err := primitive.ParseMap(openwire.ServerWireFormat("Baton", "1").Properties)
 	require.NoError(t, err)
 	for name, want := range map[string]any{ // the types matter, because clients cast the values
-		"TightEncodingEnabled": false, "CacheEnabled": false, "StackTraceEnabled": false, "TcpNoDelayEnabled": true, "CacheSize": int32(0), "MaxInactivityDuration": int64(30000),
+		"TightEncodingEnabled":  false,
+		"CacheEnabled":          false,
+		"StackTraceEnabled":     false,
+		"TcpNoDelayEnabled":     true,
+		"CacheSize":             int32(0),
+		"MaxInactivityDuration": int64(30000),
 	} {
 		require.Equal(t, want, answer.Get(name), name)
 	}

@@ -21,8 +21,13 @@ func TestAuthorization(t *testing.T) {
 	everything := []string{"/queue/>", "/topic/>"}
 	text, err := auth.Add(nil, auth.Entry{Name: "root", Passcode: kept, Send: everything, Receive: everything})
 	require.NoError(t, err)
-	text, err = auth.Add(text, auth.Entry{Name: "u", Passcode: kept, Send: []string{"/queue/out.>", "/topic/VirtualTopic.ok"}, Receive: []string{"/queue/in.*", "/topic/t.>"},
-		Delete: []string{"/queue/own.*"}})
+	text, err = auth.Add(text, auth.Entry{
+		Name:     "u",
+		Passcode: kept,
+		Send:     []string{"/queue/out.>", "/topic/VirtualTopic.ok"},
+		Receive:  []string{"/queue/in.*", "/topic/t.>"},
+		Delete:   []string{"/queue/own.*"},
+	})
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "users.yaml")
 	require.NoError(t, os.WriteFile(path, text, 0o600))
@@ -66,14 +71,20 @@ func TestAuthorization(t *testing.T) {
 	consumers := int64(100)
 	receive := func(from openwire.Destination, change func(*openwire.ConsumerInfo)) openwire.Command {
 		consumers++
-		x := &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{ConnectionID: c.id.Value, SessionID: 1, Value: consumers}, Destination: from}
+		x := &openwire.ConsumerInfo{
+			ConsumerID:  openwire.ConsumerID{ConnectionID: c.id.Value, SessionID: 1, Value: consumers},
+			Destination: from,
+		}
 		if change != nil {
 			change(x)
 		}
 		return x
 	}
 	produce := func(to openwire.Destination) openwire.Command {
-		return &openwire.ProducerInfo{ProducerID: openwire.ProducerID{ConnectionID: c.id.Value, SessionID: 1, Value: 1}, Destination: to}
+		return &openwire.ProducerInfo{
+			ProducerID:  openwire.ProducerID{ConnectionID: c.id.Value, SessionID: 1, Value: 1},
+			Destination: to,
+		}
 	}
 	const noSend, noReceive = "u may not send to ", "u may not receive from "
 	for i, x := range []struct {
@@ -103,7 +114,9 @@ func TestAuthorization(t *testing.T) {
 		{send(queue("DLQ"), nil), noSend + "/queue/DLQ"},
 		{send(queue("out.*"), nil), "wildcards"},
 		{send(queue("secret"), func(m *openwire.Message) { m.Persistent = false }), noSend + "/queue/secret"},
-		{send(queue("secret"), func(m *openwire.Message) { m.OriginalDestination = queue("out") }), noSend + "/queue/secret"},
+		{send(queue("secret"), func(m *openwire.Message) {
+			m.OriginalDestination = queue("out")
+		}), noSend + "/queue/secret"},
 		{send(queue("secret"), later), noSend + "/queue/secret"},
 		{send(queue("out"), replyTo(queue("secret"))), noReceive + "/queue/secret"},
 		{send(queue("out"), replyTo(queue("out,secret"))), noReceive + "/queue/secret"},
@@ -111,7 +124,10 @@ func TestAuthorization(t *testing.T) {
 		{&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: tx}, ""},
 		{send(queue("out.transacted"), func(m *openwire.Message) { m.TransactionID = tx }), ""},
 		{send(queue("secret"), func(m *openwire.Message) { m.TransactionID = tx }), noSend + "/queue/secret"},
-		{&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: tx, Operation: 2}, "rolled back: permission denied: user " + noSend + "/queue/secret"},
+		{
+			&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: tx, Operation: 2},
+			"rolled back: permission denied: user " + noSend + "/queue/secret",
+		},
 
 		{receive(queue("in.a"), nil), ""},
 		{receive(queue("in.*"), nil), ""},
@@ -129,7 +145,9 @@ func TestAuthorization(t *testing.T) {
 		{receive(queue("secret"), func(x *openwire.ConsumerInfo) { x.Browser = true }), noReceive + "/queue/secret"},
 		{receive(queue("secret"), func(x *openwire.ConsumerInfo) { x.Selector = "a = 'b'" }), noReceive + "/queue/secret"},
 		{receive(queue("secret"), func(x *openwire.ConsumerInfo) { x.Exclusive = true }), noReceive + "/queue/secret"},
-		{receive(topic("secret"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "mine" }), noReceive + "/topic/secret"},
+		{receive(topic("secret"), func(x *openwire.ConsumerInfo) {
+			x.SubscriptionName = "mine"
+		}), noReceive + "/topic/secret"},
 		{receive(topic("t.mine"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "mine" }), ""},
 
 		{send(temporary, nil), ""},
@@ -141,7 +159,11 @@ func TestAuthorization(t *testing.T) {
 		{receive(temporary, nil), "only the connection that created"},
 		{announce(queue("secret"), 0), ""}, // announcing a queue has no effect
 		{announce(queue("secret"), 1), "u may not delete /queue/secret"},
-		{&openwire.RemoveSubscriptionInfo{ConnectionID: root.id, ClientID: "shared", SubscriptionName: "d"}, "belongs to another user"},
+		{&openwire.RemoveSubscriptionInfo{
+			ConnectionID:     root.id,
+			ClientID:         "shared",
+			SubscriptionName: "d",
+		}, "belongs to another user"},
 		{receive(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }), "belongs to another user"},
 	} {
 		got, refused := c.request(x.cmd).(*openwire.ExceptionResponse)
@@ -157,5 +179,9 @@ func TestAuthorization(t *testing.T) {
 
 	raw := dialRaw(t, address)
 	raw.negotiateWireFormat("5.17.2")
-	require.Equal(t, "java.lang.SecurityException", raw.wantException("SecurityException", &openwire.ConnectionInfo{ConnectionID: raw.id, UserName: "u", Password: "wrong"}).Class)
+	require.Equal(t, "java.lang.SecurityException", raw.wantException("SecurityException", &openwire.ConnectionInfo{
+		ConnectionID: raw.id,
+		UserName:     "u",
+		Password:     "wrong",
+	}).Class)
 }

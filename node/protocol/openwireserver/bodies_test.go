@@ -101,16 +101,28 @@ var otherBodies = []body{
 
 // plainBodies holds what a STOMP consumer receives. Other bodies are empty.
 var plainBodies = map[string]string{
-	"text-nul": "a\x00b", "text-supplementary": "ä€🚀", "text-surrogates": "\xed\xba\x80a\xed\xa0\xbd", "text-latin1": "\xe4\xf6", "text-long": strings.Repeat("€", 70_000),
-	"bytes-1": "x", "bytes-11": strings.Repeat("x", 11), "bytes-1028": strings.Repeat("x", 1028), "bytes-1500": strings.Repeat("x", 1500), "bytes-70000": strings.Repeat("x", 70_000),
-	"map-empty": "{}", "map-nested": `{"a":[1,"x",{"k":"🚀"},[]]}`, "stream-empty": "[]",
-	"map":    `{"a":null,"b":true,"c":-1,"d":"€","e":2,"f":3,"g":-9223372036854775808,"h":1.5,"i":10000000000,"j":"a\u0000<🚀\ud83d","k":"Af8="}`,
-	"stream": `[null,true,-1,"€",2,3,-9223372036854775808,1.5,10000000000,"a\u0000<🚀\ud83d","Af8="]`,
+	"text-nul":           "a\x00b",
+	"text-supplementary": "ä€🚀",
+	"text-surrogates":    "\xed\xba\x80a\xed\xa0\xbd",
+	"text-latin1":        "\xe4\xf6",
+	"text-long":          strings.Repeat("€", 70_000),
+	"bytes-1":            "x",
+	"bytes-11":           strings.Repeat("x", 11),
+	"bytes-1028":         strings.Repeat("x", 1028),
+	"bytes-1500":         strings.Repeat("x", 1500),
+	"bytes-70000":        strings.Repeat("x", 70_000),
+	"map-empty":          "{}",
+	"map-nested":         `{"a":[1,"x",{"k":"🚀"},[]]}`,
+	"stream-empty":       "[]",
+	"map":                `{"a":null,"b":true,"c":-1,"d":"€","e":2,"f":3,"g":-9223372036854775808,"h":1.5,"i":10000000000,"j":"a\u0000<🚀\ud83d","k":"Af8="}`,
+	"stream":             `[null,true,-1,"€",2,3,-9223372036854775808,1.5,10000000000,"a\u0000<🚀\ud83d","Af8="]`,
 }
 
 func forEachBody(t *testing.T, test func(*testing.T, *mixedServer, body)) {
 	for _, b := range append(javaBodies(t), otherBodies...) {
-		t.Run(b.name+"/compressed="+strconv.FormatBool(b.compressed), func(t *testing.T) { test(t, serveBoth(t, 0), b) })
+		t.Run(b.name+"/compressed="+strconv.FormatBool(b.compressed), func(t *testing.T) {
+			test(t, serveBoth(t, 0), b)
+		})
 	}
 }
 
@@ -139,7 +151,12 @@ func TestBodiesSurviveTheBroker(t *testing.T) {
 		co := c.consume(queue("q,DLQ,Consumer.A.VirtualTopic.t"), nil)
 		wantBody := func(from string) *openwire.MessageDispatch {
 			d := co.dispatched()
-			require.Equal(t, []any{queue(from), b.kind, b.compressed, string(b.content)}, []any{d.Destination, d.Message.Kind, d.Message.Compressed, string(d.Message.Content)})
+			require.Equal(t, []any{queue(from), b.kind, b.compressed, string(b.content)}, []any{
+				d.Destination,
+				d.Message.Kind,
+				d.Message.Compressed,
+				string(d.Message.Content),
+			})
 			return d
 		}
 		b.sendTo(c, "q", primitive.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1)})
@@ -220,7 +237,8 @@ func TestTextSurvivesSTOMP(t *testing.T) {
 			continue
 		}
 		for _, text := range []string{plainBodies[b.name], string(b.content[4:])} { // ActiveMQ sends the second form to STOMP consumers
-			require.NoError(t, producer.Request(stomp.CmdSend, text, "destination:/queue/q", "amq-msg-type:text", "content-length:"+strconv.Itoa(len(text))))
+			require.NoError(t, producer.Request(stomp.CmdSend, text, "destination:/queue/q", "amq-msg-type:text",
+				"content-length:"+strconv.Itoa(len(text))))
 			m := co.dispatched().Message
 			require.Equal(t, []any{b.kind, b.content}, []any{m.Kind, m.Content}, b.name)
 		}

@@ -64,7 +64,12 @@ func dialRaw(t testing.TB, address string) *client {
 
 func newClient(t testing.TB, nc net.Conn) *client {
 	t.Cleanup(func() { nc.Close() })
-	c := &client{t: t, nc: nc, dec: openwire.NewDecoder(nc), id: openwire.ConnectionID{Value: fmt.Sprintf("ID:test-%d", connections.Add(1))}}
+	c := &client{
+		t:   t,
+		nc:  nc,
+		dec: openwire.NewDecoder(nc),
+		id:  openwire.ConnectionID{Value: fmt.Sprintf("ID:test-%d", connections.Add(1))},
+	}
 	c.dec.Limit(64 << 20)
 	return c
 }
@@ -94,7 +99,10 @@ func dialInBubble(t testing.TB) *client {
 func serveInBubble(t testing.TB) (*connector.Server, *client) {
 	t.Helper()
 	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
-	s, _ := serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
+	s, _ := serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) {
+		x.Listener.Close()
+		x.Listener = l
+	})
 	own, other := net.Pipe()
 	l.conns <- other
 	c := newClient(t, own)
@@ -114,8 +122,14 @@ func (c *client) wantNoFrames() {
 // negotiateWireFormat exchanges WireFormatInfo commands as the given version of ActiveMQ's client.
 func (c *client) negotiateWireFormat(version string) {
 	c.t.Helper()
-	c.write(&openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{
-		{Name: "MaxInactivityDuration", Value: int64(30000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: version}}, false)})
+	c.write(&openwire.WireFormatInfo{
+		Version: 12,
+		Properties: primitive.AppendMap(nil, primitive.Map{
+			{Name: "MaxInactivityDuration", Value: int64(30000)},
+			{Name: "ProviderName", Value: "ActiveMQ"},
+			{Name: "ProviderVersion", Value: version},
+		}, false),
+	})
 	require.IsType(c.t, &openwire.WireFormatInfo{}, c.next())
 	require.Equal(c.t, "prod", c.next().(*openwire.BrokerInfo).BrokerID.Value)
 }
@@ -238,8 +252,16 @@ func content(text string) []byte {
 func (c *client) message(to openwire.Destination, text string) *openwire.Message {
 	c.sent++
 	p := openwire.ProducerID{ConnectionID: c.id.Value, SessionID: 1, Value: 1}
-	return &openwire.Message{Kind: openwire.ActiveMQTextMessage, ProducerID: p, MessageID: openwire.MessageID{ProducerID: p, ProducerSequenceID: c.sent},
-		Destination: to, Persistent: true, Priority: 4, Timestamp: 1, Content: content(text)}
+	return &openwire.Message{
+		Kind:        openwire.ActiveMQTextMessage,
+		ProducerID:  p,
+		MessageID:   openwire.MessageID{ProducerID: p, ProducerSequenceID: c.sent},
+		Destination: to,
+		Persistent:  true,
+		Priority:    4,
+		Timestamp:   1,
+		Content:     content(text),
+	}
 }
 
 // send sends texts and waits until they are stored.
@@ -258,7 +280,11 @@ type consumer struct {
 // consume adds a consumer. change may be nil.
 func (c *client) consume(from openwire.Destination, change func(*openwire.ConsumerInfo)) *consumer {
 	c.t.Helper()
-	info := &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{ConnectionID: c.id.Value, SessionID: 1, Value: int64(c.last) + 1}, Destination: from, PrefetchSize: 1000}
+	info := &openwire.ConsumerInfo{
+		ConsumerID:   openwire.ConsumerID{ConnectionID: c.id.Value, SessionID: 1, Value: int64(c.last) + 1},
+		Destination:  from,
+		PrefetchSize: 1000,
+	}
 	if change != nil {
 		change(info)
 	}
@@ -290,7 +316,13 @@ func (co *consumer) want(texts ...string) (all []*openwire.MessageDispatch) {
 // ack acknowledges a range of deliveries.
 func (co *consumer) ack(kind int8, first, last *openwire.MessageDispatch, change func(*openwire.MessageAck)) {
 	co.c.t.Helper()
-	a := &openwire.MessageAck{Destination: last.Destination, ConsumerID: co.info.ConsumerID, AckType: kind, LastMessageID: last.Message.MessageID, MessageCount: 1}
+	a := &openwire.MessageAck{
+		Destination:   last.Destination,
+		ConsumerID:    co.info.ConsumerID,
+		AckType:       kind,
+		LastMessageID: last.Message.MessageID,
+		MessageCount:  1,
+	}
 	if first != nil {
 		a.FirstMessageID = first.Message.MessageID
 		a.MessageCount = int32(last.Message.MessageID.BrokerSequenceID - first.Message.MessageID.BrokerSequenceID + 1)

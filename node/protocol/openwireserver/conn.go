@@ -48,7 +48,9 @@ type conn struct {
 func (c *conn) Protocol() string { return "OpenWire " + strconv.Itoa(c.format.Version) }
 
 // AppendHeartbeat implements [connector.Handler].
-func (c *conn) AppendHeartbeat(b []byte) []byte { return openwire.Append(b, &openwire.KeepAliveInfo{}) }
+func (c *conn) AppendHeartbeat(b []byte) []byte {
+	return openwire.Append(b, &openwire.KeepAliveInfo{})
+}
 
 // AppendDisconnectError implements [connector.Handler].
 func (c *conn) AppendDisconnectError(b []byte, why string) []byte {
@@ -184,8 +186,15 @@ func New(c Config) *Protocol {
 
 // NewHandler implements [connector.Protocol].
 func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
-	c := &conn{Conn: shared, p: p, consumers: map[openwire.ConsumerID]*consumer{}, windows: map[openwire.ProducerID]bool{},
-		trackers: map[openwire.ConsumerID]func(){}, producers: map[openwire.ProducerID]func(){}, tagOffset: time.Now().UnixMicro()}
+	c := &conn{
+		Conn:      shared,
+		p:         p,
+		consumers: map[openwire.ConsumerID]*consumer{},
+		windows:   map[openwire.ProducerID]bool{},
+		trackers:  map[openwire.ConsumerID]func(){},
+		producers: map[openwire.ProducerID]func(){},
+		tagOffset: time.Now().UnixMicro(),
+	}
 	c.dec = openwire.NewDecoder(c)
 	c.dec.SetLimiter(c.BodyMemory())
 	return c

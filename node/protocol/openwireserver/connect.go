@@ -77,8 +77,14 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 	if size := len(x.ConnectionID.Value) + len(x.ClientID) + len(x.UserName); size > openwire.LoginMax {
 		return limit.Errorf(limit.Fixed, "the names in the login are too long (%d bytes, limit %d)", size, openwire.LoginMax)
 	}
-	err := c.Login(connector.LoginRequest{ID: x.ClientID, Login: x.UserName, Passcode: x.Password, ConnectionID: x.ConnectionID.Value,
-		FailoverTransport: x.FaultTolerant, SendsHeartbeats: c.format.Inactivity > 0})
+	err := c.Login(connector.LoginRequest{
+		ID:                x.ClientID,
+		Login:             x.UserName,
+		Passcode:          x.Password,
+		ConnectionID:      x.ConnectionID.Value,
+		FailoverTransport: x.FaultTolerant,
+		SendsHeartbeats:   c.format.Inactivity > 0,
+	})
 	if err != nil {
 		return err
 	}
@@ -128,7 +134,9 @@ func (c *conn) handleRemove(x *openwire.RemoveInfo) error {
 				c.removeConsumer(co, x.LastDeliveredSequenceID)
 			}
 		}
-		c.removeProducers(func(p openwire.ProducerID) bool { return p.ConnectionID == id.ConnectionID && p.SessionID == id.Value })
+		c.removeProducers(func(p openwire.ProducerID) bool {
+			return p.ConnectionID == id.ConnectionID && p.SessionID == id.Value
+		})
 	case *openwire.ProducerID:
 		c.removeProducer(*id)
 	case *openwire.ConnectionID:

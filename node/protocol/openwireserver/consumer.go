@@ -61,16 +61,32 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 		return c.addTemporaryTracker(x, from)
 	}
 	if len(c.consumers) >= c.Config().MaxSubscriptions {
-		return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d consumers", broker.ErrFull, len(c.consumers))
+		return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d consumers",
+			broker.ErrFull, len(c.consumers))
 	}
-	co := &consumer{conn: c, id: x.ConsumerID, from: x.Destination, browser: x.Browser, prefetch: c.choosePrefetch(x, from)}
+	co := &consumer{
+		conn:     c,
+		id:       x.ConsumerID,
+		from:     x.Destination,
+		browser:  x.Browser,
+		prefetch: c.choosePrefetch(x, from),
+	}
 	co.Consumer = connector.Consumer{ID: x.ConsumerID.String(), Append: co.appendDelivery}
 	if c.client.FailoverReconnect && !x.Browser {
 		co.startProbing()
 	}
 	o := broker.SubscribeOptions{
-		From: slices.Clone(from), Mode: broker.Individual, Prefetch: co.prefetch, Data: &co.Consumer, Durable: x.SubscriptionName,
-		Browse: x.Browser, BrowseAhead: co.prefetch, NoLocal: x.NoLocal, Exclusive: x.Exclusive, Priority: int(x.Priority), Pending: -1,
+		From:        slices.Clone(from),
+		Mode:        broker.Individual,
+		Prefetch:    co.prefetch,
+		Data:        &co.Consumer,
+		Durable:     x.SubscriptionName,
+		Browse:      x.Browser,
+		BrowseAhead: co.prefetch,
+		NoLocal:     x.NoLocal,
+		Exclusive:   x.Exclusive,
+		Priority:    int(x.Priority),
+		Pending:     -1,
 	}
 	o.ClientRedelivers = true
 	o.DataBytes = 3*len(co.ID) + len(co.from.PhysicalName) // a pull request also holds the ID
@@ -181,7 +197,11 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 	co.setRedeliveryFields(m, d)
 	out.RedeliveryCounter = m.RedeliveryCounter
 	if co.conn.format.Shovel {
-		m.SetShovelInfo(openwire.ShovelInfo{CopyID: d.CopyID(), Inherited: d.Inherited, Padded: int(m.RedeliveryCounter) > d.Redeliveries})
+		m.SetShovelInfo(openwire.ShovelInfo{
+			CopyID:    d.CopyID(),
+			Inherited: d.Inherited,
+			Padded:    int(m.RedeliveryCounter) > d.Redeliveries,
+		})
 	} else if r := d.Redelivery; d.Redeliveries > 0 && r != nil && r.RedeliverPoison {
 		convert.SetRedeliveryDelay(m, r.DelayOf(uint32(d.Redeliveries)), co.conn.usesModifiedUTF8())
 	}

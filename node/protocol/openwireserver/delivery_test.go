@@ -57,7 +57,10 @@ func TestTransactions(t *testing.T) {
 	require.Equal(t, 1, log.Depth("out"), "that of the commit")
 	require.Empty(t, c.early, "what was rolled back stays with the client, which delivers it again by itself")
 
-	c.wantException("JMSException", &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: 99, ConnectionID: c.id}, Operation: onePhase})
+	c.wantException("JMSException", &openwire.TransactionInfo{
+		TransactionID: openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: 99, ConnectionID: c.id},
+		Operation:     onePhase,
+	})
 
 	tx := begin(c, 9)
 	bad := c.message(queue("a.*"), "to a pattern")
@@ -75,7 +78,10 @@ func TestOversizedMessageIsRefused(t *testing.T) {
 	m.TransactionID = begin(c, 1)
 	c.write(m)
 	require.GreaterOrEqual(t, int(c.next().(*openwire.ProducerAck).Size), 1024+len(m.Content))
-	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
+	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{
+		TransactionID: m.TransactionID,
+		Operation:     onePhase,
+	})
 }
 
 func TestRefusedSendsAreRecorded(t *testing.T) {
@@ -98,7 +104,10 @@ func TestPoisonAckDeadLetters(t *testing.T) {
 	co := c.consume(queue("q"), nil)
 	got := co.want("1", "2", "3", "4")
 	co.ack(poison, got[0], got[1], func(a *openwire.MessageAck) {
-		a.PoisonCause = openwire.Throwable{Class: "java.lang.Throwable", Message: "Delivery[2] exceeds redelivery policy limit"}
+		a.PoisonCause = openwire.Throwable{
+			Class:   "java.lang.Throwable",
+			Message: "Delivery[2] exceeds redelivery policy limit",
+		}
 	})
 	co.ack(expired, nil, got[3], nil)
 	require.Eventually(t, func() bool { return log.Depth("q") == 1 }, patience, time.Millisecond, "the third is at work")
@@ -211,7 +220,10 @@ func TestProducerWindow(t *testing.T) {
 	log.FailProposals(broker.ErrDiskFull)
 	for _, to := range []string{"q", "a.*"} { // a refused message also frees its window space
 		c.write(c.message(queue(to), "text"))
-		require.ElementsMatch(t, []openwire.Type{(&openwire.ProducerAck{}).Type(), (&openwire.ConnectionError{}).Type()}, []openwire.Type{c.next().Type(), c.next().Type()})
+		require.ElementsMatch(t, []openwire.Type{
+			(&openwire.ProducerAck{}).Type(),
+			(&openwire.ConnectionError{}).Type(),
+		}, []openwire.Type{c.next().Type(), c.next().Type()})
 	}
 }
 

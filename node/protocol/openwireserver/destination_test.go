@@ -15,7 +15,9 @@ import (
 
 // listen creates an advisory consumer for temporary destinations.
 func (c *client) listen() *consumer {
-	return c.consume(topic("ActiveMQ.Advisory.TempQueue,ActiveMQ.Advisory.TempTopic"), func(x *openwire.ConsumerInfo) { x.ConsumerID.SessionID = -1 })
+	return c.consume(topic("ActiveMQ.Advisory.TempQueue,ActiveMQ.Advisory.TempTopic"), func(x *openwire.ConsumerInfo) {
+		x.ConsumerID.SessionID = -1
+	})
 }
 
 func (co *consumer) wantAdvisory(d openwire.Destination, operation int8) {
@@ -48,7 +50,11 @@ func TestRequestAndReply(t *testing.T) {
 	co := asks.consume(second, nil)
 	answers.send(second, "answer")
 	require.Equal(t, second, co.want("answer")[0].Destination)
-	answers.wantException("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{ConnectionID: answers.id.Value, Value: 99}, Destination: second, PrefetchSize: 1})
+	answers.wantException("InvalidDestinationException", &openwire.ConsumerInfo{
+		ConsumerID:   openwire.ConsumerID{ConnectionID: answers.id.Value, Value: 99},
+		Destination:  second,
+		PrefetchSize: 1,
+	})
 
 	asks.mustRequest(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: second, OperationType: 1})
 	news.wantAdvisory(second, 1)
@@ -107,7 +113,10 @@ func TestCompositesAndPatterns(t *testing.T) {
 		seen[d.ConsumerID.String()] = d.Destination
 		require.Equal(t, queue("m.1,topic://w.a"), d.Message.OriginalDestination)
 	}
-	require.Equal(t, map[string]openwire.Destination{onTopics.info.ConsumerID.String(): topic("w.a"), onQueues.info.ConsumerID.String(): queue("m.1")}, seen)
+	require.Equal(t, map[string]openwire.Destination{
+		onTopics.info.ConsumerID.String(): topic("w.a"),
+		onQueues.info.ConsumerID.String(): queue("m.1"),
+	}, seen)
 }
 
 // An application's advisory consumer does not displace the client's own.
@@ -177,7 +186,12 @@ func TestQueueAdvisories(t *testing.T) {
 		require.Equal(t, openwire.ActiveMQMessage, d.Message.Kind)
 		require.Equal(t, &openwire.DestinationInfo{Destination: queue(name)}, d.Message.DataStructure)
 		c.wantNoAdvisory()
-		c.mustRequest(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: 2, MessageCount: 1, LastMessageID: d.Message.MessageID})
+		c.mustRequest(&openwire.MessageAck{
+			ConsumerID:    co.info.ConsumerID,
+			AckType:       2,
+			MessageCount:  1,
+			LastMessageID: d.Message.MessageID,
+		})
 	}
 }
 

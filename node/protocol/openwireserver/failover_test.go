@@ -46,7 +46,10 @@ func TestReconnectReplacesOldSocket(t *testing.T) {
 
 	c := dialRaw(t, address)
 	c.negotiateWireFormat("5.17.2")
-	c.wantException("InvalidClientIDException", &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: old.id.Value + "-client"})
+	c.wantException("InvalidClientIDException", &openwire.ConnectionInfo{
+		ConnectionID: c.id,
+		ClientID:     old.id.Value + "-client",
+	})
 	c.wantClosed()
 
 	c = dial(t, address, asReconnect(old))
@@ -131,7 +134,10 @@ func TestLostAcknowledgementAtTheStartOfATransaction(t *testing.T) {
 	c.write(m)
 	c.last-- // a repeated command does not fill the gap
 	c.write(m)
-	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
+	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{
+		TransactionID: m.TransactionID,
+		Operation:     onePhase,
+	})
 }
 
 // A commit must not succeed without its acknowledgement, or the committed message is redelivered.
@@ -182,7 +188,10 @@ func TestSpuriousCommandsAfterFailover(t *testing.T) {
 }
 
 func temporary(c *client, number int) openwire.Destination {
-	return openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: c.id.Value + ":" + string(rune('0'+number))}
+	return openwire.Destination{
+		Kind:         openwire.ActiveMQTempQueue,
+		PhysicalName: c.id.Value + ":" + string(rune('0'+number)),
+	}
 }
 
 func TestConnectionsReportRisks(t *testing.T) {
@@ -199,5 +208,7 @@ func TestConnectionsReportRisks(t *testing.T) {
 	require.Empty(t, list[0].Risks())
 	require.Equal(t, safe.id.Value, list[0].Activity.ConnectionID)
 	require.Equal(t, []string{"unconfirmed-sends", "no-failover", "optimized-ack"}, list[1].RiskCodes())
-	require.Eventually(t, func() bool { return s.Connections("")[0].Activity.Deduplicated == 1 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return s.Connections("")[0].Activity.Deduplicated == 1
+	}, time.Minute, time.Millisecond)
 }

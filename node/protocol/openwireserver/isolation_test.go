@@ -45,7 +45,12 @@ func newTenants(t *testing.T) *tenants {
 func (c *tenants) writeUsers(receive []string) {
 	var text []byte
 	orders := []string{"/queue/orders", "/topic/news"}
-	for _, e := range []auth.Entry{{Name: "shop", Send: orders}, {Name: "rival", Send: orders}, {Name: "service", Receive: orders}, {Name: "none", Receive: receive}} {
+	for _, e := range []auth.Entry{
+		{Name: "shop", Send: orders},
+		{Name: "rival", Send: orders},
+		{Name: "service", Receive: orders},
+		{Name: "none", Receive: receive},
+	} {
 		var err error
 		e.Passcode = c.hash
 		text, err = auth.Add(text, e)
@@ -60,7 +65,9 @@ func (c *tenants) failOver(users *auth.Authenticator) {
 		c.server.Close("failover")
 	}
 	c.broker = c.log.Broker(c.t)
-	c.server, c.address = serve(c.t, c.log, func(cfg *connector.Config, _ *connector.Listener) { cfg.Broker, cfg.Users = c.broker, users })
+	c.server, c.address = serve(c.t, c.log, func(cfg *connector.Config, _ *connector.Listener) {
+		cfg.Broker, cfg.Users = c.broker, users
+	})
 }
 
 // login connects a failover client with the given connection ID, which is also its client ID.
@@ -110,7 +117,10 @@ func TestTemporaryNameBelongsToItsUser(t *testing.T) {
 				for _, id := range []string{"ID:shop:1", "ID:shop"} {
 					for _, kind := range []openwire.Type{openwire.ActiveMQTempQueue, openwire.ActiveMQTempTopic} {
 						thief := c.login(user, id)
-						thief.wantException("InvalidDestinationException", &openwire.DestinationInfo{Destination: openwire.Destination{Kind: kind, PhysicalName: replies.PhysicalName}})
+						thief.wantException("InvalidDestinationException", &openwire.DestinationInfo{Destination: openwire.Destination{
+							Kind:         kind,
+							PhysicalName: replies.PhysicalName,
+						}})
 						thief.mustRequest(&openwire.RemoveInfo{ObjectID: &thief.id})
 					}
 				}
@@ -136,7 +146,8 @@ func TestSendingToTemporaryRequiresReceivePermission(t *testing.T) {
 		other := c.login(user, "ID:"+user)
 		own := other.createTemporary()
 		other.wantException("SecurityException", other.message(replies, "forged"))
-		other.wantException("SecurityException", other.message(queue("temp-queue://"+own.PhysicalName+",temp-queue://"+replies.PhysicalName), "forged"))
+		other.wantException("SecurityException",
+			other.message(queue("temp-queue://"+own.PhysicalName+",temp-queue://"+replies.PhysicalName), "forged"))
 		other.wantException("SecurityException", other.messageWithReplyTo(own, replies))
 		other.listen().wantAdvisory(own, 0)
 		other.wantNoAdvisory()
@@ -246,7 +257,9 @@ func TestDurableSubscriptionWithoutOwnerRequiresPermission(t *testing.T) {
 
 func TestNoLocalIgnoresClientIDOfAnotherUser(t *testing.T) {
 	c := newTenants(t)
-	from := c.login("service", "ID:same").consume(topic("news"), func(x *openwire.ConsumerInfo) { x.SubscriptionName, x.NoLocal = "d", true })
+	from := c.login("service", "ID:same").consume(topic("news"), func(x *openwire.ConsumerInfo) {
+		x.SubscriptionName, x.NoLocal = "d", true
+	})
 	c.login("shop", "ID:same").send(topic("news"), "same client ID")
 	c.login("shop", "ID:other").send(topic("news"), "last")
 	from.want("same client ID", "last")

@@ -29,7 +29,9 @@ func dialWithLimits(t *testing.T, server connector.Limits, limits broker.Limits)
 		x.Listener = l
 		c.Limits = server
 		c.BodyMax = 1 << 20
-		c.Broker = log.Broker(t, func(c *broker.Config) { c.Limits, c.Logger = limits, slog.New(slog.NewTextHandler(logs, nil)) })
+		c.Broker = log.Broker(t, func(c *broker.Config) {
+			c.Limits, c.Logger = limits, slog.New(slog.NewTextHandler(logs, nil))
+		})
 	})
 	own, other := net.Pipe()
 	l.conns <- other
@@ -62,7 +64,10 @@ func TestLimitErrorsNameTheSettingAndAreLogged(t *testing.T) {
 		},
 		"--max-subscriptions": func(c *client) openwire.Command {
 			c.consume(queue("q"), nil)
-			return c.request(&openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{ConnectionID: "other"}, Destination: queue("q")})
+			return c.request(&openwire.ConsumerInfo{
+				ConsumerID:  openwire.ConsumerID{ConnectionID: "other"},
+				Destination: queue("q"),
+			})
 		},
 		"--max-temporary-destinations": func(c *client) openwire.Command {
 			c.createTemporary()
@@ -83,7 +88,11 @@ func TestLimitErrorsNameTheSettingAndAreLogged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, logs := dialWithLimits(t, connector.Limits{MaxSubscriptions: 1, MaxProperties: 1, MaxPropertiesSize: 100},
+				c, logs := dialWithLimits(t, connector.Limits{
+					MaxSubscriptions:  1,
+					MaxProperties:     1,
+					MaxPropertiesSize: 100,
+				},
 					broker.Limits{Temporaries: 1, Transactions: 1, TransactionBytes: 1000})
 				setting := strings.Fields(name)[0]
 				requireException(t, exceed(c), "the limit is set by "+setting)
@@ -140,7 +149,10 @@ func TestTransactionWithoutTimeoutStaysOpen(t *testing.T) {
 // transaction manager never completes them.
 func TestReplayedBranchReleasesItsMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, _ := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionTimeout: broker.NoTimeout, TransactionMemory: 7000})
+		c, _ := dialWithLimits(t, connector.Limits{}, broker.Limits{
+			TransactionTimeout: broker.NoTimeout,
+			TransactionMemory:  7000,
+		})
 		c.mustRequest(&openwire.RemoveInfo{ObjectID: &c.id})
 		c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id, FaultTolerant: true, FailoverReconnect: true})
 		body := strings.Repeat("x", 2000)
@@ -167,7 +179,9 @@ func TestManyTemporaryDestinationsAreAnnounced(t *testing.T) {
 	owner := dial(t, address, nil)
 	for i := range count {
 		owner.mustRequest(&openwire.DestinationInfo{Destination: openwire.Destination{
-			Kind: openwire.ActiveMQTempQueue, PhysicalName: fmt.Sprintf("%s:%d", owner.id.Value, i)}})
+			Kind:         openwire.ActiveMQTempQueue,
+			PhysicalName: fmt.Sprintf("%s:%d", owner.id.Value, i),
+		}})
 	}
 	tracker := dial(t, address, nil).listen()
 	for range count {

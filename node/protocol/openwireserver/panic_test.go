@@ -23,7 +23,9 @@ type panickingConn struct{ net.Conn }
 func (panickingConn) Read([]byte) (int, error) { panic("injected") }
 
 func TestPanicInDecoderEndsConnection(t *testing.T) {
-	s, address := serve(t, brokertest.NewLog(), func(_ *connector.Config, l *connector.Listener) { l.Listener = panickingListener{l.Listener} })
+	s, address := serve(t, brokertest.NewLog(), func(_ *connector.Config, l *connector.Listener) {
+		l.Listener = panickingListener{l.Listener}
+	})
 	for n := range 3 {
 		dialRaw(t, address).wantClosed()
 		require.EqualValues(t, n+1, s.Stats().Panics)

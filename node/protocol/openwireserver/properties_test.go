@@ -19,7 +19,9 @@ func TestDeadLetterProperties(t *testing.T) {
 		m.Expiration = expiration
 		c.mustRequest(m)
 		co.ack(poison, nil, co.want("1")[0], nil)
-		dead := c.consume(queue("DLQ"), func(x *openwire.ConsumerInfo) { x.Selector = fmt.Sprint("originalExpiration = ", expiration) })
+		dead := c.consume(queue("DLQ"), func(x *openwire.ConsumerInfo) {
+			x.Selector = fmt.Sprint("originalExpiration = ", expiration)
+		})
 		require.Equal(t, expiration, propertyOf(dead.want("1")[0].Message, "originalExpiration"))
 	}
 }
@@ -36,10 +38,15 @@ func TestAddedPropertiesKeepTheEncodingOfOthers(t *testing.T) {
 
 func TestPropertiesReplaceNumericSTOMPHeaders(t *testing.T) {
 	s := serveBoth(t, 0)
-	properties := primitive.Map{{Name: "timestamp", Value: "today"}, {Name: "priority", Value: "high"}, {Name: "expires", Value: int32(1)}}
+	properties := primitive.Map{
+		{Name: "timestamp", Value: "today"},
+		{Name: "priority", Value: "high"},
+		{Name: "expires", Value: int32(1)},
+	}
 	body{kind: openwire.ActiveMQMessage}.sendTo(dial(t, s.openwire, nil), "a,b", properties...)
 	f := receiveSTOMP(t, s.dialSTOMP(), "a")
 	require.Equal(t, []string{"today", "high", "1"}, []string{f.Get("timestamp"), f.Get("priority"), f.Get("expires")})
 	f = receiveSTOMP(t, s.dialSTOMP("baton-shovel:true"), "b")
-	require.Equal(t, []string{"1", "4", "0"}, []string{f.Get("timestamp"), f.Get("priority"), f.Get("expires")}, "a forwarded copy keeps its fields")
+	require.Equal(t, []string{"1", "4", "0"}, []string{f.Get("timestamp"), f.Get("priority"), f.Get("expires")},
+		"a forwarded copy keeps its fields")
 }

@@ -332,7 +332,9 @@ func TestSelectorsMatchReceivedValues(t *testing.T) {
 	}
 	for name, origin := range valueOrigins {
 		run("STOMP, "+name, func(v *valueTest) {
-			v.checkReaders(origin(v, func(to string) { v.sendSTOMP(jms.Destination{Kind: jms.Queue, Name: to}.Text()) }))
+			v.checkReaders(origin(v, func(to string) {
+				v.sendSTOMP(jms.Destination{Kind: jms.Queue, Name: to}.Text())
+			}))
 		})
 		run("JMS, "+name, func(v *valueTest) {
 			v.checkReaders(origin(v, func(to string) { v.sendJMS(queue(to)) }))

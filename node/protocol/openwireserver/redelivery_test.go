@@ -125,7 +125,9 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 						case "durable":
 							to, source, subscription = topic("t"), topic("t"), "d"
 						}
-						options := func(i *openwire.ConsumerInfo) { i.PrefetchSize, i.SubscriptionName = 32, subscription }
+						options := func(i *openwire.ConsumerInfo) {
+							i.PrefetchSize, i.SubscriptionName = 32, subscription
+						}
 						co := f.consume(source, options)
 						for i, text := range texts {
 							m := f.message(to, text)
@@ -212,7 +214,12 @@ func TestWithheldProbeIsRedelivered(t *testing.T) {
 			f.send(queue("q"), "1", "2")
 			f.failOver()
 			co := f.consume(queue("q"), nil)
-			ack := &openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: kind, MessageCount: 1, LastMessageID: f.receive(co, "1")[0].Message.MessageID}
+			ack := &openwire.MessageAck{
+				ConsumerID:    co.info.ConsumerID,
+				AckType:       kind,
+				MessageCount:  1,
+				LastMessageID: f.receive(co, "1")[0].Message.MessageID,
+			}
 			if kind == individual {
 				ack.TransactionID = begin(f.client, 1)
 			}

@@ -58,7 +58,10 @@ func commandOf(receipt string) *openwire.BaseCommand {
 	if t := receiptType(receipt); t == 0 || t == (&openwire.ProducerAck{}).Type() {
 		return &openwire.BaseCommand{}
 	}
-	return &openwire.BaseCommand{CommandID: int32(binary.BigEndian.Uint32([]byte(receipt[correlationAt:]))), ResponseRequired: true}
+	return &openwire.BaseCommand{
+		CommandID:        int32(binary.BigEndian.Uint32([]byte(receipt[correlationAt:]))),
+		ResponseRequired: true,
+	}
 }
 
 // Answer implements [connector.Handler]. It sends the responses for committed and refused

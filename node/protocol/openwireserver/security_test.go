@@ -28,19 +28,35 @@ func TestProtocolViolationClosesConnection(t *testing.T) {
 	hello := &openwire.WireFormatInfo{Version: 12}
 	named := &openwire.ConnectionInfo{ConnectionID: openwire.ConnectionID{Value: "ID:x"}, ClientID: "x"}
 	for name, say := range map[string][]openwire.Command{
-		"missing WireFormatInfo":                        {named},
-		"duplicate WireFormatInfo":                      {hello, hello},
-		"unsupported version":                           {&openwire.WireFormatInfo{Version: 9}},
-		"WireFormatInfo above 4 KiB":                    {&openwire.WireFormatInfo{Version: 12, Properties: make([]byte, 5000)}},
-		"BrokerInfo before login":                       {hello, &openwire.BrokerInfo{BrokerName: "b"}},
-		"BrokerInfo after login":                        {hello, named, &openwire.BrokerInfo{BrokerName: "b"}},
-		"shutdown command before login":                 {hello, &openwire.ControlCommand{Command: "shutdown"}},
-		"shutdown command after login":                  {hello, named, &openwire.ControlCommand{Command: "shutdown"}},
-		"message before login":                          {hello, &openwire.Message{Kind: openwire.ActiveMQTextMessage, Destination: queue("q")}},
-		"ConsumerInfo before login":                     {hello, &openwire.ConsumerInfo{Destination: queue("q")}},
-		"ConnectionInfo above 64 KiB":                   {hello, &openwire.ConnectionInfo{ClientID: strings.Repeat("x", 65000), UserName: strings.Repeat("x", 65000)}},
-		"RemoveInfo for a broker ID":                    {hello, named, &openwire.RemoveInfo{ObjectID: &openwire.BrokerID{Value: "b"}}},
-		"ExceptionResponse with a malicious class name": {hello, named, &openwire.ExceptionResponse{Exception: openwire.Throwable{Class: "org.x.ClassPathXmlApplicationContext", Message: "http://x"}}},
+		"missing WireFormatInfo":   {named},
+		"duplicate WireFormatInfo": {hello, hello},
+		"unsupported version":      {&openwire.WireFormatInfo{Version: 9}},
+		"WireFormatInfo above 4 KiB": {&openwire.WireFormatInfo{
+			Version:    12,
+			Properties: make([]byte, 5000),
+		}},
+		"BrokerInfo before login":       {hello, &openwire.BrokerInfo{BrokerName: "b"}},
+		"BrokerInfo after login":        {hello, named, &openwire.BrokerInfo{BrokerName: "b"}},
+		"shutdown command before login": {hello, &openwire.ControlCommand{Command: "shutdown"}},
+		"shutdown command after login":  {hello, named, &openwire.ControlCommand{Command: "shutdown"}},
+		"message before login": {
+			hello,
+			&openwire.Message{Kind: openwire.ActiveMQTextMessage, Destination: queue("q")},
+		},
+		"ConsumerInfo before login": {hello, &openwire.ConsumerInfo{Destination: queue("q")}},
+		"ConnectionInfo above 64 KiB": {
+			hello,
+			&openwire.ConnectionInfo{ClientID: strings.Repeat("x", 65000), UserName: strings.Repeat("x", 65000)},
+		},
+		"RemoveInfo for a broker ID": {hello, named, &openwire.RemoveInfo{ObjectID: &openwire.BrokerID{Value: "b"}}},
+		"ExceptionResponse with a malicious class name": {
+			hello,
+			named,
+			&openwire.ExceptionResponse{Exception: openwire.Throwable{
+				Class:   "org.x.ClassPathXmlApplicationContext",
+				Message: "http://x",
+			}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := dialRaw(t, address)
@@ -94,32 +110,58 @@ func TestRefusals(t *testing.T) {
 		"deeply nested selector": {"InvalidSelectorException", consumer(func(x *openwire.ConsumerInfo) {
 			x.Selector = strings.Repeat("(", 60_000)
 		})},
-		"consumer ID too long": {"JMSException", consumer(func(x *openwire.ConsumerInfo) { x.ConsumerID.ConnectionID = long })},
-		"producer ID too long": {"JMSException", &openwire.ProducerInfo{ProducerID: openwire.ProducerID{ConnectionID: long}, WindowSize: 1}},
+		"consumer ID too long": {"JMSException", consumer(func(x *openwire.ConsumerInfo) {
+			x.ConsumerID.ConnectionID = long
+		})},
+		"producer ID too long": {
+			"JMSException",
+			&openwire.ProducerInfo{ProducerID: openwire.ProducerID{ConnectionID: long}, WindowSize: 1},
+		},
 		"transaction ID too long": {"JMSException", &openwire.TransactionInfo{
 			TransactionID: openwire.TransactionID{Kind: openwire.XATransactionID, GlobalTransactionID: long}}},
-		"no destination": {"InvalidDestinationException", consumer(func(x *openwire.ConsumerInfo) { x.Destination = openwire.Destination{} })},
+		"no destination": {
+			"InvalidDestinationException",
+			consumer(func(x *openwire.ConsumerInfo) { x.Destination = openwire.Destination{} }),
+		},
 		"create a temporary queue for another connection": {"InvalidDestinationException", &openwire.DestinationInfo{
 			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1")}},
 		"composite temporary destination": {"InvalidDestinationException", &openwire.DestinationInfo{
 			Destination: temp(openwire.ActiveMQTempQueue, c.id.Value+":1,queue://secret")}},
-		"delete an invalid queue": {"InvalidDestinationException", &openwire.DestinationInfo{Destination: queue("\x02q"), OperationType: 1}},
+		"delete an invalid queue": {
+			"InvalidDestinationException",
+			&openwire.DestinationInfo{Destination: queue("\x02q"), OperationType: 1},
+		},
 		"delete a temporary queue of another connection": {"InvalidDestinationException", &openwire.DestinationInfo{
-			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1"), OperationType: 1}},
+			Destination:   temp(openwire.ActiveMQTempQueue, other.id.Value+":1"),
+			OperationType: 1,
+		}},
 		"too many properties": {"JMSException", message(func(m *openwire.Message) {
 			m.Properties = primitive.AppendMap(nil, make(primitive.Map, 1001), false)
 		})},
-		"send to an advisory topic": {"InvalidDestinationException", message(func(m *openwire.Message) { m.Destination = topic("ActiveMQ.Advisory.Connection") })},
+		"send to an advisory topic": {
+			"InvalidDestinationException",
+			message(func(m *openwire.Message) { m.Destination = topic("ActiveMQ.Advisory.Connection") }),
+		},
 		"advisory topic in a composite destination": {"InvalidDestinationException", message(func(m *openwire.Message) {
 			m.Destination = queue("q,topic://ActiveMQ.Advisory.TempQueue")
 		})},
-		"frame too large": {"ResourceAllocationException", message(func(m *openwire.Message) { m.Content = make([]byte, 3_000_000) })},
-		"body too large":  {"ResourceAllocationException", message(func(m *openwire.Message) { m.Content = make([]byte, 200_000) })},
+		"frame too large": {"ResourceAllocationException", message(func(m *openwire.Message) {
+			m.Content = make([]byte, 3_000_000)
+		})},
+		"body too large": {"ResourceAllocationException", message(func(m *openwire.Message) {
+			m.Content = make([]byte, 200_000)
+		})},
 		"property count exceeds the data": {"JMSException", message(func(m *openwire.Message) {
 			m.Properties = []byte{0x7f, 0xff, 0xff, 0xff}
 		})},
-		"destination name too long":    {"InvalidDestinationException", message(func(m *openwire.Message) { m.Destination = queue(strings.Repeat("x", 5000)) })},
-		"unknown acknowledgement type": {"JMSException", &openwire.MessageAck{ConsumerID: c.consume(queue("other"), nil).info.ConsumerID, AckType: 5}},
+		"destination name too long": {
+			"InvalidDestinationException",
+			message(func(m *openwire.Message) { m.Destination = queue(strings.Repeat("x", 5000)) }),
+		},
+		"unknown acknowledgement type": {
+			"JMSException",
+			&openwire.MessageAck{ConsumerID: c.consume(queue("other"), nil).info.ConsumerID, AckType: 5},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.t = t
@@ -130,11 +172,17 @@ func TestRefusals(t *testing.T) {
 	for n := range int64(3) {
 		c.mustRequest(&openwire.ConsumerInfo{ConsumerID: id(n), Destination: queue("other")})
 	}
-	c.wantException("ResourceAllocationException", &openwire.ConsumerInfo{ConsumerID: id(4), Destination: queue("other")})
+	c.wantException("ResourceAllocationException", &openwire.ConsumerInfo{
+		ConsumerID:  id(4),
+		Destination: queue("other"),
+	})
 	for n := range int64(4) {
 		c.mustRequest(&openwire.ProducerInfo{ProducerID: openwire.ProducerID{Value: n}, WindowSize: 1})
 	}
-	c.wantException("ResourceAllocationException", &openwire.ProducerInfo{ProducerID: openwire.ProducerID{Value: 4}, WindowSize: 1})
+	c.wantException("ResourceAllocationException", &openwire.ProducerInfo{
+		ProducerID: openwire.ProducerID{Value: 4},
+		WindowSize: 1,
+	})
 	require.Zero(t, log.Depth("q"))
 	c.send(queue("q"), "it goes on")
 }
@@ -144,16 +192,29 @@ func TestConnectionLimits(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	for name, open := range map[string]func(*client, int64) openwire.Command{
 		"transactions": func(c *client, n int64) openwire.Command {
-			return &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: n, ConnectionID: c.id}}
+			return &openwire.TransactionInfo{TransactionID: openwire.TransactionID{
+				Kind:         openwire.LocalTransactionID,
+				Value:        n,
+				ConnectionID: c.id,
+			}}
 		},
 		"XA transactions": func(c *client, n int64) openwire.Command {
-			return &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: int32(n)}}
+			return &openwire.TransactionInfo{TransactionID: openwire.TransactionID{
+				Kind:     openwire.XATransactionID,
+				FormatID: int32(n),
+			}}
 		},
 		"advisory consumers": func(c *client, n int64) openwire.Command {
-			return &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: n + 1}, Destination: topic("ActiveMQ.Advisory.TempTopic")}
+			return &openwire.ConsumerInfo{
+				ConsumerID:  openwire.ConsumerID{Value: n + 1},
+				Destination: topic("ActiveMQ.Advisory.TempTopic"),
+			}
 		},
 		"temporary destinations": func(c *client, n int64) openwire.Command {
-			return &openwire.DestinationInfo{Destination: openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: c.id.Value + ":" + strconv.FormatInt(n, 10)}}
+			return &openwire.DestinationInfo{Destination: openwire.Destination{
+				Kind:         openwire.ActiveMQTempQueue,
+				PhysicalName: c.id.Value + ":" + strconv.FormatInt(n, 10),
+			}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -195,7 +256,10 @@ func TestAuthentication(t *testing.T) {
 	passcode, kept := auth.NewPasscode()
 	path := filepath.Join(t.TempDir(), "users.yaml")
 	var users []byte
-	for _, e := range []auth.Entry{{Name: "u", Send: []string{"/queue/mine.>"}, Receive: []string{"/queue/mine.>"}}, {Name: "v", Send: []string{"/queue/>"}}} {
+	for _, e := range []auth.Entry{
+		{Name: "u", Send: []string{"/queue/mine.>"}, Receive: []string{"/queue/mine.>"}},
+		{Name: "v", Send: []string{"/queue/>"}},
+	} {
 		var err error
 		e.Passcode = kept
 		users, err = auth.Add(users, e)
@@ -204,7 +268,9 @@ func TestAuthentication(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, users, 0o600))
 	gate, err := auth.Open(path, logger)
 	require.NoError(t, err)
-	_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) { c.Users, c.Logger = gate, logger })
+	_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) {
+		c.Users, c.Logger = gate, logger
+	})
 	as := func(name string) func(*openwire.ConnectionInfo) {
 		return func(x *openwire.ConnectionInfo) { x.UserName, x.Password = name, passcode }
 	}
@@ -213,7 +279,11 @@ func TestAuthentication(t *testing.T) {
 		c := dialRaw(t, address)
 		c.negotiateWireFormat("6.1.0")
 		require.Equal(t, "java.lang.SecurityException", c.wantException("SecurityException", &openwire.ConnectionInfo{
-			ConnectionID: c.id, ClientID: "x", UserName: wrong, Password: "wr0ng-passcode"}).Class)
+			ConnectionID: c.id,
+			ClientID:     "x",
+			UserName:     wrong,
+			Password:     "wr0ng-passcode",
+		}).Class)
 		c.wantClosed()
 	}
 	c := dial(t, address, as("u"))
@@ -224,7 +294,10 @@ func TestAuthentication(t *testing.T) {
 		{Kind: openwire.ActiveMQTempQueue, PhysicalName: temporary.PhysicalName + ",queue://theirs"}} {
 		c.wantException("SecurityException", c.message(to, "x"))
 		c.wantException("SecurityException", &openwire.ProducerInfo{Destination: to})
-		c.wantException("SecurityException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: to})
+		c.wantException("SecurityException", &openwire.ConsumerInfo{
+			ConsumerID:  openwire.ConsumerID{Value: 1},
+			Destination: to,
+		})
 	}
 
 	// Knowing a connection ID does not give access to the connection.
@@ -235,7 +308,10 @@ func TestAuthentication(t *testing.T) {
 		x.FailoverReconnect = true
 	})
 	thief.wantException("InvalidDestinationException", &openwire.DestinationInfo{Destination: temporary})
-	thief.wantException("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: temporary})
+	thief.wantException("InvalidDestinationException", &openwire.ConsumerInfo{
+		ConsumerID:  openwire.ConsumerID{Value: 1},
+		Destination: temporary,
+	})
 	c.send(temporary, "it is still there")
 
 	// Knowing a transaction ID does not give access to the transaction.
@@ -259,7 +335,10 @@ func TestPoisonCauseCannotForgeLogLines(t *testing.T) {
 	c.send(queue("q"), "1")
 	co := c.consume(queue("q"), nil)
 	co.ack(poison, nil, co.want("1")[0], func(a *openwire.MessageAck) {
-		a.PoisonCause = openwire.Throwable{Class: strings.Repeat("java.lang.Runtime", 3000), Message: "\x1b[2J\nlevel=ERROR" + strings.Repeat("x", 60_000)}
+		a.PoisonCause = openwire.Throwable{
+			Class:   strings.Repeat("java.lang.Runtime", 3000),
+			Message: "\x1b[2J\nlevel=ERROR" + strings.Repeat("x", 60_000),
+		}
 	})
 	c.consume(queue("DLQ"), nil).want("1")
 	require.NotContains(t, written.String(), "\nlevel=ERROR")
@@ -283,7 +362,8 @@ func TestBodiesAreOpaque(t *testing.T) {
 	c := dial(t, address, nil)
 	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.Selector = "n IS NULL" })
 	for kind, body := range map[openwire.Type]string{
-		openwire.ActiveMQObjectMessage: "\xac\xed\x00\x05sr\xff\xff", openwire.ActiveMQBytesMessage: "\x7f\xff\xff\xff\x78\x9c",
+		openwire.ActiveMQObjectMessage: "\xac\xed\x00\x05sr\xff\xff",
+		openwire.ActiveMQBytesMessage:  "\x7f\xff\xff\xff\x78\x9c",
 	} {
 		m := c.message(queue("q"), "")
 		m.Kind = kind
@@ -323,7 +403,10 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *pipeListener) Close() error   { close(l.end); return nil }
+func (l *pipeListener) Close() error {
+	close(l.end)
+	return nil
+}
 func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 func TestInactivityTimeout(t *testing.T) {
@@ -333,12 +416,18 @@ func TestInactivityTimeout(t *testing.T) {
 	}{
 		"before WireFormatInfo": {nil, 30 * time.Second},
 		"before login":          {[]openwire.Command{&openwire.WireFormatInfo{Version: 12}}, 30 * time.Second},
-		"after login":           {[]openwire.Command{wireFormatInfo(9000), &openwire.ConnectionInfo{ClientID: "x"}}, 18 * time.Second},
+		"after login": {
+			[]openwire.Command{wireFormatInfo(9000), &openwire.ConnectionInfo{ClientID: "x"}},
+			18 * time.Second,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := &pipeListener{make(chan net.Conn), make(chan struct{})}
-				serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
+				serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) {
+					x.Listener.Close()
+					x.Listener = l
+				})
 				a, b := net.Pipe()
 				l.conns <- b
 				began, beats := time.Now(), 0
@@ -370,7 +459,10 @@ func TestInactivityTimeout(t *testing.T) {
 // dialPipe starts a server in the synctest bubble of t, and sends a WireFormatInfo to it.
 func dialPipe(t *testing.T, format *openwire.WireFormatInfo) *client {
 	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
-	serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
+	serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) {
+		x.Listener.Close()
+		x.Listener = l
+	})
 	own, other := net.Pipe()
 	l.conns <- other
 	c := newClient(t, own)
@@ -384,8 +476,14 @@ func dialPipe(t *testing.T, format *openwire.WireFormatInfo) *client {
 func TestInactivityTimeoutStartsAfterInitialDelay(t *testing.T) {
 	for _, name := range []string{"MaxInactivityDurationInitalDelay", "MaxInactivityDurationInitialDelay"} {
 		synctest.Test(t, func(t *testing.T) {
-			c := dialPipe(t, &openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil,
-				primitive.Map{{Name: "MaxInactivityDuration", Value: int64(1000)}, {Name: name, Value: int64(10_000)}}, false)})
+			c := dialPipe(t, &openwire.WireFormatInfo{
+				Version: 12,
+				Properties: primitive.AppendMap(nil,
+					primitive.Map{
+						{Name: "MaxInactivityDuration", Value: int64(1000)},
+						{Name: name, Value: int64(10_000)},
+					}, false),
+			})
 			c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
 			advanceClock(11 * time.Second)
 			c.mustRequest(&openwire.SessionInfo{})
@@ -413,5 +511,8 @@ func TestKeepAlivesExtendConnectTimeout(t *testing.T) {
 
 // wireFormatInfo returns a WireFormatInfo with the given inactivity timeout in milliseconds.
 func wireFormatInfo(silence int64) *openwire.WireFormatInfo {
-	return &openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{{Name: "MaxInactivityDuration", Value: silence}}, false)}
+	return &openwire.WireFormatInfo{
+		Version:    12,
+		Properties: primitive.AppendMap(nil, primitive.Map{{Name: "MaxInactivityDuration", Value: silence}}, false),
+	}
 }

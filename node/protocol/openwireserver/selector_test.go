@@ -12,7 +12,9 @@ func TestSelectDeadLettersByOrigin(t *testing.T) {
 	c.send(queue("q"), "rejected")
 	co := c.consume(queue("q"), nil)
 	co.ack(poison, nil, co.want("rejected")[0], nil)
-	c.consume(queue("DLQ"), func(x *openwire.ConsumerInfo) { x.Selector = "JMSDestination = 'queue://q'" }).want("rejected")
+	c.consume(queue("DLQ"), func(x *openwire.ConsumerInfo) {
+		x.Selector = "JMSDestination = 'queue://q'"
+	}).want("rejected")
 }
 
 func TestNoLocalOnQueue(t *testing.T) {
@@ -22,6 +24,8 @@ func TestNoLocalOnQueue(t *testing.T) {
 		other := dial(t, s.openwire, func(x *openwire.ConnectionInfo) { x.ConnectionID.Value = "ID:it's-" + name })
 		c.send(queue(name), "own")
 		other.send(queue(name), "foreign")
-		c.consume(queue(name), func(x *openwire.ConsumerInfo) { x.NoLocal, x.Selector = true, selector }).want("foreign")
+		c.consume(queue(name), func(x *openwire.ConsumerInfo) {
+			x.NoLocal, x.Selector = true, selector
+		}).want("foreign")
 	}
 }

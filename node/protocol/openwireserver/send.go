@@ -125,7 +125,10 @@ func (c *conn) handleMessage(x *openwire.Message) error {
 // in the producer window and marks its transaction as failed.
 func (c *conn) refuseOversized(x *openwire.TooLargeError) {
 	if c.windows[x.Producer] && !x.ResponseRequired {
-		c.writeCommand(&openwire.ProducerAck{ProducerID: x.Producer, Size: int32(min(messageOverhead+x.Size, math.MaxInt32))})
+		c.writeCommand(&openwire.ProducerAck{
+			ProducerID: x.Producer,
+			Size:       int32(min(messageOverhead+x.Size, math.MaxInt32)),
+		})
 	}
 	var err error = x
 	if x.NoMemory == nil {
@@ -194,7 +197,8 @@ func checkMessageID(id openwire.MessageID) error {
 func (c *conn) checkProperties(b []byte) error {
 	cfg := c.Config()
 	if int64(len(b)) > cfg.MaxPropertiesSize {
-		return limit.Errorf("--max-properties-size", "the message properties are too large (%d bytes, limit %d)", len(b), cfg.MaxPropertiesSize)
+		return limit.Errorf("--max-properties-size", "the message properties are too large (%d bytes, limit %d)",
+			len(b), cfg.MaxPropertiesSize)
 	}
 	if len(b) < 4 {
 		return nil
@@ -248,7 +252,10 @@ func (c *conn) messageReceipt(x *openwire.Message) string {
 		return responseTo(&x.BaseCommand)
 	}
 	if c.windows[x.ProducerID] {
-		return string(openwire.Append(nil, &openwire.ProducerAck{ProducerID: x.ProducerID, Size: int32(messageOverhead + len(x.Properties) + len(x.Content))}))
+		return string(openwire.Append(nil, &openwire.ProducerAck{
+			ProducerID: x.ProducerID,
+			Size:       int32(messageOverhead + len(x.Properties) + len(x.Content)),
+		}))
 	}
 	return ""
 }

@@ -43,7 +43,11 @@ func TestDeliveredTopicMessagesDoNotBlockProducers(t *testing.T) {
 }
 
 func TestTimedOutTopicSendThrows(t *testing.T) {
-	_, address := serveWithSlowPolicy(t, policy.SlowSubscriber{Action: policy.Block, Messages: 1, Timeout: time.Millisecond})
+	_, address := serveWithSlowPolicy(t, policy.SlowSubscriber{
+		Action:   policy.Block,
+		Messages: 1,
+		Timeout:  time.Millisecond,
+	})
 	c := dial(t, address, nil)
 	p := dial(t, address, nil)
 	c.consume(topic("t"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 1 })

@@ -37,7 +37,11 @@ func (co *consumer) hasStaleBoundary(x *openwire.MessageAck) bool {
 func (co *consumer) coveredRange(x *openwire.MessageAck) (ref broker.Ref, ok bool) {
 	first, last := x.FirstMessageID, x.LastMessageID
 	// Without a first ID, a standard acknowledgement is cumulative. Other types cover one message.
-	ref = broker.Ref{Tag: co.conn.deliveryTag(last.BrokerSequenceID), ID: last.String(), UpTo: first != openwire.MessageID{} || x.AckType == ackStandard}
+	ref = broker.Ref{
+		Tag:  co.conn.deliveryTag(last.BrokerSequenceID),
+		ID:   last.String(),
+		UpTo: first != openwire.MessageID{} || x.AckType == ackStandard,
+	}
 	if !co.hasStaleBoundary(x) {
 		ref.From = co.conn.deliveryTag(first.BrokerSequenceID)
 		return ref, true

@@ -29,7 +29,10 @@ func counting(count int32) func(*openwire.MessageAck) {
 // A consumer rolled back 0, 2 and 3, and receives 0, 1 and 3 after a reconnect. Its retry
 // acknowledges "from 0 to 3, three messages", which must not delete 1.
 func TestTransactionAcrossFailover(t *testing.T) {
-	for name, from := range map[string]openwire.Destination{"single queue": queue("in"), "composite queue": queue("in,other")} {
+	for name, from := range map[string]openwire.Destination{
+		"single queue":    queue("in"),
+		"composite queue": queue("in,other"),
+	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
@@ -45,13 +48,22 @@ func TestTransactionAcrossFailover(t *testing.T) {
 			m.TransactionID = tx
 			c.write(m)
 			co.ack(standard, first, last, inTransaction(tx, 3))
-			c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+			c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{
+				TransactionID: tx,
+				Operation:     onePhase,
+			})
 			require.Equal(t, 3, log.Depth("in"))
 			require.Zero(t, log.Depth("out"))
 
 			// The client would retry for as long as its policy allows. A reconnect ends that.
-			c.write(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, TransactionID: begin(c, 2), AckType: standard, MessageCount: 3,
-				FirstMessageID: first.Message.MessageID, LastMessageID: last.Message.MessageID})
+			c.write(&openwire.MessageAck{
+				ConsumerID:     co.info.ConsumerID,
+				TransactionID:  begin(c, 2),
+				AckType:        standard,
+				MessageCount:   3,
+				FirstMessageID: first.Message.MessageID,
+				LastMessageID:  last.Message.MessageID,
+			})
 			c.wantClosed()
 			c = dial(t, address, asReconnect(c))
 			co = c.consume(from, nil)
@@ -86,7 +98,12 @@ func TestRangeAckWithStaleCopies(t *testing.T) {
 			from  string
 			xa    bool
 			clock int64 // base of the earlier socket's sequences
-		}{"queue": {"in", false, 0}, "composite": {"in,other", false, 0}, "XA": {"in", true, 0}, "clock skew": {"in", false, math.MaxInt64 / 2}} {
+		}{
+			"queue":      {"in", false, 0},
+			"composite":  {"in,other", false, 0},
+			"XA":         {"in", true, 0},
+			"clock skew": {"in", false, math.MaxInt64 / 2},
+		} {
 			t.Run(name+"/"+variant, func(t *testing.T) {
 				if v.xa && name == "stale copy between new deliveries" {
 					t.Skip("the count of an XA range may include an earlier range")
@@ -153,8 +170,13 @@ func TestStalePoisonRangeIsRedelivered(t *testing.T) {
 	c.send(queue("q"), "1", "2", "3")
 	co := c.consume(queue("q"), nil)
 	got := co.want("1", "2", "3")
-	c.write(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: poison, MessageCount: 3,
-		FirstMessageID: staleCopy(got[0], 1).Message.MessageID, LastMessageID: got[2].Message.MessageID})
+	c.write(&openwire.MessageAck{
+		ConsumerID:     co.info.ConsumerID,
+		AckType:        poison,
+		MessageCount:   3,
+		FirstMessageID: staleCopy(got[0], 1).Message.MessageID,
+		LastMessageID:  got[2].Message.MessageID,
+	})
 	c.wantClosed()
 	dial(t, address, asReconnect(c)).consume(queue("q"), nil).want("1", "2", "3")
 	require.Zero(t, log.Depth("DLQ"))

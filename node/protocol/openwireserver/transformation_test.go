@@ -18,7 +18,10 @@ const (
 	mapXML  = "<map>\n  <entry>\n    <string>p</string>\n    <int>999</int>\n  </entry>\n  <entry>\n    <string>c</string>\n    <string>12</string>\n  </entry>\n</map>"
 )
 
-var mapBody = body{kind: openwire.ActiveMQMapMessage, content: primitive.AppendMap(nil, primitive.Map{{Name: "p", Value: int32(999)}, {Name: "c", Value: "12"}}, true)}
+var mapBody = body{
+	kind:    openwire.ActiveMQMapMessage,
+	content: primitive.AppendMap(nil, primitive.Map{{Name: "p", Value: int32(999)}, {Name: "c", Value: "12"}}, true),
+}
 
 func propertyOf(m *openwire.Message, name string) any {
 	properties, _ := primitive.ParseMap(m.Properties) // nil if the message has no properties
@@ -57,7 +60,8 @@ func TestSendTransformsMessages(t *testing.T) {
 	c := s.dialSTOMP()
 	co := dial(t, s.openwire, nil).consume(queue("jms"), nil)
 	for name, text := range map[string]string{"jms-map-json": mapJSON, "jms-map-xml": mapXML} {
-		require.NoError(t, c.Request(stomp.CmdSend, text, "destination:/queue/jms,/queue/"+name, "transformation:"+name, "persistent:true", "a:b"))
+		require.NoError(t, c.Request(stomp.CmdSend, text, "destination:/queue/jms,/queue/"+name, "transformation:"+name,
+			"persistent:true", "a:b"))
 		m := co.dispatched().Message
 		require.Equal(t, []any{mapBody.kind, mapBody.content}, []any{m.Kind, m.Content})
 		require.Equal(t, []any{name, "b"}, []any{propertyOf(m, "transformation"), propertyOf(m, "a")})
@@ -65,7 +69,8 @@ func TestSendTransformsMessages(t *testing.T) {
 		require.Equal(t, []string{name, text}, []string{f.Get("transformation"), string(f.Body)})
 		require.Equal(t, 1, strings.Count(string(stomp.AppendFrame(nil, stomp.V12, f)), "persistent:"))
 
-		require.NoError(t, c.Request(stomp.CmdSend, text, "destination:/queue/jms", "transformation:"+name, "content-length:"+strconv.Itoa(len(text))))
+		require.NoError(t, c.Request(stomp.CmdSend, text, "destination:/queue/jms", "transformation:"+name,
+			"content-length:"+strconv.Itoa(len(text))))
 		require.Equal(t, text, string(co.dispatched().Message.Content), "content-length disables the transformation")
 
 		require.NoError(t, c.Request(stomp.CmdSend, `{"a":"b"}`, "destination:/queue/jms", "transformation:"+name))
@@ -77,7 +82,9 @@ func TestUnsupportedTransformationsAreRefused(t *testing.T) {
 	s := serveBoth(t, 0)
 	for _, name := range []string{"jms-object-json", "jms-object-xml"} {
 		require.ErrorContains(t, s.dialSTOMP().Request(stomp.CmdSend, "x", "destination:/queue/q", "transformation:"+name), "Java objects")
-		require.ErrorContains(t, s.dialSTOMP().Request(stomp.CmdSubscribe, "", "id:1", "destination:/queue/q", "transformation:"+name), "Java objects")
+		require.ErrorContains(t, s.dialSTOMP().Request(stomp.CmdSubscribe, "", "id:1", "destination:/queue/q",
+			"transformation:"+name), "Java objects")
 	}
-	require.ErrorContains(t, s.dialSTOMP().Request(stomp.CmdSubscribe, "", "id:1", "destination:/topic/ActiveMQ.Advisory.Queue", "transformation:jms-advisory-xml"), "JSON")
+	require.ErrorContains(t, s.dialSTOMP().Request(stomp.CmdSubscribe, "", "id:1",
+		"destination:/topic/ActiveMQ.Advisory.Queue", "transformation:jms-advisory-xml"), "JSON")
 }

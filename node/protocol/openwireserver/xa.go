@@ -25,7 +25,12 @@ func parseXA(name string) (*openwire.TransactionID, bool) {
 	format, err := strconv.ParseInt(parts[0], 10, 32)
 	global, gerr := hex.DecodeString(parts[1])
 	branch, berr := hex.DecodeString(parts[2])
-	return &openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: int32(format), GlobalTransactionID: string(global), BranchQualifier: string(branch)},
+	return &openwire.TransactionID{
+			Kind:                openwire.XATransactionID,
+			FormatID:            int32(format),
+			GlobalTransactionID: string(global),
+			BranchQualifier:     string(branch),
+		},
 		errors.Join(err, gerr, berr) == nil
 }
 
@@ -226,7 +231,10 @@ func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
 		// Open the transaction so that the client's rollback succeeds. After a failed rollback, the
 		// client would acknowledge the consumed messages in its next transaction.
 		_ = c.joinTransaction(name, "")
-		return c.Session.FailTransaction(name, &xaException{xaRolledBack, c.withBeginError(errors.New("this connection could not join the XA transaction, so its sends and acknowledgements are not part of it"))})
+		return c.Session.FailTransaction(name, &xaException{
+			xaRolledBack,
+			c.withBeginError(errors.New("this connection could not join the XA transaction, so its sends and acknowledgements are not part of it")),
+		})
 	}
 	// The list also shrinks when memory is short, because most of its transactions have ended.
 	if len(w.done) >= c.branchesMax() || !c.Session.Memory.MayPrefetch() {

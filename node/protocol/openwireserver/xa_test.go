@@ -16,7 +16,12 @@ func TestXA(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
 	c := dial(t, address, nil)
-	xid := openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: -7, GlobalTransactionID: "g\x00\xff", BranchQualifier: "b"}
+	xid := openwire.TransactionID{
+		Kind:                openwire.XATransactionID,
+		FormatID:            -7,
+		GlobalTransactionID: "g\x00\xff",
+		BranchQualifier:     "b",
+	}
 	start := func(c *client) {
 		c.write(&openwire.TransactionInfo{TransactionID: xid})
 		m := c.message(queue("q"), "x")
@@ -25,7 +30,10 @@ func TestXA(t *testing.T) {
 		require.IsType(t, &openwire.Response{}, finish(c, xid, end))
 	}
 	start(c)
-	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{TransactionID: xid, Operation: commit}).Message, " xaErrorCode:-6")
+	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{
+		TransactionID: xid,
+		Operation:     commit,
+	}).Message, " xaErrorCode:-6")
 	require.Zero(t, finish(c, xid, prepare).(*openwire.IntegerResponse).Result)
 	c.nc.Close()
 
@@ -38,7 +46,10 @@ func TestXA(t *testing.T) {
 	c.consume(queue("q"), nil).want("x")
 	require.Equal(t, 1, log.Depth("q"))
 	require.Equal(t, []openwire.Structure{}, finish(c, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
-	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{TransactionID: xid, Operation: commit}).Message, " xaErrorCode:-4")
+	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{
+		TransactionID: xid,
+		Operation:     commit,
+	}).Message, " xaErrorCode:-4")
 
 	c.write(&openwire.TransactionInfo{TransactionID: xid})
 	require.EqualValues(t, 3, finish(c, xid, prepare).(*openwire.IntegerResponse).Result, "there is nothing in it")
@@ -82,7 +93,10 @@ func TestRollbackEndsWaitingPrepare(t *testing.T) {
 // A transaction manager can share one transaction between two connections to the same broker, and
 // complete it on either.
 func TestConnectionsShareXATransaction(t *testing.T) {
-	for name, operations := range map[string][]int8{"two-phase commit": {prepare, commit}, "one-phase commit": {onePhase}} {
+	for name, operations := range map[string][]int8{
+		"two-phase commit": {prepare, commit},
+		"one-phase commit": {onePhase},
+	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
@@ -137,8 +151,14 @@ func TestConnectionsShareXATransaction(t *testing.T) {
 		a.sendInXA(queue("out"), "of a")
 		b.sendInXA(queue("out"), "of b")
 		a.mustRequest(&openwire.RemoveInfo{ObjectID: &a.id})
-		require.Contains(t, b.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare}).Message, " xaErrorCode:-4")
-		require.Contains(t, b.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end}).Message, " xaErrorCode:100")
+		require.Contains(t, b.wantException("XAException", &openwire.TransactionInfo{
+			TransactionID: branch,
+			Operation:     prepare,
+		}).Message, " xaErrorCode:-4")
+		require.Contains(t, b.wantException("XAException", &openwire.TransactionInfo{
+			TransactionID: branch,
+			Operation:     end,
+		}).Message, " xaErrorCode:100")
 		require.IsType(t, &openwire.IntegerResponse{}, finish(b, branch, rollback))
 	})
 }
@@ -150,7 +170,10 @@ func TestXACompletionFailureIsRetryable(t *testing.T) {
 	c.sendInXA(queue("q"), "x")
 	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, prepare))
 	log.FailProposals(broker.ErrDiskFull)
-	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit}).Message, " xaErrorCode:-7", "it is not rolled back")
+	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{
+		TransactionID: branch,
+		Operation:     commit,
+	}).Message, " xaErrorCode:-7", "it is not rolled back")
 	log.FailProposals(nil)
 	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
 	c.consume(queue("q"), nil).want("x")

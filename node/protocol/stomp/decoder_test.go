@@ -60,11 +60,41 @@ func TestDecode(t *testing.T) {
 		{"no heartbeats between frames", v12, "SEND\n\n1\x00SEND\n\n2\x00", "SEND \"1\"\nSEND \"2\"", io.EOF},
 		{"sized body with NUL", v12, "SEND\ncontent-length:3\n\na\x00b\x00", `SEND "content-length"="3" "a\x00b"`, io.EOF},
 		{"empty sized body", v12, "SEND\ncontent-length:0\n\n\x00", `SEND "content-length"="0" ""`, io.EOF},
-		{"first content-length is used", v12, "SEND\ncontent-length:1\ncontent-length:9\n\na\x00", `SEND "content-length"="1" "content-length"="9" "a"`, io.EOF},
-		{"content-length is ignored in ACK", v12, "ACK\nid:1\ncontent-length:13\n\n\x00SEND\n\nnext\x00", "ACK \"id\"=\"1\" \"content-length\"=\"13\" \"\"\nSEND \"next\"", io.EOF},
-		{"ACK body ends at the first NUL", v12, "ACK\ncontent-length:2\n\nabcd\x00SEND\n\nnext\x00", "ACK \"content-length\"=\"2\" \"abcd\"\nSEND \"next\"", io.EOF},
-		{"invalid content-length is ignored in SUBSCRIBE", v12, "SUBSCRIBE\ncontent-length:-1\n\n\x00", `SUBSCRIBE "content-length"="-1" ""`, io.EOF},
-		{"content-length in MESSAGE and ERROR", v12, "MESSAGE\ncontent-length:3\n\na\x00b\x00\nERROR\ncontent-length:1\n\n\x00\x00\n", "MESSAGE \"content-length\"=\"3\" \"a\\x00b\"\nERROR \"content-length\"=\"1\" \"\\x00\"", io.EOF},
+		{
+			"first content-length is used",
+			v12,
+			"SEND\ncontent-length:1\ncontent-length:9\n\na\x00",
+			`SEND "content-length"="1" "content-length"="9" "a"`,
+			io.EOF,
+		},
+		{
+			"content-length is ignored in ACK",
+			v12,
+			"ACK\nid:1\ncontent-length:13\n\n\x00SEND\n\nnext\x00",
+			"ACK \"id\"=\"1\" \"content-length\"=\"13\" \"\"\nSEND \"next\"",
+			io.EOF,
+		},
+		{
+			"ACK body ends at the first NUL",
+			v12,
+			"ACK\ncontent-length:2\n\nabcd\x00SEND\n\nnext\x00",
+			"ACK \"content-length\"=\"2\" \"abcd\"\nSEND \"next\"",
+			io.EOF,
+		},
+		{
+			"invalid content-length is ignored in SUBSCRIBE",
+			v12,
+			"SUBSCRIBE\ncontent-length:-1\n\n\x00",
+			`SUBSCRIBE "content-length"="-1" ""`,
+			io.EOF,
+		},
+		{
+			"content-length in MESSAGE and ERROR",
+			v12,
+			"MESSAGE\ncontent-length:3\n\na\x00b\x00\nERROR\ncontent-length:1\n\n\x00\x00\n",
+			"MESSAGE \"content-length\"=\"3\" \"a\\x00b\"\nERROR \"content-length\"=\"1\" \"\\x00\"",
+			io.EOF,
+		},
 		{"extra NUL bytes between frames", v12, "SEND\n\n1\x00\x00\x00\nSEND\n\n2\x00", "SEND \"1\"\nSEND \"2\"", io.EOF},
 		{"header without a colon", v12, "SEND\nab\nc:d\n\n\x00", `SEND "ab"="" "c"="d" ""`, io.EOF},
 		{"spaces around the command", v12, " SEND \n\n\x00", `SEND ""`, io.EOF},
@@ -241,7 +271,11 @@ func FuzzRoundTrip(f *testing.F) {
 			strings.TrimSpace(name) != name || strings.TrimSpace(value) != value) {
 			t.Skip() // STOMP 1.0 cannot represent this header
 		}
-		in := stomp.AppendFrame(nil, v, &stomp.Frame{Command: "MESSAGE", Headers: []stomp.Header{{Name: name, Value: value}}, Body: body})
+		in := stomp.AppendFrame(nil, v, &stomp.Frame{
+			Command: "MESSAGE",
+			Headers: []stomp.Header{{Name: name, Value: value}},
+			Body:    body,
+		})
 		d := stomp.NewDecoder(bytes.NewReader(in), stomp.Limits{})
 		d.Configure(v, stomp.Limits{})
 		got, err := d.Next()

@@ -17,5 +17,9 @@ func TestCloneOutlivesTheNextFrame(t *testing.T) {
 	_, err = d.Next()
 	require.NoError(t, err)
 	kept.Set("a", "x")
-	require.Equal(t, &stomp.Frame{Command: "SEND", Body: []byte("first"), Headers: []stomp.Header{{Name: "b", Value: "3"}, {Name: "a", Value: "x"}}}, kept)
+	require.Equal(t, &stomp.Frame{
+		Command: "SEND",
+		Body:    []byte("first"),
+		Headers: []stomp.Header{{Name: "b", Value: "3"}, {Name: "a", Value: "x"}},
+	}, kept)
 }

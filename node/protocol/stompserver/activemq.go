@@ -42,8 +42,14 @@ func adaptFrame(f *stomp.Frame) {
 
 // jmsHeaders maps the JMS names of message fields to STOMP headers.
 var jmsHeaders = map[string]string{
-	"JMSCorrelationID": jms.HeaderCorrelation, "JMSDeliveryMode": jms.HeaderPersistent, "JMSExpiration": "expires", "JMSPriority": "priority",
-	"JMSRedelivered": "redelivered", "JMSReplyTo": replyTo, "JMSTimestamp": "timestamp", "JMSType": jms.HeaderType,
+	"JMSCorrelationID": jms.HeaderCorrelation,
+	"JMSDeliveryMode":  jms.HeaderPersistent,
+	"JMSExpiration":    "expires",
+	"JMSPriority":      "priority",
+	"JMSRedelivered":   "redelivered",
+	"JMSReplyTo":       replyTo,
+	"JMSTimestamp":     "timestamp",
+	"JMSType":          jms.HeaderType,
 }
 
 // adaptSend replaces the JMS names of message fields. They take precedence over the STOMP headers.

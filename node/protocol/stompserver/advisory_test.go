@@ -14,7 +14,9 @@ import (
 func TestAdvisoryFrame(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {
-		c.Broker = log.Broker(t, func(c *broker.Config) { c.Origin = advisory.Origin{Name: "amq", ID: "id", URL: "stomp://n1:61613"} })
+		c.Broker = log.Broker(t, func(c *broker.Config) {
+			c.Origin = advisory.Origin{Name: "amq", ID: "id", URL: "stomp://n1:61613"}
+		})
 	})
 	c := dial(t, address, "1.2")
 	p := dial(t, address, "1.2")
@@ -22,8 +24,17 @@ func TestAdvisoryFrame(t *testing.T) {
 	p.post(`/queue/or/d"ers`, "x")
 	f := c.wantBodies(`{"DestinationInfo":{"commandId":0,"responseRequired":false,` +
 		`"destination":{"@class":"ActiveMQQueue","string":"or/d\"ers","null":""},"operationType":0,"timeout":0}}`)[0]
-	for name, want := range map[string]string{"destination": "/topic/ActiveMQ.Advisory.Queue", "type": "Advisory", "transformation": "jms-advisory-json",
-		"originBrokerName": "amq", "originBrokerId": "id", "originBrokerURL": "stomp://n1:61613", "priority": "0", "expires": "0", "content-length": ""} {
+	for name, want := range map[string]string{
+		"destination":      "/topic/ActiveMQ.Advisory.Queue",
+		"type":             "Advisory",
+		"transformation":   "jms-advisory-json",
+		"originBrokerName": "amq",
+		"originBrokerId":   "id",
+		"originBrokerURL":  "stomp://n1:61613",
+		"priority":         "0",
+		"expires":          "0",
+		"content-length":   "",
+	} {
 		require.Equal(t, want, f.Get(name), name)
 	}
 

@@ -58,8 +58,11 @@ func (u *users) login(name string, more ...string) []string {
 func TestAuthorization(t *testing.T) {
 	everything := []string{"/queue/>", "/topic/>"}
 	u := newUsers(t, auth.Entry{Name: "root", Send: everything, Receive: everything},
-		auth.Entry{Name: "u", Send: []string{"/queue/out.>", "/topic/VirtualTopic.ok", "/topic/ActiveMQ.Scheduler.Management"},
-			Receive: []string{"/queue/in.*", "/topic/t.>"}})
+		auth.Entry{
+			Name:    "u",
+			Send:    []string{"/queue/out.>", "/topic/VirtualTopic.ok", "/topic/ActiveMQ.Scheduler.Management"},
+			Receive: []string{"/queue/in.*", "/topic/t.>"},
+		})
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, u.serve)
 	root := dial(t, address, "1.2", u.login("root", "client-id:root")...)
@@ -220,7 +223,11 @@ func TestOriginalDestinationCannotBeForged(t *testing.T) {
 // reports only the backlog that the login may receive.
 func TestShovelExtensionAuthorization(t *testing.T) {
 	all := []string{"/queue/>", "/topic/>"}
-	u := newUsers(t, auth.Entry{Name: "root", Send: all}, auth.Entry{Name: "u", Send: []string{"/queue/DLQ", "/queue/orders"}, Receive: []string{"/queue/>"}})
+	u := newUsers(t, auth.Entry{Name: "root", Send: all}, auth.Entry{
+		Name:    "u",
+		Send:    []string{"/queue/DLQ", "/queue/orders"},
+		Receive: []string{"/queue/>"},
+	})
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, u.serve)
 	root := dial(t, address, "1.2", u.login("root")...)
@@ -241,7 +248,11 @@ func TestShovelExtensionAuthorization(t *testing.T) {
 func TestScheduleAuthorization(t *testing.T) {
 	all := []string{"/queue/>", "/topic/>"}
 	topic := "/topic/ActiveMQ.Scheduler.Management"
-	u := newUsers(t, auth.Entry{Name: "root", Send: all, Receive: all}, auth.Entry{Name: "u", Send: []string{topic}, Receive: []string{"/queue/mine", "/topic/read"}},
+	u := newUsers(t, auth.Entry{Name: "root", Send: all, Receive: all}, auth.Entry{
+		Name:    "u",
+		Send:    []string{topic},
+		Receive: []string{"/queue/mine", "/topic/read"},
+	},
 		auth.Entry{Name: "nobody", Receive: all})
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, u.serve)
@@ -433,7 +444,10 @@ func TestReplyWaitsForRecreatedTemporaryQueue(t *testing.T) {
 		c.frame("SEND", "destination:/remote-temp-queue/ID:shop:1", "receipt:r")
 		synctest.Wait()
 		owner := b.NewSession(nil)
-		require.NoError(t, owner.Temporaries.Create(destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID:shop:1"}))
+		require.NoError(t, owner.Temporaries.Create(destination.Destination{
+			Kind: destination.RemoteTempQueue,
+			Name: "ID:shop:1",
+		}))
 		c.wantReceipt("r")
 		owner.Advisories.StopAll()
 		owner.Temporaries.DeleteAll()

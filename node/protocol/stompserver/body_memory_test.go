@@ -92,7 +92,10 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 				}
 				most := int64(0)
 				done := make(chan struct{})
-				go func() { clients.Wait(); close(done) }()
+				go func() {
+					clients.Wait()
+					close(done)
+				}()
 				for open := true; open; {
 					select {
 					case <-done:
@@ -192,7 +195,10 @@ func TestBodyMemoryWaitTimesOut(t *testing.T) {
 		s.Abort("end of test")
 		synctest.Wait()
 		batontest.AdvanceClock(time.Second) // let the slow senders notice the closed sockets
-		require.Equal(t, connector.Stats{}, connector.Stats{BodyBytes: s.Stats().BodyBytes, BodyWaiting: s.Stats().BodyWaiting})
+		require.Equal(t, connector.Stats{}, connector.Stats{
+			BodyBytes:   s.Stats().BodyBytes,
+			BodyWaiting: s.Stats().BodyWaiting,
+		})
 	})
 }
 

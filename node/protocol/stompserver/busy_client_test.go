@@ -170,9 +170,12 @@ func TestUnreachableHostIsDisconnected(t *testing.T) {
 		connected bool
 	}{
 		"zero window with rare probes": {connector.TCPState{Idle: 2 * time.Minute, Pending: true, Unanswered: 1}, true},
-		"short outage":                 {connector.TCPState{Idle: 59 * time.Second, Pending: true, Unanswered: 8}, true},
-		"unreachable with output":      {connector.TCPState{Idle: time.Minute, Pending: true, Unanswered: 8}, false},
-		"unreachable without output":   {connector.TCPState{Idle: time.Minute, Unanswered: 3}, false},
+		"short outage": {
+			connector.TCPState{Idle: 59 * time.Second, Pending: true, Unanswered: 8},
+			true,
+		},
+		"unreachable with output":    {connector.TCPState{Idle: time.Minute, Pending: true, Unanswered: 8}, false},
+		"unreachable without output": {connector.TCPState{Idle: time.Minute, Unanswered: 3}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -301,7 +304,10 @@ func TestClientThatDoesNotReadReleasesBodyMemory(t *testing.T) {
 func TestTCPStateOfBusyClient(t *testing.T) {
 	sockets := make(chan net.Conn, 1)
 	_, address := startServer(t, brokertest.NewLog(), func(c *config) {
-		c.Admit = func(nc net.Conn) error { sockets <- nc; return nil }
+		c.Admit = func(nc net.Conn) error {
+			sockets <- nc
+			return nil
+		}
 	})
 	c, socket, read := dial(t, address, "1.2"), <-sockets, connector.Config{}.WithDefaults().TCPState
 	if _, known := read(socket); !known {
@@ -309,9 +315,15 @@ func TestTCPStateOfBusyClient(t *testing.T) {
 	}
 	body := c.publishLarge("q", 100)
 	c.subscribe("q", "client")
-	eventually(t, "output is pending", func() bool { s, _ := read(socket); return s.Pending && s.Unanswered == 0 })
+	eventually(t, "output is pending", func() bool {
+		s, _ := read(socket)
+		return s.Pending && s.Unanswered == 0
+	})
 	for range 100 {
 		c.wantBodies(body)
 	}
-	eventually(t, "no output is pending", func() bool { s, _ := read(socket); return !s.Pending })
+	eventually(t, "no output is pending", func() bool {
+		s, _ := read(socket)
+		return !s.Pending
+	})
 }

@@ -39,11 +39,17 @@ func TestClientIDIsExclusiveSessionID(t *testing.T) {
 // subscription.
 func TestClientIDIsReleasedOnDisconnect(t *testing.T) {
 	for name, leave := range map[string]func(*client){
-		"DISCONNECT with a receipt":    func(c *client) { c.frame("DISCONNECT", "receipt:d"); c.wantReceipt("d") },
+		"DISCONNECT with a receipt": func(c *client) {
+			c.frame("DISCONNECT", "receipt:d")
+			c.wantReceipt("d")
+		},
 		"DISCONNECT without a receipt": func(c *client) { c.frame("DISCONNECT") },
 		"socket closed":                func(c *client) { c.Socket.Close() },
-		"TCP reset":                    func(c *client) { c.Socket.(*net.TCPConn).SetLinger(0); c.Socket.Close() },
-		"protocol error":               func(c *client) { c.raw("NONSENSE\n\n\x00") },
+		"TCP reset": func(c *client) {
+			c.Socket.(*net.TCPConn).SetLinger(0)
+			c.Socket.Close()
+		},
+		"protocol error": func(c *client) { c.raw("NONSENSE\n\n\x00") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, address := startServer(t, brokertest.NewLog())

@@ -41,7 +41,10 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *pipeListener) Close() error   { close(l.end); return nil }
+func (l *pipeListener) Close() error {
+	close(l.end)
+	return nil
+}
 func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 func (l *pipeListener) dial(t *testing.T) *client {
@@ -123,7 +126,11 @@ func TestHeartBeats(t *testing.T) {
 
 // An incomplete CONNECT times out 30 s after the accept, even if bytes keep arriving.
 func TestConnectTimeout(t *testing.T) {
-	for name, drip := range map[string]string{"no data": "", "slow CONNECT frame": "CONNECT\n" + strings.Repeat("a:b\n", 30), "heartbeats only": strings.Repeat("\n", 60)} {
+	for name, drip := range map[string]string{
+		"no data":            "",
+		"slow CONNECT frame": "CONNECT\n" + strings.Repeat("a:b\n", 30),
+		"heartbeats only":    strings.Repeat("\n", 60),
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := servePipes(t).dial(t)
@@ -229,7 +236,9 @@ func TestConnectionFlood(t *testing.T) {
 		c.wantError("too many connections")
 		c.wantClosed()
 	}
-	eventually(t, "the refused are counted", func() bool { return s.Stats().Refused == 50 && s.Stats().Connections == 20 })
+	eventually(t, "the refused are counted", func() bool {
+		return s.Stats().Refused == 50 && s.Stats().Connections == 20
+	})
 	kept[0].publish("q", "1")
 	kept[0].frame("DISCONNECT")
 	kept[0].wantClosed()
@@ -240,7 +249,10 @@ func TestConnectionFlood(t *testing.T) {
 
 // Unauthenticated connections cannot lock out new clients or displace logged-in ones.
 func TestUnauthenticatedConnectionsAreEvicted(t *testing.T) {
-	for name, limits := range map[string]connector.Limits{"node limit": {MaxConnections: 5}, "address limit": {MaxConnectionsPerAddress: 5}} {
+	for name, limits := range map[string]connector.Limits{
+		"node limit":    {MaxConnections: 5},
+		"address limit": {MaxConnectionsPerAddress: 5},
+	} {
 		t.Run(name, func(t *testing.T) {
 			_, address := startServer(t, brokertest.NewLog(), func(c *config) {
 				c.MaxConnections = limits.MaxConnections

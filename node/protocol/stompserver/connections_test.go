@@ -39,9 +39,16 @@ func TestConnectionsReportUnacknowledgedMessages(t *testing.T) {
 	list := s.Connections("")
 	require.Len(t, list, 2)
 	h := list[0]
-	require.Equal(t, []any{"holder", "ann", "STOMP 1.2", 3, uint64(4), uint64(0)}, []any{h.ClientID, h.Login, h.Protocol, h.Unacked, h.Delivered, h.Sent})
+	require.Equal(t, []any{"holder", "ann", "STOMP 1.2", 3, uint64(4), uint64(0)},
+		[]any{h.ClientID, h.Login, h.Protocol, h.Unacked, h.Delivered, h.Sent})
 	require.Len(t, h.Consumers, 1)
-	require.Equal(t, []any{"s-q", "/queue/q", "a IS NULL", "individual", 3}, []any{h.Consumers[0].ID, h.Consumers[0].Destination, h.Consumers[0].Selector, h.Consumers[0].Ack, h.Consumers[0].Prefetch})
+	require.Equal(t, []any{"s-q", "/queue/q", "a IS NULL", "individual", 3}, []any{
+		h.Consumers[0].ID,
+		h.Consumers[0].Destination,
+		h.Consumers[0].Selector,
+		h.Consumers[0].Ack,
+		h.Consumers[0].Prefetch,
+	})
 	require.Equal(t, []any{1, uint64(6), "/queue/w.>,/queue/r"}, []any{list[1].Unacked, list[1].Sent, list[1].Consumers[0].Destination})
 
 	list = s.Connections("q")
@@ -90,14 +97,26 @@ func TestConnectionsReportRisks(t *testing.T) {
 		frames    []string
 		want      []string
 	}{
-		"safe client":             {"9000,9000", []string{"BEGIN transaction:t", send + "transaction:t baton-dedup-id:1", subscribe + "destination:/queue/q ack:client"}, nil},
-		"no heartbeats":           {"9000,0", nil, []string{"no-heartbeats"}},
-		"silent consumer":         {"0,9000", []string{subscribe + "destination:/queue/q ack:client"}, []string{"one-way-heartbeats"}},
-		"plain send":              {"9000,9000", []string{send}, []string{"unconfirmed-sends", "no-dedup-id"}},
-		"commit without receipt":  {"9000,9000", []string{"BEGIN transaction:t", send + "transaction:t baton-dedup-id:1", "COMMIT transaction:t"}, []string{"unconfirmed-sends"}},
-		"auto mode on a queue":    {"9000,9000", []string{subscribe + "destination:/queue/q"}, []string{"auto-ack"}},
-		"auto mode on a topic":    {"9000,9000", []string{subscribe + "destination:/topic/t"}, nil},
-		"auto mode while durable": {"9000,9000", []string{subscribe + "destination:/topic/t activemq.subscriptionName:d"}, []string{"auto-ack"}},
+		"safe client": {
+			"9000,9000",
+			[]string{"BEGIN transaction:t", send + "transaction:t baton-dedup-id:1", subscribe + "destination:/queue/q ack:client"},
+			nil,
+		},
+		"no heartbeats":   {"9000,0", nil, []string{"no-heartbeats"}},
+		"silent consumer": {"0,9000", []string{subscribe + "destination:/queue/q ack:client"}, []string{"one-way-heartbeats"}},
+		"plain send":      {"9000,9000", []string{send}, []string{"unconfirmed-sends", "no-dedup-id"}},
+		"commit without receipt": {
+			"9000,9000",
+			[]string{"BEGIN transaction:t", send + "transaction:t baton-dedup-id:1", "COMMIT transaction:t"},
+			[]string{"unconfirmed-sends"},
+		},
+		"auto mode on a queue": {"9000,9000", []string{subscribe + "destination:/queue/q"}, []string{"auto-ack"}},
+		"auto mode on a topic": {"9000,9000", []string{subscribe + "destination:/topic/t"}, nil},
+		"auto mode while durable": {
+			"9000,9000",
+			[]string{subscribe + "destination:/topic/t activemq.subscriptionName:d"},
+			[]string{"auto-ack"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, address := startServer(t, brokertest.NewLog())

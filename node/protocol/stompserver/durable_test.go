@@ -103,7 +103,10 @@ func TestDurableSubscriptionChanges(t *testing.T) {
 	_, address := startServer(t, log)
 	p := dial(t, address, "1.2")
 	for i, change := range [][]string{
-		{"/topic/t"}, {"/topic/t", "selector:n > 1"}, {"/topic/u", "selector:n > 1"}, {"/topic/u", "activemq.noLocal:true", "selector:n > 1"},
+		{"/topic/t"},
+		{"/topic/t", "selector:n > 1"},
+		{"/topic/u", "selector:n > 1"},
+		{"/topic/u", "activemq.noLocal:true", "selector:n > 1"},
 	} {
 		c := dial(t, address, "1.2", "client-id:me")
 		c.subscribeDurable(change[0], change[1:]...)
@@ -333,7 +336,14 @@ func TestVirtualTopicWildcards(t *testing.T) {
 	for _, topic := range []string{"x.y", "x.z", "other"} {
 		p.post("/topic/VirtualTopic."+topic, "1")
 	}
-	for queue, n := range map[string]int{"A.VirtualTopic.x.y": 1, "A.VirtualTopic.x.*": 2, "A.VirtualTopic.x.z": 0, "A.VirtualTopic.other": 0, "B.VirtualTopic.x.y": 2, "*.VirtualTopic.x.y": 1} {
+	for queue, n := range map[string]int{
+		"A.VirtualTopic.x.y":   1,
+		"A.VirtualTopic.x.*":   2,
+		"A.VirtualTopic.x.z":   0,
+		"A.VirtualTopic.other": 0,
+		"B.VirtualTopic.x.y":   2,
+		"*.VirtualTopic.x.y":   1,
+	} {
 		require.Equal(t, n, log.Depth("Consumer."+queue), queue)
 	}
 }

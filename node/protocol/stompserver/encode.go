@@ -48,7 +48,12 @@ func (c *conn) newConsumer(id string, destinations []destination.Destination) *c
 		prefix = stomp.AppendHeader(prefix, c.stompVersion(), "subscription", id)
 	}
 	co := &consumer{
-		number: c.lastSub, destinations: destinations, version: c.stompVersion(), prefix: prefix, aliases: &c.aliases, shovel: c.shovel,
+		number:            c.lastSub,
+		destinations:      destinations,
+		version:           c.stompVersion(),
+		prefix:            prefix,
+		aliases:           &c.aliases,
+		shovel:            c.shovel,
 		destinationHeader: stomp.AppendHeader(nil, c.stompVersion(), "destination", destinations[0].String()),
 		markTransient:     c.shovel || !c.cfg.LikeActiveMQ,
 		plain:             jms.PlainOptions{BodyMax: int(c.Config().BodyMax), Share: c.bodies.convert},

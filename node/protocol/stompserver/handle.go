@@ -69,7 +69,15 @@ func (c *conn) failTransaction(f *stomp.Frame, err error) error {
 }
 
 // clientErrors lists the broker errors that are caused by an invalid request.
-var clientErrors = []error{destination.ErrInvalid, selector.ErrInvalid, broker.ErrDestination, broker.ErrUnknownMessage, broker.ErrMessageSize, broker.ErrTransaction, schedule.ErrPlan}
+var clientErrors = []error{
+	destination.ErrInvalid,
+	selector.ErrInvalid,
+	broker.ErrDestination,
+	broker.ErrUnknownMessage,
+	broker.ErrMessageSize,
+	broker.ErrTransaction,
+	schedule.ErrPlan,
+}
 
 // clientError converts an error that the client should see to a *refusal. It returns other errors
 // unchanged.
@@ -137,8 +145,14 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		client = id // ActiveMQ stores durable subscriptions under the unescaped ID
 	}
 	passcode := f.Get("passcode") // some clients escape it, although the specification does not
-	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"),
-		Passcode: passcode, UnescapedPasscode: stomp.Unescape(passcode), SendsHeartbeats: answer.Want > 0}); {
+	switch err := c.Login(connector.LoginRequest{
+		ID:                client,
+		Name:              f.Get("client-name"),
+		Login:             f.Get("login"),
+		Passcode:          passcode,
+		UnescapedPasscode: stomp.Unescape(passcode),
+		SendsHeartbeats:   answer.Want > 0,
+	}); {
 	case errors.Is(err, connector.ErrDisconnected):
 		return err
 	case err != nil:
@@ -164,13 +178,16 @@ func (c *conn) confirmConnect(f *stomp.Frame, client string, answer stomp.HeartB
 	if c.likeActiveMQ { // stomp-php sends the activemq.* headers only if this header contains "ActiveMQ"
 		server = "ActiveMQ-compatible " + server
 	}
-	reply := stomp.Frame{Command: stomp.CmdConnected, Headers: []stomp.Header{
-		{Name: "version", Value: c.stompVersion().String()},
-		{Name: "session", Value: client},
-		{Name: "server", Value: server},
-		{Name: "heart-beat", Value: answer.String()},
-		{Name: stomp.HeaderEpoch, Value: strconv.FormatUint(c.cfg.Epoch, 10)},
-	}}
+	reply := stomp.Frame{
+		Command: stomp.CmdConnected,
+		Headers: []stomp.Header{
+			{Name: "version", Value: c.stompVersion().String()},
+			{Name: "session", Value: client},
+			{Name: "server", Value: server},
+			{Name: "heart-beat", Value: answer.String()},
+			{Name: stomp.HeaderEpoch, Value: strconv.FormatUint(c.cfg.Epoch, 10)},
+		},
+	}
 	if c.shovel {
 		c.Session.Shovel.RequireReceiver()
 		reply.Set(stomp.HeaderShovel, "true")

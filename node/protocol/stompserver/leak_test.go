@@ -21,21 +21,46 @@ func TestClosedConnectionsRetainNoMemory(t *testing.T) {
 	batontest.Long(t, "opens 9,000 connections")
 	const times, most = 150, 4 << 10 // a leaked connection takes at least 20 KiB
 	for name, frames := range map[string][]string{
-		"refused by a full queue":       {"SEND destination:/queue/full receipt:end"},
-		"refused in a transaction":      {"BEGIN transaction:t", "SEND destination:/queue/full transaction:t", "COMMIT transaction:t receipt:end"},
-		"transaction left open":         {"BEGIN transaction:t", "SEND destination:/queue/x transaction:t receipt:end"},
-		"consumer":                      {"SUBSCRIBE id:1 destination:/queue/none-%d receipt:end"},
-		"second consumer of a queue":    {"SUBSCRIBE id:1 destination:/queue/full ack:client receipt:end"},
-		"acknowledged in a transaction": {"SUBSCRIBE id:1 destination:/queue/full ack:client", "BEGIN transaction:t", "SUBSCRIBE id:2 destination:/queue/none-%d receipt:end"},
-		"wildcards":                     {"SUBSCRIBE id:1 destination:/queue/> ack:client", "SUBSCRIBE id:2 destination:/topic/> receipt:end"},
-		"composite":                     {"SUBSCRIBE id:1 destination:/queue/full,/queue/none-%d,/topic/a ack:client receipt:end"},
-		"selector":                      {"SUBSCRIBE id:1 destination:/queue/full selector:a=1 receipt:end"},
-		"exclusive":                     {"SUBSCRIBE id:1 destination:/queue/full activemq.exclusive:true receipt:end"},
-		"browser":                       {"SUBSCRIBE id:1 destination:/queue/full browser:true receipt:end"},
-		"temporary destinations":        {"SUBSCRIBE id:1 destination:/temp-queue/a", "SEND destination:/temp-queue/a", "SUBSCRIBE id:2 destination:/temp-topic/b", "SEND destination:/temp-topic/b receipt:end"},
-		"topic":                         {"SUBSCRIBE id:1 destination:/topic/a", "SEND destination:/topic/a", "SEND destination:/topic/none-%d receipt:end"},
-		"unsubscribed consumer":         {"SUBSCRIBE id:1 destination:/topic/a", "UNSUBSCRIBE id:1", "SUBSCRIBE id:2 destination:/queue/>", "UNSUBSCRIBE id:2 receipt:end"},
-		"refused subscription":          {"SUBSCRIBE id:1 destination:/queue/none-%d selector:(( receipt:end"},
+		"refused by a full queue": {"SEND destination:/queue/full receipt:end"},
+		"refused in a transaction": {
+			"BEGIN transaction:t",
+			"SEND destination:/queue/full transaction:t",
+			"COMMIT transaction:t receipt:end",
+		},
+		"transaction left open":      {"BEGIN transaction:t", "SEND destination:/queue/x transaction:t receipt:end"},
+		"consumer":                   {"SUBSCRIBE id:1 destination:/queue/none-%d receipt:end"},
+		"second consumer of a queue": {"SUBSCRIBE id:1 destination:/queue/full ack:client receipt:end"},
+		"acknowledged in a transaction": {
+			"SUBSCRIBE id:1 destination:/queue/full ack:client",
+			"BEGIN transaction:t",
+			"SUBSCRIBE id:2 destination:/queue/none-%d receipt:end",
+		},
+		"wildcards": {
+			"SUBSCRIBE id:1 destination:/queue/> ack:client",
+			"SUBSCRIBE id:2 destination:/topic/> receipt:end",
+		},
+		"composite": {"SUBSCRIBE id:1 destination:/queue/full,/queue/none-%d,/topic/a ack:client receipt:end"},
+		"selector":  {"SUBSCRIBE id:1 destination:/queue/full selector:a=1 receipt:end"},
+		"exclusive": {"SUBSCRIBE id:1 destination:/queue/full activemq.exclusive:true receipt:end"},
+		"browser":   {"SUBSCRIBE id:1 destination:/queue/full browser:true receipt:end"},
+		"temporary destinations": {
+			"SUBSCRIBE id:1 destination:/temp-queue/a",
+			"SEND destination:/temp-queue/a",
+			"SUBSCRIBE id:2 destination:/temp-topic/b",
+			"SEND destination:/temp-topic/b receipt:end",
+		},
+		"topic": {
+			"SUBSCRIBE id:1 destination:/topic/a",
+			"SEND destination:/topic/a",
+			"SEND destination:/topic/none-%d receipt:end",
+		},
+		"unsubscribed consumer": {
+			"SUBSCRIBE id:1 destination:/topic/a",
+			"UNSUBSCRIBE id:1",
+			"SUBSCRIBE id:2 destination:/queue/>",
+			"UNSUBSCRIBE id:2 receipt:end",
+		},
+		"refused subscription": {"SUBSCRIBE id:1 destination:/queue/none-%d selector:(( receipt:end"},
 	} {
 		for _, polite := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, graceful=%v", name, polite), func(t *testing.T) {
@@ -43,7 +68,9 @@ func TestClosedConnectionsRetainNoMemory(t *testing.T) {
 				s, address := startServer(t, log, func(c *config) {
 					c.Broker.Close()
 					c.Broker = log.Broker(t, func(b *broker.Config) {
-						b.Policies = brokertest.Policies(func(p *policy.Policy) { p.Limits.Messages, p.Redelivery.Max = 1, -1 })
+						b.Policies = brokertest.Policies(func(p *policy.Policy) {
+							p.Limits.Messages, p.Redelivery.Max = 1, -1
+						})
 						b.WaitingBytes = 1 // refuse blocked sends instead of holding them
 					})
 				})

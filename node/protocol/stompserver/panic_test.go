@@ -35,7 +35,10 @@ func (l overreadingListener) Accept() (net.Conn, error) {
 func TestPanicInDecoderEndsConnection(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s, err := newServer(config{Listener: overreadingListener{ln}, Config: connector.Config{Broker: brokertest.NewLog().Broker(t)}})
+	s, err := newServer(config{
+		Listener: overreadingListener{ln},
+		Config:   connector.Config{Broker: brokertest.NewLog().Broker(t)},
+	})
 	require.NoError(t, err)
 	go s.Serve()
 	defer s.Close("end of test")

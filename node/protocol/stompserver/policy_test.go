@@ -41,7 +41,9 @@ func TestFullQueue(t *testing.T) {
 		l := servePipes(t, func(c *config) {
 			c.Broker.Close()
 			c.Broker = log.Broker(t, func(b *broker.Config) {
-				b.Policies = brokertest.Policies(func(p *policy.Policy) { p.Limits = policy.Limits{Messages: 2, Wait: 20 * time.Second} })
+				b.Policies = brokertest.Policies(func(p *policy.Policy) {
+					p.Limits = policy.Limits{Messages: 2, Wait: 20 * time.Second}
+				})
 			})
 		})
 		c := l.dial(t)
@@ -85,7 +87,9 @@ func TestBlockedSendSurvivesConnectionLoss(t *testing.T) {
 		l := servePipes(t, func(c *config) {
 			c.Broker.Close()
 			c.Broker = log.Broker(t, func(b *broker.Config) {
-				b.Policies = brokertest.Policies(func(p *policy.Policy) { p.Limits = policy.Limits{Messages: 1, Wait: time.Minute} })
+				b.Policies = brokertest.Policies(func(p *policy.Policy) {
+					p.Limits = policy.Limits{Messages: 1, Wait: time.Minute}
+				})
 			})
 		})
 		c := l.dial(t)

@@ -13,7 +13,12 @@ import (
 func TestConnect(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	t.Run("version negotiation", func(t *testing.T) {
-		for accept, want := range map[string]string{"1.0": "1.0", "1.0,1.1": "1.1", "1.0,1.1,1.2": "1.2", "1.2,2.0": "1.2"} {
+		for accept, want := range map[string]string{
+			"1.0":         "1.0",
+			"1.0,1.1":     "1.1",
+			"1.0,1.1,1.2": "1.2",
+			"1.2,2.0":     "1.2",
+		} {
 			c := dialRaw(t, address)
 			c.frame("CONNECT", "accept-version:"+accept, "request-id:7")
 			f := c.want("CONNECTED")
@@ -57,7 +62,13 @@ func TestLogin(t *testing.T) {
 	users := newUsers(t, auth.Entry{Name: "ann"})
 	_, address := startServer(t, brokertest.NewLog(), users.serve)
 	dial(t, address, "1.2", users.login("ann")...)
-	for _, wrong := range [][]string{{"login:ann", "passcode:wrong"}, {"login:ann"}, {"login:ben", "passcode:" + users.passcode}, {"login:", "passcode:"}, nil} {
+	for _, wrong := range [][]string{
+		{"login:ann", "passcode:wrong"},
+		{"login:ann"},
+		{"login:ben", "passcode:" + users.passcode},
+		{"login:", "passcode:"},
+		nil,
+	} {
 		c := dialRaw(t, address)
 		c.frame("CONNECT", append([]string{"accept-version:1.2"}, wrong...)...)
 		want := "authentication failed (wrong user name or password)" // does not reveal whether the user exists
@@ -191,9 +202,20 @@ func TestMessageHeaders(t *testing.T) {
 	c.subscribe("q", "client")
 	f := c.wantBodies("a\x00b")[0]
 	for name, want := range map[string]string{
-		"destination": "/queue/q", "subscription": "s-q", "priority": "7", "timestamp": "12345", "persistent": "false",
-		"correlation-id": "c:1\r\\", "expires": "0", "type": "t", "reply-to": "/queue/back", "content-type": "text/plain",
-		"content-length": "3", "redelivered": "", "JMSXUserID": "", "receipt": "",
+		"destination":    "/queue/q",
+		"subscription":   "s-q",
+		"priority":       "7",
+		"timestamp":      "12345",
+		"persistent":     "false",
+		"correlation-id": "c:1\r\\",
+		"expires":        "0",
+		"type":           "t",
+		"reply-to":       "/queue/back",
+		"content-type":   "text/plain",
+		"content-length": "3",
+		"redelivered":    "",
+		"JMSXUserID":     "",
+		"receipt":        "",
 	} {
 		require.Equal(t, want, f.Get(name), name)
 	}

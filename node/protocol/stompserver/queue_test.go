@@ -97,7 +97,11 @@ func TestSendWindowBoundsReadAhead(t *testing.T) {
 
 // A SEND without a receipt is stored even if the client disconnects immediately.
 func TestSendBeforeDisconnectIsStored(t *testing.T) {
-	for name, end := range map[string]string{"socket closed": "", "disconnect": "DISCONNECT\n\n\x00", "malformed frame after SEND": ":\n\n\x00"} {
+	for name, end := range map[string]string{
+		"socket closed":              "",
+		"disconnect":                 "DISCONNECT\n\n\x00",
+		"malformed frame after SEND": ":\n\n\x00",
+	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := startServer(t, log)
@@ -113,7 +117,10 @@ func TestUnacknowledgedMessagesAreRequeuedInOrder(t *testing.T) {
 	for name, leave := range map[string]func(*client){
 		"disconnect":    func(c *client) { c.frame("DISCONNECT") },
 		"socket closed": func(c *client) { c.Socket.Close() },
-		"unsubscribe":   func(c *client) { c.frame("UNSUBSCRIBE", "id:s-q", "receipt:u"); c.wantReceipt("u") },
+		"unsubscribe": func(c *client) {
+			c.frame("UNSUBSCRIBE", "id:s-q", "receipt:u")
+			c.wantReceipt("u")
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()

@@ -150,8 +150,14 @@ func (x *randomRun) serve(t *testing.T) (*broker.Broker, *pipeListener, func()) 
 		c.TransactionBytes = int64(pickOne(x.rng, 0, 100<<10))
 	})
 	l := newPipes()
-	s, err := newServer(config{Listener: l, Limits: stomp.Limits{HeaderLine: record.MaxStringSize, HeaderBytes: 1 << 20, Body: 1 << 20},
-		Config: connector.Config{Broker: b, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))}})
+	s, err := newServer(config{
+		Listener: l,
+		Limits:   stomp.Limits{HeaderLine: record.MaxStringSize, HeaderBytes: 1 << 20, Body: 1 << 20},
+		Config: connector.Config{
+			Broker: b,
+			Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
+		},
+	})
 	require.NoError(t, err)
 	go s.Serve()
 	return b, l, func() {
@@ -186,7 +192,10 @@ func (x *randomRun) operate(b *broker.Broker) {
 	switch x.rng.IntN(5) {
 	case 0:
 		m := record.Message{Priority: uint8(x.rng.IntN(10)), Body: []byte("x"), DedupID: x.text(256)}
-		m.Deadline, m.Headers = max(x.number(), 0), []record.HeaderField{{Name: x.text(record.MaxStringSize), Value: x.text(record.MaxStringSize)}}
+		m.Deadline, m.Headers = max(x.number(), 0), []record.HeaderField{{
+			Name:  x.text(record.MaxStringSize),
+			Value: x.text(record.MaxStringSize),
+		}}
 		b.Admin().Publish(ctx, queue, m)
 	case 1:
 		b.Admin().Remove(ctx, queue, nil, nil)
@@ -218,10 +227,16 @@ func (x *randomRun) connect(t *testing.T, l *pipeListener) *drainingClient {
 		defer connected.Done()
 		c.Decoder.Next()
 	}()
-	s.write(fmt.Sprintf("CONNECT\naccept-version:1.2\nhost:x\nclient-id:%s\n\n\x00", pickOne(x.rng, "c", "d", strings.Repeat("c", destination.IdentityMax))))
+	s.write(fmt.Sprintf("CONNECT\naccept-version:1.2\nhost:x\nclient-id:%s\n\n\x00",
+		pickOne(x.rng, "c", "d", strings.Repeat("c", destination.IdentityMax))))
 	connected.Wait()
 	s.write("BEGIN\ntransaction:t\n\n\x00")
-	c.Decoder.Configure(stomp.V12, stomp.Limits{Body: 2 << 20, HeaderLine: 1 << 20, HeaderBytes: 4 << 20, Headers: 2000})
+	c.Decoder.Configure(stomp.V12, stomp.Limits{
+		Body:        2 << 20,
+		HeaderLine:  1 << 20,
+		HeaderBytes: 4 << 20,
+		Headers:     2000,
+	})
 	go func() {
 		for {
 			f, err := c.Decoder.Next()

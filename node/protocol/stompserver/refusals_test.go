@@ -51,7 +51,11 @@ func TestRefusalsAreRecorded(t *testing.T) {
 		"unknown version":     {unchanged, raw("CONNECT\naccept-version:9.9\n\n\x00"), "connection handshakes pipe "},
 		"no TLS":              {secure, raw("CONNECT\n\n\x00"), "connection handshakes pipe --tls"},
 		"old TLS version": {secure, func(c *client) {
-			tls.Client(c.Socket, &tls.Config{ServerName: "n1", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS10}).Handshake()
+			tls.Client(c.Socket, &tls.Config{
+				ServerName: "n1",
+				MinVersion: tls.VersionTLS10,
+				MaxVersion: tls.VersionTLS10,
+			}).Handshake()
 		}, "connection handshakes pipe --tls"},
 		"distrusted CA": {secure, func(c *client) {
 			tls.Client(c.Socket, &tls.Config{ServerName: "n1"}).Handshake()

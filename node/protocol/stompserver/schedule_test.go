@@ -53,7 +53,8 @@ func TestScheduledHeaders(t *testing.T) {
 		c.connect("1.2")
 		c.subscribe("q", "auto")
 		began := time.Now()
-		c.send("q", "later", "AMQ_SCHEDULED_DELAY:3000", "AMQ_SCHEDULED_PERIOD:1000", "AMQ_SCHEDULED_REPEAT:2", "mine:yes", "scheduledJobId:forged", "receipt:r")
+		c.send("q", "later", "AMQ_SCHEDULED_DELAY:3000", "AMQ_SCHEDULED_PERIOD:1000", "AMQ_SCHEDULED_REPEAT:2", "mine:yes",
+			"scheduledJobId:forged", "receipt:r")
 		c.wantReceipt("r")
 		c.send("q", "now", "AMQ_SCHEDULED_DELAY:0")
 		c.wantBodies("now")
@@ -86,7 +87,8 @@ func TestSchedulerManagement(t *testing.T) {
 		now := time.Now().UnixMilli()
 		c.frame("SUBSCRIBE", "id:r", "destination:/temp-queue/r")
 		manage := func(action string, headers ...string) {
-			c.frame("SEND", append(headers, "destination:/topic/ActiveMQ.Scheduler.Management", "AMQ_SCHEDULER_ACTION:"+action, "receipt:"+action)...)
+			c.frame("SEND",
+				append(headers, "destination:/topic/ActiveMQ.Scheduler.Management", "AMQ_SCHEDULER_ACTION:"+action, "receipt:"+action)...)
 		}
 		// browse expects a receipt and these messages, ordered by due time.
 		browse := func(bodies []string, headers ...string) (found []*stomp.Frame) {
@@ -103,12 +105,22 @@ func TestSchedulerManagement(t *testing.T) {
 			return found
 		}
 		c.send("q", "third", "AMQ_SCHEDULED_CRON:0 3 * * *")
-		c.send("q", "second", "AMQ_SCHEDULED_DELAY:60000", "AMQ_SCHEDULED_PERIOD:2000", "AMQ_SCHEDULED_REPEAT:3", "mine:yes", "type:t", "expires:"+fmt.Sprint(now+1000))
+		c.send("q", "second", "AMQ_SCHEDULED_DELAY:60000", "AMQ_SCHEDULED_PERIOD:2000", "AMQ_SCHEDULED_REPEAT:3",
+			"mine:yes", "type:t", "expires:"+fmt.Sprint(now+1000))
 		c.send("q", "first", "AMQ_SCHEDULED_DELAY:5000", "persistent:true")
 		frames := browse([]string{"first", "second", "third"})
 		require.NotContains(t, frames[0].Headers, stomp.Header{Name: "persistent", Value: "true"})
-		for name, want := range map[string]string{"destination": "/temp-queue/r", "original-destination": "/queue/q", "type": "Advisory", "mine": "yes",
-			"AMQ_SCHEDULED_DELAY": "60000", "AMQ_SCHEDULED_PERIOD": "2000", "AMQ_SCHEDULED_REPEAT": "3", "expires": "0", "persistent": "false"} {
+		for name, want := range map[string]string{
+			"destination":          "/temp-queue/r",
+			"original-destination": "/queue/q",
+			"type":                 "Advisory",
+			"mine":                 "yes",
+			"AMQ_SCHEDULED_DELAY":  "60000",
+			"AMQ_SCHEDULED_PERIOD": "2000",
+			"AMQ_SCHEDULED_REPEAT": "3",
+			"expires":              "0",
+			"persistent":           "false",
+		} {
 			require.Equal(t, want, frames[1].Get(name), name)
 		}
 		require.Equal(t, "0 3 * * *", frames[2].Get("AMQ_SCHEDULED_CRON"))
@@ -125,8 +137,14 @@ func TestSchedulerManagement(t *testing.T) {
 		c.wantReceipt("REMOVEALL")
 		browse(nil)
 
-		for _, x := range [][]string{{"BROWSE", "reply-to"}, {"REMOVE", "scheduledJobId"}, {"browse", "must be BROWSE"}, {"REMOVEALL", "transaction", "transaction:t"},
-			{"REMOVEALL", "must be set together", "ACTION_START_TIME:1"}, {"REMOVEALL", "must be a positive number", "ACTION_START_TIME:x", "ACTION_END_TIME:2"}} {
+		for _, x := range [][]string{
+			{"BROWSE", "reply-to"},
+			{"REMOVE", "scheduledJobId"},
+			{"browse", "must be BROWSE"},
+			{"REMOVEALL", "transaction", "transaction:t"},
+			{"REMOVEALL", "must be set together", "ACTION_START_TIME:1"},
+			{"REMOVEALL", "must be a positive number", "ACTION_START_TIME:x", "ACTION_END_TIME:2"},
+		} {
 			manage(x[0], x[2:]...)
 			c.wantError(x[1])
 		}

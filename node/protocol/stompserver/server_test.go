@@ -23,7 +23,16 @@ type config struct {
 }
 
 func newServer(c config) (*connector.Server, error) {
-	p := stompserver.New(stompserver.Config{Limits: c.Limits, HeartBeatGrace: c.HeartBeatGrace, LikeActiveMQ: c.LikeActiveMQ})
+	p := stompserver.New(stompserver.Config{
+		Limits:         c.Limits,
+		HeartBeatGrace: c.HeartBeatGrace,
+		LikeActiveMQ:   c.LikeActiveMQ,
+	})
 	c.BodyMax = int64(c.Limits.Body)
-	return connector.New(c.Config, &connector.Listener{Listener: c.Listener, Protocol: p, Port: c.Port, WebSocket: c.WebSocket})
+	return connector.New(c.Config, &connector.Listener{
+		Listener:  c.Listener,
+		Protocol:  p,
+		Port:      c.Port,
+		WebSocket: c.WebSocket,
+	})
 }

@@ -34,7 +34,11 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 }
 
 func TestTimedOutTopicSendGetsNoReceipt(t *testing.T) {
-	address := startWithSlowPolicy(t, policy.SlowSubscriber{Action: policy.Block, Messages: 1, Timeout: time.Millisecond})
+	address := startWithSlowPolicy(t, policy.SlowSubscriber{
+		Action:   policy.Block,
+		Messages: 1,
+		Timeout:  time.Millisecond,
+	})
 	slow := dial(t, address, "1.2")
 	p := dial(t, address, "1.2")
 	slow.listen("1", "/topic/t", "ack:client-individual", "activemq.prefetchSize:1")

@@ -28,7 +28,8 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	case c.byID[id] != nil && !c.likeActiveMQ: // in ActiveMQ, the ID then names the newest subscription
 		return newRefusal("a subscription with this ID already exists")
 	case len(c.consumers) >= c.Config().MaxSubscriptions:
-		return refusalFor(limit.Errorf("--max-subscriptions", "too many subscriptions on this connection (limit %d)", c.Config().MaxSubscriptions))
+		return refusalFor(limit.Errorf("--max-subscriptions", "too many subscriptions on this connection (limit %d)",
+			c.Config().MaxSubscriptions))
 	}
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)
@@ -241,7 +242,9 @@ func (c *conn) parseAckID(f *stomp.Frame) (*consumer, uint64, error) {
 	a, b, _ := strings.Cut(id, "-")
 	number, errA := strconv.ParseUint(a, 10, 64)
 	tag, errB := strconv.ParseUint(b, 10, 64)
-	i, found := slices.BinarySearchFunc(c.consumers, number, func(co *consumer, n uint64) int { return cmp.Compare(co.number, n) })
+	i, found := slices.BinarySearchFunc(c.consumers, number, func(co *consumer, n uint64) int {
+		return cmp.Compare(co.number, n)
+	})
 	if errA != nil || errB != nil || tag == 0 {
 		return nil, 0, newRefusal("%s", broker.ErrUnknownMessage)
 	}

@@ -28,7 +28,11 @@ func enableTLS(t *testing.T, plain bool) (func(*config), *tls.Config) {
 	n1 := certstest.Keys(t, a, certs.Node, "n1")
 	ann := certstest.Keys(t, a, certs.User, "ann")
 	return func(c *config) {
-		c.Port = &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert), Plain: plain, Hint: []byte("ERROR\nmessage:this port speaks TLS\n\n\x00")}
+		c.Port = &certs.Port{
+			TLS:   n1.ServerConfig(certs.OptionalCert),
+			Plain: plain,
+			Hint:  []byte("ERROR\nmessage:this port speaks TLS\n\n\x00"),
+		}
 	}, ann.NodeClientConfig("n1")
 }
 
@@ -104,7 +108,9 @@ func (l *lockedBuffer) String() string {
 
 func TestTLSOnPlaintextPort(t *testing.T) {
 	var log lockedBuffer
-	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	_, address := startServer(t, brokertest.NewLog(), func(c *config) {
+		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	})
 	_, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
 	require.Error(t, err)
 	require.Contains(t, log.String(), "start the node with --tls")
@@ -120,7 +126,9 @@ func TestFullServerWithTLS(t *testing.T) {
 	for range 100 { // more than the limit on concurrent rejections
 		dialRaw(t, address)
 	}
-	require.Eventually(t, func() bool { return s.Stats().Refused == 100 }, patience, time.Millisecond, "all were accepted and refused")
+	require.Eventually(t, func() bool {
+		return s.Stats().Refused == 100
+	}, patience, time.Millisecond, "all were accepted and refused")
 	first.frame("DISCONNECT", "receipt:bye")
 	first.want("RECEIPT")
 	require.Eventually(t, func() bool { return s.Stats().Connections == 0 }, patience, time.Millisecond)
@@ -201,5 +209,6 @@ func TestMutualTLSAuthentication(t *testing.T) {
 	require.Contains(t, bob.want("ERROR").Get("message"), "bob may not send")
 
 	require.Contains(t, try(certstest.Keys(t, prod, certs.User, "eve")).want("ERROR").Get("message"), "authentication failed")
-	require.Contains(t, try(certstest.Keys(t, prod, certs.Node, "n2")).want("ERROR").Get("message"), "authentication failed", "a node is no user")
+	require.Contains(t, try(certstest.Keys(t, prod, certs.Node, "n2")).want("ERROR").Get("message"),
+		"authentication failed", "a node is no user")
 }

@@ -50,7 +50,10 @@ func (c *consumer) plainMessage(d *broker.Delivery) (*record.Message, jms.Form) 
 		m.Body = nil
 		m.Headers = slices.DeleteFunc(m.Headers, isContentLength)
 	default:
-		m.Headers = append(m.Headers, headerField{Name: jms.HeaderTransformationError, Value: "the body is a serialized Java object, which the broker does not convert"})
+		m.Headers = append(m.Headers, headerField{
+			Name:  jms.HeaderTransformationError,
+			Value: "the body is a serialized Java object, which the broker does not convert",
+		})
 	}
 	return m, form
 }

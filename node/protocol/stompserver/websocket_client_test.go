@@ -27,7 +27,8 @@ type webSocketClient struct {
 func upgrade(c *client) webSocketClient {
 	c.t.Helper()
 	transport := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return c.Socket, nil }}
-	ws, _, err := websocket.Dial(c.t.Context(), "ws://broker/any/path?x=1", &websocket.DialOptions{HTTPClient: &http.Client{Transport: transport}})
+	ws, _, err := websocket.Dial(c.t.Context(), "ws://broker/any/path?x=1",
+		&websocket.DialOptions{HTTPClient: &http.Client{Transport: transport}})
 	require.NoError(c.t, err)
 	return webSocketClient{newClient(c.t, abruptCloser{websocket.NetConn(context.Background(), ws, websocket.MessageText), ws}), ws}
 }

@@ -48,14 +48,19 @@ func TestWebSocketHandshake(t *testing.T) {
 		"generic subprotocol": {handshake(offer + "stomp"), 101, "stomp", ""},
 		"long path":           {strings.Replace(handshake(), "/stomp", "/?"+strings.Repeat("x", 8<<10), 1), 101, "", ""},
 		"allowed origin":      {handshake("Origin: https://shop.example.com"), 101, "", ""},
-		"other origin":        {handshake("Origin: https://evil.test"), 403, "", `"https://evil.test" is not allowed; to allow it, add it to the setting websocket-origins`},
-		"DNS rebinding":       {handshake("Origin: http://broker"), 403, "", "websocket-origins"},
-		"two origins":         {handshake("Origin: https://shop.example.com", "Origin: https://evil.test"), 403, "", "websocket-origins"},
-		"no upgrade":          {"GET / HTTP/1.1\r\nHost: broker\r\n\r\n", 400, "", "no Upgrade header"},
-		"POST":                {strings.Replace(handshake(), "GET", "POST", 1), 405, "", "not GET"},
-		"old version":         {strings.Replace(handshake(), ": 13", ": 8", 1), 400, "", "only 13"},
-		"malformed":           {handshake("no colon"), 400, "", "not a valid HTTP request"},
-		"too large":           {handshake("Cookie: " + strings.Repeat("x", 100<<10)), 431, "", "larger than"},
+		"other origin": {
+			handshake("Origin: https://evil.test"),
+			403,
+			"",
+			`"https://evil.test" is not allowed; to allow it, add it to the setting websocket-origins`,
+		},
+		"DNS rebinding": {handshake("Origin: http://broker"), 403, "", "websocket-origins"},
+		"two origins":   {handshake("Origin: https://shop.example.com", "Origin: https://evil.test"), 403, "", "websocket-origins"},
+		"no upgrade":    {"GET / HTTP/1.1\r\nHost: broker\r\n\r\n", 400, "", "no Upgrade header"},
+		"POST":          {strings.Replace(handshake(), "GET", "POST", 1), 405, "", "not GET"},
+		"old version":   {strings.Replace(handshake(), ": 13", ": 8", 1), 400, "", "only 13"},
+		"malformed":     {handshake("no colon"), 400, "", "not a valid HTTP request"},
+		"too large":     {handshake("Cookie: " + strings.Repeat("x", 100<<10)), 431, "", "larger than"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := dialRaw(t, address)
@@ -162,7 +167,10 @@ func TestWebSocketClose(t *testing.T) {
 		require.NoError(t, c.ws.Close(websocket.StatusGoingAway, ""))
 		next := connect(t)
 		next.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
-		require.ElementsMatch(t, []string{"unacknowledged", "last"}, []string{string(next.want("MESSAGE").Body), string(next.want("MESSAGE").Body)})
+		require.ElementsMatch(t, []string{"unacknowledged", "last"}, []string{
+			string(next.want("MESSAGE").Body),
+			string(next.want("MESSAGE").Body),
+		})
 	})
 	t.Run("at the end of the leadership", func(t *testing.T) {
 		c := connect(t)
@@ -281,7 +289,9 @@ func TestWebSocketMinimumUploadRate(t *testing.T) {
 		"one long frame":  {"\x82\xff\x00\x00\x00\x00\x00\x30\x00\x00mask", strings.Repeat("x", 128), false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, l := serveOnPipes(t, enableWebSocket, func(c *config) { c.BodyMemory, c.Limits.Body = 2*largeBody, largeBody })
+			s, l := serveOnPipes(t, enableWebSocket, func(c *config) {
+				c.BodyMemory, c.Limits.Body = 2*largeBody, largeBody
+			})
 			socket, waiter := l.dial(t), l.dial(t)
 			uploader := upgrade(socket)
 			uploader.connect("1.2")
@@ -303,7 +313,9 @@ func TestWebSocketMinimumUploadRate(t *testing.T) {
 func TestWebSocketRejectionsDoNotFloodTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lockedBuffer
-		_, l := serveOnPipes(t, enableWebSocket, func(c *config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		_, l := serveOnPipes(t, enableWebSocket, func(c *config) {
+			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		})
 		const attempts = 200
 		for range attempts {
 			c := l.dial(t)

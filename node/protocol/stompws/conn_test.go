@@ -30,7 +30,12 @@ func TestTruncatedMessageYieldsNoMaskedBytes(t *testing.T) {
 
 // FuzzInput checks that no input causes a panic or an endless loop, or grows while it is parsed.
 func FuzzInput(f *testing.F) {
-	for _, frames := range []string{maskedHello, "\x89\x80mask\x88\x80mask", "\x01\x80mask\x80\x81maskx", "\x82\xff\xff\xff\xff\xff\xff\xff\xff\xffmask"} {
+	for _, frames := range []string{
+		maskedHello,
+		"\x89\x80mask\x88\x80mask",
+		"\x01\x80mask\x80\x81maskx",
+		"\x82\xff\xff\xff\xff\xff\xff\xff\xff\xffmask",
+	} {
 		f.Add([]byte(handshake + frames))
 	}
 	f.Fuzz(func(t *testing.T, input []byte) {

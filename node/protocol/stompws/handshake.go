@@ -60,20 +60,40 @@ func Accept(r io.Reader, w io.Writer, origins Origins) (*Conn, error) {
 	case t.err != nil:
 		return nil, t.err
 	case err != nil && limited.N == 0:
-		return nil, &Refusal{Status: http.StatusRequestHeaderFieldsTooLarge, Reason: fmt.Sprintf("the WebSocket handshake is larger than %d bytes; send fewer headers or cookies", handshakeMax)}
+		return nil, &Refusal{
+			Status: http.StatusRequestHeaderFieldsTooLarge,
+			Reason: fmt.Sprintf("the WebSocket handshake is larger than %d bytes; send fewer headers or cookies", handshakeMax),
+		}
 	case err != nil:
-		return nil, &Refusal{Status: http.StatusBadRequest, Reason: "the WebSocket handshake is not a valid HTTP request"}
+		return nil, &Refusal{
+			Status: http.StatusBadRequest,
+			Reason: "the WebSocket handshake is not a valid HTTP request",
+		}
 	case req.Header.Get("Upgrade") == "":
-		return nil, &Refusal{Status: http.StatusBadRequest, Reason: "the request has no Upgrade header; this port accepts STOMP over TCP or WebSocket, and the admin port serves the HTTP API"}
+		return nil, &Refusal{
+			Status: http.StatusBadRequest,
+			Reason: "the request has no Upgrade header; this port accepts STOMP over TCP or WebSocket, and the admin port serves the HTTP API",
+		}
 	}
 	if origin := strings.Join(req.Header.Values("Origin"), ","); !origins.Allows(origin, req.Host) {
-		return nil, &Refusal{Status: http.StatusForbidden, Reason: fmt.Sprintf("the origin %.200q is not allowed; to allow it, add it to the setting websocket-origins on every node", origin)}
+		return nil, &Refusal{
+			Status: http.StatusForbidden,
+			Reason: fmt.Sprintf("the origin %.200q is not allowed; to allow it, add it to the setting websocket-origins on every node",
+				origin),
+		}
 	}
 	resp := &responseRecorder{header: http.Header{}, transport: t, input: buffered}
 	// InsecureSkipVerify disables only the library's origin check, which permits DNS rebinding.
-	ws, err := websocket.Accept(resp, req, &websocket.AcceptOptions{Subprotocols: subprotocols, InsecureSkipVerify: true})
+	ws, err := websocket.Accept(resp, req, &websocket.AcceptOptions{
+		Subprotocols:       subprotocols,
+		InsecureSkipVerify: true,
+	})
 	if err != nil {
-		return nil, &Refusal{Status: resp.status, Reason: fmt.Sprintf("%.200s", strings.TrimSpace(resp.body.String())), header: resp.header}
+		return nil, &Refusal{
+			Status: resp.status,
+			Reason: fmt.Sprintf("%.200s", strings.TrimSpace(resp.body.String())),
+			header: resp.header,
+		}
 	}
 	ws.SetReadLimit(-1) // messages are streamed to the STOMP decoder, which enforces the size limits
 	c := &Conn{ws: ws, transport: t}

@@ -24,8 +24,18 @@ func TestOrigins(t *testing.T) {
 		{"https://Shop.example.com", broker, "https://shop.example.com https://SHOP.example.com:443",
 			"http://shop.example.com https://shop.example.com:8443 https://shop.example.com.evil.test https://a.shop.example.com " +
 				"https://shop.example.com@evil.test https://evil.test/https://shop.example.com https://shop.example.com,https://evil.test"},
-		{"https://*.example.org:443", broker, "https://a.example.org https://a.b.example.org", "https://example.org https://badexample.org https://a.example.org:1"},
-		{"http://localhost:* http://[0::1]:*", broker, "http://localhost http://localhost:8000 http://[::1]:1", "https://localhost http://localhost.evil.test"},
+		{
+			"https://*.example.org:443",
+			broker,
+			"https://a.example.org https://a.b.example.org",
+			"https://example.org https://badexample.org https://a.example.org:1",
+		},
+		{
+			"http://localhost:* http://[0::1]:*",
+			broker,
+			"http://localhost http://localhost:8000 http://[::1]:1",
+			"https://localhost http://localhost.evil.test",
+		},
 		{"capacitor://localhost", broker, "capacitor://localhost", "http://localhost"},
 	} {
 		list, err := stompws.ParseOrigins(strings.Fields(x.patterns))
@@ -41,9 +51,14 @@ func TestOrigins(t *testing.T) {
 }
 
 func TestInvalidOriginPatterns(t *testing.T) {
-	for _, pattern := range []string{"", "example.com", "*.example.com", "https://", "https://*", "https://example.com/", "https://example.com/app",
-		"https://a*.example.com", "https://a.*.com", "https://example.com:", "https://example.com:0", "https://example.com:65536", "https://example.com:0443",
-		"https://user@example.com", "https://[1.2.3.4]", "https://bücher.example", "*://example.com", "wss://example.com", "null", "file://"} {
+	for _, pattern := range []string{
+		"", "example.com", "*.example.com", "https://", "https://*", "https://example.com/",
+		"https://example.com/app",
+		"https://a*.example.com", "https://a.*.com", "https://example.com:",
+		"https://example.com:0", "https://example.com:65536", "https://example.com:0443",
+		"https://user@example.com", "https://[1.2.3.4]", "https://bücher.example",
+		"*://example.com", "wss://example.com", "null", "file://",
+	} {
 		_, err := stompws.ParseOrigins([]string{"*", pattern})
 		require.ErrorContains(t, err, fmt.Sprintf("invalid origin %q", pattern))
 	}

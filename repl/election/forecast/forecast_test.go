@@ -14,10 +14,30 @@ import (
 // healthyCluster returns three nodes that n1 leads in epoch 4. Package tui/data tests the
 // situations that the simulator can produce, and this file tests the others.
 func healthyCluster(change func(n []forecast.Node)) forecast.Situation {
-	s := forecast.Situation{ZooKeeper: true, Exists: true, Policy: quorum.Default, Cluster: election.Cluster{ID: "c", Replicas: 3, Epoch: 4, Phase: election.PhaseElected,
-		Leader: "n1", Members: map[string]string{"n1": "d1", "n2": "d2", "n3": "d3"}}}
+	s := forecast.Situation{
+		ZooKeeper: true,
+		Exists:    true,
+		Policy:    quorum.Default,
+		Cluster: election.Cluster{
+			ID:       "c",
+			Replicas: 3,
+			Epoch:    4,
+			Phase:    election.PhaseElected,
+			Leader:   "n1",
+			Members:  map[string]string{"n1": "d1", "n2": "d2", "n3": "d3"},
+		},
+	}
 	for i, id := range []string{"n1", "n2", "n3"} {
-		s.Nodes = append(s.Nodes, forecast.Node{ID: id, Incarnation: "d" + id[1:], Replicas: 3, Sequence: uint64(i + 1), LastEpoch: 4, End: 100, Sealed: 4, Following: 4})
+		s.Nodes = append(s.Nodes, forecast.Node{
+			ID:          id,
+			Incarnation: "d" + id[1:],
+			Replicas:    3,
+			Sequence:    uint64(i + 1),
+			LastEpoch:   4,
+			End:         100,
+			Sealed:      4,
+			Following:   4,
+		})
 	}
 	s.Nodes[0].Leading, s.Nodes[0].Following = 4, 0
 	if change != nil {

@@ -107,7 +107,13 @@ func newWorld(s Situation) *world {
 
 func (n *node) startLoop() {
 	c := n.w.Cluster
-	self := election.Self{Node: n.ID, Incarnation: n.Incarnation, Replicas: n.Replicas, LastEpoch: n.LastEpoch, Sealed: n.Sealed}
+	self := election.Self{
+		Node:        n.ID,
+		Incarnation: n.Incarnation,
+		Replicas:    n.Replicas,
+		LastEpoch:   n.LastEpoch,
+		Sealed:      n.Sealed,
+	}
 	if n.LastEpoch > 0 || c.Members[n.ID] == n.Incarnation {
 		self.ClusterID = c.ID
 	}
@@ -146,7 +152,9 @@ func (w *world) findNode(match func(*node) bool) *node {
 	return nil
 }
 
-func (w *world) byID(id string) *node { return w.findNode(func(n *node) bool { return n.ID == id }) }
+func (w *world) byID(id string) *node {
+	return w.findNode(func(n *node) bool { return n.ID == id })
+}
 
 func (w *world) newBallot() string {
 	w.ballots++
@@ -155,7 +163,9 @@ func (w *world) newBallot() string {
 
 func (w *world) markChanged() { w.changed = w.now }
 
-func (n *node) reachesZooKeeper() bool { return n.w.ZooKeeper && !n.ZooKeeperUnreachable && !n.Down }
+func (n *node) reachesZooKeeper() bool {
+	return n.w.ZooKeeper && !n.ZooKeeperUnreachable && !n.Down
+}
 
 // expireSessions ends the ZooKeeper sessions of disconnected nodes after the session timeout.
 func (w *world) expireSessions() {
@@ -180,7 +190,13 @@ func (w *world) viewFor(n *node) election.View {
 }
 
 func (w *world) view() election.View {
-	v := election.View{Connected: w.ZooKeeper, Reads: 1, Exists: w.Exists, Version: w.version, Cluster: w.Cluster}
+	v := election.View{
+		Connected: w.ZooKeeper,
+		Reads:     1,
+		Exists:    w.Exists,
+		Version:   w.version,
+		Cluster:   w.Cluster,
+	}
 	for _, n := range w.nodes {
 		if m, ok := w.members[n.ID]; ok {
 			v.Members = append(v.Members, m)
@@ -428,8 +444,16 @@ func (n *node) Follow(s election.Step) bool {
 func (n *node) StopFollowing() { n.link = nil }
 
 func (n *node) memberData(d election.Decision) election.Member {
-	m := election.Member{Node: n.ID, Incarnation: n.Incarnation, Replicas: n.Replicas, LastEpoch: n.loop.Self.LastEpoch,
-		Sealed: n.loop.Self.Sealed, Suspect: d.Suspect, Weight: n.Weight, Loss: n.loop.Self.PublishedLoss()}
+	m := election.Member{
+		Node:        n.ID,
+		Incarnation: n.Incarnation,
+		Replicas:    n.Replicas,
+		LastEpoch:   n.loop.Self.LastEpoch,
+		Sealed:      n.loop.Self.Sealed,
+		Suspect:     d.Suspect,
+		Weight:      n.Weight,
+		Loss:        n.loop.Self.PublishedLoss(),
+	}
 	m.Position, m.Ballot = n.loop.Self.Candidacy()
 	m.Unhealthy = n.loop.Self.Ineligible != ""
 	m.Stall = n.loop.Self.Stall

@@ -47,9 +47,11 @@ type Log struct {
 func CheckPosition(at record.Position, truncate bool, l Log) (Verdict, string) {
 	switch {
 	case at > l.End || at < l.Start || !truncate && at != l.End:
-		return ProtocolError, fmt.Sprintf("the leader sent the invalid start position %d (truncate: %v) for a log from position %d to %d", at, truncate, l.Start, l.End)
+		return ProtocolError, fmt.Sprintf("the leader sent the invalid start position %d (truncate: %v) for a log from position %d to %d",
+			at, truncate, l.Start, l.End)
 	case at < l.Commit && l.Durable:
-		return BelowCommit, fmt.Sprintf("truncation of this log from position %d to %d, but it is committed up to position %d", l.End, at, l.Commit)
+		return BelowCommit, fmt.Sprintf("truncation of this log from position %d to %d, but it is committed up to position %d",
+			l.End, at, l.Commit)
 	}
 	return OK, ""
 }
@@ -74,7 +76,8 @@ func CheckBatch(at record.Position, epoch record.Epoch, end record.Position, las
 	case at != end:
 		return ProtocolError, fmt.Sprintf("received a batch for position %d, but the log ends at position %d", at, end)
 	case epoch < last || epoch > followed:
-		return ProtocolError, fmt.Sprintf("received a batch of epoch %d after a batch of epoch %d while following epoch %d", epoch, last, followed)
+		return ProtocolError, fmt.Sprintf("received a batch of epoch %d after a batch of epoch %d while following epoch %d",
+			epoch, last, followed)
 	}
 	return OK, ""
 }

@@ -52,14 +52,25 @@ func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 	case last == 0 && follower.End > 0 && !(hasAllBoundaries(leader) && hasAllBoundaries(follower)):
 		return Verdict{Kind: Snapshot, Reason: "the retained logs have no epoch in common, so a snapshot is needed"}
 	case last == epoch && follower.End > at:
-		return Verdict{Kind: Refuse, Reason: fmt.Sprintf(
-			"the follower has epoch %d up to position %d, but the leader of that epoch wrote only up to position %d", epoch, follower.End, at)}
+		return Verdict{
+			Kind: Refuse,
+			Reason: fmt.Sprintf(
+				"the follower has epoch %d up to position %d, but the leader of that epoch wrote only up to position %d", epoch, follower.End, at),
+		}
 	case at < leader.Start:
-		return Verdict{Kind: Snapshot, At: at, Reason: fmt.Sprintf(
-			"the follower needs log position %d, but the leader's log starts at %d, so a snapshot is needed", at, leader.Start)}
+		return Verdict{
+			Kind: Snapshot,
+			At:   at,
+			Reason: fmt.Sprintf(
+				"the follower needs log position %d, but the leader's log starts at %d, so a snapshot is needed", at, leader.Start),
+		}
 	case at < follower.Start:
-		return Verdict{Kind: Snapshot, At: at, Reason: fmt.Sprintf(
-			"the logs diverge at position %d, before the start of the follower's log (%d), so a snapshot is needed", at, follower.Start)}
+		return Verdict{
+			Kind: Snapshot,
+			At:   at,
+			Reason: fmt.Sprintf(
+				"the logs diverge at position %d, before the start of the follower's log (%d), so a snapshot is needed", at, follower.Start),
+		}
 	case at == follower.End:
 		return Verdict{Kind: Continue, At: at}
 	}

@@ -128,8 +128,13 @@ func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
 
 // startRound starts the next round and keeps the baseline.
 func (p *Pacer) startRound(now time.Time) {
-	*p = Pacer{round: p.round + 1, began: now, pauses: p.pauses, measured: p.measured,
-		remeasure: p.delayed && now.Sub(p.measured) >= maxBaselineAge}
+	*p = Pacer{
+		round:     p.round + 1,
+		began:     now,
+		pauses:    p.pauses,
+		measured:  p.measured,
+		remeasure: p.delayed && now.Sub(p.measured) >= maxBaselineAge,
+	}
 }
 
 // endPause reports whether producers have had their share of the round, or the pause has reached

@@ -12,7 +12,14 @@ import (
 
 func TestFlushedByQuorumRequiresDisksUnderEveryPolicy(t *testing.T) {
 	const before, end record.Position = 10, 20
-	for _, policy := range []quorum.Policy{quorum.LocalMem, quorum.LocalDisk, quorum.RemoteMem, quorum.RemoteDisk, quorum.QuorumMem, quorum.QuorumDisk} {
+	for _, policy := range []quorum.Policy{
+		quorum.LocalMem,
+		quorum.LocalDisk,
+		quorum.RemoteMem,
+		quorum.RemoteDisk,
+		quorum.QuorumMem,
+		quorum.QuorumDisk,
+	} {
 		for name, x := range map[string]struct {
 			leader, n2, n3 record.Position // flushed; every node has received the log up to end
 			want           bool
@@ -23,7 +30,12 @@ func TestFlushedByQuorumRequiresDisksUnderEveryPolicy(t *testing.T) {
 			"leader and one follower": {end, end, before, true},
 			"both followers":          {before, end, end, true},
 		} {
-			rule := tally.Rule{Policy: policy, Membership: quorum.Membership{Replicas: 3}, Leader: "n1", EpochEnd: before}
+			rule := tally.Rule{
+				Policy:     policy,
+				Membership: quorum.Membership{Replicas: 3},
+				Leader:     "n1",
+				EpochEnd:   before,
+			}
 			acks := []quorum.Ack{{Node: "n2", Received: end, Flushed: x.n2}, {Node: "n3", Received: end, Flushed: x.n3}}
 			require.Equal(t, x.want, rule.FlushedByQuorum(quorum.Self{Written: end, Flush: x.leader}, acks, end), "%s: %s", policy, name)
 		}

@@ -48,8 +48,16 @@ func TestIsVoter(t *testing.T) {
 func TestLearnerReplacesPreviousIncarnation(t *testing.T) {
 	line := tally.LeaderState{Commit: 100, EpochEnd: 50, RequiresQuorum: true}
 	p := member(t, "d1", "d2")
-	require.False(t, p.LearnerCaughtUp(tally.LeaderState{Commit: 40, EpochEnd: 50, RequiresQuorum: true}, t0), "what is committed is not known yet")
-	require.False(t, p.LearnerCaughtUp(tally.LeaderState{Commit: 101, EpochEnd: 50, RequiresQuorum: true}, t0), "behind")
+	require.False(t, p.LearnerCaughtUp(tally.LeaderState{
+		Commit:         40,
+		EpochEnd:       50,
+		RequiresQuorum: true,
+	}, t0), "what is committed is not known yet")
+	require.False(t, p.LearnerCaughtUp(tally.LeaderState{
+		Commit:         101,
+		EpochEnd:       50,
+		RequiresQuorum: true,
+	}, t0), "behind")
 	require.True(t, p.LearnerCaughtUp(line, t0))
 	require.False(t, p.LearnerCaughtUp(line, t0.Add(tally.LearnerInterval-1)), "told a moment ago")
 	require.True(t, p.LearnerCaughtUp(line, t0.Add(tally.LearnerInterval)))

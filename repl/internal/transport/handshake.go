@@ -132,8 +132,13 @@ func Connect(nc net.Conn, o Options, leader string) (*Conn, Peer, error) {
 
 func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 	id := o.Identity
-	hello := wire.AppendFrame(nil, o.Epoch, wire.Hello{ClusterID: id.ClusterID, Node: id.Node,
-		Incarnation: id.Incarnation, Leader: leader, Nonce: newNonce()})
+	hello := wire.AppendFrame(nil, o.Epoch, wire.Hello{
+		ClusterID:   id.ClusterID,
+		Node:        id.Node,
+		Incarnation: id.Incarnation,
+		Leader:      leader,
+		Nonce:       newNonce(),
+	})
 	if _, err := c.nc.Write(hello); err != nil {
 		return Peer{}, fmt.Errorf("send hello: %w", err)
 	}
@@ -221,7 +226,8 @@ func newRefusal(code wire.Code, format string, args ...any) *RefusedError {
 }
 
 func refuseToken(theirs, ours string) *RefusedError {
-	return newRefusal(wire.CodeToken, "nodes %s and %s have different replication tokens; give both the same --repl-token-file", theirs, ours)
+	return newRefusal(wire.CodeToken, "nodes %s and %s have different replication tokens; give both the same --repl-token-file",
+		theirs, ours)
 }
 
 // transcript holds the handshake data that both MACs cover.

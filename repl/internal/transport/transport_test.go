@@ -33,7 +33,10 @@ func tcp(t *testing.T) (client, server net.Conn) {
 	require.NoError(t, err)
 	server, err = ln.Accept()
 	require.NoError(t, err)
-	t.Cleanup(func() { client.Close(); server.Close() })
+	t.Cleanup(func() {
+		client.Close()
+		server.Close()
+	})
 	return client, server
 }
 
@@ -88,12 +91,16 @@ func TestMismatchIsReportedToBothSides(t *testing.T) {
 		f, l transport.Identity
 		code wire.Code
 	}{
-		"token":                          {identity("n2", "a"), identity("n1", "b"), wire.CodeToken},
-		"follower has no token":          {identity("n2", ""), identity("n1", "b"), wire.CodeToken},
-		"leader has no token":            {identity("n2", "a"), identity("n1", ""), wire.CodeToken},
-		"wrong node":                     {identity("n2", "a"), identity("n3", "a"), wire.CodeWrongNode},
-		"same node ID":                   {identity("n1", "a"), identity("n1", "a"), wire.CodeNotMember},
-		"different cluster ID and token": {transport.Identity{ClusterID: "c2", Node: "n2"}, identity("n1", "b"), wire.CodeCluster},
+		"token":                 {identity("n2", "a"), identity("n1", "b"), wire.CodeToken},
+		"follower has no token": {identity("n2", ""), identity("n1", "b"), wire.CodeToken},
+		"leader has no token":   {identity("n2", "a"), identity("n1", ""), wire.CodeToken},
+		"wrong node":            {identity("n2", "a"), identity("n3", "a"), wire.CodeWrongNode},
+		"same node ID":          {identity("n1", "a"), identity("n1", "a"), wire.CodeNotMember},
+		"different cluster ID and token": {
+			transport.Identity{ClusterID: "c2", Node: "n2"},
+			identity("n1", "b"),
+			wire.CodeCluster,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, server := tcp(t)
@@ -197,13 +204,21 @@ func TestHandshakeDetectsTampering(t *testing.T) {
 		},
 		"incarnation": func(follower bool, n int, b []byte) []byte {
 			if follower && n == 0 {
-				return rewrite(b, 1, func(b wire.Body) wire.Body { h := b.(wire.Hello); h.Incarnation = "x"; return h })
+				return rewrite(b, 1, func(b wire.Body) wire.Body {
+					h := b.(wire.Hello)
+					h.Incarnation = "x"
+					return h
+				})
 			}
 			return b
 		},
 		"node": func(follower bool, n int, b []byte) []byte {
 			if follower && n == 0 {
-				return rewrite(b, 1, func(b wire.Body) wire.Body { h := b.(wire.Hello); h.Node = "n3"; return h })
+				return rewrite(b, 1, func(b wire.Body) wire.Body {
+					h := b.(wire.Hello)
+					h.Node = "n3"
+					return h
+				})
 			}
 			return b
 		},
@@ -215,7 +230,11 @@ func TestHandshakeDetectsTampering(t *testing.T) {
 		},
 		"nonce": func(follower bool, n int, b []byte) []byte {
 			if !follower && n == 0 {
-				return rewrite(b, 1, func(b wire.Body) wire.Body { c := b.(wire.Challenge); c.Nonce[0] ^= 1; return c })
+				return rewrite(b, 1, func(b wire.Body) wire.Body {
+					c := b.(wire.Challenge)
+					c.Nonce[0] ^= 1
+					return c
+				})
 			}
 			return b
 		},
@@ -262,7 +281,10 @@ func TestHandshakeDetectsTampering(t *testing.T) {
 }
 
 func TestOtherProtocolVersion(t *testing.T) {
-	later := func(b []byte) []byte { b[5] = wire.Version + 1; return b }
+	later := func(b []byte) []byte {
+		b[5] = wire.Version + 1
+		return b
+	}
 	t.Run("the follower uses another version", func(t *testing.T) {
 		client, server := tcp(t)
 		go client.Write(later(wire.AppendFrame(nil, 1, wire.Hello{})))
@@ -383,7 +405,11 @@ func TestIdleTimeoutAfterHandshake(t *testing.T) {
 
 func TestLateFrameExtendsTimeout(t *testing.T) {
 	const ms = time.Millisecond
-	for silence, want := range map[time.Duration]time.Duration{100 * ms: 400 * ms, 200 * ms: 800 * ms, 350 * ms: 1000 * ms} {
+	for silence, want := range map[time.Duration]time.Duration{
+		100 * ms: 400 * ms,
+		200 * ms: 800 * ms,
+		350 * ms: 1000 * ms,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			a, b := net.Pipe()
 			defer a.Close()

@@ -54,15 +54,38 @@ func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
 func TestInjectedBugsAreDetected(t *testing.T) {
 	batontest.Long(t, "takes long under the race detector, and has one thread")
 	for name, c := range map[string]explore.Config{
-		"elections ignore the log epoch":                    {Epochs: 3, Records: 1, Crashes: 1, Bug: explore.BugNoEpoch},
-		"a wiped disk votes":                                {Epochs: 3, Records: 1, Crashes: 2, Wipes: 1, Bug: explore.BugWipedVotes},
-		"a stale leader counts the voters of a newer epoch": {Epochs: 3, Records: 1, Crashes: 1, Wipes: 1, Bug: explore.BugCurrentVoters},
+		"elections ignore the log epoch": {Epochs: 3, Records: 1, Crashes: 1, Bug: explore.BugNoEpoch},
+		"a wiped disk votes": {
+			Epochs:  3,
+			Records: 1,
+			Crashes: 2,
+			Wipes:   1,
+			Bug:     explore.BugWipedVotes,
+		},
+		"a stale leader counts the voters of a newer epoch": {
+			Epochs:  3,
+			Records: 1,
+			Crashes: 1,
+			Wipes:   1,
+			Bug:     explore.BugCurrentVoters,
+		},
 		"old records commit without the epoch-start record": {Epochs: 4, Bug: explore.BugCommitOld},
 		"followers accept frames below their sealed epoch":  {Epochs: 2, Records: 1, Bug: explore.BugNoRefusal},
-		"followers acknowledge before flushing":             {Epochs: 3, Records: 1, Crashes: 1, Bug: explore.BugAckEarly},
-		"an epoch is decided twice":                         {Epochs: 2, Records: 1, Crashes: 1, Rollbacks: 1, Bug: explore.BugStaleSeals},
-		"a node publishes a position that is not durable":   {Epochs: 4, Records: 2, Bug: explore.BugMemoryPosition},
-		"the seal of a node that sits out counts":           {Epochs: 2, Records: 1, Bug: explore.BugSitOutSealCounts},
+		"followers acknowledge before flushing": {
+			Epochs:  3,
+			Records: 1,
+			Crashes: 1,
+			Bug:     explore.BugAckEarly,
+		},
+		"an epoch is decided twice": {
+			Epochs:    2,
+			Records:   1,
+			Crashes:   1,
+			Rollbacks: 1,
+			Bug:       explore.BugStaleSeals,
+		},
+		"a node publishes a position that is not durable": {Epochs: 4, Records: 2, Bug: explore.BugMemoryPosition},
+		"the seal of a node that sits out counts":         {Epochs: 2, Records: 1, Bug: explore.BugSitOutSealCounts},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.States = 8_000_000

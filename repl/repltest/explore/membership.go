@@ -45,7 +45,12 @@ func membershipOf(c election.Cluster) membership {
 
 func (r membership) toElection() election.Membership {
 	c := r.now.configuration()
-	return election.Membership{Replicas: c.Replicas, Members: c.Members, Outgoing: r.old.configuration(), Version: uint64(r.version>>4)<<20 | uint64(r.version&15)}
+	return election.Membership{
+		Replicas: c.Replicas,
+		Members:  c.Members,
+		Outgoing: r.old.configuration(),
+		Version:  uint64(r.version>>4)<<20 | uint64(r.version&15),
+	}
 }
 
 func (r membership) permuteNodes(order [nodes]int8) membership {
@@ -93,8 +98,18 @@ func (r *rules) decideMembership(q membershipInput) membershipOutput {
 	if a, ok := r.answers[q]; ok {
 		return a
 	}
-	c := election.Cluster{ID: "c", Epoch: record.Epoch(q.epoch), Phase: election.PhaseSealing}.WithMembership(q.shown.toElection())
-	self := election.Self{Node: nodeID(int(q.n)), Incarnation: incarnationName(0), Replicas: c.Replicas, Sealed: record.Epoch(q.sealed), LoggedMembership: q.history.toElection()}
+	c := election.Cluster{
+		ID:    "c",
+		Epoch: record.Epoch(q.epoch),
+		Phase: election.PhaseSealing,
+	}.WithMembership(q.shown.toElection())
+	self := election.Self{
+		Node:             nodeID(int(q.n)),
+		Incarnation:      incarnationName(0),
+		Replicas:         c.Replicas,
+		Sealed:           record.Epoch(q.sealed),
+		LoggedMembership: q.history.toElection(),
+	}
 	if q.leads {
 		c.Phase, c.Leader = election.PhaseElected, self.Node
 		self.Leading = c.Epoch

@@ -44,7 +44,13 @@ type pair struct {
 }
 
 func newRules(p Bug) *rules {
-	return &rules{bug: p, elected: map[ballot]outcome{}, common: map[pair]int8{}, answers: map[membershipInput]membershipOutput{}, memberships: map[membership]election.Membership{}}
+	return &rules{
+		bug:         p,
+		elected:     map[ballot]outcome{},
+		common:      map[pair]int8{},
+		answers:     map[membershipInput]membershipOutput{},
+		memberships: map[membership]election.Membership{},
+	}
 }
 
 func nodeID(n int) string { return [nodes]string{"n1", "n2", "n3"}[n] }
@@ -52,8 +58,14 @@ func nodeID(n int) string { return [nodes]string{"n1", "n2", "n3"}[n] }
 func incarnationName(d int8) string { return "disk" + strconv.Itoa(int(d)) }
 
 func (b ballot) cluster() election.Cluster {
-	c := election.Cluster{ID: "c", Replicas: nodes, Members: map[string]string{}, Epoch: record.Epoch(b.epoch),
-		Phase: election.PhaseSealing, Ballot: "now"}
+	c := election.Cluster{
+		ID:       "c",
+		Replicas: nodes,
+		Members:  map[string]string{},
+		Epoch:    record.Epoch(b.epoch),
+		Phase:    election.PhaseSealing,
+		Ballot:   "now",
+	}
 	if b.membership.now != 0 {
 		return c.WithMembership(b.membership.toElection())
 	}
@@ -131,8 +143,15 @@ func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 	e := record.Epoch(b.epoch)
 	el := election.New(election.Config{})
 	at := time.Unix(1, 0)
-	self := election.Self{Node: nodeID(first), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: incarnationName(b.registry[first]),
-		Sealed: e, SealedHere: e, SealedFor: "now"}
+	self := election.Self{
+		Node:        nodeID(first),
+		ClusterID:   "c",
+		Replicas:    v.Cluster.Replicas,
+		Incarnation: incarnationName(b.registry[first]),
+		Sealed:      e,
+		SealedHere:  e,
+		SealedFor:   "now",
+	}
 	before := v
 	before.Cluster.Epoch, before.Cluster.Ballot = e-1, "before"
 	if b.fresh {
@@ -179,8 +198,14 @@ func (r *rules) wouldLead(s *state, n int, e int8) bool {
 	if r.bug == BugWipedVotes {
 		inc = incarnationName(s.registry[n])
 	}
-	self := election.Self{Node: nodeID(n), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: inc, Sealed: record.Epoch(nd.sealed),
-		LastEpoch: record.Epoch(nd.lastEpoch())}
+	self := election.Self{
+		Node:        nodeID(n),
+		ClusterID:   "c",
+		Replicas:    v.Cluster.Replicas,
+		Incarnation: inc,
+		Sealed:      record.Epoch(nd.sealed),
+		LastEpoch:   record.Epoch(nd.lastEpoch()),
+	}
 	if nd.vote {
 		self.SealedHere, self.SealedFor = self.Sealed, r.ballotName(nd.ballot, s.ballot)
 	}
@@ -206,7 +231,10 @@ func divergeLog(n *node) diverge.Log {
 	l := diverge.Log{End: record.Position(n.n)}
 	for i := range n.n {
 		if i == 0 || n.log[i] != n.log[i-1] {
-			l.Boundaries = append(l.Boundaries, record.EpochBoundary{Epoch: record.Epoch(n.log[i]), Start: record.Position(i)})
+			l.Boundaries = append(l.Boundaries, record.EpochBoundary{
+				Epoch: record.Epoch(n.log[i]),
+				Start: record.Position(i),
+			})
 		}
 	}
 	return l
@@ -247,6 +275,9 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 			r.memberships[by] = members
 		}
 	}
-	return int8(members.Commit(quorum.QuorumDisk, nodeID(int(n)), quorum.Self{Written: record.Position(nd.n), Flush: record.Position(flushed)},
+	return int8(members.Commit(quorum.QuorumDisk, nodeID(int(n)), quorum.Self{
+		Written: record.Position(nd.n),
+		Flush:   record.Position(flushed),
+	},
 		acks, start, record.Position(nd.commit)))
 }

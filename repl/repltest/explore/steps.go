@@ -28,12 +28,18 @@ const (
 )
 
 func (a step) String() string {
-	f := [...]string{"%[1]d begins the next epoch and seals it at %[3]d", "%[1]d seals at %[3]d", "%[1]d crashes and restarts at %[3]d",
-		"%[1]d restarts with a new disk", "%[2]d is elected and leads epoch %[3]d", "%[1]d flushes up to %[3]d",
+	f := [...]string{
+		"%[1]d begins the next epoch and seals it at %[3]d", "%[1]d seals at %[3]d",
+		"%[1]d crashes and restarts at %[3]d",
+		"%[1]d restarts with a new disk", "%[2]d is elected and leads epoch %[3]d",
+		"%[1]d flushes up to %[3]d",
 		"replicate from %[1]d to %[2]d up to %[3]d", "%[1]d registers the disk of %[2]d",
 		"ZooKeeper is backed up", "ZooKeeper is rolled back to the backup",
-		"%[1]d enters joint consensus from %03[3]b to %03[2]b", "%[1]d applies the new membership", "%[1]d leaves joint consensus with the members %03[2]b",
-		"%[1]d restores the members %03[2]b and %03[3]b"}[a.kind]
+		"%[1]d enters joint consensus from %03[3]b to %03[2]b",
+		"%[1]d applies the new membership",
+		"%[1]d leaves joint consensus with the members %03[2]b",
+		"%[1]d restores the members %03[2]b and %03[3]b",
+	}[a.kind]
 	return fmt.Sprintf(f+"%.0[4]d", a.n, a.f, a.k, 0)
 }
 
@@ -173,7 +179,15 @@ func (x *explorer) electionSteps(s *state, out func(step, *state, string)) {
 	var done [nodes]bool
 	for seen := int8(1); seen < 1<<nodes; seen++ {
 		for first := range int8(nodes) {
-			b := ballot{registry: s.registry, seen: seen, epoch: s.epoch, first: first, current: s.ballot, fresh: s.fresh, membership: s.membership}
+			b := ballot{
+				registry:   s.registry,
+				seen:       seen,
+				epoch:      s.epoch,
+				first:      first,
+				current:    s.ballot,
+				fresh:      s.fresh,
+				membership: s.membership,
+			}
 			for i, m := range s.member {
 				if seen>>i&1 == 1 {
 					b.member[i] = m

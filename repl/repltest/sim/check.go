@@ -47,8 +47,15 @@ type entryKey struct {
 }
 
 func newChecker(s *Sim) *checker {
-	return &checker{s: s, content: map[entryKey]uint64{}, leaders: map[record.Epoch]*process{},
-		commits: map[record.Epoch]*process{}, seals: map[string]record.Epoch{}, copies: map[uint64]int{}, mayLose: map[uint64]bool{}}
+	return &checker{
+		s:       s,
+		content: map[entryKey]uint64{},
+		leaders: map[record.Epoch]*process{},
+		commits: map[record.Epoch]*process{},
+		seals:   map[string]record.Epoch{},
+		copies:  map[uint64]int{},
+		mayLose: map[uint64]bool{},
+	}
 }
 
 // failf records the first violated invariant, which ends the run.
@@ -272,9 +279,12 @@ func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to 
 		bit        quorum.Policy
 		have, need int
 	}{
-		{quorum.LocalMem, 1, 1}, {quorum.LocalDisk, own, 1},
-		{quorum.RemoteMem, written, replicas / 2}, {quorum.RemoteDisk, flushed, replicas / 2},
-		{quorum.QuorumMem, 1 + written, quorum.Size(replicas)}, {quorum.QuorumDisk, own + flushed, quorum.Size(replicas)},
+		{quorum.LocalMem, 1, 1},
+		{quorum.LocalDisk, own, 1},
+		{quorum.RemoteMem, written, replicas / 2},
+		{quorum.RemoteDisk, flushed, replicas / 2},
+		{quorum.QuorumMem, 1 + written, quorum.Size(replicas)},
+		{quorum.QuorumDisk, own + flushed, quorum.Size(replicas)},
 	} {
 		if policy&rule.bit != 0 && rule.have < rule.need {
 			c.s.failf("%s commits %d under %s: %d replicas satisfy %s, %d required", p.n.id, to, policy, rule.have, rule.bit, rule.need)

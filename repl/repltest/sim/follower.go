@@ -33,8 +33,17 @@ type link struct {
 
 func newLink(r *role, st election.Step, gen int) *link {
 	p := r.p
-	f := &link{r: r, p: p, gen: gen, forceSnapshot: r.Self.Damaged != "", leader: st.Leader, epoch: st.Epoch, suspicion: suspicion.New(electionTimeout, p.n.clock()),
-		heard: p.n.s.now, commit: min(p.target, p.n.disk.end())}
+	f := &link{
+		r:             r,
+		p:             p,
+		gen:           gen,
+		forceSnapshot: r.Self.Damaged != "",
+		leader:        st.Leader,
+		epoch:         st.Epoch,
+		suspicion:     suspicion.New(electionTimeout, p.n.clock()),
+		heard:         p.n.s.now,
+		commit:        min(p.target, p.n.disk.end()),
+	}
 	f.dialLeader()
 	return f
 }
@@ -72,7 +81,13 @@ func (f *link) dialLeader() {
 		c.recv = f.handleMessage
 		c.gone = func() { f.onConnectionLost(try, suspicion.Closed, "closed") }
 		d := p.n.disk
-		c.send(message{kind: kindHello, epoch: max(d.sealed, f.epoch), node: p.n.id, incarnation: d.incarnation, cluster: d.cluster})
+		c.send(message{
+			kind:        kindHello,
+			epoch:       max(d.sealed, f.epoch),
+			node:        p.n.id,
+			incarnation: d.incarnation,
+			cluster:     d.cluster,
+		})
 		f.watchSilence(try, c)
 	}, func() { f.onConnectionLost(try, suspicion.Closed, "no connection") })
 }
@@ -189,7 +204,14 @@ func (f *link) handleWelcome() {
 	try, d := f.try, f.p.n.disk
 	attach := func() {
 		if f.try == try && !f.ended && f.conn != nil {
-			f.conn.send(message{kind: kindAttach, epoch: f.epoch, node: f.p.n.id, incarnation: d.incarnation, log: d.divergeLog(), forceSnapshot: f.forceSnapshot})
+			f.conn.send(message{
+				kind:          kindAttach,
+				epoch:         f.epoch,
+				node:          f.p.n.id,
+				incarnation:   d.incarnation,
+				log:           d.divergeLog(),
+				forceSnapshot: f.forceSnapshot,
+			})
 		}
 	}
 	if d.sealed >= f.epoch {
@@ -211,7 +233,12 @@ func (f *link) handleWelcome() {
 // handlePosition truncates the log to the leader's position and marks the link as up.
 func (f *link) handlePosition(m message) {
 	d := f.p.n.disk
-	v, why := accept.CheckPosition(m.at, m.truncate, accept.Log{Start: d.start, End: d.end(), Commit: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
+	v, why := accept.CheckPosition(m.at, m.truncate, accept.Log{
+		Start:   d.start,
+		End:     d.end(),
+		Commit:  min(f.commit, d.end()),
+		Durable: f.p.n.s.cfg.Policy.Durable(),
+	})
 	switch v {
 	case accept.ProtocolError:
 		f.onConnectionLost(f.try, suspicion.Refused, why)
@@ -239,7 +266,10 @@ func (f *link) handlePosition(m message) {
 // to install the snapshot.
 func (f *link) handleSnapshot(m message) {
 	d := f.p.n.disk
-	v, why := accept.CheckSnapshot(m.at, accept.Log{Commit: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
+	v, why := accept.CheckSnapshot(m.at, accept.Log{
+		Commit:  min(f.commit, d.end()),
+		Durable: f.p.n.s.cfg.Policy.Durable(),
+	})
 	if v != accept.OK {
 		f.p.exitWithError(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
 		return
@@ -296,7 +326,13 @@ func (f *link) sendAck() {
 		return
 	}
 	d := f.p.n.disk
-	m := message{kind: kindAck, epoch: f.epoch, node: f.p.n.id, received: d.end(), flush: d.flushEnd()}
+	m := message{
+		kind:     kindAck,
+		epoch:    f.epoch,
+		node:     f.p.n.id,
+		received: d.end(),
+		flush:    d.flushEnd(),
+	}
 	if f.p.n.s.cfg.Bug == BugAckEarly {
 		m.flush = m.received
 	}

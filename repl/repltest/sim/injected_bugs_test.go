@@ -13,10 +13,22 @@ const maxSeedsPerBug = 400
 // TestInjectedBugsAreDetected checks that the checkers detect each injected bug, and logs the seed.
 // BugCurrentVoters needs 18 steps in one exact order, so only package explore tests it.
 func TestInjectedBugsAreDetected(t *testing.T) {
-	found := map[sim.Bug]uint64{sim.BugNoEpoch: 5, sim.BugAckEarly: 359, sim.BugMemoryPosition: 69, sim.BugWipedVotes: 34,
-		sim.BugResume: 7, sim.BugNoRefusal: 7, sim.BugCommitOld: 778, sim.BugStaleSeals: 325, sim.BugAckTwice: 6,
-		sim.BugOneQuorum: 2, sim.BugEarlyLeaveJoint: 3, sim.BugIgnoreLoggedMembership: 4,
-		sim.BugLossForgotten: 1, sim.BugRollbackIgnored: 2}
+	found := map[sim.Bug]uint64{
+		sim.BugNoEpoch:                5,
+		sim.BugAckEarly:               359,
+		sim.BugMemoryPosition:         69,
+		sim.BugWipedVotes:             34,
+		sim.BugResume:                 7,
+		sim.BugNoRefusal:              7,
+		sim.BugCommitOld:              778,
+		sim.BugStaleSeals:             325,
+		sim.BugAckTwice:               6,
+		sim.BugOneQuorum:              2,
+		sim.BugEarlyLeaveJoint:        3,
+		sim.BugIgnoreLoggedMembership: 4,
+		sim.BugLossForgotten:          1,
+		sim.BugRollbackIgnored:        2,
+	}
 	for _, p := range sim.Bugs() {
 		if p == sim.BugCurrentVoters {
 			continue

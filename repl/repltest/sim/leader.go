@@ -51,7 +51,13 @@ type proposal struct {
 }
 
 func (l *leadership) progressConfig() progress.Config {
-	return progress.Config{Window: l.p.n.s.swarm.window, InSyncBytes: 100, LagBytes: 2000, LagTime: 2 * time.Second, Disk: l.p.n.s.cfg.Policy.Disk()}
+	return progress.Config{
+		Window:      l.p.n.s.swarm.window,
+		InSyncBytes: 100,
+		LagBytes:    2000,
+		LagTime:     2 * time.Second,
+		Disk:        l.p.n.s.cfg.Policy.Disk(),
+	}
 }
 
 // startLeadership appends the epoch-start record and starts leading.
@@ -65,8 +71,12 @@ func startLeadership(p *process, e record.Epoch, membership election.Membership)
 	if _, self := voters[n.id]; !self {
 		return nil, errors.New("not among the voters")
 	}
-	l := &leadership{p: p, epoch: e, peers: map[string]*peer{},
-		commit: min(p.target, n.disk.end())}
+	l := &leadership{
+		p:      p,
+		epoch:  e,
+		peers:  map[string]*peer{},
+		commit: min(p.target, n.disk.end()),
+	}
 	s.check.onLead(p, e)
 	s.tracef("%s: leads epoch %d from (%d, %d), voters %v", n.id, e, n.disk.lastEpoch(), n.disk.end(), voters)
 	l.epochEnd = l.appendEntry(asLogged(membership))
@@ -102,7 +112,15 @@ func (l *leadership) appendEntry(start election.Membership) record.Position {
 	s.ids++
 	at := l.p.n.disk.end()
 	end := at + record.Position(10+s.rng.IntN(30))
-	l.p.appendEntry(entry{epoch: l.epoch, at: at, end: end, id: s.ids, commit: l.commit, start: start, cluster: l.p.n.disk.cluster})
+	l.p.appendEntry(entry{
+		epoch:   l.epoch,
+		at:      at,
+		end:     end,
+		id:      s.ids,
+		commit:  l.commit,
+		start:   start,
+		cluster: l.p.n.disk.cluster,
+	})
 	return end
 }
 
@@ -424,7 +442,14 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 	pe.Attached(incarnation, v.At, d.end(), l.p.n.clock())
 	c.recv = func(m message) { l.handleMessage(pe, c, m) }
 	c.gone = func() { l.unregisterSession(pe, c) }
-	c.send(message{kind: kindPosition, epoch: l.epoch, truncate: v.Kind == diverge.Truncate, at: v.At, leaderEnd: d.end(), commit: l.commit})
+	c.send(message{
+		kind:      kindPosition,
+		epoch:     l.epoch,
+		truncate:  v.Kind == diverge.Truncate,
+		at:        v.At,
+		leaderEnd: d.end(),
+		commit:    l.commit,
+	})
 	l.sendEntries()
 }
 
@@ -440,7 +465,14 @@ func (l *leadership) sendSnapshot(pe *peer, c *conn, incarnation string) {
 	}
 	c.recv = func(m message) { l.handleMessage(pe, c, m) }
 	c.gone = func() { l.unregisterSession(pe, c) }
-	c.send(message{kind: kindSnapshot, epoch: l.epoch, entries: slices.Clone(d.log), start: d.start, at: d.end(), commit: l.commit})
+	c.send(message{
+		kind:    kindSnapshot,
+		epoch:   l.epoch,
+		entries: slices.Clone(d.log),
+		start:   d.start,
+		at:      d.end(),
+		commit:  l.commit,
+	})
 }
 
 func (l *leadership) unregisterSession(pe *peer, c *conn) {

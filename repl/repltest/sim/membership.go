@@ -37,7 +37,9 @@ func (s *Sim) changeMembership() {
 		}
 	}
 	l.proc.role.post(func(r *role) {
-		r.ChangeMembership(join, leave, func(_ []string, err error) { s.tracef("membership change: add %v, remove %v: %v", join, leave, err) })
+		r.ChangeMembership(join, leave, func(_ []string, err error) {
+			s.tracef("membership change: add %v, remove %v: %v", join, leave, err)
+		})
 	})
 }
 

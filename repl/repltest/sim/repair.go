@@ -86,7 +86,10 @@ func (p *process) onCorruptEntry() {
 
 // awaitFollowers calls done when the followers have flushed the whole log, or at the deadline.
 func (l *leadership) awaitFollowers(followers []string, deadline time.Duration, done func()) {
-	behind := func(id string) bool { pe := l.peers[id]; return pe != nil && pe.Prog.Flushed() < l.p.n.disk.end() }
+	behind := func(id string) bool {
+		pe := l.peers[id]
+		return pe != nil && pe.Prog.Flushed() < l.p.n.disk.end()
+	}
 	if l.ended || l.p.n.s.now >= deadline || !slices.ContainsFunc(followers, behind) {
 		done()
 		return

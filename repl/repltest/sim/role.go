@@ -34,7 +34,13 @@ func newRole(p *process) *role {
 	n, d := p.n, p.n.disk
 	r := &role{p: p}
 	r.Loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.s.newID}, r,
-		election.Self{Node: n.id, Incarnation: d.incarnation, ClusterID: d.cluster, Replicas: n.replicas, Sealed: d.sealed})
+		election.Self{
+			Node:        n.id,
+			Incarnation: d.incarnation,
+			ClusterID:   d.cluster,
+			Replicas:    n.replicas,
+			Sealed:      d.sealed,
+		})
 	if n.s.cfg.Bug == BugResume {
 		r.Self.SealedHere, r.Self.SealedEnd = d.sealed, d.end()
 	}
@@ -217,8 +223,16 @@ func (r *role) Publish(d election.Decision) {
 		return
 	}
 	n.s.check.onPublish(n)
-	m := election.Member{Node: n.id, Incarnation: r.Self.Incarnation, LastEpoch: r.Self.LastEpoch,
-		Sealed: r.Self.Sealed, Suspect: d.Suspect, Weight: n.weight, Replicas: r.Self.Replicas, Loss: r.Self.PublishedLoss()}
+	m := election.Member{
+		Node:        n.id,
+		Incarnation: r.Self.Incarnation,
+		LastEpoch:   r.Self.LastEpoch,
+		Sealed:      r.Self.Sealed,
+		Suspect:     d.Suspect,
+		Weight:      n.weight,
+		Replicas:    r.Self.Replicas,
+		Loss:        r.Self.PublishedLoss(),
+	}
 	m.Position, m.Ballot = r.Self.Candidacy()
 	m.Unhealthy = r.Self.Ineligible != ""
 	m.Confirmed = r.Self.Confirmed
@@ -248,7 +262,8 @@ func (r *role) Write(st election.Step, then func(error)) {
 				return
 			}
 			w := st.Cluster
-			r.p.n.s.tracef("%s: wrote %s epoch %d %s leader %q members %v, version %d", r.p.n.id, st.Kind, w.Epoch, w.Phase, w.Leader, w.Members, version+1)
+			r.p.n.s.tracef("%s: wrote %s epoch %d %s leader %q members %v, version %d",
+				r.p.n.id, st.Kind, w.Epoch, w.Phase, w.Leader, w.Members, version+1)
 			then(nil)
 		})
 	})

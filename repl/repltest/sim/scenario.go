@@ -165,7 +165,13 @@ func (c *Scenario) Nodes() (out []NodeState) {
 		} else if n.disk.sealed == 0 {
 			continue
 		} else {
-			a.Self = election.Self{Node: n.id, Incarnation: n.disk.incarnation, Replicas: n.replicas, LastEpoch: n.disk.lastEpoch(), Sealed: n.disk.sealed}
+			a.Self = election.Self{
+				Node:        n.id,
+				Incarnation: n.disk.incarnation,
+				Replicas:    n.replicas,
+				LastEpoch:   n.disk.lastEpoch(),
+				Sealed:      n.disk.sealed,
+			}
 		}
 		out = append(out, a)
 	}

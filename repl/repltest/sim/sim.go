@@ -40,7 +40,12 @@ type Sim struct {
 }
 
 func newSim(cfg Config, randomStream uint64) *Sim {
-	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, randomStream)), byID: map[string]*node{}, counted: map[string]string{}}
+	s := &Sim{
+		cfg:     cfg,
+		rng:     rand.New(rand.NewPCG(cfg.Seed, randomStream)),
+		byID:    map[string]*node{},
+		counted: map[string]string{},
+	}
 	s.zk, s.check = newZooKeeper(s), newChecker(s)
 	return s
 }
@@ -58,9 +63,21 @@ func Run(cfg Config) Result {
 	}
 	s.runUntil(s.cfg.Faulty)
 	stuck := s.awaitRecovery()
-	return Result{Config: s.cfg, Violation: s.violation, At: s.now, Events: s.events, Epoch: s.check.epoch, Committed: len(s.check.log),
-		Acknowledged: s.check.acked, Elections: s.check.begun, Changed: s.check.changes, FaultsApplied: s.faults,
-		Forced: len(s.check.forcedEpochs), Undetectable: s.check.undetectable, Stuck: stuck}
+	return Result{
+		Config:        s.cfg,
+		Violation:     s.violation,
+		At:            s.now,
+		Events:        s.events,
+		Epoch:         s.check.epoch,
+		Committed:     len(s.check.log),
+		Acknowledged:  s.check.acked,
+		Elections:     s.check.begun,
+		Changed:       s.check.changes,
+		FaultsApplied: s.faults,
+		Forced:        len(s.check.forcedEpochs),
+		Undetectable:  s.check.undetectable,
+		Stuck:         stuck,
+	}
 }
 
 // randomizeConfig chooses the unset configuration fields and the faults from the seed.
@@ -77,11 +94,16 @@ func (s *Sim) randomizeConfig() {
 	s.cfg.Faulty = cmp.Or(s.cfg.Faulty, faulty)
 	s.cfg.Policy = cmp.Or(s.cfg.Policy, policy)
 	ms := time.Millisecond
-	w := swarm{window: pick(400, 400, 2000),
-		every: time.Duration(pick(200, 500, 1000, 2000)) * ms, delay: time.Duration(pick(1, 1, 5, 50)) * ms,
-		zkDelay: time.Duration(pick(2, 2, 20, 150)) * ms, flush: time.Duration(pick(1, 5, 50)) * ms,
-		produce: time.Duration(pick(30, 100, 300)) * ms, faultDuration: time.Duration(pick(300, 1000, 3000)) * ms,
-		weights: s.chance(1, 4), progress: true,
+	w := swarm{
+		window:        pick(400, 400, 2000),
+		every:         time.Duration(pick(200, 500, 1000, 2000)) * ms,
+		delay:         time.Duration(pick(1, 1, 5, 50)) * ms,
+		zkDelay:       time.Duration(pick(2, 2, 20, 150)) * ms,
+		flush:         time.Duration(pick(1, 5, 50)) * ms,
+		produce:       time.Duration(pick(30, 100, 300)) * ms,
+		faultDuration: time.Duration(pick(300, 1000, 3000)) * ms,
+		weights:       s.chance(1, 4),
+		progress:      true,
 	}
 	for _, f := range []*bool{&w.kill, &w.power, &w.pause, &w.wipe, &w.cut, &w.oneway, &w.breakLinks, &w.zkCut, &w.zkDown, &w.zkWipe,
 		&w.zkRollback, &w.expire, &w.duplicate, &w.slowDisk, &w.portInUse, &w.transfer, &w.nonMember, &w.staleReads, &w.trim, &w.clocks} {
@@ -105,8 +127,17 @@ func (s *Sim) randomizeConfig() {
 	}
 	if s.cfg.Blackouts {
 		s.cfg.Storage = false
-		w = swarm{blackout: true, progress: true, window: 2000, every: 3 * time.Second, delay: w.delay, zkDelay: w.zkDelay, flush: w.flush,
-			produce: 10 * ms, faultDuration: w.faultDuration}
+		w = swarm{
+			blackout:      true,
+			progress:      true,
+			window:        2000,
+			every:         3 * time.Second,
+			delay:         w.delay,
+			zkDelay:       w.zkDelay,
+			flush:         w.flush,
+			produce:       10 * ms,
+			faultDuration: w.faultDuration,
+		}
 	}
 	if s.cfg.Bug != BugNone {
 		w = s.swarmForBug(w)
@@ -122,9 +153,26 @@ func (s *Sim) swarmForBug(w swarm) swarm {
 	s.cfg.Replicas = 3
 	s.cfg.Policy = quorum.QuorumDisk
 	s.cfg.Faulty = 30 * time.Second
-	h := swarm{window: w.window, kill: w.kill, power: w.power, pause: w.pause, wipe: w.wipe, cut: true, oneway: w.oneway, breakLinks: w.breakLinks,
-		transfer: w.transfer, slowDisk: w.slowDisk, zkCut: w.zkCut, every: min(w.every, 500*time.Millisecond), delay: w.delay,
-		zkDelay: min(w.zkDelay, 20*time.Millisecond), flush: w.flush, produce: 30 * time.Millisecond, faultDuration: time.Second, weights: w.weights}
+	h := swarm{
+		window:        w.window,
+		kill:          w.kill,
+		power:         w.power,
+		pause:         w.pause,
+		wipe:          w.wipe,
+		cut:           true,
+		oneway:        w.oneway,
+		breakLinks:    w.breakLinks,
+		transfer:      w.transfer,
+		slowDisk:      w.slowDisk,
+		zkCut:         w.zkCut,
+		every:         min(w.every, 500*time.Millisecond),
+		delay:         w.delay,
+		zkDelay:       min(w.zkDelay, 20*time.Millisecond),
+		flush:         w.flush,
+		produce:       30 * time.Millisecond,
+		faultDuration: time.Second,
+		weights:       w.weights,
+	}
 	switch s.cfg.Bug {
 	case BugAckTwice:
 		s.cfg.Replicas = 5 // with three replicas, one ack already completes the quorum

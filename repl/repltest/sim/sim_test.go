@@ -50,7 +50,13 @@ func reproduceCommand(r sim.Result) string {
 // that long.
 func TestSim(t *testing.T) {
 	if n := *seedFlag; n != 0 {
-		cfg := sim.Config{Seed: n, Changes: *changesFlag, Storage: *storageFlag, Bug: sim.Bug(*bugFlag), Trace: func(line string) { fmt.Println(line) }}
+		cfg := sim.Config{
+			Seed:    n,
+			Changes: *changesFlag,
+			Storage: *storageFlag,
+			Bug:     sim.Bug(*bugFlag),
+			Trace:   func(line string) { fmt.Println(line) },
+		}
 		cfg.Blackouts = *blackoutsFlag != ""
 		if cfg.Blackouts {
 			var err error

@@ -257,7 +257,10 @@ func (c *client) syncMember() {
 			if s.swarm.duplicate && s.chance(1, 2) {
 				c.duplicateMember(id, want)
 			}
-			done = func() { c.own, c.joined = q, true; c.removeStaleZnodes(q) }
+			done = func() {
+				c.own, c.joined = q, true
+				c.removeStaleZnodes(q)
+			}
 		case !c.z.setMember(c.own, id, want):
 			done = func() { c.joined = false }
 		}

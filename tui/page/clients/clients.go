@@ -30,7 +30,9 @@ const (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: page.ClientsScreen, Help: "connected clients and their risky settings",
+var Screen = page.Screen{
+	Name:  page.ClientsScreen,
+	Help:  "connected clients and their risky settings",
 	Nouns: []string{"connection", consumerView, producerView},
 	New:   func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
 }
@@ -136,20 +138,54 @@ func (m *model) KeyMap() keymap.Map {
 		return m.ctx.Open(page.Link{Screen: page.ClientsScreen})
 	}
 	keys := keymap.Map{
-		{Keys: []string{"C"}, Label: "list clients", Help: "list or disconnect clients", Scope: keymap.Global, Topic: "actions", Disabled: noClients, Run: open},
-		{Keys: []string{"d"}, Label: "disconnect", Help: "disconnect the selected client", InFooter: true, Mutates: true,
-			Disabled: keymap.Unless(m.hasSelection(), "no client is selected"), Run: m.promptDisconnect},
-		{Keys: []string{"r"}, Label: "refresh", Help: "reload the list", Disabled: noClients, Run: m.loadClients},
+		{
+			Keys:     []string{"C"},
+			Label:    "list clients",
+			Help:     "list or disconnect clients",
+			Scope:    keymap.Global,
+			Topic:    "actions",
+			Disabled: noClients,
+			Run:      open,
+		},
+		{
+			Keys:     []string{"d"},
+			Label:    "disconnect",
+			Help:     "disconnect the selected client",
+			InFooter: true,
+			Mutates:  true,
+			Disabled: keymap.Unless(m.hasSelection(), "no client is selected"),
+			Run:      m.promptDisconnect,
+		},
+		{
+			Keys:     []string{"r"},
+			Label:    "refresh",
+			Help:     "reload the list",
+			Disabled: noClients,
+			Run:      m.loadClients,
+		},
 	}
 	if noClients == "" {
-		keys = append(keys, keymap.Binding{Keys: []string{"C"}, Label: "disconnect", Help: "select a client to disconnect", Detail: "list or disconnect clients", Scope: keymap.Menu, Run: open})
+		keys = append(keys, keymap.Binding{
+			Keys:   []string{"C"},
+			Label:  "disconnect",
+			Help:   "select a client to disconnect",
+			Detail: "list or disconnect clients",
+			Scope:  keymap.Menu,
+			Run:    open,
+		})
 	}
 	return keys
 }
 
 // State implements [page.Page].
 func (m *model) State() page.State {
-	return page.State{Title: "clients", Explanation: explanation, InDetail: m.queue != "" || m.view == consumerView || m.view == producerView, Filterable: true, Filter: m.filter}
+	return page.State{
+		Title:       "clients",
+		Explanation: explanation,
+		InDetail:    m.queue != "" || m.view == consumerView || m.view == producerView,
+		Filterable:  true,
+		Filter:      m.filter,
+	}
 }
 
 // loadClients requests the client list from the leader.
@@ -244,7 +280,9 @@ func (m *model) unlink() {
 	m.wanted = ""
 }
 
-func (m *model) hasSelection() bool { return m.cursor.At != page.NoRow && m.cursor.At < len(m.rows) }
+func (m *model) hasSelection() bool {
+	return m.cursor.At != page.NoRow && m.cursor.At < len(m.rows)
+}
 
 // updateRows applies the filter and keeps the cursor on the same client.
 func (m *model) updateRows() {
@@ -287,17 +325,21 @@ func (m *model) selectedClient() (c adminapi.Connection) {
 // promptDisconnect asks how long to block reconnects, and then disconnects the selected client.
 func (m *model) promptDisconnect() tea.Cmd {
 	c, ctx, queues := m.selectedClient(), m.ctx, m.ctx.Queues
-	return ctx.OpenDialog(&dialog.Prompt{Title: "disconnect " + clientName(c), Input: dialog.NewInput("", 16),
-		Text: fmt.Sprintf("The client's %s will be redelivered. Most clients reconnect immediately. To block reconnects, enter a duration such as 30s. Leave empty to allow them.", textfmt.Count(c.Unacked, "unacknowledged message")),
+	return ctx.OpenDialog(&dialog.Prompt{
+		Title: "disconnect " + clientName(c),
+		Input: dialog.NewInput("", 16),
+		Text:  fmt.Sprintf("The client's %s will be redelivered. Most clients reconnect immediately. To block reconnects, enter a duration such as 30s. Leave empty to allow them.", textfmt.Count(c.Unacked, "unacknowledged message")),
 		OnSubmit: func(text string) tea.Cmd {
 			blockFor, err := time.ParseDuration(cmp.Or(text, "0"))
 			if err != nil || blockFor < 0 || blockFor > adminapi.MaxBlockDuration {
-				return ctx.Status.Error(fmt.Sprintf("invalid duration %q: enter 0s to %s, such as 30s or 5m", text, adminapi.MaxBlockDuration))
+				return ctx.Status.Error(fmt.Sprintf("invalid duration %q: enter 0s to %s, such as 30s or 5m",
+					text, adminapi.MaxBlockDuration))
 			}
 			return tea.Batch(ctx.Status.Info("waiting for the leader"+ctx.Theme.Glyphs.Ellipsis), ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
 				return disconnectMsg{clientName(c), queues.Disconnect(ctx, c.ID, blockFor)}
 			}))
-		}})
+		},
+	})
 }
 
 func clientName(c adminapi.Connection) string {

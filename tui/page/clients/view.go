@@ -108,7 +108,16 @@ func tableRow(t style.Theme, c adminapi.Connection) []string {
 	if c.Symptom != "" {
 		name = t.Paint(style.Warn, "! "+name)
 	}
-	return []string{name, component.Grouped(uint64(c.Unacked)), oldest, component.Short(c.OutRate), component.Short(c.InRate), risks, subscriptions, c.Address}
+	return []string{
+		name,
+		component.Grouped(uint64(c.Unacked)),
+		oldest,
+		component.Short(c.OutRate),
+		component.Short(c.InRate),
+		risks,
+		subscriptions,
+		c.Address,
+	}
 }
 
 // renderDetails describes the selected client, its destinations and its risks.
@@ -149,7 +158,8 @@ func consumerLines(t style.Theme, c adminapi.Connection, w, limit int) (lines []
 		if i == limit {
 			return append(lines, t.Paint(style.Dim, fmt.Sprintf("  %s and %d more", t.Glyphs.Ellipsis, c.Subscriptions-i)))
 		}
-		text := fmt.Sprintf("  %s %s   %d unacknowledged, prefetch %d, ack mode %s", t.Glyphs.Dot, component.Clean(x.Destination), x.Unacked, x.Prefetch, x.Ack)
+		text := fmt.Sprintf("  %s %s   %d unacknowledged, prefetch %d, ack mode %s",
+			t.Glyphs.Dot, component.Clean(x.Destination), x.Unacked, x.Prefetch, x.Ack)
 		lines = append(lines, component.Cut(text, w, t.Glyphs.Ellipsis))
 		if x.Selector != "" {
 			lines = append(lines, component.WrapHanging("    selector ", component.Clean(x.Selector), w)...)

@@ -12,7 +12,10 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "election", Short: "elect", Help: "current leader and likely successor",
+var Screen = page.Screen{
+	Name:      "election",
+	Short:     "elect",
+	Help:      "current leader and likely successor",
 	Nouns:     []string{"leader", "quorum", "epoch", "zookeeper", "zk", "znode", "session"},
 	New:       func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 	ShowFirst: func(s *data.Snapshot) bool { return s.Tree.Foreign },
@@ -63,7 +66,13 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"v"}, Label: "raw", Help: "show the znode or the election result", InFooter: true, Run: keymap.Toggle(&p.showZnode)}}
+	return keymap.Map{{
+		Keys:     []string{"v"},
+		Label:    "raw",
+		Help:     "show the znode or the election result",
+		InFooter: true,
+		Run:      keymap.Toggle(&p.showZnode),
+	}}
 }
 
 // State implements [page.Page].

@@ -115,7 +115,9 @@ func (v view) renderMembers(all []row, w, h int) []string {
 		Columns: []component.Column{page.NodeColumn(v.s), {Title: "STATE"}, {Title: "LOG POSITION", Width: 13, Right: true},
 			{Title: "EPOCH", Width: 5, Right: true}, {Title: "SEALED", Width: 6, Right: true}, {Title: "SUSPECTS", Width: 8, Right: true},
 			znodeColumn(all), {Title: "SESSION", Width: 16}, {Title: "WEIGHT", Width: 6, Right: true}},
-		Cursor: min(v.cursor.At, len(all)-1), Focus: true, Dim: tr.Error != "",
+		Cursor: min(v.cursor.At, len(all)-1),
+		Focus:  true,
+		Dim:    tr.Error != "",
 	}
 	for _, r := range all {
 		tb.Rows = append(tb.Rows, v.memberRow(r))
@@ -137,7 +139,8 @@ func (v view) renderMembers(all []row, w, h int) []string {
 		return box.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, placeholder), w-2)}, w, h)
 	}
 	if !tr.Foreign {
-		box.Footer = v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s", v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tr.SessionMS)/1000))
+		box.Footer = v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s",
+			v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tr.SessionMS)/1000))
 	}
 	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
@@ -289,9 +292,11 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	if v.s.Tree.Foreign {
 		var lines []string
 		for _, p := range []string{
-			"The member with the lowest sequence number is the elector.", "Without a master, each member publishes its log position. The elector chooses the member with the highest position.",
+			"The member with the lowest sequence number is the elector.",
+			"Without a master, each member publishes its log position. The elector chooses the member with the highest position.",
 			"The new master publishes its address. While a master exists, positions are -1 (not published).",
-			"ActiveMQ has no epochs, so it cannot fence a replaced master."} {
+			"ActiveMQ has no epochs, so it cannot fence a replaced master.",
+		} {
 			lines = append(lines, textfmt.Wrap(p, w-4)...)
 		}
 		box := component.Box{
@@ -377,8 +382,17 @@ func (v view) renderZnode(all []row, w, h int) []string {
 }
 
 func (v view) renderEpochs(w, h int) []string {
-	tb := component.Table{Columns: []component.Column{{Title: "EPOCH", Width: 5, Right: true}, {Title: "LEADER", Width: 6}, {Title: "FROM", Width: 8}, {Title: "TO", Width: 8},
-		{Title: "ENDED BY"}, {Title: "OUTAGE", Width: 8, Right: true}}, Cursor: -1}
+	tb := component.Table{
+		Columns: []component.Column{
+			{Title: "EPOCH", Width: 5, Right: true},
+			{Title: "LEADER", Width: 6},
+			{Title: "FROM", Width: 8},
+			{Title: "TO", Width: 8},
+			{Title: "ENDED BY"},
+			{Title: "OUTAGE", Width: 8, Right: true},
+		},
+		Cursor: -1,
+	}
 	for _, e := range v.s.Epochs() {
 		to, gap := "now", ""
 		if !e.To.IsZero() {
@@ -393,7 +407,10 @@ func (v view) renderEpochs(w, h int) []string {
 	if len(tb.Rows) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "  no elections yet")}
 	}
-	return component.Box{Title: v.paintTitle("epochs"), Footer: v.t.Paint(style.Dim, "[ ] step through history")}.Render(v.t, lines, w, h)
+	return component.Box{
+		Title:  v.paintTitle("epochs"),
+		Footer: v.t.Paint(style.Dim, "[ ] step through history"),
+	}.Render(v.t, lines, w, h)
 }
 
 // renderEvents draws the ZooKeeper, election and console events.

@@ -39,14 +39,26 @@ func (v view) renderClientPane(w, h int) []string {
 	if slices.ContainsFunc(v.r.Clients.Clients, func(c failover.ClientImpact) bool { return c.Uncertain }) {
 		foot = "? uncertain match  " + foot
 	}
-	box := component.Box{Title: v.t.Paint(style.Strong, "clients") + "  " + v.clientSummary(), Footer: v.t.Paint(style.Dim, foot)}
+	box := component.Box{
+		Title:  v.t.Paint(style.Strong, "clients") + "  " + v.clientSummary(),
+		Footer: v.t.Paint(style.Dim, foot),
+	}
 	return box.Render(v.t, v.clientTable(-1, w-2, h-2), w, h)
 }
 
 // clientTable draws the header and the visible clients. A cursor of -1 selects no row.
 func (v view) clientTable(cursor, w, h int) []string {
-	table := component.Table{Cursor: cursor, Focus: true, Columns: []component.Column{{Title: "CLIENT", Width: max(18, w/5)}, {Title: "DESTINATIONS"},
-		{Title: "RECONNECT", Width: 14}, {Title: "RESENT", Width: 11}, {Title: "REDELIVERED", Width: 11}}}
+	table := component.Table{
+		Cursor: cursor,
+		Focus:  true,
+		Columns: []component.Column{
+			{Title: "CLIENT", Width: max(18, w/5)},
+			{Title: "DESTINATIONS"},
+			{Title: "RECONNECT", Width: 14},
+			{Title: "RESENT", Width: 11},
+			{Title: "REDELIVERED", Width: 11},
+		},
+	}
 	if w >= 110 {
 		table.Columns = append(table.Columns, component.Column{Title: "RISKS", Width: w / 4})
 	}
@@ -59,8 +71,14 @@ func (v view) clientTable(cursor, w, h int) []string {
 		if c.Load {
 			label = v.t.Paint(style.Dim, label)
 		}
-		table.Rows = append(table.Rows, []string{label, c.Destinations(), v.t.Paint(role, c.Reconnect()), c.Resent.String(), c.Redelivered.String(),
-			v.t.Paint(style.Warn, strings.Join(c.Risks, " "))})
+		table.Rows = append(table.Rows, []string{
+			label,
+			c.Destinations(),
+			v.t.Paint(role, c.Reconnect()),
+			c.Resent.String(),
+			c.Redelivered.String(),
+			v.t.Paint(style.Warn, strings.Join(c.Risks, " ")),
+		})
 	}
 	return table.Render(v.t, w, h)
 }

@@ -24,8 +24,12 @@ const (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: screenName, Short: "failover", Help: "phases, causes and client impact of each failover", Nouns: []string{impactView},
-	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
+var Screen = page.Screen{
+	Name:  screenName,
+	Short: "failover",
+	Help:  "phases, causes and client impact of each failover",
+	Nouns: []string{impactView},
+	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 
 // Explanation describes this screen and the failover pane of the overview.

@@ -28,9 +28,20 @@ func (p *Page) render(f page.Frame) []string {
 		if p.ctx.Launched && p.ctx.ReadOnly == "" {
 			lines = append(lines[:len(lines)-1], "  To cause a failover, press x and kill the leader, or press 7 for lessons.", "")
 		}
-		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
+		return component.Box{
+			Title: t.Paint(style.Strong, "failovers"),
+			Focus: true,
+		}.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
-	v := view{Frame: f, t: t, s: f.Snap, scroll: &p.scroll, r: run, rep: report.NewFailover(run, f.Snap.Events), n: len(actualFailovers(f.Snap))}
+	v := view{
+		Frame:  f,
+		t:      t,
+		s:      f.Snap,
+		scroll: &p.scroll,
+		r:      run,
+		rep:    report.NewFailover(run, f.Snap.Events),
+		n:      len(actualFailovers(f.Snap)),
+	}
 	if p.showClients {
 		return v.renderClientDetails(p.client.At)
 	}
@@ -58,7 +69,10 @@ func (v view) renderWithClients() []string {
 	if l := v.s.Ledger; l.OK && !v.Small() {
 		line := fmt.Sprintf("confirmed %s  received %s  in doubt %s  lost %s", component.Grouped(l.Receipted), component.Grouped(l.Received), component.Grouped(l.InDoubt), v.lostText())
 		line = component.Fit(v.W-4, line+"  duplicates "+component.Grouped(l.Duplicates), line)
-		counts = component.Box{Title: v.t.Paint(style.Strong, "message counts"), Pad: true}.Render(v.t, []string{line}, v.W, 3)
+		counts = component.Box{
+			Title: v.t.Paint(style.Strong, "message counts"),
+			Pad:   true,
+		}.Render(v.t, []string{line}, v.W, 3)
 	}
 	if i := slices.IndexFunc(clients, func(c failover.ClientImpact) bool { return c.Load }); i >= 0 {
 		clients = clients[:i]
@@ -104,7 +118,15 @@ func (v view) renderBelowPhases(rest int) []string {
 
 // Chart draws the phases of a failover for use on another screen.
 func Chart(f page.Frame, r failover.Run, w, h int) []string {
-	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.NewFailover(r, f.Snap.Events), n: len(actualFailovers(f.Snap)), embedded: true}.renderPhases(w, h)
+	return view{
+		Frame:    f,
+		t:        f.Theme,
+		s:        f.Snap,
+		r:        r,
+		rep:      report.NewFailover(r, f.Snap.Events),
+		n:        len(actualFailovers(f.Snap)),
+		embedded: true,
+	}.renderPhases(w, h)
 }
 
 type view struct {
@@ -226,9 +248,12 @@ func (v view) renderMessageCounts(w, h int) []string {
 	lines := []string{v.t.Paint(style.Dim, "Message counts require the"), v.t.Paint(style.Dim, "demo's load generator.")}
 	if l.OK {
 		lines = []string{
-			component.Spread("confirmed", component.Grouped(l.Receipted), w-4), component.Spread("received", component.Grouped(l.Received), w-4),
-			component.Spread("in doubt", component.Grouped(l.InDoubt), w-4), component.Spread("duplicates", component.Grouped(l.Duplicates), w-4),
-			component.Spread("out of order", component.Grouped(l.OutOfOrder), w-4), component.Spread("confirmed but lost", v.lostText(), w-4),
+			component.Spread("confirmed", component.Grouped(l.Receipted), w-4),
+			component.Spread("received", component.Grouped(l.Received), w-4),
+			component.Spread("in doubt", component.Grouped(l.InDoubt), w-4),
+			component.Spread("duplicates", component.Grouped(l.Duplicates), w-4),
+			component.Spread("out of order", component.Grouped(l.OutOfOrder), w-4),
+			component.Spread("confirmed but lost", v.lostText(), w-4),
 		}
 		if h < 9 {
 			lines = append(lines[:4:4], lines[5])
@@ -253,7 +278,10 @@ func (v view) renderCandidates(w, h int) []string {
 	if v.rep.Rule != "" {
 		lines = append(lines, "", v.t.Paint(style.Accent, page.RuleLabel(v.rep.Rule)))
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "candidates and log positions"), Pad: true}.Render(v.t, lines, w, h)
+	return component.Box{
+		Title: v.t.Paint(style.Strong, "candidates and log positions"),
+		Pad:   true,
+	}.Render(v.t, lines, w, h)
 }
 
 func (v view) renderComparison(w, h int) []string {
@@ -269,7 +297,10 @@ func (v view) renderComparison(w, h int) []string {
 	if len(lines) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "no completed failovers")}
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "by cause") + v.t.Paint(style.Dim, "  best / median / worst"), Pad: true}.Render(v.t, lines, w, h)
+	return component.Box{
+		Title: v.t.Paint(style.Strong, "by cause") + v.t.Paint(style.Dim, "  best / median / worst"),
+		Pad:   true,
+	}.Render(v.t, lines, w, h)
 }
 
 // reasonLines returns an explanation of each phase's duration.

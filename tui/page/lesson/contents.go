@@ -20,7 +20,12 @@ func catalogOf(l *data.Lesson) []lesson.CatalogEntry {
 	}
 	var out []lesson.CatalogEntry
 	for _, b := range lesson.Catalog() {
-		out = append(out, lesson.CatalogEntry{Name: b.Name, Title: b.Title, About: b.About, Why: "lessons require a demo cluster. Run: baton lesson start " + b.Name})
+		out = append(out, lesson.CatalogEntry{
+			Name:  b.Name,
+			Title: b.Title,
+			About: b.About,
+			Why:   "lessons require a demo cluster. Run: baton lesson start " + b.Name,
+		})
 	}
 	return out
 }
@@ -105,7 +110,12 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	if audience := v.audienceLines(inner); len(audience) > 0 {
 		lines = append(append(lines, ""), audience...)
 	}
-	box := component.Box{Title: t.Paint(style.Strong, "lessons"), Right: t.Paint(style.Dim, fmt.Sprintf("%d of %d passed", passed, len(all))), Focus: true, Pad: true}
+	box := component.Box{
+		Title: t.Paint(style.Strong, "lessons"),
+		Right: t.Paint(style.Dim, fmt.Sprintf("%d of %d passed", passed, len(all))),
+		Focus: true,
+		Pad:   true,
+	}
 	return box.Render(t, lines, f.W, min(f.H, len(lines)+2))
 }
 

@@ -17,7 +17,9 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: page.LessonScreen, Help: "guided lessons",
+var Screen = page.Screen{
+	Name:      page.LessonScreen,
+	Help:      "guided lessons",
 	New:       func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 	ShowFirst: inProgress,
 }
@@ -107,22 +109,56 @@ func (p *Page) KeyMap() keymap.Map {
 	noRunner := keymap.Unless(live.Lesson != nil && lessons != nil, "this console cannot control lessons")
 	noLesson := keymap.Unless(inProgress(live), "no lesson is in progress")
 	keys := keymap.Map{
-		{Keys: []string{"enter"}, Label: "continue", Help: "start or continue the lesson", InFooter: true, Mutates: true, Disabled: noRunner, Run: p.advanceLesson},
-		{Keys: []string{"t"}, Label: "all lessons", Help: "show the lesson list or the current lesson", InFooter: true, Disabled: noLesson, Run: p.toggleContents},
-		{Keys: []string{"r"}, Label: "reveal", Help: "reveal the votes to the audience", Disabled: noRunner, Run: func() tea.Cmd {
-			lessons.Reveal()
-			return nil
-		}},
-		{Keys: []string{"h"}, Label: "hint", Help: "show or hide the hint of this step", InFooter: true, Disabled: noLesson, Run: keymap.Toggle(&p.showHint)},
+		{
+			Keys:     []string{"enter"},
+			Label:    "continue",
+			Help:     "start or continue the lesson",
+			InFooter: true,
+			Mutates:  true,
+			Disabled: noRunner,
+			Run:      p.advanceLesson,
+		},
+		{
+			Keys:     []string{"t"},
+			Label:    "all lessons",
+			Help:     "show the lesson list or the current lesson",
+			InFooter: true,
+			Disabled: noLesson,
+			Run:      p.toggleContents,
+		},
+		{
+			Keys:     []string{"r"},
+			Label:    "reveal",
+			Help:     "reveal the votes to the audience",
+			Disabled: noRunner,
+			Run: func() tea.Cmd {
+				lessons.Reveal()
+				return nil
+			},
+		},
+		{
+			Keys:     []string{"h"},
+			Label:    "hint",
+			Help:     "show or hide the hint of this step",
+			InFooter: true,
+			Disabled: noLesson,
+			Run:      keymap.Toggle(&p.showHint),
+		},
 	}
 	if noRunner == "" && p.lessonToStart(live) != "" {
 		keys[0].FooterLabel = "start"
 	}
 	for i, key := range []string{"a", "b", "c", "d"} {
-		keys = append(keys, keymap.Binding{Keys: []string{key}, Label: "answer " + key, Help: "choose answer " + key, Disabled: noRunner, Run: func() tea.Cmd {
-			lessons.Guess(i)
-			return nil
-		}})
+		keys = append(keys, keymap.Binding{
+			Keys:     []string{key},
+			Label:    "answer " + key,
+			Help:     "choose answer " + key,
+			Disabled: noRunner,
+			Run: func() tea.Cmd {
+				lessons.Guess(i)
+				return nil
+			},
+		})
 	}
 	return keys
 }
@@ -183,4 +219,6 @@ func (p *Page) lessonToStart(s *data.Snapshot) string {
 	return ""
 }
 
-func (p *Page) showsContents(l *data.Lesson) bool { return l == nil || l.Name == "" || p.contentsOpen }
+func (p *Page) showsContents(l *data.Lesson) bool {
+	return l == nil || l.Name == "" || p.contentsOpen
+}

@@ -34,11 +34,15 @@ func (f *fakeRunner) record(call string) error {
 	return f.err
 }
 
-func (f *fakeRunner) Guess(choice int)                           { _ = f.record(fmt.Sprint("guess ", choice)) }
-func (f *fakeRunner) Next()                                      { _ = f.record("next") }
-func (f *fakeRunner) Reveal()                                    { _ = f.record("reveal") }
-func (f *fakeRunner) Act(context.Context) error                  { return f.record("act") }
-func (f *fakeRunner) Start(_ context.Context, name string) error { return f.record("start " + name) }
+func (f *fakeRunner) Guess(choice int) {
+	_ = f.record(fmt.Sprint("guess ", choice))
+}
+func (f *fakeRunner) Next()                     { _ = f.record("next") }
+func (f *fakeRunner) Reveal()                   { _ = f.record("reveal") }
+func (f *fakeRunner) Act(context.Context) error { return f.record("act") }
+func (f *fakeRunner) Start(_ context.Context, name string) error {
+	return f.record("start " + name)
+}
 
 func TestKeysControlLesson(t *testing.T) {
 	d := pagetest.New(t, Screen, "lesson", 80, 24)
@@ -109,7 +113,12 @@ func TestEveryStepFitsBelowTheDiagram(t *testing.T) {
 			} {
 				advance()
 				for _, hint := range []bool{false, true} {
-					lines := view{Page: &Page{showHint: hint}, Frame: frame, t: frame.Theme, l: l}.stepLines(width, rows+2)
+					lines := view{
+						Page:  &Page{showHint: hint},
+						Frame: frame,
+						t:     frame.Theme,
+						l:     l,
+					}.stepLines(width, rows+2)
 					assert.LessOrEqual(t, len(lines), rows, "%s, stage %d:\n%s", book.Name, stage, strings.Join(lines, "\n"))
 				}
 			}

@@ -51,7 +51,13 @@ func (p *Page) allLines(s *data.Snapshot) []line {
 func mergeLines(s *data.Snapshot) []line {
 	out := make([]line, 0, len(s.Logs)+16)
 	for _, l := range s.Logs {
-		out = append(out, line{at: l.At, seq: l.Seq, source: l.Source, level: l.Level, text: l.Text})
+		out = append(out, line{
+			at:     l.At,
+			seq:    l.Seq,
+			source: l.Source,
+			level:  l.Level,
+			text:   l.Text,
+		})
 	}
 	for i, e := range s.Events {
 		if len(s.Logs) > 0 && e.Kind != data.KindConsole && !strings.HasPrefix(e.Kind, "demo.") {
@@ -61,11 +67,21 @@ func mergeLines(s *data.Snapshot) []line {
 		if command := e.Fields[data.FieldCommand]; command != "" {
 			text += "   (" + command + ")"
 		}
-		out = append(out, line{at: e.At, seq: uint64(i), source: cmp.Or(e.Node, "console"), level: levelOf(e.Kind), text: text})
+		out = append(out, line{
+			at:     e.At,
+			seq:    uint64(i),
+			source: cmp.Or(e.Node, "console"),
+			level:  levelOf(e.Kind),
+			text:   text,
+		})
 	}
 	for _, r := range s.Failovers {
 		if r.Served() {
-			out = append(out, line{at: r.Fault.Add(r.Outage()), separator: true, text: fmt.Sprintf("failover #%d (%s) complete, %s", r.ID, r.Cause, textfmt.Duration(r.Outage()))})
+			out = append(out, line{
+				at:        r.Fault.Add(r.Outage()),
+				separator: true,
+				text:      fmt.Sprintf("failover #%d (%s) complete, %s", r.ID, r.Cause, textfmt.Duration(r.Outage())),
+			})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b line) int { return a.at.Compare(b.at) })

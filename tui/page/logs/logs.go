@@ -17,7 +17,9 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: page.LogsScreen, Help: "merged logs of all processes",
+var Screen = page.Screen{
+	Name:  page.LogsScreen,
+	Help:  "merged logs of all processes",
 	Nouns: []string{"event", "error"},
 	New: func(ctx *page.Context) page.Page {
 		return &Page{ctx: ctx, minLevel: slices.Index(levels, data.LevelInfo)}
@@ -74,16 +76,46 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
 	return keymap.Map{
-		{Keys: []string{"f"}, Label: "follow", Help: "pause or resume automatic scrolling", InFooter: true, Run: p.toggleFollow},
-		{Keys: []string{"v"}, Label: "level", Help: "change the minimum log level", InFooter: true, Run: p.cycleLevel},
-		{Keys: []string{"w"}, Label: "wrap", Help: "wrap or truncate long lines", InFooter: true, Run: keymap.Toggle(&p.wrap)},
-		{Keys: []string{"d"}, Label: "details", Help: "show or hide the selected node's details", InFooter: true, Run: p.toggleDetails},
+		{
+			Keys:     []string{"f"},
+			Label:    "follow",
+			Help:     "pause or resume automatic scrolling",
+			InFooter: true,
+			Run:      p.toggleFollow,
+		},
+		{
+			Keys:     []string{"v"},
+			Label:    "level",
+			Help:     "change the minimum log level",
+			InFooter: true,
+			Run:      p.cycleLevel,
+		},
+		{
+			Keys:     []string{"w"},
+			Label:    "wrap",
+			Help:     "wrap or truncate long lines",
+			InFooter: true,
+			Run:      keymap.Toggle(&p.wrap),
+		},
+		{
+			Keys:     []string{"d"},
+			Label:    "details",
+			Help:     "show or hide the selected node's details",
+			InFooter: true,
+			Run:      p.toggleDetails,
+		},
 	}
 }
 
 // State implements [page.Page].
 func (p *Page) State() page.State {
-	s := page.State{Title: "logs", Explanation: explanation, Filterable: true, Filter: p.filter.String(), Selection: p.selectedLine}
+	s := page.State{
+		Title:       "logs",
+		Explanation: explanation,
+		Filterable:  true,
+		Filter:      p.filter.String(),
+		Selection:   p.selectedLine,
+	}
 	if p.ctx.Snap.NodeByID(p.logSource) != nil {
 		s.Node = p.logSource
 	}

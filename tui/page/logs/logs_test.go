@@ -19,7 +19,12 @@ func TestGolden(t *testing.T) {
 func TestEventsOfTheDemoAreListed(t *testing.T) {
 	d := pagetest.New(t, Screen, "two-failovers", 140, 40)
 	s := d.Context.Snap
-	s.Events = append(s.Events, adminapi.Event{At: s.At, Node: "n1", Kind: "demo.no_limit", Text: "n1 catches up at full speed"})
+	s.Events = append(s.Events, adminapi.Event{
+		At:   s.At,
+		Node: "n1",
+		Kind: "demo.no_limit",
+		Text: "n1 catches up at full speed",
+	})
 	s.EventsTotal++
 	require.Contains(t, d.View(), "n1 catches up at full speed")
 }

@@ -50,7 +50,8 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 	p := st.Positions
 	pr := st.Process
 	z := st.ZooKeeper
-	session := fmt.Sprintf("session %s, timeout %s, server %s, znode %s", z.SessionID, textfmt.Duration(time.Duration(z.TimeoutMS)*time.Millisecond), z.Server, z.Eid)
+	session := fmt.Sprintf("session %s, timeout %s, server %s, znode %s",
+		z.SessionID, textfmt.Duration(time.Duration(z.TimeoutMS)*time.Millisecond), z.Server, z.Eid)
 	if !z.Connected {
 		session = "not connected"
 	}
@@ -59,11 +60,20 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 		cpu = fmt.Sprintf(", %.0f%% CPU", n.CPU)
 	}
 	out := [][2]string{
-		{"process", fmt.Sprintf("pid %d since %s, %s of memory%s, %d goroutines", st.PID, st.StartedAt.In(f.Snap.At.Location()).Format("Jan 02 15:04:05"), component.Bytes(float64(pr.RSSBytes)), cpu, pr.Goroutines)},
+		{
+			"process",
+			fmt.Sprintf("pid %d since %s, %s of memory%s, %d goroutines", st.PID, st.StartedAt.In(f.Snap.At.Location()).Format("Jan 02 15:04:05"), component.Bytes(float64(pr.RSSBytes)), cpu, pr.Goroutines),
+		},
 		{"addresses", describeAddresses(st.Addresses, n.Admin)},
 		{"epoch", fmt.Sprintf("%d, sealed %d; leader %s, sync %s", st.Epoch, st.Sealed, st.Leader, st.Sync)},
-		{"log", fmt.Sprintf("from %s to %s; on disk to %s, committed to %s, applied to %s", component.Grouped(p.Start), component.Grouped(p.Append), component.Grouped(p.Flush), component.Grouped(p.Commit), component.Grouped(p.Applied))},
-		{"disk", fmt.Sprintf("store %s, free %s of %s", component.Bytes(float64(pr.StoreBytes)), component.Bytes(float64(pr.DiskFree)), component.Bytes(float64(pr.DiskTotal)))},
+		{
+			"log",
+			fmt.Sprintf("from %s to %s; on disk to %s, committed to %s, applied to %s", component.Grouped(p.Start), component.Grouped(p.Append), component.Grouped(p.Flush), component.Grouped(p.Commit), component.Grouped(p.Applied)),
+		},
+		{
+			"disk",
+			fmt.Sprintf("store %s, free %s of %s", component.Bytes(float64(pr.StoreBytes)), component.Bytes(float64(pr.DiskFree)), component.Bytes(float64(pr.DiskTotal))),
+		},
 		{"zookeeper", session},
 	}
 	if l := st.Link; l != nil && !n.State.Leads() {
@@ -78,7 +88,10 @@ func nodeFields(f page.Frame, n *data.Node) [][2]string {
 		out = append(out, [2]string{"link", link})
 	}
 	if n.State.Leads() {
-		out = append(out, [2]string{"clients", textfmt.Count(st.Clients.Connections, "connection") + ", " + textfmt.Count(st.Clients.Subscriptions, "subscription")})
+		out = append(out, [2]string{
+			"clients",
+			textfmt.Count(st.Clients.Connections, "connection") + ", " + textfmt.Count(st.Clients.Subscriptions, "subscription"),
+		})
 	}
 	return out
 }

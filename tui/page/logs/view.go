@@ -44,7 +44,13 @@ func (p *Page) render(f page.Frame) []string {
 	if len(f.Snap.Logs) == 0 {
 		foot = "events only; log files are on each host"
 	}
-	box := component.Box{Title: title, Right: right, Footer: t.Paint(style.Dim, foot), Focus: true, Pad: true}
+	box := component.Box{
+		Title:  title,
+		Right:  right,
+		Footer: t.Paint(style.Dim, foot),
+		Focus:  true,
+		Pad:    true,
+	}
 	return append(head, box.Render(t, p.renderLines(f, lines, box.Inner(f.W), f.H-2), f.W, f.H)...)
 }
 

@@ -24,7 +24,10 @@ func (p *Page) hint(f page.Frame) string {
 		if p.ctx.Live.Playback != nil {
 			return keys
 		}
-		return component.FitSpread(f.W, [2]string{keys, "press " + key("esc") + " to return to the live view "}, [2]string{keys, key("esc") + " live "})
+		return component.FitSpread(f.W, [2]string{
+			keys,
+			"press " + key("esc") + " to return to the live view ",
+		}, [2]string{keys, key("esc") + " live "})
 	}
 	warnings := securityWarnings(f.Snap)
 	if warnings != "" {
@@ -110,5 +113,7 @@ func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 const actionDelay = 4 * time.Second
 
 func hasRecentAction(s *data.Snapshot) bool {
-	return slices.ContainsFunc(s.Events, func(e adminapi.Event) bool { return e.Kind == data.KindConsole && s.At.Sub(e.At) < actionDelay })
+	return slices.ContainsFunc(s.Events, func(e adminapi.Event) bool {
+		return e.Kind == data.KindConsole && s.At.Sub(e.At) < actionDelay
+	})
 }

@@ -29,9 +29,14 @@ const (
 const problemsView = "problem"
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "overview", Help: "problems, nodes, lag, queues and events",
-	Nouns: []string{problemsView, "alert", "alarm", "warning", "health", "status", "node", "broker", "member", "follower", "process", "disk", "load", "cluster", "home"},
-	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx, queues: queuelist.NewBrief()} },
+var Screen = page.Screen{
+	Name: "overview",
+	Help: "problems, nodes, lag, queues and events",
+	Nouns: []string{
+		problemsView, "alert", "alarm", "warning", "health", "status", "node", "broker",
+		"member", "follower", "process", "disk", "load", "cluster", "home",
+	},
+	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx, queues: queuelist.NewBrief()} },
 }
 
 var explanations = []dialog.Explanation{
@@ -221,7 +226,9 @@ func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 
 func (p *Page) nextPane(f page.Frame, step int) {
 	all := tabStops(f)
-	at := slices.IndexFunc(all, func(r tabStop) bool { return r.kind == p.focusedPane && (r.kind != paneNode || r.node == p.node) })
+	at := slices.IndexFunc(all, func(r tabStop) bool {
+		return r.kind == p.focusedPane && (r.kind != paneNode || r.node == p.node)
+	})
 	to := all[page.Cycle(max(0, at), step, len(all))]
 	p.focusedPane = to.kind
 	if to.kind == paneNode {

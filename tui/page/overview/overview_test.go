@@ -18,7 +18,10 @@ import (
 )
 
 func TestGolden(t *testing.T) {
-	for _, state := range []string{"healthy", "catching-up", "failover", "failed-over", "no-quorum", "zk-down", "paused", "stale", "attached", "starting", "empty", "partitioned", "one-node", "five-nodes"} {
+	for _, state := range []string{
+		"healthy", "catching-up", "failover", "failed-over", "no-quorum", "zk-down", "paused",
+		"stale", "attached", "starting", "empty", "partitioned", "one-node", "five-nodes",
+	} {
 		pagetest.GoldenSizes(t, Screen, state, state)
 	}
 	pagetest.GoldenSizes(t, Screen, "activemq", "activemq")

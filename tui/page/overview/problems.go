@@ -96,8 +96,12 @@ func (v view) problemsPane(rows []problemRow, w, h int) []string {
 		return nil
 	}
 	list := v.s.Problems
-	box := component.Box{Title: v.paintTitle("problems") + fmt.Sprintf(" %d", problem.Total(list)), Focus: v.hasFocus(paneProblems),
-		Alarm: page.SeverityRole(list[0].Severity), Footer: v.t.Paint(style.Dim, "! select")}
+	box := component.Box{
+		Title:  v.paintTitle("problems") + fmt.Sprintf(" %d", problem.Total(list)),
+		Focus:  v.hasFocus(paneProblems),
+		Alarm:  page.SeverityRole(list[0].Severity),
+		Footer: v.t.Paint(style.Dim, "! select"),
+	}
 	if box.Focus {
 		box.Footer = v.t.Paint(style.Dim, "enter cause and remedy")
 	}

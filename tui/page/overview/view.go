@@ -141,7 +141,11 @@ func (v view) messageCounts() []string {
 	for _, c := range []struct {
 		name string
 		n    uint64
-	}{{"in doubt", l.InDoubt}, {"out of order", l.OutOfOrder}, {"duplicates", l.Duplicates}} {
+	}{
+		{"in doubt", l.InDoubt},
+		{"out of order", l.OutOfOrder},
+		{"duplicates", l.Duplicates},
+	} {
 		if c.n > 0 {
 			parts = append(parts, t.Paint(style.Dim, c.name+" "+component.Grouped(c.n)))
 		}

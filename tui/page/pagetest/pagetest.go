@@ -94,9 +94,18 @@ func New(t *testing.T, screen page.Screen, state string, w, h int) *Driver {
 	t.Helper()
 	snap := tuitest.MustState(state)
 	ctx := &page.Context{
-		Frame: page.Frame{Snap: snap, Now: snap.At, Theme: style.New(style.Plain, false, false), W: w, H: h - 3,
-			Hints: page.Hints{ActionMenu: "x", Replay: "A"}},
-		Live: snap, Screen: screen.Name, Base: context.Background(), Launched: snap.Launched,
+		Frame: page.Frame{
+			Snap:  snap,
+			Now:   snap.At,
+			Theme: style.New(style.Plain, false, false),
+			W:     w,
+			H:     h - 3,
+			Hints: page.Hints{ActionMenu: "x", Replay: "A"},
+		},
+		Live:     snap,
+		Screen:   screen.Name,
+		Base:     context.Background(),
+		Launched: snap.Launched,
 	}
 	if !snap.Launched {
 		ctx.ReadOnly, ctx.Hints.ActionMenu = "read only", ""

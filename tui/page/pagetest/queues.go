@@ -23,12 +23,28 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 		return adminapi.Page{}, s.Err
 	}
 	at := time.Date(2026, 5, 14, 12, 40, 0, 0, time.UTC)
-	bodies := []string{`{"order":88121,"sku":"A-17","qty":2,"customer":"東京-0042"}`, "plain words that are too long for the column", "", "<b>not markup</b>"}
+	bodies := []string{
+		`{"order":88121,"sku":"A-17","qty":2,"customer":"東京-0042"}`,
+		"plain words that are too long for the column",
+		"",
+		"<b>not markup</b>",
+	}
 	p := adminapi.Page{Next: "4-1047009"}
 	for i, body := range bodies {
-		m := adminapi.Message{Ref: fmt.Sprintf("4-%d", 1_047_006+i), ID: fmt.Sprintf("n1-1-%d", i), Priority: 4, Sequence: uint64(1_047_006 + i), Position: uint64(1_040_000 + 100_000*i),
-			Timestamp: adminapi.UnixMilli(at.Add(time.Duration(i) * time.Second).UnixMilli()), Persistent: true, Pending: i == 1, Redeliveries: uint32(i), Text: body, BodySize: len(body),
-			Headers: []adminapi.Header{{Name: "content-type", Value: "application/json"}}}
+		m := adminapi.Message{
+			Ref:          fmt.Sprintf("4-%d", 1_047_006+i),
+			ID:           fmt.Sprintf("n1-1-%d", i),
+			Priority:     4,
+			Sequence:     uint64(1_047_006 + i),
+			Position:     uint64(1_040_000 + 100_000*i),
+			Timestamp:    adminapi.UnixMilli(at.Add(time.Duration(i) * time.Second).UnixMilli()),
+			Persistent:   true,
+			Pending:      i == 1,
+			Redeliveries: uint32(i),
+			Text:         body,
+			BodySize:     len(body),
+			Headers:      []adminapi.Header{{Name: "content-type", Value: "application/json"}},
+		}
 		if body == "" {
 			m.Body = []byte{0, 1, 2, 0xff, 0x1b}
 			m.BodySize = 401
@@ -37,7 +53,10 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 		if queue == "DLQ" { // one page of dead letters
 			p.Next = ""
 			m.Headers = append(m.Headers, adminapi.Header{Name: deadletter.HeaderOrigin, Value: "/queue/payments"},
-				adminapi.Header{Name: deadletter.HeaderCause, Value: "redelivery limit (6) exceeded; last failure: NACK from pay-1"},
+				adminapi.Header{
+					Name:  deadletter.HeaderCause,
+					Value: "redelivery limit (6) exceeded; last failure: NACK from pay-1",
+				},
 				adminapi.Header{Name: deadletter.HeaderKind, Value: string(deadletter.RedeliveryLimit)},
 				adminapi.Header{Name: deadletter.HeaderReason, Value: "redelivery limit (6): NACK from pay-1"})
 		}
@@ -59,7 +78,13 @@ func (s *Queues) Purge(_ context.Context, queue string, refs []string) (adminapi
 		return adminapi.Progress{Done: uint64(len(refs)), Total: uint64(len(refs)), Finished: true}, s.Err
 	}
 	s.Calls = append(s.Calls, "purge "+queue)
-	return adminapi.Progress{Done: 1203, Kept: 1, Total: 1204, Why: "some messages are delivered but unacknowledged", Finished: true}, s.Err
+	return adminapi.Progress{
+		Done:     1203,
+		Kept:     1,
+		Total:    1204,
+		Why:      "some messages are delivered but unacknowledged",
+		Finished: true,
+	}, s.Err
 }
 
 // Pause implements [page.Queues].
@@ -73,14 +98,63 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 	s.Calls = append(s.Calls, "clients "+queue)
 	since := time.Date(2026, 5, 14, 9, 10, 11, 0, time.UTC)
 	return []adminapi.Connection{
-		{ID: 3, Address: "10.0.0.7:40100", Name: "shop", Protocol: "STOMP 1.2", Since: since, Sent: 91_003, InRate: 50,
-			Activity: adminapi.Activity{SendsTo: []string{"/queue/orders"}, Unconfirmed: 91_003, WithoutDedupID: 91_003}},
-		{ID: 7, Address: "10.0.0.9:51002", ClientID: "billing-2", Protocol: "STOMP 1.1", Since: since, Delivered: 4711, OutRate: 12.5, Unacked: 25, UnackedMS: 3_725_000, Unread: 70_000, Subscriptions: 7,
-			Activity:  adminapi.Activity{BrokerHeartbeatMS: 2000, ClientHeartbeats: true, ReceivesFrom: []string{"/queue/orders", "/topic/news"}},
-			Consumers: []adminapi.Consumer{{ID: "1", Destination: "/queue/orders", Ack: "individual", Prefetch: 25, Unacked: 25, Selector: "region = 'eu'"}, {Destination: "/topic/news", Ack: "auto", Prefetch: 32766}}},
-		{ID: 8, Address: "10.0.0.9:51004", Protocol: "STOMP 1.2", Since: since, Subscriptions: 1,
-			Activity:  adminapi.Activity{BrokerHeartbeatMS: 2000, ClientHeartbeats: true, ReceivesFrom: []string{"/queue/orders"}, AutoAck: true},
-			Consumers: []adminapi.Consumer{{Destination: "/queue/orders", Ack: "auto", Prefetch: 1}}},
+		{
+			ID:       3,
+			Address:  "10.0.0.7:40100",
+			Name:     "shop",
+			Protocol: "STOMP 1.2",
+			Since:    since,
+			Sent:     91_003,
+			InRate:   50,
+			Activity: adminapi.Activity{
+				SendsTo:        []string{"/queue/orders"},
+				Unconfirmed:    91_003,
+				WithoutDedupID: 91_003,
+			},
+		},
+		{
+			ID:            7,
+			Address:       "10.0.0.9:51002",
+			ClientID:      "billing-2",
+			Protocol:      "STOMP 1.1",
+			Since:         since,
+			Delivered:     4711,
+			OutRate:       12.5,
+			Unacked:       25,
+			UnackedMS:     3_725_000,
+			Unread:        70_000,
+			Subscriptions: 7,
+			Activity: adminapi.Activity{
+				BrokerHeartbeatMS: 2000,
+				ClientHeartbeats:  true,
+				ReceivesFrom:      []string{"/queue/orders", "/topic/news"},
+			},
+			Consumers: []adminapi.Consumer{
+				{
+					ID:          "1",
+					Destination: "/queue/orders",
+					Ack:         "individual",
+					Prefetch:    25,
+					Unacked:     25,
+					Selector:    "region = 'eu'",
+				},
+				{Destination: "/topic/news", Ack: "auto", Prefetch: 32766},
+			},
+		},
+		{
+			ID:            8,
+			Address:       "10.0.0.9:51004",
+			Protocol:      "STOMP 1.2",
+			Since:         since,
+			Subscriptions: 1,
+			Activity: adminapi.Activity{
+				BrokerHeartbeatMS: 2000,
+				ClientHeartbeats:  true,
+				ReceivesFrom:      []string{"/queue/orders"},
+				AutoAck:           true,
+			},
+			Consumers: []adminapi.Consumer{{Destination: "/queue/orders", Ack: "auto", Prefetch: 1}},
+		},
 	}, s.Err
 }
 
@@ -100,11 +174,32 @@ func (s *Queues) MoveMessages(_ context.Context, queue string, m adminapi.Move) 
 func (s *Queues) Schedules(_ context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
 	at := time.Date(2026, 5, 14, 12, 50, 0, 0, time.UTC)
 	p := adminapi.SchedulePage{Schedules: []adminapi.Schedule{
-		{ID: "n1-1-3", Destination: "/queue/orders", Next: adminapi.UnixMilli(at.UnixMilli()), Period: 1500, Repeat: -1, BodySize: 4, Text: "tick"},
-		{ID: "n1-1-4", Destination: "/queue/orders,/topic/audit", Next: adminapi.UnixMilli(at.Add(15 * time.Hour).UnixMilli()), Cron: "50 3 * * *", BodySize: 3, Body: []byte{0, 1, 2}},
+		{
+			ID:          "n1-1-3",
+			Destination: "/queue/orders",
+			Next:        adminapi.UnixMilli(at.UnixMilli()),
+			Period:      1500,
+			Repeat:      -1,
+			BodySize:    4,
+			Text:        "tick",
+		},
+		{
+			ID:          "n1-1-4",
+			Destination: "/queue/orders,/topic/audit",
+			Next:        adminapi.UnixMilli(at.Add(15 * time.Hour).UnixMilli()),
+			Cron:        "50 3 * * *",
+			BodySize:    3,
+			Body:        []byte{0, 1, 2},
+		},
 	}}
 	if l.Queue == "" {
-		p.Schedules = append(p.Schedules, adminapi.Schedule{ID: "n1-1-5", Destination: "/topic/news", Next: adminapi.UnixMilli(at.AddDate(1, 0, 0).UnixMilli()), BodySize: 16, Text: "later \x1b[2J today"})
+		p.Schedules = append(p.Schedules, adminapi.Schedule{
+			ID:          "n1-1-5",
+			Destination: "/topic/news",
+			Next:        adminapi.UnixMilli(at.AddDate(1, 0, 0).UnixMilli()),
+			BodySize:    16,
+			Text:        "later \x1b[2J today",
+		})
 	}
 	return p, s.Err
 }
@@ -120,10 +215,40 @@ func (s *Queues) Topics(context.Context) ([]adminapi.Topic, error) {
 	at := time.Date(2026, 5, 14, 12, 40, 0, 0, time.UTC)
 	return []adminapi.Topic{
 		{Name: "news", Published: 12},
-		{Name: "prices.>", Wildcard: true, Subscribers: 1, Backlog: 1000, Subscriptions: []adminapi.TopicSubscription{{Client: "ticker\x1b[2J", Connected: true, Backlog: 1000, Dropped: 4711}}},
-		{Name: "prices.eur", Subscribers: 1, Durable: 1, Backlog: 10_200, Published: 9200, Delivered: 3489, InRate: 50, OutRate: 12.5, Dropped: 4711,
-			LastDrop:      &adminapi.TopicDrop{At: at, Subscriber: "ticker\x1b[2J", Reason: "the subscriber's backlog is full"},
-			Subscriptions: []adminapi.TopicSubscription{{Client: "archive", Durable: "all", Selector: "price > 0", Backlog: 9200}}},
+		{
+			Name:        "prices.>",
+			Wildcard:    true,
+			Subscribers: 1,
+			Backlog:     1000,
+			Subscriptions: []adminapi.TopicSubscription{{
+				Client:    "ticker\x1b[2J",
+				Connected: true,
+				Backlog:   1000,
+				Dropped:   4711,
+			}},
+		},
+		{
+			Name:        "prices.eur",
+			Subscribers: 1,
+			Durable:     1,
+			Backlog:     10_200,
+			Published:   9200,
+			Delivered:   3489,
+			InRate:      50,
+			OutRate:     12.5,
+			Dropped:     4711,
+			LastDrop: &adminapi.TopicDrop{
+				At:         at,
+				Subscriber: "ticker\x1b[2J",
+				Reason:     "the subscriber's backlog is full",
+			},
+			Subscriptions: []adminapi.TopicSubscription{{
+				Client:   "archive",
+				Durable:  "all",
+				Selector: "price > 0",
+				Backlog:  9200,
+			}},
+		},
 	}, s.Err
 }
 
@@ -131,6 +256,16 @@ func (s *Queues) Topics(context.Context) ([]adminapi.Topic, error) {
 func (s *Queues) Trace(context.Context) (trace.Trace, error) {
 	s.Calls = append(s.Calls, "trace")
 	ms := time.Millisecond
-	return trace.Trace{ID: "n1-1-12", Position: 1_048_210, Steps: []trace.Step{{What: "sent"}, {At: ms, What: "written to the log", Node: "n1"}, {At: 2 * ms, What: "synced to disk", Node: "n2"},
-		{At: 3 * ms, What: "confirmed to the producer"}, {At: -1, What: "synced to disk", Node: "n3"}, {At: 9 * ms, What: "delivered to the consumer"}}}, s.Err
+	return trace.Trace{
+		ID:       "n1-1-12",
+		Position: 1_048_210,
+		Steps: []trace.Step{
+			{What: "sent"},
+			{At: ms, What: "written to the log", Node: "n1"},
+			{At: 2 * ms, What: "synced to disk", Node: "n2"},
+			{At: 3 * ms, What: "confirmed to the producer"},
+			{At: -1, What: "synced to disk", Node: "n3"},
+			{At: 9 * ms, What: "delivered to the consumer"},
+		},
+	}, s.Err
 }

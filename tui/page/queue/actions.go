@@ -57,18 +57,23 @@ func (p *Page) startChange(change func(context.Context, page.Queues) (string, er
 }
 
 func (p *Page) promptSearch() tea.Cmd {
-	return p.ctx.OpenDialog(&dialog.Prompt{Title: "search in " + p.name, Input: dialog.NewInput(p.search, maxInputLength),
-		Text: "Enter text to find in the ID, headers or body. To use a selector, type = first, for example: =amount > 100. Leave empty to show all messages.",
+	return p.ctx.OpenDialog(&dialog.Prompt{
+		Title: "search in " + p.name,
+		Input: dialog.NewInput(p.search, maxInputLength),
+		Text:  "Enter text to find in the ID, headers or body. To use a selector, type = first, for example: =amount > 100. Leave empty to show all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			p.search = strings.TrimSpace(text)
 			return p.loadPage([]string{""})
-		}})
+		},
+	})
 }
 
 func (p *Page) promptPublish() tea.Cmd {
 	name := p.name
-	return p.ctx.OpenDialog(&dialog.Prompt{Title: "publish to " + name, Input: dialog.NewInput("", maxPublishLength),
-		Text: "Enter the message body. The message is persistent.",
+	return p.ctx.OpenDialog(&dialog.Prompt{
+		Title: "publish to " + name,
+		Input: dialog.NewInput("", maxPublishLength),
+		Text:  "Enter the message body. The message is persistent.",
 		OnSubmit: func(text string) tea.Cmd {
 			if text == "" {
 				return p.ctx.Status.Info("not published: the message body is empty")
@@ -77,7 +82,8 @@ func (p *Page) promptPublish() tea.Cmd {
 				id, err := q.Publish(ctx, name, text)
 				return "published " + id, err
 			})
-		}})
+		},
+	})
 }
 
 func (p *Page) promptMove() tea.Cmd {
@@ -85,8 +91,10 @@ func (p *Page) promptMove() tea.Cmd {
 	if len(refs) == 0 {
 		return p.ctx.Status.Info("no message is selected to move")
 	}
-	return p.ctx.OpenDialog(&dialog.Prompt{Title: "move " + textfmt.Count(len(refs), "message") + " from " + name, Input: dialog.NewInput("", maxInputLength),
-		Text: "Enter the target queue, such as /queue/orders. Leave empty to return dead letters to their original queues. Type * first to move all messages.",
+	return p.ctx.OpenDialog(&dialog.Prompt{
+		Title: "move " + textfmt.Count(len(refs), "message") + " from " + name,
+		Input: dialog.NewInput("", maxInputLength),
+		Text:  "Enter the target queue, such as /queue/orders. Leave empty to return dead letters to their original queues. Type * first to move all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			move := adminapi.Move{Refs: refs}
 			if rest, all := strings.CutPrefix(text, "*"); all {
@@ -105,7 +113,8 @@ func (p *Page) promptMove() tea.Cmd {
 					"This includes the messages that a search or a group hides."}, name, start)
 			}
 			return start()
-		}})
+		},
+	})
 }
 
 func (p *Page) confirmDelete() tea.Cmd {
@@ -164,7 +173,10 @@ func (p *Page) togglePause() tea.Cmd {
 	if paused || p.ctx.Launched {
 		return toggle()
 	}
-	return p.ctx.Confirm("pause "+name, []string{"Consumers receive no messages from this queue until you resume it.", "Producers can still send, so the queue grows."}, name, toggle)
+	return p.ctx.Confirm("pause "+name, []string{
+		"Consumers receive no messages from this queue until you resume it.",
+		"Producers can still send, so the queue grows.",
+	}, name, toggle)
 }
 
 // saveMessages fetches the selected messages and saves them as JSON lines. It saves nothing if a

@@ -55,17 +55,48 @@ type triage struct {
 // deadLetterKeys returns the bindings for the list of groups, or the additional bindings for the
 // message list.
 func (p *Page) deadLetterKeys() keymap.Map {
-	retry := keymap.Binding{Keys: []string{"R"}, Label: "retry group", Help: "move the group to its original queue", InFooter: true, Mutates: true, Run: p.confirmRetry}
+	retry := keymap.Binding{
+		Keys:     []string{"R"},
+		Label:    "retry group",
+		Help:     "move the group to its original queue",
+		InFooter: true,
+		Mutates:  true,
+		Run:      p.confirmRetry,
+	}
 	back := keymap.Binding{Keys: []string{"esc"}, Label: "back", Help: "return to the previous list", Run: p.openGroups}
-	groups := keymap.Binding{Keys: []string{"o"}, Label: "groups", Help: "count dead letters by origin and reason", InFooter: p.hasDeadLetters(), Run: p.openGroups}
+	groups := keymap.Binding{
+		Keys:     []string{"o"},
+		Label:    "groups",
+		Help:     "count dead letters by origin and reason",
+		InFooter: p.hasDeadLetters(),
+		Run:      p.openGroups,
+	}
 	switch {
 	case p.showGroups:
 		back.Run = func() tea.Cmd { return p.browseGroup(nil) }
 		keys := keymap.Map{
-			{Keys: []string{"enter"}, Label: "browse", Help: "list the messages of the group", InFooter: true, Run: func() tea.Cmd { return p.browseGroup(p.selectedGroup()) }},
+			{
+				Keys:     []string{"enter"},
+				Label:    "browse",
+				Help:     "list the messages of the group",
+				InFooter: true,
+				Run:      func() tea.Cmd { return p.browseGroup(p.selectedGroup()) },
+			},
 			retry,
-			{Keys: []string{"o"}, Label: "all messages", Help: "list the messages of all groups", InFooter: true, Run: back.Run},
-			{Keys: []string{"r"}, Label: "refresh", Help: "count the dead letters again", InFooter: true, Run: p.countGroups},
+			{
+				Keys:     []string{"o"},
+				Label:    "all messages",
+				Help:     "list the messages of all groups",
+				InFooter: true,
+				Run:      back.Run,
+			},
+			{
+				Keys:     []string{"r"},
+				Label:    "refresh",
+				Help:     "count the dead letters again",
+				InFooter: true,
+				Run:      p.countGroups,
+			},
 		}
 		if p.fromList {
 			keys = append(keys, back)
@@ -80,7 +111,9 @@ func (p *Page) deadLetterKeys() keymap.Map {
 // hasDeadLetters reports whether the current page has a dead letter from another destination. A
 // retried message keeps its failure cause, but does not count.
 func (p *Page) hasDeadLetters() bool {
-	return slices.ContainsFunc(p.letters, func(l deadletter.Letter) bool { return l.Kind != deadletter.Unknown && escape.Name(l.Origin) != p.name })
+	return slices.ContainsFunc(p.letters, func(l deadletter.Letter) bool {
+		return l.Kind != deadletter.Unknown && escape.Name(l.Origin) != p.name
+	})
 }
 
 // openGroups shows the groups, with the cursor on the group of the selected message.
@@ -166,7 +199,9 @@ func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
 	p.wanted = deadletter.Filter{}
 	p.groupCursor.At = max(0, min(p.groupCursor.At, len(groups)-1))
 	if p.linkedOrigin != "" && len(groups) > 0 && groups[p.groupCursor.At].Origin != p.linkedOrigin {
-		p.groupCursor.At = slices.IndexFunc(groups, func(g *deadletter.Group) bool { return g.Origin == p.linkedOrigin })
+		p.groupCursor.At = slices.IndexFunc(groups, func(g *deadletter.Group) bool {
+			return g.Origin == p.linkedOrigin
+		})
 	}
 }
 
@@ -225,10 +260,23 @@ func (v view) renderGroups(w, h int) []string {
 	}
 	rows := min(len(v.groups)+1, max(2, (h-2)/2, h-2-len(details)))
 	first := component.Scroll(v.groupCursor.At, rows-1, len(v.groups))
-	tb := component.Table{Cursor: v.groupCursor.At - first, Focus: true,
-		Columns: []component.Column{{Title: "COUNT", Width: 9, Right: true}, {Title: "ORIGIN", Width: max(12, w/5)}, {Title: "REASON"}, {Title: "LAST", Width: 6, Right: true}}}
+	tb := component.Table{
+		Cursor: v.groupCursor.At - first,
+		Focus:  true,
+		Columns: []component.Column{
+			{Title: "COUNT", Width: 9, Right: true},
+			{Title: "ORIGIN", Width: max(12, w/5)},
+			{Title: "REASON"},
+			{Title: "LAST", Width: 6, Right: true},
+		},
+	}
 	for _, g := range v.groups[first:min(len(v.groups), first+rows-1)] {
-		tb.Rows = append(tb.Rows, []string{component.Grouped(uint64(g.Count)), v.originCell(g.Letter, tb.Columns[1].Width), component.Clean(g.Reason), textfmt.Age(v.s.At, g.Last)})
+		tb.Rows = append(tb.Rows, []string{
+			component.Grouped(uint64(g.Count)),
+			v.originCell(g.Letter, tb.Columns[1].Width),
+			component.Clean(g.Reason),
+			textfmt.Age(v.s.At, g.Last),
+		})
 	}
 	return box.Render(t, append(tb.Render(t, w-2, rows), details...), w, h)
 }
@@ -247,7 +295,11 @@ func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []st
 	if l.Kind == deadletter.Poison { // the full reason would repeat the cause
 		l.Reason = "poison ACK"
 	}
-	for _, field := range [][2]string{{"origin  ", escape.Name(l.Origin)}, {"reason  ", l.Reason}, {"cause   ", cause}} {
+	for _, field := range [][2]string{
+		{"origin  ", escape.Name(l.Origin)},
+		{"reason  ", l.Reason},
+		{"cause   ", cause},
+	} {
 		label := v.t.Paint(style.Dim, field[0])
 		for _, wrapped := range textfmt.Wrap(component.Clean(component.Prefix(field[1], shownCauseMax)), max(8, w-8)) {
 			for _, line := range component.Break(wrapped, max(8, w-8)) {

@@ -46,13 +46,26 @@ func deadLetters(t *testing.T, w, h int) (*pagetest.Driver, *storedQueue) {
 	s := &storedQueue{}
 	for _, x := range [][4]string{
 		{"/queue/payments", "rejected by the consumer: NACK from pay-1", "nack", "NACK from pay-1"},
-		{"/queue/orders", "java.lang.IllegalStateException: order 17 refers to a customer that the billing database does not contain", "poison-ack", ""},
+		{
+			"/queue/orders",
+			"java.lang.IllegalStateException: order 17 refers to a customer that the billing database does not contain",
+			"poison-ack",
+			"",
+		},
 		{"/queue/payments", "rejected by the consumer: NACK from pay-2", "nack", "NACK from pay-2"},
 		{"/topic/prices", "the message expired", "expired", "expired"},
 	} {
-		s.messages = append(s.messages, adminapi.Message{Text: "body", Timestamp: 1778762400000, Headers: []adminapi.Header{
-			{Name: deadletter.HeaderOrigin, Value: x[0]}, {Name: deadletter.HeaderCause, Value: x[1]},
-			{Name: deadletter.HeaderKind, Value: x[2]}, {Name: deadletter.HeaderReason, Value: x[3]}, {Name: deadletter.HeaderTime, Value: "1778762401000"}}})
+		s.messages = append(s.messages, adminapi.Message{
+			Text:      "body",
+			Timestamp: 1778762400000,
+			Headers: []adminapi.Header{
+				{Name: deadletter.HeaderOrigin, Value: x[0]},
+				{Name: deadletter.HeaderCause, Value: x[1]},
+				{Name: deadletter.HeaderKind, Value: x[2]},
+				{Name: deadletter.HeaderReason, Value: x[3]},
+				{Name: deadletter.HeaderTime, Value: "1778762401000"},
+			},
+		})
 	}
 	d := pagetest.New(t, Screen, "healthy", w, h)
 	d.Context.Queues = s
@@ -89,7 +102,12 @@ func TestAttachedConsoleConfirmsByName(t *testing.T) {
 	for _, x := range []struct {
 		queue, word string
 		keys        []string
-	}{{"orders", "orders", []string{"Z"}}, {"orders", "orders", []string{"T", "D"}}, {"", "delete all", []string{"T", "D"}}, {"", "n1-1-3", []string{"T", "d"}}} {
+	}{
+		{"orders", "orders", []string{"Z"}},
+		{"orders", "orders", []string{"T", "D"}},
+		{"", "delete all", []string{"T", "D"}},
+		{"", "n1-1-3", []string{"T", "d"}},
+	} {
 		d, s := deadLetters(t, 80, 24)
 		d.Context.Launched = false
 		d.Send(page.OpenMsg{Item: x.queue})
@@ -105,7 +123,10 @@ func TestAttachedConsoleConfirmsByName(t *testing.T) {
 
 func TestSaveExportsTheWholeMessage(t *testing.T) {
 	d, s := deadLetters(t, 80, 24)
-	want := adminapi.Message{Text: strings.Repeat("x", 3*adminapi.BrowseBodyMax), Headers: []adminapi.Header{{Name: "note", Value: "two\nlines"}}}
+	want := adminapi.Message{
+		Text:    strings.Repeat("x", 3*adminapi.BrowseBodyMax),
+		Headers: []adminapi.Header{{Name: "note", Value: "two\nlines"}},
+	}
 	s.messages, d.Context.ExportDir = []adminapi.Message{want}, t.TempDir()
 	d.Send(page.OpenMsg{Item: "orders"}, "w")
 	files, _ := filepath.Glob(filepath.Join(d.Context.ExportDir, "*.json"))
@@ -130,11 +151,18 @@ func TestFindDeadLetterQueue(t *testing.T) {
 }
 
 func TestConfirmationAcceptsLongNameInFull(t *testing.T) {
-	for typed, want := range map[string]bool{"billing.invoices.europe": true, ".invoices.europe": true, "other.invoices.europe": false} {
+	for typed, want := range map[string]bool{
+		"billing.invoices.europe": true,
+		".invoices.europe":        true,
+		"other.invoices.europe":   false,
+	} {
 		d, _ := deadLetters(t, 80, 24)
 		d.Context.Launched = false
 		accepted := false
-		d.Context.Confirm("purge", nil, "billing.invoices.europe", func() tea.Cmd { accepted = true; return nil })
+		d.Context.Confirm("purge", nil, "billing.invoices.europe", func() tea.Cmd {
+			accepted = true
+			return nil
+		})
 		for _, r := range typed {
 			d.Send(string(r))
 		}

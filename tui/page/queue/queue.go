@@ -28,7 +28,9 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: page.QueueScreen, Help: "queue list and message browser",
+var Screen = page.Screen{
+	Name:  page.QueueScreen,
+	Help:  "queue list and message browser",
 	Nouns: []string{"message", "destination", "dlq", "dead-letter", "schedule", "scheduled-message", "transaction", "xa"},
 	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx, list: queuelist.New()} },
 }
@@ -166,8 +168,15 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
 	keys := keymap.Map{
-		{Keys: []string{"T"}, Label: "schedules", Help: "list scheduled messages", Scope: keymap.Global, Topic: "actions",
-			Disabled: keymap.Unless(p.ctx.Queues != nil, "this console cannot list scheduled messages"), Run: p.openSchedules},
+		{
+			Keys:     []string{"T"},
+			Label:    "schedules",
+			Help:     "list scheduled messages",
+			Scope:    keymap.Global,
+			Topic:    "actions",
+			Disabled: keymap.Unless(p.ctx.Queues != nil, "this console cannot list scheduled messages"),
+			Run:      p.openSchedules,
+		},
 	}
 	if p.ctx.Queues == nil {
 		return keys
@@ -189,8 +198,15 @@ func (p *Page) KeyMap() keymap.Map {
 // State implements [page.Page].
 func (p *Page) State() page.State {
 	if p.name == "" {
-		return page.State{Title: "queues", Link: p.list.Link(p.ctx), Explanation: queuelist.Explanation,
-			Sortable: true, Filterable: true, Filter: p.list.Filter(), Selection: p.list.Selection(p.ctx.Snap)}
+		return page.State{
+			Title:       "queues",
+			Link:        p.list.Link(p.ctx),
+			Explanation: queuelist.Explanation,
+			Sortable:    true,
+			Filterable:  true,
+			Filter:      p.list.Filter(),
+			Selection:   p.list.Selection(p.ctx.Snap),
+		}
 	}
 	if p.showGroups {
 		return page.State{Title: "dead letters", Explanation: groupsExplanation, InDetail: true}
@@ -201,21 +217,94 @@ func (p *Page) State() page.State {
 // messageKeys returns the bindings that apply to an open queue.
 func (p *Page) messageKeys() keymap.Map {
 	return keymap.Map{
-		{Keys: []string{"r", "enter"}, Label: "refresh", Help: "reload the messages", InFooter: true, Run: func() tea.Cmd { return p.loadMessages(true) }},
-		{Keys: []string{"n"}, Label: "next page", FooterLabel: "next", Help: "show the next page", InFooter: true, Run: p.nextPage},
+		{
+			Keys:     []string{"r", "enter"},
+			Label:    "refresh",
+			Help:     "reload the messages",
+			InFooter: true,
+			Run:      func() tea.Cmd { return p.loadMessages(true) },
+		},
+		{
+			Keys:        []string{"n"},
+			Label:       "next page",
+			FooterLabel: "next",
+			Help:        "show the next page",
+			InFooter:    true,
+			Run:         p.nextPage,
+		},
 		{Keys: []string{"b"}, Label: "previous page", Help: "show the previous page", Run: p.previousPage},
-		{Keys: []string{"v"}, Label: "format", Help: "switch the body format: auto, text or hex", InFooter: true, Run: p.cycleFormat},
-		{Keys: []string{"/"}, Label: "search", Help: "search messages by text or selector", InFooter: true, Run: p.promptSearch},
-		{Keys: []string{" "}, Label: "mark", Help: "mark a message to move, delete or save", InFooter: true, Run: p.toggleMark},
-		{Keys: []string{"C"}, Label: "consumers", Help: "list the clients that consume from the queue",
-			Run: func() tea.Cmd { return p.ctx.Open(page.Link{Screen: page.ClientsScreen, Group: p.name}) }},
+		{
+			Keys:     []string{"v"},
+			Label:    "format",
+			Help:     "switch the body format: auto, text or hex",
+			InFooter: true,
+			Run:      p.cycleFormat,
+		},
+		{
+			Keys:     []string{"/"},
+			Label:    "search",
+			Help:     "search messages by text or selector",
+			InFooter: true,
+			Run:      p.promptSearch,
+		},
+		{
+			Keys:     []string{" "},
+			Label:    "mark",
+			Help:     "mark a message to move, delete or save",
+			InFooter: true,
+			Run:      p.toggleMark,
+		},
+		{
+			Keys:  []string{"C"},
+			Label: "consumers",
+			Help:  "list the clients that consume from the queue",
+			Run:   func() tea.Cmd { return p.ctx.Open(page.Link{Screen: page.ClientsScreen, Group: p.name}) },
+		},
 		{Keys: []string{"w"}, Label: "save", Help: "save marked or selected messages to a file", Run: p.saveMessages},
-		{Keys: []string{"D"}, Label: "delete", Help: "delete the marked or selected messages", Mutates: true, Run: p.confirmDelete},
-		{Keys: []string{"Z"}, Label: "pause", Help: "pause or resume delivery from the queue", Mutates: true, Run: p.togglePause},
-		{Keys: []string{"p"}, Label: "publish", Help: "send a text message to the queue", InFooter: true, Mutates: true, Run: p.promptPublish},
-		{Keys: []string{"M"}, Label: "move", Help: "move messages, or retry dead letters", Mutates: true, Run: p.promptMove},
-		{Keys: []string{"t"}, Label: "trace", Help: "send a test message and trace each step", InFooter: true, Mutates: true, Run: p.traceMessage},
-		{Keys: []string{"P"}, Label: "purge", Help: "delete all ready messages", Mutates: true, Run: p.confirmPurge},
+		{
+			Keys:    []string{"D"},
+			Label:   "delete",
+			Help:    "delete the marked or selected messages",
+			Mutates: true,
+			Run:     p.confirmDelete,
+		},
+		{
+			Keys:    []string{"Z"},
+			Label:   "pause",
+			Help:    "pause or resume delivery from the queue",
+			Mutates: true,
+			Run:     p.togglePause,
+		},
+		{
+			Keys:     []string{"p"},
+			Label:    "publish",
+			Help:     "send a text message to the queue",
+			InFooter: true,
+			Mutates:  true,
+			Run:      p.promptPublish,
+		},
+		{
+			Keys:    []string{"M"},
+			Label:   "move",
+			Help:    "move messages, or retry dead letters",
+			Mutates: true,
+			Run:     p.promptMove,
+		},
+		{
+			Keys:     []string{"t"},
+			Label:    "trace",
+			Help:     "send a test message and trace each step",
+			InFooter: true,
+			Mutates:  true,
+			Run:      p.traceMessage,
+		},
+		{
+			Keys:    []string{"P"},
+			Label:   "purge",
+			Help:    "delete all ready messages",
+			Mutates: true,
+			Run:     p.confirmPurge,
+		},
 	}
 }
 

@@ -81,5 +81,6 @@ func TestSelectorIsShownAboveFirstMessage(t *testing.T) {
 	q := d.Context.Live.QueueByName("orders")
 	q.Waiting = "no match"
 	q.Selectors = &adminapi.QueueSelectors{}
-	require.Regexp(t, `selector +region = 'eu' .*\n.*first message content-type: application/json`, d.Send(page.OpenMsg{Item: "orders"}).View())
+	require.Regexp(t, `selector +region = 'eu' .*\n.*first message content-type: application/json`,
+		d.Send(page.OpenMsg{Item: "orders"}).View())
 }

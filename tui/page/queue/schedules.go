@@ -105,7 +105,16 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 	if d.page.Next != "" {
 		box.Right = "first " + box.Right
 	}
-	tb := component.Table{Columns: []component.Column{{Title: "NEXT", Width: 12}, {Title: "REPEAT", Width: 22}, {Title: "DESTINATION", Width: 18}, {Title: "BODY"}}, Cursor: d.cursor.At, Focus: true}
+	tb := component.Table{
+		Columns: []component.Column{
+			{Title: "NEXT", Width: 12},
+			{Title: "REPEAT", Width: 22},
+			{Title: "DESTINATION", Width: 18},
+			{Title: "BODY"},
+		},
+		Cursor: d.cursor.At,
+		Focus:  true,
+	}
 	for i := range d.page.Schedules {
 		x := &d.page.Schedules[i]
 		body := component.Clean(x.Text)

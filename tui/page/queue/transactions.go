@@ -106,8 +106,17 @@ func (d *transactionsDialog) View(a dialog.Area) []string {
 	if d.err != nil || len(d.list) == 0 {
 		return renderPlaceholder(a, box, d.loading, d.err, "no prepared transactions")
 	}
-	tb := component.Table{Columns: []component.Column{{Title: "ID"}, {Title: "AGE", Width: 8, Right: true}, {Title: "SENDS", Width: 6, Right: true},
-		{Title: "ACKS", Width: 6, Right: true}, {Title: "USER", Width: 12}}, Cursor: d.cursor.At, Focus: true}
+	tb := component.Table{
+		Columns: []component.Column{
+			{Title: "ID"},
+			{Title: "AGE", Width: 8, Right: true},
+			{Title: "SENDS", Width: 6, Right: true},
+			{Title: "ACKS", Width: 6, Right: true},
+			{Title: "USER", Width: 12},
+		},
+		Cursor: d.cursor.At,
+		Focus:  true,
+	}
 	idWidth := tb.Widths(a.Inner())[0]
 	for _, x := range d.list {
 		tb.Rows = append(tb.Rows, []string{component.CutMiddle(x.ID, idWidth, t.Glyphs.Ellipsis),

@@ -68,7 +68,10 @@ func (v view) renderStats(w, h int) []string {
 	if age != "" {
 		titleWidth = max(8, titleWidth-component.Width(age)-3)
 	}
-	box := component.Box{Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, titleWidth, v.t.Glyphs.Ellipsis)), Pad: true}
+	box := component.Box{
+		Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, titleWidth, v.t.Glyphs.Ellipsis)),
+		Pad:   true,
+	}
 	box.Right = age
 	if q != nil {
 		oldest := page.OldestText(q.Depth, q.OutRate, q.OldestMS)
@@ -96,7 +99,10 @@ func (v view) selectorLines(w int) (lines []string) {
 	if len(v.selectors) == 0 || len(v.result.Messages) == 0 {
 		return nil
 	}
-	for _, row := range [][2]string{{"selector      ", strings.Join(v.selectors, "; ")}, {"first message ", v.result.Messages[0].DescribeHeaders(v.selectors)}} {
+	for _, row := range [][2]string{
+		{"selector      ", strings.Join(v.selectors, "; ")},
+		{"first message ", v.result.Messages[0].DescribeHeaders(v.selectors)},
+	} {
 		wrapped := component.WrapHanging(v.t.Paint(style.Warn, row[0]), component.Clean(component.Prefix(row[1], previewBytes)), w)
 		lines = append(lines, wrapped[:min(len(wrapped), maxSelectorRows)]...)
 	}
@@ -122,7 +128,8 @@ func (v view) scheduledText() string {
 		count += " or more"
 	}
 	next := v.schedules.Schedules[0].Next.Time().In(v.s.At.Location())
-	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s", count, component.FormatTime(v.s.At, next))) + v.t.Paint(style.Dim, "  T list")
+	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s",
+		count, component.FormatTime(v.s.At, next))) + v.t.Paint(style.Dim, "  T list")
 }
 
 func (v view) renderMessageList(w, h int) []string {
@@ -136,9 +143,14 @@ func (v view) renderMessageList(w, h int) []string {
 	if v.waiting {
 		title += v.t.Paint(style.Dim, "  loading"+v.t.Glyphs.Ellipsis)
 	} else {
-		title += v.t.Paint(style.Dim, fmt.Sprintf("  page %d at %s; messages are not consumed", len(v.pageStarts), v.loadedAt.Format("15:04:05")))
+		title += v.t.Paint(style.Dim, fmt.Sprintf("  page %d at %s; messages are not consumed",
+			len(v.pageStarts), v.loadedAt.Format("15:04:05")))
 	}
-	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients"+v.ctx.IfWritable("  Z pause  M move  D delete  P purge"))}
+	box := component.Box{
+		Title:  title,
+		Focus:  true,
+		Footer: v.t.Paint(style.Dim, "n next  b back  C clients"+v.ctx.IfWritable("  Z pause  M move  D delete  P purge")),
+	}
 	switch {
 	case v.err != "":
 		return box.Render(v.t, append([]string{""}, textfmt.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
@@ -150,9 +162,15 @@ func (v view) renderMessageList(w, h int) []string {
 		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  the queue is empty")}, w, h)
 	}
 	tb := component.Table{
-		Columns: []component.Column{{Title: "SEQUENCE", Width: 10, Right: true}, {Title: "SENT", Width: 12}, {Title: "BYTES", Width: 5, Right: true},
-			{Title: "STATE", Width: 13}, {Title: "BODY"}},
-		Cursor: v.cursor.At, Focus: true,
+		Columns: []component.Column{
+			{Title: "SEQUENCE", Width: 10, Right: true},
+			{Title: "SENT", Width: 12},
+			{Title: "BYTES", Width: 5, Right: true},
+			{Title: "STATE", Width: 13},
+			{Title: "BODY"},
+		},
+		Cursor: v.cursor.At,
+		Focus:  true,
 	}
 	dead := v.hasDeadLetters()
 	if dead {
@@ -174,8 +192,13 @@ func (v view) renderMessageList(w, h int) []string {
 		if v.marked[m.Ref] {
 			number = v.t.Paint(style.Accent, v.t.Glyphs.OK+number)
 		}
-		tb.Rows = append(tb.Rows, []string{number, m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000"), component.Short(float64(m.BodySize)),
-			state, previewBody(m)})
+		tb.Rows = append(tb.Rows, []string{
+			number,
+			m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000"),
+			component.Short(float64(m.BodySize)),
+			state,
+			previewBody(m),
+		})
 		if dead {
 			tb.Rows[i][2], tb.Rows[i][3] = v.originCell(v.letters[i], tb.Columns[2].Width), component.Clean(v.letters[i].Reason)
 		}
@@ -195,7 +218,11 @@ func previewBody(m *adminapi.Message) string {
 }
 
 func (v view) renderMessage(w, h int) []string {
-	box := component.Box{Title: v.t.Paint(style.Strong, "message"), Pad: true, Footer: v.t.Paint(style.Dim, "v format  ←→ scroll")}
+	box := component.Box{
+		Title:  v.t.Paint(style.Strong, "message"),
+		Pad:    true,
+		Footer: v.t.Paint(style.Dim, "v format  ←→ scroll"),
+	}
 	m, ok := v.selectedMessage()
 	if !ok || h < 3 {
 		return box.Render(v.t, nil, w, max(0, h))

@@ -131,8 +131,12 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 // Link returns the link to the messages of the selected queue.
 func (l *List) Link(ctx *page.Context) page.Link {
 	name := l.Selected(ctx.Snap)
-	return page.Link{Screen: page.QueueScreen, Item: name, Label: "messages",
-		Disabled: cmp.Or(keymap.Unless(ctx.Queues != nil, "this console cannot browse messages"), keymap.Unless(name != "", "select a queue first"))}
+	return page.Link{
+		Screen:   page.QueueScreen,
+		Item:     name,
+		Label:    "messages",
+		Disabled: cmp.Or(keymap.Unless(ctx.Queues != nil, "this console cannot browse messages"), keymap.Unless(name != "", "select a queue first")),
+	}
 }
 
 func (l *List) selectRow(s *data.Snapshot, at int) {

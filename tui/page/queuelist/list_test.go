@@ -20,8 +20,13 @@ import (
 func longNamedQueues() *data.Snapshot {
 	s := &data.Snapshot{}
 	for i := range 5000 {
-		s.Queues = append(s.Queues, data.QueueRow{Queue: adminapi.Queue{Name: "ap-southeast-2." + strings.Repeat("billing.", 21) + fmt.Sprintf("tenant-%010d", i),
-			Depth: uint64(i % 977), OldestMS: int64(i), Pending: 5000 - i, Consumers: i % 3}})
+		s.Queues = append(s.Queues, data.QueueRow{Queue: adminapi.Queue{
+			Name:      "ap-southeast-2." + strings.Repeat("billing.", 21) + fmt.Sprintf("tenant-%010d", i),
+			Depth:     uint64(i % 977),
+			OldestMS:  int64(i),
+			Pending:   5000 - i,
+			Consumers: i % 3,
+		}})
 	}
 	return s
 }
@@ -65,7 +70,8 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 	for range 8 {
 		l.Update(ctx, page.SortMsg{})
 		seen[l.Order()] = first()
-		require.Regexp(t, "[▼▲]", strings.Join(l.Render(f, 80, 20, queuelist.Options{Title: "queues"}), "\n"), "the column that orders is always shown")
+		require.Regexp(t, "[▼▲]", strings.Join(l.Render(f, 80, 20, queuelist.Options{Title: "queues"}), "\n"),
+			"the column that orders is always shown")
 		l.Update(ctx, page.SortMsg{Reverse: true})
 		seen[l.Order()] = first()
 	}
@@ -107,7 +113,14 @@ func TestFindHighlightsAndWraps(t *testing.T) {
 func TestRowsKeepTheirPlacesUnderTraffic(t *testing.T) {
 	snapshot := func(orders, payments uint64) *data.Snapshot {
 		busy := func(name string, depth uint64) data.QueueRow {
-			q := adminapi.Queue{Name: name, Depth: depth, Pending: int(depth), Bytes: 300 * depth, OldestMS: int64(depth), Consumers: 1}
+			q := adminapi.Queue{
+				Name:      name,
+				Depth:     depth,
+				Pending:   int(depth),
+				Bytes:     300 * depth,
+				OldestMS:  int64(depth),
+				Consumers: 1,
+			}
 			return data.QueueRow{Queue: q, InRate: 150, OutRate: 150}
 		}
 		paused := data.QueueRow{Queue: adminapi.Queue{Name: "reports", Paused: true}}

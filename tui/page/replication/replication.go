@@ -14,7 +14,10 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: "replication", Short: "repl", Help: "log positions, lag and catch-up",
+var Screen = page.Screen{
+	Name:  "replication",
+	Short: "repl",
+	Help:  "log positions, lag and catch-up",
 	Nouns: []string{"replica", "lag", "partition", "link", "network"},
 	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
@@ -61,7 +64,13 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"v"}, Label: "scale", Help: "use shared or separate chart scales", InFooter: true, Run: keymap.Toggle(&p.separateScales)}}
+	return keymap.Map{{
+		Keys:     []string{"v"},
+		Label:    "scale",
+		Help:     "use shared or separate chart scales",
+		InFooter: true,
+		Run:      keymap.Toggle(&p.separateScales),
+	}}
 }
 
 // State implements [page.Page].

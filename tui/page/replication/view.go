@@ -53,7 +53,8 @@ func (v view) renderPositions(w, h int) []string {
 			{Title: "BYTES", Width: 8, Right: true},
 			{Title: "MSGS", Width: 5, Right: true},
 		},
-		Cursor: min(v.cursor.At, len(v.s.Nodes)-1), Focus: true,
+		Cursor: min(v.cursor.At, len(v.s.Nodes)-1),
+		Focus:  true,
 	}
 	for i := range v.s.Nodes {
 		tb.Rows = append(tb.Rows, narrowRow(v.nodeRow(&v.s.Nodes[i]), w))
@@ -67,7 +68,11 @@ func (v view) renderPositions(w, h int) []string {
 			title += "  " + n.ID + " " + age
 		}
 	}
-	return component.Box{Title: title, Focus: true, Footer: v.consistencyText()}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	return component.Box{
+		Title:  title,
+		Focus:  true,
+		Footer: v.consistencyText(),
+	}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
 // narrowRow drops the less important columns on terminals narrower than 120 cells.

@@ -21,8 +21,11 @@ import (
 )
 
 // Screen is the registry entry of this screen.
-var Screen = page.Screen{Name: page.TopicsScreen, Help: "topics, subscribers and dropped messages", Nouns: []string{"topic"},
-	New: func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
+var Screen = page.Screen{
+	Name:  page.TopicsScreen,
+	Help:  "topics, subscribers and dropped messages",
+	Nouns: []string{"topic"},
+	New:   func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
 }
 
 var explanation = dialog.Explanation{Title: "topics",
@@ -98,16 +101,26 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (m *model) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"r"}, Label: "refresh", Help: "reload the list", Run: m.loadTopics,
-		Disabled: keymap.Unless(m.ctx.Queues != nil, noAccess)}}
+	return keymap.Map{{
+		Keys:     []string{"r"},
+		Label:    "refresh",
+		Help:     "reload the list",
+		Run:      m.loadTopics,
+		Disabled: keymap.Unless(m.ctx.Queues != nil, noAccess),
+	}}
 }
 
 const noAccess = "this console cannot list topics"
 
 // State implements [page.Page].
 func (m *model) State() page.State {
-	return page.State{Title: "topics", Explanation: explanation, Filterable: true, Filter: m.filter,
-		Selection: func() (description, text string) { return "the topic name", escape.Name(m.selectedTopic().Name) }}
+	return page.State{
+		Title:       "topics",
+		Explanation: explanation,
+		Filterable:  true,
+		Filter:      m.filter,
+		Selection:   func() (description, text string) { return "the topic name", escape.Name(m.selectedTopic().Name) },
+	}
 }
 
 // loadTopics requests the topics from the leader. Topics with dropped messages come first.
@@ -119,7 +132,9 @@ func (m *model) loadTopics() tea.Cmd {
 	m.reload.Begin(m.ctx.Live.At)
 	return m.ctx.Async(data.ListTimeout, func(ctx context.Context) tea.Msg {
 		list, err := queues.Topics(ctx)
-		slices.SortStableFunc(list, func(x, y adminapi.Topic) int { return cmp.Compare(min(y.Dropped, 1), min(x.Dropped, 1)) })
+		slices.SortStableFunc(list, func(x, y adminapi.Topic) int {
+			return cmp.Compare(min(y.Dropped, 1), min(x.Dropped, 1))
+		})
 		return listMsg{list, err}
 	})
 }
@@ -144,7 +159,9 @@ func (m *model) steadyList() {
 func (m *model) updateRows() {
 	name := m.selectedTopic().Name
 	filter := component.NewPattern(m.filter)
-	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(t adminapi.Topic) bool { return !filter.Match(escape.Name(t.Name)) })
+	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(t adminapi.Topic) bool {
+		return !filter.Match(escape.Name(t.Name))
+	})
 	if m.linked {
 		name = escape.ParseName(m.wanted)
 	}

@@ -65,11 +65,33 @@ func (m *model) renderTable(w, h int) []string {
 	number := func(title string) component.Column {
 		return component.Column{Title: title, Width: max(5, len(title)), Right: true}
 	}
-	tb := component.Table{Cursor: m.cursor.At - first, Focus: true, Dim: m.err != nil || m.reload.Overdue(m.ctx.Live.At),
-		Columns: []component.Column{{Title: "TOPIC"}, number("SUBS"), number("DURABLE"), number("IN/s"), number("OUT/s"), number("DROPPED"), number("PUBLISHED"), number("DELIVERED")}}
+	tb := component.Table{
+		Cursor: m.cursor.At - first,
+		Focus:  true,
+		Dim:    m.err != nil || m.reload.Overdue(m.ctx.Live.At),
+		Columns: []component.Column{
+			{Title: "TOPIC"},
+			number("SUBS"),
+			number("DURABLE"),
+			number("IN/s"),
+			number("OUT/s"),
+			number("DROPPED"),
+			number("PUBLISHED"),
+			number("DELIVERED"),
+		},
+	}
 	nameWidth := tb.Widths(w)[0]
 	for _, x := range m.rows[first:max(first, min(len(m.rows), first+h-1))] {
-		row := []string{component.CutMiddle(escape.Name(x.Name), nameWidth, t.Glyphs.Ellipsis), fmt.Sprint(x.Subscribers), fmt.Sprint(x.Durable), "-", "-", "-", "-", "-"}
+		row := []string{
+			component.CutMiddle(escape.Name(x.Name), nameWidth, t.Glyphs.Ellipsis),
+			fmt.Sprint(x.Subscribers),
+			fmt.Sprint(x.Durable),
+			"-",
+			"-",
+			"-",
+			"-",
+			"-",
+		}
 		if !x.Wildcard { // messages are counted under their own topics
 			for i, n := range []float64{x.InRate, x.OutRate, float64(x.Dropped), float64(x.Published), float64(x.Delivered)} {
 				row[3+i] = component.Short(n)
@@ -113,8 +135,16 @@ func (m *model) renderDetails(w, h int) []string {
 		return box.Render(t, append(lines, t.Paint(style.Dim, "  no subscriptions; messages sent to this topic are discarded")), w, h)
 	}
 	box.Right = component.Grouped(uint64(len(list)))
-	tb := component.Table{Cursor: -1, Columns: []component.Column{{Title: "CLIENT", Width: max(12, w/4)}, {Title: "STATE", Width: 9},
-		{Title: "BACKLOG", Width: 7, Right: true}, {Title: "DROPPED", Width: 7, Right: true}, {Title: "SUBSCRIPTION"}}}
+	tb := component.Table{
+		Cursor: -1,
+		Columns: []component.Column{
+			{Title: "CLIENT", Width: max(12, w/4)},
+			{Title: "STATE", Width: 9},
+			{Title: "BACKLOG", Width: 7, Right: true},
+			{Title: "DROPPED", Width: 7, Right: true},
+			{Title: "SUBSCRIPTION"},
+		},
+	}
 	for _, s := range list[:min(len(list), h)] {
 		state, text := "offline", s.topic
 		if s.Connected {
@@ -126,8 +156,13 @@ func (m *model) renderDetails(w, h int) []string {
 		if s.Selector != "" {
 			text += " where " + s.Selector
 		}
-		tb.Rows = append(tb.Rows, []string{component.Clean(cmp.Or(s.Client, "-")), state, component.Short(float64(s.Backlog)), component.Short(float64(s.Dropped)),
-			component.Clean(component.Prefix(text, 4*w))})
+		tb.Rows = append(tb.Rows, []string{
+			component.Clean(cmp.Or(s.Client, "-")),
+			state,
+			component.Short(float64(s.Backlog)),
+			component.Short(float64(s.Dropped)),
+			component.Clean(component.Prefix(text, 4*w)),
+		})
 	}
 	return box.Render(t, append(lines, tb.Render(t, w-2, h-2-len(lines))...), w, h)
 }

@@ -28,7 +28,13 @@ func TestAllowed(t *testing.T) {
 		{"matching IP address is allowed", rule("ip", "10.1.2.3"), me, wire.PermRead, true},
 		{"matching subnet is allowed", rule("ip", "10.1.0.0/16"), me, wire.PermRead, true},
 		{"different subnet is denied", rule("ip", "10.2.0.0/16"), me, wire.PermRead, false},
-		{"IPv4-mapped IPv6 address is allowed", rule("ip", "10.1.2.3"), []acl.ID{{Scheme: "ip", Name: "::ffff:10.1.2.3"}}, wire.PermRead, true},
+		{
+			"IPv4-mapped IPv6 address is allowed",
+			rule("ip", "10.1.2.3"),
+			[]acl.ID{{Scheme: "ip", Name: "::ffff:10.1.2.3"}},
+			wire.PermRead,
+			true,
+		},
 		{"host name does not match an IP rule", rule("ip", "10.1.2.3"), []acl.ID{{Scheme: "ip", Name: "host"}}, wire.PermRead, false},
 	}
 	for _, c := range cases {
@@ -52,6 +58,9 @@ func TestResolveLimitsEntries(t *testing.T) {
 
 func TestMaskedHidesHashes(t *testing.T) {
 	rules := []wire.ACL{{Perms: 1, Scheme: "digest", ID: "me:hash"}, {Perms: 1, Scheme: "world", ID: "anyone"}}
-	require.Equal(t, []wire.ACL{{Perms: 1, Scheme: "digest", ID: "me:x"}, {Perms: 1, Scheme: "world", ID: "anyone"}}, acl.Masked(rules))
+	require.Equal(t, []wire.ACL{
+		{Perms: 1, Scheme: "digest", ID: "me:x"},
+		{Perms: 1, Scheme: "world", ID: "anyone"},
+	}, acl.Masked(rules))
 	require.Equal(t, "me:hash", rules[0].ID, "the rules themselves are unchanged")
 }

@@ -85,8 +85,14 @@ func (t *Tree) applyCreate(c Change, zxid, now int64) (func(), error) {
 		return nil, fmt.Errorf("%w: cannot create %q: the parent does not exist", ErrInapplicable, c.Path)
 	}
 	n := &Node{
-		Data: c.Data, ACL: c.ACL, Owner: c.Owner,
-		Czxid: zxid, Mzxid: zxid, Pzxid: zxid, Ctime: now, Mtime: now,
+		Data:  c.Data,
+		ACL:   c.ACL,
+		Owner: c.Owner,
+		Czxid: zxid,
+		Mzxid: zxid,
+		Pzxid: zxid,
+		Ctime: now,
+		Mtime: now,
 	}
 	creates, pzxid := parent.Creates, parent.Pzxid
 	t.insertNode(c.Path, n)

@@ -26,10 +26,17 @@ type Node struct {
 // Stat returns the znode's metadata.
 func (n *Node) Stat() wire.Stat {
 	return wire.Stat{
-		Czxid: n.Czxid, Mzxid: n.Mzxid, Ctime: n.Ctime, Mtime: n.Mtime,
-		Version: n.Version, Cversion: n.Creates*2 - int32(len(n.children)), Aversion: n.Aversion,
-		EphemeralOwner: n.Owner, DataLength: int32(len(n.Data)),
-		NumChildren: int32(len(n.children)), Pzxid: n.Pzxid,
+		Czxid:          n.Czxid,
+		Mzxid:          n.Mzxid,
+		Ctime:          n.Ctime,
+		Mtime:          n.Mtime,
+		Version:        n.Version,
+		Cversion:       n.Creates*2 - int32(len(n.children)),
+		Aversion:       n.Aversion,
+		EphemeralOwner: n.Owner,
+		DataLength:     int32(len(n.Data)),
+		NumChildren:    int32(len(n.children)),
+		Pzxid:          n.Pzxid,
 	}
 }
 

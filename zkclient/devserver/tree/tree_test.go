@@ -43,8 +43,11 @@ func randomChange(r *rand.Rand) tree.Change {
 	}
 	owners := []int64{0, 0, 0, 7, 8}
 	return tree.Change{
-		Kind: tree.Kind(1 + r.IntN(4)), Path: path, Data: make([]byte, r.IntN(5)), Owner: owners[r.IntN(len(owners))],
-		ACL: []wire.ACL{{Perms: r.Int32N(32), Scheme: "world", ID: "anyone"}},
+		Kind:  tree.Kind(1 + r.IntN(4)),
+		Path:  path,
+		Data:  make([]byte, r.IntN(5)),
+		Owner: owners[r.IntN(len(owners))],
+		ACL:   []wire.ACL{{Perms: r.Int32N(32), Scheme: "world", ID: "anyone"}},
 	}
 }
 
@@ -88,8 +91,17 @@ func TestUndoAndReplay(t *testing.T) {
 	restored := tree.New()
 	walk(subject, tree.Root, func(path string, n *tree.Node) {
 		copied := &tree.Node{
-			Data: n.Data, ACL: n.ACL, Owner: n.Owner, Czxid: n.Czxid, Mzxid: n.Mzxid, Pzxid: n.Pzxid,
-			Ctime: n.Ctime, Mtime: n.Mtime, Version: n.Version, Aversion: n.Aversion, Creates: n.Creates,
+			Data:     n.Data,
+			ACL:      n.ACL,
+			Owner:    n.Owner,
+			Czxid:    n.Czxid,
+			Mzxid:    n.Mzxid,
+			Pzxid:    n.Pzxid,
+			Ctime:    n.Ctime,
+			Mtime:    n.Mtime,
+			Version:  n.Version,
+			Aversion: n.Aversion,
+			Creates:  n.Creates,
 		}
 		require.NoError(t, restored.Restore(path, copied))
 	})

@@ -36,8 +36,11 @@ type ConnectRequest struct {
 func DecodeConnectRequest(packet []byte) (ConnectRequest, error) {
 	d := NewDecoder(packet)
 	r := ConnectRequest{
-		ProtocolVersion: d.Int32(), LastZxidSeen: d.Int64(), TimeoutMillis: d.Int32(),
-		SessionID: d.Int64(), Password: d.Buffer(),
+		ProtocolVersion: d.Int32(),
+		LastZxidSeen:    d.Int64(),
+		TimeoutMillis:   d.Int32(),
+		SessionID:       d.Int64(),
+		Password:        d.Buffer(),
 	}
 	if d.Err() == nil && d.Len() > 0 {
 		r.HasReadOnly, r.ReadOnly = true, d.Bool()

@@ -17,7 +17,13 @@ import (
 )
 
 func TestReadFrame(t *testing.T) {
-	packets := [][]byte{{}, []byte("x"), bytes.Repeat([]byte("long"), 20000), bytes.Repeat([]byte{7}, wire.MaxFrame), []byte("last")}
+	packets := [][]byte{
+		{},
+		[]byte("x"),
+		bytes.Repeat([]byte("long"), 20000),
+		bytes.Repeat([]byte{7}, wire.MaxFrame),
+		[]byte("last"),
+	}
 	var stream []byte
 	for _, packet := range packets {
 		stream = append(stream, wire.Frame(packet)...)
@@ -105,7 +111,13 @@ func TestNullAndEmptyDiffer(t *testing.T) {
 
 func TestRoundTrip(t *testing.T) {
 	request := wire.ConnectRequest{
-		ProtocolVersion: 1, LastZxidSeen: -2, TimeoutMillis: 3, SessionID: 4, Password: []byte("0123456789abcdef"), ReadOnly: true, HasReadOnly: true,
+		ProtocolVersion: 1,
+		LastZxidSeen:    -2,
+		TimeoutMillis:   3,
+		SessionID:       4,
+		Password:        []byte("0123456789abcdef"),
+		ReadOnly:        true,
+		HasReadOnly:     true,
 	}
 	got, err := wire.DecodeConnectRequest(zktest.EncodeConnect(request))
 	require.NoError(t, err)
@@ -114,7 +126,19 @@ func TestRoundTrip(t *testing.T) {
 	gotResponse, err := zktest.DecodeConnectResponse(response.Encode())
 	require.NoError(t, err)
 	require.Equal(t, response, gotResponse)
-	stat := wire.Stat{Czxid: 1, Mzxid: 2, Ctime: 3, Mtime: 4, Version: 5, Cversion: 6, Aversion: 7, EphemeralOwner: 8, DataLength: 9, NumChildren: 10, Pzxid: 11}
+	stat := wire.Stat{
+		Czxid:          1,
+		Mzxid:          2,
+		Ctime:          3,
+		Mtime:          4,
+		Version:        5,
+		Cversion:       6,
+		Aversion:       7,
+		EphemeralOwner: 8,
+		DataLength:     9,
+		NumChildren:    10,
+		Pzxid:          11,
+	}
 	var e wire.Encoder
 	e.Stat(stat)
 	require.Equal(t, stat, zktest.DecodeStat(wire.NewDecoder(e.Bytes())))

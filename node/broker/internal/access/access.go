@@ -44,7 +44,9 @@ type Identity struct {
 }
 
 // HasFullAccess reports whether the client may send to and receive from every queue and topic.
-func (u *Identity) HasFullAccess() bool { return u.Permissions == nil || u.Permissions.HasFullAccess() }
+func (u *Identity) HasFullAccess() bool {
+	return u.Permissions == nil || u.Permissions.HasFullAccess()
+}
 
 // Isolated reports whether the rules that protect users from each other apply to the client. They do
 // not apply in a broker without logins, even if a users file gives the client a name and permissions.

@@ -31,7 +31,8 @@ var (
 	// committed.
 	ErrTransaction = errors.New("transaction error")
 	// ErrNoTemporary is the [ErrDestination] for a temporary destination that does not exist.
-	ErrNoTemporary = fmt.Errorf("%w: the temporary destination does not exist; the connection that created it may have closed", ErrDestination)
+	ErrNoTemporary = fmt.Errorf("%w: the temporary destination does not exist; the connection that created it may have closed",
+		ErrDestination)
 	// ErrNoQueue means that the named queue does not exist.
 	ErrNoQueue = errors.New("no such queue")
 	// ErrNoSubscription means that the named durable subscription does not exist.

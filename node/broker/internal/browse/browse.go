@@ -58,7 +58,14 @@ type Browser struct {
 // New returns a browser for the messages that s selects; s may be nil. ahead limits the unacknowledged
 // deliveries, unless it is 0.
 func New(t *term.Term, c Client, s *selector.Evaluator, ahead int) *Browser {
-	return &Browser{term: t, client: c, selector: s, ahead: uint64(ahead), ready: make(chan struct{}, 1), end: make(chan struct{})}
+	return &Browser{
+		term:     t,
+		client:   c,
+		selector: s,
+		ahead:    uint64(ahead),
+		ready:    make(chan struct{}, 1),
+		end:      make(chan struct{}),
+	}
 }
 
 // Resume wakes the browser when the client can receive more messages. The first call instead runs
@@ -198,7 +205,9 @@ func (w *Browser) listCandidates(name string, l storage.Level) iter.Seq2[index.E
 		for f := w.selector.Filter(); f != nil && from < l.Next; {
 			seqs := []record.Sequence(nil)
 			next := from
-			w.client.ViewQueue(name, func(q *queue.Queue) { seqs, next = q.FindIndexed(f, l.Priority, from, browsePage) })
+			w.client.ViewQueue(name, func(q *queue.Queue) {
+				seqs, next = q.FindIndexed(f, l.Priority, from, browsePage)
+			})
 			if next == from {
 				break
 			}

@@ -50,7 +50,15 @@ func TestExpiredMessageMovesInOneBatch(t *testing.T) {
 	p := policy.Default()
 	tm := log.Term(t)
 	log.Enqueue("q", record.Message{ID: "m", Priority: destination.PriorityNormal, Deadline: 1})
-	q := queue.New(queue.Config{Name: "q", Policy: &p, Window: 16, Cache: &queue.Budget{}, IndexBudget: &queue.Budget{}, SkipBudget: &queue.Budget{}, GroupBudget: &queue.GroupBudget{}})
+	q := queue.New(queue.Config{
+		Name:        "q",
+		Policy:      &p,
+		Window:      16,
+		Cache:       &queue.Budget{},
+		IndexBudget: &queue.Budget{},
+		SkipBudget:  &queue.Budget{},
+		GroupBudget: &queue.GroupBudget{},
+	})
 	q.Load(destination.PriorityNormal, 1, 2, false)
 	source := deadletter.NewSource(storedQueue{q}, "q", &p)
 	lost := ""
@@ -68,7 +76,8 @@ func TestExpiredMessageMovesInOneBatch(t *testing.T) {
 
 func TestLetterIsPersistentAndNamesItsOrigin(t *testing.T) {
 	m := record.Message{ID: "m", Transient: true, Deadline: 7, DedupID: "d"}
-	letter := deadletter.Build(&policy.DeadLetter{TTL: time.Second}, "/queue/q", &m, 3, queue.Cause{Kind: failure.Nack}, time.UnixMilli(1000))
+	letter := deadletter.Build(&policy.DeadLetter{TTL: time.Second}, "/queue/q", &m, 3, queue.Cause{Kind: failure.Nack},
+		time.UnixMilli(1000))
 	require.Equal(t, record.HeaderField{Name: failure.HeaderOrigin, Value: "/queue/q"}, letter.Headers[0])
 	letter.Headers = nil
 	require.Equal(t, record.Message{ID: "m", Deadline: 2000}, letter)

@@ -116,10 +116,12 @@ type Mover struct {
 // the term.
 func NewMover(t *term.Term, cfg Config, queues Queues) *Mover {
 	return &Mover{
-		term:       t,
-		cfg:        cfg,
-		queues:     queues,
-		log:        logsummary.New("destination", func(fields ...any) { t.Logger().Warn("messages dead-lettered", fields...) }),
+		term:   t,
+		cfg:    cfg,
+		queues: queues,
+		log: logsummary.New("destination", func(fields ...any) {
+			t.Logger().Warn("messages dead-lettered", fields...)
+		}),
 		upkeep:     worklist.New[*Source](),
 		temporary:  worklist.New[*temporaryLetter](),
 		wakeParked: make(chan struct{}, 1),
@@ -228,11 +230,17 @@ func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 		byPriority := map[uint8][]record.Redelivered{}
 		x.d.queue.View(func(*queue.Queue) {
 			for _, m := range x.list {
-				byPriority[m.Priority] = append(byPriority[m.Priority], record.Redelivered{Sequence: m.Sequence, Count: m.Redeliveries})
+				byPriority[m.Priority] = append(byPriority[m.Priority], record.Redelivered{
+					Sequence: m.Sequence,
+					Count:    m.Redeliveries,
+				})
 			}
 		})
 		for priority, messages := range byPriority {
-			p.Add(record.TypeRedeliver, record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}.AppendTo, 1024)
+			p.Add(record.TypeRedeliver, record.Redeliver{
+				Queue:    destination.Level(x.d.name, priority),
+				Messages: messages,
+			}.AppendTo, 1024)
 		}
 	}
 	o := mv.term.CommitBackground(p)

@@ -111,7 +111,10 @@ func (mv *Mover) readDead(x *deadMessage, now time.Time) (letter record.Enqueue,
 		return letter, true
 	}
 	x.target = policy.Queue
-	return record.Enqueue{Queue: mv.queues.Level(policy.Queue, e.Message.Priority), Message: Build(&policy, from, &e.Message, r.Redeliveries, x.Cause, now)}, true
+	return record.Enqueue{
+		Queue:   mv.queues.Level(policy.Queue, e.Message.Priority),
+		Message: Build(&policy, from, &e.Message, r.Redeliveries, x.Cause, now),
+	}, true
 }
 
 // resolveDeadLetter returns the original destination and the dead-letter policy of a message in the
@@ -158,7 +161,10 @@ func (mv *Mover) addDeadLetters(p *proposal.Proposal, letters *message.CopyGroup
 // addRemoval adds the record that removes the message.
 func (mv *Mover) addRemoval(p *proposal.Proposal, x *deadMessage) {
 	name := destination.Level(x.d.name, x.Message.Priority)
-	p.Add(record.TypeAck, record.Ack{Queue: name, Sequences: []record.Sequence{x.Message.Sequence}}.AppendTo, 64+len(name))
+	p.Add(record.TypeAck, record.Ack{
+		Queue:     name,
+		Sequences: []record.Sequence{x.Message.Sequence},
+	}.AppendTo, 64+len(name))
 	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { mv.endRemoval(x, o) }))
 }
 

@@ -114,7 +114,8 @@ func (v *Viewer) NewWatcher(kinds []destination.Kind, wake func()) (*Watcher, er
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(v.watchers) >= v.dir.watchersMax {
-		return nil, limit.Errorf("--max-advisory-consumers", "%w: this connection already has the maximum of %d advisory consumers", brokererr.ErrFull, v.dir.watchersMax)
+		return nil, limit.Errorf("--max-advisory-consumers", "%w: this connection already has the maximum of %d advisory consumers",
+			brokererr.ErrFull, v.dir.watchersMax)
 	}
 	return &Watcher{viewer: v, kinds: kinds, wake: wake}, nil
 }

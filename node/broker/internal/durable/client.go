@@ -155,7 +155,8 @@ func topicSet(list string) []string {
 
 func (c *Client) checkDurable(name string) error {
 	if c.user.DurableID() == "" {
-		return fmt.Errorf("%w: a durable subscription requires a client ID; in STOMP, set the client-id header of CONNECT", brokererr.ErrDestination)
+		return fmt.Errorf("%w: a durable subscription requires a client ID; in STOMP, set the client-id header of CONNECT",
+			brokererr.ErrDestination)
 	}
 	if isGenerated(c.user.ClientID) {
 		return fmt.Errorf("%w: client IDs that start with %q are reserved", brokererr.ErrDestination, generatedPrefix)

@@ -48,7 +48,11 @@ func TestSubscriptionLifecycle(t *testing.T) {
 	c := &core{log: brokertest.NewLog()}
 	dir := directory.New(1)
 	tm := c.log.Term(t)
-	c.table = durable.Load(tm, durable.Config{Routes: route.Default(), Max: 1, SelectorMemory: selectormemory.New(1 << 20)}, c, dir, idle.NewRemover(tm, nil, nil))
+	c.table = durable.Load(tm, durable.Config{
+		Routes:         route.Default(),
+		Max:            1,
+		SelectorMemory: selectormemory.New(1 << 20),
+	}, c, dir, idle.NewRemover(tm, nil, nil))
 	client := c.table.NewClient(t.Context(), &access.Identity{ClientID: "client"}, c)
 	o := durable.Options{Name: "name", Topics: []destination.Destination{destination.TopicNamed("t")}}
 	first, err := client.Subscribe(o)
@@ -76,7 +80,11 @@ func TestSubscriptionLifecycle(t *testing.T) {
 func TestOrderOfTopicsDoesNotChangeASubscription(t *testing.T) {
 	c := &core{log: brokertest.NewLog()}
 	tm := c.log.Term(t)
-	c.table = durable.Load(tm, durable.Config{Routes: route.Default(), Max: 1, SelectorMemory: selectormemory.New(1 << 20)}, c, directory.New(1), idle.NewRemover(tm, nil, nil))
+	c.table = durable.Load(tm, durable.Config{
+		Routes:         route.Default(),
+		Max:            1,
+		SelectorMemory: selectormemory.New(1 << 20),
+	}, c, directory.New(1), idle.NewRemover(tm, nil, nil))
 	client := c.table.NewClient(t.Context(), &access.Identity{ClientID: "client"}, c)
 	subscribe := func(topics ...string) string {
 		o := durable.Options{Name: "name"}

@@ -40,7 +40,9 @@ func (ds *Table) warnUnroutedGroups() {
 		}
 	}
 	if count > 0 {
-		ds.term.Logger().Warn("consumer groups match no route; their queues are kept but get no new messages", "count", count, "example", example)
+		ds.term.Logger().Warn("consumer groups match no route; their queues are kept but get no new messages",
+			"count", count,
+			"example", example)
 	}
 }
 

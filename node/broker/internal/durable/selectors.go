@@ -188,7 +188,12 @@ func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal.Pro
 		if x.released {
 			removed = append(removed, x)
 		}
-		p.Add(record.TypeGroupSelector, record.GroupSelector{ID: x.id, Queue: x.queue, Selector: x.text, Released: x.released}.AppendTo, 512)
+		p.Add(record.TypeGroupSelector, record.GroupSelector{
+			ID:       x.id,
+			Queue:    x.queue,
+			Selector: x.text,
+			Released: x.released,
+		}.AppendTo, 512)
 	}
 	return p, waiting, removed
 }

@@ -87,10 +87,20 @@ type Table struct {
 // the policy of a subscription's queue depends on its topic. The caller must call Start.
 func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.Remover) *Table {
 	stored := t.Store().Index().UnsortedSubscriptions()
-	ds := &Table{term: t, cfg: cfg, queues: queues, directory: dir, timers: timers,
-		purges: worklist.New[string](), orphans: worklist.New[key](), byID: make(map[key]*subscription, len(stored)),
-		inUse: map[key]bool{}, changes: map[key]*pendingChange{}, members: map[string]int{},
-		groups: map[*route.Target]*destination.Tree[route.Group]{}}
+	ds := &Table{
+		term:      t,
+		cfg:       cfg,
+		queues:    queues,
+		directory: dir,
+		timers:    timers,
+		purges:    worklist.New[string](),
+		orphans:   worklist.New[key](),
+		byID:      make(map[key]*subscription, len(stored)),
+		inUse:     map[key]bool{},
+		changes:   map[key]*pendingChange{},
+		members:   map[string]int{},
+		groups:    map[*route.Target]*destination.Tree[route.Group]{},
+	}
 	for _, target := range cfg.Routes.GroupTargets() {
 		ds.groups[target] = &destination.Tree[route.Group]{}
 	}

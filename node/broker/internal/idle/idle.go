@@ -40,8 +40,15 @@ type Remover struct {
 
 // NewRemover returns a remover. The caller must start Run, and call Close after the term.
 func NewRemover(t *term.Term, policies policy.Table, queues Queues) *Remover {
-	return &Remover{term: t, policies: policies, queues: queues, due: worklist.New[*Timer](),
-		log: logsummary.New("destination", func(fields ...any) { t.Logger().Info("inactive queues removed", fields...) })}
+	return &Remover{
+		term:     t,
+		policies: policies,
+		queues:   queues,
+		due:      worklist.New[*Timer](),
+		log: logsummary.New("destination", func(fields ...any) {
+			t.Logger().Info("inactive queues removed", fields...)
+		}),
+	}
 }
 
 // Run removes inactive queues and offline durable subscriptions, one batch at a time, until the term

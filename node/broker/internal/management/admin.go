@@ -146,7 +146,9 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progre
 			return adminapi.Progress{}, fmt.Errorf("%w: the source and the target are the same queue", brokererr.ErrDestination)
 		}
 	}
-	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e index.Entry) error { return a.moveOne(w, to, r, e) })
+	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e index.Entry) error {
+		return a.moveOne(w, to, r, e)
+	})
 }
 
 func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry) error {
@@ -208,9 +210,14 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 	out := make([]adminapi.Subscription, len(list))
 	for i, d := range list {
 		queue, topics := a.features.Durables.Describe(d)
-		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: selector.Condition(d.Selector),
-			NoLocal: d.NoLocal, Queue: destination.Label(queue),
-			Destination: destination.Join(topics)}
+		out[i] = adminapi.Subscription{
+			ClientID:    d.ClientID,
+			Name:        d.Name,
+			Selector:    selector.Condition(d.Selector),
+			NoLocal:     d.NoLocal,
+			Queue:       destination.Label(queue),
+			Destination: destination.Join(topics),
+		}
 		if d := a.queues.Find(queue); d != nil {
 			out[i].Consumers = countConsumers(d)
 		}
@@ -251,7 +258,8 @@ var ErrRef = errors.New("not a valid message reference: use PRIORITY-SEQUENCE, s
 // checkUndeclared returns ErrInUse if a queue is declared.
 func (a *Admin) checkUndeclared(name string) error {
 	if a.queues.IsDeclared(name) {
-		return fmt.Errorf("%w: queue %q is declared; remove it from \"declare\" in the configuration of all nodes first", brokererr.ErrInUse, name)
+		return fmt.Errorf("%w: queue %q is declared; remove it from \"declare\" in the configuration of all nodes first",
+			brokererr.ErrInUse, name)
 	}
 	return nil
 }
@@ -299,7 +307,13 @@ func (a *Admin) DecidePrepared(ctx context.Context, id string, commit bool) erro
 func (a *Admin) Prepared() []adminapi.Transaction {
 	list := []adminapi.Transaction{}
 	for _, x := range a.features.XA.List() {
-		list = append(list, adminapi.Transaction{ID: x.ID, Login: x.Login, Prepared: adminapi.UnixMilli(x.Prepared), Sends: x.Sends, Acks: x.Acks})
+		list = append(list, adminapi.Transaction{
+			ID:       x.ID,
+			Login:    x.Login,
+			Prepared: adminapi.UnixMilli(x.Prepared),
+			Sends:    x.Sends,
+			Acks:     x.Acks,
+		})
 	}
 	return list
 }

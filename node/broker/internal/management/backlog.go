@@ -24,13 +24,19 @@ func (a *Admin) CountBacklog(user *access.Identity, from []destination.Destinati
 	var backlog []adminapi.Backlog
 	for _, q := range QueueRows(a.term.Store().Index()) {
 		if q.Depth > 0 && q.Subscription == "" && selected(destination.QueueNamed(q.Name)) {
-			backlog = append(backlog, adminapi.Backlog{Place: "queue " + q.Name, Messages: q.Depth, Reason: a.backlogReason(q)})
+			backlog = append(backlog, adminapi.Backlog{
+				Place:    "queue " + q.Name,
+				Messages: q.Depth,
+				Reason:   a.backlogReason(q),
+			})
 		}
 	}
 	if !relay {
 		return backlog, nil
 	}
-	all := slices.ContainsFunc(from, func(d destination.Destination) bool { return d.Kind == destination.Queue && d.Name == ">" })
+	all := slices.ContainsFunc(from, func(d destination.Destination) bool {
+		return d.Kind == destination.Queue && d.Name == ">"
+	})
 	scheduled := map[string]uint64{}
 	err := a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, x scheduler.Scheduled) bool {
 		if to, _ := destination.Append(nil, x.Plan.To); (all || slices.ContainsFunc(to, selected)) && x.VisibleTo(user) {
@@ -39,7 +45,11 @@ func (a *Admin) CountBacklog(user *access.Identity, from []destination.Destinati
 		return true
 	})
 	for _, to := range slices.Sorted(maps.Keys(scheduled)) {
-		backlog = append(backlog, adminapi.Backlog{Place: "the schedule for " + to, Messages: scheduled[to], Reason: "not due yet"})
+		backlog = append(backlog, adminapi.Backlog{
+			Place:    "the schedule for " + to,
+			Messages: scheduled[to],
+			Reason:   "not due yet",
+		})
 	}
 	if all {
 		backlog = append(backlog, a.backlogOutsideQueues(user)...)
@@ -70,8 +80,11 @@ func (a *Admin) backlogOutsideQueues(user *access.Identity) (backlog []adminapi.
 	for _, d := range a.DurableSubscriptions() {
 		topic, _ := destination.Append(nil, d.Destination)
 		if d.ClientID != "" && d.Depth > 0 && user.MayReceive(topic) == nil {
-			backlog = append(backlog, adminapi.Backlog{Place: fmt.Sprintf("durable subscription %s of client %s", d.Name, d.ClientID),
-				Messages: d.Depth, Reason: "only its subscriber can receive them"})
+			backlog = append(backlog, adminapi.Backlog{
+				Place:    fmt.Sprintf("durable subscription %s of client %s", d.Name, d.ClientID),
+				Messages: d.Depth,
+				Reason:   "only its subscriber can receive them",
+			})
 		}
 	}
 	var sends uint64
@@ -79,7 +92,11 @@ func (a *Admin) backlogOutsideQueues(user *access.Identity) (backlog []adminapi.
 		sends += uint64(t.Sends)
 	}
 	if sends > 0 {
-		backlog = append(backlog, adminapi.Backlog{Place: "prepared transactions", Messages: sends, Reason: "not committed yet"})
+		backlog = append(backlog, adminapi.Backlog{
+			Place:    "prepared transactions",
+			Messages: sends,
+			Reason:   "not committed yet",
+		})
 	}
 	return backlog
 }

@@ -203,10 +203,19 @@ func (a *Admin) browseOne(name string, l storage.Level, e index.Entry, body int,
 	m := preview.Message
 	opaque := preview.Form == jms.Opaque || preview.Form == jms.Unreadable
 	out = adminapi.Message{
-		Ref: messageRef{l.Priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
-		Size: e.Size, Timestamp: adminapi.UnixMilli(m.Timestamp), Expires: adminapi.UnixMilli(m.Deadline),
-		Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: preview.BodySize,
-		Pending: a.isPending(name, l.Priority, e.Sequence), Opaque: opaque,
+		Ref:          messageRef{l.Priority, e.Sequence}.String(),
+		ID:           m.ID,
+		Priority:     m.Priority,
+		Sequence:     uint64(e.Sequence),
+		Position:     uint64(e.Position),
+		Size:         e.Size,
+		Timestamp:    adminapi.UnixMilli(m.Timestamp),
+		Expires:      adminapi.UnixMilli(m.Deadline),
+		Redeliveries: e.Redeliveries,
+		Persistent:   !m.Transient,
+		BodySize:     preview.BodySize,
+		Pending:      a.isPending(name, l.Priority, e.Sequence),
+		Opaque:       opaque,
 	}
 	for _, h := range m.Headers {
 		if h.Name == jms.HeaderLength {

@@ -35,7 +35,9 @@ func (a *Admin) newBulkOperation(queue string) *bulkOperation {
 	return &bulkOperation{admin: a, name: queue, p: &proposal.Proposal{}, acks: map[uint8][]record.Sequence{}}
 }
 
-func (w *bulkOperation) levelName(priority uint8) string { return destination.Level(w.name, priority) }
+func (w *bulkOperation) levelName(priority uint8) string {
+	return destination.Level(w.name, priority)
+}
 
 // A removal is a message that is withheld from delivery.
 type removal struct {

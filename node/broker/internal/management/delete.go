@@ -39,7 +39,8 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	switch err := a.removeGroup(ctx, name); {
 	case errors.Is(err, brokererr.ErrInUse): // a new consumer keeps the group
 	case err != nil:
-		return fmt.Errorf("the queue was deleted, but its consumer group may remain; remove it with \"baton subscription delete - %s\": %w", name, err)
+		return fmt.Errorf("the queue was deleted, but its consumer group may remain; remove it with \"baton subscription delete - %s\": %w",
+			name, err)
 	}
 	return a.checkDeleted(name) // the group collected messages until it was removed
 }

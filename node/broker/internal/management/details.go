@@ -45,7 +45,11 @@ func (t *Producers) counts() (byDestination map[destination.Destination]int, tot
 // Connections at zero.
 func (a *Admin) Details() adminapi.Details {
 	producers, total := a.features.Producers.counts()
-	out := adminapi.Details{Queues: map[string]adminapi.DestinationDetails{}, Topics: a.describeTopics(producers), Producers: total}
+	out := adminapi.Details{
+		Queues:    map[string]adminapi.DestinationDetails{},
+		Topics:    a.describeTopics(producers),
+		Producers: total,
+	}
 	consumers := consumerRows{}
 	a.queues.LoadAll()
 	for _, d := range a.queues.Loaded() {
@@ -90,7 +94,10 @@ func (a *Admin) Details() adminapi.Details {
 func (a *Admin) describeTopics(producers map[destination.Destination]int) map[string]adminapi.DestinationDetails {
 	topics := map[string]adminapi.DestinationDetails{}
 	for _, name := range a.features.Directory.Names(destination.Topic) {
-		topics[name] = adminapi.DestinationDetails{Producers: producers[destination.TopicNamed(name)], Memory: adminapi.Utilization{Limit: a.topics.MemoryLimit()}}
+		topics[name] = adminapi.DestinationDetails{
+			Producers: producers[destination.TopicNamed(name)],
+			Memory:    adminapi.Utilization{Limit: a.topics.MemoryLimit()},
+		}
 	}
 	for _, c := range a.features.TopicStats.Totals() {
 		if topic, exists := topics[c.Name]; exists {
@@ -132,7 +139,14 @@ func (rows consumerRows) addQueue(q *queue.Queue, subscriber *SubscriberStatus) 
 
 // describeOptions describes a subscription without its statistics.
 func describeOptions(s *Subscription) *adminapi.ConsumerDetails {
-	row := &adminapi.ConsumerDetails{ID: s.ID, Client: cmp.Or(s.ClientName, s.Address), User: s.User, Prefetch: s.Prefetch, Exclusive: s.Exclusive, NoLocal: s.NoLocal}
+	row := &adminapi.ConsumerDetails{
+		ID:        s.ID,
+		Client:    cmp.Or(s.ClientName, s.Address),
+		User:      s.User,
+		Prefetch:  s.Prefetch,
+		Exclusive: s.Exclusive,
+		NoLocal:   s.NoLocal,
+	}
 	if s.Selector != nil {
 		row.Selector = selector.Condition(s.Selector.String())
 	}

@@ -35,7 +35,12 @@ func (m *Monitor) NoteBlocking(s Subscriber) { m.blocking.Store(s, nil) }
 
 // NoteDeadLetter records a message that left a queue for the target, or was discarded if that is "".
 func (m *Monitor) NoteDeadLetter(name, target string, cause queue.Cause) {
-	loss := problem.Loss{Kind: problem.DeadLettering, Name: destination.Label(name), Target: target, Reason: cause.Brief}
+	loss := problem.Loss{
+		Kind:   problem.DeadLettering,
+		Name:   destination.Label(name),
+		Target: target,
+		Reason: cause.Brief,
+	}
 	if cause.Expired() {
 		loss.Kind = problem.MessagesExpiring
 	}
@@ -85,7 +90,11 @@ func (a *Admin) Workload() problem.Workload {
 	for key := range m.blocking.Range {
 		sub := key.(Subscriber)
 		if s := sub.Status(); s.Blocked > 0 {
-			w.Blocking = append(w.Blocking, adminapi.Symptom{Kind: string(problem.TopicBlocked), Name: topicstats.ListedName(s.Topic), Remote: s.Address})
+			w.Blocking = append(w.Blocking, adminapi.Symptom{
+				Kind:   string(problem.TopicBlocked),
+				Name:   topicstats.ListedName(s.Topic),
+				Remote: s.Address,
+			})
 		} else if m.blocking.Delete(sub); sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
 			m.NoteBlocking(sub)
 		}

@@ -74,7 +74,9 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 	a.queues.LoadAll()
 	now := a.term.Now().UnixMilli()
 	// The queue of a replaced subscription has the same label as its successor.
-	loaded := slices.DeleteFunc(a.queues.Loaded(), func(d Queue) bool { return a.features.Durables.IsAbandoned(d.Name()) })
+	loaded := slices.DeleteFunc(a.queues.Loaded(), func(d Queue) bool {
+		return a.features.Durables.IsAbandoned(d.Name())
+	})
 	return buildQueueRows(a.term.Store().Index(), loaded, func(d Queue, row *adminapi.Queue) {
 		s := d.Status()
 		row.Pending = s.InFlight

@@ -48,11 +48,20 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		var body adminapi.Message
 		setBodyPreview(&body, preview, o.Body)
 		page.Schedules = append(page.Schedules, adminapi.Schedule{
-			ID: s.Message.ID, Destination: s.Plan.To, Next: adminapi.UnixMilli(s.Next), Timestamp: adminapi.UnixMilli(s.Message.Timestamp),
-			Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron, Zone: s.Plan.Zone,
-			Waiting:  a.features.Scheduler.WhyWaiting(&s),
-			Skipped:  s.Skipped(a.term.Now()),
-			BodySize: preview.BodySize, Text: body.Text, Body: body.Body, Truncated: body.Truncated,
+			ID:          s.Message.ID,
+			Destination: s.Plan.To,
+			Next:        adminapi.UnixMilli(s.Next),
+			Timestamp:   adminapi.UnixMilli(s.Message.Timestamp),
+			Period:      s.Plan.Period,
+			Repeat:      s.Plan.Repeat,
+			Cron:        s.Plan.Cron,
+			Zone:        s.Plan.Zone,
+			Waiting:     a.features.Scheduler.WhyWaiting(&s),
+			Skipped:     s.Skipped(a.term.Now()),
+			BodySize:    preview.BodySize,
+			Text:        body.Text,
+			Body:        body.Body,
+			Truncated:   body.Truncated,
 		})
 		last = d
 		bytes += len(s.Plan.To) + len(body.Text) + len(body.Body)
@@ -87,5 +96,10 @@ func parsePageToken(text string) (d index.Due, err error) {
 // A recurring message is stored again after each delivery, so the search has two passes. The first
 // runs while deliveries continue. The second pauses deliveries and checks only the new entries.
 func (a *Admin) RemoveSchedules(ctx context.Context, pick adminapi.ScheduleFilter) (removed int, err error) {
-	return a.features.Scheduler.Remove(ctx, scheduler.Filter{ID: pick.ID, Queue: pick.Queue, From: pick.From, Until: pick.Until})
+	return a.features.Scheduler.Remove(ctx, scheduler.Filter{
+		ID:    pick.ID,
+		Queue: pick.Queue,
+		From:  pick.From,
+		Until: pick.Until,
+	})
 }

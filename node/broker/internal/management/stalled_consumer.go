@@ -91,8 +91,16 @@ func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
 			}
 		}
 		c := slices.MaxFunc(list, func(x, y stalledConsumer) int { return cmp.Compare(x.stalled, y.stalled) })
-		symptoms = append(symptoms, adminapi.Symptom{Kind: string(problem.ConsumerStalled), Name: destination.Label(d.Name()), Since: now.Add(-c.stalled),
-			Client: c.sub.ClientName, Remote: c.sub.Address, Messages: uint64(c.unacked), Prefetch: c.sub.Prefetch, Others: len(list) - 1})
+		symptoms = append(symptoms, adminapi.Symptom{
+			Kind:     string(problem.ConsumerStalled),
+			Name:     destination.Label(d.Name()),
+			Since:    now.Add(-c.stalled),
+			Client:   c.sub.ClientName,
+			Remote:   c.sub.Address,
+			Messages: uint64(c.unacked),
+			Prefetch: c.sub.Prefetch,
+			Others:   len(list) - 1,
+		})
 	}
 	m.stalled.Store(&symptoms)
 	return anyUnacked

@@ -59,7 +59,12 @@ func (a *Admin) Topics() []adminapi.Topic {
 	}
 	for _, sub := range a.topics.Subscribers() {
 		s := sub.Status()
-		row := adminapi.TopicSubscription{Client: s.Client, Connected: true, Dropped: s.Dropped, Backlog: uint64(s.Backlog)}
+		row := adminapi.TopicSubscription{
+			Client:    s.Client,
+			Connected: true,
+			Dropped:   s.Dropped,
+			Backlog:   uint64(s.Backlog),
+		}
 		if s.Selector != nil {
 			row.Selector = selector.Condition(s.Selector.String())
 		}
@@ -68,7 +73,13 @@ func (a *Admin) Topics() []adminapi.Topic {
 	for _, d := range a.DurableSubscriptions() {
 		for topic := range strings.SplitSeq(d.Destination, ",") {
 			rows.addSubscription(strings.TrimPrefix(topic, destination.TopicPrefix),
-				adminapi.TopicSubscription{Client: d.ClientID, Durable: d.Name, Selector: d.Selector, Connected: d.Consumers > 0, Backlog: d.Depth})
+				adminapi.TopicSubscription{
+					Client:    d.ClientID,
+					Durable:   d.Name,
+					Selector:  d.Selector,
+					Connected: d.Consumers > 0,
+					Backlog:   d.Depth,
+				})
 		}
 	}
 	var wildcards destination.Tree[*adminapi.Topic]

@@ -37,7 +37,10 @@ func AddRedeliveryFlags(m *record.Message, redelivered, inherited bool) {
 	} else if !inherited {
 		return
 	}
-	m.Headers = append(WithoutHeader(m.Headers, jms.HeaderRedelivered), record.HeaderField{Name: jms.HeaderRedelivered, Value: value})
+	m.Headers = append(WithoutHeader(m.Headers, jms.HeaderRedelivered), record.HeaderField{
+		Name:  jms.HeaderRedelivered,
+		Value: value,
+	})
 }
 
 // HeaderIndex returns the index of the first header with this name, or -1.

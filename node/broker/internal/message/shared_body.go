@@ -55,7 +55,12 @@ func (g *CopyGroup) Add(queue string, m *record.Message) {
 		g.refs[i].Headers = append(g.refs[i].Headers, unshared...)
 	}
 	g.body.Headers = g.body.Headers[len(unshared):]
-	g.refs = append(g.refs, record.Reference{Queue: queue, Deadline: m.Deadline, Redeliveries: m.Redeliveries, Headers: append([]record.HeaderField(nil), own...)})
+	g.refs = append(g.refs, record.Reference{
+		Queue:        queue,
+		Deadline:     m.Deadline,
+		Redeliveries: m.Redeliveries,
+		Headers:      append([]record.HeaderField(nil), own...),
+	})
 }
 
 // splitShared returns x and y without the trailing headers that they have in common.

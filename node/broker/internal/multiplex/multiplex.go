@@ -35,7 +35,13 @@ type Part[S any] interface {
 // New returns a multiplexer without parts. It reads the subscription's limit from prefetch. cumulative is
 // true if an ack covers all earlier deliveries. reserve reserves bytes of the client's output buffer.
 func New[S any](t *term.Term, prefetch *atomic.Int64, cumulative bool, reserve func(size int) bool) *Mux[S] {
-	return &Mux[S]{term: t, prefetch: prefetch, cumulative: cumulative, reserve: reserve, parts: map[*queue.Queue]Part[S]{}}
+	return &Mux[S]{
+		term:       t,
+		prefetch:   prefetch,
+		cumulative: cumulative,
+		reserve:    reserve,
+		parts:      map[*queue.Queue]Part[S]{},
+	}
 }
 
 // A Mux combines the parts of one subscription. It is safe for concurrent use.
@@ -326,7 +332,9 @@ func (n *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
 }
 
 func (n *Mux[S]) searchTag(number uint64) (int, bool) {
-	return slices.BinarySearchFunc(n.order, number, func(s delivery[S], x uint64) int { return cmp.Compare(s.number, x) })
+	return slices.BinarySearchFunc(n.order, number, func(s delivery[S], x uint64) int {
+		return cmp.Compare(s.number, x)
+	})
 }
 
 func (n *Mux[S]) findDelivery(ref queue.Ref) (delivery[S], error) {

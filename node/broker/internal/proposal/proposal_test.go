@@ -12,7 +12,9 @@ import (
 func TestResourcesEndOnceAndInOrder(t *testing.T) {
 	var ended []string
 	named := func(name string) proposal.Resource {
-		return proposal.ResourceFunc(func(o proposal.Outcome) { ended = append(ended, fmt.Sprint(name, " ", o.Stored())) })
+		return proposal.ResourceFunc(func(o proposal.Outcome) {
+			ended = append(ended, fmt.Sprint(name, " ", o.Stored()))
+		})
 	}
 	var p, other proposal.Proposal
 	p.Attach(named("a"))

@@ -177,8 +177,18 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 	}
 	q.Waits.Add(waited)
 	again, inherited := m.Delivered()
-	return Delivery{Consumer: c, Tag: m.tag, Content: content, Position: m.Position, Size: m.Size, Redeliveries: m.Redeliveries,
-		Redelivered: again, Inherited: inherited, First: first, Waited: waited}
+	return Delivery{
+		Consumer:     c,
+		Tag:          m.tag,
+		Content:      content,
+		Position:     m.Position,
+		Size:         m.Size,
+		Redeliveries: m.Redeliveries,
+		Redelivered:  again,
+		Inherited:    inherited,
+		First:        first,
+		Waited:       waited,
+	}
 }
 
 // A queue reads ahead as many index entries as it has recently delivered, up to Config.Window. Slow

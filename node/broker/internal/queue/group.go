@@ -70,7 +70,9 @@ type span struct {
 func spanOf(m *Message) span { return span{m.Priority, m.Sequence, m.Sequence} }
 
 // union returns the smallest span that includes two spans of one priority level.
-func (x span) union(y span) span { return span{x.priority, min(x.first, y.first), max(x.last, y.last)} }
+func (x span) union(y span) span {
+	return span{x.priority, min(x.first, y.first), max(x.last, y.last)}
+}
 
 // spans holds at most one span per priority level.
 type spans []span

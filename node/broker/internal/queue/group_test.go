@@ -280,10 +280,16 @@ func (m *groupModel) step() {
 			w.enqueue(4, x)
 		}
 	case n < 25 && len(w.live) < 300:
-		x := []record.Message{{}, grouped(strconv.Itoa(rng.IntN(8))), grouped(strconv.Itoa(rng.IntN(8)), closing)}[rng.IntN(3)]
+		x := []record.Message{
+			{},
+			grouped(strconv.Itoa(rng.IntN(8))),
+			grouped(strconv.Itoa(rng.IntN(8)), closing),
+		}[rng.IntN(3)]
 		w.enqueue([]uint8{4, 4, 4, 0, 9}[rng.IntN(5)], x)
 	case n < 32 && len(m.clients) < 6:
-		c := w.consumer(1+rng.IntN(5), func(o *queue.Options) { o.Priority, o.Selective = rng.IntN(2), rng.IntN(4) == 0 })
+		c := w.consumer(1+rng.IntN(5), func(o *queue.Options) {
+			o.Priority, o.Selective = rng.IntN(2), rng.IntN(4) == 0
+		})
 		k := byte(1 + rng.IntN(2))
 		c.wants = func(x *record.Message) bool { return !c.Selective || x.ID[len(x.ID)-1]%k == 0 }
 		m.clients = append(m.clients, c)
@@ -325,8 +331,12 @@ func TestGroupsMatchModel(t *testing.T) {
 	}
 	for run := range runs {
 		t.Run(strconv.Itoa(run), func(t *testing.T) {
-			m := &groupModel{rng: rand.New(rand.NewPCG(seed, uint64(run))), owners: map[string]*client{}, with: map[string]*client{},
-				unacked: map[string][]string{}}
+			m := &groupModel{
+				rng:     rand.New(rand.NewPCG(seed, uint64(run))),
+				owners:  map[string]*client{},
+				with:    map[string]*client{},
+				unacked: map[string][]string{},
+			}
 			m.w = newHarness(t, func(c *queue.Config) {
 				c.Window = 1 + m.rng.IntN(20)
 				m.forgets = run%2 == 1

@@ -63,7 +63,14 @@ func (w *harness) enqueue(priority uint8, m record.Message) key {
 
 func (w *harness) entry(k key) queue.Entry {
 	m := w.live[k]
-	return queue.Entry{Sequence: k.seq, Position: record.Position(k.seq), Size: 10, Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}
+	return queue.Entry{
+		Sequence:     k.seq,
+		Position:     record.Position(k.seq),
+		Size:         10,
+		Timestamp:    m.Timestamp,
+		Deadline:     m.Deadline,
+		Redeliveries: m.Redeliveries,
+	}
 }
 
 func (w *harness) scan(s queue.Scan) []queue.Entry {

@@ -236,7 +236,13 @@ func TestQueueMatchesModel(t *testing.T) {
 	}
 	for run := range runs {
 		name := fmt.Sprintf("history %d", run)
-		m := &model{rng: rand.New(rand.NewPCG(seed+uint64(run), 0)), with: map[string]*client{}, acked: map[string]bool{}, later: map[string]bool{}, strict: run%2 == 0}
+		m := &model{
+			rng:    rand.New(rand.NewPCG(seed+uint64(run), 0)),
+			with:   map[string]*client{},
+			acked:  map[string]bool{},
+			later:  map[string]bool{},
+			strict: run%2 == 0,
+		}
 		m.w = newHarness(t, func(c *queue.Config) {
 			c.Window = 1 + m.rng.IntN(20)
 			c.IndexBudget = &queue.Budget{Max: 1 << (12 + run%3)}

@@ -284,7 +284,10 @@ func TestQueueInMemory(t *testing.T) {
 	}
 	w := make()
 	put := func(id string, size int) []queue.Drop {
-		w.q.Put(&queue.Payload{Content: &record.Message{ID: id, Priority: 4}, Size: size}, queue.Limit{Action: policy.DropOldest, Messages: 3})
+		w.q.Put(&queue.Payload{
+			Content: &record.Message{ID: id, Priority: 4},
+			Size:    size,
+		}, queue.Limit{Action: policy.DropOldest, Messages: 3})
 		return w.q.TakeDrops()
 	}
 	require.Empty(t, put("1", 10))
@@ -338,10 +341,32 @@ func TestSummaryExplainsBlockedDelivery(t *testing.T) {
 	}{
 		{"no consumer", "no consumer", func(w *harness) {}},
 		{"consumer at its prefetch limit", "prefetch limit reached", func(w *harness) { w.consumer(1) }},
-		{"exclusive consumer at its prefetch limit", "exclusive consumer: prefetch limit reached", func(w *harness) { w.consumer(1, exclusive); w.consumer(9) }},
+		{
+			"exclusive consumer at its prefetch limit",
+			"exclusive consumer: prefetch limit reached",
+			func(w *harness) {
+				w.consumer(1, exclusive)
+				w.consumer(9)
+			},
+		},
 		{"no selector matches", "no available consumer matches", func(w *harness) { w.selecting(9, none) }},
-		{"selector does not match and the other consumer is at its prefetch limit", "no available consumer matches", func(w *harness) { w.selecting(9, none); w.consumer(1) }},
-		{"message group owner at its prefetch limit", "owns the message group", func(w *harness) { w.consumer(1); w.run(nil); w.consumer(9) }},
+		{
+			"selector does not match and the other consumer is at its prefetch limit",
+			"no available consumer matches",
+			func(w *harness) {
+				w.selecting(9, none)
+				w.consumer(1)
+			},
+		},
+		{
+			"message group owner at its prefetch limit",
+			"owns the message group",
+			func(w *harness) {
+				w.consumer(1)
+				w.run(nil)
+				w.consumer(9)
+			},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newHarness(t)

@@ -46,7 +46,8 @@ func selectorHistory(t *testing.T, seed uint64, budget *queue.Budget) (got [3][]
 		case n < 2:
 			for range rng.IntN(60) {
 				tenant := strconv.Itoa(rng.IntN(4))
-				m := withHeaders("tenant", tenant, pick("v", "v", "absent"), pick("1", "1.0", "01", "x", "true", "TRUE", "2"), pick("JMSXGroupID", "other"), "g")
+				m := withHeaders("tenant", tenant, pick("v", "v", "absent"),
+					pick("1", "1.0", "01", "x", "true", "TRUE", "2"), pick("JMSXGroupID", "other"), "g")
 				if m.Headers[2].Name == "JMSXGroupID" && tenant != "0" {
 					m.Headers = m.Headers[:2]
 				}
@@ -57,7 +58,8 @@ func selectorHistory(t *testing.T, seed uint64, budget *queue.Budget) (got [3][]
 			}
 		case c == nil:
 			clients[i] = w.selectText(fmt.Sprintf(pick("tenant = %d", "'%d' = tenant", "tenant IN ('%d', 'z')", "tenant + 0 = %d"), i)+
-				pick("", " AND v = 1", " AND v = 1.0", " AND v = '1'", " AND v = TRUE", " AND v IN ('x', '2')", " AND v IS NULL", " AND v <> 1", " AND (v = 1 OR v = 2)"), rng.IntN(20))
+				pick("", " AND v = 1", " AND v = 1.0", " AND v = '1'", " AND v = TRUE", " AND v IN ('x', '2')",
+					" AND v IS NULL", " AND v <> 1", " AND (v = 1 OR v = 2)"), rng.IntN(20))
 		case n == 2:
 			w.q.Remove(c.Consumer, queue.Lost, queue.All, w.now)
 			clients[i] = nil
@@ -142,7 +144,10 @@ func TestScansYieldToOtherConsumers(t *testing.T) {
 	}
 	examined := 0
 	for range 20 {
-		w.selecting(1, func(*record.Message) bool { examined++; return false })
+		w.selecting(1, func(*record.Message) bool {
+			examined++
+			return false
+		})
 	}
 	w.consumer(1000)
 	before := 0
@@ -160,7 +165,10 @@ func TestConsumersBeyondIndexLimitShareOneProperty(t *testing.T) {
 	for i := range n {
 		c := w.selectText(fmt.Sprintf("a%d = 'x' AND tenant = 't%d'", i, i), 10)
 		wants := c.wants
-		c.wants = func(m *record.Message) bool { evaluations++; return wants(m) }
+		c.wants = func(m *record.Message) bool {
+			evaluations++
+			return wants(m)
+		}
 		clients = append(clients, c)
 	}
 	for i := range n {

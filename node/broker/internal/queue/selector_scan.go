@@ -75,7 +75,10 @@ func (q *Queue) offerRequeued(m *Message) {
 			return
 		}
 		if len(v.requeued) > 2*len(l.waiting)+selectorScanMax {
-			v.requeued = slices.DeleteFunc(v.requeued, func(s record.Sequence) bool { _, is := l.searchWaiting(s); return !is })
+			v.requeued = slices.DeleteFunc(v.requeued, func(s record.Sequence) bool {
+				_, is := l.searchWaiting(s)
+				return !is
+			})
 		}
 		v.addRequeued(m.Sequence)
 	})
@@ -214,7 +217,13 @@ func (q *Queue) propertiesOf(content *record.Message) jms.Properties {
 func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	l := c.unexaminedLevel()
 	v, x := c.cursor.at(l), c.cursor.index
-	k := &SelectorScan{Consumer: c, Scan: Scan{Priority: l.priority}, level: l, credit: c.freePrefetch(), resets: c.cursor.resets}
+	k := &SelectorScan{
+		Consumer: c,
+		Scan:     Scan{Priority: l.priority},
+		level:    l,
+		credit:   c.freePrefetch(),
+		resets:   c.cursor.resets,
+	}
 	k.queue = q
 	q.examining = c
 	limit := min(max(k.credit, lookupMin), selectorScanMax)

@@ -351,7 +351,12 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 	}
 	if r := &q.cfg.Policy.Redelivery; m.Redeliveries > 0 && r.Exhausted(m.Redeliveries) {
 		limit := fmt.Sprintf("redelivery limit (%d)", r.Max)
-		return Cause{Kind: failure.RedeliveryLimit, Text: limit + " exceeded", Summary: limit, Brief: "redelivery limit exceeded"}, true
+		return Cause{
+			Kind:    failure.RedeliveryLimit,
+			Text:    limit + " exceeded",
+			Summary: limit,
+			Brief:   "redelivery limit exceeded",
+		}, true
 	}
 	return Cause{}, false
 }

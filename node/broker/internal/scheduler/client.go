@@ -39,7 +39,9 @@ type Client struct {
 
 // NewClient returns the client for a connection. Its methods read user, which the connection may change
 // between calls.
-func (sc *Scheduler) NewClient(user *access.Identity, s Session) *Client { return &Client{sc, user, s} }
+func (sc *Scheduler) NewClient(user *access.Identity, s Session) *Client {
+	return &Client{sc, user, s}
+}
 
 // Remove is like [Scheduler.Remove], but skips messages that the client is not authorized to remove.
 func (c *Client) Remove(ctx context.Context, pick Filter) (removed int, err error) {
@@ -90,7 +92,8 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 		id, _ := header(schedule.HeaderJob)
 		pick = (Filter{ID: id})
 		if id == "" {
-			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message", schedule.ErrPlan, action, schedule.HeaderJob)
+			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message",
+				schedule.ErrPlan, action, schedule.HeaderJob)
 		}
 	case "REMOVEALL":
 	default:
@@ -111,9 +114,11 @@ func parseTimeRange(header func(string) (string, bool)) (p Filter, err error) {
 		name string
 		to   *int64
 	}{
-		{schedulerFrom, &p.From}, {schedulerUntil, &p.Until},
+		{schedulerFrom, &p.From},
+		{schedulerUntil, &p.Until},
 		// The names of the Java constants are also accepted.
-		{"AMQ_SCHEDULER_" + schedulerFrom, &p.From}, {"AMQ_SCHEDULER_" + schedulerUntil, &p.Until},
+		{"AMQ_SCHEDULER_" + schedulerFrom, &p.From},
+		{"AMQ_SCHEDULER_" + schedulerUntil, &p.Until},
 	} {
 		if text, ok := header(x.name); ok {
 			*x.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64)
@@ -166,13 +171,18 @@ func (c *Client) browseSchedule(replyTo string, pick Filter) error {
 // header holds the remaining count.
 func advisoryHeaders(s Scheduled) []record.HeaderField {
 	out := []record.HeaderField{
-		{Name: schedule.HeaderJob, Value: s.Message.ID}, {Name: jms.HeaderType, Value: advisory.Type},
+		{Name: schedule.HeaderJob, Value: s.Message.ID},
+		{Name: jms.HeaderType, Value: advisory.Type},
 		{Name: failure.HeaderOrigin, Value: s.Plan.To},
 	}
 	for _, h := range []struct {
 		name  string
 		value int64
-	}{{schedule.HeaderDelay, s.Plan.Delay}, {schedule.HeaderPeriod, s.Plan.Period}, {schedule.HeaderRepeat, s.Plan.Repeat}} {
+	}{
+		{schedule.HeaderDelay, s.Plan.Delay},
+		{schedule.HeaderPeriod, s.Plan.Period},
+		{schedule.HeaderRepeat, s.Plan.Repeat},
+	} {
 		if h.value != 0 {
 			out = append(out, record.HeaderField{Name: h.name, Value: strconv.FormatInt(h.value, 10)})
 		}

@@ -216,9 +216,15 @@ func (f *dueMessage) storedMessage(next schedule.Occurrence) record.Message {
 func (f *dueMessage) appendReschedule(p *proposal.Proposal, again []schedule.Occurrence, add func() error) error {
 	before := p.Savepoint()
 	size := len(f.job.Body) + 1024
-	p.Add(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
+	p.Add(record.TypeAck, record.Ack{
+		Queue:     destination.Schedule,
+		Sequences: []record.Sequence{f.Sequence},
+	}.AppendTo, size)
 	for _, next := range again {
-		p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: f.storedMessage(next)}.AppendTo, size)
+		p.Add(record.TypeEnqueue, record.Enqueue{
+			Queue:   destination.Schedule,
+			Message: f.storedMessage(next),
+		}.AppendTo, size)
 	}
 	err := p.Check(before)
 	if err == nil {

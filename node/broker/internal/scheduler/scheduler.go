@@ -104,9 +104,17 @@ type Scheduler struct {
 
 // New returns a scheduler. cronZone is the time zone of new cron schedules. The caller must call Start.
 func New(t *term.Term, router Router, queues Queues, expirer Expirer, cronZone string) *Scheduler {
-	sc := &Scheduler{term: t, router: router, queues: queues, expirer: expirer, cronZone: cronZone, postponed: newPostponements(), stopped: make(chan struct{}),
+	sc := &Scheduler{
+		term:       t,
+		router:     router,
+		queues:     queues,
+		expirer:    expirer,
+		cronZone:   cronZone,
+		postponed:  newPostponements(),
+		stopped:    make(chan struct{}),
 		expiries:   newDeadlineScan(t, func(queue string) bool { return !isSchedule(queue) }),
-		deliveries: newDeadlineScan(t, isSchedule)}
+		deliveries: newDeadlineScan(t, isSchedule),
+	}
 	sc.deliveries.tasks = make(chan func())
 	return sc
 }

@@ -21,7 +21,9 @@ type core struct{ sent, expired chan time.Time }
 
 func (core) CheckSend(destination.Destination, *record.Message) error { return nil }
 func (core) NewWaiter(chan struct{}) scheduler.Waiter                 { return nil }
-func (c core) NewBatch() scheduler.Batch                              { return batch{c, &proposal.Proposal{}} }
+func (c core) NewBatch() scheduler.Batch {
+	return batch{c, &proposal.Proposal{}}
+}
 
 func (c core) Expire(list []index.Due, now time.Time) bool {
 	for range list {

@@ -55,7 +55,12 @@ func connectionOf(name string) (id string, ok bool) {
 }
 
 func loadClaims(tm *term.Term) *claimTable {
-	t := &claimTable{term: tm, writes: worklist.New[claimWrite](), byID: map[string]*claim{}, byUser: map[string]map[string]*claim{}}
+	t := &claimTable{
+		term:   tm,
+		writes: worklist.New[claimWrite](),
+		byID:   map[string]*claim{},
+		byUser: map[string]map[string]*claim{},
+	}
 	for _, c := range tm.Store().Index().Claims() {
 		t.addLocked(&claim{id: c.Connection, owner: c.Owner, stored: true, lastUsed: c.Position})
 		t.clock = max(t.clock, c.Position)
@@ -87,7 +92,8 @@ func (t *claimTable) findOwner(name string) string {
 func (t *claimTable) acquire(ctx context.Context, name, user string) (*claim, error) {
 	id, ok := connectionOf(name)
 	if !ok {
-		return nil, fmt.Errorf("%w: the name of a temporary destination must be the connection ID, a colon and a number", brokererr.ErrDestination)
+		return nil, fmt.Errorf("%w: the name of a temporary destination must be the connection ID, a colon and a number",
+			brokererr.ErrDestination)
 	}
 	t.mu.Lock()
 	c := t.byID[id]

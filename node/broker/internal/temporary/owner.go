@@ -122,7 +122,8 @@ func memorySize(alias destination.Destination) int {
 
 func (o *Owner) add(alias destination.Destination, name string, c *claim) (*entry, error) {
 	if len(o.aliases) >= o.table.perOwner {
-		return nil, limit.Errorf("--max-temporary-destinations", "%w: this connection already has the maximum of %d temporary destinations", brokererr.ErrDestination, len(o.aliases))
+		return nil, limit.Errorf("--max-temporary-destinations", "%w: this connection already has the maximum of %d temporary destinations",
+			brokererr.ErrDestination, len(o.aliases))
 	}
 	if err := o.memory.Reserve(memorySize(alias)); err != nil {
 		return nil, err
@@ -131,7 +132,13 @@ func (o *Owner) add(alias destination.Destination, name string, c *claim) (*entr
 	if alias.IsTopic() {
 		d.Kind = destination.RemoteTempTopic
 	}
-	x := &entry{name: d, owner: o, audience: access.NewAudience(d, o.user.Login), claim: c, contents: o.table.open(d)}
+	x := &entry{
+		name:     d,
+		owner:    o,
+		audience: access.NewAudience(d, o.user.Login),
+		claim:    c,
+		contents: o.table.open(d),
+	}
 	if !o.table.add(x) {
 		o.memory.Add(-memorySize(alias))
 		return nil, fmt.Errorf("%w: another connection owns the temporary destination %s", brokererr.ErrDestination, alias)

@@ -56,7 +56,15 @@ type entry struct {
 // NewTable loads the stored claims and returns an empty table. open returns the contents of a new
 // destination. perOwner is the maximum number of destinations of one connection.
 func NewTable(tm *term.Term, dir Directory, open func(destination.Destination) Contents, perOwner int) *Table {
-	t := &Table{term: tm, directory: dir, open: open, perOwner: perOwner, claims: loadClaims(tm), byName: map[string]*entry{}, changed: make(chan struct{})}
+	t := &Table{
+		term:      tm,
+		directory: dir,
+		open:      open,
+		perOwner:  perOwner,
+		claims:    loadClaims(tm),
+		byName:    map[string]*entry{},
+		changed:   make(chan struct{}),
+	}
 	tm.Go(t.claims.runWrites)
 	return t
 }

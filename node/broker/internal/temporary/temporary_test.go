@@ -24,7 +24,8 @@ var reply = destination.Destination{Kind: destination.RemoteTempQueue, Name: "ID
 func TestClaimOutlivesConnectionAndTerm(t *testing.T) {
 	log := brokertest.NewLog()
 	newTable := func() *temporary.Table {
-		return temporary.NewTable(log.Term(t), directory.New(1), func(destination.Destination) temporary.Contents { return contents{func() {}} }, 1)
+		return temporary.NewTable(log.Term(t), directory.New(1),
+			func(destination.Destination) temporary.Contents { return contents{func() {}} }, 1)
 	}
 	table := newTable()
 	ann := table.NewOwner(t.Context(), &access.Identity{Login: "ann"}, newAccount())
@@ -44,7 +45,9 @@ func TestCreationWaitsUntilRemovalIsAnnounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := directory.New(1)
 		resume := make(chan struct{})
-		table := temporary.NewTable(brokertest.NewLog().Term(t), dir, func(destination.Destination) temporary.Contents { return contents{func() { <-resume }} }, 1)
+		table := temporary.NewTable(brokertest.NewLog().Term(t), dir, func(destination.Destination) temporary.Contents {
+			return contents{func() { <-resume }}
+		}, 1)
 		first := table.NewOwner(t.Context(), &access.Identity{}, newAccount())
 		created := make(chan error, 1)
 		require.NoError(t, first.Create(reply))

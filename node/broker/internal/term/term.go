@@ -118,7 +118,10 @@ func (t *Term) Await(ctx context.Context, ended <-chan proposal.Outcome) proposa
 	case <-ctx.Done():
 		return proposal.Outcome{End: proposal.InDoubt, Why: fmt.Errorf("the outcome is in doubt: %w", ctx.Err())}
 	case <-t.ctx.Done():
-		return proposal.Outcome{End: proposal.Deposed, Why: fmt.Errorf("the outcome is in doubt: %w", brokererr.ErrClosed)}
+		return proposal.Outcome{
+			End: proposal.Deposed,
+			Why: fmt.Errorf("the outcome is in doubt: %w", brokererr.ErrClosed),
+		}
 	}
 }
 

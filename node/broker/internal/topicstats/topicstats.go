@@ -183,7 +183,11 @@ func (s *Table) CountDrop(topic destination.Destination, subscriber, reason stri
 	if !topic.Temporary() {
 		c = s.CountersFor(topic.Name, TopicsMax)
 	}
-	c.lastDrop.Store(&adminapi.TopicDrop{At: s.now(), Subscriber: subscriber, Reason: fmt.Sprintf("%.*s", logsummary.ReasonMax, reason)})
+	c.lastDrop.Store(&adminapi.TopicDrop{
+		At:         s.now(),
+		Subscriber: subscriber,
+		Reason:     fmt.Sprintf("%.*s", logsummary.ReasonMax, reason),
+	})
 	c.dropped.Add(1)
 	if reason == queue.Expired {
 		c.expired.Add(1)
@@ -209,8 +213,17 @@ func (s *Table) Totals() (list []Totals) {
 	for name, c := range all {
 		if c.sum() > 0 {
 			c.mu.Lock()
-			list = append(list, Totals{Name: name, Published: c.published.Load(), Delivered: c.delivered.Load(), Dropped: c.dropped.Load(),
-				Expired: c.expired.Load(), NonDurable: c.nonDurable, Bytes: c.bytes, Waits: c.waits, LastDrop: c.lastDrop.Load()})
+			list = append(list, Totals{
+				Name:       name,
+				Published:  c.published.Load(),
+				Delivered:  c.delivered.Load(),
+				Dropped:    c.dropped.Load(),
+				Expired:    c.expired.Load(),
+				NonDurable: c.nonDurable,
+				Bytes:      c.bytes,
+				Waits:      c.waits,
+				LastDrop:   c.lastDrop.Load(),
+			})
 			c.mu.Unlock()
 		}
 	}

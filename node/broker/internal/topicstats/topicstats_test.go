@@ -18,7 +18,10 @@ func TestFullTableEvictsIdleTopics(t *testing.T) {
 	stats := topicstats.NewTable(func() time.Time { return now }, dir)
 	stats.CountersFor("a", 1).End(proposal.Outcome{})
 	stats.CountersFor("b", 1).End(proposal.Outcome{})
-	require.ElementsMatch(t, []topicstats.Totals{{Name: "a", Published: 1}, {Name: adminapi.OtherTopics, Published: 1}}, stats.Totals())
+	require.ElementsMatch(t, []topicstats.Totals{
+		{Name: "a", Published: 1},
+		{Name: adminapi.OtherTopics, Published: 1},
+	}, stats.Totals())
 	require.Equal(t, []string{"a"}, dir.Names(destination.Topic))
 
 	now = now.Add(time.Hour)

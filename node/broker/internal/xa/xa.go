@@ -136,7 +136,13 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 	if len(batch) > message.BodyMax {
 		return limit.Errorf(limit.Fixed, "the XA transaction is too large to prepare (%d bytes, limit %d)", len(batch), message.BodyMax)
 	}
-	m := record.Message{ID: b.Name, Timestamp: x.since, Priority: destination.PriorityNormal, Headers: []record.HeaderField{{Name: headerLogin, Value: b.Login}}, Body: batch}
+	m := record.Message{
+		ID:        b.Name,
+		Timestamp: x.since,
+		Priority:  destination.PriorityNormal,
+		Headers:   []record.HeaderField{{Name: headerLogin, Value: b.Login}},
+		Body:      batch,
+	}
 	if err := message.CheckSize(&m); err != nil {
 		return err
 	}
@@ -204,7 +210,14 @@ type preparedTx struct {
 
 // newPreparedTx returns a prepared transaction with its token (a semaphore) already acquired.
 func newPreparedTx(id, login string, since int64, t Transaction) *preparedTx {
-	return &preparedTx{tx: t, id: id, login: login, since: since, token: make(chan struct{}, 1), indexed: make(chan struct{})}
+	return &preparedTx{
+		tx:      t,
+		id:      id,
+		login:   login,
+		since:   since,
+		token:   make(chan struct{}, 1),
+		indexed: make(chan struct{}),
+	}
 }
 
 // acquireToken acquires exclusive access to the transaction. It returns false if the transaction
@@ -327,7 +340,10 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, x *pr
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	p.Add(record.TypeAck, record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{x.entry.Sequence}}.AppendTo, x.entry.Size+1024)
+	p.Add(record.TypeAck, record.Ack{
+		Queue:     destination.Prepared,
+		Sequences: []record.Sequence{x.entry.Sequence},
+	}.AppendTo, x.entry.Size+1024)
 	if !commit {
 		return nil
 	}
@@ -340,7 +356,8 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, x *pr
 	}
 	for r, err := range recordsOf(e.Message.Body) {
 		if err != nil {
-			return fmt.Errorf("%w: prepared transaction %q is unreadable and can only be rolled back: %w", brokererr.ErrTransaction, x.id, err)
+			return fmt.Errorf("%w: prepared transaction %q is unreadable and can only be rolled back: %w",
+				brokererr.ErrTransaction, x.id, err)
 		}
 		// A transaction recovered after a failover has not reserved queue capacity yet.
 		if r, is := r.(record.Enqueue); is && x.recovered {
@@ -372,7 +389,13 @@ func (table *Table) List() []Info {
 		if users[id] > 1 {
 			id = x.qualifiedID()
 		}
-		list = append(list, Info{ID: id, Login: x.login, Prepared: x.since, Sends: x.sends, Acks: x.acks})
+		list = append(list, Info{
+			ID:       id,
+			Login:    x.login,
+			Prepared: x.since,
+			Sends:    x.sends,
+			Acks:     x.acks,
+		})
 	}
 	slices.SortFunc(list, func(x, y Info) int {
 		return cmp.Or(cmp.Compare(x.Prepared, y.Prepared), cmp.Compare(x.ID, y.ID))

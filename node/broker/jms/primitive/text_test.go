@@ -11,7 +11,13 @@ import (
 
 func TestModifiedUTF8(t *testing.T) {
 	for plain, modified := range map[string]string{
-		"": "", "a": "a", "a\x00b": "a\xc0\x80b", "ä€": "ä€", "😀": "\xed\xa0\xbd\xed\xb8\x80", "x\U0010FFFFy": "x\xed\xaf\xbf\xed\xbf\xbfy", "\u07ff\u0800": "\u07ff\u0800",
+		"":             "",
+		"a":            "a",
+		"a\x00b":       "a\xc0\x80b",
+		"ä€":           "ä€",
+		"😀":            "\xed\xa0\xbd\xed\xb8\x80",
+		"x\U0010FFFFy": "x\xed\xaf\xbf\xed\xbf\xbfy",
+		"\u07ff\u0800": "\u07ff\u0800",
 	} {
 		require.Equal(t, modified, string(primitive.AppendText(nil, plain)), "%q", plain)
 		require.Equal(t, plain, primitive.ParseText([]byte(modified)), "%q", modified)

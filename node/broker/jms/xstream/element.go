@@ -42,7 +42,10 @@ func elementOf(value any) element {
 	case primitive.Map:
 		e := element{name: "map"}
 		for _, x := range v {
-			e.children = append(e.children, element{name: "entry", children: []element{elementOf(x.Name), elementOf(x.Value)}})
+			e.children = append(e.children, element{
+				name:     "entry",
+				children: []element{elementOf(x.Name), elementOf(x.Value)},
+			})
 		}
 		return e
 	case []any:

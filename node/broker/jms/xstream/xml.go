@@ -28,7 +28,13 @@ func (e element) appendXML(b []byte, newline string) []byte {
 	return append(b, "</"+e.name+">"...)
 }
 
-var entities = map[rune]string{'&': "&amp;", '<': "&lt;", '>': "&gt;", '"': "&quot;", '\'': "&apos;"}
+var entities = map[rune]string{
+	'&':  "&amp;",
+	'<':  "&lt;",
+	'>':  "&gt;",
+	'"':  "&quot;",
+	'\'': "&apos;",
+}
 
 func appendEscaped(b []byte, text string) []byte {
 	for r := range primitive.Runes(text) {

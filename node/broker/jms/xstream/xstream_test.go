@@ -65,8 +65,12 @@ func TestJSONWithArraysForAllElements(t *testing.T) {
 }
 
 func TestInvalidDocumentsAreRejected(t *testing.T) {
-	for _, text := range []string{"", "[]", `{"a":"b"}`, `{"map":"x"}`, `{"map":""`, `{"map":[[""]]}`, `{"map":{"entry":{"int":1,"string":"a"}}}`,
-		`{"map":{"entry":{"string":"a","byte":300}}}`, `{"map":{"entry":{"string":["a",{"b":1}]}}}`} {
+	for _, text := range []string{
+		"", "[]", `{"a":"b"}`, `{"map":"x"}`, `{"map":""`, `{"map":[[""]]}`,
+		`{"map":{"entry":{"int":1,"string":"a"}}}`,
+		`{"map":{"entry":{"string":"a","byte":300}}}`,
+		`{"map":{"entry":{"string":["a",{"b":1}]}}}`,
+	} {
 		_, err := xstream.ParseJSON([]byte(text))
 		require.Error(t, err, text)
 	}
@@ -81,7 +85,10 @@ func TestDocumentsAreLimited(t *testing.T) {
 		_, err := xstream.ParseXML([]byte(text))
 		require.ErrorContains(t, err, "more than")
 	}
-	for _, text := range []string{strings.Repeat(`{"a":`, 18) + "1" + strings.Repeat("}", 18), `{"a":[1` + strings.Repeat(",1", 150_001) + "]}"} {
+	for _, text := range []string{
+		strings.Repeat(`{"a":`, 18) + "1" + strings.Repeat("}", 18),
+		`{"a":[1` + strings.Repeat(",1", 150_001) + "]}",
+	} {
 		_, err := xstream.ParseJSON([]byte(text))
 		require.ErrorContains(t, err, "more than")
 	}

@@ -109,7 +109,8 @@ func writeKinds(out *bytes.Buffer, all []structure) {
 
 func (s structure) writeType(out *bytes.Buffer, all []structure) {
 	many := len(s.kinds) > 1
-	fmt.Fprintf(out, "\n// %s is the OpenWire structure of the same name. It is defined in commands.txt.\ntype %s struct {\n", s.name, s.name)
+	fmt.Fprintf(out, "\n// %s is the OpenWire structure of the same name. It is defined in commands.txt.\ntype %s struct {\n",
+		s.name, s.name)
 	if s.base != "" {
 		fmt.Fprintln(out, s.base)
 	}

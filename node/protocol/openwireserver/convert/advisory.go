@@ -24,8 +24,12 @@ func Advisory(e advisory.Event, id string, from advisory.Origin, modified bool) 
 		properties = append(properties, primitive.Entry{Name: h.Name, Value: h.Value})
 	}
 	m := &openwire.Message{
-		Kind: openwire.ActiveMQMessage, MessageID: messageID(id, nil), JmsType: new(advisory.Type), DataStructure: info,
-		Destination: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: e.Topic()}, Properties: primitive.AppendMap(nil, properties, modified),
+		Kind:          openwire.ActiveMQMessage,
+		MessageID:     messageID(id, nil),
+		JmsType:       new(advisory.Type),
+		DataStructure: info,
+		Destination:   openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: e.Topic()},
+		Properties:    primitive.AppendMap(nil, properties, modified),
 	}
 	m.ProducerID = m.MessageID.ProducerID
 	return m

@@ -42,10 +42,23 @@ func captured(t *testing.T) (all []*openwire.Message) {
 }
 
 func TestMessagesRoundTrip(t *testing.T) {
-	big := &openwire.Message{Kind: openwire.ActiveMQBlobMessage, RemoteBlobURL: "http://x", MimeType: "a/b", DeletedByBroker: true, Persistent: true,
-		MessageID:  openwire.MessageID{TextView: "ID:foreign", ProducerID: openwire.ProducerID{ConnectionID: "c", SessionID: 1, Value: 2}, ProducerSequenceID: 3},
-		ReplyTo:    openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: "ID:a-1:2:3"},
-		Properties: primitive.AppendMap(nil, primitive.Map{{Name: "long", Value: strings.Repeat("ä", 200_000)}, {Name: "n", Value: nil}}, true)}
+	big := &openwire.Message{
+		Kind:            openwire.ActiveMQBlobMessage,
+		RemoteBlobURL:   "http://x",
+		MimeType:        "a/b",
+		DeletedByBroker: true,
+		Persistent:      true,
+		MessageID: openwire.MessageID{
+			TextView:           "ID:foreign",
+			ProducerID:         openwire.ProducerID{ConnectionID: "c", SessionID: 1, Value: 2},
+			ProducerSequenceID: 3,
+		},
+		ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: "ID:a-1:2:3"},
+		Properties: primitive.AppendMap(nil, primitive.Map{
+			{Name: "long", Value: strings.Repeat("ä", 200_000)},
+			{Name: "n", Value: nil},
+		}, true),
+	}
 	big.ProducerID = big.MessageID.ProducerID
 	for _, m := range append(captured(t), big) {
 		stored, err := convert.Store(m, nil)
@@ -84,9 +97,16 @@ func TestSTOMPMessagesConvertToOpenWire(t *testing.T) {
 	require.Equal(t, "\x00\x00\x00\x08ä\xed\xa0\xbd\xed\xb8\x80", string(m.Content))
 	require.Equal(t, []any{"c", "", "g", int32(-1)}, []any{*m.CorrelationID, *m.JmsType, *m.GroupID, m.GroupSequence})
 	require.Equal(t, openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "r"}, m.ReplyTo)
-	require.Equal(t, openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "a,topic://b,c"}, m.OriginalDestination)
+	require.Equal(t, openwire.Destination{
+		Kind:         openwire.ActiveMQQueue,
+		PhysicalName: "a,topic://b,c",
+	}, m.OriginalDestination)
 	require.Equal(t, primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: "1"}}, false), m.Properties)
-	require.Equal(t, openwire.MessageID{TextView: "ID:n1-5-42", ProducerID: openwire.ProducerID{ConnectionID: "ID:n1-5-"}, ProducerSequenceID: 42}, m.MessageID)
+	require.Equal(t, openwire.MessageID{
+		TextView:           "ID:n1-5-42",
+		ProducerID:         openwire.ProducerID{ConnectionID: "ID:n1-5-"},
+		ProducerSequenceID: 42,
+	}, m.MessageID)
 	require.Nil(t, convert.OpenWire(stomp(""), false).CorrelationID)
 
 	for _, m := range []*record.Message{stomp("ab", "content-length", ""), stomp("\xff\x00")} {
@@ -132,8 +152,17 @@ var plainOptions = jms.PlainOptions{BodyMax: 1 << 20}
 func TestPlainForm(t *testing.T) {
 	text := []byte("\x00\x00\x00\x07a\xed\xa0\xbd\xed\xb8\x80")
 	values := primitive.Map{
-		{Name: "b", Value: true}, {Name: "by", Value: int8(-3)}, {Name: "c", Value: primitive.Char('x')}, {Name: "f", Value: float32(2.5)}, {Name: "d", Value: 1e10},
-		{Name: "whole", Value: 3.0}, {Name: "small", Value: 0.0001}, {Name: "inf", Value: math.Inf(-1)}, {Name: "nan", Value: math.NaN()}, {Name: "nul", Value: nil}, {Name: "l", Value: int64(1 << 40)},
+		{Name: "b", Value: true},
+		{Name: "by", Value: int8(-3)},
+		{Name: "c", Value: primitive.Char('x')},
+		{Name: "f", Value: float32(2.5)},
+		{Name: "d", Value: 1e10},
+		{Name: "whole", Value: 3.0},
+		{Name: "small", Value: 0.0001},
+		{Name: "inf", Value: math.Inf(-1)},
+		{Name: "nan", Value: math.NaN()},
+		{Name: "nul", Value: nil},
+		{Name: "l", Value: int64(1 << 40)},
 	}
 	corr := "k"
 	for name, c := range map[string]struct {
@@ -141,20 +170,92 @@ func TestPlainForm(t *testing.T) {
 		body    string
 		headers map[string]string
 	}{
-		"text": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: text, Persistent: true, CorrelationID: &corr, ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: "ID:x"}},
-			"a😀", map[string]string{"persistent": "true", "correlation-id": "k", "reply-to": "/remote-temp-queue/ID:x"}},
-		"compressed text": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: compress(t, text), Compressed: true}, "a😀", map[string]string{}},
-		"null text":       {openwire.Message{Kind: openwire.ActiveMQTextMessage}, "", map[string]string{}},
-		"bytes":           {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: []byte("ab")}, "ab", map[string]string{"content-length": ""}},
-		"compressed bytes": {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: append([]byte{0, 0, 0, 2}, compress(t, []byte("ab"))...), Compressed: true},
-			"ab", map[string]string{"content-length": ""}},
-		"compressed bytes with the rest of the client's buffer": {openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: append([]byte{0, 0, 0, 2}, compress(t, []byte("ab\x00\x00"))...), Compressed: true},
-			"ab", map[string]string{"content-length": ""}},
-		"map":        {openwire.Message{Kind: openwire.ActiveMQMapMessage, Content: primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: int32(1)}, {Name: `"`, Value: []any{"x", nil, math.NaN(), primitive.Map{}}}}, true)}, `{"n":1,"\"":["x",null,"NaN",{}]}`, map[string]string{}},
-		"stream":     {openwire.Message{Kind: openwire.ActiveMQStreamMessage, Content: []byte{5, 0, 0, 0, 1, 9, 0, 1, 'a'}}, `[1,"a"]`, map[string]string{}},
-		"properties": {openwire.Message{Properties: primitive.AppendMap(nil, values, true), Kind: openwire.ActiveMQMessage}, "", map[string]string{"b": "true", "by": "-3", "c": "x", "f": "2.5", "d": "1.0E10", "whole": "3.0", "small": "1.0E-4", "inf": "-Infinity", "nan": "NaN", "nul": "null", "l": "1099511627776"}},
-		"forged broker headers": {openwire.Message{Kind: openwire.ActiveMQMessage, Properties: primitive.AppendMap(nil, primitive.Map{
-			{Name: "destination", Value: "/queue/x"}, {Name: "content-length", Value: int32(9)}, {Name: "reply-to", Value: "/queue/x"}, {Name: "a", Value: "b"}}, true)}, "", map[string]string{"a": "b"}},
+		"text": {
+			openwire.Message{
+				Kind:          openwire.ActiveMQTextMessage,
+				Content:       text,
+				Persistent:    true,
+				CorrelationID: &corr,
+				ReplyTo:       openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: "ID:x"},
+			},
+			"a😀",
+			map[string]string{"persistent": "true", "correlation-id": "k", "reply-to": "/remote-temp-queue/ID:x"},
+		},
+		"compressed text": {
+			openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: compress(t, text), Compressed: true},
+			"a😀",
+			map[string]string{},
+		},
+		"null text": {openwire.Message{Kind: openwire.ActiveMQTextMessage}, "", map[string]string{}},
+		"bytes": {
+			openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: []byte("ab")},
+			"ab",
+			map[string]string{"content-length": ""},
+		},
+		"compressed bytes": {
+			openwire.Message{
+				Kind:       openwire.ActiveMQBytesMessage,
+				Content:    append([]byte{0, 0, 0, 2}, compress(t, []byte("ab"))...),
+				Compressed: true,
+			},
+			"ab",
+			map[string]string{"content-length": ""},
+		},
+		"compressed bytes with the rest of the client's buffer": {
+			openwire.Message{
+				Kind:       openwire.ActiveMQBytesMessage,
+				Content:    append([]byte{0, 0, 0, 2}, compress(t, []byte("ab\x00\x00"))...),
+				Compressed: true,
+			},
+			"ab",
+			map[string]string{"content-length": ""},
+		},
+		"map": {
+			openwire.Message{
+				Kind: openwire.ActiveMQMapMessage,
+				Content: primitive.AppendMap(nil, primitive.Map{
+					{Name: "n", Value: int32(1)},
+					{Name: `"`, Value: []any{"x", nil, math.NaN(), primitive.Map{}}},
+				}, true),
+			},
+			`{"n":1,"\"":["x",null,"NaN",{}]}`,
+			map[string]string{},
+		},
+		"stream": {
+			openwire.Message{Kind: openwire.ActiveMQStreamMessage, Content: []byte{5, 0, 0, 0, 1, 9, 0, 1, 'a'}},
+			`[1,"a"]`,
+			map[string]string{},
+		},
+		"properties": {
+			openwire.Message{Properties: primitive.AppendMap(nil, values, true), Kind: openwire.ActiveMQMessage},
+			"",
+			map[string]string{
+				"b":     "true",
+				"by":    "-3",
+				"c":     "x",
+				"f":     "2.5",
+				"d":     "1.0E10",
+				"whole": "3.0",
+				"small": "1.0E-4",
+				"inf":   "-Infinity",
+				"nan":   "NaN",
+				"nul":   "null",
+				"l":     "1099511627776",
+			},
+		},
+		"forged broker headers": {
+			openwire.Message{
+				Kind: openwire.ActiveMQMessage,
+				Properties: primitive.AppendMap(nil, primitive.Map{
+					{Name: "destination", Value: "/queue/x"},
+					{Name: "content-length", Value: int32(9)},
+					{Name: "reply-to", Value: "/queue/x"},
+					{Name: "a", Value: "b"},
+				}, true),
+			},
+			"",
+			map[string]string{"a": "b"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, _ := jms.Plain(stored(t, c.m), plainOptions)
@@ -166,14 +267,43 @@ func TestPlainForm(t *testing.T) {
 
 func TestSelectorsUsePropertyTypes(t *testing.T) {
 	group := "g"
-	typed := stored(t, openwire.Message{Kind: openwire.ActiveMQTextMessage, JmsType: &group, GroupID: &group, GroupSequence: 3, ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "r"},
-		Properties: primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: int32(5)}, {Name: "s", Value: "5"}, {Name: "t", Value: true}, {Name: "f", Value: float32(2.5)}, {Name: "nul", Value: nil}, {Name: "type", Value: "own"}}, true)})
+	typed := stored(t, openwire.Message{
+		Kind:          openwire.ActiveMQTextMessage,
+		JmsType:       &group,
+		GroupID:       &group,
+		GroupSequence: 3,
+		ReplyTo:       openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "r"},
+		Properties: primitive.AppendMap(nil, primitive.Map{
+			{Name: "n", Value: int32(5)},
+			{Name: "s", Value: "5"},
+			{Name: "t", Value: true},
+			{Name: "f", Value: float32(2.5)},
+			{Name: "nul", Value: nil},
+			{Name: "type", Value: "own"},
+		}, true),
+	})
 	plain := stomp("", "n", "5", "s", "5", "t", "true", "f", "2.5", "JMSXGroupSeq", "3")
 	for text, want := range map[string][2]bool{
-		"n > 1": {true, true}, "n = 5": {true, true}, "n = '5'": {false, true}, "s = '5'": {true, true}, "s = 5": {false, true}, "s > 4": {false, true}, "s <> 5": {true, false},
-		"t": {true, true}, "t = TRUE": {true, true}, "t = 'true'": {false, true}, "f BETWEEN 2 AND 3": {true, true}, "nul IS NULL": {true, true}, "n + 1 = 6": {true, true},
-		"JMSXGroupSeq = 3": {true, true}, "JMSXGroupID = 'g'": {true, false}, "JMSReplyTo = 'topic://r'": {true, false}, "JMSDestination = 'queue://q'": {true, true},
-		"JMSDeliveryMode = 'NON_PERSISTENT'": {true, false}, "missing = 1": {false, false}, "type = 'own' AND JMSType = 'g'": {true, false},
+		"n > 1":                              {true, true},
+		"n = 5":                              {true, true},
+		"n = '5'":                            {false, true},
+		"s = '5'":                            {true, true},
+		"s = 5":                              {false, true},
+		"s > 4":                              {false, true},
+		"s <> 5":                             {true, false},
+		"t":                                  {true, true},
+		"t = TRUE":                           {true, true},
+		"t = 'true'":                         {false, true},
+		"f BETWEEN 2 AND 3":                  {true, true},
+		"nul IS NULL":                        {true, true},
+		"n + 1 = 6":                          {true, true},
+		"JMSXGroupSeq = 3":                   {true, true},
+		"JMSXGroupID = 'g'":                  {true, false},
+		"JMSReplyTo = 'topic://r'":           {true, false},
+		"JMSDestination = 'queue://q'":       {true, true},
+		"JMSDeliveryMode = 'NON_PERSISTENT'": {true, false},
+		"missing = 1":                        {false, false},
+		"type = 'own' AND JMSType = 'g'":     {true, false},
 	} {
 		s, err := selector.Parse(text)
 		require.NoError(t, err)
@@ -183,7 +313,10 @@ func TestSelectorsUsePropertyTypes(t *testing.T) {
 }
 
 func TestSelectorReadsReplyToAsJMSConsumersDo(t *testing.T) {
-	for replyTo, text := range map[string]string{"/queue/a": "JMSReplyTo = 'queue://a'", "no prefix": "JMSReplyTo IS NULL"} {
+	for replyTo, text := range map[string]string{
+		"/queue/a":  "JMSReplyTo = 'queue://a'",
+		"no prefix": "JMSReplyTo IS NULL",
+	} {
 		s, err := selector.Parse(text)
 		require.NoError(t, err)
 		require.True(t, s.Matches(&jms.Properties{Message: stomp("", "reply-to", replyTo)}), text)
@@ -209,8 +342,12 @@ func TestMalformedPropertiesAreRefused(t *testing.T) {
 
 func TestExtractSchedule(t *testing.T) {
 	m := openwire.Message{Properties: primitive.AppendMap(nil, primitive.Map{
-		{Name: "AMQ_SCHEDULED_DELAY", Value: int64(5)}, {Name: "a", Value: "b"}, {Name: "AMQ_SCHEDULED_REPEAT", Value: int32(2)}, {Name: "AMQ_SCHEDULED_PERIOD", Value: "7"},
-		{Name: "AMQ_SCHEDULED_CRON", Value: "* * * * *"}}, true)}
+		{Name: "AMQ_SCHEDULED_DELAY", Value: int64(5)},
+		{Name: "a", Value: "b"},
+		{Name: "AMQ_SCHEDULED_REPEAT", Value: int32(2)},
+		{Name: "AMQ_SCHEDULED_PERIOD", Value: "7"},
+		{Name: "AMQ_SCHEDULED_CRON", Value: "* * * * *"},
+	}, true)}
 	plan, err := convert.ExtractSchedule(&m, true)
 	require.NoError(t, err)
 	require.Equal(t, schedule.Plan{Delay: 5, Repeat: 2, Period: 7, Cron: "* * * * *", Timed: true}, plan)

@@ -8,8 +8,10 @@ import (
 )
 
 var destinationTypes = []openwire.Type{
-	jms.Queue: openwire.ActiveMQQueue, jms.Topic: openwire.ActiveMQTopic,
-	jms.TempQueue: openwire.ActiveMQTempQueue, jms.TempTopic: openwire.ActiveMQTempTopic,
+	jms.Queue:     openwire.ActiveMQQueue,
+	jms.Topic:     openwire.ActiveMQTopic,
+	jms.TempQueue: openwire.ActiveMQTempQueue,
+	jms.TempTopic: openwire.ActiveMQTempTopic,
 }
 
 // Text returns d in STOMP notation. It does not validate names; destination.Append does.

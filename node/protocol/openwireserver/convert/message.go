@@ -24,8 +24,15 @@ import (
 func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	b := jms.EnvelopeOf(m.Headers)
 	out := &openwire.Message{
-		Kind: openwire.Type(b.Kind), MessageID: messageID(m.ID, b.Extra), Persistent: !m.Transient, Expiration: m.Deadline, Priority: int8(m.Priority),
-		Timestamp: m.Timestamp, Content: m.Body, Compressed: b.Compressed, Properties: b.Properties,
+		Kind:       openwire.Type(b.Kind),
+		MessageID:  messageID(m.ID, b.Extra),
+		Persistent: !m.Transient,
+		Expiration: m.Deadline,
+		Priority:   int8(m.Priority),
+		Timestamp:  m.Timestamp,
+		Content:    m.Body,
+		Compressed: b.Compressed,
+		Properties: b.Properties,
 	}
 	if len(m.Body) == 0 { // clients would decode empty content as a truncated object
 		out.Content = nil
@@ -139,5 +146,9 @@ func messageID(id string, extra primitive.Map) openwire.MessageID {
 	if err != nil {
 		end = len(id)
 	}
-	return openwire.MessageID{TextView: id, ProducerID: openwire.ProducerID{ConnectionID: id[:end]}, ProducerSequenceID: n}
+	return openwire.MessageID{
+		TextView:           id,
+		ProducerID:         openwire.ProducerID{ConnectionID: id[:end]},
+		ProducerSequenceID: n,
+	}
 }

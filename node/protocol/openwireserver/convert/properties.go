@@ -24,7 +24,9 @@ func RemoveUserID(m *openwire.Message, modified bool) error {
 	if err != nil {
 		return err
 	}
-	m.Properties = primitive.AppendMap(nil, slices.DeleteFunc(all, func(e primitive.Entry) bool { return e.Name == jms.PropertyUser }), modified)
+	m.Properties = primitive.AppendMap(nil, slices.DeleteFunc(all, func(e primitive.Entry) bool {
+		return e.Name == jms.PropertyUser
+	}), modified)
 	return nil
 }
 
@@ -46,7 +48,11 @@ func ExtractSchedule(m *openwire.Message, modified bool) (plan schedule.Plan, er
 	if err != nil {
 		return plan, err
 	}
-	numbers := map[string]*int64{schedule.HeaderDelay: &plan.Delay, schedule.HeaderPeriod: &plan.Period, schedule.HeaderRepeat: &plan.Repeat}
+	numbers := map[string]*int64{
+		schedule.HeaderDelay:  &plan.Delay,
+		schedule.HeaderPeriod: &plan.Period,
+		schedule.HeaderRepeat: &plan.Repeat,
+	}
 	kept := all[:0]
 	for _, e := range all {
 		to := numbers[e.Name]

@@ -48,8 +48,13 @@ func Store(m *openwire.Message, dst []record.HeaderField) (record.Message, error
 		add(jms.HeaderGroupSequence, strconv.Itoa(int(m.GroupSequence)))
 	}
 	return record.Message{
-		ID: storedID(m.MessageID), Timestamp: max(m.Timestamp, 0), Priority: uint8(min(max(m.Priority, 0), priorityMax)),
-		Transient: !m.Persistent, Deadline: max(m.Expiration, 0), Headers: envelopeOf(m).AppendHeaders(dst), Body: m.Content,
+		ID:        storedID(m.MessageID),
+		Timestamp: max(m.Timestamp, 0),
+		Priority:  uint8(min(max(m.Priority, 0), priorityMax)),
+		Transient: !m.Persistent,
+		Deadline:  max(m.Expiration, 0),
+		Headers:   envelopeOf(m).AppendHeaders(dst),
+		Body:      m.Content,
 	}, nil
 }
 
@@ -67,11 +72,19 @@ func envelopeOf(m *openwire.Message) jms.Envelope {
 	var extra primitive.Map
 	if id := m.MessageID; id.TextView != "" {
 		p := id.ProducerID
-		extra = primitive.Map{{Name: extraConnection, Value: p.ConnectionID}, {Name: extraSession, Value: p.SessionID},
-			{Name: extraProducer, Value: p.Value}, {Name: extraSequence, Value: id.ProducerSequenceID}}
+		extra = primitive.Map{
+			{Name: extraConnection, Value: p.ConnectionID},
+			{Name: extraSession, Value: p.SessionID},
+			{Name: extraProducer, Value: p.Value},
+			{Name: extraSequence, Value: id.ProducerSequenceID},
+		}
 	}
 	if m.Kind == openwire.ActiveMQBlobMessage {
-		extra = append(extra, primitive.Map{{Name: extraURL, Value: m.RemoteBlobURL}, {Name: extraMIME, Value: m.MimeType}, {Name: extraDeleted, Value: m.DeletedByBroker}}...)
+		extra = append(extra, primitive.Map{
+			{Name: extraURL, Value: m.RemoteBlobURL},
+			{Name: extraMIME, Value: m.MimeType},
+			{Name: extraDeleted, Value: m.DeletedByBroker},
+		}...)
 	}
 	return jms.Envelope{Kind: jms.Kind(m.Kind), Compressed: m.Compressed, Extra: extra, Properties: m.Properties}
 }

@@ -18,8 +18,11 @@ func TestTransitions(t *testing.T) {
 	reconnect := step{0, Reconnected, Probing, noTimer}
 	for name, steps := range map[string][]step{
 		"consumer at the end of the period": {{probePeriod, Reconnected, Probing, noTimer}},
-		"consumer after the period":         {{probePeriod + 1, Reconnected, Original, noTimer}, {probePeriod + 1, ReconnectedTransacted, Original, noTimer}},
-		"transacted client":                 {{0, ReconnectedTransacted, Aliasing, noTimer}},
+		"consumer after the period": {
+			{probePeriod + 1, Reconnected, Original, noTimer},
+			{probePeriod + 1, ReconnectedTransacted, Original, noTimer},
+		},
+		"transacted client": {{0, ReconnectedTransacted, Aliasing, noTimer}},
 		"idle consumer": {reconnect, {0, CreditGranted, Probing, probePeriod}, {ms, CreditGranted, Probing, noTimer},
 			{probePeriod, TimerFired, Aliasing, noTimer}},
 		"slow consumer": {reconnect, {0, SentInherited, Probing, probeTimeout}, {probeTimeout, TimerFired, Aliasing, noTimer}},
@@ -27,7 +30,11 @@ func TestTransitions(t *testing.T) {
 			{probeTimeout, TimerFired, Probing, noTimer}},
 		"no inherited messages": {reconnect, {ms, SentNew, Probing, 0}, {ms, TimerFired, Aliasing, noTimer}},
 		"retained delivery":     {reconnect, {ms, Retained, Aliasing, noTimer}},
-		"end of the period":     {reconnect, {probePeriod, Acknowledged, Probing, noTimer}, {probePeriod + 1, Acknowledged, Aliasing, noTimer}},
+		"end of the period": {
+			reconnect,
+			{probePeriod, Acknowledged, Probing, noTimer},
+			{probePeriod + 1, Acknowledged, Aliasing, noTimer},
+		},
 		"duplicate extends the period": {reconnect, {probePeriod + ms, Suppressed, Probing, noTimer},
 			{2 * probePeriod, Acknowledged, Probing, noTimer}, {2*probePeriod + 2*ms, Acknowledged, Aliasing, noTimer}},
 	} {

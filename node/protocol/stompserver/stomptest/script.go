@@ -52,7 +52,13 @@ func Run(t *testing.T, b Broker, address, file string) {
 	for i, part := range parts[1:] {
 		name, steps, _ := strings.Cut(part, "\n")
 		t.Run(name, func(t *testing.T) {
-			s := &script{t: t, broker: b, address: address, conns: map[string]*scriptConn{}, values: map[string]string{"$Q": fmt.Sprintf("%s.%d", file, i)}}
+			s := &script{
+				t:       t,
+				broker:  b,
+				address: address,
+				conns:   map[string]*scriptConn{},
+				values:  map[string]string{"$Q": fmt.Sprintf("%s.%d", file, i)},
+			}
 			s.runLines(strings.Split(steps, "\n"))
 		})
 	}
