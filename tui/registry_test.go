@@ -212,7 +212,7 @@ func TestCountsOfOneAreSingular(t *testing.T) {
 	snap.Nodes[0].Status.Clients.Connections = 1
 	snap.Nodes[0].Status.Clients.Subscriptions = 1
 	snap.QueueByName("orders").Depth = 1
-	snap.QueueByName("orders").Pending = 1
+	snap.QueueByName("orders").Unacked = 1
 	for _, keys := range [][]string{{"2"}, {"4"}, {"enter"}, {"x", "k"}, {":", "orders", "enter", "P"}} {
 		cfg := configFor(plain(), snap)
 		cfg.Queues = &pagetest.Queues{}

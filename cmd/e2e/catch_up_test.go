@@ -112,7 +112,7 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 		q := s.Queues[0]
 		clients := s.LeaderNode().Status.Clients
 		return q.Depth == sum.Outstanding && q.Enqueued == sum.Receipted && q.Acked == sum.Received && q.InRate == 0 && q.OutRate == 0 &&
-			q.Consumers == 1 && q.Pending == 100 && q.OldestMS > 0 && clients.Connections == 3 && clients.Subscriptions == 1 &&
+			q.Consumers == 1 && q.Unacked == 100 && q.OldestMS > 0 && clients.Connections == 3 && clients.Subscriptions == 1 &&
 			s.Ledger.Lost == 0 && s.Quorum.Have == 3
 	})
 }

@@ -321,7 +321,7 @@ func (x *target) awaitIdle() {
 		for _, q := range queues {
 			if q.Name != "bank" {
 				current[0] += q.Enqueued
-				current[1] += uint64(q.Pending)
+				current[1] += uint64(q.Unacked)
 			}
 		}
 		unchanged := err == nil && previous != nil && current == *previous

@@ -291,7 +291,7 @@ func (r *round) describeBacklog(ctx context.Context) string {
 	text := ""
 	for _, q := range queues {
 		if q.Depth > 0 {
-			text += fmt.Sprintf("; %s has %d messages (%d unacknowledged) and %d consumers", q.Label(), q.Depth, q.Pending, q.Consumers)
+			text += fmt.Sprintf("; %s has %d messages (%d unacknowledged) and %d consumers", q.Label(), q.Depth, q.Unacked, q.Consumers)
 		}
 	}
 	return text

@@ -44,8 +44,8 @@ func (s *Server) handleRevoke(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	auditDetail(w, " "+result.Entry.String())
-	if len(result.Pending) > 0 {
-		auditFailure(w, "not confirmed by "+strings.Join(result.Pending, ", "))
+	if len(result.Unconfirmed) > 0 {
+		auditFailure(w, "not confirmed by "+strings.Join(result.Unconfirmed, ", "))
 	}
 	if o, ok := w.(*auditWriter); ok {
 		o.dryRun = req.DryRun

@@ -60,7 +60,7 @@ type Message struct {
 	Expires      UnixMilli `json:"expires,omitempty"` // 0 means never
 	Redeliveries uint32    `json:"redeliveries"`
 	Persistent   bool      `json:"persistent"`
-	Pending      bool      `json:"unacknowledged"` // the message is delivered but unacknowledged
+	Unacked      bool      `json:"unacknowledged"` // the message is delivered but unacknowledged
 	Headers      []Header  `json:"headers,omitempty"`
 	BodySize     int       `json:"body_size"` // size of the whole body in bytes
 	// Text holds the start of the body if the body is valid UTF-8. Other bodies are in Body, and so is a

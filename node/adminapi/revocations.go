@@ -23,14 +23,14 @@ type Revoke struct {
 // Revoked is the result of a revocation. The lists contain sorted node IDs.
 type Revoked struct {
 	revocation.Entry
-	Enforced []string `json:"enforced"`       // nodes that reject the certificates
-	Pending  []string `json:"unacknowledged"` // nodes that may be running and have not confirmed the revocation
-	Offline  []string `json:"offline"`        // members without a ZooKeeper session; they apply the revocation when they connect
-	InUse    []string `json:"in_use"`         // running nodes whose own certificate is revoked
+	Enforced    []string `json:"enforced"`    // nodes that reject the certificates
+	Unconfirmed []string `json:"unconfirmed"` // nodes that may be running and have not confirmed the revocation
+	Offline     []string `json:"offline"`     // members without a ZooKeeper session; they apply the revocation when they connect
+	InUse       []string `json:"in_use"`      // running nodes whose own certificate is revoked
 }
 
 // Revoke revokes certificates in the whole cluster. Any node accepts the request. The node waits a
-// few seconds for the other nodes, so the caller must check [Revoked.Pending].
+// few seconds for the other nodes, so the caller must check [Revoked.Unconfirmed].
 func (c *Client) Revoke(ctx context.Context, r Revoke) (result Revoked, err error) {
 	resp, err := c.sendJSON(ctx, http.MethodPost, "/v1/revocations", c.withForce(url.Values{}), r)
 	if err != nil {

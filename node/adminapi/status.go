@@ -495,13 +495,13 @@ type Process struct {
 	LogDropped uint64  `json:"log_dropped"` // log lines dropped because the output was too slow
 }
 
-// Queue holds the statistics of one queue. Only the leader reports Consumers, Pending and the
+// Queue holds the statistics of one queue. Only the leader reports Consumers, Unacked and the
 // delivery statistics.
 type Queue struct {
 	Name      string `json:"name"`  // "durable:CLIENT:NAME" for the queue of a durable subscription
 	Depth     uint64 `json:"depth"` // stored messages, including unacknowledged deliveries
 	Bytes     uint64 `json:"bytes"`
-	Pending   int    `json:"unacknowledged"` // delivered but unacknowledged messages
+	Unacked   int    `json:"unacknowledged"` // delivered but unacknowledged messages
 	Consumers int    `json:"consumers"`
 	Enqueued  uint64 `json:"enqueued"`  // messages enqueued since the queue was created
 	Acked     uint64 `json:"acked"`     // messages acknowledged or otherwise removed since then

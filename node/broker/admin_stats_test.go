@@ -32,7 +32,7 @@ func TestSnapshotReportsCounters(t *testing.T) {
 	sub := c.subscribe(t, "q", broker.Individual, 1)
 	d := c.next(t, 1)[0]
 	q = row(b, "q")
-	require.Equal(t, []int{1, 1}, []int{q.Consumers, q.Pending})
+	require.Equal(t, []int{1, 1}, []int{q.Consumers, q.Unacked})
 	require.Contains(t, q.Waiting, "prefetch limit reached")
 	for n := 1; ; n++ { // each message is delivered twice
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))

@@ -66,7 +66,7 @@ func TestBrowse(t *testing.T) {
 		all := browse(t, b, "q", limit)
 		require.Equal(t, []string{"a", "b", "c", "d", "e", "f"}, texts(all), "in the order of delivery")
 		for i, m := range all {
-			require.Equal(t, i < 2, m.Pending, i)
+			require.Equal(t, i < 2, m.Unacked, i)
 		}
 	}
 	m := browse(t, b, "q", 10)[0]

@@ -309,7 +309,7 @@ func TestSnapshot(t *testing.T) {
 	require.Equal(t, uint64(3), rows[1].Depth)
 	require.Equal(t, uint64(4), rows[1].Enqueued)
 	require.Equal(t, uint64(1), rows[1].Acked)
-	require.Equal(t, 2, rows[1].Pending)
+	require.Equal(t, 2, rows[1].Unacked)
 	require.Equal(t, int64(5000), rows[1].OldestMS)
 	require.Equal(t, "old", rows[2].Name)
 	require.Equal(t, int64(5000), rows[2].OldestMS)

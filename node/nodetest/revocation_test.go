@@ -63,7 +63,7 @@ func TestCertificateRevocation(t *testing.T) {
 	c.Stop(other)
 	r, err := api(root, c.Followers(leader)[0]).Revoke(ctx, adminapi.Revoke{Entry: revocation.Entry{Name: "ann"}})
 	require.NoError(t, err)
-	require.Empty(t, r.Pending)
+	require.Empty(t, r.Unconfirmed)
 	require.Equal(t, []string{other}, r.Offline)
 	rest, _ := io.ReadAll(conn)
 	require.Contains(t, string(rest), "was revoked")

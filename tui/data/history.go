@@ -129,7 +129,7 @@ type queueHistory struct {
 
 type queueContent struct {
 	depth, bytes uint64
-	pending      int
+	unacked      int
 }
 
 type queueSample struct {
@@ -217,10 +217,10 @@ func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) 
 	row.OutRate = p.out.Rate(at, row.OutRate)
 	depth := p.depth.Backlog(at, q.Depth, row.OutRate, q.OldestMS)
 	if depth != p.shown.depth || !row.InTransit() {
-		p.shown = queueContent{depth: q.Depth, bytes: q.Bytes, pending: q.Pending}
+		p.shown = queueContent{depth: q.Depth, bytes: q.Bytes, unacked: q.Unacked}
 	}
 	row.Depth = p.shown.depth
-	row.Pending = p.shown.pending
+	row.Unacked = p.shown.unacked
 	row.Bytes = p.shown.bytes
 	return row
 }

@@ -138,7 +138,7 @@ type QueueRow struct {
 	Trend   []float64 // queue depth, one value per second, newest last
 }
 
-// InTransit reports whether the queue holds only messages that are passing through. Depth, Pending and Bytes
+// InTransit reports whether the queue holds only messages that are passing through. Depth, Unacked and Bytes
 // are then a recent measurement, and not always the last one. See [Steady].
 func (q *QueueRow) InTransit() bool { return q.Consumers > 0 && InTransit(q.OutRate, q.OldestMS) }
 

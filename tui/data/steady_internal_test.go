@@ -37,10 +37,10 @@ func TestQueueFiguresAreStillUnderSteadyTraffic(t *testing.T) {
 			Enqueued: sent,
 			Consumed: sent - depth,
 			Depth:    depth,
-			Pending:  int(depth),
+			Unacked:  int(depth),
 			Bytes:    300 * depth,
 		})
-		got := figures{row.Depth, row.Bytes, row.Pending, row.InRate, row.OutRate}
+		got := figures{row.Depth, row.Bytes, row.Unacked, row.InRate, row.OutRate}
 		if i > 4 && got != last {
 			changes++
 		}

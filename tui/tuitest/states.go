@@ -262,7 +262,7 @@ func sampleQueues() []data.QueueRow {
 				Name:      name,
 				Depth:     depth,
 				Consumers: consumers,
-				Pending:   consumers * 8,
+				Unacked:   consumers * 8,
 				OldestMS:  oldest,
 				Bytes:     depth * 300,
 			},

@@ -160,7 +160,7 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 		}
 		result = r
 		enforced = append(enforced, r.Enforced...)
-		unconfirmed = append(unconfirmed, r.Pending...)
+		unconfirmed = append(unconfirmed, r.Unconfirmed...)
 	}
 	if len(enforced) == 0 {
 		return result, explainNoResponse(d, failure)
@@ -171,12 +171,12 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 			return slices.Contains(omit, id)
 		})...)
 	}
-	result.Enforced, result.Pending = without(enforced, nil), without(unconfirmed, enforced)
+	result.Enforced, result.Unconfirmed = without(enforced, nil), without(unconfirmed, enforced)
 	result.Offline, result.InUse = without(result.Offline, enforced), without(result.InUse, nil)
-	if len(result.Pending) > 0 {
+	if len(result.Unconfirmed) > 0 {
 		return result, fmt.Errorf("the revocation of %s is in effect on %s, but not confirmed by %s; "+
 			"check that those nodes reach ZooKeeper, and run the command again",
-			result.Entry, strings.Join(result.Enforced, ", "), strings.Join(result.Pending, ", "))
+			result.Entry, strings.Join(result.Enforced, ", "), strings.Join(result.Unconfirmed, ", "))
 	}
 	return result, nil
 }

@@ -96,7 +96,7 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	if m.Opaque {
 		notes = append(notes, "encoded JMS body")
 	}
-	if m.Pending {
+	if m.Unacked {
 		notes = append(notes, "unacknowledged")
 	}
 	if m.Redeliveries > 0 {

@@ -45,7 +45,7 @@ func countSelected(ctx context.Context, admin *adminapi.Client, queue string, re
 	if len(refs) > 0 {
 		return min(uint64(len(refs)), q.Depth), err
 	}
-	return q.Depth - min(uint64(q.Pending), q.Depth), err
+	return q.Depth - min(uint64(q.Unacked), q.Depth), err
 }
 
 // addMessageFlag adds --message. Call it after c.RunE is set.

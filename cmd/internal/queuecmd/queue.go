@@ -102,7 +102,7 @@ func (q queueInfo) print(w io.Writer) error {
 		{"State", state},
 		{"Status", q.Status},
 		{"Depth", q.Depth},
-		{"Unacknowledged", q.Pending},
+		{"Unacknowledged", q.Unacked},
 		{"Awaiting redelivery", q.Delayed},
 		{"Waiting dead letters", describeWaitingDeadLetters(q.WaitingDeadLetters)},
 		{"Scheduled", q.Scheduled},

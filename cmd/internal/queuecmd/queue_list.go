@@ -25,7 +25,7 @@ var queueOrders = map[string]func(q *scheduledQueue) float64{
 	"in":          func(q *scheduledQueue) float64 { return q.InRate },
 	"out":         func(q *scheduledQueue) float64 { return q.OutRate },
 	"consumers":   func(q *scheduledQueue) float64 { return float64(q.Consumers) },
-	"pending":     func(q *scheduledQueue) float64 { return float64(q.Pending) },
+	"unacked":     func(q *scheduledQueue) float64 { return float64(q.Unacked) },
 	"oldest":      func(q *scheduledQueue) float64 { return float64(q.OldestMS) },
 	"redelivered": func(q *scheduledQueue) float64 { return float64(q.Redelivered) },
 	"expired":     func(q *scheduledQueue) float64 { return float64(q.Expired) },
@@ -33,7 +33,7 @@ var queueOrders = map[string]func(q *scheduledQueue) float64{
 	"duplicates":  func(q *scheduledQueue) float64 { return float64(q.Duplicates) },
 }
 
-const queueOrderNames = "name, depth, bytes, in, out, consumers, pending, oldest, redelivered, expired, dead or duplicates"
+const queueOrderNames = "name, depth, bytes, in, out, consumers, unacked, oldest, redelivered, expired, dead or duplicates"
 
 // queueList holds the flags and the state of baton queue list.
 type queueList struct {
@@ -158,7 +158,7 @@ func printQueues(out io.Writer, width int, list []scheduledQueue) error {
 			}
 			notes = append(notes, fmt.Sprintf("%d scheduled, %s (see: baton schedule list)", q.Scheduled, next))
 		}
-		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Pending,
+		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Unacked,
 			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, q.Status, escape.Text(strings.Join(notes, "; ")))
 	}
 	return t.Flush()

@@ -18,7 +18,7 @@ func TestQueueListWithStatusFits80Columns(t *testing.T) {
 		InRate:       20000,
 		OutRate:      1,
 		Consumers:    1,
-		Pending:      20,
+		Unacked:      20,
 		OldestMS:     1e9,
 		Redelivered:  1,
 		Expired:      1,

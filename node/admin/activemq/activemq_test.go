@@ -21,7 +21,7 @@ import (
 
 var queues = []adminapi.Queue{
 	{Name: `a<b&"c" d/e`, Depth: 2, Enqueued: 2},
-	{Name: "orders", Depth: 3, Enqueued: 3, Consumers: 1, Pending: 1},
+	{Name: "orders", Depth: 3, Enqueued: 3, Consumers: 1, Unacked: 1},
 	{Name: "\x02x", ClientID: "cid", Subscription: "dur", Depth: 4, Enqueued: 5, Acked: 1},
 }
 

@@ -19,7 +19,7 @@ func averageSize(bytes, n uint64) uint64 {
 }
 
 // dispatchCount returns the number of deliveries from a queue, including redeliveries.
-func dispatchCount(q adminapi.Queue) uint64 { return q.Acked + uint64(q.Pending) + q.Redelivered }
+func dispatchCount(q adminapi.Queue) uint64 { return q.Acked + uint64(q.Unacked) + q.Redelivered }
 
 func destinationAttributes(d *destinationRow) map[string]any {
 	waits, memory := d.Details.Waits, d.Details.Memory
@@ -33,7 +33,7 @@ func destinationAttributes(d *destinationRow) map[string]any {
 		"EnqueueCount":            d.Enqueued,
 		"DequeueCount":            d.Acked,
 		"DispatchCount":           dispatchCount(d.Queue),
-		"InFlightCount":           d.Pending,
+		"InFlightCount":           d.Unacked,
 		"ExpiredCount":            d.Expired,
 		"AverageEnqueueTime":      waits.Average(),
 		"MinEnqueueTime":          waits.Min,
@@ -72,8 +72,8 @@ func durableAttributes(d *durableRow) map[string]any {
 		"DestinationQueue":                false,
 		"DestinationTemporary":            false,
 		"PendingQueueSize":                d.Undelivered(),
-		"MessageCountAwaitingAcknowledge": c.Pending,
-		"DispatchedQueueSize":             c.Pending,
+		"MessageCountAwaitingAcknowledge": c.Unacked,
+		"DispatchedQueueSize":             c.Unacked,
 		"DispatchedCounter":               dispatchCount(c),
 		"EnqueueCounter":                  c.Enqueued,
 		"DequeueCounter":                  c.Acked,

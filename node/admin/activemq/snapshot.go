@@ -30,7 +30,7 @@ type durableRow struct {
 
 // Undelivered returns the number of messages that are not in flight.
 func (d durableRow) Undelivered() uint64 {
-	return d.Depth - min(uint64(d.Counters.Pending), d.Depth)
+	return d.Depth - min(uint64(d.Counters.Unacked), d.Depth)
 }
 
 func (s Source) takeSnapshot() *snapshot {
@@ -93,7 +93,7 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 		if len(c.Topics) == 1 && len(c.Queues) == 0 && topics[c.Topics[0]] != nil {
 			t := topics[c.Topics[0]]
 			unacked := min(uint64(c.Unacked), t.Acked)
-			t.Pending += int(unacked)
+			t.Unacked += int(unacked)
 			t.Acked -= unacked
 		}
 	}
@@ -104,7 +104,7 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 		t.Enqueued = max(t.Enqueued, c.Enqueued) // the stored counter includes earlier leadership terms
 		t.Bytes = max(t.Bytes, c.Bytes)
 		t.Acked += c.Acked
-		t.Pending += c.Pending
+		t.Unacked += c.Unacked
 		t.Redelivered += c.Redelivered
 		t.Expired += c.Expired
 	}

@@ -15,7 +15,7 @@ const QueuesMax = 1000
 var (
 	depth        = newDesc("queue_depth", "Number of messages in the queue, including unacknowledged deliveries.", "queue")
 	queueBytes   = newDesc("queue_bytes", "Size of the messages in the queue in bytes, including unacknowledged deliveries.", "queue")
-	pending      = newDesc("queue_pending", "Number of delivered but unacknowledged messages.", "queue")
+	unacked      = newDesc("queue_unacknowledged", "Number of delivered but unacknowledged messages.", "queue")
 	delayed      = newDesc("queue_delayed", "Number of messages waiting for their redelivery delay.", "queue")
 	consumers    = newDesc("queue_consumers", "Number of consumers of the queue.", "queue")
 	oldest       = newDesc("queue_oldest_seconds", "Age of the first message in the queue in seconds.", "queue")
@@ -84,7 +84,7 @@ func (c collector) collectQueues(gauge func(*description, float64, ...string), c
 		label := q.Label()
 		gauge(depth, float64(q.Depth), label)
 		gauge(queueBytes, float64(q.Bytes), label)
-		gauge(pending, float64(q.Pending), label)
+		gauge(unacked, float64(q.Unacked), label)
 		gauge(delayed, float64(q.Delayed), label)
 		gauge(consumers, float64(q.Consumers), label)
 		gauge(oldest, float64(q.OldestMS)/1000, label)

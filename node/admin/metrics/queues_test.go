@@ -34,7 +34,7 @@ func TestQueueMetrics(t *testing.T) {
 			Name:         "q",
 			Depth:        1,
 			Bytes:        2,
-			Pending:      3,
+			Unacked:      3,
 			Consumers:    4,
 			Enqueued:     5,
 			Acked:        6,

@@ -221,7 +221,7 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 		}
 	}
 	// Consumers that receive nothing, for example because of their selectors, count as absent.
-	if idle := q.Consumers == 0 || q.Pending == 0 && q.Waiting != ""; idle && q.Depth > 0 && !q.Paused && q.Full == "" {
+	if idle := q.Consumers == 0 || q.Unacked == 0 && q.Waiting != ""; idle && q.Depth > 0 && !q.Paused && q.Full == "" {
 		c := t.hold(NoConsumers, q.Name, q.Depth)
 		limit := gracePeriod
 		if q.Acked != c.acked { // a consumer came and went between two samples

@@ -49,15 +49,15 @@ func (v *Revoker) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (re
 			return result, fmt.Errorf("cannot store the revocation in ZooKeeper (%w) or on disk (%w); run the command again", err, saveErr)
 		}
 		result.Enforced = []string{v.cfg.Node}
-		result.Pending = slices.DeleteFunc(slices.Clone(l.Membership.Nodes), func(id string) bool { return id == v.cfg.Node })
+		result.Unconfirmed = slices.DeleteFunc(slices.Clone(l.Membership.Nodes), func(id string) bool { return id == v.cfg.Node })
 		return result, nil
 	}
 	// The znode of a node that has just crashed expires within this time.
 	ctx, cancel := context.WithTimeout(ctx, 2*v.cfg.Timeout)
 	defer cancel()
 	for {
-		result.Enforced, result.Pending, result.Offline = v.sortByConfirmation(v.cfg.Group.Snapshot())
-		if len(result.Pending) == 0 || !sleep.For(ctx, confirmPollInterval) {
+		result.Enforced, result.Unconfirmed, result.Offline = v.sortByConfirmation(v.cfg.Group.Snapshot())
+		if len(result.Unconfirmed) == 0 || !sleep.For(ctx, confirmPollInterval) {
 			return result, nil
 		}
 	}

@@ -39,7 +39,7 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 			Position:     uint64(1_040_000 + 100_000*i),
 			Timestamp:    adminapi.UnixMilli(at.Add(time.Duration(i) * time.Second).UnixMilli()),
 			Persistent:   true,
-			Pending:      i == 1,
+			Unacked:      i == 1,
 			Redeliveries: uint32(i),
 			Text:         body,
 			BodySize:     len(body),

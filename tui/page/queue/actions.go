@@ -132,7 +132,7 @@ func (p *Page) confirmPurge() tea.Cmd {
 		var text []string
 		if q := p.ctx.Live.QueueByName(name); q != nil {
 			text = append(text, fmt.Sprintf("%s holds %s. The purge keeps %s.",
-				q.Name, textfmt.Count(q.Depth, "message"), textfmt.Count(q.Pending, "unacknowledged message")))
+				q.Name, textfmt.Count(q.Depth, "message"), textfmt.Count(q.Unacked, "unacknowledged message")))
 		}
 		if partial {
 			text = append(text, "The purge is not limited to the selected group or the search results.")

@@ -86,7 +86,7 @@ type counters struct {
 }
 
 func countersOf(q *data.QueueRow) counters {
-	return counters{q.Enqueued, q.Acked, q.Depth, q.Pending, q.WaitsForSelector()}
+	return counters{q.Enqueued, q.Acked, q.Depth, q.Unacked, q.WaitsForSelector()}
 }
 
 // browseMsg is the result of a browse request.

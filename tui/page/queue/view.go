@@ -79,7 +79,7 @@ func (v view) renderStats(w, h int) []string {
 		lines := []string{
 			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), trend,
 				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
-			fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Pending) + v.pausedText(q) + v.scheduledText(),
+			fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Unacked) + v.pausedText(q) + v.scheduledText(),
 			fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
 		}
 		if comparison := v.selectorLines(w - 4); comparison != nil {
@@ -183,7 +183,7 @@ func (v view) renderMessageList(w, h int) []string {
 		m := &v.result.Messages[i]
 		state := "ready"
 		switch {
-		case m.Pending:
+		case m.Unacked:
 			state = "unacked"
 		case m.Redeliveries > 0:
 			state = fmt.Sprint("redelivered ", m.Redeliveries)
@@ -241,7 +241,7 @@ func (v view) renderMessage(w, h int) []string {
 	if m.Expires > 0 {
 		facts += "   expires " + m.Expires.Time().In(v.s.At.Location()).Format("15:04:05")
 	}
-	if m.Pending {
+	if m.Unacked {
 		facts += "   unacknowledged"
 	}
 	if m.Redeliveries > 0 {

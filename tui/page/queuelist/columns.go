@@ -88,10 +88,10 @@ var columns = []*column{
 		width:         8,
 		priority:      3,
 		briefPriority: 7,
-		text:          plain(func(q *data.QueueRow) string { return strconv.Itoa(q.Pending) }),
+		text:          plain(func(q *data.QueueRow) string { return strconv.Itoa(q.Unacked) }),
 		word:          "unacked",
 		orderWords:    highestAndLowest,
-		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.Pending) }),
+		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.Unacked) }),
 	},
 	{
 		title:         "OLDEST",

@@ -24,7 +24,7 @@ func longNamedQueues() *data.Snapshot {
 			Name:      "ap-southeast-2." + strings.Repeat("billing.", 21) + fmt.Sprintf("tenant-%010d", i),
 			Depth:     uint64(i % 977),
 			OldestMS:  int64(i),
-			Pending:   5000 - i,
+			Unacked:   5000 - i,
 			Consumers: i % 3,
 		}})
 	}
@@ -116,7 +116,7 @@ func TestRowsKeepTheirPlacesUnderTraffic(t *testing.T) {
 			q := adminapi.Queue{
 				Name:      name,
 				Depth:     depth,
-				Pending:   int(depth),
+				Unacked:   int(depth),
 				Bytes:     300 * depth,
 				OldestMS:  int64(depth),
 				Consumers: 1,

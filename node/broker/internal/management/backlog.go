@@ -60,14 +60,14 @@ func (a *Admin) CountBacklog(user *access.Identity, from []destination.Destinati
 func (a *Admin) backlogReason(q adminapi.Queue) string {
 	if d := a.queues.Find(q.Name); d != nil {
 		s := d.Status()
-		q.Pending, q.Delayed = s.InFlight, s.Deferred
+		q.Unacked, q.Delayed = s.Unacked, s.Deferred
 		q.WaitingDeadLetters = s.Parked
 	}
 	switch {
 	case q.Paused:
 		return "the queue is paused"
-	case q.Pending > 0:
-		return fmt.Sprintf("%d unacknowledged by consumers", q.Pending)
+	case q.Unacked > 0:
+		return fmt.Sprintf("%d unacknowledged by consumers", q.Unacked)
 	case q.WaitingDeadLetters > 0:
 		return fmt.Sprintf("%d dead letters waiting for space in the store", q.WaitingDeadLetters)
 	case q.Delayed > 0:

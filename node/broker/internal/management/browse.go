@@ -214,7 +214,7 @@ func (a *Admin) browseOne(name string, l storage.Level, e index.Entry, body int,
 		Redeliveries: e.Redeliveries,
 		Persistent:   !m.Transient,
 		BodySize:     preview.BodySize,
-		Pending:      a.isPending(name, l.Priority, e.Sequence),
+		Unacked:      a.isUnacked(name, l.Priority, e.Sequence),
 		Opaque:       opaque,
 	}
 	for _, h := range m.Headers {
@@ -259,10 +259,10 @@ func countJSONEscapes(text []byte) (n int) {
 	return n
 }
 
-// isPending reports whether a message is delivered and its acknowledgement is not yet committed.
-func (a *Admin) isPending(name string, priority uint8, seq record.Sequence) (pending bool) {
+// isUnacked reports whether a message is delivered and its acknowledgement is not yet committed.
+func (a *Admin) isUnacked(name string, priority uint8, seq record.Sequence) (unacked bool) {
 	if d := a.queues.Find(name); d != nil {
-		d.View(func(q *queue.Queue) { pending = q.InUse(priority, seq) })
+		d.View(func(q *queue.Queue) { unacked = q.InUse(priority, seq) })
 	}
-	return pending
+	return unacked
 }

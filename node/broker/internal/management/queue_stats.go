@@ -79,7 +79,7 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 	})
 	return buildQueueRows(a.term.Store().Index(), loaded, func(d Queue, row *adminapi.Queue) {
 		s := d.Status()
-		row.Pending = s.InFlight
+		row.Unacked = s.Unacked
 		row.Consumers = s.Consumers
 		row.Delayed = s.Deferred
 		row.Waiting = s.Waiting

@@ -208,7 +208,7 @@ func TestDeadLetterCauses(t *testing.T) {
 			w.q.Remove(c.Consumer, queue.Left, queue.All, w.now)
 			w.consumer(10)
 			require.Empty(t, w.run(nil))
-			require.Zero(t, w.q.Summary().InFlight)
+			require.Zero(t, w.q.Summary().Unacked)
 		})
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // Summary holds the current statistics of a queue.
 type Summary struct {
-	InFlight  int // delivered messages whose ack is not yet committed
+	Unacked   int // delivered messages whose ack is not yet committed
 	Deferred  int
 	Parked    int // dead messages whose dead letters cannot be stored yet
 	Consumers int
@@ -28,7 +28,7 @@ func (q *Queue) Summary() Summary {
 		}
 		for _, m := range l.notWaiting {
 			if m.consumer != nil {
-				s.InFlight++
+				s.Unacked++
 			}
 			if first == nil || m.Sequence < first.Sequence {
 				first = m
@@ -128,7 +128,7 @@ func (q *Queue) InUse(priority uint8, s record.Sequence) bool {
 
 // HasUnsettled reports whether the removal of any message is in progress: it is delivered, held by
 // a transaction, or on its way to the dead-letter queue.
-func (q *Queue) HasUnsettled() bool { return q.deadCount > 0 || q.Summary().InFlight > 0 }
+func (q *Queue) HasUnsettled() bool { return q.deadCount > 0 || q.Summary().Unacked > 0 }
 
 // Level describes one priority level of a queue.
 type Level struct {
