@@ -7,6 +7,8 @@
 // A node without a token and without users checks the Host header of every plaintext request.
 //
 // connections.go limits the connections and their waits. memory.go limits the memory of requests.
+//
+// A full port evicts a connection instead of refusing the new one, so strangers cannot lock out operators.
 package admin
 
 import (

@@ -31,4 +31,8 @@
 //
 // A response with a status other than 2xx contains an [Error]. Times are in RFC 3339 format with
 // nanoseconds unless documented otherwise. Log positions are byte offsets.
+//
+// Addresses come from ZooKeeper and are not proof of identity. Credentials therefore travel only over
+// verified TLS, to loopback, or to an address that the user named with --endpoints; see [NewHTTPClient].
+// [Cluster] reserves each stop of a node at the leader, and refuses the stop if the leader does not respond.
 package adminapi

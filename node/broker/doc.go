@@ -39,6 +39,32 @@
 // regular topics of a subscription therefore share one queue, and so do the topics of a virtual topic's
 // wildcard consumer.
 //
+// # New queues
+//
+// The applier creates a queue for its first message. That takes constant time under the lock of
+// queueTable, because other goroutines do the work that clients can multiply. The first client that uses
+// the queue, or wildcards.runTasks, attaches the wildcard consumers. The queue delivers nothing until
+// then, so consumer priorities apply to its first message.
+//
+// An operation reserves a new queue in queueCount before it proposes a batch. The reservation ends after
+// the batch is applied or has failed, so concurrent sends cannot exceed the limit on queues.
+//
+// # Selectors
+//
+// No selector is compiled or evaluated under a lock, by the applier, or by the goroutine that completes
+// commits.
+//
+//   - A sender evaluates the selectors of a topic within a selector.Allowance. If that does not suffice,
+//     the subscription gets the message unfiltered, and a stored copy has a header that says so. The
+//     subscription's dispatcher finishes the evaluation, and acknowledges the message if it does not match.
+//   - A dispatcher, a browser or a listing uses a selector.Evaluator. Expensive evaluations take turns on
+//     half of the processors, one per connection at a time. They stop when the subscription ends.
+//   - Index keys are computed by the applier and under the subscriber locks, but only within an allowance.
+//     Beyond it, a topic treats all selectors of the shape as candidates, and a queue leaves the key to
+//     its dispatcher.
+//   - A new leader compiles stored selectors until selectormemory.Budget is full. The remaining
+//     subscriptions get every message unfiltered.
+//
 // # Flow control
 //
 // The broker applies backpressure and drops nothing. A producer waits when too many of its
@@ -72,6 +98,11 @@
 // send or a commit first reserves space in the backlog of every matching subscriber, or in none.
 // Without space it is blocked like a send to a full queue. Blocked senders proceed in arrival
 // order.
+//
+// Backlogs share the first half of the topic memory. Each backlog may grow until it is as large as the
+// free space that remains in that half. The second half is reserved for the newest message of each
+// subscriber. With block, admitted messages are never dropped, so sends in progress can exceed the budget.
+// A message counts against the budget until delivery for OpenWire, and until acknowledgement for STOMP.
 //
 // # Transactions
 //

@@ -1,5 +1,9 @@
 // Package metrics exports a node's status to Prometheus. It keeps no counters of its own. Each
 // scrape reads the status once, so metrics, status and console agree.
+//
+// The alert rules read baton_problems, so a new kind of problem needs no new rule. Each node exports only
+// what it can see. Separate rules cover the problems that need several nodes, such as different settings,
+// and the nodes that Prometheus cannot scrape. At most 1,000 queues have their own series.
 package metrics
 
 import (

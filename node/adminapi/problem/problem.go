@@ -1,12 +1,3 @@
-// Package problem derives the health and the problems of a cluster from the status of its nodes.
-// [Find] is the only function that decides health. The console, the demo, baton status and the
-// metrics present its result.
-//
-// Some problems are visible only over time. Each node therefore passes periodic samples to a
-// tracker, and publishes the result as [adminapi.Status.History]. A caller needs only one status
-// per node to get causes and durations.
-//
-// The package is pure: it uses no clock, goroutine, file or socket.
 package problem
 
 import (

@@ -5,6 +5,21 @@
 // baton://CLUSTER/user/NAME. A shared corporate CA is therefore safe to use, because its other
 // certificates lack such a URI. Replication and the admin API verify a node by this identity instead of
 // its address, which may change or be translated. Messaging clients verify the address.
+//
+// A follower's certificate must match its Hello frame, and a leader's certificate must match the elected
+// node. A command that acts as a messaging client checks the host name as OpenSSL does, so it fails if
+// applications would fail.
+//
+//   - The expiry warning covers the chain in use: of all trusted paths from the node's certificate to a
+//     root, the one that expires last. x509.Verify stops at a trusted intermediate, but OpenSSL clients do
+//     not, so the package has its own path search. That search never decides trust and never sees a peer's
+//     input.
+//   - The first byte of a connection shows whether it uses TLS, so a port can accept both TLS and plaintext
+//     during a migration. The connection's own goroutine reads that byte, so the accept loop never blocks.
+//   - A write that times out breaks a TLS connection. The short write deadlines that detect slow readers
+//     are therefore handled below the TLS layer.
+//   - The number of concurrent handshakes is limited. After a failover, all clients reconnect at once.
+//     Without the limit, all handshakes would finish late, after many clients had timed out.
 package certs
 
 import (

@@ -3,6 +3,17 @@
 //
 // The package has no lock of its own. One goroutine calls Reload and WarnOfExpiry; all other methods
 // are safe for concurrent use.
+//
+// The node checks the files every 5 s. It ignores invalid files and reports them in its status. The expiry
+// of a certificate affects only new connections.
+//
+// The status identifies the node's issuer and its trusted CAs, so that each step of a CA rotation can wait
+// for the previous one. It also reports a CA that was removed since the start, because only a restart
+// closes the connections of that CA.
+//
+// A leader with TLS publishes its replication address with the prefix tls://. A follower without
+// certificates connects in plaintext, which succeeds only with --plain repl. Health checks need no client
+// certificate, because load balancers usually have none.
 package nodetls
 
 import (

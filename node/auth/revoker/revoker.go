@@ -8,6 +8,15 @@
 //
 // All methods are safe for concurrent use. The checks take no lock. Revoker.updating may be held
 // while the callbacks in [Config] run. Revoker.saving is held while the local copy is written.
+//
+// # Special cases
+//
+//   - The list includes the last membership. The first node that sees a member disappear revokes that
+//     member's certificates with a conditional write.
+//   - The local file, REVOCATIONS, also holds the members' admin addresses. Until a starting node has read
+//     the znode, it enforces the lists of those members on its client and admin ports, but does not save them.
+//   - Servers check a certificate after the TLS handshake, so that the client receives the reason.
+//   - A member's certificate keeps the admin role, because commands on a node's host use it.
 package revoker
 
 import (

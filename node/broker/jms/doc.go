@@ -17,4 +17,8 @@
 //
 // Package primitive defines the maps. An envelope that exceeds the log's string limit continues in
 // further headers of the same name. Clients cannot set this header.
+//
+// A selector sees the values that a consumer receives. [Properties] and the OpenWire conversion share the
+// functions that derive a JMS field from a header. A message ID is stored with the prefix "ID:", which
+// ActiveMQ's clients would otherwise add.
 package jms

@@ -1,5 +1,3 @@
-// Package limit defines the error for a client that exceeds a resource limit. The error names the
-// setting that raises the limit, and the servers log it.
 package limit
 
 import "fmt"

@@ -5,6 +5,10 @@
 //
 // The package also bounds the work that awaits the applier: with [Admission] on a leader, and with
 // [Applier.Backlogged] on a follower.
+//
+// record.Work estimates the cost of a batch from its records. A leader delays batches at 16,384 units,
+// separately for small and large batches. A follower stops appending at 131,072 committed units, and the
+// leader commits without it.
 package applier
 
 import (

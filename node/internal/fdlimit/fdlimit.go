@@ -3,6 +3,11 @@
 // Each client connection takes a descriptor. The log, the index, replication and ZooKeeper must be
 // able to open files and sockets at any time. New clients are therefore rejected when few
 // descriptors are left, and admin connections when even fewer are left.
+//
+// The operating system assigns the lowest free descriptor number, so the number of a new connection shows
+// how many descriptors remain. Client connections cannot use the last 256 descriptors, and admin
+// connections cannot use the last 128. A node that cannot accept admin connections publishes that problem
+// in its member znode.
 package fdlimit
 
 import (

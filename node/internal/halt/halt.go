@@ -2,6 +2,22 @@
 // A halted node still replicates and votes, but it serves no clients.
 //
 // The package has no lock. The applier calls Update; any goroutine may call Current.
+//
+// Such a batch would otherwise crash every node repeatedly, because each restart applies it again. A panic
+// while a batch is applied halts the node too. The status names the batch, the cause and the command that
+// skips it.
+//
+//   - Each member publishes the newest record format that it can read. A leader does not propose a format
+//     that a running member cannot read. An outdated member that returns later halts, reports that it
+//     needs an upgrade, and loses ties in elections.
+//   - A halted leader transfers leadership to an in-sync follower that has applied the batch. A cluster
+//     therefore recovers without data loss during a rolling upgrade.
+//   - If no node can apply the batch, an operator runs baton cluster skip-batch. The request names the
+//     position, epoch and checksum. It fails unless the leader is halted at exactly that batch, and it
+//     fails if a follower has applied the batch. The decision is a replicated record, so it also applies
+//     to index rebuilds.
+//   - The whole batch is skipped. For a scheduled delivery, that includes the removal of the schedule
+//     entry, so the scheduler repeats the delivery.
 package halt
 
 import (

@@ -6,6 +6,19 @@
 // quorum. Time during which the process was not scheduled is not counted. The time limit for a disk
 // operation is ten times as long unless commits wait for it, and it grows with the data to flush.
 // Package stall covers a leader that makes no progress for other reasons.
+//
+// These are the rules and their verdicts:
+//
+//   - Stalled disk: a disk call has lasted one election timeout. The leader disconnects its clients and
+//     followers at once. The role loop steps down when it can.
+//   - Full disk: the log has had no space for messages for one election timeout. The leader transfers
+//     leadership. If it cannot write accepted records, the disk counts as stalled. A full disk is healthy
+//     again after ten election timeouts with free space.
+//   - Isolation: no quorum of followers is connected, and a ZooKeeper write fails. The leader closes the
+//     client ports until a quorum returns, but remains the leader.
+//
+// A leader without a quorum keeps its client connections while it can reach ZooKeeper, because ZooKeeper
+// would notify it of any new election. Sends fail after --quorum-timeout.
 package health
 
 import (

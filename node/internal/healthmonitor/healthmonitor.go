@@ -2,6 +2,8 @@
 // makes an unhealthy leader step down. Package health holds the rules.
 //
 // The package has no lock. One goroutine calls Run; the other methods are safe for concurrent use.
+//
+// The monitor never waits for the disk, for a lock that is held during I/O, or for the role loop.
 package healthmonitor
 
 import (

@@ -2,6 +2,11 @@
 // and logs failed lookups and address changes. All addresses have the form host:port.
 //
 // The package has no state outside Wait and Run, and no lock.
+//
+// A failover must not wait for DNS. A stale address costs only a retry, because the replication handshake
+// verifies the cluster and the node ID. Name servers with separate caches can alternate between a new and
+// an old address, so the resolver prefers the address at which the last probe succeeded. Startup never
+// waits for an advertised name, because DNS may publish it only after the node has started.
 package hostnames
 
 import (

@@ -2,6 +2,33 @@
 // ready, any one of them can stop without blocking clients for longer than a failover.
 //
 // The package does no I/O and reads no clock.
+//
+// # Lag
+//
+// A ready follower must be able to replace any other follower in the quorum at once. The lag is a time: the
+// age of the newest commit position that the follower has flushed and applied. A limit in bytes would be
+// too strict on a fast link and too lax on a slow one. Under overload, the time to catch up can far exceed
+// the lag. A follower that lacks more than 4 MiB is therefore ready only up to a lag of 1 s, instead of 2 s.
+//
+// The follower measures its own lag. Its knowledge of the commit position can be stale, because heartbeats
+// queue behind log data. progress.QueueDelay estimates that delay from the leader's timestamps, and the
+// delay counts as lag. Log data has no timestamp, so its arrival does not show that the follower is current.
+//
+// # Reachability
+//
+// Any follower can become the next leader, so the others must be able to connect to it. Each node probes
+// every other node once a second; see package prober. The sender and the receiver both see a successful
+// probe, so they exchange no result. [PathTracker] holds the rules:
+//
+//   - Only the leader and its connected followers count. The leader lists them in each heartbeat. A member
+//     that is down or partitioned therefore makes no other node unready. ZooKeeper supplies only the
+//     addresses, because it can list a dead process for a whole session timeout.
+//   - A follower that has connected waits for both directions. Afterwards, only the probes that it receives
+//     count. A restarted node therefore holds up a rollout, and its peers stay ready.
+//   - A leader stays ready, because no member has to reach it after it has stopped.
+//
+// Publishing the node's IP address would avoid only the wait for DNS. Behind NAT or a Service, that address
+// can be unreachable or belong to another host, and it would not reveal a firewall.
 package readiness
 
 import (

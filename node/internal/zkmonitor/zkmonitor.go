@@ -2,6 +2,10 @@
 // server, so the session does not show whether ZooKeeper would survive another failure.
 //
 // Monitor.mu guards the servers. It is never held during I/O.
+//
+// Each node holds a probe session at every server. A four-letter command would add a line to the server's
+// log for each probe. A server is down only if it serves no node, so the connection of an observer does not
+// affect the count.
 package zkmonitor
 
 import (

@@ -17,4 +17,11 @@
 // older copies covers. redelivery.go redelivers messages that the client suppresses as duplicates,
 // in the modes of package deliverymode. replay.go rolls back replayed transactions that may have
 // lost an acknowledgement.
+//
+// A client redelivers from its own memory after a rollback, and treats a second delivery from the broker as
+// an error. Rolled-back messages therefore stay with their consumer; see rollback.go of package broker.
+//
+// Advisories reach a subscriber through an in-memory queue. Only the consumer with which a client tracks
+// temporary destinations bypasses that queue, because a request must not overtake the advisory for its
+// reply address.
 package openwireserver

@@ -1,4 +1,25 @@
 // Package access decides what a client may do with a destination. It has no locks of its own.
+//
+// # Isolation of users
+//
+// Three operations store a message without routing it. None of them lets a user skip a route without the
+// permission bypass:
+//
+//   - A migration is checked for each send, by the session.
+//   - A move to a named queue is checked by the admin server.
+//   - A retry skips a message whose original destination a client supplied; see message.MarkUnrouted.
+//
+// A responder sends to a reply address with its own permissions, and may parse it by the rules of another
+// protocol. [ParseReplyTo] therefore accepts only an address that has the same meaning in all of them.
+//
+// Every identifier that a client chooses is scoped to its user or has an owner: deduplication IDs, XA
+// transactions, durable subscriptions and the names of temporary destinations. Message IDs are not unique,
+// so JMS.AckLate is disabled if the broker has logins. The anonymous user is an ordinary user, except that
+// its durable subscriptions have no owner.
+//
+// An imported broker without logins still has a users file. A rule that only protects users from each other
+// must therefore test [Identity.Isolated], and not whether the client has a name or permissions. A rule that
+// only protects the permissions exempts a client with HasFullAccess.
 package access
 
 import (

@@ -7,6 +7,19 @@
 //
 // The package owns the counters and the list of queues with pending work. It needs [Queues], and a
 // [Queue] per source. It holds no lock while it reads the log or proposes.
+//
+// # Locks
+//
+// Mover.removeDead takes two locks of the core briefly, one after the other: dispatcher.mu to look the
+// message up, and storedQueue.flow to count the dead letter in a bounded queue. A message gets there in one
+// of two ways:
+//
+//   - The expiry scan of package scheduler finds it in the index and calls [Mover.Expire]. That function
+//     withdraws the message from delivery under dispatcher.mu.
+//   - The queue finds it expired at delivery, or over its redelivery limit. The queue marks it under
+//     dispatcher.mu, and [Mover.Run] collects it.
+//
+// An in-memory queue drops such a message instead.
 package deadletter
 
 import (

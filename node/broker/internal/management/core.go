@@ -4,6 +4,26 @@
 // The package owns the records of the [Monitor] and the counts of [Producers]. This file declares what
 // it needs from the broker's core. It calls the other features directly. It holds no lock while it calls
 // any of them.
+//
+// # Changes
+//
+// An operation returns after the index has applied it, so the next read sees the change.
+//
+//   - A purge or move proposes one batch of up to 256 messages at a time, so that it cannot starve
+//     producers. The messages are withheld from delivery until the batch is committed or rejected.
+//     Unacknowledged deliveries are skipped and counted.
+//   - A move puts the removal and the new message into one batch. The limits of the target queue do not
+//     apply. A moved message keeps its ID, but its deduplication ID and redelivery count are reset.
+//   - If leadership ends during a long operation, completed batches remain committed. Repeating the request
+//     completes the operation.
+//   - An operator cannot delete a queue with scheduled messages, because their delivery would recreate it.
+//     A client can, as in ActiveMQ.
+//
+// # Statistics
+//
+// Depth, size, totals and duplicates are stored in the index, so they survive a failover. Consumed messages,
+// redeliveries, expiries and dead letters are counted in the leader's memory. The log does not record why a
+// message was removed, so only the leader knows a queue's output rate.
 package management
 
 import (

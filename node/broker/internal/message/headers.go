@@ -1,5 +1,16 @@
 // Package message holds the operations on stored messages that several parts of the broker need: the
 // headers that the broker adds, size limits, and shared bodies. It has no locks, clock or I/O.
+//
+// # Shared bodies
+//
+// A message for several queues is one batch with a shared body and one reference per queue, which
+// [CopyGroup] writes. Readers see ordinary messages.
+//
+//   - A reference cannot point into another batch. Dead-lettering and moving therefore write the body again,
+//     once for the adjacent copies in one batch. Delivery leaves a large expired message to the expiry scan,
+//     which finds its copies together.
+//   - Transaction, proposal and store limits count the body once. Each queue's limit counts it in full.
+//   - The queues' caches, concurrent reads and the connections' pending output also share the body.
 package message
 
 import (

@@ -8,6 +8,10 @@
 // The package owns the prepared transactions. It needs [Queues] and each [Transaction], and calls them
 // without holding its lock. A second prepare or decision of one branch waits for the outcome of the
 // first.
+//
+// An XA transaction belongs to a user, not to a connection. The core keeps an open one in memory, and other
+// sessions may join it. A reconnected client also replays branches that another connection has committed.
+// These branches are rolled back after ten minutes, even without a transaction timeout.
 package xa
 
 import (

@@ -1,0 +1,40 @@
+// Package limit defines the error for a client that exceeds a resource limit. The error names the
+// setting that raises the limit, and the servers log it.
+//
+// # Memory budgets
+//
+// broker.Limits and connector.Limits declare the limits that they enforce. Each kind of client memory has
+// its own budget across all clients, so that one kind cannot starve the others. The metric
+// baton_client_memory_bytes reports the use of each budget.
+//
+//   - --body-memory covers large bodies and headers that are being received. A body uses twice its size.
+//     At the limit, reading pauses. The send fails after 30 s, except with like: activemq.
+//   - --transaction-memory covers open and prepared transactions. An empty one counts 2 KiB and its name.
+//     At the limit, the transaction is rejected. A session may still use 16 KiB to acknowledge.
+//   - --proposal-memory covers uncommitted proposals, with 8 MiB and 2,048 frames per session. At the limit,
+//     reading pauses. Up to 16 KiB per session are exempt, so that acknowledgements are still processed.
+//   - --waiting-memory covers sends that a full queue or subscriber blocks, with 8 MiB and 2,048 sends per
+//     session. At the limit, the send fails. With an unlimited limits.wait, reading pauses instead.
+//   - --connection-memory covers subscriptions, producers, temporary destinations, unacknowledged deliveries
+//     and read buffers, beyond 16 KiB per connection. Buffers stop growing at a quarter, and prefetching
+//     pauses at three quarters. At the limit, the operation fails.
+//   - --topic-memory covers topics and temporary queues. A message counts once, plus about 200 bytes per
+//     further subscriber. At the limit, a topic applies its slow-subscriber policy, and a temporary queue
+//     rejects the send.
+//   - --selector-memory covers compiled selectors. Selectors above 8 KiB may use seven eighths of it. At the
+//     limit, the subscription or listing is refused. Selector indexes may use three quarters of the same
+//     amount, at about 25 bytes per message and index. Consumers scan the messages that no index covers.
+//   - --output-memory covers pending output beyond 16 KiB per connection. At the limit, deliveries to the
+//     connection pause. Acknowledgements and receipts continue.
+//
+// # Other limits
+//
+//   - --max-queues counts queues. A priority or a long name counts extra. At the limit, an operation that
+//     would create a queue fails. Dead letters and stored queues are exempt.
+//   - --max-consumers counts consumers, and a wildcard counts once per queue. At the limit, the subscription
+//     fails. For a later queue, the connection with the most wildcard consumers is closed.
+//   - Advisories for removed destinations may use 24 MiB for each kind of destination. At the limit, a
+//     client that has not read them is disconnected.
+//   - All queues together remember 100,000 message groups without unacknowledged messages, at about 250
+//     bytes each. Queues with more than an equal share forget their least recently used groups.
+package limit
