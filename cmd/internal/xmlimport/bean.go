@@ -55,20 +55,41 @@ func (n *node) assignRoles() {
 }
 
 func (n *node) findRole() role {
+	switch n.kind {
+	case Attribute:
+		return n.findAttributeRole()
+	case Element:
+		return n.findElementRole()
+	case Text:
+		if n.parent.valueNode() == n && n.parent.root() == nil {
+			return roleSyntax
+		}
+	}
+	return roleNone
+}
+
+func (n *node) findAttributeRole() role {
+	declaresNamespace := n.prefix == "xmlns" || n.qualifiedName() == "xmlns"
+	if declaresNamespace || n.space == schemaInstanceSpace {
+		return roleNamespace
+	}
+	syntax := strings.Fields(syntaxAttributes[n.parent.name])
+	switch {
+	case n.prefix == "" && slices.Contains(syntax, n.name):
+		return roleSyntax
+	case n.parent.role != roleBean:
+		return roleNone
+	case slices.Contains(lifecycleAttributes, n.qualifiedName()):
+		return roleSyntax
+	case n.prefix == "" || n.space == propertySpace:
+		return roleProperty
+	}
+	return roleNone
+}
+
+func (n *node) findElementRole() role {
 	parent := n.parent
 	switch {
-	case n.kind == Attribute && (n.prefix == "xmlns" || n.qualifiedName() == "xmlns" || n.space == schemaInstanceSpace):
-		return roleNamespace
-	case n.kind == Attribute && n.prefix == "" && slices.Contains(strings.Fields(syntaxAttributes[parent.name]), n.name):
-		return roleSyntax
-	case n.kind == Attribute && parent.role == roleBean && slices.Contains(lifecycleAttributes, n.qualifiedName()):
-		return roleSyntax
-	case n.kind == Attribute && parent.role == roleBean && (n.prefix == "" || n.space == propertySpace):
-		return roleProperty
-	case n.kind == Text && parent.valueNode() == n && parent.root() == nil:
-		return roleSyntax
-	case n.kind != Element:
-		return roleNone
 	case parent.kind == "" || parent.isBeanList():
 		return roleBean
 	case parent.role == roleBean && !parent.isCollection():
@@ -167,11 +188,14 @@ func (n *node) beans() (list []*node) {
 	for _, b := range list {
 		b.attribute("class").markUsed()
 	}
-	if n.role == roleProperty {
-		n.container = true
-		if len(list) == 0 && (n.valueNode() != nil || n.attribute("ref") != nil || n.child(Element, "ref") != nil) {
-			n.unsupported(noSuchBean)
-		}
+	if n.role != roleProperty {
+		return list
+	}
+	n.container = true
+	hasReference := n.attribute("ref") != nil || n.child(Element, "ref") != nil
+	hasContent := n.valueNode() != nil || hasReference
+	if len(list) == 0 && hasContent {
+		n.unsupported(noSuchBean)
 	}
 	return list
 }
@@ -201,18 +225,23 @@ func (n *node) appendBeans(list []*node, expanded map[*node]bool) []*node {
 
 // bean returns the first bean of a property if it has the given type, and nil otherwise.
 func (n *node) bean(beanType string) *node {
-	if list := n.beans(); len(list) > 0 && list[0].beanType() == beanType {
-		return list[0]
+	list := n.beans()
+	if len(list) == 0 || list[0].beanType() != beanType {
+		return nil
 	}
-	return nil
+	return list[0]
 }
 
 // reference returns the ID of the bean to which an attribute refers, or "".
 func (n *node) reference() string {
-	switch {
-	case n.kind != Attribute:
+	if n.kind != Attribute {
 		return ""
-	case n.role == roleSyntax && (n.name == "ref" || n.parent.name == "ref"), n.space == propertySpace && strings.HasSuffix(n.name, "-ref"):
+	}
+	isRef := n.name == "ref" || n.parent.name == "ref"
+	switch {
+	case n.role == roleSyntax && isRef:
+		return n.value
+	case n.space == propertySpace && strings.HasSuffix(n.name, "-ref"):
 		return n.value
 	case n.role == roleProperty && strings.HasPrefix(n.value, "#"):
 		return n.value[1:]
@@ -233,11 +262,15 @@ func (n *node) valueNode() *node {
 
 // values returns the nodes that hold the values of a property, which may be a list.
 func (n *node) values() (list []*node) {
-	if n != nil {
-		for v := range n.all() {
-			if v.kind != Element && (v == n || v.parent.valueNode() == v) {
-				list = append(list, v)
-			}
+	if n == nil {
+		return nil
+	}
+	for v := range n.all() {
+		if v.kind == Element {
+			continue
+		}
+		if v == n || v.parent.valueNode() == v {
+			list = append(list, v)
 		}
 	}
 	return list
@@ -255,7 +288,10 @@ func (n *node) text() (value string, ok bool) {
 	case v == nil:
 		n.unsupported("This property needs a literal value. Write it as an attribute.")
 	case encryptedValue.MatchString(v.rawText()):
-		n.unsupported("The value is encrypted with Jasypt, ENC(...). Decrypt it with \"activemq decrypt\", and put the result in the file or in a file for --properties.")
+		n.unsupported(
+			"The value is encrypted with Jasypt, ENC(...). " +
+				"Decrypt it with \"activemq decrypt\", and put the result in the file or in a file for --properties.",
+		)
 	case strings.Contains(v.value, "#{"):
 		n.unsupported("The value is a Spring expression, #{...}. Replace it with its result or with a ${...} placeholder.")
 	default:

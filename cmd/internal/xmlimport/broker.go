@@ -83,62 +83,122 @@ func (c *converter) warnAboutClients() {
 // is the broker, and the service supplies the broker's name and the URIs of the connectors.
 func (c *converter) isAmazonMQ() bool {
 	b := c.broker
+	isRoot := b.parent == c.documents[0] && b.space == activeMQSpace
+	if !isRoot || b.property("brokerName", "transportConnectorURIs") != nil {
+		return false
+	}
 	hasURI := func(connector *node) bool { return connector.property("uri") != nil }
-	return b.parent == c.documents[0] && b.space == activeMQSpace && b.property("brokerName", "transportConnectorURIs") == nil &&
-		!slices.ContainsFunc(b.property("transportConnectors").beans(), hasURI)
+	return !slices.ContainsFunc(b.property("transportConnectors").beans(), hasURI)
 }
 
 // Explanations that several entries share.
 const (
-	tuningOnly    = "Tunes ActiveMQ's implementation. Clients do not depend on it."
-	noNetworks    = "Baton has no networks of brokers. Connect all clients to one cluster, or move the messages of a queue with baton queue forward."
-	networksOnly  = "Applies only to networks of brokers."
-	alwaysStores  = "Baton always writes persistent messages to disk. Their sends take longer than on a broker without a store, and a restart does not empty the queues."
-	schedulerIsOn = "Baton's scheduler is always on, so it delays or repeats a message with AMQ_SCHEDULED_* properties. ActiveMQ delivers such a message at once, unless schedulerSupport is true."
-	fewAdvisories = "Baton sends advisories only for the creation and removal of destinations. It rejects a subscription to other advisories, such as ActiveMQ.Advisory.Connection or ActiveMQ.Advisory.Consumer.>."
+	tuningOnly = "Tunes ActiveMQ's implementation. Clients do not depend on it."
+	noNetworks = "Baton has no networks of brokers. " +
+		"Connect all clients to one cluster, or move the messages of a queue with baton queue forward."
+	networksOnly = "Applies only to networks of brokers."
+	alwaysStores = "Baton always writes persistent messages to disk. " +
+		"Their sends take longer than on a broker without a store, and a restart does not empty the queues."
+	schedulerIsOn = "Baton's scheduler is always on, so it delays or repeats a message with AMQ_SCHEDULED_* properties. " +
+		"ActiveMQ delivers such a message at once, unless schedulerSupport is true."
+	fewAdvisories = "Baton sends advisories only for the creation and removal of destinations. " +
+		"It rejects a subscription to other advisories, such as ActiveMQ.Advisory.Connection or ActiveMQ.Advisory.Consumer.>."
 )
 
 var usageProperties = notNeeded("limit percentOfJvmHeap percentLimit total name store percentUsageMinDelta pollingTime usagePortion", "")
 
 var brokerBeans = []Entry{
 	converted("broker brokerService", "Becomes the configuration of a cluster, with like: activemq.").with(
-		containers("persistenceAdapter persistenceFactory tempDataStore jobSchedulerStore ioExceptionHandler transportConnectors networkConnectors "+
-			"proxyConnectors jmsBridgeConnectors sslContext destinationPolicy destinationInterceptors destinations plugins systemUsage "+
-			"managementContext shutdownHooks services taskRunnerFactory persistenceTaskRunnerFactory"),
+		containers(
+			"persistenceAdapter persistenceFactory tempDataStore jobSchedulerStore ioExceptionHandler transportConnectors "+
+				"networkConnectors proxyConnectors jmsBridgeConnectors sslContext destinationPolicy destinationInterceptors "+
+				"destinations plugins systemUsage managementContext shutdownHooks services taskRunnerFactory "+
+				"persistenceTaskRunnerFactory",
+		),
 		converted("useVirtualTopics", "false becomes default-virtual-topics: false."),
-		converted("schedulePeriodForDestinationPurge", "Enables the inactive-timeout of the policy entries that set gcInactiveDestinations."),
+		converted(
+			"schedulePeriodForDestinationPurge",
+			"Enables the inactive-timeout of the policy entries that set gcInactiveDestinations.",
+		),
 		converted("offlineDurableSubscriberTimeout", "offline-timeout of all topics."),
 		converted("transportConnectorURIs", "Treated like transportConnector elements."),
 		converted("brokerName", "broker-name, which appears in advisories and Jolokia."),
-		warning("useLocalHostBrokerName", "Baton does not derive the broker's name from a host name, so advisories and Jolokia show another name. Set broker-name.").unless("false"),
+		warning(
+			"useLocalHostBrokerName",
+			"Baton does not derive the broker's name from a host name, so advisories and Jolokia show another name. "+
+				"Set broker-name.",
+		).unless("false"),
 		notNeeded("brokerId", "Baton identifies a cluster by its ZooKeeper path, and a node by its ID."),
 		warning("brokerObjectName", fixedMBeanNames),
 		notNeeded("dataDirectory dataDirectoryFile tmpDataDirectory schedulerDirectory schedulerDirectoryFile", ownDirectory),
 		warning("persistent", alwaysStores).unless("true"),
 		warning("schedulerSupport", schedulerIsOn).unless("true"),
-		warning("maxSchedulerRepeatAllowed", "Baton accepts any value of AMQ_SCHEDULED_REPEAT. Remove unwanted schedules with baton schedule delete."),
+		warning(
+			"maxSchedulerRepeatAllowed",
+			"Baton accepts any value of AMQ_SCHEDULED_REPEAT. Remove unwanted schedules with baton schedule delete.",
+		),
 		warning("advisorySupport anonymousProducerAdvisorySupport", fewAdvisories).unless("false"),
-		warning("rollbackOnlyOnAsyncException", "Baton always rolls back a transaction in which a send has failed. With false, ActiveMQ commits the other messages.").unless("true"),
-		warning("keepDurableSubsActive", "Baton also keeps non-persistent messages for an offline durable subscriber, so its backlog is larger. Give these messages an expiry.").unless("true"),
-		warning("producerSystemUsage consumerSystemUsage", "Baton has no separate limits for producers and consumers, so these limits do not apply. Move them to systemUsage."),
+		warning(
+			"rollbackOnlyOnAsyncException",
+			"Baton always rolls back a transaction in which a send has failed. "+
+				"With false, ActiveMQ commits the other messages.",
+		).unless("true"),
+		warning(
+			"keepDurableSubsActive",
+			"Baton also keeps non-persistent messages for an offline durable subscriber, so its backlog is larger. "+
+				"Give these messages an expiry.",
+		).unless("true"),
+		warning(
+			"producerSystemUsage consumerSystemUsage",
+			"Baton has no separate limits for producers and consumers, so these limits do not apply. "+
+				"Move them to systemUsage.",
+		),
 		warning("useJmx", noJMX).unless("false"),
-		notNeeded("enableStatistics populateUserNameInMBeans mbeanInvocationTimeout", "Baton always collects statistics. Its admin port serves them."),
-		notNeeded("start startAsync useShutdownHook useLoggingForShutdownErrors systemExitOnShutdown systemExitOnShutdownExitCode restartAllowed "+
-			"destroyApplicationContextOnStop destroyApplicationContextOnShutdown",
-			"A service manager starts and restarts a Baton node. baton deploy writes the files for it."),
-		notNeeded("waitForSlave waitForSlaveTimeout passiveSlave shutdownOnMasterFailure shutdownOnSlaveFailure masterConnectorURI", "Baton's nodes replicate the messages and elect a leader."),
-		notNeeded("offlineDurableSubscriberTaskSchedule maxPurgedDestinationsPerSweep", "Baton checks the timeouts of destinations and subscriptions continuously."),
+		notNeeded(
+			"enableStatistics populateUserNameInMBeans mbeanInvocationTimeout",
+			"Baton always collects statistics. Its admin port serves them.",
+		),
+		notNeeded(
+			"start startAsync useShutdownHook useLoggingForShutdownErrors systemExitOnShutdown "+
+				"systemExitOnShutdownExitCode restartAllowed destroyApplicationContextOnStop "+
+				"destroyApplicationContextOnShutdown",
+			"A service manager starts and restarts a Baton node. baton deploy writes the files for it.",
+		),
+		notNeeded(
+			"waitForSlave waitForSlaveTimeout passiveSlave shutdownOnMasterFailure shutdownOnSlaveFailure "+
+				"masterConnectorURI",
+			"Baton's nodes replicate the messages and elect a leader.",
+		),
+		notNeeded(
+			"offlineDurableSubscriberTaskSchedule maxPurgedDestinationsPerSweep",
+			"Baton checks the timeouts of destinations and subscriptions continuously.",
+		),
 		notNeeded("networkConnectorStartAsync monitorConnectionSplits useVirtualDestSubs useVirtualDestSubsOnCreation", networksOnly),
 		notNeeded("useAuthenticatedPrincipalForJMSXUserID", "Applies only together with populateJMSXUserID."),
-		notNeeded("dedicatedTaskRunner virtualThreadTaskRunner taskRunnerPriority persistenceThreadPriority cacheTempDestinations timeBeforePurgeTempDestinations "+
-			"enableMessageExpirationOnActiveDurableSubs splitSystemUsageForProducersConsumers producerSystemUsagePortion consumerSystemUsagePortion "+
-			"adjustUsageLimits schedulePeriodForDiskUsageCheck diskUsageCheckRegrowThreshold storeOpenWireVersion "+
-			"supportFailOver vmConnectorURI", tuningOnly),
-		unsupported("populateJMSXUserID", "Baton does not set JMSXUserID. If consumers need the sender, give each sender its own destination and restrict it with permissions.").unless("false"),
+		notNeeded(
+			"dedicatedTaskRunner virtualThreadTaskRunner taskRunnerPriority persistenceThreadPriority "+
+				"cacheTempDestinations timeBeforePurgeTempDestinations enableMessageExpirationOnActiveDurableSubs "+
+				"splitSystemUsageForProducersConsumers producerSystemUsagePortion consumerSystemUsagePortion adjustUsageLimits "+
+				"schedulePeriodForDiskUsageCheck diskUsageCheckRegrowThreshold storeOpenWireVersion supportFailOver "+
+				"vmConnectorURI",
+			tuningOnly,
+		),
+		unsupported(
+			"populateJMSXUserID",
+			"Baton does not set JMSXUserID. "+
+				"If consumers need the sender, give each sender its own destination and restrict it with permissions.",
+		).unless("false"),
 		unsupported("deleteAllMessagesOnStartup", "Baton never deletes messages at startup. Use baton queue purge.").unless("false"),
 		unsupported("useMirroredQueues useTempMirroredQueues", noMirrors).unless("false"),
-		unsupported("rejectDurableConsumers", "Baton always accepts durable subscriptions. Remove unused ones with offline-timeout.").unless("false"),
-		unsupported("allowTempAutoCreationOnSend", "Baton never creates a temporary destination for a send. Use a regular queue for replies that must outlive a connection.").unless("false"),
+		unsupported(
+			"rejectDurableConsumers",
+			"Baton always accepts durable subscriptions. Remove unused ones with offline-timeout.",
+		).unless("false"),
+		unsupported(
+			"allowTempAutoCreationOnSend",
+			"Baton never creates a temporary destination for a send. "+
+				"Use a regular queue for replies that must outlive a connection.",
+		).unless("false"),
 		unsupported("maxUncommittedCount", "Baton limits a transaction by size. Set max-transaction-size.").unless("0", "-1"),
 		unsupported("messageAuthorizationPolicy", noMessagePolicy),
 		unsupported("networkConnectorURIs", noNetworks),
@@ -154,9 +214,19 @@ var brokerBeans = []Entry{
 		unsupported("percentLimit total", "Baton's limit is a size. Set store-limit.").unless("0"),
 		notNeeded("name store percentUsageMinDelta pollingTime", tuningOnly),
 	),
-	notNeeded("memoryUsage", "Baton keeps queues on disk, and sizes its own memory limits, such as topic-memory, for the machine.").with(usageProperties),
-	notNeeded("tempUsage", "Baton has no temporary store. Non-persistent messages in queues count towards store-limit, and topic-memory limits the backlog of topics.").with(usageProperties),
-	warning("jobSchedulerUsage", "Baton has no separate limit for scheduled messages. They count towards store-limit.").with(usageProperties),
+	notNeeded(
+		"memoryUsage",
+		"Baton keeps queues on disk, and sizes its own memory limits, such as topic-memory, for the machine.",
+	).with(usageProperties),
+	notNeeded(
+		"tempUsage",
+		"Baton has no temporary store. "+
+			"Non-persistent messages in queues count towards store-limit, and topic-memory limits the backlog of topics.",
+	).with(usageProperties),
+	warning(
+		"jobSchedulerUsage",
+		"Baton has no separate limit for scheduled messages. They count towards store-limit.",
+	).with(usageProperties),
 	notNeeded("managementContext", "Configures ActiveMQ's MBeans. Baton's admin port serves Jolokia.").with(
 		warning("createConnector", noJMX).unless("false"),
 		warning("jmxDomainName", fixedMBeanNames).unless("org.apache.activemq"),
@@ -169,16 +239,27 @@ var brokerBeans = []Entry{
 }
 
 const (
-	ownDirectory    = "Baton needs its own data directory, which baton cluster init sets with --data-dir. Move the stored messages with baton queue migrate."
-	noJMX           = "Baton has no JMX connector, so tools such as JConsole cannot connect. Its admin port serves Jolokia, the XML pages and Prometheus metrics."
-	fixedMBeanNames = "Baton's MBeans have ActiveMQ's default names in the domain org.apache.activemq, so a Jolokia request for another name fails. Change the names in the monitoring tools."
+	ownDirectory = "Baton needs its own data directory, which baton cluster init sets with --data-dir. " +
+		"Move the stored messages with baton queue migrate."
+	noJMX = "Baton has no JMX connector, so tools such as JConsole cannot connect. " +
+		"Its admin port serves Jolokia, the XML pages and Prometheus metrics."
+	fixedMBeanNames = "Baton's MBeans have ActiveMQ's default names in the domain org.apache.activemq, so a Jolokia request for another name fails. " +
+		"Change the names in the monitoring tools."
 	noJavaClasses   = "Baton cannot run Java classes. If clients depend on this bean, move its function into an application."
-	noMessagePolicy = "Baton cannot run Java classes, and grants permissions per destination. Send restricted messages to separate destinations."
+	noMessagePolicy = "Baton cannot run Java classes, and grants permissions per destination. " +
+		"Send restricted messages to separate destinations."
 )
 
 var springBeans = []Entry{
-	converted("beans", "Contains the configuration. A Spring profile is unsupported.").with(notNeeded("default-*", "Controls how Spring creates beans.")),
-	converted("import", "The file is imported too. A missing file is unsupported, except for jetty.xml, jetty-spring.xml and jetty-demo.xml, which cause the warning for Jetty."),
+	converted(
+		"beans",
+		"Contains the configuration. A Spring profile is unsupported.",
+	).with(notNeeded("default-*", "Controls how Spring creates beans.")),
+	converted(
+		"import",
+		"The file is imported too. "+
+			"A missing file is unsupported, except for jetty.xml, jetty-spring.xml and jetty-demo.xml, which cause the warning for Jetty.",
+	),
 	converted("*PlaceholderConfigurer property-placeholder", "Defines placeholders."),
 	notNeeded("annotation-config", "Controls how Spring creates beans."),
 	notNeeded("description", "Documentation."),
@@ -186,8 +267,15 @@ var springBeans = []Entry{
 	notNeeded("*LogQuery", "Shows ActiveMQ's log in the hawtio console. Use baton node logs."),
 	notNeeded("*DataSource *DataSource[FI]* *.HikariConfig", noDatabase),
 	notNeeded("org.jasypt.*", "Decrypts ENC(...) values. The report lists each encrypted value that Baton needs."),
-	warning("*ConnectionFactory connectionFactory", "Configures a JMS client inside ActiveMQ's process, which Baton does not run. Run that client separately, with the failover URI of the cluster instead of vm://."),
+	warning(
+		"*ConnectionFactory connectionFactory",
+		"Configures a JMS client inside ActiveMQ's process, which Baton does not run. "+
+			"Run that client separately, with the failover URI of the cluster instead of vm://.",
+	),
 	notNeeded("*.ConfigurationProperties", "Reads placeholders from an OSGi container. Define them with --set or --properties."),
 	webServerEntry,
-	unsupported("camelContext routeContext *.ActiveMQComponent activeMQComponent *.JmsComponent", "Baton does not embed Camel. Run the routes in a separate process, and connect it to Baton over OpenWire."),
+	unsupported(
+		"camelContext routeContext *.ActiveMQComponent activeMQComponent *.JmsComponent",
+		"Baton does not embed Camel. Run the routes in a separate process, and connect it to Baton over OpenWire.",
+	),
 }

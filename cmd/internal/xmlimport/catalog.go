@@ -32,7 +32,9 @@ type Section struct {
 // Catalog returns the descriptions of all beans, URI schemes and URI options that the importer
 // knows. The caller must not modify the result.
 func Catalog() []Section {
-	return append(slices.Clip(catalog), Section{"Connector URI schemes", connectorSchemes}, Section{"Connector URI options", connectorOptions})
+	schemes := Section{"Connector URI schemes", connectorSchemes}
+	options := Section{"Connector URI options", connectorOptions}
+	return append(slices.Clip(catalog), schemes, options)
 }
 
 func converted(names, explanation string) Entry {
@@ -103,8 +105,11 @@ func (c *converter) applyCatalog() {
 	w := catalogWalk{pending: map[*node]bool{}}
 	for _, document := range c.documents {
 		for n := range document.all() {
-			if t := n.target; t != nil && t.status == "" && (t.catalogEntry() == nil || t.catalogEntry().Status == Converted) {
-				w.pending[t] = true
+			if n.target == nil || n.target.status != "" {
+				continue
+			}
+			if e := n.target.catalogEntry(); e == nil || e.Status == Converted {
+				w.pending[n.target] = true
 			}
 		}
 	}
@@ -129,7 +134,9 @@ func (w *catalogWalk) visit(n *node, isCovered bool) {
 	if w.pending[n] {
 		return
 	}
-	if !isCovered && n.status == "" && n.kind != "" && n.role != roleNamespace && n.role != roleSyntax && !n.container {
+	isNotation := n.role == roleNamespace || n.role == roleSyntax || n.container
+	needsStatus := n.status == "" && n.kind != "" && !isNotation
+	if needsStatus && !isCovered {
 		n.applyCatalog()
 	}
 	isCovered = isCovered || n.coversAll
@@ -152,14 +159,16 @@ func (w *catalogWalk) visitPending(b *node, isCovered bool) {
 
 // applyCatalog sets the status of a node that no converter has handled.
 func (n *node) applyCatalog() {
-	switch e := n.catalogEntry(); {
+	e := n.catalogEntry()
+	isDestination := n.beanType() == "queue" || n.beanType() == "topic"
+	switch {
 	case e == nil && n.kind == Text:
 		n.unsupported("Text is not expected here. Remove it, or make it a comment.")
 	case e == nil && n.role == roleBean && n.attribute("class") != nil:
 		n.unsupported(noJavaClasses)
 	case e == nil:
 		n.unsupported("The importer does not know this %s. Check its spelling, and whether clients depend on it.", n.kind)
-	case e.Status == Converted && n.parent.isBeanList() && (n.beanType() == "queue" || n.beanType() == "topic"):
+	case e.Status == Converted && n.parent.isBeanList() && isDestination:
 		n.notNeeded("Names a destination for other beans. The broker does not declare it.")
 	case e.Status == Converted:
 		n.unsupported("This %s has no effect in this position, or a later one replaces it. Move or remove it.", n.kind)
@@ -172,6 +181,7 @@ func (n *node) applyCatalog() {
 		if e.Status == Unsupported && e.Harmless != nil {
 			n.valueNode().markUsed() // the exit code depends on the value
 		}
-		n.setStatus(e.Status, e.Status == Unsupported || len(e.Properties) == 0, "%s", e.Explanation)
+		coversAll := e.Status == Unsupported || len(e.Properties) == 0
+		n.setStatus(e.Status, coversAll, "%s", e.Explanation)
 	}
 }

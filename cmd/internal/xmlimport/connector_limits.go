@@ -32,7 +32,12 @@ func (c *converter) convertConnectionLimit(list []connector) {
 		if p != nil && p.isUsable() {
 			c.setKey(p, "max-connections", sum)
 			if len(list) > 1 {
-				p.convert("max-connections: %d, which all ports share. It is the sum for all connectors, in which one without a limit counts as %d.", sum, unlimitedConnections)
+				p.convert(
+					"max-connections: %d, which all ports share. "+
+						"It is the sum for all connectors, in which one without a limit counts as %d.",
+					sum,
+					unlimitedConnections,
+				)
 			}
 		}
 		list[i].ignoreOptions("maximumConnections")
@@ -74,19 +79,27 @@ func (c *converter) convertFrameLimit(list []connector) {
 			if port == portStomp {
 				size = min(size, positiveOr(body, broker.BodyMax)) // ActiveMQ's default is also 100 MiB
 			}
-			if p := cmp.Or(body, frame); size > broker.BodyMax {
+			if size > broker.BodyMax {
+				p := cmp.Or(body, frame)
 				p.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.",
 					bytesize.Format(broker.BodyMax))
 			}
 			size = min(size, broker.BodyMax)
-			largest, sizes[frame], sizes[body] = max(largest, size), size, size
+			largest = max(largest, size)
+			sizes[frame] = size
+			sizes[body] = size
 		}
 	}
 	for p, size := range sizes {
+		if p == nil || !p.isUsable() {
+			continue
+		}
 		switch {
-		case p == nil || !p.isUsable():
 		case size < largest:
-			p.differs("Baton has one size limit for all ports, so it accepts larger messages than this connector. Set max-body to lower the limit.")
+			p.differs(
+				"Baton has one size limit for all ports, so it accepts larger messages than this connector. " +
+					"Set max-body to lower the limit.",
+			)
 		case largest < broker.BodyMax:
 			c.setKey(p, "max-body", bytesize.Format(largest))
 		default: // an explicit max-body of this size would prevent the start of a node with little memory
@@ -119,7 +132,11 @@ func (c *converter) convertConsumerLimit(list []connector) {
 		case p.intOr(math.MaxInt32) >= math.MaxInt32:
 			p.notNeeded("This value means no limit.")
 		case largest < 1 || largest >= math.MaxInt32:
-			p.unsupported("max-subscriptions applies to all ports, and another connector has no limit. Set it in %s if all clients can observe it.", ConfigName)
+			p.unsupported(
+				"max-subscriptions applies to all ports, and another connector has no limit. "+
+					"Set it in %s if all clients can observe it.",
+				ConfigName,
+			)
 		case p.intOr(0) < largest:
 			p.differs("max-subscriptions applies to all ports, so the clients of this connector may have %d consumers.", largest)
 		default:

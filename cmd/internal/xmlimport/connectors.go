@@ -48,47 +48,108 @@ var connectorSchemes = []Entry{
 	converted("stomp stomp+nio stomp+ssl stomp+nio+ssl", "listen-stomp. A connector without TLS adds stomp to plain."),
 	converted("auto auto+nio auto+ssl auto+nio+ssl", "listen-openwire. STOMP clients must use the STOMP port."),
 	converted("ws wss", "websocket: true. Baton serves WebSocket on the STOMP port."),
-	unsupported("amqp*", "Baton does not support AMQP. Remove the connector if no client uses it. Otherwise move these clients to OpenWire or STOMP."),
+	unsupported(
+		"amqp*",
+		"Baton does not support AMQP. Remove the connector if no client uses it. "+
+			"Otherwise move these clients to OpenWire or STOMP.",
+	),
 	unsupported("mqtt*", "Baton does not support MQTT. Remove the connector if no client uses it. Otherwise move these clients to STOMP."),
-	unsupported("http https", "Baton does not tunnel OpenWire over HTTP. Connect these clients with tcp:// or ssl://, or use STOMP over WebSocket."),
+	unsupported(
+		"http https",
+		"Baton does not tunnel OpenWire over HTTP. "+
+			"Connect these clients with tcp:// or ssl://, or use STOMP over WebSocket.",
+	),
 	unsupported("vm", "Baton does not run inside a Java process. Connect these clients with tcp:// or ssl://."),
 	unsupported("*", "Baton does not support this transport. Connect these clients with OpenWire or STOMP over TCP."),
 }
 
 // connectorOptions describes the options of a connector URI, without the prefixes in optionPrefix.
 var connectorOptions = []Entry{
-	converted("maximumConnections", "max-connections is the sum for all connectors. ActiveMQ ignores the option if it has a prefix, and for WebSocket."),
-	converted("maxFrameSize maxDataLength", "max-body is the largest limit of all connectors. More than 100 MiB is unsupported. ActiveMQ needs the prefix wireFormat, or transport for STOMP."),
+	converted(
+		"maximumConnections",
+		"max-connections is the sum for all connectors. ActiveMQ ignores the option if it has a prefix, and for WebSocket.",
+	),
+	converted(
+		"maxFrameSize maxDataLength",
+		"max-body is the largest limit of all connectors. More than 100 MiB is unsupported. "+
+			"ActiveMQ needs the prefix wireFormat, or transport for STOMP.",
+	),
 	notNeeded("maxFrameSizeEnabled", "With false, maxFrameSize does not limit OpenWire messages."),
 	converted("protocols", "Selects the ports of an auto connector. AMQP and MQTT are unsupported."),
-	converted("hbGracePeriodMultiplier", "heartbeat-grace is twice the largest value of all connectors, because ActiveMQ disconnects a client after up to two grace periods."),
-	converted("soWriteTimeout", "write-timeout is the largest value of all connectors. If a connector has no limit, the import warns instead."),
-	notNeeded("maxInactivityDuration useInactivityMonitor keepAliveResponseRequired defaultHeartBeat", "Baton uses the heartbeat settings of each client. The import warns if a value changes when clients are disconnected."),
-	notNeeded("connectAttemptTimeout connectionAttemptTimeout", "Baton has connect-timeout. The import warns if the value is not 30 seconds."),
+	converted(
+		"hbGracePeriodMultiplier",
+		"heartbeat-grace is twice the largest value of all connectors, because ActiveMQ disconnects a client after up to two grace periods.",
+	),
+	converted(
+		"soWriteTimeout",
+		"write-timeout is the largest value of all connectors. If a connector has no limit, the import warns instead.",
+	),
+	notNeeded(
+		"maxInactivityDuration useInactivityMonitor keepAliveResponseRequired defaultHeartBeat",
+		"Baton uses the heartbeat settings of each client. "+
+			"The import warns if a value changes when clients are disconnected.",
+	),
+	notNeeded(
+		"connectAttemptTimeout connectionAttemptTimeout",
+		"Baton has connect-timeout. The import warns if the value is not 30 seconds.",
+	),
 	notNeeded("websocket.maxIdleTime", "Baton keeps idle WebSocket connections open. The import warns if the value is a limit."),
 	notNeeded("maxInactivityDurationInit*Delay", "Clients use Baton's initial delay of 10 seconds, or their own if it is shorter."),
 	notNeeded("readCheckTime writeCheckTime", "ActiveMQ replaces this value with the one that it negotiates with the client."),
 	notNeeded("useKeepAlive keepAlive", "Baton always uses TCP keep-alive, and sends the heartbeats that a client requests."),
 	notNeeded("soTimeout connectionTimeout", "ActiveMQ does not disconnect a client when this time expires."),
-	warning("ignoreRemoteWireFormat", "Baton uses each client's maxInactivityDuration, so a client that disables the check keeps its messages while it is frozen. Remove that option from the URI of clients.").unless("false"),
-	warning("enabledProtocols", "Baton always accepts TLS 1.2 and 1.3. Clients that need an older version cannot connect, and TLS 1.2 cannot be disabled.").
+	warning(
+		"ignoreRemoteWireFormat",
+		"Baton uses each client's maxInactivityDuration, so a client that disables the check keeps its messages while it is frozen. "+
+			"Remove that option from the URI of clients.",
+	).unless("false"),
+	warning(
+		"enabledProtocols",
+		"Baton always accepts TLS 1.2 and 1.3. "+
+			"Clients that need an older version cannot connect, and TLS 1.2 cannot be disabled.",
+	).
 		unless("tlsv1.2", "tlsv1.2,tlsv1.3", "tlsv1.3,tlsv1.2"),
-	warning("enabledCipherSuites namedGroups", "Baton uses a fixed list of cipher suites and key exchange groups. It accepts clients that this list excludes, and refuses clients that offer only weak algorithms."),
-	warning("verifyHostName", "Baton does not compare a client's certificate with its host name. Restrict the user with addresses in users.yaml.").unless("false"),
-	warning("wantClientAuth", "Baton refuses a client that presents a certificate from another CA. Issue certificates with baton cert issue, or let these clients log in without one.").unless("false"),
+	warning(
+		"enabledCipherSuites namedGroups",
+		"Baton uses a fixed list of cipher suites and key exchange groups. "+
+			"It accepts clients that this list excludes, and refuses clients that offer only weak algorithms.",
+	),
+	warning(
+		"verifyHostName",
+		"Baton does not compare a client's certificate with its host name. Restrict the user with addresses in users.yaml.",
+	).unless("false"),
+	warning(
+		"wantClientAuth",
+		"Baton refuses a client that presents a certificate from another CA. "+
+			"Issue certificates with baton cert issue, or let these clients log in without one.",
+	).unless("false"),
 	warning("trace", "Baton does not log the commands of a connection. Use baton trace.").unless("false"),
 	notNeeded("logWriterName startLogging dynamicManagement jmxPort", "Applies only together with trace."),
-	warning("trafficClass diffServ typeOfService", "Baton does not mark its IP packets, so the network does not prioritize them. Mark them in the firewall."),
-	warning("websocket.maxTextMessageSize websocket.maxBinaryMessageSize", "Baton has no separate size limit for WebSocket, so it accepts messages up to max-body."),
+	warning(
+		"trafficClass diffServ typeOfService",
+		"Baton does not mark its IP packets, so the network does not prioritize them. Mark them in the firewall.",
+	),
+	warning(
+		"websocket.maxTextMessageSize websocket.maxBinaryMessageSize",
+		"Baton has no separate size limit for WebSocket, so it accepts messages up to max-body.",
+	),
 	notNeeded("wireformat.*", "ActiveMQ ignores this misspelling of wireFormat."),
 	notNeeded("jms.*", "ActiveMQ ignores client options in the URI of a connector."),
 	notNeeded("org.apache.activemq.*", "ActiveMQ ignores Java system properties in the URI of a connector."),
 	notNeeded("amqp.* mqtt.*", "Applies only to AMQP or MQTT clients, which Baton does not support."),
-	notNeeded("backlog socketBufferSize ioBufferSize tcpNoDelay tcpNoDelayEnabled soLinger closeAsync daemon threadName stackSize useQueueForAccept reuseAddress useLocalHost "+
-		"cacheEnabled cacheSize tightEncodingEnabled sizePrefixDisabled stackTraceEnabled minmumWireFormatVersion version includePlatformDetails "+
-		"maxConnectionThreadPoolSize protocolDetectionTimeOut websocket.maxTextMessageBufferSize websocket.maxBinaryMessageBufferSize websocket.bufferSize", tuningOnly),
-	unsupported("needClientAuth", "Baton cannot require a certificate on one connector: it also accepts the logins in users.yaml. Remove any anonymous user from that file, "+
-		"and issue a certificate for each client with baton cert issue.").unless("false"),
+	notNeeded(
+		"backlog socketBufferSize ioBufferSize tcpNoDelay tcpNoDelayEnabled soLinger closeAsync daemon threadName "+
+			"stackSize useQueueForAccept reuseAddress useLocalHost cacheEnabled cacheSize tightEncodingEnabled "+
+			"sizePrefixDisabled stackTraceEnabled minmumWireFormatVersion version includePlatformDetails "+
+			"maxConnectionThreadPoolSize protocolDetectionTimeOut websocket.maxTextMessageBufferSize "+
+			"websocket.maxBinaryMessageBufferSize websocket.bufferSize",
+		tuningOnly,
+	),
+	unsupported(
+		"needClientAuth",
+		"Baton cannot require a certificate on one connector: it also accepts the logins in users.yaml. "+
+			"Remove any anonymous user from that file, and issue a certificate for each client with baton cert issue.",
+	).unless("false"),
 	unsupported("allowLinkStealing", noLinkStealing).unless("false"),
 }
 
@@ -105,25 +166,48 @@ var connectorBeans = []Entry{
 		converted("uri", "See the tables of URI schemes and options."),
 		converted("maximumConsumersAllowedPerConnection", "max-subscriptions is the largest value of all connectors."),
 		notNeeded("name", "Baton names its ports by protocol."),
-		warning("updateClusterClients updateClusterClientsOnRemove rebalanceClusterClients", "Baton does not send the addresses of its nodes to clients. "+
-			"A client that knows only one address cannot follow a failover. List all nodes in each client's failover URI.").unless("false"),
-		notNeeded("updateClusterFilter publishedAddressPolicy", "Applies only to the addresses that ActiveMQ sends to clients and other brokers."),
+		warning(
+			"updateClusterClients updateClusterClientsOnRemove rebalanceClusterClients",
+			"Baton does not send the addresses of its nodes to clients. "+
+				"A client that knows only one address cannot follow a failover. List all nodes in each client's failover URI.",
+		).unless("false"),
+		notNeeded(
+			"updateClusterFilter publishedAddressPolicy",
+			"Applies only to the addresses that ActiveMQ sends to clients and other brokers.",
+		),
 		notNeeded("autoStart", "A connector with false is not imported."),
-		warning("enableStatusMonitor", "By default, Baton does not disconnect a client that stops reading, so that client keeps its messages. Set write-timeout to disconnect it.").unless("false"),
+		warning(
+			"enableStatusMonitor",
+			"By default, Baton does not disconnect a client that stops reading, so that client keeps its messages. "+
+				"Set write-timeout to disconnect it.",
+		).unless("false"),
 		notNeeded("disableAsyncDispatch auditNetworkProducers warnOnRemoteClose displayStackTrace taskRunnerFactory", tuningOnly),
-		unsupported("discoveryUri discoveryAgent", "Baton does not announce itself by multicast. List all nodes in each client's failover URI."),
-		unsupported("maximumProducersAllowedPerConnection", "Baton does not limit the producers of a connection. Remove the attribute.").unless("2147483647"),
+		unsupported(
+			"discoveryUri discoveryAgent",
+			"Baton does not announce itself by multicast. List all nodes in each client's failover URI.",
+		),
+		unsupported(
+			"maximumProducersAllowedPerConnection",
+			"Baton does not limit the producers of a connection. Remove the attribute.",
+		).unless("2147483647"),
 		unsupported("allowLinkStealing", noLinkStealing).unless("false"),
 		unsupported("messageAuthorizationPolicy", noMessagePolicy),
 	),
-	notNeeded("sslContext", "Baton uses PEM files instead of Java key stores, and baton cluster init issues them. To keep the present CA, export it with "+
-		`"keytool -importkeystore -srckeystore STORE -destkeystore ca.p12 -deststoretype PKCS12" and "openssl pkcs12 -in ca.p12 -nodes -out ca.pem". `+
-		"Then pass its certificate and key to baton cluster init with --ca-cert and --ca-key.").with(
+	notNeeded(
+		"sslContext",
+		"Baton uses PEM files instead of Java key stores, and baton cluster init issues them. "+
+			"To keep the present CA, export it with "+
+			`"keytool -importkeystore -srckeystore STORE -destkeystore ca.p12 -deststoretype PKCS12" and "openssl pkcs12 -in ca.p12 -nodes -out ca.pem". `+
+			"Then pass its certificate and key to baton cluster init with --ca-cert and --ca-key.",
+	).with(
 		notNeeded("keyStore keyStore[APKT]* trustStore trustStore[APT]* secureRandomAlgorithm protocol provider", ""),
 		unsupported("crlPath", "Baton does not read revocation lists. Revoke certificates with baton cert revoke."),
 	),
 	unsupported("networkConnector multicastNetworkConnector ldapNetworkConnector", noNetworks),
-	unsupported("jmsQueueConnector jmsTopicConnector", "Baton has no JMS bridge. Run the bridge in a separate process, or use baton queue forward."),
+	unsupported(
+		"jmsQueueConnector jmsTopicConnector",
+		"Baton has no JMS bridge. Run the bridge in a separate process, or use baton queue forward.",
+	),
 	unsupported("proxyConnector", "Baton does not proxy connections. Use a TCP proxy such as HAProxy."),
 }
 
@@ -200,16 +284,31 @@ func (c *converter) convertConnectors() {
 	}
 	list = slices.DeleteFunc(list, func(t connector) bool { return t.bean.status == Unsupported })
 	if len(list) == 0 {
-		c.warn(c.broker, "The file has no connector that Baton supports. Baton uses its default ports with TLS: %d for OpenWire and %d for STOMP. To change them, set listen-openwire and listen-stomp in %s.",
-			defaultPorts[portOpenwire], defaultPorts[portStomp], ConfigName)
+		c.warn(
+			c.broker,
+			"The file has no connector that Baton supports. "+
+				"Baton uses its default ports with TLS: %d for OpenWire and %d for STOMP. "+
+				"To change them, set listen-openwire and listen-stomp in %s.",
+			defaultPorts[portOpenwire],
+			defaultPorts[portStomp],
+			ConfigName,
+		)
 	}
 	if i := slices.IndexFunc(list, connector.isWebSocket); i >= 0 {
 		c.output.config.set("websocket", true)
 		c.output.config.set("websocket-origins", "*")
-		c.warn(list[i].bean, "As in ActiveMQ, every web page may connect with WebSocket. List your own sites in websocket-origins. Baton supports only STOMP over WebSocket, not MQTT.")
+		c.warn(
+			list[i].bean,
+			"As in ActiveMQ, every web page may connect with WebSocket. List your own sites in websocket-origins. "+
+				"Baton supports only STOMP over WebSocket, not MQTT.",
+		)
 	}
 	if i := slices.IndexFunc(list, connector.isSecure); i >= 0 {
-		c.warn(list[i].bean, "baton cluster init issues new certificates. TLS clients must trust its ca.crt, unless you pass a CA that they already trust with --ca-cert and --ca-key.")
+		c.warn(
+			list[i].bean,
+			"baton cluster init issues new certificates. "+
+				"TLS clients must trust its ca.crt, unless you pass a CA that they already trust with --ca-cert and --ca-key.",
+		)
 	}
 	c.convertConnectionLimit(list)
 	c.convertFrameLimit(list)
@@ -286,12 +385,13 @@ func (c *converter) parseConnector(bean, uri *node) (t connector, ok bool) {
 		t.host = cmp.Or(u.Hostname(), "0.0.0.0")
 		t.number, err = strconv.Atoi(u.Port())
 	}
+	validHost := net.ParseIP(t.host) != nil || resolver.CheckHost(t.host) == nil
 	switch {
 	case !ok:
 		bean.unsupported("The connector has no usable uri. Set listen-openwire or listen-stomp in %s.", ConfigName)
 	case entry.Status == Unsupported:
 		bean.unsupported("%s", entry.Explanation)
-	case err != nil || t.number > math.MaxUint16 || net.ParseIP(t.host) == nil && resolver.CheckHost(t.host) != nil:
+	case err != nil || t.number > math.MaxUint16 || !validHost:
 		bean.unsupported("The uri has no valid host and port. Use a value such as tcp://0.0.0.0:61616.")
 	default:
 		if !t.isSecure() {
@@ -344,8 +444,10 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 	}
 	first := slices.MinFunc(list, func(a, b connector) int { return rank(a) - rank(b) })
 	number := first.number
-	if number == 0 || used[number] || port == portOpenwire && number == defaultPorts[portStomp] {
-		for number = defaultPorts[port]; used[number]; {
+	takesStompPort := port == portOpenwire && number == defaultPorts[portStomp]
+	if number == 0 || used[number] || takesStompPort {
+		number = defaultPorts[port]
+		for used[number] {
 			number++
 		}
 	}
@@ -353,7 +455,10 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 	address := net.JoinHostPort(first.host, strconv.Itoa(number))
 	c.output.config.set("listen-"+port, address)
 	if first.isLocal() {
-		c.warn(first.bean, "This connector accepts only local clients. baton cluster init opens the port on the address of each node, because clients must reach every node.")
+		c.warn(
+			first.bean,
+			"This connector accepts only local clients. baton cluster init opens the port on the address of each node, because clients must reach every node.",
+		)
 	}
 	plain = slices.ContainsFunc(list, func(t connector) bool { return !t.isSecure() && t.isLocal() == first.isLocal() })
 	for _, t := range list {
@@ -367,10 +472,20 @@ func (c *converter) reportConnector(t connector, port, address string, number in
 	protocol := map[string]string{portOpenwire: "OpenWire", portStomp: "STOMP"}[port]
 	switch {
 	case !t.isSecure() && !plain:
-		t.bean.unsupported("Baton has one %s port, so it cannot accept plaintext from local clients only. Connect these clients to port %d with TLS.", protocol, number)
+		t.bean.unsupported(
+			"Baton has one %s port, so it cannot accept plaintext from local clients only. "+
+				"Connect these clients to port %d with TLS.",
+			protocol,
+			number,
+		)
 		return
 	case t.ports[0] != port:
-		c.warn(t.bean, "Baton does not detect the protocol. STOMP clients of this connector must use port %d. AMQP and MQTT are not supported.", number)
+		c.warn(
+			t.bean,
+			"Baton does not detect the protocol. STOMP clients of this connector must use port %d. "+
+				"AMQP and MQTT are not supported.",
+			number,
+		)
 		return
 	case t.number == 0:
 		c.warn(t.bean, "ActiveMQ chooses a random port, but Baton needs a fixed port. Clients must use port %d.", number)

@@ -31,7 +31,8 @@ func pendingLimitEntry(attributes, strategy string) string {
 }
 
 func virtualDestinations(list string) string {
-	return "<destinationInterceptors><virtualDestinationInterceptor><virtualDestinations>" + list + "</virtualDestinations></virtualDestinationInterceptor></destinationInterceptors>"
+	return "<destinationInterceptors><virtualDestinationInterceptor><virtualDestinations>" + list +
+		"</virtualDestinations></virtualDestinationInterceptor></destinationInterceptors>"
 }
 
 func transportConnectors(uris ...string) (text string) {
@@ -189,8 +190,9 @@ var conversions = []conversion{
 		name:     "options without effect on clients",
 		config:   "listen-openwire: h:1",
 		mentions: "ActiveMQ ignores client options",
-		content: transportConnectors("ssl://h:1?jms.useCompression=true&amp;org.apache.activemq.transport.nio.SelectorManager.corePoolSize=20&amp;useLocalHost=false" +
-			"&amp;transport.keepAliveResponseRequired=true&amp;wireFormat.maxInactivityDurationInitialDelay=1&amp;socket.enabledCipherSuites=a&amp;wireFormat.amqp.maxFrameSize=1"),
+		content: transportConnectors(
+			"ssl://h:1?jms.useCompression=true&amp;org.apache.activemq.transport.nio.SelectorManager.corePoolSize=20&amp;useLocalHost=false&amp;transport.keepAliveResponseRequired=true&amp;wireFormat.maxInactivityDurationInitialDelay=1&amp;socket.enabledCipherSuites=a&amp;wireFormat.amqp.maxFrameSize=1",
+		),
 	},
 	{
 		name: "heartbeat grace",
@@ -259,16 +261,18 @@ var conversions = []conversion{
 	},
 
 	{
-		name:    "individual defaults",
-		content: "<destinationPolicy><policyMap><defaultEntry>" + deadLetterEntry("", "<individualDeadLetterStrategy/>") + "</defaultEntry></policyMap></destinationPolicy>",
-		config:  "destinations: [{match: /queue/>, dead-letter: {queue: ActiveMQ.DLQ.Queue.{name}}}, {match: /topic/>, dead-letter: {queue: ActiveMQ.DLQ.Topic.{name}}}]",
+		name: "individual defaults",
+		content: "<destinationPolicy><policyMap><defaultEntry>" + deadLetterEntry("", "<individualDeadLetterStrategy/>") +
+			"</defaultEntry></policyMap></destinationPolicy>",
+		config: "destinations: [{match: /queue/>, dead-letter: {queue: ActiveMQ.DLQ.Queue.{name}}}, {match: /topic/>, dead-letter: {queue: ActiveMQ.DLQ.Topic.{name}}}]",
 	},
 	{
 		name: "individual options",
 		content: policyEntries(
 			deadLetterEntry(`queue="a"`,
 				`<individualDeadLetterStrategy queuePrefix="" queueSuffix=".DLQ" processNonPersistent="true" expiration="5400000"/>`) +
-				deadLetterEntry(`topic="t"`, `<individualDeadLetterStrategy topicPrefix="D." destinationPerDurableSubscriber="true" useQueueForTopicMessages="false"/>`)),
+				deadLetterEntry(`topic="t"`,
+					`<individualDeadLetterStrategy topicPrefix="D." destinationPerDurableSubscriber="true" useQueueForTopicMessages="false"/>`)),
 		config:      "destinations: [{match: /queue/a, dead-letter: {queue: {name}.DLQ, non-persistent: true, expiry: 1h30m}}, {match: /topic/t, dead-letter: {queue: D.{name}.{subscription}}}]",
 		unsupported: "<individualDeadLetterStrategy> useQueueForTopicMessages",
 	},
@@ -280,13 +284,15 @@ var conversions = []conversion{
 	{
 		name: "shared and discarding",
 		content: policyEntries(deadLetterEntry(`queue="a, b"`, `<discarding/>`) +
-			deadLetterEntry(`queue="c"`, `<sharedDeadLetterStrategy processExpired="false"><deadLetterQueue><queue physicalName="dead"/></deadLetterQueue></sharedDeadLetterStrategy>`)),
+			deadLetterEntry(`queue="c"`, `<sharedDeadLetterStrategy processExpired="false"><deadLetterQueue>`+
+				`<queue physicalName="dead"/></deadLetterQueue></sharedDeadLetterStrategy>`)),
 		config: "destinations: [{match: /queue/a, dead-letter: {discard: true}}, {match: /queue/b, dead-letter: {discard: true}}, {match: /queue/c, dead-letter: {queue: dead, expired: false}}]",
 	},
 	{
-		name:    "entries do not inherit",
-		content: policyEntries(`<policyEntry queue="a.>" prioritizedMessages="true"/><policyEntry queue="a.b" memoryLimit="1mb"/><policyEntry queue="c" memoryLimit="1mb"/>`),
-		config:  "destinations: [{match: /queue/a.b}, {match: /queue/a.>, ignore-priority: false}]",
+		name: "entries do not inherit",
+		content: policyEntries(`<policyEntry queue="a.>" prioritizedMessages="true"/>` +
+			`<policyEntry queue="a.b" memoryLimit="1mb"/><policyEntry queue="c" memoryLimit="1mb"/>`),
+		config: "destinations: [{match: /queue/a.b}, {match: /queue/a.>, ignore-priority: false}]",
 	},
 	{
 		name:     "duplicate entry",
@@ -302,8 +308,9 @@ var conversions = []conversion{
 	{
 		name:       "removal",
 		attributes: `schedulePeriodForDestinationPurge="500"`,
-		content:    policyEntries(`<policyEntry queue="a" gcInactiveDestinations="true"/><policyEntry queue="b" gcInactiveDestinations="true" inactiveTimeoutBeforeGC="1500"/><policyEntry topic=">" gcInactiveDestinations="true"/>`),
-		config:     "destinations: [{match: /queue/a, inactive-timeout: 1m}, {match: /queue/b, inactive-timeout: 1.5s}]",
+		content: policyEntries(`<policyEntry queue="a" gcInactiveDestinations="true"/>` +
+			`<policyEntry queue="b" gcInactiveDestinations="true" inactiveTimeoutBeforeGC="1500"/><policyEntry topic=">" gcInactiveDestinations="true"/>`),
+		config: "destinations: [{match: /queue/a, inactive-timeout: 1m}, {match: /queue/b, inactive-timeout: 1.5s}]",
 	},
 	{
 		name:        "invalid timeout removes nothing",
@@ -315,19 +322,22 @@ var conversions = []conversion{
 		name: "pending limits",
 		content: policyEntries(pendingLimitEntry(`topic="a" topicPrefetch="10"`,
 			`<prefetchRatePendingMessageLimitStrategy multiplier="2.5"/>`) +
-			pendingLimitEntry(`topic="b"`, `<constantPendingMessageLimitStrategy limit="-1"/>`) + pendingLimitEntry(`queue="c"`, `<constantPendingMessageLimitStrategy limit="5"/>`)),
+			pendingLimitEntry(`topic="b"`, `<constantPendingMessageLimitStrategy limit="-1"/>`) +
+			pendingLimitEntry(`queue="c"`, `<constantPendingMessageLimitStrategy limit="5"/>`)),
 		config: "destinations: [{match: /topic/a, prefetch: 10, jms-prefetch: 10, slow-subscriber: {action: drop-oldest, messages: 25}}]",
 	},
 	{
-		name:    "entry disables the send timeout",
-		content: `<systemUsage><systemUsage sendFailIfNoSpace="true"/></systemUsage>` + policyEntries(`<policyEntry topic="a" sendFailIfNoSpace="false"/>`),
+		name: "entry disables the send timeout",
+		content: `<systemUsage><systemUsage sendFailIfNoSpace="true"/></systemUsage>` +
+			policyEntries(`<policyEntry topic="a" sendFailIfNoSpace="false"/>`),
 		config: "destinations: [{match: /queue/>, limits: {wait: 1ms}}, " +
 			"{match: /topic/a, limits: {wait: unlimited}, slow-subscriber: {action: block}}, " +
 			"{match: /topic/>, limits: {wait: 1ms}, slow-subscriber: {action: block, timeout: 1ms}}]",
 	},
 	{
-		name:        "consumer priority",
-		content:     policyEntries(`<policyEntry queue="a" useConsumerPriority="false"/><policyEntry queue="b" useConsumerPriority="true"/>`),
+		name: "consumer priority",
+		content: policyEntries(`<policyEntry queue="a" useConsumerPriority="false"/>` +
+			`<policyEntry queue="b" useConsumerPriority="true"/>`),
 		unsupported: "<policyEntry> useConsumerPriority",
 	},
 	{
@@ -336,8 +346,9 @@ var conversions = []conversion{
 		unsupported: "<policyEntry> queuePrefetch",
 	},
 	{
-		name:        "temporary destinations",
-		content:     policyEntries(`<policyEntry tempQueue="true" memoryLimit="1mb"/><policyEntry tempTopic="true" prioritizedMessages="true"/>`),
+		name: "temporary destinations",
+		content: policyEntries(`<policyEntry tempQueue="true" memoryLimit="1mb"/>` +
+			`<policyEntry tempTopic="true" prioritizedMessages="true"/>`),
 		unsupported: "<policyEntry>",
 	},
 
@@ -362,9 +373,10 @@ var conversions = []conversion{
 		unsupported: "<redeliveryPlugin> sendToDlqIfMaxRetriesExceeded",
 	},
 	{
-		name:    "dead letters get no default expiry",
-		content: policyEntries(deadLetterEntry(`queue="a"`, `<individualDeadLetterStrategy queuePrefix="D."/>`)) + `<plugins><timeStampingBrokerPlugin zeroExpirationOverride="1000"/></plugins>`,
-		config:  "destinations: [{match: /queue/a, dead-letter: {queue: D.{name}}, expiry: {default: 1s}}, {match: /queue/ActiveMQ.DLQ}, {match: /queue/D.*.>}, {match: /queue/>, expiry: {default: 1s}}, {match: /topic/>, expiry: {default: 1s}}]",
+		name: "dead letters get no default expiry",
+		content: policyEntries(deadLetterEntry(`queue="a"`, `<individualDeadLetterStrategy queuePrefix="D."/>`)) +
+			`<plugins><timeStampingBrokerPlugin zeroExpirationOverride="1000"/></plugins>`,
+		config: "destinations: [{match: /queue/a, dead-letter: {queue: D.{name}}, expiry: {default: 1s}}, {match: /queue/ActiveMQ.DLQ}, {match: /queue/D.*.>}, {match: /queue/>, expiry: {default: 1s}}, {match: /topic/>, expiry: {default: 1s}}]",
 	},
 	{
 		name:        "a ceiling alone expires nothing",
@@ -403,8 +415,9 @@ var conversions = []conversion{
 		config:     "default-virtual-topics: false, routes: [{from: /topic/>, to: [/queue/Consumer.*.{name}.x]}]",
 	},
 	{
-		name:        "unsupported target keeps messages",
-		content:     virtualDestinations(`<compositeQueue name="a"><forwardTo><topic physicalName="b"/><filteredDestination queue="c" selector="XPATH '/a'"/></forwardTo></compositeQueue>`),
+		name: "unsupported target keeps messages",
+		content: virtualDestinations(`<compositeQueue name="a"><forwardTo><topic physicalName="b"/>` +
+			`<filteredDestination queue="c" selector="XPATH '/a'"/></forwardTo></compositeQueue>`),
 		config:      "default-virtual-topics: false, routes: [{from: /queue/a, to: [/topic/b]}]",
 		unsupported: "<filteredDestination>",
 	},
@@ -417,8 +430,9 @@ var conversions = []conversion{
 		mentions:    "routing cycle",
 	},
 	{
-		name:        "route from a dead-letter queue",
-		content:     virtualDestinations(`<compositeQueue name="ActiveMQ.DLQ"><forwardTo><queue physicalName="b"/></forwardTo></compositeQueue>`),
+		name: "route from a dead-letter queue",
+		content: virtualDestinations(`<compositeQueue name="ActiveMQ.DLQ"><forwardTo><queue physicalName="b"/></forwardTo>` +
+			`</compositeQueue>`),
 		config:      "default-virtual-topics: false, routes: [{from: /queue/ActiveMQ.DLQ, to: [/queue/b], forward-only: true}]",
 		unsupported: "<compositeQueue>",
 		mentions:    "never matches the dead letters in ActiveMQ.DLQ",
@@ -449,6 +463,7 @@ func TestBeansOfJDBCStoreAreNotNeeded(t *testing.T) {
 	result, _ := mustImport(t, testOptions(`<beans><context:annotation-config/>
 		<bean id="db" class="org.springframework.jndi.JndiObjectFactoryBean"><property name="jndiName" value="jdbc/a"/></bean>
 		<bean id="sql" class="org.apache.activemq.store.jdbc.Statements"/><bean id="other" class="com.example.Other"/>
-		<broker><persistenceAdapter><jdbcPersistenceAdapter dataSource="#db"><property name="statements" ref="sql"/></jdbcPersistenceAdapter></persistenceAdapter></broker></beans>`))
+		<broker><persistenceAdapter><jdbcPersistenceAdapter dataSource="#db"><property name="statements" ref="sql"/>`+
+		`</jdbcPersistenceAdapter></persistenceAdapter></broker></beans>`))
 	require.Equal(t, "<bean Other>", listUnsupported(result.Report))
 }

@@ -78,7 +78,12 @@ func (c *converter) parseIndividualQueue(b *node, kind destination.Kind) string 
 		useQueue.unsupported("Baton never sends dead letters to a topic. They go to the queue %s, so consume them from there.", template)
 	}
 	if kind == destination.Queue && suffix.textOr("") != "" {
-		c.warn(suffix, "If a consumer of a virtual topic uses a pattern that ends with >, its dead letters go to %s, because nothing may follow > in a name. Use queuePrefix for such consumers.", sharedDeadLetterQueue)
+		c.warn(
+			suffix,
+			"If a consumer of a virtual topic uses a pattern that ends with >, its dead letters go to %s, because nothing may follow > in a name. "+
+				"Use queuePrefix for such consumers.",
+			sharedDeadLetterQueue,
+		)
 	}
 	for _, p := range own {
 		p.accept()

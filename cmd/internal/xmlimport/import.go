@@ -18,7 +18,6 @@ package xmlimport
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -104,13 +103,17 @@ func (n *node) isBroker() bool { return n.beanType() == "broker" || n.name == "b
 func (c *converter) selectBroker() error {
 	brokers := slices.DeleteFunc(slices.Clone(c.beans), func(b *node) bool { return !b.isBroker() })
 	if len(brokers) == 0 {
-		return errors.New(c.Path + " has no <broker> element directly in <beans> or in a readable import: name the activemq.xml of ActiveMQ Classic (Artemis is not supported)")
+		return fmt.Errorf(
+			"%s has no <broker> element directly in <beans> or in a readable import: name the activemq.xml of ActiveMQ Classic (Artemis is not supported)",
+			c.Path,
+		)
 	}
 	var names []string
 	for _, b := range brokers {
 		name := cmp.Or(b.property("brokerName").valueNode().peekText(), "localhost")
 		names = append(names, name)
-		if c.broker == nil && (c.Broker == "" || c.Broker == name || c.Broker == b.attribute("id").peekText()) {
+		selected := c.Broker == "" || c.Broker == name || c.Broker == b.attribute("id").peekText()
+		if c.broker == nil && selected {
 			c.broker = b
 		}
 	}
@@ -118,12 +121,17 @@ func (c *converter) selectBroker() error {
 		return fmt.Errorf("%s has no broker %q: set --broker to one of %s", c.Path, c.Broker, strings.Join(names, ", "))
 	}
 	for i, b := range brokers {
-		switch {
-		case b == c.broker:
-		case c.Broker != "":
+		if b == c.broker {
+			continue
+		}
+		if c.Broker != "" {
 			b.notNeeded("--broker selects another broker.")
-		default:
-			b.unsupported("A Baton cluster replaces one broker, and only the first broker was imported. Import this one separately with --broker %s.", names[i])
+		} else {
+			b.unsupported(
+				"A Baton cluster replaces one broker, and only the first broker was imported. "+
+					"Import this one separately with --broker %s.",
+				names[i],
+			)
 		}
 	}
 	return nil

@@ -122,9 +122,12 @@ func TestSeveralBrokers(t *testing.T) {
 }
 
 func TestImportedFiles(t *testing.T) {
-	result, _ := mustImport(t, testOptions(`<beans><import resource="classpath:more.xml"/><import resource="missing.xml"/>
+	result, _ := mustImport(t, testOptions(
+		`<beans><import resource="classpath:more.xml"/><import resource="missing.xml"/>
 		<import resource="http://127.0.0.1/remote.xml"/><broker destinations="#q"/></beans>`,
-		"conf/more.xml", "<beans>\n<import resource='activemq.xml'/><queue id='q' physicalName='a'/><camelContext xmlns='http://activemq.apache.org/camel/schema/spring' a='${body}'/></beans>"))
+		"conf/more.xml",
+		"<beans>\n<import resource='activemq.xml'/><queue id='q' physicalName='a'/><camelContext xmlns='http://activemq.apache.org/camel/schema/spring' a='${body}'/></beans>",
+	))
 	require.Equal(t, "declare: [/queue/a]", flowConfig(t, result))
 	require.Equal(t, "<import>, <import>, <camelContext>", listUnsupported(result.Report))
 	last := result.Report.Items[2]
@@ -216,7 +219,11 @@ func TestSpringSyntax(t *testing.T) {
 		    </bean>
 		  </list></property></amq:policyMap></property>
 		</bean></beans>`))
-	require.Equal(t, "listen-stomp: 0.0.0.0:7000, plain: [stomp], destinations: [{match: /queue/a, dead-letter: {queue: dead}, ignore-priority: false}]", flowConfig(t, result))
+	require.Equal(
+		t,
+		"listen-stomp: 0.0.0.0:7000, plain: [stomp], destinations: [{match: /queue/a, dead-letter: {queue: dead}, ignore-priority: false}]",
+		flowConfig(t, result),
+	)
 	require.Equal(t, "<property unknown>", listUnsupported(result.Report))
 }
 
@@ -232,6 +239,7 @@ func TestBlueprintDefaults(t *testing.T) {
 }
 
 func TestBeansWithoutEffectAreNotNeeded(t *testing.T) {
-	result, _ := mustImport(t, testOptions(`<beans><description>Set ${name}.</description><queue id="q" physicalName="a"/><broker/></beans>`))
+	result, _ := mustImport(t, testOptions(`<beans><description>Set ${name}.</description><queue id="q" physicalName="a"/>`+
+		`<broker/></beans>`))
 	require.Empty(t, listUnsupported(result.Report))
 }

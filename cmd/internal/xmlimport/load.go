@@ -83,7 +83,11 @@ func (c *converter) loadImport(b *node) error {
 		b.differs("%s The file was not read. If it configures more than the web server, copy it next to activemq.xml and import again.",
 			noWebServer)
 	case err != nil:
-		b.unsupported("The file was not imported: %v. Copy it next to activemq.xml, or remove this element if the file does not configure the broker.", err)
+		b.unsupported(
+			"The file was not imported: %v. "+
+				"Copy it next to activemq.xml, or remove this element if the file does not configure the broker.",
+			err,
+		)
 	case slices.ContainsFunc(c.documents, func(d *node) bool { return filepath.Clean(d.file) == path }):
 		b.notNeeded("The file is already imported.")
 	case len(c.documents) == documentsMax:

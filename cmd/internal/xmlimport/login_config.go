@@ -67,7 +67,7 @@ func (s *loginScanner) expect(token string) {
 func (s *loginScanner) readWord(expected string) string {
 	word := s.next
 	switch {
-	case len(word) >= 2 && (word[0] == '"' || word[0] == '\'') && word[len(word)-1] == word[0]:
+	case isQuoted(word):
 		word = loginEscapes.Replace(word[1 : len(word)-1])
 	case word == "" || strings.ContainsAny(word, `{};="/`):
 		s.fail(expected)
@@ -75,6 +75,16 @@ func (s *loginScanner) readWord(expected string) string {
 	}
 	s.advance()
 	return word
+}
+
+// isQuoted reports whether a word is enclosed in single or double quotes.
+func isQuoted(word string) bool {
+	if len(word) < 2 {
+		return false
+	}
+	first := word[0]
+	last := word[len(word)-1]
+	return first == last && (first == '"' || first == '\'')
 }
 
 // parseLoginConfig parses the syntax of javax.security.auth.login.Configuration:

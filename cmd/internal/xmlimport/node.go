@@ -72,14 +72,18 @@ func (n *node) walk(yield func(*node) bool) bool {
 
 // child returns the first child of a kind with the given local name, or nil.
 func (n *node) child(kind Kind, name string) *node {
-	if n != nil {
-		for _, child := range n.children {
-			if kind == Attribute && child.kind != Attribute {
-				break // attributes come first
-			}
-			if child.kind == kind && child.name == name && (kind != Attribute || child.prefix == "") {
-				return child
-			}
+	if n == nil {
+		return nil
+	}
+	for _, child := range n.children {
+		if kind == Attribute && child.kind != Attribute {
+			break // attributes come first
+		}
+		if kind == Attribute && child.prefix != "" {
+			continue
+		}
+		if child.kind == kind && child.name == name {
+			return child
 		}
 	}
 	return nil
@@ -162,6 +166,8 @@ func (n *node) isUsable() bool { return n == nil || n.status != Unsupported }
 // setStatus sets the status, unless the node is nil or already unsupported.
 func (n *node) setStatus(status Status, coversAll bool, format string, args ...any) {
 	if n != nil && n.status != Unsupported {
-		n.status, n.coversAll, n.explanation = status, coversAll, fmt.Sprintf(format, args...)
+		n.status = status
+		n.coversAll = coversAll
+		n.explanation = fmt.Sprintf(format, args...)
 	}
 }

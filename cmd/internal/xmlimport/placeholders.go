@@ -145,17 +145,25 @@ func (c *converter) loadConfigurer(b *node) error {
 	}
 	if p := b.property("persistent-id"); p != nil {
 		p.notNeeded("Names a configuration in an OSGi container.")
-		c.warn(p, "The container's configuration can override these placeholders, and was not read. If it exists, pass its .cfg file with --properties.")
+		c.warn(
+			p,
+			"The container's configuration can override these placeholders, and was not read. "+
+				"If it exists, pass its .cfg file with --properties.",
+		)
 	}
 	sources := []propertySource{mapSource(files), mapSource(inline)}
 	override := b.property("localOverride", "local-override")
-	if override.boolOr(false) {
+	localOverride := override.boolOr(false)
+	if localOverride {
 		slices.Reverse(sources)
 	}
 	mode := b.property("systemPropertiesModeName", "systemPropertiesMode", "system-properties-mode")
 	usesEnvironment := b.name == "property-placeholder" || strings.Contains(b.beanType(), "PropertySources")
 	const overrideMode = "2" // value of SYSTEM_PROPERTIES_MODE_OVERRIDE
-	if name := mode.textOr(""); strings.HasSuffix(name, "OVERRIDE") || name == overrideMode || usesEnvironment && !override.boolOr(false) && (name == "" || name == "ENVIRONMENT") {
+	modeName := mode.textOr("")
+	isOverrideMode := strings.HasSuffix(modeName, "OVERRIDE") || modeName == overrideMode
+	isEnvironmentMode := usesEnvironment && (modeName == "" || modeName == "ENVIRONMENT")
+	if isOverrideMode || (isEnvironmentMode && !localOverride) {
 		sources = slices.Insert(sources, 0, c.placeholders.environment)
 	}
 	override.accept()
@@ -271,7 +279,12 @@ func (c *converter) checkPlaceholders() error {
 		if errs != nil {
 			errs = append(errs, f.property.errorf("%v", f.err))
 		} else if found {
-			c.warn(f.property, "A properties file was skipped: %v. If it defines a placeholder of an imported setting, copy it next to activemq.xml and import again.", f.err)
+			c.warn(
+				f.property,
+				"A properties file was skipped: %v. "+
+					"If it defines a placeholder of an imported setting, copy it next to activemq.xml and import again.",
+				f.err,
+			)
 		}
 	}
 	if errs == nil {
@@ -280,18 +293,26 @@ func (c *converter) checkPlaceholders() error {
 	return errors.Join(append(errs, errors.New("define placeholders with --set NAME=VALUE, --properties FILE or environment variables"))...)
 }
 
-var errPlaceholderInSecret = errors.New("unresolved placeholder inside a password: its name is not shown, because it may be part of the password")
+var errPlaceholderInSecret = errors.New(
+	"unresolved placeholder inside a password: its name is not shown, because it may be part of the password",
+)
 
 var secretName = regexp.MustCompile(`(?i)password|secret|token`)
 
 // isSecret reports whether a node is part of a property that holds a password or a token.
 func (n *node) isSecret() bool {
-	return n != nil && (secretName.MatchString(n.propertyName()+" "+n.attribute("key").peekText()) || n.parent.isSecret())
+	if n == nil {
+		return false
+	}
+	names := n.propertyName() + " " + n.attribute("key").peekText()
+	return secretName.MatchString(names) || n.parent.isSecret()
 }
 
 // systemLookup matches the Spring expressions that only read a system property or an environment
 // variable, with an optional default.
-var systemLookup = regexp.MustCompile(`#\{\s*(?:systemProperties|systemEnvironment|environment)\['([^':{}]+)'\]\s*(?:\?(:)\s*'?([^'{}]*?)'?\s*)?\}`)
+var systemLookup = regexp.MustCompile(
+	`#\{\s*(?:systemProperties|systemEnvironment|environment)\['([^':{}]+)'\]\s*(?:\?(:)\s*'?([^'{}]*?)'?\s*)?\}`,
+)
 
 // expand replaces the placeholders in text. After an error, the result still contains the placeholders
 // that could not be replaced. Errors name the placeholder, but never a value.
@@ -318,7 +339,9 @@ func (p *placeholders) expandNested(text string, active []string) (string, error
 		}
 		known := len(p.unresolved)
 		value, err := p.resolve(rest[:end], active)
-		if len(p.unresolved) > known && (out.Len() > 0 || before != "" || rest[end+1:] != "") {
+		after := rest[end+1:]
+		hasOtherText := out.Len() > 0 || before != "" || after != ""
+		if len(p.unresolved) > known && hasOtherText {
 			p.embedded = true
 		}
 		p.size += len(value)
@@ -329,7 +352,7 @@ func (p *placeholders) expandNested(text string, active []string) (string, error
 			return "", err
 		}
 		out.WriteString(before + value)
-		text = rest[end+1:]
+		text = after
 	}
 }
 

@@ -14,10 +14,17 @@ func placeholderOptions(configurers, name string) Options {
 	for i := range 30 {
 		fmt.Fprintf(&doubling, "double%d=${double%d}${double%[2]d}\n", i, i+1)
 	}
-	o := testOptions("<beans>"+configurers+"\n"+`<broker><destinations><queue physicalName="`+name+`"/></destinations></broker></beans>`,
-		"conf/first.properties", "# comment\nfile = first\nall: first\nlatin=caf\xe9\nlong=a\\\n  b\nindirect=${file}\nloop=${back}\nback=x${loop}\npassword=secret\n"+doubling.String()+"double30=",
-		"conf/second.properties", "all=second",
-		"extra.properties", "extra=file\nset=file")
+	o := testOptions(
+		"<beans>"+configurers+"\n"+`<broker><destinations><queue physicalName="`+name+
+			`"/></destinations></broker></beans>`,
+		"conf/first.properties",
+		"# comment\nfile = first\nall: first\nlatin=caf\xe9\nlong=a\\\n  b\nindirect=${file}\nloop=${back}\nback=x${loop}\npassword=secret\n"+
+			doubling.String()+"double30=",
+		"conf/second.properties",
+		"all=second",
+		"extra.properties",
+		"extra=file\nset=file",
+	)
 	o.PropertyFiles = []string{"extra.properties"}
 	o.Properties = map[string]string{"set": "flag", "key": "file"}
 	o.LookupEnv = mapSource(map[string]string{"all": "environment", "ONLY": "environment"})
@@ -74,7 +81,8 @@ func TestPlaceholderErrorsDoNotQuotePasswords(t *testing.T) {
 	user := func(attributes string) string {
 		return "<plugins>" + simplePlugin("", "<authenticationUser "+attributes+"/>") + "</plugins>"
 	}
-	store := `<persistenceAdapter><replicatedLevelDB><property name="zkPassword"><value>${secret}b</value></property></replicatedLevelDB></persistenceAdapter>`
+	store := `<persistenceAdapter><replicatedLevelDB><property name="zkPassword"><value>${secret}b</value></property>` +
+		`</replicatedLevelDB></persistenceAdapter>`
 	for element, want := range map[string]string{
 		user(`password="a${secret}b"`): hidden,
 		user(`password="${defined}"`):  hidden,
@@ -99,8 +107,10 @@ func TestUnusedPlaceholdersNeedNoValue(t *testing.T) {
 			attributes: `dataDirectory="${x}" useJmx="${x}"`,
 			content:    `<persistenceAdapter><jdbcPersistenceAdapter dataSource="#db"/></persistenceAdapter>`,
 		},
-		{beans: `<property-placeholder location="${x}/db.properties"><properties><props><prop key="a">${x}</prop></props></properties></property-placeholder>`},
-		{content: replicatedStore(`hostname="${x}" bind="tcp://${x}:0"`) + `<sslContext><sslContext keyStorePassword="${x}"/></sslContext>`},
+		{beans: `<property-placeholder location="${x}/db.properties"><properties><props><prop key="a">${x}</prop></props>` +
+			`</properties></property-placeholder>`},
+		{content: replicatedStore(`hostname="${x}" bind="tcp://${x}:0"`) + `<sslContext><sslContext keyStorePassword="${x}"/>` +
+			`</sslContext>`},
 		{content: transportConnectors("tcp://h:1?backlog=${x}&amp;maximumConnections=1")},
 		{content: transportConnectors("amqp://h:${x}?maximumConnections=${x}"), unsupported: "<transportConnector>"},
 		{

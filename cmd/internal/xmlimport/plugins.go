@@ -14,15 +14,25 @@ import (
 var pluginBeans = []Entry{
 	converted("redeliveryPlugin", "redelivery, with nack: redeliver and poison-ack: redeliver.").with(
 		containers("redeliveryPolicyMap"),
-		unsupported("sendToDlqIfMaxRetriesExceeded fallbackToDeadLetter", "Baton keeps these messages in the dead-letter queue. To drop all dead letters of a destination, set dead-letter.discard.").unless("true"),
+		unsupported(
+			"sendToDlqIfMaxRetriesExceeded fallbackToDeadLetter",
+			"Baton keeps these messages in the dead-letter queue. "+
+				"To drop all dead letters of a destination, set dead-letter.discard.",
+		).unless("true"),
 	),
 	converted("redeliveryPolicyMap", "Combined with the rules of the policy map.").with(containers("redeliveryPolicyEntries defaultEntry")),
 	converted("redeliveryPolicy", "The redelivery section of a rule.").with(
 		converted("queue topic destination", "match"),
 		converted("maximumRedeliveries", "redelivery.max"),
 		converted("initialRedeliveryDelay", "redelivery.delay. With 0, redeliveryDelay replaces it, and the import warns."),
-		converted("redeliveryDelay useExponentialBackOff backOffMultiplier maximumRedeliveryDelay", "redelivery.multiplier and redelivery.max-delay"),
-		warning("useCollisionAvoidance", "Baton does not randomize the delays, so messages that fail together are redelivered together.").unless("false"),
+		converted(
+			"redeliveryDelay useExponentialBackOff backOffMultiplier maximumRedeliveryDelay",
+			"redelivery.multiplier and redelivery.max-delay",
+		),
+		warning(
+			"useCollisionAvoidance",
+			"Baton does not randomize the delays, so messages that fail together are redelivered together.",
+		).unless("false"),
 		notNeeded("collisionAvoidancePercent", "Applies only together with useCollisionAvoidance."),
 		notNeeded("preDispatchCheck", "Applies only to the redelivery policy of a client."),
 	),
@@ -33,7 +43,10 @@ var pluginBeans = []Entry{
 		notNeeded("processNetworkMessages", networksOnly),
 	),
 	converted("discardingDLQBrokerPlugin", "dead-letter.discard").with(
-		converted("dropAll dropOnly", "The destinations that discard dead letters. In dropOnly, only names and the suffix \\..* are supported."),
+		converted(
+			"dropAll dropOnly",
+			"The destinations that discard dead letters. In dropOnly, only names and the suffix \\..* are supported.",
+		),
 		warning("dropTemporaryQueues",
 			"Baton keeps the dead letters of temporary queues. Purge them, or set dead-letter.expiry.").unless("false"),
 		warning("dropTemporaryTopics",
@@ -42,16 +55,36 @@ var pluginBeans = []Entry{
 	),
 	warning("loggingBrokerPlugin", "Baton does not log each operation of a client. Use baton trace, baton client list and the audit log."),
 	warning("connectionDotFilePlugin destinationDotFilePlugin", "Baton writes no DOT file. Use baton attach."),
-	warning("runtimeConfigurationPlugin", "Baton reloads only users and certificates while it runs. Other changes need baton cluster restart."),
+	warning(
+		"runtimeConfigurationPlugin",
+		"Baton reloads only users and certificates while it runs. Other changes need baton cluster restart.",
+	),
 	notNeeded("destinationsPlugin", "Baton's store keeps the queues. List other destinations in declare."),
-	warning("traceBrokerPathPlugin", "Baton does not add the property with the broker's name, BrokerPath by default, to messages. Check that consumers do not read it."),
-	unsupported("statisticsBrokerPlugin", "Baton does not answer requests to ActiveMQ.Statistics.*. Read the statistics from Jolokia, the metrics or baton queue list."),
-	unsupported("forcePersistencyModeBrokerPlugin forcePersistencyModeBroker", "Baton keeps the delivery mode that the producer chose. Set it in each producer."),
-	unsupported("virtualSelectorCacheBrokerPlugin", "Baton does not remember the selectors of disconnected consumers, so a selector-aware group misses messages while it has no consumer. "+
-		"Remove selector-aware, or use a route whose target has a selector."),
+	warning(
+		"traceBrokerPathPlugin",
+		"Baton does not add the property with the broker's name, BrokerPath by default, to messages. "+
+			"Check that consumers do not read it.",
+	),
+	unsupported(
+		"statisticsBrokerPlugin",
+		"Baton does not answer requests to ActiveMQ.Statistics.*. "+
+			"Read the statistics from Jolokia, the metrics or baton queue list.",
+	),
+	unsupported(
+		"forcePersistencyModeBrokerPlugin forcePersistencyModeBroker",
+		"Baton keeps the delivery mode that the producer chose. Set it in each producer.",
+	),
+	unsupported(
+		"virtualSelectorCacheBrokerPlugin",
+		"Baton does not remember the selectors of disconnected consumers, so a selector-aware group misses messages while it has no consumer. "+
+			"Remove selector-aware, or use a route whose target has a selector.",
+	),
 	unsupported("destinationPathSeparatorPlugin", "Baton separates the segments of a name only with dots. Use dots in the clients."),
 	unsupported("multicastTraceBrokerPlugin udpTraceBrokerPlugin", "Baton does not send traces over UDP. Use baton trace."),
-	unsupported("openTelemetryPlugin", "Baton emits no OpenTelemetry spans. Instrument the clients; Baton delivers their trace headers unchanged."),
+	unsupported(
+		"openTelemetryPlugin",
+		"Baton emits no OpenTelemetry spans. Instrument the clients; Baton delivers their trace headers unchanged.",
+	),
 	unsupported("partitionBrokerPlugin", "Baton does not assign clients to brokers. Give each client the addresses of its cluster."),
 }
 
@@ -72,7 +105,11 @@ func (c *converter) parseRedeliveryPlugin() []rule {
 		return nil
 	}
 	b.convert("redelivery, with nack: redeliver and poison-ack: redeliver")
-	c.warn(b, "Baton also applies maximumRedeliveries if a consumer disconnects without acknowledging a message. ActiveMQ redelivers such a message without limit.")
+	c.warn(
+		b,
+		"Baton also applies maximumRedeliveries if a consumer disconnects without acknowledging a message. "+
+			"ActiveMQ redelivers such a message without limit.",
+	)
 	policies := b.property("redeliveryPolicyMap").bean("redeliveryPolicyMap")
 	if policies.property("defaultEntry") != nil {
 		b.property("fallbackToDeadLetter").notNeeded("Has no effect, because the default entry matches every destination.")
@@ -100,7 +137,12 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 	}
 	if delay == 0 && longest > 0 { // Baton's 0 disables all delays
 		delay = longest
-		c.warn(initial, "ActiveMQ redelivers a message at once the first time. Baton starts with the second delay, %s, so each redelivery is later.", formatDuration(delay))
+		c.warn(
+			initial,
+			"ActiveMQ redelivers a message at once the first time. "+
+				"Baton starts with the second delay, %s, so each redelivery is later.",
+			formatDuration(delay),
+		)
 	}
 	if backoff.boolOr(false) && multiplier > 1 {
 		longest = max(longest, ceiling.millisOr(0))
@@ -141,7 +183,11 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 	if b == nil {
 		return nil
 	}
-	c.warn(b, "Baton does not replace the timestamp of a message, and computes no new expiry from it. Synchronize the clocks of the producers and the nodes.")
+	c.warn(
+		b,
+		"Baton does not replace the timestamp of a message, and computes no new expiry from it. "+
+			"Synchronize the clocks of the producers and the nodes.",
+	)
 	override := b.property("zeroExpirationOverride")
 	ceiling := b.property("ttlCeiling")
 	futureOnly := b.property("futureOnly")
@@ -159,7 +205,10 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 		ignore("With futureOnly, ActiveMQ does not shorten the expiry of a message.", ceiling)
 	default:
 		if expiry == nil {
-			ceiling.unsupported("ActiveMQ applies the ceiling only to messages that have an expiry. Baton's expiry.max also expires all other messages, so set it only if that is acceptable.")
+			ceiling.unsupported(
+				"ActiveMQ applies the ceiling only to messages that have an expiry. " +
+					"Baton's expiry.max also expires all other messages, so set it only if that is acceptable.",
+			)
 		}
 		setRuleKey(ceiling, &expiry, "expiry.", "max", formatDuration(d))
 	}
@@ -170,7 +219,11 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 		return nil
 	}
 	b.convert("expiry of all destinations except dead-letter queues")
-	c.warn(override, "Baton also expires messages without a timestamp, which ActiveMQ keeps. Check that no producer calls setDisableMessageTimestamp.")
+	c.warn(
+		override,
+		"Baton also expires messages without a timestamp, which ActiveMQ keeps. "+
+			"Check that no producer calls setDisableMessageTimestamp.",
+	)
 	for _, queue := range listDeadLetterQueues(policies) {
 		rules = append(rules, rule{match: queue})
 	}
@@ -218,8 +271,13 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 	}
 	b.convert("dead-letter.discard: true")
 	plugins := c.broker.property("plugins").beans()
-	if i := slices.Index(plugins, c.lastPlugin("redeliveryPlugin")); i >= 0 && i < slices.Index(plugins, b) {
-		c.warn(b, "This plugin follows redeliveryPlugin, so ActiveMQ discards a message without redelivering it. Baton redelivers it first. Remove the redelivery settings if that is unwanted.")
+	redelivery := slices.Index(plugins, c.lastPlugin("redeliveryPlugin"))
+	if redelivery >= 0 && redelivery < slices.Index(plugins, b) {
+		c.warn(
+			b,
+			"This plugin follows redeliveryPlugin, so ActiveMQ discards a message without redelivering it. "+
+				"Baton redelivers it first. Remove the redelivery settings if that is unwanted.",
+		)
 	}
 	all := b.property("dropAll")
 	only := b.property("dropOnly")
@@ -233,7 +291,11 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 		for _, expression := range strings.Fields(only.textOr("")) {
 			switch m := namePattern.FindStringSubmatch(expression); {
 			case m == nil:
-				only.unsupported("Baton matches destinations with wildcards, not with regular expressions such as %s. It keeps their dead letters. Add rules with dead-letter.discard.", expression)
+				only.unsupported(
+					"Baton matches destinations with wildcards, not with regular expressions such as %s. "+
+						"It keeps their dead letters. Add rules with dead-letter.discard.",
+					expression,
+				)
 			case m[2] == "":
 				names = append(names, strings.ReplaceAll(m[1], `\`, ""))
 			default:

@@ -26,7 +26,11 @@ var deadLetterProperties = []Entry{
 	converted("processExpired", "dead-letter.expired"),
 	converted("processNonPersistent", "dead-letter.non-persistent"),
 	converted("expiration", "dead-letter.expiry"),
-	warning("enableAudit", "Baton dead-letters each copy of a message, such as one for each durable subscription. ActiveMQ drops a dead letter whose message ID it has seen before.").unless("false"),
+	warning(
+		"enableAudit",
+		"Baton dead-letters each copy of a message, such as one for each durable subscription. "+
+			"ActiveMQ drops a dead letter whose message ID it has seen before.",
+	).unless("false"),
 	notNeeded("maxAuditDepth maxProducersToAudit", tuningOnly),
 }
 
@@ -35,66 +39,162 @@ const exactGroups = "Baton tracks each message group separately. Beyond 100,000 
 
 var policyBeans = []Entry{
 	converted("policyMap", "Becomes the rules in destinations.").with(containers("policyEntries defaultEntry")),
-	converted("policyEntry", "A rule for each destination in its name. An entry for temporary destinations is unsupported if it needs a rule.").with(
+	converted(
+		"policyEntry",
+		"A rule for each destination in its name. An entry for temporary destinations is unsupported if it needs a rule.",
+	).with(
 		converted("queue topic destination", "match"),
-		containers("deadLetterStrategy pendingMessageLimitStrategy slowConsumerStrategy dispatchPolicy subscriptionRecoveryPolicy messageEvictionStrategy "+
-			"pendingQueuePolicy pendingSubscriberPolicy pendingDurableSubscriberPolicy messageGroupMapFactory"),
+		containers(
+			"deadLetterStrategy pendingMessageLimitStrategy slowConsumerStrategy dispatchPolicy subscriptionRecoveryPolicy "+
+				"messageEvictionStrategy pendingQueuePolicy pendingSubscriberPolicy pendingDurableSubscriberPolicy "+
+				"messageGroupMapFactory",
+		),
 		converted("prioritizedMessages", "ignore-priority"),
 		converted("queuePrefetch topicPrefetch", "prefetch and jms-prefetch, up to max-prefetch. 0 is unsupported."),
-		converted("gcInactiveDestinations inactiveTimeoutBeforeGC inactiveTimoutBeforeGC", "inactive-timeout, if the broker sets schedulePeriodForDestinationPurge."),
-		converted("producerFlowControl", "A slow topic subscriber blocks producers, unless the entry has a pending message limit. false then causes a warning. Queues need no flow control."),
+		converted(
+			"gcInactiveDestinations inactiveTimeoutBeforeGC inactiveTimoutBeforeGC",
+			"inactive-timeout, if the broker sets schedulePeriodForDestinationPurge.",
+		),
+		converted(
+			"producerFlowControl",
+			"A slow topic subscriber blocks producers, unless the entry has a pending message limit. false then causes a warning. "+
+				"Queues need no flow control.",
+		),
 		converted("sendFailIfNoSpace sendFailIfNoSpaceAfterTimeout",
 			"limits.wait, and slow-subscriber.timeout of a topic."),
 		warning("memoryLimit", "Baton has no memory limit for one destination, so it does not block producers at this limit. "+queuesOnDisk+
 			" To bound a queue, set limits.bytes. The limit is not needed if producerFlowControl is false.").unless("0"),
-		warning("storeUsageHighWaterMark", "Baton blocks the producers of all destinations at store-limit, and none before. To stop the producers of a queue earlier, set limits.bytes.").unless("100"),
-		warning("durableTopicPrefetch", "Durable subscribers keep their default prefetch. Set it in the clients, with jms.prefetchPolicy.durableTopicPrefetch or activemq.prefetchSize.").unless("100"),
-		warning("usePrefetchExtension", "Baton always extends the prefetch of a JMS consumer by the messages that it has received but not acknowledged. "+
-			"A consumer can therefore hold more messages than its prefetch. To prevent that, use a prefetch of 0 in the client.").unless("true"),
-		warning("maxBrowsePageSize", "A queue browser receives all messages of the queue, not only this number. Let the client stop early."),
+		warning(
+			"storeUsageHighWaterMark",
+			"Baton blocks the producers of all destinations at store-limit, and none before. "+
+				"To stop the producers of a queue earlier, set limits.bytes.",
+		).unless("100"),
+		warning(
+			"durableTopicPrefetch",
+			"Durable subscribers keep their default prefetch. "+
+				"Set it in the clients, with jms.prefetchPolicy.durableTopicPrefetch or activemq.prefetchSize.",
+		).unless("100"),
+		warning(
+			"usePrefetchExtension",
+			"Baton always extends the prefetch of a JMS consumer by the messages that it has received but not acknowledged. "+
+				"A consumer can therefore hold more messages than its prefetch. "+
+				"To prevent that, use a prefetch of 0 in the client.",
+		).unless("true"),
+		warning(
+			"maxBrowsePageSize",
+			"A queue browser receives all messages of the queue, not only this number. Let the client stop early.",
+		),
 		notNeeded("expireMessagesPeriod", "Baton removes messages when they expire. 0 causes a warning."),
-		warning("enableAudit", "Baton always discards a JMS message whose ID it has stored within dedup-window. Give each message its own ID.").unless("true"),
-		notNeeded("maxAuditDepth maxQueueAuditDepth maxProducersToAudit", "Baton deduplicates messages for all destinations; see dedup-window."),
+		warning(
+			"enableAudit",
+			"Baton always discards a JMS message whose ID it has stored within dedup-window. Give each message its own ID.",
+		).unless("true"),
+		notNeeded(
+			"maxAuditDepth maxQueueAuditDepth maxProducersToAudit",
+			"Baton deduplicates messages for all destinations; see dedup-window.",
+		),
 		warning("sendDuplicateFromStoreToDLQ", "Baton discards a duplicate send instead of dead-lettering it.").unless("false"),
 		notNeeded("gcWithNetworkConsumers networkBridgeFilterFactory", networksOnly),
 		warning("alwaysRetroactive", noRetroactive).unless("false"),
 		notNeeded("includeBodyForAdvisory", "Applies only together with the advisories for messages."),
-		warning("persistJMSRedelivered", "After a failover, JMSRedelivered can be false for a message that was delivered before. Detect duplicates by JMSMessageID.").unless("false"),
+		warning(
+			"persistJMSRedelivered",
+			"After a failover, JMSRedelivered can be false for a message that was delivered before. "+
+				"Detect duplicates by JMSMessageID.",
+		).unless("false"),
 		warning("messageGroupMapFactoryType", exactGroups).unless("cached", "bucket"),
-		notNeeded("maxPageSize queueBrowserPrefetch maxExpirePageSize useCache lazyDispatch optimizedDispatch minimumMessageSize cursorMemoryHighWaterMark "+
-			"blockedProducerWarningInterval reduceMemoryFootprint doOptimzeMessageStorage optimizeMessageStoreInFlightLimit "+
-			"useTopicSubscriptionInflightStats advancedNetworkStatisticsEnabled advancedMessageStatisticsEnabled", tuningOnly),
-		unsupported("advisoryForConsumed advisoryForDelivery advisoryForDispatched advisoryForDiscardingMessages advisoryForFastProducers advisoryForSlowConsumers "+
-			"advisoryWhenFull advisdoryForFastProducers sendAdvisoryIfNoConsumers", someAdvisory).unless("false"),
-		unsupported("allConsumersExclusiveByDefault", "Baton has no such default. Add ?consumer.exclusive=true to the queue name in JMS clients, or the header activemq.exclusive in STOMP clients.").unless("false"),
-		unsupported("strictOrderDispatch", "Baton delivers to the consumers of a queue in turn. To keep the order, use an exclusive consumer or message groups.").unless("false"),
-		unsupported("useConsumerPriority", "Baton always prefers the consumers with the highest priority. Remove consumer.priority and activemq.priority from the clients.").unless("true"),
-		unsupported("timeBeforeDispatchStarts consumersBeforeDispatchStarts", "Baton delivers as soon as a queue has a consumer. To delay delivery, use baton queue pause.").unless("0"),
-		unsupported("maxDestinations", "Baton does not limit the number of destinations. Restrict the names with permissions, and remove unused queues with inactive-timeout.").unless("-1"),
-		unsupported("messageInterceptorStrategy", "Baton cannot run Java classes. Set expiry in the destination's rule, or change the messages in the producer."),
+		notNeeded(
+			"maxPageSize queueBrowserPrefetch maxExpirePageSize useCache lazyDispatch optimizedDispatch minimumMessageSize "+
+				"cursorMemoryHighWaterMark blockedProducerWarningInterval reduceMemoryFootprint doOptimzeMessageStorage "+
+				"optimizeMessageStoreInFlightLimit useTopicSubscriptionInflightStats advancedNetworkStatisticsEnabled "+
+				"advancedMessageStatisticsEnabled",
+			tuningOnly,
+		),
+		unsupported(
+			"advisoryForConsumed advisoryForDelivery advisoryForDispatched advisoryForDiscardingMessages "+
+				"advisoryForFastProducers advisoryForSlowConsumers advisoryWhenFull advisdoryForFastProducers "+
+				"sendAdvisoryIfNoConsumers",
+			someAdvisory,
+		).unless("false"),
+		unsupported(
+			"allConsumersExclusiveByDefault",
+			"Baton has no such default. "+
+				"Add ?consumer.exclusive=true to the queue name in JMS clients, or the header activemq.exclusive in STOMP clients.",
+		).unless("false"),
+		unsupported(
+			"strictOrderDispatch",
+			"Baton delivers to the consumers of a queue in turn. "+
+				"To keep the order, use an exclusive consumer or message groups.",
+		).unless("false"),
+		unsupported(
+			"useConsumerPriority",
+			"Baton always prefers the consumers with the highest priority. "+
+				"Remove consumer.priority and activemq.priority from the clients.",
+		).unless("true"),
+		unsupported(
+			"timeBeforeDispatchStarts consumersBeforeDispatchStarts",
+			"Baton delivers as soon as a queue has a consumer. To delay delivery, use baton queue pause.",
+		).unless("0"),
+		unsupported(
+			"maxDestinations",
+			"Baton does not limit the number of destinations. "+
+				"Restrict the names with permissions, and remove unused queues with inactive-timeout.",
+		).unless("-1"),
+		unsupported(
+			"messageInterceptorStrategy",
+			"Baton cannot run Java classes. Set expiry in the destination's rule, or change the messages in the producer.",
+		),
 	),
 	converted("individualDeadLetterStrategy", "dead-letter.queue, with {name} for the source.").with(append([]Entry{
 		converted("queuePrefix queueSuffix topicPrefix topicSuffix destinationPerDurableSubscriber", "dead-letter.queue"),
 		converted("useQueueForQueueMessages useQueueForTopicMessages", "false is unsupported, because dead letters always go to a queue."),
 	}, deadLetterProperties...)...),
-	converted("sharedDeadLetterStrategy", "One dead-letter queue.").with(append([]Entry{converted("deadLetterQueue", "dead-letter.queue")}, deadLetterProperties...)...),
+	converted("sharedDeadLetterStrategy", "One dead-letter queue.").with(append([]Entry{
+		converted("deadLetterQueue", "dead-letter.queue"),
+	}, deadLetterProperties...)...),
 	converted("discarding", "dead-letter.discard").with(
-		notNeeded("processExpired processNonPersistent expiration deadLetterQueue enableAudit maxAuditDepth maxProducersToAudit", "All dead letters are discarded."),
+		notNeeded(
+			"processExpired processNonPersistent expiration deadLetterQueue enableAudit maxAuditDepth maxProducersToAudit",
+			"All dead letters are discarded.",
+		),
 	),
-	converted("constantPendingMessageLimitStrategy prefetchRatePendingMessageLimitStrategy", "slow-subscriber with the action drop-oldest. A warning states that topic-memory limits the backlog too.").with(
+	converted(
+		"constantPendingMessageLimitStrategy prefetchRatePendingMessageLimitStrategy",
+		"slow-subscriber with the action drop-oldest. A warning states that topic-memory limits the backlog too.",
+	).with(
 		converted("limit multiplier", "slow-subscriber.messages"),
 	),
-	unsupported("abortSlowConsumerStrategy abortSlowAckConsumerStrategy", "Baton does not disconnect a consumer for being slow for some time, so a stalled consumer keeps its prefetched messages. For a topic, set slow-subscriber with "+
-		"the action disconnect and a number of messages. For a queue, set an alarm, and use baton client disconnect."),
-	notNeeded("roundRobinDispatchPolicy simpleDispatchPolicy", "Baton delivers a topic message to every matching subscriber, as these policies do."),
-	warning("strictOrderDispatchPolicy", "Baton keeps the order of each producer, but two subscribers can receive the messages of different producers in different orders. If they need one order, publish through one connection."),
+	unsupported(
+		"abortSlowConsumerStrategy abortSlowAckConsumerStrategy",
+		"Baton does not disconnect a consumer for being slow for some time, so a stalled consumer keeps its prefetched messages. "+
+			"For a topic, set slow-subscriber with the action disconnect and a number of messages. "+
+			"For a queue, set an alarm, and use baton client disconnect.",
+	),
+	notNeeded(
+		"roundRobinDispatchPolicy simpleDispatchPolicy",
+		"Baton delivers a topic message to every matching subscriber, as these policies do.",
+	),
+	warning(
+		"strictOrderDispatchPolicy",
+		"Baton keeps the order of each producer, but two subscribers can receive the messages of different producers in different orders. "+
+			"If they need one order, publish through one connection.",
+	),
 	notNeeded("priorityNetworkDispatchPolicy", networksOnly),
-	unsupported("priorityDispatchPolicy clientIdFilterDispatchPolicy", "Baton delivers a topic message to every matching subscriber. Use a queue or a selector instead."),
+	unsupported(
+		"priorityDispatchPolicy clientIdFilterDispatchPolicy",
+		"Baton delivers a topic message to every matching subscriber. Use a queue or a selector instead.",
+	),
 	notNeeded("noSubscriptionRecoveryPolicy oldestMessageEvictionStrategy", "This is Baton's behavior."),
 	unsupported("*SubscriptionRecoveryPolicy", noRetroactive),
-	unsupported("*EvictionStrategy", "Baton drops the oldest messages of a slow subscriber. Use a durable subscription if no message may be dropped."),
-	warning("vmQueueCursor vmDurableCursor", "ActiveMQ keeps the whole backlog in memory, so flow control blocks producers at its memory limit. "+
-		"Baton keeps the backlog on disk, and lets it grow until store-limit. To bound a queue, set limits.bytes."),
+	unsupported(
+		"*EvictionStrategy",
+		"Baton drops the oldest messages of a slow subscriber. Use a durable subscription if no message may be dropped.",
+	),
+	warning(
+		"vmQueueCursor vmDurableCursor",
+		"ActiveMQ keeps the whole backlog in memory, so flow control blocks producers at its memory limit. "+
+			"Baton keeps the backlog on disk, and lets it grow until store-limit. To bound a queue, set limits.bytes.",
+	),
 	notNeeded("storeCursor storeDurableSubscriberCursor fileQueueCursor fileDurableSubscriberCursor vmCursor fileCursor", queuesOnDisk),
 	notNeeded("cachedMessageGroupMapFactory messageGroupHashBucketFactory", exactGroups),
 	warning("simpleMessageGroupMapFactory", exactGroups),
@@ -114,7 +214,8 @@ func (c *converter) convertPolicies() []rule {
 		p.notNeeded("This value disables the timeout, which is Baton's default.")
 	}
 	c.broker.property("schedulePeriodForDestinationPurge").notNeeded("No queue has an inactive-timeout.")
-	policies := c.parseDestinationMap(c.broker.property("destinationPolicy").bean("policyMap"), "policyEntries", "policyEntry", c.parsePolicyEntry)
+	policyMap := c.broker.property("destinationPolicy").bean("policyMap")
+	policies := c.parseDestinationMap(policyMap, "policyEntries", "policyEntry", c.parsePolicyEntry)
 	rules := overlay([]rule{queues, topics}, policies)
 	ignoreOtherKind(policies)
 	if slices.ContainsFunc(rules, blocksProducers) {
@@ -139,9 +240,11 @@ func blocksProducers(r rule) bool {
 // propertiesOfKind lists the properties of a policyEntry that ActiveMQ applies to only one kind of
 // destination, and that no converter reads.
 var propertiesOfKind = map[destination.Kind]string{
-	destination.Queue: "maxBrowsePageSize pendingQueuePolicy strictOrderDispatch useConsumerPriority allConsumersExclusiveByDefault timeBeforeDispatchStarts " +
-		"consumersBeforeDispatchStarts persistJMSRedelivered messageGroupMapFactory messageGroupMapFactoryType",
-	destination.Topic: "durableTopicPrefetch dispatchPolicy subscriptionRecoveryPolicy alwaysRetroactive messageEvictionStrategy pendingSubscriberPolicy pendingDurableSubscriberPolicy",
+	destination.Queue: "maxBrowsePageSize pendingQueuePolicy strictOrderDispatch useConsumerPriority allConsumersExclusiveByDefault " +
+		"timeBeforeDispatchStarts consumersBeforeDispatchStarts persistJMSRedelivered messageGroupMapFactory " +
+		"messageGroupMapFactoryType",
+	destination.Topic: "durableTopicPrefetch dispatchPolicy subscriptionRecoveryPolicy alwaysRetroactive messageEvictionStrategy " +
+		"pendingSubscriberPolicy pendingDurableSubscriberPolicy",
 }
 
 // ignoreOtherKind reports the properties that apply to none of the destinations of their entry.
@@ -225,8 +328,14 @@ func (c *converter) convertPrefetch(b *node, kind destination.Kind, settings *ma
 	p.convert("prefetch: %d, jms-prefetch: %[1]d", n)
 	const durablePrefetch = 100
 	hasStomp := slices.ContainsFunc(c.connectors, func(t connector) bool { return t.serves(portStomp) })
-	if kind == destination.Topic && n > 0 && n < durablePrefetch && hasStomp {
-		c.warn(p, "Baton also applies this prefetch to durable STOMP subscribers, which get %d messages in ActiveMQ. Set activemq.prefetchSize in those that acknowledge in batches.", durablePrefetch)
+	isSmaller := n > 0 && n < durablePrefetch
+	if kind == destination.Topic && isSmaller && hasStomp {
+		c.warn(
+			p,
+			"Baton also applies this prefetch to durable STOMP subscribers, which get %d messages in ActiveMQ. "+
+				"Set activemq.prefetchSize in those that acknowledge in batches.",
+			durablePrefetch,
+		)
 	}
 }
 
@@ -240,7 +349,12 @@ func (c *converter) convertInactivity(b *node, kind destination.Kind, settings *
 	case kind == destination.Topic:
 		ignore("Baton keeps no state for an unused topic.", enabled, timeout)
 	case period.millisOr(0) == 0:
-		ignore("ActiveMQ removes no queues, because the broker does not set schedulePeriodForDestinationPurge. To remove them in Baton, set inactive-timeout.", enabled, timeout)
+		ignore(
+			"ActiveMQ removes no queues, because the broker does not set schedulePeriodForDestinationPurge. "+
+				"To remove them in Baton, set inactive-timeout.",
+			enabled,
+			timeout,
+		)
 	case !timeout.isUsable():
 		enabled.unsupported("Inactive queues are kept, because the timeout is not usable.")
 	default:
@@ -273,7 +387,10 @@ func (c *converter) convertSlowSubscriber(b *node, settings *mapping) {
 
 // parsePendingLimit returns the backlog above which a topic drops messages, or 0 for no limit.
 func (c *converter) parsePendingLimit(entry *node) int64 {
-	const defaultPrefetch, defaultMultiplier = math.MaxInt16, "0.5"
+	const (
+		defaultPrefetch   = math.MaxInt16
+		defaultMultiplier = "0.5"
+	)
 	strategies := entry.property("pendingMessageLimitStrategy")
 	var limit int64
 	var p *node
@@ -287,8 +404,14 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 		if err != nil || math.IsNaN(factor) {
 			p.unsupported("The value is not a number. Correct it.")
 		}
-		c.warn(b, "ActiveMQ computes the limit from the prefetch of each consumer. Baton has one limit for all subscribers, which is based on the default prefetch of the topic.")
-		limit = int64(min(max(factor*float64(entry.property("topicPrefetch").intOr(defaultPrefetch)), -1), math.MaxInt32))
+		c.warn(
+			b,
+			"ActiveMQ computes the limit from the prefetch of each consumer. "+
+				"Baton has one limit for all subscribers, which is based on the default prefetch of the topic.",
+		)
+		prefetch := entry.property("topicPrefetch").intOr(defaultPrefetch)
+		messages := max(factor*float64(prefetch), -1)
+		limit = int64(min(messages, math.MaxInt32))
 	}
 	if b == nil || limit < 0 || !p.isUsable() {
 		b.setStatus(NotNeeded, false, "Sets no limit, which is the default with like: activemq.")
@@ -299,8 +422,12 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 	b.convert("slow-subscriber.action: drop-oldest, slow-subscriber.messages: %d", limit)
 	p.accept()
 	if limit > 1 {
-		c.warn(b, "Baton also drops a slow subscriber's oldest messages when its backlog reaches a quarter of topic-memory. ActiveMQ keeps such a backlog on disk until it reaches this limit. "+
-			"Raise topic-memory if the messages are large.")
+		c.warn(
+			b,
+			"Baton also drops a slow subscriber's oldest messages when its backlog reaches a quarter of topic-memory. "+
+				"ActiveMQ keeps such a backlog on disk until it reaches this limit. "+
+				"Raise topic-memory if the messages are large.",
+		)
 	}
 	return limit
 }

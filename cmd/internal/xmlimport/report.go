@@ -152,6 +152,7 @@ func (c *converter) addToReport(r *Report, n *node, inherited string) {
 	case n.status == Warned:
 		warnings = append([]string{n.explanation}, warnings...)
 	case n.status == NotNeeded && warnings != nil:
+		// The warnings replace the item.
 	case n.explanation != "" && n.explanation != inherited && n != n.parent.subject():
 		r.Items = append(r.Items, item)
 	}
@@ -198,6 +199,14 @@ func mergeWarnings(list []Warning) []Warning {
 	return merged
 }
 
+// belongsToParent reports whether a node is an attribute, an option or a text within an element.
+func (n *node) belongsToParent() bool {
+	if n.kind == Text {
+		return n.parent.kind != ""
+	}
+	return n.kind == Attribute || n.kind == Option
+}
+
 // item returns the position, name and status of a node.
 func (n *node) item() Item {
 	item := Item{
@@ -212,7 +221,7 @@ func (n *node) item() Item {
 		item.Name = n.qualifiedName()
 	}
 	element := n
-	for element.kind == Attribute || element.kind == Option || element.kind == Text && element.parent.kind != "" {
+	for element.belongsToParent() {
 		element = element.parent
 	}
 	if s := element.subject(); s != nil && s != n {

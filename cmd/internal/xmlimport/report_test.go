@@ -13,7 +13,8 @@ func TestReportStartsWithProblems(t *testing.T) {
 		<transportConnector name="sensors" uri="mqtt://0.0.0.0:1883?maximumConnections=1"/>
 		</transportConnectors></broker></beans>`))
 	text := result.Report.String()
-	require.Regexp(t, `^1 unsupported setting and \d warnings?\n\nUnsupported \(1\)\n  activemq.xml:3: <transportConnector name="sensors">: Baton does not support MQTT.*\n\nWarnings`, text)
+	require.Regexp(t, `^1 unsupported setting and \d warnings?\n\nUnsupported \(1\)\n`+
+		`  activemq.xml:3: <transportConnector name="sensors">: Baton does not support MQTT.*\n\nWarnings`, text)
 	require.Equal(t, Unsupported, result.Report.Items[0].Status)
 	_, rest, _ := strings.Cut(text, "\nConverted")
 	require.Equal(t, ` (3)
@@ -32,7 +33,8 @@ func TestReportCountsEachProblemOnce(t *testing.T) {
 		},
 		"element and warning": {`<plugins><bean class="com.example.Gate"/></plugins>`, "anonymous access is off"},
 		"plugin and map": {
-			`<plugins>` + simplePlugin("", userBen) + `<authorizationPlugin><map><cachedLDAPAuthorizationMap/></map></authorizationPlugin></plugins>`,
+			`<plugins>` + simplePlugin("", userBen) + `<authorizationPlugin><map><cachedLDAPAuthorizationMap/></map>` +
+				`</authorizationPlugin></plugins>`,
 			"from LDAP",
 		},
 	} {
@@ -61,8 +63,10 @@ func TestReferencedBeansShareTheStatusOfTheirOnlyUser(t *testing.T) {
 	bean := func(id, ref string) string {
 		return `<bean id="` + id + `" class="com.example.` + id + `"><property name="next" ref="` + ref + `"/></bean>`
 	}
-	result, _ := mustImport(t, testOptions(`<beans>`+bean("Journal", "Pool")+bean("Pool", "")+bean("Filter", "")+bean("Hook", "")+bean("Cycle", "Cycle")+`
+	beans := bean("Journal", "Pool") + bean("Pool", "") + bean("Filter", "") + bean("Hook", "") + bean("Cycle", "Cycle")
+	result, _ := mustImport(t, testOptions(`<beans>`+beans+`
 		<broker><persistenceAdapter><journalPersistenceAdapter journal="#Journal" hook="#Hook"/></persistenceAdapter>
-		<networkConnectors><networkConnector filter="#Filter"/></networkConnectors><shutdownHooks><ref bean="Hook"/></shutdownHooks></broker></beans>`))
+		<networkConnectors><networkConnector filter="#Filter"/></networkConnectors><shutdownHooks><ref bean="Hook"/>`+
+		`</shutdownHooks></broker></beans>`))
 	require.Equal(t, "<bean Hook>, <bean Cycle>, <networkConnector>", listUnsupported(result.Report))
 }

@@ -10,13 +10,17 @@ import (
 	"baton/node/broker/selector"
 )
 
-const noMirrors = "Baton has no mirrored queues. Add a route from the queues to their mirror topics, such as from: /queue/orders.> and to: [\"/topic/Mirror.{name}\"]."
+const noMirrors = "Baton has no mirrored queues. " +
+	"Add a route from the queues to their mirror topics, such as from: /queue/orders.> and to: [\"/topic/Mirror.{name}\"]."
 
 var routeBeans = []Entry{
 	converted("queue topic", "In destinations, becomes an item of declare. Wildcards and destination options are unsupported.").with(
 		converted("physicalName name", "The name, or a comma-separated list of names."),
 	),
-	converted("virtualDestinationInterceptor", "Becomes routes. As in ActiveMQ, a list of interceptors disables the default virtual topic unless it repeats it.").with(
+	converted(
+		"virtualDestinationInterceptor",
+		"Becomes routes. As in ActiveMQ, a list of interceptors disables the default virtual topic unless it repeats it.",
+	).with(
 		containers("virtualDestinations"),
 	),
 	converted("virtualTopic", "A route from the topic to the queues of its consumer groups.").with(
@@ -25,15 +29,26 @@ var routeBeans = []Entry{
 		converted("selectorAware", "selector-aware"),
 		notNeeded("concurrentSend transactedSend", atomicCopies),
 		notNeeded("local", networksOnly),
-		unsupported("dropOnResourceLimit", "Baton makes the producer wait if the queue of a consumer group is full. Set no limits for these queues, or expire their messages.").unless("false"),
-		unsupported("setOriginalDestination", "Baton always sets original-destination. Check that consumers do not depend on its absence.").unless("true"),
+		unsupported(
+			"dropOnResourceLimit",
+			"Baton makes the producer wait if the queue of a consumer group is full. "+
+				"Set no limits for these queues, or expire their messages.",
+		).unless("false"),
+		unsupported(
+			"setOriginalDestination",
+			"Baton always sets original-destination. Check that consumers do not depend on its absence.",
+		).unless("true"),
 	),
 	converted("compositeQueue compositeTopic", "A route. A routing cycle is unsupported, and so is a route from a dead-letter queue.").with(
 		converted("name", "from"),
 		containers("forwardTo"),
 		converted("forwardOnly", "forward-only. If a target is unsupported, the source keeps the messages."),
 		notNeeded("concurrentSend copyMessage", atomicCopies),
-		unsupported("sendWhenNotMatched", "Baton has no fallback target, so the source keeps a copy of every message. Add a target whose selector matches the remaining messages, and set forward-only.").unless("false"),
+		unsupported(
+			"sendWhenNotMatched",
+			"Baton has no fallback target, so the source keeps a copy of every message. "+
+				"Add a target whose selector matches the remaining messages, and set forward-only.",
+		).unless("false"),
 	),
 	converted("filteredDestination", "A target with a selector. XPath selectors are unsupported.").with(
 		converted("queue topic destination", "destination"),
@@ -57,7 +72,8 @@ type importedRoute struct {
 
 // isDefault reports whether r equals the built-in route for virtual topics.
 func (r importedRoute) isDefault() bool {
-	return r.From == "/topic/VirtualTopic.>" && len(r.To) == 1 && r.To[0] == "/queue/Consumer.*.{name}" && !r.SelectorAware
+	hasDefaultTarget := len(r.To) == 1 && r.To[0] == "/queue/Consumer.*.{name}"
+	return r.From == "/topic/VirtualTopic.>" && hasDefaultTarget && !r.SelectorAware
 }
 
 // convertRoutes converts the virtual destinations, and returns their routes.
@@ -82,7 +98,10 @@ func (c *converter) convertRoutes() []importedRoute {
 		enabled.notNeeded("ActiveMQ ignores it, because the broker has its own destinationInterceptors.")
 	}
 	if !withDefault {
-		interceptors.convert("default-virtual-topics: false. As in ActiveMQ, this element disables the default virtual topic unless it defines that topic.")
+		interceptors.convert(
+			"default-virtual-topics: false. " +
+				"As in ActiveMQ, this element disables the default virtual topic unless it defines that topic.",
+		)
 		c.output.config.set("default-virtual-topics", false)
 	}
 	routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), withDefault)
@@ -191,7 +210,11 @@ func (c *converter) parseVirtualTopic(b *node) importedRoute {
 	target := "/queue/" + prefix.textOr("Consumer.*.") + "{name}" + postfix.textOr("")
 	r := importedRoute{To: []any{target}, SelectorAware: aware.boolOr(false)}
 	if !strings.Contains(target, "*") {
-		c.warn(prefix, "The prefix has no wildcard, so Baton copies the messages of every matching topic to a queue. ActiveMQ copies them only if that queue exists.")
+		c.warn(
+			prefix,
+			"The prefix has no wildcard, so Baton copies the messages of every matching topic to a queue. "+
+				"ActiveMQ copies them only if that queue exists.",
+		)
 	}
 	prefix.accept()
 	postfix.accept()
@@ -212,7 +235,11 @@ func (c *converter) parseComposite(b *node) (r importedRoute) {
 	r.ForwardOnly = forwardOnly.boolOr(true) && forwardOnly.isUsable()
 	if r.ForwardOnly && !complete {
 		r.ForwardOnly = false
-		c.warn(b, "A part of this route is unsupported. The source destination therefore keeps a copy of each message, although ActiveMQ only forwards it.")
+		c.warn(
+			b,
+			"A part of this route is unsupported. "+
+				"The source destination therefore keeps a copy of each message, although ActiveMQ only forwards it.",
+		)
 	}
 	forwardOnly.convert("forward-only: %t", r.ForwardOnly)
 	return r

@@ -79,7 +79,12 @@ func (c *converter) removeHiddenRules(rules []rule) (kept []rule) {
 		switch {
 		case kept[i].entry == r.entry:
 		case kept[i].name == r.name:
-			c.warn(r.entry, "The entry on line %d has the same destination. ActiveMQ applies either of them, and Baton applies the first. Merge the entries if you need both.", winners[r.entry])
+			c.warn(
+				r.entry,
+				"The entry on line %d has the same destination. "+
+					"ActiveMQ applies either of them, and Baton applies the first. Merge the entries if you need both.",
+				winners[r.entry],
+			)
 		default:
 			c.warn(r.entry, "As in ActiveMQ, this entry never applies to %s, because the entry on line %d takes precedence.",
 				r.match, winners[r.entry])
@@ -107,7 +112,10 @@ func reportTemporaryEntry(entry, flag *node, settings func(*node, destination.Ki
 		return
 	}
 	entry.undoConversion()
-	entry.unsupported("Baton has no separate policies for temporary destinations. The rule for /queue/> or /topic/> applies to them. Use a regular destination if you need this policy.")
+	entry.unsupported(
+		"Baton has no separate policies for temporary destinations. The rule for /queue/> or /topic/> applies to them. " +
+			"Use a regular destination if you need this policy.",
+	)
 }
 
 // sortBySpecificity orders rules so that the first match is the entry that ActiveMQ chooses.
@@ -126,7 +134,11 @@ func sortBySpecificity(rules []rule) (sorted []rule) {
 		}
 		visited[i] = true
 		for j := range rules {
-			if added[j] || !overlaps(rules[j].match, rules[i].match) || !precedes(rules[j], rules[i]) {
+			if added[j] {
+				continue
+			}
+			comesFirst := overlaps(rules[j].match, rules[i].match) && precedes(rules[j], rules[i])
+			if !comesFirst {
 				continue
 			}
 			visit(j)
@@ -152,7 +164,8 @@ const overlapsMax = 1000
 func appendOverlap(sorted, rules []rule, part destination.Destination, path []int) []rule {
 	r := rules[path[len(path)-1]]
 	part, ok := intersect(part, r.match)
-	if !ok || findCovering(sorted, part) >= 0 || len(sorted) > len(rules)+overlapsMax {
+	tooMany := len(sorted) > len(rules)+overlapsMax
+	if !ok || tooMany || findCovering(sorted, part) >= 0 {
 		return sorted
 	}
 	for j := range rules {
@@ -195,8 +208,11 @@ func filterMatches(pattern, name string) bool {
 	if want[len(want)-1] != ">" {
 		return slices.EqualFunc(want, have, func(w, h string) bool { return w == "*" || w == h })
 	}
-	want = want[:len(want)-1]
-	return len(have) >= len(want) && slices.EqualFunc(want, have[:len(want)], func(w, h string) bool {
+	prefix := want[:len(want)-1]
+	if len(have) < len(prefix) {
+		return false
+	}
+	return slices.EqualFunc(prefix, have[:len(prefix)], func(w, h string) bool {
 		return w == "*" || h == "*" || w == h
 	})
 }
@@ -206,35 +222,37 @@ func intersect(a, b destination.Destination) (both destination.Destination, ok b
 	if a.Kind != b.Kind {
 		return both, false
 	}
-	x := strings.Split(a.Name, ".")
-	y := strings.Split(b.Name, ".")
-	var segments []string
-	for len(x) > 0 || len(y) > 0 {
-		switch {
-		case len(x) > 0 && x[0] == ">":
-			segments = append(segments, y...)
-			x = nil
-			y = nil
-		case len(y) > 0 && y[0] == ">":
-			segments = append(segments, x...)
-			x = nil
-			y = nil
-		case len(x) == 0 || len(y) == 0 || x[0] != y[0] && x[0] != "*" && y[0] != "*":
-			return both, false
-		case x[0] == "*":
-			segments = append(segments, y[0])
-			x = x[1:]
-			y = y[1:]
-		default:
-			segments = append(segments, x[0])
-			x = x[1:]
-			y = y[1:]
-		}
+	segments, ok := intersectSegments(strings.Split(a.Name, "."), strings.Split(b.Name, "."))
+	if !ok {
+		return both, false
 	}
 	both = destination.Destination{Kind: a.Kind, Name: strings.Join(segments, ".")}
 	var err error
 	both.Pattern, err = destination.CheckName(both.Name)
 	return both, err == nil
+}
+
+// intersectSegments is like intersect, for the segments of two patterns.
+func intersectSegments(x, y []string) (segments []string, ok bool) {
+	for len(x) > 0 || len(y) > 0 {
+		switch {
+		case len(x) > 0 && x[0] == ">":
+			return append(segments, y...), true
+		case len(y) > 0 && y[0] == ">":
+			return append(segments, x...), true
+		case len(x) == 0 || len(y) == 0:
+			return nil, false
+		case x[0] == "*":
+			segments = append(segments, y[0])
+		case y[0] == "*" || y[0] == x[0]:
+			segments = append(segments, x[0])
+		default:
+			return nil, false
+		}
+		x = x[1:]
+		y = y[1:]
+	}
+	return segments, true
 }
 
 func overlaps(a, b destination.Destination) bool {

@@ -31,9 +31,11 @@ type account struct {
 
 // isInOneOf reports whether an access control list applies to the account.
 func (a *account) isInOneOf(groups []string) bool {
-	return slices.ContainsFunc(groups, func(group string) bool {
-		return group == "*" && (a.matchesAnyGroup || len(a.groups) > 0) || slices.Contains(a.groups, group)
-	})
+	matchesWildcard := a.matchesAnyGroup || len(a.groups) > 0
+	if matchesWildcard && slices.Contains(groups, "*") {
+		return true
+	}
+	return slices.ContainsFunc(groups, func(group string) bool { return slices.Contains(a.groups, group) })
 }
 
 // resetDetails makes the properties of a discarded account inherit the status of its definition.
@@ -53,7 +55,12 @@ func (c *converter) convertSecurity() error {
 	accounts := c.convertAuthentication(plugins)
 	rules := c.convertAuthorization(plugins.authorization, accounts)
 	for _, n := range plugins.restricting {
-		c.warn(n, "This setting may restrict access and cannot be converted, so no user has any permission. Grant permissions in %s, or remove the setting and import again.", UsersName)
+		c.warn(
+			n,
+			"This setting may restrict access and cannot be converted, so no user has any permission. "+
+				"Grant permissions in %s, or remove the setting and import again.",
+			UsersName,
+		)
 		rules = nil
 	}
 	var entries []auth.Entry
@@ -69,7 +76,9 @@ func (c *converter) convertSecurity() error {
 }
 
 // authenticationPlugins lists ActiveMQ's own authentication plugins.
-var authenticationPlugins = strings.Fields("simpleAuthenticationPlugin jaasAuthenticationPlugin jaasDualAuthenticationPlugin jaasCertificateAuthenticationPlugin")
+var authenticationPlugins = strings.Fields(
+	"simpleAuthenticationPlugin jaasAuthenticationPlugin jaasDualAuthenticationPlugin jaasCertificateAuthenticationPlugin",
+)
 
 // loginsDiffer is the warning about the rules that protect users from each other.
 const loginsDiffer = "With logins, Baton removes a JMSXUserID that a producer sets. " +
@@ -113,11 +122,18 @@ func (c *converter) convertAuthentication(plugins securityPlugins) (accounts []*
 // returns nil if the broker may restrict access in another way.
 func (c *converter) admitAllClients(plugins securityPlugins) []*account {
 	for _, p := range plugins.authorization {
-		p.unsupported("No authentication plugin defines the users and their groups, so no user was imported. If a hosting service manages the users, list them in a <simpleAuthenticationPlugin> and import again.")
+		p.unsupported(
+			"No authentication plugin defines the users and their groups, so no user was imported. " +
+				"If a hosting service manages the users, list them in a <simpleAuthenticationPlugin> and import again.",
+		)
 	}
 	if c.isAmazonMQ() {
-		c.warn(c.broker, "This file looks like an Amazon MQ configuration. Amazon MQ requires a login and stores its users outside the file, so Baton has no users and refuses all clients. "+
-			`List the users with "aws mq list-users", add them with their passwords and groups to a <simpleAuthenticationPlugin>, and import again.`)
+		c.warn(
+			c.broker,
+			"This file looks like an Amazon MQ configuration. "+
+				"Amazon MQ requires a login and stores its users outside the file, so Baton has no users and refuses all clients. "+
+				`List the users with "aws mq list-users", add them with their passwords and groups to a <simpleAuthenticationPlugin>, and import again.`,
+		)
 		return nil
 	}
 	a := &account{source: c.broker, name: "anonymous", anonymous: true, acceptAnyLogin: true}
@@ -132,7 +148,11 @@ func (c *converter) admitAllClients(plugins securityPlugins) []*account {
 func (c *converter) restrictAnonymous(a *account, plugins securityPlugins) bool {
 	if unconverted := slices.Concat(plugins.restricting, plugins.unknown); len(unconverted) > 0 {
 		for _, n := range unconverted {
-			c.warn(n, "This setting may authenticate clients, so anonymous access is off. Add users with baton user add, or remove the setting and import again.")
+			c.warn(
+				n,
+				"This setting may authenticate clients, so anonymous access is off. "+
+					"Add users with baton user add, or remove the setting and import again.",
+			)
 		}
 		return false
 	}
@@ -140,7 +160,11 @@ func (c *converter) restrictAnonymous(a *account, plugins securityPlugins) bool 
 	switch {
 	case len(c.connectors) == 0:
 	case len(open) == 0:
-		c.warn(c.connectors[0].bean, "Every imported connector requires a client certificate, so anonymous access is off. Create a user and a certificate for each client with baton user add and baton cert issue.")
+		c.warn(
+			c.connectors[0].bean,
+			"Every imported connector requires a client certificate, so anonymous access is off. "+
+				"Create a user and a certificate for each client with baton user add and baton cert issue.",
+		)
 		return false
 	case !slices.ContainsFunc(open, func(t connector) bool { return !t.isLocal() }):
 		a.addresses = []string{"127.0.0.0/8", "::1"}
@@ -155,7 +179,11 @@ func checkUserName(a *account) bool {
 		return true
 	}
 	a.resetDetails()
-	a.source.unsupported("The user was not imported. A Baton user name has 1 to 63 letters, digits, dots, dashes, underscores or @, and starts with a letter or digit. Rename the user here and in its clients.")
+	a.source.unsupported(
+		"The user was not imported. " +
+			"A Baton user name has 1 to 63 letters, digits, dots, dashes, underscores or @, and starts with a letter or digit. " +
+			"Rename the user here and in its clients.",
+	)
 	return false
 }
 
@@ -178,7 +206,11 @@ func checkPassword(source *node, password string) string {
 	case password == "":
 		source.unsupported("The password is empty or missing. %s Set one with baton user passwd.", consequence)
 	case strings.HasPrefix(strings.TrimSpace(password), "ENC("):
-		source.unsupported("The password is encrypted with Jasypt, ENC(...). %s Decrypt it with \"activemq decrypt\" and import again, or use baton user passwd.", consequence)
+		source.unsupported(
+			"The password is encrypted with Jasypt, ENC(...). "+
+				"%s Decrypt it with \"activemq decrypt\" and import again, or use baton user passwd.",
+			consequence,
+		)
 	default:
 		return password
 	}
@@ -192,21 +224,51 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 	if a.password != "" {
 		e.Passcode = hashPassword(a.password)
 		if a.source.kind == Property && strings.Contains(a.password, "${") {
-			c.warn(a.source, "The password of user %s looks like a placeholder. As in ActiveMQ, that text is the password. If a script replaces the text at startup, import the script's output instead.", a.name)
+			c.warn(
+				a.source,
+				"The password of user %s looks like a placeholder. As in ActiveMQ, that text is the password. "+
+					"If a script replaces the text at startup, import the script's output instead.",
+				a.name,
+			)
 		}
 		if utf8.RuneCountInString(a.password) < auth.MinPasswordLength {
-			c.warn(a.source, "The password of user %s is shorter than %d characters. It was imported and works. Replace it with baton user passwd.", a.name, auth.MinPasswordLength)
+			c.warn(
+				a.source,
+				"The password of user %s is shorter than %d characters. It was imported and works. "+
+					"Replace it with baton user passwd.",
+				a.name,
+				auth.MinPasswordLength,
+			)
 		}
 	}
 	switch {
 	case len(e.Send)+len(e.Receive)+len(e.Delete) == 0:
 		c.warn(a.source, "User %s has no permissions. Grant them in %s if the user needs any.", a.name, UsersName)
 	case a.addresses != nil:
-		c.warn(a.source, "ANONYMOUS ACCESS IS ON, but only for loopback addresses, because ActiveMQ admits only local clients without credentials. Add the addresses of the clients to the user %s in %s.", a.name, UsersName)
+		c.warn(
+			a.source,
+			"ANONYMOUS ACCESS IS ON, but only for loopback addresses, because ActiveMQ admits only local clients without credentials. "+
+				"Add the addresses of the clients to the user %s in %s.",
+			a.name,
+			UsersName,
+		)
 	case a.source == c.broker:
-		c.warn(a.source, "ANONYMOUS ACCESS IS ON, because this broker has no authentication plugin. Any client that reaches Baton can use every queue and topic, with any login or none. Limit the user %s in %s with \"addresses\", or replace it with real users.", a.name, UsersName)
+		c.warn(
+			a.source,
+			"ANONYMOUS ACCESS IS ON, because this broker has no authentication plugin. "+
+				"Any client that reaches Baton can use every queue and topic, with any login or none. "+
+				"Limit the user %s in %s with \"addresses\", or replace it with real users.",
+			a.name,
+			UsersName,
+		)
 	case a.anonymous:
-		c.warn(a.source, "ANONYMOUS ACCESS IS ON. Any client that reaches Baton has the permissions of the user %s. Limit that user in %s with \"addresses\".", a.name, UsersName)
+		c.warn(
+			a.source,
+			"ANONYMOUS ACCESS IS ON. Any client that reaches Baton has the permissions of the user %s. "+
+				"Limit that user in %s with \"addresses\".",
+			a.name,
+			UsersName,
+		)
 	}
 	return e
 }

@@ -47,8 +47,12 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 	}
 	plugin.convert("Becomes the permissions in %s.", UsersName)
 	authorizationMap.convert("Each user gets the permissions of all entries that list one of its groups.")
-	c.warn(authorizationMap, "Baton refuses three operations that ActiveMQ can allow: a send whose reply address the user may not use, a wildcard subscription that no single permission covers, "+
-		"and a reply to a temporary destination by a user without any receive permission. Grant these permissions in %s if clients need them.", UsersName)
+	c.warn(
+		authorizationMap,
+		"Baton refuses three operations that ActiveMQ can allow: a send whose reply address the user may not use, a wildcard subscription that no single permission covers, and a reply to a temporary destination by a user without any receive permission. "+
+			"Grant these permissions in %s if clients need them.",
+		UsersName,
+	)
 	c.warn(authorizationMap, "Baton refuses a scheduled message for a temporary destination, such as a delayed reply, "+
 		"unless the user may send to and receive from all queues and topics.")
 	mapHasGroups := checkGroupClass(authorizationMap)
@@ -63,7 +67,8 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 		}
 		rules = append(rules, convertAccessRule(entry, allDestinations))
 	}
-	if entry := authorizationMap.property("tempDestinationAuthorizationEntry").bean("tempDestinationAuthorizationEntry"); entry != nil {
+	temporary := authorizationMap.property("tempDestinationAuthorizationEntry")
+	if entry := temporary.bean("tempDestinationAuthorizationEntry"); entry != nil {
 		convertTemporaryEntry(entry, accounts)
 	}
 	if !mapHasGroups || len(plugins) > 1 {
@@ -114,8 +119,12 @@ func (c *converter) entryPatterns(entry *node) []destination.Destination {
 		entry.notNeeded("ActiveMQ checks temporary destinations only against tempDestinationAuthorizationEntry.")
 		return nil
 	}
-	if p := cmp.Or(entry.property("topic"), entry.property("queue")); misleadingName.MatchString(p.valueNode().rawText()) {
-		entry.unsupported("The name has a prefix such as queue://, or a repeated > wildcard, so the entry grants nothing. Write the plain name.")
+	name := cmp.Or(entry.property("topic"), entry.property("queue"))
+	if misleadingName.MatchString(name.valueNode().rawText()) {
+		entry.unsupported(
+			"The name has a prefix such as queue://, or a repeated > wildcard, so the entry grants nothing. " +
+				"Write the plain name.",
+		)
 		return nil
 	}
 	list, p := c.selectedDestinations(entry)
@@ -136,7 +145,8 @@ func convertTemporaryEntry(entry *node, accounts []*account) {
 	rule := readAccessRule(entry)
 	var excluded []string
 	for _, a := range accounts {
-		if !a.isInOneOf(rule.read) || !a.isInOneOf(rule.write) || !a.isInOneOf(rule.admin) {
+		hasFullAccess := a.isInOneOf(rule.read) && a.isInOneOf(rule.write) && a.isInOneOf(rule.admin)
+		if !hasFullAccess {
 			excluded = append(excluded, a.name)
 		}
 	}
@@ -144,7 +154,11 @@ func convertTemporaryEntry(entry *node, accounts []*account) {
 		entry.notNeeded("The entry restricts no user. In Baton, every user may create temporary destinations.")
 		return
 	}
-	entry.unsupported("In Baton, every user may create temporary destinations, and every user with a receive permission may reply to them. These users gain that access: %s. Remove the entry to accept this.", strings.Join(excluded, ", "))
+	entry.unsupported(
+		"In Baton, every user may create temporary destinations, and every user with a receive permission may reply to them. "+
+			"These users gain that access: %s. Remove the entry to accept this.",
+		strings.Join(excluded, ", "),
+	)
 }
 
 // warnAboutCreation reports the users that may use a destination but could not create it in ActiveMQ.
@@ -161,7 +175,12 @@ func (c *converter) warnAboutCreation(rules []accessRule, accounts []*account) {
 	}
 	for _, r := range rules {
 		if names := gaining[r.source]; names != nil {
-			c.warn(r.source, "Baton creates a permitted destination on first use. In ActiveMQ, these users lack the admin permission and can use only existing destinations: %s.", strings.Join(names, ", "))
+			c.warn(
+				r.source,
+				"Baton creates a permitted destination on first use. "+
+					"In ActiveMQ, these users lack the admin permission and can use only existing destinations: %s.",
+				strings.Join(names, ", "),
+			)
 		}
 	}
 }

@@ -45,7 +45,9 @@ func (c *converter) convertJAAS(plugin *node) []*account {
 	if guest := guestAccount(modules); guest != nil && complete {
 		accounts = append(accounts, guest)
 	} else if guest != nil {
-		guest.source.unsupported("Another login module was not converted, so anonymous access is off. Resolve that module and import again.")
+		guest.source.unsupported(
+			"Another login module was not converted, so anonymous access is off. Resolve that module and import again.",
+		)
 	}
 	plugin.convert("The login modules in %s become the users in %s.", domain.file, UsersName)
 	plugin.property("configuration").accept()
@@ -103,7 +105,12 @@ func (c *converter) loadLoginDomain(plugin *node) *node {
 	}
 	domain := cmp.Or(document.child(Setting, name), document.child(Setting, "other")) // JAAS falls back to "other"
 	if domain == nil {
-		plugin.unsupported("No user was imported: %s has no entry %q. Correct the configuration attribute, or name another file with --login-config.", document.file, name)
+		plugin.unsupported(
+			"No user was imported: %s has no entry %q. "+
+				"Correct the configuration attribute, or name another file with --login-config.",
+			document.file,
+			name,
+		)
 		return nil
 	}
 	for _, other := range document.children {
@@ -215,7 +222,11 @@ func invertGroups(entries []*node) map[string][]string {
 		entry.convert("The group %s selects the permissions of its members.", entry.name)
 		for user := range strings.SplitSeq(entry.value, ",") {
 			if user != strings.TrimSpace(user) && strings.TrimSpace(user) != "" {
-				entry.convert("The group %s selects the permissions of its members. As in ActiveMQ, spaces are part of a name, so a member with a leading or trailing space matches no user.", entry.name)
+				entry.convert(
+					"The group %s selects the permissions of its members. "+
+						"As in ActiveMQ, spaces are part of a name, so a member with a leading or trailing space matches no user.",
+					entry.name,
+				)
 			}
 			groups[user] = append(groups[user], entry.name)
 		}
@@ -232,11 +243,17 @@ func passwordAccounts(modules []loginModule) (accounts []*account) {
 			earlier, exists := passwords[user.name]
 			switch {
 			case !ok:
-				user.unsupported("The user was not imported, because another required login module does not accept it. Create the user with baton user add.")
+				user.unsupported(
+					"The user was not imported, because another required login module does not accept it. " +
+						"Create the user with baton user add.",
+				)
 			case exists && earlier == user.value:
 				user.notNeeded("An earlier login module defines the same user.")
 			case exists:
-				user.unsupported("An earlier login module defines this user with another password, and a Baton user has one password. Rename one of the users.")
+				user.unsupported(
+					"An earlier login module defines this user with another password, and a Baton user has one password. " +
+						"Rename one of the users.",
+				)
 			default:
 				passwords[user.name] = user.value
 				user.convert("Becomes the user %s, without an operator role. The password is stored as a hash.", user.name)
@@ -274,8 +291,9 @@ func guestAccount(modules []loginModule) *account {
 // name and value of credentials are the user name and password. It is nil for a client that sends
 // no credentials, and has no kind for an unknown user.
 func simulateLogin(modules []loginModule, credentials *node) (groups []string, ok bool) {
+	isKnown := credentials != nil && credentials.kind != ""
 	isUser := func(user *node) bool {
-		return credentials != nil && credentials.kind != "" && user.name == credentials.name && user.value == credentials.value
+		return isKnown && user.name == credentials.name && user.value == credentials.value
 	}
 	for _, m := range modules {
 		switch {

@@ -16,14 +16,17 @@ type securityPlugins struct {
 }
 
 // restrictingType matches the class names of beans that probably restrict access.
-var restrictingType = regexp.MustCompile(`(?i:authent|authoriz|secur|shiro|ldap|jaas|permission|oauth|jwt|whitelist|allowlist)|Auth([^a-z]|$)|Login|Access[^L]|A(cl|CL)`)
+var restrictingType = regexp.MustCompile(
+	`(?i:authent|authoriz|secur|shiro|ldap|jaas|permission|oauth|jwt|whitelist|allowlist)|Auth([^a-z]|$)|Login|Access[^L]|A(cl|CL)`,
+)
 
 func (c *converter) findSecurityPlugins() (found securityPlugins) {
 	list := c.broker.property("plugins")
 	search := restrictionSearch{pluginList: list, visited: map[*node]bool{}}
 	for _, p := range list.beans() {
 		entry := p.catalogEntry()
-		if entry != nil && (entry.Status == NotNeeded || entry.Status == Warned) && findEntry(pluginBeans, p.beanType()) == nil {
+		isHarmless := entry != nil && (entry.Status == NotNeeded || entry.Status == Warned)
+		if isHarmless && findEntry(pluginBeans, p.beanType()) == nil {
 			entry = nil // the name only resembles that of a harmless bean
 			p.unsupported(noJavaClasses)
 		}
@@ -56,7 +59,8 @@ func (c *converter) findSecurityPlugins() (found securityPlugins) {
 // XInclude, or a reference to a parent bean.
 func mayAddPlugins(n *node) bool {
 	name := strings.ToLower(n.propertyName())
-	return name == "include" || name == "parent" || strings.Contains(name, "plugin") && len(n.children) > 0
+	resemblesList := strings.Contains(name, "plugin") && len(n.children) > 0
+	return resemblesList || name == "include" || name == "parent"
 }
 
 // listUnusedBeans returns the top-level beans that are neither a broker nor the target of a reference.
@@ -85,13 +89,13 @@ func (s *restrictionSearch) visit(n *node, isListed bool) {
 		return
 	}
 	s.visited[n] = true
-	isListed = n == s.pluginList || isListed && (n.role != roleBean || n.isCollection())
-	switch kind := n.beanType(); {
-	case isListed && n.target == nil && (n.reference() != "" || n.kind == Text || n == s.pluginList.valueNode()):
+	isNotation := n.role != roleBean || n.isCollection()
+	isListed = n == s.pluginList || (isListed && isNotation)
+	switch {
+	case isListed && s.namesMissingBean(n):
 		n.unsupported(noSuchBean)
 		s.found = append(s.found, n)
-	case n.role == roleProperty && n.propertyName() == "messageAuthorizationPolicy", kind == "authorizationMap",
-		n.kind == Element && strings.HasSuffix(kind, "Plugin") && restrictingType.MatchString(kind):
+	case restrictsAccess(n):
 		s.found = append(s.found, n)
 	default:
 		s.visit(n.target, isListed)
@@ -99,4 +103,22 @@ func (s *restrictionSearch) visit(n *node, isListed bool) {
 			s.visit(child, isListed)
 		}
 	}
+}
+
+// namesMissingBean reports whether a part of the plugin list is a reference or a text that leads to no bean.
+func (s *restrictionSearch) namesMissingBean(n *node) bool {
+	if n.target != nil {
+		return false
+	}
+	return n.reference() != "" || n.kind == Text || n == s.pluginList.valueNode()
+}
+
+// restrictsAccess reports whether a node is a policy, a map or a plugin that restricts access.
+func restrictsAccess(n *node) bool {
+	if n.role == roleProperty && n.propertyName() == "messageAuthorizationPolicy" {
+		return true
+	}
+	kind := n.beanType()
+	isPlugin := n.kind == Element && strings.HasSuffix(kind, "Plugin")
+	return kind == "authorizationMap" || (isPlugin && restrictingType.MatchString(kind))
 }

@@ -104,7 +104,8 @@ func mapEntries(property *node, explanation string) (entries []*node) {
 	}
 	for _, root := range append(property.beans(), property) {
 		for n := range root.all() {
-			if (n.name == "entry" || n.name == "prop") && n.attribute("key") != nil && !slices.Contains(entries, n) {
+			isEntry := n.name == "entry" || n.name == "prop"
+			if isEntry && n.attribute("key") != nil && !slices.Contains(entries, n) {
 				entries = append(entries, n)
 				root.setStatus(Converted, true, "%s", explanation)
 			}
@@ -122,7 +123,10 @@ func groupPrincipals(entry *node) (groups []string) {
 		}
 	}
 	if groups == nil {
-		entry.unsupported("The entry contains no GroupPrincipal bean, so the user has no groups. Define the user with <authenticationUser>.")
+		entry.unsupported(
+			"The entry contains no GroupPrincipal bean, so the user has no groups. " +
+				"Define the user with <authenticationUser>.",
+		)
 	}
 	return groups
 }

@@ -89,7 +89,8 @@ func simplePlugin(attributes, users string) string {
 }
 
 func authorizationPlugin(entries, rest string) string {
-	return "<authorizationPlugin><map><authorizationMap><authorizationEntries>" + entries + "</authorizationEntries>" + rest + "</authorizationMap></map></authorizationPlugin>"
+	return "<authorizationPlugin><map><authorizationMap><authorizationEntries>" + entries + "</authorizationEntries>" + rest +
+		"</authorizationMap></map></authorizationPlugin>"
 }
 
 const (
@@ -182,8 +183,10 @@ func TestSimpleAuthentication(t *testing.T) {
 			name:    "bean references",
 			plugins: `<ref bean="p"/>`,
 			users:   []string{"ann(pw-2) all all"},
-			beans: `<bean id="p" ` + security + `SimpleAuthenticationPlugin"><property name="users"><list><ref bean="u"/></list></property></bean>
-				<bean id="u" ` + security + `AuthenticationUser"><constructor-arg index="1" value="pw-2"/><constructor-arg index="0" value="ann"/><constructor-arg index="2" value="a"/></bean>`,
+			beans: `<bean id="p" ` + security + `SimpleAuthenticationPlugin"><property name="users"><list><ref bean="u"/>` +
+				`</list></property></bean>
+				<bean id="u" ` + security + `AuthenticationUser"><constructor-arg index="1" value="pw-2"/>` +
+				`<constructor-arg index="0" value="ann"/><constructor-arg index="2" value="a"/></bean>`,
 		},
 		{
 			name:    "top-level lists",
@@ -192,13 +195,16 @@ func TestSimpleAuthentication(t *testing.T) {
 			beans: `<util:list id="plugins"><simpleAuthenticationPlugin users="#users"/>
 				<authorizationPlugin><map><authorizationMap authorizationEntries="#entries"/></map></authorizationPlugin></util:list>
 				<util:list id="users" value-type="java.lang.Object"><ref bean="ann"/><ref bean="users"/></util:list>
-				<util:set id="entries"><authorizationEntry queue="q" write="a"/></util:set>` + strings.Replace(userAnn, " ", ` id="ann" `, 1),
+				<util:set id="entries"><authorizationEntry queue="q" write="a"/></util:set>` + strings.Replace(userAnn, " ",
+				` id="ann" `, 1),
 		},
 		{
 			name:  "maps",
 			users: []string{"ann(pw-1) [/queue/q] []", "ben(pw-2) [] []"},
-			plugins: `<simpleAuthenticationPlugin><userPasswords><map><entry key="ann" value="pw-1"/><entry key="ben"><value>pw-2</value></entry></map></userPasswords>
-				<userGroups><map><entry key="ann"><set><bean class="org.apache.activemq.jaas.GroupPrincipal"><constructor-arg value="a"/></bean></set></entry></map></userGroups>
+			plugins: `<simpleAuthenticationPlugin><userPasswords><map><entry key="ann" value="pw-1"/><entry key="ben">` +
+				`<value>pw-2</value></entry></map></userPasswords>
+				<userGroups><map><entry key="ann"><set><bean class="org.apache.activemq.jaas.GroupPrincipal">` +
+				`<constructor-arg value="a"/></bean></set></entry></map></userGroups>
 				</simpleAuthenticationPlugin>` + authorizationPlugin(`<authorizationEntry queue="q" write="a"/>`, ""),
 		},
 	} {
@@ -302,7 +308,8 @@ func TestAuthorizationMap(t *testing.T) {
 func TestAdminEntriesBecomeDeletePermissions(t *testing.T) {
 	for authorization, want := range map[string][]string{
 		"": {"/queue/>", "/topic/>"},
-		authorizationPlugin(`<authorizationEntry queue=">" read="a" write="a" admin="other"/><authorizationEntry queue="own.>" admin="a"/>`, ""): {"/queue/own.>"},
+		authorizationPlugin(`<authorizationEntry queue=">" read="a" write="a" admin="other"/>`+
+			`<authorizationEntry queue="own.>" admin="a"/>`, ""): {"/queue/own.>"},
 	} {
 		users, _ := importUsers(t, "<plugins>"+simplePlugin("", userAnn)+authorization+"</plugins>", "", nil)
 		require.Equal(t, want, users[0].Delete)
@@ -367,15 +374,17 @@ func TestUnsupportedSecurityFailsClosed(t *testing.T) {
 		},
 		{name: "custom authorization", plugins: ann + `<bean class="com.example.AclPlugin"/>`, users: noPermissions},
 		{
-			name:    "message policy",
-			plugins: ann + `</plugins><messageAuthorizationPolicy><bean class="com.example.P"/></messageAuthorizationPolicy><plugins>` + ann,
-			users:   noPermissions,
+			name: "message policy",
+			plugins: ann + `</plugins><messageAuthorizationPolicy><bean class="com.example.P"/></messageAuthorizationPolicy>` +
+				`<plugins>` + ann,
+			users: noPermissions,
 		},
 	} {
 		c.unsupported = true
 		c.run(t, nil)
 	}
-	users, report := importSecurity(t, `<transportConnectors><transportConnector uri="ssl://0.0.0.0:61617?needClientAuth=true"/></transportConnectors>`, "", nil)
+	users, report := importSecurity(t,
+		`<transportConnectors><transportConnector uri="ssl://0.0.0.0:61617?needClientAuth=true"/></transportConnectors>`, "", nil)
 	require.Empty(t, users)
 	require.Contains(t, report, "requires a client certificate, so anonymous access is off")
 }
@@ -423,7 +432,8 @@ func TestAnonymousAccessFollowsConnectors(t *testing.T) {
 		certificate + " amqp://0.0.0.0:5672": "",
 	} {
 		for _, content := range []string{
-			`<transportConnectors><transportConnector uri="` + strings.ReplaceAll(uris, " ", `"/><transportConnector uri="`) + `"/></transportConnectors>`,
+			`<transportConnectors><transportConnector uri="` + strings.ReplaceAll(uris, " ", `"/><transportConnector uri="`) +
+				`"/></transportConnectors>`,
 			"<transportConnectorURIs><value>" + strings.ReplaceAll(uris, " ", "</value><value>") + "</value></transportConnectorURIs>",
 		} {
 			users, report := importSecurity(t, content, "", nil)
@@ -434,7 +444,8 @@ func TestAnonymousAccessFollowsConnectors(t *testing.T) {
 
 const (
 	propertiesModule = jaasPackage + `PropertiesLoginModule %s reload=true // comment
-		org.apache.activemq.jaas.properties.user="users.properties" org.apache.activemq.jaas.properties.group = "/etc/activemq/groups.properties";`
+		org.apache.activemq.jaas.properties.user="users.properties" ` +
+		`org.apache.activemq.jaas.properties.group = "/etc/activemq/groups.properties";`
 	guestModule = jaasPackage + "GuestLoginModule "
 )
 

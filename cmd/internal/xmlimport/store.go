@@ -24,9 +24,17 @@ const (
 )
 
 var (
-	lockProperties    = notNeeded("locker useLock useDatabaseLock lockKeepAlivePeriod lockAcquireSleepInterval lockDataSource databaseLocker databaseLockedWaitDelay stopOnError", noLocks)
-	levelDBProperties = notNeeded("logSize logWriteBufferSize logCompression verifyChecksums paranoidChecks indexFactory indexMaxOpenFiles indexBlockRestartInterval indexBlockSize indexCacheSize "+
-		"indexCompression indexWriteBufferSize asyncBufferSize autoCompactionRatio flushDelay monitorStats failIfLocked", tuningOnly)
+	lockProperties = notNeeded(
+		"locker useLock useDatabaseLock lockKeepAlivePeriod lockAcquireSleepInterval lockDataSource databaseLocker "+
+			"databaseLockedWaitDelay stopOnError",
+		noLocks,
+	)
+	levelDBProperties = notNeeded(
+		"logSize logWriteBufferSize logCompression verifyChecksums paranoidChecks indexFactory indexMaxOpenFiles "+
+			"indexBlockRestartInterval indexBlockSize indexCacheSize indexCompression indexWriteBufferSize asyncBufferSize "+
+			"autoCompactionRatio flushDelay monitorStats failIfLocked",
+		tuningOnly,
+	)
 )
 
 var storeBeans = []Entry{
@@ -39,7 +47,10 @@ var storeBeans = []Entry{
 		converted("sync", "sync. Without this attribute, Baton uses quorum_disk instead of ActiveMQ's quorum_mem."),
 		converted("weight", "weight"),
 		converted("securityToken", "repl-token-file"),
-		notNeeded("bind hostname", "Describes one node. baton cluster init sets the replication address of each node from --nodes, with port 61619."),
+		notNeeded(
+			"bind hostname",
+			"Describes one node. baton cluster init sets the replication address of each node from --nodes, with port 61619.",
+		),
 		notNeeded("directory logDirectory", ownDirectory),
 		notNeeded("container brokerName", "Baton identifies a node by its ID."),
 		levelDBProperties, lockProperties,
@@ -51,24 +62,41 @@ var storeBeans = []Entry{
 		notNeeded("queue topic tempQueue tempTopic destination perDestination", "Baton stores all destinations in one log."),
 		unsupported("archiveDataLogs", "Baton does not archive its log. Use baton backup create.").unless("false"),
 		unsupported("usage", "Baton has no limit for a group of queues. Set limits.bytes for each queue, or store-limit."),
-		unsupported("purgeRecoveredXATransactionStrategy", "Baton keeps prepared transactions. Resolve them with baton transaction commit or rollback.").unless("never"),
-		notNeeded("journalMaxFileLength journalMaxWriteBatchSize journalWriteBatchSize indexCacheSize indexWriteBatchSize indexLFUEvictionFactor useIndexLFRUEviction "+
-			"enableIndexWriteAsync enableIndexDiskSyncs enableIndexPageCaching enableIndexRecoveryFile "+
-			"checkpointInterval cleanupInterval journalCleanupInterval checkForCorruption cleanupOnStop ignoreMissingJournalfiles checksumJournalFiles checkForCorruptJournalFiles archiveCorruptedIndex forceRecoverIndex "+
-			"concurrentStoreAndDispatchQueues concurrentStoreAndDispatchTopics maxAsyncJobs preallocationScope preallocationStrategy "+
-			"compactAcksAfterNoGC compactAcksIgnoresStoreGrowth enableAckCompaction enableSubscriptionStatistics maxFailoverProducersToTrack failoverProducersAuditDepth brokerName", tuningOnly),
+		unsupported(
+			"purgeRecoveredXATransactionStrategy",
+			"Baton keeps prepared transactions. Resolve them with baton transaction commit or rollback.",
+		).unless("never"),
+		notNeeded(
+			"journalMaxFileLength journalMaxWriteBatchSize journalWriteBatchSize indexCacheSize indexWriteBatchSize "+
+				"indexLFUEvictionFactor useIndexLFRUEviction enableIndexWriteAsync enableIndexDiskSyncs enableIndexPageCaching "+
+				"enableIndexRecoveryFile checkpointInterval cleanupInterval journalCleanupInterval checkForCorruption "+
+				"cleanupOnStop ignoreMissingJournalfiles checksumJournalFiles checkForCorruptJournalFiles "+
+				"archiveCorruptedIndex forceRecoverIndex concurrentStoreAndDispatchQueues concurrentStoreAndDispatchTopics "+
+				"maxAsyncJobs preallocationScope preallocationStrategy compactAcksAfterNoGC compactAcksIgnoresStoreGrowth "+
+				"enableAckCompaction enableSubscriptionStatistics maxFailoverProducersToTrack failoverProducersAuditDepth "+
+				"brokerName",
+			tuningOnly,
+		),
 		lockProperties,
 	),
 	notNeeded("levelDB", replacedStore).with(
 		notNeeded("directory logDirectory", ownDirectory), notNeeded("sync", alwaysSyncs), levelDBProperties, lockProperties,
 	),
 	notNeeded("jdbcPersistenceAdapter", replacedStore).with(
-		notNeeded("dataSource dataDirectory dataDirectoryFile directory adapter statements createTablesOnStartup cleanupPeriod transactionIsolation maxRows networkTimeout queryTimeout "+
-			"useExternalMessageReferences changeAutoCommitAllowed enableAudit maxAuditDepth maxProducersToAudit auditRecoveryDepth brokerName brokerService", ""),
+		notNeeded(
+			"dataSource dataDirectory dataDirectoryFile directory adapter statements createTablesOnStartup cleanupPeriod "+
+				"transactionIsolation maxRows networkTimeout queryTimeout useExternalMessageReferences changeAutoCommitAllowed "+
+				"enableAudit maxAuditDepth maxProducersToAudit auditRecoveryDepth brokerName brokerService",
+			"",
+		),
 		lockProperties,
 	),
 	warning("memoryPersistenceAdapter", alwaysStores),
-	notNeeded("amqPersistenceAdapter amqPersistenceAdapterFactory kahaPersistenceAdapter journaledJDBC journalPersistenceAdapter* *JobSchedulerStore* jobSchedulerStore*", replacedStore),
+	notNeeded(
+		"amqPersistenceAdapter amqPersistenceAdapterFactory kahaPersistenceAdapter journaledJDBC "+
+			"journalPersistenceAdapter* *JobSchedulerStore* jobSchedulerStore*",
+		replacedStore,
+	),
 	notNeeded("*-locker *Locker *JDBCAdapter *JDBCAdaptor *-jdbc-adapter", "Belongs to ActiveMQ's store, which Baton replaces."),
 }
 
@@ -83,8 +111,13 @@ func (c *converter) convertStore() {
 	c.convertCount(b.property("replicas"), "replicas", election.MaxReplicas)
 	c.convertSync(b)
 	if p := cmp.Or(b.property("bind"), b.property("hostname")); p != nil {
-		c.warn(p, "bind and hostname were not copied, because they describe one node. Baton replicates on port %d of the hosts that you pass to baton cluster init with --nodes. "+
-			"Open that port between the nodes.", defaultPorts["repl"])
+		c.warn(
+			p,
+			"bind and hostname were not copied, because they describe one node. "+
+				"Baton replicates on port %d of the hosts that you pass to baton cluster init with --nodes. "+
+				"Open that port between the nodes.",
+			defaultPorts["repl"],
+		)
 	}
 	if p := b.property("weight"); c.convertCount(p, "weight", math.MaxInt32) {
 		c.warn(p, "Every node gets the same weight. To prefer one node as the leader, raise weight in its baton.yaml.")
@@ -125,7 +158,8 @@ func (c *converter) convertSecret(p *node, key, file, prefix string) {
 
 func (c *converter) convertZooKeeper(b *node) {
 	address := b.property("zkAddress")
-	if servers, root, err := zkclient.ParseServers(address.textOr("")); err != nil || len(servers) == 0 {
+	servers, root, err := zkclient.ParseServers(address.textOr(""))
+	if err != nil || len(servers) == 0 {
 		address.unsupported("The value is not a list of host:port pairs. Pass the servers to baton cluster init with --zk.")
 	} else {
 		c.setKey(address, "zk", strings.Join(servers, ",")+root)
@@ -134,7 +168,13 @@ func (c *converter) convertZooKeeper(b *node) {
 		original := path.Clean("/" + p.textOr(""))
 		own := strings.Replace(original+"-baton", "/-baton", "/baton", 1)
 		c.setKey(p, "zk-path", own)
-		c.warn(p, "Baton uses the ZooKeeper path %s instead of %s. ActiveMQ keeps running during the migration, and the two brokers must not share an election.", own, original)
+		c.warn(
+			p,
+			"Baton uses the ZooKeeper path %s instead of %s. "+
+				"ActiveMQ keeps running during the migration, and the two brokers must not share an election.",
+			own,
+			original,
+		)
 	} else {
 		p.notNeeded("The value is empty.")
 	}
@@ -156,12 +196,19 @@ func (c *converter) convertZooKeeper(b *node) {
 func (c *converter) convertSync(b *node) {
 	p := b.property("sync")
 	if p == nil {
-		c.warn(b, "ActiveMQ's default sync mode is quorum_mem. Baton keeps its own default, quorum_disk, which is slower but survives a power loss of all nodes.")
+		c.warn(
+			b,
+			"ActiveMQ's default sync mode is quorum_mem. "+
+				"Baton keeps its own default, quorum_disk, which is slower but survives a power loss of all nodes.",
+		)
 		return
 	}
 	mode, err := quorum.Parse(strings.ToLower(p.textOr("")))
 	if err != nil {
-		p.unsupported("The value is not a sync mode, so Baton uses quorum_disk. The modes are local_mem, local_disk, remote_mem, remote_disk, quorum_mem and quorum_disk.")
+		p.unsupported(
+			"The value is not a sync mode, so Baton uses quorum_disk. " +
+				"The modes are local_mem, local_disk, remote_mem, remote_disk, quorum_mem and quorum_disk.",
+		)
 		return
 	}
 	c.setKey(p, "sync", mode.String())
@@ -170,7 +217,14 @@ func (c *converter) convertSync(b *node) {
 		if mode.RequiresQuorum() {
 			event = "a power loss of a majority of the nodes"
 		}
-		c.warn(p, "With sync: %s, %s can lose confirmed messages, as in ActiveMQ. Remove sync from %s to get quorum_disk, which loses none.", mode, event, ConfigName)
+		c.warn(
+			p,
+			"With sync: %s, %s can lose confirmed messages, as in ActiveMQ. "+
+				"Remove sync from %s to get quorum_disk, which loses none.",
+			mode,
+			event,
+			ConfigName,
+		)
 	}
 }
 

@@ -53,7 +53,8 @@ func (c *converter) convertHeartbeatGrace(list []connector) {
 	var options []*node
 	for _, t := range list {
 		p := t.transportOption("hbGracePeriodMultiplier", t.serves(portStomp))
-		if n, err := strconv.ParseFloat(p.textOr("1"), 64); err != nil || math.IsNaN(n) || n > highest {
+		n, err := strconv.ParseFloat(p.textOr("1"), 64)
+		if err != nil || math.IsNaN(n) || n > highest {
 			p.unsupported("Baton needs a number up to %d. Set heartbeat-grace in %s.", highest, ConfigName)
 		} else if p != nil {
 			largest = max(largest, n)
@@ -78,7 +79,11 @@ func (c *converter) convertWriteTimeout(list []connector) {
 		case timeouts[i] == 0:
 			p.notNeeded("By default, Baton has no write timeout either.")
 		case slices.Contains(timeouts, 0):
-			p.differs("Baton has one write timeout for all ports, so it does not apply %s. A client that stops reading stays connected and keeps its messages. Set write-timeout to disconnect it.", p.name)
+			p.differs(
+				"Baton has one write timeout for all ports, so it does not apply %s. "+
+					"A client that stops reading stays connected and keeps its messages. Set write-timeout to disconnect it.",
+				p.name,
+			)
 		default:
 			c.setKey(p, "write-timeout", formatDuration(slices.Max(timeouts)))
 		}
@@ -90,7 +95,8 @@ func (t connector) describeTimeoutDifference(p *node) string {
 	const (
 		openwireCheck = "It disconnects an OpenWire client that sends nothing for 60 seconds, or for twice the client's own value if that is shorter. " +
 			"Set wireFormat.maxInactivityDuration in the URI of clients that need a shorter time, or to 0 for no limit."
-		stompCheck = "It disconnects a STOMP client that offers heartbeats and does not send them. Raise heartbeat-grace, or connect such clients with heart-beat:0,0."
+		stompCheck = "It disconnects a STOMP client that offers heartbeats and does not send them. " +
+			"Raise heartbeat-grace, or connect such clients with heart-beat:0,0."
 	)
 	var consequences []string
 	add := func(differs bool, consequence string) {
@@ -109,13 +115,29 @@ func (t connector) describeTimeoutDifference(p *node) string {
 		add(openwire && value != "true", openwireCheck)
 		add(stomp && value != "true", stompCheck)
 	case "transport.keepAliveResponseRequired":
-		add(openwire && strings.EqualFold(value, "true"), "It disconnects an idle OpenWire client that has useKeepAlive=false. Remove that option from the URI of clients.")
+		add(
+			openwire && strings.EqualFold(value, "true"),
+			"It disconnects an idle OpenWire client that has useKeepAlive=false. "+
+				"Remove that option from the URI of clients.",
+		)
 	case "transport.defaultHeartBeat":
-		add(stomp && value != "0,0", "A STOMP client without a heart-beat header receives no heartbeats. If it freezes, it stays connected and keeps its messages. Set the header in such clients.")
+		add(
+			stomp && value != "0,0",
+			"A STOMP client without a heart-beat header receives no heartbeats. "+
+				"If it freezes, it stays connected and keeps its messages. Set the header in such clients.",
+		)
 	case "transport.connectAttemptTimeout", "wireFormat.connectionAttemptTimeout", "wireFormat.stomp.connectionAttemptTimeout":
-		add(!isDefault, "It disconnects a client that has not logged in after 30 seconds. Set connect-timeout to change that time for all ports.")
+		add(
+			!isDefault,
+			"It disconnects a client that has not logged in after 30 seconds. "+
+				"Set connect-timeout to change that time for all ports.",
+		)
 	case "websocket.maxIdleTime":
-		add(t.isWebSocket() && !p.hasValue("0", "-1"), "It keeps idle WebSocket connections open. Enable heartbeats in clients that must be disconnected when they freeze.")
+		add(
+			t.isWebSocket() && !p.hasValue("0", "-1"),
+			"It keeps idle WebSocket connections open. "+
+				"Enable heartbeats in clients that must be disconnected when they freeze.",
+		)
 	}
 	return strings.Join(consequences, " ")
 }

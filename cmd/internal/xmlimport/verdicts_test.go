@@ -200,7 +200,8 @@ func TestDefaultsOfActiveMQCauseWarnings(t *testing.T) {
 		require.Contains(t, result.Report.String(), text)
 	}
 
-	result, _ = mustImport(t, testOptions(`<broker schedulerSupport="true" advisorySupport="false">`+connector+"<plugins>"+simplePlugin("", userBen)+"</plugins>"+
+	result, _ = mustImport(t, testOptions(`<broker schedulerSupport="true" advisorySupport="false">`+connector+
+		"<plugins>"+simplePlugin("", userBen)+"</plugins>"+
 		policyEntries(pendingLimitEntry(`topic=">"`, `<constantPendingMessageLimitStrategy limit="1"/>`))+"</broker>"))
 	var texts []string
 	for _, w := range result.Report.Warnings {

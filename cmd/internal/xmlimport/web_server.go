@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-const noWebServer = "Baton has neither ActiveMQ's web console nor its REST API (/api/message) and Ajax API. Move the clients of these APIs to STOMP. " +
-	"baton attach replaces the console, and the admin port serves Jolokia and the XML pages."
+const noWebServer = "Baton has neither ActiveMQ's web console nor its REST API (/api/message) and Ajax API. " +
+	"Move the clients of these APIs to STOMP. baton attach replaces the console, and the admin port serves Jolokia and the XML pages."
 
 // webServerFile matches the names of the files in ActiveMQ's distribution that configure Jetty.
 var webServerFile = regexp.MustCompile(`(^|[/\\:])jetty(-spring|-demo)?\.xml$`)
@@ -43,7 +43,8 @@ func (c *converter) reportWebServer() {
 		b.notNeeded("")
 		owners[b.file] = cmp.Or(owners[b.file], c.imports[b.file], b)
 		for n := range b.all() {
-			if path := n.property("contextPath").valueNode().peekText(); !slices.Contains([]string{"", "/", "/admin", "/api"}, path) {
+			path := n.property("contextPath").valueNode().peekText()
+			if !slices.Contains([]string{"", "/", "/admin", "/api"}, path) {
 				paths[b.file] = append(paths[b.file], path)
 			}
 		}

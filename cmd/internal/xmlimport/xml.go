@@ -104,7 +104,8 @@ func (p *xmlParser) describeError(err error) string {
 	case !ok:
 		return err.Error()
 	case strings.HasPrefix(syntax.Msg, "invalid character entity"):
-		return entityReference.ReplaceAllString(syntax.Msg, "") + ": write & as &amp; (external entities are never loaded, so insert their text instead)"
+		return entityReference.ReplaceAllString(syntax.Msg, "") +
+			": write & as &amp; (external entities are never loaded, so insert their text instead)"
 	case strings.HasPrefix(syntax.Msg, "invalid XML name"):
 		return "invalid element or attribute name"
 	case p.current != p.document:
@@ -126,14 +127,17 @@ func (p *xmlParser) readToken() error {
 	case xml.StartElement:
 		return p.openElement(t, source, line)
 	case xml.EndElement:
-		p.current, p.depth = p.current.parent, p.depth-1
+		p.current = p.current.parent
+		p.depth--
 	case xml.CharData:
-		return p.addText(string(t), line+strings.Count(strings.TrimSuffix(source, strings.TrimLeft(source, " \t\n")), "\n"))
+		leadingSpace := strings.TrimSuffix(source, strings.TrimLeft(source, " \t\n"))
+		return p.addText(string(t), line+strings.Count(leadingSpace, "\n"))
 	case xml.Directive:
 		if !bytes.HasPrefix(t, []byte("DOCTYPE")) || len(p.document.children) > 0 {
 			return errors.New("unexpected <! declaration: a comment starts with <!--")
 		}
-		p.decoder.Entity, err = parseDoctype(p.document.add(&node{kind: Doctype, name: "DOCTYPE", line: line}), string(t), p.text)
+		doctype := p.document.add(&node{kind: Doctype, name: "DOCTYPE", line: line})
+		p.decoder.Entity, err = parseDoctype(doctype, string(t), p.text)
 	}
 	return err
 }

@@ -41,7 +41,8 @@ func TestEncodings(t *testing.T) {
 		{"UTF-16", unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)}, {"UTF-16", unicode.UTF16(unicode.BigEndian, unicode.UseBOM)},
 		{"UTF-16LE", unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)},
 	} {
-		text, err := c.encoding.NewEncoder().String(`<?xml version="1.0" encoding="` + c.declared + `"?><broker><destinations><queue physicalName="café"/></destinations></broker>`)
+		text, err := c.encoding.NewEncoder().String(`<?xml version="1.0" encoding="` +
+			c.declared + `"?><broker><destinations><queue physicalName="café"/></destinations></broker>`)
 		require.NoError(t, err)
 		result, _ := mustImport(t, testOptions(text))
 		require.Equal(t, "declare: [/queue/café]", flowConfig(t, result), c.declared)
@@ -73,8 +74,10 @@ func TestMalformedInput(t *testing.T) {
 		strings.Repeat("<a>", 1000):                   "nested more than 100 levels",
 		`<?xml version="1.0" encoding="x"?><broker/>`: `unknown encoding "x"`,
 		nestedEntities() + "<broker>&e9;</broker>":    "expand to too much text",
-		`<!DOCTYPE b [<!ENTITY e "` + strings.Repeat("x", 10_000) + `">]><broker>` + strings.Repeat("&e;", 10_000) + "</broker>": "expand to too much text",
-		`<!DOCTYPE b [<!ENTITY e SYSTEM "conf/secret">]><broker>&e;</broker>`:                                                    "external entities are never loaded",
+		`<!DOCTYPE b [<!ENTITY e "` + strings.Repeat("x", 10_000) + `">]><broker>` + strings.Repeat("&e;", 10_000) +
+			"</broker>": "expand to too much text",
+		`<!DOCTYPE b [<!ENTITY e SYSTEM "conf/secret">]>` +
+			`<broker>&e;</broker>`: "external entities are never loaded",
 	} {
 		_, err := Import(testOptions(text))
 		require.ErrorContains(t, err, want)
