@@ -31,11 +31,19 @@ type AddressBook struct {
 
 // readAddressBook returns the zero value if the file is missing or invalid, or has another
 // ZooKeeper path.
-func readAddressBook(file, zkPath string) (b AddressBook) {
-	if text, err := os.ReadFile(file); err != nil || json.Unmarshal(text, &b) != nil || b.Path != "" && b.Path != zkPath {
+func readAddressBook(file, zkPath string) AddressBook {
+	text, err := os.ReadFile(file)
+	if err != nil {
 		return AddressBook{}
 	}
-	return b
+	var book AddressBook
+	if err := json.Unmarshal(text, &book); err != nil {
+		return AddressBook{}
+	}
+	if book.Path != "" && book.Path != zkPath {
+		return AddressBook{}
+	}
+	return book
 }
 
 // Write replaces the file atomically.
@@ -115,10 +123,14 @@ func (b AddressBook) addresses(others []string) []string {
 // Another cluster may have taken over a cached address. A node with an empty data directory has no
 // cluster ID, and matches by its node ID and ZooKeeper path.
 func (b AddressBook) checkNode(id string, s adminapi.Status) error {
-	switch hasIDs := b.ClusterID != "" && s.ClusterID != ""; {
-	case hasIDs && s.ClusterID != b.ClusterID, !hasIDs && s.ZooKeeper.Path != b.Path:
+	sameCluster := s.ZooKeeper.Path == b.Path
+	if b.ClusterID != "" && s.ClusterID != "" {
+		sameCluster = s.ClusterID == b.ClusterID
+	}
+	if !sameCluster {
 		return fmt.Errorf("%w: the last known address of %s belongs to a different cluster", ErrWrongNode, id)
-	case s.Node != id:
+	}
+	if s.Node != id {
 		return fmt.Errorf("%w: the last known address of %s belongs to %s", ErrWrongNode, id, s.Node)
 	}
 	return nil

@@ -47,13 +47,18 @@ func (d Cluster) CheckNodes(ids ...string) error {
 
 // Node returns the node with the given ID. After a restart, the killed process may still be listed,
 // so an entry that responds is preferred.
-func (d Cluster) Node(id string) (found Node, ok bool) {
+func (d Cluster) Node(id string) (node Node, found bool) {
 	for _, n := range d.Nodes {
-		if n.Member.Data.Node == id && (!ok || found.Err != nil) {
-			found, ok = n, true
+		if n.Member.Data.Node != id {
+			continue
 		}
+		if n.Err == nil {
+			return n, true
+		}
+		node = n
+		found = true
 	}
-	return found, ok
+	return node, found
 }
 
 // Outage names the members that are missing from the cluster, or returns "" if there are none.
@@ -85,23 +90,36 @@ func (d Cluster) Outage() string {
 }
 
 // Leader returns the node that reports itself as leader with the highest epoch.
-func (d Cluster) Leader() (found Node, ok bool) {
+func (d Cluster) Leader() (leader Node, found bool) {
 	for _, n := range d.Nodes {
-		if n.Err == nil && n.Status.Role == adminapi.RoleLeader && (!ok || n.Status.Epoch > found.Status.Epoch) {
-			found, ok = n, true
+		if n.Err != nil || n.Status.Role != adminapi.RoleLeader {
+			continue
+		}
+		if !found || n.Status.Epoch > leader.Status.Epoch {
+			leader = n
+			found = true
 		}
 	}
-	return found, ok
+	return leader, found
 }
 
 // Diagnose returns the result of [election.DiagnoseResponding] for the nodes that have returned their
 // status.
 func (d Cluster) Diagnose() election.Outage {
-	return election.DiagnoseResponding(znode.ViewOf(d.Snapshot), func(m election.Member) bool {
-		return slices.ContainsFunc(d.Nodes, func(n Node) bool {
-			return n.Err == nil && n.Member.Eid != "" && n.Member.Data.Node == m.Node && n.Status.Incarnation == m.Incarnation
-		})
-	})
+	return election.DiagnoseResponding(znode.ViewOf(d.Snapshot), d.responds)
+}
+
+// responds reports whether the process of m has returned its status and has a ZooKeeper session.
+func (d Cluster) responds(m election.Member) bool {
+	for _, n := range d.Nodes {
+		if n.Err != nil || n.Member.Eid == "" {
+			continue
+		}
+		if n.Member.Data.Node == m.Node && n.Status.Incarnation == m.Incarnation {
+			return true
+		}
+	}
+	return false
 }
 
 // RespondingAddresses returns the admin addresses of the nodes that have returned their status.

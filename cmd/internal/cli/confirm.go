@@ -64,9 +64,11 @@ func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) 
 	yes, _ := cmd.Flags().GetBool("yes")
 	_, unattended := cmd.Annotations[Unattended]
 	terminal := IsTerminal(cmd.InOrStdin())
-	if !DryRun(cmd) && (yes || unattended && !terminal) {
+	confirmed := yes || (unattended && !terminal)
+	if confirmed && !DryRun(cmd) {
 		return true, nil
 	}
+
 	effect, err := describe()
 	if err != nil {
 		return false, err
@@ -74,15 +76,17 @@ func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) 
 	if f := cmd.Flags().Lookup(ClusterFlag); f != nil && f.Value.String() != "" {
 		effect.Text += fmt.Sprintf(" The cluster is %q.", f.Value)
 	}
-	switch {
-	case DryRun(cmd):
-		return false, Printf(cmd, struct {
+	if DryRun(cmd) {
+		result := struct {
 			DryRun bool `json:"dry_run"`
 			Effect
-		}{true, effect}, "%s\nDry run: nothing was changed.\n", effect.Text)
-	case !terminal:
+		}{DryRun: true, Effect: effect}
+		return false, Printf(cmd, result, "%s\nDry run: nothing was changed.\n", effect.Text)
+	}
+	if !terminal {
 		return false, UsageError("%s Use --yes to confirm.", effect.Text)
 	}
+
 	err = promptConfirmation(cmd, effect.Text)
 	restartTimeout(cmd)
 	return err == nil, err

@@ -62,7 +62,8 @@ func SetCurrentContext(name string) error {
 const ClusterFlag = "cluster"
 
 func addClusterFlag(c *cobra.Command) {
-	c.Flags().String(ClusterFlag, "", "`context` created by baton cluster init (default: the current context, else the running demo or the only context); an empty value disables contexts")
+	c.Flags().String(ClusterFlag, "",
+		"`context` created by baton cluster init (default: the current context, else the running demo or the only context); an empty value disables contexts")
 }
 
 // selectContext returns the name of the context that a command uses, or "" if it uses none.
@@ -121,12 +122,15 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 		return err
 	}
 	path := filepath.Join(dir, name, SettingsName)
-	if _, err := os.Stat(path); err != nil || name != filepath.Base(name) {
+	_, err = os.Stat(path)
+	isPlainName := name == filepath.Base(name)
+	if err != nil || !isPlainName {
 		return UsageError("context %q does not exist: there is no %s (see: baton context list)", name, path)
 	}
 	if fs.Changed("uri") && !OnCommandLine(fs, "uri") {
 		_ = fs.Set("uri", "")
 	}
+
 	given := map[string]bool{}
 	fs.VisitAll(func(f *pflag.Flag) {
 		given[f.Name] = OnCommandLine(fs, f.Name)
@@ -134,13 +138,14 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 			_ = fs.SetAnnotation(f.Name, inherited, nil) // fails only for an unknown flag
 		}
 	})
-	if f := fs.Lookup("endpoints"); f != nil {
+	if fs.Lookup("endpoints") != nil {
 		given["endpoints"] = given["endpoints"] || usesEndpoints(fs) || given["zk"]
 		if !given["endpoints"] {
 			_ = fs.SetAnnotation("endpoints", fromContext, nil) // fails only for an unknown flag
 		}
 	}
-	return (&ConfigFile{path: path}).load(fs, given)
+	file := &ConfigFile{path: path}
+	return file.load(fs, given)
 }
 
 // fromContext is the annotation for a flag that only a context can have set.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"baton/demo/control"
 	"baton/node/pkg/escape"
@@ -20,14 +21,17 @@ import (
 func findDemo(cmd *cobra.Command) (at control.ZKLocation, err error) {
 	demos, flags := RunningDemos(cmd.Context())
 	contexts := "--cluster " + strings.Join(KnownClusters(), ", or --cluster ")
-	switch hasContexts := len(KnownClusters()) > 0; {
+	hasContexts := len(KnownClusters()) > 0
+	switch {
 	case len(demos) > 1:
 		return at, UsageError("no cluster is selected, and %d demos are running: select one with %s",
 			len(demos), strings.Join(flags, ", or "))
 	case len(demos) == 0 && hasContexts:
 		return at, UsageError("no cluster is selected: use %s, or set a default with baton context use", contexts)
 	case len(demos) == 0:
-		return at, UsageError("no cluster is selected, and no demo is running: use --zk host:port,... (or BATON_ZK), --endpoints, --cluster or --config")
+		return at, UsageError(
+			"no cluster is selected, and no demo is running: use --zk host:port,... (or BATON_ZK), --endpoints, --cluster or --config",
+		)
 	case hasContexts:
 		fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the running demo; select another cluster with %s\n", contexts)
 	}
@@ -50,7 +54,8 @@ func ControlSocket(stateDir string, basePort int) string {
 func FindControlSocket(basePort int) string {
 	dirs := stateDirs()
 	for _, d := range dirs {
-		if path := ControlSocket(d.path, basePort); d.checkAccess() == nil && control.IsListening(path) {
+		path := ControlSocket(d.path, basePort)
+		if d.checkAccess() == nil && control.IsListening(path) {
 			return path
 		}
 	}
@@ -58,22 +63,26 @@ func FindControlSocket(basePort int) string {
 }
 
 // RunningDemos returns the demos on this machine and, for each, the flags that select it.
-func RunningDemos(ctx context.Context) (all []RunningDemo, names []string) {
+func RunningDemos(ctx context.Context) (demos []RunningDemo, flags []string) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	for _, d := range stateDirs() {
-		if d.checkAccess() != nil {
+	for _, dir := range stateDirs() {
+		if dir.checkAccess() != nil {
 			continue
 		}
-		for _, s := range MatchFiles(d.path, "run/demo-*.sock") {
-			if st, err := (control.Client{Path: s}).State(ctx); err == nil && len(st.ZooKeeper) > 0 {
-				base, _ := strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(filepath.Base(s), "demo-"), ".sock"))
-				all = append(all, RunningDemo{st.ZKLocation, base})
-				names = append(names, "--zk "+strings.Join(st.ZooKeeper, ",")+" --zk-path "+escape.ShellQuote(st.Path))
+		for _, socket := range MatchFiles(dir.path, "run/demo-*.sock") {
+			state, err := control.Client{Path: socket}.State(ctx)
+			if err != nil || len(state.ZooKeeper) == 0 {
+				continue
 			}
+			name := strings.TrimSuffix(filepath.Base(socket), ".sock")
+			basePort, _ := strconv.Atoi(strings.TrimPrefix(name, "demo-"))
+			demos = append(demos, RunningDemo{ZKLocation: state.ZKLocation, BasePort: basePort})
+			servers := strings.Join(state.ZooKeeper, ",")
+			flags = append(flags, "--zk "+servers+" --zk-path "+escape.ShellQuote(state.Path))
 		}
 	}
-	return all, names
+	return demos, flags
 }
 
 // selectorFlags lists the flags that select a cluster without a context.
@@ -88,28 +97,45 @@ func isolateDemo(cmd *cobra.Command) {
 	if fs.Lookup(ClusterFlag) == nil {
 		return
 	}
-	fromEnv := slices.DeleteFunc(slices.Concat(selectorFlags, credentialFlags, []string{"zk-tls", "zk-password-file"}), func(name string) bool {
-		return !fs.Changed(name) || OnCommandLine(fs, name) || fs.Lookup(name).Value.String() == ""
-	})
+	fromEnv := connectionFlagsFromEnv(fs)
 	if len(fromEnv) == 0 || OnCommandLine(fs, "endpoints") || OnCommandLine(fs, "uri") {
 		return
 	}
-	demos, flags := RunningDemos(cmd.Context())
+	demos, demoFlags := RunningDemos(cmd.Context())
 	if len(demos) == 0 {
 		return
 	}
+
 	zk, _ := fs.Lookup("zk").Value.(zkServersFlag)
-	named := slices.ContainsFunc(demos, func(d RunningDemo) bool {
+	zkNamesDemo := slices.ContainsFunc(demos, func(d RunningDemo) bool {
 		return slices.Equal(d.ZooKeeper, zk.Servers) && d.Path == zk.Path
 	})
-	switch selected := slices.Contains(selectorFlags, fromEnv[0]); {
-	case OnCommandLine(fs, "zk") && !named:
-	case OnCommandLine(fs, "zk") || !selected:
-		for _, name := range fromEnv {
-			_ = fs.Lookup(name).Value.Set("") // checkEndpoints has cleared --endpoints, and the other flags are strings
-		}
-	case !named:
-		fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the cluster in %s; select the running demo with %s\n",
-			EnvName(fromEnv[0]), strings.Join(flags, ", or "))
+	envSelectsCluster := slices.Contains(selectorFlags, fromEnv[0])
+	explicitZK := OnCommandLine(fs, "zk")
+	if explicitZK && !zkNamesDemo {
+		return
 	}
+	if !explicitZK && envSelectsCluster {
+		if !zkNamesDemo {
+			fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the cluster in %s; select the running demo with %s\n",
+				EnvName(fromEnv[0]), strings.Join(demoFlags, ", or "))
+		}
+		return
+	}
+	for _, name := range fromEnv {
+		_ = fs.Lookup(name).Value.Set("") // checkEndpoints has cleared --endpoints, and the other flags are strings
+	}
+}
+
+// connectionFlagsFromEnv returns the names of the connection flags that have a value from the
+// environment. The flags that select a cluster come first.
+func connectionFlagsFromEnv(fs *pflag.FlagSet) []string {
+	var names []string
+	for _, name := range slices.Concat(selectorFlags, credentialFlags, []string{"zk-tls", "zk-password-file"}) {
+		fromEnv := fs.Changed(name) && !OnCommandLine(fs, name)
+		if fromEnv && fs.Lookup(name).Value.String() != "" {
+			names = append(names, name)
+		}
+	}
+	return names
 }

@@ -80,7 +80,9 @@ func discover(ctx context.Context, at Target, needStatus bool) (d Cluster, err e
 	if needStatus || !d.Snapshot.Connected {
 		err = d.queryNodes(ctx, at, book)
 	}
-	switch silent := errors.Is(err, errNoResponse); {
+
+	silent := errors.Is(err, errNoResponse)
+	switch {
 	case silent && at.endpointsOnly():
 		err = Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", d.describeErrors()))
 	case silent:
@@ -99,41 +101,61 @@ func discover(ctx context.Context, at Target, needStatus bool) (d Cluster, err e
 // [Target.PrefersNodes]. If neither has the state, it fails only if the known addresses cannot be used
 // instead. If ZooKeeper denies access, the addresses that it shows to every client replace `book`.
 func (d *Cluster) readElectionState(ctx context.Context, at Target, book *AddressBook) error {
-	readFromNodes := func() bool {
-		if e, err := ReadElection(ctx, at, book.addresses(at.Endpoints), book.ClusterID); err == nil && len(e.Members) > 0 {
-			d.Snapshot = e.Snapshot()
+	nodesFirst := at.PrefersNodes()
+	if nodesFirst {
+		d.readStateFromNodes(ctx, at, *book)
+		withoutZooKeeper := at.endpointsOnly() || len(at.Servers) == 0
+		if d.Snapshot.Connected || withoutZooKeeper {
+			return nil
 		}
-		return d.Snapshot.Connected
 	}
-	if at.PrefersNodes() && (readFromNodes() || at.endpointsOnly() || len(at.Servers) == 0) {
+
+	snap, published, err := readZooKeeperUntilOutage(ctx, at, *book)
+	if err == nil {
+		d.Snapshot = snap
+		d.FromZooKeeper = true
 		return nil
 	}
-	snap, published, err := readZooKeeperUntilOutage(ctx, at, *book)
+	if nodesFirst && len(published) > 0 {
+		book.Admin = published
+		book.ClusterID = ""
+		d.readStateFromNodes(ctx, at, *book)
+		return nil
+	}
+
 	unreachable := errors.Is(err, ErrZooKeeperUnreachable)
-	known := len(book.addresses(at.Endpoints)) > 0
-	switch {
-	case err == nil:
-		d.Snapshot, d.FromZooKeeper = snap, true
-	case len(published) > 0 && at.PrefersNodes():
-		book.Admin, book.ClusterID = published, ""
-		readFromNodes()
-	case unreachable && !known:
+	knowsAddresses := len(book.addresses(at.Endpoints)) > 0
+	if unreachable && !knowsAddresses {
 		return fmt.Errorf("%w; to reach the nodes without ZooKeeper, use --endpoints HOST:PORT,... or, on a node's host, --config FILE",
 			err)
-	case unreachable && ctx.Err() == nil:
-		d.ZooKeeperErr = err
-		if !at.PrefersNodes() { // the nodes may still be connected to ZooKeeper
-			readFromNodes()
-		}
-	case !at.PrefersNodes() || !known || ctx.Err() != nil:
+	}
+	if ctx.Err() != nil {
 		return err
 	}
-	return nil
+	if unreachable {
+		d.ZooKeeperErr = err
+		if !nodesFirst { // the nodes may still be connected to ZooKeeper
+			d.readStateFromNodes(ctx, at, *book)
+		}
+		return nil
+	}
+	if nodesFirst && knowsAddresses {
+		return nil
+	}
+	return err
+}
+
+// readStateFromNodes sets d.Snapshot if a known node serves an election state with members.
+func (d *Cluster) readStateFromNodes(ctx context.Context, at Target, book AddressBook) {
+	state, err := ReadElection(ctx, at, book.addresses(at.Endpoints), book.ClusterID)
+	if err == nil && len(state.Members) > 0 {
+		d.Snapshot = state.Snapshot()
+	}
 }
 
 // readZooKeeperUntilOutage is like [readZooKeeper]. It stops waiting for a frozen ZooKeeper as soon
 // as the known nodes confirm the outage.
-func readZooKeeperUntilOutage(ctx context.Context, at Target, book AddressBook) (snap group.Snapshot, published map[string]string, err error) {
+func readZooKeeperUntilOutage(ctx context.Context, at Target, book AddressBook) (group.Snapshot, map[string]string, error) {
 	if addresses := book.addresses(at.Endpoints); len(addresses) > 0 {
 		var stop context.CancelFunc
 		ctx, stop = withTimeShare(ctx, DiscoverTimeout)
@@ -165,7 +187,10 @@ func (p *Target) hasSettings() bool {
 		return false
 	}
 	fs := p.command.Flags()
-	return settingsDir(fs) != "" && (len(p.Endpoints) == 0 || isFromContext(fs, "endpoints"))
+	if settingsDir(fs) == "" {
+		return false
+	}
+	return len(p.Endpoints) == 0 || isFromContext(fs, "endpoints")
 }
 
 // endpointsOnly reports whether the user has named the nodes with --endpoints. Discovery then uses
@@ -176,15 +201,21 @@ func (p *Target) endpointsOnly() bool { return len(p.Endpoints) > 0 && !p.hasSet
 // --endpoints. It is also the case for a context and for --config, unless the command line has
 // --zk-password-file.
 func (p *Target) PrefersNodes() bool {
-	return p.endpointsOnly() || p.hasSettings() && !OnCommandLine(p.command.Flags(), "zk-password-file")
+	if p.endpointsOnly() {
+		return true
+	}
+	return p.hasSettings() && !OnCommandLine(p.command.Flags(), "zk-password-file")
 }
 
 // ClientAddresses returns the distinct STOMP addresses of the members.
-func ClientAddresses(snap group.Snapshot) (all []string) {
+func ClientAddresses(snap group.Snapshot) []string {
+	var addresses []string
 	for _, m := range snap.Members {
-		if at := m.Data.Clients; at != "" && !slices.Contains(all, at) { // a killed node stays listed until its session expires
-			all = append(all, at)
+		// An address can occur twice, because a killed node stays listed until its session expires.
+		address := m.Data.Clients
+		if address != "" && !slices.Contains(addresses, address) {
+			addresses = append(addresses, address)
 		}
 	}
-	return all
+	return addresses
 }

@@ -19,35 +19,49 @@ func ReadElection(ctx context.Context, at Target, addresses []string, clusterID 
 	ctx, cancel := withTimeShare(ctx, nodeTimeout)
 	defer cancel()
 	type response struct {
-		adminapi.ElectionState
-		err error
+		state adminapi.ElectionState
+		err   error
 	}
 	responses := make(chan response, len(addresses))
 	for _, address := range addresses {
 		go func() {
-			e, err := (&adminapi.Client{Address: address, HTTP: at.Nodes}).Election(ctx)
-			responses <- response{e, err}
+			client := &adminapi.Client{Address: address, HTTP: at.Nodes}
+			state, err := client.Election(ctx)
+			responses <- response{state: state, err: err}
 		}()
 	}
+
 	err = errNoResponse
 	for range addresses {
 		r := <-responses
 		if r.err == nil || errors.Is(r.err, adminapi.ErrDenied) {
 			time.AfterFunc(electionGrace, cancel)
 		}
-		switch {
-		case r.err != nil:
-		case clusterID != "" && r.Cluster != nil && r.Cluster.ClusterID != clusterID:
-		case !r.Connected:
+		if r.err != nil {
+			continue
+		}
+		state := r.state
+		if clusterID != "" && isOtherCluster(state, clusterID) {
+			continue
+		}
+		if !state.Connected {
 			err = fmt.Errorf("%w from the nodes", ErrZooKeeperUnreachable)
-		case r.Cluster != nil && newest.Cluster != nil && r.Cluster.ClusterID != newest.Cluster.ClusterID:
+			continue
+		}
+		if newest.Cluster != nil && isOtherCluster(state, newest.Cluster.ClusterID) {
 			return adminapi.ElectionState{}, errors.New("the node addresses belong to different clusters")
-		case !newest.Connected || r.Version > newest.Version:
-			newest = r.ElectionState
+		}
+		if !newest.Connected || state.Version > newest.Version {
+			newest = state
 		}
 	}
 	if newest.Connected {
 		return newest, nil
 	}
 	return newest, err
+}
+
+// isOtherCluster reports whether state has a cluster record with an ID other than clusterID.
+func isOtherCluster(state adminapi.ElectionState, clusterID string) bool {
+	return state.Cluster != nil && state.Cluster.ClusterID != clusterID
 }

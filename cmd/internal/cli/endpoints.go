@@ -26,22 +26,31 @@ func (l *endpointList) Set(s string) error {
 	if len(addresses) == 0 {
 		return errors.New("the list is empty")
 	}
-	for _, a := range addresses {
-		if strings.Contains(a, "/") {
-			return fmt.Errorf("%q is not host:port; omit the scheme, and use --ca for TLS", a)
+	for _, address := range addresses {
+		if strings.Contains(address, "/") {
+			return fmt.Errorf("%q is not host:port; omit the scheme, and use --ca for TLS", address)
 		}
-		if !strings.Contains(a, ":") {
-			a = net.JoinHostPort(a, strconv.Itoa(listener.Admin.Spec().Port))
+		if !strings.Contains(address, ":") {
+			address = net.JoinHostPort(address, strconv.Itoa(listener.Admin.Spec().Port))
 		}
-		host, port, err := net.SplitHostPort(a)
-		if n, portErr := strconv.ParseUint(port, 10, 16); err != nil || portErr != nil || n == 0 || host == "" {
-			return fmt.Errorf("%q is not host:port", a)
+		if !isHostPort(address) {
+			return fmt.Errorf("%q is not host:port", address)
 		}
-		if !slices.Contains(*l, a) {
-			*l = append(*l, a)
+		if !slices.Contains(*l, address) {
+			*l = append(*l, address)
 		}
 	}
 	return nil
+}
+
+// isHostPort reports whether address has a host and a port from 1 to 65535.
+func isHostPort(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || host == "" {
+		return false
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	return err == nil && number != 0
 }
 
 // usesEndpoints reports whether the command has a value for --endpoints.
@@ -57,13 +66,22 @@ const CombinesEndpoints = "baton-combines-endpoints"
 // Such a flag overrides BATON_ENDPOINTS.
 func checkEndpoints(cmd *cobra.Command) error {
 	fs := cmd.Flags()
+	if !usesEndpoints(fs) {
+		return nil
+	}
 	_, combines := cmd.Annotations[CombinesEndpoints]
 	for _, name := range []string{"zk", "zk-path", "zk-tls", "zk-password-file", "uri", ClusterFlag} {
-		switch {
-		case !usesEndpoints(fs) || !OnCommandLine(fs, name) || name == ClusterFlag && cmd.Flag(name).Value.String() == "":
-		case !OnCommandLine(fs, "endpoints"):
+		if !OnCommandLine(fs, name) {
+			continue
+		}
+		if name == ClusterFlag && cmd.Flag(name).Value.String() == "" {
+			continue
+		}
+		if !OnCommandLine(fs, "endpoints") {
 			*cmd.Flag("endpoints").Value.(*endpointList) = nil
-		case name != ClusterFlag && !combines: // --cluster is allowed, because a context also supplies credentials
+			return nil
+		}
+		if name != ClusterFlag && !combines { // --cluster is allowed, because a context also supplies credentials
 			return fmt.Errorf("--endpoints and --%s cannot be used together", name)
 		}
 	}

@@ -82,3 +82,9 @@ func LaunchFailure(err error) error {
 func UnknownNode(id string, known []string) error {
 	return Exit(ExitFailure, fmt.Errorf("unknown node %q (known nodes: %s)", id, strings.Join(known, ", ")))
 }
+
+// hasExitCode reports whether err wraps an [ExitError] with the given code.
+func hasExitCode(err error, code int) bool {
+	e, ok := errors.AsType[ExitError](err)
+	return ok && e.Code == code
+}

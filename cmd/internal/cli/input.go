@@ -19,13 +19,24 @@ const StandardStream = "-"
 // NamesStream reports whether name is "-" or an alias of the open stream, such as /dev/stdout. The
 // caller must not open an alias again: that fails for sockets and for the pipes of a container.
 func NamesStream(name string, stream any) bool {
-	f, isFile := stream.(*os.File)
-	if link, err := os.Lstat(name); name == StandardStream || !isFile || err != nil || link.Mode().IsRegular() {
-		return name == StandardStream
+	if name == StandardStream {
+		return true
 	}
-	named, err1 := os.Stat(name)
-	open, err2 := f.Stat()
-	return err1 == nil && err2 == nil && os.SameFile(named, open)
+	f, isFile := stream.(*os.File)
+	if !isFile {
+		return false
+	}
+	link, err := os.Lstat(name)
+	if err != nil || link.Mode().IsRegular() {
+		return false
+	}
+
+	named, err := os.Stat(name)
+	if err != nil {
+		return false
+	}
+	open, err := f.Stat()
+	return err == nil && os.SameFile(named, open)
 }
 
 // pipes holds the content of the pipes that [ReadFile] has read, by file name.
@@ -37,19 +48,24 @@ var pipes struct {
 // ReadFile is like [os.ReadFile] for a small file that a flag names. The file may be standard input
 // or another pipe. A pipe is read once, and later calls return the same content. A regular file is
 // read at each call.
-func ReadFile(name string) (content []byte, err error) {
-	read := os.ReadFile
+func ReadFile(name string) ([]byte, error) {
 	if NamesStream(name, os.Stdin) {
-		name, read = StandardStream, func(string) ([]byte, error) { return readStdin() }
-	} else if info, err := os.Stat(name); err != nil || info.Mode().IsRegular() {
+		return readPipeOnce(StandardStream, readStdin)
+	}
+	if info, err := os.Stat(name); err != nil || info.Mode().IsRegular() {
 		return os.ReadFile(name)
 	}
+	return readPipeOnce(name, func() ([]byte, error) { return os.ReadFile(name) })
+}
+
+// readPipeOnce returns the cached content of the named pipe. It calls read if there is none.
+func readPipeOnce(name string, read func() ([]byte, error)) ([]byte, error) {
 	pipes.Lock()
 	defer pipes.Unlock()
 	if content, ok := pipes.content[name]; ok {
 		return content, nil
 	}
-	content, err = read(name)
+	content, err := read()
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +79,9 @@ func ReadFile(name string) (content []byte, err error) {
 // readStdin reads standard input to its end. It rejects a terminal, which would display a secret.
 func readStdin() ([]byte, error) {
 	if IsTerminal(os.Stdin) {
-		return nil, errors.New("standard input is a terminal: redirect it from a file or a pipe, and run kubectl exec or docker exec with -i but without -t")
+		return nil, errors.New(
+			"standard input is a terminal: redirect it from a file or a pipe, and run kubectl exec or docker exec with -i but without -t",
+		)
 	}
 	content, err := io.ReadAll(os.Stdin)
 	if err == nil && len(content) == 0 {
@@ -88,16 +106,21 @@ func ReadSecret(flag, path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	if st, err := os.Stat(path); err == nil && st.Mode().Perm()&0o007 != 0 && !NamesStream(path, os.Stdin) {
-		return "", UsageError("--%s %s is accessible to other users (mode %#o): run chmod 600 %s", flag, path, st.Mode().Perm(), escape.ShellQuote(path))
+	if info, err := os.Stat(path); err == nil {
+		mode := info.Mode().Perm()
+		othersHaveAccess := mode&0o007 != 0
+		if othersHaveAccess && !NamesStream(path, os.Stdin) {
+			return "", UsageError("--%s %s is accessible to other users (mode %#o): run chmod 600 %s",
+				flag, path, mode, escape.ShellQuote(path))
+		}
 	}
-	b, err := ReadFile(path)
+	content, err := ReadFile(path)
 	if err != nil {
 		return "", UsageError("--%s: %w", flag, err)
 	}
-	s := strings.TrimSpace(string(b))
-	if s == "" {
+	secret := strings.TrimSpace(string(content))
+	if secret == "" {
 		return "", UsageError("--%s %s is empty", flag, path)
 	}
-	return s, nil
+	return secret, nil
 }

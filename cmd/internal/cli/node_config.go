@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -41,14 +40,18 @@ func selectedNodeConfig(fs *pflag.FlagSet) (*nodeConfigFlag, error) {
 	if !ok || c.path == "" {
 		return nil, nil
 	}
+
 	explicit := OnCommandLine(fs, "config")
 	for _, name := range []string{ClusterFlag, "uri", "zk", "endpoints"} {
-		switch {
-		case !OnCommandLine(fs, name):
-		case !explicit:
+		if !OnCommandLine(fs, name) {
+			continue
+		}
+		if !explicit {
 			c.path = ""
 			return nil, nil
-		case (name == ClusterFlag || name == "uri") && fs.Lookup(name).Value.String() != "":
+		}
+		excludesConfig := name == ClusterFlag || name == "uri"
+		if excludesConfig && fs.Lookup(name).Value.String() != "" {
 			return nil, fmt.Errorf("--config and --%s cannot be used together", name)
 		}
 	}
@@ -66,21 +69,20 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 	if err != nil {
 		return fmt.Errorf("--config %s: %w", c.path, err)
 	}
-	flags := map[string]string{"uri": ""}
-	for _, name := range []string{"zk", "zk-path", "zk-tls", "zk-password-file", "ca", "cert"} {
-		flags[name] = values[name]
-	}
-	if dir := values["tls"]; dir != "" {
-		flags["ca"], flags["cert"] = certs.FilesIn(dir).CA, certs.FilesIn(dir).Cert
-	}
-	flags["token-file"] = values["admin-token-file"]
-	if OnCommandLine(fs, "login") && fs.Lookup("login").Annotations[KeepsNodeCredentials] == nil {
-		flags["token-file"], flags["cert"] = "", ""
-	}
+
 	explicit := OnCommandLine(fs, "config")
-	for name, value := range flags {
+	for name, value := range connectionFlagValues(fs, values) {
 		f := fs.Lookup(name)
-		if f == nil || OnCommandLine(fs, name) || f.Changed && !explicit || value == "" && (!f.Changed || name == "zk" || name == "zk-path") {
+		if f == nil || OnCommandLine(fs, name) {
+			continue
+		}
+		fromEnv := f.Changed
+		if fromEnv && !explicit {
+			continue
+		}
+		// An empty value clears a value from the environment, except for the location of ZooKeeper.
+		clearable := fromEnv && name != "zk" && name != "zk-path"
+		if value == "" && !clearable {
 			continue
 		}
 		_ = fs.SetAnnotation(name, inherited, nil) // fails only for an unknown flag
@@ -88,6 +90,7 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 			return fmt.Errorf("--config %s: %w", c.path, err)
 		}
 	}
+
 	if explicit && !OnCommandLine(fs, "endpoints") {
 		*fs.Lookup("endpoints").Value.(*endpointList) = nil
 	}
@@ -95,9 +98,30 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 		return fmt.Errorf("--config %s has no key \"zk\": add --zk or --endpoints", c.path)
 	}
 	if id := values["id"]; id != "" && !OnCommandLine(fs, "zk") {
-		c.localNode = map[string]string{id: dialAddress(cmp.Or(values["listen-admin"], listener.Admin.Default()))}
+		listen := cmp.Or(values["listen-admin"], listener.Admin.Default())
+		c.localNode = map[string]string{id: dialAddress(listen)}
 	}
 	return nil
+}
+
+// connectionFlagValues returns the values of the connection flags that a node's settings imply, by
+// flag name. With --login, the node's own credentials are empty.
+func connectionFlagValues(fs *pflag.FlagSet, settings map[string]string) map[string]string {
+	flags := map[string]string{"uri": ""}
+	for _, name := range []string{"zk", "zk-path", "zk-tls", "zk-password-file", "ca", "cert"} {
+		flags[name] = settings[name]
+	}
+	if dir := settings["tls"]; dir != "" {
+		files := certs.FilesIn(dir)
+		flags["ca"] = files.CA
+		flags["cert"] = files.Cert
+	}
+	flags["token-file"] = settings["admin-token-file"]
+	if OnCommandLine(fs, "login") && fs.Lookup("login").Annotations[KeepsNodeCredentials] == nil {
+		flags["token-file"] = ""
+		flags["cert"] = ""
+	}
+	return flags
 }
 
 // readSettings returns the top-level values of the file, with relative paths resolved.
@@ -110,17 +134,18 @@ func (c *nodeConfigFlag) readSettings() (map[string]string, error) {
 	values := map[string]string{}
 	for _, s := range settings {
 		value, _ := s.Text() // nested sections have no text, and no command needs them
-		if slices.Contains(relativePathFlags, s.Key) && value != "" && !filepath.IsAbs(value) {
-			value = filepath.Join(filepath.Dir(c.path), value)
-		}
-		values[s.Key] = value
+		values[s.Key] = resolvePathSetting(c.path, s.Key, value)
 	}
 	return values, err
 }
 
 // dialAddress returns the address at which a listener can be reached from its own host.
 func dialAddress(listen string) string {
-	if host, port, err := net.SplitHostPort(listen); err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
+	host, port, err := net.SplitHostPort(listen)
+	if err != nil {
+		return listen
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
 		return net.JoinHostPort("127.0.0.1", port)
 	}
 	return listen
@@ -129,16 +154,18 @@ func dialAddress(listen string) string {
 // settingsDir returns the directory of --config or of the selected context. It returns "" if neither
 // selects the cluster.
 func settingsDir(fs *pflag.FlagSet) string {
-	file := fs.Lookup("config").Value.String()
-	context := fs.Lookup(ClusterFlag).Value.String()
-	switch dir, err := ClustersDir(); {
-	case OnCommandLine(fs, "zk"):
-	case file != "":
-		return filepath.Dir(file)
-	case context != "" && err == nil:
-		return filepath.Join(dir, context)
+	if OnCommandLine(fs, "zk") {
+		return ""
 	}
-	return ""
+	if file := fs.Lookup("config").Value.String(); file != "" {
+		return filepath.Dir(file)
+	}
+	context := fs.Lookup(ClusterFlag).Value.String()
+	dir, err := ClustersDir()
+	if err != nil || context == "" {
+		return ""
+	}
+	return filepath.Join(dir, context)
 }
 
 // ZKSecretName is the name of the ZooKeeper password file in a node's directory.
@@ -146,7 +173,8 @@ const ZKSecretName = "zk.secret"
 
 // IsNodeDir reports whether dir contains the configuration file of a node.
 func IsNodeDir(dir string) bool {
-	values, _ := (&nodeConfigFlag{path: filepath.Join(dir, SettingsName)}).readSettings()
+	config := nodeConfigFlag{path: filepath.Join(dir, SettingsName)}
+	values, _ := config.readSettings()
 	return values["id"] != ""
 }
 

@@ -72,7 +72,8 @@ type LoginFlags struct{ Login, PasscodeFile string }
 // AddFlags adds --login and --passcode-file.
 func (i *LoginFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&i.Login, "login", "", "`user` name, if the cluster requires authentication")
-	c.Flags().StringVar(&i.PasscodeFile, "passcode-file", "", "`file` containing the password of --login; /dev/stdin reads it from a pipe")
+	c.Flags().StringVar(&i.PasscodeFile, "passcode-file", "",
+		"`file` containing the password of --login; /dev/stdin reads it from a pipe")
 }
 
 // Passcode reads the password from --passcode-file. A login without a password file is a usage
@@ -110,7 +111,8 @@ func (o *OperatorFlags) LeaderOf(d Cluster) (*adminapi.Client, error) {
 	l, ok := d.Leader()
 	withheld := d.withheldCredentialsError()
 	if !ok {
-		return nil, Exit(ExitUnreachable, cmp.Or[error](withheld, DiagnosedError{fmt.Errorf("%s: see baton status", d.Outage())}))
+		outage := DiagnosedError{fmt.Errorf("%s: see baton status", d.Outage())}
+		return nil, Exit(ExitUnreachable, cmp.Or[error](withheld, outage))
 	}
 	if withheld != nil {
 		fmt.Fprintln(os.Stderr, "baton:", withheld)
@@ -147,9 +149,12 @@ func (o *OperatorFlags) DescribeOutage(ctx context.Context) string {
 	return d.Outage()
 }
 
+// LeaderFunc runs a command with an admin client for the leader.
+type LeaderFunc func(cmd *cobra.Command, admin *adminapi.Client, args []string) error
+
 // OnLeader returns a RunE function that finds the leader and passes its admin client to the
 // callback.
-func (o *OperatorFlags) OnLeader(do func(cmd *cobra.Command, admin *adminapi.Client, args []string) error) func(*cobra.Command, []string) error {
+func (o *OperatorFlags) OnLeader(do LeaderFunc) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		admin, err := o.Leader(cmd.Context())
 		if err != nil {

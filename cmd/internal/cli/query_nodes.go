@@ -37,33 +37,48 @@ func (d *Cluster) queryNodes(ctx context.Context, at Target, book AddressBook) e
 	for _, n := range queryEach(ctx, at, seeds, book, slowLinkTimeout) {
 		d.addNode(n)
 	}
-	if i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Err == nil }); i >= 0 {
-		s := d.Nodes[i].Status
-		book.ClusterID = cmp.Or(s.ClusterID, book.ClusterID)
-		book.Path = s.ZooKeeper.Path
+
+	firstResponding := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Err == nil })
+	if firstResponding >= 0 {
+		status := d.Nodes[firstResponding].Status
+		book.ClusterID = cmp.Or(status.ClusterID, book.ClusterID)
+		book.Path = status.ZooKeeper.Path
 	}
 	d.identifyEndpoints()
+	wantsPeers := at.FindPeers || !at.endpointsOnly()
+	d.queryReferredNodes(ctx, at, book, wantsPeers && !fromState)
+
+	err := d.accessError()
+	if fromState {
+		d.orderByMembers()
+		return err
+	}
+	err = cmp.Or(err, d.checkResponses())
+	foundPeers := err == nil && at.FindPeers
+	switch {
+	case !d.Snapshot.Connected:
+		d.Snapshot = d.deriveSnapshot()
+		d.WithoutZooKeeper = true
+	case foundPeers && d.reachesAllMembers():
+		d.orderByMembers()
+	default:
+		d.WithoutZooKeeper = true
+	}
+	return err
+}
+
+// queryReferredNodes adds the nodes that [Cluster.referredNodes] returns to d.Nodes.
+func (d *Cluster) queryReferredNodes(ctx context.Context, at Target, book AddressBook, withPeers bool) {
 	leader := d.linkedLeader()
-	referred := d.referredNodes(leader, !fromState && (at.FindPeers || !at.endpointsOnly()))
+	referred := d.referredNodes(leader, withPeers)
 	for _, n := range queryEach(ctx, at, referred, book, nodeTimeout) {
+		responded := n.Err == nil || errors.Is(n.Err, adminapi.ErrDenied)
+		isLeader := n.Member.Data.Node == leader.Member.Data.Node
 		// With --endpoints, the other published addresses may be unreachable by design.
-		if n.Err == nil || errors.Is(n.Err, adminapi.ErrDenied) || !at.endpointsOnly() || n.Member.Data.Node == leader.Member.Data.Node {
+		if responded || isLeader || !at.endpointsOnly() {
 			d.addNode(n)
 		}
 	}
-	err := d.accessError()
-	if !fromState {
-		err = cmp.Or(err, d.checkResponses())
-	}
-	switch {
-	case fromState, d.Snapshot.Connected && err == nil && at.FindPeers && d.reachesAllMembers():
-		d.orderByMembers()
-	case d.Snapshot.Connected:
-		d.WithoutZooKeeper = true
-	default:
-		d.WithoutZooKeeper, d.Snapshot = true, d.deriveSnapshot()
-	}
-	return err
 }
 
 // knownNodes returns a node for each endpoint and for each other address in the book. An endpoint is
@@ -151,7 +166,9 @@ func (n *Node) query(ctx context.Context, at Target, book AddressBook) {
 	switch {
 	case n.Member.Eid != "": // the election state has supplied the member record
 		if n.Err == nil && s.Node != m.Node {
-			n.Err = fmt.Errorf("%w: %s advertises %s, but that address belongs to %s: restart %s with a --listen-admin address that other machines can reach", ErrWrongNode, m.Node, m.Admin, s.Node, m.Node)
+			n.Err = fmt.Errorf(
+				"%w: %s advertises %s, but that address belongs to %s: restart %s with a --listen-admin address that other machines can reach",
+				ErrWrongNode, m.Node, m.Admin, s.Node, m.Node)
 		}
 		return
 	case errors.Is(n.Err, adminapi.ErrDenied):
@@ -190,15 +207,21 @@ func (n *Node) query(ctx context.Context, at Target, book AddressBook) {
 
 // addNode adds a node. Of two entries for the same node, it keeps the one that responds.
 func (d *Cluster) addNode(n Node) {
-	i := slices.IndexFunc(d.Nodes, func(o Node) bool {
-		return o.Member.Data.Node == n.Member.Data.Node && (o.Err != nil || o.Status.Incarnation == n.Status.Incarnation)
-	})
-	switch {
-	case i < 0:
-		d.Nodes = append(d.Nodes, n)
-	case d.Nodes[i].Err != nil && n.Err == nil:
-		d.Nodes[i] = n
+	for i, old := range d.Nodes {
+		if old.Member.Data.Node != n.Member.Data.Node {
+			continue
+		}
+		if old.Err != nil {
+			if n.Err == nil {
+				d.Nodes[i] = n
+			}
+			return
+		}
+		if old.Status.Incarnation == n.Status.Incarnation {
+			return
+		}
 	}
+	d.Nodes = append(d.Nodes, n)
 }
 
 // identifyEndpoints sets the ID of each endpoint that has not responded, if another node lists its
@@ -219,35 +242,54 @@ func (d Cluster) identifyEndpoints() {
 
 // linkedLeader returns the leader that a responding follower is connected to, or the zero value. The
 // election state does not list a leader that has lost its ZooKeeper session.
-func (d Cluster) linkedLeader() (l Node) {
+func (d Cluster) linkedLeader() Node {
 	for _, n := range d.Nodes {
-		if link := n.Status.Link; n.Err == nil && link != nil && link.Connected && link.Admin != "" {
-			l.Member.Data = group.MemberData{Node: link.Leader, Admin: link.Admin, Clients: link.Stomp}
-			break
+		link := n.Status.Link
+		if n.Err != nil || link == nil {
+			continue
+		}
+		if link.Connected && link.Admin != "" {
+			data := group.MemberData{Node: link.Leader, Admin: link.Admin, Clients: link.Stomp}
+			return Node{Member: group.Member{Data: data}}
 		}
 	}
-	return l
+	return Node{}
 }
 
 // referredNodes returns the leader and, optionally, the peers of the responding nodes. It omits the
 // nodes that have been queried.
-func (d Cluster) referredNodes(leader Node, peers bool) (list []Node) {
-	add := func(n Node) {
-		if n.Member.Data.Admin != "" && !slices.ContainsFunc(slices.Concat(d.Nodes, list), func(o Node) bool {
-			return o.Member.Data.Admin == n.Member.Data.Admin || o.Member.Data.Node == n.Member.Data.Node && o.Err == nil
-		}) {
-			list = append(list, n)
-		}
-	}
-	add(leader)
-	for _, n := range d.Nodes {
-		for _, peer := range n.Status.Peers {
-			if peers {
-				add(nodeAt(peer.Node, peer.Admin))
+func (d Cluster) referredNodes(leader Node, withPeers bool) []Node {
+	candidates := []Node{leader}
+	if withPeers {
+		for _, n := range d.Nodes {
+			for _, peer := range n.Status.Peers {
+				candidates = append(candidates, nodeAt(peer.Node, peer.Admin))
 			}
 		}
 	}
-	return list
+
+	var referred []Node
+	for _, n := range candidates {
+		m := n.Member.Data
+		if m.Admin == "" || coversMember(d.Nodes, m) || coversMember(referred, m) {
+			continue
+		}
+		referred = append(referred, n)
+	}
+	return referred
+}
+
+// coversMember reports whether one of the nodes has the admin address of m, or has its ID and no error.
+func coversMember(nodes []Node, m group.MemberData) bool {
+	for _, n := range nodes {
+		if n.Member.Data.Admin == m.Admin {
+			return true
+		}
+		if n.Member.Data.Node == m.Node && n.Err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // accessError returns an error if no node responded and at least one denied access.
@@ -271,12 +313,15 @@ func (d Cluster) checkResponses() error {
 	}
 	clusterID := ""
 	for _, n := range d.Nodes {
-		if id := n.Status.ClusterID; id != "" && n.Status.Leader != "" {
-			if clusterID != "" && id != clusterID {
-				return UsageError("the node addresses belong to different clusters (%s and %s): list the nodes of one cluster with --endpoints", clusterID, id)
-			}
-			clusterID = id
+		id := n.Status.ClusterID
+		if id == "" || n.Status.Leader == "" {
+			continue
 		}
+		if clusterID != "" && id != clusterID {
+			return UsageError("the node addresses belong to different clusters (%s and %s): list the nodes of one cluster with --endpoints",
+				clusterID, id)
+		}
+		clusterID = id
 	}
 	return nil
 }
@@ -292,14 +337,19 @@ func (d Cluster) describeErrors() string {
 // reachesAllMembers reports whether the responding nodes are exactly the running members, as far as
 // the leader knows.
 func (d Cluster) reachesAllMembers() bool {
-	l, leads := d.Leader()
-	if leads && len(l.Status.Quorum.Missing) == 0 && len(d.RespondingAddresses()) < len(d.Nodes) {
+	leader, hasLeader := d.Leader()
+	noMemberMissing := hasLeader && len(leader.Status.Quorum.Missing) == 0
+	if noMemberMissing && len(d.RespondingAddresses()) < len(d.Nodes) {
 		return false // the unreachable endpoint is not a member that is down, and must remain visible
 	}
-	return !slices.ContainsFunc(l.Status.Followers, func(f adminapi.Follower) bool {
-		n, ok := d.Node(f.Node)
-		return f.Connected && (!ok || n.Err != nil)
-	})
+	for _, f := range leader.Status.Followers {
+		n, found := d.Node(f.Node)
+		responds := found && n.Err == nil
+		if f.Connected && !responds {
+			return false
+		}
+	}
+	return true
 }
 
 // orderByMembers makes d.Nodes list the members in the election state, followed by the other known
@@ -308,7 +358,8 @@ func (d *Cluster) orderByMembers() {
 	var ordered []Node
 	for _, m := range d.Snapshot.Members {
 		n, ok := d.Node(m.Data.Node)
-		if i := slices.IndexFunc(d.Nodes, func(o Node) bool { return o.Member.Eid == m.Eid && o.Member.Data.Node == m.Data.Node }); i >= 0 {
+		sameProcess := func(o Node) bool { return o.Member.Eid == m.Eid && o.Member.Data.Node == m.Data.Node }
+		if i := slices.IndexFunc(d.Nodes, sameProcess); i >= 0 {
 			n = d.Nodes[i] // two processes may have the same node ID
 		}
 		if ok && n.Err == nil {
@@ -321,7 +372,9 @@ func (d *Cluster) orderByMembers() {
 	}
 	for _, n := range d.Nodes {
 		m := n.Member.Data
-		if m.Node != m.Admin && !slices.ContainsFunc(ordered, func(o Node) bool { return o.Member.Data.Node == m.Node }) {
+		hasID := m.Node != m.Admin
+		listed := slices.ContainsFunc(ordered, func(o Node) bool { return o.Member.Data.Node == m.Node })
+		if hasID && !listed {
 			n.Member = group.Member{Data: m}
 			ordered = append(ordered, n)
 		}

@@ -29,14 +29,25 @@ func BindSettings(c *cobra.Command) {
 		if f := cmd.Flags().Lookup(ClusterFlag); f != nil {
 			_ = f.Value.Set(context) // other flags can override BATON_CLUSTER; a string flag accepts any value
 		}
-		err = run(cmd, args)
-		if err != nil && context != "" && usesEndpoints(cmd.Flags()) && !isFromContext(cmd.Flags(), "endpoints") && !OnCommandLine(cmd.Flags(), ClusterFlag) {
-			if e, ok := errors.AsType[ExitError](err); ok && e.Code == ExitUnreachable || errors.Is(err, adminapi.ErrDenied) {
-				return fmt.Errorf("%w (the credentials came from the context %q; --cluster= omits them)", err, context)
-			}
+		if err := run(cmd, args); err != nil {
+			return explainContextCredentials(cmd.Flags(), context, err)
 		}
+		return nil
+	}
+}
+
+// explainContextCredentials adds a hint to a connection or access error if the user has named the
+// endpoints, and the credentials came from a context that is not on the command line.
+func explainContextCredentials(fs *pflag.FlagSet, context string, err error) error {
+	implicitContext := context != "" && !OnCommandLine(fs, ClusterFlag)
+	ownEndpoints := usesEndpoints(fs) && !isFromContext(fs, "endpoints")
+	if !implicitContext || !ownEndpoints {
 		return err
 	}
+	if hasExitCode(err, ExitUnreachable) || errors.Is(err, adminapi.ErrDenied) {
+		return fmt.Errorf("%w (the credentials came from the context %q; --cluster= omits them)", err, context)
+	}
+	return err
 }
 
 // configure applies the environment, --config and the selected context to the flags of cmd. It
@@ -111,9 +122,14 @@ func applySettings(fs *pflag.FlagSet) error {
 	fs.Visit(func(f *pflag.Flag) { given[f.Name] = true })
 	var flags []*pflag.Flag
 	fs.VisitAll(func(f *pflag.Flag) { flags = append(flags, f) })
+
 	for _, f := range flags {
+		_, commandLineOnly := f.Annotations[CommandLineOnly]
+		if commandLineOnly || given[f.Name] || f.Name == "help" {
+			continue
+		}
 		value, ok := os.LookupEnv(EnvName(f.Name))
-		if _, excluded := f.Annotations[CommandLineOnly]; excluded || !ok || given[f.Name] || f.Name == "help" {
+		if !ok {
 			continue
 		}
 		given[f.Name] = true
@@ -122,12 +138,25 @@ func applySettings(fs *pflag.FlagSet) error {
 			return fmt.Errorf("environment variable %s is %q: %w", EnvName(f.Name), value, err)
 		}
 	}
-	if f := fs.Lookup("config"); f != nil && f.Value.String() != "" {
-		if file, ok := f.Value.(*ConfigFile); ok {
-			return file.load(fs, given)
-		}
+
+	config := fs.Lookup("config")
+	if config == nil || config.Value.String() == "" {
+		return nil
+	}
+	if file, ok := config.Value.(*ConfigFile); ok {
+		return file.load(fs, given)
 	}
 	return nil
+}
+
+// resolvePathSetting returns the value of a key in a configuration file. If the value is a relative
+// path, it is resolved against the directory of that file.
+func resolvePathSetting(file, key, value string) string {
+	isPath := slices.Contains(relativePathFlags, key) && value != ""
+	if isPath && !filepath.IsAbs(value) {
+		return filepath.Join(filepath.Dir(file), value)
+	}
+	return value
 }
 
 // ApplyConfigFile sets the flags from the file of --config, and ignores the environment. The flag
@@ -204,9 +233,7 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 		if given[s.Key] {
 			continue
 		}
-		if slices.Contains(relativePathFlags, s.Key) && value != "" && !filepath.IsAbs(value) {
-			value = filepath.Join(filepath.Dir(c.path), value)
-		}
+		value = resolvePathSetting(c.path, s.Key, value)
 		if err := fs.Set(s.Key, value); err != nil {
 			return strictyaml.Errorf(s.Line, "%w", err)
 		}

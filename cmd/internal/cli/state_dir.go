@@ -86,10 +86,15 @@ func (d stateDir) checkAccess() error {
 		return nil
 	}
 	info, err := os.Lstat(d.path)
-	if err == nil && (!info.IsDir() || info.Mode().Perm()&0o077 != 0 || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid()) {
+	if err != nil {
+		return err
+	}
+	ownerOnly := info.Mode().Perm()&0o077 == 0
+	owner := int(info.Sys().(*syscall.Stat_t).Uid)
+	if !info.IsDir() || !ownerOnly || owner != os.Geteuid() {
 		return errors.New(d.path + " is not a private directory of this user")
 	}
-	return err
+	return nil
 }
 
 // MatchFiles returns the paths in dir that match a pattern of [filepath.Match], in sorted order.

@@ -38,33 +38,48 @@ func NewFittedTable(to io.Writer, width int, optional ...string) *textfmt.Table 
 // columns, then drops optional columns, and then shortens the first column. The first row holds the
 // headings. optional lists the headings of the columns that may be dropped, least important first.
 func fitColumns(rows [][]string, width int, optional []string) [][]string {
-	widths, all := measureColumns(rows)
-	tooWide := func(nameWidth int) bool { return width > 0 && all-widths[0]+min(widths[0], nameWidth) > width }
-	drop := func(i int) {
-		for n, row := range rows {
-			if i < len(row) {
-				rows[n] = append(row[:i:i], row[i+1:]...)
-			}
-		}
-		widths, all = measureColumns(rows)
+	if width <= 0 {
+		return rows
 	}
+	widths, total := measureColumns(rows)
+	// tooWide reports whether the table exceeds the width even if the first column is cut to nameWidth.
+	tooWide := func(nameWidth int) bool {
+		otherColumns := total - widths[0]
+		return otherColumns+min(widths[0], nameWidth) > width
+	}
+	drop := func(column int) {
+		deleteColumn(rows, column)
+		widths, total = measureColumns(rows)
+	}
+
 	for i := len(widths) - 2; i > 0 && tooWide(width/2); i-- {
 		if isZeroColumn(rows, i) {
 			drop(i)
 		}
 	}
 	for _, heading := range optional {
-		if i := slices.Index(rows[0], heading); i > 0 && tooWide(max(width/4, minNameWidth)) {
+		i := slices.Index(rows[0], heading)
+		if i > 0 && tooWide(max(width/4, minNameWidth)) {
 			drop(i)
 		}
 	}
-	if over := all - width; width > 0 && over > 0 {
-		nameWidth := max(min(minNameWidth, widths[0]), widths[0]-over)
+	if excess := total - width; excess > 0 {
+		narrowest := min(minNameWidth, widths[0])
+		nameWidth := max(narrowest, widths[0]-excess)
 		for _, row := range rows {
 			row[0] = component.CutMiddle(row[0], nameWidth, "…")
 		}
 	}
 	return rows
+}
+
+// deleteColumn replaces each row that has column i with a copy that lacks it.
+func deleteColumn(rows [][]string, i int) {
+	for n, row := range rows {
+		if i < len(row) {
+			rows[n] = slices.Concat(row[:i], row[i+1:])
+		}
+	}
 }
 
 // measureColumns returns the width of each column and of the whole table.

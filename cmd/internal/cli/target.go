@@ -131,8 +131,10 @@ func AddClusterFlags(c *cobra.Command, p *Target) {
 	addClusterFlag(c)
 	p.command = c
 	p.fallbackNotice = new(sync.Once)
-	c.Flags().Var(&p.config, "config", "configuration `file` of a node on this host; supplies the cluster's address and the node's credentials")
-	c.Flags().Var((*endpointList)(&p.Endpoints), "endpoints", "admin `addresses` of nodes as host:port,...; used instead of ZooKeeper")
+	c.Flags().Var(&p.config, "config",
+		"configuration `file` of a node on this host; supplies the cluster's address and the node's credentials")
+	c.Flags().Var((*endpointList)(&p.Endpoints), "endpoints",
+		"admin `addresses` of nodes as host:port,...; used instead of ZooKeeper")
 }
 
 // Locate selects the local demo if no flag names a cluster. Otherwise it prepares the HTTP client
@@ -146,11 +148,13 @@ func (p *Target) Locate(cmd *cobra.Command) error {
 		return err
 	}
 	for _, name := range []string{"zk-path", "zk-tls", "zk-password-file", "ca", "cert"} {
-		if OnCommandLine(cmd.Flags(), name) && (name != "zk-path" || p.Path != at.Path) {
+		matchesDemo := name == "zk-path" && p.Path == at.Path
+		if OnCommandLine(cmd.Flags(), name) && !matchesDemo {
 			return UsageError("--%s does not apply to the running demo: name the cluster with --zk or --endpoints", name)
 		}
 	}
-	p.Servers, p.Path = at.ZooKeeper, at.Path
+	p.Servers = at.ZooKeeper
+	p.Path = at.Path
 	return nil
 }
 
@@ -222,8 +226,9 @@ type zkFlag struct{ cfg *cluster.Config }
 
 // AddLaunchZKFlag adds --zk to a command that launches a local cluster. See also [IgnoreClusterEnv].
 func AddLaunchZKFlag(fs *pflag.FlagSet, cfg *cluster.Config) {
-	fs.Var(zkFlag{cfg}, "zk", "ZooKeeper `servers` as host:port,..., or \"ensemble\" to start three local servers from Debian's packages (\"ensemble:1\" starts one); "+
-		"the default is an embedded server, and BATON_ZK is not used")
+	fs.Var(zkFlag{cfg}, "zk",
+		"ZooKeeper `servers` as host:port,..., or \"ensemble\" to start three local servers from Debian's packages (\"ensemble:1\" starts one); "+
+			"the default is an embedded server, and BATON_ZK is not used")
 }
 
 func (f zkFlag) String() string {

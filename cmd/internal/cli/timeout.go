@@ -35,8 +35,9 @@ func (e DiagnosedError) Unwrap() error { return e.Err }
 // timeout error gets the code [ExitUnreachable]. The optional `diagnose` callback adds a likely
 // cause to that error, unless the error wraps a [DiagnosedError].
 func AddTimeoutFlag(c *cobra.Command, byDefault time.Duration, diagnose func(context.Context) string) {
-	limit, run := &timeLimit{cancel: func() {}}, c.RunE
+	limit := &timeLimit{cancel: func() {}}
 	c.Flags().DurationVar(&limit.duration, "timeout", max(byDefault, 0), "time limit for the command; 0 means no limit")
+	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if limit.duration < 0 {
 			return UsageError("--timeout cannot be negative")
@@ -45,18 +46,28 @@ func AddTimeoutFlag(c *cobra.Command, byDefault time.Duration, diagnose func(con
 		cmd.SetContext(limit.parent)
 		restartTimeout(cmd)
 		defer func() { limit.cancel() }()
+
 		err := run(cmd, args)
-		if err == nil || err.Error() == "" || !errors.Is(cmd.Context().Err(), context.DeadlineExceeded) {
+		if err == nil || err.Error() == "" {
 			return err
 		}
-		err = fmt.Errorf("timed out after %v: %w", limit.duration, err)
-		if _, diagnosed := errors.AsType[DiagnosedError](err); diagnose != nil && !diagnosed {
-			if cause := diagnose(limit.parent); cause != "" {
-				err = fmt.Errorf("%w; %s", err, cause)
-			}
+		if errors.Is(cmd.Context().Err(), context.DeadlineExceeded) {
+			return limit.timeoutError(err, diagnose)
 		}
-		return Exit(ExitUnreachable, err)
+		return err
 	}
+}
+
+// timeoutError returns the error of a command that has failed with err after its time limit.
+func (l *timeLimit) timeoutError(err error, diagnose func(context.Context) string) error {
+	err = fmt.Errorf("timed out after %v: %w", l.duration, err)
+	_, diagnosed := errors.AsType[DiagnosedError](err)
+	if diagnose != nil && !diagnosed {
+		if cause := diagnose(l.parent); cause != "" {
+			err = fmt.Errorf("%w; %s", err, cause)
+		}
+	}
+	return Exit(ExitUnreachable, err)
 }
 
 // restartTimeout gives the command a new context with the full --timeout.

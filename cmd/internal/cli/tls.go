@@ -16,7 +16,8 @@ type TLSFlags struct{ CA, Cert string }
 // AddFlags adds --ca and --cert.
 func (t *TLSFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&t.CA, "ca", "", "CA certificate `file`; enables TLS and verifies the nodes")
-	c.Flags().StringVar(&t.Cert, "cert", "", "client certificate `file` for mutual TLS; the key has the same name with the extension .key")
+	c.Flags().StringVar(&t.Cert, "cert", "",
+		"client certificate `file` for mutual TLS; the key has the same name with the extension .key")
 }
 
 // Keys loads the certificate files. It returns nil if neither --ca nor --cert is set.
@@ -56,10 +57,14 @@ func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 // CheckIdentity returns a usage error if --cert contains no Baton identity. Call it if the
 // certificate is the only credential.
 func (t *TLSFlags) CheckIdentity() error {
-	if k, _ := t.Keys(); k != nil && t.Cert != "" { // the callers of Keys report its errors
-		if _, named := k.Name(); !named {
-			return UsageError("%s does not identify a user: request a certificate with subjectAltName=URI:baton://CLUSTER/user/NAME, or use --login", t.Cert)
-		}
+	keys, _ := t.Keys() // the callers of Keys report its errors
+	if keys == nil || t.Cert == "" {
+		return nil
+	}
+	if _, named := keys.Name(); !named {
+		return UsageError(
+			"%s does not identify a user: request a certificate with subjectAltName=URI:baton://CLUSTER/user/NAME, or use --login",
+			t.Cert)
 	}
 	return nil
 }
@@ -71,10 +76,13 @@ func OmitUnacceptedCert(c *tls.Config) *tls.Config {
 	load := c.GetClientCertificate
 	c.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		cert, err := load(request)
-		if err == nil && len(cert.Certificate) > 0 && request.SupportsCertificate(cert) != nil {
+		if err != nil || len(cert.Certificate) == 0 {
+			return cert, err
+		}
+		if err := request.SupportsCertificate(cert); err != nil {
 			return new(tls.Certificate), nil
 		}
-		return cert, err
+		return cert, nil
 	}
 	return c
 }

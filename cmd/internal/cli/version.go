@@ -66,9 +66,11 @@ func VersionCommand() *cobra.Command {
 				"os":         runtime.GOOS,
 				"arch":       runtime.GOARCH,
 			}
-			return Printf(cmd, result, "baton %s\ncommit %s\n%s %s/%s\n", b.version, b.commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			return Printf(cmd, result, "baton %s\ncommit %s\n%s %s/%s\n",
+				b.version, b.commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 		},
 	}
-	c.Flags().BoolVar(&onlyImage, "image-name", false, "print only the name of the container image that baton deploy uses by default")
+	c.Flags().BoolVar(&onlyImage, "image-name", false,
+		"print only the name of the container image that baton deploy uses by default")
 	return AddOutputFlag(c)
 }

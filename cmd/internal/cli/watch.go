@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -76,22 +75,36 @@ func drawFrame(cmd *cobra.Command, run func() error) error {
 		defer cmd.SetErr(errOut)
 		fmt.Fprintln(f, time.Now().Format(time.TimeOnly))
 	}
+
 	err := run()
-	if e, ok := errors.AsType[ExitError](err); ok && e.Code == ExitUsage || withoutTimeout(cmd).Err() != nil {
+	interrupted := withoutTimeout(cmd).Err() != nil
+	if interrupted || hasExitCode(err, ExitUsage) {
 		return err
 	}
 	if err != nil && err.Error() != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%v; retrying\n", err)
 	}
+
 	text := f.String()
 	if !WantsJSON(cmd) {
 		text = escape.Lines(text)
-	}
-	if _, height := TerminalSize(out); height > 1 && !WantsJSON(cmd) {
-		const home, clearLine, clearRest = "\x1b[H", "\x1b[K\n", "\x1b[J"
-		lines := strings.Split(text, "\n")
-		text = home + strings.Join(lines[:min(len(lines)-1, height-1)], clearLine) + clearLine + clearRest
+		if _, height := TerminalSize(out); height > 1 {
+			text = replaceScreen(text, height)
+		}
 	}
 	_, err = io.WriteString(out, text)
 	return err
+}
+
+// replaceScreen returns the terminal output that replaces the screen with the complete lines of text.
+// It omits the lines that would make a screen of the given height scroll.
+func replaceScreen(text string, height int) string {
+	const (
+		home      = "\x1b[H"
+		clearLine = "\x1b[K\n"
+		clearRest = "\x1b[J"
+	)
+	lines := strings.Split(text, "\n")
+	visible := lines[:min(len(lines)-1, height-1)]
+	return home + strings.Join(visible, clearLine) + clearLine + clearRest
 }

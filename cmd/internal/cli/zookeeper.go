@@ -133,15 +133,14 @@ func readZooKeeper(ctx context.Context, at Target) (snap group.Snapshot, publish
 	for {
 		select {
 		case s := <-o.Updates():
+			empty := s.Cluster == nil && len(s.Members) == 0
 			switch {
-			case s.Connected && s.Cluster == nil && len(s.Members) == 0 && s.Err == nil:
+			case s.Connected && s.Err == nil && empty:
 				return s, nil, noClusterError(at)
 			case errors.Is(s.Err, zkclient.ErrAuth):
 				published, _ = group.ReadEndpoints(ctx, group.Config{Client: zk, Path: at.Path}) // the denial is the error to report
 				return s, published, ZKAuthError(at)
-			case errors.Is(s.Err, group.ErrVersion):
-				return s, nil, s.Err
-			case s.Connected:
+			case s.Connected, errors.Is(s.Err, group.ErrVersion):
 				return s, nil, s.Err
 			}
 		case <-ctx.Done():

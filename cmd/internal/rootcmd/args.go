@@ -16,12 +16,18 @@ func checkArgs(cmd *cobra.Command, args []string) error {
 		return unknownCommand(cmd, args[0])
 	}
 	names := strings.Fields(cmd.Use)[1:]
-	switch {
-	case len(args) > len(names) && !strings.Contains(cmd.Use, "..."):
+	repeatable := strings.Contains(cmd.Use, "...")
+	if len(args) > len(names) && !repeatable {
 		return cli.UsageError("unexpected argument %q (see: %s --help)", args[len(names)], cmd.CommandPath())
-	case len(args) < len(names) && !strings.HasPrefix(names[len(args)], "["):
-		return cli.UsageError("%s is missing, as in: %s", strings.TrimSuffix(names[len(args)], "..."), firstExample(cmd))
-	case slices.Contains(args, ""):
+	}
+	if len(args) < len(names) {
+		missing := names[len(args)]
+		optional := strings.HasPrefix(missing, "[")
+		if !optional {
+			return cli.UsageError("%s is missing, as in: %s", strings.TrimSuffix(missing, "..."), firstExample(cmd))
+		}
+	}
+	if slices.Contains(args, "") {
 		return cli.UsageError("an argument is empty (see: %s --help)", cmd.CommandPath())
 	}
 	return nil

@@ -95,7 +95,8 @@ func TestCredentialsAndRoles(t *testing.T) {
 	batontest.Long(t, "runs every command with every credential")
 	reference, err := os.ReadFile("../../baton/docs/reference/http-api.md") // TestReferenceIsCurrent ensures that it lists all routes
 	require.NoError(t, err)
-	routes := regexp.MustCompile("(?m)^\\| `([A-Z]+) (/\\S*)` \\| `?(none|view|operate|admin)`? \\|").FindAllStringSubmatch(string(reference), -1)
+	routeRow := regexp.MustCompile("(?m)^\\| `([A-Z]+) (/\\S*)` \\| `?(none|view|operate|admin)`? \\|")
+	routes := routeRow.FindAllStringSubmatch(string(reference), -1)
 	require.Greater(t, len(routes), 40)
 	requireAllCommandsListed(t, NewTree())
 

@@ -117,7 +117,8 @@ func TestNodeConfigSelectsTheClusterAndTheToken(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "node.yaml")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "admin"), []byte("s3cret"), 0o600))
-	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "id: n1\nzk: %s\nlisten-admin: %q\nadmin-token-file: admin\ntoken-file: replication\ndestinations:\n  - match: /queue/a\n",
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil,
+		"id: n1\nzk: %s\nlisten-admin: %q\nadmin-token-file: admin\ntoken-file: replication\ndestinations:\n  - match: /queue/a\n",
 		deadZooKeeper, strings.TrimPrefix(leader.address, "127.0.0.1")), 0o600))
 	t.Setenv("BATON_ENDPOINTS", "127.0.0.1:2")
 	expect(t, "queue list --config "+file, cli.ExitOK, "orders")

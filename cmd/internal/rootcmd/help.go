@@ -87,34 +87,26 @@ func writeCommands(w io.Writer, c *cobra.Command, title, groupID string) {
 // it lists all global flags.
 func writeFlags(w io.Writer, c *cobra.Command) {
 	if !c.HasParent() {
-		all := &cobra.Command{RunE: c.RunE}
-		cli.AddConfirmFlags(all)
-		new(cli.OperatorFlags).AddFlags(all)
-		all.Flags().Lookup("dry-run").Hidden = true
-		all.Flag("timeout").DefValue = ""
-		all.Flag("timeout").Usage += " (the default depends on the command)"
-		all.Flags().AddFlagSet(c.Flags())
-		c = all
+		c = withGlobalFlags(c)
 	}
 	var titles []string
 	sections := map[string][]*pflag.Flag{}
 	c.Flags().AddFlagSet(c.InheritedFlags())
 	c.Flags().SortFlags = false
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		title := cmp.Or(cli.SectionOf(f), "Flags")
-		if _, local := f.Annotations[cli.CommandLineOnly]; title == "Flags" && !local && slices.Contains(globalFlags, f.Name) {
-			title = globalTitle
+		if f.Hidden {
+			return
 		}
-		if !f.Hidden {
-			if sections[title] == nil && title != globalTitle {
-				titles = append(titles, title)
-			}
-			sections[title] = append(sections[title], f)
+		title := sectionTitle(f)
+		if sections[title] == nil && title != globalTitle {
+			titles = append(titles, title)
 		}
+		sections[title] = append(sections[title], f)
 	})
 	slices.SortFunc(sections[globalTitle], func(a, b *pflag.Flag) int {
 		return slices.Index(globalFlags, a.Name) - slices.Index(globalFlags, b.Name)
 	})
+
 	for _, title := range append(titles, globalTitle) {
 		fmt.Fprintf(w, "\n%s:\n", title)
 		for _, f := range sections[title] {
@@ -122,6 +114,30 @@ func writeFlags(w io.Writer, c *cobra.Command) {
 			writeRow(w, name, flagColumn, usage)
 		}
 	}
+}
+
+// withGlobalFlags returns a command that has all global flags and the flags of root. It is used only
+// for the help.
+func withGlobalFlags(root *cobra.Command) *cobra.Command {
+	all := &cobra.Command{RunE: root.RunE}
+	cli.AddConfirmFlags(all)
+	new(cli.OperatorFlags).AddFlags(all)
+	all.Flags().Lookup("dry-run").Hidden = true
+	all.Flag("timeout").DefValue = ""
+	all.Flag("timeout").Usage += " (the default depends on the command)"
+	all.Flags().AddFlagSet(root.Flags())
+	return all
+}
+
+// sectionTitle returns the title of the help section that lists f.
+func sectionTitle(f *pflag.Flag) string {
+	title := cmp.Or(cli.SectionOf(f), "Flags")
+	_, local := f.Annotations[cli.CommandLineOnly]
+	isGlobal := !local && slices.Contains(globalFlags, f.Name)
+	if title == "Flags" && isGlobal {
+		return globalTitle
+	}
+	return title
 }
 
 // describeFlag returns a flag's syntax and description for the help. A back-quoted word in the
@@ -132,14 +148,18 @@ func describeFlag(f *pflag.Flag) (name, usage string) {
 		name = "  -" + f.Shorthand + ", --" + f.Name
 	}
 	value, usage := pflag.UnquoteUsage(f)
-	if f.NoOptDefVal == "" {
+	if takesValue(f) {
 		name += " " + value
 	}
+
+	unlimitedTimeout := f.Name == "timeout" && f.DefValue == "0s"
+	zeroDefault := slices.Contains([]string{"", "0", "0s", "0B", "false", "[]"}, f.DefValue)
 	switch {
-	case f.Name == "timeout" && f.DefValue == "0s" && !strings.Contains(usage, "(default"):
+	case unlimitedTimeout && !strings.Contains(usage, "(default"):
 		usage += " (default 0)"
-	case !slices.Contains([]string{"", "0", "0s", "0B", "false", "[]"}, f.DefValue):
-		usage += " (default " + trailingZeroUnits.ReplaceAllString(strings.Trim(f.DefValue, "[]"), "$1") + ")"
+	case !zeroDefault:
+		defaultValue := strings.Trim(f.DefValue, "[]")
+		usage += " (default " + trailingZeroUnits.ReplaceAllString(defaultValue, "$1") + ")"
 	}
 	return name, usage
 }

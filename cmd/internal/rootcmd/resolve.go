@@ -12,17 +12,29 @@ import (
 // start with the command's name. Cobra reports any errors later.
 func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 	cmd, args := findTarget(root, args)
+	return cmd, append(strings.Fields(pathOf(cmd)), rewriteArgs(cmd, args)...)
+}
+
+// rewriteArgs removes the flags that would make cobra report a misleading error for cmd.
+func rewriteArgs(cmd *cobra.Command, args []string) []string {
 	words := positionalArgs(cmd, args)
-	switch {
-	case len(words) > 0 && strings.HasPrefix(words[0], cobra.ShellCompRequestCmd): // pass shell completion requests to cobra unchanged
-	case cmd.HasSubCommands() && len(words) > 0: // drop the flags, so that the error is about the unknown command
-		args = append(words[:1], filterFlags(cmd, args, isOutputFlag)...)
-	case cmd.HasSubCommands() && cmd.HasParent(), cmd.Name() == "help", wantsHelp(cmd, args):
-		args = append(filterFlags(cmd, args, func(f *pflag.Flag) bool {
-			return f == nil || cmd.Flags().Lookup(f.Name) != nil
-		}), words...)
+	if len(words) > 0 && strings.HasPrefix(words[0], cobra.ShellCompRequestCmd) {
+		return args // pass shell completion requests to cobra unchanged
 	}
-	return cmd, append(strings.Fields(pathOf(cmd)), args...)
+	if len(words) > 0 && cmd.HasSubCommands() {
+		// Drop the flags, so that the error is about the unknown command.
+		return append(words[:1], filterFlags(cmd, args, isOutputFlag)...)
+	}
+
+	isGroup := cmd.HasSubCommands() && cmd.HasParent()
+	if isGroup || cmd.Name() == "help" || wantsHelp(cmd, args) {
+		// Drop the flags of other commands.
+		flags := filterFlags(cmd, args, func(f *pflag.Flag) bool {
+			return f == nil || cmd.Flags().Lookup(f.Name) != nil
+		})
+		return append(flags, words...)
+	}
+	return args
 }
 
 // findTarget looks up the command that the arguments name. It also returns the remaining arguments.
@@ -93,29 +105,49 @@ func wantsHelp(scope *cobra.Command, args []string) bool {
 // It searches the given command and its subcommands first, and returns nil if no command defines
 // the flag. "--" consumes all arguments.
 func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, n int) {
-	arg, inline := args[0], false
-	find := func(lookup func(*pflag.FlagSet, string) *pflag.Flag, name string) *pflag.Flag {
-		if f := findFlag(scope, lookup, name); f != nil {
-			return f
-		}
-		return findFlag(scope.Root(), lookup, name)
-	}
-	switch {
-	case arg == "--":
+	arg := args[0]
+	if arg == "--" {
 		return nil, len(args)
-	case strings.HasPrefix(arg, "--"):
-		arg, _, inline = strings.Cut(arg[2:], "=")
-		f = find((*pflag.FlagSet).Lookup, arg)
-	case strings.HasPrefix(arg, "-"): // short flags can be combined, as in -wo json
-		for i := 1; i < len(arg) && arg[i] != '=' && (i == 1 || f != nil && f.NoOptDefVal != ""); i++ {
-			f = find((*pflag.FlagSet).ShorthandLookup, arg[i:i+1])
-			inline = i+1 < len(arg)
-		}
 	}
-	if f != nil && f.NoOptDefVal == "" && !inline && len(args) > 1 {
+
+	var inlineValue bool
+	if long, ok := strings.CutPrefix(arg, "--"); ok {
+		var name string
+		name, _, inlineValue = strings.Cut(long, "=")
+		f = findNearestFlag(scope, (*pflag.FlagSet).Lookup, name)
+	} else if letters, ok := strings.CutPrefix(arg, "-"); ok {
+		f, inlineValue = parseShortFlags(scope, letters)
+	}
+
+	needsValue := f != nil && takesValue(f) && !inlineValue
+	if needsValue && len(args) > 1 {
 		return f, 2
 	}
 	return f, 1
+}
+
+// parseShortFlags returns the last of the combined short flags in letters, such as the "wo" of
+// "-wo json". It returns nil if a flag is unknown. The remaining letters are the flag's inline value.
+func parseShortFlags(scope *cobra.Command, letters string) (f *pflag.Flag, inlineValue bool) {
+	for letters != "" && letters[0] != '=' {
+		f = findNearestFlag(scope, (*pflag.FlagSet).ShorthandLookup, letters[:1])
+		letters = letters[1:]
+		if f == nil || takesValue(f) {
+			break
+		}
+	}
+	return f, letters != ""
+}
+
+// takesValue reports whether f requires a value. A boolean flag does not.
+func takesValue(f *pflag.Flag) bool { return f.NoOptDefVal == "" }
+
+// findNearestFlag searches scope and its subcommands for a flag, and then all other commands.
+func findNearestFlag(scope *cobra.Command, lookup func(*pflag.FlagSet, string) *pflag.Flag, name string) *pflag.Flag {
+	if f := findFlag(scope, lookup, name); f != nil {
+		return f
+	}
+	return findFlag(scope.Root(), lookup, name)
 }
 
 // findFlag searches a command and its subcommands with the lookup function, and returns the first

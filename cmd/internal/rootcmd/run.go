@@ -44,10 +44,12 @@ func execute(ctx context.Context, root *cobra.Command, args []string) int {
 	if e, ok := errors.AsType[cli.ExitError](err); ok {
 		code = e.Code
 	}
-	if ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))) {
+	canceled := errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))
+	if canceled && ctx.Err() != nil {
 		code = cli.ExitInterrupted
 	}
-	if code == cli.ExitUsage && !cli.WantsJSON(cmd) { // parse --output again, because parsing may have stopped at an invalid flag
+	if code == cli.ExitUsage && !cli.WantsJSON(cmd) {
+		// Parse --output again, because parsing may have stopped at an invalid flag.
 		_ = cmd.Flags().Parse(filterFlags(cmd, args, isOutputFlag))
 	}
 	if text := err.Error(); text != "" {

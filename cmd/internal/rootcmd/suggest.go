@@ -127,13 +127,23 @@ func isTypo(typed, name string) bool {
 	if len(typed) >= 3 && strings.HasPrefix(name, typed) {
 		return true
 	}
-	for typed != "" && name != "" && typed[0] == name[0] {
-		typed, name = typed[1:], name[1:]
+	a, b := trimCommonEnds(typed, name)
+	if len(a) == 2 && len(b) == 2 {
+		swapped := a[0] == b[1] && a[1] == b[0]
+		return swapped
 	}
-	for typed != "" && name != "" && typed[len(typed)-1] == name[len(name)-1] {
-		typed = typed[:len(typed)-1]
-		name = name[:len(name)-1]
+	return len(a) <= 1 && len(b) <= 1
+}
+
+// trimCommonEnds returns a and b without their common prefix and suffix.
+func trimCommonEnds(a, b string) (restA, restB string) {
+	for a != "" && b != "" && a[0] == b[0] {
+		a = a[1:]
+		b = b[1:]
 	}
-	swapped := len(typed) == 2 && len(name) == 2 && typed[0] == name[1] && typed[1] == name[0]
-	return swapped || len(typed) <= 1 && len(name) <= 1
+	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+		a = a[:len(a)-1]
+		b = b[:len(b)-1]
+	}
+	return a, b
 }

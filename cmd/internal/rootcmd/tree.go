@@ -26,7 +26,9 @@ confirmed after a majority of the nodes has written it to disk. If the leader
 fails, the nodes use ZooKeeper to elect a follower with the newest log.
 
 On a terminal, baton without a command runs the demo.`,
-		Example:       "  baton demo\n  baton status --zk zk1:2181\n  baton queue list --endpoints 127.0.0.1:61611 -o json",
+		Example: "  baton demo\n" +
+			"  baton status --zk zk1:2181\n" +
+			"  baton queue list --endpoints 127.0.0.1:61611 -o json",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Version:       cli.Version(),
@@ -41,39 +43,16 @@ On a terminal, baton without a command runs the demo.`,
 			return demo.RunE(demo, nil)
 		},
 	}
+
 	addGroup(root, "Start", demo, clustercmd.StatusCommand(), consolecmd.AttachCommand())
-	addGroup(root, "Messaging", queuecmd.SendCommand(), queuecmd.ReceiveCommand(), queuecmd.TraceCommand(),
-		newCommandGroup("queue", "Inspect and manage queues", queuecmd.QueueCommands()...),
-		newCommandGroup("topic", "List topics and their subscribers", queuecmd.TopicListCommand()),
-		newCommandGroup("subscription", "List and delete durable subscriptions", queuecmd.SubscriptionCommands()...),
-		newCommandGroup("schedule", "List and delete scheduled messages", queuecmd.ScheduleCommands()...),
-		newCommandGroup("transaction", "List and resolve prepared XA transactions", queuecmd.TransactionCommands()...),
-		newCommandGroup("client", "List and disconnect clients", queuecmd.ClientCommands()...))
-	addGroup(root, "Cluster",
-		newCommandGroup("cluster", "Create a cluster, restart it, transfer leadership, recover from failures",
-			setupcmd.InitCommand(), clustercmd.RollingRestartCommand(), clustercmd.TransferCommand(),
-			clustercmd.RecoverCommand(), clustercmd.SkipBatchCommand(),
-			clustercmd.RotateZKPasswordCommand(), clustercmd.RotateCACommand()),
-		newCommandGroup("member", "List and change the cluster membership", clustercmd.MemberCommands()...),
-		newCommandGroup("node", "Run, check, stop or restart a broker node, and read its logs",
-			servercmd.RunCommand(), clustercmd.ReadyCommand(), clustercmd.StopCommand(), clustercmd.RestartCommand(), clustercmd.KillCommand(), clustercmd.LogsCommand()),
-		newCommandGroup("config", "Validate, copy or import a configuration", servercmd.ConfigCheckCommand(), servercmd.ConfigSyncCommand(), setupcmd.ConfigImportCommand()),
-		newCommandGroup("context", "Select the cluster that commands connect to", setupcmd.ContextCommands()...),
-		newCommandGroup("backup", "Create, verify and restore backups", clustercmd.BackupCommands()...),
-		newCommandGroup("store", "Inspect or repair a data directory", clustercmd.StoreCommands()...),
-		clustercmd.SupportBundleCommand(), setupcmd.DeployCommand())
-	addGroup(root, "Security", setupcmd.UserCommand(),
-		newCommandGroup("cert", "Issue, renew and revoke TLS certificates", setupcmd.CertIssueCommand(), clustercmd.CertRevokeCommand(), clustercmd.CertRevocationsCommand()),
-		newCommandGroup("audit", "Read the audit log", clustercmd.AuditListCommand()))
-	addGroup(root, "Learn and test",
-		newCommandGroup("lesson", "Take guided lessons on a local cluster", consolecmd.LessonCommands()...),
-		newCommandGroup("recording", "Play or summarize a recorded console session", consolecmd.PlayCommand(), consolecmd.ReportCommand()),
-		consolecmd.WorkshopCommand(), consolecmd.ChaosCommand(),
-		newCommandGroup("bench", "Measure throughput, failover time and catch-up speed", benchcmd.BenchCommands()...),
-		newCommandGroup("dev", "Run tools for development and testing", servercmd.ZooKeeperCommand(), benchcmd.TortureCommand()))
+	addGroup(root, "Messaging", messagingCommands()...)
+	addGroup(root, "Cluster", clusterCommands()...)
+	addGroup(root, "Security", securityCommands()...)
+	addGroup(root, "Learn and test", learnAndTestCommands()...)
 	help := helpCommand()
 	addGroup(root, "Other", cli.VersionCommand(), help)
 	addCompletion(root)
+
 	root.SetHelpCommand(help)
 	root.SetHelpFunc(printHelp)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
@@ -82,6 +61,82 @@ On a terminal, baton without a command runs the demo.`,
 	root.Flags().BoolP("version", "v", false, "print the version")
 	applyConventions(root)
 	return root
+}
+
+func messagingCommands() []*cobra.Command {
+	return []*cobra.Command{
+		queuecmd.SendCommand(),
+		queuecmd.ReceiveCommand(),
+		queuecmd.TraceCommand(),
+		newCommandGroup("queue", "Inspect and manage queues", queuecmd.QueueCommands()...),
+		newCommandGroup("topic", "List topics and their subscribers", queuecmd.TopicListCommand()),
+		newCommandGroup("subscription", "List and delete durable subscriptions", queuecmd.SubscriptionCommands()...),
+		newCommandGroup("schedule", "List and delete scheduled messages", queuecmd.ScheduleCommands()...),
+		newCommandGroup("transaction", "List and resolve prepared XA transactions", queuecmd.TransactionCommands()...),
+		newCommandGroup("client", "List and disconnect clients", queuecmd.ClientCommands()...),
+	}
+}
+
+func clusterCommands() []*cobra.Command {
+	return []*cobra.Command{
+		newCommandGroup("cluster", "Create a cluster, restart it, transfer leadership, recover from failures",
+			setupcmd.InitCommand(),
+			clustercmd.RollingRestartCommand(),
+			clustercmd.TransferCommand(),
+			clustercmd.RecoverCommand(),
+			clustercmd.SkipBatchCommand(),
+			clustercmd.RotateZKPasswordCommand(),
+			clustercmd.RotateCACommand(),
+		),
+		newCommandGroup("member", "List and change the cluster membership", clustercmd.MemberCommands()...),
+		newCommandGroup("node", "Run, check, stop or restart a broker node, and read its logs",
+			servercmd.RunCommand(),
+			clustercmd.ReadyCommand(),
+			clustercmd.StopCommand(),
+			clustercmd.RestartCommand(),
+			clustercmd.KillCommand(),
+			clustercmd.LogsCommand(),
+		),
+		newCommandGroup("config", "Validate, copy or import a configuration",
+			servercmd.ConfigCheckCommand(),
+			servercmd.ConfigSyncCommand(),
+			setupcmd.ConfigImportCommand(),
+		),
+		newCommandGroup("context", "Select the cluster that commands connect to", setupcmd.ContextCommands()...),
+		newCommandGroup("backup", "Create, verify and restore backups", clustercmd.BackupCommands()...),
+		newCommandGroup("store", "Inspect or repair a data directory", clustercmd.StoreCommands()...),
+		clustercmd.SupportBundleCommand(),
+		setupcmd.DeployCommand(),
+	}
+}
+
+func securityCommands() []*cobra.Command {
+	return []*cobra.Command{
+		setupcmd.UserCommand(),
+		newCommandGroup("cert", "Issue, renew and revoke TLS certificates",
+			setupcmd.CertIssueCommand(),
+			clustercmd.CertRevokeCommand(),
+			clustercmd.CertRevocationsCommand(),
+		),
+		newCommandGroup("audit", "Read the audit log", clustercmd.AuditListCommand()),
+	}
+}
+
+func learnAndTestCommands() []*cobra.Command {
+	return []*cobra.Command{
+		newCommandGroup("lesson", "Take guided lessons on a local cluster", consolecmd.LessonCommands()...),
+		newCommandGroup("recording", "Play or summarize a recorded console session",
+			consolecmd.PlayCommand(),
+			consolecmd.ReportCommand(),
+		),
+		consolecmd.WorkshopCommand(),
+		consolecmd.ChaosCommand(),
+		newCommandGroup("bench", "Measure throughput, failover time and catch-up speed", benchcmd.BenchCommands()...),
+		newCommandGroup("dev", "Run tools for development and testing",
+			servercmd.ZooKeeperCommand(),
+			benchcmd.TortureCommand(),
+		),
+	}
 }
 
 // addGroup adds commands to the root, in a help section with the given title.
