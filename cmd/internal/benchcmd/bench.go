@@ -72,8 +72,10 @@ duration of each failover phase.`,
 	f.BoolVar(&tls, "tls", false, "use TLS and authentication")
 	addClusterFlags(f, &cfg.Cluster)
 	cli.AddLaunchZKFlag(f, &cfg.Cluster)
-	f.DurationVar(&cfg.Cluster.ZKSessionTimeout, "zk-session-timeout", 0, "ZooKeeper session timeout of the nodes (default 4s)")
-	f.DurationVar(&cfg.Cluster.ElectionTimeout, "election-timeout", 0, "election timeout of the nodes (default: 400ms to 1s)")
+	f.DurationVar(&cfg.Cluster.ZKSessionTimeout, "zk-session-timeout", 0,
+		"ZooKeeper session timeout of the nodes (default 4s)")
+	f.DurationVar(&cfg.Cluster.ElectionTimeout, "election-timeout", 0,
+		"election timeout of the nodes (default: 400ms to 1s)")
 	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }
 
@@ -85,7 +87,8 @@ func benchCatchUpCommand() *cobra.Command {
 		Long: `Start a local cluster under full load, kill a follower, let the log grow, and
 restart the follower. Report its catch-up speed, and the producers' throughput
 before, during and after the outage. The default run writes about 5 GB per node.`,
-		Example: "  baton bench catchup --bytes 500MiB\n  baton bench catchup --producers 16 --window 1 --consume",
+		Example: "  baton bench catchup --bytes 500MiB\n" +
+			"  baton bench catchup --producers 16 --window 1 --consume",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cfg.Validate(); err != nil {
 				return cli.Exit(cli.ExitUsage, err)

@@ -107,7 +107,8 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.Cluster, throughput.Target, error) {
 	var t throughput.Target
 	cfg := b.cluster
-	cfg.Direct, cfg.BasePort = true, cfg.BasePort+tlsPortOffset
+	cfg.Direct = true
+	cfg.BasePort += tlsPortOffset
 	login, err := setupcmd.SecureBenchCluster(filepath.Join(dir, "tls"), &cfg)
 	if err != nil {
 		return nil, t, err
@@ -117,7 +118,9 @@ func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.
 		return nil, t, cli.LaunchFailure(err)
 	}
 	t = b.localTarget(c)
-	t.Name, t.URI, t.TLS = "baton, TLS", fmt.Sprintf("ssl://%s:%s@%s", login.Login, login.Passcode, t.URI), login.TLS
+	t.Name = "baton, TLS"
+	t.URI = fmt.Sprintf("ssl://%s:%s@%s", login.Login, login.Passcode, t.URI)
+	t.TLS = login.TLS
 	return c, t, nil
 }
 
@@ -169,7 +172,8 @@ func (b *benchMessages) parseTargets() error {
 func (b *benchMessages) localTarget(c *cluster.Cluster) throughput.Target {
 	t := throughput.Target{Name: "baton", URI: strings.Join(c.StompAddresses(), ",")}
 	if b.openwire {
-		t.OpenWire, t.URI = true, strings.Join(c.OpenWireAddresses(), ",")
+		t.OpenWire = true
+		t.URI = strings.Join(c.OpenWireAddresses(), ",")
 	}
 	for _, p := range c.Processes() {
 		if p.Kind == cluster.KindOfNode && p.State == supervisor.StateRunning {

@@ -75,10 +75,13 @@ repeat the round, and the data directory.`,
 	fl.DurationVar(&cfg.Round, "round", 30*time.Second, "how long the clients send in each round")
 	fl.Uint64Var(&cfg.Seed, "seed", 0, "seed of the first round, incremented for each round; 0 picks a random one")
 	fl.Float64Var(&cfg.Rate, "rate", 100, "approximate messages per second")
-	fl.IntVar(&cfg.Subscriptions, "subscriptions", 0, "add this many durable subscriptions to one topic, to test wide fan-out")
+	fl.IntVar(&cfg.Subscriptions, "subscriptions", 0,
+		"add this many durable subscriptions to one topic, to test wide fan-out")
 	fl.StringVar(&faults, "fault", "", "`faults` for each round instead of random ones, as NAME@TIME,..., or none")
-	fl.BoolVar(&storageFaults, "storage-faults", true, "include bit flips, lost segments and rolled-back directories in random plans")
-	fl.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one, kept if the test fails)")
+	fl.BoolVar(&storageFaults, "storage-faults", true,
+		"include bit flips, lost segments and rolled-back directories in random plans")
+	fl.StringVar(&cfg.Cluster.DataDir, "data-dir", "",
+		"keep the nodes' data in this `directory` (default: a temporary one, kept if the test fails)")
 	fl.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 	cli.AddLaunchZKFlag(fl, &cfg.Cluster)
 	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
@@ -123,10 +126,11 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
-	if err := cli.Print(cmd, r, func(w io.Writer) error {
+	err = cli.Print(cmd, r, func(w io.Writer) error {
 		printTorture(w, r)
 		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	return r.Err()
@@ -137,7 +141,8 @@ const maxViolations = 10
 
 func printTorture(w io.Writer, r torture.Report) {
 	c := r.Counts
-	fmt.Fprintf(w, "seed %d, %d rounds in %v\n", r.Seed, r.Rounds, (time.Duration(r.ElapsedMS) * time.Millisecond).Round(time.Second))
+	elapsed := time.Duration(r.ElapsedMS) * time.Millisecond
+	fmt.Fprintf(w, "seed %d, %d rounds in %v\n", r.Seed, r.Rounds, elapsed.Round(time.Second))
 	fmt.Fprintf(w, "messages: %d (%d confirmed, %d in doubt, %d rejected or aborted); %d scheduled; %d transactions\n",
 		c.Messages, c.Confirmed, c.InDoubt, c.Refused, c.Scheduled, c.Transactions)
 	fmt.Fprintf(w, "deliveries: %d (%d redelivered, %d dead-lettered, %d expired)\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)

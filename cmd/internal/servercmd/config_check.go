@@ -40,7 +40,8 @@ code 0. A routing cycle is an error.
 
 The command lists the effective resource limits that differ from the standard
 defaults because of a setting, --like or little memory. The JSON output lists all limits.`,
-		Example: "  baton config check /etc/baton/baton.yaml\n  baton config check --config baton.yaml --id n2",
+		Example: "  baton config check /etc/baton/baton.yaml\n" +
+			"  baton config check --config baton.yaml --id n2",
 		PreRunE: func(cmd *cobra.Command, args []string) error { // FILE must set --config before the settings are applied
 			if len(args) == 0 {
 				return nil

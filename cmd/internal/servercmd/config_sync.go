@@ -41,7 +41,7 @@ container sees only the secret of its own node.`,
 				return err
 			}
 			var lastWarning string
-			for first := true; first || follow && sleep.For(cmd.Context(), syncInterval); first = false {
+			for first := true; first || (follow && sleep.For(cmd.Context(), syncInterval)); first = false {
 				changed, err := syncDir(source, target)
 				switch {
 				case err != nil && !follow:
@@ -53,7 +53,8 @@ container sees only the secret of its own node.`,
 					lastWarning = err.Error()
 				case changed || first || lastWarning != "":
 					lastWarning = ""
-					if err := cli.Printf(cmd, map[string]any{"source": source, "target": target, "changed": changed}, "%s is up to date with %s\n", target, source); err != nil {
+					result := map[string]any{"source": source, "target": target, "changed": changed}
+					if err := cli.Printf(cmd, result, "%s is up to date with %s\n", target, source); err != nil {
 						return err
 					}
 				}
@@ -99,8 +100,11 @@ func readFiles(dir string) (map[string]string, error) {
 	entries, err := os.ReadDir(dir)
 	files := map[string]string{}
 	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), "..") {
+			continue
+		}
 		path := filepath.Join(dir, e.Name())
-		if info, err := os.Stat(path); strings.HasPrefix(e.Name(), "..") || err == nil && !info.Mode().IsRegular() {
+		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 			continue
 		}
 		text, err := os.ReadFile(path)
@@ -124,30 +128,47 @@ func writeConfigDir(dir string, files map[string]string) error {
 	}
 	for _, e := range old {
 		link, _ := os.Readlink(filepath.Join(dir, e.Name()))
-		if link != filepath.Join(dataLink, e.Name()) && !strings.HasPrefix(e.Name(), dataLink) {
+		isOwn := link == filepath.Join(dataLink, e.Name()) || strings.HasPrefix(e.Name(), dataLink)
+		if !isOwn {
 			return fmt.Errorf("it contains %s, which this command has not created: choose an empty directory", e.Name())
 		}
 	}
+
+	if err := installVersion(dir, files); err != nil {
+		return err
+	}
+	for _, e := range old {
+		_, keep := files[e.Name()]
+		if !keep && e.Name() != dataLink {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	return err
+}
+
+// installVersion writes the files to a new subdirectory of dir, and then points dataLink at it. After
+// a failure, it removes the subdirectory.
+func installVersion(dir string, files map[string]string) error {
 	version, err := os.MkdirTemp(dir, dataLink+"-")
 	if err != nil {
 		return err
 	}
 	for name, text := range files {
-		err = errors.Join(err, os.WriteFile(filepath.Join(version, name), []byte(text), 0o600))
-		if linkErr := os.Symlink(filepath.Join(dataLink, name), filepath.Join(dir, name)); !errors.Is(linkErr, os.ErrExist) {
+		writeErr := os.WriteFile(filepath.Join(version, name), []byte(text), 0o600)
+		err = errors.Join(err, writeErr)
+		linkErr := os.Symlink(filepath.Join(dataLink, name), filepath.Join(dir, name))
+		if !errors.Is(linkErr, os.ErrExist) {
 			err = errors.Join(err, linkErr)
 		}
 	}
-	if err = errors.Join(err, os.Symlink(filepath.Base(version), version+".link")); err == nil {
-		err = os.Rename(version+".link", filepath.Join(dir, dataLink))
+
+	newLink := version + ".link"
+	err = errors.Join(err, os.Symlink(filepath.Base(version), newLink))
+	if err == nil {
+		err = os.Rename(newLink, filepath.Join(dir, dataLink))
 	}
 	if err != nil {
-		return errors.Join(err, os.RemoveAll(version), os.RemoveAll(version+".link"))
+		return errors.Join(err, os.RemoveAll(version), os.RemoveAll(newLink))
 	}
-	for _, e := range old {
-		if _, keep := files[e.Name()]; !keep && e.Name() != dataLink {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
-		}
-	}
-	return err
+	return nil
 }

@@ -2,6 +2,8 @@ package servercmd
 
 import (
 	"cmp"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -48,16 +50,23 @@ func (f limitFlags) applyDefaults(mode string) {
 }
 
 // describeChanges lists the limits that differ from [node.DefaultLimits], or returns "" if none does.
-func (f limitFlags) describeChanges() (text string) {
-	newLimitFlags(new(node.DefaultLimits())).VisitAll(func(standard *pflag.Flag) {
-		if value := f.Lookup(standard.Name).Value.String(); value != standard.DefValue {
-			if value == "0" {
-				value = "0 (no limit)"
-			}
-			text = cmp.Or(text, "limits that differ from the standard defaults:\n") + "  " + standard.Name + ": " + value + "\n"
+func (f limitFlags) describeChanges() string {
+	var lines strings.Builder
+	defaults := newLimitFlags(new(node.DefaultLimits()))
+	defaults.VisitAll(func(standard *pflag.Flag) {
+		value := f.Lookup(standard.Name).Value.String()
+		if value == standard.DefValue {
+			return
 		}
+		if value == "0" {
+			value = "0 (no limit)"
+		}
+		fmt.Fprintf(&lines, "  %s: %s\n", standard.Name, value)
 	})
-	return text
+	if lines.Len() == 0 {
+		return ""
+	}
+	return "limits that differ from the standard defaults:\n" + lines.String()
 }
 
 // newLimitFlags returns flags that are bound to l. The current values of l are their defaults.
@@ -68,37 +77,54 @@ func newLimitFlags(l *node.Limits) limitFlags {
 	f.SortFlags = false
 	size := func(p *int64, name, usage string) { f.Var(bytesize.Flag(p, *p), name, usage) }
 	f.IntVar(&s.MaxConnections, "max-connections", s.MaxConnections, "maximum number of client connections")
-	f.IntVar(&s.MaxConnectionsPerAddress, "max-connections-per-address", 0, "maximum number of connections from one IP address; 0 means no separate limit")
-	f.IntVar(&s.MaxSubscriptions, "max-subscriptions", s.MaxSubscriptions, "maximum number of subscriptions (JMS consumers) per connection")
-	f.IntVar(&b.Temporaries, "max-temporary-destinations", b.Temporaries, "maximum number of temporary queues and topics per connection")
-	f.IntVar(&b.Watchers, "max-advisory-consumers", b.Watchers, "maximum number of consumers of destination advisories per connection")
+	f.IntVar(&s.MaxConnectionsPerAddress, "max-connections-per-address", 0,
+		"maximum number of connections from one IP address; 0 means no separate limit")
+	f.IntVar(&s.MaxSubscriptions, "max-subscriptions", s.MaxSubscriptions,
+		"maximum number of subscriptions (JMS consumers) per connection")
+	f.IntVar(&b.Temporaries, "max-temporary-destinations", b.Temporaries,
+		"maximum number of temporary queues and topics per connection")
+	f.IntVar(&b.Watchers, "max-advisory-consumers", b.Watchers,
+		"maximum number of consumers of destination advisories per connection")
 	f.IntVar(&b.Durables, "max-durable-subscriptions", b.Durables,
 		"maximum number of durable subscriptions; each counts once per 16 levels of its topic names")
-	f.IntVar(&b.Queues, "max-queues", b.Queues, "maximum number of queues; a queue counts once for each priority that it uses")
-	f.IntVar(&b.Consumers, "max-consumers", b.Consumers, "maximum number of consumers of all connections; a wildcard consumer counts once per queue")
-	f.IntVar(&b.PrefetchMax, "max-prefetch", b.PrefetchMax, "maximum prefetch of a consumer; a larger prefetch is lowered to this value")
+	f.IntVar(&b.Queues, "max-queues", b.Queues,
+		"maximum number of queues; a queue counts once for each priority that it uses")
+	f.IntVar(&b.Consumers, "max-consumers", b.Consumers,
+		"maximum number of consumers of all connections; a wildcard consumer counts once per queue")
+	f.IntVar(&b.PrefetchMax, "max-prefetch", b.PrefetchMax,
+		"maximum prefetch of a consumer; a larger prefetch is lowered to this value")
 	size(&l.Body, "max-body", "maximum size of a message body, up to 100MiB")
 	size(&l.HeaderLine, "max-header-line", "maximum size of a STOMP header line, up to 64KiB")
 	f.IntVar(&l.Headers, "max-headers", l.Headers, "maximum number of headers per STOMP frame, up to 1000")
 	size(&l.HeaderSize, "max-header-size", "maximum total size of the headers of a STOMP frame, up to 8MiB")
-	f.IntVar(&s.MaxProperties, "max-properties", s.MaxProperties, "maximum number of properties of a JMS message, up to 10000")
+	f.IntVar(&s.MaxProperties, "max-properties", s.MaxProperties,
+		"maximum number of properties of a JMS message, up to 10000")
 	size(&s.MaxPropertiesSize, "max-properties-size", "maximum total size of the properties of a JMS message, up to 8MiB")
-	size(&s.BodyMemory, "body-memory", "memory for receiving bodies larger than 64KiB; each body counts twice; at the limit, producers wait")
-	size(&b.ConnectionBytes, "connection-memory", "memory for consumers, producers, temporary destinations and "+
-		"unacknowledged deliveries; near the limit, prefetching pauses; at the limit, new ones are refused")
+	size(&s.BodyMemory, "body-memory",
+		"memory for receiving bodies larger than 64KiB; each body counts twice; at the limit, producers wait")
+	size(&b.ConnectionBytes, "connection-memory",
+		"memory for consumers, producers, temporary destinations and "+
+			"unacknowledged deliveries; near the limit, prefetching pauses; at the limit, new ones are refused")
 	f.DurationVar(&s.ConnectTimeout, "connect-timeout", s.ConnectTimeout, "time limit for a new connection to send CONNECT")
-	f.DurationVar(&s.WriteTimeout, "write-timeout", s.WriteTimeout, "time after which a client that does not read is disconnected; 0 means no limit")
-	f.IntVar(&l.HeartBeatGrace, "heartbeat-grace", l.HeartBeatGrace, "number of heartbeat intervals after which a silent STOMP client is disconnected, from 2 to 1000")
+	f.DurationVar(&s.WriteTimeout, "write-timeout", s.WriteTimeout,
+		"time after which a client that does not read is disconnected; 0 means no limit")
+	f.IntVar(&l.HeartBeatGrace, "heartbeat-grace", l.HeartBeatGrace,
+		"number of heartbeat intervals after which a silent STOMP client is disconnected, from 2 to 1000")
 	f.IntVar(&b.Transactions, "max-transactions", b.Transactions, "maximum number of open transactions per connection")
 	size(&b.TransactionBytes, "max-transaction-size", "maximum size of one transaction")
 	size(&b.TransactionMemory, "transaction-memory", "memory for all open transactions")
-	f.Var((*timeoutFlag)(&b.TransactionTimeout), "transaction-timeout", "time after which an open transaction is rolled back; 0 means no limit")
-	f.IntVar(&b.Prepared, "max-prepared-transactions", b.Prepared, "maximum number of prepared XA transactions that await a decision")
-	size(&s.OutputMemory, "output-memory", "memory for output buffers beyond 16KiB per client; at the limit, delivery to slow clients pauses")
-	size(&b.MemoryBytes, "topic-memory", "memory for messages in topics and temporary queues; at the limit, the slow-subscriber policy applies")
+	f.Var((*timeoutFlag)(&b.TransactionTimeout), "transaction-timeout",
+		"time after which an open transaction is rolled back; 0 means no limit")
+	f.IntVar(&b.Prepared, "max-prepared-transactions", b.Prepared,
+		"maximum number of prepared XA transactions that await a decision")
+	size(&s.OutputMemory, "output-memory",
+		"memory for output buffers beyond 16KiB per client; at the limit, delivery to slow clients pauses")
+	size(&b.MemoryBytes, "topic-memory",
+		"memory for messages in topics and temporary queues; at the limit, the slow-subscriber policy applies")
 	size(&b.ProposalBytes, "proposal-memory", "memory for uncommitted writes; at the limit, producers wait")
-	size(&b.WaitingBytes, "waiting-memory", "memory for sends that wait for space in a full queue or store; "+
-		"at the limit, producers get an error, or wait if limits.wait is unlimited")
+	size(&b.WaitingBytes, "waiting-memory",
+		"memory for sends that wait for space in a full queue or store; "+
+			"at the limit, producers get an error, or wait if limits.wait is unlimited")
 	size(&b.SelectorBytes, "selector-memory",
 		"memory for compiled selectors and selector indexes; at the limit, new selectors are refused")
 	return limitFlags{f, l}

@@ -33,9 +33,10 @@ func (l *logFlags) newLogger(w io.Writer, also ...io.Writer) (*slog.Logger, *log
 			return a
 		},
 	}
-	handler := func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, options) }
+	var handler func(io.Writer) slog.Handler
 	switch l.format {
 	case "text":
+		handler = func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, options) }
 	case "json":
 		handler = func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, options) }
 	default:
@@ -46,5 +47,6 @@ func (l *logFlags) newLogger(w io.Writer, also ...io.Writer) (*slog.Logger, *log
 		slog.New(handler(&b)).Error("log lines dropped because the output was too slow", "lines", dropped)
 		return b.Bytes()
 	})
-	return slog.New(handler(io.MultiWriter(append(also, out)...))), out, nil
+	all := io.MultiWriter(append(also, out)...)
+	return slog.New(handler(all)), out, nil
 }

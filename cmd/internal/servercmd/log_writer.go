@@ -106,7 +106,8 @@ func (l *logWriter) takeBatch() (p []byte, reported uint64, last bool) {
 		p = append(p, l.dropNotice(reported)...)
 		l.mu.unreported = 0
 	}
-	l.mu.waiting, l.mu.spare = l.mu.spare[:0], p
+	l.mu.waiting = l.mu.spare[:0]
+	l.mu.spare = p
 	return p, reported, l.mu.closed
 }
 

@@ -5,6 +5,7 @@ import (
 	"path"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,39 +19,53 @@ func memoryLimit(root string) int64 {
 	if err != nil {
 		return 0
 	}
-	var least int64
-	note := func(n int64) {
-		if n > 0 && (least == 0 || n < least) {
-			least = n
+	var limits []int64
+	if m, err := fs.Meminfo(); err == nil && m.MemTotal != nil {
+		limits = append(limits, int64(*m.MemTotal)<<10)
+	}
+	for _, file := range cgroupLimitFiles(fs) {
+		text, err := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", file))
+		if err != nil {
+			continue
+		}
+		// A cgroup without a limit has the value "max".
+		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
+			limits = append(limits, limit)
 		}
 	}
-	if m, err := fs.Meminfo(); err == nil && m.MemTotal != nil {
-		note(int64(*m.MemTotal) << 10)
+
+	limits = slices.DeleteFunc(limits, func(limit int64) bool { return limit <= 0 })
+	if len(limits) == 0 {
+		return 0
 	}
+	return slices.Min(limits)
+}
+
+// cgroupLimitFiles returns the files that may hold a memory limit of this process, relative to
+// /sys/fs/cgroup.
+func cgroupLimitFiles(fs procfs.FS) []string {
 	self, err := fs.Self()
 	if err != nil {
-		return least
+		return nil
 	}
 	groups, err := self.Cgroups()
 	if err != nil {
-		return least
+		return nil
 	}
+	var files []string
 	for _, g := range groups {
 		// A cgroup limit also applies to all descendants, so check every ancestor. This also finds
 		// a container's limit, which is at the root even if the path refers to the host.
-		for at := path.Clean("/" + g.Path); ; at = path.Dir(at) {
-			for _, file := range []string{filepath.Join(at, "memory.max"), filepath.Join("memory", at, "memory.limit_in_bytes")} { // the limit files of cgroup v2 and v1
-				b, err := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", file))
-				if n, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64); err == nil && perr == nil { // a cgroup without a limit has the value "max"
-					note(n)
-				}
-			}
-			if at == "/" {
+		for dir := path.Clean("/" + g.Path); ; dir = path.Dir(dir) {
+			v2 := filepath.Join(dir, "memory.max")
+			v1 := filepath.Join("memory", dir, "memory.limit_in_bytes")
+			files = append(files, v2, v1)
+			if dir == "/" {
 				break
 			}
 		}
 	}
-	return least
+	return files
 }
 
 // limitHeap sets the Go memory limit to 85% of memory, unless GOMEMLIMIT is set. The remainder is

@@ -89,10 +89,11 @@ type nodeSettings struct {
 func RunCommand() *cobra.Command {
 	s := nodeSettings{cfg: node.Config{Log: &events.Lines{}}}
 	c := &cobra.Command{
-		Use:     "run",
-		Short:   "Run a broker node",
-		Long:    nodeLong,
-		Example: "  baton node run --config /etc/baton/baton.yaml\n  baton node run --id n1 --data-dir data/n1 --zk 127.0.0.1:2181 --replicas 1",
+		Use:   "run",
+		Short: "Run a broker node",
+		Long:  nodeLong,
+		Example: "  baton node run --config /etc/baton/baton.yaml\n" +
+			"  baton node run --id n1 --data-dir data/n1 --zk 127.0.0.1:2181 --replicas 1",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cli.IgnoreSIGPIPE()
 			logger, lines, err := s.log.newLogger(cmd.ErrOrStderr(), s.cfg.Log)
@@ -104,7 +105,8 @@ func RunCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			cfg.LogDropped, cfg.Logger = lines.Dropped, logger.With("node", cfg.ID)
+			cfg.LogDropped = lines.Dropped
+			cfg.Logger = logger.With("node", cfg.ID)
 			cfg.Flags = flagValues(cmd.Flags())
 			ctx, err := withParent(cmd.Context(), s.parentFD)
 			if err != nil {
@@ -113,6 +115,7 @@ func RunCommand() *cobra.Command {
 			if name, offset := time.Now().Zone(); offset != 0 && cfg.CronTimeZone == "" {
 				cfg.Logger.Info("cron schedules use UTC, not the local time zone; set --cron-time-zone to change this", "local", name)
 			}
+
 			limitHeap(memoryLimit("/"))
 			cfg.FS = vfs.OS{}
 			if cluster.IsTemporary(cfg.DataDir) {
@@ -132,7 +135,11 @@ func RunCommand() *cobra.Command {
 func (s *nodeSettings) config() (cfg node.Config, err error) {
 	s.limits.applyDefaults(s.cfg.Like)
 	cfg = s.cfg
-	cfg.ZK, cfg.ZKPath, cfg.ZKTLS, cfg.Version = s.zk.Servers, s.zk.Path, s.zk.ZKTLSDir, cli.Version()
+	cfg.ZK = s.zk.Servers
+	cfg.ZKPath = s.zk.Path
+	cfg.ZKTLS = s.zk.ZKTLSDir
+	cfg.Version = cli.Version()
+
 	cfg.Token, err = cli.ReadSecret("repl-token-file", s.replTokenFile)
 	if err != nil {
 		return cfg, err

@@ -18,20 +18,26 @@ import (
 func (s *nodeSettings) addFlags(c *cobra.Command) {
 	f, cfg := c.Flags(), &s.cfg
 	cli.FlagSection(c, "Node flags", func() {
-		f.Var(&cli.ConfigFile{Sections: sectionParsers(cfg)}, "config", "YAML `file` with flags as keys, and with destination policies")
+		f.Var(&cli.ConfigFile{Sections: sectionParsers(cfg)}, "config",
+			"YAML `file` with flags as keys, and with destination policies")
 		f.StringVar(&cfg.ID, "id", "", "node `ID`; unique in the cluster, and the same at every start (required)")
 		f.StringVar(&cfg.DataDir, "data-dir", "", "data `directory` of this node (required)")
 	})
 	cli.FlagSection(c, "ZooKeeper flags", func() {
 		cli.AddZKFlags(c, &s.zk)
-		f.DurationVar(&cfg.SessionTimeout, "zk-session-timeout", node.DefaultSessionTimeout, "requested ZooKeeper session timeout; failover does not wait for it")
+		f.DurationVar(&cfg.SessionTimeout, "zk-session-timeout", node.DefaultSessionTimeout,
+			"requested ZooKeeper session timeout; failover does not wait for it")
 		f.StringVar(&cfg.Group, "group", "baton", "cluster `name` in the ZooKeeper member records")
 	})
 	cli.FlagSection(c, "Replication flags", func() {
-		f.IntVar(&cfg.Replicas, "replicas", 3, "number of members in a new cluster; a majority is a quorum; use baton member add or remove to resize an existing cluster")
-		f.StringVar(&cfg.Sync, "sync", "quorum_disk", "`policy` for confirming a send: local_mem, local_disk, remote_mem, remote_disk, quorum_mem or quorum_disk; combine several with commas")
-		f.DurationVar(&cfg.QuorumTimeout, "quorum-timeout", node.DefaultQuorumTimeout, "how long a producer waits for a quorum before it gets an error")
-		f.DurationVar(&cfg.ElectionTimeout, "election-timeout", 0, "time without contact after which followers suspect the leader; 0 selects an adaptive timeout between 400ms and 1s")
+		f.IntVar(&cfg.Replicas, "replicas", 3,
+			"number of members in a new cluster; a majority is a quorum; use baton member add or remove to resize an existing cluster")
+		f.StringVar(&cfg.Sync, "sync", "quorum_disk",
+			"`policy` for confirming a send: local_mem, local_disk, remote_mem, remote_disk, quorum_mem or quorum_disk; combine several with commas")
+		f.DurationVar(&cfg.QuorumTimeout, "quorum-timeout", node.DefaultQuorumTimeout,
+			"how long a producer waits for a quorum before it gets an error")
+		f.DurationVar(&cfg.ElectionTimeout, "election-timeout", 0,
+			"time without contact after which followers suspect the leader; 0 selects an adaptive timeout between 400ms and 1s")
 		f.IntVar(&cfg.Weight, "weight", 1, "election priority; among equally up-to-date nodes, the highest weight wins")
 	})
 	cli.FlagSection(c, "Network flags", func() {
@@ -39,7 +45,8 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 			f.StringVar(&cfg.Listen[id], id.ListenKey(), id.Default(), id.Spec().Usage)
 			if id.Spec().WebSocket {
 				f.BoolVar(&cfg.WebSocket, "websocket", false, "also accept STOMP over WebSocket on the STOMP port")
-				f.StringSliceVar(&cfg.WebSocketOrigins, "websocket-origins", nil, "`origins` of the web pages that may use WebSocket, such as https://shop.example.com or https://*.example.org, or * for all (default: no web page)")
+				f.StringSliceVar(&cfg.WebSocketOrigins, "websocket-origins", nil,
+					"`origins` of the web pages that may use WebSocket, such as https://shop.example.com or https://*.example.org, or * for all (default: no web page)")
 			}
 		}
 		for _, id := range listener.All() {
@@ -47,38 +54,54 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 				f.StringVar(&cfg.Advertise[id], id.AdvertiseKey(), "", "`address` to publish instead of --"+id.ListenKey())
 			}
 		}
-		f.StringToStringVar(&cfg.ReplVia, "repl-via", nil, "replication `routes` as node=host:port,...; used instead of the address that the leader publishes")
+		f.StringToStringVar(&cfg.ReplVia, "repl-via", nil,
+			"replication `routes` as node=host:port,...; used instead of the address that the leader publishes")
 		f.StringToStringVar(&cfg.ZKVia, "zk-via", nil,
 			"ZooKeeper `routes` as server=host:port,...; used instead of the address in --zk")
 	})
 	cli.FlagSection(c, "Security flags", func() {
 		f.StringVar(&cfg.TLS, "tls", "", "`directory` with tls.crt, tls.key and ca.crt; enables TLS on all ports")
-		f.StringSliceVar(&cfg.Plain, "plain", nil, "`ports` that also accept plaintext ("+listenerNames()+"); use it behind a TLS proxy or while migrating to TLS")
-		f.StringVar(&cfg.Users, "users", "", "`file` with users and permissions, written by baton user; must be the same on all nodes")
-		f.StringVar(&s.replTokenFile, "repl-token-file", "", "`file` containing the shared secret that authenticates replication links")
+		f.StringSliceVar(&cfg.Plain, "plain", nil,
+			"`ports` that also accept plaintext ("+listenerNames()+"); use it behind a TLS proxy or while migrating to TLS")
+		f.StringVar(&cfg.Users, "users", "",
+			"`file` with users and permissions, written by baton user; must be the same on all nodes")
+		f.StringVar(&s.replTokenFile, "repl-token-file", "",
+			"`file` containing the shared secret that authenticates replication links")
 		f.StringVar(&s.adminTokenFile, "admin-token-file", "", "`file` containing the admin API token")
 	})
 	cli.FlagSection(c, "Messaging flags", func() {
 		f.StringVar(&cfg.Like, "like", "", "use the default policies and limits of another `broker`: activemq")
-		f.StringVar(&cfg.BrokerName, "broker-name", node.DefaultBrokerName, "`name` of the broker in advisories and Jolokia, like ActiveMQ's brokerName")
-		f.StringVar(&cfg.CronTimeZone, "cron-time-zone", "", "time `zone` of new cron schedules, such as Europe/Berlin; must be the same on all nodes (default UTC)")
-		f.DurationVar(&cfg.DedupWindow, "dedup-window", node.DefaultDedupWindow, "how long message IDs are kept for deduplication")
-		f.Int64Var(&cfg.DedupCount, "dedup-count", node.DefaultDedupCount, "number of newer message IDs after which an ID is no longer deduplicated")
-		f.Var(bytesize.Flag(&cfg.DedupBytes, 0), "dedup-bytes", "maximum log size retained for deduplication IDs; 0 means the value of --compact-bytes")
+		f.StringVar(&cfg.BrokerName, "broker-name", node.DefaultBrokerName,
+			"`name` of the broker in advisories and Jolokia, like ActiveMQ's brokerName")
+		f.StringVar(&cfg.CronTimeZone, "cron-time-zone", "",
+			"time `zone` of new cron schedules, such as Europe/Berlin; must be the same on all nodes (default UTC)")
+		f.DurationVar(&cfg.DedupWindow, "dedup-window", node.DefaultDedupWindow,
+			"how long message IDs are kept for deduplication")
+		f.Int64Var(&cfg.DedupCount, "dedup-count", node.DefaultDedupCount,
+			"number of newer message IDs after which an ID is no longer deduplicated")
+		f.Var(bytesize.Flag(&cfg.DedupBytes, 0), "dedup-bytes",
+			"maximum log size retained for deduplication IDs; 0 means the value of --compact-bytes")
 	})
 	cli.FlagSection(c, "Storage flags", func() {
-		f.Var(bytesize.Flag(&cfg.StoreLimit, 0), "store-limit", "total size of all queues at which producers are blocked; 0 means no limit")
-		f.Var(bytesize.Flag(&cfg.SegmentSize, node.DefaultSegmentSize), "segment-size", "size of one write-ahead log segment")
-		f.Var(bytesize.Flag(&cfg.RetainBytes, node.DefaultRetainBytes), "retain-bytes", "maximum size of old log segments that the leader retains for lagging followers")
-		f.Var(bytesize.Flag(&cfg.CompactBytes, 0), "compact-bytes", "log size above which the log is compacted; 0 means 8 segments")
-		f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate", "bytes per second at which the store is scanned for corruption")
-		f.DurationVar(&cfg.ScrubInterval, "scrub-pause", time.Minute, "minimum time between the starts of two scans for corruption")
+		f.Var(bytesize.Flag(&cfg.StoreLimit, 0), "store-limit",
+			"total size of all queues at which producers are blocked; 0 means no limit")
+		f.Var(bytesize.Flag(&cfg.SegmentSize, node.DefaultSegmentSize), "segment-size",
+			"size of one write-ahead log segment")
+		f.Var(bytesize.Flag(&cfg.RetainBytes, node.DefaultRetainBytes), "retain-bytes",
+			"maximum size of old log segments that the leader retains for lagging followers")
+		f.Var(bytesize.Flag(&cfg.CompactBytes, 0), "compact-bytes",
+			"log size above which the log is compacted; 0 means 8 segments")
+		f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate",
+			"bytes per second at which the store is scanned for corruption")
+		f.DurationVar(&cfg.ScrubInterval, "scrub-pause", time.Minute,
+			"minimum time between the starts of two scans for corruption")
 	})
 	cli.FlagSection(c, "Resource limit flags", func() { s.limits = addLimitFlags(f, &cfg.Limits) })
 	cli.FlagSection(c, "Logging and testing flags", func() {
 		s.log.addFlags(c)
-		f.StringVar(&s.drillFile, "disk-drill", "", "`file` that injects disk faults while it contains "+
-			`{"full":true}, {"hangs":true} or {"sync_delay_ms":200}; a new value of {"power_loss":"TEXT"} kills the node and discards unsynced writes`)
+		f.StringVar(&s.drillFile, "disk-drill", "",
+			"`file` that injects disk faults while it contains "+
+				`{"full":true}, {"hangs":true} or {"sync_delay_ms":200}; a new value of {"power_loss":"TEXT"} kills the node and discards unsynced writes`)
 	})
 	addParentFlag(c, &s.parentFD)
 }

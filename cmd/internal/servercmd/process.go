@@ -99,22 +99,28 @@ func (p *process) Check(ctx context.Context) error {
 				flag, p.cfg.Flags[flag])
 		}
 	}
+
 	var stdout, stderr bytes.Buffer
-	check := exec.CommandContext(ctx, p.program, slices.Concat([]string{"config", "check", "--output=json"}, p.flags)...)
+	args := slices.Concat([]string{"config", "check", "--output=json"}, p.flags)
+	check := exec.CommandContext(ctx, p.program, args...)
 	check.Stdin = os.Stdin
 	check.Stdout = &stdout
 	check.Stderr = &stderr
 	check.WaitDelay = time.Second
 	err := check.Run()
+
 	var result checkResult
-	switch parsed := json.Unmarshal(stdout.Bytes(), &result) == nil; {
+	parseErr := json.Unmarshal(stdout.Bytes(), &result)
+	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s config check did not finish within %v", p.program, checkTimeout)
 	case err != nil && stderr.Len() > 0:
-		return fmt.Errorf("%.2000s", strings.Join(strings.Fields(strings.TrimPrefix(stderr.String(), "baton: ")), " "))
+		message := strings.TrimPrefix(stderr.String(), "baton: ")
+		oneLine := strings.Join(strings.Fields(message), " ")
+		return fmt.Errorf("%.2000s", oneLine)
 	case err != nil:
 		return fmt.Errorf("cannot run the program %s: %w; install it again", p.program, err)
-	case !parsed || !result.Valid:
+	case parseErr != nil || !result.Valid:
 		return fmt.Errorf("%s is not a Baton program; install it again", p.program)
 	case result.Node != p.cfg.ID || result.DataDir != p.cfg.DataDir:
 		return errors.New("--id or --data-dir has changed; undo the change, or restart the node on its host")
@@ -127,12 +133,14 @@ func (p *process) Check(ctx context.Context) error {
 func listenAddresses(cfg node.Config) []string {
 	var required, optional []string
 	for _, id := range listener.All() {
-		switch a := cfg.Listen[id]; {
-		case a == "" || a == listener.None:
-		case id.Spec().Optional:
-			optional = append(optional, a)
-		default:
-			required = append(required, a)
+		address := cfg.Listen[id]
+		if address == "" || address == listener.None {
+			continue
+		}
+		if id.Spec().Optional {
+			optional = append(optional, address)
+		} else {
+			required = append(required, address)
 		}
 	}
 	return append(required, optional...)

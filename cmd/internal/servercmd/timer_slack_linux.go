@@ -33,7 +33,8 @@ func RelaxTimers() {
 	if err != nil {
 		return
 	}
-	if unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0) == nil && currentTimerSlack() == timerSlack {
+	err = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0)
+	if err == nil && currentTimerSlack() == timerSlack {
 		_ = syscall.Exec(path, os.Args, os.Environ())
 	}
 }

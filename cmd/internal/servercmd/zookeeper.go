@@ -47,7 +47,8 @@ watches and quotas.`,
 				return err
 			}
 			defer lines.Close()
-			if tick < 5*time.Millisecond || servers > 0 && cmd.Flags().Changed("tick-time") {
+			tickWithEnsemble := servers > 0 && cmd.Flags().Changed("tick-time")
+			if tick < 5*time.Millisecond || tickWithEnsemble {
 				return cli.UsageError("--tick-time is %v: it must be at least 5ms, and cannot be used with --ensemble", tick)
 			}
 			ctx, err := withParent(cmd.Context(), parentFD)
@@ -57,35 +58,42 @@ watches and quotas.`,
 			if servers > 0 {
 				return runEnsemble(ctx, cmd.OutOrStdout(), servers, listen, dir, logger)
 			}
-			s, err := devserver.Start(devserver.Config{
+			return runEmbedded(ctx, cmd.OutOrStdout(), devserver.Config{
 				Listen:   listen,
 				DataDir:  dir,
 				NoSync:   cluster.IsTemporary(dir),
 				TickTime: tick,
 				Logger:   logger,
 			})
-			if err != nil {
-				return err
-			}
-			defer s.Close()
-			fmt.Fprintln(cmd.OutOrStdout(), "listening on", s.Addr())
-			select {
-			case <-ctx.Done():
-			case <-s.Done():
-			}
-			if err := s.Err(); err != nil {
-				return err
-			}
-			return s.Close()
 		},
 	}
 	c.Flags().StringVar(&listen, "listen", "127.0.0.1:2181", "`address` for clients")
 	c.Flags().StringVar(&dir, "data-dir", "", "`directory` that stores the znodes and sessions (default: memory only)")
-	c.Flags().DurationVar(&tick, "tick-time", 2*time.Second, "ZooKeeper's tickTime; session timeouts are limited to 2 to 20 ticks")
-	c.Flags().IntVar(&servers, "ensemble", 0, "number of real ZooKeeper servers to run instead of the embedded one: 1, 3, 5 or 7")
+	c.Flags().DurationVar(&tick, "tick-time", 2*time.Second,
+		"ZooKeeper's tickTime; session timeouts are limited to 2 to 20 ticks")
+	c.Flags().IntVar(&servers, "ensemble", 0,
+		"number of real ZooKeeper servers to run instead of the embedded one: 1, 3, 5 or 7")
 	addParentFlag(c, &parentFD)
 	log.addFlags(c)
 	return c
+}
+
+// runEmbedded runs the embedded ZooKeeper server until ctx ends or the server fails.
+func runEmbedded(ctx context.Context, out io.Writer, cfg devserver.Config) error {
+	s, err := devserver.Start(cfg)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	fmt.Fprintln(out, "listening on", s.Addr())
+	select {
+	case <-ctx.Done():
+	case <-s.Done():
+	}
+	if err := s.Err(); err != nil {
+		return err
+	}
+	return s.Close()
 }
 
 // runEnsemble runs real ZooKeeper servers until ctx ends.
@@ -109,7 +117,9 @@ func runEnsemble(ctx context.Context, out io.Writer, servers int, listen, dir st
 	if err != nil {
 		return err
 	}
-	if err = e.Start(); err == nil {
+
+	err = e.Start()
+	if err == nil {
 		err = e.WaitReady(ctx)
 	}
 	if err == nil {
