@@ -46,7 +46,9 @@ Denied requests appear in the node's logs.`,
 			}
 			list = slices.DeleteFunc(list, func(c adminapi.AuditEntry) bool {
 				text := strings.Join([]string{c.Node, c.User, c.Remote, c.Verb, c.What, c.Outcome}, " ")
-				return since > 0 && time.Since(c.At) > since || !strings.Contains(strings.ToLower(text), strings.ToLower(match))
+				matches := strings.Contains(strings.ToLower(text), strings.ToLower(match))
+				tooOld := since > 0 && time.Since(c.At) > since
+				return tooOld || !matches
 			})
 			return cli.PrintTable(cmd, list, "TIME\tNODE\tUSER\tADDRESS\tACTION\tDETAILS\tMESSAGES\tOUTCOME", auditRow)
 		},
@@ -73,11 +75,13 @@ func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]ad
 		failed[i] = n.Err
 		if n.Err == nil {
 			wg.Go(func() {
-				lists[i], failed[i] = (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes}).Audit(ctx)
+				client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes}
+				lists[i], failed[i] = client.Audit(ctx)
 			})
 		}
 	}
 	wg.Wait()
+
 	if len(failed) > 0 && !slices.Contains(failed, nil) {
 		return nil, errors.Join(failed...)
 	}
@@ -88,8 +92,10 @@ func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]ad
 	}
 	if c := d.Snapshot.Cluster; c != nil {
 		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
-			if !slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Member.Data.Node == id }) {
-				fmt.Fprintf(warn, "warning: cannot read the audit log of %s: the node is not registered in ZooKeeper; start it, or read audit.jsonl in its data directory\n", id)
+			if _, registered := d.Node(id); !registered {
+				fmt.Fprintf(warn,
+					"warning: cannot read the audit log of %s: the node is not registered in ZooKeeper; start it, or read audit.jsonl in its data directory\n",
+					id)
 			}
 		}
 	}

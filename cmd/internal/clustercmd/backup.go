@@ -125,7 +125,8 @@ func printBackup(cmd *cobra.Command, name, stream string, m snapshot.Manifest) e
 		"epoch":      m.Epoch,
 		"log_bytes":  m.End - m.Start,
 	}
-	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n", describeFile(name, stream), m.ClusterID, m.End, m.Epoch, m.End-m.Start)
+	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n",
+		describeFile(name, stream), m.ClusterID, m.End, m.Epoch, m.End-m.Start)
 }
 
 func restoreCommand() *cobra.Command {
@@ -147,7 +148,8 @@ or corrupt, the command fails and leaves no files.
 The nodes may start in any order. If the empty nodes form a cluster first, that
 cluster adopts the backup, unless clients have already stored data in it.
 Nodes of the old cluster cannot join the new one.`,
-		Example: "  baton backup restore monday.backup --id n1 --data-dir /var/lib/baton\n  gunzip <monday.backup.gz | baton backup restore - --data-dir /var/lib/baton",
+		Example: "  baton backup restore monday.backup --id n1 --data-dir /var/lib/baton\n" +
+			"  gunzip <monday.backup.gz | baton backup restore - --data-dir /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if dir == "" {
 				return cli.UsageError("--data-dir is missing: specify the data directory of the restored node")

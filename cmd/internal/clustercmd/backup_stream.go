@@ -24,7 +24,13 @@ const backupBuffer = 1 << 20
 // descriptor without content.
 func isWritableStream(name string) bool {
 	info, err := os.Stat(name)
-	return err == nil && (info.Mode()&(fs.ModeNamedPipe|fs.ModeCharDevice) != 0 || filepath.Dir(name) == "/dev/fd" && info.Size() == 0)
+	if err != nil {
+		return false
+	}
+	if info.Mode()&(fs.ModeNamedPipe|fs.ModeCharDevice) != 0 {
+		return true
+	}
+	return filepath.Dir(name) == "/dev/fd" && info.Size() == 0
 }
 
 // interruptible runs f, but returns early if ctx ends. Opening, reading and writing a pipe can block
@@ -68,7 +74,9 @@ func openOutputStream(cmd *cobra.Command, name, what string) (to io.Writer, err 
 		return nil, cli.UsageError("%s already exists: choose another file name", name)
 	}
 	if cli.IsTerminal(to) {
-		return nil, cli.UsageError("refusing to write %s to a terminal: redirect the output to a file or a pipe, and run kubectl exec or docker exec without -t", what)
+		return nil, cli.UsageError(
+			"refusing to write %s to a terminal: redirect the output to a file or a pipe, and run kubectl exec or docker exec without -t",
+			what)
 	}
 	cli.IgnoreSIGPIPE()
 	return to, nil
@@ -129,13 +137,17 @@ func readBackup(cmd *cobra.Command, name string, read func(io.Reader) error) err
 		from = f
 	}
 	if cli.IsTerminal(from) {
-		return cli.UsageError("refusing to read a backup from a terminal: redirect the input from a file or a pipe, and run kubectl exec or docker exec with -i but without -t")
+		return cli.UsageError(
+			"refusing to read a backup from a terminal: redirect the input from a file or a pipe, and run kubectl exec or docker exec with -i but without -t",
+		)
 	}
 	buffered := bufio.NewReaderSize(interruptibleReader{ctx, from}, backupBuffer)
 	_, err := buffered.Peek(1)
 	switch {
 	case errors.Is(err, io.EOF) && name == cli.StandardStream:
-		err = errors.New("not a Baton backup: the input is empty; check the command that writes it, and run kubectl exec or docker exec with -i")
+		err = errors.New(
+			"not a Baton backup: the input is empty; check the command that writes it, and run kubectl exec or docker exec with -i",
+		)
 	case errors.Is(err, io.EOF):
 		err = errors.New("not a Baton backup: the input is empty")
 	case err == nil:

@@ -246,13 +246,17 @@ func (r *caRotation) waitingForZooKeeper(ctx context.Context) string {
 // the same ZooKeeper servers.
 func (r *caRotation) waitingForContexts() string {
 	for _, c := range r.files.OldContexts() {
-		locksOut := r.step == setupcmd.UseNewCA && !c.TrustsNew || r.step == setupcmd.RemoveOldCA && !c.UsesNew
-		switch {
-		case !locksOut, slices.Contains(r.skip, c.Name):
-		case c.Identity.Cluster == r.files.Cluster:
+		lacksTrust := r.step == setupcmd.UseNewCA && !c.TrustsNew
+		hasOldCertificate := r.step == setupcmd.RemoveOldCA && !c.UsesNew
+		lockedOut := lacksTrust || hasOldCertificate
+		if !lockedOut || slices.Contains(r.skip, c.Name) {
+			continue
+		}
+		if c.Identity.Cluster == r.files.Cluster {
 			return fmt.Sprintf("for a new certificate for the context %s (run baton cert issue %s %s, or add --skip %[1]s)",
 				c.Name, r.dir, c.Identity.ID)
-		case c.SharesZooKeeper:
+		}
+		if c.SharesZooKeeper {
 			return fmt.Sprintf("for step %d in the cluster %s, which shares the CA and ZooKeeper "+
 				"(rotate it to the same CA, or add --skip %s)", r.step-1, c.Identity.Cluster, c.Name)
 		}

@@ -51,7 +51,8 @@ func (f *forceFlag) confirm(cmd *cobra.Command, risk error, describe func() (cli
 func availabilityOf(d cli.Cluster) adminapi.Availability {
 	var reports []adminapi.NodeReport
 	for _, id := range d.NodeIDs() {
-		switch n, listed := d.Node(id); {
+		n, listed := d.Node(id)
+		switch {
 		case listed && n.Err == nil:
 			reports = append(reports, adminapi.NodeReport{Node: id, Status: &n.Status})
 		case listed && !errors.Is(n.Err, adminapi.ErrDenied):

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -46,10 +47,8 @@ is elected. Without --force, it fails if no quorum could elect a new leader.`,
 			if err := admin.Transfer(ctx, to); err != nil {
 				return err
 			}
-			after, err := cli.ReadTree(ctx, o.Target)
-			for began := time.Now(); err == nil && (d.WithoutZooKeeper && after.Cluster == nil || isBefore(after.Cluster, d) && time.Since(began) < propagationDelay) && sleep.For(ctx, pollInterval); {
-				after, err = cli.ReadTree(ctx, o.Target) // the nodes do not know the new leader yet
-			}
+
+			after, err := awaitSuccessor(ctx, o.Target, d)
 			if err != nil {
 				return err
 			}
@@ -57,13 +56,34 @@ is elected. Without --force, it fails if no quorum could elect a new leader.`,
 				return err
 			}
 			c := after.Cluster
-			return cli.Printf(cmd, map[string]any{"leader": c.Leader, "epoch": c.Epoch}, "%s is the leader in epoch %d\n", c.Leader, c.Epoch)
+			result := map[string]any{"leader": c.Leader, "epoch": c.Epoch}
+			return cli.Printf(cmd, result, "%s is the leader in epoch %d\n", c.Leader, c.Epoch)
 		},
 	}
 	c.Flags().StringVar(&to, "to", "", "`ID` of the new leader (default: the most up-to-date follower)")
 	force.addFlag(c)
 	o.AddFlags(c)
 	return c
+}
+
+// awaitSuccessor reads the election state until it shows a successor of the leader in `before`. The
+// nodes may not know the new leader yet. It returns the last state when ctx ends, or after
+// propagationDelay. Without ZooKeeper, it waits beyond that delay until the state has a cluster record.
+func awaitSuccessor(ctx context.Context, at cli.Target, before cli.Cluster) (group.Snapshot, error) {
+	snap, err := cli.ReadTree(ctx, at)
+	deadline := time.Now().Add(propagationDelay)
+	for err == nil {
+		noRecord := before.WithoutZooKeeper && snap.Cluster == nil
+		propagating := isBefore(snap.Cluster, before) && time.Now().Before(deadline)
+		if !noRecord && !propagating {
+			break
+		}
+		if !sleep.For(ctx, pollInterval) {
+			break
+		}
+		snap, err = cli.ReadTree(ctx, at)
+	}
+	return snap, err
 }
 
 // isBefore reports whether c does not show a successor of the leader of d yet.

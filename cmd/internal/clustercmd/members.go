@@ -46,12 +46,14 @@ with baton cluster rotate-zk-password.`
 func MemberCommands() []*cobra.Command {
 	var with string
 	replace := newMembershipCommand(&cobra.Command{
-		Use:     "replace NODE",
-		Short:   "Replace a member with a new node",
-		Long:    "Replace a member with a node that has another ID. The member can be the leader or unreachable.\n\n" + joinHelp + "\n\n" + changeHelp + "\n\n" + removeHelp,
+		Use:   "replace NODE",
+		Short: "Replace a member with a new node",
+		Long: "Replace a member with a node that has another ID. The member can be the leader or unreachable.\n\n" +
+			joinHelp + "\n\n" + changeHelp + "\n\n" + removeHelp,
 		Example: "  baton member replace n3 --with n4",
 	}, func(args []string) (join, leave []string) { return []string{with}, args })
 	replace.Flags().StringVar(&with, "with", "", "`ID` of the new node (required)")
+
 	add := newMembershipCommand(&cobra.Command{
 		Use:     "add NODE...",
 		Short:   "Add nodes to the cluster",
@@ -59,10 +61,13 @@ func MemberCommands() []*cobra.Command {
 		Example: "  baton member add n4 n5",
 	}, func(args []string) (join, leave []string) { return args, nil })
 	add.Flags().Lookup("yes").Hidden = true // this command never prompts for confirmation
+
 	remove := newMembershipCommand(&cobra.Command{
-		Use:     "remove NODE...",
-		Short:   "Remove members from the cluster",
-		Long:    "Remove members from the cluster. You can remove any member, including the leader or an unreachable node. The cluster revokes the certificates of the removed nodes. Stop the removed nodes afterwards.\n\n" + changeHelp + "\n\n" + removeHelp,
+		Use:   "remove NODE...",
+		Short: "Remove members from the cluster",
+		Long: "Remove members from the cluster. You can remove any member, including the leader or an unreachable node. " +
+			"The cluster revokes the certificates of the removed nodes. Stop the removed nodes afterwards.\n\n" +
+			changeHelp + "\n\n" + removeHelp,
 		Example: "  baton member remove n4 n5\n  baton member remove n4 n5 --dry-run",
 	}, func(args []string) (join, leave []string) { return nil, args })
 	return []*cobra.Command{memberListCommand(), add, remove, replace}
@@ -82,15 +87,24 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 				return cli.UsageError("%w", err)
 			}
 		}
+
 		d, err := ch.Discover(cmd.Context())
-		if err = cmp.Or(err, d.CheckNodes(ch.leave...)); err != nil {
+		if err != nil {
 			return err
 		}
-		if l, ok := d.Leader(); ok && d.WithoutZooKeeper && !l.Status.ZooKeeper.Connected {
-			return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot change the membership, because the leader %s cannot reach ZooKeeper: restore ZooKeeper first", l.Status.Node))
+		if err := d.CheckNodes(ch.leave...); err != nil {
+			return err
+		}
+		leader, hasLeader := d.Leader()
+		if hasLeader && d.WithoutZooKeeper && !leader.Status.ZooKeeper.Connected {
+			err := fmt.Errorf("cannot change the membership, because the leader %s cannot reach ZooKeeper: restore ZooKeeper first",
+				leader.Status.Node)
+			return cli.Exit(cli.ExitUnreachable, err)
 		}
 		if len(ch.leave) > 0 || cli.DryRun(cmd) {
-			if ok, err := ch.force.confirm(cmd, availabilityOf(d).CheckChange(ch.join, ch.leave), func() (cli.Effect, error) { return ch.describe(d) }); !ok {
+			risk := availabilityOf(d).CheckChange(ch.join, ch.leave)
+			describe := func() (cli.Effect, error) { return ch.describe(d) }
+			if ok, err := ch.force.confirm(cmd, risk, describe); !ok {
 				return err
 			}
 		}
@@ -141,20 +155,18 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 	for {
 		ch.outage = ""
 		waiting, err := ch.step(ctx)
-		switch n := len(ch.target); {
-		case err == nil && waiting == "":
-			return cli.Printf(cmd, map[string]any{
-				"members":            ch.target,
-				"quorum":             quorum.Size(n),
-				"rotate_zk_password": ch.advice != "",
-			},
-				"membership changed: the members are %s; a quorum is %d of %d\n%s", strings.Join(ch.target, ", "), quorum.Size(n), n, ch.advice)
-		case ctx.Err() != nil:
-		case err != nil:
-			return err
-		case waiting != reported:
-			reported, diagnosed = waiting, ch.outage != ""
-			fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
+		if err == nil && waiting == "" {
+			return ch.printResult(cmd)
+		}
+		if ctx.Err() == nil {
+			if err != nil {
+				return err
+			}
+			if waiting != reported {
+				reported = waiting
+				diagnosed = ch.outage != ""
+				fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
+			}
 		}
 		if !sleep.For(ctx, pollInterval) {
 			err := fmt.Errorf("interrupted while waiting %s; if the cluster has accepted the change, it will still complete it", reported)
@@ -166,6 +178,18 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 	}
 }
 
+// printResult prints the membership after the change.
+func (ch *memberChange) printResult(cmd *cobra.Command) error {
+	size := len(ch.target)
+	result := map[string]any{
+		"members":            ch.target,
+		"quorum":             quorum.Size(size),
+		"rotate_zk_password": ch.advice != "",
+	}
+	return cli.Printf(cmd, result, "membership changed: the members are %s; a quorum is %d of %d\n%s",
+		strings.Join(ch.target, ", "), quorum.Size(size), size, ch.advice)
+}
+
 // step requests the change, or checks its progress. It returns what the change is waiting for, or
 // "" if it is complete.
 func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
@@ -173,7 +197,8 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 		ch.target, err = ch.request(ctx)
 		if errors.Is(err, adminapi.ErrRetryLater) {
 			return ch.withOutage(ctx, "for a leader that has a quorum and no other membership change in progress"), nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return "", err
 		}
 		ch.accepted = time.Now()
@@ -234,33 +259,40 @@ func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 // changeProgress returns what a membership change is waiting for. It returns "" if the change is
 // complete and a leader is active, and an error if the change was canceled.
 func changeProgress(snap group.Snapshot, wanted []string) (waiting string, err error) {
-	c, running := snap.Cluster, map[string]group.MemberData{}
+	c := snap.Cluster
+	running := map[string]group.MemberData{}
 	for _, m := range snap.Members {
 		running[m.Data.Node] = m.Data
 	}
 	members := slices.Sorted(maps.Keys(c.Members))
-	switch done := slices.Equal(members, wanted); {
-	case done && c.Outgoing == nil && running[c.Leader].Address == "":
-		return "for a leader", nil
-	case done && c.Outgoing == nil:
+	applied := slices.Equal(members, wanted)
+	if applied && c.Outgoing == nil {
+		if running[c.Leader].Address == "" {
+			return "for a leader", nil
+		}
 		return "", nil
-	case !done && !slices.Equal(c.Target, wanted):
+	}
+	if !applied && !slices.Equal(c.Target, wanted) {
 		return "", fmt.Errorf("the change was canceled, or ZooKeeper lost it: the members are %s; run the command again to retry",
 			strings.Join(members, ", "))
 	}
-	var all []string
+
+	var waits []string
 	for _, id := range wanted {
-		switch m, runs := running[id]; {
-		case slices.Contains(members, id):
+		if slices.Contains(members, id) {
+			continue
+		}
+		m, runs := running[id]
+		switch {
 		case !runs:
-			all = append(all, "for "+id+" to start")
+			waits = append(waits, "for "+id+" to start")
 		case m.State == adminapi.RoleRefused:
-			all = append(all, "for "+id+" to join (see baton status if it does not join)")
+			waits = append(waits, "for "+id+" to join (see baton status if it does not join)")
 		default:
-			all = append(all, "for "+id+" to catch up")
+			waits = append(waits, "for "+id+" to catch up")
 		}
 	}
-	return cmp.Or(strings.Join(all, ", "), waitingForQuorums), nil
+	return cmp.Or(strings.Join(waits, ", "), waitingForQuorums), nil
 }
 
 // member is one row of baton member list.
@@ -312,10 +344,13 @@ func listMembers(d cli.Cluster) (list []member) {
 	if len(c.Target) > 0 {
 		after = c.Target
 	}
+
 	leader, _ := d.Leader()
 	for _, id := range d.NodeIDs() {
 		m := member{Node: id, Membership: "voter"}
-		switch was, stays := slices.Contains(before, id), slices.Contains(after, id); {
+		was := slices.Contains(before, id)
+		stays := slices.Contains(after, id)
+		switch {
 		case !was && !stays:
 			continue
 		case !was:
@@ -323,6 +358,7 @@ func listMembers(d cli.Cluster) (list []member) {
 		case !stays:
 			m.Membership = "leaving"
 		}
+
 		n, listed := d.Node(id)
 		m.StompAddress = n.Member.Data.Clients
 		m.AdminAddress = n.Member.Data.Admin

@@ -150,22 +150,24 @@ leadership, sync its files or close its ZooKeeper session. It starts again after
 				return cli.UsageError("--delay is %v: use a duration from 0s to %v", delay, adminapi.MaxKillDelay)
 			}
 			id := args[0]
-			c, ok, err := f.confirm(cmd, id, adminapi.CauseKill, fmt.Sprintf("The node ends as in a crash, and starts again after %v.", delay))
+			effect := fmt.Sprintf("The node ends as in a crash, and starts again after %v.", delay)
+			c, ok, err := f.confirm(cmd, id, adminapi.CauseKill, effect)
 			if !ok {
 				return err
 			}
 			if err := c.Kill(cmd.Context(), id, delay); err != nil {
 				return err
 			}
-			return cli.Printf(cmd, map[string]any{
+			result := map[string]any{
 				"node":     id,
 				"killed":   true,
 				"delay_ms": delay.Milliseconds(),
-			}, "node %q was killed and starts again in %v\n", id, delay)
+			}
+			return cli.Printf(cmd, result, "node %q was killed and starts again in %v\n", id, delay)
 		},
 	}
-	c.Flags().DurationVar(&delay, "delay", adminapi.DefaultKillDelay, fmt.Sprintf("time for which the node stays down; at most %v",
-		adminapi.MaxKillDelay))
+	c.Flags().DurationVar(&delay, "delay", adminapi.DefaultKillDelay,
+		fmt.Sprintf("time for which the node stays down; at most %v", adminapi.MaxKillDelay))
 	return f.addFlags(c)
 }
 
@@ -174,7 +176,8 @@ type returnTimeoutFlag struct{ limit time.Duration }
 
 // addFlag adds --node-timeout. Call it after c.RunE is set.
 func (f *returnTimeoutFlag) addFlag(c *cobra.Command) {
-	c.Flags().DurationVar(&f.limit, "node-timeout", adminapi.DefaultReturnTimeout, "time in which a restarted node must start and catch up")
+	c.Flags().DurationVar(&f.limit, "node-timeout", adminapi.DefaultReturnTimeout,
+		"time in which a restarted node must start and catch up")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if f.limit <= 0 {
@@ -238,10 +241,12 @@ changes nothing unless all members are in sync and would start again.
 			}
 			c := clusterOf(cmd, &o, d)
 			c.ReturnTimeout = wait.limit
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			describe := func() (cli.Effect, error) {
 				members, err := c.CheckRestartAll(cmd.Context())
-				return cli.Effectf("This restarts %s. %s%s", strings.Join(members, ", "), adminapi.RollingRestartNotice(len(members)), describeCluster(&o.Target, d)), err
-			}); !ok {
+				notice := adminapi.RollingRestartNotice(len(members))
+				return cli.Effectf("This restarts %s. %s%s", strings.Join(members, ", "), notice, describeCluster(&o.Target, d)), err
+			}
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
 			restarted, err := c.RestartAll(cmd.Context())

@@ -63,19 +63,22 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 	if err != nil {
 		return err
 	}
-	report, prompted := p.report, false
+	report := p.report
 	if !cli.WantsJSON(cmd) {
 		if err := printRecovery(cmd.OutOrStdout(), report); err != nil {
 			return err
 		}
 	}
-	if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+
+	prompted := false
+	describe := func() (cli.Effect, error) {
 		prompted = true
 		return cli.Effect{
 			Text:    "This discards all data that is not in the log of " + report.Source + ".",
 			Details: report,
 		}, nil
-	}); !ok {
+	}
+	if ok, err := cli.Confirm(cmd, describe); !ok {
 		return err
 	}
 	if prompted { // nodes may have started or stopped during the prompt
@@ -87,11 +90,13 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 			return errors.New("recovery canceled because the logs changed after they were listed: run the command again")
 		}
 	}
+
 	leader, err := p.apply(ctx, o.Target)
 	if err != nil {
 		return err
 	}
-	report.Leader, report.Epoch = leader.Node, leader.Epoch
+	report.Leader = leader.Node
+	report.Epoch = leader.Epoch
 	return cli.Printf(cmd, report, "\nRecovered: %s is the leader in epoch %d.\n", leader.Node, leader.Epoch)
 }
 
@@ -104,8 +109,11 @@ func switchToZooKeeper(ctx context.Context, at *cli.Target) error {
 		return nil
 	}
 	snap, err := cli.ReadTree(ctx, *at)
-	if err == nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return slices.Contains(endpoints, m.Data.Admin) }) {
-		return cli.UsageError("--endpoints does not match any node of the cluster at ZooKeeper path %s: check --zk, --zk-path and --cluster", at.Path)
+	isEndpoint := func(m group.Member) bool { return slices.Contains(endpoints, m.Data.Admin) }
+	if err == nil && !slices.ContainsFunc(snap.Members, isEndpoint) {
+		return cli.UsageError(
+			"--endpoints does not match any node of the cluster at ZooKeeper path %s: check --zk, --zk-path and --cluster",
+			at.Path)
 	}
 	return err
 }
@@ -163,7 +171,8 @@ const settleTimeout = 45 * time.Second
 // discoverUntilReady repeats discovery until every node in ZooKeeper responds and has finished
 // reading its quarantined logs.
 func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error) {
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
 		d, err := cli.Discover(ctx, at)
 		if err != nil {
 			return d, err
@@ -178,6 +187,7 @@ func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error)
 			case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
 				return d, n.Err
 			case n.Member.Eid == "" && n.Err != nil: // the node that plans the recovery checks for missing nodes
+				continue
 			case !answers && id != "":
 				pending = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err)
 				if time.Since(began) > settleTimeout {
@@ -233,8 +243,10 @@ func (p recoveryPreview) apply(ctx context.Context, at cli.Target) (adminapi.Sta
 	}
 	for {
 		if d, err := cli.Discover(ctx, at); err == nil {
-			if l, ok := d.Leader(); ok && l.Status.Epoch >= started.Epoch && l.Status.State != adminapi.StatePromoting {
-				return l.Status, nil
+			leader, found := d.Leader()
+			elected := found && leader.Status.Epoch >= started.Epoch
+			if elected && leader.Status.State != adminapi.StatePromoting {
+				return leader.Status, nil
 			}
 		}
 		if !sleep.For(ctx, recoveryPollInterval) {

@@ -2,7 +2,6 @@ package clustercmd
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 
 	"baton/node/adminapi"
@@ -28,7 +27,9 @@ var (
 func redactLogLine(line string) string {
 	return logField.ReplaceAllStringFunc(line, func(field string) string {
 		m := logField.FindStringSubmatch(field)
-		key, value := m[1]+m[3], m[2]+m[4]
+		// Only one of the two alternatives of logField matches, so the groups of the other are empty.
+		key := m[1] + m[3]
+		value := m[2] + m[4]
 		if isSensitiveField(key, strings.Trim(value, `"`)) {
 			return strings.TrimSuffix(field, value) + `"` + redacted + `"`
 		}
@@ -52,8 +53,10 @@ func isSensitiveField(key, value string) bool {
 
 // redactStatus changes the status and the data that it points to.
 func redactStatus(s *adminapi.Status) {
-	for i, x := range s.History.Symptoms {
-		if x.Detail != "" && slices.Contains([]problem.Kind{problem.DeadLettering, problem.TopicDropping}, problem.Kind(x.Kind)) {
+	for i, symptom := range s.History.Symptoms {
+		kind := problem.Kind(symptom.Kind)
+		sensitive := kind == problem.DeadLettering || kind == problem.TopicDropping
+		if sensitive && symptom.Detail != "" {
 			s.History.Symptoms[i].Detail = redacted
 		}
 	}

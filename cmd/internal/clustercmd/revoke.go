@@ -52,11 +52,12 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 				req.RevokedAt = time.Now()
 				return revokeOnNodes(ctx, o.Target, d, req, force.set)
 			}
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			describe := func() (cli.Effect, error) {
 				r, err := send(cmd.Context(), true)
 				return cli.Effectf("This permanently revokes %s and closes the affected connections.%s",
 					r.Entry, describeInUse(r, " ")), err
-			}); !ok {
+			}
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
 			r, err := send(cmd.Context(), false)
@@ -65,7 +66,8 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 			}
 			note := describeInUse(r, "\n")
 			if len(r.Offline) > 0 {
-				note += "\nNot connected to ZooKeeper: " + strings.Join(r.Offline, ", ") + ". A node applies the revocation when it connects."
+				offline := strings.Join(r.Offline, ", ")
+				note += "\nNot connected to ZooKeeper: " + offline + ". A node applies the revocation when it connects."
 			}
 			return cli.Printf(cmd, r, "Revoked %s on %s.%s\n", r.Entry, strings.Join(r.Enforced, ", "), note)
 		},
@@ -91,12 +93,22 @@ func describeInUse(r adminapi.Revoked, separator string) string {
 
 // parseRevocation converts the arguments of "cert revoke" to a request.
 func parseRevocation(args []string, serial, file string) (r adminapi.Revoke, err error) {
-	if len(args) == 1 && file == "" && slices.Contains([]string{".crt", ".pem"}, filepath.Ext(args[0])) {
-		args, file = nil, args[0]
+	if len(args) == 1 && file == "" {
+		if ext := filepath.Ext(args[0]); ext == ".crt" || ext == ".pem" {
+			file = args[0]
+			args = nil
+		}
 	}
-	if len(slices.DeleteFunc([]string{strings.Join(args, ""), serial, file}, func(s string) bool { return s == "" })) != 1 {
+	given := 0
+	for _, value := range []string{strings.Join(args, ""), serial, file} {
+		if value != "" {
+			given++
+		}
+	}
+	if given != 1 {
 		return r, cli.UsageError("specify exactly one of NAME, --file and --serial, as in: baton cert revoke billing")
 	}
+
 	switch {
 	case serial != "":
 		r.Serial, err = revocation.ParseSerial(serial)
@@ -107,7 +119,8 @@ func parseRevocation(args []string, serial, file string) (r adminapi.Revoke, err
 		return readRevocation(file)
 	case len(args) == 2:
 		r, err = readRevocation(certs.FilesIn(filepath.Join(args...)).Cert)
-		r.Serial, r.Expires = "", time.Time{}
+		r.Serial = ""
+		r.Expires = time.Time{}
 	case strings.Contains(args[0], "/"):
 		r.Kind, r.Name, _ = strings.Cut(args[0], "/")
 		if r.Kind != revocation.Node && r.Kind != revocation.User {
@@ -117,6 +130,18 @@ func parseRevocation(args []string, serial, file string) (r adminapi.Revoke, err
 		r.Name = args[0]
 	}
 	return r, err
+}
+
+// sortedExcept returns the distinct IDs that are not in omit, in order. The result is never nil.
+func sortedExcept(ids, omit []string) []string {
+	kept := []string{}
+	for _, id := range ids {
+		if !slices.Contains(omit, id) {
+			kept = append(kept, id)
+		}
+	}
+	slices.Sort(kept)
+	return slices.Compact(kept)
 }
 
 // readRevocation returns the request that revokes the certificate in a file.
@@ -140,7 +165,8 @@ func readRevocation(file string) (r adminapi.Revoke, err error) {
 // revokeOnNodes sends a revocation to one node, which distributes it through ZooKeeper. It then
 // sends the revocation to each reachable node that has not confirmed it. It fails unless all
 // running members enforce the revocation.
-func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req adminapi.Revoke, force bool) (result adminapi.Revoked, err error) {
+func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req adminapi.Revoke, force bool) (adminapi.Revoked, error) {
+	var result adminapi.Revoked
 	var enforced, unconfirmed []string
 	var failure error
 	for _, n := range d.Nodes {
@@ -149,7 +175,8 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 			failure = cmp.Or(failure, n.Err)
 			continue
 		}
-		r, err := (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes, Force: force}).Revoke(ctx, req)
+		client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes, Force: force}
+		r, err := client.Revoke(ctx, req)
 		if err != nil {
 			failure = err
 			unconfirmed = append(unconfirmed, id)
@@ -165,14 +192,11 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 	if len(enforced) == 0 {
 		return result, explainNoResponse(d, failure)
 	}
-	without := func(ids, omit []string) []string {
-		slices.Sort(ids)
-		return append([]string{}, slices.DeleteFunc(slices.Compact(ids), func(id string) bool {
-			return slices.Contains(omit, id)
-		})...)
-	}
-	result.Enforced, result.Unconfirmed = without(enforced, nil), without(unconfirmed, enforced)
-	result.Offline, result.InUse = without(result.Offline, enforced), without(result.InUse, nil)
+
+	result.Enforced = sortedExcept(enforced, nil)
+	result.Unconfirmed = sortedExcept(unconfirmed, enforced)
+	result.Offline = sortedExcept(result.Offline, enforced)
+	result.InUse = sortedExcept(result.InUse, nil)
 	if len(result.Unconfirmed) > 0 {
 		return result, fmt.Errorf("the revocation of %s is in effect on %s, but not confirmed by %s; "+
 			"check that those nodes reach ZooKeeper, and run the command again",
@@ -209,8 +233,10 @@ until the time of the revocation.`,
 			answered := false
 			for _, n := range d.Nodes {
 				var list revocation.List
-				if err = n.Err; err == nil {
-					list.Entries, err = (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: o.Nodes}).Revocations(cmd.Context())
+				err := n.Err
+				if err == nil {
+					client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: o.Nodes}
+					list.Entries, err = client.Revocations(cmd.Context())
 				}
 				all = all.Merge(list)
 				failure = cmp.Or(err, failure)
@@ -231,5 +257,9 @@ func revocationRow(e revocation.Entry) string {
 	if e.Removed {
 		reason = "member remove"
 	}
-	return cli.Row("%s\t%s\t%s\t%s\t%s", cmp.Or(e.Kind, "-"), cmp.Or(e.Name, "-"), cmp.Or(e.Serial, "all"), e.RevokedAt.Local().Format(time.DateTime), reason)
+	kind := cmp.Or(e.Kind, "-")
+	name := cmp.Or(e.Name, "-")
+	serial := cmp.Or(e.Serial, "all")
+	revokedAt := e.RevokedAt.Local().Format(time.DateTime)
+	return cli.Row("%s\t%s\t%s\t%s\t%s", kind, name, serial, revokedAt, reason)
 }

@@ -52,7 +52,9 @@ func (r *rotation) await(cmd *cobra.Command, waitingFor func() string) error {
 		if waiting == "" {
 			return nil
 		}
-		if waiting != reported && (ctx.Err() == nil || reported == "") {
+		// After ctx has ended, a new reason is probably a result of the cancellation.
+		reportable := ctx.Err() == nil || reported == ""
+		if waiting != reported && reportable {
 			reported = waiting
 			fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
 		}

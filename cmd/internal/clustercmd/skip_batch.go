@@ -53,17 +53,19 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 			if !chosen || cli.DryRun(cmd) {
 				return cli.Printf(cmd, result, "\nNothing was changed. To skip this batch and lose its records, run: %s\n", st.Halt.Command)
 			}
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			describe := func() (cli.Effect, error) {
 				return cli.Effectf("This permanently discards %s at position %d on all nodes.",
 					textfmt.Count(st.Halt.Records, "record"), position), nil
-			}); !ok {
+			}
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
 			if err := admin.Skip(cmd.Context(), st.Halt.Skip()); err != nil {
 				return err
 			}
 			result["skipped"] = true
-			if err := cli.Printf(cmd, result, "skipped the batch at position %d; a quorum has stored this decision\n", position); err != nil {
+			err = cli.Printf(cmd, result, "skipped the batch at position %d; a quorum has stored this decision\n", position)
+			if err != nil {
 				return err
 			}
 			st, err = admin.Status(cmd.Context())
@@ -84,7 +86,8 @@ func printHalt(w io.Writer, st adminapi.Status) error {
 	fmt.Fprintf(w, "%s cannot apply the batch at position %d of epoch %d, written at %s: %d records, %d bytes\n\n",
 		st.Node, h.Position, h.Epoch, h.At.UTC().Format(time.RFC3339), h.Records, h.Bytes)
 	if h.Newer {
-		fmt.Fprintf(w, "A newer version of Baton wrote this batch, and it may hold confirmed messages.\nUpgrade %s instead of skipping the batch. An upgrade loses no data.\n\n", st.Node)
+		fmt.Fprint(w, "A newer version of Baton wrote this batch, and it may hold confirmed messages.\n")
+		fmt.Fprintf(w, "Upgrade %s instead of skipping the batch. An upgrade loses no data.\n\n", st.Node)
 	}
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "RECORD\tQUEUE\tMESSAGE\tBYTES\tDETAILS")

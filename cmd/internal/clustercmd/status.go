@@ -68,7 +68,10 @@ problems of queues and topics do not.
 
 If ZooKeeper is unreachable, the command uses the last known node addresses, and
 reports the cluster as degraded.`,
-		Example: "  baton status\n  baton status --watch\n  baton status --config /etc/baton/baton.yaml\n  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
+		Example: "  baton status\n" +
+			"  baton status --watch\n" +
+			"  baton status --config /etc/baton/baton.yaml\n" +
+			"  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := o.Discover(cmd.Context())
 			if slices.ContainsFunc(d.Nodes, hasExpiredCertificate) {
@@ -134,35 +137,44 @@ func hasExpiredCertificate(n cli.Node) bool { return adminapi.ExpiredCertificate
 // assessCluster presents the result of [problem.Find]. The values "healthy", "degraded", "no leader"
 // and "unknown" correspond to the exit codes 0, 1, 2 and 3.
 func assessCluster(d cli.Cluster) clusterStatus {
-	c := problem.Cluster{Now: time.Now(), ZooKeeperUnreachable: d.ZooKeeperErr != nil}
-	c.ExpiredCA = d.ExpiredCA
+	observed := problem.Cluster{
+		Now:                  time.Now(),
+		ZooKeeperUnreachable: d.ZooKeeperErr != nil,
+		ExpiredCA:            d.ExpiredCA,
+	}
 	if failure, ok := errors.AsType[*cli.ZooKeeperError](d.ZooKeeperErr); ok {
-		c.ZooKeeperError = failure.Cause
+		observed.ZooKeeperError = failure.Cause
 	}
 	if !d.WithoutZooKeeper {
-		c.Outage = d.Diagnose()
-		if z := d.Snapshot.Cluster; z != nil {
-			c.Members = slices.Sorted(maps.Keys(z.Members))
-			c.Epoch = z.Epoch
+		observed.Outage = d.Diagnose()
+		if record := d.Snapshot.Cluster; record != nil {
+			observed.Members = slices.Sorted(maps.Keys(record.Members))
+			observed.Epoch = record.Epoch
 		}
 	}
 	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster}
-	s.Nodes, c.Nodes = listNodes(d, c.Members)
-	h := problem.Find(c)
-	s.ZooKeeper = h.ZooKeeper
-	if h.Condition.Serves() || h.Condition == problem.Undetermined {
-		s.Health = string(h.Condition)
+	s.Nodes, observed.Nodes = listNodes(d, observed.Members)
+
+	health := problem.Find(observed)
+	if health.Condition.Serves() || health.Condition == problem.Undetermined {
+		s.Health = string(health.Condition)
 	}
-	if h.Condition == problem.Undetermined {
-		s.Error = h.Reason
+	if health.Condition == problem.Undetermined {
+		s.Error = health.Reason
 	}
-	s.Leader = h.LeaderID
+	s.ZooKeeper = health.ZooKeeper
+	s.Leader = health.LeaderID
+	s.Reason = health.Reason
+	s.Problems = append([]problem.Problem{}, health.Problems...)
+	s.Anonymous = s.findAnonymousAccess()
 	for _, n := range s.Nodes {
-		if h.LeaderID != "" && n.Status != nil && (n.Node == h.LeaderID || n.Status.Leader == h.LeaderID) {
+		if s.Leader == "" || n.Status == nil {
+			continue
+		}
+		if n.Node == s.Leader || n.Status.Leader == s.Leader {
 			s.Epoch = max(s.Epoch, n.Status.Epoch)
 		}
 	}
-	s.Reason, s.Problems, s.Anonymous = h.Reason, append([]problem.Problem{}, h.Problems...), s.findAnonymousAccess()
 	return s
 }
 
@@ -171,9 +183,10 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 	rows = []nodeStatus{}
 	for i, n := range d.Nodes {
 		m := n.Member.Data
-		if slices.ContainsFunc(d.Nodes[i+1:], func(later cli.Node) bool {
+		superseded := slices.ContainsFunc(d.Nodes[i+1:], func(later cli.Node) bool {
 			return later.Member.Data.Node == m.Node && later.Member.Data.Admin == m.Admin
-		}) {
+		})
+		if superseded {
 			continue // a killed process's znode remains until its session expires
 		}
 		row := nodeStatus{Node: m.Node, Eid: n.Member.Eid}
@@ -182,18 +195,22 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 			Trouble:     m.Trouble,
 			DiskFault:   adminapi.DiskFault(m.DiskFault),
 			ClockOffset: n.ClockOffset,
+			Latency:     n.Latency,
 		}
-		r.Latency = n.Latency
 		if n.Err != nil {
-			r.Unreachable, r.Error = adminapi.AbsenceOf(n.Err), n.Err.Error()
+			r.Unreachable = adminapi.AbsenceOf(n.Err)
+			r.Error = n.Err.Error()
 			r.Expired = adminapi.ExpiredCertificateOf(n.Err)
-			row.Unreachable, row.Error = r.Unreachable, r.Error
+			row.Unreachable = r.Unreachable
+			row.Error = r.Error
 		} else {
-			row.Status, r.Status = &n.Status, &n.Status
+			row.Status = &n.Status
+			r.Status = &n.Status
 		}
 		rows = append(rows, row)
 		reports = append(reports, r)
 	}
+
 	for _, id := range slices.Concat(members, disconnectedMembers(d)) {
 		if !slices.ContainsFunc(rows, func(row nodeStatus) bool { return row.Node == id }) {
 			rows = append(rows, nodeStatus{Node: id, Error: cli.MemberDown, Unreachable: adminapi.NodeNoSession})
@@ -208,7 +225,8 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 // disconnectedMembers returns the IDs of the members that the leader reports as down. It returns nil
 // if ZooKeeper was used, or if an unreachable endpoint could be one of them.
 func disconnectedMembers(d cli.Cluster) (ids []string) {
-	if !d.WithoutZooKeeper || slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Member.Data.Node == n.Member.Data.Admin }) {
+	lacksID := func(n cli.Node) bool { return n.Member.Data.Node == n.Member.Data.Admin }
+	if !d.WithoutZooKeeper || slices.ContainsFunc(d.Nodes, lacksID) {
 		return nil
 	}
 	for id, why := range availabilityOf(d).Unavailable {
@@ -278,7 +296,8 @@ func (s clusterStatus) printZooKeeper(w io.Writer) error {
 // describeReplication returns the state and the lag of a node, with the estimated time until it is in
 // sync. Only the leader measures the lag, so the lag is "-" without the leader's status.
 func (s clusterStatus) describeReplication(st *adminapi.Status) (state, lag string) {
-	state, lag = st.State, "-"
+	state = st.State
+	lag = "-"
 	for _, n := range s.Nodes {
 		if n.Node != s.Leader || n.Status == nil {
 			continue
@@ -317,7 +336,9 @@ func (s clusterStatus) membershipNote() string {
 // all nodes run the same version. Incompatible nodes take precedence.
 func (s clusterStatus) versionNote() string {
 	if s.Incompatible > 0 {
-		return fmt.Sprintf("nodes that cannot join, because they run an incompatible version of Baton: %d; stop them, or run the cluster's version with an empty data directory", s.Incompatible)
+		return fmt.Sprintf(
+			"nodes that cannot join, because they run an incompatible version of Baton: %d; stop them, or run the cluster's version with an empty data directory",
+			s.Incompatible)
 	}
 	nodes := map[string][]string{}
 	for _, n := range s.Nodes {
@@ -337,10 +358,18 @@ func (s clusterStatus) versionNote() string {
 
 // findAnonymousAccess returns the anonymous user of the leader. If the leader has none, it returns
 // that of another node, because a failover would enable it.
-func (s clusterStatus) findAnonymousAccess() (found *adminapi.AnonymousAccess) {
+func (s clusterStatus) findAnonymousAccess() *adminapi.AnonymousAccess {
+	var found *adminapi.AnonymousAccess
 	for _, n := range s.Nodes {
-		if st := n.Status; st != nil && st.Users != nil && st.Users.Anonymous != nil && (found == nil || n.Node == s.Leader) {
-			found = st.Users.Anonymous
+		if n.Status == nil || n.Status.Users == nil {
+			continue
+		}
+		anonymous := n.Status.Users.Anonymous
+		if anonymous == nil {
+			continue
+		}
+		if found == nil || n.Node == s.Leader {
+			found = anonymous
 		}
 	}
 	return found

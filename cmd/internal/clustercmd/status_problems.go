@@ -33,12 +33,14 @@ func printProblems(w io.Writer, list []problem.Problem) error {
 		}
 		fmt.Fprintln(&out, strings.Join(lines, "\n"))
 	}
+
 	indent := strings.Repeat(" ", len("WARN  ")+column+2)
 	for i, p := range list {
 		if i == 0 {
 			out.WriteString("\n")
 		}
-		write(p.Severity.Label()+"  "+component.Fill(p.Label, max(column, component.Width(p.Label)))+"  ", p.Cause)
+		label := component.Fill(p.Label, max(column, component.Width(p.Label)))
+		write(p.Severity.Label()+"  "+label+"  ", p.Cause)
 		if i == 0 || p.Action != list[i-1].Action {
 			write(indent, p.Action)
 		}
@@ -53,31 +55,57 @@ func printProblems(w io.Writer, list []problem.Problem) error {
 // --config or the environment has supplied, because --zk would disable the context. Secrets are
 // passed in files, so no flag contains one.
 func addConnectionFlags(cmd *cobra.Command, list []problem.Problem) {
-	connection := &cobra.Command{}
-	new(cli.OperatorFlags).AddFlags(connection)
+	given := givenConnectionFlags(cmd)
 	for i := range list {
 		p := &list[i]
 		words := strings.Fields(p.Command)
 		target, _, err := cmd.Root().Find(words[1:min(len(words), 3)])
-		if err != nil || words[0] != "baton" || target.Flags().Lookup("zk") == nil {
+		if err != nil || words[0] != "baton" {
 			continue
 		}
+		if target.Flags().Lookup("zk") == nil { // the command does not connect to a cluster
+			continue
+		}
+
 		flags := ""
-		cmd.Flags().Visit(func(f *pflag.Flag) {
-			if connection.Flags().Lookup(f.Name) == nil || target.Flags().Lookup(f.Name) == nil || f.Name == "output" || f.Name == "timeout" ||
-				!cli.OnCommandLine(cmd.Flags(), f.Name) || strings.Contains(p.Command, " --"+f.Name+" ") {
-				return
+		for _, f := range given {
+			accepted := target.Flags().Lookup(f.Name) != nil
+			present := strings.Contains(p.Command, " --"+f.Name+" ")
+			if accepted && !present {
+				flags += " " + formatFlag(f)
 			}
-			value := f.Value.String()
-			if values, ok := f.Value.(pflag.SliceValue); ok {
-				value = strings.Join(values.GetSlice(), ",")
-			}
-			flags += " --" + f.Name + "=" + escape.ShellQuote(value)
-		})
-		if verb := target.CommandPath(); strings.HasPrefix(p.Command, verb+" -- ") {
-			p.Command = verb + flags + p.Command[len(verb):]
+		}
+		path := target.CommandPath()
+		if args, ok := strings.CutPrefix(p.Command, path+" -- "); ok {
+			p.Command = path + flags + " -- " + args
 		} else {
 			p.Command += flags
 		}
 	}
+}
+
+// givenConnectionFlags returns the flags on the command line that select a cluster or supply
+// credentials.
+func givenConnectionFlags(cmd *cobra.Command) []*pflag.Flag {
+	operator := &cobra.Command{}
+	new(cli.OperatorFlags).AddFlags(operator)
+	var given []*pflag.Flag
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if f.Name == "output" || f.Name == "timeout" {
+			return
+		}
+		if operator.Flags().Lookup(f.Name) != nil && cli.OnCommandLine(cmd.Flags(), f.Name) {
+			given = append(given, f)
+		}
+	})
+	return given
+}
+
+// formatFlag returns f as --name=value, quoted for a shell.
+func formatFlag(f *pflag.Flag) string {
+	value := f.Value.String()
+	if values, ok := f.Value.(pflag.SliceValue); ok {
+		value = strings.Join(values.GetSlice(), ",")
+	}
+	return "--" + f.Name + "=" + escape.ShellQuote(value)
 }

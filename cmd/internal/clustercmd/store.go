@@ -53,23 +53,30 @@ func (f *findings) exitError(err error) error {
 
 func storeVerifyCommand() *cobra.Command {
 	return cli.AddOutputFlag(&cobra.Command{
-		Use:     "verify DIR",
-		Short:   "Check a data directory for corruption",
-		Long:    "Check the metadata, the index and every segment, batch and record of a data\ndirectory. Every reference must have its shared message body. Each finding says\nwhat to do.\n\n" + inspectHelp,
+		Use:   "verify DIR",
+		Short: "Check a data directory for corruption",
+		Long: "Check the metadata, the index and every segment, batch and record of a data\n" +
+			"directory. Every reference must have its shared message body. Each finding says\n" +
+			"what to do.\n\n" + inspectHelp,
 		Example: "  baton store verify /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f := &findings{out: cmd.OutOrStdout()}
 			list := []inspect.Finding{}
 			w := inspect.Walker{Dir: args[0], Finding: f.add}
 			if cli.WantsJSON(cmd) {
-				w.Finding = func(x inspect.Finding) { f.n, list = f.n+1, append(list, x) }
+				w.Finding = func(x inspect.Finding) {
+					f.n++
+					list = append(list, x)
+				}
 			}
 			w.Batch = w.CheckBodies
 			if err := w.Walk(); err != nil {
 				return f.exitError(err)
 			}
 			w.CheckRepairable()
-			text, notes := "", verifyNotes(&w)
+
+			notes := verifyNotes(&w)
+			text := ""
 			if f.n == 0 {
 				text = fmt.Sprintf("no corruption found: %d segments, positions %d to %d, %d epochs\n",
 					w.Segments, w.Start, w.End, len(w.Boundaries))
@@ -95,7 +102,9 @@ func storeVerifyCommand() *cobra.Command {
 func verifyNotes(w *inspect.Walker) []string {
 	notes := []string{}
 	for _, h := range w.SkippedBatches {
-		notes = append(notes, fmt.Sprintf("the batch of %d records at position %d of epoch %d cannot be applied; a later record marks it as skipped", h.Count, h.Position, h.Epoch))
+		note := fmt.Sprintf("the batch of %d records at position %d of epoch %d cannot be applied; a later record marks it as skipped",
+			h.Count, h.Position, h.Epoch)
+		notes = append(notes, note)
 	}
 	for _, path := range w.Ignored {
 		notes = append(notes, path+" is not part of the log and is ignored")
@@ -177,9 +186,10 @@ func storeDumpCommand() *cobra.Command {
 	o := inspect.DumpOptions{QueueName: describeStoredQueue}
 	var from, to uint64
 	c := &cobra.Command{
-		Use:     "dump DIR",
-		Short:   "Print one line for each log record",
-		Long:    "Print one line for each record in the write-ahead log. A message for several queues\nhas one shared-body record, followed by one reference record for each queue.\n\n" + inspectHelp,
+		Use:   "dump DIR",
+		Short: "Print one line for each log record",
+		Long: "Print one line for each record in the write-ahead log. A message for several queues\n" +
+			"has one shared-body record, followed by one reference record for each queue.\n\n" + inspectHelp,
 		Example: "  baton store dump /var/lib/baton --queue orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f := &findings{out: cmd.ErrOrStderr()}
@@ -210,7 +220,8 @@ In a cluster of several nodes, the leader repairs a corrupt follower automatical
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg := store.Config{Dir: args[0], DurableCommits: true}
 			f := &findings{out: io.Discard}
-			if err := (&inspect.Walker{Dir: cfg.Dir, Finding: f.add}).Walk(); err != nil {
+			walker := inspect.Walker{Dir: cfg.Dir, Finding: f.add}
+			if err := walker.Walk(); err != nil {
 				return f.exitError(err)
 			}
 			c, err := store.SurveyLog(cmd.Context(), cfg, store.CurrentLog)
@@ -225,12 +236,13 @@ In a cluster of several nodes, the leader repairs a corrupt follower automatical
 			if !cli.WantsJSON(cmd) {
 				fmt.Fprintf(cmd.OutOrStdout(), "Intact up to:   %s.\nLast known end: %s.\n", describeEnd(c.Usable), describeEnd(c.End))
 			}
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			describe := func() (cli.Effect, error) {
 				return cli.Effect{
 					Text:    "This quarantines the log in " + cfg.Dir + " and replaces it with its intact part.",
 					Details: result,
 				}, nil
-			}); !ok {
+			}
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
 			kept, err := store.Repair(cmd.Context(), cfg)

@@ -48,7 +48,8 @@ func SupportBundleCommand() *cobra.Command {
 		Use:   "support-bundle [FILE]",
 		Short: "Collect status, logs and configuration in one archive",
 		Long:  supportBundleHelp,
-		Example: "  baton support-bundle\n  baton support-bundle incident.tar.gz --config /etc/baton/baton.yaml\n" +
+		Example: "  baton support-bundle\n" +
+			"  baton support-bundle incident.tar.gz --config /etc/baton/baton.yaml\n" +
 			"  kubectl exec baton-0 -- baton support-bundle - >incident.tar.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b := &bundle{
@@ -103,7 +104,8 @@ type missingItem struct {
 }
 
 func (m manifest) print(w io.Writer) error {
-	fmt.Fprintf(w, "Wrote the support bundle %s (%s).\n", describeFile(m.File, "to standard output"), textfmt.Count(len(m.Collected), "file"))
+	fmt.Fprintf(w, "Wrote the support bundle %s (%s).\n",
+		describeFile(m.File, "to standard output"), textfmt.Count(len(m.Collected), "file"))
 	for _, x := range m.Missing {
 		fmt.Fprintf(w, "Not collected: %s: %s\n", x.Item, x.Error)
 	}
@@ -152,6 +154,7 @@ func (b *bundle) collect(ctx context.Context, at cli.Target, d cli.Cluster) {
 	err := status.print(&text)
 	b.add("status.txt", text.Bytes(), err)
 	b.addJSON("status.json", status, nil)
+
 	var wg sync.WaitGroup
 	wg.Go(func() { b.collectZooKeeper(ctx, at, d) })
 	for _, id := range d.NodeIDs() {
@@ -159,7 +162,8 @@ func (b *bundle) collect(ctx context.Context, at cli.Target, d cli.Cluster) {
 		if !listed {
 			n.Err = errors.New("the node is down, or its address is unknown")
 		}
-		if dir := "nodes/" + url.PathEscape(id); n.Err != nil {
+		dir := "nodes/" + url.PathEscape(id)
+		if n.Err != nil {
 			b.add(dir, nil, n.Err)
 		} else {
 			b.collectNode(ctx, &wg, dir, n.Status, &adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes})
@@ -256,10 +260,17 @@ func (b *bundle) writeArchive(w io.Writer) error {
 	compressed := gzip.NewWriter(w)
 	archive := tar.NewWriter(compressed)
 	for _, name := range slices.Sorted(maps.Keys(b.files)) {
-		if err := archive.WriteHeader(&tar.Header{Name: path.Join(b.directory(), name), Mode: 0o600, Size: int64(len(b.files[name])), ModTime: b.at}); err != nil {
+		content := b.files[name]
+		header := &tar.Header{
+			Name:    path.Join(b.directory(), name),
+			Mode:    0o600,
+			Size:    int64(len(content)),
+			ModTime: b.at,
+		}
+		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}
-		if _, err := archive.Write(b.files[name]); err != nil {
+		if _, err := archive.Write(content); err != nil {
 			return err
 		}
 	}

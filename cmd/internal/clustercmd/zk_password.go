@@ -75,11 +75,13 @@ func (r *passwordRotation) load(ctx context.Context) error {
 	if err := r.discover(ctx); err != nil {
 		return err
 	}
+
 	members := listMembers(r.cluster)
 	var contents []zkclient.Passwords
 	for _, e := range entries {
 		file := filepath.Join(r.dir, e.Name(), cli.ZKSecretName)
-		if !slices.ContainsFunc(members, func(m member) bool { return m.Node == e.Name() }) {
+		isMember := slices.ContainsFunc(members, func(m member) bool { return m.Node == e.Name() })
+		if !isMember {
 			if _, err := os.Stat(file); err == nil && cli.IsNodeDir(filepath.Dir(file)) {
 				r.obsolete = append(r.obsolete, file)
 			}
@@ -99,13 +101,16 @@ func (r *passwordRotation) load(ctx context.Context) error {
 			r.passwords = p
 		}
 	}
+
 	if len(r.passwords) == 0 {
 		return cli.UsageError("%s contains no %s of a member: specify the directory that baton cluster init created",
 			r.dir, cli.ZKSecretName)
 	}
 	for i, p := range contents {
 		if len(p) > 0 && !slices.Contains(r.passwords, p[0]) {
-			return cli.UsageError("%s differs from the files of the other members, and nothing was changed: replace it with the file of a healthy node", r.files[i])
+			return cli.UsageError(
+				"%s differs from the files of the other members, and nothing was changed: replace it with the file of a healthy node",
+				r.files[i])
 		}
 	}
 	r.exposed = slices.ContainsFunc(r.obsolete, func(file string) bool {
@@ -118,17 +123,24 @@ func (r *passwordRotation) load(ctx context.Context) error {
 // start adds a new password to the files, unless they already have one that only members know.
 func (r *passwordRotation) start(cmd *cobra.Command) error {
 	for _, m := range listMembers(r.cluster) {
-		if n, ok := r.cluster.Node(m.Node); ok && n.Err == nil && n.Status.ZooKeeper.Auth == nil {
+		n, found := r.cluster.Node(m.Node)
+		responds := found && n.Err == nil
+		if responds && n.Status.ZooKeeper.Auth == nil {
 			return fmt.Errorf("%s has no ZooKeeper password: restart all nodes with --zk-password-file first", m.Node)
 		}
 	}
 	leader, _ := r.cluster.Leader()
 	inUse := authOf(leader).Users
-	if !slices.ContainsFunc(r.passwords.Users(), func(user string) bool { return slices.Contains(inUse, user) }) {
-		return cli.UsageError("%s does not contain the password that the leader %s uses, and nothing was changed: select the right cluster, or copy the leader's password file to each node directory", r.dir, leader.Status.Node)
+	isInUse := func(user string) bool { return slices.Contains(inUse, user) }
+	if !slices.ContainsFunc(r.passwords.Users(), isInUse) {
+		return cli.UsageError(
+			"%s does not contain the password that the leader %s uses, and nothing was changed: select the right cluster, or copy the leader's password file to each node directory",
+			r.dir, leader.Status.Node)
 	}
-	if len(r.passwords) == 1 || r.exposed { // a new user name identifies the password in the status and in the ACLs
-		r.passwords = slices.Insert(r.passwords, 0, "baton-"+strings.ToLower(rand.Text()[:6])+":"+rand.Text())
+	if len(r.passwords) == 1 || r.exposed {
+		// A new user name identifies the password in the status and in the ACLs.
+		user := "baton-" + strings.ToLower(rand.Text()[:6])
+		r.passwords = slices.Insert(r.passwords, 0, user+":"+rand.Text())
 	}
 	return r.writeFiles(cmd, "started", "Step 1 of 3: the files contain the new and the old password.")
 }
@@ -138,7 +150,8 @@ func (r *passwordRotation) start(cmd *cobra.Command) error {
 func (r *passwordRotation) finish(cmd *cobra.Command) error {
 	user := r.passwords.Users()[0]
 	final := len(r.passwords) == 1
-	if r.exposed || final && !strings.HasPrefix(user, "baton-") {
+	neverRotated := final && !strings.HasPrefix(user, "baton-")
+	if r.exposed || neverRotated {
 		return fmt.Errorf("the files contain no new password that only members have: run %s %s first", rotateZKPassword, r.dir)
 	}
 	err := r.await(cmd, func() string { return r.waitingFor(user, final) })
@@ -161,19 +174,29 @@ func (r *passwordRotation) finish(cmd *cobra.Command) error {
 // waitingFor returns "" if the ACLs and all reachable members have the user's password. With only,
 // they must have no other password. Otherwise it describes what is missing.
 func (r *passwordRotation) waitingFor(user string, only bool) string {
-	has := func(users []string) bool { return len(users) > 0 && users[0] == user && (!only || len(users) == 1) }
-	behind := r.membersWhere(func(m member, n cli.Node) bool { return m.Reachable && !has(authOf(n).Users) })
-	leader, _ := r.cluster.Leader()
-	switch a := authOf(leader); {
-	case len(behind) > 0:
+	hasPassword := func(users []string) bool {
+		if only {
+			return slices.Equal(users, []string{user})
+		}
+		return len(users) > 0 && users[0] == user
+	}
+	behind := r.membersWhere(func(m member, n cli.Node) bool {
+		return m.Reachable && !hasPassword(authOf(n).Users)
+	})
+	if len(behind) > 0 {
 		return fmt.Sprintf("for %s to load the new %s (copy it from %s)",
 			strings.Join(behind, ", "), cli.ZKSecretName, filepath.Join(r.dir, behind[0]))
-	case !has(a.ACL) && a.Problem != "":
-		return "for " + leader.Status.Node + ", which " + a.Problem
-	case !has(a.ACL):
-		return "for the leader " + leader.Status.Node + " to update the ZooKeeper ACLs"
 	}
-	return ""
+
+	leader, _ := r.cluster.Leader()
+	auth := authOf(leader)
+	if hasPassword(auth.ACL) {
+		return ""
+	}
+	if auth.Problem != "" {
+		return "for " + leader.Status.Node + ", which " + auth.Problem
+	}
+	return "for the leader " + leader.Status.Node + " to update the ZooKeeper ACLs"
 }
 
 func authOf(n cli.Node) adminapi.ZooKeeperAuth {
@@ -210,15 +233,18 @@ func (r *passwordRotation) writeFiles(cmd *cobra.Command, state, summary string)
 		"deleted":     append([]string{}, r.obsolete...),
 		"unreachable": down,
 	}
-	return cli.Printf(cmd, result, "%s\nCopy each file to its node:\n\n  %s\n\nThen run:\n\n  %s %s --finish\n", text, strings.Join(r.files, "\n  "), rotateZKPassword, r.dir)
+	return cli.Printf(cmd, result, "%s\nCopy each file to its node:\n\n  %s\n\nThen run:\n\n  %s %s --finish\n",
+		text, strings.Join(r.files, "\n  "), rotateZKPassword, r.dir)
 }
 
 // rotationAdvice returns the advice to rotate the password after nodes are removed. It returns "" if
 // no node is removed, or if the cluster has no ZooKeeper password.
 func rotationAdvice(d cli.Cluster, removed []string) string {
-	if len(removed) == 0 || !slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Status.ZooKeeper.Auth != nil }) {
+	hasPassword := slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Status.ZooKeeper.Auth != nil })
+	if len(removed) == 0 || !hasPassword {
 		return ""
 	}
 	return fmt.Sprintf("The ZooKeeper password is still on the disk of %s, and allows changes to the membership.\n"+
-		"Rotate the password. DIR is the directory that baton cluster init created:\n\n  %s DIR\n", strings.Join(removed, ", "), rotateZKPassword)
+		"Rotate the password. DIR is the directory that baton cluster init created:\n\n  %s DIR\n",
+		strings.Join(removed, ", "), rotateZKPassword)
 }
