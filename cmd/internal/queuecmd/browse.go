@@ -19,9 +19,7 @@ import (
 
 func browseCommand() *cobra.Command {
 	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
-	var b adminapi.Browse
-	var count int
-	var filter deadletter.Filter
+	var f browseFlags
 	c := &cobra.Command{
 		Use:   "browse QUEUE",
 		Short: "Show the messages in a queue without consuming them",
@@ -33,16 +31,16 @@ purge, move and retry accepts.`,
 			"  baton queue browse DLQ --origin payments\n" +
 			"  baton queue browse DLQ --text timeout --count 0 -o json",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			if count < 0 {
+			if f.count < 0 {
 				return cli.UsageError("--count cannot be negative")
 			}
 			var list []adminapi.Message // JSON is printed as one array, and text page by page
-			err := browse(cmd, admin, queueName(args[0]), b, filter, count, func(out io.Writer, m adminapi.Message) error {
+			err := browse(cmd, admin, queueName(args[0]), f, func(m adminapi.Message) error {
 				if cli.WantsJSON(cmd) {
 					list = append(list, m)
 					return nil
 				}
-				return printMessage(out, m)
+				return printMessage(cmd.OutOrStdout(), m)
 			})
 			if err != nil {
 				return err
@@ -50,44 +48,61 @@ purge, move and retry accepts.`,
 			return cli.PrintList(cmd, list, func(io.Writer, []adminapi.Message) error { return nil })
 		}),
 	}
-	addDeadLetterFlags(c, &filter)
+	addDeadLetterFlags(c, &f.filter)
 	o.AddFlags(c)
-	c.Flags().IntVar(&count, "count", 100, "maximum number of messages; 0 means all")
-	c.Flags().Var(bodyLimit{bytesize.Flag(&b.Body, adminapi.BrowseBody), &b.Body}, "body", fmt.Sprintf("`bytes` of each body to show, at most %d; -1 shows none", adminapi.BrowseBodyMax))
-	c.Flags().StringVar(&b.Selector, "selector", "", "show only messages that match this JMS `selector`")
-	c.Flags().StringVar(&b.Text, "text", "", "show only messages whose ID, headers or body contain this `text`")
-	c.Flags().StringVar(&b.After, "after", "", "start after the message with this `reference`")
+	c.Flags().IntVar(&f.count, "count", 100, "maximum number of messages; 0 means all")
+	body := bodyLimit{bytesize.Flag(&f.request.Body, adminapi.BrowseBody), &f.request.Body}
+	c.Flags().Var(body, "body",
+		fmt.Sprintf("`bytes` of each body to show, at most %d; -1 shows none", adminapi.BrowseBodyMax))
+	c.Flags().StringVar(&f.request.Selector, "selector", "", "show only messages that match this JMS `selector`")
+	c.Flags().StringVar(&f.request.Text, "text", "", "show only messages whose ID, headers or body contain this `text`")
+	c.Flags().StringVar(&f.request.After, "after", "", "start after the message with this `reference`")
 	return c
 }
 
-func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi.Browse, filter deadletter.Filter, count int, show func(io.Writer, adminapi.Message) error) error {
-	for shown := 0; count == 0 || shown < count; {
-		b.Limit = 200
-		if count > 0 {
-			b.Limit = min(b.Limit, count-shown)
+// browseFlags holds the flags of baton queue browse.
+type browseFlags struct {
+	request adminapi.Browse
+	filter  deadletter.Filter
+	count   int // maximum number of messages; 0 means all
+}
+
+// browse calls show for each message of the queue that the flags select.
+func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, f browseFlags, show func(adminapi.Message) error) error {
+	const pageSize = 200
+	request := f.request
+	onlyDeadLetterFilter := f.filter != (deadletter.Filter{}) && request.Selector == "" && request.Text == ""
+	limited := f.count > 0
+	shown := 0
+	for {
+		request.Limit = pageSize
+		if limited {
+			request.Limit = min(pageSize, f.count-shown)
 		}
-		page, err := deadletter.Browse(cmd.Context(), admin, queue, b, filter)
+		page, err := deadletter.Browse(cmd.Context(), admin, queue, request, f.filter)
 		if err != nil {
 			return err
 		}
-		if filter != (deadletter.Filter{}) && b.After == "" && len(page.Messages) == 0 && b.Selector+b.Text == "" {
+		firstPage := request.After == ""
+		if onlyDeadLetterFilter && firstPage && len(page.Messages) == 0 {
 			return noMatchError(queue)
 		}
+
 		for _, m := range page.Messages {
-			if err := show(cmd.OutOrStdout(), m); err != nil {
+			if err := show(m); err != nil {
 				return err
 			}
 		}
 		shown += len(page.Messages)
-		b.After = page.Next
-		if b.After == "" {
+		if page.Next == "" {
 			return nil
 		}
-		if count > 0 && shown >= count {
-			fmt.Fprintf(cmd.ErrOrStderr(), "to see more messages, continue with --after %s\n", b.After)
+		if limited && shown >= f.count {
+			fmt.Fprintf(cmd.ErrOrStderr(), "to see more messages, continue with --after %s\n", page.Next)
+			return nil
 		}
+		request.After = page.Next
 	}
-	return nil
 }
 
 // printMessage prints a message with its headers and body. It escapes terminal control characters.

@@ -17,14 +17,18 @@ type bulkResult struct {
 	SchedulesDeleted int  `json:"schedules_deleted,omitempty"` // number of scheduled messages
 }
 
+// bulkOperation performs a purge or a move. It calls report with its progress, unless report is nil.
+type bulkOperation func(report func(adminapi.Progress)) (adminapi.Progress, error)
+
 // runBulk runs a purge or a move. It shows the progress on standard error, if that is a terminal.
 // `verb` labels the count, as in "purged".
-func runBulk(cmd *cobra.Command, verb string, run func(report func(adminapi.Progress)) (adminapi.Progress, error)) (adminapi.Progress, error) {
-	if w := cmd.ErrOrStderr(); cli.IsTerminal(w) {
-		defer fmt.Fprint(w, "\r\x1b[K")
-		return run(func(p adminapi.Progress) { fmt.Fprintf(w, "\r%d of %d %s", p.Done, p.Total, verb) })
+func runBulk(cmd *cobra.Command, verb string, run bulkOperation) (adminapi.Progress, error) {
+	w := cmd.ErrOrStderr()
+	if !cli.IsTerminal(w) {
+		return run(nil)
 	}
-	return run(nil)
+	defer fmt.Fprint(w, "\r\x1b[K")
+	return run(func(p adminapi.Progress) { fmt.Fprintf(w, "\r%d of %d %s", p.Done, p.Total, verb) })
 }
 
 func (r bulkResult) print(cmd *cobra.Command, verb string) error {
@@ -50,7 +54,8 @@ func countSelected(ctx context.Context, admin *adminapi.Client, queue string, re
 
 // addMessageFlag adds --message. Call it after c.RunE is set.
 func addMessageFlag(c *cobra.Command, refs *[]string) {
-	c.Flags().StringSliceVar(refs, "message", nil, "select only the messages with these `references` from baton queue browse")
+	c.Flags().StringSliceVar(refs, "message", nil,
+		"select only the messages with these `references` from baton queue browse")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("message") && len(*refs) == 0 { // an empty list would select all messages

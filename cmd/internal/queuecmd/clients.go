@@ -67,25 +67,8 @@ type clientRow struct {
 func printClients(out io.Writer, list []adminapi.Connection) error {
 	w := textfmt.NewTable(out)
 	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tPROTOCOL\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES\tRISKS")
-	quoted := func(s string) string {
-		if s == "" {
-			return "-"
-		}
-		return cli.Quote(s)
-	}
 	for _, c := range list {
-		consumes, oldest := "-", "-"
-		if len(c.Consumers) > 0 {
-			consumes = quoted(c.Consumers[0].Destination)
-		}
-		if c.Subscriptions > 1 {
-			consumes += fmt.Sprintf(" and %d more", c.Subscriptions-1)
-		}
-		if c.Unacked > 0 {
-			oldest = (time.Duration(c.UnackedMS) * time.Millisecond).Round(time.Second).String()
-		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\t%s\n", c.ID, c.Address, quoted(c.DisplayName()), c.Protocol, c.Unacked, oldest,
-			c.OutRate, c.InRate, time.Since(c.Since).Round(time.Second), consumes, cmp.Or(strings.Join(c.RiskCodes(), ","), "-"))
+		fmt.Fprintln(w, formatClientRow(c))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -96,6 +79,34 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 		}
 	}
 	return printRisks(out, list)
+}
+
+// formatClientRow formats one connection as a table row.
+func formatClientRow(c adminapi.Connection) string {
+	name := quoteOrDash(c.DisplayName())
+	oldest := "-"
+	if c.Unacked > 0 {
+		oldest = formatSeconds(c.UnackedMS)
+	}
+	connected := time.Since(c.Since).Round(time.Second)
+	consumes := "-"
+	if len(c.Consumers) > 0 {
+		consumes = quoteOrDash(c.Consumers[0].Destination)
+	}
+	if c.Subscriptions > 1 {
+		consumes += fmt.Sprintf(" and %d more", c.Subscriptions-1)
+	}
+	risks := cmp.Or(strings.Join(c.RiskCodes(), ","), "-")
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\t%s",
+		c.ID, c.Address, name, c.Protocol, c.Unacked, oldest, c.OutRate, c.InRate, connected, consumes, risks)
+}
+
+// quoteOrDash quotes a name from a client, or returns "-" if it is empty.
+func quoteOrDash(name string) string {
+	if name == "" {
+		return "-"
+	}
+	return cli.Quote(name)
 }
 
 // printRisks prints the explanation and the remedy of each risk once.
@@ -147,10 +158,11 @@ A failover ends the block.`,
 			if conn.DisplayName() != "" {
 				name = fmt.Sprintf("client %q (%s)", conn.DisplayName(), name)
 			}
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			describe := func() (cli.Effect, error) {
 				return cli.Effectf("This disconnects %s and redelivers %s.",
 					name, textfmt.Count(conn.Unacked, "unacknowledged message")).WithMessageCount(uint64(conn.Unacked)), nil
-			}); !ok {
+			}
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
 			if err := admin.Disconnect(cmd.Context(), conn.ID, block); err != nil {
@@ -185,7 +197,8 @@ func findConnection(list []adminapi.Connection, name string) (adminapi.Connectio
 		var numbers []string
 		for _, c := range list {
 			if key(c) == name {
-				found, numbers = c, append(numbers, number(c))
+				found = c
+				numbers = append(numbers, number(c))
 			}
 		}
 		if len(numbers) > 1 {

@@ -59,16 +59,20 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 		_, err := fmt.Fprintln(w, "no dead letters")
 		return err
 	}
-	total, originWidth := 0, len("ORIGIN")
+	total := 0
+	originWidth := len("ORIGIN")
 	for _, g := range groups {
-		total, originWidth = total+g.Count, max(originWidth, component.Width(escape.Name(g.Origin)))
+		total += g.Count
+		originWidth = max(originWidth, component.Width(escape.Name(g.Origin)))
 	}
 	const otherColumns = 31 // cells for GROUP, COUNT, LAST and the gaps
+	reasonWidth := max(24, outputWidth(w)-otherColumns-originWidth)
+
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "GROUP\tCOUNT\tORIGIN\tLAST\tREASON")
 	for _, g := range groups {
 		cells := cli.Row("%s\t%d\t%s\t%s", g.ID, g.Count, cmp.Or(escape.Name(g.Origin), "-"), textfmt.Age(now, g.Last))
-		for _, line := range textfmt.Wrap(escape.Text(g.Reason), max(24, outputWidth(w)-otherColumns-originWidth)) {
+		for _, line := range textfmt.Wrap(escape.Text(g.Reason), reasonWidth) {
 			fmt.Fprintf(t, "%s\t%s\n", cells, line)
 			cells = "\t\t\t"
 		}
@@ -76,20 +80,24 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\n%s in %s. To inspect or retry a group:\n  baton queue browse %[3]s --group %[4]s\n  baton queue retry %[3]s --group %[4]s\n",
+	_, err := fmt.Fprintf(w, "\n%s in %s. To inspect or retry a group:\n"+
+		"  baton queue browse %[3]s --group %[4]s\n"+
+		"  baton queue retry %[3]s --group %[4]s\n",
 		textfmt.Count(total, "message"), textfmt.Count(len(groups), "group"), queueArgument(queue), groups[0].ID)
 	return err
 }
 
 // addDeadLetterFlags adds --group and --origin. Call it after c.RunE is set.
 func addDeadLetterFlags(c *cobra.Command, f *deadletter.Filter) {
-	c.Flags().StringVar(&f.Group, "group", "", "select only the dead letters of the group with this `ID` from baton queue dead-letters")
+	c.Flags().StringVar(&f.Group, "group", "",
+		"select only the dead letters of the group with this `ID` from baton queue dead-letters")
 	c.Flags().StringVar(&f.Origin, "origin", "", "select only the dead letters from this `queue`")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		f.Origin = queueName(f.Origin)
+		isGroupID := len(f.Group) == 8 && strings.Trim(f.Group, "0123456789abcdef") == ""
 		switch { // an empty value would select all messages
-		case cmd.Flags().Changed("group") && (len(f.Group) != 8 || strings.Trim(f.Group, "0123456789abcdef") != ""):
+		case cmd.Flags().Changed("group") && !isGroupID:
 			return cli.UsageError("--group %q is not a group ID: use the eight hexadecimal digits from baton queue dead-letters", f.Group)
 		case cmd.Flags().Changed("origin") && f.Origin == "":
 			return cli.UsageError("--origin is empty: specify the queue that the dead letters came from")
@@ -140,6 +148,7 @@ func describeGroups(queue, target string, groups []*deadletter.Group) cli.Effect
 	if len(groups) == 1 {
 		reason = groups[0].Reason
 	}
-	e := cli.Effectf("This moves %s from %q %s. Origin: %s. Reason: %s.", textfmt.Count(n, "message"), queue, target, cli.Quote(groups[0].Origin), escape.Text(reason))
+	e := cli.Effectf("This moves %s from %q %s. Origin: %s. Reason: %s.",
+		textfmt.Count(n, "message"), queue, target, cli.Quote(groups[0].Origin), escape.Text(reason))
 	return e.WithMessageCount(uint64(n))
 }

@@ -67,12 +67,14 @@ func forwardCommand() *cobra.Command {
 			if err := checkTargets(cmd, &from, uris, overlap); err != nil {
 				return err
 			}
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			describe := func() (cli.Effect, error) {
 				return cli.Effectf("This removes messages from %s at %s and sends them to %s at %s.",
 					source.Destination, hostsOf(from.uri), target.Destination, hostsOf(uris...)), nil
-			}); !ok {
+			}
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
+
 			to.timeout = from.timeout
 			if to.CA == "" {
 				to.CA = from.CA
@@ -92,28 +94,33 @@ func forwardCommand() *cobra.Command {
 			}
 			defer source.Client.Close()
 			defer source.Close()
-			if err := awaitTargets(cmd.Context(), source.Client, target.Clients, uris, overlap); err != nil && cmd.Context().Err() == nil {
+			err = awaitTargets(cmd.Context(), source.Client, target.Clients, uris, overlap)
+			if err != nil && cmd.Context().Err() == nil {
 				return clientError(err)
 			}
-			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
+
+			result, err := runShovel(cmd, source, target, opts, "forwarded")
 			summary := map[string]any{
 				"forwarded": result.Stored,
 				"source":    source.Destination,
 				"target":    target.Destination,
 				"left":      remainingBacklog(result),
 			}
-			return printSummary(cmd, summary, errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss()),
-				fmt.Sprintf("%d forwarded from %s to %s on %s",
-					result.Stored, source.Destination, target.Destination, textfmt.Count(len(uris), "broker")))
+			outcome := errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss())
+			text := fmt.Sprintf("%d forwarded from %s to %s on %s",
+				result.Stored, source.Destination, target.Destination, textfmt.Count(len(uris), "broker"))
+			return printSummary(cmd, summary, outcome, text)
 		},
 	}
 	from.addFlags(c)
-	c.Flags().StringArrayVar(&uris, "to", nil, "target broker `address`, in the same format as --uri; can be repeated (required)")
+	c.Flags().StringArrayVar(&uris, "to", nil,
+		"target broker `address`, in the same format as --uri; can be repeated (required)")
 	c.Flags().StringVar(&toQueue, "to-queue", "", "target `queue` (default: the name of the source)")
 	c.Flags().StringVar(&to.Login, "to-login", "", "`user` name at the target brokers")
 	c.Flags().StringVar(&to.PasscodeFile, "to-passcode-file", "", "`file` containing the password of --to-login")
 	c.Flags().StringVar(&to.CA, "to-ca", "", "CA certificate `file` that verifies the target brokers (default: --ca)")
-	c.Flags().StringVar(&to.Cert, "to-cert", "", "client certificate `file` for the target brokers (default: --cert, unless --to-ca is set)")
+	c.Flags().StringVar(&to.Cert, "to-cert", "",
+		"client certificate `file` for the target brokers (default: --cert, unless --to-ca is set)")
 	addLimitFlags(c, &opts)
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
@@ -172,7 +179,9 @@ func awaitTargets(ctx context.Context, source *client.Client, targets []*client.
 }
 
 func loopError(uri string) error {
-	return cli.UsageError("--to %s is the source broker, so messages would be forwarded in a loop: specify another broker, or a --to-queue that does not match QUEUE", uri)
+	return cli.UsageError(
+		"--to %s is the source broker, so messages would be forwarded in a loop: specify another broker, or a --to-queue that does not match QUEUE",
+		uri)
 }
 
 func shareAddress(a, b []string) bool {

@@ -59,7 +59,10 @@ func migrateCommand() *cobra.Command {
 			if opts.Idle < 0 || timeout <= 0 {
 				return cli.UsageError("--idle cannot be negative, and --timeout must be positive")
 			}
-			from.Timeout, from.Warn, to.Timeout, to.Warn = timeout, newWarningPrinter(cmd), timeout, newWarningPrinter(cmd)
+			from.Timeout = timeout
+			from.Warn = newWarningPrinter(cmd)
+			to.Timeout = timeout
+			to.Warn = newWarningPrinter(cmd)
 			if err := from.parse("from", t); err != nil {
 				return err
 			}
@@ -73,11 +76,14 @@ func migrateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				return cli.Effectf("This moves the messages of the queues that match %q from %s to %s.", strings.Join(queues, ","), hostsOf(from.uri), hostsOf(to.uri)), nil
-			}); !ok {
+			describe := func() (cli.Effect, error) {
+				return cli.Effectf("This moves the messages of the queues that match %q from %s to %s.",
+					strings.Join(queues, ","), hostsOf(from.uri), hostsOf(to.uri)), nil
+			}
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
+
 			source := &shovel.OpenWireSource{Endpoint: from.Endpoint, Queues: queues}
 			defer source.Close()
 			target := &shovel.OpenWireTarget{Endpoint: to.Endpoint}
@@ -88,7 +94,7 @@ func migrateCommand() *cobra.Command {
 				return errSameBroker
 			}
 			if err == nil {
-				result, err = runShovel(cmd, source, target, opts, "moved", nil)
+				result, err = runShovel(cmd, source, target, opts, "moved")
 			}
 			if allowUncounted {
 				result.Backlog = excludeUncounted(result.Backlog)
@@ -104,7 +110,8 @@ func migrateCommand() *cobra.Command {
 	cli.AddConfirmFlags(c)
 	c.Flags().DurationVar(&opts.Idle, "idle", 5*time.Second, "stop when no message arrives for this long; 0 means never")
 	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to wait for a broker to accept the connection")
-	c.Flags().BoolVar(&allowUncounted, "allow-uncounted", false, "only warn of backlogs that ActiveMQ does not report, such as those of durable subscriptions")
+	c.Flags().BoolVar(&allowUncounted, "allow-uncounted", false,
+		"only warn of backlogs that ActiveMQ does not report, such as those of durable subscriptions")
 	return c
 }
 
@@ -142,7 +149,8 @@ type migrateEndpoint struct {
 }
 
 func (e *migrateEndpoint) addFlags(c *cobra.Command, name, what string) {
-	c.Flags().StringVar(&e.uri, name, "", what+" broker `address`: tcp://host:port, ssl://host:port or failover:(tcp://host:port,...) (required)")
+	c.Flags().StringVar(&e.uri, name, "",
+		what+" broker `address`: tcp://host:port, ssl://host:port or failover:(tcp://host:port,...) (required)")
 	c.Flags().StringVar(&e.login, name+"-login", "", "`user` name at the "+what+" broker")
 	c.Flags().StringVar(&e.passcodeFile, name+"-passcode-file", "", "`file` containing the password of --"+name+"-login")
 }
@@ -184,8 +192,7 @@ func migrateQueues(args []string) (queues []string, err error) {
 	for _, arg := range args {
 		for name := range strings.SplitSeq(arg, ",") {
 			name = strings.TrimSpace(name)
-			parsed, _ := destination.Append(nil, name) // ActiveMQ accepts more names than Baton
-			if queueName(name) == "" || strings.HasPrefix(name, "topic://") || len(parsed) == 1 && parsed[0].Kind != destination.Queue {
+			if !namesQueue(name) {
 				return nil, cli.UsageError("cannot migrate %q: specify a queue or a queue pattern, or use baton queue forward for a topic",
 					name)
 			}
@@ -198,16 +205,27 @@ func migrateQueues(args []string) (queues []string, err error) {
 	return queues, nil
 }
 
+// namesQueue reports whether name can be a queue or a queue pattern.
+func namesQueue(name string) bool {
+	if queueName(name) == "" || strings.HasPrefix(name, "topic://") {
+		return false
+	}
+	parsed, _ := destination.Append(nil, name) // ActiveMQ accepts more names than Baton
+	return len(parsed) != 1 || parsed[0].Kind == destination.Queue
+}
+
 // warnOfEmptyQueues prints a warning for each name or pattern for which no message was moved. This
 // is not an error, because a repeated migration finds empty queues.
 func warnOfEmptyQueues(warn func(string), queues []string, result shovel.Result) {
 	moved := slices.Collect(maps.Keys(result.ByQueue))
 	for _, queue := range queues {
-		switch pattern, _ := destination.CheckName(queue); {
-		case slices.ContainsFunc(moved, func(name string) bool { return destination.Matches(queue, name) }):
-		case pattern:
+		matches := func(name string) bool { return destination.Matches(queue, name) }
+		if slices.ContainsFunc(moved, matches) {
+			continue
+		}
+		if isPattern, _ := destination.CheckName(queue); isPattern {
 			warn(fmt.Sprintf("no queue that matches %s has messages at the source", queue))
-		default:
+		} else {
 			warn(fmt.Sprintf("queue %s is empty or does not exist at the source", queue))
 		}
 	}

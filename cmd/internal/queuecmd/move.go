@@ -22,7 +22,8 @@ func moveCommand() *cobra.Command {
 		Short: "Move messages to another queue",
 		Long: "Move all messages of a queue, or those named with --message, to another queue.\n" +
 			"The routes of the target do not apply. If it has any, a user needs the permission bypass for it.\n\n" + moveHelp,
-		Example: "  baton queue move orders --to orders.old\n  baton queue move orders --to orders.old --message 4-17,4-19",
+		Example: "  baton queue move orders --to orders.old\n" +
+			"  baton queue move orders --to orders.old --message 4-17,4-19",
 	})
 	c.Flags().StringVar(&m.To, "to", "", "target `queue` (required)")
 	run := c.RunE
@@ -42,7 +43,9 @@ func retryCommand() *cobra.Command {
 		Short: "Move dead letters back to their original queues",
 		Long: "Move the messages of a dead-letter queue back to their original queues.\n" +
 			"To retry one group only, pass its ID from baton queue dead-letters to --group.\n\n" + moveHelp,
-		Example: "  baton queue retry DLQ\n  baton queue retry DLQ --group 5c1e09ab --dry-run\n  baton queue retry DLQ --message 4-17",
+		Example: "  baton queue retry DLQ\n" +
+			"  baton queue retry DLQ --group 5c1e09ab --dry-run\n" +
+			"  baton queue retry DLQ --message 4-17",
 	})
 }
 
@@ -75,22 +78,27 @@ func newMoveCommand(m *adminapi.Move, c *cobra.Command) *cobra.Command {
 		if !ok {
 			return err
 		}
+
 		m.All = len(m.Refs) == 0
 		r.Progress, err = runBulk(cmd, "moved", func(report func(adminapi.Progress)) (adminapi.Progress, error) {
 			if groups == nil {
 				return admin.MoveMessages(cmd.Context(), r.Queue, *m, report)
 			}
-			return deadletter.Move(groups, func(refs []string) (adminapi.Progress, error) {
+			moveRefs := func(refs []string) (adminapi.Progress, error) {
 				return admin.MoveMessages(cmd.Context(), r.Queue, adminapi.Move{To: m.To, Refs: refs}, nil)
-			}, report)
+			}
+			return deadletter.Move(groups, moveRefs, report)
 		})
 		if err != nil {
 			return err
 		}
-		if err := r.print(cmd, "moved"); err != nil || r.Kept == 0 {
+		if err := r.print(cmd, "moved"); err != nil {
 			return err
 		}
-		return cli.Exit(cli.ExitFailure, nil) // the output already explains the failure
+		if r.Kept > 0 {
+			return cli.Exit(cli.ExitFailure, nil) // the output already explains the failure
+		}
+		return nil
 	})
 	addMessageFlag(c, &m.Refs)
 	addDeadLetterFlags(c, &filter)

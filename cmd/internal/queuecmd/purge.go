@@ -20,7 +20,9 @@ func purgeCommand() *cobra.Command {
 		Short: "Delete the messages in a queue",
 		Long: `Permanently delete the messages that are in a queue when the command starts, or
 those named with --message. Unacknowledged messages are kept.`,
-		Example: "  baton queue purge orders\n  baton queue purge orders --dry-run\n  baton queue purge orders --message 4-17,4-19 --yes",
+		Example: "  baton queue purge orders\n" +
+			"  baton queue purge orders --dry-run\n" +
+			"  baton queue purge orders --message 4-17,4-19 --yes",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			r := bulkResult{Queue: queueName(args[0])}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
@@ -64,21 +66,30 @@ declares cannot be deleted.`,
 		Example: "  baton queue delete orders.old\n  baton queue delete orders.old --dry-run",
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			r := bulkResult{Queue: queueName(args[0])}
-			if q, err := findQueue(cmd.Context(), admin, r.Queue); err == nil && q.Declared { // fail before the purge
-				return fmt.Errorf("cannot delete queue %q, because the configuration declares it: remove it from \"declare\" on all nodes first, or empty it with baton queue purge", r.Queue)
-			} else if q.Subscription != "" {
-				return fmt.Errorf("cannot delete queue %q, because it belongs to a durable subscription: use baton subscription delete, or empty it with baton queue purge", r.Queue)
+			q, err := findQueue(cmd.Context(), admin, r.Queue)
+			if err == nil && q.Declared { // fail before the purge
+				return fmt.Errorf(
+					"cannot delete queue %q, because the configuration declares it: remove it from \"declare\" on all nodes first, or empty it with baton queue purge",
+					r.Queue)
 			}
+			if q.Subscription != "" {
+				return fmt.Errorf(
+					"cannot delete queue %q, because it belongs to a durable subscription: use baton subscription delete, or empty it with baton queue purge",
+					r.Queue)
+			}
+
 			filter := adminapi.ScheduleFilter{Queue: r.Queue}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				n, err := countSelected(cmd.Context(), admin, r.Queue, nil)
 				scheduled, scheduleErr := countSchedules(cmd.Context(), admin, filter)
-				return cli.Effectf("This permanently deletes the queue %q with %s and %s.", r.Queue,
-					textfmt.Count(n, "message"), textfmt.Count(scheduled, "scheduled message")).WithMessageCount(n), cmp.Or(err, scheduleErr)
+				effect := cli.Effectf("This permanently deletes the queue %q with %s and %s.",
+					r.Queue, textfmt.Count(n, "message"), textfmt.Count(scheduled, "scheduled message"))
+				return effect.WithMessageCount(n), cmp.Or(err, scheduleErr)
 			})
 			if !ok {
 				return err
 			}
+
 			// Delete the schedules first, so that they cannot refill the queue.
 			r.SchedulesDeleted, err = admin.RemoveSchedules(cmd.Context(), filter)
 			if err != nil {

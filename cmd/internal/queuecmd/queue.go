@@ -18,8 +18,25 @@ import (
 
 // QueueCommands returns the subcommands of "queue".
 func QueueCommands() []*cobra.Command {
-	return []*cobra.Command{queueListCommand(), queueInfoCommand(), browseCommand(), deadLettersCommand(), pauseCommand(), resumeCommand(),
-		purgeCommand(), deleteCommand(), moveCommand(), retryCommand(), forwardCommand(), migrateCommand()}
+	return []*cobra.Command{
+		queueListCommand(),
+		queueInfoCommand(),
+		browseCommand(),
+		deadLettersCommand(),
+		pauseCommand(),
+		resumeCommand(),
+		purgeCommand(),
+		deleteCommand(),
+		moveCommand(),
+		retryCommand(),
+		forwardCommand(),
+		migrateCommand(),
+	}
+}
+
+// formatSeconds formats a duration in milliseconds, rounded to whole seconds.
+func formatSeconds(ms int64) string {
+	return (time.Duration(ms) * time.Millisecond).Round(time.Second).String()
 }
 
 // findQueue returns the statistics of a queue, or an error if it does not exist.
@@ -107,7 +124,7 @@ func (q queueInfo) print(w io.Writer) error {
 		{"Waiting dead letters", describeWaitingDeadLetters(q.WaitingDeadLetters)},
 		{"Scheduled", q.Scheduled},
 		{"Bytes", q.Bytes},
-		{"Oldest message", (time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second)},
+		{"Oldest message", formatSeconds(q.OldestMS)},
 		{"Messages per second", fmt.Sprintf("%.0f in, %.0f out", q.InRate, q.OutRate)},
 		{"Total enqueued", q.Enqueued},
 		{"Total acknowledged", q.Acked},

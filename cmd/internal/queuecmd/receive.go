@@ -74,7 +74,12 @@ reports them and exits with 1.`,
 			} else if cli.IsTerminal(target.Out) {
 				target.Format = formatEscapedBody
 			}
-			result, err := runShovel(cmd, source, target, opts, "received", target.Out)
+			var result shovel.Result
+			if cli.IsTerminal(target.Out) { // a progress line would mix with the messages
+				result, err = shovel.Run(cmd.Context(), source, target, opts)
+			} else {
+				result, err = runShovel(cmd, source, target, opts, "received")
+			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, escape.Name(source.Destination))
 			return errors.Join(shovelOutcome(cmd, shovel.Backlog{Left: result.Backlog.Left}, err), source.Loss())
 		},
@@ -102,7 +107,8 @@ func formatJSON(m *client.Message) ([]byte, error) {
 			line.Headers[h.Name] = h.Value
 		}
 	}
-	for _, name := range []string{stomp.HeaderCopyID, stomp.HeaderInherited, stomp.HeaderOpaque} { // hide the internal headers of the shovel extension
+	// Hide the internal headers of the shovel extension.
+	for _, name := range []string{stomp.HeaderCopyID, stomp.HeaderInherited, stomp.HeaderOpaque} {
 		delete(line.Headers, name)
 	}
 	if utf8.Valid(m.Body) {

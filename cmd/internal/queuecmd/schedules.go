@@ -100,7 +100,8 @@ func printWaiting(w io.Writer, list []adminapi.Schedule) {
 
 // fetchSchedules returns at most the given number of schedules, and reports whether more exist.
 // Zero means no limit.
-func fetchSchedules(ctx context.Context, admin *adminapi.Client, l adminapi.ListSchedules, count int) (list []adminapi.Schedule, more bool, err error) {
+func fetchSchedules(ctx context.Context, admin *adminapi.Client, l adminapi.ListSchedules, count int) ([]adminapi.Schedule, bool, error) {
+	var list []adminapi.Schedule
 	for {
 		l.Limit = adminapi.BrowseLimitMax
 		if count > 0 {
@@ -157,13 +158,14 @@ schedules. After the command returns, no deleted schedule fires again.`,
 		},
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			notFound := fmt.Errorf("schedule %q does not exist; it may have been delivered or deleted (see: baton schedule list)", p.ID)
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			describe := func() (cli.Effect, error) {
 				n, err := countSchedules(cmd.Context(), admin, p)
 				if err == nil && n == 0 && p.ID != "" {
 					err = notFound
 				}
 				return cli.Effectf("This permanently deletes %s.", textfmt.Count(n, "scheduled message")).WithMessageCount(n), err
-			}); !ok {
+			}
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
 			n, err := admin.RemoveSchedules(cmd.Context(), p)
@@ -184,10 +186,12 @@ schedules. After the command returns, no deleted schedule fires again.`,
 }
 
 // countSchedules returns the number of schedules that match a deletion filter.
-func countSchedules(ctx context.Context, admin *adminapi.Client, p adminapi.ScheduleFilter) (n uint64, err error) {
-	list, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: p.Queue}, 0)
+func countSchedules(ctx context.Context, admin *adminapi.Client, filter adminapi.ScheduleFilter) (n uint64, err error) {
+	list, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: filter.Queue}, 0)
 	for _, s := range list {
-		if (p.ID == "" || s.ID == p.ID) && (p.Queue == "" || s.Destination == "/queue/"+p.Queue) {
+		matchesID := filter.ID == "" || s.ID == filter.ID
+		matchesQueue := filter.Queue == "" || s.Destination == "/queue/"+filter.Queue
+		if matchesID && matchesQueue {
 			n++
 		}
 	}

@@ -45,10 +45,12 @@ type clientFlags struct {
 
 func (f *clientFlags) addFlags(c *cobra.Command) {
 	cli.AddClusterFlags(c, &f.Target)
-	c.Flags().StringVar(&f.uri, "uri", "", "broker `address` to use instead of --zk: stomp://host:port, stomp+ssl://host:port, host:port,... or failover:(stomp://host:port,...)")
+	c.Flags().StringVar(&f.uri, "uri", "",
+		"broker `address` to use instead of --zk: stomp://host:port, stomp+ssl://host:port, host:port,... or failover:(stomp://host:port,...)")
 	f.LoginFlags.AddFlags(c)
 	cli.AddOutputFlag(c)
-	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for a broker that does not respond; 0 means no limit")
+	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second,
+		"how long to wait for a broker that does not respond; 0 means no limit")
 }
 
 // dial creates a client. It prints a notice if no broker accepts the connection within two seconds,
@@ -71,7 +73,7 @@ func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
 
 // resolveURI sets f.uri to the cluster's client addresses, unless a broker URI was given.
 func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
-	ctx, flags := cmd.Context(), cmd.Flags()
+	ctx := cmd.Context()
 	if f.timeout < 0 {
 		return cli.UsageError("--timeout cannot be negative")
 	}
@@ -80,52 +82,74 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 		ctx, cancel = context.WithTimeout(ctx, f.timeout)
 		defer cancel()
 	}
-	for _, name := range []string{"zk", "zk-path"} {
-		switch {
-		case !cli.OnCommandLine(flags, name) || f.discovered:
-		case cli.OnCommandLine(flags, "uri"):
-			return cli.UsageError("--uri and --%s cannot be used together", name)
-		default:
+
+	if !f.discovered {
+		flags := cmd.Flags()
+		for _, name := range []string{"zk", "zk-path"} {
+			if !cli.OnCommandLine(flags, name) {
+				continue
+			}
+			if cli.OnCommandLine(flags, "uri") {
+				return cli.UsageError("--uri and --%s cannot be used together", name)
+			}
 			f.uri = "" // explicit ZooKeeper flags override BATON_URI
 		}
-	}
-	if cli.OnCommandLine(flags, "endpoints") && !f.discovered {
-		f.uri = "" // overrides BATON_URI
+		if cli.OnCommandLine(flags, "endpoints") {
+			f.uri = "" // overrides BATON_URI
+		}
 	}
 	if f.uri != "" {
 		return nil
 	}
+
 	if err := f.Locate(cmd); err != nil {
 		return err
 	}
 	secure := f.CA != ""
-	admin := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
-	if err := admin.Authenticate(); err != nil { // without ZooKeeper, the addresses come from the admin API
-		return err
-	}
-	f.Target = admin.Target
-	snap, err := cli.ReadTree(ctx, f.Target) // a send-only user cannot read node status
-	all := cli.ClientAddresses(snap)
-	if err != nil && (len(all) == 0 || !errors.Is(err, adminapi.ErrDenied)) {
+	addresses, err := f.discoverAddresses(ctx)
+	if err != nil {
 		return err
 	}
 	f.discovered = true
-	if c := snap.Cluster; c != nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return m.Data.Node == c.Leader }) {
-		d, _ := cli.Discover(ctx, f.Target) // a leader may serve without a ZooKeeper session
-		for _, n := range d.Nodes {
-			if address := n.Member.Data.Clients; address != "" && !slices.Contains(all, address) {
-				all = append(all, address)
-			}
-		}
-	}
-	f.uri = strings.Join(all, ",")
-	if f.uri == "" {
+	if len(addresses) == 0 {
 		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node of the cluster at %s is reachable: see baton status", f.Path))
 	}
+	f.uri = strings.Join(addresses, ",")
 	if secure {
 		f.uri = "stomp+ssl://" + f.uri
 	}
 	return nil
+}
+
+// discoverAddresses adds the credentials to f.Target, and returns the STOMP addresses of the cluster.
+func (f *clientFlags) discoverAddresses(ctx context.Context) ([]string, error) {
+	admin := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
+	if err := admin.Authenticate(); err != nil { // without ZooKeeper, the addresses come from the admin API
+		return nil, err
+	}
+	f.Target = admin.Target
+
+	snap, err := cli.ReadTree(ctx, f.Target)
+	addresses := cli.ClientAddresses(snap)
+	// A send-only user cannot read the status of a node, but still learns its address.
+	onlyStatusDenied := errors.Is(err, adminapi.ErrDenied) && len(addresses) > 0
+	if err != nil && !onlyStatusDenied {
+		return nil, err
+	}
+	isLeader := func(m group.Member) bool { return m.Data.Node == snap.Cluster.Leader }
+	if snap.Cluster == nil || slices.ContainsFunc(snap.Members, isLeader) {
+		return addresses, nil
+	}
+
+	// A leader may serve without a ZooKeeper session.
+	d, _ := cli.Discover(ctx, f.Target)
+	for _, n := range d.Nodes {
+		address := n.Member.Data.Clients
+		if address != "" && !slices.Contains(addresses, address) {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses, nil
 }
 
 // dialTo creates a client for a broker URI. Error messages name the given flag.
@@ -143,6 +167,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if cfg.Secure {
 		k, err := f.Keys()
 		switch {
@@ -160,7 +185,9 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		}
 	}
 	if f.discovered && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
-		return nil, cli.UsageError("cannot send the password without TLS to discovered addresses: specify the cluster's --ca, or list the brokers with --uri")
+		return nil, cli.UsageError(
+			"cannot send the password without TLS to discovered addresses: specify the cluster's --ca, or list the brokers with --uri",
+		)
 	}
 	if f.discovered {
 		cfg.Discover = func(ctx context.Context) []string {
@@ -168,10 +195,12 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 			return slices.DeleteFunc(cli.ClientAddresses(snap), cfg.Exposes)
 		}
 	}
+
 	cfg.Resend = f.resend
 	cfg.Shovel = f.shovel
 	cfg.OnRetry = f.onRetry
-	cfg.Login, cfg.LoginHint = cmp.Or(f.Login, cfg.Login), loginHint("")
+	cfg.Login = cmp.Or(f.Login, cfg.Login)
+	cfg.LoginHint = loginHint("")
 	if flag == "to" {
 		cfg.LoginHint = loginHint("to-")
 	}
@@ -239,10 +268,11 @@ func SendCommand() *cobra.Command {
 			if count < 0 {
 				return cli.UsageError("--count cannot be negative")
 			}
-			if cli.OnCommandLine(cmd.Flags(), "count") && !cmd.Flags().Changed("body") {
+			fromStdin := !cmd.Flags().Changed("body")
+			if fromStdin && cli.OnCommandLine(cmd.Flags(), "count") {
 				newWarningPrinter(cmd)("--count has no effect without --body")
 			}
-			if flag := cli.StdinFlag(cmd); flag != "" && !cmd.Flags().Changed("body") {
+			if flag := cli.StdinFlag(cmd); flag != "" && fromStdin {
 				return cli.UsageError("--%s reads standard input, so the messages cannot come from there: specify the message with --body",
 					flag)
 			}
@@ -252,6 +282,7 @@ func SendCommand() *cobra.Command {
 			if transient || headers["persistent"] == "" { // the default depends on the broker
 				headers["persistent"] = strconv.FormatBool(!transient)
 			}
+
 			f.onRetry = newRetryReporter(cmd.ErrOrStderr())
 			c, err := f.dial(cmd)
 			if err != nil {
@@ -265,14 +296,15 @@ func SendCommand() *cobra.Command {
 				headers:     headers,
 				timeout:     f.timeout,
 			}
-			if cmd.Flags().Changed("body") {
-				err = s.sendCopies(cmd.Context(), body, count)
-			} else {
+			if fromStdin {
 				if cli.IsTerminal(cmd.InOrStdin()) {
 					fmt.Fprintln(cmd.ErrOrStderr(), "Type one message per line. Press ctrl+d to finish.")
 				}
 				err = s.sendLines(cmd.Context(), cmd.InOrStdin())
+			} else {
+				err = s.sendCopies(cmd.Context(), body, count)
 			}
+
 			if errors.Is(err, errUnconfirmed) {
 				err = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w; %s", err, f.explainStall(cmd.Context())))
 			}
@@ -321,7 +353,8 @@ func (s *sender) withinTimeout(ctx context.Context, f func(context.Context) erro
 	ctx, cancel := context.WithTimeout(ctx, s.timeout+250*time.Millisecond)
 	defer cancel()
 	err := f(ctx)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.Is(err, client.ErrNoServer) {
+	timedOut := err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
+	if timedOut && !errors.Is(err, client.ErrNoServer) {
 		return fmt.Errorf("%w: %w", errUnconfirmed, err)
 	}
 	return err
@@ -337,7 +370,8 @@ func (s *sender) send(ctx context.Context, body []byte) error {
 func (f *clientFlags) explainStall(ctx context.Context) string {
 	outage := ""
 	if f.discovered {
-		outage = (&cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}).DescribeOutage(ctx)
+		admin := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
+		outage = admin.DescribeOutage(ctx)
 	}
 	return cmp.Or(outage, "the broker may be unreachable or lack a quorum, or the queue or the store may be full (see baton status)")
 }

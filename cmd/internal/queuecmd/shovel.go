@@ -3,7 +3,6 @@ package queuecmd
 import (
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -37,9 +36,15 @@ func checkLimits(opts shovel.Options) error {
 }
 
 // runShovel transfers messages from a source to a target. It shows progress if standard error is a
-// terminal and the messages are written elsewhere. `verb` labels the count, as in "forwarded".
-func runShovel[M any](cmd *cobra.Command, source shovel.Source[M], target shovel.Target[M], opts shovel.Options, verb string, messages io.Writer) (shovel.Result, error) {
-	if w := cmd.ErrOrStderr(); cli.IsTerminal(w) && !cli.IsTerminal(messages) {
+// terminal. `verb` labels the count, as in "forwarded".
+func runShovel[M any](
+	cmd *cobra.Command,
+	source shovel.Source[M],
+	target shovel.Target[M],
+	opts shovel.Options,
+	verb string,
+) (shovel.Result, error) {
+	if w := cmd.ErrOrStderr(); cli.IsTerminal(w) {
 		const clearLine = "\r\x1b[K"
 		defer fmt.Fprint(w, clearLine)
 		var shown time.Time

@@ -63,17 +63,19 @@ name of the queues as NAME. These queues keep their messages.`,
 		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			client := escape.ParseName(args[0])
 			name := escape.ParseName(args[1])
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) { return describeUnsubscribe(cmd.Context(), admin, client, name) }); !ok {
+			describe := func() (cli.Effect, error) { return describeUnsubscribe(cmd.Context(), admin, client, name) }
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
 			if err := admin.Unsubscribe(cmd.Context(), client, name); err != nil {
 				return err
 			}
-			return cli.Printf(cmd, map[string]any{
+			result := map[string]any{
 				"client_id": client,
 				"name":      name,
 				"deleted":   true,
-			}, "subscription %q of client %q deleted\n", name, client)
+			}
+			return cli.Printf(cmd, result, "subscription %q of client %q deleted\n", name, client)
 		}),
 	}
 	cli.AddConfirmFlags(c)
@@ -87,12 +89,15 @@ func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, client, na
 		return cli.Effect{}, err
 	}
 	for _, s := range list {
-		switch {
-		case s.Name != name:
-		case s.ClientID == client:
-			return cli.Effectf("This permanently deletes the subscription %q of client %q with %s.",
-				name, client, textfmt.Count(s.Depth, "message")).WithMessageCount(s.Depth), nil
-		case s.ClientID == "" && client == "-":
+		if s.Name != name {
+			continue
+		}
+		if s.ClientID == client {
+			effect := cli.Effectf("This permanently deletes the subscription %q of client %q with %s.",
+				name, client, textfmt.Count(s.Depth, "message"))
+			return effect.WithMessageCount(s.Depth), nil
+		}
+		if s.ClientID == "" && client == "-" {
 			return cli.Effectf("This stops virtual topics from copying messages to the queues %q.", name), nil
 		}
 	}

@@ -57,21 +57,23 @@ whether the other XA resources committed or rolled back, and do the same in Bato
 }
 
 func transactionRow(t adminapi.Transaction) string {
-	at := t.Prepared.Time()
-	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s", t.ID, formatMillis(t.Prepared), max(time.Since(at), 0).Round(time.Second), t.Sends, t.Acks, cmp.Or(t.Login, "-"))
+	age := max(time.Since(t.Prepared.Time()), 0).Round(time.Second)
+	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s", t.ID, formatMillis(t.Prepared), age, t.Sends, t.Acks, cmp.Or(t.Login, "-"))
 }
 
 // newResolveCommand adds the implementation and flags to a command that commits or rolls back a
 // prepared transaction.
 func newResolveCommand(commit bool, c *cobra.Command) *cobra.Command {
 	var o cli.OperatorFlags
-	verb, done := "commits", "committed"
+	verb := "commits"
+	done := "committed"
 	if !commit {
-		verb, done = "rolls back", "rolled back"
+		verb = "rolls back"
+		done = "rolled back"
 	}
 	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 		id := args[0]
-		if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+		describe := func() (cli.Effect, error) {
 			list, err := admin.Transactions(cmd.Context())
 			i := slices.IndexFunc(list, func(t adminapi.Transaction) bool { return strings.EqualFold(t.ID, id) })
 			if i < 0 {
@@ -79,7 +81,8 @@ func newResolveCommand(commit bool, c *cobra.Command) *cobra.Command {
 			}
 			return cli.Effectf("This %s the transaction %s with %s and %s, regardless of its coordinator.", verb, id,
 				textfmt.Count(list[i].Sends, "send"), textfmt.Count(list[i].Acks, "acknowledgement")), nil
-		}); !ok {
+		}
+		if ok, err := cli.Confirm(cmd, describe); !ok {
 			return err
 		}
 		if err := admin.ResolveTransaction(cmd.Context(), id, commit); err != nil {
