@@ -1,39 +1,18 @@
 package queuecmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
-	"baton/node/pkg/escape"
 	"baton/node/pkg/textfmt"
 )
-
-// queueOrders maps each numeric --sort column to its sort key. Queues sort in descending order by
-// default.
-var queueOrders = map[string]func(q *scheduledQueue) float64{
-	"depth":       func(q *scheduledQueue) float64 { return float64(q.Depth) },
-	"bytes":       func(q *scheduledQueue) float64 { return float64(q.Bytes) },
-	"in":          func(q *scheduledQueue) float64 { return q.InRate },
-	"out":         func(q *scheduledQueue) float64 { return q.OutRate },
-	"consumers":   func(q *scheduledQueue) float64 { return float64(q.Consumers) },
-	"unacked":     func(q *scheduledQueue) float64 { return float64(q.Unacked) },
-	"oldest":      func(q *scheduledQueue) float64 { return float64(q.OldestMS) },
-	"redelivered": func(q *scheduledQueue) float64 { return float64(q.Redelivered) },
-	"expired":     func(q *scheduledQueue) float64 { return float64(q.Expired) },
-	"dead":        func(q *scheduledQueue) float64 { return float64(q.DeadLettered) },
-	"duplicates":  func(q *scheduledQueue) float64 { return float64(q.Duplicates) },
-}
-
-const queueOrderNames = "name, depth, bytes, in, out, consumers, unacked, oldest, redelivered, expired, dead or duplicates"
 
 // queueList holds the flags and the state of baton queue list.
 type queueList struct {
@@ -59,8 +38,8 @@ queue info shows all values of one queue.`,
 			"  baton queue list --sort oldest --top 10\n" +
 			"  baton queue list --match billing --watch",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, ok := queueOrders[strings.TrimPrefix(l.sort, "-")]; !ok && strings.TrimPrefix(l.sort, "-") != "name" {
-				return cli.UsageError("--sort is %q: use %s, with a leading - to reverse the order", l.sort, queueOrderNames)
+			if queueOrder(l.sort) == nil {
+				return cli.UsageError("--sort is %q: use %s, with a leading - to reverse the order", l.sort, queueSortNames())
 			}
 			if l.top < 0 {
 				return cli.UsageError("--top cannot be negative")
@@ -70,7 +49,8 @@ queue info shows all values of one queue.`,
 	}
 	cli.AddWatchFlag(c)
 	l.AddFlags(c)
-	c.Flags().StringVar(&l.sort, "sort", "name", "sort by `column`: "+queueOrderNames+"; numbers sort highest first, and a leading - reverses the order")
+	c.Flags().StringVar(&l.sort, "sort", "name",
+		"sort by `column`: "+queueSortNames()+"; numbers sort highest first, and a leading - reverses the order")
 	c.Flags().StringVar(&l.match, "match", "", "list only queues whose name contains this `text`, ignoring case")
 	c.Flags().IntVar(&l.top, "top", 0, "maximum number of queues; 0 means all")
 	return c
@@ -98,23 +78,13 @@ func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []sch
 	return l.filterAndSort(list), others, nil
 }
 
-// filterAndSort applies --match, --sort and --top to list.
+// filterAndSort applies --match, --sort and --top to list. The value of --sort must be valid.
 func (l *queueList) filterAndSort(list []scheduledQueue) []scheduledQueue {
 	want := strings.ToLower(l.match)
 	list = slices.DeleteFunc(list, func(q scheduledQueue) bool {
 		return !strings.Contains(strings.ToLower(q.Label()), want)
 	})
-	name, reverse := strings.CutPrefix(l.sort, "-")
-	key := queueOrders[name]
-	slices.SortStableFunc(list, func(a, b scheduledQueue) int {
-		if reverse {
-			a, b = b, a
-		}
-		if key == nil {
-			return cmp.Compare(a.Label(), b.Label())
-		}
-		return cmp.Compare(key(&b), key(&a))
-	})
+	slices.SortStableFunc(list, queueOrder(l.sort))
 	if l.top > 0 {
 		list = list[:min(l.top, len(list))]
 	}
@@ -134,32 +104,4 @@ func (l *queueList) print(cmd *cobra.Command) error {
 		width, _ := cli.TerminalSize(out)
 		return printQueues(out, width, list)
 	})
-}
-
-func printQueues(out io.Writer, width int, list []scheduledQueue) error {
-	t := cli.NewFittedTable(out, width, "DUPLICATES", "NOTE", "REDELIVERED", "EXPIRED", "BYTES", "OLDEST", "DEAD", "IN/S", "OUT/S")
-	fmt.Fprintln(t, "QUEUE\tDEPTH\tBYTES\tIN/S\tOUT/S\tCONSUMERS\tUNACKED\tOLDEST\tREDELIVERED\tEXPIRED\tDEAD\tDUPLICATES\tSTATUS\tNOTE")
-	for _, q := range list {
-		var notes []string
-		if a := q.AlarmText(); a != "" {
-			notes = append(notes, "alarm: "+a)
-		}
-		if reason := cmp.Or(q.Blocked, q.Waiting); reason != "" {
-			notes = append(notes, reason)
-		}
-		if q.WaitingDeadLetters > 0 {
-			notes = append(notes, textfmt.Count(q.WaitingDeadLetters, "dead letter")+" waiting for space in the store")
-		}
-		if q.Scheduled > 0 {
-			next := "next is due"
-			wait := time.Until(q.ScheduledNext.Time()).Round(time.Second)
-			if wait > 0 {
-				next = "next in " + wait.String()
-			}
-			notes = append(notes, fmt.Sprintf("%d scheduled, %s (see: baton schedule list)", q.Scheduled, next))
-		}
-		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Unacked,
-			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, q.Status, escape.Text(strings.Join(notes, "; ")))
-	}
-	return t.Flush()
 }
