@@ -26,14 +26,18 @@ func SecureBenchCluster(dir string, cfg *cluster.Config) (client load.Config, er
 		return client, err
 	}
 	path := func(name string) string { return filepath.Join(dir, name) }
-	err = errors.Join(writePrivateFile(dir, usersName, users), issueCertificate(path(operatorName), a, certs.User, operatorName, nil, certs.Lifetime))
+	issue := func(kind certs.Kind, id string) error {
+		return issueCertificate(path(id), a, certRequest{kind: kind, id: id, life: certs.Lifetime})
+	}
+	err = errors.Join(writePrivateFile(dir, usersName, users), issue(certs.User, operatorName))
 	for i := range cfg.Nodes {
 		id := fmt.Sprintf("n%d", i+1)
-		err = errors.Join(err, issueCertificate(path(id), a, certs.Node, id, nil, certs.Lifetime))
+		err = errors.Join(err, issue(certs.Node, id))
 	}
 	if err != nil {
 		return client, err
 	}
+
 	operator, err := certs.Open(certs.FilesIn(path(operatorName)), "", nil)
 	if err != nil {
 		return client, err

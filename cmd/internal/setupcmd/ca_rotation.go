@@ -93,9 +93,12 @@ func OpenCARotation(dir string) (*CARotation, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot continue the CA rotation: %w; restore that file", err)
 	}
+
+	if !r.Current.Contains(r.Signer()) { // no step is complete
+		return r, nil
+	}
 	key, _ := os.ReadFile(r.path(authorityKey)) // the old key may be lost
 	switch {
-	case !r.Current.Contains(r.Signer()):
 	case !bytes.Equal(key, newKey):
 		r.Done = TrustNewCA
 	case slices.ContainsFunc(r.Current, r.Old.Contains):
@@ -154,7 +157,7 @@ func (r *CARotation) begin(next *certs.Authority) error {
 		return cli.UsageError("cannot use --ca-cert, and nothing was changed: %w", err)
 	}
 	for _, h := range r.holders { // the constraints of the new CA must permit every certificate
-		_, _, err := signKeyPair(next, h.name.Kind, h.name.ID, h.hosts(), certs.Lifetime)
+		_, _, err := signKeyPair(next, h.renewal(certs.Lifetime))
 		if err != nil {
 			return err
 		}
@@ -169,7 +172,8 @@ func (r *CARotation) begin(next *certs.Authority) error {
 	if err != nil {
 		return err
 	}
-	r.Old, r.New = old, next.Chain()
+	r.Old = old
+	r.New = next.Chain()
 	return writePrivateFile(r.dir, newCAName, r.New.PEM())
 }
 
@@ -240,7 +244,7 @@ func (r *CARotation) Renew(members []string, revoked revocation.List) ([]Renewal
 		if !r.endsWithCA(h) {
 			life = h.chain[0].NotAfter.Sub(certs.Describe(h.chain[0]).Issued)
 		}
-		err := issueKeyPair(h.dir, next, h.name.Kind, h.name.ID, h.hosts(), life)
+		err := issueKeyPair(h.dir, next, h.renewal(life))
 		if err != nil {
 			return nil, err
 		}
@@ -257,20 +261,33 @@ func (r *CARotation) Renew(members []string, revoked revocation.List) ([]Renewal
 // whyOmit returns the reason not to renew a certificate, or "".
 func (r *CARotation) whyOmit(h certified, members []string, users *auth.Users, revoked revocation.List) string {
 	cert := certs.Describe(h.chain[0])
-	isUser := h.name.Kind == certs.User
+	if h.name.Kind != certs.User {
+		checksMembership := h.name.Kind == certs.Node && members != nil
+		if checksMembership && !slices.Contains(members, h.name.ID) {
+			return "the node is not a member"
+		}
+		if revoked.Check(cert) != nil {
+			return "the certificate is revoked"
+		}
+		return ""
+	}
+
 	switch {
-	case h.name.Kind == certs.Node && members != nil && !slices.Contains(members, h.name.ID):
-		return "the node is not a member"
-	case isUser && users.Find(h.name.ID) == nil:
+	case users.Find(h.name.ID) == nil:
 		return "the user is not in " + r.path(usersName)
-	case revoked.Check(cert) != nil, isUser && users.CheckCertificate(cert) != nil:
+	case revoked.Check(cert) != nil, users.CheckCertificate(cert) != nil:
 		return "the certificate is revoked"
-	case isUser && !r.Current.Signed(h.chain):
+	case !r.Current.Signed(h.chain):
 		return "the certificate is from an earlier CA"
-	case isUser && time.Now().After(h.chain[0].NotAfter) && !r.endsWithCA(h):
+	case time.Now().After(h.chain[0].NotAfter) && !r.endsWithCA(h):
 		return "the certificate has expired"
 	}
 	return ""
+}
+
+// renewal returns the request for a certificate that replaces h.
+func (h certified) renewal(life time.Duration) certRequest {
+	return certRequest{kind: h.name.Kind, id: h.name.ID, hosts: h.hosts(), life: life}
 }
 
 // endsWithCA reports whether the expiry of the old CA has limited the validity of a certificate.

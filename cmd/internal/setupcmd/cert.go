@@ -73,36 +73,33 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	if id == zooKeeperName && !usesZooKeeperTLS(dir) {
 		return runQuorumCertIssue(cmd, dir, names, life)
 	}
+
 	own := filepath.Join(dir, id)
 	h, err := readHolder(dir, id)
 	if err != nil {
 		return err
 	}
-	kind := h.kind
+	fresh := h.kind == ""
+	kind := cmp.Or(h.kind, certs.User)
 	address := strings.Trim(strings.Join(names.address, ""), "[]")
-	fresh := kind == ""
-	switch {
-	case len(names.address) == 0:
-		kind = cmp.Or(kind, certs.User)
-	case !isHost(address):
-		return cli.UsageError("invalid --address %s: specify a host without a port, such as 10.0.0.4; ports are set in the node's %s, and --san adds other names", address, cli.SettingsName)
-	case fresh:
+	if len(names.address) > 0 {
+		if err := checkNodeAddress(own, id, h.kind, address); err != nil {
+			return err
+		}
 		kind = certs.Node
-	case kind == certs.User && id != operatorName:
-		return cli.UsageError("--address applies only to nodes, but %s is a user: to make it a node, remove the directory %s and run the command again", id, own)
-	case kind != certs.Node:
-		return cli.UsageError("--address applies only to nodes, but %s is a %s", id, kind)
 	}
 	h.kind = kind
 	hosts, err := names.apply(dir, id, h)
 	if err != nil {
 		return err
 	}
+
 	note, err := renewQuorumCertificate(dir, kind, life)
 	if err != nil {
 		return err
 	}
-	if err := issueCertificate(own, a, kind, cmp.Or(h.operator, id), hosts, life); err != nil {
+	request := certRequest{kind: kind, id: cmp.Or(h.operator, id), hosts: hosts, life: life}
+	if err := issueCertificate(own, a, request); err != nil {
 		return err
 	}
 	switch {
@@ -119,6 +116,7 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	if err != nil {
 		return err
 	}
+
 	if address != "" && !fresh {
 		note += fmt.Sprintf("%s now listens on and advertises %s: copy its %s too. To add a name without moving a node, use --san.\n",
 			id, address, cli.SettingsName)
@@ -141,7 +139,27 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 		"expires":   ends.UTC().Truncate(time.Second),
 		"note":      strings.TrimSpace(note),
 	}
-	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s", kind, id, own, ends.Format(time.DateOnly), note)
+	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s",
+		kind, id, own, ends.Format(time.DateOnly), note)
+}
+
+// checkNodeAddress validates --address for the holder id, whose directory is own. The kind is empty
+// for a new holder.
+func checkNodeAddress(own, id string, kind certs.Kind, address string) error {
+	if !isHost(address) {
+		return cli.UsageError(
+			"invalid --address %s: specify a host without a port, such as 10.0.0.4; ports are set in the node's %s, and --san adds other names",
+			address, cli.SettingsName)
+	}
+	if kind == "" || kind == certs.Node {
+		return nil
+	}
+	if kind == certs.User && id != operatorName {
+		return cli.UsageError(
+			"--address applies only to nodes, but %s is a user: to make it a node, remove the directory %s and run the command again",
+			id, own)
+	}
+	return cli.UsageError("--address applies only to nodes, but %s is a %s", id, kind)
 }
 
 // writeUserSettings copies the cluster settings to the directory of a user who has a role. The
@@ -152,7 +170,8 @@ func writeUserSettings(dir, name string) (note string, err error) {
 	if err != nil {
 		return fmt.Sprintf("Cannot read the permissions of %s: %v\n", name, err), nil
 	}
-	switch u := users.Find(name); {
+	u := users.Find(name)
+	switch {
 	case u == nil:
 		return fmt.Sprintf("Nodes reject this certificate until you add the user: baton user add %s --users %s\n"+
 			"To create a node instead, remove %s and run the command again with --address.\n", name, file, filepath.Join(dir, name)), nil
@@ -162,8 +181,11 @@ func writeUserSettings(dir, name string) (note string, err error) {
 	case u.Role == auth.NoRole:
 		return "", nil
 	}
-	return "To run commands as this user, copy the directory to ~/.config/baton/NAME. It becomes the context NAME.\n",
-		errors.Join(copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName), copyAddressBook(dir, name))
+	err = errors.Join(
+		copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName),
+		copyAddressBook(dir, name),
+	)
+	return "To run commands as this user, copy the directory to ~/.config/baton/NAME. It becomes the context NAME.\n", err
 }
 
 // restoreZKPassword copies another node's ZooKeeper password to a node's directory that has none. A
@@ -191,7 +213,12 @@ func writeNodeSettings(dir, id string) error {
 	own := filepath.Join(dir, id)
 	for _, e := range entries {
 		if other := filepath.Join(dir, e.Name()); cli.IsNodeDir(other) {
-			return errors.Join(copyNodeFile(other, own, id), restoreZKPassword(dir, id), copyFiles(dir, own, usersName), copyAddressBook(dir, id))
+			return errors.Join(
+				copyNodeFile(other, own, id),
+				restoreZKPassword(dir, id),
+				copyFiles(dir, own, usersName),
+				copyAddressBook(dir, id),
+			)
 		}
 	}
 	return fmt.Errorf("the certificate is in %s, but %s contains no other node configuration: copy %s, %s and %s from a running node",

@@ -103,7 +103,8 @@ func TestCompanyCA(t *testing.T) {
 	enterTempDir(t)
 	const request = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -addext basicConstraints=critical,CA:true "
 	out, err := exec.Command("sh", "-c", request+"-subj /CN=root -keyout root.key -out root.crt && "+
-		request+"-subj /CN=issuing -keyout ca.key -out ca.crt -CA root.crt -CAkey root.key -addext 'nameConstraints=permitted;DNS:corp.test' && cat ca.crt root.crt > chain.crt").CombinedOutput()
+		request+"-subj /CN=issuing -keyout ca.key -out ca.crt -CA root.crt -CAkey root.key "+
+		"-addext 'nameConstraints=permitted;DNS:corp.test' && cat ca.crt root.crt > chain.crt").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	const flags = " --nodes n1=mq1.corp.test --zk zk --ca-key ca.key --ca-cert "
 	require.Contains(t, mustRun(t, InitCommand(), "rootless"+flags+"ca.crt"), "lacks the root CA certificate")

@@ -72,7 +72,8 @@ baton help activemq-import describes how each setting is converted.`,
 	f.BoolVar(&p.force, "force", false, "replace the files of an earlier import")
 	f.BoolVar(&p.allowUnsupported, "allow-unsupported", false, "exit with code 0 even if settings are unsupported")
 	f.StringArrayVar(&p.definitions, "set", nil, "define a placeholder as `name=value`; repeatable")
-	f.StringArrayVar(&p.options.PropertyFiles, "properties", nil, "Java properties `file` that defines placeholders; repeatable")
+	f.StringArrayVar(&p.options.PropertyFiles, "properties", nil,
+		"Java properties `file` that defines placeholders; repeatable")
 	f.StringVar(&p.options.LoginConfig, "login-config", "", "JAAS login `file`; the default is login.config next to FILE")
 	f.StringVar(&p.options.Broker, "broker", "", "`name` of the broker to import, if FILE defines several")
 	for _, name := range []string{"out", "force", "set", "properties", "login-config", "broker"} {
@@ -95,6 +96,7 @@ func (p *configImport) run(cmd *cobra.Command) error {
 		}
 		p.options.Properties[name] = value
 	}
+
 	result, err := xmlimport.Import(p.options)
 	if err != nil {
 		return cli.UsageError("%w\nnothing was written", err)
@@ -103,9 +105,10 @@ func (p *configImport) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	r := result.Report
 	unsupported := r.Count(xmlimport.Unsupported)
-	err = cli.Print(cmd, importResult{
+	summary := importResult{
 		Unsupported: unsupported,
 		Warnings:    r.Warnings,
 		Items:       r.Items,
@@ -113,7 +116,8 @@ func (p *configImport) run(cmd *cobra.Command) error {
 		NotNeeded:   r.Count(xmlimport.NotNeeded),
 		Directory:   p.out,
 		Files:       paths,
-	}, func(w io.Writer) error { return p.printSummary(w, result, paths) })
+	}
+	err = cli.Print(cmd, summary, func(w io.Writer) error { return p.printSummary(w, result, paths) })
 	if err == nil && unsupported > 0 && !p.allowUnsupported {
 		return errors.New("some settings are unsupported, and the written configuration omits them; --allow-unsupported accepts this")
 	}
@@ -125,7 +129,9 @@ func (p *configImport) run(cmd *cobra.Command) error {
 func (p *configImport) readInput(path string) ([]byte, error) {
 	o := &p.options
 	isArgument := path == o.Path || path == o.LoginConfig || slices.Contains(o.PropertyFiles, path)
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !isArgument {
+	info, err := os.Stat(path)
+	isSpecial := err == nil && !info.Mode().IsRegular()
+	if isSpecial && !isArgument {
 		return nil, errors.New("not a regular file")
 	}
 	f, err := os.Open(path)
@@ -146,14 +152,18 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 	for _, f := range files {
 		path := filepath.Join(p.out, f.Name)
 		if _, err := os.Lstat(path); err == nil && !p.force {
-			return nil, cli.UsageError("%s already exists, and nothing was written: choose another directory with --out, or replace the files with --force", path)
+			return nil, cli.UsageError(
+				"%s already exists, and nothing was written: choose another directory with --out, or replace the files with --force",
+				path)
 		}
 		paths = append(paths, path)
 	}
+
 	out := filepath.Clean(p.out)
 	dir := out
 	if _, err := os.Stat(out); errors.Is(err, os.ErrNotExist) {
-		if err = atomicfile.MkdirAll(filepath.Dir(out)); err == nil {
+		err := atomicfile.MkdirAll(filepath.Dir(out))
+		if err == nil {
 			dir, err = os.MkdirTemp(filepath.Dir(out), ".import-")
 		}
 		if err != nil {

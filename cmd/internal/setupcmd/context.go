@@ -62,12 +62,21 @@ func (c *contextInfo) load() error {
 		return err
 	}
 	settings, err := strictyaml.Settings(text)
+	if err != nil {
+		return err
+	}
 	for _, s := range settings {
-		if field := map[string]*string{"zk": &c.ZK, "zk-path": &c.ZKPath}[s.Key]; field != nil && err == nil {
-			*field, err = s.Text()
+		switch s.Key {
+		case "zk":
+			c.ZK, err = s.Text()
+		case "zk-path":
+			c.ZKPath, err = s.Text()
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 func contextRow(c contextInfo) string {
@@ -96,7 +105,8 @@ func contextUseCommand() *cobra.Command {
 				return cli.UsageError("specify either a NAME from baton context list, or --none")
 			}
 			if !none {
-				name, text = args[0], fmt.Sprintf("the current context is %q", args[0])
+				name = args[0]
+				text = fmt.Sprintf("the current context is %q", args[0])
 				if !slices.Contains(known, name) {
 					return cli.UsageError("context %q does not exist (see: baton context list)", name)
 				}

@@ -125,7 +125,8 @@ func DeployCommand() *cobra.Command {
 			},
 		}
 		if k.name == "k8s" || k.name == "compose" {
-			sub.Flags().StringVar(&d.Image, "image", "", "`name` of the Baton image (default: the output of baton version --image-name)")
+			sub.Flags().StringVar(&d.Image, "image", "",
+				"`name` of the Baton image (default: the output of baton version --image-name)")
 		}
 		if k.name == "k8s" {
 			d.Kubernetes.addFlags(sub)
@@ -162,7 +163,9 @@ func (d *deployment) prepareSystemd(cmd *cobra.Command, _ cli.Target) error {
 	}
 	for _, n := range d.Nodes {
 		if dir := n.settings["data-dir"]; filepath.Clean(dir) != defaultDataDir {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the unit stores the data in %s, although %s has data-dir: %s; mount the data disk at %[1]s\n", defaultDataDir, n.ID, dir)
+			fmt.Fprintf(cmd.ErrOrStderr(),
+				"warning: the unit stores the data in %s, although %s has data-dir: %s; mount the data disk at %[1]s\n",
+				defaultDataDir, n.ID, dir)
 			break
 		}
 	}
@@ -327,7 +330,9 @@ func (d *deployment) loadAddresses(cmd *cobra.Command, at cli.Target) error {
 	if err != nil {
 		return err
 	}
-	d.Secure, d.ZooKeeperTLS, d.ZooKeeper = at.CA != "", at.ZKTLSDir != "", deployedServers(at.Servers)
+	d.Secure = at.CA != ""
+	d.ZooKeeperTLS = at.ZKTLSDir != ""
+	d.ZooKeeper = deployedServers(at.Servers)
 	d.Nodes, err = deployedNodes(snap)
 	return err
 }

@@ -3,6 +3,7 @@ package setupcmd
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"net"
 	"path/filepath"
 	"slices"
@@ -19,16 +20,8 @@ func (d *deployment) prepareCompose(cmd *cobra.Command, at cli.Target) error {
 	if err := cmp.Or(d.resolveImage(cmd), d.loadWithZooKeeper(cmd, at)); err != nil {
 		return err
 	}
-	if d.ZooKeeperTLS {
-		return cli.UsageError("the nodes connect to ZooKeeper with TLS, which the ZooKeeper containers of the Compose file do not offer: create the cluster without --zk-tls")
-	}
-	for i, s := range d.ZooKeeper {
-		if slices.ContainsFunc(d.ZooKeeper[:i], func(other deployedServer) bool { return other.Host == s.Host }) {
-			return cli.UsageError("two ZooKeeper servers have the host %s, so their containers would use the same peer ports: give each server its own address", s.Host)
-		}
-		if slices.ContainsFunc(d.Nodes, func(n deployedNode) bool { return n.ID == s.ID || n.ID == s.ID+"-log" }) {
-			return cli.UsageError("the Compose file needs the names %s and %[1]s-log for ZooKeeper, but a node has one of them: choose another node ID", s.ID)
-		}
+	if err := d.checkZooKeeperContainers(); err != nil {
+		return err
 	}
 	for i, n := range d.Nodes {
 		address := n.Addresses[listener.Repl] // unlike a client address, this one is never a load balancer
@@ -36,15 +29,50 @@ func (d *deployment) prepareCompose(cmd *cobra.Command, at cli.Target) error {
 			return other.Addresses[listener.Repl] == address
 		})
 		if same >= 0 && isHost(hostOf(address)) {
-			return cli.UsageError("%s and %s both use %s, but the containers share the network of their host: give each node its own address or its own ports", d.Nodes[same].ID, n.ID, address)
+			return cli.UsageError(
+				"%s and %s both use %s, but the containers share the network of their host: give each node its own address or its own ports",
+				d.Nodes[same].ID, n.ID, address)
 		}
-		for _, key := range fileKeys() {
-			if path := n.settings[key]; path != "" && !filepath.IsLocal(path) && !strings.HasPrefix(path+"/", "/etc/baton/") {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s has %s: %s, but its container mounts only %s; move the file there, or add a volume\n", n.ID, key, path, n.dir)
-			}
+		warnOfUnmountedFiles(cmd.ErrOrStderr(), n)
+	}
+	return nil
+}
+
+// checkZooKeeperContainers fails if the containers of the Compose file could not run the ZooKeeper
+// servers.
+func (d *deployment) checkZooKeeperContainers() error {
+	if d.ZooKeeperTLS {
+		return cli.UsageError(
+			"the nodes connect to ZooKeeper with TLS, which the ZooKeeper containers of the Compose file do not offer: create the cluster without --zk-tls",
+		)
+	}
+	for i, s := range d.ZooKeeper {
+		sameHost := func(other deployedServer) bool { return other.Host == s.Host }
+		if slices.ContainsFunc(d.ZooKeeper[:i], sameHost) {
+			return cli.UsageError(
+				"two ZooKeeper servers have the host %s, so their containers would use the same peer ports: give each server its own address",
+				s.Host)
+		}
+		sameName := func(n deployedNode) bool { return n.ID == s.ID || n.ID == s.ID+"-log" }
+		if slices.ContainsFunc(d.Nodes, sameName) {
+			return cli.UsageError(
+				"the Compose file needs the names %s and %[1]s-log for ZooKeeper, but a node has one of them: choose another node ID",
+				s.ID)
 		}
 	}
 	return nil
+}
+
+// warnOfUnmountedFiles reports the files in a node's configuration that its container cannot read.
+func warnOfUnmountedFiles(w io.Writer, n deployedNode) {
+	for _, key := range fileKeys() {
+		path := n.settings[key]
+		mounted := filepath.IsLocal(path) || strings.HasPrefix(path+"/", "/etc/baton/")
+		if path != "" && !mounted {
+			fmt.Fprintf(w, "warning: %s has %s: %s, but its container mounts only %s; move the file there, or add a volume\n",
+				n.ID, key, path, n.dir)
+		}
+	}
 }
 
 // DirOf returns a node's subdirectory of the cluster directory. For a running cluster, it assumes the

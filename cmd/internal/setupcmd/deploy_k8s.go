@@ -66,9 +66,11 @@ var zooKeeperPodPattern = regexp.MustCompile(`^zookeeper-\d+$`)
 func (k *kubernetes) addFlags(c *cobra.Command) {
 	c.Long = kubernetesLong
 	c.Example += "\n  baton deploy k8s --image registry.example.com/baton:v1 --storage 50Gi"
-	c.Flags().StringVar(&k.Namespace, "namespace", "", "Kubernetes `namespace`; must match the node addresses (default: their namespace)")
+	c.Flags().StringVar(&k.Namespace, "namespace", "",
+		"Kubernetes `namespace`; must match the node addresses (default: their namespace)")
 	c.Flags().StringVar(&k.Storage, "storage", "10Gi", "`size` of each node's volume, as a Kubernetes quantity")
-	c.Flags().StringVar(&k.StorageClass, "storage-class", "", "storage `class` of all volumes (default: the default class of Kubernetes)")
+	c.Flags().StringVar(&k.StorageClass, "storage-class", "",
+		"storage `class` of all volumes (default: the default class of Kubernetes)")
 	c.Flags().BoolVar(&k.ServiceMonitor, "service-monitor", false, "add a ServiceMonitor for the Prometheus Operator")
 }
 
@@ -100,10 +102,14 @@ func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 			return cli.UsageError("%w", err)
 		}
 	case cmd.Flag(cli.ClusterFlag).Value.String() != "":
-		return cli.UsageError("the manifests need the cluster directory %s, which is not in the current directory: change to the directory that contains it, or use --cluster= to print an example", d.Name)
+		return cli.UsageError(
+			"the manifests need the cluster directory %s, which is not in the current directory: change to the directory that contains it, or use --cluster= to print an example",
+			d.Name)
 	default:
 		d.useExample()
-		fmt.Fprintln(cmd.ErrOrStderr(), "note: no cluster is selected, so the manifests are for the new cluster that their first lines create")
+		fmt.Fprintln(cmd.ErrOrStderr(),
+			"note: no cluster is selected, so the manifests are for the new cluster that their first lines create",
+		)
 	}
 	if len(k.ZooKeeperPods) == 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: the manifests do not include ZooKeeper, because the nodes use the external servers %s\n",
@@ -117,12 +123,19 @@ func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 func (d *deployment) printPodWarnings(w io.Writer) {
 	k := &d.Kubernetes
 	if len(k.Pods) < 3 {
-		fmt.Fprintln(w, "warning: the quorum needs every node, so clients wait while any pod is updated or evicted; use at least three nodes")
+		fmt.Fprintln(w,
+			"warning: the quorum needs every node, so clients wait while any pod is updated or evicted; use at least three nodes",
+		)
 	}
 	volume, err := bytesize.Parse(k.Storage)
+	if err != nil {
+		return
+	}
 	for _, n := range d.Nodes {
-		if limit, _ := bytesize.Parse(n.settings["store-limit"]); err == nil && limit >= volume {
-			fmt.Fprintf(w, "warning: %s has store-limit: %s, but its volume has %s and would fill up first; raise --storage, or lower store-limit\n", n.ID, n.settings["store-limit"], k.Storage)
+		if limit, _ := bytesize.Parse(n.settings["store-limit"]); limit >= volume {
+			fmt.Fprintf(w,
+				"warning: %s has store-limit: %s, but its volume has %s and would fill up first; raise --storage, or lower store-limit\n",
+				n.ID, n.settings["store-limit"], k.Storage)
 			break
 		}
 	}
@@ -178,18 +191,24 @@ func (d *deployment) assignPods() error {
 		host := hostOf(n.Admin())
 		name, namespace, ok := splitServiceHost(host)
 		k.Namespace = cmp.Or(k.Namespace, namespace)
-		switch i := slices.Index(names, name); {
-		case !ok || i < 0 || k.Pods[i].Name != "":
-			return fmt.Errorf("%s has the address %s, but each node needs the address of its own Service, numbered from 0: move the node with baton cert issue --address, or create the cluster with %s",
+		i := slices.Index(names, name)
+		namesFreePod := ok && i >= 0 && k.Pods[i].Name == ""
+		switch {
+		case !namesFreePod:
+			return fmt.Errorf(
+				"%s has the address %s, but each node needs the address of its own Service, numbered from 0: move the node with baton cert issue --address, or create the cluster with %s",
 				n.ID, host, nodesFlag(cmp.Or(k.Namespace, "NAMESPACE"), len(names)))
 		case !namespacePattern.MatchString(namespace):
-			return fmt.Errorf("%s has the address %s, but %s is not a valid namespace: use at most 63 lowercase letters, digits and hyphens", n.ID, host, namespace)
+			return fmt.Errorf(
+				"%s has the address %s, but %s is not a valid namespace: use at most 63 lowercase letters, digits and hyphens",
+				n.ID, host, namespace)
 		case namespace != k.Namespace:
-			return fmt.Errorf("the manifests are for the namespace %s, but the address and the certificate of %s are for the namespace %s: use that namespace, or run: baton cert issue %s %[2]s --address %[5]s.%[1]s.svc",
+			return fmt.Errorf(
+				"the manifests are for the namespace %s, but the address and the certificate of %s are for the namespace %s: use that namespace, or run: baton cert issue %s %[2]s --address %[5]s.%[1]s.svc",
 				k.Namespace, n.ID, namespace, d.Name, name)
-		default:
-			k.Pods[i] = nodePod{name, host, n.dir}
 		}
+		k.Pods[i] = nodePod{Name: name, Host: host, Dir: n.dir}
+
 		if err := d.checkPodSettings(n, host); err != nil {
 			return fmt.Errorf("%s: %w", filepath.Join(n.dir, cli.SettingsName), err)
 		}
@@ -215,21 +234,30 @@ func (d *deployment) checkPodSettings(n deployedNode, host string) error {
 	case n.settings["zk"] != first.settings["zk"]:
 		return fmt.Errorf("zk differs from that of %s: use the same value for all nodes", first.ID)
 	}
+
 	for _, id := range listener.All() {
-		listen := n.settings[id.ListenKey()]
-		want := net.JoinHostPort(host, d.Ports[id])
-		switch listenHost := hostOf(cmp.Or(listen, id.Default())); {
-		case d.Ports[id] == "":
-		case listenHost != "" && !net.ParseIP(listenHost).IsUnspecified():
-			return fmt.Errorf("the address of a pod is not known in advance: set %s to 0.0.0.0:%s", id.ListenKey(), d.Ports[id])
-		case id.Spec().Advertised && n.Addresses[id] != want:
+		port := d.Ports[id]
+		if port == "" {
+			continue
+		}
+		listenHost := hostOf(cmp.Or(n.settings[id.ListenKey()], id.Default()))
+		if listenHost != "" && !net.ParseIP(listenHost).IsUnspecified() {
+			return fmt.Errorf("the address of a pod is not known in advance: set %s to 0.0.0.0:%s", id.ListenKey(), port)
+		}
+		want := net.JoinHostPort(host, port)
+		if id.Spec().Advertised && n.Addresses[id] != want {
 			return fmt.Errorf("the node must advertise its Service: set %s to %s", id.AdvertiseKey(), want)
 		}
 	}
+
 	for _, key := range fileKeys() {
 		path := n.settings[key]
+		if filepath.Clean(path) == "." {
+			continue
+		}
 		info, err := os.Stat(filepath.Join(n.dir, path))
-		if filepath.Clean(path) != "." && (err != nil || info.IsDir() || filepath.Dir(path) != ".") {
+		isFile := err == nil && !info.IsDir()
+		if !isFile || filepath.Dir(path) != "." {
 			return fmt.Errorf("%s is %q, but a pod gets only the files directly in %s: copy the files there, and use a relative path",
 				key, path, n.dir)
 		}
@@ -252,25 +280,31 @@ func (d *deployment) checkPodCertificate(n deployedNode, host string) error {
 func (d *deployment) assignZooKeeperPods() error {
 	k := &d.Kubernetes
 	want := podNames("zookeeper", len(d.ZooKeeper))
-	fix := "set zk to " + strings.Join(serviceHosts("zookeeper", k.Namespace, cmp.Or(len(want), 3)), ",") + " for all nodes, or to external servers"
+	services := serviceHosts("zookeeper", k.Namespace, cmp.Or(len(want), 3))
+	fix := "set zk to " + strings.Join(services, ",") + " for all nodes, or to external servers"
 	var got []string
 	for _, s := range d.ZooKeeper {
 		if isLoopback(s.Host) || s.Host == "localhost" {
 			return fmt.Errorf("the pods cannot reach ZooKeeper at %s: %s", s.Host, fix)
 		}
-		if name, namespace, _ := splitServiceHost(s.Host); namespace == k.Namespace && zooKeeperPodPattern.MatchString(name) {
+		name, namespace, _ := splitServiceHost(s.Host)
+		if namespace == k.Namespace && zooKeeperPodPattern.MatchString(name) {
 			got = append(got, name)
 		}
 	}
+
+	isMissing := func(name string) bool { return !slices.Contains(got, name) }
 	switch {
 	case len(want) == 0:
 		return fmt.Errorf("the nodes have no ZooKeeper servers: %s", fix)
 	case len(got) == 0:
 		return nil
-	case slices.ContainsFunc(want, func(name string) bool { return !slices.Contains(got, name) }):
+	case slices.ContainsFunc(want, isMissing):
 		return fmt.Errorf("the ZooKeeper servers %s are not the pods of one StatefulSet: %s", d.Nodes[0].settings["zk"], fix)
 	case d.ZooKeeperTLS:
-		return fmt.Errorf("the nodes connect to ZooKeeper with TLS, which the ZooKeeper pods do not offer: remove zk-tls from %s, or use external servers", filepath.Join(d.Name, "*", cli.SettingsName))
+		return fmt.Errorf(
+			"the nodes connect to ZooKeeper with TLS, which the ZooKeeper pods do not offer: remove zk-tls from %s, or use external servers",
+			filepath.Join(d.Name, "*", cli.SettingsName))
 	}
 	k.ZooKeeperPods = want
 	return d.checkZooKeeperPorts()

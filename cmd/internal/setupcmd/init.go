@@ -101,16 +101,23 @@ without a port gets the port of the current servers. Running nodes are not chang
 			return p.run(cmd)
 		},
 	}
-	c.Flags().Var(&p.nodes, "nodes", "`nodes` as id=host,..., where host is the name or IP address that clients and other nodes use (required)")
+	c.Flags().Var(&p.nodes, "nodes",
+		"`nodes` as id=host,..., where host is the name or IP address that clients and other nodes use (required)")
 	c.Flags().StringVar(&p.zk, "zk", "", "ZooKeeper `servers` as host:port,... (required, unless --from supplies them)")
-	c.Flags().StringVar(&p.from, "from", "", "`directory` from baton config import, with the settings and users for every node")
-	c.Flags().IntVar(&p.portOffset, "port-offset", 0, "`number` to add to every port of the nodes, so that they can share a host with another broker")
+	c.Flags().StringVar(&p.from, "from", "",
+		"`directory` from baton config import, with the settings and users for every node")
+	c.Flags().IntVar(&p.portOffset, "port-offset", 0,
+		"`number` to add to every port of the nodes, so that they can share a host with another broker")
 	c.Flags().StringVar(&p.zkPath, "zk-path", "/baton", "ZooKeeper `path` of the cluster")
-	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "connect to ZooKeeper with TLS, and create its server certificates; --zk must list the secureClientPort")
+	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false,
+		"connect to ZooKeeper with TLS, and create its server certificates; --zk must list the secureClientPort")
 	c.Flags().StringVar(&p.dataDir, "data-dir", defaultDataDir, "data `directory` on each node")
-	c.Flags().Var(&p.sans, "san", "extra host `name`, wildcard name or IP address for every node certificate, such as that of a load balancer; repeatable")
-	c.Flags().StringVar(&p.caCert, "ca-cert", "", "PEM `file` with the certificates of an existing CA and its issuers, up to the root")
-	c.Flags().StringVar(&p.caKey, "ca-key", "", "PEM `file` with the private key of the CA in --ca-cert; it is copied to NAME/ca.key")
+	c.Flags().Var(&p.sans, "san",
+		"extra host `name`, wildcard name or IP address for every node certificate, such as that of a load balancer; repeatable")
+	c.Flags().StringVar(&p.caCert, "ca-cert", "",
+		"PEM `file` with the certificates of an existing CA and its issuers, up to the root")
+	c.Flags().StringVar(&p.caKey, "ca-key", "",
+		"PEM `file` with the private key of the CA in --ca-cert; it is copied to NAME/ca.key")
 	c.Flags().BoolVar(&update, "update", false, "change --zk or --zk-path of the existing cluster directory NAME")
 	commandLineOnly := []string{
 		"update", "ca-cert", "ca-key", "san", "nodes", "zk", "zk-path", "zk-tls", "data-dir", "from",
@@ -129,15 +136,19 @@ func (p *clusterPlan) parseMembers() (list []member, err error) {
 		id, address, ok := strings.Cut(x, "=")
 		bare := strings.Trim(address, "[]")
 		if !ok || id == "" || !isHost(bare) {
-			return nil, cli.UsageError("--nodes: %q is not id=address: specify a host without a port, as in n1=10.0.0.1; ports are set in the node's baton.yaml", x)
+			return nil, cli.UsageError(
+				"--nodes: %q is not id=address: specify a host without a port, as in n1=10.0.0.1; ports are set in the node's baton.yaml",
+				x)
 		}
 		if err := znode.CheckID(id); err != nil {
 			return nil, cli.UsageError("--nodes: %w", err)
 		}
-		if slices.ContainsFunc(list, func(m member) bool { return m.id == id }) || id == operatorName || id == zooKeeperName {
+		repeated := slices.ContainsFunc(list, func(m member) bool { return m.id == id })
+		reserved := id == operatorName || id == zooKeeperName
+		if repeated || reserved {
 			return nil, cli.UsageError("--nodes: the node ID %s is repeated or reserved: choose another ID", id)
 		}
-		list = append(list, member{id, bare})
+		list = append(list, member{id: id, address: bare})
 	}
 	if len(list) == 0 {
 		return nil, cli.UsageError("--nodes is missing: list the node IDs and addresses, as in --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3")
@@ -255,32 +266,60 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority) error {
 	secrets := map[string][]byte{"zk-password-file": []byte("baton:" + rand.Text() + "\n")}
 	maps.Copy(secrets, p.base.secrets)
 	users, err := p.initialUsers()
-	err = errors.Join(err, writePrivateFile(dir, "ca.crt", cert), writePrivateFile(dir, authorityKey, key), writePrivateFile(dir, usersName, users))
+	err = errors.Join(
+		err,
+		writePrivateFile(dir, "ca.crt", cert),
+		writePrivateFile(dir, authorityKey, key),
+		writePrivateFile(dir, usersName, users),
+	)
 	book := cli.AddressBook{Admin: map[string]string{}}
 	for _, m := range p.members {
 		book.Admin[m.id] = net.JoinHostPort(m.address, p.ports[listener.Admin])
 	}
+
 	for _, m := range p.members {
 		own := filepath.Join(dir, m.id)
 		for key, secret := range secrets {
 			err = errors.Join(err, writePrivateFile(own, secretFiles[key], secret))
 		}
-		if err = errors.Join(err, issueCertificate(own, a, certs.Node, m.id, mergeNames([]string{m.address}, impliedNames(m.address), p.sans), certs.Lifetime),
-			writePrivateFile(own, usersName, users), p.writeNodeFile(own, m), book.Write(filepath.Join(own, cli.AddressBookName))); err != nil {
+		hosts := mergeNames([]string{m.address}, impliedNames(m.address), p.sans)
+		request := certRequest{kind: certs.Node, id: m.id, hosts: hosts, life: certs.Lifetime}
+		err = errors.Join(
+			err,
+			issueCertificate(own, a, request),
+			writePrivateFile(own, usersName, users),
+			p.writeNodeFile(own, m),
+			book.Write(filepath.Join(own, cli.AddressBookName)),
+		)
+		if err != nil {
 			return err
 		}
 	}
-	_, err = issueQuorumCertificate(dir, certs.Lifetime)
-	if err != nil {
+
+	if _, err := issueQuorumCertificate(dir, certs.Lifetime); err != nil {
 		return err
 	}
+	var zkErr error
 	if p.zkTLS {
-		own := filepath.Join(dir, zooKeeperName)
-		err = issueCertificate(own, a, certs.Server, zooKeeperName, mergeNames(p.zkHosts()), certs.Lifetime)
+		request := certRequest{kind: certs.Server, id: zooKeeperName, hosts: mergeNames(p.zkHosts()), life: certs.Lifetime}
+		zkErr = issueCertificate(filepath.Join(dir, zooKeeperName), a, request)
 	}
+
 	own := filepath.Join(dir, operatorName)
-	return errors.Join(err, issueCertificate(own, a, certs.User, p.operator, nil, certs.Lifetime),
-		writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())), book.Write(filepath.Join(own, cli.AddressBookName)))
+	return errors.Join(
+		zkErr,
+		issueCertificate(own, a, certRequest{kind: certs.User, id: p.operator, life: certs.Lifetime}),
+		writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())),
+		book.Write(filepath.Join(own, cli.AddressBookName)),
+	)
+}
+
+// certRequest describes a certificate to issue.
+type certRequest struct {
+	kind  certs.Kind
+	id    string
+	hosts []string // the first host of a node is its address
+	life  time.Duration
 }
 
 // initialUsers returns the imported users file with two more users, who may use all destinations.
@@ -294,7 +333,8 @@ func (p *clusterPlan) initialUsers() (text []byte, err error) {
 			return nil, err
 		}
 	}
-	for p.operator = operatorName; imported.Find(p.operator) != nil; {
+	p.operator = operatorName
+	for imported.Find(p.operator) != nil {
 		p.operator = "baton-" + p.operator
 	}
 	if p.operator != operatorName {
@@ -350,7 +390,8 @@ func (p *clusterPlan) writeNodeFile(dir string, m member) error {
 
 // sharesMachine reports whether the cluster has several nodes, all with loopback addresses.
 func (p *clusterPlan) sharesMachine() bool {
-	return len(p.members) > 1 && !slices.ContainsFunc(p.members, func(m member) bool { return !isLoopback(m.address) })
+	isRemote := func(m member) bool { return !isLoopback(m.address) }
+	return len(p.members) > 1 && !slices.ContainsFunc(p.members, isRemote)
 }
 
 // operatorSettings returns the content of an operator's baton.yaml. It has no ZooKeeper password,
@@ -421,7 +462,8 @@ func (p *clusterPlan) printStartCommands(out io.Writer) {
 		return
 	}
 	if _, _, ok := splitServiceHost(p.members[0].address); ok {
-		fmt.Fprintf(out, "\nGenerate the Kubernetes manifests, and run the commands in their first lines:\n\n  baton deploy k8s --cluster %s >baton.k8s.yaml\n", p.name)
+		fmt.Fprintf(out, "\nGenerate the Kubernetes manifests, and run the commands in their first lines:\n\n"+
+			"  baton deploy k8s --cluster %s >baton.k8s.yaml\n", p.name)
 		return
 	}
 	p.printZooKeeperSteps(out)
@@ -445,15 +487,16 @@ func (p *clusterPlan) printClientSettings(out io.Writer) {
 	} else {
 		fmt.Fprintf(out, "\nSTOMP clients connect to stomp+ssl://%s and the other nodes, and must trust %s.\n", stomp, ca)
 	}
-	switch {
-	case p.passcode == "":
-	case p.base.users == nil:
-		fmt.Fprintf(out, "They log in as the user %s with this password, which is shown only once:\n\n  %s\n\n", firstUser, p.passcode)
-	default:
-		fmt.Fprintf(out, "Existing clients keep their logins. New clients can log in as the user %s with this password, which is shown only once:\n\n  %s\n\n", firstUser, p.passcode)
+	if p.passcode != "" {
+		lead := "They log in"
+		if p.base.users != nil {
+			lead = "Existing clients keep their logins. New clients can log in"
+		}
+		fmt.Fprintf(out, "%s as the user %s with this password, which is shown only once:\n\n  %s\n\n", lead, firstUser, p.passcode)
 	}
 	fmt.Fprintf(out, "To add a user, run baton user add NAME --users %s, and copy that file to all nodes.\n",
 		filepath.Join(p.name, usersName))
+
 	if p.ports[listener.OpenWire] == "" {
 		fmt.Fprint(out, "\nOpenWire is disabled. JMS clients and baton queue migrate need the key listen-openwire on every node.\n")
 		return
@@ -468,16 +511,16 @@ func (p *clusterPlan) printClientSettings(out io.Writer) {
 	}
 	fmt.Fprintf(out, "\nJMS clients connect to failover:(%s).\n", strings.Join(uris, ","))
 	if scheme == "ssl://" {
-		fmt.Fprintf(out, "Create a Java trust store:\n\n  keytool -importcert -noprompt -file %s -keystore trust.p12 -storepass changeit\n\n"+
+		fmt.Fprintf(out, "Create a Java trust store:\n\n"+
+			"  keytool -importcert -noprompt -file %s -keystore trust.p12 -storepass changeit\n\n"+
 			"Then start Java with -Djavax.net.ssl.trustStore=trust.p12 -Djavax.net.ssl.trustStorePassword=changeit.\n", ca)
 	}
 }
 
 // issueCertificate writes a new certificate, its key and the CA certificate to dir. It creates dir
 // if necessary.
-func issueCertificate(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration) error {
-	err := issueKeyPair(dir, a, kind, id, hosts, life)
-	if err != nil {
+func issueCertificate(dir string, a *certs.Authority, r certRequest) error {
+	if err := issueKeyPair(dir, a, r); err != nil {
 		return err
 	}
 	ca, _, err := a.PEM()
@@ -488,29 +531,30 @@ func issueCertificate(dir string, a *certs.Authority, kind certs.Kind, id string
 }
 
 // issueKeyPair writes a new key, and then its certificate, to dir.
-func issueKeyPair(
-	dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration,
-) error {
-	cert, key, err := signKeyPair(a, kind, id, hosts, life)
-	if err == nil && kind == certs.Server { // Java expects the key and the certificate in one file
-		err = writePrivateFile(dir, "server.pem", slices.Concat(key, cert))
-	}
-	if err == nil {
-		err = writePrivateFile(dir, "tls.key", key)
-	}
+func issueKeyPair(dir string, a *certs.Authority, r certRequest) error {
+	cert, key, err := signKeyPair(a, r)
 	if err != nil {
+		return err
+	}
+	if r.kind == certs.Server { // Java expects the key and the certificate in one file
+		if err := writePrivateFile(dir, "server.pem", slices.Concat(key, cert)); err != nil {
+			return err
+		}
+	}
+	if err := writePrivateFile(dir, "tls.key", key); err != nil {
 		return err
 	}
 	return writePrivateFile(dir, "tls.crt", cert)
 }
 
-// signKeyPair returns a new certificate and its key in PEM format. The first host of a node is its address.
-func signKeyPair(
-	a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration,
-) (cert, key []byte, err error) {
-	cert, key, err = a.Issue(kind, id, hosts, time.Now(), life)
-	if err != nil && kind == certs.Node { // the name constraints of a company CA may exclude the implied names
-		cert, key, err = a.Issue(kind, id, mergeNames(hosts[:1], withoutNames(hosts, impliedNames(hosts[0]))), time.Now(), life)
+// signKeyPair returns a new certificate and its key in PEM format.
+func signKeyPair(a *certs.Authority, r certRequest) (cert, key []byte, err error) {
+	cert, key, err = a.Issue(r.kind, r.id, r.hosts, time.Now(), r.life)
+	if err != nil && r.kind == certs.Node {
+		// The name constraints of a company CA may exclude the implied names.
+		address := r.hosts[0]
+		explicit := mergeNames([]string{address}, withoutNames(r.hosts, impliedNames(address)))
+		cert, key, err = a.Issue(r.kind, r.id, explicit, time.Now(), r.life)
 	}
 	if err != nil {
 		return nil, nil, cli.UsageError("%w", err)

@@ -58,20 +58,25 @@ func readBaseConfig(dir string) (b baseConfig, err error) {
 	if err != nil {
 		return b, err
 	}
+
 	for _, id := range listener.All() {
-		if address := b.settings[id.ListenKey()]; address != "" && portOf(address) == "" && !isDisabled(id, address) {
+		address := b.settings[id.ListenKey()]
+		enabled := address != "" && !isDisabled(id, address)
+		if enabled && portOf(address) == "" {
 			return b, fmt.Errorf("%s: invalid listen-%s %q: expected host:port", b.path, id, address)
 		}
 	}
-	for key, secret := range map[string]string{
+	secrets := map[string]string{
 		"zk-password-file": cfg.ZKPassword,
 		"repl-token-file":  cfg.Token,
 		"admin-token-file": cfg.AdminToken,
-	} {
+	}
+	for key, secret := range secrets {
 		if secret != "" {
 			b.secrets[key] = []byte(secret + "\n")
 		}
 	}
+
 	users := cmp.Or(cfg.Users, filepath.Join(dir, usersName))
 	if _, err := os.Stat(users); os.IsNotExist(err) && cfg.Users == "" {
 		return b, nil
@@ -102,7 +107,9 @@ func checkImportDir(dir string) error {
 	case !isFile(xml):
 		return fmt.Errorf("%s does not exist: pass the directory that baton config import wrote", filepath.Join(dir, cli.SettingsName))
 	}
-	return fmt.Errorf("%s is not an imported configuration: run baton config import %s --out imported, read the report, and then pass --from imported", dir, escape.ShellQuote(xml))
+	return fmt.Errorf(
+		"%s is not an imported configuration: run baton config import %s --out imported, read the report, and then pass --from imported",
+		dir, escape.ShellQuote(xml))
 }
 
 // applyBase reads the directory of --from. Imported settings supply the values of unset flags.
@@ -118,32 +125,40 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 			p.base.path, n, textfmt.Count(len(p.members), "node"), textfmt.Count(n, "node"))
 	}
 	if settings["zk-tls"] != "" && !p.zkTLS {
-		return cli.UsageError("%s sets zk-tls, but the certificates of the new nodes cannot be used with that directory: add --zk-tls to create certificates for ZooKeeper", p.base.path)
+		return cli.UsageError(
+			"%s sets zk-tls, but the certificates of the new nodes cannot be used with that directory: add --zk-tls to create certificates for ZooKeeper",
+			p.base.path)
 	}
-	for _, x := range []struct {
+
+	defaults := []struct {
 		key   string
 		value *string
 	}{
 		{"zk", &p.zk},
 		{"zk-path", &p.zkPath},
 		{"data-dir", &p.dataDir},
-	} {
-		switch imported := settings[x.key]; {
-		case imported == "":
-		case !flags.Changed(x.key):
+	}
+	for _, x := range defaults {
+		imported := settings[x.key]
+		if imported == "" {
+			continue
+		}
+		if !flags.Changed(x.key) {
 			*x.value = imported
-		case imported != *x.value:
+		} else if imported != *x.value {
 			p.notef("--%s %s overrides %q.", x.key, *x.value, x.key+": "+imported)
 		}
 	}
-	for _, x := range []struct{ key, reason string }{
+
+	overridden := []struct{ key, reason string }{
 		{"id", "--nodes"},
 		{"advertise-stomp", "--nodes"},
 		{"advertise-repl", "--nodes"},
 		{"advertise-admin", "--nodes"},
 		{"tls", "The certificate of each node"},
 		{"zk-tls", "--zk-tls"},
-	} {
+	}
+	for _, x := range overridden {
 		if value := settings[x.key]; value != "" {
 			p.notef("%s overrides %q.", x.reason, x.key+": "+value)
 		}
@@ -193,18 +208,27 @@ func (p *clusterPlan) checkNodeConfig(dir string) error {
 func (p *clusterPlan) listWarnings() (warnings []string) {
 	for _, id := range listener.All() {
 		if p.base.allowsPlaintext(id) && p.ports[id] != "" {
-			warnings = append(warnings, fmt.Sprintf("Port %s (%s) also accepts plaintext connections, which expose passwords and messages. "+
-				"When its clients use TLS, remove %s from the key plain of each node.", p.ports[id], id, id))
+			warning := fmt.Sprintf("Port %s (%s) also accepts plaintext connections, which expose passwords and messages. "+
+				"When its clients use TLS, remove %s from the key plain of each node.", p.ports[id], id, id)
+			warnings = append(warnings, warning)
 		}
 	}
-	if users, err := auth.Parse(p.base.users); err == nil && users.AnonymousAccess() != nil { // readBaseConfig has validated the users
+
+	users, err := auth.Parse(p.base.users) // readBaseConfig has validated the users
+	if err == nil && users.AnonymousAccess() != nil {
 		warnings = append(warnings, users.AnonymousAccess().String())
 	}
-	if m := p.members[0]; p.from != "" && isLoopback(m.address) {
-		for _, id := range listener.All() {
-			if address := net.JoinHostPort(m.address, p.ports[id]); p.ports[id] != "" && isInUse(address) {
-				warnings = append(warnings, fmt.Sprintf("%s is in use, so %s cannot start now. To run the nodes next to ActiveMQ, create the cluster with --port-offset 1000.", address, m.id))
-			}
+
+	first := p.members[0]
+	if p.from == "" || !isLoopback(first.address) {
+		return warnings
+	}
+	for _, id := range listener.All() {
+		address := net.JoinHostPort(first.address, p.ports[id])
+		if p.ports[id] != "" && isInUse(address) {
+			warning := fmt.Sprintf("%s is in use, so %s cannot start now. "+
+				"To run the nodes next to ActiveMQ, create the cluster with --port-offset 1000.", address, first.id)
+			warnings = append(warnings, warning)
 		}
 	}
 	return warnings

@@ -162,7 +162,8 @@ func TestInitFromOnOneMachine(t *testing.T) {
 	mustRun(t, CertIssueCommand(), "prod n4 --address 127.0.0.4")
 	for i := 1; i <= 4; i++ {
 		cfg := readValidConfig(t, fmt.Sprint("n", i))
-		require.Equal(t, fmt.Sprintf("[127.0.0.1:2181] data/n%[1]d 127.0.0.%[1]d:8001 127.0.0.%[1]d:8002 127.0.0.%[1]d:62619 127.0.0.%[1]d:62611\n", i),
+		require.Equal(t,
+			fmt.Sprintf("[127.0.0.1:2181] data/n%[1]d 127.0.0.%[1]d:8001 127.0.0.%[1]d:8002 127.0.0.%[1]d:62619 127.0.0.%[1]d:62611\n", i),
 			fmt.Sprintln(cfg.ZK, cfg.DataDir, cfg.Listen[listener.STOMP], cfg.Listen[listener.OpenWire],
 				cfg.Listen[listener.Repl], cfg.Listen[listener.Admin]))
 	}

@@ -96,13 +96,15 @@ func (f *nodeFile) setAddresses(host string, p ports) {
 	listen := listenHost(host)
 	for _, id := range listener.All() {
 		port := p[id]
-		switch {
-		case !id.Spec().Optional:
-		case port == "":
-			f.set(id.ListenKey(), listener.None, 0)
-			continue
-		case port == p.defaultOf(id) && f.findKey(id.ListenKey()) < 0:
-			continue
+		if id.Spec().Optional {
+			if port == "" {
+				f.set(id.ListenKey(), listener.None, 0)
+				continue
+			}
+			hasKey := f.findKey(id.ListenKey()) >= 0
+			if port == p.defaultOf(id) && !hasKey {
+				continue
+			}
 		}
 		f.set(id.ListenKey(), net.JoinHostPort(listen, port), yaml.DoubleQuotedStyle)
 		if listen != host && id.Spec().Advertised {
@@ -176,16 +178,18 @@ func (p ports) addOffset(offset int) error {
 			continue
 		}
 		n, err := strconv.Atoi(p[id])
-		n += offset
-		switch owner, taken := owners[n]; {
-		case err != nil || n == offset:
+		if err != nil || n == 0 {
 			return fmt.Errorf("listen-%s has the port %s: set a fixed port number", id, p[id])
-		case n < 1 || n > 65535:
+		}
+		n += offset
+		if n < 1 || n > 65535 {
 			return fmt.Errorf("listen-%s would have the port %d: choose a port and a --port-offset with a sum from 1 to 65535", id, n)
-		case taken:
+		}
+		if owner, taken := owners[n]; taken {
 			return fmt.Errorf("listen-%s and listen-%s would both have the port %d: set another port for one of these keys", owner, id, n)
 		}
-		p[id], owners[n] = strconv.Itoa(n), id
+		p[id] = strconv.Itoa(n)
+		owners[n] = id
 	}
 	return nil
 }

@@ -31,7 +31,11 @@ func impliedNames(addresses ...string) (names []string) {
 // followed by a cluster domain that ends in .local. Other domains could be ordinary DNS zones.
 func splitServiceHost(host string) (name, namespace string, ok bool) {
 	labels := strings.Split(canonicalHost(host), ".")
-	if len(labels) < 3 || labels[2] != "svc" || len(labels) > 3 && labels[len(labels)-1] != "local" {
+	if len(labels) < 3 || labels[2] != "svc" {
+		return "", "", false
+	}
+	hasDomain := len(labels) > 3
+	if hasDomain && labels[len(labels)-1] != "local" {
 		return "", "", false
 	}
 	return labels[0], labels[1], true
@@ -49,14 +53,27 @@ func (l *sanList) Type() string { return "list" }
 func (l *sanList) Set(list string) error {
 	for text := range strings.SplitSeq(list, ",") {
 		name := strings.ToLower(strings.TrimSpace(text))
-		name = canonicalHost(strings.TrimPrefix(strings.TrimPrefix(name, "dns:"), "ip:"))
-		domain, wildcard := strings.CutPrefix(name, "*.")
-		if !isHost(domain) || wildcard && net.ParseIP(domain) != nil || len(name) > 253 {
-			return fmt.Errorf("%q is not a host name, a wildcard name or an IP address: specify a name without a port, such as mq.example.com, *.example.com or 10.0.0.9", text)
+		name = strings.TrimPrefix(name, "dns:")
+		name = strings.TrimPrefix(name, "ip:")
+		name = canonicalHost(name)
+		if !isSAN(name) {
+			return fmt.Errorf(
+				"%q is not a host name, a wildcard name or an IP address: specify a name without a port, such as mq.example.com, *.example.com or 10.0.0.9",
+				text)
 		}
 		*l = append(*l, name)
 	}
 	return nil
+}
+
+// isSAN reports whether name is a host name, a wildcard name or an IP address.
+func isSAN(name string) bool {
+	const maxNameLength = 253
+	domain, wildcard := strings.CutPrefix(name, "*.")
+	if wildcard && net.ParseIP(domain) != nil {
+		return false
+	}
+	return isHost(domain) && len(name) <= maxNameLength
 }
 
 // canonicalHost returns a host name or an IP address in the form that a certificate holds.
@@ -111,7 +128,8 @@ func readHolder(dir, id string) (h holder, err error) {
 	if settings["id"] != "" {
 		h.kind = certs.Node
 		for id, address := range publishedAddresses(settings) {
-			if host := hostOf(address); listener.ID(id).Spec().Advertised && isHost(host) {
+			host := hostOf(address)
+			if listener.ID(id).Spec().Advertised && isHost(host) {
 				h.addresses = append(h.addresses, host)
 			}
 		}
@@ -148,11 +166,14 @@ func readSharedNames(dir, id string) (shared []string) {
 	first := true
 	for _, e := range entries {
 		h, err := readHolder(dir, e.Name())
-		switch {
-		case err != nil, e.Name() == id, h.kind != certs.Node, !h.certified:
-		case first:
-			shared, first = h.extra, false
-		default:
+		isCertifiedNode := err == nil && h.kind == certs.Node && h.certified
+		if !isCertifiedNode || e.Name() == id {
+			continue
+		}
+		if first {
+			shared = h.extra
+			first = false
+		} else {
 			shared = slices.DeleteFunc(shared, func(name string) bool { return !slices.Contains(h.extra, name) })
 		}
 	}
@@ -169,8 +190,11 @@ type nameChanges struct {
 // certificate inherits the names that the other nodes share. Errors are usage errors.
 func (c nameChanges) apply(dir, id string, h holder) ([]string, error) {
 	if h.kind == certs.User && len(c.add)+len(c.remove) > 0 {
-		return nil, cli.UsageError("--san and --remove-san apply only to nodes and ZooKeeper, but %s is not a node in %s: check the name, or add --address to create a node", id, dir)
+		return nil, cli.UsageError(
+			"--san and --remove-san apply only to nodes and ZooKeeper, but %s is not a node in %s: check the name, or add --address to create a node",
+			id, dir)
 	}
+
 	required := h.addresses
 	if h.kind == certs.Node {
 		shared := readSharedNames(dir, id)
@@ -179,12 +203,16 @@ func (c nameChanges) apply(dir, id string, h holder) ([]string, error) {
 		}
 		if len(c.address) > 0 {
 			required = mergeNames(c.address)
-			if slices.Contains(shared, required[0]) && !slices.Contains(h.addresses, required[0]) {
-				return nil, cli.UsageError("--address would move %s to %s, which is an extra name of the other nodes: to add the name to the certificate, use --san %s", id, required[0], required[0])
+			address := required[0]
+			if slices.Contains(shared, address) && !slices.Contains(h.addresses, address) {
+				return nil, cli.UsageError(
+					"--address would move %s to %s, which is an extra name of the other nodes: to add the name to the certificate, use --san %s",
+					id, address, address)
 			}
 		}
 		required = mergeNames(required, impliedNames(required...))
 	}
+
 	for _, name := range c.remove {
 		switch {
 		case slices.Contains(required, name):

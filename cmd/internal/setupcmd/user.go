@@ -59,11 +59,13 @@ func userAddCommand(file *string) *cobra.Command {
 			"  baton user add anonymous --anonymous --addresses 10.0.0.0/8 --send orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			e.Name = args[0]
-			if auth.CheckName(e.Name) != nil {
-				return cli.UsageError("%w", auth.CheckName(e.Name))
+			if err := auth.CheckName(e.Name); err != nil {
+				return cli.UsageError("%w", err)
 			}
 			if other := findClusterUsersFile(*file); other != "" && !cmd.Flags().Changed("users") {
-				return cli.UsageError("%s does not exist in this directory: use --users %s for the cluster's users file, or --users %[1]s to create a new file", *file, other)
+				return cli.UsageError(
+					"%s does not exist in this directory: use --users %s for the cluster's users file, or --users %[1]s to create a new file",
+					*file, other)
 			}
 			if err := checkAnonymousFlags(cmd, e, own); err != nil {
 				return err
@@ -73,20 +75,10 @@ func userAddCommand(file *string) *cobra.Command {
 					return cli.UsageError("--role: %w", err)
 				}
 			}
-			for flag, list := range map[string][]string{
-				"send":    e.Send,
-				"receive": e.Receive,
-				"delete":  e.Delete,
-				"bypass":  e.Bypass,
-			} {
-				for i, d := range list {
-					parsed, err := destination.Append(nil, d)
-					if err != nil {
-						return cli.UsageError("--%s %s: %w", flag, d, err)
-					}
-					list[i] = parsed[0].String() // a name without a prefix is a queue
-				}
+			if err := normalizeDestinations(&e); err != nil {
+				return err
 			}
+
 			if e.Anonymous {
 				return addAnonymousUser(cmd, *file, e)
 			}
@@ -98,8 +90,10 @@ func userAddCommand(file *string) *cobra.Command {
 	}
 	c.Flags().StringSliceVar(&e.Send, "send", nil, "`destinations` that the user may send to")
 	c.Flags().StringSliceVar(&e.Receive, "receive", nil, "`destinations` that the user may receive from")
-	c.Flags().StringSliceVar(&e.Delete, "delete", nil, "`destinations` that the user may delete with a JMS, NMS or CMS client")
-	c.Flags().StringSliceVar(&e.Bypass, "bypass", nil, "`destinations` whose routes and expiry policy the user may bypass, as baton queue migrate does")
+	c.Flags().StringSliceVar(&e.Delete, "delete", nil,
+		"`destinations` that the user may delete with a JMS, NMS or CMS client")
+	c.Flags().StringSliceVar(&e.Bypass, "bypass", nil,
+		"`destinations` whose routes and expiry policy the user may bypass, as baton queue migrate does")
 	c.Flags().StringVar(&e.Role, "role", "", "operator `role`: view (cannot read messages), operate or admin")
 	addAnonymousFlags(c, &e)
 	addOwnPasscodeFlag(c, &own)
@@ -117,14 +111,16 @@ func findClusterUsersFile(file string) string {
 }
 
 func addOwnPasscodeFlag(c *cobra.Command, own *bool) {
-	c.Flags().BoolVar(own, "own-passcode", false, fmt.Sprintf("prompt for a password of at least %d characters, or read it from standard input", auth.MinPasswordLength))
+	c.Flags().BoolVar(own, "own-passcode", false,
+		fmt.Sprintf("prompt for a password of at least %d characters, or read it from standard input", auth.MinPasswordLength))
 }
 
 func userRemoveCommand(file *string) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "remove NAME",
-		Short:   "Remove a user",
-		Long:    "Remove a user. Nodes disconnect the user within 10 seconds after they get the new file.\nThe user's certificates stay invalid even if you add the name again.",
+		Use:   "remove NAME",
+		Short: "Remove a user",
+		Long: "Remove a user. Nodes disconnect the user within 10 seconds after they get the new file.\n" +
+			"The user's certificates stay invalid even if you add the name again.",
 		Example: "  baton user remove billing",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkUsersFile(*file); err != nil {
@@ -137,13 +133,14 @@ func userRemoveCommand(file *string) *cobra.Command {
 				}
 				return auth.RecordRemoval(text, args[0], time.Now())
 			}
-			if ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+			describe := func() (cli.Effect, error) {
 				text, err := os.ReadFile(*file)
 				if err == nil {
 					_, err = remove(text)
 				}
 				return cli.Effectf("This removes the user %q from %s and ends the user's connections.", args[0], *file), err
-			}); !ok {
+			}
+			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
 			if err := updateUsersFile(*file, remove); err != nil {
@@ -192,11 +189,23 @@ func userListCommand(file *string) *cobra.Command {
 			}
 			var list []userInfo
 			for _, u := range users.List {
-				list = append(list, userInfo{u.Name, u.Role.String(), destinationNames(u.Send), destinationNames(u.Receive),
-					destinationNames(u.Delete), destinationNames(u.Bypass), u.Anonymous, u.AcceptAnyLogin, u.Addresses})
+				list = append(list, userInfo{
+					Name:           u.Name,
+					Role:           u.Role.String(),
+					Send:           destinationNames(u.Send),
+					Receive:        destinationNames(u.Receive),
+					Delete:         destinationNames(u.Delete),
+					Bypass:         destinationNames(u.Bypass),
+					Anonymous:      u.Anonymous,
+					AcceptAnyLogin: u.AcceptAnyLogin,
+					Addresses:      u.Addresses,
+				})
 			}
 			err = cli.PrintTable(cmd, list, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM\tMAY DELETE\tMAY BYPASS", userRow)
-			if a := users.AnonymousAccess(); a != nil && err == nil && !cli.WantsJSON(cmd) {
+			if err != nil || cli.WantsJSON(cmd) {
+				return err
+			}
+			if a := users.AnonymousAccess(); a != nil {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", a)
 			}
 			return err
@@ -279,4 +288,25 @@ func promptPassword(cmd *cobra.Command) (string, error) {
 		return "", cli.UsageError("the passwords do not match; nothing was changed")
 	}
 	return typed[0], nil
+}
+
+// normalizeDestinations validates the destinations in the permissions of e, and replaces each with its
+// full name.
+func normalizeDestinations(e *auth.Entry) error {
+	permissions := map[string][]string{
+		"send":    e.Send,
+		"receive": e.Receive,
+		"delete":  e.Delete,
+		"bypass":  e.Bypass,
+	}
+	for flag, names := range permissions {
+		for i, name := range names {
+			parsed, err := destination.Append(nil, name)
+			if err != nil {
+				return cli.UsageError("--%s %s: %w", flag, name, err)
+			}
+			names[i] = parsed[0].String() // a name without a prefix is a queue
+		}
+	}
+	return nil
 }

@@ -9,9 +9,12 @@ import (
 )
 
 func addAnonymousFlags(c *cobra.Command, e *auth.Entry) {
-	c.Flags().BoolVar(&e.Anonymous, "anonymous", false, "let clients without a login act as this user, which has no password and no role")
-	c.Flags().BoolVar(&e.AcceptAnyLogin, "accept-any-login", false, "with --anonymous, also admit clients with an unknown user name or a wrong password")
-	c.Flags().StringSliceVar(&e.Addresses, "addresses", nil, "with --anonymous, admit only clients from these IP `ranges`, such as 10.0.0.0/8")
+	c.Flags().BoolVar(&e.Anonymous, "anonymous", false,
+		"let clients without a login act as this user, which has no password and no role")
+	c.Flags().BoolVar(&e.AcceptAnyLogin, "accept-any-login", false,
+		"with --anonymous, also admit clients with an unknown user name or a wrong password")
+	c.Flags().StringSliceVar(&e.Addresses, "addresses", nil,
+		"with --anonymous, admit only clients from these IP `ranges`, such as 10.0.0.0/8")
 	for _, name := range []string{"anonymous", "accept-any-login", "addresses"} {
 		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil)
 	}
@@ -24,7 +27,9 @@ func checkAnonymousFlags(cmd *cobra.Command, e auth.Entry, ownPasscode bool) err
 	hasAddresses := cmd.Flags().Changed("addresses")
 	switch {
 	case e.Name == adminapi.AnonymousUser && !cmd.Flags().Changed("anonymous"):
-		return cli.UsageError("to admit clients without a login, repeat the command with --anonymous; to create a user with this name and a password, add --anonymous=false")
+		return cli.UsageError(
+			"to admit clients without a login, repeat the command with --anonymous; to create a user with this name and a password, add --anonymous=false",
+		)
 	case !e.Anonymous && (e.AcceptAnyLogin || hasAddresses):
 		return cli.UsageError("--accept-any-login and --addresses apply only to the anonymous user: add --anonymous")
 	case e.Anonymous && (e.Role != "" || ownPasscode):
