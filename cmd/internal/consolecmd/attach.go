@@ -32,8 +32,10 @@ type consoleFlags struct {
 func (f *consoleFlags) addFlags(c *cobra.Command) {
 	cli.FlagSection(c, "Display flags", func() {
 		c.Flags().StringVar(&f.style.Theme, "theme", "auto", "color `theme`: auto, dark, light or mono")
-		c.Flags().StringVar(&f.style.Color, "color", "auto", "`when` to use color: auto, always or never; auto respects NO_COLOR")
-		c.Flags().BoolVar(&f.style.ASCII, "ascii", false, "draw with ASCII characters only; automatic if the locale is not UTF-8")
+		c.Flags().StringVar(&f.style.Color, "color", "auto",
+			"`when` to use color: auto, always or never; auto respects NO_COLOR")
+		c.Flags().BoolVar(&f.style.ASCII, "ascii", false,
+			"draw with ASCII characters only; automatic if the locale is not UTF-8")
 		c.Flags().BoolVar(&f.noMouse, "no-mouse", false, "disable mouse support")
 	})
 }
@@ -117,7 +119,8 @@ recorded, and the console cannot save reports or use --serve.`,
 	cli.AddDiscoveryFlags(c, &f.Target)
 	cli.AddTokenFlag(c, &f.tokenFile)
 	f.LoginFlags.AddFlags(c)
-	c.Flags().BoolVar(&f.actions, "allow-actions", false, "allow changes to the cluster; needs --token-file, --login or --cert")
+	c.Flags().BoolVar(&f.actions, "allow-actions", false,
+		"allow changes to the cluster; needs --token-file, --login or --cert")
 	f.console.addFlags(c)
 	f.record.addFlags(c)
 	f.serve.addFlags(c)
@@ -125,7 +128,8 @@ recorded, and the console cannot save reports or use --serve.`,
 }
 
 func (f *attachFlags) run(cmd *cobra.Command) error {
-	if f.actions && f.tokenFile == "" && f.Login == "" && f.Cert == "" {
+	hasCredentials := f.tokenFile != "" || f.Login != "" || f.Cert != ""
+	if f.actions && !hasCredentials {
 		return cli.UsageError("--allow-actions needs --token-file, --login or --cert, because actions require authentication")
 	}
 	if err := f.serve.validate(); err != nil {
@@ -211,13 +215,15 @@ func nameWithoutContext(path string, member *adminapi.Status) string {
 // consoleEndpoints returns the addresses of the discovered nodes, including those that do not respond.
 func consoleEndpoints(d cli.Cluster) (nodes []data.Endpoint) {
 	for _, n := range d.Nodes {
-		switch m := n.Member.Data; {
-		case m.Admin == "" || errors.Is(n.Err, cli.ErrWrongNode):
-		case m.Node == m.Admin: // the node's ID is not known yet
-			nodes = append(nodes, data.Endpoint{Admin: m.Admin})
-		default:
-			nodes = append(nodes, data.Endpoint{ID: m.Node, Admin: m.Admin})
+		m := n.Member.Data
+		if m.Admin == "" || errors.Is(n.Err, cli.ErrWrongNode) {
+			continue
 		}
+		endpoint := data.Endpoint{ID: m.Node, Admin: m.Admin}
+		if m.Node == m.Admin { // the node's ID is not known yet
+			endpoint.ID = ""
+		}
+		nodes = append(nodes, endpoint)
 	}
 	return nodes
 }

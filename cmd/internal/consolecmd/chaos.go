@@ -74,21 +74,30 @@ the verbs and the current targets.
 // findDemoPort returns the base port of the local demo that matches the ZooKeeper flags. It returns
 // the default port if no demo is running, and a usage error unless exactly one matches.
 func findDemoPort(ctx context.Context, at cli.Target, byPath bool) (base int, err error) {
-	all, names := cli.RunningDemos(ctx)
-	if len(all) == 0 {
+	demos, flags := cli.RunningDemos(ctx)
+	if len(demos) == 0 {
 		return cluster.DefaultBasePort, nil
+	}
+
+	byServer := len(at.Servers) > 0
+	var ports []int
+	for _, d := range demos {
+		if byServer && !slices.Contains(d.ZooKeeper, at.Servers[0]) {
+			continue
+		}
+		if byPath && d.Path != at.Path {
+			continue
+		}
+		ports = append(ports, d.BasePort)
 	}
 	// Prefer the demo on the default port, because its suggested commands omit --base-port.
-	if len(at.Servers) == 0 && !byPath && slices.ContainsFunc(all, func(d cli.RunningDemo) bool { return d.BasePort == cluster.DefaultBasePort }) {
+	if !byServer && !byPath && slices.Contains(ports, cluster.DefaultBasePort) {
 		return cluster.DefaultBasePort, nil
 	}
-	all = slices.DeleteFunc(all, func(d cli.RunningDemo) bool {
-		return len(at.Servers) > 0 && !slices.Contains(d.ZooKeeper, at.Servers[0]) || byPath && d.Path != at.Path
-	})
-	if len(all) != 1 {
-		return 0, cli.UsageError("several demos are running; specify which demo with %s", strings.Join(names, ", or "))
+	if len(ports) != 1 {
+		return 0, cli.UsageError("several demos are running; specify which demo with %s", strings.Join(flags, ", or "))
 	}
-	return all[0].BasePort, nil
+	return ports[0], nil
 }
 
 func verbTable() string {

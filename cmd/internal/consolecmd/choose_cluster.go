@@ -47,6 +47,7 @@ func findClusters(ctx context.Context, p cli.Target) ([]foundCluster, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var out []foundCluster
 	budget := maxSearchZnodes
 	var walk func(at string, depth int) error
@@ -84,7 +85,9 @@ func findClusters(ctx context.Context, p cli.Target) ([]foundCluster, error) {
 		}
 		return nil
 	}
-	err = walk(cmp.Or(strings.TrimRight(p.Path, "/"), "/"), maxSearchDepth)
+
+	root := cmp.Or(strings.TrimRight(p.Path, "/"), "/")
+	err = walk(root, maxSearchDepth)
 	slices.SortFunc(out, func(a, b foundCluster) int { return strings.Compare(a.path, b.path) })
 	return out, err
 }
@@ -112,7 +115,8 @@ func promptForCluster(all []foundCluster, given string, in io.Reader, out io.Wri
 		if !lines.Scan() {
 			return "", cli.UsageError("several clusters are below %s: choose one with --zk-path", given)
 		}
-		if n, err := strconv.Atoi(strings.TrimSpace(lines.Text())); err == nil && n >= 1 && n <= len(all) {
+		n, err := strconv.Atoi(strings.TrimSpace(lines.Text()))
+		if err == nil && n >= 1 && n <= len(all) {
 			return all[n-1].path, nil
 		}
 	}

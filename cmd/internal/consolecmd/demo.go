@@ -34,6 +34,7 @@ import (
 	"baton/tui/local"
 	"baton/tui/recording"
 	"baton/tui/report"
+	"baton/tui/style"
 )
 
 type demoFlags struct {
@@ -90,7 +91,8 @@ ZooKeeper servers use the offsets 0 for clients, 7 for peers and 8 for elections
 The demo ignores BATON_* variables that may be meant for another cluster, such as
 BATON_ZK and BATON_DATA_DIR. With the default flags, it uses less than 300 MiB of disk.
 A higher --rate or --body-size needs more, and large bodies raise the default --store-limit.`,
-		Example: "  baton demo\n  baton demo --headless --for 30s --fault kill-leader@5s,restart@12s -o json\n" +
+		Example: "  baton demo\n" +
+			"  baton demo --headless --for 30s --fault kill-leader@5s,restart@12s -o json\n" +
 			"  baton demo --zk ensemble --headless --fault kill-zookeeper:leader@5s",
 		Args: rejectDemoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
@@ -126,13 +128,17 @@ func (f *demoFlags) addFlags(c *cobra.Command, rate float64, bodySize int) {
 	f.record.addFlags(c)
 	f.serve.addFlags(c)
 	cli.FlagSection(c, "Cluster flags", func() {
-		fl.StringVar(&f.cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one)")
+		fl.StringVar(&f.cluster.DataDir, "data-dir", "",
+			"keep the nodes' data in this `directory` (default: a temporary one)")
 		fl.IntVar(&f.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 		cli.AddLaunchZKFlag(fl, &f.cluster)
 		fl.StringVar(&f.cluster.ZKPath, "zk-path", "", "ZooKeeper `path` (default: /baton/demo, or a unique path with --zk)")
-		fl.Var(bytesize.Flag(&f.storeLimit, defaultStoreLimit), "store-limit", "total size of all queues at which producers wait, to limit disk usage; 0 means no limit")
-		fl.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0, "election timeout of the nodes (default: 400ms to 1s)")
-		fl.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0, "ZooKeeper session timeout of the nodes (default 4s)")
+		fl.Var(bytesize.Flag(&f.storeLimit, defaultStoreLimit), "store-limit",
+			"total size of all queues at which producers wait, to limit disk usage; 0 means no limit")
+		fl.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0,
+			"election timeout of the nodes (default: 400ms to 1s)")
+		fl.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0,
+			"ZooKeeper session timeout of the nodes (default 4s)")
 	})
 	cli.FlagSection(c, "Workload flags", func() {
 		fl.Float64Var(&f.load.Rate, "rate", rate, "total messages per second; 0 disables the workload")
@@ -270,6 +276,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 	if err != nil {
 		return err
 	}
+
 	launched := false
 	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
 	var observed runreport.Report
@@ -283,6 +290,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
+
 	// Only the console has the events, which explain the failovers and list the actions.
 	r.Cluster = observed.Cluster
 	r.Failovers = observed.Failovers
@@ -309,7 +317,13 @@ func demoCLISettings(c *cluster.Cluster) data.CLI {
 
 // watchHeadless records a headless run and serves its control socket. A nil writer disables
 // recording. The returned function stops both, and stores the console's report in observed.
-func watchHeadless(c *cluster.Cluster, to *recording.Writer, view func() *data.Lesson, warn func(error), observed *runreport.Report) (func(), error) {
+func watchHeadless(
+	c *cluster.Cluster,
+	to *recording.Writer,
+	view func() *data.Lesson,
+	warn func(error),
+	observed *runreport.Report,
+) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
 	src, closeTree, err := LocalSource(ctx, "demo", c, local.NewCluster(c, demoCLISettings(c)), view, logger)
@@ -352,6 +366,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	f.cluster.ClientProxies = true
 	if os.Getenv("GOMAXPROCS") == "" {
 		// The nodes are mostly idle. With more threads, the Go scheduler wakes a second one for each event.
@@ -364,7 +379,13 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	f.warnPortChange(cmd.ErrOrStderr(), c)
 	logger, closeLog := consoleLog(c.DataDir())
 	defer closeLog()
-	adapter := local.NewCluster(c, demoCLISettings(c))
+	console := demoConsole{
+		cluster: c,
+		adapter: local.NewCluster(c, demoCLISettings(c)),
+		theme:   theme,
+		logger:  logger,
+	}
+
 	launched := make(chan error, 1)
 	go func() {
 		err := startCluster(ctx, c, f.consoleLoad())
@@ -376,54 +397,77 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 			cancel()
 		}
 	}()
-	course := f.newCourse(ctx, c)
-	var rec *recording.Writer
-	src, closeTree, err := LocalSource(ctx, "demo", c, adapter, course.View, logger)
-	if err == nil {
-		notices := tui.NewNotices()
-		warn := consoleWarning(src, notices)
-		if w := f.consoleLoad(); w.PauseLastQueue && w.Rate > 0 && len(w.Queues) > 0 {
-			src.AddEvent("", "the demo pauses the consumers of "+w.Queues[len(w.Queues)-1]+" for up to 8 s in every 30 s")
-		}
-		if f.lesson == "" {
-			src.AddEvent("", browserExampleHint(c))
-			notices.Post(tui.Notice{Text: browserExampleHint(c)})
-		}
-		rec, err = f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, warn)
-		if err == nil {
-			stopControl := serveControl(c, src, logger, warn)
-			cfg := tui.Config{
-				Source:   withRecording(src, rec),
-				Cluster:  "demo",
-				Launched: true,
-				CLI:      demoCLISettings(c),
-				Theme:    theme,
-				NoMouse:  f.console.noMouse,
-				Queues:   src,
-				Lesson:   course,
-				Notices:  notices,
-				Logger:   logger,
-			}
-			err = f.serve.runConsole(ctx, cmd, cfg, course)
-			stopControl()
-		}
-		closeTree()
-	}
+	rec, err := f.showConsole(ctx, cmd, console)
 	cancel()
-	if e := <-launched; e != nil {
+
+	if launchErr := <-launched; launchErr != nil {
 		finishRecording(rec, false, cmd.ErrOrStderr())
-		return cli.LaunchFailure(errors.Join(e, c.Close()))
+		return cli.LaunchFailure(errors.Join(launchErr, c.Close()))
 	}
 	f.shutDown(cmd.ErrOrStderr(), c)
 	finishRecording(rec, true, cmd.ErrOrStderr())
 	return err
 }
 
+// demoConsole holds what the console of a demo needs from its command.
+type demoConsole struct {
+	cluster *cluster.Cluster
+	adapter data.Local
+	theme   style.Theme
+	logger  *slog.Logger
+}
+
+// showConsole runs the console until the user quits or ctx ends. The caller must finish the returned
+// recording, even after an error. The recording may be nil.
+func (f *demoFlags) showConsole(ctx context.Context, cmd *cobra.Command, console demoConsole) (*recording.Writer, error) {
+	c := console.cluster
+	course := f.newCourse(ctx, c)
+	src, closeTree, err := LocalSource(ctx, "demo", c, console.adapter, course.View, console.logger)
+	if err != nil {
+		return nil, err
+	}
+	defer closeTree()
+
+	notices := tui.NewNotices()
+	warn := consoleWarning(src, notices)
+	workload := f.consoleLoad()
+	sends := workload.Rate > 0 && len(workload.Queues) > 0
+	if sends && workload.PauseLastQueue {
+		paused := workload.Queues[len(workload.Queues)-1]
+		src.AddEvent("", "the demo pauses the consumers of "+paused+" for up to 8 s in every 30 s")
+	}
+	if f.lesson == "" {
+		src.AddEvent("", browserExampleHint(c))
+		notices.Post(tui.Notice{Text: browserExampleHint(c)})
+	}
+
+	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, warn)
+	if err != nil {
+		return rec, err
+	}
+	stopControl := serveControl(c, src, console.logger, warn)
+	defer stopControl()
+	cfg := tui.Config{
+		Source:   withRecording(src, rec),
+		Cluster:  "demo",
+		Launched: true,
+		CLI:      demoCLISettings(c),
+		Theme:    console.theme,
+		NoMouse:  f.console.noMouse,
+		Queues:   src,
+		Lesson:   course,
+		Notices:  notices,
+		Logger:   console.logger,
+	}
+	return rec, f.serve.runConsole(ctx, cmd, cfg, course)
+}
+
 // consoleLoad returns the workload with which the console starts. Its consumers pause periodically,
 // unless a lesson depends on the workload or the backlog could fill a small store.
 func (f *demoFlags) consoleLoad() load.Config {
 	workload := f.load
-	workload.PauseLastQueue = f.lesson == "" && (f.storeLimit == 0 || f.storeLimit >= defaultStoreLimit)
+	smallStore := f.storeLimit != 0 && f.storeLimit < defaultStoreLimit
+	workload.PauseLastQueue = f.lesson == "" && !smallStore
 	return workload
 }
 
@@ -485,7 +529,14 @@ func consoleLog(dir string) (*slog.Logger, func()) {
 
 // LocalSource returns the console's data source for a local cluster, and a function that closes its
 // ZooKeeper connection.
-func LocalSource(ctx context.Context, name string, c *cluster.Cluster, local data.Local, view func() *data.Lesson, logger *slog.Logger) (*data.Source, func(), error) {
+func LocalSource(
+	ctx context.Context,
+	name string,
+	c *cluster.Cluster,
+	local data.Local,
+	view func() *data.Lesson,
+	logger *slog.Logger,
+) (*data.Source, func(), error) {
 	tree, err := watchTree(cli.Target{Servers: c.ZooKeeper(), Path: c.ZKPath()}, logger)
 	if err != nil {
 		return nil, nil, err

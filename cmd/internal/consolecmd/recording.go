@@ -24,7 +24,8 @@ import (
 type recordFlags struct{ path string }
 
 func (f *recordFlags) addFlags(c *cobra.Command) {
-	c.Flags().StringVar(&f.path, "record", "", "record the session in this `file`, or \"off\" (default: a new file in $XDG_STATE_HOME/baton/runs)")
+	c.Flags().StringVar(&f.path, "record", "",
+		"record the session in this `file`, or \"off\" (default: a new file in $XDG_STATE_HOME/baton/runs)")
 }
 
 // maxRecordings is the number of automatically named recordings to keep.
@@ -86,7 +87,8 @@ func finishRecording(w *recording.Writer, began bool, to io.Writer) {
 	if w == nil {
 		return
 	}
-	switch err := w.Close(); {
+	err := w.Close()
+	switch {
 	case !began:
 		_ = os.Remove(w.Path())
 	case err != nil:
@@ -206,7 +208,8 @@ func ReportCommand() *cobra.Command {
 			}
 			r := report.New(last, rec.Events(), from)
 			if rec.Header.Rotated {
-				r.Problems = append(r.Problems, "the session began at "+rec.Header.At.Format(time.DateTime)+"; the recording keeps only its most recent part")
+				began := rec.Header.At.Format(time.DateTime)
+				r.Problems = append(r.Problems, "the session began at "+began+"; the recording keeps only its most recent part")
 			}
 			if rec.Truncated {
 				r.Problems = append(r.Problems, "the recording is truncated, so later events are missing")

@@ -17,8 +17,10 @@ import (
 type serveFlags struct{ listen, keys string }
 
 func (f *serveFlags) addFlags(c *cobra.Command) {
-	c.Flags().StringVar(&f.listen, "serve", "", "SSH `address` at which others can watch the console read-only, such as 127.0.0.1:2222")
-	c.Flags().StringVar(&f.keys, "serve-keys", "", "authorized_keys `file` of the viewers; required unless the address is loopback")
+	c.Flags().StringVar(&f.listen, "serve", "",
+		"SSH `address` at which others can watch the console read-only, such as 127.0.0.1:2222")
+	c.Flags().StringVar(&f.keys, "serve-keys", "",
+		"authorized_keys `file` of the viewers; required unless the address is loopback")
 }
 
 // validate returns a usage error if the flags are invalid. Call it before starting a cluster.
@@ -26,7 +28,10 @@ func (f *serveFlags) validate() error {
 	if f.listen == "" && f.keys != "" {
 		return cli.UsageError("--serve-keys needs --serve")
 	}
-	if err := serve.ValidateAddress(f.listen, f.keys); f.listen != "" && err != nil {
+	if f.listen == "" {
+		return nil
+	}
+	if err := serve.ValidateAddress(f.listen, f.keys); err != nil {
 		return cli.UsageError("--serve: %w", err)
 	}
 	return nil
@@ -44,7 +49,8 @@ func (f *serveFlags) runConsole(ctx context.Context, cmd *cobra.Command, cfg tui
 	if err != nil {
 		return err
 	}
-	hub.SSHInfo, cfg.Source = s.SSHInfo, hub
+	hub.SSHInfo = s.SSHInfo
+	cfg.Source = hub
 	err = tui.Run(ctx, cfg)
 	if err := s.Close(); err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "baton:", err)

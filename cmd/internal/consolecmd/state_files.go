@@ -22,7 +22,11 @@ func statePath(name string) string {
 // missing or invalid.
 func loadState[T any](name string) T {
 	var v, zero T
-	if b, err := os.ReadFile(statePath(name)); err != nil || json.Unmarshal(b, &v) != nil {
+	text, err := os.ReadFile(statePath(name))
+	if err != nil {
+		return zero
+	}
+	if err := json.Unmarshal(text, &v); err != nil {
 		return zero
 	}
 	return v

@@ -83,11 +83,13 @@ has enough memory and CPUs before it starts.`,
 	}
 	fl := c.Flags()
 	fl.IntVar(&f.seats, "seats", 10, "initial number of seats; press a to add one")
-	fl.StringVar(&f.recordDir, "record-dir", "", "`directory` for each seat's recording and handout (default: a new one in $XDG_STATE_HOME/baton/workshops)")
+	fl.StringVar(&f.recordDir, "record-dir", "",
+		"`directory` for each seat's recording and handout (default: a new one in $XDG_STATE_HOME/baton/workshops)")
 	fl.Var(bytesize.Flag(&f.memory, 0), "memory", "memory for all seats; 0 means three quarters of the free memory")
 	fl.Float64Var(&f.rate, "rate", 10, "messages per second in each cluster")
 	fl.StringVar(&f.serve.listen, "serve", "127.0.0.1:2222", "SSH `address`")
-	fl.StringVar(&f.serve.keys, "serve-keys", "", "authorized_keys `file` of the participants; required unless the address is loopback")
+	fl.StringVar(&f.serve.keys, "serve-keys", "",
+		"authorized_keys `file` of the participants; required unless the address is loopback")
 	f.console.addFlags(c)
 	return cli.IgnoreClusterEnv(c)
 }
@@ -100,13 +102,14 @@ func (f *workshopFlags) checkBudget(seats int, free int64, cpus int) (string, er
 	}
 	need := int64(seats) * seatMemory
 	limit := f.memory
-	of := "--memory"
+	limitName := "--memory"
 	if limit == 0 {
-		limit, of = free/4*3, "three quarters of the free memory"
+		limit = free / 4 * 3
+		limitName = "three quarters of the free memory"
 	}
 	if limit > 0 && need > limit {
 		return "", cli.UsageError("%d seats need %s of memory, but %s is %s: use at most --seats %d",
-			seats, mebibytes(need), of, mebibytes(limit), limit/seatMemory)
+			seats, mebibytes(need), limitName, mebibytes(limit), limit/seatMemory)
 	}
 	if busy := float64(seats) * seatCPU; busy > float64(cpus) {
 		return "", cli.UsageError("%d seats use %.1f CPUs when idle, but this machine has %d: use at most --seats %d",
@@ -154,6 +157,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	if err := f.createRecordDir(); err != nil {
 		return err
 	}
+
 	cli.IgnoreSIGPIPE() // SIGPIPE would kill this process and therefore its nodes
 	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -173,6 +177,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	out := cmd.OutOrStdout()
 	at := s.SSHInfo()
 	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget(f.seats), at.Command, at.Fingerprint)
@@ -187,6 +192,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	} else {
 		<-cmd.Context().Done()
 	}
+
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping all clusters")
 	err = errors.Join(err, s.Close())
 	seats, closeErr := room.Close()
@@ -277,7 +283,12 @@ func (s seatSource) Snapshot() *data.Snapshot { return s.live.Snapshot() }
 
 // openCluster prepares the cluster of a seat, with its data source, lessons, recording and control
 // server.
-func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config, seat workshop.Seat, warn func(error)) (*workshop.Cluster, error) {
+func (f *workshopFlags) openCluster(
+	ctx context.Context,
+	cfg cluster.Config,
+	seat workshop.Seat,
+	warn func(error),
+) (*workshop.Cluster, error) {
 	c, err := cluster.Open(cfg)
 	if err != nil {
 		return nil, err
@@ -290,8 +301,10 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config, sea
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+
 	base := f.seatFileBase(seat)
-	rec, err := (&recordFlags{path: base + recordSuffix}).openRecording(recording.Header{Cluster: seat.Title(), Launched: true}, warn)
+	record := recordFlags{path: base + recordSuffix}
+	rec, err := record.openRecording(recording.Header{Cluster: seat.Title(), Launched: true}, warn)
 	if err != nil {
 		warn(err)
 	}

@@ -115,7 +115,9 @@ func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 func servedTree(at cli.Target, addresses []string) data.TreeReader {
 	var members []string
 	return func(ctx context.Context) (data.Tree, error) {
-		e, err := cli.ReadElection(ctx, at, slices.Compact(slices.Sorted(slices.Values(slices.Concat(addresses, members)))), "")
+		all := slices.Concat(addresses, members)
+		slices.Sort(all)
+		e, err := cli.ReadElection(ctx, at, slices.Compact(all), "")
 		if err != nil {
 			return data.Tree{}, err
 		}
