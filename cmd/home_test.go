@@ -24,7 +24,8 @@ func TestOnlyOneFunctionLocatesTheHomeDirectory(t *testing.T) {
 	}
 	_, files := load(t)
 	for _, f := range files {
-		if f.name == homePackage+"/state_dir.go" || f.name == "cmd/batontest/home.go" || f.name == "cmd/batontest/home_test.go" || f.name == "cmd/home_test.go" {
+		switch f.name {
+		case homePackage + "/state_dir.go", "cmd/batontest/home.go", "cmd/batontest/home_test.go", "cmd/home_test.go":
 			continue
 		}
 		for _, lookup := range lookups {

@@ -137,7 +137,8 @@ func TestDeterministicPackagesDoNoIO(t *testing.T) {
 			if _, ok := n.(*ast.GoStmt); ok {
 				t.Errorf("%s starts a goroutine, but its package is pure", f.name)
 			}
-			if c, ok := n.(*ast.CallExpr); ok && slices.Contains([]string{"time.Now", "time.Since", "time.Until", "time.After"}, callee(c)) {
+			clockCalls := []string{"time.Now", "time.Since", "time.Until", "time.After"}
+			if c, ok := n.(*ast.CallExpr); ok && slices.Contains(clockCalls, callee(c)) {
 				t.Errorf("%s calls %s, but its package is pure", f.name, callee(c))
 			}
 			return true

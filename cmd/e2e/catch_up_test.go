@@ -96,7 +96,11 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 	}
 	require.False(t, slices.ContainsFunc(s.Links, data.Link.Faulty))
 	for _, lag := range s.NodeByID(old.ID).Lag {
-		require.True(t, math.IsNaN(lag) || lag <= float64(s.LeaderNode().Status.Positions.Append-old.Status.Positions.Commit+64<<10), "the chart has a spike of %v bytes", lag)
+		if math.IsNaN(lag) {
+			continue
+		}
+		limit := s.LeaderNode().Status.Positions.Append - old.Status.Positions.Commit + 64<<10
+		require.LessOrEqual(t, lag, float64(limit), "the chart has a spike of %v bytes", lag)
 	}
 
 	d.do("hold-consumers", "")

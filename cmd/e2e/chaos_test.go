@@ -29,7 +29,8 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	base := strconv.Itoa(clustertest.FreeBase(t))
 	dir := t.TempDir()
 	file := filepath.Join(dir, "run.recording")
-	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "-o", "json", "--for", "10m", "--base-port", base, "--record", file, "--data-dir", memoryDir(t),
+	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "-o", "json", "--for", "10m",
+		"--base-port", base, "--record", file, "--data-dir", memoryDir(t),
 		"--fault", "cut-clients:n1@9m") // this fault makes the demo start the client proxies
 	demo.Env = append(cleanEnv(), "XDG_STATE_HOME="+dir)
 	var out strings.Builder

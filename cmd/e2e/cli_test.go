@@ -445,7 +445,8 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.NoError(t, err)
 		await(t, "the leader's znode is deleted", func() bool {
 			o := run(t, "", "status", "-o", "json")
-			return o.code == 1 && strings.Contains(o.stdout, "leader "+l+" has no ZooKeeper session") && strings.Contains(o.stdout, `"eid": ""`)
+			reported := strings.Contains(o.stdout, "leader "+l+" has no ZooKeeper session")
+			return o.code == 1 && reported && strings.Contains(o.stdout, `"eid": ""`)
 		})
 		o := run(t, "", "send", "cut-off", "--body", "x")
 		require.Zero(t, o.code, o.stderr)
@@ -511,7 +512,8 @@ func TestZooKeeperCommand(t *testing.T) {
 }
 
 func TestDemoHeadless(t *testing.T) {
-	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "3s", "--rate", "200", "--fault", "kill-leader@1s", "--election-timeout", silence.String(),
+	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "3s", "--rate", "200",
+		"--fault", "kill-leader@1s", "--election-timeout", silence.String(),
 		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var r struct {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -186,7 +185,7 @@ func (r *raw) write(t *testing.T, frame string) {
 }
 
 func (r *raw) send(queue, body string) string {
-	return "SEND\ndestination:/queue/" + queue + "\nreceipt:" + body + "\ncontent-length:" + strconv.Itoa(len(body)) + "\n\n" + body + "\x00"
+	return fmt.Sprintf("SEND\ndestination:/queue/%s\nreceipt:%s\ncontent-length:%d\n\n%s\x00", queue, body, len(body), body)
 }
 
 func (r *raw) frame(t *testing.T) string {

@@ -212,7 +212,8 @@ func startAPIServer(t *testing.T) func(stdin string, args ...string) (string, er
 	etcd := "http://" + host + ":2379"
 	startCommand(t, exec.Command("etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd,
 		"--advertise-client-urls", etcd, "--listen-peer-urls", "http://"+host+":2380"))
-	startCommand(t, exec.Command("kube-apiserver", "--etcd-servers", etcd, "--bind-address", host, "--advertise-address", "192.0.2.1", "--cert-dir", dir,
+	startCommand(t, exec.Command("kube-apiserver", "--etcd-servers", etcd, "--bind-address", host,
+		"--advertise-address", "192.0.2.1", "--cert-dir", dir,
 		"--token-auth-file", tokenFile, "--service-account-key-file", keyFile, "--service-account-signing-key-file", keyFile,
 		"--service-account-issuer", "test", "--service-cluster-ip-range", "10.96.0.0/24", "--disable-admission-plugins", "ServiceAccount"))
 	kubectl := func(stdin string, args ...string) (string, error) {

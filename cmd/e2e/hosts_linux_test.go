@@ -87,7 +87,8 @@ func newHosts(t *testing.T) *hosts {
 			_ = exec.Command("ip", "netns", "del", fmt.Sprint(h.name, i)).Run() // fails if it was never created
 		}
 	})
-	h.run(h.in(switchHost, "sh", "-ec", "ip link add br0 type bridge; ip link set br0 up; nft add table bridge f; nft 'add chain bridge f cut { type filter hook forward priority 0; }'"))
+	h.run(h.in(switchHost, "sh", "-ec", "ip link add br0 type bridge; ip link set br0 up; "+
+		"nft add table bridge f; nft 'add chain bridge f cut { type filter hook forward priority 0; }'"))
 	for i := range 1 + serverHosts {
 		h.run(exec.Command("ip", "netns", "add", fmt.Sprint(h.name, i)))
 		h.run(h.in(switchHost, "sh", "-ec",
@@ -145,7 +146,8 @@ func (h *hosts) startZooKeepers() {
 		require.NoError(h.t, os.MkdirAll(dir, 0o700))
 		require.NoError(h.t, os.WriteFile(filepath.Join(dir, "myid"), fmt.Append(nil, i), 0o600))
 		require.NoError(h.t, os.WriteFile(filepath.Join(dir, "zoo.cfg"), []byte(cfg+"dataDir="+dir+"\n"), 0o600))
-		h.start(i, fmt.Sprint("zookeeper", i), "java", "-Xms32m", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.preAllocSize=1024",
+		h.start(i, fmt.Sprint("zookeeper", i), "java", "-Xms32m", "-Xmx128m",
+			"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.preAllocSize=1024",
 			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar",
 			"org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(dir, "zoo.cfg"))
 	}

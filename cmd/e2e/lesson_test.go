@@ -218,7 +218,8 @@ func TestLongestLogWinsInFirstLesson(t *testing.T) {
 // Producers block on a full disk and continue afterwards. No message is lost.
 func TestDemoSurvivesFullAndSlowDisks(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
-	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "6s", "--election-timeout", silence.String(), "--fault", "slow-disk:n2@500ms,heal:n2@1500ms,fill-disk:n1@2s,fill-disk:n2@2s,fill-disk:n3@2s,heal@4s",
+	o := baton(t, "", "demo", "--headless", "-o", "json", "--for", "6s", "--election-timeout", silence.String(),
+		"--fault", "slow-disk:n2@500ms,heal:n2@1500ms,fill-disk:n1@2s,fill-disk:n2@2s,fill-disk:n3@2s,heal@4s",
 		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var got struct {
@@ -257,7 +258,8 @@ func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 func TestDemoRecordingReportAndReplay(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	file := filepath.Join(t.TempDir(), "run.recording")
-	o := baton(t, "", "demo", "--headless", "--for", "4s", "--election-timeout", silence.String(), "--fault", "kill-leader@1s,restart@2s", "--record", file,
+	o := baton(t, "", "demo", "--headless", "--for", "4s", "--election-timeout", silence.String(),
+		"--fault", "kill-leader@1s,restart@2s", "--record", file,
 		"-o", "json", "--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	require.Contains(t, o.stderr, "baton recording report "+file)

@@ -162,7 +162,8 @@ func (l *lifecycle) start(id, program string) {
 	log, err := os.OpenFile(filepath.Join(l.dir, "log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	require.NoError(l.t, err)
 	defer log.Close()
-	cmd := exec.Command(program, "node", "run", "--id", id, "--data-dir", filepath.Join(l.dir, id), "--zk", l.zk, "--election-timeout", silence.String(),
+	cmd := exec.Command(program, "node", "run", "--id", id, "--data-dir", filepath.Join(l.dir, id),
+		"--zk", l.zk, "--election-timeout", silence.String(),
 		"--listen-stomp", l.address(id, "61613"), "--listen-repl", l.address(id, "61619"), "--listen-admin", l.address(id, "61611"))
 	cmd.Stderr = log
 	l.nodes[id] = startCommand(l.t, cmd)

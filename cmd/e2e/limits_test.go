@@ -57,5 +57,8 @@ func TestLimitsAreConfigurable(t *testing.T) {
 		baton(t, "", "node", "run", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1", "--config",
 			bad).refused(t, exitUsage, want)
 	}
-	require.Regexp(t, `--max-transaction-size bytes\s+maximum size of one transaction;\s+\w+\s+with\s+--like\s+activemq\s+\(default\s+64MiB\)`, baton(t, "", "node", "run", "--help").stdout)
+	help := baton(t, "", "node", "run", "--help").stdout
+	require.Regexp(t,
+		`--max-transaction-size bytes\s+maximum size of one transaction;\s+\w+\s+with\s+--like\s+activemq\s+\(default\s+64MiB\)`,
+		help)
 }

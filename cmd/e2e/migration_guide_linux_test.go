@@ -24,7 +24,9 @@ const guideBrokerXML = `<beans xmlns="http://www.springframework.org/schema/bean
   http://activemq.apache.org/schema/core http://activemq.apache.org/schema/core/activemq-core.xsd">
   <broker xmlns="http://activemq.apache.org/schema/core" useJmx="false" dataDirectory="%[2]s">
     <destinationPolicy><policyMap><policyEntries>
-      <policyEntry queue=">"><deadLetterStrategy><individualDeadLetterStrategy queuePrefix="DLQ." processNonPersistent="true"/></deadLetterStrategy></policyEntry>
+      <policyEntry queue=">">
+        <deadLetterStrategy><individualDeadLetterStrategy queuePrefix="DLQ." processNonPersistent="true"/></deadLetterStrategy>
+      </policyEntry>
     </policyEntries></policyMap></destinationPolicy>
     <destinationInterceptors><virtualDestinationInterceptor><virtualDestinations>
       <compositeQueue name="orders" forwardOnly="false"><forwardTo><queue physicalName="audit"/></forwardTo></compositeQueue>

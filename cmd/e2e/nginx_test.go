@@ -42,7 +42,8 @@ func TestNginxFollowsTheLeader(t *testing.T) {
 			"--data-dir", memoryDir(t), "--websocket")
 	}
 	proxy := network + "9:8443"
-	startNginx(t, strings.NewReplacer("10.0.0.", network, "listen 443", "listen "+proxy, "/etc/nginx/baton-ca.crt", filepath.Join(dir, "ca.crt"),
+	startNginx(t, strings.NewReplacer("10.0.0.", network, "listen 443", "listen "+proxy,
+		"/etc/nginx/baton-ca.crt", filepath.Join(dir, "ca.crt"),
 		"/etc/nginx/public.", filepath.Join(dir, "n1", "tls.")).Replace(snippet))
 
 	awaitLeader := func(old string) (leader string) {
@@ -98,8 +99,8 @@ func connectWebSocket(address string) error {
 		return err
 	}
 	defer c.CloseNow()
-	if err := c.Write(ctx, websocket.MessageText,
-		[]byte("CONNECT\naccept-version:1.2\nlogin:web\npasscode:a long password\n\n\x00")); err != nil {
+	connect := []byte("CONNECT\naccept-version:1.2\nlogin:web\npasscode:a long password\n\n\x00")
+	if err := c.Write(ctx, websocket.MessageText, connect); err != nil {
 		return err
 	}
 	_, reply, err := c.Read(ctx)

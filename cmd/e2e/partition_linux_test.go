@@ -109,7 +109,9 @@ func (h *hosts) failoverTime(since time.Time) time.Duration {
 		require.NoError(h.t, err)
 		for line := range strings.Lines(string(b)) {
 			stamp, ok := strings.CutPrefix(strings.Fields(line + " -")[0], "time=")
-			if at, err := time.Parse(time.RFC3339Nano, stamp); ok && err == nil && at.After(since) && strings.Contains(line, `msg="accepting client connections"`) {
+			at, err := time.Parse(time.RFC3339Nano, stamp)
+			recent := ok && err == nil && at.After(since)
+			if recent && strings.Contains(line, `msg="accepting client connections"`) {
 				all = append(all, at.Sub(since))
 			}
 		}

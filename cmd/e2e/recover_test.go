@@ -152,8 +152,10 @@ func TestStoreRepairOfASingleNode(t *testing.T) {
 	o.do("kill", "n1")
 	baton(t, "", "store", "repair", o.dir("n1")).refused(t, 1, "is not corrupt")
 	o.corrupt("n1", firstSegment, "message-029")
-	baton(t, "", "node", "run", "--id", "n1", "--replicas", "1", "--data-dir", o.dir("n1"), "--zk", o.c.ZooKeeper()[0], "--listen-stomp", "127.0.0.1:0",
-		"--listen-openwire", "none", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0", "--log-level", "error").refused(t, 1, "baton store repair")
+	baton(t, "", "node", "run", "--id", "n1", "--replicas", "1", "--data-dir", o.dir("n1"), "--zk", o.c.ZooKeeper()[0],
+		"--listen-stomp", "127.0.0.1:0",
+		"--listen-openwire", "none", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0",
+		"--log-level", "error").refused(t, 1, "baton store repair")
 	require.Zero(t, baton(t, "", "store", "repair", o.dir("n1"), "--dry-run").code)
 	require.NoDirExists(t, filepath.Join(o.dir("n1"), "damaged-1"))
 	out := baton(t, "", "store", "repair", o.dir("n1"))

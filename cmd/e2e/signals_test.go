@@ -101,8 +101,8 @@ func TestConsoleResumesAfterStopSignal(t *testing.T) {
 	require.NoError(t, err)
 	_, err = s.Create(within(t), "/old", nil, 0)
 	require.NoError(t, err)
-	_, err = s.Create(within(t), "/old/0", []byte(`{"id":"default","container":null,"address":"tcp://10.0.0.2:61619","position":-1,"weight":1,"elected":"0000000000"}`),
-		zkclient.Ephemeral|zkclient.Sequential)
+	record := `{"id":"default","container":null,"address":"tcp://10.0.0.2:61619","position":-1,"weight":1,"elected":"0000000000"}`
+	_, err = s.Create(within(t), "/old/0", []byte(record), zkclient.Ephemeral|zkclient.Sequential)
 	require.NoError(t, err)
 
 	const shell = `set -m
@@ -151,7 +151,9 @@ func (c *console) awaitModes(on bool) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for _, mode := range []string{"1049", "1002"} {
-			if (bytes.LastIndex(c.out.Bytes(), []byte("\x1b[?"+mode+"h")) > bytes.LastIndex(c.out.Bytes(), []byte("\x1b[?"+mode+"l"))) != on {
+			lastSet := bytes.LastIndex(c.out.Bytes(), []byte("\x1b[?"+mode+"h"))
+			lastReset := bytes.LastIndex(c.out.Bytes(), []byte("\x1b[?"+mode+"l"))
+			if (lastSet > lastReset) != on {
 				return false
 			}
 		}

@@ -109,7 +109,8 @@ func TestEveryCommandWithAToken(t *testing.T) {
 	} {
 		tested[x.command] = true
 		o := baton(t, "", append(append(strings.Fields(x.command+" "+x.args), at...), "--token-file", token)...)
-		if output := o.stdout + o.stderr; o.code != x.code || !strings.Contains(output, x.output) || strings.Contains(output, "token-file") {
+		output := o.stdout + o.stderr
+		if o.code != x.code || !strings.Contains(output, x.output) || strings.Contains(output, "token-file") {
 			t.Errorf("%s %s: exit %d, output %q; want exit %d and %q", x.command, x.args, o.code, output, x.code, x.output)
 		}
 	}

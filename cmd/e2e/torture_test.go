@@ -19,7 +19,8 @@ func TestTorture(t *testing.T) {
 	baton(t, "", "dev", "torture", "--subscriptions", "-1").refused(t, exitUsage, "subscriptions", "0 to 4000")
 	batontest.Long(t, "launches a cluster")
 	dir := memoryDir(t)
-	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "6s", "--seed", "1", "-o", "json", "--data-dir", dir, "--subscriptions", "20",
+	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "6s", "--seed", "1", "-o", "json",
+		"--data-dir", dir, "--subscriptions", "20",
 		"--fault", "kill-leader@1500ms,restart@2500ms,hang-disk:leader@3s,heal@4500ms",
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, "%s\n%s", o.stderr, o.stdout)

@@ -74,7 +74,8 @@ func TestUserCommands(t *testing.T) {
 	user("", "remove", "ann").refused(t, 1, "no such user: ann")
 	require.NoError(t, node.cmd.Process.Signal(syscall.SIGHUP))
 	require.Eventually(t, func() bool {
-		return strings.Contains(baton(t, "", append([]string{"queue", "list"}, as("ann", "a passcode of my own")...)...).stderr, "authentication failed (wrong user name or password)")
+		args := append([]string{"queue", "list"}, as("ann", "a passcode of my own")...)
+		return strings.Contains(baton(t, "", args...).stderr, "authentication failed (wrong user name or password)")
 	}, patience, 10*time.Millisecond)
 	resp, err := http.Get("http://" + admin + "/leaderz")
 	require.NoError(t, err, "the node keeps running")

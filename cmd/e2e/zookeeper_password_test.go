@@ -29,7 +29,8 @@ func TestRotateZooKeeperPassword(t *testing.T) {
 		for _, name := range []string{"zk.secret", "tls.key", "users.yaml"} {
 			require.NoError(t, os.Chmod(filepath.Join("hosts", id, name), 0o600))
 		}
-		nodes[id] = start(t, "node", "run", "--config", filepath.Join("hosts", id, "baton.yaml"), "--data-dir", "data-"+id, "--election-timeout", silence.String(),
+		nodes[id] = start(t, "node", "run", "--config", filepath.Join("hosts", id, "baton.yaml"),
+			"--data-dir", "data-"+id, "--election-timeout", silence.String(),
 			"--listen-admin", net+id[1:]+":61711") // the context has another port, so commands need the published addresses
 	}
 	read := func(file string) string {

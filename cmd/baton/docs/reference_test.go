@@ -338,7 +338,14 @@ type metric struct {
 // describeMetrics scrapes a sample node. It fails if the scrape lacks a declared metric.
 func describeMetrics(t *testing.T) (list []metric) {
 	var n sampleNode
-	require.NoError(t, json.Unmarshal([]byte(`{"zookeeper":{"ensemble":[{"address":"zk1:2181"}]},"users":{},"followers":[{"node":"n2","lag_bytes":0,"lag_seconds":0}],"counters":{"commit_p99_ms":1},"security":{"tls":true,"file":"tls.crt"}}`), &n.status))
+	const status = `{
+		"zookeeper": {"ensemble": [{"address": "zk1:2181"}]},
+		"users": {},
+		"followers": [{"node": "n2", "lag_bytes": 0, "lag_seconds": 0}],
+		"counters": {"commit_p99_ms": 1},
+		"security": {"tls": true, "file": "tls.crt"}
+	}`
+	require.NoError(t, json.Unmarshal([]byte(status), &n.status))
 	scrape := httptest.NewRecorder()
 	metrics.Handler(n).ServeHTTP(scrape, httptest.NewRequest("GET", "/metrics", nil))
 	family := regexp.MustCompile(`# HELP (baton_\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)`)

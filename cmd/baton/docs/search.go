@@ -159,12 +159,15 @@ func (q *query) score(d *document) float64 {
 	if q.weightIn(d.words) == 0 || covered <= minCoverage*q.weightIn(q.keywords) {
 		return 0
 	}
+
+	// The body is scored with Okapi BM25.
 	score := 0.0
 	lengthNorm := 1 - lengthBias + lengthBias*float64(len(d.body))/q.meanLength
 	for _, word := range q.keywords {
 		count := float64(countPhrase(d.body, word))
 		score += q.weights[word] * count * (saturation + 1) / (count + saturation*lengthNorm)
 	}
+
 	headingScore := 0.0
 	for _, heading := range d.headings {
 		weight := headingWeight + wholeHeadingWeight*shareIn(q.keywords, heading)

@@ -72,13 +72,15 @@ func (p Page) sections() []Section {
 		if match != nil && !inCode {
 			s := Section{Page: p, Heading: plainText(match[2]), level: len(match[1])}
 			if s.level > 1 {
-				s.Anchor = strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(s.Heading), ""), " ", "-")
+				words := notInAnchor.ReplaceAllString(strings.ToLower(s.Heading), "")
+				s.Anchor = strings.ReplaceAll(words, " ", "-")
 			}
 			sections = append(sections, s)
 			starts = append(starts, offset)
 		}
 		offset += len(line)
 	}
+
 	starts = append(starts, len(p.Text))
 	for i := range sections {
 		next := i + 1

@@ -90,7 +90,8 @@ var intended = map[string]func(d difference) bool{
 		})
 		return browsed && d.differsOnlyIn(func(send step) bool {
 			label := labelOf(send.args)
-			return strings.Contains(d.activeMQ, label) && strings.Contains(send.args["destination"], "topic") && !d.followsSubscription(label)
+			toTopic := strings.Contains(send.args["destination"], "topic")
+			return strings.Contains(d.activeMQ, label) && toTopic && !d.followsSubscription(label)
 		})
 	},
 	"browser-redelivery": func(d difference) bool {

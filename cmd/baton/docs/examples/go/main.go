@@ -98,8 +98,11 @@ func produce() {
 // may not be stored.
 func isRefusal(err error) bool {
 	var e stomp.Error
-	return errors.As(err, &e) && e.Frame != nil &&
-		e.Frame.Header.Get("receipt-id") != "" && e.Frame.Header.Get("baton-outcome") != "in-doubt"
+	if !errors.As(err, &e) || e.Frame == nil {
+		return false
+	}
+	header := e.Frame.Header
+	return header.Get("receipt-id") != "" && header.Get("baton-outcome") != "in-doubt"
 }
 
 // consume receives messages until the connection fails.
