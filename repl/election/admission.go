@@ -64,15 +64,21 @@ func (s Self) admissionConditions(v View) [admissionCount]bool {
 	freeSlot := len(c.Members) < c.Replicas
 	flagTooHigh := s.Replicas > c.Replicas
 
+	leads := sameCluster && leadsAfterChange
+	inChange := znodeApplies && joinsOrLeaves
+	isMember := eligible && listed && !replacesDisk
+	isReplacement := eligible && replacesDisk
+	isNew := eligible && !listed
+
 	return [admissionCount]bool{
-		admitted:           sameCluster && leadsAfterChange || znodeApplies && joinsOrLeaves || eligible && listed && !replacesDisk,
-		mayRegister:        eligible && (replacesDisk && !diskInUse || !listed && freeSlot && !flagTooHigh),
+		admitted:           leads || inChange || isMember,
+		mayRegister:        (isReplacement && !diskInUse) || (isNew && freeSlot && !flagTooHigh),
 		hasNewerMembership: sameCluster && !leadsAfterChange && znodeOutdated,
 		refusedCluster:     !sameCluster,
 		refusedFlagTooLow:  znodeApplies && !joinsOrLeaves && flagTooLow,
-		refusedFlagTooHigh: eligible && !listed && freeSlot && flagTooHigh,
-		refusedNoSlot:      eligible && !listed && !freeSlot,
-		refusedDuplicateID: eligible && replacesDisk && diskInUse,
+		refusedFlagTooHigh: isNew && freeSlot && flagTooHigh,
+		refusedNoSlot:      isNew && !freeSlot,
+		refusedDuplicateID: isReplacement && diskInUse,
 	}
 }
 
@@ -102,7 +108,8 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 		return refuse("%s was started with --replicas %d, but the cluster size is %d; restart it with --replicas %[3]d, "+
 			"or start the missing members and run: baton member add %[1]s", s.Node, s.Replicas, c.Replicas), false
 	case refusedNoSlot:
-		return refuse("%s is not a cluster member (members: %s); add it with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
+		return refuse(
+			"%s is not a cluster member (members: %s); add it with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
 			s.Node, joinIDs(c.Members)), false
 	case refusedDuplicateID:
 		return refuse("node ID %s is in use by another process; give each node a unique --id", s.Node), false

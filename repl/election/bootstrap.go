@@ -27,7 +27,8 @@ func recreateAsLeader(v View, s Self) Step {
 	}.WithMembership(s.leaderMembership())
 	v.Cluster = c
 	if !c.quorumOfIDs(v.nodes()) {
-		return wait("waiting to restore the cluster state in ZooKeeper: %s; start the other members, with empty data directories if their disks are lost",
+		return wait(
+			"waiting to restore the cluster state in ZooKeeper: %s; start the other members, with empty data directories if their disks are lost",
 			v.tooFewNodes().Cause)
 	}
 	return Step{
@@ -47,14 +48,17 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if s.LinkUp {
 		return wait("waiting for the leader to restore the cluster state in ZooKeeper")
 	}
+
 	size := s.clusterSize(Cluster{})
 	nodes := v.nodes()
 	var top record.Epoch
 	for _, m := range nodes {
 		top = max(top, m.LastEpoch)
 	}
+
 	counted, awaited := s.bootstrapMembers(size, nodes)
-	if len(counted) < s.Replicas && top == 0 && s.LastEpoch == 0 {
+	allLogsEmpty := top == 0 && s.LastEpoch == 0
+	if allLogsEmpty && len(counted) < s.Replicas {
 		if st, ok := e.awaitBootstrap(len(counted), s.Replicas, highestSealed(v, s) > 0); !ok {
 			return st
 		}
@@ -70,6 +74,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if st, ok := e.checkBootstrapLog(v, s, top); !ok {
 		return st
 	}
+
 	// Only a node with the newest log knows the current voters.
 	newest := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.LastEpoch != top })
 	if !e.isMyTurn("form", fmt.Sprint(top), newest, s) {
@@ -93,22 +98,25 @@ func (s Self) bootstrapMembers(size clusterSize, nodes []Member) (counted []Memb
 }
 
 // checkBootstrapLog reports whether this node's log suffices to create the cluster znode. `top` is
-// the newest log epoch of the running nodes. The cases are mutually exclusive.
+// the newest log epoch of the running nodes.
 func (e *Elector) checkBootstrapLog(v View, s Self, top record.Epoch) (Step, bool) {
-	hadData := len(v.Progress) > 0 || slices.ContainsFunc(v.nodes(), func(m Member) bool {
-		return m.Loss != record.Loss{}
-	})
-	allLogsLost := top == 0 && hadData
-	lacksMembers := len(s.LoggedMembership.Members) == 0 && (top > 0 || e.sawMembershipChange)
-	switch {
-	case allLogsLost: // bootstrapping the cluster again would silently empty all queues
-		return offerRecovery(waitForOperator("the cluster had data, but no running node has an intact log; to recover, run")), false
-	case !allLogsLost && lacksMembers && s.LastEpoch < top:
-		return wait("waiting for a member whose log has the member list of epoch %d", top), false
-	case !allLogsLost && lacksMembers && s.LastEpoch >= top:
-		return offerRecovery(wait("no running node has the member list; start a node that has data, or recover without it by running")), false
+	hasLoss := func(m Member) bool { return m.Loss != record.Loss{} }
+	hadData := len(v.Progress) > 0 || slices.ContainsFunc(v.nodes(), hasLoss)
+	if top == 0 && hadData {
+		// Bootstrapping the cluster again would silently empty all queues.
+		st := waitForOperator("the cluster had data, but no running node has an intact log; to recover, run")
+		return offerRecovery(st), false
 	}
-	return Step{}, true
+
+	needsMembers := top > 0 || e.sawMembershipChange
+	if !needsMembers || len(s.LoggedMembership.Members) > 0 {
+		return Step{}, true
+	}
+	if s.LastEpoch < top {
+		return wait("waiting for a member whose log has the member list of epoch %d", top), false
+	}
+	st := wait("no running node has the member list; start a node that has data, or recover without it by running")
+	return offerRecovery(st), false
 }
 
 // bootstrapCluster returns the content of a new cluster znode. `sealed` and `top` are the highest
@@ -125,7 +133,8 @@ func (s Self) bootstrapCluster(size clusterSize, sealed, top record.Epoch) Clust
 	}
 	// If the logged membership is missing or exceeds the cluster size, the first nodes to register
 	// become the members. With --replicas 1, this node is the only member.
-	if len(c.Members) == 0 || countDisks(c.Members) > c.Replicas || c.Replicas == 1 {
+	unusable := len(c.Members) == 0 || countDisks(c.Members) > c.Replicas
+	if unusable || c.Replicas == 1 {
 		c.Members = map[string]string{s.Node: s.Incarnation}
 	}
 	return c

@@ -38,7 +38,8 @@ const (
 // sizeConditions evaluates the complete condition of each state. The conditions are mutually
 // exclusive, so their order has no effect.
 func (s Self) sizeConditions(c Cluster) [sizeStateCount]bool {
-	flag, logged := s.Replicas, s.LoggedMembership
+	flag := s.Replicas
+	logged := s.LoggedMembership
 
 	leading := s.Size != 0
 	znodeOutdated := s.HasNewerMembership(c)
@@ -49,15 +50,17 @@ func (s Self) sizeConditions(c Cluster) [sizeStateCount]bool {
 	// cluster of another size, or a cluster of its own, from its copy of the log.
 	learner := len(logged.Members) > 0 && logged.Members[s.Node] != s.Incarnation
 	joining := learner && (flag != logged.Replicas || flag == 1)
+	usesFlag := unregistered && !joining
+	hasLoggedSize := logged.Replicas != 0
 
 	return [sizeStateCount]bool{
 		sizeLeading:     leading,
 		sizeRegistered:  !leading && !znodeOutdated && registered,
 		sizeChanged:     !leading && znodeOutdated,
 		sizeJoining:     unregistered && joining,
-		sizeFlagTooHigh: unregistered && !joining && logged.Replicas != 0 && flag > logged.Replicas,
-		sizeFlagTooLow:  unregistered && !joining && logged.Replicas != 0 && flag < logged.Replicas,
-		sizeConfigured:  unregistered && !joining && (logged.Replicas == 0 || flag == logged.Replicas),
+		sizeFlagTooHigh: usesFlag && hasLoggedSize && flag > logged.Replicas,
+		sizeFlagTooLow:  usesFlag && hasLoggedSize && flag < logged.Replicas,
+		sizeConfigured:  usesFlag && (!hasLoggedSize || flag == logged.Replicas),
 	}
 }
 

@@ -26,20 +26,42 @@ type donation struct {
 // tryBecomeDonor makes this node a donor if its corrupt log can unblock the election, and reports
 // whether it did. It tries again only after the newest intact log has changed.
 func (l *Loop) tryBecomeDonor() bool {
-	s, c := &l.Self, l.View.Cluster
-	if s.DamagedAt == 0 || s.Donor || s.Loss != (record.Loss{}) || !l.View.Connected || c.Phase != PhaseSealing || s.SealedHere != c.Epoch {
+	s := &l.Self
+	c := l.View.Cluster
+	onlyCorrupt := s.DamagedAt != 0 && s.Loss == (record.Loss{})
+	if !onlyCorrupt || s.Donor {
 		return false
 	}
+	inElection := l.View.Connected && c.Phase == PhaseSealing && s.SealedHere == c.Epoch
+	if !inElection {
+		return false
+	}
+
 	voters := l.View.voters()
 	sealed := sealedFor(voters, c)
-	win, _, ok := l.View.pickWinner(sealed)
-	if ok || win.Node == "" || len(sealed) < len(voters) || win.logEnd().Position < s.DamagedAt || win.logEnd() == l.donation.tried {
+	best, _, electable := l.View.pickWinner(sealed)
+	if electable || best.Node == "" {
 		return false
 	}
-	if !slices.ContainsFunc(sealed, func(m Member) bool { return m.Node == s.Node }) || !win.logEnd().Before(s.logEnd()) {
+	allSealed := len(sealed) >= len(voters)
+	selfSealed := slices.ContainsFunc(sealed, func(m Member) bool { return m.Node == s.Node })
+	if !allSealed || !selfSealed {
 		return false
 	}
-	s.Donor, s.Ineligible, l.donation = true, "", donation{tried: win.logEnd()}
+
+	intactEnd := best.logEnd()
+	if intactEnd == l.donation.tried {
+		return false
+	}
+	tailReadable := intactEnd.Position >= s.DamagedAt
+	hasNewerLog := intactEnd.Before(s.logEnd())
+	if !tailReadable || !hasNewerLog {
+		return false
+	}
+
+	s.Donor = true
+	s.Ineligible = ""
+	l.donation = donation{tried: intactEnd}
 	return true
 }
 
@@ -53,9 +75,11 @@ func (l *Loop) endDonation() bool {
 		return false
 	}
 	if d.deadline.IsZero() || s.Followers.Flushed > d.flushed {
-		d.flushed, d.deadline = s.Followers.Flushed, now.Add(donorTimeouts*l.timeout)
+		d.flushed = s.Followers.Flushed
+		d.deadline = now.Add(donorTimeouts * l.timeout)
 	}
-	if done := s.Ready && s.Followers.Complete >= l.View.CountVoters(s.Node); !done && now.Before(d.deadline) {
+	copied := s.Ready && s.Followers.Complete >= l.View.CountVoters(s.Node)
+	if !copied && now.Before(d.deadline) {
 		return false
 	}
 	l.resignDamaged()

@@ -91,27 +91,33 @@ func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 }
 
 func (e *Elector) nextStep(v View, s Self) Step {
+	c := v.Cluster
 	if !v.Connected {
-		if v.Exists && s.Leading == 0 && s.LinkDead == v.Cluster.Epoch {
+		if v.Exists && s.Leading == 0 && s.LinkDead == c.Epoch {
 			e.suspect = s.LinkDead
 		}
 		return wait("ZooKeeper is unreachable")
 	}
+
 	e.observeBallot(v)
-	e.sawMembershipChange = e.sawMembershipChange || v.Cluster.MembershipVersion > 0 || len(v.Cluster.Target) > 0
+	if c.MembershipVersion > 0 || len(c.Target) > 0 {
+		e.sawMembershipChange = true
+	}
 	if !v.Exists {
 		return e.stepBootstrap(v, s)
 	}
 	if st, ok := e.checkMembership(v, s); !ok {
 		return st
 	}
-	if c := v.Cluster; c.Phase == PhaseElected && c.Leader != "" && c.Epoch > e.decided.epoch {
-		e.decided = decision{c.Epoch, c.Leader}
+	hasLeader := c.Phase == PhaseElected && c.Leader != ""
+	if hasLeader && c.Epoch > e.decided.epoch {
+		e.decided = decision{epoch: c.Epoch, leader: c.Leader}
 	}
+
 	switch {
 	case s.Leading != 0:
 		return e.stepLeader(v, s)
-	case v.Cluster.Phase == PhaseSealing:
+	case c.Phase == PhaseSealing:
 		return e.stepSealing(v, s)
 	default:
 		return e.stepElected(v, s)
@@ -136,29 +142,32 @@ func (e *Elector) observeBallot(v View) {
 // leader writes that epoch itself, so it keeps leading while ZooKeeper accepts no write.
 func (e *Elector) stepLeader(v View, s Self) Step {
 	c := v.Cluster
-	mine := s.isLeaderOf(c) && c.Replicas == s.leaderMembership().Replicas && c.MembershipVersion == s.MembershipVersion
-	changeReady := len(c.Target) > 0 && s.Ready
-	switch {
-	case mine && s.Stalled != "":
-		next := NextElection(c, highestSealed(v, s), "", e.cfg.NewID())
-		return Step{Kind: StartElection, Cluster: next, Reason: s.Stalled}
-	case mine && c.isJoint():
-		return e.leaveJoint(c, s)
-	case mine && !c.isJoint() && changeReady:
-		return enterJoint(c, s)
-	case mine && !c.isJoint() && !changeReady:
-		return wait("leading")
-	case !mine && c.Epoch > s.Leading:
+	sameMembership := c.Replicas == s.leaderMembership().Replicas && c.MembershipVersion == s.MembershipVersion
+	if s.isLeaderOf(c) && sameMembership {
+		switch {
+		case s.Stalled != "":
+			next := NextElection(c, highestSealed(v, s), "", e.cfg.NewID())
+			return Step{Kind: StartElection, Cluster: next, Reason: s.Stalled}
+		case c.isJoint():
+			return e.leaveJoint(c, s)
+		case len(c.Target) > 0 && s.Ready:
+			return enterJoint(c, s)
+		default:
+			return wait("leading")
+		}
+	}
+	if c.Epoch > s.Leading {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper has the newer epoch %d", c.Epoch)}
 	}
-	w := c.WithMembership(s.leaderMembership())
-	w.Epoch = s.Leading
-	w.Phase = PhaseElected
-	w.Leader = s.Node
-	w.Prefer = ""
+
+	restored := c.WithMembership(s.leaderMembership())
+	restored.Epoch = s.Leading
+	restored.Phase = PhaseElected
+	restored.Leader = s.Node
+	restored.Prefer = ""
 	return Step{
 		Kind:    Elect,
-		Cluster: w,
+		Cluster: restored,
 		Reason:  fmt.Sprintf("ZooKeeper was rolled back to epoch %d, but %s is still the leader of epoch %d", c.Epoch, s.Node, s.Leading),
 	}
 }
@@ -168,32 +177,43 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
 	if top := highestSealed(v, s); top > c.Epoch {
-		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d is already sealed", top))
+		return e.startElection(v, s, voters, alreadySealedReason(top))
 	}
 	if e.decided.epoch >= c.Epoch {
-		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d already has the leader %s",
-			e.decided.epoch, e.decided.leader))
+		return e.startElection(v, s, voters, e.alreadyDecidedReason())
 	}
 	if s.Sealed < c.Epoch {
 		return Step{Kind: Seal, Epoch: c.Epoch, Ballot: c.Ballot}
 	}
 	if s.SealedHere == c.Epoch && s.SealedFor != c.Ballot {
-		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: the election for epoch %d was already started once",
-			c.Epoch))
+		reason := fmt.Sprintf("ZooKeeper was rolled back: the election for epoch %d was already started once", c.Epoch)
+		return e.startElection(v, s, voters, reason)
 	}
+
 	sealed := sealedFor(voters, c)
-	need := quorum.Size(c.Replicas)
-	win, rule, ok := v.pickWinner(sealed)
-	running := slices.Concat(voters, v.learners())
-	if !ok && c.hasQuorum(sealed) && len(sealedFor(running, c)) == len(running) {
-		return waitForOperator("%s", Diagnose(v)) // another election would not change the outcome
-	}
-	if ok {
+	if win, rule, ok := v.pickWinner(sealed); ok {
 		return e.decideElection(v, s, win, rule)
 	}
-	if quorumOf(c.configuration(), sealed) && !c.hasQuorum(sealed) && !e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout) {
+	return e.stepWithoutWinner(v, s, voters, sealed)
+}
+
+// stepWithoutWinner returns the next step of an election whose seals do not yet allow a safe winner.
+func (e *Elector) stepWithoutWinner(v View, s Self, voters, sealed []Member) Step {
+	c := v.Cluster
+	hasQuorum := c.hasQuorum(sealed)
+	running := slices.Concat(voters, v.learners())
+	allSealed := len(sealedFor(running, c)) == len(running)
+	if hasQuorum && allSealed {
+		return waitForOperator("%s", Diagnose(v)) // another election would not change the outcome
+	}
+
+	timedOut := func() bool { return e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout) }
+	lacksOutgoingQuorum := quorumOf(c.configuration(), sealed) && !hasQuorum
+	if lacksOutgoingQuorum && !timedOut() {
 		return wait("waiting for a quorum of the %d previous members (%s)", c.Outgoing.Replicas, joinIDs(c.Outgoing.Members))
 	}
+
+	need := quorum.Size(c.Replicas)
 	able := 0 // voters that have sealed or can still seal
 	for _, m := range voters {
 		if m.canSeal(c) {
@@ -202,14 +222,27 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	}
 	// Wait before starting another election, even if this one cannot succeed. An immediate retry
 	// would find the same nodes ineligible.
-	stuck := able < need && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4) || e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout)
+	cannotSucceed := able < need && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4)
+	stuck := cannotSucceed || timedOut()
 	if stuck && len(voters) >= need {
 		return e.startElection(v, s, voters, fmt.Sprintf("the election for epoch %d timed out without a quorum", c.Epoch))
 	}
-	if c.hasQuorum(sealed) {
+
+	if hasQuorum {
 		return wait("waiting for more members to seal epoch %d: %s", c.Epoch, v.describeDataLoss(sealed))
 	}
 	return wait("waiting for a quorum to seal epoch %d (%d sealed, %d required)%s", c.Epoch, len(sealed), need, recoveryAdvice(v))
+}
+
+// alreadySealedReason explains an election that starts because a node has sealed a higher epoch than
+// ZooKeeper shows.
+func alreadySealedReason(sealed record.Epoch) string {
+	return fmt.Sprintf("ZooKeeper was rolled back: epoch %d is already sealed", sealed)
+}
+
+// alreadyDecidedReason explains an election that starts because ZooKeeper has lost a decision.
+func (e *Elector) alreadyDecidedReason() string {
+	return fmt.Sprintf("ZooKeeper was rolled back: epoch %d already has the leader %s", e.decided.epoch, e.decided.leader)
 }
 
 // decideElection returns the next step of an election that has enough seals. The caller passes the best of
@@ -218,10 +251,12 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 	c := v.Cluster
 	voters := v.voters()
 	sealed := sealedFor(voters, c)
-	if awaitsTransferTarget(voters, sealed, c.Prefer) && !e.heldFor("prefer", timerKey(v), e.cfg.ElectionTimeout) {
+	timedOut := func(timer string) bool { return e.heldFor(timer, timerKey(v), e.cfg.ElectionTimeout) }
+
+	if awaitsTransferTarget(voters, sealed, c.Prefer) && !timedOut("prefer") {
 		return wait("waiting for %s, the target of the leadership transfer", c.Prefer)
 	}
-	if m, ok := findNewerLog(voters, sealed, c.Epoch); ok && !e.heldFor("newer", timerKey(v), e.cfg.ElectionTimeout) {
+	if m, ok := findNewerLog(voters, sealed, c.Epoch); ok && !timedOut("newer") {
 		return wait("waiting for %s, whose log has records of epoch %d", m.Node, m.LastEpoch)
 	}
 	chosen, decided := e.pickWithoutStalled(v, s, win)
@@ -229,10 +264,13 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 		return wait("waiting for a quorum to seal epoch %d without the leader that stalled", c.Epoch)
 	}
 	if chosen.Node != win.Node {
-		win, rule = chosen, RuleSitOut
+		win = chosen
+		rule = RuleSitOut
 	}
-	if e.observedBallot == "" || e.observedBallot != c.Ballot {
-		if !e.heldFor("unwatched", timerKey(v), e.cfg.ElectionTimeout) {
+
+	sawStart := e.observedBallot != "" && e.observedBallot == c.Ballot
+	if !sawStart {
+		if !timedOut("unwatched") {
 			return wait("waiting for another member to choose the leader of epoch %d, because this node missed the start of the election",
 				c.Epoch)
 		}
@@ -241,16 +279,17 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 	if !e.isMyTurn("elect", timerKey(v), sealed, s) {
 		return wait("waiting for %s to elect the leader", sealed[0].Node)
 	}
-	w := c.clone()
-	w.Phase = PhaseElected
-	w.Leader = win.Node
-	w.Prefer = ""
+
+	next := c.clone()
+	next.Phase = PhaseElected
+	next.Leader = win.Node
+	next.Prefer = ""
 	if c.isJoint() {
-		w.MembershipVersion = c.nextMembershipVersion() // outrank any membership logged by an earlier leader
+		next.MembershipVersion = c.nextMembershipVersion() // outrank any membership logged by an earlier leader
 	}
 	return Step{
 		Kind:    Elect,
-		Cluster: w,
+		Cluster: next,
 		Rule:    rule,
 		Reason:  fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule.Explain()),
 	}
@@ -260,18 +299,20 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 func (e *Elector) stepElected(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
-	if top := highestSealed(v, s); top > c.Epoch && !s.LinkUp {
+	top := highestSealed(v, s)
+	if top > c.Epoch && !s.LinkUp {
 		if s.Sealed > c.Epoch && !s.isVoter(c) {
 			// This learner has sealed a higher epoch and cannot follow, so it starts an election.
 			voters = append(voters, Member{Node: s.Node, Incarnation: s.Incarnation})
 		}
-		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d is already sealed", top))
+		return e.startElection(v, s, voters, alreadySealedReason(top))
 	}
 	if s.Sealed < c.Epoch && !s.LinkUp {
 		// A node that missed the election still seals the epoch. If ZooKeeper is wiped later, only
 		// this seal distinguishes an empty member from a node that never joined.
 		return Step{Kind: SealLate, Epoch: c.Epoch}
 	}
+
 	if c.Leader == "" {
 		if st, ok := e.awaitMembers("first", voters, c.Replicas); !ok {
 			st.Reason += recoveryAdvice(v)
@@ -280,45 +321,54 @@ func (e *Elector) stepElected(v View, s Self) Step {
 		return e.startElection(v, s, voters, "a quorum of members is running")
 	}
 	if e.contradictsDecision(c) {
-		return e.startElection(v, s, voters, fmt.Sprintf("ZooKeeper was rolled back: epoch %d already has the leader %s",
-			e.decided.epoch, e.decided.leader))
+		return e.startElection(v, s, voters, e.alreadyDecidedReason())
 	}
-	if c.Leader == s.Node && s.SealedHere == c.Epoch && s.SealedFor == c.Ballot && s.ineligibleReason() == "" && s.isVoter(c) {
+
+	isCandidate := s.SealedHere == c.Epoch && s.SealedFor == c.Ballot
+	mayLead := s.ineligibleReason() == "" && s.isVoter(c)
+	if c.Leader == s.Node && isCandidate && mayLead {
 		return Step{Kind: BecomeLeader, Epoch: c.Epoch, Reason: "elected"}
 	}
-	why := e.suspicionReason(v, s)
-	if why != "" {
-		e.suspect, e.suspectReason = c.Epoch, why
+
+	suspicion := e.suspicionReason(v, s)
+	if suspicion != "" {
+		e.suspect = c.Epoch
+		e.suspectReason = suspicion
 		suspects := suspectingVoters(voters, s, c.Epoch)
 		if len(suspects) >= quorum.Size(c.Replicas) && !e.backsOff(v, s) {
-			return e.startElection(v, s, suspects, fmt.Sprintf("%d of %d members cannot reach %s (%s)",
-				len(suspects), c.Replicas, c.Leader, why))
+			reason := fmt.Sprintf("%d of %d members cannot reach %s (%s)", len(suspects), c.Replicas, c.Leader, suspicion)
+			return e.startElection(v, s, suspects, reason)
 		}
 	}
-	return e.stepFollower(v, s, why)
+	return e.stepFollower(v, s, suspicion)
 }
 
 // contradictsDecision reports whether the cluster znode conflicts with an election result that this
 // process has observed: the znode has an older epoch, or a different leader for the same epoch. The
 // node must then neither lead nor follow.
 func (e *Elector) contradictsDecision(c Cluster) bool {
-	return c.Epoch < e.decided.epoch || c.Epoch == e.decided.epoch && c.Leader != e.decided.leader
+	if c.Epoch == e.decided.epoch {
+		return c.Leader != e.decided.leader
+	}
+	return c.Epoch < e.decided.epoch
 }
 
 // stepFollower returns a follower's next step. It connects once the leader's address is published.
-func (e *Elector) stepFollower(v View, s Self, why string) Step {
+// suspicion is the reason why the node suspects the leader, or "".
+func (e *Elector) stepFollower(v View, s Self, suspicion string) Step {
 	c := v.Cluster
-	m, ok := v.findMember(c.Leader)
-	if ok && m.Address != "" && c.Leader != s.Node && s.Sealed <= c.Epoch &&
-		(s.Following != c.Epoch || s.FollowingAt != m.Address) {
-		return Step{Kind: Follow, Epoch: c.Epoch, Leader: c.Leader, Address: m.Address}
-	}
+	leader, found := v.findMember(c.Leader)
+	hasAddress := found && leader.Address != ""
+	mayFollow := c.Leader != s.Node && s.Sealed <= c.Epoch
+	alreadyFollows := s.Following == c.Epoch && s.FollowingAt == leader.Address
 	switch {
+	case hasAddress && mayFollow && !alreadyFollows:
+		return Step{Kind: Follow, Epoch: c.Epoch, Leader: c.Leader, Address: leader.Address}
 	case s.Following != 0 && s.Following < c.Epoch:
 		return Step{Kind: Unfollow, Reason: fmt.Sprintf("epoch %d has ended", s.Following)}
-	case why != "":
+	case suspicion != "":
 		return wait("leader %s is unavailable (%s); waiting for a quorum of members to confirm the failure%s",
-			c.Leader, why, recoveryAdvice(v))
+			c.Leader, suspicion, recoveryAdvice(v))
 	case s.Following == c.Epoch:
 		return wait("following %s", c.Leader)
 	}

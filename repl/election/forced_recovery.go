@@ -48,13 +48,15 @@ func (o Outage) String() string {
 // visible in ZooKeeper, so it misses a network partition between the nodes. It reports no outage
 // while the cluster znode is missing; see Step.Forcible.
 func Diagnose(v View) Outage {
-	c, voters := v.Cluster, v.voters()
+	c := v.Cluster
+	voters := v.voters()
 	if !v.Exists {
 		return Outage{}
 	}
-	absent := c.absentNodes(v.nodes())
+
+	sealed := sealedFor(voters, c)
 	var cause string
-	switch sealed := sealedFor(voters, c); {
+	switch {
 	case !c.quorumOfIDs(v.nodes()):
 		return v.tooFewNodes()
 	case !c.hasQuorum(voters):
@@ -67,8 +69,9 @@ func Diagnose(v View) Outage {
 	if cause == "" {
 		return Outage{}
 	}
+
 	remedy := "recover from the newest remaining log with: " + forceCommand
-	if len(absent) > 0 {
+	if absent := c.absentNodes(v.nodes()); len(absent) > 0 {
 		remedy = fmt.Sprintf("start %s, which may have the data, or %s", strings.Join(absent, " or "), remedy)
 	}
 	return Outage{Cause: cause, Remedy: remedy + " (add --dry-run to see what would be lost)", Forcible: true}
@@ -84,6 +87,7 @@ func DiagnoseResponding(v View, responds func(Member) bool) Outage {
 	if !o.TooFewNodes {
 		return o
 	}
+
 	conf, down := v.shortConfiguration()
 	var silent, stopped []string
 	for _, id := range down {
@@ -96,7 +100,9 @@ func DiagnoseResponding(v View, responds func(Member) bool) Outage {
 	if len(silent) == 0 {
 		return o
 	}
-	o.Cause = fmt.Sprintf("%d of %d members respond, %d required", len(filterMembers(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas))
+
+	responding := len(filterMembers(conf, v.nodes()))
+	o.Cause = fmt.Sprintf("%d of %d members respond, %d required", responding, conf.Replicas, quorum.Size(conf.Replicas))
 	o.Remedy = "check that this host can resolve and reach " + strings.Join(silent, " and ") + ", which ZooKeeper lists as running"
 	if len(stopped) > 0 {
 		o.Remedy += ", or start " + strings.Join(stopped, " or ")
@@ -127,13 +133,15 @@ func (c Cluster) quorumOfIDs(nodes []Member) bool {
 // allMembersIn reports whether the nodes include all members, regardless of whether their disks are
 // registered.
 func (c Cluster) allMembersIn(nodes []Member) bool {
-	return len(filterMembers(c.configuration(), nodes)) >= c.Replicas && len(filterMembers(c.Outgoing, nodes)) >= c.Outgoing.Replicas
+	current := filterMembers(c.configuration(), nodes)
+	outgoing := filterMembers(c.Outgoing, nodes)
+	return len(current) >= c.Replicas && len(outgoing) >= c.Outgoing.Replicas
 }
 
 func filterMembers(conf Configuration, nodes []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool {
-		_, is := conf.Members[m.Node]
-		return !is
+		_, isMember := conf.Members[m.Node]
+		return !isMember
 	})
 }
 
@@ -152,18 +160,23 @@ func (v View) shortConfiguration() (conf Configuration, down []string) {
 
 func (v View) tooFewNodes() Outage {
 	conf, down := v.shortConfiguration()
+	running := len(filterMembers(conf, v.nodes()))
+	missing := cmp.Or(strings.Join(down, " or "), "the other nodes")
 	return Outage{
-		Cause:       fmt.Sprintf("%d of %d members are running, %d required", len(filterMembers(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas)),
-		Remedy:      "start or reconnect " + cmp.Or(strings.Join(down, " or "), "the other nodes") + ", with an empty data directory if the disk is lost",
+		Cause:       fmt.Sprintf("%d of %d members are running, %d required", running, conf.Replicas, quorum.Size(conf.Replicas)),
+		Remedy:      "start or reconnect " + missing + ", with an empty data directory if the disk is lost",
 		TooFewNodes: true,
 	}
 }
 
 // describeNewDisks names the running members whose disks do not vote, or returns "".
 func (v View) describeNewDisks() string {
+	registered := v.Cluster.Membership().AllNodes()
 	var ids []string
 	for _, m := range v.nodes() {
-		if disk, is := v.Cluster.Membership().AllNodes()[m.Node]; is && disk != m.Incarnation && !(disk == "" && v.Cluster.isTarget(m.Node)) {
+		disk, isMember := registered[m.Node]
+		joining := disk == "" && v.Cluster.isTarget(m.Node)
+		if isMember && disk != m.Incarnation && !joining {
 			ids = append(ids, m.Node)
 		}
 	}
@@ -180,7 +193,8 @@ func (v View) describeDataLoss(sealed []Member) string {
 	text := "no running voter has an intact log"
 	if able := candidates(sealed); len(able) > 0 {
 		win, _ := bestCandidate(able, "")
-		have, text = win.logEnd(), fmt.Sprintf("the newest usable log (%s) ends at %v", win.Node, win.logEnd())
+		have = win.logEnd()
+		text = fmt.Sprintf("the newest usable log (%s) ends at %v", win.Node, win.logEnd())
 	}
 	var lost []string
 	for _, m := range slices.Concat(sealed, sealedFor(v.learners(), v.Cluster)) {
@@ -215,10 +229,6 @@ var ErrTooFewNodes = errors.New("a quorum of the members must be running; start 
 func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster, chosen string, err error) {
 	c = v.Cluster.clone()
 	nodes := v.nodes()
-	top := highestSealed(v, Self{})
-	for _, o := range offers {
-		top = max(top, o.End.Epoch) // a disk without a META file reports no sealed epoch
-	}
 	if !v.Exists {
 		c.ID = clusterID
 		for _, m := range nodes {
@@ -226,38 +236,49 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 			c.Replicas = max(c.Replicas, m.Replicas, len(nodes))
 		}
 	}
-	// After a ZooKeeper wipe, an absent member may have a higher epoch and a newer membership.
-	mayBeStale := top > 0 && (!v.Exists || c.Restored && !c.allMembersIn(nodes))
-	if mayBeStale {
-		top += standaloneEpochGap
-	}
 	if len(nodes) == 0 || !c.quorumOfIDs(nodes) {
 		return c, "", ErrTooFewNodes
 	}
+
+	top := highestSealed(v, Self{})
+	for _, o := range offers {
+		top = max(top, o.End.Epoch) // a disk without a META file reports no sealed epoch
+	}
+	// After a ZooKeeper wipe, an absent member may have a higher epoch and a newer membership.
+	absentAfterWipe := c.Restored && !c.allMembersIn(nodes)
+	mayBeStale := top > 0 && (!v.Exists || absentAfterWipe)
+	if mayBeStale {
+		top += standaloneEpochGap
+	}
+
 	slices.SortStableFunc(nodes, func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) })
-	conf, wanted := c.forcedConfiguration(nodes, offers)
+	conf, target := c.forcedConfiguration(nodes, offers)
 	nodes = filterMembers(conf, nodes)
-	w := NextElection(c.WithMembership(Membership{
-		Replicas: conf.Replicas,
-		Version:  c.MembershipVersion,
-		Target:   wanted,
-	}), top, "", ballot)
+	membership := Membership{Replicas: conf.Replicas, Version: c.MembershipVersion, Target: target}
+	next := NextElection(c.WithMembership(membership), top, "", ballot)
 	for id := range conf.Members {
-		w.Members[id] = ""
+		next.Members[id] = ""
 	}
 	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
-		w.Members[m.Node] = m.Incarnation
+		next.Members[m.Node] = m.Incarnation
 	}
-	w.Restored = v.Exists || top > 0
-	if w.MembershipVersion > 0 || wanted != nil || mayBeStale {
-		w.MembershipVersion = w.nextMembershipVersion() // outrank all logged memberships
+	next.Restored = v.Exists || top > 0
+	if next.MembershipVersion > 0 || target != nil || mayBeStale {
+		next.MembershipVersion = next.nextMembershipVersion() // outrank all logged memberships
 	}
-	offer := offers[nodes[0].Node]
-	w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage})
+
+	best := nodes[0]
+	offer := offers[best.Node]
+	next.Forced = Forced{
+		Epoch:       next.Epoch,
+		Incarnation: best.Incarnation,
+		End:         offer.End,
+		Salvage:     offer.Salvage,
+	}
 	if v.hasRunningLeader(offer.End.Epoch) {
-		w.Forced.End.Position = record.UnknownPosition // the running leader's log may still grow
+		next.Forced.End.Position = record.UnknownPosition // the running leader's log may still grow
 	}
-	return w, nodes[0].Node, nil
+	return next, best.Node, nil
 }
 
 // Restore returns the cluster znode that makes the cluster continue from a backup restored on node

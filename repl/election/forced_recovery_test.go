@@ -48,12 +48,24 @@ func TestDiagnose(t *testing.T) {
 
 func TestRegisteredNodeIsNotAdvisedToReplaceItsDisk(t *testing.T) {
 	onlyN3 := func(m election.Member) bool { return m.Node == "n3" }
-	for want, v := range map[string]election.View{
-		"check that this host can resolve and reach n1 and n2, which ZooKeeper lists as running; do not delete any data":       threeMemberView(),
-		"check that this host can resolve and reach n2, which ZooKeeper lists as running, or start n1; do not delete any data": threeMemberView(withoutFirst),
-		"start or reconnect n1 or n2, with an empty data directory if the disk is lost":                                        threeMemberView(withoutFirst, withoutFirst),
+	for _, tt := range []struct {
+		view election.View
+		want string
+	}{
+		{
+			view: threeMemberView(),
+			want: "check that this host can resolve and reach n1 and n2, which ZooKeeper lists as running; do not delete any data",
+		},
+		{
+			view: threeMemberView(withoutFirst),
+			want: "check that this host can resolve and reach n2, which ZooKeeper lists as running, or start n1; do not delete any data",
+		},
+		{
+			view: threeMemberView(withoutFirst, withoutFirst),
+			want: "start or reconnect n1 or n2, with an empty data directory if the disk is lost",
+		},
 	} {
-		require.Equal(t, want, election.DiagnoseResponding(v, onlyN3).Remedy)
+		require.Equal(t, tt.want, election.DiagnoseResponding(tt.view, onlyN3).Remedy)
 	}
 }
 

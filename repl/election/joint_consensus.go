@@ -20,7 +20,8 @@ var ErrChangeUnavailable = errors.New("the membership cannot be changed right no
 // completes the change. The error wraps [ErrChangeUnavailable] if a retry may succeed.
 func (l *Loop) ChangeMembership(join, leave []string, then func(wanted []string, err error)) {
 	c := l.View.Cluster.clone()
-	if !l.View.Connected || !l.Self.isLeaderOf(c) || !l.Self.Ready || c.isJoint() {
+	leads := l.View.Connected && l.Self.isLeaderOf(c) && l.Self.Ready
+	if !leads || c.isJoint() {
 		then(nil, ErrChangeUnavailable)
 		return
 	}
@@ -29,20 +30,24 @@ func (l *Loop) ChangeMembership(join, leave []string, then func(wanted []string,
 		then(nil, err)
 		return
 	}
-	if !slices.Equal(wanted, slices.Sorted(maps.Keys(c.Members))) {
+
+	current := slices.Sorted(maps.Keys(c.Members))
+	if !slices.Equal(wanted, current) {
 		c.Target = wanted
-	} else if slices.ContainsFunc(leave, c.isTarget) || slices.ContainsFunc(join, func(id string) bool { return !c.isTarget(id) }) {
+	} else if c.contradictsTarget(join, leave) {
 		c.Target = nil // the opposite request cancels the pending change
 	}
 	if slices.Equal(c.Target, l.View.Cluster.Target) {
 		then(wanted, nil)
 		return
 	}
-	l.host.Write(Step{
+
+	step := Step{
 		Kind:    ChangeMembership,
 		Cluster: c,
 		Reason:  "membership change started; the new members will be " + strings.Join(wanted, ", "),
-	}, func(err error) {
+	}
+	l.host.Write(step, func(err error) {
 		if err != nil {
 			err = fmt.Errorf("%w (%w)", ErrChangeUnavailable, err)
 		}
@@ -50,32 +55,48 @@ func (l *Loop) ChangeMembership(join, leave []string, then func(wanted []string,
 	})
 }
 
+// contradictsTarget reports whether a request removes a node that the target members include, or adds
+// a node that they lack.
+func (c Cluster) contradictsTarget(join, leave []string) bool {
+	notTarget := func(id string) bool { return !c.isTarget(id) }
+	return slices.ContainsFunc(leave, c.isTarget) || slices.ContainsFunc(join, notTarget)
+}
+
 // membersAfter validates a membership change and returns the sorted IDs of the resulting members.
 func (c Cluster) membersAfter(join, leave []string) ([]string, error) {
-	all := slices.AppendSeq(slices.Clone(join), maps.Keys(c.Members))
-	slices.Sort(all)
-	all = slices.DeleteFunc(slices.Compact(all), func(id string) bool { return slices.Contains(leave, id) })
-	done := slices.Equal(all, slices.Sorted(maps.Keys(c.Members)))
+	current := slices.Sorted(maps.Keys(c.Members))
+	after := slices.Concat(join, current)
+	slices.Sort(after)
+	after = slices.Compact(after)
+	after = slices.DeleteFunc(after, func(id string) bool { return slices.Contains(leave, id) })
+	alreadyApplied := slices.Equal(after, current)
+
 	for _, id := range slices.Concat(join, leave) {
-		_, is := c.Members[id]
-		switch joins, leaves := slices.Contains(join, id), slices.Contains(leave, id); {
-		case joins && leaves:
+		joins := slices.Contains(join, id)
+		leaves := slices.Contains(leave, id)
+		if joins && leaves {
 			return nil, fmt.Errorf("%s cannot replace itself; to replace its disk, restart it with an empty data directory", id)
-		case done:
-		case joins && is:
+		}
+		if alreadyApplied {
+			continue
+		}
+		_, isMember := c.Members[id]
+		if joins && isMember {
 			return nil, fmt.Errorf("%s is already a member (members: %s)", id, joinIDs(c.Members))
-		case leaves && !is:
+		}
+		if leaves && !isMember {
 			return nil, fmt.Errorf("%s is not a cluster member (members: %s)", id, joinIDs(c.Members))
 		}
 	}
+
 	switch {
-	case len(all) == 0 || len(all) > MaxReplicas:
-		return nil, fmt.Errorf("the change would result in %d members, but a cluster must have 1 to %d", len(all), MaxReplicas)
+	case len(after) == 0 || len(after) > MaxReplicas:
+		return nil, fmt.Errorf("the change would result in %d members, but a cluster must have 1 to %d", len(after), MaxReplicas)
 	case len(c.Members) < c.Replicas:
 		return nil, fmt.Errorf("only %d of %d members have joined (%s); start the remaining nodes first",
 			len(c.Members), c.Replicas, joinIDs(c.Members))
 	}
-	return all, nil
+	return after, nil
 }
 
 func (c Cluster) isTarget(node string) bool { return slices.Contains(c.Target, node) }
@@ -92,32 +113,39 @@ func (c Cluster) nextMembershipVersion() uint64 {
 // new members. It first waits for the learners to catch up. That avoids stalling producers and is
 // not needed for safety.
 func enterJoint(c Cluster, s Self) Step {
-	w := c.clone()
-	w.Replicas, w.Members, w.Outgoing, w.MembershipVersion = len(c.Target), map[string]string{}, c.configuration(), c.nextMembershipVersion()
-	ready := []Member{{Node: s.Node, Incarnation: s.Incarnation}}
+	next := c.clone()
+	next.Replicas = len(c.Target)
+	next.Members = map[string]string{}
+	next.Outgoing = c.configuration()
+	next.MembershipVersion = c.nextMembershipVersion()
+
+	inSync := []Member{{Node: s.Node, Incarnation: s.Incarnation}}
 	for _, node := range s.Followers.InSync {
-		ready = append(ready, Member{Node: node, Incarnation: s.Voters[node]})
+		inSync = append(inSync, Member{Node: node, Incarnation: s.Voters[node]})
 	}
 	for _, node := range c.Target {
-		disk, is := c.Members[node]
-		if !is {
-			disk, is = s.Followers.Learners[node]
-			if !is {
-				return wait("membership change: waiting for %s to catch up", node)
-			}
-			ready = append(ready, Member{Node: node, Incarnation: disk})
+		if disk, isMember := c.Members[node]; isMember {
+			next.Members[node] = disk
+			continue
 		}
-		w.Members[node] = disk
+		disk, caughtUp := s.Followers.Learners[node]
+		if !caughtUp {
+			return wait("membership change: waiting for %s to catch up", node)
+		}
+		inSync = append(inSync, Member{Node: node, Incarnation: disk})
+		next.Members[node] = disk
 	}
-	if !w.hasQuorum(ready) {
+
+	oldIDs := joinIDs(c.Members)
+	newIDs := joinIDs(next.Members)
+	if !next.hasQuorum(inSync) {
 		return wait("membership change: waiting for a quorum of both the old members (%s) and the new members (%s) to be in sync",
-			joinIDs(c.Members), joinIDs(w.Members))
+			oldIDs, newIDs)
 	}
 	return Step{
 		Kind:    ChangeMembership,
-		Cluster: w,
-		Reason: fmt.Sprintf("joint consensus started between the old members (%s) and the new members (%s)",
-			joinIDs(c.Members), joinIDs(w.Members)),
+		Cluster: next,
+		Reason:  fmt.Sprintf("joint consensus started between the old members (%s) and the new members (%s)", oldIDs, newIDs),
 	}
 }
 
@@ -129,13 +157,16 @@ func (e *Elector) leaveJoint(c Cluster, s Self) Step {
 		return wait("membership change: waiting for a quorum of both the old members (%s) and the new members (%s) to commit it",
 			joinIDs(c.Outgoing.Members), joinIDs(c.Members))
 	}
-	w := c.clone()
-	w.Outgoing, w.Target, w.MembershipVersion = Configuration{}, nil, c.nextMembershipVersion()
-	why := "membership changed; the members are " + joinIDs(w.Members)
-	if !s.isVoter(w) {
-		return Step{Kind: StartElection, Cluster: NextElection(w, w.Epoch, "", e.cfg.NewID()), Reason: why}
+
+	next := c.clone()
+	next.Outgoing = Configuration{}
+	next.Target = nil
+	next.MembershipVersion = c.nextMembershipVersion()
+	reason := "membership changed; the members are " + joinIDs(next.Members)
+	if !s.isVoter(next) {
+		return Step{Kind: StartElection, Cluster: NextElection(next, next.Epoch, "", e.cfg.NewID()), Reason: reason}
 	}
-	return Step{Kind: ChangeMembership, Cluster: w, Reason: why}
+	return Step{Kind: ChangeMembership, Cluster: next, Reason: reason}
 }
 
 // restoreMembership writes the logged membership back to ZooKeeper if ZooKeeper has an older one.

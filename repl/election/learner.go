@@ -1,7 +1,6 @@
 package election
 
 import (
-	"maps"
 	"slices"
 )
 
@@ -11,21 +10,31 @@ import (
 func (l *Loop) PromoteLearner(node, incarnation string) {
 	epoch := l.Self.Leading
 	c := l.View.Cluster.clone()
-	if _, is := c.Members[node]; !is || !l.Self.isLeaderOf(c) || c.isJoint() || c.MembershipVersion != l.Self.MembershipVersion {
+	_, isMember := c.Members[node]
+	if !isMember || !l.Self.isLeaderOf(c) {
+		return
+	}
+	membershipChanging := c.isJoint() || c.MembershipVersion != l.Self.MembershipVersion
+	if membershipChanging {
 		return
 	}
 	others := slices.DeleteFunc(l.host.Followers().InSync, func(id string) bool { return id == node })
 	if !CanPromoteLearner(c, node, incarnation, 1+len(others)) {
 		return
 	}
+
 	c.Members[node] = incarnation
-	l.host.Write(Step{
+	step := Step{
 		Kind:    PromoteLearner,
 		Member:  node,
 		Cluster: c,
 		Reason:  node + " has caught up and was promoted to voter",
-	}, func(err error) {
-		if err == nil && l.Self.Leading == epoch && l.Self.MembershipVersion == c.MembershipVersion {
+	}
+	l.host.Write(step, func(err error) {
+		if err != nil {
+			return
+		}
+		if l.Self.Leading == epoch && l.Self.MembershipVersion == c.MembershipVersion {
 			l.Self.Voters[node] = incarnation
 			l.applyMembership(map[string]string{node: incarnation})
 		}
@@ -36,30 +45,49 @@ func (l *Loop) PromoteLearner(node, incarnation string) {
 // that first registered after the election can vote at once, because it never had another disk. The
 // leader needs that vote if it loses a voter before its first commit.
 func (l *Loop) syncMembership() {
-	c, s := l.View.Cluster, &l.Self
+	c := l.View.Cluster
+	s := &l.Self
 	if !s.isLeaderOf(c) || c.MembershipVersion < s.MembershipVersion {
 		return
 	}
+
 	before := s.leaderMembership().AllNodes()
-	differs := !slices.Equal(c.Target, s.Target)
+	updated := s.adoptMembership(c)
+	if !updated && !l.unlogged {
+		return
+	}
+	after := s.leaderMembership().AllNodes()
+	l.applyMembership(changedIncarnations(before, after))
+}
+
+// adoptMembership updates a leader's membership with the target members, a newer version and new
+// registrations from the cluster znode. It reports whether anything changed.
+func (s *Self) adoptMembership(c Cluster) (updated bool) {
+	updated = !slices.Equal(c.Target, s.Target)
 	s.Target = c.Target
 	if c.MembershipVersion > s.MembershipVersion {
 		s.setLeaderMembership(c.Membership())
-		differs = true
+		updated = true
 	}
 	for node, incarnation := range c.Members {
 		if _, known := s.Voters[node]; !known {
-			s.Voters[node], differs = incarnation, true
+			s.Voters[node] = incarnation
+			updated = true
 		}
 	}
-	if differs || l.unlogged {
-		changed := s.leaderMembership().AllNodes()
-		maps.DeleteFunc(changed, func(node, now string) bool {
-			was, known := before[node]
-			return known && was == now
-		})
-		l.applyMembership(changed)
+	return updated
+}
+
+// changedIncarnations returns the entries of after that are missing from before or differ from it.
+func changedIncarnations(before, after map[string]string) map[string]string {
+	changed := map[string]string{}
+	for node, incarnation := range after {
+		old, known := before[node]
+		if !known || old != incarnation {
+			changed[node] = incarnation
+		}
 	}
+	return changed
 }
 
 // applyMembership passes the leader the current membership and the changed voting incarnations.

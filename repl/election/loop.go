@@ -164,18 +164,8 @@ func (l *Loop) Advance() (wake time.Duration, idle bool) {
 			return time.Second, true
 		}
 		l.syncMembership()
-		l.Self.Followers = (Followers{})
-		if l.Self.Leading != 0 {
-			l.Self.Followers = l.host.Followers()
-		}
-		l.Self.Ready = l.Self.Followers.Ready
-		l.updateEligibility(l.host.Now())
-		l.checkProgress(l.host.Now())
-		if last, end := l.host.Log(); last != l.Self.LastEpoch {
-			l.reloadLogState() // the last epoch in the log has changed
-		} else {
-			l.Self.End = end
-		}
+		l.refreshSelf()
+
 		var d Decision
 		l.changed = false
 		if !l.repairStorage() {
@@ -188,6 +178,24 @@ func (l *Loop) Advance() (wake time.Duration, idle bool) {
 		}
 	}
 	return l.timeout / 10, false
+}
+
+// refreshSelf updates Self with the current state of the followers, the node's health and the log.
+func (l *Loop) refreshSelf() {
+	l.Self.Followers = Followers{}
+	if l.Self.Leading != 0 {
+		l.Self.Followers = l.host.Followers()
+	}
+	l.Self.Ready = l.Self.Followers.Ready
+	l.updateEligibility(l.host.Now())
+	l.checkProgress(l.host.Now())
+
+	lastEpoch, end := l.host.Log()
+	if lastEpoch != l.Self.LastEpoch {
+		l.reloadLogState()
+	} else {
+		l.Self.End = end
+	}
 }
 
 // nextWake returns the delay until the earliest timer of the elector or the loop expires. It is at
@@ -245,12 +253,14 @@ func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 	l.waitingForDisk = true
 	l.host.Seal(epoch, func(ok bool) {
 		l.waitingForDisk = false
-		if sealed := l.host.SealedEpoch(); !ok && sealed > epoch {
-			l.Self.Sealed, l.changed = sealed, true
-		}
-		if ok {
+		sealed := l.host.SealedEpoch()
+		switch {
+		case ok:
 			l.changed = true
 			then()
+		case sealed > epoch:
+			l.Self.Sealed = sealed
+			l.changed = true
 		}
 	})
 }
@@ -265,14 +275,18 @@ func (l *Loop) becomeCandidate(s Step, c Cluster) {
 	l.waitingForDisk = true
 	// The flush has no timeout. The other nodes can elect a leader without this node.
 	l.host.Flush(end, func(ok bool) {
-		l.waitingForDisk, l.changed = false, ok
+		l.waitingForDisk = false
+		l.changed = ok
 		if !ok {
 			return
 		}
 		l.clearCandidacy()
-		l.Self.Sealed, l.Self.LinkDead = s.Epoch, 0
+		l.Self.Sealed = s.Epoch
+		l.Self.LinkDead = 0
 		l.reloadLogState()
-		if (l.Self.Ineligible == "" || l.Self.isWitness()) && !l.Self.HasNewerMembership(c) {
+
+		takesPart := l.Self.Ineligible == "" || l.Self.isWitness()
+		if takesPart && !l.Self.HasNewerMembership(c) {
 			l.Self.SealedHere = s.Epoch
 			l.Self.SealedFor = s.Ballot
 			l.Self.SealedEnd = end
@@ -294,7 +308,8 @@ func (l *Loop) writeCluster(s Step) {
 	if s.Kind == CreateCluster && s.Cluster.ID == "" {
 		s.Cluster.ID = l.newID()
 	}
-	version, reads := l.View.Version, l.View.Reads
+	version := l.View.Version
+	reads := l.View.Reads
 	l.host.Write(s, func(err error) {
 		l.writing = false
 		switch {
@@ -320,7 +335,8 @@ func (l *Loop) startLeading(epoch record.Epoch) {
 		l.Resign(fmt.Sprintf("%s cannot lead: %v", l.Self.Node, err))
 		return
 	}
-	l.Self.Leading, l.unlogged = epoch, false
+	l.Self.Leading = epoch
+	l.unlogged = false
 	l.Self.setLeaderMembership(l.View.Cluster.Membership())
 	l.reloadLogState()
 }
@@ -363,7 +379,8 @@ func (l *Loop) StepDown(why string) {
 	l.recordStall()
 	l.host.StopLeading(cmp.Or(l.Self.Stalled, why))
 	l.Self.Stalled = ""
-	l.Self.Leading, l.Self.Donor = 0, false
+	l.Self.Leading = 0
+	l.Self.Donor = false
 	l.Self.setLeaderMembership(Membership{})
 	l.reloadLogState()
 }
@@ -384,7 +401,9 @@ func (l *Loop) stopFollowing() {
 // LinkIsUp is called when the follower has agreed with the leader on the position from which
 // replication continues.
 func (l *Loop) LinkIsUp() {
-	l.Self.LinkUp, l.Self.LinkDead, l.Self.Sealed = true, 0, l.host.SealedEpoch()
+	l.Self.LinkUp = true
+	l.Self.LinkDead = 0
+	l.Self.Sealed = l.host.SealedEpoch()
 }
 
 // LinkIsLost is called when the connection to the leader breaks. It rereads the log state, which is
@@ -396,7 +415,8 @@ func (l *Loop) LinkIsLost() {
 
 // LinkIsDead is called when the leader is unreachable or its epoch has ended.
 func (l *Loop) LinkIsDead() {
-	l.Self.LinkUp, l.Self.LinkDead = false, l.Self.Following
+	l.Self.LinkUp = false
+	l.Self.LinkDead = l.Self.Following
 	l.reloadLogState()
 }
 
@@ -440,7 +460,8 @@ func (l *Loop) Resign(why string) {
 
 // SuspendCandidacy makes this node ineligible as leader for five election timeouts.
 func (l *Loop) SuspendCandidacy(why string) {
-	l.Self.Ineligible, l.ineligibleUntil = why, l.host.Now().Add(ineligibleTimeouts*l.timeout)
+	l.Self.Ineligible = why
+	l.ineligibleUntil = l.host.Now().Add(ineligibleTimeouts * l.timeout)
 }
 
 // updateEligibility lifts an expired suspension unless the node is still unhealthy.
@@ -450,6 +471,7 @@ func (l *Loop) updateEligibility(now time.Time) {
 	case l.UnhealthyReason != "" && l.Self.Leading == 0:
 		l.SuspendCandidacy(l.UnhealthyReason)
 	default:
-		l.Self.Ineligible, l.ineligibleUntil = "", time.Time{}
+		l.Self.Ineligible = ""
+		l.ineligibleUntil = time.Time{}
 	}
 }

@@ -39,7 +39,7 @@ type baseline struct {
 
 func (b *baseline) update(s Self, sealed record.Epoch) {
 	if !b.set || b.end != s.logEnd() {
-		*b = baseline{true, s.logEnd(), sealed}
+		*b = baseline{set: true, end: s.logEnd(), sealed: sealed}
 	}
 }
 
@@ -51,17 +51,21 @@ func (b *baseline) update(s Self, sealed record.Epoch) {
 // recorded in Self.Loss, or a forced recovery. A forced recovery invalidates the evidence of
 // earlier epochs.
 func rollbackEvidence(v View, s Self, sealed, base record.Epoch) string {
-	if f := v.Progress[s.Node]; f.Incarnation == s.Incarnation && f.End.Epoch >= v.Cluster.Forced.Epoch {
-		if base <= f.End.Epoch && s.logEnd().Max(s.Loss.Possible).Before(f.End) {
-			return fmt.Sprintf("%s had flushed its log up to %v, but the log now ends at %v", s.Node, f.End, s.logEnd())
-		}
+	c := v.Cluster
+	flushed := v.Progress[s.Node]
+	applies := flushed.Incarnation == s.Incarnation && flushed.End.Epoch >= c.Forced.Epoch
+	mayHaveShrunk := base > flushed.End.Epoch
+	formerEnd := s.logEnd().Max(s.Loss.Possible)
+	if applies && !mayHaveShrunk && formerEnd.Before(flushed.End) {
+		return fmt.Sprintf("%s had flushed its log up to %v, but the log now ends at %v", s.Node, flushed.End, s.logEnd())
 	}
+
 	seen := sealed
-	if c := v.Cluster; c.Leader == s.Node && s.isVoter(c) {
+	if c.Leader == s.Node && s.isVoter(c) {
 		seen = max(seen, c.Epoch)
 	}
 	for _, m := range v.Members {
-		if m.Node == s.Node && m.Incarnation == s.Incarnation {
+		if s.owns(m) {
 			seen = max(seen, m.Sealed)
 		}
 	}

@@ -23,7 +23,8 @@ func waitForOperator(format string, args ...any) Step {
 
 // offerRecovery adds the command for a forced recovery to a Wait step.
 func offerRecovery(st Step) Step {
-	st.Reason, st.Forcible = st.Reason+": "+forceCommand, true
+	st.Reason += ": " + forceCommand
+	st.Forcible = true
 	return st
 }
 
@@ -67,7 +68,7 @@ func (e *Elector) heldFor(name, key string, d time.Duration) bool {
 // isMyTurn staggers ZooKeeper writes. It returns true immediately for the first node in the list,
 // and one election timeout later for each further node.
 func (e *Elector) isMyTurn(name, key string, order []Member, s Self) bool {
-	i := slices.IndexFunc(order, func(m Member) bool { return m.Node == s.Node && m.Incarnation == s.Incarnation })
+	i := slices.IndexFunc(order, s.owns)
 	if i < 0 {
 		return false
 	}
@@ -110,7 +111,9 @@ func highestSealed(v View, s Self) record.Epoch {
 func sealedFor(voters []Member, c Cluster) []Member {
 	var out []Member
 	for _, m := range voters {
-		if m.Sealed == c.Epoch && m.Ballot == c.Ballot && (m.Position >= 0 || m.isWitness()) {
+		sameElection := m.Sealed == c.Epoch && m.Ballot == c.Ballot
+		isCandidate := m.Position >= 0
+		if sameElection && (isCandidate || m.isWitness()) {
 			out = append(out, m)
 		}
 	}
@@ -140,7 +143,7 @@ func quorumOf(c Configuration, voters []Member) bool {
 func suspectingVoters(voters []Member, s Self, epoch record.Epoch) []Member {
 	var out []Member
 	for _, m := range voters {
-		if m.Suspect == epoch || m.Node == s.Node && m.Incarnation == s.Incarnation {
+		if m.Suspect == epoch || s.owns(m) {
 			out = append(out, m)
 		}
 	}
@@ -150,8 +153,11 @@ func suspectingVoters(voters []Member, s Self, epoch record.Epoch) []Member {
 // awaitsTransferTarget reports whether the target of a leadership transfer is running but has not
 // sealed yet. An election without the target might choose the old leader again.
 func awaitsTransferTarget(voters, sealed []Member, prefer string) bool {
-	is := func(m Member) bool { return m.Node == prefer }
-	return prefer != "" && slices.ContainsFunc(voters, is) && !slices.ContainsFunc(sealed, is)
+	if prefer == "" {
+		return false
+	}
+	isTarget := func(m Member) bool { return m.Node == prefer }
+	return slices.ContainsFunc(voters, isTarget) && !slices.ContainsFunc(sealed, isTarget)
 }
 
 // findNewerLog returns a voter that has not sealed yet and has a newer log epoch than all sealed
@@ -173,7 +179,8 @@ func findNewerLog(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 // bestCandidate picks the leader among the sealed voters, and returns the rule that decided. It
 // compares the logs first, then the transfer target, the weight and the join order.
 func bestCandidate(sealed []Member, prefer string) (Member, Rule) {
-	win, rule := sealed[0], RuleOnlyCandidate
+	win := sealed[0]
+	rule := RuleOnlyCandidate
 	for _, m := range sealed[1:] {
 		if better, _ := compareCandidates(m, win, prefer); better {
 			win = m

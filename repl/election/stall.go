@@ -80,6 +80,7 @@ func (l *Loop) checkProgress(now time.Time) {
 	if s.Leading == 0 || s.Donor {
 		return
 	}
+
 	if l.stalls == nil {
 		l.stalls = &stallDetectors{
 			running: stall.NewDetector(l.stallInterval()),
@@ -91,13 +92,16 @@ func (l *Loop) checkProgress(now time.Time) {
 	if !s.Ready { // a quorum of the listed voters has just elected this node
 		listedLimit = limit
 	}
+
 	running, listed := l.successors()
-	withRunning := l.stalls.running.Observe(now, s.Followers.Progress, l.View.Cluster.hasQuorum(running))
-	withListed := l.stalls.listed.Observe(now, s.Followers.Progress, l.View.Cluster.hasQuorum(listed))
+	runningCanElect := l.View.Cluster.hasQuorum(running)
+	listedCanElect := l.View.Cluster.hasQuorum(listed)
+	withRunning := l.stalls.running.Observe(now, s.Followers.Progress, runningCanElect)
+	withListed := l.stalls.listed.Observe(now, s.Followers.Progress, listedCanElect)
 	switch {
-	case withRunning >= limit && l.View.Cluster.hasQuorum(running):
+	case withRunning >= limit && runningCanElect:
 		s.Stalled = describeStall(*s, limit)
-	case withListed >= listedLimit && l.View.Cluster.hasQuorum(listed):
+	case withListed >= listedLimit && listedCanElect:
 		s.Stalled = describeStall(*s, listedLimit)
 	}
 }

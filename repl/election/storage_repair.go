@@ -27,13 +27,16 @@ func (l *Loop) LinkIsInSync() { l.inSync = true }
 // It runs before every decision, so that a node never seals or follows with a disk that needs
 // repair.
 func (l *Loop) repairStorage() bool {
-	s, c := &l.Self, l.View.Cluster
+	s := &l.Self
+	c := l.View.Cluster
 	l.baseline.update(*s, l.host.SealedEpoch())
 	if l.tryBecomeDonor() || l.endDonation() {
 		l.changed = true
 		return true
 	}
-	if l.View.Connected && (s.ClusterID == "" || !l.View.Exists || s.ClusterID == c.ID) {
+
+	otherCluster := l.View.Exists && s.ClusterID != "" && s.ClusterID != c.ID
+	if l.View.Connected && !otherCluster {
 		sealed := l.host.SealedEpoch()
 		if why := rollbackEvidence(l.View, *s, sealed, l.baseline.sealed); why != "" {
 			l.changed = l.quarantineLog("the data directory was rolled back: "+why, true)
@@ -44,7 +47,10 @@ func (l *Loop) repairStorage() bool {
 			return true
 		}
 	}
-	if s.Loss != (record.Loss{}) && s.Damaged == "" && (l.inSync || s.Ready) && !l.host.Now().Before(l.clearAt) {
+
+	hasLoss := s.Loss != record.Loss{}
+	repaired := s.Damaged == "" && (l.inSync || s.Ready)
+	if hasLoss && repaired && !l.host.Now().Before(l.clearAt) {
 		l.clearLoss(func() {})
 		return true
 	}
@@ -57,12 +63,17 @@ func (l *Loop) applyForced(f Forced) {
 	const why = "forced recovery"
 	l.LeaveRoles(why)
 	s := &l.Self
+
 	chosen := f.Incarnation == s.Incarnation
 	// A log that ends in an earlier epoch may hold records that a forced recovery discarded.
-	prefix := s.LastEpoch == f.End.Epoch && s.End <= f.End.Position
-	replace := s.Damaged != "" || !chosen && !prefix || chosen && f.Salvage
-	if replace && s.End > 0 && !l.quarantineLog(why, false) {
-		return
+	isPrefix := s.LastEpoch == f.End.Epoch && s.End <= f.End.Position
+	mayDiverge := !chosen && !isPrefix
+	needsSalvage := chosen && f.Salvage
+	replace := s.Damaged != "" || mayDiverge || needsSalvage
+	if replace && s.End > 0 {
+		if !l.quarantineLog(why, false) {
+			return
+		}
 	}
 	if chosen && replace {
 		if !l.host.Salvage() {
@@ -70,10 +81,12 @@ func (l *Loop) applyForced(f Forced) {
 		}
 		l.reloadLogState()
 	}
+
 	if chosen && s.logEnd().Before(f.End) {
 		// The operator agreed to lose only records after f.End. The log has shrunk since then, so
 		// keep the recorded loss, which prevents the election of this node.
-		l.forced, l.changed = f.Epoch, true
+		l.forced = f.Epoch
+		l.changed = true
 		return
 	}
 	l.clearLoss(func() { l.forced = f.Epoch })
@@ -96,11 +109,13 @@ func (l *Loop) quarantineLog(why string, newDisk bool) bool {
 func (l *Loop) clearLoss(done func()) {
 	l.waitingForDisk = true
 	l.host.ClearLoss(func(ok bool) {
-		l.waitingForDisk, l.changed = false, true
+		l.waitingForDisk = false
+		l.changed = true
 		if ok {
 			done()
 		} else {
-			l.changed, l.clearAt = false, l.host.Now().Add(l.timeout)
+			l.changed = false
+			l.clearAt = l.host.Now().Add(l.timeout)
 		}
 		l.reloadLogState()
 	})

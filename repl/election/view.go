@@ -133,15 +133,17 @@ type View struct {
 
 // findMember returns the node's newest member znode. A node briefly has two after it loses its
 // session.
-func (v View) findMember(node string) (Member, bool) {
-	var found Member
-	ok := false
+func (v View) findMember(node string) (newest Member, found bool) {
 	for _, m := range v.Members {
-		if m.Node == node && (!ok || m.Sequence > found.Sequence) {
-			found, ok = m, true
+		if m.Node != node {
+			continue
+		}
+		if !found || m.Sequence > newest.Sequence {
+			newest = m
+			found = true
 		}
 	}
-	return found, ok
+	return newest, found
 }
 
 // voters returns the running nodes whose incarnation is registered, in join order.
@@ -182,14 +184,17 @@ func (v View) nodes() []Member {
 // passes the view's Version and Reads from before the write. ApplyWrite does nothing if either has
 // changed, because the view is then newer than the write.
 func (v *View) ApplyWrite(st Step, version int32, reads uint64) {
+	if v.Reads != reads {
+		return
+	}
 	switch {
-	case v.Reads != reads:
 	case st.Kind == CreateCluster && !v.Exists:
 		v.Version = 0
 		v.Exists = true
 		v.Cluster = st.Cluster
 	case st.Kind != CreateCluster && v.Exists && v.Version == version:
-		v.Version, v.Cluster = version+1, st.Cluster
+		v.Version = version + 1
+		v.Cluster = st.Cluster
 	}
 }
 
@@ -284,7 +289,15 @@ func (s Self) Candidacy() (position int64, ballot string) {
 
 // isLeaderOf reports whether this node leads and the cluster znode names it as the leader.
 func (s Self) isLeaderOf(c Cluster) bool {
-	return s.Leading != 0 && c.Epoch == s.Leading && c.Phase == PhaseElected && c.Leader == s.Node
+	if s.Leading == 0 || c.Epoch != s.Leading {
+		return false
+	}
+	return c.Phase == PhaseElected && c.Leader == s.Node
+}
+
+// owns reports whether a member znode has this node's ID and incarnation.
+func (s Self) owns(m Member) bool {
+	return m.Node == s.Node && m.Incarnation == s.Incarnation
 }
 
 // Step is the next action of a node. The zero Step means waiting.
@@ -323,8 +336,23 @@ const (
 )
 
 func (k Kind) String() string {
-	return [...]string{"wait", "refuse", "form", "register", "start-election", "seal", "seal-late", "elect", "promote",
-		"follow", "unfollow", "step-down", "enlist", "change"}[k]
+	names := [...]string{
+		Wait:             "wait",
+		Refuse:           "refuse",
+		CreateCluster:    "form",
+		Register:         "register",
+		StartElection:    "start-election",
+		Seal:             "seal",
+		SealLate:         "seal-late",
+		Elect:            "elect",
+		BecomeLeader:     "promote",
+		Follow:           "follow",
+		Unfollow:         "unfollow",
+		StepDown:         "step-down",
+		PromoteLearner:   "enlist",
+		ChangeMembership: "change",
+	}
+	return names[k]
 }
 
 // AtMostOnce reports whether the step's write must not be retried on another ZooKeeper connection.

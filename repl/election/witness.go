@@ -11,7 +11,9 @@ func (s Self) logEnd() record.LogEnd { return record.LogEnd{Epoch: s.LastEpoch, 
 // isWitness reports whether the node's log is known to lack data. Such a node is a witness: it
 // votes with the former end of its log and cannot be elected.
 func (s Self) isWitness() bool {
-	return s.Damaged != "" && !s.Donor || s.logEnd().Before(s.Loss.Known)
+	corrupt := s.Damaged != "" && !s.Donor
+	shortened := s.logEnd().Before(s.Loss.Known)
+	return corrupt || shortened
 }
 
 // PublishedLoss returns the data loss that this node reports in its member znode.
@@ -51,10 +53,12 @@ func candidates(sealed []Member) []Member {
 // only if the candidate provably has every committed record. See "Storage faults" in the package
 // comment.
 func (v View) pickWinner(sealed []Member) (win Member, rule Rule, ok bool) {
-	c, able := v.Cluster, candidates(sealed)
+	c := v.Cluster
+	able := candidates(sealed)
 	if len(able) == 0 || !c.hasQuorum(sealed) {
 		return win, "", false
 	}
+
 	win, rule = bestCandidate(able, c.Prefer)
 	covered := slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool {
 		return win.logEnd().Before(m.Loss.Possible)
@@ -62,10 +66,12 @@ func (v View) pickWinner(sealed []Member) (win Member, rule Rule, ok bool) {
 	if c.hasQuorum(covered) {
 		return win, rule, true
 	}
+
 	// A learner may have been a voter before a ZooKeeper rollback, so its log also counts here.
 	all := slices.Concat(sealed, sealedFor(v.learners(), c))
 	knownLoss := slices.ContainsFunc(all, func(m Member) bool { return win.logEnd().Before(m.knownEnd()) })
-	return win, rule, !knownLoss && len(c.absentNodes(all)) == 0
+	allSealed := len(c.absentNodes(all)) == 0
+	return win, rule, allSealed && !knownLoss
 }
 
 // absentNodes returns the sorted IDs of the voters and learners that are missing from the list.

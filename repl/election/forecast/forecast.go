@@ -90,21 +90,34 @@ const maxSearchedNodes = 9
 // possible if the cluster is busy. The same holds if more than a quorum is running, because the
 // first quorum to seal decides the election. With more than nine nodes, it returns only the first outcome.
 func Candidates(s Situation) []Outcome {
-	out := []Outcome{Simulate(s)}
-	if out[0].Rule == "" || out[0].Leader == "" || len(s.Nodes) > maxSearchedNodes {
+	first := Simulate(s)
+	out := []Outcome{first}
+	if first.Rule == "" || first.Leader == "" || len(s.Nodes) > maxSearchedNodes {
 		return out
 	}
-	for late := s; ; {
-		last := out[len(out)-1].Leader
-		late = late.updateNodes(func(n *Node) bool { return n.ID == last }, func(n *Node) { n.slowSeal = true })
-		if !addIfNewLeader(&out, Simulate(late)) {
+
+	// Delay the seal of each winner in turn, until no new leader appears.
+	delayed := s
+	for {
+		winner := out[len(out)-1].Leader
+		isWinner := func(n *Node) bool { return n.ID == winner }
+		delayed = delayed.updateNodes(isWinner, func(n *Node) { n.slowSeal = true })
+		if !addIfNewLeader(&out, Simulate(delayed)) {
 			break
 		}
 	}
-	for _, n := range s.Nodes {
-		if s.Busy && !n.Down && n.Following != 0 {
-			addIfNewLeader(&out, Simulate(s.updateNodes(func(m *Node) bool { return m.ID == n.ID }, func(m *Node) { m.End++ })))
+	if !s.Busy {
+		return out
+	}
+
+	// In a busy cluster, any follower may have the longest log.
+	for _, follower := range s.Nodes {
+		if follower.Down || follower.Following == 0 {
+			continue
 		}
+		isFollower := func(n *Node) bool { return n.ID == follower.ID }
+		ahead := s.updateNodes(isFollower, func(n *Node) { n.End++ })
+		addIfNewLeader(&out, Simulate(ahead))
 	}
 	return out
 }
@@ -134,19 +147,22 @@ const (
 
 // RecoveryPlans returns the smallest sets of remedies after which a leader is elected. It returns
 // nil if no remedy is needed, if more than three are needed, or if there are more than nine nodes.
-func RecoveryPlans(s Situation) (ways [][]Remedy) {
+func RecoveryPlans(s Situation) (plans [][]Remedy) {
 	if len(s.Nodes) > maxSearchedNodes || Simulate(s).Leader != "" {
 		return nil
 	}
 	all := possibleRemedies(s)
-	for size := 1; size <= min(maxRemedies, len(all)) && len(ways) == 0; size++ {
+	for size := 1; size <= min(maxRemedies, len(all)); size++ {
 		for _, set := range subsets(all, size) {
-			if len(ways) < maxPlans && Simulate(s.withRemedies(set)).Leader != "" {
-				ways = append(ways, set)
+			if len(plans) < maxPlans && Simulate(s.withRemedies(set)).Leader != "" {
+				plans = append(plans, set)
 			}
 		}
+		if len(plans) > 0 {
+			return plans
+		}
 	}
-	return ways
+	return nil
 }
 
 func possibleRemedies(s Situation) (out []Remedy) {
@@ -154,14 +170,16 @@ func possibleRemedies(s Situation) (out []Remedy) {
 		out = append(out, Remedy{})
 	}
 	for _, n := range s.Nodes {
-		cut := n.ZooKeeperUnreachable && s.ZooKeeper
-		for w, is := range s.Cut {
-			cut = cut || is && (w.From == n.ID || w.To == n.ID)
+		partitioned := n.ZooKeeperUnreachable && s.ZooKeeper
+		for link, isCut := range s.Cut {
+			if isCut && (link.From == n.ID || link.To == n.ID) {
+				partitioned = true
+			}
 		}
 		if n.Down {
 			out = append(out, Remedy{Node: n.ID})
 		}
-		if cut {
+		if partitioned {
 			out = append(out, Remedy{Node: n.ID, Heal: true})
 		}
 	}

@@ -64,24 +64,12 @@ type link struct {
 // changing.
 func Simulate(s Situation) Outcome {
 	w := newWorld(s)
-	for w.now.Before(w.begun.Add(maxSimulatedTime)) && w.now.Before(w.changed.Add(quietTime)) && !w.isDecided() {
+	for !w.isTimeUp() && !w.isDecided() {
 		w.expireSessions()
 		for _, n := range w.nodes {
 			n.advanceRoles()
 		}
-		wake := time.Second
-		for _, n := range w.nodes {
-			if n.Down {
-				continue
-			}
-			if n.pollSeal() {
-				wake = min(wake, n.sealAt.Sub(w.now))
-				continue
-			}
-			n.loop.SetView(w.viewFor(n))
-			d, _ := n.loop.Advance()
-			wake = min(wake, d)
-		}
+		wake := w.advanceLoops()
 		if w.changed.Equal(w.now) {
 			wake = time.Millisecond
 		}
@@ -90,9 +78,34 @@ func Simulate(s Situation) Outcome {
 	return w.outcome()
 }
 
+// isTimeUp reports whether the simulation has reached its time limit or has stopped changing.
+func (w *world) isTimeUp() bool {
+	return w.now.Sub(w.begun) >= maxSimulatedTime || w.now.Sub(w.changed) >= quietTime
+}
+
+// advanceLoops runs the election loop of each running node. It returns the time until the next timer
+// expires, and at most one second.
+func (w *world) advanceLoops() time.Duration {
+	wake := time.Second
+	for _, n := range w.nodes {
+		if n.Down {
+			continue
+		}
+		if n.pollSeal() {
+			wake = min(wake, n.sealAt.Sub(w.now))
+			continue
+		}
+		n.loop.SetView(w.viewFor(n))
+		delay, _ := n.loop.Advance()
+		wake = min(wake, delay)
+	}
+	return wake
+}
+
 func newWorld(s Situation) *world {
 	w := &world{Situation: s, begun: time.Unix(1_000_000, 0), members: map[string]election.Member{}}
-	w.now, w.changed = w.begun, w.begun
+	w.now = w.begun
+	w.changed = w.begun
 	for _, n := range s.Nodes {
 		w.nodes = append(w.nodes, &node{Node: n, w: w})
 		w.next = max(w.next, n.Sequence+1)
@@ -125,10 +138,12 @@ func (n *node) startLoop() {
 		n.leads = &leadership{epoch: n.Leading, start: n.End, voters: maps.Clone(voters), commit: n.End}
 	}
 	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.w.newBallot}, n, self)
-	if l := n.w.findNode(func(m *node) bool { return m.Leading == n.Following }); l != nil && n.Following != 0 {
-		n.link = &link{to: l.ID, epoch: n.Following, up: true}
+
+	leader := n.w.findNode(func(m *node) bool { return m.Leading == n.Following })
+	if n.Following != 0 && leader != nil {
+		n.link = &link{to: leader.ID, epoch: n.Following, up: true}
 		n.loop.Self.Following = n.Following
-		n.loop.Self.FollowingAt = l.ID
+		n.loop.Self.FollowingAt = leader.ID
 		n.loop.Self.LinkUp = true
 	}
 	if n.Damaged {
@@ -207,30 +222,42 @@ func (w *world) view() election.View {
 
 // canReach reports whether both nodes are up and connected to each other.
 func (w *world) canReach(from, to *node) bool {
-	return to != nil && !from.Down && !to.Down && !w.Partitioned(from.ID, to.ID)
+	if to == nil || from.Down || to.Down {
+		return false
+	}
+	return !w.Partitioned(from.ID, to.ID)
 }
 
 func (n *node) advanceRoles() {
-	if l := n.link; l != nil && !n.Down && n.sealed == nil {
-		leader := n.w.byID(l.to)
-		works := n.w.canReach(n, leader)
-		switch {
-		case works && leader.leads != nil && leader.leads.epoch == l.epoch && n.Sealed > l.epoch: // the follower's seal fences the leader
-			leader.loop.StepDown("a follower has sealed a later epoch")
-			n.w.markChanged()
-		case works && leader.leads != nil && leader.leads.epoch == l.epoch:
-			n.copyLogFrom(leader)
-		case l.bad.IsZero():
-			l.bad = n.w.now
-			n.w.markChanged()
-		case !l.dead && !n.w.now.Before(l.bad.Add(electionTimeout)):
-			l.dead = true
-			n.loop.LinkIsDead()
-			n.w.markChanged()
-		}
+	if n.Down {
+		return
 	}
-	if n.leads != nil && !n.Down {
+	if n.link != nil && n.sealed == nil {
+		n.advanceFollower()
+	}
+	if n.leads != nil {
 		n.advanceLeader()
+	}
+}
+
+// advanceFollower copies the leader's log, or detects that the link has failed.
+func (n *node) advanceFollower() {
+	l := n.link
+	leader := n.w.byID(l.to)
+	works := n.w.canReach(n, leader) && leader.leadsEpoch(l.epoch)
+	switch {
+	case works && n.Sealed > l.epoch: // the follower's seal fences the leader
+		leader.loop.StepDown("a follower has sealed a later epoch")
+		n.w.markChanged()
+	case works:
+		n.copyLogFrom(leader)
+	case l.bad.IsZero():
+		l.bad = n.w.now
+		n.w.markChanged()
+	case !l.dead && !n.w.now.Before(l.bad.Add(electionTimeout)):
+		l.dead = true
+		n.loop.LinkIsDead()
+		n.w.markChanged()
 	}
 }
 
@@ -238,10 +265,12 @@ func (n *node) advanceRoles() {
 func (n *node) copyLogFrom(leader *node) {
 	l := n.link
 	if n.LastEpoch != leader.LastEpoch || n.End != leader.End {
-		n.LastEpoch, n.End = leader.LastEpoch, leader.End
+		n.LastEpoch = leader.LastEpoch
+		n.End = leader.End
 		n.w.markChanged()
 	}
-	l.bad, l.dead = time.Time{}, false
+	l.bad = time.Time{}
+	l.dead = false
 	if !l.up {
 		l.up = true
 		n.Sealed = max(n.Sealed, l.epoch)
@@ -258,23 +287,44 @@ func (n *node) advanceLeader() {
 		return
 	}
 	for _, f := range n.followers() {
-		if n.leads.voters[f.ID] != f.Incarnation && f.Incarnation != "" && n.w.Cluster.Members[f.ID] != f.Incarnation {
+		isVoter := n.leads.voters[f.ID] == f.Incarnation
+		registered := n.w.Cluster.Members[f.ID] == f.Incarnation
+		if f.Incarnation != "" && !isVoter && !registered {
 			n.loop.PromoteLearner(f.ID, f.Incarnation)
 		}
-		if n.Halted && !f.Halted && n.leads != nil && n.leads.voters[f.ID] == f.Incarnation && n.loop.View.Cluster.Epoch == n.leads.epoch && n.w.Cluster.Phase == election.PhaseElected {
+		if n.Halted && n.canTransferTo(f) {
 			n.w.writeCluster(election.NextElection(n.w.Cluster, n.leads.epoch, f.ID, n.w.newBallot()))
 			return
 		}
 	}
 }
 
+// canTransferTo reports whether this node leads the current epoch and f is a healthy voter.
+func (n *node) canTransferTo(f *node) bool {
+	if n.leads == nil || f.Halted {
+		return false
+	}
+	isVoter := n.leads.voters[f.ID] == f.Incarnation
+	epochIsCurrent := n.loop.View.Cluster.Epoch == n.leads.epoch && n.w.Cluster.Phase == election.PhaseElected
+	return isVoter && epochIsCurrent
+}
+
+// followers returns the nodes that have a working link to this leader.
 func (n *node) followers() (out []*node) {
 	for _, f := range n.w.nodes {
-		if l := f.link; l != nil && l.up && l.bad.IsZero() && l.to == n.ID && n.leads != nil && l.epoch == n.leads.epoch && n.w.canReach(f, n) {
+		l := f.link
+		if l == nil || !l.up || !l.bad.IsZero() {
+			continue
+		}
+		if l.to == n.ID && n.leadsEpoch(l.epoch) && n.w.canReach(f, n) {
 			out = append(out, f)
 		}
 	}
 	return out
+}
+
+func (n *node) leadsEpoch(epoch record.Epoch) bool {
+	return n.leads != nil && n.leads.epoch == epoch
 }
 
 func (n *node) votingFollowers() []*node {
@@ -296,12 +346,16 @@ func (n *node) advanceCommit() {
 
 // canCommit reports whether this node leads and could commit a new message now.
 func (n *node) canCommit() bool {
-	if n.Down || n.Halted || n.leads == nil || n.leads.commit < n.leads.start {
+	if n.Down || n.Halted {
+		return false
+	}
+	if n.leads == nil || n.leads.commit < n.leads.start {
 		return false
 	}
 	end := n.End + 1
+	self := quorum.Self{Written: end, Flush: end}
 	acks := slices.Repeat([]quorum.Ack{{Received: end, Flushed: end}}, len(n.votingFollowers()))
-	return quorum.Commit(n.w.Policy, n.Replicas, quorum.Self{Written: end, Flush: end}, acks, n.leads.start, 0) == end
+	return quorum.Commit(n.w.Policy, n.Replicas, self, acks, n.leads.start, 0) == end
 }
 
 // isDecided reports whether an election was held and its winner can commit.
@@ -310,7 +364,7 @@ func (w *world) isDecided() bool {
 		return false
 	}
 	n := w.byID(w.Cluster.Leader)
-	return n != nil && n.leads != nil && n.leads.epoch == w.Cluster.Epoch && n.canCommit()
+	return n != nil && n.leadsEpoch(w.Cluster.Epoch) && n.canCommit()
 }
 
 func (w *world) outcome() Outcome {
@@ -323,14 +377,16 @@ func (w *world) outcome() Outcome {
 			o.OperatorAction = n.lastDecision.Reason
 		}
 		if n.canCommit() && n.leads.epoch > o.Epoch {
-			o.Leader, o.Epoch = n.ID, n.leads.epoch
+			o.Leader = n.ID
+			o.Epoch = n.leads.epoch
 		}
 	}
 	return o
 }
 
 func (w *world) writeCluster(c election.Cluster) {
-	w.Cluster, w.Exists = c, true
+	w.Cluster = c
+	w.Exists = true
 	w.version++
 	w.markChanged()
 }
@@ -348,7 +404,8 @@ func (n *node) Seal(e record.Epoch, then func(ok bool)) {
 		then(ok)
 	}
 	if n.slowSeal {
-		n.sealed, n.sealAt = seal, n.w.now.Add(slowSealDelay)
+		n.sealed = seal
+		n.sealAt = n.w.now.Add(slowSealDelay)
 		return
 	}
 	seal()
@@ -376,7 +433,9 @@ func (n *node) Log() (record.Epoch, record.Position) { return n.LastEpoch, n.End
 
 func (n *node) LoggedMembership() (election.Membership, bool) {
 	c := n.w.Cluster
-	return quorum.MembershipOf(c.Membership().Record(c.ID, c.Leader)), n.LastEpoch > 0 && len(c.Members) > 0
+	epochStart := c.Membership().Record(c.ID, c.Leader)
+	logged := n.LastEpoch > 0 && len(c.Members) > 0
+	return quorum.MembershipOf(epochStart), logged
 }
 
 func (n *node) Identity() (string, record.Loss) { return n.Incarnation, n.Loss }
@@ -389,7 +448,8 @@ func (n *node) ClearLoss(then func(bool)) {
 }
 
 func (n *node) Quarantine(_ string, newDisk bool) bool {
-	n.LastEpoch, n.End = 0, 0
+	n.LastEpoch = 0
+	n.End = 0
 	if newDisk {
 		n.Incarnation += "+"
 	}
@@ -403,7 +463,8 @@ func (n *node) Lead(e record.Epoch, r election.Membership) error {
 		return errors.New("the log already contains that epoch")
 	}
 	commit := n.End
-	n.LastEpoch, n.End = e, n.End+1
+	n.LastEpoch = e
+	n.End = n.End + 1
 	n.leads = &leadership{epoch: e, start: n.End, voters: r.AllNodes(), commit: commit}
 	n.w.markChanged()
 	return nil
@@ -490,15 +551,20 @@ func (n *node) Publish(d election.Decision) {
 }
 
 func (n *node) Write(s election.Step, then func(error)) {
-	exists := s.Kind != election.CreateCluster
-	if !n.reachesZooKeeper() || n.w.Exists != exists || exists && n.w.version != n.loop.View.Version {
+	creates := s.Kind == election.CreateCluster
+	conflict := n.w.Exists
+	if !creates {
+		conflict = !n.w.Exists || n.w.version != n.loop.View.Version
+	}
+	if !n.reachesZooKeeper() || conflict {
 		then(election.ErrVersionConflict)
 		return
 	}
+
 	if s.Kind == election.Elect {
 		n.w.rule = s.Rule
 	}
-	if !exists {
+	if creates {
 		n.w.version = -1 // the next write increments the version to 0
 	}
 	n.w.writeCluster(s.Cluster)
