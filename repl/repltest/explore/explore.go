@@ -59,52 +59,68 @@ type explorer struct {
 // Run explores all states within the bounds of cfg. It uses about 18 bytes for each visited state
 // and 300 bytes for each state in the frontier.
 func Run(cfg Config) (Result, error) {
-	if cfg.Epochs > epochs || int(cfg.Epochs+cfg.Records+2*cfg.Changes) > logMax {
-		return Result{}, fmt.Errorf("explore: %d epochs and %d records exceed the limits (%d epochs, %d log entries); a membership change takes two entries", cfg.Epochs, cfg.Records, epochs, logMax)
+	entries := int(cfg.Epochs + cfg.Records + 2*cfg.Changes)
+	if cfg.Epochs > epochs || entries > logMax {
+		return Result{}, fmt.Errorf(
+			"explore: %d epochs and %d records exceed the limits (%d epochs, %d log entries); a membership change takes two entries",
+			cfg.Epochs, cfg.Records, epochs, logMax)
 	}
+
 	x := &explorer{cfg: cfg, rules: newRules(cfg.Bug)}
-	level, numbers := []state{{}}, []uint32{0}
-	if cfg.Changes > 0 {
-		level = make([]state, nodes)
-		numbers = make([]uint32, nodes)
-		for i := range level {
-			level[i].membership.now = 2<<i - 1
-		}
-	}
+	level := initialStates(cfg)
+	numbers := make([]uint32, len(level))
 	for i := range level {
 		x.seen.add(level[i].canonicalHash())
 	}
 	x.from = append(x.from, 0)
 	x.by = append(x.by, step{})
+
 	var res Result
-	for len(level) > 0 && res.Violation == "" {
-		var after []state
-		var afterNumbers []uint32
+	for len(level) > 0 {
+		var nextLevel []state
+		var nextNumbers []uint32
 		for i := range level {
-			x.forEachSuccessor(&level[i], func(a step, t *state, bad string) {
+			x.forEachSuccessor(&level[i], func(a step, t *state, violation string) {
 				if res.Violation != "" || !x.seen.add(t.canonicalHash()) {
 					return
 				}
 				x.from = append(x.from, numbers[i])
 				x.by = append(x.by, a)
 				number := uint32(len(x.from) - 1)
-				after = append(after, *t)
-				afterNumbers = append(afterNumbers, number)
-				if bad != "" {
-					res.Violation, res.Trace = bad, x.traceTo(number)
+				nextLevel = append(nextLevel, *t)
+				nextNumbers = append(nextNumbers, number)
+				if violation != "" {
+					res.Violation = violation
+					res.Trace = x.traceTo(number)
 				}
 			})
-			if res.Violation != "" || cfg.States > 0 && len(x.from) >= cfg.States {
+			limitReached := cfg.States > 0 && len(x.from) >= cfg.States
+			if res.Violation != "" || limitReached {
 				res.States = len(x.from)
 				return res, nil
 			}
 		}
-		level, numbers = after, afterNumbers
+		level = nextLevel
+		numbers = nextNumbers
 		res.Depth++
 	}
 	res.States = len(x.from)
 	res.Complete = true
 	return res, nil
+}
+
+// initialStates returns the states from which the search starts. With membership changes, there is one
+// state for each initial cluster size.
+func initialStates(cfg Config) []state {
+	if cfg.Changes <= 0 {
+		return []state{{}}
+	}
+	states := make([]state, nodes)
+	for i := range states {
+		size := i + 1
+		states[i].membership.now = 1<<size - 1
+	}
+	return states
 }
 
 func (x *explorer) traceTo(number uint32) []string {

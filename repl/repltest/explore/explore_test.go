@@ -30,8 +30,9 @@ func TestExplore(t *testing.T) {
 		began := time.Now()
 		r, err := explore.Run(cfg)
 		require.NoError(t, err)
-		t.Logf("%d epochs, %d records, %d crashes, %d wipes, ZooKeeper back %d times: %d states, %d steps deep, complete: %v, %s", cfg.Epochs,
-			cfg.Records, cfg.Crashes, cfg.Wipes, cfg.Rollbacks, r.States, r.Depth, r.Complete, time.Since(began).Round(time.Millisecond))
+		t.Logf("%d epochs, %d records, %d crashes, %d wipes, ZooKeeper back %d times: %d states, %d steps deep, complete: %v, %s",
+			cfg.Epochs, cfg.Records, cfg.Crashes, cfg.Wipes, cfg.Rollbacks,
+			r.States, r.Depth, r.Complete, time.Since(began).Round(time.Millisecond))
 		require.Empty(t, r.Violation, strings.Join(r.Trace, "\n"))
 	}
 }

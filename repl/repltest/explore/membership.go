@@ -40,7 +40,13 @@ type membership struct {
 }
 
 func membershipOf(c election.Cluster) membership {
-	return membership{setOf(c.Members), setOf(c.Outgoing.Members), int8(c.MembershipVersion>>20<<4 | c.MembershipVersion&15)}
+	epoch := c.MembershipVersion >> 20
+	changes := c.MembershipVersion & 15
+	return membership{
+		now:     setOf(c.Members),
+		old:     setOf(c.Outgoing.Members),
+		version: int8(epoch<<4 | changes),
+	}
 }
 
 func (r membership) toElection() election.Membership {
@@ -74,7 +80,8 @@ func (n *node) loggedMembership() (membership, int8) {
 
 // applyMembership sets a leader's commit rule and appends the membership to its log.
 func (n *node) applyMembership(r membership) {
-	n.membership, n.memberships[n.n] = r, r
+	n.membership = r
+	n.memberships[n.n] = r
 	n.appendEntry(n.lead)
 }
 
@@ -111,7 +118,8 @@ func (r *rules) decideMembership(q membershipInput) membershipOutput {
 		LoggedMembership: q.history.toElection(),
 	}
 	if q.leads {
-		c.Phase, c.Leader = election.PhaseElected, self.Node
+		c.Phase = election.PhaseElected
+		c.Leader = self.Node
 		self.Leading = c.Epoch
 		self.Ready = true
 		self.Voters = c.Members
@@ -127,8 +135,10 @@ func (r *rules) decideMembership(q membershipInput) membershipOutput {
 			}
 		}
 	}
-	d := election.New(election.Config{}).Decide(time.Unix(1, 0), election.View{Connected: true, Exists: true, Cluster: c}, self)
-	r.answers[q] = membershipOutput{d.Kind, int8(d.Cluster.Epoch), membershipOf(d.Cluster)}
+
+	view := election.View{Connected: true, Exists: true, Cluster: c}
+	d := election.New(election.Config{}).Decide(time.Unix(1, 0), view, self)
+	r.answers[q] = membershipOutput{kind: d.Kind, epoch: int8(d.Cluster.Epoch), membership: membershipOf(d.Cluster)}
 	return r.answers[q]
 }
 
@@ -152,16 +162,19 @@ func (x *explorer) takesPart(s *state, n int8) bool {
 // consensus, or apply a change stored in ZooKeeper. Other nodes may restore a membership that
 // ZooKeeper has lost.
 func (x *explorer) membershipSteps(s *state, n int8, out func(step, *state, string)) {
-	nd, q := &s.node[n], x.inputFor(s, n)
+	nd := &s.node[n]
+	input := x.inputFor(s, n)
 	write := func(k kind) {
-		a, t := x.rules.decideMembership(q), *s
-		if a.kind != election.ChangeMembership && a.kind != election.StartElection || a.epoch > x.cfg.Epochs {
+		output := x.rules.decideMembership(input)
+		t := *s
+		writes := output.kind == election.ChangeMembership || output.kind == election.StartElection
+		if !writes || output.epoch > x.cfg.Epochs {
 			return
 		}
-		t.membership = a.membership
-		if a.kind == election.StartElection {
+		t.membership = output.membership
+		if output.kind == election.StartElection {
 			t.ballots++
-			t.epoch = a.epoch
+			t.epoch = output.epoch
 			t.sealing = true
 			t.member = [nodes]published{}
 			t.ballot = t.ballots
@@ -170,25 +183,32 @@ func (x *explorer) membershipSteps(s *state, n int8, out func(step, *state, stri
 		if k == stepEnterJoint {
 			t.changes++
 		}
-		out(step{k, n, int8(a.membership.now), int8(a.membership.old)}, &t, "")
+		out(step{kind: k, n: n, f: int8(output.membership.now), k: int8(output.membership.old)}, &t, "")
 	}
-	q.leads = nd.lead > 0 && nd.lead == s.epoch && !s.sealing && nd.membership.now != 0 && nd.membership.version <= s.membership.version
-	if !q.leads {
+
+	leadsCurrentEpoch := nd.lead > 0 && nd.lead == s.epoch && !s.sealing
+	znodeIsCurrent := nd.membership.now != 0 && nd.membership.version <= s.membership.version
+	input.leads = leadsCurrentEpoch && znodeIsCurrent
+	if !input.leads {
 		write(stepRestoreMembership)
 		return
 	}
-	switch _, end := nd.loggedMembership(); {
-	case nd.n == logMax:
+	if nd.n == logMax {
+		return
+	}
+
+	switch {
 	case nd.membership != s.membership:
 		t := *s
 		t.node[n].applyMembership(s.membership)
 		out(step{kind: stepApplyMembership, n: n}, &t, "")
 	case nd.membership.old != 0:
-		q.agreed = nd.commit >= end || x.cfg.Bug == BugEarlyLeaveJoint
+		_, end := nd.loggedMembership()
+		input.agreed = nd.commit >= end || x.cfg.Bug == BugEarlyLeaveJoint
 		write(stepLeaveJoint)
 	case s.changes < x.cfg.Changes && nd.commit > 0:
-		for q.wanted = 1; q.wanted < 1<<nodes; q.wanted++ {
-			if q.wanted != nd.membership.now {
+		for input.wanted = 1; input.wanted < 1<<nodes; input.wanted++ {
+			if input.wanted != nd.membership.now {
 				write(stepEnterJoint)
 			}
 		}

@@ -1,6 +1,7 @@
 package explore
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -102,66 +103,85 @@ func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 	if r.bug == BugIgnoreOutgoing {
 		v.Cluster.Outgoing = election.Configuration{}
 	}
-	first, low := -1, uint64(1<<63)
+
+	// The elector is the sealed voter that joined first.
+	elector := -1
+	var electorSequence uint64
 	for i, m := range b.member {
-		if b.seen>>i&1 == 0 || m.sealed == 0 {
+		visible := b.seen&(1<<i) != 0
+		if !visible || m.sealed == 0 {
 			continue
 		}
-		seq := uint64(i+nodes-int(b.first)) % nodes
-		d := m.disk
-		if r.bug == BugWipedVotes {
-			d = b.registry[i]
-		}
-		last := record.Epoch(m.last)
-		if r.bug == BugNoEpoch {
-			last = 1
-		}
-		member := election.Member{
-			Node:        nodeID(i),
-			Incarnation: incarnationName(d),
-			Sequence:    seq,
-			LastEpoch:   last,
-			Position:    int64(m.end),
-			Sealed:      record.Epoch(m.sealed),
-			Ballot:      r.ballotName(m.ballot, b.current),
-		}
-		switch {
-		case stalled>>i&1 == 0:
-		case r.bug == BugSitOutSealCounts:
-			member.LastEpoch, member.Position = 0, 0
-		default:
-			member.Stall = election.Stall{Epoch: record.Epoch(seq + 1), Count: 1}
-		}
+		member := r.memberZnode(b, i, stalled&(1<<i) != 0)
 		v.Members = append(v.Members, member)
-		if d == b.registry[i] && m.sealed == b.epoch && b.epoch > 0 && seq < low {
-			first, low = i, seq
+
+		isVoter := m.disk == b.registry[i] || r.bug == BugWipedVotes
+		if !isVoter || m.sealed != b.epoch {
+			continue
+		}
+		if elector < 0 || member.Sequence < electorSequence {
+			elector = i
+			electorSequence = member.Sequence
 		}
 	}
-	if first < 0 {
+	if elector < 0 {
 		return election.Decision{}
 	}
-	e := record.Epoch(b.epoch)
-	el := election.New(election.Config{})
-	at := time.Unix(1, 0)
+
+	epoch := record.Epoch(b.epoch)
 	self := election.Self{
-		Node:        nodeID(first),
+		Node:        nodeID(elector),
 		ClusterID:   "c",
 		Replicas:    v.Cluster.Replicas,
-		Incarnation: incarnationName(b.registry[first]),
-		Sealed:      e,
-		SealedHere:  e,
+		Incarnation: incarnationName(b.registry[elector]),
+		Sealed:      epoch,
+		SealedHere:  epoch,
 		SealedFor:   "now",
 	}
-	before := v
-	before.Cluster.Epoch, before.Cluster.Ballot = e-1, "before"
-	if b.fresh {
-		el.Decide(at, before, self) // let the elector observe the start of the election
+	el := election.New(election.Config{})
+	now := time.Unix(1, 0)
+	if b.fresh { // let the elector observe the start of the election
+		before := v
+		before.Cluster.Epoch = epoch - 1
+		before.Cluster.Ballot = "before"
+		el.Decide(now, before, self)
 	}
-	d := el.Decide(at, v, self)
+	d := el.Decide(now, v, self)
 	if d.Kind == election.Wait {
-		d = el.Decide(at.Add(d.Wake), v, self)
+		d = el.Decide(now.Add(d.Wake), v, self)
 	}
 	return d
+}
+
+// memberZnode returns the member znode of node i, as the injected bug distorts it.
+func (r *rules) memberZnode(b ballot, i int, stalled bool) election.Member {
+	m := b.member[i]
+	member := election.Member{
+		Node:        nodeID(i),
+		Incarnation: incarnationName(m.disk),
+		Sequence:    uint64(i+nodes-int(b.first)) % nodes,
+		LastEpoch:   record.Epoch(m.last),
+		Position:    int64(m.end),
+		Sealed:      record.Epoch(m.sealed),
+		Ballot:      r.ballotName(m.ballot, b.current),
+	}
+	switch r.bug {
+	case BugWipedVotes:
+		member.Incarnation = incarnationName(b.registry[i])
+	case BugNoEpoch:
+		member.LastEpoch = 1
+	}
+	if !stalled {
+		return member
+	}
+
+	if r.bug == BugSitOutSealCounts {
+		member.LastEpoch = 0
+		member.Position = 0
+	} else {
+		member.Stall = election.Stall{Epoch: record.Epoch(member.Sequence + 1), Count: 1}
+	}
+	return member
 }
 
 // ballotName returns one string for the current ballot and another for all earlier ballots.
@@ -175,17 +195,21 @@ func (r *rules) ballotName(ballot, current int8) string {
 // canPromoteLearner reports whether leader n may register the new disk of follower f. It assumes
 // that as many voters as possible are in sync.
 func (r *rules) canPromoteLearner(s *state, n, f int8) bool {
-	nd := &s.node[n]
-	in := 1
+	leader := &s.node[n]
+	inSync := 1 // the leader
 	for i := range int8(nodes) {
-		if d := &s.node[i]; i != n && i != f && d.disk == nd.voters[i] && nd.ackedBy[i] == d.disk && d.sealed <= nd.lead {
-			in++
+		if i == n || i == f {
+			continue
+		}
+		if s.canAck(i, n) && leader.ackedBy[i] == s.node[i].disk {
+			inSync++
 		}
 	}
 	if r.bug == BugCurrentVoters {
-		in = nodes
+		inSync = nodes
 	}
-	return election.CanPromoteLearner(ballot{registry: s.registry, epoch: s.epoch}.cluster(), nodeID(int(f)), incarnationName(s.node[f].disk), in)
+	cluster := ballot{registry: s.registry, epoch: s.epoch}.cluster()
+	return election.CanPromoteLearner(cluster, nodeID(int(f)), incarnationName(s.node[f].disk), inSync)
 }
 
 // wouldLead reports whether node n starts leading when it sees that it won epoch e.
@@ -193,7 +217,8 @@ func (r *rules) wouldLead(s *state, n int, e int8) bool {
 	nd := &s.node[n]
 	b := ballot{registry: s.registry, epoch: e, membership: s.membership}
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
-	v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, nodeID(n)
+	v.Cluster.Phase = election.PhaseElected
+	v.Cluster.Leader = nodeID(n)
 	inc := incarnationName(nd.disk)
 	if r.bug == BugWipedVotes {
 		inc = incarnationName(s.registry[n])
@@ -207,14 +232,21 @@ func (r *rules) wouldLead(s *state, n int, e int8) bool {
 		LastEpoch:   record.Epoch(nd.lastEpoch()),
 	}
 	if nd.vote {
-		self.SealedHere, self.SealedFor = self.Sealed, r.ballotName(nd.ballot, s.ballot)
+		self.SealedHere = self.Sealed
+		self.SealedFor = r.ballotName(nd.ballot, s.ballot)
 	}
 	return election.New(election.Config{}).Decide(time.Unix(1, 0), v, self).Kind == election.BecomeLeader
 }
 
 // commonPrefix returns the position from which the follower replicates, or -1 if it is refused.
 func (r *rules) commonPrefix(leader, follower *node, e int8) int8 {
-	p := pair{leader.log, follower.log, leader.n, follower.n, e}
+	p := pair{
+		leader:    leader.log,
+		follower:  follower.log,
+		leaderN:   leader.n,
+		followerN: follower.n,
+		epoch:     e,
+	}
 	if at, ok := r.common[p]; ok {
 		return at
 	}
@@ -242,42 +274,52 @@ func divergeLog(n *node) diverge.Log {
 
 // commitPosition returns the commit position of leader n, given its flushed position.
 func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
-	nd := &s.node[n]
-	var buf [nodes]quorum.Ack
-	acks := buf[:0]
-	voters, by := nd.voters, nd.membership
-	if by.old != 0 && r.bug == BugOldCommits {
-		by.now = by.old
-	} else if by.old != 0 && r.bug == BugNewCommits {
-		by.old = by.now
-	}
+	leader := &s.node[n]
+	voters := leader.voters
 	if r.bug == BugCurrentVoters {
 		voters = s.registry
 	}
+	members := leader.membership
+	if members.old != 0 {
+		switch r.bug {
+		case BugOldCommits:
+			members.now = members.old
+		case BugNewCommits:
+			members.old = members.now
+		}
+	}
+
+	var buf [nodes]quorum.Ack
+	acks := buf[:0]
 	for f := range int8(nodes) {
-		if f != n && (by.now == 0 || (by.now | by.old).has(f)) && (nd.ackedBy[f] == voters[f] || r.bug == BugWipedVotes) {
-			p := record.Position(nd.acked[f])
+		isMember := members.now == 0 || (members.now | members.old).has(f)
+		counts := leader.ackedBy[f] == voters[f] || r.bug == BugWipedVotes
+		if f != n && isMember && counts {
+			p := record.Position(leader.acked[f])
 			acks = append(acks, quorum.Ack{Node: nodeID(int(f)), Received: p, Flushed: p})
 		}
 	}
-	start := record.Position(0)
-	for i := range nd.n {
-		if nd.log[i] == nd.lead && r.bug != BugCommitOld {
-			start = record.Position(i + 1)
-			break
-		}
+
+	var epochStart record.Position
+	if r.bug != BugCommitOld {
+		epochStart = record.Position(slices.Index(leader.log[:leader.n], leader.lead) + 1)
 	}
-	members := election.Membership{Replicas: nodes}
-	if by.now != 0 {
-		members = r.memberships[by]
-		if members.Replicas == 0 {
-			members = by.toElection()
-			r.memberships[by] = members
-		}
+	self := quorum.Self{Written: record.Position(leader.n), Flush: record.Position(flushed)}
+	current := record.Position(leader.commit)
+	commit := r.electionMembership(members).Commit(quorum.QuorumDisk, nodeID(int(n)), self, acks, epochStart, current)
+	return int8(commit)
+}
+
+// electionMembership converts a membership and caches the result. A membership without members stands for
+// a fixed cluster of all nodes.
+func (r *rules) electionMembership(m membership) election.Membership {
+	if m.now == 0 {
+		return election.Membership{Replicas: nodes}
 	}
-	return int8(members.Commit(quorum.QuorumDisk, nodeID(int(n)), quorum.Self{
-		Written: record.Position(nd.n),
-		Flush:   record.Position(flushed),
-	},
-		acks, start, record.Position(nd.commit)))
+	converted := r.memberships[m]
+	if converted.Replicas == 0 {
+		converted = m.toElection()
+		r.memberships[m] = converted
+	}
+	return converted
 }

@@ -79,9 +79,11 @@ func (n *node) lastEpoch() int8 {
 
 func (n *node) truncateTo(p int8) {
 	for i := p; i < n.n; i++ {
-		n.log[i], n.memberships[i] = 0, membership{}
+		n.log[i] = 0
+		n.memberships[i] = membership{}
 	}
-	n.n, n.flushed = p, min(n.flushed, p)
+	n.n = p
+	n.flushed = min(n.flushed, p)
 }
 
 func (n *node) appendEntry(epoch int8) {
@@ -109,7 +111,9 @@ func (s *state) hasCommitted(n int8) bool {
 func (x *explorer) normalizeState(s *state) {
 	for i := range s.node {
 		nd := &s.node[i]
-		if !s.isElectionOpen(nd.sealed, nd.ballot) && !(s.saved && s.copied.isElectionOpen(nd.sealed, nd.ballot)) && !(x.cfg.Bug == BugStaleSeals && nd.vote) {
+		open := s.isElectionOpen(nd.sealed, nd.ballot)
+		openInCopy := s.saved && s.copied.isElectionOpen(nd.sealed, nd.ballot)
+		if !open && !openInCopy && x.cfg.Bug != BugStaleSeals {
 			nd.vote = false
 		}
 		if !nd.vote {
@@ -126,7 +130,8 @@ func (x *explorer) normalizeState(s *state) {
 		s.fresh = false
 	}
 	if s.rollbacks == x.cfg.Rollbacks {
-		s.saved, s.copied = false, tree{}
+		s.saved = false
+		s.copied = tree{}
 		x.renumberBallots(s)
 	}
 	if x.cfg.Rollbacks == 0 { // without rollbacks, an epoch cannot recur
@@ -138,7 +143,8 @@ func (x *explorer) normalizeState(s *state) {
 func (x *explorer) renumberBallots(s *state) {
 	switch {
 	case !s.sealing:
-		s.ballot, s.ballots = 0, 0
+		s.ballot = 0
+		s.ballots = 0
 	case s.fresh: // only seals for the current ballot remain
 		for i := range s.node {
 			if s.node[i].vote {
@@ -148,7 +154,8 @@ func (x *explorer) renumberBallots(s *state) {
 				s.member[i].ballot = 1
 			}
 		}
-		s.ballot, s.ballots = 1, 1
+		s.ballot = 1
+		s.ballots = 1
 	}
 }
 
@@ -160,32 +167,50 @@ func (t *tree) isElectionOpen(epoch, ballot int8) bool {
 // whole state of a stale leader that can no longer commit.
 func (x *explorer) normalizeLeader(s *state, n int8) {
 	nd := &s.node[n]
-	if nd.lead < s.epoch && !s.saved && x.rules.commitPosition(s, n, nd.n) <= nd.commit && !x.mayReceiveAck(s, n) {
+	stale := nd.lead < s.epoch && !s.saved
+	if stale && !x.mayStillCommit(s, n) {
 		lead := nd.lead
 		nd.clearLeaderState()
 		nd.lead = lead
 		nd.voters = [nodes]int8{absent, absent, absent}
 		return
 	}
+
 	for f := range int8(nodes) {
-		if nd.acked[f] < nd.commit || nd.acked[f] == nd.commit && nd.ackedBy[f] == nd.voters[f] {
-			nd.acked[f], nd.ackedBy[f] = 0, 0
+		belowCommit := nd.acked[f] < nd.commit
+		voterAtCommit := nd.acked[f] == nd.commit && nd.ackedBy[f] == nd.voters[f]
+		if belowCommit || voterAtCommit {
+			nd.acked[f] = 0
+			nd.ackedBy[f] = 0
 		}
 	}
 }
 
+// mayStillCommit reports whether a flush or a further ack can advance the commit position of leader n.
+func (x *explorer) mayStillCommit(s *state, n int8) bool {
+	nd := &s.node[n]
+	return x.rules.commitPosition(s, n, nd.n) > nd.commit || x.mayReceiveAck(s, n)
+}
+
 // mayReceiveAck reports whether leader n can still receive an ack that counts.
 func (x *explorer) mayReceiveAck(s *state, n int8) bool {
-	if x.cfg.Bug != BugNone || s.node[n].membership.now == 1<<n {
+	onlyMember := s.node[n].membership.now == 1<<n
+	if x.cfg.Bug != BugNone || onlyMember {
 		return true
 	}
-	nd := &s.node[n]
 	for f := range int8(nodes) {
-		if fd := &s.node[f]; f != n && fd.disk == nd.voters[f] && fd.sealed <= nd.lead {
+		if f != n && s.canAck(f, n) {
 			return true
 		}
 	}
 	return false
+}
+
+// canAck reports whether node f is a voter for leader n and has not sealed a later epoch.
+func (s *state) canAck(f, n int8) bool {
+	leader := &s.node[n]
+	follower := &s.node[f]
+	return follower.disk == leader.voters[f] && follower.sealed <= leader.lead
 }
 
 var permutations = [...][nodes]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
@@ -208,7 +233,8 @@ func (s *state) permuteNodes(order [nodes]int8) state {
 	if s.membership.now == 0 {
 		return t
 	}
-	t.membership, t.copied.membership = s.membership.permuteNodes(order), s.copied.membership.permuteNodes(order)
+	t.membership = s.membership.permuteNodes(order)
+	t.copied.membership = s.copied.membership.permuteNodes(order)
 	for i := range t.node {
 		nd := &t.node[i]
 		nd.membership = nd.membership.permuteNodes(order)

@@ -28,19 +28,37 @@ const (
 )
 
 func (a step) String() string {
-	f := [...]string{
-		"%[1]d begins the next epoch and seals it at %[3]d", "%[1]d seals at %[3]d",
-		"%[1]d crashes and restarts at %[3]d",
-		"%[1]d restarts with a new disk", "%[2]d is elected and leads epoch %[3]d",
-		"%[1]d flushes up to %[3]d",
-		"replicate from %[1]d to %[2]d up to %[3]d", "%[1]d registers the disk of %[2]d",
-		"ZooKeeper is backed up", "ZooKeeper is rolled back to the backup",
-		"%[1]d enters joint consensus from %03[3]b to %03[2]b",
-		"%[1]d applies the new membership",
-		"%[1]d leaves joint consensus with the members %03[2]b",
-		"%[1]d restores the members %03[2]b and %03[3]b",
-	}[a.kind]
-	return fmt.Sprintf(f+"%.0[4]d", a.n, a.f, a.k, 0)
+	switch a.kind {
+	case stepStartElection:
+		return fmt.Sprintf("%d begins the next epoch and seals it at %d", a.n, a.k)
+	case stepSeal:
+		return fmt.Sprintf("%d seals at %d", a.n, a.k)
+	case stepCrash:
+		return fmt.Sprintf("%d crashes and restarts at %d", a.n, a.k)
+	case stepWipe:
+		return fmt.Sprintf("%d restarts with a new disk", a.n)
+	case stepElect:
+		return fmt.Sprintf("%d is elected and leads epoch %d", a.f, a.k)
+	case stepFlush:
+		return fmt.Sprintf("%d flushes up to %d", a.n, a.k)
+	case stepReplicate:
+		return fmt.Sprintf("replicate from %d to %d up to %d", a.n, a.f, a.k)
+	case stepPromoteLearner:
+		return fmt.Sprintf("%d registers the disk of %d", a.n, a.f)
+	case stepBackup:
+		return "ZooKeeper is backed up"
+	case stepRollback:
+		return "ZooKeeper is rolled back to the backup"
+	case stepEnterJoint:
+		return fmt.Sprintf("%d enters joint consensus from %03b to %03b", a.n, a.k, a.f)
+	case stepApplyMembership:
+		return fmt.Sprintf("%d applies the new membership", a.n)
+	case stepLeaveJoint:
+		return fmt.Sprintf("%d leaves joint consensus with the members %03b", a.n, a.f)
+	case stepRestoreMembership:
+		return fmt.Sprintf("%d restores the members %03b and %03b", a.n, a.f, a.k)
+	}
+	panic(fmt.Sprintf("unknown step kind %d", a.kind))
 }
 
 // forEachSuccessor runs the callback for every possible step from a state. It passes the resulting
@@ -76,11 +94,13 @@ func (x *explorer) forEachSuccessor(s *state, out func(step, *state, string)) {
 func (x *explorer) rollbackSteps(s *state, out func(step, *state, string)) {
 	t := *s
 	if !s.saved {
-		t.saved, t.copied = true, s.tree
+		t.saved = true
+		t.copied = s.tree
 		out(step{kind: stepBackup}, &t, "")
 		return
 	}
-	t.tree, t.fresh = s.copied, x.cfg.Bug == BugStaleSeals
+	t.tree = s.copied
+	t.fresh = x.cfg.Bug == BugStaleSeals
 	t.rollbacks++
 	out(step{kind: stepRollback}, &t, "")
 }
@@ -89,16 +109,17 @@ func (x *explorer) rollbackSteps(s *state, out func(step, *state, string)) {
 // proposals that no other node has seen.
 func (x *explorer) forEachLogEnd(s *state, n int8, f func(t *state, end int8)) {
 	nd := &s.node[n]
-	for more := int8(0); ; more++ {
-		if more > 0 && (nd.lead == 0 || s.records+more > x.cfg.Records || nd.n+more > logMax) {
-			return
-		}
+	var maxProposals int8
+	if nd.lead != 0 {
+		maxProposals = max(0, min(x.cfg.Records-s.records, logMax-nd.n))
+	}
+	for proposals := range maxProposals + 1 {
 		t := *s
-		t.records += more
-		for range more {
+		t.records += proposals
+		for range proposals {
 			t.node[n].appendEntry(nd.lead)
 		}
-		f(&t, nd.n+more)
+		f(&t, nd.n+proposals)
 	}
 }
 
@@ -120,7 +141,14 @@ func (x *explorer) sealSteps(s *state, n int8, out func(step, *state, string)) {
 			c.ballot = t.ballot
 			c.flushed = c.n
 			c.clearLeaderState()
-			m := published{t.epoch, t.ballot, c.lastEpoch(), c.n, c.disk}
+
+			m := published{
+				sealed: t.epoch,
+				ballot: t.ballot,
+				last:   c.lastEpoch(),
+				end:    c.n,
+				disk:   c.disk,
+			}
 			if x.cfg.Bug == BugMemoryPosition {
 				c.high = max(c.high, c.n)
 				m.end = c.high
@@ -130,9 +158,10 @@ func (x *explorer) sealSteps(s *state, n int8, out func(step, *state, string)) {
 			if old := t.member[n]; old.sealed != t.epoch || old.disk != t.registry[n] {
 				t.member[n] = m
 			}
-			out(step{kind, n, 0, end}, t, "")
+			out(step{kind: kind, n: n, k: end}, t, "")
 		})
 	}
+
 	if x.cfg.Changes > 0 && !x.takesPart(s, n) {
 		return
 	}
@@ -148,7 +177,8 @@ func (x *explorer) sealSteps(s *state, n int8, out func(step, *state, string)) {
 // Its published data stays visible.
 func (x *explorer) failureSteps(s *state, n int8, out func(step, *state, string)) {
 	nd := &s.node[n]
-	if s.crashes < x.cfg.Crashes && (nd.lead > 0 || nd.vote || nd.flushed < nd.n) {
+	hasVolatileState := nd.lead > 0 || nd.vote || nd.flushed < nd.n
+	if s.crashes < x.cfg.Crashes && hasVolatileState {
 		x.forEachLogEnd(s, n, func(full *state, end int8) {
 			for k := nd.flushed; k <= end; k++ {
 				if end > nd.n && k < end {
@@ -156,16 +186,19 @@ func (x *explorer) failureSteps(s *state, n int8, out func(step, *state, string)
 				}
 				t := *full
 				c := &t.node[n]
-				c.vote, c.high = false, 0
+				c.vote = false
+				c.high = 0
 				c.clearLeaderState()
 				c.truncateTo(k)
 				c.flushed = k
 				t.crashes++
-				out(step{stepCrash, n, 0, k}, &t, "")
+				out(step{kind: stepCrash, n: n, k: k}, &t, "")
 			}
 		})
 	}
-	if s.wipes < x.cfg.Wipes && (nd.n > 0 || nd.sealed > 0) {
+
+	hasDurableState := nd.n > 0 || nd.sealed > 0
+	if s.wipes < x.cfg.Wipes && hasDurableState {
 		t := *s
 		t.node[n] = node{disk: nd.disk + 1}
 		t.wipes++
@@ -207,24 +240,30 @@ func (x *explorer) electionSteps(s *state, out func(step, *state, string)) {
 // leadStep generates the step in which w, the winner of the current election, starts to lead.
 func (x *explorer) leadStep(s *state, w, membershipVersion int8, out func(step, *state, string)) {
 	nd := &s.node[w]
-	if nd.sealed != s.epoch || nd.lastEpoch() >= s.epoch || nd.n >= logMax || !x.rules.wouldLead(s, int(w), s.epoch) {
+	canStartEpoch := nd.sealed == s.epoch && nd.lastEpoch() < s.epoch && nd.n < logMax
+	if !canStartEpoch || !x.rules.wouldLead(s, int(w), s.epoch) {
 		return
 	}
+
 	t := *s
-	t.sealing, t.membership.version = false, membershipVersion
-	c := &t.node[w]
-	c.lead, c.vote = s.epoch, false
-	c.applyMembership(t.membership)
-	c.voters = s.registry
-	bad := ""
-	if s.led>>s.epoch&1 == 1 {
-		bad = fmt.Sprintf("epoch %d is led again, by node %d", s.epoch, w)
+	t.sealing = false
+	t.membership.version = membershipVersion
+	leader := &t.node[w]
+	leader.lead = s.epoch
+	leader.vote = false
+	leader.applyMembership(t.membership)
+	leader.voters = s.registry
+
+	violation := ""
+	epochBit := int8(1) << s.epoch
+	if s.led&epochBit != 0 {
+		violation = fmt.Sprintf("epoch %d is led again, by node %d", s.epoch, w)
 	}
-	t.led |= 1 << s.epoch
+	t.led |= epochBit
 	if !s.hasCommitted(w) {
-		bad = fmt.Sprintf("node %d leads epoch %d without a committed record", w, s.epoch)
+		violation = fmt.Sprintf("node %d leads epoch %d without a committed record", w, s.epoch)
 	}
-	out(step{stepElect, 0, w, s.epoch}, &t, bad)
+	out(step{kind: stepElect, f: w, k: s.epoch}, &t, violation)
 }
 
 // leaderSteps generates the steps of leader n, which may be stale.
@@ -234,7 +273,7 @@ func (x *explorer) leaderSteps(s *state, n int8, out func(step, *state, string))
 		if x.rules.commitPosition(s, n, k) > x.rules.commitPosition(s, n, k-1) { // a flush that commits nothing can be postponed
 			t := *s
 			t.node[n].flushed = k
-			out(step{stepFlush, n, 0, k}, &t, "")
+			out(step{kind: stepFlush, n: n, k: k}, &t, "")
 		}
 	}
 	for f := range int8(nodes) {
@@ -246,15 +285,25 @@ func (x *explorer) leaderSteps(s *state, n int8, out func(step, *state, string))
 
 // followerSteps generates the replication and promotion steps between leader n and node f.
 func (x *explorer) followerSteps(s *state, n, f int8, out func(step, *state, string)) {
-	nd, fd := &s.node[n], &s.node[f]
-	e := nd.lead
-	if (fd.sealed <= e || x.cfg.Bug == BugNoRefusal) && fd.lead != e {
+	leader := &s.node[n]
+	follower := &s.node[f]
+	epoch := leader.lead
+	acceptsEpoch := follower.sealed <= epoch || x.cfg.Bug == BugNoRefusal
+	if acceptsEpoch && follower.lead != epoch {
 		x.replicationSteps(s, n, f, out)
 	}
-	if s.registry[f] != fd.disk && nd.ackedBy[f] == fd.disk && !s.sealing && s.epoch == e &&
-		nd.commit > 0 && nd.log[nd.commit-1] == e && nd.acked[f] >= nd.commit && x.rules.canPromoteLearner(s, n, f) {
+
+	isLearner := s.registry[f] != follower.disk
+	epochIsCurrent := !s.sealing && s.epoch == epoch
+	if !isLearner || !epochIsCurrent {
+		return
+	}
+	epochCommitted := leader.commit > 0 && leader.log[leader.commit-1] == epoch
+	caughtUp := leader.ackedBy[f] == follower.disk && leader.acked[f] >= leader.commit
+	if epochCommitted && caughtUp && x.rules.canPromoteLearner(s, n, f) {
 		t := *s
-		t.registry[f], t.node[n].voters[f] = fd.disk, fd.disk
+		t.registry[f] = follower.disk
+		t.node[n].voters[f] = follower.disk
 		out(step{kind: stepPromoteLearner, n: n, f: f}, &t, "")
 	}
 }
@@ -263,17 +312,18 @@ func (x *explorer) followerSteps(s *state, n, f int8, out func(step, *state, str
 // appends entries.
 func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, string)) {
 	fd := &s.node[f]
-	e := s.node[n].lead
-	at := x.rules.commonPrefix(&s.node[n], fd, e)
+	epoch := s.node[n].lead
+	at := x.rules.commonPrefix(&s.node[n], fd, epoch)
 	if at < 0 {
 		return
 	}
-	bad := ""
+	violation := ""
 	for i := range at {
 		if s.node[n].log[i] != fd.log[i] {
-			bad = fmt.Sprintf("the logs of %d and %d are considered equal up to %d but differ at %d", n, f, at, i)
+			violation = fmt.Sprintf("the logs of %d and %d are considered equal up to %d but differ at %d", n, f, at, i)
 		}
 	}
+
 	x.forEachLogEnd(s, n, func(full *state, end int8) {
 		from := at
 		if end > s.node[n].n {
@@ -281,29 +331,31 @@ func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, 
 		}
 		for k := from; k <= end; k++ {
 			t := *full
-			c := &t.node[f]
+			follower := &t.node[f]
 			if x.cfg.Bug != BugNoSeal {
-				c.sealed = max(c.sealed, e)
+				follower.sealed = max(follower.sealed, epoch)
 			}
-			c.vote = false
-			c.clearLeaderState()
-			c.truncateTo(at)
+			follower.vote = false
+			follower.clearLeaderState()
+			follower.truncateTo(at)
 			for i := at; i < k; i++ {
-				c.memberships[i] = t.node[n].memberships[i]
-				c.appendEntry(t.node[n].log[i])
+				follower.memberships[i] = t.node[n].memberships[i]
+				follower.appendEntry(t.node[n].log[i])
 			}
 			if x.cfg.Bug == BugMemoryPosition {
-				c.high = max(c.high, k)
+				follower.high = max(follower.high, k)
 			}
 			if x.cfg.Bug != BugAckEarly {
-				c.flushed = c.n
+				follower.flushed = follower.n
 			}
-			l := &t.node[n]
-			if l.ackedBy[f] != c.disk { // the follower has a new incarnation
-				l.ackedBy[f], l.acked[f] = c.disk, 0
+
+			leader := &t.node[n]
+			if leader.ackedBy[f] != follower.disk { // the follower has a new incarnation
+				leader.ackedBy[f] = follower.disk
+				leader.acked[f] = 0
 			}
-			l.acked[f] = max(l.acked[f], k)
-			out(step{stepReplicate, n, f, k}, &t, bad)
+			leader.acked[f] = max(leader.acked[f], k)
+			out(step{kind: stepReplicate, n: n, f: f, k: k}, &t, violation)
 		}
 	})
 }
@@ -327,7 +379,8 @@ func (x *explorer) advanceCommits(s *state) (bad string) {
 			case i < s.length && s.committed[i] != nd.log[i]:
 				bad = fmt.Sprintf("node %d commits in epoch %d a record %d that differs from the committed record", n, nd.lead, i)
 			case i >= s.length:
-				s.committed[i], s.length = nd.log[i], i+1
+				s.committed[i] = nd.log[i]
+				s.length = i + 1
 			}
 		}
 		for m := range int8(nodes) {

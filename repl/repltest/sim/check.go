@@ -68,7 +68,7 @@ func (s *Sim) failf(format string, args ...any) {
 
 // onAppend checks that entries with equal epoch and position have equal content and history.
 func (c *checker) onAppend(n *node, e entry) {
-	at := entryKey{e.epoch, e.end}
+	at := entryKey{epoch: e.epoch, end: e.end}
 	if old, ok := c.content[at]; ok && old != e.chain {
 		c.s.failf("%s: (%d, %d) differs from the same entry on another node", n.id, e.epoch, e.end)
 	}
@@ -84,7 +84,8 @@ func (c *checker) onAccept(n *node, epoch record.Epoch) {
 
 // onSeal checks that a disk's sealed epoch never decreases.
 func (c *checker) onSeal(n *node, e record.Epoch) {
-	if old := c.seals[n.disk.incarnation]; e < old && c.s.cfg.Bug != BugWipedVotes {
+	old := c.seals[n.disk.incarnation]
+	if e < old && c.s.cfg.Bug != BugWipedVotes {
 		c.s.failf("%s sealed %d after %d", n.id, e, old)
 	}
 	c.seals[n.disk.incarnation] = max(e, c.seals[n.disk.incarnation])
@@ -92,7 +93,8 @@ func (c *checker) onSeal(n *node, e record.Epoch) {
 
 // onStart checks that a disk's seal has survived the restart.
 func (c *checker) onStart(n *node) {
-	if old := c.seals[n.disk.incarnation]; n.disk.sealed < old && c.s.cfg.Bug != BugWipedVotes {
+	old := c.seals[n.disk.incarnation]
+	if n.disk.sealed < old && c.s.cfg.Bug != BugWipedVotes {
 		c.s.failf("%s restarts with epoch %d sealed, but it had sealed epoch %d", n.id, n.disk.sealed, old)
 	}
 }
@@ -128,14 +130,24 @@ func (c *checker) onLead(p *process, e record.Epoch) {
 		c.s.failf("epoch %d is led by %s and again by %s", e, old.n.id, p.n.id)
 	}
 	c.leaders[e] = p
-	if f := c.forced; e >= f.epoch && c.history < f.epoch && f.hits == f.node.storageFaults && len(f.log) > 0 {
-		last, log := len(f.log)-1, p.n.disk.log
-		if last >= len(log) || log[last].chain != f.log[last].chain {
-			c.s.failf("the leader of epoch %d, %s, lacks position %d of the log that the operator chose", e, p.n.id, f.log[last].end)
-		}
-	}
+	c.checkForcedLog(p, e)
 	if c.s.strict {
 		c.checkLeaderCompleteness(p, "the leader of epoch %d, %s, lacks committed position %d", e)
+	}
+}
+
+// checkForcedLog checks that the leader of epoch e has the log that the operator chose in a pending
+// forced recovery, unless the chosen disk has had another fault since then.
+func (c *checker) checkForcedLog(p *process, e record.Epoch) {
+	f := c.forced
+	pending := c.history < f.epoch && e >= f.epoch
+	if !pending || len(f.log) == 0 || f.hits != f.node.storageFaults {
+		return
+	}
+	last := len(f.log) - 1
+	log := p.n.disk.log
+	if last >= len(log) || log[last].chain != f.log[last].chain {
+		c.s.failf("the leader of epoch %d, %s, lacks position %d of the log that the operator chose", e, p.n.id, f.log[last].end)
 	}
 }
 
@@ -194,7 +206,8 @@ func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Ep
 	}
 	log := p.n.disk.log
 	for i := range c.log {
-		if c.in[i] >= e || i < len(log) && log[i].chain == c.log[i] {
+		hasEntry := i < len(log) && log[i].chain == c.log[i]
+		if c.in[i] >= e || hasEntry {
 			continue
 		}
 		if c.mayLose[c.log[i]] {
@@ -210,12 +223,14 @@ func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Ep
 
 // onCommit checks that all leaders agree on the committed prefix and that it only grows.
 func (c *checker) onCommit(l *leadership, to record.Position) {
-	p, e := l.p, l.epoch
+	p := l.p
+	e := l.epoch
 	if old := c.commits[e]; old != nil && old != p {
 		c.s.failf("%s and %s both commit in epoch %d", old.n.id, p.n.id, e)
 	}
 	c.commits[e] = p
 	c.checkReplication(p, e, max(l.membership.Replicas, l.membership.Outgoing.Replicas), to)
+
 	if h := c.historyOf(e); h > c.history {
 		c.history = h
 		c.discardCommitsFrom(0) // the history continues from the chosen log
@@ -224,6 +239,7 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 	for i := p.n.disk.entriesUpTo(to) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
 		c.copies[log[i].chain] = smallestQuorum(l.membership, l.membership.Replicas)
 	}
+
 	if !c.s.strict || e < c.history {
 		return
 	}
@@ -241,10 +257,12 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 			c.in = append(c.in, e)
 		}
 	}
+
 	// A leader of a later epoch may already exist. It must also have the newly committed entries.
 	for _, n := range c.s.nodes {
-		if q := n.proc; q != nil && q.role.lead != nil && !q.role.lead.ended && q.role.lead.epoch > e {
-			c.checkLeaderCompleteness(q, "the leader of epoch %d, %s, lacks position %d, which a stale leader committed", q.role.lead.epoch)
+		later := n.leadership()
+		if later != nil && !later.ended && later.epoch > e {
+			c.checkLeaderCompleteness(n.proc, "the leader of epoch %d, %s, lacks position %d, which a stale leader committed", later.epoch)
 		}
 	}
 }
@@ -254,11 +272,13 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 // have truncated.
 func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to record.Position) {
 	w := c.s.swarm
-	if w.wipe || w.power || w.blackout || c.s.cfg.Storage || c.epoch > e || c.s.cfg.Bug != BugNone {
+	disksLoseData := w.wipe || w.power || w.blackout || c.s.cfg.Storage
+	if disksLoseData || c.epoch > e || c.s.cfg.Bug != BugNone {
 		return
 	}
+
 	last := p.n.disk.log[p.n.disk.entriesUpTo(to)-1]
-	written, flushed := 0, 0
+	var written, flushed int // followers that have the entry
 	for _, n := range c.s.nodes {
 		d := n.disk
 		i := d.entriesUpTo(last.end) - 1
@@ -270,22 +290,24 @@ func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to 
 			flushed++
 		}
 	}
-	own := 0
+	leaderFlushed := 0
 	if p.n.disk.flushEnd() >= to {
-		own = 1
+		leaderFlushed = 1
 	}
-	policy := c.s.cfg.Policy
-	for _, rule := range []struct {
+
+	rules := []struct {
 		bit        quorum.Policy
 		have, need int
 	}{
-		{quorum.LocalMem, 1, 1},
-		{quorum.LocalDisk, own, 1},
-		{quorum.RemoteMem, written, replicas / 2},
-		{quorum.RemoteDisk, flushed, replicas / 2},
-		{quorum.QuorumMem, 1 + written, quorum.Size(replicas)},
-		{quorum.QuorumDisk, own + flushed, quorum.Size(replicas)},
-	} {
+		{bit: quorum.LocalMem, have: 1, need: 1},
+		{bit: quorum.LocalDisk, have: leaderFlushed, need: 1},
+		{bit: quorum.RemoteMem, have: written, need: replicas / 2},
+		{bit: quorum.RemoteDisk, have: flushed, need: replicas / 2},
+		{bit: quorum.QuorumMem, have: 1 + written, need: quorum.Size(replicas)},
+		{bit: quorum.QuorumDisk, have: leaderFlushed + flushed, need: quorum.Size(replicas)},
+	}
+	policy := c.s.cfg.Policy
+	for _, rule := range rules {
 		if policy&rule.bit != 0 && rule.have < rule.need {
 			c.s.failf("%s commits %d under %s: %d replicas satisfy %s, %d required", p.n.id, to, policy, rule.have, rule.bit, rule.need)
 		}
@@ -321,34 +343,42 @@ func (c *checker) onZooKeeperChange(t tree) {
 // unhealthyReason returns "" if a leader serves and all members are in sync with it. Otherwise it
 // names the first problem.
 func (s *Sim) unhealthyReason() string {
-	var top *leadership
+	var newest *leadership
 	for _, n := range s.nodes {
-		if p := n.proc; p != nil && p.role.lead != nil && p.role.lead.serving && (top == nil || p.role.lead.epoch > top.epoch) {
-			top = p.role.lead
+		l := n.leadership()
+		if l == nil || !l.serving {
+			continue
+		}
+		if newest == nil || l.epoch > newest.epoch {
+			newest = l
 		}
 	}
-	if top == nil {
+	if newest == nil {
 		return "no leader serves"
 	}
-	if !s.zk.tree.exists || s.zk.tree.cluster.Epoch != top.epoch || s.zk.tree.cluster.Phase != election.PhaseElected {
+
+	c := s.zk.tree.cluster
+	if !s.zk.tree.exists || c.Epoch != newest.epoch || c.Phase != election.PhaseElected {
 		return "ZooKeeper does not show the leader"
 	}
-	if c := s.zk.tree.cluster; len(c.Target) > 0 || c.Outgoing.Replicas > 0 {
+	if len(c.Target) > 0 || c.Outgoing.Replicas > 0 {
 		return "the membership change is incomplete"
 	}
+
 	for _, n := range s.memberNodes() {
-		if !n.disk.isIntact() || n.disk.loss != (record.Loss{}) || n.proc != nil && n.proc.role.Self.Damaged != "" {
+		hasLoss := n.disk.loss != record.Loss{}
+		markedDamaged := n.proc != nil && n.proc.role.Self.Damaged != ""
+		if !n.disk.isIntact() || hasLoss || markedDamaged {
 			return n.id + " has a damaged log"
 		}
 	}
-	for _, id := range top.order {
-		pe := top.peers[id]
+	for _, id := range newest.order {
 		n := s.byID[id]
 		if n == nil || n.isNonMember() {
 			continue
 		}
-		if pe.session == nil || pe.Prog.Flushed() < top.epochEnd || !top.isVoter(id, pe) {
-			return fmt.Sprintf("%s is not in sync with %s", id, top.p.n.id)
+		if !newest.isConnectedVoter(id) || newest.peers[id].Prog.Flushed() < newest.epochEnd {
+			return fmt.Sprintf("%s is not in sync with %s", id, newest.p.n.id)
 		}
 	}
 	return ""
@@ -358,7 +388,8 @@ func (s *Sim) unhealthyReason() string {
 // is skipped if there is such a disk.
 func (s *Sim) foreignDisk() string {
 	for _, n := range s.nodes {
-		if t := s.zk.tree; t.exists && n.disk.cluster != "" && n.disk.cluster != t.cluster.ID {
+		t := s.zk.tree
+		if t.exists && n.disk.cluster != "" && n.disk.cluster != t.cluster.ID {
 			return n.id + " belongs to a cluster that had committed nothing when ZooKeeper lost its data"
 		}
 	}

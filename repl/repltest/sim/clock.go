@@ -13,21 +13,31 @@ type event struct {
 type events []event
 
 func (q events) less(i, j int) bool {
-	return q[i].at < q[j].at || q[i].at == q[j].at && q[i].seq < q[j].seq
+	if q[i].at != q[j].at {
+		return q[i].at < q[j].at
+	}
+	return q[i].seq < q[j].seq
 }
 
 func (q *events) push(e event) {
 	h := append(*q, e)
-	for i := len(h) - 1; i > 0 && h.less(i, (i-1)/2); i = (i - 1) / 2 {
-		h[i], h[(i-1)/2] = h[(i-1)/2], h[i]
+	for i := len(h) - 1; i > 0; {
+		parent := (i - 1) / 2
+		if !h.less(i, parent) {
+			break
+		}
+		h[i], h[parent] = h[parent], h[i]
+		i = parent
 	}
 	*q = h
 }
 
 func (q *events) pop() event {
 	h := *q
-	first, last := h[0], len(h)-1
-	h[0], h[last] = h[last], event{}
+	first := h[0]
+	last := len(h) - 1
+	h[0] = h[last]
+	h[last] = event{}
 	h = h[:last]
 	for i := 0; ; {
 		next := 2*i + 1
@@ -60,7 +70,7 @@ func (n *node) clock() time.Time { return n.clockAt(n.s.now) }
 // after schedules f to run after d, independently of any process.
 func (s *Sim) after(d time.Duration, f func()) {
 	s.seq++
-	s.queue.push(event{s.now + max(d, 0), s.seq, f})
+	s.queue.push(event{at: s.now + max(d, 0), seq: s.seq, do: f})
 }
 
 // runUntil executes events until the given time or the first violation.

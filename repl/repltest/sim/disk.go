@@ -111,9 +111,20 @@ func (d *disk) isIntact() bool {
 }
 
 func (d *disk) replaceLog(log []entry, start record.Position) {
-	d.log, d.flushed, d.start = slices.Clone(log), len(log), start
+	d.log = slices.Clone(log)
+	d.flushed = len(log)
+	d.start = start
 	d.mark.reset(len(log))
 }
+
+// isCorrupt reports whether an entry is damaged and still retained.
+func (d *disk) isCorrupt(e entry) bool { return e.damaged && e.at >= d.start }
+
+// logEnd returns the epoch and the end position of the last entry.
+func (d *disk) logEnd() record.LogEnd { return d.endOf(len(d.log)) }
+
+// possibleEnd returns the highest end that the log may have had before a storage fault.
+func (d *disk) possibleEnd() record.LogEnd { return d.logEnd().Max(d.loss.Possible) }
 
 // startFlush flushes the log after a delay, and repeats until all entries are durable. Like the
 // operating system, it continues after the process has died.

@@ -46,6 +46,7 @@ func (s *Sim) injectFault() {
 		{w.longOutage, s.injectLongOutage},
 		{w.loseLarge, s.loseLargeFrames},
 	}
+
 	all = slices.DeleteFunc(all, func(f fault) bool { return !f.on })
 	if len(all) > 0 {
 		n := s.nodes[s.randomNodeIndex()]
@@ -60,13 +61,17 @@ func (s *Sim) injectFault() {
 
 // newestLeader returns the leading node with the highest epoch, or nil.
 func (s *Sim) newestLeader() *node {
-	var found *node
+	var newest *node
 	for _, n := range s.nodes {
-		if p := n.proc; p != nil && p.role.lead != nil && (found == nil || p.role.lead.epoch > found.proc.role.lead.epoch) {
-			found = n
+		l := n.leadership()
+		if l == nil {
+			continue
+		}
+		if newest == nil || l.epoch > newest.leadership().epoch {
+			newest = n
 		}
 	}
-	return found
+	return newest
 }
 
 func (s *Sim) faultDuration() time.Duration { return s.randomDelay(s.swarm.faultDuration) }
@@ -207,7 +212,11 @@ func (s *Sim) stopZooKeeper(*node) {
 }
 
 func (s *Sim) wipeZooKeeper(*node) {
-	if !s.chance(1, 2) || !s.zk.tree.exists || !s.quorumKnowsCluster() || !s.mayLoseZooKeeperData() {
+	if !s.chance(1, 2) {
+		return
+	}
+	allowed := s.zk.tree.exists && s.quorumKnowsCluster() && s.mayLoseZooKeeperData()
+	if !allowed {
 		return
 	}
 	s.tracef("FAULT ZooKeeper is wiped")
@@ -231,30 +240,40 @@ func (s *Sim) quorumKnowsCluster() bool {
 }
 
 func (s *Sim) rollBackZooKeeper(*node) {
-	if len(s.zk.past) == 0 || !s.zk.tree.exists {
+	past := s.zk.past
+	if len(past) == 0 || !s.zk.tree.exists {
 		return
 	}
-	i := len(s.zk.past) - 1 - s.rng.IntN(min(len(s.zk.past), 1+s.rng.IntN(pastKept)))
+	recent := min(len(past), 1+s.rng.IntN(pastKept))
+	i := len(past) - 1 - s.rng.IntN(recent)
 	if s.chance(1, 2) { // prefer a copy with an undecided election, which exposes the most bugs
 		for j := i; j >= 0; j-- {
-			if s.zk.past[j].cluster.Phase == election.PhaseSealing {
+			if past[j].cluster.Phase == election.PhaseSealing {
 				i = j
 				break
 			}
 		}
 	}
-	if !s.isSafeRollback(s.zk.past[i]) || !s.mayLoseZooKeeperData() || s.zk.past[i].cluster.Epoch < s.check.forced.epoch {
+
+	backup := past[i]
+	undoesForcedRecovery := backup.cluster.Epoch < s.check.forced.epoch
+	if !s.isSafeRollback(backup) || !s.mayLoseZooKeeperData() || undoesForcedRecovery {
 		return
 	}
 	s.tracef("FAULT ZooKeeper is rolled back")
 	s.zkDataLostAt = s.now
-	s.zk.rollBackTo(s.zk.past[i])
+	s.zk.rollBackTo(backup)
 }
 
 // isSafeRollback reports whether the fault model allows restoring the given copy of ZooKeeper. In
 // runs with disk replacements, non-members or membership changes, the copy must list all members.
 func (s *Sim) isSafeRollback(t tree) bool {
-	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.MembershipVersion > 0 || !s.swarm.replacesDisks() && !s.swarm.nonMember && !s.cfg.Changes)
+	if !t.exists {
+		return false
+	}
+	listsAllMembers := len(t.cluster.Members) == s.cfg.Replicas || t.cluster.MembershipVersion > 0
+	disksMayChange := s.swarm.replacesDisks() || s.swarm.nonMember || s.cfg.Changes
+	return listsAllMembers || !disksMayChange
 }
 
 func (s *Sim) expireSession(n *node) {
@@ -276,10 +295,12 @@ func (s *Sim) occupyClientPort(n *node) {
 	s.tracef("FAULT the client port of %s is in use for %s", n.id, n.portInUseUntil-s.now)
 }
 
-func (s *Sim) transferLeadership(n *node) {
-	if l := s.newestLeader(); l != nil && n != l && !l.proc.paused {
-		l.proc.role.lead.startTransfer(n.id)
+func (s *Sim) transferLeadership(to *node) {
+	leader := s.newestLeader()
+	if leader == nil || leader == to || leader.proc.paused {
+		return
 	}
+	leader.leadership().startTransfer(to.id)
 }
 
 func (s *Sim) startNonMember(*node) {

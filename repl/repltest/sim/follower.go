@@ -71,13 +71,15 @@ func (f *link) stop() {
 
 func (f *link) dialLeader() {
 	f.try++
-	try, p := f.try, f.p
+	try := f.try
+	p := f.p
 	p.dial(f.leader, func(c *conn) {
 		if f.ended || f.try != try {
 			c.close()
 			return
 		}
-		f.conn, f.up = c, false
+		f.conn = c
+		f.up = false
 		c.recv = f.handleMessage
 		c.gone = func() { f.onConnectionLost(try, suspicion.Closed, "closed") }
 		d := p.n.disk
@@ -201,7 +203,8 @@ func (f *link) handleMessage(m message) {
 
 // handleWelcome seals the leader's epoch and then sends the state of the log.
 func (f *link) handleWelcome() {
-	try, d := f.try, f.p.n.disk
+	try := f.try
+	d := f.p.n.disk
 	attach := func() {
 		if f.try == try && !f.ended && f.conn != nil {
 			f.conn.send(message{
@@ -291,13 +294,15 @@ func (f *link) setCommit(commit record.Position) {
 // handleAppend appends the entries if all of them continue the log.
 func (f *link) handleAppend(m message) {
 	d := f.p.n.disk
-	at, epoch := d.end(), d.lastEpoch()
+	at := d.end()
+	epoch := d.lastEpoch()
 	for _, e := range m.entries {
 		if v, why := accept.CheckBatch(e.at, e.epoch, at, epoch, f.epoch); v != accept.OK {
 			f.onConnectionLost(f.try, suspicion.Refused, why)
 			return
 		}
-		at, epoch = e.end, e.epoch
+		at = e.end
+		epoch = e.epoch
 	}
 	f.p.n.s.check.onAccept(f.p.n, f.epoch)
 	was := d.lastEpoch()
@@ -356,7 +361,8 @@ func (p *process) appendEntry(e entry) {
 func (d *disk) readEntries(from record.Position, maxBytes, maxEntries int) (list []entry, to record.Position) {
 	to = from
 	for _, e := range d.log[d.entriesUpTo(from):] {
-		if len(list) == maxEntries || len(list) > 0 && int(e.end-from) > maxBytes || e.damaged {
+		tooLarge := len(list) > 0 && int(e.end-from) > maxBytes
+		if len(list) == maxEntries || tooLarge || e.damaged {
 			break
 		}
 		list = append(list, e)

@@ -80,7 +80,8 @@ func startLeadership(p *process, e record.Epoch, membership election.Membership)
 	s.check.onLead(p, e)
 	s.tracef("%s: leads epoch %d from (%d, %d), voters %v", n.id, e, n.disk.lastEpoch(), n.disk.end(), voters)
 	l.epochEnd = l.appendEntry(asLogged(membership))
-	l.membership, l.membershipEnd = membership, l.epochEnd
+	l.membership = membership
+	l.membershipEnd = l.epochEnd
 	for _, id := range slices.Sorted(maps.Keys(voters)) {
 		l.addPeer(id).SetVoter(voters[id])
 	}
@@ -148,7 +149,8 @@ func (l *leadership) closeSessions() {
 	if l.ended {
 		return
 	}
-	l.ended, l.serving = true, false
+	l.ended = true
+	l.serving = false
 	for _, id := range l.order {
 		if c := l.peers[id].session; c != nil {
 			c.close()
@@ -187,7 +189,8 @@ func (l *leadership) setMembership(r election.Membership) {
 		delete(l.peers, id)
 		return true
 	})
-	l.membership, l.membershipEnd = r, math.MaxInt64
+	l.membership = r
+	l.membershipEnd = math.MaxInt64
 	if !l.ended {
 		l.membershipEnd = l.appendEntry(asLogged(r))
 		l.p.n.startFlush()
@@ -204,33 +207,45 @@ func (l *leadership) isVoter(id string, pe *peer) bool {
 }
 
 func (l *leadership) followers() election.Followers {
-	f := election.Followers{Ready: l.commit >= l.epochEnd, Learners: map[string]string{}}
-	f.Confirmed = l.confirmed
-	f.Progress = stall.Observation{
-		Commit:   l.commit,
-		Flush:    l.p.n.disk.flushEnd(),
-		Append:   l.p.n.disk.end(),
-		Required: l.p.n.s.cfg.Policy.Followers(l.membership.Replicas),
+	d := l.p.n.disk
+	cfg := &l.p.n.s.cfg
+	f := election.Followers{
+		Ready:     l.commit >= l.epochEnd,
+		Learners:  map[string]string{},
+		Confirmed: l.confirmed,
+		Progress: stall.Observation{
+			Commit:   l.commit,
+			Flush:    d.flushEnd(),
+			Append:   d.end(),
+			Required: cfg.Policy.Followers(l.membership.Replicas),
+		},
 	}
 	rule, self := l.collectAcks()
-	f.MembershipCommitted = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || l.p.n.s.cfg.Bug == BugEarlyLeaveJoint
+	f.MembershipCommitted = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || cfg.Bug == BugEarlyLeaveJoint
+
 	for _, id := range l.order {
-		if pe := l.peers[id]; l.isVoter(id, pe) && pe.session != nil {
-			f.Progress.Followers = append(f.Progress.Followers, stall.Follower{
-				Node:     id,
-				Sent:     pe.Prog.Next(),
-				Received: pe.Prog.Received(),
-				Flushed:  pe.Prog.Flushed(),
-			})
-			f.Flushed += pe.Prog.Flushed()
-			if pe.Prog.Flushed() >= l.p.n.disk.end() {
-				f.Complete++
-			}
+		pe := l.peers[id]
+		if pe.session == nil {
+			continue
+		}
+		if !l.isVoter(id, pe) {
 			if pe.InSync() {
-				f.InSync = append(f.InSync, id)
+				f.Learners[id] = pe.Incarnation
 			}
-		} else if pe.session != nil && pe.InSync() {
-			f.Learners[id] = pe.Incarnation
+			continue
+		}
+		f.Progress.Followers = append(f.Progress.Followers, stall.Follower{
+			Node:     id,
+			Sent:     pe.Prog.Next(),
+			Received: pe.Prog.Received(),
+			Flushed:  pe.Prog.Flushed(),
+		})
+		f.Flushed += pe.Prog.Flushed()
+		if pe.Prog.Flushed() >= d.end() {
+			f.Complete++
+		}
+		if pe.InSync() {
+			f.InSync = append(f.InSync, id)
 		}
 	}
 	return f
@@ -239,7 +254,8 @@ func (l *leadership) followers() election.Followers {
 // collectAcks stores the voters' acks in l.acks. It returns the commit rule and the leader's own
 // positions.
 func (l *leadership) collectAcks() (tally.Rule, quorum.Self) {
-	s, d := l.p.n.s, l.p.n.disk
+	s := l.p.n.s
+	d := l.p.n.disk
 	l.acks = l.acks[:0]
 	for _, id := range l.order {
 		if pe := l.peers[id]; l.isVoter(id, pe) {
@@ -304,7 +320,8 @@ func (l *leadership) onTick() {
 	if l.ended {
 		return
 	}
-	s, d := l.p.n.s, l.p.n.disk
+	s := l.p.n.s
+	d := l.p.n.disk
 	for _, id := range l.order {
 		pe := l.peers[id]
 		if c := pe.session; c != nil {
@@ -336,7 +353,12 @@ func (l *leadership) onTick() {
 func (l *leadership) updatePeer(id string, pe *peer) {
 	s := l.p.n.s
 	pe.Prog.Tick(l.p.n.disk.end(), l.p.n.clock())
-	if !pe.LearnerCaughtUp(tally.LeaderState{Commit: l.commit, EpochEnd: l.epochEnd, RequiresQuorum: s.cfg.Policy.RequiresQuorum()}, l.p.n.clock()) {
+	leader := tally.LeaderState{
+		Commit:         l.commit,
+		EpochEnd:       l.epochEnd,
+		RequiresQuorum: s.cfg.Policy.RequiresQuorum(),
+	}
+	if !pe.LearnerCaughtUp(leader, l.p.n.clock()) {
 		return
 	}
 	incarnation := pe.Incarnation
@@ -348,19 +370,22 @@ func (l *leadership) updatePeer(id string, pe *peer) {
 func (p *process) acceptConn(c *conn) {
 	var node, incarnation string
 	p.after(2*time.Second, func() {
-		if !c.closed && c.heard+2*time.Second <= p.n.s.now && !p.hasSession(c) {
+		silent := p.n.s.now-c.heard >= 2*time.Second
+		if !c.closed && silent && !p.hasSession(c) {
 			c.close()
 		}
 	})
 	c.recv = func(m message) {
-		l, d := p.role.lead, p.n.disk
+		l := p.role.lead
+		d := p.n.disk
 		epoch := d.sealed
 		if l != nil {
 			epoch = l.epoch
 		}
 		switch m.kind {
 		case kindHello:
-			node, incarnation = m.node, m.incarnation
+			node = m.node
+			incarnation = m.incarnation
 			if m.cluster != d.cluster {
 				c.send(message{kind: kindRefuse, epoch: epoch, refusal: refusedNotMember})
 				c.close()
@@ -402,42 +427,41 @@ func (l *leadership) checkPeerEpoch(m message) {
 }
 
 func (l *leadership) serveFollower(c *conn, node, incarnation string, m message) {
-	s, d := l.p.n.s, l.p.n.disk
+	d := l.p.n.disk
+	refuse := func(why refusal) {
+		c.send(message{kind: kindRefuse, epoch: l.epoch, refusal: why})
+		c.close()
+	}
 	m.node = node
 	l.checkPeerEpoch(m)
-	pe := l.peers[node]
-	refuse := refusal(0)
-	switch {
-	case l.ended:
-		refuse = refusedNotLeader
-	case pe == nil:
-		refuse = refusedNotMember
-	}
-	var v diverge.Verdict
-	whole := false
-	if refuse == 0 {
-		if old := pe.session; old != nil {
-			old.close()
-		}
-		pe.session = c
-		pe.Prog.Lost()
-		v = diverge.Decide(d.divergeLog(), m.log, l.epoch)
-		whole = (m.forceSnapshot || v.Kind == diverge.Snapshot) && !l.donor
-		if !whole && (v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot) {
-			s.tracef("%s: refuses the log of %s: %s", l.p.n.id, node, v.Reason)
-			refuse = refusedDiverged
-			pe.session = nil
-		}
-	}
-	if refuse != 0 {
-		c.send(message{kind: kindRefuse, epoch: l.epoch, refusal: refuse})
-		c.close()
+	if l.ended {
+		refuse(refusedNotLeader)
 		return
 	}
-	if whole {
+	pe := l.peers[node]
+	if pe == nil {
+		refuse(refusedNotMember)
+		return
+	}
+	if old := pe.session; old != nil {
+		old.close()
+	}
+	pe.session = c
+	pe.Prog.Lost()
+
+	v := diverge.Decide(d.divergeLog(), m.log, l.epoch)
+	needsSnapshot := m.forceSnapshot || v.Kind == diverge.Snapshot
+	if needsSnapshot && !l.donor {
 		l.sendSnapshot(pe, c, incarnation)
 		return
 	}
+	if v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot {
+		l.p.n.s.tracef("%s: refuses the log of %s: %s", l.p.n.id, node, v.Reason)
+		pe.session = nil
+		refuse(refusedDiverged)
+		return
+	}
+
 	pe.earlier = quorum.Ack{Received: pe.Prog.Received(), Flushed: pe.Prog.Flushed()}
 	pe.Attached(incarnation, v.At, d.end(), l.p.n.clock())
 	c.recv = func(m message) { l.handleMessage(pe, c, m) }
@@ -507,16 +531,26 @@ func (l *leadership) sendEntries() {
 	d := l.p.n.disk
 	for _, id := range l.order {
 		pe := l.peers[id]
-		for pe.session != nil && pe.Prog.IsAttached() && !l.ended && pe.Prog.FreeWindow() > 0 && pe.Prog.Next() < d.end() {
-			if i := d.entriesUpTo(pe.Prog.Next()); pe.Prog.Next() < d.start || d.log[i].damaged {
+		for l.canSendTo(pe) {
+			next := pe.Prog.Next()
+			if next < d.start || d.log[d.entriesUpTo(next)].damaged {
 				l.onUnreadableEntry(pe)
 				break
 			}
-			list, to := d.readEntries(pe.Prog.Next(), pe.Prog.FreeWindow(), 1+l.p.n.s.rng.IntN(4))
+			maxEntries := 1 + l.p.n.s.rng.IntN(4)
+			list, to := d.readEntries(next, pe.Prog.FreeWindow(), maxEntries)
 			pe.Prog.Sent(to)
 			pe.session.send(message{kind: kindAppend, epoch: l.epoch, commit: l.commit, entries: list})
 		}
 	}
+}
+
+// canSendTo reports whether a follower is attached, lacks entries and has room in its window.
+func (l *leadership) canSendTo(pe *peer) bool {
+	if l.ended || pe.session == nil || !pe.Prog.IsAttached() {
+		return false
+	}
+	return pe.Prog.FreeWindow() > 0 && pe.Prog.Next() < l.p.n.disk.end()
 }
 
 // onUnreadableEntry ends a session whose next entry was deleted or is corrupt.
@@ -531,8 +565,10 @@ func (l *leadership) onUnreadableEntry(pe *peer) {
 }
 
 func (l *leadership) startTransfer(to string) {
-	pe := l.peers[to]
-	if l.ended || !l.serving || l.transferTo != "" || pe == nil || pe.session == nil || !l.isVoter(to, pe) {
+	if l.ended || !l.serving || l.transferTo != "" {
+		return
+	}
+	if !l.isConnectedVoter(to) {
 		return
 	}
 	l.p.n.s.tracef("%s: transfers leadership to %s", l.p.n.id, to)
@@ -548,24 +584,37 @@ func (l *leadership) startTransfer(to string) {
 // tryFinishTransfer starts the election for a pending transfer once the target has flushed the
 // whole log.
 func (l *leadership) tryFinishTransfer() {
-	if l.transferTo == "" || l.writing || l.ended || len(l.waiting) > 0 || l.commit < l.p.n.disk.end() {
+	if l.transferTo == "" || l.writing || l.ended {
 		return
 	}
-	pe := l.peers[l.transferTo]
-	if pe == nil || pe.session == nil || !l.isVoter(l.transferTo, pe) || pe.Prog.Flushed() < l.p.n.disk.end() {
+	end := l.p.n.disk.end()
+	if len(l.waiting) > 0 || l.commit < end {
 		return
 	}
-	l.writing = true
+	if !l.isConnectedVoter(l.transferTo) || l.peers[l.transferTo].Prog.Flushed() < end {
+		return
+	}
+
 	v := l.p.zk.view
 	c := v.Cluster
-	if !v.Connected || c.Epoch != l.epoch || c.Phase != election.PhaseElected || c.Leader != l.p.n.id {
-		l.transferTo, l.writing = "", false
+	namedAsLeader := c.Epoch == l.epoch && c.Phase == election.PhaseElected && c.Leader == l.p.n.id
+	if !v.Connected || !namedAsLeader {
+		l.transferTo = ""
 		return
 	}
-	l.p.zk.writeCluster(election.NextElection(c, c.Epoch, l.transferTo, l.p.n.s.newID()), v.Version, v.Reads, func(ok bool) {
+
+	l.writing = true
+	next := election.NextElection(c, c.Epoch, l.transferTo, l.p.n.s.newID())
+	l.p.zk.writeCluster(next, v.Version, v.Reads, func(ok bool) {
 		l.writing = false
 		if !ok {
 			l.transferTo = ""
 		}
 	})
+}
+
+// isConnectedVoter reports whether the node is a voter and has a session.
+func (l *leadership) isConnectedVoter(id string) bool {
+	pe := l.peers[id]
+	return pe != nil && pe.session != nil && l.isVoter(id, pe)
 }

@@ -18,17 +18,24 @@ func (s *Sim) changeMembership() {
 	}
 	s.after(s.randomDelay(time.Second), s.changeMembership)
 	l := s.newestLeader()
-	if l == nil || !s.changing && !s.isBootstrapped() {
+	if l == nil {
+		return
+	}
+	if !s.changing && !s.isBootstrapped() {
 		return
 	}
 	s.changing = true
+
+	sizes := []int{1, 1, 2, 3, 3, 3, 4, 5, 5}
+	size := sizes[s.rng.IntN(len(sizes))]
 	var join, leave []string
-	size := []int{1, 1, 2, 3, 3, 3, 4, 5, 5}[s.rng.IntN(9)]
 	for place, i := range s.rng.Perm(len(s.nodes)) {
 		n := s.nodes[i]
-		if _, is := l.proc.role.Self.Voters[n.id]; is && place >= size {
+		_, isMember := l.proc.role.Self.Voters[n.id]
+		wanted := place < size
+		if isMember && !wanted {
 			leave = append(leave, n.id)
-		} else if !is && place < size {
+		} else if !isMember && wanted {
 			join = append(join, n.id)
 			if n.proc == nil && n.disk.sealed == 0 {
 				n.replicas = max(size, s.cfg.Replicas)
@@ -47,7 +54,11 @@ func (s *Sim) changeMembership() {
 // a non-member could take a member's place after a ZooKeeper wipe.
 func (s *Sim) isBootstrapped() bool {
 	for _, n := range s.memberNodes() {
-		if n.proc == nil || len(n.proc.loggedMembership().Members) < s.cfg.Replicas || n.disk.flushed < len(n.disk.log) {
+		if n.proc == nil {
+			return false
+		}
+		logged := n.proc.loggedMembership()
+		if len(logged.Members) < s.cfg.Replicas || n.disk.flushed < len(n.disk.log) {
 			return false
 		}
 	}

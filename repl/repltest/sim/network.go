@@ -140,7 +140,8 @@ func (c *conn) deliverNext() {
 // dial connects to the node with the given ID. It calls exactly one of the two callbacks, unless
 // the process dies first.
 func (p *process) dial(to string, up func(*conn), failed func()) {
-	s, n := p.n.s, p.n
+	s := p.n.s
+	n := p.n
 	target := s.byID[to]
 	deadline := s.now + electionTimeout
 	if target == nil {
@@ -150,8 +151,9 @@ func (p *process) dial(to string, up func(*conn), failed func()) {
 	d := s.randomDelay(s.swarm.delay)
 	s.after(d, func() {
 		q := target.proc
+		partitioned := s.cuts[n.i][target.i] > s.now || s.cuts[target.i][n.i] > s.now
 		switch {
-		case s.cuts[n.i][target.i] > s.now || s.cuts[target.i][n.i] > s.now || target.poweredOff:
+		case partitioned || target.poweredOff:
 			s.after(deadline-s.now, func() { p.dispatch(failed) }) // the connection attempt times out
 		case q == nil:
 			s.after(s.randomDelay(s.swarm.delay), func() { p.dispatch(failed) }) // the connection is refused
@@ -159,8 +161,10 @@ func (p *process) dial(to string, up func(*conn), failed func()) {
 			a := &conn{s: s, owner: p, from: n.i, heard: s.now}
 			b := &conn{s: s, owner: q, from: target.i, heard: s.now}
 			a.peer, b.peer = b, a
-			a.recv, a.gone = func(message) {}, func() {}
-			b.recv, b.gone = a.recv, a.gone
+			a.recv = func(message) {}
+			a.gone = func() {}
+			b.recv = a.recv
+			b.gone = a.gone
 			s.conns = append(s.conns, a, b)
 			s.after(s.randomDelay(s.swarm.delay), func() {
 				p.dispatch(func() {

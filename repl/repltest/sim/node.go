@@ -98,7 +98,8 @@ func (n *node) stop(power bool) {
 	if p == nil {
 		return
 	}
-	p.dead, n.proc = true, nil
+	p.dead = true
+	n.proc = nil
 	p.disconnectAll(power)
 	p.zk.abandonSession()
 	if power {
@@ -111,7 +112,8 @@ func (n *node) stop(power bool) {
 // of committed entries.
 func (p *process) exitWithError(why string) {
 	p.n.s.tracef("%s exits with a fatal error: %s", p.n.id, why)
-	n, s := p.n, p.n.s
+	n := p.n
+	s := p.n.s
 	if s.check.undetectable == 0 {
 		s.failf("%s exited with a fatal error: %s", n.id, why)
 		return
@@ -193,13 +195,22 @@ func (p *process) applyUpTo(to record.Position) {
 	p.target = max(p.target, to)
 	d := p.n.disk
 	for p.applied < len(d.log) && d.log[p.applied].end <= p.target {
-		if e := d.log[p.applied]; e.damaged && e.at >= d.start {
+		e := d.log[p.applied]
+		if d.isCorrupt(e) {
 			p.onCorruptEntry()
 			return
 		}
-		p.n.s.check.onApply(p.n, d.log[p.applied])
+		p.n.s.check.onApply(p.n, e)
 		p.applied++
 	}
+}
+
+// leadership returns the leader state of the node's process, or nil if the node is down or does not lead.
+func (n *node) leadership() *leadership {
+	if n.proc == nil {
+		return nil
+	}
+	return n.proc.role.lead
 }
 
 // truncateTo truncates the log. Under policies without a quorum, this can undo applied entries.

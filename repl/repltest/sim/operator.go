@@ -64,27 +64,44 @@ func (s *Sim) forceRecovery() {
 	logs := map[string][]entry{}
 	clusterID := s.newID()
 	for _, m := range v.Members {
-		if n := s.byID[m.Node]; n.proc.role.last.Kind != election.Refuse {
-			offers[n.id], logs[n.id] = n.recoveryOffer()
-			if n.disk.cluster != "" {
-				clusterID = n.disk.cluster
-			}
+		n := s.byID[m.Node]
+		if n.proc.role.last.Kind == election.Refuse {
+			continue
+		}
+		offers[n.id], logs[n.id] = n.recoveryOffer()
+		if n.disk.cluster != "" {
+			clusterID = n.disk.cluster
 		}
 	}
+
 	c, chosen, err := election.Force(v, offers, clusterID, s.newID())
 	if err != nil {
 		s.failf("the outage is forcible, but Force fails: %v", err)
 		return
 	}
+	members := v.Cluster.Membership().AllNodes()
 	for _, id := range slices.Sorted(maps.Keys(offers)) {
-		if _, member := v.Cluster.Membership().AllNodes()[id]; (member || !v.Exists) && offers[chosen].End.Before(offers[id].End) {
+		_, isMember := members[id]
+		eligible := isMember || !v.Exists
+		if eligible && offers[chosen].End.Before(offers[id].End) {
 			s.failf("Force chooses %s at %v, although %s offers %v", chosen, offers[chosen].End, id, offers[id].End)
 		}
 	}
-	n, life := s.byID[chosen], s.zk.life
+
+	n := s.byID[chosen]
 	plan := forcedRecovery{epoch: c.Epoch, log: logs[chosen], node: n, hits: n.storageFaults}
+	life := s.zk.life
 	s.after(s.randomDelay(s.swarm.zkDelay), func() {
-		if life == s.zk.life && (v.Exists && s.zk.setCluster(c, v.Version) || !v.Exists && s.zk.createCluster(c)) {
+		if life != s.zk.life {
+			return
+		}
+		var written bool
+		if v.Exists {
+			written = s.zk.setCluster(c, v.Version)
+		} else {
+			written = s.zk.createCluster(c)
+		}
+		if written {
 			s.tracef("OPERATOR forces epoch %d from %s, %+v, members %v: %s", c.Epoch, chosen, c.Forced, c.Members, election.Diagnose(v))
 			s.check.forced = plan
 			s.check.forcedEpochs = append(s.check.forcedEpochs, c.Epoch)
@@ -95,21 +112,27 @@ func (s *Sim) forceRecovery() {
 // avoidableOutageReason returns the reason why the cluster should have recovered without an operator, or
 // "". All nodes must be running. It inspects their disks, not ZooKeeper.
 func (s *Sim) avoidableOutageReason() string {
-	t := s.zk.tree
-	if !t.exists {
+	if !s.zk.tree.exists {
 		return ""
 	}
 	if s.storageFaults == 0 {
 		return "no disk had a fault other than a power loss"
 	}
-	for _, intact := range s.nodes {
-		d := intact.disk
-		end := d.endOf(len(d.log))
-		if intact.proc == nil || t.cluster.Membership().AllNodes()[intact.id] != d.incarnation || intact.proc.role.Self.Damaged != "" || end.Before(d.loss.Known) {
+
+	c := s.zk.tree.cluster
+	registered := c.Membership().AllNodes()
+	for _, n := range s.nodes {
+		if n.proc == nil || registered[n.id] != n.disk.incarnation {
 			continue
 		}
-		if s.quorumReached(t.cluster.Members, t.cluster.Replicas, end) && s.quorumReached(t.cluster.Outgoing.Members, t.cluster.Outgoing.Replicas, end) {
-			return fmt.Sprintf("the log of %s is intact and reaches the positions of a quorum", intact.id)
+		end := n.disk.logEnd()
+		if n.proc.role.Self.Damaged != "" || end.Before(n.disk.loss.Known) {
+			continue
+		}
+		coversCurrent := s.quorumReached(c.Members, c.Replicas, end)
+		coversOutgoing := s.quorumReached(c.Outgoing.Members, c.Outgoing.Replicas, end)
+		if coversCurrent && coversOutgoing {
+			return fmt.Sprintf("the log of %s is intact and reaches the positions of a quorum", n.id)
 		}
 	}
 	return ""
@@ -120,7 +143,8 @@ func (s *Sim) avoidableOutageReason() string {
 func (s *Sim) quorumReached(members map[string]string, replicas int, end record.LogEnd) bool {
 	reached := 0
 	for _, n := range s.nodes {
-		if d := n.disk; n.proc != nil && members[n.id] == d.incarnation && !end.Before(d.endOf(len(d.log)).Max(d.loss.Possible)) {
+		runningVoter := n.proc != nil && members[n.id] == n.disk.incarnation
+		if runningVoter && !end.Before(n.disk.possibleEnd()) {
 			reached++
 		}
 	}

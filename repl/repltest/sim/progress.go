@@ -30,7 +30,8 @@ func (r progressRecord) forCluster(cluster string) election.Progress {
 // syncProgress merges the flushed positions in ZooKeeper and in the process, and updates both. The
 // callback receives false if ZooKeeper could not be read.
 func (p *process) syncProgress(done func(ok bool)) {
-	c, z := p.zk, p.n.s.zk
+	c := p.zk
+	z := p.n.s.zk
 	p.after(c.delay(), func() {
 		if !c.up || !c.isReachable() || c.life != z.life {
 			done(false)
@@ -39,7 +40,7 @@ func (p *process) syncProgress(done func(ok bool)) {
 		id := p.n.disk.cluster
 		p.progress = p.progress.Merge(z.tree.progress.forCluster(id))
 		if id != "" && (!c.view.Exists || c.view.Cluster.ID == id) {
-			z.tree.progress = progressRecord{id, p.progress} // no client watches this znode
+			z.tree.progress = progressRecord{cluster: id, members: p.progress} // no client watches this znode
 		}
 		done(true)
 	})
@@ -51,14 +52,15 @@ func (p *process) copyProgress() {
 		return
 	}
 	p.after(progressCopyInterval, func() {
-		p.syncProgress(func(bool) { p.n.disk.progress = progressRecord{p.n.disk.cluster, p.progress} })
+		p.syncProgress(func(bool) { p.n.disk.progress = progressRecord{cluster: p.n.disk.cluster, members: p.progress} })
 		p.copyProgress()
 	})
 }
 
 // recordProgress stores the flushed positions of the leader and its followers in ZooKeeper.
 func (l *leadership) recordProgress() {
-	p, d := l.p, l.p.n.disk
+	p := l.p
+	d := l.p.n.disk
 	if !p.n.s.swarm.progress {
 		return
 	}
@@ -86,16 +88,27 @@ type progressCheck struct {
 // checkedView returns the newest view of ZooKeeper. The view is marked as disconnected until
 // the progress record has been read on its connection.
 func (r *role) checkedView() election.View {
-	v, c := r.snapshot, &r.progress
-	v.Progress = c.evidence
-	if !r.p.n.s.swarm.progress || !v.Connected || c.done && c.reads == v.Reads && c.exists == v.Exists {
+	v := r.snapshot
+	check := &r.progress
+	v.Progress = check.evidence
+	if !r.p.n.s.swarm.progress || !v.Connected {
 		return v
 	}
+	upToDate := check.done && check.reads == v.Reads && check.exists == v.Exists
+	if upToDate {
+		return v
+	}
+
 	v.Connected = false
-	if c.reading {
-		return v
+	if !check.reading {
+		r.readProgress(v)
 	}
-	c.reading = true
+	return v
+}
+
+// readProgress reads the progress record for the given view, and then passes a new view to the loop.
+func (r *role) readProgress(v election.View) {
+	r.progress.reading = true
 	r.p.syncProgress(func(ok bool) {
 		next := progressCheck{done: ok, reads: v.Reads, exists: v.Exists, evidence: r.p.progress}
 		if r.p.n.s.cfg.Bug == BugRollbackIgnored {
@@ -112,5 +125,4 @@ func (r *role) checkedView() election.View {
 			})
 		})
 	})
-	return v
 }

@@ -19,7 +19,8 @@ type flushMark struct {
 
 func (m *flushMark) syncIfDue(now time.Duration) {
 	if now >= m.syncAt {
-		m.synced, m.syncAt = m.written, now+markSyncInterval
+		m.synced = m.written
+		m.syncAt = now + markSyncInterval
 	}
 }
 
@@ -32,7 +33,8 @@ func (m *flushMark) reset(entries int) { m.written, m.synced = entries, entries 
 
 // losePower drops or tears unflushed entries, and makes the flush mark stale.
 func (n *node) losePower() {
-	s, d := n.s, n.disk
+	s := n.s
+	d := n.disk
 	keep := d.flushed + s.rng.IntN(len(d.log)-d.flushed+1)
 	d.log = slices.Clip(d.log[:keep])
 	if keep > d.flushed && s.chance(1, 2) {
@@ -53,7 +55,8 @@ func (n *node) losePower() {
 // openStore models store.Open. It verifies only the last segment, so corruption
 // in earlier segments remains latent.
 func (n *node) openStore() {
-	s, d := n.s, n.disk
+	s := n.s
+	d := n.disk
 	if d.sealing != 0 && s.chance(1, 2) {
 		d.sealed = max(d.sealed, d.sealing)
 	}
@@ -63,18 +66,24 @@ func (n *node) openStore() {
 		d.cluster = ""
 		d.loss = record.Loss{}
 	}
+
 	base := min(d.entriesUpTo(d.start), d.mark.written) // first entry of the last segment
 	if !d.isIntact() {
 		base += s.rng.IntN(d.mark.written - base + 1)
 	}
 	valid := len(d.log)
-	if i := slices.IndexFunc(d.log[base:], func(e entry) bool { return e.damaged && e.at >= d.start || e.torn }); i >= 0 {
+	invalid := func(e entry) bool { return d.isCorrupt(e) || e.torn }
+	if i := slices.IndexFunc(d.log[base:], invalid); i >= 0 {
 		valid = base + i
 	}
-	refused := d.gap != nil || valid < d.mark.written || valid < len(d.log) && !n.truncateInvalidTail(valid)
+	refused := d.gap != nil || valid < d.mark.written
+	if !refused && valid < len(d.log) {
+		refused = !n.truncateInvalidTail(valid)
+	}
 	if refused {
 		n.quarantineAtStart(valid)
 	}
+
 	if d.metaLost {
 		loss := d.loss
 		n.newIncarnation()
@@ -108,7 +117,8 @@ func (n *node) maxLostLogEnd(valid int) record.LogEnd {
 // records a loss, like store.recordSuspectTail. If a committed entry looks corrupt, it returns
 // false and removes nothing.
 func (n *node) truncateInvalidTail(valid int) bool {
-	s, d := n.s, n.disk
+	s := n.s
+	d := n.disk
 	from := d.endOf(valid)
 	commit := record.Position(0)
 	for _, e := range d.log[valid:] {

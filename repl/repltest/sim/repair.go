@@ -26,7 +26,8 @@ func (r *role) ClearLoss(then func(ok bool)) {
 }
 
 func (r *role) Quarantine(why string, newDisk bool) bool {
-	n, d := r.p.n, r.p.n.disk
+	n := r.p.n
+	d := r.p.n.disk
 	n.s.tracef("%s: quarantines its log: %s", n.id, why)
 	n.s.check.onQuarantine(n, why, newDisk)
 	end := d.endOf(len(d.log))
@@ -40,7 +41,8 @@ func (r *role) Quarantine(why string, newDisk bool) bool {
 }
 
 func (r *role) Salvage() bool {
-	n, d := r.p.n, r.p.n.disk
+	n := r.p.n
+	d := r.p.n.disk
 	if len(d.log) > 0 {
 		r.p.exitWithError("salvage: the current log is not empty")
 		return false
@@ -62,9 +64,10 @@ func (p *process) logReplaced(commit record.Position) {
 // onCorruptEntry handles a read of a corrupt entry. Like a real node, a leader first lets its
 // followers catch up.
 func (p *process) onCorruptEntry() {
-	logs, d := p.logs, p.n.disk
+	logs := p.logs
+	d := p.n.disk
 	var after record.Position
-	if i := slices.IndexFunc(d.log, func(e entry) bool { return e.damaged && e.at >= d.start }); i >= 0 {
+	if i := slices.IndexFunc(d.log, d.isCorrupt); i >= 0 {
 		after = d.log[i].at + 1
 	}
 	mark := func() {
@@ -99,7 +102,8 @@ func (l *leadership) awaitFollowers(followers []string, deadline time.Duration, 
 
 // scrubLog checks the whole log of a running node for corruption.
 func (n *node) scrubLog() {
-	if p := n.proc; p != nil && p.role.Self.Damaged == "" && !n.disk.isIntact() {
+	p := n.proc
+	if p != nil && p.role.Self.Damaged == "" && !n.disk.isIntact() {
 		p.onCorruptEntry()
 	}
 }

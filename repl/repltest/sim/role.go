@@ -31,7 +31,8 @@ type role struct {
 }
 
 func newRole(p *process) *role {
-	n, d := p.n, p.n.disk
+	n := p.n
+	d := p.n.disk
 	r := &role{p: p}
 	r.Loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.s.newID}, r,
 		election.Self{
@@ -42,7 +43,8 @@ func newRole(p *process) *role {
 			Sealed:      d.sealed,
 		})
 	if n.s.cfg.Bug == BugResume {
-		r.Self.SealedHere, r.Self.SealedEnd = d.sealed, d.end()
+		r.Self.SealedHere = d.sealed
+		r.Self.SealedEnd = d.end()
 	}
 	return r
 }
@@ -222,6 +224,7 @@ func (r *role) Publish(d election.Decision) {
 	if !r.joined {
 		return
 	}
+
 	n.s.check.onPublish(n)
 	m := election.Member{
 		Node:        n.id,
@@ -248,7 +251,8 @@ func (r *role) Publish(d election.Decision) {
 }
 
 func (r *role) Write(st election.Step, then func(error)) {
-	version, on := r.View.Version, uint64(0)
+	version := r.View.Version
+	on := uint64(0)
 	if st.Kind == election.CreateCluster {
 		version = -1
 	}
@@ -270,7 +274,8 @@ func (r *role) Write(st election.Step, then func(error)) {
 }
 
 func (r *role) installSnapshot(epoch record.Epoch, m message) {
-	p, d := r.p, r.p.n.disk
+	p := r.p
+	d := r.p.n.disk
 	r.InstallSnapshot(epoch, func() bool {
 		p.n.s.tracef("%s: installs a snapshot (%d to %d)", p.n.id, m.start, m.at)
 		d.replaceLog(m.entries, m.start)

@@ -61,7 +61,8 @@ func (c *Scenario) Do(what string) {
 	s := c.s
 	s.tracef("SCENE %s", what)
 	words := append(strings.Fields(what), "", "")
-	n, m := s.byID[words[1]], s.byID[words[2]]
+	n := s.byID[words[1]]
+	m := s.byID[words[2]]
 	switch words[0] {
 	case "kill":
 		n.stop(false)
@@ -110,7 +111,8 @@ func (c *Scenario) Do(what string) {
 func (c *Scenario) partitionUntil(n, m *node, until time.Duration) {
 	for _, o := range c.s.nodes {
 		if o != n && (m == nil || o == m) {
-			c.s.cuts[n.i][o.i], c.s.cuts[o.i][n.i] = until, until
+			c.s.cuts[n.i][o.i] = until
+			c.s.cuts[o.i][n.i] = until
 		}
 	}
 }
@@ -182,14 +184,14 @@ func (c *Scenario) Nodes() (out []NodeState) {
 // leader that committed the entry and its epoch, or "" if none did.
 func (c *Scenario) ServingLeader() (leader string, epoch record.Epoch) {
 	for _, n := range c.s.nodes {
-		p := n.proc
-		if p == nil || p.paused || p.role.lead == nil || !p.role.lead.serving {
+		l := n.leadership()
+		if l == nil || !l.serving || n.proc.paused {
 			continue
 		}
-		l := p.role.lead
 		l.propose(func(ok bool) {
 			if ok && l.epoch > epoch {
-				leader, epoch = n.id, l.epoch
+				leader = n.id
+				epoch = l.epoch
 			}
 		})
 	}

@@ -87,12 +87,21 @@ func (s *Sim) randomizeConfig() {
 	faulty := time.Duration(pick(8, 15, 15, 30)) * time.Second
 	policy := quorum.Default
 	if s.chance(1, 6) {
-		policy = []quorum.Policy{quorum.QuorumMem, quorum.LocalDisk, quorum.RemoteMem, quorum.RemoteDisk,
-			quorum.LocalDisk | quorum.RemoteMem, quorum.QuorumMem | quorum.LocalDisk, quorum.LocalMem}[s.rng.IntN(7)]
+		others := []quorum.Policy{
+			quorum.QuorumMem,
+			quorum.LocalDisk,
+			quorum.RemoteMem,
+			quorum.RemoteDisk,
+			quorum.LocalDisk | quorum.RemoteMem,
+			quorum.QuorumMem | quorum.LocalDisk,
+			quorum.LocalMem,
+		}
+		policy = others[s.rng.IntN(len(others))]
 	}
 	s.cfg.Replicas = cmp.Or(s.cfg.Replicas, replicas)
 	s.cfg.Faulty = cmp.Or(s.cfg.Faulty, faulty)
 	s.cfg.Policy = cmp.Or(s.cfg.Policy, policy)
+
 	ms := time.Millisecond
 	w := swarm{
 		window:        pick(400, 400, 2000),
@@ -111,12 +120,15 @@ func (s *Sim) randomizeConfig() {
 	}
 	w.blackout = s.chance(1, 8)
 	w.loseLarge = s.chance(2, 5)
-	s.cfg.Storage = s.chance(1, 4) && s.cfg.Bug == BugNone || s.cfg.Storage
+	if s.chance(1, 4) && s.cfg.Bug == BugNone {
+		s.cfg.Storage = true
+	}
 	if s.cfg.Storage {
 		for _, f := range []*bool{&w.damage, &w.damageTails, &w.loseSegment, &w.loseMeta, &w.rollBack, &w.longOutage, &w.forceEarly} {
 			*f = s.chance(1, 2)
 		}
 	}
+
 	w.nonMember = w.nonMember && !w.zkWipe // after a wipe, a non-member is indistinguishable from a member
 	w.zkRollback = w.zkRollback && s.chance(1, 2)
 	w.nonMember = w.nonMember && !s.cfg.Changes
@@ -125,6 +137,7 @@ func (s *Sim) randomizeConfig() {
 	} else if s.commitsInMemory() {
 		w.power, w.wipe = false, false // quorum_mem survives only process crashes
 	}
+
 	if s.cfg.Blackouts {
 		s.cfg.Storage = false
 		w = swarm{
@@ -232,7 +245,8 @@ func (s *Sim) createNodes() {
 	s.addNodes(count)
 	for i, n := range s.nodes {
 		if s.swarm.clocks {
-			n.offset, n.speed = s.upTo(1000*time.Hour), 0.85+0.3*s.rng.Float64()
+			n.offset = s.upTo(1000 * time.Hour)
+			n.speed = 0.85 + 0.3*s.rng.Float64()
 		}
 		if s.swarm.weights {
 			n.weight = s.rng.IntN(3)
@@ -257,13 +271,15 @@ func (s *Sim) addNodes(count int) {
 // produceLoad periodically sends a proposal to every serving leader, including stale ones.
 func (s *Sim) produceLoad() {
 	for _, n := range s.nodes {
-		if p := n.proc; p != nil && !p.paused && p.role.lead != nil && p.role.lead.serving {
-			p.role.lead.propose(func(ok bool) {
-				if ok {
-					s.check.acked++
-				}
-			})
+		l := n.leadership()
+		if l == nil || !l.serving || n.proc.paused {
+			continue
 		}
+		l.propose(func(ok bool) {
+			if ok {
+				s.check.acked++
+			}
+		})
 	}
 	s.after(s.randomDelay(s.swarm.produce), s.produceLoad)
 }
@@ -277,26 +293,30 @@ func (s *Sim) awaitRecovery() string {
 	s.tracef("faults are over")
 	s.faultsEnded = true
 	s.clearFaults()
+
 	began := s.now
-	acked := 0
-	forces := 0
+	var acked, forces int
 	outageFrom := s.now
 	for s.violation == "" {
 		s.runUntil(s.now + 100*time.Millisecond)
 		if s.cfg.Storage && s.chance(1, 5) {
 			s.nodes[s.rng.IntN(len(s.nodes))].scrubLog()
 		}
+
 		if !s.needsForcedRecovery() {
 			outageFrom = s.now
 		} else if s.now-outageFrom > operatorDelay && s.foreignDisk() == "" {
+			forces++
 			if why := s.avoidableOutageReason(); why != "" {
 				s.failf("the cluster waits for an operator, although %s", why)
-			} else if forces++; forces > len(s.nodes) { // undetected corruption can make one recovery per node fail
+			} else if forces > len(s.nodes) { // undetected corruption can make one recovery per node fail
 				s.failf("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))
 			}
 			s.forceRecovery()
-			began, outageFrom = s.now, s.now
+			began = s.now
+			outageFrom = s.now
 		}
+
 		missing := s.unhealthyReason()
 		if missing != "" {
 			acked = 0

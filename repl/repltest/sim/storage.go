@@ -20,7 +20,8 @@ func (s *Sim) recordStorageFault(n *node, format string, args ...any) {
 // mayCorrupt reports whether the node's log may be corrupted now. A single replica has no peer to
 // repair it. Corrupting a rolled-back disk could hide the evidence of the rollback.
 func (s *Sim) mayCorrupt(n *node) bool {
-	return s.cfg.Replicas > 1 && n.replicas > 1 && n.disk.rolledBack == 0 && n.disk.gap == nil
+	hasPeers := s.cfg.Replicas > 1 && n.replicas > 1
+	return hasPeers && n.disk.rolledBack == 0 && n.disk.gap == nil
 }
 
 // corruptEntry flips a bit in a flushed entry. The node notices when it reads the entry.
@@ -109,29 +110,34 @@ func (s *Sim) loseMeta(n *node) {
 // rollBack backs up the data directory, or restores an earlier backup. It restores the backup only
 // if the progress record in ZooKeeper would reveal the rollback.
 func (s *Sim) rollBack(n *node) {
-	d, t := n.disk, s.zk.tree
+	d := n.disk
 	if n.proc == nil || d.rolledBack != 0 {
 		return
 	}
-	old := n.backup
-	if old == nil || old.incarnation != d.incarnation || s.chance(1, 8) {
+	backup := n.backup
+	usable := backup != nil && backup.incarnation == d.incarnation
+	if !usable || s.chance(1, 8) {
 		if d.isIntact() {
 			s.tracef("%s: its data directory is copied", n.id)
 			n.backup = d.clone()
 		}
 		return
 	}
-	f := t.progress.forCluster(old.cluster)[n.id]
-	contradicts := f.Incarnation == old.incarnation && f.End.Epoch >= max(old.sealed, t.cluster.Forced.Epoch) &&
-		old.endOf(len(old.log)).Max(old.loss.Possible).Before(f.End)
-	if !contradicts || !s.mayReplaceDisk(n) {
+
+	t := s.zk.tree
+	flushed := t.progress.forCluster(backup.cluster)[n.id]
+	applies := flushed.Incarnation == backup.incarnation && flushed.End.Epoch >= max(backup.sealed, t.cluster.Forced.Epoch)
+	detectable := applies && backup.possibleEnd().Before(flushed.End)
+	if !detectable || !s.mayReplaceDisk(n) {
 		return
 	}
-	s.recordStorageFault(n, "the data directory is rolled back to %v", old.endOf(len(old.log)))
+
+	s.recordStorageFault(n, "the data directory is rolled back to %v", backup.logEnd())
 	n.stop(true)
-	n.disk, n.backup = old, nil
-	old.rolledBack = f.End.Epoch
-	s.check.seals[old.incarnation] = old.sealed
+	n.disk = backup
+	n.backup = nil
+	backup.rolledBack = flushed.End.Epoch
+	s.check.seals[backup.incarnation] = backup.sealed
 	s.after(s.faultDuration(), n.start)
 }
 
@@ -148,32 +154,53 @@ func (d *disk) clone() *disk {
 // registered disks must remain, except in runs with storage faults and a reliable ZooKeeper.
 func (s *Sim) mayReplaceDisk(n *node) bool {
 	t := s.zk.tree
-	if s.cfg.Changes && !s.changing || !t.exists || t.cluster.Epoch == 0 {
+	if !t.exists || t.cluster.Epoch == 0 {
 		return false
 	}
-	forgets := s.swarm.zkWipe || s.swarm.zkRollback
-	if s.cfg.Storage && !forgets {
+	if s.cfg.Changes && !s.changing {
+		return false
+	}
+	zkLosesData := s.swarm.zkWipe || s.swarm.zkRollback
+	if s.cfg.Storage && !zkLosesData {
 		return true
 	}
-	if s.zkDataLostAt != 0 && s.now-s.zkDataLostAt < 15*time.Second || forgets && s.cfg.Changes {
+	zkLostDataRecently := s.zkDataLostAt != 0 && s.now-s.zkDataLostAt < 15*time.Second
+	if zkLostDataRecently || (zkLosesData && s.cfg.Changes) {
 		return false
 	}
-	lost := 1
+
+	lost := 1 // the disk of n
 	for _, m := range s.memberNodes() {
-		d := m.disk
-		if m != n && (d.metaLost || d.rolledBack != 0 || t.cluster.Members[m.id] != d.incarnation || s.counted[m.id] != d.incarnation && s.counted[m.id] != "") {
+		if m != n && s.hasLostVote(m) {
 			lost++
 		}
 	}
 	return lost <= s.faultTolerance()
 }
 
+// hasLostVote reports whether a member's disk does not vote, or will stop voting when its fault is detected.
+func (s *Sim) hasLostVote(n *node) bool {
+	d := n.disk
+	if d.metaLost || d.rolledBack != 0 {
+		return true
+	}
+	registered := s.zk.tree.cluster.Members[n.id] == d.incarnation
+	counted := s.counted[n.id]
+	otherDiskCounts := counted != "" && counted != d.incarnation
+	return !registered || otherDiskCounts
+}
+
 // mayLoseZooKeeperData reports whether ZooKeeper may lose data now. It must not lose the only evidence of a
 // disk rollback, or a forced recovery that some node has not applied yet.
 func (s *Sim) mayLoseZooKeeperData() bool {
-	return !slices.ContainsFunc(s.nodes, func(n *node) bool {
-		return n.disk.rolledBack != 0 || n.disk.cluster != "" && n.disk.endOf(n.disk.flushed).Epoch < s.check.forced.epoch
-	})
+	for _, n := range s.nodes {
+		d := n.disk
+		recoveryPending := d.cluster != "" && d.endOf(d.flushed).Epoch < s.check.forced.epoch
+		if d.rolledBack != 0 || recoveryPending {
+			return false
+		}
+	}
+	return true
 }
 
 func (n *node) newIncarnation() {

@@ -102,7 +102,7 @@ func (z *zookeeper) createMember(id int64, m election.Member) uint64 {
 	q := z.tree.next
 	z.updateTree(func(t *tree) {
 		m.Sequence = q
-		t.members[q] = znode{id, m, t.zxid}
+		t.members[q] = znode{session: id, data: m, zxid: t.zxid}
 		t.next++
 	})
 	return q
@@ -115,7 +115,7 @@ func (z *zookeeper) setMember(q uint64, id int64, m election.Member) bool {
 	}
 	z.updateTree(func(t *tree) {
 		m.Sequence = q
-		t.members[q] = znode{id, m, t.zxid}
+		t.members[q] = znode{session: id, data: m, zxid: t.zxid}
 	})
 	return true
 }
@@ -139,7 +139,8 @@ func (z *zookeeper) startSessionTimeout(x *session) {
 	if x.cut {
 		return
 	}
-	x.cut, x.cutAt = true, z.s.now
+	x.cut = true
+	x.cutAt = z.s.now
 	at := x.cutAt
 	var look func()
 	look = func() {

@@ -62,20 +62,24 @@ func (c *client) connect() {
 			})
 			return
 		}
+
 		if c.session == nil || c.z.sessions[c.session.id] != c.session {
 			if c.session != nil {
 				s.tracef("%s: session %d has expired", c.p.n.id, c.session.id)
 			}
 			c.session = c.z.openSession(c)
-			c.joined, c.written = false, election.Member{}
+			c.joined = false
+			c.written = election.Member{}
 			c.zxid = -1
 			c.members = map[uint64]znode{}
 			c.gone = map[uint64]int64{}
 		}
 		c.session.cut = false
 		c.life = c.z.life
+
 		t := c.z.tree
-		if n := len(c.z.past); s.swarm.staleReads && n > 0 && s.chance(1, 3) {
+		n := len(c.z.past)
+		if s.swarm.staleReads && n > 0 && s.chance(1, 3) {
 			t = c.z.past[n-1-s.rng.IntN(min(n, 8))] // simulate a lagging server
 		}
 		c.p.after(c.delay(), func() {
@@ -92,7 +96,8 @@ func (c *client) connect() {
 }
 
 func (c *client) onDisconnect() {
-	c.up, c.busy = false, false
+	c.up = false
+	c.busy = false
 	c.view.Connected = false
 	c.connect()
 	c.postView()
@@ -136,30 +141,34 @@ func (c *client) deliverWatches() {
 	if c.life != c.z.life {
 		return // the connection is broken, and the client will notice
 	}
-	t, try := c.z.tree, c.tries
-	bring := func(f func() bool) {
+	t := c.z.tree
+	try := c.tries
+	deliver := func(read func() bool) {
 		c.p.after(c.delay(), func() {
-			switch {
-			case c.tries != try || !c.up:
-			case !c.isReachable():
+			if c.tries != try || !c.up {
+				return
+			}
+			if !c.isReachable() {
 				c.onDisconnect() // the reconnect rereads the whole tree
-			case f():
+				return
+			}
+			if read() {
 				c.postView()
 			}
 		})
 	}
 	if t.zxid > c.zxid {
-		bring(func() bool { return c.readCluster(t) })
+		deliver(func() bool { return c.readCluster(t) })
 	}
 	for _, q := range t.order {
 		m := t.members[q]
 		if old, ok := c.members[q]; !ok || old.zxid != m.zxid {
-			bring(func() bool { return c.readMember(q, m) })
+			deliver(func() bool { return c.readMember(q, m) })
 		}
 	}
 	for _, q := range slices.Sorted(maps.Keys(c.members)) {
 		if _, ok := t.members[q]; !ok {
-			bring(func() bool { return c.readRemovedMember(q, t.zxid) })
+			deliver(func() bool { return c.readRemovedMember(q, t.zxid) })
 		}
 	}
 }
@@ -190,7 +199,8 @@ func (c *client) readCluster(t tree) bool {
 	c.view.Version = t.version
 	c.view.Cluster = t.cluster
 	if !t.exists {
-		c.view.Version, c.view.Cluster = -1, election.Cluster{}
+		c.view.Version = -1
+		c.view.Cluster = election.Cluster{}
 	}
 	return news
 }
@@ -227,19 +237,26 @@ func (c *client) postView() {
 // syncMember creates or updates the member znode with the data that the role loop has published.
 func (c *client) syncMember() {
 	want := c.p.role.want
-	if !c.up || c.busy || want.Node == "" || c.joined && want == c.written {
+	upToDate := c.joined && want == c.written
+	if want.Node == "" || upToDate {
 		return
 	}
+	if !c.up || c.busy {
+		return
+	}
+
 	s := c.p.n.s
 	c.busy = true
 	try := c.tries
-	id := c.session.id
+	sessionID := c.session.id
 	life := c.life
 	s.after(c.delay(), func() { // the request stays in flight even if the process is paused
 		if c.p.dead && s.chance(1, 2) {
 			return
 		}
-		if !c.isReachable() || c.z.sessions[id] == nil || c.z.life != life || c.tries != try { // the request's connection or session is lost
+		connectionLost := !c.isReachable() || c.z.life != life || c.tries != try
+		sessionLost := c.z.sessions[sessionID] == nil
+		if connectionLost || sessionLost {
 			c.p.after(c.delay(), func() {
 				if c.tries == try {
 					c.onDisconnect()
@@ -247,46 +264,61 @@ func (c *client) syncMember() {
 			})
 			return
 		}
-		done := func() {}
-		switch {
-		case !c.joined && c.adoptOwnZnode(id, want):
-			done = func() { c.joined = true }
-		case !c.joined:
-			q := c.z.createMember(id, want)
-			s.tracef("%s: joins as %d", c.p.n.id, q)
-			if s.swarm.duplicate && s.chance(1, 2) {
-				c.duplicateMember(id, want)
-			}
-			done = func() {
-				c.own, c.joined = q, true
-				c.removeStaleZnodes(q)
-			}
-		case !c.z.setMember(c.own, id, want):
-			done = func() { c.joined = false }
-		}
+
+		onReply := c.executeMemberWrite(sessionID, want)
 		c.p.after(c.delay(), func() {
 			if c.tries != try {
 				return
 			}
-			c.busy, c.written = false, want
-			done()
+			c.busy = false
+			c.written = want
+			onReply()
 			c.syncMember()
 		})
 	})
 }
 
+// executeMemberWrite creates or updates the member znode on the server. It returns the function that
+// updates the client when the reply arrives.
+func (c *client) executeMemberWrite(sessionID int64, want election.Member) (onReply func()) {
+	if c.joined {
+		if c.z.setMember(c.own, sessionID, want) {
+			return func() {}
+		}
+		return func() { c.joined = false }
+	}
+	if c.adoptOwnZnode(sessionID, want) {
+		return func() { c.joined = true }
+	}
+
+	s := c.p.n.s
+	sequence := c.z.createMember(sessionID, want)
+	s.tracef("%s: joins as %d", c.p.n.id, sequence)
+	if s.swarm.duplicate && s.chance(1, 2) {
+		c.duplicateMember(sessionID, want)
+	}
+	return func() {
+		c.own = sequence
+		c.joined = true
+		c.removeStaleZnodes(sequence)
+	}
+}
+
 // adoptOwnZnode finds znodes that this session created without receiving a reply. Like package
 // group, it keeps the first and removes the others.
 func (c *client) adoptOwnZnode(id int64, want election.Member) bool {
-	own := uint64(0)
+	var own uint64
 	found := false
 	for _, q := range slices.Sorted(maps.Keys(c.z.tree.members)) {
-		switch m := c.z.tree.members[q]; {
-		case m.session != id || m.data.Node != want.Node:
-		case found:
+		m := c.z.tree.members[q]
+		if m.session != id || m.data.Node != want.Node {
+			continue
+		}
+		if found {
 			c.z.removeMember(q)
-		default:
-			own, found = q, true
+		} else {
+			own = q
+			found = true
 		}
 	}
 	if found {
@@ -328,7 +360,8 @@ func (c *client) removeStaleZnodes(own uint64) {
 		}
 		for _, q := range slices.Sorted(maps.Keys(c.z.tree.members)) {
 			m := c.z.tree.members[q]
-			if m.data.Node == c.p.n.id && m.data.Incarnation == c.p.n.disk.incarnation && m.session != c.session.id {
+			sameDisk := m.data.Node == c.p.n.id && m.data.Incarnation == c.p.n.disk.incarnation
+			if sameDisk && m.session != c.session.id {
 				c.z.removeMember(q)
 			}
 		}
@@ -336,70 +369,106 @@ func (c *client) removeStaleZnodes(own uint64) {
 }
 
 // writeCluster writes the cluster znode, or creates it if the version is negative. It retries until
-// the outcome is known or the session times out. If `on` is not 0, the request is sent at most
+// the outcome is known or the session times out. If connection is not 0, the request is sent at most
 // once, on the connection with that View.Reads value. The callback receives true only for a
 // confirmed write.
-func (c *client) writeCluster(w election.Cluster, version int32, on uint64, done func(ok bool)) {
+func (c *client) writeCluster(content election.Cluster, version int32, connection uint64, done func(ok bool)) {
 	s := c.p.n.s
 	if s.cfg.Bug == BugStaleSeals {
-		w.Ballot = fmt.Sprint(w.Epoch)
+		content.Ballot = fmt.Sprint(content.Epoch)
 	}
-	deadline := s.now + sessionTimeout
-	lost, over := false, false
-	finish := func(ok bool) {
-		if !over {
-			over = true
-			done(ok)
-		}
+	w := &clusterWrite{
+		client:     c,
+		content:    content,
+		version:    version,
+		connection: connection,
+		deadline:   s.now + sessionTimeout,
+		done:       done,
 	}
-	var attempt func()
-	attempt = func() {
-		if over {
-			return
-		}
-		if s.now >= deadline {
-			finish(false)
-			return
-		}
-		again := func() {
-			if on != 0 {
-				finish(false)
-				return
-			}
-			c.p.after(20*time.Millisecond+s.randomDelay(30*time.Millisecond), attempt)
-		}
-		if !c.up || !c.isReachable() || on != 0 && c.view.Reads != on {
-			again()
-			return
-		}
-		life := c.life
-		s.after(c.delay(), func() { // the request stays in flight even if the process dies
-			if !c.isReachable() || c.z.life != life {
-				lost = lost || s.chance(1, 2)
-				c.p.dispatch(again)
-				return
-			}
-			ok := false
-			if version < 0 {
-				ok = c.z.createCluster(w)
-			} else {
-				ok = c.z.setCluster(w, version)
-			}
-			if !ok && lost && c.z.tree.exists && sameCluster(c.z.tree.cluster, w) {
-				ok = true // an earlier attempt succeeded, but its reply was lost
-			}
-			if s.swarm.zkCut && s.chance(1, 8) { // the reply is lost
-				lost = true
-				c.p.dispatch(again)
-				return
-			}
-			c.p.after(c.delay(), func() { finish(ok) })
-		})
+	w.send()
+}
+
+// clusterWrite is the state of one call of writeCluster.
+type clusterWrite struct {
+	client     *client
+	content    election.Cluster
+	version    int32
+	connection uint64
+	deadline   time.Duration
+	done       func(ok bool)
+
+	replyLost bool // an earlier attempt may have succeeded
+	finished  bool
+}
+
+// send starts an attempt.
+func (w *clusterWrite) send() {
+	c := w.client
+	s := c.p.n.s
+	if w.finished {
+		return
 	}
-	attempt()
+	if s.now >= w.deadline {
+		w.finish(false)
+		return
+	}
+	reconnected := w.connection != 0 && c.view.Reads != w.connection
+	if !c.up || !c.isReachable() || reconnected {
+		w.retry()
+		return
+	}
+	life := c.life
+	s.after(c.delay(), func() { w.execute(life) }) // the request stays in flight even if the process dies
+}
+
+// execute runs an attempt on the server. life is the server's life in which the request was sent.
+func (w *clusterWrite) execute(life int) {
+	c := w.client
+	s := c.p.n.s
+	if !c.isReachable() || c.z.life != life {
+		w.replyLost = w.replyLost || s.chance(1, 2)
+		c.p.dispatch(w.retry)
+		return
+	}
+
+	var ok bool
+	if w.version < 0 {
+		ok = c.z.createCluster(w.content)
+	} else {
+		ok = c.z.setCluster(w.content, w.version)
+	}
+	if !ok && w.replyLost {
+		ok = c.z.tree.exists && sameCluster(c.z.tree.cluster, w.content) // an earlier attempt succeeded
+	}
+
+	if s.swarm.zkCut && s.chance(1, 8) {
+		w.replyLost = true
+		c.p.dispatch(w.retry)
+		return
+	}
+	c.p.after(c.delay(), func() { w.finish(ok) })
+}
+
+// retry schedules another attempt, unless the write must be sent at most once.
+func (w *clusterWrite) retry() {
+	if w.connection != 0 {
+		w.finish(false)
+		return
+	}
+	p := w.client.p
+	p.after(20*time.Millisecond+p.n.s.randomDelay(30*time.Millisecond), w.send)
+}
+
+func (w *clusterWrite) finish(ok bool) {
+	if !w.finished {
+		w.finished = true
+		w.done(ok)
+	}
 }
 
 func sameCluster(a, b election.Cluster) bool {
-	return a.ID == b.ID && a.Epoch == b.Epoch && a.Phase == b.Phase && a.Leader == b.Leader && a.Prefer == b.Prefer && a.Ballot == b.Ballot &&
-		a.Replicas == b.Replicas && a.MembershipVersion == b.MembershipVersion && maps.Equal(a.Members, b.Members)
+	sameElection := a.Epoch == b.Epoch && a.Phase == b.Phase && a.Ballot == b.Ballot
+	sameLeader := a.Leader == b.Leader && a.Prefer == b.Prefer
+	sameMembership := a.Replicas == b.Replicas && a.MembershipVersion == b.MembershipVersion && maps.Equal(a.Members, b.Members)
+	return a.ID == b.ID && sameElection && sameLeader && sameMembership
 }
