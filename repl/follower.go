@@ -208,7 +208,8 @@ func (f *Follower) Status() FollowerLink {
 		s.Snapshot = &SnapshotProgress{Start: t.Start, End: t.End, At: t.at}
 	}
 	if written < s.LeaderEnd {
-		s.LagBytes, s.Lag = uint64(s.LeaderEnd-written), now.Sub(f.mu.caughtUp)
+		s.LagBytes = uint64(s.LeaderEnd - written)
+		s.Lag = now.Sub(f.mu.caughtUp)
 	}
 	return s
 }
@@ -243,7 +244,8 @@ func (f *Follower) recordContact(leaderEnd, own record.Position) {
 	f.mu.status.LeaderEnd = max(f.mu.status.LeaderEnd, leaderEnd)
 	if own >= f.mu.mark {
 		f.mu.caughtUp = f.mu.markAt
-		f.mu.mark, f.mu.markAt = f.mu.status.LeaderEnd, now
+		f.mu.mark = f.mu.status.LeaderEnd
+		f.mu.markAt = now
 	}
 	if own >= f.mu.status.LeaderEnd {
 		f.mu.caughtUp = now
@@ -261,7 +263,8 @@ func (f *Follower) setLink(up bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s := &f.mu.status; s.Connected != up {
-		s.Connected, s.Since = up, time.Now()
+		s.Connected = up
+		s.Since = time.Now()
 	}
 	f.mu.status.InSync = false
 	f.mu.status.HeartbeatSent = time.Time{}

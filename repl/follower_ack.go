@@ -25,15 +25,15 @@ func (l *link) sendAcks() error {
 	f := l.f
 	logC, cancel := f.cfg.Log.Subscribe(l.ackTriggers())
 	defer cancel()
-	beat := time.NewTimer(tick.Next(f.cfg.HeartbeatInterval))
-	defer beat.Stop()
-	late := time.NewTimer(time.Hour)
-	late.Stop()
-	defer late.Stop()
-	var sent record.Positions
-	check := false
-	due := true
-	armed := false
+	heartbeat := time.NewTimer(tick.Next(f.cfg.HeartbeatInterval))
+	defer heartbeat.Stop()
+	delayTimer := time.NewTimer(time.Hour)
+	delayTimer.Stop()
+	defer delayTimer.Stop()
+
+	var sent record.Positions // positions in the last ack
+	var checkLog, delayTimerSet bool
+	ackDue := true
 	for {
 		if sealed := f.cfg.Sealed(); sealed > f.cfg.Epoch {
 			l.fail(fencedBy(sealed, "this node has sealed epoch %d", sealed))
@@ -42,12 +42,15 @@ func (l *link) sendAcks() error {
 			return nil
 		}
 		p := f.cfg.Log.Positions()
-		if check {
+		if checkLog {
 			if err := f.cfg.Log.Err(); err != nil {
 				return logFailure("cannot write or flush the log", err)
 			}
 		}
-		if due || p.Flush > sent.Flush || l.ackWrites && p.Written > sent.Written {
+
+		flushed := p.Flush > sent.Flush
+		written := p.Written > sent.Written
+		if ackDue || flushed || (written && l.ackWrites) {
 			err := l.conn.Send(f.cfg.Epoch, wire.Ack{
 				Received:   p.Written,
 				Flushed:    p.Flush,
@@ -59,22 +62,26 @@ func (l *link) sendAcks() error {
 				return err
 			}
 			sent = p
-		} else if p.Written > sent.Written && !armed {
-			armed = true
-			late.Reset(ackDelay)
+		} else if written && !delayTimerSet {
+			delayTimerSet = true
+			delayTimer.Reset(ackDelay)
 		}
 		if err := l.answerHeartbeat(); err != nil {
 			return err
 		}
-		check, due = false, false
+
+		checkLog = false
+		ackDue = false
 		select {
 		case <-logC:
-			check = true
-		case <-beat.C:
-			beat.Reset(tick.Next(f.cfg.HeartbeatInterval))
-			check, due = true, true
-		case <-late.C:
-			armed, due = false, f.cfg.Log.Positions().Written > sent.Written
+			checkLog = true
+		case <-heartbeat.C:
+			heartbeat.Reset(tick.Next(f.cfg.HeartbeatInterval))
+			checkLog = true
+			ackDue = true
+		case <-delayTimer.C:
+			delayTimerSet = false
+			ackDue = f.cfg.Log.Positions().Written > sent.Written
 		case <-l.wake:
 		case <-l.stop:
 			return nil
@@ -95,7 +102,8 @@ func (l *link) ackTriggers() record.PositionMask {
 
 func (l *link) answerHeartbeat() error {
 	l.mu.Lock()
-	pinged, echo := l.mu.pinged, l.mu.echo
+	pinged := l.mu.pinged
+	echo := l.mu.echo
 	l.mu.pinged = false
 	l.mu.Unlock()
 	if !pinged {

@@ -24,10 +24,12 @@ func (l *link) appendRaw(b []byte) (record.Position, error) {
 			return 0, err
 		}
 	}
-	for told := false; ; told = true {
+
+	warned := false
+	for {
 		end, err := f.cfg.Log.AppendRaw(b)
 		if err == nil {
-			if told {
+			if warned {
 				f.cfg.Logger.Info("disk space available; replication resumed", keyPosition, end)
 			}
 			return end, nil
@@ -38,7 +40,8 @@ func (l *link) appendRaw(b []byte) (record.Position, error) {
 		if !errors.Is(err, ErrFull) {
 			return 0, logFailure(fmt.Sprintf("cannot append at position %d", l.end), err)
 		}
-		if !told {
+		if !warned {
+			warned = true
 			f.cfg.Logger.Warn("disk full; replication paused", keyPosition, l.end, keyError, err)
 		}
 		if err := l.pause(diskFullRetry); err != nil {

@@ -16,9 +16,9 @@ import (
 func (f *Follower) runLink() {
 	defer close(f.done)
 	defer f.cancel()
-	s := &failureDetector{Suspicion: suspicion.New(f.cfg.DeadAfter, time.Now())}
+	detector := &failureDetector{Suspicion: suspicion.New(f.cfg.DeadAfter, time.Now())}
 	for f.ctx.Err() == nil {
-		up, err := f.followOnce(s)
+		up, err := f.followOnce(detector)
 		if f.ctx.Err() != nil {
 			f.markEnded(ErrStopped)
 			return
@@ -29,14 +29,16 @@ func (f *Follower) runLink() {
 				cb(err)
 			}
 		}
-		var o *terminalError
-		if errors.As(err, &o) {
-			f.reportEnd(o)
+		var terminal *terminalError
+		if errors.As(err, &terminal) {
+			f.reportEnd(terminal)
 			return
 		}
-		f.reportFailure(s, err, up)
+
+		f.reportFailure(detector, err, up)
+		delay := detector.Wait(time.Now(), func(d time.Duration) time.Duration { return rand.N(d) })
 		select {
-		case <-time.After(s.Wait(time.Now(), func(d time.Duration) time.Duration { return rand.N(d) })):
+		case <-time.After(delay):
 		case <-f.ctx.Done():
 		}
 	}
@@ -65,7 +67,9 @@ func classifyOutcome(err error) suspicion.Outcome {
 // reportFailure notifies the listener of a new refusal or of a suspected leader.
 func (f *Follower) reportFailure(s *failureDetector, err error, up time.Duration) {
 	var r *transport.RefusedError
-	if errors.As(err, &r) && (r.Code != s.refusal.Code || r.Text != s.refusal.Text) {
+	refused := errors.As(err, &r)
+	repeated := refused && r.Code == s.refusal.Code && r.Text == s.refusal.Text
+	if refused && !repeated {
 		s.refusal = r.Refuse
 		f.cfg.Logger.Debug("connection rejected; retrying", keyError, err)
 		if cb := f.cfg.Listener.Refused; cb != nil {
@@ -75,11 +79,13 @@ func (f *Follower) reportFailure(s *failureDetector, err error, up time.Duration
 	f.mu.Lock()
 	heard := f.mu.heard
 	f.mu.Unlock()
+
+	outcome := classifyOutcome(err)
 	text := err.Error()
-	if r != nil && classifyOutcome(err) == suspicion.NotLeader {
+	if refused && outcome == suspicion.NotLeader {
 		text = r.Text
 	}
-	if reason := s.Ended(classifyOutcome(err), text, up, heard, time.Now()); reason != "" {
+	if reason := s.Ended(outcome, text, up, heard, time.Now()); reason != "" {
 		f.cfg.Logger.Debug("failure detector fired", "reason", reason)
 		if cb := f.cfg.Listener.LeaderDead; cb != nil {
 			cb(reason)
@@ -88,31 +94,31 @@ func (f *Follower) reportFailure(s *failureDetector, err error, up time.Duration
 }
 
 // reportEnd marks the follower as stopped and reports the cause to the listener.
-func (f *Follower) reportEnd(o *terminalError) {
-	f.markEnded(o.err)
-	if o.fenced != 0 {
+func (f *Follower) reportEnd(end *terminalError) {
+	f.markEnded(end.err)
+	if end.fenced != 0 {
 		if cb := f.cfg.Listener.Fenced; cb != nil {
-			cb(o.fenced)
+			cb(end.fenced)
 		}
 		return
 	}
-	if o.received != nil {
-		f.cfg.Logger.Debug("snapshot received", "start", o.received.Start, "end", o.received.End)
+	if end.received != nil {
+		f.cfg.Logger.Debug("snapshot received", "start", end.received.Start, "end", end.received.End)
 		if cb := f.cfg.Listener.SnapshotReceived; cb != nil {
-			cb(*o.received)
+			cb(*end.received)
 		}
 		return
 	}
-	if o.noSpace != nil {
-		f.cfg.Logger.Warn("not enough disk space for both the snapshot and the obsolete log", keyError, o.err)
+	if end.noSpace != nil {
+		f.cfg.Logger.Warn("not enough disk space for both the snapshot and the obsolete log", keyError, end.err)
 		if cb := f.cfg.Listener.NoSpaceForSnapshot; cb != nil {
-			cb(*o.noSpace)
+			cb(*end.noSpace)
 		}
 		return
 	}
-	f.cfg.Logger.Error("replication stopped", keyError, o.err)
+	f.cfg.Logger.Error("replication stopped", keyError, end.err)
 	if cb := f.cfg.Listener.LogFailed; cb != nil {
-		cb(o.err)
+		cb(end.err)
 	}
 }
 
@@ -125,7 +131,7 @@ func (f *Follower) markEnded(err error) {
 
 // followOnce connects to the leader and replicates until the link is lost. It returns the duration
 // of the link, or 0 if none was established.
-func (f *Follower) followOnce(s *failureDetector) (up time.Duration, err error) {
+func (f *Follower) followOnce(detector *failureDetector) (up time.Duration, err error) {
 	sealed := f.cfg.Sealed()
 	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.DeadAfter)
 	nc, err := f.cfg.Dial(ctx, f.cfg.Address)
@@ -133,28 +139,32 @@ func (f *Follower) followOnce(s *failureDetector) (up time.Duration, err error) 
 	if err != nil {
 		return 0, fmt.Errorf("cannot connect to leader %s at %s: %w", f.cfg.Leader, f.cfg.Address, err)
 	}
+
 	stopHandshake := context.AfterFunc(f.ctx, func() { nc.Close() })
-	conn, peer, err := transport.Connect(nc, transport.Options{
+	options := transport.Options{
 		Identity:        f.cfg.Identity,
 		Epoch:           max(sealed, f.cfg.Epoch),
 		Handshake:       f.cfg.DeadAfter,
 		Idle:            f.cfg.DeadAfter,
 		AdaptiveTimeout: f.cfg.AdaptiveTimeout,
-	}, f.cfg.Leader)
+	}
+	conn, peer, err := transport.Connect(nc, options, f.cfg.Leader)
 	if err != nil {
 		stopHandshake()
 		return 0, err
 	}
 	defer conn.Close()
+
 	l := &link{f: f, conn: conn, stop: make(chan struct{}), wake: make(chan struct{}, 1)}
 	err = l.attach(peer)
 	stopHandshake()
 	if err != nil {
 		return 0, err
 	}
+
 	began := time.Now()
-	s.LinkUp(began)
-	s.refusal = wire.Refuse{}
+	detector.LinkUp(began)
+	detector.refusal = wire.Refuse{}
 	err = l.run()
 	return max(time.Since(began), 1), err
 }

@@ -59,102 +59,134 @@ type link struct {
 // attach seals the leader's epoch and negotiates the position from which to replicate. It then
 // truncates the log or receives a snapshot if necessary.
 func (l *link) attach(peer transport.Peer) error {
+	if err := l.sealLeaderEpoch(peer); err != nil {
+		return err
+	}
+
 	f := l.f
-	e := f.cfg.Epoch
-	sealed := f.cfg.Sealed()
-	switch v, by := accept.CheckEpoch(peer.Epoch, e, sealed); {
-	case v == accept.Fenced && by == sealed:
-		// Tell the leader about the seal, which may have happened after the Hello frame.
-		l.conn.Refuse(sealed, l.fencedRefusal(sealed))
-		return fencedBy(sealed, "this node has sealed epoch %d, which is newer than epoch %d", sealed, e)
-	case v == accept.Fenced:
-		return fencedBy(by, "node %s is at epoch %d, which is newer than epoch %d", peer.Node, by, e)
-	case v == accept.StaleEpoch:
-		return newRefusal(wire.CodeNotLeader, peer.Epoch, "node %s is at epoch %d and is not the leader of epoch %d", peer.Node, peer.Epoch, e)
+	positions := f.cfg.Log.Positions()
+	request := wire.Attach{
+		Start:         positions.Start,
+		End:           positions.Append,
+		Boundaries:    f.cfg.Log.EpochBoundaries(),
+		ForceSnapshot: f.cfg.ForceSnapshot,
 	}
-	if sealed < e {
-		if err := f.cfg.Seal(e); err != nil {
-			// If the node sealed a higher epoch concurrently, report fencing, not a disk failure.
-			sealed = f.cfg.Sealed()
-			if sealed > e {
-				l.conn.Refuse(sealed, l.fencedRefusal(sealed))
-				return fencedBy(sealed, "this node has sealed epoch %d, which is newer than epoch %d", sealed, e)
-			}
-			return logFailure(fmt.Sprintf("cannot seal epoch %d", e), err)
-		}
-	}
-	p := f.cfg.Log.Positions()
-	if err := l.conn.Send(e, wire.Attach{Start: p.Start, End: p.Append, Boundaries: f.cfg.Log.EpochBoundaries(), ForceSnapshot: f.cfg.ForceSnapshot}); err != nil {
+	if err := l.conn.Send(f.cfg.Epoch, request); err != nil {
 		return fmt.Errorf("send attach: %w", err)
 	}
+
 	epoch, body, err := l.conn.Next()
 	if err != nil {
 		return fmt.Errorf("read position: %w", err)
+	}
+	wrongEpoch := func() error {
+		return newRefusal(wire.CodeProtocol, epoch, "node %s responded in epoch %d, expected epoch %d", peer.Node, epoch, f.cfg.Epoch)
 	}
 	switch b := body.(type) {
 	case wire.Refuse:
 		return l.refusedBy(b, epoch)
 	case wire.Position:
-		if epoch != e {
-			return newRefusal(wire.CodeProtocol, epoch, "node %s responded in epoch %d, expected epoch %d", peer.Node, epoch, e)
+		if epoch != f.cfg.Epoch {
+			return wrongEpoch()
 		}
-		return l.alignLog(b, p)
+		return l.alignLog(b, positions)
 	case wire.Snapshot:
-		if epoch != e {
-			return newRefusal(wire.CodeProtocol, epoch, "node %s responded in epoch %d, expected epoch %d", peer.Node, epoch, e)
+		if epoch != f.cfg.Epoch {
+			return wrongEpoch()
 		}
 		return l.receiveSnapshot(b)
 	}
 	return newRefusal(wire.CodeProtocol, epoch, "received a %s frame, expected a position frame", body.Type())
 }
 
-// alignLog truncates the log to the leader's position if necessary, and marks the link as up.
-func (l *link) alignLog(a wire.Position, p record.Positions) error {
+// sealLeaderEpoch checks that the peer leads the expected epoch, and seals that epoch if necessary. It
+// fails if either node has reached a higher epoch.
+func (l *link) sealLeaderEpoch(peer transport.Peer) error {
 	f := l.f
-	v, why := accept.CheckPosition(a.At, a.Truncate, accept.Log{
+	epoch := f.cfg.Epoch
+	fenceLeader := func(sealed record.Epoch) error {
+		l.conn.Refuse(sealed, l.fencedRefusal(sealed))
+		return fencedBy(sealed, "this node has sealed epoch %d, which is newer than epoch %d", sealed, epoch)
+	}
+
+	sealed := f.cfg.Sealed()
+	verdict, newer := accept.CheckEpoch(peer.Epoch, epoch, sealed)
+	switch {
+	case verdict == accept.Fenced && newer == sealed:
+		// Tell the leader about the seal, which may have happened after the Hello frame.
+		return fenceLeader(sealed)
+	case verdict == accept.Fenced:
+		return fencedBy(newer, "node %s is at epoch %d, which is newer than epoch %d", peer.Node, newer, epoch)
+	case verdict == accept.StaleEpoch:
+		return newRefusal(wire.CodeNotLeader, peer.Epoch, "node %s is at epoch %d and is not the leader of epoch %d",
+			peer.Node, peer.Epoch, epoch)
+	}
+	if sealed >= epoch {
+		return nil
+	}
+
+	if err := f.cfg.Seal(epoch); err != nil {
+		// If the node sealed a higher epoch concurrently, report fencing, not a disk failure.
+		sealed = f.cfg.Sealed()
+		if sealed > epoch {
+			return fenceLeader(sealed)
+		}
+		return logFailure(fmt.Sprintf("cannot seal epoch %d", epoch), err)
+	}
+	return nil
+}
+
+// alignLog truncates the log to the leader's position if necessary, and marks the link as up.
+func (l *link) alignLog(answer wire.Position, p record.Positions) error {
+	f := l.f
+	verdict, why := accept.CheckPosition(answer.At, answer.Truncate, accept.Log{
 		Start:   p.Start,
 		End:     p.Append,
 		Commit:  f.localCommit(),
 		Durable: f.cfg.Policy.Durable(),
 	})
-	switch v {
+	switch verdict {
 	case accept.ProtocolError:
 		return newRefusal(wire.CodeProtocol, f.cfg.Epoch, "%s", why)
 	case accept.BelowCommit:
 		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d requested %s (sync mode %s)",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}
-	if a.At < p.Append {
+
+	if answer.At < p.Append {
 		if sealed := f.cfg.Sealed(); sealed > f.cfg.Epoch {
 			l.conn.Refuse(sealed, l.fencedRefusal(sealed))
 			return fencedBy(sealed, "epoch %d was sealed before the log was truncated", sealed)
 		}
-		err := f.cfg.Log.TruncateTo(a.At)
+		err := f.cfg.Log.TruncateTo(answer.At)
 		if errors.Is(err, ErrFull) {
-			return fmt.Errorf("cannot truncate the log from position %d to %d: %w", p.Append, a.At, err) // retryable: disk space may become available
+			// The follower retries, because disk space may become available.
+			return fmt.Errorf("cannot truncate the log from position %d to %d: %w", p.Append, answer.At, err)
 		}
 		if err != nil {
-			return logFailure(fmt.Sprintf("cannot truncate the log from position %d to %d", p.Append, a.At), err)
+			return logFailure(fmt.Sprintf("cannot truncate the log from position %d to %d", p.Append, answer.At), err)
 		}
 		if cb := f.cfg.Listener.Truncated; cb != nil {
-			cb(p.Append, a.At, p.Epoch)
+			cb(p.Append, answer.At, p.Epoch)
 		}
 	}
+
 	p = f.cfg.Log.Positions()
-	if p.Append != a.At {
-		panic(fmt.Sprintf("repl: log ends at %d after it was cut at %d", p.Append, a.At))
+	if p.Append != answer.At {
+		panic(fmt.Sprintf("repl: log ends at %d after it was cut at %d", p.Append, answer.At))
 	}
 	l.end = p.Append
 	l.epoch = p.Epoch
-	l.target = a.LeaderEnd
-	l.ackWrites = a.AckWrites
+	l.target = answer.LeaderEnd
+	l.ackWrites = answer.AckWrites
+
 	f.setLink(true, nil)
-	f.recordContact(a.LeaderEnd, l.end)
-	f.cfg.Logger.Debug("following", keyPosition, a.At, "leader_end", a.LeaderEnd)
+	f.recordContact(answer.LeaderEnd, l.end)
+	f.cfg.Logger.Debug("following", keyPosition, answer.At, "leader_end", answer.LeaderEnd)
 	if cb := f.cfg.Listener.LinkUp; cb != nil {
 		cb()
 	}
-	f.setCommit(a.Commit)
+	f.setCommit(answer.Commit)
 	l.checkSync()
 	return nil
 }
@@ -240,12 +272,14 @@ func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 		f.setCommit(b.Commit)
 	case wire.Heartbeat:
 		now := time.Now()
-		l.heartbeatSent = now.Add(-l.delay.Observe(time.Duration(b.Time), now))
+		queueDelay := l.delay.Observe(time.Duration(b.Time), now)
+		l.heartbeatSent = now.Add(-queueDelay)
 		f.recordHeartbeat(l.heartbeatSent, b.Followers)
 		f.recordContact(b.LeaderEnd, l.end)
 		f.setCommit(b.Commit)
 		l.mu.Lock()
-		l.mu.echo, l.mu.pinged = b.Time, true
+		l.mu.echo = b.Time
+		l.mu.pinged = true
 		l.mu.Unlock()
 		trySignal(l.wake)
 	default:
@@ -258,38 +292,52 @@ func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 // appendBatches appends the encoded batches if all are valid and continue the log. Otherwise it
 // appends nothing.
 func (l *link) appendBatches(b []byte) error {
-	at, epoch := l.end, l.epoch
-	for rest := b; ; {
-		h, err := record.ParseHeader(rest) // AppendRaw verifies the checksums
-		if err == nil && int(h.Length) > len(rest) {
-			err = record.ErrShort
-		}
-		if err != nil {
-			return l.invalidBatch(at, err)
-		}
-		if v, why := accept.CheckBatch(h.Position, h.Epoch, at, epoch, l.f.cfg.Epoch); v != accept.OK {
-			return newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "%s", why)
-		}
-		at, epoch = h.End(), h.Epoch
-		rest = rest[h.Length:]
-		if len(rest) == 0 {
-			break
-		}
+	wantEnd, lastEpoch, err := l.checkBatches(b)
+	if err != nil {
+		return err
 	}
 	end, err := l.appendRaw(b)
 	if err != nil {
 		return err
 	}
-	if end != at {
-		panic(fmt.Sprintf("repl: log ends at %d after batches up to %d were appended", end, at))
+	if end != wantEnd {
+		panic(fmt.Sprintf("repl: log ends at %d after batches up to %d were appended", end, wantEnd))
 	}
-	l.end, l.epoch = at, epoch
+
+	l.end = end
+	l.epoch = lastEpoch
 	l.unackedBytes += len(b)
 	if l.unackedBytes >= ackBytes {
 		l.unackedBytes = 0
 		trySignal(l.wake)
 	}
 	return nil
+}
+
+// checkBatches checks that b holds one or more batches that continue the log. It returns the end
+// position and the epoch of the last batch.
+func (l *link) checkBatches(b []byte) (end record.Position, epoch record.Epoch, err error) {
+	end = l.end
+	epoch = l.epoch
+	for {
+		h, err := record.ParseHeader(b) // AppendRaw verifies the checksums
+		if err != nil {
+			return 0, 0, l.invalidBatch(end, err)
+		}
+		if int(h.Length) > len(b) {
+			return 0, 0, l.invalidBatch(end, record.ErrShort)
+		}
+		if verdict, why := accept.CheckBatch(h.Position, h.Epoch, end, epoch, l.f.cfg.Epoch); verdict != accept.OK {
+			return 0, 0, newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "%s", why)
+		}
+
+		end = h.End()
+		epoch = h.Epoch
+		b = b[h.Length:]
+		if len(b) == 0 {
+			return end, epoch, nil
+		}
+	}
 }
 
 func (l *link) invalidBatch(at record.Position, err error) error {
@@ -302,7 +350,8 @@ func (l *link) checkSync() {
 	if l.synced || l.end < l.target {
 		return
 	}
-	if !l.heartbeatSent.IsZero() && time.Since(l.heartbeatSent) > maxQueueDelay+l.f.cfg.HeartbeatInterval {
+	maxAge := maxQueueDelay + l.f.cfg.HeartbeatInterval
+	if !l.heartbeatSent.IsZero() && time.Since(l.heartbeatSent) > maxAge {
 		return
 	}
 	l.synced = true
@@ -328,7 +377,8 @@ func (l *link) fail(err error) {
 	}
 	l.mu.Lock()
 	if l.mu.err == nil {
-		l.mu.err, l.mu.refusal = err, refusal
+		l.mu.err = err
+		l.mu.refusal = refusal
 	}
 	l.mu.Unlock()
 	trySignal(l.wake)

@@ -30,51 +30,56 @@ type snapshotReceiver struct {
 // receiveSnapshot receives a snapshot and sends no acks meanwhile. It always returns an error.
 // Success is reported as a *terminalError, because the follower must stop until its owner has
 // installed the snapshot.
-func (l *link) receiveSnapshot(b wire.Snapshot) error {
+func (l *link) receiveSnapshot(offer wire.Snapshot) error {
 	f := l.f
-	e := f.cfg.Epoch
+	epoch := f.cfg.Epoch
 	if f.cfg.Snapshots == nil {
-		return newRefusal(wire.CodeSnapshot, e, "node %s needs a snapshot from node %s but cannot receive snapshots", f.cfg.Identity.Node, f.cfg.Leader)
+		return newRefusal(wire.CodeSnapshot, epoch, "node %s needs a snapshot from node %s but cannot receive snapshots",
+			f.cfg.Identity.Node, f.cfg.Leader)
 	}
-	if v, why := accept.CheckSnapshot(b.End, accept.Log{Commit: f.localCommit(), Durable: f.cfg.Policy.Durable()}); v != accept.OK {
+	local := accept.Log{Commit: f.localCommit(), Durable: f.cfg.Policy.Durable()}
+	if verdict, why := accept.CheckSnapshot(offer.End, local); verdict != accept.OK {
 		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d requested %s (sync mode %s)",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}
-	alive := l.keepAlive()
-	snapshot, err := f.cfg.Snapshots.Receive(b.Manifest)
-	alive()
-	event := SnapshotEvent{Node: f.cfg.Leader, Start: b.Start, End: b.End}
-	if l.canDeleteLogForSnapshot(b.Start, err) {
+
+	stopKeepAlive := l.keepAlive()
+	snapshot, err := f.cfg.Snapshots.Receive(offer.Manifest)
+	stopKeepAlive()
+	event := SnapshotEvent{Node: f.cfg.Leader, Start: offer.Start, End: offer.End}
+	if l.canDeleteLogForSnapshot(offer.Start, err) {
 		return &terminalError{err: err, noSpace: &event}
 	}
 	if err != nil {
-		r := newRefusal(wire.CodeReceive, e, "node %s cannot receive the snapshot: %v", f.cfg.Identity.Node, err)
-		l.conn.Refuse(e, r.Refuse)
+		r := newRefusal(wire.CodeReceive, epoch, "node %s cannot receive the snapshot: %v", f.cfg.Identity.Node, err)
+		l.conn.Refuse(epoch, r.Refuse)
 		return r
 	}
 	defer snapshot.Close()
-	t := &snapshotReceiver{
+
+	receiver := &snapshotReceiver{
 		f:        f,
 		l:        l,
 		snapshot: snapshot,
 		stop:     make(chan struct{}),
 		wake:     make(chan struct{}, 1),
 	}
-	t.mu.want, event.Resumed, _ = snapshot.Want()
-	event.Resumed = max(event.Resumed, b.Start)
-	f.setSnapshot(&snapshotTransfer{event, event.Resumed})
+	receiver.mu.want, event.Resumed, _ = snapshot.Want()
+	event.Resumed = max(event.Resumed, offer.Start)
+	f.setSnapshot(&snapshotTransfer{SnapshotEvent: event, at: event.Resumed})
 	defer f.setSnapshot(nil)
-	f.recordContact(b.LeaderEnd, 0)
+	f.recordContact(offer.LeaderEnd, 0)
 	if cb := f.cfg.Listener.SnapshotStarted; cb != nil {
 		cb(event)
 	}
-	wanted := make(chan struct{})
-	go t.runWant(wanted)
-	err = t.readChunks()
-	close(t.stop)
-	<-wanted
+
+	writerDone := make(chan struct{})
+	go receiver.runWant(writerDone)
+	err = receiver.readChunks()
+	close(receiver.stop)
+	<-writerDone
 	l.conn.Close()
-	if l.canDeleteLogForSnapshot(b.Start, err) {
+	if l.canDeleteLogForSnapshot(offer.Start, err) {
 		return &terminalError{err: err, noSpace: &event}
 	}
 	if err != nil {
@@ -166,7 +171,8 @@ func (t *snapshotReceiver) handleFrame(epoch record.Epoch, body wire.Body) error
 		// leader's log before that position.
 		f.recordContact(b.LeaderEnd, 0)
 		t.mu.Lock()
-		t.mu.echo, t.mu.pinged = b.Time, true
+		t.mu.echo = b.Time
+		t.mu.pinged = true
 		t.mu.Unlock()
 		trySignal(t.wake)
 	default:

@@ -187,6 +187,7 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot append the first record of the epoch: %w: %w", ErrLog, err)
 	}
+
 	l := &Leader{
 		cfg:      cfg,
 		epochEnd: end,
@@ -197,12 +198,14 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.commit.Store(uint64(cfg.Commit))
-	l.mu.membership, l.mu.membershipEnd = cfg.Membership, end
+	l.mu.membership = cfg.Membership
+	l.mu.membershipEnd = end
 	l.mu.peers = map[string]*peer{}
 	l.mu.quorum.since = l.started
 	for node, incarnation := range cfg.Membership.AllNodes() {
 		l.addPeer(node).SetVoter(incarnation)
 	}
+
 	l.wg.Go(l.runCommit)
 	cfg.Logger.Debug("leading", keyEpoch, cfg.Epoch, keyPosition, end)
 	return l, nil
@@ -258,7 +261,9 @@ func (l *Leader) onFenced(by record.Epoch) {
 	l.mu.Lock()
 	l.mu.fencedBy = max(l.mu.fencedBy, by)
 	l.mu.Unlock()
-	if l.endWith(fmt.Errorf("%w: epoch %d was superseded by epoch %d", ErrFenced, l.cfg.Epoch, by)) && l.cfg.Listener.Fenced != nil {
+
+	first := l.endWith(fmt.Errorf("%w: epoch %d was superseded by epoch %d", ErrFenced, l.cfg.Epoch, by))
+	if first && l.cfg.Listener.Fenced != nil {
 		l.cfg.Listener.Fenced(by)
 	}
 }

@@ -48,15 +48,17 @@ func (pe *peer) isBacklogged(now time.Time) bool { return now.Sub(pe.backlogged)
 // observeCatchUps updates the trend of each follower that is behind, and turns admission control on
 // or off. The caller must hold mu.
 func (l *Leader) observeCatchUps(end record.Position, now time.Time) {
-	active, throttle := false, false
+	var active, throttle bool
 	for _, pe := range l.mu.peers {
 		from, done, ok := pe.catchUpRange()
 		if !ok || from != pe.trendFrom {
-			pe.trend, pe.trendFrom = pace.Trend{}, from
+			pe.trend = pace.Trend{}
+			pe.trendFrom = from
 		}
 		if ok {
 			pe.trend.Observe(done, end, l.mu.pacer.Floor(), now)
-			active, throttle = true, throttle || pe.isThrottling(now)
+			active = true
+			throttle = throttle || pe.isThrottling(now)
 		}
 	}
 	l.mu.throttling = throttle && l.mu.quorum.ok
@@ -69,7 +71,7 @@ func (l *Leader) observeCatchUps(end record.Position, now time.Time) {
 // the time at which the delay ended. Urgent batches, such as acknowledgements, are never delayed. The
 // caller must hold mu, which is released during the delay.
 func (l *Leader) awaitAdmission(b *record.Batch, now time.Time) time.Time {
-	for l.mu.throttling && l.mu.ended == nil && !b.Urgent() && !l.mu.pacer.Admit(b.Len(), now) {
+	for !l.admit(b, now) {
 		l.mu.Unlock()
 		time.Sleep(paceRetry)
 		l.mu.Lock()
@@ -79,14 +81,24 @@ func (l *Leader) awaitAdmission(b *record.Batch, now time.Time) time.Time {
 	return now
 }
 
+// admit reports whether admission control lets the batch proceed now. The caller must hold mu.
+func (l *Leader) admit(b *record.Batch, now time.Time) bool {
+	if !l.mu.throttling || l.mu.ended != nil || b.Urgent() {
+		return true
+	}
+	return l.mu.pacer.Admit(b.Len(), now)
+}
+
 // nextPacedAction returns the sender's next action. Only a follower that is behind is paced, and only
 // while the quorum does not need it. The caller must hold Leader.mu.
 func (s *session) nextPacedAction(inFlight int) pace.Action {
 	l := s.l
-	if _, _, behind := s.pe.catchUpRange(); !behind || !l.mu.quorum.ok {
+	_, _, behind := s.pe.catchUpRange()
+	if !behind || !l.mu.quorum.ok {
 		return pace.Send
 	}
-	return l.mu.pacer.Next(&s.stream, inFlight, l.mu.outstanding > 0, l.cfg.Now())
+	busy := l.mu.outstanding > 0
+	return l.mu.pacer.Next(&s.stream, inFlight, busy, l.cfg.Now())
 }
 
 // awaitPacer sleeps briefly for pace.Pause and returns true, so that the sender retries. For

@@ -64,18 +64,20 @@ func (l *Leader) completeProposals(ticked bool) {
 		l.logFailed(fmt.Errorf("cannot write or flush the log: %w: %w", ErrLog, err))
 		return
 	}
+
 	was := l.Commit()
-	fin := l.advanceCommit(p, ticked, l.completion.fin[:0])
+	finished := l.advanceCommit(p, ticked, l.completion.fin[:0])
 	// Run the proposal callbacks last, because Go schedules the most recently woken goroutine
 	// first.
-	if c := l.Commit(); c != was && l.cfg.Listener.Commit != nil {
-		l.cfg.Listener.Commit(c)
+	commit := l.Commit()
+	if commit != was && l.cfg.Listener.Commit != nil {
+		l.cfg.Listener.Commit(commit)
 	}
-	for i, f := range fin {
+	for i, f := range finished {
 		f.done(f.err)
-		fin[i] = proposalResult{}
+		finished[i] = proposalResult{}
 	}
-	l.completion.fin = fin
+	l.completion.fin = finished
 }
 
 // commitTriggers returns the local log events that can advance the commit position.
@@ -88,36 +90,40 @@ func (l *Leader) commitTriggers() record.PositionMask {
 
 // advanceCommit updates the commit position and appends the finished proposals to the slice. It
 // calls listeners only after releasing mu.
-func (l *Leader) advanceCommit(p record.Positions, ticked bool, fin []proposalResult) []proposalResult {
+func (l *Leader) advanceCommit(p record.Positions, ticked bool, finished []proposalResult) []proposalResult {
 	now := l.cfg.Now()
 	l.mu.Lock()
 	if l.mu.ended != nil {
 		l.mu.Unlock()
-		return fin
+		return finished
 	}
+
 	l.mu.self = quorum.Self{Written: p.Written, Flush: p.Flush}
 	was := l.Commit()
 	commit := l.computeCommit(was)
 	l.commit.Store(uint64(commit))
-	for w := l.mu.waiting.first(); w != nil && w.end <= commit; w = l.mu.waiting.first() {
-		fin = append(fin, proposalResult{pendingProposal: l.mu.waiting.pop()})
-		took := now.Sub(fin[len(fin)-1].at)
+	for l.mu.waiting.len() > 0 && l.mu.waiting.first().end <= commit {
+		proposal := l.mu.waiting.pop()
+		finished = append(finished, proposalResult{pendingProposal: proposal})
+		took := now.Sub(proposal.at)
 		l.mu.latency.add(took)
 		l.mu.group.Committed(took)
 	}
+
 	events := l.updateQuorum(p.Append, now)
 	if ticked {
 		l.observeCatchUps(p.Append, now)
-		fin = l.expireProposals(now, fin)
+		finished = l.expireProposals(now, finished)
 	}
 	freed := 0
-	for _, f := range fin {
+	for _, f := range finished {
 		freed += f.size
 	}
 	if freed > 0 {
 		l.releaseBytes(freed)
 	}
 	l.mu.Unlock()
+
 	if commit != was {
 		l.notifySessions()
 		if was < l.epochEnd {
@@ -127,10 +133,10 @@ func (l *Leader) advanceCommit(p record.Positions, ticked bool, fin []proposalRe
 	if commit != was || freed > 0 {
 		trySignal(l.changed)
 	}
-	for _, e := range events {
-		e()
+	for _, notify := range events {
+		notify()
 	}
-	return fin
+	return finished
 }
 
 // computeCommit computes the new commit position from the previous one. The caller must hold mu.
@@ -177,10 +183,12 @@ func (l *Leader) expireProposals(now time.Time, fin []proposalResult) []proposal
 // must run the returned callbacks after releasing it.
 func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func()) {
 	q := &l.mu.quorum
-	q.have, q.missing = 1, q.missing[:0:0]
+	q.have = 1 // the leader
+	q.missing = q.missing[:0:0]
 	for node, pe := range l.mu.peers {
 		events = append(events, l.updatePeer(node, pe, end, now)...)
-		if _, is := l.mu.membership.Members[node]; !is && slices.Contains(l.mu.membership.Target, node) {
+		_, isMember := l.mu.membership.Members[node]
+		if !isMember && slices.Contains(l.mu.membership.Target, node) {
 			continue // a joining learner does not count as missing
 		}
 		if pe.IsVoter() && pe.InSync() {
@@ -190,27 +198,34 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 		}
 	}
 	slices.Sort(q.missing)
-	ok := q.have-1 >= l.cfg.Policy.Followers(l.mu.membership.Replicas)
+
+	followers := q.have - 1
+	ok := followers >= l.cfg.Policy.Followers(l.mu.membership.Replicas)
 	if ok != q.ok {
-		q.ok, q.since = ok, now
+		q.ok = ok
+		q.since = now
 	}
-	switch {
-	case ok:
+	if ok {
 		if q.lost {
 			events = append(events, orNoop(l.cfg.Listener.QuorumRestored))
 		}
-		q.lost, q.everFull = false, true
-	case l.mu.transferring: // followers are expected to disconnect during a transfer
-	case !q.lost && (q.everFull || now.Sub(l.started) >= quorumGrace):
-		q.lost = true
-		missing := slices.Clone(q.missing)
-		events = append(events, func() {
-			if l.cfg.Listener.QuorumLost != nil {
-				l.cfg.Listener.QuorumLost(missing)
-			}
-		})
+		q.lost = false
+		q.everFull = true
+		return events
 	}
-	return events
+
+	// Followers need time to connect to a new leader, and are expected to disconnect during a transfer.
+	starting := !q.everFull && now.Sub(l.started) < quorumGrace
+	if q.lost || starting || l.mu.transferring {
+		return events
+	}
+	q.lost = true
+	missing := slices.Clone(q.missing)
+	return append(events, func() {
+		if l.cfg.Listener.QuorumLost != nil {
+			l.cfg.Listener.QuorumLost(missing)
+		}
+	})
 }
 
 // failPending fails all pending proposals after leadership has ended.

@@ -15,13 +15,14 @@ import (
 func (l *Leader) SetMembership(changed map[string]string, r quorum.Membership) error {
 	served := r.AllNodes()
 	l.mu.Lock()
-	l.mu.membership, l.mu.membershipEnd = r, math.MaxInt64
+	l.mu.membership = r
+	l.mu.membershipEnd = math.MaxInt64
 	for node, incarnation := range changed {
 		l.addPeer(node).SetVoter(incarnation)
 	}
 	var dismissed []*session
 	for node, pe := range l.mu.peers {
-		if _, is := served[node]; !is {
+		if _, ok := served[node]; !ok {
 			delete(l.mu.peers, node)
 			if pe.session != nil {
 				dismissed = append(dismissed, pe.session)
@@ -29,10 +30,12 @@ func (l *Leader) SetMembership(changed map[string]string, r quorum.Membership) e
 		}
 	}
 	l.mu.Unlock()
+
 	trySignal(l.kick)
 	for _, s := range dismissed {
 		s.conn.Close()
 	}
+
 	w := pendingProposal{at: l.cfg.Now(), done: func(error) {}}
 	if err := l.appendBatch(l.cfg.membershipBatch(r), &w); err != nil {
 		if errors.Is(err, ErrLog) {

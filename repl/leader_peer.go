@@ -82,7 +82,13 @@ func (l *Leader) updatePeer(node string, pe *peer, end record.Position, now time
 			}
 		}
 	}
-	if !pe.LearnerCaughtUp(tally.LeaderState{Commit: l.Commit(), EpochEnd: l.epochEnd, RequiresQuorum: l.cfg.Policy.RequiresQuorum()}, now) {
+
+	leader := tally.LeaderState{
+		Commit:         l.Commit(),
+		EpochEnd:       l.epochEnd,
+		RequiresQuorum: l.cfg.Policy.RequiresQuorum(),
+	}
+	if !pe.LearnerCaughtUp(leader, now) {
 		return events
 	}
 	incarnation := pe.Incarnation

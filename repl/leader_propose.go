@@ -40,11 +40,13 @@ func (q *proposalQueue) pop() pendingProposal {
 	q.items[q.head] = pendingProposal{}
 	q.head++
 	if q.head == len(q.items) {
-		q.items, q.head = q.items[:0], 0
+		q.items = q.items[:0]
+		q.head = 0
 	} else if q.head >= 1024 && q.head*2 >= len(q.items) {
 		n := copy(q.items, q.items[q.head:])
 		clear(q.items[n:])
-		q.items, q.head = q.items[:n], 0
+		q.items = q.items[:n]
+		q.head = 0
 	}
 	return w
 }
@@ -102,6 +104,7 @@ func (l *Leader) appendBatch(b *record.Batch, w *pendingProposal) error {
 		return fmt.Errorf("cannot append to the log: %w: %w", ErrLog, err)
 	}
 	w.end = end
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.ended != nil {
@@ -122,9 +125,15 @@ func (l *Leader) appendBatch(b *record.Batch, w *pendingProposal) error {
 func (l *Leader) joinGroup(size int, now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.ended != nil || !l.mu.group.Add(size, l.mu.waiting.len()+1, now) || l.mu.groupDue != nil {
+	if l.mu.ended != nil {
 		return l.mu.ended
 	}
+	delay := l.mu.group.Add(size, l.mu.waiting.len()+1, now)
+	alreadyCorked := l.mu.groupDue != nil
+	if !delay || alreadyCorked {
+		return nil
+	}
+
 	var due *time.Timer
 	due = time.AfterFunc(groupcommit.MaxDelay, func() {
 		l.mu.Lock()
@@ -152,7 +161,8 @@ func (l *Leader) uncork() {
 // would be exceeded or a leadership transfer is in progress. It returns the time at which
 // admission control accepted the batch. QuorumTimeout is measured from that time.
 func (l *Leader) reserveBytes(b *record.Batch) (admitted time.Time, err error) {
-	size, admitted := b.Len(), l.cfg.Now()
+	size := b.Len()
+	admitted = l.cfg.Now()
 	var timeout <-chan time.Time
 	for {
 		l.mu.Lock()
@@ -160,7 +170,8 @@ func (l *Leader) reserveBytes(b *record.Batch) (admitted time.Time, err error) {
 			admitted = l.awaitAdmission(b, admitted)
 		}
 		full := l.mu.outstanding > 0 && l.mu.outstanding+size > l.cfg.OutstandingBytes
-		transferring, ended := l.mu.transferring, l.mu.ended
+		transferring := l.mu.transferring
+		ended := l.mu.ended
 		if ended == nil && !full && !transferring {
 			l.mu.outstanding += size
 			l.mu.Unlock()
@@ -174,6 +185,7 @@ func (l *Leader) reserveBytes(b *record.Batch) (admitted time.Time, err error) {
 		if ended != nil {
 			return admitted, ended
 		}
+
 		if timeout == nil {
 			t := time.NewTimer(l.cfg.QuorumTimeout)
 			defer t.Stop()

@@ -18,12 +18,13 @@ func (s *session) runSend() error {
 	defer s.conn.Close() // closing the connection unblocks the reading goroutine
 	logC, cancel := s.l.cfg.Log.Subscribe(record.WrittenChanged)
 	defer cancel()
-	beat := time.NewTimer(tick.Next(s.l.cfg.HeartbeatInterval))
-	defer beat.Stop()
-	late := time.NewTimer(time.Hour)
-	late.Stop()
-	defer late.Stop()
-	var due record.Position // commit position to send when the commitDelay timer fires
+	heartbeat := time.NewTimer(tick.Next(s.l.cfg.HeartbeatInterval))
+	defer heartbeat.Stop()
+	commitTimer := time.NewTimer(time.Hour)
+	commitTimer.Stop()
+	defer commitTimer.Stop()
+	var delayedCommit record.Position // commit position to send when commitTimer fires
+
 	if err := s.sendHeartbeat(); err != nil {
 		return err
 	}
@@ -32,23 +33,26 @@ func (s *session) runSend() error {
 		if err != nil {
 			return err
 		}
-		if commit := s.l.Commit(); !more && commit > s.sentCommit && !s.commitTimerSet.Load() {
-			due = commit
+		commit := s.l.Commit()
+		commitUnsent := !more && commit > s.sentCommit
+		if commitUnsent && !s.commitTimerSet.Load() {
+			delayedCommit = commit
 			s.commitTimerSet.Store(true)
-			late.Reset(commitDelay)
+			commitTimer.Reset(commitDelay)
 		}
+
 		select {
 		case <-s.stop:
 			return nil
 		case <-readyIf(more):
 		case <-logC:
 		case <-s.kick:
-		case <-beat.C:
-			beat.Reset(tick.Next(s.l.cfg.HeartbeatInterval))
+		case <-heartbeat.C:
+			heartbeat.Reset(tick.Next(s.l.cfg.HeartbeatInterval))
 			err = s.onHeartbeatTick()
-		case <-late.C:
-			s.commitTimerSet.Store(false) // must be cleared before the commit position is read again
-			if s.sentCommit < due {       // no Append has carried the commit position
+		case <-commitTimer.C:
+			s.commitTimerSet.Store(false)     // must be cleared before the commit position is read again
+			if s.sentCommit < delayedCommit { // no Append has carried the commit position
 				err = s.sendHeartbeat()
 			}
 		}
@@ -85,7 +89,8 @@ func (s *session) checkStalled() error {
 	match := s.pe.prog.Match()
 	s.l.mu.Unlock()
 	if match >= start || match != s.stalledAt {
-		s.stalledAt, s.stalledBeats = match, 0
+		s.stalledAt = match
+		s.stalledBeats = 0
 		return nil
 	}
 	s.stalledBeats++
@@ -138,12 +143,14 @@ func (s *session) sendAppend() (more bool, err error) {
 	s.blocked = room == 0 || action == pace.Drain
 	current := s.pe.session == s
 	l.mu.Unlock()
+
 	if action != pace.Send {
 		return s.awaitPacer(action), nil
 	}
 	if room == 0 || next >= written || !current {
 		return false, nil
 	}
+
 	read := l.cfg.Log.ReadInto
 	if written-next > chunkSize { // the next batch may be large and slow to read
 		read = s.readWithHeartbeats
@@ -159,7 +166,9 @@ func (s *session) sendAppend() (more bool, err error) {
 	if len(b) == 0 {
 		return false, nil
 	}
-	if !s.markSent(next + record.Position(len(b))) {
+
+	end := next + record.Position(len(b))
+	if !s.markSent(end) {
 		return false, nil
 	}
 	commit := l.Commit()
@@ -167,7 +176,7 @@ func (s *session) sendAppend() (more bool, err error) {
 		return false, fmt.Errorf("send append at %d: %w", next, err)
 	}
 	s.sentCommit = commit
-	if next+record.Position(len(b)) >= written {
+	if end >= written {
 		s.delayForBatching(manySmall)
 	}
 	return true, nil
@@ -184,8 +193,11 @@ func (s *session) updateAckRedundancy(a wire.Ack, commit record.Position) {
 		return
 	}
 	s.counted = counts
-	surplus := counts <= commit && s.l.cfg.Policy.RequiresQuorum() // without a quorum policy, a failover would lose delayed batches
-	if s.ackRedundant.Swap(surplus) && !surplus {
+
+	// Without a quorum policy, a failover would lose delayed batches.
+	redundant := counts <= commit && s.l.cfg.Policy.RequiresQuorum()
+	wasRedundant := s.ackRedundant.Swap(redundant)
+	if wasRedundant && !redundant {
 		trySignal(s.needed)
 	}
 }
@@ -253,7 +265,8 @@ func (s *session) markSent(to record.Position) bool {
 	s.stream.Sent(int(to - s.pe.prog.Next()))
 	s.pe.prog.Sent(to)
 	if s.rttEnd == 0 {
-		s.rttEnd, s.rttAt = to, s.l.cfg.Now()
+		s.rttEnd = to
+		s.rttAt = s.l.cfg.Now()
 	}
 	return true
 }

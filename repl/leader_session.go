@@ -88,6 +88,7 @@ func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.At
 	defer close(s.done)
 	defer conn.Close()
 	log := l.cfg.Logger.With(keyFollower, p.Node, keyEpoch, l.cfg.Epoch, keyRemote, conn.Remote())
+
 	l.checkPeerEpoch(p)
 	refusal, old := l.registerSession(s, p)
 	if refusal != nil {
@@ -102,6 +103,7 @@ func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.At
 		old.conn.Close()
 		<-old.done
 	}
+
 	answer, snapshotReason, refusal := l.answerAttach(a)
 	if snapshotReason != "" {
 		l.serveSnapshot(s, p, snapshotReason, log)
@@ -112,6 +114,7 @@ func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.At
 		log.Debug("follower rejected", keyError, err)
 		return err
 	}
+
 	if err := l.attach(s, p, answer); err != nil {
 		log.Info("follower connection failed", keyError, err)
 		return nil
@@ -141,20 +144,21 @@ func (l *Leader) checkPeerEpoch(p transport.Peer) {
 func (l *Leader) registerSession(s *session, p transport.Peer) (refusal *wire.Refuse, old *session) {
 	l.mu.Lock()
 	pe := l.mu.peers[p.Node]
-	known, ended := pe != nil, l.mu.ended != nil
+	known := pe != nil
+	ended := l.mu.ended != nil
 	if known && !ended {
-		old, pe.session, s.pe = pe.session, s, pe
+		old = pe.session
+		pe.session = s
+		s.pe = pe
 		pe.prog.Lost()
 		l.wg.Add(1)
 	}
 	l.mu.Unlock()
+
 	if !known {
-		return &wire.Refuse{
-			Code:  wire.CodeNotMember,
-			Epoch: l.cfg.Epoch,
-			Text: fmt.Sprintf(
-				"node %s is not a member of cluster %q; add it with baton member add, or check its --id and --zk-path", p.Node, l.cfg.Identity.ClusterID),
-		}, nil
+		text := fmt.Sprintf("node %s is not a member of cluster %q; add it with baton member add, or check its --id and --zk-path",
+			p.Node, l.cfg.Identity.ClusterID)
+		return &wire.Refuse{Code: wire.CodeNotMember, Epoch: l.cfg.Epoch, Text: text}, nil
 	}
 	if ended {
 		r := l.notLeaderRefusal()
@@ -231,6 +235,7 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 	pe.state = progress.Probing
 	voter := pe.IsVoter()
 	l.mu.Unlock()
+
 	if f := l.cfg.Listener.FollowerAttached; f != nil {
 		f(FollowerAttached{
 			Node:        p.Node,
@@ -241,7 +246,8 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 			Truncated:   answer.Truncate,
 		})
 	}
-	if f := l.cfg.Listener.CatchUp; f != nil && answer.LeaderEnd > max(answer.At, l.epochEnd) {
+	behind := answer.LeaderEnd > max(answer.At, l.epochEnd)
+	if f := l.cfg.Listener.CatchUp; f != nil && behind {
 		f(p.Node, answer.At, answer.LeaderEnd)
 	}
 	return nil
@@ -263,7 +269,7 @@ func (s *session) run(answer wire.Position) error {
 	err := s.readFrames()
 	close(s.stop)
 	s.conn.Close()
-	if sendErr := <-sent; sendErr != nil && errors.Is(sendErr, ErrLog) {
+	if sendErr := <-sent; errors.Is(sendErr, ErrLog) {
 		err = sendErr
 		s.l.logFailed(sendErr)
 	}
@@ -287,6 +293,7 @@ func (s *session) readFrames() error {
 		if epoch != s.l.cfg.Epoch {
 			return fmt.Errorf("received a %s frame of epoch %d in a session of epoch %d", body.Type(), epoch, s.l.cfg.Epoch)
 		}
+
 		switch b := body.(type) {
 		case wire.Ack:
 			err = s.handleAck(b)
@@ -313,6 +320,7 @@ func (s *session) handleAck(a wire.Ack) error {
 		l.mu.Unlock()
 		return errReplaced
 	}
+
 	before := s.pe.prog.State()
 	moved, err := s.pe.prog.Acked(a.Received, a.Flushed, end, now)
 	if err != nil {
@@ -325,8 +333,10 @@ func (s *session) handleAck(a wire.Ack) error {
 		s.pe.backlogged = now
 	}
 	if s.rttEnd != 0 && s.pe.prog.Match() >= s.rttEnd {
-		s.pe.rtt, s.rttEnd = now.Sub(s.rttAt), 0
+		s.pe.rtt = now.Sub(s.rttAt)
+		s.rttEnd = 0
 	}
+
 	wake := moved && s.blocked
 	if wake {
 		s.blocked = false
@@ -337,6 +347,7 @@ func (s *session) handleAck(a wire.Ack) error {
 	commits := moved && l.computeCommit(was) > was
 	changed := s.pe.prog.State() != before
 	l.mu.Unlock()
+
 	if wake {
 		trySignal(s.kick)
 	}

@@ -50,21 +50,24 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 		began:    l.cfg.Now(),
 		from:     start,
 		snapshotTransfer: snapshotTransfer{
-			SnapshotEvent{Node: p.Node, Start: start, End: end, Resumed: start, Reason: why},
-			start,
+			SnapshotEvent: SnapshotEvent{Node: p.Node, Start: start, End: end, Resumed: start, Reason: why},
+			at:            start,
 		},
 	}
 	l.mu.Lock()
-	s.outgoing, s.pe.outgoing = g, g
+	s.outgoing = g
+	s.pe.outgoing = g
 	l.mu.Unlock()
 	defer l.endSnapshot(s)
-	if err := s.conn.Send(l.cfg.Epoch, wire.Snapshot{
+
+	offer := wire.Snapshot{
 		LeaderEnd: l.cfg.Log.Positions().Append,
 		Commit:    l.Commit(),
 		Start:     start,
 		End:       end,
 		Manifest:  manifest,
-	}); err != nil {
+	}
+	if err := s.conn.Send(l.cfg.Epoch, offer); err != nil {
 		return fmt.Errorf("send snapshot: %w", err)
 	}
 	log.Debug("snapshot offered", "reason", why, "start", start, "end", end)
@@ -118,29 +121,33 @@ func (l *Leader) endSnapshot(s *session) {
 
 // handleWant records the follower's snapshot progress and frees the flow control window.
 func (s *session) handleWant(w wire.Want) error {
-	g := s.outgoing
-	if g == nil {
+	out := s.outgoing
+	if out == nil {
 		return fmt.Errorf("unexpected %s frame", w.Type())
 	}
+
 	s.l.mu.Lock()
 	var begun *SnapshotEvent
-	if !g.started {
-		g.started, g.next = true, w
-		if w.At > g.Start && w.At <= g.End {
-			g.Resumed, g.from = w.At, w.At
+	if !out.started {
+		out.started = true
+		out.next = w
+		if w.At > out.Start && w.At <= out.End {
+			out.Resumed = w.At
+			out.from = w.At
 		}
-		begun = &g.SnapshotEvent
+		begun = &out.SnapshotEvent
 	}
-	if wantLess(g.next, w) {
+	if wantLess(out.next, w) {
 		s.l.mu.Unlock()
 		return fmt.Errorf("the follower requested part %d at offset %d, but the leader has sent part %d up to offset %d",
-			w.Part, w.At, g.next.Part, g.next.At)
+			w.Part, w.At, out.next.Part, out.next.At)
 	}
-	g.flight.acknowledge(w)
-	if w.At > g.at && w.At <= g.End {
-		g.at = w.At
+	out.flight.acknowledge(w)
+	if w.At > out.at && w.At <= out.End {
+		out.at = w.At
 	}
 	s.l.mu.Unlock()
+
 	if f := s.l.cfg.Listener.SnapshotStarted; f != nil && begun != nil {
 		f(*begun)
 	}
@@ -182,11 +189,13 @@ func (s *session) sendSnapshot() error {
 // sendChunk sends the next chunk. It returns false if there is nothing to send or the flow control
 // window is full.
 func (s *session) sendChunk() (more bool, err error) {
-	l, g := s.l, s.outgoing
+	l := s.l
+	out := s.outgoing
 	l.mu.Lock()
-	next, inFlight := g.next, g.flight.bytes
+	next := out.next
+	inFlight := out.flight.bytes
 	room := l.cfg.Progress.Window - inFlight
-	idle := !g.started || room <= 0
+	idle := !out.started || room <= 0
 	action := s.nextPacedAction(inFlight)
 	l.mu.Unlock()
 	if action != pace.Send {
@@ -195,18 +204,20 @@ func (s *session) sendChunk() (more bool, err error) {
 	if idle {
 		return false, nil
 	}
-	chunk, after, err := g.snapshot.Next(next, min(room, s.chunkLimit()))
+
+	chunk, after, err := out.snapshot.Next(next, min(room, s.chunkLimit()))
 	if err != nil {
 		return false, fmt.Errorf("read snapshot at %d: %w", next.At, err)
 	}
 	if len(chunk.Data) == 0 {
 		return false, nil
 	}
+
 	l.mu.Lock()
-	g.next = after
+	out.next = after
 	s.sentBytes += len(chunk.Data)
 	s.stream.Sent(len(chunk.Data))
-	g.flight.addChunk(after, len(chunk.Data))
+	out.flight.addChunk(after, len(chunk.Data))
 	l.mu.Unlock()
 	if err := s.conn.SendChunk(l.cfg.Epoch, chunk); err != nil {
 		return false, fmt.Errorf("send snapshot at %d: %w", next.At, err)

@@ -56,6 +56,7 @@ func (l *Leader) Status() LeaderStatus {
 	now := l.cfg.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	q := l.mu.quorum
 	s := LeaderStatus{
 		Epoch:  l.cfg.Epoch,
@@ -76,51 +77,59 @@ func (l *Leader) Status() LeaderStatus {
 		s.Quorum.LostSince = q.since
 	}
 	s.CommitP50, s.CommitP99 = l.mu.latency.percentiles()
+
 	for node, pe := range l.mu.peers {
-		f := FollowerStatus{
-			Node:        node,
-			Incarnation: pe.Incarnation,
-			State:       pe.prog.State(),
-			Voter:       pe.IsVoter(),
-			Connected:   pe.session != nil && pe.prog.IsAttached(),
-			Received:    pe.prog.Received(),
-			Flushed:     pe.prog.Flushed(),
-			Applied:     pe.applied,
-			Next:        pe.prog.Next(),
-			RTT:         pe.rtt,
-		}
-		f.LagBytes, f.LagKnown = pe.lag(end)
-		if f.LagBytes > 0 {
-			f.Lag = pe.prog.LagTime(end, now)
-		}
-		f.Arrived = pe.prog.Arrived()
-		f.Backlogged = pe.isBacklogged(now)
-		if f.Voter && pe.prog.IsStoringLargeWrite(s.Commit, now) {
+		s.Followers = append(s.Followers, l.followerStatus(node, pe, end, now))
+		if pe.IsVoter() && pe.prog.IsStoringLargeWrite(s.Commit, now) {
 			s.LargeWrite = true
 		}
-		if f.Connected {
-			f.Remote = pe.remote
-		}
-		if from, done, ok := pe.catchUpRange(); ok {
-			f.CatchUp = &CatchUp{
-				From:       from,
-				To:         max(end, done),
-				Done:       done,
-				Estimate:   pe.trend.Estimate(),
-				Throttling: l.mu.throttling && pe.isThrottling(now),
-			}
-		}
-		if g := pe.outgoing; g != nil {
-			f.State = progress.CatchingUp
-			f.Connected = true
-			f.Remote = pe.remote
-			f.Received, f.Snapshot = g.at, true
-			f.Arrived = g.at
-		}
-		s.Followers = append(s.Followers, f)
 	}
 	slices.SortFunc(s.Followers, func(a, b FollowerStatus) int { return cmp.Compare(a.Node, b.Node) })
 	return s
+}
+
+// followerStatus describes one follower, given the end of the leader's log. The caller must hold mu.
+func (l *Leader) followerStatus(node string, pe *peer, end record.Position, now time.Time) FollowerStatus {
+	f := FollowerStatus{
+		Node:        node,
+		Incarnation: pe.Incarnation,
+		State:       pe.prog.State(),
+		Voter:       pe.IsVoter(),
+		Connected:   pe.session != nil && pe.prog.IsAttached(),
+		Received:    pe.prog.Received(),
+		Flushed:     pe.prog.Flushed(),
+		Applied:     pe.applied,
+		Next:        pe.prog.Next(),
+		RTT:         pe.rtt,
+		Arrived:     pe.prog.Arrived(),
+		Backlogged:  pe.isBacklogged(now),
+	}
+	f.LagBytes, f.LagKnown = pe.lag(end)
+	if f.LagBytes > 0 {
+		f.Lag = pe.prog.LagTime(end, now)
+	}
+	if f.Connected {
+		f.Remote = pe.remote
+	}
+
+	if from, done, ok := pe.catchUpRange(); ok {
+		f.CatchUp = &CatchUp{
+			From:       from,
+			To:         max(end, done),
+			Done:       done,
+			Estimate:   pe.trend.Estimate(),
+			Throttling: l.mu.throttling && pe.isThrottling(now),
+		}
+	}
+	if snapshot := pe.outgoing; snapshot != nil {
+		f.State = progress.CatchingUp
+		f.Connected = true
+		f.Remote = pe.remote
+		f.Snapshot = true
+		f.Received = snapshot.at
+		f.Arrived = snapshot.at
+	}
+	return f
 }
 
 // connectedFollowers returns the sorted IDs of the followers that receive the log.

@@ -19,14 +19,15 @@ import (
 // Transfer unblocks proposals and returns an error if ctx is canceled, leadership ends, or the
 // target is not ready within TransferTimeout.
 func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
-	look := time.NewTicker(l.cfg.HeartbeatInterval) // poll too, because a concurrent transfer may consume the signal
-	defer look.Stop()
-	if err := l.awaitInSync(ctx, look.C, node); err != nil {
+	poll := time.NewTicker(l.cfg.HeartbeatInterval) // poll too, because a concurrent transfer may consume the signal
+	defer poll.Stop()
+	if err := l.awaitInSync(ctx, poll.C, node); err != nil {
 		return "", err
 	}
 	if err := l.blockProposals(node); err != nil {
 		return "", err
 	}
+
 	deadline := time.NewTimer(l.cfg.TransferTimeout)
 	defer deadline.Stop()
 	for {
@@ -41,7 +42,7 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 		}
 		select {
 		case <-l.changed:
-		case <-look.C:
+		case <-poll.C:
 		case <-l.ctx.Done():
 			l.Resume()
 			return "", l.Err()
@@ -82,14 +83,18 @@ func (l *Leader) describeTargetLag(node string) (lack string, err error) {
 	if err := l.checkTransferTarget(node); err != nil {
 		return "", err
 	}
+
 	lack = "no voter is in sync"
-	for n, pe := range l.mu.peers {
-		switch {
-		case node != "" && n != node || !pe.IsVoter():
-		case pe.InSync():
+	for id, pe := range l.mu.peers {
+		requested := node == "" || id == node
+		if !requested || !pe.IsVoter() {
+			continue
+		}
+		if pe.InSync() {
 			return "", nil
-		case n == node:
-			lack = fmt.Sprintf("%s is %s", n, pe.prog.State())
+		}
+		if id == node {
+			lack = fmt.Sprintf("%s is %s", id, pe.prog.State())
 			if lag, known := pe.lag(end); known {
 				lack += fmt.Sprintf(", %d bytes behind", lag)
 			}
@@ -119,18 +124,26 @@ func (l *Leader) blockProposals(node string) error {
 // checkTransferTarget returns an error if the node cannot become the leader. The caller must hold
 // mu.
 func (l *Leader) checkTransferTarget(node string) error {
-	pe := l.mu.peers[node]
-	switch {
-	case l.mu.ended != nil:
+	if l.mu.ended != nil {
 		return l.mu.ended
-	case l.mu.transferring:
+	}
+	if l.mu.transferring {
 		return ErrTransferring
-	case node != "" && pe == nil:
-		return fmt.Errorf("%w: unknown node %q (members: %s)", ErrNotCandidate, node, strings.Join(slices.Sorted(maps.Keys(l.mu.membership.Members)), ", "))
-	case node != "" && (pe.session == nil || !pe.IsVoter()):
+	}
+	if node == "" {
+		if !l.hasVoter() {
+			return fmt.Errorf("%w: no voting follower is connected", ErrNotCandidate)
+		}
+		return nil
+	}
+
+	pe := l.mu.peers[node]
+	if pe == nil {
+		members := slices.Sorted(maps.Keys(l.mu.membership.Members))
+		return fmt.Errorf("%w: unknown node %q (members: %s)", ErrNotCandidate, node, strings.Join(members, ", "))
+	}
+	if pe.session == nil || !pe.IsVoter() {
 		return fmt.Errorf("%w: %s is disconnected or is still a learner", ErrNotCandidate, node)
-	case node == "" && !l.hasVoter():
-		return fmt.Errorf("%w: no voting follower is connected", ErrNotCandidate)
 	}
 	return nil
 }
@@ -160,14 +173,20 @@ func (l *Leader) findSuccessor(node string) (to, lack string, err error) {
 	case l.Commit() < end:
 		return "", fmt.Sprintf("the log is committed up to position %d of %d", l.Commit(), end), nil
 	}
+
 	var best record.Position
-	for n, pe := range l.mu.peers {
-		if node != "" && n != node || !pe.IsVoter() || pe.session == nil {
+	for id, pe := range l.mu.peers {
+		requested := node == "" || id == node
+		if !requested || !pe.IsVoter() || pe.session == nil {
 			continue
 		}
-		best = max(best, pe.prog.Flushed())
-		if pe.prog.Flushed() >= end && (to == "" || n < to) {
-			to = n
+		flushed := pe.prog.Flushed()
+		best = max(best, flushed)
+		if flushed < end {
+			continue
+		}
+		if to == "" || id < to {
+			to = id
 		}
 	}
 	return to, fmt.Sprintf("the most up-to-date follower has flushed up to position %d of %d", best, end), nil

@@ -190,6 +190,7 @@ func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 		defer s.mu.Unlock()
 		delete(s.mu.conns, nc)
 	}()
+
 	remote := nc.RemoteAddr()
 	conn, peer, request, err := s.handshake(nc)
 	evicted := pending.Context().Err() != nil
@@ -200,12 +201,14 @@ func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 	if err != nil {
 		// Do not log refusals, which go to the Refused callback, or plain disconnects, which mean
 		// that the peer has found another leader.
-		if _, refused := errors.AsType[*transport.RefusedError](err); !refused && !errors.Is(err, io.EOF) {
+		_, refused := errors.AsType[*transport.RefusedError](err)
+		if !refused && !errors.Is(err, io.EOF) {
 			s.cfg.Logger.Warn("replication handshake failed", "peer", peer.Node, keyRemote, remote, keyError, err)
 		}
 		s.reportRefusal(peer.Node, remote, conn != nil, err)
 		return
 	}
+
 	attach, attaches := request.(wire.Attach)
 	if !attaches {
 		if s.cfg.Probed != nil {
@@ -224,7 +227,8 @@ func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 		s.cfg.Logger.Debug("follower rejected", keyRemote, remote, keyFollower, peer.Node, keyError, r)
 		return
 	}
-	s.reportRefusal(peer.Node, remote, true, l.serveFollower(conn, peer, attach))
+	err = l.serveFollower(conn, peer, attach)
+	s.reportRefusal(peer.Node, remote, true, err)
 }
 
 func (s *Server) reportRefusal(node string, remote net.Addr, authenticated bool, err error) {
@@ -265,6 +269,7 @@ func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.B
 	if l := s.currentLeader(); l != nil {
 		l.checkPeerEpoch(peer)
 	}
+
 	_, body, err := conn.Next()
 	if err != nil {
 		return conn, peer, nil, fmt.Errorf("read attach: %w", err)
@@ -275,8 +280,8 @@ func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.B
 	case wire.Refuse:
 		return conn, peer, nil, &transport.RefusedError{Refuse: b, ByPeer: true}
 	}
-	return conn, peer, nil, conn.Refuse(epoch, wire.Refuse{Code: wire.CodeProtocol,
-		Text: fmt.Sprintf("received a %s frame, expected an attach frame", body.Type())})
+	text := fmt.Sprintf("received a %s frame, expected an attach frame", body.Type())
+	return conn, peer, nil, conn.Refuse(epoch, wire.Refuse{Code: wire.CodeProtocol, Text: text})
 }
 
 func (s *Server) currentLeader() *Leader {

@@ -78,7 +78,7 @@ type inFlightChunks struct {
 }
 
 func (f *inFlightChunks) addChunk(end wire.Want, size int) {
-	f.chunks = append(f.chunks, sentChunk{end, size})
+	f.chunks = append(f.chunks, sentChunk{end: end, size: size})
 	f.bytes += size
 }
 
@@ -92,5 +92,8 @@ func (f *inFlightChunks) acknowledge(w wire.Want) {
 
 // wantLess reports whether snapshot offset a precedes offset b.
 func wantLess(a, b wire.Want) bool {
-	return a.Part < b.Part || a.Part == b.Part && a.At < b.At
+	if a.Part != b.Part {
+		return a.Part < b.Part
+	}
+	return a.At < b.At
 }

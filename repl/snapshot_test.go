@@ -177,7 +177,8 @@ func TestSnapshot(t *testing.T) {
 	tk := &sink{}
 	c.follow(a, 1, receives(tk, c.snapshotEvents))
 	c.journal.wait(t, "snapshot received")
-	a.journal.wait(t, "sending n3 from "+fmt.Sprint(a.log.Positions().Start)+": the follower needs log position 0, but the leader's log starts at")
+	const reason = "the follower needs log position 0, but the leader's log starts at"
+	a.journal.wait(t, fmt.Sprintf("sending n3 from %v: %s", a.log.Positions().Start, reason))
 	a.journal.wait(t, "gave n3: <nil>")
 	<-c.follower.Done()
 	st := c.follower.Status()

@@ -99,15 +99,19 @@ func New(cfg Config, now time.Time) Follower {
 
 // Attached starts a session that replicates from the given position. It discards earlier acks.
 func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
-	f.attached, f.state = true, Probing
+	f.attached = true
+	f.state = Probing
 	f.next = next
 	f.received = 0
 	f.flushed = 0
 	f.arrived = 0
 	f.largeEnd = 0
-	f.from, f.target = next, leaderEnd
-	f.mark, f.markAt = leaderEnd, now
-	f.leaderEnd, f.graceUntil = leaderEnd, time.Time{}
+	f.from = next
+	f.target = leaderEnd
+	f.mark = leaderEnd
+	f.markAt = now
+	f.leaderEnd = leaderEnd
+	f.graceUntil = time.Time{}
 }
 
 // Lost ends the session. The acknowledged positions are kept, because the data remains in the
@@ -136,7 +140,8 @@ func (f *Follower) Acked(received, flushed, leaderEnd record.Position, now time.
 			ErrAck, received, f.received, flushed, f.flushed)
 	}
 	moved = received != f.received || flushed != f.flushed
-	f.received, f.flushed = received, flushed
+	f.received = received
+	f.flushed = flushed
 	if f.state == Probing {
 		f.state = CatchingUp
 	}
@@ -174,30 +179,43 @@ func (f *Follower) IsStoringLargeWrite(commit record.Position, now time.Time) bo
 // Tick updates the state for the current time and the current end of the leader's log.
 func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	f.observeWrite(leaderEnd, now)
-	if f.Match() >= leaderEnd {
-		f.caughtUp = now
-	} else if f.attached && f.Match() >= f.mark && f.markAt.After(f.caughtUp) {
-		f.caughtUp = f.markAt
-	}
-	if f.Match() >= f.mark {
-		f.mark, f.markAt = leaderEnd, now
-	}
+	f.updateCaughtUp(leaderEnd, now)
+
 	lag := f.LagBytes(leaderEnd)
 	age := now.Sub(f.caughtUp)
-	near := lag <= f.cfg.InSyncBytes || lag <= f.cfg.LagBytes && age <= f.cfg.LagTime/2
 	switch f.state {
 	case CatchingUp, Lagging:
 		// Check the lag time too, or a follower that has just reconnected would be marked as
 		// lagging at the next tick. The lag time alone is too low if the leader is new or the
 		// follower has lost its log.
+		wellWithinLimits := lag <= f.cfg.LagBytes && age <= f.cfg.LagTime/2
+		near := lag <= f.cfg.InSyncBytes || wellWithinLimits
 		if near && age <= f.cfg.LagTime && f.Match() >= f.target {
 			f.state = InSync
 		}
 	case InSync:
 		inGrace := now.Before(f.graceUntil) && lag <= f.cfg.LagBytes+record.MaxBatchSize
-		if !inGrace && (lag > f.cfg.LagBytes || lag > 0 && age > f.cfg.LagTime) {
-			f.state, f.from = Lagging, f.received
+		tooFar := lag > f.cfg.LagBytes
+		tooLate := lag > 0 && age > f.cfg.LagTime
+		if !inGrace && (tooFar || tooLate) {
+			f.state = Lagging
+			f.from = f.received
 		}
+	}
+}
+
+// updateCaughtUp advances the last time at which the leader's log held nothing that the follower now
+// lacks. The mark is an earlier end of the leader's log, and moves when the follower reaches it.
+func (f *Follower) updateCaughtUp(leaderEnd record.Position, now time.Time) {
+	reachedMark := f.Match() >= f.mark
+	if f.Match() >= leaderEnd {
+		f.caughtUp = now
+	} else if f.attached && reachedMark && f.markAt.After(f.caughtUp) {
+		f.caughtUp = f.markAt
+	}
+	if reachedMark {
+		f.mark = leaderEnd
+		f.markAt = now
 	}
 }
 

@@ -32,7 +32,7 @@ func MembershipOf(e record.EpochStart) Membership {
 		Replicas: e.Replicas,
 		Members:  e.Members,
 		Version:  e.Changed,
-		Outgoing: Configuration{e.OldReplicas, e.OldMembers},
+		Outgoing: Configuration{Replicas: e.OldReplicas, Members: e.OldMembers},
 	}
 }
 
@@ -67,17 +67,19 @@ func (r Membership) Commit(p Policy, leader string, self Self, acks []Ack, epoch
 	if r.Outgoing.Replicas == 0 {
 		return Commit(p, r.Replicas, self, acks, epochStart, current)
 	}
-	by := func(c Configuration) record.Position {
-		var own []Ack
+
+	committedBy := func(c Configuration) record.Position {
+		var memberAcks []Ack
 		for _, a := range acks {
 			if c.Members[a.Node] != "" {
-				own = append(own, a)
+				memberAcks = append(memberAcks, a)
 			}
 		}
 		if c.Members[leader] == "" {
 			c.Replicas += 2 // raise the quorum by one, because Commit counts the non-member leader
 		}
-		return Commit(p, c.Replicas, self, own, epochStart, current)
+		return Commit(p, c.Replicas, self, memberAcks, epochStart, current)
 	}
-	return min(by(r.Outgoing), by(Configuration{r.Replicas, r.Members}))
+	incoming := Configuration{Replicas: r.Replicas, Members: r.Members}
+	return min(committedBy(r.Outgoing), committedBy(incoming))
 }

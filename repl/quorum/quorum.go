@@ -35,23 +35,31 @@ func Commit(p Policy, replicas int, self Self, acks []Ack, epochStart, current r
 	if !p.Valid() {
 		return current
 	}
+
 	to := self.Written
 	if p&LocalDisk != 0 {
 		to = min(to, self.Flush)
 	}
-	var buf [8]record.Position
+	var buf [8]record.Position // avoids an allocation
 	if p&RemoteMem != 0 {
-		to = min(to, nthHighest(p.Followers(replicas), appendReceived(buf[:0], acks), self.Written))
+		received := appendReceived(buf[:0], acks)
+		to = min(to, nthHighest(p.Followers(replicas), received, self.Written))
 	}
 	if p&RemoteDisk != 0 {
-		to = min(to, nthHighest(p.Followers(replicas), appendFlushed(buf[:0], acks), self.Written))
+		flushed := appendFlushed(buf[:0], acks)
+		to = min(to, nthHighest(p.Followers(replicas), flushed, self.Written))
 	}
 	if p&QuorumMem != 0 {
-		to = min(to, nthHighest(Size(replicas), appendReceived(append(buf[:0], self.Written), acks), self.Written))
+		received := append(buf[:0], self.Written)
+		received = appendReceived(received, acks)
+		to = min(to, nthHighest(Size(replicas), received, self.Written))
 	}
 	if p&QuorumDisk != 0 {
-		to = min(to, nthHighest(Size(replicas), appendFlushed(append(buf[:0], self.Flush), acks), self.Written))
+		flushed := append(buf[:0], self.Flush)
+		flushed = appendFlushed(flushed, acks)
+		to = min(to, nthHighest(Size(replicas), flushed, self.Written))
 	}
+
 	if to < epochStart {
 		return current
 	}

@@ -20,11 +20,12 @@ func TestSize(t *testing.T) {
 }
 
 func TestParse(t *testing.T) {
+	const all = "local_mem,local_disk,remote_mem,remote_disk,quorum_mem,quorum_disk"
 	for in, want := range map[string]string{
 		"quorum_disk":                      "quorum_disk",
 		" local_disk , remote_mem":         "local_disk,remote_mem",
 		"remote_mem,local_disk,remote_mem": "local_disk,remote_mem",
-		"local_mem,local_disk,remote_mem,remote_disk,quorum_mem,quorum_disk": "local_mem,local_disk,remote_mem,remote_disk,quorum_mem,quorum_disk",
+		all:                                all,
 	} {
 		p, err := quorum.Parse(in)
 		require.NoError(t, err)

@@ -135,7 +135,7 @@ func (d *Detector) observeLog(o Observation, elapsed time.Duration) {
 func (d *Detector) observeFollowers(o Observation) (progress bool) {
 	var advanced []Follower
 	for _, f := range o.Followers {
-		t := transfer{f.Node, f.Snapshot}
+		t := transfer{node: f.Node, snapshot: f.Snapshot}
 		if f.Received > d.received[t] {
 			d.received[t] = f.Received
 			advanced = append(advanced, f)
@@ -144,7 +144,7 @@ func (d *Detector) observeFollowers(o Observation) (progress bool) {
 	for _, f := range advanced {
 		ahead := 0
 		for _, other := range o.Followers {
-			if d.received[transfer{other.Node, other.Snapshot}] > f.Received {
+			if d.received[transfer{node: other.Node, snapshot: other.Snapshot}] > f.Received {
 				ahead++
 			}
 		}

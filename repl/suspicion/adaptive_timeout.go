@@ -21,14 +21,20 @@ type AdaptiveTimeout struct {
 	at    time.Time
 }
 
+// Limit returns the current timeout, which is between Min and Max.
 func (p *AdaptiveTimeout) Limit(now time.Time) time.Duration {
-	forgotten := float64(p.Max-p.Min) * min(max(now.Sub(p.at).Seconds()/decayTime.Seconds(), 0), 1)
-	return p.Min + max(p.extra-time.Duration(forgotten), 0)
+	decayed := now.Sub(p.at).Seconds() / decayTime.Seconds()
+	decayed = min(max(decayed, 0), 1)
+	reduction := time.Duration(float64(p.Max-p.Min) * decayed)
+	return p.Min + max(p.extra-reduction, 0)
 }
 
 // Observe records how long the follower waited for a frame.
 func (p *AdaptiveTimeout) Observe(silence time.Duration, now time.Time) {
-	if extra := min(margin*(silence-p.Heartbeat), p.Max-p.Min); extra > 0 && p.Min+extra > p.Limit(now) {
-		p.extra, p.at = extra, now
+	delay := silence - p.Heartbeat
+	extra := min(margin*delay, p.Max-p.Min)
+	if extra > 0 && p.Min+extra > p.Limit(now) {
+		p.extra = extra
+		p.at = now
 	}
 }

@@ -5,6 +5,14 @@
 // immediately and suspects the leader if that attempt fails too. A leader that refuses the
 // connection is alive and is not suspected, unless it reports that it no longer leads. A timeout
 // detects paused processes and network partitions.
+//
+// [AdaptiveTimeout] is 400 ms plus four times the worst frame delay of the last minute, and at most
+// 1 s. --election-timeout replaces it with a fixed value. A shorter timeout would expire after a
+// single lost packet, which TCP retransmits after 200 ms. The last quarter of the timeout is a
+// separate wait, so a follower that was itself stalled does not suspect the leader.
+//
+// The follower reports LeaderDead once for each outage. When the link returns, it reports LinkUp,
+// and the node withdraws its published suspicion.
 package suspicion
 
 import (
@@ -63,6 +71,7 @@ func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now t
 	if heard.After(s.heard) {
 		s.heard = heard
 	}
+
 	switch o {
 	case NotLeader:
 		s.backoff = min(s.backoff, backoffMin) // retry soon: the peer may be about to become the leader
@@ -70,17 +79,20 @@ func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now t
 			reason = text
 		}
 	case Refused:
-		s.failures, s.heard = 0, now
+		s.failures = 0
+		s.heard = now
 	default:
 		s.failures++
 	}
+
+	silence := now.Sub(s.heard)
 	switch {
 	case up > 0 && o == Silent:
-		reason = fmt.Sprintf("no heartbeat for %s", min(now.Sub(s.heard).Round(time.Millisecond), s.deadAfter))
+		reason = fmt.Sprintf("no heartbeat for %s", min(silence.Round(time.Millisecond), s.deadAfter))
 	case s.failures >= 2:
 		reason = "the connection was lost and reconnecting failed: " + text
-	case reason == "" && now.Sub(s.heard) >= s.deadAfter:
-		reason = fmt.Sprintf("no heartbeat for %s: %s", now.Sub(s.heard).Round(time.Millisecond), text)
+	case reason == "" && silence >= s.deadAfter:
+		reason = fmt.Sprintf("no heartbeat for %s: %s", silence.Round(time.Millisecond), text)
 	}
 	if s.declared {
 		return ""
@@ -100,8 +112,9 @@ func (s *Suspicion) Wait(now time.Time, jitter func(time.Duration) time.Duration
 	}
 	d = max(d, backoffMin)
 	d = d/2 + jitter(d/2+1)
-	if left := s.deadAfter - now.Sub(s.heard); !s.declared && left > 0 {
-		d = min(d, left)
+	untilSuspicion := s.deadAfter - now.Sub(s.heard)
+	if !s.declared && untilSuspicion > 0 {
+		d = min(d, untilSuspicion)
 	}
 	return d
 }

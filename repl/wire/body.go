@@ -162,10 +162,17 @@ const (
 	flagBacklogged    = 1 // bit in the flags of an Ack
 )
 
+// The verdicts in a Position frame.
+const (
+	verdictContinue = 1
+	verdictTruncate = 2
+)
+
 func (p Position) appendTo(b []byte) []byte {
-	verdict, flags := byte(1), byte(0)
+	verdict := byte(verdictContinue)
+	var flags byte
 	if p.Truncate {
-		verdict = 2
+		verdict = verdictTruncate
 	}
 	if p.AckWrites {
 		flags = flagAckWrites
@@ -224,7 +231,8 @@ func (f Frame) Parse() (Body, error) {
 		body = d.readPositionBody()
 	case TypeAppend:
 		a := Append{Commit: d.readPosition()}
-		a.Batches, d.b = d.b, nil
+		a.Batches = d.b
+		d.b = nil
 		body = a
 	case TypeAck:
 		body = d.readAck()
@@ -337,7 +345,8 @@ func (d *decoder) readAttach() Attach {
 	if n > MaxEpochs && d.err == nil {
 		d.err = fmt.Errorf("%w: %d epochs (limit: %d)", ErrTooLarge, n, MaxEpochs)
 	}
-	if n*16+1 != len(d.b) && d.err == nil {
+	const boundarySize, flagsSize = 16, 1
+	if n*boundarySize+flagsSize != len(d.b) && d.err == nil {
 		d.err = fmt.Errorf("%w: %d epochs in %d bytes", ErrBody, n, len(d.b))
 	}
 	if d.err != nil {
@@ -382,11 +391,13 @@ func (d *decoder) readHeartbeat() Heartbeat {
 func (d *decoder) readPositionBody() Position {
 	verdict := d.readUint(1)
 	flags := d.readUint(1)
-	if d.err == nil && (verdict < 1 || verdict > 2 || flags&^flagAckWrites != 0) {
+	knownVerdict := verdict == verdictContinue || verdict == verdictTruncate
+	knownFlags := flags&^flagAckWrites == 0
+	if d.err == nil && (!knownVerdict || !knownFlags) {
 		d.err = fmt.Errorf("%w: unknown verdict %d or flags %#x", ErrBody, verdict, flags)
 	}
 	return Position{
-		Truncate:  verdict == 2,
+		Truncate:  verdict == verdictTruncate,
 		AckWrites: flags&flagAckWrites != 0,
 		At:        d.readPosition(),
 		LeaderEnd: d.readPosition(),

@@ -41,7 +41,9 @@ var (
 type VersionError struct{ Theirs uint8 }
 
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("the peer uses replication protocol version %d, but this node uses version %d; run the same version of Baton on both nodes", e.Theirs, Version)
+	return fmt.Sprintf(
+		"the peer uses replication protocol version %d, but this node uses version %d; run the same version of Baton on both nodes",
+		e.Theirs, Version)
 }
 
 type Type uint8
@@ -117,7 +119,9 @@ func putHeader(f []byte, t Type, epoch record.Epoch, tail []byte) {
 		panic(fmt.Sprintf("wire: %s frame of %d bytes, at most %d", t, len(f)+len(tail), MaxFrame))
 	}
 	binary.LittleEndian.PutUint32(f, uint32(len(f)+len(tail)))
-	f[4], f[5], f[6], f[7] = byte(t), Version, 0, 0
+	f[4] = byte(t)
+	f[5] = Version
+	clear(f[6:8]) // reserved
 	binary.LittleEndian.PutUint64(f[8:], uint64(epoch))
 	binary.LittleEndian.PutUint32(f[16:], checksum(f, tail))
 }
@@ -180,6 +184,7 @@ func (r *Reader) Next() (Frame, error) {
 	case h[6] != 0 || h[7] != 0:
 		return Frame{}, fmt.Errorf("%w: reserved bytes are not zero (%#x)", ErrCorrupt, h[6:8])
 	}
+
 	f := Frame{Type: Type(h[4]), Epoch: record.Epoch(binary.LittleEndian.Uint64(h[8:]))}
 	var buf []byte
 	keep := f.Type == TypeChunk
@@ -194,7 +199,10 @@ func (r *Reader) Next() (Frame, error) {
 	if !keep && cap(body) <= 2*allocStep {
 		r.buf = body
 	}
-	if want, got := binary.LittleEndian.Uint32(h[16:]), checksum(h, body); want != got {
+
+	want := binary.LittleEndian.Uint32(h[16:])
+	got := checksum(h, body)
+	if want != got {
 		return Frame{}, fmt.Errorf("%w: %s frame of %d bytes has checksum %#x, expected %#x", ErrCorrupt, f.Type, size, got, want)
 	}
 	f.Body = body

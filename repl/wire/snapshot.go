@@ -88,6 +88,7 @@ func (d *decoder) readSnapshot() Snapshot {
 func (d *decoder) readChunk() Chunk {
 	c := Chunk{Part: Part(d.readUint(1)), At: d.readPosition()}
 	copy(c.Sum[:], d.readBytes(SumSize))
-	c.Data, d.b = d.b, nil
+	c.Data = d.b
+	d.b = nil
 	return c
 }

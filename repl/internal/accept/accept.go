@@ -45,8 +45,10 @@ type Log struct {
 // OK and the position is below the log's end, the caller must truncate the log there. The string
 // explains any other verdict.
 func CheckPosition(at record.Position, truncate bool, l Log) (Verdict, string) {
+	inLog := l.Start <= at && at <= l.End
+	valid := inLog && (truncate || at == l.End)
 	switch {
-	case at > l.End || at < l.Start || !truncate && at != l.End:
+	case !valid:
 		return ProtocolError, fmt.Sprintf("the leader sent the invalid start position %d (truncate: %v) for a log from position %d to %d",
 			at, truncate, l.Start, l.End)
 	case at < l.Commit && l.Durable:
@@ -59,7 +61,9 @@ func CheckPosition(at record.Position, truncate bool, l Log) (Verdict, string) {
 // CheckSnapshot checks that a snapshot with the given end position may replace the follower's log.
 func CheckSnapshot(end record.Position, l Log) (Verdict, string) {
 	if end < l.Commit && l.Durable {
-		return BelowCommit, fmt.Sprintf("replacement of this log with a snapshot that ends at position %d, but it is committed up to position %d", end, l.Commit)
+		return BelowCommit, fmt.Sprintf(
+			"replacement of this log with a snapshot that ends at position %d, but it is committed up to position %d",
+			end, l.Commit)
 	}
 	return OK, ""
 }

@@ -5,6 +5,10 @@
 // continue their logs. Two logs that both contain a batch of epoch e are therefore identical
 // through e, up to the end of the shorter one. Their common prefix ends at the lower of the two
 // ends of their last common epoch.
+//
+// A follower that has more of the current epoch than the leader is refused, because no leader can
+// have sent that data. If the leader no longer retains the resume position, the follower receives a
+// snapshot.
 package diverge
 
 import (
@@ -41,36 +45,30 @@ type Verdict struct {
 // Decide compares the leader's and the follower's log at the start of a session. The leader's log
 // must already contain the epoch-start record of the given epoch.
 func Decide(leader, follower Log, epoch record.Epoch) Verdict {
-	if r := validateFollower(follower, epoch); r != "" {
-		return Verdict{Kind: Refuse, Reason: r}
+	if reason := validateFollower(follower, epoch); reason != "" {
+		return Verdict{Kind: Refuse, Reason: reason}
 	}
-	at, last, r := commonPrefix(leader, follower)
-	if r != "" {
-		return Verdict{Kind: Refuse, Reason: r}
+	at, commonEpoch, conflict := commonPrefix(leader, follower)
+	if conflict != "" {
+		return Verdict{Kind: Refuse, Reason: conflict}
 	}
+
+	allEpochsKnown := hasAllBoundaries(leader) && hasAllBoundaries(follower)
 	switch {
-	case last == 0 && follower.End > 0 && !(hasAllBoundaries(leader) && hasAllBoundaries(follower)):
+	case commonEpoch == 0 && follower.End > 0 && !allEpochsKnown:
 		return Verdict{Kind: Snapshot, Reason: "the retained logs have no epoch in common, so a snapshot is needed"}
-	case last == epoch && follower.End > at:
-		return Verdict{
-			Kind: Refuse,
-			Reason: fmt.Sprintf(
-				"the follower has epoch %d up to position %d, but the leader of that epoch wrote only up to position %d", epoch, follower.End, at),
-		}
+	case commonEpoch == epoch && follower.End > at:
+		reason := fmt.Sprintf("the follower has epoch %d up to position %d, but the leader of that epoch wrote only up to position %d",
+			epoch, follower.End, at)
+		return Verdict{Kind: Refuse, Reason: reason}
 	case at < leader.Start:
-		return Verdict{
-			Kind: Snapshot,
-			At:   at,
-			Reason: fmt.Sprintf(
-				"the follower needs log position %d, but the leader's log starts at %d, so a snapshot is needed", at, leader.Start),
-		}
+		reason := fmt.Sprintf("the follower needs log position %d, but the leader's log starts at %d, so a snapshot is needed",
+			at, leader.Start)
+		return Verdict{Kind: Snapshot, At: at, Reason: reason}
 	case at < follower.Start:
-		return Verdict{
-			Kind: Snapshot,
-			At:   at,
-			Reason: fmt.Sprintf(
-				"the logs diverge at position %d, before the start of the follower's log (%d), so a snapshot is needed", at, follower.Start),
-		}
+		reason := fmt.Sprintf("the logs diverge at position %d, before the start of the follower's log (%d), so a snapshot is needed",
+			at, follower.Start)
+		return Verdict{Kind: Snapshot, At: at, Reason: reason}
 	case at == follower.End:
 		return Verdict{Kind: Continue, At: at}
 	}
@@ -83,15 +81,17 @@ func commonPrefix(leader, follower Log) (at record.Position, last record.Epoch, 
 	i := len(leader.Boundaries) - 1
 	j := len(follower.Boundaries) - 1
 	for i >= 0 && j >= 0 {
-		l, f := leader.Boundaries[i], follower.Boundaries[j]
+		l := leader.Boundaries[i]
+		f := follower.Boundaries[j]
 		switch {
 		case l.Epoch > f.Epoch:
 			i--
 		case l.Epoch < f.Epoch:
 			j--
 		default:
-			seen := max(leader.Start, follower.Start)
-			if l.Start != f.Start && (l.Start > seen || f.Start > seen) {
+			retainedByBoth := max(leader.Start, follower.Start)
+			startIsRetained := l.Start > retainedByBoth || f.Start > retainedByBoth
+			if startIsRetained && l.Start != f.Start {
 				return 0, 0, fmt.Sprintf("epoch %d begins at position %d on the leader but at position %d on the follower, so "+
 					"the logs have different histories", l.Epoch, l.Start, f.Start)
 			}
@@ -103,7 +103,10 @@ func commonPrefix(leader, follower Log) (at record.Position, last record.Epoch, 
 
 // hasAllBoundaries reports whether the epoch of every retained byte is known.
 func hasAllBoundaries(l Log) bool {
-	return l.End == l.Start || len(l.Boundaries) > 0 && l.Boundaries[0].Start <= l.Start
+	if l.End == l.Start {
+		return true
+	}
+	return len(l.Boundaries) > 0 && l.Boundaries[0].Start <= l.Start
 }
 
 // epochEnd returns the end position of the epoch at boundary i.
@@ -125,7 +128,9 @@ func validateFollower(f Log, epoch record.Epoch) string {
 	}
 	var prev record.EpochBoundary
 	for i, b := range f.Boundaries {
-		if b.Epoch <= prev.Epoch || b.Start >= f.End || i > 0 && b.Start <= prev.Start {
+		epochIncreases := b.Epoch > prev.Epoch
+		startIncreases := i == 0 || b.Start > prev.Start
+		if !epochIncreases || !startIncreases || b.Start >= f.End {
 			return fmt.Sprintf("epoch %d at position %d is out of order in the follower's log", b.Epoch, b.Start)
 		}
 		prev = b

@@ -51,7 +51,8 @@ func (b *backoff) recordSuccess() { b.next = b.next * 7 / 8 }
 // targetSize returns the number of proposals that completes the group, and the backoff of the
 // strategy that chose this number.
 func (g *Group) targetSize() (int, *backoff) {
-	switch lately := max(g.peak, g.lastPeak); {
+	lately := max(g.peak, g.lastPeak)
+	switch {
 	case lately < minSiblings:
 		return 1, &g.half
 	case g.full.skip > 0:
@@ -100,14 +101,18 @@ func (g *Group) Committed(took time.Duration) { g.lastLatency = took }
 func (g *Group) Expire(outstanding int) {
 	_, trial := g.targetSize()
 	trial.recordFailure()
-	g.peak, g.lastPeak = outstanding, 0
+	g.peak = outstanding
+	g.lastPeak = 0
 	g.reset()
 }
 
 func (g *Group) reset() {
-	g.count, g.bytes = 0, 0
+	g.count = 0
+	g.bytes = 0
 	g.groups++
 	if g.groups == period {
-		g.groups, g.peak, g.lastPeak = 0, 0, g.peak
+		g.groups = 0
+		g.lastPeak = g.peak
+		g.peak = 0
 	}
 }

@@ -12,6 +12,14 @@
 // baseline rate, and lasts until they have had their share of the round. If the follower's link or
 // disk limits the copy, shorter pauses are not enough. The Pacer then also delays appends
 // (admission control), but only while a [Trend] shows that the delay lets the follower catch up.
+//
+// The baseline is measured in each pause, because the load may start or change during the catch-up.
+// Without producers, the sender does not pause.
+//
+// Admission control ends after 2 s if the follower is too slow to catch up. The follower is
+// reported as stalled when its lag has not shrunk for 6 s. Admission control resumes as soon as the
+// follower is fast enough. For a follower that is nearly fast enough, the leader tries admission
+// control for 2 s every 30 s, because the producers themselves may be slowing the follower.
 package pace
 
 import (
@@ -100,12 +108,16 @@ func (p *Pacer) Appended(n int) { p.appended += float64(n) }
 // Next returns the next action for a stream with inFlight unacknowledged bytes. The argument busy
 // reports whether a producer is waiting for a commit.
 func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
-	if p.began.IsZero() || !p.paused.IsZero() && p.endPause(now) {
+	if p.began.IsZero() {
 		p.startRound(now)
 	}
-	if !p.paused.IsZero() {
-		return Pause
+	if p.isPaused() {
+		if !p.endPause(now) {
+			return Pause
+		}
+		p.startRound(now)
 	}
+
 	if s.round != p.round {
 		*s = Stream{round: p.round}
 	}
@@ -118,11 +130,15 @@ func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
 		return p.Next(s, inFlight, busy, now)
 	case inFlight > 0:
 		return Drain
-	case p.delayed && p.appended >= guaranteedShare*p.pauses.rate()*now.Sub(p.began).Seconds():
+	}
+
+	guaranteedBytes := guaranteedShare * p.pauses.rate() * now.Sub(p.began).Seconds()
+	if p.delayed && p.appended >= guaranteedBytes {
 		p.startRound(now)
 		return p.Next(s, inFlight, busy, now)
 	}
-	p.paused, p.beforePause = now, p.appended
+	p.paused = now
+	p.beforePause = p.appended
 	return Pause
 }
 
@@ -141,21 +157,32 @@ func (p *Pacer) startRound(now time.Time) {
 // maxPause. If so, it adds the pause to the baseline.
 func (p *Pacer) endPause(now time.Time) bool {
 	pause := now.Sub(p.paused)
-	round := now.Sub(p.began).Seconds()
-	if pause < minPause || p.remeasure && pause < halfLife {
+	if pause < minPause {
 		return false
 	}
+	if p.remeasure && pause < halfLife {
+		return false
+	}
+
 	decay := math.Exp2(-pause.Seconds() / halfLife.Seconds())
-	baseline := sample{decay*p.pauses.bytes + p.appended - p.beforePause, decay*p.pauses.seconds + pause.Seconds()}
+	baseline := sample{
+		bytes:   decay*p.pauses.bytes + p.appended - p.beforePause,
+		seconds: decay*p.pauses.seconds + pause.Seconds(),
+	}
 	share := maxShare
 	if ratio*p.appended >= p.acked {
 		share = minShare
 	}
-	// The second condition ends the pause if the load has dropped below the baseline.
-	if p.appended < share*baseline.rate()*round && pause.Seconds() < share*round && pause < maxPause {
+
+	roundSeconds := now.Sub(p.began).Seconds()
+	belowByteShare := p.appended < share*baseline.rate()*roundSeconds
+	// The share of the time ends the pause if the load has dropped below the baseline.
+	belowTimeShare := pause.Seconds() < share*roundSeconds
+	if belowByteShare && belowTimeShare && pause < maxPause {
 		return false
 	}
-	p.pauses, p.measured = baseline, now
+	p.pauses = baseline
+	p.measured = now
 	return true
 }
 
@@ -167,8 +194,17 @@ func (p *Pacer) Floor() float64 { return max(minShare*p.pauses.rate(), exemptRat
 // caller applies it only while [Trend.Throttle] is true for a follower, and retries after a few
 // milliseconds.
 func (p *Pacer) Admit(size int, now time.Time) bool {
-	measuring := p.pauses.seconds == 0 || p.remeasure || !p.paused.IsZero()
-	admit := measuring || size <= exemptBytes || ratio*p.appended <= p.acked || p.appended <= p.Floor()*now.Sub(p.began).Seconds()
-	p.delayed = p.delayed || !admit
-	return admit
+	measuring := p.pauses.seconds == 0 || p.remeasure || p.isPaused()
+	if measuring || size <= exemptBytes {
+		return true
+	}
+	followerHasShare := ratio*p.appended <= p.acked
+	belowFloor := p.appended <= p.Floor()*now.Sub(p.began).Seconds()
+	if followerHasShare || belowFloor {
+		return true
+	}
+	p.delayed = true
+	return false
 }
+
+func (p *Pacer) isPaused() bool { return !p.paused.IsZero() }

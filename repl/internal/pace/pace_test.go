@@ -70,7 +70,8 @@ func (c *cluster) step() (behind bool) {
 		if f.inSyncAfter != 0 {
 			continue
 		}
-		for c.pacer.Next(&f.stream, int(f.sent-f.acked), c.alone > 0, now) == pace.Send && f.sent-f.acked < window && f.sent+chunk <= c.end {
+		for c.pacer.Next(&f.stream, int(f.sent-f.acked), c.alone > 0, now) == pace.Send &&
+			f.sent-f.acked < window && f.sent+chunk <= c.end {
 			f.stream.Sent(chunk)
 			f.sent += chunk
 		}

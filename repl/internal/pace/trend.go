@@ -39,13 +39,15 @@ type point struct {
 // ratesSince returns the follower's copy rate and the log's growth rate in bytes per second.
 func (p point) ratesSince(old point) (copied, grown float64) {
 	seconds := p.at.Sub(old.at).Seconds()
-	return sample{float64(p.done) - float64(old.done), seconds}.rate(), sample{float64(p.end) - float64(old.end), seconds}.rate()
+	copied = sample{bytes: float64(p.done) - float64(old.done), seconds: seconds}.rate()
+	grown = sample{bytes: float64(p.end) - float64(old.end), seconds: seconds}.rate()
+	return copied, grown
 }
 
 // Observe records that the follower has the log up to done, and that the leader's log ends at end.
 // The argument floor is the result of [Pacer.Floor].
 func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time) {
-	t.latest = point{now, done, end}
+	t.latest = point{at: now, done: done, end: end}
 	if len(t.points) == 0 {
 		t.points = append(t.points, t.latest)
 	}
@@ -53,18 +55,24 @@ func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time)
 	if now.Sub(last.at) < interval {
 		return
 	}
-	t.points = append(t.points[max(0, len(t.points)-history):], t.latest)
-	t.throttled++
-	if !t.throttle {
+
+	oldest := max(0, len(t.points)-history)
+	t.points = append(t.points[oldest:], t.latest)
+	if t.throttle {
+		t.throttled++
+	} else {
 		t.throttled = 0
 	}
-	switch copied, grown := t.latest.ratesSince(last); {
+
+	copied, grown := t.latest.ratesSince(last)
+	switch {
 	case copied >= sufficientRate*floor:
 		t.throttle = true
 	case !t.throttle:
 		t.throttle = copied >= trialRate*floor && !now.Before(t.retryAt)
 	case copied <= grown || copied < trialRate*floor:
-		t.throttle, t.retryAt = false, now.Add(retryAfter)
+		t.throttle = false
+		t.retryAt = now.Add(retryAfter)
 	}
 }
 
@@ -87,11 +95,15 @@ func (t *Trend) Estimate() (e Estimate) {
 		return e
 	}
 	e.Rate, e.Growth = t.latest.ratesSince(t.points[0])
-	if lag := float64(t.latest.end) - float64(t.latest.done); e.Rate > e.Growth {
-		const longest = 1000 * time.Hour // keeps the result within the range of a Duration
-		e.ETA = time.Duration(min(max(lag, 0)/(e.Rate-e.Growth), longest.Seconds()) * float64(time.Second))
-	} else {
-		e.Stalled = len(t.points) > history && (!t.throttle || t.throttled >= history)
+	if e.Rate <= e.Growth {
+		hasFullHistory := len(t.points) > history
+		e.Stalled = hasFullHistory && (!t.throttle || t.throttled >= history)
+		return e
 	}
+
+	const longest = 1000 * time.Hour // keeps the result within the range of a Duration
+	lag := max(float64(t.latest.end)-float64(t.latest.done), 0)
+	seconds := min(lag/(e.Rate-e.Growth), longest.Seconds())
+	e.ETA = time.Duration(seconds * float64(time.Second))
 	return e
 }

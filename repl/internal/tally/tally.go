@@ -69,13 +69,21 @@ type LeaderState struct {
 // should be promoted now. After it returns true, the previously registered incarnation no longer
 // votes. It returns true again every LearnerInterval until the promotion.
 func (p *Peer) LearnerCaughtUp(l LeaderState, now time.Time) bool {
+	if p.IsVoter() || !p.InSync() {
+		return false
+	}
 	// Without a quorum policy, the commit position may stay ahead of the learner forever under
 	// load. Such a policy guarantees no durability, so do not wait for the learner.
 	behind := p.Prog.Flushed() < l.Commit && l.RequiresQuorum
-	if p.IsVoter() || !p.InSync() || behind || l.Commit < l.EpochEnd || now.Sub(p.reported) < LearnerInterval {
+	epochCommitted := l.Commit >= l.EpochEnd
+	if behind || !epochCommitted {
 		return false
 	}
-	p.reported, p.retired = now, true
+	if now.Sub(p.reported) < LearnerInterval {
+		return false
+	}
+	p.reported = now
+	p.retired = true
 	return true
 }
 
@@ -99,7 +107,8 @@ type Rule struct {
 // decrease or exceed the leader's written log.
 func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) record.Position {
 	to := r.Membership.Commit(r.Policy, r.Leader, self, acks, r.EpochEnd, was)
-	if to < was || to > self.Written && to != was {
+	movedBeyondLog := to != was && to > self.Written
+	if to < was || movedBeyondLog {
 		panic(fmt.Sprintf("tally: commit position %d after %d, the log is written up to %d", to, was, self.Written))
 	}
 	return to

@@ -145,7 +145,8 @@ func (c *Conn) write(head, tail []byte) error {
 		if err := c.writeVectored(head, step); err != nil {
 			return err
 		}
-		head, tail = nil, tail[len(step):]
+		head = nil
+		tail = tail[len(step):]
 	}
 	return nil
 }
@@ -179,15 +180,19 @@ func (c *Conn) Refuse(epoch record.Epoch, r wire.Refuse) *RefusedError {
 	}
 	// Drain the input first. Closing with unread bytes would reset the connection, and the peer
 	// could lose the refusal.
-	if h, ok := c.nc.(interface{ CloseWrite() error }); ok && h.CloseWrite() == nil {
-		buf := make([]byte, 32<<10)
-		for {
-			if _, err := c.nc.Read(buf); err != nil {
-				break
-			}
+	halfCloser, ok := c.nc.(interface{ CloseWrite() error })
+	if !ok {
+		return e
+	}
+	if err := halfCloser.CloseWrite(); err != nil {
+		return e
+	}
+	buf := make([]byte, 32<<10)
+	for {
+		if _, err := c.nc.Read(buf); err != nil {
+			return e
 		}
 	}
-	return e
 }
 
 // Close closes the connection and unblocks pending reads and writes.

@@ -32,7 +32,8 @@ var ErrIdentity = errors.New("invalid node identity")
 // Validate checks that the node ID is set and that no ID is too long. An empty cluster ID is valid,
 // but matches only a peer whose cluster ID is also empty.
 func (id Identity) Validate() error {
-	if id.Node == "" || len(id.Node) > maxIDLength || len(id.ClusterID) > maxIDLength || len(id.Incarnation) > maxIDLength {
+	longest := max(len(id.Node), len(id.ClusterID), len(id.Incarnation))
+	if id.Node == "" || longest > maxIDLength {
 		return fmt.Errorf("%w: node %q, cluster %q, incarnation %q: the node ID is required, and each value is limited to %d bytes",
 			ErrIdentity, id.Node, id.ClusterID, id.Incarnation, maxIDLength)
 	}
@@ -81,7 +82,8 @@ func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 	}
 	p := Peer{Node: hello.Node, Incarnation: hello.Incarnation, Epoch: helloEpoch}
 	if hello.ClusterID != o.Identity.ClusterID {
-		return p, newRefusal(wire.CodeCluster, "node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
+		return p, newRefusal(wire.CodeCluster,
+			"node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
 			hello.Node, hello.ClusterID, o.Identity.Node, o.Identity.ClusterID)
 	}
 	if hello.Leader != o.Identity.Node {
@@ -96,12 +98,19 @@ func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 			return p, newRefusal(wire.CodeNotMember, "%s", err)
 		}
 	}
-	ch := wire.Challenge{ClusterID: o.Identity.ClusterID, Node: o.Identity.Node, Nonce: newNonce()}
-	frame := wire.AppendFrame(nil, o.Epoch, ch)
+
+	challenge := wire.Challenge{ClusterID: o.Identity.ClusterID, Node: o.Identity.Node, Nonce: newNonce()}
+	frame := wire.AppendFrame(nil, o.Epoch, challenge)
 	if _, err := c.nc.Write(frame); err != nil {
 		return p, fmt.Errorf("send challenge: %w", err)
 	}
-	t := transcript{helloEpoch, helloBody, o.Epoch, frame[wire.HeaderSize:]}
+
+	t := transcript{
+		helloEpoch:     helloEpoch,
+		hello:          helloBody,
+		challengeEpoch: o.Epoch,
+		challenge:      frame[wire.HeaderSize:],
+	}
 	_, proof, _, err := expectFrame[wire.Proof](c)
 	if err != nil {
 		return p, err
@@ -142,20 +151,28 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 	if _, err := c.nc.Write(hello); err != nil {
 		return Peer{}, fmt.Errorf("send hello: %w", err)
 	}
-	epoch, ch, chBody, err := expectFrame[wire.Challenge](c)
+
+	epoch, challenge, challengeBody, err := expectFrame[wire.Challenge](c)
 	if err != nil {
 		return Peer{}, err
 	}
-	p := Peer{Node: ch.Node, Epoch: epoch}
-	if ch.ClusterID != id.ClusterID {
-		return p, newRefusal(wire.CodeCluster, "node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
-			ch.Node, ch.ClusterID, id.Node, id.ClusterID)
+	p := Peer{Node: challenge.Node, Epoch: epoch}
+	if challenge.ClusterID != id.ClusterID {
+		return p, newRefusal(wire.CodeCluster,
+			"node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
+			challenge.Node, challenge.ClusterID, id.Node, id.ClusterID)
 	}
-	if ch.Node != leader {
+	if challenge.Node != leader {
 		return p, newRefusal(wire.CodeWrongNode, "node %s tried to connect to node %s but reached node %s; check the advertised addresses",
-			id.Node, leader, ch.Node)
+			id.Node, leader, challenge.Node)
 	}
-	t := transcript{o.Epoch, hello[wire.HeaderSize:], epoch, chBody}
+
+	t := transcript{
+		helloEpoch:     o.Epoch,
+		hello:          hello[wire.HeaderSize:],
+		challengeEpoch: epoch,
+		challenge:      challengeBody,
+	}
 	if err := c.Send(o.Epoch, wire.Proof{MAC: t.mac(id.Token, "follower")}); err != nil {
 		return p, fmt.Errorf("send proof: %w", err)
 	}
@@ -164,7 +181,7 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 		return p, err
 	}
 	if mac := t.mac(id.Token, "leader"); !hmac.Equal(welcome.MAC[:], mac[:]) {
-		return p, refuseToken(ch.Node, id.Node)
+		return p, refuseToken(challenge.Node, id.Node)
 	}
 	return p, nil
 }
