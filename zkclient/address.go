@@ -56,7 +56,9 @@ func checkRoot(root string) error {
 
 // FullAddress validates a server address and adds the default port if it has none.
 func FullAddress(s string) (string, error) {
-	if bare := strings.Trim(s, "[]"); net.ParseIP(bare) != nil || !strings.Contains(s, ":") {
+	bare := strings.Trim(s, "[]")
+	lacksPort := net.ParseIP(bare) != nil || !strings.Contains(s, ":")
+	if lacksPort {
 		s = net.JoinHostPort(bare, strconv.Itoa(zk.DefaultPort))
 	}
 	host, port, err := net.SplitHostPort(s)

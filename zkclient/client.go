@@ -105,7 +105,8 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 // it, the client detects such a failure only after two thirds of the session timeout.
 func (c *Client) Verify(ctx context.Context) {
 	c.mu.Lock()
-	st, l := c.mu.state, c.mu.session.state.link
+	st := c.mu.state
+	l := c.mu.session.state.link
 	c.mu.Unlock()
 	if !st.Connected || l == nil {
 		return

@@ -38,6 +38,7 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 	if s.ctx.Err() != nil {
 		return nil, ErrClosed
 	}
+
 	ctx, cancel := context.WithTimeout(s.ctx, min(limit, s.handshakeTimeout()))
 	defer cancel()
 	if s.client.selector.hasUntriedServers() {
@@ -55,6 +56,7 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 		s.recordDialError(server, address, fmt.Errorf("connect to %s: %w", address, markTLSError(err)))
 		return nil, err
 	}
+
 	l := &link{Conn: conn, s: s, server: server, address: address}
 	if !s.setLink(l) {
 		conn.Close()
@@ -79,7 +81,8 @@ func (s *Session) setLink(l *link) bool {
 // so that the client eventually reaches a slow ensemble.
 func (s *Session) handshakeTimeout() time.Duration {
 	s.client.mu.Lock()
-	timeout, since := s.client.cfg.SessionTimeout, s.state.since
+	timeout := s.client.cfg.SessionTimeout
+	since := s.state.since
 	if s.state.timeout > 0 {
 		timeout = min(timeout, s.state.timeout)
 	}
@@ -198,6 +201,7 @@ func (l *link) readFrame() error {
 	if _, err := io.ReadFull(l.Conn, l.frame[4:]); err != nil {
 		return fmt.Errorf("read from %s: %w", l.address, err)
 	}
+
 	xid := int32(binary.BigEndian.Uint32(l.frame[4:]))
 	code := int32(binary.BigEndian.Uint32(l.frame[16:]))
 	if code == codeAuthRequired {
@@ -207,9 +211,11 @@ func (l *link) readFrame() error {
 	if xid == xidAuth && code != 0 {
 		return fmt.Errorf("authenticate at %s: %w (code %d)", l.address, ErrAuth, code)
 	}
+
 	// go-zookeeper has a data race on its stored zxid. Hide the zxid from the library, and let
 	// Write put the latest one into the next handshake.
-	if zxid := int64(binary.BigEndian.Uint64(l.frame[zxidAt:])); xid >= 0 && zxid > 0 {
+	zxid := int64(binary.BigEndian.Uint64(l.frame[zxidAt:]))
+	if xid >= 0 && zxid > 0 {
 		l.s.zxid.Store(zxid)
 		clear(l.frame[zxidAt:][:8])
 	}
@@ -223,43 +229,63 @@ func (l *link) readFrame() error {
 
 // readHandshake reads the complete handshake reply and buffers it for the library.
 func (l *link) readHandshake() error {
-	if err := l.Conn.SetReadDeadline(time.Now().Add(l.s.replyTimeout())); err != nil {
-		return fmt.Errorf("handshake with %s: %w", l.address, err)
-	}
-	frame := make([]byte, 4, 4+handshakeLenMax)
-	_, err := io.ReadFull(l.Conn, frame)
+	frame, err := l.readHandshakeFrame()
 	if err == nil {
-		n := binary.BigEndian.Uint32(frame)
-		if n < handshakeLenMin || n > handshakeLenMax {
-			return fmt.Errorf("handshake with %s: %w: invalid frame length of %d bytes", l.address, ErrProtocol, n)
-		}
-		frame = frame[:4+n]
-		_, err = io.ReadFull(l.Conn, frame[4:])
-	}
-	if err != nil {
-		if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) {
-			return fmt.Errorf("handshake with %s: %w", l.address, err)
-		}
-		if isTLSAlert(err) { // in TLS 1.3, the first read reports a rejected client certificate
-			return fmt.Errorf("handshake with %s: %w", l.address, markTLSError(err))
-		}
-		return fmt.Errorf("handshake with %s: %w (%w)", l.address, ErrRefused, err)
-	}
-	h, err := parseHandshake(frame[4:])
-	if err == nil {
-		err = l.s.recordHandshake(h, l.address)
-	}
-	if err == nil && h.id != 0 {
-		err = l.recheckAccess()
-	}
-	if err == nil {
-		err = l.Conn.SetReadDeadline(time.Time{})
+		err = l.applyHandshake(frame[4:])
 	}
 	if err != nil {
 		return fmt.Errorf("handshake with %s: %w", l.address, err)
 	}
 	l.rest = frame
 	return nil
+}
+
+// readHandshakeFrame reads the server's reply to the handshake, including its length prefix.
+func (l *link) readHandshakeFrame() ([]byte, error) {
+	if err := l.Conn.SetReadDeadline(time.Now().Add(l.s.replyTimeout())); err != nil {
+		return nil, err
+	}
+	frame := make([]byte, 4, 4+handshakeLenMax)
+	if _, err := io.ReadFull(l.Conn, frame); err != nil {
+		return nil, handshakeReadError(err)
+	}
+	n := binary.BigEndian.Uint32(frame)
+	if n < handshakeLenMin || n > handshakeLenMax {
+		return nil, fmt.Errorf("%w: invalid frame length of %d bytes", ErrProtocol, n)
+	}
+	frame = frame[:4+n]
+	if _, err := io.ReadFull(l.Conn, frame[4:]); err != nil {
+		return nil, handshakeReadError(err)
+	}
+	return frame, nil
+}
+
+// handshakeReadError marks a read error as a TLS error or as a refusal, unless this client ended the read.
+func handshakeReadError(err error) error {
+	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) {
+		return err
+	}
+	if isTLSAlert(err) { // in TLS 1.3, the first read reports a rejected client certificate
+		return markTLSError(err)
+	}
+	return fmt.Errorf("%w (%w)", ErrRefused, err)
+}
+
+// applyHandshake records the session that the server's reply grants, and clears the read deadline.
+func (l *link) applyHandshake(reply []byte) error {
+	h, err := parseHandshake(reply)
+	if err != nil {
+		return err
+	}
+	if err := l.s.recordHandshake(h, l.address); err != nil {
+		return err
+	}
+	if h.id != 0 {
+		if err := l.recheckAccess(); err != nil {
+			return err
+		}
+	}
+	return l.Conn.SetReadDeadline(time.Time{})
 }
 
 // recheckAccess tests a new connection after an [ErrAuthRequired]. Such a server grants a session and
@@ -288,16 +314,19 @@ func parseHandshake(b []byte) (handshake, error) {
 	if len(b) < handshakeLenMin {
 		return handshake{}, fmt.Errorf("%w: the handshake has only %d bytes", ErrProtocol, len(b))
 	}
+	timeoutMillis := int32(binary.BigEndian.Uint32(b[4:]))
 	h := handshake{
-		timeout: time.Duration(int32(binary.BigEndian.Uint32(b[4:]))) * time.Millisecond,
+		timeout: time.Duration(timeoutMillis) * time.Millisecond,
 		id:      int64(binary.BigEndian.Uint64(b[8:])),
 	}
-	password := int64(int32(binary.BigEndian.Uint32(b[16:])))
-	if rest := int64(len(b) - handshakeLenMin); password < -1 || password > rest {
-		return handshake{}, fmt.Errorf("%w: invalid password length of %d bytes", ErrProtocol, password)
+	passwordLen := int(int32(binary.BigEndian.Uint32(b[16:])))
+	if passwordLen < -1 || passwordLen > len(b)-handshakeLenMin {
+		return handshake{}, fmt.Errorf("%w: invalid password length of %d bytes", ErrProtocol, passwordLen)
 	}
+
 	// go-zookeeper derives its ping interval from the timeout and panics if the interval is 0.
-	if h.id != 0 && (h.timeout < grantedMin || h.timeout > sessionTimeoutMax) {
+	validTimeout := grantedMin <= h.timeout && h.timeout <= sessionTimeoutMax
+	if h.id != 0 && !validTimeout {
 		return handshake{}, fmt.Errorf("%w: invalid session timeout %v", ErrProtocol, h.timeout)
 	}
 	return h, nil
@@ -327,11 +356,12 @@ func (s *Session) recordHandshake(h handshake, address string) error {
 
 // authFrame encodes the request that authenticates a connection.
 func authFrame(scheme, auth string) []byte {
-	b := binary.BigEndian.AppendUint32(nil, uint32(4+4+4+4+len(scheme)+4+len(auth)))
+	const fixedSize = 5 * 4 // xid, opcode, auth type and two string lengths
 	xid := int32(xidAuth)
+	b := binary.BigEndian.AppendUint32(nil, uint32(fixedSize+len(scheme)+len(auth)))
 	b = binary.BigEndian.AppendUint32(b, uint32(xid))
 	b = binary.BigEndian.AppendUint32(b, opAuth)
-	b = binary.BigEndian.AppendUint32(b, 0)
+	b = binary.BigEndian.AppendUint32(b, 0) // auth type
 	b = binary.BigEndian.AppendUint32(b, uint32(len(scheme)))
 	b = append(b, scheme...)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(auth)))

@@ -224,6 +224,7 @@ func runCall(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (re
 	if err != nil {
 		return result{}, fmt.Errorf("%s %s: %w", verb, path, err)
 	}
+
 	type outcome struct {
 		result
 		err error
@@ -233,8 +234,9 @@ func runCall(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (re
 		defer s.calls.Done()
 		r, err := f(s.conn)
 		<-s.slots
-		answered <- outcome{r, err}
+		answered <- outcome{result: r, err: err}
 	}()
+
 	select {
 	case out := <-answered:
 		if out.err == nil {
@@ -262,7 +264,8 @@ func (s *Session) acquireSlot(ctx context.Context) error {
 	<-s.started
 	for {
 		s.client.mu.Lock()
-		up, attached := s.state.up, s.state.attached
+		up := s.state.up
+		attached := s.state.attached
 		s.client.mu.Unlock()
 		if !attached {
 			select {
@@ -274,6 +277,7 @@ func (s *Session) acquireSlot(ctx context.Context) error {
 				return s.client.timeoutError(ctx)
 			}
 		}
+
 		select {
 		case s.slots <- struct{}{}:
 		case <-s.done:
@@ -281,6 +285,7 @@ func (s *Session) acquireSlot(ctx context.Context) error {
 		case <-ctx.Done():
 			return s.client.timeoutError(ctx)
 		}
+
 		s.client.mu.Lock()
 		over := s.state.cause != nil
 		if !over {

@@ -35,9 +35,11 @@ func (c *Client) Probe(ctx context.Context, address string, onReply func()) erro
 		return markTLSError(err)
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() {
+	stop := context.AfterFunc(ctx, func() {
 		time.AfterFunc(probeCloseTimeout, func() { conn.Close() })
-	})()
+	})
+	defer stop()
+
 	timeout, err := c.openProbeSession(conn)
 	if err != nil {
 		return err

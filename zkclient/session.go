@@ -74,12 +74,14 @@ func (c *Client) openSession() (*Session, error) {
 	s.state.down = make(chan struct{})
 	close(s.state.down)
 	s.state.since = time.Now()
+
 	c.mu.Lock()
 	c.mu.session = s
 	c.mu.Unlock()
+
 	conn, events, err := zk.Connect(c.cfg.Servers, c.cfg.SessionTimeout,
 		zk.WithDialer(s.dial),
-		zk.WithHostProvider(hostProvider{c.selector, s}),
+		zk.WithHostProvider(hostProvider{serverSelector: c.selector, s: s}),
 		zk.WithEventCallback(s.onEvent),
 		zk.WithLogger(libraryLog{c.log}),
 		zk.WithMaxBufferSize(replyMax),
@@ -88,7 +90,8 @@ func (c *Client) openSession() (*Session, error) {
 		s.cancel()
 		return nil, fmt.Errorf("start ZooKeeper client: %w", err)
 	}
-	s.conn, s.events = conn, events
+	s.conn = conn
+	s.events = events
 	close(s.started)
 	return s, nil
 }
@@ -146,7 +149,8 @@ func (s *Session) markAttached() {
 	if st.SessionID != s.state.id {
 		st.Sessions++
 	}
-	st.Connected, st.Err = true, nil
+	st.Connected = true
+	st.Err = nil
 	st.SessionID = s.state.id
 	st.SessionTimeout = s.state.timeout
 	st.Server = s.state.server
@@ -211,6 +215,7 @@ func (s *Session) shutdown(cause error) {
 	attached := s.state.attached
 	s.client.mu.Unlock()
 	s.markEnded(cause)
+
 	// Do not wait for Close. It can take 3 s if the server does not reply.
 	go s.conn.Close()
 	ended := make(chan struct{})
@@ -225,6 +230,7 @@ func (s *Session) shutdown(cause error) {
 		case <-time.After(closeWait):
 		}
 	}
+
 	s.client.mu.Lock()
 	link := s.state.link
 	s.client.mu.Unlock()

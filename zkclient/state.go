@@ -48,7 +48,8 @@ func (c *Client) runStateLogger() {
 	defer tick.Stop()
 	for c.ctx.Err() == nil {
 		c.mu.Lock()
-		s, changed := c.mu.state, c.mu.changed
+		s := c.mu.state
+		changed := c.mu.changed
 		c.mu.Unlock()
 		l.logChange(time.Now(), s)
 		select {
@@ -86,10 +87,11 @@ func causeOf(err error) string { return digits.ReplaceAllString(fmt.Sprint(err),
 
 // logOutage logs the start of an outage, or a new error during the outage.
 func (l *stateLogger) logOutage(now time.Time, s State) {
+	pauseOver := now.Sub(l.loggedAt) >= l.pause
 	switch {
 	case !l.outage && (l.last.Connected || s.Err != nil):
 		l.pause = relogMin
-	case l.outage && now.Sub(l.loggedAt) >= l.pause && causeOf(s.Err) != l.cause:
+	case l.outage && pauseOver && causeOf(s.Err) != l.cause:
 		l.pause = min(2*l.pause, relogMax)
 	default:
 		return

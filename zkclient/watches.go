@@ -47,15 +47,17 @@ func (w *watches) observeRequest(frame []byte) {
 		return
 	}
 	path, rest, ok := cutString(frame[12:])
-	if !ok || len(rest) != 1 || rest[0] == 0 {
+	setsWatch := ok && len(rest) == 1 && rest[0] != 0
+	if !setsWatch {
 		return
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.requested == nil {
 		w.requested = make(map[int32]watch)
 	}
-	w.requested[xid] = watch{path, op == opGetChildren2}
+	w.requested[xid] = watch{path: path, children: op == opGetChildren2}
 }
 
 // observeReply updates the watch table from an incoming frame. Frames must be passed in order.
@@ -89,12 +91,12 @@ func (w *watches) eventLocked(body []byte) {
 	}
 	switch binary.BigEndian.Uint32(body) {
 	case eventCreated, eventDataChanged:
-		delete(w.granted, watch{path, false})
+		delete(w.granted, watch{path: path, children: false})
 	case eventChildrenChanged:
-		delete(w.granted, watch{path, true})
+		delete(w.granted, watch{path: path, children: true})
 	case eventDeleted:
-		delete(w.granted, watch{path, false})
-		delete(w.granted, watch{path, true})
+		delete(w.granted, watch{path: path, children: false})
+		delete(w.granted, watch{path: path, children: true})
 	}
 }
 

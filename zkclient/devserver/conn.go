@@ -80,9 +80,10 @@ func (c *conn) serve(ctx context.Context, tasks chan<- task) {
 
 func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 	in := bufio.NewReaderSize(c.net, 4096)
-	if c.net.SetReadDeadline(time.Now().Add(c.cfg.HandshakeTimeout)) != nil {
+	if err := c.net.SetReadDeadline(time.Now().Add(c.cfg.HandshakeTimeout)); err != nil {
 		return
 	}
+
 	kind := taskConnect
 	for {
 		select {
@@ -100,6 +101,7 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 		if err != nil {
 			return
 		}
+
 		now := time.Now()
 		if s := c.session.Load(); s != nil {
 			s.Touch(now)
@@ -115,7 +117,7 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 			return
 		case taskConnect:
 			kind = taskPacket
-			if c.net.SetReadDeadline(time.Time{}) != nil {
+			if err := c.net.SetReadDeadline(time.Time{}); err != nil {
 				return
 			}
 		}
@@ -130,7 +132,7 @@ func (c *conn) enqueueFrame(frame []byte, answer bool) {
 		c.out.Unlock()
 		return
 	}
-	c.out.frames = append(c.out.frames, outFrame{frame, answer})
+	c.out.frames = append(c.out.frames, outFrame{bytes: frame, answer: answer})
 	if !answer {
 		c.out.events += len(frame)
 	}
@@ -172,11 +174,12 @@ func (c *conn) runWriter() {
 	defer c.net.Close()
 	for range c.wake {
 		c.out.Lock()
-		frames, last := c.out.frames, c.out.last
+		frames := c.out.frames
+		last := c.out.last
 		c.out.frames = nil
 		c.out.Unlock()
 		for _, frame := range frames {
-			if c.writeFrame(frame.bytes) != nil {
+			if err := c.writeFrame(frame.bytes); err != nil {
 				c.closeAfterFlush() // later frames are discarded
 				return
 			}
@@ -212,6 +215,9 @@ func (c *conn) writeFrame(b []byte) error {
 // atEndOfLine reports whether the received input ends or continues with a line break. It distinguishes
 // a four-letter command from an HTTP request, whose method a web page can choose.
 func atEndOfLine(in *bufio.Reader) bool {
-	next, _ := in.Peek(min(1, in.Buffered())) // cannot fail for buffered input
-	return len(next) == 0 || next[0] == '\n' || next[0] == '\r'
+	if in.Buffered() == 0 {
+		return true
+	}
+	next, _ := in.Peek(1) // cannot fail for buffered input
+	return next[0] == '\n' || next[0] == '\r'
 }

@@ -32,18 +32,21 @@ func (p *processor) handleConnect(c *conn, t task) {
 		p.queueClose(c)
 		return
 	}
+
 	asked := time.Duration(r.TimeoutMillis) * time.Millisecond
 	timeout := min(max(asked, p.cfg.MinSessionTimeout), p.cfg.MaxSessionTimeout)
 	if r.SessionID == 0 {
 		p.attachSession(c, t, r, p.newSession(c, timeout))
 		return
 	}
+
 	s := p.db.sessions.Get(r.SessionID)
 	if s == nil || !s.CheckPassword(r.Password) {
-		p.queueReply(c, t, wire.ConnectResponse{
+		expired := wire.ConnectResponse{
 			Password:    make([]byte, wire.PasswordLen),
 			HasReadOnly: r.HasReadOnly,
-		}.Encode())
+		}
+		p.queueReply(c, t, expired.Encode())
 		p.queueClose(c)
 		return
 	}

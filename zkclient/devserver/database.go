@@ -71,7 +71,8 @@ func (db *database) loadEntries(now time.Time) error {
 		var err error
 		switch key[0] {
 		case keyCounts:
-			db.zxid, db.nextSession = d.Int64(), d.Int64()
+			db.zxid = d.Int64()
+			db.nextSession = d.Int64()
 		case keyNode:
 			err = db.tree.Restore(string(key[1:]), &tree.Node{
 				Data:     d.Buffer(),
@@ -87,7 +88,10 @@ func (db *database) loadEntries(now time.Time) error {
 				Creates:  d.Int32(),
 			})
 		case keySession:
-			db.sessions.Add(d.Int64(), d.Buffer(), time.Duration(d.Int64())*time.Millisecond, now)
+			id := d.Int64()
+			password := d.Buffer()
+			timeout := time.Duration(d.Int64()) * time.Millisecond
+			db.sessions.Add(id, password, timeout, now)
 		}
 		if err := errors.Join(err, d.Err()); err != nil {
 			return fmt.Errorf("entry %q is corrupt or was written by another version: %w", key, err)
@@ -118,15 +122,17 @@ func (db *database) writeChanges(sync bool) error {
 		return nil
 	}
 	for path := range touched {
+		key := append([]byte{keyNode}, path...)
 		if n := db.tree.Get(path); n != nil {
-			db.batch.Put(append([]byte{keyNode}, path...), encodeNode(n))
+			db.batch.Put(key, encodeNode(n))
 		} else {
-			db.batch.Delete(append([]byte{keyNode}, path...))
+			db.batch.Delete(key)
 		}
 	}
 	if db.batch.Len() == 0 && !sync {
 		return nil
 	}
+
 	var counts wire.Encoder
 	counts.Int64(db.zxid)
 	counts.Int64(db.nextSession)
@@ -150,14 +156,19 @@ func (db *database) close() error {
 // those were not saved. It derives them from the clock, and assumes that earlier runs made at most
 // 4096 changes and 32 sessions per microsecond.
 func (db *database) beginEpoch(now time.Time) {
-	stored := (db.zxid>>32 + 1) << 32
-	if db.zxid == 0 {
-		stored = 0
+	// The upper 32 bits of a zxid are the epoch.
+	var afterStored int64
+	if db.zxid != 0 {
+		nextEpoch := db.zxid>>32 + 1
+		afterStored = nextEpoch << 32
 	}
-	clock := now.Unix()<<32 | int64(now.Nanosecond()/int(time.Microsecond))<<12
-	db.zxid = max(stored, clock)
+	micros := int64(now.Nanosecond() / int(time.Microsecond))
+	fromClock := now.Unix()<<32 | micros<<12
+	db.zxid = max(afterStored, fromClock)
+
 	const server = 1 << 56 // the top byte of a session ID is the server number
-	db.nextSession = max(db.nextSession, server|(now.UnixMicro()<<5)&(server-1))
+	counter := (now.UnixMicro() << 5) & (server - 1)
+	db.nextSession = max(db.nextSession, server|counter)
 }
 
 func (db *database) openSession(password []byte, timeout time.Duration, now time.Time) *session.Session {

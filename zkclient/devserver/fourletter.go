@@ -40,11 +40,18 @@ func (p *processor) fourLetterReply(word string) (text string, known bool) {
 }
 
 func (p *processor) formatSrvr() string {
-	l := p.counts.latency
-	return fmt.Sprintf("Zookeeper version: %s, built on %s\nLatency min/avg/max: %d/%s/%d\nReceived: %d\nSent: %d\n"+
-		"Connections: %d\nOutstanding: %d\nZxid: 0x%x\nMode: standalone\nNode count: %d\n",
-		Version, buildTime(), l.min.Milliseconds(), formatMillis(l.mean()), l.max.Milliseconds(), p.counts.received, p.counts.sent,
-		len(p.conns), len(p.tasks), uint64(p.db.zxid), p.db.tree.Len())
+	latency := p.counts.latency
+	var b strings.Builder
+	fmt.Fprintf(&b, "Zookeeper version: %s, built on %s\n", Version, buildTime())
+	fmt.Fprintf(&b, "Latency min/avg/max: %d/%s/%d\n", latency.min.Milliseconds(), formatMillis(latency.mean()), latency.max.Milliseconds())
+	fmt.Fprintf(&b, "Received: %d\n", p.counts.received)
+	fmt.Fprintf(&b, "Sent: %d\n", p.counts.sent)
+	fmt.Fprintf(&b, "Connections: %d\n", len(p.conns))
+	fmt.Fprintf(&b, "Outstanding: %d\n", len(p.tasks))
+	fmt.Fprintf(&b, "Zxid: 0x%x\n", uint64(p.db.zxid))
+	b.WriteString("Mode: standalone\n")
+	fmt.Fprintf(&b, "Node count: %d\n", p.db.tree.Len())
+	return b.String()
 }
 
 // buildTime returns the modification time of the executable, in ZooKeeper's format.
@@ -71,7 +78,8 @@ func formatMillis(d time.Duration) string {
 func (p *processor) formatMntr() string {
 	var b strings.Builder
 	put := func(key string, value any) { fmt.Fprintf(&b, "zk_%s\t%v\n", key, value) }
-	l, syncs := p.counts.latency, p.db.syncs
+	l := p.counts.latency
+	syncs := p.db.syncs
 	put("version", Version+", built on "+buildTime())
 	put("server_state", "standalone")
 	put("uptime", time.Since(p.started).Milliseconds())

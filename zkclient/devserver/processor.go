@@ -210,7 +210,8 @@ func (p *processor) nextExpiryCheck() time.Time {
 
 // expireSessions ends the sessions whose timeout has passed.
 func (p *processor) expireSessions(now time.Time) {
-	p.now, p.looked = now, now
+	p.now = now
+	p.looked = now
 	if late := now.Sub(p.alarm); late > suspendThreshold {
 		p.cfg.Logger.Warn("the server process was suspended; extending session timeouts", "late", late)
 		p.db.sessions.ExtendDeadlines(late, now)

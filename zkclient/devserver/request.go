@@ -17,11 +17,13 @@ func (p *processor) handleRequest(c *conn, t task) {
 	}
 	s.Touch(p.now)
 	d := wire.NewDecoder(t.packet)
-	xid, op := d.Int32(), wire.Op(d.Int32())
+	xid := d.Int32()
+	op := wire.Op(d.Int32())
 	if d.Err() != nil {
 		p.queueClose(c)
 		return
 	}
+
 	var body wire.Encoder
 	code := p.dispatchOp(c, op, d, &body)
 	zxid := p.db.zxid
@@ -34,8 +36,10 @@ func (p *processor) handleRequest(c *conn, t task) {
 		zxid = -1
 	}
 	p.queueReply(c, t, wire.Reply(xid, zxid, code, body.Bytes()))
-	switch {
-	case op == wire.OpCloseSession, op == wire.OpAuth && code != wire.OK, zxid == -1, p.tooManyWatches(c):
+
+	authFailed := op == wire.OpAuth && code != wire.OK
+	unimplemented := zxid == -1
+	if op == wire.OpCloseSession || authFailed || unimplemented || p.tooManyWatches(c) {
 		p.queueClose(c)
 	}
 }
@@ -88,7 +92,8 @@ func (p *processor) lookupAuthorized(c *conn, path string, perm int32) (*tree.No
 }
 
 func (p *processor) handleExists(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
-	path, watched := d.String(), d.Bool()
+	path := d.String()
+	watched := d.Bool()
 	if d.Err() != nil {
 		return wire.MarshallingError
 	}
@@ -107,7 +112,8 @@ func (p *processor) handleExists(c *conn, d *wire.Decoder, body *wire.Encoder) w
 }
 
 func (p *processor) getData(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
-	path, watched := d.String(), d.Bool()
+	path := d.String()
+	watched := d.Bool()
 	n, code := p.lookupAuthorized(c, path, wire.PermRead)
 	if code != wire.OK {
 		return code
@@ -121,7 +127,8 @@ func (p *processor) getData(c *conn, d *wire.Decoder, body *wire.Encoder) wire.C
 }
 
 func (p *processor) getChildren(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
-	path, watched := d.String(), d.Bool()
+	path := d.String()
+	watched := d.Bool()
 	n, code := p.lookupAuthorized(c, path, wire.PermRead)
 	if code != wire.OK {
 		return code

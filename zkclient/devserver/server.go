@@ -52,6 +52,7 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", cfg.Listen, err)
 	}
+
 	s := &Server{cfg: cfg, listener: listener}
 	s.mu.conns = map[*conn]struct{}{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -61,6 +62,7 @@ func Start(cfg Config) (*Server, error) {
 		s.cancel()
 		return nil, err
 	}
+
 	context.AfterFunc(s.ctx, s.closeSockets)
 	s.wg.Go(s.runProcessor)
 	s.wg.Go(s.runAccept)

@@ -135,7 +135,8 @@ func TestSlowEventReaderIsDisconnected(t *testing.T) {
 			break
 		}
 	}
-	require.Eventually(t, func() bool { return figures(t, s)["num_alive_connections"] == 2 }, // includes the connection that sent the command
+	// The count includes the connection that sent the command.
+	require.Eventually(t, func() bool { return figures(t, s)["num_alive_connections"] == 2 },
 		patience, time.Millisecond, "the reader is cut")
 	other.must(wire.OpExists, path("/", false))
 }

@@ -59,7 +59,10 @@ func (p *processor) applyChange(c *conn, tx *transaction, r wire.Change) (result
 		return nil, code
 	}
 	n := p.db.tree.Get(change.Path)
-	tx.sync = tx.sync || change.Kind != tree.SetData || n.Owner == 0
+	setsEphemeralData := change.Kind == tree.SetData && n.Owner != 0
+	if !setsEphemeralData {
+		tx.sync = true
+	}
 	undo, err := p.db.tree.Apply(change, tx.zxid, tx.millis)
 	if err != nil {
 		panic(fmt.Sprintf("cannot apply a validated change: %v", err))
@@ -70,7 +73,7 @@ func (p *processor) applyChange(c *conn, tx *transaction, r wire.Change) (result
 	}
 	var e wire.Encoder
 	switch r.Op {
-	case wire.OpDelete:
+	case wire.OpDelete: // the reply has no body
 	case wire.OpCreate:
 		e.String(change.Path)
 	case wire.OpCreate2:
@@ -141,6 +144,7 @@ func (p *processor) prepareCreate(c *conn, r wire.Change) (change tree.Change, c
 	if code != wire.OK {
 		return change, code
 	}
+
 	path := r.Path
 	if r.Mode&wire.ModePersistentSequential != 0 {
 		path = fmt.Sprintf("%s%010d", path, parent.Creates)
@@ -153,6 +157,7 @@ func (p *processor) prepareCreate(c *conn, r wire.Change) (change tree.Change, c
 	case parent.Owner != 0:
 		return change, wire.NoChildrenForEphemerals
 	}
+
 	change = tree.Change{Kind: tree.Create, Path: path, Data: r.Data, ACL: rules}
 	if r.Mode&wire.ModeEphemeral != 0 {
 		change.Owner = c.session.Load().ID

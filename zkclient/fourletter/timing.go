@@ -87,7 +87,8 @@ func (p Timing) Advice() string {
 	if notices <= noticeMax {
 		return ""
 	}
-	return fmt.Sprintf("ZooKeeper needs at least %s to detect that its own leader is unreachable (tickTime=%d, syncLimit=%d). This delays failover "+
-		"if the Baton leader and the ZooKeeper leader fail together. Set %s on the ZooKeeper servers",
+	return fmt.Sprintf("ZooKeeper needs at least %s to detect that its own leader is unreachable (tickTime=%d, syncLimit=%d). "+
+		"This delays failover if the Baton leader and the ZooKeeper leader fail together. "+
+		"Set %s on the ZooKeeper servers",
 		notices, p.Tick.Milliseconds(), limit, strings.Join(RecommendedConfig(), ", "))
 }

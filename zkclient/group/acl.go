@@ -37,20 +37,28 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 	own := g.cfg.Client.Passwords()
 	root := g.cfg.Path
 	before, _, err := s.GetACL(ctx, root)
+	if err != nil {
+		return nil, err
+	}
 	current := before
-	if err == nil && own.NamedIn(before) == nil && len(own) > 1 {
-		if err = s.SetACL(ctx, root, zkclient.CallerACL()); err == nil {
-			current, _, err = s.GetACL(ctx, root)
+	if own.NamedIn(before) == nil && len(own) > 1 {
+		if err := s.SetACL(ctx, root, zkclient.CallerACL()); err != nil {
+			return nil, err
+		}
+		current, _, err = s.GetACL(ctx, root)
+		if err != nil {
+			return nil, err
 		}
 	}
+
 	granted := own.NamedIn(current)
-	if err != nil || granted == nil {
-		return nil, err
+	if granted == nil {
+		return nil, nil
 	}
 	if granted[0] != own[0] {
 		granted = slices.Insert(granted, 0, own[0])
 	}
-	r := restriction{ctx, s, granted.ACLLike(current)}
+	r := restriction{ctx: ctx, s: s, acl: granted.ACLLike(current)}
 	if !sameACL(current, r.acl) {
 		if err := r.updateParents(root, current); err != nil {
 			return nil, err
@@ -59,13 +67,15 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 			return nil, err
 		}
 	}
+
 	// The cluster znode changes last, so its ACL shows whether an earlier call was interrupted.
 	cluster := g.cfg.childPath(clusterName)
 	pending, _, err := s.GetACL(ctx, cluster)
 	if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
 		return nil, err
 	}
-	if err := r.restrictChildren(root, revokesAccess(slices.Concat(before, pending, g.appliedACL), r.acl)); err != nil {
+	evict := revokesAccess(slices.Concat(before, pending, g.appliedACL), r.acl)
+	if err := r.restrictChildren(root, evict); err != nil {
 		return nil, err
 	}
 	if err := r.restrictTree(cluster); err != nil {
@@ -87,12 +97,14 @@ type restriction struct {
 func (r restriction) updateParents(root string, rootACL zkclient.ACL) error {
 	for p := path.Dir(root); p != "/"; p = path.Dir(p) {
 		acl, stat, err := r.s.GetACL(r.ctx, p)
-		switch {
-		case errors.Is(err, zkclient.ErrAuth):
+		if errors.Is(err, zkclient.ErrAuth) {
 			return nil
-		case err != nil:
+		}
+		if err != nil {
 			return err
-		case stat.NumChildren != 1 || !sameACL(acl, rootACL) && !sameACL(acl, r.acl):
+		}
+		hasRootACL := sameACL(acl, rootACL) || sameACL(acl, r.acl)
+		if stat.NumChildren != 1 || !hasRootACL {
 			return nil
 		}
 		if err := r.s.SetACL(r.ctx, p, r.acl); err != nil {
@@ -112,34 +124,47 @@ func (r restriction) restrictChildren(root string, evict bool) error {
 		if name == clusterName {
 			continue
 		}
-		if failed := r.restrictChild(root+"/"+name, evict); err == nil && !errors.Is(failed, zkclient.ErrNoNode) {
-			err = failed
+		childErr := r.restrictChild(root+"/"+name, evict)
+		if err == nil && !errors.Is(childErr, zkclient.ErrNoNode) {
+			err = childErr
 		}
 	}
 	return err
 }
 
+// restrictChild restricts one child of the root znode, or deletes it; see restrictChildren.
 func (r restriction) restrictChild(p string, evict bool) error {
 	name := path.Base(p)
 	_, _, isMember := ParseName(name)
+	known := isMember || name == progressName || name == revocationsName
 	if name == endpointsName {
 		r.acl = zkclient.WithWorldRead(r.acl)
-	} else if !isMember && name != progressName && name != revocationsName {
+	} else if !known {
 		nested, _, err := r.s.Exists(r.ctx, p+"/"+clusterName)
 		if nested || errors.Is(err, zkclient.ErrAuth) {
 			return nil
 		}
 	}
+
 	err := r.restrictTree(p)
-	if err == nil && isMember && evict {
-		_, stat, err := r.s.Exists(r.ctx, p)
-		if err != nil || stat.EphemeralOwner == r.s.ID() {
-			return err
-		}
-	} else if !errors.Is(err, zkclient.ErrAuth) {
+	if errors.Is(err, zkclient.ErrAuth) {
+		return r.deleteChild(p)
+	}
+	if err != nil || !isMember || !evict {
 		return err
 	}
-	if err = r.s.Delete(r.ctx, p, zkclient.AnyVersion); errors.Is(err, zkclient.ErrNotEmpty) {
+
+	_, stat, err := r.s.Exists(r.ctx, p)
+	if err != nil || stat.EphemeralOwner == r.s.ID() {
+		return err
+	}
+	return r.deleteChild(p)
+}
+
+// deleteChild deletes a child of the root znode that belongs to another client.
+func (r restriction) deleteChild(p string) error {
+	err := r.s.Delete(r.ctx, p, zkclient.AnyVersion)
+	if errors.Is(err, zkclient.ErrNotEmpty) {
 		return fmt.Errorf("%s belongs to another client and has children; delete it as the ZooKeeper superuser", p)
 	}
 	return err

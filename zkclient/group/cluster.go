@@ -56,6 +56,7 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 	if err != nil {
 		return err
 	}
+
 	g.mu.Lock()
 	l := g.mu.link
 	g.mu.Unlock()
@@ -71,6 +72,7 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 			g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
 	default:
 	}
+
 	go func() { // cancel the request if this connection is lost
 		select {
 		case <-l.detached:
@@ -116,11 +118,11 @@ func (g *Group) retryConditionalWrite(ctx context.Context, data []byte, conflict
 		case errors.Is(err, zkclient.ErrDisconnected) || errors.Is(err, zkclient.ErrSessionExpired):
 			lost = true
 		case lost && errors.Is(err, conflict):
-			held, _, rerr := g.cfg.Client.Get(ctx, g.cfg.childPath(clusterName))
-			if rerr == nil && bytes.Equal(held, data) {
+			stored, _, readErr := g.cfg.Client.Get(ctx, g.cfg.childPath(clusterName))
+			if readErr == nil && bytes.Equal(stored, data) {
 				return nil
 			}
-			if rerr == nil || errors.Is(rerr, zkclient.ErrNoNode) || ctx.Err() != nil {
+			if readErr == nil || errors.Is(readErr, zkclient.ErrNoNode) || ctx.Err() != nil {
 				return err
 			}
 		default:

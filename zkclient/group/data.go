@@ -164,9 +164,19 @@ func (c ClusterData) Clone() ClusterData {
 
 // Equal reports whether c and o have the same content.
 func (c ClusterData) Equal(o ClusterData) bool {
-	return c.ClusterID == o.ClusterID && c.Replicas == o.Replicas && c.Epoch == o.Epoch &&
-		c.Phase == o.Phase && c.Leader == o.Leader && c.Prefer == o.Prefer && c.Ballot == o.Ballot && c.Restored == o.Restored &&
-		c.Forced == o.Forced && c.MembershipVersion == o.MembershipVersion && slices.Equal(c.Target, o.Target) && maps.Equal(c.Members, o.Members) && c.Outgoing.equal(o.Outgoing)
+	return c.ClusterID == o.ClusterID &&
+		c.Replicas == o.Replicas &&
+		c.Epoch == o.Epoch &&
+		c.Phase == o.Phase &&
+		c.Leader == o.Leader &&
+		c.Prefer == o.Prefer &&
+		c.Ballot == o.Ballot &&
+		c.Restored == o.Restored &&
+		c.Forced == o.Forced &&
+		c.MembershipVersion == o.MembershipVersion &&
+		slices.Equal(c.Target, o.Target) &&
+		maps.Equal(c.Members, o.Members) &&
+		c.Outgoing.equal(o.Outgoing)
 }
 
 func (c *Configuration) equal(o *Configuration) bool {
@@ -187,8 +197,10 @@ func DecodeMember(b []byte) (MemberData, error) {
 	if err := decodeObject(b, memberBytesMax, &head); err != nil {
 		return d, err
 	}
-	if isActiveMQ := head.Version == 0 && head.Incarnation == ""; !isActiveMQ && head.Version != formatVersion {
-		return d, fmt.Errorf("%w: the member has format version %d, but this version reads only version %d; stop that node, or run the same version of Baton on all nodes",
+	isActiveMQ := head.Version == 0 && head.Incarnation == ""
+	if !isActiveMQ && head.Version != formatVersion {
+		return d, fmt.Errorf("%w: the member has format version %d, but this version reads only version %d; "+
+			"stop that node, or run the same version of Baton on all nodes",
 			ErrVersion, max(head.Version, 1), formatVersion)
 	}
 	return d, decodeObject(b, memberBytesMax, &d)
@@ -207,7 +219,7 @@ type clusterEnvelope struct {
 func encodeCluster(c ClusterData) ([]byte, error) {
 	data, err := json.Marshal(c)
 	if err == nil {
-		data, err = json.Marshal(clusterEnvelope{formatVersion, c.ClusterID, data})
+		data, err = json.Marshal(clusterEnvelope{Version: formatVersion, ClusterID: c.ClusterID, State: data})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("encode cluster data: %w", err)
@@ -227,8 +239,9 @@ func DecodeCluster(b []byte) (ClusterData, error) {
 		return d, err
 	}
 	if e.ClusterID != "" && e.Version != formatVersion {
-		return d, fmt.Errorf("%w: cluster %s has format version %d, but this version reads only version %d; use the version of Baton that created the cluster, "+
-			"or create a new cluster with another --zk-path", ErrVersion, e.ClusterID, max(e.Version, 1), formatVersion)
+		return d, fmt.Errorf("%w: cluster %s has format version %d, but this version reads only version %d; "+
+			"use the version of Baton that created the cluster, or create a new cluster with another --zk-path",
+			ErrVersion, e.ClusterID, max(e.Version, 1), formatVersion)
 	}
 	return d, decodeObject(e.State, clusterBytesMax, &d)
 }

@@ -27,7 +27,8 @@ func TestMemberJSON(t *testing.T) {
 	b, err := json.Marshal(d)
 	require.NoError(t, err)
 	require.Equal(t, `{"id":"c","container":null,"address":null,"position":42,"weight":1,"elected":null,`+
-		`"version":3,"node_id":"n1","incarnation":"x","epoch":3,"sealed":4,"suspect":3,"state":"follower","clients":"h:1","admin":"h:2"}`, string(b))
+		`"version":3,"node_id":"n1","incarnation":"x","epoch":3,"sealed":4,"suspect":3,"state":"follower","clients":"h:1","admin":"h:2"}`,
+		string(b))
 	got, err := group.DecodeMember(b)
 	require.NoError(t, err)
 	require.Equal(t, d, got)

@@ -30,10 +30,11 @@ func (g *Group) PublishEndpoints(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	c := g.cfg.Client
 	path := g.cfg.childPath(endpointsName)
-	switch old, _, err := c.Get(ctx, path); {
-	case errors.Is(err, zkclient.ErrNoNode):
+	old, _, err := c.Get(ctx, path)
+	if errors.Is(err, zkclient.ErrNoNode) {
 		if _, err := c.Create(ctx, path, data, zkclient.Persistent); err != nil {
 			return err
 		}
@@ -42,7 +43,8 @@ func (g *Group) PublishEndpoints(ctx context.Context) error {
 			return err
 		}
 		return c.SetACL(ctx, path, zkclient.WithWorldRead(acl))
-	case err != nil || bytes.Equal(old, data):
+	}
+	if err != nil || bytes.Equal(old, data) {
 		return err
 	}
 	_, err = c.Set(ctx, path, data, zkclient.AnyVersion)

@@ -56,7 +56,8 @@ func (g *Group) setDesired(data MemberData, join bool) {
 		panic(fmt.Sprintf("group: encode member %+v: %v", data, err))
 	}
 	g.want.Lock()
-	g.want.data, g.want.member = b, data
+	g.want.data = b
+	g.want.member = data
 	g.want.joined = g.want.joined || join
 	g.want.Unlock()
 	g.wakeKeeper()
@@ -71,7 +72,8 @@ func (g *Group) Leave(ctx context.Context) error {
 	g.wakeKeeper()
 	for {
 		g.want.Lock()
-		present, changed := g.want.present, g.want.changed
+		present := g.want.present
+		changed := g.want.changed
 		g.want.Unlock()
 		if !present {
 			return nil

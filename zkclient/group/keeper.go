@@ -72,8 +72,9 @@ func (k *keeper) run() {
 	wait := retryDelayMin
 	for {
 		err := k.reconcile()
+		sessionEnded := errors.Is(err, zkclient.ErrSessionExpired) || errors.Is(err, zkclient.ErrClosed)
 		switch {
-		case k.g.ctx.Err() != nil || errors.Is(err, zkclient.ErrSessionExpired) || errors.Is(err, zkclient.ErrClosed):
+		case k.g.ctx.Err() != nil || sessionEnded:
 			return
 		case errors.Is(err, zkclient.ErrDisconnected):
 			wait = retryDelayMin
@@ -85,6 +86,7 @@ func (k *keeper) run() {
 			wait = min(2*wait, retryDelayMax)
 			continue
 		}
+
 		wait = retryDelayMin
 		k.g.setSelf(k.eid(), nil)
 		k.g.setPresent(k.name != "")
@@ -105,16 +107,17 @@ func (k *keeper) path() string { return k.g.cfg.childPath(k.name) }
 // reconcile creates, updates or deletes the member znode until it matches the requested state.
 func (k *keeper) reconcile() error {
 	for {
-		now, err := k.g.cfg.Client.Session(k.g.ctx)
+		current, err := k.g.cfg.Client.Session(k.g.ctx)
 		if err != nil {
 			return err
 		}
-		if now != k.s {
+		if current != k.s {
 			return zkclient.ErrSessionExpired
 		}
+
 		// Read the requested state after the wait, because it may have changed meanwhile.
 		data, member, joined := k.g.desiredState()
-		if !joined && k.name == "" && !(k.createUncertain && k.g.mayBePresent()) {
+		if !joined && !k.mayHaveZnode() {
 			return nil
 		}
 		if err := k.verifyZnode(member); err != nil {
@@ -144,6 +147,14 @@ func (g *Group) mayBePresent() bool {
 	return g.want.present
 }
 
+// mayHaveZnode reports whether the member znode exists, or may exist after a lost reply.
+func (k *keeper) mayHaveZnode() bool {
+	if k.name != "" {
+		return true
+	}
+	return k.createUncertain && k.g.mayBePresent()
+}
+
 // verifyZnode reads the state of the member znode again. It is needed after a lost reply, and when
 // the observer reports a different state than the keeper expects.
 func (k *keeper) verifyZnode(member MemberData) error {
@@ -157,13 +168,18 @@ func (k *keeper) verifyZnode(member MemberData) error {
 	if !view.Connected {
 		return nil // retried when the observer has read the whole tree
 	}
+
 	for _, m := range slices.Concat(view.Members, view.OtherMembers) {
-		if m.Session == k.s.ID() && m.Eid != k.eid() && m.Data.Node == member.Node && m.Data.Incarnation == member.Incarnation {
+		if m.Session != k.s.ID() {
+			continue
+		}
+		isOwn := m.Eid == k.eid()
+		if isOwn && m.Version <= k.version {
+			return nil
+		}
+		if !isOwn && sameIdentity(m.Data, member) {
 			k.createUncertain = true // a create request with a lost reply was executed after all
 			return k.findZnodes(member)
-		}
-		if m.Eid == k.eid() && m.Session == k.s.ID() && m.Version <= k.version {
-			return nil
 		}
 	}
 	return k.reloadZnode()
@@ -172,7 +188,8 @@ func (k *keeper) verifyZnode(member MemberData) error {
 // reloadZnode reads the member znode again.
 func (k *keeper) reloadZnode() error {
 	data, stat, err := k.s.Get(k.g.ctx, k.path())
-	if errors.Is(err, zkclient.ErrNoNode) || (err == nil && stat.EphemeralOwner != k.s.ID()) {
+	replaced := err == nil && stat.EphemeralOwner != k.s.ID()
+	if errors.Is(err, zkclient.ErrNoNode) || replaced {
 		k.g.log.Warn("member znode deleted by another client; recreating it", "znode", k.path())
 		k.name = ""
 		pause(k.g.ctx, conflictDelay)
@@ -185,7 +202,8 @@ func (k *keeper) reloadZnode() error {
 		k.g.log.Warn("member znode overwritten by another client; restoring it", "znode", k.path())
 		pause(k.g.ctx, conflictDelay)
 	}
-	k.data, k.version = data, stat.Version
+	k.data = data
+	k.version = stat.Version
 	return nil
 }
 
@@ -193,7 +211,8 @@ func (k *keeper) reloadZnode() error {
 func (k *keeper) findZnodes(member MemberData) error {
 	names, _, err := k.s.Children(k.g.ctx, k.g.cfg.Path)
 	if errors.Is(err, zkclient.ErrNoNode) {
-		k.name, k.createUncertain = "", false
+		k.name = ""
+		k.createUncertain = false
 		return nil
 	}
 	if err != nil {
@@ -204,31 +223,51 @@ func (k *keeper) findZnodes(member MemberData) error {
 	if err != nil {
 		return err
 	}
-	own, extra := "", []string(nil)
+
+	var own string
+	var duplicates []string
 	k.staleZnodes = nil
 	for _, n := range nodes {
-		d, err := DecodeMember(n.data)
-		same := err == nil && d.Node == member.Node && d.Incarnation == member.Incarnation
+		data, err := DecodeMember(n.data)
+		sameMember := err == nil && sameIdentity(data, member)
+		owner := n.stat.EphemeralOwner
+		isOwn := owner == k.s.ID() && (sameMember || n.name == k.name)
 		switch {
-		case n.stat.EphemeralOwner == k.s.ID() && (same || n.name == k.name):
-			if own != "" {
-				extra = append(extra, n.name)
-				continue
-			}
+		case isOwn && own == "":
 			own = n.name
 			k.data = n.data
 			k.version = n.stat.Version
-		case same && n.stat.EphemeralOwner != 0 && member.Node != "" && (k.past[n.stat.EphemeralOwner] || !k.created):
-			k.staleZnodes = append(k.staleZnodes, staleZnode{n.name, n.stat.Version})
+		case isOwn:
+			duplicates = append(duplicates, n.name)
+		case sameMember && member.Node != "" && k.mayDeleteZnodeOf(owner):
+			k.staleZnodes = append(k.staleZnodes, staleZnode{name: n.name, version: n.stat.Version})
 		}
 	}
-	for _, name := range extra {
-		if err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(name), zkclient.AnyVersion); err != nil && !errors.Is(err, zkclient.ErrNoNode) {
+
+	for _, name := range duplicates {
+		err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(name), zkclient.AnyVersion)
+		if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
 			return err
 		}
 	}
-	k.name, k.createUncertain = own, false
+	k.name = own
+	k.createUncertain = false
 	return nil
+}
+
+// mayDeleteZnodeOf reports whether the keeper may delete a stale znode of another session. It may when
+// the process first joins, or if the session belonged to this process. Otherwise two processes with
+// copies of one data directory would delete each other's znodes forever.
+func (k *keeper) mayDeleteZnodeOf(session int64) bool {
+	if session == 0 { // the znode is not ephemeral
+		return false
+	}
+	return !k.created || k.past[session]
+}
+
+// sameIdentity reports whether two members have the same node ID and incarnation.
+func sameIdentity(a, b MemberData) bool {
+	return a.Node == b.Node && a.Incarnation == b.Incarnation
 }
 
 type nodeRead struct {
@@ -250,19 +289,20 @@ func (k *keeper) readAll(names []string) ([]nodeRead, error) {
 	for i, n := range names {
 		wg.Go(func() {
 			data, stat, err := k.s.Get(k.g.ctx, k.g.cfg.childPath(n))
-			nodes[i] = nodeRead{n, data, stat, err}
+			nodes[i] = nodeRead{name: n, data: data, stat: stat, err: err}
 		})
 	}
 	wg.Wait()
+
 	kept := nodes[:0]
 	for _, n := range nodes {
-		switch {
-		case errors.Is(n.err, zkclient.ErrNoNode):
-		case n.err != nil:
-			return nil, n.err
-		default:
-			kept = append(kept, n)
+		if errors.Is(n.err, zkclient.ErrNoNode) {
+			continue
 		}
+		if n.err != nil {
+			return nil, n.err
+		}
+		kept = append(kept, n)
 	}
 	return kept, nil
 }
@@ -312,7 +352,8 @@ func (k *keeper) writeZnode(data []byte) error {
 		// The write may have succeeded. The retry detects this as a version conflict.
 		return err
 	}
-	k.data, k.version = data, stat.Version
+	k.data = data
+	k.version = stat.Version
 	return nil
 }
 
@@ -330,9 +371,10 @@ func (k *keeper) deleteZnode() error {
 // data directory. The version check protects a znode that another process still updates.
 func (k *keeper) deleteStaleZnodes() error {
 	for len(k.staleZnodes) > 0 {
-		l := k.staleZnodes[0]
-		err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(l.name), l.version)
-		if err != nil && !errors.Is(err, zkclient.ErrNoNode) && !errors.Is(err, zkclient.ErrVersion) {
+		stale := k.staleZnodes[0]
+		err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(stale.name), stale.version)
+		goneOrInUse := errors.Is(err, zkclient.ErrNoNode) || errors.Is(err, zkclient.ErrVersion)
+		if err != nil && !goneOrInUse {
 			return fmt.Errorf("remove the stale znode of an earlier session: %w", err)
 		}
 		k.staleZnodes = k.staleZnodes[1:]

@@ -136,7 +136,8 @@ type link struct {
 // markDisconnected marks the view as stale.
 func (o *Observer) markDisconnected() {
 	s := o.Snapshot()
-	s.Connected, s.Err = false, o.cfg.Client.State().Err
+	s.Connected = false
+	s.Err = o.cfg.Client.State().Err
 	o.publishSnapshot(s)
 }
 
@@ -169,7 +170,8 @@ func (o *Observer) publishSnapshot(s Snapshot) {
 func (o *Observer) setSelf(eid string, err error) {
 	o.mu.Lock()
 	same := o.mu.self == eid && o.mu.keepErr == err
-	o.mu.self, o.mu.keepErr = eid, err
+	o.mu.self = eid
+	o.mu.keepErr = err
 	o.mu.Unlock()
 	if !same {
 		wake(o.selfChanged)

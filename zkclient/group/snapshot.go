@@ -61,13 +61,30 @@ func (s Snapshot) clone() Snapshot {
 }
 
 func (s Snapshot) equal(o Snapshot) bool {
-	if s.Connected != o.Connected || s.Reads != o.Reads || s.Self != o.Self || s.Incompatible != o.Incompatible || s.ClusterVersion != o.ClusterVersion ||
-		(s.Cluster == nil) != (o.Cluster == nil) || (s.Cluster != nil && !s.Cluster.Equal(*o.Cluster)) {
-		return false
+	sameMember := func(a, b Member) bool { return reflect.DeepEqual(a, b) }
+	return s.Connected == o.Connected &&
+		s.Reads == o.Reads &&
+		s.Self == o.Self &&
+		s.Incompatible == o.Incompatible &&
+		s.ClusterVersion == o.ClusterVersion &&
+		sameCluster(s.Cluster, o.Cluster) &&
+		sameErrorText(s.Err, o.Err) &&
+		slices.EqualFunc(s.Members, o.Members, sameMember) &&
+		slices.EqualFunc(s.OtherMembers, o.OtherMembers, sameMember)
+}
+
+// sameCluster reports whether a and b are both nil or have the same content.
+func sameCluster(a, b *ClusterData) bool {
+	if a == nil || b == nil {
+		return a == b
 	}
-	if (s.Err == nil) != (o.Err == nil) || (s.Err != nil && s.Err.Error() != o.Err.Error()) {
-		return false
+	return a.Equal(*b)
+}
+
+// sameErrorText reports whether a and b are both nil or have the same text.
+func sameErrorText(a, b error) bool {
+	if a == nil || b == nil {
+		return a == nil && b == nil
 	}
-	same := func(a, b Member) bool { return reflect.DeepEqual(a, b) }
-	return slices.EqualFunc(s.Members, o.Members, same) && slices.EqualFunc(s.OtherMembers, o.OtherMembers, same)
+	return a.Error() == b.Error()
 }

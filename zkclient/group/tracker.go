@@ -72,7 +72,7 @@ func (t *tracker) run() {
 	defer t.cancel()
 	detached := t.s.Detached() // this call must precede the first read, so that no disconnect is missed
 	t.o.mu.Lock()
-	t.o.mu.link = link{t.reads, t.s, detached}
+	t.o.mu.link = link{reads: t.reads, session: t.s, detached: detached}
 	t.o.mu.Unlock()
 	t.wg.Go(t.runList)
 	t.wg.Go(t.runCluster)
@@ -112,18 +112,13 @@ func (t *tracker) publishView() {
 		return
 	}
 	if !t.complete {
-		if !t.membersRead || !t.clusterRead {
+		if !t.hasReadAll() {
 			t.publishError()
 			return
 		}
-		for _, v := range t.members {
-			if !v.read {
-				t.publishError()
-				return
-			}
-		}
 		t.complete = true
 	}
+
 	s := Snapshot{
 		Connected:      true,
 		Reads:          t.reads,
@@ -148,11 +143,22 @@ func (t *tracker) publishView() {
 	t.o.publishSnapshot(s.clone())
 }
 
+// hasReadAll reports whether the member list, the cluster znode and every member znode have been read.
+func (t *tracker) hasReadAll() bool {
+	for _, v := range t.members {
+		if !v.read {
+			return false
+		}
+	}
+	return t.membersRead && t.clusterRead
+}
+
 // publishError publishes the read error that prevents a complete view.
 func (t *tracker) publishError() {
 	if err := t.firstError(); err != nil {
 		s := t.o.Snapshot()
-		s.Connected, s.Err = false, err
+		s.Connected = false
+		s.Err = err
 		t.o.publishSnapshot(s)
 	}
 }
@@ -293,7 +299,8 @@ func (t *tracker) runMember(ctx context.Context, name string, v *memberView) {
 			Version:  stat.Version,
 		}
 		if err != nil {
-			m, err = nil, fmt.Errorf("read %s: %w", path, err)
+			m = nil
+			err = fmt.Errorf("read %s: %w", path, err)
 		}
 		t.submitUpdate(ctx, func() { t.setMember(name, v, m, err) })
 		return events, nil
@@ -330,7 +337,8 @@ func (t *tracker) setChildren(names []string) {
 	keep := make(map[string]bool, len(names))
 	slices.Sort(names)
 	for _, n := range names {
-		if _, _, ok := ParseName(n); ok && len(keep) < membersMax {
+		_, _, isMember := ParseName(n)
+		if isMember && len(keep) < membersMax {
 			keep[n] = true
 		}
 	}

@@ -125,34 +125,41 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 		return nil, err
 	}
 	addrs = c.withPreferred(host, addrs)
+
 	attempts, cancel := context.WithCancel(ctx)
 	defer cancel()
 	returned := make(chan struct{})
 	results := make(chan dialResult)
 	defer close(returned)
+	attempt := func(to string) {
+		conn, err := connect(attempts, to)
+		select {
+		case results <- dialResult{conn: conn, err: err}:
+		case <-returned:
+			if err == nil {
+				conn.Close()
+			}
+		}
+	}
+
 	tried := map[netip.Addr]bool{}
 	var next <-chan time.Time
-	for pending, due := 0, true; ; {
-		if i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return !tried[a] }); i >= 0 && due && ctx.Err() == nil {
+	pending := 0 // running attempts
+	due := true  // the next attempt may start
+	for {
+		i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return !tried[a] })
+		if i >= 0 && due && ctx.Err() == nil {
 			to := net.JoinHostPort(addrs[i].String(), port)
 			tried[addrs[i]] = true
 			next = time.After(attemptDelay)
 			pending++
-			go func() {
-				conn, err := connect(attempts, to)
-				select {
-				case results <- dialResult{conn, err}:
-				case <-returned:
-					if err == nil {
-						conn.Close()
-					}
-				}
-			}()
+			go attempt(to)
 		}
 		if pending == 0 {
 			c.get(host, minInterval) // the name may have a new address
 			return nil, cmp.Or(err, ctx.Err())
 		}
+
 		due = true
 		select {
 		case r := <-results:
@@ -166,7 +173,8 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 			latest, _ := c.get(host, refreshInterval)
 			// Only a new address may shorten the delay after the running attempt.
 			due = slices.ContainsFunc(latest.Addrs, func(a netip.Addr) bool { return !slices.Contains(addrs, a) })
-			addrs, refreshed = latest.Addrs, nil
+			addrs = latest.Addrs
+			refreshed = nil
 		}
 	}
 }

@@ -74,7 +74,8 @@ func CheckHost(host string) error {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return nil
 	}
-	if len(host) > 254 || !namePattern.MatchString(host) || strings.Trim(host, "0123456789.") == "" {
+	numeric := strings.Trim(host, "0123456789.") == ""
+	if len(host) > 254 || numeric || !namePattern.MatchString(host) {
 		return fmt.Errorf("%q is not a valid host name or IP address", host)
 	}
 	return nil
@@ -206,7 +207,8 @@ func (c *cache) startLookupLocked(host string, e *entry) {
 func (c *cache) storeResult(host string, e *entry, addrs []netip.Addr, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e.Err, e.checked = err, time.Now()
+	e.Err = err
+	e.checked = time.Now()
 	if err == nil {
 		e.updateAddrs(addrs)
 	} else if isNotFound(err) && time.Since(e.resolved) > notFoundRetention {
@@ -231,7 +233,8 @@ func (e *entry) updateAddrs(addrs []netip.Addr) {
 		return slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is4() == old.Is4() })
 	})
 	if len(missing) == 0 || time.Since(e.complete) > notFoundRetention {
-		missing, e.complete = nil, e.checked
+		missing = nil
+		e.complete = e.checked
 	}
 	e.Addrs = slices.Concat(addrs, missing)
 	e.resolved = e.checked

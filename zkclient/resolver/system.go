@@ -56,19 +56,23 @@ func lookupHedged(ctx context.Context, host string, primary lookupFunc, hedges f
 	defer cancel()
 	first := make(chan Result, 1)
 	run := func(lookup lookupFunc, reportError bool) {
-		if addrs, err := lookup(ctx, host); err == nil || reportError {
-			select {
-			case first <- Result{addrs, err}:
-			default:
-			}
+		addrs, err := lookup(ctx, host)
+		if err != nil && !reportError {
+			return
+		}
+		select {
+		case first <- Result{Addrs: addrs, Err: err}:
+		default:
 		}
 	}
+
 	go run(primary, true)
-	defer time.AfterFunc(hedgeDelay, func() {
+	timer := time.AfterFunc(hedgeDelay, func() {
 		for _, hedge := range hedges() {
 			go run(hedge, false)
 		}
-	}).Stop()
+	})
+	defer timer.Stop()
 	r := <-first
 	return r.Addrs, r.Err
 }
@@ -86,10 +90,15 @@ func lookupWith(r *net.Resolver, network string) lookupFunc {
 // parseNameServers returns the name servers in a resolv.conf file, as host:port.
 func parseNameServers(conf string) (servers []string) {
 	for line := range strings.Lines(conf) {
-		if f := strings.Fields(line); len(f) > 1 && f[0] == "nameserver" && len(servers) < maxNameServers {
-			if ip, err := netip.ParseAddr(f[1]); err == nil {
-				servers = append(servers, netip.AddrPortFrom(ip, 53).String())
-			}
+		fields := strings.Fields(line)
+		if len(fields) < 2 || fields[0] != "nameserver" {
+			continue
+		}
+		if ip, err := netip.ParseAddr(fields[1]); err == nil {
+			servers = append(servers, netip.AddrPortFrom(ip, 53).String())
+		}
+		if len(servers) == maxNameServers {
+			break
 		}
 	}
 	return servers

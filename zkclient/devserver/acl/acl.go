@@ -74,37 +74,46 @@ func Resolve(rules []wire.ACL, ids []ID) (resolved []wire.ACL, ok bool) {
 		if slices.Contains(rules[:i], rule) {
 			continue
 		}
-		switch rule.Scheme {
-		case "world":
-			if rule.ID != "anyone" {
+		switch {
+		case rule.Scheme == "auth":
+			expanded := digestRules(ids, rule)
+			if len(expanded) == 0 {
 				return nil, false
 			}
-		case "auth":
-			authenticated := false
-			for _, id := range ids {
-				if id.Scheme == "digest" {
-					resolved = append(resolved, wire.ACL{Perms: rule.Perms, Scheme: id.Scheme, ID: id.Name})
-					authenticated = true
-				}
-			}
-			if !authenticated {
-				return nil, false
-			}
-			continue
-		case "digest":
-			if _, hash, found := strings.Cut(rule.ID, ":"); !found || hash == "" || strings.Contains(hash, ":") {
-				return nil, false
-			}
-		case "ip":
-			if _, ok := parseIP(rule.ID); !ok {
-				return nil, false
-			}
+			resolved = append(resolved, expanded...)
+		case isValidRule(rule):
+			resolved = append(resolved, rule)
 		default:
 			return nil, false
 		}
-		resolved = append(resolved, rule)
 	}
 	return resolved, len(resolved) > 0 && len(resolved) <= MaxRules
+}
+
+// digestRules returns one rule for each digest identity, with the permissions of the given rule.
+func digestRules(ids []ID, rule wire.ACL) []wire.ACL {
+	var rules []wire.ACL
+	for _, id := range ids {
+		if id.Scheme == "digest" {
+			rules = append(rules, wire.ACL{Perms: rule.Perms, Scheme: id.Scheme, ID: id.Name})
+		}
+	}
+	return rules
+}
+
+// isValidRule reports whether a rule has a scheme that can be stored, and a well-formed ID.
+func isValidRule(rule wire.ACL) bool {
+	switch rule.Scheme {
+	case "world":
+		return rule.ID == "anyone"
+	case "digest":
+		_, hash, found := strings.Cut(rule.ID, ":")
+		return found && hash != "" && !strings.Contains(hash, ":")
+	case "ip":
+		_, ok := parseIP(rule.ID)
+		return ok
+	}
+	return false
 }
 
 // Masked returns a copy of rules with the digest hashes hidden, for readers without the admin

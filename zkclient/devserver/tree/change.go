@@ -41,6 +41,7 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 	case Delete:
 		return t.applyDelete(c, zxid)
 	}
+
 	n := t.nodes[c.Path]
 	if n == nil {
 		return nil, fmt.Errorf("%w: %q does not exist", ErrInapplicable, c.Path)
@@ -49,7 +50,10 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 	switch c.Kind {
 	case SetData:
 		t.dataBytes += int64(len(c.Data) - len(n.Data))
-		n.Data, n.Version, n.Mzxid, n.Mtime = c.Data, nextVersion(n.Version), zxid, now
+		n.Data = c.Data
+		n.Version = nextVersion(n.Version)
+		n.Mzxid = zxid
+		n.Mtime = now
 		return func() {
 			t.dataBytes += int64(len(old.Data) - len(n.Data))
 			n.Data = old.Data
@@ -58,7 +62,8 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 			n.Mtime = old.Mtime
 		}, nil
 	case SetACL:
-		n.ACL, n.Aversion = c.ACL, nextVersion(n.Aversion)
+		n.ACL = c.ACL
+		n.Aversion = nextVersion(n.Aversion)
 		return func() { n.ACL, n.Aversion = old.ACL, old.Aversion }, nil
 	}
 	return nil, fmt.Errorf("%w: unknown kind %d", ErrInapplicable, c.Kind)
@@ -84,6 +89,7 @@ func (t *Tree) applyCreate(c Change, zxid, now int64) (func(), error) {
 	if parent == nil {
 		return nil, fmt.Errorf("%w: cannot create %q: the parent does not exist", ErrInapplicable, c.Path)
 	}
+
 	n := &Node{
 		Data:  c.Data,
 		ACL:   c.ACL,
@@ -94,13 +100,15 @@ func (t *Tree) applyCreate(c Change, zxid, now int64) (func(), error) {
 		Ctime: now,
 		Mtime: now,
 	}
-	creates, pzxid := parent.Creates, parent.Pzxid
+	creates := parent.Creates
+	pzxid := parent.Pzxid
 	t.insertNode(c.Path, n)
 	parent.Creates++
 	parent.Pzxid = zxid
 	return func() {
 		t.removeNode(c.Path, n)
-		parent.Creates, parent.Pzxid = creates, pzxid
+		parent.Creates = creates
+		parent.Pzxid = pzxid
 	}, nil
 }
 

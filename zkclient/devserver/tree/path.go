@@ -39,11 +39,14 @@ func ValidPath(path string) bool {
 			return false
 		}
 	}
-	for _, r := range path { // invalid UTF-8 decodes as U+FFFD, which is rejected below
-		switch {
-		case r <= 0x1f, r >= 0x7f && r <= 0x9f, r >= 0xd800 && r <= 0xf8ff, r >= 0xfff0: // Java encodes runes above 0xffff as surrogates
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(path, isForbiddenRune)
+}
+
+// isForbiddenRune reports whether ZooKeeper rejects r in a path.
+func isForbiddenRune(r rune) bool {
+	control := r <= 0x1f || (0x7f <= r && r <= 0x9f)
+	surrogateOrPrivate := 0xd800 <= r && r <= 0xf8ff
+	// Invalid UTF-8 decodes as U+FFFD. Java encodes runes above 0xffff as surrogates.
+	special := r >= 0xfff0
+	return control || surrogateOrPrivate || special
 }

@@ -33,13 +33,13 @@ func (t *Table[W]) AddChild(path string, w W) { t.child.add(path, w) }
 
 // Created fires the watches for a new znode and for its parent.
 func (t *Table[W]) Created(path, parent string, notify func(W, Event)) {
-	t.data.fireEvent(Event{wire.EventNodeCreated, path}, notify)
-	t.child.fireEvent(Event{wire.EventNodeChildrenChanged, parent}, notify)
+	t.data.fireEvent(Event{Type: wire.EventNodeCreated, Path: path}, notify)
+	t.child.fireEvent(Event{Type: wire.EventNodeChildrenChanged, Path: parent}, notify)
 }
 
 // Changed fires the data watches for a znode whose data changed.
 func (t *Table[W]) Changed(path string, notify func(W, Event)) {
-	t.data.fireEvent(Event{wire.EventNodeDataChanged, path}, notify)
+	t.data.fireEvent(Event{Type: wire.EventNodeDataChanged, Path: path}, notify)
 }
 
 // Deleted fires the watches for a deleted znode and for its parent. Each watcher of the deleted
@@ -52,9 +52,9 @@ func (t *Table[W]) Deleted(path, parent string, notify func(W, Event)) {
 			notify(w, e)
 		}
 	}
-	t.data.fireEvent(Event{wire.EventNodeDeleted, path}, once)
-	t.child.fireEvent(Event{wire.EventNodeDeleted, path}, once)
-	t.child.fireEvent(Event{wire.EventNodeChildrenChanged, parent}, notify)
+	t.data.fireEvent(Event{Type: wire.EventNodeDeleted, Path: path}, once)
+	t.child.fireEvent(Event{Type: wire.EventNodeDeleted, Path: path}, once)
+	t.child.fireEvent(Event{Type: wire.EventNodeChildrenChanged, Path: parent}, notify)
 }
 
 // DropWatcher removes all watches of a watcher.

@@ -43,7 +43,8 @@ func DecodeConnectRequest(packet []byte) (ConnectRequest, error) {
 		Password:        d.Buffer(),
 	}
 	if d.Err() == nil && d.Len() > 0 {
-		r.HasReadOnly, r.ReadOnly = true, d.Bool()
+		r.HasReadOnly = true
+		r.ReadOnly = d.Bool()
 	}
 	return r, d.Err()
 }
@@ -87,13 +88,21 @@ func DecodeChange(op Op, d *Decoder) (c Change, ok bool) {
 	c = Change{Op: op}
 	switch op {
 	case OpCreate, OpCreate2:
-		c.Path, c.Data, c.ACL, c.Mode = d.String(), d.Buffer(), d.ACLs(), d.Int32()
+		c.Path = d.String()
+		c.Data = d.Buffer()
+		c.ACL = d.ACLs()
+		c.Mode = d.Int32()
 	case OpDelete, OpCheck:
-		c.Path, c.Version = d.String(), d.Int32()
+		c.Path = d.String()
+		c.Version = d.Int32()
 	case OpSetData:
-		c.Path, c.Data, c.Version = d.String(), d.Buffer(), d.Int32()
+		c.Path = d.String()
+		c.Data = d.Buffer()
+		c.Version = d.Int32()
 	case OpSetACL:
-		c.Path, c.ACL, c.Version = d.String(), d.ACLs(), d.Int32()
+		c.Path = d.String()
+		c.ACL = d.ACLs()
+		c.Version = d.Int32()
 	default:
 		return c, false
 	}

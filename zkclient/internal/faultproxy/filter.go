@@ -56,8 +56,13 @@ func (f *Filter) Wrap(server net.Conn) net.Conn { return &conn{Conn: server, fil
 func (f *Filter) observeRequest(c *conn, frame []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.opcode != 0 && len(frame) >= headerSize && binary.BigEndian.Uint32(frame[opcodeOffset:]) == f.opcode {
-		f.opcode, f.conn, f.xid = 0, c, binary.BigEndian.Uint32(frame[xidOffset:])
+	if f.opcode == 0 || len(frame) < headerSize {
+		return
+	}
+	if binary.BigEndian.Uint32(frame[opcodeOffset:]) == f.opcode {
+		f.opcode = 0
+		f.conn = c
+		f.xid = binary.BigEndian.Uint32(frame[xidOffset:])
 	}
 }
 
