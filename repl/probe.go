@@ -13,6 +13,9 @@ import (
 // Probe checks that the given node is at the other end of nc, and that it would authenticate this
 // node as its follower. The other node need not be the leader. Its [Server] reports the probe to
 // ServerConfig.Probed. Probe closes nc, and returns when ctx ends or the timeout expires.
+//
+// Package node uses probes, and the list of connected followers in heartbeats, for readiness. Neither
+// affects failure detection or elections.
 func Probe(ctx context.Context, nc net.Conn, self Identity, node string, timeout time.Duration) error {
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { nc.Close() })()

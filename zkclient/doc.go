@@ -7,4 +7,24 @@
 // returns when the context ends.
 //
 // DESIGN.md in this directory lists the problems and their workarounds.
+//
+// # Detecting a failed server
+//
+// The library needs two thirds of the session timeout to detect a server that stops responding. Two
+// probes are faster:
+//
+//   - A follower that loses its leader calls [Client.Verify], because the ZooKeeper server may have
+//     been on the same host. If the server does not respond, the client moves its session to
+//     another server.
+//   - A leader that loses its followers calls Group.Confirm of package group. Confirm sends a write
+//     request, because a server without a quorum can still answer reads for a while.
+//
+// [Client.Probe] holds a separate session at one server, to show whether that server serves
+// clients.
+//
+// # Logging
+//
+// The client logs one warning when an outage begins and one line when it ends. In between, it logs
+// again if the error of a server changes, with pauses that grow to 30 s. A session expiry is logged
+// as a separate event.
 package zkclient

@@ -89,6 +89,41 @@
 // cluster_size.go derives the size from the flag, the log and the cluster znode. admission.go
 // decides whether a node may take part in an existing cluster.
 //
+// A member with a higher --replicas uses the cluster's actual size, and a node that is not a member
+// is refused. In both cases, the node's message names the command that adds members.
+//
+// # First registration
+//
+// A node that registers for the first time during an epoch votes immediately, and the leader logs
+// the new membership. The immediate vote is safe, because this node ID never had another disk and
+// the next election would also count the node. Without this rule, a leader that lost a voter before
+// its first commit could never commit.
+//
+// # Restored backups
+//
+// A restored backup is a cluster of one member, to which "baton member add" adds the others. A
+// quorum of empty nodes cannot know whether a missing node holds a backup. The empty nodes wait 5 s
+// and then bootstrap a cluster. While that cluster has stored nothing, it adopts the log of a
+// restored node that starts later ([Restore]).
+//
+// # ZooKeeper wipe
+//
+// A ZooKeeper wipe loses no record. The leader recreates the cluster znode. If there is no leader,
+// a node with the newest epoch in its log recreates the znode. That node uses its newest
+// epoch-start record, even if the record is not yet applied. If an epoch was sealed but no log has
+// a record of that epoch, recovery requires all members to be running.
+//
+// The leader, like any other node, waits for a quorum of the members but not for their registered
+// disks. The recreated znode keeps the voters, so a new disk gets no vote. If too few voters
+// remain, [Diagnose] offers a forced recovery, as it does without a wipe. A stopped member may have
+// a later epoch than the recreated znode. A forced recovery without that member therefore skips
+// 1000 epochs.
+//
+// A disk that registers after a ZooKeeper wipe becomes a learner, because it may be a wiped disk
+// whose registration was lost. The disk becomes a voter only if the registered disks are too few
+// for a quorum. A node with an empty disk seals the current epoch as soon as it reads that epoch
+// from ZooKeeper. The seal later proves that the disk belonged to a cluster.
+//
 // # ZooKeeper rollback
 //
 // An older copy of ZooKeeper may show a decided election as open, together with the seals that were
@@ -100,6 +135,21 @@
 // and a rollback breaks every connection. The counted seals are therefore newer than the start that
 // this process observed. Two decisions for one epoch would need two quorums that sealed it for
 // different ballots, which is impossible.
+//
+// The argument has two assumptions:
+//
+//   - Every client loses its connection during the rollback. Restoring ZooKeeper always closes all
+//     connections.
+//   - A request sent on the old connection is not executed on the new connection. The exception is
+//     a request that the client library had queued at the time of the reconnect. A restored server
+//     refuses that session if the client has seen newer data than the copy holds.
+//
+// A rollback can also undo a promotion, so a node that ZooKeeper lists as a learner may have helped
+// to commit records. An ordinary election is still safe, because its quorum shares a node with the
+// quorum that committed. If the winner's log does not cover the possible losses of a quorum of
+// voters, the election also waits for every learner to seal. The winner must then reach each
+// learner's log end and known loss. Otherwise the cluster waits, names any stopped learner, and
+// offers a forced recovery.
 //
 // # Order of operations
 //

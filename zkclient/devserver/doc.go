@@ -18,6 +18,9 @@
 // A client therefore never sees an unwritten change, and an event reaches a connection before any
 // later reply.
 //
+// The server stores each znode and each session under its own goleveldb key, and writes each batch
+// of changes atomically.
+//
 // All changes survive a process crash. A power loss can lose the changes since the last sync. The
 // server syncs every batch that creates or deletes a znode, sets an ACL, or sets the data of a
 // persistent znode. A session that survives a power loss therefore still has its ephemeral znodes.

@@ -1,5 +1,18 @@
 // Package zktest starts the embedded ZooKeeper server for tests. Its own tests run the same scripts
 // against the embedded server and a real server, and compare the responses.
+//
+// Three groups of tests check that devserver behaves like ZooKeeper:
+//
+//  1. This package runs protocol scripts and compares the results with transcripts from a real
+//     server. The flag -update records the transcripts. The scripts cover znodes, transactions,
+//     ACLs, watches, sessions, malformed frames and four-letter commands.
+//  2. This package runs ZooKeeper's shell (zkCli.sh) and the Python client kazoo against both
+//     servers. Each client must produce the same output with both servers.
+//  3. The tests of zkclient and group run against the embedded server, a real server and a real
+//     ensemble. demo/ensemble/ensembletest starts the real servers.
+//
+// The known differences are the version text, the order of unordered lists (which devserver sorts),
+// and the unsupported features.
 package zktest
 
 import (

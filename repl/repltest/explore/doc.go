@@ -34,4 +34,17 @@
 //
 // Visited states are stored as 64-bit hashes. Among four million states, the probability of a
 // collision that skips a state is below one in a million.
+//
+// # Tests
+//
+// TestExplore checks every order of steps within the bounds in BATON_EXPLORE, and logs the number
+// of states. The only storage fault is a replaced disk. With BATON_TESTS=all, it explores these
+// bounds completely:
+//
+//	Epochs  Records  Crashes  Replaced disks  ZooKeeper rollbacks
+//	2       3        2        1               0
+//	2       2        1        0               1
+//
+// TestMembershipChanges tries every subset of three nodes, without replaced disks. Package sim
+// lists the injected bugs.
 package explore

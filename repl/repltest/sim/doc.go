@@ -87,4 +87,37 @@
 // other power loss is injected.
 //
 // A [Bug] disables one safety rule, to prove that the checkers detect the resulting fault.
+//
+// Package explore injects bugs too. The tests fail if an injected bug is not detected:
+//
+//	Injected bug                                                  Simulator  Model checker
+//	elections compare only positions                              yes        yes
+//	a follower acknowledges before it flushes                     yes        yes
+//	the published end comes from memory, not from disk            yes        yes
+//	a replaced disk keeps its vote                                yes        yes
+//	a leader uses the current voters in ZooKeeper                 no         yes
+//	a restarted leader continues its epoch                        yes        no
+//	frames below the seal are accepted                            yes        yes
+//	records of earlier epochs are committed by counting replicas  yes        yes
+//	seals from before a ZooKeeper rollback count                  yes        yes
+//	an ack counts twice after a reconnect (five replicas)         yes        no
+//	joint elections ignore the outgoing members                   no         yes
+//	joint commits need only one quorum                            yes        yes
+//	joint consensus ends before both quorums have flushed it      yes        yes
+//	a node ignores a newer membership in its log                  yes        yes
+//	the seal of a node that sits out counts                       no         yes
+//	a damaged node votes with its shortened log                   yes        no
+//	a rollback of a data directory is ignored                     yes        no
+//
+// # Tests
+//
+// "go test ./repl/repltest/sim" runs a few hundred seeds, and has these options:
+//
+//	BATON_SIM_SECONDS=60   also runs random seeds for that long
+//	-from N -count M       runs a range of seeds
+//	-seed N -v             runs one seed and prints every event
+//	-storage               adds storage faults to every seed instead of a quarter
+//
+// TestTotalPowerLossRecoversAutomatically cuts the power of all nodes under every sync policy.
+// TestMembershipChanges chooses up to five of six machines at random.
 package sim
