@@ -52,18 +52,60 @@
 // The index can still be rebuilt from the remaining log and a [Base], which holds the queues,
 // durable subscriptions, claims and group selectors at the new start.
 //
-// A no-op record is one that had no effect. Moves, sends with a deduplication ID, and queue
-// deletions can be no-ops because of data that is later trimmed. The index lists such records under
-// the key prefix 'v'. A [Trim] lists those that a replay could not detect.
-//
 // A move record repeats the message's deadline and redelivery count, so these survive the trimming
-// of the original record.
+// of the original record. Records store redelivery totals instead of increments, because a replay
+// cannot add up trimmed records. If the count changes between the creation and the commit of a move
+// record, all nodes lose that change. The message may then be redelivered once more than its policy
+// allows.
+//
+// # No-op records
+//
+// A no-op record is one that had no effect. Three kinds of record can be no-ops because of data that
+// is later trimmed:
+//
+//   - a move or a moved reference, if the message was acknowledged or moved before;
+//   - an enqueue, a shared body or a moved ID, if the index already has its deduplication ID;
+//   - a queue deletion, if the queue is not empty.
+//
+// The index lists such records under the key prefix 'v'. A [Trim] lists those that a replay could
+// not detect. For a log that starts at B and was trimmed at applied position A, a replay treats a
+// move as follows:
+//
+//	old position    position of the move  result
+//	at or above B   any                   the same decision as in normal operation
+//	below B         at or above A         no-op, because nothing below B was live at A
+//	below B         below A               effective, unless the Trim lists it
+//
+// The list is necessary because the acknowledgement that made a move a no-op may itself be below B.
+// Without the list, a rebuild could restore an acknowledged message.
+//
+// # Shared bodies
+//
+// The index counts the live references of each shared body, but only for accounting. Entry.Size and
+// QueueInfo.Bytes count the body once per reference, and are used for queue sizes and destination
+// limits. [Index.LiveBytes] counts it once while any reference is live, and is used for compaction
+// and the store limit.
+//
+// Each moved reference follows the no-op rules separately. If all of them are no-ops, the new copy of
+// the body is never live.
+//
+// # Deduplication
+//
+// The index compares whole IDs, which include the user and the destination; see
+// [record.ScopeDedupID]. A second send with the same ID is counted and dropped in all of its queues,
+// and its producer receives a normal confirmation.
+//
+// Retention keeps every segment that contains a retained ID, so a Base need not store IDs. The leader
+// expires IDs with Forget records; see [DedupWindow]. References can fill the log a hundred times
+// faster than messages do. In that case the leader moves the oldest IDs instead of expiring them;
+// see [record.MoveID].
 //
 // # Memory
 //
 // Recently used blocks are cached. Readers see unwritten changes layered over the database. A
 // message that is enqueued and acknowledged between two database writes is never written. A deep
-// queue costs one key per 64 messages.
+// queue costs one key per 64 messages. Apply holds no decoded messages. It decodes each record again
+// when it notifies the [Sink].
 //
 // The cost of [Index.Totals], [Index.TakeQueueChanges] and [Index.SnapshotQueues] does not depend
 // on the number of idle queues.
@@ -73,4 +115,7 @@
 // goleveldb runs on package vfs. Each write reaches the operating system, so it survives a process
 // crash. The database is synced once per 64 MiB of log. Together with goleveldb's strict mode, this
 // leaves the index either in an earlier consistent state or detectably corrupt after a power loss.
+//
+// After a process crash, the stored index lags by up to 8 MiB of log, or by up to 64 MiB if thousands
+// of queues are active. A power loss can add another 64 MiB. After a clean shutdown there is no lag.
 package index

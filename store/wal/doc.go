@@ -7,10 +7,10 @@
 // last segment whose base is at or below P, at file offset 4096 + P - base. A batch never spans two
 // segments. A batch larger than the segment size gets its own segment.
 //
-// All segments but the last are exactly as long as their content. The last one is the active
-// segment. Its space is preallocated, so that writing an accepted batch needs no new space. It ends
-// cleanly with zeros. In a recycled file it may instead end with stale batches, whose positions do
-// not match their offsets.
+// All segments but the last are exactly as long as their content, so [Open] detects a missing or
+// truncated segment without reading it. The last one is the active segment. Its space is
+// preallocated, so that writing an accepted batch needs no new space. It ends cleanly with zeros. In
+// a recycled file it may instead end with stale batches, whose positions do not match their offsets.
 //
 // Files named *.tmp are incomplete. START, START.copy and %016x.base hold trim metadata and belong
 // to package store. Other files are ignored.
@@ -66,4 +66,43 @@
 // [Log.TruncateTo] copies the removed batches to DIR/diverged/<epoch>-<from>-<to>.log. The name
 // contains the decimal epoch of the last batch and two positions formatted as %016x. [Open] copies
 // a torn tail to DIR/diverged/torn-<from>-<to>.log.
+//
+// # Preallocation and full disks
+//
+// The preallocator allocates space in the active segment and in spare files (spare-N.tmp). A spare
+// becomes the next segment through a header write and a rename. The preallocator therefore detects a
+// full disk before any accepted batch depends on the missing space. It retries with a backoff from
+// 50 ms to 1 s.
+//
+// A copy-on-write file system needs space even to overwrite allocated blocks. The writer then waits
+// and repeats the same write at the same offset. A truncation fails if it cannot save the diverged
+// tail.
+//
+// While syncs are smaller than 32 KiB, the log writes 256 KiB of zeros ahead, so that later syncs
+// only overwrite blocks and need not commit the file system's journal.
+//
+// # Recycling
+//
+// Up to two trimmed segments are recycled as spares. The others shrink in steps of 2 MiB, so that
+// deleting them does not delay syncs. On a full disk, they are deleted immediately. Three rules make
+// recycling safe:
+//
+//   - Recovery ignores stale batches, whose positions do not match their offsets.
+//   - Recovery removes any batch after the end of the log whose position does match, because that
+//     batch belongs to a torn write.
+//   - A reader checks after each read that the position has not been trimmed.
+//
+// # Concurrency
+//
+// Log.mu guards the state of the log and is never held during I/O. Log.trim is acquired before it.
+// Package logstate records which write, sync, segment roll or truncation is in progress.
+// Log.transition applies each event and wakes the goroutines that may proceed. They wait on four
+// condition variables:
+//
+//	variable          waiters                      condition
+//	flusherWake       runFlusher                   there are batches to write or sync
+//	writerWake        runWriter                    there are batches to write, and the flusher is busy
+//	preallocatorWake  runPreallocator              more disk space is needed
+//	changed           appends, rolls, truncations, I/O or a truncation has ended,
+//	                  trims, HoldSpace, Close      or space has changed
 package wal
