@@ -250,10 +250,13 @@ func (s *Store) Truncate(to record.Position) error {
 	}
 	if to < s.start.Applied {
 		return fmt.Errorf("%w (requested position %d, log start %d, lowest allowed position %d); "+
-			"empty the data directory so that the node copies the log from the leader", ErrTrimmed, to, s.start.Base, s.start.Applied)
+			"empty the data directory so that the node copies the log from the leader",
+			ErrTrimmed, to, s.start.Base, s.start.Applied)
 	}
 	s.halt = haltState{}
-	if applied, _ := ix.Applied(); applied > to || ix.SkippedUpTo() > to {
+
+	applied, _ := ix.Applied()
+	if applied > to || ix.SkippedUpTo() > to {
 		s.cfg.Logger.Warn("rebuilding the index from the log",
 			"reason", "log truncated below the applied position",
 			"position", to,
@@ -262,6 +265,7 @@ func (s *Store) Truncate(to record.Position) error {
 			return err
 		}
 	}
+
 	s.checkpoint.Store(0)
 	if err := s.removeBaseFiles(func(base record.Position) bool { return base > to }); err != nil {
 		return err

@@ -41,6 +41,7 @@ func (c *bodyCache) readBody(at record.Position) (record.SharedBody, error) {
 		shared.Message.Body = unsafe.Slice(data, e.to)[e.from:]
 		return shared, nil
 	}
+
 	var shared record.SharedBody
 	r, err := c.log.ReadRecord(at)
 	if err == nil {
@@ -50,8 +51,13 @@ func (c *bodyCache) readBody(at record.Position) (record.SharedBody, error) {
 		c.entries.CompareAndDelete(at, e)
 		return shared, err
 	}
-	e.shared, e.data = shared, weak.Make(&r.Body[0])
-	e.shared.Message.Body, e.from, e.to = nil, len(r.Body)-len(shared.Message.Body), len(r.Body)
+
+	// The entry refers to the message body only through the weak pointer.
+	e.shared = shared
+	e.shared.Message.Body = nil
+	e.data = weak.Make(&r.Body[0])
+	e.from = len(r.Body) - len(shared.Message.Body)
+	e.to = len(r.Body)
 	runtime.AddCleanup(&r.Body[0], c.removeIfFreed, at)
 	return shared, nil
 }

@@ -104,8 +104,12 @@ func (m *moveBuilder) addPending() error {
 // makeRoom starts a new batch unless the current one stays within the usual limits with more
 // records of the given total size.
 func (m *moveBuilder) makeRoom(records, size int) error {
-	if b := m.batch; b != nil && b.Count()+records <= moveBatchRecords && b.Len()+size <= moveBatchBytes {
-		return nil
+	if b := m.batch; b != nil {
+		recordsFit := b.Count()+records <= moveBatchRecords
+		bytesFit := b.Len()+size <= moveBatchBytes
+		if recordsFit && bytesFit {
+			return nil
+		}
 	}
 	err := m.commitBatch()
 	const growth = 24 // upper bound for the bytes that a move adds to a record

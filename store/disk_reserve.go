@@ -196,36 +196,40 @@ func (s *Store) startRefill() {
 func (s *Store) runRefill() {
 	tick := time.NewTicker(refillInterval)
 	defer tick.Stop()
-	said := ""
+	lastLogged := ""
 	for {
 		select {
 		case <-tick.C:
 		case <-s.reserves.closing:
 			return
 		}
-		if s.tryRefill(&said) {
+		if s.tryRefill(&lastLogged) {
 			return
 		}
 	}
 }
 
 // tryRefill tries to restore the reserve files to full size and reports whether it succeeded.
-func (s *Store) tryRefill(said *string) bool {
+// It logs an error only if its text differs from *lastLogged.
+func (s *Store) tryRefill(lastLogged *string) bool {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
 	// Refill only if twice the required space is free, so that concurrent writes do not fail.
-	missing := s.reserves.meta.target - s.reserves.meta.size + s.reserves.index.target - s.reserves.index.size
+	missingMeta := s.reserves.meta.target - s.reserves.meta.size
+	missingIndex := s.reserves.index.target - s.reserves.index.size
+	missing := missingMeta + missingIndex
 	if free, known := vfs.Free(s.cfg.FS, s.cfg.Dir); known && free < 2*missing {
 		return false
 	}
 	if err := s.fillReserves(); err != nil {
-		if !vfs.IsFull(err) && err.Error() != *said {
-			*said = err.Error()
+		if !vfs.IsFull(err) && err.Error() != *lastLogged {
+			*lastLogged = err.Error()
 			s.cfg.Logger.Warn("cannot restore the disk reserve; retrying", "error", err)
 		}
 		return false
 	}
-	s.reserves.refilling, s.reserves.held = false, false
+	s.reserves.refilling = false
+	s.reserves.held = false
 	if log := s.Log(); log != nil {
 		log.HoldSpace(false)
 	}

@@ -33,13 +33,16 @@ type LogStart struct {
 // replace a damaged file. The result's Trim is still valid if only the base file is damaged.
 func ReadLogStart(fsys vfs.FS, dir string) (LogStart, error) {
 	// Read the copy first. A concurrent trim writes it last, so it is never newer than an intact START.
-	second, ok := readStartCopy(fsys, dir)
-	first, err := readStartFiles(fsys, dir)
-	if !ok || first.Trim.Base > second.Trim.Base || first.Trim.Base == second.Trim.Base && err == nil {
-		return first, err
+	copied, hasCopy := readStartCopy(fsys, dir)
+	original, err := readStartFiles(fsys, dir)
+	if !hasCopy || original.Trim.Base > copied.Trim.Base {
+		return original, err
 	}
-	second.Damage = cmp.Or[error](err, staleStartError(dir, second.Trim.Base))
-	return second, nil
+	if err == nil && original.Trim.Base == copied.Trim.Base {
+		return original, nil
+	}
+	copied.Damage = cmp.Or[error](err, staleStartError(dir, copied.Trim.Base))
+	return copied, nil
 }
 
 func staleStartError(dir string, start record.Position) error {
@@ -78,7 +81,10 @@ func readStartFiles(fsys vfs.FS, dir string) (start LogStart, err error) {
 // readStartCopy reads START.copy. ok is false if the file is missing or invalid.
 func readStartCopy(fsys vfs.FS, dir string) (start LogStart, ok bool) {
 	data, err := vfs.ReadFile(fsys, filepath.Join(dir, wal.StartCopyFile), startLimit+baseLimit)
-	if _, intact := record.CorrectChecksummed(data); err != nil || !intact {
+	if err != nil {
+		return LogStart{}, false
+	}
+	if _, intact := record.CorrectChecksummed(data); !intact {
 		return LogStart{}, false
 	}
 	start.files, err = snapshot.DecodeTrimFiles(data[:len(data)-record.ChecksumSize])

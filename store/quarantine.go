@@ -147,7 +147,11 @@ func quarantineNumbers(cfg Config) (numbers []int, err error) {
 	infos, err := cfg.FS.List(cfg.Dir)
 	for _, info := range infos {
 		var n int
-		if _, err := fmt.Sscanf(info.Name, quarantineDir, &n); err == nil && info.Dir && info.Name == fmt.Sprintf(quarantineDir, n) {
+		if _, err := fmt.Sscanf(info.Name, quarantineDir, &n); err != nil {
+			continue
+		}
+		exactName := info.Name == fmt.Sprintf(quarantineDir, n) // Sscanf ignores a suffix
+		if info.Dir && exactName {
 			numbers = append(numbers, n)
 		}
 	}

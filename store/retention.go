@@ -126,42 +126,53 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 	if ix == nil || s.isClosed() {
 		return TrimResult{}, ErrClosed
 	}
+
 	limit = s.lowestPinned(limit)
 	bases := s.log.Bases()
-	t := TrimResult{From: bases[0], To: bases[0]}
-	free, err := trimLimit(ix)
+	result := TrimResult{From: bases[0], To: bases[0]}
+	indexLimit, err := trimLimit(ix)
 	if err != nil {
-		return t, err
+		return result, err
 	}
-	limit = min(limit, free)
-	n := len(bases) - 1
-	for n > 0 && (bases[n] > limit || !s.hasBase(bases[n])) {
-		n--
+	first := s.lastPossibleStart(bases, min(limit, indexLimit))
+	if first == 0 {
+		return result, nil
 	}
-	if n == 0 {
-		return t, nil
-	}
+
 	// Flush first, so that the trim never relies on an acknowledgement that a crash could lose.
 	applied, _ := ix.Applied()
 	if err := s.log.WaitFlushed(ctx, applied); err != nil {
-		return t, err
+		return result, err
 	}
 	var start index.Trim
 	var known bool
 	err = ix.Read(func() error {
-		start, known, err = ix.TrimAt(bases[n])
+		start, known, err = ix.TrimAt(bases[first])
 		return err
 	})
 	if err != nil || !known {
-		return t, err
+		return result, err
 	}
-	old := s.start.Base
+
+	oldBase := s.start.Base
 	s.start = start // the new start is valid even if writing START fails
-	if err := s.writeStart(old); err != nil {
-		return t, err
+	if err := s.writeStart(oldBase); err != nil {
+		return result, err
 	}
-	t.To, t.Segments = bases[n], n
-	return t, nil
+	result.To = bases[first]
+	result.Segments = first
+	return result, nil
+}
+
+// lastPossibleStart returns the index of the last segment that starts at or below limit and has a
+// base file. It returns 0 if there is none.
+func (s *Store) lastPossibleStart(bases []record.Position, limit record.Position) int {
+	for i := len(bases) - 1; i > 0; i-- {
+		if bases[i] <= limit && s.hasBase(bases[i]) {
+			return i
+		}
+	}
+	return 0
 }
 
 // writeStart durably writes START. Trimming must work on a full disk. After a failure, writeStart
@@ -257,7 +268,15 @@ func (s *Store) ScanLive(from, to record.Position, yield func(l index.Live, e re
 	return nil
 }
 
-func yieldIfLive(ix *index.Index, f *index.LiveFinder, r record.Record, from record.Position, yield func(index.Live, record.Enqueue) error) error {
+// yieldIfLive passes a record to the finder, and calls yield if the record holds a live message at
+// or above position `from`.
+func yieldIfLive(
+	ix *index.Index,
+	f *index.LiveFinder,
+	r record.Record,
+	from record.Position,
+	yield func(index.Live, record.Enqueue) error,
+) error {
 	var l index.Live
 	var e record.Enqueue
 	var live bool

@@ -27,10 +27,14 @@ func (s *Store) writeBase(ix *index.Index, at record.Position) {
 	s.lastBase = at
 	ix.StartSegment()
 	s.growReserve()
+
 	data := ix.Base().Encode()
 	path := wal.BasePath(s.cfg.Dir, at)
-	if has, err := vfs.ReadFile(s.cfg.FS, path, baseLimit); err != nil || !bytes.Equal(has, data) {
-		if err := s.withReserve(s.sealReserveBytes(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) }); err != nil {
+	existing, err := vfs.ReadFile(s.cfg.FS, path, baseLimit)
+	upToDate := err == nil && bytes.Equal(existing, data)
+	if !upToDate {
+		write := func() error { return vfs.WriteFile(s.cfg.FS, path, data) }
+		if err := s.withReserve(s.sealReserveBytes(), write); err != nil {
 			s.cfg.Logger.Warn("cannot save the index checkpoint; old segments are kept until the next one is saved",
 				"position", at,
 				"error", err)

@@ -88,10 +88,11 @@ func TestRetentionCrashPoints(t *testing.T) {
 		// Send two IDs twice each, across a segment boundary. Delete one empty queue, and try to
 		// delete one that has a message.
 		for at, ops := range map[int][]op{
-			2:  {{queue: "q2", seq: 1, id: "a"}, {queue: "q0", counts: []record.Redelivered{{Sequence: 1, Count: 3}}}},
-			4:  fanOut("", "q0", "q3", "q4", "q5"),
-			8:  fanOut("s", "q3", "q4"),
-			20: slices.Concat(fanOut("s", "q4", "q6"), fanOut("t", "q5", "q6"), []op{{queue: "q3", acks: []record.Sequence{2}}}), // "s" is a duplicate
+			2: {{queue: "q2", seq: 1, id: "a"}, {queue: "q0", counts: []record.Redelivered{{Sequence: 1, Count: 3}}}},
+			4: fanOut("", "q0", "q3", "q4", "q5"),
+			8: fanOut("s", "q3", "q4"),
+			// "s" is a duplicate.
+			20: slices.Concat(fanOut("s", "q4", "q6"), fanOut("t", "q5", "q6"), []op{{queue: "q3", acks: []record.Sequence{2}}}),
 			24: {
 				{queue: "q4", counts: []record.Redelivered{{Sequence: 1, Count: 2}}},
 				{queue: "q5", acks: []record.Sequence{1}},

@@ -65,12 +65,14 @@ type salvageSource struct {
 
 func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
 	src.start, err = ReadLogStart(cfg.FS, filepath.Join(cfg.Dir, name))
-	if _, corrupt := errors.AsType[*wal.CorruptionError](err); err != nil && !corrupt {
+	_, corrupt := errors.AsType[*wal.CorruptionError](err)
+	if err != nil && !corrupt {
 		return src, err
 	}
 	src.hasStart = err == nil
 	w := cfg.walConfig()
-	w.Name, w.Start = name, src.start.Trim.Base
+	w.Name = name
+	w.Start = src.start.Trim.Base
 	if name == CurrentLog {
 		w.MarkFile = filepath.Join(cfg.Dir, MarkFile)
 	}
@@ -101,7 +103,9 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 	if r := s.takeReceiver(); r != nil {
 		r.Close() // the partly received snapshot is discarded next
 	}
-	if err = s.copyIntact(ctx, best.Name); err == nil {
+
+	err = s.copyIntact(ctx, best.Name)
+	if err == nil {
 		err = s.updateMeta(func(m *Meta) { m.Sealed = max(m.Sealed, best.Usable.Epoch) })
 	}
 	if err == nil {
@@ -137,7 +141,8 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 		return err
 	}
 	w := s.cfg.walConfig()
-	w.Name, w.Start = snapshot.IncomingDir, src.start.Trim.Base
+	w.Name = snapshot.IncomingDir
+	w.Start = src.start.Trim.Base
 	w.Boundaries, err = src.log.Boundaries()
 	if err != nil {
 		return err
@@ -153,8 +158,11 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 		_, err := out.AppendRaw(batch)
 		return errors.Join(err, ctx.Err())
 	})
-	if err = errors.Join(err, out.Close()); err != nil || w.Start == 0 {
+	if err := errors.Join(err, out.Close()); err != nil {
 		return err
+	}
+	if w.Start == 0 {
+		return nil // a log that was never trimmed has no START file
 	}
 	return src.start.files.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, w.Name), w.Start)
 }

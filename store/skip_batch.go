@@ -56,7 +56,7 @@ func (s *Store) handleApplyError(ix *index.Index, to record.Position, sink index
 // registers it with the index. It returns a HaltError if there is none yet.
 func (s *Store) findSkipRecord(ix *index.Index, bad *HaltError, to record.Position) error {
 	if s.halt.err == nil || s.halt.err.Header != bad.Header {
-		s.halt = haltState{bad, bad.Header.End()}
+		s.halt = haltState{err: bad, searched: bad.Header.End()}
 	}
 	for s.halt.searched < to {
 		raw, err := s.log.Read(s.halt.searched, int(min(to-s.halt.searched, applyChunk)))
@@ -104,16 +104,22 @@ func (s *Store) rebuildWithoutBatch(ix *index.Index, late index.Skipped) (*index
 			Hint:     wal.HintRepair,
 		}
 	}
-	if there, err := s.hasBatch(late.Skip); err != nil {
+	found, err := s.hasBatch(late.Skip)
+	if err != nil {
 		return ix, err
-	} else if !there {
+	}
+	if !found {
 		ix.Skip(late)
 		return ix, nil
 	}
+
 	at, _ := ix.Applied()
-	s.cfg.Logger.Warn("rebuilding the index from the log", "reason", "the cluster skipped a batch that this node had applied",
-		"position", late.Position, "epoch", late.Epoch)
-	err := s.rebuildIndex(at, append(slices.Clone(ix.Skips()), late)...)
+	s.cfg.Logger.Warn("rebuilding the index from the log",
+		"reason", "the cluster skipped a batch that this node had applied",
+		"position", late.Position,
+		"epoch", late.Epoch)
+	skips := append(slices.Clone(ix.Skips()), late)
+	err = s.rebuildIndex(at, skips...)
 	return s.Index(), err
 }
 

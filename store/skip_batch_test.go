@@ -32,7 +32,8 @@ func (l *skipLog) add(t *testing.T, fill func(b *record.Batch)) record.Header {
 	b := record.NewBatch(100)
 	fill(b)
 	at := l.s.Log().Positions().Append
-	end, err := l.s.Log().AppendRaw(b.Seal(1, at, 0, time.UnixMicro(1), b.BodyChecksum())) // bypass validation, like a batch from another version
+	// Bypass validation, like a batch from another version.
+	end, err := l.s.Log().AppendRaw(b.Seal(1, at, 0, time.UnixMicro(1), b.BodyChecksum()))
 	require.NoError(t, err)
 	require.NoError(t, l.s.Log().WaitFlushed(context.Background(), end))
 	raw, err := l.s.Log().Read(at, 1)

@@ -299,13 +299,16 @@ func (s *Store) openMeta() error {
 // incarnation, because its sealed epoch is lost.
 func (s *Store) rebuildMeta() error {
 	// A member seals an epoch before it appends a batch of that epoch.
-	if m, epoch := s.Meta(), s.recovered.Log.Epoch; m.Node != "" && m.Sealed < epoch {
+	meta := s.Meta()
+	logEpoch := s.recovered.Log.Epoch
+	if meta.Node != "" && meta.Sealed < logEpoch {
 		s.recovered.MetaLost = fmt.Sprintf("%s is stale: it has sealed epoch %d, but the log has reached epoch %d",
-			filepath.Join(s.cfg.Dir, metaFile), m.Sealed, epoch)
+			filepath.Join(s.cfg.Dir, metaFile), meta.Sealed, logEpoch)
 	}
 	if s.recovered.MetaLost == "" {
 		return nil
 	}
+
 	s.cfg.Logger.Error("META file unusable; the node keeps its log and rejoins as a new disk",
 		"dir", s.cfg.Dir,
 		"error", s.recovered.MetaLost)
@@ -313,7 +316,7 @@ func (s *Store) rebuildMeta() error {
 	return s.updateMeta(func(m *Meta) {
 		m.resetIncarnation()
 		m.ClusterID = cmp.Or(m.ClusterID, start.ClusterID)
-		m.Sealed = s.recovered.Log.Epoch
+		m.Sealed = logEpoch
 	})
 }
 
@@ -370,18 +373,23 @@ func (s *Store) saveMeta(change func(*Meta)) error {
 func (s *Store) SetIdentity(clusterID, node string) error {
 	s.meta.saving.Lock()
 	defer s.meta.saving.Unlock()
-	if has := s.meta.ClusterID; has != "" && clusterID != "" && has != clusterID {
+	if identityConflicts(s.meta.ClusterID, clusterID) {
 		return fmt.Errorf("%w cluster: %s was created for cluster %s, not %s; use a separate data directory for this node",
-			ErrForeign, s.cfg.Dir, has, clusterID)
+			ErrForeign, s.cfg.Dir, s.meta.ClusterID, clusterID)
 	}
-	if has := s.meta.Node; has != "" && node != "" && has != node {
+	if identityConflicts(s.meta.Node, node) {
 		return fmt.Errorf("%w node: %s was created for node %s, not %s; use a separate data directory for each node",
-			ErrForeign, s.cfg.Dir, has, node)
+			ErrForeign, s.cfg.Dir, s.meta.Node, node)
 	}
 	return s.saveMeta(func(m *Meta) {
 		m.ClusterID = cmp.Or(clusterID, m.ClusterID)
 		m.Node = cmp.Or(node, m.Node)
 	})
+}
+
+// identityConflicts reports whether two IDs are both set and differ.
+func identityConflicts(stored, requested string) bool {
+	return stored != "" && requested != "" && stored != requested
 }
 
 // Seal durably records the node's promise to reject data from epochs below e. It returns

@@ -21,10 +21,13 @@ func (s *Store) VerifyFiles() error {
 		return err
 	}
 	start, err := s.repairStart()
-	if at := log.Positions().Start; err == nil && start.Trim.Base < at {
+	if err != nil {
+		return err
+	}
+	if at := log.Positions().Start; start.Trim.Base < at {
 		return staleStartError(s.logPath(), at)
 	}
-	return err
+	return nil
 }
 
 // FlippedBit is a single-bit error in a small file. All readers of the file correct it in memory.
@@ -67,7 +70,10 @@ func visitFlippedBits(fsys vfs.FS, dir string, visit func(bit FlippedBit, f vfs.
 		}
 		defer f.Close()
 		b, err := io.ReadAll(io.NewSectionReader(f, 0, limit))
-		if at, _ := record.CorrectChecksummed(b); err == nil && at >= 0 {
+		if err != nil {
+			return
+		}
+		if at, _ := record.CorrectChecksummed(b); at >= 0 {
 			visit(FlippedBit{path, int64(at)}, f, b[at:at+1])
 		}
 	}
@@ -75,7 +81,8 @@ func visitFlippedBits(fsys vfs.FS, dir string, visit func(bit FlippedBit, f vfs.
 	check(filepath.Join(dir, MarkFile), metaLimit)
 	files, _ := fsys.List(filepath.Join(dir, logDir))
 	for _, f := range files {
-		if path := filepath.Join(dir, logDir, f.Name); wal.IsSegmentName(f.Name) {
+		path := filepath.Join(dir, logDir, f.Name)
+		if wal.IsSegmentName(f.Name) {
 			check(path, wal.ChecksummedHeaderSize)
 		} else if wal.IsTrimFile(f.Name) {
 			check(path, baseLimit)

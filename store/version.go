@@ -19,7 +19,8 @@ func CheckVersion(fsys vfs.FS, dir string) error {
 	}
 	// META may be lost, so the segments decide whether the log can be recovered.
 	if err := checkSegmentVersions(fsys, dir); err != nil {
-		return fmt.Errorf("%w: %w; nothing was changed; %s, or start with an empty data directory and move the messages with baton queue migrate",
+		return fmt.Errorf(
+			"%w: %w; nothing was changed; %s, or start with an empty data directory and move the messages with baton queue migrate",
 			ErrVersion, err, wal.HintVersion)
 	}
 	if errors.Is(metaErr, ErrVersion) {

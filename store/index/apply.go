@@ -110,6 +110,7 @@ func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) 
 	c.paused = ix.mu.paused
 	ix.mu.RUnlock()
 	defer c.releaseDrafts()
+
 	rest = raw
 	for h, b := range record.Batches(raw) {
 		if len(c.editedBlocks) >= maxEdited {
@@ -126,6 +127,7 @@ func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) 
 			return nil, err
 		}
 	}
+
 	if len(c.points) == 0 {
 		return rest, nil
 	}
@@ -227,11 +229,11 @@ func (c *changeSet) releaseDrafts() {
 		b.edited, b.draft = false, slotSet{}
 	}
 	c.ix.lists = scratchLists{
-		clearForReuse(c.editedQueues),
-		clearForReuse(c.editedBlocks),
-		clearForReuse(c.points),
-		clearForReuse(c.events),
-		clearForReuse(c.messages),
+		editedQueues: clearForReuse(c.editedQueues),
+		editedBlocks: clearForReuse(c.editedBlocks),
+		points:       clearForReuse(c.points),
+		events:       clearForReuse(c.events),
+		messages:     clearForReuse(c.messages),
 	}
 }
 
@@ -252,7 +254,9 @@ func (c *changeSet) applyBatch(h record.Header, b []byte) error {
 			return err
 		}
 	}
-	c.applied, c.epoch, c.chain = h.End(), h.Epoch, record.Chain(c.chain, b)
+	c.applied = h.End()
+	c.epoch = h.Epoch
+	c.chain = record.Chain(c.chain, b)
 	c.points = append(c.points, Point{c.applied, c.chain})
 	return nil
 }
@@ -343,26 +347,28 @@ func (c *changeSet) applyAck(r record.Record) error {
 	q := c.editQueue(a.Queue)
 	removed := a.Sequences[:0]
 	for _, seq := range a.Sequences {
-		var was slot
-		var b *block
-		if q != nil && seq >= q.Head && seq < q.Next {
-			b, was, err = c.findSlot(messageID{q.ID, seq})
-			if err != nil {
-				return err
-			}
-		}
-		if was.size == 0 {
+		if q == nil || seq < q.Head || seq >= q.Next {
 			c.ignored++
 			continue
 		}
-		c.editBlock(b).remove(messageID{q.ID, seq}.offset())
-		c.dropDeadline(q.ID, was.toEntry(seq))
-		if err := c.countLive(-1, was); err != nil {
+		id := messageID{q.ID, seq}
+		b, acked, err := c.findSlot(id)
+		if err != nil {
+			return err
+		}
+		if acked.size == 0 {
+			c.ignored++
+			continue
+		}
+
+		c.editBlock(b).remove(id.offset())
+		c.dropDeadline(q.ID, acked.toEntry(seq))
+		if err := c.countLive(-1, acked); err != nil {
 			return err
 		}
 		q.Depth--
 		q.Acked++
-		q.Bytes -= uint64(was.size)
+		q.Bytes -= uint64(acked.size)
 		if q.Depth == 0 {
 			q.Head = q.Next
 		} else if seq == q.Head {

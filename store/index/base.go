@@ -86,11 +86,19 @@ func (ix *Index) Base() Base {
 		Queues:   make([]BaseQueue, 0, len(ix.mu.queues)),
 	}
 	for _, q := range ix.mu.queues {
-		b.Queues = append(b.Queues, BaseQueue{q.Name, q.ID, q.Next, q.Enqueued, q.Duplicates})
+		b.Queues = append(b.Queues, BaseQueue{
+			Name:       q.Name,
+			ID:         q.ID,
+			Next:       q.Next,
+			Enqueued:   q.Enqueued,
+			Duplicates: q.Duplicates,
+		})
 	}
 	ix.mu.RUnlock()
 	slices.SortFunc(b.Queues, func(x, y BaseQueue) int { return cmp.Compare(x.ID, y.ID) })
-	b.Subscriptions, b.Skips, b.Paused = ix.Subscriptions(), ix.Skips(), ix.Paused()
+	b.Subscriptions = ix.Subscriptions()
+	b.Skips = ix.Skips()
+	b.Paused = ix.Paused()
 	b.Registrations = ix.listRegistrations()
 	b.Start, b.StartEpoch, _ = ix.LastEpochStart()
 	return b
@@ -161,7 +169,8 @@ func DecodeBase(data []byte) (Base, error) {
 		Chain:      d.nextUvarint(),
 		StartEpoch: record.Epoch(d.nextUvarint()),
 	}
-	if start := d.nextBytes(d.nextUvarint()); b.StartEpoch != 0 && d.err == nil {
+	start := d.nextBytes(d.nextUvarint())
+	if b.StartEpoch != 0 && d.err == nil {
 		b.Start, err = record.ParseEpochStart(start)
 		if err != nil {
 			return b, fmt.Errorf("%w: %w", ErrBase, err)
@@ -169,7 +178,9 @@ func DecodeBase(data []byte) (Base, error) {
 	} else if len(start) > 0 {
 		return b, fmt.Errorf("%w: an epoch-start record has no epoch", ErrBase)
 	}
-	b.IDs, b.Floor = d.nextUvarint(), record.Sequence(d.nextUvarint())
+
+	b.IDs = d.nextUvarint()
+	b.Floor = record.Sequence(d.nextUvarint())
 	if err := b.decodeQueues(&d); err != nil {
 		return b, err
 	}
@@ -182,7 +193,8 @@ func DecodeBase(data []byte) (Base, error) {
 			Epoch:    record.Epoch(d.nextUvarint()),
 			BodyCRC:  uint32(d.nextUvarint()),
 		}
-		b.Skips = append(b.Skips, Skipped{s, record.Position(d.nextUvarint())})
+		decided := record.Position(d.nextUvarint())
+		b.Skips = append(b.Skips, Skipped{Skip: s, Decided: decided})
 	}
 	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
 		b.Paused = append(b.Paused, string(d.nextBytes(d.nextUvarint())))
@@ -209,7 +221,7 @@ func (b *Base) decodeQueues(d *fieldReader) error {
 		return fmt.Errorf("%w: %d queues cannot fit in %d bytes", ErrBase, n, len(d.b))
 	}
 	b.Queues = make([]BaseQueue, 0, n)
-	last := uint64(0)
+	var previousID uint64
 	for range n {
 		q := BaseQueue{
 			ID:         d.nextUvarint(),
@@ -218,11 +230,12 @@ func (b *Base) decodeQueues(d *fieldReader) error {
 			Duplicates: d.nextUvarint(),
 		}
 		q.Name = string(d.nextBytes(d.nextUvarint()))
-		if d.err == nil && (q.ID <= last || q.ID > b.IDs || q.Next == 0) {
+		valid := q.ID > previousID && q.ID <= b.IDs && q.Next != 0
+		if d.err == nil && !valid {
 			return fmt.Errorf("%w: invalid entry for queue %q (ID %d, highest ID %d, previous ID %d, next sequence %d)",
-				ErrBase, q.Name, q.ID, b.IDs, last, q.Next)
+				ErrBase, q.Name, q.ID, b.IDs, previousID, q.Next)
 		}
-		last = q.ID
+		previousID = q.ID
 		b.Queues = append(b.Queues, q)
 	}
 	return nil
@@ -304,7 +317,7 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 	if at, _ := ix.Applied(); at != 0 || b.Position != t.Base {
 		panic(fmt.Sprintf("cannot initialize the index at position %d (log start %d, applied position %d)", b.Position, t.Base, at))
 	}
-	s := state{
+	initial := state{
 		applied: b.Position,
 		epoch:   b.Epoch,
 		chain:   b.Chain,
@@ -312,26 +325,18 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 		deleted: b.IDs - uint64(len(b.Queues)),
 		floor:   b.Floor,
 	}
-	queues := make([]*QueueInfo, 0, len(b.Queues))
+
+	// Write the state to the database.
 	var kv leveldb.Batch
 	for _, q := range b.Queues {
-		// Count all trimmed messages as acknowledged. A later move record restores its message.
-		info := &QueueInfo{
-			Name:       q.Name,
-			ID:         q.ID,
-			Next:       q.Next,
-			Head:       q.Next,
-			Enqueued:   q.Enqueued,
-			Acked:      q.Enqueued,
-			Duplicates: q.Duplicates,
-		}
-		queues = append(queues, info)
+		info := q.emptyQueue()
 		kv.Put(queueKey(q.Name), info.encode())
 	}
 	var start *epochStart
 	if b.StartEpoch != 0 {
-		start = &epochStart{b.Start, b.StartEpoch}
-		kv.Put(epochStartKey, append(binary.AppendUvarint(nil, uint64(b.StartEpoch)), b.Start.AppendTo(nil)...))
+		start = &epochStart{EpochStart: b.Start, epoch: b.StartEpoch}
+		value := binary.AppendUvarint(nil, uint64(b.StartEpoch))
+		kv.Put(epochStartKey, b.Start.AppendTo(value))
 	}
 	for _, sub := range b.Subscriptions {
 		kv.Put(sub.subscriptionID().key(), sub.encode())
@@ -349,27 +354,44 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 		kv.Put([]byte(key), encodeRegistration(r))
 	}
 	kv.Put(trimKey, t.Encode())
-	kv.Put(stateKey, s.encode())
+	kv.Put(stateKey, initial.encode())
 	if err := ix.writeBatch(&kv, false); err != nil {
 		return fmt.Errorf("initialize index at position %d: %w", b.Position, classifyError(err))
 	}
 	ix.trim = &t
-	ix.written, ix.synced = b.Position, b.Position
+	ix.written = b.Position
+	ix.synced = b.Position
+
+	// Make the state visible to readers.
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	ix.mu.state = s
+	ix.mu.state = initial
 	ix.mu.start = start
 	ix.mu.skips = b.Skips
 	ix.mu.paused = b.Paused
 	ix.mu.registrations = registrations
-	for _, q := range queues {
-		ix.addQueue(&queue{QueueInfo: *q})
+	for _, q := range b.Queues {
+		ix.addQueue(&queue{QueueInfo: q.emptyQueue()})
 	}
 	for _, sub := range b.Subscriptions {
 		ix.mu.subs[sub.subscriptionID()] = sub
 	}
 	ix.mu.points.add(b.Position, b.Chain)
 	return nil
+}
+
+// emptyQueue returns the queue with all trimmed messages counted as acknowledged. A later move
+// record restores its message.
+func (q BaseQueue) emptyQueue() QueueInfo {
+	return QueueInfo{
+		Name:       q.Name,
+		ID:         q.ID,
+		Next:       q.Next,
+		Head:       q.Next,
+		Enqueued:   q.Enqueued,
+		Acked:      q.Enqueued,
+		Duplicates: q.Duplicates,
+	}
 }
 
 func (ix *Index) loadTrim() error {

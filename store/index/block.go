@@ -100,14 +100,15 @@ func (s *slotSet) appendEntries(out []Entry, number uint64, from record.Sequence
 }
 
 // extendedMask returns a bitmap of the entries that have a deadline, redeliveries or a shared body.
-func (s *slotSet) extendedMask() (set uint64) {
-	for left := s.present; left != 0; left &= left - 1 {
+func (s *slotSet) extendedMask() (mask uint64) {
+	for left := s.present; left != 0; left &= left - 1 { // each step clears the lowest set bit
 		offset := bits.TrailingZeros64(left)
-		if p := &s.list[offset]; p.deadline != 0 || p.redeliveries != 0 || p.bodyDistance != 0 {
-			set |= 1 << offset
+		p := &s.list[offset]
+		if p.deadline != 0 || p.redeliveries != 0 || p.bodyDistance != 0 {
+			mask |= 1 << offset
 		}
 	}
-	return set
+	return mask
 }
 
 // appendTo appends the encoded block, as described in the package comment. Delta encoding keeps
@@ -140,29 +141,35 @@ func (p slot) end() record.Position { return p.at + record.Position(p.size) }
 func (s *slotSet) decode(value []byte) error {
 	d := fieldReader{b: value}
 	present := d.nextWord()
-	special := d.nextWord()
-	s.present, s.list = 0, s.list[:0]
-	if d.err == nil && (present == 0 || special&^present != 0) {
-		return fmt.Errorf("%w: invalid block bitmaps %#x and %#x", ErrCorrupt, present, special)
+	extended := d.nextWord()
+	s.present = 0
+	s.list = s.list[:0]
+	validBitmaps := present != 0 && extended&^present == 0
+	if d.err == nil && !validBitmaps {
+		return fmt.Errorf("%w: invalid block bitmaps %#x and %#x", ErrCorrupt, present, extended)
 	}
-	var before slot
-	for left := present; left != 0 && d.err == nil; left &= left - 1 {
+
+	var previous slot
+	for left := present; left != 0 && d.err == nil; left &= left - 1 { // each step clears the lowest set bit
 		offset := bits.TrailingZeros64(left)
-		p := slot{at: before.end() + record.Position(d.nextSigned())}
-		size := int64(before.size) + d.nextSigned()
-		p.timestamp = before.timestamp + d.nextSigned()
-		if special&(1<<offset) != 0 {
+		p := slot{at: previous.end() + record.Position(d.nextSigned())}
+		size := int64(previous.size) + d.nextSigned()
+		p.timestamp = previous.timestamp + d.nextSigned()
+		if extended&(1<<offset) != 0 {
 			p.deadline = int64(d.nextUvarint())
-			both := d.nextUvarint()
-			p.bodyDistance = uint32(both >> 32)
-			p.redeliveries = uint32(both)
+			packed := d.nextUvarint()
+			p.bodyDistance = uint32(packed >> 32)
+			p.redeliveries = uint32(packed)
 		}
-		if d.err == nil && (size <= 0 || size > math.MaxUint32 || p.bodyDistance > record.MaxBatchSize) {
+
+		validSize := size > 0 && size <= math.MaxUint32
+		validEntry := validSize && p.bodyDistance <= record.MaxBatchSize
+		if d.err == nil && !validEntry {
 			return fmt.Errorf("%w: invalid block entry (%d bytes, body distance %d)", ErrCorrupt, size, p.bodyDistance)
 		}
 		p.size = uint32(size)
 		s.set(offset, p)
-		before = p
+		previous = p
 	}
 	return d.finishValue("block")
 }

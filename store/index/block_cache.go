@@ -55,21 +55,31 @@ func (c *blockCache) get(id blockID) *block {
 func (c *blockCache) put(b *block) {
 	c.entered++
 	if c.entered > cacheBlocks+max(c.busy, c.kept) {
-		for _, b := range c.young {
-			b.young = false
-		}
-		gone := c.old
-		c.old, c.young, c.entered = c.young, make(map[blockID]*block, cacheBlocks), 0
-		for id, b := range gone {
-			if b.unwritten || b.edited {
-				c.young[id], b.young = b, true
-			} else {
-				b.list = nil // release the memory even if a queue still points to the block
-			}
-		}
-		c.kept = len(c.young)
+		c.rotate()
 	}
-	c.young[b.blockID], b.young = b, true
+	c.young[b.blockID] = b
+	b.young = true
+}
+
+// rotate makes the young generation old, and evicts the previous old generation. Blocks with
+// unwritten changes stay in the cache.
+func (c *blockCache) rotate() {
+	for _, b := range c.young {
+		b.young = false
+	}
+	evicted := c.old
+	c.old = c.young
+	c.young = make(map[blockID]*block, cacheBlocks)
+	c.entered = 0
+	for id, b := range evicted {
+		if b.unwritten || b.edited {
+			c.young[id] = b
+			b.young = true
+		} else {
+			b.list = nil // release the memory even if a queue still points to the block
+		}
+	}
+	c.kept = len(c.young)
 }
 
 func (c *blockCache) drop(b *block) {
@@ -82,7 +92,7 @@ func (c *blockCache) drop(b *block) {
 func (c *changeSet) editBlock(b *block) *slotSet {
 	if !b.edited {
 		b.edited = true
-		b.draft = slotSet{b.present, b.list, len(b.list)}
+		b.draft = slotSet{present: b.present, list: b.list, shared: len(b.list)}
 		c.editedBlocks = append(c.editedBlocks, b)
 	}
 	return &b.draft
@@ -98,7 +108,8 @@ func (c *changeSet) loadBlock(id blockID) (*block, error) {
 		b = &block{blockID: id}
 		value, err := c.ix.mu.db.Get(appendBlockKey(c.key[:0], id), nil)
 		if err == nil {
-			err, b.stored = b.decode(value), true
+			err = b.decode(value)
+			b.stored = true
 		} else if errors.Is(err, leveldb.ErrNotFound) {
 			err = nil
 		}
@@ -113,19 +124,22 @@ func (c *changeSet) loadBlock(id blockID) (*block, error) {
 
 // tailBlock returns the block for the next sequence of a queue.
 func (c *changeSet) tailBlock(q *queueDraft) (b *block, err error) {
-	switch m := (messageID{q.ID, q.Next}); {
-	case m.offset() == 0: // the message starts a new block, so no lookup is needed
-		b = &block{blockID: m.blockID()}
+	next := messageID{q.ID, q.Next}
+	id := next.blockID()
+	switch {
+	case next.offset() == 0: // the message starts a new block, so no lookup is needed
+		b = &block{blockID: id}
 		if q.tail != nil && q.tail.edited { // the queue is busy, so this block will fill soon
 			b.list = make([]slot, 0, blockSize)
 		}
 		c.ix.blocks.put(b)
-	case q.tail != nil && q.tail.young && q.tail.blockID == m.blockID():
+	case q.tail != nil && q.tail.young && q.tail.blockID == id:
 		b = q.tail
 	default:
-		b, err = c.loadBlock(m.blockID())
+		b, err = c.loadBlock(id)
 	}
-	q.tail, c.last = b, b
+	q.tail = b
+	c.last = b
 	return b, err
 }
 
@@ -146,18 +160,24 @@ func (c *changeSet) findSlot(m messageID) (*block, slot, error) {
 func (c *changeSet) publishBlocks() {
 	ix := c.ix
 	for _, b := range c.editedBlocks {
-		b.present, b.list = b.draft.present, b.draft.list
-		switch has := b.present != 0 || b.stored; {
-		case has && !b.unwritten:
+		b.present = b.draft.present
+		b.list = b.draft.list
+		empty := b.present == 0
+
+		needsWrite := !empty || b.stored
+		if needsWrite && !b.unwritten {
 			ix.addUnwritten(b)
-		case !has && b.unwritten:
+		} else if !needsWrite && b.unwritten {
 			ix.removeUnwritten(b)
 		}
-		// All messages of this block were acknowledged before it was written, so discard the block.
-		if b.present == 0 && !b.stored && len(b.list) == blockSize {
-			ix.blocks.drop(b)
-		} else if b.present == 0 && b.stored {
+
+		if !empty {
+			continue
+		}
+		if b.stored {
 			b.list = nil // the next database write deletes the block
+		} else if len(b.list) == blockSize {
+			ix.blocks.drop(b) // all of its messages were acknowledged before it was written
 		}
 	}
 }

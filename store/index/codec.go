@@ -49,8 +49,9 @@ func decodeQueue(name string, value []byte) (*QueueInfo, error) {
 
 func (s state) encode() []byte {
 	b := make([]byte, 0, 48)
-	return appendUvarints(b, stateFormat, uint64(s.applied), uint64(s.epoch), s.chain, s.queues, s.deleted, uint64(s.floor), s.ids, s.ignored,
-		s.sends.ids, s.sends.bytes)
+	b = appendUvarints(b, stateFormat, uint64(s.applied), uint64(s.epoch), s.chain)
+	b = appendUvarints(b, s.queues, s.deleted, uint64(s.floor))
+	return appendUvarints(b, s.ids, s.ignored, s.sends.ids, s.sends.bytes)
 }
 
 // decodeState decodes the index state. It reports an unknown format as ErrCorrupt, so that the

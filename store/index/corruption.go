@@ -56,17 +56,12 @@ const verifyChunk = 256 << 10
 // calls pause with the size in bytes of each chunk that it has read, and stops if pause returns
 // false. It returns nil if the index is closed meanwhile.
 func (ix *Index) Verify(pause func(bytes int) bool) error {
-	for from := []byte{}; from != nil; {
-		size := 0
-		err := ix.Read(func() error {
-			it := ix.mu.db.NewIterator(&util.Range{Start: from}, &opt.ReadOptions{DontFillCache: true}) // Read excludes Reopen
-			defer it.Release()
-			for from = nil; from == nil && it.Next(); size += len(it.Key()) + len(it.Value()) {
-				if size >= verifyChunk {
-					from = bytes.Clone(it.Key())
-				}
-			}
-			return classifyError(it.Error())
+	from := []byte{}
+	for from != nil {
+		var size int
+		err := ix.Read(func() (err error) {
+			from, size, err = ix.verifyFrom(from)
+			return err
 		})
 		if errors.Is(err, leveldb.ErrClosed) {
 			return nil
@@ -76,6 +71,20 @@ func (ix *Index) Verify(pause func(bytes int) bool) error {
 		}
 	}
 	return nil
+}
+
+// verifyFrom reads about verifyChunk bytes, starting at a key. It returns the key at which to
+// continue, or nil at the end of the database. It must run in Read, which excludes Reopen.
+func (ix *Index) verifyFrom(from []byte) (next []byte, size int, err error) {
+	it := ix.mu.db.NewIterator(&util.Range{Start: from}, &opt.ReadOptions{DontFillCache: true})
+	defer it.Release()
+	for next == nil && it.Next() {
+		if size >= verifyChunk {
+			next = bytes.Clone(it.Key())
+		}
+		size += len(it.Key()) + len(it.Value())
+	}
+	return next, size, classifyError(it.Error())
 }
 
 // VerifyDir checks the index in a directory like [Open] and [Index.Verify], but changes nothing. It

@@ -26,7 +26,7 @@ type deadlineKey struct {
 const deadlineKeySize = 33
 
 func deadlineKeyOf(queue uint64, e Entry) deadlineKey {
-	return deadlineKey{e.Deadline, e.BodyPosition(), messageID{queue, e.Sequence}}
+	return deadlineKey{deadline: e.Deadline, body: e.BodyPosition(), messageID: messageID{queue, e.Sequence}}
 }
 
 // appendTo appends the database key. It stores the body's position minus one, so that plain records come
@@ -44,7 +44,11 @@ func decodeDeadlineKey(key []byte) (deadlineKey, error) {
 		return deadlineKey{}, fmt.Errorf("%w: invalid deadline key of %d bytes", ErrCorrupt, len(key))
 	}
 	field := func(i int) uint64 { return binary.BigEndian.Uint64(key[1+8*i:]) }
-	return deadlineKey{int64(field(0)), record.Position(field(1) + 1), messageID{field(2), record.Sequence(field(3))}}, nil
+	return deadlineKey{
+		deadline:  int64(field(0)),
+		body:      record.Position(field(1) + 1),
+		messageID: messageID{field(2), record.Sequence(field(3))},
+	}, nil
 }
 
 func (c *changeSet) putDeadline(queue uint64, e Entry) {
@@ -79,19 +83,35 @@ func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue s
 	if t < after.Deadline {
 		return nil, nil
 	}
+	last := deadlineKey{
+		deadline:  after.Deadline,
+		body:      after.Body,
+		messageID: messageID{queue: after.QueueID, seq: after.Sequence},
+	}
+	start := append(last.appendTo(nil), 0) // the lowest key above last
 	end := binary.BigEndian.AppendUint64([]byte{'x'}, uint64(t)+1)
-	last := deadlineKey{after.Deadline, after.Body, messageID{after.QueueID, after.Sequence}}
-	it := ix.newCursor(append(last.appendTo(nil), 0), end)
+	it := ix.newCursor(start, end)
 	defer it.Release()
+
+	// The scan exceeds the limit to return the remaining references of the last shared body.
 	var out []Due
-	for (len(out) < limit || last.body != 0) && it.Next() {
+	for {
+		full := len(out) >= limit
+		if full && last.body == 0 {
+			break
+		}
+		if !it.Next() {
+			break
+		}
 		k, err := decodeDeadlineKey(it.Key())
 		if err != nil {
 			return out, err
 		}
-		if len(out) >= limit && (k.deadline != last.deadline || k.body != last.body) {
+		sameGroup := k.deadline == last.deadline && k.body == last.body
+		if full && !sameGroup {
 			break
 		}
+
 		ix.mu.RLock()
 		name, known := ix.mu.names[k.queue]
 		ix.mu.RUnlock()

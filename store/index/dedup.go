@@ -74,7 +74,12 @@ func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (
 		return false, nil
 	}
 	c.sends.ids++
-	duplicate, err = c.retainID(dedupEntry{at, c.time, c.sends, m.DedupID})
+	duplicate, err = c.retainID(dedupEntry{
+		at:    at,
+		time:  c.time,
+		sends: c.sends,
+		id:    m.DedupID,
+	})
 	if duplicate {
 		c.sends.ids--
 	}
@@ -85,7 +90,12 @@ func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (
 func (c *changeSet) applyMoveID(r record.Record) error {
 	m, err := record.ParseMoveID(r.Body)
 	if err == nil {
-		_, err = c.retainID(dedupEntry{r.Position, m.Time, c.sends.minus(sendCounters{m.IDs, m.Bytes}), m.ID})
+		_, err = c.retainID(dedupEntry{
+			at:    r.Position,
+			time:  m.Time,
+			sends: c.sends.minus(sendCounters{m.IDs, m.Bytes}),
+			id:    m.ID,
+		})
 	}
 	return err
 }

@@ -18,11 +18,13 @@ type hashSamples struct {
 }
 
 func (p *hashSamples) add(at record.Position, chain uint64) {
-	pt := Point{at, chain}
-	if n := len(p.coarse); n == 0 || p.coarse[n-1].Position/coarseBytes < at/coarseBytes {
-		p.coarse = keepNewest(append(p.coarse, pt))
+	point := Point{Position: at, Chain: chain}
+	n := len(p.coarse)
+	newInterval := n == 0 || p.coarse[n-1].Position/coarseBytes < at/coarseBytes
+	if newInterval {
+		p.coarse = keepNewest(append(p.coarse, point))
 	}
-	p.fine = keepNewest(append(p.fine, pt))
+	p.fine = keepNewest(append(p.fine, point))
 }
 
 // keepNewest drops old samples in bulk, so that the amortized cost of add is constant.

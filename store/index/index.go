@@ -223,17 +223,20 @@ func (ix *Index) Reopen() error {
 // checkWritten verifies that the reopened database contains all successful writes. It may also
 // contain the failed write.
 func (ix *Index) checkWritten() error {
-	var has state
+	var stored state
 	value, err := ix.mu.db.Get(stateKey, nil)
 	if err == nil {
-		has, err = decodeState(value)
+		stored, err = decodeState(value)
 	} else if errors.Is(err, leveldb.ErrNotFound) {
 		err = nil
 	}
-	if err == nil && has.applied != ix.written && has.applied != ix.mu.applied {
-		err = fmt.Errorf("%w: the stored position is %d, expected %d (applied: %d)", ErrCorrupt, has.applied, ix.written, ix.mu.applied)
+	if err != nil {
+		return classifyError(err)
 	}
-	return classifyError(err)
+	if stored.applied != ix.written && stored.applied != ix.mu.applied {
+		return fmt.Errorf("%w: the stored position is %d, expected %d (applied: %d)", ErrCorrupt, stored.applied, ix.written, ix.mu.applied)
+	}
+	return nil
 }
 
 // Wipe durably removes the index in a directory.
@@ -277,9 +280,13 @@ func wipeOrder(name string) int {
 
 // classifyError wraps goleveldb's corruption errors and missing files in ErrCorrupt.
 func classifyError(err error) error {
-	var a *ldberrors.ErrCorrupted
-	var b *storage.ErrCorrupted
-	if err != nil && (errors.As(err, &a) || errors.As(err, &b) || errors.Is(err, fs.ErrNotExist)) {
+	if err == nil {
+		return nil
+	}
+	var databaseErr *ldberrors.ErrCorrupted
+	var storageErr *storage.ErrCorrupted
+	corrupt := errors.As(err, &databaseErr) || errors.As(err, &storageErr)
+	if corrupt || errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return err
@@ -339,22 +346,26 @@ func (ix *Index) loadEach(prefix byte, load func(key, value []byte) error) error
 }
 
 func (ix *Index) loadQueues() error {
-	m := &ix.mu
+	highestID := ix.mu.state.queues
 	err := ix.loadEach('q', func(key, value []byte) error {
 		q, err := decodeQueue(string(key[1:]), value)
-		if err == nil && (q.ID == 0 || q.ID > m.state.queues) {
-			err = fmt.Errorf("%w: queue %q has invalid ID %d (highest ID: %d)", ErrCorrupt, q.Name, q.ID, m.state.queues)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			ix.addQueue(&queue{QueueInfo: *q})
+		if q.ID == 0 || q.ID > highestID {
+			return fmt.Errorf("%w: queue %q has invalid ID %d (highest ID: %d)", ErrCorrupt, q.Name, q.ID, highestID)
 		}
-		return err
+		ix.addQueue(&queue{QueueInfo: *q})
+		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if n := uint64(len(m.queues)); n != m.state.queues-m.state.deleted || len(m.names) != len(m.queues) {
-		return fmt.Errorf("%w: found %d queues with %d IDs, expected %d", ErrCorrupt, n, len(m.names), m.state.queues-m.state.deleted)
+
+	want := highestID - ix.mu.state.deleted
+	queues, ids := len(ix.mu.queues), len(ix.mu.names)
+	if uint64(queues) != want || ids != queues {
+		return fmt.Errorf("%w: found %d queues with %d IDs, expected %d", ErrCorrupt, queues, ids, want)
 	}
 	return nil
 }

@@ -46,24 +46,29 @@ func (ix *Index) StartSegment() {
 // countLive adds a live record to the counters of its segment, or removes it if `by` is -1. It
 // needs no lock, because only Apply modifies the counters.
 func (c *changeSet) countLive(by int, p slot) (err error) {
-	at, size := p.at, p.size
+	size := p.size
 	if p.bodyDistance != 0 {
 		size, err = c.countReference(by, p)
 		if err != nil {
 			return err
 		}
 	}
-	i := spanOf(c.ix.mu.spans, at)
+
+	i := spanOf(c.ix.mu.spans, p.at)
 	if i < 0 {
-		return fmt.Errorf("%w: position %d is before the first tracked segment", ErrCorrupt, at)
+		return fmt.Errorf("%w: position %d is before the first tracked segment", ErrCorrupt, p.at)
 	}
 	s := c.spans[i]
 	if s == nil {
 		draft := c.ix.mu.spans[i]
-		s, c.spans[i] = &draft, &draft
+		s = &draft
+		c.spans[i] = s
 	}
-	if by < 0 && (s.records == 0 || s.bytes < uint64(size)) {
-		return fmt.Errorf("%w: the live record count would become negative (%d records, %d bytes in the segment at position %d; removing %d bytes)",
+
+	canRemove := s.records > 0 && s.bytes >= uint64(size)
+	if by < 0 && !canRemove {
+		return fmt.Errorf(
+			"%w: the live record count would become negative (%d records, %d bytes in the segment at position %d; removing %d bytes)",
 			ErrCorrupt, s.records, s.bytes, s.start, size)
 	}
 	s.records += uint64(by)
@@ -282,9 +287,12 @@ func (f *LiveFinder) isDuplicate(r record.Record, m *record.Message) (bool, erro
 
 func (f *LiveFinder) trackDeletion(at record.Position, queue string) error {
 	noOp, err := f.ix.isNoOp(at)
-	if next, ok := f.next[queue]; err == nil && !noOp && ok {
+	if err != nil || noOp {
+		return err
+	}
+	if next, ok := f.next[queue]; ok {
 		f.floor = max(f.floor, next)
 		delete(f.next, queue)
 	}
-	return err
+	return nil
 }

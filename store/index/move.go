@@ -27,22 +27,24 @@ func (c *changeSet) applyMove(r record.Record) error {
 }
 
 // moveMessage replaces the entry of the message whose record is at position `from`.
-func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry) (err error) {
+func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry) error {
 	q := c.editQueue(queue)
-	var was slot
-	var b *block
-	if q != nil && entry.Sequence < q.Next {
-		b, was, err = c.findSlot(messageID{q.ID, entry.Sequence})
-		if err != nil {
-			return err
-		}
+	if q == nil || entry.Sequence >= q.Next {
+		c.markNoOp(entry.Position, from)
+		return nil
 	}
+	b, old, err := c.findSlot(messageID{q.ID, entry.Sequence})
+	if err != nil {
+		return err
+	}
+
+	queued := old.size > 0
 	switch {
-	case was.size > 0 && was.at == from:
-		if err := c.countLive(-1, was); err != nil {
+	case queued && old.at == from:
+		if err := c.countLive(-1, old); err != nil {
 			return err
 		}
-	case was.size == 0 && q != nil && entry.Sequence < q.Next && c.ix.trim.restoresMessage(entry.Position, from):
+	case !queued && c.ix.trim.restoresMessage(entry.Position, from):
 		q.Depth++
 		q.Acked--
 		q.Head = min(q.Head, entry.Sequence)
@@ -50,11 +52,12 @@ func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry)
 		c.markNoOp(entry.Position, from)
 		return nil
 	}
-	c.dropDeadline(q.ID, was.toEntry(entry.Sequence))
+
+	c.dropDeadline(q.ID, old.toEntry(entry.Sequence))
 	if err := c.putEntry(b, entry); err != nil {
 		return err
 	}
-	q.Bytes += uint64(entry.Size) - uint64(was.size)
+	q.Bytes += uint64(entry.Size) - uint64(old.size)
 	if c.sink != nil {
 		c.events = append(c.events, func(s Sink) { s.Moved(queue, entry.Sequence, entry.Position, entry.Size) })
 	}
@@ -70,7 +73,12 @@ func (ix *Index) isNoOp(at record.Position) (bool, error) {
 // restoresMessage reports whether a replayed move record must restore a message whose previous
 // record has been trimmed.
 func (t *Trim) restoresMessage(at, from record.Position) bool {
-	return t != nil && from < t.Base && at < t.Applied && !t.isNoOp(at)
+	if t == nil {
+		return false
+	}
+	originalTrimmed := from < t.Base
+	movedBeforeTrim := at < t.Applied
+	return originalTrimmed && movedBeforeTrim && !t.isNoOp(at)
 }
 
 // isNoOp reports whether t.NoOps contains the given position.

@@ -110,7 +110,9 @@ func (c *cursor) Next() bool {
 		return false
 	}
 	if !c.began {
-		c.began, c.inMem, c.inDB = true, c.mem.Next(), c.db.Next()
+		c.began = true
+		c.inMem = c.mem.Next()
+		c.inDB = c.db.Next()
 	} else if c.useMem {
 		c.inMem = c.mem.Next()
 	} else {

@@ -115,25 +115,25 @@ func (c *changeSet) applyRedeliver(r record.Record) error {
 		return err
 	}
 	q := c.editQueue(d.Queue)
-	there := d.Messages[:0]
+	queued := d.Messages[:0]
 	for _, m := range d.Messages {
 		if q == nil || m.Sequence < q.Head || m.Sequence >= q.Next {
 			continue
 		}
 		id := messageID{q.ID, m.Sequence}
-		b, is, err := c.findSlot(id)
+		b, entry, err := c.findSlot(id)
 		if err != nil {
 			return err
 		}
-		if is.size == 0 {
+		if entry.size == 0 {
 			continue
 		}
-		is.redeliveries = m.Count
-		c.editBlock(b).set(id.offset(), is)
-		there = append(there, m)
+		entry.redeliveries = m.Count
+		c.editBlock(b).set(id.offset(), entry)
+		queued = append(queued, m)
 	}
-	if c.sink != nil && len(there) > 0 {
-		c.events = append(c.events, func(s Sink) { s.Redelivered(d.Queue, there) })
+	if c.sink != nil && len(queued) > 0 {
+		c.events = append(c.events, func(s Sink) { s.Redelivered(d.Queue, queued) })
 	}
 	return nil
 }

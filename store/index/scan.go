@@ -1,7 +1,6 @@
 package index
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,45 +52,55 @@ func (ix *Index) Scan(queue string, from record.Sequence, limit int) (list []Ent
 }
 
 func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Entry, error) {
-	q, runs, snap, err := ix.snapshotQueue(queue, from, limit)
+	q, unwritten, snap, err := ix.snapshotQueue(queue, from, limit)
 	if snap == nil {
 		return nil, err
 	}
 	defer snap.Release()
 	from = max(from, q.Head)
 	first := messageID{q.ID, from}.blockID()
-	if len(runs) > 0 && runs[0].number == first.number && len(runs[0].entries) >= limit {
-		return runs[0].entries[:limit], nil // an iterator is expensive
+
+	// An iterator is expensive, so avoid it if the first block is in memory and has enough entries.
+	if len(unwritten) > 0 {
+		b := unwritten[0]
+		if b.number == first.number && len(b.entries) >= limit {
+			return b.entries[:limit], nil
+		}
 	}
-	keys := &util.Range{Start: blockKey(first), Limit: blockKey(blockID{q.ID + 1, 0})}
-	it := snap.NewIterator(keys, nil)
+
+	nextQueue := blockID{queue: q.ID + 1}
+	it := snap.NewIterator(&util.Range{Start: blockKey(first), Limit: blockKey(nextQueue)}, nil)
 	defer it.Release()
-	out := make([]Entry, 0, min(uint64(max(limit, 0)), q.Depth, 1000)+blockSize)
-	var s slotSet
+	limit = max(limit, 0)
+	expected := min(uint64(limit), q.Depth, 1000)
+	out := make([]Entry, 0, expected+blockSize)
+
+	// Merge the stored and the unwritten blocks in the order of their numbers.
+	var stored slotSet
 	for len(out) < limit && it.Next() {
 		id, err := decodeBlockKey(it.Key())
 		if err == nil {
-			err = s.decode(it.Value())
+			err = stored.decode(it.Value())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("scan queue %q: %w", queue, err)
 		}
-		for len(runs) > 0 && runs[0].number < id.number {
-			out = append(out, runs[0].entries...)
-			runs = runs[1:]
+		for len(unwritten) > 0 && unwritten[0].number < id.number {
+			out = append(out, unwritten[0].entries...)
+			unwritten = unwritten[1:]
 		}
-		// An unwritten block overrides the stored version.
-		if len(runs) == 0 || runs[0].number != id.number {
-			out = s.appendEntries(out, id.number, from)
+		overridden := len(unwritten) > 0 && unwritten[0].number == id.number
+		if !overridden {
+			out = stored.appendEntries(out, id.number, from)
 		}
 	}
 	if err := it.Error(); err != nil {
 		return nil, fmt.Errorf("scan queue %q: %w", queue, classifyError(err))
 	}
-	for _, r := range runs {
-		out = append(out, r.entries...)
+	for _, b := range unwritten {
+		out = append(out, b.entries...)
 	}
-	return out[:min(len(out), max(limit, 0))], nil
+	return out[:min(len(out), limit)], nil
 }
 
 // Dump returns the whole index as text and checks its consistency, for tests and checkers. The same
@@ -104,16 +113,16 @@ func (ix *Index) Dump() (string, error) {
 	fmt.Fprintf(&b, "applied %d epoch %d chain %016x queue ids %d deleted %d floor %d ids %d\n",
 		s.applied, s.epoch, s.chain, s.queues, s.deleted, s.floor, s.ids)
 	counted := ix.emptySpanTotals()
-	timed := uint64(0)
+	var timed uint64 // messages with a deadline
 	if e, epoch, ok := ix.LastEpochStart(); ok {
 		fmt.Fprintf(&b, "epoch-start %d %x\n", epoch, e.AppendTo(nil))
 	}
+
 	for _, q := range ix.Queues() {
 		fmt.Fprintf(&b, "queue %q id %d next %d depth %d bytes %d enqueued %d acked %d duplicates %d\n",
 			q.Name, q.ID, q.Next, q.Depth, q.Bytes, q.Enqueued, q.Acked, q.Duplicates)
-		from := record.Sequence(0)
-		n := uint64(0)
-		bytes := uint64(0)
+		var from record.Sequence
+		var n, bytes uint64
 		for {
 			entries, err := ix.Scan(q.Name, from, 1000)
 			if err != nil {
@@ -142,12 +151,14 @@ func (ix *Index) Dump() (string, error) {
 				ErrCorrupt, q.Name, n, bytes, q.Depth, q.Bytes)
 		}
 	}
+
 	if err := counted.compare(ix); err != nil {
 		return "", err
 	}
 	if n, err := ix.countDeadlines(); err != nil || n != timed {
 		return "", fmt.Errorf("%w: %d messages have a deadline, but the deadline table has %d entries: %w", ErrCorrupt, timed, n, err)
 	}
+
 	for _, name := range ix.Paused() {
 		fmt.Fprintf(&b, "paused %q\n", name)
 	}
@@ -166,34 +177,46 @@ func (ix *Index) Dump() (string, error) {
 // dumpIDs writes the deduplication IDs in position order, and verifies that each can also be looked
 // up by value.
 func (ix *Index) dumpIDs(b *strings.Builder, s state) error {
-	n := uint64(0)
-	want := s.ids
-	bad := error(nil)
+	var byPosition uint64
+	var conflict error
 	err := ix.idsFrom(0, func(r dedupEntry) bool {
 		newer := s.sends.minus(r.sends)
 		fmt.Fprintf(b, "id %q at %d time %d newer ids %d bytes %d\n", r.id, r.at, r.time, newer.ids, newer.bytes)
-		n++
-		ix.mu.RLock()
-		at := ix.mu.newIDs.at[r.id]
-		db := ix.mu.db
-		err := error(nil)
-		ix.mu.RUnlock()
-		if at != r.at {
-			at, err = writtenID(db, idKey(r.id))
-		}
-		if err != nil || at != r.at {
-			bad = fmt.Errorf("%w: deduplication ID %q has conflicting positions %d and %d: %w", ErrCorrupt, r.id, r.at, at, err)
-		}
-		return bad == nil
+		byPosition++
+		conflict = ix.checkIDPosition(r)
+		return conflict == nil
 	})
-	if err != nil || bad != nil {
-		return cmp.Or(bad, err)
+	if conflict != nil {
+		return conflict
 	}
-	named, err := ix.countNamedIDs()
-	if err == nil && (n != want || named != want) {
-		err = fmt.Errorf("%w: found %d deduplication IDs by position and %d by name, expected %d", ErrCorrupt, n, named, want)
+	if err != nil {
+		return err
 	}
-	return err
+
+	byName, err := ix.countNamedIDs()
+	if err != nil {
+		return err
+	}
+	if byPosition != s.ids || byName != s.ids {
+		return fmt.Errorf("%w: found %d deduplication IDs by position and %d by name, expected %d", ErrCorrupt, byPosition, byName, s.ids)
+	}
+	return nil
+}
+
+// checkIDPosition verifies that a lookup of a deduplication ID by value returns the entry's position.
+func (ix *Index) checkIDPosition(r dedupEntry) error {
+	ix.mu.RLock()
+	at := ix.mu.newIDs.at[r.id]
+	db := ix.mu.db
+	ix.mu.RUnlock()
+	if at == r.at {
+		return nil
+	}
+	at, err := writtenID(db, idKey(r.id))
+	if err != nil || at != r.at {
+		return fmt.Errorf("%w: deduplication ID %q has conflicting positions %d and %d: %w", ErrCorrupt, r.id, r.at, at, err)
+	}
+	return nil
 }
 
 // countNamedIDs returns the number of deduplication IDs that can be looked up by value.

@@ -30,10 +30,12 @@ func decodeBodyUsage(value []byte) (bodyUsage, error) {
 	d := fieldReader{b: value}
 	references := d.nextUvarint()
 	size := d.nextUvarint()
-	if d.err == nil && (references == 0 || references > math.MaxUint32 || size > record.MaxBatchSize) {
+	valid := references > 0 && references <= math.MaxUint32 && size <= record.MaxBatchSize
+	if d.err == nil && !valid {
 		return bodyUsage{}, fmt.Errorf("%w: invalid shared body (%d references, %d bytes)", ErrCorrupt, references, size)
 	}
-	return bodyUsage{uint32(references), uint32(size), true}, d.finishValue("shared body")
+	usage := bodyUsage{references: uint32(references), size: uint32(size), stored: true}
+	return usage, d.finishValue("shared body")
 }
 
 // A sharedSend is the shared body whose references are being applied. Its first TypeReference record
@@ -92,24 +94,27 @@ func (c *changeSet) applyReference(r record.Record) error {
 // last reference.
 func (c *changeSet) countReference(by int, p slot) (uint32, error) {
 	at := p.at - record.Position(p.bodyDistance)
-	u, err := c.findBodyUsage(at)
+	body, err := c.findBodyUsage(at)
 	if err != nil {
 		return 0, err
 	}
-	if u.size == 0 || u.size >= p.size || by < 0 && u.references == 0 {
+	validSize := body.size > 0 && body.size < p.size // the size of a reference includes its body
+	underflow := by < 0 && body.references == 0
+	if !validSize || underflow {
 		return 0, fmt.Errorf("%w: the reference at position %d does not match the shared body at position %d (%d references, %d bytes)",
-			ErrCorrupt, p.at, at, u.references, u.size)
+			ErrCorrupt, p.at, at, body.references, body.size)
 	}
-	before := u.references
-	u.references += uint32(by)
+
+	before := body.references
+	body.references += uint32(by)
 	if c.bodies == nil {
 		c.bodies = map[record.Position]bodyUsage{}
 	}
-	c.bodies[at] = u
-	if before == 0 || u.references == 0 {
+	c.bodies[at] = body
+	if before == 0 || body.references == 0 {
 		return p.size, nil
 	}
-	return p.size - u.size, nil
+	return p.size - body.size, nil
 }
 
 // References returns the number of live references to the shared body at a position.

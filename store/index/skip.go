@@ -105,10 +105,14 @@ func containsBatch(skips []Skipped, batch record.Skip) bool {
 // skipped.
 func (c *changeSet) applySkip(h record.Header, r record.Record) error {
 	s, err := record.ParseSkip(r.Body)
-	if err != nil || s.Position >= h.Position || containsBatch(c.skips, s) {
+	if err != nil {
 		return err
 	}
-	return &SkipError{Skipped{s, h.End()}, h}
+	if s.Position >= h.Position || containsBatch(c.skips, s) {
+		return nil
+	}
+	skipped := Skipped{Skip: s, Decided: h.End()}
+	return &SkipError{skipped, h}
 }
 
 // applyRecords applies the records of a batch to the change set. It converts a panic into a
@@ -117,7 +121,7 @@ func (c *changeSet) applyRecords(h record.Header, b []byte) (err error) {
 	at := h.Position
 	defer func() {
 		if p := recover(); p != nil {
-			err = &BatchError{h, fmt.Errorf("at position %d: panic: %v", at, p), string(debug.Stack())}
+			err = &BatchError{Header: h, Err: fmt.Errorf("at position %d: panic: %v", at, p), Stack: string(debug.Stack())}
 		}
 	}()
 	for r := range record.Records(b) {
@@ -131,7 +135,7 @@ func (c *changeSet) applyRecords(h record.Header, b []byte) (err error) {
 		case errors.Is(err, ErrCorrupt) || !record.IsDecodeError(err): // an index or I/O error, not an invalid record
 			return fmt.Errorf("apply %s at position %d: %w", r.Type, r.Position, err)
 		default:
-			return &BatchError{h, fmt.Errorf("%s at position %d: %w", r.Type, r.Position, err), ""}
+			return &BatchError{Header: h, Err: fmt.Errorf("%s at position %d: %w", r.Type, r.Position, err), Stack: ""}
 		}
 	}
 	return nil

@@ -30,14 +30,29 @@ func newBatch(capacity int) *leveldb.Batch {
 	return leveldb.MakeBatchWithConfig(&leveldb.BatchConfig{InitialCapacity: capacity, GrowLimit: math.MaxInt})
 }
 
+// writeIfDue writes the accumulated changes to the database if they have reached a threshold.
 func (ix *Index) writeIfDue() error {
-	logBytes := min(max(writeLogBytes, record.Position(len(ix.changed.queues))*queueLogBytes), syncLogBytes)
-	if ix.mu.applied-ix.written < logBytes && ix.unwritten-len(ix.mu.unwritten) < writeBlocks &&
-		len(ix.changed.queues) < writeQueues && ix.mu.pending.Size() < writePending &&
-		len(ix.mu.newIDs.at) < writeIDs && len(ix.changed.ids) < 2*writeIDs && len(ix.mu.bodies) < writeBodies {
+	if !ix.writeDue() {
 		return nil
 	}
 	return ix.writeChanges()
+}
+
+// writeDue reports whether the unwritten changes have reached one of the write thresholds.
+func (ix *Index) writeDue() bool {
+	changedQueues := len(ix.changed.queues)
+	logLimit := max(writeLogBytes, record.Position(changedQueues)*queueLogBytes)
+	logLimit = min(logLimit, syncLogBytes)
+	unwrittenLog := ix.mu.applied - ix.written
+	extraBlocks := ix.unwritten - len(ix.mu.unwritten) // one block per queue is not counted
+
+	return unwrittenLog >= logLimit ||
+		extraBlocks >= writeBlocks ||
+		changedQueues >= writeQueues ||
+		ix.mu.pending.Size() >= writePending ||
+		len(ix.mu.newIDs.at) >= writeIDs ||
+		len(ix.changed.ids) >= 2*writeIDs ||
+		len(ix.mu.bodies) >= writeBodies
 }
 
 // writeChanges atomically writes all unwritten changes to the database. After an error the index
@@ -47,23 +62,20 @@ func (ix *Index) writeChanges() error {
 		return ix.failed
 	}
 	// No lock is needed, because only Apply modifies these fields.
-	if ix.mu.applied == ix.written && ix.mu.pending.Len() == 0 && len(ix.changed.spans) == 0 {
+	unchanged := ix.mu.applied == ix.written && ix.mu.pending.Len() == 0 && len(ix.changed.spans) == 0
+	if unchanged {
 		return nil
 	}
-	kv := newBatch(160*ix.unwritten + 64*len(ix.changed.queues) + ix.mu.pending.Size() + 128*len(ix.mu.newIDs.list))
+
+	kv := newBatch(ix.estimateWriteSize())
 	ix.mu.pending.addTo(kv)
 	ix.putIDs(kv)
 	ix.putBodies(kv)
 	ix.putBlocks(kv)
-	for _, name := range slices.Sorted(maps.Keys(ix.changed.queues)) { // goleveldb inserts sorted keys twice as fast
-		if q := ix.changed.queues[name]; q.ID != 0 {
-			kv.Put(queueKey(name), q.encode())
-		} else {
-			kv.Delete(queueKey(name))
-		}
-	}
+	ix.putQueues(kv)
 	ix.putSpans(kv)
 	kv.Put(stateKey, ix.mu.state.encode())
+
 	sync := ix.mu.applied-ix.synced >= syncLogBytes
 	if err := ix.writeBatch(kv, sync); err != nil {
 		ix.failed = fmt.Errorf("write index: %w", classifyError(err))
@@ -75,6 +87,26 @@ func (ix *Index) writeChanges() error {
 	}
 	ix.markWritten()
 	return nil
+}
+
+// estimateWriteSize returns the approximate size in bytes of the next database write.
+func (ix *Index) estimateWriteSize() int {
+	blocks := 160 * ix.unwritten
+	queues := 64 * len(ix.changed.queues)
+	ids := 128 * len(ix.mu.newIDs.list)
+	return blocks + queues + ids + ix.mu.pending.Size()
+}
+
+// putQueues adds the changed and the deleted queues to a database write.
+func (ix *Index) putQueues(kv *leveldb.Batch) {
+	names := slices.Sorted(maps.Keys(ix.changed.queues)) // goleveldb inserts sorted keys twice as fast
+	for _, name := range names {
+		if q := ix.changed.queues[name]; q.ID != 0 {
+			kv.Put(queueKey(name), q.encode())
+		} else {
+			kv.Delete(queueKey(name))
+		}
+	}
 }
 
 func (ix *Index) putBlocks(kv *leveldb.Batch) {

@@ -49,7 +49,15 @@ func hintFor(err error) string {
 type Range struct{ From, To record.Position }
 
 func (r Range) overlapsBatch(h record.Header) bool {
-	return h.End() > r.From && (r.To == 0 || h.Position < r.To)
+	return h.End() > r.From && r.endsAfter(h.Position)
+}
+
+func (r Range) contains(p record.Position) bool {
+	return p >= r.From && r.endsAfter(p)
+}
+
+func (r Range) endsAfter(p record.Position) bool {
+	return r.To == 0 || p < r.To
 }
 
 // Walker reads and verifies the log of a data directory.
@@ -89,31 +97,51 @@ func (w *Walker) reportFinding(f Finding) {
 // Walk reads META and the whole log. It reports problems with their content as findings. It returns
 // only [store.ErrVersion], I/O errors and errors from Batch.
 func (w *Walker) Walk() error {
-	if info, err := os.Stat(w.Dir); err != nil {
+	info, err := os.Stat(w.Dir)
+	if err != nil {
 		return err
-	} else if !info.IsDir() {
+	}
+	if !info.IsDir() {
 		return fmt.Errorf("%s is not a directory", w.Dir)
 	}
 	if err := store.CheckVersion(vfs.OS{}, w.Dir); err != nil {
 		return err
 	}
+
 	w.checkMeta()
 	mark, _ := os.ReadFile(filepath.Join(w.Dir, store.MarkFile)) // the mark file is optional
 	w.marked = wal.ParseMarkFile(mark)
+	if err := w.scanSegments(); err != nil {
+		return err
+	}
+	w.checkStart()
+	w.checkMark()
+	w.checkLoss()
+	return nil
+}
+
+// scanSegments verifies the segments in order. It lists them again if a running node has trimmed or
+// extended the log meanwhile.
+func (w *Walker) scanSegments() error {
 	bases, err := w.listSegments()
 	if err != nil {
 		return err
 	}
 	for i := 0; i < len(bases); i++ {
-		if w.SkipEarlier && i+1 < len(bases) && bases[i+1] <= w.Range.From {
-			w.Start, w.End = bases[0], bases[i+1]
+		last := i == len(bases)-1
+		if w.SkipEarlier && !last && bases[i+1] <= w.Range.From {
+			w.Start = bases[0]
+			w.End = bases[i+1]
 			continue
 		}
+
 		sealed, err := w.scanSegment(bases, i)
 		if errors.Is(err, fs.ErrNotExist) {
-			if again, _ := w.listSegments(); len(again) > 0 && again[0] > bases[i] { // a running node trimmed the segment meanwhile
-				bases = again
-				i = -1
+			current, _ := w.listSegments()
+			trimmed := len(current) > 0 && current[0] > bases[i]
+			if trimmed {
+				bases = current
+				i = -1 // start again at the first segment
 				w.Segments = 0
 				continue
 			}
@@ -121,31 +149,43 @@ func (w *Walker) Walk() error {
 		if err != nil {
 			return err
 		}
-		if sealed && i == len(bases)-1 {
+
+		if sealed && last {
 			// The last listed segment is sealed, so a later one was just created or is missing.
-			again, err := w.listSegments()
+			current, err := w.listSegments()
 			if err != nil {
 				return err
 			}
-			if n := slices.Index(again, bases[i]); n >= 0 && n < len(again)-1 {
-				bases, i = again, n
+			if n := slices.Index(current, bases[i]); n >= 0 && n < len(current)-1 {
+				bases = current
+				i = n
 				continue
 			}
-			w.reportFinding(Finding{filepath.Join(w.Dir, "log"), w.End, "the next segment", "no such file", hintRepair})
+			w.reportFinding(Finding{
+				File:     filepath.Join(w.Dir, "log"),
+				Position: w.End,
+				Expected: "the next segment",
+				Found:    "no such file",
+				Hint:     hintRepair,
+			})
 		}
 	}
-	w.checkStart()
-	w.checkMark()
-	if record.FlushedEnd(w.End, w.Boundaries).Before(w.meta.Loss.Known) {
-		w.reportFinding(Finding{
-			filepath.Join(w.Dir, "META"),
-			w.End,
-			"a log that reaches " + w.meta.Loss.Known.String(),
-			"a log that was shortened by a storage fault",
-			hintRepair,
-		})
-	}
 	return nil
+}
+
+// checkLoss reports a log that ends before the known end of the loss that META records.
+func (w *Walker) checkLoss() {
+	end := record.FlushedEnd(w.End, w.Boundaries)
+	if !end.Before(w.meta.Loss.Known) {
+		return
+	}
+	w.reportFinding(Finding{
+		File:     filepath.Join(w.Dir, "META"),
+		Position: w.End,
+		Expected: "a log that reaches " + w.meta.Loss.Known.String(),
+		Found:    "a log that was shortened by a storage fault",
+		Hint:     hintRepair,
+	})
 }
 
 // checkMark reports a log that ends before the flush position in its mark file. It does nothing if
@@ -153,8 +193,16 @@ func (w *Walker) Walk() error {
 func (w *Walker) checkMark() {
 	path := filepath.Join(w.Dir, store.MarkFile)
 	mark, _ := os.ReadFile(path)
-	if end := record.FlushedEnd(w.End, w.Boundaries); w.Segments > 0 && end.Before(w.marked) && wal.ParseMarkFile(mark) == w.marked {
-		w.reportFinding(Finding{path, w.End, "a log that reaches the flushed " + w.marked.String(), "the end of the log", hintRepair})
+	end := record.FlushedEnd(w.End, w.Boundaries)
+	tooShort := w.Segments > 0 && end.Before(w.marked)
+	if tooShort && wal.ParseMarkFile(mark) == w.marked {
+		w.reportFinding(Finding{
+			File:     path,
+			Position: w.End,
+			Expected: "a log that reaches the flushed " + w.marked.String(),
+			Found:    "the end of the log",
+			Hint:     hintRepair,
+		})
 	}
 }
 
@@ -165,7 +213,13 @@ func (w *Walker) checkMeta() {
 		w.meta, err = store.ParseMeta(b)
 	}
 	if err != nil {
-		w.reportFinding(Finding{path, 0, "a valid META file", err.Error(), "start the node, which keeps its log and rejoins as a new disk"})
+		w.reportFinding(Finding{
+			File:     path,
+			Position: 0,
+			Expected: "a valid META file",
+			Found:    err.Error(),
+			Hint:     "start the node, which keeps its log and rejoins as a new disk",
+		})
 	}
 }
 
@@ -174,17 +228,26 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 	start, _ := readStart(w.Dir) // checkStart reports an invalid START
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		w.reportFinding(Finding{dir, 0, "the log directory", "no such directory", hintRepair})
+		w.reportFinding(Finding{
+			File:     dir,
+			Position: 0,
+			Expected: "the log directory",
+			Found:    "no such directory",
+			Hint:     hintRepair,
+		})
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	w.Segments, w.Ignored = 0, nil
+
+	w.Segments = 0
+	w.Ignored = nil
 	for _, e := range entries {
-		base, ok := wal.ParseSegmentName(e.Name())
+		base, hasSegmentName := wal.ParseSegmentName(e.Name())
+		isSegment := hasSegmentName && !e.IsDir()
 		switch {
-		case ok && !e.IsDir() && base >= start.Trim.Base:
+		case isSegment && base >= start.Trim.Base:
 			bases = append(bases, base)
 			w.Segments++
 		case !vfs.IsTemp(e.Name()) && !wal.IsTrimFile(e.Name()):
@@ -192,7 +255,13 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 		}
 	}
 	if len(bases) == 0 {
-		w.reportFinding(Finding{dir, 0, "segments", "none", hintRepair})
+		w.reportFinding(Finding{
+			File:     dir,
+			Position: 0,
+			Expected: "segments",
+			Found:    "none",
+			Hint:     hintRepair,
+		})
 	}
 	return bases, nil
 }
@@ -212,13 +281,28 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 	if err != nil {
 		return false, err
 	}
-	s := segmentScan{w: w, f: f, path: path, base: base, size: info.Size(), at: base, last: last}
+
+	s := segmentScan{
+		w:    w,
+		f:    f,
+		path: path,
+		base: base,
+		size: info.Size(),
+		at:   base,
+		last: last,
+	}
 	head, err := wal.ReadSegmentInfo(f)
 	if err == nil && head.Base != base {
 		err = fmt.Errorf("base position %d", head.Base)
 	}
 	if err != nil {
-		s.addFinding(Finding{path, base, fmt.Sprintf("a segment header with base position %d", base), err.Error(), hintFor(err)})
+		s.addFinding(Finding{
+			File:     path,
+			Position: base,
+			Expected: fmt.Sprintf("a segment header with base position %d", base),
+			Found:    err.Error(),
+			Hint:     hintFor(err),
+		})
 	}
 	if i == 0 {
 		w.Start = base
@@ -226,14 +310,15 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 		w.Boundaries = head.Boundaries
 	} else if w.End != base {
 		w.reportFinding(Finding{
-			path,
-			w.End,
-			fmt.Sprintf("a segment that starts at position %d", w.End),
-			fmt.Sprintf("one that starts at %d", base),
-			hintRepair,
+			File:     path,
+			Position: w.End,
+			Expected: fmt.Sprintf("a segment that starts at position %d", w.End),
+			Found:    fmt.Sprintf("one that starts at %d", base),
+			Hint:     hintRepair,
 		})
 		w.End = base
 	}
+
 	s.head = head
 	s.head.Base = base
 	s.flushed = head.Flushed
@@ -244,6 +329,7 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 		return false, err
 	}
 	w.End = s.at
+
 	if _, err := os.Stat(path); !last && errors.Is(err, fs.ErrNotExist) {
 		// The segment was trimmed during the scan and may have been recycled, so discard its
 		// findings.
@@ -280,19 +366,25 @@ func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
 	if n <= 0 {
 		return nil, nil
 	}
-	if off < s.off || off+n > s.off+int64(len(s.buf)) {
-		s.buf = make([]byte, min(max(n, readSize), s.size-off))
+
+	bufferEnd := s.off + int64(len(s.buf))
+	if off < s.off || off+n > bufferEnd {
+		wanted := max(n, readSize)
+		s.buf = make([]byte, min(wanted, s.size-off))
 		s.off = off
-		m, err := s.f.ReadAt(s.buf, off)
+		read, err := s.f.ReadAt(s.buf, off)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, fmt.Errorf("read %s: %w", s.path, err)
 		}
-		if m < len(s.buf) { // a running node has shortened the file
-			s.buf, s.size = s.buf[:m], off+int64(m)
+		if read < len(s.buf) { // a running node has shortened the file
+			s.buf = s.buf[:read]
+			s.size = off + int64(read)
 		}
 	}
+
 	from := off - s.off
-	return s.buf[from:min(from+n, int64(len(s.buf)))], nil
+	to := min(from+n, int64(len(s.buf)))
+	return s.buf[from:to], nil
 }
 
 // readBatch reads the batch at a position. It returns validation errors and I/O errors separately.
@@ -330,6 +422,7 @@ func (s *segmentScan) scanBatches() error {
 			s.at = h.End()
 			continue
 		}
+
 		if s.last && s.at >= s.flushed {
 			corrupt, err := s.examineTail()
 			if err != nil {
@@ -342,10 +435,12 @@ func (s *segmentScan) scanBatches() error {
 			_, _, bad, err = s.readBatch(s.at)
 			if err != nil {
 				return err
-			} else if bad == nil {
+			}
+			if bad == nil {
 				continue
 			}
 		}
+
 		next, err := s.findNextBatch()
 		if err != nil {
 			return err
@@ -354,26 +449,33 @@ func (s *segmentScan) scanBatches() error {
 		if s.last && s.offset(next) >= s.size {
 			found = fmt.Sprintf("%v (no valid batch follows)", bad)
 		}
-		s.addFinding(Finding{s.path, s.at, "a valid batch", found, hintFor(bad)})
+		s.addFinding(Finding{
+			File:     s.path,
+			Position: s.at,
+			Expected: "a valid batch",
+			Found:    found,
+			Hint:     hintFor(bad),
+		})
 		s.at = next
 	}
+
 	if !s.last && s.at != s.flushed {
 		s.addFinding(Finding{
-			s.path,
-			s.at,
-			fmt.Sprintf("batches up to position %d, where the next segment starts", s.flushed),
-			"the end of the file",
-			hintRepair,
+			File:     s.path,
+			Position: s.at,
+			Expected: fmt.Sprintf("batches up to position %d, where the next segment starts", s.flushed),
+			Found:    "the end of the file",
+			Hint:     hintRepair,
 		})
 		s.at = s.flushed
 	}
 	if s.last && s.at < s.flushed {
 		s.addFinding(Finding{
-			s.path,
-			s.at,
-			fmt.Sprintf("batches up to the flushed position %d", s.flushed),
-			"the end of the file",
-			hintRepair,
+			File:     s.path,
+			Position: s.at,
+			Expected: fmt.Sprintf("batches up to the flushed position %d", s.flushed),
+			Found:    "the end of the file",
+			Hint:     hintRepair,
 		})
 	}
 	return nil
@@ -386,11 +488,11 @@ func (s *segmentScan) visitBatch(h record.Header, b []byte) error {
 		s.w.Boundaries = append(s.w.Boundaries, record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
 	case s.w.Boundaries[n-1].Epoch > h.Epoch:
 		s.addFinding(Finding{
-			s.path,
-			h.Position,
-			fmt.Sprintf("epoch %d or later", s.w.Boundaries[n-1].Epoch),
-			fmt.Sprintf("epoch %d", h.Epoch),
-			hintRepair,
+			File:     s.path,
+			Position: h.Position,
+			Expected: fmt.Sprintf("epoch %d or later", s.w.Boundaries[n-1].Epoch),
+			Found:    fmt.Sprintf("epoch %d", h.Epoch),
+			Hint:     hintRepair,
 		})
 	}
 	if s.w.Batch == nil || !s.w.Range.overlapsBatch(h) {
@@ -404,15 +506,16 @@ func (s *segmentScan) logEnd() record.LogEnd { return record.FlushedEnd(s.at, s.
 // examineTail reports whether the bytes after the last valid batch are corrupt. Zeros, a torn write
 // and a write in progress do not count as corruption.
 func (s *segmentScan) examineTail() (corrupt bool, err error) {
-	t, err := wal.ReadTail(s.f, s.size, s.head, s.logEnd())
+	tail, err := wal.ReadTail(s.f, s.size, s.head, s.logEnd())
 	if errors.Is(err, io.EOF) { // a running node has shortened the file
 		return false, nil
 	}
-	corrupt = t.Corrupt() || t.Bytes > 0 && s.logEnd().Before(s.w.marked)
-	if !corrupt {
-		s.w.TornBytes = t.Bytes
+	belowFlushMark := tail.Bytes > 0 && s.logEnd().Before(s.w.marked)
+	if tail.Corrupt() || belowFlushMark {
+		return true, err
 	}
-	return corrupt, err
+	s.w.TornBytes = tail.Bytes
+	return false, err
 }
 
 // findNextBatch returns the position of the next valid batch after corrupt data, or the expected
@@ -428,11 +531,13 @@ func (s *segmentScan) findNextBatch() (record.Position, error) {
 			off += max(1, int64(len(b))-record.HeaderSize)
 			continue
 		}
-		p := s.base + record.Position(off+int64(i)-wal.SegmentHeaderSize)
-		if _, _, bad, err := s.readBatch(p); err != nil || bad == nil {
-			return p, err
+		off += int64(i)
+		candidate := s.base + record.Position(off-wal.SegmentHeaderSize)
+		_, _, bad, err := s.readBatch(candidate)
+		if err != nil || bad == nil {
+			return candidate, err
 		}
-		off += int64(i) + 1
+		off++
 	}
 	if s.last {
 		return s.base + record.Position(s.size-wal.SegmentHeaderSize), nil

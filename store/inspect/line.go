@@ -59,7 +59,13 @@ func (w *Walker) CheckBodies(h record.Header, batch []byte) error {
 			w.SkippedBatches = append(w.SkippedBatches, h)
 			return nil
 		}
-		f := Finding{filepath.Join(w.Dir, "log"), l.Position, "a valid record", l.Type + ": " + l.Error, hintVersion}
+		f := Finding{
+			File:     filepath.Join(w.Dir, "log"),
+			Position: l.Position,
+			Expected: "a valid record",
+			Found:    l.Type + ": " + l.Error,
+			Hint:     hintVersion,
+		}
 		if l.dangling {
 			f.Expected = "a reference to a shared body in the same batch"
 			f.Hint = hintSkip
@@ -87,20 +93,21 @@ func (w *Walker) isSkipped(h record.Header) (bool, error) {
 // contains it.
 func findSkips(dir string) (map[record.Skip]record.Position, error) {
 	skips := map[record.Skip]record.Position{}
-	w := Walker{
-		Dir: dir,
-		Batch: func(h record.Header, batch []byte) error {
-			for r := range record.Records(batch) {
-				if r.Type != record.TypeSkip {
-					continue
-				}
-				s, err := record.ParseSkip(r.Body)
-				if _, known := skips[s]; err == nil && !known && s.Position < h.Position {
-					skips[s] = h.End()
-				}
+	w := Walker{Dir: dir}
+	w.Batch = func(h record.Header, batch []byte) error {
+		for r := range record.Records(batch) {
+			if r.Type != record.TypeSkip {
+				continue
 			}
-			return nil
-		},
+			skip, err := record.ParseSkip(r.Body)
+			if err != nil || skip.Position >= h.Position {
+				continue
+			}
+			if _, known := skips[skip]; !known {
+				skips[skip] = h.End()
+			}
+		}
+		return nil
 	}
 	return skips, w.Walk()
 }
@@ -125,7 +132,8 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 	case record.TypeAck:
 		var a record.Ack
 		a, err = record.ParseAck(r.Body)
-		l.Queue, l.Sequences = a.Queue, a.Sequences
+		l.Queue = a.Queue
+		l.Sequences = a.Sequences
 	case record.TypeRedeliver:
 		var d record.Redeliver
 		d, err = record.ParseRedeliver(r.Body)
@@ -160,7 +168,8 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 	case record.TypeEpochStart:
 		var e record.EpochStart
 		e, err = record.ParseEpochStart(r.Body)
-		l.Leader, l.Members = e.Leader, e.Members
+		l.Leader = e.Leader
+		l.Members = e.Members
 	case record.TypeSkip:
 		var s record.Skip
 		s, err = record.ParseSkip(r.Body)
@@ -168,7 +177,8 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 	case record.TypePause:
 		var p record.Pause
 		p, err = record.ParsePause(r.Body)
-		l.Queue, l.Detail = p.Queue, fmt.Sprintf("paused=%v", p.Paused)
+		l.Queue = p.Queue
+		l.Detail = fmt.Sprintf("paused=%v", p.Paused)
 	case record.TypeClaim:
 		var c record.Claim
 		c, err = record.ParseClaim(r.Body)
@@ -176,7 +186,8 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 	case record.TypeGroupSelector:
 		var s record.GroupSelector
 		s, err = record.ParseGroupSelector(r.Body)
-		l.Queue, l.Detail = s.Queue, fmt.Sprintf("id=%q selector=%q released=%v", s.ID, s.Selector, s.Released)
+		l.Queue = s.Queue
+		l.Detail = fmt.Sprintf("id=%q selector=%q released=%v", s.ID, s.Selector, s.Released)
 	default:
 		err = fmt.Errorf("%w: unknown record type", record.ErrVersion)
 	}

@@ -20,11 +20,18 @@ const (
 // corrupt index.
 func (w *Walker) CheckRepairable() {
 	for _, bit := range store.FindFlippedBits(vfs.ReadOnlyOS{}, w.Dir) {
-		w.reportFinding(Finding{bit.File, 0, "a valid checksum", fmt.Sprintf("a flipped bit in byte %d", bit.Offset), hintAutomatic})
+		w.reportFinding(Finding{
+			File:     bit.File,
+			Position: 0,
+			Expected: "a valid checksum",
+			Found:    fmt.Sprintf("a flipped bit in byte %d", bit.Offset),
+			Hint:     hintAutomatic,
+		})
 	}
 	if start, _ := readStart(w.Dir); start.Damage != nil {
 		// Read the files again, because a running node may have trimmed its log meanwhile.
-		if again, _ := readStart(w.Dir); again.Damage != nil && again.Trim.Base == start.Trim.Base {
+		again, _ := readStart(w.Dir)
+		if again.Damage != nil && again.Trim.Base == start.Trim.Base {
 			w.reportFinding(*startFinding(w.Dir, start.Damage, hintAutomatic))
 		}
 	}
@@ -46,7 +53,13 @@ func (w *Walker) checkIndex() {
 			return
 		}
 		if after, _ := fsys.List(dir); slices.Equal(before, after) {
-			w.reportFinding(Finding{dir, 0, "a valid index", err.Error(), hintIndex})
+			w.reportFinding(Finding{
+				File:     dir,
+				Position: 0,
+				Expected: "a valid index",
+				Found:    err.Error(),
+				Hint:     hintIndex,
+			})
 			return
 		}
 	}

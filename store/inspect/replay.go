@@ -25,24 +25,47 @@ func readStart(dir string) (store.LogStart, *Finding) {
 // startFinding converts an error about START or its base file.
 func startFinding(dir string, err error, hint string) *Finding {
 	if c, ok := errors.AsType[*wal.CorruptionError](err); ok {
-		return &Finding{c.File, c.Position, c.Expected, c.Found, hint}
+		return &Finding{
+			File:     c.File,
+			Position: c.Position,
+			Expected: c.Expected,
+			Found:    c.Found,
+			Hint:     hint,
+		}
 	}
-	return &Finding{wal.StartPath(dir), 0, "a readable START file and base file", err.Error(), hint}
+	return &Finding{
+		File:     wal.StartPath(dir),
+		Position: 0,
+		Expected: "a readable START file and base file",
+		Found:    err.Error(),
+		Hint:     hint,
+	}
 }
 
 // checkStart compares the log with the START file. It must run after the walk, because a running
 // node may trim the log during the walk.
 func (w *Walker) checkStart() {
 	start, bad := readStart(w.Dir)
-	switch t := start.Trim; {
+	t := start.Trim
+	switch {
 	case bad != nil:
 		w.reportFinding(*bad)
 	case w.Segments > 0 && w.Start > t.Base:
-		w.reportFinding(Finding{wal.StartPath(w.Dir), t.Base, "a segment that contains this position",
-			fmt.Sprintf("a log that starts at position %d", w.Start), hintRepair})
+		w.reportFinding(Finding{
+			File:     wal.StartPath(w.Dir),
+			Position: t.Base,
+			Expected: "a segment that contains this position",
+			Found:    fmt.Sprintf("a log that starts at position %d", w.Start),
+			Hint:     hintRepair,
+		})
 	case w.Segments > 0 && w.End < t.Applied:
-		w.reportFinding(Finding{wal.StartPath(w.Dir), w.End, fmt.Sprintf("a log that reaches position %d, as recorded in START", t.Applied),
-			"the end of the log", hintRepair})
+		w.reportFinding(Finding{
+			File:     wal.StartPath(w.Dir),
+			Position: w.End,
+			Expected: fmt.Sprintf("a log that reaches position %d, as recorded in START", t.Applied),
+			Found:    "the end of the log",
+			Hint:     hintRepair,
+		})
 	}
 }
 
@@ -114,10 +137,23 @@ func (r *replay) fillStats(s *Stats) {
 		return
 	}
 	for _, q := range r.ix.Queues() {
-		s.Queues = append(s.Queues, QueueStats{q.Name, q.Enqueued, q.Acked, q.Depth, q.Duplicates})
+		s.Queues = append(s.Queues, QueueStats{
+			Name:       q.Name,
+			Enqueued:   q.Enqueued,
+			Acked:      q.Acked,
+			Depth:      q.Depth,
+			Duplicates: q.Duplicates,
+		})
 	}
 	for _, x := range r.ix.Subscriptions() {
-		s.Subscriptions = append(s.Subscriptions, Subscription{x.ClientID, x.Name, x.Destination, x.Selector, x.NoLocal, x.Position})
+		s.Subscriptions = append(s.Subscriptions, Subscription{
+			ClientID:    x.ClientID,
+			Name:        x.Name,
+			Destination: x.Destination,
+			Selector:    x.Selector,
+			NoLocal:     x.NoLocal,
+			Position:    x.Position,
+		})
 	}
 	s.IDs = r.ix.DedupIDs()
 }

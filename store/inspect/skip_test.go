@@ -21,7 +21,8 @@ func appendBatch(t *testing.T, s *store.Store, fill func(b *record.Batch)) recor
 	b := record.NewBatch(100)
 	fill(b)
 	at := s.Log().Positions().Append
-	end, err := s.Log().AppendRaw(b.Seal(2, at, 0, time.UnixMicro(1), b.BodyChecksum())) // bypass validation, like a batch from another version
+	// Bypass validation, like a batch from another version.
+	end, err := s.Log().AppendRaw(b.Seal(2, at, 0, time.UnixMicro(1), b.BodyChecksum()))
 	require.NoError(t, err)
 	require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
 	raw, err := s.Log().Read(at, 1)

@@ -161,32 +161,36 @@ func (l Line) String() string {
 
 // Dump writes one line for each record.
 func Dump(dir string, o DumpOptions, out io.Writer, finding func(Finding)) error {
-	enc := json.NewEncoder(out)
+	write := func(l Line) error {
+		_, err := fmt.Fprintln(out, l)
+		return err
+	}
+	if o.JSON {
+		enc := json.NewEncoder(out)
+		write = func(l Line) error { return enc.Encode(l) }
+	}
+
 	w := Walker{Dir: dir, Range: o.Range, Finding: finding}
 	w.Batch = func(h record.Header, b []byte) error {
-		for l := range describeBatch(h, b) {
-			if l.Error != "" {
-				passed, err := w.isSkipped(h)
+		for line := range describeBatch(h, b) {
+			if line.Error != "" {
+				skipped, err := w.isSkipped(h)
 				if err != nil {
 					return err
 				}
-				if passed {
-					l.Error = "skipped: " + l.Error
+				if skipped {
+					line.Error = "skipped: " + line.Error
 				}
 			}
 			if o.QueueName != nil {
-				l.Queue = o.QueueName(l.Queue)
+				line.Queue = o.QueueName(line.Queue)
 			}
-			if o.Queue != "" && l.Queue != o.Queue || l.Position < o.Range.From || o.Range.To != 0 && l.Position >= o.Range.To {
+
+			otherQueue := o.Queue != "" && line.Queue != o.Queue
+			if otherQueue || !o.Range.contains(line.Position) {
 				continue
 			}
-			var err error
-			if o.JSON {
-				err = enc.Encode(l)
-			} else {
-				_, err = fmt.Fprintln(out, l)
-			}
-			if err != nil {
+			if err := write(line); err != nil {
 				return err
 			}
 		}

@@ -137,7 +137,15 @@ type Savepoint struct {
 
 // Savepoint returns the current state of the batch.
 func (b *Batch) Savepoint() Savepoint {
-	return Savepoint{len(b.buf), b.count, b.work, b.hasNonUrgent, b.requiredType, b.err, b.shared}
+	return Savepoint{
+		size:         len(b.buf),
+		count:        b.count,
+		work:         b.work,
+		hasNonUrgent: b.hasNonUrgent,
+		requiredType: b.requiredType,
+		err:          b.err,
+		shared:       b.shared,
+	}
 }
 
 // RollbackTo removes the records added since a savepoint of this batch. The zero Savepoint empties
@@ -203,7 +211,11 @@ func IsCorruptHeader(b []byte, at Position) bool {
 	if _, err := ParseHeader(b); !errors.Is(err, ErrCorrupt) {
 		return false
 	}
-	return binary.LittleEndian.Uint32(b) == batchMagic || at != 0 && Position(binary.LittleEndian.Uint64(b[24:])) == at
+	if binary.LittleEndian.Uint32(b) == batchMagic {
+		return true
+	}
+	position := Position(binary.LittleEndian.Uint64(b[24:]))
+	return at != 0 && position == at
 }
 
 // ParseHeader decodes and verifies the batch header at the start of b. It ignores the body. Errors:
@@ -220,22 +232,26 @@ func ParseHeader(b []byte) (Header, error) {
 	if want != got {
 		return Header{}, fmt.Errorf("%w: header checksum is %#x, expected %#x", ErrCorrupt, got, want)
 	}
-	if b[4] != batchVersion || b[5] != 0 || b[6] != 0 || b[7] != 0 {
-		return Header{}, fmt.Errorf("%w: version %d, flags %#x", ErrVersion, b[4], b[5:8])
+	version, flags := b[4], b[5:8]
+	if version != batchVersion || [3]byte(flags) != [3]byte{} {
+		return Header{}, fmt.Errorf("%w: version %d, flags %#x", ErrVersion, version, flags)
 	}
+
+	micros := int64(binary.LittleEndian.Uint64(b[40:]))
 	h := Header{
 		Length:   binary.LittleEndian.Uint32(b[8:]),
 		Count:    binary.LittleEndian.Uint32(b[12:]),
 		Epoch:    Epoch(binary.LittleEndian.Uint64(b[16:])),
 		Position: Position(binary.LittleEndian.Uint64(b[24:])),
 		Commit:   Position(binary.LittleEndian.Uint64(b[32:])),
-		Time:     time.UnixMicro(int64(binary.LittleEndian.Uint64(b[40:]))),
+		Time:     time.UnixMicro(micros),
 		BodyCRC:  binary.LittleEndian.Uint32(b[48:]),
 	}
 	if h.Length > MaxBatchSize {
 		return Header{}, fmt.Errorf("%w: the batch has %d bytes (limit: %d)", ErrTooLarge, h.Length, MaxBatchSize)
 	}
-	if h.Count == 0 || uint64(h.Length) < HeaderSize+RecordHeaderSize*uint64(h.Count) {
+	minLength := HeaderSize + RecordHeaderSize*uint64(h.Count)
+	if h.Count == 0 || uint64(h.Length) < minLength {
 		return Header{}, fmt.Errorf("%w: %d records cannot fit in %d bytes", ErrCorrupt, h.Count, h.Length)
 	}
 	return h, nil
@@ -283,7 +299,7 @@ func Records(batch []byte) iter.Seq[Record] {
 		for off := HeaderSize; off < end; {
 			size := int(binary.LittleEndian.Uint32(batch[off:]))
 			body := batch[off+RecordHeaderSize : off+size : off+size]
-			if !yield(Record{Type(batch[off+4]), base + Position(off), body}) {
+			if !yield(Record{Type: Type(batch[off+4]), Position: base + Position(off), Body: body}) {
 				return
 			}
 			off += size
@@ -339,7 +355,7 @@ func ParseRecord(b []byte, at Position) (Record, error) {
 	if err != nil {
 		return Record{}, err
 	}
-	return Record{Type(b[4]), at, b[RecordHeaderSize:size:size]}, nil
+	return Record{Type: Type(b[4]), Position: at, Body: b[RecordHeaderSize:size:size]}, nil
 }
 
 // recordSize verifies the record at the start of b and returns its size.
@@ -363,8 +379,8 @@ func framedSize(b []byte) (int, error) {
 	if n > len(b) {
 		return 0, fmt.Errorf("%w: the record needs %d bytes, but only %d remain", ErrShort, n, len(b))
 	}
-	if b[5] != 0 || b[6] != 0 || b[7] != 0 {
-		return 0, fmt.Errorf("%w: reserved bytes of a record are %#x", ErrVersion, b[5:8])
+	if reserved := b[5:8]; [3]byte(reserved) != [3]byte{} {
+		return 0, fmt.Errorf("%w: reserved bytes of a record are %#x", ErrVersion, reserved)
 	}
 	return n, nil
 }

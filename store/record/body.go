@@ -216,17 +216,24 @@ func (d *decoder) readString() string {
 }
 
 // readStringBytes reads a length-prefixed string without copying it.
-func (d *decoder) readStringBytes() (b []byte) {
-	if len(d.b) > 0 && d.b[0] < 0x80 && int(d.b[0]) < len(d.b) && d.err == nil { // fast path for a one-byte length
-		b, d.b = d.b[1:1+d.b[0]], d.b[1+d.b[0]:]
-		return b
+func (d *decoder) readStringBytes() []byte {
+	// Fast path for a length that fits in one byte.
+	if d.err == nil && len(d.b) > 0 {
+		n := int(d.b[0])
+		if n < 0x80 && n < len(d.b) {
+			b := d.b[1 : 1+n]
+			d.b = d.b[1+n:]
+			return b
+		}
 	}
+
 	n := d.readUvarint(MaxStringSize)
 	if n > uint64(len(d.b)) {
 		d.fail(ErrShort)
 		return nil
 	}
-	b, d.b = d.b[:n], d.b[n:]
+	b := d.b[:n]
+	d.b = d.b[n:]
 	return b
 }
 

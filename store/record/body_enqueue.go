@@ -138,16 +138,19 @@ func (d *decoder) readHeaders() []HeaderField {
 	if n == 0 || d.err != nil || d.validateOnly || d.skim {
 		return nil
 	}
-	all := string(from[:len(from)-len(d.b)])
-	at := 0
+
+	encoded := from[:len(from)-len(d.b)]
+	all := string(encoded)
+	end := 0
 	next := func() string {
-		size, k := binary.Uvarint(from[at:])
-		at += k + int(size)
-		return all[at-int(size) : at]
+		size, prefixLen := binary.Uvarint(encoded[end:])
+		start := end + prefixLen
+		end = start + int(size)
+		return all[start:end]
 	}
 	list := make([]HeaderField, n)
 	for i := range list {
-		list[i] = HeaderField{next(), next()}
+		list[i] = HeaderField{Name: next(), Value: next()}
 	}
 	return list
 }

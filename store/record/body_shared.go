@@ -114,7 +114,8 @@ func ParseMoveReference(b []byte) (MoveReference, error) {
 
 func (d *decoder) readSharedBody() (Message, error) {
 	e := d.readEnqueueFields()
-	if d.err == nil && (e.Queue != "" || e.Message.Deadline != 0 || e.Message.Redeliveries != 0) {
+	hasReferenceFields := e.Queue != "" || e.Message.Deadline != 0 || e.Message.Redeliveries != 0
+	if d.err == nil && hasReferenceFields {
 		d.fail(fmt.Errorf("%w: a shared body has a queue, a deadline or a redelivery count", ErrCorrupt))
 	}
 	return e.Message, d.finishRecord("shared-body")
@@ -123,19 +124,36 @@ func (d *decoder) readSharedBody() (Message, error) {
 // readReference decodes either type of reference. Sequence and From are 0 for TypeReference.
 func (d *decoder) readReference(t Type) (m MoveReference, err error) {
 	if t == TypeMoveReference {
-		m.Sequence, m.From = Sequence(d.readUvarint(1<<63)), Position(d.readUvarint(1<<64-1))
+		m.Sequence = Sequence(d.readUvarint(1 << 63))
+		m.From = Position(d.readUvarint(1<<64 - 1))
 	}
 	distance := uint32(d.readUvarint(MaxBatchSize))
 	e := d.readEnqueueFields()
 	own := &e.Message
-	if d.err == nil && (own.ID != "" || own.DedupID != "" || own.Timestamp != 0 || own.Priority != 0 || own.Transient || len(own.Body) > 0) {
+	if d.err == nil && hasSharedFields(own) {
 		d.fail(fmt.Errorf("%w: a reference has fields that belong to its shared body", ErrCorrupt))
 	}
-	m.Reference = Reference{distance, e.Queue, own.Deadline, own.Redeliveries, own.Headers}
+	m.Reference = Reference{
+		Distance:     distance,
+		Queue:        e.Queue,
+		Deadline:     own.Deadline,
+		Redeliveries: own.Redeliveries,
+		Headers:      own.Headers,
+	}
 	if d.err == nil && len(d.b) == 0 {
 		return m, nil
 	}
 	return m, d.finishRecord(t.String())
+}
+
+// hasSharedFields reports whether m sets a field that only a shared body may have.
+func hasSharedFields(m *Message) bool {
+	return m.ID != "" ||
+		m.DedupID != "" ||
+		m.Timestamp != 0 ||
+		m.Priority != 0 ||
+		m.Transient ||
+		len(m.Body) > 0
 }
 
 // Resolve returns the message that r adds to its queue. The result shares memory with both

@@ -12,7 +12,7 @@ type Skip struct {
 }
 
 // SkipOf returns the Skip that identifies the batch with header h.
-func SkipOf(h Header) Skip { return Skip{h.Position, h.Epoch, h.BodyCRC} }
+func SkipOf(h Header) Skip { return Skip{Position: h.Position, Epoch: h.Epoch, BodyCRC: h.BodyCRC} }
 
 func (s Skip) AppendTo(b []byte) []byte {
 	for _, v := range []uint64{uint64(s.Position), uint64(s.Epoch), uint64(s.BodyCRC)} {
@@ -25,6 +25,10 @@ func (s Skip) AppendTo(b []byte) []byte {
 func ParseSkip(b []byte) (Skip, error) { return (&decoder{b: b}).readSkip() }
 
 func (d *decoder) readSkip() (Skip, error) {
-	s := Skip{Position(d.readUvarint(1<<64 - 1)), Epoch(d.readUvarint(1<<64 - 1)), uint32(d.readUvarint(1<<32 - 1))}
+	s := Skip{
+		Position: Position(d.readUvarint(1<<64 - 1)),
+		Epoch:    Epoch(d.readUvarint(1<<64 - 1)),
+		BodyCRC:  uint32(d.readUvarint(1<<32 - 1)),
+	}
 	return s, d.finishRecord("skip")
 }

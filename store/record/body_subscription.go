@@ -49,12 +49,14 @@ func ParseSubscribe(b []byte) (Subscribe, error) { return (&decoder{b: b}).readS
 func (d *decoder) readSubscribe() (Subscribe, error) {
 	s := Subscribe{ClientID: d.readString(), Name: d.readString()}
 	flags := d.readByte()
-	if flags&^(flagNoLocal|flagOwner|flagSelectorAware) != 0 && d.err == nil {
+	const knownFlags = flagNoLocal | flagOwner | flagSelectorAware
+	if flags&^knownFlags != 0 && d.err == nil {
 		d.fail(fmt.Errorf("%w: unknown subscription flags %#x", ErrVersion, flags))
 	}
 	s.NoLocal = flags&flagNoLocal != 0
 	s.SelectorAware = flags&flagSelectorAware != 0
-	s.Destination, s.Selector = d.readString(), d.readString()
+	s.Destination = d.readString()
+	s.Selector = d.readString()
 	if flags&flagOwner != 0 {
 		s.Owner = d.readString()
 		if s.Owner == "" && d.err == nil {

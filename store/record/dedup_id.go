@@ -75,6 +75,11 @@ func (m MoveID) AppendTo(b []byte) []byte {
 func ParseMoveID(b []byte) (MoveID, error) { return (&decoder{b: b}).readMoveID() }
 
 func (d *decoder) readMoveID() (MoveID, error) {
-	m := MoveID{d.readString(), int64(d.readUvarint(1<<63 - 1)), d.readUvarint(1 << 63), d.readUvarint(1 << 63)}
+	m := MoveID{
+		ID:    d.readString(),
+		Time:  int64(d.readUvarint(1<<63 - 1)),
+		IDs:   d.readUvarint(1 << 63),
+		Bytes: d.readUvarint(1 << 63),
+	}
 	return m, d.finishRecord("move-id")
 }

@@ -21,7 +21,10 @@ const (
 // Before reports whether e is older than o. As in an election, it compares epochs first and
 // positions second. A log contains all committed batches of every older log.
 func (e LogEnd) Before(o LogEnd) bool {
-	return e.Epoch < o.Epoch || e.Epoch == o.Epoch && e.Position < o.Position
+	if e.Epoch != o.Epoch {
+		return e.Epoch < o.Epoch
+	}
+	return e.Position < o.Position
 }
 
 // Max returns the newer of e and o.

@@ -58,7 +58,11 @@ const (
 // Urgent reports whether records of this type must be accepted when the disk is full. Such records
 // start an epoch or help to free log space.
 func (t Type) Urgent() bool {
-	return t == TypeAck || t == TypeForget || t == TypeEpochStart || t == TypeSkip || t == TypePause
+	switch t {
+	case TypeAck, TypeForget, TypeEpochStart, TypeSkip, TypePause:
+		return true
+	}
+	return false
 }
 
 var typeNames = map[Type]string{
@@ -118,7 +122,10 @@ var (
 // IsDecodeError reports whether err means that encoded data is truncated, corrupt, too large or of
 // an unknown version.
 func IsDecodeError(err error) bool {
-	return errors.Is(err, ErrShort) || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrVersion) || errors.Is(err, ErrTooLarge)
+	return errors.Is(err, ErrShort) ||
+		errors.Is(err, ErrCorrupt) ||
+		errors.Is(err, ErrVersion) ||
+		errors.Is(err, ErrTooLarge)
 }
 
 // EpochBoundary is the position of the first batch of an epoch.

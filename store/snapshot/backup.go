@@ -132,16 +132,19 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 	if err != nil {
 		return err
 	}
+
 	buf := make([]byte, 0, backupChunk)
 	for !to.Complete() {
 		part, at := to.Next()
 		if part == PartTrim {
-			buf = buf[:min(m.TrimSize-int64(at), backupChunk)]
+			remaining := m.TrimSize - int64(at)
+			buf = buf[:min(remaining, backupChunk)]
 			if _, err = io.ReadFull(r, buf); err != nil {
 				return unexpectedEOF(err)
 			}
 		} else {
-			for buf = buf[:0]; len(buf) < backupChunk && at+record.Position(len(buf)) < m.End; {
+			buf = buf[:0]
+			for len(buf) < backupChunk && at+record.Position(len(buf)) < m.End {
 				buf, err = readBatch(r, buf)
 				if err != nil {
 					return err
@@ -152,6 +155,7 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 			return err
 		}
 	}
+
 	if n, _ := io.ReadFull(r, make([]byte, 1)); n > 0 {
 		return fmt.Errorf("%w: unexpected data after the end of the backup", ErrChunk)
 	}

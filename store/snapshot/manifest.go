@@ -63,64 +63,55 @@ type Manifest struct {
 
 // Encode returns the manifest in the format described in the package comment.
 func (m Manifest) Encode() []byte {
-	id, bounds := m.ClusterID, m.Boundaries
-	if extra := len(bounds) - MaxBoundaries; extra > 0 {
-		bounds = bounds[extra:]
+	boundaries := m.Boundaries
+	if extra := len(boundaries) - MaxBoundaries; extra > 0 {
+		boundaries = boundaries[extra:]
 	}
-	b := make([]byte, 0, fixedSize+len(id)+16*len(bounds)+4)
+	size := encodedSize(len(m.ClusterID), len(boundaries))
+
+	b := make([]byte, 0, size)
 	b = append(b, magic...)
 	b = binary.LittleEndian.AppendUint32(b, version)
-	b = binary.LittleEndian.AppendUint32(b, uint32(cap(b)))
-	for _, v := range []uint64{
-		uint64(m.Start),
-		uint64(m.End),
-		uint64(m.Epoch),
-		m.StartChain,
-		uint64(m.Check),
-		m.Chain,
-		uint64(m.TrimSize),
-	} {
-		b = binary.LittleEndian.AppendUint64(b, v)
-	}
+	b = binary.LittleEndian.AppendUint32(b, uint32(size))
+	b = binary.LittleEndian.AppendUint64(b, uint64(m.Start))
+	b = binary.LittleEndian.AppendUint64(b, uint64(m.End))
+	b = binary.LittleEndian.AppendUint64(b, uint64(m.Epoch))
+	b = binary.LittleEndian.AppendUint64(b, m.StartChain)
+	b = binary.LittleEndian.AppendUint64(b, uint64(m.Check))
+	b = binary.LittleEndian.AppendUint64(b, m.Chain)
+	b = binary.LittleEndian.AppendUint64(b, uint64(m.TrimSize))
 	b = append(b, m.TrimSum[:]...)
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(id)))
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(bounds)))
-	b = append(b, id...)
-	for _, e := range bounds {
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(m.ClusterID)))
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(boundaries)))
+	b = append(b, m.ClusterID...)
+	for _, e := range boundaries {
 		b = binary.LittleEndian.AppendUint64(b, uint64(e.Epoch))
 		b = binary.LittleEndian.AppendUint64(b, uint64(e.Start))
 	}
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
+// encodedSize returns the size in bytes of an encoded manifest, including its checksum.
+func encodedSize(clusterIDLen, boundaries int) int {
+	return fixedSize + clusterIDLen + 16*boundaries + crc32.Size
+}
+
 // Decode parses and validates an encoded manifest. It rejects trailing bytes. Errors: ErrManifest,
 // ErrVersion.
 func Decode(b []byte) (Manifest, error) {
-	bad := func(format string, args ...any) (Manifest, error) {
-		return Manifest{}, fmt.Errorf("%w: %s", ErrManifest, fmt.Sprintf(format, args...))
+	if err := checkFrame(b); err != nil {
+		return Manifest{}, err
 	}
-	u32 := binary.LittleEndian.Uint32
+	idLen := int(binary.LittleEndian.Uint32(b[104:]))
+	boundaries := int(binary.LittleEndian.Uint32(b[108:]))
+	withinLimits := idLen <= maxClusterID && boundaries <= MaxBoundaries
+	if !withinLimits || encodedSize(idLen, boundaries) != len(b) {
+		return Manifest{}, manifestErrorf("a cluster ID of %d bytes and %d epochs do not match the size of %d bytes",
+			idLen, boundaries, len(b))
+	}
+
 	u64 := binary.LittleEndian.Uint64
-	switch {
-	case len(b) < fixedSize+4:
-		return bad("truncated after %d bytes", len(b))
-	case len(b) > MaxManifest:
-		return bad("size of %d bytes exceeds the limit of %d", len(b), MaxManifest)
-	case string(b[:8]) != magic:
-		return bad("invalid magic number %q", b[:8])
-	case u32(b[8:]) != version:
-		return Manifest{}, fmt.Errorf("%w: it has format version %d, but this version reads only version %d; use the version of Baton that wrote it", ErrVersion, u32(b[8:]), version)
-	case int(u32(b[12:])) != len(b):
-		return bad("size is %d bytes, expected %d", len(b), u32(b[12:]))
-	}
-	if want, got := u32(b[len(b)-4:]), crc32.Checksum(b[:len(b)-4], castagnoli); want != got {
-		return bad("checksum is %#x, expected %#x", got, want)
-	}
-	idLen := int(u32(b[104:]))
-	n := int(u32(b[108:]))
-	if idLen > maxClusterID || n > MaxBoundaries || fixedSize+idLen+16*n+4 != len(b) {
-		return bad("a cluster ID of %d bytes and %d epochs do not match the size of %d bytes", idLen, n, len(b))
-	}
+	idEnd := fixedSize + idLen
 	m := Manifest{
 		Start:      record.Position(u64(b[16:])),
 		End:        record.Position(u64(b[24:])),
@@ -130,22 +121,60 @@ func Decode(b []byte) (Manifest, error) {
 		Chain:      u64(b[56:]),
 		TrimSize:   int64(u64(b[64:])),
 		TrimSum:    [sha256.Size]byte(b[72:104]),
-		ClusterID:  string(b[fixedSize : fixedSize+idLen]),
+		ClusterID:  string(b[fixedSize:idEnd]),
 	}
-	for at := fixedSize + idLen; at < len(b)-4; at += 16 {
+	for i := range boundaries {
+		entry := b[idEnd+16*i:]
 		m.Boundaries = append(m.Boundaries, record.EpochBoundary{
-			Epoch: record.Epoch(u64(b[at:])),
-			Start: record.Position(u64(b[at+8:])),
+			Epoch: record.Epoch(u64(entry)),
+			Start: record.Position(u64(entry[8:])),
 		})
 	}
+
 	if why := m.findInconsistency(); why != "" {
-		return bad("%s", why)
+		return Manifest{}, manifestErrorf("%s", why)
 	}
 	return m, nil
 }
 
+// checkFrame verifies the size, magic number, version and checksum of an encoded manifest.
+func checkFrame(b []byte) error {
+	if len(b) < fixedSize+crc32.Size {
+		return manifestErrorf("truncated after %d bytes", len(b))
+	}
+	if len(b) > MaxManifest {
+		return manifestErrorf("size of %d bytes exceeds the limit of %d", len(b), MaxManifest)
+	}
+	if string(b[:8]) != magic {
+		return manifestErrorf("invalid magic number %q", b[:8])
+	}
+	if v := binary.LittleEndian.Uint32(b[8:]); v != version {
+		return fmt.Errorf(
+			"%w: it has format version %d, but this version reads only version %d; use the version of Baton that wrote it",
+			ErrVersion, v, version)
+	}
+	if size := binary.LittleEndian.Uint32(b[12:]); int(size) != len(b) {
+		return manifestErrorf("size is %d bytes, expected %d", len(b), size)
+	}
+
+	end := len(b) - crc32.Size
+	want := binary.LittleEndian.Uint32(b[end:])
+	got := crc32.Checksum(b[:end], castagnoli)
+	if want != got {
+		return manifestErrorf("checksum is %#x, expected %#x", got, want)
+	}
+	return nil
+}
+
+// manifestErrorf returns an error that wraps ErrManifest.
+func manifestErrorf(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrManifest, fmt.Sprintf(format, args...))
+}
+
 // findInconsistency describes the first inconsistency in the manifest, or returns "".
 func (m Manifest) findInconsistency() string {
+	n := len(m.Boundaries)
+	hasTrimMetadata := m.TrimSize != 0 || m.StartChain != 0
 	switch {
 	case m.End > maxPosition || m.Start >= m.End:
 		return fmt.Sprintf("invalid log range %d to %d", m.Start, m.End)
@@ -153,17 +182,20 @@ func (m Manifest) findInconsistency() string {
 		return fmt.Sprintf("check position %d is outside the log range %d to %d", m.Check, m.Start, m.End)
 	case m.TrimSize < 0 || m.TrimSize > MaxTrimSize:
 		return fmt.Sprintf("invalid trim metadata size of %d bytes", m.TrimSize)
-	case m.Start == 0 && (m.TrimSize != 0 || m.StartChain != 0):
+	case m.Start == 0 && hasTrimMetadata:
 		return "a log that starts at position 0 must not have trim metadata"
-	case len(m.Boundaries) == 0 || m.Boundaries[len(m.Boundaries)-1].Epoch != m.Epoch:
-		return fmt.Sprintf("the snapshot's epoch %d does not match the last of its %d epoch boundaries", m.Epoch, len(m.Boundaries))
+	case n == 0 || m.Boundaries[n-1].Epoch != m.Epoch:
+		return fmt.Sprintf("the snapshot's epoch %d does not match the last of its %d epoch boundaries", m.Epoch, n)
 	}
-	var prev record.EpochBoundary
+
+	var previous record.EpochBoundary
 	for i, e := range m.Boundaries {
-		if e.Epoch <= prev.Epoch || i > 0 && e.Start <= prev.Start || e.Start >= m.End {
+		startAscends := i == 0 || e.Start > previous.Start
+		inOrder := startAscends && e.Epoch > previous.Epoch
+		if !inOrder || e.Start >= m.End {
 			return fmt.Sprintf("epoch %d at position %d is out of order", e.Epoch, e.Start)
 		}
-		prev = e
+		previous = e
 	}
 	return ""
 }

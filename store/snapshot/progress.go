@@ -41,8 +41,9 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 		}
 		return nil
 	}
-	for at := 0; at < len(b); {
-		h, err := record.Verify(b[at:])
+
+	for off := 0; off < len(b); {
+		h, err := record.Verify(b[off:])
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrChunk, err)
 		}
@@ -50,7 +51,7 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 			return fmt.Errorf("%w: a batch of epoch %d ends at position %d, but the snapshot ends at %d in epoch %d",
 				ErrChunk, h.Epoch, h.End(), p.m.End, p.m.Epoch)
 		}
-		at += int(h.Length)
+		off += int(h.Length)
 	}
 	return nil
 }
@@ -76,7 +77,8 @@ func (p *progress) addTrimChunk(b []byte) (*TrimFiles, error) {
 // if the hash at Manifest.Check differs from the sender's.
 func (p *progress) hashBatches(b []byte) error {
 	for h, batch := range record.Batches(b) {
-		p.end, p.chain = h.End(), record.Chain(p.chain, batch)
+		p.end = h.End()
+		p.chain = record.Chain(p.chain, batch)
 		if p.end == p.m.Check && p.chain != p.m.Chain {
 			return fmt.Errorf("%w: at position %d, the log hash should be %016x but is %016x", ErrDiffers, p.end, p.m.Chain, p.chain)
 		}

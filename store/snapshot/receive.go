@@ -40,12 +40,15 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS{}
 	}
-	cfg.Name, cfg.Start, cfg.Boundaries = IncomingDir, m.Start, m.boundariesBefore(m.Start)
+	cfg.Name = IncomingDir
+	cfg.Start = m.Start
+	cfg.Boundaries = m.boundariesBefore(m.Start)
 	r := &Receiver{cfg: cfg, dir: filepath.Join(cfg.Dir, IncomingDir), progress: progress{m: m}}
 	err := r.openIncoming()
 	if err == nil && r.isPrefix() {
 		return r, nil
 	}
+
 	// The existing data is corrupt or belongs to another snapshot, so start again.
 	r.Close()
 	if err := removeAll(cfg.FS, r.dir); err != nil {
@@ -89,7 +92,11 @@ func (r *Receiver) isPrefix() bool {
 	if p.Start != r.m.Start || p.Append > r.m.End {
 		return false
 	}
-	return p.Append == p.Start || p.Epoch == record.FlushedEnd(p.Append, r.m.Boundaries).Epoch && p.Epoch != 0
+	if p.Append == p.Start {
+		return true // the log is empty
+	}
+	snapshotEpoch := record.FlushedEnd(p.Append, r.m.Boundaries).Epoch
+	return p.Epoch != 0 && p.Epoch == snapshotEpoch
 }
 
 // reuseTrimFiles keeps the START and base files of an earlier attempt if they match the manifest.
@@ -104,7 +111,9 @@ func (r *Receiver) reuseTrimFiles() error {
 	if err != nil {
 		return err
 	}
-	if b := trimFiles.Encode(); int64(len(b)) != r.m.TrimSize || sha256.Sum256(b) != r.m.TrimSum {
+	b := trimFiles.Encode()
+	matches := int64(len(b)) == r.m.TrimSize && sha256.Sum256(b) == r.m.TrimSum
+	if !matches {
 		return nil // stale files are overwritten later
 	}
 	r.trimAt = r.m.TrimSize

@@ -51,9 +51,11 @@ func (s TrimFiles) Encode() []byte {
 // DecodeTrimFiles is the inverse of [TrimFiles.Encode]. The result shares memory with b. Errors wrap
 // [ErrChunk].
 func DecodeTrimFiles(b []byte) (TrimFiles, error) {
-	if len(b) < 8 || binary.LittleEndian.Uint64(b) > uint64(len(b)-8) {
-		return TrimFiles{}, fmt.Errorf("%w: invalid trim metadata size of %d bytes", ErrChunk, len(b))
+	if len(b) >= 8 {
+		startSize, files := binary.LittleEndian.Uint64(b), b[8:]
+		if startSize <= uint64(len(files)) {
+			return TrimFiles{Start: files[:startSize], Base: files[startSize:]}, nil
+		}
 	}
-	n := binary.LittleEndian.Uint64(b)
-	return TrimFiles{Start: b[8 : 8+n], Base: b[8+n:]}, nil
+	return TrimFiles{}, fmt.Errorf("%w: invalid trim metadata size of %d bytes", ErrChunk, len(b))
 }

@@ -43,12 +43,14 @@ func (m *Timeline) Advance(to record.Position, at time.Time) {
 func (m *Timeline) When(p record.Position) (at time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for i := range m.ring { // search from the newest entry backwards
-		k := m.ring[(m.next+len(m.ring)-1-i)%len(m.ring)]
-		if k.to <= p {
+	size := len(m.ring)
+	newest := m.next + size - 1
+	for age := range size {
+		entry := m.ring[(newest-age)%size]
+		if entry.to <= p {
 			return at
 		}
-		at = k.at
+		at = entry.at
 	}
 	return time.Time{}
 }

@@ -123,7 +123,12 @@ type hookFile struct {
 }
 
 func (f *hookFile) ReadAt(p []byte, off int64) (n int, err error) {
-	err = f.hook.around(Op{OpRead, f.name, off, int64(len(p))}, func() (err error) {
+	err = f.hook.around(Op{
+		Kind:   OpRead,
+		Name:   f.name,
+		Offset: off,
+		Length: int64(len(p)),
+	}, func() (err error) {
 		n, err = f.File.ReadAt(p, off)
 		return err
 	})
@@ -131,7 +136,12 @@ func (f *hookFile) ReadAt(p []byte, off int64) (n int, err error) {
 }
 
 func (f *hookFile) WriteAt(p []byte, off int64) (n int, err error) {
-	err = f.hook.around(Op{OpWrite, f.name, off, int64(len(p))}, func() (err error) {
+	err = f.hook.around(Op{
+		Kind:   OpWrite,
+		Name:   f.name,
+		Offset: off,
+		Length: int64(len(p)),
+	}, func() (err error) {
 		n, err = f.File.WriteAt(p, off)
 		return err
 	})
@@ -139,7 +149,12 @@ func (f *hookFile) WriteAt(p []byte, off int64) (n int, err error) {
 }
 
 func (f *hookFile) Allocate(off, want int64) (n int64, err error) {
-	err = f.hook.around(Op{OpWrite, f.name, off, want}, func() (err error) {
+	err = f.hook.around(Op{
+		Kind:   OpWrite,
+		Name:   f.name,
+		Offset: off,
+		Length: want,
+	}, func() (err error) {
 		n, err = Allocate(f.File, off, want)
 		return err
 	})
@@ -147,7 +162,12 @@ func (f *hookFile) Allocate(off, want int64) (n int64, err error) {
 }
 
 func (f *hookFile) Truncate(size int64) error {
-	return f.hook.around(Op{OpTruncate, f.name, 0, size}, func() error { return f.File.Truncate(size) })
+	return f.hook.around(Op{
+		Kind:   OpTruncate,
+		Name:   f.name,
+		Offset: 0,
+		Length: size,
+	}, func() error { return f.File.Truncate(size) })
 }
 
 func (f *hookFile) Sync() error {

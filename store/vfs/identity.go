@@ -11,7 +11,13 @@ import (
 type ID struct{ device, inode uint64 }
 
 // Differs reports whether both IDs are known and belong to different files.
-func (id ID) Differs(other ID) bool { return id != ID{} && other != ID{} && id != other }
+func (id ID) Differs(other ID) bool {
+	var unknown ID
+	if id == unknown || other == unknown {
+		return false
+	}
+	return id != other
+}
 
 // Identify returns the ID of an open file, or the zero ID if it is unknown.
 func Identify(f File) ID {

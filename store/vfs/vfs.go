@@ -64,7 +64,8 @@ type Info struct {
 // existing directory, because a killed process may have created it without syncing.
 func MkdirAll(fsys FS, dir string) error {
 	parent := filepath.Dir(dir)
-	if info, err := fsys.Stat(dir); err == nil {
+	info, err := fsys.Stat(dir)
+	if err == nil {
 		if !info.Dir {
 			return fmt.Errorf("create directory %s: a file with that name exists", dir)
 		}
@@ -72,9 +73,11 @@ func MkdirAll(fsys FS, dir string) error {
 			return err
 		}
 		return nil
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	if parent != dir {
 		if err := MkdirAll(fsys, parent); err != nil {
 			return err

@@ -116,7 +116,9 @@ func (l *Log) waitForQueue(size int64) error {
 		if err := l.checkUsable(); err != nil {
 			return err
 		}
-		if !l.mu.state.Truncating() && (l.mu.queueBytes == 0 || l.mu.queueBytes+size <= l.cfg.QueueBytes) {
+		// An empty queue accepts an append of any size.
+		hasRoom := l.mu.queueBytes == 0 || l.mu.queueBytes+size <= l.cfg.QueueBytes
+		if hasRoom && !l.mu.state.Truncating() {
 			return nil
 		}
 		l.changed.Wait()

@@ -146,8 +146,10 @@ func (c Config) Validate() error {
 	if c.Dir == "" {
 		return errors.New("a log directory is required")
 	}
-	if s := c.SegmentSize; s != 0 && (s < minSegmentSize || s > maxSegmentSize) {
-		return fmt.Errorf("segment size %d is out of range: it must be between %d and %d bytes", s, minSegmentSize, int64(maxSegmentSize))
+	sizeInRange := c.SegmentSize >= minSegmentSize && c.SegmentSize <= maxSegmentSize
+	if c.SegmentSize != 0 && !sizeInRange {
+		return fmt.Errorf("segment size %d is out of range: it must be between %d and %d bytes",
+			c.SegmentSize, minSegmentSize, int64(maxSegmentSize))
 	}
 	if c.FlushInterval < 0 {
 		return fmt.Errorf("flush interval %s must not be negative", c.FlushInterval)

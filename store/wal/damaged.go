@@ -33,14 +33,15 @@ func (d *Damaged) loadHeader(i int) (m flushMark, ok bool, err error) {
 	return m, err == nil, err
 }
 
-func (d *Damaged) scanSegment(i int, f func(*scanner) error) error {
+func (d *Damaged) scanSegment(i int, visit func(*scanner) error) error {
 	s := d.segments[i]
 	file, err := d.cfg.FS.Open(s.path)
 	if err != nil {
 		return fmt.Errorf("open segment: %w", err)
 	}
 	defer file.Close()
-	if err := f(&scanner{f: file, size: d.sizes[i], base: s.base}); err != nil && !errors.Is(err, errNoBatch) {
+	err = visit(&scanner{f: file, size: d.sizes[i], base: s.base})
+	if err != nil && !errors.Is(err, errNoBatch) {
 		return fmt.Errorf("scan %s: %w", s.path, err)
 	}
 	return nil
@@ -50,21 +51,46 @@ func (d *Damaged) scanSegment(i int, f func(*scanner) error) error {
 // segment. If the last batches are missing, the upper bound is unknown (record.UnknownPosition). If
 // the mark file is missing too, both bounds are unknown.
 func (d *Damaged) Loss() (record.Loss, error) {
-	known, err := readMarkFile(d.cfg)
+	marked, err := readMarkFile(d.cfg)
 	loss := record.Loss{
-		Known:    known,
+		Known:    marked,
 		Possible: record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition},
 	}
 	if err != nil || len(d.segments) == 0 {
 		return loss, err
 	}
-	i := len(d.segments) - 1
-	m, _, err := d.loadHeader(i)
+	last := len(d.segments) - 1
+	headerMark, _, err := d.loadHeader(last)
 	if err != nil {
 		return loss, err
 	}
+	tail, err := d.readTail(last)
+
+	loss.Known = marked.Max(record.LogEnd{
+		Epoch:    tail.From.Epoch,
+		Position: max(tail.From.Position, headerMark.Position, d.cfg.Flushed),
+	})
+
+	// The tail is an upper bound only if no later segment is missing.
+	reachesKnown := tail.Reach.Epoch != 0 && !tail.Reach.Before(loss.Known)
+	if reachesKnown && !headerMark.Sealed {
+		loss.Possible = tail.Reach
+		if tail.Reach.Epoch == record.UnknownEpoch {
+			loss.Possible.Position = max(tail.Reach.Position, loss.Known.Position)
+		}
+	}
+
+	noMarkFile := marked == record.LogEnd{}
+	if noMarkFile && loss.Possible.Position == record.UnknownPosition {
+		loss.Known = loss.Possible
+	}
+	return loss, err
+}
+
+// readTail examines the bytes that follow the valid batches of the i-th segment.
+func (d *Damaged) readTail(i int) (Tail, error) {
 	var tail Tail
-	err = d.scanSegment(i, func(s *scanner) error {
+	err := d.scanSegment(i, func(s *scanner) error {
 		from := record.LogEnd{Epoch: lastEpoch(d.segments[i].header.Boundaries), Position: s.base}
 		end, err := s.walkBatches(from, func(record.Header, []byte) error { return nil })
 		if errors.Is(err, errNoBatch) {
@@ -72,20 +98,7 @@ func (d *Damaged) Loss() (record.Loss, error) {
 		}
 		return err
 	})
-	loss.Known = known.Max(record.LogEnd{
-		Epoch:    tail.From.Epoch,
-		Position: max(tail.From.Position, m.Position, d.cfg.Flushed),
-	})
-	if !m.Sealed && tail.Reach.Epoch != 0 && !tail.Reach.Before(loss.Known) {
-		loss.Possible = tail.Reach
-		if tail.Reach.Epoch == record.UnknownEpoch {
-			loss.Possible.Position = max(tail.Reach.Position, loss.Known.Position)
-		}
-	}
-	if known == (record.LogEnd{}) && loss.Possible.Position == record.UnknownPosition {
-		loss.Known = loss.Possible
-	}
-	return loss, err
+	return tail, err
 }
 
 // Boundaries returns the epochs that began before Config.Start, according to the
@@ -95,11 +108,14 @@ func (d *Damaged) Boundaries() ([]record.EpochBoundary, error) {
 		if s.base < d.cfg.Start {
 			continue
 		}
-		if _, ok, err := d.loadHeader(i); ok || err != nil {
-			return slices.DeleteFunc(slices.Clone(s.header.Boundaries), func(b record.EpochBoundary) bool {
-				return b.Start >= d.cfg.Start
-			}), err
+		_, valid, err := d.loadHeader(i)
+		if err == nil && !valid {
+			continue
 		}
+		earlier := slices.DeleteFunc(slices.Clone(s.header.Boundaries), func(b record.EpochBoundary) bool {
+			return b.Start >= d.cfg.Start
+		})
+		return earlier, err
 	}
 	return nil, nil
 }

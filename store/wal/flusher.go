@@ -51,7 +51,10 @@ func (l *Log) awaitWork() bool {
 // is closed. The caller holds l.mu.
 func (l *Log) flusherMayRun() bool {
 	s := l.mu.state
-	return !s.FlusherBusy() && !s.Writing() && !s.Exclusive() && (l.flushDue() || s.Closed())
+	if s.FlusherBusy() || s.Writing() || s.Exclusive() {
+		return false
+	}
+	return l.flushDue() || s.Closed()
 }
 
 // flushDue reports whether there are batches to write or sync. The caller holds l.mu.
@@ -79,11 +82,13 @@ func (l *Log) lockAndTransition(e logstate.Event) {
 func (l *Log) beginFlush() (s *segment, from, to record.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.err != nil || l.mu.state.Exclusive() || l.mu.pos.Written == l.mu.pos.Flush {
+	allSynced := l.mu.pos.Written == l.mu.pos.Flush
+	if l.mu.err != nil || l.mu.state.Exclusive() || allSynced {
 		return nil, 0, 0
 	}
 	l.transition(logstate.BeginSync)
-	return l.mu.segments[len(l.mu.segments)-1], l.mu.pos.Flush, l.mu.pos.Written
+	active := l.mu.segments[len(l.mu.segments)-1]
+	return active, l.mu.pos.Flush, l.mu.pos.Written
 }
 
 // syncSegment syncs a segment and occasionally updates its flush mark. The mark is in a separate

@@ -36,7 +36,14 @@ func ReadSegmentInfo(r io.ReaderAt) (SegmentInfo, error) {
 		return SegmentInfo{}, err
 	}
 	m := decodeMarks(b)
-	return SegmentInfo{h.Base, h.Commit, h.Boundaries, m.Position, m.Sealed, h.Recycled}, nil
+	return SegmentInfo{
+		Base:       h.Base,
+		Commit:     h.Commit,
+		Boundaries: h.Boundaries,
+		Flushed:    m.Position,
+		Sealed:     m.Sealed,
+		Recycled:   h.Recycled,
+	}, nil
 }
 
 // VerifyHeaders checks that the file of every segment exists and has a valid

@@ -43,13 +43,16 @@ func (l *Log) runPreallocator() {
 func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	space := &l.mu.space
 	for {
 		if l.checkUsable() != nil {
 			return allocJob{}, false
 		}
-		if !l.mu.space.blocked && !l.mu.space.held && l.mu.space.lost == nil {
+		mayAllocate := !space.blocked && !space.held && space.lost == nil
+		if mayAllocate {
 			if job, ok := l.findAllocJob(chunk); ok {
-				l.mu.space.allocating, l.mu.space.busy = job.s, true
+				space.allocating = job.s
+				space.busy = true
 				return job, true
 			}
 		}
@@ -60,31 +63,34 @@ func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 // findAllocJob chooses the next range to preallocate. It gives priority to blocked appends. The
 // caller holds l.mu.
 func (l *Log) findAllocJob(chunk int64) (allocJob, bool) {
-	sp := &l.mu.space
-	for i, need := range sp.needs {
+	space := &l.mu.space
+	fullSize := headerBlock + l.cfg.SegmentSize
+	for i, need := range space.needs {
 		if s := l.preparedFile(i); s == nil || s.allocated < need {
-			return l.allocJobFor(i, chunk, max(need, headerBlock+l.cfg.SegmentSize))
+			return l.allocJobFor(i, chunk, max(need, fullSize))
 		}
 	}
-	from := sp.tail
-	if from.before(sp.demand) {
-		from = sp.demand
+
+	from := space.tail
+	if from.before(space.demand) {
+		from = space.demand
 	}
-	last := len(sp.spares)
-	whole := headerBlock + l.cfg.SegmentSize
 	left, _ := l.allocatedAfter(from)
-	room := l.preparedFile(last).allocated < whole
-	switch {
-	case left >= l.reserve+l.allocAhead():
+	if left >= l.reserve+l.allocAhead() {
 		if left > l.reserve {
 			l.setFull(false)
 		}
-		l.mu.space.demand, l.mu.space.needs = fileOffset{}, nil
+		space.demand = fileOffset{}
+		space.needs = nil
 		return allocJob{}, false
-	case room:
-		return l.allocJobFor(last, chunk, whole)
 	}
-	return l.allocJobFor(last+1, chunk, whole)
+
+	// Extend the last file, or start a new spare if that file has its full size.
+	last := len(space.spares)
+	if l.preparedFile(last).allocated < fullSize {
+		return l.allocJobFor(last, chunk, fullSize)
+	}
+	return l.allocJobFor(last+1, chunk, fullSize)
 }
 
 // allocAhead returns the number of bytes to preallocate in addition to the reserve. It grows with

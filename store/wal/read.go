@@ -109,28 +109,34 @@ func (l *Log) isRetained(at record.Position) bool {
 	return at >= l.mu.pos.Start
 }
 
+// readBatches reads whole batches from a segment file. It returns at most limit bytes, or a single
+// larger batch.
 func (l *Log) readBatches(buf *reuse.Buffer, v segmentView, from record.Position, limit int) ([]byte, error) {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
 		return nil, openError(v.path, v.base, err)
 	}
 	defer l.files.release(f)
-	n := min(int64(v.end-from), max(int64(limit), record.HeaderSize))
-	b := buf.Sized(int(n))
+
+	wanted := max(int64(limit), record.HeaderSize)
+	available := int64(v.end - from)
+	b := buf.Sized(int(min(wanted, available)))
 	if err := readFull(f, v, b, from); err != nil {
 		return nil, err
 	}
-	whole := 0
-	for whole < len(b) {
-		h, err := record.VerifyAgain(b[whole:])
-		at := from + record.Position(whole)
+
+	verified := 0 // bytes of whole, valid batches
+	for verified < len(b) {
+		h, err := record.VerifyAgain(b[verified:])
+		at := from + record.Position(verified)
+		inPlace := h.Position == at && h.End() <= v.end
 		switch {
-		case err == nil && h.Position == at && h.End() <= v.end:
-			whole += int(h.Length)
-			continue
-		case whole > 0 && isPartialRead(err, h, len(b)-whole):
-			return b[:whole], nil
-		case isPartialRead(err, h, len(b)) && h.Length > 0 && h.Position == at && h.End() <= v.end:
+		case err == nil && inPlace:
+			verified += int(h.Length)
+		case verified > 0 && isPartialRead(err, h, len(b)-verified):
+			return b[:verified], nil
+		case isPartialRead(err, h, len(b)) && h.Length > 0 && inPlace:
+			// The first batch is larger than the limit, so read it again in full.
 			b = buf.Sized(int(h.Length))
 			if err := readFull(f, v, b, from); err != nil {
 				return nil, err
@@ -139,13 +145,16 @@ func (l *Log) readBatches(buf *reuse.Buffer, v segmentView, from record.Position
 			return nil, corruptBatchError(v, at, h, err)
 		}
 	}
-	return b[:whole], nil
+	return b[:verified], nil
 }
 
 // isPartialRead reports whether a batch failed verification only because it was not read
 // completely.
 func isPartialRead(err error, h record.Header, have int) bool {
-	return errors.Is(err, record.ErrShort) && (have < record.HeaderSize || have < int(h.Length))
+	if !errors.Is(err, record.ErrShort) {
+		return false
+	}
+	return have < record.HeaderSize || have < int(h.Length)
 }
 
 // readFull fills b from a log position. It reports a file that is too short as corruption.
@@ -212,17 +221,22 @@ func (l *Log) ReadRecord(at record.Position) (record.Record, error) {
 // ReadRecords reads the records at the given positions with a single file read, so it may return
 // only the first few. It returns an error only if the first record is unreadable.
 func (l *Log) ReadRecords(at []record.Position) ([]record.Record, error) {
+	first := at[0]
 	for {
-		v, err := l.viewAt(at[0])
-		if err == nil && v.end == at[0] {
-			err = fmt.Errorf("%w %d: no data has been written there", ErrPosition, at[0])
-		}
+		v, err := l.viewAt(first)
 		if err != nil {
 			return nil, err
 		}
+		if v.end == first {
+			return nil, fmt.Errorf("%w %d: no data has been written there", ErrPosition, first)
+		}
+
 		list, err := l.readRecords(v, adjacentPositions(at, v.end))
-		if !l.changedSince(v) || err == nil && l.isRetained(at[0]) {
+		if !l.changedSince(v) {
 			return list, err
+		}
+		if err == nil && l.isRetained(first) {
+			return list, nil
 		}
 	}
 }
@@ -236,11 +250,16 @@ const (
 
 // adjacentPositions returns the longest prefix of the given positions that one file read can cover.
 func adjacentPositions(at []record.Position, end record.Position) []record.Position {
-	n := 1
-	for n < len(at) && at[n-1] < at[n] && at[n] < end && at[n]-at[n-1] <= gapMax && at[n]-at[0] <= spanMax {
-		n++
+	for i := 1; i < len(at); i++ {
+		previous, next := at[i-1], at[i]
+		if next <= previous || next >= end {
+			return at[:i]
+		}
+		if next-previous > gapMax || next-at[0] > spanMax {
+			return at[:i]
+		}
 	}
-	return at[:n]
+	return at
 }
 
 func (l *Log) readRecords(v segmentView, at []record.Position) ([]record.Record, error) {
@@ -249,18 +268,23 @@ func (l *Log) readRecords(v segmentView, at []record.Position) ([]record.Record,
 		return nil, openError(v.path, v.base, err)
 	}
 	defer l.files.release(f)
-	n := int(min(at[len(at)-1]+recordGuess, v.end) - at[0])
+
+	first, last := at[0], at[len(at)-1]
+	end := min(last+recordGuess, v.end)
+	n := int(end - first)
 	span := reuse.Get(n)[:n]
 	defer reuse.Put(span)
-	if err := readFull(f, v, span, at[0]); err != nil {
+	if err := readFull(f, v, span, first); err != nil {
 		return nil, err
 	}
+
 	list := make([]record.Record, 0, len(at))
 	for _, p := range at {
-		r, err := recordFrom(f, v, p, span[p-at[0]:])
-		if err != nil && len(list) == 0 {
-			return nil, err
-		} else if err != nil {
+		r, err := recordFrom(f, v, p, span[p-first:])
+		if err != nil {
+			if len(list) == 0 {
+				return nil, err
+			}
 			break // the caller gets the error when it reads this record next
 		}
 		list = append(list, r)

@@ -76,14 +76,9 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 		}
 	}
 	if len(segments) == 0 {
-		s, err := createSegment(cfg, files, segmentHeader{Base: cfg.Start, Boundaries: cfg.Boundaries})
-		if err != nil {
-			return recoveredLog{}, fmt.Errorf("create first segment: %w", err)
-		}
-		r := recoveredLog{segments: []*segment{s}, boundaries: slices.Clone(cfg.Boundaries)}
-		r.report = Recovery{Start: cfg.Start, Append: cfg.Start, Segments: 1, Epoch: lastEpoch(r.boundaries)}
-		return r, nil
+		return createEmptyLog(cfg, files)
 	}
+
 	r := recoveredLog{segments: segments}
 	for _, s := range segments {
 		for _, b := range s.header.Boundaries {
@@ -100,6 +95,7 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	if err := r.recoverActive(cfg, active, sizes[len(sizes)-1], last.Position); err != nil {
 		return recoveredLog{}, err
 	}
+
 	// Sync, because a killed process may have left written data unsynced.
 	if err := active.file.Sync(); err != nil {
 		return recoveredLog{}, fmt.Errorf("sync %s: %w", active.path, err)
@@ -112,8 +108,20 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	return r, nil
 }
 
+// createEmptyLog creates the first segment of a log that starts at Config.Start.
+func createEmptyLog(cfg Config, files *fileCache) (recoveredLog, error) {
+	s, err := createSegment(cfg, files, segmentHeader{Base: cfg.Start, Boundaries: cfg.Boundaries})
+	if err != nil {
+		return recoveredLog{}, fmt.Errorf("create first segment: %w", err)
+	}
+	r := recoveredLog{segments: []*segment{s}, boundaries: slices.Clone(cfg.Boundaries)}
+	r.report = Recovery{Start: cfg.Start, Append: cfg.Start, Segments: 1, Epoch: lastEpoch(r.boundaries)}
+	return r, nil
+}
+
+// addBoundary appends an epoch boundary, unless the log has already reached its epoch.
 func (r *recoveredLog) addBoundary(b record.EpochBoundary) {
-	if len(r.boundaries) == 0 || r.boundaries[len(r.boundaries)-1].Epoch < b.Epoch {
+	if len(r.boundaries) == 0 || lastEpoch(r.boundaries) < b.Epoch {
 		r.boundaries = append(r.boundaries, b)
 	}
 }
@@ -227,23 +235,24 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 	if err != nil {
 		return err
 	}
+
 	scan := &scanner{f: s.file, size: size, base: s.base}
-	end, bad := scan.walkBatches(record.LogEnd{
-		Epoch:    lastEpoch(r.boundaries),
-		Position: s.base,
-	}, func(h record.Header, _ []byte) error {
+	start := record.LogEnd{Epoch: lastEpoch(r.boundaries), Position: s.base}
+	end, bad := scan.walkBatches(start, func(h record.Header, _ []byte) error {
 		r.addBoundary(record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
 		r.report.Commit = max(r.report.Commit, h.Commit)
 		return nil
 	})
-	r.report.Append, s.allocated = end.Position, size
+	r.report.Append = end.Position
+	s.allocated = size
+
 	marked = marked.Max(record.LogEnd{Epoch: end.Epoch, Position: max(flushed, cfg.Flushed)})
 	switch {
 	case !errors.Is(bad, errNoBatch):
 		return fmt.Errorf("scan %s: %w", s.path, bad)
 	case errors.Is(bad, record.ErrVersion):
-		return fmt.Errorf("%w: %w",
-			ErrVersion, corruptBatchError(segmentView{path: s.path, base: s.base}, end.Position, record.Header{}, bad))
+		view := segmentView{path: s.path, base: s.base}
+		return fmt.Errorf("%w: %w", ErrVersion, corruptBatchError(view, end.Position, record.Header{}, bad))
 	case end.Before(marked):
 		return &CorruptionError{
 			File:     s.path,
@@ -254,6 +263,7 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 			Err:      bad,
 		}
 	}
+
 	tail, err := scan.examineTail(end, s.header.Recycled)
 	if err != nil {
 		return fmt.Errorf("scan %s: %w", s.path, err)
@@ -261,16 +271,20 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 	if tail.Bytes == 0 {
 		return nil
 	}
-	if (tail.Corrupt() || tail.Truncated) && cfg.BeforeSuspectCut != nil {
+	suspect := tail.Corrupt() || tail.Truncated
+	if suspect && cfg.BeforeSuspectCut != nil {
 		if err := cfg.BeforeSuspectCut(s.path, tail); err != nil {
 			return err
 		}
 	}
+
 	r.report.TornCopy, err = saveTail(cfg, scan, tail)
 	if err != nil {
 		return err
 	}
-	r.report.TornBytes, r.report.TornFile, s.allocated = tail.Bytes, s.path, s.offset(end.Position)
+	r.report.TornBytes = tail.Bytes
+	r.report.TornFile = s.path
+	s.allocated = s.offset(end.Position)
 	if err := s.file.Truncate(s.allocated); err != nil {
 		return fmt.Errorf("remove the incomplete write at the end of %s: %w", s.path, err)
 	}

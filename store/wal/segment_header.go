@@ -77,27 +77,22 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 	if v := binary.LittleEndian.Uint32(b[8:]); v != segmentVersion {
 		return segmentHeader{}, fmt.Errorf("%w %d (supported: %d)", ErrVersion, v, segmentVersion)
 	}
+
 	h := segmentHeader{
 		Base:     record.Position(binary.LittleEndian.Uint64(b[16:])),
 		Commit:   record.Position(binary.LittleEndian.Uint64(b[24:])),
 		Recycled: b[headerFlags] == flagRecycled,
 	}
-	n := int(binary.LittleEndian.Uint32(b[12:]))
-	if n > maxBoundaries {
-		return segmentHeader{}, fmt.Errorf("%d epoch boundaries (limit: %d)", n, maxBoundaries)
+	var err error
+	h.Boundaries, err = decodeBoundaries(b, h.Base)
+	if err != nil {
+		return segmentHeader{}, err
 	}
-	for i := range n {
-		e := record.EpochBoundary{
-			Epoch: record.Epoch(binary.LittleEndian.Uint64(b[headerFixed+16*i:])),
-			Start: record.Position(binary.LittleEndian.Uint64(b[headerFixed+16*i+8:])),
-		}
-		if e.Start >= h.Base || i > 0 && (e.Epoch <= h.Boundaries[i-1].Epoch || e.Start <= h.Boundaries[i-1].Start) {
-			return segmentHeader{}, fmt.Errorf("out-of-order epoch %d at position %d", e.Epoch, e.Start)
-		}
-		h.Boundaries = append(h.Boundaries, e)
-	}
-	for i := headerFixed + 16*n; i < headerCRC; i++ {
-		if b[i] != 0 && (i != headerFlags || !h.Recycled) {
+
+	reservedStart := headerFixed + 16*len(h.Boundaries)
+	for i := reservedStart; i < headerCRC; i++ {
+		knownFlag := i == headerFlags && h.Recycled
+		if b[i] != 0 && !knownFlag {
 			return segmentHeader{}, fmt.Errorf("%w: reserved byte %d is %#x", ErrVersion, i, b[i])
 		}
 	}
@@ -105,6 +100,31 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 		return segmentHeader{}, fmt.Errorf("commit position %d beyond base position %d", h.Commit, h.Base)
 	}
 	return h, nil
+}
+
+// decodeBoundaries decodes the epoch boundaries of a header block. They must ascend and start below
+// the base position of the segment.
+func decodeBoundaries(header []byte, base record.Position) ([]record.EpochBoundary, error) {
+	n := int(binary.LittleEndian.Uint32(header[12:]))
+	if n > maxBoundaries {
+		return nil, fmt.Errorf("%d epoch boundaries (limit: %d)", n, maxBoundaries)
+	}
+	var boundaries []record.EpochBoundary
+	var previous record.EpochBoundary
+	for i := range n {
+		entry := header[headerFixed+16*i:]
+		e := record.EpochBoundary{
+			Epoch: record.Epoch(binary.LittleEndian.Uint64(entry)),
+			Start: record.Position(binary.LittleEndian.Uint64(entry[8:])),
+		}
+		ascends := e.Epoch > previous.Epoch && e.Start > previous.Start
+		if e.Start >= base || (i > 0 && !ascends) {
+			return nil, fmt.Errorf("out-of-order epoch %d at position %d", e.Epoch, e.Start)
+		}
+		boundaries = append(boundaries, e)
+		previous = e
+	}
+	return boundaries, nil
 }
 
 // flushMark records in the segment header how far the segment is known to be synced.

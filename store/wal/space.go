@@ -20,7 +20,10 @@ type fileOffset struct {
 }
 
 func (a fileOffset) before(b fileOffset) bool {
-	return a.file < b.file || a.file == b.file && a.off < b.off
+	if a.file != b.file {
+		return a.file < b.file
+	}
+	return a.off < b.off
 }
 
 // spaceState tracks preallocated disk space. It is guarded by Log.mu.
@@ -99,14 +102,21 @@ func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (fileOffset, 
 		if err := l.waitForQueue(total); err != nil {
 			return fileOffset{}, err
 		}
-		end, holds := l.mu.space.tail, true
+
+		end := l.mu.space.tail
+		allocated := true
 		for _, size := range sizes {
 			end = l.offsetAfter(end, size)
 			s := l.preparedFile(end.file)
-			holds = holds && s != nil && end.off <= s.allocated
+			if s == nil || end.off > s.allocated {
+				allocated = false
+			}
 		}
 		left, ok := l.allocatedAfter(end)
-		fits := holds && ok && left >= l.reservedFrom(u)
+		keepsReserve := ok && left >= l.reservedFrom(u)
+		fits := allocated && keepsReserve
+
+		// After the loss of a file, the log accepts only urgent batches in allocated space.
 		if l.mu.space.lost != nil && (u != urgent || !fits) {
 			return fileOffset{}, fmt.Errorf("%w: %w", ErrFull, ErrLost)
 		}

@@ -71,15 +71,19 @@ func (s *scanner) readBytes(off, n int64) ([]byte, error) {
 	if n <= 0 {
 		return nil, nil
 	}
-	if off < s.off || off+n > s.off+int64(len(s.buf)) {
-		s.buf = make([]byte, min(max(n, readChunk), s.size-off))
+
+	bufferEnd := s.off + int64(len(s.buf))
+	if off < s.off || off+n > bufferEnd {
+		wanted := max(n, readChunk)
+		s.buf = make([]byte, min(wanted, s.size-off))
 		s.off = off
-		if m, err := s.f.ReadAt(s.buf, off); m < len(s.buf) {
+		if read, err := s.f.ReadAt(s.buf, off); read < len(s.buf) {
 			s.buf = nil
 			return nil, err
 		}
 	}
-	return s.buf[off-s.off : off-s.off+n], nil
+	from := off - s.off
+	return s.buf[from : from+n], nil
 }
 
 // readBatch reads and verifies the batch that follows the given log end. It reports an invalid
@@ -93,22 +97,28 @@ func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 	if s.correct {
 		record.CorrectHeader(b)
 	}
-	h, bad := record.ParseHeader(b)
-	if bad == nil {
-		b, err = s.readBytes(off, int64(h.Length))
-		if err != nil {
-			return h, nil, err
-		}
-		h, bad = record.Verify(b)
-		if bad != nil && s.correct && record.CorrectHeader(b) && record.CorrectBody(b) {
-			h, bad = record.Verify(b)
+	h, invalid := record.ParseHeader(b)
+	if invalid != nil {
+		return h, nil, fmt.Errorf("%w: %w", errNoBatch, invalid)
+	}
+
+	b, err = s.readBytes(off, int64(h.Length))
+	if err != nil {
+		return h, nil, err
+	}
+	h, invalid = record.Verify(b)
+	if invalid != nil && s.correct {
+		corrected := record.CorrectHeader(b) && record.CorrectBody(b)
+		if corrected {
+			h, invalid = record.Verify(b)
 		}
 	}
-	if bad == nil && (h.Position != end.Position || h.Epoch < end.Epoch) {
-		bad = fmt.Errorf("a batch for position %d in epoch %d", h.Position, h.Epoch)
+	if invalid != nil {
+		return h, nil, fmt.Errorf("%w: %w", errNoBatch, invalid)
 	}
-	if bad != nil {
-		return h, nil, fmt.Errorf("%w: %w", errNoBatch, bad)
+
+	if h.Position != end.Position || h.Epoch < end.Epoch {
+		return h, nil, fmt.Errorf("%w: a batch for position %d in epoch %d", errNoBatch, h.Position, h.Epoch)
 	}
 	return h, b, nil
 }
@@ -184,8 +194,9 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 // endsInsideBatch reports whether the file is shorter than the expected end of its last batch, or
 // ends inside the next header. Ending exactly at a batch boundary is normal.
 func (s *scanner) endsInsideBatch(end int64) (bool, error) {
-	b, err := s.readBytes(end, record.HeaderSize)
-	return end > s.size || len(b) < record.HeaderSize && !isZero(b), err
+	next, err := s.readBytes(end, record.HeaderSize)
+	partialHeader := len(next) < record.HeaderSize && !isZero(next)
+	return end > s.size || partialHeader, err
 }
 
 // findHeader returns the first valid batch header at or after a file offset. It skips stale headers
@@ -225,17 +236,29 @@ func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if _, bad := record.ParseHeader(whole); bad == nil && record.CorrectBody(bytes.Clone(whole)) || bad != nil && record.CorrectHeader(bytes.Clone(whole)) {
+	if isCorrectable(whole) {
 		return true, nil
 	}
-	for at := off; at < end; at += sectorSize - at%sectorSize {
-		b, err := s.readBytes(at, min(sectorSize-at%sectorSize, end-at))
+
+	for at := off; at < end; {
+		restOfSector := sectorSize - at%sectorSize
+		b, err := s.readBytes(at, min(restOfSector, end-at))
 		if err != nil || isZero(b) {
 			return false, err
 		}
+		at += restOfSector
 	}
-	b, err := s.readBytes(end-zeroSuffix, zeroSuffix)
-	return !isZero(b), err
+	suffix, err := s.readBytes(end-zeroSuffix, zeroSuffix)
+	return !isZero(suffix), err
+}
+
+// isCorrectable reports whether single-bit correction repairs the header of a batch, or its body if
+// the header is valid. It does not modify the batch.
+func isCorrectable(batch []byte) bool {
+	if _, err := record.ParseHeader(batch); err != nil {
+		return record.CorrectHeader(bytes.Clone(batch))
+	}
+	return record.CorrectBody(bytes.Clone(batch))
 }
 
 func isZero(b []byte) bool { return len(bytes.TrimRight(b, "\x00")) == 0 }

@@ -75,27 +75,31 @@ func (l *Log) recycleOrRemoveSegment(s *segment) error {
 	if err := l.files.drop(s.path); err != nil {
 		return err
 	}
-	name, wanted := l.spareForRecycling()
-	if !wanted && (l.cfg.SegmentSize <= shrinkStep || l.Full()) {
+	dir := filepath.Dir(s.path)
+	sparePath, recycle := l.spareForRecycling()
+	small := l.cfg.SegmentSize <= shrinkStep
+	removeAtOnce := !recycle && (small || l.Full())
+	if removeAtOnce {
 		if err := l.cfg.FS.Remove(s.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		return l.cfg.FS.SyncDir(filepath.Dir(s.path))
+		return l.cfg.FS.SyncDir(dir)
 	}
-	err := l.cfg.FS.Rename(s.path, name)
+
+	err := l.cfg.FS.Rename(s.path, sparePath)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the log directory was renamed
 	}
 	if err != nil {
 		return err
 	}
-	if err := l.cfg.FS.SyncDir(filepath.Dir(s.path)); err != nil {
+	if err := l.cfg.FS.SyncDir(dir); err != nil {
 		return err
 	}
-	if !wanted {
-		return l.removeGradually(name)
+	if !recycle {
+		return l.removeGradually(sparePath)
 	}
-	return l.recycleSegment(name)
+	return l.recycleSegment(sparePath)
 }
 
 // removeGradually truncates a file in steps, with pauses, and then removes it. Removing it at once
@@ -123,9 +127,12 @@ const recycledMax = 2
 func (l *Log) spareForRecycling() (string, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	sp := &l.mu.space
-	unwanted := l.checkUsable() != nil || sp.full || sp.writeBlocked || sp.held || sp.blocked || len(sp.spares) >= recycledMax
-	return l.newSparePath(), !unwanted
+	space := &l.mu.space
+	usable := l.checkUsable() == nil
+	diskFull := space.full || space.writeBlocked
+	mayAllocate := !space.held && !space.blocked
+	needsSpare := len(space.spares) < recycledMax
+	return l.newSparePath(), usable && needsSpare && mayAllocate && !diskFull
 }
 
 // newSparePath returns an unused path for a spare. The caller holds l.mu.
@@ -142,9 +149,10 @@ func (l *Log) recycleSegment(name string) error {
 		return err
 	}
 	size, err := f.Size()
-	whole := headerBlock + l.cfg.SegmentSize
-	if err == nil && size > whole { // the file held a batch larger than the segment size
-		size, err = whole, f.Truncate(whole)
+	fullSize := headerBlock + l.cfg.SegmentSize
+	if err == nil && size > fullSize { // the file held a batch larger than the segment size
+		size = fullSize
+		err = f.Truncate(fullSize)
 	}
 	s := &segment{
 		path:      name,
@@ -153,15 +161,16 @@ func (l *Log) recycleSegment(name string) error {
 		padded:    size,
 		recycled:  true,
 	}
+
 	l.mu.Lock()
-	gone := err != nil || l.checkUsable() != nil || size < headerBlock
-	if !gone {
+	usable := err == nil && l.checkUsable() == nil && size >= headerBlock
+	if usable {
 		l.mu.space.spares = append(l.mu.space.spares, s)
 		l.resetDemand()
 		l.preallocatorWake.Signal()
 	}
 	l.mu.Unlock()
-	if gone {
+	if !usable {
 		return errors.Join(err, l.discardSpare(s))
 	}
 	return nil

@@ -192,6 +192,7 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 			return fmt.Errorf("reset flush mark of %s: %w", s.path, err)
 		}
 	}
+
 	for i := len(segments) - 1; i > keep; i-- {
 		s := segments[i]
 		if s.file != nil {
@@ -209,6 +210,7 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 			return fmt.Errorf("sync log directory: %w", err)
 		}
 	}
+
 	s := segments[keep]
 	if keep < len(segments)-1 {
 		var err error
@@ -230,10 +232,13 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 	if err := l.mark.advance(l.endAt(to)); err != nil {
 		return err
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.slot, s.marked, s.allocated = markA, 0, s.offset(to)
-	l.mu.space.tail = fileOffset{0, s.allocated}
+	s.slot = markA
+	s.marked = 0
+	s.allocated = s.offset(to)
+	l.mu.space.tail = fileOffset{file: 0, off: s.allocated}
 	l.advanceFlush(to)
 	return nil
 }

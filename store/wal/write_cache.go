@@ -55,8 +55,12 @@ func (l *Log) ReleaseApplied(to record.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := &l.mu.cache
-	for ; c.applied < len(c.writes) && c.writes[c.applied].end() <= to; c.applied++ {
-		c.appliedMemory += cap(c.writes[c.applied].Bytes)
+	for _, w := range c.writes[c.applied:] {
+		if w.end() > to {
+			break
+		}
+		c.applied++
+		c.appliedMemory += cap(w.Bytes)
 	}
 	for c.appliedMemory > cacheApplied {
 		c.dropOldest()
@@ -83,19 +87,26 @@ func (l *Log) holdCached(buf *reuse.Buffer, from record.Position, limit int) (sk
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	writes := l.mu.cache.writes
-	writes = writes[sort.Search(len(writes), func(i int) bool { return writes[i].end() > from }):]
-	if len(writes) == 0 || from < max(writes[0].at, l.mu.pos.Start) {
+	i := sort.Search(len(writes), func(i int) bool { return writes[i].end() > from })
+	if i == len(writes) {
 		return 0, false
 	}
-	buf.Hold(writes[0].Shared)
-	if writes[0].end()-from < largeWrite {
-		end := l.segmentEnd(segmentOf(l.mu.segments, from))
-		for _, w := range writes[1:] {
-			if w.end() > end || int(w.end()-from) > limit || len(w.Bytes) >= largeWrite {
+	first := writes[i]
+	if from < first.at || from < l.mu.pos.Start {
+		return 0, false
+	}
+
+	buf.Hold(first.Shared)
+	if first.end()-from < largeWrite {
+		segmentEnd := l.segmentEnd(segmentOf(l.mu.segments, from))
+		for _, w := range writes[i+1:] {
+			total := int(w.end() - from)
+			large := len(w.Bytes) >= largeWrite
+			if large || total > limit || w.end() > segmentEnd {
 				break
 			}
 			buf.Hold(w.Shared)
 		}
 	}
-	return int(from - writes[0].at), true
+	return int(from - first.at), true
 }

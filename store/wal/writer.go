@@ -139,8 +139,10 @@ func wholeBatchBytes(b []byte, room int64, alone bool) (n int) {
 		return len(b)
 	}
 	for n < len(b) {
-		size := int(binary.LittleEndian.Uint32(b[n+8:]))
-		if int64(n+size) > room && !(alone && n == 0) {
+		size := int(binary.LittleEndian.Uint32(b[n+8:])) // the length field of the batch header
+		fits := int64(n+size) <= room
+		required := alone && n == 0
+		if !fits && !required {
 			break
 		}
 		n += size

@@ -74,8 +74,9 @@ func (f *Faults) matchRule(op vfs.Op) Rule {
 			continue
 		}
 		f.mu.seen[i]++
-		n := f.mu.seen[i] - max(r.Nth, 1)
-		if n < 0 || r.Times >= 0 && n >= max(r.Times, 1) {
+		fired := f.mu.seen[i] - max(r.Nth, 1) // negative before the Nth matching call
+		exhausted := r.Times >= 0 && fired >= max(r.Times, 1)
+		if fired < 0 || exhausted {
 			continue
 		}
 		f.mu.hits++
@@ -135,7 +136,9 @@ func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func flipBit(p []byte, bit int64) {
-	if len(p) > 0 {
-		p[bit/8%int64(len(p))] ^= 1 << (bit % 8)
+	if len(p) == 0 {
+		return
 	}
+	i := (bit / 8) % int64(len(p))
+	p[i] ^= 1 << (bit % 8)
 }

@@ -308,7 +308,7 @@ func (m *Mem) Remove(name string) error {
 	if err != nil {
 		return err
 	}
-	if dir == nil || n.dir && len(n.names) > 0 {
+	if dir == nil || (n.dir && len(n.names) > 0) {
 		return fmt.Errorf("remove %s: directory is not empty", name)
 	}
 	dir.changeEntries(map[string]*node{base: nil})

@@ -75,10 +75,12 @@ func (f *memFile) Sync() error {
 	n := f.n
 	kept := min(len(n.synced), len(n.data))
 	n.synced = append(n.synced[:kept], make([]byte, len(n.data)-kept)...)
-	for s := range n.dirty {
-		from := s * SectorSize
-		if from < int64(len(n.data)) {
-			copy(n.synced[from:min(from+SectorSize, int64(len(n.data)))], n.data[from:])
+	size := int64(len(n.data))
+	for sector := range n.dirty {
+		from := sector * SectorSize
+		if from < size {
+			to := min(from+SectorSize, size)
+			copy(n.synced[from:to], n.data[from:])
 		}
 	}
 	n.dirty = nil

@@ -97,40 +97,57 @@ func (s State) Next(e Event) (next State, allowed bool) {
 	next = s
 	switch e {
 	case BeginTruncate:
-		next.lifecycle, allowed = truncating, s.lifecycle == open
+		allowed = s.lifecycle == open
+		next.lifecycle = truncating
 	case BeginRemove:
-		next.lifecycle, allowed = removing, s.lifecycle == truncating && s.write == noWrite
+		allowed = s.lifecycle == truncating && s.write == noWrite
+		next.lifecycle = removing
 	case EndTruncate:
-		next.lifecycle, allowed = open, s.Truncating()
+		allowed = s.Truncating()
+		next.lifecycle = open
 	case Close:
-		next.lifecycle, next.cork, allowed = closed, uncorked, s.lifecycle == open
+		allowed = s.lifecycle == open
+		next.lifecycle = closed
+		next.cork = uncorked
+
 	case BeginWrite:
-		next.write, allowed = writing, s.write == noWrite && s.lifecycle != removing && s.cork != corked
+		allowed = s.write == noWrite && s.lifecycle != removing && s.cork != corked
+		next.write = writing
 		if s.cork == corking {
 			next.cork = corked
 		}
 	case BeginRoll:
-		next.write, allowed = rolling, s.write == writing
+		allowed = s.write == writing
+		next.write = rolling
 	case EndRoll:
-		next.write, allowed = writing, s.write == rolling
+		allowed = s.write == rolling
+		next.write = writing
 	case EndWrite:
-		next.write, allowed = noWrite, s.write == writing
+		allowed = s.write == writing
+		next.write = noWrite
+
 	case BeginSync:
-		next.flusher, allowed = syncing, s.flusher == idle && !s.Exclusive()
+		allowed = s.flusher == idle && !s.Exclusive()
+		next.flusher = syncing
 	case EndSync:
-		next.flusher, allowed = idle, s.flusher == syncing
+		allowed = s.flusher == syncing
+		next.flusher = idle
 	case BeginPause:
-		next.flusher, allowed = paused, s.flusher == idle
+		allowed = s.flusher == idle
+		next.flusher = paused
 	case EndPause:
-		next.flusher, allowed = idle, s.flusher == paused
+		allowed = s.flusher == paused
+		next.flusher = idle
+
 	case Cork:
+		allowed = true
 		next.cork = s.corkAs(corked)
-		allowed = true
 	case CorkAfterWrite:
-		next.cork = s.corkAs(corking)
 		allowed = true
+		next.cork = s.corkAs(corking)
 	case Uncork:
-		next.cork, allowed = uncorked, true
+		allowed = true
+		next.cork = uncorked
 	}
 	if !allowed {
 		return s, false
