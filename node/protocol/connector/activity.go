@@ -47,7 +47,8 @@ func (s *destinationSet) addAll(destinations []destination.Destination) (changed
 		if d.Temporary() {
 			d.Name = "*"
 		}
-		if list := s.load(); len(list) < adminapi.DestinationsMax && !slices.Contains(list, d) {
+		list := s.load()
+		if len(list) < adminapi.DestinationsMax && !slices.Contains(list, d) {
 			d.Name = strings.Clone(d.Name)
 			longer := append(slices.Clip(list), d)
 			s.list.Store(&longer)
@@ -189,7 +190,9 @@ func (s *Server) scanChanges() {
 	next := s.changes.revision + 1
 	for c := range s.mu.conns {
 		if n := c.changeCount(); n != c.activity.seenChanges {
-			c.activity.seenChanges, c.activity.revision, s.changes.revision = n, next, next
+			c.activity.seenChanges = n
+			c.activity.revision = next
+			s.changes.revision = next
 		}
 	}
 }

@@ -35,10 +35,17 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 	if err := c.checkCertificate(); err != nil {
 		return auth.CertificateError{Reason: err}
 	}
-	if err := c.authenticate(auth.Credentials{Login: req.Login, Passcode: req.Passcode, UnescapedPasscode: req.UnescapedPasscode, Address: c.Host}); err != nil {
+	credentials := auth.Credentials{
+		Login:             req.Login,
+		Passcode:          req.Passcode,
+		UnescapedPasscode: req.UnescapedPasscode,
+		Address:           c.Host,
+	}
+	if err := c.authenticate(credentials); err != nil {
 		return err
 	}
-	p := &clientInfo{
+
+	info := &clientInfo{
 		clientID:          req.ID,
 		login:             req.Login,
 		name:              req.Name,
@@ -48,15 +55,16 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 		sendsHeartbeats:   req.SendsHeartbeats,
 	}
 	if u := c.user.Load(); u != nil {
-		p.login = u.Name
+		info.login = u.Name
 	}
-	if left := c.s.bans.remainingTime(p, time.Now()); left > 0 {
+	if left := c.s.bans.remainingTime(info, time.Now()); left > 0 {
 		return newRefusedError("an operator has blocked this client; try again in %s", left.Round(time.Second))
 	}
 	if err := c.acquireClientID(req.ID, req.ConnectionID); err != nil {
 		return err
 	}
-	c.info.Store(p)
+
+	c.info.Store(info)
 	c.activity.changes.Add(1)
 	c.refreshUser() // the users file may have been reloaded during the login
 	c.Session.Identity.SetClientID(req.ID)
@@ -161,23 +169,24 @@ func (c *Conn) refreshUser() {
 		c.Evict(err.Error())
 		return
 	}
-	was := c.user.Load()
-	for was != nil {
-		now := c.s.cfg.Users.Revalidate(was)
-		if now == nil {
-			break
-		}
-		if c.user.CompareAndSwap(was, now) {
-			if !slices.Equal(was.Send, now.Send) || !slices.Equal(was.Receive, now.Receive) {
-				c.Session.Advisories.Refresh(now) // scans all watched destinations
-			}
+	for {
+		old := c.user.Load()
+		if old == nil {
 			return
 		}
-		was = c.user.Load()
-	}
-	if was == nil {
+		current := c.s.cfg.Users.Revalidate(old)
+		if current == nil {
+			c.s.cfg.Logger.Info("client disconnected because its credentials or permissions changed", "user", old.Name, "remote", c.Host)
+			c.Evict("the user's credentials or permissions changed; reconnect to continue")
+			return
+		}
+		if !c.user.CompareAndSwap(old, current) {
+			continue // another goroutine has replaced the user
+		}
+		samePermissions := slices.Equal(old.Send, current.Send) && slices.Equal(old.Receive, current.Receive)
+		if !samePermissions {
+			c.Session.Advisories.Refresh(current) // scans all watched destinations
+		}
 		return
 	}
-	c.s.cfg.Logger.Info("client disconnected because its credentials or permissions changed", "user", was.Name, "remote", c.Host)
-	c.Evict("the user's credentials or permissions changed; reconnect to continue")
 }

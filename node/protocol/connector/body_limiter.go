@@ -47,38 +47,49 @@ type bodyWaiter struct {
 // A caller that already holds memory bypasses the other waiters. It fails at once if the memory that it and
 // they hold leaves no room for n bytes, because they would wait for each other.
 func (r *bodyLimiter) acquire(n, held int64, timeout time.Duration, end <-chan struct{}) bool {
+	holdsMemory := held > 0
+
 	r.mu.Lock()
-	if (len(r.waiting) == 0 || held > 0) && r.used+n <= r.max {
+	isNext := holdsMemory || len(r.waiting) == 0
+	if isNext && r.used+n <= r.max {
 		r.used += n
 		r.mu.Unlock()
 		return true
 	}
-	if timeout == 0 || held > 0 && r.heldByWaiters()+held+n > r.max {
+	if timeout == 0 || r.wouldDeadlock(n, held) {
 		r.mu.Unlock()
 		return false
 	}
-	x := &bodyWaiter{n: n, held: held, granted: make(chan struct{})}
-	if held > 0 {
-		r.waiting = slices.Insert(r.waiting, 0, x)
+	waiter := &bodyWaiter{n: n, held: held, granted: make(chan struct{})}
+	if holdsMemory {
+		r.waiting = slices.Insert(r.waiting, 0, waiter)
 	} else {
-		r.waiting = append(r.waiting, x)
+		r.waiting = append(r.waiting, waiter)
 	}
 	r.mu.Unlock()
+
 	select {
-	case <-x.granted:
+	case <-waiter.granted:
 		return true
 	case <-time.After(timeout):
 	case <-end:
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.Index(r.waiting, x)
+	i := slices.Index(r.waiting, waiter)
 	if i < 0 {
 		return true // the request was granted just as the wait ended
 	}
 	r.waiting = slices.Delete(r.waiting, i, i+1)
 	r.grantWaiters() // the next waiter may need less memory
 	return false
+}
+
+// wouldDeadlock reports whether a caller that holds memory could get n more bytes only from the
+// waiters, which release nothing while they wait. The caller holds r.mu.
+func (r *bodyLimiter) wouldDeadlock(n, held int64) bool {
+	return held > 0 && r.heldByWaiters()+held+n > r.max
 }
 
 // heldByWaiters returns the memory that the waiters have already reserved. The caller holds r.mu.
@@ -97,9 +108,13 @@ func (r *bodyLimiter) release(n int64) {
 }
 
 func (r *bodyLimiter) grantWaiters() {
-	for len(r.waiting) > 0 && r.used+r.waiting[0].n <= r.max {
-		r.used += r.waiting[0].n
-		close(r.waiting[0].granted)
+	for len(r.waiting) > 0 {
+		next := r.waiting[0]
+		if r.used+next.n > r.max {
+			return
+		}
+		r.used += next.n
+		close(next.granted)
 		r.waiting = r.waiting[1:]
 	}
 }
@@ -136,7 +151,7 @@ func (in *bodyReader) MayBuffer() bool {
 // Config.UnlimitedBodyWait.
 func (in *bodyReader) Reserve(n, held int) error {
 	defer in.exitOnPanic()
-	if in.info.Load() == nil { // a login frame is small, and a stranger must not delay the bodies of clients
+	if !in.isLoggedIn() { // a login frame is small, and a stranger must not delay the bodies of clients
 		return nil
 	}
 	// An OpenWire frame with a body of the maximum size can need more than the whole budget.
@@ -147,12 +162,13 @@ func (in *bodyReader) Reserve(n, held int) error {
 	} else if held > 0 {
 		timeout = 0
 	}
-	if err := in.Session.Flush(); err != nil { // flush first, so that earlier operations are not delayed by the wait for memory
+
+	// Flush first, so that earlier operations are not delayed by the wait for memory.
+	if err := in.Session.Flush(); err != nil {
 		return err
 	}
 	if held == 0 {
-		err := in.Session.AwaitBlockedSends()
-		if err != nil {
+		if err := in.Session.AwaitBlockedSends(); err != nil {
 			return err
 		}
 	}
@@ -160,7 +176,8 @@ func (in *bodyReader) Reserve(n, held int) error {
 		return limit.Errorf("--body-memory", "message rejected: other large messages are using all of --body-memory; send it again later")
 	}
 	in.reservedBytes += need
-	in.since, in.received = time.Now(), 0
+	in.since = time.Now()
+	in.received = 0
 	return nil
 }
 
@@ -176,14 +193,18 @@ func (in *bodyReader) Release(int) {
 // connections wait for body memory, or if nothing arrives within a timeout other than 0.
 func (in *bodyReader) readPart(p []byte, timeout time.Duration) (int, error) {
 	timeout = cmp.Or(timeout, math.MaxInt64)
-	for began := time.Now(); ; {
-		in.nc.SetReadDeadline(time.Now().Add(min(slowInterval, timeout-time.Since(began))))
+	began := time.Now()
+	for {
+		wait := min(slowInterval, timeout-time.Since(began))
+		in.nc.SetReadDeadline(time.Now().Add(wait))
 		n, err := in.nc.Read(p)
 		if in.isTooSlow(n) {
-			return 0, limit.Errorf("--body-memory", "message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; send it again later", slowRate)
+			return 0, limit.Errorf("--body-memory",
+				"message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; send it again later",
+				slowRate)
 		}
-		late := errors.Is(err, os.ErrDeadlineExceeded) && time.Since(began) < timeout
-		if n > 0 || !late {
+		mayRetry := errors.Is(err, os.ErrDeadlineExceeded) && time.Since(began) < timeout
+		if n > 0 || !mayRetry {
 			return n, err
 		}
 	}
@@ -191,8 +212,9 @@ func (in *bodyReader) readPart(p []byte, timeout time.Duration) (int, error) {
 
 // isTooSlow reports whether the upload must end. n is the size of the current read from the socket.
 func (in *bodyReader) isTooSlow(n int) bool {
-	allowed := time.Since(in.since) - slowGrace
-	if allowed <= 0 || float64(in.received+n) >= allowed.Seconds()*slowRate {
+	afterGrace := time.Since(in.since) - slowGrace
+	required := afterGrace.Seconds() * slowRate
+	if afterGrace <= 0 || float64(in.received+n) >= required {
 		return false
 	}
 	_, waiting := in.s.bodies.currentUsage()

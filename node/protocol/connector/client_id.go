@@ -61,15 +61,18 @@ func (c *Conn) acquireClientID(id, connectionID string) error {
 	if u := c.user.Load(); u != nil { // client IDs are scoped to the user
 		key = u.Name + "\x00" + id
 	}
-	own := &clientIDLease{c, connectionID, make(chan struct{})}
+	own := &clientIDLease{Conn: c, connectionID: connectionID, released: make(chan struct{})}
 	for {
 		holder := c.s.clientIDs.tryAcquire(key, own)
 		if holder == nil {
-			c.clientIDKey, c.lease = key, own
+			c.clientIDKey = key
+			c.lease = own
 			return nil
 		}
+
+		sameClient := connectionID != "" && connectionID == holder.connectionID && c.Host == holder.Host
 		state := holderUnreachable
-		if connectionID == "" || connectionID != holder.connectionID || c.Host != holder.Host {
+		if !sameClient {
 			state = c.probeHolder(holder)
 		}
 		switch state {
@@ -90,12 +93,14 @@ func (c *Conn) acquireClientID(id, connectionID string) error {
 // probeHolder checks whether the connection that holds a client ID is alive. It waits until the ID
 // is released, the client responds, or HolderTimeout expires.
 func (c *Conn) probeHolder(holder *clientIDLease) holderState {
-	if tcp, ok := holder.socket.(interface {
+	type keepAliveConn interface {
 		SetKeepAliveConfig(net.KeepAliveConfig) error
-	}); ok { // keep-alive probes make an idle client's host respond
+	}
+	if tcp, ok := holder.socket.(keepAliveConn); ok { // keep-alive probes make an idle client's host respond
 		tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 2})
 		defer tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
 	}
+
 	began := time.Now()
 	ticker := time.NewTicker(20 * time.Millisecond)
 	defer ticker.Stop()
@@ -107,13 +112,18 @@ func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 			return holderAlive
 		case <-ticker.C:
 		}
+
 		elapsed := time.Since(began)
 		peer, known := c.s.cfg.TCPState(holder.socket)
 		closing := !known || peer.Closed || holder.leaving.Load()
-		switch {
-		case !closing && peer.Idle+clockSlack < elapsed:
+		responded := peer.Idle+clockSlack < elapsed
+		if !closing && responded {
 			return holderAlive
-		case elapsed < c.s.cfg.HolderTimeout:
+		}
+		if elapsed < c.s.cfg.HolderTimeout {
+			continue
+		}
+		switch {
 		case closing: // the old connection is still storing its client's last messages
 			return holderAlive
 		case peer.Pending && peer.Unanswered == 0: // TCP sends no keep-alive probes to a busy client with a full receive window

@@ -103,7 +103,7 @@ func newConn(s *Server, from *Listener, nc net.Conn, host string) *Conn {
 		c.nc = from.Port.Conn(fullWriter{nc, c})
 	}
 	c.handler = from.NewHandler(c)
-	c.Session = s.cfg.Broker.NewSession(brokerClient{c.outbox, c.handler, c})
+	c.Session = s.cfg.Broker.NewSession(brokerClient{outbox: c.outbox, Handler: c.handler, conn: c})
 	return c
 }
 
@@ -130,12 +130,14 @@ func (c *Conn) runConn() {
 	defer c.s.removeConn(c)
 	defer c.s.changes.retainClosed(c)
 	defer c.watchHost().Stop()
+
 	c.RestartConnectTimeout()
 	go c.runWriter()
 	graceful := c.runHandler()
 	if c.webSocket != nil {
 		c.webSocket.Release()
 	}
+
 	c.leaving.Store(true)
 	c.recordClose()
 	if c.s.isClosed() {
@@ -148,7 +150,9 @@ func (c *Conn) runConn() {
 		c.CloseSocket()
 		<-c.writerDone // the writer must first record which auto-ack messages were written
 	}
-	err := c.Session.Leave(!graceful && !c.s.isClosed() && !c.evicted.Load())
+
+	broken := !graceful && !c.s.isClosed() && !c.evicted.Load()
+	err := c.Session.Leave(broken)
 	c.releaseID()
 	if graceful {
 		c.awaitFlush()
@@ -156,9 +160,11 @@ func (c *Conn) runConn() {
 	}
 	c.CloseSocket()
 	<-c.writerDone
+
 	// Session.Close can wait for sends that flow control has blocked. The connection counts towards
 	// MaxConnections until then, which bounds such sends.
-	if err = errors.Join(err, c.Session.Close(false)); err != nil && !errors.Is(err, broker.ErrClosed) {
+	err = errors.Join(err, c.Session.Close(false))
+	if err != nil && !errors.Is(err, broker.ErrClosed) {
 		c.s.cfg.Logger.Warn("cannot close client session", "error", err)
 	}
 }
@@ -172,7 +178,7 @@ func (c *Conn) runHandler() (graceful bool) {
 		c.s.cfg.Logger.Error("client connection closed after a parser panic", "remote", c.Host, "panic", p.Value, "stack", p.Stack)
 	}
 	c.recordFailedTLS(err)
-	if errors.Is(err, os.ErrDeadlineExceeded) && c.receivedData && c.info.Load() == nil {
+	if errors.Is(err, os.ErrDeadlineExceeded) && c.receivedData && !c.isLoggedIn() {
 		c.logLimit(limit.Errorf("--connect-timeout", "the client did not log in within %s", c.s.cfg.ConnectTimeout))
 	}
 	return err == nil
@@ -234,17 +240,25 @@ func (c *Conn) lingerClose() {
 	if closeWrite(c.nc) != nil {
 		return
 	}
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
 		c.nc.SetReadDeadline(time.Now().Add(time.Second))
 		n, err := io.CopyN(io.Discard, c.nc, 4<<20)
 		peer, _ := c.s.cfg.TCPState(c.socket)
-		writing := n >= slowRate && time.Since(began) <= lingerMax
-		reading := peer.Pending && errors.Is(err, os.ErrDeadlineExceeded) && !c.exceedsWriteTimeout(time.Since(began))
-		if c.info.Load() == nil || !writing && !reading {
+		elapsed := time.Since(began)
+		stillOpen := errors.Is(err, os.ErrDeadlineExceeded)
+
+		clientWrites := n >= slowRate && elapsed <= lingerMax
+		clientReads := peer.Pending && stillOpen && !c.exceedsWriteTimeout(elapsed)
+		active := clientWrites || clientReads
+		if !active || !c.isLoggedIn() {
 			return
 		}
 	}
 }
+
+// isLoggedIn reports whether a login has succeeded on this connection.
+func (c *Conn) isLoggedIn() bool { return c.info.Load() != nil }
 
 // Abort closes the socket without sending a frame, and aborts the broker session. It is safe for
 // concurrent use.
@@ -304,12 +318,13 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 func (c *Conn) detectTransport(p []byte) (int, error) {
 	n, err := readFirstBytes(rawStream{c}, p)
 	c.receivedData = n > 0
-	switch {
-	case n > 0 && c.listener.Port == nil && p[0] == certs.FirstByte:
+	clientUsesTLS := n > 0 && p[0] == certs.FirstByte
+	if clientUsesTLS && c.listener.Port == nil {
 		c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", "remote", c.Host, "hint", "start the node with --tls")
 		c.RecordFailedHandshake(problem.SettingTLS, "the client uses TLS, but the node does not")
 		return 0, ErrDisconnected
-	case !isHTTP(p[:n]):
+	}
+	if !isHTTP(p[:n]) {
 		return n, err
 	}
 	if err := c.upgradeToWebSocket(p[:n]); err != nil {

@@ -31,10 +31,13 @@ func (s *Server) Connections(queue string) []adminapi.Connection {
 	slices.SortFunc(conns, func(x, y *Conn) int { return cmp.Compare(x.number, y.number) })
 	var list []adminapi.Connection
 	for _, c := range conns {
-		if info := c.info.Load(); info != nil {
-			if v := c.describeConn(info, queue); queue == "" || v.Subscriptions > 0 {
-				list = append(list, v)
-			}
+		info := c.info.Load()
+		if info == nil {
+			continue
+		}
+		described := c.describeConn(info, queue)
+		if queue == "" || described.Subscriptions > 0 {
+			list = append(list, described)
 		}
 	}
 	return list
@@ -87,7 +90,7 @@ func (s *Server) Disconnect(number uint64, blockFor time.Duration) error {
 		}
 	}
 	s.mu.Unlock()
-	if c == nil || c.info.Load() == nil {
+	if c == nil || !c.isLoggedIn() {
 		return ErrNoClient
 	}
 	info := *c.info.Load()

@@ -65,7 +65,7 @@ func (c *Conn) readWithHeartbeats(p []byte) (n int, err error) {
 // RestartConnectTimeout gives the client another ConnectTimeout for its first login. It has no
 // effect after that login.
 func (c *Conn) RestartConnectTimeout() {
-	if c.info.Load() == nil {
+	if !c.isLoggedIn() {
 		c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 		c.nc.SetReadDeadline(c.deadline)
 	}

@@ -175,15 +175,9 @@ func (o *outbox) Deliver(d broker.Delivery) {
 		o.wakeWriter() // the released reservation may unblock a stalled subscription
 		return
 	}
-	if cap(o.queued.bytes) == 0 {
-		o.queued.bytes = o.budget.takeBuffer()
-	}
+
+	o.growQueued(d.Reserved)
 	from := len(o.queued.bytes)
-	// Double the buffer; append would copy a large backlog many times.
-	if old := o.queued.bytes; d.Reserved < DetachMin && from+2*d.Reserved > cap(old) && from > spareMax/8 {
-		o.queued.bytes = append(reuse.Get(2*from+d.Reserved), old...)
-		reuse.Put(old)
-	}
 	var body DetachedBody
 	o.queued.bytes, body = c.Append(o.queued.bytes, &d)
 	if o.webSocket != nil {
@@ -191,25 +185,44 @@ func (o *outbox) Deliver(d broker.Delivery) {
 		o.queued.bytes, headerSize = stompws.WrapFrame(o.queued.bytes, from, body.Bytes)
 		body.At += headerSize
 	}
+	to := len(o.queued.bytes)
+
 	o.queued.detached += len(body.Bytes)
 	if d.End && d.Reserved == 0 { // the response to a pull request
-		o.queued.responses += len(o.queued.bytes) - from
+		o.queued.responses += to - from
 	}
 	o.messages++
 	if d.Inherited {
 		o.inherited.Add(1)
 	}
 	o.queued.messages = append(o.queued.messages, messageSpan{
-		d.Subscription,
-		d.Tag,
-		from,
-		len(o.queued.bytes),
-		body,
-		o.budget.retainBody(body.Bytes, o.unwrittenBytes()),
+		sub:      d.Subscription,
+		tag:      d.Tag,
+		from:     from,
+		to:       to,
+		body:     body,
+		retained: o.budget.retainBody(body.Bytes, o.unwrittenBytes()),
 	})
 	o.updateBudget()
 	o.mu.Unlock()
 	o.wakeWriter()
+}
+
+// growQueued prepares the queued buffer for a message of about `size` bytes. It doubles a large
+// buffer that is nearly full, because append would copy a large backlog many times. The caller
+// holds o.mu.
+func (o *outbox) growQueued(size int) {
+	if cap(o.queued.bytes) == 0 {
+		o.queued.bytes = o.budget.takeBuffer()
+	}
+	old := o.queued.bytes
+	inline := size < DetachMin
+	nearlyFull := len(old)+2*size > cap(old)
+	large := len(old) > spareMax/8
+	if inline && nearlyFull && large {
+		o.queued.bytes = append(reuse.Get(2*len(old)+size), old...)
+		reuse.Put(old)
+	}
 }
 
 // StopDelivery discards a consumer's buffered messages and ignores later deliveries. A message that
@@ -237,28 +250,32 @@ func (o *outbox) StopDelivery(c *Consumer) {
 
 // removeMessages removes the consumer's messages that start at or after offset.
 func (s *frameBuffer) removeMessages(c *Consumer, offset int, budget *outputBudget) {
-	kept, to, removed := s.messages[:0], 0, 0 // `to` is the write offset for the bytes that are kept
-	for _, x := range s.messages {
-		if x.from >= offset && x.sub.Data == c {
-			if removed == 0 {
-				to = x.from
-			} else {
-				to += copy(s.bytes[to:], s.bytes[to+removed:x.from])
-			}
-			removed += x.to - x.from
-			s.detached -= len(x.body.Bytes)
-			budget.releaseBody(&x.retained)
+	kept := s.messages[:0]
+	to := 0      // write offset for the bytes that are kept
+	removed := 0 // bytes removed so far
+	for _, m := range s.messages {
+		if m.from < offset || m.sub.Data != c {
+			m.from -= removed
+			m.to -= removed
+			m.body.At -= removed
+			kept = append(kept, m)
 			continue
 		}
-		x.from -= removed
-		x.to -= removed
-		x.body.At -= removed
-		kept = append(kept, x)
+		if removed == 0 {
+			to = m.from
+		} else {
+			to += copy(s.bytes[to:], s.bytes[to+removed:m.from])
+		}
+		removed += m.to - m.from
+		s.detached -= len(m.body.Bytes)
+		budget.releaseBody(&m.retained)
 	}
+
 	if removed > 0 {
 		to += copy(s.bytes[to:], s.bytes[to+removed:])
 		clear(s.messages[len(kept):])
-		s.bytes, s.messages = s.bytes[:to], kept
+		s.bytes = s.bytes[:to]
+		s.messages = kept
 	}
 }
 
@@ -410,8 +427,12 @@ func (o *outbox) waitForDrain(giveUp func() bool) {
 // exceedsResponseLimit reports whether the unwritten responses reach twice the high-water mark, or
 // unchargedOutput while the shared budget is exhausted. The caller holds o.mu.
 func (o *outbox) exceedsResponseLimit() bool {
-	n := o.queued.responses + min(o.writing.responses, len(o.writing.bytes)-o.writeOffset) // an upper bound
-	return n >= 2*o.highWater || n >= unchargedOutput && o.budget.used.Load() >= o.budget.max
+	unwritten := len(o.writing.bytes) - o.writeOffset
+	responses := o.queued.responses + min(o.writing.responses, unwritten) // an upper bound
+	if responses >= 2*o.highWater {
+		return true
+	}
+	return responses >= unchargedOutput && o.budget.used.Load() >= o.budget.max
 }
 
 // closeAfterFlush makes the writer exit after it has written the buffered output. For a WebSocket

@@ -93,29 +93,39 @@ var invalidRequests = []error{
 // recordRefusal records an error response for the problem list. It ignores errors that a failover
 // or the state of the cluster can cause, and late replies to a client that has left.
 func (c *Conn) recordRefusal(op problem.Operation, client problem.Client, err error) {
-	r := problem.Refusal{Operation: op, Client: client, Reason: "invalid request"}
-	if exceeded, ok := errors.AsType[*limit.Error](err); ok {
-		r.Setting, r.Reason = exceeded.Setting, exceeded.Err.Error()
-		if r.Setting == limit.Fixed {
-			r.Setting, r.Reason = "", exceeded.Error()
-		}
-	} else if denial, ok := errors.AsType[*auth.Denial](err); ok {
+	r := problem.Refusal{Operation: op, Client: client}
+	exceeded, isLimit := errors.AsType[*limit.Error](err)
+	denial, isDenial := errors.AsType[*auth.Denial](err)
+	switch {
+	case isLimit && exceeded.Setting == limit.Fixed:
+		r.Reason = exceeded.Error()
+	case isLimit:
+		r.Setting = exceeded.Setting
+		r.Reason = exceeded.Err.Error()
+	case isDenial:
 		shown := *denial
 		if shown.Destination.Temporary() { // the name would let the reader send to the destination
 			shown.Destination.Name = "*"
 		}
-		r.Setting, r.Reason = problem.SettingUsers, shown.Error()
-	} else if op == problem.Requests || broker.Retryable(err) || errors.Is(err, broker.ErrNoTemporary) {
+		r.Setting = problem.SettingUsers
+		r.Reason = shown.Error()
+	case op == problem.Requests, broker.Retryable(err), errors.Is(err, broker.ErrNoTemporary):
 		return
-	} else {
-		for _, known := range invalidRequests {
-			if errors.Is(err, known) {
-				r.Reason = known.Error()
-				break
-			}
-		}
+	default:
+		r.Reason = invalidRequestReason(err)
 	}
 	c.s.clientLog.addRefusal(r)
+}
+
+// invalidRequestReason returns the text of the first of invalidRequests that err wraps, or a general
+// reason.
+func invalidRequestReason(err error) string {
+	for _, known := range invalidRequests {
+		if errors.Is(err, known) {
+			return known.Error()
+		}
+	}
+	return "invalid request"
 }
 
 // recordFailedLogin records the result of [Conn.Login], unless it succeeded, the client has left, or

@@ -202,7 +202,13 @@ const loginGrace = time.Second
 func (s *Server) evictUnauthenticated(host string) bool {
 	var oldest *Conn
 	for c := range s.mu.conns {
-		if (host == "" || c.Host == host) && c.info.Load() == nil && !c.evicted.Load() && (oldest == nil || c.number < oldest.number) {
+		if host != "" && c.Host != host {
+			continue
+		}
+		if c.isLoggedIn() || c.evicted.Load() {
+			continue
+		}
+		if oldest == nil || c.number < oldest.number {
 			oldest = c
 		}
 	}
@@ -249,14 +255,21 @@ func rejectAfterHandshake(l *Listener, nc net.Conn, reason string) {
 	}
 	if l.WebSocket != nil {
 		first := make([]byte, len(handshakePrefix))
-		if n, _ := readFirstBytes(stream, first); isHTTP(first[:n]) { // a silent client gets the frame
-			response = (&stompws.Refusal{Status: http.StatusServiceUnavailable, Reason: reason}).Response()
+		n, _ := readFirstBytes(stream, first) // a silent client gets the frame
+		if isHTTP(first[:n]) {
+			refusal := stompws.Refusal{Status: http.StatusServiceUnavailable, Reason: reason}
+			response = refusal.Response()
 		}
 		nc.SetDeadline(time.Now().Add(time.Second))
 	}
-	if _, err := stream.Write(response); err == nil && closeWrite(stream) == nil {
-		io.CopyN(io.Discard, stream, 4<<10)
+
+	if _, err := stream.Write(response); err != nil {
+		return
 	}
+	if err := closeWrite(stream); err != nil {
+		return
+	}
+	io.CopyN(io.Discard, stream, 4<<10)
 }
 
 // maxRejecting bounds the concurrent handshakes with rejected clients.

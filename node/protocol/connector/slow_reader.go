@@ -47,7 +47,8 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 	if c.caughtUp.Swap(false) {
 		*p = writeProgress{since: time.Now()}
 	}
-	c.socket.SetWriteDeadline(time.Now().Add(min(slowInterval, cmp.Or(c.s.cfg.WriteTimeout, slowInterval))))
+	timeout := min(slowInterval, cmp.Or(c.s.cfg.WriteTimeout, slowInterval))
+	c.socket.SetWriteDeadline(time.Now().Add(timeout))
 	n, err = c.socket.Write(b)
 	p.bytes += n
 	if p.bytes >= partMax {
@@ -56,6 +57,7 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 	if err == nil {
 		return n, nil
 	}
+
 	held := time.Since(p.since)
 	switch {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
@@ -63,7 +65,7 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 	case c.exceedsWriteTimeout(held):
 		c.logLimit(&limit.Error{Setting: "--write-timeout", Err: errSlow})
 		return n, errSlow
-	case held >= c.s.cfg.ConnectTimeout && c.info.Load() == nil:
+	case held >= c.s.cfg.ConnectTimeout && !c.isLoggedIn():
 		return n, errSlow
 	case held >= slowGrace && c.usesBudget() && c.s.outputs.waiterCount() > 0:
 		c.s.cfg.Logger.Warn("slow client disconnected to free output memory", "remote", c.Host, "setting", "--output-memory")

@@ -24,12 +24,18 @@ var httpRequestLine = regexp.MustCompile(`^[A-Z]+ \S+ HTTP/1\.[01]\r\n`)
 
 // isHTTP reports whether a connection starts with an HTTP request line, or with part of a long one.
 func isHTTP(first []byte) bool {
-	return httpRequestLine.Match(first) || len(first) >= len(handshakePrefix) && mayBePartialRequestLine(first)
+	if httpRequestLine.Match(first) {
+		return true
+	}
+	return len(first) >= len(handshakePrefix) && mayBePartialRequestLine(first)
 }
 
 func mayBePartialRequestLine(first []byte) bool {
 	n := min(len(first), len(handshakePrefix))
-	return string(first[:n]) == handshakePrefix[:n] && bytes.IndexByte(first, '\n') < 0
+	if string(first[:n]) != handshakePrefix[:n] {
+		return false
+	}
+	return bytes.IndexByte(first, '\n') < 0
 }
 
 // readFirstBytes reads until [isHTTP] can tell whether a new connection uses HTTP.
@@ -87,7 +93,8 @@ func (s rawStream) Read(p []byte) (int, error) { return s.c.readSocket(p) }
 // use the shared output memory.
 func (s rawStream) Write(b []byte) (int, error) {
 	defer s.c.exitOnPanic()
-	if _, unread := s.c.outputStats(); s.c.info.Load() == nil && unread+len(b) > unchargedOutput {
+	_, unread := s.c.outputStats()
+	if !s.c.isLoggedIn() && unread+len(b) > unchargedOutput {
 		return 0, errSlow
 	}
 	s.c.writeRaw(b)

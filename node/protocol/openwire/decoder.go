@@ -90,7 +90,10 @@ func (d *Decoder) SetLimiter(r MemoryLimiter) { d.limiter = r }
 
 // isLarge reports whether n bytes exceed the size of the buffer that the decoder may keep.
 func (d *Decoder) isLarge(n int) bool {
-	return n > bufferMax || n > bufferSmall && d.limiter != nil && !d.limiter.MayBuffer()
+	if n > bufferMax {
+		return true
+	}
+	return n > bufferSmall && d.limiter != nil && !d.limiter.MayBuffer()
 }
 
 // Release frees the memory of the last frame. The byte slices of that command must not be used
@@ -176,19 +179,24 @@ func (d *Decoder) rejectOversized(n int, noMemory error) error {
 		Limit:            d.limit,
 		NoMemory:         noMemory,
 	}
-	if m, is := newStructure(e.Type).(*Message); is && d.limit > bufferMax {
-		start := min(sizeLength+n, bufferMax)
-		if err := d.fillBuffer(start); err != nil {
+
+	m, isMessage := newStructure(e.Type).(*Message)
+	if isMessage && d.limit > bufferMax {
+		prefix := min(sizeLength+n, bufferMax)
+		if err := d.fillBuffer(prefix); err != nil {
 			return err
 		}
 		// Decode the leading fields that fit in the buffer.
-		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : start]}})
+		frame := d.buf[d.begin:]
+		fields := frame[sizeLength+1 : prefix]
+		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: fields}})
 		// The message ID follows the transaction ID on the wire, so its presence shows that the
 		// producer and transaction were decoded.
 		if m.MessageID == (MessageID{}) {
 			return cmp.Or(noMemory, fmt.Errorf("%w: a message of %d bytes does not start with a message ID", ErrMalformed, n))
 		}
-		e.Producer, e.Transaction = m.ProducerID, m.TransactionID
+		e.Producer = m.ProducerID
+		e.Transaction = m.TransactionID
 	}
 	d.begin += headerLength
 	d.skip = n - (headerLength - sizeLength)
@@ -214,34 +222,45 @@ func (d *Decoder) skipOversized() error {
 // fillBuffer reads until n bytes are buffered. It at most doubles the buffer each time, so a false
 // size cannot cause a large allocation. It does not read beyond the end of a large frame.
 func (d *Decoder) fillBuffer(n int) error {
-	for empty := 0; d.end-d.begin < n; {
-		if d.begin > 0 {
-			d.end = copy(d.buf, d.buf[d.begin:d.end])
-			d.begin = 0
-		}
-		if d.end == len(d.buf) || d.full && !d.isLarge(2*len(d.buf)) {
-			size := 2 * len(d.buf)
-			if d.isLarge(size) {
-				size = min(size, n)
-			}
-			bigger := make([]byte, size)
-			copy(bigger, d.buf[:d.end])
-			d.buf = bigger
-		}
-		got, err := d.r.Read(d.buf[d.end:min(len(d.buf), max(n, bufferMax))])
+	emptyReads := 0
+	for d.end-d.begin < n {
+		d.makeRoom(n)
+		readEnd := min(len(d.buf), max(n, bufferMax))
+		got, err := d.r.Read(d.buf[d.end:readEnd])
 		d.end += got
 		d.full = d.end == len(d.buf)
 		if got > 0 {
-			empty = 0
+			emptyReads = 0
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		empty++
-		if empty == 100 {
+		emptyReads++
+		if emptyReads == 100 {
 			return io.ErrNoProgress
 		}
 	}
 	return nil
+}
+
+// makeRoom moves the unread bytes to the start of the buffer. It grows the buffer if no space is
+// left, or if the last read filled it and it stays small. A large buffer grows to at most n bytes.
+func (d *Decoder) makeRoom(n int) {
+	if d.begin > 0 {
+		d.end = copy(d.buf, d.buf[d.begin:d.end])
+		d.begin = 0
+	}
+	size := 2 * len(d.buf)
+	noSpace := d.end == len(d.buf)
+	grow := noSpace || (d.full && !d.isLarge(size))
+	if !grow {
+		return
+	}
+	if d.isLarge(size) {
+		size = min(size, n)
+	}
+	bigger := make([]byte, size)
+	copy(bigger, d.buf[:d.end])
+	d.buf = bigger
 }

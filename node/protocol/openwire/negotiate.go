@@ -65,27 +65,30 @@ type WireFormat struct {
 // Negotiate combines the peer's WireFormatInfo with the settings of [ServerWireFormat]. It returns
 // [ErrVersion] or [ErrMalformed] if the peer's settings are unusable.
 func Negotiate(client *WireFormatInfo) (WireFormat, error) {
-	a := WireFormat{Version: int(min(client.Version, VersionMax))}
-	if a.Version < VersionMin {
-		return a, fmt.Errorf("%w %d: version %d or later is required; use a client from ActiveMQ 5.9 or later",
+	format := WireFormat{Version: int(min(client.Version, VersionMax))}
+	if format.Version < VersionMin {
+		return format, fmt.Errorf("%w %d: version %d or later is required; use a client from ActiveMQ 5.9 or later",
 			ErrVersion, client.Version, VersionMin)
 	}
-	m, err := primitive.ParseMap(client.Properties)
+	properties, err := primitive.ParseMap(client.Properties)
 	if err != nil {
-		return a, err
+		return format, err
 	}
-	if ms, _ := m.Get("MaxInactivityDuration").(int64); ms > 0 {
-		a.Inactivity = time.Duration(min(ms, inactivity.Milliseconds())) * time.Millisecond
+
+	if ms, _ := properties.Get("MaxInactivityDuration").(int64); ms > 0 {
+		format.Inactivity = time.Duration(min(ms, inactivity.Milliseconds())) * time.Millisecond
 	}
 	for _, name := range []string{"MaxInactivityDurationInitalDelay", "MaxInactivityDurationInitialDelay"} {
-		if ms, _ := m.Get(name).(int64); ms > 0 {
-			a.InitialDelay = time.Duration(min(ms, inactivityDelay.Milliseconds())) * time.Millisecond
+		if ms, _ := properties.Get(name).(int64); ms > 0 {
+			format.InitialDelay = time.Duration(min(ms, inactivityDelay.Milliseconds())) * time.Millisecond
 		}
 	}
-	major, _, _ := strings.Cut(fmt.Sprint(m.Get("ProviderVersion")), ".")
-	name, _ := m.Get("ProviderName").(string)
-	a.Baton = name == "Baton"
-	a.Jakarta = name == "ActiveMQ" && (len(major) > 1 || major >= "6")
-	a.Shovel, _ = m.Get(ShovelProperty).(bool)
-	return a, nil
+
+	major, _, _ := strings.Cut(fmt.Sprint(properties.Get("ProviderVersion")), ".")
+	name, _ := properties.Get("ProviderName").(string)
+	format.Baton = name == "Baton"
+	atLeastVersion6 := len(major) > 1 || major >= "6"
+	format.Jakarta = name == "ActiveMQ" && atLeastVersion6
+	format.Shovel, _ = properties.Get(ShovelProperty).(bool)
+	return format, nil
 }

@@ -25,8 +25,11 @@ const (
 // isSuppressed reports whether the client withheld a delivery from the application as a duplicate.
 // Ordinary consumers and application server sessions report this with different texts.
 func isSuppressed(x *openwire.MessageAck) bool {
+	if x.AckType != ackPoison {
+		return false
+	}
 	cause := x.PoisonCause.Message
-	return x.AckType == ackPoison && (strings.HasPrefix(cause, "Suppressing duplicate delivery") || strings.HasPrefix(cause, "Duplicate delivery to "))
+	return strings.HasPrefix(cause, "Suppressing duplicate delivery") || strings.HasPrefix(cause, "Duplicate delivery to ")
 }
 
 // isTransactionDuplicate reports whether the client withheld a delivery from the application
@@ -62,12 +65,14 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 		return c.sendResponse(&x.BaseCommand)
 	}
 	if co.browser { // a queue browser's acknowledgement frees prefetch credit but removes no message
-		return c.Session.Ack(co.sub, broker.Ref{Tag: c.deliveryTag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
+		ref := broker.Ref{Tag: c.deliveryTag(x.LastMessageID.BrokerSequenceID)}
+		return c.Session.Ack(co.sub, ref, "", responseTo(&x.BaseCommand))
 	}
 	if co.mayHaveWithheld(x) {
 		c.p.transacted.Add(c.hashID())
 		return c.resyncClient()
 	}
+
 	co.updateMode(x)
 	var err error
 	switch x.AckType {
@@ -77,8 +82,10 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	case ackRedelivered:
 		err = c.sendResponse(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		co.extendPrefetch(-usedExtension(x)) // shrink the prefetch before applying the acknowledgement, or credit would be freed twice
-		if err = c.settleAckRange(co, x); errors.Is(err, broker.ErrUnknownMessage) {
+		// Shrink the prefetch before applying the acknowledgement, or credit would be freed twice.
+		co.extendPrefetch(-usedExtension(x))
+		err = c.settleAckRange(co, x)
+		if errors.Is(err, broker.ErrUnknownMessage) {
 			err = c.settleUnmatched(co, x)
 		}
 	default:
@@ -87,8 +94,10 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	if broker.AlreadyReported(err) && !x.ResponseRequired {
 		return nil
 	}
+
 	// Repeat the last pull after a suppressed duplicate, because the application is still waiting.
-	if err == nil && isSuppressed(x) && co.prefetch == 0 && co.lastPull != nil {
+	pulls := co.prefetch == 0 && co.lastPull != nil
+	if err == nil && pulls && isSuppressed(x) {
 		return c.handlePull(co.lastPull)
 	}
 	return err
@@ -111,6 +120,7 @@ func (c *conn) settleAckRange(co *consumer, x *openwire.MessageAck) error {
 		}
 		return c.sendResponse(&x.BaseCommand)
 	}
+
 	receipt := responseTo(&x.BaseCommand)
 	switch {
 	case isSuppressed(x):
@@ -174,19 +184,27 @@ func (c *conn) settleUnmatched(co *consumer, x *openwire.MessageAck) error {
 	if !c.client.FaultTolerant {
 		return c.refuseTransaction(x)
 	}
+	transacted := x.TransactionID.Kind != 0
+	reconnected := c.client.FailoverReconnect
+
 	// A client retries a transaction with the same stale copies until its redelivery limit is
 	// reached. It then discards the whole range, including messages delivered on the current
 	// socket.
-	retried := x.TransactionID.Kind != 0 && co.recordUnmatchedAck(x)
-	discarded := c.client.FailoverReconnect && x.AckType == ackPoison && !isSuppressed(x) && co.hasStaleBoundary(x)
-	switch {
-	case retried, discarded:
+	retried := transacted && co.recordUnmatchedAck(x)
+	rejected := x.AckType == ackPoison && !isSuppressed(x)
+	discarded := reconnected && rejected && co.hasStaleBoundary(x)
+	if retried || discarded {
 		return c.resyncClient()
-	case x.TransactionID.Kind != 0:
+	}
+	if transacted {
 		return c.refuseTransaction(x)
-	case c.client.FailoverReconnect && isConsumedAck(x) && x.MessageCount <= 1 && co.isStale(x.LastMessageID):
-		// A late acknowledgement: the application finished this message during the failover.
-		if err := c.Session.JMS.AckLate(co.sub, func(queue string, m *record.Message) bool { return ackMatches(x, queue, m) }); err != nil {
+	}
+
+	// A late acknowledgement: the application finished this message during the failover.
+	consumedOne := isConsumedAck(x) && x.MessageCount <= 1
+	if reconnected && consumedOne && co.isStale(x.LastMessageID) {
+		matches := func(queue string, m *record.Message) bool { return ackMatches(x, queue, m) }
+		if err := c.Session.JMS.AckLate(co.sub, matches); err != nil {
 			return err
 		}
 	}

@@ -114,8 +114,9 @@ var plainBodies = map[string]string{
 	"map-empty":          "{}",
 	"map-nested":         `{"a":[1,"x",{"k":"🚀"},[]]}`,
 	"stream-empty":       "[]",
-	"map":                `{"a":null,"b":true,"c":-1,"d":"€","e":2,"f":3,"g":-9223372036854775808,"h":1.5,"i":10000000000,"j":"a\u0000<🚀\ud83d","k":"Af8="}`,
-	"stream":             `[null,true,-1,"€",2,3,-9223372036854775808,1.5,10000000000,"a\u0000<🚀\ud83d","Af8="]`,
+	"map": `{"a":null,"b":true,"c":-1,"d":"€","e":2,"f":3,"g":-9223372036854775808,"h":1.5,` +
+		`"i":10000000000,"j":"a\u0000<🚀\ud83d","k":"Af8="}`,
+	"stream": `[null,true,-1,"€",2,3,-9223372036854775808,1.5,10000000000,"a\u0000<🚀\ud83d","Af8="]`,
 }
 
 func forEachBody(t *testing.T, test func(*testing.T, *mixedServer, body)) {

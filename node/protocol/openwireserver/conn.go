@@ -75,42 +75,58 @@ func (c *conn) ServeClient() error {
 	defer c.removeProducers(anyProducer)
 	for {
 		cmd, err := panics.Parse((*openwire.Decoder).Next, c.dec)
-		var large *openwire.TooLargeError
-		switch {
-		case errors.As(err, &large) && c.client != nil && !closesConnection(err):
-			c.refuseOversized(large)
-			continue
-		case errors.As(err, new(*limit.Error)): // the rest of the frame cannot be skipped
-			c.sendError(problem.Sends, &openwire.BaseCommand{}, err)
-			return nil
-		case err != nil && c.loggedOut && !panics.InParser(err):
-			return nil
-		case err != nil:
-			c.Config().Logger.Debug("client rejected", "remote", c.Host, "cause", err)
-			return err
-		case c.client == nil:
-			err = c.handleBeforeLogin(cmd)
-		default:
-			err = c.trackReplay(cmd)
-			if err == nil {
-				err = c.handleCommand(cmd)
+		if err != nil {
+			large, skipped := errors.AsType[*openwire.TooLargeError](err)
+			if skipped && c.client != nil && !closesConnection(err) {
+				c.refuseOversized(large)
+				continue
 			}
-			clear(c.to)
+			return c.handleDecodeError(err)
 		}
-		switch {
-		case err == nil:
-		case errors.Is(err, connector.ErrDisconnected):
+
+		err = c.dispatchCommand(cmd)
+		if err == nil {
+			continue
+		}
+		if errors.Is(err, connector.ErrDisconnected) {
 			return nil
-		case closesConnection(err):
+		}
+		if closesConnection(err) {
 			c.Config().Logger.Debug("client disconnected after an error", "remote", c.Host, "command", int(cmd.Type()), "cause", err)
 			return err
-		default:
-			c.sendError(operationOf(cmd), cmd.Base(), err)
-			if c.client == nil { // the login was refused
-				return nil
-			}
+		}
+		c.sendError(operationOf(cmd), cmd.Base(), err)
+		if c.client == nil { // the login was refused
+			return nil
 		}
 	}
+}
+
+// handleDecodeError handles an error that ends the input. It returns nil if the connection ends
+// gracefully.
+func (c *conn) handleDecodeError(err error) error {
+	if _, exceeded := errors.AsType[*limit.Error](err); exceeded { // the rest of the frame cannot be skipped
+		c.sendError(problem.Sends, &openwire.BaseCommand{}, err)
+		return nil
+	}
+	if c.loggedOut && !panics.InParser(err) {
+		return nil
+	}
+	c.Config().Logger.Debug("client rejected", "remote", c.Host, "cause", err)
+	return err
+}
+
+// dispatchCommand passes a command to the handler for the login state of the connection.
+func (c *conn) dispatchCommand(cmd openwire.Command) error {
+	if c.client == nil {
+		return c.handleBeforeLogin(cmd)
+	}
+	err := c.trackReplay(cmd)
+	if err == nil {
+		err = c.handleCommand(cmd)
+	}
+	clear(c.to)
+	return err
 }
 
 // sendResponse sends a Response if cmd requires one. It always returns nil.

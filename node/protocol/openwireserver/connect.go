@@ -92,10 +92,12 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 		c.Session.Shovel.RequireReceiver()
 		c.Session.Shovel.EnableMigration() // the client is "baton queue migrate"
 	}
+
 	x.Password = ""
 	x.ClientIP = ""
 	x.BrokerPath = nil
-	c.client, c.connected = x, time.Now()
+	c.client = x
+	c.connected = time.Now()
 	if x.FailoverReconnect {
 		c.replay = replayTracker{
 			remaining: c.Config().Broker.Limits().Transactions,
@@ -103,10 +105,13 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 			numbers:   map[int32]uint64{},
 		}
 	}
-	c.Session.JMS.OnExpiry(func(why error) { c.Evict(why.Error()) }) // disconnect on expiry, or the client would suppress the requeued messages as duplicates
+
+	// Disconnect on expiry, or the client would suppress the requeued messages as duplicates.
+	c.Session.JMS.OnExpiry(func(why error) { c.Evict(why.Error()) })
 	c.Session.JMS.SetProcess(c.processID())
 	c.ReadTimeout = 2 * c.format.Inactivity
-	c.dec.Limit(int(c.Config().BodyMax + max(c.Config().MaxPropertiesSize+fieldsMax, frameOverhead)))
+	overhead := max(c.Config().MaxPropertiesSize+fieldsMax, frameOverhead)
+	c.dec.Limit(int(c.Config().BodyMax + overhead))
 	return c.sendResponse(&x.BaseCommand)
 }
 

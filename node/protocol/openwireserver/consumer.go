@@ -64,6 +64,7 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 		return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d consumers",
 			broker.ErrFull, len(c.consumers))
 	}
+
 	co := &consumer{
 		conn:     c,
 		id:       x.ConsumerID,
@@ -75,49 +76,21 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	if c.client.FailoverReconnect && !x.Browser {
 		co.startProbing()
 	}
-	o := broker.SubscribeOptions{
-		From:        slices.Clone(from),
-		Mode:        broker.Individual,
-		Prefetch:    co.prefetch,
-		Data:        &co.Consumer,
-		Durable:     x.SubscriptionName,
-		Browse:      x.Browser,
-		BrowseAhead: co.prefetch,
-		NoLocal:     x.NoLocal,
-		Exclusive:   x.Exclusive,
-		Priority:    int(x.Priority),
-		Pending:     -1,
-	}
-	o.ClientRedelivers = true
-	o.DataBytes = 3*len(co.ID) + len(co.from.PhysicalName) // a pull request also holds the ID
-	if !slices.ContainsFunc(from, destination.Destination.IsTopic) {
-		o.Durable = "" // ActiveMQ ignores the subscription name of a queue consumer
-	}
-	if c.format.Shovel {
-		o.Backlog, o.Relay = x.Browser, true
-	}
-	if x.MaximumPendingMessageLimit > 0 {
-		o.Pending = int(x.MaximumPendingMessageLimit)
-	}
-	if x.Selector != "" {
-		o.Selector, err = panics.Parse(selector.Parse, x.Selector)
-		if err != nil {
-			return err
-		}
-	}
-	if o.NoLocal && slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() }) {
-		// ActiveMQ also applies noLocal to queues. A message ID starts with the producer's connection ID.
-		o.NoLocal, o.Selector = false, o.Selector.Excluding("JMSMessageID", x.ConsumerID.ConnectionID+":")
-	}
-	co.sub, err = c.Session.Subscribe(o)
+	options, err := co.subscribeOptions(x, from)
 	if err != nil {
 		return err
 	}
-	c.RecordSubscription(&o, x.OptimizedAcknowledge)
+	co.sub, err = c.Session.Subscribe(options)
+	if err != nil {
+		return err
+	}
+	c.RecordSubscription(&options, x.OptimizedAcknowledge)
 	c.consumers[co.id] = co
+
 	c.Session.Start(co.sub)
 	co.setPrefetch(co.prefetch) // reapply the prefetch, which is limited to 1 in probing mode
-	if x.Browser {              // a browser must see earlier sends
+	if x.Browser {
+		// A browser must see earlier sends.
 		if err := c.Session.Drain(); err != nil {
 			return err
 		}
@@ -125,6 +98,50 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	_ = c.sendResponse(&x.BaseCommand)
 	co.sub.Resume()
 	return nil
+}
+
+// subscribeOptions converts a ConsumerInfo to the broker's options. It fails for an invalid selector.
+func (co *consumer) subscribeOptions(x *openwire.ConsumerInfo, from []destination.Destination) (broker.SubscribeOptions, error) {
+	o := broker.SubscribeOptions{
+		From:             slices.Clone(from),
+		Mode:             broker.Individual,
+		Prefetch:         co.prefetch,
+		Data:             &co.Consumer,
+		DataBytes:        3*len(co.ID) + len(co.from.PhysicalName), // a pull request also holds the ID
+		Durable:          x.SubscriptionName,
+		Browse:           x.Browser,
+		BrowseAhead:      co.prefetch,
+		NoLocal:          x.NoLocal,
+		Exclusive:        x.Exclusive,
+		Priority:         int(x.Priority),
+		Pending:          -1,
+		ClientRedelivers: true,
+	}
+	if !slices.ContainsFunc(from, destination.Destination.IsTopic) {
+		o.Durable = "" // ActiveMQ ignores the subscription name of a queue consumer
+	}
+	if co.conn.format.Shovel {
+		o.Backlog = x.Browser
+		o.Relay = true
+	}
+	if x.MaximumPendingMessageLimit > 0 {
+		o.Pending = int(x.MaximumPendingMessageLimit)
+	}
+	if x.Selector != "" {
+		var err error
+		o.Selector, err = panics.Parse(selector.Parse, x.Selector)
+		if err != nil {
+			return o, err
+		}
+	}
+
+	isQueue := func(d destination.Destination) bool { return !d.IsTopic() }
+	if o.NoLocal && slices.ContainsFunc(from, isQueue) {
+		// ActiveMQ also applies noLocal to queues. A message ID starts with the producer's connection ID.
+		o.NoLocal = false
+		o.Selector = o.Selector.Excluding("JMSMessageID", x.ConsumerID.ConnectionID+":")
+	}
+	return o, nil
 }
 
 // Default prefetch values of ActiveMQ's Java client, from ActiveMQPrefetchPolicy.
@@ -183,17 +200,18 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 	if d.End {
 		return openwire.Append(b, &out), connector.DetachedBody{}
 	}
+
 	m := co.conn.convertDelivery(d)
-	switch {
-	case m.Destination.Kind != 0:
-	case d.Destination != "":
-		m.Destination = convert.Destination(d.Destination)
-	default:
+	if m.Destination.Kind == 0 {
 		m.Destination = co.from
+		if d.Destination != "" {
+			m.Destination = convert.Destination(d.Destination)
+		}
 	}
 	co.lastTag.Store(d.Tag)
 	m.MessageID.BrokerSequenceID = co.conn.tagOffset + int64(d.Tag)
-	m.BrokerInTime, m.BrokerOutTime = m.Timestamp, time.Now().UnixMilli()
+	m.BrokerInTime = m.Timestamp
+	m.BrokerOutTime = time.Now().UnixMilli()
 	co.setRedeliveryFields(m, d)
 	out.RedeliveryCounter = m.RedeliveryCounter
 	if co.conn.format.Shovel {
@@ -202,10 +220,13 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 			Inherited: d.Inherited,
 			Padded:    int(m.RedeliveryCounter) > d.Redeliveries,
 		})
-	} else if r := d.Redelivery; d.Redeliveries > 0 && r != nil && r.RedeliverPoison {
-		convert.SetRedeliveryDelay(m, r.DelayOf(uint32(d.Redeliveries)), co.conn.usesModifiedUTF8())
+	} else if d.Redeliveries > 0 && d.Redelivery != nil && d.Redelivery.RedeliverPoison {
+		delay := d.Redelivery.DelayOf(uint32(d.Redeliveries))
+		convert.SetRedeliveryDelay(m, delay, co.conn.usesModifiedUTF8())
 	}
-	out.Destination, out.Message = m.Destination, m
+	out.Destination = m.Destination
+	out.Message = m
+
 	body := d.Message.Body
 	if len(body) < connector.DetachMin {
 		return openwire.Append(b, &out), connector.DetachedBody{}
@@ -248,12 +269,16 @@ func (co *consumer) updateCredit() {
 // consumer, whose prefetch is 0, gets no extension.
 func (co *consumer) extendPrefetch(n int) {
 	n = max(n, -co.extended)
-	if n < 0 || n > 0 && co.prefetch > 0 {
-		co.credit.Lock()
-		defer co.credit.Unlock()
-		co.extended += n
-		co.updateCredit()
+	if n == 0 {
+		return
 	}
+	if n > 0 && co.prefetch <= 0 {
+		return
+	}
+	co.credit.Lock()
+	defer co.credit.Unlock()
+	co.extended += n
+	co.updateCredit()
 }
 
 // handlePull requests one message. If none is available before the timeout, the client receives an
@@ -285,9 +310,12 @@ func (co *consumer) setPullTimeout(ms int64, number uint64) {
 		co.pullTimer.Stop()
 		co.pullTimer = nil
 	}
-	if ms > 0 {
-		co.pullTimer = time.AfterFunc(time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond, func() { co.sub.CancelPull(number) })
+	if ms <= 0 {
+		return
 	}
+	const maxMilliseconds = math.MaxInt64 / int64(time.Millisecond)
+	timeout := time.Duration(min(ms, maxMilliseconds)) * time.Millisecond
+	co.pullTimer = time.AfterFunc(timeout, func() { co.sub.CancelPull(number) })
 }
 
 func (c *conn) handleRemoveSubscription(x *openwire.RemoveSubscriptionInfo) error {

@@ -17,8 +17,12 @@ import (
 // closesConnection reports whether err must close the socket instead of being sent to the client. A
 // failover client then reconnects and retries its request.
 func closesConnection(err error) bool {
-	return errors.Is(err, errUnexpected) || errors.Is(err, errResync) || panics.InParser(err) ||
-		errors.Is(err, broker.ErrClosed) || errors.Is(err, broker.ErrNoQuorum) || errors.Is(err, broker.ErrBusy)
+	return errors.Is(err, errUnexpected) ||
+		errors.Is(err, errResync) ||
+		panics.InParser(err) ||
+		errors.Is(err, broker.ErrClosed) ||
+		errors.Is(err, broker.ErrNoQuorum) ||
+		errors.Is(err, broker.ErrBusy)
 }
 
 // exceptionClasses maps errors to the JMS exception classes that clients recognize.

@@ -55,7 +55,8 @@ func TestJMSPrefetchReplacesOnlyTheClientDefault(t *testing.T) {
 		"STOMP prefetch": {queue("b"), nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := dialWithRules(t, "[{match: /queue/a, jms-prefetch: 1}, {match: /topic/a, jms-prefetch: 1}, {match: /queue/b, prefetch: 1}]")
+			const rules = "[{match: /queue/a, jms-prefetch: 1}, {match: /topic/a, jms-prefetch: 1}, {match: /queue/b, prefetch: 1}]"
+			c := dialWithRules(t, rules)
 			co := c.consume(test.from, test.change)
 			c.send(test.from, "1", "2")
 			co.want("1")

@@ -111,7 +111,9 @@ func (c *conn) hashID() uint64 {
 // before other goroutines can use the consumer.
 func (co *consumer) startProbing() {
 	c, r := co.conn, &co.redelivery
-	r.reconnected, r.nonce, r.state = true, rand.Uint32(), deliverymode.New(c.connected)
+	r.reconnected = true
+	r.nonce = rand.Uint32()
+	r.state = deliverymode.New(c.connected)
 	if c.p.transacted.Contains(c.hashID()) {
 		r.handle(deliverymode.ReconnectedTransacted)
 	} else {
@@ -131,7 +133,8 @@ func (co *consumer) startProbing() {
 // even if it no longer has that copy. With transactedIndividualAck, it also acknowledges the hidden
 // message. The caller must then force a reconnect, after which the client receives alias IDs.
 func (co *consumer) mayHaveWithheld(x *openwire.MessageAck) bool {
-	if !isTransactionDuplicate(x) && (x.AckType != ackIndividual || x.TransactionID.Kind == 0) {
+	transactedIndividual := x.AckType == ackIndividual && x.TransactionID.Kind != 0
+	if !isTransactionDuplicate(x) && !transactedIndividual {
 		return false
 	}
 	r := &co.redelivery
@@ -174,29 +177,37 @@ func (co *consumer) expireProbe() {
 // updateMode updates the delivery mode for an acknowledgement. It must run before the
 // acknowledgement is applied, because that allows the next delivery.
 func (co *consumer) updateMode(x *openwire.MessageAck) {
-	if !co.conn.client.FailoverReconnect && !isSuppressed(x) || co.isStale(x.LastMessageID) {
+	suppressed := isSuppressed(x)
+	if !co.conn.client.FailoverReconnect && !suppressed {
+		return
+	}
+	if co.isStale(x.LastMessageID) {
 		return
 	}
 	newest := co.conn.deliveryTag(x.LastMessageID.BrokerSequenceID) == co.lastTag.Load()
+
 	r := &co.redelivery
 	r.mu.Lock()
 	before := r.state.Mode()
-	r.transacted = r.transacted || x.TransactionID.Kind != 0
-	switch {
-	case isSuppressed(x):
+	if x.TransactionID.Kind != 0 {
+		r.transacted = true
+	}
+	if suppressed {
 		if !r.suppressed || isAlias(x.LastMessageID) {
 			r.nonce = rand.Uint32()
 		}
 		r.suppressed = true
 		r.handle(deliverymode.Suppressed)
-	case !r.probing() || !newest:
-	case r.transacted || x.AckType == ackDelivered:
-		r.handle(deliverymode.Retained)
-	default:
-		r.handle(deliverymode.Acknowledged)
+	} else if r.probing() && newest {
+		if r.transacted || x.AckType == ackDelivered {
+			r.handle(deliverymode.Retained)
+		} else {
+			r.handle(deliverymode.Acknowledged)
+		}
 	}
 	changed := r.state.Mode() != before
 	r.mu.Unlock()
+
 	if changed {
 		co.setPrefetch(co.prefetch)
 	}
@@ -207,39 +218,57 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 	r := &co.redelivery
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	alias := d.Redelivered && (r.reconnected || r.suppressed) || d.Inherited && r.state.Mode() == deliverymode.Aliasing && d.Tag <= aliasDepth
+	alias := r.needsAlias(d)
+
 	// An alias bypasses the client's duplicate check, so it needs the redelivered flag unless the
 	// consumer is transacted. Until its first commit, a consumer counts as transacted if its
 	// connection has used a transaction.
-	transacted := r.transacted || co.conn.transactional.Load() && !r.suppressed
-	flag := d.Redelivered || alias && !transacted
+	transacted := r.transacted || (co.conn.transactional.Load() && !r.suppressed)
+	redelivered := d.Redelivered || (alias && !transacted)
+
 	// OpenWire has no redelivered flag, only a counter.
-	padded := flag && d.Redeliveries == 0 && !r.noRetries
 	m.RedeliveryCounter = int32(d.Redeliveries)
-	if padded {
+	if redelivered && d.Redeliveries == 0 && !r.noRetries {
 		m.RedeliveryCounter = 1
 		r.padded.add(d.Tag, co.conn.Session.Memory)
 	}
+
 	m.GroupFirstForConsumer = d.First
 	if alias {
 		if r.groupStart != "" && r.groupStart == d.Message.ID {
-			m.GroupFirstForConsumer, r.groupStart = true, ""
+			m.GroupFirstForConsumer = true
+			r.groupStart = ""
 		}
 		m.MessageID = aliasOf(m.MessageID, r.nonce)
 		m.ProducerID = m.MessageID.ProducerID
 	}
-	switch {
-	case !r.probing():
-	case !d.Inherited:
+
+	if r.probing() {
+		r.recordProbe(d, alias)
+	}
+}
+
+// needsAlias reports whether a delivery gets an alias ID, because the client could suppress it as a
+// duplicate. The caller holds r.mu.
+func (r *redelivery) needsAlias(d *broker.Delivery) bool {
+	if d.Redelivered && (r.reconnected || r.suppressed) {
+		return true
+	}
+	return d.Inherited && r.state.Mode() == deliverymode.Aliasing && d.Tag <= aliasDepth
+}
+
+// recordProbe records a delivery in probing mode. The caller holds r.mu.
+func (r *redelivery) recordProbe(d *broker.Delivery, alias bool) {
+	if !d.Inherited {
 		r.handle(deliverymode.SentNew)
-	default:
-		r.handle(deliverymode.SentInherited)
-		if !alias {
-			r.probe = d.Tag
-		}
-		if d.First {
-			r.groupStart = d.Message.ID
-		}
+		return
+	}
+	r.handle(deliverymode.SentInherited)
+	if !alias {
+		r.probe = d.Tag
+	}
+	if d.First {
+		r.groupStart = d.Message.ID
 	}
 }
 
@@ -293,7 +322,9 @@ func (r *redelivery) rejectedEarly(x *openwire.MessageAck, tag uint64) (failures
 	}
 	// With maximumRedeliveries=0, a transacted consumer rejects the message before the application
 	// sees it.
-	if stage, _, _ := strings.Cut(x.PoisonCause.Message, "["); !strings.HasSuffix(strings.ToLower(stage), "dispatch") {
+	stage, _, _ := strings.Cut(x.PoisonCause.Message, "[")
+	beforeDispatch := strings.HasSuffix(strings.ToLower(stage), "dispatch")
+	if !beforeDispatch {
 		return 0, false
 	}
 	r.noRetries = true

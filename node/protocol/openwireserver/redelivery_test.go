@@ -256,7 +256,9 @@ func TestSuppressedDuplicatesDoNotCountAsAttempts(t *testing.T) {
 // exhausted gives a poison acknowledgement the cause of an exhausted redelivery policy.
 func exhausted(stage string, limit int) func(*openwire.MessageAck) {
 	return func(a *openwire.MessageAck) {
-		a.PoisonCause.Message = fmt.Sprintf("%s exceeds redelivery policy limit:RedeliveryPolicy {destination = null, maximumRedeliveries = %d, preDispatchCheck = true}", stage, limit)
+		a.PoisonCause.Message = fmt.Sprintf(
+			"%s exceeds redelivery policy limit:RedeliveryPolicy {destination = null, maximumRedeliveries = %d, preDispatchCheck = true}",
+			stage, limit)
 	}
 }
 

@@ -80,27 +80,38 @@ func (c *conn) trackReplay(cmd openwire.Command) error {
 	return c.keepOrDisconnect(&r.memory, len(r.open)*replayedTxBytes)
 }
 
+// trackReplayedTransaction follows a transaction that a reconnected client replays. It marks the
+// transaction as failed if the replay may lack an acknowledgement.
 func (c *conn) trackReplayedTransaction(x *openwire.TransactionInfo) {
-	r, id := &c.replay, x.TransactionID
-	t := r.open[id]
+	replay := &c.replay
+	id := x.TransactionID
 	name := transactionName(id)
 	xa := id.Kind == openwire.XATransactionID
+	ends := x.Operation == txEnd || (x.Operation == txCommitOnePhase && !xa)
+
+	tx := replay.open[id]
 	switch {
-	case t == nil && x.Operation == txBegin && r.remaining > 0 && len(name) <= idMax:
-		// Any session can take part in an XA transaction.
-		t = &replayedTx{begin: x.CommandID, consumes: xa && len(c.consumers) > 0}
-		r.open[id], r.remaining = t, r.remaining-1
-	case t == nil:
+	case tx == nil:
+		mayTrack := replay.remaining > 0 && len(name) <= idMax
+		if x.Operation == txBegin && mayTrack {
+			// Any session can take part in an XA transaction.
+			replay.open[id] = &replayedTx{begin: x.CommandID, consumes: xa && len(c.consumers) > 0}
+			replay.remaining--
+		}
 	case x.Operation == txPrepare:
-		t.prepared = true
-	case x.Operation == txEnd, x.Operation == txCommitOnePhase && !xa:
+		tx.prepared = true
+	case ends:
 		// A client begins a local transaction with its first send or receive.
-		if (t.consumes || !xa && !t.sends) && t.received < x.CommandID-t.begin {
+		beganWithReceive := !xa && !tx.sends
+		mayHaveAcks := tx.consumes || beganWithReceive
+		commandsMissing := tx.received < x.CommandID-tx.begin
+		if mayHaveAcks && commandsMissing {
 			_ = c.Session.FailTransaction(name, errAckLost)
 		}
 	}
+
 	if x.Operation == txCommitOnePhase {
-		r.remaining = 0
+		replay.remaining = 0
 	}
 }
 

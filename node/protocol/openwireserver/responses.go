@@ -55,13 +55,16 @@ func operationError(op *broker.Op, why error) error {
 
 // commandOf recovers the command ID and the ResponseRequired flag from an encoded response.
 func commandOf(receipt string) *openwire.BaseCommand {
-	if t := receiptType(receipt); t == 0 || t == (&openwire.ProducerAck{}).Type() {
+	if receiptType(receipt) == 0 || isProducerAck(receipt) {
 		return &openwire.BaseCommand{}
 	}
-	return &openwire.BaseCommand{
-		CommandID:        int32(binary.BigEndian.Uint32([]byte(receipt[correlationAt:]))),
-		ResponseRequired: true,
-	}
+	id := binary.BigEndian.Uint32([]byte(receipt[correlationAt:]))
+	return &openwire.BaseCommand{CommandID: int32(id), ResponseRequired: true}
+}
+
+// isProducerAck reports whether an encoded response is a ProducerAck.
+func isProducerAck(receipt string) bool {
+	return receiptType(receipt) == (&openwire.ProducerAck{}).Type()
 }
 
 // Answer implements [connector.Handler]. It sends the responses for committed and refused
@@ -70,30 +73,45 @@ func commandOf(receipt string) *openwire.BaseCommand {
 func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	switch {
 	case o.End == broker.Committed:
+		c.confirmOps(ops)
 	case o.End == broker.Refused && !closesConnection(o.Why):
-		for _, op := range ops {
-			if !op.Local {
-				c.sendError(connector.OperationOf(op.Kind), commandOf(op.Receipt), operationError(&op, o.Why))
-			}
-			if op.Local || receiptType(op.Receipt) == (&openwire.ProducerAck{}).Type() {
-				c.writeReceipt(op.Receipt)
-			}
-		}
-		return
+		c.refuseOps(ops, o.Why)
 	default:
 		c.CloseSocket()
-		return
 	}
-	n, stored := 0, false
+}
+
+// confirmOps sends the responses for committed operations in one write.
+func (c *conn) confirmOps(ops []broker.Op) {
+	receipts := 0
+	stored := false
 	c.Write(func(b []byte) []byte {
 		for i := range ops {
-			if ops[i].Receipt != "" {
-				b = append(b, ops[i].Receipt...)
-				n++
-				stored = stored || !ops[i].Local && (ops[i].Kind == broker.OpSend || ops[i].Kind == broker.OpCommit || ops[i].Kind == broker.OpDecide)
+			op := &ops[i]
+			if op.Receipt == "" {
+				continue
+			}
+			b = append(b, op.Receipt...)
+			receipts++
+			storesMessages := op.Kind == broker.OpSend || op.Kind == broker.OpCommit || op.Kind == broker.OpDecide
+			if storesMessages && !op.Local {
+				stored = true
 			}
 		}
 		return b
 	})
-	c.RecordReceipts(n, stored)
+	c.RecordReceipts(receipts, stored)
+}
+
+// refuseOps sends an error for each operation that needed the log, and confirms the local ones. It
+// also sends the ProducerAck of a refused message, which frees its space in the producer window.
+func (c *conn) refuseOps(ops []broker.Op, why error) {
+	for _, op := range ops {
+		if !op.Local {
+			c.sendError(connector.OperationOf(op.Kind), commandOf(op.Receipt), operationError(&op, why))
+		}
+		if op.Local || isProducerAck(op.Receipt) {
+			c.writeReceipt(op.Receipt)
+		}
+	}
 }

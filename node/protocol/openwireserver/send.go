@@ -24,11 +24,15 @@ import (
 func (c *conn) parseDestinations(d openwire.Destination) (_ []destination.Destination, err error) {
 	defer panics.Recover(&err)
 	c.to, err = destination.Append(c.to[:0], convert.Text(d))
-	if err == nil && d.Kind == openwire.ActiveMQQueue && len(c.to) == 1 && c.to[0].Kind == destination.Topic {
+	if err != nil {
+		return c.to, err
+	}
+	parsedAsTopic := len(c.to) == 1 && c.to[0].Kind == destination.Topic
+	if d.Kind == openwire.ActiveMQQueue && parsedAsTopic {
 		// ActiveMQ would store the messages in a queue with this name. A topic could drop them.
 		return nil, fmt.Errorf("%w: the name of a queue starts with topic://; use createTopic", broker.ErrDestination)
 	}
-	return c.to, err
+	return c.to, nil
 }
 
 func parseDestination(d openwire.Destination) ([]destination.Destination, error) {
@@ -40,36 +44,57 @@ func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) (err error) {
 	var to []destination.Destination
 	if x.Destination.Kind != 0 {
 		to, err = c.parseDestinations(x.Destination)
-		if err == nil {
-			err = c.Session.JMS.MaySend(to)
-		}
 		if err != nil {
+			return err
+		}
+		if err := c.Session.JMS.MaySend(to); err != nil {
 			return err
 		}
 	}
 	if err := checkID("producer", x.ProducerID.ConnectionID); err != nil {
 		return err
 	}
-	maximum := c.Config().MaxSubscriptions
-	if x.WindowSize > 0 && !c.windows[x.ProducerID] {
-		if len(c.windows) >= maximum {
-			return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d producers that set producerWindowSize", broker.ErrFull, len(c.windows))
-		}
-		if err := c.Session.Memory.Reserve(producerIDBytes(x.ProducerID)); err != nil {
+	if x.WindowSize > 0 {
+		if err := c.addWindow(x.ProducerID); err != nil {
 			return err
 		}
-		c.windows[x.ProducerID] = true
 	}
-	// Producers beyond the limits can send, but are not tracked.
-	size := producerIDBytes(x.ProducerID) + broker.ProducerBytes(to)
-	if c.producers[x.ProducerID] == nil && len(c.producers) < maximum && c.Session.Memory.Reserve(size) == nil {
-		remove := c.Config().Broker.AddProducer(to)
-		c.producers[x.ProducerID] = func() {
-			remove()
-			c.Session.Memory.Add(-size)
-		}
-	}
+	c.trackProducer(x.ProducerID, to)
 	return c.sendResponse(&x.BaseCommand)
+}
+
+// addWindow registers a producer that uses a flow control window, unless it is already registered.
+func (c *conn) addWindow(id openwire.ProducerID) error {
+	if c.windows[id] {
+		return nil
+	}
+	if len(c.windows) >= c.Config().MaxSubscriptions {
+		return limit.Errorf("--max-subscriptions",
+			"%w: this connection already has the maximum of %d producers that set producerWindowSize",
+			broker.ErrFull, len(c.windows))
+	}
+	if err := c.Session.Memory.Reserve(producerIDBytes(id)); err != nil {
+		return err
+	}
+	c.windows[id] = true
+	return nil
+}
+
+// trackProducer counts a new producer in the broker. Producers beyond the limits can send, but are
+// not tracked.
+func (c *conn) trackProducer(id openwire.ProducerID, to []destination.Destination) {
+	if c.producers[id] != nil || len(c.producers) >= c.Config().MaxSubscriptions {
+		return
+	}
+	size := producerIDBytes(id) + broker.ProducerBytes(to)
+	if err := c.Session.Memory.Reserve(size); err != nil {
+		return
+	}
+	remove := c.Config().Broker.AddProducer(to)
+	c.producers[id] = func() {
+		remove()
+		c.Session.Memory.Add(-size)
+	}
 }
 
 // producerIDBytes returns the memory of a map entry whose key is id.
@@ -150,41 +175,53 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 		return err
 	}
 	c.Session.Temporaries.Await(to)
-	if x.ReplyTo.Kind != 0 {
-		_, err := panics.Parse(parseDestination, x.ReplyTo)
-		if err == nil {
-			err = c.Session.Identity.MayReplyTo(convert.Text(x.ReplyTo))
-		}
-		if err != nil {
-			return err
-		}
+	if err := c.checkReplyTo(x.ReplyTo); err != nil {
+		return err
 	}
 	if err := checkMessageID(x.MessageID); err != nil {
 		return err
 	}
+
 	m, plan, err := c.parseMessage(x)
 	defer func() { c.headers = broker.ReuseHeaders(m.Headers) }()
-	if err == nil && c.format.Shovel {
-		err = c.restoreHistory(x, to, &m)
-	}
 	if err != nil {
 		return err
+	}
+	if c.format.Shovel {
+		if err := c.restoreHistory(x, to, &m); err != nil {
+			return err
+		}
 	}
 	if schedule.IsManagementTopic(to) {
 		return c.manageSchedule(x, to, m.Headers)
 	}
+
 	// A failover client may resend the message, so it gets a deduplication ID.
-	if c.client.FaultTolerant && (x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID) {
-		name := x.MessageID
-		name.TextView = "" // TextView is not unique, so it is excluded from the deduplication ID
-		m.DedupID = name.String()
+	reliable := x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID
+	if c.client.FaultTolerant && reliable {
+		id := x.MessageID
+		id.TextView = "" // TextView is not unique, so it is excluded from the deduplication ID
+		m.DedupID = id.String()
 	}
+
 	tx := transactionName(x.TransactionID)
-	c.RecordSend(to, x.ResponseRequired || tx != "", m.DedupID != "")
+	confirmed := x.ResponseRequired || tx != ""
+	c.RecordSend(to, confirmed, m.DedupID != "")
 	if plan.IsScheduled() && !c.format.Shovel { // a shoveled message is already due, so it must not be scheduled again
 		return c.Session.Schedules.Send(to, m, plan, tx, c.messageReceipt(x))
 	}
 	return c.Session.Send(to, m, tx, c.messageReceipt(x))
+}
+
+// checkReplyTo verifies that a reply destination, if there is one, is valid and allowed for the user.
+func (c *conn) checkReplyTo(d openwire.Destination) error {
+	if d.Kind == 0 {
+		return nil
+	}
+	if _, err := panics.Parse(parseDestination, d); err != nil {
+		return err
+	}
+	return c.Session.Identity.MayReplyTo(convert.Text(d))
 }
 
 // checkMessageID bounds an ID, which a queue keeps in memory until the message is acknowledged.

@@ -29,7 +29,11 @@ func (co *consumer) isStale(id openwire.MessageID) bool {
 // hasStaleBoundary reports whether the first or last message of an acknowledged range was delivered on
 // an earlier socket.
 func (co *consumer) hasStaleBoundary(x *openwire.MessageAck) bool {
-	return co.isStale(x.LastMessageID) || x.FirstMessageID != openwire.MessageID{} && co.isStale(x.FirstMessageID)
+	if co.isStale(x.LastMessageID) {
+		return true
+	}
+	hasFirst := x.FirstMessageID != openwire.MessageID{}
+	return hasFirst && co.isStale(x.FirstMessageID)
 }
 
 // coveredRange returns the deliveries that an acknowledgement covers. ok is false if they are
@@ -37,10 +41,11 @@ func (co *consumer) hasStaleBoundary(x *openwire.MessageAck) bool {
 func (co *consumer) coveredRange(x *openwire.MessageAck) (ref broker.Ref, ok bool) {
 	first, last := x.FirstMessageID, x.LastMessageID
 	// Without a first ID, a standard acknowledgement is cumulative. Other types cover one message.
+	hasFirst := first != openwire.MessageID{}
 	ref = broker.Ref{
 		Tag:  co.conn.deliveryTag(last.BrokerSequenceID),
 		ID:   last.String(),
-		UpTo: first != openwire.MessageID{} || x.AckType == ackStandard,
+		UpTo: hasFirst || x.AckType == ackStandard,
 	}
 	if !co.hasStaleBoundary(x) {
 		ref.From = co.conn.deliveryTag(first.BrokerSequenceID)
@@ -48,7 +53,8 @@ func (co *consumer) coveredRange(x *openwire.MessageAck) (ref broker.Ref, ok boo
 	}
 	// Outside a transaction, apply the part of the range that was delivered on this socket.
 	// Messages from an earlier socket are redelivered.
-	return ref, x.TransactionID.Kind == 0 && isConsumedAck(x) && !co.isStale(last)
+	transacted := x.TransactionID.Kind != 0
+	return ref, !transacted && isConsumedAck(x) && !co.isStale(last)
 }
 
 // recordUnmatchedAck records a transacted acknowledgement that matches no delivery. It reports whether an

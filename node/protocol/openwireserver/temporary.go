@@ -17,17 +17,22 @@ import (
 // handleDestinationInfo creates or deletes a temporary destination, whose name must be the client's
 // connection ID, a colon and a number. It also creates or deletes other destinations.
 func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
-	if x.Destination.Kind != openwire.ActiveMQTempQueue && x.Destination.Kind != openwire.ActiveMQTempTopic {
+	kind := x.Destination.Kind
+	if kind != openwire.ActiveMQTempQueue && kind != openwire.ActiveMQTempTopic {
 		return c.changeDestination(x)
 	}
 	to, err := c.parseDestinations(x.Destination)
 	if err != nil {
 		return err
 	}
-	number, own := strings.CutPrefix(x.Destination.PhysicalName, c.client.ConnectionID.Value+":")
-	if len(to) != 1 || to[0].Pattern || !own || strings.Contains(number, ":") {
+
+	number, hasPrefix := strings.CutPrefix(x.Destination.PhysicalName, c.client.ConnectionID.Value+":")
+	own := hasPrefix && !strings.Contains(number, ":")
+	single := len(to) == 1 && !to[0].Pattern
+	if !own || !single {
 		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, x.Destination)
 	}
+
 	if x.OperationType == convert.DestinationRemove {
 		c.Session.Temporaries.Delete(to[0])
 	} else if err := c.Session.Temporaries.Create(to[0]); err != nil {
@@ -58,8 +63,12 @@ func (c *conn) changeDestination(x *openwire.DestinationInfo) error {
 // destinations. That consumer belongs to the connection and not to a session.
 func isTemporaryTracker(x *openwire.ConsumerInfo, from []destination.Destination) bool {
 	const connectionSession = -1
+	if x.ConsumerID.SessionID != connectionSession {
+		return false
+	}
 	kinds := advisory.Kinds(from...)
-	return x.ConsumerID.SessionID == connectionSession && len(kinds) == len(from) && kinds[0] >= destination.RemoteTempQueue
+	onlyAdvisories := len(kinds) == len(from)
+	return onlyAdvisories && kinds[0] >= destination.RemoteTempQueue
 }
 
 // unreadAdvisoriesMax is the number of advisories that a tracker adds to a backlogged connection
@@ -80,12 +89,16 @@ func (c *conn) addTemporaryTracker(x *openwire.ConsumerInfo, from []destination.
 	stop, err := c.Session.Advisories.Watch(advisory.Kinds(from...), func(e advisory.Event) {
 		if !listed.Load() || !c.Backlogged() {
 			unread = 0
-		} else if unread++; unread > unreadAdvisoriesMax {
+		} else {
+			unread++
+		}
+		if unread > unreadAdvisoriesMax {
 			c.Evict("the client does not read the advisories for temporary destinations")
 			return
 		}
 		number++
-		m := convert.Advisory(e, c.p.cfg.BrokerID+"-"+strconv.FormatInt(number, 10), origin, modified)
+		messageID := c.p.cfg.BrokerID + "-" + strconv.FormatInt(number, 10)
+		m := convert.Advisory(e, messageID, origin, modified)
 		m.MessageID.BrokerSequenceID = number
 		c.writeCommand(&openwire.MessageDispatch{ConsumerID: id, Destination: m.Destination, Message: m})
 	}, c.AwaitResponses)

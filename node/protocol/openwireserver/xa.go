@@ -62,43 +62,48 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 	if x.ResponseRequired {
 		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: x.CommandID}))
 	}
-	if x.Operation == txRollback && c.Session.XA.CancelPrepare(name) && !c.Session.JMS.IsOpen(name) {
-		c.replay.endTransaction(x.TransactionID)
-		c.writeReceipt(receipt)
-		return nil
+	if x.Operation == txRollback {
+		canceled := c.Session.XA.CancelPrepare(name)
+		if canceled && !c.Session.JMS.IsOpen(name) {
+			c.replay.endTransaction(x.TransactionID)
+			c.writeReceipt(receipt)
+			return nil
+		}
 	}
+
 	open := c.Session.JMS.IsOpen(name)
 	prepared := c.Session.XA.IsPrepared(name)
 	switch x.Operation {
 	case txRecover:
-		list := []openwire.Structure{}
-		for _, name := range c.Session.XA.Prepared() {
-			if id, ok := parseXA(name); ok {
-				list = append(list, id)
-			}
-		}
-		c.writeCommand(&openwire.DataArrayResponse{CorrelationID: x.CommandID, Data: list})
+		c.sendPreparedList(x.CommandID)
 		return nil
+
 	case txBegin, txEnd:
-		switch {
-		case prepared:
+		if prepared {
 			return c.sendResponse(&x.BaseCommand)
-		case x.Operation == txBegin:
+		}
+		if x.Operation == txBegin {
 			return c.startBranch(x, name)
 		}
 		return c.endBranch(x, name)
+
 	case txPrepare:
 		if !open && !prepared {
 			return &xaException{xaUnknown, errors.New("unknown XA transaction")}
 		}
-		work, err := c.Session.XA.Prepare(name, receipt)
-		if err == nil && !work && receipt != "" {
+		hasWork, err := c.Session.XA.Prepare(name, receipt)
+		if err != nil {
+			return err
+		}
+		if !hasWork && receipt != "" {
 			c.writeCommand(&openwire.IntegerResponse{CorrelationID: x.CommandID, Result: xaReadOnly})
 		}
-		return err
+		return nil
+
 	case txCommitOnePhase, txCommit, txRollback, txForget:
 		commit := x.Operation == txCommitOnePhase || x.Operation == txCommit
-		switch prepareReplayed := c.replay.endTransaction(x.TransactionID); {
+		prepareReplayed := c.replay.endTransaction(x.TransactionID)
+		switch {
 		case prepared:
 			return c.completePrepared(name, commit, receipt)
 		case prepareReplayed && !open && x.Operation != txCommitOnePhase:
@@ -109,13 +114,24 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 			return &xaException{xaUnknown, errors.New("unknown XA transaction")}
 		case x.Operation == txCommit:
 			return &xaException{xaProtocol, errors.New("the transaction is not prepared")}
-		}
-		if commit {
+		case commit:
 			return c.Session.Commit(name, receipt)
+		default:
+			return c.Session.Rollback(name, receipt)
 		}
-		return c.Session.Rollback(name, receipt)
 	}
 	return &xaException{xaInvalid, fmt.Errorf("unknown XA operation %d", x.Operation)}
+}
+
+// sendPreparedList answers an XA recovery request with the IDs of the prepared transactions.
+func (c *conn) sendPreparedList(commandID int32) {
+	list := []openwire.Structure{}
+	for _, name := range c.Session.XA.Prepared() {
+		if id, ok := parseXA(name); ok {
+			list = append(list, id)
+		}
+	}
+	c.writeCommand(&openwire.DataArrayResponse{CorrelationID: commandID, Data: list})
 }
 
 // completePrepared commits or rolls back a prepared transaction. It never reports a failure as a
@@ -216,32 +232,34 @@ func (c *conn) startBranch(x *openwire.TransactionInfo, name string) error {
 // joinTransaction joins an XA transaction. At the transaction limit, it first rolls back the oldest
 // replayed branches.
 func (c *conn) joinTransaction(name, receipt string) error {
-	for w := &c.branches; ; w.done = w.done[1:] {
-		if err := c.Session.XA.Join(name, receipt); !errors.Is(err, broker.ErrTransaction) || len(w.done) == 0 {
+	branches := &c.branches
+	for {
+		err := c.Session.XA.Join(name, receipt)
+		if !errors.Is(err, broker.ErrTransaction) || len(branches.done) == 0 {
 			return err
 		}
-		_ = c.Session.Rollback(w.done[0], "") // the transaction may already have ended
+		_ = c.Session.Rollback(branches.done[0], "") // the transaction may already have ended
+		branches.done = branches.done[1:]
 	}
 }
 
 func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
-	w := &c.branches
-	if slices.Contains(w.refused, name) || !c.Session.JMS.IsOpen(name) {
-		w.refused = slices.DeleteFunc(w.refused, func(n string) bool { return n == name })
+	branches := &c.branches
+	if slices.Contains(branches.refused, name) || !c.Session.JMS.IsOpen(name) {
+		branches.refused = slices.DeleteFunc(branches.refused, func(n string) bool { return n == name })
 		// Open the transaction so that the client's rollback succeeds. After a failed rollback, the
 		// client would acknowledge the consumed messages in its next transaction.
 		_ = c.joinTransaction(name, "")
-		return c.Session.FailTransaction(name, &xaException{
-			xaRolledBack,
-			c.withBeginError(errors.New("this connection could not join the XA transaction, so its sends and acknowledgements are not part of it")),
-		})
+		err := errors.New("this connection could not join the XA transaction, so its sends and acknowledgements are not part of it")
+		return c.Session.FailTransaction(name, &xaException{xaRolledBack, c.withBeginError(err)})
 	}
+
 	// The list also shrinks when memory is short, because most of its transactions have ended.
-	if len(w.done) >= c.branchesMax() || !c.Session.Memory.MayPrefetch() {
-		w.done = slices.DeleteFunc(w.done, func(n string) bool { return !c.Session.JMS.IsOpen(n) })
+	if len(branches.done) >= c.branchesMax() || !c.Session.Memory.MayPrefetch() {
+		branches.done = slices.DeleteFunc(branches.done, func(n string) bool { return !c.Session.JMS.IsOpen(n) })
 	}
-	if c.client.FailoverReconnect && len(w.done) < c.branchesMax() {
-		w.done = append(w.done, name)
+	if c.client.FailoverReconnect && len(branches.done) < c.branchesMax() {
+		branches.done = append(branches.done, name)
 		if err := c.chargeBranches(); err != nil {
 			return err
 		}

@@ -91,7 +91,10 @@ func (d *Decoder) SetLimiter(r MemoryLimiter) { d.limiter = r }
 
 // isLarge reports whether n bytes exceed the size of the buffers that the decoder may keep.
 func (d *Decoder) isLarge(n int) bool {
-	return n > bufferMax || n > bufferSmall && d.limiter != nil && !d.limiter.MayBuffer()
+	if n > bufferMax {
+		return true
+	}
+	return n > bufferSmall && d.limiter != nil && !d.limiter.MayBuffer()
 }
 
 // Release frees the memory of the last frame, whose body and header slice must not be used afterwards.
@@ -176,7 +179,7 @@ func (d *Decoder) RejectedHeader(name string) string { return d.frame.Get(name) 
 func (d *Decoder) skipHeartbeats() error {
 	for {
 		for d.begin < d.end {
-			if c := d.buf[d.begin]; c != '\n' && c != '\r' && c != 0 && !(d.lenient && (c == ' ' || c == '\t')) {
+			if !d.isPadding(d.buf[d.begin]) {
 				return nil
 			}
 			d.begin++
@@ -185,6 +188,17 @@ func (d *Decoder) skipHeartbeats() error {
 			return err
 		}
 	}
+}
+
+// isPadding reports whether a byte is ignored between frames.
+func (d *Decoder) isPadding(c byte) bool {
+	switch c {
+	case '\n', '\r', 0:
+		return true
+	case ' ', '\t':
+		return d.lenient
+	}
+	return false
 }
 
 func (d *Decoder) readFrame() error {
@@ -205,17 +219,20 @@ func (d *Decoder) readFrame() error {
 // readHeaders reads and unescapes the headers. Small headers are substrings of one string, which
 // saves allocations. Large headers are not, or a short name that is kept would retain all of them.
 func (d *Decoder) readHeaders() error {
-	d.head, d.spans = d.head[:0], d.spans[:0]
+	d.head = d.head[:0]
+	d.spans = d.spans[:0]
 	version := d.version
-	if c := d.frame.Command; c == CmdConnect || c == CmdConnected || c == CmdStomp {
+	if isConnectCommand(d.frame.Command) {
 		version = V10
 	}
-	for total := 0; ; {
+
+	total := 0
+	for {
 		line, err := d.readLine("--max-header-line", "header line", d.limits.HeaderLine)
 		if err != nil {
 			return err
 		}
-		if len(line) == 0 || d.lenient && len(line) == 1 && line[0] <= ' ' {
+		if d.endsHeaders(line) {
 			break
 		}
 		total += len(line) + 1
@@ -232,19 +249,29 @@ func (d *Decoder) readHeaders() error {
 			return err
 		}
 	}
+
 	if len(d.head) > sharedTextMax {
 		for _, s := range d.spans {
 			text := string(d.head[s.name:s.end])
 			split := s.value - s.name
-			d.frame.Headers = append(d.frame.Headers, Header{text[:split], text[split:]})
+			d.frame.Headers = append(d.frame.Headers, Header{Name: text[:split], Value: text[split:]})
 		}
 		return nil
 	}
 	text := string(d.head)
 	for _, s := range d.spans {
-		d.frame.Headers = append(d.frame.Headers, Header{text[s.name:s.value], text[s.value:s.end]})
+		d.frame.Headers = append(d.frame.Headers, Header{Name: text[s.name:s.value], Value: text[s.value:s.end]})
 	}
 	return nil
+}
+
+// endsHeaders reports whether a line is the blank line after the headers. A lenient decoder also
+// accepts a single space or control character.
+func (d *Decoder) endsHeaders(line []byte) bool {
+	if len(line) == 0 {
+		return true
+	}
+	return d.lenient && len(line) == 1 && line[0] <= ' '
 }
 
 func (d *Decoder) addHeader(v Version, line []byte) error {
@@ -274,37 +301,42 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 
 // readLine returns the next line without its terminator. The result aliases the read buffer.
 func (d *Decoder) readLine(setting, what string, maximum int) ([]byte, error) {
-	for seen := 0; ; {
-		i := bytes.IndexByte(d.buf[d.begin+seen:d.end], '\n')
-		seen += max(i, 0)
-		if i < 0 {
-			seen = d.end - d.begin
+	length := 0 // bytes of the line that have been searched
+	for {
+		unsearched := d.buf[d.begin+length : d.end]
+		i := bytes.IndexByte(unsearched, '\n')
+		if i >= 0 {
+			length += i
+		} else {
+			length += len(unsearched)
 		}
-		if seen > maximum+1 { // allow one extra byte for a carriage return
+		if length > maximum+1 { // allow one extra byte for a carriage return
 			return nil, tooLargeError(setting, what+" length in bytes", maximum)
 		}
-		if i < 0 {
-			if err := d.fillBuffer(); err != nil {
-				return nil, err
-			}
-			continue
+		if i >= 0 {
+			break
 		}
-		line := d.buf[d.begin : d.begin+seen]
-		d.begin += seen + 1
-		if err := d.countBytes(seen + 1); err != nil {
+		if err := d.fillBuffer(); err != nil {
 			return nil, err
 		}
-		if n := len(line); n > 0 && line[n-1] == '\r' && d.version != V11 {
-			line = line[:n-1]
-		}
-		if len(line) > maximum {
-			return nil, tooLargeError(setting, what+" length in bytes", maximum)
-		}
-		if bytes.IndexByte(line, 0) >= 0 {
-			return nil, malformedError("the %s contains a NUL byte", what)
-		}
-		return line, nil
 	}
+
+	line := d.buf[d.begin : d.begin+length]
+	d.begin += length + 1
+	if err := d.countBytes(length + 1); err != nil {
+		return nil, err
+	}
+	endsWithCR := length > 0 && line[length-1] == '\r'
+	if endsWithCR && d.version != V11 {
+		line = line[:length-1]
+	}
+	if len(line) > maximum {
+		return nil, tooLargeError(setting, what+" length in bytes", maximum)
+	}
+	if bytes.IndexByte(line, 0) >= 0 {
+		return nil, malformedError("the %s contains a NUL byte", what)
+	}
+	return line, nil
 }
 
 func (d *Decoder) readBody() (err error) {
@@ -388,14 +420,16 @@ func (d *Decoder) readUnsizedBody() error {
 		if i >= 0 {
 			chunk = chunk[:i]
 		}
-		if len(d.body)+len(chunk) > d.limits.Body {
+		size := len(d.body) + len(chunk)
+		if size > d.limits.Body {
 			return tooLargeError("--max-body", "body size in bytes", d.limits.Body)
 		}
 		if err := d.countBytes(len(chunk)); err != nil {
 			return err
 		}
-		if n := len(d.body) + len(chunk); n > d.reserved && d.isLarge(n) {
-			if err := d.reserveBody(min(2*n, d.limits.Body)); err != nil { // append can double the capacity
+		if size > d.reserved && d.isLarge(size) {
+			capacity := min(2*size, d.limits.Body) // append can double the capacity
+			if err := d.reserveBody(capacity); err != nil {
 				return err
 			}
 		}
@@ -426,8 +460,10 @@ func (d *Decoder) fillBuffer() error {
 		d.end = copy(d.buf, d.buf[d.begin:d.end])
 		d.begin = 0
 	}
-	if d.end == len(d.buf) || d.full && !d.isLarge(2*len(d.buf)) {
-		bigger := make([]byte, 2*len(d.buf))
+	doubled := 2 * len(d.buf)
+	noSpace := d.end == len(d.buf)
+	if noSpace || (d.full && !d.isLarge(doubled)) {
+		bigger := make([]byte, doubled)
 		copy(bigger, d.buf[:d.end])
 		d.buf = bigger
 	}

@@ -288,7 +288,8 @@ func FuzzRoundTrip(f *testing.F) {
 }
 
 func BenchmarkDecode(b *testing.B) {
-	one := "SEND\ndestination:/queue/bench\nreceipt:r\ncontent-type:text/plain\ncontent-length:1024\n\n" + strings.Repeat("x", 1024) + "\x00"
+	const head = "SEND\ndestination:/queue/bench\nreceipt:r\ncontent-type:text/plain\ncontent-length:1024\n\n"
+	one := head + strings.Repeat("x", 1024) + "\x00"
 	r := &endless{body: []byte(one)}
 	d := stomp.NewDecoder(r, stomp.Limits{})
 	d.Configure(stomp.V12, stomp.Limits{})

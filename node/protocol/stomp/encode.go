@@ -41,8 +41,8 @@ func AppendBody(dst, body []byte) []byte {
 // AppendFrame appends a complete frame. It adds a content-length header if the frame has a body and
 // lacks that header.
 func AppendFrame(dst []byte, v Version, f *Frame) []byte {
-	if f.Command == CmdConnect || f.Command == CmdConnected || f.Command == CmdStomp {
-		v = V10 // connection frames are never escaped
+	if isConnectCommand(f.Command) {
+		v = V10
 	}
 	dst = AppendCommand(dst, f.Command)
 	for i := range f.Headers {

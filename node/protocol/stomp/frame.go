@@ -70,6 +70,12 @@ func hasBody(command string) bool {
 	return command == CmdSend || command == CmdMessage || command == CmdError
 }
 
+// isConnectCommand reports whether a command belongs to the handshake, whose headers are never
+// escaped.
+func isConnectCommand(command string) bool {
+	return command == CmdConnect || command == CmdConnected || command == CmdStomp
+}
+
 // commandName converts line to a string. It does not allocate for the most frequent commands.
 func commandName(line []byte) string {
 	switch string(line) {

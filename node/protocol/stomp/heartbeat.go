@@ -20,13 +20,16 @@ func ParseHeartBeat(s string) (HeartBeat, error) {
 	if s == "" {
 		return HeartBeat{}, nil
 	}
-	a, b, ok := strings.Cut(s, ",")
-	x, errX := strconv.ParseUint(strings.TrimSpace(a), 10, 31)
-	y, errY := strconv.ParseUint(strings.TrimSpace(b), 10, 31)
-	if !ok || errX != nil || errY != nil {
+	offerText, wantText, hasComma := strings.Cut(s, ",")
+	offer, offerErr := strconv.ParseUint(strings.TrimSpace(offerText), 10, 31)
+	want, wantErr := strconv.ParseUint(strings.TrimSpace(wantText), 10, 31)
+	if !hasComma || offerErr != nil || wantErr != nil {
 		return HeartBeat{}, malformedError("heart-beat must be two comma-separated numbers of milliseconds")
 	}
-	return HeartBeat{Offer: time.Duration(x) * time.Millisecond, Want: time.Duration(y) * time.Millisecond}, nil
+	return HeartBeat{
+		Offer: time.Duration(offer) * time.Millisecond,
+		Want:  time.Duration(want) * time.Millisecond,
+	}, nil
 }
 
 func (h HeartBeat) String() string {

@@ -108,7 +108,8 @@ func TestAuthorization(t *testing.T) {
 		{"SEND;destination:/queue/out;reply-to:/queue/out", ""},
 		{"SEND;destination:/queue/out;reply-to:/temp-queue/own", ""},
 		{"SEND;destination:/queue/out;reply-to:" + temporary, ""},
-		{"SEND;destination:/topic/ActiveMQ.Scheduler.Management;AMQ_SCHEDULER_ACTION:BROWSE;reply-to:/queue/secret", ""}, // there are no scheduled messages to list
+		// There are no scheduled messages to list.
+		{"SEND;destination:/topic/ActiveMQ.Scheduler.Management;AMQ_SCHEDULER_ACTION:BROWSE;reply-to:/queue/secret", ""},
 		{"SEND;destination:/queue/secret;destination:/queue/out", send + "/queue/secret"},
 		{"SEND;destination:/queue/out.first;destination:/queue/secret", ""}, // the first destination header is used
 		{"SEND;destination:/queue/out.first;reply-to:/queue/out;reply-to:/queue/secret", ""},

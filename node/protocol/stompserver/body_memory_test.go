@@ -207,7 +207,8 @@ func TestBodyMemoryWaitTimesOut(t *testing.T) {
 func TestOversizedFrameIsRejectedWithItsReceiptID(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	c := dial(t, address, "1.2")
-	_, err := c.Socket.Write([]byte("SEND\ndestination:/queue/q\nreceipt:r\ncontent-length:40000000\n\n" + strings.Repeat("x", 40_000_000) + "\x00"))
+	const head = "SEND\ndestination:/queue/q\nreceipt:r\ncontent-length:40000000\n\n"
+	_, err := c.Socket.Write([]byte(head + strings.Repeat("x", 40_000_000) + "\x00"))
 	require.NoError(t, err)
 	f := c.want("ERROR")
 	require.Equal(t, "r", f.Get("receipt-id"))

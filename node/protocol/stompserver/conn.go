@@ -73,38 +73,49 @@ func (c *conn) AppendDisconnectError(b []byte, reason string) []byte {
 func (c *conn) ServeClient() error {
 	defer c.dec.Release()
 	for {
-		f, err := panics.Parse((*stomp.Decoder).Next, c.dec)
+		f, err := c.serveFrame()
 		if err == nil {
-			err = c.handleFrame(f)
-			clear(c.to)
-		} else if _, exceeded := errors.AsType[*limit.Error](err); exceeded || errors.Is(err, stomp.ErrMalformed) {
-			f, err = nil, &refusal{text: err.Error(), cause: err, fatal: true}
-		}
-		switch {
-		case err == nil:
 			continue
-		case errors.Is(err, connector.ErrDisconnected):
+		}
+		if errors.Is(err, connector.ErrDisconnected) {
 			return nil
 		}
 		if r, ok := errors.AsType[*connector.RefusedError](err); ok {
 			err = newFatalRefusal("%s", r)
 		}
-		var no *refusal
-		if !errors.As(err, &no) {
+		refused, ok := errors.AsType[*refusal](err)
+		if !ok {
 			return err
 		}
+
 		receipt := ""
 		if f != nil {
 			receipt = f.Get("receipt")
-		} else if errors.Is(no.cause, stomp.ErrTooLarge) { // without the receipt ID, the client would resend the frame
+		} else if errors.Is(refused.cause, stomp.ErrTooLarge) { // without the receipt ID, the client would resend the frame
 			receipt = c.dec.RejectedHeader("receipt")
 		}
-		c.sendRefusal(operationOf(f), no, receipt)
-		if no.fatal {
-			c.Config().Logger.Debug("client rejected", "remote", c.Host, "cause", no.text)
+		c.sendRefusal(operationOf(f), refused, receipt)
+		if refused.fatal {
+			c.Config().Logger.Debug("client rejected", "remote", c.Host, "cause", refused.text)
 			return nil
 		}
 	}
+}
+
+// serveFrame reads and handles one frame. For a malformed or oversized frame, it returns no frame
+// and a fatal refusal.
+func (c *conn) serveFrame() (*stomp.Frame, error) {
+	f, err := panics.Parse((*stomp.Decoder).Next, c.dec)
+	if err != nil {
+		_, exceeded := errors.AsType[*limit.Error](err)
+		if exceeded || errors.Is(err, stomp.ErrMalformed) {
+			return nil, &refusal{text: err.Error(), cause: err, fatal: true}
+		}
+		return f, err
+	}
+	err = c.handleFrame(f)
+	clear(c.to)
+	return f, err
 }
 
 // operationOf classifies a frame for the problem list. A nil frame is one that the decoder has

@@ -91,7 +91,12 @@ func (t *deliveryTable) add(co *consumer, d *broker.Delivery) string {
 		id += "#" + strconv.FormatUint(content, 36)
 		key = co.deliveryKey(id)
 	}
-	t.byKey[key] = append(list, delivery{co, d.Tag, content, d.Redelivered})
+	t.byKey[key] = append(list, delivery{
+		consumer:    co,
+		tag:         d.Tag,
+		content:     content,
+		redelivered: d.Redelivered,
+	})
 	t.size++
 	return id
 }

@@ -70,15 +70,18 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	b = append(b, c.prefix...)
 	if d.End {
 		b = append(b, c.destinationHeader...)
-		return stomp.AppendBody(append(b, "message-id:0\nbrowser:end\n"...), nil), connector.DetachedBody{}
+		b = append(b, "message-id:0\nbrowser:end\n"...)
+		return stomp.AppendBody(b, nil), connector.DetachedBody{}
 	}
+
 	m, form := c.plainMessage(d)
-	switch {
-	case len(m.Headers) > 0 && m.Headers[0].Name == "destination":
-	case d.Destination != "":
-		b = stomp.AppendHeader(b, v, "destination", d.Destination)
-	default:
-		b = append(b, c.destinationHeader...)
+	storesDestination := len(m.Headers) > 0 && m.Headers[0].Name == "destination"
+	if !storesDestination {
+		if d.Destination != "" {
+			b = stomp.AppendHeader(b, v, "destination", d.Destination)
+		} else {
+			b = append(b, c.destinationHeader...)
+		}
 	}
 	messageID := m.ID
 	if c.deliveries != nil {
@@ -95,6 +98,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	if c.shovel {
 		b = c.appendShovelHeaders(b, d, m, form)
 	}
+
 	if d.Redelivered || d.Inherited {
 		b = append(b, "redelivered:true\n"...)
 	}
@@ -113,20 +117,8 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	if m.Transient && c.markTransient {
 		b = append(b, "persistent:false\n"...)
 	}
-	sized := false
-	for i := range m.Headers {
-		h := &m.Headers[i]
-		switch {
-		case h.Name == contentLength:
-			sized = true
-		case h.Name == jms.HeaderRedelivered: // d.Redelivered and d.Inherited already reflect this header
-		case h.Name == replyTo:
-			b = stomp.AppendHeader(b, v, h.Name, c.aliases.aliasFor(h.Value))
-		case h.Name == "": // a header without a name is malformed
-		case !imitatesCheckedHeader(h.Name):
-			b = stomp.AppendHeader(b, v, h.Name, h.Value)
-		}
-	}
+
+	b, sized := c.appendStoredHeaders(b, m.Headers)
 	if sized || bytes.IndexByte(m.Body, 0) >= 0 {
 		b = stomp.AppendNumber(b, contentLength, int64(len(m.Body)))
 	}
@@ -134,6 +126,29 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		return stomp.AppendBody(b, nil), connector.DetachedBody{At: len(b) + 1, Bytes: m.Body}
 	}
 	return stomp.AppendBody(b, m.Body), connector.DetachedBody{}
+}
+
+// appendStoredHeaders appends the producer's headers except content-length, and reports whether
+// that header was present.
+func (c *consumer) appendStoredHeaders(b []byte, headers []record.HeaderField) (_ []byte, sized bool) {
+	for i := range headers {
+		h := &headers[i]
+		switch h.Name {
+		case contentLength:
+			sized = true
+		case replyTo:
+			b = stomp.AppendHeader(b, c.version, h.Name, c.aliases.aliasFor(h.Value))
+		case jms.HeaderRedelivered:
+			// Delivery.Redelivered and Delivery.Inherited already reflect this header.
+		case "":
+			// A header without a name is malformed.
+		default:
+			if !imitatesCheckedHeader(h.Name) {
+				b = stomp.AppendHeader(b, c.version, h.Name, h.Value)
+			}
+		}
+	}
+	return b, sized
 }
 
 // imitatesCheckedHeader reports whether a consumer could mistake a header for one that the broker

@@ -2,7 +2,6 @@ package stompserver
 
 import (
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,17 +52,23 @@ func (c *conn) handleFrame(f *stomp.Frame) error {
 // if any, as failed. Later frames of that transaction get an ERROR only if they request a receipt.
 // COMMIT always gets an ERROR.
 func (c *conn) failTransaction(f *stomp.Frame, err error) error {
-	if err == nil || broker.AlreadyReported(err) && f.Get("receipt") == "" {
+	if err == nil {
 		return nil
 	}
+	if broker.AlreadyReported(err) && f.Get("receipt") == "" {
+		return nil
+	}
+
 	// In ActiveMQ, a transaction survives a rejected acknowledgement, and a reply to a requester that
 	// has disconnected.
-	if c.likeActiveMQ && (f.Command != stomp.CmdSend || errors.Is(err, broker.ErrNoTemporary)) {
+	survives := f.Command != stomp.CmdSend || errors.Is(err, broker.ErrNoTemporary)
+	if c.likeActiveMQ && survives {
 		return clientError(err)
 	}
+
 	err = clientError(err)
-	if no := (*refusal)(nil); errors.As(err, &no) {
-		return c.Session.FailTransaction(f.Get("transaction"), no)
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		return c.Session.FailTransaction(f.Get("transaction"), refused)
 	}
 	return err
 }
@@ -85,12 +90,16 @@ func clientError(err error) error {
 	if panics.InParser(err) {
 		return err
 	}
-	_, exceeded := errors.AsType[*limit.Error](err)
-	if exceeded || broker.Retryable(err) || slices.ContainsFunc(clientErrors, func(known error) bool { return errors.Is(err, known) }) {
+	if _, exceeded := errors.AsType[*limit.Error](err); exceeded || broker.Retryable(err) {
 		return refusalFor(err)
 	}
-	if no, ok := errors.AsType[*auth.Denial](err); ok {
-		return refusalFor(no)
+	for _, known := range clientErrors {
+		if errors.Is(err, known) {
+			return refusalFor(err)
+		}
+	}
+	if denial, ok := errors.AsType[*auth.Denial](err); ok {
+		return refusalFor(denial)
 	}
 	return err
 }
@@ -127,6 +136,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		return &refusal{text: err.Error(), fatal: true, versions: stomp.Versions}
 	}
 	c.version.Store(uint32(version))
+
 	requested, err := panics.Parse(stomp.ParseHeartBeat, f.Get("heart-beat"))
 	if panics.InParser(err) {
 		return err
@@ -138,6 +148,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	answer := stomp.NegotiateHeartBeat(requested, heartbeatFloor)
 	c.HeartbeatInterval.Store(int64(answer.Offer))
 	c.ReadTimeout = answer.Want * time.Duration(c.cfg.HeartBeatGrace)
+
 	c.shovel = f.Get(stomp.HeaderShovel) == "true"
 	c.likeActiveMQ = c.cfg.LikeActiveMQ && !c.shovel
 	client := f.Get("client-id")
@@ -145,19 +156,21 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		client = id // ActiveMQ stores durable subscriptions under the unescaped ID
 	}
 	passcode := f.Get("passcode") // some clients escape it, although the specification does not
-	switch err := c.Login(connector.LoginRequest{
+	err = c.Login(connector.LoginRequest{
 		ID:                client,
 		Name:              f.Get("client-name"),
 		Login:             f.Get("login"),
 		Passcode:          passcode,
 		UnescapedPasscode: stomp.Unescape(passcode),
 		SendsHeartbeats:   answer.Want > 0,
-	}); {
-	case errors.Is(err, connector.ErrDisconnected):
+	})
+	if errors.Is(err, connector.ErrDisconnected) {
 		return err
-	case err != nil:
+	}
+	if err != nil {
 		return newFatalRefusal("%s", err)
 	}
+
 	c.connected = true
 	c.dec.Configure(version, c.cfg.Limits)
 	if c.likeActiveMQ {
@@ -198,7 +211,9 @@ func (c *conn) confirmConnect(f *stomp.Frame, client string, answer stomp.HeartB
 		id, ok = f.Lookup("receipt")
 	}
 	if ok { // like ActiveMQ, confirm a CONNECT receipt in the CONNECTED frame
-		reply.Headers = append(reply.Headers, stomp.Header{Name: "response-id", Value: id}, stomp.Header{Name: "receipt-id", Value: id})
+		reply.Headers = append(reply.Headers,
+			stomp.Header{Name: "response-id", Value: id},
+			stomp.Header{Name: "receipt-id", Value: id})
 	}
 	c.Write(func(b []byte) []byte { return stomp.AppendFrame(b, c.stompVersion(), &reply) })
 	return nil

@@ -100,7 +100,8 @@ func (x *randomRun) run(t *testing.T) {
 		x.log = brokertest.NewLog()
 		for range 4 {
 			x.lead(t)
-			batontest.AdvanceClock(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour)) // synctest's clock ends in the year 2262
+			// synctest's clock ends in the year 2262.
+			batontest.AdvanceClock(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour))
 		}
 		x.end(t)
 	})
@@ -177,7 +178,8 @@ func (x *randomRun) policies() policy.Table {
 	return brokertest.Policies(func(p *policy.Policy) {
 		p.Redelivery.Max, p.Redelivery.Delay = pickOne(x.rng, -1, 0, 6), pickOne(x.rng, 0, time.Second)
 		p.DeadLetter.Discard, p.DeadLetter.NonPersistent = x.rng.IntN(4) == 0, x.rng.IntN(2) == 0
-		p.Expiry.Default, p.Expiry.Max = pickOne[time.Duration](x.rng, 0, 1, math.MaxInt64), pickOne(x.rng, 0, 0, time.Second, math.MaxInt64)
+		p.Expiry.Default = pickOne[time.Duration](x.rng, 0, 1, math.MaxInt64)
+		p.Expiry.Max = pickOne(x.rng, 0, 0, time.Second, math.MaxInt64)
 		p.Limits.MessageSize = pickOne[int64](x.rng, 0, 0, 10)
 		p.Limits.Messages = pickOne[int64](x.rng, 0, 0, 5)
 		p.Limits.Wait = time.Second

@@ -12,28 +12,34 @@ import (
 func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	switch o.End {
 	case broker.Committed:
+		c.confirmOps(ops)
 	case broker.Deposed:
 		c.CloseSocket()
-		return
 	default:
 		c.refuseOps(ops, o)
-		return
 	}
-	n, sends := 0, 0
+}
+
+// confirmOps sends the receipts for committed operations in one write.
+func (c *conn) confirmOps(ops []broker.Op) {
+	receipts := 0
+	stored := false
 	c.Write(func(b []byte) []byte {
 		for i := range ops {
-			if ops[i].Receipt == "" {
+			op := &ops[i]
+			if op.Receipt == "" {
 				continue
 			}
-			b = appendReceipt(b, c.stompVersion(), ops[i].Receipt)
-			n++
-			if (ops[i].Kind == broker.OpSend || ops[i].Kind == broker.OpCommit) && !ops[i].Local {
-				sends++
+			b = appendReceipt(b, c.stompVersion(), op.Receipt)
+			receipts++
+			storesMessages := op.Kind == broker.OpSend || op.Kind == broker.OpCommit
+			if storesMessages && !op.Local {
+				stored = true
 			}
 		}
 		return b
 	})
-	c.RecordReceipts(n, sends > 0)
+	c.RecordReceipts(receipts, stored)
 }
 
 // refuseOps sends an ERROR for each operation that requested a receipt, and a single ERROR for all

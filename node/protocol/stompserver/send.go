@@ -150,19 +150,21 @@ func transactionOf(f *stomp.Frame) (string, error) {
 // headers are valid until the next call.
 func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 	m := record.Message{Priority: priorityDefault, Transient: c.cfg.LikeActiveMQ, Body: f.Body}
-	c.headers, c.plan = c.headers[:0], schedule.Plan{}
-	sized, timed := false, false
-	first := firstOccurrences(f.Headers)
+	c.headers = c.headers[:0]
+	c.plan = schedule.Plan{}
+
+	var sized, timed bool
+	isFirst := firstOccurrences(f.Headers)
 	for i := range f.Headers {
 		h := &f.Headers[i]
-		if !first(i) {
+		if !isFirst(i) {
 			continue
 		}
 		switch h.Name {
 		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "transaction",
-			deliveryCount, schedule.HeaderJob, jms.Header,
-			stomp.HeaderInherited,
-			broker.HeaderOriginalDestination: // a forged original destination would let a dead-letter retry bypass authorization
+			deliveryCount, schedule.HeaderJob, jms.Header, stomp.HeaderInherited, broker.HeaderOriginalDestination:
+			// These headers are not stored. A forged original destination would let a dead-letter retry
+			// bypass authorization.
 		case jms.PropertyUser: // ActiveMQ also removes this header, but a shovel copies it from a JMS message
 			if c.shovel && !c.Session.Identity.Isolated() {
 				c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
@@ -199,6 +201,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 			c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
 		}
 	}
+
 	if kind, ok := f.Lookup("amq-msg-type"); ok {
 		sized = strings.EqualFold(kind, "bytes")
 		if !sized && !strings.EqualFold(kind, "text") {

@@ -42,7 +42,7 @@ func (s *sharedBodies) convert(key string, convertBody func() ([]byte, jms.Form,
 		}
 		body, form, err := convertBody()
 		if err == nil && len(body) >= connector.DetachMin {
-			w := weakBody{weak.Make(&body[0]), len(body), form}
+			w := weakBody{first: weak.Make(&body[0]), size: len(body), form: form}
 			s.inUse.Store(key, w)
 			runtime.AddCleanup(&body[0], func(w weakBody) { s.inUse.CompareAndDelete(key, w) }, w)
 		}

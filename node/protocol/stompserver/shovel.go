@@ -23,7 +23,7 @@ func (c *consumer) appendShovelHeaders(b []byte, d *broker.Delivery, m *record.M
 	if bytes.IndexByte(m.Body, 0) >= 0 && !slices.ContainsFunc(m.Headers, isContentLength) {
 		b = stomp.AppendHeader(b, v, jms.HeaderKind, "text") // the frame needs a content-length, which implies a BytesMessage
 	}
-	usable := form == jms.Exact || form == jms.Converted && !c.relay
+	usable := form == jms.Exact || (form == jms.Converted && !c.relay)
 	return stomp.AppendHeader(b, v, stomp.HeaderOpaque, strconv.FormatBool(!usable))
 }
 

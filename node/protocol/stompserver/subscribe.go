@@ -31,13 +31,14 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 		return refusalFor(limit.Errorf("--max-subscriptions", "too many subscriptions on this connection (limit %d)",
 			c.Config().MaxSubscriptions))
 	}
+
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)
-	o.Data = &co.Consumer
 	co.durable = o.Durable
 	co.browser = o.Browse
-	o.DataBytes = len(id) + cap(co.prefix)
 	co.relay = o.Relay
+	o.Data = &co.Consumer
+	o.DataBytes = len(id) + cap(co.prefix)
 	co.plain.Transformation, err = requestedTransformation(f, o.From)
 	if err != nil {
 		return err
@@ -45,6 +46,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	if co.version != stomp.V12 && o.Mode != broker.Auto && !o.Browse {
 		co.deliveries = &c.deliveries
 	}
+
 	co.sub, err = c.Session.Subscribe(o)
 	if err != nil {
 		return err
@@ -55,6 +57,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 		c.byID[id] = co
 	}
 	c.Session.Start(co.sub)
+
 	// Wait for earlier frames, so that receipts stay in order and a browser sees this client's
 	// earlier sends.
 	if receipt != "" || o.Browse {
@@ -102,10 +105,14 @@ func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 	if err != nil && durable == "" {
 		return err
 	}
+
 	// ActiveMQ refuses to delete a subscription that has a consumer. Clients that repeat the headers
 	// of SUBSCRIBE in UNSUBSCRIBE therefore keep their subscription.
-	if co != nil && (durable == "" || co.durable == durable && !c.likeActiveMQ) {
-		c.removeConsumer(co)
+	if co != nil {
+		deletesOwn := co.durable == durable && !c.likeActiveMQ
+		if durable == "" || deletesOwn {
+			c.removeConsumer(co)
+		}
 	}
 	if durable != "" {
 		if err := c.Session.Durables.Delete(durable); err != nil {
@@ -162,14 +169,16 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 	if err != nil {
 		return err
 	}
-	do := c.Session.Ack
+	settle := c.Session.Ack
 	if f.Command == stomp.CmdNack {
 		if c.stompVersion() == stomp.V10 {
 			return newRefusal("NACK requires STOMP 1.1 or later")
 		}
-		do = c.nack
+		settle = c.nack
 	}
 	receipt := f.Get("receipt")
+
+	// In STOMP 1.2, the id header identifies the consumer and the delivery.
 	if c.stompVersion() == stomp.V12 {
 		co, tag, err := c.parseAckID(f)
 		if err != nil {
@@ -178,8 +187,10 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 		if co == nil {
 			return c.handleOrphanedAck(f)
 		}
-		return do(co.sub, broker.Ref{Tag: tag}, tx, receipt)
+		return settle(co.sub, broker.Ref{Tag: tag}, tx, receipt)
 	}
+
+	// Earlier versions name the message. The subscription header is optional in STOMP 1.0.
 	key := newDeliveryKey(f.Get("message-id"))
 	if key.messageID == "" {
 		return newRefusal("%s requires a message-id header", f.Command)
@@ -191,26 +202,28 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 			return newRefusal("this connection has no subscription with this ID")
 		}
 		if co.deliveries == nil { // a browser ignores the frame, and ack mode auto rejects it
-			return do(co.sub, broker.Ref{}, tx, receipt)
+			return settle(co.sub, broker.Ref{}, tx, receipt)
 		}
 		key = co.deliveryKey(key.messageID)
 	}
 	if d, ok := c.deliveries.find(key, co); ok {
 		sub := d.consumer.sub
-		err := do(sub, sub.RefByID(d.tag, d.redelivered), tx, receipt)
+		err := settle(sub, sub.RefByID(d.tag, d.redelivered), tx, receipt)
 		c.deliveries.prune(key)
 		c.deliveries.sweep()
 		return err
 	}
-	for _, browser := range c.consumers {
-		if co == nil && browser.browser {
-			return do(browser.sub, broker.Ref{}, tx, receipt)
+	if co != nil {
+		return newRefusal("%s", broker.ErrUnknownMessage)
+	}
+
+	// The message may have come from a browser, whose deliveries are not recorded.
+	for _, other := range c.consumers {
+		if other.browser {
+			return settle(other.sub, broker.Ref{}, tx, receipt)
 		}
 	}
-	if co == nil {
-		return c.handleOrphanedAck(f)
-	}
-	return newRefusal("%s", broker.ErrUnknownMessage)
+	return c.handleOrphanedAck(f)
 }
 
 // handleOrphanedAck handles an ACK or NACK that belongs to no open consumer. ActiveMQ confirms and
@@ -239,15 +252,16 @@ func (c *conn) parseAckID(f *stomp.Frame) (*consumer, uint64, error) {
 	if !ok {
 		return nil, 0, newRefusal("%s requires an id header", f.Command)
 	}
-	a, b, _ := strings.Cut(id, "-")
-	number, errA := strconv.ParseUint(a, 10, 64)
-	tag, errB := strconv.ParseUint(b, 10, 64)
+	numberText, tagText, _ := strings.Cut(id, "-")
+	number, numberErr := strconv.ParseUint(numberText, 10, 64)
+	tag, tagErr := strconv.ParseUint(tagText, 10, 64)
+	if numberErr != nil || tagErr != nil || tag == 0 {
+		return nil, 0, newRefusal("%s", broker.ErrUnknownMessage)
+	}
+
 	i, found := slices.BinarySearchFunc(c.consumers, number, func(co *consumer, n uint64) int {
 		return cmp.Compare(co.number, n)
 	})
-	if errA != nil || errB != nil || tag == 0 {
-		return nil, 0, newRefusal("%s", broker.ErrUnknownMessage)
-	}
 	if !found {
 		return nil, 0, nil
 	}

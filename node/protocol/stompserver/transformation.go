@@ -31,7 +31,8 @@ func requestedTransformation(f *stomp.Frame, from []destination.Destination) (st
 	if err := jms.CheckTransformation(name); err != nil {
 		return "", newRefusal("%s", err)
 	}
-	if strings.HasPrefix(name, "jms-") && !strings.HasSuffix(name, "json") && slices.ContainsFunc(from, advisory.IsTopic) {
+	otherThanJSON := strings.HasPrefix(name, "jms-") && !strings.HasSuffix(name, "json")
+	if otherThanJSON && slices.ContainsFunc(from, advisory.IsTopic) {
 		return "", newRefusal("advisories are available only as JSON; use the transformation jms-advisory-json")
 	}
 	return name, nil

@@ -33,10 +33,11 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 			}
 		}
 		n, err = c.message.Read(p)
-		switch {
-		case c.transport.err != nil || err != nil && err != io.EOF:
+		failed := err != nil && err != io.EOF
+		if failed || c.transport.err != nil {
 			return 0, c.classifyError() // the library has not unmasked the n bytes
-		case err == io.EOF:
+		}
+		if err == io.EOF {
 			c.message = nil
 		}
 	}

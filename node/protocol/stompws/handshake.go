@@ -75,13 +75,16 @@ func Accept(r io.Reader, w io.Writer, origins Origins) (*Conn, error) {
 			Reason: "the request has no Upgrade header; this port accepts STOMP over TCP or WebSocket, and the admin port serves the HTTP API",
 		}
 	}
-	if origin := strings.Join(req.Header.Values("Origin"), ","); !origins.Allows(origin, req.Host) {
+
+	origin := strings.Join(req.Header.Values("Origin"), ",")
+	if !origins.Allows(origin, req.Host) {
 		return nil, &Refusal{
 			Status: http.StatusForbidden,
 			Reason: fmt.Sprintf("the origin %.200q is not allowed; to allow it, add it to the setting websocket-origins on every node",
 				origin),
 		}
 	}
+
 	resp := &responseRecorder{header: http.Header{}, transport: t, input: buffered}
 	// InsecureSkipVerify disables only the library's origin check, which permits DNS rebinding.
 	ws, err := websocket.Accept(resp, req, &websocket.AcceptOptions{

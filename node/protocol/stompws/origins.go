@@ -49,21 +49,28 @@ var (
 )
 
 func parseOrigin(text string) (origin, error) {
-	m := originSyntax.FindStringSubmatch(strings.ToLower(text))
-	switch {
-	case text == "null" || strings.HasPrefix(text, "file:"):
+	if text == "null" || strings.HasPrefix(text, "file:") {
 		return origin{}, errors.New("a local file has the origin null, which any web page can also claim; serve the file over HTTP")
-	case m == nil:
-		return origin{}, errors.New("expected scheme://host[:port] without a path, such as https://shop.example.com, https://*.example.com or http://localhost:*")
-	case m[1] == "ws" || m[1] == "wss":
+	}
+	match := originSyntax.FindStringSubmatch(strings.ToLower(text))
+	if match == nil {
+		return origin{}, errors.New(
+			"expected scheme://host[:port] without a path, such as https://shop.example.com, https://*.example.com or http://localhost:*")
+	}
+	o := origin{scheme: match[1], host: match[2], port: match[3]}
+	if o.scheme == "ws" || o.scheme == "wss" {
 		return origin{}, errors.New("an origin is the address of the web page, not of the broker; use http:// or https://")
 	}
-	o := origin{scheme: m[1], host: m[2], port: cmp.Or(m[3], defaultPorts[m[1]])}
+
+	o.port = cmp.Or(o.port, defaultPorts[o.scheme])
 	if o.port != "" && o.port != "*" {
-		if n, err := strconv.ParseUint(o.port, 10, 16); err != nil || n == 0 || o.port[0] == '0' {
+		n, err := strconv.ParseUint(o.port, 10, 16)
+		leadingZero := o.port[0] == '0'
+		if err != nil || n == 0 || leadingZero {
 			return origin{}, errors.New("the port must be a number from 1 to 65535, or *")
 		}
 	}
+
 	if o.host[0] == '[' {
 		ip, err := netip.ParseAddr(strings.Trim(o.host, "[]"))
 		if err != nil || !ip.Is6() {
@@ -87,14 +94,24 @@ func (l Origins) Allows(originHeader, hostHeader string) bool {
 	if err != nil {
 		return false
 	}
-	if own, err := parseOrigin(o.scheme + "://" + hostHeader); err == nil && own == o && !listener.CanRebind(o.host) {
+	own, err := parseOrigin(o.scheme + "://" + hostHeader)
+	sameOrigin := err == nil && own == o
+	if sameOrigin && !listener.CanRebind(o.host) {
 		return true
 	}
 	return slices.ContainsFunc(l.patterns, o.matches)
 }
 
 func (o origin) matches(pattern origin) bool {
+	if o.scheme != pattern.scheme {
+		return false
+	}
+	if o.port != pattern.port && pattern.port != "*" {
+		return false
+	}
+	if o.host == pattern.host {
+		return true
+	}
 	suffix, wildcard := strings.CutPrefix(pattern.host, "*")
-	return o.scheme == pattern.scheme && (o.port == pattern.port || pattern.port == "*") &&
-		(o.host == pattern.host || wildcard && strings.HasSuffix(o.host, suffix))
+	return wildcard && strings.HasSuffix(o.host, suffix)
 }

@@ -74,7 +74,7 @@ func parseStructure(line string) structure {
 		if m == nil {
 			panic(fmt.Sprintf("commands.txt: cannot read field %q of %s", f, s.name))
 		}
-		s.fields = append(s.fields, field{m[1], m[2], m[3]})
+		s.fields = append(s.fields, field{name: m[1], kind: m[2], only: m[3]})
 	}
 	return s
 }
@@ -90,7 +90,10 @@ func writeKinds(out *bytes.Buffer, all []structure) {
 			}
 		}
 	}
-	fmt.Fprint(out, ")\n\n// newStructure returns an empty structure of type t, or nil if t is unknown.\nfunc newStructure(t Type) Structure {\nswitch t {\n")
+	fmt.Fprint(out, ")\n")
+
+	fmt.Fprint(out, "\n// newStructure returns an empty structure of type t, or nil if t is unknown.\n")
+	fmt.Fprint(out, "func newStructure(t Type) Structure {\nswitch t {\n")
 	for _, s := range all {
 		var numbers []string
 		for _, k := range s.kinds {

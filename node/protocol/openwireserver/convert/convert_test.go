@@ -91,7 +91,14 @@ func stomp(body string, headers ...string) *record.Message {
 }
 
 func TestSTOMPMessagesConvertToOpenWire(t *testing.T) {
-	m := convert.OpenWire(stomp("ä😀", "correlation-id", "c", "type", "", "reply-to", "/topic/r", "JMSXGroupID", "g", "JMSXGroupSeq", " -1", "n", "1", "persistent", "true",
+	m := convert.OpenWire(stomp("ä😀",
+		"correlation-id", "c",
+		"type", "",
+		"reply-to", "/topic/r",
+		"JMSXGroupID", "g",
+		"JMSXGroupSeq", " -1",
+		"n", "1",
+		"persistent", "true",
 		"amq-msg-type", "text", "original-destination", "/queue/a,/topic/b,/queue/c"), false)
 	require.Equal(t, openwire.ActiveMQTextMessage, m.Kind)
 	require.Equal(t, "\x00\x00\x00\x08ä\xed\xa0\xbd\xed\xb8\x80", string(m.Content))

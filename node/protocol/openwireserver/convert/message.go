@@ -22,38 +22,54 @@ import (
 // The `modified` flag selects modified UTF-8 in maps; see [primitive.AppendMap]. The result may
 // share its body with m. The caller sets the counters, and sets Destination if it is zero.
 func OpenWire(m *record.Message, modified bool) *openwire.Message {
-	b := jms.EnvelopeOf(m.Headers)
+	envelope := jms.EnvelopeOf(m.Headers)
 	out := &openwire.Message{
-		Kind:       openwire.Type(b.Kind),
-		MessageID:  messageID(m.ID, b.Extra),
+		Kind:       openwire.Type(envelope.Kind),
+		MessageID:  messageID(m.ID, envelope.Extra),
 		Persistent: !m.Transient,
 		Expiration: m.Deadline,
 		Priority:   int8(m.Priority),
 		Timestamp:  m.Timestamp,
 		Content:    m.Body,
-		Compressed: b.Compressed,
-		Properties: b.Properties,
+		Compressed: envelope.Compressed,
+		Properties: envelope.Properties,
 	}
 	if len(m.Body) == 0 { // clients would decode empty content as a truncated object
 		out.Content = nil
 	}
-	if len(b.Properties) == 0 {
+	if len(envelope.Properties) == 0 {
 		out.Properties = nil
 	}
+
 	// A shoveled STOMP message gets a unique producer ID, because its message ID may not be unique.
-	if key, _, _ := record.SplitDedupID(m.DedupID); b.Kind == 0 && strings.HasPrefix(key, openwire.ShovelKeyPrefix) {
+	fromSTOMP := envelope.Kind == 0
+	key, _, _ := record.SplitDedupID(m.DedupID)
+	if fromSTOMP && strings.HasPrefix(key, openwire.ShovelKeyPrefix) {
 		out.MessageID = openwire.ShovelMessageID(key, m.ID)
 	}
 	out.ProducerID = out.MessageID.ProducerID
-	out.RemoteBlobURL, _ = b.Extra.Get(extraURL).(string)
-	out.MimeType, _ = b.Extra.Get(extraMIME).(string)
-	out.DeletedByBroker, _ = b.Extra.Get(extraDeleted).(bool)
-	var more primitive.Map
-	sized := false
-	for i := range m.Headers {
-		h := &m.Headers[i]
+	out.RemoteBlobURL, _ = envelope.Extra.Get(extraURL).(string)
+	out.MimeType, _ = envelope.Extra.Get(extraMIME).(string)
+	out.DeletedByBroker, _ = envelope.Extra.Get(extraDeleted).(bool)
+
+	properties, sized := applyHeaders(out, m.Headers)
+	if len(properties) > 0 {
+		out.Properties = mergeProperties(envelope.Properties, properties, modified)
+	}
+	if fromSTOMP {
+		out.Kind, out.Content = stompContent(m.Body, sized)
+	}
+	return out
+}
+
+// applyHeaders sets the fields of out that correspond to stored headers. It returns the other
+// headers as properties, and reports whether the message had a content-length.
+func applyHeaders(out *openwire.Message, headers []record.HeaderField) (properties primitive.Map, sized bool) {
+	for i := range headers {
+		h := &headers[i]
 		switch h.Name {
 		case jms.Header, jms.HeaderRedelivered, jms.HeaderPersistent, jms.HeaderKind:
+			// These headers have no field of their own and are not properties.
 		case jms.HeaderLength:
 			sized = true
 		case jms.HeaderDestination:
@@ -73,19 +89,13 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 		case jms.HeaderReplyTo:
 			out.ReplyTo = wireDestination(jms.ParseReplyTo(h.Value))
 			if out.ReplyTo.Kind == 0 {
-				more = append(more, primitive.Entry{Name: h.Name, Value: h.Value})
+				properties = append(properties, primitive.Entry{Name: h.Name, Value: h.Value})
 			}
 		default:
-			more = append(more, propertyOf(h))
+			properties = append(properties, propertyOf(h))
 		}
 	}
-	if len(more) > 0 {
-		out.Properties = mergeProperties(b.Properties, more, modified)
-	}
-	if b.Kind == 0 {
-		out.Kind, out.Content = stompContent(m.Body, sized)
-	}
-	return out
+	return properties, sized
 }
 
 // propertyOf converts a header that has no field in an OpenWire message.
@@ -102,7 +112,8 @@ func propertyOf(h *record.HeaderField) primitive.Entry {
 // redeliveryPlugin does. Without it, a transacted Java consumer rejects a message that exceeds the
 // client's own redelivery limit before the application receives it.
 func SetRedeliveryDelay(m *openwire.Message, delay time.Duration, modified bool) {
-	m.Properties = mergeProperties(m.Properties, primitive.Map{{Name: "redeliveryDelay", Value: delay.Milliseconds()}}, modified)
+	property := primitive.Map{{Name: "redeliveryDelay", Value: delay.Milliseconds()}}
+	m.Properties = mergeProperties(m.Properties, property, modified)
 }
 
 // mergeProperties adds entries to an encoded map and replaces entries with the same names.
@@ -117,13 +128,14 @@ func mergeProperties(properties []byte, more primitive.Map, modified bool) []byt
 
 // stompContent returns the OpenWire message type and content for the body of a STOMP message.
 func stompContent(body []byte, sized bool) (openwire.Type, []byte) {
-	if sized || !utf8.Valid(body) && !primitive.IsText(body) {
+	if sized || (!utf8.Valid(body) && !primitive.IsText(body)) {
 		return openwire.ActiveMQBytesMessage, body
 	}
 	if !primitive.IsPlain(body) {
 		body = primitive.AppendText(nil, string(body))
 	}
-	text := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(body)), uint32(len(body)))
+	text := make([]byte, 0, 4+len(body))
+	text = binary.BigEndian.AppendUint32(text, uint32(len(body)))
 	return openwire.ActiveMQTextMessage, append(text, body...)
 }
 

@@ -31,6 +31,7 @@ func NewConn(nc net.Conn) *Conn { return &Conn{Socket: nc, Decoder: stomp.NewDec
 // Dial returns a STOMP 1.2 connection to the first address that accepts it. The headers are added
 // to the CONNECT frame. The caller closes the connection.
 func Dial(addresses []string, headers ...string) (*Conn, error) {
+	headers = append([]string{"accept-version:1.2", "host:test"}, headers...)
 	err := errors.New("no addresses")
 	for _, address := range addresses {
 		var nc net.Conn
@@ -39,10 +40,12 @@ func Dial(addresses []string, headers ...string) (*Conn, error) {
 			continue
 		}
 		c := NewConn(nc)
-		if err = c.Write(stomp.CmdConnect, "", append([]string{"accept-version:1.2", "host:test"}, headers...)...); err == nil {
-			if _, err = c.Await(stomp.CmdConnected); err == nil {
-				return c, nil
-			}
+		err = c.Write(stomp.CmdConnect, "", headers...)
+		if err == nil {
+			_, err = c.Await(stomp.CmdConnected)
+		}
+		if err == nil {
+			return c, nil
 		}
 		c.Close()
 	}
@@ -61,7 +64,11 @@ func (c *Conn) WriteRaw(text string) error {
 
 // Write sends a frame.
 func (c *Conn) Write(command, body string, headers ...string) error {
-	return c.WriteRaw(command + "\n" + strings.Join(append(headers, ""), "\n") + "\n" + body + "\x00")
+	head := command + "\n"
+	for _, h := range headers {
+		head += h + "\n"
+	}
+	return c.WriteRaw(head + "\n" + body + "\x00")
 }
 
 // Request sends a frame and waits for its receipt, as [Conn.Await] does.

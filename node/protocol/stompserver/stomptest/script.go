@@ -215,25 +215,32 @@ func (s *script) matchFrame(f *stomp.Frame, want string) error {
 	if f.Command != parts[0] {
 		return fmt.Errorf("want a %s", parts[0])
 	}
+
 	found := map[string]string{}
 	for _, part := range parts[1:] {
 		if name, ok := strings.CutPrefix(part, "!"); ok {
-			if v, there := f.Lookup(name); there {
+			if v, present := f.Lookup(name); present {
 				return fmt.Errorf("want no %s:%s", name, v)
 			}
 			continue
 		}
 		name, value, _ := strings.Cut(part, ":")
-		got, there := f.Lookup(name)
-		if _, known := s.values[value]; variable.FindString(value) == value && value != "" && !known {
+		got, present := f.Lookup(name)
+		isVariable := value != "" && variable.FindString(value) == value
+		_, bound := s.values[value]
+		if isVariable && !bound {
 			found[value] = got
-		} else if value = s.expandVariables(controlChars.Replace(value)); value != "*" && value != got {
-			return fmt.Errorf("want %s:%s", name, value)
+		} else {
+			value = s.expandVariables(controlChars.Replace(value))
+			if value != "*" && value != got {
+				return fmt.Errorf("want %s:%s", name, value)
+			}
 		}
-		if !there {
+		if !present {
 			return fmt.Errorf("want a header %s", name)
 		}
 	}
+
 	before := maps.Clone(s.values)
 	maps.Copy(s.values, found)
 	body = s.expandVariables(controlChars.Replace(body))
