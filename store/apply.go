@@ -24,6 +24,7 @@ func (s *Store) openIndex() error {
 		why = s.indexMismatch(ix)
 	}
 	s.setIndex(ix)
+
 	if why == "" {
 		s.recovered.Applied, _ = ix.Applied()
 		if s.recovered.Applied == 0 && s.recovered.Log.Commit > 0 {
@@ -38,10 +39,11 @@ func (s *Store) openIndex() error {
 	if why := s.recovered.IndexRebuilt; why != "" {
 		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", why, "position", s.recovered.Log.Commit)
 	}
+
 	// Apply at least up to the applied position of the last trim, which is known to be committed.
 	// An index at a lower position may still refer to trimmed messages.
 	err = s.Apply(max(s.recovered.Log.Commit, s.start.Applied), nil)
-	if halt := (*HaltError)(nil); errors.As(err, &halt) {
+	if _, halted := errors.AsType[*HaltError](err); halted {
 		return nil // the next call of Apply reports the halt
 	}
 	return err
@@ -140,6 +142,7 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 	if ix == nil {
 		return ErrClosed
 	}
+
 	before, _ := ix.Applied()
 	err := ix.Corruption()
 	if err == nil {
@@ -149,7 +152,8 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 		ix.MarkCorrupt(err)
 		before, _ = ix.Applied() // do not notify the sink again of batches that it has received
 		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", err, "position", before)
-		if err = s.rebuildIndex(before, ix.Skips()...); err == nil {
+		err = s.rebuildIndex(before, ix.Skips()...)
+		if err == nil {
 			err = s.applyToIndex(s.Index(), to, sink)
 		}
 	}

@@ -53,7 +53,8 @@ func (m *moveBuilder) addMessage(l index.Live, e record.Enqueue) error {
 		if err := m.addPending(); err != nil {
 			return err
 		}
-		m.body, m.size = l.Body, l.Body.Size
+		m.body = l.Body
+		m.size = l.Body.Size
 	}
 	m.pending = append(m.pending, record.MoveReference{Sequence: l.Sequence, From: l.Position, Reference: l.Reference})
 	m.size += l.Size - l.Body.Size

@@ -41,10 +41,12 @@ func (s *Store) retryApplyWhenSpaceFrees(before, to record.Position, sink index.
 		if s.probeFreeSpace() != nil {
 			continue // any probe error leaves the index untouched, so keep waiting
 		}
+
 		if at, _ := s.Index().Applied(); at > before {
 			before = at
 		}
-		if err = s.Index().Reopen(); errors.Is(err, index.ErrCorrupt) {
+		err = s.Index().Reopen()
+		if errors.Is(err, index.ErrCorrupt) {
 			s.Index().MarkCorrupt(err)
 		}
 		if s.Index().Corruption() != nil {

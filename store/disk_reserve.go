@@ -76,7 +76,8 @@ func (r *reserve) shrinkTo(keep int64) error {
 	if err != nil {
 		return err
 	}
-	if err = f.Truncate(keep); err == nil {
+	err = f.Truncate(keep)
+	if err == nil {
 		r.size = keep
 	}
 	return errors.Join(err, f.Close())
@@ -95,7 +96,8 @@ func (s *Store) initReserves() {
 	of := func(name string, bytes int64) *reserve {
 		return &reserve{fs: s.cfg.FS, path: filepath.Join(s.cfg.Dir, name), target: min(bytes, s.segmentSize()/2)}
 	}
-	s.reserves.index, s.reserves.meta = of(indexReserveFile, indexReserveInitial), of(metaReserveFile, metaReserveBytes)
+	s.reserves.index = of(indexReserveFile, indexReserveInitial)
+	s.reserves.meta = of(metaReserveFile, metaReserveBytes)
 }
 
 func (s *Store) segmentSize() int64 { return cmp.Or(s.cfg.SegmentSize, wal.DefaultSegmentSize) }

@@ -39,7 +39,8 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 
 func (s *Store) mainLogConfig() wal.Config {
 	cfg := s.cfg.walConfig()
-	cfg.Start, cfg.Flushed = s.start.Base, s.start.Applied
+	cfg.Start = s.start.Base
+	cfg.Flushed = s.start.Applied
 	cfg.StartHeld = true // until startLogAllocation
 	cfg.MarkFile = filepath.Join(s.cfg.Dir, MarkFile)
 	cfg.BeforeSuspectCut = s.recordSuspectTail
@@ -244,6 +245,7 @@ func (s *Store) ScanLive(from, to record.Position, yield func(l index.Live, e re
 	}
 	applied, _ := ix.Applied()
 	to = min(to, applied)
+
 	finder := ix.NewLiveFinder(base)
 	for at := base.Position; at < to; {
 		raw, err := log.Read(at, applyChunk)

@@ -171,7 +171,8 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 // peers can start. Meta.Loss stays set until an operator accepts the data loss with a forced
 // recovery. Errors come from [Open] and [Store.Salvage].
 func Repair(ctx context.Context, cfg Config) (kept LogCopy, err error) {
-	cfg.Quarantine, cfg.repairing = true, true
+	cfg.Quarantine = true
+	cfg.repairing = true
 	s, err := Open(cfg)
 	if err != nil {
 		return kept, err

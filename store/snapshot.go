@@ -20,6 +20,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	pin := s.pinLog() // pin the whole log, because its start is not yet known
 	start, err := ReadLogStart(s.cfg.FS, s.logPath())
 	s.trimming.Unlock()
+
 	p := log.Positions()
 	if err == nil && start.Trim.Base != p.Start {
 		err = fmt.Errorf("START names position %d", start.Trim.Base)
@@ -42,8 +43,10 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 		err = log.WaitFlushed(ctx, p.Append)
 	}
 	if check < p.Start {
-		m.Check, m.Chain = p.Start, m.StartChain
+		m.Check = p.Start
+		m.Chain = m.StartChain
 	}
+
 	var snap *snapshot.Snapshot
 	if err == nil {
 		snap, err = snapshot.New(m, log, start.files, pin)
@@ -121,7 +124,8 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 	if err := replace(); err != nil {
 		return err
 	}
-	s.start, s.halt = index.Trim{}, haltState{}
+	s.start = index.Trim{}
+	s.halt = haltState{}
 	s.checkpoint.Store(0)
 	if _, err := s.openLog(); err != nil {
 		return err
@@ -136,7 +140,8 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 		return fmt.Errorf("open new index: %w", err)
 	}
 	s.mu.Lock()
-	s.mu.log, s.mu.index = log, ix
+	s.mu.log = log
+	s.mu.index = ix
 	s.bodies.Store(&bodyCache{log: log})
 	s.mu.Unlock()
 	s.startLogAllocation()

@@ -228,6 +228,7 @@ func (s *Store) openFiles() error {
 		return err
 	}
 	s.dirID = dir.ID
+
 	if err := checkRestoreComplete(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
@@ -241,6 +242,7 @@ func (s *Store) openFiles() error {
 	if err := s.openReserves(); err != nil {
 		return err
 	}
+
 	s.recovered.Log, err = s.openLog()
 	if err != nil {
 		return err
@@ -255,6 +257,7 @@ func (s *Store) openFiles() error {
 			return err
 		}
 	}
+
 	if err := s.openIndex(); err != nil {
 		return err
 	}
@@ -282,7 +285,9 @@ func (s *Store) openMeta() error {
 		s.cfg.Logger.Warn("log missing; the node starts empty and rejoins as a new disk", "dir", s.cfg.Dir)
 	}
 	if s.recovered.MetaLost != "" && hasLog {
-		s.meta.HasLog, s.meta.Incarnation = true, newIncarnation() // rebuildMeta saves these values later
+		// rebuildMeta saves these values later.
+		s.meta.HasLog = true
+		s.meta.Incarnation = newIncarnation()
 		return nil
 	}
 	if !found || s.recovered.LogLost {

@@ -207,7 +207,8 @@ func (c *changeSet) notifySink() {
 			continue
 		case record.TypeReference:
 			r, _ := record.ParseReference(m.Body)
-			e, size = body.View(&r), size+body.Size
+			e = body.View(&r)
+			size += body.Size
 		default:
 			e, _ = record.ParseEnqueue(m.Body)
 		}
@@ -226,7 +227,8 @@ func (c *changeSet) releaseDrafts() {
 		q.edited = false
 	}
 	for _, b := range c.editedBlocks {
-		b.edited, b.draft = false, slotSet{}
+		b.edited = false
+		b.draft = slotSet{}
 	}
 	c.ix.lists = scratchLists{
 		editedQueues: clearForReuse(c.editedQueues),

@@ -122,23 +122,24 @@ func (ix *Index) Base() Base {
 //	CRC-32C of all preceding bytes (4 bytes)
 func (b Base) Encode() []byte {
 	out := make([]byte, 0, 256+32*len(b.Queues))
-	out = binary.LittleEndian.AppendUint32(append(out, baseMagic...), baseVersion)
+	out = append(out, baseMagic...)
+	out = binary.LittleEndian.AppendUint32(out, baseVersion)
 	out = appendUvarints(out, uint64(b.Position), uint64(b.Epoch), b.Chain, uint64(b.StartEpoch))
 	var start []byte
 	if b.StartEpoch != 0 {
 		start = b.Start.AppendTo(nil)
 	}
-	out = append(binary.AppendUvarint(out, uint64(len(start))), start...)
+	out = appendSized(out, start)
+
 	out = appendUvarints(out, b.IDs, uint64(b.Floor), uint64(len(b.Queues)))
 	for _, q := range b.Queues {
-		out = appendUvarints(out, q.ID, uint64(q.Next), q.Enqueued, q.Duplicates, uint64(len(q.Name)))
-		out = append(out, q.Name...)
+		out = appendUvarints(out, q.ID, uint64(q.Next), q.Enqueued, q.Duplicates)
+		out = appendSized(out, q.Name)
 	}
 	out = binary.AppendUvarint(out, uint64(len(b.Subscriptions)))
 	for _, s := range b.Subscriptions {
-		body := s.AppendTo(nil)
-		out = binary.AppendUvarint(binary.AppendUvarint(out, uint64(s.Position)), uint64(len(body)))
-		out = append(out, body...)
+		out = binary.AppendUvarint(out, uint64(s.Position))
+		out = appendSized(out, s.AppendTo(nil))
 	}
 	out = binary.AppendUvarint(out, uint64(len(b.Skips)))
 	for _, s := range b.Skips {
@@ -146,14 +147,19 @@ func (b Base) Encode() []byte {
 	}
 	out = binary.AppendUvarint(out, uint64(len(b.Paused)))
 	for _, name := range b.Paused {
-		out = append(binary.AppendUvarint(out, uint64(len(name))), name...)
+		out = appendSized(out, name)
 	}
 	out = binary.AppendUvarint(out, uint64(len(b.Registrations)))
 	for _, r := range b.Registrations {
-		value := encodeRegistration(r)
-		out = append(binary.AppendUvarint(out, uint64(len(value))), value...)
+		out = appendSized(out, encodeRegistration(r))
 	}
 	return record.AppendChecksum(out)
+}
+
+// appendSized appends the length of a value as a uvarint, followed by its bytes.
+func appendSized[T string | []byte](b []byte, value T) []byte {
+	b = binary.AppendUvarint(b, uint64(len(value)))
+	return append(b, value...)
 }
 
 // DecodeBase verifies and decodes a base file. Errors wrap [ErrBase].

@@ -85,7 +85,8 @@ func (c *blockCache) rotate() {
 func (c *blockCache) drop(b *block) {
 	delete(c.young, b.blockID)
 	delete(c.old, b.blockID)
-	b.young, b.list = false, nil
+	b.young = false
+	b.list = nil
 }
 
 // editBlock returns a modifiable copy of a block, and creates the copy if necessary.

@@ -87,7 +87,8 @@ var errField = errors.New("invalid varint")
 func (d *fieldReader) nextUvarint() uint64 {
 	v, n := binary.Uvarint(d.b)
 	if n <= 0 {
-		d.b, d.err = nil, errField
+		d.b = nil
+		d.err = errField
 		return 0
 	}
 	d.b = d.b[n:]
@@ -97,7 +98,8 @@ func (d *fieldReader) nextUvarint() uint64 {
 func (d *fieldReader) nextSigned() int64 {
 	v, n := binary.Varint(d.b)
 	if n <= 0 {
-		d.b, d.err = nil, errField
+		d.b = nil
+		d.err = errField
 		return 0
 	}
 	d.b = d.b[n:]
@@ -107,7 +109,8 @@ func (d *fieldReader) nextSigned() int64 {
 // nextBytes returns the next n bytes without copying them.
 func (d *fieldReader) nextBytes(n uint64) []byte {
 	if d.err != nil || n > uint64(len(d.b)) {
-		d.b, d.err = nil, errField
+		d.b = nil
+		d.err = errField
 		return nil
 	}
 	out := d.b[:n]
@@ -118,7 +121,8 @@ func (d *fieldReader) nextBytes(n uint64) []byte {
 // nextWord reads a little-endian uint64.
 func (d *fieldReader) nextWord() uint64 {
 	if len(d.b) < 8 {
-		d.b, d.err = nil, errField
+		d.b = nil
+		d.err = errField
 		return 0
 	}
 	v := binary.LittleEndian.Uint64(d.b)

@@ -55,7 +55,8 @@ func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
 	d := fieldReader{b: value}
 	r := dedupEntry{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
 	r.sends = sendCounters{d.nextUvarint(), d.nextUvarint()}
-	r.id, d.b = string(d.b), nil
+	r.id = string(d.b)
+	d.b = nil
 	return r, d.finishValue("id")
 }
 
@@ -287,7 +288,8 @@ func (ix *Index) OldestDedupID() (at record.Position, ok bool, err error) {
 		return 0, false, nil
 	}
 	err = ix.idsFrom(0, func(r dedupEntry) bool {
-		at, ok = r.at, true
+		at = r.at
+		ok = true
 		return false
 	})
 	if ok {

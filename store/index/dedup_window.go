@@ -51,7 +51,9 @@ func (ix *Index) NextDedupStep(w DedupWindow, limit int) (step DedupStep, err er
 	if s.ids == 0 {
 		return step, nil
 	}
-	since, bytes := w.Since.UnixMilli(), 0
+
+	since := w.Since.UnixMilli()
+	bytes := 0
 	err = ix.idsFrom(0, func(r dedupEntry) bool {
 		newer := s.sends.minus(r.sends)
 		far := s.applied-r.at > w.Bytes
@@ -59,6 +61,7 @@ func (ix *Index) NextDedupStep(w DedupWindow, limit int) (step DedupStep, err er
 		case r.at >= s.applied: // the ID was applied after s was read
 			return false
 		case r.time < since:
+			// The ID has expired by age.
 		case newer.ids >= w.Count:
 			step.Early = ByCount
 			step.Sent = time.UnixMilli(r.time)

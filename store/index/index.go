@@ -298,6 +298,7 @@ func (ix *Index) loadState() error {
 	m.names = map[uint64]string{}
 	m.subs = map[subscriptionID]Subscription{}
 	m.registrations = map[string]record.Record{}
+
 	value, err := ix.mu.db.Get(stateKey, nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
 		return nil
@@ -309,8 +310,10 @@ func (ix *Index) loadState() error {
 	if err != nil {
 		return err
 	}
-	ix.written, ix.synced = m.applied, m.applied
+	ix.written = m.applied
+	ix.synced = m.applied
 	m.points.add(m.applied, m.chain)
+
 	value, err = ix.mu.db.Get(epochStartKey, nil)
 	if err == nil {
 		m.start, err = decodeEpochStart(value)
@@ -318,14 +321,16 @@ func (ix *Index) loadState() error {
 	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
 		return classifyError(err)
 	}
-	for _, load := range []func() error{
+
+	loaders := []func() error{
 		ix.loadTrim,
 		ix.loadSubscriptions,
 		ix.loadRegistrations,
 		ix.loadSpans,
 		ix.loadSkips,
 		ix.loadPaused,
-	} {
+	}
+	for _, load := range loaders {
 		if err := load(); err != nil {
 			return err
 		}

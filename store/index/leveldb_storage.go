@@ -55,13 +55,17 @@ func parseFileName(name string) (storage.FileDesc, bool) {
 	fd := storage.FileDesc{}
 	digits := ""
 	if n, ok := strings.CutPrefix(name, "MANIFEST-"); ok {
-		fd.Type, digits = storage.TypeManifest, n
+		fd.Type = storage.TypeManifest
+		digits = n
 	} else if n, ok := strings.CutSuffix(name, ".log"); ok {
-		fd.Type, digits = storage.TypeJournal, n
+		fd.Type = storage.TypeJournal
+		digits = n
 	} else if n, ok := strings.CutSuffix(name, ".ldb"); ok {
-		fd.Type, digits = storage.TypeTable, n
+		fd.Type = storage.TypeTable
+		digits = n
 	} else if n, ok := strings.CutSuffix(name, vfs.TempSuffix); ok {
-		fd.Type, digits = storage.TypeTemp, n
+		fd.Type = storage.TypeTemp
+		digits = n
 	}
 	n, err := strconv.ParseInt(digits, 10, 64)
 	fd.Num = n

@@ -229,7 +229,8 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	case record.TypeMove:
 		var m record.Move
 		m, err = record.ParseMove(r.Body)
-		e, l.Sequence = m.Enqueue, m.Sequence
+		e = m.Enqueue
+		l.Sequence = m.Sequence
 	case record.TypeReference, record.TypeMoveReference:
 		var m record.MoveReference
 		m, err = f.body.DecodeReference(r)
@@ -258,6 +259,7 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	if err != nil {
 		return l, e, false, fmt.Errorf("%w: %s at position %d: %w", ErrRecord, r.Type, r.Position, err)
 	}
+
 	l.Queue = e.Queue
 	if r.Type == record.TypeMove || r.Type == record.TypeMoveReference {
 		return l, e, true, nil
@@ -269,6 +271,7 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 	if err != nil || duplicate {
 		return l, e, false, err
 	}
+
 	l.Sequence = f.floor
 	if next, ok := f.next[e.Queue]; ok {
 		l.Sequence = next

@@ -118,6 +118,7 @@ func (c *cursor) Next() bool {
 	} else {
 		c.inDB = c.db.Next()
 	}
+
 	for c.inMem {
 		order := -1
 		if c.inDB {

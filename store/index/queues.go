@@ -28,7 +28,8 @@ func (c *changeSet) draftOf(name string) *queueDraft {
 		}
 	}
 	if !q.edited {
-		q.edited, q.draft.QueueInfo = true, q.QueueInfo
+		q.edited = true
+		q.draft.QueueInfo = q.QueueInfo
 		c.editedQueues = append(c.editedQueues, q)
 	}
 	return &q.draft
@@ -97,14 +98,16 @@ func (c *changeSet) publishQueues() {
 		}
 		ix.mu.totals.update(q)
 		if !q.unwritten {
-			q.unwritten, ix.changed.queues[q.Name] = true, q
+			q.unwritten = true
+			ix.changed.queues[q.Name] = q
 		}
 	}
 }
 
 // addQueue registers a queue by name and ID. The caller holds ix.mu or is opening the index.
 func (ix *Index) addQueue(q *queue) {
-	ix.mu.queues[q.Name], ix.mu.names[q.ID] = q, q.Name
+	ix.mu.queues[q.Name] = q
+	ix.mu.names[q.ID] = q.Name
 	ix.mu.totals.update(q)
 }
 

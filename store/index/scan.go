@@ -252,7 +252,8 @@ func (ix *Index) emptySpanTotals() spanTotals {
 	defer ix.mu.RUnlock()
 	again := slices.Clone(ix.mu.spans)
 	for i := range again {
-		again[i].records, again[i].bytes = 0, 0
+		again[i].records = 0
+		again[i].bytes = 0
 	}
 	return spanTotals{again, map[record.Position]uint32{}}
 }

@@ -75,7 +75,8 @@ func (ix *Index) TakeQueueChanges() (changes []QueueChange, first bool) {
 	changes = make([]QueueChange, len(t.changed))
 	for i, q := range t.changed {
 		changes[i] = QueueChange{q.Name, q.tally.summed.minus(q.tally.reported)}
-		q.tally.reported, q.tally.listed = q.tally.summed, false
+		q.tally.reported = q.tally.summed
+		q.tally.listed = false
 	}
 	t.changed = nil
 	return changes, first

@@ -129,7 +129,8 @@ func (ix *Index) markWritten() {
 	defer ix.mu.Unlock()
 	for _, list := range ix.mu.unwritten {
 		for _, b := range list {
-			b.unwritten, b.stored = false, b.present != 0
+			b.unwritten = false
+			b.stored = b.present != 0
 			if len(b.list) == blockSize || b.present == 0 {
 				ix.blocks.drop(b) // a full or empty block is unlikely to be needed soon
 			}

@@ -197,7 +197,8 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 func (l *Line) describeReference(r record.Record, shared *record.SharedBody) error {
 	m, err := shared.DecodeReference(r)
 	if err != nil {
-		l.Queue, l.dangling = m.Reference.Queue, true
+		l.Queue = m.Reference.Queue
+		l.dangling = true
 		return err
 	}
 	l.SharedBody = shared.Position
@@ -211,7 +212,8 @@ func (l *Line) describeReference(r record.Record, shared *record.SharedBody) err
 }
 
 func (l *Line) describeEnqueue(e record.Enqueue, parts ...string) {
-	l.Queue, l.ID = e.Queue, e.Message.ID
+	l.Queue = e.Queue
+	l.ID = e.Message.ID
 	if d := e.Message.Deadline; d != 0 {
 		parts = append(parts, fmt.Sprintf("deadline=%d", d))
 	}

@@ -19,14 +19,16 @@ type SharedBodies struct {
 func (s *SharedBodies) AddBatch(batch []byte) (found bool) {
 	var previous record.Type
 	for r := range record.Records(batch) {
-		bodies := uint64(0)
+		var bodies uint64
 		if previous == record.TypeSharedBody { // the first reference shows whether a body is new
-			bodies, found = 1, true
+			bodies = 1
+			found = true
 		}
 		previous = r.Type
 		switch r.Type {
 		case record.TypeReference:
-			s.Written, s.References = s.Written+bodies, s.References+1
+			s.Written += bodies
+			s.References++
 		case record.TypeMoveReference:
 			s.Moved += bodies
 			s.MovedReferences++

@@ -78,6 +78,7 @@ func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip
 		return s, false, fmt.Errorf("create a temporary index: %w", err)
 	}
 	defer func() { err = errors.Join(err, count.close()) }()
+
 	w := Walker{Dir: dir, Finding: finding}
 	w.Batch = func(h record.Header, b []byte) error {
 		s.Batches++
@@ -91,6 +92,7 @@ func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip
 	if err := w.Walk(); err != nil {
 		return s, false, err
 	}
+
 	s.Segments = w.Segments
 	s.Start = w.Start
 	s.End = w.End

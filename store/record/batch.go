@@ -156,7 +156,8 @@ func (b *Batch) RollbackTo(s Savepoint) {
 	b.hasNonUrgent = s.hasNonUrgent
 	b.requiredType = s.requiredType
 	b.err = s.err
-	b.work, b.shared = s.work, s.shared
+	b.work = s.work
+	b.shared = s.shared
 }
 
 // Len returns the size of the batch in bytes, including its header.

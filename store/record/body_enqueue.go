@@ -123,7 +123,8 @@ func (d *decoder) readEnqueueFields() (e Enqueue) {
 		d.fail(fmt.Errorf("%w: message flags %#x are set for empty fields", ErrCorrupt, flags))
 	}
 	m.Headers = d.readHeaders()
-	m.Body, d.b = d.b, nil
+	m.Body = d.b
+	d.b = nil
 	return e
 }
 

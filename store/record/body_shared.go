@@ -31,7 +31,8 @@ type MoveReference struct {
 // AddSharedBody appends a TypeSharedBody record for the references that follow. It omits m's
 // Deadline and Redeliveries, which belong to each reference.
 func (b *Batch) AddSharedBody(m Message) {
-	m.Deadline, m.Redeliveries = 0, 0
+	m.Deadline = 0
+	m.Redeliveries = 0
 	b.Add(TypeSharedBody, Enqueue{Message: m}.AppendTo)
 }
 
@@ -161,7 +162,8 @@ func hasSharedFields(m *Message) bool {
 func (r *Reference) Resolve(body *Message) Enqueue {
 	e := Enqueue{r.Queue, *body}
 	m := &e.Message
-	m.Deadline, m.Redeliveries = r.Deadline, r.Redeliveries
+	m.Deadline = r.Deadline
+	m.Redeliveries = r.Redeliveries
 	if len(r.Headers) > 0 {
 		m.Headers = slices.Clip(slices.Concat(r.Headers, body.Headers))
 	}

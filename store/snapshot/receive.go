@@ -73,7 +73,8 @@ func (r *Receiver) openIncoming() (err error) {
 	}
 	r.end = r.log.Positions().Start
 	r.chain = r.m.StartChain
-	for end := r.log.Positions().Append; r.end < end; {
+	received := r.log.Positions().Append
+	for r.end < received {
 		b, err := r.log.Read(r.end, scanChunk)
 		if err != nil {
 			return err

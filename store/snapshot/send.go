@@ -57,7 +57,8 @@ func New(m Manifest, log Log, trimData TrimFiles, pin Pin) (*Snapshot, error) {
 		return nil, fmt.Errorf("%w: %s", ErrManifest, why)
 	}
 	s := &Snapshot{manifest: m, log: log, trimData: blob}
-	s.mu.pin, s.mu.read = pin, m.Start
+	s.mu.pin = pin
+	s.mu.read = m.Start
 	return s, nil
 }
 

@@ -123,12 +123,8 @@ type hookFile struct {
 }
 
 func (f *hookFile) ReadAt(p []byte, off int64) (n int, err error) {
-	err = f.hook.around(Op{
-		Kind:   OpRead,
-		Name:   f.name,
-		Offset: off,
-		Length: int64(len(p)),
-	}, func() (err error) {
+	op := Op{Kind: OpRead, Name: f.name, Offset: off, Length: int64(len(p))}
+	err = f.hook.around(op, func() (err error) {
 		n, err = f.File.ReadAt(p, off)
 		return err
 	})
@@ -136,12 +132,8 @@ func (f *hookFile) ReadAt(p []byte, off int64) (n int, err error) {
 }
 
 func (f *hookFile) WriteAt(p []byte, off int64) (n int, err error) {
-	err = f.hook.around(Op{
-		Kind:   OpWrite,
-		Name:   f.name,
-		Offset: off,
-		Length: int64(len(p)),
-	}, func() (err error) {
+	op := Op{Kind: OpWrite, Name: f.name, Offset: off, Length: int64(len(p))}
+	err = f.hook.around(op, func() (err error) {
 		n, err = f.File.WriteAt(p, off)
 		return err
 	})
@@ -149,12 +141,8 @@ func (f *hookFile) WriteAt(p []byte, off int64) (n int, err error) {
 }
 
 func (f *hookFile) Allocate(off, want int64) (n int64, err error) {
-	err = f.hook.around(Op{
-		Kind:   OpWrite,
-		Name:   f.name,
-		Offset: off,
-		Length: want,
-	}, func() (err error) {
+	op := Op{Kind: OpWrite, Name: f.name, Offset: off, Length: want}
+	err = f.hook.around(op, func() (err error) {
 		n, err = Allocate(f.File, off, want)
 		return err
 	})
@@ -162,12 +150,8 @@ func (f *hookFile) Allocate(off, want int64) (n int64, err error) {
 }
 
 func (f *hookFile) Truncate(size int64) error {
-	return f.hook.around(Op{
-		Kind:   OpTruncate,
-		Name:   f.name,
-		Offset: 0,
-		Length: size,
-	}, func() error { return f.File.Truncate(size) })
+	op := Op{Kind: OpTruncate, Name: f.name, Length: size}
+	return f.hook.around(op, func() error { return f.File.Truncate(size) })
 }
 
 func (f *hookFile) Sync() error {

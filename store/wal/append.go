@@ -63,6 +63,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	if onlyUrgent(owned) {
 		u = urgent
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.waitForQueue(int64(len(b))); err != nil {
@@ -76,11 +77,13 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 		if h.Epoch < epoch {
 			return 0, fmt.Errorf("%w: the batch has epoch %d at position %d, but the log is in epoch %d", ErrEpoch, h.Epoch, at, epoch)
 		}
-		at, epoch = h.End(), h.Epoch
+		at = h.End()
+		epoch = h.Epoch
 	}
 	if len(headers) == 0 {
 		return at, nil
 	}
+
 	tail, err := l.waitForSpace(u, int64(len(b)), sizes...)
 	if err != nil {
 		return 0, err
@@ -89,6 +92,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 		return 0, fmt.Errorf("%w: the batch starts at position %d, but the log was truncated to %d",
 			ErrGap, headers[0].Position, l.mu.pos.Append)
 	}
+
 	for _, h := range headers {
 		l.advanceAppend(h.Epoch, h.Position, h.Commit, int64(h.Length))
 	}

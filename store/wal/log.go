@@ -78,9 +78,12 @@ func Open(cfg Config) (*Log, Recovery, error) {
 		closing: make(chan struct{}),
 		reserve: min(cfg.ReserveBytes, cfg.SegmentSize/4),
 	}
-	l.flusherWake, l.writerWake = sync.NewCond(&l.mu), sync.NewCond(&l.mu)
-	l.preallocatorWake, l.changed = sync.NewCond(&l.mu), sync.NewCond(&l.mu)
+	l.flusherWake = sync.NewCond(&l.mu)
+	l.writerWake = sync.NewCond(&l.mu)
+	l.preallocatorWake = sync.NewCond(&l.mu)
+	l.changed = sync.NewCond(&l.mu)
 	l.mu.subs = map[chan struct{}]record.PositionMask{}
+
 	found, err := recoverLog(cfg, l.files)
 	if err == nil {
 		l.mark, err = openMarkFile(cfg, record.LogEnd{Epoch: found.report.Epoch, Position: found.report.Append})
@@ -89,6 +92,7 @@ func Open(cfg Config) (*Log, Recovery, error) {
 		l.files.close()
 		return nil, Recovery{}, err
 	}
+
 	l.mu.segments = found.segments
 	l.mu.boundaries = found.boundaries
 	l.mu.commit = found.report.Commit
@@ -108,8 +112,10 @@ func Open(cfg Config) (*Log, Recovery, error) {
 			"bytes", r.TornBytes,
 			"copy", r.TornCopy)
 	}
-	l.mu.space.tail = fileOffset{0, l.mu.segments[len(l.mu.segments)-1].offset(end)}
+	active := found.segments[len(found.segments)-1]
+	l.mu.space.tail = fileOffset{file: 0, off: active.offset(end)}
 	l.mu.space.held = cfg.StartHeld
+
 	l.wg.Go(l.runWriter)
 	l.wg.Go(l.runFlusher)
 	l.wg.Go(l.runPreallocator)

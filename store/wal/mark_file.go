@@ -63,10 +63,12 @@ func openMarkFile(cfg Config, end record.LogEnd) (*markFile, error) {
 	}
 	f, err := cfg.FS.Open(cfg.MarkFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = vfs.WriteFile(cfg.FS, cfg.MarkFile, make([]byte, markFileSize)); vfs.IsFull(err) {
+		err = vfs.WriteFile(cfg.FS, cfg.MarkFile, make([]byte, markFileSize))
+		if vfs.IsFull(err) {
 			cfg.Logger.Warn("disk full; cannot create the file that records the flush position", "file", cfg.MarkFile)
 			return nil, nil
-		} else if err == nil {
+		}
+		if err == nil {
 			f, err = cfg.FS.Open(cfg.MarkFile)
 		}
 	}

@@ -137,7 +137,8 @@ func (l *Log) runAllocJob(job *allocJob) error {
 func (l *Log) finishAllocJob(job allocJob, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.space.allocating, l.mu.space.busy = nil, false
+	l.mu.space.allocating = nil
+	l.mu.space.busy = false
 	if job.s != nil {
 		job.s.allocated = job.off + job.n
 		if job.create != "" {
@@ -156,7 +157,8 @@ func (l *Log) backOffAllocation(pause time.Duration) {
 	defer l.mu.Unlock()
 	l.mu.space.blocked = true
 	l.setFull(true)
-	l.mu.space.demand, l.mu.space.needs = fileOffset{}, nil
+	l.mu.space.demand = fileOffset{}
+	l.mu.space.needs = nil
 	time.AfterFunc(pause, l.retryAllocation)
 }
 

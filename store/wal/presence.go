@@ -22,19 +22,23 @@ func (l *Log) VerifyPresence() error {
 	if !usable {
 		return nil
 	}
+
 	for i, s := range segments {
-		end, open := flushed, vfs.ID{}
+		end := flushed
+		var open vfs.ID // known only for the active segment
 		if i+1 < len(segments) {
 			end = segments[i+1].base
 		} else {
 			open = l.files.identify(s.path)
 		}
+
 		var found string
 		info, err := l.cfg.FS.Stat(s.path)
 		switch {
 		case vfs.IsGone(err):
 			found = "no file"
 		case err != nil:
+			// Other errors do not show that the file is lost.
 		case info.ID.Differs(open):
 			found = "another file"
 		case info.Size < s.offset(end):

@@ -163,6 +163,7 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 			Hint:     HintRepair,
 		}
 	}
+
 	var last flushMark
 	for i, s := range segments {
 		m, err := readHeader(cfg, s)
@@ -184,6 +185,7 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 			}
 		}
 	}
+
 	if last.Sealed {
 		return flushMark{}, &CorruptionError{
 			File:     segmentPath(cfg, last.Position),

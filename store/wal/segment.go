@@ -166,7 +166,7 @@ func (c *fileCache) addReference(path string, f vfs.File) *fileHandle {
 func (c *fileCache) release(h *fileHandle) error {
 	c.mu.Lock()
 	h.refs--
-	victim := (*fileHandle)(nil)
+	var victim *fileHandle
 	if h.refs == 0 && h.dropped {
 		victim = h
 	} else if len(c.files) > maxOpenFiles {

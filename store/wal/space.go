@@ -151,7 +151,8 @@ func (l *Log) requestSpace(end fileOffset, sizes []int64) {
 // resetDemand makes blocked appends repeat their space requests after the set of files has changed.
 // The caller holds l.mu.
 func (l *Log) resetDemand() {
-	l.mu.space.demand, l.mu.space.needs = fileOffset{}, nil
+	l.mu.space.demand = fileOffset{}
+	l.mu.space.needs = nil
 	l.changed.Broadcast()
 }
 

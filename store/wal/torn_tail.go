@@ -143,8 +143,11 @@ func (s *scanner) walkBatches(end record.LogEnd, visit func(record.Header, []byt
 func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 	t := Tail{From: from, Reach: from}
 	off := s.offset(from.Position)
+
+	// Follow the valid batch headers in the tail.
 	var firstEnd record.Position // end of the first invalid batch; 0 if no such batch is found
-	for next := off; ; {
+	next := off
+	for {
 		h, found, err := s.findHeader(next)
 		if err != nil {
 			return t, err
@@ -163,6 +166,8 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 		next = s.offset(h.End())
 		t.Bytes = min(next, s.size) - off
 	}
+
+	// Without a valid header, the tail can still begin with a corrupt one.
 	if firstEnd == 0 {
 		b, err := s.readBytes(off, record.HeaderSize)
 		if err != nil {
@@ -174,6 +179,7 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 			t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: firstEnd}
 		}
 	}
+
 	var err error
 	if firstEnd != 0 {
 		t.Complete, err = s.fullyWritten(off, s.offset(firstEnd))

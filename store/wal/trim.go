@@ -110,7 +110,8 @@ func (l *Log) removeGradually(name string) error {
 		return errors.Join(err, l.cfg.FS.Remove(name))
 	}
 	// After an error, remove the rest of the file at once.
-	for size, err := f.Size(); err == nil && size > shrinkStep; {
+	size, err := f.Size()
+	for err == nil && size > shrinkStep {
 		size -= shrinkStep
 		began := time.Now()
 		err = f.Truncate(size)

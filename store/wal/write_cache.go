@@ -33,7 +33,8 @@ func (w cachedWrite) end() record.Position { return w.at + record.Position(len(w
 // add appends a write to the cache and takes ownership of b.
 func (c *writeCache) add(at record.Position, b []byte) {
 	c.writes = append(c.writes, cachedWrite{at, reuse.Share(b)})
-	for c.memory += cap(b); c.memory > cacheMax; {
+	c.memory += cap(b)
+	for c.memory > cacheMax {
 		c.dropOldest()
 	}
 }
@@ -45,7 +46,8 @@ func (c *writeCache) dropOldest() {
 		c.applied--
 		c.appliedMemory -= cap(w.Bytes)
 	}
-	c.writes[0], c.writes = cachedWrite{}, c.writes[1:]
+	c.writes[0] = cachedWrite{}
+	c.writes = c.writes[1:]
 	w.Release()
 }
 

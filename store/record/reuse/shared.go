@@ -39,7 +39,8 @@ func (b *Buffer) Reset() {
 	if b.own != nil {
 		Put(b.own)
 	}
-	b.own, b.held = nil, b.held[:0]
+	b.own = nil
+	b.held = b.held[:0]
 }
 
 // Sized resets the Buffer and returns a private slice of n bytes. The memory is not zeroed.

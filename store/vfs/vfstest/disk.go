@@ -28,7 +28,8 @@ type diskEntry struct {
 // NewDisk limits an empty file system to capacity bytes.
 func NewDisk(fsys vfs.FS, capacity int64) *Disk {
 	d := &Disk{FS: fsys}
-	d.mu.capacity, d.mu.files = capacity, map[string]*diskEntry{}
+	d.mu.capacity = capacity
+	d.mu.files = map[string]*diskEntry{}
 	return d
 }
 

@@ -54,7 +54,8 @@ func NewFaults(fsys vfs.FS, rules ...Rule) *Faults {
 func (f *Faults) Set(rules ...Rule) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.rules, f.mu.seen = rules, make([]int, len(rules))
+	f.mu.rules = rules
+	f.mu.seen = make([]int, len(rules))
 }
 
 // Hits returns the number of calls that a rule has affected.

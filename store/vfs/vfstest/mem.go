@@ -200,7 +200,8 @@ func (n *node) clone(seen map[*node]*node) *node {
 		}
 		return out
 	}
-	c.names, c.syncedNames = cloneNames(n.names), cloneNames(n.syncedNames)
+	c.names = cloneNames(n.names)
+	c.syncedNames = cloneNames(n.syncedNames)
 	for _, change := range n.changes {
 		c.changes = append(c.changes, cloneNames(change))
 	}

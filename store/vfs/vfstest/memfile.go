@@ -17,7 +17,7 @@ type memFile struct {
 // error and does not hold the lock.
 func (f *memFile) lockIfUsable(op string) error {
 	f.m.mu.Lock()
-	err := error(nil)
+	var err error
 	switch {
 	case f.m.dead:
 		err = ErrCrashed
