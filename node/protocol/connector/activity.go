@@ -215,7 +215,8 @@ func (l *changeLog) retainClosed(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.closed) == closedMax {
-		l.oldest, l.closed = l.closed[0].revision, l.closed[1:]
+		l.oldest = l.closed[0].revision
+		l.closed = l.closed[1:]
 	}
 	l.revision++
 	l.closed = append(l.closed, closedConn{l.revision, v})
@@ -247,6 +248,7 @@ func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, er
 		}
 	}
 	l.mu.Unlock()
+
 	if stopped {
 		return adminapi.ConnectionChanges{}, ErrClosed
 	}

@@ -157,5 +157,6 @@ func (c *Conn) releaseID() {
 	delete(i.holders, c.clientIDKey)
 	i.mu.Unlock()
 	close(c.lease.released)
-	c.clientIDKey, c.lease = "", nil
+	c.clientIDKey = ""
+	c.lease = nil
 }

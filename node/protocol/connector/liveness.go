@@ -30,16 +30,18 @@ const (
 func (c *Conn) watchHost() *time.Timer {
 	var timer *time.Timer
 	timer = time.AfterFunc(math.MaxInt64, func() {
-		switch peer, known := c.s.cfg.TCPState(c.socket); {
-		case !known:
-		case peer.Idle >= unreachableTimeout && peer.Unanswered >= unreachableAttempts:
+		peer, known := c.s.cfg.TCPState(c.socket)
+		if !known {
+			return
+		}
+		if peer.Idle >= unreachableTimeout && peer.Unanswered >= unreachableAttempts {
 			c.s.cfg.Logger.Info("client disconnected because its host is unreachable",
 				"remote", c.Host,
 				"silent_for", peer.Idle.Round(time.Second))
 			c.CloseSocket()
-		default:
-			timer.Reset(max(unreachableTimeout-peer.Idle, slowInterval))
+			return
 		}
+		timer.Reset(max(unreachableTimeout-peer.Idle, slowInterval))
 	})
 	timer.Reset(unreachableTimeout) // starts the timer after the variable is assigned
 	return timer

@@ -282,10 +282,10 @@ func (s *frameBuffer) removeMessages(c *Consumer, offset int, budget *outputBudg
 // appendIfAutoAck appends the message to the list if its subscription is in auto mode. It replaces
 // a preceding entry of the same subscription, because write notifications are cumulative.
 func (x messageSpan) appendIfAutoAck(list []messageSpan) []messageSpan {
-	switch n := len(list); {
-	case x.sub.Mode() != broker.Auto:
+	if x.sub.Mode() != broker.Auto {
 		return list
-	case n > 0 && list[n-1].sub == x.sub:
+	}
+	if n := len(list); n > 0 && list[n-1].sub == x.sub {
 		list[n-1] = x
 		return list
 	}
@@ -357,8 +357,10 @@ func (o *outbox) swapBuffers() {
 	o.writeOffset = 0
 	o.writtenMessages = 0
 	if len(o.writing.bytes) == 0 {
-		o.writing.bytes, o.queued.bytes = o.budget.recycleBuffer(o.writing.bytes), o.budget.recycleBuffer(o.queued.bytes)
-		o.writing.messages, o.queued.messages = nil, nil
+		o.writing.bytes = o.budget.recycleBuffer(o.writing.bytes)
+		o.queued.bytes = o.budget.recycleBuffer(o.queued.bytes)
+		o.writing.messages = nil
+		o.queued.messages = nil
 	}
 }
 
@@ -456,7 +458,8 @@ func (o *outbox) close() {
 			o.budget.releaseBody(&list[i].retained)
 		}
 	}
-	o.queued, o.stalled = frameBuffer{}, nil
+	o.queued = frameBuffer{}
+	o.stalled = nil
 	o.updateBudget()
 	o.budget.removeWaiter(o)
 	o.drained.Broadcast()

@@ -62,7 +62,8 @@ func (s *Server) describeLargestClient() string {
 	for c := range s.mu.conns {
 		client := problem.Client{Host: c.Host}
 		if info := c.info.Load(); info != nil { // each connection has its own client ID
-			client.Name, client.User = info.name, info.login
+			client.Name = info.name
+			client.User = info.login
 		}
 		counts[client]++
 		if counts[client] > counts[largest] {

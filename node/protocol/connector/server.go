@@ -64,7 +64,8 @@ func New(cfg Config, listeners ...*Listener) (*Server, error) {
 	}
 	s := &Server{cfg: cfg.WithDefaults(), listeners: listeners}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.bodies.max, s.outputs.max = s.cfg.BodyMemory, s.cfg.OutputMemory
+	s.bodies.max = s.cfg.BodyMemory
+	s.outputs.max = s.cfg.OutputMemory
 	s.mu.conns = map[*Conn]struct{}{}
 	s.mu.addresses = map[string]int{}
 	s.changes.revision = uint64(time.Now().UnixMicro()) // exceeds the revisions of the node's earlier servers
@@ -158,16 +159,9 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 		refusal = s.cfg.Admit(nc)
 	}
 	c := newConn(s, l, nc, host)
+
 	s.mu.Lock()
-	var exceeded error
-	if s.cfg.MaxConnectionsPerAddress > 0 && s.mu.addresses[host] >= s.cfg.MaxConnectionsPerAddress {
-		if !s.evictUnauthenticated(host) {
-			exceeded = limit.Errorf("--max-connections-per-address", "too many connections from this address (limit %d)",
-				s.cfg.MaxConnectionsPerAddress)
-		}
-	} else if len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated("") {
-		exceeded = limit.Errorf("--max-connections", "too many connections (limit %d)", s.cfg.MaxConnections)
-	}
+	exceeded := s.makeRoomFor(host)
 	if refusal != nil && exceeded == nil {
 		s.evictUnauthenticated("") // frees a file descriptor for the client's next attempt
 	}
@@ -179,6 +173,7 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 		s.wg.Add(1)
 	}
 	s.mu.Unlock()
+
 	switch {
 	case closed:
 		nc.Close()
@@ -190,6 +185,22 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	default:
 		go c.runConn()
 	}
+}
+
+// makeRoomFor enforces the connection limits for a new connection from a host. At a limit, it evicts
+// an unauthenticated connection, or returns an error if there is none. The caller holds s.mu.
+func (s *Server) makeRoomFor(host string) error {
+	perAddress := s.cfg.MaxConnectionsPerAddress
+	if perAddress > 0 && s.mu.addresses[host] >= perAddress {
+		if s.evictUnauthenticated(host) {
+			return nil
+		}
+		return limit.Errorf("--max-connections-per-address", "too many connections from this address (limit %d)", perAddress)
+	}
+	if len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated("") {
+		return limit.Errorf("--max-connections", "too many connections (limit %d)", s.cfg.MaxConnections)
+	}
+	return nil
 }
 
 // loginGrace is how long a connection that has not logged in is safe from eviction when a

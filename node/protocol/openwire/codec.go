@@ -191,7 +191,8 @@ func (c *codec) visitBytes(v *[]byte) {
 	switch {
 	case len(c.omit) > 0 && bytes.HasSuffix(*v, c.omit):
 		c.Buf = append(c.Buf, (*v)[:len(*v)-len(c.omit)]...)
-		c.omit, c.omittedAt = nil, len(c.Buf)
+		c.omit = nil
+		c.omittedAt = len(c.Buf)
 	case c.writing:
 		c.Buf = append(c.Buf, *v...)
 	case c.Err == nil:
@@ -302,6 +303,7 @@ func (c *codec) visitArray(v *[]Structure) {
 		}
 		return
 	}
+
 	b := c.Next(2)
 	if b == nil {
 		return
@@ -317,7 +319,7 @@ func (c *codec) visitArray(v *[]Structure) {
 		return
 	}
 	*v = []Structure{}
-	for ; n > 0 && c.Err == nil; n-- {
+	for i := 0; i < n && c.Err == nil; i++ {
 		var s Structure
 		c.visitAny(&s)
 		*v = append(*v, s)

@@ -102,7 +102,8 @@ func (d *Decoder) Release() {
 	if d.isLarge(len(d.buf)) {
 		rest := d.buf[d.begin:d.end]
 		d.buf = make([]byte, max(bufferMin, len(rest)))
-		d.begin, d.end = 0, copy(d.buf, rest)
+		d.begin = 0
+		d.end = copy(d.buf, rest)
 	}
 	if d.reserved > 0 {
 		d.limiter.Release(d.reserved)

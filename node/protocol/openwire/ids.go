@@ -62,7 +62,8 @@ func ParseMessageID(text string) (MessageID, bool) {
 		if err != nil || formatID("", n) != rest[at:] { // reject non-canonical numbers, which would not round-trip
 			return MessageID{TextView: text}, false
 		}
-		numbers[i], rest = n, rest[:at]
+		numbers[i] = n
+		rest = rest[:at]
 	}
 	if rest == "" {
 		return MessageID{TextView: text}, false

@@ -96,8 +96,8 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	}
 
 	// Repeat the last pull after a suppressed duplicate, because the application is still waiting.
-	pulls := co.prefetch == 0 && co.lastPull != nil
-	if err == nil && pulls && isSuppressed(x) {
+	suppressed := err == nil && isSuppressed(x)
+	if suppressed && co.prefetch == 0 && co.lastPull != nil {
 		return c.handlePull(co.lastPull)
 	}
 	return err

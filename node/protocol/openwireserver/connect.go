@@ -168,6 +168,7 @@ func (c *conn) logOut(last int64) error {
 	c.removeProducers(anyProducer)
 	c.forgetTransactions()
 	clear(c.trackers)
-	c.client, c.loggedOut = nil, true
+	c.client = nil
+	c.loggedOut = true
 	return nil
 }

@@ -70,7 +70,8 @@ func (c *conn) trackReplay(cmd openwire.Command) error {
 	switch x := cmd.(type) {
 	case *openwire.Message:
 		if t := r.open[x.TransactionID]; t != nil {
-			t.sends, t.consumes = true, t.consumes || c.sessionHasConsumer(x.ProducerID.SessionID)
+			t.sends = true
+			t.consumes = t.consumes || c.sessionHasConsumer(x.ProducerID.SessionID)
 		}
 	case *openwire.MessageAck:
 		r.remaining = 0

@@ -137,7 +137,8 @@ func (c *conn) sendPreparedList(commandID int32) {
 // completePrepared commits or rolls back a prepared transaction. It never reports a failure as a
 // rollback, because the transaction manager would then not retry.
 func (c *conn) completePrepared(name string, commit bool, receipt string) error {
-	switch err := c.Session.XA.Decide(name, commit, receipt); {
+	err := c.Session.XA.Decide(name, commit, receipt)
+	switch {
 	case err == nil, closesConnection(err):
 		return err
 	case c.Session.XA.IsPrepared(name):

@@ -77,7 +77,8 @@ func NewDecoder(r io.Reader, l Limits) *Decoder {
 
 // Configure sets the version and the limits for subsequent frames.
 func (d *Decoder) Configure(v Version, l Limits) {
-	d.version, d.limits = v, l.WithDefaults()
+	d.version = v
+	d.limits = l.WithDefaults()
 }
 
 // SetLenient controls whether the decoder accepts the malformed frames that ActiveMQ accepts. A
@@ -111,7 +112,8 @@ func (d *Decoder) Release() {
 		if d.limiter != nil {
 			d.limiter.Recycle(d.body)
 		}
-		d.body, d.frame.Body = nil, nil
+		d.body = nil
+		d.frame.Body = nil
 	}
 	if held := d.reserved + d.headReserved; held > 0 {
 		d.limiter.Release(held)
@@ -157,7 +159,8 @@ func (d *Decoder) reserveBody(n int) error {
 // an error.
 func (d *Decoder) Next() (*Frame, error) {
 	d.Release()
-	d.used, d.frame.Headers = 0, d.frame.Headers[:0]
+	d.used = 0
+	d.frame.Headers = d.frame.Headers[:0]
 	if err := d.skipHeartbeats(); err != nil {
 		return nil, err
 	}
@@ -369,10 +372,12 @@ func (d *Decoder) readSizedBody(length string) error {
 	if d.reserved > 0 {
 		d.body = d.limiter.Buffer(n)
 	}
+
 	for len(d.body) < n {
 		if d.begin < d.end {
 			take := min(d.end-d.begin, n-len(d.body))
-			d.body = append(growBody(d.body, n), d.buf[d.begin:d.begin+take]...)
+			d.body = growBody(d.body, n)
+			d.body = append(d.body, d.buf[d.begin:d.begin+take]...)
 			d.begin += take
 			continue
 		}
@@ -383,12 +388,14 @@ func (d *Decoder) readSizedBody(length string) error {
 			continue
 		}
 		d.body = growBody(d.body, n)
-		got, err := d.r.Read(d.body[len(d.body):min(cap(d.body), n)])
+		free := d.body[len(d.body):min(cap(d.body), n)]
+		got, err := d.r.Read(free)
 		d.body = d.body[:len(d.body)+got]
 		if got == 0 && err != nil {
 			return err
 		}
 	}
+
 	for d.begin == d.end {
 		if err := d.fillBuffer(); err != nil {
 			return err

@@ -85,7 +85,8 @@ func appendUnescaped(dst []byte, v Version, s []byte, keepUndefined bool) ([]byt
 		if i < 0 {
 			return append(dst, s...), nil
 		}
-		dst, s = append(dst, s[:i]...), s[i+1:]
+		dst = append(dst, s[:i]...)
+		s = s[i+1:]
 		var c byte
 		if len(s) > 0 {
 			c = s[0]

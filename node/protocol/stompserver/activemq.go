@@ -24,7 +24,8 @@ func adaptFrame(f *stomp.Frame) {
 		adaptSend(f)
 	}
 	for i := range f.Headers {
-		switch h := &f.Headers[i]; h.Name {
+		h := &f.Headers[i]
+		switch h.Name {
 		case "destination":
 			// Options such as consumer.exclusive have no effect, because only the JMS client reads them.
 			h.Value = destination.Normalize(h.Value)
@@ -90,7 +91,8 @@ func adaptSubscribe(f *stomp.Frame) {
 // Baton would apply or reject it.
 func hasNoEffect(h stomp.Header) bool {
 	var err error
-	switch value := strings.TrimSpace(h.Value); h.Name {
+	value := strings.TrimSpace(h.Value)
+	switch h.Name {
 	case "no-local", "durable-subscription-name": // headers of other brokers
 		return true
 	case "activemq.noLocal", "activemq.dispatchAsync", "activemq.exclusive", "activemq.browser", "browser":

@@ -108,11 +108,13 @@ func (t *deliveryTable) find(key deliveryKey, co *consumer) (found delivery, ok 
 		if co != nil && d.consumer != co {
 			continue
 		}
-		switch unsettled, inFlight := d.state(); {
-		case inFlight:
+		unsettled, inFlight := d.state()
+		if inFlight {
 			return d, true
-		case unsettled && !ok:
-			found, ok = d, true
+		}
+		if unsettled && !ok {
+			found = d
+			ok = true
 		}
 	}
 	return found, ok

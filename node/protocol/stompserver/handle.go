@@ -115,9 +115,11 @@ func (c *conn) handleTransaction(f *stomp.Frame) error {
 		if f.Get("receipt") == "" {
 			c.RecordUnconfirmed(c.transactedSends)
 		}
-		do, c.transactedSends = c.Session.Commit, 0
+		do = c.Session.Commit
+		c.transactedSends = 0
 	case stomp.CmdAbort:
-		do, c.transactedSends = c.Session.Rollback, 0
+		do = c.Session.Rollback
+		c.transactedSends = 0
 	}
 	return do(name, f.Get("receipt"))
 }
@@ -191,6 +193,7 @@ func (c *conn) confirmConnect(f *stomp.Frame, client string, answer stomp.HeartB
 	if c.likeActiveMQ { // stomp-php sends the activemq.* headers only if this header contains "ActiveMQ"
 		server = "ActiveMQ-compatible " + server
 	}
+
 	reply := stomp.Frame{
 		Command: stomp.CmdConnected,
 		Headers: []stomp.Header{
@@ -206,6 +209,7 @@ func (c *conn) confirmConnect(f *stomp.Frame, client string, answer stomp.HeartB
 		reply.Set(stomp.HeaderShovel, "true")
 		reply.Set(stomp.HeaderBrokerID, c.cfg.BrokerID)
 	}
+
 	id, ok := f.Lookup("request-id")
 	if !ok {
 		id, ok = f.Lookup("receipt")

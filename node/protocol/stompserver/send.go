@@ -38,6 +38,7 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 		return c.manageSchedule(f, to)
 	}
 	c.Session.Temporaries.Await(to)
+
 	m, err := c.parseMessage(f)
 	if err == nil {
 		err = transformSent(f, &m)
@@ -52,6 +53,7 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 	if err != nil {
 		return err
 	}
+
 	confirmed := f.Get("receipt") != ""
 	c.RecordSend(to, confirmed || tx != "", m.DedupID != "")
 	if tx != "" {

@@ -153,7 +153,8 @@ func (c *conn) removeConsumer(co *consumer) {
 	}
 	c.StopDelivery(&co.Consumer)
 	c.Session.Unsubscribe(co.sub)
-	co.removed, c.unsubscribed = true, true
+	co.removed = true
+	c.unsubscribed = true
 	c.deliveries.sweep()
 }
 
@@ -239,7 +240,8 @@ func (c *conn) handleOrphanedAck(f *stomp.Frame) error {
 func (c *conn) nack(sub *broker.Subscription, ref broker.Ref, tx, receipt string) error {
 	if c.likeActiveMQ && sub.Mode() == broker.Cumulative {
 		if unsettled, _ := sub.DeliveryState(ref.Tag); unsettled { // a range cannot report an unknown message
-			ref.UpTo, ref.From = true, ref.Tag
+			ref.UpTo = true
+			ref.From = ref.Tag
 		}
 	}
 	return c.Session.Nack(sub, ref, tx, receipt)
@@ -281,6 +283,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 	if err != nil {
 		return o, err
 	}
+
 	onTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
 	o.From = slices.Clone(from)
 	o.Durable = durable
@@ -293,24 +296,28 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 	if n, _ := c.Config().Broker.Prefetch(from); n > 0 {
 		o.Prefetch = n
 	}
-	first := firstOccurrences(f.Headers)
+
+	isFirst := firstOccurrences(f.Headers)
 	for i, h := range f.Headers {
-		if !first(i) {
+		if !isFirst(i) {
 			continue
 		}
 		if err := c.parseSubscribeOption(&o, h.Name, strings.TrimSpace(h.Value)); err != nil {
 			return o, err
 		}
 	}
+
 	if c.shovel {
-		o.Backlog, o.Relay = o.Browse, f.Get(stomp.HeaderRelay) == "true"
+		o.Backlog = o.Browse
+		o.Relay = f.Get(stomp.HeaderRelay) == "true"
 		o.NoSilentDrops = true
 	}
 	if o.NoLocal && !onTopics {
 		if !c.likeActiveMQ {
 			return o, newRefusal("activemq.noLocal applies only to topics")
 		}
-		o.NoLocal, o.Selector = false, o.Selector.Excluding("JMSMessageID", c.idPrefix)
+		o.NoLocal = false
+		o.Selector = o.Selector.Excluding("JMSMessageID", c.idPrefix)
 	}
 	return o, nil
 }

@@ -126,12 +126,14 @@ func (s structure) writeType(out *bytes.Buffer, all []structure) {
 		}
 	}
 	fmt.Fprintln(out, "}")
+
 	switch {
 	case many:
 		fmt.Fprintf(out, "\nfunc (s *%s) Type() Type { return s.Kind }\n", s.name)
 	case len(s.kinds) == 1:
 		fmt.Fprintf(out, "\nfunc (*%s) Type() Type { return %s }\n", s.name, s.kinds[0].number)
 	}
+
 	fmt.Fprintf(out, "\nfunc (s *%s) visitFields(c *codec) {\n", s.name)
 	if s.base != "" {
 		fmt.Fprintf(out, "s.%s.visitFields(c)\n", s.base)

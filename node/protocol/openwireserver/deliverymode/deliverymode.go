@@ -88,11 +88,14 @@ func (s *State) Handle(e Event, now time.Time) (delay time.Duration, setTimer bo
 	case Probing:
 		switch {
 		case e == CreditGranted && s.deadline.IsZero(): // an idle consumer must also leave probing mode
-			delay, setTimer = probePeriod, true
+			delay = probePeriod
+			setTimer = true
 		case e == SentInherited:
-			delay, setTimer = probeTimeout, true
+			delay = probeTimeout
+			setTimer = true
 		case e == SentNew:
-			delay, setTimer = 0, true
+			delay = 0
+			setTimer = true
 		case e == Suppressed:
 			s.periodEnd = now.Add(probePeriod)
 		case e == Acknowledged && !inPeriod, e == Retained, e == TimerFired && !now.Before(s.deadline):
