@@ -31,7 +31,7 @@ func testsIn(t *testing.T, pkg string) map[string]bool {
 // Every row of the feature tables in both protocol references names at least one test, and all named
 // tests exist. A feature table has the last column "Tests".
 func TestFeaturesAreTested(t *testing.T) {
-	named := regexp.MustCompile("`(?:([a-z/]+) )?(Test\\w+)`")
+	named := regexp.MustCompile("`(?:([a-z0-9/]+) )?(Test\\w+)`")
 	known := map[string]map[string]bool{}
 	for _, protocol := range []string{"stomp", "openwire"} {
 		page, err := os.ReadFile(filepath.Join("..", "..", "..", "cmd", "baton", "docs", "reference", protocol+".md"))
