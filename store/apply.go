@@ -24,6 +24,7 @@ func (s *Store) openIndex() error {
 		why = s.indexMismatch(ix)
 	}
 	s.setIndex(ix)
+
 	if why == "" {
 		s.recovered.Applied, _ = ix.Applied()
 		if s.recovered.Applied == 0 && s.recovered.Log.Commit > 0 {
@@ -38,10 +39,11 @@ func (s *Store) openIndex() error {
 	if why := s.recovered.IndexRebuilt; why != "" {
 		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", why, "position", s.recovered.Log.Commit)
 	}
+
 	// Apply at least up to the applied position of the last trim, which is known to be committed.
 	// An index at a lower position may still refer to trimmed messages.
 	err = s.Apply(max(s.recovered.Log.Commit, s.start.Applied), nil)
-	if halt := (*HaltError)(nil); errors.As(err, &halt) {
+	if _, halted := errors.AsType[*HaltError](err); halted {
 		return nil // the next call of Apply reports the halt
 	}
 	return err
@@ -140,6 +142,7 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 	if ix == nil {
 		return ErrClosed
 	}
+
 	before, _ := ix.Applied()
 	err := ix.Corruption()
 	if err == nil {
@@ -149,7 +152,8 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 		ix.MarkCorrupt(err)
 		before, _ = ix.Applied() // do not notify the sink again of batches that it has received
 		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", err, "position", before)
-		if err = s.rebuildIndex(before, ix.Skips()...); err == nil {
+		err = s.rebuildIndex(before, ix.Skips()...)
+		if err == nil {
 			err = s.applyToIndex(s.Index(), to, sink)
 		}
 	}
@@ -250,10 +254,13 @@ func (s *Store) Truncate(to record.Position) error {
 	}
 	if to < s.start.Applied {
 		return fmt.Errorf("%w (requested position %d, log start %d, lowest allowed position %d); "+
-			"empty the data directory so that the node copies the log from the leader", ErrTrimmed, to, s.start.Base, s.start.Applied)
+			"empty the data directory so that the node copies the log from the leader",
+			ErrTrimmed, to, s.start.Base, s.start.Applied)
 	}
 	s.halt = haltState{}
-	if applied, _ := ix.Applied(); applied > to || ix.SkippedUpTo() > to {
+
+	applied, _ := ix.Applied()
+	if applied > to || ix.SkippedUpTo() > to {
 		s.cfg.Logger.Warn("rebuilding the index from the log",
 			"reason", "log truncated below the applied position",
 			"position", to,
@@ -262,6 +269,7 @@ func (s *Store) Truncate(to record.Position) error {
 			return err
 		}
 	}
+
 	s.checkpoint.Store(0)
 	if err := s.removeBaseFiles(func(base record.Position) bool { return base > to }); err != nil {
 		return err

@@ -55,7 +55,8 @@ func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
 	d := fieldReader{b: value}
 	r := dedupEntry{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
 	r.sends = sendCounters{d.nextUvarint(), d.nextUvarint()}
-	r.id, d.b = string(d.b), nil
+	r.id = string(d.b)
+	d.b = nil
 	return r, d.finishValue("id")
 }
 
@@ -74,7 +75,12 @@ func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (
 		return false, nil
 	}
 	c.sends.ids++
-	duplicate, err = c.retainID(dedupEntry{at, c.time, c.sends, m.DedupID})
+	duplicate, err = c.retainID(dedupEntry{
+		at:    at,
+		time:  c.time,
+		sends: c.sends,
+		id:    m.DedupID,
+	})
 	if duplicate {
 		c.sends.ids--
 	}
@@ -85,7 +91,12 @@ func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (
 func (c *changeSet) applyMoveID(r record.Record) error {
 	m, err := record.ParseMoveID(r.Body)
 	if err == nil {
-		_, err = c.retainID(dedupEntry{r.Position, m.Time, c.sends.minus(sendCounters{m.IDs, m.Bytes}), m.ID})
+		_, err = c.retainID(dedupEntry{
+			at:    r.Position,
+			time:  m.Time,
+			sends: c.sends.minus(sendCounters{m.IDs, m.Bytes}),
+			id:    m.ID,
+		})
 	}
 	return err
 }
@@ -277,7 +288,8 @@ func (ix *Index) OldestDedupID() (at record.Position, ok bool, err error) {
 		return 0, false, nil
 	}
 	err = ix.idsFrom(0, func(r dedupEntry) bool {
-		at, ok = r.at, true
+		at = r.at
+		ok = true
 		return false
 	})
 	if ok {

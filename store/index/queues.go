@@ -28,7 +28,8 @@ func (c *changeSet) draftOf(name string) *queueDraft {
 		}
 	}
 	if !q.edited {
-		q.edited, q.draft.QueueInfo = true, q.QueueInfo
+		q.edited = true
+		q.draft.QueueInfo = q.QueueInfo
 		c.editedQueues = append(c.editedQueues, q)
 	}
 	return &q.draft
@@ -97,14 +98,16 @@ func (c *changeSet) publishQueues() {
 		}
 		ix.mu.totals.update(q)
 		if !q.unwritten {
-			q.unwritten, ix.changed.queues[q.Name] = true, q
+			q.unwritten = true
+			ix.changed.queues[q.Name] = q
 		}
 	}
 }
 
 // addQueue registers a queue by name and ID. The caller holds ix.mu or is opening the index.
 func (ix *Index) addQueue(q *queue) {
-	ix.mu.queues[q.Name], ix.mu.names[q.ID] = q, q.Name
+	ix.mu.queues[q.Name] = q
+	ix.mu.names[q.ID] = q.Name
 	ix.mu.totals.update(q)
 }
 
@@ -115,25 +118,25 @@ func (c *changeSet) applyRedeliver(r record.Record) error {
 		return err
 	}
 	q := c.editQueue(d.Queue)
-	there := d.Messages[:0]
+	queued := d.Messages[:0]
 	for _, m := range d.Messages {
 		if q == nil || m.Sequence < q.Head || m.Sequence >= q.Next {
 			continue
 		}
 		id := messageID{q.ID, m.Sequence}
-		b, is, err := c.findSlot(id)
+		b, entry, err := c.findSlot(id)
 		if err != nil {
 			return err
 		}
-		if is.size == 0 {
+		if entry.size == 0 {
 			continue
 		}
-		is.redeliveries = m.Count
-		c.editBlock(b).set(id.offset(), is)
-		there = append(there, m)
+		entry.redeliveries = m.Count
+		c.editBlock(b).set(id.offset(), entry)
+		queued = append(queued, m)
 	}
-	if c.sink != nil && len(there) > 0 {
-		c.events = append(c.events, func(s Sink) { s.Redelivered(d.Queue, there) })
+	if c.sink != nil && len(queued) > 0 {
+		c.events = append(c.events, func(s Sink) { s.Redelivered(d.Queue, queued) })
 	}
 	return nil
 }

@@ -123,7 +123,8 @@ func (d *decoder) readEnqueueFields() (e Enqueue) {
 		d.fail(fmt.Errorf("%w: message flags %#x are set for empty fields", ErrCorrupt, flags))
 	}
 	m.Headers = d.readHeaders()
-	m.Body, d.b = d.b, nil
+	m.Body = d.b
+	d.b = nil
 	return e
 }
 
@@ -138,16 +139,19 @@ func (d *decoder) readHeaders() []HeaderField {
 	if n == 0 || d.err != nil || d.validateOnly || d.skim {
 		return nil
 	}
-	all := string(from[:len(from)-len(d.b)])
-	at := 0
+
+	encoded := from[:len(from)-len(d.b)]
+	all := string(encoded)
+	end := 0
 	next := func() string {
-		size, k := binary.Uvarint(from[at:])
-		at += k + int(size)
-		return all[at-int(size) : at]
+		size, prefixLen := binary.Uvarint(encoded[end:])
+		start := end + prefixLen
+		end = start + int(size)
+		return all[start:end]
 	}
 	list := make([]HeaderField, n)
 	for i := range list {
-		list[i] = HeaderField{next(), next()}
+		list[i] = HeaderField{Name: next(), Value: next()}
 	}
 	return list
 }

@@ -91,7 +91,12 @@ func (t *deliveryTable) add(co *consumer, d *broker.Delivery) string {
 		id += "#" + strconv.FormatUint(content, 36)
 		key = co.deliveryKey(id)
 	}
-	t.byKey[key] = append(list, delivery{co, d.Tag, content, d.Redelivered})
+	t.byKey[key] = append(list, delivery{
+		consumer:    co,
+		tag:         d.Tag,
+		content:     content,
+		redelivered: d.Redelivered,
+	})
 	t.size++
 	return id
 }
@@ -103,11 +108,13 @@ func (t *deliveryTable) find(key deliveryKey, co *consumer) (found delivery, ok 
 		if co != nil && d.consumer != co {
 			continue
 		}
-		switch unsettled, inFlight := d.state(); {
-		case inFlight:
+		unsettled, inFlight := d.state()
+		if inFlight {
 			return d, true
-		case unsettled && !ok:
-			found, ok = d, true
+		}
+		if unsettled && !ok {
+			found = d
+			ok = true
 		}
 	}
 	return found, ok

@@ -31,13 +31,14 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 		return refusalFor(limit.Errorf("--max-subscriptions", "too many subscriptions on this connection (limit %d)",
 			c.Config().MaxSubscriptions))
 	}
+
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)
-	o.Data = &co.Consumer
 	co.durable = o.Durable
 	co.browser = o.Browse
-	o.DataBytes = len(id) + cap(co.prefix)
 	co.relay = o.Relay
+	o.Data = &co.Consumer
+	o.DataBytes = len(id) + cap(co.prefix)
 	co.plain.Transformation, err = requestedTransformation(f, o.From)
 	if err != nil {
 		return err
@@ -45,6 +46,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	if co.version != stomp.V12 && o.Mode != broker.Auto && !o.Browse {
 		co.deliveries = &c.deliveries
 	}
+
 	co.sub, err = c.Session.Subscribe(o)
 	if err != nil {
 		return err
@@ -55,6 +57,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 		c.byID[id] = co
 	}
 	c.Session.Start(co.sub)
+
 	// Wait for earlier frames, so that receipts stay in order and a browser sees this client's
 	// earlier sends.
 	if receipt != "" || o.Browse {
@@ -102,10 +105,14 @@ func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 	if err != nil && durable == "" {
 		return err
 	}
+
 	// ActiveMQ refuses to delete a subscription that has a consumer. Clients that repeat the headers
 	// of SUBSCRIBE in UNSUBSCRIBE therefore keep their subscription.
-	if co != nil && (durable == "" || co.durable == durable && !c.likeActiveMQ) {
-		c.removeConsumer(co)
+	if co != nil {
+		deletesOwn := co.durable == durable && !c.likeActiveMQ
+		if durable == "" || deletesOwn {
+			c.removeConsumer(co)
+		}
 	}
 	if durable != "" {
 		if err := c.Session.Durables.Delete(durable); err != nil {
@@ -146,7 +153,8 @@ func (c *conn) removeConsumer(co *consumer) {
 	}
 	c.StopDelivery(&co.Consumer)
 	c.Session.Unsubscribe(co.sub)
-	co.removed, c.unsubscribed = true, true
+	co.removed = true
+	c.unsubscribed = true
 	c.deliveries.sweep()
 }
 
@@ -162,14 +170,16 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 	if err != nil {
 		return err
 	}
-	do := c.Session.Ack
+	settle := c.Session.Ack
 	if f.Command == stomp.CmdNack {
 		if c.stompVersion() == stomp.V10 {
 			return newRefusal("NACK requires STOMP 1.1 or later")
 		}
-		do = c.nack
+		settle = c.nack
 	}
 	receipt := f.Get("receipt")
+
+	// In STOMP 1.2, the id header identifies the consumer and the delivery.
 	if c.stompVersion() == stomp.V12 {
 		co, tag, err := c.parseAckID(f)
 		if err != nil {
@@ -178,8 +188,10 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 		if co == nil {
 			return c.handleOrphanedAck(f)
 		}
-		return do(co.sub, broker.Ref{Tag: tag}, tx, receipt)
+		return settle(co.sub, broker.Ref{Tag: tag}, tx, receipt)
 	}
+
+	// Earlier versions name the message. The subscription header is optional in STOMP 1.0.
 	key := newDeliveryKey(f.Get("message-id"))
 	if key.messageID == "" {
 		return newRefusal("%s requires a message-id header", f.Command)
@@ -191,26 +203,28 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 			return newRefusal("this connection has no subscription with this ID")
 		}
 		if co.deliveries == nil { // a browser ignores the frame, and ack mode auto rejects it
-			return do(co.sub, broker.Ref{}, tx, receipt)
+			return settle(co.sub, broker.Ref{}, tx, receipt)
 		}
 		key = co.deliveryKey(key.messageID)
 	}
 	if d, ok := c.deliveries.find(key, co); ok {
 		sub := d.consumer.sub
-		err := do(sub, sub.RefByID(d.tag, d.redelivered), tx, receipt)
+		err := settle(sub, sub.RefByID(d.tag, d.redelivered), tx, receipt)
 		c.deliveries.prune(key)
 		c.deliveries.sweep()
 		return err
 	}
-	for _, browser := range c.consumers {
-		if co == nil && browser.browser {
-			return do(browser.sub, broker.Ref{}, tx, receipt)
+	if co != nil {
+		return newRefusal("%s", broker.ErrUnknownMessage)
+	}
+
+	// The message may have come from a browser, whose deliveries are not recorded.
+	for _, other := range c.consumers {
+		if other.browser {
+			return settle(other.sub, broker.Ref{}, tx, receipt)
 		}
 	}
-	if co == nil {
-		return c.handleOrphanedAck(f)
-	}
-	return newRefusal("%s", broker.ErrUnknownMessage)
+	return c.handleOrphanedAck(f)
 }
 
 // handleOrphanedAck handles an ACK or NACK that belongs to no open consumer. ActiveMQ confirms and
@@ -226,7 +240,8 @@ func (c *conn) handleOrphanedAck(f *stomp.Frame) error {
 func (c *conn) nack(sub *broker.Subscription, ref broker.Ref, tx, receipt string) error {
 	if c.likeActiveMQ && sub.Mode() == broker.Cumulative {
 		if unsettled, _ := sub.DeliveryState(ref.Tag); unsettled { // a range cannot report an unknown message
-			ref.UpTo, ref.From = true, ref.Tag
+			ref.UpTo = true
+			ref.From = ref.Tag
 		}
 	}
 	return c.Session.Nack(sub, ref, tx, receipt)
@@ -239,15 +254,16 @@ func (c *conn) parseAckID(f *stomp.Frame) (*consumer, uint64, error) {
 	if !ok {
 		return nil, 0, newRefusal("%s requires an id header", f.Command)
 	}
-	a, b, _ := strings.Cut(id, "-")
-	number, errA := strconv.ParseUint(a, 10, 64)
-	tag, errB := strconv.ParseUint(b, 10, 64)
+	numberText, tagText, _ := strings.Cut(id, "-")
+	number, numberErr := strconv.ParseUint(numberText, 10, 64)
+	tag, tagErr := strconv.ParseUint(tagText, 10, 64)
+	if numberErr != nil || tagErr != nil || tag == 0 {
+		return nil, 0, newRefusal("%s", broker.ErrUnknownMessage)
+	}
+
 	i, found := slices.BinarySearchFunc(c.consumers, number, func(co *consumer, n uint64) int {
 		return cmp.Compare(co.number, n)
 	})
-	if errA != nil || errB != nil || tag == 0 {
-		return nil, 0, newRefusal("%s", broker.ErrUnknownMessage)
-	}
 	if !found {
 		return nil, 0, nil
 	}
@@ -267,6 +283,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 	if err != nil {
 		return o, err
 	}
+
 	onTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
 	o.From = slices.Clone(from)
 	o.Durable = durable
@@ -279,24 +296,28 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 	if n, _ := c.Config().Broker.Prefetch(from); n > 0 {
 		o.Prefetch = n
 	}
-	first := firstOccurrences(f.Headers)
+
+	isFirst := firstOccurrences(f.Headers)
 	for i, h := range f.Headers {
-		if !first(i) {
+		if !isFirst(i) {
 			continue
 		}
 		if err := c.parseSubscribeOption(&o, h.Name, strings.TrimSpace(h.Value)); err != nil {
 			return o, err
 		}
 	}
+
 	if c.shovel {
-		o.Backlog, o.Relay = o.Browse, f.Get(stomp.HeaderRelay) == "true"
+		o.Backlog = o.Browse
+		o.Relay = f.Get(stomp.HeaderRelay) == "true"
 		o.NoSilentDrops = true
 	}
 	if o.NoLocal && !onTopics {
 		if !c.likeActiveMQ {
 			return o, newRefusal("activemq.noLocal applies only to topics")
 		}
-		o.NoLocal, o.Selector = false, o.Selector.Excluding("JMSMessageID", c.idPrefix)
+		o.NoLocal = false
+		o.Selector = o.Selector.Excluding("JMSMessageID", c.idPrefix)
 	}
 	return o, nil
 }

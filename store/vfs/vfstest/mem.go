@@ -200,7 +200,8 @@ func (n *node) clone(seen map[*node]*node) *node {
 		}
 		return out
 	}
-	c.names, c.syncedNames = cloneNames(n.names), cloneNames(n.syncedNames)
+	c.names = cloneNames(n.names)
+	c.syncedNames = cloneNames(n.syncedNames)
 	for _, change := range n.changes {
 		c.changes = append(c.changes, cloneNames(change))
 	}
@@ -308,7 +309,7 @@ func (m *Mem) Remove(name string) error {
 	if err != nil {
 		return err
 	}
-	if dir == nil || n.dir && len(n.names) > 0 {
+	if dir == nil || (n.dir && len(n.names) > 0) {
 		return fmt.Errorf("remove %s: directory is not empty", name)
 	}
 	dir.changeEntries(map[string]*node{base: nil})

@@ -74,7 +74,7 @@ func parseStructure(line string) structure {
 		if m == nil {
 			panic(fmt.Sprintf("commands.txt: cannot read field %q of %s", f, s.name))
 		}
-		s.fields = append(s.fields, field{m[1], m[2], m[3]})
+		s.fields = append(s.fields, field{name: m[1], kind: m[2], only: m[3]})
 	}
 	return s
 }
@@ -90,7 +90,10 @@ func writeKinds(out *bytes.Buffer, all []structure) {
 			}
 		}
 	}
-	fmt.Fprint(out, ")\n\n// newStructure returns an empty structure of type t, or nil if t is unknown.\nfunc newStructure(t Type) Structure {\nswitch t {\n")
+	fmt.Fprint(out, ")\n")
+
+	fmt.Fprint(out, "\n// newStructure returns an empty structure of type t, or nil if t is unknown.\n")
+	fmt.Fprint(out, "func newStructure(t Type) Structure {\nswitch t {\n")
 	for _, s := range all {
 		var numbers []string
 		for _, k := range s.kinds {
@@ -123,12 +126,14 @@ func (s structure) writeType(out *bytes.Buffer, all []structure) {
 		}
 	}
 	fmt.Fprintln(out, "}")
+
 	switch {
 	case many:
 		fmt.Fprintf(out, "\nfunc (s *%s) Type() Type { return s.Kind }\n", s.name)
 	case len(s.kinds) == 1:
 		fmt.Fprintf(out, "\nfunc (*%s) Type() Type { return %s }\n", s.name, s.kinds[0].number)
 	}
+
 	fmt.Fprintf(out, "\nfunc (s *%s) visitFields(c *codec) {\n", s.name)
 	if s.base != "" {
 		fmt.Fprintf(out, "s.%s.visitFields(c)\n", s.base)
