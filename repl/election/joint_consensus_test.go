@@ -30,11 +30,11 @@ func TestJointConsensusStepOrder(t *testing.T) {
 	p.followers.InSync = nil
 	require.Empty(t, turn(), "the old members lack their quorum")
 	p.followers.InSync = []string{"n2"}
-	require.Equal(t, []string{"write change"}, turn())
+	require.Equal(t, []string{"write change-membership"}, turn())
 	p.wrote(nil)
 	require.Equal(t, []string{"count map[n4:i4] of map[n1:i1 n2:i2 n3:i3 n4:i4]"}, turn())
 	p.followers.MembershipCommitted = true
-	require.Equal(t, []string{"write change"}, turn())
+	require.Equal(t, []string{"write change-membership"}, turn())
 	require.Empty(t, turn(), "both count until the outcome is known")
 	p.wrote(nil)
 	require.Equal(t, []string{"count map[] of map[n1:i1 n2:i2 n4:i4]"}, turn())

@@ -152,14 +152,14 @@ func TestPromoteLearner(t *testing.T) {
 		err    error
 		want   []string
 	}{
-		"written": {want: []string{"write enlist", "count map[n3:new] of map[n1:i1 n2:i2 n3:new]"}},
+		"written": {want: []string{"write promote-learner", "count map[n3:new] of map[n1:i1 n2:i2 n3:new]"}},
 		"the ZooKeeper write has a version conflict": {
 			err:  election.ErrVersionConflict,
-			want: []string{"write enlist"},
+			want: []string{"write promote-learner"},
 		},
 		"the node no longer leads": {
 			before: func(p *fakeHost) { p.loop.StepDown("") },
-			want:   []string{"write enlist", "stop leading"},
+			want:   []string{"write promote-learner", "stop leading"},
 		},
 		"no quorum would remain": {
 			before: func(p *fakeHost) { p.followers.InSync = []string{"n3"} },

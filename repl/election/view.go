@@ -339,18 +339,18 @@ func (k Kind) String() string {
 	names := [...]string{
 		Wait:             "wait",
 		Refuse:           "refuse",
-		CreateCluster:    "form",
+		CreateCluster:    "create-cluster",
 		Register:         "register",
 		StartElection:    "start-election",
 		Seal:             "seal",
 		SealLate:         "seal-late",
 		Elect:            "elect",
-		BecomeLeader:     "promote",
+		BecomeLeader:     "become-leader",
 		Follow:           "follow",
 		Unfollow:         "unfollow",
 		StepDown:         "step-down",
-		PromoteLearner:   "enlist",
-		ChangeMembership: "change",
+		PromoteLearner:   "promote-learner",
+		ChangeMembership: "change-membership",
 	}
 	return names[k]
 }
