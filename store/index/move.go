@@ -111,8 +111,11 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 	for it.Next() {
 		d := fieldReader{b: it.Value()}
 		from := record.Position(d.nextUvarint())
-		if err := d.finishValue("no-op record"); err != nil || len(it.Key()) != 9 {
+		if err := d.finishValue("no-op record"); err != nil {
 			return t, false, fmt.Errorf("%w: no-op record: %w", ErrCorrupt, err)
+		}
+		if len(it.Key()) != 9 {
+			return t, false, fmt.Errorf("%w: no-op record: the key has %d bytes", ErrCorrupt, len(it.Key()))
 		}
 		if from < base {
 			t.NoOps = append(t.NoOps, record.Position(binary.BigEndian.Uint64(it.Key()[1:])))

@@ -155,8 +155,12 @@ func (ix *Index) Dump() (string, error) {
 	if err := counted.compare(ix); err != nil {
 		return "", err
 	}
-	if n, err := ix.countDeadlines(); err != nil || n != timed {
-		return "", fmt.Errorf("%w: %d messages have a deadline, but the deadline table has %d entries: %w", ErrCorrupt, timed, n, err)
+	deadlines, err := ix.countDeadlines()
+	if err != nil {
+		return "", fmt.Errorf("%w: read the deadline table: %w", ErrCorrupt, err)
+	}
+	if deadlines != timed {
+		return "", fmt.Errorf("%w: %d messages have a deadline, but the deadline table has %d entries", ErrCorrupt, timed, deadlines)
 	}
 
 	for _, name := range ix.Paused() {
@@ -213,8 +217,11 @@ func (ix *Index) checkIDPosition(r dedupEntry) error {
 		return nil
 	}
 	at, err := writtenID(db, idKey(r.id))
-	if err != nil || at != r.at {
-		return fmt.Errorf("%w: deduplication ID %q has conflicting positions %d and %d: %w", ErrCorrupt, r.id, r.at, at, err)
+	if err != nil {
+		return fmt.Errorf("%w: read deduplication ID %q: %w", ErrCorrupt, r.id, err)
+	}
+	if at != r.at {
+		return fmt.Errorf("%w: deduplication ID %q has conflicting positions %d and %d", ErrCorrupt, r.id, r.at, at)
 	}
 	return nil
 }
